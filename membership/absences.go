@@ -45,9 +45,115 @@ func (a *assessment) findOutages() []fitness.Absence {
 	})
 }
 
-// ownAbsences returns a host's own absences, without the outages of the whole fleet.
+// isSameRestart reports whether two absences are restarts at about the same time. A Node that is not Ready
+// counts like a restart, and a sleep never does. After a power cut an agent may not know exactly when it stopped, so
+// it is enough that both absences share most of their time.
+func (a *assessment) isSameRestart(x, y fitness.Absence) bool {
+	apart := x.From.Sub(y.From).Abs()
+	alike := apart+x.To.Sub(y.To).Abs() <= min(absenceLength(x), absenceLength(y))
+	return x.Cause != fitness.Stalled && y.Cause != fitness.Stalled && (apart <= a.in.Policy.Window() || alike)
+}
+
+// hasRestart reports whether one of the absences is the same restart as x.
+func (a *assessment) hasRestart(absences []fitness.Absence, x fitness.Absence) bool {
+	return slices.ContainsFunc(absences, func(y fitness.Absence) bool { return a.isSameRestart(x, y) })
+}
+
+// findPowerCuts returns the restarts that all voters or all candidates share, and at least two hosts. A laptop
+// has a battery, so a power cut rarely hits the whole fleet.
+func (a *assessment) findPowerCuts() (cuts []fitness.Absence) {
+	if count(a.names, func(h string) bool { return len(a.hosts[h].Absences) > 0 }) < 2 {
+		return nil
+	}
+	for _, group := range a.recentGroups() {
+		for _, host := range group {
+			for _, x := range a.hosts[host].Absences {
+				hit := func(h string) bool { return a.hasRestart(a.hosts[h].Absences, x) }
+				stayedUp := func(h string) bool { return !hit(h) && a.recordCovers(h, x) }
+				if x.Cause != fitness.Stalled && !a.hasRestart(cuts, x) && !slices.ContainsFunc(group, stayedUp) && count(group, hit) >= 2 {
+					cuts = append(cuts, x)
+				}
+			}
+		}
+	}
+	slices.SortStableFunc(cuts, func(x, y fitness.Absence) int { return x.From.Compare(y.From) })
+	return cuts
+}
+
+// recentGroups returns the voters and the candidates, now and before each operation that the records span.
+// Otherwise the first swap of a route would mix both groups, and a power cut would block the second.
+func (a *assessment) recentGroups() (groups [][]string) {
+	voters := a.voters
+	goBack := func(op Operation) {
+		voters = only(slices.Clone(a.names), func(h string) bool { return h == op.Out || h != op.In && slices.Contains(voters, h) })
+	}
+	addGroups := func() {
+		others := without(a.names, voters)
+		groups = append(groups, voters, only(slices.Clone(others), func(h string) bool { return a.hosts[h].Mark.IsEligible() }),
+			only(others, a.mayBecomeEligible))
+	}
+	if op := a.in.Open; op != nil {
+		goBack(*op)
+	}
+	addGroups()
+	for _, op := range slices.Backward(a.history) {
+		if op.Outcome == Completed && !op.Change().Regrades() && a.in.Now.Sub(op.Ended) < fitness.RecordSize*a.in.Policy.Window() {
+			goBack(op)
+			addGroups()
+		}
+	}
+	return groups
+}
+
+// recordCovers reports whether a host's record shows what the host did during an absence of another one.
+func (a *assessment) recordCovers(host string, x fitness.Absence) bool {
+	absences := a.hosts[host].Absences
+	asleep := slices.ContainsFunc(absences, func(y fitness.Absence) bool { return a.isLongSleep(y) && y.From.Before(x.From) && y.To.After(x.To) })
+	older := slices.ContainsFunc(absences, func(y fitness.Absence) bool { return y.Cause != fitness.NotReady && y.To.Before(x.From) })
+	return !asleep && (older || a.recordLength(host) >= a.in.Now.Sub(x.To))
+}
+
+// recordLength returns how far back a host's record reaches. It has no windows from the times when its agent did
+// not run.
+func (a *assessment) recordLength(host string) (length time.Duration) {
+	record := a.reading(host, fitness.Memory).Record
+	if record == nil {
+		return 0
+	}
+	for _, x := range a.hosts[host].Absences {
+		if x.Cause != fitness.NotReady {
+			length += absenceLength(x)
+		}
+	}
+	return length + time.Duration(record.Windows)*a.in.Policy.Window()
+}
+
+// ownAbsences returns a host's own absences, without the outages of the whole fleet and without power cuts.
 func (a *assessment) ownAbsences(host string) []fitness.Absence {
-	return slices.DeleteFunc(slices.Clone(a.hosts[host].Absences), func(x fitness.Absence) bool { return a.sharesAbsence(a.outages, x) })
+	return slices.DeleteFunc(slices.Clone(a.hosts[host].Absences), func(x fitness.Absence) bool {
+		return a.sharesAbsence(a.outages, x) || a.hasRestart(a.powerCuts, x)
+	})
+}
+
+// describePowerCuts returns the part of a plan's reason about the power cuts that hit one of these hosts, or nil.
+func (a *assessment) describePowerCuts(hosts []string) []advice.Text {
+	hitBy := func(x fitness.Absence, hosts []string) []string {
+		return only(slices.Clone(hosts), func(h string) bool { return a.hasRestart(a.hosts[h].Absences, x) })
+	}
+	cuts := only(slices.Clone(a.powerCuts), func(x fitness.Absence) bool { return len(hitBy(x, hosts)) > 0 })
+	if len(cuts) == 0 {
+		return nil
+	}
+	last := cuts[len(cuts)-1]
+	hit := hitBy(last, a.names)
+	if len(hit) > fitness.MaxVoters {
+		hit = []string{text.Count(len(hit), "host")}
+	}
+	what := fmt.Sprintf("the shared outage of %s at %s", joinWithAnd(hit), formatTime(last.From))
+	if len(cuts) == 1 {
+		return []advice.Text{advice.From(what + " counts against no host")}
+	}
+	return []advice.Text{advice.Textf("%s, and %d before it, count against no host", what, len(cuts)-1)}
 }
 
 // countLongAbsences counts a host's absences of an hour or more.
@@ -61,15 +167,14 @@ func (a *assessment) sleptAlone(voter string, x fitness.Absence) bool {
 	if !a.isVoter(voter) || !a.isLongSleep(x) {
 		return false
 	}
-	needed := min(fitness.RecordSize, int(a.in.Now.Sub(x.From)/a.in.Policy.Window()))
+	needed := min(fitness.RecordSize*a.in.Policy.Window(), a.in.Now.Sub(x.From)).Truncate(a.in.Policy.Window())
 	standbys := a.candidates()
 	if op := a.in.Open; op != nil && a.hosts[op.In] != nil { // or the voter would look fit once its successor has joined
 		standbys = append(standbys, op.In)
 	}
 	return slices.ContainsFunc(standbys, func(c string) bool {
 		slept := func(y fitness.Absence) bool { return a.isLongAbsence(y) && absencesOverlap(x, y) }
-		record := a.reading(c, fitness.Memory).Record
-		return record != nil && 10*record.Windows >= 9*needed && !slices.ContainsFunc(a.hosts[c].Absences, slept)
+		return a.recordLength(c) >= needed-needed/10 && !slices.ContainsFunc(a.ownAbsences(c), slept)
 	})
 }
 
@@ -85,7 +190,7 @@ func (a *assessment) judgeAbsences(h *Host) *fitness.Reading {
 	today := count(own, func(x fitness.Absence) bool { return a.in.Now.Sub(x.To) < fitness.DayWindows*a.in.Policy.Window() })
 	sleptAlone := func(x fitness.Absence) bool { return a.sleptAlone(h.Name, x) }
 	if today < manyAbsences && count(own, a.isLongAbsence) < 2 && !slices.ContainsFunc(own, sleptAlone) {
-		return a.judgeRecentNotReady(h.Name, own)
+		return a.judgeRecentNotReady(h.Name)
 	}
 	r := &fitness.Reading{Signal: fitness.Stability, Host: h.Name, Band: fitness.Over, Held: fitness.Whole, Count: fitness.WindowSize,
 		Figure: fitness.Figure(len(own)), DecidedBy: fitness.ByRecord, Since: a.in.Now}
@@ -100,10 +205,11 @@ func (a *assessment) judgeAbsences(h *Host) *fitness.Reading {
 }
 
 // judgeRecentNotReady returns the stability reading of a host whose Node was not Ready within the window, or
-// nil. Like a restart, it counts once the host is back, and never lasts for a whole window.
-func (a *assessment) judgeRecentNotReady(host string, own []fitness.Absence) *fitness.Reading {
-	x := find(own, func(x fitness.Absence) bool {
-		return x.Cause == fitness.NotReady && a.in.Now.Sub(x.To) < a.in.Policy.Window()
+// nil. Like a restart, it counts once the host is back, and never lasts for a whole window. A power cut
+// excuses only the record, so it counts here.
+func (a *assessment) judgeRecentNotReady(host string) *fitness.Reading {
+	x := find(a.hosts[host].Absences, func(x fitness.Absence) bool {
+		return x.Cause == fitness.NotReady && a.in.Now.Sub(x.To) < a.in.Policy.Window() && !a.sharesAbsence(a.outages, x)
 	})
 	if x == nil || a.hosts[host].checkNodeReady() != nil || isOverFor(a.reading(host, fitness.Stability), 0) {
 		return nil

@@ -51,6 +51,13 @@ func TestNotificationsAdviseWhatWorks(t *testing.T) {
 	}
 }
 
+func TestSafeMemoryNotifiesNobody(t *testing.T) {
+	in := membership.SmallVotersAndALaptop(t)
+	if f := (event.Round{Inputs: in, Decision: membership.Decide(in)}).Findings(); len(f.Problems)+len(f.News) > 0 {
+		t.Errorf("the owner hears of %+v", f)
+	}
+}
+
 // armed adds what scripts in dry-run leave out, and what every fleet from `suffrage init` has.
 func armed(in membership.Inputs) membership.Inputs {
 	in.Policy.Maximum = max(in.Policy.Maximum, in.Policy.Target+1, 4)

@@ -27,8 +27,10 @@ type assessment struct {
 
 	history []Operation       // those that have ended, oldest first
 	outages []fitness.Absence // of the whole fleet
-	// shortfalls are the voters that miss the memory limit, which was accepted: see acceptShortfalls.
-	shortfalls []string
+	// powerCuts are the restarts that all voters or all candidates share, oldest first.
+	powerCuts []fitness.Absence
+	// shortfalls are the readings of the voters whose memory is below the limit, but safe: see acceptShortfalls.
+	shortfalls []fitness.Reading
 
 	// findDestination sets these.
 	troubles        map[string][]fitness.Reading // voter → the readings that make it unfit, the worst first
@@ -115,15 +117,15 @@ func assess(in Inputs) *assessment {
 	for i := range in.Readings {
 		a.indexReading(applyRecord(&in.Readings[i], in.Policy))
 	}
-	a.outages = a.findOutages()
+	a.history = slices.SortedFunc(slices.Values(in.Operations), func(x, y Operation) int {
+		return cmp.Or(x.Ended.Compare(y.Ended), cmp.Compare(x.ID, y.ID))
+	})
+	a.outages, a.powerCuts = a.findOutages(), a.findPowerCuts()
 	for i := range in.View.Hosts {
 		if r := a.judgeAbsences(&in.View.Hosts[i]); r != nil {
 			all[i].own[slices.Index(fitness.HostSignals[:], fitness.Stability)] = r
 		}
 	}
-	a.history = slices.SortedFunc(slices.Values(in.Operations), func(x, y Operation) int {
-		return cmp.Or(x.Ended.Compare(y.Ended), cmp.Compare(x.ID, y.ID))
-	})
 	a.acceptShortfalls()
 	a.excuses = a.findExcused()
 	a.blame, a.now = a.findBlame(fitness.Whole), a.findBlame(0)

@@ -15,6 +15,12 @@ func (a *assessment) candidates() []string {
 	return only(slices.Clone(a.names), func(name string) bool { return a.hosts[name].Mark.IsEligible() && !a.listed[name] })
 }
 
+// mayBecomeEligible reports whether a host is eligible, or only lacks a mark.
+func (a *assessment) mayBecomeEligible(host string) bool {
+	mark := a.hosts[host].Mark
+	return mark.IsEligible() || !mark.IsManaged()
+}
+
 // vacancy is the place that a candidate would take.
 type vacancy struct {
 	out     string   // the voter that leaves, or "" if the fleet grows
@@ -122,9 +128,10 @@ func (a *assessment) checkNotSlowerThanOutgoing(host string, place vacancy) *Ref
 	return nil
 }
 
-// shortlistCandidates returns the best candidates that meet all needs except fitness. It bounds the search to
-// about 500 sets. Those of earlier decisions come first, then those that miss the fewest limits.
-func (s *search) shortlistCandidates() (pool []string) {
+// shortlist returns the best of the standbys that suit one of the leavers. It bounds the search to about 500
+// sets. Those of earlier decisions come first, then those that miss the fewest limits. For each unfit voter it
+// includes a standby that keeps the zones, if there is one.
+func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (pool []string) {
 	if len(s.leavers) == 0 {
 		return nil
 	}
@@ -133,19 +140,29 @@ func (s *search) shortlistCandidates() (pool []string) {
 	for pair := range s.standbys { // only these can be part of a destination with several new voters
 		paired[pair[0]] = len(s.blame.Hosts) > 1
 	}
-	for _, host := range without(s.candidates(), begun) {
+	for _, host := range without(standbys, begun) {
 		if !slices.ContainsFunc(s.leavers, func(out string) bool { return s.wasPlanned(out, host) }) {
 			missed := func(r fitness.Reading) bool { return recordOf(&r).Windows == 0 || limitsLikelyMissed(&r) > 0 }
 			misses[host] = 1 + count(s.evidence(host, place.beside), missed) + s.countLongAbsences(host)
 		}
 	}
-	ranked := each(s.candidates(), func(host string) fitness.Standing { return s.standingFor(host, place) })
+	ranked := each(standbys, func(host string) fitness.Standing { return s.standingFor(host, place) })
 	slices.SortFunc(ranked, func(x, y fitness.Standing) int {
 		return cmp.Or(misses[x.Host]-misses[y.Host], trueFirst(paired[x.Host], paired[y.Host]), s.compareStandings(x, y))
 	})
 	for _, c := range ranked {
-		suits := func(out string) bool { return s.checkNeedsExceptFitness(c.Host, vacancy{out: out}) == nil }
-		if len(pool) < max(3, 11-len(s.voters)) && slices.ContainsFunc(s.leavers, suits) {
+		if len(pool) < max(3, 11-len(s.voters)) && slices.ContainsFunc(s.leavers, func(out string) bool { return suits(c.Host, out) }) {
+			pool = append(pool, c.Host)
+		}
+	}
+	for _, out := range s.leavers {
+		keepsZones := func(in string) bool {
+			return s.zoneTolerance(append(without(s.voters, []string{out}), in)) >= s.zoneTolerance(s.voters) && suits(in, out)
+		}
+		if len(s.troubles[out]) == 0 || slices.ContainsFunc(pool, keepsZones) {
+			continue
+		}
+		if c := find(ranked, func(c fitness.Standing) bool { return keepsZones(c.Host) }); c != nil {
 			pool = append(pool, c.Host)
 		}
 	}

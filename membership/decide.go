@@ -78,7 +78,9 @@ func Decide(in Inputs) Decision {
 		d.Destination, d.WithBest = nil, nil // another change comes first, and the fleet will differ after it
 	}
 	d.conclude(refusals, in)
-	d.noteMissingMarks(in)
+	if a.troubles != nil && in.Open == nil && in.Request == nil {
+		a.noteMissedGain(&d)
+	}
 	if p := a.planReturnedCleanUp(); p != nil && !d.takesOut(p.Out) {
 		d.Warnings = append(d.Warnings, p.Why)
 	}

@@ -103,10 +103,8 @@ func (d Decision) String() string {
 		b.WriteString(": " + d.Plan.String())
 	case d.Step != nil:
 		b.WriteString(": " + d.Step.String())
-	case d.Kind == Steady && d.FitVoters < d.Voters:
-		b.WriteString(": no vote moves")
 	case d.Kind == Steady:
-		b.WriteString(": nothing needs doing")
+		b.WriteString(": " + d.SteadyText())
 	}
 	fmt.Fprintf(&b, "\n  %s, %d fit, can lose %d more; mode %s\n", formatVoters(d.Voters), d.FitVoters, d.Tolerance, d.Mode)
 	if d.Plan != nil {

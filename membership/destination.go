@@ -63,6 +63,8 @@ type search struct {
 	// leavers are the voters that may lose their vote, the first to go first.
 	leavers []string
 	pool    []string // the candidates that are tried
+	// zoneRepairWaits is set if a repair that keeps the zones only waits for longer records.
+	zoneRepairWaits bool
 }
 
 // newSearch finds the voters that may go and the candidates for their votes.
@@ -74,7 +76,7 @@ func (a *assessment) newSearch(p Placement) *search {
 	s.leavers = only(slices.Clone(a.voters), func(v string) bool {
 		return (len(a.troubles[v]) > 0 || s.mayLeaveForGain(v)) && a.checkMayLoseVote(v) == nil
 	})
-	s.pool = s.shortlistCandidates()
+	s.pool = s.shortlist(s.candidates(), func(in, out string) bool { return s.checkNeedsExceptFitness(in, vacancy{out: out}) == nil })
 	slices.SortFunc(s.leavers, s.compareOutgoing)
 	return s
 }
@@ -86,6 +88,19 @@ func (s *search) mayLeaveForGain(voter string) bool {
 
 func (s *search) keepsZoneTolerance(r *route) bool {
 	return s.zoneTolerance(r.voters) >= s.zoneTolerance(s.voters)
+}
+
+// mayGiveUpZone reports whether a route that gives up a zone is the only repair. A voter whose etcd may
+// stop waits for another repair only if that can begin within a whole window.
+func (s *search) mayGiveUpZone(r *route, routes []*route) bool {
+	m := r.swaps[0]
+	if !s.isDangerous(m.cured) {
+		return !s.zoneRepairWaits && !slices.ContainsFunc(routes, s.keepsZoneTolerance)
+	}
+	return !slices.ContainsFunc(routes, func(other *route) bool {
+		beginsSoon := other.unmetNeed == nil || other.unmetNeed.Code == NotHeld
+		return beginsSoon && s.keepsZoneTolerance(other) && slices.Contains(other.outs, m.Out)
+	})
 }
 
 // chooseRoute returns the best route under a placement, or nil if the present voters should stay.
@@ -115,7 +130,8 @@ func (s *search) canStopSearch(routes []*route, n int) bool {
 
 // pickBestRoute returns the best route, or nil if there is none. Earlier criteria outrank later ones.
 func (s *search) pickBestRoute(routes []*route) *route {
-	if len(routes) == 0 {
+	all := routes
+	if routes = only(slices.Clone(all), func(r *route) bool { return s.keepsZoneTolerance(r) || s.mayGiveUpZone(r, all) }); len(routes) == 0 {
 		return nil
 	}
 	keep := func(wanted func(*route) bool) {
@@ -123,9 +139,6 @@ func (s *search) pickBestRoute(routes []*route) *route {
 			routes = only(routes, wanted)
 		}
 	}
-	keep(func(r *route) bool {
-		return s.keepsZoneTolerance(r) || r.swaps[0].cured != nil && s.isDangerous(r.swaps[0].cured)
-	})
 	keep(func(r *route) bool { return r.unmetNeed == nil })
 	keep(func(r *route) bool { return slices.Equal(r.voters, s.begun) })
 	if s.best { // costs within a fifth count as equal, so that noise adds no swap to a route
@@ -170,8 +183,9 @@ func (s *search) findSwaps(r *route) bool {
 	}
 	var swaps []routeSwap
 	for _, in := range r.ins {
-		worthwhile, _ := s.findWorthwhileSwaps(r, in)
+		worthwhile, refusal := s.findWorthwhileSwaps(r, in)
 		if worthwhile == nil {
+			s.zoneRepairWaits = s.zoneRepairWaits || len(r.ins) == 1 && refusal.Code == NotHeld && s.keepsZoneTolerance(r)
 			return false
 		}
 		swaps = append(swaps, worthwhile...)
@@ -212,12 +226,12 @@ func (s *search) findWorthwhileSwaps(r *route, in string) (worthwhile []routeSwa
 
 // findSafeOrder returns swaps that lead from the given voters to the route's, or nil if there is no safe order.
 // Each set on the way must survive the loss of as many zones as the one before. Exception: a single
-// swap that replaces an unfit voter. Its plan warns.
+// swap that replaces an unfit voter (see mayGiveUpZone). Its plan warns.
 func (s *search) findSafeOrder(r *route, from []string, swaps []routeSwap, tried map[string]bool) []routeSwap {
 	for _, m := range swaps {
 		next := slices.Sorted(slices.Values(append(without(from, []string{m.Out}), m.In)))
 		key, first, last := strings.Join(next, " "), slices.Equal(from, s.voters), slices.Equal(next, r.voters)
-		safe := s.zoneTolerance(next) >= s.zoneTolerance(from) || first && last && m.endsLastingTrouble()
+		safe := s.zoneTolerance(next) >= s.zoneTolerance(from) || first && last && s.replacesUnfitVoter(m)
 		if tried[key] || !safe || first && !r.isGain && !m.endsLastingTrouble() {
 			continue
 		}

@@ -20,7 +20,7 @@ import (
 var faults = []struct{ name, lines string }{
 	{"slow", "rtt H * 300x300ms"},
 	{"slow-disk", "wal_fsync H 300x30ms"},
-	{"no-memory", "memory H 300x1GiB"},
+	{"no-memory", "memory H 300x500MiB"},
 	{"crashes", "stability H 300x1"},
 	{"probe-fails", "failing wal_fsync H input/output error"},
 	{"full-disk", "free H 0"},
@@ -189,7 +189,7 @@ func TestMoreTroubleGivesNoFewerRefusals(t *testing.T) {
 	for _, bad := range []string{"rtt h3 * 300x300ms", "wal_fsync h3 300x30ms"} {
 		for _, other := range []struct{ line, good, bad string }{
 			{"rtt h2 *", "20ms", "300ms"}, {"wal_fsync h2", "2ms", "30ms"}, {"backend_commit h2", "4ms", "40ms"},
-			{"memory h2", "6GiB", "1GiB"}, {"stability h2", "0", "1"},
+			{"memory h2", "6GiB", "500MiB"}, {"stability h2", "0", "1"},
 		} {
 			for _, voters := range []int{3, 5} {
 				for _, ago := range []int{0, 20, 120} {

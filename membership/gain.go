@@ -32,6 +32,8 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 	switch slow := s.checkNotSlowerThanOutgoing(m.In, m.place); {
 	case s.countLongAbsences(m.In) > s.countLongAbsences(m.Out) && !s.mayFail(m.Out):
 		return new(hold(NoCandidate, m.In, "its record has an absence of "+text.EstimateInWords(s.scaledHour())+" or more", clearRecordAdvice(m.In)))
+	case s.endsShortfall(m) && !s.isAsGood(m):
+		return new(hold(NoCandidate, m.In, "it has more memory, but is worse in links, disk or absences", next))
 	case r.isGain:
 	case slow != nil:
 		return slow

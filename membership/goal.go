@@ -16,7 +16,7 @@ type Goal struct {
 	Beside []string `json:"beside,omitempty"`
 	// Tolerated are the signals whose limit the new voter may miss.
 	Tolerated []fitness.Signal `json:"tolerated,omitempty"`
-	// Gain: the vote moves because writes get faster, not because its voter is unfit.
+	// Gain: the vote moves for faster writes or more memory, not because its voter is unfit.
 	Gain bool `json:"gain,omitempty"`
 	// Partial: slow voters remain after this swap.
 	Partial bool `json:"partial,omitempty"`

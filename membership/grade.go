@@ -10,7 +10,7 @@ import (
 )
 
 // minEtcdOnlyTime is how long a server stays stepped down. Each step restarts a voter, and this limits
-// it to four steps down and four up a day.
+// it to four steps down and four up a day. Exception: see delayedRepair.
 const minEtcdOnlyTime = 6 * time.Hour
 
 // oppositeGrade returns etcd-only for full, and full for etcd-only.
@@ -25,13 +25,22 @@ func oppositeGrade(g fitness.Grade) fitness.Grade {
 func (a *assessment) memory(host string) fitness.Reading { return *a.reading(host, fitness.Memory) }
 
 // memoryForStepUp returns the available memory that a host needs before its server steps up. As a full server
-// it must not be under pressure again. It must also meet the limit now, unless its shortfall was accepted.
+// it must not be under pressure again.
 func (a *assessment) memoryForStepUp(host string) fitness.Figure {
-	need := a.leastMemory(host) + fitness.Figure(a.in.Policy.RegradeHeadroom)
-	if a.wasShortfallAccepted(host) {
-		return need
+	return a.leastMemory(host) + fitness.Figure(a.in.Policy.RegradeHeadroom)
+}
+
+// delayedRepair describes the swap of an unfit voter that waits until a host is a full server again, or returns "".
+// Such a host steps up as soon as it has the memory.
+func (a *assessment) delayedRepair(host string) string {
+	if a.route == nil || a.in.Request != nil {
+		return ""
 	}
-	return max(need, a.memory(host).Limit.Voter)
+	m := a.route.swaps[0]
+	if !a.replacesUnfitVoter(m) || m.Out == host && a.checkTwoFullServers(change{kind: Swap, leaves: a.in.View.voterOn(host)}) == nil {
+		return ""
+	}
+	return fmt.Sprintf("the swap %s waits until %s is full, and %s is unfit: %s", m.Exchange, host, m.Out, describeReadings(a.violations(m.Out), 3))
 }
 
 // lastRegrade returns the operation that gave a host its grade, or nil if none is known or somebody
@@ -70,7 +79,11 @@ func guardGrades(a *assessment, c change) []Refusal {
 	var out []Refusal
 	for _, v := range a.voters {
 		if a.hosts[v].isSteppedDown() {
-			out = append(out, a.etcdOnlyRefusal(v))
+			r := a.etcdOnlyRefusal(v)
+			if repair := a.delayedRepair(v); repair != "" {
+				r.Detail += "; " + repair
+			}
+			out = append(out, r)
 		}
 		if r := a.hosts[v].checkNodeReady(); r != nil {
 			out = append(out, *r)
@@ -92,8 +105,11 @@ func (a *assessment) checkTwoFullServers(c change) (out []Refusal) {
 	}
 	for _, v := range others {
 		if h := a.hosts[v]; h.Grade() == fitness.EtcdOnly && !h.isSteppedDown() {
-			out = append(out, owner(GradeNotFull, v, "K3s's own settings make it etcd-only, and a swap of "+c.leaves.Host+" needs two full servers",
-				advice.Run("suffrage regrade %s full", c.leaves.Host)))
+			detail := "K3s's own settings make it etcd-only, and a swap of " + c.leaves.Host + " needs two full servers"
+			if bad := a.violations(c.leaves.Host); len(bad) > 0 {
+				detail += "; " + c.leaves.Host + " is unfit: " + describeReadings(bad, 3)
+			}
+			out = append(out, owner(GradeNotFull, v, detail, advice.Run("suffrage regrade %s full", c.leaves.Host)))
 		}
 	}
 	return out
@@ -127,13 +143,20 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	if r.Band != fitness.Unknown {
 		now = r.Figure.Text("B") + " are"
 	}
+	after, urgent := " after "+formatTime(op.Ended.Add(minEtcdOnlyTime))+",", a.delayedRepair(host) != ""
+	if urgent {
+		after = ""
+	}
 	refusal := hold(GradeNotFull, host,
-		fmt.Sprintf("it is etcd-only since %s because memory was short; it becomes full again after %s, when %s have been available for %s; %s available now",
-			formatTime(op.Ended), formatTime(op.Ended.Add(minEtcdOnlyTime)), need.Text("B"), a.in.Policy.holdTime(), now),
+		fmt.Sprintf("it is etcd-only since %s because memory was short; it becomes full again%s when %s have been available for %s; %s available now",
+			formatTime(op.Ended), after, need.Text("B"), a.in.Policy.holdTime(), now),
 		advice.Textf("%s%s%s", wait, up, a.orSwapAdvice(host)))
 	refusal.Figures = []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}
-	if r.Whole() && r.Figure < need && a.in.Now.After(op.Ended.Add(minEtcdOnlyTime)) { // waiting has not helped
+	switch { // waiting does not help
+	case r.Whole() && r.Figure < need && (urgent || a.in.Now.After(op.Ended.Add(minEtcdOnlyTime))):
 		refusal.leaveToOwner(advice.Textf("free some memory on %s, or: %s%s", host, up, a.orSwapAdvice(host)))
+	case urgent && a.isExemptFromRegrade(host):
+		return owner(GradeNotFull, host, "it is etcd-only since "+formatTime(op.Ended)+", and Suffrage cannot make it full by itself now", up)
 	}
 	return refusal
 }

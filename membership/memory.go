@@ -8,8 +8,8 @@ import (
 )
 
 // The memory limit asks for room for a database as large as its quota. A host with 4 GB misses it as a K3s
-// server, although it runs well. So a host may get a vote with less, and that shortfall is accepted: it is no
-// reason for a swap or a step down later.
+// server, although it runs well. So a voter with less counts as fit while its memory is safe. Its vote moves only
+// to a host that is as good in all else, and not at all if it got the vote with that shortfall.
 
 // A K3s server with etcd takes 1606 MiB and an agent 275 (docs.k3s.io/reference/resource-profiling).
 // etcd alone takes little more than its database.
@@ -74,22 +74,67 @@ func (a *assessment) wasShortfallAccepted(voter string) bool {
 	return false
 }
 
-// acceptShortfalls replaces the memory readings of the voters whose shortfall was accepted. All later
-// judgements then see them as fit while their memory is safe.
+// acceptShortfalls replaces the memory readings of the voters that miss the limit. All later judgements then
+// see them as fit while their memory is safe.
 func (a *assessment) acceptShortfalls() {
 	for _, v := range a.voters {
 		r := a.memory(v)
 		switch {
-		case r.Band != fitness.Over || !a.wasShortfallAccepted(v) || a.isUnderPressure(v):
+		case r.Band != fitness.Over || a.isUnderPressure(v):
 			continue
 		case r.Figure >= a.leastMemory(v):
+			a.shortfalls = append(a.shortfalls, r)
 			r.Band = fitness.Under
-			a.shortfalls = append(a.shortfalls, v)
-		default: // the pressure is new
-			r.Held = min(r.Held, fitness.WindowSize)
+		case r.Whole(): // the pressure is new
+			r.Held = fitness.WindowSize
 		}
 		a.readingsOf(v).own[slices.Index(fitness.HostSignals[:], fitness.Memory)] = &r
 	}
+}
+
+// chooseRouteToMoreMemory returns a route that ends safe shortfalls, or nil. Nothing waits for it: real trouble
+// comes first, and a candidate that is not ready causes no refusal.
+func (a *assessment) chooseRouteToMoreMemory() *route {
+	if len(a.shortfalls) == 0 || slices.ContainsFunc(a.voters, func(v string) bool { return len(a.troubles[v]) > 0 }) {
+		return nil
+	}
+	short := *a
+	short.troubles = map[string][]fitness.Reading{}
+	for _, r := range a.shortfalls {
+		if !a.wasShortfallAccepted(r.Host) && !a.isWitness(r.Host) {
+			short.troubles[r.Host] = []fitness.Reading{r}
+		}
+	}
+	if r := short.chooseRoute(PlaceByLimits); r != nil && r.unmetNeed == nil {
+		return r
+	}
+	return nil
+}
+
+// endsShortfall reports whether a swap only ends a shortfall of memory that is safe.
+func (a *assessment) endsShortfall(m routeSwap) bool {
+	return m.cured != nil && m.cured.Signal == fitness.Memory && a.memory(m.Out).Band == fitness.Under
+}
+
+// isAsGood reports whether a swap's candidate is no worse than its voter in links, kind of link, disk and
+// absences. A shorter record may hide absences, so the candidate's must span a day, or about as much as the voter's.
+func (a *assessment) isAsGood(m routeSwap) bool {
+	slower := func(r fitness.Reading) bool {
+		if !slices.Contains(latencySignals, r.Signal) {
+			return false
+		}
+		its := a.counterpart(&r, m.In)
+		return isSlower(expectedTime(its), expectedTime(&r)) || isMuchFaster(recordOf(&r).Tail, recordOf(its).Tail)
+	}
+	link := func(host string) fitness.Standing {
+		s := a.standingFor(host, a.vacancyOf(m.Out))
+		return fitness.Standing{Link: s.Link, Relayed: s.Relayed}
+	}
+	is, was := a.ownAbsences(m.In), a.ownAbsences(m.Out)
+	day := fitness.DayWindows * a.in.Policy.Window()
+	return !slices.ContainsFunc(a.evidence(m.Out, a.voters), slower) && a.compareStandings(link(m.In), link(m.Out)) <= 0 &&
+		len(is) <= len(was) && sum(is, absenceLength) <= sum(was, absenceLength) &&
+		a.recordLength(m.In) >= min(day, a.recordLength(m.Out)/10*9)
 }
 
 // acceptedShortfallFigures returns what an operation stores about missing memory. It accepts that of its new
@@ -113,6 +158,9 @@ func (a *assessment) acceptedShortfallNotes() []string {
 	if len(a.shortfalls) == 0 {
 		return nil
 	}
-	return []string{"memory is below the limit but safe on " + strings.Join(a.shortfalls, ", ") +
-		", which is no reason to move a vote; for a wider margin, add memory or run less there"}
+	note := "memory is below the limit but safe on " + strings.Join(each(a.shortfalls, func(r fitness.Reading) string { return r.Host }), ", ")
+	if a.in.Open == nil && (a.route == nil || !a.endsShortfall(a.route.swaps[0])) {
+		note += ", which is no reason to move a vote"
+	}
+	return []string{note + "; for a wider margin, add memory or run less there"}
 }

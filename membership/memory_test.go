@@ -28,6 +28,13 @@ func smallVoter(t *testing.T) *fleet {
 	return f
 }
 
+// SmallVotersAndALaptop is a fleet whose voters miss the memory limit, beside a distant standby that meets it.
+func SmallVotersAndALaptop(t *testing.T) Inputs {
+	f := newFleet(3, 1)
+	f.mustApply(t, "grades 1.5GiB; delays 0.2ms 0.2ms 0.2ms 30ms; link h4 wifi; ram 3815MiB 1517MiB h1 h2 h3; days")
+	return f.inputs()
+}
+
 // mustApply applies script lines that semicolons separate.
 func (f *fleet) mustApply(t *testing.T, lines string) {
 	t.Helper()

@@ -47,15 +47,19 @@ func BestAdvice(mode string) advice.Command {
 }
 
 // SteadyText puts a steady decision into words. It says "nothing needs doing" only if all voters
-// are fit, the leader stays, and the placement "best" would gain nothing.
+// are fit, the leader stays, and no other voters would make writes clearly faster.
 func (d Decision) SteadyText() string {
 	switch {
 	case d.WithBest != nil && d.WithBest.Gain() != "":
 		return "no vote moves, but --placement best would make writes faster"
 	case d.WithBest != nil:
 		return "no vote moves, but --placement best would choose better voters"
+	case d.hasNote(GainBlocked):
+		return "no vote moves, because the way to faster voters is blocked"
 	case d.NeedsMarks():
 		return "no vote moves, because hosts have no mark"
+	case d.hasNote(RecordsShort):
+		return "no vote moves yet, because the records are too short"
 	}
 	if d.FitVoters < d.Voters || len(d.Shared) > 0 || d.Leadership != nil && d.Leadership.Move != nil {
 		return "no vote moves"

@@ -36,14 +36,21 @@ func (f *fleet) applyPlacement(w []string) error {
 				f.records[k] = fmt.Sprint(fitness.RecordSize, "x", value)
 			}
 		}
+	case "recorded-for": // recorded-for WINDOWS HOST...: as days, for the signals of these hosts
+		for k, runs := range f.series {
+			_, value, _ := strings.Cut(strings.Fields(runs)[0], "x")
+			if k.signal.Spec().Recorded() && (slices.Contains(w[2:], k.host) || slices.Contains(w[2:], k.peer)) {
+				f.records[k] = w[1] + "x" + value
+			}
+		}
 	case "record": // record SIGNAL HOST RUNS: of windows; for rtt with all peers
 		for k := range f.series {
 			if k.signal == fitness.Signal(w[1]) && (k.host == w[2] || k.peer == w[2]) {
 				f.records[k] = strings.Join(w[3:], " ")
 			}
 		}
-	case "absent", "unready": // absent HOST FOR AGO...
-		h, cause := f.host(w[1]), map[string]fitness.Cause{"absent": fitness.Stalled, "unready": fitness.NotReady}[w[0]]
+	case "absent", "unready", "restarted": // absent HOST FOR AGO...
+		h, cause := f.host(w[1]), map[string]fitness.Cause{"absent": fitness.Stalled, "unready": fitness.NotReady, "restarted": fitness.Restarted}[w[0]]
 		for _, ago := range w[3:] {
 			to := f.in.Now.Add(-span(ago))
 			h.Absences = append(h.Absences, fitness.Absence{From: to.Add(-span(w[2])), To: to, Cause: cause})

@@ -45,15 +45,18 @@ func (a *assessment) dueRegrades() []*Plan {
 			continue
 		}
 		op := a.lastRegrade(v)
-		rested := op != nil && op.By == ByController && !a.in.Now.Before(op.Ended.Add(minEtcdOnlyTime))
+		mayStepUp := s.Grade == fitness.EtcdOnly && s.Stepped && op != nil && op.By == ByController && a.hasMemoryForStepUp(v)
 		switch {
 		case s.Grade == fitness.Full && a.shouldStepDown(v):
 			why := fmt.Sprintf("%s is unfit: %s; as etcd-only it needs less and keeps its vote", v, describeReadings([]fitness.Reading{r}, 1))
 			down = append(down, a.newRegradePlan(v, fitness.EtcdOnly, why, figuresOf([]fitness.Reading{r})))
-		case s.Grade == fitness.EtcdOnly && s.Stepped && rested && a.hasMemoryForStepUp(v):
+		case mayStepUp && (!a.in.Now.Before(op.Ended.Add(minEtcdOnlyTime)) || a.delayedRepair(v) != ""):
 			need := a.memoryForStepUp(v)
 			why := fmt.Sprintf("%s is etcd-only since %s, and now has enough memory to be full: %s available, needs %s",
 				v, formatTime(op.Ended), r.Figure.Text("B"), need.Text("B"))
+			if repair := a.delayedRepair(v); repair != "" {
+				why += "; " + repair
+			}
 			up = append(up, a.newRegradePlan(v, fitness.Full, why,
 				[]Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}))
 		}

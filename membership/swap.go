@@ -25,7 +25,7 @@ func (a *assessment) findDestination() {
 	if op := a.in.Open; op != nil {
 		g = op.goal()
 		g.Beside = append(g.Beside, op.In)
-	} else if a.route = a.chooseRoute(a.in.Policy.Placement); a.route != nil {
+	} else if a.route = cmp.Or(a.chooseRoute(a.in.Policy.Placement), a.chooseRouteToMoreMemory()); a.route != nil {
 		g = Goal{Voters: a.route.voters, Beside: a.route.core}
 	}
 	a.shared = a.findSharedSignals()
@@ -122,8 +122,13 @@ func (s *search) explainNoCandidate(out string) []Refusal {
 	}
 	fit, lacks := s.rankCandidates(place)
 	for _, in := range fit[:min(len(fit), maxRanked)] { // their swaps are not worthwhile
-		_, r := s.findWorthwhileSwaps(s.outlineRoute([]string{out}, []string{in.Host}), in.Host)
+		to := s.outlineRoute([]string{out}, []string{in.Host})
+		swaps, r := s.findWorthwhileSwaps(to, in.Host)
 		later := hold(NotHeld, in.Host, "it would end only trouble that is too recent", "wait until that has lasted for "+s.in.Policy.holdTime())
+		if slices.ContainsFunc(swaps, routeSwap.endsLastingTrouble) && !s.keepsZoneTolerance(to) {
+			later = hold(NotHeld, in.Host, "the voters would survive the loss of fewer zones",
+				advice.Textf("wait for a standby in another zone; to swap now: %s", advice.Run("suffrage swap %s %s", out, in.Host)))
+		}
 		lacks = append(lacks, place.nameInRefusal(*cmp.Or(r, &later)))
 	}
 	return lacks

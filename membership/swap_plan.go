@@ -15,7 +15,12 @@ func (a *assessment) planFirstSwap(r *route) *Plan {
 	m := r.swaps[0]
 	var why []advice.Text
 	var figures []Datum
-	if m.endsLastingTrouble() {
+	switch {
+	case a.endsShortfall(m):
+		why = []advice.Text{advice.Textf("%s has %s of memory available, which is safe but below the limit of %s, and %s is no worse in links, disk and absences",
+			m.Out, m.cured.Figure.Text("B"), m.cured.Limit.Voter.Text("B"), m.In)}
+		figures = figuresOf([]fitness.Reading{*m.cured})
+	case m.endsLastingTrouble():
 		bad := a.violations(m.Out)
 		why, figures = []advice.Text{advice.From(m.Out + " is unfit: " + describeReadings(bad, 3))}, figuresOf(bad)
 		switch by := a.blameOf(m.Out).By; {
@@ -24,10 +29,11 @@ func (a *assessment) planFirstSwap(r *route) *Plan {
 		case by == "order" && len(r.swaps) == 1:
 			why = append(why, advice.From("either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown"))
 		}
-	} else {
+	default:
 		why, figures = a.explainGain(r)
 	}
 	why = append(why, a.describeNewcomer(m.standing, m.place))
+	why = append(why, a.describePowerCuts(slices.Concat(r.outs, r.ins))...)
 	ranked, _ := a.rankCandidates(m.place)
 	ranked = only(ranked, func(s fitness.Standing) bool { return !slices.Contains(m.place.beside, s.Host) }) // they get other votes
 	p := &Plan{Out: m.Out, In: m.In, OutMember: a.member[m.Out], Figures: figures,
@@ -37,8 +43,13 @@ func (a *assessment) planFirstSwap(r *route) *Plan {
 
 // goalOf returns what an operation has to store about its swap's route.
 func (a *assessment) goalOf(r *route, m routeSwap) *Goal {
-	return &Goal{Voters: r.finalVoters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !m.endsLastingTrouble(),
+	return &Goal{Voters: r.finalVoters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !a.replacesUnfitVoter(m),
 		Partial: len(r.swaps) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest}
+}
+
+// replacesUnfitVoter reports whether a swap ends trouble that has made its voter unfit for a whole window.
+func (a *assessment) replacesUnfitVoter(m routeSwap) bool {
+	return m.endsLastingTrouble() && !a.endsShortfall(m)
 }
 
 // explainGain returns the reasons and figures for a swap that is planned because it makes writes faster.
@@ -84,13 +95,8 @@ func (a *assessment) describeDestinations() (chosen, withBest *Destination) {
 	if op := a.in.Open; op != nil {
 		return a.destinationOfOpenSwap(*op), nil
 	}
-	// The other hosts remember their links to a voter that sleeps. Without that, nothing is known of it.
-	unknown := func(v string) bool {
-		recorded := func(peer string) bool { return a.pairReading(peer, v).Record != nil }
-		return a.isVoterSilent(v) && (a.in.isInMaintenance(v) || !slices.ContainsFunc(a.voters, recorded))
-	}
-	if len(a.voters) < 3 || len(a.voters) != a.in.Policy.Target || slices.ContainsFunc(a.voters, unknown) {
-		return nil, nil // no vote moves by itself
+	if !a.mayHaveDestination() {
+		return nil, nil
 	}
 	describe := func(r *route) *Destination {
 		return a.newDestination(a.voters, r.voters, each(r.swaps, func(m routeSwap) Exchange { return m.Exchange }))
@@ -104,6 +110,16 @@ func (a *assessment) describeDestinations() (chosen, withBest *Destination) {
 		}
 	}
 	return chosen, withBest
+}
+
+// mayHaveDestination reports whether a vote can move by itself, and enough is known of the voters to say where.
+func (a *assessment) mayHaveDestination() bool {
+	// The other hosts remember their links to a voter that sleeps. Without that, nothing is known of it.
+	unknown := func(v string) bool {
+		recorded := func(peer string) bool { return a.pairReading(peer, v).Record != nil }
+		return a.isVoterSilent(v) && (a.in.isInMaintenance(v) || !slices.ContainsFunc(a.voters, recorded))
+	}
+	return a.in.Policy.Distro().MovesVotes && len(a.voters) >= 3 && len(a.voters) == a.in.Policy.Target && !slices.ContainsFunc(a.voters, unknown)
 }
 
 // keepAwakeAdvice tells the owner which hosts to keep awake, if a silent voter prevents better voters.

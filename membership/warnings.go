@@ -16,11 +16,15 @@ const (
 	MemoryAccepted NoteCode = "memory-accepted"
 	// MarksMissing: writes would be faster if more hosts had marks.
 	MarksMissing NoteCode = "marks-missing"
+	// GainBlocked: writes would be faster with other voters, but a host lacks something.
+	GainBlocked NoteCode = "gain-blocked"
+	// RecordsShort: writes may be faster with other voters, but the records are too short to tell.
+	RecordsShort NoteCode = "records-short"
 )
 
 // Note is a warning as a value.
 type Note struct {
-	// Code is "limit-shared", "memory-accepted" or "marks-missing"; absent for other warnings.
+	// Code is "limit-shared", "memory-accepted", "marks-missing", "gain-blocked" or "records-short"; absent for other warnings.
 	Code NoteCode `json:"code,omitempty"`
 	// Advice is the warning in parts, with each command as a value.
 	Advice advice.Text `json:"advice"`
@@ -36,6 +40,11 @@ func (d *Decision) addWarnings(code NoteCode, warnings ...advice.Text) {
 	}
 }
 
+// hasNote reports whether one of the Notes has a code.
+func (d Decision) hasNote(code NoteCode) bool {
+	return slices.ContainsFunc(d.Notes, func(n Note) bool { return n.Code == code })
+}
+
 // NoteOf returns one of the Warnings as a value.
 func (d Decision) NoteOf(warning string) Note {
 	if n := find(d.Notes, func(n Note) bool { return n.Advice.Plain() == warning }); n != nil {
@@ -44,8 +53,8 @@ func (d Decision) NoteOf(warning string) Note {
 	return Note{Advice: advice.From(warning)}
 }
 
-// SharedNotes are the warnings about Shared signals, accepted memory and missing marks. They explain why
-// voters that miss a limit stay, so views show them beside the decision.
+// SharedNotes are the warnings about Shared signals, accepted memory and gains out of reach. They explain why
+// the voters stay, so views show them beside the decision.
 func (d Decision) SharedNotes() []string { return only(slices.Clone(d.Warnings), d.isSharedNote) }
 
 // OtherWarnings are the warnings without the SharedNotes.

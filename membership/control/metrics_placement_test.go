@@ -85,6 +85,24 @@ func TestAlertMetricsIgnoreSharedAndShortTrouble(t *testing.T) {
 	}
 }
 
+// Three servers with 4 GB miss the limit for memory beside a standby that meets it. No operation gave them their votes.
+func TestSafeMemoryRaisesNoAlert(t *testing.T) {
+	for available, unfit := range map[fitness.Figure]float64{1500 << 20: 0, 200 << 20: 1} {
+		in := membership.Inputs{Policy: membership.Policy{Limits: fitness.DefaultLimits()}}
+		for _, h := range []string{"h1", "h2", "h3", "h4"} {
+			r := fitness.Reading{Host: h, Signal: fitness.Memory, Band: fitness.Under, Held: fitness.Whole, Figure: 3 << 30,
+				Limit: in.Policy.Limits.For(fitness.Memory, 4<<30)}
+			if h != "h4" {
+				r.Band, r.Figure = fitness.Over, available
+				in.View.Members = append(in.View.Members, membership.Member{ID: h, Host: h, Responding: true})
+			}
+			in.Readings = append(in.Readings, r)
+			in.View.Hosts = append(in.View.Hosts, membership.Host{Name: h, Reachable: true, Facts: fitness.Facts{MemoryTotal: 4 << 30}})
+		}
+		wantSeries(t, values(t, page(in, membership.Decide(in))), map[string]float64{`voter_unfit{host=h1}`: unfit, `lasting_tolerance`: 1 - unfit})
+	}
+}
+
 func TestNarrowMissOfANewDiskRaisesNoAlert(t *testing.T) {
 	for _, c := range []struct {
 		p99    fitness.Figure

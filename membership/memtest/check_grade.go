@@ -121,14 +121,18 @@ func (k *checker) checkRegradeOutcome(op membership.Operation) {
 }
 
 // isRegradeDue reports whether the controller may begin this regrade by itself. A step up must come hours after
-// its own step down.
+// its own step down. Exception: another voter is unfit, or was within the last window, and its swap would wait.
 func (k *checker) isRegradeDue(op membership.Operation) bool {
 	if op.To == fitness.EtcdOnly {
 		return true
 	}
+	urgent := slices.ContainsFunc(k.c.Voters(), func(m *Member) bool {
+		h, lately := k.c.Host(m.Host), k.c.Now.Add(-k.c.Policy.Window())
+		return m.Host != op.Regrade && (h.Bad || h.isShortOfMemory() || h.BadSince.After(lately) || h.PressedAt.After(lately))
+	})
 	for _, was := range k.c.History {
 		if was.Regrade == op.Regrade && was.To == fitness.EtcdOnly && was.By == membership.ByController && was.Outcome == membership.Completed &&
-			k.c.Now.Sub(was.Ended) > 6*time.Hour-30*time.Minute { // clocks differ
+			(urgent || k.c.Now.Sub(was.Ended) > 6*time.Hour-30*time.Minute) { // clocks differ
 			return true
 		}
 	}

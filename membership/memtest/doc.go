@@ -50,7 +50,7 @@
 //	    before a swap; none outlives its member
 //
 // A regrade keeps the members, and ends with the right grade and a kubelet (checkRegradeOutcome).
-// An automatic step up comes hours after the step down (isRegradeDue).
+// An automatic step up comes hours after the step down, unless another voter's swap waits for it (isRegradeDue).
 //
 // The model does not verify snapshots (10) or create clusters (16). The packages that do so
 // have their own tests.

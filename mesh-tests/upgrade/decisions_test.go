@@ -18,8 +18,8 @@ import (
 
 // mended has the decisions of the releases that were wrong. A failing test begins each
 // of them with "SITUATION → ANSWER": the situation of the released tree, as FILE:LINE or as
-// "simulated: WHAT WAS DECIDED", and what is decided now. The pattern is looked for in that
-// text. An entry that no longer changes anything fails the test: delete it.
+// "simulated: WHAT WAS DECIDED", and what is decided now, with the codes of its notes in brackets. The pattern
+// is looked for in that text. An entry that no longer changes anything fails the test: delete it.
 //
 // An entry holds for one release, because line numbers differ between them. If several releases
 // were wrong, add an entry for each.
@@ -60,6 +60,13 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{first, `/k3s\.txt:113 →`, "an undo went on while the order to start the new server could still take effect"},
 	{second, `/k3s\.txt:113 →`, "an undo went on while the order to start the new server could still take effect"},
 	{third, `/k3s\.txt:124 →`, "an undo went on while the order to start the new server could still take effect"},
+	{first, `\[memory-accepted\]`, "a voter was unfit although its memory was safe"},
+	{second, `\[memory-accepted\]`, "a voter was unfit although its memory was safe"},
+	{third, `\[memory-accepted\]`, "a voter was unfit although its memory was safe"},
+	{fourth, `\[memory-accepted\]`, "a voter was unfit although its memory was safe"},
+	{third, `/destination\.txt:221 →`, "a voter's first dip below safe memory counted as lasting, because it had long missed the limit"},
+	{fourth, `/destination\.txt:221 →`, "a voter's first dip below safe memory counted as lasting, because it had long missed the limit"},
+	{fourth, `/regrade\.txt:569 →`, "the swap of an unfit voter waited for hours for a server that could step up"},
 }
 
 // texts may be worded better at any time. Figures and reasons only explain an answer.
@@ -82,7 +89,13 @@ func (c *comparison) add(name string, was any, now membership.Decision) {
 	if len(changes) == 0 {
 		return
 	}
-	c.differs(name+" → "+now.Key(), fmt.Sprintf("%s\nnow: %s", strings.Join(changes, "\n"), now))
+	title := name + " → " + now.Key()
+	for _, n := range now.Notes {
+		if n.Code != "" {
+			title += " [" + string(n.Code) + "]"
+		}
+	}
+	c.differs(title, fmt.Sprintf("%s\nnow: %s", strings.Join(changes, "\n"), now))
 }
 
 // differs fails the test, unless the table mended has a reason.

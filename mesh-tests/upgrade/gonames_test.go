@@ -23,6 +23,8 @@ var newGoNames = map[string]string{
 	"snapshots.Keeper.Due":       "the agent's first backup does not wait for the schedule, and the guards still see it",
 	"fitness.Facts.DiskInMemory": "a key of the agents' reports, which other controllers read",
 	"fitness.Facts.DiskProblem":  "a key of the agents' reports, which other controllers read",
+	"membership.GainBlocked":     "programs that show a decision tell its notes apart by their codes",
+	"membership.RecordsShort":    "programs that show a decision tell its notes apart by their codes",
 }
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is
