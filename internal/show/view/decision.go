@@ -14,13 +14,20 @@ import (
 	"suffrage/membership"
 )
 
-// PrintDecision writes a decision with its steps and candidates.
+// PrintDecision writes a decision with its steps, candidates and warnings.
 func PrintDecision(w io.Writer, d membership.Decision, now time.Time) {
 	PrintHeadline(w, d, now)
 	printLeadership(w, d, now)
-	if d.Plan == nil {
-		return
+	if d.Plan != nil {
+		printPlan(w, d)
 	}
+	for _, t := range groupWarnings(d, d.OtherWarnings()) {
+		fmt.Fprintf(w, "\n%s\n", wrapGroup(w, "warning: "+t))
+	}
+}
+
+// printPlan writes the steps and candidates of a decision that has a plan.
+func printPlan(w io.Writer, d membership.Decision) {
 	fmt.Fprintf(w, "\nsteps (%s: none is taken):\n", d.Mode)
 	printStepsAndNotes(w, d.Plan)
 	switch {
@@ -92,21 +99,30 @@ func printLeadership(w io.Writer, d membership.Decision, now time.Time) {
 }
 
 func printWarnings(w io.Writer, d membership.Decision) {
-	var hosts []string
-	for _, v := range d.Verdicts {
-		hosts = append(hosts, v.Host)
-	}
-	for _, t := range groupByHost(renderWarnings(d, d.OtherWarnings()), hosts) {
+	for _, t := range groupWarnings(d, d.OtherWarnings()) {
 		fmt.Fprintf(w, "\nwarning: %s\n", t)
 	}
 }
 
-// renderWarnings returns some of a decision's warnings with the reader's commands.
-func renderWarnings(d membership.Decision, warnings []string) (rendered []string) {
+// groupWarnings returns some of a decision's warnings with the reader's commands, grouped by host.
+func groupWarnings(d membership.Decision, warnings []string) []string {
+	var hosts, rendered []string
+	for _, v := range d.Verdicts {
+		hosts = append(hosts, v.Host)
+	}
 	for _, warning := range warnings {
 		rendered = append(rendered, d.NoteOf(warning).Advice.String())
 	}
-	return rendered
+	return groupByHost(rendered, hosts)
+}
+
+// wrapGroup wraps a result of groupWarnings. The other hosts keep their own line.
+func wrapGroup(w io.Writer, group string) string {
+	first, others, found := strings.Cut(group, "\n")
+	if !found {
+		return wrapOn(w, first, "")
+	}
+	return wrapOn(w, first, "") + "\n" + wrapOn(w, others, "  ")
 }
 
 var hostWord = regexp.MustCompile(`[A-Za-z0-9]+(?:[.-][A-Za-z0-9]+)*`)

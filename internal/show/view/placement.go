@@ -14,8 +14,8 @@ import (
 // printPlacement shows the limits that no move would meet, and where the swaps lead. If the
 // placement "best" would gain more, it shows the outcome of both placements.
 func printPlacement(w io.Writer, d membership.Decision) {
-	for _, note := range renderWarnings(d, d.SharedNotes()) {
-		fmt.Fprintln(w, wrapOn(w, note, ""))
+	for _, note := range groupWarnings(d, d.SharedNotes()) {
+		fmt.Fprintln(w, wrapGroup(w, note))
 	}
 	switch {
 	case d.WithBest != nil:
@@ -27,7 +27,8 @@ func printPlacement(w io.Writer, d membership.Decision) {
 
 // showsGain reports whether printPlacement gives a time for a write.
 func showsGain(d membership.Decision) bool {
-	return d.NeedsMarks() || d.WithBest != nil && d.WithBest.Gain() != "" || d.Destination != nil && d.Destination.Gain() != ""
+	blocked := slices.ContainsFunc(d.Notes, func(n membership.Note) bool { return n.Code == membership.GainBlocked })
+	return blocked || d.NeedsMarks() || d.WithBest != nil && d.WithBest.Gain() != "" || d.Destination != nil && d.Destination.Gain() != ""
 }
 
 // printOutcomes shows both placements, and the command for "best". The decision must have WithBest.

@@ -81,3 +81,25 @@ func TestUnfitVotersWithoutMarks(t *testing.T) {
 	PrintHeadline(&out, membership.Decide(in), in.Now)
 	wantTexts(t, "status", &out, "many-unfit", "with marks", "suffrage host eligible h1 h2 h3 h4 h5 h6")
 }
+
+func TestBlockedStandbysAreNamedOnce(t *testing.T) {
+	in := pagetest.Laptops.Look(time.Now()).Inputs
+	for i := 3; i < 6; i++ {
+		in.View.Hosts[i].Facts.DiskFree = 1 << 20
+	}
+	var out bytes.Buffer
+	PrintDecision(&out, membership.Decide(in), in.Now)
+	checkFits(t, out.String(), 12)
+	wantTexts(t, "plan", &out, "steady: no vote moves, because the way to faster voters is blocked",
+		"with --placement best, h4 h5 h6 would be faster voters: a write would take 8.60 ms instead of 481 ms",
+		"h4 cannot get a vote: its disk has 1 MiB free", "suffrage qualify h4 The same holds for h5, h6.")
+}
+
+func TestDecisionShowsItsWarnings(t *testing.T) {
+	for _, d := range []membership.Decision{{Kind: membership.Steady}, {Kind: membership.Planned, Plan: &membership.Plan{Out: "h3", In: "h4"}}} {
+		d.Warnings = []string{"losing zone attic would lose the quorum"}
+		var out bytes.Buffer
+		PrintDecision(&out, d, time.Now())
+		wantTexts(t, string(d.Kind), &out, "warning: "+d.Warnings[0])
+	}
+}

@@ -38,5 +38,4 @@ func PrintPlanPage(w io.Writer, l fleet.State, now time.Time) {
 	PrintPause(w, l.Inputs.Policy.Paused, now)
 	Status{Request: l.Inputs.Request}.printRequest(w, now)
 	PrintDecision(w, l.Decision, now)
-	printWarnings(w, l.Decision)
 }
