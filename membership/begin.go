@@ -29,7 +29,7 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 	}
 	op.Figures = append(slices.Clip(op.Figures), append(a.acceptedShortfallFigures(p), a.regrowFigures(p)...)...)
 	if q := in.Request; q != nil && q.Permitted {
-		op.Figures = append(slices.Clone(op.Figures), Datum{Name: permittedFigure, Value: 1, Unit: "1"})
+		op.permit()
 	}
 	if !p.Change().Gives() {
 		op.InPeer = ""

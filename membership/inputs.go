@@ -156,9 +156,14 @@ type Policy struct {
 	// Maintenance is when hosts that need a reboot get one; absent if only the owner reboots them.
 	Maintenance string `json:"maintenance,omitempty"`
 	// Stop is the operation that the owner ended.
-	Stop   *Stop          `json:"stop,omitempty"`
+	Stop *Stop `json:"stop,omitempty"`
+	// Undo is the operation that the owner wants undone.
+	Undo   *Stop          `json:"undo,omitempty"`
 	Limits fitness.Limits `json:"limits"`
 }
+
+// isPaused reports whether the owner has paused Suffrage.
+func (p Policy) isPaused() bool { return p.Paused != nil && p.Paused.Value }
 
 // Window is the time that one window of samples takes.
 func (p Policy) Window() time.Duration { return fitness.WindowSize * p.Period.Std() }

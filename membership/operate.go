@@ -292,6 +292,7 @@ func (m *stateMachine) isOutgoingRemoved() bool { return m.op.Change().Takes() &
 // nextAct returns the next act of an operation that nobody has interrupted, or the refusals that delay it. It
 // also decides whether the operation goes on or is undone.
 func (m *stateMachine) nextAct() (*Act, []Refusal) {
+	m.acceptUndoRequest()
 	if m.op.TurnedBack == "" {
 		m.op.TurnedBack = m.reasonToAbortDrain()
 	}

@@ -21,6 +21,7 @@ const (
 
 // Stop is the owner's command to stop an operation where it is. The members stay as they are
 // then. If a removal is still requested, it is withdrawn first, and fenced voters are unfenced.
+// A request to undo an operation has the same fields.
 type Stop struct {
 	Operation string    `json:"operation"`
 	By        string    `json:"by"`

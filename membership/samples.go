@@ -107,8 +107,13 @@ func (a *assessment) collectWarnings(d *Decision) {
 	for _, v := range a.voters {
 		s := a.hosts[v].Facts.Server
 		leaving := slices.ContainsFunc(a.in.View.Removals, func(r Removal) bool { return r.Host == v })
-		if s != nil && s.Barred() && !liftsFences && !leaving {
-			out = append(out, v+" votes but is fenced, so its etcd cannot start again once it stops: remove its fence.json (docs/reference/protocol.md#the-fence)")
+		const fenced = " votes but is fenced, so its etcd cannot start again once it stops: "
+		switch {
+		case s == nil || !s.Barred() || liftsFences:
+		case a.in.Open != nil && slices.Contains(a.in.Open.About(), v): // the mode holds the operation
+			d.addWarnings("", advice.Textf("%s%s%s", v, fenced, undoCommand))
+		case !leaving:
+			out = append(out, v+fenced+"remove its fence.json (docs/reference/protocol.md#the-fence)")
 		}
 	}
 	out = append(out, a.warnDisks()...)

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,6 +63,26 @@ func TestPermissionDoesNotCoverAnotherOperation(t *testing.T) {
 		f.request = &membership.Request{Target: 5, By: "anna", At: time.Now(), Permitted: true}
 		if _ = f.run(t, membership.DryRun, "h1"); f.taken.Load() > 0 {
 			t.Error("dry-run continued the swap")
+		}
+	})
+}
+
+func TestUndoTakesTheLeaseInDryRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &armed{testFleet: newTestFleet(period, 3, 2)}
+		in, err := f.gatherer().Gather(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		op := membership.Begin(in, membership.Plan{Out: "h3", OutMember: "id-h3"}, 7, "anna", "")
+		f.open = &op
+		f.entries.Say = func(p *membership.Policy) {
+			p.Paused, p.Undo = &membership.Say{Value: true, By: "anna"}, &membership.Stop{Operation: op.ID, By: "anna"}
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 5*period)
+		defer cancel()
+		if _ = f.runFor(ctx, membership.DryRun, "h1"); f.open != nil || len(f.ended) != 1 || f.ended[0].Outcome != membership.Undone {
+			t.Errorf("open: %+v; ended: %+v", f.open, f.ended)
 		}
 	})
 }

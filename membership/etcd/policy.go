@@ -47,6 +47,8 @@ type Policy struct {
 	Drain *Said[bool] `json:"-"`
 	// Defrag: mode active defragments etcd by itself. It has its own key.
 	Defrag *Said[bool] `json:"-"`
+	// Undo has the ID of the operation that the owner wants undone. It has its own key.
+	Undo *Said[string] `json:"-"`
 	// Regrow is the number of voters that a restore asked for: see Regrows. It has its own key, and UpdatePolicy
 	// neither reads nor writes it.
 	Regrow *Said[int] `json:"-"`
@@ -83,13 +85,16 @@ func (p Policy) Fill(to *membership.Policy) {
 	to.Drain = p.Drain != nil && p.Drain.Value
 	to.Defrag = p.Defrag != nil && p.Defrag.Value && to.Distro().MovesVotes
 	to.Paused, to.Stop = p.Paused, p.Stop
+	if u := p.Undo; u != nil {
+		to.Undo = &membership.Stop{Operation: u.Value, By: u.By, At: u.At, Reason: u.Reason}
+	}
 }
 
 // LoadPolicy reads the owner's policy, which is zero if nothing is set. After an error the owner's wishes
 // are unknown, so change nothing.
 func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
 	read, err := readKeys(ctx, kv, clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey), clientv3.OpGet(placementKey),
-		clientv3.OpGet(drainKey), clientv3.OpGet(defragKey), clientv3.OpGet(regrowKey))
+		clientv3.OpGet(drainKey), clientv3.OpGet(defragKey), clientv3.OpGet(regrowKey), clientv3.OpGet(undoKey))
 	if err != nil {
 		return Policy{}, fmt.Errorf("etcd: read %s: %w", policyKey, err)
 	}
@@ -115,6 +120,9 @@ func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
 	if regrow := read.Responses[5].GetResponseRange().Kvs; len(regrow) > 0 {
 		p.Regrow = decodeRegrow(regrow[0].Value)
 	}
+	if undo := read.Responses[6].GetResponseRange().Kvs; len(undo) > 0 {
+		p.Undo = decodeSaid[string](undo[0].Value)
+	}
 	return p, nil
 }
 
@@ -133,13 +141,14 @@ func decodePolicy(data []byte) (p Policy, err error) {
 // or the zero one if it is unreadable. If the write gets no answer, it may still be done.
 func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Policy, error)) (Policy, error) {
 	var next Policy
-	err := compareAndSwap(ctx, kv, nil, []string{policyKey, leadModeKey, placementKey, drainKey, defragKey}, func(values [][]byte) ([]clientv3.Op, error) {
+	err := compareAndSwap(ctx, kv, nil, []string{policyKey, leadModeKey, placementKey, drainKey, defragKey, undoKey}, func(values [][]byte) ([]clientv3.Op, error) {
 		old, err := decodePolicy(values[0])
 		if err != nil { // this is how the owner repairs it
 			old = Policy{}
 		}
 		applyLeadMode(values[1], &old)
 		old.Placement, old.Drain, old.Defrag = decodePlacement(values[2]), decodeSaid[bool](values[3]), decodeSaid[bool](values[4])
+		old.Undo = decodeSaid[string](values[5])
 		if next, err = change(old); err != nil {
 			return nil, err
 		}
@@ -162,7 +171,11 @@ func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Poli
 		if err != nil {
 			return nil, err
 		}
-		return appendLogWrites(ctx, kv, slices.Concat(writes, placement, drain, defrag), policyLogEntries(old, next)...)
+		undo, err := saidWrites(undoKey, values[5], old.Undo, next.Undo)
+		if err != nil {
+			return nil, err
+		}
+		return appendLogWrites(ctx, kv, slices.Concat(writes, placement, drain, defrag, undo), policyLogEntries(old, next)...)
 	})
 	if err != nil {
 		return Policy{}, addCheckAdvice(err, advice.Run("suffrage mode"))

@@ -16,6 +16,7 @@ const (
 	placementKey = "/suffrage/placement"
 	drainKey     = "/suffrage/drain"
 	defragKey    = "/suffrage/defrag"
+	undoKey      = "/suffrage/undo"
 )
 
 // decodeSaid parses a value that the owner has set. It returns nil if it is absent or unreadable. Then the

@@ -149,6 +149,9 @@ func policyLogEntries(old, next Policy) (out []Word) {
 	if s := next.Stop; s != nil && s != old.Stop {
 		out = append(out, Word{s.At, s.By, "operations stop " + s.Operation, s.Reason})
 	}
+	if u := next.Undo; u != nil && u != old.Undo {
+		out = append(out, Word{u.At, u.By, "operations undo " + u.Value, u.Reason})
+	}
 	if t := next.Target; t != nil && t != old.Target {
 		out = append(out, Word{t.At, t.By, fmt.Sprintf("target %d", t.Value), t.Reason})
 	}
