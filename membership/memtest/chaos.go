@@ -161,6 +161,9 @@ func (s *Sim) injectFaults(y faultRates) {
 	if happens(y.owner) {
 		s.runOwnerCommand()
 	}
+	if s.undoes && s.Lease.Open != nil {
+		s.maybeBrake()
+	}
 	if happens(y.target) {
 		q := membership.Request{Target: []int{3, 3, 5, 5, 4, 1}[s.rng.Intn(6)]}
 		if v := s.Voters(); q.Target == 1 && s.oneIn(2) {
@@ -306,6 +309,32 @@ func (s *Sim) runOwnerCommand() {
 	case 5:
 		h.Mark.Cleared = say(true)
 	}
+}
+
+// maybeBrake sometimes lets a worried owner pause, leave mode active, or ask to undo the open operation.
+func (s *Sim) maybeBrake() {
+	switch s.rng.Intn(40) {
+	case 0:
+		s.pause()
+	case 1:
+		s.setMode(membership.DryRun)
+	case 2, 3, 4:
+		s.requestUndo()
+	}
+}
+
+// pause lets the owner pause Suffrage.
+func (s *Sim) pause() {
+	s.Policy.Paused = &membership.Say{Value: true, By: "owner", At: s.justAfterNow()}
+	s.Logf("owner: paused true")
+}
+
+// requestUndo lets the owner ask to undo the open operation. It skips the checks of the command, because the fleet
+// may change right after them.
+func (s *Sim) requestUndo() {
+	id := s.Lease.Open.ID
+	s.Policy.Undo, s.check.undoRequested[id] = &membership.Stop{Operation: id, By: "owner", At: s.justAfterNow()}, true
+	s.Logf("owner: undo %s", id)
 }
 
 // setMode switches the mode, and tells the checker when that happened.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -37,13 +38,15 @@ type checker struct {
 	lost      bool                 // there were fewer voters than wanted from the start
 	giver     *Caller              // of the newest order
 	ledFrom   map[string]time.Time // host → when a leader move left it
+
+	undoRequested map[string]bool // the operations that the owner wants undone
 }
 
 // reset records the present number of voters, and begins with no operations.
 func (k *checker) reset() {
 	k.voters = len(k.c.Voters())
 	k.ops, k.adds, k.taken = map[string]membership.Operation{}, map[string]string{}, map[string]time.Time{}
-	k.ledFrom = map[string]time.Time{}
+	k.ledFrom, k.undoRequested = map[string]time.Time{}, map[string]bool{}
 	k.opened, k.votes = map[string]time.Time{}, map[string]time.Time{}
 }
 
@@ -105,12 +108,13 @@ func (k *checker) checkSender(what string, p *Controller) {
 	if l := k.c.Lease; l.Holder != p.id() || l.Term != p.term {
 		k.fail("%s by %s of term %d; %s holds the Lease, term %d", what, p.id(), p.term, l.Holder, l.Term)
 	}
-	k.checkModeActive(what, &Caller{Name: p.id(), ViewAt: p.viewAt})
+	k.checkModeActive(what, p.caller())
 }
 
-// checkModeActive requires mode active, unless the mode changed after the caller's view.
+// checkModeActive requires mode active, unless the mode changed after the caller's view. An operation that the
+// owner wants undone is exempt: checkUndoStep limits what it does.
 func (k *checker) checkModeActive(what string, by *Caller) {
-	if k.c.Policy.Mode != membership.Active && !k.modeAt.After(by.ViewAt) {
+	if k.c.Policy.Mode != membership.Active && !k.undoRequested[by.Op] && !k.modeAt.After(by.ViewAt) {
 		k.fail("%s in dry-run", what)
 	}
 }
@@ -230,6 +234,36 @@ func (k *checker) checkDecision(p *Controller, in membership.Inputs, d membershi
 	}
 	if d.Plan != nil && in.Open != nil {
 		k.fail("a plan beside the open operation %s", in.Open.ID)
+	}
+	if d.Step != nil && k.undoRequested[d.Operation.ID] && d.Operation.Open() {
+		k.checkUndoStep(*d.Operation, *d.Step)
+	}
+}
+
+// checkUndoStep requires that an operation never goes on once the owner wants it undone. Only the clean-up after a
+// removal may follow. A fence is lifted only while no removal is requested, and while the member is listed.
+func (k *checker) checkUndoStep(op membership.Operation, a membership.Act) {
+	removed := op.Change().Takes() && k.c.Member(op.OutMember) == nil
+	goesOn := false
+	switch a.Verb {
+	case membership.Wait, membership.WithdrawRemoval, membership.RemoveMember:
+	case membership.Unfence:
+		if r := k.c.Removals[a.Host]; r != nil && r.Operation == op.ID || k.c.Member(a.Member) == nil {
+			k.fail("the fence of %s is lifted, but its member is removed or may be", a.Host)
+		}
+	case membership.Fence, membership.Retire:
+		goesOn = a.Host == op.Out && !removed
+	case membership.MoveLeader:
+		goesOn = op.TurnedBack == ""
+	case membership.Regrade:
+		goesOn = a.To == op.To || a.Host == op.Out && a.To != fitness.Full
+	case membership.Finish:
+		goesOn = a.Outcome == membership.Completed && !removed
+	default:
+		goesOn = true
+	}
+	if goesOn {
+		k.fail("operation %s goes on although the owner wants it undone: %s", op.ID, a)
 	}
 }
 

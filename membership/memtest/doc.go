@@ -38,7 +38,8 @@
 //	11  Lease and Term, at every call              checkSender, Order, checkHolder
 //	12  an unanswered call is checked first        checkAdd, checkOutcome, whyUnhealthy
 //	13  pins and eligibility                       checkAdd, checkPromotion, checkRemovalRequest
-//	14  dry-run changes nothing                    checkModeActive
+//	14  dry-run changes nothing, and a requested   checkModeActive, checkUndoStep
+//	    undo only goes back
 //	15  nothing is repaired by removing            checkDecision, checkMayChange, checkRemoval, whyUnfounded
 //	16  no second cluster                          checkStart
 //	17  the leader moves to who answers, not back  checkLeaderMove, checkMoveRecorded

@@ -168,6 +168,9 @@ func TestSimulation(t *testing.T) {
 			for i := range wanted() {
 				seeds = append(seeds, firstSeed()+int64(i))
 			}
+			for i := range wanted() / 10 {
+				seeds = append(seeds, firstUndoSeed+firstSeed()+int64(i))
+			}
 			simulateAll(t, f.simulate, f.kinds, seeds)
 		})
 	}

@@ -13,6 +13,10 @@ import (
 // roundTime is the time between two rounds.
 const roundTime = 5 * time.Second
 
+// firstUndoSeed is the first seed in which the owner asks to undo operations. Smaller seeds keep their draws, because
+// tests have stored what they find.
+const firstUndoSeed = 1 << 32
+
 // Sim is one run: a cluster, its controllers, and what goes wrong.
 type Sim struct {
 	*Cluster
@@ -22,6 +26,7 @@ type Sim struct {
 	people       []*person
 	peopleActive bool // the people want to take hosts down
 	chaos        bool // things go wrong
+	undoes       bool // the owner also asks to undo operations
 	nested       bool // time passes inside a round of a frozen controller
 	points       int  // passed so far
 	calls        int
@@ -31,7 +36,7 @@ type Sim struct {
 
 // newSim returns a run with two controllers, in which the last voter has been slow for an hour.
 func newSim(seed int64, voters, standbys int) *Sim {
-	s := &Sim{Cluster: New(voters, standbys), rng: rand.New(rand.NewSource(seed))}
+	s := &Sim{Cluster: New(voters, standbys), rng: rand.New(rand.NewSource(seed)), undoes: seed >= firstUndoSeed}
 	s.Policy = membership.Policy{Mode: membership.Active, Target: voters, Maximum: voters + 1, Period: fitness.Duration(300 * time.Millisecond),
 		StallTime: fitness.Duration(time.Minute), Soak: fitness.Duration(15 * time.Second), Limits: fitness.DefaultLimits()}
 	s.Actor = newActor(s.Cluster)
