@@ -40,7 +40,7 @@ func OnlyByHand(in Inputs) string {
 		return "no host reboots by itself while etcd cannot be read"
 	case p.Mode == DryRun:
 		return "no host reboots by itself in dry-run"
-	case p.Paused != nil && p.Paused.Value:
+	case p.isPaused():
 		return advice.Textf("no host reboots by itself while Suffrage is paused by %s: %s", p.Paused.By, advice.Run("suffrage resume")).Plain()
 	}
 	return ""

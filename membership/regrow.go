@@ -31,7 +31,7 @@ type RegrowStep struct {
 // hosts allow.
 func NextRegrow(in Inputs, restored time.Time) RegrowStep {
 	p := in.Policy
-	if p.Regrow == 0 || p.Paused != nil && p.Paused.Value || in.View.whyUnusable() != "" || guardIdentity(in) != nil {
+	if p.Regrow == 0 || p.isPaused() || in.View.whyUnusable() != "" || guardIdentity(in) != nil {
 		return RegrowStep{}
 	}
 	n, q := len(in.View.Voters()), in.Request
@@ -106,6 +106,8 @@ func warnRegrow(in Inputs) []advice.Text {
 	switch {
 	case next >= p.Maximum:
 		return []advice.Text{advice.Textf("%s; to let it grow, raise controller.maximum to %d%s", has, p.Regrow+1, stay)}
+	case p.isPaused():
+		return []advice.Text{advice.Textf("%s, and does not grow while Suffrage is paused: %s%s", has, advice.Run("suffrage resume"), stay)}
 	case missing <= 0:
 		return []advice.Text{advice.From(has + ", and the controller adds the next one")}
 	}

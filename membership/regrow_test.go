@@ -36,7 +36,7 @@ func TestNextRegrow(t *testing.T) {
 		{"alone", 1, 0, nil, "{[] 0 false}", "has 1 of its 5 voters, and grows to 3 when 2 more hosts have joined: sudo suffrage host invite; to stay at 1: suffrage target 1"},
 		{"two hosts", 1, 1, nil, "{[] 0 false}", "when 1 more host has joined"},
 		{"three hosts", 1, 2, nil, "{[h2 h3] 3 false}", "the controller adds the next one"},
-		{"a pause", 1, 2, []string{"paused"}, "{[] 0 false}", "has 1 of its 5"},
+		{"a pause", 1, 2, []string{"paused"}, "{[] 0 false}", "has 1 of its 5 voters, and does not grow while Suffrage is paused: suffrage resume"},
 		{"four hosts", 1, 3, nil, "{[h2 h3] 3 false}", "the controller adds the next one"},
 		{"more hosts than votes", 1, 7, nil, "{[h2 h3 h4 h5] 5 false}", "the controller adds the next one"},
 		{"the owner's choice first", 1, 3, []string{"mark h4 eligible"}, "{[h2] 3 false}", "the controller adds the next one"},

@@ -112,8 +112,11 @@ type Rollout struct {
 	Soak fitness.Duration `json:"soak"`
 	// Until is when no further host begins, for a maintenance window.
 	Until time.Time `json:"until,omitzero"`
-	Begun time.Time `json:"begun"`
-	Ended time.Time `json:"ended,omitzero"`
+	// DuringPause is the time of the pause during which the owner began or continued it. That pause does
+	// not hold it.
+	DuringPause time.Time `json:"during_pause,omitzero"`
+	Begun       time.Time `json:"begun"`
+	Ended       time.Time `json:"ended,omitzero"`
 	// Moved is when a host was last begun or done, or the rollout was continued.
 	Moved time.Time    `json:"moved"`
 	State RolloutState `json:"state"`
@@ -207,6 +210,9 @@ func (r Rollout) Validate() error {
 func NewRollout(in Inputs, r Rollout) Rollout {
 	r.ID = "rollout-" + strings.ToLower(in.Now.UTC().Format("20060102t150405"))
 	r.Begun, r.Moved, r.State = in.Now, in.Now, RolloutRuns
+	if in.Policy.isPaused() {
+		r.DuringPause = in.Policy.Paused.At
+	}
 	for _, h := range in.View.Hosts {
 		if r.hasWorkOn(in, h) {
 			r.Hosts = append(r.Hosts, RolloutHost{Host: h.Name, State: HostWaits})
@@ -257,7 +263,7 @@ func (r Rollout) Continue(newer Rollout) Rollout {
 	r.State, r.Why, r.StopBy, r.Ended, r.Moved = RolloutRuns, "", "", time.Time{}, now
 	r.By, r.Reason, r.For, r.Soak, r.Until = newer.By, newer.Reason, newer.For, newer.Soak, newer.Until
 	r.NoDrain, r.DeleteEmptyDirData = newer.NoDrain, newer.DeleteEmptyDirData
-	r.Automatic, r.AllowPause, r.Only = newer.Automatic, newer.AllowPause, newer.Only
+	r.Automatic, r.AllowPause, r.Only, r.DuringPause = newer.Automatic, newer.AllowPause, newer.Only, newer.DuringPause
 	if r.Work == Defragment { // the first one may be a day old
 		r.Snapshot = newer.Snapshot
 	}

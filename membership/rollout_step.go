@@ -199,6 +199,8 @@ func (r Rollout) beginNextHost(in Inputs) RolloutStep {
 	switch {
 	case h == nil:
 		return step(MoveSkip, "it has left the fleet")
+	case r.isHeldByPause(in) && !r.tookDown(in, next.Host):
+		return step(MoveWait, advice.Textf("paused by %s, so no further host begins: %s", in.Policy.Paused.By, advice.Run("suffrage resume")).Plain())
 	case r.Work == Defragment:
 		return r.beginDefrag(in, next.Host)
 	case r.WhenRequired && h.Reachable && h.Facts.System.NeedsReboot == "":
@@ -235,6 +237,13 @@ func (r Rollout) beginNextHost(in Inputs) RolloutStep {
 		return r.Hindered(in.Now, next.Host, describeWait(refusals[0]))
 	}
 	return step(MoveBegin, "")
+}
+
+// isHeldByPause reports whether a pause came after the owner began the rollout. It compares no clocks, because the
+// two commands may run on different hosts. A rollout that began by itself follows OnlyByHand instead.
+func (r Rollout) isHeldByPause(in Inputs) bool {
+	byOwner := !r.Automatic && r.Until.IsZero()
+	return byOwner && in.Policy.isPaused() && (r.DuringPause.IsZero() || !r.DuringPause.Equal(in.Policy.Paused.At))
 }
 
 // describeWait puts a refusal into words by its advice. It leaves out the detail, whose figures change all the

@@ -155,6 +155,41 @@ func TestRolloutGoesHostByHost(t *testing.T) {
 	}
 }
 
+func TestPauseHoldsARollout(t *testing.T) {
+	w := newRolling(t, Rollout{Work: RebootHost})
+	pause := func() { w.in.Policy.Paused = &Say{Value: true, By: "ben", At: w.in.Now} }
+	expectHeld := func(worked ...string) {
+		t.Helper()
+		var s RolloutStep
+		for range 500 { // longer than the next host's timeout
+			s = w.step()
+		}
+		const why = "paused by ben, so no further host begins: suffrage resume"
+		if s.Why != why || w.r.State != RolloutRuns || w.r.Current() != nil || w.in.Downtime != nil || !slices.Equal(w.worked, worked) {
+			t.Fatalf("%+v; rebooted %v, want %v; %+v", s, w.worked, worked, w.r)
+		}
+	}
+	w.step()
+	pause()
+	expectHeld("h4")
+
+	w.r.StopBy = "anna"
+	if r := w.run(); r.State != RolloutStopped {
+		t.Fatalf("a held rollout cannot be stopped: %+v", r)
+	}
+	w.r = w.r.Continue(NewRollout(w.inputs(), w.r))
+	if s := w.step(); s.Do != MoveBegin {
+		t.Fatalf("the owner continued it during the pause, but: %+v", s)
+	}
+	pause()
+	expectHeld("h4", "h2")
+
+	w.in.Policy.Paused.Value = false
+	if r := w.run(); r.State != RolloutDone || len(w.worked) != 4 {
+		t.Errorf("%s: %s; rebooted %v", r.State, r.Why, w.worked)
+	}
+}
+
 func TestWorkThatSettingsDoNotAllow(t *testing.T) {
 	able := fitness.Facts{Server: &fitness.ServerFacts{}}
 	for _, tt := range []struct {
@@ -436,15 +471,16 @@ func TestRestartAfterAnUpgrade(t *testing.T) {
 	}
 }
 
-// What the owner says holds for a rollout that began by itself, and not for one of the owner's own.
+// A pause holds every rollout. Dry-run holds only one that began by itself.
 func TestWindowHeedsTheOwner(t *testing.T) {
 	for _, window := range []bool{true, false} {
 		for _, tt := range []struct {
-			say  func(*Policy)
-			want string
+			say   func(*Policy)
+			want  string
+			holds bool
 		}{
-			{func(p *Policy) { p.Mode = DryRun }, "dry-run"},
-			{func(p *Policy) { p.Paused = &Say{Value: true, By: "ben"} }, "paused by ben"},
+			{func(p *Policy) { p.Mode = DryRun }, "dry-run", window},
+			{func(p *Policy) { p.Paused = &Say{Value: true, By: "ben"} }, "paused by ben", true},
 		} {
 			w := newRolling(t, Rollout{Work: RebootHost})
 			if window {
@@ -455,11 +491,11 @@ func TestWindowHeedsTheOwner(t *testing.T) {
 			}
 			tt.say(&w.in.Policy)
 			waited := false
-			for w.r.State == RolloutRuns && w.tick < 2000 {
+			for w.r.State == RolloutRuns && w.tick < 500 {
 				s := w.step()
 				waited = waited || s.Do == MoveWait && strings.Contains(s.Why, tt.want)
 			}
-			if want := map[bool]int{true: 1, false: 4}[window]; len(w.worked) != want || waited != window {
+			if want := map[bool]int{true: 1, false: 4}[tt.holds]; len(w.worked) != want || waited != tt.holds {
 				t.Errorf("%s, in a window %v: %s; rebooted %v", tt.want, window, w.r.Why, w.worked)
 			}
 		}

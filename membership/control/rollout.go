@@ -82,6 +82,10 @@ func (c *Rollouts) Step(ctx context.Context) (time.Duration, string, error) {
 	if err != nil {
 		return c.Round, "", err
 	}
+	if p := in.Policy.Paused; p != nil && !p.Value && p.At.After(r.Moved) && r.Current() == nil {
+		resumed := *r
+		resumed.Moved, r = p.At, &resumed // the time of a pause does not count towards the next host's timeout
+	}
 	var ran membership.Ran
 	if h := r.Current(); h != nil && r.Work == membership.RunProgram {
 		if ran, err = c.Ran(ctx, h.Host, r.Program); err != nil {

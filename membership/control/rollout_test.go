@@ -234,6 +234,20 @@ func TestNoOrderWithoutTheLease(t *testing.T) {
 	})
 }
 
+// After a long pause the next host gets its whole timeout.
+func TestRolloutWaitsAfterAPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newRolled(t)
+		f.stored.Moved = f.stored.Moved.Add(-3 * time.Hour)
+		resumed := membership.Say{By: "ben", At: time.Now()}
+		f.entries.Say = func(p *membership.Policy) { p.Paused = &resumed }
+		f.away["h3"] = "it sleeps"
+		if _, did, err := f.rollouts().Step(t.Context()); err != nil || !strings.HasPrefix(did, "wait h2") {
+			t.Errorf("%s, %v", did, err)
+		}
+	})
+}
+
 // ended is somebody who ends the downtime while the pods move away.
 type ended struct{ *rolled }
 

@@ -19,12 +19,16 @@ import (
 // each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new package or type covers all that is in it.
 var newGoNames = map[string]string{
-	"fitness.BackupFacts.Keys":   "readers of a report see which hosts still use a removed backup key",
-	"snapshots.Keeper.Due":       "the agent's first backup does not wait for the schedule, and the guards still see it",
-	"fitness.Facts.DiskInMemory": "a key of the agents' reports, which other controllers read",
-	"fitness.Facts.DiskProblem":  "a key of the agents' reports, which other controllers read",
-	"membership.GainBlocked":     "programs that show a decision tell its notes apart by their codes",
-	"membership.RecordsShort":    "programs that show a decision tell its notes apart by their codes",
+	"fitness.BackupFacts.Keys":       "readers of a report see which hosts still use a removed backup key",
+	"snapshots.Keeper.Due":           "the agent's first backup does not wait for the schedule, and the guards still see it",
+	"fitness.Facts.DiskInMemory":     "a key of the agents' reports, which other controllers read",
+	"fitness.Facts.DiskProblem":      "a key of the agents' reports, which other controllers read",
+	"membership.GainBlocked":         "programs that show a decision tell its notes apart by their codes",
+	"membership.RecordsShort":        "programs that show a decision tell its notes apart by their codes",
+	"membership.Policy.Undo":         "a program that records or replays inputs needs the owner's request to undo",
+	"membership.Rollout.DuringPause": "it is stored, and a program that begins a rollout must keep it",
+	"membership.WhyNotUndo":          "a program that offers the undo asks it first, as operations undo does",
+	"membership/etcd.Policy.Undo":    "a program requests the undo with it, as operations undo does",
 }
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is
