@@ -117,6 +117,7 @@ func (a *assessment) changeForGuards(w wantedChange) change {
 	if p := w.plan; p != nil {
 		c.then = "; then: " + p.String()
 		c.leaves = a.in.View.member(cmp.Or(p.OutMember, p.Member))
+		c.onlyCleansUp = p.Dead && p.OutMember == ""
 	}
 	return c
 }

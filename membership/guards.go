@@ -162,6 +162,8 @@ type change struct {
 	leaves *Member
 	// exemptsLeaver: refusals about that voter do not count.
 	exemptsLeaver bool
+	// onlyCleansUp: the change fences and retires a host whose member is already removed.
+	onlyCleansUp bool
 	// then is the plan in words, for refusals that only delay it.
 	then string
 }

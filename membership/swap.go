@@ -195,9 +195,10 @@ func guardCooldown(a *assessment, c change) []Refusal {
 		"wait until "+formatTime(until))}
 }
 
-// guardPaused refuses while the owner has paused Suffrage.
+// guardPaused refuses while the owner has paused Suffrage. Exception: a removed server that comes back is fenced,
+// because its K3s would otherwise join again.
 func guardPaused(a *assessment, c change) []Refusal {
-	if p := a.in.Policy.Paused; p != nil && p.Value {
+	if p := a.in.Policy.Paused; p != nil && p.Value && !c.onlyCleansUp {
 		return []Refusal{hold(Paused, "", fmt.Sprintf("paused by %s%s", p.By, c.then), advice.Run("suffrage resume"))}
 	}
 	return nil

@@ -47,7 +47,10 @@ func (in intent) note(line string, succeeded bool) {
 	}
 }
 
-const unset = "unset"
+const (
+	unset       = "unset"
+	duringPause = "during a pause"
+)
 
 // restraint says why the controller must begin no operation by itself. It returns "" if the owner may have allowed that.
 func (in intent) restraint() string {
@@ -55,7 +58,7 @@ func (in intent) restraint() string {
 	case mode != nil && !slices.Contains(mode, "active"):
 		return "in mode " + strings.Join(mode, " or ")
 	case slices.Equal(in["paused"], []string{"true"}):
-		return "during a pause"
+		return duringPause
 	}
 	return ""
 }

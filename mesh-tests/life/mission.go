@@ -54,7 +54,11 @@ func (rs restraints) check(op membership.Operation) error {
 	if op.By != membership.ByController && op.By != "" || onTheWay {
 		return nil
 	}
+	isCleanUp := op.Dead && op.OutMember == ""
 	for _, r := range rs {
+		if isCleanUp && r.why == duringPause { // fences go on
+			continue
+		}
 		if op.Begun.After(r.from) && (r.until.IsZero() || op.Begun.Before(r.until)) {
 			return fmt.Errorf("the controller began operation %s (%s) by itself %s", op.ID, op.Title(), r.why)
 		}

@@ -67,7 +67,12 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{third, `/destination\.txt:221 →`, "a voter's first dip below safe memory counted as lasting, because it had long missed the limit"},
 	{fourth, `/destination\.txt:221 →`, "a voter's first dip below safe memory counted as lasting, because it had long missed the limit"},
 	{fourth, `/regrade\.txt:569 →`, "the swap of an unfit voter waited for hours for a server that could step up"},
+	{second, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
+	{third, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
+	{fourth, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
 }
+
+const fencedDuringPause = `(/returned\.txt:58|^simulated: refused paused\(\)) → plan h\d?> dead`
 
 // texts may be worded better at any time. Figures and reasons only explain an answer.
 var texts = []string{"detail", "why", "text", "next", "note", "warnings", "figures", "reasons", "turned_back"}
