@@ -89,7 +89,7 @@ var answers = []struct {
 	{"`notify test`", []view.NotifyResult{}},
 	{"`observe`", observe.Report{}},
 	{"`operations list`", []view.OperationRecord{}},
-	{"`operations show`, `operations retry`", view.OperationRecord{}},
+	{"`operations show`, `operations retry`, `operations undo`", view.OperationRecord{}},
 	{"`operations stop`", membership.Stop{}},
 	{"`operations withdraw`", "`host`, `asked_for` (false)"},
 	{"`pause`, `resume`", view.Pause{}},

@@ -121,6 +121,10 @@ Start here:
   sudo suffrage init                                     make a fleet of your hosts
   suffrage status                                        your fleet in one screen
 
+To stop it:
+  suffrage pause                                         start nothing new
+  suffrage operations undo                               undo the open operation
+
 Messages name pages such as docs/5-trouble/recovery.md. These are in
 /usr/share/doc/suffrage (after 'make install': /usr/local/share/doc/suffrage).
 
@@ -269,5 +273,6 @@ func printOverview(root *cobra.Command) {
 		c, _, _ := root.Find([]string{name})
 		fmt.Fprintf(w, "  %s %-9s %s\n", program, name, c.Short)
 	}
-	fmt.Fprintf(w, "\nAll commands, services and global flags: %s help all\nOptions and examples of one command:     %[1]s help COMMAND\n", program)
+	fmt.Fprintf(w, "\nStart nothing new, and hold a rollout:   %s pause\nUndo the open operation:                 %[1]s operations undo\n", program)
+	fmt.Fprintf(w, "All commands, services and global flags: %s help all\nOptions and examples of one command:     %[1]s help COMMAND\n", program)
 }

@@ -44,9 +44,10 @@ down. That is on for new fleets. --drain=false leaves the pods running.
 --defrag lets mode active defragment etcd and repair a full database, each at most
 once a day. That is on for new fleets. With --defrag=false only suffrage db does it.
 
-dry-run stops an open operation at once, perhaps with an extra voter or a fenced
-host. The operation continues when the mode is active again. To let it end first,
-run suffrage pause.
+dry-run and lead hold an open operation at once, perhaps with an extra voter or a
+fenced host. The command warns of that. The operation continues when the mode is
+active again. suffrage operations undo undoes it in every mode. To let it end
+first, run suffrage pause instead.
 
 Exit codes: 0 shown or set; 1 not done, with the reason; 2 wrong arguments or
 settings, or not confirmed.`,
@@ -94,7 +95,11 @@ settings, or not confirmed.`,
 				return err
 			}
 			m := view.NewMode(f, p)
-			return printResult(c, m, m.Print)
+			err = printResult(c, m, m.Print)
+			if len(args) == 1 && m.Mode != membership.Active && f.Settings.Distro().MovesVotes {
+				warnOpenOperation(c, f, m.Mode)
+			}
+			return err
 		}),
 	}
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
@@ -107,13 +112,29 @@ settings, or not confirmed.`,
 	return c
 }
 
+// warnOpenOperation says what a mode that is not active means for the open operation. Call it after the mode is
+// set, so that it delays nothing, and no operation can begin after it.
+func warnOpenOperation(c *cobra.Command, f *fleet.Client, mode string) {
+	w := c.ErrOrStderr()
+	switch open, err := f.OpenOperation(c.Context()); {
+	case err != nil:
+		fmt.Fprintf(w, "warning: could not read whether an operation is open: %v\n", err)
+	case open != nil:
+		view.PrintOpenInMode(w, *open, mode)
+	}
+}
+
 func newPauseCmd() *cobra.Command {
 	return pauseCmd(true, &cobra.Command{
 		Use:   "pause",
-		Short: "Start no new operations until resume",
+		Short: "Start nothing new, and hold a rollout, until resume",
 		Long: action.PauseEffect + `
 
-The pause applies to the whole fleet until suffrage resume.
+The pause applies to the whole fleet until suffrage resume. It also refuses swap,
+regrade, remove-dead and lead, and a new target waits. Other commands still work.
+So does a rollout that you begin during the pause, until you pause again.
+
+To undo the open operation, run suffrage operations undo.
 
 Exit codes: 0 paused; 1 not paused, with the reason; 2 wrong arguments or settings.`,
 		Example: `  suffrage pause --reason "moving the rack"`,
@@ -151,6 +172,10 @@ func pauseCmd(pause bool, c *cobra.Command) *cobra.Command {
 				fmt.Fprintf(w, "could not read whether an operation is open: %v\n", err)
 			case open != nil:
 				fmt.Fprintf(w, "operation %s is open and ends first: %s\n", open.ID, advice.Run("suffrage operations show %s", open.ID))
+				fmt.Fprintf(w, "  → to undo it instead: %s\n", advice.Run("suffrage operations undo"))
+			}
+			if r, err := f.Rollout(c.Context()); err == nil && r != nil && r.State == membership.RolloutRuns {
+				fmt.Fprintf(w, "%s begins no further host: %s\n", r, advice.Run("suffrage rollout status"))
 			}
 		})
 	})

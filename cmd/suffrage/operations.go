@@ -22,16 +22,17 @@ import (
 func newOperationsCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "operations",
-		Short: "Show what Suffrage has changed, or stop an operation",
+		Short: "Show what Suffrage has changed, or undo an operation",
 		Long: fmt.Sprintf(`An operation is one change of votes, such as a swap. etcd stores the open one and the
 last %d that ended, each with its steps, measurements before and after, and snapshot.
 An operation ends as
   completed  everything was done
-  undone     something went wrong, and the voters are the same as before
+  undone     the voters are the same as before: something went wrong, or the
+             owner asked for it (suffrage operations undo)
   stopped    the owner ended it (suffrage operations stop)`, etcd.MaxOperations),
 		Example: "  suffrage operations list\n  suffrage operations show 20260301t000000-1",
 	}
-	c.AddCommand(newOperationsListCmd(), newOperationsShowCmd(), newOperationsWithdrawCmd(), newOperationsStopCmd(), newOperationsRetryCmd())
+	c.AddCommand(newOperationsListCmd(), newOperationsShowCmd(), newOperationsUndoCmd(), newOperationsWithdrawCmd(), newOperationsStopCmd(), newOperationsRetryCmd())
 	return c
 }
 
@@ -138,7 +139,7 @@ func completeOperations(c *cobra.Command, args []string, _ string) ([]string, co
 		all = append(all, *open)
 	}
 	var ended []membership.Operation
-	if c.Name() != "stop" { // only what is open can be stopped
+	if c.Name() != "stop" && c.Name() != "undo" { // these need an open one
 		ended, _ = etcd.Operations(ctx, f.KV, fleet.RecentOperations)
 	}
 	var ids []string
@@ -156,7 +157,8 @@ func newOperationsStopCmd() *cobra.Command {
 		Use:   "stop ID",
 		Short: "End an operation where it is, without undoing it",
 		Long: `Use this if an operation can neither continue nor be undone, because somebody else
-changed the members. The members stay as they are, and you do the rest.
+changed the members. The members stay as they are, and you do the rest. That can
+leave an extra voter. To go back to the earlier voters, use suffrage operations undo.
 
 The controller cancels a removal request of the operation and unfences its voter.
 If the agent there does not answer, the fence stays and suffrage status warns of

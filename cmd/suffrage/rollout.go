@@ -30,7 +30,9 @@ the first host.
 The elected controller carries out the rollout, in every mode. So it goes on when
 you close the terminal, or when a controller ends. It stops at the first host that
 does not come back healthy. Then repair that host and run the same command within
-a day: it continues from there.`,
+a day: it continues from there.
+
+suffrage pause holds the rollout once its present host is back.`,
 		Example: `  suffrage rollout reboot --when-required
   suffrage rollout run upgrade-k3s --to v1.36.4+k3s1
   suffrage rollout status`,

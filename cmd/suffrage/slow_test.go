@@ -20,7 +20,7 @@ import (
 // not answer: each says after two seconds that it waits, and for what.
 var waits = []string{
 	"status", "qualify", "explain h1", "plan", "host list", "host pin h1", "host unpin h1", "host eligible h1", "host ineligible h1",
-	"mode", "mode dry-run", "pause", "resume", "clear-quarantine h1", "history", "operations list", "operations show x", "operations withdraw h1", "operations stop x", "operations retry x",
+	"mode", "mode dry-run", "pause", "resume", "clear-quarantine h1", "history", "operations list", "operations show x", "operations withdraw h1", "operations stop x", "operations undo", "operations retry x",
 	"swap h1 h2", "regrade h1 full", "target", "target 5", "remove-dead h1", "snapshot save", "cluster accept 1", "cluster cancel-downgrade", "lead h1", "host witness h1", "host unwitness h1", "host down h1", "host reboot h1",
 	"versions", "rollout reboot", "rollout restart", "rollout run x", "rollout status", "rollout stop", "db defrag",
 	"config show", "config set snapshots.keep 7", "config unset snapshots.keep", "db status", "db repair",

@@ -220,7 +220,8 @@ func TestHelpFitsAScreen(t *testing.T) {
 		out := help(args)
 		lines := strings.Split(out, "\n")
 		wide := slices.ContainsFunc(lines, func(l string) bool { return len(l) > 80 })
-		if wide || len(lines) > 24 || strings.Count(out, "\n  suffrage ") != 14 || !strings.Contains(out, "suffrage help all") {
+		if wide || len(lines) > 24 || strings.Count(out, "\n  suffrage ") != 14 || !strings.Contains(out, "suffrage help all") ||
+			!strings.Contains(out, " suffrage pause\n") || !strings.Contains(out, " suffrage operations undo\n") {
 			t.Errorf("suffrage %s:\n%s", args, out)
 		}
 	}

@@ -77,6 +77,7 @@ func TestApplyNeedsNoPlan(t *testing.T) {
 	refuses(ErrNothingToDo.Error(), errorOf((&RepairDatabase{Actor: anna, Record: true}).Apply(ctx, f)))
 	refuses("leave --drain out", errorOf(SetMode{Actor: anna, Mode: membership.Active, Drain: new(true)}.Apply(ctx, f)))
 	refuses(`no operation "op-1" is open`, errorOf(StopOperation{Actor: anna, ID: "op-1"}.Apply(ctx, f)))
+	refuses("no operation is open", errorOf((&Undo{Actor: anna}).Apply(ctx, f)))
 
 	stores := func(want string, err error) {
 		t.Helper()

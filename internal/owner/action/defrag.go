@@ -64,8 +64,8 @@ func (a *Defragment) Prepare(ctx context.Context, f *fleet.Client, read StateFun
 	if held := r.CanDefragment(in); len(held) > 0 {
 		return p, nil, Refuse(held, in.Now, "nothing was begun: etcd cannot be defragmented now")
 	}
-	p.Digest = Digest(r.Work, slices.Sorted(slices.Values(r.Left())))
-	p.Report = view.DefragPreview(in.View, r.Left(), agents)
+	p.Digest = Digest(r.Work, slices.Sorted(slices.Values(r.Left())), isPaused(in))
+	p.Report = view.DefragPreview(in.View, r.Left(), agents) + pauseNote(in)
 	if agents {
 		p.Report += controllerWarning(state)
 	}

@@ -79,6 +79,9 @@ func (a Maintenance) takeDown(ctx context.Context, f *fleet.Client, task string,
 	if lacks := membership.Work(want.Task).ExplainUnable(h).String(); lacks != "" {
 		return membership.Downtime{}, fmt.Errorf("nothing was done: %s", lacks)
 	}
+	if note := pauseNote(l.Inputs); note != "" {
+		f.Progress.Printf("%s", strings.TrimSpace(note))
+	}
 	m := f.Maintainer(f.Progress)
 	m.Workloads = f.Workloads(a.Drain)
 	var d membership.Downtime

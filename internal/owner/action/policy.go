@@ -20,10 +20,22 @@ import (
 // PauseEffect is what a pause does.
 const PauseEffect = `Suffrage starts no new operations, but continues to measure and report. An open
 operation is undone if it has changed nothing yet. Otherwise it continues to its
-end.`
+end. A running rollout brings its present host back, and then waits. Fences,
+failover, restarts of a crashed K3s, backups, renewals and messages go on.`
 
 // ResumeEffect is what lifting it does.
-const ResumeEffect = "Suffrage may start operations again, if the mode allows it."
+const ResumeEffect = "Suffrage may start operations again, if the mode allows it.\nA rollout that the pause has held continues."
+
+// isPaused reports whether the owner has paused Suffrage.
+func isPaused(in membership.Inputs) bool { return in.Policy.Paused != nil && in.Policy.Paused.Value }
+
+// pauseNote returns a line for a command that stops or restarts something during a pause, and otherwise "".
+func pauseNote(in membership.Inputs) string {
+	if !isPaused(in) {
+		return ""
+	}
+	return view.Wrap(fmt.Sprintf("Suffrage is paused by %s, but that does not hold this command.", in.Policy.Paused.By), "") + "\n"
+}
 
 // updatePolicy changes the stored policy and returns the result.
 func updatePolicy(ctx context.Context, f *fleet.Client, change func(*etcd.Policy)) (etcd.Policy, error) {
@@ -104,10 +116,11 @@ type SetPause struct {
 
 // Plan never fails and has no digest. A pause is urgent, so it counts even if the decision has changed.
 func (a SetPause) Plan(ctx context.Context, _ *fleet.Client, read StateFunc) (Preview, error) {
-	effects := []string{ResumeEffect}
+	effect := ResumeEffect
 	if a.Paused {
-		effects[0] = strings.ReplaceAll(PauseEffect, "\n", " ")
+		effect = PauseEffect
 	}
+	effects := []string{strings.ReplaceAll(effect, "\n", " ")}
 	state, err := read(ctx)
 	if err != nil {
 		return Preview{Effects: append(effects, "What that changes now is not known: "+err.Error())}, nil
@@ -146,6 +159,7 @@ func (a StopOperation) Plan(ctx context.Context, f *fleet.Client, _ StateFunc) (
 	if open == nil || open.ID != a.ID {
 		return p, config.Invalid(advice.Errorf("no operation %q is open: %s shows them", a.ID, advice.Run("suffrage operations list")))
 	}
+	p.Report = view.Wrap(fmt.Sprintf("A stop can leave an extra voter. To go back to the earlier voters instead: %s", advice.Run("suffrage operations undo")), "") + "\n"
 	p.Question = fmt.Sprintf("Operation %s (%s) will end where it is. Members stay as they are. A fenced voter is unfenced if its agent answers.", open.ID, open.Title())
 	p.Digest = Digest(open.ID)
 	return p, nil

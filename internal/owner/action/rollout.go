@@ -66,11 +66,11 @@ func (a *StartRollout) Prepare(ctx context.Context, f *fleet.Client, read StateF
 		r = last.Continue(r)
 		p.Question = fmt.Sprintf("%s continues where it stopped, with %s.", wanted, strings.Join(r.Left(), ", "))
 	}
-	p.Digest = Digest(p.Question, slices.Sorted(slices.Values(r.Left())))
+	p.Digest = Digest(p.Question, slices.Sorted(slices.Values(r.Left())), isPaused(state.Inputs))
 	if err := checkRollout(ctx, f, state.Inputs, r); err != nil {
 		return p, nil, err
 	}
-	p.Report = controllerWarning(state)
+	p.Report = pauseNote(state.Inputs) + controllerWarning(state)
 	return p, func() (*membership.Rollout, error) { return a.runByController(ctx, f, state.Inputs, wanted) }, nil
 }
 

@@ -52,10 +52,7 @@ func PrintHeadline(w io.Writer, d membership.Decision, now time.Time) {
 		fmt.Fprintf(w, "would %s%s, because\n%s\n", d.Plan, sinceIfKnown(" (", d.Since, now, ")"), wrapOn(w, d.Plan.Reason().String(), "  "))
 	case membership.StepNext:
 		op := d.Operation
-		what := "goes on"
-		if op.TurnedBack != "" {
-			what = "is being undone"
-		}
+		what := OperationProgress(d)
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s (operation %s, begun %s) %s: %s", op.Title(), op.ID, Ago(op.Begun, now), what, d.Step), ""))
 		if op.TurnedBack != "" {
 			fmt.Fprintln(w, wrapOn(w, "because "+renderStored(op.TurnedBack), "  "))
@@ -64,6 +61,9 @@ func PrintHeadline(w io.Writer, d membership.Decision, now time.Time) {
 			if s.Ended.IsZero() && s.Note != "" {
 				fmt.Fprintln(w, wrapOn(w, "last obstacle: "+s.Note, "  "))
 			}
+		}
+		if !d.MayAct() {
+			fmt.Fprintf(w, "  → to undo it: %s\n", advice.Run("suffrage operations undo"))
 		}
 	default:
 		what := "waiting"
@@ -74,6 +74,17 @@ func PrintHeadline(w io.Writer, d membership.Decision, now time.Time) {
 	}
 	PrintRefusals(w, d.Refusals, now)
 	printPlacement(w, d)
+}
+
+// OperationProgress says what happens to the open operation of a decision that has a step.
+func OperationProgress(d membership.Decision) string {
+	switch {
+	case !d.MayAct():
+		return "is held by mode " + d.Mode + ", before"
+	case d.Operation.TurnedBack != "":
+		return "is being undone"
+	}
+	return "goes on"
 }
 
 // printLeadership says what writes take, whether another voter should lead, and why it does

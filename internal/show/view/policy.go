@@ -93,6 +93,21 @@ func PrintPause(w io.Writer, p *membership.Say, now time.Time) {
 	fmt.Fprintf(w, "%s\n  → if Suffrage should act again: %s\n", wrapOn(w, line, ""), advice.Run("suffrage resume"))
 }
 
+// PrintOpenInMode warns that an operation is open in a mode that is not active.
+func PrintOpenInMode(w io.Writer, op membership.Operation, mode string) {
+	effect := "Mode " + mode + " holds it halfway, perhaps with an extra voter, or with a fenced voter that cannot restart."
+	if op.Permitted() {
+		effect = "It goes on in every mode, because you asked for that."
+	}
+	fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("warning: operation %s (%s) is open. %s", op.ID, op.Title(), effect), ""))
+	if op.TurnedBack == "" || !op.Permitted() {
+		fmt.Fprintf(w, "  → to undo it: %s\n", advice.Run("suffrage operations undo"))
+	}
+	if !op.Permitted() {
+		fmt.Fprintf(w, "  → to let it go on: %s\n", advice.Run("suffrage mode active"))
+	}
+}
+
 // describeOrigin says who set a value, or that it comes from this key of the settings.
 func describeOrigin(key, from, by string, at time.Time, reason string) string {
 	if from != "owner" {

@@ -77,13 +77,15 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 		Step: &membership.Act{Verb: membership.StartMember, Step: "join", Host: "h5", Why: "its etcd has to run to catch up"},
 		Operation: &membership.Operation{ID: "o1", Out: "h3", In: "h5", Begun: now.Add(-2 * time.Minute),
 			Steps: []membership.StepRecord{{Name: "snapshot", Ended: now, Note: "no space"}, {Name: "join", Note: "start-member h5: read-only file system"}}}}
-	for _, test := range []struct{ turned, want string }{
-		{"", "swap h3 → h5 (operation o1, begun 2 min ago) goes on: "},
-		{"h5 did not catch up", "is being undone: "},
-		{"h5 did not catch up", "because h5 did not catch up"},
-		{"", "last obstacle: start-member h5: read-only file system"},
+	for _, test := range []struct{ mode, turned, want string }{
+		{"active", "", "swap h3 → h5 (operation o1, begun 2 min ago) goes on: "},
+		{"active", "h5 did not catch up", "is being undone: "},
+		{"active", "h5 did not catch up", "because h5 did not catch up"},
+		{"active", "", "last obstacle: start-member h5: read-only file system"},
+		{"dry-run", "", "is held by mode dry-run"},
+		{"dry-run", "", "to undo it: suffrage operations undo"},
 	} {
-		d.Operation.TurnedBack = test.turned
+		d.Mode, d.Operation.TurnedBack = test.mode, test.turned
 		var b bytes.Buffer
 		PrintHeadline(&b, d, now)
 		if got := b.String(); !strings.Contains(got, test.want) || strings.Contains(got, "nothing would be done") {

@@ -1,0 +1,49 @@
+package action
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/daemon/page/pagetest"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+func TestUndoReplacesAStopOfItsOperation(t *testing.T) {
+	ctx, f, state := t.Context(), newClient(t), activeState(pagetest.Fleet{Open: true}, time.Now())
+	id := state.Inputs.Open.ID
+	if _, err := updatePolicy(ctx, f, func(p *etcd.Policy) { p.Stop = &membership.Stop{Operation: id, By: "ben"} }); err != nil {
+		t.Fatal(err)
+	}
+	shown, err := (&Undo{}).Plan(ctx, f, fixedState(state))
+	effects := strings.Join(shown.Effects, "\n")
+	if err != nil || !strings.Contains(effects, "h3 keeps its vote, and h4 ends as a standby") || !strings.Contains(effects, "To prevent that: suffrage pause") {
+		t.Fatalf("%s, %v", effects, err)
+	}
+	later := activeState(pagetest.Fleet{Open: true}, time.Now())
+	later.Inputs.Open.ID = "the next one"
+	if _, err := ApplyConfirmed(ctx, f, &Undo{}, fixedState(later), shown.Digest); !errors.Is(err, ErrPlanChanged) {
+		t.Errorf("the confirmation covers another operation: %v", err)
+	}
+	if _, err := ApplyConfirmed(ctx, f, &Undo{Actor: Actor{By: "anna"}}, fixedState(state), shown.Digest); err != nil {
+		t.Fatal(err)
+	}
+	stored, err := etcd.LoadPolicy(ctx, f.KV)
+	var p membership.Policy
+	if stored.Fill(&p); err != nil || p.Stop != nil || p.Undo == nil || p.Undo.Operation != id || p.Undo.By != "anna" {
+		t.Errorf("stop %+v, undo %+v, %v", p.Stop, p.Undo, err)
+	}
+}
+
+func TestRolloutsMentionAPause(t *testing.T) {
+	f, state := newClient(t), activeState(pagetest.Fleet{Paused: true}, time.Now())
+	reboot := StartRollout{Actor: Actor{By: "ben"}, Rollout: membership.Rollout{Work: membership.RebootHost, For: fitness.Duration(time.Hour)}}
+	for _, a := range []Action[*membership.Rollout]{&reboot, &Defragment{StartRollout: reboot}} {
+		if p, err := a.Plan(t.Context(), f, fixedState(state)); err != nil || !strings.Contains(p.Report, "Suffrage is paused by anna@laptop") {
+			t.Errorf("%T: %q, %v", a, p.Report, err)
+		}
+	}
+}
