@@ -217,6 +217,17 @@ func TestAPIActsOnce(t *testing.T) {
 	a.expectEntries(len(applied))
 }
 
+func TestAPIUndoesOnce(t *testing.T) {
+	a := newAPIFleet(t)
+	a.call(409, "/v1/plan", object{"action": "undo"})
+	a.state.Inputs.Open = pagetest.Fleet{Open: true}.Look(time.Now()).Inputs.Open
+	undo := a.plan(object{"action": "undo"})
+	first, second := a.call(200, "/v1/apply", undo), a.call(200, "/v1/apply", undo)
+	if what := a.expectEntries(1)[0].What; what != "operations undo "+a.state.Inputs.Open.ID || first["repeated"] != false || second["repeated"] != true {
+		t.Errorf("%s: %v, and then %v", what, first, second)
+	}
+}
+
 // lossyKV makes each write, and loses etcd's answer to it.
 type lossyKV struct{ clientv3.KV }
 

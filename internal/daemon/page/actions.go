@@ -88,6 +88,10 @@ func actionFor(o Order, actor action.Actor) (textAction, error) {
 		return formatted[string]{&action.Operation{Request: q}, func(what string) string {
 			return fmt.Sprintf("requested: %s, by %s; the leading controller carries it out or refuses it", what, actor.By)
 		}}, q.Validate()
+	case "undo":
+		return formatted[membership.Operation]{&action.Undo{Actor: actor}, func(op membership.Operation) string {
+			return fmt.Sprintf("requested: undo %s, by %s; the leading controller carries it out", op.Title(), actor.By)
+		}}, nil
 	case "pause", "resume":
 		return formatted[membership.Say]{action.SetPause{Actor: actor, Paused: o.Verb == "pause"}, func(s membership.Say) string {
 			return o.Verb + "d by " + s.By

@@ -132,7 +132,7 @@ func readCall(r *http.Request) (call apiCall, status int, err error) {
 
 // validate checks the fields, and cleans the texts as the history will have them.
 func (c *apiCall) validate() (err error) {
-	isSwap, isForFleet := c.Action == "swap", c.Action == "pause" || c.Action == "resume"
+	isSwap, isForFleet := c.Action == "swap", c.Action == "pause" || c.Action == "resume" || c.Action == "undo"
 	switch {
 	case !slices.Contains(verbs, c.Action):
 		return fmt.Errorf("action: found %.50q; allowed: %s", c.Action, strings.Join(verbs, ", "))

@@ -21,11 +21,7 @@ func Headline(d membership.Decision) string {
 		}
 		return "Would " + d.Plan.String()
 	case membership.StepNext:
-		what := "goes on"
-		if d.Operation.TurnedBack != "" {
-			what = "is being undone"
-		}
-		return fmt.Sprintf("%s %s: %s", d.Operation.Title(), what, act(*d.Step))
+		return fmt.Sprintf("%s %s: %s", d.Operation.Title(), view.OperationProgress(d), act(*d.Step))
 	}
 	if len(d.Refusals) == 0 {
 		return "No vote moves"

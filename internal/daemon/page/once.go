@@ -70,7 +70,8 @@ func (a Actions) applyOnce(ctx context.Context, d apiDigest, by author, reason s
 	if next == nil {
 		return apiResult{}, cmp.Or(err, addRefusals(applyErr))
 	}
-	isSameOrder := strings.TrimPrefix(next.What, "host ") == d.order.String()
+	isSameOrder := strings.TrimPrefix(next.What, "host ") == d.order.String() ||
+		d.order.Verb == "undo" && strings.HasPrefix(next.What, "operations undo ")
 	if isSameOrder && strings.HasPrefix(next.By, by.prefix()) && next.Reason == reason {
 		return apiResult{Result: fmt.Sprintf("%s was already requested by %s", next.What, next.By), Repeated: true}, nil
 	}

@@ -105,8 +105,8 @@ components:
       required: [action]
       additionalProperties: false
       properties:
-        action: {type: string, enum: [pin, unpin, eligible, ineligible, pause, resume, swap]}
-        host: {type: string, description: Not for pause and resume. In a swap it loses its vote.}
+        action: {type: string, enum: [pin, unpin, eligible, ineligible, pause, resume, swap, undo]}
+        host: {type: string, description: "Not for pause, resume and undo. In a swap it loses its vote."}
         in: {type: string, description: Only for a swap. This host gets the vote.}
         digest: {type: string, description: From the plan.}
         by: {type: string, maxLength: 100, description: Your name. Required unless Tailscale proves one.}

@@ -35,7 +35,7 @@ type Owner interface {
 // Order is one thing that the owner may say.
 type Order struct {
 	Verb string
-	Host string // empty for pause and resume; the one that loses its vote in a swap
+	Host string // empty for pause, resume and undo; the one that loses its vote in a swap
 	In   string // of a swap: the one that gets it
 }
 
@@ -51,7 +51,7 @@ type Question struct {
 }
 
 // The verbs, each as its command is called.
-var verbs = []string{"pin", "unpin", "eligible", "ineligible", "pause", "resume", "swap"}
+var verbs = []string{"pin", "unpin", "eligible", "ineligible", "pause", "resume", "swap", "undo"}
 
 // String is the order as the command line has it.
 func (o Order) String() string {

@@ -49,6 +49,19 @@ func writing(o *owner) http.Handler {
 	return page.New(page.Options{Source: &pagetest.Source{}, History: &page.History{}, Host: "h1", Owner: o, Log: slog.New(slog.NewTextHandler(io.Discard, nil))})
 }
 
+func TestTheTopOffersPauseAndUndo(t *testing.T) {
+	source := &pagetest.Source{}
+	source.Set(pagetest.States["swap"])
+	h := page.New(page.Options{Source: source, History: &page.History{}, Host: "h1", Owner: &owner{}, Log: slog.New(slog.DiscardHandler)})
+	top, _, _ := strings.Cut(get(h, "GET", "localhost", "/").Body.String(), "Votes and links")
+	for _, verb := range []string{"pause", "undo"} {
+		if !strings.Contains(top, `href="/owner?verb=`+verb+`"`) {
+			t.Errorf("no link to %s in\n%s", verb, top)
+		}
+		shownFor(t, h, "verb="+verb)
+	}
+}
+
 var sealed = regexp.MustCompile(`name="seal" value="([^"]+)"`)
 
 // shownFor is the form that is shown for an order, filled in.
