@@ -95,7 +95,7 @@ const firstRelease = "5d503ab9"
 
 // allows reports whether the program under test can take a kind of step.
 func (s Scope) allows(k *kind) bool {
-	return !(k.is(labOnly) && s.Release != "") && !(k.is(recent) && s.Release == firstRelease)
+	return !(k.is(labOnly|unreleased) && s.Release != "") && !(k.is(recent) && s.Release == firstRelease)
 }
 
 // mostHosts returns the size of the largest fleet that fits the cores. Four hosts are the least that allow a swap.

@@ -48,8 +48,8 @@ func TestDrawnPlans(t *testing.T) {
 
 func TestAReleaseGetsOnlyStepsThatItHas(t *testing.T) {
 	for release, lacks := range map[string]string{
-		firstRelease: "api, retry, import-s3, replace-holder, slow-voter, clock, weeks",
-		"375f8003":   "slow-voter, clock, weeks",
+		firstRelease: "api, retry, undo, pause-rollout, import-s3, replace-holder, slow-voter, clock, weeks",
+		"375f8003":   "undo, pause-rollout, slow-voter, clock, weeks",
 	} {
 		all := NewCoverage()
 		for seed := range uint64(40) {
@@ -81,7 +81,7 @@ func TestDrawnFleetsFitTheCores(t *testing.T) {
 
 func TestDrawPrefersUntriedPairs(t *testing.T) {
 	guided, blind := NewCoverage(), NewCoverage()
-	for seed := range uint64(40) {
+	for seed := range uint64(100) { // enough that blind draws repeat pairs
 		guided.Add(Draw(seed, 20, everything, guided))
 		blind.Add(Draw(seed, 20, everything, NewCoverage()))
 	}

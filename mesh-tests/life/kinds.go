@@ -35,6 +35,7 @@ const (
 	scheduled                     // the drawing places it by a rule, and not at random
 	labOnly                       // it needs the lab program's clock or its scripted samples
 	recent                        // firstRelease lacks its command
+	unreleased                    // every release lacks what it tests
 )
 
 // kinds are the owner's steps, and then what happens to a fleet. init fills the table, because its steps refer to it.
@@ -50,6 +51,7 @@ func init() {
 		{usage: "lead VOTER", commands: "lead", traits: beside, run: (*life).lead},
 		{usage: "swap VOTER STANDBY", commands: "swap", reports: 6, traits: major, run: (*life).swap},
 		{usage: "retry VOTER STANDBY", commands: "operations retry", reports: 6, traits: major | recent, run: (*life).retry},
+		{usage: "undo VOTER STANDBY dry-run|active", commands: "operations undo", traits: major | unreleased, run: (*life).undo},
 		{usage: "grow", commands: "target", reports: 6, traits: major, run: (*life).grow,
 			needs:  func(m model) bool { return m.voters == 3 && m.standbys >= 2 },
 			effect: func(m *model, _ []string) { m.voters, m.standbys = 5, m.standbys-2 }},
@@ -59,6 +61,7 @@ func init() {
 		{usage: "keep-snapshots 7|9|default", commands: "config set, config unset", reports: 4, run: (*life).keepSnapshots},
 		{usage: "rollout restart|reboot|run", commands: "rollout restart, rollout reboot, rollout run", reports: 4, only: native, run: (*life).rollout},
 		{usage: "stop-rollout", commands: "rollout stop", run: (*life).stopRollout},
+		{usage: "pause-rollout", commands: "pause, resume", traits: unreleased, run: (*life).pauseRollout},
 		{usage: "client", commands: "client add, client remove", only: ownEtcd, run: (*life).addAndRemoveClient},
 		{usage: "regrade VOTER", commands: "regrade", reports: 3, traits: major, only: embedded, run: (*life).regrade},
 		{usage: "import-s3 VOTER", commands: "snapshot import-s3", traits: recent, only: embedded, run: (*life).importS3},

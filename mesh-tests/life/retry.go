@@ -3,6 +3,7 @@ package life
 import (
 	"fmt"
 	"regexp"
+	"time"
 )
 
 // retry has a swap undone, and then tries it again.
@@ -24,10 +25,10 @@ func (l *life) retry(a args) {
 // undoneRow matches an undone operation in the output of operations list.
 var undoneRow = regexp.MustCompile(`(?m)^(\S+) +undone `)
 
-// failSwap begins a swap, and marks its new voter ineligible until the swap has ended. It returns the ID of
-// the undone operation, or "" if the swap was refused or was too quick.
-func (l *life) failSwap(out, in string) string {
-	disturbance, refusal := l.disturbance, l.refusal // these are for the retry
+// beginSwap asks for a swap, and returns as soon as the new member runs. It reports false if the swap was refused
+// or was too quick.
+func (l *life) beginSwap(out, in string) bool {
+	disturbance, refusal := l.disturbance, l.refusal // these are for the step's own command
 	l.disturbance, l.refusal = &Step{At: 2, Then: Action{Kind: ctrlC}}, ""
 	desk, line := l.desk(), fmt.Sprintf("suffrage swap %s %s --yes", out, in)
 	swap := l.insist(desk, line, true)
@@ -36,10 +37,20 @@ func (l *life) failSwap(out, in string) string {
 		if !swap.ok() {
 			l.judgeFailure(desk, line, swap)
 		}
+		return false
+	}
+	for began := time.Now(); !l.host(in).Listens(peerPort) && time.Since(began) < patience; {
+		time.Sleep(lookPause) // the swap takes only seconds from here
+	}
+	return true
+}
+
+// failSwap begins a swap, and marks its new voter ineligible until the swap has ended. It returns the ID of
+// the undone operation, or "" if the swap was refused or was too quick.
+func (l *life) failSwap(out, in string) string {
+	if !l.beginSwap(out, in) {
 		return ""
 	}
-	// Before its etcd runs, the mark would only keep the swap from beginning.
-	_ = within(patience, func() error { return failIf(!l.host(in).Listens(peerPort), "%s is no learner", in) })
 	l.do(l.desk(), "suffrage host ineligible "+in)
 	if l.awaitIdle() != nil {
 		l.recover(selfRepair)
