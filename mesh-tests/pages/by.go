@@ -129,7 +129,11 @@ var byCommand = map[string]string{
 	"sudo suffrage host eligible h1 h2 h3":                        Run + " " + Hosts,
 	`sudo suffrage host pin h1 --reason "the server in the rack"`: Run,
 
+	"sudo suffrage operations undo": "TestLife",
+
 	// Within runbooks.
+	"suffrage operations undo":                 "TestUndoCommand",
+	"suffrage pause":                           "TestOwnersCommands",
 	"suffrage remove-dead HOST":                "TestFleetLosesAHost",
 	"suffrage target 3":                        "TestFleetLosesAHost",
 	"suffrage operations stop ID":              "TestFleet",
