@@ -130,8 +130,8 @@ func newPauseCmd() *cobra.Command {
 		Short: "Start nothing new, and hold a rollout, until resume",
 		Long: action.PauseEffect + `
 
-The pause applies to the whole fleet until suffrage resume. It also refuses swap,
-regrade, remove-dead and lead, and a new target waits. Other commands still work.
+The pause applies to the whole fleet until suffrage resume. It also refuses
+swap, regrade, remove-dead and lead, and a new target waits. Other commands work.
 So does a rollout that you begin during the pause, until you pause again.
 
 To undo the open operation, run suffrage operations undo.
