@@ -171,7 +171,7 @@ func pauseCmd(pause bool, c *cobra.Command) *cobra.Command {
 			case err != nil:
 				fmt.Fprintf(w, "could not read whether an operation is open: %v\n", err)
 			case open != nil:
-				fmt.Fprintf(w, "operation %s is open and ends first: %s\n", open.ID, advice.Run("suffrage operations show %s", open.ID))
+				fmt.Fprintf(w, "operation %s is open: %s\n", open.ID, advice.Run("suffrage operations show %s", open.ID))
 				fmt.Fprintf(w, "  → to undo it instead: %s\n", advice.Run("suffrage operations undo"))
 			}
 			if r, err := f.Rollout(c.Context()); err == nil && r != nil && r.State == membership.RolloutRuns {
