@@ -123,7 +123,9 @@ func TestHostDownOnPlainEtcd(t *testing.T) {
 	}
 	off.Start(false, false)
 	is(exitOK, leads+" is healthy; another host may go down", "host", "up", leads)
-	is(exitOK, "", "host", "down", s.Leader)
+	is(exitOK, "", "pause", "--by", "anna")
+	is(exitOK, "Suffrage is paused by anna", "host", "down", s.Leader)
+	is(exitOK, "", "resume")
 	is(exitOK, "not marked as down", "host", "up", s.Leader, "--gone")
 	is(exitOK, "host down "+leads, "history")
 

@@ -65,7 +65,7 @@ func (a *Defragment) Prepare(ctx context.Context, f *fleet.Client, read StateFun
 		return p, nil, Refuse(held, in.Now, "nothing was begun: etcd cannot be defragmented now")
 	}
 	p.Digest = Digest(r.Work, slices.Sorted(slices.Values(r.Left())), isPaused(in))
-	p.Report = view.DefragPreview(in.View, r.Left(), agents) + pauseNote(in)
+	p.Report = view.DefragPreview(in.View, r.Left(), agents) + PauseNote(in.Policy.Paused)
 	if agents {
 		p.Report += controllerWarning(state)
 	}

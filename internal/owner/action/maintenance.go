@@ -79,7 +79,7 @@ func (a Maintenance) takeDown(ctx context.Context, f *fleet.Client, task string,
 	if lacks := membership.Work(want.Task).ExplainUnable(h).String(); lacks != "" {
 		return membership.Downtime{}, fmt.Errorf("nothing was done: %s", lacks)
 	}
-	if note := pauseNote(l.Inputs); note != "" {
+	if note := PauseNote(l.Inputs.Policy.Paused); note != "" {
 		f.Progress.Printf("%s", strings.TrimSpace(note))
 	}
 	m := f.Maintainer(f.Progress)

@@ -29,12 +29,20 @@ const ResumeEffect = "Suffrage may start operations again, if the mode allows it
 // isPaused reports whether the owner has paused Suffrage.
 func isPaused(in membership.Inputs) bool { return in.Policy.Paused != nil && in.Policy.Paused.Value }
 
-// pauseNote returns a line for a command that stops or restarts something during a pause, and otherwise "".
-func pauseNote(in membership.Inputs) string {
-	if !isPaused(in) {
+// PauseNote returns a line for a command that stops or restarts something during a pause, and otherwise "".
+func PauseNote(paused *membership.Say) string {
+	if paused == nil || !paused.Value {
 		return ""
 	}
-	return view.Wrap(fmt.Sprintf("Suffrage is paused by %s, but that does not hold this command.", in.Policy.Paused.By), "") + "\n"
+	return view.Wrap(fmt.Sprintf("Suffrage is paused by %s, but that does not hold this command.", paused.By), "") + "\n"
+}
+
+// ReadPauseNote is PauseNote for a command that reads no state. It returns "" if etcd does not answer.
+func ReadPauseNote(ctx context.Context, f *fleet.Client) string {
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
+	p, _ := etcd.LoadPolicy(ctx, f.KV)
+	return PauseNote(p.Paused)
 }
 
 // updatePolicy changes the stored policy and returns the result.

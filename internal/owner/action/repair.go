@@ -60,7 +60,7 @@ func (a *RepairDatabase) Prepare(ctx context.Context, f *fleet.Client, _ StateFu
 	}
 	a.shown = plan
 	p = Preview{
-		Report:   dbview.RepairPlan(plan, a.SnapshotDir, f.Key != nil),
+		Report:   dbview.RepairPlan(plan, a.SnapshotDir, f.Key != nil) + ReadPauseNote(ctx, f),
 		Question: "No key is deleted.",
 		Digest:   Digest(plan.Full, compacts, slices.Sorted(slices.Values(plan.Absent)), a.SnapshotDir),
 	}

@@ -70,7 +70,7 @@ func (a *StartRollout) Prepare(ctx context.Context, f *fleet.Client, read StateF
 	if err := checkRollout(ctx, f, state.Inputs, r); err != nil {
 		return p, nil, err
 	}
-	p.Report = pauseNote(state.Inputs) + controllerWarning(state)
+	p.Report = PauseNote(state.Inputs.Policy.Paused) + controllerWarning(state)
 	return p, func() (*membership.Rollout, error) { return a.runByController(ctx, f, state.Inputs, wanted) }, nil
 }
 

@@ -47,3 +47,15 @@ func TestRolloutsMentionAPause(t *testing.T) {
 		}
 	}
 }
+
+func TestReadPauseNote(t *testing.T) {
+	f := newClient(t)
+	for _, paused := range []bool{true, false} {
+		if _, err := (SetPause{Actor: Actor{By: "anna"}, Paused: paused}).Apply(t.Context(), f); err != nil {
+			t.Fatal(err)
+		}
+		if note := ReadPauseNote(t.Context(), f); strings.HasPrefix(note, "Suffrage is paused by anna") != paused {
+			t.Errorf("paused is %t, and the note is %q", paused, note)
+		}
+	}
+}

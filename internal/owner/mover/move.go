@@ -90,7 +90,7 @@ func (a *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc)
 	}
 	p.Steps, err = action.ListSteps(ctx, m.s.Host, m.newProcedure(&upcoming, a.Undo))
 	if plan != nil {
-		p.Report, p.Phrase = dbview.MovePlan(plan)+"\n", plan.Phrase()
+		p.Report, p.Phrase = dbview.MovePlan(plan)+"\n"+m.readPauseNote(ctx), plan.Phrase()
 		p.Digest = action.Digest(plan.From, plan.Hosts, plan.Servers, plan.Voters, plan.Peers, p.Steps)
 	}
 	return p, func() (r dbview.MoveResult, err error) {
@@ -202,6 +202,16 @@ func (m *mover) proposePlan(ctx context.Context, o Options) (*move.Plan, error) 
 		return nil, errMoved // the last run was interrupted before it could say so
 	}
 	return m.run.Propose(ctx, o.Undo)
+}
+
+// readPauseNote mentions a pause of the fleet. The plan has just read etcd, so it ignores errors.
+func (m *mover) readPauseNote(ctx context.Context) string {
+	f, err := fleet.Open(m.s.Path, nil)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	return action.ReadPauseNote(ctx, f)
 }
 
 func (m *mover) newProcedure(r *move.Run, undo bool) procedure.Procedure {

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/show/view"
+	"suffrage/membership"
 	"suffrage/membership/host"
 )
 
@@ -52,6 +53,7 @@ func (m *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc)
 			"Go on only if the other voters are off, or have new addresses too.", "") + "\n"
 		p.Phrase = "the other voters are off or have moved"
 	}
+	p.Report += action.PauseNote(r.paused)
 	p.Steps, err = action.ListSteps(ctx, r.s.Host, r.newProcedure())
 	p.Digest = action.Digest(p.Phrase, p.Steps, r.here.Member, r.authority.String())
 	return p, func() (netip.Addr, error) { return r.to, r.newProcedure().Run(ctx) }, err
@@ -87,6 +89,8 @@ type run struct {
 	// holder is another host that the list has at the new address, or "".
 	holder string
 	voter  voterState
+	// paused is the fleet's pause, if this host votes and can read it.
+	paused *membership.Say
 	// interrupted means that the journal has an earlier run. That has left stored.
 	interrupted bool
 	stored      stored

@@ -56,6 +56,7 @@ func (r *run) inspectVoter(ctx context.Context, f *fleet.Client) error {
 		return err
 	}
 	v := state.Inputs.View
+	r.paused = state.Inputs.Policy.Paused
 	if r.voter, err = r.classifyVoter(v, func() bool { return isKubernetesAway(ctx, f) }); err != nil {
 		return err
 	}
