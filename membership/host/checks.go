@@ -25,8 +25,9 @@ type Prober interface {
 const (
 	// checkInterval is the least time between two checks of one process.
 	checkInterval = time.Second
-	// checkTimeout keeps a server that hangs from delaying its facts.
-	checkTimeout = 2 * time.Second
+	// checkTimeout keeps a server that hangs from delaying its facts. On slow links it grows, because the API
+	// server reads through the quorum. maxCheckTimeout is the limit: an agent drops facts that take 5 s.
+	checkTimeout, maxCheckTimeout = 2 * time.Second, 4 * time.Second
 	// nodeLeaseTime is the duration of a Node's Lease. The kubelet renews it four times as often.
 	nodeLeaseTime = 40 * time.Second
 	// maxCheckError is in bytes. The text goes into the operation's record.
@@ -60,7 +61,7 @@ func (s *Server) checkComponents(ctx context.Context, unit UnitState) *fitness.S
 	if time.Since(w.checked) < checkInterval {
 		return new(w.result)
 	}
-	ctx, cancel := rtt.WithTimeout(ctx, checkTimeout, rtt.Request)
+	ctx, cancel := context.WithTimeout(ctx, min(checkTimeout+rtt.Quorum.Duration(), maxCheckTimeout))
 	defer cancel()
 	api := errors.New("K3s does not run")
 	var kubelet error

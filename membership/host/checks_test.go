@@ -10,6 +10,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/ready"
+	"suffrage/internal/base/rtt"
 )
 
 // parts are the API server and the kubelet of a machine.
@@ -70,6 +71,44 @@ func TestChecks(t *testing.T) {
 		m.config("05-kubelet.yaml", "disable-agent: true\n")
 		finds("without a kubelet", fitness.ServerChecks{})
 	})
+}
+
+// slowAPI is an API server that needs some time to answer.
+type slowAPI struct {
+	*parts
+	needs time.Duration
+}
+
+func (a slowAPI) Ask(ctx context.Context, _ string) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(a.needs):
+		return nil
+	}
+}
+
+func TestAPICheckWaitsForASlowQuorum(t *testing.T) {
+	peer := netip.MustParseAddr("192.0.2.1") // nothing is sent there
+	defer rtt.Record(peer, 0)
+	for _, tt := range []struct {
+		roundTrip, needs time.Duration
+		ready            bool
+	}{
+		{0, 1900 * time.Millisecond, true},
+		{0, 2100 * time.Millisecond, false},
+		{300 * time.Millisecond, 3700 * time.Millisecond, true},
+		{time.Second, 4100 * time.Millisecond, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, s, p := newChecked(t)
+			s.options.K3s.Probe = slowAPI{p, tt.needs}
+			rtt.Record(peer, tt.roundTrip)
+			if got := factsOf(t, s).Checks.APIServer; (got == "") != tt.ready {
+				t.Errorf("%+v: the check says %q", tt, got)
+			}
+		})
+	}
 }
 
 func TestMisroutedKubeletIsRestarted(t *testing.T) {
