@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os/exec"
@@ -71,18 +72,29 @@ func (s *Server) readJoinError(ctx context.Context, since time.Time, unit UnitSt
 // have other formats.
 var errorLine = regexp.MustCompile(`(?m)\blevel=(fatal|error) msg=("(?:[^"\\\n]|\\.)*"|\S+)`)
 
-// findLastError returns the last fatal message in a log, or else the last error.
+// shutdownPrefix begins the error with which newer releases give up (K3s's pkg/signals). The errors after it only say
+// that something was canceled.
+const shutdownPrefix = "Shutdown request received: "
+
+// findLastError returns the last reason in a log for which K3s exited, or else the last error.
 func findLastError(log string) string {
-	level, message := "", ""
+	var exit, other string
 	for _, m := range errorLine.FindAllStringSubmatch(log, -1) {
-		if m[1] == "fatal" || level != "fatal" {
-			level, message = m[1], m[2]
+		message, shutsDown := strings.CutPrefix(unquote(m[2]), shutdownPrefix)
+		if message = unquote(message); shutsDown || m[1] == "fatal" && !strings.HasSuffix(message, context.Canceled.Error()) {
+			exit = message
 		}
+		other = message
 	}
-	if unquoted, err := strconv.Unquote(message); err == nil {
-		message = unquoted
+	return strings.Join(strings.Fields(cmp.Or(exit, other)), " ")
+}
+
+// unquote removes Go's quotes from a text, if it has any.
+func unquote(s string) string {
+	if unquoted, err := strconv.Unquote(s); err == nil {
+		return unquoted
 	}
-	return strings.Join(strings.Fields(message), " ")
+	return s
 }
 
 // secretPatterns match a full token of K3s, a key of Tailscale, and the password in a URL.

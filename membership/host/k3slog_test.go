@@ -13,11 +13,16 @@ import (
 
 func TestLastError(t *testing.T) {
 	const at = `time="2026-01-02T03:04:05Z" `
+	const shutdown = at + `level=error msg="Shutdown request received: \"etcd cluster join failed: too many learners\""` + "\n"
 	for log, want := range map[string]string{
 		at + `level=info msg="Starting k3s"`:                                          "",
 		`{"level":"error","msg":"of etcd"}`:                                           "",
 		at + "level=error msg=one\n" + at + `level=error msg="two \"quoted\"\nwords"`: `two "quoted" words`,
 		at + "level=fatal msg=\"the cause\"\n" + at + "level=error msg=later":         "the cause",
+
+		shutdown + at + `level=error msg="Failed to sync: context canceled"`: "etcd cluster join failed: too many learners",
+		shutdown + at + `level=fatal msg="Error: context canceled"`:          "etcd cluster join failed: too many learners",
+		shutdown + at + `level=fatal msg="of the next start"`:                "of the next start",
 	} {
 		if got := findLastError(log); got != want {
 			t.Errorf("%s: %q, want %q", log, got, want)
