@@ -46,11 +46,11 @@ func (h Host) checkK3sVersion(ctx context.Context) Check {
 	return ok(name, text)
 }
 
-// isEtcdInVPN reports whether this K3s gives its etcd the address of its VPN, as it does from 1.35.5 on. An
-// unknown version counts as yes.
+// isEtcdInVPN reports whether this K3s gives its etcd the address of its VPN, as it does from 1.34.8 and
+// 1.35.5 on. An unknown version counts as yes.
 func (h Host) isEtcdInVPN(ctx context.Context) bool {
 	_, m, err := h.readK3sRelease(ctx)
-	return err != nil || !m.isOlderThan(35, 5)
+	return err != nil || !m.isOlderThan(35, 5) || m.minor == 34 && m.patch >= 8
 }
 
 var (
