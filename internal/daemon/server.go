@@ -101,6 +101,13 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 	}
 	if u, is := unit.(k3sUnit); is {
 		k.Server, k.Log = u.K3sUnit, u.Log
+		prepare := k.BeforeStepDown
+		k.BeforeStepDown = func(ctx context.Context, k3s host.Settings, term uint64) error {
+			if err := newServerCorrector(s, k).correct(ctx, k3s); err != nil {
+				return err
+			}
+			return prepare(ctx, k3s, term)
+		}
 		k.Fetch = func(ctx context.Context, from, operation string) (host.Bundle, error) {
 			return fetchK3sBundle(ctx, s, from, operation)
 		}
