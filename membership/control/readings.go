@@ -76,7 +76,11 @@ func (g *Gatherer) computeReadings(in membership.Inputs, hosts []Roster, excused
 			if !cache.fresh {
 				c.Now = in.Now // its samples grow old while it does not answer
 			}
-			r := fitness.Read(*s, c)
+			series := *s
+			if peer := g.reports[s.Peer]; peer != nil && s.Signal == fitness.RTT {
+				series.Samples = withoutRestartLosses(s.Samples, peer.report.Facts.Started)
+			}
+			r := fitness.Read(series, c)
 			if len(s.Summaries) > 0 {
 				r.Record = fitness.ReadRecord(*s, c, slices.Concat(excused[h.Name], excused[s.Peer]))
 			}
@@ -93,4 +97,33 @@ func (g *Gatherer) computeReadings(in membership.Inputs, hosts []Roster, excused
 		return strings.Compare(a.Peer, b.Peer)
 	})
 	return out
+}
+
+// An agent that restarts answers no pings for at most agentRestartTime. It listens agentStartTime after its start
+// at the latest.
+const (
+	agentRestartTime = 30 * time.Second
+	agentStartTime   = 5 * time.Second
+)
+
+// withoutRestartLosses leaves out the short runs of lost pings from before the start of the peer's agent. Only its last
+// start is known, and it may have had several. That hides no bad link: the peer has to fill a new window anyway.
+func withoutRestartLosses(samples []fitness.Sample, started int64) []fitness.Sample {
+	listens := started + agentStartTime.Microseconds()
+	isExcusable := func(m fitness.Sample) bool { return m.State == fitness.Lost && m.At-int64(m.Value*1e6) <= listens }
+	if !slices.ContainsFunc(samples, isExcusable) {
+		return samples
+	}
+	var kept []fitness.Sample
+	for len(samples) > 0 {
+		n := 1
+		for n < len(samples) && samples[n].State == samples[0].State {
+			n++
+		}
+		if last := samples[n-1]; !isExcusable(last) || last.At-samples[0].At > agentRestartTime.Microseconds() {
+			kept = append(kept, samples[:n]...)
+		}
+		samples = samples[n:]
+	}
+	return kept
 }
