@@ -219,7 +219,7 @@ func (m *stateMachine) soakThenRemove() (*Act, []Refusal) {
 	return m.moveLeaderFrom("step-down", m.op.Out)
 }
 
-// interruptSoak resets the soak because of refusals. The outgoing voter keeps its vote meanwhile, so its
+// interruptSoak holds the soak because of refusals. The outgoing voter keeps its vote meanwhile, so its
 // removal is withdrawn and its fence is lifted. If the soak keeps failing, or never begins, the operation is
 // undone, provided that the old voter can still serve.
 func (m *stateMachine) interruptSoak(refusals []Refusal, othersHealthy bool) (*Act, []Refusal) {
@@ -236,7 +236,8 @@ func (m *stateMachine) interruptSoak(refusals []Refusal, othersHealthy bool) (*A
 	if canUndo && (refusalLasts || !m.op.SoakedSince.IsZero()) && m.since(waitBegan) > timeout {
 		return m.beginUndo(fmt.Sprintf("the voters did not stay healthy for a full soak within %s: %s", timeout, refusals[0]))
 	}
-	m.op.SoakedSince, m.op.Asked = time.Time{}, time.Time{}
+	m.resetSoak(refusals)
+	m.op.Asked = time.Time{}
 	if m.requestedRemoval(m.op.Out) != nil {
 		return m.beginAct(WithdrawRemoval, "soak", m.op.Out, m.op.OutMember, "it keeps its vote for now: "+refusals[0].String()), nil
 	}
@@ -248,6 +249,36 @@ func (m *stateMachine) interruptSoak(refusals []Refusal, othersHealthy bool) (*A
 		return act, nil
 	}
 	return nil, refusals
+}
+
+// missedCheckFigure is among an operation's figures once an API server has missed a check during a soak. Its Since
+// is when. Older versions ignore it.
+const missedCheckFigure = goalPrefix + "missed_check"
+
+// maxMissedCheckTime covers one check that times out, and the time until the next one is reported.
+const maxMissedCheckTime = 10 * time.Second
+
+// resetSoak makes the soak start again because of refusals. Exception: in each soak, an API server may miss one
+// check, because its answer waits for the quorum. The refusals still hold the operation meanwhile.
+func (m *stateMachine) resetSoak(refusals []Refusal) {
+	isMiss := func(d Datum) bool { return d.Name == missedCheckFigure }
+	earlier := find(m.op.Figures, isMiss)
+	switch {
+	case m.op.SoakedSince.IsZero(), !m.op.Asked.IsZero(), count(refusals, m.isMissedAPICheck) < len(refusals):
+		m.op.SoakedSince = time.Time{}
+	case earlier == nil || earlier.Since.Before(m.op.SoakedSince):
+		m.op.Figures = append(slices.DeleteFunc(slices.Clone(m.op.Figures), isMiss),
+			Datum{Name: missedCheckFigure, Value: 1, Unit: "1", Peer: refusals[0].Subject, Since: m.inputs.Now})
+	case m.since(earlier.Since) > min(maxMissedCheckTime, m.inputs.Policy.Soak.Std()/3):
+		m.op.SoakedSince = time.Time{}
+	}
+}
+
+// isMissedAPICheck reports whether a refusal is about a running server of which only the API server's check has failed.
+func (m *stateMachine) isMissedAPICheck(r Refusal) bool {
+	s := m.serverOf(r.Subject)
+	return r.Code == HostNotReady && s != nil && s.Running && s.Grade == fitness.Full &&
+		s.Checks != nil && s.Checks.APIServer != "" && s.Checks.Kubelet == ""
 }
 
 // isResizingAtTwo reports whether two voters are on their way to one, or to three. Losing either would stop etcd,

@@ -78,7 +78,7 @@ type Operation struct {
 	// Unable are the hosts whose agents answer but could not carry out an order. They count as
 	// silent.
 	Unable []string `json:"unable,omitempty"`
-	// SoakedSince is when all voters became healthy. They have been so without a break.
+	// SoakedSince is when all voters became healthy. They have been so since, except for one missed check of an API server.
 	SoakedSince time.Time `json:"soaked_since,omitzero"`
 	// Asked is when the removal of Out was requested.
 	Asked time.Time `json:"asked,omitzero"`

@@ -171,7 +171,7 @@ func (m *stateMachine) checkRestartedServer(s *fitness.ServerFacts) []Refusal {
 func (m *stateMachine) soakRegrade(s *fitness.ServerFacts) (*Act, []Refusal) {
 	const step = "soak"
 	if refusals := m.checkRestartedServer(s); len(refusals) > 0 {
-		m.op.SoakedSince = time.Time{}
+		m.resetSoak(refusals)
 		act, against := m.reviveKubelet(regradeStep, s)
 		if act != nil {
 			return act, nil
