@@ -19,6 +19,8 @@ type Node struct {
 	Kubelet string `json:"kubelet,omitempty"`
 	// BootID is the boot in which the kubelet last reported.
 	BootID string `json:"boot_id,omitempty"`
+	// InDocker: its kubelet runs in K3s's container image.
+	InDocker bool `json:"in_docker,omitempty"`
 	// ControlPlane: Kubernetes' API server runs there.
 	ControlPlane bool `json:"control_plane,omitempty"`
 	// ControlPlanePods names its pods that select control-plane nodes. They are read only if a plan

@@ -49,9 +49,12 @@ func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Wr
 	reader := container.Reader()
 	advice.SetReader(reader)
 	defer advice.SetReader(nil)
+	advice.FitHosts(true)
+	defer advice.FitHosts(false)
 	answer, errs := &safeWriter{Writer: stdout}, &safeWriter{Writer: stderr}
 	err := runCommand(ctx, name, args, answer, errs)
 	advice.SetReader(reader) // a person reads the error, also with -o json
+	advice.FitHosts(true)
 	if err != nil && !errors.As(err, new(*exitError)) {
 		fmt.Fprintf(errs, "%s: %v\n", name, err)
 	}
@@ -149,6 +152,7 @@ file that you wrote is wrong.`,
 		}
 		if o != "text" { // programs expect the same commands from every host
 			advice.SetReader(nil)
+			advice.FitHosts(false)
 		}
 		recordCaller(c)
 		if c.Flags().Changed("config") && !slices.Contains(withoutSettings, strings.TrimPrefix(c.CommandPath(), root.Name()+" ")) {

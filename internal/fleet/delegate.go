@@ -192,6 +192,7 @@ func (f *Client) delegatedState(ctx context.Context) (State, error) {
 	if err != nil {
 		return State{}, fmt.Errorf("the state from a server is unreadable: %w: run the same version of Suffrage on all hosts", err)
 	}
+	recordHostsForAdvice(s.Inputs.View)
 	return State{Inputs: s.Inputs, Decision: membership.Decide(s.Inputs), Controller: s.Controller, ControllerNote: s.ControllerNote, Rollout: s.Rollout, Address: s.Address,
 		OtherCluster: s.OtherCluster, Repaired: s.Repaired}, nil
 }

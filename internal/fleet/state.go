@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/container"
 	"suffrage/internal/rules/address"
 	"suffrage/lease"
 	"suffrage/membership"
@@ -154,6 +155,7 @@ func (f *Client) StateOfRound(ctx context.Context, round *control.State, leader 
 
 // addRecords reads the facts that the inputs of a decision lack. The state is of use without those that fail.
 func (f *Client) addRecords(ctx context.Context, l *State) {
+	recordHostsForAdvice(l.Inputs.View)
 	l.OtherCluster = f.otherCluster(ctx, l.Inputs.View)
 	if l.Inputs.View.Error != "" {
 		return
@@ -162,6 +164,18 @@ func (f *Client) addRecords(ctx context.Context, l *State) {
 	defer cancel()
 	l.Rollout, _ = etcd.LoadRollout(ctx, f.KV)
 	l.Repaired, _ = etcd.LoadRepair(ctx, f.KV)
+}
+
+// recordHostsForAdvice notes which hosts use Docker, so that a command fits the host that it names. A Node also tells
+// that while the host's agent is silent.
+func recordHostsForAdvice(v membership.View) {
+	for _, h := range v.Hosts {
+		if system := h.Facts.System.OS; system != "" {
+			advice.RecordHost(h.Name, system == container.OS)
+		} else if h.Node != nil && h.Node.Kubelet != "" {
+			advice.RecordHost(h.Name, h.Node.InDocker)
+		}
+	}
 }
 
 // Preload reads in one step what State, Bundle and others need from etcd. They use it in the returned

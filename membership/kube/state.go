@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"errors"
+	"strings"
 
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -24,6 +25,7 @@ type statusNode struct {
 		NodeInfo   struct {
 			KubeletVersion string `json:"kubeletVersion"`
 			BootID         string `json:"bootID"`
+			OSImage        string `json:"osImage"`
 		} `json:"nodeInfo"`
 	} `json:"status"`
 }
@@ -51,6 +53,7 @@ func (n *Nodes) State(ctx context.Context, host string) (*membership.Node, error
 // becomes Unknown.
 func (w statusNode) toState() (n membership.Node) {
 	n.Kubelet = text.Cut(text.Line(w.Status.NodeInfo.KubeletVersion), maxWord)
+	n.InDocker = strings.HasPrefix(w.Status.NodeInfo.OSImage, "K3s ") // K3s's package/Dockerfile
 	n.BootID = text.Cut(text.Line(w.Status.NodeInfo.BootID), maxWord)
 	_, n.ControlPlane = w.Labels[k3sControlPlane]
 	n.StaleEtcdRole = w.Labels[etcdRole] == "true" && w.Annotations[k3sName] == ""

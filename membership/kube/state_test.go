@@ -56,3 +56,12 @@ func TestState(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeInK3sImageIsInDocker(t *testing.T) {
+	for image, want := range map[string]bool{"K3s v1.36.3+k3s1": true, "Debian GNU/Linux 13 (trixie)": false, "": false} {
+		var n statusNode
+		if err := json.Unmarshal([]byte(`{"status":{"nodeInfo":{"osImage":"`+image+`"}}}`), &n); err != nil || n.toState().InDocker != want {
+			t.Errorf("%q: %+v, %v", image, n.toState(), err)
+		}
+	}
+}

@@ -33,12 +33,38 @@ func TestCommandsAreRenderedForTheReader(t *testing.T) {
 		{Run("journalctl -u k3s*"), "journalctl -u 'k3s*'", "docker compose logs server"},
 		{Run("journalctl -k"), "journalctl -k", "journalctl -k"},
 		{Sudo("rm -r %s", "/a b"), "sudo rm -r '/a b'", "docker compose exec server rm -r '/a b'"},
+		{Sudo("suffrage leave"), "sudo suffrage leave", "the steps in docs/2-install/docker.md#leave"},
 		{Command{}, "", ""},
 	} {
 		if c.command.Plain() != c.plain || c.command.String() != c.docker {
 			t.Errorf("got %q and %q, want %q and %q", c.command.Plain(), c.command, c.plain, c.docker)
 		}
 	}
+}
+
+func TestCommandsFitTheHostsThatTheyName(t *testing.T) {
+	RecordHost("l1", true)
+	RecordHost("l2", true)
+	RecordHost("w1", false)
+	FitHosts(true)
+	defer FitHosts(false)
+	const systemd, docker = "systemctl status suffrage-agent", "docker compose logs suffrage"
+	want := func(hosts, want string) {
+		t.Helper()
+		next := From(Run(systemd).On(hosts))
+		if next.String() != want || next.Plain() != "on "+hosts+": "+systemd {
+			t.Errorf("got %q and %q, want %q", next, next.Plain(), want)
+		}
+	}
+	want("l1", "on l1: "+docker)
+	want("l1, w1, l2, new", "on l1, l2: "+docker+"; on w1, new: "+systemd)
+	readInDocker(t)
+	want("w1", "on w1: "+systemd)
+	want("l1", "on l1: "+docker)
+	if note := OtherHostNote("on l1: " + docker); note != "" {
+		t.Errorf("a known host gets %q", note)
+	}
+	want("new", "on new: "+docker)
 }
 
 func TestAValueStaysOneArgument(t *testing.T) {

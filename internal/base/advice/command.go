@@ -80,8 +80,8 @@ func (c Command) Is(args ...string) bool {
 	return len(c.Args) >= len(args) && slices.Equal(c.Args[:len(args)], args)
 }
 
-// String renders the command for the reader of this process.
-func (c Command) String() string { return c.For(reader.Load()) }
+// String renders the command for the hosts that it names, or else for the reader of this process.
+func (c Command) String() string { return c.forNamedHosts() }
 
 // Plain renders the command for a host with systemd.
 func (c Command) Plain() string { return c.For(nil) }

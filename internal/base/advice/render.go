@@ -25,10 +25,55 @@ var reader atomic.Pointer[Docker]
 // SetReader sets for whom String and Error render.
 func SetReader(d *Docker) { reader.Store(d) }
 
+// inDocker has the hosts of which this process knows whether they use Docker. It counts only while fitsHosts is set.
+var (
+	inDocker  sync.Map
+	fitsHosts atomic.Bool
+)
+
+// RecordHost notes whether a host uses Docker.
+func RecordHost(host string, docker bool) { inDocker.Store(host, docker) }
+
+// FitHosts sets whether String and Error render a command for the hosts that it names, as far as they are recorded.
+func FitHosts(on bool) { fitsHosts.Store(on) }
+
+// forNamedHosts renders the command once for each kind of host that it names. Unknown hosts count as the reader's kind.
+func (c Command) forNamedHosts() string {
+	own := reader.Load()
+	if c.Host == "" || !fitsHosts.Load() {
+		return c.For(own)
+	}
+	named := &Docker{K3sService: "SERVICE"} // it collects no commands for a note
+	if own != nil {
+		named.K3sService = own.K3sService
+	}
+	var kinds []*Docker
+	hosts := map[*Docker][]string{}
+	for host := range strings.SplitSeq(c.Host, ", ") {
+		kind := own
+		if docker, known := inDocker.Load(host); docker == true {
+			kind = named
+		} else if known {
+			kind = nil
+		}
+		if hosts[kind] == nil {
+			kinds = append(kinds, kind)
+		}
+		hosts[kind] = append(hosts[kind], host)
+	}
+	var lines []string
+	for _, kind := range kinds {
+		lines = append(lines, c.On(strings.Join(hosts[kind], ", ")).For(kind))
+	}
+	return strings.Join(lines, "; ")
+}
+
 // For renders the command for a reader.
 func (c Command) For(d *Docker) string {
 	line := joinQuoted(c.withSudo())
-	if args := d.translate(c); args != nil {
+	if d != nil && c.Is("suffrage", "leave") { // it refuses in a container
+		line = "the steps in docs/2-install/docker.md#leave"
+	} else if args := d.translate(c); args != nil {
 		line = joinQuoted(args)
 		if c.Remote {
 			d.rememberRemote(line)

@@ -92,17 +92,17 @@ func Optionalf(format string, values ...any) Text {
 }
 
 // String renders the text for the reader of this process.
-func (t Text) String() string { return t.render(reader.Load()) }
+func (t Text) String() string { return t.render(Command.String) }
 
 // Plain renders the text for a host with systemd.
-func (t Text) Plain() string { return t.render(nil) }
+func (t Text) Plain() string { return t.render(Command.Plain) }
 
-func (t Text) render(d *Docker) string {
+func (t Text) render(command func(Command) string) string {
 	var b strings.Builder
 	for _, p := range t {
 		b.WriteString(p.Words)
 		if p.Command != nil {
-			b.WriteString(p.Command.For(d))
+			b.WriteString(command(*p.Command))
 		}
 	}
 	return b.String()

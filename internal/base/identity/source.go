@@ -129,7 +129,7 @@ func (s Source) Listed(host string, key *Key) error {
 		return nil // no list, or one that Load complains about
 	}
 	if self, ok := l.Roster().ByName(host); !ok || self.Fingerprint != key.Fingerprint() {
-		return advice.Errorf("%w: list %d does not have %s with its key: to clean up run '%s'; to bring the host back run '%s' on a voter",
+		return advice.Errorf("%w: list %d does not have %s with its key: to clean up use '%s'; to bring the host back run '%s' on a voter",
 			ErrRemoved, l.Number, host, advice.Sudo("suffrage leave"), advice.Sudo("suffrage host invite").There())
 	}
 	return nil
