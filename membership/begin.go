@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"suffrage/fitness"
 )
 
 // Begin returns a new operation that carries out a plan. The term is the Lease's, so every operation has its
@@ -31,6 +34,10 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 	if q := in.Request; q != nil && q.Permitted {
 		op.permit()
 	}
+	if p.Change() == Swap {
+		takes := a.predictSwapTime(a.voters, p.In)
+		op.Figures = append(slices.Clone(op.Figures), Datum{Name: predictedFigure, Value: fitness.Figure(takes.Seconds()), Unit: "s"})
+	}
 	if !p.Change().Gives() {
 		op.InPeer = ""
 	}
@@ -38,6 +45,17 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 		op.WorstBefore = a.worstRoundTrip()
 	}
 	return op
+}
+
+// predictedFigure is among a swap's figures. Its value is the predicted time. Older versions ignore it.
+const predictedFigure = goalPrefix + "predicted_time"
+
+// PredictedTime returns how long a swap was expected to take when it began, or 0 if that was not recorded.
+func (o Operation) PredictedTime() time.Duration {
+	if d := find(o.Figures, func(d Datum) bool { return d.Name == predictedFigure }); d != nil {
+		return time.Duration(float64(d.Value) * float64(time.Second))
+	}
+	return 0
 }
 
 // memberIDs are the IDs of all members, sorted.

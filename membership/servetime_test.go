@@ -26,3 +26,31 @@ func TestServeTimeGrowsWithTheRoundTrip(t *testing.T) {
 		}
 	}
 }
+
+func TestPredictedTimeIncludesTheServersStart(t *testing.T) {
+	const slow = "300x300ms"
+	for _, tt := range []struct {
+		name  string
+		lines []string
+		want  time.Duration
+	}{
+		{"etcd alone", []string{"rtt h4 * " + slow}, time.Minute},
+		{"K3s on a LAN", []string{"k3s", "rtt h4 * 300x1ms"}, 2 * time.Minute},
+		{"one distant voter", []string{"k3s", "rtt h4 * 300x1ms", "rtt h4 h3 " + slow}, 2 * time.Minute},
+		{"a distant quorum", []string{"k3s", "rtt h4 * " + slow}, 270 * time.Second},
+	} {
+		f := newFleet(3, 2)
+		for _, line := range tt.lines {
+			if err := f.apply(line); err != nil {
+				t.Fatal(err)
+			}
+		}
+		in := f.inputs()
+		in.Policy.Soak = fitness.Duration(30 * time.Second)
+		stored := Begin(in, Plan{Out: "h3", In: "h4"}, 1, "anna", "")
+		way := assess(in).newDestination([]string{"h1", "h2", "h3"}, []string{"h1", "h2", "h4"}, []Exchange{{"h3", "h4"}})
+		if got := stored.PredictedTime(); got.Round(10*time.Second) != tt.want || len(stored.Reasons()) > 0 || way.Takes.Std() < got {
+			t.Errorf("%s: %s for the swap and %s for the move, want %s; reasons %v", tt.name, got, way.Takes, tt.want, stored.Reasons())
+		}
+	}
+}

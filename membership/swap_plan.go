@@ -171,14 +171,39 @@ func (a *assessment) newDestination(from, to []string, swaps []Exchange) *Destin
 	if slices.Contains(from, a.leader) {
 		leaders = []string{a.leader}
 	}
-	// A swap takes about twice its soak. After it the windows fill again, and the next candidate has to
-	// be fit for a whole one.
-	p, n := a.in.Policy, time.Duration(len(swaps))
+	// After a swap the windows fill again, and the next candidate has to be fit for a whole one.
+	p, voters := a.in.Policy, from
 	pause := max(p.Cooldown(), fitness.FewWindows*p.Window())
-	takes := n*2*p.Soak.Std() + (n-1)*pause
+	takes := time.Duration(len(swaps)-1) * pause
+	for _, x := range swaps {
+		takes += a.predictSwapTime(voters, x.In)
+		voters = append(without(voters, []string{x.Out}), x.In)
+	}
 	if changed := a.in.View.MembershipChanged; a.in.Open == nil && !changed.IsZero() {
 		takes += min(pause, max(0, changed.Add(pause).Sub(a.in.Now)))
 	}
 	return &Destination{Voters: to, Swaps: swaps, Before: a.writeCost(from, leaders), After: a.writeCost(to, to),
 		Takes: fitness.Duration(max(takes, p.Window()/5).Round(time.Second))}
+}
+
+// On a LAN, a swap waits about serverStartTime for K3s to start and stop. The new API server also needs about
+// startRoundTrips to the quorum. docs/7-background/k3s.md#seen-with-a-real-k3s has the measurements.
+const (
+	serverStartTime = time.Minute
+	startRoundTrips = 500
+)
+
+// predictSwapTime returns about how long it takes to give a host the vote of one of these voters. That is twice the
+// soak, and with K3s the start of a server. It does not include a drain.
+func (a *assessment) predictSwapTime(voters []string, in string) time.Duration {
+	takes := 2 * a.in.Policy.Soak.Std()
+	if !a.in.Policy.Distro().Embedded || len(voters) == 0 {
+		return takes
+	}
+	trips := each(voters, func(v string) fitness.Figure { return a.estimateTime(in, v).time })
+	slices.Sort(trips)
+	if trip := trips[Quorum(len(voters)+1)-2]; trip < fitness.Inf { // the new voter is a part of the quorum
+		takes += time.Duration(startRoundTrips*min(trip, maxRoundTrip)) * time.Second
+	}
+	return takes + serverStartTime
 }

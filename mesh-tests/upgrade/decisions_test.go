@@ -153,6 +153,9 @@ func TestRecordedInputsAreDecidedAsBefore(t *testing.T) {
 			c.differs(name+" → unreadable: "+err.Error(), "the inputs cannot be read")
 			continue
 		}
+		if (release == third || release == fourth) && in.Policy.Distro().Embedded {
+			dropPredictedTimes(all[name].Decision)
+		}
 		c.add(name, all[name].Decision, membership.Decide(in))
 	}
 	c.end()
@@ -177,4 +180,14 @@ func values(t *testing.T, v any) (out any) {
 		t.Fatal(err)
 	}
 	return out
+}
+
+// dropPredictedTimes takes the time of a move out of a decision. With K3s, those releases forgot the servers' start.
+func dropPredictedTimes(decision any) {
+	keys, _ := decision.(map[string]any)
+	for _, value := range keys {
+		if destination, is := value.(map[string]any); is {
+			delete(destination, "takes")
+		}
+	}
 }

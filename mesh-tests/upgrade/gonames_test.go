@@ -19,6 +19,9 @@ import (
 // each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new package or type covers all that is in it.
 var newGoNames = map[string]string{
+	"membership.Operation.PredictedTime": "views show it beside the real time; it is stored among the figures",
+	"membership.Node.InDocker":           "a key of the inputs; advice needs it while the host's agent is silent",
+
 	"fitness.BackupFacts.Keys":       "readers of a report see which hosts still use a removed backup key",
 	"snapshots.Keeper.Due":           "the agent's first backup does not wait for the schedule, and the guards still see it",
 	"fitness.Facts.DiskInMemory":     "a key of the agents' reports, which other controllers read",

@@ -83,6 +83,9 @@ func (r OperationRecord) Print(w io.Writer) {
 	} else {
 		rows = append(rows, []string{"  members after", strings.Join(r.MembersAfter, " ")})
 	}
+	if predicted := r.PredictedTime(); predicted > 0 {
+		rows[2][1] += " (predicted: " + text.Elapsed(predicted.Seconds()) + ")"
+	}
 	if to := r.Destination(); to != nil {
 		rows = append(rows, []string{"  destination", strings.Join(to, " ")})
 	}
