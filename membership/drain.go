@@ -126,7 +126,12 @@ func (m *stateMachine) isDrainOverdue() bool {
 	return s.Ended.IsZero() && m.since(s.Begun) > m.inputs.Policy.DrainTimeout.Std()
 }
 
-// reasonToAbortDrain says why the drain has timed out, or returns "". The operation is undone then.
+// drainGrace is how long a drain may take to report its end. Its own timeout begins after the cordon.
+const drainGrace = time.Minute
+
+// reasonToAbortDrain says why the drain has failed, or returns "". The operation is undone then. A pod that does
+// not leave is no reason, because the drain ends at its timeout and leaves that pod running. It fails if
+// Kubernetes refuses it, or if a pod that the owner wants it to wait for does not finish.
 func (m *stateMachine) reasonToAbortDrain() string {
 	if !m.isDrainOverdue() || !m.needsDrain() {
 		return ""
@@ -135,6 +140,9 @@ func (m *stateMachine) reasonToAbortDrain() string {
 	why, byPods := m.op.drainDelay()
 	if !byPods { // this must not count as a failed drain
 		return fmt.Sprintf("nothing could be changed within %s: %s", timeout, why)
+	}
+	if m.since(m.op.stepBegan(drainStep)) < timeout.Std()+drainGrace {
+		return ""
 	}
 	return formatDrainTimeout(timeout, why)
 }
@@ -147,8 +155,8 @@ func (m *stateMachine) sinceStart() time.Duration {
 	return m.since(m.op.Begun)
 }
 
-// checkFailedDrains refuses automatic changes of a host whose last drain failed, because each attempt evicts
-// its other pods again. The wait is that of a quarantine, at most a day.
+// checkFailedDrains refuses automatic changes of a host whose last drain failed, because each attempt adds
+// and removes a voter, or cordons the host. The wait is that of a quarantine, at most a day.
 func (a *assessment) checkFailedDrains(host string) *Refusal {
 	if a.in.Request != nil || !a.in.shouldDrain(host) {
 		return nil
@@ -173,6 +181,6 @@ func (a *assessment) checkFailedDrains(host string) *Refusal {
 		return nil
 	}
 	return new(owner(DrainFailed, host, last.TurnedBack,
-		advice.Textf("let those pods move, then: %s; otherwise Suffrage tries again at %s",
+		advice.Textf("fix what blocked the drain, then: %s; otherwise Suffrage tries again at %s",
 			advice.Run("suffrage clear-quarantine %s", host), formatTime(retry))))
 }

@@ -26,9 +26,11 @@ type Node struct {
 	// ControlPlanePods names its pods that select control-plane nodes. They are read only if a plan
 	// takes its API server.
 	ControlPlanePods string `json:"control_plane_pods,omitempty"`
-	// PinnedPods names its pods that may have no other Node to run on. They are read only if a plan
-	// drains the host.
+	// PinnedPods names the pods that a drain would not move away, each with the reason. They are read only if
+	// a plan drains the host.
 	PinnedPods string `json:"pinned_pods,omitempty"`
+	// PodsError is why those could not be read.
+	PodsError string `json:"pods_error,omitempty"`
 	// StaleEtcdRole: it has K3s's role etcd, but names no member.
 	StaleEtcdRole bool `json:"stale_etcd_role,omitempty"`
 	// Upgrade is the unfinished pod of system-upgrade-controller there. It is read only before an operation

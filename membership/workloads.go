@@ -14,7 +14,10 @@ func (in Inputs) podsClause(host string) (clause string) {
 		return ""
 	}
 	if pods := h.Node.PinnedPods; pods != "" && in.shouldDrain(host) {
-		clause += fmt.Sprintf("; these pods may have no other host to run on, so they stay on %s: %s", host, pods)
+		clause += fmt.Sprintf("; these pods keep running on %s, but none can restart until its K3s is back: %s", host, pods)
+	}
+	if why := h.Node.PodsError; why != "" && in.shouldDrain(host) {
+		clause += fmt.Sprintf("; the pods on %s could not be read, and the change is undone if the controller cannot drain them: %s", host, why)
 	}
 	if pods := h.Node.ControlPlanePods; pods != "" {
 		clause += fmt.Sprintf("; these pods select control-plane nodes and would lose %s: %s", host, pods)

@@ -38,3 +38,20 @@ func TestPlanSaysWhatWorkloadsSee(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanNamesStayingPods(t *testing.T) {
+	for _, situation := range []string{"grades; drains h3; wal_fsync h3 300x30ms", "grades 1GiB; drains h3; memory h3 300x500MiB"} {
+		for want, pods := range map[string]Node{
+			"keep running on h3, but none can restart until its K3s is back: ops/prometheus-0 (emptyDir)": {PinnedPods: "ops/prometheus-0 (emptyDir)"},
+			"the pods on h3 could not be read": {PodsError: "forbidden"},
+		} {
+			f := newFleet(3, 1)
+			f.mustApply(t, situation)
+			node := f.host("h3").Node
+			node.PinnedPods, node.PodsError = pods.PinnedPods, pods.PodsError
+			if d := Decide(f.inputs()); d.Plan == nil || !strings.Contains(d.Plan.Why, want) {
+				t.Errorf("%s: want %q:\n%s", situation, want, d)
+			}
+		}
+	}
+}

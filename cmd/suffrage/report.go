@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"time"
@@ -10,10 +11,12 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
+	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/service/agent"
 	"suffrage/internal/show/report"
 	"suffrage/internal/show/view"
+	"suffrage/membership/etcd"
 )
 
 func newReportCmd() *cobra.Command {
@@ -104,7 +107,27 @@ func readReport(c *cobra.Command, q report.Query, paths []string) (report.Report
 		from.Agents, from.Hosts = agents, roster.Names()
 	}
 	defer noteSlow(c, "Collecting and reading the timelines")()
-	return q.Collect(c.Context(), from)
+	r, err := q.Collect(c.Context(), from)
+	if hosts := r.Answer.DrainedHosts(); err == nil && len(hosts) > 0 && s.Distro().Embedded {
+		r.StayingPods = readStayingPods(c.Context(), s.Path, hosts)
+	}
+	return r, err
+}
+
+// readStayingPods returns the pods that drains would leave on these hosts. A report needs no quorum, so it
+// returns nothing if etcd cannot tell whether drains are on.
+func readStayingPods(ctx context.Context, path string, hosts []string) []string {
+	f, err := fleet.Open(path, nil)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	reads, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	if p, err := etcd.LoadPolicy(reads, f.KV); err != nil || p.Drain == nil || !p.Drain.Value {
+		return nil
+	}
+	return f.StayingPods(ctx, hosts)
 }
 
 func printReport(c *cobra.Command, r report.Report) error {

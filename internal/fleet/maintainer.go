@@ -90,7 +90,7 @@ func (f *Client) addUpgrades(ctx context.Context, v *membership.View) {
 // DrainOptions say how pods leave a host.
 type DrainOptions struct {
 	Disabled           bool          `json:"disabled,omitempty"` // they stay
-	HostStaysUp        bool          `json:"-"`                  // K3s's own pods stay
+	HostStaysUp        bool          `json:"-"`                  // pods that cannot move stay
 	DeleteEmptyDirData bool          `json:"delete_emptydir_data,omitempty"`
 	Timeout            time.Duration `json:"timeout,omitempty"`
 }

@@ -21,6 +21,7 @@ import (
 type store struct {
 	kv            clientv3.KV
 	nodes         *kube.Nodes       // nil: marks are in etcd only
+	drainer       kube.Drainer      // of an operation
 	sharedLease   *kubernetes.Store // nil: no other program can use the Lease
 	removesByNode bool              // removals are asked for on Nodes
 	leader        *etcd.Leadership  // nil: read only
@@ -100,7 +101,7 @@ func (b store) ControlPlanePods(ctx context.Context, host string) (string, error
 func (b store) PinnedPods(ctx context.Context, host string) (string, error) {
 	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
-	return b.nodes.PinnedPods(ctx, host)
+	return b.drainer.PinnedPods(ctx, host)
 }
 
 func (b store) foreignLeases(ctx context.Context) (all []membership.ForeignLease, err error) {
@@ -206,7 +207,7 @@ func (b store) compareData(ctx context.Context, v *membership.View) error {
 const RecentOperations = 50
 
 func (f *Client) newStore(l *etcd.Leadership) store {
-	return store{kv: f.KV, nodes: f.Nodes, sharedLease: f.sharedLease, removesByNode: f.Settings.Distro().RemovesByNode, leader: l, compare: etcd.NewComparer(f.Settings.Etcd), timeout: f.requestTimeout(), observe: f.ViewEtcd}
+	return store{kv: f.KV, nodes: f.Nodes, drainer: operationDrainer(f.Settings, f.Nodes), sharedLease: f.sharedLease, removesByNode: f.Settings.Distro().RemovesByNode, leader: l, compare: etcd.NewComparer(f.Settings.Etcd), timeout: f.requestTimeout(), observe: f.ViewEtcd}
 }
 
 // ReadMarks merges the marks in etcd with those on Nodes. After an error it returns those that it could

@@ -23,7 +23,7 @@ func (p *slowPods) Drain(ctx context.Context, host, _ string, tell func(string))
 	if p.calls = append(p.calls, "drain "+host); len(p.calls) == 1 {
 		return errors.New("the API server is away")
 	}
-	tell(WaitingLine("1 pod cannot be evicted yet: shop/db-0"))
+	tell(WaitingLine("1 pod with app=ci still running: ci/job-7"))
 	select {
 	case <-ctx.Done():
 		p.calls = append(p.calls, "cancelled")
@@ -40,15 +40,16 @@ func (p *slowPods) Uncordon(_ context.Context, host, _ string) error {
 
 func TestLoopDrains(t *testing.T) {
 	for _, tc := range []struct {
-		name    string
-		take    time.Duration
-		calls   []string
-		ordered bool
-		reason  string
+		name       string
+		take, runs time.Duration
+		calls      []string
+		ordered    bool
+		reason     string
 	}{
-		{"the restart follows the drain", time.Minute, []string{"drain h3", "drain h3"}, true, ""},
-		{"a pod that stays undoes the step down", time.Hour, []string{"drain h3", "drain h3", "cancelled", "uncordon h3"}, false,
-			"the drain did not finish within 2m0s: 1 pod cannot be evicted yet: shop/db-0"},
+		{"the restart follows the drain", time.Minute, 150 * time.Second, []string{"drain h3", "drain h3"}, true, ""},
+		{"the drain leaves a pod at its timeout", 2 * time.Minute, 210 * time.Second, []string{"drain h3", "drain h3"}, true, ""},
+		{"a job that does not finish undoes the step down", time.Hour, 210 * time.Second, []string{"drain h3", "drain h3", "cancelled", "uncordon h3"}, false,
+			"the drain did not finish within 2m0s: 1 pod with app=ci still running: ci/job-7"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -59,7 +60,7 @@ func TestLoopDrains(t *testing.T) {
 						f.request = &membership.Request{Regrade: "h3", To: fitness.EtcdOnly, By: "anna", At: time.Now()}
 					})
 				})
-				ctx, cancel := context.WithTimeout(t.Context(), window+whole+150*time.Second)
+				ctx, cancel := context.WithTimeout(t.Context(), window+whole+tc.runs)
 				defer cancel()
 				f.runFor(ctx, membership.Active, "h1")
 				synctest.Wait()

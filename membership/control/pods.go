@@ -17,7 +17,7 @@ type PodBook interface {
 
 // PinnedPodBook is a Book that can tell which pods have to stay on their host.
 type PinnedPodBook interface {
-	// PinnedPods names the pods on a host that can run nowhere else.
+	// PinnedPods names the pods that a drain would not move away from a host, each with the reason.
 	PinnedPods(ctx context.Context, host string) (string, error)
 }
 
@@ -26,12 +26,12 @@ const podsMaxAge = time.Minute
 
 // podList is the last answer of the Book about the pods of a host.
 type podList struct {
-	host, controlPlane, pinned string
-	read                       time.Time
+	host, controlPlane, pinned, pinnedError string
+	read                                    time.Time
 }
 
-// readPods lists a host's pods that need a control-plane node and, if drains is set, those that can run
-// nowhere else. A list that cannot be read is empty.
+// readPods lists a host's pods that need a control-plane node and, if drains is set, those that a drain
+// would not move. A list that cannot be read is empty.
 func (g *Gatherer) readPods(ctx context.Context, h membership.Host, drains bool) podList {
 	list := podList{host: h.Name, read: time.Now()}
 	var both sync.WaitGroup
@@ -39,7 +39,12 @@ func (g *Gatherer) readPods(ctx context.Context, h membership.Host, drains bool)
 		both.Go(func() { list.controlPlane, _ = book.ControlPlanePods(ctx, h.Name) })
 	}
 	if book, ok := g.Book.(PinnedPodBook); ok && drains {
-		both.Go(func() { list.pinned, _ = book.PinnedPods(ctx, h.Name) })
+		both.Go(func() {
+			var err error
+			if list.pinned, err = book.PinnedPods(ctx, h.Name); err != nil {
+				list.pinnedError = clipError(err)
+			}
+		})
 	}
 	both.Wait()
 	return list
@@ -47,7 +52,7 @@ func (g *Gatherer) readPods(ctx context.Context, h membership.Host, drains bool)
 
 // Decide is membership.Decide with the pods that a plan concerns, which it adds to the inputs. Listing
 // pods is expensive, so it reads only those of the host that would lose its API server. If they cannot
-// be read, the plan names none.
+// be read, the plan says so.
 func (g *Gatherer) Decide(ctx context.Context, in *membership.Inputs) membership.Decision {
 	d := g.decideWithUpgrades(ctx, in)
 	if d.Plan == nil || !in.Policy.Distro().Embedded {
@@ -61,11 +66,11 @@ func (g *Gatherer) Decide(ctx context.Context, in *membership.Inputs) membership
 	if g.pods.host != host || time.Since(g.pods.read) > podsMaxAge {
 		g.pods = g.readPods(ctx, in.View.Hosts[i], in.Policy.Drain)
 	}
-	if g.pods.controlPlane == "" && g.pods.pinned == "" {
+	if g.pods.controlPlane == "" && g.pods.pinned == "" && g.pods.pinnedError == "" {
 		return d
 	}
 	node := *in.View.Hosts[i].Node
-	node.ControlPlanePods, node.PinnedPods = g.pods.controlPlane, g.pods.pinned
+	node.ControlPlanePods, node.PinnedPods, node.PodsError = g.pods.controlPlane, g.pods.pinned, g.pods.pinnedError
 	in.View.Hosts = slices.Clone(in.View.Hosts) // the caller may share them
 	in.View.Hosts[i].Node = &node
 	return membership.Decide(*in)

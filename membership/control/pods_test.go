@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -21,8 +22,21 @@ func TestOperationNamesPinnedPods(t *testing.T) {
 		f.runFor(ctx, membership.Active, "h1")
 		synctest.Wait()
 
-		if len(f.ended) == 0 || !strings.Contains(f.ended[0].Why, "so they stay on h3: shop/db-0") {
+		if len(f.ended) == 0 || !strings.Contains(f.ended[0].Why, "keep running on h3, but none can restart until its K3s is back: shop/db-0") {
 			t.Errorf("the operations are %+v", f.ended)
 		}
 	})
+}
+
+type unreadablePods struct{ Book }
+
+func (unreadablePods) PinnedPods(context.Context, string) (string, error) {
+	return "", errors.New("forbidden")
+}
+
+func TestUnreadablePodsAreReported(t *testing.T) {
+	g := &Gatherer{Book: unreadablePods{}}
+	if list := g.readPods(t.Context(), membership.Host{Name: "h3", Node: &membership.Node{}}, true); list.pinnedError != "forbidden" {
+		t.Errorf("%+v", list)
+	}
 }

@@ -28,9 +28,9 @@ type Drainer struct {
 	Address netip.Addr
 	// DeleteEmptyDirData allows it to evict pods that lose data in emptyDir volumes.
 	DeleteEmptyDirData bool
-	// HostStaysUp leaves K3s's own pods alone. Most of them have one replica, so evicting one would
-	// interrupt its Service. It also leaves the pods that can run nowhere else, and does not wait for
-	// pods that are stuck terminating.
+	// HostStaysUp leaves pods running that would otherwise make the drain fail: those without a controller,
+	// with an emptyDir volume or with no other host, and those that have not left at the timeout. It also
+	// leaves K3s's own pods. Most of them have one replica, so evicting one would interrupt its Service.
 	HostStaysUp bool
 	// WaitFor is a label selector, or empty. No pod is evicted until the pods that match have finished.
 	WaitFor string
@@ -46,7 +46,7 @@ const drainPollInterval = time.Second
 const stuckAfter = time.Minute
 
 // isStuck reports whether the drain gives up waiting for a pod to terminate. Otherwise a host with a
-// broken kubelet or disk would keep its vote. A pod's deletionTimestamp is the end of its grace period.
+// broken kubelet or disk would keep its vote for longer. A pod's deletionTimestamp is the end of its grace period.
 func (d Drainer) isStuck(p meta.ObjectMeta) bool {
 	return d.HostStaysUp && p.DeletionTimestamp != nil && time.Since(p.DeletionTimestamp.Time) > stuckAfter
 }
@@ -114,19 +114,21 @@ func (d Drainer) drainNode(ctx context.Context, host, downtime string, tell func
 	if err != nil {
 		return err
 	}
-	var pinned []core.Pod
-	if d.HostStaysUp {
-		if pinned, all, err = d.splitPinned(ctx, host, slices.DeleteFunc(all, belongsToK3s)); err != nil {
-			return err
-		}
+	if !d.HostStaysUp {
+		return d.evictAll(ctx, host, all, timeout, tell)
 	}
-	if len(pinned) > 0 {
-		tell(fmt.Sprintf("Leaving %s on %s that may have no other host: %s", formatPodCount(len(pinned)), host, joinFirstFew(podNames(pinned))))
-	}
-	if err := d.evictAll(ctx, host, all, timeout, tell); err != nil {
+	stay, leave, err := d.splitStaying(ctx, host, all)
+	if err != nil {
 		return err
 	}
-	if len(pinned) > 0 && downtime == membership.CordonEtcdOnly {
+	if names := stay.String(); names != "" {
+		tell(fmt.Sprintf("Leaving these pods on %s: %s", host, names))
+	}
+	err = d.evictAll(ctx, host, leave, timeout, tell)
+	if _, late := errors.AsType[*drainTimeoutError](err); err != nil && !late {
+		return err
+	}
+	if len(stay[noOtherHost]) > 0 && downtime == membership.CordonEtcdOnly {
 		// This cordon would last for hours, and a pinned pod that is replaced could not start.
 		return d.Uncordon(ctx, host, downtime)
 	}

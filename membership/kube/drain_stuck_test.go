@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
+
+	"suffrage/membership/control"
 )
 
 // A pod that the kubelet cannot end blocks maintenance, and no operation.
@@ -44,9 +46,14 @@ func TestDrainPassesStuckPods(t *testing.T) {
 			}
 			defer nodes.Close()
 			tt.drainer.Nodes = nodes
-			err = tt.drainer.Drain(t.Context(), "h3", "down-1", func(string) {})
-			if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("%v, want %q", err, tt.want)
+			var waited string
+			err = tt.drainer.Drain(t.Context(), "h3", "down-1", func(line string) {
+				if what, waits := strings.CutPrefix(line, control.WaitingLine("")); waits {
+					waited = what
+				}
+			})
+			if (err == nil) != tt.drainer.HostStaysUp || waited != tt.want {
+				t.Errorf("%v after a wait for %q, want %q", err, waited, tt.want)
 			}
 		})
 	}

@@ -218,11 +218,24 @@ func TestDrain(t *testing.T) {
 			"hostPath":{"path":"/data"},"claimRef":{"namespace":"default","name":"`+name+`"}`+affinity+`}}`)
 		s.Pod(t, "h2", name, kubetest.ByReplicaSet, `{"name":"v","persistentVolumeClaim":{"claimName":"`+name+`"}}`)
 	}
-	says(drain(patient(t), "h2", "down-6", kube.Drainer{HostStaysUp: true}), "1 pod still ending: default/shared")
+	// It also keeps the pods that maintenance refuses, and one whose budget stays closed.
+	s.Pod(t, "h2", "shell", kubetest.ByNobody, "")
+	s.Pod(t, "h2", "cache", kubetest.ByReplicaSet, kubetest.EmptyDir)
+	s.Pod(t, "h2", "web-5", kubetest.ByReplicaSet, "")
+	c.allow("web-budget", 0)
+	const staying = "default/local (no other host); default/cache (emptyDir); default/shell (no controller); default/web-5 (unless a disruption budget opens)"
+	if names, err := n.PinnedPods(patient(t), "h2"); names != staying || err != nil {
+		t.Errorf("the plan names %q, %v", names, err)
+	}
+	if err := drain(patient(t), "h2", "down-6", kube.Drainer{HostStaysUp: true}); err != nil {
+		t.Error(err)
+	}
 	if _, ended := s.Kubelet(t); !slices.Equal(ended, []string{"shared"}) {
 		t.Errorf("%v were evicted", ended)
 	}
-	s.Delete(t, kubetest.Pods+"/local?gracePeriodSeconds=0")
+	for _, name := range []string{"local", "shell", "cache", "web-5"} {
+		s.Delete(t, kubetest.Pods+"/"+name+"?gracePeriodSeconds=0")
+	}
 
 	// Its owner cordoned h3. There is no h9.
 	for _, host := range []string{"h3", "h9"} {
@@ -243,7 +256,7 @@ func TestDrain(t *testing.T) {
 	// With one verb less it says what to do.
 	path := "/apis/rbac.authorization.k8s.io/v1/clusterroles/suffrage-drain"
 	var role rbac.ClusterRole
-	if err := json.Unmarshal(s.Get(t, path), &role); err != nil || len(role.Rules) != 3 {
+	if err := json.Unmarshal(s.Get(t, path), &role); err != nil || len(role.Rules) != 4 {
 		t.Fatal(role.Rules, err)
 	}
 	for i, want := range []string{`cannot list resource "pods"`, `cannot create resource "pods/eviction"`} {

@@ -103,6 +103,7 @@ func (n *Nodes) listMetadata(ctx context.Context) ([]meta.PartialObjectMetadata,
 
 // listQuery selects the objects of a list, how much of each is sent, and how many come in one page.
 type listQuery struct {
+	api          string // the path of its API group; empty for the core group
 	kind, accept string
 	size         int
 	fields       string // a field selector; empty for all objects
@@ -142,6 +143,9 @@ type listPage[T any] struct {
 // page.
 func readPage[T any](ctx context.Context, n *Nodes, q listQuery, next string) (l listPage[T], err error) {
 	req := n.api.Verb("GET").Resource(strings.ToLower(q.kind)).SetHeader("Accept", q.accept).Param("limit", fmt.Sprint(q.size))
+	if q.api != "" {
+		req.AbsPath(q.api)
+	}
 	if next != "" {
 		req.Param("continue", next)
 	}

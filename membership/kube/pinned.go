@@ -12,17 +12,6 @@ import (
 	"suffrage/internal/base/rtt"
 )
 
-// PinnedPods names the pods that a drain leaves on a host that stays up, because they can run
-// nowhere else.
-func (n *Nodes) PinnedPods(ctx context.Context, host string) (string, error) {
-	all, err := n.listPodsOn(ctx, host)
-	if err != nil {
-		return "", err
-	}
-	pinned, _, err := n.splitPinned(ctx, host, slices.DeleteFunc(all, belongsToK3s))
-	return joinFirstFew(podNames(pinned)), err
-}
-
 // splitPinned separates the running pods of a host that no other Node can take from the rest.
 func (n *Nodes) splitPinned(ctx context.Context, host string, all []core.Pod) (pinned, rest []core.Pod, err error) {
 	isEvictable := func(p core.Pod) bool { return !drainIgnores(p) && p.DeletionTimestamp == nil }

@@ -24,6 +24,8 @@ type fakeCluster struct {
 	nodes, pod string
 	// volumes is "forbidden" with the permissions of an older version.
 	volumes string
+	// budgets are disruption budgets. If there are any, evictions are refused.
+	budgets string
 
 	mu                sync.Mutex
 	evicted, cordoned bool
@@ -36,6 +38,10 @@ func (c *fakeCluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	items := ""
 	switch resource := path.Base(r.URL.Path); {
+	case resource == "eviction" && c.budgets != "":
+		w.WriteHeader(http.StatusTooManyRequests)
+	case r.URL.Path == "/apis/policy/v1/poddisruptionbudgets":
+		items = c.budgets
 	case resource == "eviction":
 		c.evicted = true
 	case resource == "pods" && !c.evicted:
@@ -124,7 +130,7 @@ func TestDrainLeavesPinnedPods(t *testing.T) {
 		t.Run(tt.why, func(t *testing.T) {
 			c := &fakeCluster{nodes: cmp.Or(tt.nodes, nodeH4("")), pod: podWith(tt.spec), volumes: tt.volumes}
 			nodes := c.connect(t)
-			if names, err := nodes.PinnedPods(t.Context(), "h3"); err != nil || (names == "shop/db-0") != tt.stays {
+			if names, err := nodes.PinnedPods(t.Context(), "h3"); err != nil || (names == "shop/db-0 (no other host)") != tt.stays {
 				t.Errorf("the plan names %q, %v", names, err)
 			}
 			var told []string
@@ -132,7 +138,7 @@ func TestDrainLeavesPinnedPods(t *testing.T) {
 			if c.evicted == tt.stays || !c.cordoned {
 				t.Errorf("evicted %t, cordoned %t", c.evicted, c.cordoned)
 			}
-			if tt.stays && (err != nil || len(told) != 1 || !strings.HasSuffix(told[0], "shop/db-0")) {
+			if tt.stays && (err != nil || len(told) != 1 || !strings.HasSuffix(told[0], "shop/db-0 (no other host)")) {
 				t.Errorf("%v, and it says %q", err, told)
 			}
 		})
@@ -149,7 +155,7 @@ func TestMaintenanceEvictsPinnedPods(t *testing.T) {
 
 // The cordon of a step down lasts for hours. A pinned pod that is replaced meanwhile could not start.
 func TestStepDownKeepsNoCordonOverPinnedPods(t *testing.T) {
-	for spec, cordoned := range map[string]bool{"": true, `"nodeSelector":{"disk":"ssd"}`: false} {
+	for spec, cordoned := range map[string]bool{"": true, `"volumes":[{"emptyDir":{}}]`: true, `"nodeSelector":{"disk":"ssd"}`: false} {
 		c := &fakeCluster{nodes: nodeH4(""), pod: podWith(spec)}
 		d := Drainer{Nodes: c.connect(t), HostStaysUp: true, Timeout: time.Minute}
 		if err := d.Drain(t.Context(), "h3", membership.CordonEtcdOnly, func(string) {}); err != nil || c.cordoned != cordoned {

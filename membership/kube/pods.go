@@ -85,22 +85,18 @@ func drainIgnores(p core.Pod) bool {
 }
 
 // selectPodsToEvict returns the pods that have to end before the host does, by the rules of kubectl drain. The
-// error names the pods that a person has to decide about. K3s's own pods are never among those: their
-// emptyDir volumes have only temporary files.
+// error names the pods that a person has to decide about.
 func (d Drainer) selectPodsToEvict(all []core.Pod) (out []leavingPod, err error) {
 	var unmanaged, withEmptyDir []string
 	for _, p := range all {
-		owner := meta.GetControllerOfNoCopy(&p)
-		switch {
-		case drainIgnores(p):
+		isHelper := belongsToK3s(p) && meta.GetControllerOfNoCopy(&p) == nil // it makes or deletes a volume on this host
+		if drainIgnores(p) || isHelper {
 			continue
-		case belongsToK3s(p) && owner == nil: // a helper that makes or deletes a volume on this host
-			continue
-		case belongsToK3s(p):
-		case p.DeletionTimestamp != nil: // somebody has decided already
-		case owner == nil:
+		}
+		switch d.evictionHarm(p) {
+		case noController:
 			unmanaged = append(unmanaged, podName(p))
-		case !d.DeleteEmptyDirData && hasEmptyDir(p):
+		case usesEmptyDir:
 			withEmptyDir = append(withEmptyDir, podName(p))
 		}
 		out = append(out, leavingPod{Pod: p})
@@ -110,11 +106,7 @@ func (d Drainer) selectPodsToEvict(all []core.Pod) (out []leavingPod, err error)
 		errs = append(errs, errors.New("no controller would start these pods again, so delete them yourself: "+joinFirstFew(unmanaged)))
 	}
 	if len(withEmptyDir) > 0 {
-		remedy := "allow it this once with --delete-emptydir-data"
-		if d.HostStaysUp { // an operation has no flags
-			remedy = "move them yourself, or allow it for all pods and drains with the setting kubernetes.delete_emptydir_data"
-		}
-		errs = append(errs, errors.New("these pods would lose the data in their emptyDir volumes, so "+remedy+": "+joinFirstFew(withEmptyDir)))
+		errs = append(errs, errors.New("these pods would lose the data in their emptyDir volumes, so allow it this once with --delete-emptydir-data: "+joinFirstFew(withEmptyDir)))
 	}
 	return out, errors.Join(errs...)
 }

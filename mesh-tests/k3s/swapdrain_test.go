@@ -12,8 +12,8 @@ import (
 	"suffrage/mesh-tests/k3s"
 )
 
-// TestSwapDrains asks for a swap while a pod does not end, and again once it has. No kubelet runs, so the
-// evicted pod stays until the test deletes it.
+// TestSwapDrains asks for a swap of a host with the pods of a home lab. Its plan names those that stay, and it
+// completes at the first try. No kubelet runs, so the evicted pod never ends.
 func TestSwapDrains(t *testing.T) {
 	if ranBeside(t) {
 		return
@@ -36,30 +36,39 @@ func TestSwapDrains(t *testing.T) {
 	})
 	const pods = "/api/v1/namespaces/default/pods"
 	k.do("POST", "/api/v1/namespaces/default/serviceaccounts", `{"metadata":{"name":"db"}}`)
-	k.do("POST", pods, `{"metadata":{"name":"db-0","ownerReferences":[{"apiVersion":"apps/v1","kind":"StatefulSet","name":"db","uid":"1","controller":true}]},
-		"spec":{"nodeName":"h3","serviceAccountName":"db","containers":[{"name":"c","image":"i"}]}}`)
-	wantUncordoned := func() {
-		t.Helper()
-		if node, err := f.Node(t.Context(), "h3"); err != nil || node.Spec.Unschedulable {
-			t.Errorf("h3 is still cordoned (%v)", err)
-		}
+	const owned = `"ownerReferences":[{"apiVersion":"apps/v1","kind":"StatefulSet","name":"db","uid":"1","controller":true}]`
+	for name, p := range map[string]struct{ metadata, volumes string }{
+		"web-0":        {owned, ""},
+		"prometheus-0": {owned, `{"name":"tmp","emptyDir":{}}`},
+		"shell":        {`"ownerReferences":null`, ""},
+		"db-0":         {owned + `,"labels":{"app":"db"}`, ""},
+	} {
+		k.do("POST", pods, `{"metadata":{"name":"`+name+`",`+p.metadata+`},
+			"spec":{"nodeName":"h3","serviceAccountName":"db","containers":[{"name":"c","image":"i"}],"volumes":[`+p.volumes+`]}}`)
+		must(t, k.status(t.Context(), pods+"/"+name, `{"phase":"Running","conditions":[{"type":"Ready","status":"True"}]}`))
 	}
+	const budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
+	k.do("POST", budgets, `{"metadata":{"name":"db"},"spec":{"minAvailable":1,"selector":{"matchLabels":{"app":"db"}}}}`)
+	must(t, k.status(t.Context(), budgets+"/db", `{"observedGeneration":1,"expectedPods":1,"desiredHealthy":1,"currentHealthy":1,"disruptionsAllowed":0}`))
 
 	op := s.swap("h3", "h4")
-	if op.Outcome != membership.Undone || !strings.Contains(op.TurnedBack, "default/db-0") || !slices.Equal(op.MembersAfter, op.MembersBefore) {
-		t.Fatalf("the swap is %s because %q, and left the members %q", op.Outcome, op.TurnedBack, op.MembersAfter)
-	}
-	wantUncordoned()
 	said, _ := s.says("operations", "show", op.ID)
 	t.Log(said)
-
-	k.do("DELETE", pods+"/db-0", `{"gracePeriodSeconds":0}`)
-	op = s.swap("h3", "h4") // h4 is not in quarantine, because the pod was to blame
+	for _, want := range []string{"default/prometheus-0 (emptyDir)", "default/shell (no controller)", "default/db-0 (unless a disruption budget opens)"} {
+		if !strings.Contains(op.Why, want) {
+			t.Errorf("the plan lacks %q: %s", want, op.Why)
+		}
+	}
 	place := func(step string) int {
 		return slices.IndexFunc(op.Steps, func(r membership.StepRecord) bool { return r.Name == step })
 	}
 	if op.Outcome != membership.Completed || place("drain") < place("soak") || place("drain") > place("remove") {
 		t.Fatalf("the swap is %s because %q, after %+v", op.Outcome, op.TurnedBack, op.Steps)
 	}
-	wantUncordoned()
+	if note := op.Steps[place("drain")].Note; !strings.Contains(note, "cannot be evicted yet: default/db-0") || !strings.Contains(note, "still ending: default/web-0") {
+		t.Errorf("the drain's note is %q", note)
+	}
+	if node, err := f.Node(t.Context(), "h3"); err != nil || node.Spec.Unschedulable {
+		t.Errorf("h3 is still cordoned (%v)", err)
+	}
 }

@@ -173,6 +173,12 @@ var byCommand = map[string]string{
 
 	"docker compose exec suffrage suffrage config set --local notify -": "listenForMessages",
 
+	// Former servers give their pods away.
+	"kubectl cordon h1 h2 h3": noCoreDNS,
+	"kubectl -n kube-system scale deployment coredns --current-replicas=1 --replicas=2": noCoreDNS,
+	"kubectl -n kube-system rollout status deployment coredns":                          noCoreDNS,
+	"kubectl drain h1 h2 h3 --ignore-daemonsets":                                        noCoreDNS,
+
 	// A lost quorum in Docker.
 	"docker compose exec suffrage suffrage snapshot key --new > backup.key":  "TestContainerRestore",
 	"docker compose exec suffrage suffrage snapshot save --bundle fleet.age": "TestContainerRestore",
@@ -215,6 +221,7 @@ var byCommand = map[string]string{
 
 const (
 	noK3s        = no + "there is no K3s here; tests read its files, and have the flags that suffrage prints"
+	noCoreDNS    = no + "no lab runs CoreDNS"
 	noEtcdctl    = no + "etcdctl is no part of this"
 	otherRelease = no + "the same is done for the releases of etcd that are tested: mesh-tests/etcd.sh"
 )

@@ -218,12 +218,13 @@ kubernetes:
   kubeconfig: ""
   # Leaves the pods on a host that goes into maintenance.
   no_drain: false
-  # Evicts pods although they lose the data in emptyDir volumes. Otherwise they block a drain.
-  # K3s's own Traefik and metrics-server block only maintenance.
+  # Evicts pods although they lose the data in emptyDir volumes. Otherwise they block
+  # maintenance, and keep running on their host during a swap or a step down.
   delete_emptydir_data: false
   # A label selector, such as app=ci-job. A drain first waits until these pods have finished.
   drain_wait_for: ""
-  # How long a drain may take. After that it is undone.
+  # How long a drain may take. Then maintenance is refused. A swap or a step down goes on
+  # and leaves the remaining pods, unless one of them matches drain_wait_for.
   drain_timeout: 5m
 
 # The agent of every voter saves snapshots, if etcd.endpoints are set.

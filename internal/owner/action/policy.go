@@ -202,17 +202,19 @@ func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateF
 	if err != nil || l.Inputs.View.Error != "" {
 		return "", err // without etcd the mode cannot be set either, and that says why
 	}
-	ctx, cancel := f.WithTimeout(ctx)
+	reads, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	// Other modes ignore a stored request. Mode active carries it out first.
-	if l.Inputs.Request, err = etcd.LoadRequest(ctx, f.KV); err != nil {
+	if l.Inputs.Request, err = etcd.LoadRequest(reads, f.KV); err != nil {
 		return "", f.Explain(err)
 	}
 	if a.Drain != nil {
 		l.Inputs.Policy.Drain = *a.Drain
 	}
-	view.PrintActivePreview(w, l.Inputs, a.Placement)
-	if watched, err := etcd.DryRunTimes(ctx, f.KV); err != nil {
+	watched, err := etcd.DryRunTimes(reads, f.KV)
+	in, laterPods := a.readPods(ctx, f, l.Inputs)
+	view.PrintActivePreview(w, in, a.Placement, laterPods...)
+	if err != nil {
 		fmt.Fprintln(w, view.Wrap("The time in dry-run is unknown: "+err.Error(), ""))
 	} else {
 		view.PrintDryRunTimes(w, l.Inputs.View, watched)
@@ -220,4 +222,26 @@ func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateF
 	fmt.Fprint(w, "\n", controllerWarning(l))
 	policy := l.Inputs.Policy
 	return Digest(a.Mode, cmp.Or(a.Placement, policy.Placement), policy.Drain, describeOpenRequest(l.Inputs)), nil
+}
+
+// readPods adds to the inputs the pods that the first change in mode active would meet. It also returns those
+// that the other swaps on the way would leave on their hosts.
+func (a SetMode) readPods(ctx context.Context, f *fleet.Client, in membership.Inputs) (_ membership.Inputs, later []string) {
+	if f.Nodes == nil || !in.Policy.Distro().Embedded {
+		return in, nil
+	}
+	active := in
+	active.Policy.Mode, active.Policy.Placement = membership.Active, cmp.Or(a.Placement, in.Policy.Placement)
+	d := f.NewGatherer(nil).Decide(ctx, &active)
+	in.View.Hosts = active.View.Hosts
+	if d.Destination == nil || !in.Policy.Drain {
+		return in, nil
+	}
+	var hosts []string
+	for _, swap := range d.Destination.Swaps {
+		if d.Plan == nil || swap.Out != d.Plan.Out {
+			hosts = append(hosts, swap.Out)
+		}
+	}
+	return in, f.StayingPods(ctx, hosts)
 }

@@ -115,6 +115,27 @@ func (t *trial) answer() Answer {
 	return a
 }
 
+// DrainedHosts returns the servers that would lose their API server if the owner followed a Yes.
+func (a Answer) DrainedHosts() (hosts []string) {
+	if a.Verdict != Yes {
+		return nil
+	}
+	for _, o := range a.Outcomes {
+		for _, swap := range o.Destination.Swaps {
+			if o.Placement == a.Placement {
+				hosts = append(hosts, swap.Out)
+			}
+		}
+	}
+	for _, p := range a.Plans {
+		if host := (membership.Plan{Out: p.Out, In: p.In, Regrade: p.Regrade, To: p.To}).LosesAPIServer(); host != "" {
+			hosts = append(hosts, host)
+		}
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
+
 func (o *option) outcome(p membership.Placement) Outcome {
 	d := o.ways.report()[0].Destination
 	d.Before = membership.WriteCost{Write: o.write[0].at(0.5), Degraded: o.degraded[0].at(0.5)}

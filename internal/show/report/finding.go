@@ -44,7 +44,7 @@ func (f *finding) say(format string, args ...any) {
 
 // findings are the reasons for the answer, and then how far it can be trusted.
 func (r Report) findings() []finding {
-	all := append(r.Answer.voteFindings(), r.planFinding(), r.Answer.leaderFinding(), r.troubleFinding(), r.operationFinding(), r.evidenceFinding())
+	all := append(r.Answer.voteFindings(), r.planFinding(), r.podFinding(), r.Answer.leaderFinding(), r.troubleFinding(), r.operationFinding(), r.evidenceFinding())
 	return slices.DeleteFunc(all, func(f finding) bool { return len(f.Lines) == 0 })
 }
 
@@ -104,6 +104,15 @@ func (a Answer) describe(o Outcome) finding {
 // howLong ends a sentence with a share of the time, and when it was last so.
 func (a Answer) howLong(seconds float64, s Span) string {
 	return fmt.Sprintf("%s of the time, last on %s.", percent(seconds, a.RecordedSeconds), stamp(s.Last))
+}
+
+func (r Report) podFinding() finding {
+	f := finding{Topic: "Your pods"}
+	if len(r.StayingPods) > 0 {
+		f.say("These pods would keep running on their host, but none could restart until its K3s is back.")
+		f.Lines = append(f.Lines, r.StayingPods...)
+	}
+	return f
 }
 
 func (r Report) planFinding() finding {

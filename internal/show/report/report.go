@@ -21,6 +21,9 @@ type Report struct {
 	To      time.Time `json:"to"`
 	// Answer is whether mode active is worth it.
 	Answer Answer `json:"answer"`
+	// StayingPods has a line for each server on which the advised changes would leave pods now. It is absent
+	// without K3s or drains, and if the report is made from named files.
+	StayingPods []string `json:"staying_pods,omitempty"`
 	// Sources are where the timelines came from, and which could not be read.
 	Sources []Source `json:"sources,omitempty"`
 	// RecordedSeconds and UnknownSeconds are together the period.

@@ -216,8 +216,9 @@ func Summary(d membership.Decision) string {
 	return "refused: " + strings.Join(parts, " ")
 }
 
-// PrintActivePreview decides as mode active would, and lists the hosts that are not ready for it.
-func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.Placement) {
+// PrintActivePreview decides as mode active would, and lists the hosts that are not ready for it. laterPods are
+// the lines of fleet.Client.StayingPods for the swaps that follow the plan.
+func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.Placement, laterPods ...string) {
 	in.Policy.Mode, in.Policy.Placement = membership.Active, cmp.Or(placement, in.Policy.Placement, membership.PlaceByLimits)
 	d := membership.Decide(in)
 	fmt.Fprintf(w, "In mode active, with placement %s:\n", in.Policy.Placement)
@@ -229,6 +230,13 @@ func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.
 	if in.Policy.Drain && in.Policy.Distro().Embedded {
 		fmt.Fprintf(w, "Suffrage evicts a server's pods before it loses its vote or steps down.\nTo leave them running: %s\n\n",
 			advice.Run("suffrage mode active --drain=false"))
+	}
+	if len(laterPods) > 0 {
+		fmt.Fprintln(w, "In later swaps these pods keep running on their host, but none can restart\nuntil its K3s is back:")
+		for _, line := range laterPods {
+			fmt.Fprintln(w, wrapOn(w, line, "  "))
+		}
+		fmt.Fprintln(w)
 	}
 	if in.Policy.Distro().Embedded {
 		fmt.Fprint(w, "A kubeconfig that points to one server stops working when that server loses its\nvote. Use an address that lasts: docs/7-background/k3s.md#an-address-for-kubectl\n\n")
