@@ -33,6 +33,8 @@ var needs = []need{
 	{[]Code{NotQualified}, "its datastore would not be in memory, unless the owner names it or the voters' are too", planning, needDurableDisk},
 	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", untilStart | removing, needVersion},
 	{[]Code{NotQualified}, "it has or can get the cluster-wide K3s settings of the servers", untilStart | removing, needSettings},
+	// After the start, checkNewcomerServes checks this.
+	{[]Code{NotQualified}, "its K3s settings allow an API server, if it replaces one", untilStart, needAPIServer},
 	{[]Code{NotQualified}, "in active mode its agent can start and stop its etcd", untilStart | removing, needServer},
 	{[]Code{NotQualified}, "its etcd certificate has not expired", untilStart | removing, needCertificate},
 	{[]Code{DiskSpace}, "it has room for two copies of the database and for etcd's log; after it has joined, for one copy", untilStart | removing, needSpace},
@@ -132,6 +134,17 @@ func needVersion(a *assessment, h *Host, place vacancy) *Refusal {
 		}
 	}
 	return nil
+}
+
+// needAPIServer refuses a host that would start as an etcd-only server in place of a full one. That swap would be
+// undone.
+func needAPIServer(a *assessment, h *Host, place vacancy) *Refusal {
+	out, carry := a.hosts[place.out].server(), h.Facts.K3sCarry
+	if out == nil || out.Grade != fitness.Full || carry == nil || !slices.Contains(carry.Own, "disable-apiserver") {
+		return nil
+	}
+	return new(owner(NotQualified, "", "its K3s settings make it etcd-only, so it cannot replace the API server of "+place.out,
+		"remove disable-apiserver from K3s's settings on "+h.Name))
 }
 
 // needServer requires that the host's agent can start and stop its etcd, if Suffrage may act.

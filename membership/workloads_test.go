@@ -55,3 +55,14 @@ func TestPlanNamesStayingPods(t *testing.T) {
 		}
 	}
 }
+
+// A swap of a full server for an etcd-only one would be undone after the new server has joined.
+func TestEtcdOnlyCandidateIsRefusedBeforehand(t *testing.T) {
+	for own, refused := range map[string]bool{"selinux": false, "disable-apiserver": true} {
+		f := newFleet(3, 1)
+		f.mustApply(t, "grades; wal_fsync h3 300x30ms; k3s-carry h1; k3s-carry h2; k3s-carry h3; k3s-carry h4 "+own)
+		if d := Decide(f.inputs()); (d.Plan == nil) != refused || strings.Contains(d.String(), "cannot replace the API server of h3") != refused {
+			t.Errorf("h4 has %s:\n%s", own, d)
+		}
+	}
+}
