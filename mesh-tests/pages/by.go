@@ -175,9 +175,9 @@ var byCommand = map[string]string{
 
 	// Former servers give their pods away.
 	"kubectl cordon h1 h2 h3": noCoreDNS,
-	"kubectl -n kube-system scale deployment coredns --current-replicas=1 --replicas=2": noCoreDNS,
-	"kubectl -n kube-system rollout status deployment coredns":                          noCoreDNS,
-	"kubectl drain h1 h2 h3 --ignore-daemonsets":                                        noCoreDNS,
+	"kubectl -n kube-system scale deploy coredns --current-replicas=1 --replicas=2": noCoreDNS,
+	"kubectl -n kube-system rollout status deploy coredns":                          noCoreDNS,
+	"kubectl drain h1 h2 h3 --ignore-daemonsets":                                    noCoreDNS,
 
 	// A lost quorum in Docker.
 	"docker compose exec suffrage suffrage snapshot key --new > backup.key":  "TestContainerRestore",

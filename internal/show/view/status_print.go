@@ -56,6 +56,7 @@ func (s Status) printParagraphs(w io.Writer, leaderTimes bool) {
 	if lines := relayedPaths(s.Hosts, now); len(lines) > 0 {
 		fmt.Fprintf(w, "\npaths:\n  %s\n", strings.Join(lines, "\n  "))
 	}
+	s.printFormerServers(w)
 	s.printWarnings(w)
 	s.printSetup(w)
 }
