@@ -71,4 +71,8 @@ func TestSwapDrains(t *testing.T) {
 	if node, err := f.Node(t.Context(), "h3"); err != nil || node.Spec.Unschedulable {
 		t.Errorf("h3 is still cordoned (%v)", err)
 	}
+	must(t, k.status(t.Context(), "/api/v1/nodes/h3", `{"conditions":[{"type":"Ready","status":"True"}]}`))
+	if said, _ := s.says("status"); !strings.Contains(said, "h3: default/") || !strings.Contains(said, "kubectl drain h3") {
+		t.Errorf("status does not name the pods on h3:\n%s", said)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"suffrage/internal/fleet"
+	"suffrage/membership"
 )
 
 func TestStatusSaysHowToFreeFormerServers(t *testing.T) {
@@ -27,5 +28,13 @@ before you switch these hosts off, read docs/3-activate/mode.md and run:
 	s.FormerServers = s.FormerServers[1:]
 	if s.printFormerServers(&out); strings.Contains(out.String(), "coredns") {
 		t.Errorf("without CoreDNS it prints:%s", &out)
+	}
+}
+
+func TestPreviewNamesPodsOfLaterSwaps(t *testing.T) {
+	const line = "h1: ops/prometheus-0 (emptyDir)"
+	var out strings.Builder
+	if PrintActivePreview(&out, membership.Inputs{}, "", line); !strings.Contains(out.String(), "until its K3s is back:\n  "+line) {
+		t.Errorf("it prints:\n%s", &out)
 	}
 }
