@@ -178,7 +178,8 @@ seconds. It changes nothing, and works even when the controller is down.
 
 ! marks a measurement that makes its host unfit. ? marks one that needs more
 samples. If the terminal is too narrow for all columns, it names those that are
-missing.
+missing. OWN RTT is the host's worst round trip to a voter. It leaves out the
+voters that are slow to everybody.
 
 Keys:
   up, down or k, j   choose a host or an operation, or scroll

@@ -21,14 +21,18 @@ func PrintDecision(w io.Writer, d membership.Decision, now time.Time) {
 	if d.Plan != nil {
 		printPlan(w, d)
 	}
-	for _, t := range groupWarnings(d, d.OtherWarnings()) {
+	for _, t := range GroupWarnings(d, d.OtherWarnings()) {
 		fmt.Fprintf(w, "\n%s\n", wrapGroup(w, "warning: "+t))
 	}
 }
 
 // printPlan writes the steps and candidates of a decision that has a plan.
 func printPlan(w io.Writer, d membership.Decision) {
-	fmt.Fprintf(w, "\nsteps (%s: none is taken):\n", d.Mode)
+	if d.MayAct() {
+		fmt.Fprintln(w, "\nsteps:")
+	} else {
+		fmt.Fprintf(w, "\nsteps (%s: none is taken):\n", d.Mode)
+	}
 	printStepsAndNotes(w, d.Plan)
 	switch {
 	case len(d.Plan.Ranked) == 0:
@@ -95,7 +99,7 @@ func printLeadership(w io.Writer, d membership.Decision, now time.Time) {
 		return
 	}
 	fmt.Fprintln(w, wrapOn(w, l.String(), ""))
-	if showsGain(d) {
+	if ShowsGain(d) {
 		fmt.Fprintln(w, wrapOn(w, "(in the last minute; the other times are means from the hosts' records)", "  "))
 	}
 	switch {
@@ -110,13 +114,13 @@ func printLeadership(w io.Writer, d membership.Decision, now time.Time) {
 }
 
 func printWarnings(w io.Writer, d membership.Decision) {
-	for _, t := range groupWarnings(d, d.OtherWarnings()) {
+	for _, t := range GroupWarnings(d, d.OtherWarnings()) {
 		fmt.Fprintf(w, "\nwarning: %s\n", t)
 	}
 }
 
-// groupWarnings returns some of a decision's warnings with the reader's commands, grouped by host.
-func groupWarnings(d membership.Decision, warnings []string) []string {
+// GroupWarnings returns some of a decision's warnings with the reader's commands, grouped by host.
+func GroupWarnings(d membership.Decision, warnings []string) []string {
 	var hosts, rendered []string
 	for _, v := range d.Verdicts {
 		hosts = append(hosts, v.Host)
@@ -127,7 +131,7 @@ func groupWarnings(d membership.Decision, warnings []string) []string {
 	return groupByHost(rendered, hosts)
 }
 
-// wrapGroup wraps a result of groupWarnings. The other hosts keep their own line.
+// wrapGroup wraps a result of GroupWarnings. The other hosts keep their own line.
 func wrapGroup(w io.Writer, group string) string {
 	first, others, found := strings.Cut(group, "\n")
 	if !found {

@@ -34,6 +34,7 @@ type Explanation struct {
 
 	leads       string // where its datastore endpoint leads
 	markUnknown bool   // etcd could not be read
+	slowest     Slowest
 }
 
 // Explain projects the state of one host.
@@ -46,6 +47,7 @@ func Explain(l fleet.State, host string) Explanation {
 	e.leads = endpointRoute(e.Host.Facts.Endpoint, l.Inputs.View)
 	row := NewHostStatus(l, membership.ServiceOf(l.Inputs), e.Host)
 	e.Verdict, e.State = row.Verdict, row.State
+	e.slowest = FindSlowest(l.Inputs, l.Decision)
 	for _, r := range l.Inputs.Readings {
 		switch {
 		case r.Host == host:
@@ -57,7 +59,7 @@ func Explain(l fleet.State, host string) Explanation {
 	return e
 }
 
-// Print writes the host's measurements, record and facts.
+// Print writes the verdict and its cause, and then the host's measurements, record and facts.
 func (e Explanation) Print(w io.Writer) {
 	mark := e.Host.Mark.Word()
 	if e.markUnknown {
@@ -76,6 +78,14 @@ func (e Explanation) Print(w io.Writer) {
 	fmt.Fprintln(w)
 	if !e.Host.Reachable {
 		fmt.Fprintln(w, wrapOn(w, "its agent does not answer: "+e.Host.Error, "  "))
+	}
+	for _, t := range Troubles(e.Verdict) {
+		for _, cause := range t.Causes {
+			fmt.Fprintln(w, wrapOn(w, cause, "  "))
+		}
+	}
+	if e.slowest.Hosts != nil {
+		fmt.Fprintln(w, wrapOn(w, e.slowest.String(), ""))
 	}
 	if shown := e.visibleReadings(); len(shown) > 0 {
 		fmt.Fprintln(w)
@@ -208,7 +218,7 @@ func endpointRoute(e *fitness.EndpointFacts, v membership.View) string {
 }
 
 // visibleReadings are its own readings, and what others measure of it where that is not fit
-// too, or all that there is.
+// too, or all that there is. Those that miss a limit come first.
 func (e Explanation) visibleReadings() []fitness.Reading {
 	shown := slices.Clone(e.Readings)
 	for _, r := range e.ByOthers {
@@ -216,6 +226,8 @@ func (e Explanation) visibleReadings() []fitness.Reading {
 			shown = append(shown, r)
 		}
 	}
+	order := []fitness.Band{fitness.Over, fitness.Between, fitness.Unknown, fitness.Under}
+	slices.SortStableFunc(shown, func(a, b fitness.Reading) int { return slices.Index(order, a.Band) - slices.Index(order, b.Band) })
 	return shown
 }
 

@@ -14,7 +14,7 @@ import (
 // printPlacement shows the limits that no move would meet, and where the swaps lead. If the
 // placement "best" would gain more, it shows the outcome of both placements.
 func printPlacement(w io.Writer, d membership.Decision) {
-	for _, note := range groupWarnings(d, d.SharedNotes()) {
+	for _, note := range GroupWarnings(d, d.SharedNotes()) {
 		fmt.Fprintln(w, wrapGroup(w, note))
 	}
 	switch {
@@ -25,8 +25,8 @@ func printPlacement(w io.Writer, d membership.Decision) {
 	}
 }
 
-// showsGain reports whether printPlacement gives a time for a write.
-func showsGain(d membership.Decision) bool {
+// ShowsGain reports whether printPlacement gives a time for a write.
+func ShowsGain(d membership.Decision) bool {
 	blocked := slices.ContainsFunc(d.Notes, func(n membership.Note) bool { return n.Code == membership.GainBlocked })
 	return blocked || d.NeedsMarks() || d.WithBest != nil && d.WithBest.Gain() != "" || d.Destination != nil && d.Destination.Gain() != ""
 }

@@ -65,6 +65,7 @@ type Status struct {
 	outdated  []string // those of them that an alarm has made true
 	unjudged  bool     // no host runs an agent
 	measuring string   // how far the first samples are, empty once there are enough
+	slowest   Slowest
 
 	omitsReminder bool // the screen has no room for the reminder to test a backup
 }
@@ -139,7 +140,7 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
 	}
 	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, SettingsWarnings(cfg, v), peerCertificateWarnings(v), endpointWarnings(v))
-	s.Backups = BackupsOf(v.Hosts)
+	s.Backups, s.slowest = BackupsOf(v.Hosts), FindSlowest(l.Inputs, l.Decision)
 	for _, h := range v.Hosts {
 		hs := NewHostStatus(l, s.Quorum, h)
 		if hs.Role == "leader" {

@@ -1,7 +1,6 @@
 package view
 
 import (
-	"fmt"
 	"io"
 	"time"
 
@@ -16,9 +15,6 @@ func (s Status) PrintOverview(w io.Writer, now time.Time) {
 	s.printController(w, now)
 	printLeadership(w, s.Decision, now)
 	s.printRequest(w, now)
-	if op := s.Decision.Operation; op != nil && s.Decision.Step == nil {
-		fmt.Fprintf(w, "under way: %s (operation %s, begun %s), and held up\n", op.Title(), op.ID, Ago(op.Begun, now))
-	}
 }
 
 // HostRow returns a host's name, role, mark and verdict, and the verdict's age.

@@ -19,7 +19,7 @@ import (
 // If that makes it fit a terminal, it leaves out the blank lines, and then the write time with each leader.
 func (s Status) Print(w io.Writer) {
 	var whole, brief, briefest strings.Builder
-	s.printParagraphs(&whole, !showsGain(s.Decision)) // one time for a write is enough
+	s.printParagraphs(&whole, !ShowsGain(s.Decision)) // one time for a write is enough
 	s.printParagraphs(&brief, false)
 	s.omitsReminder = true
 	s.printParagraphs(&briefest, false)
@@ -238,10 +238,13 @@ func (s Status) silence(host string) membership.Silence {
 	return s.Quorum.Silent[i]
 }
 
-// printRequest is what the owner asks for and is not done yet.
+// printRequest writes what the owner asks for and is not done yet, and an operation that waits.
 func (s Status) printRequest(w io.Writer, now time.Time) {
 	if s.Request != nil {
 		fmt.Fprintf(w, "request: %s, %s\n", s.Request, Ago(s.Request.At, now))
+	}
+	if op := s.Decision.Operation; op != nil && s.Decision.Step == nil {
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s (operation %s, begun %s) is open, and waits", op.Title(), op.ID, Ago(op.Begun, now)), ""))
 	}
 }
 

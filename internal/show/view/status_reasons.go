@@ -16,6 +16,7 @@ func (s Status) printReasons(w io.Writer) {
 	if s.unjudged {
 		return
 	}
+	s.printSlowest(w)
 	var silent, troubled []HostStatus
 	for _, h := range s.Hosts {
 		switch {
@@ -27,10 +28,10 @@ func (s Status) printReasons(w io.Writer) {
 			troubled = append(troubled, h)
 		}
 	}
-	for _, group := range groupHosts(troubled, troubleKey) {
+	for _, group := range groupBy(troubled, troubleKey) {
 		fmt.Fprintln(w, wrapOn(w, describeTrouble(group), ""))
 	}
-	for _, group := range groupHosts(silent, errorWithoutAddress) {
+	for _, group := range groupBy(silent, errorWithoutAddress) {
 		line := "the agent of " + group[0].Host + " does not answer: " + group[0].Error
 		if len(group) > 1 {
 			line = "the agents of " + joinNames(group) + " do not answer: " + errorWithoutAddress(group[0])
@@ -42,17 +43,14 @@ func (s Status) printReasons(w io.Writer) {
 	}
 }
 
-// groupHosts collects the hosts that have the same key, and keeps their order.
-func groupHosts(hosts []HostStatus, key func(HostStatus) string) (groups [][]HostStatus) {
-	place := map[string]int{}
-	for _, h := range hosts {
-		k := key(h)
-		if _, seen := place[k]; !seen {
-			place[k], groups = len(groups), append(groups, nil)
-		}
-		groups[place[k]] = append(groups[place[k]], h)
+// printSlowest names the slowest hosts, unless the verdicts single out the same hosts.
+func (s Status) printSlowest(w io.Writer) {
+	differs := func(h HostStatus) bool {
+		return slices.Contains(s.slowest.Hosts, h.Host) != (len(h.Verdict.Reasons) > 0)
 	}
-	return groups
+	if s.slowest.Hosts != nil && slices.ContainsFunc(s.Hosts, differs) {
+		fmt.Fprintln(w, wrapOn(w, s.slowest.String(), ""))
+	}
 }
 
 func joinNames(hosts []HostStatus) string {

@@ -209,3 +209,21 @@ func TestStatusWithoutAnAPIServer(t *testing.T) {
 		t.Errorf("it prints:\n%s", &b)
 	}
 }
+
+func TestStatusNamesASwapThatWaits(t *testing.T) {
+	now := time.Now()
+	op := &membership.Operation{ID: "o1", Out: "h3", In: "h5", Begun: now.Add(-2 * time.Minute)}
+	var b bytes.Buffer
+	Status{At: now, Decision: membership.Decision{Kind: membership.Refused, Operation: op}}.Print(&b)
+	if want := "swap h3 → h5 (operation o1, begun 2 min ago) is open, and waits"; !strings.Contains(b.String(), want) {
+		t.Errorf("no %q in\n%s", want, &b)
+	}
+}
+
+func TestPlanInModeActiveTakesItsSteps(t *testing.T) {
+	var b bytes.Buffer
+	PrintDecision(&b, membership.Decision{Kind: membership.Planned, Mode: membership.Active, Plan: &membership.Plan{Out: "h3", In: "h5"}}, time.Now())
+	if !strings.Contains(b.String(), "\nsteps:\n") {
+		t.Errorf("it prints\n%s", &b)
+	}
+}

@@ -65,23 +65,27 @@ type Fleet struct {
 	Backups bool
 	// Paused means that the owner paused Suffrage three hours ago.
 	Paused bool
+	// OldCluster is a host on which the cluster from before a restore runs; empty: none.
+	OldCluster string
 }
 
 // States are the situations in which tests keep the expected output of each command and of the web UI.
 var States = map[string]Fleet{
-	"healthy":         {Hosts: 6, Backups: true},
-	"starting":        {Hosts: 6, Young: true},
-	"laptops":         {Hosts: 6, Laptops: 0.08},
-	"best-would-gain": {Hosts: 6, Laptops: 0.01},
-	"swap":            {Hosts: 6, Open: true, Young: true},
-	"paused":          {Hosts: 6, Paused: true},
-	"silent-agent":    {Hosts: 6, Silent: "h3"},
-	"sleeping-voter":  {Hosts: 6, Down: "h3", Silent: "h3"},
-	"dead-etcd":       {Hosts: 6, Down: "h3"},
-	"maintenance":     {Hosts: 6, Down: "h3", Silent: "h3", OnPurpose: "h3"},
-	"no-quorum":       {Hosts: 6, Error: noQuorum},
-	"cut-off":         {Hosts: 6, Error: noQuorum, CutOff: true},
-	"full-database":   {Hosts: 6, Full: true},
+	"healthy":            {Hosts: 6, Backups: true},
+	"starting":           {Hosts: 6, Young: true},
+	"laptops":            {Hosts: 6, Laptops: 0.08},
+	"slow-host":          {Hosts: 6, Slow: "h3"},
+	"slow-within-limits": {Hosts: 5, Slow: "h3", K3s: true},
+	"best-would-gain":    {Hosts: 6, Laptops: 0.01},
+	"swap":               {Hosts: 6, Open: true, Young: true},
+	"paused":             {Hosts: 6, Paused: true},
+	"silent-agent":       {Hosts: 6, Silent: "h3"},
+	"sleeping-voter":     {Hosts: 6, Down: "h3", Silent: "h3"},
+	"dead-etcd":          {Hosts: 6, Down: "h3"},
+	"maintenance":        {Hosts: 6, Down: "h3", Silent: "h3", OnPurpose: "h3"},
+	"no-quorum":          {Hosts: 6, Error: noQuorum},
+	"cut-off":            {Hosts: 6, Error: noQuorum, CutOff: true},
+	"full-database":      {Hosts: 6, Full: true},
 }
 
 const noQuorum = "etcd: no voter answers a read through the quorum within 2s"
@@ -143,6 +147,10 @@ func (f Fleet) Look(now time.Time) fleet.State {
 	}
 	l := fleet.State{Inputs: in, Decision: membership.Decide(in), Leads: true, Controller: &etcd.Leadership{Host: "h1", Since: now.Add(-26 * time.Hour)}, Address: f.Address,
 		Series: func(host string) []fitness.Series { return series[host] }}
+	if f.OldCluster != "" {
+		l.OtherCluster = &fleet.OtherCluster{Hosts: []string{f.OldCluster}, Text: "The cluster from before the restore still runs on " + f.OldCluster + ".",
+			Next: "stop it there (docs/5-trouble/recovery.md#when-old-voters-return)"}
+	}
 	if f.Backups {
 		l.Authority = &fleet.Authority{Host: f.name(1), Answers: true, Alive: true, Holders: []string{"h2", "h3"}, Want: 2}
 	}

@@ -3,7 +3,6 @@ package tui
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -37,21 +36,13 @@ const (
 	firstFigure             = 5
 )
 
-// figure is the worst that a host has of a signal, as its own readings and those
-// of its peers' ways to it say; "!" where it is why the host is unfit, "?" where no
-// window is full. That a pair is slow is the fault of one end, mostly: the other
-// gets no "!".
-func (s *screen) figure(v fitness.Verdict, sig fitness.Signal) string {
-	worst := view.WorstReading(s.state.Inputs, v.Host, sig)
-	blamed := slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Signal == sig && r.Band == fitness.Over })
-	if worst == nil {
-		if blamed {
-			return "?!"
-		}
-		return "?"
+// figureCell is a host's own figure. It has "!" if that makes the host unfit, and is "?" until a window is full.
+func figureCell(f view.OwnFigure) string {
+	cell := "?"
+	if f.Known {
+		cell = f.Figure.Text(f.Signal.Unit())
 	}
-	cell := worst.Figure.Text(sig.Unit())
-	if blamed {
+	if f.Blamed {
 		cell += "!"
 	}
 	return cell
@@ -74,15 +65,18 @@ func (s *screen) printFleet(w *view.SizedBuffer, now time.Time) {
 	st.PrintOverview(w, now)
 	fmt.Fprintln(w)
 	rows := [][]string{{"  HOST", "ROLE", "MARK", "VERDICT", "SINCE"}}
+	own := map[fitness.Signal]map[string]view.OwnFigure{}
 	for _, c := range figureColumns {
-		rows[0] = append(rows[0], c.Spec().Column)
+		// Not the worst of all its round trips: OwnFigures leaves out slower peers.
+		rows[0] = append(rows[0], strings.Replace(c.Spec().Column, "WORST", "OWN", 1))
+		own[c] = view.OwnFigures(s.state.Inputs, s.state.Decision, c)
 	}
 	blamed := map[int]bool{}
 	for _, h := range st.Hosts {
 		row := st.HostRow(h, now)
 		row[0] = withCursor(h.Host == s.host, h.Host)
 		for _, c := range figureColumns {
-			figure := s.figure(h.Verdict, c)
+			figure := figureCell(own[c][h.Host])
 			blamed[len(row)] = blamed[len(row)] || strings.HasSuffix(figure, "!")
 			row = append(row, figure)
 		}

@@ -151,18 +151,17 @@ func TestTopWithoutColours(t *testing.T) {
 func TestTopMarksWhoIsToBlame(t *testing.T) {
 	s := topScreen("h1", "h3")
 	s.state.Inputs.Readings = []fitness.Reading{{Host: "h1", Peer: "h3", Signal: fitness.RTT, Count: fitness.WindowSize, Figure: 0.151, Band: fitness.Over}}
-	blamed := &s.status.Hosts[1].Verdict
-	blamed.Status, blamed.Reasons = fitness.Unfit, []fitness.Reason{{Signal: fitness.RTT, Peer: "h1", Band: fitness.Over, Figure: 0.151}}
+	s.state.Inputs.View.Hosts = []membership.Host{{Name: "h1"}, {Name: "h3"}}
+	s.state.Decision.Verdicts = []fitness.Verdict{{Host: "h3", Status: fitness.Unfit, Reasons: []fitness.Reason{{Signal: fitness.RTT, Peer: "h1", Band: fitness.Over, Figure: 0.151}}}}
+	cell := func(host string, sig fitness.Signal) string {
+		return figureCell(view.OwnFigures(s.state.Inputs, s.state.Decision, sig)[host])
+	}
 	for host, want := range map[string]string{"h1": "151 ms", "h3": "151 ms!"} {
-		v := s.status.Hosts[0].Verdict
-		if host == "h3" {
-			v = *blamed
-		}
-		if got := s.figure(v, fitness.RTT); got != want {
+		if got := cell(host, fitness.RTT); got != want {
 			t.Errorf("%s: %s, want %s", host, got, want)
 		}
 	}
-	if got := s.figure(*blamed, fitness.Memory); got != "?" {
+	if got := cell("h3", fitness.Memory); got != "?" {
 		t.Errorf("nothing was measured, and it shows %s", got)
 	}
 }
@@ -191,6 +190,9 @@ func TestTopShowsWhatMatters(t *testing.T) {
 			}
 		}
 	}
+	s.state.Inputs.View.Hosts = []membership.Host{{Name: "h1"}, {Name: "h2"}, {Name: "h3"}, {Name: "h4"}, {Name: "h5"}}
+	bad.Verdict.Host = "h3"
+	s.state.Decision.Verdicts = []fitness.Verdict{bad.Verdict}
 	s.status.Request = &membership.Request{Out: "h3", In: "h4", By: "anna@laptop", At: testTime.Add(-time.Minute)}
 	s.status.Decision.Warnings = []string{"the disk of h5 is nearly full"}
 	picture := strings.Join(s.lines(80, 24, testTime), "\n")

@@ -1,0 +1,104 @@
+package view
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"suffrage/fitness"
+)
+
+// Trouble is why some hosts are not fit. They have the same reasons, apart from peers and figures.
+type Trouble struct {
+	Hosts  []string
+	Status fitness.Status
+	// Causes has one clause for each kind of reason, the worst first.
+	Causes []string
+}
+
+// Troubles groups the verdicts that have reasons, and keeps their order.
+func Troubles(verdicts ...fitness.Verdict) (out []Trouble) {
+	verdicts = slices.DeleteFunc(slices.Clone(verdicts), func(v fitness.Verdict) bool { return len(v.Reasons) == 0 })
+	kinds := func(v fitness.Verdict) string {
+		var all []string
+		for _, r := range v.Reasons {
+			all = append(all, reasonKind(r))
+		}
+		slices.Sort(all)
+		return fmt.Sprint(v.Status, slices.Compact(all))
+	}
+	for _, group := range groupBy(verdicts, kinds) {
+		t := Trouble{Status: group[0].Status}
+		var reasons []fitness.Reason
+		for _, v := range group {
+			t.Hosts, reasons = append(t.Hosts, v.Host), append(reasons, v.Reasons...)
+		}
+		for _, alike := range groupBy(reasons, reasonKind) {
+			t.Causes = append(t.Causes, describeCause(alike, len(group) == 1))
+		}
+		out = append(out, t)
+	}
+	return out
+}
+
+// reasonKind is the same for reasons that one clause can describe.
+func reasonKind(r fitness.Reason) string {
+	switch {
+	case r.Band == fitness.Unknown:
+		return r.Note
+	case r.Repeated || r.Signal == fitness.Stability:
+		return r.String()
+	}
+	return fmt.Sprint(r.Signal, r.Band, r.Limit, r.Figure == fitness.Inf)
+}
+
+// describeCause puts reasons of one kind into a clause, with the worst figure.
+func describeCause(alike []fitness.Reason, namesPeers bool) string {
+	var signals, peers []string
+	r := alike[0]
+	least, most := r.Figure, r.Figure
+	for _, r := range alike {
+		signals, least, most = append(signals, string(r.Signal)), min(least, r.Figure), max(most, r.Figure)
+		if r.Peer != "" && namesPeers {
+			peers = append(peers, r.Peer)
+		}
+	}
+	slices.Sort(signals)
+	slices.Sort(peers)
+	signals = slices.Compact(signals)
+	to, limit := "", "limit "+r.Limit.Text(r.Signal.Unit())
+	if len(peers) > 0 && len(signals) == 1 {
+		to = " to " + ListHosts(slices.Compact(peers))
+	}
+	if r.Band == fitness.Between {
+		limit += " for a new voter"
+	}
+	switch things := timedThings[r.Signal]; {
+	case r.Band == fitness.Unknown:
+		return fmt.Sprintf("there is no figure for %s%s (%s)", ListHosts(signals), to, r.Note)
+	case r.Repeated:
+	case r.Signal == fitness.Memory:
+		return fmt.Sprintf("only %s of memory is available (needs %s)", least.Text("B"), r.Limit.Text("B"))
+	case things != "" && most == fitness.Inf:
+		return things + to + " get no answer in time"
+	case things != "":
+		return fmt.Sprintf("%s%s take up to %s (%s)", things, to, most.Text("s"), limit)
+	}
+	return r.String()
+}
+
+// groupBy collects the items that have the same key, and keeps their order.
+func groupBy[T any](items []T, key func(T) string) (groups [][]T) {
+	place := map[string]int{}
+	for _, item := range items {
+		k := key(item)
+		if _, seen := place[k]; !seen {
+			place[k], groups = len(groups), append(groups, nil)
+		}
+		groups[place[k]] = append(groups[place[k]], item)
+	}
+	return groups
+}
+
+// Cause joins the causes.
+func (t Trouble) Cause() string { return strings.Join(t.Causes, "; ") }
