@@ -96,7 +96,7 @@ func TestFleet(t *testing.T) {
 	b := open(t, base, "/")
 	js[bool](b, "window.since = 1; true")
 	b.eventually("the voters are listed", func() error {
-		if got := strings.Fields(strings.NewReplacer("★ (leads etcd)", "").Replace(b.text("#voters"))); !slices.Equal(got, []string{"h1", "h2", "h3"}) {
+		if got := strings.Fields(strings.NewReplacer("(leader)", "").Replace(b.text("#voters"))); !slices.Equal(got, []string{"h1", "h2", "h3"}) {
 			return fmt.Errorf("they are %q", got)
 		}
 		return nil

@@ -39,7 +39,8 @@ func TestAnswersAtAGlance(t *testing.T) {
 	b := open(t, server.URL, "/")
 	for selector, want := range map[string]string{
 		"#quorum":                        "Healthy",
-		"#voters":                        "h1 h2★ (leads etcd) h3",
+		"#voters":                        "h1 h2 (leader) h3",
+		"#problem":                       "h3 is slowest",
 		"#decision":                      "Would swap h3 → h4",
 		"#now":                           "No operation",
 		"#live-word":                     "live",
@@ -71,7 +72,7 @@ func TestShowsTheWholeWay(t *testing.T) {
 	b.until("#decision", "No vote moves")
 	b.picture("shared")
 	s.Set(pagetest.Fleet{Hosts: 6, Laptops: 0.08})
-	b.until("#destination", "Best voters: h4 h5 h6; a write would take")
+	b.until("#destination", "The best voters are h4, h5 and h6. A write would take")
 	b.picture("destination")
 	b.load(chromedp.Click(chromedp.CSS(`tr[data-key="h-h3"] a`)))
 	b.until("#record", "288 of 288")
@@ -86,10 +87,32 @@ func TestShowsTheLaptopsOnK3s(t *testing.T) {
 	b := open(t, server.URL, "/", chromedp.EmulateViewport(1200, 600))
 	b.live()
 	b.until("#decision", "Would swap h3 → h4")
-	b.until("#destination", "Best voters: h4 h5 h6")
-	// The picture ends below the hosts.
-	js[bool](b, `document.querySelectorAll("footer, .two ~ *").forEach((e) => e.remove()); true`)
+	b.until("#destination", "The best voters are h4, h5 and h6")
+	// The picture ends below the hosts. A rule hides the rest, because each update would put removed elements back.
+	js[bool](b, `document.styleSheets[0].insertRule("footer, .two ~ * { display: none !important; }"); document.body.offsetHeight > 0`)
 	b.picture("web-ui")
+}
+
+// In each state a phone's first screen has the three answers and the first host.
+func TestFirstScreen(t *testing.T) {
+	source, server := made(t, pagetest.Fleet{})
+	b := open(t, server.URL, "/")
+	laptops := pagetest.Laptops
+	laptops.Best = true
+	for name, f := range map[string]pagetest.Fleet{
+		"healthy": pagetest.States["healthy"], "slow-host": pagetest.States["slow-host"], "laptops": laptops,
+		"no-quorum": pagetest.States["no-quorum"], "second-cluster": {OldCluster: "h5"}, "swap": pagetest.States["swap"],
+	} {
+		source.Set(f)
+		b.do(chromedp.EmulateViewport(1200, 600), chromedp.Navigate(server.URL+"/"))
+		b.live()
+		b.picture(name + "-desk")
+		b.do(phone())
+		if below := js[float64](b, `document.querySelector(".cards tbody th").getBoundingClientRect().bottom - innerHeight`); below > 0 {
+			t.Errorf("%s: the first host is %.0f pixels below the screen", name, below)
+		}
+		b.picture(name + "-phone")
+	}
 }
 
 // What changes is put in place: nothing is loaded anew, and whoever reads is not
@@ -130,7 +153,7 @@ func TestSaysHowOldItIs(t *testing.T) {
 	b.live()
 	s.Fail(errors.New("etcd did not answer in time at any of https://100.64.0.1:2379"))
 	b.until("#lost", "etcd did not answer in time")
-	b.until("#voters", "h1 h2★") // from before
+	b.until("#voters", "h1 h2 (leader)") // from before
 
 	address := server.Listener.Addr().String()
 	server.CloseClientConnections()

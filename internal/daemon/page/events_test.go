@@ -34,7 +34,7 @@ func TestShowsMaintenanceAndRollout(t *testing.T) {
 		}
 	}
 	l.Inputs.Downtime = &membership.Downtime{Host: "h2", By: "anna", Since: now, Until: now.Add(time.Hour)}
-	showsOnce("Maintenance of h2", "<b>h2</b> in maintenance until")
+	showsOnce("The maintenance of h2 began", "<b>h2</b> in maintenance until")
 
 	l = pagetest.Fleet{}.Look(now.Add(time.Minute))
 	r := membership.NewRollout(l.Inputs, membership.Rollout{Work: membership.RebootHost, By: "anna"})

@@ -13,15 +13,14 @@ import (
 func Headline(d membership.Decision) string {
 	switch d.Kind {
 	case membership.Steady:
-		text := d.SteadyText()
-		return strings.ToUpper(text[:1]) + text[1:]
+		return capitalize(d.SteadyText())
 	case membership.Planned:
 		if d.MayAct() {
 			return "About to " + d.Plan.String()
 		}
 		return "Would " + d.Plan.String()
 	case membership.StepNext:
-		return fmt.Sprintf("%s %s: %s", d.Operation.Title(), view.OperationProgress(d), act(*d.Step))
+		return capitalize(fmt.Sprintf("%s %s: step %s", d.Operation.Title(), view.OperationProgress(d), view.StepName(d.Step.Step)))
 	}
 	if len(d.Refusals) == 0 {
 		return "No vote moves"
@@ -110,12 +109,4 @@ var refusalSentences = map[membership.Code]string{
 	membership.RemovalRefused:        "HOST has not been removed",
 	membership.StaleRemoval:          "an old request to remove HOST remains",
 	membership.DatastorePresent:      "HOST has an old datastore",
-}
-
-// act is the next act without its reason, which may have figures in it that change.
-func act(a membership.Act) string {
-	if a.Verb == membership.Wait {
-		return view.StepName(a.Step)
-	}
-	return strings.TrimSpace(string(a.Verb) + " " + a.Host)
 }

@@ -66,7 +66,7 @@ func (d *drawing) links(links []Link) {
 	for _, l := range order {
 		i, marked := marks[l]
 		switch {
-		case l.P99 == nil:
+		case l.P99 == nil || l.isMinor():
 		case !marked:
 			d.label(l, markOfBand(l.Band)+l.Text())
 		default: // the figure replaces the mark, if it has room
@@ -77,7 +77,7 @@ func (d *drawing) links(links []Link) {
 		}
 	}
 	for _, l := range d.Lines {
-		if l.P99 != nil && (l.Label == "" || l.Label == "✕") {
+		if l.P99 != nil && !l.isMinor() && (l.Label == "" || l.Label == "✕") {
 			d.Rest = append(d.Rest, l.Link)
 		}
 	}

@@ -24,12 +24,22 @@ type Link struct {
 	// Limit is the highest p99 for a voter, Candidate that for a candidate, in seconds.
 	Limit     fitness.Figure `json:"limit"`
 	Candidate fitness.Figure `json:"candidate"`
+
+	standbys bool // neither votes
 }
+
+// Standbys reports whether neither end votes.
+func (l Link) Standbys() bool { return l.standbys }
+
+// isMinor reports whether the link leads from a voter to a standby, and is within its limit. The picture
+// has no figure for those, because they would hide the others.
+func (l Link) isMinor() bool { return !l.Voters && !l.standbys && l.Band == fitness.Under }
 
 // Text is the p99 of the worse way.
 func (l Link) Text() string { return figure(l.P99) }
 
-func linksOf(l fleet.State) []Link {
+// linksOf returns the pairs of which one votes, and the other pairs.
+func linksOf(l fleet.State) (withVoter, standbys []Link) {
 	votes, known := map[string]bool{}, map[string]bool{}
 	for _, m := range l.Inputs.View.Voters() {
 		votes[m.Host] = true
@@ -40,13 +50,14 @@ func linksOf(l fleet.State) []Link {
 	type pair struct{ a, b string }
 	found := map[pair]*Link{}
 	for _, r := range l.Inputs.Readings {
-		if r.Signal != fitness.RTT || !known[r.Host] || !known[r.Peer] || !votes[r.Host] && !votes[r.Peer] {
+		if r.Signal != fitness.RTT || !known[r.Host] || !known[r.Peer] {
 			continue
 		}
 		k := pair{min(r.Host, r.Peer), max(r.Host, r.Peer)}
 		link := found[k]
 		if link == nil {
 			link = &Link{A: k.a, B: k.b, Voters: votes[k.a] && votes[k.b], Band: r.Band, Limit: r.Limit.Voter, Candidate: r.Limit.Candidate}
+			link.standbys = !votes[k.a] && !votes[k.b]
 			found[k] = link
 		}
 		link.take(r)
@@ -56,7 +67,7 @@ func linksOf(l fleet.State) []Link {
 		out = append(out, *link)
 	}
 	slices.SortFunc(out, func(a, b Link) int { return cmp.Or(cmp.Compare(a.A, b.A), cmp.Compare(a.B, b.B)) })
-	return out
+	return slices.DeleteFunc(slices.Clone(out), Link.Standbys), slices.DeleteFunc(out, func(l Link) bool { return !l.standbys })
 }
 
 func (l *Link) take(r fitness.Reading) {

@@ -64,7 +64,9 @@ type Model struct {
 	// Events are the newest 200.
 	Events []Event `json:"events"`
 
-	now time.Time // of the serving, for ages
+	now          time.Time // of the serving, for ages
+	slowest      view.Slowest
+	standbyLinks []Link // the pairs of which neither votes
 }
 
 // Host is a host at a glance.
@@ -93,7 +95,12 @@ type Host struct {
 	OnPurpose bool `json:"on_purpose,omitempty"`
 	// Worst are the worst full windows, one for each signal that can make the host unfit.
 	Worst []Worst `json:"worst"`
+
+	own []view.OwnFigure
 }
+
+// Figures are those in the table of hosts. Unlike Worst, they leave out the links to slower hosts.
+func (h Host) Figures() []view.OwnFigure { return h.own }
 
 // Silent reports whether the host has a member that does not answer.
 func (h Host) Silent() bool { return h.Responding != nil && !*h.Responding }
@@ -122,13 +129,17 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 		Controller: leader.Host, ControllerSince: leader.Since, ControllerNote: l.ControllerNote, ClusterID: v.ClusterID, Mode: d.Mode,
 		Paused: l.Inputs.Policy.Paused, Health: l.Health(), Quorum: quorumOf(l), OtherCluster: l.OtherCluster, Decision: d,
 		Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, now: now}
-	m.Hosts, m.Links, m.Operations = hostsOf(l, m.Quorum.Service), linksOf(l), operationsOf(l)
+	m.Hosts, m.Operations, m.slowest = hostsOf(l, m.Quorum.Service), operationsOf(l), view.FindSlowest(l.Inputs, d)
+	m.Links, m.standbyLinks = linksOf(l)
 	m.Events, m.Backups, m.Authority = eventsOf(l, seen), append([]view.Backup{}, view.BackupsOf(v.Hosts)...), l.Authority
 	if l.Rollout != nil && l.Rollout.Unfinished(l.Inputs.Now) {
 		m.Rollout = l.Rollout
 	}
 	return m
 }
+
+// AllLinks are the links of the voters, and then those between the standbys.
+func (m Model) AllLinks() []Link { return slices.Concat(m.Links, m.standbyLinks) }
 
 // Safeguards are the lines that status has about the backups and the CA.
 func (m Model) Safeguards() []view.Notice {
@@ -162,6 +173,14 @@ func hostsOf(l fleet.State, service membership.Service) []Host {
 			}
 		}
 		out = append(out, s)
+	}
+	for _, sig := range fitness.Signals() {
+		if sig.Gates {
+			figures := view.OwnFigures(l.Inputs, l.Decision, sig.Signal)
+			for i := range out {
+				out[i].own = append(out[i].own, figures[out[i].Name])
+			}
+		}
 	}
 	order := []string{"leader", "voter", "learner", "standby", "unknown"}
 	slices.SortStableFunc(out, func(a, b Host) int {

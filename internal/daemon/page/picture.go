@@ -1,11 +1,15 @@
 package page
 
 import (
+	"cmp"
 	"math"
 	"slices"
+
+	"suffrage/fitness"
 )
 
-// Picture is the fleet as it is drawn: voters in a ring, standbys around them. It is
+// Picture is the fleet as it is drawn: a small fleet in one ring with the voters at the top, and a
+// larger one with the standbys around the voters. It is
 // narrow, and as high as it needs to be, so that its letters are of a readable size on
 // a phone, where all of it is shown about 330 pixels wide.
 type Picture struct {
@@ -54,6 +58,12 @@ func pictureOf(m Model) Picture {
 			others = append(others, h)
 		}
 	}
+	for _, height := range []float64{130, 160, 200} {
+		if d := layOutRing(voters, others, height); len(m.Hosts) <= maxInRing && d.hasRoom(m.AllLinks()) {
+			d.links(m.AllLinks())
+			return d.Picture
+		}
+	}
 	d := layOut(voters, others, 1, 0)
 	for _, stretch := range []float64{1, 1.25, 1.5, 2} {
 		for _, turn := range []float64{0, 0.25, 0.5, 0.75} {
@@ -62,8 +72,28 @@ func pictureOf(m Model) Picture {
 			}
 		}
 	}
-	d.links(m.Links)
+	d.links(slices.Concat(m.Links, linksOfBestVoters(m)))
 	return d.Picture
+}
+
+// linksOfBestVoters are the good links between standbys that would get a vote. A large fleet has no room for the others.
+func linksOfBestVoters(m Model) []Link {
+	to := cmp.Or(m.Decision.Destination, m.Decision.WithBest)
+	return slices.DeleteFunc(slices.Clone(m.standbyLinks), func(l Link) bool {
+		return to == nil || l.Band != fitness.Under || !slices.Contains(to.Voters, l.A) || !slices.Contains(to.Voters, l.B)
+	})
+}
+
+// maxInRing is the most hosts for one ring.
+const maxInRing = 8
+
+// layOutRing puts all hosts on one ring, so that no link runs through a host.
+func layOutRing(voters, others []Host, ry float64) drawing {
+	d := drawing{Picture: Picture{Width: 360}, at: map[string]Node{}, letters: 14}
+	step := 360 / float64(max(len(voters)+len(others), 1))
+	d.place(slices.Concat(voters, others), 142, ry, -90-step*float64(len(voters)-1)/2, step)
+	d.settle()
+	return d
 }
 
 // maxSearched is the most hosts for which pictureOf looks for a layout with room for everything.

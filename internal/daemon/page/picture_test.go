@@ -11,7 +11,7 @@ import (
 	"suffrage/internal/daemon/page/pagetest"
 )
 
-// Every p99 is in the picture or in the list below it, nothing covers anything, and a
+// Every p99 is in the picture or in the list below it, except of a good link from a voter to a standby. Nothing covers anything, and a
 // link that is past its limit has a mark whatever there is room for.
 func TestPicture(t *testing.T) {
 	type test struct {
@@ -23,6 +23,7 @@ func TestPicture(t *testing.T) {
 		"one is slow":        {pagetest.Fleet{Slow: "h3"}, true},
 		"a standby is slow":  {pagetest.Fleet{Slow: "h4"}, true},
 		"a long name":        {pagetest.Fleet{Rename: strings.Repeat("wide-name-", 6), Slow: "h5"}, false}, // the name takes the room of a label
+		"the README":         {pagetest.Laptops, true},
 		"one voter":          {pagetest.Fleet{Voters: 1}, false},
 		"five voters":        {pagetest.Fleet{Voters: 5, Hosts: 7, Slow: "h7"}, false},
 		"four standbys":      {pagetest.Fleet{Hosts: 7}, false},
@@ -73,9 +74,17 @@ func TestPicture(t *testing.T) {
 					}
 				}
 			}
-			for _, l := range m.Links {
+			links := m.Links
+			if len(m.Hosts) <= 6 && c.fleet.Rename == "" {
+				links = m.AllLinks()
+			}
+			for _, l := range links {
 				key := l.A + "-" + l.B
-				if l.P99 != nil && strings.Contains(labelled[key], l.Text()) == listed[key] {
+				if l.Band == fitness.Under && !l.Voters && !l.Standbys() {
+					if label, drawn := labelled[key]; !drawn || label != "" || listed[key] {
+						t.Errorf("%s: drawn %v, labelled %q, listed %v", key, drawn, label, listed[key])
+					}
+				} else if l.P99 != nil && strings.Contains(labelled[key], l.Text()) == listed[key] {
 					t.Errorf("%s: the p99 %s is labelled %q, listed %v", key, l.Text(), labelled[key], listed[key])
 				}
 				if l.Band == fitness.Over && !strings.HasPrefix(labelled[key], "✕") {

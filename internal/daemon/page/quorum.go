@@ -22,31 +22,28 @@ type Quorum struct {
 	Fit        int `json:"fit"`
 	Tolerance  int `json:"tolerance"`
 
-	marginal int  // how many of Fit are only marginal
-	unfit    bool // each voter that answers is measured, and is unfit
+	unfit bool // each voter that answers is measured, and is unfit
 }
 
 func quorumOf(l fleet.State) Quorum {
 	d, s := l.Decision, l.Quorum()
-	marginal := 0
-	for _, voter := range s.Answering {
-		if view.VerdictOf(d, voter).Status == fitness.Marginal {
-			marginal++
-		}
-	}
 	return Quorum{Service: s, Voters: d.Voters, Target: l.Inputs.Policy.Target, Responding: len(s.Answering), Fit: d.FitVoters, Tolerance: d.Tolerance,
-		marginal: min(marginal, d.FitVoters),
 		unfit: len(s.Answering) > 0 &&
 			!slices.ContainsFunc(s.Answering, func(voter string) bool { return view.VerdictOf(d, voter).Status != fitness.Unfit })}
 }
 
-// Verdicts counts the voters as the table of hosts judges them: "2 fit, 1 marginal".
-func (q Quorum) Verdicts() string {
-	text := fmt.Sprintf("%d fit", q.Fit-q.marginal)
-	if q.marginal > 0 {
-		text += fmt.Sprintf(", %d marginal", q.marginal)
+// Sentence says how many voters answer, and what that means.
+func (q Quorum) Sentence() string {
+	if q.State == membership.ServiceSafe && len(q.Silent) == 0 {
+		return fmt.Sprintf("All %d voters answer, and etcd can lose %d of them.", q.Responding, q.CanLose)
 	}
-	return text
+	return q.Text
+}
+
+// OnlyMaintenance reports whether etcd works, and its only silent voter is in maintenance. The notice
+// of the maintenance then has the next step.
+func (q Quorum) OnlyMaintenance() bool {
+	return q.State == membership.ServiceEdge && len(q.Silent) == 1 && q.Silent[0].OnPurpose
 }
 
 // AllUnfit reports whether each voter that answers is unfit. etcd may still work.

@@ -56,6 +56,12 @@ var static embed.FS
 var words = template.FuncMap{
 	"ago":              ago,
 	"seconds":          func(s float64) string { return text.Age(time.Duration(s * float64(time.Second))) },
+	"sentence":         sentence,
+	"hosts":            view.ListHosts,
+	"hostsAre":         view.HostsAre,
+	"count":            text.Count,
+	"about":            func(d fitness.Duration) string { return text.EstimateInWords(d.Std()) },
+	"warnings":         view.GroupWarnings,
 	"glyph":            glyph,
 	"step":             view.StepName,
 	"lasting":          lasting,

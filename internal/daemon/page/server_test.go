@@ -141,8 +141,8 @@ func TestPlacement(t *testing.T) {
 		path, text string
 		times      int
 	}{
-		{laptops, "/", `Best voters:</b> <a href="/hosts/h4">`, 1},
-		{laptops, "/", "3 swaps, about", 1},
+		{laptops, "/", "The best voters are <b>h4, h5 and h6</b>", 1},
+		{laptops, "/", "3 swaps and about", 1},
 		{laptops, "/hosts/h1", ">288 of 288<", 5},
 		{laptops, "/hosts/h1", "Absences (1)", 1},
 		{pagetest.Fleet{}, "/hosts/h1", "has recorded no window", 1},

@@ -3,15 +3,18 @@ package page_test
 import (
 	"flag"
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/net/html"
 
+	"suffrage/internal/daemon/page"
 	"suffrage/internal/daemon/page/pagetest"
 )
 
@@ -20,7 +23,7 @@ var rewrite = flag.Bool("rewrite", false, "rewrite the expected answers")
 // moments are the parts of the text that depend on the time of the test.
 var moments = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:]+Z`)
 
-// TestStates keeps the text above the picture in each of pagetest.States.
+// TestStates keeps the answers and notices of the first page in each of pagetest.States.
 func TestStates(t *testing.T) {
 	var got strings.Builder
 	for _, name := range slices.Sorted(maps.Keys(pagetest.States)) {
@@ -31,11 +34,8 @@ func TestStates(t *testing.T) {
 		}
 		fmt.Fprintf(&got, "# %s\n", name)
 		for n := range doc.Descendants() {
-			if n.Data == "dt" || n.Data == "dd" || n.Data == "p" && n.Parent.Data == "main" {
+			if n.Data == "dt" || n.Data == "dd" || n.Data == "p" && n.Parent.Data == "main" || hasClass(n, "shared") || hasClass(n, "reasons") {
 				fmt.Fprintln(&got, moments.ReplaceAllString(textOf(n), "TIME"))
-			}
-			if n.Data == "svg" && n.Parent.Data == "section" {
-				break
 			}
 		}
 		got.WriteString("\n")
@@ -64,10 +64,36 @@ func textOf(n *html.Node) string {
 	return strings.Join(words, " ")
 }
 
-func TestMarginalVotersAreNotCalledFit(t *testing.T) {
-	h, _ := handler(pagetest.Laptops)
-	const want = "3 answer, 0 fit, 3 marginal, 2 must agree"
-	if got := get(h, "GET", "127.0.0.1:7403", "/").Body.String(); !strings.Contains(got, want) {
-		t.Errorf("no %q in\n%s", want, got)
+func hasClass(n *html.Node, class string) bool {
+	return slices.Contains(n.Attr, html.Attribute{Key: "class", Val: class})
+}
+
+func TestProblem(t *testing.T) {
+	for want, f := range map[string]pagetest.Fleet{
+		"None":                       {},
+		"Not known yet":              {Young: true},
+		"h5 is slowest":              {Slow: "h5"},
+		"h3 is slowest":              {Slow: "h3", Delay: 0.2, K3s: true},
+		"h1, h2 and h3 are slowest":  pagetest.Laptops,
+		"h1, h2 and h3 are unfit":    {Hosts: 3, SlowDisks: true},
+		"h2 is not answering":        {Slow: "h3", Down: "h2"},
+		"Another cluster runs on h5": {OldCluster: "h5"},
+	} {
+		if got := model(f).Problem(); got.Title != want {
+			t.Errorf("%+v, want %q", got, want)
+		}
+	}
+}
+
+func TestWhatHostsShareStandsOnce(t *testing.T) {
+	now := time.Now()
+	l := pagetest.Laptops.Look(now)
+	l.Decision.Warnings = []string{"h1 needs a reboot", "h2 needs a reboot", "h3 needs a reboot"}
+	h := page.New(page.Options{Source: fixedSource{&l}, History: &page.History{}, Host: "h1", Log: slog.New(slog.DiscardHandler)})
+	body := get(h, "GET", "localhost", "/").Body.String()
+	for _, text := range []string{"needs a reboot", "The same holds for h2, h3.", "(limit 250 ms for a new voter)", "h1, h2 and h3 are marginal"} {
+		if n := strings.Count(body, text); n != 1 {
+			t.Errorf("%q is there %d times", text, n)
+		}
 	}
 }

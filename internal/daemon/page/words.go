@@ -23,6 +23,15 @@ func ago(t, now time.Time) string {
 	return text.Age(d) + " ago"
 }
 
+// capitalize begins a text with a capital. The text must not begin with a host's name.
+func capitalize(s string) string {
+	n := min(1, len(s))
+	return strings.ToUpper(s[:n]) + s[n:]
+}
+
+// sentence makes a sentence of a clause.
+func sentence(clause string) string { return capitalize(strings.TrimSuffix(clause, ".")) + "." }
+
 // figure is a p99 as a person reads it, "?" where it is not known.
 func figure(f *fitness.Figure) string { return view.Seconds(f, "?") }
 

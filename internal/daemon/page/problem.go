@@ -1,0 +1,132 @@
+package page
+
+import (
+	"slices"
+
+	"suffrage/fitness"
+	"suffrage/internal/show/view"
+	"suffrage/membership"
+)
+
+// Problem answers the question which host is the problem.
+type Problem struct {
+	// Class is the CSS class, which also selects the glyph.
+	Class string
+	Title string
+	// Notes are the title's cause, and then the lesser problems.
+	Notes []string
+}
+
+// add makes the first finding the title, and a later one a note.
+func (p *Problem) add(class, finding, cause string) {
+	switch {
+	case p.Title == "":
+		p.Class, p.Title = class, finding
+		if cause != "" {
+			p.Notes = append(p.Notes, sentence(cause))
+		}
+	case cause == "":
+		p.Notes = append(p.Notes, finding+".")
+	default:
+		p.Notes = append(p.Notes, finding+": "+cause+".")
+	}
+}
+
+// Problem names the hosts in trouble, the most urgent first. Each host is named once.
+func (m Model) Problem() (p Problem) {
+	named := map[string]bool{}
+	take := func(matches func(Host) bool) (names []string) {
+		for _, h := range m.Hosts {
+			if !named[h.Name] && matches(h) {
+				named[h.Name], names = true, append(names, h.Name)
+			}
+		}
+		return names
+	}
+	if o := m.OtherCluster; o != nil && len(o.Hosts) > 0 {
+		take(func(h Host) bool { return slices.Contains(o.Hosts, h.Name) })
+		p.add("lost", "Another cluster runs on "+view.ListHosts(o.Hosts), "")
+	}
+	isSilent := func(h Host) bool { return h.Silent() && !slices.Contains(m.Quorum.Answering, h.Name) }
+	if hosts := take(func(h Host) bool { return isSilent(h) && !h.OnPurpose }); hosts != nil {
+		p.add("lost", view.HostsAre(hosts, "not answering"), "")
+	}
+	if hosts := take(func(h Host) bool { return !h.Agent && !h.OnPurpose }); hosts != nil {
+		p.add("edge", "No agent answers on "+view.ListHosts(hosts), "")
+	}
+	if hosts := take(func(h Host) bool { return h.OnPurpose }); hosts != nil {
+		p.add("edge", view.HostsAre(hosts, "in maintenance"), "")
+	}
+	if s := m.slowest; s.Hosts != nil {
+		take(func(h Host) bool { return slices.Contains(s.Hosts, h.Name) })
+		p.add("edge", view.HostsAre(s.Hosts, "slowest"), s.Comparison())
+	}
+	for _, status := range []fitness.Status{fitness.Unfit, fitness.Marginal} {
+		if status == fitness.Marginal && p.Title != "" { // a slow host makes its peers marginal
+			break
+		}
+		if hosts := take(func(h Host) bool { return h.Verdict.Status == status }); hosts != nil {
+			p.add("edge", view.HostsAre(hosts, status.String()), m.commonCause(hosts))
+		}
+	}
+	unmeasured := take(func(h Host) bool { return h.Verdict.Status == fitness.StatusUnknown })
+	switch {
+	case p.Title != "":
+	case len(m.Hosts) == 0:
+		p.add("unknown", "Not known", "")
+	case unmeasured != nil && m.Decision.Operation != nil:
+		p.add("unknown", "Not known yet", "the measurements begin anew when the members change")
+	case unmeasured != nil:
+		p.add("unknown", "Not known yet", "there is no verdict on "+view.ListHosts(unmeasured))
+	default:
+		p.add("safe", "None", "every host is fit for a vote")
+	}
+	return p
+}
+
+// commonCause is why these hosts are not fit. It is empty if their causes differ.
+func (m Model) commonCause(hosts []string) string {
+	var verdicts []fitness.Verdict
+	for _, name := range hosts {
+		verdicts = append(verdicts, view.VerdictOf(m.Decision, name))
+	}
+	if all := view.Troubles(verdicts...); len(all) == 1 {
+		return all[0].Causes[0]
+	}
+	return ""
+}
+
+// Troubles says why hosts are not fit. It leaves out hosts in maintenance, and the limits that
+// the decision has a note about.
+func (m Model) Troubles() []view.Trouble {
+	var verdicts []fitness.Verdict
+	for _, h := range m.Hosts {
+		if !h.OnPurpose && !m.Decision.OnlyShared(h.Verdict) {
+			verdicts = append(verdicts, h.Verdict)
+		}
+	}
+	return view.Troubles(verdicts...)
+}
+
+// OwnCause is why a host is not fit. It is empty if other hosts share the cause.
+func (m Model) OwnCause(host string) string {
+	for _, t := range m.Troubles() {
+		if slices.Equal(t.Hosts, []string{host}) {
+			return sentence(t.Cause())
+		}
+	}
+	return ""
+}
+
+// WriteTime is how long a write takes with the present leader. It is empty if that is unknown, if writes fail, or if
+// the web UI shows the write time of better voters.
+func (m Model) WriteTime() string {
+	if l := m.Decision.Leadership; l != nil && m.Quorum.State != membership.ServiceReadOnly && !view.ShowsGain(m.Decision) {
+		for _, t := range l.Writes {
+			if t.Most < fitness.Inf && slices.ContainsFunc(m.Hosts, func(h Host) bool { return h.Name == t.Leader && h.Role == "leader" }) {
+				return t.Most.Text("s")
+			}
+		}
+	}
+	return ""
+}
