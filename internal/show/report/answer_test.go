@@ -76,6 +76,7 @@ func TestAnswer(t *testing.T) {
 	}{
 		{"only best gains", hours(during(2, withBest)), Yes, active + " --placement best", "With placement limits No vote would have moved."},
 		{"limits is enough", hours(during(20), during(5, under("limits"))), Yes, active + " --placement limits", gain + ". There were better voters 20.0 % of the time, last on 2026-01-02 13:00. With placement best It would have gained nothing more."},
+		{"a yes after two hours", hours(during(2, plan)), Yes, active, "This answer rests on only 2 h of records."},
 		{"best is set", hours(during(2, under("best"))), Yes, active + " --placement best", "With placement limits Not known"},
 		{"an older controller", hours(during(2, under(""))), Yes, active, "With the placement that was set The voters would have become h1, h2, h4."},
 		{"the first release", hours(during(2, plan)), Yes, active, "Suffrage planned to swap h3 → h4 for 100 % of the time"},

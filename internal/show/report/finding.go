@@ -44,8 +44,18 @@ func (f *finding) say(format string, args ...any) {
 
 // findings are the reasons for the answer, and then how far it can be trusted.
 func (r Report) findings() []finding {
-	all := append(r.Answer.voteFindings(), r.planFinding(), r.podFinding(), r.Answer.leaderFinding(), r.troubleFinding(), r.operationFinding(), r.evidenceFinding())
+	all := append([]finding{r.Answer.caveat()}, r.Answer.voteFindings()...)
+	all = append(all, r.planFinding(), r.podFinding(), r.Answer.leaderFinding(), r.troubleFinding(), r.operationFinding(), r.evidenceFinding())
 	return slices.DeleteFunc(all, func(f finding) bool { return len(f.Lines) == 0 })
+}
+
+// caveat warns of a Yes that rests on less than a day.
+func (a Answer) caveat() finding {
+	f := finding{Topic: "It is too early to be sure"}
+	if a.Verdict == Yes && a.RecordedSeconds < leastTrial.Seconds() {
+		f.say("This answer rests on only %s of records. Links and disks change with the hour, so ask again after a day.", text.Period(a.RecordedSeconds))
+	}
+	return f
 }
 
 // placementName completes "with".

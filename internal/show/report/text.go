@@ -135,7 +135,7 @@ func (r Report) planTable() table {
 }
 
 func (r Report) operationTable() table {
-	t := table{"operations", []string{"operation", "change", "took", "begun", "ended"}, nil, []string{"ended", "took"}}
+	t := table{"operations", []string{"operation", "change", "open for", "begun", "last seen"}, nil, []string{"last seen", "open for"}}
 	for _, o := range r.Operations {
 		t.Rows = append(t.Rows, append([]string{o.Operation, Move{o.Out, o.In, o.Regrade, o.To}.String(), text.Period(o.Seconds)}, o.when()...))
 	}
@@ -157,7 +157,7 @@ var lifters = map[membership.RefusalKind]string{membership.Hold: "itself", membe
 
 // hostTable names so many reasons of each host at most.
 func (r Report) hostTable(reasons int) table {
-	t := table{"hosts", []string{"host", "mark", "voted for", "fit", "marginal", "unfit", "unknown", "why not fit"}, nil, []string{"marginal", "mark", "fit"}}
+	t := table{"hosts", []string{"host", "mark", "voted for", "fit", "marginal", "unfit", "unknown", "why not fit"}, nil, []string{"mark", "voted for", "why not fit"}}
 	for _, h := range r.Hosts {
 		var why []string
 		for _, s := range h.Reasons[:min(reasons, len(h.Reasons))] {
