@@ -249,8 +249,9 @@ func refusedFounding(c *cobra.Command, p founding.Plan) error {
 func newClusterResetCmd() *cobra.Command {
 	var o founding.ResetOptions
 	c := &cobra.Command{
-		Use:   "reset [--from FILE|latest|own]",
-		Short: "Replace a lost cluster by a new one on this host",
+		Use:        "reset [--from FILE|latest|own]",
+		SuggestFor: []string{"restore"},
+		Short:      "Replace a lost cluster by a new one on this host",
 		Long: `Use this if the quorum is lost for good or the data are damaged. It makes a NEW
 cluster with this host as its only member. Everything written after the snapshot
 is lost. docs/5-trouble/recovery.md describes the whole recovery.

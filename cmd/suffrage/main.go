@@ -238,14 +238,12 @@ func rejectUnknownArgs(c *cobra.Command) {
 				return nil
 			}
 			err := fmt.Errorf("unknown command %q for %q; see: %s --help", args[0], c.CommandPath(), c.CommandPath())
-			near := c.SuggestionsFor(args[0])
-			for _, sub := range c.Commands() { // a meaning counts before a similar spelling
-				if slices.Contains(sub.SuggestFor, args[0]) {
-					near = []string{sub.Name()}
-				}
+			near := commandsMeaning(c, args[0]) // a meaning counts before a similar spelling
+			if similar := c.SuggestionsFor(args[0]); len(near) == 0 && len(similar) > 0 {
+				near = similar[:1]
 			}
 			if len(near) > 0 {
-				err = fmt.Errorf("unknown command %q for %q; did you mean %q?", args[0], c.CommandPath(), near[0])
+				err = fmt.Errorf(`unknown command %q for %q; did you mean "%s"?`, args[0], c.CommandPath(), strings.Join(near, `" or "`))
 			}
 			return err
 		}
@@ -263,6 +261,23 @@ func rejectUnknownArgs(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		rejectUnknownArgs(sub)
 	}
+}
+
+// commandsMeaning returns the commands below c that have this name or stand for this word, the shortest paths first.
+func commandsMeaning(c *cobra.Command, word string) (paths []string) {
+	var deeper []string
+	for _, sub := range c.Commands() {
+		if sub.Hidden {
+			continue
+		}
+		if sub.Name() == word || slices.Contains(sub.SuggestFor, word) {
+			paths = append(paths, sub.Name())
+		}
+		for _, path := range commandsMeaning(sub, word) {
+			deeper = append(deeper, sub.Name()+" "+path)
+		}
+	}
+	return append(paths, deeper...)
 }
 
 // configPath returns the value of --config.

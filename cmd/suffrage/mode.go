@@ -58,7 +58,7 @@ settings, or not confirmed.`,
   suffrage mode dry-run`,
 		Args: func(c *cobra.Command, args []string) error {
 			if len(args) > 1 || len(args) == 1 && !slices.Contains(membership.Modes, args[0]) {
-				return config.Invalid(fmt.Errorf("mode is one of %s, or left out to show it; got %q", strings.Join(membership.Modes, ", "), args))
+				return config.Invalid(fmt.Errorf("mode is one of %s, or left out to show it; got %q", strings.Join(membership.Modes, ", "), strings.Join(args, " ")))
 			}
 			switch {
 			case c.Flags().Changed("drain") && len(args) == 0:
@@ -126,8 +126,9 @@ func warnOpenOperation(c *cobra.Command, f *fleet.Client, mode string) {
 
 func newPauseCmd() *cobra.Command {
 	return pauseCmd(true, &cobra.Command{
-		Use:   "pause",
-		Short: "Start nothing new, and hold a rollout, until resume",
+		Use:        "pause",
+		SuggestFor: []string{"stop"},
+		Short:      "Start nothing new, and hold a rollout, until resume",
 		Long: action.PauseEffect + `
 
 The pause applies to the whole fleet until suffrage resume. It also refuses

@@ -19,6 +19,10 @@ func TestWrongWordsEndWithTwo(t *testing.T) {
 		{"no-such", "unknown command"},
 		{"host elligible h4", `did you mean "eligible"`},
 		{"upgrade", `did you mean "rollout"`}, // not regrade
+		{"stop", `did you mean "pause" or "operations stop"`},
+		{"backup", `did you mean "snapshot backup"`},
+		{"restore", `did you mean "cluster reset" or "snapshot restore"`},
+		{"mode on", `got "on"`},
 		{"regrad", `did you mean "regrade"`},
 		{"host", ""}, // asks for nothing: help, no mistake
 		{"identity ca foo", "see: suffrage identity ca --help"},
