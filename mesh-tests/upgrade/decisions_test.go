@@ -70,6 +70,7 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{second, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
 	{third, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
 	{fourth, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
+	{fourth, `→ refused drain-failed`, "it advised to let pods move, although such pods do not make a drain fail"},
 }
 
 const fencedDuringPause = `(/returned\.txt:58|^simulated: refused paused\(\)) → plan h\d?> dead`
