@@ -265,7 +265,7 @@ func (w *words) follow(out, in string) (problem string) {
 	title := b.text("h1")
 	if strings.Contains(title, "undone") {
 		why := b.text(".problem")
-		if !strings.Contains(why, "It turned back, because ") {
+		if !strings.Contains(why, "It was undone, because ") {
 			w.t.Errorf("%s: and it is not said why: %q", title, why)
 		}
 		return title + ": " + why
