@@ -48,6 +48,8 @@ func TestAllViewsShowOneVerdict(t *testing.T) {
 		{"starting", "", nil, "healthy", "Healthy", 0},
 		{"laptops", "", nil, "healthy", "Healthy", 0},
 		{"best-would-gain", "", nil, "healthy", "Healthy", 0},
+		{"slow-host", "", nil, "healthy", "Healthy", 0},
+		{"slow-within-limits", "", nil, "healthy", "Healthy", 0},
 		{"swap", "", nil, "healthy", "Healthy", 0},
 		{"paused", "", nil, "healthy", "Healthy", 0},
 		{"silent-agent", "", nil, "healthy", "Healthy", 0},
