@@ -86,8 +86,8 @@ func prefixesOf(i net.Interface) (all []netip.Prefix) {
 	return all
 }
 
-// AddressesBeside returns this host's other addresses of the same family on the interface or in the subnet of one. Whoever
-// reaches one of them is likely to reach the others.
+// AddressesBeside returns this host's other addresses of the same family on the interface or in the subnet of one. A host
+// that reaches one of them is likely to reach the others.
 func AddressesBeside(a netip.Addr) []netip.Addr { return readNetworks().beside(a) }
 
 func (n networks) beside(a netip.Addr) (others []netip.Addr) {

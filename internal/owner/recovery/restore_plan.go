@@ -359,7 +359,7 @@ func (r *restorer) describePlan(ctx context.Context, facts snapshots.Facts) stri
 	for i, line := range lines {
 		lines[i] = view.Wrap(line, "")
 	}
-	if r.From == founding.Own || r.From == founding.Latest { // whoever names a backup may want an earlier state
+	if r.From == founding.Own || r.From == founding.Latest { // an owner who names a backup may want an earlier state
 		lines = slices.Insert(lines, 2, r.describeNewerBackup(ctx, facts.Revision, lastWrite))
 	}
 	return strings.Join(lines, "\n")
