@@ -64,7 +64,8 @@ func TestK3sPages(t *testing.T) {
 
 func (r *reader) follow(page string) {
 	for _, c := range pages.Commands(r.t, page) {
-		if c.RunBy(pages.Packages) { // the hosts have the program already
+		// The hosts have the program already, and only a life has an open operation to undo.
+		if _, cannotRun := pages.Not(c); cannotRun || c.RunBy(pages.Packages) || c.RunBy("TestLife") {
 			continue
 		}
 		hosts := []string{"h1"}
