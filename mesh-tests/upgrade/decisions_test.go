@@ -19,7 +19,7 @@ import (
 // mended has the decisions of the releases that were wrong. A failing test begins each
 // of them with "SITUATION → ANSWER": the situation of the released tree, as FILE:LINE or as
 // "simulated: WHAT WAS DECIDED", and what is decided now, with the codes of its notes in brackets. The pattern
-// is looked for in that text. An entry that no longer changes anything fails the test: delete it.
+// must match that text. An entry that matches nothing fails the test, so delete it.
 //
 // An entry holds for one release, because line numbers differ between them. If several releases
 // were wrong, add an entry for each.
