@@ -214,8 +214,8 @@ func readCheck(ctx context.Context, c *Conn) error {
 // (server/etcdserver/txn, IsTxnReadonly): so this one is proposed through this
 // voter, appended and synced to the log of a majority, applied, and refused
 // under a NOSPACE alarm, and yet changes no key and no revision.
-// TestWriteCheckWritesNothing verifies that on a running etcd: the revision
-// stays, the count of proposals grows by one each time.
+// TestObserve verifies that on a running etcd: the revision stays, and the log
+// grows with each check.
 //
 // Its weakness: on a database that is within a few hundred bytes of its quota
 // it raises the NOSPACE alarm, as the next ordinary write would have.
