@@ -143,7 +143,7 @@ sim:
 	go test -count=1 -timeout 60m -v -run TestModel ./internal/service/virtualip/hold -model.first=$(SEED) -model.seeds=$(SEEDS)
 
 # Series of real links and disks, replayed through the rules for simulated days:
-# mesh-tests/README.md. Without TRACES=DIR the series are generated.
+# mesh-tests/traces/README.md. Without TRACES=DIR the series are generated.
 traces: SEEDS = 1
 traces:
 	@go run ./mesh-tests/traces -traces '$(TRACES)' -seeds $(SEEDS) -only '$(ONLY)' $(DAYS:%=-days %) \

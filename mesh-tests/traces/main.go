@@ -1,5 +1,5 @@
 // Command traces replays series of real links and disks through Suffrage's rules for simulated days,
-// and measures how well they place the votes. mesh-tests/README.md describes its files and figures.
+// and measures how well they place the votes. README.md describes its files and figures.
 package main
 
 import (
