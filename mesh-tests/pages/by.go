@@ -49,6 +49,7 @@ var byPage = map[string]string{
 	"docs/4-operate/api.md":            Tailnet,
 	"docs/4-operate/kubernetes.md":     Kubernetes,
 	"docs/4-operate/hosts.md":          "TestOneLineAHost",
+	"docs/5-trouble/stop.md":           K3s,
 	"docs/5-trouble/lost-host.md":      "TestFirstHostLost",
 	"docs/5-trouble/lost-quorum.md":    "TestK3sRestore",
 	"docs/4-operate/database.md":       "TestFullDatabase",
