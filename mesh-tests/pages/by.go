@@ -49,7 +49,6 @@ var byPage = map[string]string{
 	"docs/4-operate/api.md":            Tailnet,
 	"docs/4-operate/kubernetes.md":     Kubernetes,
 	"docs/4-operate/hosts.md":          "TestOneLineAHost",
-	"docs/5-trouble/stop.md":           K3s,
 	"docs/5-trouble/lost-host.md":      "TestFirstHostLost",
 	"docs/5-trouble/lost-quorum.md":    "TestK3sRestore",
 	"docs/4-operate/database.md":       "TestFullDatabase",
@@ -129,6 +128,8 @@ var byCommand = map[string]string{
 	"sudo suffrage status":                                        Run,
 	"sudo suffrage host eligible h1 h2 h3":                        Run + " " + Hosts,
 	`sudo suffrage host pin h1 --reason "the server in the rack"`: Run,
+
+	`sudo suffrage pause --reason "work on the network"`: K3s,
 
 	"sudo suffrage operations undo": "TestLife",
 
