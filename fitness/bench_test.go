@@ -34,7 +34,7 @@ func BenchmarkRead(b *testing.B) {
 		x = x*6364136223846793005 + 1442695040888963407
 		values[i] = float64(x>>40) / (1 << 26)
 	}
-	s, c := plain(RTT, values)
+	s, c := steadySeries(RTT, values)
 	b.ReportAllocs()
 	for b.Loop() {
 		Read(s, c)
@@ -43,7 +43,7 @@ func BenchmarkRead(b *testing.B) {
 
 // BenchmarkReadDisk judges a series with a histogram beside every sample.
 func BenchmarkReadDisk(b *testing.B) {
-	s, c := plain(WALFsync, repeat(SeriesSize, 0.002))
+	s, c := steadySeries(WALFsync, repeat(SeriesSize, 0.002))
 	for _, m := range s.Samples {
 		s.Bounds = append(s.Bounds, Bound{At: m.At, Lo: 0.001, Hi: 0.002, N: 500})
 	}

@@ -88,8 +88,8 @@ func Find(f Fleet) Blame {
 		panic(fmt.Sprintf("fitness: blame among %d voters; callers bound them to %d", len(voters), MaxVoters))
 	}
 	var b Blame
-	var own set
-	slow := make([]set, len(voters)) // for each voter, the others it makes a slow pair with
+	var own voterSet
+	slow := make([]voterSet, len(voters)) // for each voter, the others it makes a slow pair with
 	for i, x := range voters {
 		if f.Own[x] {
 			own |= 1 << i
@@ -102,8 +102,8 @@ func Find(f Fleet) Blame {
 			}
 		}
 	}
-	covers := covers(slow)
-	best, some, every := covers[0], set(0), ^set(0)
+	covers := smallestCovers(slow)
+	best, some, every := covers[0], voterSet(0), ^voterSet(0)
 	for _, c := range covers {
 		if (own | c).size() < (own | best).size() {
 			best = c
@@ -111,17 +111,17 @@ func Find(f Fleet) Blame {
 		some |= c
 		every &= c
 	}
-	b.Links, b.MaybeLinks = covers[0].of(voters), some.of(voters)
-	b.Hosts, b.Possible, b.Certain = (own | best).of(voters), (own | some).of(voters), every.of(voters)
+	b.Links, b.MaybeLinks = covers[0].names(voters), some.names(voters)
+	b.Hosts, b.Possible, b.Certain = (own | best).names(voters), (own | some).names(voters), every.names(voters)
 	for i, v := range voters {
 		s := Suspect{Host: v, Clears: slow[i].size()}
 		switch {
-		case own.has(i):
+		case own.contains(i):
 			s.By = "own"
-		case every.has(i):
+		case every.contains(i):
 			s.By = "pairs"
-		case some.has(i):
-			s.By = f.settle(v, slow[i].of(voters))
+		case some.contains(i):
+			s.By = f.askWitnesses(v, slow[i].names(voters))
 		}
 		if s.By != "" {
 			b.Suspects = append(b.Suspects, s)
@@ -137,10 +137,10 @@ func Find(f Fleet) Blame {
 	return b
 }
 
-// settle asks the hosts that do not vote which end of v's slow pairs is slow for them too. The
+// askWitnesses asks the hosts that do not vote which end of v's slow pairs is slow for them too. The
 // answer is "witnesses" if they blame v in some pair, and "" if they only blame the other ends.
 // It is "order" if they settle nothing, also because they contradict each other.
-func (f Fleet) settle(v string, others []string) (by string) {
+func (f Fleet) askWitnesses(v string, others []string) (by string) {
 	by = "order"
 	for _, o := range others {
 		mine := slices.ContainsFunc(f.Others, func(w string) bool { return f.Slow(w, v) && f.Fast(w, o) })
@@ -155,27 +155,27 @@ func (f Fleet) settle(v string, others []string) (by string) {
 	return by
 }
 
-// set is a set of voters, by their place in the sorted list.
-type set uint16
+// voterSet is a set of voters, by their place in the sorted list.
+type voterSet uint16
 
-func (s set) has(i int) bool { return s&(1<<i) != 0 }
+func (s voterSet) contains(i int) bool { return s&(1<<i) != 0 }
 
-func (s set) size() int { return bits.OnesCount16(uint16(s)) }
+func (s voterSet) size() int { return bits.OnesCount16(uint16(s)) }
 
-func (s set) of(voters []string) (names []string) {
+func (s voterSet) names(voters []string) (names []string) {
 	for i, v := range voters {
-		if s.has(i) {
+		if s.contains(i) {
 			names = append(names, v)
 		}
 	}
 	return names
 }
 
-// covers gives every smallest set of voters that has an end of each slow pair. If no pair is
+// smallestCovers gives every smallest set of voters that has an end of each slow pair. If no pair is
 // slow, that is only the empty set.
-func covers(slow []set) (smallest []set) {
-	for c := range set(1) << len(slow) {
-		if len(smallest) > 0 && c.size() > smallest[0].size() || !c.covers(slow) {
+func smallestCovers(slow []voterSet) (smallest []voterSet) {
+	for c := range voterSet(1) << len(slow) {
+		if len(smallest) > 0 && c.size() > smallest[0].size() || !c.coversSlowPairs(slow) {
 			continue
 		}
 		if len(smallest) > 0 && c.size() < smallest[0].size() {
@@ -186,9 +186,9 @@ func covers(slow []set) (smallest []set) {
 	return smallest
 }
 
-func (s set) covers(slow []set) bool {
+func (s voterSet) coversSlowPairs(slow []voterSet) bool {
 	for i, ends := range slow {
-		if !s.has(i) && ends&^s != 0 {
+		if !s.contains(i) && ends&^s != 0 {
 			return false
 		}
 	}

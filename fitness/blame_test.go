@@ -26,7 +26,7 @@ func fleetOf(voters int, slow, unmeasured string, own ...string) Fleet {
 	return f
 }
 
-func suspects(b Blame) string {
+func formatSuspects(b Blame) string {
 	var out []string
 	for _, s := range b.Suspects {
 		out = append(out, fmt.Sprintf("%s:%s:%d", s.Host, s.By, s.Clears))
@@ -66,14 +66,14 @@ func TestFind(t *testing.T) {
 		{7, "ab ac ad ae af ag", "", nil, "a", "a", "a", "a:pairs:6", "a star"},
 	} {
 		b := Find(fleetOf(tt.voters, tt.slow, tt.unmeasured, tt.own...))
-		got := []string{strings.Join(b.Hosts, " "), strings.Join(b.Possible, " "), strings.Join(b.Certain, " "), suspects(b)}
+		got := []string{strings.Join(b.Hosts, " "), strings.Join(b.Possible, " "), strings.Join(b.Certain, " "), formatSuspects(b)}
 		if diff := cmp.Diff([]string{tt.hosts, tt.possible, tt.certain, tt.suspects}, got); diff != "" {
 			t.Errorf("%s (%d voters, slow %q): hosts, possible, certain, suspects (-want +got):\n%s", tt.why, tt.voters, tt.slow, diff)
 		}
 	}
 }
 
-func anyGraph(t *rapid.T) (Fleet, string) {
+func drawFleet(t *rapid.T) (Fleet, string) {
 	n := rapid.IntRange(1, 5).Draw(t, "voters")
 	names := "abcde"[:n] + "wx"
 	var slow, unmeasured []string
@@ -96,9 +96,9 @@ func anyGraph(t *rapid.T) (Fleet, string) {
 	return fleetOf(n, strings.Join(slow, " "), strings.Join(unmeasured, " "), own...), strings.Join(slow, " ")
 }
 
-// everyRemoval is a second, simple way to find who is to blame. It removes every combination of
+// tryEveryRemoval is a second, simple way to find who is to blame. It removes every combination of
 // hosts, the smallest first, and looks whether a slow pair is left.
-func everyRemoval(f Fleet) (smallest [][]string) {
+func tryEveryRemoval(f Fleet) (smallest [][]string) {
 	for size := 0; size <= len(f.Voters) && smallest == nil; size++ {
 		var try func(from int, gone []string)
 		try = func(from int, gone []string) {
@@ -124,9 +124,9 @@ func everyRemoval(f Fleet) (smallest [][]string) {
 
 func TestFindAgreesWithTryingEveryRemoval(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f, slow := anyGraph(t)
+		f, slow := drawFleet(t)
 		b := Find(f)
-		sets := everyRemoval(f)
+		sets := tryEveryRemoval(f)
 		for _, v := range f.Voters {
 			in := 0
 			for _, s := range sets {
@@ -170,7 +170,7 @@ func TestFindAgreesWithTryingEveryRemoval(t *testing.T) {
 
 func TestFindDoesNotDependOnOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		f, _ := anyGraph(t)
+		f, _ := drawFleet(t)
 		want := Find(f)
 		r := rand.New(rand.NewSource(rapid.Int64().Draw(t, "seed")))
 		f.Voters, f.Others = slices.Clone(f.Voters), slices.Clone(f.Others)

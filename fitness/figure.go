@@ -56,7 +56,7 @@ func (f Figure) Text(unit string) string {
 		if math.IsInf(v, 1) {
 			return "lost"
 		}
-		return seconds(v)
+		return formatSeconds(v)
 	case "B":
 		if v >= 1<<30 {
 			return fmt.Sprintf("%.1f GiB", v/(1<<30))
@@ -68,8 +68,8 @@ func (f Figure) Text(unit string) string {
 	return strconv.FormatFloat(v, 'g', 4, 64)
 }
 
-// seconds shows at most about three digits. No probe is more precise.
-func seconds(v float64) string {
+// formatSeconds shows at most about three digits. No probe is more precise.
+func formatSeconds(v float64) string {
 	switch a := math.Abs(v); {
 	case a >= 10:
 		return fmt.Sprintf("%.0f s", v)

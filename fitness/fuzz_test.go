@@ -54,7 +54,7 @@ func FuzzDuration(f *testing.F) {
 // consistent. The samples are repeated until they fill a window, since a fuzzer would not find
 // a hundred.
 func FuzzSeriesJSON(f *testing.F) {
-	s, c := plain(RTT, repeat(5, 0.02))
+	s, c := steadySeries(RTT, repeat(5, 0.02))
 	s.Peer = "h2"
 	whole, err := json.Marshal(s)
 	if err != nil {
@@ -80,14 +80,14 @@ func FuzzSeriesJSON(f *testing.F) {
 				m.Seq, m.At = m.Seq+uint64(n), m.At+int64(n)*c.Period.Microseconds()
 				s.Samples = append(s.Samples, m)
 			}
-			if last := s.Samples[len(s.Samples)-1]; last.At > 0 && last.At <= end {
+			if last := s.Samples[len(s.Samples)-1]; last.At > 0 && last.At <= maxJSONTime {
 				c.Now = last.Time()
 			}
 		}
 		for _, period := range []time.Duration{c.Period, 0, 1 << 62} {
 			c := c
 			c.Period, c.Limit = period, DefaultLimits().For(s.Signal, 1<<33)
-			if err := sane(Read(s, c)); err != nil {
+			if err := checkReading(Read(s, c)); err != nil {
 				t.Fatal(err)
 			}
 		}

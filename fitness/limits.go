@@ -40,8 +40,8 @@ type Limit struct {
 // For gives the limit of a signal on a host that may use memoryTotal bytes.
 func (l Limits) For(s Signal, memoryTotal int64) Limit { return s.Spec().Limit(l, memoryTotal) }
 
-// same is one limit for voters and candidates.
-func same(v float64) Limit { return Limit{Voter: Figure(v), Candidate: Figure(v)} }
+// singleLimit is one limit for voters and candidates.
+func singleLimit(v float64) Limit { return Limit{Voter: Figure(v), Candidate: Figure(v)} }
 
 // ClockWarning is the offset of two clocks, in seconds, above which a report warns. A clock
 // never makes a host unfit.
@@ -87,11 +87,11 @@ func (b *Band) UnmarshalText(t []byte) error {
 	return nil
 }
 
-// decide judges by etcd's own histogram, if that can tell. The p99 passes if Hi is at or below
+// decideBand judges by etcd's own histogram, if that can tell. The p99 passes if Hi is at or below
 // the limit, and fails if Lo is at or above it. In between the histogram cannot tell: its
 // buckets end at 1 ms·2^n, so none ends at 10 or 25 ms, and interpolating would be guessing. It
 // cannot tell either from fewer observations than a window has.
-func (b Bound) decide(l Limit) (Band, bool) {
+func (b Bound) decideBand(l Limit) (Band, bool) {
 	switch {
 	case b.N < WindowSize:
 		return Unknown, false
@@ -103,8 +103,8 @@ func (b Bound) decide(l Limit) (Band, bool) {
 	return Unknown, false
 }
 
-// edge is the end of the bucket that decided for a band.
-func (b Bound) edge(band Band) Figure {
+// decidingEdge is the end of the bucket that decided for a band.
+func (b Bound) decidingEdge(band Band) Figure {
 	if band == Over {
 		return b.Lo
 	}

@@ -38,7 +38,7 @@ func (s Standing) Compare(o Standing, rtt, wal Limit) int {
 	}
 	return cmp.Or(
 		cmp.Compare(s.Crowd, o.Crowd),
-		cmp.Compare(s.class(), o.class()),
+		cmp.Compare(s.linkRank(), o.linkRank()),
 		cmp.Compare(step(s.WorstRTT, rtt.Candidate), step(o.WorstRTT, rtt.Candidate)),
 		cmp.Compare(step(s.WAL, wal.Candidate), step(o.WAL, wal.Candidate)),
 		cmp.Compare(int64(o.Headroom)>>30, int64(s.Headroom)>>30),
@@ -47,9 +47,9 @@ func (s Standing) Compare(o Standing, rtt, wal Limit) int {
 	)
 }
 
-// class orders links: wired, unknown or virtual, Wi-Fi, cellular. Any relayed path comes after
+// linkRank orders links: wired, unknown or virtual, Wi-Fi, cellular. Any relayed path comes after
 // them.
-func (s Standing) class() int {
+func (s Standing) linkRank() int {
 	if s.Relayed {
 		return 4
 	}

@@ -60,7 +60,7 @@ func (r Reading) Whole() bool { return r.Band != Unknown && r.Held >= Whole }
 
 // Doomed reports whether the window already has too many violations, before it is full. Its
 // band stays unknown until then, since etcd's histogram may still say otherwise.
-func (r Reading) Doomed() bool { return r.Over > r.Signal.Spec().outliers() }
+func (r Reading) Doomed() bool { return r.Over > r.Signal.Spec().allowedOutliers() }
 
 // ByRecord is the DecidedBy of a reading that counts as over its limit because of the record. Its
 // Note says why. Only a decision makes such readings.
@@ -110,8 +110,8 @@ func (c Context) staleAfter() time.Duration { return max(3*c.Period, time.Second
 // samples are read.
 func Read(s Series, c Context) Reading {
 	p := newReplay(s, c)
-	for _, m := range newest(s.Samples) {
-		p.take(m)
+	for _, m := range newestSamples(s.Samples) {
+		p.addSample(m)
 	}
-	return p.reading(s, c)
+	return p.buildReading(s, c)
 }

@@ -85,15 +85,15 @@ func (p *script) run(t *testing.T, d *datadriven.TestData) string {
 				d.Fatalf(t, "%v", err)
 			}
 			for range n {
-				p.feed(t, d, v, late)
+				p.addSamples(t, d, v, late)
 			}
 		}
-		return p.read(p.at)
+		return p.formatReading(p.at)
 	case "until-whole":
 		for n := 1; n <= 1000; n++ {
-			p.feed(t, d, arg("v", ""), 0)
+			p.addSamples(t, d, arg("v", ""), 0)
 			if r := Read(p.s, p.context(p.at)); r.Whole() && string(r.Band) == arg("band", "") {
-				return fmt.Sprintf("at sample %d: %s", n, p.read(p.at))
+				return fmt.Sprintf("at sample %d: %s", n, p.formatReading(p.at))
 			}
 		}
 		return "not within 1000 samples\n"
@@ -113,23 +113,23 @@ func (p *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "error":
 		p.s.Error = d.Input
 	case "read":
-		return p.read(p.at.Add(span("after", "0s")))
+		return p.formatReading(p.at.Add(span("after", "0s")))
 	default:
 		d.Fatalf(t, "no command %q", d.Cmd)
 	}
 	return ""
 }
 
-func (p *script) feed(t *testing.T, d *datadriven.TestData, v string, late float64) {
+func (p *script) addSamples(t *testing.T, d *datadriven.TestData, v string, late float64) {
 	p.at = p.at.Add(p.c.Period)
 	p.seq++
 	m := Sample{Seq: p.seq, At: p.at.UnixMicro(), Late: late}
 	if v, waited, _ := strings.Cut(v, " after "); v == string(Lost) || v == string(Failed) {
 		m.State = State(v)
 		if waited != "" {
-			m.Value = number(waited)
+			m.Value = parseValue(waited)
 		}
-	} else if m.Value = number(v); m.Value != m.Value {
+	} else if m.Value = parseValue(v); m.Value != m.Value {
 		d.Fatalf(t, "no sample %q", v)
 	}
 	p.s.Samples = append(p.s.Samples, m)
@@ -140,8 +140,8 @@ func (p *script) feed(t *testing.T, d *datadriven.TestData, v string, late float
 	}
 }
 
-// number reads "20ms", "2.5GiB" or "3"; anything else is NaN.
-func number(v string) float64 {
+// parseValue reads "20ms", "2.5GiB" or "3"; anything else is NaN.
+func parseValue(v string) float64 {
 	if d, err := time.ParseDuration(v); err == nil {
 		return d.Seconds()
 	}
@@ -162,8 +162,8 @@ func (p *script) context(now time.Time) Context {
 	return c
 }
 
-// read prints a reading in one line.
-func (p *script) read(now time.Time) string {
+// formatReading prints a reading in one line.
+func (p *script) formatReading(now time.Time) string {
 	r := Read(p.s, p.context(now))
 	out := fmt.Sprintf("%s held %d", r.Band, r.Held)
 	if r.Whole() {

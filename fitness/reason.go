@@ -56,7 +56,7 @@ func severity(b Band) int {
 	return 0
 }
 
-func reason(r Reading) Reason {
+func newReason(r Reading) Reason {
 	limit := r.Limit.Candidate
 	if r.Band == Over {
 		limit = r.Limit.Voter

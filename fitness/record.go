@@ -71,7 +71,7 @@ func ReadRecord(s Series, c Context, excused []Span) *Record {
 		if w.At < oldest || len(excused) > 0 && slices.ContainsFunc(excused, Span{end.Add(-window), end}.Overlaps) {
 			continue
 		}
-		r.count(spec.band(w.Figure, c.Limit) == Over)
+		r.addWindow(spec.bandOf(w.Figure, c.Limit) == Over)
 		means, figures = append(means, sign*w.Mean), append(figures, sign*w.Figure)
 	}
 	n := r.Windows
@@ -79,20 +79,20 @@ func ReadRecord(s Series, c Context, excused []Span) *Record {
 		return nil
 	}
 	r.Recent = sign * slices.Min(figures[max(0, n-2):])
-	r.Tail = sign * partition(figures, max(0, n-max(FewWindows, (n+3)/4)))
+	r.Tail = sign * selectNth(figures, max(0, n-max(FewWindows, (n+3)/4)))
 	// One outage would outweigh hours of good windows. So the worst two are left out, and one more
 	// for every four hours.
 	kept := max(1, n-2-n/(4*HourWindows))
-	partition(means, kept-1)
+	selectNth(means, kept-1)
 	for _, m := range means[:kept] {
 		r.Typical += m
 	}
-	r.Typical = micro(float64(sign*r.Typical) / float64(kept))
+	r.Typical = roundToMillionths(float64(sign*r.Typical) / float64(kept))
 	return &r
 }
 
-// count adds the next window.
-func (r *Record) count(over bool) {
+// addWindow adds the next window.
+func (r *Record) addWindow(over bool) {
 	r.Windows++
 	if !over {
 		r.Streak, r.Calm = 0, r.Calm+1
@@ -105,10 +105,10 @@ func (r *Record) count(over bool) {
 	r.Longest = max(r.Longest, r.Streak)
 }
 
-// partition returns the figure that sorting would put at place k, and moves the smaller ones before
+// selectNth returns the figure that sorting would put at place k, and moves the smaller ones before
 // it (Hoare's selection). A controller reads every record in every round, and sorting would cost
 // more than all the rest of a reading.
-func partition(f []Figure, k int) Figure {
+func selectNth(f []Figure, k int) Figure {
 	for lo, hi := 0, len(f)-1; lo < hi; {
 		pivot, i, j := f[k], lo, hi
 		for i <= j {

@@ -85,7 +85,7 @@ func TestPartitionAgreesWithSorting(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := rapid.SliceOfN(rapid.SampledFrom([]Figure{0, 1, 2, 3, 5, 8, 13, Inf}), 1, 60).Draw(t, "figures")
 		k, sorted := rapid.IntRange(0, len(f)-1).Draw(t, "k"), slices.Sorted(slices.Values(f))
-		if got := partition(f, k); got != sorted[k] || !slices.Equal(slices.Sorted(slices.Values(f[:k])), sorted[:k]) {
+		if got := selectNth(f, k); got != sorted[k] || !slices.Equal(slices.Sorted(slices.Values(f[:k])), sorted[:k]) {
 			t.Errorf("place %d of %v: %v", k, f, got)
 		}
 	})

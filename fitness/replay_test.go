@@ -12,9 +12,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// plain is a series with one sample per period and the context to read it at its end. NaN
+// steadySeries is a series with one sample per period and the context to read it at its end. NaN
 // stands for a failed sample, +Inf for a lost one.
-func plain(s Signal, values []float64) (Series, Context) {
+func steadySeries(s Signal, values []float64) (Series, Context) {
 	out := Series{Signal: s}
 	at := t0
 	for i, v := range values {
@@ -35,14 +35,14 @@ func plain(s Signal, values []float64) (Series, Context) {
 
 func repeat(n int, v float64) []float64 { return slices.Repeat([]float64{v}, n) }
 
-// wholes replays the values and counts the evaluations at which the band has held whole. It
+// countWholeEvaluations replays the values and counts the evaluations at which the band has held whole. It
 // does not read after each sample. TestReplayIsRead shows that this makes no difference.
-func wholes(s Signal, values []float64, bounds []Bound, band Band) int {
-	series, c := plain(s, values)
+func countWholeEvaluations(s Signal, values []float64, bounds []Bound, band Band) int {
+	series, c := steadySeries(s, values)
 	series.Bounds = bounds
 	p, n := newReplay(series, c), 0
 	for _, m := range series.Samples {
-		p.take(m)
+		p.addSample(m)
 		if p.band == band && p.held >= Whole {
 			n++
 		}
@@ -72,11 +72,11 @@ func TestBurst(t *testing.T) {
 			}
 			for offset := 0; offset <= 2*WindowSize; offset += step {
 				values := slices.Concat(repeat(offset, c.good), repeat(burst, c.bad), repeat(WindowSize, c.good))
-				if n := wholes(c.signal, values, nil, Over); n != 0 {
+				if n := countWholeEvaluations(c.signal, values, nil, Over); n != 0 {
 					t.Fatalf("%s: a burst of %d at %d is unfit for a whole window at %d evaluations, want none", c.signal, burst, offset, n)
 				}
 				values = slices.Concat(repeat(offset, c.bad), repeat(burst, c.good), repeat(WindowSize, c.bad))
-				if n := wholes(c.signal, values, nil, Under); n != 0 {
+				if n := countWholeEvaluations(c.signal, values, nil, Under); n != 0 {
 					t.Fatalf("%s: %d good samples at %d are fit for a whole window at %d evaluations, want none", c.signal, burst, offset, n)
 				}
 			}
@@ -97,11 +97,11 @@ func TestLongBad(t *testing.T) {
 		for offset := range WindowSize {
 			before := WindowSize + offset
 			bad := slices.Concat(repeat(before, c.good), repeat(500, c.bad))
-			if n := wholes(c.signal, bad, nil, Over); n != 500-over+1 {
+			if n := countWholeEvaluations(c.signal, bad, nil, Over); n != 500-over+1 {
 				t.Fatalf("%s: 500 bad samples at %d: whole at the last %d, want at %d, from bad sample %d on", c.signal, before, n, 500-over+1, over)
 			}
 			good := slices.Concat(repeat(before, c.bad), repeat(500, c.good))
-			if n := wholes(c.signal, good, nil, Under); n != 500-under+1 {
+			if n := countWholeEvaluations(c.signal, good, nil, Under); n != 500-under+1 {
 				t.Fatalf("%s: 500 good samples at %d: whole at the last %d, want at %d, from good sample %d on", c.signal, before, n, 500-under+1, under)
 			}
 		}
@@ -118,7 +118,7 @@ func TestBurstInHistogram(t *testing.T) {
 				for _, stop := range []int{0, 100, 198, 199, 400} {
 					const offset, burst = 250, 99
 					values := slices.Concat(repeat(offset, 0.002), repeat(burst, bad), repeat(400, 0.002))
-					series, _ := plain(WALFsync, values)
+					series, _ := steadySeries(WALFsync, values)
 					var bounds []Bound
 					for i, m := range series.Samples[:offset+stop] {
 						b := Bound{At: m.At, Lo: 0.001, Hi: 0.002, N: 500}
@@ -129,7 +129,7 @@ func TestBurstInHistogram(t *testing.T) {
 							bounds = append(bounds, b)
 						}
 					}
-					if n := wholes(WALFsync, values, bounds, Over); n != 0 {
+					if n := countWholeEvaluations(WALFsync, values, bounds, Over); n != 0 {
 						t.Errorf("probe says %v, histogram read every %d at %d until %d: whole at %d evaluations, want none", bad, every, phase, stop, n)
 					}
 				}
@@ -137,14 +137,14 @@ func TestBurstInHistogram(t *testing.T) {
 		}
 	}
 	values := repeat(400, 0.002)
-	series, _ := plain(WALFsync, values)
+	series, _ := steadySeries(WALFsync, values)
 	var bounds []Bound
 	for i := 0; i < len(series.Samples); i += BoundEvery {
 		bounds = append(bounds, Bound{At: series.Samples[i].At, Lo: 0.016, Hi: 0.032, N: 500})
 	}
 	// The first evaluation is at sample 100; the read at sample 301 is the first
 	// after the 200th.
-	if n := wholes(WALFsync, values, bounds, Over); n != 400-300 {
+	if n := countWholeEvaluations(WALFsync, values, bounds, Over); n != 400-300 {
 		t.Errorf("a histogram that says so for 400 samples: whole at %d evaluations, want from sample 301 on", n)
 	}
 }
@@ -161,16 +161,16 @@ func TestSwinging(t *testing.T) {
 			values = append(values, repeat(rapid.IntRange(2, 99).Draw(t, "bad"), c.bad)...)
 			values = append(values, repeat(rapid.IntRange(100, 296).Draw(t, "good"), c.good)...)
 		}
-		if over, under := wholes(c.signal, values, nil, Over), wholes(c.signal, values, nil, Under); over+under > 0 {
+		if over, under := countWholeEvaluations(c.signal, values, nil, Over), countWholeEvaluations(c.signal, values, nil, Under); over+under > 0 {
 			t.Fatalf("whole at %d evaluations over and %d under, want none", over, under)
 		}
 	})
 }
 
-// dumbRead is a second, simple Read for series without silence. It makes every evaluation from
+// naiveRead is a second, simple Read for series without silence. It makes every evaluation from
 // a sorted copy of the 100 samples.
-func dumbRead(s Series, c Context) (Band, int) {
-	var counted dumb
+func naiveRead(s Series, c Context) (Band, int) {
+	var counted naiveWindow
 	var bands []Band
 	for _, m := range s.Samples {
 		timed := s.Signal == RTT || s.Signal == WALFsync || s.Signal == BackendCommit
@@ -234,7 +234,7 @@ func TestReadAgainstDumb(t *testing.T) {
 		if rapid.Bool().Draw(t, "fails") {
 			v[rapid.IntRange(0, SeriesSize-1).Draw(t, "failed")] = failed
 		}
-		s, c := plain(signal, v)
+		s, c := steadySeries(signal, v)
 		for range rapid.IntRange(0, 50).Draw(t, "late samples") {
 			s.Samples[rapid.IntRange(0, SeriesSize-1).Draw(t, "late")].Late = rapid.SampledFrom([]float64{0.009, 0.25, 0.3}).Draw(t, "by")
 		}
@@ -242,16 +242,16 @@ func TestReadAgainstDumb(t *testing.T) {
 			s.Samples[i].Late = 0 // or the series is stale
 		}
 		r := Read(s, c)
-		if band, held := dumbRead(s, c); r.Band != band || r.Held != held {
+		if band, held := naiveRead(s, c); r.Band != band || r.Held != held {
 			t.Fatalf("%s held %d, want %s held %d", r.Band, r.Held, band, held)
 		}
 	})
 }
 
-// anySeries makes random series that no working agent sends.
-func anySeries(t *rapid.T) (Series, Context) {
+// drawSeries makes random series that no working agent sends.
+func drawSeries(t *rapid.T) (Series, Context) {
 	signal := rapid.SampledFrom([]Signal{RTT, WALFsync, BackendCommit, Memory, Stability, Clock, "unheard"}).Draw(t, "signal")
-	s, c := plain(signal, repeat(rapid.SampledFrom([]int{0, 1, 99, 100, 101, 250, 500}).Draw(t, "n"), rapid.SampledFrom([]float64{0, 0.02, 1, 4 << 30}).Draw(t, "base")))
+	s, c := steadySeries(signal, repeat(rapid.SampledFrom([]int{0, 1, 99, 100, 101, 250, 500}).Draw(t, "n"), rapid.SampledFrom([]float64{0, 0.02, 1, 4 << 30}).Draw(t, "base")))
 	s.Error = rapid.SampledFrom([]string{"", "", "no space left on device"}).Draw(t, "error")
 	for range rapid.IntRange(0, 20).Draw(t, "strange samples") {
 		if len(s.Samples) == 0 {
@@ -285,9 +285,9 @@ func anySeries(t *rapid.T) (Series, Context) {
 // TestReadProperties checks what must be true of any reading.
 func TestReadProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s, c := anySeries(t)
+		s, c := drawSeries(t)
 		r := Read(s, c)
-		if err := sane(r); err != nil {
+		if err := checkReading(r); err != nil {
 			t.Fatal(err)
 		}
 
@@ -313,8 +313,8 @@ func TestReadProperties(t *testing.T) {
 	})
 }
 
-// sane tells what is wrong with a reading, without regard to its series.
-func sane(r Reading) error {
+// checkReading tells what is wrong with a reading, without regard to its series.
+func checkReading(r Reading) error {
 	_, err := json.Marshal(r)
 	switch {
 	case err != nil:
@@ -339,10 +339,10 @@ func TestReplayIsRead(t *testing.T) {
 		for len(v) < 700 {
 			v = append(v, repeat(rapid.IntRange(1, 250).Draw(t, "run"), rapid.SampledFrom([]float64{0.02, 0.3, 0.6, lost, failed}).Draw(t, "value"))...)
 		}
-		s, c := plain(RTT, v)
+		s, c := steadySeries(RTT, v)
 		p := newReplay(s, c)
 		for i, m := range s.Samples {
-			p.take(m)
+			p.addSample(m)
 			if i%17 != 0 {
 				continue
 			}
@@ -360,7 +360,7 @@ func TestReplayIsRead(t *testing.T) {
 }
 
 func TestReadAllocates(t *testing.T) {
-	s, c := plain(RTT, repeat(SeriesSize, 0.02))
+	s, c := steadySeries(RTT, repeat(SeriesSize, 0.02))
 	if n := testing.AllocsPerRun(100, func() { Read(s, c) }); n != 0 {
 		t.Errorf("reading a series allocates %v times, want 0: a round reads thousands", n)
 	}
@@ -369,7 +369,7 @@ func TestReadAllocates(t *testing.T) {
 // If two samples or two reads of a histogram have the same time, their order in the report must
 // not matter.
 func TestReadOfTwoFromOneMoment(t *testing.T) {
-	s, c := plain(WALFsync, repeat(100, 0.002))
+	s, c := steadySeries(WALFsync, repeat(100, 0.002))
 	at := s.Samples[99].At
 	few, many := Bound{At: at, Lo: 0.032, Hi: 0.064, N: 5}, Bound{At: at, Lo: 0.032, Hi: 0.064, N: 500}
 	for _, bounds := range [][]Bound{{few, many}, {many, few}} {
@@ -396,7 +396,7 @@ func TestLately(t *testing.T) {
 		{"a failed probe says nothing", WALFsync, append(repeat(19, 1), -1), [2]Figure{}},
 		{"memory is not timed", Memory, repeat(100, 1), [2]Figure{}},
 	} {
-		if got := Read(plain(c.signal, c.values)).Lately; got != c.want {
+		if got := Read(steadySeries(c.signal, c.values)).Lately; got != c.want {
 			t.Errorf("%s: %v; want %v", c.name, got, c.want)
 		}
 	}

@@ -59,9 +59,9 @@ type Sample struct {
 // Time is At as a time in UTC.
 func (s Sample) Time() time.Time { return time.UnixMicro(s.At).UTC() }
 
-// number is what enters the window: +Inf for a lost ping, the distance from zero for a clock,
+// windowValue is what enters the window: +Inf for a lost ping, the distance from zero for a clock,
 // and NaN for a failure. A state that this version does not know is a failure too.
-func (s *Spec) number(m Sample) float64 {
+func (s *Spec) windowValue(m Sample) float64 {
 	switch {
 	case m.State == Lost && s.Pair:
 		return math.Inf(1)
@@ -73,15 +73,15 @@ func (s *Spec) number(m Sample) float64 {
 	return m.Value
 }
 
-// spoilt reports whether the agent was so late that the sample does not count: by more than the
+// isTooLate reports whether the agent was so late that the sample does not count: by more than the
 // stricter of the two limits. This concerns only signals that are times.
-func (s *Spec) spoilt(m Sample, l Limit) bool {
-	return s.times() && m.Late > float64(min(l.Voter, l.Candidate))
+func (s *Spec) isTooLate(m Sample, l Limit) bool {
+	return s.measuresDuration() && m.Late > float64(min(l.Voter, l.Candidate))
 }
 
-// took is how long the measurement lasted, at most an hour.
-func (s *Spec) took(m Sample) time.Duration {
-	if !s.times() || m.State == Failed || !(m.Value > 0) {
+// timeToMeasure is how long the measurement lasted, at most an hour.
+func (s *Spec) timeToMeasure(m Sample) time.Duration {
+	if !s.measuresDuration() || m.State == Failed || !(m.Value > 0) {
 		return 0
 	}
 	return time.Duration(min(m.Value, 3600) * float64(time.Second))

@@ -90,14 +90,14 @@ var signals = []Spec{
 	},
 	{
 		Signal: WALFsync, Name: "WAL fsync", Column: "FSYNC", Unit: "s", Disk: true, Judged: P99,
-		Limit:  func(l Limits, _ int64) Limit { return same(l.WALFsync.Seconds()) },
+		Limit:  func(l Limits, _ int64) Limit { return singleLimit(l.WALFsync.Seconds()) },
 		Gates:  true,
 		Metric: "wal_fsync_p99_seconds",
 		Help:   "p99 fsync on the datastore's filesystem. From 0.01, find out what else writes there.",
 	},
 	{
 		Signal: BackendCommit, Name: "Backend commit", Column: "COMMIT", Unit: "s", Disk: true, Judged: P99,
-		Limit:  func(l Limits, _ int64) Limit { return same(l.BackendCommit.Seconds()) },
+		Limit:  func(l Limits, _ int64) Limit { return singleLimit(l.BackendCommit.Seconds()) },
 		Gates:  true,
 		Metric: "backend_commit_p99_seconds",
 		Help:   "p99 of small bbolt commits on the datastore's filesystem. From 0.025, find out what else writes there.",
@@ -105,7 +105,7 @@ var signals = []Spec{
 	{
 		Signal: Memory, Name: "Memory", Column: "MEMORY", Unit: "B", Judged: Lowest,
 		Limit: func(l Limits, total int64) Limit {
-			return same(max(float64(l.StorageQuota), (1-l.MemoryUsedMax)*float64(total)))
+			return singleLimit(max(float64(l.StorageQuota), (1-l.MemoryUsedMax)*float64(total)))
 		},
 		Gates: true, Reason: " %s available, needs %s",
 		Metric: "memory_available_min_bytes",
@@ -113,21 +113,21 @@ var signals = []Spec{
 	},
 	{
 		Signal: Stability, Name: "Restarts", Column: "RESTARTS", Unit: "1", Judged: Highest,
-		Limit: func(Limits, int64) Limit { return same(0) },
+		Limit: func(Limits, int64) Limit { return singleLimit(0) },
 		Gates: true, Reason: ": %s restarts in one sample, limit %s",
 		Metric: "stability_events_max",
 		Help:   "Most restarts and reboots in one sample. Above 0, find out what ended etcd or the host.",
 	},
 	{
 		Signal: Clock, Name: "Clock offset", Column: "CLOCK", Unit: "s", Pair: true, Signed: true, Judged: Median,
-		Limit:   func(Limits, int64) Limit { return same(ClockWarning) },
+		Limit:   func(Limits, int64) Limit { return singleLimit(ClockWarning) },
 		Warning: "the clocks of %s differ by %s",
 		Metric:  "clock_offset_p50_seconds",
 		Help:    "Median offset of a peer's clock, positive if it is ahead. Beyond 0.5 check the time synchronisation on both.",
 	},
 	{
 		Signal: CPUPressure, Name: "CPU pressure", Column: "CPU", Unit: "ratio", Judged: Median,
-		Limit: func(Limits, int64) Limit { return same(CPUPressureWarning) },
+		Limit: func(Limits, int64) Limit { return singleLimit(CPUPressureWarning) },
 		Ranks: true, Warning: "%s has too little processor time: something waits for a processor %s of the time (systemd-cgtop there shows what runs)",
 		Metric: "cpu_pressure_p50_ratio",
 		Help:   "Median share of time in which something waited for a processor. Above 0.5 find out what else runs there.",
@@ -137,8 +137,8 @@ var signals = []Spec{
 // Signals are all signals, in the order in which people see them. Do not change them.
 func Signals() []Spec { return signals }
 
-// unknown is a signal of a newer version. It decides nothing.
-var unknown = Spec{Unit: "s", Judged: P99, Limit: func(Limits, int64) Limit { return Limit{} }}
+// unknownSignal is a signal of a newer version. It decides nothing.
+var unknownSignal = Spec{Unit: "s", Judged: P99, Limit: func(Limits, int64) Limit { return Limit{} }}
 
 // Spec is what this version knows of the signal.
 func (s Signal) Spec() *Spec {
@@ -147,11 +147,11 @@ func (s Signal) Spec() *Spec {
 			return &signals[i]
 		}
 	}
-	return &unknown
+	return &unknownSignal
 }
 
 // Known reports whether this version knows the signal.
-func (s Signal) Known() bool { return s.Spec() != &unknown }
+func (s Signal) Known() bool { return s.Spec() != &unknownSignal }
 
 // Gates reports whether the signal can make a host unfit. A signal that this version does not
 // know cannot.
@@ -165,13 +165,13 @@ func (s Signal) Unit() string { return s.Spec().Unit }
 
 // Slows reports whether the signal tells how fast a voter answers: its round trips and its
 // disk.
-func (s *Spec) Slows() bool { return s.Gates && s.times() }
+func (s *Spec) Slows() bool { return s.Gates && s.measuresDuration() }
 
-// times reports whether the signal's figure is how long the measurement took.
-func (s *Spec) times() bool { return s.Unit == "s" && !s.Signed }
+// measuresDuration reports whether the signal's figure is how long the measurement took.
+func (s *Spec) measuresDuration() bool { return s.Unit == "s" && !s.Signed }
 
-// outliers is how many samples of a window may be worse than the figure.
-func (s *Spec) outliers() int {
+// allowedOutliers is how many samples of a window may be worse than the figure.
+func (s *Spec) allowedOutliers() int {
 	switch s.Judged {
 	case P99:
 		return 1
@@ -186,12 +186,12 @@ func (s *Spec) Figure(w *Window) Figure {
 	if s.Judged == Lowest {
 		return w.Min()
 	}
-	return w.rank(WindowSize - s.outliers())
+	return w.nthSmallest(WindowSize - s.allowedOutliers())
 }
 
-// band judges a figure or a single sample. A worse one never gets a better band. Only this
+// bandOf judges a figure or a single sample. A worse one never gets a better band. Only this
 // function decides what exactly the limit means: a round trip and memory pass, a disk fails.
-func (s *Spec) band(f Figure, l Limit) Band {
+func (s *Spec) bandOf(f Figure, l Limit) Band {
 	switch {
 	case s.Judged == Lowest:
 		if f < l.Voter {
@@ -210,5 +210,5 @@ func (s *Spec) Past(f, limit Figure) bool {
 	if s.Signed {
 		f = Figure(math.Abs(float64(f)))
 	}
-	return s.band(f, Limit{Voter: limit, Candidate: limit}) == Over
+	return s.bandOf(f, Limit{Voter: limit, Candidate: limit}) == Over
 }

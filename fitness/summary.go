@@ -46,8 +46,8 @@ func (z *Summarizer) AddBound(b Bound) { z.bound = b }
 // samples do not count. A window in which most pings were lost gives no summary: the peer was
 // absent, which says nothing about the link.
 func (z *Summarizer) Add(m Sample) (s Summary, complete bool) {
-	v := z.signal.number(m)
-	if math.IsNaN(v) || z.signal.spoilt(m, z.limit) {
+	v := z.signal.windowValue(m)
+	if math.IsNaN(v) || z.signal.isTooLate(m, z.limit) {
 		return s, false
 	}
 	if z.values = append(z.values, v); len(z.values) < WindowSize {
@@ -57,7 +57,7 @@ func (z *Summarizer) Add(m Sample) (s Summary, complete bool) {
 	z.values, z.bound = z.values[:0], Bound{}
 
 	var sum, worst, second float64
-	lost, times := 0, z.signal.times()
+	lost, times := 0, z.signal.measuresDuration()
 	for _, v := range values {
 		if v > second {
 			worst, second = max(worst, v), min(worst, v)
@@ -71,7 +71,7 @@ func (z *Summarizer) Add(m Sample) (s Summary, complete bool) {
 		sum += v
 	}
 	// Agents store and send summaries as text, so they get no more digits than a probe has.
-	s = Summary{Seq: m.Seq, At: m.At, Mean: micro(sum / WindowSize), Figure: micro(second)}
+	s = Summary{Seq: m.Seq, At: m.At, Mean: roundToMillionths(sum / WindowSize), Figure: roundToMillionths(second)}
 	if z.signal.Judged == Lowest {
 		s.Figure = Figure(slices.Min(values))
 	}
@@ -81,4 +81,4 @@ func (z *Summarizer) Add(m Sample) (s Summary, complete bool) {
 	return s, lost <= WindowSize/2
 }
 
-func micro(v float64) Figure { return Figure(math.Round(v*1e6) / 1e6) }
+func roundToMillionths(v float64) Figure { return Figure(math.Round(v*1e6) / 1e6) }

@@ -10,56 +10,56 @@ import (
 // samples is enough. That costs a tenth of keeping them sorted. A controller replays thousands
 // of series a round.
 type tally struct {
-	values [WindowSize]float64
-	ranks  [WindowSize]uint8
-	count  [4]int // samples by the severity of their band; failed ones are unknown
-	next   int
-	filled int
+	values      [WindowSize]float64
+	severities  [WindowSize]uint8
+	perSeverity [4]int // samples by the severity of their band; failed ones are unknown
+	next        int
+	filled      int
 }
 
 func (t *tally) add(v float64, b Band) {
 	if t.filled == WindowSize {
-		t.count[t.ranks[t.next]]--
+		t.perSeverity[t.severities[t.next]]--
 	} else {
 		t.filled++
 	}
-	t.values[t.next], t.ranks[t.next] = v, uint8(severity(b))
-	t.count[severity(b)]++
+	t.values[t.next], t.severities[t.next] = v, uint8(severity(b))
+	t.perSeverity[severity(b)]++
 	if t.next++; t.next == WindowSize {
 		t.next = 0
 	}
 }
 
-// band is the band of the window's figure. outliers is how many samples may be worse.
-func (t *tally) band(outliers int) Band {
-	over := t.count[severity(Over)]
+// figureBand is the band of the window's figure. outliers is how many samples may be worse.
+func (t *tally) figureBand(outliers int) Band {
+	over := t.perSeverity[severity(Over)]
 	switch {
-	case t.filled < WindowSize || t.count[severity(Unknown)] > 0:
+	case t.filled < WindowSize || t.perSeverity[severity(Unknown)] > 0:
 		return Unknown
 	case over > outliers:
 		return Over
-	case over+t.count[severity(Between)] > outliers:
+	case over+t.perSeverity[severity(Between)] > outliers:
 		return Between
 	}
 	return Under
 }
 
-// window is the same window with its numbers sorted.
-func (t *tally) window() Window {
+// sortedWindow is the same window with its numbers sorted.
+func (t *tally) sortedWindow() Window {
 	w := Window{ring: t.values, next: t.next, filled: t.filled}
 	for _, v := range t.values[:t.filled] {
 		if !math.IsNaN(v) {
-			w.sorted[w.n] = v
-			w.n++
+			w.sorted[w.numbers] = v
+			w.numbers++
 		}
 	}
-	slices.Sort(w.sorted[:w.n])
+	slices.Sort(w.sorted[:w.numbers])
 	return w
 }
 
-// lately are the medians of the newest ten samples and of the ten before. Both are 0 if there
+// recentMedians are the medians of the newest ten samples and of the ten before. Both are 0 if there
 // are fewer than twenty samples, or if one of them failed.
-func (t *tally) lately() (medians [2]Figure) {
+func (t *tally) recentMedians() (medians [2]Figure) {
 	const size = 10
 	if t.filled < len(medians)*size {
 		return medians

@@ -76,7 +76,7 @@ func Judge(host string, readings []Reading) Verdict {
 			if v.Reasons == nil {
 				v.Reasons = make([]Reason, 0, len(readings)-i)
 			}
-			v.Reasons = append(v.Reasons, reason(*r))
+			v.Reasons = append(v.Reasons, newReason(*r))
 		}
 		if severity(r.Band) > severity(worst) {
 			worst = r.Band
@@ -96,14 +96,14 @@ func Judge(host string, readings []Reading) Verdict {
 		v.Status, v.Held = Fit, under
 	}
 	v.Whole = v.Held >= Whole
-	v.Since = since(v.Status, readings)
+	v.Since = statusSince(v.Status, readings)
 	slices.SortFunc(v.Reasons, compareReasons)
 	return v
 }
 
-// since is when the status began. A host is fit only while all its readings are, so the latest
+// statusSince is when the status began. A host is fit only while all its readings are, so the latest
 // of their starts counts. For the other statuses one reading is enough, so the earliest counts.
-func since(s Status, readings []Reading) time.Time {
+func statusSince(s Status, readings []Reading) time.Time {
 	var t time.Time
 	for i := range readings {
 		r := &readings[i]
@@ -115,14 +115,14 @@ func since(s Status, readings []Reading) time.Time {
 			if r.Since.After(t) {
 				t = r.Since
 			}
-		case r.Band == bandOf(s) && (t.IsZero() || r.Since.Before(t)):
+		case r.Band == bandOfStatus(s) && (t.IsZero() || r.Since.Before(t)):
 			t = r.Since
 		}
 	}
 	return t
 }
 
-func bandOf(s Status) Band {
+func bandOfStatus(s Status) Band {
 	switch s {
 	case Unfit:
 		return Over

@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// r is a reading that has held for so many evaluations, and began so many minutes after t0.
-func r(s Signal, peer string, band Band, held, minutes int, figure float64) Reading {
+// heldReading is a reading that has held for so many evaluations, and began so many minutes after t0.
+func heldReading(s Signal, peer string, band Band, held, minutes int, figure float64) Reading {
 	l := DefaultLimits()
 	l.ElectionTimeout = Duration(5 * time.Second)
 	out := Reading{Signal: s, Host: "h1", Peer: peer, Band: band, Held: held, Figure: Figure(figure), Limit: l.For(s, 0), Count: 100,
@@ -24,19 +24,19 @@ func r(s Signal, peer string, band Band, held, minutes int, figure float64) Read
 
 func TestJudge(t *testing.T) {
 	var (
-		rtt      = r(RTT, "h2", Under, Whole, 1, 0.020)
-		wal      = r(WALFsync, "", Under, Whole, 2, 0.002)
-		newly    = r(BackendCommit, "", Under, 7, 9, 0.003)
-		memory   = r(Memory, "", Under, Whole, 3, 3<<30)
-		clock    = r(Clock, "h2", Over, Whole, 1, 9)
-		between  = r(RTT, "h3", Between, 50, 5, 0.300)
-		slow     = r(RTT, "h3", Over, Whole, 6, 0.700)
-		gone     = r(RTT, "h4", Over, 3, 8, lost)
-		slowDisk = r(WALFsync, "", Over, 12, 7, 0.030)
-		pressed  = r(Memory, "", Over, 2, 7, 1<<30)
-		restarts = r(Stability, "", Over, 20, 7, 2)
-		missing  = r(BackendCommit, "", Unknown, 0, 4, 0)
-		unheard  = r("gpu_heat", "", Over, Whole, 1, 99)
+		rtt      = heldReading(RTT, "h2", Under, Whole, 1, 0.020)
+		wal      = heldReading(WALFsync, "", Under, Whole, 2, 0.002)
+		newly    = heldReading(BackendCommit, "", Under, 7, 9, 0.003)
+		memory   = heldReading(Memory, "", Under, Whole, 3, 3<<30)
+		clock    = heldReading(Clock, "h2", Over, Whole, 1, 9)
+		between  = heldReading(RTT, "h3", Between, 50, 5, 0.300)
+		slow     = heldReading(RTT, "h3", Over, Whole, 6, 0.700)
+		gone     = heldReading(RTT, "h4", Over, 3, 8, lost)
+		slowDisk = heldReading(WALFsync, "", Over, 12, 7, 0.030)
+		pressed  = heldReading(Memory, "", Over, 2, 7, 1<<30)
+		restarts = heldReading(Stability, "", Over, 20, 7, 2)
+		missing  = heldReading(BackendCommit, "", Unknown, 0, 4, 0)
+		unheard  = heldReading("gpu_heat", "", Over, Whole, 1, 99)
 	)
 	for _, c := range []struct {
 		name     string

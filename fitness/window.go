@@ -6,11 +6,11 @@ import "math"
 // that reading a percentile is one look-up. Adding an entry costs a search and one move inside
 // a fixed array. It allocates nothing. The zero value is an empty window.
 type Window struct {
-	ring   [WindowSize]float64 // NaN where an entry has no number
-	sorted [WindowSize]float64
-	next   int // place of the next entry in ring
-	filled int // entries in ring
-	n      int // numbers in sorted
+	ring    [WindowSize]float64 // NaN where an entry has no number
+	sorted  [WindowSize]float64
+	next    int // place of the next entry in ring
+	filled  int // entries in ring
+	numbers int // numbers in sorted
 }
 
 // Add adds an entry and drops the oldest one if the window is full. A lost ping is +Inf, which
@@ -18,7 +18,7 @@ type Window struct {
 // entry has left it.
 func (w *Window) Add(v float64) {
 	if w.filled == WindowSize {
-		w.drop(w.ring[w.next])
+		w.removeSorted(w.ring[w.next])
 	} else {
 		w.filled++
 	}
@@ -27,25 +27,25 @@ func (w *Window) Add(v float64) {
 	if math.IsNaN(v) {
 		return
 	}
-	i := w.search(v)
-	copy(w.sorted[i+1:w.n+1], w.sorted[i:w.n])
+	i := w.searchSorted(v)
+	copy(w.sorted[i+1:w.numbers+1], w.sorted[i:w.numbers])
 	w.sorted[i] = v
-	w.n++
+	w.numbers++
 }
 
-func (w *Window) drop(v float64) {
+func (w *Window) removeSorted(v float64) {
 	if math.IsNaN(v) {
 		return
 	}
-	i := w.search(v)
-	copy(w.sorted[i:w.n-1], w.sorted[i+1:w.n])
-	w.n--
+	i := w.searchSorted(v)
+	copy(w.sorted[i:w.numbers-1], w.sorted[i+1:w.numbers])
+	w.numbers--
 }
 
-// search finds the first place whose number is not below v. sort.Search would call a function
+// searchSorted finds the first place whose number is not below v. sort.Search would call a function
 // for each step.
-func (w *Window) search(v float64) int {
-	lo, hi := 0, w.n
+func (w *Window) searchSorted(v float64) int {
+	lo, hi := 0, w.numbers
 	for lo < hi {
 		mid := int(uint(lo+hi) >> 1)
 		if w.sorted[mid] < v {
@@ -58,19 +58,19 @@ func (w *Window) search(v float64) int {
 }
 
 // Count is the number of numbers in the window, 0 to WindowSize.
-func (w *Window) Count() int { return w.n }
+func (w *Window) Count() int { return w.numbers }
 
 // Full reports whether every entry of the window is a number.
-func (w *Window) Full() bool { return w.n == WindowSize }
+func (w *Window) Full() bool { return w.numbers == WindowSize }
 
 // P99 is the 99th smallest number of a full window (nearest rank). So one outlier in 100
 // passes, and two do not. It is 0 while the window is not full: ask Full first.
-func (w *Window) P99() Figure { return w.rank(99) }
+func (w *Window) P99() Figure { return w.nthSmallest(99) }
 
 // P50 is the 50th smallest number of a full window.
-func (w *Window) P50() Figure { return w.rank(50) }
+func (w *Window) P50() Figure { return w.nthSmallest(50) }
 
-func (w *Window) rank(r int) Figure {
+func (w *Window) nthSmallest(r int) Figure {
 	if !w.Full() {
 		return 0
 	}
@@ -79,22 +79,22 @@ func (w *Window) rank(r int) Figure {
 
 // Max is the largest number of the window, 0 when there is none.
 func (w *Window) Max() Figure {
-	if w.n == 0 {
+	if w.numbers == 0 {
 		return 0
 	}
-	return Figure(w.sorted[w.n-1])
+	return Figure(w.sorted[w.numbers-1])
 }
 
 // Min is the smallest number of the window, 0 when there is none.
 func (w *Window) Min() Figure {
-	if w.n == 0 {
+	if w.numbers == 0 {
 		return 0
 	}
 	return Figure(w.sorted[0])
 }
 
 // Failed is the number of entries that have no number.
-func (w *Window) Failed() int { return w.filled - w.n }
+func (w *Window) Failed() int { return w.filled - w.numbers }
 
 // Lost is the number of entries that are lost pings.
-func (w *Window) Lost() int { return w.n - w.search(math.Inf(1)) }
+func (w *Window) Lost() int { return w.numbers - w.searchSorted(math.Inf(1)) }

@@ -14,10 +14,10 @@ var (
 	failed = math.NaN()
 )
 
-// dumb is a second, simple window. It keeps everything, and copies and sorts it for each read.
-type dumb []float64
+// naiveWindow is a second, simple window. It keeps everything, and copies and sorts it for each read.
+type naiveWindow []float64
 
-func (d dumb) numbers() []float64 {
+func (d naiveWindow) numbers() []float64 {
 	var out []float64
 	for _, v := range d[max(0, len(d)-WindowSize):] {
 		if !math.IsNaN(v) {
@@ -28,7 +28,7 @@ func (d dumb) numbers() []float64 {
 	return out
 }
 
-func (d dumb) rank(r int) Figure {
+func (d naiveWindow) nthSmallest(r int) Figure {
 	if n := d.numbers(); len(n) == WindowSize {
 		return Figure(n[r-1])
 	}
@@ -45,7 +45,7 @@ func TestWindowAgainstDumb(t *testing.T) {
 	)
 	rapid.Check(t, func(t *rapid.T) {
 		var w Window
-		var d dumb
+		var d naiveWindow
 		// In half of the runs few entries fail. Otherwise no window would ever be full.
 		rare := rapid.Bool().Draw(t, "rare")
 		for i, v := range rapid.SliceOfN(entry, 2*WindowSize, 3*WindowSize).Draw(t, "entries") {
@@ -69,7 +69,7 @@ func TestWindowAgainstDumb(t *testing.T) {
 				lowest, highest = Figure(n[0]), Figure(n[len(n)-1])
 			}
 			got := fmt.Sprint(w.Count(), w.Full(), w.Failed(), w.Lost(), w.Min(), w.Max(), w.P50(), w.P99())
-			want := fmt.Sprint(len(n), len(n) == WindowSize, min(len(d), WindowSize)-len(n), lostNow, lowest, highest, d.rank(50), d.rank(99))
+			want := fmt.Sprint(len(n), len(n) == WindowSize, min(len(d), WindowSize)-len(n), lostNow, lowest, highest, d.nthSmallest(50), d.nthSmallest(99))
 			if got != want {
 				t.Fatalf("after entry %d (%v): got %s, want %s", i, v, got, want)
 			}

@@ -13,22 +13,22 @@ import "slices"
 // fsync and trip say how long each part takes. For an unknown part the caller chooses: 0 makes
 // the result a lower bound, Inf an upper bound.
 func Write(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) Figure {
-	commit, ways := commitAndWays(voters, leader, lost, fsync, trip)
+	commit, ways := commitAndRoundTrips(voters, leader, lost, fsync, trip)
 	return commit + ways[(len(ways)-1)/2]
 }
 
 // MeanWrite is Write with the mean of the voters' round trips to the leader instead of their median. So
 // it also counts the clients of a single distant voter.
 func MeanWrite(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) Figure {
-	took, ways := commitAndWays(voters, leader, lost, fsync, trip)
+	took, ways := commitAndRoundTrips(voters, leader, lost, fsync, trip)
 	for _, way := range ways {
 		took += way / Figure(len(ways))
 	}
 	return took
 }
 
-// commitAndWays returns how long the leader waits for a quorum, and the voters' round trips to it, sorted.
-func commitAndWays(voters []string, leader string, lost int, fsync func(string) Figure, trip func(a, b string) Figure) (Figure, []Figure) {
+// commitAndRoundTrips returns how long the leader waits for a quorum, and the voters' round trips to it, sorted.
+func commitAndRoundTrips(voters []string, leader string, lost int, fsync func(string) Figure, trip func(a, b string) Figure) (Figure, []Figure) {
 	others, ways := make([]Figure, 0, MaxVoters), make([]Figure, 1, len(voters)+1)
 	for _, v := range voters {
 		if v != leader {
