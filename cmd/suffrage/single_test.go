@@ -277,7 +277,7 @@ var singleWays = []singleWay{
 		},
 		allowed: map[string]string{
 			"internal/base/text/format.go":  "the one way",
-			"fitness/figure.go":             "measurements, as recorded decisions have them",
+			"fitness/values.go":             "measurements, as recorded decisions have them",
 			"internal/show/report/chart.go": "the round marks on an axis",
 		},
 	},
