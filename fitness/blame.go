@@ -7,8 +7,8 @@ import (
 	"sort"
 )
 
-// MaxVoters is the most voters for which Find looks. Its work grows as 2^n. Suffrage itself
-// gives fewer votes (membership.MaxTarget), but a cluster may have more from elsewhere.
+// MaxVoters is the largest number of voters that Find accepts. Its work grows as 2^n. Suffrage itself gives
+// fewer votes (membership.MaxTarget), but somebody else may have added more.
 const MaxVoters = 11
 
 // Pair is two hosts whose round trip is above the voters' limit, A before B by name.
@@ -19,7 +19,7 @@ type Pair struct {
 
 func (p Pair) String() string { return p.A + "–" + p.B }
 
-// Fleet is what Find has to know.
+// Fleet is the input of Find.
 type Fleet struct {
 	// Voters are the hosts that vote, at most MaxVoters.
 	Voters []string
@@ -47,8 +47,8 @@ type Suspect struct {
 	Clears int
 }
 
-// Blame tells which voters are at fault. An explanation is a set of voters that has an end of
-// every slow pair. Only the smallest ones count.
+// Blame tells which voters are at fault. An explanation is a set of voters that contains at least one end
+// of every slow pair. Only the smallest explanations count.
 type Blame struct {
 	// Pairs are the slow pairs among the voters, sorted.
 	Pairs []Pair
@@ -137,9 +137,11 @@ func Find(f Fleet) Blame {
 	return b
 }
 
-// askWitnesses asks the hosts that do not vote which end of v's slow pairs is slow for them too. The
-// answer is "witnesses" if they blame v in some pair, and "" if they only blame the other ends.
-// It is "order" if they settle nothing, also because they contradict each other.
+// askWitnesses finds out whether voter v or the other ends of its slow pairs are at fault. A host that does
+// not vote blames one end if that end is slow for it and the other end is fast.
+//
+// The result is a value for Suspect.By. It is "witnesses" if they blame v in some pair, and "" if they
+// blame only the other ends. It is "order" if they blame nobody, or contradict each other.
 func (f Fleet) askWitnesses(v string, others []string) (by string) {
 	by = "order"
 	for _, o := range others {
@@ -155,13 +157,14 @@ func (f Fleet) askWitnesses(v string, others []string) (by string) {
 	return by
 }
 
-// voterSet is a set of voters, by their place in the sorted list.
+// voterSet is a set of voters. Bit i stands for the voter at index i of the sorted list.
 type voterSet uint16
 
 func (s voterSet) contains(i int) bool { return s&(1<<i) != 0 }
 
 func (s voterSet) size() int { return bits.OnesCount16(uint16(s)) }
 
+// names returns the names of the voters in the set. voters is the sorted list of all.
 func (s voterSet) names(voters []string) (names []string) {
 	for i, v := range voters {
 		if s.contains(i) {
@@ -171,8 +174,8 @@ func (s voterSet) names(voters []string) (names []string) {
 	return names
 }
 
-// smallestCovers gives every smallest set of voters that has an end of each slow pair. If no pair is
-// slow, that is only the empty set.
+// smallestCovers returns every smallest set of voters that contains an end of each slow pair. slow[i] are
+// the voters to which voter i is slow. If no pair is slow, it returns only the empty set.
 func smallestCovers(slow []voterSet) (smallest []voterSet) {
 	for c := range voterSet(1) << len(slow) {
 		if len(smallest) > 0 && c.size() > smallest[0].size() || !c.coversSlowPairs(slow) {
@@ -186,6 +189,7 @@ func smallestCovers(slow []voterSet) (smallest []voterSet) {
 	return smallest
 }
 
+// coversSlowPairs reports whether the set contains at least one end of every slow pair.
 func (s voterSet) coversSlowPairs(slow []voterSet) bool {
 	for i, ends := range slow {
 		if !s.contains(i) && ends&^s != 0 {

@@ -11,8 +11,12 @@
 //	Series   the newest 400 samples of one signal on one host, or of one
 //	         pair of hosts, oldest first
 //	Window   the newest 100 samples that count
+//	Figure   the one number by which a window is judged, such as its p99
+//	Band     how a figure compares with the limits: under, between or over
+//	Bound    the bucket of etcd's own histogram in which the p99 lies
 //	Reading  a series compared with its limits: the figure, its band, and for
-//	         how many evaluations in a row it has been in that band
+//	         how many evaluations in a row it has been in that band. Each
+//	         sample causes one evaluation.
 //	Whole    a band that held for 200 evaluations in a row. "For a whole
 //	         window" means this everywhere in Suffrage. 100 would not do: after
 //	         a burst of L bad samples, the p99 stays bad for L+97 evaluations.

@@ -40,7 +40,7 @@ type Limit struct {
 // For gives the limit of a signal on a host that may use memoryTotal bytes.
 func (l Limits) For(s Signal, memoryTotal int64) Limit { return s.Spec().Limit(l, memoryTotal) }
 
-// singleLimit is one limit for voters and candidates.
+// singleLimit returns a Limit that is the same for voters and candidates.
 func singleLimit(v float64) Limit { return Limit{Voter: Figure(v), Candidate: Figure(v)} }
 
 // ClockWarning is the offset of two clocks, in seconds, above which a report warns. A clock
@@ -87,10 +87,11 @@ func (b *Band) UnmarshalText(t []byte) error {
 	return nil
 }
 
-// decideBand judges by etcd's own histogram, if that can tell. The p99 passes if Hi is at or below
-// the limit, and fails if Lo is at or above it. In between the histogram cannot tell: its
-// buckets end at 1 ms·2^n, so none ends at 10 or 25 ms, and interpolating would be guessing. It
-// cannot tell either from fewer observations than a window has.
+// decideBand returns the band of the p99 according to etcd's own histogram, and false if the histogram
+// cannot tell. The p99 passes if Hi is at or below the limit, and fails if Lo is at or above it.
+//
+// The histogram cannot tell if the limit lies inside the bucket. Its buckets end at 1 ms·2^n, so none ends
+// at 10 or 25 ms, and interpolating would be guessing. It also needs as many observations as a window has.
 func (b Bound) decideBand(l Limit) (Band, bool) {
 	switch {
 	case b.N < WindowSize:
@@ -103,7 +104,8 @@ func (b Bound) decideBand(l Limit) (Band, bool) {
 	return Unknown, false
 }
 
-// decidingEdge is the end of the bucket that decided for a band.
+// decidingEdge returns the edge of the bucket that proves the band: the lower one for Over, otherwise the
+// upper one.
 func (b Bound) decidingEdge(band Band) Figure {
 	if band == Over {
 		return b.Lo

@@ -47,8 +47,8 @@ func (s Standing) Compare(o Standing, rtt, wal Limit) int {
 	)
 }
 
-// linkRank orders links: wired, unknown or virtual, Wi-Fi, cellular. Any relayed path comes after
-// them.
+// linkRank returns a number that is lower for a better link. The order is wired, unknown or virtual, Wi-Fi,
+// cellular, and last any relayed path.
 func (s Standing) linkRank() int {
 	if s.Relayed {
 		return 4

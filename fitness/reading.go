@@ -58,8 +58,8 @@ type Reading struct {
 // Whole reports whether the band has held "for a whole window".
 func (r Reading) Whole() bool { return r.Band != Unknown && r.Held >= Whole }
 
-// Doomed reports whether the window already has too many violations, before it is full. Its
-// band stays unknown until then, since etcd's histogram may still say otherwise.
+// Doomed reports whether the window already has too many samples past the limit, although it is not full
+// yet. Its band stays unknown until it is full, because etcd's histogram may still overrule the probe.
 func (r Reading) Doomed() bool { return r.Over > r.Signal.Spec().allowedOutliers() }
 
 // ByRecord is the DecidedBy of a reading that counts as over its limit because of the record. Its
@@ -77,7 +77,7 @@ func brokenProbeNote(err string) string { return ProbeFails + err }
 // inputs say so only in the note.
 func (r Reading) HasBrokenProbe() bool { return strings.HasPrefix(r.Note, ProbeFails) }
 
-// Context is what Read has to know beside the series.
+// Context is what Read needs besides the series.
 type Context struct {
 	Host string
 	// Now is the time by which the age of the samples is judged, by the same clock as theirs.
@@ -93,9 +93,9 @@ type Context struct {
 	Limit     Limit
 }
 
-// staleAfter is the age from which the newest sample is too old to judge by: three periods, and
-// at least a second. The demo has periods of a few milliseconds, and the scheduler alone can
-// pause for longer than three of those.
+// staleAfter returns the age from which the newest sample is too old to judge by: three periods, and at
+// least a second. The demo has periods of a few milliseconds, and the scheduler alone can pause for longer
+// than three of those.
 func (c Context) staleAfter() time.Duration { return max(3*c.Period, time.Second) }
 
 // Read judges a series by replaying it. Each sample that counts completes a window, and that

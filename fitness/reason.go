@@ -42,8 +42,8 @@ func (r Reason) String() string {
 	return what + ", " + r.Note
 }
 
-// severity orders bands. Over comes first: a violation is a fact even if something else is
-// unknown. Unknown weighs more than Between.
+// severity returns a number that is higher for a worse band. Over is the worst, because a violation is a
+// fact even if something else is unknown. Unknown is worse than Between.
 func severity(b Band) int {
 	switch b {
 	case Over:
@@ -56,6 +56,8 @@ func severity(b Band) int {
 	return 0
 }
 
+// newReason turns a reading into a Reason. It has the voters' limit if the reading is over that, and
+// otherwise the candidates' limit.
 func newReason(r Reading) Reason {
 	limit := r.Limit.Candidate
 	if r.Band == Over {
@@ -65,6 +67,7 @@ func newReason(r Reading) Reason {
 		Count: r.Count, Held: r.Held, Since: r.Since, Note: r.Note, Repeated: r.DecidedBy == ByRecord}
 }
 
+// compareReasons sorts the worst band first, then by signal, then the highest figure first.
 func compareReasons(a, b Reason) int {
 	return cmp.Or(
 		cmp.Compare(severity(b.Band), severity(a.Band)),

@@ -42,8 +42,8 @@ type Record struct {
 // three. Measured Wi-Fi is over 100 ms in a third to a half of its windows, a sound cable in 1 %.
 func (r Record) Often() bool { return r.Over >= FewWindows && 4*r.Over >= r.Windows }
 
-// Repeated reports whether the signal is often over its limit, and again and again. One long spell
-// that has ended was a fault that somebody repaired.
+// Repeated reports whether the signal is often over its limit, in at least three separate spells. One long
+// spell that has ended was a fault that somebody repaired.
 func (r Record) Repeated() bool { return r.Often() && r.Spells >= FewWindows }
 
 // Span is a stretch of time.
@@ -61,7 +61,7 @@ func (s Span) Overlaps(o Span) bool { return !s.From.After(o.To) && !o.From.Afte
 func ReadRecord(s Series, c Context, excused []Span) *Record {
 	spec, window := s.Signal.Spec(), WindowSize*c.Period
 	oldest := c.Now.Add(-RecordSize * window).UnixMicro()
-	sign := Figure(1) // with it, more is worse
+	sign := Figure(1) // after a multiplication by sign, more is always worse
 	if spec.Judged == Lowest {
 		sign = -1
 	}
@@ -92,7 +92,8 @@ func ReadRecord(s Series, c Context, excused []Span) *Record {
 	return &r
 }
 
-// addWindow adds the next window.
+// addWindow counts the next window, and updates the spells and the streaks. over tells whether that window
+// was over the voters' limit.
 func (r *Record) addWindow(over bool) {
 	r.Windows++
 	if !over {
@@ -106,9 +107,9 @@ func (r *Record) addWindow(over bool) {
 	r.Longest = max(r.Longest, r.Streak)
 }
 
-// selectNth returns the figure that sorting would put at place k, and moves the smaller ones before
-// it (Hoare's selection). A controller reads every record in every round, and sorting would cost
-// more than all the rest of a reading.
+// selectNth returns the figure that sorting would put at index k, and moves the smaller ones before it
+// (Hoare's quickselect). A controller reads every record in every round, and sorting would cost more than
+// all the rest of a reading.
 func selectNth(f []Figure, k int) Figure {
 	for lo, hi := 0, len(f)-1; lo < hi; {
 		pivot, i, j := f[k], lo, hi
@@ -157,7 +158,7 @@ type Absence struct {
 // MaxAbsences is the number of absences that a host's record keeps.
 const MaxAbsences = 100
 
-// ShortestStall is the pause of an agent from which its host counts as absent. With 5 s even K3s's
+// ShortestStall returns how long an agent must pause before its host counts as absent. After 5 s even K3s's
 // etcd gives up on a leader.
 func ShortestStall(period time.Duration) time.Duration { return max(3*period, 5*time.Second) }
 

@@ -8,24 +8,25 @@ import (
 	"time"
 )
 
-// replay is the state of one Read. Times are microseconds since 1970.
+// replay is the state of one Read, which goes through the samples of a series from the oldest to the
+// newest. Times are microseconds since 1970, and durations are microseconds.
 type replay struct {
 	signal     *Spec
 	limit      Limit
 	bounds     []Bound
-	notBefore  int64 // samples up to here do not count; 0: all do
+	notBefore  int64 // samples up to this time do not count; 0 if all count
 	staleAfter int64 // a longer time without any sample is a silence
-	windowSpan int64 // a longer time without a sample that counts is one too
+	windowSpan int64 // a longer time without a sample that counts is a silence too
 	now        int64
 
 	tally         tally
-	lastSeenAt    int64 // the newest sample, whether it counts or not; 0: none
-	lastCountedAt int64 // the newest sample that counts; 0: none
-	lostNow       int
+	lastSeenAt    int64 // time of the newest sample, whether it counts or not; 0 if there is none
+	lastCountedAt int64 // time of the newest sample that counts; 0 if there is none
+	lostNow       int   // pings lost in a row, up to the newest
 
-	boundIndex     int   // place of the newest bound at that time; -1: none
-	usedBoundIndex int   // place of the bound that decided last; -1: none
-	maxBoundAge    int64 // a bound of this age is too old: the next one is missing
+	boundIndex     int   // the newest of the bounds at lastCountedAt; -1 if there is none
+	usedBoundIndex int   // the bound that last decided the band; -1 if none has
+	maxBoundAge    int64 // an older bound does not count, because the next one is overdue
 
 	band      Band
 	held      int
@@ -34,6 +35,7 @@ type replay struct {
 	decidedBy string
 }
 
+// newReplay returns a replay of the series that has not seen a sample yet.
 func newReplay(s Series, c Context) replay {
 	stale := c.staleAfter().Microseconds()
 	p := replay{
@@ -59,7 +61,7 @@ func newReplay(s Series, c Context) replay {
 	return p
 }
 
-// newestSamples gives the newest SeriesSize samples, oldest first and each once.
+// newestSamples returns the newest SeriesSize samples, oldest first and without duplicates.
 func newestSamples(samples []Sample) []Sample {
 	samples = sortedUnique(samples, func(s *Sample) uint64 { return s.Seq }, func(a, b *Sample) int {
 		return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.State, b.State), cmp.Compare(a.Value, b.Value), cmp.Compare(a.Late, b.Late))
@@ -67,9 +69,9 @@ func newestSamples(samples []Sample) []Sample {
 	return samples[max(0, len(samples)-SeriesSize):]
 }
 
-// sortedUnique gives the list in the order of its keys, with each key once. Of entries with the same
-// key it keeps the first by ties. An agent that works sends a list in order, and that is
-// returned without a copy.
+// sortedUnique returns the list sorted by key, with each key once. Among entries with the same key it keeps
+// the one that ties sorts first. It never changes the list. A working agent sends a sorted list, and that
+// is returned without a copy.
 func sortedUnique[T any, K cmp.Ordered](list []T, key func(*T) K, ties func(a, b *T) int) []T {
 	for i := 1; i < len(list); i++ {
 		if key(&list[i-1]) >= key(&list[i]) {
@@ -85,7 +87,8 @@ func sortedUnique[T any, K cmp.Ordered](list []T, key func(*T) K, ties func(a, b
 // a wrong time would make the whole inputs file unwritable.
 const maxJSONTime = 253402300799_999_999
 
-// addSample adds one sample and evaluates the window that it completes.
+// addSample adds one sample, unless it does not count, and evaluates the window that it completes. After a
+// silence, or a clock that was set, the window starts empty.
 func (p *replay) addSample(m Sample) {
 	if m.At <= p.notBefore || m.At > maxJSONTime {
 		return
@@ -119,7 +122,8 @@ func (p *replay) addSample(m Sample) {
 	p.evaluateWindow()
 }
 
-// resetWindow drops the samples from before a silence, or from before the clock was set.
+// resetWindow drops all samples so far, and makes the band unknown. It follows a silence, or a clock that
+// was set.
 func (p *replay) resetWindow() {
 	p.tally = tally{}
 	p.lostNow, p.boundIndex, p.usedBoundIndex, p.pending = 0, -1, -1, 0
@@ -128,6 +132,8 @@ func (p *replay) resetWindow() {
 	}
 }
 
+// evaluateWindow sets the band of the current window, and counts for how many evaluations in a row that
+// band has held.
 func (p *replay) evaluateWindow() {
 	band, by, supported := p.decideBand()
 	if band != p.band || p.bandSince == 0 {
@@ -144,11 +150,13 @@ func (p *replay) evaluateWindow() {
 	}
 }
 
-// decideBand gives the band and what decided it. supported tells whether this evaluation counts at
-// once. It does if the probe's own window agrees, or if the histogram was read again since it
-// last decided. Otherwise the band stands, but the evaluation counts only when the next read
-// confirms it. So a burst of 99 bad samples never holds whole: the first and the last read that
-// show it are at most 197 samples apart.
+// decideBand returns the band of the current window, and whether the "probe" or the "histogram" decided it.
+// etcd's histogram overrules the probe if it can tell.
+//
+// supported tells whether this evaluation counts at once. It does if the probe's own window agrees, or if
+// the histogram was read again since it last decided. Otherwise the band stands, but the evaluation counts
+// only when the next read confirms it. So a burst of 99 bad samples never holds for a whole window: the
+// first and the last read that show it are at most 197 samples apart.
 func (p *replay) decideBand() (band Band, by string, supported bool) {
 	for p.boundIndex+1 < len(p.bounds) && p.bounds[p.boundIndex+1].At <= p.lastCountedAt {
 		p.boundIndex++
@@ -167,8 +175,8 @@ func (p *replay) decideBand() (band Band, by string, supported bool) {
 	return probe, "probe", true
 }
 
-// currentBound is the newest bound, if it describes the current window. It does not if the next
-// bound is overdue, or if a part of it is from before NotBefore.
+// currentBound returns the newest bound from etcd's histogram, if it describes the current window. It
+// returns nil if the next bound is overdue, or if this one covers time before NotBefore.
 func (p *replay) currentBound() *Bound {
 	if p.boundIndex < 0 {
 		return nil
@@ -180,6 +188,8 @@ func (p *replay) currentBound() *Bound {
 	return b
 }
 
+// buildReading returns the Reading after the last sample was added. Its band is unknown if the newest
+// sample is stale.
 func (p *replay) buildReading(s Series, c Context) Reading {
 	w := p.tally.sortedWindow()
 	r := Reading{Signal: s.Signal, Host: c.Host, Peer: s.Peer, Limit: c.Limit,
@@ -223,11 +233,11 @@ func (p *replay) buildReading(s Series, c Context) Reading {
 	return r
 }
 
-// isStale reports whether a time is too long ago to judge by. A time as far in the future counts as
-// old too: only a clock that was set can cause it.
+// isStale reports whether a time is too long ago to judge by. A time equally far in the future is stale
+// too: only a clock that was set can cause it.
 func (p *replay) isStale(at int64) bool { return p.now-at > p.staleAfter || at-p.now > p.staleAfter }
 
-// explainUnknown says why the band is unknown.
+// explainUnknown returns the note that says why the band is unknown.
 func (p *replay) explainUnknown(s Series, c Context, w *Window) string {
 	switch {
 	case s.Error != "" && !w.Full():

@@ -8,9 +8,9 @@ import (
 // ReportVersion is the version of the Report that this build writes and reads.
 const ReportVersion = 1
 
-// Report is what one agent tells: facts and samples, but no judgement. Its times are by the
-// clock of the agent's host. The controller corrects them by the difference between Now and its
-// own clock, so the clocks of the hosts need not agree.
+// Report is what one agent sends to the controller: facts and samples, but no judgement. Its times are by
+// the clock of the agent's host. The controller corrects them by the difference between Now and its own
+// clock, so the clocks of the hosts need not agree.
 type Report struct {
 	Version int `json:"version"`
 	// Host is the name that the agent gives itself. The key of the connection proves it.
@@ -275,8 +275,8 @@ type ServerChecks struct {
 	Misrouted bool `json:"misrouted,omitempty"`
 }
 
-// Barred reports whether there is a fence, proven or not. Neither lets a voter start again. To
-// be sure that nothing can start, look at Fenced, which only a proven fence sets.
+// Barred reports whether there is a fence, proven or not. Either kind keeps a voter from starting again. To
+// be sure that nothing can start, use Fenced, which only a proven fence sets.
 func (s ServerFacts) Barred() bool { return s.Fenced || s.Unproven }
 
 // AtRest reports whether nothing is left of a vote: no process, no datastore, and a proven
@@ -387,5 +387,5 @@ type CertificateError struct {
 	ByPeer bool `json:"by_peer,omitempty"`
 }
 
-// MaxCertificateErrors bounds those of one report.
+// MaxCertificateErrors is the largest number of CertificateErrors in one report.
 const MaxCertificateErrors = 32

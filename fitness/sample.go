@@ -17,8 +17,8 @@ const (
 	// rest makes up for samples that do not count. Without it, a few late samples would keep a
 	// busy host from ever being judged whole.
 	SeriesSize = 4 * WindowSize
-	// BoundEvery is after how many samples the agent reads etcd's histogram again. The page is
-	// long, and one read describes a whole window.
+	// BoundEvery is the number of samples between two reads of etcd's histogram. etcd's metrics are long,
+	// and one read describes a whole window.
 	BoundEvery = WindowSize / 10
 )
 
@@ -59,8 +59,8 @@ type Sample struct {
 // Time is At as a time in UTC.
 func (s Sample) Time() time.Time { return time.UnixMicro(s.At).UTC() }
 
-// windowValue is what enters the window: +Inf for a lost ping, the distance from zero for a clock,
-// and NaN for a failure. A state that this version does not know is a failure too.
+// windowValue returns the value that a sample adds to a window: +Inf for a lost ping, the absolute value
+// for a clock's offset, and NaN for a failure. A state that this version does not know is a failure too.
 func (s *Spec) windowValue(m Sample) float64 {
 	switch {
 	case m.State == Lost && s.Pair:
@@ -73,13 +73,14 @@ func (s *Spec) windowValue(m Sample) float64 {
 	return m.Value
 }
 
-// isTooLate reports whether the agent was so late that the sample does not count: by more than the
-// stricter of the two limits. This concerns only signals that are times.
+// isTooLate reports whether the agent took the sample so late that it does not count: by more than the
+// stricter of the two limits. This applies only to signals that measure a duration.
 func (s *Spec) isTooLate(m Sample, l Limit) bool {
 	return s.measuresDuration() && m.Late > float64(min(l.Voter, l.Candidate))
 }
 
-// timeToMeasure is how long the measurement lasted, at most an hour.
+// timeToMeasure returns how long it took to measure the sample, at most an hour. It returns 0 for a failed
+// sample, and for a signal that measures no duration.
 func (s *Spec) timeToMeasure(m Sample) time.Duration {
 	if !s.measuresDuration() || m.State == Failed || !(m.Value > 0) {
 		return 0
@@ -96,7 +97,7 @@ type Bound struct {
 	N  uint64 `json:"count"`
 }
 
-// Series is what one agent has of one signal.
+// Series is all that one agent has measured of one signal.
 type Series struct {
 	Signal Signal `json:"signal"`
 	// Peer is the other host if the signal belongs to a pair.

@@ -29,7 +29,7 @@ const (
 var HostSignals = [...]Signal{WALFsync, BackendCommit, Memory, Stability}
 
 // Spec is everything that Suffrage knows about a signal, except how to measure it. The command
-// line, the page, the metrics and the dashboards take their texts from here.
+// line, the web UI, the metrics and the dashboards take their texts from here.
 type Spec struct {
 	Signal Signal
 	// Name is what people call it. Column is a short heading for narrow tables.
@@ -137,7 +137,7 @@ var signals = []Spec{
 // Signals are all signals, in the order in which people see them. Do not change them.
 func Signals() []Spec { return signals }
 
-// unknownSignal is a signal of a newer version. It decides nothing.
+// unknownSignal stands for any signal of a newer version. It decides nothing.
 var unknownSignal = Spec{Unit: "s", Judged: P99, Limit: func(Limits, int64) Limit { return Limit{} }}
 
 // Spec is what this version knows of the signal.
@@ -167,10 +167,11 @@ func (s Signal) Unit() string { return s.Spec().Unit }
 // disk.
 func (s *Spec) Slows() bool { return s.Gates && s.measuresDuration() }
 
-// measuresDuration reports whether the signal's figure is how long the measurement took.
+// measuresDuration reports whether a sample of the signal is how long its measurement took, as with a ping
+// or an fsync.
 func (s *Spec) measuresDuration() bool { return s.Unit == "s" && !s.Signed }
 
-// allowedOutliers is how many samples of a window may be worse than the figure.
+// allowedOutliers returns how many samples of a window may be worse than its figure: one for a p99.
 func (s *Spec) allowedOutliers() int {
 	switch s.Judged {
 	case P99:
@@ -189,8 +190,9 @@ func (s *Spec) Figure(w *Window) Figure {
 	return w.nthSmallest(WindowSize - s.allowedOutliers())
 }
 
-// bandOf judges a figure or a single sample. A worse one never gets a better band. Only this
-// function decides what exactly the limit means: a round trip and memory pass, a disk fails.
+// bandOf compares a figure or a single sample with the limit. A worse value never gets a better band. Only
+// this function decides about a value that equals the limit: a round trip and memory pass, and a disk
+// fails.
 func (s *Spec) bandOf(f Figure, l Limit) Band {
 	switch {
 	case s.Judged == Lowest:

@@ -81,4 +81,5 @@ func (z *Summarizer) Add(m Sample) (s Summary, complete bool) {
 	return s, lost <= WindowSize/2
 }
 
+// roundToMillionths rounds to six decimal places. For a time in seconds, that is microseconds.
 func roundToMillionths(v float64) Figure { return Figure(math.Round(v*1e6) / 1e6) }

@@ -12,11 +12,12 @@ import (
 type tally struct {
 	values      [WindowSize]float64
 	severities  [WindowSize]uint8
-	perSeverity [4]int // samples by the severity of their band; failed ones are unknown
+	perSeverity [4]int // how many samples have each severity; failed ones count as Unknown
 	next        int
 	filled      int
 }
 
+// add adds a sample's value with its band, and drops the oldest sample if the window is full.
 func (t *tally) add(v float64, b Band) {
 	if t.filled == WindowSize {
 		t.perSeverity[t.severities[t.next]]--
@@ -30,7 +31,8 @@ func (t *tally) add(v float64, b Band) {
 	}
 }
 
-// figureBand is the band of the window's figure. outliers is how many samples may be worse.
+// figureBand returns the band of the window's figure. outliers is how many samples may be worse than the
+// figure. The band is Unknown until the window is full of samples that have not failed.
 func (t *tally) figureBand(outliers int) Band {
 	over := t.perSeverity[severity(Over)]
 	switch {
@@ -44,7 +46,7 @@ func (t *tally) figureBand(outliers int) Band {
 	return Under
 }
 
-// sortedWindow is the same window with its numbers sorted.
+// sortedWindow returns the same samples as a Window, from which percentiles can be read.
 func (t *tally) sortedWindow() Window {
 	w := Window{ring: t.values, next: t.next, filled: t.filled}
 	for _, v := range t.values[:t.filled] {
@@ -57,7 +59,7 @@ func (t *tally) sortedWindow() Window {
 	return w
 }
 
-// recentMedians are the medians of the newest ten samples and of the ten before. Both are 0 if there
+// recentMedians returns the medians of the newest ten samples and of the ten before. Both are 0 if there
 // are fewer than twenty samples, or if one of them failed.
 func (t *tally) recentMedians() (medians [2]Figure) {
 	const size = 10

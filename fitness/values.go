@@ -69,7 +69,7 @@ func (f Figure) Text(unit string) string {
 	return strconv.FormatFloat(v, 'g', 4, 64)
 }
 
-// formatSeconds shows at most about three digits. No probe is more precise.
+// formatSeconds returns a time in s or ms, with about three digits. No probe is more precise.
 func formatSeconds(v float64) string {
 	switch a := math.Abs(v); {
 	case a >= 10:
@@ -108,7 +108,7 @@ func (d *Duration) UnmarshalText(b []byte) error {
 	return nil
 }
 
-// Std is the duration as the standard library's.
+// Std returns the duration as a time.Duration.
 func (d Duration) Std() time.Duration { return time.Duration(d) }
 
 // Seconds is the duration in seconds.
@@ -123,5 +123,5 @@ func (e *BadValue) Error() string {
 	return fmt.Sprintf("fitness: %s %.40q is not known; allowed: %s", e.What, e.Found, e.Allowed)
 }
 
-// Problem gives the parts of the error to readers of files, which add the file and the line.
+// Problem returns the parts of the error. The code that reads a file adds the file's name and the line.
 func (e *BadValue) Problem() (key, found, allowed string) { return "", e.Found, e.Allowed }

@@ -101,7 +101,7 @@ func Judge(host string, readings []Reading) Verdict {
 	return v
 }
 
-// statusSince is when the status began. A host is fit only while all its readings are, so the latest
+// statusSince returns when the status began. A host is fit only while all its readings are, so the latest
 // of their starts counts. For the other statuses one reading is enough, so the earliest counts.
 func statusSince(s Status, readings []Reading) time.Time {
 	var t time.Time
@@ -122,6 +122,7 @@ func statusSince(s Status, readings []Reading) time.Time {
 	return t
 }
 
+// bandOfStatus returns the band of the readings that keep a host with this status from being fit.
 func bandOfStatus(s Status) Band {
 	switch s {
 	case Unfit:

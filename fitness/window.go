@@ -8,7 +8,7 @@ import "math"
 type Window struct {
 	ring    [WindowSize]float64 // NaN where an entry has no number
 	sorted  [WindowSize]float64
-	next    int // place of the next entry in ring
+	next    int // index of the next entry in ring
 	filled  int // entries in ring
 	numbers int // numbers in sorted
 }
@@ -33,6 +33,7 @@ func (w *Window) Add(v float64) {
 	w.numbers++
 }
 
+// removeSorted removes one occurrence of v from the sorted numbers. NaN was never among them.
 func (w *Window) removeSorted(v float64) {
 	if math.IsNaN(v) {
 		return
@@ -42,8 +43,8 @@ func (w *Window) removeSorted(v float64) {
 	w.numbers--
 }
 
-// searchSorted finds the first place whose number is not below v. sort.Search would call a function
-// for each step.
+// searchSorted returns the index of the first sorted number that is not below v. It is faster than
+// sort.Search, which calls a function for each step.
 func (w *Window) searchSorted(v float64) int {
 	lo, hi := 0, w.numbers
 	for lo < hi {
@@ -70,6 +71,7 @@ func (w *Window) P99() Figure { return w.nthSmallest(99) }
 // P50 is the 50th smallest number of a full window.
 func (w *Window) P50() Figure { return w.nthSmallest(50) }
 
+// nthSmallest returns the r-th smallest number, counted from 1. It returns 0 while the window is not full.
 func (w *Window) nthSmallest(r int) Figure {
 	if !w.Full() {
 		return 0

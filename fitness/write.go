@@ -27,7 +27,9 @@ func MeanWrite(voters []string, leader string, lost int, fsync func(voter string
 	return took
 }
 
-// commitAndRoundTrips returns how long the leader waits for a quorum, and the voters' round trips to it, sorted.
+// commitAndRoundTrips returns the two parts of a write's time. The first is how long the leader waits until
+// a quorum has the entry on disk, if the fastest lost followers are gone. The second are the round trips
+// from each voter to the leader, sorted. The leader's own is 0.
 func commitAndRoundTrips(voters []string, leader string, lost int, fsync func(string) Figure, trip func(a, b string) Figure) (Figure, []Figure) {
 	others, ways := make([]Figure, 0, MaxVoters), make([]Figure, 1, len(voters)+1)
 	for _, v := range voters {
@@ -38,7 +40,7 @@ func commitAndRoundTrips(voters []string, leader string, lost int, fsync func(st
 	}
 	slices.Sort(others)
 	slices.Sort(ways)
-	switch needed := len(voters) / 2; { // beside the leader
+	switch needed := len(voters) / 2; { // followers that the quorum needs
 	case needed+lost > len(others):
 		return Inf, ways
 	case needed == 0:
