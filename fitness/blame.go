@@ -111,8 +111,11 @@ func Find(f Fleet) Blame {
 		some |= c
 		every &= c
 	}
-	b.Links, b.MaybeLinks = covers[0].names(voters), some.names(voters)
-	b.Hosts, b.Possible, b.Certain = (own | best).names(voters), (own | some).names(voters), every.names(voters)
+	b.Links = covers[0].names(voters)
+	b.MaybeLinks = some.names(voters)
+	b.Hosts = (own | best).names(voters)
+	b.Possible = (own | some).names(voters)
+	b.Certain = every.names(voters)
 	for i, v := range voters {
 		s := Suspect{Host: v, Clears: slow[i].size()}
 		switch {

@@ -69,18 +69,23 @@ func ReadRecord(s Series, c Context, excused []Span) *Record {
 	means, figures := make([]Figure, 0, RecordSize), make([]Figure, 0, RecordSize)
 	for _, w := range s.Summaries[max(0, len(s.Summaries)-RecordSize):] {
 		end := time.UnixMicro(w.At)
-		if w.At < oldest || len(excused) > 0 && slices.ContainsFunc(excused, Span{end.Add(-window), end}.Overlaps) {
+		if w.At < oldest {
+			continue
+		}
+		if len(excused) > 0 && slices.ContainsFunc(excused, Span{end.Add(-window), end}.Overlaps) {
 			continue
 		}
 		r.addWindow(spec.bandOf(w.Figure, c.Limit) == Over)
-		means, figures = append(means, sign*w.Mean), append(figures, sign*w.Figure)
+		means = append(means, sign*w.Mean)
+		figures = append(figures, sign*w.Figure)
 	}
 	n := r.Windows
 	if n == 0 {
 		return nil
 	}
 	r.Recent = sign * slices.Min(figures[max(0, n-2):])
-	r.Tail = sign * selectNth(figures, max(0, n-max(FewWindows, (n+3)/4)))
+	worstQuarter := max(FewWindows, (n+3)/4)
+	r.Tail = sign * selectNth(figures, max(0, n-worstQuarter))
 	// One outage would outweigh hours of good windows. So the worst two are left out, and one more
 	// for every four hours.
 	kept := max(1, n-2-n/(4*HourWindows))
@@ -97,13 +102,16 @@ func ReadRecord(s Series, c Context, excused []Span) *Record {
 func (r *Record) addWindow(over bool) {
 	r.Windows++
 	if !over {
-		r.Streak, r.Calm = 0, r.Calm+1
+		r.Streak = 0
+		r.Calm++
 		return
 	}
 	if r.Streak == 0 {
 		r.Spells++
 	}
-	r.Over, r.Streak, r.Calm = r.Over+1, r.Streak+1, 0
+	r.Over++
+	r.Streak++
+	r.Calm = 0
 	r.Longest = max(r.Longest, r.Streak)
 }
 
@@ -168,10 +176,11 @@ func ShortestStall(period time.Duration) time.Duration { return max(3*period, 5*
 func ReadAbsences(all []Absence, c Context, excused []Span) []Absence {
 	window := WindowSize * c.Period
 	oldest := c.Now.Add(-RecordSize * window)
-	var out []Absence
-	for _, a := range slices.SortedFunc(slices.Values(all), func(x, y Absence) int {
+	oldestFirst := slices.SortedFunc(slices.Values(all), func(x, y Absence) int {
 		return cmp.Or(x.From.Compare(y.From), cmp.Compare(x.Cause, y.Cause))
-	}) {
+	})
+	var out []Absence
+	for _, a := range oldestFirst {
 		last := len(out) - 1
 		switch {
 		case a.To.Before(oldest) || slices.ContainsFunc(excused, Span{a.From, a.To}.Overlaps):

@@ -64,7 +64,12 @@ func newReplay(s Series, c Context) replay {
 // newestSamples returns the newest SeriesSize samples, oldest first and without duplicates.
 func newestSamples(samples []Sample) []Sample {
 	samples = sortedUnique(samples, func(s *Sample) uint64 { return s.Seq }, func(a, b *Sample) int {
-		return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.State, b.State), cmp.Compare(a.Value, b.Value), cmp.Compare(a.Late, b.Late))
+		return cmp.Or(
+			cmp.Compare(a.At, b.At),
+			cmp.Compare(a.State, b.State),
+			cmp.Compare(a.Value, b.Value),
+			cmp.Compare(a.Late, b.Late),
+		)
 	})
 	return samples[max(0, len(samples)-SeriesSize):]
 }
@@ -126,9 +131,11 @@ func (p *replay) addSample(m Sample) {
 // was set.
 func (p *replay) resetWindow() {
 	p.tally = tally{}
-	p.lostNow, p.boundIndex, p.usedBoundIndex, p.pending = 0, -1, -1, 0
+	p.lostNow, p.pending = 0, 0
+	p.boundIndex, p.usedBoundIndex = -1, -1
 	if p.band != Unknown {
-		p.band, p.held, p.decidedBy, p.bandSince = Unknown, 0, "", p.lastCountedAt
+		p.band, p.bandSince = Unknown, p.lastCountedAt
+		p.held, p.decidedBy = 0, ""
 	}
 }
 
@@ -137,7 +144,8 @@ func (p *replay) resetWindow() {
 func (p *replay) evaluateWindow() {
 	band, by, supported := p.decideBand()
 	if band != p.band || p.bandSince == 0 {
-		p.band, p.held, p.pending, p.bandSince = band, 0, 0, p.lastCountedAt
+		p.band, p.bandSince = band, p.lastCountedAt
+		p.held, p.pending = 0, 0
 	}
 	p.decidedBy = by
 	switch {
@@ -202,8 +210,8 @@ func (p *replay) buildReading(s Series, c Context) Reading {
 		r.Lately = p.tally.recentMedians()
 	}
 	if b := p.currentBound(); b != nil {
-		said := *b
-		r.Histogram = &said
+		bound := *b
+		r.Histogram = &bound
 		if p.decidedBy == "histogram" && w.Full() && p.signal.bandOf(r.Figure, c.Limit) != p.band {
 			probe := r.Figure
 			r.Probe, r.Figure = &probe, b.decidingEdge(p.band)
@@ -222,7 +230,8 @@ func (p *replay) buildReading(s Series, c Context) Reading {
 		p.band, p.bandSince = Unknown, p.lastCountedAt
 	}
 	if p.band == Unknown {
-		r.Band, r.Held, r.DecidedBy, r.Note = Unknown, 0, "", p.explainUnknown(s, c, &w)
+		r.Band, r.Held, r.DecidedBy = Unknown, 0, ""
+		r.Note = p.explainUnknown(s, c, &w)
 	} else if p.lostNow > 0 {
 		r.Note = s.Error
 	}

@@ -50,7 +50,8 @@ func (z *Summarizer) Add(m Sample) (s Summary, complete bool) {
 	if math.IsNaN(v) || z.signal.isTooLate(m, z.limit) {
 		return s, false
 	}
-	if z.values = append(z.values, v); len(z.values) < WindowSize {
+	z.values = append(z.values, v)
+	if len(z.values) < WindowSize {
 		return s, false
 	}
 	values, bound := z.values, z.bound

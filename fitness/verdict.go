@@ -65,7 +65,8 @@ type Verdict struct {
 // that is missing.
 func Judge(host string, readings []Reading) Verdict {
 	v := Verdict{Host: host}
-	worst, under, over, judged := Under, Whole, 0, false
+	worst, judged := Under, false
+	shortestHeld, longestOver := Whole, 0
 	for i := range readings {
 		r := &readings[i]
 		if !r.Signal.Gates() {
@@ -81,19 +82,19 @@ func Judge(host string, readings []Reading) Verdict {
 		if severity(r.Band) > severity(worst) {
 			worst = r.Band
 		}
-		under = min(under, r.Held)
+		shortestHeld = min(shortestHeld, r.Held)
 		if r.Band == Over {
-			over = max(over, r.Held)
+			longestOver = max(longestOver, r.Held)
 		}
 	}
 	switch {
 	case !judged || worst == Unknown:
 	case worst == Over:
-		v.Status, v.Held = Unfit, over
+		v.Status, v.Held = Unfit, longestOver
 	case worst == Between:
 		v.Status = Marginal
 	default:
-		v.Status, v.Held = Fit, under
+		v.Status, v.Held = Fit, shortestHeld
 	}
 	v.Whole = v.Held >= Whole
 	v.Since = statusSince(v.Status, readings)
