@@ -1,4 +1,5 @@
 """client.py HOST PORT DIR: uses the prefix /app/ through Python's gRPC."""
+import os
 import sys
 
 import etcd3
@@ -22,4 +23,6 @@ try:
     sys.exit("a key outside the prefix was read")
 except grpc.RpcError as refusal:
     assert refusal.code() == grpc.StatusCode.PERMISSION_DENIED, refusal
-etcd.close()
+# etcd3 cannot stop its watch thread. After etcd.close() that thread prints an exception, and Python aborts if it is
+# shutting down just then. So exit without a shutdown.
+os._exit(0)
