@@ -170,40 +170,48 @@ func TestJitterKeepsTheOrder(t *testing.T) {
 	}
 }
 
+// Only the link may lose packets here. So they go in batches that fit into a device's queue and a socket's buffer,
+// however late the router or this test reads them.
 func TestLoss(t *testing.T) {
-	n := network(t, 2)
-	h1, h2 := socket(t, n, 1, false), socket(t, n, 2, false)
+	const sent, batch = 1000, 50
+	n := network(t, 3)
+	h1, h2, h3 := socket(t, n, 1, false), socket(t, n, 2, false), socket(t, n, 3, true)
 	set(t, n, 1, 2, Link{Loss: 0.5})
-	last := []byte("last")
-	got, sent, read := 0, 0, make(chan error)
-	go func() {
-		for b := make([]byte, 10); ; got++ {
-			if size, err := h2.Read(b); err != nil || bytes.Equal(b[:size], last) {
-				read <- err
-				return
+	got := 0
+	for range sent / batch {
+		for range batch {
+			if _, err := h1.WriteTo([]byte("one"), h2.LocalAddr()); err != nil {
+				t.Fatal(err)
 			}
 		}
-	}()
-	for ; sent < 1000; sent++ {
-		if _, err := h1.WriteTo([]byte("one"), h2.LocalAddr()); err != nil {
+		// The router takes h1's packets in order. So it has handled the batch when h3 answers.
+		if _, err := ping(h1, h3.LocalAddr(), far); err != nil {
 			t.Fatal(err)
 		}
-		if sent%20 == 0 { // a device has a queue of a few hundred
-			time.Sleep(time.Millisecond)
-		}
-	}
-	set(t, n, 1, 2, Link{})
-	if err := h2.SetReadDeadline(time.Now().Add(far)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := h1.WriteTo(last, h2.LocalAddr()); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-read; err != nil {
-		t.Fatal(err)
+		got += drain(t, h2, h3)
 	}
 	if got < 350 || got > 650 {
-		t.Errorf("%d of %d arrived, half is lost", got, sent)
+		t.Errorf("%d of %d arrived, want about half", got, sent)
+	}
+}
+
+// drain reads and counts the datagrams that have arrived at c. It marks their end with one from other, whose link
+// must lose nothing.
+func drain(t *testing.T, c, other *net.UDPConn) int {
+	t.Helper()
+	end := []byte("end")
+	_, err := other.WriteTo(end, c.LocalAddr())
+	if err := errors.Join(err, c.SetReadDeadline(time.Now().Add(far))); err != nil {
+		t.Fatal(err)
+	}
+	for count, b := 0, make([]byte, 10); ; count++ {
+		size, err := c.Read(b)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if bytes.Equal(b[:size], end) {
+			return count
+		}
 	}
 }
 
