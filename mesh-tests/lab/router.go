@@ -163,7 +163,6 @@ func (r *carrier) carry() error {
 		if err != nil {
 			return err
 		}
-		now = time.Since(began)
 		for _, e := range events[:n] {
 			// At most so many at once, or one busy host holds up what is due for others.
 			for range 64 {
@@ -174,7 +173,7 @@ func (r *carrier) carry() error {
 					}
 					return fmt.Errorf("lab: router: read: %w", err)
 				}
-				r.take(int(e.Fd), buffer[:size], now)
+				r.take(int(e.Fd), buffer[:size], time.Since(began)) // an earlier time would shorten its delay
 			}
 		}
 	}
