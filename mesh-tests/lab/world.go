@@ -166,7 +166,7 @@ func world() (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if !apart.Inside() { // it would take a neighbour's directory before that is locked
+	if !apart.Inside() { // the World around it has swept
 		sweep(root)
 	}
 	group, owned, err := own(root)
@@ -225,13 +225,19 @@ func world() (int, error) {
 // A lock tells that also across process namespaces, and where numbers of
 // processes are given anew.
 func own(root string) (dir string, owned *os.File, err error) {
-	if dir, err = os.MkdirTemp(root, prefix); err == nil {
-		owned, err = take(dir)
+	for range 10 { // another World's sweep can remove a directory before it is locked
+		if dir, err = os.MkdirTemp(root, prefix); err != nil {
+			break
+		}
+		if owned, err = take(dir); err != nil {
+			continue
+		}
+		if _, err = os.Stat(dir); err == nil {
+			return dir, owned, nil
+		}
+		owned.Close()
 	}
-	if err != nil {
-		return "", nil, fmt.Errorf("lab: a directory in %s: %w", root, err)
-	}
-	return dir, owned, nil
+	return "", nil, fmt.Errorf("lab: a directory in %s: %w", root, err)
 }
 
 // take locks a directory, if nobody else has.

@@ -102,13 +102,15 @@ func TestWorldLeavesNothing(t *testing.T) {
 			}
 			_ = cmd.Wait() // it failed, one way or the other
 			if how == "kill" {
+				// The next world may also be that of another package, whose tests run beside these.
 				polltest.Until(t, far, "no process is left", func() bool {
 					b, err := os.ReadFile(filepath.Join(left[0], "cgroup.events"))
-					return err == nil && strings.Contains(string(b), "populated 0")
+					return gone(left[0]) || err == nil && strings.Contains(string(b), "populated 0")
 				})
 				if said, err := another("").CombinedOutput(); err != nil {
 					t.Fatalf("%v: %s", err, said)
 				}
+				polltest.Until(t, far, "the cgroup is removed", func() bool { return gone(left[0]) })
 			}
 			for _, path := range left {
 				if !gone(path) {
