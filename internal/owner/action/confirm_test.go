@@ -121,6 +121,19 @@ func TestApplyConfirmedChecksAgain(t *testing.T) {
 	}
 }
 
+// The host has left and joined again since the first preview named its member.
+func TestRemovalKeepsItsMember(t *testing.T) {
+	f, state := newClient(t), activeState(pagetest.Fleet{}, time.Now())
+	a, first := &Operation{Request: membership.Request{Dead: "h3", By: "anna"}}, state.Inputs.View.Members[2].ID
+	if _, _, err := a.Prepare(t.Context(), f, fixedState(state)); errors.Is(err, ErrPlanChanged) || a.Request.Member != first {
+		t.Fatalf("the request names member %q, want %q: %v", a.Request.Member, first, err)
+	}
+	replaceMember(&state.Inputs)
+	if _, _, err := a.Prepare(t.Context(), f, fixedState(state)); !errors.Is(err, ErrPlanChanged) || a.Request.Member != first {
+		t.Errorf("the request names member %q, want %q: %v", a.Request.Member, first, err)
+	}
+}
+
 func TestOnlyAnUnansweredWriteHasAnUnknownOutcome(t *testing.T) {
 	f := newClient(t)
 	expired, cancel := context.WithTimeout(t.Context(), 0)

@@ -31,18 +31,9 @@ func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (
 	return p, err
 }
 
-// Apply stores the request, and returns its description. If the request names a member, it removes no other.
+// Apply stores the request, and returns its description.
 func (a *Operation) Apply(ctx context.Context, f *fleet.Client) (string, error) {
-	named := a.Request.Member
-	_, commit, err := a.Prepare(ctx, f, f.Inspect)
-	if named != "" && named != a.Request.Member {
-		a.Request.Member = named
-		return "", ErrPlanChanged
-	}
-	if err != nil {
-		return "", err
-	}
-	return commit()
+	return CheckAndCommit(ctx, f, a)
 }
 
 // Prepare makes the checks, and returns the preview with its change.
@@ -113,6 +104,7 @@ func (a *Operation) NextSteps(op membership.Operation) string {
 	return w.String()
 }
 
+// findDeadMember fills in the member of the dead host. If the request names a member, it accepts no other.
 func findDeadMember(v membership.View, q *membership.Request) error {
 	if v.Error != "" {
 		why := v.Error
@@ -124,6 +116,9 @@ func findDeadMember(v membership.View, q *membership.Request) error {
 	i := slices.IndexFunc(v.Members, func(m membership.Member) bool { return m.Host == q.Dead })
 	if i < 0 {
 		return fmt.Errorf("nothing was requested: no member of %s is listed, so there is none to remove", q.Dead)
+	}
+	if q.Member != "" && q.Member != v.Members[i].ID {
+		return ErrPlanChanged
 	}
 	q.Member = v.Members[i].ID
 	if err := q.Validate(); err != nil {
