@@ -8,6 +8,7 @@ import (
 
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/show/view"
@@ -79,12 +80,12 @@ func admitHost(c *cobra.Command, name string) (h identity.RosterHost, err error)
 			return h, config.Invalid(err)
 		}
 		a.Key = &key
-		return a.Apply(c.Context(), nil)
+		return action.Apply(c.Context(), nil, a)
 	}
 	if atTerminal(c) {
 		return perform(c, nil, a)
 	}
-	if _, err := a.Plan(c.Context(), nil, nil); err != nil {
+	if _, err := action.Plan(c.Context(), nil, a, nil); err != nil {
 		return h, err
 	}
 	return h, config.Invalid(fmt.Errorf("nobody is at a terminal to compare the key: add --fingerprint %s if %s shows the same", *a.Key, name))

@@ -38,7 +38,7 @@ func useFleetAs(c *cobra.Command, hosts []string, use func(*fleet.Client, action
 
 // perform previews an action, asks for its confirmation and applies it.
 func perform[R any](c *cobra.Command, f *fleet.Client, a action.Action[R]) (result R, err error) {
-	p, commit, err := action.Prepare(c.Context(), f, a, f.Inspect)
+	p, commit, err := a.Prepare(c.Context(), f, f.Inspect)
 	fmt.Fprint(c.ErrOrStderr(), p.Report)
 	prompted := false
 	switch {

@@ -27,7 +27,7 @@ func wantsDryRun(c *cobra.Command) bool {
 // lock from the plan to the last step, and passes the result to show. f is nil if the action needs no fleet.
 func performSteps[R any](c *cobra.Command, f *fleet.Client, a action.Action[R], show func(R) error) error {
 	if wantsDryRun(c) {
-		p, err := a.Plan(c.Context(), f, f.Inspect)
+		p, err := action.Plan(c.Context(), f, a, f.Inspect)
 		fmt.Fprint(c.ErrOrStderr(), p.Report)
 		if err != nil {
 			return err
@@ -38,7 +38,7 @@ func performSteps[R any](c *cobra.Command, f *fleet.Client, a action.Action[R], 
 	if errors.Is(err, procedure.ErrBusy) {
 		return err
 	}
-	if err == nil { // Plan explains other errors better, such as a missing sudo. No step runs without the lock.
+	if err == nil { // Prepare explains other errors better, such as a missing sudo. No step runs without the lock.
 		defer unlock()
 		defer c.SetContext(c.Context())
 		c.SetContext(locked)

@@ -25,9 +25,9 @@ func TestEveryConfirmedChangeIsAnAction(t *testing.T) {
 	})
 	questions := 0
 	eachFunction(t, "../../internal", func(file, name string, uses map[string]bool) {
-		if (name == "Plan" || name == "Prepare") && (uses["Question"] || uses["Phrase"]) {
+		if name == "Prepare" && (uses["Question"] || uses["Phrase"]) {
 			if questions++; !uses["Digest"] {
-				t.Errorf("%s: Plan asks for a confirmation, but sets no digest", file)
+				t.Errorf("%s: Prepare asks for a confirmation, but sets no digest", file)
 			}
 		}
 		if filepath.Base(filepath.Dir(file)) == "page" && (uses["Apply"] || uses["Prepare"]) {

@@ -88,7 +88,7 @@ func arm(in *membership.Inputs) {
 
 // planOn plans an action for these inputs, and prints as its command does.
 func planOn[R any](c *cobra.Command, in membership.Inputs, a action.Action[R]) (action.Preview, error) {
-	p, err := a.Plan(context.Background(), &fleet.Client{}, func(context.Context) (fleet.State, error) { return fleet.State{Inputs: in}, nil })
+	p, err := action.Plan(context.Background(), &fleet.Client{}, a, func(context.Context) (fleet.State, error) { return fleet.State{Inputs: in}, nil })
 	fmt.Fprint(c.ErrOrStderr(), p.Report)
 	if refusal, ok := errors.AsType[*action.RefusedError](err); ok {
 		err = errors.Join(err, printRefusal(c, refusal.Decision))

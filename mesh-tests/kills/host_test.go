@@ -203,12 +203,21 @@ func (h *testHost) killInTurn(run func(context.Context) error) error {
 	})
 }
 
-// applyOn returns a run of an action that needs the fleet. It calls no Plan, so Apply has to do without.
+// confirmAndApply runs an action for an owner who confirms every plan. f is nil if the action needs no fleet.
+func confirmAndApply[R any](ctx context.Context, f *fleet.Client, a action.Action[R]) (result R, err error) {
+	_, commit, err := a.Prepare(ctx, f, f.Inspect)
+	if err != nil {
+		return result, err
+	}
+	return commit()
+}
+
+// applyOn returns a run of an action that needs the fleet.
 func applyOn[R any](h *testHost, a action.Action[R], result *R) func(context.Context) error {
 	return func(ctx context.Context) error {
 		machinetest.UseManager(h.t, h.manager)
 		return h.withFleet(func(f *fleet.Client) (err error) {
-			*result, err = a.Apply(ctx, f)
+			*result, err = confirmAndApply(ctx, f, a)
 			return err
 		})
 	}

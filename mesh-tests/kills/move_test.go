@@ -11,6 +11,7 @@ import (
 
 	"suffrage/internal/base/procedure/proceduretest"
 	"suffrage/internal/datastore/move"
+	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/mover"
@@ -27,7 +28,7 @@ func (h *testHost) moveRun(d move.Direction, undo bool, result *dbview.MoveResul
 		}
 		a := &mover.Move{Options: mover.Options{Config: h.config, Progress: h.logProgress, Direction: d, Undo: undo}}
 		defer a.Close()
-		*result, err = a.Apply(ctx, nil)
+		*result, err = confirmAndApply(ctx, nil, a)
 		return err
 	}
 }
@@ -125,7 +126,7 @@ func TestDryRunOfAMoveStopsNothing(t *testing.T) {
 	h := newK3sHost(t)
 	h.beforeJob = func(job host.Job, unit string) { t.Errorf("the dry run does: %s %s", job, unit) }
 	a := &mover.Move{Options: mover.Options{Config: h.config, Direction: move.Adopt, DryRun: true}}
-	p, err := a.Plan(t.Context(), nil, nil)
+	p, err := action.Plan(t.Context(), nil, a, nil)
 	must(t, err, a.Close())
 	if !slices.Contains(p.Steps.Lines, "start K3s on the new datastore") || machine.Exists(unfinished.MoveDir(h.loadSettings())) {
 		t.Errorf("it lists %q, or has left files", p.Steps.Lines)

@@ -29,7 +29,7 @@ func (h *testHost) restoreWithKills(from string) {
 	must(h.t, h.killInTurn(func(ctx context.Context) (err error) {
 		a := &recovery.Restore{RestoreOptions: recovery.RestoreOptions{Options: h.installOptions(), From: from}}
 		defer a.Close()
-		done, err = a.Apply(ctx, nil)
+		done, err = confirmAndApply(ctx, nil, a)
 		return err
 	}))
 	if h.checkMarker() == old || slices.ContainsFunc(h.trustedCAs(), oldCA.Equal) || len(done.Result.Next) == 0 {
@@ -55,7 +55,7 @@ func TestRestoreAndRejoin(t *testing.T) {
 	a := &recovery.Rejoin{Options: old.installOptions(), Authority: h.address, Code: h.invite()}
 	a.Address = old.address
 	must(t, old.killInTurn(func(ctx context.Context) error {
-		_, err := a.Apply(ctx, nil)
+		_, err := confirmAndApply(ctx, nil, a)
 		return err
 	}))
 	old.checkMarker()
@@ -74,7 +74,7 @@ func TestRestoreWithK3s(t *testing.T) {
 func (h *testHost) replaceWithKills(dead *testHost) (r view.HostReplaced) {
 	a := &recovery.ReplaceHost{Actor: action.Actor{By: "anna"}, Host: dead.name}
 	h.awaitFleet(dead.name+" can be replaced", func(ctx context.Context, f *fleet.Client) error {
-		_, err := a.Plan(ctx, f, f.State)
+		_, err := action.Plan(ctx, f, a, f.State)
 		return err
 	})
 	must(h.t, h.killInTurn(applyOn(h, a, &r)))

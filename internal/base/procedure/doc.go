@@ -13,7 +13,7 @@
 //		},
 //	}
 //
-// Its Plan calls Journal.Load to learn of an interrupted run, and List for the preview. Its Apply calls Run.
+// Its Prepare calls Journal.Load to learn of an interrupted run, and List for the preview. Its commit calls Run.
 // Its test calls proceduretest.KillAtEveryStep.
 //
 // A step is done when the host shows it, so give it a Done where you can. The journal decides only for the other

@@ -29,7 +29,7 @@ func (a Actions) Ask(ctx context.Context, o Order) (q Question, err error) {
 	if err != nil {
 		return q, err
 	}
-	p, err := act.Plan(ctx, a.Fleet, a.Source.Look)
+	p, err := act.plan(ctx, a.Fleet, a.Source.Look)
 	if p.Plan != nil { // the steps are shown even if the mode forbids them
 		q = Question{Lines: []string{cmp.Or(p.Question, p.Plan.String()), "Because " + p.Plan.Reason().String() + "."}, Key: p.Digest, Not: err}
 		for _, s := range p.Plan.Steps {
@@ -111,7 +111,7 @@ func actionFor(o Order, actor action.Actor) (textAction, error) {
 
 // textAction is an action whose result is the sentence that the web UI shows.
 type textAction interface {
-	Plan(context.Context, *fleet.Client, action.StateFunc) (action.Preview, error)
+	plan(context.Context, *fleet.Client, action.StateFunc) (action.Preview, error)
 	applyConfirmed(ctx context.Context, f *fleet.Client, read action.StateFunc, digest string) (string, error)
 }
 
@@ -119,6 +119,10 @@ type textAction interface {
 type formatted[R any] struct {
 	action.Action[R]
 	format func(R) string
+}
+
+func (a formatted[R]) plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
+	return action.Plan(ctx, f, a.Action, read)
 }
 
 func (a formatted[R]) applyConfirmed(ctx context.Context, f *fleet.Client, read action.StateFunc, digest string) (string, error) {

@@ -22,13 +22,16 @@ import (
 
 // Action is a change that an operator can preview and confirm. R is its result.
 type Action[R any] interface {
-	// Plan changes nothing. It calls read if it needs the state. It must be repeatable, because
-	// ApplyConfirmed plans again. It may fill in a choice that the caller left open, so that the choice stays.
-	Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error)
-	// Apply makes the checks of Plan again, and stores the change. It works without an earlier Plan. If it
-	// moves votes or stops hosts, the controller checks the guards once more.
-	Apply(ctx context.Context, f *fleet.Client) (R, error)
+	// Prepare makes all checks, and returns the preview with the function that makes exactly this change. It
+	// changes nothing, and calls read if it needs the state. It must be repeatable, because ApplyConfirmed
+	// prepares again. It needs no earlier call, but may fill in a choice that the caller left open, so that
+	// the choice stays.
+	Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, Commit[R], error)
 }
+
+// Commit makes a change that has just been checked. Call it at once or not at all, and never after an error.
+// If it moves votes or stops hosts, the controller checks the guards once more.
+type Commit[R any] func() (R, error)
 
 // StateFunc returns a recent state. A command reads a new one, and a controller has its last round.
 type StateFunc func(context.Context) (fleet.State, error)

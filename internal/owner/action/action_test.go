@@ -90,7 +90,7 @@ func TestRolloutIsRefusedAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		restart := StartRollout{Rollout: membership.Rollout{Work: membership.RestartEtcd}}
-		if _, err := restart.Plan(t.Context(), external, func(context.Context) (fleet.State, error) { return fleet.State{Inputs: in}, nil }); err == nil || !strings.Contains(err.Error(), "suffrage rollout run NAME") {
+		if _, err := Plan(t.Context(), external, &restart, func(context.Context) (fleet.State, error) { return fleet.State{Inputs: in}, nil }); err == nil || !strings.Contains(err.Error(), "suffrage rollout run NAME") {
 			t.Errorf("somebody else runs etcd: %v", err)
 		}
 	}

@@ -58,7 +58,7 @@ func newestEntry(t *testing.T, f *fleet.Client) string {
 
 func errorOf[R any](_ R, err error) error { return err }
 
-// Each action is a new value here, so its Apply has to find out by itself what Plan would.
+// Each action is a new value here, so its Prepare cannot rely on an earlier call.
 func TestApplyNeedsNoPlan(t *testing.T) {
 	ctx, f, anna := t.Context(), newOneVoterClient(t), Actor{By: "anna"}
 	refuses := func(want string, err error) {
@@ -68,16 +68,16 @@ func TestApplyNeedsNoPlan(t *testing.T) {
 		}
 	}
 	rollout := StartRollout{Actor: anna, Rollout: membership.Rollout{Work: membership.RebootHost, For: fitness.Duration(time.Hour)}}
-	refuses("would be refused", errorOf((&Operation{Request: membership.Request{Out: "h1", In: "h2", By: "anna"}}).Apply(ctx, f)))
-	refuses(ErrPlanChanged.Error(), errorOf((&Operation{Request: membership.Request{Dead: "h1", Member: "abc", By: "anna"}}).Apply(ctx, f)))
-	refuses("there is no operation", errorOf((&Retry{Actor: anna, ID: "op-1"}).Apply(ctx, f)))
-	refuses("nothing was requested", errorOf((&SetTarget{Request: membership.Request{Target: 3, By: "anna"}}).Apply(ctx, f)))
-	refuses("cannot do without h1", errorOf(new(rollout).Apply(ctx, f)))
-	refuses("cannot be defragmented now", errorOf((&Defragment{StartRollout: rollout}).Apply(ctx, f)))
-	refuses(ErrNothingToDo.Error(), errorOf((&RepairDatabase{Actor: anna, Record: true}).Apply(ctx, f)))
+	refuses("would be refused", errorOf(Apply(ctx, f, &Operation{Request: membership.Request{Out: "h1", In: "h2", By: "anna"}})))
+	refuses(ErrPlanChanged.Error(), errorOf(Apply(ctx, f, &Operation{Request: membership.Request{Dead: "h1", Member: "abc", By: "anna"}})))
+	refuses("there is no operation", errorOf(Apply(ctx, f, &Retry{Actor: anna, ID: "op-1"})))
+	refuses("nothing was requested", errorOf(Apply(ctx, f, &SetTarget{Request: membership.Request{Target: 3, By: "anna"}})))
+	refuses("cannot do without h1", errorOf(Apply(ctx, f, new(rollout))))
+	refuses("cannot be defragmented now", errorOf(Apply(ctx, f, &Defragment{StartRollout: rollout})))
+	refuses(ErrNothingToDo.Error(), errorOf(Apply(ctx, f, &RepairDatabase{Actor: anna, Record: true})))
 	refuses("leave --drain out", errorOf(SetMode{Actor: anna, Mode: membership.Active, Drain: new(true)}.Apply(ctx, f)))
-	refuses(`no operation "op-1" is open`, errorOf(StopOperation{Actor: anna, ID: "op-1"}.Apply(ctx, f)))
-	refuses("no operation is open", errorOf((&Undo{Actor: anna}).Apply(ctx, f)))
+	refuses(`no operation "op-1" is open`, errorOf(Apply(ctx, f, StopOperation{Actor: anna, ID: "op-1"})))
+	refuses("no operation is open", errorOf(Apply(ctx, f, &Undo{Actor: anna})))
 
 	stores := func(want string, err error) {
 		t.Helper()
@@ -85,10 +85,27 @@ func TestApplyNeedsNoPlan(t *testing.T) {
 			t.Errorf("got %v and the entry %q, want the entry %q", err, stored, want)
 		}
 	}
-	stores("host eligible h1", errorOf(SetMark{Actor: anna, Host: "h1", Kind: MarkKinds[0]}.Apply(ctx, f)))
-	stores("mode active", errorOf(SetMode{Actor: anna, Mode: membership.Active}.Apply(ctx, f)))
-	stores("target 1", errorOf((&SetTarget{Request: membership.Request{Target: 1, By: "anna"}}).Apply(ctx, f)))
-	stores("pause", errorOf(SetPause{Actor: anna, Paused: true}.Apply(ctx, f)))
+	stores("host eligible h1", errorOf(Apply(ctx, f, SetMark{Actor: anna, Host: "h1", Kind: MarkKinds[0]})))
+	stores("mode active", errorOf(Apply(ctx, f, SetMode{Actor: anna, Mode: membership.Active})))
+	stores("target 1", errorOf(Apply(ctx, f, &SetTarget{Request: membership.Request{Target: 1, By: "anna"}})))
+	stores("pause", errorOf(Apply(ctx, f, SetPause{Actor: anna, Paused: true})))
+}
+
+// phraseAction is an action that wants a phrase. It counts its commits.
+type phraseAction struct{ commits int }
+
+func (a *phraseAction) Prepare(context.Context, *fleet.Client, StateFunc) (Preview, Commit[int], error) {
+	return Preview{Phrase: "keep only h1", Digest: Digest("h1")}, func() (int, error) { a.commits++; return a.commits, nil }, nil
+}
+
+func TestPlanWithAPhraseNeedsItsDigest(t *testing.T) {
+	a := &phraseAction{}
+	if _, err := Apply(t.Context(), nil, a); !errors.Is(err, ErrPlanChanged) || a.commits != 0 {
+		t.Errorf("without a digest: %d commits, %v", a.commits, err)
+	}
+	if commits, err := ApplyConfirmed(t.Context(), nil, a, nil, Digest("h1")); err != nil || commits != 1 {
+		t.Errorf("with the digest: %d commits, %v", commits, err)
+	}
 }
 
 // An external etcd needs a snapshot first, and the rollout has to name it.
@@ -97,7 +114,7 @@ func TestAnotherValueAppliesAConfirmedRollout(t *testing.T) {
 	f.Settings.Flavour = membership.External
 	rollout := StartRollout{Actor: Actor{By: "anna"}, Rollout: membership.Rollout{For: fitness.Duration(time.Hour)}}
 	rollout.Save = saveFirstSnapshot
-	shown, err := (&Defragment{StartRollout: rollout}).Plan(t.Context(), f, read)
+	shown, err := Plan(t.Context(), f, &Defragment{StartRollout: rollout}, read)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +146,7 @@ func TestDatabaseActionsNeedNoPlan(t *testing.T) {
 	}
 	defer f.Close()
 	membertest.Fill(t, f.KV)
-	if r, err := (&RepairDatabase{Actor: anna, Record: true}).Apply(t.Context(), f); err != nil || newestEntry(t, f) != "db repair" {
+	if r, err := Apply(t.Context(), f, &RepairDatabase{Actor: anna, Record: true}); err != nil || newestEntry(t, f) != "db repair" {
 		t.Fatalf("the repair: %+v, %v", r, err)
 	}
 	if err := lease.Create(t.Context(), f.Lease, s.Controller.Lease.Duration); err != nil {
@@ -137,7 +154,7 @@ func TestDatabaseActionsNeedNoPlan(t *testing.T) {
 	}
 	defrag := &Defragment{StartRollout: StartRollout{Actor: anna, Save: saveFirstSnapshot}}
 	defrag.Rollout = membership.Rollout{For: fitness.Duration(time.Minute), AllowPause: true}
-	if r, err := defrag.Apply(t.Context(), f); err != nil || r.State != membership.RolloutDone {
+	if r, err := Apply(t.Context(), f, defrag); err != nil || r.State != membership.RolloutDone {
 		t.Errorf("the defragmentation: %+v, %#v", r, err)
 	}
 }

@@ -14,10 +14,16 @@ import (
 // ErrPlanChanged means that the action would now do something that the operator has not confirmed.
 var ErrPlanChanged = errors.New("nothing was changed: the plan is not the one that you confirmed")
 
-// ApplyConfirmed plans an action again, and applies it if its preview still has the confirmed digest.
+// Plan returns the preview of an action, for a caller that must change nothing.
+func Plan[R any](ctx context.Context, f *fleet.Client, a Action[R], read StateFunc) (Preview, error) {
+	p, _, err := a.Prepare(ctx, f, read)
+	return p, err
+}
+
+// ApplyConfirmed prepares an action again, and commits it if its preview still has the confirmed digest.
 // A question can stay on the screen for hours, and the fleet can change meanwhile.
 func ApplyConfirmed[R any](ctx context.Context, f *fleet.Client, a Action[R], read StateFunc, digest string) (result R, err error) {
-	p, commit, err := Prepare(ctx, f, a, read)
+	p, commit, err := a.Prepare(ctx, f, read)
 	if err != nil {
 		return result, err
 	}
@@ -27,30 +33,15 @@ func ApplyConfirmed[R any](ctx context.Context, f *fleet.Client, a Action[R], re
 	return commit()
 }
 
-// Commit makes a change that has just been checked. Call it at once, or not at all.
-type Commit[R any] func() (R, error)
-
-// Preparer is an action whose change depends on the state. Its Plan and its Apply both call Prepare, so
-// they cannot differ in their checks. A type that embeds such an action needs its own Prepare.
-type Preparer[R any] interface {
-	Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, Commit[R], error)
-}
-
-// Prepare plans an action, and returns the function that makes exactly this change. Unlike Plan and then
-// Apply, it reads the fleet only once, which saves seconds on slow links.
-func Prepare[R any](ctx context.Context, f *fleet.Client, a Action[R], read StateFunc) (Preview, Commit[R], error) {
-	if a, ok := a.(Preparer[R]); ok {
-		return a.Prepare(ctx, f, read)
-	}
-	p, err := a.Plan(ctx, f, read)
-	return p, func() (R, error) { return a.Apply(ctx, f) }, err
-}
-
-// CheckAndCommit checks an action against a new state, and makes its change.
-func CheckAndCommit[R any](ctx context.Context, f *fleet.Client, a Preparer[R]) (result R, err error) {
-	_, commit, err := a.Prepare(ctx, f, f.Inspect)
+// Apply checks an action against a new state, and commits it without a digest. It refuses a plan that needs a
+// phrase, because the operator may have seen a plan without one.
+func Apply[R any](ctx context.Context, f *fleet.Client, a Action[R]) (result R, err error) {
+	p, commit, err := a.Prepare(ctx, f, f.Inspect)
 	if err != nil {
 		return result, err
+	}
+	if p.Phrase != "" {
+		return result, ErrPlanChanged
 	}
 	return commit()
 }

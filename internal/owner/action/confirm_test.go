@@ -56,19 +56,27 @@ func fixedState(s fleet.State) StateFunc {
 	return func(context.Context) (fleet.State, error) { return s, nil }
 }
 
+type planFunc = func(context.Context, *fleet.Client, StateFunc) (Preview, error)
+
+func planOf[R any](a Action[R]) planFunc {
+	return func(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
+		return Plan(ctx, f, a, read)
+	}
+}
+
 func TestDigestCoversTheChangeAndNoFigures(t *testing.T) {
 	f, now, anna := newClient(t), time.Now(), Actor{By: "anna"}
 	rollout := membership.Rollout{Work: membership.RebootHost, For: fitness.Duration(time.Hour)}
 	for name, tt := range map[string]struct {
-		plan   func(context.Context, *fleet.Client, StateFunc) (Preview, error)
+		plan   planFunc
 		change func(*membership.Inputs)
 	}{
-		"swap":     {(&Operation{Request: membership.Request{Out: "h3", In: "h4", By: "anna", At: now}}).Plan, replaceMember},
-		"target 5": {(&SetTarget{Request: membership.Request{Target: 5, By: "anna", At: now}}).Plan, replaceMember},
-		"target 1": {(&SetTarget{Request: membership.Request{Target: 1, By: "anna", At: now}}).Plan, replaceMember},
-		"mode":     {SetMode{Mode: membership.Active}.Plan, func(in *membership.Inputs) { in.Policy.Placement = membership.PlaceBest }},
-		"rollout":  {(&StartRollout{Actor: anna, Rollout: rollout}).Plan, func(in *membership.Inputs) { in.View.Hosts[4].Name = "h9" }},
-		"defrag": {(&Defragment{StartRollout: StartRollout{Actor: anna, Rollout: rollout}}).Plan, func(in *membership.Inputs) {
+		"swap":     {planOf(&Operation{Request: membership.Request{Out: "h3", In: "h4", By: "anna", At: now}}), replaceMember},
+		"target 5": {planOf(&SetTarget{Request: membership.Request{Target: 5, By: "anna", At: now}}), replaceMember},
+		"target 1": {planOf(&SetTarget{Request: membership.Request{Target: 1, By: "anna", At: now}}), replaceMember},
+		"mode":     {planOf(SetMode{Mode: membership.Active}), func(in *membership.Inputs) { in.Policy.Placement = membership.PlaceBest }},
+		"rollout":  {planOf(&StartRollout{Actor: anna, Rollout: rollout}), func(in *membership.Inputs) { in.View.Hosts[4].Name = "h9" }},
+		"defrag": {planOf(&Defragment{StartRollout: StartRollout{Actor: anna, Rollout: rollout}}), func(in *membership.Inputs) {
 			*in = activeState(pagetest.Fleet{Voters: 5}, now).Inputs
 		}},
 	} {
@@ -97,7 +105,7 @@ func TestDigestCoversTheChangeAndNoFigures(t *testing.T) {
 func TestApplyConfirmedChecksAgain(t *testing.T) {
 	f := newClient(t)
 	a := &Operation{Request: membership.Request{Out: "h3", In: "h4", By: "anna"}}
-	shown, err := a.Plan(t.Context(), f, fixedState(activeState(pagetest.Fleet{}, time.Now())))
+	shown, err := Plan(t.Context(), f, a, fixedState(activeState(pagetest.Fleet{}, time.Now())))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +152,7 @@ func TestOnlyAnUnansweredWriteHasAnUnknownOutcome(t *testing.T) {
 	if !unknown(mark.Apply(expired, f)) || !unknown(swap.storeRequest(expired, f, membership.Inputs{})) || !unknown(SetPause{}.Apply(expired, f)) {
 		t.Error("a write that timed out has a known outcome")
 	}
-	if p, err := mark.Plan(expired, f, fixedState(fleet.State{})); err == nil || unknown(p, err) {
+	if p, err := Plan(expired, f, mark, fixedState(fleet.State{})); err == nil || unknown(p, err) {
 		t.Errorf("a plan that timed out: %#v", err)
 	}
 }

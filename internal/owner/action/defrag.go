@@ -20,22 +20,12 @@ import (
 // Defragment begins or continues the rollout that defragments all voters.
 type Defragment struct {
 	StartRollout
-	// WhenRequired makes Plan and Apply return ErrNothingToDo unless a voter is fragmented.
+	// WhenRequired makes Prepare return ErrNothingToDo unless a voter is fragmented.
 	WhenRequired bool
 }
 
-// Plan shows the size of each database, and refuses what would stop the rollout.
-func (a *Defragment) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply returns the rollout once it is done or has stopped.
-func (a *Defragment) Apply(ctx context.Context, f *fleet.Client) (*membership.Rollout, error) {
-	return CheckAndCommit(ctx, f, a)
-}
-
-// Prepare makes the checks, and returns the preview with its change.
+// Prepare shows the size of each database, and refuses what would stop the rollout. The commit returns the rollout
+// once it is done or has stopped.
 func (a *Defragment) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[*membership.Rollout], err error) {
 	state, err := read(ctx)
 	if err != nil {

@@ -38,22 +38,22 @@ type SetMark struct {
 	keepIneligible bool
 }
 
-// Plan decides with and without the mark.
-func (a SetMark) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (q Preview, err error) {
+// Prepare decides with and without the mark.
+func (a SetMark) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (q Preview, _ Commit[MarkResult], err error) {
 	host, m := a.Host, a.Kind
 	l, err := read(ctx)
 	if err != nil {
-		return q, err
+		return q, nil, err
 	}
-	ctx, cancel := f.Limit(ctx)
+	reads, cancel := f.Limit(ctx)
 	defer cancel()
-	said, err := etcd.Marks(ctx, f.KV) // the state may be older than the newest mark
+	said, err := etcd.Marks(reads, f.KV) // the state may be older than the newest mark
 	if err != nil {
-		return q, f.Explain(err)
+		return q, nil, f.Explain(err)
 	}
 	now, next := said[host], said[host]
 	m.set(&next, membership.Say{By: a.By, At: l.Inputs.Now})
-	onNodes, nodeErr := nodeMarks(ctx, f)
+	onNodes, nodeErr := nodeMarks(reads, f)
 	without, _ := mergeNodeMark(host, now, onNodes)
 	with, note := mergeNodeMark(host, next, onNodes)
 	becomes := fmt.Sprintf("%s is %s, and becomes %s: %s.", host, now.Word(), next.Word(), m.Summary)
@@ -69,7 +69,7 @@ func (a SetMark) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (q P
 	}
 	changes, key := diffDecisions(membership.Decide(withMark(l.Inputs, host, without)), membership.Decide(withMark(l.Inputs, host, with)))
 	q.Effects, q.Digest = append(q.Effects, changes...), Digest(becomes, note, key)
-	return q, nil
+	return q, func() (MarkResult, error) { return a.Apply(ctx, f) }, nil
 }
 
 // MarkResult is the stored mark. NodeNote is set if the host's Node overrides it, and NodeErr if the
@@ -80,7 +80,7 @@ type MarkResult struct {
 	NodeErr  error
 }
 
-// Apply stores the mark, even if the API server does not answer.
+// Apply stores the mark without a preview, even if the API server does not answer.
 func (a SetMark) Apply(ctx context.Context, f *fleet.Client) (MarkResult, error) {
 	results, err := a.ApplyTo(ctx, f, []string{a.Host})
 	if err != nil {

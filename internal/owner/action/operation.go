@@ -18,25 +18,14 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// Operation requests one swap, one regrade or the removal of a dead member. For a removal, Plan fills
+// Operation requests one swap, one regrade or the removal of a dead member. For a removal, Prepare fills
 // in the member's ID.
 type Operation struct {
 	Request membership.Request
 	before  membership.Inputs // from just before the request was stored
 }
 
-// Plan decides as the controller would with this request.
-func (a *Operation) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply stores the request, and returns its description.
-func (a *Operation) Apply(ctx context.Context, f *fleet.Client) (string, error) {
-	return CheckAndCommit(ctx, f, a)
-}
-
-// Prepare makes the checks, and returns the preview with its change.
+// Prepare decides as the controller would with this request. The commit stores the request, and returns its description.
 func (a *Operation) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[string], err error) {
 	state, err := read(ctx)
 	if err != nil {

@@ -65,10 +65,10 @@ type SetMode struct {
 	Defrag    *bool
 }
 
-// Plan asks for a confirmation unless the mode is dry-run.
-func (a SetMode) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, err error) {
+// Prepare asks for a confirmation unless the mode is dry-run.
+func (a SetMode) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[etcd.Policy], err error) {
 	if err := a.checkDistro(f); err != nil {
-		return p, err
+		return p, nil, err
 	}
 	switch a.Mode {
 	case membership.Active:
@@ -79,7 +79,7 @@ func (a SetMode) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (p P
 		p.Question = "Suffrage will move etcd's leader by itself, at most a few times a day. Writes can fail during a move."
 		p.Digest = Digest(a.Mode)
 	}
-	return p, err
+	return p, func() (etcd.Policy, error) { return a.Apply(ctx, f) }, err
 }
 
 // checkDistro refuses what this kind of etcd cannot do.
@@ -96,7 +96,7 @@ func (a SetMode) checkDistro(f *fleet.Client) error {
 	return nil
 }
 
-// Apply returns the new policy.
+// Apply stores the mode without a preview, so it reads no state. It returns the new policy.
 func (a SetMode) Apply(ctx context.Context, f *fleet.Client) (etcd.Policy, error) {
 	if err := a.checkDistro(f); err != nil {
 		return etcd.Policy{}, err
@@ -122,8 +122,9 @@ type SetPause struct {
 	Paused bool
 }
 
-// Plan never fails and has no digest. A pause is urgent, so it counts even if the decision has changed.
-func (a SetPause) Plan(ctx context.Context, _ *fleet.Client, read StateFunc) (Preview, error) {
+// Prepare never fails and has no digest. A pause is urgent, so it counts even if the decision has changed.
+func (a SetPause) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, Commit[membership.Say], error) {
+	commit := func() (membership.Say, error) { return a.Apply(ctx, f) }
 	effect := ResumeEffect
 	if a.Paused {
 		effect = PauseEffect
@@ -131,15 +132,15 @@ func (a SetPause) Plan(ctx context.Context, _ *fleet.Client, read StateFunc) (Pr
 	effects := []string{strings.ReplaceAll(effect, "\n", " ")}
 	state, err := read(ctx)
 	if err != nil {
-		return Preview{Effects: append(effects, "What that changes now is not known: "+err.Error())}, nil
+		return Preview{Effects: append(effects, "What that changes now is not known: "+err.Error())}, commit, nil
 	}
 	after := state.Inputs
 	after.Policy.Paused = &membership.Say{Value: a.Paused, By: a.By, At: after.Now}
 	changes, _ := diffDecisions(membership.Decide(state.Inputs), membership.Decide(after))
-	return Preview{Effects: append(effects, changes...)}, nil
+	return Preview{Effects: append(effects, changes...)}, commit, nil
 }
 
-// Apply returns the stored value.
+// Apply stores the value without a preview, so it waits for no agent. It returns the stored value.
 func (a SetPause) Apply(ctx context.Context, f *fleet.Client) (membership.Say, error) {
 	s := a.stamp(a.Paused)
 	_, err := updatePolicy(ctx, f, func(p *etcd.Policy) { p.Paused = &s })
@@ -158,26 +159,23 @@ type StopResult struct {
 	Notes string
 }
 
-// Plan checks that the operation is open.
-func (a StopOperation) Plan(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, err error) {
+// Prepare checks that the operation is open.
+func (a StopOperation) Prepare(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, _ Commit[StopResult], err error) {
 	open, err := f.OpenOperation(ctx)
 	if err != nil {
-		return p, err
+		return p, nil, err
 	}
 	if open == nil || open.ID != a.ID {
-		return p, config.Invalid(advice.Errorf("no operation %q is open: %s shows them", a.ID, advice.Run("suffrage operations list")))
+		return p, nil, config.Invalid(advice.Errorf("no operation %q is open: %s shows them", a.ID, advice.Run("suffrage operations list")))
 	}
 	p.Report = view.Wrap(fmt.Sprintf("A stop can leave an extra voter. To go back to the earlier voters instead: %s", advice.Run("suffrage operations undo")), "") + "\n"
 	p.Question = fmt.Sprintf("Operation %s (%s) will end where it is. Members stay as they are. A fenced voter is unfenced if its agent answers.", open.ID, open.Title())
 	p.Digest = Digest(open.ID)
-	return p, nil
+	return p, func() (StopResult, error) { return a.storeStop(ctx, f) }, nil
 }
 
-// Apply tells the controller to stop the operation in its next round.
-func (a StopOperation) Apply(ctx context.Context, f *fleet.Client) (StopResult, error) {
-	if _, err := a.Plan(ctx, f, f.Inspect); err != nil {
-		return StopResult{}, err
-	}
+// storeStop tells the controller to stop the operation in its next round.
+func (a StopOperation) storeStop(ctx context.Context, f *fleet.Client) (StopResult, error) {
 	r := StopResult{Stop: membership.Stop{Operation: a.ID, By: a.By, At: a.stamp(true).At, Reason: a.Reason}}
 	policy, err := updatePolicy(ctx, f, func(p *etcd.Policy) { p.Stop = &r.Stop })
 	if err != nil {

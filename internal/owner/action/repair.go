@@ -30,18 +30,8 @@ type RepairDatabase struct {
 	shown database.Plan
 }
 
-// Plan reads no state, because that needs the Lease.
-func (a *RepairDatabase) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply returns no error if the keys themselves fill the quota. The result then shows them.
-func (a *RepairDatabase) Apply(ctx context.Context, f *fleet.Client) (dbview.Repair, error) {
-	return CheckAndCommit(ctx, f, a)
-}
-
-// Prepare makes the checks, and returns the preview with its change.
+// Prepare reads no state, because that needs the Lease. The commit returns no error if the keys themselves fill the
+// quota. The result then shows them.
 func (a *RepairDatabase) Prepare(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, _ Commit[dbview.Repair], err error) {
 	c, err := f.Database(ctx)
 	if err != nil {

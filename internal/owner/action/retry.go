@@ -25,18 +25,7 @@ type Retry struct {
 	Operation
 }
 
-// Plan says why the first try failed, and plans its change with the present guards.
-func (a *Retry) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply stores the request, and returns its description.
-func (a *Retry) Apply(ctx context.Context, f *fleet.Client) (string, error) {
-	return CheckAndCommit(ctx, f, a)
-}
-
-// Prepare makes the checks, and returns the preview with its change.
+// Prepare says why the first try failed, and plans its change with the present guards.
 func (a *Retry) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[string], err error) {
 	state, err := read(ctx) // before the history, so that an operation that ends meanwhile is in one of them
 	if err != nil {

@@ -63,14 +63,14 @@ func TestRetry(t *testing.T) {
 		if tt.later != nil {
 			record(*tt.later)
 		}
-		p, err := a.Plan(t.Context(), f, fixedState(activeState(tt.model, time.Now())))
+		p, err := Plan(t.Context(), f, a, fixedState(activeState(tt.model, time.Now())))
 		if got := strings.Join(strings.Fields(fmt.Sprintln(p.Report, p.Question, err)), " "); !strings.Contains(got, tt.want) {
 			t.Errorf("%s: got %s\nwant %s", tt.name, got, tt.want)
 		}
 	}
 
 	a := &Retry{Actor: Actor{By: "anna", Reason: "new cable"}, ID: record(undone)}
-	p, err := a.Plan(t.Context(), f, fixedState(calm))
+	p, err := Plan(t.Context(), f, a, fixedState(calm))
 	if err == nil {
 		_, err = ApplyConfirmed(t.Context(), f, a, fixedState(calm), p.Digest)
 	}

@@ -25,18 +25,8 @@ type StartRollout struct {
 	Save func(from string) (snapshots.Saved, error)
 }
 
-// Plan lists the hosts, and refuses work that would stop at the first one.
-func (a *StartRollout) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply stores the rollout, and returns it once it is done or has stopped.
-func (a *StartRollout) Apply(ctx context.Context, f *fleet.Client) (*membership.Rollout, error) {
-	return CheckAndCommit(ctx, f, a)
-}
-
-// Prepare makes the checks, and returns the preview with its change.
+// Prepare lists the hosts, and refuses work that would stop at the first one. The commit stores the rollout, and
+// returns it once it is done or has stopped.
 func (a *StartRollout) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[*membership.Rollout], err error) {
 	if f.Settings.Agentless() {
 		return p, nil, advice.Errorf("a rollout needs Suffrage's agents on the hosts; without them, take each host down yourself: %s",

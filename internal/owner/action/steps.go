@@ -6,8 +6,8 @@ import (
 	"suffrage/internal/base/procedure"
 )
 
-// Steps is what a root command would do. Such a command is an Action: its Plan puts ListSteps into the Preview and
-// into the digest, and its Apply runs the procedure. On a host without a working fleet it gets no client and no state.
+// Steps is what a root command would do. Such a command is an Action: Prepare puts ListSteps into the Preview and
+// into the digest, and the commit runs the procedure. On a host without a working fleet it gets no client and no state.
 type Steps struct {
 	// Host is the one that runs the command.
 	Host  string

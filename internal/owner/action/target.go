@@ -23,18 +23,8 @@ type SetTarget struct {
 	Request membership.Request
 }
 
-// Plan shows the first step. Going down to one voter needs a typed phrase.
-func (a *SetTarget) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply stores the target and waits until the fleet has reached it.
-func (a *SetTarget) Apply(ctx context.Context, f *fleet.Client) (view.Target, error) {
-	return CheckAndCommit(ctx, f, a)
-}
-
-// Prepare makes the checks, and returns the preview with its change.
+// Prepare shows the first step. Going down to one voter needs a typed phrase. The commit stores the target, and waits
+// until the fleet has reached it.
 func (a *SetTarget) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[view.Target], err error) {
 	state, err := read(ctx)
 	if err != nil {

@@ -18,22 +18,12 @@ import (
 // Undo asks the controller to undo the open operation. That works in every mode, and during a pause.
 type Undo struct {
 	Actor
-	// ID is that of the operation. If it is empty, Plan fills in the open one.
+	// ID is that of the operation. If it is empty, Prepare fills in the open one.
 	ID string
 }
 
-// Plan says what the undo does, or why the operation has to finish.
-func (a *Undo) Plan(ctx context.Context, f *fleet.Client, read StateFunc) (Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply stores the request, and returns the operation as it was then.
-func (a *Undo) Apply(ctx context.Context, f *fleet.Client) (membership.Operation, error) {
-	return CheckAndCommit(ctx, f, a)
-}
-
-// Prepare makes the checks, and returns the preview with its change.
+// Prepare says what the undo does, or why the operation has to finish. The commit stores the request, and returns the
+// operation as it was then.
 func (a *Undo) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[membership.Operation], err error) {
 	state, err := read(ctx)
 	if err != nil {

@@ -18,7 +18,7 @@ func TestUndoReplacesAStopOfItsOperation(t *testing.T) {
 	if _, err := updatePolicy(ctx, f, func(p *etcd.Policy) { p.Stop = &membership.Stop{Operation: id, By: "ben"} }); err != nil {
 		t.Fatal(err)
 	}
-	shown, err := (&Undo{}).Plan(ctx, f, fixedState(state))
+	shown, err := Plan(ctx, f, &Undo{}, fixedState(state))
 	effects := strings.Join(shown.Effects, "\n")
 	if err != nil || !strings.Contains(effects, "h3 keeps its vote, and h4 ends as a standby") || !strings.Contains(effects, "To prevent that: suffrage pause") {
 		t.Fatalf("%s, %v", effects, err)
@@ -42,7 +42,7 @@ func TestRolloutsMentionAPause(t *testing.T) {
 	f, state := newClient(t), activeState(pagetest.Fleet{Paused: true}, time.Now())
 	reboot := StartRollout{Actor: Actor{By: "ben"}, Rollout: membership.Rollout{Work: membership.RebootHost, For: fitness.Duration(time.Hour)}}
 	for _, a := range []Action[*membership.Rollout]{&reboot, &Defragment{StartRollout: reboot}} {
-		if p, err := a.Plan(t.Context(), f, fixedState(state)); err != nil || !strings.Contains(p.Report, "Suffrage is paused by anna@laptop") {
+		if p, err := Plan(t.Context(), f, a, fixedState(state)); err != nil || !strings.Contains(p.Report, "Suffrage is paused by anna@laptop") {
 			t.Errorf("%T: %q, %v", a, p.Report, err)
 		}
 	}

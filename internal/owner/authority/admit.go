@@ -18,33 +18,28 @@ type Admit struct {
 	// Path names this host's settings file.
 	Path string
 	Host string
-	// Key is the key that the host must have. If it is nil, Plan fills in the one with which the host asks,
+	// Key is the key that the host must have. If it is nil, Prepare fills in the one with which the host asks,
 	// and the owner confirms it.
 	Key      *identity.Fingerprint
 	Progress fleet.Progress
 }
 
-// Plan shows the address and the key of the host that asks.
-func (a *Admit) Plan(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+// Prepare shows the address and the key of the host that asks. The commit sends Key to the CA, which refuses a
+// host that asks with another one.
+func (a *Admit) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[identity.RosterHost], err error) {
 	h, err := a.findAsking(ctx)
 	if err != nil {
-		return p, err
+		return p, nil, err
 	}
 	if a.Key == nil {
 		a.Key = &h.Fingerprint
 	}
 	p.Question = fmt.Sprintf("%s at %s asks with the key %s\nDoes it show the same key there?", a.Host, h.Address, h.Fingerprint)
 	p.Digest = action.Digest(p.Question)
-	return p, nil
-}
-
-// Apply sends the key to the CA, which refuses a host that asks with another one.
-func (a *Admit) Apply(ctx context.Context, f *fleet.Client) (h identity.RosterHost, err error) {
-	if _, err := a.Plan(ctx, f, nil); err != nil {
-		return h, err
-	}
-	err = Call(ctx, a.Path, a.Progress, "admit", admission.OwnerRequest{Host: a.Host, Fingerprint: *a.Key}, &h)
-	return h, err
+	return p, func() (admitted identity.RosterHost, err error) {
+		err = Call(ctx, a.Path, a.Progress, "admit", admission.OwnerRequest{Host: a.Host, Fingerprint: *a.Key}, &admitted)
+		return admitted, err
+	}, nil
 }
 
 // findAsking waits briefly for the host. A CA that has just moved or restarted knows it only from its next request.

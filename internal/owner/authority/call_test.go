@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
+	"suffrage/internal/owner/action"
 	"suffrage/internal/service/admission"
 )
 
@@ -79,7 +80,7 @@ func TestAdmitWaitsForTheHostsNextRequest(t *testing.T) {
 		}
 	})
 	admit := Admit{Path: path, Host: "h4", Key: new(identity.Fingerprint)}
-	if h, err := admit.Apply(t.Context(), nil); err != nil || h.Name != "h4" {
+	if h, err := action.Apply(t.Context(), nil, &admit); err != nil || h.Name != "h4" {
 		t.Errorf("%+v, %v", h, err)
 	}
 }

@@ -56,17 +56,6 @@ func (a *Remove) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFun
 	return p, func() (view.HostRemoved, error) { return removeHost(ctx, a.Config, a.Progress, a.Host, limit) }, err
 }
 
-// Plan returns the preview of Prepare.
-func (a *Remove) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and removes the host.
-func (a *Remove) Apply(ctx context.Context, f *fleet.Client) (view.HostRemoved, error) {
-	return action.CheckAndCommit(ctx, f, a)
-}
-
 // previewNewCA is empty unless the host list shows that a revocation will not be enough.
 func (a *Remove) previewNewCA(ctx context.Context) (p action.Preview, err error) {
 	s, err := settings.Load(a.Config)

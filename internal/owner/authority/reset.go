@@ -58,17 +58,6 @@ func (a *Reset) Prepare(ctx context.Context, f *fleet.Client, _ action.StateFunc
 	}, err
 }
 
-// Plan returns the preview of Prepare.
-func (a *Reset) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and runs the steps.
-func (a *Reset) Apply(ctx context.Context, f *fleet.Client) (view.AuthorityReset, error) {
-	return action.CheckAndCommit(ctx, f, a)
-}
-
 // resetter is one run of Reset.
 type resetter struct {
 	At, Key string

@@ -65,17 +65,6 @@ func (a *Rotate) Prepare(ctx context.Context, f *fleet.Client, read action.State
 	return p, func() (Rotated, error) { return r.runForOperator(ctx, steps, clients) }, err
 }
 
-// Plan returns the preview of Prepare.
-func (a *Rotate) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and runs the steps.
-func (a *Rotate) Apply(ctx context.Context, f *fleet.Client) (Rotated, error) {
-	return action.CheckAndCommit(ctx, f, a)
-}
-
 // runForOperator runs the steps, and adds to the result what the clients need.
 func (r *rotator) runForOperator(ctx context.Context, steps procedure.Procedure, clients string) (Rotated, error) {
 	given := r.f

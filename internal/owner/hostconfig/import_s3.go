@@ -44,25 +44,22 @@ func OfferK3sBucket(ctx context.Context, s settings.Settings) string {
 // client's Progress, so it works without etcd.
 type ImportS3 struct {
 	// Path is the settings file.
-	Path    string
-	changes s3Import
+	Path string
 }
 
-// Plan shows what the import sets.
-func (a *ImportS3) Plan(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+// Prepare shows what the import sets. The commit returns what it has changed, also after an error.
+func (a *ImportS3) Prepare(ctx context.Context, f *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[*view.SettingsChanged], err error) {
 	defer f.Progress.IfSlow("Reading K3s's options")()
-	if a.changes, err = readS3Import(ctx, a.Path); err != nil {
-		return p, err
+	changes, err := readS3Import(ctx, a.Path)
+	if err != nil {
+		return p, nil, err
 	}
-	p.Report, p.Question = a.changes.String(), "Send this host's backups there?"
-	p.Digest = action.Digest(p.Report, a.changes.ca)
-	return p, nil
-}
-
-// Apply returns what it has changed, also after an error.
-func (a *ImportS3) Apply(ctx context.Context, f *fleet.Client) (*view.SettingsChanged, error) {
-	done, err := a.changes.write(ctx, f.Progress)
-	return &done, err
+	p.Report, p.Question = changes.String(), "Send this host's backups there?"
+	p.Digest = action.Digest(p.Report, changes.ca)
+	return p, func() (*view.SettingsChanged, error) {
+		done, err := changes.write(ctx, f.Progress)
+		return &done, err
+	}, nil
 }
 
 // s3Import has the changes that an import makes.

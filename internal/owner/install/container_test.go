@@ -15,8 +15,8 @@ func TestContainerRefusesWhatNeedsSystemd(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := Options{Config: path, ForK3s: true, DryRun: true}
-	_, initErr := (&InitAction{Options: o}).Plan(t.Context(), nil, nil)
-	_, joinErr := (&JoinAction{Options: o, Authority: "192.0.2.1"}).Plan(t.Context(), nil, nil)
+	_, _, initErr := (&InitAction{Options: o}).Prepare(t.Context(), nil, nil)
+	_, _, joinErr := (&JoinAction{Options: o, Authority: "192.0.2.1"}).Prepare(t.Context(), nil, nil)
 	if !errors.Is(initErr, errContainerForK3s) || !errors.Is(joinErr, errContainerForK3s) {
 		t.Errorf("init --for-k3s: %v; join --for-k3s: %v", initErr, joinErr)
 	}

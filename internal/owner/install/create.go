@@ -32,16 +32,16 @@ type FoundingError struct {
 func (e FoundingError) Error() string { return e.Err.Error() }
 func (e FoundingError) Unwrap() error { return e.Err }
 
-// Plan asks all hosts whether they have a cluster.
-func (a *CreateByHand) Plan(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, err error) {
+// Prepare asks all hosts whether they have a cluster.
+func (a *CreateByHand) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[founding.Plan], err error) {
 	if a.shown == nil {
 		defer a.Progress.IfSlow("Waiting for the other hosts")()
 		plan, err := a.Founder.PlanCreate(ctx, a.Members)
 		if err != nil {
-			return p, err
+			return p, nil, err
 		}
 		if len(plan.Refusals) > 0 {
-			return p, FoundingError{fmt.Errorf("nothing was changed: %s", plan.Refusals[0]), plan}
+			return p, nil, FoundingError{fmt.Errorf("nothing was changed: %s", plan.Refusals[0]), plan}
 		}
 		a.shown = &plan
 	}
@@ -49,14 +49,11 @@ func (a *CreateByHand) Plan(ctx context.Context, _ *fleet.Client, _ action.State
 	view.PrintCreatePlan(&report, a.Founder, *a.shown)
 	p.Report, p.Phrase = report.String(), a.shown.Confirm
 	p.Digest = action.Digest(a.shown.Cluster, p.Phrase)
-	return p, nil
+	return p, func() (founding.Plan, error) { return a.createDatastore(ctx) }, nil
 }
 
-// Apply asks all hosts again, and makes the datastore.
-func (a *CreateByHand) Apply(ctx context.Context, f *fleet.Client) (founding.Plan, error) {
-	if _, err := a.Plan(ctx, f, nil); err != nil {
-		return founding.Plan{}, err
-	}
+// createDatastore asks all hosts again, and makes the datastore.
+func (a *CreateByHand) createDatastore(ctx context.Context) (founding.Plan, error) {
 	defer a.Progress.IfSlow("Checking all hosts again and creating the datastore")()
 	plan, err := a.Founder.Create(ctx, *a.shown)
 	if err != nil {

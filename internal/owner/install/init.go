@@ -49,17 +49,6 @@ func (a *InitAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.Stat
 	return p, commit, err
 }
 
-// Plan returns the preview of Prepare.
-func (a *InitAction) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and runs the steps.
-func (a *InitAction) Apply(ctx context.Context, f *fleet.Client) (Outcome[view.InitResult], error) {
-	return action.CheckAndCommit(ctx, f, a)
-}
-
 // Init plans and runs init as the last part of a restore. It returns the result, and a summary for people.
 func (e *Installer) Init(ctx context.Context) (*view.InitResult, string, error) {
 	p, err := e.planInit(ctx)

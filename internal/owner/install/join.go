@@ -80,17 +80,6 @@ func (a *JoinAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.Stat
 	return p, commit, err
 }
 
-// Plan returns the preview of Prepare.
-func (a *JoinAction) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and runs the steps.
-func (a *JoinAction) Apply(ctx context.Context, f *fleet.Client) (Outcome[view.JoinResult], error) {
-	return action.CheckAndCommit(ctx, f, a)
-}
-
 // Join plans and runs a join as the last part of join --aside. It returns the result, and a summary for people.
 func Join(ctx context.Context, o Options, address, code string) (*view.JoinResult, string, error) {
 	a := JoinAction{Options: o, Authority: address, Code: &code}

@@ -11,7 +11,6 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/procedure/proceduretest"
-	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/localk3s"
@@ -25,7 +24,10 @@ import (
 type command = func(context.Context) error
 
 func planAndApply[R any](ctx context.Context, a action.Action[R]) error {
-	_, err := a.Apply(ctx, nil)
+	_, commit, err := a.Prepare(ctx, nil, nil)
+	if err == nil {
+		_, err = commit()
+	}
 	return err
 }
 
@@ -249,30 +251,31 @@ func TestPlansChangeNothing(t *testing.T) {
 	}
 	h := newSandboxHost(t)
 	h.startFirstHost()
-	type planner = func(context.Context, *fleet.Client, action.StateFunc) (action.Preview, error)
-	preview := func(plan planner, step string) action.Preview {
-		t.Helper()
-		before := h.describe()
-		p, err := plan(t.Context(), nil, nil)
-		if err != nil || !slices.Contains(p.Steps.Lines, step) || h.describe() != before {
-			t.Fatalf("want the step %q, and no change: %+v, %v", step, p, err)
-		}
-		return p
-	}
-	preview((&InitAction{Options: onSandboxHost(Options{Voters: 3})}).Plan, "start etcd when 2 more hosts have joined")
+	previewOn(t, h, &InitAction{Options: onSandboxHost(Options{Voters: 3})}, "start etcd when 2 more hosts have joined")
 
 	join := &JoinAction{Options: onSandboxHost(Options{}), Authority: firstAddress}
-	first, second := preview(join.Plan, "start the services"), preview(join.Plan, "start the services")
+	first, second := previewOn(t, h, join, "start the services"), previewOn(t, h, join, "start the services")
 	if first.Question == "" || first.Digest != second.Digest {
 		t.Errorf("a join without a code cannot be confirmed: %+v, %+v", first, second)
 	}
 	join.Fingerprint = identity.Fingerprint{1}.String()
-	if _, err := join.Plan(t.Context(), nil, nil); err == nil {
+	if _, err := action.Plan(t.Context(), nil, join, nil); err == nil {
 		t.Error("join accepts another key than the fleet's")
 	}
 
 	must(t, initWith(Options{Voters: 3})(t.Context()))
-	if p := preview((&LeaveAction{Config: settings.DefaultPath}).Plan, "remove /etc/suffrage/host.key"); p.Phrase != "end the fleet of h1" {
+	if p := previewOn(t, h, &LeaveAction{Config: settings.DefaultPath}, "remove /etc/suffrage/host.key"); p.Phrase != "end the fleet of h1" {
 		t.Errorf("the last host leaves with the phrase %q", p.Phrase)
 	}
+}
+
+// previewOn plans an action. The plan must have the step, and must leave the host as it is.
+func previewOn[R any](t *testing.T, h *sandboxHost, a action.Action[R], step string) action.Preview {
+	t.Helper()
+	before := h.describe()
+	p, err := action.Plan(t.Context(), nil, a, nil)
+	if err != nil || !slices.Contains(p.Steps.Lines, step) || h.describe() != before {
+		t.Fatalf("want the step %q, and no change: %+v, %v", step, p, err)
+	}
+	return p
 }

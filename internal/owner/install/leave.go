@@ -95,23 +95,12 @@ func (a *LeaveAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.Sta
 	return p, commit, err
 }
 
-// Plan returns the preview of Prepare.
-func (a *LeaveAction) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and runs the steps.
-func (a *LeaveAction) Apply(ctx context.Context, f *fleet.Client) (view.StandbyDone, error) {
-	return action.CheckAndCommit(ctx, f, a)
-}
-
 // EndsFleet reports whether the plan ends the fleet's etcd.
 func (a *LeaveAction) EndsFleet() bool {
 	return a.leaver != nil && a.leaver.h.EndsCluster && !a.leaver.removed
 }
 
-// Changes lists what Apply has done, also after an error.
+// Changes lists what the steps have done, also after an error.
 func (a *LeaveAction) Changes() view.StandbyDone {
 	if a.leaver == nil {
 		return view.StandbyDone{}

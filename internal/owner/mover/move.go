@@ -110,17 +110,6 @@ func (a *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc)
 	}, err
 }
 
-// Plan returns the preview of Prepare.
-func (a *Move) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and runs the steps.
-func (a *Move) Apply(ctx context.Context, f *fleet.Client) (dbview.MoveResult, error) {
-	return action.CheckAndCommit(ctx, f, a)
-}
-
 // Close ends the connections. It starts the CA again, unless the move is open.
 func (a *Move) Close() (err error) {
 	for _, closer := range slices.Backward(a.closers) {

@@ -218,17 +218,17 @@ func TestVotersComeBackWhileTheOwnerTypes(t *testing.T) {
 	}
 	hosts := newVoters(t, 3)
 	h := hosts[0]
-	if _, err := h.newMove().Apply(t.Context(), nil); !errors.Is(err, action.ErrPlanChanged) {
+	if _, err := action.Apply(t.Context(), nil, h.newMove()); !errors.Is(err, action.ErrPlanChanged) {
 		t.Fatalf("without the phrase: %v", err)
 	}
 	m := h.newMove()
-	if p, err := m.Plan(t.Context(), nil, nil); err != nil || p.Phrase == "" {
+	if p, err := action.Plan(t.Context(), nil, m, nil); err != nil || p.Phrase == "" {
 		t.Fatalf("nobody answers: %+v, %v", p, err)
 	}
 	h.startEtcd()
 	hosts[1].startEtcd()
 	h.waitServing(hosts[:2])
-	if _, err := m.Apply(t.Context(), nil); !errors.As(err, new(*action.RefusedError)) {
+	if _, err := action.Apply(t.Context(), nil, m); !errors.As(err, new(*action.RefusedError)) {
 		t.Errorf("the quorum needs this voter: %v", err)
 	}
 	if open, _ := unfinished.Journal(h.s).Interrupted(); len(open) > 0 || len(h.Calls) > 0 || !h.isListedAt(h.from) {
@@ -262,7 +262,7 @@ func TestVoterStartsAgainIfAServiceFails(t *testing.T) {
 
 func TestTheDigestAloneConfirmsAnUnknownQuorum(t *testing.T) {
 	h := newVoters(t, 3)[0]
-	p, err := h.newMove().Plan(t.Context(), nil, nil)
+	p, err := action.Plan(t.Context(), nil, h.newMove(), nil)
 	must(t, err)
 	proceduretest.KillAt(t, "after stop", func(ctx context.Context) error {
 		_, err := action.ApplyConfirmed(ctx, nil, h.newMove(), nil, p.Digest)
@@ -294,7 +294,7 @@ func TestMoveOfAnOlderVersionContinues(t *testing.T) {
 func TestMistypedAddressChangesNothing(t *testing.T) {
 	h := newVoters(t, 1)[0]
 	h.to = netip.MustParseAddr("192.0.2.77")
-	_, err := h.newMove().Plan(t.Context(), nil, nil)
+	_, err := action.Plan(t.Context(), nil, h.newMove(), nil)
 	if said := fmt.Sprint(err); !strings.Contains(said, "h1 does not have the address 192.0.2.77") || strings.Contains(said, "--address") {
 		t.Errorf("got %v", err)
 	}
@@ -304,7 +304,7 @@ func TestHostOfTheCATakesAnotherHostsAddress(t *testing.T) {
 	hosts := newHosts(t, 2, "")
 	h1, h2 := hosts[0], hosts[1]
 	h1.to = h2.from
-	if p, err := h1.newMove().Plan(t.Context(), nil, nil); err != nil || p.Phrase != "h2 has moved too" {
+	if p, err := action.Plan(t.Context(), nil, h1.newMove(), nil); err != nil || p.Phrase != "h2 has moved too" {
 		t.Fatalf("%+v, %v", p, err)
 	}
 	must(t, h1.move(t.Context()))

@@ -59,25 +59,6 @@ func (m *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc)
 	return p, func() (netip.Addr, error) { return r.to, r.newProcedure().Run(ctx) }, err
 }
 
-// Plan returns the preview of Prepare.
-func (m *Move) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := m.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply runs the steps, and returns the new address. It refuses a plan that needs a phrase, because the owner may
-// have seen a plan without it. action.ApplyConfirmed can tell that by the digest.
-func (m *Move) Apply(ctx context.Context, f *fleet.Client) (netip.Addr, error) {
-	p, commit, err := m.Prepare(ctx, f, nil)
-	if err != nil {
-		return netip.Addr{}, err
-	}
-	if p.Phrase != "" {
-		return netip.Addr{}, action.ErrPlanChanged
-	}
-	return commit()
-}
-
 // run is a Move with what the host shows now.
 type run struct {
 	*Move

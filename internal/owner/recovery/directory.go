@@ -44,14 +44,3 @@ func (a *RestoreDirectory) Prepare(ctx context.Context, _ *fleet.Client, _ actio
 		return made, b.Explain(err)
 	}, nil
 }
-
-// Plan returns the preview of Prepare.
-func (a *RestoreDirectory) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and makes the directory.
-func (a *RestoreDirectory) Apply(ctx context.Context, f *fleet.Client) (snapshots.Restored, error) {
-	return action.CheckAndCommit(ctx, f, a)
-}

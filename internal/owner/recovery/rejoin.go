@@ -74,17 +74,6 @@ func (a *Rejoin) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFun
 	}, err
 }
 
-// Plan returns the preview of Prepare.
-func (a *Rejoin) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and runs the steps.
-func (a *Rejoin) Apply(ctx context.Context, f *fleet.Client) (Rejoined, error) {
-	return action.CheckAndCommit(ctx, f, a)
-}
-
 // newProcedure returns the steps under the name of a plain join, because that command can finish them too.
 func (a *Rejoin) newProcedure(m *localHost, first netip.Addr, leaves bool, result *Rejoined) procedure.Procedure {
 	p := procedure.Procedure{

@@ -49,17 +49,6 @@ func (a *ReplaceHost) Prepare(ctx context.Context, f *fleet.Client, read action.
 	}, err
 }
 
-// Plan returns the preview of Prepare.
-func (a *ReplaceHost) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and runs the steps.
-func (a *ReplaceHost) Apply(ctx context.Context, f *fleet.Client) (view.HostReplaced, error) {
-	return action.CheckAndCommit(ctx, f, a)
-}
-
 // replacer is one run of ReplaceHost.
 type replacer struct {
 	action.Actor

@@ -133,13 +133,14 @@ func (a *replacer) removeMember(ctx context.Context, f *fleet.Client) error {
 		return err
 	}
 	removal := &action.Operation{Request: a.removalRequest()}
-	if _, err := removal.Plan(ctx, f, f.State); err != nil {
+	_, commit, err := removal.Prepare(ctx, f, f.Inspect)
+	if err != nil {
 		return err
 	}
 	if removal.Request.Member != a.memberID {
 		return fmt.Errorf("%s has member %s now, which you have not confirmed", a.Host, removal.Request.Member)
 	}
-	if _, err := removal.Apply(ctx, f); err != nil {
+	if _, err := commit(); err != nil {
 		return err
 	}
 	op, err := removal.Wait(ctx, f)
@@ -188,11 +189,12 @@ func (a *replacer) giveVote(ctx context.Context, f *fleet.Client, r *view.HostRe
 		return err
 	}
 	grow := &action.SetTarget{Request: membership.Request{Target: want, By: a.By, At: time.Now().UTC(), Reason: a.Reason, Permitted: a.permitted}}
-	if _, err := grow.Plan(ctx, f, f.State); err != nil {
+	_, commit, err := grow.Prepare(ctx, f, f.Inspect)
+	if err != nil {
 		return err
 	}
 	r.Voters, r.Unmarked = want, nil
-	_, err = grow.Apply(ctx, f)
+	_, err = commit()
 	return err
 }
 

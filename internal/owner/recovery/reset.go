@@ -45,17 +45,6 @@ func (a *ResetByHand) Prepare(ctx context.Context, _ *fleet.Client, _ action.Sta
 	return p, func() (founding.Plan, error) { return a.runReset(ctx, plan) }, nil
 }
 
-// Plan returns the preview of Prepare.
-func (a *ResetByHand) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and runs the steps.
-func (a *ResetByHand) Apply(ctx context.Context, f *fleet.Client) (founding.Plan, error) {
-	return action.CheckAndCommit(ctx, f, a)
-}
-
 func (a *ResetByHand) planReset(ctx context.Context) (*founding.Plan, error) {
 	defer a.Progress.IfSlow("Waiting for the other hosts and reading the snapshot")()
 	plan, err := a.Founder.PlanReset(ctx, a.Options)

@@ -28,9 +28,16 @@ func TestResetByHandContinuesAfterEveryKill(t *testing.T) {
 		f := founding.Founder{Host: "h1", Data: s.Data, Datastore: s.Member.DataDir, Snapshots: s.Snapshots.Dir}
 		f.Look = founding.Look{Self: lost.members["h1"], Etcd: s.Etcd}
 		return s, func(ctx context.Context) error {
-			_, err := (&ResetByHand{Founder: f, Options: founding.ResetOptions{From: founding.Own}}).Apply(ctx, nil)
+			reset := func(from string) error {
+				_, commit, err := (&ResetByHand{Founder: f, Options: founding.ResetOptions{From: from}}).Prepare(ctx, nil, nil)
+				if err == nil {
+					_, err = commit()
+				}
+				return err
+			}
+			err := reset(founding.Own)
 			if errors.Is(err, founding.ErrNoSource) && strings.Contains(err.Error(), "--from latest") {
-				_, err = (&ResetByHand{Founder: f, Options: founding.ResetOptions{From: founding.Latest}}).Apply(ctx, nil)
+				err = reset(founding.Latest)
 			}
 			return err
 		}

@@ -95,17 +95,6 @@ func (a *Restore) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFu
 	}, err
 }
 
-// Plan returns the preview of Prepare.
-func (a *Restore) Plan(ctx context.Context, f *fleet.Client, read action.StateFunc) (action.Preview, error) {
-	p, _, err := a.Prepare(ctx, f, read)
-	return p, err
-}
-
-// Apply makes the checks of Prepare, and runs the steps.
-func (a *Restore) Apply(ctx context.Context, f *fleet.Client) (Restored, error) {
-	return action.CheckAndCommit(ctx, f, a)
-}
-
 // Close removes the copy of the backup, unless the restore has begun and not ended.
 func (a *Restore) Close() {
 	if a.staged != nil {
