@@ -65,7 +65,8 @@ writes fail. Beside a second cluster, 4, 5 and 6 stay as they are.`,
 			stop()
 		}
 		s := view.NewStatus(f.Settings, l)
-		s.Backup, s.FormerServers = f.Bundle(ctx, l), f.FormerServers(ctx, l)
+		s.Backup = f.Bundle(ctx, l)
+		s.FormerServers, _ = f.FormerServers(ctx, l) // a standby may not read pods
 		s.SetSetup(l, hostconfig.OwnSecrets(f.Settings))
 		s.SetAuthority(authority(l.Inputs.View))
 		recovery.ForgetFinished(ctx, f.Settings, l.Inputs)

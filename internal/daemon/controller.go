@@ -259,7 +259,8 @@ type pageSource struct {
 	round   *control.State // the newest one that was shown while it leads
 	ofRound fleet.State
 
-	ca authorityCache
+	ca     pageCache[*fleet.Authority]
+	former pageCache[fleet.FormerServers]
 }
 
 // Look is page.Source.
@@ -271,6 +272,11 @@ func (p *pageSource) Look(ctx context.Context) (fleet.State, error) {
 		l.Address = p.fleet.VirtualIP(ctx)
 		v, lasting := l.Inputs.View, context.WithoutCancel(ctx) // a reader who leaves must not make the CA look silent
 		l.Authority = p.ca.get(ctx, func() *fleet.Authority { return p.fleet.Authority(lasting, v) })
+		state := l // the cache reads it in the background
+		l.FormerServers = p.former.get(ctx, func() fleet.FormerServers {
+			former, _ := p.fleet.FormerServers(lasting, state) // a standby may not read pods
+			return former
+		})
 	}
 	return l, err
 }

@@ -104,7 +104,22 @@ func (n *notifyFleet) Look(ctx context.Context) event.Findings {
 	if b := n.client.Bundle(ctx, l); b != nil {
 		r.BackupSent = &b.Sent
 	}
-	return r.Findings()
+	r.FormerServers, err = n.readFormerServers(ctx, l, r)
+	findings := r.Findings()
+	findings.Incomplete = err != nil // the sender may be a former server itself, which cannot read pods
+	return findings
+}
+
+// readFormerServers reads their pods only while the last swap is news, because that is expensive.
+func (n *notifyFleet) readFormerServers(ctx context.Context, l fleet.State, r event.Round) (*event.FormerServers, error) {
+	if r.LastVoteTaken() == "" {
+		return nil, nil
+	}
+	former, err := n.client.FormerServers(ctx, l)
+	if len(former) == 0 {
+		return nil, err
+	}
+	return &event.FormerServers{Pods: former.PodLines(), Losses: fleet.DrainLosses, Commands: former.Commands()}, nil
 }
 
 // awaitsFirstVoters reports whether this host's member waits for its first start. It does so until all first voters

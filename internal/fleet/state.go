@@ -39,6 +39,8 @@ type State struct {
 	Address *address.Shown
 	// Authority is where the CA is. Only the web UI sets it, because it takes a call to each holder of a copy.
 	Authority *Authority
+	// FormerServers still run pods. Only the web UI sets them, because listing pods is expensive.
+	FormerServers FormerServers
 	// OtherCluster is set if this cluster was replaced by a restore, or if the one that it replaced runs.
 	OtherCluster *OtherCluster
 	// Repaired is the newest unattended repair of a full database, or nil.

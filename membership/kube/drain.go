@@ -117,7 +117,7 @@ func (d Drainer) drainNode(ctx context.Context, host, downtime string, tell func
 	if !d.HostStaysUp {
 		return d.evictAll(ctx, host, all, timeout, tell)
 	}
-	stay, leave, err := d.splitStaying(ctx, host, all)
+	stay, leave, err := d.splitStaying(ctx, []string{host}, all)
 	if err != nil {
 		return err
 	}

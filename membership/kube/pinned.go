@@ -12,8 +12,8 @@ import (
 	"suffrage/internal/base/rtt"
 )
 
-// splitPinned separates the running pods of a host that no other Node can take from the rest.
-func (n *Nodes) splitPinned(ctx context.Context, host string, all []core.Pod) (pinned, rest []core.Pod, err error) {
+// splitPinned separates the running pods of some hosts that no other Node can take from the rest.
+func (n *Nodes) splitPinned(ctx context.Context, hosts []string, all []core.Pod) (pinned, rest []core.Pod, err error) {
 	isEvictable := func(p core.Pod) bool { return !drainIgnores(p) && p.DeletionTimestamp == nil }
 	if !slices.ContainsFunc(all, isEvictable) {
 		return nil, all, nil
@@ -24,7 +24,7 @@ func (n *Nodes) splitPinned(ctx context.Context, host string, all []core.Pod) (p
 	if err != nil {
 		return nil, nil, err
 	}
-	others := slices.DeleteFunc(nodes, func(node schedulingNode) bool { return node.Name == host || !node.takesPods() })
+	others := slices.DeleteFunc(nodes, func(node schedulingNode) bool { return slices.Contains(hosts, node.Name) || !node.takesPods() })
 	var volumes volumeAffinities
 	if slices.ContainsFunc(all, func(p core.Pod) bool { return isEvictable(p) && len(claimsOf(p)) > 0 }) {
 		volumes = n.readVolumeAffinities(ctx)

@@ -66,9 +66,14 @@ func selectsControlPlane(spec core.PodSpec) bool {
 // belongsToK3s recognises the pods of K3s's packaged components, and those that their controllers start.
 func belongsToK3s(p core.Pod) bool {
 	l := p.Labels
-	return p.Namespace == meta.NamespaceSystem && (l["k8s-app"] == "kube-dns" || l["k8s-app"] == "metrics-server" ||
+	return p.Namespace == meta.NamespaceSystem && (isCoreDNS(p.ObjectMeta) || l["k8s-app"] == "metrics-server" ||
 		l["app"] == "local-path-provisioner" || strings.HasPrefix(p.Name, "helper-pod-") ||
 		l["app.kubernetes.io/name"] == "traefik" || l["helmcharts.helm.cattle.io/chart"] != "")
+}
+
+// isCoreDNS recognises the pods behind the Service kube-dns.
+func isCoreDNS(p meta.ObjectMeta) bool {
+	return p.Namespace == meta.NamespaceSystem && p.Labels["k8s-app"] == "kube-dns"
 }
 
 // isFinished reports whether a pod has succeeded or failed, so that nothing runs in it.

@@ -39,9 +39,19 @@ func (s stayingPods) String() string {
 	return strings.Join(groups, "; ")
 }
 
-// splitStaying separates the pods that keep running on a host that stays up from those that have to end. The
+// has reports whether a pod stays, for any reason.
+func (s stayingPods) has(p core.Pod) bool {
+	for _, pods := range s {
+		if slices.Contains(podNames(pods), podName(p)) {
+			return true
+		}
+	}
+	return false
+}
+
+// splitStaying separates the pods that keep running on hosts that stay up from those that have to end. The
 // plan and the drain both use it.
-func (d Drainer) splitStaying(ctx context.Context, host string, all []core.Pod) (stay stayingPods, leave []core.Pod, err error) {
+func (d Drainer) splitStaying(ctx context.Context, hosts []string, all []core.Pod) (stay stayingPods, leave []core.Pod, err error) {
 	stay = stayingPods{}
 	var owners []core.Pod
 	for _, p := range all {
@@ -53,7 +63,7 @@ func (d Drainer) splitStaying(ctx context.Context, host string, all []core.Pod) 
 			owners = append(owners, p)
 		}
 	}
-	if stay[noOtherHost], owners, err = d.splitPinned(ctx, host, owners); err != nil {
+	if stay[noOtherHost], owners, err = d.splitPinned(ctx, hosts, owners); err != nil {
 		return nil, nil, err
 	}
 	for _, p := range owners {
@@ -98,7 +108,7 @@ func (d Drainer) PinnedPods(ctx context.Context, host string) (string, error) {
 		awaited = slices.DeleteFunc(slices.Clone(all), func(p core.Pod) bool { return !isAwaited(p) })
 		all = slices.DeleteFunc(all, isAwaited)
 	}
-	stay, leave, err := d.splitStaying(ctx, host, all)
+	stay, leave, err := d.splitStaying(ctx, []string{host}, all)
 	if err != nil {
 		return "", err
 	}

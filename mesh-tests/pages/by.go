@@ -176,10 +176,12 @@ var byCommand = map[string]string{
 	"docker compose exec suffrage suffrage config set --local notify -": "listenForMessages",
 
 	// Former servers give their pods away.
-	"kubectl cordon h1 h2 h3": noCoreDNS,
-	"kubectl -n kube-system scale deploy coredns --current-replicas=1 --replicas=2": noCoreDNS,
-	"kubectl -n kube-system rollout status deploy coredns":                          noCoreDNS,
-	"kubectl drain h1 h2 h3 --ignore-daemonsets":                                    noCoreDNS,
+	"kubectl cordon h1 h2 h3":                                  noCoreDNS,
+	"kubectl -n kube-system scale deploy coredns --replicas=2": noCoreDNS,
+	"kubectl -n kube-system rollout status deploy coredns":     noCoreDNS,
+	"kubectl -n kube-system label pod coredns-7c9 k8s-app-":    noCoreDNS,
+	"sleep 10": noCoreDNS,
+	"kubectl drain h1 h2 h3 --ignore-daemonsets --delete-emptydir-data --force --timeout=2m": noCoreDNS,
 
 	// A lost quorum in Docker.
 	"docker compose exec suffrage suffrage snapshot key --new > backup.key":  "TestContainerRestore",

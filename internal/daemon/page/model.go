@@ -67,6 +67,7 @@ type Model struct {
 	now          time.Time // of the serving, for ages
 	slowest      view.Slowest
 	standbyLinks []Link // the pairs of which neither votes
+	former       fleet.FormerServers
 }
 
 // Host is a host at a glance.
@@ -128,7 +129,7 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 	m := Model{Version: ModelVersion, At: l.Inputs.Now, AgeSeconds: max(0, now.Sub(l.Inputs.Now).Seconds()), Host: host, Leads: l.Leads,
 		Controller: leader.Host, ControllerSince: leader.Since, ControllerNote: l.ControllerNote, ClusterID: v.ClusterID, Mode: d.Mode,
 		Paused: l.Inputs.Policy.Paused, Health: l.Health(), Quorum: quorumOf(l), OtherCluster: l.OtherCluster, Decision: d,
-		Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, now: now}
+		Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, now: now, former: l.FormerServers}
 	m.Hosts, m.Operations, m.slowest = hostsOf(l, m.Quorum.Service), operationsOf(l), view.FindSlowest(l.Inputs, d)
 	m.Links, m.standbyLinks = linksOf(l)
 	m.Events, m.Backups, m.Authority = eventsOf(l, seen), append([]view.Backup{}, view.BackupsOf(v.Hosts)...), l.Authority
@@ -140,6 +141,9 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 
 // AllLinks are the links of the voters, and then those between the standbys.
 func (m Model) AllLinks() []Link { return slices.Concat(m.Links, m.standbyLinks) }
+
+// FormerServers are those that still run pods.
+func (m Model) FormerServers() fleet.FormerServers { return m.former }
 
 // Safeguards are the lines that status has about the backups and the CA.
 func (m Model) Safeguards() []view.Notice {

@@ -16,6 +16,7 @@ import (
 
 	"suffrage/internal/daemon/page"
 	"suffrage/internal/daemon/page/pagetest"
+	"suffrage/internal/fleet"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the expected answers")
@@ -48,6 +49,14 @@ func TestStates(t *testing.T) {
 	}
 	if want, err := os.ReadFile(file); err != nil || string(want) != got.String() {
 		t.Errorf("%s (%v): the web UI shows\n%s", file, err, &got)
+	}
+}
+
+func TestPageNamesPodsOnFormerServers(t *testing.T) {
+	h, _ := handler(pagetest.Fleet{FormerServers: fleet.FormerServers{{Host: "h4", Pods: "shop/db-0 (emptyDir)"}, {Host: "h5"}}})
+	const want = "Former servers still run pods.</b> h4: shop/db-0 (emptyDir). Before you switch them off"
+	if got := get(h, "GET", "127.0.0.1:7403", "/").Body.String(); !strings.Contains(got, want) {
+		t.Errorf("the web UI shows:\n%s", got)
 	}
 }
 

@@ -81,6 +81,8 @@ type Round struct {
 	NoController bool
 	// OtherCluster has the Text and the Next about a cluster on the other side of a restore. It is nil if there is none.
 	OtherCluster *Notice
+	// FormerServers is set after the last swap, if they still run pods.
+	FormerServers *FormerServers
 	// EtcdctlFlags name this host's certificate files to etcdctl.
 	EtcdctlFlags []string
 }

@@ -35,6 +35,8 @@ type Findings struct {
 	Problems []Notice
 	// News are the operations, rollouts and repairs that ended lately.
 	News []Notice
+	// Incomplete is set if another host may have more news, because this one could not read everything.
+	Incomplete bool
 
 	known  []Kind   // the round would show a problem of these kinds
 	silent []string // hosts that told nothing about themselves
@@ -106,6 +108,7 @@ func (r Round) find() Findings {
 	if in.View.Error == "" {
 		f.addWaits(r, service)
 		f.addNews(r)
+		f.addFormerServers(r)
 		f.addSelfMarks(r)
 	}
 	return f

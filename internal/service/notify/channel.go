@@ -80,8 +80,12 @@ func (c *channel) elect(host string, peers map[string]*peer, alone bool) bool {
 }
 
 // take notes the messages of a round. A host that has reported a lost quorum yields, because others may still see one.
+// So does one whose findings are incomplete.
 func (c *channel) take(f event.Findings) {
 	c.tracker.Take(&c.ledger, f, time.Now(), c.alone)
+	if f.Incomplete {
+		c.yield()
+	}
 	for _, p := range f.Problems {
 		if e := c.ledger.find(p.ID); e != nil && e.isOpen() && e.Delivered && (p.Kind == event.QuorumLost || p.Kind == event.StateUnreadable) {
 			c.yield()

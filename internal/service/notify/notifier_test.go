@@ -202,6 +202,21 @@ func TestAnotherHostDelivers(t *testing.T) {
 	}
 }
 
+func TestFormerServerLetsAnotherHostSend(t *testing.T) {
+	for _, server := range voters {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "a", "a", "a")
+			w.set(func() {
+				for name, h := range w.hosts {
+					h.former = name != server
+				}
+				w.operations = append(w.operations, swap("1", membership.Completed))
+			})
+			w.expect(5*time.Minute, "swap h3 to h4 completed")
+		})
+	}
+}
+
 func TestRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "a")

@@ -47,6 +47,8 @@ type host struct {
 	// cut: it reaches no other host. offline: it does not reach the service.
 	cut, offline, etcdDown bool
 	looks                  int
+	// former: it is a former server, and cannot read the news of the others.
+	former bool
 }
 
 // newWorld gives h1, h2 and so on these URLs.
@@ -117,7 +119,11 @@ func (h *host) Look(context.Context) event.Findings {
 			in.View.Hosts = append(in.View.Hosts, membership.Host{Name: name, EtcdRuns: &runs})
 		}
 	}
-	return event.Round{Inputs: in}.Findings()
+	findings := event.Round{Inputs: in}.Findings()
+	if h.former {
+		findings.News, findings.Incomplete = nil, true
+	}
+	return findings
 }
 
 func (*host) Rest() {}

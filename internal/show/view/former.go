@@ -3,32 +3,24 @@ package view
 import (
 	"fmt"
 	"io"
-	"strings"
 
-	"suffrage/internal/base/advice"
+	"suffrage/internal/fleet"
 )
 
-// printFormerServers writes which pods have stayed on former servers, and the commands that move them. A second
-// CoreDNS starts before the drain ends the first.
+// printFormerServers writes which pods run on former servers, and the commands that move them.
 func (s Status) printFormerServers(w io.Writer) {
 	if len(s.FormerServers) == 0 {
 		return
 	}
 	fmt.Fprintln(w, "\nformer servers still run these pods:")
-	var hosts []string
-	hasDNS := false
-	for _, former := range s.FormerServers {
-		fmt.Fprintln(w, wrapOn(w, former.Host+": "+former.Pods, "  "))
-		hosts = append(hosts, former.Host)
-		hasDNS = hasDNS || strings.Contains(former.Pods, "kube-system/coredns-")
+	for _, line := range s.FormerServers.PodLines() {
+		fmt.Fprintln(w, wrapOn(w, line, "  "))
 	}
-	commands := []advice.Command{advice.Run("kubectl cordon %s", hosts)}
-	if hasDNS {
-		commands = append(commands, advice.Run("kubectl -n kube-system scale deploy coredns --current-replicas=1 --replicas=2"),
-			advice.Run("kubectl -n kube-system rollout status deploy coredns"))
-	}
-	fmt.Fprintln(w, "before you switch these hosts off, read docs/3-activate/mode.md and run:")
-	for _, c := range append(commands, advice.Run("kubectl drain %s --ignore-daemonsets", hosts)) {
+	fmt.Fprintln(w, wrapOn(w, "Before you switch these hosts off, move the pods. "+fleet.DrainLosses+" Run in this order:", ""))
+	for _, c := range s.FormerServers.Commands() {
 		fmt.Fprintf(w, "  %s\n", c)
+	}
+	if c := s.FormerServers.OverrideBudgets(); c != nil {
+		fmt.Fprintf(w, "If a disruption budget makes that time out, this ends its pods anyway:\n  %s\n", c)
 	}
 }

@@ -53,8 +53,8 @@ type Status struct {
 	Backups []Backup `json:"backups,omitempty"`
 	// Setup is what is still to set up, in a fleet that init made. It is absent while a voter is silent.
 	Setup []SetupStep `json:"setup,omitempty"`
-	// FormerServers have lost their vote within a week, and still run pods that a drain does not move.
-	FormerServers []fleet.FormerServer `json:"former_servers,omitempty"`
+	// FormerServers have lost their vote within a week, and one of them still runs pods.
+	FormerServers fleet.FormerServers `json:"former_servers,omitempty"`
 	// Address is who has the virtual IP, if the settings have one.
 	Address *address.Shown `json:"address,omitempty"`
 	// Authority is where the CA and its copies are, if the fleet has a signed host list.

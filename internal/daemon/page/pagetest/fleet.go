@@ -67,6 +67,8 @@ type Fleet struct {
 	Paused bool
 	// OldCluster is a host on which the cluster from before a restore runs; empty: none.
 	OldCluster string
+	// FormerServers still run pods.
+	FormerServers fleet.FormerServers
 }
 
 // States are the situations in which tests keep the expected output of each command and of the web UI.
@@ -147,6 +149,7 @@ func (f Fleet) Look(now time.Time) fleet.State {
 	}
 	l := fleet.State{Inputs: in, Decision: membership.Decide(in), Leads: true, Controller: &etcd.Leadership{Host: "h1", Since: now.Add(-26 * time.Hour)}, Address: f.Address,
 		Series: func(host string) []fitness.Series { return series[host] }}
+	l.FormerServers = f.FormerServers
 	if f.OldCluster != "" {
 		l.OtherCluster = &fleet.OtherCluster{Hosts: []string{f.OldCluster}, Text: "The cluster from before the restore still runs on " + f.OldCluster + ".",
 			Next: "stop it there (docs/5-trouble/recovery.md#when-old-voters-return)"}

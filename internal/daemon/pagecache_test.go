@@ -11,7 +11,7 @@ import (
 
 func TestSilentCAStallsNoPage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var cache authorityCache
+		var cache pageCache[*fleet.Authority]
 		var calls atomic.Int32
 		answers := make(chan string, 1)
 		check := func(when, host string, wantCalls int32) {
@@ -27,7 +27,7 @@ func TestSilentCAStallsNoPage(t *testing.T) {
 		answers <- "h1"
 		check("the first page", "h1", 1)
 		check("the answer is fresh", "h1", 1)
-		time.Sleep(2 * authorityAge)
+		time.Sleep(2 * answerAge)
 		check("the CA is silent", "h1", 2)
 		check("another reader", "h1", 2)
 		answers <- "h2"
