@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"suffrage/internal/base/identity"
@@ -21,8 +20,8 @@ func (a *Agent) serveAddress(w http.ResponseWriter, _ *http.Request) {
 // KnowsQuietAddress reports whether a host's Suffrage can challenge a quiet record of the virtual IP.
 func (c *Client) KnowsQuietAddress(ctx context.Context, h identity.RosterHost) (bool, error) {
 	var s addressSupport
-	err := c.requestJSON(ctx, h, http.MethodGet, "/v1/address", nil, nil, &s)
-	if status, is := errors.AsType[*statusError](err); is && status.code == http.StatusNotFound {
+	err := c.call(ctx, h.Name, request{method: http.MethodGet, path: "/v1/address"}, decodeJSON(&s, maxSmallAnswer))
+	if statusOf(err) == http.StatusNotFound {
 		return false, nil
 	}
 	return s.Quiet, err

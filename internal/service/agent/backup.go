@@ -1,17 +1,14 @@
 package agent
 
 import (
-	"bytes"
 	"context"
-	"fmt"
+	"errors"
 	"io"
 	"net/http"
-	"net/url"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
-	"suffrage/internal/service/agent/reportcheck"
 )
 
 // BackupPath is the part of the API that Backups serves.
@@ -40,29 +37,24 @@ func (a *Agent) serveBackups(w http.ResponseWriter, req *http.Request) {
 // Backups sends a request below BackupPath to a host. The caller closes the answer. Its status is 2xx or 410:
 // every other one is an error.
 func (c *Client) Backups(ctx context.Context, name, method, path string, body io.Reader, size int64) (*http.Response, error) {
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return nil, fmt.Errorf("the fleet has no host %.80q", name)
-	}
-	u := url.URL{Scheme: "https", Host: connectionName(h), Path: BackupPath + path}
-	req, err := http.NewRequestWithContext(ctx, method, u.String(), body)
+	h, err := c.findHost(name)
 	if err != nil {
 		return nil, err
 	}
-	req.ContentLength = size
-	resp, err := c.transport.RoundTrip(req)
-	if err != nil {
-		return nil, c.explainError(ctx, err, h)
-	}
-	if resp.StatusCode/100 == 2 || resp.StatusCode == http.StatusGone {
+	resp, err := c.send(ctx, h, request{
+		method: method, path: BackupPath + path, body: body, size: size, mayRepeat: true,
+		accepts: func(status int) bool { return status/100 == 2 || status == http.StatusGone },
+	})
+	switch status, refused := errors.AsType[*statusError](err); {
+	case err == nil:
 		return resp, nil
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusNotFound {
+	case !refused:
+		return nil, c.explainError(ctx, err, h)
+	case status.code == http.StatusNotFound:
 		return nil, ErrNoBackups
+	default:
+		return nil, &CallError{advice.From(status.text)}
 	}
-	why, _ := io.ReadAll(io.LimitReader(resp.Body, reportcheck.MaxText))
-	return nil, &CallError{advice.From(clip(string(bytes.TrimSpace(why))))}
 }
 
 // ErrNoBackups means that an agent is too old for backups.

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 
@@ -53,24 +54,18 @@ func (a *Agent) serveK3sBundle(w http.ResponseWriter, req *http.Request) {
 
 // K3sBundle gets the settings of a K3s server for the operation that gives this host a vote. It ends
 // with the context.
-func (c *Client) K3sBundle(ctx context.Context, name, operation string) (host.Bundle, error) {
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return host.Bundle{}, fmt.Errorf("agent: get K3s's settings from %s: the roster has no host of that name", name)
-	}
-	b, err := c.fetchK3sBundle(ctx, h, operation)
+func (c *Client) K3sBundle(ctx context.Context, name, operation string) (b host.Bundle, err error) {
+	h, err := c.findHost(name)
 	if err != nil {
-		return b, fmt.Errorf("agent: %w", membership.WrapSettingsError(h.Name, h.AddrPort().String(), c.explainError(ctx, err, h)))
+		return b, fmt.Errorf("agent: get K3s's settings from %s: %w", name, err)
+	}
+	get := request{method: http.MethodGet, path: "/v1/k3s-settings", query: url.Values{"operation": {operation}}}
+	err = c.call(ctx, name, get, func(answer io.Reader) (err error) {
+		b, err = host.DecodeBundle(answer)
+		return err
+	})
+	if err != nil {
+		return b, fmt.Errorf("agent: %w", membership.WrapSettingsError(h.Name, h.AddrPort().String(), err))
 	}
 	return b, nil
-}
-
-// fetchK3sBundle requests and decodes the settings of a host's K3s server.
-func (c *Client) fetchK3sBundle(ctx context.Context, h identity.RosterHost, operation string) (host.Bundle, error) {
-	body, err := c.sendRequest(ctx, h, http.MethodGet, "/v1/k3s-settings", url.Values{"operation": {operation}}, nil)
-	if err != nil {
-		return host.Bundle{}, err
-	}
-	defer body.Close()
-	return host.DecodeBundle(body)
 }

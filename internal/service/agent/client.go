@@ -10,7 +10,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
 	"syscall"
 	"time"
@@ -64,9 +63,9 @@ func (c *Client) Close() { c.transport.CloseIdleConnections() }
 //   - *reportcheck.InvalidError: the report cannot be true.
 func (c *Client) Pull(ctx context.Context, host string, after uint64) (fitness.Report, error) {
 	roster := c.roster()
-	h, ok := roster.ByName(host)
-	if !ok {
-		return fitness.Report{}, fmt.Errorf("agent: pull report of %s: the roster has no host of that name", host)
+	h, err := c.findHost(host)
+	if err != nil {
+		return fitness.Report{}, fmt.Errorf("agent: pull report of %s: %w", host, err)
 	}
 	r, err := c.fetchReport(ctx, h, after)
 	if err != nil {
@@ -104,23 +103,12 @@ func (e pullError) Cause() string {
 // fetchReport requests, unpacks and decodes a host's report, within maxReport bytes. The caller validates
 // it.
 func (c *Client) fetchReport(ctx context.Context, h identity.RosterHost, after uint64) (r fitness.Report, err error) {
-	u := url.URL{Scheme: "https", Host: connectionName(h), Path: "/v1/report", RawQuery: reportQuery(after)}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
-	if err != nil {
-		return r, err
-	}
-	req.Header.Set("Accept-Encoding", "gzip")
-	// http.Client would follow redirects and keep cookies.
-	resp, err := c.transport.RoundTrip(req)
+	resp, err := c.send(ctx, h, request{method: http.MethodGet, path: "/v1/report", query: reportQuery(after), gzip: true})
 	if err != nil {
 		return r, err
 	}
 	defer resp.Body.Close()
 	answer := progressReader{ctx, resp.Body}
-	if resp.StatusCode != http.StatusOK {
-		b, _ := io.ReadAll(io.LimitReader(resp.Body, reportcheck.MaxText))
-		return r, fmt.Errorf("it answers %d: %s", resp.StatusCode, clip(strings.TrimSpace(string(b))))
-	}
 	body := &io.LimitedReader{R: answer, N: maxReport + 1}
 	if resp.Header.Get("Content-Encoding") == "gzip" {
 		if body.R, err = gzip.NewReader(io.LimitReader(answer, maxReport)); err != nil {

@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -49,7 +50,8 @@ func TestOrderDeadline(t *testing.T) {
 		}
 		now.Add(tt.delay.Microseconds())
 		var r host.Result
-		if err := c.requestJSON(t.Context(), f.hosts["h2"], http.MethodPost, "/v1/order", query, body, &r); err != nil || r.Code != tt.want {
+		post := request{method: http.MethodPost, path: "/v1/order", query: query, body: bytes.NewReader(body)}
+		if err := c.call(t.Context(), "h2", post, decodeJSON(&r, host.MaxOrder)); err != nil || r.Code != tt.want {
 			t.Errorf("within %q, %s late: %+v, %v; want the code %q", tt.within, tt.delay, r, err, tt.want)
 		}
 	}

@@ -9,14 +9,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"sync"
 	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
-	"suffrage/internal/service/agent/reportcheck"
 	"suffrage/membership/host"
 )
 
@@ -140,33 +138,24 @@ func (a *Agent) serveCall(w http.ResponseWriter, req *http.Request) {
 // *CallError if the call failed there; the result is decoded then too. It wraps ErrNotDelegated if
 // nothing was begun. After any other error the outcome is unknown.
 func (c *Client) Delegate(ctx context.Context, name, verb string, args, result any, tell func(string)) error {
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return fmt.Errorf("%s: %w: the roster has no host of that name", name, ErrNotDelegated)
+	h, err := c.findHost(name)
+	if err != nil {
+		return fmt.Errorf("%s: %w: %w", name, ErrNotDelegated, err)
 	}
 	body, err := json.Marshal(args)
 	if err != nil {
 		return err
 	}
-	u := url.URL{Scheme: "https", Host: connectionName(h), Path: "/v1/delegate/" + verb}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, u.String(), bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	req.GetBody = nil // never send it twice
-	req.Header.Set("Accept-Encoding", "gzip")
-	resp, err := c.transport.RoundTrip(req)
-	if err != nil {
+	resp, err := c.send(ctx, h, request{method: http.MethodPost, path: "/v1/delegate/" + verb, body: bytes.NewReader(body), gzip: true})
+	switch status, refused := errors.AsType[*statusError](err); {
+	case refused && status.code == http.StatusNotFound:
+		return fmt.Errorf("%s: %w: upgrade Suffrage there", name, ErrNotDelegated)
+	case refused:
+		return fmt.Errorf("%s: %w: %s", name, ErrNotDelegated, status.text)
+	case err != nil:
 		return fmt.Errorf("%s: %w", name, c.explainError(ctx, err, h))
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusNotFound {
-		return fmt.Errorf("%s: %w: upgrade Suffrage there", name, ErrNotDelegated)
-	}
-	if resp.StatusCode != http.StatusOK {
-		why, _ := io.ReadAll(io.LimitReader(resp.Body, reportcheck.MaxText))
-		return fmt.Errorf("%s: %w: %s", name, ErrNotDelegated, clip(string(bytes.TrimSpace(why))))
-	}
 	answer := io.LimitReader(resp.Body, maxAnswer)
 	if resp.Header.Get("Content-Encoding") == "gzip" { // older agents do not compress
 		if answer, err = gzip.NewReader(answer); err != nil {

@@ -2,10 +2,6 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
 	"net/http"
 
 	"suffrage/internal/base/identity"
@@ -36,17 +32,9 @@ func (a *Agent) serveInheritance(w http.ResponseWriter, req *http.Request) {
 
 // Inheritance reads what a host gives to a new voter. If its agent is too old for that, values stays as it is.
 func (c *Client) Inheritance(ctx context.Context, name string, values any) error {
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return fmt.Errorf("agent: the roster has no host %s", name)
-	}
-	answer, err := c.sendRequest(ctx, h, http.MethodGet, "/v1/inheritance", nil, nil)
-	if e, is := errors.AsType[*statusError](err); is && e.code == http.StatusNotFound {
+	err := c.call(ctx, name, request{method: http.MethodGet, path: "/v1/inheritance"}, decodeJSON(values, maxInheritance))
+	if statusOf(err) == http.StatusNotFound {
 		return nil
 	}
-	if err != nil {
-		return c.explainError(ctx, err, h)
-	}
-	defer answer.Close()
-	return json.NewDecoder(io.LimitReader(answer, maxInheritance)).Decode(values)
+	return err
 }

@@ -12,13 +12,11 @@ import (
 	"net/url"
 	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
-	"suffrage/internal/service/agent/reportcheck"
 )
 
 // listEvery is how often an agent asks another one for a newer list of hosts. It asks them in
@@ -189,19 +187,19 @@ func (a *Agent) pollLists(ctx context.Context) {
 // List asks a host's agent for a signed list whose number is above after. The text is nil if
 // the agent has none. Agents of older versions have none.
 func (c *Client) List(ctx context.Context, name string, after uint64) (text []byte, err error) {
-	return c.requestBytes(ctx, name, http.MethodGet, "/v1/list", url.Values{"after": {strconv.FormatUint(after, 10)}}, nil)
+	return c.requestBytes(ctx, name, request{method: http.MethodGet, path: "/v1/list", query: url.Values{"after": {strconv.FormatUint(after, 10)}}})
 }
 
 // SendList sends a signed list to a host's agent. An agent of an older version does not take
 // it, which is no error.
 func (c *Client) SendList(ctx context.Context, name string, text []byte) error {
-	_, err := c.requestBytes(ctx, name, http.MethodPost, "/v1/list", nil, text)
+	_, err := c.requestBytes(ctx, name, request{method: http.MethodPost, path: "/v1/list", body: bytes.NewReader(text), mayRepeat: true})
 	return err
 }
 
 // Root asks a host's agent for the public half of the host's root key. The error fits behind the host's name.
 func (c *Client) Root(ctx context.Context, name string) (identity.Root, error) {
-	text, err := c.requestBytes(ctx, name, http.MethodGet, "/v1/root", nil, nil)
+	text, err := c.requestBytes(ctx, name, request{method: http.MethodGet, path: "/v1/root"})
 	refused, answered := errors.AsType[*statusError](err)
 	switch {
 	case answered:
@@ -217,41 +215,24 @@ func (c *Client) Root(ctx context.Context, name string) (identity.Root, error) {
 // HasRemoved reports whether a host's agent knows this client's key as that of a removed host. Any
 // other unknown key fails in the handshake.
 func (c *Client) HasRemoved(ctx context.Context, name string) bool {
-	_, err := c.requestBytes(ctx, name, http.MethodGet, "/v1/standing", nil, nil)
-	refused, answered := errors.AsType[*statusError](err)
-	return answered && refused.code == http.StatusForbidden
+	_, err := c.requestBytes(ctx, name, request{method: http.MethodGet, path: "/v1/standing"})
+	return statusOf(err) == http.StatusForbidden
 }
 
 // requestBytes sends a request to a host's agent, and returns the answer, up to the size of a host list. It
 // returns nil if the agent has nothing to send, or is too old for the route.
-func (c *Client) requestBytes(ctx context.Context, name, method, path string, q url.Values, body []byte) ([]byte, error) {
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return nil, fmt.Errorf("agent: list of hosts of %s: the roster has no host of that name", name)
-	}
-	fail := func(err error) error {
-		return fmt.Errorf("agent: list of hosts of %s at %s: %w", h.Name, h.AddrPort(), err)
-	}
-	u := url.URL{Scheme: "https", Host: connectionName(h), Path: path, RawQuery: q.Encode()}
-	req, err := http.NewRequestWithContext(ctx, method, u.String(), bytes.NewReader(body))
-	if err != nil {
-		return nil, fail(err)
-	}
-	resp, err := c.transport.RoundTrip(req)
-	if err != nil {
-		return nil, fail(c.explainError(ctx, err, h))
-	}
-	defer resp.Body.Close()
-	switch resp.StatusCode {
-	case http.StatusOK:
-		text, err := io.ReadAll(io.LimitReader(resp.Body, identity.MaxList+1))
-		if err != nil {
-			return nil, fail(err)
-		}
+func (c *Client) requestBytes(ctx context.Context, name string, r request) (text []byte, err error) {
+	r.about = "list of hosts of"
+	err = c.call(ctx, name, r, func(answer io.Reader) (err error) {
+		text, err = io.ReadAll(io.LimitReader(answer, identity.MaxList+1))
+		return err
+	})
+	if err == nil {
 		return text, nil
+	}
+	switch statusOf(err) {
 	case http.StatusNoContent, http.StatusNotFound, http.StatusMethodNotAllowed:
 		return nil, nil
 	}
-	why, _ := io.ReadAll(io.LimitReader(resp.Body, reportcheck.MaxText))
-	return nil, fail(&statusError{resp.StatusCode, clip(strings.TrimSpace(string(why)))})
+	return nil, err
 }

@@ -2,9 +2,6 @@ package agent
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
 	"net/http"
 )
@@ -23,19 +20,11 @@ func (a *Agent) serveNotify(w http.ResponseWriter, req *http.Request) {
 
 // Notify reads what a host knows about notifications. If its agent is too old for them, status stays as it is.
 func (c *Client) Notify(ctx context.Context, name string, status any) error {
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return fmt.Errorf("agent: the roster has no host %s", name)
-	}
-	answer, err := c.sendRequest(ctx, h, http.MethodGet, "/v1/notify", nil, nil)
-	if e, is := errors.AsType[*statusError](err); is && e.code == http.StatusNotFound {
+	err := c.call(ctx, name, request{method: http.MethodGet, path: "/v1/notify"}, decodeJSON(status, maxNotify))
+	if statusOf(err) == http.StatusNotFound {
 		return nil
 	}
-	if err != nil {
-		return err
-	}
-	defer answer.Close()
-	return json.NewDecoder(io.LimitReader(answer, maxNotify)).Decode(status)
+	return err
 }
 
 // serveHeartbeat answers POST /v1/heartbeat. Any host may ask, because Options.Heartbeat checks etcd itself.
@@ -54,15 +43,9 @@ func (a *Agent) serveHeartbeat(w http.ResponseWriter, req *http.Request) {
 
 // Heartbeat has a host send one. hasURL is false if the host has no URL, is too old for heartbeats, or does not answer.
 func (c *Client) Heartbeat(ctx context.Context, name string) (hasURL bool, err error) {
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return false, fmt.Errorf("agent: the roster has no host %s", name)
-	}
-	answer, err := c.sendRequest(ctx, h, http.MethodPost, "/v1/heartbeat", nil, nil)
-	if e, is := errors.AsType[*statusError](err); is && e.code == http.StatusNotFound {
+	err = c.call(ctx, name, request{method: http.MethodPost, path: "/v1/heartbeat"}, func(io.Reader) error { return nil })
+	if statusOf(err) == http.StatusNotFound {
 		return false, nil
-	} else if err != nil {
-		return is && e.code == http.StatusBadGateway, err
 	}
-	return true, answer.Close()
+	return err == nil || statusOf(err) == http.StatusBadGateway, err
 }

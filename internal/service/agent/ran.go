@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 
@@ -27,12 +26,7 @@ func (a *Agent) serveRan(w http.ResponseWriter, req *http.Request) {
 // context.
 func (c *Client) Ran(ctx context.Context, name, program string) (membership.Ran, error) {
 	var r membership.Ran
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return r, fmt.Errorf("agent: %s on %s: the roster has no host of that name", program, name)
-	}
-	if err := c.requestJSON(ctx, h, http.MethodGet, "/v1/ran", url.Values{"program": {program}}, nil, &r); err != nil {
-		return r, fmt.Errorf("agent: %s on host %s at %s: %w", program, h.Name, h.AddrPort(), c.explainError(ctx, err, h))
-	}
-	return r, nil
+	get := request{method: http.MethodGet, path: "/v1/ran", query: url.Values{"program": {program}}, about: program + " on"}
+	err := c.call(ctx, name, get, decodeJSON(&r, maxSmallAnswer))
+	return r, err
 }

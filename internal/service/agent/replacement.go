@@ -113,9 +113,5 @@ func (a *Agent) serveEtcdStart(w http.ResponseWriter, req *http.Request) {
 
 // EtcdStart reads how a host's etcd last started. It fails for an older agent.
 func (c *Client) EtcdStart(ctx context.Context, name string, start any) error {
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return fmt.Errorf("agent: the roster has no host %s", name)
-	}
-	return c.requestJSON(ctx, h, http.MethodGet, etcdStartPath, nil, nil, start)
+	return c.call(ctx, name, request{method: http.MethodGet, path: etcdStartPath}, decodeJSON(start, maxSmallAnswer))
 }

@@ -61,17 +61,13 @@ func (c *Client) Reload(ctx context.Context, name, downtime string) error {
 
 // postSettings has a host's agent refresh or reload its settings, and returns the checked result.
 func (c *Client) postSettings(ctx context.Context, name string, q url.Values) (*fitness.SettingsFacts, error) {
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return nil, fmt.Errorf("agent: settings of %s: the roster has no host of that name", name)
-	}
 	f := &fitness.SettingsFacts{}
-	err := c.requestJSON(ctx, h, http.MethodPost, "/v1/settings", q, nil, f)
-	if status, is := errors.AsType[*statusError](err); is && status.code == http.StatusNotFound {
+	err := c.call(ctx, name, request{method: http.MethodPost, path: "/v1/settings", query: q}, decodeJSON(f, maxSmallAnswer))
+	if statusOf(err) == http.StatusNotFound {
 		err = ErrOldAgent
 	}
 	if err != nil {
-		return nil, fmt.Errorf("agent: settings of %s: %w", name, c.explainError(ctx, err, h))
+		return nil, fmt.Errorf("agent: settings of %s: %w", name, err)
 	}
 	if reason := reportcheck.SettingsProblem(f); reason != "" {
 		return nil, &reportcheck.InvalidError{Host: name, Reason: reason}

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 
 	"suffrage/membership/host"
@@ -26,12 +25,6 @@ func (a *Agent) serveStanding(w http.ResponseWriter, req *http.Request) {
 // Standing asks a host's agent whether that host has data of any cluster. It ends with the context.
 func (c *Client) Standing(ctx context.Context, name string) (host.Standing, error) {
 	var s host.Standing
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return s, fmt.Errorf("agent: standing of %s: the roster has no host of that name", name)
-	}
-	if err := c.requestJSON(ctx, h, http.MethodGet, "/v1/standing", nil, nil, &s); err != nil {
-		return s, fmt.Errorf("agent: standing of host %s at %s: %w", h.Name, h.AddrPort(), c.explainError(ctx, err, h))
-	}
-	return s, nil
+	err := c.call(ctx, name, request{method: http.MethodGet, path: "/v1/standing", about: "standing of"}, decodeJSON(&s, maxSmallAnswer))
+	return s, err
 }

@@ -105,14 +105,14 @@ func (c *Client) TimelineFile(ctx context.Context, name, file string) ([]byte, e
 // getTimeline fetches one timeline file from a host, or the list of files if file is "". Its errors are for
 // the owner to read.
 func (c *Client) getTimeline(ctx context.Context, name, file string, limit int) (data []byte, err error) {
-	h, ok := c.roster().ByName(name)
-	if !ok {
-		return nil, fmt.Errorf("the fleet has no host %.80q", name)
+	h, err := c.findHost(name)
+	if err != nil {
+		return nil, err
 	}
-	answer, err := c.sendRequest(ctx, h, http.MethodGet, timelinePath+file, nil, nil)
+	resp, err := c.send(ctx, h, request{method: http.MethodGet, path: timelinePath + file})
 	if err == nil {
-		defer answer.Close()
-		data, err = io.ReadAll(io.LimitReader(answer, int64(limit)+1))
+		defer resp.Body.Close()
+		data, err = io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
 	}
 	status, refused := errors.AsType[*statusError](err)
 	op, failed := errors.AsType[*net.OpError](err)

@@ -33,10 +33,10 @@ func dropNewerSignals(r *fitness.Report) {
 }
 
 // reportQuery returns the URL query that asks for a report with all signals and the record.
-func reportQuery(after uint64) string {
+func reportQuery(after uint64) url.Values {
 	q := url.Values{unknownKey: {ignored}, recordKey: {withRecord}}
 	if after > 0 {
 		q.Set("after", fmt.Sprint(after))
 	}
-	return q.Encode()
+	return q
 }

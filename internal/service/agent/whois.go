@@ -34,12 +34,9 @@ func (a *Agent) serveWhois(w http.ResponseWriter, req *http.Request) {
 
 // Whois asks the agent of the client's own host which device of the tailnet has an address.
 func (c *Client) Whois(ctx context.Context, self string, address netip.Addr) (caller tailnet.Caller, err error) {
-	h, ok := c.roster().ByName(self)
-	if !ok {
-		return caller, fmt.Errorf("agent: whois on %s: the roster has no host of that name", self)
-	}
-	if err := c.requestJSON(ctx, h, http.MethodGet, whoisPath, url.Values{"address": {address.String()}}, nil, &caller); err != nil {
-		return tailnet.Caller{}, fmt.Errorf("agent: whois on %s: %w", self, c.explainError(ctx, err, h))
+	get := request{method: http.MethodGet, path: whoisPath, query: url.Values{"address": {address.String()}}}
+	if err := c.call(ctx, self, get, decodeJSON(&caller, maxSmallAnswer)); err != nil {
+		return tailnet.Caller{}, fmt.Errorf("agent: whois on %s: %w", self, err)
 	}
 	return caller, nil
 }
