@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -15,11 +14,9 @@ import (
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
-	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/distro"
 	"suffrage/internal/service/admission"
-	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
 
@@ -34,58 +31,6 @@ const (
 )
 
 var errRotationStopped = errors.New("stopped before the end; all hosts stay connected")
-
-// clientNames lists the clients that have not expired. They have their own copies of ca.crt.
-func clientNames(ctx context.Context, f *fleet.Client) (string, error) {
-	if f.Settings.Distro().Embedded {
-		return "", nil
-	}
-	list, err := action.ListClients(ctx, f)
-	var names []string
-	for _, c := range list.Clients {
-		if time.Now().Before(c.NotAfter) {
-			names = append(names, c.Name)
-		}
-	}
-	return strings.Join(names, ", "), err
-}
-
-// silentHostsError means that the CA cannot be replaced, because every host has to learn the new one.
-type silentHostsError struct {
-	hosts []string
-	// help says how to retire them.
-	help string
-}
-
-func (e *silentHostsError) Error() string { return "no answer from " + strings.Join(e.hosts, ", ") }
-
-// findSilentHosts returns the hosts whose agents do not answer, or nil. The host that leaves the fleet does not count.
-func findSilentHosts(v membership.View, leaving string) *silentHostsError {
-	e := &silentHostsError{help: "  → Switch them on, or retire each one that is gone for good:\n"}
-	for _, h := range v.Hosts {
-		if h.Reachable || h.Name == leaving {
-			continue
-		}
-		retire := advice.Sudo("suffrage host remove %s --keep-ca", h.Name)
-		if slices.ContainsFunc(v.Members, func(m membership.Member) bool { return m.Host == h.Name }) {
-			retire = advice.Sudo("suffrage host replace %s", h.Name)
-		}
-		e.hosts, e.help = append(e.hosts, h.Name), e.help+fmt.Sprintf("      %s\n", retire)
-	}
-	if len(e.hosts) == 0 {
-		return nil
-	}
-	return e
-}
-
-// WarnOfSilentHosts returns the lines of a preview about the hosts that block a new CA, or "".
-func WarnOfSilentHosts(v membership.View, leaving string) string {
-	silent := findSilentHosts(v, leaving)
-	if silent == nil {
-		return ""
-	}
-	return view.Wrap("warning: the CA can be replaced only while all hosts answer, and there is "+silent.Error()+".", "") + "\n" + silent.help
-}
 
 // rotateUnattended replaces the CA after a removal. It begins only if it can end without the operator.
 func rotateUnattended(ctx context.Context, f *fleet.Client, reason string, limit Limit) error {
@@ -109,22 +54,6 @@ func rotateUnattended(ctx context.Context, f *fleet.Client, reason string, limit
 	f.Progress.Printf("Replacing the CA, because %s.", reason)
 	r := &rotator{f: f, unattended: true}
 	return procedure.Procedure{Steps: r.steps()}.RunAsPart(ctx)
-}
-
-// checkUnattended says why a replacement of the CA would need the operator, once a host has left.
-func checkUnattended(ctx context.Context, f *fleet.Client, v membership.View, leaving string) error {
-	if silent := findSilentHosts(v, leaving); silent != nil {
-		return silent
-	}
-	if f.Settings.Distro().OwnMember && !canSpareVoter(v) {
-		return errors.New("each voter must restart etcd, and that pauses it unless three voters answer")
-	}
-	if clients, err := clientNames(ctx, f); err != nil {
-		return err
-	} else if clients != "" {
-		return fmt.Errorf("these clients would need a new ca.crt at once: %s", clients)
-	}
-	return nil
 }
 
 // rotationQuestion says what the owner will notice of a new CA.
@@ -165,12 +94,6 @@ type rotator struct {
 	// wait is the reason that was printed last, at waitSince.
 	wait      string
 	waitSince time.Time
-}
-
-// voterRestart is one of a voter's two restarts. With the second its etcd forgets the old CA.
-type voterRestart struct {
-	host    string
-	forgets bool
 }
 
 // steps all run in every run, because the CA knows how far it is. Another host may have finished the replacement that
@@ -258,25 +181,6 @@ func (r *rotator) try(ctx context.Context, step func() error) error {
 	return step()
 }
 
-// restartNamedVoters restarts the voters that the CA names, if it waits for nothing else. After two tries for one
-// voter the operator has to do that.
-func (r *rotator) restartNamedVoters(ctx context.Context) (restarted bool, err error) {
-	answer := r.result.Replacement
-	for _, host := range answer.Restart {
-		if r.restarts[voterRestart{host, answer.Done}] >= 2 {
-			r.agentsRestart = false
-		}
-	}
-	if !r.agentsRestart || len(answer.Restart) == 0 || len(answer.Waits) > 0 {
-		return false, nil
-	}
-	for _, host := range answer.Restart {
-		r.restarts[voterRestart{host, answer.Done}]++
-	}
-	r.agentsRestart, err = restartForRotation(ctx, r.f, answer.Restart...)
-	return r.agentsRestart, err
-}
-
 // waitForHosts says what the CA waits for, and pauses. It ends the procedure if only restarts by hand are left.
 func (r *rotator) waitForHosts(ctx context.Context) error {
 	answer := r.result.Replacement
@@ -303,34 +207,6 @@ func (r *rotator) waitForHosts(ctx context.Context) error {
 		return errRotationStopped
 	}
 	return nil
-}
-
-// prepareRotation refuses during an operation, because Suffrage's etcd could not restart its voters then. With K3s
-// the operation's controller would lose its token for some seconds. It also ends the maintenance that an interrupted
-// run has left.
-func prepareRotation(ctx context.Context, f *fleet.Client) error {
-	own := f.Settings.Distro().OwnMember
-	if own && !mayRunOperation(f.ViewEtcd(ctx)) {
-		return nil // the owner may be restarting etcd by hand
-	}
-	switch open, err := f.OpenOperation(ctx); {
-	case err != nil && own: // with K3s an interrupted run may have left no token
-		return fmt.Errorf("cannot tell whether an operation is open: %w", err)
-	case err == nil && open != nil:
-		return errOperationOpen(open)
-	case own:
-		return action.FinishMaintenance(ctx, f, rotationActor())
-	}
-	return RenewPermissions(ctx, f.Settings, "")
-}
-
-// mayRunOperation reports whether etcd serves, so that an operation could go on. One failed read does not rule that out.
-func mayRunOperation(v membership.View) bool {
-	return v.Error == "" || v.QuorumState() == membership.QuorumServing
-}
-
-func errOperationOpen(open *membership.Operation) error {
-	return advice.Errorf("operation %s is open: wait until it has ended: %s", open.ID, advice.Run("suffrage operations show %s", open.ID))
 }
 
 // waitForOperation waits while an operation is open. One may have started in the same moment as the rotation, or may
@@ -365,20 +241,6 @@ func waitForToken(ctx context.Context, f *fleet.Client) error {
 	})
 }
 
-func rotationActor() action.Actor {
-	return action.Actor{By: "authority replace", Reason: "requested by " + action.CurrentUser()}
-}
-
-// restartForRotation restarts voters through their agents. It returns false if the agents cannot do that.
-func restartForRotation(ctx context.Context, f *fleet.Client, hosts ...string) (bool, error) {
-	err := action.RestartVoters(ctx, f, rotationActor(), hosts...)
-	if errors.As(err, new(action.AgentError)) {
-		f.Progress.Printf("The agents cannot restart etcd: %v", err)
-		return false, nil
-	}
-	return err == nil, err
-}
-
 // describeRotationWait says what has to happen before the next step.
 func describeRotationWait(r admission.Replacement, agents bool, members []membership.Member) string {
 	var b strings.Builder
@@ -390,16 +252,6 @@ func describeRotationWait(r admission.Replacement, agents bool, members []member
 		fmt.Fprintf(&b, "Waiting for %s\n", w)
 	}
 	return b.String()
-}
-
-// restartCommands restart one voter by hand. With fewer than three voters, host down would refuse.
-func restartCommands(members []membership.Member) string {
-	restart := fmt.Sprintf("  %s", advice.Sudo("systemctl restart suffrage-member"))
-	if len(membership.View{Members: members}.Voters()) < 3 {
-		return restart
-	}
-	return fmt.Sprintf("  %s &&\n%s &&\n  %s",
-		advice.Sudo("suffrage host down HOST --no-drain"), restart, advice.Sudo("suffrage host up HOST"))
 }
 
 // etcdAddresses is where the etcd of each member serves clients and peers, as admission.OwnerRequest has it.
