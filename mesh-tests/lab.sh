@@ -38,7 +38,7 @@ edit() {
 
 agent=$PWD/internal/service/agent
 edit "$agent/probes.go" 's/^(func \(a \*Agent\) )(setUpProbes\()/\1real\u\2/'
-edit "$agent/agent.go" 's/^(func \(d \*dueTime\) )(advanceIfDue\()/\1real\u\2/'
+edit "$agent/schedule.go" 's/^(func \(d \*dueTime\) )(advanceIfDue\()/\1real\u\2/'
 edit "$agent/store.go" 's/^(func \(r \*store\) )((addSampleAt|addBound|recordTick|report)\()/\1real\u\2/'
 replace "$agent/lab_script.go" "$added/agent.go"
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync/atomic"
 	"time"
+
+	"suffrage/fitness"
 )
 
 // slots is the number of ticks in a period. Each tick has its own kind of probe, so that the
@@ -44,4 +46,53 @@ func (s *schedule) run(ctx context.Context, fire func(n int64, late time.Duratio
 // itself did not run for a while.
 func (s *schedule) overdue() time.Duration {
 	return max(0, time.Since(s.begin)-time.Duration(s.due.Load()))
+}
+
+const (
+	factsEvery       = 30 * time.Second // at most
+	minFactsInterval = time.Second
+	rosterEvery      = 3 * time.Second
+	serverEvery      = 200 * time.Millisecond // or once a round, if rounds are longer
+)
+
+// tick starts the probes of one slot of a round: the pings, one of the two disk probes, or all others that
+// are due.
+func (a *Agent) tick(ctx context.Context, n int64, late time.Duration) {
+	a.store.recordTick(late, a.o.Config.Period.Std())
+	switch n % slots {
+	case 0:
+		a.syncPeers(ctx)
+		for _, p := range a.peers {
+			p.pinger.Send(late)
+		}
+	case 1, 2:
+		a.triggerWorkers(late, a.disks[n%slots-1])
+	case 3:
+		a.triggerWorkers(late, a.roundWorkers...)
+		now, period := time.Now(), a.o.Config.Period.Std()
+		if a.serverWorker != nil && a.dueServer.advanceIfDue(now, serverEvery) {
+			a.triggerWorkers(late, a.serverWorker)
+		}
+		if a.dueFacts.advanceIfDue(now, max(min(factsEvery, 10*period), minFactsInterval)) {
+			a.triggerWorkers(late, a.factWorkers...)
+		}
+		if a.dueScrape.advanceIfDue(now, max(fitness.BoundEvery*period, minScrapeInterval)) {
+			a.triggerWorkers(late, a.scrapeWorker)
+		}
+		if a.dueRoster.advanceIfDue(now, min(rosterEvery, 10*period)) {
+			a.triggerWorkers(late, a.rosterWorker)
+		}
+	}
+}
+
+// dueTime is when something has to be done next.
+type dueTime time.Time
+
+// advanceIfDue reports whether the time has come. If so, it sets the next one.
+func (d *dueTime) advanceIfDue(now time.Time, every time.Duration) bool {
+	if now.Before(time.Time(*d)) {
+		return false
+	}
+	*d = dueTime(now.Add(every))
+	return true
 }

@@ -2,7 +2,10 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -80,4 +83,50 @@ func (w *worker) runOnRequest(ctx context.Context, ended func(took time.Duration
 // describeHang returns the error text for a probe's run that has not ended.
 func describeHang(sofar time.Duration) string {
 	return fmt.Sprintf("the run under way has not ended for %v: see the kernel's log for the disk or daemon that does not answer", sofar.Round(100*time.Millisecond))
+}
+
+// startWorkers starts every worker, and closes the channel when all have ended.
+func (a *Agent) startWorkers(ctx context.Context) <-chan struct{} {
+	var wg sync.WaitGroup
+	for _, w := range a.allWorkers() {
+		wg.Go(func() {
+			w.runOnRequest(ctx, func(took time.Duration, err error) {
+				if a.store.recordRun(w.probe, took, err) {
+					a.logProbe(w.probe.Name, err)
+				}
+			})
+		})
+	}
+	done := make(chan struct{})
+	go func() { wg.Wait(); close(done) }()
+	return done
+}
+
+// allWorkers returns the workers of all probes.
+func (a *Agent) allWorkers() []*worker {
+	out := slices.Concat([]*worker{a.scrapeWorker, a.rosterWorker}, a.disks[:], a.roundWorkers, a.factWorkers)
+	if a.serverWorker != nil {
+		out = append(out, a.serverWorker)
+	}
+	return out
+}
+
+// triggerWorkers starts a run of each idle worker. It records and logs those whose last run hangs.
+func (a *Agent) triggerWorkers(late time.Duration, workers ...*worker) {
+	for _, w := range workers {
+		if hung, sofar := w.trigger(late); hung {
+			if text := describeHang(sofar); a.store.recordHang(w.probe, sofar, text) {
+				a.logProbe(w.probe.Name, errors.New(text))
+			}
+		}
+	}
+}
+
+// logProbe logs that a probe has started to fail, or works again.
+func (a *Agent) logProbe(name string, err error) {
+	if err != nil {
+		a.log.Warn("probe fails", "probe", name, "err", err)
+		return
+	}
+	a.log.Info("probe works again", "probe", name)
 }
