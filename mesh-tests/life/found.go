@@ -34,6 +34,7 @@ func (l *life) found() {
 		for _, h := range l.hosts[:f.Voters] {
 			l.startK3sServer(h, first)
 		}
+		l.startWorkloads(first)
 		line = "sudo suffrage init"
 	}
 	lines := findJoinLines(l.need(l.do(first, line)).printed)

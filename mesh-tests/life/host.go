@@ -23,6 +23,8 @@ type Lab struct {
 	APIServer string
 	// RealK3s is false if the hosts get the stand-in.
 	RealK3s bool
+	// Workloads are the manifests that a real K3s runs. Their DaemonSet client-dns asks CoreDNS.
+	Workloads string
 	// Scripted and MovesClocks say whether the program under test follows scripted samples, and Machine.SetClock.
 	Scripted, MovesClocks bool
 	// Address is the test's own on the network of the hosts.

@@ -33,8 +33,8 @@ func (l *life) writeK3sConfig(h *host, forServer bool) {
 	text := when(!h.inDocker, "node-ip: "+h.Address()+"\n") // a Compose file has it as a flag
 	if forServer {
 		text += "etcd-arg: [quota-backend-bytes=33554432]\n"
-		// The packaged pods need images from the internet, and the stand-in has no kubelet.
-		text += when(l.lab.RealK3s, "disable: [coredns, servicelb, traefik, local-storage, metrics-server]\ndisable-network-policy: true\n")
+		// The packaged pods other than CoreDNS need images from the internet, and the stand-in has no kubelet.
+		text += when(l.lab.RealK3s, "disable: [servicelb, traefik, local-storage, metrics-server]\n")
 		text += when(!l.lab.RealK3s, "disable-agent: true\n")
 	}
 	if string(h.read(k3sConfig)) != text {
@@ -137,7 +137,8 @@ func (l *life) ensureK3sAgent(h *host) {
 func (l *life) settleBesideK3s(h *host) {
 	if h.hasK3s {
 		l.writeK3sConfig(h, true)
-		l.need(l.do(h, "sudo suffrage config set --local "+k3sTimes+when(l.setup.has(realK3s), " "+asInK3s)))
+		l.need(l.do(h, "sudo suffrage config set --local "+k3sTimes+when(l.setup.has(realK3s), " "+asInK3s)+
+			when(l.lab.RealK3s, " kubernetes.drain_timeout 30s")))
 	}
 }
 

@@ -15,6 +15,7 @@ var (
 		`nothing was begun, because not every host can do it`,
 		`(was|were) refused(, and nothing was changed| or cancelled)`,
 		`the fleet cannot do without`,
+		`to leave its pods there, add --no-drain`,
 		`the leader was not moved to`,
 		`is open( and changes \S+)?: wait until it has ended`,
 		`ends its downtime itself`,

@@ -76,12 +76,14 @@ func Run(t *testing.T, lab Lab, p Plan, tried *Plan) {
 
 	l.found()
 	l.judge()
+	l.checkDNS()
 	for _, s := range p.Steps {
 		l.step(s)
 	}
 	if l.away != nil {
 		l.step(Step{Action: Action{Kind: "switch-on"}})
 	}
+	l.checkDNS()
 }
 
 func (l *life) step(s Step) {

@@ -89,28 +89,64 @@ func (m *machine) prepareNode(image string) {
 	m.must(errors.Join(os.MkdirAll(wants, 0o755), os.Symlink("/usr/lib/systemd/system/rc-local.service", wants+"/rc-local.service")))
 }
 
-const podImage = "lab.invalid/pod:1"
+const (
+	podImage = "lab.invalid/pod:1"
+	// coreDNSImage is the name in the manifest of K3s 1.36.3.
+	coreDNSImage = "rancher/mirrored-coredns-coredns:1.14.6"
+)
 
-// makePodImage builds ./pod, and returns an image of it in the format of "docker save".
+// makePodImage returns an image of ./pod.
 func makePodImage(t *testing.T) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "pod")
+	return saveImages(t, map[string]string{podImage: buildPod(t)})
+}
+
+// makeOrdinaryImages adds the image of CoreDNS.
+func makeOrdinaryImages(t *testing.T) string {
+	t.Helper()
+	return saveImages(t, map[string]string{podImage: buildPod(t), coreDNSImage: runLabScript(t, "coredns.sh")})
+}
+
+func buildPod(t *testing.T) (path string) {
+	t.Helper()
+	path = filepath.Join(t.TempDir(), "pod")
 	build := exec.Command("go", "build", "-ldflags=-s", "-o", path, "./pod")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("go build: %v: %s", err, out)
 	}
-	program, err := os.ReadFile(path)
+	return path
+}
+
+// saveImages takes the path of one program for each image's name. It returns the images in the format of "docker save".
+func saveImages(t *testing.T, programs map[string]string) string {
+	t.Helper()
+	files := map[string]string{}
+	var manifests []string
+	for image, path := range programs {
+		program, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		layer := archive(t, map[string]string{"program": string(program)})
+		digest := fmt.Sprintf("%x", sha256.Sum256([]byte(layer)))
+		files[digest+".tar"] = layer
+		files[digest+".json"] = fmt.Sprintf(`{"os": "linux", "architecture": %q, "config": {"Entrypoint": ["/program"]},
+			"rootfs": {"type": "layers", "diff_ids": ["sha256:%s"]}}`, runtime.GOARCH, digest)
+		manifests = append(manifests, fmt.Sprintf(`{"Config": "%s.json", "RepoTags": [%q], "Layers": ["%[1]s.tar"]}`, digest, image))
+	}
+	files["manifest.json"] = "[" + strings.Join(manifests, ",") + "]"
+	return archive(t, files)
+}
+
+// readHomeLab returns the manifests of testdata/homelab.yaml, with its pods on these three servers.
+func readHomeLab(t *testing.T, first, second, third string) string {
+	t.Helper()
+	manifests, err := os.ReadFile("testdata/homelab.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	layer := archive(t, map[string]string{"pod": string(program)})
-	return archive(t, map[string]string{
-		"layer.tar": layer,
-		"config.json": fmt.Sprintf(`{"os": "linux", "architecture": %q, "config": {"Entrypoint": ["/pod"]},
-			"rootfs": {"type": "layers", "diff_ids": ["sha256:%x"]}}`, runtime.GOARCH, sha256.Sum256([]byte(layer))),
-		"manifest.json": `[{"Config": "config.json", "RepoTags": ["` + podImage + `"], "Layers": ["layer.tar"]}]`,
-	})
+	return strings.NewReplacer("SERVER1", first, "SERVER2", second, "SERVER3", third).Replace(string(manifests))
 }
 
 func archive(t *testing.T, files map[string]string) string {

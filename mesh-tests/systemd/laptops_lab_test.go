@@ -52,8 +52,8 @@ volumes:
 `
 
 const (
-	// noPackagedPods leaves out what needs images from the internet.
-	noPackagedPods = "disable: [coredns, servicelb, traefik, local-storage, metrics-server]\ndisable-network-policy: true\n"
+	// onlyCoreDNS leaves out the packaged components whose images the lab cannot build.
+	onlyCoreDNS = "disable: [servicelb, traefik, local-storage, metrics-server]\n"
 	// standInHasNoKubelet keeps Suffrage from waiting for one.
 	standInHasNoKubelet = "disable-agent: true\n"
 )
@@ -71,7 +71,7 @@ func bootLaptopFleet(t *testing.T) *laptopFleet {
 		if _, err := os.Stat(filepath.Join(lab.root, "usr/bin/containerd")); err != nil {
 			t.Skip("SKIPPED: these hosts have no containerd: run make k3s-test")
 		}
-		f.podImage = makePodImage(t)
+		f.podImage = makeOrdinaryImages(t)
 	}
 	for i, name := range []string{"l1", "l2", "l3"} {
 		f.bootLaptop(name, fmt.Sprintf("%s%d", mesh, i+21))
@@ -92,7 +92,7 @@ func (f *laptopFleet) bootLaptop(name, address string) {
 	settings := standInHasNoKubelet
 	if f.runsPods() {
 		f.importK3s(p.d)
-		settings = noPackagedPods
+		settings = onlyCoreDNS
 	}
 	p.d.put(p.dir()+"/config.yaml", settings)
 	join := "--cluster-init"
@@ -137,6 +137,7 @@ func (f *laptopFleet) bootWired(name, address, server string) *machine {
 	f.hosts[name] = m
 	if f.runsPods() {
 		m.run("install", f.programs+"/k3s", "/usr/local/bin/k3s")
+		m.run("ln", "-s", "k3s", "/usr/local/bin/kubectl")
 	} else {
 		m.put("/usr/local/bin/k3s", strings.ReplaceAll(k3sStandIn, "DIR", f.programs))
 		m.run("chmod", "0755", "/usr/local/bin/k3s")
@@ -172,7 +173,7 @@ func (m *machine) reportSmallMemory() {
 	})
 }
 
-// startPods runs the workloads on all six hosts, and the pod that is pinned to l1.
+// startPods runs the workloads on all six hosts, the pod that is pinned to l1, and those of a home lab on the laptops.
 func (f *laptopFleet) startPods() {
 	f.t.Helper()
 	workloads, err1 := os.ReadFile("testdata/workloads.yaml")
@@ -180,21 +181,27 @@ func (f *laptopFleet) startPods() {
 	if err := errors.Join(err1, err2); err != nil {
 		f.t.Fatal(err)
 	}
-	manifests := strings.ReplaceAll(string(workloads), virtualIP, `""`) + "---\n" + string(pinned)
-	f.await("the workloads are applied", func() error {
-		_, err := f.kubectlAt(f.laptops[0].address, manifests, "apply", "-f", "-")
+	f.await("all Nodes are ready", func() error { // or a pod would not get the host that it prefers
+		_, err := f.kubectl("wait", "--for=condition=Ready", "nodes", "--all", "--timeout=10s")
 		return err
 	})
+	for _, manifests := range []string{readHomeLab(f.t, "l1", "l2", "l3"), string(pinned), strings.ReplaceAll(string(workloads), virtualIP, `""`)} {
+		f.await("the workloads are applied", func() error {
+			_, err := f.kubectlAt(f.laptops[0].address, manifests, "apply", "-f", "-")
+			return err
+		})
+	}
 	f.awaitPods()
 }
 
 func (f *laptopFleet) awaitPods() {
 	f.t.Helper()
 	f.await("all pods are ready", func() error {
-		ready, err := f.kubectl("get", "deployment/web", "deployment/pinned", "daemonset/client", "-o",
-			"jsonpath={.items[0].status.readyReplicas} {.items[1].status.readyReplicas} {.items[2].status.numberReady}")
-		if err == nil && ready != fmt.Sprint(webReplicas, 1, len(f.names)+len(f.laptops)) {
-			err = fmt.Errorf("ready pods of web, pinned and client: %q", ready)
+		ready, err := f.kubectl("get", "pods", "--all-namespaces", "-o", `jsonpath={.items[*].status.conditions[?(@.type=="Ready")].status}`)
+		const single, daemonSets = 6, 2 // CoreDNS, the pinned pod and four of the home lab
+		if want := webReplicas + single + daemonSets*len(f.addresses()); err == nil && strings.Count(ready, "True") != want {
+			all, _ := f.kubectl("get", "pods", "--all-namespaces", "-o", "wide")
+			err = fmt.Errorf("want %d ready pods:\n%s", want, all)
 		}
 		return err
 	})
@@ -256,7 +263,7 @@ func (f *laptopFleet) pods() map[string]podState {
 		}
 	}
 	f.await("the pods are listed", func() error {
-		out, err := f.kubectl("get", "pods", "-o", "json")
+		out, err := f.kubectl("get", "pods", "--all-namespaces", "-o", "json")
 		return errors.Join(err, json.Unmarshal([]byte(out), &list))
 	})
 	pods := map[string]podState{}

@@ -25,8 +25,8 @@ import (
 )
 
 // TestPodsLaptops has three slow laptops give their votes to three wired hosts, with the documented commands.
-// Only the sample period and the cooldown differ from the defaults, and with SUFFRAGE_DEFAULT_TIMES=1 nothing does.
-// Then the laptops are switched off for good. The stand-in for K3s shows all of this but the pods.
+// Only three times differ from the defaults, and with SUFFRAGE_DEFAULT_TIMES=1 nothing does. Then the owner types
+// what status advises, and switches the laptops off for good. The stand-in for K3s shows all of this but the pods.
 func TestPodsLaptops(t *testing.T) {
 	if ranAlone(t) {
 		return
@@ -58,8 +58,12 @@ func TestPodsLaptops(t *testing.T) {
 		podsBefore = f.pods()
 	}
 	term := f.raftTerm(client)
+	planned := f.awaitDryRunPlan()
 	began := f.allowMoves()
 	swaps := f.awaitThreeSwaps()
+	if first := swaps[0]; first.Out != planned.Out || first.In != planned.In {
+		t.Errorf("dry-run planned to give the vote of %s to %s, and the first operation was: %s", planned.Out, planned.In, first.Title())
+	}
 	moved := time.Now()
 	t.Logf("all votes had moved %s after mode active", moved.Sub(began).Round(time.Second))
 	if moves := f.raftTerm(client) - term; moves != 1 {
@@ -68,8 +72,10 @@ func TestPodsLaptops(t *testing.T) {
 	f.awaitWiredCA()
 	t.Log(h1.run("suffrage", "status"))
 	if f.runsPods() {
-		f.checkPodsStayed(podsBefore)
+		f.checkPods(podsBefore, planned, swaps)
+		f.checkNetworkPolicies()
 		f.logWrites(began, swaps[0].Begun, moved)
+		f.freeLaptops()
 	}
 
 	stopWrites()
@@ -87,6 +93,10 @@ func TestPodsLaptops(t *testing.T) {
 	before := messages.Load()
 	if h1.enter("sudo suffrage notify test"); messages.Load() == before {
 		t.Error("the test message of h1 did not arrive")
+	}
+	if f.runsPods() {
+		delete(f.hosts, h4.name) // its pods have only just started
+		f.checkDNS(began)
 	}
 }
 
@@ -138,6 +148,26 @@ func (f *laptopFleet) formFleet() {
 	}
 }
 
+// awaitDryRunPlan chooses the placement best, and returns what dry-run then plans.
+func (f *laptopFleet) awaitDryRunPlan() membership.Plan {
+	l1 := f.laptops[0]
+	l1.sh(inSuffrage + "suffrage mode dry-run --placement best")
+	var decision membership.Decision
+	polltest.Every(f.t, 10*time.Second, 30*time.Minute, "dry-run has a plan", func() error {
+		out, err := l1.try(inSuffrage + "suffrage plan -o json")
+		decision = membership.Decision{}
+		if json.Unmarshal([]byte(out), &decision) != nil || decision.Plan == nil || len(decision.Refusals) > 0 {
+			return errors.Join(errors.New(out), err)
+		}
+		return nil
+	})
+	f.t.Log(l1.sh(inSuffrage + "suffrage plan"))
+	if goal := decision.Plan.Goal; goal == nil || !slices.Equal(slices.Sorted(slices.Values(goal.Voters)), f.names) {
+		f.t.Errorf("dry-run plans for %+v, want the voters %v", goal, f.names)
+	}
+	return *decision.Plan
+}
+
 // allowMoves types the last two commands of docs/2-install/docker.md, and returns when the mode became active.
 func (f *laptopFleet) allowMoves() (began time.Time) {
 	for _, c := range pages.Of(f.t, "TestPodsLaptops", dockerPage) {
@@ -147,14 +177,14 @@ func (f *laptopFleet) allowMoves() (began time.Time) {
 	return began
 }
 
-// shortenTimes shortens the window, and the cooldown, which is the stall time and one window.
+// shortenTimes shortens the window, the cooldown, and the wait for a disruption budget.
 func (f *laptopFleet) shortenTimes() {
 	if os.Getenv("SUFFRAGE_DEFAULT_TIMES") != "" {
 		return
 	}
 	command := "suffrage config set --local agent.period 200ms controller.stall_time 1m"
 	if f.runsPods() { // six K3s leave little processor time, and a server needs minutes to start
-		command = "suffrage config set --local agent.period 600ms controller.stall_time 3m"
+		command = "suffrage config set --local agent.period 600ms controller.stall_time 3m kubernetes.drain_timeout 45s"
 	}
 	for _, p := range f.laptops {
 		p.sh(inSuffrage + command)
@@ -247,32 +277,4 @@ func (f *laptopFleet) awaitWiredCA() {
 		}
 		return nil
 	})
-}
-
-// checkPodsStayed checks that the pinned pod and all pods of wired hosts still have their first container.
-func (f *laptopFleet) checkPodsStayed(before map[string]podState) {
-	now := f.pods()
-	for name, was := range before {
-		if (strings.HasPrefix(name, "pinned-") || slices.Contains(f.names, was.Node)) && now[name] != was {
-			f.t.Errorf("the pod %s was %+v, and is %+v", name, was, now[name])
-		}
-	}
-}
-
-// logWrites gives the figures of docs/7-background/k3s.md: what the pods on wired hosts saw before, during and after the swaps.
-func (f *laptopFleet) logWrites(began, firstSwap, moved time.Time) {
-	var seen traffic
-	between := func(from, to time.Time) traffic {
-		return seen.where(func(r request) bool { return r.began.After(from) && r.began.Before(to) })
-	}
-	f.await("the pods write after the last swap", func() error {
-		seen = f.trafficSince(began.Add(-time.Minute))
-		if n := len(between(moved, time.Now()).ofKind("write")); n < 200 {
-			return fmt.Errorf("%d writes", n)
-		}
-		return nil
-	})
-	f.t.Logf("the median write of a pod took %s before the swaps, and %s after them",
-		between(time.Time{}, firstSwap).ofKind("write").median(), between(moved, time.Now()).ofKind("write").median())
-	f.t.Logf("during the swaps:%s", between(firstSwap, moved))
 }

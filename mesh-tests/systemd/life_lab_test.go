@@ -44,13 +44,14 @@ func newLifeLab(t *testing.T, f life.Fleet) life.Lab {
 		l.programs = copyK3s(t)
 	}
 	if os.Getenv(k3s.Variable) != "" {
-		l.podImage = makePodImage(t)
+		l.podImage = makeOrdinaryImages(t)
 	}
 	program := os.Getenv("SUFFRAGE_LIFE_PROGRAM")
 	return life.Lab{
 		Dir: dir, Address: mesh + "1", Boot: l.boot,
 		APIServer:   filepath.Join(l.programs, "kube-apiserver"),
 		RealK3s:     l.podImage != "",
+		Workloads:   readHomeLab(t, "h1", "h1", "h1"), // these pods refuse maintenance, so the other hosts get none
 		Scripted:    program == lab.program,
 		MovesClocks: program == os.Getenv("SUFFRAGE_CLOCK_BIN"),
 	}

@@ -67,26 +67,29 @@ func prepareSetups(t *testing.T, plans []life.Plan, packages string) (settings [
 	anyFleet := func(needs func(life.Fleet) bool) bool {
 		return slices.ContainsFunc(plans, func(p life.Plan) bool { return needs(p.Fleet) })
 	}
-	folderOf := func(script string, args ...string) string {
-		cmd := exec.Command(filepath.Join("..", script), args...)
-		cmd.Stderr = t.Output()
-		out, err := cmd.Output()
-		if err != nil {
-			t.Fatalf("%s: %v", script, err)
-		}
-		return strings.TrimSpace(string(out))
-	}
 	if anyFleet(life.Fleet.NeedsKubernetes) {
-		settings = append(settings, kubetest.Variable+"="+filepath.Join(folderOf("kube.sh"), "kube-apiserver"))
+		settings = append(settings, kubetest.Variable+"="+filepath.Join(runLabScript(t, "kube.sh"), "kube-apiserver"))
 	}
 	if anyFleet(life.Fleet.NeedsDocker) {
-		settings = append(settings, "SUFFRAGE_DOCKER_ROOT="+folderOf("docker.sh"))
+		settings = append(settings, "SUFFRAGE_DOCKER_ROOT="+runLabScript(t, "docker.sh"))
 	}
 	if anyFleet(life.Fleet.NeedsRelease) {
-		released := folderOf("released.sh", cmp.Or(os.Getenv("SUFFRAGE_LIFE_RELEASE"), os.Getenv("SUFFRAGE_LIFE_LAST_RELEASE")))
+		released := runLabScript(t, "released.sh", cmp.Or(os.Getenv("SUFFRAGE_LIFE_RELEASE"), os.Getenv("SUFFRAGE_LIFE_LAST_RELEASE")))
 		buildDeb(t, filepath.Join(released, "tree"), filepath.Join(released, "suffrage"), packages, releasedVersion)
 	}
 	return settings
+}
+
+// runLabScript runs a script of mesh-tests that builds or fetches something. It returns the path that the script prints.
+func runLabScript(t *testing.T, script string, args ...string) string {
+	t.Helper()
+	cmd := exec.Command(filepath.Join("..", script), args...)
+	cmd.Stderr = t.Output()
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v", script, err)
+	}
+	return strings.TrimSpace(string(out))
 }
 
 // passedSuffix names the file beside a plan in which its process leaves the steps that have passed.
