@@ -176,12 +176,12 @@ var byCommand = map[string]string{
 	"docker compose exec suffrage suffrage config set --local notify -": "listenForMessages",
 
 	// Former servers give their pods away.
-	"kubectl cordon h1 h2 h3":                                  noCoreDNS,
-	"kubectl -n kube-system scale deploy coredns --replicas=2": noCoreDNS,
-	"kubectl -n kube-system rollout status deploy coredns":     noCoreDNS,
-	"kubectl -n kube-system label pod coredns-7c9 k8s-app-":    noCoreDNS,
-	"sleep 10": noCoreDNS,
-	"kubectl drain h1 h2 h3 --ignore-daemonsets --delete-emptydir-data --force --timeout=2m": noCoreDNS,
+	"kubectl cordon h1 h2 h3":                                  "freeLaptops",
+	"kubectl -n kube-system scale deploy coredns --replicas=2": "freeLaptops",
+	"kubectl -n kube-system rollout status deploy coredns":     "freeLaptops",
+	"kubectl -n kube-system label pod coredns-7c9 k8s-app-":    "freeLaptops",
+	"sleep 10": "freeLaptops",
+	"kubectl drain h1 h2 h3 --ignore-daemonsets --delete-emptydir-data --force --timeout=2m": "freeLaptops",
 
 	// A lost quorum in Docker.
 	"docker compose exec suffrage suffrage snapshot key --new > backup.key":  "TestContainerRestore",
@@ -225,7 +225,6 @@ var byCommand = map[string]string{
 
 const (
 	noK3s        = no + "there is no K3s here; tests read its files, and have the flags that suffrage prints"
-	noCoreDNS    = no + "no lab runs CoreDNS"
 	noEtcdctl    = no + "etcdctl is no part of this"
 	otherRelease = no + "the same is done for the releases of etcd that are tested: mesh-tests/etcd.sh"
 )

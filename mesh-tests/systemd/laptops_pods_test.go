@@ -51,19 +51,26 @@ func (f *laptopFleet) checkNetworkPolicies() {
 	}
 }
 
-// freeLaptops types the kubectl commands that status prints after the last swap.
+// freeLaptops types the commands that status prints after the last swap. The first drain has to time out at the
+// database's budget, and the last command overrides that. No pod may be left on a laptop, except those of DaemonSets.
 func (f *laptopFleet) freeLaptops() {
-	h1 := f.hosts["h1"]
-	var commands string
-	f.await("status says how to free the laptops", func() error {
-		status, err := h1.try("suffrage", "status")
-		commands = strings.Join(regexp.MustCompile(`(?m)^ +kubectl (.*\\\n)*.*$`).FindAllString(status, -1), "\n")
-		if !strings.Contains(commands, "l1 l2 l3") {
-			return fmt.Errorf("%s%v", status, err)
+	t, h1 := f.t, f.hosts["h1"]
+	status := h1.enter("sudo suffrage status")
+	commands := regexp.MustCompile(`(?m)^  (kubectl|sleep) .*$`).FindAllString(status, -1)
+	if len(commands) == 0 {
+		t.Error("status does not say how to free the laptops")
+	}
+	for i, command := range commands {
+		out, err := h1.typing("/", "exec 2>&1; "+command)
+		if meetsBudget := i == len(commands)-2; (err != nil) != meetsBudget {
+			t.Errorf("%s: %v\n%s", command, err, out)
 		}
-		return nil
-	})
-	h1.enter("set -ex\n" + commands)
+	}
+	for name, pod := range f.pods() {
+		if pod.Node != "" && !slices.Contains(f.names, pod.Node) && !strings.HasPrefix(name, "client-") {
+			t.Errorf("the pod %s is still on %s", name, pod.Node)
+		}
+	}
 }
 
 // checkDNS waits until Kubernetes has noticed that the laptops are off. No lookup of a wired host may have failed by then.

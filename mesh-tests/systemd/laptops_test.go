@@ -5,13 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"testing"
 	"time"
 
@@ -44,7 +45,7 @@ func TestPodsLaptops(t *testing.T) {
 		p.d.delay(time.Duration(75+5*i) * time.Millisecond)
 	}
 	f.formFleet()
-	messages := f.listenForMessages()
+	countMessages := f.listenForMessages()
 	l1.sh(inSuffrage + "suffrage snapshot key --new >backup.key")
 	h1 := f.hosts["h1"]
 	h1.receive(l1.d.inside(l1.dir()+"/backup.key"), "backup.key")
@@ -76,6 +77,9 @@ func TestPodsLaptops(t *testing.T) {
 		f.checkNetworkPolicies()
 		f.logWrites(began, swaps[0].Begun, moved)
 		f.freeLaptops()
+		if countMessages("kubectl drain l1 l2 l3") == 0 {
+			t.Error("no message has said how to free the laptops")
+		}
 	}
 
 	stopWrites()
@@ -90,8 +94,8 @@ func TestPodsLaptops(t *testing.T) {
 	holder := strings.TrimPrefix(hint(t, h1.enter("sudo suffrage snapshot backup"), `sent it to h\d`), "sent it to ")
 	bundle := hint(t, h1.enter("sudo suffrage snapshot list"), `\S+_h1_\d+\.age`)
 	h1.enter("sudo suffrage snapshot verify --key /root/backup.key " + holder + ":" + bundle)
-	before := messages.Load()
-	if h1.enter("sudo suffrage notify test"); messages.Load() == before {
+	before := countMessages(messageStart)
+	if h1.enter("sudo suffrage notify test"); countMessages(messageStart) == before {
 		t.Error("the test message of h1 did not arrive")
 	}
 	if f.runsPods() {
@@ -194,17 +198,32 @@ func (f *laptopFleet) shortenTimes() {
 	}
 }
 
-// listenForMessages sets a webhook on l1 alone, and counts what arrives. It listens on the lab's own bridge.
-func (f *laptopFleet) listenForMessages() *atomic.Int64 {
-	l1, count := f.laptops[0], new(atomic.Int64)
+// listenForMessages sets a webhook on l1 alone. It listens on the lab's own bridge, and returns a function that counts
+// the messages with some words.
+func (f *laptopFleet) listenForMessages() (count func(words string) int) {
+	l1 := f.laptops[0]
+	var mu sync.Mutex
+	var received strings.Builder
 	listener, err := net.Listen("tcp", mesh+"1:0")
 	l1.d.must(err)
-	server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { count.Add(1) }), ReadHeaderTimeout: lasting}
+	server := &http.Server{ReadHeaderTimeout: lasting, Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		mu.Lock()
+		defer mu.Unlock()
+		fmt.Fprintf(&received, "%s%s\n", messageStart, body)
+	})}
 	go server.Serve(listener)
 	f.t.Cleanup(func() { server.Close() })
 	l1.sh("echo generic+http://" + listener.Addr().String() + "/hook | docker compose exec -T suffrage suffrage config set --local notify -")
-	return count
+	return func(words string) int {
+		mu.Lock()
+		defer mu.Unlock()
+		return strings.Count(received.String(), words)
+	}
 }
+
+// messageStart stands before each message, so counting it counts them all.
+const messageStart = "MESSAGE: "
 
 // awaitThreeSwaps waits until the controller has moved each laptop's vote, and returns the swaps, oldest first.
 // Any other operation, or one that is undone, fails the test.
