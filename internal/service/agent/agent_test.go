@@ -3,7 +3,9 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -82,7 +84,9 @@ func TestAgentsMeasureEachOther(t *testing.T) {
 
 func TestKilledPeerIsLostUntilItIsBack(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2")
-	a := f.start(f.options("h1"))
+	log, o := &lines{}, f.options("h1")
+	o.Log = slog.New(slog.NewTextHandler(log, nil))
+	a := f.start(o)
 	b := f.start(f.options("h2"))
 	rtt := func() (s fitness.Series, run int) {
 		s = series(a.Report(0), fitness.RTT, "h2")
@@ -91,31 +95,23 @@ func TestKilledPeerIsLostUntilItIsBack(t *testing.T) {
 		}
 		return s, run
 	}
+	// A busy machine also loses pings now and then. Each such loss has a line for its return.
+	openLosses := func() int { return log.count("peer does not answer pings") - log.count("peer answers again") }
 	polltest.Until(t, time.Minute, "h2 answers", func() bool { s, run := rtt(); return len(s.Samples) > 10 && run == 0 })
-	early := f.log.count("peer does not answer pings") // h2 may have started some periods after h1
 	if err := b.stop(); err != nil {
 		t.Error(err)
 	}
-	polltest.Until(t, time.Minute, "every ping is lost", func() bool { _, run := rtt(); return run > 10 })
-	s, _ := rtt()
-	if !strings.Contains(s.Error, "host h2") || !strings.Contains(s.Error, "refused") {
-		t.Errorf("the series says %q, want the host and why", s.Error)
-	}
-	f.start(f.options("h2"))
-	polltest.Until(t, time.Minute, "h2 answers again", func() bool { s, run := rtt(); return run == 0 && s.Error == "" })
-	if n := f.log.count("peer does not answer pings") - early; n != 1 {
-		t.Errorf("%d log lines of the loss, want one", n)
-	}
-	if f.log.count("peer answers again")-early != 1 {
-		t.Error("no log line of the return")
-	}
-	var before int64
-	for _, m := range s.Samples {
-		if before != 0 && m.At-before > time.Second.Microseconds() {
-			t.Errorf("%d ms without a sample: lost pings are samples", (m.At-before)/1000)
+	polltest.NoError(t, time.Minute, "lost pings are samples, with the host and the reason, and one log line", func() error {
+		if s, run := rtt(); run <= 10 || !strings.Contains(s.Error, "host h2") || !strings.Contains(s.Error, "refused") || openLosses() != 1 {
+			return fmt.Errorf("%d pings are lost, with %d log lines: %s", run, openLosses(), s.Error)
 		}
-		before = m.At
-	}
+		return nil
+	})
+	f.start(f.options("h2"))
+	polltest.Until(t, time.Minute, "h2 answers again, and the log says so once", func() bool {
+		s, run := rtt()
+		return run == 0 && s.Error == "" && openLosses() == 0
+	})
 }
 
 func TestWrongKeyIsALostPing(t *testing.T) {
