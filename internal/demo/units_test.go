@@ -91,6 +91,7 @@ func TestUnitRestartsUntilTheFence(t *testing.T) {
 		t.Errorf("%+v: what runs goes on behind the fence", s)
 	}
 	kill()
+	polltest.Until(t, time.Minute, "the unit sees that it has ended", func() bool { s, err := client.State(ctx); return err == nil && !s.Running })
 	time.Sleep(10 * u.Restart)
 	if s, _ := client.State(ctx); s.Running || s.Starts != 3 || !errors.Is(client.Start(ctx), host.ErrFenced) {
 		t.Errorf("%+v: it came back behind the fence", s)
