@@ -186,8 +186,8 @@ func TestKilledHolder(t *testing.T) {
 	a.say("step 3")
 	a.expect("act")
 	a.signal(syscall.SIGKILL)
-	again := contender(t, c, "h1") // the same host: it does not inherit, it waits
 	began := time.Now()
+	again := contender(t, c, "h1") // the same host: it does not inherit, it waits
 	if held := again.expect("held"); !strings.HasSuffix(held, "step 3") {
 		t.Errorf("got %q, want the journal", held)
 	}
