@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -314,9 +315,13 @@ func TestDamaged(t *testing.T) {
 	if _, err := Drill(t.Context(), s.Path, failing); !errors.Is(err, ErrDrill) {
 		t.Errorf("drill with a failing process: %v", err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	if _, err := Drill(ctx, s.Path, hanging); !errors.Is(err, ErrDrill) || !errors.Is(err, context.DeadlineExceeded) {
+	ctx, cancel := context.WithCancelCause(t.Context())
+	defer cancel(nil)
+	timedOut := func() *exec.Cmd { // the timeout begins here, because reading the file may take longer
+		time.AfterFunc(300*time.Millisecond, func() { cancel(context.DeadlineExceeded) })
+		return hanging()
+	}
+	if _, err := Drill(ctx, s.Path, timedOut); !errors.Is(err, ErrDrill) || !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("drill with a process that hangs: %v", err)
 	}
 	nothing(t, tmp)
