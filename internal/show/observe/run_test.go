@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/show/observe"
 	"suffrage/membership"
@@ -263,14 +264,21 @@ func TestRunWithoutMetrics(t *testing.T) {
 	o.For = time.Second
 	o.Metrics = []string{"http://127.0.0.1:1/metrics"}
 	o.ElectionTimeout = 3 * time.Second
-	r, err := observe.Run(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
+	var r observe.Report
+	polltest.NoError(t, membertest.Patience, "a run measures a round trip", func() (err error) {
+		if r, err = observe.Run(t.Context(), o); err != nil {
+			t.Fatal(err)
+		}
+		if r.Members[0].RoundTrip.Count == 0 { // on a busy machine a second may pass without one
+			t.Log("DISTURBED: the member has no samples")
+			return fmt.Errorf("%+v", r.Members[0])
+		}
+		return nil
+	})
 	if r.ElectionTimeoutFrom != "given" || r.ElectionTimeout != fitness.Duration(3*time.Second) {
 		t.Errorf("election timeout %v, %s", r.ElectionTimeout, r.ElectionTimeoutFrom)
 	}
-	if r.Members[0].WALFsync.Says != observe.NoMetrics || r.Members[0].RoundTrip.Count == 0 {
+	if r.Members[0].WALFsync.Says != observe.NoMetrics {
 		t.Errorf("%+v", r.Members[0])
 	}
 	if len(r.Troubles) != 1 || !strings.Contains(r.Troubles[0].What, "127.0.0.1:1") || !strings.Contains(r.Troubles[0].Next, "--etcd-expose-metrics") {
