@@ -7,39 +7,39 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestUnite: of several clusters that answer, the voters of one are led to.
-func TestUnite(t *testing.T) {
-	of := func(cluster, id, leader uint64, members ...uint64) sight {
-		s := sight{voter: &voter{id: id}, cluster: cluster, leader: leader}
+// TestRejectOtherClusters: of several clusters that answer, the voters of one are led to.
+func TestRejectOtherClusters(t *testing.T) {
+	of := func(cluster, id, leader uint64, members ...uint64) voterCheck {
+		s := voterCheck{voter: &voterConn{id: id}, clusterID: cluster, leader: leader}
 		for _, m := range members {
 			s.members = append(s.members, &pb.Member{ID: m})
 		}
 		return s
 	}
-	three := []sight{of(7, 1, 2, 1, 2, 3), of(7, 2, 2, 1, 2, 3), of(7, 3, 2, 1, 2, 3)}
+	three := []voterCheck{of(7, 1, 2, 1, 2, 3), of(7, 2, 2, 1, 2, 3), of(7, 3, 2, 1, 2, 3)}
 	alone := of(7, 9, 9, 9) // removed, and forced to begin alone
 	for _, c := range []struct {
 		why    string
-		last   cluster
-		sights []sight
+		last   clusterIdentity
+		sights []voterCheck
 		want   []uint64
 	}{
-		{"one cluster", cluster{}, three, []uint64{1, 2, 3}},
-		{"the bigger one, at first", cluster{}, append([]sight{alone}, three...), []uint64{1, 2, 3}},
-		{"the others are away, and it was never led to", cluster{7, []uint64{1, 2, 3}}, []sight{alone}, nil},
-		{"the only one there is, at first", cluster{}, []sight{alone}, []uint64{9}},
-		{"a reset on a voter that is known", cluster{7, []uint64{1, 2, 9}}, []sight{alone}, []uint64{9}},
-		{"a restored datastore", cluster{6, []uint64{1, 2, 3}}, []sight{alone}, []uint64{9}},
-		{"all votes moved on while this host was asleep", cluster{7, []uint64{11, 12, 13}}, three, []uint64{1, 2, 3}},
-		{"two that are equally big", cluster{}, []sight{alone, of(7, 8, 8, 8)}, nil},
-		{"a leader that two of them see and one does not yet", cluster{}, []sight{of(7, 1, 3, 1, 2, 3), of(7, 2, 2, 1, 2, 3)}, []uint64{1, 2}},
+		{"one cluster", clusterIdentity{}, three, []uint64{1, 2, 3}},
+		{"the bigger one, at first", clusterIdentity{}, append([]voterCheck{alone}, three...), []uint64{1, 2, 3}},
+		{"the others are away, and it was never led to", clusterIdentity{7, []uint64{1, 2, 3}}, []voterCheck{alone}, nil},
+		{"the only one there is, at first", clusterIdentity{}, []voterCheck{alone}, []uint64{9}},
+		{"a reset on a voter that is known", clusterIdentity{7, []uint64{1, 2, 9}}, []voterCheck{alone}, []uint64{9}},
+		{"a restored datastore", clusterIdentity{6, []uint64{1, 2, 3}}, []voterCheck{alone}, []uint64{9}},
+		{"all votes moved on while this host was asleep", clusterIdentity{7, []uint64{11, 12, 13}}, three, []uint64{1, 2, 3}},
+		{"two that are equally big", clusterIdentity{}, []voterCheck{alone, of(7, 8, 8, 8)}, nil},
+		{"a leader that two of them see and one does not yet", clusterIdentity{}, []voterCheck{of(7, 1, 3, 1, 2, 3), of(7, 2, 2, 1, 2, 3)}, []uint64{1, 2}},
 	} {
-		g := &router{last: c.last}
+		g := &router{lastCluster: c.last}
 		sights := slices.Clone(c.sights)
-		g.unite(sights)
+		g.rejectOtherClusters(sights)
 		var left []uint64
 		for _, s := range sights {
-			if s.healthy() {
+			if s.isHealthy() {
 				left = append(left, s.voter.id)
 			}
 		}

@@ -18,11 +18,11 @@ import (
 // through the endpoint, in turn, so that whatever else the machine does befalls both.
 func BenchmarkLead(b *testing.B) {
 	c := membertest.New(b, membertest.Options{Size: 1, TLS: true})
-	o, _ := options(b, c)
+	o, _ := testOptions(b, c)
 	o.TLS = TLS{CA: c.CA, Cert: c.Cert, Key: c.Key}
 	f := &fleet{Cluster: c, t: b, o: o}
 	f.start()
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 	bare, through := f.kv(c.Members[0].Address.String()+":2379"), f.kv(o.Config.Listen)
 	for name, call := range map[string]func(pb.KVClient) error{
 		"read": func(k pb.KVClient) error {
@@ -61,7 +61,7 @@ func BenchmarkLead(b *testing.B) {
 // kv is a client at an address.
 func (f *fleet) kv(at string) pb.KVClient {
 	f.t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+at, grpc.WithTransportCredentials(credentials.NewTLS(f.shows(pair(f.t, f.Cert, f.Key)))))
+	conn, err := grpc.NewClient("passthrough:///"+at, grpc.WithTransportCredentials(credentials.NewTLS(f.clientTLSConfig(loadKeyPair(f.t, f.Cert, f.Key)))))
 	if err != nil {
 		f.t.Fatal(err)
 	}

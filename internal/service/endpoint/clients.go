@@ -27,39 +27,39 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// clientHandshake is longer than handshake, because these clients come over a network.
-const clientHandshake = 5 * time.Second
+// clientHandshakeTimeout is longer than handshake, because these clients come over a network.
+const clientHandshakeTimeout = 5 * time.Second
 
 // clientAddress is where clients with a prefix connect. The host's certificate names this address.
 func (e *Endpoint) clientAddress() string {
 	return netip.AddrPortFrom(e.o.Address, uint16(e.o.Config.ClientPort)).String()
 }
 
-func (e *Endpoint) self() etcd.ClientEndpoint {
+func (e *Endpoint) ownClientEndpoint() etcd.ClientEndpoint {
 	return etcd.ClientEndpoint{Host: e.o.Host, URL: "https://" + e.clientAddress(), Certificate: string(identity.EncodeCertificates(e.o.TLS.ECDSA.Leaf))}
 }
 
 // serveClients serves gRPC and JSON on one port until the context ends. As in etcd, an HTTP server has the connections,
 // because only a request shows which of the two its client speaks.
 func (e *Endpoint) serveClients(ctx context.Context, l net.Listener) error {
-	rpc := newServer(func(_ any, s grpc.ServerStream) error {
+	rpc := newPassthroughServer(func(_ any, s grpc.ServerStream) error {
 		method, _ := grpc.MethodFromServerStream(s)
 		p, _ := peer.FromContext(s.Context())
-		return e.confine(p.AuthInfo.(credentials.TLSInfo).State, method, s)
+		return e.forwardScoped(p.AuthInfo.(credentials.TLSInfo).State, method, s)
 	}, grpc.StatsHandler(pacer{}))
 	defer rpc.Stop()
 	requests, cut := context.WithCancel(context.WithoutCancel(ctx)) // the server does not end WebSockets
 	defer cut()
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
-			rpc.ServeHTTP(w, paced(r))
+			rpc.ServeHTTP(w, withPacedBody(r))
 		} else {
 			e.serveHTTP(w, r)
 		}
 	})
 	web := serve.NewServer(handler, serve.Options{
 		Context:       requests,
-		HeaderTimeout: Patience,
+		HeaderTimeout: retryTimeout,
 		ReadTimeout:   serve.NoTimeout, // a watch has no end
 		WriteTimeout:  serve.NoTimeout,
 		IdleTimeout:   5 * time.Minute,
@@ -72,10 +72,10 @@ func (e *Endpoint) serveClients(ctx context.Context, l net.Listener) error {
 	defer all.Wait()
 	defer stop()
 	all.Go(func() { e.followGrants(ctx) })
-	all.Go(func() { e.announce(ctx) })
-	secure := newTLSListener(visitors{l}, &connLimiter{TransportCredentials: clientTLS{credentials.NewTLS(nil), e}, e: e})
+	all.Go(func() { e.keepAnnounced(ctx) })
+	secure := newTLSListener(countedListener{l}, &connLimiter{TransportCredentials: clientTLS{credentials.NewTLS(nil), e}, e: e})
 	// The errors of Shutdown and Close are those of closing the listener.
-	return e.serve(ctx, func() error { return web.Serve(secure) }, func() { _ = web.Shutdown(requests) }, func() { _ = web.Close() })
+	return e.runServer(ctx, func() error { return web.Serve(secure) }, func() { _ = web.Shutdown(requests) }, func() { _ = web.Close() })
 }
 
 // grantOf returns the access of the key that a client has proven. The rest of its certificate does not
@@ -109,7 +109,7 @@ func (c clientTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 	if err := conn.Handshake(); err != nil {
 		if !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) { // the client just went away
 			from, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
-			c.e.refused(fmt.Errorf("from %s: %w", from, err))
+			c.e.logRefusal(fmt.Errorf("from %s: %w", from, err))
 		}
 		return nil, nil, err
 	}
@@ -118,7 +118,7 @@ func (c clientTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 
 // certificateFor gives every client that offers Ed25519 the host's certificate, because it may trust only the CA.
 func (f TLS) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-	pair, _, err := f.files()
+	pair, _, err := f.loadFiles()
 	if err == nil && pair.Leaf.PublicKeyAlgorithm == x509.Ed25519 && !slices.Contains(hello.SignatureSchemes, tls.Ed25519) {
 		return &f.ECDSA, nil
 	}
@@ -128,22 +128,22 @@ func (f TLS) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, error
 // tlsListener returns connections after their handshake, so the HTTP server sees only known clients.
 type tlsListener struct {
 	net.Listener
-	accepted chan accepted
+	accepted chan acceptResult
 	closed   chan struct{}
 }
 
-type accepted struct {
+type acceptResult struct {
 	conn net.Conn
 	err  error
 }
 
 func newTLSListener(l net.Listener, handshaker credentials.TransportCredentials) *tlsListener {
-	t := &tlsListener{Listener: l, accepted: make(chan accepted), closed: make(chan struct{})}
+	t := &tlsListener{Listener: l, accepted: make(chan acceptResult), closed: make(chan struct{})}
 	go func() {
 		for {
 			if raw, err := l.Accept(); err == nil {
-				go t.admit(raw, handshaker)
-			} else if !t.pass(accepted{err: err}) { // the server pauses, or closes the listener
+				go t.completeHandshake(raw, handshaker)
+			} else if !t.deliver(acceptResult{err: err}) { // the server pauses, or closes the listener
 				return
 			}
 		}
@@ -151,16 +151,16 @@ func newTLSListener(l net.Listener, handshaker credentials.TransportCredentials)
 	return t
 }
 
-func (t *tlsListener) admit(raw net.Conn, handshaker credentials.TransportCredentials) {
-	_ = raw.SetDeadline(time.Now().Add(clientHandshake)) // on a closed connection the handshake fails too
+func (t *tlsListener) completeHandshake(raw net.Conn, handshaker credentials.TransportCredentials) {
+	_ = raw.SetDeadline(time.Now().Add(clientHandshakeTimeout)) // on a closed connection the handshake fails too
 	conn, _, err := handshaker.ServerHandshake(raw)
-	if err != nil || raw.SetDeadline(time.Time{}) != nil || !t.pass(accepted{conn: conn}) {
+	if err != nil || raw.SetDeadline(time.Time{}) != nil || !t.deliver(acceptResult{conn: conn}) {
 		raw.Close()
 	}
 }
 
-// pass returns false if the listener is closed.
-func (t *tlsListener) pass(a accepted) bool {
+// deliver returns false if the listener is closed.
+func (t *tlsListener) deliver(a acceptResult) bool {
 	select {
 	case t.accepted <- a:
 		return true

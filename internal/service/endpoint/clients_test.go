@@ -28,17 +28,17 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// served is one member, an endpoint for clients, and a client "app" with the prefix /app/.
-type served struct {
+// clientPortFixture is one member, an endpoint for clients, and a client "app" with the prefix /app/.
+type clientPortFixture struct {
 	*fleet
 	ctx   context.Context
 	admin *clientv3.Client
 	cert  tls.Certificate
 }
 
-func serveApp(t *testing.T) served {
+func serveApp(t *testing.T) clientPortFixture {
 	f := &fleet{Cluster: membertest.New(t, membertest.Options{Size: 1, TLS: true}), t: t}
-	f.o, f.log = options(t, f.Cluster)
+	f.o, f.log = testOptions(t, f.Cluster)
 	f.o.Host, f.o.Config.ClientPort, f.o.TLS = "h9", 2479, TLS{CA: f.CA, Cert: f.Cert, Key: f.Key}
 	f.o.Address = f.Members[0].Address // which the certificate names
 	var err error
@@ -46,7 +46,7 @@ func serveApp(t *testing.T) served {
 		t.Fatal(err)
 	}
 	f.start()
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 	ctx, cancel := context.WithTimeout(t.Context(), membertest.Patience)
 	t.Cleanup(cancel)
 	admin, err := f.o.Etcd.Client()
@@ -59,10 +59,10 @@ func serveApp(t *testing.T) served {
 	if err := etcd.SaveClient(ctx, admin, app, etcd.Word{At: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
-	return served{f, ctx, admin, issued(t, t.TempDir(), "app", key, 0)}
+	return clientPortFixture{f, ctx, admin, issueDatastoreCertificate(t, t.TempDir(), "app", key, 0)}
 }
 
-func (s served) must(_ any, err error) {
+func (s clientPortFixture) must(_ any, err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Fatal(err)
@@ -71,8 +71,8 @@ func (s served) must(_ any, err error) {
 
 func TestClientOverGRPC(t *testing.T) {
 	s := serveApp(t)
-	ctx, url := s.ctx, s.e.self().URL
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{url}, TLS: s.shows(s.cert), Logger: zap.NewNop()})
+	ctx, url := s.ctx, s.e.ownClientEndpoint().URL
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{url}, TLS: s.clientTLSConfig(s.cert), Logger: zap.NewNop()})
 	s.must(nil, err)
 	defer c.Close()
 	foreign, err := s.admin.Grant(ctx, 600)
@@ -105,13 +105,13 @@ func TestClientOverGRPC(t *testing.T) {
 		"add a user":      second(c.UserAdd(ctx, "u", "p")),
 		"a snapshot":      err,
 	} {
-		if !contains(err, "PermissionDenied desc = suffrage endpoint: client app") {
+		if !errorContains(err, "PermissionDenied desc = suffrage endpoint: client app") {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
 
 	s.must(nil, etcd.AnnounceEndpoint(ctx, clientv3.RetryKVClient(s.admin), etcd.ClientEndpoint{Host: "h8", URL: "https://127.0.0.8:2479"}, 0))
-	s.until("etcd lists both endpoints", func() bool { return len(s.e.grants.listed()) == 2 })
+	s.waitUntil("etcd lists both endpoints", func() bool { return len(s.e.grants.listedEndpoints()) == 2 })
 	if list, err := c.MemberList(ctx); err != nil || len(list.Members) != 2 || list.Members[0].Name != "h8" || list.Members[1].ClientURLs[0] != url {
 		t.Errorf("it discovers %v, %v", list, err)
 	}
@@ -119,24 +119,24 @@ func TestClientOverGRPC(t *testing.T) {
 	for what, at := range map[string]string{"a member": s.Members[0].Address.String() + ":2379", "endpoint.listen": s.o.Config.Listen} {
 		other := *s.fleet
 		other.o.Config.Listen = at
-		if err := other.put(s.cert); !contains(err, "Unavailable") {
+		if err := other.put(s.cert); !errorContains(err, "Unavailable") {
 			t.Errorf("%s and the client's certificate: %v", what, err)
 		}
 	}
 
 	s.must(etcd.RemoveClient(ctx, s.admin, "app", etcd.Word{At: time.Now()}))
-	if r := <-watch; !contains(r.Err(), "no client has the key") {
+	if r := <-watch; !errorContains(r.Err(), "no client has the key") {
 		t.Errorf("its watch after the removal: %+v, %v", r, r.Err())
 	}
-	if _, err := c.Put(ctx, "/app/k", "v"); !contains(err, "no client has the key") {
+	if _, err := c.Put(ctx, "/app/k", "v"); !errorContains(err, "no client has the key") {
 		t.Errorf("its open connection after the removal: %v", err)
 	}
 }
 
-func (s served) request(cert tls.Certificate, method, path, body string) (*http.Response, error) {
-	r, err := http.NewRequestWithContext(s.ctx, method, s.e.self().URL+path, strings.NewReader(body))
+func (s clientPortFixture) request(cert tls.Certificate, method, path, body string) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(s.ctx, method, s.e.ownClientEndpoint().URL+path, strings.NewReader(body))
 	s.must(nil, err)
-	transport := &http.Transport{TLSClientConfig: s.shows(cert), ForceAttemptHTTP2: true, DisableKeepAlives: true} // it offers HTTP/2, as curl does
+	transport := &http.Transport{TLSClientConfig: s.clientTLSConfig(cert), ForceAttemptHTTP2: true, DisableKeepAlives: true} // it offers HTTP/2, as curl does
 	return transport.RoundTrip(r)
 }
 
@@ -163,7 +163,7 @@ func TestClientOverJSON(t *testing.T) {
 	ask("POST", "/v3/kv/put", `{`+key("/app/k")+`,"value":"dg==","lease":"`+lease.ID+`"}`, 200, `"revision"`)
 	ask("POST", "/v3/kv/range", `{`+key("/app/k")+`}`, 200, `"mod_revision"`)
 	ask("POST", "/v3/kv/range", `{`+key("/app/k")+`,"revision":999}`, 400, `"error":"etcdserver: mvcc: required revision is a future revision"`)
-	ask("POST", "/v3/cluster/member/list", ``, 200, `"clientURLs":["`+s.e.self().URL)
+	ask("POST", "/v3/cluster/member/list", ``, 200, `"clientURLs":["`+s.e.ownClientEndpoint().URL)
 	ask("GET", "/version", ``, 200, `"etcdcluster":"3.`)
 	ask("GET", "/health", ``, 200, `"true"`)
 	ask("POST", "/v3/kv/txn", `{"success":[{"request_range":{`+key("/suffrage/policy")+`}}]}`, 403, "outside the prefix /app/")
@@ -187,7 +187,7 @@ func TestClientOverJSON(t *testing.T) {
 	expect(`"value":"dg=="`)
 	s.must(etcd.RemoveClient(s.ctx, s.admin, "app", etcd.Word{At: time.Now()}))
 	expect(`"grpc_code":14`)
-	for what, cert := range map[string]tls.Certificate{"a removed client": s.cert, "a host of the fleet": pair(t, s.Cert, s.Key), "no certificate": {}} {
+	for what, cert := range map[string]tls.Certificate{"a removed client": s.cert, "a host of the fleet": loadKeyPair(t, s.Cert, s.Key), "no certificate": {}} {
 		if r, err := s.request(cert, "GET", "/version", ""); err == nil {
 			r.Body.Close()
 			t.Errorf("%s came in", what)
@@ -207,7 +207,7 @@ func TestGrantsFollowTheList(t *testing.T) {
 			defer cancel()
 			return g.find(ctx, "key")
 		}
-		go func() { <-g.wanted; list(app, nil) }()
+		go func() { <-g.refreshNow; list(app, nil) }()
 		first, err := find()
 		if err != nil {
 			t.Fatal("a client that was just added:", err)
@@ -223,7 +223,7 @@ func TestGrantsFollowTheList(t *testing.T) {
 			t.Errorf("with another prefix: %v, %v; the old grant: %v", now, err, first.valid.Err())
 		}
 		time.Sleep(2 * time.Hour)
-		if _, err := find(); !contains(err, "client app expired") {
+		if _, err := find(); !errorContains(err, "client app expired") {
 			t.Errorf("after its end: %v", err)
 		}
 		app.Prefix, app.NotAfter = "/", time.Now().Add(time.Hour) // written by hand
@@ -259,7 +259,7 @@ func TestEndpointLogsIn(t *testing.T) {
 	s.o.Etcd.Timeout *= 10 // with the race detector, etcd needs seconds to check a password
 	s.must(nil, os.WriteFile(s.o.Etcd.PasswordFile, []byte("secret"), 0o600))
 	s.start()
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{s.e.self().URL}, TLS: s.shows(s.cert), Logger: zap.NewNop()})
+	c, err := clientv3.New(clientv3.Config{Endpoints: []string{s.e.ownClientEndpoint().URL}, TLS: s.clientTLSConfig(s.cert), Logger: zap.NewNop()})
 	s.must(nil, err)
 	defer c.Close()
 	s.must(c.Put(s.ctx, "/app/k", "v"))

@@ -19,15 +19,15 @@ import (
 	"suffrage/internal/rules/scope"
 )
 
-// confine forwards a request of a client with a prefix. gRPC and JSON both come through here.
-func (e *Endpoint) confine(client tls.ConnectionState, name string, s grpc.ServerStream) error {
+// forwardScoped forwards a request of a client with a prefix. gRPC and JSON both come through here.
+func (e *Endpoint) forwardScoped(client tls.ConnectionState, name string, s grpc.ServerStream) error {
 	g, err := e.grantOf(s.Context(), client)
 	if err != nil {
-		return e.deny(err)
+		return e.denyRequest(err)
 	}
 	m, ok := clientMethods[name]
 	if !ok {
-		return e.deny(fmt.Errorf("client %s may use keys, watches, leases and locks under %s, but not %.80s", g.Name, g.prefix, name))
+		return e.denyRequest(fmt.Errorf("client %s may use keys, watches, leases and locks under %s, but not %.80s", g.Name, g.prefix, name))
 	}
 	ctx, end := context.WithCancelCause(s.Context())
 	defer end(nil)
@@ -37,57 +37,57 @@ func (e *Endpoint) confine(client tls.ConnectionState, name string, s grpc.Serve
 	})()
 	// Only this header is passed on. Another one could name a user of etcd.
 	leader := metadata.MD{rpctypes.MetadataRequireLeaderKey: metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)}
-	c := &confined{ServerStream: s, e: e, grant: g, method: m, ctx: metadata.NewIncomingContext(ctx, leader), end: end}
+	c := &scopedStream{ServerStream: s, e: e, grant: g, method: m, ctx: metadata.NewIncomingContext(ctx, leader), cancel: end}
 	if name == pb.Auth_AuthStatus_FullMethodName || name == pb.Auth_Authenticate_FullMethodName {
 		return c.answerAuth(name)
 	}
-	err = e.forward(name, m.kind, c)
-	if cause := context.Cause(ctx); cause != ctx.Err() && (err != nil || m.kind == endless) {
+	err = e.forwardRequest(name, m.kind, c)
+	if cause := context.Cause(ctx); cause != ctx.Err() && (err != nil || m.kind == endlessStream) {
 		return cause
 	}
 	return err
 }
 
-// deny counts and logs a refusal. Many clients do not show its text.
-func (e *Endpoint) deny(err error) error {
+// denyRequest counts and logs a refusal. Many clients do not show its text.
+func (e *Endpoint) denyRequest(err error) error {
 	e.o.Metrics.requests.WithLabelValues("refused").Inc()
-	e.refused(err)
+	e.logRefusal(err)
 	return status.Errorf(codes.PermissionDenied, "suffrage endpoint: %v", err)
 }
 
-// confined is a client's stream, of which etcd sees only what the prefix allows. A forbidden message ends it.
-type confined struct {
+// scopedStream is a client's stream, of which etcd sees only what the prefix allows. A forbidden message ends it.
+type scopedStream struct {
 	grpc.ServerStream
 	e      *Endpoint
 	grant  *grant
 	method clientMethod
 	ctx    context.Context
-	end    context.CancelCauseFunc
+	cancel context.CancelCauseFunc
 }
 
-func (c *confined) Context() context.Context { return c.ctx }
+func (c *scopedStream) Context() context.Context { return c.ctx }
 
-func (c *confined) RecvMsg(m any) (err error) {
+func (c *scopedStream) RecvMsg(m any) (err error) {
 	f := m.(*frame)
 	if err := c.ServerStream.RecvMsg(f); err != nil {
 		if err != io.EOF {
-			c.end(err)
+			c.cancel(err)
 		}
 		return err
 	}
-	if f.data, err = c.grant.prefix.Filter(f.data, blank(c.method.request)); err != nil {
-		err = c.e.deny(fmt.Errorf("client %s: %w", c.grant.Name, err))
-		c.end(err)
+	if f.data, err = c.grant.prefix.Filter(f.data, newMessageLike(c.method.request)); err != nil {
+		err = c.e.denyRequest(fmt.Errorf("client %s: %w", c.grant.Name, err))
+		c.cancel(err)
 	}
 	return err
 }
 
-func (c *confined) SendMsg(m any) error {
+func (c *scopedStream) SendMsg(m any) error {
 	f := m.(*frame)
 	switch c.method.response.(type) {
 	case *pb.LeaseLeasesResponse, *pb.MemberListResponse:
 		var err error
-		if f.data, err = c.e.rewrite(c.grant.prefix, f.data, blank(c.method.response)); err != nil {
+		if f.data, err = c.e.rewriteResponse(c.grant.prefix, f.data, newMessageLike(c.method.response)); err != nil {
 			return err
 		}
 	}
@@ -96,7 +96,7 @@ func (c *confined) SendMsg(m any) error {
 
 // answerAuth answers as an etcd without authentication does. A client that has a password then goes on without a
 // token. No password reaches etcd.
-func (c *confined) answerAuth(method string) error {
+func (c *scopedStream) answerAuth(method string) error {
 	if err := c.RecvMsg(&frame{}); err != nil {
 		return err
 	}
@@ -110,8 +110,8 @@ func (c *confined) answerAuth(method string) error {
 	return c.SendMsg(&frame{data})
 }
 
-// rewrite changes the responses that would show what is not the client's.
-func (e *Endpoint) rewrite(prefix scope.Prefix, data []byte, m proto.Message) ([]byte, error) {
+// rewriteResponse changes the responses that would show what is not the client's.
+func (e *Endpoint) rewriteResponse(prefix scope.Prefix, data []byte, m proto.Message) ([]byte, error) {
 	if err := proto.Unmarshal(data, m); err != nil {
 		return nil, err
 	}
@@ -119,17 +119,17 @@ func (e *Endpoint) rewrite(prefix scope.Prefix, data []byte, m proto.Message) ([
 	case *pb.LeaseLeasesResponse:
 		prefix.OwnLeases(r)
 	case *pb.MemberListResponse:
-		r.Members = e.asMembers()
+		r.Members = e.endpointsAsMembers()
 	}
 	return proto.Marshal(m)
 }
 
-// asMembers lists the endpoints in place of the members. Clients connect to what they discover, and
+// endpointsAsMembers lists the endpoints in place of the members. Clients connect to what they discover, and
 // members would refuse them.
-func (e *Endpoint) asMembers() (members []*pb.Member) {
-	all := e.grants.listed()
-	if !slices.Contains(all, e.self()) {
-		all = append(all, e.self())
+func (e *Endpoint) endpointsAsMembers() (members []*pb.Member) {
+	all := e.grants.listedEndpoints()
+	if !slices.Contains(all, e.ownClientEndpoint()) {
+		all = append(all, e.ownClientEndpoint())
 	}
 	for _, at := range all {
 		id := fnv.New64a()
@@ -139,5 +139,5 @@ func (e *Endpoint) asMembers() (members []*pb.Member) {
 	return members
 }
 
-// blank returns an empty message of the same type.
-func blank(m proto.Message) proto.Message { return m.ProtoReflect().New().Interface() }
+// newMessageLike returns an empty message of the same type.
+func newMessageLike(m proto.Message) proto.Message { return m.ProtoReflect().New().Interface() }

@@ -16,64 +16,64 @@ import (
 // room for 256 there, a process that opens them without end kept out nearly every client.
 type connLimiter struct {
 	credentials.TransportCredentials
-	e      *Endpoint
-	inside atomic.Int64 // each port has its own limit, so clients with a prefix cannot crowd out an API server
+	e        *Endpoint
+	admitted atomic.Int64 // each port has its own limit, so clients with a prefix cannot crowd out an API server
 
-	mu      sync.Mutex
-	outside []*visitor // the oldest first
+	mu          sync.Mutex
+	handshaking []*countedConn // the oldest first
 }
 
 // ServerHandshake gets its connections from visitors.
-func (d *connLimiter) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	v := c.(*visitor)
-	d.comes(v)
-	in, info, err := d.TransportCredentials.ServerHandshake(v)
-	d.mu.Lock()
-	d.outside = slices.DeleteFunc(d.outside, func(o *visitor) bool { return o == v })
-	d.mu.Unlock()
+func (l *connLimiter) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	v := c.(*countedConn)
+	l.trackHandshake(v)
+	in, info, err := l.TransportCredentials.ServerHandshake(v)
+	l.mu.Lock()
+	l.handshaking = slices.DeleteFunc(l.handshaking, func(o *countedConn) bool { return o == v })
+	l.mu.Unlock()
 	if err != nil {
 		return nil, nil, err
 	}
-	v.gone = sync.OnceFunc(func() { d.inside.Add(-1); d.e.clients.Add(-1); d.e.o.Metrics.connections.Dec() })
-	d.e.o.Metrics.connections.Inc()
-	d.e.clients.Add(1)
-	if d.inside.Add(1) > maxConnections {
-		d.e.o.Metrics.refused.Inc()
+	v.release = sync.OnceFunc(func() { l.admitted.Add(-1); l.e.clients.Add(-1); l.e.o.Metrics.connections.Dec() })
+	l.e.o.Metrics.connections.Inc()
+	l.e.clients.Add(1)
+	if l.admitted.Add(1) > maxConnections {
+		l.e.o.Metrics.connectionsRefused.Inc()
 		return nil, nil, errors.New("endpoint: too many connections") // the caller closes it
 	}
 	return in, info, nil
 }
 
-func (d *connLimiter) comes(v *visitor) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if len(d.outside) == maxConnections {
-		d.e.o.Metrics.refused.Inc()
-		d.outside[0].Conn.Close() // which ends its handshake
-		d.outside = d.outside[1:]
+func (l *connLimiter) trackHandshake(v *countedConn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.handshaking) == maxConnections {
+		l.e.o.Metrics.connectionsRefused.Inc()
+		l.handshaking[0].Conn.Close() // which ends its handshake
+		l.handshaking = l.handshaking[1:]
 	}
-	d.outside = append(d.outside, v)
+	l.handshaking = append(l.handshaking, v)
 }
 
-// visitors are the connections that a listener accepts.
-type visitors struct{ net.Listener }
+// countedListener are the connections that a listener accepts.
+type countedListener struct{ net.Listener }
 
-func (l visitors) Accept() (net.Conn, error) {
+func (l countedListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &visitor{Conn: c}, nil
+	return &countedConn{Conn: c}, nil
 }
 
-type visitor struct {
+type countedConn struct {
 	net.Conn
-	gone func() // nil as long as it has no place
+	release func() // nil as long as it has no place
 }
 
-func (v *visitor) Close() error {
-	if v.gone != nil {
-		defer v.gone()
+func (v *countedConn) Close() error {
+	if v.release != nil {
+		defer v.release()
 	}
 	return v.Conn.Close()
 }

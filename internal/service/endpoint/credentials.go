@@ -31,17 +31,17 @@ type TLS struct {
 	Hosts identity.Source
 }
 
-// inward is what a client on this host meets; without files there is no TLS.
-func (e *Endpoint) inward() credentials.TransportCredentials {
+// datastoreCredentials is what a client on this host meets; without files there is no TLS.
+func (e *Endpoint) datastoreCredentials() credentials.TransportCredentials {
 	if e.o.TLS.Cert == "" {
 		return insecure.NewCredentials()
 	}
 	return datastoreTLS{credentials.NewTLS(nil), e}
 }
 
-// server tells refused why a client is not let in, because the client hears little of that.
-func (f TLS) server(refused func(error)) (*tls.Config, error) {
-	pair, fleet, err := f.files()
+// serverConfig tells refused why a client is not let in, because the client hears little of that.
+func (f TLS) serverConfig(refused func(error)) (*tls.Config, error) {
+	pair, fleet, err := f.loadFiles()
 	if err != nil {
 		refused(err)
 		return nil, err
@@ -52,7 +52,7 @@ func (f TLS) server(refused func(error)) (*tls.Config, error) {
 		// A resumed session would outlive a client's certificate that was replaced.
 		SessionTicketsDisabled: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
-			err := f.admit(s.PeerCertificates, fleet, time.Now())
+			err := f.verifyClient(s.PeerCertificates, fleet, time.Now())
 			if err != nil {
 				refused(err)
 			}
@@ -61,7 +61,7 @@ func (f TLS) server(refused func(error)) (*tls.Config, error) {
 	}, nil
 }
 
-func (f TLS) files() (pair tls.Certificate, fleet *x509.CertPool, err error) {
+func (f TLS) loadFiles() (pair tls.Certificate, fleet *x509.CertPool, err error) {
 	if pair, err = tls.LoadX509KeyPair(f.Cert, f.Key); err != nil {
 		return pair, nil, fmt.Errorf("endpoint: certificate %s with key %s: %w", f.Cert, f.Key, err)
 	}
@@ -76,8 +76,8 @@ func (f TLS) files() (pair tls.Certificate, fleet *x509.CertPool, err error) {
 	return pair, fleet, nil
 }
 
-// admit lets in the one key that datastore.crt names, and the fleet's.
-func (f TLS) admit(chain []*x509.Certificate, fleet *x509.CertPool, now time.Time) error {
+// verifyClient lets in the one key that datastore.crt names, and the fleet's.
+func (f TLS) verifyClient(chain []*x509.Certificate, fleet *x509.CertPool, now time.Time) error {
 	own, err := identity.LoadCertificate(f.Client)
 	if err == nil {
 		err = identity.CheckDatastore(chain[0], own, now)

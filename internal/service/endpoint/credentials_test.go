@@ -24,43 +24,43 @@ import (
 	"suffrage/internal/datastore/member/membertest"
 )
 
-// TestWhoMayComeIn: the certificate of this host's datastore, and the fleet's.
-func TestWhoMayComeIn(t *testing.T) {
+// TestAcceptedCertificates: the certificate of this host's datastore, and the fleet's.
+func TestAcceptedCertificates(t *testing.T) {
 	f := &fleet{Cluster: membertest.New(t, membertest.Options{Size: 1, TLS: true}), t: t}
-	f.o, f.log = options(t, f.Cluster)
+	f.o, f.log = testOptions(t, f.Cluster)
 	dir := t.TempDir()
 	f.o.TLS = TLS{CA: f.CA, Cert: f.Cert, Key: f.Key, Client: filepath.Join(dir, "datastore.crt")}
 	f.start()
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 
 	key := newKey(t)
-	own := issued(t, dir, "own", key, 0)
+	own := issueDatastoreCertificate(t, dir, "own", key, 0)
 	if err := f.put(own); err == nil {
 		t.Error("it came in before there was a datastore.crt")
 	}
-	f.until("the log says what to do", func() bool { return strings.Contains(f.log.text(), "suffrage identity datastore") })
+	f.waitUntil("the log says what to do", func() bool { return strings.Contains(f.log.text(), "suffrage identity datastore") })
 	install(t, f.o.TLS.Client, own.Certificate[0])
 	if err := f.put(own); err != nil {
 		t.Error("its own certificate:", err)
 	}
 	// Renewed in the file: the client's copy goes on.
-	install(t, f.o.TLS.Client, issued(t, dir, "renewed", key, time.Hour).Certificate[0])
+	install(t, f.o.TLS.Client, issueDatastoreCertificate(t, dir, "renewed", key, time.Hour).Certificate[0])
 	if err := f.put(own); err != nil {
 		t.Error("its own certificate, of before the renewal:", err)
 	}
-	if err := f.put(pair(t, f.Cert, f.Key)); err != nil {
+	if err := f.put(loadKeyPair(t, f.Cert, f.Key)); err != nil {
 		t.Error("the fleet's certificate:", err)
 	}
 	for what, c := range map[string]tls.Certificate{
-		"another key":            issued(t, dir, "other", newKey(t), 0),
-		"a stranger's authority": stranger(t),
+		"another key":            issueDatastoreCertificate(t, dir, "other", newKey(t), 0),
+		"a stranger's authority": foreignCertificate(t),
 		"no certificate":         {},
 	} {
 		if err := f.put(c); err == nil {
 			t.Errorf("%s came in", what)
 		}
 	}
-	install(t, f.o.TLS.Client, issued(t, dir, "new", newKey(t), 0).Certificate[0])
+	install(t, f.o.TLS.Client, issueDatastoreCertificate(t, dir, "new", newKey(t), 0).Certificate[0])
 	if err := f.put(own); err == nil {
 		t.Error("a key that was replaced came in")
 	}
@@ -74,14 +74,14 @@ func TestWhoMayComeIn(t *testing.T) {
 	}
 }
 
-// TestCrowdAtTheDoor: connections that no client stands behind, as many as there may be,
+// TestIdleConnectionsKeepNoClientOut: connections that no client stands behind, as many as there may be,
 // keep nobody out.
-func TestCrowdAtTheDoor(t *testing.T) {
+func TestIdleConnectionsKeepNoClientOut(t *testing.T) {
 	f := &fleet{Cluster: membertest.New(t, membertest.Options{Size: 1, TLS: true}), t: t}
-	f.o, f.log = options(t, f.Cluster)
+	f.o, f.log = testOptions(t, f.Cluster)
 	f.o.TLS = TLS{CA: f.CA, Cert: f.Cert, Key: f.Key}
 	f.start()
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 	for range maxConnections {
 		c, err := net.Dial("tcp", f.o.Config.Listen)
 		if err != nil {
@@ -89,14 +89,14 @@ func TestCrowdAtTheDoor(t *testing.T) {
 		}
 		defer c.Close()
 	}
-	f.until("a client comes in", func() bool { return f.put(pair(t, f.Cert, f.Key)) == nil })
+	f.waitUntil("a client comes in", func() bool { return f.put(loadKeyPair(t, f.Cert, f.Key)) == nil })
 	if n := f.e.Facts().Clients; n > 1 {
 		t.Errorf("%d clients are told, there was one", n)
 	}
 }
 
-// TestTheOldestGoes: the one that came last may be a client.
-func TestTheOldestGoes(t *testing.T) {
+// TestOldestHandshakeIsClosed: the one that came last may be a client.
+func TestOldestHandshakeIsClosed(t *testing.T) {
 	metrics, err := NewMetrics(prometheus.NewRegistry())
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ func TestTheOldestGoes(t *testing.T) {
 	for range maxConnections + 1 {
 		their, our := net.Pipe()
 		theirs = append(theirs, their)
-		d.comes(&visitor{Conn: our})
+		d.trackHandshake(&countedConn{Conn: our})
 	}
 	for i, c := range theirs {
 		_ = c.SetReadDeadline(time.Now()) // refused where it is closed
@@ -121,7 +121,7 @@ func TestTheOldestGoes(t *testing.T) {
 // trying to connect.
 func (f *fleet) put(c tls.Certificate) error {
 	f.t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+f.o.Config.Listen, grpc.WithTransportCredentials(credentials.NewTLS(f.shows(c))))
+	conn, err := grpc.NewClient("passthrough:///"+f.o.Config.Listen, grpc.WithTransportCredentials(credentials.NewTLS(f.clientTLSConfig(c))))
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -132,8 +132,8 @@ func (f *fleet) put(c tls.Certificate) error {
 	return err
 }
 
-// shows is the TLS of a client with a certificate.
-func (f *fleet) shows(c tls.Certificate) *tls.Config {
+// clientTLSConfig is the TLS of a client with a certificate.
+func (f *fleet) clientTLSConfig(c tls.Certificate) *tls.Config {
 	f.t.Helper()
 	pool := x509.NewCertPool()
 	ca, err := os.ReadFile(f.CA)
@@ -166,7 +166,7 @@ func newKey(t *testing.T) *identity.Key {
 	return key
 }
 
-func issued(t *testing.T, dir, name string, key *identity.Key, validity time.Duration) tls.Certificate {
+func issueDatastoreCertificate(t *testing.T, dir, name string, key *identity.Key, validity time.Duration) tls.Certificate {
 	t.Helper()
 	text, err := identity.Datastore(key, "h1", validity)
 	if err != nil {
@@ -179,10 +179,10 @@ func issued(t *testing.T, dir, name string, key *identity.Key, validity time.Dur
 	if err := key.Save(keyFile); err != nil {
 		t.Fatal(err)
 	}
-	return pair(t, cert, keyFile)
+	return loadKeyPair(t, cert, keyFile)
 }
 
-func pair(t testing.TB, cert, key string) tls.Certificate {
+func loadKeyPair(t testing.TB, cert, key string) tls.Certificate {
 	t.Helper()
 	c, err := tls.LoadX509KeyPair(cert, key)
 	if err != nil {
@@ -193,12 +193,12 @@ func pair(t testing.TB, cert, key string) tls.Certificate {
 
 func TestRemovedHostMayNotComeIn(t *testing.T) {
 	f := &fleet{Cluster: membertest.New(t, membertest.Options{Size: 1, TLS: true}), t: t}
-	f.o, f.log = options(t, f.Cluster)
+	f.o, f.log = testOptions(t, f.Cluster)
 	dir, hosts := filepath.Dir(f.CA), f.Members[0].Config.Hosts
 	f.o.TLS = TLS{CA: f.CA, Cert: f.Cert, Key: f.Key, Client: filepath.Join(dir, "datastore.crt"), Hosts: hosts}
 	f.start()
-	f.leads("it leads", anywhere)
-	h2 := pair(t, filepath.Join(dir, "h2.crt"), filepath.Join(dir, "h2.key"))
+	f.waitForFacts("it leads", hasRoute)
+	h2 := loadKeyPair(t, filepath.Join(dir, "h2.crt"), filepath.Join(dir, "h2.key"))
 	if err := f.put(h2); err != nil {
 		t.Fatal("before its removal:", err)
 	}
@@ -219,13 +219,13 @@ func TestRemovedHostMayNotComeIn(t *testing.T) {
 	if f.put(h2) == nil {
 		t.Error("it came in after its removal")
 	}
-	if err := f.put(pair(t, f.Cert, f.Key)); err != nil {
+	if err := f.put(loadKeyPair(t, f.Cert, f.Key)); err != nil {
 		t.Error("another host:", err)
 	}
 }
 
-// stranger is a host of another fleet.
-func stranger(t *testing.T) tls.Certificate {
+// foreignCertificate is a host of another fleet.
+func foreignCertificate(t *testing.T) tls.Certificate {
 	t.Helper()
 	dir := t.TempDir()
 	ca, err := identity.NewAuthority(dir)
@@ -252,5 +252,5 @@ func stranger(t *testing.T) tls.Certificate {
 	if err := key.Save(keyFile); err != nil {
 		t.Fatal(err)
 	}
-	return pair(t, cert, keyFile)
+	return loadKeyPair(t, cert, keyFile)
 }

@@ -22,21 +22,21 @@ import (
 )
 
 const (
-	// Patience is how long a request may be sent again, and how long a voter that
+	// retryTimeout is how long a request may be sent again, and how long a voter that
 	// was healthy is still believed in while no other is: two of K3s's election timeouts.
-	Patience = 10 * time.Second
-	// Grace is how long requests that are under way may go on at a voter that is
+	retryTimeout = 10 * time.Second
+	// drainTimeout is how long requests that are under way may go on at a voter that is
 	// left. etcd itself gives one up after 5 s + 2·E.
-	Grace = 10 * time.Second
+	drainTimeout = 10 * time.Second
 
-	lookEvery    = time.Second
-	leastPause   = 100 * time.Millisecond
-	betweenTries = 20 * time.Millisecond
-	// handshake is how long a new connection may take until it can carry requests.
+	checkInterval = time.Second
+	minCheckPause = 100 * time.Millisecond
+	retryPause    = 20 * time.Millisecond
+	// handshakeTimeout is how long a new connection may take until it can carry requests.
 	// Clients are on this host, so that is milliseconds. One that says nothing
 	// holds up the end of the endpoint, of whose Grace the requests under way need all.
-	handshake = 2 * time.Second
-	settled   = 60 // looks
+	handshakeTimeout    = 2 * time.Second
+	checksToPreferLocal = 60 // looks
 	// A silent client gets a ping, and loses its connection if it does not answer.
 	pingAfter, pingTimeout = time.Minute, 20 * time.Second
 
@@ -44,10 +44,10 @@ const (
 	maxConnections = 4096
 	maxStreams     = 4096 // of one connection, at a time
 	// etcd refuses what is above 1.5 MiB, and answers with up to 2 GiB.
-	maxRequest = 2 << 20
-	maxAnswer  = 1<<31 - 1
-	maxHeaders = 64 << 10
-	maxText    = 500
+	maxRequest   = 2 << 20
+	maxResponse  = 1<<31 - 1
+	maxHeaders   = 64 << 10
+	maxErrorText = 500
 )
 
 // Options are what an Endpoint is made of.
@@ -69,18 +69,18 @@ type Options struct {
 
 // Endpoint leads clients on this host to voters.
 type Endpoint struct {
-	o       Options
-	route   atomic.Pointer[route]
-	kicked  chan struct{} // a look is wanted now
-	clients atomic.Int64
-	ports   []*port
-	grants  *grants
-	offers  offers
+	o        Options
+	route    atomic.Pointer[route]
+	checkNow chan struct{} // a look is wanted now
+	clients  atomic.Int64
+	ports    []*port
+	grants   *grants
+	offers   certificateOffers
 
-	mu         sync.Mutex
-	old        []*voter // left, and perhaps not gone yet
-	stranger   string   // why a client was not let in last, as logged
-	strangerAt time.Time
+	mu            sync.Mutex
+	draining      []*voterConn // left, and perhaps not gone yet
+	lastRefusal   string       // why a client was not let in last, as logged
+	lastRefusalAt time.Time
 }
 
 // New checks the options. Run must be called then.
@@ -88,14 +88,14 @@ func New(o Options) (*Endpoint, error) {
 	if err := errors.Join(o.Config.Validate(), o.Etcd.Validate()); err != nil {
 		return nil, fmt.Errorf("endpoint: configuration: %w", err)
 	}
-	e := &Endpoint{o: o, kicked: make(chan struct{}, 1), grants: newGrants()}
+	e := &Endpoint{o: o, checkNow: make(chan struct{}, 1), grants: newGrants()}
 	if o.Config.Listen != "" {
 		e.ports = append(e.ports, &port{setting: "endpoint.listen", address: o.Config.Listen, socket: o.Socket, serve: e.serveDatastore})
 	}
 	if o.Config.ClientPort != 0 {
 		e.ports = append(e.ports, &port{setting: "endpoint.client_port", address: e.clientAddress(), serve: e.serveClients})
 	}
-	e.route.Store(&route{next: make(chan struct{})})
+	e.route.Store(&route{replaced: make(chan struct{})})
 	return e, nil
 }
 
@@ -108,11 +108,11 @@ func (e *Endpoint) Run(ctx context.Context) error {
 	defer func() {
 		stop()
 		all.Wait()
-		e.cutAll()
+		e.abortDraining()
 	}()
 	var listeners sync.WaitGroup
 	for _, p := range e.ports {
-		listeners.Go(func() { e.listen(ctx, p) })
+		listeners.Go(func() { e.keepListening(ctx, p) })
 	}
 	listeners.Wait()
 	return nil
@@ -123,39 +123,39 @@ type port struct {
 	setting, address string
 	socket           net.Listener // nil: the endpoint listens itself
 	serve            func(context.Context, net.Listener) error
-	trouble          atomic.Pointer[string] // why it does not listen; nil before the first try
+	listenError      atomic.Pointer[string] // why it does not listen; nil before the first try
 }
 
-func (e *Endpoint) listen(ctx context.Context, p *port) {
+func (e *Endpoint) keepListening(ctx context.Context, p *port) {
 	l, err := p.socket, error(nil)
 	for {
 		if l == nil {
 			l, err = net.Listen("tcp", p.address)
 		}
 		if err == nil {
-			e.listens(p, nil)
+			e.noteListenResult(p, nil)
 			err = p.serve(ctx, l)
 			l = nil
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		e.listens(p, fmt.Errorf("endpoint: listen on %s: %w: does a member, or K3s's own etcd, listen there (%s)?", p.address, err, p.setting))
+		e.noteListenResult(p, fmt.Errorf("endpoint: listen on %s: %w: does a member, or K3s's own etcd, listen there (%s)?", p.address, err, p.setting))
 		if !poll.Sleep(ctx, 5*time.Second) {
 			return
 		}
 	}
 }
 
-// listens notes whether a port does. The metric is 1 while all do.
-func (e *Endpoint) listens(p *port, err error) {
+// noteListenResult notes whether a port does. The metric is 1 while all do.
+func (e *Endpoint) noteListenResult(p *port, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	trouble := ""
 	if err != nil {
-		trouble = text.Clip(err.Error(), maxText)
+		trouble = text.Clip(err.Error(), maxErrorText)
 	}
-	was := p.trouble.Swap(&trouble)
+	was := p.listenError.Swap(&trouble)
 	switch {
 	case err == nil:
 		e.o.Log.Info("datastore endpoint listens", "listen", p.address)
@@ -164,7 +164,7 @@ func (e *Endpoint) listens(p *port, err error) {
 	}
 	listening := 1.0
 	for _, p := range e.ports {
-		if t := p.trouble.Load(); t == nil || *t != "" {
+		if t := p.listenError.Load(); t == nil || *t != "" {
 			listening = 0
 		}
 	}
@@ -172,23 +172,23 @@ func (e *Endpoint) listens(p *port, err error) {
 }
 
 func (e *Endpoint) serveDatastore(ctx context.Context, l net.Listener) error {
-	s := newServer(e.lead, grpc.WaitForHandlers(true), grpc.ConnectionTimeout(handshake),
-		grpc.Creds(&connLimiter{TransportCredentials: e.inward(), e: e}),
+	s := newPassthroughServer(e.handleDatastoreRequest, grpc.WaitForHandlers(true), grpc.ConnectionTimeout(handshakeTimeout),
+		grpc.Creds(&connLimiter{TransportCredentials: e.datastoreCredentials(), e: e}),
 		grpc.MaxConcurrentStreams(maxStreams), grpc.MaxHeaderListSize(maxHeaders),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingAfter, Timeout: pingTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}))
-	return e.serve(ctx, func() error { return s.Serve(visitors{l}) }, s.GracefulStop, s.Stop)
+	return e.runServer(ctx, func() error { return s.Serve(countedListener{l}) }, s.GracefulStop, s.Stop)
 }
 
-// newServer returns a gRPC server that passes every request to one handler, undecoded.
-func newServer(handler grpc.StreamHandler, options ...grpc.ServerOption) *grpc.Server {
-	return grpc.NewServer(append(options, grpc.UnknownServiceHandler(handler), grpc.ForceServerCodecV2(frames{}),
-		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxSendMsgSize(maxAnswer))...)
+// newPassthroughServer returns a gRPC server that passes every request to one handler, undecoded.
+func newPassthroughServer(handler grpc.StreamHandler, options ...grpc.ServerOption) *grpc.Server {
+	return grpc.NewServer(append(options, grpc.UnknownServiceHandler(handler), grpc.ForceServerCodecV2(frameCodec{}),
+		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxSendMsgSize(maxResponse))...)
 }
 
-// serve runs a server until the context ends: then watches end at once, and the rest
+// runServer runs a server until the context ends: then watches end at once, and the rest
 // within Grace. drain waits for the requests under way, and stop cuts them.
-func (e *Endpoint) serve(ctx context.Context, run func() error, drain, stop func()) error {
+func (e *Endpoint) runServer(ctx context.Context, run func() error, drain, stop func()) error {
 	done := make(chan error, 1)
 	go func() { done <- run() }()
 	select {
@@ -200,12 +200,12 @@ func (e *Endpoint) serve(ctx context.Context, run func() error, drain, stop func
 	// Clients are told to go, and take nothing up here again.
 	ended := make(chan struct{})
 	go func() { drain(); close(ended) }()
-	for _, v := range e.leadsTo() {
-		v.leave()
+	for _, v := range e.routedVoters() {
+		v.endStreams()
 	}
 	select {
 	case <-ended:
-	case <-time.After(Grace):
+	case <-time.After(drainTimeout):
 		stop()
 		<-ended
 	}
@@ -213,46 +213,46 @@ func (e *Endpoint) serve(ctx context.Context, run func() error, drain, stop func
 	return nil
 }
 
-// refused logs why a client was not let in: what is new, and at most one a second.
-func (e *Endpoint) refused(err error) {
+// logRefusal logs why a client was not let in: what is new, and at most one a second.
+func (e *Endpoint) logRefusal(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	text := text.Clip(err.Error(), maxText)
-	if text == e.stranger || time.Since(e.strangerAt) < time.Second {
+	text := text.Clip(err.Error(), maxErrorText)
+	if text == e.lastRefusal || time.Since(e.lastRefusalAt) < time.Second {
 		return
 	}
-	e.stranger, e.strangerAt = text, time.Now()
+	e.lastRefusal, e.lastRefusalAt = text, time.Now()
 	e.o.Log.Warn("client of the datastore endpoint refused", "err", text)
 }
 
-// kick asks for a look now.
-func (e *Endpoint) kick() {
+// requestCheck asks for a look now.
+func (e *Endpoint) requestCheck() {
 	select {
-	case e.kicked <- struct{}{}:
+	case e.checkNow <- struct{}{}:
 	default:
 	}
 }
 
-// remember keeps a voter that is being left, until it is gone.
-func (e *Endpoint) remember(v *voter) {
+// trackDraining keeps a voter that is being left, until it is gone.
+func (e *Endpoint) trackDraining(v *voterConn) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.old = append(slices.DeleteFunc(e.old, (*voter).gone), v)
+	e.draining = append(slices.DeleteFunc(e.draining, (*voterConn).isClosed), v)
 }
 
-// cutAll ends whatever is left at the end.
-func (e *Endpoint) cutAll() {
+// abortDraining ends whatever is left at the end.
+func (e *Endpoint) abortDraining() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, v := range e.old {
-		v.cutNow()
+	for _, v := range e.draining {
+		v.abortRequests()
 	}
 }
 
-// leadsTo are the voters of the route.
-func (e *Endpoint) leadsTo() (out []*voter) {
+// routedVoters are the voters of the route.
+func (e *Endpoint) routedVoters() (out []*voterConn) {
 	r := e.route.Load()
-	for _, v := range []*voter{r.reads, r.writes} {
+	for _, v := range []*voterConn{r.reads, r.writes} {
 		if v != nil && !slices.Contains(out, v) {
 			out = append(out, v)
 		}
@@ -271,13 +271,13 @@ func (e *Endpoint) Facts() *fitness.EndpointFacts {
 		f.Error = r.err.Error()
 	}
 	for _, p := range e.ports {
-		if t := p.trouble.Load(); t != nil && *t != "" {
+		if t := p.listenError.Load(); t != nil && *t != "" {
 			f.Error = *t
 		}
 	}
 	e.mu.Lock()
-	e.old = slices.DeleteFunc(e.old, (*voter).gone)
-	on := append(e.leadsTo(), e.old...)
+	e.draining = slices.DeleteFunc(e.draining, (*voterConn).isClosed)
+	on := append(e.routedVoters(), e.draining...)
 	e.mu.Unlock()
 	for _, v := range on {
 		f.On = append(f.On, etcd.ID(v.id))

@@ -26,14 +26,14 @@ func TestLeadershipMoves(t *testing.T) {
 	}
 	t.Parallel()
 	f := newSteadyFleet(t, nil)
-	f.leads("it leads", anywhere)
-	judge := f.write()
-	c := f.direct()
+	f.waitForFacts("it leads", hasRoute)
+	judge := f.startWriting()
+	c := f.directClient()
 	defer c.Close()
 	for round := range 6 {
 		next := f.Members[round%3]
-		want := f.id(next.Name)
-		f.until("writes go to "+next.Name, func() bool {
+		want := f.memberID(next.Name)
+		f.waitUntil("writes go to "+next.Name, func() bool {
 			f.moveLeader(c, next) // again, if an election has undone the move
 			return f.e.Facts().Writes == want
 		})
@@ -49,30 +49,30 @@ func TestRemovalAskedFor(t *testing.T) {
 	}
 	t.Parallel()
 	f := newSteadyFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[2].Address }) // its own voter
-	leader := f.leads("it leads", anywhere).Writes
-	own := f.id("h3")
-	c := f.direct()
+	leader := f.waitForFacts("it leads", hasRoute).Writes
+	own := f.memberID("h3")
+	c := f.directClient()
 	defer c.Close()
 	if leader == own {
 		f.moveLeader(c, f.Members[0])
 	}
-	f.leads("reads go to its own voter, writes do not", func(x *fitness.EndpointFacts) bool { return x.Reads == own && x.Writes != own })
-	judge := f.write()
+	f.waitForFacts("reads go to its own voter, writes do not", func(x *fitness.EndpointFacts) bool { return x.Reads == own && x.Writes != own })
+	judge := f.startWriting()
 	time.Sleep(200 * time.Millisecond) // some writes under way
 	ask := `{"member":"` + own + `","name":"h3","peer":"` + f.Members[2].Config.AdvertisePeer + `","operation":"o","term":1,"at":"2026-01-01T00:00:00Z"}`
 	if _, err := c.Put(t.Context(), "/suffrage/hosts/h3/remove", ask); err != nil {
 		t.Fatal(err)
 	}
-	f.leads("nothing is on h3", notOn(own))
+	f.waitForFacts("nothing is on h3", notOn(own))
 	list, err := c.MemberList(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range list.Members {
 		if m.Name == "h3" {
-			f.until("etcd removes h3", func() bool { // "unhealthy cluster" within 5 s of the start
+			f.waitUntil("etcd removes h3", func() bool { // "unhealthy cluster" within 5 s of the start
 				_, err := c.MemberRemove(t.Context(), m.ID)
-				return err == nil || contains(err, "member not found") // the answer before went with h3
+				return err == nil || errorContains(err, "member not found") // the answer before went with h3
 			})
 		}
 	}
@@ -89,8 +89,8 @@ func TestVoterFrozen(t *testing.T) {
 	}
 	t.Parallel()
 	f := newFleet(t, nil)
-	id := f.leads("it leads", anywhere).Reads
-	m := f.named(id)
+	id := f.waitForFacts("it leads", hasRoute).Reads
+	m := f.memberWithID(id)
 	watched := f.client.Watch(t.Context(), "k")
 	m.Signal(syscall.SIGSTOP)
 	defer m.Signal(syscall.SIGCONT)
@@ -101,8 +101,8 @@ func TestVoterFrozen(t *testing.T) {
 		_, err := f.client.Put(ctx, "under way", "v")
 		under <- err
 	}()
-	f.leads("nothing is on "+m.Name, notOn(id))
-	f.until("a write is answered", func() bool {
+	f.waitForFacts("nothing is on "+m.Name, notOn(id))
+	f.waitUntil("a write is answered", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		_, err := f.client.Put(ctx, "k", "v")
@@ -118,7 +118,7 @@ func TestVoterFrozen(t *testing.T) {
 	}
 	// The write that was under way at the frozen leader ends, and says what is known;
 	// one that was at a follower, or not sent yet, is done.
-	if err := <-under; err != nil && !contains(err, "it is not known whether this was done") {
+	if err := <-under; err != nil && !errorContains(err, "it is not known whether this was done") {
 		t.Errorf("the write under way says: %v", err)
 	}
 }
@@ -130,11 +130,11 @@ func TestVoterKilled(t *testing.T) {
 	}
 	t.Parallel()
 	f := newFleet(t, nil)
-	id := f.leads("it leads", anywhere).Reads
-	m := f.named(id)
+	id := f.waitForFacts("it leads", hasRoute).Reads
+	m := f.memberWithID(id)
 	m.Signal(syscall.SIGKILL)
-	f.leads("nothing is on "+m.Name, notOn(id))
-	f.until("a write is answered", func() bool {
+	f.waitForFacts("nothing is on "+m.Name, notOn(id))
+	f.waitUntil("a write is answered", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		_, err := f.client.Put(ctx, "k", "v")
@@ -142,39 +142,39 @@ func TestVoterKilled(t *testing.T) {
 	})
 }
 
-// TestNobodyThere: an endpoint that was there before etcd refuses at once and says
+// TestNoHealthyVoter: an endpoint that was there before etcd refuses at once and says
 // why; so it does when all voters are gone. Then it leads again by itself.
-func TestNobodyThere(t *testing.T) {
+func TestNoHealthyVoter(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes long: make slow runs it")
 	}
 	t.Parallel()
 	f := newFleet(t, nil)
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 	for _, m := range f.Members {
 		m.Signal(syscall.SIGKILL)
 		_, _ = m.Wait()
 	}
-	f.leads("it leads nowhere", func(x *fitness.EndpointFacts) bool { return x.Reads == "" && x.Error != "" })
+	f.waitForFacts("it leads nowhere", func(x *fitness.EndpointFacts) bool { return x.Reads == "" && x.Error != "" })
 	refused := func() {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), membertest.Patience)
 		defer cancel()
 		_, err := f.client.Put(ctx, "k", "v")
-		if !contains(err, "no voter of etcd can be led to: ") || !contains(err, "connection refused") {
+		if !errorContains(err, "no voter of etcd can be led to: ") || !errorContains(err, "connection refused") {
 			t.Errorf("a write says: %v", err)
 		}
 	}
 	refused()
 	f.end()
 	f.start()
-	f.leads("it leads nowhere", func(x *fitness.EndpointFacts) bool { return x.Reads == "" && x.Error != "" })
+	f.waitForFacts("it leads nowhere", func(x *fitness.EndpointFacts) bool { return x.Reads == "" && x.Error != "" })
 	f.client = f.dial()
 	refused()
 	for _, m := range f.Members {
 		m.Start(false, false)
 	}
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 	if _, err := f.client.Put(t.Context(), "k", "v"); err != nil {
 		t.Error(err)
 	}
@@ -183,7 +183,7 @@ func TestNobodyThere(t *testing.T) {
 // TestAgentRestarted: a watch has no gap, and writes go on.
 func TestAgentRestarted(t *testing.T) {
 	f := newFleet(t, nil)
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 	if _, err := f.client.Put(t.Context(), "k", "1"); err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +191,7 @@ func TestAgentRestarted(t *testing.T) {
 	first := <-watched
 	f.end()
 	f.start()
-	f.until("a write is answered", func() bool {
+	f.waitUntil("a write is answered", func() bool {
 		_, err := f.client.Put(t.Context(), "k", "2")
 		return err == nil
 	})
@@ -229,14 +229,14 @@ func TestRestartedBehindASocket(t *testing.T) {
 		t.Cleanup(func() { held.Close() })
 		again(o)
 	})
-	f.leads("it leads", anywhere)
-	judge := f.write()
+	f.waitForFacts("it leads", hasRoute)
+	judge := f.startWriting()
 	for range 3 {
 		time.Sleep(100 * time.Millisecond) // some writes are under way
 		f.end()
 		again(&f.o)
 		f.start()
-		f.leads("it leads", anywhere)
+		f.waitForFacts("it leads", hasRoute)
 	}
 	judge()
 }
@@ -248,17 +248,17 @@ func TestAddressTaken(t *testing.T) {
 	}
 	c := membertest.New(t, membertest.Options{Size: 1})
 	f := &fleet{Cluster: c, t: t}
-	f.o, f.log = options(t, c)
+	f.o, f.log = testOptions(t, c)
 	taken, err := net.Listen("tcp", f.o.Config.Listen)
 	if err != nil {
 		t.Fatal(err)
 	}
 	go func() {
-		f.until("it says so", func() bool { return strings.Contains(f.log.text(), "address already in use") })
+		f.waitUntil("it says so", func() bool { return strings.Contains(f.log.text(), "address already in use") })
 		taken.Close()
 	}()
 	f.start()
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 	if _, err := f.dial().Put(t.Context(), "k", "v"); err != nil {
 		t.Error(err)
 	}
@@ -267,9 +267,9 @@ func TestAddressTaken(t *testing.T) {
 // TestNotForClients: the members are not a client's to change, nor to list.
 func TestNotForClients(t *testing.T) {
 	f := newFleet(t, nil)
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 	_, err := f.client.MemberList(t.Context())
-	if !contains(err, "is not for clients of the datastore") {
+	if !errorContains(err, "is not for clients of the datastore") {
 		t.Errorf("the member list says: %v", err)
 	}
 	if _, err := f.client.Status(t.Context(), "http://"+f.o.Config.Listen); err != nil {
@@ -284,18 +284,18 @@ func TestNotForClients(t *testing.T) {
 	}
 }
 
-// TestSaysNothing: a connection without a handshake is closed well before Grace, which
+// TestSilentConnectionIsClosed: a connection without a handshake is closed well before Grace, which
 // it would else take from the requests that are under way at the end.
-func TestSaysNothing(t *testing.T) {
+func TestSilentConnectionIsClosed(t *testing.T) {
 	f := &fleet{Cluster: membertest.New(t, membertest.Options{Size: 1}), t: t}
-	f.o, f.log = options(t, f.Cluster)
+	f.o, f.log = testOptions(t, f.Cluster)
 	f.start()
 	c, err := net.Dial("tcp", f.o.Config.Listen)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if err := c.SetReadDeadline(time.Now().Add(Grace * 4 / 5)); err != nil {
+	if err := c.SetReadDeadline(time.Now().Add(drainTimeout * 4 / 5)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {

@@ -33,7 +33,7 @@ type fleet struct {
 	o      Options
 	end    func() // the endpoint's
 	e      *Endpoint
-	log    *said
+	log    *logBuffer
 	client *clientv3.Client
 	gone   int // the first so many members are no more
 }
@@ -41,29 +41,29 @@ type fleet struct {
 // alive are the members that were not swapped out.
 func (f *fleet) alive() []*membertest.Member { return f.Members[f.gone:] }
 
-// said is a log that tests look into.
-type said struct {
+// logBuffer is a log that tests look into.
+type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (s *said) Write(p []byte) (int, error) {
+func (s *logBuffer) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.b.Write(p)
 }
 
-func (s *said) text() string {
+func (s *logBuffer) text() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.b.String()
 }
 
-// options lead to a cluster from an address that is none of its members'.
-func options(t testing.TB, c *membertest.Cluster) (Options, *said) {
+// testOptions lead to a cluster from an address that is none of its members'.
+func testOptions(t testing.TB, c *membertest.Cluster) (Options, *logBuffer) {
 	at := c.Members[0].Address.As4()
 	at[3] = 100
-	log := &said{}
+	log := &logBuffer{}
 	o := Options{
 		Config:  Config{Listen: netip.AddrPortFrom(netip.AddrFrom4(at), 2379).String()},
 		Address: netip.AddrFrom4(at),
@@ -94,7 +94,7 @@ func newSteadyFleet(t *testing.T, change func(*Options, *membertest.Cluster)) *f
 func startFleet(t *testing.T, o membertest.Options, change func(*Options, *membertest.Cluster)) *fleet {
 	t.Helper()
 	f := &fleet{Cluster: membertest.New(t, o), t: t}
-	f.o, f.log = options(t, f.Cluster)
+	f.o, f.log = testOptions(t, f.Cluster)
 	if change != nil {
 		change(&f.o, f.Cluster)
 	}
@@ -128,7 +128,7 @@ func (f *fleet) start() {
 		}
 	})
 	f.t.Cleanup(f.end)
-	f.until("it listens", func() bool { return testutil.ToFloat64(f.o.Metrics.listening) == 1 })
+	f.waitUntil("it listens", func() bool { return testutil.ToFloat64(f.o.Metrics.listening) == 1 })
 }
 
 // dial is a client as an API server has one.
@@ -142,7 +142,7 @@ func (f *fleet) dial() *clientv3.Client {
 	return c
 }
 
-func (f *fleet) until(what string, so func() bool) {
+func (f *fleet) waitUntil(what string, so func() bool) {
 	f.t.Helper()
 	for end := time.Now().Add(membertest.Patience); !so(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(end) {
@@ -151,9 +151,9 @@ func (f *fleet) until(what string, so func() bool) {
 	}
 }
 
-// write begins to write and to watch; the function that it gives ends both, and
+// startWriting begins to write and to watch; the function that it gives ends both, and
 // judges: no call failed, none was lost, and the watch saw every write.
-func (f *fleet) write() (judge func()) {
+func (f *fleet) startWriting() (judge func()) {
 	f.t.Helper()
 	ctx, stop := context.WithCancel(f.t.Context())
 	w := &writes{client: f.client, ended: make(chan struct{})}
@@ -163,7 +163,7 @@ func (f *fleet) write() (judge func()) {
 	histories := make(chan func(), 1)
 	go func() {
 		got, seen := h.Run(ctx)
-		histories <- func() { f.judge(got, seen, w.failed) }
+		histories <- func() { f.checkHistory(got, seen, w.failed) }
 	}()
 	return func() {
 		f.t.Helper()
@@ -174,12 +174,12 @@ func (f *fleet) write() (judge func()) {
 		if w.done == 0 {
 			f.t.Error("no write was acknowledged")
 		}
-		w.watched(f.t, watched)
+		w.readEvents(f.t, watched)
 	}
 }
 
-// judge fails the test for a wrong history, and for the error of each call that was tried only once.
-func (f *fleet) judge(h history.History, seen history.Writes, failures []string) {
+// checkHistory fails the test for a wrong history, and for the error of each call that was tried only once.
+func (f *fleet) checkHistory(h history.History, seen history.Writes, failures []string) {
 	f.t.Helper()
 	history.Judge(f.t, h, seen, "")
 	for _, failure := range failures {
@@ -218,7 +218,7 @@ func (w *writes) run(ctx context.Context) {
 
 func (w *writes) key(n int) string { return fmt.Sprintf("w/%06d", n) }
 
-func (w *writes) watched(t testing.TB, events clientv3.WatchChan) {
+func (w *writes) readEvents(t testing.TB, events clientv3.WatchChan) {
 	t.Helper()
 	seen := 0
 	for end := time.After(membertest.Patience); seen < w.done; {
@@ -239,10 +239,10 @@ func (w *writes) watched(t testing.TB, events clientv3.WatchChan) {
 	}
 }
 
-// id is a member's, as the cluster lists it.
-func (f *fleet) id(name string) string {
+// memberID is a member's, as the cluster lists it.
+func (f *fleet) memberID(name string) string {
 	f.t.Helper()
-	c := f.direct()
+	c := f.directClient()
 	defer c.Close()
 	for end := time.Now().Add(membertest.Patience); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		ctx, cancel := context.WithTimeout(f.t.Context(), 5*time.Second)
@@ -261,8 +261,8 @@ func (f *fleet) id(name string) string {
 	return ""
 }
 
-// direct is a client that goes to the members themselves.
-func (f *fleet) direct() *clientv3.Client {
+// directClient is a client that goes to the members themselves.
+func (f *fleet) directClient() *clientv3.Client {
 	f.t.Helper()
 	c, err := clientv3.New(clientv3.Config{Endpoints: f.Endpoints()[f.gone:], Logger: zap.NewNop(), DialKeepAliveTime: time.Second, DialKeepAliveTimeout: time.Second})
 	if err != nil {
@@ -275,11 +275,11 @@ func (f *fleet) direct() *clientv3.Client {
 // again if an election interferes.
 func (f *fleet) moveLeader(c *clientv3.Client, to *membertest.Member) {
 	f.t.Helper()
-	id, err := strconv.ParseUint(f.id(to.Name), 16, 64)
+	id, err := strconv.ParseUint(f.memberID(to.Name), 16, 64)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.until(to.Name+" leads", func() bool {
+	f.waitUntil(to.Name+" leads", func() bool {
 		ctx, cancel := context.WithTimeout(f.t.Context(), 10*time.Second)
 		defer cancel()
 		s, err := c.Status(ctx, f.Endpoints()[f.gone])
@@ -289,7 +289,7 @@ func (f *fleet) moveLeader(c *clientv3.Client, to *membertest.Member) {
 		if s.Leader == id {
 			return true
 		}
-		at, err := clientv3.New(clientv3.Config{Endpoints: []string{f.named(etcd.ID(s.Leader)).Config.AdvertiseClient}, Logger: zap.NewNop()})
+		at, err := clientv3.New(clientv3.Config{Endpoints: []string{f.memberWithID(etcd.ID(s.Leader)).Config.AdvertiseClient}, Logger: zap.NewNop()})
 		if err != nil {
 			f.t.Fatal(err)
 		}
@@ -302,11 +302,11 @@ func (f *fleet) moveLeader(c *clientv3.Client, to *membertest.Member) {
 	})
 }
 
-// named is the member with an ID.
-func (f *fleet) named(id string) *membertest.Member {
+// memberWithID is the member with an ID.
+func (f *fleet) memberWithID(id string) *membertest.Member {
 	f.t.Helper()
 	for _, m := range f.alive() {
-		if f.id(m.Name) == id {
+		if f.memberID(m.Name) == id {
 			return m
 		}
 	}
@@ -314,22 +314,22 @@ func (f *fleet) named(id string) *membertest.Member {
 	return nil
 }
 
-// leads waits until the facts are so.
-func (f *fleet) leads(what string, so func(*fitness.EndpointFacts) bool) *fitness.EndpointFacts {
+// waitForFacts waits until the facts are so.
+func (f *fleet) waitForFacts(what string, so func(*fitness.EndpointFacts) bool) *fitness.EndpointFacts {
 	f.t.Helper()
-	f.until(what, func() bool { return so(f.e.Facts()) })
+	f.waitUntil(what, func() bool { return so(f.e.Facts()) })
 	return f.e.Facts()
 }
 
-func anywhere(x *fitness.EndpointFacts) bool { return x.Reads != "" && x.Error == "" }
+func hasRoute(x *fitness.EndpointFacts) bool { return x.Reads != "" && x.Error == "" }
 
 func notOn(id string) func(*fitness.EndpointFacts) bool {
-	return func(x *fitness.EndpointFacts) bool { return anywhere(x) && !slices.Contains(x.On, id) }
+	return func(x *fitness.EndpointFacts) bool { return hasRoute(x) && !slices.Contains(x.On, id) }
 }
 
 var errNone = errors.New("none")
 
-func contains(err error, text string) bool {
+func errorContains(err error, text string) bool {
 	if err == nil {
 		err = errNone
 	}

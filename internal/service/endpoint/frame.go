@@ -9,13 +9,13 @@ import (
 // frame is a message that is passed on as it is.
 type frame struct{ data []byte }
 
-// frames is the codec of both sides: nothing is decoded. A message is copied
+// frameCodec is the codec of both sides: nothing is decoded. A message is copied
 // once, so that it can be sent again and belongs to nobody's pool.
-type frames struct{}
+type frameCodec struct{}
 
-func (frames) Name() string { return "proto" }
+func (frameCodec) Name() string { return "proto" }
 
-func (frames) Marshal(v any) (mem.BufferSlice, error) {
+func (frameCodec) Marshal(v any) (mem.BufferSlice, error) {
 	f, ok := v.(*frame)
 	if !ok {
 		return nil, fmt.Errorf("endpoint: a message of type %T", v)
@@ -23,7 +23,7 @@ func (frames) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.SliceBuffer(f.data)}, nil
 }
 
-func (frames) Unmarshal(data mem.BufferSlice, v any) error {
+func (frameCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	f, ok := v.(*frame)
 	if !ok {
 		return fmt.Errorf("endpoint: a message of type %T", v)

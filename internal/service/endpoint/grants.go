@@ -23,33 +23,35 @@ type grant struct {
 	etcd.Client
 	prefix scope.Prefix
 	// valid ends when the client is removed, gets another prefix, or expires.
-	valid context.Context
-	end   context.CancelFunc
+	valid  context.Context
+	revoke context.CancelFunc
 }
 
 // grants is this host's copy of the clients that etcd lists.
 type grants struct {
-	wanted chan struct{} // a read is wanted now
+	refreshNow chan struct{} // a read is wanted now
 
 	mu        sync.Mutex
 	byKey     map[string]*grant // by fingerprint
 	endpoints []etcd.ClientEndpoint
 	err       error         // of the last read
-	next      chan struct{} // closed when the next read that begins has ended
+	refreshed chan struct{} // closed when the next read that begins has ended
 }
 
-func newGrants() *grants { return &grants{wanted: make(chan struct{}, 1), next: make(chan struct{})} }
+func newGrants() *grants {
+	return &grants{refreshNow: make(chan struct{}, 1), refreshed: make(chan struct{})}
+}
 
 // find returns the grant of a key. The client may be new, so an unknown key waits for one more read.
 func (g *grants) find(ctx context.Context, fingerprint string) (*grant, error) {
 	g.mu.Lock()
-	found, next := g.byKey[fingerprint], g.next
+	found, next := g.byKey[fingerprint], g.refreshed
 	g.mu.Unlock()
 	if found != nil && found.valid.Err() == nil {
 		return found, nil
 	}
 	select {
-	case g.wanted <- struct{}{}:
+	case g.refreshNow <- struct{}{}:
 	default:
 	}
 	select {
@@ -73,8 +75,8 @@ func (g *grants) find(ctx context.Context, fingerprint string) (*grant, error) {
 // refresh reads the list, and ends the grants that are gone or have changed. After an error the old list stays.
 func (g *grants) refresh(read func() (etcd.Clients, error)) {
 	g.mu.Lock()
-	done := g.next
-	g.next = make(chan struct{})
+	done := g.refreshed
+	g.refreshed = make(chan struct{})
 	g.mu.Unlock()
 	defer close(done)
 	list, err := read()
@@ -95,17 +97,17 @@ func (g *grants) refresh(read func() (etcd.Clients, error)) {
 			delete(old, c.Fingerprint)
 		} else {
 			next = &grant{Client: c, prefix: prefix}
-			next.valid, next.end = context.WithDeadline(context.Background(), c.NotAfter)
+			next.valid, next.revoke = context.WithDeadline(context.Background(), c.NotAfter)
 		}
 		g.byKey[c.Fingerprint] = next
 	}
 	for _, gone := range old {
-		gone.end()
+		gone.revoke()
 	}
 }
 
-// listed returns the endpoints of all hosts.
-func (g *grants) listed() []etcd.ClientEndpoint {
+// listedEndpoints returns the endpoints of all hosts.
+func (g *grants) listedEndpoints() []etcd.ClientEndpoint {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Clone(g.endpoints)
@@ -115,20 +117,20 @@ func (g *grants) listed() []etcd.ClientEndpoint {
 func (e *Endpoint) followGrants(ctx context.Context) {
 	for {
 		e.grants.refresh(func() (list etcd.Clients, err error) {
-			err = e.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+			err = e.callVoter(ctx, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 				list, err = etcd.LoadClients(ctx, pb.NewKVClient(conn))
 				return err
 			})
 			return list, err
 		})
-		if !poll.Sleep(ctx, leastPause) {
+		if !poll.Sleep(ctx, minCheckPause) {
 			return
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-e.grants.wanted:
-		case <-time.After(lookEvery - leastPause):
+		case <-e.grants.refreshNow:
+		case <-time.After(checkInterval - minCheckPause):
 		}
 	}
 }
@@ -136,20 +138,20 @@ func (e *Endpoint) followGrants(ctx context.Context) {
 // announceTTL is how long a host stays listed after its endpoint has stopped. A restart takes less.
 const announceTTL = time.Minute
 
-// announce keeps this host among the endpoints that clients discover.
-func (e *Endpoint) announce(ctx context.Context) {
+// keepAnnounced keeps this host among the endpoints that clients discover.
+func (e *Endpoint) keepAnnounced(ctx context.Context) {
 	var lease int64
 	for {
 		pause := announceTTL / 4
-		err := e.call(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
+		err := e.callVoter(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
 			if lease != 0 {
-				if alive, err := renewLease(ctx, conn, lease); err != nil || alive && slices.Contains(e.grants.listed(), e.self()) {
+				if alive, err := renewLease(ctx, conn, lease); err != nil || alive && slices.Contains(e.grants.listedEndpoints(), e.ownClientEndpoint()) {
 					return err
 				}
 			}
 			granted, err := pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(announceTTL.Seconds())})
 			if err == nil {
-				err = etcd.AnnounceEndpoint(ctx, pb.NewKVClient(conn), e.self(), granted.ID)
+				err = etcd.AnnounceEndpoint(ctx, pb.NewKVClient(conn), e.ownClientEndpoint(), granted.ID)
 			}
 			if err == nil {
 				lease = granted.ID
@@ -157,7 +159,7 @@ func (e *Endpoint) announce(ctx context.Context) {
 			return err
 		})
 		if err != nil { // the router logs what is wrong with etcd
-			pause = lookEvery
+			pause = checkInterval
 		}
 		if !poll.Sleep(ctx, pause) {
 			return
@@ -177,18 +179,18 @@ func renewLease(ctx context.Context, conn *grpc.ClientConn, id int64) (alive boo
 	return r.GetTTL() > 0, err
 }
 
-// call makes a request of the endpoint's own, once and within etcd.timeout.
-func (e *Endpoint) call(ctx context.Context, do func(context.Context, *grpc.ClientConn) error) error {
+// callVoter makes a request of the endpoint's own, once and within etcd.timeout.
+func (e *Endpoint) callVoter(ctx context.Context, do func(context.Context, *grpc.ClientConn) error) error {
 	ctx, cancel := rtt.WithTimeout(ctx, e.o.Etcd.Timeout.Std(), rtt.Quorum)
 	defer cancel()
 	for {
 		r := e.route.Load()
-		if r.reads != nil && r.reads.take() {
-			defer r.reads.done()
+		if r.reads != nil && r.reads.beginRequest() {
+			defer r.reads.endRequest()
 			return do(ctx, r.reads.conn)
 		}
 		select {
-		case <-r.next:
+		case <-r.replaced:
 		case <-ctx.Done():
 			return errors.Join(errors.New("no voter of etcd answers"), r.err)
 		}

@@ -28,7 +28,7 @@ const (
 
 // serveJSON answers a call as etcd's gRPC gateway does.
 func (e *Endpoint) serveJSON(w http.ResponseWriter, r *http.Request, name string) {
-	s := &jsonStream{method: clientMethods[name], out: httpResponse{w, clientMethods[name].kind == endless}}
+	s := &jsonStream{method: clientMethods[name], out: httpResponse{w, clientMethods[name].kind == endlessStream}}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	leader := rpctypes.MetadataRequireLeaderKey
@@ -36,7 +36,7 @@ func (e *Endpoint) serveJSON(w http.ResponseWriter, r *http.Request, name string
 	var err error
 	switch {
 	case websocket.IsWebSocketUpgrade(r):
-		socket, err := upgrade(w, r, cancel)
+		socket, err := upgradeToWebSocket(w, r, cancel)
 		if err != nil {
 			return // upgrade has answered
 		}
@@ -45,7 +45,7 @@ func (e *Endpoint) serveJSON(w http.ResponseWriter, r *http.Request, name string
 		s.readFrom(socket.requests)
 	case r.Method != http.MethodPost:
 		err = status.Errorf(codes.InvalidArgument, "suffrage endpoint: use POST for %s", r.URL.Path)
-	case r.ProtoMajor == 2 && s.method.kind == endless:
+	case r.ProtoMajor == 2 && s.method.kind == endlessStream:
 		s.readFrom(r.Body)
 	default: // HTTP/1 cannot go on reading once the response has begun
 		var body []byte
@@ -53,10 +53,10 @@ func (e *Endpoint) serveJSON(w http.ResponseWriter, r *http.Request, name string
 		s.readFrom(bytes.NewReader(body))
 	}
 	if err == nil {
-		err = e.confine(*r.TLS, name, s)
+		err = e.forwardScoped(*r.TLS, name, s)
 	}
 	if err != nil {
-		s.fail(status.Convert(err))
+		s.writeError(status.Convert(err))
 	}
 }
 
@@ -65,13 +65,13 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	_ = conn.SetReadDeadline(time.Now().Add(jsonTimeout)) // on a closed connection the read fails too
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxJSONRequest))
 	if err != nil {
-		return nil, unreadable(err)
+		return nil, newUnreadableError(err)
 	}
 	_ = conn.SetReadDeadline(time.Time{})
 	return body, nil
 }
 
-func unreadable(err error) error {
+func newUnreadableError(err error) error {
 	return status.Errorf(codes.InvalidArgument, "suffrage endpoint: the request cannot be read: %.200s", err.Error())
 }
 
@@ -114,22 +114,22 @@ func (s *jsonStream) RecvMsg(m any) error {
 	err := s.decoder.Decode(&text)
 	switch {
 	case s.in.N == 0:
-		return unreadable(errors.New("it is too large"))
+		return newUnreadableError(errors.New("it is too large"))
 	case err == io.EOF && !first:
 		return err
 	case err != nil && err != io.EOF:
-		return unreadable(err)
+		return newUnreadableError(err)
 	}
-	request := blank(s.method.request)
+	request := newMessageLike(s.method.request)
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: 100}).Unmarshal(text, request); err != nil {
-		return unreadable(err)
+		return newUnreadableError(err)
 	}
 	m.(*frame).data, err = proto.Marshal(request)
 	return err
 }
 
 func (s *jsonStream) SendMsg(m any) error {
-	response := blank(s.method.response)
+	response := newMessageLike(s.method.response)
 	if err := proto.Unmarshal(m.(*frame).data, response); err != nil {
 		return err
 	}
@@ -137,13 +137,13 @@ func (s *jsonStream) SendMsg(m any) error {
 	if err != nil {
 		return err
 	}
-	if s.method.kind == endless {
-		return s.write(http.StatusOK, map[string]json.RawMessage{"result": text})
+	if s.method.kind == endlessStream {
+		return s.writeObject(http.StatusOK, map[string]json.RawMessage{"result": text})
 	}
-	return s.write(http.StatusOK, json.RawMessage(text))
+	return s.writeObject(http.StatusOK, json.RawMessage(text))
 }
 
-func (s *jsonStream) write(code int, v any) error {
+func (s *jsonStream) writeObject(code int, v any) error {
 	body, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -182,8 +182,8 @@ var httpStatus = map[codes.Code]int{
 	codes.Unavailable: http.StatusServiceUnavailable, codes.DeadlineExceeded: http.StatusGatewayTimeout,
 }
 
-// fail sends an error with the fields of etcd 3.5 and those of 3.6. Clients know one or the other.
-func (s *jsonStream) fail(err *status.Status) {
+// writeError sends an error with the fields of etcd 3.5 and those of 3.6. Clients know one or the other.
+func (s *jsonStream) writeError(err *status.Status) {
 	code := cmp.Or(httpStatus[err.Code()], http.StatusInternalServerError)
 	body := map[string]any{"code": err.Code(), "message": err.Message()}
 	if s.begun {
@@ -192,7 +192,7 @@ func (s *jsonStream) fail(err *status.Status) {
 	} else {
 		body["error"] = err.Message()
 	}
-	_ = s.write(code, body) // the client may be gone
+	_ = s.writeObject(code, body) // the client may be gone
 }
 
 func (s *jsonStream) Context() context.Context   { return s.ctx }

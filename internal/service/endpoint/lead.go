@@ -14,48 +14,48 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-var errEnds = errors.New("the agent ends")
+var errAgentStopping = errors.New("the agent ends")
 
-// lead is the handler of every request to endpoint.listen.
-func (e *Endpoint) lead(_ any, s grpc.ServerStream) error {
+// handleDatastoreRequest is the handler of every request to endpoint.listen.
+func (e *Endpoint) handleDatastoreRequest(_ any, s grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(s)
-	k, ok := methods[method]
+	k, ok := datastoreMethods[method]
 	if !ok {
 		e.o.Metrics.requests.WithLabelValues("refused").Inc()
 		return status.Errorf(codes.PermissionDenied, "suffrage endpoint: %s is not for clients of the datastore: ask a voter itself, with a certificate of the fleet", method)
 	}
-	return e.forward(method, k, s)
+	return e.forwardRequest(method, k, s)
 }
 
-// forward sends a request to a voter, and the answers back.
-func (e *Endpoint) forward(method string, k kind, s grpc.ServerStream) error {
+// forwardRequest sends a request to a voter, and the answers back.
+func (e *Endpoint) forwardRequest(method string, k methodKind, s grpc.ServerStream) error {
 	first := &frame{}
-	if k != endless {
+	if k != endlessStream {
 		if err := s.RecvMsg(first); err != nil {
 			return err
 		}
-		if err := keep(method, first.data); err != nil {
+		if err := refuseReservedWrite(method, first.data); err != nil {
 			e.o.Metrics.requests.WithLabelValues("refused").Inc()
 			return err
 		}
 	}
-	ctx := onward(s.Context())
-	err := e.repeat(ctx, k, func(ctx context.Context, v *voter, p *peer.Peer) error {
+	ctx := withOutgoingMetadata(s.Context())
+	err := e.sendWithRetries(ctx, k, func(ctx context.Context, v *voterConn, p *peer.Peer) error {
 		switch k {
-		case endless:
-			return both(ctx, v, method, s, p)
-		case pages:
-			return many(ctx, v, method, first, s, p)
+		case endlessStream:
+			return forwardBidiStream(ctx, v, method, s, p)
+		case pagedRead:
+			return forwardServerStream(ctx, v, method, first, s, p)
 		}
-		return one(ctx, v, method, first, s, p)
+		return forwardUnary(ctx, v, method, first, s, p)
 	})
-	e.o.Metrics.requests.WithLabelValues(outcome(err)).Inc()
+	e.o.Metrics.requests.WithLabelValues(outcomeLabel(err)).Inc()
 	return err
 }
 
-// onward carries a client's metadata to the voter. It leaves out what belongs to one
+// withOutgoingMetadata carries a client's metadata to the voter. It leaves out what belongs to one
 // connection. The deadline goes with the context.
-func onward(ctx context.Context) context.Context {
+func withOutgoingMetadata(ctx context.Context) context.Context {
 	in, _ := metadata.FromIncomingContext(ctx)
 	out := metadata.MD{}
 	for k, v := range in {
@@ -66,55 +66,55 @@ func onward(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, out)
 }
 
-// outcome is a label of the metric: whether a voter answered, whatever it said.
-func outcome(err error) string {
+// outcomeLabel is a label of the metric: whether a voter answered, whatever it said.
+func outcomeLabel(err error) string {
 	if status.Code(err) == codes.Unavailable {
 		return "unavailable"
 	}
 	return "answered"
 }
 
-// errUnled is kept apart from what voters answer.
-type errUnled struct{ error }
+// clientSendError is kept apart from what voters answer.
+type clientSendError struct{ error }
 
-// repeat leads a request, and leads it again as long as that is safe, up to Patience: a
+// sendWithRetries leads a request, and leads it again as long as that is safe, up to Patience: a
 // read always, anything else only when it was certainly not carried out.
-func (e *Endpoint) repeat(ctx context.Context, k kind, do func(context.Context, *voter, *peer.Peer) error) error {
-	until := time.Now().Add(Patience)
-	var failed *voter
+func (e *Endpoint) sendWithRetries(ctx context.Context, k methodKind, do func(context.Context, *voterConn, *peer.Peer) error) error {
+	until := time.Now().Add(retryTimeout)
+	var failed *voterConn
 	for {
 		r := e.route.Load()
-		v := r.to(k)
-		if v != nil && v == failed && k != write {
+		v := r.voterFor(k)
+		if v != nil && v == failed && k != writeCall {
 			v = r.writes // another one where there is one
 		}
 		if v == nil && r.err != nil {
 			return status.Errorf(codes.Unavailable, "suffrage endpoint: no voter of etcd can be led to: %v", r.err)
 		}
-		if v != nil && v.take() {
-			err, again := e.once(ctx, k, v, do)
-			v.done()
+		if v != nil && v.beginRequest() {
+			err, again := e.sendOnce(ctx, k, v, do)
+			v.endRequest()
 			if !again || ctx.Err() != nil || time.Now().After(until) {
 				return err
 			}
 			failed = v
 			e.o.Metrics.repeated.Inc()
-			e.kick()
+			e.requestCheck()
 		}
 		select {
 		case <-ctx.Done():
 			return status.FromContextError(ctx.Err()).Err()
-		case <-r.next:
-		case <-time.After(betweenTries):
+		case <-r.replaced:
+		case <-time.After(retryPause):
 		}
 	}
 }
 
-// once leads a request to one voter. again is true where it may be led again.
-func (e *Endpoint) once(ctx context.Context, k kind, v *voter, do func(context.Context, *voter, *peer.Peer) error) (err error, again bool) {
-	end := v.cut
-	if k == endless || k == waits { // neither ends by itself
-		end = v.left
+// sendOnce leads a request to one voter. again is true where it may be led again.
+func (e *Endpoint) sendOnce(ctx context.Context, k methodKind, v *voterConn, do func(context.Context, *voterConn, *peer.Peer) error) (err error, again bool) {
+	end := v.aborted
+	if k == endlessStream || k == blockingWrite { // neither ends by itself
+		end = v.retired
 	}
 	call, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -122,119 +122,119 @@ func (e *Endpoint) once(ctx context.Context, k kind, v *voter, do func(context.C
 	var p peer.Peer // filled in once a connection was chosen
 	err = do(call, v, &p)
 	switch s := status.Convert(err); {
-	case err == nil || errors.As(err, new(errUnled)):
+	case err == nil || errors.As(err, new(clientSendError)):
 		return err, false
-	case (p.Addr == nil || k == read) && (s.Code() == codes.Unavailable || end.Err() != nil && ctx.Err() == nil):
+	case (p.Addr == nil || k == readCall) && (s.Code() == codes.Unavailable || end.Err() != nil && ctx.Err() == nil):
 		return err, true // "leader changed" among them
-	case s.Code() == codes.Unknown && s.Message() == dropped:
+	case s.Code() == codes.Unknown && s.Message() == proposalDropped:
 		return err, true
 	case end.Err() != nil && ctx.Err() == nil && (s.Code() == codes.Canceled || s.Code() == codes.Unavailable):
 		// Unavailable: etcd's client takes a watch up again, and repeats reads.
-		return status.Errorf(codes.Unavailable, "suffrage endpoint: %s is not led to any more: %s", v.label, onLeaving[k]), false
+		return status.Errorf(codes.Unavailable, "suffrage endpoint: %s is not led to any more: %s", v.label, adviceAfterRetire[k]), false
 	}
 	return err, false
 }
 
-// dropped is what etcd's leader says of a proposal that it did not take, as while
+// proposalDropped is what etcd's leader says of a proposal that it did not take, as while
 // it hands over (go.etcd.io/raft, ErrProposalDropped): nothing of it is in the log.
-const dropped = "raft proposal dropped"
+const proposalDropped = "raft proposal dropped"
 
-var onLeaving = map[kind]string{
-	read:    "ask again",
-	write:   "it is not known whether this was done",
-	waits:   "it is not known whether this was done",
-	pages:   "ask again",
-	endless: "begin again where this ended",
+var adviceAfterRetire = map[methodKind]string{
+	readCall:      "ask again",
+	writeCall:     "it is not known whether this was done",
+	blockingWrite: "it is not known whether this was done",
+	pagedRead:     "ask again",
+	endlessStream: "begin again where this ended",
 }
 
-// one is a request with one answer.
-func one(ctx context.Context, v *voter, method string, in *frame, s grpc.ServerStream, p *peer.Peer) error {
+// forwardUnary is a request with one answer.
+func forwardUnary(ctx context.Context, v *voterConn, method string, in *frame, s grpc.ServerStream, p *peer.Peer) error {
 	var header, trailer metadata.MD
 	out := &frame{}
-	err := v.conn.Invoke(ctx, method, in, out, passing, grpc.Peer(p), grpc.Header(&header), grpc.Trailer(&trailer))
+	err := v.conn.Invoke(ctx, method, in, out, passthroughCodec, grpc.Peer(p), grpc.Header(&header), grpc.Trailer(&trailer))
 	if err != nil {
 		return err
 	}
 	s.SetTrailer(trailer)
 	if err := s.SetHeader(header); err != nil {
-		return errUnled{err}
+		return clientSendError{err}
 	}
 	if err := s.SendMsg(out); err != nil {
-		return errUnled{err}
+		return clientSendError{err}
 	}
 	return nil
 }
 
-var passing = grpc.ForceCodecV2(frames{})
+var passthroughCodec = grpc.ForceCodecV2(frameCodec{})
 
-// many is a request with many answers. It reads, so it counts as sent only once a part of
+// forwardServerStream is a request with many answers. It reads, so it counts as sent only once a part of
 // the answer was passed on.
-func many(ctx context.Context, v *voter, method string, in *frame, s grpc.ServerStream, p *peer.Peer) error {
-	up, err := v.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method, passing)
+func forwardServerStream(ctx context.Context, v *voterConn, method string, in *frame, s grpc.ServerStream, p *peer.Peer) error {
+	upstream, err := v.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method, passthroughCodec)
 	if err != nil {
 		return err
 	}
-	if err := up.SendMsg(in); err != nil && !errors.Is(err, io.EOF) {
+	if err := upstream.SendMsg(in); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	if err := up.CloseSend(); err != nil {
+	if err := upstream.CloseSend(); err != nil {
 		return err
 	}
-	return answers(up, s, p)
+	return relayResponses(upstream, s, p)
 }
 
-// both is a stream each way. A client that has said its last may still listen.
-func both(ctx context.Context, v *voter, method string, s grpc.ServerStream, p *peer.Peer) error {
-	up, err := v.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method, passing)
+// forwardBidiStream is a stream each way. A client that has said its last may still listen.
+func forwardBidiStream(ctx context.Context, v *voterConn, method string, s grpc.ServerStream, p *peer.Peer) error {
+	upstream, err := v.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method, passthroughCodec)
 	if err != nil {
 		return err
 	}
-	p.Addr = sent
+	p.Addr = sentMarker
 	go func() {
 		for {
 			f := &frame{}
 			if s.RecvMsg(f) != nil {
 				// Its end, or the handler's, which ends the stream's context.
-				_ = up.CloseSend()
+				_ = upstream.CloseSend()
 				return
 			}
-			if up.SendMsg(f) != nil {
+			if upstream.SendMsg(f) != nil {
 				return // answers gets the reason
 			}
 		}
 	}()
-	return answers(up, s, p)
+	return relayResponses(upstream, s, p)
 }
 
-// answers passes on what a voter says until it ends.
-func answers(up grpc.ClientStream, s grpc.ServerStream, p *peer.Peer) error {
+// relayResponses passes on what a voter says until it ends.
+func relayResponses(upstream grpc.ClientStream, s grpc.ServerStream, p *peer.Peer) error {
 	for first := true; ; first = false {
 		f := &frame{}
-		switch err := up.RecvMsg(f); {
+		switch err := upstream.RecvMsg(f); {
 		case errors.Is(err, io.EOF):
-			s.SetTrailer(up.Trailer())
+			s.SetTrailer(upstream.Trailer())
 			return nil
 		case err != nil:
-			s.SetTrailer(up.Trailer())
+			s.SetTrailer(upstream.Trailer())
 			return err
 		}
-		if header, err := up.Header(); first && err == nil {
-			p.Addr = sent
+		if header, err := upstream.Header(); first && err == nil {
+			p.Addr = sentMarker
 			if err := s.SetHeader(header); err != nil {
-				return errUnled{err}
+				return clientSendError{err}
 			}
 		}
 		if err := s.SendMsg(f); err != nil {
-			return errUnled{err}
+			return clientSendError{err}
 		}
 	}
 }
 
-// sent stands for the address of a voter to which a request has gone. gRPC would fill
+// sentMarker stands for the address of a voter to which a request has gone. gRPC would fill
 // it in when the stream ends, in a goroutine of its own.
-var sent = streamAddr{}
+var sentMarker = placeholderAddr{}
 
-type streamAddr struct{}
+type placeholderAddr struct{}
 
-func (streamAddr) Network() string { return "tcp" }
-func (streamAddr) String() string  { return "a voter" }
+func (placeholderAddr) Network() string { return "tcp" }
+func (placeholderAddr) String() string  { return "a voter" }

@@ -14,12 +14,12 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// silent is a client that says nothing.
-type silent struct{ grpc.ServerStream }
+// silentClient is a client that says nothing.
+type silentClient struct{ grpc.ServerStream }
 
-func (silent) RecvMsg(any) error            { return io.EOF }
-func (silent) SendHeader(metadata.MD) error { return nil }
-func (silent) SetTrailer(metadata.MD)       {}
+func (silentClient) RecvMsg(any) error            { return io.EOF }
+func (silentClient) SendHeader(metadata.MD) error { return nil }
+func (silentClient) SetTrailer(metadata.MD)       {}
 
 // TestClientGoesWhileAStreamOpens is for the race detector: gRPC ends the stream in
 // a goroutine of its own then.
@@ -47,7 +47,7 @@ func TestClientGoesWhileAStreamOpens(t *testing.T) {
 	}
 	defer conn.Close()
 	var p peer.Peer
-	if err := both(ctx, &voter{conn: conn}, "/etcdserverpb.Watch/Watch", silent{}, &p); err == nil || errors.As(err, new(errUnled)) {
+	if err := forwardBidiStream(ctx, &voterConn{conn: conn}, "/etcdserverpb.Watch/Watch", silentClient{}, &p); err == nil || errors.As(err, new(clientSendError)) {
 		t.Errorf("got %v", err)
 	}
 	if p.Addr == nil {

@@ -53,7 +53,7 @@ func TestPythonClient(t *testing.T) {
 	ca, err := os.ReadFile(s.CA)
 	s.must(nil, err)
 	// Each run trusts only the certificate that it has to get.
-	for settings, trusted := range map[string]string{"": string(ca), withoutEd25519: s.e.self().Certificate} {
+	for settings, trusted := range map[string]string{"": string(ca), withoutEd25519: s.e.ownClientEndpoint().Certificate} {
 		write("openssl.cnf", []byte(settings))
 		write("ca.crt", []byte(trusted))
 		run := exec.CommandContext(s.ctx, python, "testdata/client.py", s.o.Address.String(), "2479", dir)
@@ -69,13 +69,13 @@ func TestClientsOfferProtocols(t *testing.T) {
 	s := serveApp(t)
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 		offer := func(protocols ...string) *tls.Config {
-			c := s.shows(s.cert)
+			c := s.clientTLSConfig(s.cert)
 			c.MaxVersion, c.NextProtos = version, protocols
 			return c
 		}
 		for _, protocols := range [][]string{{"h2"}, {"http/1.1", "h2"}, {"grpc-exp", "h2"}} {
 			// etcd without authentication accepts a client that has a password.
-			c, err := clientv3.New(clientv3.Config{Context: s.ctx, Endpoints: []string{s.e.self().URL}, TLS: offer(protocols...), Username: "u", Password: "p", Logger: zap.NewNop()})
+			c, err := clientv3.New(clientv3.Config{Context: s.ctx, Endpoints: []string{s.e.ownClientEndpoint().URL}, TLS: offer(protocols...), Username: "u", Password: "p", Logger: zap.NewNop()})
 			s.must(nil, err)
 			s.must(c.Put(s.ctx, "/app/k", strings.Repeat("x", 1<<20)))
 			c.Close()
@@ -84,7 +84,7 @@ func TestClientsOfferProtocols(t *testing.T) {
 			transport := &http.Transport{TLSClientConfig: offer(protocols...), Protocols: &http.Protocols{}, DisableKeepAlives: true}
 			transport.Protocols.SetHTTP1(len(protocols) != 1 || protocols[0] != "h2")
 			transport.Protocols.SetHTTP2(len(protocols) > 0 && protocols[0] == "h2")
-			r, err := (&http.Client{Transport: transport}).Post(s.e.self().URL+"/v3/kv/range", "", strings.NewReader(`{"key":"L2FwcC9r"}`))
+			r, err := (&http.Client{Transport: transport}).Post(s.e.ownClientEndpoint().URL+"/v3/kv/range", "", strings.NewReader(`{"key":"L2FwcC9r"}`))
 			s.must(nil, err)
 			if body, err := io.ReadAll(r.Body); err != nil || r.StatusCode != 200 || len(body) < 1<<20 {
 				t.Errorf("JSON with %q: %d %.200s, %v", protocols, r.StatusCode, body, err)
@@ -107,7 +107,7 @@ func TestJSONStreamsBothWays(t *testing.T) {
 		}
 	}
 
-	dialer := websocket.Dialer{TLSClientConfig: s.shows(s.cert)}
+	dialer := websocket.Dialer{TLSClientConfig: s.clientTLSConfig(s.cert)}
 	socket, _, err := dialer.DialContext(s.ctx, "wss://"+s.e.clientAddress()+"/v3beta/watch", nil)
 	s.must(nil, err)
 	defer socket.Close()
@@ -119,9 +119,9 @@ func TestJSONStreamsBothWays(t *testing.T) {
 
 	body, requests := io.Pipe()
 	defer requests.Close()
-	post, err := http.NewRequestWithContext(s.ctx, "POST", s.e.self().URL+"/v3/watch", body)
+	post, err := http.NewRequestWithContext(s.ctx, "POST", s.e.ownClientEndpoint().URL+"/v3/watch", body)
 	s.must(nil, err)
-	transport := &http.Transport{TLSClientConfig: s.shows(s.cert), ForceAttemptHTTP2: true, DisableKeepAlives: true}
+	transport := &http.Transport{TLSClientConfig: s.clientTLSConfig(s.cert), ForceAttemptHTTP2: true, DisableKeepAlives: true}
 	var response *http.Response
 	talk("HTTP/2", func(m string) { go io.WriteString(requests, m) }, func() string {
 		if response == nil {
@@ -138,7 +138,7 @@ func TestJSONStreamsBothWays(t *testing.T) {
 func TestBodyWaitsForItsHandler(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sent := bytes.NewReader(make([]byte, 3*maxUnread))
-		r := paced(httptest.NewRequestWithContext(t.Context(), "POST", "/", sent))
+		r := withPacedBody(httptest.NewRequestWithContext(t.Context(), "POST", "/", sent))
 		var read int64
 		var err error
 		go func() { read, err = io.Copy(io.Discard, r.Body) }()

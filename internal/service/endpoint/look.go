@@ -21,36 +21,36 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// sight is what one look at a voter found.
-type sight struct {
-	voter   *voter
-	cluster uint64
-	leader  uint64
-	members []*pb.Member
-	leaving map[uint64]bool // members whose removal is asked for
-	err     error           // why it is not to be led to
+// voterCheck is what one look at a voter found.
+type voterCheck struct {
+	voter     *voterConn
+	clusterID uint64
+	leader    uint64
+	members   []*pb.Member
+	leaving   map[uint64]bool // members whose removal is asked for
+	err       error           // why it is not to be led to
 }
 
-func (s sight) healthy() bool { return s.err == nil }
-func (s sight) leaves() bool  { return s.leaving[s.voter.id] }
+func (c voterCheck) isHealthy() bool { return c.err == nil }
+func (c voterCheck) isLeaving() bool { return c.leaving[c.voter.id] }
 
-// member finds one in the list, nil when it is not listed.
-func (s sight) member(id uint64) *pb.Member {
-	if i := slices.IndexFunc(s.members, func(m *pb.Member) bool { return m.ID == id }); i >= 0 {
-		return s.members[i]
+// findMember finds one in the list, nil when it is not listed.
+func (c voterCheck) findMember(id uint64) *pb.Member {
+	if i := slices.IndexFunc(c.members, func(m *pb.Member) bool { return m.ID == id }); i >= 0 {
+		return c.members[i]
 	}
 	return nil
 }
 
-// look asks a voter three small things. The member list through a quorum is what
+// checkVoter asks a voter three small things. The member list through a quorum is what
 // proves that it is worth being led to; what it says then of removals is at least
 // as new.
-func (e *Endpoint) look(ctx context.Context, v *voter) sight {
+func (e *Endpoint) checkVoter(ctx context.Context, v *voterConn) voterCheck {
 	ctx, cancel := rtt.WithTimeout(ctx, e.o.Etcd.Timeout.Std(), rtt.Connect+2*rtt.Request+rtt.Quorum)
 	defer cancel()
-	s := sight{voter: v}
-	s.err = func() error {
-		status, err := e.statusOf(ctx, v)
+	c := voterCheck{voter: v}
+	c.err = func() error {
+		status, err := e.fetchStatus(ctx, v)
 		if err != nil {
 			return err
 		}
@@ -59,28 +59,28 @@ func (e *Endpoint) look(ctx context.Context, v *voter) sight {
 			return err
 		}
 		id := list.Header.GetMemberId()
-		s.cluster, s.leader, s.members = list.Header.GetClusterId(), status.Leader, list.Members
-		m := s.member(id)
+		c.clusterID, c.leader, c.members = list.Header.GetClusterId(), status.Leader, list.Members
+		m := c.findMember(id)
 		switch {
 		case v.id != 0 && v.id != id: // the route's are read by others: never changed
 			return fmt.Errorf("member %s answers there, not %s", etcd.ID(id), etcd.ID(v.id))
 		case m == nil || m.IsLearner:
 			return fmt.Errorf("it is no voter")
-		case s.member(s.leader) == nil:
+		case c.findMember(c.leader) == nil:
 			return fmt.Errorf("it knows no leader")
 		}
 		if v.id == 0 {
-			v.id, v.label = id, label(m)
+			v.id, v.label = id, memberLabel(m)
 		}
-		s.leaving, err = etcd.Leaving(ctx, pb.NewKVClient(v.conn))
+		c.leaving, err = etcd.Leaving(ctx, pb.NewKVClient(v.conn))
 		return err
 	}()
-	return s
+	return c
 }
 
-// statusOf allows only the round trips that it needs. So slow links elsewhere in the fleet hardly delay
+// fetchStatus allows only the round trips that it needs. So slow links elsewhere in the fleet hardly delay
 // the move away from a voter that has frozen.
-func (e *Endpoint) statusOf(ctx context.Context, v *voter) (*pb.StatusResponse, error) {
+func (e *Endpoint) fetchStatus(ctx context.Context, v *voterConn) (*pb.StatusResponse, error) {
 	trips := rtt.Request
 	if v.conn.GetState() != connectivity.Ready {
 		trips += rtt.Connect
@@ -90,28 +90,28 @@ func (e *Endpoint) statusOf(ctx context.Context, v *voter) (*pb.StatusResponse, 
 	return pb.NewMaintenanceClient(v.conn).Status(ctx, &pb.StatusRequest{})
 }
 
-func label(m *pb.Member) string {
+func memberLabel(m *pb.Member) string {
 	return cmp.Or(m.Name, etcd.ID(m.ID))
 }
 
-// lookAll looks at all of them at once, and leaves none behind.
-func (e *Endpoint) lookAll(ctx context.Context, urls []string) []sight {
-	out := make([]sight, len(urls))
+// checkURLs looks at all of them at once, and leaves none behind.
+func (e *Endpoint) checkURLs(ctx context.Context, urls []string) []voterCheck {
+	out := make([]voterCheck, len(urls))
 	var all sync.WaitGroup
 	for i, u := range urls {
-		v, err := e.connect(u)
+		v, err := e.prepareConnection(u)
 		if err != nil { // a URL that cannot be one
-			out[i] = sight{err: err}
+			out[i] = voterCheck{err: err}
 			continue
 		}
-		all.Go(func() { out[i] = e.look(ctx, v) })
+		all.Go(func() { out[i] = e.checkVoter(ctx, v) })
 	}
 	all.Wait()
-	return slices.DeleteFunc(out, func(s sight) bool { return s.voter == nil })
+	return slices.DeleteFunc(out, func(c voterCheck) bool { return c.voter == nil })
 }
 
-// connect prepares a connection; it is made by its first use.
-func (e *Endpoint) connect(to string) (*voter, error) {
+// prepareConnection prepares a connection; it is made by its first use.
+func (e *Endpoint) prepareConnection(to string) (*voterConn, error) {
 	u, err := url.Parse(to)
 	if err != nil {
 		return nil, fmt.Errorf("endpoint: %q is no client URL: %w", to, err)
@@ -129,9 +129,9 @@ func (e *Endpoint) connect(to string) (*voter, error) {
 		// The looks find a silent voter sooner; etcd wants no pings more often than
 		// every 5 s.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer), grpc.MaxCallSendMsgSize(maxAnswer)))...)
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse), grpc.MaxCallSendMsgSize(maxResponse)))...)
 	if err != nil {
 		return nil, fmt.Errorf("endpoint: connect to %s: %w", to, err)
 	}
-	return newVoter(to, conn), nil
+	return newVoterConn(to, conn), nil
 }

@@ -18,8 +18,8 @@ import (
 	"suffrage/internal/base/text"
 )
 
-// failureTime is how long a failed handshake is reported. gRPC's clients try again within two minutes.
-const failureTime = 5 * time.Minute
+// failureReportTime is how long a failed handshake is reported. gRPC's clients try again within two minutes.
+const failureReportTime = 5 * time.Minute
 
 // datastoreTLS is the TLS of the datastore's port.
 //
@@ -31,8 +31,8 @@ type datastoreTLS struct {
 	e *Endpoint
 }
 
-// offers are what the handshakes have shown.
-type offers struct {
+// certificateOffers are what the handshakes have shown.
+type certificateOffers struct {
 	mu       sync.Mutex
 	turn     int // counts the changes to the next certificate
 	rejected int // changes since the last good handshake
@@ -41,8 +41,8 @@ type offers struct {
 	failedAt time.Time
 }
 
-// offer is the certificate of one handshake.
-type offer struct {
+// certificateOffer is the certificate of one handshake.
+type certificateOffer struct {
 	turn, choices int
 	former        bool
 }
@@ -51,26 +51,26 @@ func (d datastoreTLS) Clone() credentials.TransportCredentials { return d }
 
 func (d datastoreTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	files, offers := d.e.o.TLS, &d.e.offers
-	var made offer
+	var made certificateOffer
 	refused := func(err error) {
-		offers.fail(err.Error())
-		d.e.refused(err)
+		offers.noteFailure(err.Error())
+		d.e.logRefusal(err)
 	}
 	conn, info, err := credentials.NewTLS(&tls.Config{
 		MinVersion: tls.VersionTLS12,
 		NextProtos: []string{"h2"},
 		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			c, err := files.server(refused)
+			c, err := files.serverConfig(refused)
 			if err == nil {
-				made = offers.choose(&c.Certificates[0], files)
+				made = offers.chooseCertificate(&c.Certificates[0], files)
 			}
 			return c, err
 		},
 	}).ServerHandshake(raw)
 	switch {
 	case err == nil:
-		offers.accept(made)
-	case rejectsCertificate(err) && offers.reject(made):
+		offers.noteAccepted(made)
+	case rejectsCertificate(err) && offers.noteRejected(made):
 		refused(errUntrusted)
 	}
 	return conn, info, err
@@ -85,8 +85,8 @@ func rejectsCertificate(err error) bool {
 	return ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate")
 }
 
-// choose puts the certificate whose turn it is into the host's pair. All are for the host's key.
-func (o *offers) choose(pair *tls.Certificate, files TLS) offer {
+// chooseCertificate puts the certificate whose turn it is into the host's pair. All are for the host's key.
+func (o *certificateOffers) chooseCertificate(pair *tls.Certificate, files TLS) certificateOffer {
 	otherKey := func(c *x509.Certificate) bool { // the host may have joined again
 		return !bytes.Equal(c.RawSubjectPublicKeyInfo, pair.Leaf.RawSubjectPublicKeyInfo)
 	}
@@ -103,18 +103,18 @@ func (o *offers) choose(pair *tls.Certificate, files TLS) offer {
 	if i > 0 {
 		pair.Certificate, pair.Leaf = [][]byte{others[i-1].Raw}, others[i-1]
 	}
-	return offer{turn: o.turn, choices: choices, former: i >= firstFormer}
+	return certificateOffer{turn: o.turn, choices: choices, former: i >= firstFormer}
 }
 
-func (o *offers) accept(made offer) {
+func (o *certificateOffers) noteAccepted(made certificateOffer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.rejected, o.failure, o.formerCA = 0, "", made.former
 }
 
-// reject goes on to the next certificate, and reports whether all of them were rejected. An API server opens many
+// noteRejected goes on to the next certificate, and reports whether all of them were rejected. An API server opens many
 // connections at once, and they count as one.
-func (o *offers) reject(made offer) (all bool) {
+func (o *certificateOffers) noteRejected(made certificateOffer) (all bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if made.turn == o.turn {
@@ -124,17 +124,17 @@ func (o *offers) reject(made offer) (all bool) {
 	return o.rejected >= made.choices
 }
 
-func (o *offers) fail(why string) {
+func (o *certificateOffers) noteFailure(why string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.failure, o.failedAt = text.Clip(text.Line(why), maxText), time.Now()
+	o.failure, o.failedAt = text.Clip(text.Line(why), maxErrorText), time.Now()
 }
 
 // report returns why handshakes fail, and whether the last client needed a former certificate.
-func (o *offers) report() (failure string, formerCA bool) {
+func (o *certificateOffers) report() (failure string, formerCA bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if time.Since(o.failedAt) > failureTime {
+	if time.Since(o.failedAt) > failureReportTime {
 		o.failure = ""
 	}
 	return o.failure, o.formerCA

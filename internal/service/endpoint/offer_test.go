@@ -30,7 +30,7 @@ func TestClientsOutliveTheCA(t *testing.T) {
 		}
 	}
 	f := &fleet{Cluster: membertest.New(t, membertest.Options{Size: 1, TLS: true}), t: t}
-	f.o, f.log = options(t, f.Cluster)
+	f.o, f.log = testOptions(t, f.Cluster)
 	dir, self := t.TempDir(), identity.RosterHost{Name: "h1", Address: loopback}
 	at := func(name string) string { return filepath.Join(dir, name) }
 	key, err := identity.LoadKey(f.Key)
@@ -57,9 +57,9 @@ func TestClientsOutliveTheCA(t *testing.T) {
 	must(errors.Join(err, os.WriteFile(at("own.crt"), refreshed, 0o644), os.WriteFile(at("former.crt"), formerCert, 0o644),
 		os.WriteFile(at("host.crt"), currentCert, 0o644), os.WriteFile(at("ca.crt"), currentCA, 0o644)))
 	f.o.TLS = TLS{CA: at("ca.crt"), Cert: at("host.crt"), Key: f.Key, Client: at("client.crt"), Own: at("own.crt"), Former: at("former.crt")}
-	client := issued(t, dir, "client", newKey(t), 0)
+	client := issueDatastoreCertificate(t, dir, "client", newKey(t), 0)
 	f.start()
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 
 	// put waits for a connection, as etcd's client does.
 	put := func(ctx context.Context, trusted []byte) error {
@@ -95,7 +95,7 @@ func TestClientsOutliveTheCA(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- put(ctx, forgottenCA) }()
-	f.until("the failed handshakes are reported", func() bool { return strings.Contains(f.e.Facts().Handshake, "restart it") })
+	f.waitUntil("the failed handshakes are reported", func() bool { return strings.Contains(f.e.Facts().Handshake, "restart it") })
 	if cancel(); <-ended == nil {
 		t.Error("a client connected that trusts none of the certificates")
 	}

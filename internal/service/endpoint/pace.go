@@ -22,8 +22,8 @@ type pacedBody struct {
 
 type roomKey struct{}
 
-// paced returns the request with such a body. The gRPC server must have a pacer.
-func paced(r *http.Request) *http.Request {
+// withPacedBody returns the request with such a body. The gRPC server must have a pacer.
+func withPacedBody(r *http.Request) *http.Request {
 	b := &pacedBody{ReadCloser: r.Body, room: semaphore.NewWeighted(maxUnread)}
 	b.open, b.cancel = context.WithCancel(r.Context())
 	r = r.WithContext(context.WithValue(r.Context(), roomKey{}, b.room))

@@ -43,18 +43,18 @@ func (e *Endpoint) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	_, err := e.grantOf(r.Context(), *r.TLS) // the connection may be older than the client's removal
 	switch {
 	case err != nil:
-		err = e.deny(err)
+		err = e.denyRequest(err)
 	case path == "/version", path == "/health":
 		err = e.serveVersionOrHealth(s, r)
 	case voterPages.MatchString(path):
 		err = e.serveVoterPage(w, r)
 	case strings.HasPrefix(path, "/v3/"), strings.HasPrefix(path, "/debug/"):
-		err = e.confine(*r.TLS, "the path "+path, s) // it refuses, and says why
+		err = e.forwardScoped(*r.TLS, "the path "+path, s) // it refuses, and says why
 	default: // clients try older paths, and go on after this answer
 		err = status.Errorf(codes.NotFound, "suffrage endpoint: there is no page %.80q", path)
 	}
 	if err != nil {
-		s.fail(status.Convert(err))
+		s.writeError(status.Convert(err))
 	}
 }
 
@@ -62,7 +62,7 @@ func (e *Endpoint) serveHTTP(w http.ResponseWriter, r *http.Request) {
 // voter's port may serve nothing else.
 func (e *Endpoint) serveVersionOrHealth(s *jsonStream, r *http.Request) error {
 	var voter *pb.StatusResponse
-	err := e.call(r.Context(), func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+	err := e.callVoter(r.Context(), func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		voter, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
 		return err
 	})
@@ -83,16 +83,16 @@ func (e *Endpoint) serveVersionOrHealth(s *jsonStream, r *http.Request) error {
 	if voter.StorageVersion != "" {
 		version["storage"] = voter.StorageVersion
 	}
-	return s.write(http.StatusOK, version)
+	return s.writeObject(http.StatusOK, version)
 }
 
 // writeHealth has etcd's fields, and for trouble also those of every other error.
 func (s *jsonStream) writeHealth(trouble string) error {
 	if trouble == "" {
-		return s.write(http.StatusOK, map[string]string{"health": "true", "reason": ""})
+		return s.writeObject(http.StatusOK, map[string]string{"health": "true", "reason": ""})
 	}
 	message := "suffrage endpoint: " + trouble
-	return s.write(http.StatusServiceUnavailable, map[string]any{"health": "false", "reason": trouble, "code": codes.Unavailable, "message": message, "error": message})
+	return s.writeObject(http.StatusServiceUnavailable, map[string]any{"health": "false", "reason": trouble, "code": codes.Unavailable, "message": message, "error": message})
 }
 
 // serveVoterPage passes on a page of the voter that gets the reads.

@@ -22,7 +22,7 @@ func TestReadsWhileTheLeaderChanges(t *testing.T) {
 		t.Skip("it takes long: make slow runs it")
 	}
 	f := newFleet(t, nil)
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 	if _, err := f.client.Put(t.Context(), "k", "v"); err != nil {
 		t.Fatal(err)
 	}
@@ -60,8 +60,8 @@ func TestReadsWhileTheLeaderChanges(t *testing.T) {
 			})
 			before := testutil.ToFloat64(f.o.Metrics.repeated)
 			// A look of the endpoint's may be the first one that waits: then once more.
-			f.until("a read was repeated", func() bool {
-				f.elect()
+			f.waitUntil("a read was repeated", func() bool {
+				f.forceElection()
 				return testutil.ToFloat64(f.o.Metrics.repeated) > before || t.Failed()
 			})
 			stop()
@@ -70,10 +70,10 @@ func TestReadsWhileTheLeaderChanges(t *testing.T) {
 	}
 }
 
-// elect has the leader lose its quorum, and all of them elect anew.
-func (f *fleet) elect() {
+// forceElection has the leader lose its quorum, and all of them elect anew.
+func (f *fleet) forceElection() {
 	f.t.Helper()
-	leader := f.named(f.leads("it leads", anywhere).Writes)
+	leader := f.memberWithID(f.waitForFacts("it leads", hasRoute).Writes)
 	signal := func(s syscall.Signal) {
 		for _, m := range f.alive() {
 			if m != leader {
@@ -88,7 +88,7 @@ func (f *fleet) elect() {
 	defer at.Close()
 	signal(syscall.SIGSTOP)
 	defer signal(syscall.SIGCONT)
-	f.until("the leader steps down", func() bool {
+	f.waitUntil("the leader steps down", func() bool {
 		ctx, cancel := context.WithTimeout(f.t.Context(), time.Second)
 		defer cancel()
 		s, err := pb.NewMaintenanceClient(at).Status(ctx, &pb.StatusRequest{})

@@ -19,14 +19,14 @@ func TestLookOnSlowLink(t *testing.T) {
 	rtt.Record(laptop, rtt.Max)
 	defer rtt.Record(laptop, 0)
 	e := &Endpoint{o: Options{Etcd: etcd.Config{Timeout: fitness.Duration(100 * time.Millisecond)}}}
-	v, err := e.connect(c.Endpoints()[0])
+	v, err := e.prepareConnection(c.Endpoints()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer v.retire(0)
 	c.Members[0].Signal(syscall.SIGSTOP)
 	time.AfterFunc(500*time.Millisecond, func() { c.Members[0].Signal(syscall.SIGCONT) })
-	if s := e.look(t.Context(), v); !s.healthy() {
+	if s := e.checkVoter(t.Context(), v); !s.isHealthy() {
 		t.Error(s.err)
 	}
 }

@@ -95,15 +95,15 @@ var etcdCalls = map[string]struct {
 	"Health/Watch": {"", `{}`, `"SERVING"`},
 }
 
-func (s served) dialGRPC() *grpc.ClientConn {
-	conn, err := grpc.NewClient("passthrough:///"+s.e.clientAddress(), grpc.WithNoProxy(), grpc.WithTransportCredentials(credentials.NewTLS(s.shows(s.cert))))
+func (s clientPortFixture) dialGRPC() *grpc.ClientConn {
+	conn, err := grpc.NewClient("passthrough:///"+s.e.clientAddress(), grpc.WithNoProxy(), grpc.WithTransportCredentials(credentials.NewTLS(s.clientTLSConfig(s.cert))))
 	s.must(nil, err)
 	s.t.Cleanup(func() { conn.Close() })
 	return conn
 }
 
 // prepare leaves one key under the prefix, and fills in a request of etcdCalls.
-func (s served) prepare(conn *grpc.ClientConn, request string) string {
+func (s clientPortFixture) prepare(conn *grpc.ClientConn, request string) string {
 	if request == "" {
 		return "{}"
 	}
@@ -122,7 +122,7 @@ func (s served) prepare(conn *grpc.ClientConn, request string) string {
 }
 
 // callGRPC returns the first response in JSON, or the error.
-func (s served) callGRPC(conn *grpc.ClientConn, m protoreflect.MethodDescriptor, request string) string {
+func (s clientPortFixture) callGRPC(conn *grpc.ClientConn, m protoreflect.MethodDescriptor, request string) string {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
 	in, out := dynamicpb.NewMessage(m.Input()), dynamicpb.NewMessage(m.Output())
@@ -137,7 +137,7 @@ func (s served) callGRPC(conn *grpc.ClientConn, m protoreflect.MethodDescriptor,
 }
 
 // callHTTP returns the status and the beginning of the response.
-func (s served) callHTTP(method, path, body string) string {
+func (s clientPortFixture) callHTTP(method, path, body string) string {
 	r, err := s.request(s.cert, method, path, body)
 	s.must(nil, err)
 	defer r.Body.Close()
@@ -234,7 +234,7 @@ func TestLockWaits(t *testing.T) {
 	}
 	queue := func() {
 		go take()
-		s.until("it waits", func() bool {
+		s.waitUntil("it waits", func() bool {
 			keys, err := s.admin.Get(s.ctx, "/app/l/", clientv3.WithPrefix())
 			return err == nil && keys.Count == 2
 		})
@@ -247,7 +247,7 @@ func TestLockWaits(t *testing.T) {
 	s.must(nil, <-results)
 	queue()
 	s.end()
-	if err := <-results; status.Code(err) != codes.Unavailable || !contains(err, "it is not known whether this was done") {
+	if err := <-results; status.Code(err) != codes.Unavailable || !errorContains(err, "it is not known whether this was done") {
 		t.Errorf("at the end: %v", err)
 	}
 }

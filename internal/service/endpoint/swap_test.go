@@ -20,8 +20,8 @@ import (
 func TestEveryVoter(t *testing.T) {
 	t.Parallel()
 	f := newSteadyFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[0].Address })
-	f.leads("it leads", anywhere)
-	judge := f.write()
+	f.waitForFacts("it leads", hasRoute)
+	judge := f.startWriting()
 	f.swapEvery()
 	judge()
 }
@@ -32,7 +32,7 @@ func TestKubernetesEveryVoter(t *testing.T) {
 	kubetest.Need(t)
 	t.Parallel()
 	f := newSteadyFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[0].Address })
-	f.leads("it leads", anywhere)
+	f.waitForFacts("it leads", hasRoute)
 	server := kubetest.Over(t, f.Members[0].Address, kubetest.Below{Endpoints: []string{"http://" + f.o.Config.Listen}})
 	maps := server.ConfigMaps("endpoint")
 	ctx, stop := context.WithCancel(context.Background())
@@ -40,13 +40,13 @@ func TestKubernetesEveryVoter(t *testing.T) {
 	judged := make(chan func(), 1)
 	go func() {
 		h, seen := maps.Run(ctx)
-		judged <- func() { f.judge(h, seen, maps.Errors()) }
+		judged <- func() { f.checkHistory(h, seen, maps.Errors()) }
 	}()
 	f.swapEvery()
 	stop()
 	(<-judged)()
 	for _, cached := range []bool{false, true} {
-		f.until("every ConfigMap that was made is listed", func() bool {
+		f.waitUntil("every ConfigMap that was made is listed", func() bool {
 			missing, err := maps.Missing(t.Context(), cached)
 			if err != nil {
 				t.Fatal(err)
@@ -72,33 +72,33 @@ func (f *fleet) swapEvery() {
 func (f *fleet) swap(out *membertest.Member) {
 	f.t.Helper()
 	began := time.Now()
-	c := f.direct()
+	c := f.directClient()
 	defer c.Close()
 	in := f.Another()
-	added := f.added(c, in)
+	added := f.addLearner(c, in)
 	f.Members = append(f.Members, in)
 	in.Start(false, true)
-	f.until("the newcomer votes", func() bool {
+	f.waitUntil("the newcomer votes", func() bool {
 		_, err := c.MemberPromote(f.t.Context(), added)
 		return err == nil || errors.Is(err, rpctypes.ErrMemberNotLearner)
 	})
 	in.WaitServing()
 	c.SetEndpoints(in.Config.AdvertiseClient)
 	f.moveLeader(c, in)
-	id := f.id(out.Name)
+	id := f.memberID(out.Name)
 	ask := `{"member":"` + id + `","name":"` + out.Name + `","peer":"` + out.Config.AdvertisePeer + `","operation":"o","term":1,"at":"2026-01-01T00:00:00Z","held":true}`
 	key := "/suffrage/hosts/" + out.Name + "/remove"
 	if _, err := c.Put(f.t.Context(), key, ask); err != nil {
 		f.t.Fatal(err)
 	}
-	f.leads("nothing is on "+out.Name, notOn(id))
+	f.waitForFacts("nothing is on "+out.Name, notOn(id))
 	number, err := strconv.ParseUint(id, 16, 64)
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	f.until(out.Name+" is removed", func() bool { // "unhealthy cluster" within 5 s of the change before
+	f.waitUntil(out.Name+" is removed", func() bool { // "unhealthy cluster" within 5 s of the change before
 		_, err := c.MemberRemove(f.t.Context(), number)
-		return err == nil || contains(err, "member not found")
+		return err == nil || errorContains(err, "member not found")
 	})
 	_, _ = out.Wait()
 	f.gone++
@@ -108,10 +108,10 @@ func (f *fleet) swap(out *membertest.Member) {
 	f.t.Logf("%s → %s in %v", out.Name, in.Name, time.Since(began).Round(time.Millisecond))
 }
 
-// added adds a member as a learner, and gives it all that are listed to join.
-func (f *fleet) added(c *clientv3.Client, in *membertest.Member) (id uint64) {
+// addLearner adds a member as a learner, and gives it all that are listed to join.
+func (f *fleet) addLearner(c *clientv3.Client, in *membertest.Member) (id uint64) {
 	f.t.Helper()
-	f.until("a learner is added", func() bool {
+	f.waitUntil("a learner is added", func() bool {
 		r, err := c.MemberAddAsLearner(f.t.Context(), []string{in.Config.AdvertisePeer})
 		if err != nil {
 			return false

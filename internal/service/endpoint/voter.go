@@ -8,77 +8,77 @@ import (
 	"google.golang.org/grpc"
 )
 
-// voter is one way to a member, used until it is left. The same member gets a new
+// voterConn is one way to a member, used until it is left. The same member gets a new
 // one when it is healthy again.
-type voter struct {
+type voterConn struct {
 	id    uint64 // the member's; 0 until a look found it
 	label string // how it is called in texts
 	url   string
 	conn  *grpc.ClientConn
 
-	// left ends when nothing more is to be sent, cut when all that is still under
+	// retired ends when nothing more is to be sent, cut when all that is still under
 	// way has to end.
-	left, cut     context.Context
-	leave, cutNow context.CancelFunc
+	retired, aborted          context.Context
+	endStreams, abortRequests context.CancelFunc
 
-	mu      sync.Mutex
-	under   int // requests under way
-	closing bool
-	closed  bool
+	mu       sync.Mutex
+	inFlight int // requests under way
+	draining bool
+	closed   bool
 }
 
-func newVoter(url string, conn *grpc.ClientConn) *voter {
-	v := &voter{url: url, conn: conn, label: url}
-	v.left, v.leave = context.WithCancel(context.Background())
-	v.cut, v.cutNow = context.WithCancel(context.Background())
+func newVoterConn(url string, conn *grpc.ClientConn) *voterConn {
+	v := &voterConn{url: url, conn: conn, label: url}
+	v.retired, v.endStreams = context.WithCancel(context.Background())
+	v.aborted, v.abortRequests = context.WithCancel(context.Background())
 	return v
 }
 
-// take begins a request, which done ends. It is false where the voter was left.
-func (v *voter) take() bool {
+// beginRequest begins a request, which done ends. It is false where the voter was left.
+func (v *voterConn) beginRequest() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.closing {
+	if v.draining {
 		return false
 	}
-	v.under++
+	v.inFlight++
 	return true
 }
 
-func (v *voter) done() {
+func (v *voterConn) endRequest() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.under--; v.under == 0 && v.closing {
-		v.end()
+	if v.inFlight--; v.inFlight == 0 && v.draining {
+		v.closeLocked()
 	}
 }
 
 // retire leaves the voter: watches end now, other requests by themselves, and
 // after grace all that is left is cut.
-func (v *voter) retire(grace time.Duration) {
+func (v *voterConn) retire(grace time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.closing {
+	if v.draining {
 		return
 	}
-	v.closing = true
-	v.leave()
-	if v.under == 0 {
-		v.end()
+	v.draining = true
+	v.endStreams()
+	if v.inFlight == 0 {
+		v.closeLocked()
 		return
 	}
-	timer := time.AfterFunc(grace, v.cutNow)
-	context.AfterFunc(v.cut, func() { timer.Stop() })
+	timer := time.AfterFunc(grace, v.abortRequests)
+	context.AfterFunc(v.aborted, func() { timer.Stop() })
 }
 
-// end closes the connection. mu is held.
-func (v *voter) end() {
+// closeLocked closes the connection. mu is held.
+func (v *voterConn) closeLocked() {
 	v.closed = true
-	v.cutNow()
+	v.abortRequests()
 	v.conn.Close()
 }
 
-func (v *voter) gone() bool {
+func (v *voterConn) isClosed() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.closed

@@ -17,8 +17,8 @@ type webSocket struct {
 	requests *io.PipeReader
 }
 
-// upgrade begins to read the client's messages. It calls gone when the client has left.
-func upgrade(w http.ResponseWriter, r *http.Request, gone func()) (webSocket, error) {
+// upgradeToWebSocket begins to read the client's messages. It calls gone when the client has left.
+func upgradeToWebSocket(w http.ResponseWriter, r *http.Request, gone func()) (webSocket, error) {
 	conn, err := upgrader.Upgrade(w, r, nil)
 	if err != nil {
 		return webSocket{}, err
