@@ -21,20 +21,23 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// voterCheck is what one look at a voter found.
+// voterCheck is the result of one check of a voter.
 type voterCheck struct {
 	voter     *voterConn
 	clusterID uint64
 	leader    uint64
 	members   []*pb.Member
-	leaving   map[uint64]bool // members whose removal is asked for
-	err       error           // why it is not to be led to
+	leaving   map[uint64]bool // IDs of the members whose removal is requested
+	err       error           // why the voter must get no requests
 }
 
+// isHealthy reports whether the voter may get requests.
 func (c voterCheck) isHealthy() bool { return c.err == nil }
+
+// isLeaving reports whether the voter's removal from the cluster is requested.
 func (c voterCheck) isLeaving() bool { return c.leaving[c.voter.id] }
 
-// findMember finds one in the list, nil when it is not listed.
+// findMember returns the member with this ID from the voter's member list, or nil if it is not listed.
 func (c voterCheck) findMember(id uint64) *pb.Member {
 	if i := slices.IndexFunc(c.members, func(m *pb.Member) bool { return m.ID == id }); i >= 0 {
 		return c.members[i]
@@ -42,9 +45,9 @@ func (c voterCheck) findMember(id uint64) *pb.Member {
 	return nil
 }
 
-// checkVoter asks a voter three small things. The member list through a quorum is what
-// proves that it is worth being led to; what it says then of removals is at least
-// as new.
+// checkVoter asks a voter for its status, the member list and the requested removals. The member list is
+// read through a quorum, which proves that the voter can serve. The removals are read after it, so they are
+// at least as new. The first check also fills in v's ID and label.
 func (e *Endpoint) checkVoter(ctx context.Context, v *voterConn) voterCheck {
 	ctx, cancel := rtt.WithTimeout(ctx, e.o.Etcd.Timeout.Std(), rtt.Connect+2*rtt.Request+rtt.Quorum)
 	defer cancel()
@@ -62,7 +65,7 @@ func (e *Endpoint) checkVoter(ctx context.Context, v *voterConn) voterCheck {
 		c.clusterID, c.leader, c.members = list.Header.GetClusterId(), status.Leader, list.Members
 		m := c.findMember(id)
 		switch {
-		case v.id != 0 && v.id != id: // the route's are read by others: never changed
+		case v.id != 0 && v.id != id: // requests read the ID of a routed voter, so it must not change
 			return fmt.Errorf("member %s answers there, not %s", etcd.ID(id), etcd.ID(v.id))
 		case m == nil || m.IsLearner:
 			return fmt.Errorf("it is no voter")
@@ -78,8 +81,8 @@ func (e *Endpoint) checkVoter(ctx context.Context, v *voterConn) voterCheck {
 	return c
 }
 
-// fetchStatus allows only the round trips that it needs. So slow links elsewhere in the fleet hardly delay
-// the move away from a voter that has frozen.
+// fetchStatus asks a voter for its status. Its timeout allows only the round trips that this needs. So slow
+// links elsewhere in the fleet hardly delay the move away from a voter that has frozen.
 func (e *Endpoint) fetchStatus(ctx context.Context, v *voterConn) (*pb.StatusResponse, error) {
 	trips := rtt.Request
 	if v.conn.GetState() != connectivity.Ready {
@@ -90,17 +93,19 @@ func (e *Endpoint) fetchStatus(ctx context.Context, v *voterConn) (*pb.StatusRes
 	return pb.NewMaintenanceClient(v.conn).Status(ctx, &pb.StatusRequest{})
 }
 
+// memberLabel returns the member's name, or its ID if it has no name yet.
 func memberLabel(m *pb.Member) string {
 	return cmp.Or(m.Name, etcd.ID(m.ID))
 }
 
-// checkURLs looks at all of them at once, and leaves none behind.
+// checkURLs connects to the voters at these URLs, checks them in parallel, and waits for all results. It
+// skips a malformed URL. The caller must retire the connections that it does not use.
 func (e *Endpoint) checkURLs(ctx context.Context, urls []string) []voterCheck {
 	out := make([]voterCheck, len(urls))
 	var all sync.WaitGroup
 	for i, u := range urls {
 		v, err := e.prepareConnection(u)
-		if err != nil { // a URL that cannot be one
+		if err != nil { // the URL is malformed
 			out[i] = voterCheck{err: err}
 			continue
 		}
@@ -110,7 +115,7 @@ func (e *Endpoint) checkURLs(ctx context.Context, urls []string) []voterCheck {
 	return slices.DeleteFunc(out, func(c voterCheck) bool { return c.voter == nil })
 }
 
-// prepareConnection prepares a connection; it is made by its first use.
+// prepareConnection returns a voterConn for a client URL. gRPC connects only at its first use.
 func (e *Endpoint) prepareConnection(to string) (*voterConn, error) {
 	u, err := url.Parse(to)
 	if err != nil {
@@ -126,8 +131,7 @@ func (e *Endpoint) prepareConnection(to string) (*voterConn, error) {
 		grpc.WithTransportCredentials(creds),
 		grpc.WithDisableServiceConfig(), grpc.WithIdleTimeout(0), grpc.WithNoProxy(), grpc.WithContextDialer(rtt.Dial),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: e.o.Etcd.Timeout.Std() + rtt.Connect.Duration()}),
-		// The looks find a silent voter sooner; etcd wants no pings more often than
-		// every 5 s.
+		// The checks find a silent voter sooner than these pings. etcd allows at most one ping in 5 s.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse), grpc.MaxCallSendMsgSize(maxResponse)))...)
 	if err != nil {

@@ -29,7 +29,7 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// clientHandshakeTimeout is longer than handshake, because these clients come over a network.
+// clientHandshakeTimeout is longer than handshakeTimeout, because these clients come over a network.
 const clientHandshakeTimeout = 5 * time.Second
 
 // clientAddress is where clients with a prefix connect. The host's certificate names this address.
@@ -37,12 +37,14 @@ func (e *Endpoint) clientAddress() string {
 	return netip.AddrPortFrom(e.o.Address, uint16(e.o.Config.ClientPort)).String()
 }
 
+// ownClientEndpoint returns the entry that announces this host's client port in etcd.
 func (e *Endpoint) ownClientEndpoint() etcd.ClientEndpoint {
 	return etcd.ClientEndpoint{Host: e.o.Host, URL: "https://" + e.clientAddress(), Certificate: string(identity.EncodeCertificates(e.o.TLS.ECDSA.Leaf))}
 }
 
-// serveClients serves gRPC and JSON on one port until the context ends. As in etcd, an HTTP server has the connections,
-// because only a request shows which of the two its client speaks.
+// serveClients serves the clients with a prefix until the context ends, with gRPC and JSON on one port. As
+// in etcd, an HTTP server owns the connections, because only a request shows which of the two its client
+// speaks.
 func (e *Endpoint) serveClients(ctx context.Context, l net.Listener) error {
 	rpc := newPassthroughServer(func(_ any, s grpc.ServerStream) error {
 		method, _ := grpc.MethodFromServerStream(s)
@@ -80,8 +82,8 @@ func (e *Endpoint) serveClients(ctx context.Context, l net.Listener) error {
 	return e.runServer(ctx, func() error { return web.Serve(secure) }, func() { _ = web.Shutdown(requests) }, func() { _ = web.Close() })
 }
 
-// grantOf returns the access of the key that a client has proven. The rest of its certificate does not
-// count, because the client could sign any.
+// grantOf returns the grant of the key that a client has proven in its handshake. The rest of its
+// certificate does not count, because the client signs that itself.
 func (e *Endpoint) grantOf(ctx context.Context, client tls.ConnectionState) (*grant, error) {
 	fingerprint, err := identity.FingerprintOf(client.PeerCertificates[0].PublicKey)
 	if err != nil {
@@ -98,6 +100,8 @@ type clientTLS struct {
 	e *Endpoint
 }
 
+// ServerHandshake does the TLS handshake, which fails unless the client's key has a grant. It logs why a
+// client was refused.
 func (c clientTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn := tls.Server(raw, &tls.Config{
 		MinVersion: tls.VersionTLS12, ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
@@ -118,7 +122,9 @@ func (c clientTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 	return conn, credentials.TLSInfo{State: conn.ConnectionState()}, nil
 }
 
-// certificateFor gives every client that offers Ed25519 the host's certificate, because it may trust only the CA.
+// certificateFor chooses the certificate for a client with a prefix. That is the host's, because the client
+// may trust only the CA. A client that cannot verify its Ed25519 key gets the self-signed ECDSA
+// certificate.
 func (f TLS) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	pair, _, err := f.loadFiles()
 	if err == nil && pair.Leaf.PublicKeyAlgorithm == x509.Ed25519 && !slices.Contains(hello.SignatureSchemes, tls.Ed25519) {
@@ -134,11 +140,14 @@ type tlsListener struct {
 	closed   chan struct{}
 }
 
+// acceptResult is what one call of Accept returns.
 type acceptResult struct {
 	conn net.Conn
 	err  error
 }
 
+// newTLSListener starts to accept connections from l. Each handshake has its own goroutine, so a slow
+// client delays no other.
 func newTLSListener(l net.Listener, handshaker credentials.TransportCredentials) *tlsListener {
 	t := &tlsListener{Listener: l, accepted: make(chan acceptResult), closed: make(chan struct{})}
 	go func() {
@@ -153,6 +162,8 @@ func newTLSListener(l net.Listener, handshaker credentials.TransportCredentials)
 	return t
 }
 
+// completeHandshake does the TLS handshake of a new connection, with a timeout, and delivers it to Accept.
+// It closes the connection if either fails.
 func (t *tlsListener) completeHandshake(raw net.Conn, handshaker credentials.TransportCredentials) {
 	_ = raw.SetDeadline(time.Now().Add(clientHandshakeTimeout)) // on a closed connection the handshake fails too
 	conn, _, err := handshaker.ServerHandshake(raw)
@@ -161,7 +172,7 @@ func (t *tlsListener) completeHandshake(raw net.Conn, handshaker credentials.Tra
 	}
 }
 
-// deliver returns false if the listener is closed.
+// deliver waits until Accept takes the result. It returns false if the listener is closed first.
 func (t *tlsListener) deliver(a acceptResult) bool {
 	select {
 	case t.accepted <- a:
@@ -171,6 +182,7 @@ func (t *tlsListener) deliver(a acceptResult) bool {
 	}
 }
 
+// Accept returns the next connection whose handshake has succeeded.
 func (t *tlsListener) Accept() (net.Conn, error) {
 	select {
 	case a := <-t.accepted:
@@ -186,20 +198,23 @@ func (t *tlsListener) Close() error {
 	return t.Listener.Close()
 }
 
-// Under an HTTP server, gRPC reads a request's body into memory as fast as it comes. So the body waits
-// while the handler is more than maxUnread bytes behind.
+// maxUnread is how many bytes of a request's body may wait in memory for the handler.
 const maxUnread = maxRequest + maxHeaders
 
+// pacedBody is a request's body that blocks while the handler is more than maxUnread bytes behind. Under an
+// HTTP server, gRPC would otherwise read a body into memory as fast as it comes.
 type pacedBody struct {
 	io.ReadCloser
-	room   *semaphore.Weighted
-	open   context.Context
+	room   *semaphore.Weighted // the bytes that may still be read
+	open   context.Context     // ends when the body is closed
 	cancel context.CancelFunc
 }
 
+// roomKey is the context key under which the pacer finds pacedBody.room.
 type roomKey struct{}
 
-// withPacedBody returns the request with such a body. The gRPC server must have a pacer.
+// withPacedBody returns the request with its body wrapped in a pacedBody. The gRPC server must have a
+// pacer.
 func withPacedBody(r *http.Request) *http.Request {
 	b := &pacedBody{ReadCloser: r.Body, room: semaphore.NewWeighted(maxUnread)}
 	b.open, b.cancel = context.WithCancel(r.Context())
@@ -208,6 +223,7 @@ func withPacedBody(r *http.Request) *http.Request {
 	return r
 }
 
+// Read reads from the body, and then waits until there is room for those bytes.
 func (b *pacedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if closed := b.room.Acquire(b.open, int64(n)); closed != nil {
@@ -216,14 +232,16 @@ func (b *pacedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// Close closes the body, and ends a Read that waits for room.
 func (b *pacedBody) Close() error {
 	b.cancel()
 	return b.ReadCloser.Close()
 }
 
-// pacer gives a body back the room of each message that the handler has read.
+// pacer is the gRPC stats handler that lets a pacedBody go on.
 type pacer struct{}
 
+// HandleRPC gives the body back the room of each message that the handler has read.
 func (pacer) HandleRPC(ctx context.Context, s stats.RPCStats) {
 	if read, ok := s.(*stats.InPayload); ok {
 		ctx.Value(roomKey{}).(*semaphore.Weighted).Release(int64(read.WireLength))

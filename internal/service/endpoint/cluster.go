@@ -7,19 +7,20 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// errOtherCluster is why a voter is not led to although it answers. A server that was removed and
-// then forced to begin alone is a cluster of its own, with the same cluster ID. What clients
-// write there never reaches the others.
+// errOtherCluster is why a voter gets no requests although it answers. A server that was removed and then
+// forced to start alone is a cluster of its own, with the same cluster ID. What clients write there never
+// reaches the others.
 var errOtherCluster = errors.New("it belongs to another cluster than the other voters")
 
-// clusterIdentity is the one that was led to last.
+// clusterIdentity is what the router recognises a cluster by: its ID and the IDs of its voters.
 type clusterIdentity struct {
 	id     uint64
 	voters []uint64
 }
 
-// rejectOtherClusters leaves the voters of one cluster, the biggest that can be what became of the one
-// that was led to last. Of two that are equally big neither is certain, and none is left.
+// rejectOtherClusters guards against a split brain. It chooses the largest cluster that continues the last
+// one, and marks the healthy voters of all other clusters with errOtherCluster. If two such clusters are
+// equally large, it cannot choose, and marks the voters of both.
 func (r *router) rejectOtherClusters(checks []voterCheck) {
 	var best *voterCheck
 	certain := true
@@ -42,22 +43,23 @@ func (r *router) rejectOtherClusters(checks []voterCheck) {
 	}
 }
 
-// continuesLastCluster reports whether a voter's cluster can be what became of the last one. A restored
-// datastore has another cluster ID. Else one of its voters is known, or it has several: the
-// votes may have moved on while this host was asleep.
+// continuesLastCluster reports whether the checked voter's cluster may be a later state of the one that
+// last got requests. It is false only for a single unknown voter with the same cluster ID. Another ID is a
+// restored datastore. Several unknown voters are fine too: the votes may have moved while this host slept.
 func (r *router) continuesLastCluster(c *voterCheck) bool {
 	votes := slices.DeleteFunc(slices.Clone(c.members), func(m *pb.Member) bool { return m.IsLearner })
 	return r.lastCluster.id != c.clusterID || len(votes) > 1 ||
 		slices.ContainsFunc(votes, func(m *pb.Member) bool { return slices.Contains(r.lastCluster.voters, m.ID) })
 }
 
-// inDifferentClusters reports whether two voters are of different clusters: the leader of one is no member
-// of the other.
+// inDifferentClusters reports whether two voters belong to different clusters. They do if the leader of one
+// is not in the member list of the other.
 func inDifferentClusters(a, b *voterCheck) bool {
 	return a.findMember(b.leader) == nil || b.findMember(a.leader) == nil
 }
 
-// rememberCluster keeps which cluster is led to.
+// rememberCluster records the checked voter's cluster as the one that gets requests, for
+// continuesLastCluster.
 func (r *router) rememberCluster(c *voterCheck) {
 	r.lastCluster = clusterIdentity{id: c.clusterID}
 	for _, m := range c.members {

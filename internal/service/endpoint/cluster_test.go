@@ -7,7 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestRejectOtherClusters: of several clusters that answer, the voters of one are led to.
+// TestRejectOtherClusters: if several clusters answer, only the voters of one get requests.
 func TestRejectOtherClusters(t *testing.T) {
 	of := func(cluster, id, leader uint64, members ...uint64) voterCheck {
 		s := voterCheck{voter: &voterConn{id: id}, clusterID: cluster, leader: leader}

@@ -10,10 +10,13 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// connLimiter gives a connection one of the maxConnections once TLS has let its client in: any
-// process of this host can open connections, and must not take up what clients need. As
-// many may be outside, and then the oldest has to go: a client needs milliseconds. With
-// room for 256 there, a process that opens them without end kept out nearly every client.
+// connLimiter limits the connections of one port. A connection counts against maxConnections only after TLS
+// has accepted its client. Otherwise any process of this host could use up the connections that clients
+// need.
+//
+// Equally many connections may be in their handshake. One more closes the oldest of them, because a real
+// client needs only milliseconds. That limit must be high: at 256, a process that connects in a loop keeps
+// out nearly every client.
 type connLimiter struct {
 	credentials.TransportCredentials
 	e        *Endpoint
@@ -23,7 +26,8 @@ type connLimiter struct {
 	handshaking []*countedConn // the oldest first
 }
 
-// ServerHandshake gets its connections from visitors.
+// ServerHandshake does the TLS handshake, and then counts the connection until it is closed. It fails if
+// the port has too many. c must come from a countedListener.
 func (l *connLimiter) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	v := c.(*countedConn)
 	l.trackHandshake(v)
@@ -44,6 +48,8 @@ func (l *connLimiter) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInf
 	return in, info, nil
 }
 
+// trackHandshake adds a connection to those in their handshake. If there are too many, it closes the
+// oldest.
 func (l *connLimiter) trackHandshake(v *countedConn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -55,7 +61,7 @@ func (l *connLimiter) trackHandshake(v *countedConn) {
 	l.handshaking = append(l.handshaking, v)
 }
 
-// countedListener are the connections that a listener accepts.
+// countedListener wraps each connection that it accepts in a countedConn.
 type countedListener struct{ net.Listener }
 
 func (l countedListener) Accept() (net.Conn, error) {
@@ -66,9 +72,10 @@ func (l countedListener) Accept() (net.Conn, error) {
 	return &countedConn{Conn: c}, nil
 }
 
+// countedConn is a connection that tells the connLimiter when it is closed.
 type countedConn struct {
 	net.Conn
-	release func() // nil as long as it has no place
+	release func() // stops counting it; nil until its handshake has succeeded
 }
 
 func (v *countedConn) Close() error {

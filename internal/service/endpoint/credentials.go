@@ -16,22 +16,23 @@ import (
 	"suffrage/internal/base/identity"
 )
 
-// TLS are the files of this host's side. They are read for each connection, so
-// renewed ones are used at once.
+// TLS names the endpoint's certificate files. They are read for each connection, so renewed ones are used
+// at once.
 type TLS struct {
 	CA, Cert, Key string
-	// Client is the certificate of `suffrage identity datastore`, which may not be
-	// there: then only the fleet's own may come in.
+	// Client is the certificate from `suffrage identity datastore`. If it is missing, only certificates of
+	// the fleet's CA are accepted.
 	Client string
 	// Own is the identity.EndpointTrustFile, and Former the identity.FormerCertificatesFile. Both may be missing.
 	Own, Former string
 	// ECDSA is the identity.ClientPortCertificate. The port for clients with a prefix needs it.
 	ECDSA tls.Certificate
-	// Hosts has the signed host list, if there is one. The hosts that it has removed may not come in.
+	// Hosts has the signed host list, if there is one. The hosts that it has removed are refused.
 	Hosts identity.Source
 }
 
-// datastoreCredentials is what a client on this host meets; without files there is no TLS.
+// datastoreCredentials returns the TLS of endpoint.listen. Without a certificate file, that port has no
+// TLS.
 func (e *Endpoint) datastoreCredentials() credentials.TransportCredentials {
 	if e.o.TLS.Cert == "" {
 		return insecure.NewCredentials()
@@ -39,7 +40,8 @@ func (e *Endpoint) datastoreCredentials() credentials.TransportCredentials {
 	return datastoreTLS{credentials.NewTLS(nil), e}
 }
 
-// serverConfig tells refused why a client is not let in, because the client hears little of that.
+// serverConfig reads the files, and returns the TLS settings for one handshake with a datastore's client.
+// It calls refused with the reason for each failure, because TLS tells the client very little.
 func (f TLS) serverConfig(refused func(error)) (*tls.Config, error) {
 	pair, fleet, err := f.loadFiles()
 	if err != nil {
@@ -61,6 +63,7 @@ func (f TLS) serverConfig(refused func(error)) (*tls.Config, error) {
 	}, nil
 }
 
+// loadFiles reads this host's certificate with its key, and the fleet's CAs.
 func (f TLS) loadFiles() (pair tls.Certificate, fleet *x509.CertPool, err error) {
 	if pair, err = tls.LoadX509KeyPair(f.Cert, f.Key); err != nil {
 		return pair, nil, fmt.Errorf("endpoint: certificate %s with key %s: %w", f.Cert, f.Key, err)
@@ -76,7 +79,8 @@ func (f TLS) loadFiles() (pair tls.Certificate, fleet *x509.CertPool, err error)
 	return pair, fleet, nil
 }
 
-// verifyClient lets in the one key that datastore.crt names, and the fleet's.
+// verifyClient returns nil if a client may connect. It must have the key of this host's datastore.crt, or a
+// certificate of the fleet's CA that is not revoked.
 func (f TLS) verifyClient(chain []*x509.Certificate, fleet *x509.CertPool, now time.Time) error {
 	own, err := identity.LoadCertificate(f.Client)
 	if err == nil {

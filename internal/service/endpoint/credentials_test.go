@@ -132,7 +132,7 @@ func (f *fleet) put(c tls.Certificate) error {
 	return err
 }
 
-// clientTLSConfig is the TLS of a client with a certificate.
+// clientTLSConfig returns the TLS settings of a client that shows this certificate.
 func (f *fleet) clientTLSConfig(c tls.Certificate) *tls.Config {
 	f.t.Helper()
 	pool := x509.NewCertPool()
@@ -224,7 +224,7 @@ func TestRemovedHostMayNotComeIn(t *testing.T) {
 	}
 }
 
-// foreignCertificate is a host of another fleet.
+// foreignCertificate returns the certificate of a host of another fleet.
 func foreignCertificate(t *testing.T) tls.Certificate {
 	t.Helper()
 	dir := t.TempDir()

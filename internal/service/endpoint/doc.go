@@ -1,47 +1,42 @@
-// Package endpoint leads clients on this host to a voter of etcd, wherever the
-// votes are: a Kubernetes API server that is told https://127.0.0.1:2379 once is
-// never told anything else, and a vote moves without restarting it.
+// Package endpoint is a proxy that forwards the requests of etcd's clients to a healthy voter, wherever the
+// votes are. A Kubernetes API server is configured once with https://127.0.0.1:2379, and a vote can move
+// without restarting it.
 //
 // The contract:
 //
-//   - It leads requests, not connections. A client's connection ends here; each
-//     request goes to the voter that is right at that moment. So nothing of a
-//     client's has to break when a voter goes: a TCP pass-through would have to
-//     cut, and a cut fails the writes that are under way (etcd's client repeats no
-//     write that may have been done).
-//   - Reads and watches go to one voter: the one on this host, else the leader,
-//     and stay there while it is healthy. Writes go to the leader. One that is sent to
-//     a follower while leadership moves may be lost on its way to the leader, and
-//     fails after seconds; one that the leader itself will not take is answered at
-//     once and for certain, and is sent again from here.
-//   - A read that a voter cannot answer is sent again. Anything else is sent again
-//     only when it was certainly not carried out: no connection stood, or etcd says
-//     "raft proposal dropped". The rest is the client's to judge.
-//   - A voter is led to only while a look at it says that a quorum stands behind
-//     it. Learners, voters that the cluster does not list any more, that do not
-//     answer or have no leader are left. So is one whose removal is asked for, as
-//     soon as that is seen: watches end with a code at which etcd's client takes
-//     them up again elsewhere without a gap, and all other requests end by
-//     themselves, up to Grace.
-//   - Where no voter is healthy, requests fail at once, with the reason.
-//   - Clients show the certificate that `suffrage identity datastore` issued on
-//     this host, which is worth nothing anywhere else, or one of the fleet's
-//     authority. They may do what a datastore's client needs (method.go is the
-//     whole list), and write no key under /suffrage/: who votes is not theirs to
-//     change.
-//   - A second port serves the clients of `suffrage client add`, also from other
-//     machines, over gRPC and JSON, at the paths that etcd has. etcd lists their keys, so
-//     no CA signs them and no member trusts them. Package scope confines each to its prefix.
-//   - Connections, streams, sizes and times are bounded. Its only write of its own
-//     lists that second port for clients to discover.
+//   - It forwards requests, not connections. A client's connection ends here, and each request goes to the
+//     voter that is right at that moment. So no connection of a client breaks when a voter goes. A TCP
+//     proxy would have to cut connections, and that fails the writes in flight: etcd's client never repeats
+//     a write that may have been applied.
+//   - Reads and watches go to one voter, and stay there while it is healthy. The voter on this host is
+//     preferred, then the leader.
+//   - Writes go to the leader. A follower may lose a write while the leadership moves, and the write then
+//     fails after seconds. The leader itself rejects it at once and for certain, so the endpoint can send
+//     it again.
+//   - A read that a voter cannot answer is retried. Any other request is retried only if it certainly had
+//     no effect: there was no connection, or etcd says "raft proposal dropped". The client handles all
+//     other errors.
+//   - A voter gets requests only while its checks show that it has a quorum. The endpoint retires a member
+//     that is a learner, is not listed, does not answer or has no leader. It also retires one as soon as
+//     its removal is requested. Watches then end with a code at which etcd's client resumes them without a
+//     gap. Other requests have drainTimeout to finish.
+//   - If no voter is healthy, requests fail at once, with the reason.
+//   - A client shows a certificate of the fleet's CA, or the one that `suffrage identity datastore` issued
+//     on this host, which no other host accepts. It may call what a datastore's client needs (method.go has
+//     the whole list). It may write no key under /suffrage/, because those keys decide who votes.
+//   - A second port serves the clients of `suffrage client add`, also from other machines, over gRPC and
+//     JSON, at etcd's own paths. etcd lists their keys, so no CA signs them and no member trusts them.
+//     Package scope confines each client to its prefix.
+//   - Connections, streams, sizes and times are bounded. The endpoint itself writes only the entry by which
+//     clients discover that second port.
 //
-// Its weakness is that restarting the agent restarts it: what is under way ends
-// first, but until the new one listens, clients are refused. Where systemd holds the
-// socket they wait.
+// Its weakness is that it restarts with the agent. Requests in flight finish first, but new connections are
+// refused until the new process listens. If systemd holds the socket, they wait instead.
 //
 // Words:
 //
-//	Look    what is asked of voters every second: members, leader, who leaves
-//	Route   where requests are led until the next look
-//	Leave   send nothing more to a voter, and let what it has end
+//	Check   what a voter is asked every second: members, leader, requested removals
+//	Route   the voters that get the reads and the writes until the next check
+//	Retire  send a voter no new requests, and let those in flight finish (drain)
+//	Grant   the access of one client of the second port: its key, prefix and expiry
 package endpoint

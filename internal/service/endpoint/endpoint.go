@@ -24,21 +24,23 @@ import (
 )
 
 const (
-	// retryTimeout is how long a request may be sent again, and how long a voter that
-	// was healthy is still believed in while no other is: two of K3s's election timeouts.
+	// retryTimeout limits how long a request is retried. It is also how long the route stays while no voter
+	// is healthy. It is two of K3s's election timeouts.
 	retryTimeout = 10 * time.Second
-	// drainTimeout is how long requests that are under way may go on at a voter that is
-	// left. etcd itself gives one up after 5 s + 2·E.
+	// drainTimeout is how long requests in flight may go on at a retired voter. etcd itself gives up on a
+	// request after 5 s and two election timeouts.
 	drainTimeout = 10 * time.Second
 
 	checkInterval = time.Second
 	minCheckPause = 100 * time.Millisecond
 	retryPause    = 20 * time.Millisecond
-	// handshakeTimeout is how long a new connection may take until it can carry requests.
-	// Clients are on this host, so that is milliseconds. One that says nothing
-	// holds up the end of the endpoint, of whose Grace the requests under way need all.
-	handshakeTimeout    = 2 * time.Second
-	checksToPreferLocal = 60 // looks
+	// handshakeTimeout is how long a new connection may take until it can carry requests. Clients are on
+	// this host, so they need milliseconds. It is short, because a silent connection delays the shutdown,
+	// and the requests in flight need all of drainTimeout.
+	handshakeTimeout = 2 * time.Second
+	// checksToPreferLocal is how many checks in a row this host's own voter must pass before reads move to
+	// it.
+	checksToPreferLocal = 60
 	// A silent client gets a ping, and loses its connection if it does not answer.
 	pingAfter, pingTimeout = time.Minute, 20 * time.Second
 
@@ -52,40 +54,39 @@ const (
 	maxErrorText = 500
 )
 
-// Options are what an Endpoint is made of.
+// Options are what New needs.
 type Options struct {
 	Config Config
 	Host   string
-	// Address is this host's in the mesh, by which its own voter is known.
+	// Address is this host's address in the mesh. The voter at that address is the local one.
 	Address netip.Addr
-	// Etcd is how voters are reached; its endpoints are where they are looked for
-	// as long as nobody has listed them.
+	// Etcd says how to connect to voters. Its endpoints are tried beside those that etcd lists.
 	Etcd etcd.Config
 	TLS  TLS
-	// Socket listens already, as one that systemd holds across restarts. Nil: the
-	// endpoint listens itself.
+	// Socket already listens at Config.Listen, such as one that systemd holds across restarts. If it is
+	// nil, the endpoint listens itself.
 	Socket  net.Listener
 	Metrics *Metrics
 	Log     *slog.Logger
 }
 
-// Endpoint leads clients on this host to voters.
+// Endpoint forwards the requests of clients to healthy voters.
 type Endpoint struct {
 	o        Options
 	route    atomic.Pointer[route]
-	checkNow chan struct{} // a look is wanted now
-	clients  atomic.Int64
+	checkNow chan struct{} // asks the router for a check at once
+	clients  atomic.Int64  // open connections, on all ports
 	ports    []*port
 	grants   *grants
 	offers   certificateOffers
 
 	mu            sync.Mutex
-	draining      []*voterConn // left, and perhaps not gone yet
-	lastRefusal   string       // why a client was not let in last, as logged
+	draining      []*voterConn // retired, and perhaps not closed yet
+	lastRefusal   string       // the last refusal of a client that was logged
 	lastRefusalAt time.Time
 }
 
-// New checks the options. Run must be called then.
+// New checks the options and returns an Endpoint. It does nothing before Run.
 func New(o Options) (*Endpoint, error) {
 	if err := errors.Join(o.Config.Validate(), o.Etcd.Validate()); err != nil {
 		return nil, fmt.Errorf("endpoint: configuration: %w", err)
@@ -101,8 +102,8 @@ func New(o Options) (*Endpoint, error) {
 	return e, nil
 }
 
-// Run listens and leads until the context ends. An address that something else
-// has is tried again, and said: the rest of the agent does not depend on it.
+// Run serves all ports until the context ends. If another program has an address, Run logs that and
+// retries. It does not fail, because the rest of the agent works without the endpoint.
 func (e *Endpoint) Run(ctx context.Context) error {
 	var all sync.WaitGroup
 	looking, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -123,11 +124,13 @@ func (e *Endpoint) Run(ctx context.Context) error {
 // port is an address at which the endpoint serves.
 type port struct {
 	setting, address string
-	socket           net.Listener // nil: the endpoint listens itself
+	socket           net.Listener // nil if the endpoint listens itself
 	serve            func(context.Context, net.Listener) error
-	listenError      atomic.Pointer[string] // why it does not listen; nil before the first try
+	listenError      atomic.Pointer[string] // why it does not listen; empty while it does, nil before the first attempt
 }
 
+// keepListening serves one port until the context ends. If it cannot listen, or its server fails, it
+// retries every five seconds.
 func (e *Endpoint) keepListening(ctx context.Context, p *port) {
 	l, err := p.socket, error(nil)
 	for {
@@ -149,7 +152,8 @@ func (e *Endpoint) keepListening(ctx context.Context, p *port) {
 	}
 }
 
-// noteListenResult notes whether a port does. The metric is 1 while all do.
+// noteListenResult records that a port listens, or the error why it does not. It logs a repeated error only
+// once. It sets the metric to 1 while all ports listen.
 func (e *Endpoint) noteListenResult(p *port, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -173,6 +177,7 @@ func (e *Endpoint) noteListenResult(p *port, err error) {
 	e.o.Metrics.listening.Set(listening)
 }
 
+// serveDatastore serves gRPC to this host's own clients, such as the API server, until the context ends.
 func (e *Endpoint) serveDatastore(ctx context.Context, l net.Listener) error {
 	s := newPassthroughServer(e.handleDatastoreRequest, grpc.WaitForHandlers(true), grpc.ConnectionTimeout(handshakeTimeout),
 		grpc.Creds(&connLimiter{TransportCredentials: e.datastoreCredentials(), e: e}),
@@ -188,8 +193,9 @@ func newPassthroughServer(handler grpc.StreamHandler, options ...grpc.ServerOpti
 		grpc.MaxRecvMsgSize(maxRequest), grpc.MaxSendMsgSize(maxResponse))...)
 }
 
-// runServer runs a server until the context ends: then watches end at once, and the rest
-// within Grace. drain waits for the requests under way, and stop cuts them.
+// runServer calls run, and shuts that server down when the context ends. Watches then end at once, and
+// other requests have drainTimeout to finish. drain must wait for the requests in flight, and stop must
+// abort them.
 func (e *Endpoint) runServer(ctx context.Context, run func() error, drain, stop func()) error {
 	done := make(chan error, 1)
 	go func() { done <- run() }()
@@ -199,7 +205,7 @@ func (e *Endpoint) runServer(ctx context.Context, run func() error, drain, stop 
 		return err
 	case <-ctx.Done():
 	}
-	// Clients are told to go, and take nothing up here again.
+	// drain tells the clients to disconnect, so they do not resume their watches here.
 	ended := make(chan struct{})
 	go func() { drain(); close(ended) }()
 	for _, v := range e.routedVoters() {
@@ -215,7 +221,8 @@ func (e *Endpoint) runServer(ctx context.Context, run func() error, drain, stop 
 	return nil
 }
 
-// logRefusal logs why a client was not let in: what is new, and at most one a second.
+// logRefusal logs why a client was refused. It skips a reason that it has just logged, and logs at most
+// once a second.
 func (e *Endpoint) logRefusal(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -227,7 +234,7 @@ func (e *Endpoint) logRefusal(err error) {
 	e.o.Log.Warn("client of the datastore endpoint refused", "err", text)
 }
 
-// requestCheck asks for a look now.
+// requestCheck asks the router to check the voters now. It does not wait.
 func (e *Endpoint) requestCheck() {
 	select {
 	case e.checkNow <- struct{}{}:
@@ -235,14 +242,15 @@ func (e *Endpoint) requestCheck() {
 	}
 }
 
-// trackDraining keeps a voter that is being left, until it is gone.
+// trackDraining remembers a retired voter until its connection is closed, so that Facts can report it and
+// Run can abort its requests.
 func (e *Endpoint) trackDraining(v *voterConn) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.draining = append(slices.DeleteFunc(e.draining, (*voterConn).isClosed), v)
 }
 
-// abortDraining ends whatever is left at the end.
+// abortDraining aborts the requests that are still in flight at retired voters.
 func (e *Endpoint) abortDraining() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -251,7 +259,7 @@ func (e *Endpoint) abortDraining() {
 	}
 }
 
-// routedVoters are the voters of the route.
+// routedVoters returns the voters that get the reads and the writes now: none, one or two.
 func (e *Endpoint) routedVoters() (out []*voterConn) {
 	r := e.route.Load()
 	for _, v := range []*voterConn{r.reads, r.writes} {
@@ -262,7 +270,7 @@ func (e *Endpoint) routedVoters() (out []*voterConn) {
 	return out
 }
 
-// Facts are where requests are led, for the host's report.
+// Facts returns the endpoint's state for the host's report: where requests go, and what is wrong.
 func (e *Endpoint) Facts() *fitness.EndpointFacts {
 	r := e.route.Load()
 	f := &fitness.EndpointFacts{Clients: int(e.clients.Load())}
@@ -305,7 +313,7 @@ type Config struct {
 	Kubernetes string `yaml:"kubernetes"`
 }
 
-// Validate gives a config.Problem per key.
+// Validate returns a config.Problem for each key with a wrong value.
 func (c Config) Validate() error {
 	var errs []error
 	for _, l := range []struct{ key, at, example string }{{"listen", c.Listen, "127.0.0.1:2379"}, {"kubernetes", c.Kubernetes, "127.0.0.1:16443"}} {

@@ -143,7 +143,7 @@ func TestVoterKilled(t *testing.T) {
 }
 
 // TestNoHealthyVoter: an endpoint that was there before etcd refuses at once and says
-// why; so it does when all voters are gone. Then it leads again by itself.
+// why; so it does when all voters are gone. Then it forwards again by itself.
 func TestNoHealthyVoter(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes long: make slow runs it")
@@ -284,8 +284,8 @@ func TestNotForClients(t *testing.T) {
 	}
 }
 
-// TestSilentConnectionIsClosed: a connection without a handshake is closed well before Grace, which
-// it would else take from the requests that are under way at the end.
+// TestSilentConnectionIsClosed: a connection without a handshake is closed well before drainTimeout, which
+// the requests in flight need at a shutdown.
 func TestSilentConnectionIsClosed(t *testing.T) {
 	f := &fleet{Cluster: membertest.New(t, membertest.Options{Size: 1}), t: t}
 	f.o, f.log = testOptions(t, f.Cluster)

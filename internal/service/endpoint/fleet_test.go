@@ -41,7 +41,7 @@ type fleet struct {
 // alive are the members that were not swapped out.
 func (f *fleet) alive() []*membertest.Member { return f.Members[f.gone:] }
 
-// logBuffer is a log that tests look into.
+// logBuffer collects the endpoint's log for tests to read.
 type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -59,7 +59,7 @@ func (s *logBuffer) text() string {
 	return s.b.String()
 }
 
-// testOptions lead to a cluster from an address that is none of its members'.
+// testOptions returns the options of an endpoint for a cluster, on a host that has no member.
 func testOptions(t testing.TB, c *membertest.Cluster) (Options, *logBuffer) {
 	at := c.Members[0].Address.As4()
 	at[3] = 100
@@ -151,8 +151,8 @@ func (f *fleet) waitUntil(what string, so func() bool) {
 	}
 }
 
-// startWriting begins to write and to watch; the function that it gives ends both, and
-// judges: no call failed, none was lost, and the watch saw every write.
+// startWriting begins to write and to watch. The function that it returns ends both, and checks that no
+// call failed, that no write was lost, and that the watch saw every write.
 func (f *fleet) startWriting() (judge func()) {
 	f.t.Helper()
 	ctx, stop := context.WithCancel(f.t.Context())
@@ -239,7 +239,7 @@ func (w *writes) readEvents(t testing.TB, events clientv3.WatchChan) {
 	}
 }
 
-// memberID is a member's, as the cluster lists it.
+// memberID returns the ID under which the cluster lists a member.
 func (f *fleet) memberID(name string) string {
 	f.t.Helper()
 	c := f.directClient()
@@ -314,7 +314,7 @@ func (f *fleet) memberWithID(id string) *membertest.Member {
 	return nil
 }
 
-// waitForFacts waits until the facts are so.
+// waitForFacts waits until the endpoint's facts meet a condition, and returns them.
 func (f *fleet) waitForFacts(what string, so func(*fitness.EndpointFacts) bool) *fitness.EndpointFacts {
 	f.t.Helper()
 	f.waitUntil(what, func() bool { return so(f.e.Facts()) })

@@ -18,7 +18,8 @@ import (
 
 var errAgentStopping = errors.New("the agent ends")
 
-// handleDatastoreRequest is the handler of every request to endpoint.listen.
+// handleDatastoreRequest handles every request to endpoint.listen. It forwards the methods in
+// datastoreMethods, and refuses all others.
 func (e *Endpoint) handleDatastoreRequest(_ any, s grpc.ServerStream) error {
 	method, _ := grpc.MethodFromServerStream(s)
 	k, ok := datastoreMethods[method]
@@ -29,7 +30,8 @@ func (e *Endpoint) handleDatastoreRequest(_ any, s grpc.ServerStream) error {
 	return e.forwardRequest(method, k, s)
 }
 
-// forwardRequest sends a request to a voter, and the answers back.
+// forwardRequest sends a client's request to a voter, with retries, and the responses back to the client.
+// It refuses a write to Suffrage's own keys.
 func (e *Endpoint) forwardRequest(method string, k methodKind, s grpc.ServerStream) error {
 	first := &frame{}
 	if k != endlessStream {
@@ -55,8 +57,8 @@ func (e *Endpoint) forwardRequest(method string, k methodKind, s grpc.ServerStre
 	return err
 }
 
-// withOutgoingMetadata carries a client's metadata to the voter. It leaves out what belongs to one
-// connection. The deadline goes with the context.
+// withOutgoingMetadata returns a context that passes a client's metadata on to the voter. It leaves out the
+// headers of HTTP/2 and gRPC, which belong to one connection. The context itself carries the deadline.
 func withOutgoingMetadata(ctx context.Context) context.Context {
 	in, _ := metadata.FromIncomingContext(ctx)
 	out := metadata.MD{}
@@ -68,7 +70,8 @@ func withOutgoingMetadata(ctx context.Context) context.Context {
 	return metadata.NewOutgoingContext(ctx, out)
 }
 
-// outcomeLabel is a label of the metric: whether a voter answered, whatever it said.
+// outcomeLabel returns the metric's label for a forwarded request. An error from a voter counts as
+// "answered", unless its code is Unavailable.
 func outcomeLabel(err error) string {
 	if status.Code(err) == codes.Unavailable {
 		return "unavailable"
@@ -76,11 +79,12 @@ func outcomeLabel(err error) string {
 	return "answered"
 }
 
-// clientSendError is kept apart from what voters answer.
+// clientSendError is a failure to send a response to the client. The voter has answered, so the request is
+// never retried.
 type clientSendError struct{ error }
 
-// sendWithRetries leads a request, and leads it again as long as that is safe, up to Patience: a
-// read always, anything else only when it was certainly not carried out.
+// sendWithRetries calls do with the voter that the route names, and retries for up to retryTimeout while
+// sendOnce says that this is safe. It waits for the first route, and fails at once if no voter is healthy.
 func (e *Endpoint) sendWithRetries(ctx context.Context, k methodKind, do func(context.Context, *voterConn, *peer.Peer) error) error {
 	until := time.Now().Add(retryTimeout)
 	var failed *voterConn
@@ -88,7 +92,7 @@ func (e *Endpoint) sendWithRetries(ctx context.Context, k methodKind, do func(co
 		r := e.route.Load()
 		v := r.voterFor(k)
 		if v != nil && v == failed && k != writeCall {
-			v = r.writes // another one where there is one
+			v = r.writes // try the leader, which may be another voter
 		}
 		if v == nil && r.err != nil {
 			return status.Errorf(codes.Unavailable, "suffrage endpoint: no voter of etcd can be led to: %v", r.err)
@@ -112,7 +116,9 @@ func (e *Endpoint) sendWithRetries(ctx context.Context, k methodKind, do func(co
 	}
 }
 
-// sendOnce leads a request to one voter. again is true where it may be led again.
+// sendOnce calls do with one voter, and cancels it if that voter is retired or aborted. again reports
+// whether a retry is safe: the request only reads and the voter was unavailable, or it certainly had no
+// effect.
 func (e *Endpoint) sendOnce(ctx context.Context, k methodKind, v *voterConn, do func(context.Context, *voterConn, *peer.Peer) error) (err error, again bool) {
 	end := v.aborted
 	if k == endlessStream || k == blockingWrite { // neither ends by itself
@@ -121,26 +127,27 @@ func (e *Endpoint) sendOnce(ctx context.Context, k methodKind, v *voterConn, do 
 	call, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(end, cancel)()
-	var p peer.Peer // filled in once a connection was chosen
+	var p peer.Peer // Addr stays nil until the request may have reached the voter
 	err = do(call, v, &p)
 	switch s := status.Convert(err); {
 	case err == nil || errors.As(err, new(clientSendError)):
 		return err, false
 	case (p.Addr == nil || k == readCall) && (s.Code() == codes.Unavailable || end.Err() != nil && ctx.Err() == nil):
-		return err, true // "leader changed" among them
+		return err, true // this includes etcd's "leader changed"
 	case s.Code() == codes.Unknown && s.Message() == proposalDropped:
 		return err, true
 	case end.Err() != nil && ctx.Err() == nil && (s.Code() == codes.Canceled || s.Code() == codes.Unavailable):
-		// Unavailable: etcd's client takes a watch up again, and repeats reads.
+		// After Unavailable, etcd's client resumes a watch and repeats a read.
 		return status.Errorf(codes.Unavailable, "suffrage endpoint: %s is not led to any more: %s", v.label, adviceAfterRetire[k]), false
 	}
 	return err, false
 }
 
-// proposalDropped is what etcd's leader says of a proposal that it did not take, as while
-// it hands over (go.etcd.io/raft, ErrProposalDropped): nothing of it is in the log.
+// proposalDropped is the error of an etcd leader that has rejected a write, for example while it hands over
+// (ErrProposalDropped in go.etcd.io/raft). Nothing of that write is in the log.
 const proposalDropped = "raft proposal dropped"
 
+// adviceAfterRetire ends the error of a request that was cancelled because its voter was retired.
 var adviceAfterRetire = map[methodKind]string{
 	readCall:      "ask again",
 	writeCall:     "it is not known whether this was done",
@@ -149,7 +156,7 @@ var adviceAfterRetire = map[methodKind]string{
 	endlessStream: "begin again where this ended",
 }
 
-// forwardUnary is a request with one answer.
+// forwardUnary sends one request to the voter, and its one response to the client.
 func forwardUnary(ctx context.Context, v *voterConn, method string, in *frame, s grpc.ServerStream, p *peer.Peer) error {
 	var header, trailer metadata.MD
 	out := &frame{}
@@ -167,10 +174,11 @@ func forwardUnary(ctx context.Context, v *voterConn, method string, in *frame, s
 	return nil
 }
 
+// passthroughCodec makes a call to a voter send and receive frames.
 var passthroughCodec = grpc.ForceCodecV2(frameCodec{})
 
-// forwardServerStream is a request with many answers. It reads, so it counts as sent only once a part of
-// the answer was passed on.
+// forwardServerStream sends one request to the voter, and all its responses to the client. Such a request
+// only reads, so it may be retried until the first response is passed on.
 func forwardServerStream(ctx context.Context, v *voterConn, method string, in *frame, s grpc.ServerStream, p *peer.Peer) error {
 	upstream, err := v.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, method, passthroughCodec)
 	if err != nil {
@@ -185,7 +193,8 @@ func forwardServerStream(ctx context.Context, v *voterConn, method string, in *f
 	return relayResponses(upstream, s, p)
 }
 
-// forwardBidiStream is a stream each way. A client that has said its last may still listen.
+// forwardBidiStream passes messages both ways between the client and the voter, as for a watch. Responses
+// go on after the client has closed its side.
 func forwardBidiStream(ctx context.Context, v *voterConn, method string, s grpc.ServerStream, p *peer.Peer) error {
 	upstream, err := v.conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, method, passthroughCodec)
 	if err != nil {
@@ -196,19 +205,20 @@ func forwardBidiStream(ctx context.Context, v *voterConn, method string, s grpc.
 		for {
 			f := &frame{}
 			if s.RecvMsg(f) != nil {
-				// Its end, or the handler's, which ends the stream's context.
+				// The client has closed its side, or the handler has returned.
 				_ = upstream.CloseSend()
 				return
 			}
 			if upstream.SendMsg(f) != nil {
-				return // answers gets the reason
+				return // relayResponses gets the reason
 			}
 		}
 	}()
 	return relayResponses(upstream, s, p)
 }
 
-// relayResponses passes on what a voter says until it ends.
+// relayResponses passes the voter's responses on to the client, with header and trailer, until the voter
+// ends the stream. With the first response it marks the request as sent in p.
 func relayResponses(upstream grpc.ClientStream, s grpc.ServerStream, p *peer.Peer) error {
 	for first := true; ; first = false {
 		f := &frame{}
@@ -232,24 +242,26 @@ func relayResponses(upstream grpc.ClientStream, s grpc.ServerStream, p *peer.Pee
 	}
 }
 
-// sentMarker stands for the address of a voter to which a request has gone. gRPC would fill
-// it in when the stream ends, in a goroutine of its own.
+// sentMarker is put into peer.Peer.Addr to tell sendOnce that a stream has reached the voter. gRPC would
+// fill in the real address only when the stream ends, and in another goroutine.
 var sentMarker = placeholderAddr{}
 
+// placeholderAddr is a net.Addr that names no real address.
 type placeholderAddr struct{}
 
 func (placeholderAddr) Network() string { return "tcp" }
 func (placeholderAddr) String() string  { return "a voter" }
 
-// frame is a message that is passed on as it is.
+// frame is a gRPC message that is passed on without being decoded.
 type frame struct{ data []byte }
 
-// frameCodec is the codec of both sides: nothing is decoded. A message is copied
-// once, so that it can be sent again and belongs to nobody's pool.
+// frameCodec is the gRPC codec towards clients and voters. It decodes nothing. It copies each message once
+// out of gRPC's buffer pool, so that the message can be sent again.
 type frameCodec struct{}
 
 func (frameCodec) Name() string { return "proto" }
 
+// Marshal returns the bytes of a *frame unchanged.
 func (frameCodec) Marshal(v any) (mem.BufferSlice, error) {
 	f, ok := v.(*frame)
 	if !ok {
@@ -258,6 +270,7 @@ func (frameCodec) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.SliceBuffer(f.data)}, nil
 }
 
+// Unmarshal copies the bytes into a *frame.
 func (frameCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	f, ok := v.(*frame)
 	if !ok {

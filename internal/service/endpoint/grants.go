@@ -29,7 +29,7 @@ type grant struct {
 
 // grants is this host's copy of the clients that etcd lists.
 type grants struct {
-	refreshNow chan struct{} // a read is wanted now
+	refreshNow chan struct{} // asks followGrants to read the list at once
 
 	mu        sync.Mutex
 	byKey     map[string]*grant // by fingerprint
@@ -42,7 +42,8 @@ func newGrants() *grants {
 	return &grants{refreshNow: make(chan struct{}, 1), refreshed: make(chan struct{})}
 }
 
-// find returns the grant of a key. The client may be new, so an unknown key waits for one more read.
+// find returns the valid grant of the key with this fingerprint, or an error that says why there is none.
+// The client may be new or renewed, so find waits for one more read of the list before it fails.
 func (g *grants) find(ctx context.Context, fingerprint string) (*grant, error) {
 	g.mu.Lock()
 	found, next := g.byKey[fingerprint], g.refreshed
@@ -72,7 +73,8 @@ func (g *grants) find(ctx context.Context, fingerprint string) (*grant, error) {
 	return found, nil
 }
 
-// refresh reads the list, and ends the grants that are gone or have changed. After an error the old list stays.
+// refresh replaces the grants by the list that read returns. It revokes those that are gone or have
+// changed. After an error the old grants stay.
 func (g *grants) refresh(read func() (etcd.Clients, error)) {
 	g.mu.Lock()
 	done := g.refreshed
@@ -106,7 +108,7 @@ func (g *grants) refresh(read func() (etcd.Clients, error)) {
 	}
 }
 
-// listedEndpoints returns the endpoints of all hosts.
+// listedEndpoints returns the client ports that the hosts have announced in etcd.
 func (g *grants) listedEndpoints() []etcd.ClientEndpoint {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -138,7 +140,8 @@ func (e *Endpoint) followGrants(ctx context.Context) {
 // announceTTL is how long a host stays listed after its endpoint has stopped. A restart takes less.
 const announceTTL = time.Minute
 
-// keepAnnounced keeps this host among the endpoints that clients discover.
+// keepAnnounced lists this host's client port in etcd, where clients discover it. It renews the entry's
+// lease until the context ends, and writes the entry again if it is missing.
 func (e *Endpoint) keepAnnounced(ctx context.Context) {
 	var lease int64
 	for {
@@ -167,6 +170,7 @@ func (e *Endpoint) keepAnnounced(ctx context.Context) {
 	}
 }
 
+// renewLease renews an etcd lease once, and reports whether it still exists.
 func renewLease(ctx context.Context, conn *grpc.ClientConn, id int64) (alive bool, err error) {
 	s, err := pb.NewLeaseClient(conn).LeaseKeepAlive(ctx)
 	if err == nil {
@@ -179,7 +183,8 @@ func renewLease(ctx context.Context, conn *grpc.ClientConn, id int64) (alive boo
 	return r.GetTTL() > 0, err
 }
 
-// callVoter makes a request of the endpoint's own, once and within etcd.timeout.
+// callVoter runs one of the endpoint's own requests on the voter that gets the reads. It waits for such a
+// voter, within etcd.timeout, and does not retry.
 func (e *Endpoint) callVoter(ctx context.Context, do func(context.Context, *grpc.ClientConn) error) error {
 	ctx, cancel := rtt.WithTimeout(ctx, e.o.Etcd.Timeout.Std(), rtt.Quorum)
 	defer cancel()

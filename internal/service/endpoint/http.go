@@ -20,7 +20,7 @@ import (
 	"suffrage/internal/base/rtt"
 )
 
-// voterPages are the pages that a voter answers itself. None of them has a key.
+// voterPages are the pages that a voter answers itself. None of them shows a key of the datastore.
 var voterPages = regexp.MustCompile(`^/(metrics|(livez|readyz)(/[a-z_]+)?)$`)
 
 // serveHTTP serves all that is not gRPC, at the paths that etcd has (server/embed/serve.go).
@@ -86,7 +86,8 @@ func (e *Endpoint) serveVersionOrHealth(s *jsonStream, r *http.Request) error {
 	return s.writeObject(http.StatusOK, version)
 }
 
-// writeHealth has etcd's fields, and for trouble also those of every other error.
+// writeHealth answers /health in etcd's format. An empty trouble means healthy. Otherwise the answer also
+// has the fields of every other error.
 func (s *jsonStream) writeHealth(trouble string) error {
 	if trouble == "" {
 		return s.writeObject(http.StatusOK, map[string]string{"health": "true", "reason": ""})
@@ -113,6 +114,7 @@ func (e *Endpoint) serveVoterPage(w http.ResponseWriter, r *http.Request) error 
 	return nil
 }
 
+// getVoterPage requests r's path and query from the voter that gets the reads, on a new connection.
 func (e *Endpoint) getVoterPage(ctx context.Context, r *http.Request) (*http.Response, error) {
 	v := e.route.Load().reads
 	if v == nil {

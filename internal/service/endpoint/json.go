@@ -26,7 +26,8 @@ const (
 	jsonTimeout = 30 * time.Second
 )
 
-// serveJSON answers a call as etcd's gRPC gateway does.
+// serveJSON answers a call of the JSON API, as etcd's gRPC gateway does, over HTTP or a WebSocket. name is
+// the gRPC method that the path stands for.
 func (e *Endpoint) serveJSON(w http.ResponseWriter, r *http.Request, name string) {
 	s := &jsonStream{method: clientMethods[name], out: httpResponse{w, clientMethods[name].kind == endlessStream}}
 	ctx, cancel := context.WithCancel(r.Context())
@@ -60,6 +61,7 @@ func (e *Endpoint) serveJSON(w http.ResponseWriter, r *http.Request, name string
 	}
 }
 
+// readBody reads a request's whole body, within jsonTimeout and maxJSONRequest.
 func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	conn := http.NewResponseController(w)
 	_ = conn.SetReadDeadline(time.Now().Add(jsonTimeout)) // on a closed connection the read fails too
@@ -71,10 +73,13 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	return body, nil
 }
 
+// newUnreadableError returns the gRPC error for a request that cannot be read or decoded.
 func newUnreadableError(err error) error {
 	return status.Errorf(codes.InvalidArgument, "suffrage endpoint: the request cannot be read: %.200s", err.Error())
 }
 
+// methodOfPath returns the gRPC method behind a path of the JSON API, or "" if clients may call no such
+// method.
 func methodOfPath(path string) string {
 	for name, m := range clientMethods {
 		if slices.Contains(m.paths, path) {
@@ -94,7 +99,7 @@ type jsonStream struct {
 	received bool
 
 	out   responder
-	begun bool // a response is sent
+	begun bool // the first response has been sent
 }
 
 // responder sends one JSON object. Only the first one has an HTTP status, and the others have 0.
@@ -102,6 +107,7 @@ type responder interface {
 	respond(code int, body []byte) error
 }
 
+// readFrom sets the reader from which RecvMsg decodes the client's requests.
 func (s *jsonStream) readFrom(r io.Reader) {
 	s.in.R, s.decoder = r, json.NewDecoder(&s.in)
 }
@@ -128,6 +134,8 @@ func (s *jsonStream) RecvMsg(m any) error {
 	return err
 }
 
+// SendMsg turns a response from protobuf into JSON, and sends it. In a stream it is wrapped in "result", as
+// in etcd.
 func (s *jsonStream) SendMsg(m any) error {
 	response := newMessageLike(s.method.response)
 	if err := proto.Unmarshal(m.(*frame).data, response); err != nil {
@@ -143,6 +151,7 @@ func (s *jsonStream) SendMsg(m any) error {
 	return s.writeObject(http.StatusOK, json.RawMessage(text))
 }
 
+// writeObject sends v as JSON. The HTTP status code counts only for the first object of a response.
 func (s *jsonStream) writeObject(code int, v any) error {
 	body, err := json.Marshal(v)
 	if err != nil {
@@ -161,6 +170,7 @@ type httpResponse struct {
 	streams bool
 }
 
+// respond writes one line, after the HTTP header if code is not 0. In a stream it flushes the line at once.
 func (h httpResponse) respond(code int, body []byte) error {
 	conn := http.NewResponseController(h.w)
 	if err := conn.SetWriteDeadline(time.Now().Add(jsonTimeout)); err != nil {
@@ -209,7 +219,8 @@ type webSocket struct {
 	requests *io.PipeReader
 }
 
-// upgradeToWebSocket begins to read the client's messages. It calls gone when the client has left.
+// upgradeToWebSocket turns a request into a WebSocket, and starts to copy the client's messages to its
+// requests. It calls gone when the client has left.
 func upgradeToWebSocket(w http.ResponseWriter, r *http.Request, gone func()) (webSocket, error) {
 	conn, err := upgrader.Upgrade(w, r, nil)
 	if err != nil {
@@ -230,6 +241,7 @@ func upgradeToWebSocket(w http.ResponseWriter, r *http.Request, gone func()) (we
 	return webSocket{conn, requests}, nil
 }
 
+// respond sends one JSON object as a text message. A WebSocket has no status code.
 func (s webSocket) respond(_ int, body []byte) error {
 	if err := s.conn.SetWriteDeadline(time.Now().Add(jsonTimeout)); err != nil {
 		return err
@@ -237,6 +249,7 @@ func (s webSocket) respond(_ int, body []byte) error {
 	return s.conn.WriteMessage(websocket.TextMessage, body)
 }
 
+// close tells the client that the call has ended, and closes the connection.
 func (s webSocket) close() {
 	goodbye := websocket.FormatCloseMessage(websocket.CloseNormalClosure, "")
 	_ = s.conn.WriteControl(websocket.CloseMessage, goodbye, time.Now().Add(time.Second)) // the client may be gone

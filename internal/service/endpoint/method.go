@@ -8,20 +8,20 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// methodKind is how a method is led.
+// methodKind decides which voter gets a request, and when it may be retried.
 type methodKind int
 
 const (
-	readCall      methodKind = iota + 1 // one request, one answer, from any voter
-	writeCall                           // one request, one answer, proposed by the leader
-	pagedRead                           // one request, many answers, and an end
-	endlessStream                       // both ways for as long as both like
-	blockingWrite                       // a write that may wait for long, so it must not end when the leader changes
+	readCall      methodKind = iota + 1 // one request and one response, from any voter
+	writeCall                           // one request and one response, from the leader
+	pagedRead                           // one request and a finite number of responses
+	endlessStream                       // messages both ways until one side ends it, such as a watch
+	blockingWrite                       // a write that may wait for long, such as a lock; it outlasts a change of leader
 )
 
-// datastoreMethods are all that the datastore's client may call: what an API server and K3s use of etcd.
-// Clients that want the members, alarms, users or a snapshot go to a voter, with a
-// certificate of the fleet.
+// datastoreMethods are all that a client of endpoint.listen may call: what an API server and K3s use of
+// etcd. For members, alarms, users or a snapshot, a client must connect to a voter, with a certificate of
+// the fleet.
 var datastoreMethods = map[string]methodKind{
 	pb.KV_Range_FullMethodName:              readCall,
 	pb.KV_RangeStream_FullMethodName:        pagedRead,
@@ -38,7 +38,8 @@ var datastoreMethods = map[string]methodKind{
 	pb.Maintenance_Status_FullMethodName:    readCall,
 }
 
-// clientMethod is a method for clients with a prefix.
+// clientMethod describes a method that clients with a prefix may call. request and response only give the
+// types of its messages.
 type clientMethod struct {
 	kind              methodKind
 	request, response proto.Message

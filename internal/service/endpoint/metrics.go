@@ -6,8 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Metrics of the local datastore endpoint. docs/reference/metrics.md has what to do when
-// they move.
+// Metrics are the endpoint's metrics. docs/reference/metrics.md says what to do when they change.
 type Metrics struct {
 	listening          prometheus.Gauge
 	connections        prometheus.Gauge
@@ -20,7 +19,7 @@ type Metrics struct {
 	routedTo *prometheus.GaugeVec
 }
 
-// NewMetrics registers them.
+// NewMetrics creates the metrics and registers them.
 func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	opts := func(name, help string) prometheus.Opts {
 		return prometheus.Opts{Namespace: "suffrage", Subsystem: "endpoint", Name: name, Help: help}
@@ -45,7 +44,7 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	return m, nil
 }
 
-// setRoute says where requests are led now; empty names are nowhere.
+// setRoute shows which voters get the reads and the writes. With empty names it shows none.
 func (m *Metrics) setRoute(reads, writes string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -18,7 +18,8 @@ import (
 	"suffrage/internal/base/text"
 )
 
-// failureReportTime is how long a failed handshake is reported. gRPC's clients try again within two minutes.
+// failureReportTime is how long a failed handshake stays in the host's report. gRPC's clients retry within
+// two minutes.
 const failureReportTime = 5 * time.Minute
 
 // datastoreTLS is the TLS of the datastore's port.
@@ -31,24 +32,27 @@ type datastoreTLS struct {
 	e *Endpoint
 }
 
-// certificateOffers are what the handshakes have shown.
+// certificateOffers tracks which of the endpoint's certificates is offered, and how the last handshakes
+// ended.
 type certificateOffers struct {
 	mu       sync.Mutex
-	turn     int // counts the changes to the next certificate
-	rejected int // changes since the last good handshake
-	formerCA bool
-	failure  string
+	turn     int    // counts the changes to the next certificate
+	rejected int    // such changes since the last successful handshake
+	formerCA bool   // the last successful handshake used a certificate of a replaced CA
+	failure  string // why the last handshake failed
 	failedAt time.Time
 }
 
-// certificateOffer is the certificate of one handshake.
+// certificateOffer describes the certificate that one handshake has offered.
 type certificateOffer struct {
-	turn, choices int
-	former        bool
+	turn, choices int  // certificateOffers.turn at that time, and how many certificates there were
+	former        bool // it is from a replaced CA
 }
 
 func (d datastoreTLS) Clone() credentials.TransportCredentials { return d }
 
+// ServerHandshake does one handshake with the certificate whose turn it is, and records whether the client
+// accepted that certificate.
 func (d datastoreTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	files, offers := d.e.o.TLS, &d.e.offers
 	var made certificateOffer
@@ -85,7 +89,8 @@ func rejectsCertificate(err error) bool {
 	return ok && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate")
 }
 
-// chooseCertificate puts the certificate whose turn it is into the host's pair. All are for the host's key.
+// chooseCertificate puts the certificate whose turn it is into pair, which comes with the host's
+// certificate. The others are the endpoint's own and the host's former ones. All are for the host's key.
 func (o *certificateOffers) chooseCertificate(pair *tls.Certificate, files TLS) certificateOffer {
 	otherKey := func(c *x509.Certificate) bool { // the host may have joined again
 		return !bytes.Equal(c.RawSubjectPublicKeyInfo, pair.Leaf.RawSubjectPublicKeyInfo)
@@ -106,14 +111,15 @@ func (o *certificateOffers) chooseCertificate(pair *tls.Certificate, files TLS) 
 	return certificateOffer{turn: o.turn, choices: choices, former: i >= firstFormer}
 }
 
+// noteAccepted records a successful handshake, and clears the last failure.
 func (o *certificateOffers) noteAccepted(made certificateOffer) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.rejected, o.failure, o.formerCA = 0, "", made.former
 }
 
-// noteRejected goes on to the next certificate, and reports whether all of them were rejected. An API server opens many
-// connections at once, and they count as one.
+// noteRejected moves on to the next certificate, and reports whether clients have now rejected all of them.
+// An API server opens many connections at once, so the rejections of one turn count as one.
 func (o *certificateOffers) noteRejected(made certificateOffer) (all bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -124,6 +130,7 @@ func (o *certificateOffers) noteRejected(made certificateOffer) (all bool) {
 	return o.rejected >= made.choices
 }
 
+// noteFailure records why a handshake has failed, for the host's report.
 func (o *certificateOffers) noteFailure(why string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

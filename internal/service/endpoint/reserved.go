@@ -10,12 +10,12 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The keys of this program, from kept up to keptEnd: marks, the Lease, requests of
-// the owner. A client that writes them changes who votes.
+// The keys from reservedPrefix up to reservedEnd are Suffrage's own: marks, the Lease and the owner's
+// requests. A client that wrote them could change who votes.
 var reservedPrefix, reservedEnd = []byte("/suffrage/"), []byte("/suffrage0")
 
-// refuseReservedWrite refuses a write to them, and one that cannot be read. Reading them is no
-// matter: nothing in them is secret.
+// refuseReservedWrite returns a gRPC error if a request writes a reserved key, or is a write that cannot be
+// decoded. Reads are allowed, because those keys hold no secret.
 func refuseReservedWrite(method string, data []byte) error {
 	touches, err := writesReservedKey(method, data)
 	switch {
@@ -27,6 +27,8 @@ func refuseReservedWrite(method string, data []byte) error {
 	return nil
 }
 
+// writesReservedKey decodes a put, a delete or a transaction, and reports whether it may change a reserved
+// key. It is false for all other methods.
 func writesReservedKey(method string, data []byte) (bool, error) {
 	switch method {
 	case pb.KV_Put_FullMethodName:
@@ -47,9 +49,11 @@ func writesReservedKey(method string, data []byte) (bool, error) {
 	return false, nil
 }
 
-// maxTxnDepth is how deep transactions may lie in each other.
+// maxTxnDepth limits how deeply transactions may be nested.
 const maxTxnDepth = 16
 
+// txnWritesReservedKey reports whether either branch of a transaction, or of one nested in it, changes a
+// reserved key. It fails beyond maxTxnDepth.
 func txnWritesReservedKey(t *pb.TxnRequest, depth int) (bool, error) {
 	if depth > maxTxnDepth {
 		return false, fmt.Errorf("transactions %d deep in each other", depth)
@@ -72,8 +76,8 @@ func txnWritesReservedKey(t *pb.TxnRequest, depth int) (bool, error) {
 	return false, nil
 }
 
-// overlapsReservedKeys reports whether some key of a range is kept. As etcd has it: no end is the one
-// key, an end of a zero byte is everything from the key on.
+// overlapsReservedKeys reports whether a range of keys contains a reserved one. As in etcd, an empty end
+// means the single key, and an end of one zero byte means all keys from key on.
 func overlapsReservedKeys(key, end []byte) bool {
 	switch {
 	case len(end) == 0:

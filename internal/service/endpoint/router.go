@@ -17,13 +17,15 @@ import (
 	"suffrage/internal/base/text"
 )
 
-// route is where requests are led. It is never changed, only replaced.
+// route names the voters that get requests. A route never changes: the router replaces it.
 type route struct {
-	reads, writes *voterConn    // nil when there is none
-	err           error         // why there is none; nil before the first look ended
-	replaced      chan struct{} // closed when there is a newer one
+	reads, writes *voterConn    // both nil if no voter is healthy
+	err           error         // why no voter is healthy; nil until the first check has ended
+	replaced      chan struct{} // closed when there is a newer route
 }
 
+// voterFor returns the voter that gets requests of this kind, or nil if there is none. A blockingWrite goes
+// with the reads, because that voter stays when the leader changes.
 func (r *route) voterFor(k methodKind) *voterConn {
 	if k == writeCall {
 		return r.writes
@@ -31,17 +33,18 @@ func (r *route) voterFor(k methodKind) *voterConn {
 	return r.reads
 }
 
-// router keeps the route right. All of it belongs to the goroutine of run.
+// router checks the voters and keeps the route up to date. Only the goroutine of run uses its fields.
 type router struct {
 	*Endpoint
-	knownURLs          []string        // client URLs of the voters as last listed
-	lastCluster        clusterIdentity // of these voters
-	noVoterSince       time.Time       // since when no look has found a voter that is healthy
-	localHealthyChecks int             // how many looks in a row found this host's own one healthy
-	lastLogged         string          // the last thing logged
+	knownURLs          []string        // client URLs of the voters, as etcd last listed them
+	lastCluster        clusterIdentity // the cluster that last got requests
+	noVoterSince       time.Time       // since when no check has found a healthy voter
+	localHealthyChecks int             // how many checks in a row this host's own voter has passed
+	lastLogged         string          // the last message of logOnChange
 }
 
-// run looks every second, and at once when a request could not be led.
+// run updates the route every second, and sooner after a request has failed. When the context ends, it
+// publishes an empty route.
 func (r *router) run(ctx context.Context) {
 	defer r.publishRoute(nil, nil, errAgentStopping)
 	for {
@@ -58,7 +61,9 @@ func (r *router) run(ctx context.Context) {
 	}
 }
 
-// updateRoute is one look, at the voter in use and, where that is not enough, at others.
+// updateRoute checks the voters once, and publishes where reads and writes go. It checks the voter that
+// gets the reads first. If that one is healthy and stays, it also checks this host's own voter and the
+// leader. Otherwise it checks all voters.
 func (r *router) updateRoute(ctx context.Context) {
 	current := r.route.Load()
 	var checks []voterCheck
@@ -92,7 +97,8 @@ func (r *router) updateRoute(ctx context.Context) {
 	r.logOnChange(fmt.Sprintf("reads go to %s, writes to %s", r.route.Load().reads.label, r.route.Load().writes.label), nil)
 }
 
-// otherVoterURLs are all other URLs where a voter may be.
+// otherVoterURLs returns all URLs at which a voter may be, without that of except. They come from the first
+// check, the last member list and the settings.
 func (r *router) otherVoterURLs(except *voterConn, checks []voterCheck) []string {
 	urls := append(slices.Clone(r.knownURLs), r.o.Etcd.Endpoints...)
 	if len(checks) > 0 && checks[0].members != nil {
@@ -106,7 +112,7 @@ func (r *router) otherVoterURLs(except *voterConn, checks []voterCheck) []string
 	return slices.DeleteFunc(urls, func(u string) bool { return except != nil && u == except.url })
 }
 
-// voterClientURLs are the client URLs of those that vote, one each.
+// voterClientURLs returns one client URL for each member that votes and has started.
 func voterClientURLs(members []*pb.Member) (urls []string) {
 	for _, m := range members {
 		if !m.IsLearner && len(m.ClientURLs) > 0 {
@@ -116,7 +122,8 @@ func voterClientURLs(members []*pb.Member) (urls []string) {
 	return urls
 }
 
-// localVoterURL is the URL of this host's voter, "" where it has none.
+// localVoterURL returns the URL of this host's voter in the member list of a check. It returns "" if this
+// host has no vote.
 func (r *router) localVoterURL(c voterCheck) string {
 	for _, u := range voterClientURLs(c.members) {
 		if r.isLocalURL(u) {
@@ -126,7 +133,7 @@ func (r *router) localVoterURL(c voterCheck) string {
 	return ""
 }
 
-// isLocalURL reports whether a URL is of this host.
+// isLocalURL reports whether a URL has this host's address.
 func (r *router) isLocalURL(u string) bool {
 	at, err := url.Parse(u)
 	if err != nil {
@@ -136,9 +143,12 @@ func (r *router) isLocalURL(u string) bool {
 	return err == nil && a == r.o.Address
 }
 
-// chooseReadVoter is the voter that reads are led to, nil where none is healthy. The one in use
-// stays; only this host's own is better, once it has been healthy for a minute: a
-// newcomer may be taken back until then.
+// chooseReadVoter returns the check of the healthy voter that should get the reads, or nil if none is
+// healthy. It prefers this host's own voter, then the current one, then the leader. A voter whose removal
+// is requested comes last.
+//
+// The local voter replaces the current one only after it has been healthy for a minute, because until then
+// its swap may be undone. chooseReadVoter counts those checks.
 func (r *router) chooseReadVoter(checks []voterCheck, current *voterConn) *voterCheck {
 	rank := func(c *voterCheck) (n int) {
 		here := r.isLocalURL(c.voter.url)
@@ -174,8 +184,9 @@ func (r *router) chooseReadVoter(checks []voterCheck, current *voterConn) *voter
 	return best
 }
 
-// chooseWriteVoter is the voter that writes are led to: where the leader cannot be reached
-// from here, the one for reads, which passes them on.
+// chooseWriteVoter returns the voter that should get the writes. That is the leader, which it connects to
+// and checks if checks does not show it as healthy. If this host cannot reach the leader, it returns the
+// voter for reads (best), which passes writes on.
 func (r *router) chooseWriteVoter(ctx context.Context, best voterCheck, checks []voterCheck, current *route) *voterConn {
 	if best.leader == best.voter.id {
 		return best.voter
@@ -207,8 +218,9 @@ func (r *router) chooseWriteVoter(ctx context.Context, best voterCheck, checks [
 	return v
 }
 
-// handleNoHealthyVoter is a round in which no voter was healthy. A while is waited before requests
-// are refused, as during an election; not where there has never been one.
+// handleNoHealthyVoter logs why no voter is healthy. It keeps the current route for retryTimeout, because
+// an election may be under way. After that, or if there is no route, it makes requests fail with the
+// reason.
 func (r *router) handleNoHealthyVoter(checks []voterCheck, current *route) {
 	why := r.explainFailedChecks(checks)
 	r.logOnChange("no voter of etcd can be led to", why)
@@ -218,6 +230,7 @@ func (r *router) handleNoHealthyVoter(checks []voterCheck, current *route) {
 	}
 }
 
+// explainFailedChecks returns one error that names each checked voter and what is wrong with it.
 func (r *router) explainFailedChecks(checks []voterCheck) error {
 	var texts []string
 	for _, c := range checks {
@@ -230,7 +243,8 @@ func (r *router) explainFailedChecks(checks []voterCheck) error {
 	return errors.New(text.Clip(strings.Join(texts, "; "), maxErrorText))
 }
 
-// publishRoute replaces the route, and then leaves the voters that are not on it any more.
+// publishRoute replaces the route, unless it is unchanged. It then retires the voters that only the old
+// route had. If reads and writes are nil, err says why.
 func (r *router) publishRoute(reads, writes *voterConn, err error) {
 	was := r.route.Load()
 	if was.reads == reads && was.writes == writes && (reads != nil || was.err != nil) {
@@ -254,7 +268,8 @@ func (r *router) publishRoute(reads, writes *voterConn, err error) {
 	}
 }
 
-// retireUnrouted ends the connections that were made for looking only.
+// retireUnrouted retires the checked voters that are not on the route. That closes the connections which
+// were made only for a check.
 func (r *router) retireUnrouted(checks []voterCheck, current *route) {
 	for _, c := range checks {
 		if c.voter != current.reads && c.voter != current.writes {
@@ -263,7 +278,7 @@ func (r *router) retireUnrouted(checks []voterCheck, current *route) {
 	}
 }
 
-// logOnChange logs what is new.
+// logOnChange logs the route, or with an error a warning. It logs nothing if the last message was the same.
 func (r *router) logOnChange(what string, err error) {
 	text := what
 	if err != nil {

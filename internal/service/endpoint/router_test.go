@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// TestChooseReadVoter: which of the voters that were looked at reads are led to.
+// TestChooseReadVoter: which of the checked voters gets the reads.
 func TestChooseReadVoter(t *testing.T) {
 	bad := errors.New("no answer")
 	sighted := func(id uint64, url string, change func(*voterCheck)) voterCheck {
@@ -59,7 +59,7 @@ func TestChooseReadVoter(t *testing.T) {
 	}
 }
 
-// TestVoterClientURLs: learners, and members that have never started, are nobody to be led to.
+// TestVoterClientURLs: learners, and members that have never started, get no requests.
 func TestVoterClientURLs(t *testing.T) {
 	got := voterClientURLs([]*pb.Member{{ID: 1, ClientURLs: []string{"http://10.0.0.1:2379/", "http://10.0.0.1:1"}}, {ID: 2, IsLearner: true, ClientURLs: []string{"http://10.0.0.2:2379"}}, {ID: 3}})
 	if len(got) != 1 || got[0] != "http://10.0.0.1:2379" {

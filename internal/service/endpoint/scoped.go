@@ -19,7 +19,9 @@ import (
 	"suffrage/internal/rules/scope"
 )
 
-// forwardScoped forwards a request of a client with a prefix. gRPC and JSON both come through here.
+// forwardScoped forwards a request of a client with a prefix, over gRPC or JSON. It refuses an unknown
+// client, a method that is not in clientMethods, and keys outside the prefix. The request ends if the
+// client's grant does.
 func (e *Endpoint) forwardScoped(client tls.ConnectionState, name string, s grpc.ServerStream) error {
 	g, err := e.grantOf(s.Context(), client)
 	if err != nil {
@@ -48,14 +50,16 @@ func (e *Endpoint) forwardScoped(client tls.ConnectionState, name string, s grpc
 	return err
 }
 
-// denyRequest counts and logs a refusal. Many clients do not show its text.
+// denyRequest counts and logs a refusal, and returns it as gRPC's PermissionDenied. The log matters,
+// because many clients do not show the text.
 func (e *Endpoint) denyRequest(err error) error {
 	e.o.Metrics.requests.WithLabelValues("refused").Inc()
 	e.logRefusal(err)
 	return status.Errorf(codes.PermissionDenied, "suffrage endpoint: %v", err)
 }
 
-// scopedStream is a client's stream, of which etcd sees only what the prefix allows. A forbidden message ends it.
+// scopedStream wraps a client's stream, so that etcd sees only what the client's prefix allows. A forbidden
+// message ends the stream.
 type scopedStream struct {
 	grpc.ServerStream
 	e      *Endpoint
@@ -67,6 +71,8 @@ type scopedStream struct {
 
 func (c *scopedStream) Context() context.Context { return c.ctx }
 
+// RecvMsg reads the client's next message, and filters it by the prefix. Any error but io.EOF cancels the
+// request.
 func (c *scopedStream) RecvMsg(m any) (err error) {
 	f := m.(*frame)
 	if err := c.ServerStream.RecvMsg(f); err != nil {
@@ -82,6 +88,7 @@ func (c *scopedStream) RecvMsg(m any) (err error) {
 	return err
 }
 
+// SendMsg sends a response to the client. It rewrites lists of leases and of members first.
 func (c *scopedStream) SendMsg(m any) error {
 	f := m.(*frame)
 	switch c.method.response.(type) {
@@ -110,7 +117,9 @@ func (c *scopedStream) answerAuth(method string) error {
 	return c.SendMsg(&frame{data})
 }
 
-// rewriteResponse changes the responses that would show what is not the client's.
+// rewriteResponse hides what a client with a prefix must not see. It drops other clients' leases from a
+// list of leases, and replaces the members in a member list by the endpoints. m is an empty message of the
+// response's type.
 func (e *Endpoint) rewriteResponse(prefix scope.Prefix, data []byte, m proto.Message) ([]byte, error) {
 	if err := proto.Unmarshal(data, m); err != nil {
 		return nil, err
@@ -124,8 +133,8 @@ func (e *Endpoint) rewriteResponse(prefix scope.Prefix, data []byte, m proto.Mes
 	return proto.Marshal(m)
 }
 
-// endpointsAsMembers lists the endpoints in place of the members. Clients connect to what they discover, and
-// members would refuse them.
+// endpointsAsMembers returns the client ports of all hosts in the form of etcd's member list. Clients
+// connect to what they discover there, and the real members would refuse them.
 func (e *Endpoint) endpointsAsMembers() (members []*pb.Member) {
 	all := e.grants.listedEndpoints()
 	if !slices.Contains(all, e.ownClientEndpoint()) {

@@ -8,22 +8,22 @@ import (
 	"google.golang.org/grpc"
 )
 
-// voterConn is one way to a member, used until it is left. The same member gets a new
-// one when it is healthy again.
+// voterConn is one connection to a voter. It is used until it is retired. If the same member is healthy
+// again later, it gets a new voterConn.
 type voterConn struct {
-	id    uint64 // the member's; 0 until a look found it
-	label string // how it is called in texts
+	id    uint64 // the member's ID; 0 until a check has found it
+	label string // the member's name in messages, or the URL until a check has found it
 	url   string
 	conn  *grpc.ClientConn
 
-	// retired ends when nothing more is to be sent, cut when all that is still under
-	// way has to end.
+	// retired ends with endStreams, and takes watches and other open-ended requests with it. aborted ends
+	// with abortRequests, and takes all other requests with it.
 	retired, aborted          context.Context
 	endStreams, abortRequests context.CancelFunc
 
 	mu       sync.Mutex
-	inFlight int // requests under way
-	draining bool
+	inFlight int  // requests that have begun and not ended
+	draining bool // retire was called
 	closed   bool
 }
 
@@ -34,7 +34,8 @@ func newVoterConn(url string, conn *grpc.ClientConn) *voterConn {
 	return v
 }
 
-// beginRequest begins a request, which done ends. It is false where the voter was left.
+// beginRequest counts one more request in flight, and the caller must then call endRequest. It returns
+// false if the voter is retired.
 func (v *voterConn) beginRequest() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -45,6 +46,8 @@ func (v *voterConn) beginRequest() bool {
 	return true
 }
 
+// endRequest counts a request as finished. It closes the connection after the last request of a retired
+// voter.
 func (v *voterConn) endRequest() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -53,8 +56,8 @@ func (v *voterConn) endRequest() {
 	}
 }
 
-// retire leaves the voter: watches end now, other requests by themselves, and
-// after grace all that is left is cut.
+// retire stops new requests to the voter, and ends its watches at once. Other requests may finish, and are
+// aborted after grace. The connection closes when none is left.
 func (v *voterConn) retire(grace time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -71,13 +74,14 @@ func (v *voterConn) retire(grace time.Duration) {
 	context.AfterFunc(v.aborted, func() { timer.Stop() })
 }
 
-// closeLocked closes the connection. mu is held.
+// closeLocked closes the connection. The caller holds mu.
 func (v *voterConn) closeLocked() {
 	v.closed = true
 	v.abortRequests()
 	v.conn.Close()
 }
 
+// isClosed reports whether the voter is retired and its last request has ended.
 func (v *voterConn) isClosed() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
