@@ -62,7 +62,9 @@ func (e *Endpoint) checkVoter(ctx context.Context, v *voterConn) voterCheck {
 			return err
 		}
 		id := list.Header.GetMemberId()
-		c.clusterID, c.leader, c.members = list.Header.GetClusterId(), status.Leader, list.Members
+		c.clusterID = list.Header.GetClusterId()
+		c.leader = status.Leader
+		c.members = list.Members
 		m := c.findMember(id)
 		switch {
 		case v.id != 0 && v.id != id: // requests read the ID of a routed voter, so it must not change
@@ -125,12 +127,16 @@ func (e *Endpoint) prepareConnection(to string) (*voterConn, error) {
 	if u.Scheme == "https" {
 		creds = e.o.Etcd.Credentials()
 	}
-	again := backoff.DefaultConfig
-	again.BaseDelay, again.MaxDelay = 100*time.Millisecond, time.Second
+	reconnect := grpc.ConnectParams{
+		Backoff:           backoff.DefaultConfig,
+		MinConnectTimeout: e.o.Etcd.Timeout.Std() + rtt.Connect.Duration(),
+	}
+	reconnect.Backoff.BaseDelay = 100 * time.Millisecond
+	reconnect.Backoff.MaxDelay = time.Second
 	conn, err := grpc.NewClient("passthrough:///"+u.Host, append(e.o.Etcd.LoginOptions(),
 		grpc.WithTransportCredentials(creds),
 		grpc.WithDisableServiceConfig(), grpc.WithIdleTimeout(0), grpc.WithNoProxy(), grpc.WithContextDialer(rtt.Dial),
-		grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: e.o.Etcd.Timeout.Std() + rtt.Connect.Duration()}),
+		grpc.WithConnectParams(reconnect),
 		// The checks find a silent voter sooner than these pings. etcd allows at most one ping in 5 s.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponse), grpc.MaxCallSendMsgSize(maxResponse)))...)

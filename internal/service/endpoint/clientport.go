@@ -39,7 +39,11 @@ func (e *Endpoint) clientAddress() string {
 
 // ownClientEndpoint returns the entry that announces this host's client port in etcd.
 func (e *Endpoint) ownClientEndpoint() etcd.ClientEndpoint {
-	return etcd.ClientEndpoint{Host: e.o.Host, URL: "https://" + e.clientAddress(), Certificate: string(identity.EncodeCertificates(e.o.TLS.ECDSA.Leaf))}
+	return etcd.ClientEndpoint{
+		Host:        e.o.Host,
+		URL:         "https://" + e.clientAddress(),
+		Certificate: string(identity.EncodeCertificates(e.o.TLS.ECDSA.Leaf)),
+	}
 }
 
 // serveClients serves the clients with a prefix until the context ends, with gRPC and JSON on one port. As
@@ -77,9 +81,13 @@ func (e *Endpoint) serveClients(ctx context.Context, l net.Listener) error {
 	defer stop()
 	all.Go(func() { e.followGrants(ctx) })
 	all.Go(func() { e.keepAnnounced(ctx) })
-	secure := newTLSListener(countedListener{l}, &connLimiter{TransportCredentials: clientTLS{credentials.NewTLS(nil), e}, e: e})
+	limiter := &connLimiter{TransportCredentials: clientTLS{credentials.NewTLS(nil), e}, e: e}
+	secure := newTLSListener(countedListener{l}, limiter)
 	// The errors of Shutdown and Close are those of closing the listener.
-	return e.runServer(ctx, func() error { return web.Serve(secure) }, func() { _ = web.Shutdown(requests) }, func() { _ = web.Close() })
+	return e.runServer(ctx,
+		func() error { return web.Serve(secure) },
+		func() { _ = web.Shutdown(requests) },
+		func() { _ = web.Close() })
 }
 
 // grantOf returns the grant of the key that a client has proven in its handshake. The rest of its

@@ -47,9 +47,9 @@ func (r *router) rejectOtherClusters(checks []voterCheck) {
 // last got requests. It is false only for a single unknown voter with the same cluster ID. Another ID is a
 // restored datastore. Several unknown voters are fine too: the votes may have moved while this host slept.
 func (r *router) continuesLastCluster(c *voterCheck) bool {
-	votes := slices.DeleteFunc(slices.Clone(c.members), func(m *pb.Member) bool { return m.IsLearner })
-	return r.lastCluster.id != c.clusterID || len(votes) > 1 ||
-		slices.ContainsFunc(votes, func(m *pb.Member) bool { return slices.Contains(r.lastCluster.voters, m.ID) })
+	voters := slices.DeleteFunc(slices.Clone(c.members), func(m *pb.Member) bool { return m.IsLearner })
+	wasVoter := func(m *pb.Member) bool { return slices.Contains(r.lastCluster.voters, m.ID) }
+	return r.lastCluster.id != c.clusterID || len(voters) > 1 || slices.ContainsFunc(voters, wasVoter)
 }
 
 // inDifferentClusters reports whether two voters belong to different clusters. They do if the leader of one

@@ -38,7 +38,11 @@ func (l *connLimiter) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInf
 	if err != nil {
 		return nil, nil, err
 	}
-	v.release = sync.OnceFunc(func() { l.admitted.Add(-1); l.e.clients.Add(-1); l.e.o.Metrics.connections.Dec() })
+	v.release = sync.OnceFunc(func() {
+		l.admitted.Add(-1)
+		l.e.clients.Add(-1)
+		l.e.o.Metrics.connections.Dec()
+	})
 	l.e.o.Metrics.connections.Inc()
 	l.e.clients.Add(1)
 	if l.admitted.Add(1) > maxConnections {

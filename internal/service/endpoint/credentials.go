@@ -92,16 +92,22 @@ func (f TLS) verifyClient(chain []*x509.Certificate, fleet *x509.CertPool, now t
 	if errors.Is(err, fs.ErrNotExist) {
 		err = advice.Errorf("endpoint: there is no certificate for a datastore's client: %s", advice.Run("suffrage identity datastore"))
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {
-		between.AddCert(c)
+		intermediates.AddCert(c)
 	}
-	_, bad := chain[0].Verify(x509.VerifyOptions{Roots: fleet, Intermediates: between, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
-	if bad != nil {
-		return errors.Join(err, bad)
+	_, verifyErr := chain[0].Verify(x509.VerifyOptions{
+		Roots:         fleet,
+		Intermediates: intermediates,
+		CurrentTime:   now,
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	})
+	if verifyErr != nil {
+		return errors.Join(err, verifyErr)
 	}
 	if list, err := f.Hosts.LoadList(); err == nil && list.Revokes(chain[0]) {
-		return fmt.Errorf("endpoint: the certificate of %.80s is revoked, because that host was removed from the fleet", chain[0].Subject.CommonName)
+		return fmt.Errorf("endpoint: the certificate of %.80s is revoked, because that host was removed from the fleet",
+			chain[0].Subject.CommonName)
 	}
 	return nil
 }

@@ -93,10 +93,12 @@ func New(o Options) (*Endpoint, error) {
 	}
 	e := &Endpoint{o: o, checkNow: make(chan struct{}, 1), grants: newGrants()}
 	if o.Config.Listen != "" {
-		e.ports = append(e.ports, &port{setting: "endpoint.listen", address: o.Config.Listen, socket: o.Socket, serve: e.serveDatastore})
+		datastore := &port{setting: "endpoint.listen", address: o.Config.Listen, socket: o.Socket, serve: e.serveDatastore}
+		e.ports = append(e.ports, datastore)
 	}
 	if o.Config.ClientPort != 0 {
-		e.ports = append(e.ports, &port{setting: "endpoint.client_port", address: e.clientAddress(), serve: e.serveClients})
+		clients := &port{setting: "endpoint.client_port", address: e.clientAddress(), serve: e.serveClients}
+		e.ports = append(e.ports, clients)
 	}
 	e.route.Store(&route{replaced: make(chan struct{})})
 	return e, nil
@@ -106,8 +108,9 @@ func New(o Options) (*Endpoint, error) {
 // retries. It does not fail, because the rest of the agent works without the endpoint.
 func (e *Endpoint) Run(ctx context.Context) error {
 	var all sync.WaitGroup
-	looking, stop := context.WithCancel(context.WithoutCancel(ctx))
-	all.Go(func() { (&router{Endpoint: e}).run(looking) })
+	routing, stop := context.WithCancel(context.WithoutCancel(ctx))
+	r := &router{Endpoint: e}
+	all.Go(func() { r.run(routing) })
 	defer func() {
 		stop()
 		all.Wait()
@@ -145,7 +148,8 @@ func (e *Endpoint) keepListening(ctx context.Context, p *port) {
 		if ctx.Err() != nil {
 			return
 		}
-		e.noteListenResult(p, fmt.Errorf("endpoint: listen on %s: %w: does a member, or K3s's own etcd, listen there (%s)?", p.address, err, p.setting))
+		e.noteListenResult(p, fmt.Errorf("endpoint: listen on %s: %w: does a member, or K3s's own etcd, listen there (%s)?",
+			p.address, err, p.setting))
 		if !poll.Sleep(ctx, 5*time.Second) {
 			return
 		}
@@ -207,7 +211,10 @@ func (e *Endpoint) runServer(ctx context.Context, run func() error, drain, stop 
 	}
 	// drain tells the clients to disconnect, so they do not resume their watches here.
 	ended := make(chan struct{})
-	go func() { drain(); close(ended) }()
+	go func() {
+		drain()
+		close(ended)
+	}()
 	for _, v := range e.routedVoters() {
 		v.endStreams()
 	}
@@ -316,13 +323,20 @@ type Config struct {
 // Validate returns a config.Problem for each key with a wrong value.
 func (c Config) Validate() error {
 	var errs []error
-	for _, l := range []struct{ key, at, example string }{{"listen", c.Listen, "127.0.0.1:2379"}, {"kubernetes", c.Kubernetes, "127.0.0.1:16443"}} {
-		if at, err := netip.ParseAddrPort(l.at); l.at != "" && (err != nil || !at.Addr().IsLoopback() || at.Port() == 0) {
-			errs = append(errs, config.Problem{Key: l.key, Found: strconv.Quote(l.at), Allowed: "a loopback address and a port, such as " + l.example + ", or nothing for no endpoint"})
+	checkLoopback := func(key, address, example string) {
+		if address == "" {
+			return
+		}
+		if at, err := netip.ParseAddrPort(address); err != nil || !at.Addr().IsLoopback() || at.Port() == 0 {
+			errs = append(errs, config.Problem{Key: key, Found: strconv.Quote(address),
+				Allowed: "a loopback address and a port, such as " + example + ", or nothing for no endpoint"})
 		}
 	}
+	checkLoopback("listen", c.Listen, "127.0.0.1:2379")
+	checkLoopback("kubernetes", c.Kubernetes, "127.0.0.1:16443")
 	if c.ClientPort != 0 && (c.ClientPort < 1024 || c.ClientPort > 65535) { // the agent is not root
-		errs = append(errs, config.Problem{Key: "client_port", Found: strconv.Itoa(c.ClientPort), Allowed: "1024 to 65535, such as 2479, or 0 for none"})
+		errs = append(errs, config.Problem{Key: "client_port", Found: strconv.Itoa(c.ClientPort),
+			Allowed: "1024 to 65535, such as 2479, or 0 for none"})
 	}
 	return errors.Join(errs...)
 }

@@ -25,7 +25,8 @@ func (e *Endpoint) handleDatastoreRequest(_ any, s grpc.ServerStream) error {
 	k, ok := datastoreMethods[method]
 	if !ok {
 		e.o.Metrics.requests.WithLabelValues("refused").Inc()
-		return status.Errorf(codes.PermissionDenied, "suffrage endpoint: %s is not for clients of the datastore: ask a voter itself, with a certificate of the fleet", method)
+		return status.Errorf(codes.PermissionDenied,
+			"suffrage endpoint: %s is not for clients of the datastore: ask a voter itself, with a certificate of the fleet", method)
 	}
 	return e.forwardRequest(method, k, s)
 }
@@ -83,9 +84,13 @@ func outcomeLabel(err error) string {
 // never retried.
 type clientSendError struct{ error }
 
+// sendFunc makes one attempt to forward a request to a voter. It sets Addr in the Peer once a retry could
+// repeat the request's effect, or its responses.
+type sendFunc func(context.Context, *voterConn, *peer.Peer) error
+
 // sendWithRetries calls do with the voter that the route names, and retries for up to retryTimeout while
 // sendOnce says that this is safe. It waits for the first route, and fails at once if no voter is healthy.
-func (e *Endpoint) sendWithRetries(ctx context.Context, k methodKind, do func(context.Context, *voterConn, *peer.Peer) error) error {
+func (e *Endpoint) sendWithRetries(ctx context.Context, k methodKind, do sendFunc) error {
 	until := time.Now().Add(retryTimeout)
 	var failed *voterConn
 	for {
@@ -119,7 +124,7 @@ func (e *Endpoint) sendWithRetries(ctx context.Context, k methodKind, do func(co
 // sendOnce calls do with one voter, and cancels it if that voter is retired or aborted. again reports
 // whether a retry is safe: the request only reads and the voter was unavailable, or it certainly had no
 // effect.
-func (e *Endpoint) sendOnce(ctx context.Context, k methodKind, v *voterConn, do func(context.Context, *voterConn, *peer.Peer) error) (err error, again bool) {
+func (e *Endpoint) sendOnce(ctx context.Context, k methodKind, v *voterConn, do sendFunc) (err error, again bool) {
 	end := v.aborted
 	if k == endlessStream || k == blockingWrite { // neither ends by itself
 		end = v.retired
@@ -129,14 +134,16 @@ func (e *Endpoint) sendOnce(ctx context.Context, k methodKind, v *voterConn, do 
 	defer context.AfterFunc(end, cancel)()
 	var p peer.Peer // Addr stays nil until the request may have reached the voter
 	err = do(call, v, &p)
-	switch s := status.Convert(err); {
+	s := status.Convert(err)
+	endedByUs := end.Err() != nil && ctx.Err() == nil
+	switch {
 	case err == nil || errors.As(err, new(clientSendError)):
 		return err, false
-	case (p.Addr == nil || k == readCall) && (s.Code() == codes.Unavailable || end.Err() != nil && ctx.Err() == nil):
+	case (p.Addr == nil || k == readCall) && (s.Code() == codes.Unavailable || endedByUs):
 		return err, true // this includes etcd's "leader changed"
 	case s.Code() == codes.Unknown && s.Message() == proposalDropped:
 		return err, true
-	case end.Err() != nil && ctx.Err() == nil && (s.Code() == codes.Canceled || s.Code() == codes.Unavailable):
+	case endedByUs && (s.Code() == codes.Canceled || s.Code() == codes.Unavailable):
 		// After Unavailable, etcd's client resumes a watch and repeats a read.
 		return status.Errorf(codes.Unavailable, "suffrage endpoint: %s is not led to any more: %s", v.label, adviceAfterRetire[k]), false
 	}

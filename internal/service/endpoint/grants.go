@@ -148,8 +148,12 @@ func (e *Endpoint) keepAnnounced(ctx context.Context) {
 		pause := announceTTL / 4
 		err := e.callVoter(ctx, func(ctx context.Context, conn *grpc.ClientConn) error {
 			if lease != 0 {
-				if alive, err := renewLease(ctx, conn, lease); err != nil || alive && slices.Contains(e.grants.listedEndpoints(), e.ownClientEndpoint()) {
+				alive, err := renewLease(ctx, conn, lease)
+				if err != nil {
 					return err
+				}
+				if alive && slices.Contains(e.grants.listedEndpoints(), e.ownClientEndpoint()) {
+					return nil
 				}
 			}
 			granted, err := pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(announceTTL.Seconds())})

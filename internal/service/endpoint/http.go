@@ -93,7 +93,10 @@ func (s *jsonStream) writeHealth(trouble string) error {
 		return s.writeObject(http.StatusOK, map[string]string{"health": "true", "reason": ""})
 	}
 	message := "suffrage endpoint: " + trouble
-	return s.writeObject(http.StatusServiceUnavailable, map[string]any{"health": "false", "reason": trouble, "code": codes.Unavailable, "message": message, "error": message})
+	return s.writeObject(http.StatusServiceUnavailable, map[string]any{
+		"health": "false", "reason": trouble,
+		"code": codes.Unavailable, "message": message, "error": message,
+	})
 }
 
 // serveVoterPage passes on a page of the voter that gets the reads.

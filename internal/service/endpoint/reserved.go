@@ -22,7 +22,9 @@ func refuseReservedWrite(method string, data []byte) error {
 	case err != nil:
 		return status.Errorf(codes.InvalidArgument, "suffrage endpoint: %s cannot be read: %v", method, err)
 	case touches:
-		return status.Errorf(codes.PermissionDenied, "suffrage endpoint: keys under %s are not for clients of the datastore: ask a voter itself, with a certificate of the fleet", reservedPrefix)
+		return status.Errorf(codes.PermissionDenied,
+			"suffrage endpoint: keys under %s are not for clients of the datastore: ask a voter itself, with a certificate of the fleet",
+			reservedPrefix)
 	}
 	return nil
 }

@@ -92,9 +92,11 @@ func (r *router) updateRoute(ctx context.Context) {
 	r.noVoterSince = time.Time{}
 	r.knownURLs = voterClientURLs(best.members)
 	r.rememberCluster(best)
-	r.publishRoute(best.voter, r.chooseWriteVoter(ctx, *best, checks, current), nil)
+	reads := best.voter
+	writes := r.chooseWriteVoter(ctx, *best, checks, current)
+	r.publishRoute(reads, writes, nil)
 	r.retireUnrouted(checks, r.route.Load())
-	r.logOnChange(fmt.Sprintf("reads go to %s, writes to %s", r.route.Load().reads.label, r.route.Load().writes.label), nil)
+	r.logOnChange(fmt.Sprintf("reads go to %s, writes to %s", reads.label, writes.label), nil)
 }
 
 // otherVoterURLs returns all URLs at which a voter may be, without that of except. They come from the first
@@ -151,10 +153,12 @@ func (r *router) isLocalURL(u string) bool {
 // its swap may be undone. chooseReadVoter counts those checks.
 func (r *router) chooseReadVoter(checks []voterCheck, current *voterConn) *voterCheck {
 	rank := func(c *voterCheck) (n int) {
-		here := r.isLocalURL(c.voter.url)
+		local := r.isLocalURL(c.voter.url)
+		wouldReplace := current != nil && c.voter != current
 		switch {
-		case here && c.voter != current && current != nil && r.localHealthyChecks < checksToPreferLocal:
-		case here:
+		case local && wouldReplace && r.localHealthyChecks < checksToPreferLocal:
+			n = 0
+		case local:
 			n = 3
 		case c.voter == current:
 			n = 2
@@ -167,20 +171,20 @@ func (r *router) chooseReadVoter(checks []voterCheck, current *voterConn) *voter
 		return n
 	}
 	var best *voterCheck
-	seen := 0
+	localHealthyChecks := 0
 	for i := range checks {
 		c := &checks[i]
 		if !c.isHealthy() {
 			continue
 		}
 		if r.isLocalURL(c.voter.url) {
-			seen = r.localHealthyChecks + 1
+			localHealthyChecks = r.localHealthyChecks + 1
 		}
 		if best == nil || rank(c) > rank(best) || rank(c) == rank(best) && c.voter.id < best.voter.id {
 			best = c
 		}
 	}
-	r.localHealthyChecks = seen
+	r.localHealthyChecks = localHealthyChecks
 	return best
 }
 
@@ -257,7 +261,7 @@ func (r *router) publishRoute(reads, writes *voterConn, err error) {
 	} else {
 		r.o.Metrics.setRoute("", "")
 	}
-	r.route.Store(&route{reads, writes, err, make(chan struct{})})
+	r.route.Store(&route{reads: reads, writes: writes, err: err, replaced: make(chan struct{})})
 	close(was.replaced)
 	for _, v := range []*voterConn{was.reads, was.writes} {
 		if v != nil && v != reads && v != writes {

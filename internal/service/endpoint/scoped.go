@@ -38,8 +38,9 @@ func (e *Endpoint) forwardScoped(client tls.ConnectionState, name string, s grpc
 		end(status.Errorf(codes.Unavailable, "suffrage endpoint: the access of client %s has changed", g.Name))
 	})()
 	// Only this header is passed on. Another one could name a user of etcd.
-	leader := metadata.MD{rpctypes.MetadataRequireLeaderKey: metadata.ValueFromIncomingContext(ctx, rpctypes.MetadataRequireLeaderKey)}
-	c := &scopedStream{ServerStream: s, e: e, grant: g, method: m, ctx: metadata.NewIncomingContext(ctx, leader), cancel: end}
+	requireLeader := rpctypes.MetadataRequireLeaderKey
+	header := metadata.MD{requireLeader: metadata.ValueFromIncomingContext(ctx, requireLeader)}
+	c := &scopedStream{ServerStream: s, e: e, grant: g, method: m, ctx: metadata.NewIncomingContext(ctx, header), cancel: end}
 	if name == pb.Auth_AuthStatus_FullMethodName || name == pb.Auth_Authenticate_FullMethodName {
 		return c.answerAuth(name)
 	}

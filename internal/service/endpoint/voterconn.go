@@ -51,7 +51,8 @@ func (v *voterConn) beginRequest() bool {
 func (v *voterConn) endRequest() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.inFlight--; v.inFlight == 0 && v.draining {
+	v.inFlight--
+	if v.inFlight == 0 && v.draining {
 		v.closeLocked()
 	}
 }
