@@ -176,7 +176,7 @@ func behind(w []string) []string {
 // are few, and none that a reader would type.
 var unparsed = map[string]string{
 	`suffrage() { ./suffrage "$@" --config /tmp/fleet/h1/suffrage.yaml; }`: "it makes the other commands shorter; the run of the page goes through it",
-	"suffrage endpoint: no voter of etcd can be led to: h1: …; h2: …":      "what the program says",
+	"suffrage endpoint: no voter of etcd is healthy: h1: …; h2: …":         "what the program says",
 }
 
 // mostNotRun is how many commands nothing runs, each with its reason. Of K3s alone

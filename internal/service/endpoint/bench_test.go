@@ -22,7 +22,7 @@ func BenchmarkLead(b *testing.B) {
 	o.TLS = TLS{CA: c.CA, Cert: c.Cert, Key: c.Key}
 	f := &fleet{Cluster: c, t: b, o: o}
 	f.start()
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	bare, through := f.kv(c.Members[0].Address.String()+":2379"), f.kv(o.Config.Listen)
 	for name, call := range map[string]func(pb.KVClient) error{
 		"read": func(k pb.KVClient) error {

@@ -70,9 +70,9 @@ func (e *Endpoint) checkVoter(ctx context.Context, v *voterConn) voterCheck {
 		case v.id != 0 && v.id != id: // requests read the ID of a routed voter, so it must not change
 			return fmt.Errorf("member %s answers there, not %s", etcd.ID(id), etcd.ID(v.id))
 		case m == nil || m.IsLearner:
-			return fmt.Errorf("it is no voter")
+			return fmt.Errorf("it is not a voter")
 		case c.findMember(c.leader) == nil:
-			return fmt.Errorf("it knows no leader")
+			return fmt.Errorf("it has no leader")
 		}
 		if v.id == 0 {
 			v.id, v.label = id, memberLabel(m)

@@ -46,7 +46,7 @@ func serveApp(t *testing.T) clientPortFixture {
 		t.Fatal(err)
 	}
 	f.start()
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	ctx, cancel := context.WithTimeout(t.Context(), membertest.Patience)
 	t.Cleanup(cancel)
 	admin, err := f.o.Etcd.Client()

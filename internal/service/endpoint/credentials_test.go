@@ -31,7 +31,7 @@ func TestAcceptedCertificates(t *testing.T) {
 	dir := t.TempDir()
 	f.o.TLS = TLS{CA: f.CA, Cert: f.Cert, Key: f.Key, Client: filepath.Join(dir, "datastore.crt")}
 	f.start()
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 
 	key := newKey(t)
 	own := issueDatastoreCertificate(t, dir, "own", key, 0)
@@ -81,7 +81,7 @@ func TestIdleConnectionsKeepNoClientOut(t *testing.T) {
 	f.o, f.log = testOptions(t, f.Cluster)
 	f.o.TLS = TLS{CA: f.CA, Cert: f.Cert, Key: f.Key}
 	f.start()
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	for range maxConnections {
 		c, err := net.Dial("tcp", f.o.Config.Listen)
 		if err != nil {
@@ -197,7 +197,7 @@ func TestRemovedHostMayNotComeIn(t *testing.T) {
 	dir, hosts := filepath.Dir(f.CA), f.Members[0].Config.Hosts
 	f.o.TLS = TLS{CA: f.CA, Cert: f.Cert, Key: f.Key, Client: filepath.Join(dir, "datastore.crt"), Hosts: hosts}
 	f.start()
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	h2 := loadKeyPair(t, filepath.Join(dir, "h2.crt"), filepath.Join(dir, "h2.key"))
 	if err := f.put(h2); err != nil {
 		t.Fatal("before its removal:", err)

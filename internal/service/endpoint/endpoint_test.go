@@ -26,7 +26,7 @@ func TestLeadershipMoves(t *testing.T) {
 	}
 	t.Parallel()
 	f := newSteadyFleet(t, nil)
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	judge := f.startWriting()
 	c := f.directClient()
 	defer c.Close()
@@ -49,7 +49,7 @@ func TestRemovalAskedFor(t *testing.T) {
 	}
 	t.Parallel()
 	f := newSteadyFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[2].Address }) // its own voter
-	leader := f.waitForFacts("it leads", hasRoute).Writes
+	leader := f.waitForFacts("it has a route", hasRoute).Writes
 	own := f.memberID("h3")
 	c := f.directClient()
 	defer c.Close()
@@ -89,7 +89,7 @@ func TestVoterFrozen(t *testing.T) {
 	}
 	t.Parallel()
 	f := newFleet(t, nil)
-	id := f.waitForFacts("it leads", hasRoute).Reads
+	id := f.waitForFacts("it has a route", hasRoute).Reads
 	m := f.memberWithID(id)
 	watched := f.client.Watch(t.Context(), "k")
 	m.Signal(syscall.SIGSTOP)
@@ -130,7 +130,7 @@ func TestVoterKilled(t *testing.T) {
 	}
 	t.Parallel()
 	f := newFleet(t, nil)
-	id := f.waitForFacts("it leads", hasRoute).Reads
+	id := f.waitForFacts("it has a route", hasRoute).Reads
 	m := f.memberWithID(id)
 	m.Signal(syscall.SIGKILL)
 	f.waitForFacts("nothing is on "+m.Name, notOn(id))
@@ -150,7 +150,7 @@ func TestNoHealthyVoter(t *testing.T) {
 	}
 	t.Parallel()
 	f := newFleet(t, nil)
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	for _, m := range f.Members {
 		m.Signal(syscall.SIGKILL)
 		_, _ = m.Wait()
@@ -161,7 +161,7 @@ func TestNoHealthyVoter(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), membertest.Patience)
 		defer cancel()
 		_, err := f.client.Put(ctx, "k", "v")
-		if !errorContains(err, "no voter of etcd can be led to: ") || !errorContains(err, "connection refused") {
+		if !errorContains(err, "no voter of etcd is healthy: ") || !errorContains(err, "connection refused") {
 			t.Errorf("a write says: %v", err)
 		}
 	}
@@ -174,7 +174,7 @@ func TestNoHealthyVoter(t *testing.T) {
 	for _, m := range f.Members {
 		m.Start(false, false)
 	}
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	if _, err := f.client.Put(t.Context(), "k", "v"); err != nil {
 		t.Error(err)
 	}
@@ -183,7 +183,7 @@ func TestNoHealthyVoter(t *testing.T) {
 // TestAgentRestarted: a watch has no gap, and writes go on.
 func TestAgentRestarted(t *testing.T) {
 	f := newFleet(t, nil)
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	if _, err := f.client.Put(t.Context(), "k", "1"); err != nil {
 		t.Fatal(err)
 	}
@@ -229,14 +229,14 @@ func TestRestartedBehindASocket(t *testing.T) {
 		t.Cleanup(func() { held.Close() })
 		again(o)
 	})
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	judge := f.startWriting()
 	for range 3 {
 		time.Sleep(100 * time.Millisecond) // some writes are under way
 		f.end()
 		again(&f.o)
 		f.start()
-		f.waitForFacts("it leads", hasRoute)
+		f.waitForFacts("it has a route", hasRoute)
 	}
 	judge()
 }
@@ -258,7 +258,7 @@ func TestAddressTaken(t *testing.T) {
 		taken.Close()
 	}()
 	f.start()
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	if _, err := f.dial().Put(t.Context(), "k", "v"); err != nil {
 		t.Error(err)
 	}
@@ -267,7 +267,7 @@ func TestAddressTaken(t *testing.T) {
 // TestNotForClients: the members are not a client's to change, nor to list.
 func TestNotForClients(t *testing.T) {
 	f := newFleet(t, nil)
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	_, err := f.client.MemberList(t.Context())
 	if !errorContains(err, "is not for clients of the datastore") {
 		t.Errorf("the member list says: %v", err)

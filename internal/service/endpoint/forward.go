@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-var errAgentStopping = errors.New("the agent ends")
+var errAgentStopping = errors.New("the agent is stopping")
 
 // handleDatastoreRequest handles every request to endpoint.listen. It forwards the methods in
 // datastoreMethods, and refuses all others.
@@ -100,7 +100,7 @@ func (e *Endpoint) sendWithRetries(ctx context.Context, k methodKind, do sendFun
 			v = r.writes // try the leader, which may be another voter
 		}
 		if v == nil && r.err != nil {
-			return status.Errorf(codes.Unavailable, "suffrage endpoint: no voter of etcd can be led to: %v", r.err)
+			return status.Errorf(codes.Unavailable, "suffrage endpoint: no voter of etcd is healthy: %v", r.err)
 		}
 		if v != nil && v.beginRequest() {
 			err, again := e.sendOnce(ctx, k, v, do)
@@ -145,7 +145,7 @@ func (e *Endpoint) sendOnce(ctx context.Context, k methodKind, v *voterConn, do 
 		return err, true
 	case endedByUs && (s.Code() == codes.Canceled || s.Code() == codes.Unavailable):
 		// After Unavailable, etcd's client resumes a watch and repeats a read.
-		return status.Errorf(codes.Unavailable, "suffrage endpoint: %s is not led to any more: %s", v.label, adviceAfterRetire[k]), false
+		return status.Errorf(codes.Unavailable, "suffrage endpoint: %s gets no more requests: %s", v.label, adviceAfterRetire[k]), false
 	}
 	return err, false
 }
@@ -160,7 +160,7 @@ var adviceAfterRetire = map[methodKind]string{
 	writeCall:     "it is not known whether this was done",
 	blockingWrite: "it is not known whether this was done",
 	pagedRead:     "ask again",
-	endlessStream: "begin again where this ended",
+	endlessStream: "resume the stream where it ended",
 }
 
 // forwardUnary sends one request to the voter, and its one response to the client.

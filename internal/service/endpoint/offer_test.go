@@ -59,7 +59,7 @@ func TestClientsOutliveTheCA(t *testing.T) {
 	f.o.TLS = TLS{CA: at("ca.crt"), Cert: at("host.crt"), Key: f.Key, Client: at("client.crt"), Own: at("own.crt"), Former: at("former.crt")}
 	client := issueDatastoreCertificate(t, dir, "client", newKey(t), 0)
 	f.start()
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 
 	// put waits for a connection, as etcd's client does.
 	put := func(ctx context.Context, trusted []byte) error {

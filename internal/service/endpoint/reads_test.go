@@ -22,7 +22,7 @@ func TestReadsWhileTheLeaderChanges(t *testing.T) {
 		t.Skip("it takes long: make slow runs it")
 	}
 	f := newFleet(t, nil)
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	if _, err := f.client.Put(t.Context(), "k", "v"); err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestReadsWhileTheLeaderChanges(t *testing.T) {
 // forceElection has the leader lose its quorum, and all of them elect anew.
 func (f *fleet) forceElection() {
 	f.t.Helper()
-	leader := f.memberWithID(f.waitForFacts("it leads", hasRoute).Writes)
+	leader := f.memberWithID(f.waitForFacts("it has a route", hasRoute).Writes)
 	signal := func(s syscall.Signal) {
 		for _, m := range f.alive() {
 			if m != leader {

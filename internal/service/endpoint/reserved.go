@@ -58,7 +58,7 @@ const maxTxnDepth = 16
 // reserved key. It fails beyond maxTxnDepth.
 func txnWritesReservedKey(t *pb.TxnRequest, depth int) (bool, error) {
 	if depth > maxTxnDepth {
-		return false, fmt.Errorf("transactions %d deep in each other", depth)
+		return false, fmt.Errorf("its transactions are nested %d deep", depth)
 	}
 	for _, ops := range [][]*pb.RequestOp{t.GetSuccess(), t.GetFailure()} {
 		for _, o := range ops {

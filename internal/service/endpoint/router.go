@@ -227,7 +227,7 @@ func (r *router) chooseWriteVoter(ctx context.Context, best voterCheck, checks [
 // reason.
 func (r *router) handleNoHealthyVoter(checks []voterCheck, current *route) {
 	why := r.explainFailedChecks(checks)
-	r.logOnChange("no voter of etcd can be led to", why)
+	r.logOnChange("no voter of etcd is healthy", why)
 	r.noVoterSince = cmp.Or(r.noVoterSince, time.Now())
 	if current.reads == nil || time.Since(r.noVoterSince) > retryTimeout {
 		r.publishRoute(nil, nil, why)
@@ -241,7 +241,7 @@ func (r *router) explainFailedChecks(checks []voterCheck) error {
 		texts = append(texts, fmt.Sprintf("%s: %v", c.voter.label, c.err))
 	}
 	if len(texts) == 0 {
-		return errors.New("nobody is known to ask: etcd.endpoints")
+		return errors.New("no voter's address is known: set etcd.endpoints")
 	}
 	slices.Sort(texts)
 	return errors.New(text.Clip(strings.Join(texts, "; "), maxErrorText))
@@ -296,5 +296,5 @@ func (r *router) logOnChange(what string, err error) {
 		r.o.Log.Warn(what, "err", err)
 		return
 	}
-	r.o.Log.Info("datastore endpoint leads", "to", what)
+	r.o.Log.Info("datastore endpoint has a new route", "route", what)
 }

@@ -20,7 +20,7 @@ import (
 func TestEveryVoter(t *testing.T) {
 	t.Parallel()
 	f := newSteadyFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[0].Address })
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	judge := f.startWriting()
 	f.swapEvery()
 	judge()
@@ -32,7 +32,7 @@ func TestKubernetesEveryVoter(t *testing.T) {
 	kubetest.Need(t)
 	t.Parallel()
 	f := newSteadyFleet(t, func(o *Options, c *membertest.Cluster) { o.Address = c.Members[0].Address })
-	f.waitForFacts("it leads", hasRoute)
+	f.waitForFacts("it has a route", hasRoute)
 	server := kubetest.Over(t, f.Members[0].Address, kubetest.Below{Endpoints: []string{"http://" + f.o.Config.Listen}})
 	maps := server.ConfigMaps("endpoint")
 	ctx, stop := context.WithCancel(context.Background())
