@@ -85,7 +85,7 @@ func TestServers(t *testing.T) {
 		} else {
 			server.Start()
 		}
-		wait, err := NewChecks(func() error { return nil }, []int{l.Addr().(*net.TCPAddr).Port}, ready.Client{}, 5*time.Second).check(t.Context())
+		wait, err := NewChecks(func() error { return nil }, []int{l.Addr().(*net.TCPAddr).Port}, ready.Client{}, 5*time.Second).checkOnce(t.Context())
 		server.Close()
 		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.why, err, tt.want)

@@ -16,44 +16,44 @@ type Planned string
 func (p Planned) Error() string { return string(p) }
 
 const (
-	// finishTime is how long a planned move waits for a moment without a running request.
-	finishTime = 2 * time.Second
+	// drainTimeout is how long a planned move waits for a moment without a running request.
+	drainTimeout = 2 * time.Second
 	// idleTime is how long a connection counts as a running request after its last data.
 	idleTime = time.Second
 )
 
-// release removes the address, and leaves no connection to it open. The client of such a connection
+// releaseAddress removes the address, and leaves no connection to it open. The client of such a connection
 // would wait until its keepalive reaches the next holder: 15 s in Go, two hours by default in Linux.
-func (h *Holder) release(ctx context.Context, why error) error {
+func (h *Holder) releaseAddress(ctx context.Context, why error) error {
 	deadline := h.o.Clock()
 	if errors.As(why, new(Planned)) {
-		deadline += finishTime
+		deadline += drainTimeout
 	}
-	for try := 1; h.o.Clock() < h.until; try++ {
-		if h.awaitRequests(ctx, min(deadline, h.until)) {
+	for try := 1; h.o.Clock() < h.expiresAt; try++ {
+		if h.waitForIdleClients(ctx, min(deadline, h.expiresAt)) {
 			if err := h.o.Link.Reset(); err != nil {
-				h.say(slog.LevelWarn, "cannot reset the connections to the address, so their clients wait for a timeout", "err", err)
+				h.logOnce(slog.LevelWarn, "cannot reset the connections to the address, so their clients wait for a timeout", "err", err)
 				break
 			}
 		}
-		if err := h.remove(); err != nil {
+		if err := h.removeAddress(); err != nil {
 			return err
 		}
-		if open, _ := h.o.Link.Connections(); len(open) == 0 || try == failures {
+		if open, _ := h.o.Link.Connections(); len(open) == 0 || try == maxFailures {
 			return nil
 		}
 		// A client has connected in between, and only a host with the address can answer it.
-		h.setLifetime()
+		h.syncLifetime()
 	}
-	return h.remove()
+	return h.removeAddress()
 }
 
-// awaitRequests waits until no request runs, at most until the deadline. It reports whether connections
+// waitForIdleClients waits until no request runs, at most until the deadline. It reports whether connections
 // may be open still.
-func (h *Holder) awaitRequests(ctx context.Context, deadline time.Duration) (open bool) {
+func (h *Holder) waitForIdleClients(ctx context.Context, deadline time.Duration) (open bool) {
 	for {
 		idle, err := h.o.Link.Connections()
-		if len(idle) == 0 || slices.Min(idle) >= idleTime || h.o.Clock() >= deadline || !poll.Sleep(ctx, soon) {
+		if len(idle) == 0 || slices.Min(idle) >= idleTime || h.o.Clock() >= deadline || !poll.Sleep(ctx, shortPause) {
 			return len(idle) > 0 || err != nil
 		}
 	}

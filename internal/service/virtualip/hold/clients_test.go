@@ -17,8 +17,8 @@ import (
 	"suffrage/internal/rules/address"
 )
 
-// served is a host with clients. It notes what happens to them and to the address.
-type served struct {
+// hostWithClients is a host with clients. It notes what happens to them and to the address.
+type hostWithClients struct {
 	*machine
 	ends    []time.Time // of the running requests
 	watches int         // idle connections
@@ -27,12 +27,12 @@ type served struct {
 	did     []string
 }
 
-func (s *served) Connections() (idle []time.Duration, err error) {
+func (s *hostWithClients) Connections() (idle []time.Duration, err error) {
 	s.ends = slices.DeleteFunc(s.ends, func(end time.Time) bool { return end.Before(time.Now()) })
 	return append(make([]time.Duration, len(s.ends)), slices.Repeat([]time.Duration{time.Minute}, s.watches)...), nil
 }
 
-func (s *served) Reset() error {
+func (s *hostWithClients) Reset() error {
 	if s.broken == nil {
 		s.did = append(s.did, strings.Repeat("reset-request ", len(s.ends))+strings.Repeat("reset-watch ", s.watches))
 		s.ends, s.watches = nil, 0
@@ -40,9 +40,9 @@ func (s *served) Reset() error {
 	return s.broken
 }
 
-func (s *served) Set(time.Duration) error { s.did = append(s.did, "add "); return nil }
+func (s *hostWithClients) Set(time.Duration) error { s.did = append(s.did, "add "); return nil }
 
-func (s *served) Remove() error {
+func (s *hostWithClients) Remove() error {
 	if s.late--; s.late >= 0 {
 		s.ends = append(s.ends, time.Now().Add(100*time.Millisecond))
 	}
@@ -60,15 +60,15 @@ func TestNoClientIsLeftWaiting(t *testing.T) {
 		name    string
 		why     error
 		request time.Duration
-		host    served
+		host    hostWithClients
 		want    string
 	}{
-		{"a request finishes", planned, time.Second, served{watches: 1}, "reset-watch remove"},
-		{"a request takes too long", planned, time.Minute, served{}, "reset-request remove"},
-		{"a failed host does not wait", failed, time.Second, served{}, "reset-request remove"},
-		{"a client slips in", planned, 0, served{late: 1}, "remove add remove"},
-		{"clients keep slipping in", planned, 0, served{late: 99}, "remove add remove add remove"},
-		{"the kernel cannot reset", planned, 0, served{watches: 1, broken: errors.ErrUnsupported}, "remove"},
+		{"a request finishes", planned, time.Second, hostWithClients{watches: 1}, "reset-watch remove"},
+		{"a request takes too long", planned, time.Minute, hostWithClients{}, "reset-request remove"},
+		{"a failed host does not wait", failed, time.Second, hostWithClients{}, "reset-request remove"},
+		{"a client slips in", planned, 0, hostWithClients{late: 1}, "remove add remove"},
+		{"clients keep slipping in", planned, 0, hostWithClients{late: 99}, "remove add remove add remove"},
+		{"the kernel cannot reset", planned, 0, hostWithClients{watches: 1, broken: errors.ErrUnsupported}, "remove"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &tc.host
@@ -76,11 +76,11 @@ func TestNoClientIsLeftWaiting(t *testing.T) {
 			metrics, _ := NewMetrics(prometheus.NewRegistry())
 			h := New(address.New("h1", "1", nil, address.TimingFor(time.Second)),
 				Options{Store: s.machine, Link: s, Clock: s.clock, Metrics: metrics, Log: slog.New(slog.DiscardHandler)})
-			for h.until == 0 {
-				time.Sleep(h.step(t.Context(), nil))
+			for h.expiresAt == 0 {
+				time.Sleep(h.runStep(t.Context(), nil))
 			}
 			s.did, s.ends = nil, []time.Time{time.Now().Add(tc.request)}
-			h.step(t.Context(), tc.why)
+			h.runStep(t.Context(), tc.why)
 			if got := strings.TrimSpace(strings.Join(s.did, "")); got != tc.want || !s.w.seen.Record.Gone {
 				t.Errorf("%s: %s, want %s; record %+v", tc.name, got, tc.want, s.w.seen.Record)
 			}
@@ -102,7 +102,7 @@ func (c countingStore) Read(context.Context) (address.Seen, bool, error) {
 func TestFreedAddressIsSeenAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, freed := countingStore{read: make(chan struct{}, 9)}, make(chan struct{})
-		s := &served{machine: calmMachine(t)}
+		s := &hostWithClients{machine: calmMachine(t)}
 		metrics, _ := NewMetrics(prometheus.NewRegistry())
 		h := New(address.New("h1", "1", nil, address.TimingFor(time.Second)), Options{Store: store, Link: s, Freed: freed,
 			Healthy: func() error { return errors.New("it only looks") }, Clock: s.clock, Metrics: metrics, Log: slog.New(slog.DiscardHandler)})

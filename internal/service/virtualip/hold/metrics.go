@@ -23,7 +23,7 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	return m, nil
 }
 
-func set(g prometheus.Gauge, is bool) {
+func setGauge(g prometheus.Gauge, is bool) {
 	if is {
 		g.Set(1)
 	} else {

@@ -132,7 +132,7 @@ func TestHandOver(t *testing.T) {
 	})
 }
 
-func timeless(_ []string, a slog.Attr) slog.Attr {
+func dropTimeAttr(_ []string, a slog.Attr) slog.Attr {
 	if a.Key == slog.TimeKey {
 		return slog.Attr{}
 	}
@@ -171,15 +171,17 @@ type span struct {
 	from, to time.Time
 }
 
-func (w *world) n(n int) int {
+func (w *world) randomInt(n int) int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.rng.IntN(n)
 }
-func (w *world) chance(percent int) bool   { return w.n(100) < percent }
-func (w *world) ms(most int) time.Duration { return time.Duration(w.n(most)) * time.Millisecond }
+func (w *world) chance(percent int) bool { return w.randomInt(100) < percent }
+func (w *world) randomMillis(most int) time.Duration {
+	return time.Duration(w.randomInt(most)) * time.Millisecond
+}
 
-func (w *world) quiet() bool {
+func (w *world) troubleIsOver() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.calm
@@ -189,18 +191,18 @@ func (w *world) run() {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	var all sync.WaitGroup
 	for i := range 3 {
-		m := &machine{w: w, name: fmt.Sprintf("h%d", i+1), ahead: w.ms(1e9), fast: 1 + float64(w.n(21)-10)/1000, refused: map[string]bool{}}
+		m := &machine{w: w, name: fmt.Sprintf("h%d", i+1), ahead: w.randomMillis(1e9), fast: 1 + float64(w.randomInt(21)-10)/1000, refused: map[string]bool{}}
 		m.older = m.mayBeOlder()
 		w.hosts = append(w.hosts, m)
 		all.Go(func() { m.run(ctx) })
-		all.Go(m.suffer)
+		all.Go(m.injectFaults)
 	}
 	time.Sleep(trouble)
 	w.mu.Lock()
 	w.calm, w.down, w.full, w.roundTrip = true, "", false, 0
 	w.mu.Unlock()
 	time.Sleep(rest)
-	held := w.held()
+	held := w.currentHolders()
 	if len(held) != 1 {
 		w.t.Errorf("seed %d: %d hosts have the address after %v without trouble: %+v", w.seed, len(held), rest, w.seen)
 	}
@@ -209,7 +211,7 @@ func (w *world) run() {
 	if writes := w.revision() != revision; writes != w.mixed {
 		w.t.Errorf("seed %d: the holder writes: %t; older hosts: %t", w.seed, writes, w.mixed)
 	}
-	if now := w.held(); !slices.Equal(held, now) {
+	if now := w.currentHolders(); !slices.Equal(held, now) {
 		w.t.Errorf("seed %d: without a reason the address moved from %v to %v", w.seed, held, now)
 	}
 	cancel()
@@ -218,11 +220,11 @@ func (w *world) run() {
 	for _, m := range w.hosts {
 		m.end(time.Now())
 	}
-	w.judge()
+	w.checkNoOverlap()
 }
 
-// held are the hosts that have the address, each with the time at which it was added.
-func (w *world) held() (out []string) {
+// currentHolders are the hosts that have the address, each with the time at which it was added.
+func (w *world) currentHolders() (out []string) {
 	for _, m := range w.hosts {
 		m.mu.Lock()
 		if time.Now().Before(m.to) {
@@ -233,8 +235,8 @@ func (w *world) held() (out []string) {
 	return out
 }
 
-// judge finds two hosts that had the address at the same time.
-func (w *world) judge() {
+// checkNoOverlap finds two hosts that had the address at the same time.
+func (w *world) checkNoOverlap() {
 	for i, a := range w.had {
 		for _, b := range w.had[:i] {
 			if a.host != b.host && a.from.Before(b.to) && b.from.Before(a.to) {
@@ -281,7 +283,7 @@ func (m *machine) run(ctx context.Context) {
 		checks := NewChecks(m.check, nil, ready.Client{}, time.Second)
 		go checks.Run(alive)
 		h := New(address.New(m.name, process, nil, address.TimingFor(time.Second)),
-			Options{Store: m, Link: m, Healthy: checks.Err, Quiet: m.w.allowsQuiet, Clock: m.clock, Metrics: metrics, Log: slog.New(slog.NewTextHandler(&m.log, &slog.HandlerOptions{ReplaceAttr: timeless}))})
+			Options{Store: m, Link: m, Healthy: checks.Err, Quiet: m.w.allowsQuiet, Clock: m.clock, Metrics: metrics, Log: slog.New(slog.NewTextHandler(&m.log, &slog.HandlerOptions{ReplaceAttr: dropTimeAttr}))})
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended) // also if the process crashes: see gate
@@ -293,17 +295,17 @@ func (m *machine) run(ctx context.Context) {
 		}()
 		<-ended
 		stop()
-		time.Sleep(m.w.ms(3000))
+		time.Sleep(m.w.randomMillis(3000))
 	}
 }
 
-// suffer has one thing after the other go wrong.
-func (m *machine) suffer() {
+// injectFaults has one thing after the other go wrong.
+func (m *machine) injectFaults() {
 	w := m.w
 	for {
-		time.Sleep(w.ms(15_000))
-		for_ := time.Now().Add(w.ms(20_000))
-		what, host, older := w.n(11), w.hosts[w.n(3)].name, m.mayBeOlder()
+		time.Sleep(w.randomMillis(15_000))
+		for_ := time.Now().Add(w.randomMillis(20_000))
+		what, host, older := w.randomInt(11), w.hosts[w.randomInt(3)].name, m.mayBeOlder()
 		w.mu.Lock()
 		if w.calm {
 			w.mu.Unlock()
@@ -347,12 +349,12 @@ func (m *machine) suffer() {
 	}
 }
 
-// gate is where a process stands still while it is frozen, and ends if it crashed. A freeze can begin
+// maybeFreezeOrCrash is where a process stands still while it is frozen, and ends if it crashed. A freeze can begin
 // at each gate. Right after a call to the kernel none of this happens: see the package comment.
-func (m *machine) gate() {
-	if m.w.n(1000) == 0 && !m.w.quiet() {
+func (m *machine) maybeFreezeOrCrash() {
+	if m.w.randomInt(1000) == 0 && !m.w.troubleIsOver() {
 		m.mu.Lock()
-		m.frozen = time.Now().Add(m.w.ms(20_000))
+		m.frozen = time.Now().Add(m.w.randomMillis(20_000))
 		m.mu.Unlock()
 	}
 	for {
@@ -373,12 +375,12 @@ func (m *machine) gate() {
 }
 
 func (m *machine) clock() time.Duration {
-	m.gate()
+	m.maybeFreezeOrCrash()
 	return m.ahead + time.Duration(m.fast*float64(time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC))))
 }
 
 func (m *machine) check() error {
-	m.gate()
+	m.maybeFreezeOrCrash()
 	m.mu.Lock()
 	ill := m.ill
 	m.mu.Unlock()
@@ -403,11 +405,11 @@ func (m *machine) refuses(call string) error {
 
 // Set is the kernel: it adds the address again if it is gone.
 func (m *machine) Set(lifetime time.Duration) error {
-	m.gate()
+	m.maybeFreezeOrCrash()
 	if err := m.refuses("set"); err != nil {
 		return err
 	}
-	delay := m.w.ms(1100)
+	delay := m.w.randomMillis(1100)
 	if m.sound {
 		delay = 0
 	}
@@ -415,7 +417,7 @@ func (m *machine) Set(lifetime time.Duration) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !now.Before(m.to) {
-		m.close(m.to)
+		m.recordSpan(m.to)
 		m.from = now
 	}
 	m.to, m.late = now.Add(lifetime+delay), now
@@ -423,7 +425,7 @@ func (m *machine) Set(lifetime time.Duration) error {
 }
 
 func (m *machine) Remove() error {
-	m.gate()
+	m.maybeFreezeOrCrash()
 	if err := m.refuses("remove"); err != nil {
 		return err
 	}
@@ -437,11 +439,11 @@ func (m *machine) end(at time.Time) {
 	if at.Before(m.to) {
 		m.to = at
 	}
-	m.close(m.to)
+	m.recordSpan(m.to)
 }
 
-// close notes a time that is over.
-func (m *machine) close(to time.Time) {
+// recordSpan notes a time that is over.
+func (m *machine) recordSpan(to time.Time) {
 	if m.from.Before(to) {
 		m.w.mu.Lock()
 		m.w.had = append(m.w.had, span{m.name, m.from, to})
@@ -461,7 +463,7 @@ func (m *machine) Connections() ([]time.Duration, error) {
 	if m.w.chance(30) {
 		return nil, m.refuses("connections")
 	}
-	return []time.Duration{m.w.ms(1100)}, nil
+	return []time.Duration{m.w.randomMillis(1100)}, nil
 }
 
 func (m *machine) Reset() error { return m.refuses("reset") }

@@ -31,7 +31,7 @@ func (m *machine) runReleased(ctx context.Context, process string, healthy func(
 		}
 	}()
 	remove()
-	for pause := soon; poll.Sleep(ctx, pause); {
+	for pause := shortPause; poll.Sleep(ctx, pause); {
 		r, able := seen.Record, !down && healthy() == nil
 		mine := r.Host == m.name && r.Process == process && !r.Gone
 		rest := max(r.Wait.Std(), timing.Wait)
@@ -52,7 +52,7 @@ func (m *machine) runReleased(ctx context.Context, process string, healthy func(
 		case !known || !able || m.clock() < since+rest:
 			write = nil
 		}
-		try, cancel := context.WithTimeout(ctx, round)
+		try, cancel := context.WithTimeout(ctx, renewInterval)
 		sent := m.clock()
 		var now address.Seen
 		var done, isDown bool
@@ -63,7 +63,7 @@ func (m *machine) runReleased(ctx context.Context, process string, healthy func(
 			now, done, isDown, err = m.Write(try, *write, seen.Revision)
 		}
 		cancel()
-		if pause = look; err != nil {
+		if pause = readInterval; err != nil {
 			continue
 		}
 		if !known || now.Revision != seen.Revision {
@@ -71,11 +71,11 @@ func (m *machine) runReleased(ctx context.Context, process string, healthy func(
 		}
 		known, seen, down = true, now, isDown
 		until := sent + timing.Keep
-		if lifetime := (until - m.clock() - late).Truncate(time.Second); done && write.Host != "" && !write.Gone && lifetime > 0 {
+		if lifetime := (until - m.clock() - maxKernelDelay).Truncate(time.Second); done && write.Host != "" && !write.Gone && lifetime > 0 {
 			if _ = m.Set(lifetime); m.clock()+lifetime > until {
 				remove()
 			}
-			pause = round
+			pause = renewInterval
 		}
 	}
 }

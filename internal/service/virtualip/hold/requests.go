@@ -16,31 +16,31 @@ var errPending = errors.New("etcd has not answered yet")
 type request struct {
 	step     address.Step
 	revision int64         // of the record that the step was decided on
-	sent     time.Duration // by the boot clock
+	sentAt   time.Duration // by the boot clock
 	cancel   context.CancelFunc
 
-	seen       address.Seen
-	done, down bool
-	err        error
+	seen                   address.Seen
+	applied, inMaintenance bool
+	err                    error
 }
 
-// requests are the calls that are under way, oldest first. All have the same step and revision.
+// pendingRequests are the calls that are under way, oldest first. All have the same step and revision.
 //
 // A slow etcd and a frozen member look the same for the first second. So a step sends its request again
 // and again, and the earlier ones stay under way. That is safe: a write succeeds only on its revision,
 // and a renewal counts from when the answered request was sent.
-type requests struct {
-	open    []*request
-	answers chan *request
-	newest  time.Time // when the last one was sent
+type pendingRequests struct {
+	open       []*request
+	answers    chan *request
+	lastSentAt time.Time // when the last one was sent
 }
 
-// ask returns the next answer for a step, or errPending after at most one round.
-func (h *Holder) ask(ctx context.Context, step address.Step, record address.Record) (*request, error) {
+// awaitAnswer returns the next answer for a step, or errPending after at most one round.
+func (h *Holder) awaitAnswer(ctx context.Context, step address.Step, record address.Record) (*request, error) {
 	q := &h.requests
-	q.keepOnly(step, h.state.Seen().Revision)
+	q.cancelOutdated(step, h.state.Seen().Revision)
 	if len(q.open) == 0 || q.untilNextTry() == 0 {
-		h.start(ctx, step, record)
+		h.startRequest(ctx, step, record)
 	}
 	for next := time.After(q.untilNextTry()); ; {
 		select {
@@ -49,30 +49,30 @@ func (h *Holder) ask(ctx context.Context, step address.Step, record address.Reco
 		case <-next:
 			return nil, errPending
 		case r := <-q.answers:
-			if q.take(r) {
+			if q.acceptAnswer(r) {
 				return r, r.err
 			}
 		}
 	}
 }
 
-// start sends a request. It ends when its answer could renew nothing any more.
-func (h *Holder) start(ctx context.Context, step address.Step, record address.Record) {
+// startRequest sends a request. It ends when its answer could renew nothing any more.
+func (h *Holder) startRequest(ctx context.Context, step address.Step, record address.Record) {
 	q := &h.requests
-	r := &request{step: step, revision: h.state.Seen().Revision, sent: h.o.Clock()}
+	r := &request{step: step, revision: h.state.Seen().Revision, sentAt: h.o.Clock()}
 	wanted, cancel := context.WithCancel(ctx)
 	r.cancel = cancel
-	q.open, q.newest = append(q.open, r), time.Now()
+	q.open, q.lastSentAt = append(q.open, r), time.Now()
 	go func() {
-		call, cancel := context.WithTimeout(wanted, h.state.Keep()-late)
+		call, cancel := context.WithTimeout(wanted, h.state.Keep()-maxKernelDelay)
 		defer cancel()
 		switch {
-		case onlyReads(step):
-			r.seen, r.down, r.err = h.o.Store.Read(call)
+		case isReadStep(step):
+			r.seen, r.inMaintenance, r.err = h.o.Store.Read(call)
 		case step == address.Delete:
-			r.seen, r.done, r.down, r.err = h.o.Store.Delete(call, r.revision)
+			r.seen, r.applied, r.inMaintenance, r.err = h.o.Store.Delete(call, r.revision)
 		default:
-			r.seen, r.done, r.down, r.err = h.o.Store.Write(call, record, r.revision)
+			r.seen, r.applied, r.inMaintenance, r.err = h.o.Store.Write(call, record, r.revision)
 		}
 		select {
 		case q.answers <- r:
@@ -81,57 +81,57 @@ func (h *Holder) start(ctx context.Context, step address.Step, record address.Re
 	}()
 }
 
-// take removes an answered request, and reports whether its answer counts.
-func (q *requests) take(r *request) bool {
+// acceptAnswer removes an answered request, and reports whether its answer counts.
+func (q *pendingRequests) acceptAnswer(r *request) bool {
 	i := slices.Index(q.open, r)
 	if i < 0 {
 		return false // it was dropped
 	}
 	// An earlier copy of a write may be the one that succeeded, and only its answer can renew.
-	overtaken := i > 0 && !onlyReads(r.step) && !r.done
+	overtaken := i > 0 && !isReadStep(r.step) && !r.applied
 	if r.err == nil && !overtaken {
-		q.drop(i + 1)
+		q.cancelOldest(i + 1)
 		return true
 	}
 	r.cancel()
 	q.open = slices.Delete(q.open, i, i+1)
 	if errors.Is(r.err, address.ErrFull) { // the others would be refused too
-		q.drop(len(q.open))
+		q.cancelOldest(len(q.open))
 	}
 	return r.err != nil
 }
 
-// drop gives up the oldest n requests. A write among them may still arrive.
-func (q *requests) drop(n int) {
+// cancelOldest gives up the oldest n requests. A write among them may still arrive.
+func (q *pendingRequests) cancelOldest(n int) {
 	for _, r := range q.open[:n] {
 		r.cancel()
 	}
 	q.open = slices.Delete(q.open, 0, n)
 }
 
-// keepOnly gives up the requests of another step or revision.
-func (q *requests) keepOnly(step address.Step, revision int64) {
+// cancelOutdated gives up the requests of another step or revision.
+func (q *pendingRequests) cancelOutdated(step address.Step, revision int64) {
 	if len(q.open) > 0 && (q.open[0].step != step || q.open[0].revision != revision) {
-		q.drop(len(q.open))
+		q.cancelOldest(len(q.open))
 	}
 }
 
 // untilNextTry is the time until the step sends its request again. An unanswered read is repeated
 // sooner, because it adds nothing to etcd's log.
-func (q *requests) untilNextTry() time.Duration {
-	every := round
-	if len(q.open) > 0 && onlyReads(q.open[0].step) {
-		every = look
+func (q *pendingRequests) untilNextTry() time.Duration {
+	every := renewInterval
+	if len(q.open) > 0 && isReadStep(q.open[0].step) {
+		every = readInterval
 	}
-	return max(0, every-time.Since(q.newest))
+	return max(0, every-time.Since(q.lastSentAt))
 }
 
-func onlyReads(step address.Step) bool { return step == address.Look || step == address.Confirm }
+func isReadStep(step address.Step) bool { return step == address.Look || step == address.Confirm }
 
-// pause is the time until the next step. While requests are under way, that step waits for them instead.
-func (q *requests) pause(usual time.Duration) time.Duration {
+// limitPause is the time until the next step. While requests are under way, that step waits for them instead.
+func (q *pendingRequests) limitPause(usual time.Duration) time.Duration {
 	if len(q.open) > 0 {
-		return min(usual, soon)
+		return min(usual, shortPause)
 	}
 	return usual
 }

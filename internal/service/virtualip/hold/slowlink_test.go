@@ -26,7 +26,7 @@ func (w *world) callTime(reads bool) time.Duration {
 		took = 2 * trip
 	}
 	if reads && w.chance(50) {
-		took += w.ms(int(trip.Milliseconds()))
+		took += w.randomMillis(int(trip.Milliseconds()))
 	}
 	if w.lossy && w.chance(6) { // it needs six packets
 		took += 200*time.Millisecond + trip
@@ -54,15 +54,15 @@ func TestSlowLinks(t *testing.T) {
 					all.Go(func() { m.run(ctx) })
 				}
 				time.Sleep(time.Minute)
-				before := w.held()
+				before := w.currentHolders()
 				time.Sleep(10 * time.Minute)
-				if now := w.held(); len(now) != 1 || !slices.Equal(now, before) {
+				if now := w.currentHolders(); len(now) != 1 || !slices.Equal(now, before) {
 					t.Errorf("%s, seed %d: %v, and before %v", tc.name, seed, now, before)
 				}
 				cancel()
 				all.Wait()
 				time.Sleep(10 * time.Second) // what is still on its way
-				w.judge()
+				w.checkNoOverlap()
 			})
 		}
 	}

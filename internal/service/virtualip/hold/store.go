@@ -22,41 +22,41 @@ type Store interface {
 	Beat(ctx context.Context) error
 }
 
-// look reads the record, and waits for the answer also on a slow link.
-func (h *Holder) look(ctx context.Context) {
+// readRecord reads the record, and waits for the answer also on a slow link.
+func (h *Holder) readRecord(ctx context.Context) {
 	for {
-		if _, err := h.send(ctx, address.Look, address.Record{}); !errors.Is(err, errPending) {
+		if _, err := h.sendStep(ctx, address.Look, address.Record{}); !errors.Is(err, errPending) {
 			return
 		}
 	}
 }
 
-// send sends the request of a step, and gives the answer to the state. It reports whether that renewed the record.
-func (h *Holder) send(ctx context.Context, step address.Step, record address.Record) (renewed bool, err error) {
-	r, err := h.ask(ctx, step, record)
+// sendStep sends the request of a step, and gives the answer to the state. It reports whether that renewed the record.
+func (h *Holder) sendStep(ctx context.Context, step address.Step, record address.Record) (renewed bool, err error) {
+	r, err := h.awaitAnswer(ctx, step, record)
 	switch {
 	case errors.Is(err, errPending), errors.Is(err, context.Canceled):
 		return false, err
 	case errors.Is(err, address.ErrFull):
 		h.state.Refused()
-		h.say(slog.LevelWarn, "the database is full, so the address cannot move to another host: run "+advice.Run("suffrage db repair").String())
+		h.logOnce(slog.LevelWarn, "the database is full, so the address cannot move to another host: run "+advice.Run("suffrage db repair").String())
 		return false, err
-	case err != nil && onlyReads(step):
-		h.say(slog.LevelWarn, "cannot read who has the address", "err", err)
+	case err != nil && isReadStep(step):
+		h.logOnce(slog.LevelWarn, "cannot read who has the address", "err", err)
 		return false, err
 	case err != nil:
-		h.say(slog.LevelWarn, "cannot write who has the address", "err", err)
+		h.logOnce(slog.LevelWarn, "cannot write who has the address", "err", err)
 		return false, err
 	}
-	h.down = r.down
+	h.inMaintenance = r.inMaintenance
 	switch now := h.o.Clock(); {
 	case step == address.Confirm:
-		return h.state.Read(now, r.sent, r.seen), nil
-	case r.done && step == address.Delete:
-		h.state.Deleted(now, r.sent)
+		return h.state.Read(now, r.sentAt, r.seen), nil
+	case r.applied && step == address.Delete:
+		h.state.Deleted(now, r.sentAt)
 		return true, nil
-	case r.done && (step == address.Take || step == address.Renew):
-		h.state.Wrote(now, r.sent, r.seen)
+	case r.applied && (step == address.Take || step == address.Renew):
+		h.state.Wrote(now, r.sentAt, r.seen)
 		return step == address.Renew, nil
 	default:
 		h.state.Saw(now, r.seen)
@@ -64,10 +64,10 @@ func (h *Holder) send(ctx context.Context, step address.Step, record address.Rec
 	}
 }
 
-func (h *Holder) quiet() bool { return h.o.Quiet != nil && h.o.Quiet() }
+func (h *Holder) allowsQuietRecord() bool { return h.o.Quiet != nil && h.o.Quiet() }
 
-// beat sends one heartbeat. If it fails, the holder only has to write again.
-func (h *Holder) beat(ctx context.Context) {
+// sendHeartbeat sends one heartbeat. If it fails, the holder only has to write again.
+func (h *Holder) sendHeartbeat(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, h.state.Keep())
 	defer cancel()
 	if err := h.o.Store.Beat(ctx); err != nil {

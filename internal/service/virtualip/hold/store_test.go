@@ -26,13 +26,13 @@ func TestFullDatabase(t *testing.T) {
 				all.Go(func() { m.run(ctx) })
 				time.Sleep(rest)
 			}
-			before := w.held()
+			before := w.currentHolders()
 			for _, full := range []bool{true, false} {
 				w.mu.Lock()
 				w.full = full
 				w.mu.Unlock()
-				time.Sleep(rest + w.ms(1000))
-				if now := w.held(); len(now) != 1 || !slices.Equal(now, before) {
+				time.Sleep(rest + w.randomMillis(1000))
+				if now := w.currentHolders(); len(now) != 1 || !slices.Equal(now, before) {
 					t.Errorf("seed %d, full %t: %v, and before %v", seed, full, now, before)
 				}
 			}
@@ -64,8 +64,8 @@ func TestLongDefragmentation(t *testing.T) {
 		m.deaf = time.Now().Add(20 * time.Second)
 		m.mu.Unlock()
 		for _, want := range []int{0, 1} {
-			if time.Sleep(15 * time.Second); len(w.held()) != want {
-				t.Errorf("%v, want %d holders", w.held(), want)
+			if time.Sleep(15 * time.Second); len(w.currentHolders()) != want {
+				t.Errorf("%v, want %d holders", w.currentHolders(), want)
 			}
 		}
 		cancel()
@@ -75,7 +75,7 @@ func TestLongDefragmentation(t *testing.T) {
 }
 
 // allowsQuiet is right only once the trouble has ended.
-func (w *world) allowsQuiet() bool { return !w.mixed || !w.quiet() && w.chance(80) }
+func (w *world) allowsQuiet() bool { return !w.mixed || !w.troubleIsOver() && w.chance(80) }
 
 func (w *world) revision() int64 {
 	w.mu.Lock()
@@ -84,13 +84,13 @@ func (w *world) revision() int64 {
 }
 
 func (m *machine) Read(ctx context.Context) (address.Seen, bool, error) {
-	seen, _, down, err := m.call(ctx, true, func() (bool, error) { return false, nil })
+	seen, _, down, err := m.callEtcd(ctx, true, func() (bool, error) { return false, nil })
 	return seen, down, err
 }
 
 // Write may be applied although it is refused: etcd does that with the write that fills the database.
 func (m *machine) Write(ctx context.Context, r address.Record, revision int64) (address.Seen, bool, bool, error) {
-	return m.call(ctx, false, func() (done bool, err error) {
+	return m.callEtcd(ctx, false, func() (done bool, err error) {
 		w := m.w
 		if w.full {
 			if err = address.ErrFull; w.calm || w.rng.IntN(20) > 0 {
@@ -105,7 +105,7 @@ func (m *machine) Write(ctx context.Context, r address.Record, revision int64) (
 }
 
 func (m *machine) Delete(ctx context.Context, revision int64) (address.Seen, bool, bool, error) {
-	return m.call(ctx, false, func() (done bool, _ error) {
+	return m.callEtcd(ctx, false, func() (done bool, _ error) {
 		if done = m.w.seen.Revision == revision; done {
 			m.w.seen = address.Seen{}
 		}
@@ -114,24 +114,24 @@ func (m *machine) Delete(ctx context.Context, revision int64) (address.Seen, boo
 }
 
 func (m *machine) Beat(ctx context.Context) error {
-	_, _, _, err := m.call(ctx, false, func() (bool, error) {
+	_, _, _, err := m.callEtcd(ctx, false, func() (bool, error) {
 		m.w.beat = time.Now()
 		return true, nil
 	})
 	return err
 }
 
-// call is one request to etcd. It may arrive after its sender gave up.
-func (m *machine) call(ctx context.Context, reads bool, do func() (bool, error)) (address.Seen, bool, bool, error) {
-	m.gate()
+// callEtcd is one request to etcd. It may arrive after its sender gave up.
+func (m *machine) callEtcd(ctx context.Context, reads bool, do func() (bool, error)) (address.Seen, bool, bool, error) {
+	m.maybeFreezeOrCrash()
 	way := func() time.Duration {
-		if m.w.chance(5) && !m.w.quiet() {
-			return m.w.ms(7000)
+		if m.w.chance(5) && !m.w.troubleIsOver() {
+			return m.w.randomMillis(7000)
 		}
-		return 1 + m.w.ms(30)
+		return 1 + m.w.randomMillis(30)
 	}
 	took := m.w.callTime(reads)
-	there, back, misjudged := way()+took*2/3, way()+took/3, m.w.chance(2) && !m.w.quiet()
+	there, back, misjudged := way()+took*2/3, way()+took/3, m.w.chance(2) && !m.w.troubleIsOver()
 	m.mu.Lock()
 	mute := m.mute.After(time.Now())
 	m.mu.Unlock()
@@ -160,10 +160,10 @@ func (m *machine) call(ctx context.Context, reads bool, do func() (bool, error))
 	}
 	select {
 	case r := <-answer:
-		m.gate()
+		m.maybeFreezeOrCrash()
 		return r.seen, r.done, r.down, r.err
 	case <-ctx.Done():
-		m.gate()
+		m.maybeFreezeOrCrash()
 		return address.Seen{}, false, false, ctx.Err()
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"suffrage/membership/host"
 )
 
-// retryTime is the time before systemd is asked again after a failure.
-const retryTime = 5 * time.Second
+// unitRetryPause is the time before systemd is asked again after a failure.
+const unitRetryPause = 5 * time.Second
 
 // Target is a unit of systemd that is active while this host has the address. What belongs to it starts
 // and stops with it.
@@ -24,16 +24,16 @@ type Target struct {
 	// job waits until the unit was started or stopped.
 	job func(ctx context.Context, start bool) error
 
-	mu     sync.Mutex
-	wanted bool
-	is     bool          // a start has begun and did not fail, and no stop has ended after it
-	told   chan struct{} // wanted changed
+	mu      sync.Mutex
+	wanted  bool
+	active  bool          // a start has begun and did not fail, and no stop has ended after it
+	changed chan struct{} // wanted changed
 }
 
 // NewTarget is for one unit. It does nothing before Run.
 func NewTarget(name string, log *slog.Logger) *Target {
-	t := &Target{name: name, log: log, told: make(chan struct{}, 1)}
-	t.job = t.ask
+	t := &Target{name: name, log: log, changed: make(chan struct{}, 1)}
+	t.job = t.runSystemdJob
 	return t
 }
 
@@ -47,11 +47,11 @@ func (t *Target) Follow(active bool) (done bool) {
 	if t.wanted != active {
 		t.wanted = active
 		select {
-		case t.told <- struct{}{}:
+		case t.changed <- struct{}{}:
 		default:
 		}
 	}
-	return t.is == active
+	return t.active == active
 }
 
 // Run starts and stops the unit until ctx ends.
@@ -59,19 +59,19 @@ func (t *Target) Run(ctx context.Context) {
 	said := ""
 	for ctx.Err() == nil {
 		t.mu.Lock()
-		wanted, done := t.wanted, t.is == t.wanted
-		t.is = t.is || wanted
+		wanted, done := t.wanted, t.active == t.wanted
+		t.active = t.active || wanted
 		t.mu.Unlock()
 		if done {
 			select {
 			case <-ctx.Done():
-			case <-t.told:
+			case <-t.changed:
 			}
 			continue
 		}
 		err := t.job(ctx, wanted)
 		t.mu.Lock()
-		t.is = wanted == (err == nil)
+		t.active = wanted == (err == nil)
 		t.mu.Unlock()
 		if err == nil {
 			said = ""
@@ -82,12 +82,12 @@ func (t *Target) Run(ctx context.Context) {
 			t.log.Warn(fmt.Sprintf("systemd does not start or stop what belongs to the address. If this service lacks the permission, run: %s",
 				advice.Sudo("suffrage standby prepare")), "unit", t.name, "err", err)
 		}
-		poll.Sleep(ctx, retryTime)
+		poll.Sleep(ctx, unitRetryPause)
 	}
 }
 
-// ask has systemd start or stop the unit. A stop waits for all that belongs to it.
-func (t *Target) ask(ctx context.Context, start bool) error {
+// runSystemdJob has systemd start or stop the unit. A stop waits for all that belongs to it.
+func (t *Target) runSystemdJob(ctx context.Context, start bool) error {
 	job := host.JobStop
 	if start {
 		job = host.JobStart

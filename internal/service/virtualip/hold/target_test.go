@@ -28,7 +28,7 @@ func TestTarget(t *testing.T) {
 			t.Helper()
 			began := time.Now()
 			for !target.Follow(false) {
-				time.Sleep(soon)
+				time.Sleep(shortPause)
 			}
 			return time.Since(began)
 		}
@@ -37,7 +37,7 @@ func TestTarget(t *testing.T) {
 		}
 		target.Follow(true)
 		time.Sleep(time.Second)
-		if took := stops(); took < 3*time.Second || took > 3*time.Second+soon {
+		if took := stops(); took < 3*time.Second || took > 3*time.Second+shortPause {
 			t.Errorf("the address waited %v for a unit that stops in 3s", took)
 		}
 		refused = errors.New("access denied")
@@ -53,7 +53,7 @@ func TestTarget(t *testing.T) {
 		}
 		refused = nil
 		target.Follow(true)
-		time.Sleep(2 * retryTime)
+		time.Sleep(2 * unitRetryPause)
 		if !target.Follow(true) {
 			t.Error("the unit does not start once systemd allows it")
 		}

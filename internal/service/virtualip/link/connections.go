@@ -14,7 +14,7 @@ import (
 
 // Connections says for each open TCP connection to the addresses how long it has carried no data.
 func (l Link) Connections() (idle []time.Duration, err error) {
-	open, err := l.sockets()
+	open, err := l.listOpenSockets()
 	for _, s := range open {
 		var ms uint32 // a connection in its handshake has no figures
 		if s.TCPInfo != nil {
@@ -27,20 +27,20 @@ func (l Link) Connections() (idle []time.Duration, err error) {
 
 // Reset ends all TCP connections to the addresses. The clients are told only while this host has the addresses.
 func (l Link) Reset() error {
-	open, err := l.sockets()
+	open, err := l.listOpenSockets()
 	for _, s := range open {
-		if err := destroy(s.InetDiagMsg); err != nil && !errors.Is(err, unix.ENOENT) {
+		if err := destroySocket(s.InetDiagMsg); err != nil && !errors.Is(err, unix.ENOENT) {
 			return fmt.Errorf("address: reset the connection from %s: %w", s.InetDiagMsg.ID.Destination, err)
 		}
 	}
 	return err
 }
 
-// sockets are those on the addresses whose client may wait for data.
-func (l Link) sockets() (open []*netlink.InetDiagTCPInfoResp, err error) {
+// listOpenSockets are those on the addresses whose client may wait for data.
+func (l Link) listOpenSockets() (open []*netlink.InetDiagTCPInfoResp, err error) {
 	// A server that listens on all addresses has IPv6 sockets for its IPv4 clients too.
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {
-		all, err := read(func() ([]*netlink.InetDiagTCPInfoResp, error) { return netlink.SocketDiagTCPInfo(family) })
+		all, err := listWithRetries(func() ([]*netlink.InetDiagTCPInfoResp, error) { return netlink.SocketDiagTCPInfo(family) })
 		if err != nil {
 			return nil, fmt.Errorf("address: list the connections of this host: %w", err)
 		}
@@ -56,8 +56,8 @@ func (l Link) sockets() (open []*netlink.InetDiagTCPInfoResp, err error) {
 	return open, nil
 }
 
-// destroy aborts a socket, as ss --kill does. netlink.SocketDestroy cannot do so in IPv6.
-func destroy(s *netlink.Socket) error {
+// destroySocket aborts a socket, as ss --kill does. netlink.SocketDestroy cannot do so in IPv6.
+func destroySocket(s *netlink.Socket) error {
 	local, remote := s.ID.Source, s.ID.Destination
 	if s.Family == unix.AF_INET {
 		local, remote = local.To4(), remote.To4()

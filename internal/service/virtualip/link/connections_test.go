@@ -20,7 +20,7 @@ func TestReset(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make network namespaces")
 	}
-	_, _, neighbour := hosts(t)
+	_, _, neighbour := enterTestNetwork(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

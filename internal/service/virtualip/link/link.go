@@ -29,8 +29,8 @@ type Link struct {
 
 // Set gives the addresses a lifetime in whole seconds, and adds those that are missing.
 func (l Link) Set(lifetime time.Duration) error {
-	return l.each(func(a netip.Addr, on netlink.Link) error {
-		own := address(a)
+	return l.forEachAddress(func(a netip.Addr, on netlink.Link) error {
+		own := singleHostAddress(a)
 		own.ValidLft = int(lifetime / time.Second)
 		// PreferedLft is 0, so IPv6 never chooses it as a source. The kernel need not look for others
 		// that have it, which would cost a second or two: Others has done so.
@@ -44,7 +44,7 @@ func (l Link) Set(lifetime time.Duration) error {
 
 // Remove takes the addresses that Set added from every interface.
 func (l Link) Remove() error {
-	set, _, err := l.there()
+	set, _, err := l.findVirtualAddresses()
 	if err != nil {
 		return err
 	}
@@ -56,9 +56,9 @@ func (l Link) Remove() error {
 	return nil
 }
 
-// read lists something of the kernel's. The kernel interrupts a list that changes meanwhile, which happens
+// listWithRetries lists something of the kernel's. The kernel interrupts a list that changes meanwhile, which happens
 // often where containers start and stop. So this tries again.
-func read[T any](list func() ([]T, error)) (all []T, err error) {
+func listWithRetries[T any](list func() ([]T, error)) (all []T, err error) {
 	for range 20 {
 		if all, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {
 			break
@@ -67,17 +67,17 @@ func read[T any](list func() ([]T, error)) (all []T, err error) {
 	return all, err
 }
 
-func addresses() ([]netlink.Addr, error) {
-	all, err := read(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+func listHostAddresses() ([]netlink.Addr, error) {
+	all, err := listWithRetries(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	if err != nil {
 		return nil, fmt.Errorf("address: read the addresses of this host: %w", err)
 	}
 	return all, nil
 }
 
-// there are the addresses that this host has now: those that Set added, and those that it has from elsewhere.
-func (l Link) there() (set, others []netlink.Addr, err error) {
-	all, err := addresses()
+// findVirtualAddresses are the addresses that this host has now: those that Set added, and those that it has from elsewhere.
+func (l Link) findVirtualAddresses() (set, others []netlink.Addr, err error) {
+	all, err := listHostAddresses()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -113,24 +113,24 @@ func addedBySet(a netlink.Addr) bool {
 	return length == bits && a.Flags&flags == flags && a.Flags&unix.IFA_F_PERMANENT == 0
 }
 
-// free is an error if this host has one of the addresses from elsewhere.
-func (l Link) free() error {
-	_, others, err := l.there()
+// checkNotConfigured is an error if this host has one of the addresses from elsewhere.
+func (l Link) checkNotConfigured() error {
+	_, others, err := l.findVirtualAddresses()
 	if err == nil && len(others) > 0 {
 		err = fmt.Errorf("address: this host has %s from its own network settings or from DHCP: remove it there, since only one host of the fleet may have it", others[0].IPNet)
 	}
 	return err
 }
 
-// address is one without a lifetime yet.
-func address(a netip.Addr) *netlink.Addr {
+// singleHostAddress is one without a lifetime yet.
+func singleHostAddress(a netip.Addr) *netlink.Addr {
 	return &netlink.Addr{IPNet: &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())}}
 }
 
-// each calls do with every address and its interface, until one fails.
-func (l Link) each(do func(netip.Addr, netlink.Link) error) error {
+// forEachAddress calls do with every address and its interface, until one fails.
+func (l Link) forEachAddress(do func(netip.Addr, netlink.Link) error) error {
 	for _, p := range l.Addresses {
-		on, err := l.find(p)
+		on, err := l.findInterface(p)
 		if err == nil {
 			err = do(p.Addr(), on)
 		}
@@ -143,10 +143,10 @@ func (l Link) each(do func(netip.Addr, netlink.Link) error) error {
 
 // Check says why this host cannot have the addresses now.
 func (l Link) Check() error {
-	if err := l.free(); err != nil {
+	if err := l.checkNotConfigured(); err != nil {
 		return err
 	}
-	return l.each(func(a netip.Addr, on netlink.Link) error {
+	return l.forEachAddress(func(a netip.Addr, on netlink.Link) error {
 		if on.Attrs().Flags&net.FlagRunning == 0 {
 			return fmt.Errorf("%s is on %s, which has no connection: check its cable or its Wi-Fi", a, on.Attrs().Name)
 		}
@@ -154,22 +154,22 @@ func (l Link) Check() error {
 	})
 }
 
-// elsewhere is what to do where an address cannot move between hosts.
-const elsewhere = "Use the endpoint on each host instead: docs/6-other/endpoint.md"
+// useEndpointAdvice is what to do where an address cannot move between hosts.
+const useEndpointAdvice = "Use the endpoint on each host instead: docs/6-other/endpoint.md"
 
-// find gives the interface for an address.
-func (l Link) find(p netip.Prefix) (netlink.Link, error) {
+// findInterface gives the interface for an address.
+func (l Link) findInterface(p netip.Prefix) (netlink.Link, error) {
 	var on netlink.Link
 	var err error
 	if l.Interface != "" {
 		if on, err = netlink.LinkByName(l.Interface); err != nil {
 			return nil, fmt.Errorf("interface %s: %w", l.Interface, err)
 		}
-	} else if on, err = l.inNetwork(p); err != nil {
+	} else if on, err = l.findInterfaceInNetwork(p); err != nil {
 		return nil, err
 	}
 	if !hasNeighbours(on) {
-		return nil, fmt.Errorf("%s is no Ethernet or Wi-Fi interface, so %s cannot move to this host. %s", on.Attrs().Name, p.Addr(), elsewhere)
+		return nil, fmt.Errorf("%s is no Ethernet or Wi-Fi interface, so %s cannot move to this host. %s", on.Attrs().Name, p.Addr(), useEndpointAdvice)
 	}
 	return on, nil
 }
@@ -180,11 +180,11 @@ func hasNeighbours(on netlink.Link) bool {
 	return a.Flags&net.FlagBroadcast != 0 && a.RawFlags&unix.IFF_NOARP == 0 && len(a.HardwareAddr) > 0
 }
 
-// inNetwork chooses among the interfaces with an address in the network of p. The one that has p now keeps it.
+// findInterfaceInNetwork chooses among the interfaces with an address in the network of p. The one that has p now keeps it.
 // Otherwise one that is up and speaks ARP comes first: kube-proxy, for example, puts the addresses of load balancers
 // on kube-ipvs0, which does neither.
-func (l Link) inNetwork(p netip.Prefix) (netlink.Link, error) {
-	all, err := addresses()
+func (l Link) findInterfaceInNetwork(p netip.Prefix) (netlink.Link, error) {
+	all, err := listHostAddresses()
 	if err != nil {
 		return nil, err
 	}
@@ -215,7 +215,7 @@ func (l Link) inNetwork(p netip.Prefix) (netlink.Link, error) {
 	}
 	switch len(links) {
 	case 0:
-		return nil, fmt.Errorf("this host has no address in %s, the network of %s: check its cable or its Wi-Fi. If it belongs to another network, the address cannot move to it. %s", p.Masked(), p.Addr(), elsewhere)
+		return nil, fmt.Errorf("this host has no address in %s, the network of %s: check its cable or its Wi-Fi. If it belongs to another network, the address cannot move to it. %s", p.Masked(), p.Addr(), useEndpointAdvice)
 	case 1:
 		return links[0], nil
 	}

@@ -21,7 +21,7 @@ func TestLink(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make network namespaces")
 	}
-	here, there, _ := hosts(t)
+	here, there, _ := enterTestNetwork(t)
 	l := Link{Addresses: []netip.Prefix{netip.MustParsePrefix("10.9.0.9/24"), netip.MustParsePrefix("fd09::9/64")}}
 	polltest.Until(t, time.Minute, "both can be asked for", func() bool { // IPv6 needs a second after the cable is in
 		_, err := l.Others(t.Context())
@@ -31,7 +31,7 @@ func TestLink(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, taken := range l.Addresses {
-		theirs := address(taken.Addr())
+		theirs := singleHostAddress(taken.Addr())
 		cable, err := there.LinkByName("cable")
 		if err := errors.Join(err, there.AddrAdd(cable, theirs)); err != nil {
 			t.Fatal(err)
@@ -61,17 +61,17 @@ func TestLink(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got, _, err := l.there(); err != nil || len(got) != 2 || got[0].ValidLft > 2 || got[1].ValidLft > 2 {
+	if got, _, err := l.findVirtualAddresses(); err != nil || len(got) != 2 || got[0].ValidLft > 2 || got[1].ValidLft > 2 {
 		t.Errorf("after they were set: %v, %v", got, err)
 	}
 	if who, err := l.Others(t.Context()); who != nil || err != nil {
 		t.Errorf("this host takes itself for another one: %v, %v", who, err)
 	}
-	polltest.Until(t, time.Minute, "the kernel removes them", func() bool { got, _, err := l.there(); return err == nil && len(got) == 0 })
+	polltest.Until(t, time.Minute, "the kernel removes them", func() bool { got, _, err := l.findVirtualAddresses(); return err == nil && len(got) == 0 })
 	if err := errors.Join(l.Set(time.Minute), l.Remove(), l.Remove()); err != nil {
 		t.Error(err)
 	}
-	if got, _, err := l.there(); err != nil || len(got) != 0 {
+	if got, _, err := l.findVirtualAddresses(); err != nil || len(got) != 0 {
 		t.Errorf("after they were removed: %v, %v", got, err)
 	}
 
@@ -115,7 +115,7 @@ func TestSecondInterface(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make network namespaces")
 	}
-	here, _, _ := hosts(t)
+	here, _, _ := enterTestNetwork(t)
 	l := Link{Addresses: []netip.Prefix{netip.MustParsePrefix("10.9.0.9/24"), netip.MustParsePrefix("fd09::9/64")}}
 	polltest.Until(t, time.Minute, "the cable is in", func() bool { return l.Check() == nil })
 	must := func(errs ...error) {
@@ -129,7 +129,7 @@ func TestSecondInterface(t *testing.T) {
 	wantOnCable := func(why string) {
 		t.Helper()
 		err := errors.Join(l.Check(), l.Set(time.Minute))
-		got, _, _ := l.there()
+		got, _, _ := l.findVirtualAddresses()
 		if err != nil || len(got) != 2 || got[0].LinkIndex != cable.Attrs().Index || got[1].LinkIndex != cable.Attrs().Index {
 			t.Fatalf("%s: %v, %v; want both addresses on the cable", why, got, err)
 		}
@@ -137,7 +137,7 @@ func TestSecondInterface(t *testing.T) {
 	second := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "second"}, PeerName: "peer"}
 	must(here.LinkAdd(second))
 	for _, a := range []string{"10.9.0.240", "fd09::240"} {
-		must(here.AddrAdd(second, address(netip.MustParseAddr(a))))
+		must(here.AddrAdd(second, singleHostAddress(netip.MustParseAddr(a))))
 	}
 	wantOnCable("the second interface is down")
 	must(l.Remove(), here.LinkSetARPOff(second), here.LinkSetUp(second))
@@ -155,12 +155,14 @@ func TestBusy(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can make network namespaces")
 	}
-	here, _, _ := hosts(t)
+	here, _, _ := enterTestNetwork(t)
 	lo, err := here.LinkByName("lo")
 	if err != nil {
 		t.Fatal(err)
 	}
-	pod := func(i int) *netlink.Addr { return address(netip.AddrFrom4([4]byte{10, 42, byte(i >> 8), byte(i)})) }
+	pod := func(i int) *netlink.Addr {
+		return singleHostAddress(netip.AddrFrom4([4]byte{10, 42, byte(i >> 8), byte(i)}))
+	}
 	for i := range 1000 { // so many that the kernel lists them in several parts
 		if err := here.AddrAdd(lo, pod(i)); err != nil {
 			t.Fatal(err)
@@ -197,8 +199,8 @@ func TestBusy(t *testing.T) {
 	}
 }
 
-// hosts puts this test's thread on a host of its own, and gives that and its neighbour.
-func hosts(t *testing.T) (here, there *netlink.Handle, other netns.NsHandle) {
+// enterTestNetwork puts this test's thread on a host of its own, and gives that and its neighbour.
+func enterTestNetwork(t *testing.T) (here, there *netlink.Handle, other netns.NsHandle) {
 	runtime.LockOSThread() // and never unlocked, so that the thread ends with the test
 	other, err := netns.New()
 	if err != nil {
