@@ -16,13 +16,14 @@ import (
 const (
 	// checkInterval is the time between two checks.
 	checkInterval = time.Second
-	// maxFailures in a row make a host unable to hold the address, and successes able again. A restart of
-	// a server that takes less does not move the address.
+	// After maxFailures failed checks in a row a host cannot hold the address, and after minSuccesses
+	// successful ones it can again. So a quick restart of a server does not move the address. Holder uses
+	// maxFailures for its calls to the kernel too.
 	maxFailures, minSuccesses = 3, 3
 )
 
-// unconfiguredAddress stands for an address that a server does not know. It answers there only if it listens on
-// all addresses, as it has to for the fleet's.
+// unconfiguredAddress is an address that no server is configured for. A server answers there only if it
+// listens on all addresses, as it must to serve the virtual IP.
 const unconfiguredAddress = "127.0.0.2"
 
 // Checks find out whether this host can have the address: whether its network and its servers are ready.
@@ -34,21 +35,25 @@ type Checks struct {
 	result       atomic.Pointer[error]
 }
 
-// NewChecks has no results before Run. network says what is wrong with the network of this host, and client asks the
-// servers at the ports. etcd elects a leader within twice the election timeout. An API server does not serve
-// meanwhile, nor does any other one, so the address stays for that long.
+// NewChecks returns Checks whose Err is not nil until Run has found the host healthy. network returns what
+// is wrong with this host's network, and client asks the servers at the ports.
+//
+// election is etcd's election timeout. An election takes up to twice that, and no API server of the fleet
+// serves meanwhile. So a server that accepts connections may fail for that long before the address moves.
 func NewChecks(network func() error, ports []int, client ready.Client, election time.Duration) *Checks {
 	c := &Checks{network: network, ports: ports, client: client, electionTime: 2 * election}
 	c.setResult(errors.New("it was not checked yet"))
 	return c
 }
 
-// Err is why this host cannot hold the address; nil if it can.
+// Err returns why this host cannot hold the address, or nil if it can.
 func (c *Checks) Err() error { return *c.result.Load() }
 
+// setResult sets what Err returns.
 func (c *Checks) setResult(err error) { c.result.Store(&err) }
 
-// Run checks until ctx ends.
+// Run checks every second until ctx ends. It changes the result of Err only after several checks in a row
+// agree.
 func (c *Checks) Run(ctx context.Context) {
 	next := time.NewTicker(checkInterval) // a server that hangs does not delay the next check further
 	defer next.Stop()
@@ -74,7 +79,8 @@ func (c *Checks) Run(ctx context.Context) {
 	}
 }
 
-// checkOnce gives the first failure, and how long it has to last before it counts.
+// checkOnce checks the network and then each port. It returns the first failure, and how long that must
+// last before it counts. Only a server that does not refuse the connection gets time for an election.
 func (c *Checks) checkOnce(ctx context.Context) (time.Duration, error) {
 	if err := c.network(); err != nil {
 		return 0, err

@@ -29,7 +29,7 @@ func DefaultConfig() Config {
 	return Config{IP: []string{}, Serves: []int{}, Metrics: "127.0.0.1:7405"}
 }
 
-// Addresses are those of IP that can be used.
+// Addresses returns the entries of IP that can be parsed.
 func (c Config) Addresses() (all []netip.Prefix) {
 	for _, text := range c.IP {
 		if p, err := netip.ParsePrefix(text); err == nil {
@@ -39,7 +39,7 @@ func (c Config) Addresses() (all []netip.Prefix) {
 	return all
 }
 
-// Validate gives a config.Problem per key.
+// Validate returns a config.Problem for each key with a wrong value.
 func (c Config) Validate() error {
 	var errs []error
 	bad := func(key, found, allowed string) {

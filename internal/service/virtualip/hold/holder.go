@@ -1,16 +1,16 @@
-// Package hold keeps the virtual IP on this host while it may be there.
+// Package hold keeps the virtual IP ("the address") on this host while this host may have it.
 //
-// Holder runs the steps of package address. It writes the record through a Store, and sets the
-// address through a Link. The kernel removes the address when its lifetime ends, also if this process
-// is frozen or killed.
+// Package address decides, and Holder carries out its steps. Holder writes the shared record through a
+// Store, and sets the address through a Link. The address has a lifetime in the kernel. The kernel removes
+// it when that ends, even if this process is frozen or killed.
 //
-// A process can be frozen right before it renews the lifetime. When it goes on, the kernel would
-// create the address again. So Holder reads the boot clock after each renewal too, and removes an
-// address that came late. For these few microseconds two hosts can have the address. A process that
-// is frozen again just then leaves it there for at most address.Timing.Keep.
+// A process can be frozen right before it renews the lifetime. When it continues, the kernel would create
+// the address again. So Holder also reads the boot clock after each renewal, and removes an address that
+// came late. For these few microseconds two hosts can have the address. If the process is frozen again just
+// then, the address stays for at most address.Timing.Keep.
 //
-// A virtual machine that was paused cannot know it: its clocks stood still as well. It may answer
-// until its next write, which fails, and for at most Keep if it has no quorum.
+// A virtual machine cannot notice that it was paused, because its clocks stood still too. It may answer for
+// the address until its next write, which fails. Without a quorum it answers for at most Keep.
 package hold
 
 import (
@@ -26,17 +26,17 @@ import (
 	"suffrage/internal/rules/address"
 )
 
-// Link is this host's network.
+// Link sets the virtual IP on this host's network. There may be several addresses, which move together.
 type Link interface {
 	// Set gives the addresses a lifetime in whole seconds. It adds those that are missing.
 	Set(lifetime time.Duration) error
-	// Remove is no error if the addresses are not there.
+	// Remove removes the addresses. It succeeds if they are not there.
 	Remove() error
-	// Others gives who else answers for one of the addresses; nil for nobody.
+	// Others returns the MAC address of another machine that answers for one of the addresses, or nil.
 	Others(ctx context.Context) (net.HardwareAddr, error)
 	// Announce tells the neighbours that the addresses are here.
 	Announce() error
-	// Connections says for each open connection to the addresses how long it has been idle.
+	// Connections returns how long each open connection to the addresses has been idle.
 	Connections() ([]time.Duration, error)
 	// Reset ends these connections.
 	Reset() error
@@ -46,38 +46,42 @@ type Link interface {
 type Options struct {
 	Store Store
 	Link  Link
-	// Freed tells that a holder has given the address away. Without it, the next look finds that out.
+	// Freed signals that a holder has given the address away. Without it, the next read of the record shows
+	// that.
 	Freed <-chan struct{}
-	// Healthy is nil if this host serves what the address is for.
+	// Healthy returns nil if this host can serve the clients of the address, and otherwise the reason.
 	Healthy func() error
-	// Quiet reports whether all hosts can challenge a quiet record. Nil: they cannot.
+	// Quiet reports whether all hosts are new enough to challenge a quiet record, which its holder renews
+	// without writing. If it is nil, they are not.
 	Quiet func() bool
-	// Clock is the boot clock.
+	// Clock reads the boot clock, which goes on while the host is suspended.
 	Clock   func() time.Duration
 	Metrics *Metrics
-	// Target is active while this host has the address. Nil: there is none.
+	// Target is active while this host has the address. It may be nil.
 	Target *Target
 	Log    *slog.Logger
 }
 
 const (
-	// renewInterval is the time between two renewals, and between two tries of an unanswered write.
+	// renewInterval is the time between two renewals, and between two attempts of an unanswered write.
 	renewInterval = time.Second
-	// readInterval is the time between two looks at the record of another host, and before a write that
-	// failed is tried again. soon is the time until the next step where nothing has to be waited for.
-	readInterval, shortPause = 500 * time.Millisecond, 20 * time.Millisecond
-	// unitStopTimeout is how long the address waits for the units that have to stop first.
+	// readInterval is the time between two reads of another host's record, and before a failed write is retried.
+	readInterval = 500 * time.Millisecond
+	// shortPause is the time until the next step if there is nothing to wait for.
+	shortPause = 20 * time.Millisecond
+	// unitStopTimeout is how long this host keeps the address for the units that must stop first.
 	unitStopTimeout = 10 * time.Second
-	// refusalBackoff is how long a host leaves the address to others after its kernel refused it some times.
+	// refusalBackoff is how long a host leaves the address to others after its kernel has refused it
+	// maxFailures times.
 	refusalBackoff = time.Minute
-	// maxKernelDelay is how long one renewal in the kernel may take.
+	// maxKernelDelay is how long the kernel may take to renew the lifetime.
 	maxKernelDelay = 250 * time.Millisecond
-	// A new holder announces the address in each of its first rounds, since a neighbour may miss one.
-	// Then it does so every half minute, and asks whether somebody else answers.
+	// A new holder announces the address after each of its first renewals, because a neighbour may miss one
+	// announcement. Then it announces every half minute, and asks whether another machine answers.
 	announceFirstRenewals, announceEveryRenewals = 5, 30
 )
 
-// Holder is one process that may hold the address.
+// Holder takes, renews and gives away the address for one process. Its times are by the boot clock.
 type Holder struct {
 	o     Options
 	state *address.State
@@ -85,27 +89,26 @@ type Holder struct {
 	holding  chan bool
 	requests pendingRequests
 
-	expiresAt time.Duration // until when the kernel may have the address; 0: it was removed
+	expiresAt time.Duration // until when the kernel may have the address; 0 after it was removed
 	renewals  int           // renewals since the address was added
-	// leavingSince is since when this host should give the address away, 0 if it should not.
+	// leavingSince is since when this host should give the address away, or 0 if it should not.
 	leavingSince  time.Duration
 	inMaintenance bool
-	// kernelRefusals is how many times in a row the kernel did not take the address. refused is the last reason,
-	// and refusedAt when that was.
+	// kernelRefusals is how many times in a row the kernel has refused the address.
 	kernelRefusals int
 	lastRefusal    error
 	lastRefusalAt  time.Duration
-	loggedAt       map[string]time.Duration // when each text last came up
+	loggedAt       map[string]time.Duration // when logOnce last got each message
 }
 
-// New makes one that has seen nothing yet.
+// New returns a Holder. It does nothing before Run.
 func New(s *address.State, o Options) *Holder {
 	return &Holder{o: o, state: s, holding: make(chan bool), requests: pendingRequests{answers: make(chan *request)}, loggedAt: map[string]time.Duration{}}
 }
 
 // Run holds the address whenever this host may, until ctx ends. Then it gives the address away.
 func (h *Holder) Run(ctx context.Context) error {
-	// An earlier process may have left it.
+	// An earlier process may have left the address behind.
 	if err := h.removeAddress(); err != nil {
 		return err
 	}
@@ -133,8 +136,8 @@ func (h *Holder) Run(ctx context.Context) error {
 	return h.removeAddress()
 }
 
-// HandOver makes Run act at once after Healthy has begun to fail. It returns when another host
-// may take the address, or after four seconds.
+// HandOver wakes Run, so that it gives the address away at once. Call it after Options.Healthy has begun to
+// fail. It returns when another host may take the address, or after four seconds.
 func (h *Holder) HandOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 4*renewInterval)
 	defer cancel()
@@ -147,12 +150,15 @@ func (h *Holder) HandOver(ctx context.Context) {
 	}
 }
 
-// isHolder reports whether others still have to wait for this process.
+// isHolder reports whether this process has still to give the address away. Until then other hosts must
+// wait for it.
 func (h *Holder) isHolder() bool {
 	next, _ := h.state.Next(h.o.Clock(), false, time.Time{})
 	return next == address.GiveAway
 }
 
+// checkCanHold returns why this host must not have the address now, or nil if it may. The reasons are
+// maintenance, a kernel that keeps refusing the address, and a failed health check.
 func (h *Holder) checkCanHold() error {
 	switch {
 	case h.inMaintenance:
@@ -163,8 +169,11 @@ func (h *Holder) checkCanHold() error {
 	return h.o.Healthy()
 }
 
-// syncTarget has the Target follow the address. While the Target stops, this host keeps the address, for
-// at most unitTime: then unable is nil.
+// syncTarget starts the Target while this host has the address, and stops it before the address goes.
+// unable is why this host must give the address away, or nil.
+//
+// It returns unable, except while the Target is still stopping. Then it returns nil, so that this host
+// keeps the address, for at most unitStopTimeout.
 func (h *Holder) syncTarget(ctx context.Context, unable error) error {
 	held := h.expiresAt > h.o.Clock()
 	if !held || unable == nil {
@@ -184,7 +193,8 @@ func (h *Holder) syncTarget(ctx context.Context, unable error) error {
 	return nil
 }
 
-// runStep does what is next, and says how long to wait after it.
+// runStep asks the state for the next step, such as read, take, renew or give away, and carries it out. It
+// returns how long to wait before the next one. unable is why this host must not have the address, or nil.
 func (h *Holder) runStep(ctx context.Context, unable error) time.Duration {
 	h.state.AllowQuiet(h.allowsQuietRecord())
 	next, record := h.state.Next(h.o.Clock(), unable == nil, time.Now().UTC().Truncate(time.Second))
@@ -229,7 +239,8 @@ func (h *Holder) runStep(ctx context.Context, unable error) time.Duration {
 	return readInterval
 }
 
-// isAddressUnused reports whether nobody answers for the address.
+// isAddressUnused asks the network, and reports whether no other machine answers for the address. It is
+// also false if the question fails, or if the record has changed meanwhile.
 func (h *Holder) isAddressUnused(ctx context.Context) bool {
 	before := h.state.Seen().Revision
 	who, err := h.o.Link.Others(ctx)
@@ -249,7 +260,8 @@ func (h *Holder) isAddressUnused(ctx context.Context) bool {
 	return err == nil && who == nil
 }
 
-// applyState has the kernel do what the state says, and tells of a renewal.
+// applyState adds, renews or removes the address in the kernel, as the state says. After a renewal it
+// announces the address if that is due, and it logs when the address is new on this host.
 func (h *Holder) applyState(ctx context.Context) {
 	before := h.expiresAt
 	anew := h.o.Clock() >= before
@@ -264,10 +276,12 @@ func (h *Holder) applyState(ctx context.Context) {
 	h.announceIfDue(ctx)
 }
 
-// syncLifetime adds or removes the address, as the state says. It reports whether the kernel took it.
+// syncLifetime gives the address the lifetime that the state allows, and adds it if it is missing. It
+// removes the address if no lifetime is left, or if the renewal came too late. It reports whether the
+// kernel has the address with the new lifetime.
 func (h *Holder) syncLifetime() bool {
 	until := h.state.Until()
-	// The kernel counts whole seconds. With less than late to spare, each renewal could be too late.
+	// The kernel counts whole seconds. With less than maxKernelDelay to spare, each renewal could be too late.
 	lifetime := (until - h.o.Clock() - maxKernelDelay).Truncate(time.Second)
 	if lifetime <= 0 {
 		if h.expiresAt != 0 {
@@ -291,8 +305,9 @@ func (h *Holder) syncLifetime() bool {
 	return true
 }
 
+// removeAddress removes the address from the kernel. It makes up to maxFailures attempts.
 func (h *Holder) removeAddress() (err error) {
-	for range maxFailures { // at once, since another host may take the address
+	for range maxFailures { // without a pause, because another host may take the address
 		if err = h.o.Link.Remove(); err == nil {
 			h.expiresAt = 0
 			return nil
@@ -301,7 +316,8 @@ func (h *Holder) removeAddress() (err error) {
 	return err
 }
 
-// removeOverdueAddress removes an address that has to be gone already. If it cannot, Run tries again.
+// removeOverdueAddress removes an address that should be gone already. If that fails, it logs a warning,
+// and Run retries.
 func (h *Holder) removeOverdueAddress() {
 	if err := h.removeAddress(); err != nil {
 		h.expiresAt = h.o.Clock()
@@ -309,7 +325,8 @@ func (h *Holder) removeOverdueAddress() {
 	}
 }
 
-// announceIfDue tells the neighbours where the address is, and finds out who else has it.
+// announceIfDue counts a renewal. After the first ones, and then every half minute, it tells the neighbours
+// that the address is here. Every half minute it also warns if another machine answers for it.
 func (h *Holder) announceIfDue(ctx context.Context) {
 	h.renewals++
 	often := h.renewals%announceEveryRenewals == 0
@@ -329,7 +346,8 @@ func (h *Holder) announceIfDue(ctx context.Context) {
 	}
 }
 
-// logOnce logs a text once, however often it comes up. After a quiet minute it is news again.
+// logOnce logs a message, unless the same one has come up within the last minute. So a message that keeps
+// coming is logged only once.
 func (h *Holder) logOnce(level slog.Level, text string, args ...any) {
 	now, said := h.o.Clock(), fmt.Sprint(text, args)
 	maps.DeleteFunc(h.loggedAt, func(_ string, last time.Duration) bool { return now-last > time.Minute })

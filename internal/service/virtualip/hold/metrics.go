@@ -2,10 +2,10 @@ package hold
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Metrics are those of one holder. docs/reference/metrics.md has what to do when they move.
+// Metrics are the metrics of one Holder. docs/reference/metrics.md says what to do when they change.
 type Metrics struct{ held, able, others prometheus.Gauge }
 
-// NewMetrics registers them.
+// NewMetrics creates the metrics and registers them.
 func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	gauge := func(name, help string) prometheus.Gauge {
 		return prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "suffrage", Subsystem: "address", Name: name, Help: help})
@@ -23,6 +23,7 @@ func NewMetrics(reg prometheus.Registerer) (*Metrics, error) {
 	return m, nil
 }
 
+// setGauge sets a gauge to 1 for true, and to 0 for false.
 func setGauge(g prometheus.Gauge, is bool) {
 	if is {
 		g.Set(1)

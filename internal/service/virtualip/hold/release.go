@@ -22,8 +22,9 @@ const (
 	idleTime = time.Second
 )
 
-// releaseAddress removes the address, and leaves no connection to it open. The client of such a connection
-// would wait until its keepalive reaches the next holder: 15 s in Go, two hours by default in Linux.
+// releaseAddress resets the clients' connections and removes the address. If why is Planned, running
+// requests may finish first. No connection may stay open: its client would wait until its keepalive reaches
+// the next holder, which takes 15 s in Go and two hours by default in Linux.
 func (h *Holder) releaseAddress(ctx context.Context, why error) error {
 	deadline := h.o.Clock()
 	if errors.As(why, new(Planned)) {
@@ -42,14 +43,14 @@ func (h *Holder) releaseAddress(ctx context.Context, why error) error {
 		if open, _ := h.o.Link.Connections(); len(open) == 0 || try == maxFailures {
 			return nil
 		}
-		// A client has connected in between, and only a host with the address can answer it.
+		// A client has connected in between, and only a host with the address can reset it.
 		h.syncLifetime()
 	}
 	return h.removeAddress()
 }
 
-// waitForIdleClients waits until no request runs, at most until the deadline. It reports whether connections
-// may be open still.
+// waitForIdleClients waits until all connections to the address are idle, at most until the deadline. It
+// reports whether some may still be open.
 func (h *Holder) waitForIdleClients(ctx context.Context, deadline time.Duration) (open bool) {
 	for {
 		idle, err := h.o.Link.Connections()

@@ -9,7 +9,8 @@ import (
 	"suffrage/internal/rules/address"
 )
 
-// errPending means that it is time for the next try. The earlier requests stay under way.
+// errPending means that no answer has come, and that it is time for the next attempt. The earlier requests
+// stay in flight.
 var errPending = errors.New("etcd has not answered yet")
 
 // request is one call to the Store, and later its answer.
@@ -24,10 +25,10 @@ type request struct {
 	err                    error
 }
 
-// pendingRequests are the calls that are under way, oldest first. All have the same step and revision.
+// pendingRequests are the calls to the Store that are in flight, oldest first. All have the same step and revision.
 //
 // A slow etcd and a frozen member look the same for the first second. So a step sends its request again
-// and again, and the earlier ones stay under way. That is safe: a write succeeds only on its revision,
+// and again, and the earlier ones stay in flight. That is safe: a write succeeds only on its revision,
 // and a renewal counts from when the answered request was sent.
 type pendingRequests struct {
 	open       []*request
@@ -35,7 +36,8 @@ type pendingRequests struct {
 	lastSentAt time.Time // when the last one was sent
 }
 
-// awaitAnswer returns the next answer for a step, or errPending after at most one round.
+// awaitAnswer sends the request of a step, unless a copy was sent just before. It returns the next answer
+// that counts, or errPending when the next attempt is due. That takes at most renewInterval.
 func (h *Holder) awaitAnswer(ctx context.Context, step address.Step, record address.Record) (*request, error) {
 	q := &h.requests
 	q.cancelOutdated(step, h.state.Seen().Revision)
@@ -56,7 +58,8 @@ func (h *Holder) awaitAnswer(ctx context.Context, step address.Step, record addr
 	}
 }
 
-// startRequest sends a request. It ends when its answer could renew nothing any more.
+// startRequest calls the Store for a step in a new goroutine, which sends the answer to requests.answers.
+// The call times out when its answer would be too late to renew the address.
 func (h *Holder) startRequest(ctx context.Context, step address.Step, record address.Record) {
 	q := &h.requests
 	r := &request{step: step, revision: h.state.Seen().Revision, sentAt: h.o.Clock()}
@@ -81,11 +84,13 @@ func (h *Holder) startRequest(ctx context.Context, step address.Step, record add
 	}()
 }
 
-// acceptAnswer removes an answered request, and reports whether its answer counts.
+// acceptAnswer removes an answered request from the pending ones, and reports whether its answer counts. An
+// answer that counts and is no error also cancels all older requests. An answer does not count if its
+// request was cancelled, or if it is a conflict that an older copy of the same write may have caused.
 func (q *pendingRequests) acceptAnswer(r *request) bool {
 	i := slices.Index(q.open, r)
 	if i < 0 {
-		return false // it was dropped
+		return false // it was cancelled
 	}
 	// An earlier copy of a write may be the one that succeeded, and only its answer can renew.
 	overtaken := i > 0 && !isReadStep(r.step) && !r.applied
@@ -101,7 +106,7 @@ func (q *pendingRequests) acceptAnswer(r *request) bool {
 	return r.err != nil
 }
 
-// cancelOldest gives up the oldest n requests. A write among them may still arrive.
+// cancelOldest cancels and forgets the oldest n requests. A write among them may still reach etcd.
 func (q *pendingRequests) cancelOldest(n int) {
 	for _, r := range q.open[:n] {
 		r.cancel()
@@ -109,14 +114,15 @@ func (q *pendingRequests) cancelOldest(n int) {
 	q.open = slices.Delete(q.open, 0, n)
 }
 
-// cancelOutdated gives up the requests of another step or revision.
+// cancelOutdated cancels all pending requests if they are for another step or another revision of the
+// record.
 func (q *pendingRequests) cancelOutdated(step address.Step, revision int64) {
 	if len(q.open) > 0 && (q.open[0].step != step || q.open[0].revision != revision) {
 		q.cancelOldest(len(q.open))
 	}
 }
 
-// untilNextTry is the time until the step sends its request again. An unanswered read is repeated
+// untilNextTry returns the time until the step may send its request again. An unanswered read is repeated
 // sooner, because it adds nothing to etcd's log.
 func (q *pendingRequests) untilNextTry() time.Duration {
 	every := renewInterval
@@ -126,9 +132,11 @@ func (q *pendingRequests) untilNextTry() time.Duration {
 	return max(0, every-time.Since(q.lastSentAt))
 }
 
+// isReadStep reports whether a step only reads the record.
 func isReadStep(step address.Step) bool { return step == address.Look || step == address.Confirm }
 
-// limitPause is the time until the next step. While requests are under way, that step waits for them instead.
+// limitPause returns how long to pause before the next step. That is usual, or at most shortPause while
+// requests are in flight, because the next step itself waits for them.
 func (q *pendingRequests) limitPause(usual time.Duration) time.Duration {
 	if len(q.open) > 0 {
 		return min(usual, shortPause)

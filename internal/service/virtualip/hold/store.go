@@ -9,11 +9,12 @@ import (
 	"suffrage/internal/rules/address"
 )
 
-// Store has the shared record. Several calls may run at a time.
+// Store keeps the record that all hosts share. Several calls may run at a time. In their results, down
+// means that this host is in maintenance, and done that the change was applied.
 type Store interface {
-	// Read goes through a quorum. down: this host is in maintenance.
+	// Read reads the record through a quorum.
 	Read(ctx context.Context) (seen address.Seen, down bool, err error)
-	// Write replaces the record if it still has this revision. Otherwise it gives what is there.
+	// Write replaces the record if it still has this revision. Otherwise it returns the stored record.
 	// It fails with address.ErrFull while the database is full.
 	Write(ctx context.Context, r address.Record, revision int64) (seen address.Seen, done, down bool, err error)
 	// Delete is like Write, and works while the database is full.
@@ -22,7 +23,7 @@ type Store interface {
 	Beat(ctx context.Context) error
 }
 
-// readRecord reads the record, and waits for the answer also on a slow link.
+// readRecord reads the record into the state. It waits for an answer or an error, even on a slow link.
 func (h *Holder) readRecord(ctx context.Context) {
 	for {
 		if _, err := h.sendStep(ctx, address.Look, address.Record{}); !errors.Is(err, errPending) {
@@ -31,7 +32,9 @@ func (h *Holder) readRecord(ctx context.Context) {
 	}
 }
 
-// sendStep sends the request of a step, and gives the answer to the state. It reports whether that renewed the record.
+// sendStep sends the read, write or delete of a step to the Store, and passes the answer to the state. It
+// reports whether that renewed the record. It logs errors, and returns errPending if etcd has not answered
+// yet.
 func (h *Holder) sendStep(ctx context.Context, step address.Step, record address.Record) (renewed bool, err error) {
 	r, err := h.awaitAnswer(ctx, step, record)
 	switch {
@@ -64,9 +67,12 @@ func (h *Holder) sendStep(ctx context.Context, step address.Step, record address
 	}
 }
 
+// allowsQuietRecord reports whether the holder may renew its record by reading it. All hosts must be able
+// to challenge such a record.
 func (h *Holder) allowsQuietRecord() bool { return h.o.Quiet != nil && h.o.Quiet() }
 
-// sendHeartbeat sends one heartbeat. If it fails, the holder only has to write again.
+// sendHeartbeat tells other hosts that the holder of a quiet record is alive. A failure does little harm:
+// another host challenges the record, and the holder writes it again.
 func (h *Holder) sendHeartbeat(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, h.state.Keep())
 	defer cancel()

@@ -16,28 +16,29 @@ import (
 // unitRetryPause is the time before systemd is asked again after a failure.
 const unitRetryPause = 5 * time.Second
 
-// Target is a unit of systemd that is active while this host has the address. What belongs to it starts
-// and stops with it.
+// Target is a systemd unit that is active while this host has the address. The owner's units that are part
+// of it start and stop with it.
 type Target struct {
 	name string
 	log  *slog.Logger
-	// job waits until the unit was started or stopped.
+	// job starts or stops the unit, and waits for that. Tests replace it.
 	job func(ctx context.Context, start bool) error
 
 	mu      sync.Mutex
 	wanted  bool
 	active  bool          // a start has begun and did not fail, and no stop has ended after it
-	changed chan struct{} // wanted changed
+	changed chan struct{} // signals that wanted has changed
 }
 
-// NewTarget is for one unit. It does nothing before Run.
+// NewTarget returns the Target for the unit with this name. It does nothing before Run.
 func NewTarget(name string, log *slog.Logger) *Target {
 	t := &Target{name: name, log: log, changed: make(chan struct{}, 1)}
 	t.job = t.runSystemdJob
 	return t
 }
 
-// Follow says whether the unit has to be active, and reports whether it is so already.
+// Follow sets whether the unit should be active, and reports whether it is in that state already. It does
+// not wait: Run starts or stops the unit. A nil Target is always done.
 func (t *Target) Follow(active bool) (done bool) {
 	if t == nil {
 		return true
@@ -54,7 +55,8 @@ func (t *Target) Follow(active bool) (done bool) {
 	return t.active == active
 }
 
-// Run starts and stops the unit until ctx ends.
+// Run starts and stops the unit as Follow asks, until ctx ends. It retries after a failure, and logs each
+// error once.
 func (t *Target) Run(ctx context.Context) {
 	said := ""
 	for ctx.Err() == nil {
@@ -86,7 +88,8 @@ func (t *Target) Run(ctx context.Context) {
 	}
 }
 
-// runSystemdJob has systemd start or stop the unit. A stop waits for all that belongs to it.
+// runSystemdJob has systemd start or stop the unit, and waits. A stop also waits for all units that are
+// part of it.
 func (t *Target) runSystemdJob(ctx context.Context, start bool) error {
 	job := host.JobStop
 	if start {

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Connections says for each open TCP connection to the addresses how long it has carried no data.
+// Connections returns how long each open TCP connection to the addresses has carried no data.
 func (l Link) Connections() (idle []time.Duration, err error) {
 	open, err := l.listOpenSockets()
 	for _, s := range open {
@@ -36,7 +36,7 @@ func (l Link) Reset() error {
 	return err
 }
 
-// listOpenSockets are those on the addresses whose client may wait for data.
+// listOpenSockets returns the TCP sockets on the addresses whose client may still wait for data.
 func (l Link) listOpenSockets() (open []*netlink.InetDiagTCPInfoResp, err error) {
 	// A server that listens on all addresses has IPv6 sockets for its IPv4 clients too.
 	for _, family := range []uint8{unix.AF_INET, unix.AF_INET6} {

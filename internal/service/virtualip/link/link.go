@@ -1,5 +1,5 @@
 // Package link puts the virtual IP on an interface of this host, with a lifetime that the kernel
-// enforces, and talks ARP and NDP about it.
+// enforces. It probes for the address and announces it with ARP and NDP.
 //
 // The address is a /32 or /128. So the kernel never chooses it as the source of a connection to
 // another host, and adds no route. In settings it has the prefix of its network, such as
@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Link is where addresses go on this host.
+// Link is the virtual IP on this host's network: its addresses, and the interface that they go on.
 type Link struct {
 	// Addresses have the prefix of their network.
 	Addresses []netip.Prefix
@@ -32,8 +32,8 @@ func (l Link) Set(lifetime time.Duration) error {
 	return l.forEachAddress(func(a netip.Addr, on netlink.Link) error {
 		own := singleHostAddress(a)
 		own.ValidLft = int(lifetime / time.Second)
-		// PreferedLft is 0, so IPv6 never chooses it as a source. The kernel need not look for others
-		// that have it, which would cost a second or two: Others has done so.
+		// PreferedLft is 0, so IPv6 never chooses it as a source. The kernel's duplicate address detection
+		// would cost a second or two, and Others has done that job.
 		own.Flags = unix.IFA_F_NODAD
 		if err := netlink.AddrReplace(on, own); err != nil {
 			return fmt.Errorf("add %s to %s: %w", a, on.Attrs().Name, err)
@@ -56,8 +56,9 @@ func (l Link) Remove() error {
 	return nil
 }
 
-// listWithRetries lists something of the kernel's. The kernel interrupts a list that changes meanwhile, which happens
-// often where containers start and stop. So this tries again.
+// listWithRetries calls list, which dumps a table of the kernel, and retries if the dump was interrupted.
+// The kernel interrupts it if the table changes meanwhile, which happens often where containers start and
+// stop.
 func listWithRetries[T any](list func() ([]T, error)) (all []T, err error) {
 	for range 20 {
 		if all, err = list(); !errors.Is(err, netlink.ErrDumpInterrupted) {
@@ -67,6 +68,7 @@ func listWithRetries[T any](list func() ([]T, error)) (all []T, err error) {
 	return all, err
 }
 
+// listHostAddresses returns all IP addresses of all interfaces of this host.
 func listHostAddresses() ([]netlink.Addr, error) {
 	all, err := listWithRetries(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	if err != nil {
@@ -75,7 +77,8 @@ func listHostAddresses() ([]netlink.Addr, error) {
 	return all, nil
 }
 
-// findVirtualAddresses are the addresses that this host has now: those that Set added, and those that it has from elsewhere.
+// findVirtualAddresses returns those of l.Addresses that this host has now. set are the ones that Set
+// added. others come from the host's own network settings or from DHCP.
 func (l Link) findVirtualAddresses() (set, others []netlink.Addr, err error) {
 	all, err := listHostAddresses()
 	if err != nil {
@@ -93,17 +96,20 @@ func (l Link) findVirtualAddresses() (set, others []netlink.Addr, err error) {
 	return set, others, nil
 }
 
+// ipOf returns the IP of an interface's address, with IPv4 in its short form.
 func ipOf(a netlink.Addr) netip.Addr {
 	ip, _ := netip.AddrFromSlice(a.IP)
 	return ip.Unmap()
 }
 
+// isVirtual reports whether ip is one of l.Addresses.
 func (l Link) isVirtual(ip netip.Addr) bool {
 	return slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Addr() == ip })
 }
 
-// addedBySet reports whether an address looks like one of Set's. An address from DHCP has a lifetime too, and in some
-// networks the prefix /32 or /128. But Set's is deprecated all the time, and in IPv6 it has the flag of Set.
+// addedBySet reports whether an address looks like one that Set added. An address from DHCP has a lifetime
+// too, and in some networks the prefix /32 or /128. But only Set's is always deprecated, and in IPv6 has
+// the flag NODAD.
 func addedBySet(a netlink.Addr) bool {
 	flags := unix.IFA_F_DEPRECATED
 	if ipOf(a).Is6() {
@@ -113,7 +119,8 @@ func addedBySet(a netlink.Addr) bool {
 	return length == bits && a.Flags&flags == flags && a.Flags&unix.IFA_F_PERMANENT == 0
 }
 
-// checkNotConfigured is an error if this host has one of the addresses from elsewhere.
+// checkNotConfigured returns an error if this host has one of the addresses from its own network settings
+// or from DHCP.
 func (l Link) checkNotConfigured() error {
 	_, others, err := l.findVirtualAddresses()
 	if err == nil && len(others) > 0 {
@@ -122,12 +129,12 @@ func (l Link) checkNotConfigured() error {
 	return err
 }
 
-// singleHostAddress is one without a lifetime yet.
+// singleHostAddress returns a as a /32 or /128 for netlink, without a lifetime.
 func singleHostAddress(a netip.Addr) *netlink.Addr {
 	return &netlink.Addr{IPNet: &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())}}
 }
 
-// forEachAddress calls do with every address and its interface, until one fails.
+// forEachAddress calls do with each address and the interface for it. It stops at the first error.
 func (l Link) forEachAddress(do func(netip.Addr, netlink.Link) error) error {
 	for _, p := range l.Addresses {
 		on, err := l.findInterface(p)
@@ -141,7 +148,8 @@ func (l Link) forEachAddress(do func(netip.Addr, netlink.Link) error) error {
 	return nil
 }
 
-// Check says why this host cannot have the addresses now.
+// Check returns why this host cannot have the addresses now, or nil if it can. Each needs an interface with
+// a connection, and none may be configured on the host otherwise.
 func (l Link) Check() error {
 	if err := l.checkNotConfigured(); err != nil {
 		return err
@@ -154,10 +162,11 @@ func (l Link) Check() error {
 	})
 }
 
-// useEndpointAdvice is what to do where an address cannot move between hosts.
+// useEndpointAdvice says what to do on a network in which an address cannot move between hosts.
 const useEndpointAdvice = "Use the endpoint on each host instead: docs/6-other/endpoint.md"
 
-// findInterface gives the interface for an address.
+// findInterface returns the interface for an address: the one that l.Interface names, or else one in the
+// address's network. It fails if that interface has no ARP and NDP.
 func (l Link) findInterface(p netip.Prefix) (netlink.Link, error) {
 	var on netlink.Link
 	var err error
@@ -180,9 +189,10 @@ func hasNeighbours(on netlink.Link) bool {
 	return a.Flags&net.FlagBroadcast != 0 && a.RawFlags&unix.IFF_NOARP == 0 && len(a.HardwareAddr) > 0
 }
 
-// findInterfaceInNetwork chooses among the interfaces with an address in the network of p. The one that has p now keeps it.
-// Otherwise one that is up and speaks ARP comes first: kube-proxy, for example, puts the addresses of load balancers
-// on kube-ipvs0, which does neither.
+// findInterfaceInNetwork chooses among the interfaces that have an address in the network of p. The one
+// that has p now keeps it. Otherwise it prefers one that is up and speaks ARP: kube-proxy, for example,
+// puts the addresses of load balancers on kube-ipvs0, which does neither. It fails unless exactly one is
+// left.
 func (l Link) findInterfaceInNetwork(p netip.Prefix) (netlink.Link, error) {
 	all, err := listHostAddresses()
 	if err != nil {

@@ -17,14 +17,14 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// answerTime is how long a neighbour may take to answer a question. It is asked probes times.
+// probeTimeout is how long a neighbour may take to answer one probe. Others sends probeAttempts of them.
 const (
 	probeTimeout  = 150 * time.Millisecond
 	probeAttempts = 2
 )
 
-// Others gives the MAC address of a machine that answers for one of the addresses, other than this
-// host; nil if nobody does.
+// Others probes the network, and returns the MAC address of another machine that answers for one of the
+// addresses. It returns nil if none does.
 func (l Link) Others(ctx context.Context) (who net.HardwareAddr, err error) {
 	if err := l.checkNotConfigured(); err != nil {
 		return nil, err
@@ -70,14 +70,19 @@ func (l Link) Announce() error {
 	})
 }
 
-// neighbourClient are those of one interface, which are asked and told about one address.
+// neighbourClient probes for one address and announces it, on one interface. IPv4 uses ARP, and IPv6 uses
+// NDP.
 type neighbourClient interface {
-	// probe gives the first that answers and counts; nil if nobody does in time.
+	// probe asks who has the address, and returns the first MAC address in an answer that accept allows. It
+	// returns nil if there is none by the deadline.
 	probe(deadline time.Time, accept func(net.HardwareAddr) bool) (net.HardwareAddr, error)
+	// announce tells all neighbours that the address is at this interface.
 	announce() error
 	Close() error
 }
 
+// openNeighbourClient opens an ARP socket for an IPv4 address, or an NDP socket for an IPv6 address. The
+// caller closes it.
 func openNeighbourClient(a netip.Addr, iface netlink.Link) (neighbourClient, error) {
 	at := iface.Attrs()
 	i := &net.Interface{Index: at.Index, Name: at.Name, MTU: at.MTU, HardwareAddr: at.HardwareAddr, Flags: at.Flags}
@@ -95,12 +100,14 @@ func openNeighbourClient(a netip.Addr, iface netlink.Link) (neighbourClient, err
 	return ndpClient{c, a, at.HardwareAddr}, nil
 }
 
+// arpClient is the neighbourClient for IPv4.
 type arpClient struct {
 	*arp.Client
 	address netip.Addr
 }
 
-// probe asks without a sender, as RFC 5227 has it, so that no neighbour learns anything from it.
+// probe sends an ARP probe and waits for an answer. As in RFC 5227, the probe has no sender address, so it
+// changes no neighbour's cache.
 func (c arpClient) probe(deadline time.Time, accept func(net.HardwareAddr) bool) (net.HardwareAddr, error) {
 	if err := c.send(arp.OperationRequest, netip.IPv4Unspecified()); err != nil {
 		return nil, err
@@ -122,11 +129,13 @@ func (c arpClient) probe(deadline time.Time, accept func(net.HardwareAddr) bool)
 	}
 }
 
-// announce does it in both usual ways, since some neighbours know only one.
+// announce sends a gratuitous ARP request and a gratuitous ARP reply, because some neighbours understand
+// only one of them.
 func (c arpClient) announce() error {
 	return errors.Join(c.send(arp.OperationRequest, c.address), c.send(arp.OperationReply, c.address))
 }
 
+// send broadcasts one ARP packet about the address, with from as its sender address.
 func (c arpClient) send(op arp.Operation, from netip.Addr) error {
 	p, err := arp.NewPacket(op, c.HardwareAddr(), from, ethernet.Broadcast, c.address)
 	if err != nil {
@@ -135,12 +144,14 @@ func (c arpClient) send(op arp.Operation, from netip.Addr) error {
 	return c.WriteTo(p, ethernet.Broadcast)
 }
 
+// ndpClient is the neighbourClient for IPv6.
 type ndpClient struct {
 	*ndp.Conn
 	address netip.Addr
 	mac     net.HardwareAddr
 }
 
+// probe sends a neighbour solicitation for the address, and waits for an advertisement.
 func (c ndpClient) probe(deadline time.Time, accept func(net.HardwareAddr) bool) (net.HardwareAddr, error) {
 	group, err := ndp.SolicitedNodeMulticast(c.address)
 	if err != nil {
@@ -173,6 +184,7 @@ func (c ndpClient) probe(deadline time.Time, accept func(net.HardwareAddr) bool)
 	}
 }
 
+// announce sends an unsolicited neighbour advertisement to all nodes, which overrides their caches.
 func (c ndpClient) announce() error {
 	own := []ndp.Option{&ndp.LinkLayerAddress{Direction: ndp.Target, Addr: c.mac}}
 	return c.WriteTo(&ndp.NeighborAdvertisement{Override: true, TargetAddress: c.address, Options: own}, nil, netip.IPv6LinkLocalAllNodes())
