@@ -57,19 +57,23 @@ func (c *Checks) setResult(err error) { c.result.Store(&err) }
 func (c *Checks) Run(ctx context.Context) {
 	next := time.NewTicker(checkInterval) // a server that hangs does not delay the next check further
 	defer next.Stop()
-	good, bad, began := 0, 0, time.Time{}
+	var successes, failures int // in a row
+	var failingSince time.Time
 	for ctx.Err() == nil {
 		now := time.Now()
 		wait, err := c.checkOnce(ctx)
-		if bad == 0 {
-			began = now
+		if failures == 0 {
+			failingSince = now
 		}
 		if err == nil {
-			good, bad = good+1, 0
-		} else if good, bad = 0, bad+1; bad >= maxFailures && time.Since(began) >= wait {
+			successes, failures = successes+1, 0
+		} else {
+			successes, failures = 0, failures+1
+		}
+		if failures >= maxFailures && time.Since(failingSince) >= wait {
 			c.setResult(err)
 		}
-		if good >= minSuccesses {
+		if successes >= minSuccesses {
 			c.setResult(nil)
 		}
 		select {

@@ -103,7 +103,13 @@ type Holder struct {
 
 // New returns a Holder. It does nothing before Run.
 func New(s *address.State, o Options) *Holder {
-	return &Holder{o: o, state: s, holding: make(chan bool), requests: pendingRequests{answers: make(chan *request)}, loggedAt: map[string]time.Duration{}}
+	return &Holder{
+		o:        o,
+		state:    s,
+		holding:  make(chan bool),
+		requests: pendingRequests{answers: make(chan *request)},
+		loggedAt: map[string]time.Duration{},
+	}
 }
 
 // Run holds the address whenever this host may, until ctx ends. Then it gives the address away.
@@ -117,10 +123,11 @@ func (h *Holder) Run(ctx context.Context) error {
 			h.removeOverdueAddress()
 		}
 		unable := h.checkCanHold()
-		wait := h.requests.limitPause(h.runStep(ctx, h.syncTarget(ctx, unable)))
+		mustRelease := h.syncTarget(ctx, unable)
+		wait := h.runStep(ctx, mustRelease)
 		select {
 		case <-ctx.Done():
-		case <-time.After(wait):
+		case <-time.After(h.requests.limitPause(wait)):
 		case <-h.o.Freed:
 		case h.holding <- h.isHolder():
 		}
@@ -131,7 +138,8 @@ func (h *Holder) Run(ctx context.Context) error {
 	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout+3*renewInterval)
 	defer cancel()
 	for h.isHolder() && end.Err() == nil {
-		poll.Sleep(end, h.requests.limitPause(h.runStep(end, Planned("this service stops"))))
+		wait := h.runStep(end, Planned("this service stops"))
+		poll.Sleep(end, h.requests.limitPause(wait))
 	}
 	return h.removeAddress()
 }
@@ -217,7 +225,8 @@ func (h *Holder) runStep(ctx context.Context, unable error) time.Duration {
 			h.logOnce(slog.LevelWarn, "cannot remove the address, so others wait until the kernel does", "err", err)
 			return readInterval
 		}
-		if h.state.Released(); h.state.Seen().Revision == 0 {
+		h.state.Released()
+		if h.state.Seen().Revision == 0 {
 			return shortPause
 		}
 	}
@@ -264,11 +273,11 @@ func (h *Holder) isAddressUnused(ctx context.Context) bool {
 // announces the address if that is due, and it logs when the address is new on this host.
 func (h *Holder) applyState(ctx context.Context) {
 	before := h.expiresAt
-	anew := h.o.Clock() >= before
+	isNew := h.o.Clock() >= before
 	if !h.syncLifetime() || h.expiresAt == before {
 		return
 	}
-	if anew {
+	if isNew {
 		h.renewals = 0
 		clear(h.loggedAt)
 		h.o.Log.Info("this host has the address")
@@ -329,14 +338,14 @@ func (h *Holder) removeOverdueAddress() {
 // that the address is here. Every half minute it also warns if another machine answers for it.
 func (h *Holder) announceIfDue(ctx context.Context) {
 	h.renewals++
-	often := h.renewals%announceEveryRenewals == 0
-	if h.renewals > announceFirstRenewals && !often {
+	periodic := h.renewals%announceEveryRenewals == 0
+	if h.renewals > announceFirstRenewals && !periodic {
 		return
 	}
 	if err := h.o.Link.Announce(); err != nil {
 		h.logOnce(slog.LevelWarn, "cannot announce the address", "err", err)
 	}
-	if !often {
+	if !periodic {
 		return
 	}
 	who, err := h.o.Link.Others(ctx)
@@ -349,10 +358,10 @@ func (h *Holder) announceIfDue(ctx context.Context) {
 // logOnce logs a message, unless the same one has come up within the last minute. So a message that keeps
 // coming is logged only once.
 func (h *Holder) logOnce(level slog.Level, text string, args ...any) {
-	now, said := h.o.Clock(), fmt.Sprint(text, args)
+	now, message := h.o.Clock(), fmt.Sprint(text, args)
 	maps.DeleteFunc(h.loggedAt, func(_ string, last time.Duration) bool { return now-last > time.Minute })
-	if _, known := h.loggedAt[said]; !known {
+	if _, known := h.loggedAt[message]; !known {
 		h.o.Log.Log(context.Background(), level, text, args...)
 	}
-	h.loggedAt[said] = now
+	h.loggedAt[message] = now
 }

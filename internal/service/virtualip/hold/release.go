@@ -54,7 +54,8 @@ func (h *Holder) releaseAddress(ctx context.Context, why error) error {
 func (h *Holder) waitForIdleClients(ctx context.Context, deadline time.Duration) (open bool) {
 	for {
 		idle, err := h.o.Link.Connections()
-		if len(idle) == 0 || slices.Min(idle) >= idleTime || h.o.Clock() >= deadline || !poll.Sleep(ctx, shortPause) {
+		allIdle := len(idle) == 0 || slices.Min(idle) >= idleTime
+		if allIdle || h.o.Clock() >= deadline || !poll.Sleep(ctx, shortPause) {
 			return len(idle) > 0 || err != nil
 		}
 	}

@@ -65,7 +65,8 @@ func (h *Holder) startRequest(ctx context.Context, step address.Step, record add
 	r := &request{step: step, revision: h.state.Seen().Revision, sentAt: h.o.Clock()}
 	wanted, cancel := context.WithCancel(ctx)
 	r.cancel = cancel
-	q.open, q.lastSentAt = append(q.open, r), time.Now()
+	q.open = append(q.open, r)
+	q.lastSentAt = time.Now()
 	go func() {
 		call, cancel := context.WithTimeout(wanted, h.state.Keep()-maxKernelDelay)
 		defer cancel()

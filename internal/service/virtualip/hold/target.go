@@ -58,7 +58,7 @@ func (t *Target) Follow(active bool) (done bool) {
 // Run starts and stops the unit as Follow asks, until ctx ends. It retries after a failure, and logs each
 // error once.
 func (t *Target) Run(ctx context.Context) {
-	said := ""
+	lastLogged := ""
 	for ctx.Err() == nil {
 		t.mu.Lock()
 		wanted, done := t.wanted, t.active == t.wanted
@@ -73,14 +73,18 @@ func (t *Target) Run(ctx context.Context) {
 		}
 		err := t.job(ctx, wanted)
 		t.mu.Lock()
-		t.active = wanted == (err == nil)
+		if err == nil {
+			t.active = wanted
+		} else {
+			t.active = !wanted
+		}
 		t.mu.Unlock()
 		if err == nil {
-			said = ""
+			lastLogged = ""
 			continue
 		}
-		if err.Error() != said && ctx.Err() == nil {
-			said = err.Error()
+		if err.Error() != lastLogged && ctx.Err() == nil {
+			lastLogged = err.Error()
 			t.log.Warn(fmt.Sprintf("systemd does not start or stop what belongs to the address. If this service lacks the permission, run: %s",
 				advice.Sudo("suffrage standby prepare")), "unit", t.name, "err", err)
 		}

@@ -45,7 +45,8 @@ func (l Link) listOpenSockets() (open []*netlink.InetDiagTCPInfoResp, err error)
 			return nil, fmt.Errorf("address: list the connections of this host: %w", err)
 		}
 		for _, s := range all {
-			switch local, _ := netip.AddrFromSlice(s.InetDiagMsg.ID.Source); s.InetDiagMsg.State {
+			local, _ := netip.AddrFromSlice(s.InetDiagMsg.ID.Source)
+			switch s.InetDiagMsg.State {
 			case netlink.TCP_SYN_RECV, netlink.TCP_ESTABLISHED, netlink.TCP_CLOSE_WAIT, netlink.TCP_FIN_WAIT1:
 				if l.isVirtual(local.Unmap()) {
 					open = append(open, s)

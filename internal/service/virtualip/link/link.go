@@ -198,19 +198,19 @@ func (l Link) findInterfaceInNetwork(p netip.Prefix) (netlink.Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	var on []int
+	var inNetwork []int // indexes of interfaces
 	for _, a := range all {
-		if ip := ipOf(a); p.Contains(ip) && !l.isVirtual(ip) && !slices.Contains(on, a.LinkIndex) {
-			on = append(on, a.LinkIndex)
+		if ip := ipOf(a); p.Contains(ip) && !l.isVirtual(ip) && !slices.Contains(inNetwork, a.LinkIndex) {
+			inNetwork = append(inNetwork, a.LinkIndex)
 		}
 	}
 	for _, a := range all {
-		if ipOf(a) == p.Addr() && addedBySet(a) && slices.Contains(on, a.LinkIndex) {
+		if ipOf(a) == p.Addr() && addedBySet(a) && slices.Contains(inNetwork, a.LinkIndex) {
 			return netlink.LinkByIndex(a.LinkIndex)
 		}
 	}
 	var links, usable []netlink.Link
-	for _, i := range on {
+	for _, i := range inNetwork {
 		link, err := netlink.LinkByIndex(i)
 		if err != nil {
 			return nil, err

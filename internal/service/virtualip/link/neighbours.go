@@ -187,5 +187,6 @@ func (c ndpClient) probe(deadline time.Time, accept func(net.HardwareAddr) bool)
 // announce sends an unsolicited neighbour advertisement to all nodes, which overrides their caches.
 func (c ndpClient) announce() error {
 	own := []ndp.Option{&ndp.LinkLayerAddress{Direction: ndp.Target, Addr: c.mac}}
-	return c.WriteTo(&ndp.NeighborAdvertisement{Override: true, TargetAddress: c.address, Options: own}, nil, netip.IPv6LinkLocalAllNodes())
+	advert := &ndp.NeighborAdvertisement{Override: true, TargetAddress: c.address, Options: own}
+	return c.WriteTo(advert, nil, netip.IPv6LinkLocalAllNodes())
 }
