@@ -302,7 +302,7 @@ func (h *Holder) syncLifetime() bool {
 	err := h.o.Link.Set(lifetime)
 	if h.o.Clock()+lifetime > until { // after an error too: it may have added one of several
 		h.removeOverdueAddress()
-		h.logOnce(slog.LevelWarn, "this process stood still while it renewed the address, so it removes the address")
+		h.logOnce(slog.LevelWarn, "this process was frozen while it renewed the address, so it removes the address")
 		return false
 	}
 	if err != nil {

@@ -85,7 +85,7 @@ func (t *Target) Run(ctx context.Context) {
 		}
 		if err.Error() != lastLogged && ctx.Err() == nil {
 			lastLogged = err.Error()
-			t.log.Warn(fmt.Sprintf("systemd does not start or stop what belongs to the address. If this service lacks the permission, run: %s",
+			t.log.Warn(fmt.Sprintf("cannot start or stop the units that follow the address. If this service lacks the permission, run: %s",
 				advice.Sudo("suffrage standby prepare")), "unit", t.name, "err", err)
 		}
 		poll.Sleep(ctx, unitRetryPause)
