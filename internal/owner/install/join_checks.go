@@ -17,7 +17,7 @@ import (
 // checkMayJoin is checkNoOtherFleet, except for a host that missed a replacement of its fleet's CA. That host does not
 // know the CA that made the code, but the CA still lists the host's key.
 func (e *Installer) checkMayJoin(ctx context.Context, at netip.AddrPort, code admission.Code) error {
-	refusal := e.checkNoOtherFleet(code.Fits)
+	refusal := e.checkNoOtherFleet(code.MatchesFleet)
 	if refusal == nil {
 		return nil
 	}

@@ -108,7 +108,7 @@ func (m *localHost) isInOtherFleet(code admission.Code) bool {
 		return true
 	}
 	key, err := identity.FingerprintOf(ca.PublicKey)
-	return err != nil || !code.Fits(key)
+	return err != nil || !code.MatchesFleet(key)
 }
 
 // checkRejoin refuses unless the new fleet answers, and this host is no part of a quorum.
@@ -125,7 +125,7 @@ func (m *localHost) checkRejoin(ctx context.Context, at netip.AddrPort, code adm
 	switch fleet, err := (admission.Newcomer{Key: key, Authority: at}).Fleet(ctx); {
 	case err != nil:
 		return fmt.Errorf("the fleet at %s: %w: is the address right, and does suffrage-authority run there?", at, err)
-	case !code.Fits(fleet):
+	case !code.MatchesFleet(fleet):
 		return fmt.Errorf("the fleet at %s did not make this code: copy the line again", at)
 	}
 	if m.s.Distro().Embedded {

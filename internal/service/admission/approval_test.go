@@ -47,10 +47,10 @@ func TestAskUntilDecided(t *testing.T) {
 func TestWaitingHostLearnsTheSuccessor(t *testing.T) {
 	f := newLaptops(t)
 	newcomer := f.newcomer(7)
-	if err := f.entitled(Request{}, newcomer.Host, time.Now()); err.(*Refused).Successor.IsValid() {
+	if err := f.checkMayJoin(Request{}, newcomer.Host, time.Now()); err.(*Refused).Successor.IsValid() {
 		t.Errorf("without a move: %#v", err)
 	}
-	f.vote("h2 h3 h4") // a stranger's request does not hold the CA
+	f.setVoters("h2 h3 h4") // a stranger's request does not hold the CA
 	f.run(t)
 	_, err := newcomer.Ask(t.Context(), f.authority.Key().Fingerprint())
 	if r, ok := errors.AsType[*Refused](err); !ok || r.Reason != Waits || r.Successor != netip.AddrPortFrom(hostN(4).Address, f.at.Port()) {

@@ -50,7 +50,7 @@ var ErrNoAnswer = errors.New("nobody answers there")
 // Join enters with a code. It sends the code only to the fleet that it is of. The error is a *Refused where
 // the fleet refuses.
 func (n Newcomer) Join(ctx context.Context, c Code) (*Answer, error) {
-	return n.ask(ctx, "/v1/join", hex.EncodeToString(c.Secret[:]), c.Fits)
+	return n.sendRequest(ctx, "/v1/join", hex.EncodeToString(c.Secret[:]), c.MatchesFleet)
 }
 
 // Fleet asks for the fingerprint of the fleet at the address, and sends nothing.
@@ -65,7 +65,7 @@ func (n Newcomer) Fleet(ctx context.Context) (fleet identity.Fingerprint, err er
 // Ask asks the fleet with this fingerprint to let this host in without a code. The error is a *Refused with
 // the reason Waits until the owner has confirmed it.
 func (n Newcomer) Ask(ctx context.Context, fleet identity.Fingerprint) (*Answer, error) {
-	return n.ask(ctx, "/v1/join", "", func(got identity.Fingerprint) bool { return got == fleet })
+	return n.sendRequest(ctx, "/v1/join", "", func(got identity.Fingerprint) bool { return got == fleet })
 }
 
 func (n Newcomer) dial(ctx context.Context, accept func(identity.Fingerprint) bool) (*tls.Conn, error) {
@@ -90,7 +90,7 @@ func (n Newcomer) dial(ctx context.Context, accept func(identity.Fingerprint) bo
 	return conn, nil
 }
 
-func (n Newcomer) ask(ctx context.Context, route, secret string, accept func(identity.Fingerprint) bool) (*Answer, error) {
+func (n Newcomer) sendRequest(ctx context.Context, route, secret string, accept func(identity.Fingerprint) bool) (*Answer, error) {
 	csr, err := identity.Request(n.Key, n.Host.Name, n.Host.Address)
 	if err != nil {
 		return nil, err
@@ -100,18 +100,18 @@ func (n Newcomer) ask(ctx context.Context, route, secret string, accept func(ide
 		return nil, err
 	}
 	var a Answer
-	if err := n.post(ctx, route, body, accept, &a); err != nil {
+	if err := n.postJSON(ctx, route, body, accept, &a); err != nil {
 		return nil, err
 	}
 	return &a, nil
 }
 
-// answerTime limits a request to the CA. The CA signs one list at a time, so on slow links the last of
+// requestTimeout limits a request to the CA. The CA signs one list at a time, so on slow links the last of
 // several hosts waits for minutes. Each of its steps has a timeout, and pings find a CA that is gone.
-const answerTime = 5 * time.Minute
+const requestTimeout = 5 * time.Minute
 
-// post sends one request to the CA. The error is a *Refused if the CA refuses.
-func (n Newcomer) post(ctx context.Context, route string, body []byte, accept func(identity.Fingerprint) bool, into any) error {
+// postJSON sends one request to the CA. The error is a *Refused if the CA refuses.
+func (n Newcomer) postJSON(ctx context.Context, route string, body []byte, accept func(identity.Fingerprint) bool, into any) error {
 	transport := httpclient.NewTransport(httpclient.Options{
 		DialHTTP2:     func(ctx context.Context, _, _ string) (net.Conn, error) { return n.dial(ctx, accept) },
 		PingTimeout:   15 * time.Second,
@@ -119,7 +119,7 @@ func (n Newcomer) post(ctx context.Context, route string, body []byte, accept fu
 		MaxHeader:     httpclient.SmallHeader,
 	})
 	defer transport.CloseIdleConnections()
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://authority"+route, bytes.NewReader(body))
 	if err != nil {
@@ -137,19 +137,19 @@ func (n Newcomer) post(ctx context.Context, route string, body []byte, accept fu
 		return err
 	}
 	defer resp.Body.Close()
-	said, err := readAll(resp.Body, maxAnswer)
+	answer, err := readAtMost(resp.Body, maxAnswer)
 	if err != nil {
 		return err
 	}
 	if resp.StatusCode != http.StatusOK {
 		var r Refused
-		if json.Unmarshal(said, &r) != nil || r.Reason == "" {
+		if json.Unmarshal(answer, &r) != nil || r.Reason == "" {
 			return newRefused(Malformed, "the authority answers %d: install the same version of Suffrage on both hosts", resp.StatusCode)
 		}
 		r.Text = text.Clip(r.Text, 500)
 		return &r
 	}
-	if err := json.Unmarshal(said, into); err != nil {
+	if err := json.Unmarshal(answer, into); err != nil {
 		return newRefused(Malformed, "the authority's answer cannot be read: install the same version of Suffrage on both hosts")
 	}
 	return nil

@@ -37,9 +37,9 @@ func TestWaitingReplacementKeepsOneClientForEachKey(t *testing.T) {
 	}
 	s, err := New(o)
 	f.must(err)
-	s.voterOf = f.voterOf
+	s.probePort = f.probePort
 	for range 10 {
-		r, err := s.replace(t.Context(), OwnerRequest{})
+		r, err := s.handleReplace(t.Context(), OwnerRequest{})
 		if f.must(err); !r.(Replacement).Blocked() {
 			t.Fatalf("it does not wait for h4: %+v", r)
 		}
@@ -49,7 +49,7 @@ func TestWaitingReplacementKeepsOneClientForEachKey(t *testing.T) {
 		t.Errorf("%d clients are open while it waits, want one for the old CA and one for the new", n)
 	}
 	awake.Store(true)
-	r, err := s.replace(t.Context(), OwnerRequest{Continue: true})
+	r, err := s.handleReplace(t.Context(), OwnerRequest{Continue: true})
 	if f.must(err); !r.(Replacement).Done || open.Load() != 1 {
 		t.Errorf("%+v, and %d clients are open, want 1", r, open.Load())
 	}

@@ -27,19 +27,19 @@ func NewCode(fleet identity.Fingerprint) Code {
 	return c
 }
 
-// Fits reports whether a key is the one that the code was made for.
-func (c Code) Fits(f identity.Fingerprint) bool { return [16]byte(f[:16]) == c.Fleet }
+// MatchesFleet reports whether a key is the one that the code was made for.
+func (c Code) MatchesFleet(f identity.Fingerprint) bool { return [16]byte(f[:16]) == c.Fleet }
 
-// letters survive every terminal, and a double click selects all of them.
-var letters = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
+// codeEncoding survive every terminal, and a double click selects all of them.
+var codeEncoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
-const checkBytes = 3
+const checksumBytes = 3
 
 // String has 56 letters and digits. The last ones are a checksum.
 func (c Code) String() string {
 	b := append(c.Fleet[:], c.Secret[:]...)
 	sum := sha256.Sum256(b)
-	return letters.EncodeToString(append(b, sum[:checkBytes]...))
+	return codeEncoding.EncodeToString(append(b, sum[:checksumBytes]...))
 }
 
 // ErrCode is why a text is no code.
@@ -54,8 +54,8 @@ func ParseCode(s string) (Code, error) {
 		return r
 	}, strings.ToLower(s))
 	var c Code
-	b, err := letters.DecodeString(s)
-	if err != nil || len(b) != len(c.Fleet)+len(c.Secret)+checkBytes {
+	b, err := codeEncoding.DecodeString(s)
+	if err != nil || len(b) != len(c.Fleet)+len(c.Secret)+checksumBytes {
 		return c, ErrCode
 	}
 	copy(c.Fleet[:], b)

@@ -60,8 +60,8 @@ func HowToMove(l *identity.List) string {
 	return fmt.Sprintf("to give other hosts a copy of the CA, run %s", advice.Sudo("suffrage authority copies").On(l.Signer().Name))
 }
 
-// secrets reads the content of a copy from the CA's folder.
-func (s *Server) secrets() (text []byte, digest string, err error) {
+// readSecrets reads the content of a copy from the CA's folder.
+func (s *Server) readSecrets() (text []byte, digest string, err error) {
 	key, err := os.ReadFile(filepath.Join(s.dir, "ca.key"))
 	if err != nil {
 		return nil, "", err
@@ -76,14 +76,14 @@ func (s *Server) secrets() (text []byte, digest string, err error) {
 	return text, hex.EncodeToString(sum[:8]), err
 }
 
-func (s *Server) copiesOutdated(l *identity.List) bool {
-	_, digest, err := s.secrets()
+func (s *Server) hasOutdatedCopies(l *identity.List) bool {
+	_, digest, err := s.readSecrets()
 	return err == nil && len(l.Holders()) > 0 && l.Copies.Digest != digest
 }
 
-// seal encrypts the CA anew for each holder. The CA's own host gets a copy too, so it can continue a takeover,
+// sealCopies encrypts the CA anew for each holder. The CA's own host gets a copy too, so it can continue a takeover,
 // and take the CA back. A fleet without holders has no copy at all, so its CA can go offline.
-func (s *Server) seal(l *identity.List) error {
+func (s *Server) sealCopies(l *identity.List) error {
 	if l.Copies == nil {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (s *Server) seal(l *identity.List) error {
 	if len(holders) == 0 {
 		return nil
 	}
-	secret, digest, err := s.secrets()
+	secret, digest, err := s.readSecrets()
 	if err != nil {
 		return fmt.Errorf("admission: copy the CA: %w", err)
 	}
@@ -145,12 +145,12 @@ func setRoot(l *identity.List, host string, root identity.Root) (changed bool) {
 // other access to the datastore.
 func (s *Server) addCopies(ctx context.Context, l *identity.List) (changed bool) {
 	holders := l.Holders()
-	if l.Copies == nil || l.Copies.Chosen || len(holders) >= l.Copies.Want || !s.trustedFirst() {
+	if l.Copies == nil || l.Copies.Chosen || len(holders) >= l.Copies.Want || !s.isPreferredCA() {
 		return false
 	}
 	candidates := l.First
 	if !s.list.Founding() {
-		candidates, _ = s.voters(ctx, l) // if etcd does not answer, nothing is signed
+		candidates, _ = s.fetchVoters(ctx, l) // if etcd does not answer, nothing is signed
 	}
 	if s.kubernetes == nil {
 		candidates = slices.Concat(candidates, slices.Sorted(maps.Keys(l.Roots)))
@@ -175,15 +175,15 @@ type Copied struct {
 	Rootless map[string]string `json:"without_root_key,omitempty"`
 }
 
-// copies sets the holders. It first learns the root keys of hosts that joined with an older version.
-func (s *Server) copies(ctx context.Context, w OwnerRequest) (any, error) {
-	names := slices.Compact(slices.Sorted(slices.Values(w.Holders)))
+// handleCopies sets the holders. It first learns the root keys of hosts that joined with an older version.
+func (s *Server) handleCopies(ctx context.Context, cmd OwnerRequest) (any, error) {
+	names := slices.Compact(slices.Sorted(slices.Values(cmd.Holders)))
 	if len(names) > MaxCopies {
 		return nil, fmt.Errorf("%d hosts are too many: at most %d keep a copy", len(names), MaxCopies)
 	}
-	roots, rootless := s.askRoots(ctx)
+	roots, rootless := s.fetchRootKeys(ctx)
 	var before []string
-	err := s.sign(ctx, func(l *identity.List) (bool, error) {
+	err := s.editAndSign(ctx, func(l *identity.List) (bool, error) {
 		before = l.Holders()
 		addRoots(l, roots)
 		for _, name := range names {
@@ -199,7 +199,7 @@ func (s *Server) copies(ctx context.Context, w OwnerRequest) (any, error) {
 		}
 		copies := *cmp.Or(l.Copies, &identity.Copies{})
 		copies.Want, copies.Chosen, copies.Successor = len(names), true, ""
-		if len(names) == 0 && !w.None {
+		if len(names) == 0 && !cmd.None {
 			copies.Want, copies.Chosen = DefaultCopies, false
 		}
 		l.Copies = &copies
@@ -229,11 +229,11 @@ func addRoots(l *identity.List, roots map[string]identity.Root) {
 	}
 }
 
-// askRoots asks all agents for their hosts' root keys. rootless says what is wrong with the others.
-func (s *Server) askRoots(ctx context.Context) (roots map[string]identity.Root, rootless map[string]string) {
+// fetchRootKeys asks all agents for their hosts' root keys. rootless says what is wrong with the others.
+func (s *Server) fetchRootKeys(ctx context.Context) (roots map[string]identity.Root, rootless map[string]string) {
 	var mu sync.Mutex
 	roots, rootless = map[string]identity.Root{}, map[string]string{}
-	each(ctx, s.list, func(ctx context.Context, host string) {
+	forEachHost(ctx, s.list, func(ctx context.Context, host string) {
 		root, err := s.agents.Root(ctx, host)
 		mu.Lock()
 		defer mu.Unlock()

@@ -16,8 +16,8 @@ import (
 // A host keeps what the running clients of its datastore endpoint trust, while the CA is replaced.
 func TestEndpointKeepsItsCertificates(t *testing.T) {
 	r := newRig(t)
-	h2 := r.renewing(t, 2)
-	r.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter { return voter{} }
+	h2 := r.newRenewal(t, 2)
+	r.probePort = func(context.Context, string, netip.AddrPort, *identity.Authority) etcdProbe { return etcdProbe{} }
 	self, _ := r.List().Roster().ByName("h2")
 	trust, former := filepath.Join(h2.Kept, identity.EndpointTrustFile), filepath.Join(h2.Kept, identity.FormerCertificatesFile)
 	anchor, err := identity.EndpointTrust(nil, h2.Key, self, nil)

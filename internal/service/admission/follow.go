@@ -15,8 +15,8 @@ import (
 // followEvery is how often the CA looks who votes. It is short, because a laptop may be closed soon after its swap.
 const followEvery = 10 * time.Second
 
-// keepFollowing moves the CA and its copies to the voters, until the context ends.
-func (s *Server) keepFollowing(ctx context.Context) {
+// keepFollowingVotes moves the CA and its copies to the voters, until the context ends.
+func (s *Server) keepFollowingVotes(ctx context.Context) {
 	for failing := false; ; {
 		err := errors.Join(s.releaseFirstVoters(ctx), s.followVotes(ctx))
 		if err != nil && !failing && ctx.Err() == nil { // without a quorum it fails every time
@@ -35,24 +35,24 @@ func (s *Server) followVotes(ctx context.Context) error {
 	s.mu.Lock()
 	l, authority := s.list, s.authority
 	s.mu.Unlock()
-	if !followsVotes(l) {
+	if !shouldFollowVotes(l) {
 		return nil
 	}
-	call, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
+	call, cancel := rtt.WithTimeout(ctx, registerTimeout, registerTrips)
 	defer cancel()
-	voters, err := s.registerOf(authority, l).Voters(call) // without the lock, which joins and renewals need
+	voters, err := s.newRegister(authority, l).Voters(call) // without the lock, which joins and renewals need
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	edit := func(l *identity.List) (bool, error) {
-		return followsVotes(l) && placeCopies(l, voters, s.withdrawn, !s.store.expectsHost(l.Hosts, time.Now())), nil
+		return shouldFollowVotes(l) && placeCopies(l, voters, s.withdrawn, !s.store.expectsHost(l.Hosts, time.Now())), nil
 	}
 	if due, _ := edit(new(*s.list)); !due && s.list.Successor() == "" { // with a successor, sign notices its takeover
 		return nil
 	}
-	return s.sign(ctx, edit)
+	return s.editAndSign(ctx, edit)
 }
 
 // postponeMove withdraws the successor, whose takeover would end a new invitation or confirmation. It fails if the
@@ -62,7 +62,7 @@ func (s *Server) postponeMove(ctx context.Context) error {
 		return nil
 	}
 	s.withdrawn = s.list.Successor()
-	return s.sign(ctx, func(l *identity.List) (bool, error) {
+	return s.editAndSign(ctx, func(l *identity.List) (bool, error) {
 		l.Copies = new(*l.Copies)
 		l.Copies.Successor = ""
 		return true, nil
@@ -78,8 +78,8 @@ func successorAddress(l *identity.List) netip.AddrPort {
 	return netip.AddrPortFrom(successor.Address, l.Authority.Port())
 }
 
-// followsVotes is false if the owner has chosen the holders or none, and while the fleet or its CA is being made.
-func followsVotes(l *identity.List) bool {
+// shouldFollowVotes is false if the owner has chosen the holders or none, and while the fleet or its CA is being made.
+func shouldFollowVotes(l *identity.List) bool {
 	return l.Copies != nil && !l.Copies.Chosen && !l.Founding() && !l.Replacing()
 }
 

@@ -24,12 +24,12 @@ func newLaptops(t *testing.T) *fleet {
 		f.agents.roots[name], err = key.Root()
 		f.must(err)
 	}
-	f.choose(OwnerRequest{})
+	f.chooseHolders(OwnerRequest{})
 	return f
 }
 
-// vote sets the voters, and lets the CA look.
-func (f *fleet) vote(voters string) {
+// setVoters sets the voters, and lets the CA look.
+func (f *fleet) setVoters(voters string) {
 	f.t.Helper()
 	f.etcd.voters = strings.Fields(voters)
 	f.must(f.followVotes(f.t.Context()))
@@ -47,7 +47,7 @@ func (f *fleet) wantCopies(want string) {
 func (f *fleet) handOver() {
 	f.t.Helper()
 	old, successor := f.Server, f.List().Successor()
-	take := f.takeover(successor)
+	take := f.newTakeover(successor)
 	take.IfSuccessor = true
 	_, err := take.Take(f.t.Context())
 	f.must(err)
@@ -62,17 +62,17 @@ func TestCAFollowsTheVotes(t *testing.T) {
 	f := newLaptops(t)
 	number := f.List().Number
 	for _, voters := range []string{"h1 h2 h3", "h1 h2 h3 h4", "h1 h2 h3"} { // a swap that is undone
-		if f.vote(voters); f.List().Number != number {
+		if f.setVoters(voters); f.List().Number != number {
 			t.Fatalf("it signs a list with the voters %s", voters)
 		}
 	}
-	f.vote("h1 h3 h4")
+	f.setVoters("h1 h3 h4")
 	f.wantCopies(`CA h1, copies [h3 h4], former [h2], successor ""`)
-	f.vote("h3 h4 h5")
+	f.setVoters("h3 h4 h5")
 	f.wantCopies(`CA h1, copies [h3 h4 h5], former [h2], successor "h5"`)
 	f.handOver()
 	f.wantCopies(`CA h5, copies [h3 h4], former [h1 h2], successor ""`)
-	f.vote("h4 h5 h6")
+	f.setVoters("h4 h5 h6")
 	f.wantCopies(`CA h5, copies [h4 h6], former [h1 h2 h3], successor ""`)
 	if _, err := OpenCopy(f.List(), "h6", f.roots["h6"]); err != nil {
 		t.Error(err)
@@ -83,7 +83,7 @@ func TestCAFollowsTheVotes(t *testing.T) {
 	f.must(f.add(f.Server, 7))
 	f.checkOneHistory()
 
-	_, err := f.replace(t.Context(), OwnerRequest{})
+	_, err := f.handleReplace(t.Context(), OwnerRequest{})
 	f.must(err)
 	f.wantCopies(`CA h5, copies [h4 h6], former [], successor ""`)
 }
@@ -91,9 +91,9 @@ func TestCAFollowsTheVotes(t *testing.T) {
 func TestOwnersChoiceOfHoldersStays(t *testing.T) {
 	for _, choice := range []OwnerRequest{{Holders: []string{"h2"}}, {None: true}} {
 		f := newLaptops(t)
-		f.choose(choice)
+		f.chooseHolders(choice)
 		number := f.List().Number
-		if f.vote("h4 h5 h6"); f.List().Number != number {
+		if f.setVoters("h4 h5 h6"); f.List().Number != number {
 			t.Errorf("%+v: it signs a list with the holders %v", choice, f.List().Holders())
 		}
 	}
@@ -101,15 +101,15 @@ func TestOwnersChoiceOfHoldersStays(t *testing.T) {
 
 func TestSuccessorChanges(t *testing.T) {
 	f := newLaptops(t)
-	invited, err := f.invite(t.Context(), OwnerRequest{})
+	invited, err := f.handleInvite(t.Context(), OwnerRequest{})
 	f.must(err)
-	f.vote("h2 h3 h4")
+	f.setVoters("h2 h3 h4")
 	f.wantCopies(`CA h1, copies [h2 h3], former [], successor ""`) // a takeover would end the invitation
 	f.store.Cancel(invited.(Invited).ID)
-	f.vote("h2 h3 h4")
+	f.setVoters("h2 h3 h4")
 	f.wantCopies(`CA h1, copies [h2 h3 h4], former [], successor "h4"`)
-	named := f.takeover("h4")
-	f.vote("h2 h3 h5")
+	named := f.newTakeover("h4")
+	f.setVoters("h2 h3 h5")
 	f.wantCopies(`CA h1, copies [h2 h3 h5], former [h4], successor "h5"`)
 	if named.IfSuccessor = true; !isRefused(named.Take(t.Context())) {
 		t.Error("a host takes the CA over with an old list")
@@ -127,7 +127,7 @@ func isRefused(_ *identity.List, err error) bool {
 // The agent starts the takeover, and it can write this host's list and ca.crt.
 func TestOnlyTheCANamesItsSuccessor(t *testing.T) {
 	f := newLaptops(t)
-	take := f.takeover("h2")
+	take := f.newTakeover("h2")
 	if take.IfSuccessor = true; !isRefused(take.Take(t.Context())) {
 		t.Error("a holder that is not named takes the CA over")
 	}
@@ -146,8 +146,8 @@ func TestOnlyTheCANamesItsSuccessor(t *testing.T) {
 
 func TestHandoverTrustsNoOtherCA(t *testing.T) {
 	f := newLaptops(t)
-	f.vote("h2 h3 h4")
-	take := f.takeover("h4")
+	f.setVoters("h2 h3 h4")
+	take := f.newTakeover("h4")
 	other, err := identity.NewAuthority(t.TempDir())
 	f.must(err)
 	f.must(os.WriteFile(take.Fleet.Authority, slices.Concat(f.ca, identity.EncodeCertificates(other.Certificate())), 0o644))
@@ -162,15 +162,15 @@ func TestHandoverTrustsNoOtherCA(t *testing.T) {
 
 // Of an invitation or a confirmation and a takeover, exactly one counts.
 func TestExpectedHostPostponesTheMove(t *testing.T) {
-	verbs := map[string]func(*Server, context.Context, OwnerRequest) (any, error){"invite": (*Server).invite, "admit": (*Server).admit}
+	verbs := map[string]func(*Server, context.Context, OwnerRequest) (any, error){"invite": (*Server).handleInvite, "admit": (*Server).handleAdmit}
 	for verb, expect := range verbs {
 		moving := func(t *testing.T) (*fleet, identity.RosterHost, Takeover) {
 			f := newLaptops(t)
 			h := f.newcomer(7).Host
-			_, err := f.store.Ask(h, time.Now())
+			_, err := f.store.NoteAsking(h, time.Now())
 			f.must(err)
-			f.vote("h2 h3 h4")
-			take := f.takeover("h4")
+			f.setVoters("h2 h3 h4")
+			take := f.newTakeover("h4")
 			take.IfSuccessor = true
 			return f, h, take
 		}
@@ -186,13 +186,13 @@ func TestExpectedHostPostponesTheMove(t *testing.T) {
 			for i := range f.store.Invitations { // the host has shown its code, and is not listed yet
 				f.store.Invitations[i].Host = &h
 			}
-			f.vote("h2 h3 h4")
+			f.setVoters("h2 h3 h4")
 			f.wantCopies(`CA h1, copies [h2 h3 h4], former [], successor ""`)
 			if f.store.expectsHost(f.List().Hosts, time.Now().Add(InvitationTime)) {
 				t.Error("a host that never comes holds the CA")
 			}
-			f.must(f.sign(t.Context(), func(l *identity.List) (bool, error) { return Add(l, h) }))
-			f.vote("h2 h3 h4")
+			f.must(f.editAndSign(t.Context(), func(l *identity.List) (bool, error) { return addHost(l, h) }))
+			f.setVoters("h2 h3 h4")
 			f.handOver()
 			f.wantCopies(`CA h4, copies [h2 h3], former [h1], successor ""`)
 			f.checkOneHistory()

@@ -17,20 +17,22 @@ import (
 	"suffrage/internal/base/strict"
 )
 
-// maxClock is how far a new host's clock may be off.
-const maxClock = time.Minute
+// maxClockOffset is how far a new host's clock may be off.
+const maxClockOffset = time.Minute
 
 // Join answers POST /v1/join, from anybody.
-func (s *Server) Join(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.join) }
+func (s *Server) Join(w http.ResponseWriter, req *http.Request) {
+	s.serveHostRequest(w, req, s.handleJoin)
+}
 
-func (s *Server) answer(w http.ResponseWriter, req *http.Request, do func(context.Context, Request, identity.RosterHost) (*Answer, error)) {
+func (s *Server) serveHostRequest(w http.ResponseWriter, req *http.Request, do func(context.Context, Request, identity.RosterHost) (*Answer, error)) {
 	from, _ := netip.ParseAddrPort(req.RemoteAddr)
-	if !s.tries.allow(from.Addr().Unmap(), time.Now()) {
-		refuse(w, http.StatusTooManyRequests, newRefused(Busy, "too many tries from this address: wait a minute, then run the same command again"))
+	if !s.limiter.allow(from.Addr().Unmap(), time.Now()) {
+		writeRefusal(w, http.StatusTooManyRequests, newRefused(Busy, "too many tries from this address: wait a minute, then run the same command again"))
 		return
 	}
 	var a *Answer
-	asked, h, err := read(req)
+	asked, h, err := readHostRequest(req)
 	if err == nil {
 		resume := pauseWriteTimeout(w)
 		a, err = do(req.Context(), asked, h)
@@ -52,20 +54,20 @@ func (s *Server) answer(w http.ResponseWriter, req *http.Request, do func(contex
 	default:
 		s.log.Warn("the request of a host was refused", "from", from, "reason", r.Reason)
 	}
-	refuse(w, http.StatusForbidden, r)
+	writeRefusal(w, http.StatusForbidden, r)
 }
 
-func refuse(w http.ResponseWriter, status int, r *Refused) {
+func writeRefusal(w http.ResponseWriter, status int, r *Refused) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(r)
 }
 
-// join lets one host in. Until its code is checked or its owner has confirmed it, it learns only where to ask.
-func (s *Server) join(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
+// handleJoin lets one host in. Until its code is checked or its owner has confirmed it, it learns only where to ask.
+func (s *Server) handleJoin(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	now := time.Now() // the wait for other hosts must not count against this one's clock or code
 	s.mu.Lock()
-	err := s.entitled(r, h, now)
+	err := s.checkMayJoin(r, h, now)
 	s.mu.Unlock()
 	if err != nil {
 		return nil, err
@@ -73,21 +75,21 @@ func (s *Server) join(ctx context.Context, r Request, h identity.RosterHost) (*A
 	if r.Etcd != s.etcd {
 		return nil, newRefused(OtherEtcd, "the fleet has suffrage %s with etcd %s, and this host has suffrage %s with etcd %s: install the fleet's version here, then run the same command again", s.software, s.etcd, r.Software, r.Etcd)
 	}
-	if off := r.Now.Sub(now).Round(time.Second); off.Abs() > maxClock {
+	if off := r.Now.Sub(now).Round(time.Second); off.Abs() > maxClockOffset {
 		return nil, newRefused(OtherClock, "this host's clock is %s: set it (%s), then run the same command again",
-			aside(off), advice.Run("timedatectl set-ntp true"))
+			describeClockOffset(off), advice.Run("timedatectl set-ntp true"))
 	}
-	kubeconfig, err := s.access(ctx, r, h) // side by side with other hosts
+	kubeconfig, err := s.issueJoinKubeconfig(ctx, r, h) // side by side with other hosts
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := s.entitled(r, h, now); err != nil { // the owner may have cancelled it meanwhile
+	if err := s.checkMayJoin(r, h, now); err != nil { // the owner may have cancelled it meanwhile
 		return nil, err
 	}
-	err = s.sign(ctx, func(l *identity.List) (bool, error) {
-		changed, err := Add(l, h)
+	err = s.editAndSign(ctx, func(l *identity.List) (bool, error) {
+		changed, err := addHost(l, h)
 		if err != nil {
 			return false, newRefused(Taken, "%v", err)
 		}
@@ -107,17 +109,17 @@ func (s *Server) join(ctx context.Context, r Request, h identity.RosterHost) (*A
 	return &Answer{List: string(s.list.Text()), Authority: string(s.ca), Certificate: string(certificate), Kubeconfig: kubeconfig}, nil
 }
 
-// aside is how far a clock is off, in words.
-func aside(off time.Duration) string {
+// describeClockOffset is how far a clock is off, in words.
+func describeClockOffset(off time.Duration) string {
 	if off < 0 {
 		return fmt.Sprintf("%s slow", -off)
 	}
 	return fmt.Sprintf("%s fast", off)
 }
 
-// read reads a request. The connection has to be made with the key that the certificate is asked for.
-func read(req *http.Request) (r Request, h identity.RosterHost, err error) {
-	text, err := readAll(req.Body, maxRequest)
+// readHostRequest reads a request. The connection has to be made with the key that the certificate is asked for.
+func readHostRequest(req *http.Request) (r Request, h identity.RosterHost, err error) {
+	text, err := readAtMost(req.Body, maxRequest)
 	if err != nil {
 		return r, h, err
 	}
@@ -144,10 +146,10 @@ func read(req *http.Request) (r Request, h identity.RosterHost, err error) {
 	return r, h, nil
 }
 
-// entitled says why a host may not enter: its code is wrong, or its owner has not confirmed it.
-func (s *Server) entitled(r Request, h identity.RosterHost, now time.Time) error {
+// checkMayJoin says why a host may not enter: its code is wrong, or its owner has not confirmed it.
+func (s *Server) checkMayJoin(r Request, h identity.RosterHost, now time.Time) error {
 	if r.Secret == "" {
-		admitted, err := s.store.Ask(h, now)
+		admitted, err := s.store.NoteAsking(h, now)
 		switch {
 		case err != nil:
 			return newRefused(Busy, "%v", err)
@@ -167,7 +169,7 @@ func (s *Server) entitled(r Request, h identity.RosterHost, now time.Time) error
 		// The line may have been typed on the wrong host, so the code stays good for another one.
 		store = &Store{Invitations: slices.Clone(store.Invitations)}
 	}
-	err := store.Use(secret, h, now)
+	err := store.UseCode(secret, h, now)
 	switch {
 	case errors.Is(err, ErrWrongCode):
 		return newRefused(WrongCode, "%v", err)

@@ -23,26 +23,26 @@ type Kubernetes interface {
 	RevokeAll(ctx context.Context, validity time.Duration) error
 }
 
-// kubernetesTime bounds a few calls of the API server on a LAN.
-const kubernetesTime = 15 * time.Second
+// kubernetesTimeout bounds a few calls of the API server on a LAN.
+const kubernetesTimeout = 15 * time.Second
 
 // withKubernetesTimeout bounds a few calls of the API server.
 func withKubernetesTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return rtt.WithTimeout(ctx, kubernetesTime, rtt.Connect+5*rtt.Quorum)
+	return rtt.WithTimeout(ctx, kubernetesTimeout, rtt.Connect+5*rtt.Quorum)
 }
 
 // TokenID names a host's tokens. A reinstalled host of the same name has another one.
 func TokenID(key identity.Fingerprint) string { return hex.EncodeToString(key[:10]) }
 
-// access makes the kubeconfig of a new host, which has to be in the cluster of K3s that the fleet is.
-func (s *Server) access(ctx context.Context, r Request, h identity.RosterHost) (string, error) {
+// issueJoinKubeconfig makes the kubeconfig of a new host, which has to be in the cluster of K3s that the fleet is.
+func (s *Server) issueJoinKubeconfig(ctx context.Context, r Request, h identity.RosterHost) (string, error) {
 	if s.kubernetes == nil {
 		return "", nil
 	}
 	cluster, err := s.kubernetes.Cluster()
 	if err == nil && r.K3s != cluster { // K3s may have rotated its CA
 		if err := s.refreshKubernetes(ctx); err != nil {
-			return "", s.noToken(err)
+			return "", s.refuseForMissingToken(err)
 		}
 		cluster, err = s.kubernetes.Cluster()
 	}
@@ -55,7 +55,7 @@ func (s *Server) access(ctx context.Context, r Request, h identity.RosterHost) (
 		return "", newRefused(OtherK3s, "K3s on this host belongs to another cluster than the fleet's: compare the address with the line that '%s' printed; if K3s's CA was rotated, restart K3s here",
 			advice.Sudo("suffrage host invite"))
 	}
-	return s.issue(ctx, h, r.root != nil)
+	return s.issueKubeconfig(ctx, h, r.root != nil)
 }
 
 // refreshKubernetes takes the lock, because a replacement of the CA writes the same kubeconfig.
@@ -67,9 +67,9 @@ func (s *Server) refreshKubernetes(ctx context.Context) error {
 	return s.kubernetes.Refresh(ctx, s.validity)
 }
 
-// issue makes a host's kubeconfig. A host without a root key may run an older version, which would not
+// issueKubeconfig makes a host's kubeconfig. A host without a root key may run an older version, which would not
 // change a standby's token when it gets a vote.
-func (s *Server) issue(ctx context.Context, h identity.RosterHost, hasRoot bool) (string, error) {
+func (s *Server) issueKubeconfig(ctx context.Context, h identity.RosterHost, hasRoot bool) (string, error) {
 	if s.kubernetes == nil {
 		return "", nil
 	}
@@ -77,12 +77,12 @@ func (s *Server) issue(ctx context.Context, h identity.RosterHost, hasRoot bool)
 	defer cancel()
 	text, err := s.kubernetes.Issue(ctx, TokenID(h.Fingerprint), h.Name, hasRoot, s.validity)
 	if err != nil {
-		return "", s.noToken(err)
+		return "", s.refuseForMissingToken(err)
 	}
 	return string(text), nil
 }
 
-func (s *Server) noToken(err error) error {
+func (s *Server) refuseForMissingToken(err error) error {
 	s.log.Error("a host got no access to K3s's API server", "err", err)
 	return newRefused(Failed, "the authority cannot make a token at K3s's API server: check that K3s runs, and run the same command again; "+
 		"if that fails too, first run '%s' on %s, or '%s' on a server with a copy",

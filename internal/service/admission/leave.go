@@ -10,28 +10,30 @@ import (
 
 // Leave answers POST /v1/leave: the host that connects takes itself off the list. A host that is not on it
 // learns nothing.
-func (s *Server) Leave(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.leave) }
+func (s *Server) Leave(w http.ResponseWriter, req *http.Request) {
+	s.serveHostRequest(w, req, s.handleLeave)
+}
 
-func (s *Server) leave(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
+func (s *Server) handleLeave(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := slices.IndexFunc(s.list.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint })
 	if i < 0 {
 		return &Answer{}, nil
 	}
-	if err := s.takeOut(ctx, s.list.Hosts[i].Name, r.Founded); err != nil {
+	if err := s.removeFromFleet(ctx, s.list.Hosts[i].Name, r.Founded); err != nil {
 		return nil, newRefused(Failed, "%v", err)
 	}
 	return &Answer{}, nil
 }
 
-// takeOut takes a host off the list and revokes its codes and its token. The list says that the CA must be replaced,
+// removeFromFleet takes a host off the list and revokes its codes and its token. The list says that the CA must be replaced,
 // until checkRevocations finds that this is not needed.
-func (s *Server) takeOut(ctx context.Context, name string, founded bool) error {
+func (s *Server) removeFromFleet(ctx context.Context, name string, founded bool) error {
 	var removed identity.RosterHost
-	err := s.sign(ctx, func(l *identity.List) (bool, error) {
+	err := s.editAndSign(ctx, func(l *identity.List) (bool, error) {
 		removed, _ = l.Roster().ByName(name)
-		if err := Remove(l, name, founded); err != nil {
+		if err := removeHost(l, name, founded); err != nil {
 			return false, err
 		}
 		s.noteRemovedHost(l, removed)
@@ -56,6 +58,6 @@ func (s *Server) takeOut(ctx context.Context, name string, founded bool) error {
 // Leave takes this host off the list of the fleet that signs it. founded: the fleet's first cluster was made.
 func (n Newcomer) Leave(ctx context.Context, fleet identity.Source, founded bool) error {
 	n.founded = founded
-	_, err := n.ask(ctx, "/v1/leave", "", fleet.Signs)
+	_, err := n.sendRequest(ctx, "/v1/leave", "", fleet.Signs)
 	return err
 }

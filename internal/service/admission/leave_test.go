@@ -13,7 +13,7 @@ func TestLeave(t *testing.T) {
 	r.run(t)
 	h2 := r.newcomer(2)
 	r.mu.Lock()
-	err := r.sign(t.Context(), func(l *identity.List) (bool, error) { return Add(l, h2.Host) })
+	err := r.editAndSign(t.Context(), func(l *identity.List) (bool, error) { return addHost(l, h2.Host) })
 	r.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)

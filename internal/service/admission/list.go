@@ -9,9 +9,9 @@ import (
 	"suffrage/internal/base/identity"
 )
 
-// Add puts a host on a list, and among the first voters while these are too few. A host that is on it
+// addHost puts a host on a list, and among the first voters while these are too few. A host that is on it
 // already with this key and address changes nothing.
-func Add(l *identity.List, h identity.RosterHost) (changed bool, err error) {
+func addHost(l *identity.List, h identity.RosterHost) (changed bool, err error) {
 	for _, o := range l.Hosts {
 		switch {
 		case o == h:
@@ -39,9 +39,9 @@ func Add(l *identity.List, h identity.RosterHost) (changed bool, err error) {
 	return true, nil
 }
 
-// Remove takes a host off a list. founded: the first cluster was made, so nobody else becomes one of its
+// removeHost takes a host off a list. founded: the first cluster was made, so nobody else becomes one of its
 // first voters.
-func Remove(l *identity.List, name string, founded bool) error {
+func removeHost(l *identity.List, name string, founded bool) error {
 	i := slices.IndexFunc(l.Hosts, func(h identity.RosterHost) bool { return h.Name == name })
 	switch {
 	case i < 0:
@@ -65,8 +65,8 @@ func Remove(l *identity.List, name string, founded bool) error {
 	return nil
 }
 
-// retire notes that a CA must be replaced. host is the removed host that is the reason, or empty.
-func retire(l *identity.List, ca identity.Fingerprint, host string) (changed bool) {
+// markRetiring notes that a CA must be replaced. host is the removed host that is the reason, or empty.
+func markRetiring(l *identity.List, ca identity.Fingerprint, host string) (changed bool) {
 	r := identity.Retiring{CA: ca, Host: host}
 	if slices.Contains(l.Retiring, r) {
 		return false

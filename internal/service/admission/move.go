@@ -13,22 +13,22 @@ import (
 // Move answers POST /v1/move: a host of the list has another address now. Its key proves which host it is. It gets the
 // new list and a certificate for that address.
 func (s *Server) Move(w http.ResponseWriter, req *http.Request) {
-	s.answer(w, req, func(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
+	s.serveHostRequest(w, req, func(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 		from, _ := netip.ParseAddrPort(req.RemoteAddr)
 		// Only a host that connects from an address may take it from another host.
-		return s.move(ctx, r, h, req.Header.Get(tradeHeader) != "" && from.Addr().Unmap() == h.Address)
+		return s.handleMove(ctx, r, h, req.Header.Get(tradeHeader) != "" && from.Addr().Unmap() == h.Address)
 	})
 }
 
 // tradeHeader carries Newcomer.Trade. An older CA would refuse it as a field of Request.
 const tradeHeader = "Suffrage-Trade"
 
-func (s *Server) move(ctx context.Context, r Request, h identity.RosterHost, trade bool) (*Answer, error) {
+func (s *Server) handleMove(ctx context.Context, r Request, h identity.RosterHost, trade bool) (*Answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// After a change of subnet etcd has no quorum until its voters have moved.
-	err := s.signList(ctx, evenWithoutEtcd, func(l *identity.List) (bool, error) {
-		return readdress(l, h, func(holder string) bool { return trade && holder != l.Signer().Name && !s.agentAnswers(ctx, holder) })
+	err := s.editAndSignWith(ctx, evenWithoutEtcd, func(l *identity.List) (bool, error) {
+		return setHostAddress(l, h, func(holder string) bool { return trade && holder != l.Signer().Name && !s.agentAnswers(ctx, holder) })
 	})
 	if err != nil {
 		return nil, err
@@ -43,18 +43,18 @@ func (s *Server) move(ctx context.Context, r Request, h identity.RosterHost, tra
 
 // agentAnswers reports whether a host answers with its key at its listed address.
 func (s *Server) agentAnswers(ctx context.Context, host string) bool {
-	ctx, cancel := rtt.WithTimeout(ctx, agentTime, rtt.Connect+rtt.Request)
+	ctx, cancel := rtt.WithTimeout(ctx, agentTimeout, rtt.Connect+rtt.Request)
 	defer cancel()
 	_, err := s.agents.List(ctx, host, s.list.Number)
 	return err == nil
 }
 
-// readdress gives a host on the list its new address, and the authority too if it is there. The host is known by its
+// setHostAddress gives a host on the list its new address, and the authority too if it is there. The host is known by its
 // key: a stranger learns nothing.
 //
 // If another host is listed at that address and has left it, the two trade addresses. A list needs a different address
 // for each host, so that one stands in until the other host moves too.
-func readdress(l *identity.List, h identity.RosterHost, hasLeft func(holder string) bool) (changed bool, err error) {
+func setHostAddress(l *identity.List, h identity.RosterHost, hasLeft func(holder string) bool) (changed bool, err error) {
 	i := slices.IndexFunc(l.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint && o.Name == h.Name })
 	if i < 0 {
 		return false, newRefused(NotListed, "the authority's list of hosts does not have this host with this name and key")
@@ -83,12 +83,12 @@ func readdress(l *identity.List, h identity.RosterHost, hasLeft func(holder stri
 
 // Move tells the fleet that signs the list this host's new address, which is in n.Host.
 func (n Newcomer) Move(ctx context.Context, fleet identity.Source) (*Answer, error) {
-	return n.ask(ctx, "/v1/move", "", fleet.Signs)
+	return n.sendRequest(ctx, "/v1/move", "", fleet.Signs)
 }
 
 // Fetch gets the list and ca.crt from a CA that this host does not trust yet. n.Host is its entry as it is.
 func (n Newcomer) Fetch(ctx context.Context, ca identity.Fingerprint) (*Answer, error) {
-	return n.ask(ctx, "/v1/move", "", func(got identity.Fingerprint) bool { return got == ca })
+	return n.sendRequest(ctx, "/v1/move", "", func(got identity.Fingerprint) bool { return got == ca })
 }
 
 // MoveAuthority does what Move does on the host with the authority's folder, while the authority cannot run, since its
@@ -106,7 +106,7 @@ func MoveAuthority(dir string, key *identity.Key, h identity.RosterHost, newest 
 		list = newest
 	}
 	next := *list
-	if changed, err := readdress(&next, h, func(string) bool { return trade }); err != nil {
+	if changed, err := setHostAddress(&next, h, func(string) bool { return trade }); err != nil {
 		return nil, err
 	} else if changed {
 		next.Number++

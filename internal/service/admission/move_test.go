@@ -15,7 +15,7 @@ func TestMove(t *testing.T) {
 	h2, h3 := r.newcomer(2), r.newcomer(3)
 	r.mu.Lock()
 	for _, n := range []Newcomer{h2, h3} {
-		if err := r.sign(t.Context(), func(l *identity.List) (bool, error) { return Add(l, n.Host) }); err != nil {
+		if err := r.editAndSign(t.Context(), func(l *identity.List) (bool, error) { return addHost(l, n.Host) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -64,7 +64,7 @@ func TestMoveAuthority(t *testing.T) {
 	h2 := r.newcomer(2)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if err := r.sign(t.Context(), func(l *identity.List) (bool, error) { return Add(l, h2.Host) }); err != nil {
+	if err := r.editAndSign(t.Context(), func(l *identity.List) (bool, error) { return addHost(l, h2.Host) }); err != nil {
 		t.Fatal(err)
 	}
 	number := r.list.Number
@@ -83,13 +83,13 @@ func TestMoveAuthority(t *testing.T) {
 	l := *kept
 	first := l.Hosts[0]
 	first.Address = netip.MustParseAddr("10.9.9.1")
-	if changed, err := readdress(&l, first, nil); !changed || err != nil || l.Authority.Addr() != first.Address || l.Authority.Port() != r.at.Port() {
+	if changed, err := setHostAddress(&l, first, nil); !changed || err != nil || l.Authority.Addr() != first.Address || l.Authority.Port() != r.at.Port() {
 		t.Errorf("the authority is at %s, %v", l.Authority, err)
 	}
 }
 
 // silentAgents are hosts whose agents do not answer.
-type silentAgents struct{ *hosts }
+type silentAgents struct{ *fakeAgents }
 
 func (silentAgents) List(context.Context, string, uint64) ([]byte, error) {
 	return nil, errors.New("another key answers there")
@@ -104,7 +104,7 @@ func TestTradeOfAddresses(t *testing.T) {
 	old := h2.Host.Address
 	r.mu.Lock()
 	for _, n := range []Newcomer{h2, h3, h4} {
-		if err := r.sign(t.Context(), func(l *identity.List) (bool, error) { return Add(l, n.Host) }); err != nil {
+		if err := r.editAndSign(t.Context(), func(l *identity.List) (bool, error) { return addHost(l, n.Host) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -126,7 +126,7 @@ func TestTradeOfAddresses(t *testing.T) {
 		r.Server.agents = c.agents
 		r.mu.Unlock()
 		h2.Host.Address, h2.Trade = c.to, c.trade
-		if _, err := h2.Move(t.Context(), r.source); reason(err) != c.want || (err == nil) != (c.want == "") {
+		if _, err := h2.Move(t.Context(), r.source); refusalReason(err) != c.want || (err == nil) != (c.want == "") {
 			t.Fatalf("%s: %v", c.why, err)
 		}
 	}

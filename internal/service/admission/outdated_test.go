@@ -15,8 +15,8 @@ import (
 // A standby is set back to an image from before two replacements of the CA. One list is all that it needs.
 func TestHostFromAnOldImageCatchesUp(t *testing.T) {
 	r := newRig(t)
-	r.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter { return voter{} }
-	h2 := r.renewing(t, 2)
+	r.probePort = func(context.Context, string, netip.AddrPort, *identity.Authority) etcdProbe { return etcdProbe{} }
+	h2 := r.newRenewal(t, 2)
 	h2.Fleet = identity.Source{List: filepath.Join(h2.Kept, "hosts.signed"), Authority: filepath.Join(h2.Dir, "ca.crt")}
 	kept := filepath.Join(h2.Kept, "ca.crt")
 	r.must(errors.Join(h2.Fleet.Write(r.List()), os.WriteFile(kept, r.ca, 0o644), os.Symlink(kept, h2.Fleet.Authority)))

@@ -61,68 +61,68 @@ type OwnerRequest struct {
 // PeerKey is the key in OwnerRequest.Etcd for a host's peer address. An older CA ignores it, but would refuse a new field.
 func PeerKey(host string) string { return host + "/peer" }
 
-// obey carries out one command of the owner. from is the voter that sent it, or empty on the CA's own host. Only root there
+// runOwnerCommand carries out one command of the owner. from is the voter that sent it, or empty on the CA's own host. Only root there
 // may choose the copies.
-func (s *Server) obey(req *http.Request, from string) (any, error) {
+func (s *Server) runOwnerCommand(req *http.Request, from string) (any, error) {
 	routes := map[string]func(context.Context, OwnerRequest) (any, error){
-		"POST /invite": s.invite, "POST /pending": s.pending, "POST /admit": s.admit,
-		"POST /cancel": s.cancel, "POST /remove": s.remove, "POST /replace": s.replace, "POST /revocations": s.revocations,
+		"POST /invite": s.handleInvite, "POST /pending": s.handlePending, "POST /admit": s.handleAdmit,
+		"POST /cancel": s.handleCancel, "POST /remove": s.handleRemove, "POST /replace": s.handleReplace, "POST /revocations": s.handleRevocations,
 	}
 	if from == "" {
-		routes["POST /copies"] = s.copies
+		routes["POST /copies"] = s.handleCopies
 	}
 	do := routes[req.Method+" /"+req.PathValue("verb")]
 	if do == nil {
 		return nil, fmt.Errorf("the CA takes no such command from here: run it on %s, with the same version of Suffrage", s.List().Signer().Name)
 	}
-	w := OwnerRequest{from: from}
-	text, err := readAll(req.Body, maxRequest)
+	cmd := OwnerRequest{from: from}
+	text, err := readAtMost(req.Body, maxRequest)
 	if err == nil && len(text) > 0 {
-		err = strict.JSON(text, maxRequest, &w)
+		err = strict.JSON(text, maxRequest, &cmd)
 	}
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return do(req.Context(), w)
+	return do(req.Context(), cmd)
 }
 
 // Owner answers the commands of the owner, on the Socket.
 func (s *Server) Owner() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /{verb}", func(w http.ResponseWriter, req *http.Request) {
-		said, err := s.obey(req, "")
+		result, err := s.runOwnerCommand(req, "")
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusConflict)
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(said)
+		_ = json.NewEncoder(w).Encode(result)
 	})
 	return mux
 }
 
-// remoteOwner answers POST /v1/owner/VERB from root on another voter. Its root key proves who it is.
-func (s *Server) remoteOwner(w http.ResponseWriter, req *http.Request) {
-	from, err := s.checkRoot(req)
+// serveRemoteOwner answers POST /v1/owner/VERB from root on another voter. Its root key proves who it is.
+func (s *Server) serveRemoteOwner(w http.ResponseWriter, req *http.Request) {
+	from, err := s.authenticateVoter(req)
 	if err != nil {
-		refuse(w, http.StatusForbidden, newRefused(NotOwner, "%v", err))
+		writeRefusal(w, http.StatusForbidden, newRefused(NotOwner, "%v", err))
 		return
 	}
 	resume := pauseWriteTimeout(w)
-	said, err := s.obey(req, from)
+	result, err := s.runOwnerCommand(req, from)
 	resume()
 	if err != nil {
-		refuse(w, http.StatusConflict, newRefused(Failed, "%v", err))
+		writeRefusal(w, http.StatusConflict, newRefused(Failed, "%v", err))
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(said)
+	_ = json.NewEncoder(w).Encode(result)
 }
 
-// checkRoot returns the voter whose root key sent the request.
-func (s *Server) checkRoot(req *http.Request) (voter string, err error) {
+// authenticateVoter returns the voter whose root key sent the request.
+func (s *Server) authenticateVoter(req *http.Request) (voter string, err error) {
 	key, err := identity.PeerKey(*req.TLS)
 	if err != nil {
 		return "", err
@@ -135,7 +135,7 @@ func (s *Server) checkRoot(req *http.Request) (voter string, err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch voters, err := s.voters(req.Context(), s.list); {
+	switch voters, err := s.fetchVoters(req.Context(), s.list); {
 	case err != nil:
 		return "", fmt.Errorf("the CA cannot tell whether %s is a voter: %w: run the same command on %s", l.Hosts[i].Name, err, l.Signer().Name)
 	case !slices.Contains(voters, l.Hosts[i].Name):
@@ -146,19 +146,19 @@ func (s *Server) checkRoot(req *http.Request) (voter string, err error) {
 }
 
 // RemoteCommand is Command on another host than the CA's. root is that host's root key.
-func RemoteCommand(ctx context.Context, root *identity.Key, fleet identity.Source, name string, w OwnerRequest, into any) error {
+func RemoteCommand(ctx context.Context, root *identity.Key, fleet identity.Source, name string, cmd OwnerRequest, into any) error {
 	l, err := fleet.LoadList()
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(w)
+	body, err := json.Marshal(cmd)
 	if err != nil {
 		return err
 	}
-	return Newcomer{Key: root, Authority: l.Authority}.post(ctx, "/v1/owner/"+name, body, fleet.Signs, into)
+	return Newcomer{Key: root, Authority: l.Authority}.postJSON(ctx, "/v1/owner/"+name, body, fleet.Signs, into)
 }
 
-func (s *Server) invite(ctx context.Context, w OwnerRequest) (any, error) {
+func (s *Server) handleInvite(ctx context.Context, cmd OwnerRequest) (any, error) {
 	if err := s.postponeMove(ctx); err != nil {
 		return nil, err
 	}
@@ -167,52 +167,52 @@ func (s *Server) invite(ctx context.Context, w OwnerRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.store.noteInviter(i.ID, w.from)
+	s.store.noteInviter(i.ID, cmd.from)
 	if err := s.saveStore(); err != nil {
 		return nil, err
 	}
 	return Invited{ID: i.ID, Code: c.String(), Until: i.Until, Authority: s.list.Authority.String()}, nil
 }
 
-func (s *Server) pending(context.Context, OwnerRequest) (any, error) {
-	s.store.Forget(time.Now())
+func (s *Server) handlePending(context.Context, OwnerRequest) (any, error) {
+	s.store.DropExpired(time.Now())
 	return Open{Fingerprint: s.authority.Key().Fingerprint(), Invitations: s.store.Invitations, Asking: s.store.Asking}, nil
 }
 
-func (s *Server) admit(ctx context.Context, w OwnerRequest) (any, error) {
+func (s *Server) handleAdmit(ctx context.Context, cmd OwnerRequest) (any, error) {
 	if err := s.postponeMove(ctx); err != nil {
 		return nil, err
 	}
-	h, err := s.store.Admit(w.Host, w.Fingerprint, time.Now())
+	h, err := s.store.Admit(cmd.Host, cmd.Fingerprint, time.Now())
 	if err != nil {
 		return nil, err
 	}
 	next := *s.list
-	if _, err := Add(&next, h); err != nil { // said now, and not to a stranger
+	if _, err := addHost(&next, h); err != nil { // result now, and not to a stranger
 		s.store.Cancel(h.Name)
 		return nil, err
 	}
-	s.store.noteAdmitter(h, w.from)
+	s.store.noteAdmitter(h, cmd.from)
 	return h, s.saveStore()
 }
 
-func (s *Server) cancel(_ context.Context, w OwnerRequest) (any, error) {
-	if !s.store.Cancel(w.Host) {
-		return nil, advice.Errorf("there is no invitation and no host %s: %s", w.Host, advice.Sudo("suffrage host pending"))
+func (s *Server) handleCancel(_ context.Context, cmd OwnerRequest) (any, error) {
+	if !s.store.Cancel(cmd.Host) {
+		return nil, advice.Errorf("there is no invitation and no host %s: %s", cmd.Host, advice.Sudo("suffrage host pending"))
 	}
-	return w, s.saveStore()
+	return cmd, s.saveStore()
 }
 
-func (s *Server) remove(ctx context.Context, w OwnerRequest) (any, error) {
-	return w, s.takeOut(ctx, w.Host, w.Founded)
+func (s *Server) handleRemove(ctx context.Context, cmd OwnerRequest) (any, error) {
+	return cmd, s.removeFromFleet(ctx, cmd.Host, cmd.Founded)
 }
 
 // ErrNoAuthority means that no authority runs on this host.
 var ErrNoAuthority = errors.New("the fleet's authority does not run on this host")
 
 // Command gives a command of the owner to the authority on this host.
-func Command(ctx context.Context, dir, name string, w OwnerRequest, into any) error {
-	body, err := json.Marshal(w)
+func Command(ctx context.Context, dir, name string, cmd OwnerRequest, into any) error {
+	body, err := json.Marshal(cmd)
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func Command(ctx context.Context, dir, name string, w OwnerRequest, into any) er
 		return err
 	}
 	defer resp.Body.Close()
-	text, err := readAll(resp.Body, maxAnswer)
+	text, err := readAtMost(resp.Body, maxAnswer)
 	if err != nil {
 		return err
 	}

@@ -19,21 +19,21 @@ func (s *Server) releaseFirstVoters(ctx context.Context) error {
 	s.mu.Lock()
 	l, authority := s.list, s.authority
 	s.mu.Unlock()
-	if s.registerOf == nil || l.Voters <= 1 {
+	if s.newRegister == nil || l.Voters <= 1 {
 		return nil
 	}
-	register, ok := s.registerOf(authority, l).(RegrowRegister)
+	register, ok := s.newRegister(authority, l).(RegrowRegister)
 	if !ok {
 		return nil
 	}
-	call, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
+	call, cancel := rtt.WithTimeout(ctx, registerTimeout, registerTrips)
 	defer cancel()
 	if has, err := register.HasRegrow(call); err != nil || !has {
 		return nil // a new fleet has no etcd until its first voters have joined
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.sign(ctx, func(l *identity.List) (bool, error) {
+	return s.editAndSign(ctx, func(l *identity.List) (bool, error) {
 		if l.Voters <= 1 || len(l.First) == 0 {
 			return false, nil
 		}

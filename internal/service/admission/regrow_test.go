@@ -10,7 +10,7 @@ import (
 
 // regrowRegister is etcd after a restore.
 type regrowRegister struct {
-	*register
+	*fakeRegister
 	has bool
 }
 
@@ -18,9 +18,9 @@ func (r *regrowRegister) HasRegrow(context.Context) (bool, error) { return r.has
 
 func TestFirstVotersOfAnOlderRestoreBecomeStandbys(t *testing.T) {
 	f := newFleet(t)
-	etcd := &regrowRegister{register: f.etcd}
-	f.registerOf = func(*identity.Authority, *identity.List) Register { return etcd }
-	f.must(f.sign(t.Context(), func(l *identity.List) (bool, error) {
+	etcd := &regrowRegister{fakeRegister: f.etcd}
+	f.newRegister = func(*identity.Authority, *identity.List) Register { return etcd }
+	f.must(f.editAndSign(t.Context(), func(l *identity.List) (bool, error) {
 		l.Voters, l.First = 5, []string{"h1", "h2", "h3", "h4"}
 		return true, nil
 	}))

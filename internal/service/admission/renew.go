@@ -10,19 +10,21 @@ import (
 
 // Renew answers POST /v1/renew with a new certificate, from a host that is on the list with this name, address
 // and key.
-func (s *Server) Renew(w http.ResponseWriter, req *http.Request) { s.answer(w, req, s.renew) }
+func (s *Server) Renew(w http.ResponseWriter, req *http.Request) {
+	s.serveHostRequest(w, req, s.handleRenew)
+}
 
 // IsListed asks the fleet that made the code whether it lists this host with its name, address and key. The
 // code is not sent, and the list does not change.
 func (n Newcomer) IsListed(ctx context.Context, c Code) (bool, error) {
-	_, err := n.ask(ctx, "/v1/renew", "", c.Fits)
+	_, err := n.sendRequest(ctx, "/v1/renew", "", c.MatchesFleet)
 	if r, ok := errors.AsType[*Refused](err); ok && r.Reason == NotListed {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-func (s *Server) renew(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
+func (s *Server) handleRenew(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	s.mu.Lock()
 	authority, list := s.authority, s.list
 	s.mu.Unlock()
@@ -34,7 +36,7 @@ func (s *Server) renew(ctx context.Context, r Request, h identity.RosterHost) (*
 		return nil, err
 	}
 	_, hasRoot := list.Roots[h.Name]
-	kubeconfig, err := s.issue(ctx, h, hasRoot)
+	kubeconfig, err := s.issueKubeconfig(ctx, h, hasRoot)
 	if err != nil {
 		return nil, err
 	}

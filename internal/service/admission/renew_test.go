@@ -17,12 +17,12 @@ import (
 	"suffrage/internal/base/identity"
 )
 
-// renewing is a host of the fleet, with a certificate.
-func (r *rig) renewing(t testing.TB, i byte) Renewal {
+// newRenewal is a host of the fleet, with a certificate.
+func (r *rig) newRenewal(t testing.TB, i byte) Renewal {
 	t.Helper()
 	n := r.newcomer(i)
 	r.mu.Lock()
-	err := r.sign(t.Context(), func(l *identity.List) (bool, error) { return Add(l, n.Host) })
+	err := r.editAndSign(t.Context(), func(l *identity.List) (bool, error) { return addHost(l, n.Host) })
 	r.mu.Unlock()
 	if err != nil {
 		t.Fatal(err)
@@ -48,7 +48,7 @@ func (r *rig) renewing(t testing.TB, i byte) Renewal {
 
 func TestRenewal(t *testing.T) {
 	r := newRig(t)
-	h2 := r.renewing(t, 2)
+	h2 := r.newRenewal(t, 2)
 	file, kept := filepath.Join(h2.Dir, "host.crt"), filepath.Join(h2.Kept, "host.crt")
 	certificate := func() *x509.Certificate {
 		t.Helper()
@@ -104,7 +104,7 @@ func TestRenewal(t *testing.T) {
 func TestRenewRefuses(t *testing.T) {
 	r := newRig(t)
 	r.run(t)
-	h2 := r.renewing(t, 2)
+	h2 := r.newRenewal(t, 2)
 	stranger := r.newcomer(3)
 	for name, change := range map[string]func(*Renewal){
 		"another key":       func(h *Renewal) { h.Key = stranger.Key },
@@ -121,8 +121,8 @@ func TestRenewRefuses(t *testing.T) {
 		}
 	}
 	n := stranger
-	_, err := n.ask(t.Context(), "/v1/renew", "", func(identity.Fingerprint) bool { return true })
-	if reason(err) != NotListed {
+	_, err := n.sendRequest(t.Context(), "/v1/renew", "", func(identity.Fingerprint) bool { return true })
+	if refusalReason(err) != NotListed {
 		t.Errorf("a stranger: %v", err)
 	}
 }
@@ -131,7 +131,7 @@ func TestRenewRefuses(t *testing.T) {
 // the new one signs the list.
 func TestNewAuthority(t *testing.T) {
 	r := newRig(t)
-	h2 := r.renewing(t, 2)
+	h2 := r.newRenewal(t, 2)
 	was, number := r.authority, r.List().Number
 	newer := filepath.Dir(otherAuthority(t))
 	var both []byte
@@ -145,7 +145,7 @@ func TestNewAuthority(t *testing.T) {
 	if err := errors.Join(os.WriteFile(filepath.Join(r.dir, "ca.crt"), both, 0o644), os.Rename(filepath.Join(newer, "ca.key"), filepath.Join(r.dir, "ca.key"))); err != nil {
 		t.Fatal(err)
 	}
-	r.open()
+	r.openServer()
 	r.run(t)
 	if _, err := h2.Renew(t.Context(), time.Now()); err != nil {
 		t.Fatal(err)
@@ -175,7 +175,7 @@ func otherAuthority(t testing.TB) string {
 func FuzzRenew(f *testing.F) {
 	r := newRig(f)
 	stranger, listed := r.newcomer(5), r.newcomer(2)
-	if err := r.sign(f.Context(), func(l *identity.List) (bool, error) { return Add(l, listed.Host) }); err != nil {
+	if err := r.editAndSign(f.Context(), func(l *identity.List) (bool, error) { return addHost(l, listed.Host) }); err != nil {
 		f.Fatal(err)
 	}
 	shown := map[bool]*x509.Certificate{}
@@ -198,7 +198,7 @@ func FuzzRenew(f *testing.F) {
 	}
 	f.Add([]byte(`{"certificate_request":1}`), true)
 	f.Fuzz(func(t *testing.T, body []byte, is bool) {
-		r.tries = tries{}
+		r.limiter = rateLimiter{}
 		req := httptest.NewRequest(http.MethodPost, "/v1/renew", bytes.NewReader(body))
 		req.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{shown[is]}}
 		w := httptest.NewRecorder()
@@ -227,7 +227,7 @@ func FuzzRenew(f *testing.F) {
 // authority.
 func TestDatastoreRenews(t *testing.T) {
 	r := newRig(t)
-	h2 := r.renewing(t, 2)
+	h2 := r.newRenewal(t, 2)
 	if err := h2.Datastore(time.Now()); err != nil {
 		t.Errorf("there is none: %v", err)
 	}

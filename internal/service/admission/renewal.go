@@ -42,20 +42,20 @@ func (r Renewal) Renew(ctx context.Context, now time.Time) (renews bool, err err
 	}
 	self, listed := list.Roster().ByName(r.Host)
 	cert, err := identity.LoadCertificate(filepath.Join(r.Dir, "host.crt"))
-	ours, mayNot := r.mayReplace("host.crt")
+	ours, mayNot := r.checkReplaceable("host.crt")
 	if !listed || errors.Is(err, fs.ErrNotExist) || !ours {
 		return false, nil
 	}
-	if err := errors.Join(r.trust(list), r.refreshEndpointTrust(self)); err != nil {
+	if err := errors.Join(r.updateTrustedCAs(list), r.refreshEndpointTrust(self)); err != nil {
 		return true, err
 	}
-	if err == nil && now.Before(identity.RenewAt(cert)) && r.fits(cert, self, now) == nil && (r.NeedsToken == nil || !r.NeedsToken(ctx, now)) {
+	if err == nil && now.Before(identity.RenewAt(cert)) && r.checkCertificate(cert, self, now) == nil && (r.NeedsToken == nil || !r.NeedsToken(ctx, now)) {
 		return true, nil
 	}
 	if mayNot != nil {
 		return true, mayNot
 	}
-	return true, r.ask(ctx, list, self, now)
+	return true, r.requestCertificate(ctx, list, self, now)
 }
 
 // Datastore renews the certificate for clients of this host's datastore endpoint, if there is one and it is time. It
@@ -72,7 +72,7 @@ func (r Renewal) Datastore(now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if ours, err := r.mayReplace(name); err != nil || !ours {
+	if ours, err := r.checkReplaceable(name); err != nil || !ours {
 		return err
 	}
 	text, err := identity.RenewDatastore(cert, r.Key)
@@ -82,9 +82,9 @@ func (r Renewal) Datastore(now time.Time) error {
 	return durable.WriteFile(filepath.Join(r.Kept, name), text, 0o644)
 }
 
-// mayReplace looks whether a file is a link into Kept. A plain file may become one; any other link is the owner's
+// checkReplaceable looks whether a file is a link into Kept. A plain file may become one; any other link is the owner's
 // affair, and the file not ours.
-func (r Renewal) mayReplace(name string) (ours bool, err error) {
+func (r Renewal) checkReplaceable(name string) (ours bool, err error) {
 	file := filepath.Join(r.Dir, name)
 	to, err := os.Readlink(file)
 	if err != nil {
@@ -93,12 +93,12 @@ func (r Renewal) mayReplace(name string) (ours bool, err error) {
 	return to == filepath.Join(r.Kept, name), nil
 }
 
-// trust keeps ca.crt as the signed list has it.
-func (r Renewal) trust(list *identity.List) error {
+// updateTrustedCAs keeps ca.crt as the signed list has it.
+func (r Renewal) updateTrustedCAs(list *identity.List) error {
 	if now, err := os.ReadFile(r.Fleet.Authority); list.CA == "" || err == nil && string(now) == list.CA {
 		return nil
 	}
-	ours, err := r.mayReplace("ca.crt")
+	ours, err := r.checkReplaceable("ca.crt")
 	if err != nil || !ours {
 		return err
 	}
@@ -107,7 +107,7 @@ func (r Renewal) trust(list *identity.List) error {
 
 // refreshEndpointTrust keeps the fleet's CAs current in the file that clients of the datastore endpoint trust.
 func (r Renewal) refreshEndpointTrust(self identity.RosterHost) error {
-	if ours, err := r.mayReplace(identity.EndpointTrustFile); err != nil || !ours {
+	if ours, err := r.checkReplaceable(identity.EndpointTrustFile); err != nil || !ours {
 		return nil // the host has no such file, or it is the owner's
 	}
 	file := filepath.Join(r.Kept, identity.EndpointTrustFile)
@@ -123,8 +123,8 @@ func (r Renewal) refreshEndpointTrust(self identity.RosterHost) error {
 	return durable.WriteFile(file, text, 0o644)
 }
 
-// keepFormer keeps host.crt if the next one is from another CA. An API server that runs may trust only the old CA.
-func (r Renewal) keepFormer(next *x509.Certificate, now time.Time) error {
+// saveFormerCertificate keeps host.crt if the next one is from another CA. An API server that runs may trust only the old CA.
+func (r Renewal) saveFormerCertificate(next *x509.Certificate, now time.Time) error {
 	old, err := identity.LoadCertificate(filepath.Join(r.Dir, "host.crt"))
 	if err != nil || bytes.Equal(old.AuthorityKeyId, next.AuthorityKeyId) {
 		return nil
@@ -134,9 +134,9 @@ func (r Renewal) keepFormer(next *x509.Certificate, now time.Time) error {
 	return durable.WriteFile(file, identity.EncodeCertificates(slices.Insert(others, 0, old)...), 0o644)
 }
 
-// fits says why peers would refuse a certificate, now or once the authority was replaced: the new one is the first
+// checkCertificate says why peers would refuse a certificate, now or once the authority was replaced: the new one is the first
 // in ca.crt.
-func (r Renewal) fits(cert *x509.Certificate, self identity.RosterHost, now time.Time) error {
+func (r Renewal) checkCertificate(cert *x509.Certificate, self identity.RosterHost, now time.Time) error {
 	authorities, err := identity.LoadAuthorities(r.Fleet.Authority)
 	if err != nil {
 		return err
@@ -149,9 +149,9 @@ func (r Renewal) fits(cert *x509.Certificate, self identity.RosterHost, now time
 	return nil
 }
 
-func (r Renewal) ask(ctx context.Context, list *identity.List, self identity.RosterHost, now time.Time) error {
+func (r Renewal) requestCertificate(ctx context.Context, list *identity.List, self identity.RosterHost, now time.Time) error {
 	n := Newcomer{Key: r.Key, Host: self, Authority: list.Authority}
-	answer, err := n.ask(ctx, "/v1/renew", "", r.Fleet.Signs)
+	answer, err := n.sendRequest(ctx, "/v1/renew", "", r.Fleet.Signs)
 	at := list.Signer().Name
 	if errors.Is(err, ErrNoAnswer) {
 		return NoAnswer(list)
@@ -161,7 +161,7 @@ func (r Renewal) ask(ctx context.Context, list *identity.List, self identity.Ros
 	}
 	cert, err := identity.ParseCertificate([]byte(answer.Certificate))
 	if err == nil {
-		err = r.fits(cert, self, now)
+		err = r.checkCertificate(cert, self, now)
 	}
 	if err != nil {
 		return fmt.Errorf("the new certificate from the fleet's authority on %s cannot be used: %w", at, err)
@@ -171,7 +171,7 @@ func (r Renewal) ask(ctx context.Context, list *identity.List, self identity.Ros
 			return err
 		}
 	}
-	if err := r.keepFormer(cert, now); err != nil {
+	if err := r.saveFormerCertificate(cert, now); err != nil {
 		return err
 	}
 	return durable.WriteFile(filepath.Join(r.Kept, "host.crt"), []byte(answer.Certificate), 0o644)

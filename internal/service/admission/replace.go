@@ -34,19 +34,19 @@ const nextFolder = "next"
 
 func (s *Server) nextDir() string { return filepath.Join(s.dir, nextFolder) }
 
-// replace goes as far towards a new authority as is possible now. Given again, it goes on. No host is shut out on the way:
+// handleReplace goes as far towards a new authority as is possible now. Given again, it goes on. No host is shut out on the way:
 //
 //  1. All hosts get a ca.crt with both authorities. Etcd reads it when it starts.
 //  2. Once all hosts and all their etcds trust the new authority, it signs in place of the old one, and all hosts
 //     renew their certificates.
 //  3. Once all etcds show a certificate of the new authority, the old one is taken out of ca.crt.
 //  4. Once no etcd trusts the old authority, the list drops it from Retiring.
-func (s *Server) replace(ctx context.Context, w OwnerRequest) (any, error) {
-	r, begun, err := s.advance(ctx, w)
+func (s *Server) handleReplace(ctx context.Context, cmd OwnerRequest) (any, error) {
+	r, begun, err := s.advanceReplacement(ctx, cmd)
 	if err != nil || r.Blocked() {
 		return r, err
 	}
-	if len(s.list.Retiring) == 0 && (begun || w.Continue) { // a host may have been removed meanwhile
+	if len(s.list.Retiring) == 0 && (begun || cmd.Continue) { // a host may have been removed meanwhile
 		return Replacement{Done: true}, nil
 	}
 	if err := errors.Join(os.RemoveAll(s.nextDir()), os.MkdirAll(s.nextDir(), 0o700)); err != nil { // what an interruption left
@@ -55,7 +55,7 @@ func (s *Server) replace(ctx context.Context, w OwnerRequest) (any, error) {
 	if _, err := identity.NewAuthority(s.nextDir()); err != nil {
 		return nil, err
 	}
-	r, _, err = s.advance(ctx, w)
+	r, _, err = s.advanceReplacement(ctx, cmd)
 	return r, err
 }
 
@@ -64,25 +64,25 @@ func (s *Server) replace(ctx context.Context, w OwnerRequest) (any, error) {
 func (s *Server) continueReplacement(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !slices.ContainsFunc(s.list.Retiring, s.isFormer) {
+	if !slices.ContainsFunc(s.list.Retiring, s.isFormerCA) {
 		return
 	}
-	if _, _, err := s.advance(ctx, OwnerRequest{}); err != nil {
+	if _, _, err := s.advanceReplacement(ctx, OwnerRequest{}); err != nil {
 		s.log.Debug("the replacement of the CA waits", "err", err)
 	}
 }
 
-// isFormer reports whether a CA that must be replaced has stopped signing.
-func (s *Server) isFormer(r identity.Retiring) bool { return r.CA != s.authority.Key().Fingerprint() }
+// isFormerCA reports whether a CA that must be replaced has stopped signing.
+func (s *Server) isFormerCA(r identity.Retiring) bool { return r.CA != s.authority.Key().Fingerprint() }
 
-// trustedFirst reports whether hosts want certificates of this CA. After a Reset they do not yet.
-func (s *Server) trustedFirst() bool {
+// isPreferredCA reports whether hosts want certificates of this CA. After a Reset they do not yet.
+func (s *Server) isPreferredCA() bool {
 	trusted, err := identity.LoadAuthorities(s.source.Authority)
 	return err == nil && trusted[0].Equal(s.authority.Certificate())
 }
 
-// advance continues a replacement, if one was begun.
-func (s *Server) advance(ctx context.Context, w OwnerRequest) (r Replacement, begun bool, err error) {
+// advanceReplacement continues a replacement, if one was begun.
+func (s *Server) advanceReplacement(ctx context.Context, cmd OwnerRequest) (r Replacement, begun bool, err error) {
 	trusted, err := identity.LoadAuthorities(s.source.Authority)
 	if err != nil {
 		return r, false, err
@@ -90,31 +90,31 @@ func (s *Server) advance(ctx context.Context, w OwnerRequest) (r Replacement, be
 	next, err := identity.LoadAuthority(s.nextDir())
 	switch {
 	case err == nil:
-		r, err = s.introduce(ctx, w, next, []*x509.Certificate{s.authority.Certificate(), next.Certificate()})
+		r, err = s.switchToNextCA(ctx, cmd, next, []*x509.Certificate{s.authority.Certificate(), next.Certificate()})
 	case !errors.Is(err, fs.ErrNotExist):
 		return r, false, err
-	case !s.trustedFirst():
-		r, err = s.introduce(ctx, w, s.authority, trusted)
+	case !s.isPreferredCA():
+		r, err = s.switchToNextCA(ctx, cmd, s.authority, trusted)
 	case len(trusted) > 1:
-		r, err = s.forget(ctx, w, trusted)
-	case slices.ContainsFunc(s.list.Retiring, s.isFormer):
-		r, err = s.verify(ctx, w)
+		r, err = s.dropOldCA(ctx, cmd, trusted)
+	case slices.ContainsFunc(s.list.Retiring, s.isFormerCA):
+		r, err = s.finishReplacement(ctx, cmd)
 	default:
 		return r, false, nil
 	}
 	return r, true, err
 }
 
-// introduce lets the next CA sign once everybody trusts it.
-func (s *Server) introduce(ctx context.Context, w OwnerRequest, next *identity.Authority, trusted []*x509.Certificate) (Replacement, error) {
-	if err := s.trust(ctx, next, trusted); err != nil {
+// switchToNextCA lets the next CA sign once everybody trusts it.
+func (s *Server) switchToNextCA(ctx context.Context, cmd OwnerRequest, next *identity.Authority, trusted []*x509.Certificate) (Replacement, error) {
+	if err := s.publishTrustedCAs(ctx, next, trusted); err != nil {
 		return Replacement{}, err
 	}
-	if r := s.missing(ctx, w, next, func(v voter) (restart, waits bool) { return !v.trusts, false }); r.Blocked() {
+	if r := s.findBlockingHosts(ctx, cmd, next, func(v etcdProbe) (restart, waits bool) { return !v.trustsCA, false }); r.Blocked() {
 		return r, nil
 	}
 	if s.kubernetes != nil { // each host gets a new token with its new certificate
-		ctx, cancel := rtt.WithTimeout(ctx, kubernetesTime, 20*rtt.Quorum)
+		ctx, cancel := rtt.WithTimeout(ctx, kubernetesTimeout, 20*rtt.Quorum)
 		defer cancel()
 		if err := s.kubernetes.RevokeAll(ctx, s.validity); err != nil {
 			return Replacement{}, fmt.Errorf("revoke the old Kubernetes tokens: %w", err)
@@ -129,49 +129,49 @@ func (s *Server) introduce(ctx context.Context, w OwnerRequest, next *identity.A
 		if err := os.Rename(filepath.Join(s.nextDir(), "ca.key"), filepath.Join(s.dir, "ca.key")); err != nil {
 			return Replacement{}, err
 		}
-		s.become(next)
+		s.useAuthority(next)
 	}
 	s.log.Info("a new authority signs", "key", next.Key().Fingerprint())
 	trusted = append([]*x509.Certificate{next.Certificate()}, slices.DeleteFunc(trusted, next.Certificate().Equal)...)
-	if err := s.trust(ctx, next, trusted); err != nil {
+	if err := s.publishTrustedCAs(ctx, next, trusted); err != nil {
 		return Replacement{}, err
 	}
 	if reset { // etcd accepts this CA now, so it can have copies
-		roots, _ := s.askRoots(ctx)
-		if err := s.sign(ctx, func(l *identity.List) (bool, error) { addRoots(l, roots); return s.addCopies(ctx, l), nil }); err != nil {
+		roots, _ := s.fetchRootKeys(ctx)
+		if err := s.editAndSign(ctx, func(l *identity.List) (bool, error) { addRoots(l, roots); return s.addCopies(ctx, l), nil }); err != nil {
 			return Replacement{}, err
 		}
 	}
-	return s.forget(ctx, w, trusted)
+	return s.dropOldCA(ctx, cmd, trusted)
 }
 
-// forget takes the old authority out once no etcd shows a certificate of it.
-func (s *Server) forget(ctx context.Context, w OwnerRequest, trusted []*x509.Certificate) (Replacement, error) {
-	if err := s.trust(ctx, s.authority, trusted); err != nil {
+// dropOldCA takes the old authority out once no etcd shows a certificate of it.
+func (s *Server) dropOldCA(ctx context.Context, cmd OwnerRequest, trusted []*x509.Certificate) (Replacement, error) {
+	if err := s.publishTrustedCAs(ctx, s.authority, trusted); err != nil {
 		return Replacement{}, err
 	}
-	if r := s.missing(ctx, w, s.authority, func(v voter) (restart, waits bool) { return !v.trusts, !v.shows }); r.Blocked() {
+	if r := s.findBlockingHosts(ctx, cmd, s.authority, func(v etcdProbe) (restart, waits bool) { return !v.trustsCA, !v.signedByCA }); r.Blocked() {
 		return r, nil
 	}
-	if err := s.trust(ctx, s.authority, trusted[:1]); err != nil {
+	if err := s.publishTrustedCAs(ctx, s.authority, trusted[:1]); err != nil {
 		return Replacement{}, err
 	}
-	return s.verify(ctx, w)
+	return s.finishReplacement(ctx, cmd)
 }
 
-// verify ends the replacement once every etcd has forgotten the old authority.
-func (s *Server) verify(ctx context.Context, w OwnerRequest) (Replacement, error) {
+// finishReplacement ends the replacement once every etcd has forgotten the old authority.
+func (s *Server) finishReplacement(ctx context.Context, cmd OwnerRequest) (Replacement, error) {
 	if s.list.CA != string(s.ca) { // it was interrupted before the hosts had ca.crt
-		if err := s.trust(ctx, s.authority, []*x509.Certificate{s.authority.Certificate()}); err != nil {
+		if err := s.publishTrustedCAs(ctx, s.authority, []*x509.Certificate{s.authority.Certificate()}); err != nil {
 			return Replacement{}, err
 		}
 	}
-	r := s.missing(ctx, w, s.authority, func(v voter) (restart, waits bool) { return v.others, false })
+	r := s.findBlockingHosts(ctx, cmd, s.authority, func(v etcdProbe) (restart, waits bool) { return v.trustsOthers, false })
 	if r.Done = true; r.Blocked() {
 		return r, nil
 	}
-	return r, s.sign(ctx, func(l *identity.List) (bool, error) {
-		l.Retiring = slices.DeleteFunc(slices.Clone(l.Retiring), s.isFormer)
+	return r, s.editAndSign(ctx, func(l *identity.List) (bool, error) {
+		l.Retiring = slices.DeleteFunc(slices.Clone(l.Retiring), s.isFormerCA)
 		l.Revoked = nil // nobody accepts their CA any more
 		l.CompleteHandover()
 		if l.Copies != nil { // their old copies are worthless now
@@ -183,8 +183,8 @@ func (s *Server) verify(ctx context.Context, w OwnerRequest) (Replacement, error
 	})
 }
 
-// trust has all hosts trust these authorities. They want certificates of the first one. All but stays are retiring.
-func (s *Server) trust(ctx context.Context, stays *identity.Authority, all []*x509.Certificate) error {
+// publishTrustedCAs has all hosts trust these authorities. They want certificates of the first one. All but stays are retiring.
+func (s *Server) publishTrustedCAs(ctx context.Context, stays *identity.Authority, all []*x509.Certificate) error {
 	ca := identity.EncodeCertificates(all...)
 	if string(s.ca) != string(ca) {
 		if err := durable.WriteFile(s.source.Authority, ca, 0o644); err != nil {
@@ -192,25 +192,25 @@ func (s *Server) trust(ctx context.Context, stays *identity.Authority, all []*x5
 		}
 		s.ca = ca
 	}
-	return s.sign(ctx, func(l *identity.List) (bool, error) {
+	return s.editAndSign(ctx, func(l *identity.List) (bool, error) {
 		changed := l.CA != string(ca) || !s.authority.Signed(l)
 		if l.CA = string(ca); stays != s.authority {
 			l.Handover = s.authority.HandOver(stays)
 		}
 		for _, c := range all {
 			if key, err := identity.FingerprintOf(c.PublicKey); err == nil && key != stays.Key().Fingerprint() {
-				changed = retire(l, key, "") || changed
+				changed = markRetiring(l, key, "") || changed
 			}
 		}
 		return changed, nil
 	})
 }
 
-// missing asks all agents whether they trust an authority, and judges each etcd that runs.
-func (s *Server) missing(ctx context.Context, w OwnerRequest, by *identity.Authority, judge func(voter) (restart, waits bool)) Replacement {
-	agents, list := s.agentsOf(by.Key()), s.list
+// findBlockingHosts asks all agents whether they trust an authority, and judges each etcd that runs.
+func (s *Server) findBlockingHosts(ctx context.Context, cmd OwnerRequest, ca *identity.Authority, judge func(etcdProbe) (restart, waits bool)) Replacement {
+	agents, list := s.agentsWithKey(ca.Key()), s.list
 	found := make(chan Replacement, len(list.Hosts))
-	each(ctx, list, func(ctx context.Context, name string) {
+	forEachHost(ctx, list, func(ctx context.Context, name string) {
 		h, _ := list.Roster().ByName(name)
 		if _, err := agents.List(ctx, name, list.Number); err != nil {
 			found <- Replacement{Waits: []string{fmt.Sprintf("%s: its agent does not answer the new authority yet; %s there may say why; if it is gone for good: %s",
@@ -220,13 +220,13 @@ func (s *Server) missing(ctx context.Context, w OwnerRequest, by *identity.Autho
 		if s.kubernetes != nil {
 			return // K3s's etcd has authorities of its own
 		}
-		v := s.probeEtcd(ctx, w, h, by)
+		v := s.probeEtcd(ctx, cmd, h, ca)
 		switch restart, waits := judge(v); {
 		case v.err != nil:
 			found <- Replacement{Waits: []string{name + ": its etcd does not answer: " + v.err.Error()}}
-		case v.runs && restart:
+		case v.running && restart:
 			found <- Replacement{Restart: []string{name}}
-		case v.runs && waits:
+		case v.running && waits:
 			found <- Replacement{Waits: []string{name + ": it has not renewed its certificate yet"}}
 		}
 	})

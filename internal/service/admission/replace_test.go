@@ -15,7 +15,7 @@ import (
 // certificate of the new one.
 func TestReplace(t *testing.T) {
 	r := newRig(t)
-	h2 := r.renewing(t, 2)
+	h2 := r.newRenewal(t, 2)
 	var restarted, forgot atomic.Bool
 	shows := func(by *identity.Authority) bool {
 		cert, err := identity.LoadCertificate(h2.Dir + "/host.crt")
@@ -25,14 +25,14 @@ func TestReplace(t *testing.T) {
 		}
 		return cert.CheckSignatureFrom(by.Certificate()) == nil
 	}
-	r.voterOf = func(_ context.Context, host string, at netip.AddrPort, by *identity.Authority) voter {
+	r.probePort = func(_ context.Context, host string, at netip.AddrPort, by *identity.Authority) etcdProbe {
 		if host == "h2" && at.Port() != 2479 && at.Port() != peerPort {
 			t.Errorf("the etcd of h2 is asked at %s", at)
 		}
 		if host != "h2" {
-			return voter{} // it has no vote
+			return etcdProbe{} // it has no vote
 		}
-		return voter{runs: true, trusts: restarted.Load(), shows: shows(by), others: !forgot.Load()}
+		return etcdProbe{running: true, trustsCA: restarted.Load(), signedByCA: shows(by), trustsOthers: !forgot.Load()}
 	}
 	r.etcdAt = map[netip.Addr]netip.AddrPort{hostN(2).Address: netip.MustParseAddrPort("127.0.0.1:2479")}
 	r.run(t)
@@ -95,7 +95,7 @@ func TestReplace(t *testing.T) {
 	}
 
 	key, number := r.Fingerprint(), r.List().Number
-	r.open()
+	r.openServer()
 	if r.Fingerprint() != key || r.List().Number != number {
 		t.Errorf("after a restart: the key %s, list %d", r.Fingerprint(), r.List().Number)
 	}

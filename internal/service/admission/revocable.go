@@ -37,7 +37,7 @@ func exposeRevokedAt(l *identity.List, address netip.Addr) {
 // requireNewCA records a reason to replace the CA that no revocation settles. Retiring knows hosts only by name, so
 // the revocations of all hosts of that name end with it.
 func requireNewCA(l *identity.List, reason identity.Retiring) {
-	retire(l, reason.CA, reason.Host)
+	markRetiring(l, reason.CA, reason.Host)
 	l.Revoked = slices.DeleteFunc(slices.Clone(l.Revoked), func(r identity.Revoked) bool { return r.Retiring == reason })
 }
 
@@ -51,7 +51,7 @@ func (s *Server) noteRemovedHost(l *identity.List, h identity.RosterHost) {
 	revocable := slices.Contains(l.Revocable, h.Fingerprint) && !s.isReplacing(l) && len(l.Revoked) < maxRevoked
 	dropRevocable(l, h.Fingerprint)
 	// Retiring knows hosts only by name. The revocation of one must not settle another of the same name.
-	if unsettledNamesake := !retire(l, reason.CA, reason.Host); revocable && !unsettledNamesake {
+	if unsettledNamesake := !markRetiring(l, reason.CA, reason.Host); revocable && !unsettledNamesake {
 		l.Revoked = append(slices.Clone(l.Revoked), identity.Revoked{Retiring: reason, Key: h.Fingerprint, Address: h.Address})
 	} else {
 		requireNewCA(l, reason)
@@ -60,7 +60,7 @@ func (s *Server) noteRemovedHost(l *identity.List, h identity.RosterHost) {
 
 // isReplacing reports whether some etcd may trust two CAs.
 func (s *Server) isReplacing(l *identity.List) bool {
-	return l.Replacing() || slices.ContainsFunc(l.Retiring, s.isFormer)
+	return l.Replacing() || slices.ContainsFunc(l.Retiring, s.isFormerCA)
 }
 
 // updateRevocable runs before each signature. A new CA has issued nothing yet, so all hosts begin as revocable. A host

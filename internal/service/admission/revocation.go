@@ -28,13 +28,13 @@ type Revocations struct {
 // Enforced reports whether the revoked hosts are shut out.
 func (r Revocations) Enforced() bool { return len(r.Accepting)+len(r.Unknown) == 0 }
 
-func (s *Server) revocations(ctx context.Context, w OwnerRequest) (any, error) {
-	return s.checkRevocations(ctx, w)
+func (s *Server) handleRevocations(ctx context.Context, cmd OwnerRequest) (any, error) {
+	return s.checkRevocations(ctx, cmd)
 }
 
-// watchRevocations checks them without a command: after leave, when a voter is back, and when an older version has
+// recheckRevocations checks them without a command: after leave, when a voter is back, and when an older version has
 // got a vote.
-func (s *Server) watchRevocations(ctx context.Context) {
+func (s *Server) recheckRevocations(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, err := s.checkRevocations(ctx, OwnerRequest{}); err != nil {
@@ -42,36 +42,36 @@ func (s *Server) watchRevocations(ctx context.Context) {
 	}
 }
 
-// unsettled are the revoked hosts that some etcd may still accept.
-func unsettled(l *identity.List) []identity.Revoked {
+// unconfirmedRevocations are the revoked hosts that some etcd may still accept.
+func unconfirmedRevocations(l *identity.List) []identity.Revoked {
 	return slices.DeleteFunc(slices.Clone(l.Revoked), func(h identity.Revoked) bool { return !slices.Contains(l.Retiring, h.Retiring) })
 }
 
 // checkRevocations takes the revoked hosts out of Retiring once all voters refuse them. It puts them back if some
 // member accepts them.
-func (s *Server) checkRevocations(ctx context.Context, w OwnerRequest) (r Revocations, err error) {
-	revoked, open := s.list.Revoked, unsettled(s.list)
+func (s *Server) checkRevocations(ctx context.Context, cmd OwnerRequest) (r Revocations, err error) {
+	revoked, open := s.list.Revoked, unconfirmedRevocations(s.list)
 	switch {
 	case len(revoked) == 0 || s.isReplacing(s.list):
 		return Revocations{Retiring: len(s.list.Retiring) > 0}, nil
 	case s.kubernetes != nil: // K3s's etcd has CAs of its own
 		r = s.revokeTokens(ctx, open)
 	default: // a member applies a whole list, so the newest stands for all
-		r = s.probeMembers(ctx, w, revoked[len(revoked)-1].Key, len(open) > 0)
+		r = s.probeMembers(ctx, cmd, revoked[len(revoked)-1].Key, len(open) > 0)
 	}
 	settle, expose := r.Enforced() && len(open) > 0, len(r.Accepting) > 0 && len(open) == 0
 	if expose {
 		s.log.Warn("etcd accepts a removed host; upgrade Suffrage and restart etcd there, or replace the CA", "on", r.Accepting)
 	}
 	if settle || expose {
-		err = s.sign(ctx, func(l *identity.List) (bool, error) {
+		err = s.editAndSign(ctx, func(l *identity.List) (bool, error) {
 			if !slices.Equal(l.Revoked, revoked) { // the fleet had a newer list
 				return false, nil
 			}
 			for _, h := range revoked {
 				l.Retiring = slices.DeleteFunc(slices.Clone(l.Retiring), func(o identity.Retiring) bool { return o == h.Retiring })
 				if expose {
-					retire(l, h.CA, h.Host)
+					markRetiring(l, h.CA, h.Host)
 				}
 			}
 			return true, nil
@@ -94,23 +94,23 @@ func (s *Server) revokeTokens(ctx context.Context, hosts []identity.Revoked) (r 
 
 // probeMembers tests both ports of each etcd with the serial number of a key. With needsVoters, a voter that does not
 // answer is unknown.
-func (s *Server) probeMembers(ctx context.Context, w OwnerRequest, key identity.Fingerprint, needsVoters bool) (r Revocations) {
+func (s *Server) probeMembers(ctx context.Context, cmd OwnerRequest, key identity.Fingerprint, needsVoters bool) (r Revocations) {
 	var voters []string
 	if needsVoters {
 		var err error
-		if voters, err = s.voters(ctx, s.list); err != nil {
+		if voters, err = s.fetchVoters(ctx, s.list); err != nil {
 			return Revocations{Unknown: []string{"the voters are not known: " + err.Error()}}
 		}
 	}
 	var mu sync.Mutex
 	var probes sync.WaitGroup
-	ctx, cancel := rtt.WithTimeout(ctx, agentTime, 2*(rtt.Connect+2*rtt.Request))
+	ctx, cancel := rtt.WithTimeout(ctx, agentTimeout, 2*(rtt.Connect+2*rtt.Request))
 	defer cancel()
 	for _, h := range s.list.Hosts {
-		client, peer := s.etcdPorts(w, h)
+		client, peer := s.etcdAddresses(cmd, h)
 		for _, at := range []netip.AddrPort{client, peer} {
 			probes.Go(func() {
-				revokes, err := s.revokesAt(ctx, at, s.authority, key)
+				revokes, err := s.probeRevocation(ctx, at, s.authority, key)
 				mu.Lock()
 				defer mu.Unlock()
 				switch {
@@ -128,13 +128,13 @@ func (s *Server) probeMembers(ctx context.Context, w OwnerRequest, key identity.
 	return Revocations{Accepting: slices.Compact(r.Accepting), Unknown: slices.Compact(r.Unknown)}
 }
 
-// revokesAt reports whether one port of an etcd refuses the serial number of a key. etcd closes such a connection
+// refusesSerialOf reports whether one port of an etcd refuses the serial number of a key. etcd closes such a connection
 // without a reason, so it must also answer another serial number.
-func revokesAt(ctx context.Context, at netip.AddrPort, by *identity.Authority, key identity.Fingerprint) (bool, error) {
-	if answers, err := answersSerialOf(ctx, at, by, key); answers || err != nil {
+func refusesSerialOf(ctx context.Context, at netip.AddrPort, ca *identity.Authority, key identity.Fingerprint) (bool, error) {
+	if answers, err := answersSerialOf(ctx, at, ca, key); answers || err != nil {
 		return false, err
 	}
-	answers, err := answersSerialOf(ctx, at, by, by.Key().Fingerprint())
+	answers, err := answersSerialOf(ctx, at, ca, ca.Key().Fingerprint())
 	if err == nil && !answers {
 		err = errors.New("it closes every connection")
 	}
@@ -143,8 +143,8 @@ func revokesAt(ctx context.Context, at netip.AddrPort, by *identity.Authority, k
 
 // answersSerialOf asks etcd for its version. It returns false without an error if etcd completes the handshake, and
 // then closes the connection.
-func answersSerialOf(ctx context.Context, at netip.AddrPort, by *identity.Authority, key identity.Fingerprint) (bool, error) {
-	cert, err := by.ClientWithSerialOf(key)
+func answersSerialOf(ctx context.Context, at netip.AddrPort, ca *identity.Authority, key identity.Fingerprint) (bool, error) {
+	cert, err := ca.ClientWithSerialOf(key)
 	if err != nil {
 		return false, err
 	}
@@ -160,7 +160,7 @@ func answersSerialOf(ctx context.Context, at netip.AddrPort, by *identity.Author
 		MaxVersion:   tls.VersionTLS12, // it reports an untrusted CA within the handshake
 		// Only who signed its certificate matters.
 		InsecureSkipVerify: true,
-		VerifyConnection:   func(s tls.ConnectionState) error { return s.PeerCertificates[0].CheckSignatureFrom(by.Certificate()) },
+		VerifyConnection:   func(s tls.ConnectionState) error { return s.PeerCertificates[0].CheckSignatureFrom(ca.Certificate()) },
 	})
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return false, err

@@ -25,9 +25,9 @@ type revokingFleet struct {
 
 func newRevokingFleet(t *testing.T) *revokingFleet {
 	f := &revokingFleet{fleet: newFleet(t)}
-	f.choose(OwnerRequest{})
+	f.chooseHolders(OwnerRequest{})
 	f.must(f.add(f.Server, 5))
-	f.revokesAt = func(_ context.Context, at netip.AddrPort, _ *identity.Authority, _ identity.Fingerprint) (bool, error) {
+	f.probeRevocation = func(_ context.Context, at netip.AddrPort, _ *identity.Authority, _ identity.Fingerprint) (bool, error) {
 		if h, _ := f.List().Roster().ByAddress(at.Addr()); at.Addr() == f.silent || !slices.Contains(f.etcd.voters, h.Name) {
 			return false, errDown
 		}
@@ -41,20 +41,23 @@ func (f *revokingFleet) host(name string) identity.RosterHost {
 	return h
 }
 
-func (f *revokingFleet) change(edit change) { f.t.Helper(); f.must(f.sign(f.t.Context(), edit)) }
+func (f *revokingFleet) editList(edit listEdit) {
+	f.t.Helper()
+	f.must(f.editAndSign(f.t.Context(), edit))
+}
 
 func (f *revokingFleet) removeHost(name string) {
 	f.t.Helper()
-	f.must(f.takeOut(f.t.Context(), name, true))
+	f.must(f.removeFromFleet(f.t.Context(), name, true))
 }
 
 func (f *revokingFleet) replaceCA() {
-	_, err := f.replace(f.t.Context(), OwnerRequest{})
+	_, err := f.handleReplace(f.t.Context(), OwnerRequest{})
 	f.must(err)
 }
 
-// exposed checks the revocations, and returns the hosts for which the CA must still be replaced.
-func (f *revokingFleet) exposed() string {
+// exposedHosts checks the revocations, and returns the hosts for which the CA must still be replaced.
+func (f *revokingFleet) exposedHosts() string {
 	f.t.Helper()
 	_, err := f.checkRevocations(f.t.Context(), OwnerRequest{})
 	f.must(err)
@@ -68,7 +71,7 @@ func TestWhenARevocationIsEnough(t *testing.T) {
 			f.must(err)
 			f.agents.roots[host] = root
 		}
-		f.choose(OwnerRequest{Holders: []string{host}})
+		f.chooseHolders(OwnerRequest{Holders: []string{host}})
 	}
 	for name, c := range map[string]struct {
 		before func(*revokingFleet)
@@ -85,35 +88,37 @@ func TestWhenARevocationIsEnough(t *testing.T) {
 		"an older member":           {func(f *revokingFleet) { f.older = f.host("h2").Address }, "h5", false},
 		"a silent voter":            {func(f *revokingFleet) { f.silent = f.host("h2").Address }, "h5", false},
 		"after an older CA signed": {func(f *revokingFleet) {
-			f.change(func(l *identity.List) (bool, error) { l.Revocable = nil; return true, nil })
+			f.editList(func(l *identity.List) (bool, error) { l.Revocable = nil; return true, nil })
 		}, "h5", false},
 		"with a former address": {func(f *revokingFleet) {
 			moved := f.host("h5")
 			moved.Address = hostN(9).Address
-			f.change(func(l *identity.List) (bool, error) { return readdress(l, moved, nil) })
+			f.editList(func(l *identity.List) (bool, error) { return setHostAddress(l, moved, nil) })
 		}, "h5", false},
 		"during a replacement": {func(f *revokingFleet) {
-			f.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter { return voter{runs: true} }
+			f.probePort = func(context.Context, string, netip.AddrPort, *identity.Authority) etcdProbe {
+				return etcdProbe{running: true}
+			}
 			f.replaceCA()
 		}, "h5", false},
 		"an older key that joined again": {func(f *revokingFleet) {
 			h4 := f.host("h4")
 			f.removeHost("h4")
-			f.change(func(l *identity.List) (bool, error) { return Add(l, h4) })
+			f.editList(func(l *identity.List) (bool, error) { return addHost(l, h4) })
 		}, "h4", false},
 		"the namesake of an exposed host": {func(f *revokingFleet) { f.removeHost("h4"); f.must(f.add(f.Server, 4)) }, "h4", false},
 		"a revoked key that joined again": {func(f *revokingFleet) {
 			h5 := f.host("h5")
 			f.removeHost("h5")
-			f.exposed()
-			f.change(func(l *identity.List) (bool, error) { return Add(l, h5) })
+			f.exposedHosts()
+			f.editList(func(l *identity.List) (bool, error) { return addHost(l, h5) })
 		}, "h5", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newRevokingFleet(t)
 			c.before(f)
 			f.removeHost(c.remove)
-			if got := f.exposed(); (got == "") != c.enough {
+			if got := f.exposedHosts(); (got == "") != c.enough {
 				t.Errorf("exposed: %q", got)
 			}
 		})
@@ -124,7 +129,7 @@ func TestRevocationFollowsTheFleet(t *testing.T) {
 	f := newRevokingFleet(t)
 	want := func(when, hosts string) {
 		t.Helper()
-		if got := f.exposed(); got != hosts {
+		if got := f.exposedHosts(); got != hosts {
 			t.Errorf("%s: exposed %q, want %q", when, got, hosts)
 		}
 	}
@@ -152,22 +157,22 @@ func TestNamesakeSettlesNoAddressThatWasTaken(t *testing.T) {
 	namesake.Name, successor.Address = "h5", f.host("h5").Address
 	for _, next := range []identity.RosterHost{namesake, successor} {
 		f.removeHost("h5")
-		if got := f.exposed(); got != "" {
+		if got := f.exposedHosts(); got != "" {
 			t.Fatalf("before %s joins at %s: exposed %q", next.Name, next.Address, got)
 		}
-		f.change(func(l *identity.List) (bool, error) { return Add(l, next) })
+		f.editList(func(l *identity.List) (bool, error) { return addHost(l, next) })
 	}
-	if got := f.exposed(); got != "h5" {
+	if got := f.exposedHosts(); got != "h5" {
 		t.Errorf("h7 has the address of the first h5: exposed %q", got)
 	}
 }
 
 func TestRevocationWithK3sEndsOnlyThatToken(t *testing.T) {
 	f := newRevokingFleet(t)
-	kube, id := &cluster{}, TokenID(f.host("h5").Fingerprint)
+	kube, id := &fakeKubernetes{}, TokenID(f.host("h5").Fingerprint)
 	f.kubernetes = kube
 	f.removeHost("h5")
-	if got := f.exposed(); got != "" || !slices.Equal(slices.Compact(kube.revoked), []string{id}) {
+	if got := f.exposedHosts(); got != "" || !slices.Equal(slices.Compact(kube.revoked), []string{id}) {
 		t.Errorf("exposed %q, revoked %v", got, kube.revoked)
 	}
 }
@@ -176,13 +181,13 @@ func TestRevocationWithK3sEndsOnlyThatToken(t *testing.T) {
 func TestRemovalCancelsWhatTheHostLetIn(t *testing.T) {
 	f := newRevokingFleet(t)
 	stranger := f.newcomer(7).Host
-	_, askErr := f.store.Ask(stranger, time.Now())
-	_, admitErr := f.admit(t.Context(), OwnerRequest{Host: stranger.Name, from: "h5"})
-	_, inviteErr := f.invite(t.Context(), OwnerRequest{from: "h5"})
-	kept, err := f.invite(t.Context(), OwnerRequest{from: "h2"})
+	_, askErr := f.store.NoteAsking(stranger, time.Now())
+	_, admitErr := f.handleAdmit(t.Context(), OwnerRequest{Host: stranger.Name, from: "h5"})
+	_, inviteErr := f.handleInvite(t.Context(), OwnerRequest{from: "h5"})
+	kept, err := f.handleInvite(t.Context(), OwnerRequest{from: "h2"})
 	f.must(errors.Join(askErr, admitErr, inviteErr, err))
 	f.etcd.lostAnswer = true // the next run finds the host removed, so this one has to do it all
-	if err := f.takeOut(t.Context(), "h5", true); err == nil {
+	if err := f.removeFromFleet(t.Context(), "h5", true); err == nil {
 		t.Fatal("the removal did not notice the lost answer")
 	}
 	if left := f.store; len(left.Asking) > 0 || len(left.Invitations) != 1 || left.Invitations[0].ID != kept.(Invited).ID {
@@ -199,7 +204,7 @@ func TestProbeOfARealMember(t *testing.T) {
 	removed := r.newcomer(2).Host.Fingerprint
 	answers := func(want bool) bool {
 		return !slices.ContainsFunc([]uint16{EtcdPort, peerPort}, func(port uint16) bool {
-			revokes, err := revokesAt(t.Context(), netip.AddrPortFrom(m.Address, port), ca, removed)
+			revokes, err := refusesSerialOf(t.Context(), netip.AddrPortFrom(m.Address, port), ca, removed)
 			return err != nil || revokes != want
 		})
 	}
@@ -210,7 +215,7 @@ func TestProbeOfARealMember(t *testing.T) {
 	r.must(err)
 	r.must(m.Config.Hosts.Write(list))
 	polltest.Until(t, membertest.Patience, "both ports refuse it", func() bool { return answers(true) })
-	if revokes, err := revokesAt(t.Context(), netip.AddrPortFrom(m.Address, EtcdPort), r.authority, removed); revokes || err == nil {
+	if revokes, err := refusesSerialOf(t.Context(), netip.AddrPortFrom(m.Address, EtcdPort), r.authority, removed); revokes || err == nil {
 		t.Errorf("the etcd of another CA counts as an answer: %t, %v", revokes, err)
 	}
 

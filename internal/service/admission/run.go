@@ -44,10 +44,10 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	s.log.Info("the authority is ready", "listen", at, "list", s.List().Number, "hosts", len(s.List().Hosts), "key", s.authority.Key().Fingerprint())
 	group, ctx := errgroup.WithContext(parent)
-	group.Go(func() error { s.keepUp(ctx); return nil })
-	group.Go(func() error { s.keepFollowing(ctx); return nil })
+	group.Go(func() error { s.runUpkeep(ctx); return nil })
+	group.Go(func() error { s.keepFollowingVotes(ctx); return nil })
 	group.Go(func() error {
-		return serve.HTTP(ctx, "admission", s.public(), netutil.LimitListener(rtt.Listener{Listener: public}, maxConnections))
+		return serve.HTTP(ctx, "admission", s.newPublicServer(), netutil.LimitListener(rtt.Listener{Listener: public}, maxConnections))
 	})
 	group.Go(func() error {
 		srv := serve.NewServer(s.Owner(), serve.Options{
@@ -74,11 +74,11 @@ const (
 	continueEvery = 5 * time.Second
 )
 
-func (s *Server) keepUp(ctx context.Context) {
+func (s *Server) runUpkeep(ctx context.Context) {
 	var due, probed time.Time
 	for failed := ""; ; {
 		if !time.Now().Before(due) {
-			err := s.upkeep(ctx)
+			err := s.doUpkeep(ctx)
 			if due = time.Now().Add(retryEvery); err == nil {
 				due, failed = time.Now().Add(upkeepEvery), ""
 			} else if ctx.Err() == nil && err.Error() != failed {
@@ -87,8 +87,8 @@ func (s *Server) keepUp(ctx context.Context) {
 			}
 		}
 		s.continueReplacement(ctx)
-		if since := time.Since(probed); since > upkeepEvery || since > retryEvery && len(unsettled(s.List())) > 0 {
-			s.watchRevocations(ctx) // seldom, because etcd logs each refused certificate
+		if since := time.Since(probed); since > upkeepEvery || since > retryEvery && len(unconfirmedRevocations(s.List())) > 0 {
+			s.recheckRevocations(ctx) // seldom, because etcd logs each refused certificate
 			probed = time.Now()
 		}
 		if !poll.Sleep(ctx, continueEvery) {
@@ -97,8 +97,8 @@ func (s *Server) keepUp(ctx context.Context) {
 	}
 }
 
-// upkeep renews the CA's token, keeps the copies current, and brings all hosts the list. It also notices a takeover.
-func (s *Server) upkeep(ctx context.Context) error {
+// doUpkeep renews the CA's token, keeps the copies current, and brings all hosts the list. It also notices a takeover.
+func (s *Server) doUpkeep(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var refreshErr error
@@ -107,8 +107,8 @@ func (s *Server) upkeep(ctx context.Context) error {
 		refreshErr = s.kubernetes.Refresh(call, s.validity)
 		cancel()
 	}
-	err := s.sign(ctx, func(l *identity.List) (bool, error) {
-		old := !s.authority.Signed(l) || s.copiesOutdated(l)
+	err := s.editAndSign(ctx, func(l *identity.List) (bool, error) {
+		old := !s.authority.Signed(l) || s.hasOutdatedCopies(l)
 		if s.kubernetes != nil { // a host may have become a server
 			old = s.addCopies(ctx, l) || old
 		}
@@ -118,40 +118,42 @@ func (s *Server) upkeep(ctx context.Context) error {
 		return old, nil
 	})
 	if err == nil {
-		s.send(ctx, s.list)
+		s.sendList(ctx, s.list)
 	}
 	return errors.Join(refreshErr, err)
 }
 
-// writeTime is how long a host may take to read an answer.
-const writeTime = 30 * time.Second
+// writeTimeout is how long a host may take to read an answer.
+const writeTimeout = 30 * time.Second
 
 // pauseWriteTimeout keeps the CA's own work from counting against writeTime.
 func pauseWriteTimeout(w http.ResponseWriter) (resume func()) {
 	stream := http.NewResponseController(w)
 	_ = stream.SetWriteDeadline(time.Time{}) // HTTP/2 supports it
-	return func() { _ = stream.SetWriteDeadline(time.Now().Add(writeTime)) }
+	return func() { _ = stream.SetWriteDeadline(time.Now().Add(writeTimeout)) }
 }
 
-// public is the server for strangers.
-func (s *Server) public() *http.Server {
+// newPublicServer is the server for strangers.
+func (s *Server) newPublicServer() *http.Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/join", s.Join)
 	mux.HandleFunc("POST /v1/renew", s.Renew)
 	mux.HandleFunc("POST /v1/leave", s.Leave)
 	mux.HandleFunc("POST /v1/move", s.Move)
-	mux.HandleFunc("POST /v1/owner/{verb}", s.remoteOwner)
+	mux.HandleFunc("POST /v1/owner/{verb}", s.serveRemoteOwner)
 	return serve.NewServer(mux, serve.Options{
-		TLS:          &tls.Config{GetConfigForClient: s.tls, MinVersion: tls.VersionTLS13},
+		TLS:          &tls.Config{GetConfigForClient: s.currentTLSConfig, MinVersion: tls.VersionTLS13},
 		OnlyHTTP2:    true,
 		HTTP2:        &http.HTTP2Config{MaxConcurrentStreams: 4},
 		ReadTimeout:  5 * time.Second,
-		WriteTimeout: writeTime,
+		WriteTimeout: writeTimeout,
 		IdleTimeout:  10 * time.Second,
 		MaxHeader:    4 << 10,
 		ErrorLog:     slog.NewLogLogger(s.log.Handler(), slog.LevelDebug), // a stranger could fill the journal
 	})
 }
 
-// tls shows the key of the authority, which may be a new one since the last connection.
-func (s *Server) tls(*tls.ClientHelloInfo) (*tls.Config, error) { return s.showing.Load(), nil }
+// currentTLSConfig shows the key of the authority, which may be a new one since the last connection.
+func (s *Server) currentTLSConfig(*tls.ClientHelloInfo) (*tls.Config, error) {
+	return s.tlsConfig.Load(), nil
+}

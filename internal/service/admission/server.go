@@ -34,26 +34,26 @@ type Agents interface {
 
 // Server is the fleet's authority at work. It has a folder of its own, which no other process can read.
 type Server struct {
-	dir            string
-	authority      *identity.Authority
-	ca             []byte // ca.crt; it has two authorities while one replaces the other
-	source         identity.Source
-	agents         Agents // with the key of authority
-	clients        map[identity.Fingerprint]Agents
-	newClient      func(*identity.Key) Agents
-	voterOf        func(ctx context.Context, host string, at netip.AddrPort, by *identity.Authority) voter
-	revokesAt      func(ctx context.Context, at netip.AddrPort, by *identity.Authority, key identity.Fingerprint) (bool, error)
-	registerOf     func(own *identity.Authority, l *identity.List) Register
-	etcdAt         map[netip.Addr]netip.AddrPort
-	kubernetes     Kubernetes // nil: K3s does not run the fleet's etcd
-	validity       time.Duration
-	software, etcd string
-	log            *slog.Logger
-	tries          tries
-	known          atomic.Pointer[identity.Roster] // of list, for the client of the agents
-	showing        atomic.Pointer[tls.Config]      // with the authority's key
-	signed         atomic.Pointer[identity.List]   // list, for those who must not wait for mu
-	stop           context.CancelCauseFunc         // ends Run
+	dir             string
+	authority       *identity.Authority
+	ca              []byte // ca.crt; it has two authorities while one replaces the other
+	source          identity.Source
+	agents          Agents // with the key of authority
+	clients         map[identity.Fingerprint]Agents
+	newClient       func(*identity.Key) Agents
+	probePort       func(ctx context.Context, host string, at netip.AddrPort, ca *identity.Authority) etcdProbe
+	probeRevocation func(ctx context.Context, at netip.AddrPort, ca *identity.Authority, key identity.Fingerprint) (bool, error)
+	newRegister     func(own *identity.Authority, l *identity.List) Register
+	etcdAt          map[netip.Addr]netip.AddrPort
+	kubernetes      Kubernetes // nil: K3s does not run the fleet's etcd
+	validity        time.Duration
+	software, etcd  string
+	log             *slog.Logger
+	limiter         rateLimiter
+	roster          atomic.Pointer[identity.Roster] // of list, for the client of the agents
+	tlsConfig       atomic.Pointer[tls.Config]      // with the authority's key
+	published       atomic.Pointer[identity.List]   // list, for those who must not wait for mu
+	stop            context.CancelCauseFunc         // ends Run
 
 	mu    sync.Mutex // held while the list, the store or the authority changes
 	list  *identity.List
@@ -93,7 +93,7 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: o.Dir, source: ListIn(o.Dir), registerOf: o.Register, etcdAt: o.EtcdAt, kubernetes: o.Kubernetes,
+	s := &Server{dir: o.Dir, source: ListIn(o.Dir), newRegister: o.Register, etcdAt: o.EtcdAt, kubernetes: o.Kubernetes,
 		validity: cmp.Or(o.Validity, identity.DefaultValidity), software: o.Software, etcd: o.Etcd, log: o.Log, stop: func(error) {}}
 	if s.ca, err = os.ReadFile(s.source.Authority); err != nil {
 		return nil, err
@@ -102,27 +102,27 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.take(l)
+	s.setList(l)
 	if err := s.loadStore(); err != nil {
 		return nil, err
 	}
 	s.clients = map[identity.Fingerprint]Agents{}
-	s.newClient = func(key *identity.Key) Agents { return o.Agents(key, s.known.Load) }
-	s.voterOf, s.revokesAt = voterOf, revokesAt
-	s.become(authority)
+	s.newClient = func(key *identity.Key) Agents { return o.Agents(key, s.roster.Load) }
+	s.probePort, s.probeRevocation = probeEtcdPort, refusesSerialOf
+	s.useAuthority(authority)
 	return s, nil
 }
 
-// become has an authority sign, and show its key.
-func (s *Server) become(a *identity.Authority) {
-	s.authority, s.agents = a, s.agentsOf(a.Key())
-	s.showing.Store(identity.JoinServerTLS(a.Key()))
+// useAuthority has an authority sign, and show its key.
+func (s *Server) useAuthority(a *identity.Authority) {
+	s.authority, s.agents = a, s.agentsWithKey(a.Key())
+	s.tlsConfig.Store(identity.JoinServerTLS(a.Key()))
 	s.closeClients(a.Key().Fingerprint())
 }
 
-// agentsOf returns the one client with this key. An agent limits the connections from each host, so a new client
+// agentsWithKey returns the one client with this key. An agent limits the connections from each host, so a new client
 // for each poll would soon lock the CA's host out.
-func (s *Server) agentsOf(key *identity.Key) Agents {
+func (s *Server) agentsWithKey(key *identity.Key) Agents {
 	if s.clients[key.Fingerprint()] == nil {
 		s.clients[key.Fingerprint()] = s.newClient(key)
 	}
@@ -140,7 +140,7 @@ func (s *Server) closeClients(except ...identity.Fingerprint) {
 }
 
 // List is the list that was signed last.
-func (s *Server) List() *identity.List { return s.signed.Load() }
+func (s *Server) List() *identity.List { return s.published.Load() }
 
 // Fingerprint is that of the fleet's key.
 func (s *Server) Fingerprint() identity.Fingerprint {
@@ -149,10 +149,10 @@ func (s *Server) Fingerprint() identity.Fingerprint {
 	return s.authority.Key().Fingerprint()
 }
 
-func (s *Server) take(l *identity.List) {
+func (s *Server) setList(l *identity.List) {
 	s.list = l
-	s.signed.Store(l)
-	s.known.Store(l.Roster())
+	s.published.Store(l)
+	s.roster.Store(l.Roster())
 }
 
 // InvitationsFile is in the authority's folder from its first invitation on.

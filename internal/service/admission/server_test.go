@@ -22,8 +22,8 @@ import (
 	"suffrage/internal/base/identity"
 )
 
-// hosts are agents that keep the lists they are sent.
-type hosts struct {
+// fakeAgents are agents that keep the lists they are sent.
+type fakeAgents struct {
 	mu   sync.Mutex
 	have map[string][]byte
 	// roots are the root keys that they tell. While cut is set, nobody reaches them.
@@ -31,7 +31,7 @@ type hosts struct {
 	cut   bool
 }
 
-func (h *hosts) Root(_ context.Context, name string) (identity.Root, error) {
+func (h *fakeAgents) Root(_ context.Context, name string) (identity.Root, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if root, ok := h.roots[name]; ok {
@@ -40,7 +40,7 @@ func (h *hosts) Root(_ context.Context, name string) (identity.Root, error) {
 	return identity.Root{}, errors.New("its agent is too old")
 }
 
-func (h *hosts) List(_ context.Context, name string, after uint64) ([]byte, error) {
+func (h *fakeAgents) List(_ context.Context, name string, after uint64) ([]byte, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if text := h.have[name]; text != nil && !h.cut && !strings.Contains(string(text), fmt.Sprintf(`"number":%d,`, after)) {
@@ -49,7 +49,7 @@ func (h *hosts) List(_ context.Context, name string, after uint64) ([]byte, erro
 	return nil, nil
 }
 
-func (h *hosts) SendList(_ context.Context, name string, text []byte) error {
+func (h *fakeAgents) SendList(_ context.Context, name string, text []byte) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.cut {
@@ -58,20 +58,20 @@ func (h *hosts) SendList(_ context.Context, name string, text []byte) error {
 	return nil
 }
 
-func (h *hosts) Close() {}
+func (h *fakeAgents) Close() {}
 
 type rig struct {
 	t      testing.TB
 	dir    string
 	at     netip.AddrPort
-	agents *hosts
-	etcd   *register
+	agents *fakeAgents
+	etcd   *fakeRegister
 	*Server
 }
 
 func newRig(t testing.TB) *rig {
 	t.Helper()
-	r := &rig{t: t, dir: t.TempDir(), agents: &hosts{have: map[string][]byte{}, roots: map[string]identity.Root{}}, etcd: &register{}}
+	r := &rig{t: t, dir: t.TempDir(), agents: &fakeAgents{have: map[string][]byte{}, roots: map[string]identity.Root{}}, etcd: &fakeRegister{}}
 	authority, err := identity.NewAuthority(r.dir)
 	if err != nil {
 		t.Fatal(err)
@@ -91,11 +91,11 @@ func newRig(t testing.TB) *rig {
 	if err := ListIn(r.dir).Write(list); err != nil {
 		t.Fatal(err)
 	}
-	r.open()
+	r.openServer()
 	return r
 }
 
-func (r *rig) open() {
+func (r *rig) openServer() {
 	r.t.Helper()
 	var err error
 	if r.Server, err = New(r.options(r.dir)); err != nil {
@@ -145,7 +145,7 @@ func (r *rig) newcomer(i byte) Newcomer {
 	return Newcomer{Key: key, Host: h, Authority: r.at, Software: "1.0", Etcd: "3.7.3"}
 }
 
-func reason(err error) Reason {
+func refusalReason(err error) Reason {
 	if r, ok := errors.AsType[*Refused](err); ok {
 		return r.Reason
 	}
@@ -190,12 +190,12 @@ func TestJoin(t *testing.T) {
 	if _, err := h2.Join(ctx, first); err != nil || r.List().Number != 2 {
 		t.Errorf("after an interruption: %v, list %d", err, r.List().Number)
 	}
-	if _, err := h3.Join(ctx, first); reason(err) != UsedCode {
+	if _, err := h3.Join(ctx, first); refusalReason(err) != UsedCode {
 		t.Errorf("a used code: %v", err)
 	}
 	wrong := first
 	wrong.Secret[0]++
-	if _, err := h3.Join(ctx, wrong); reason(err) != WrongCode || strings.Contains(err.Error(), "h1") {
+	if _, err := h3.Join(ctx, wrong); refusalReason(err) != WrongCode || strings.Contains(err.Error(), "h1") {
 		t.Errorf("a wrong code: %v", err)
 	}
 	wrong = first
@@ -209,25 +209,25 @@ func TestJoin(t *testing.T) {
 	}
 	old := h3
 	old.Etcd = "3.5.0"
-	if _, err := old.Join(ctx, second); reason(err) != OtherEtcd {
+	if _, err := old.Join(ctx, second); refusalReason(err) != OtherEtcd {
 		t.Errorf("another version: %v", err)
 	}
 	taken := h3
 	taken.Host.Name = "h2"
-	if _, err := taken.Join(ctx, second); reason(err) != Taken || !strings.Contains(err.Error(), "choose another name") {
+	if _, err := taken.Join(ctx, second); refusalReason(err) != Taken || !strings.Contains(err.Error(), "choose another name") {
 		t.Errorf("a taken name: %v", err)
 	}
 	if _, err := h3.Join(ctx, second); err != nil {
 		t.Errorf("the same code with its own name: %v", err)
 	}
 	reinstalled, third := r.newcomer(2), code()
-	if _, err := reinstalled.Join(ctx, third); reason(err) != Taken {
+	if _, err := reinstalled.Join(ctx, third); refusalReason(err) != Taken {
 		t.Errorf("a new key for h2: %v", err)
 	}
 	if err := r.command(t, "remove", OwnerRequest{Host: "h2", Founded: true}, &OwnerRequest{}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := h2.Join(ctx, first); reason(err) != WrongCode {
+	if _, err := h2.Join(ctx, first); refusalReason(err) != WrongCode {
 		t.Errorf("a removed host comes back with its old code: %v", err)
 	}
 	if l := r.List(); l.Number != 4 || len(l.Hosts) != 2 || l.Voters != 0 {
@@ -247,7 +247,7 @@ func TestAdmit(t *testing.T) {
 	if err != nil || fleet != r.authority.Key().Fingerprint() {
 		t.Fatalf("%v, %v", fleet, err)
 	}
-	if _, err := h4.Ask(t.Context(), fleet); reason(err) != Waits {
+	if _, err := h4.Ask(t.Context(), fleet); refusalReason(err) != Waits {
 		t.Errorf("nobody confirmed it: %v", err)
 	}
 	var open Open
@@ -275,21 +275,21 @@ func TestHighestNumber(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.agents.have["h1"] = signed.Text()
-	err = r.sign(t.Context(), func(l *identity.List) (bool, error) { return Add(l, hostN(9)) })
+	err = r.editAndSign(t.Context(), func(l *identity.List) (bool, error) { return addHost(l, hostN(9)) })
 	if l := r.List(); err != nil || l.Number != 8 || len(l.Hosts) != 3 {
 		t.Errorf("%v; list %d with %d hosts", err, l.Number, len(l.Hosts))
 	}
-	r.open()
+	r.openServer()
 	if r.List().Number != 8 {
 		t.Errorf("after a restart: list %d", r.List().Number)
 	}
 }
 
 func TestTriesAreBounded(t *testing.T) {
-	var all tries
+	var all rateLimiter
 	now := time.Now()
 	a, b := netip.MustParseAddr("100.64.0.1"), netip.MustParseAddr("100.64.0.2")
-	for range perMinute {
+	for range maxRequestsPerMinute {
 		if !all.allow(a, now) {
 			t.Fatal("too early")
 		}
@@ -351,7 +351,7 @@ func FuzzJoin(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		r.tries = tries{}
+		r.limiter = rateLimiter{}
 		req := httptest.NewRequest(http.MethodPost, "/v1/join", bytes.NewReader(body))
 		req.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{shown}}
 		w := httptest.NewRecorder()

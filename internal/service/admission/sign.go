@@ -22,42 +22,42 @@ type Register interface {
 }
 
 const (
-	// agentTime is how long the CA waits for agents on a LAN. One that is away gets the list from another one.
-	agentTime = 3 * time.Second
-	// registerTime bounds one call of the Register on a LAN. It connects, finds a server and calls it.
-	registerTime  = 5 * time.Second
-	registerTrips = rtt.Connect + 2*rtt.Quorum
+	// agentTimeout is how long the CA waits for agents on a LAN. One that is away gets the list from another one.
+	agentTimeout = 3 * time.Second
+	// registerTimeout bounds one call of the Register on a LAN. It connects, finds a server and calls it.
+	registerTimeout = 5 * time.Second
+	registerTrips   = rtt.Connect + 2*rtt.Quorum
 )
 
 // ErrTakenOver means that the CA runs on another host.
 var ErrTakenOver = errors.New("another host has taken the CA over")
 
 // A change edits a copy of the list, and reports whether that must be signed. It may run more than once.
-type change func(*identity.List) (bool, error)
+type listEdit func(*identity.List) (bool, error)
 
-// quorum says whether a list may be signed while the Register does not answer.
-type quorum bool
+// etcdRequirement says whether a list may be signed while the Register does not answer.
+type etcdRequirement bool
 
-const needsEtcd, evenWithoutEtcd quorum = true, false
+const needsEtcd, evenWithoutEtcd etcdRequirement = true, false
 
-// sign changes the list and sends it to all hosts.
-func (s *Server) sign(ctx context.Context, edit change) error {
-	return s.signList(ctx, needsEtcd, edit)
+// editAndSign changes the list and sends it to all hosts.
+func (s *Server) editAndSign(ctx context.Context, edit listEdit) error {
+	return s.editAndSignWith(ctx, needsEtcd, edit)
 }
 
-func (s *Server) signList(ctx context.Context, needs quorum, edit change) error {
-	shared := contested(s.list)
+func (s *Server) editAndSignWith(ctx context.Context, needs etcdRequirement, edit listEdit) error {
+	shared := canBeTakenOver(s.list)
 	for range 4 {
-		version, unread := "", s.adopt(s.askAgents(ctx))
+		version, unread := "", s.adoptNewerList(s.fetchNewestList(ctx))
 		if unread != nil {
 			return unread
 		}
-		if shared = shared || contested(s.list); shared {
+		if shared = shared || canBeTakenOver(s.list); shared {
 			var stored *identity.List
-			if stored, version, unread = s.load(ctx); errors.Is(unread, ErrTakenOver) {
+			if stored, version, unread = s.loadRegisteredList(ctx); errors.Is(unread, ErrTakenOver) {
 				return newRefused(Failed, "%v", unread)
 			}
-			if err := s.adopt(stored); err != nil {
+			if err := s.adoptNewerList(stored); err != nil {
 				return err
 			}
 		}
@@ -65,14 +65,14 @@ func (s *Server) signList(ctx context.Context, needs quorum, edit change) error 
 		if changed, err := edit(&next); err != nil || !changed {
 			return err
 		}
-		if !shared && !s.list.Founding() && contested(&next) { // the first copies
+		if !shared && !s.list.Founding() && canBeTakenOver(&next) { // the first copies
 			shared = true
 			continue
 		}
 		if unread != nil && needs == needsEtcd {
-			return unshared(unread)
+			return newNeedsEtcdRefusal(unread)
 		}
-		switch done, err := s.commit(ctx, next, shared && unread == nil, version); {
+		switch done, err := s.commitList(ctx, next, shared && unread == nil, version); {
 		case err != nil, done:
 			return err
 		}
@@ -80,19 +80,19 @@ func (s *Server) signList(ctx context.Context, needs quorum, edit change) error 
 	return newRefused(Busy, "the list of hosts in etcd keeps changing: run the same command again")
 }
 
-func unshared(err error) error {
+func newNeedsEtcdRefusal(err error) error {
 	return newRefused(Failed, "the CA signs only while etcd works, because another host could have taken it over: %v; run: %s",
 		err, advice.Sudo("suffrage status"))
 }
 
-// contested reports whether another host could take the CA over. Nobody may until the first voters have joined.
-func contested(l *identity.List) bool { return len(l.Holders()) > 0 && !l.Founding() }
+// canBeTakenOver reports whether another host could take the CA over. Nobody may until the first voters have joined.
+func canBeTakenOver(l *identity.List) bool { return len(l.Holders()) > 0 && !l.Founding() }
 
-// commit signs the next list. A shared one leaves this process only through the Register. done is
+// commitList signs the next list. A shared one leaves this process only through the Register. done is
 // false if the Register has changed meanwhile.
-func (s *Server) commit(ctx context.Context, next identity.List, shared bool, version string) (done bool, err error) {
+func (s *Server) commitList(ctx context.Context, next identity.List, shared bool, version string) (done bool, err error) {
 	next.Number++
-	if err := s.seal(&next); err != nil {
+	if err := s.sealCopies(&next); err != nil {
 		return false, err
 	}
 	s.updateRevocable(&next)
@@ -101,10 +101,10 @@ func (s *Server) commit(ctx context.Context, next identity.List, shared bool, ve
 		return false, err
 	}
 	if shared {
-		ctx, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
+		ctx, cancel := rtt.WithTimeout(ctx, registerTimeout, registerTrips)
 		defer cancel()
-		if swapped, err := s.registerOf(s.authority, s.list).Swap(ctx, version, signed.Text()); err != nil {
-			return false, unshared(err) // if it was stored after all, the next load finds it
+		if swapped, err := s.newRegister(s.authority, s.list).Swap(ctx, version, signed.Text()); err != nil {
+			return false, newNeedsEtcdRefusal(err) // if it was stored after all, the next load finds it
 		} else if !swapped {
 			return false, nil
 		}
@@ -113,24 +113,24 @@ func (s *Server) commit(ctx context.Context, next identity.List, shared bool, ve
 		return false, err
 	}
 	before := s.list
-	s.take(signed)
+	s.setList(signed)
 	s.log.Info("signed a new list of hosts", "number", signed.Number, "hosts", len(signed.Hosts))
 	to := signed
 	if len(before.Hosts) > len(signed.Hosts) { // the host that is taken out learns it too
 		to = before
 	}
-	s.known.Store(to.Roster())
-	defer s.known.Store(signed.Roster())
-	s.send(ctx, to)
+	s.roster.Store(to.Roster())
+	defer s.roster.Store(signed.Roster())
+	s.sendList(ctx, to)
 	return true, nil
 }
 
-// load reads the Register. Every host can write etcd, and a restored one has the list of another fleet.
+// loadRegisteredList reads the Register. Every host can write etcd, and a restored one has the list of another fleet.
 // So a text that this CA cannot verify counts as none, unless this CA's successor signed it.
-func (s *Server) load(ctx context.Context) (l *identity.List, version string, err error) {
-	ctx, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
+func (s *Server) loadRegisteredList(ctx context.Context) (l *identity.List, version string, err error) {
+	ctx, cancel := rtt.WithTimeout(ctx, registerTimeout, registerTrips)
 	defer cancel()
-	text, version, err := s.registerOf(s.authority, s.list).Load(ctx)
+	text, version, err := s.newRegister(s.authority, s.list).Load(ctx)
 	if err != nil {
 		return nil, "", err
 	}
@@ -140,17 +140,17 @@ func (s *Server) load(ctx context.Context) (l *identity.List, version string, er
 	return l, version, nil
 }
 
-func (s *Server) voters(ctx context.Context, l *identity.List) ([]string, error) {
+func (s *Server) fetchVoters(ctx context.Context, l *identity.List) ([]string, error) {
 	if l.Founding() {
 		return l.First, nil
 	}
-	ctx, cancel := rtt.WithTimeout(ctx, registerTime, registerTrips)
+	ctx, cancel := rtt.WithTimeout(ctx, registerTimeout, registerTrips)
 	defer cancel()
-	return s.registerOf(s.authority, l).Voters(ctx)
+	return s.newRegister(s.authority, l).Voters(ctx)
 }
 
-// adopt continues from a list if it is newer. If that names another host for the CA, this CA ends.
-func (s *Server) adopt(l *identity.List) error {
+// adoptNewerList continues from a list if it is newer. If that names another host for the CA, this CA ends.
+func (s *Server) adoptNewerList(l *identity.List) error {
 	if l == nil || l.Number <= s.list.Number {
 		return nil
 	}
@@ -164,16 +164,16 @@ func (s *Server) adopt(l *identity.List) error {
 	if err := s.source.Write(l); err != nil {
 		return err
 	}
-	s.take(l)
+	s.setList(l)
 	return nil
 }
 
-// askAgents returns the highest list that any host has. This folder may come from a backup, and a list with an
+// fetchNewestList returns the highest list that any host has. This folder may come from a backup, and a list with an
 // old number would reach nobody.
-func (s *Server) askAgents(ctx context.Context) *identity.List {
+func (s *Server) fetchNewestList(ctx context.Context) *identity.List {
 	var mu sync.Mutex
 	highest, number := s.list, s.list.Number
-	each(ctx, s.list, func(ctx context.Context, host string) {
+	forEachHost(ctx, s.list, func(ctx context.Context, host string) {
 		text, err := s.agents.List(ctx, host, number)
 		if err != nil || text == nil {
 			return
@@ -192,19 +192,19 @@ func (s *Server) askAgents(ctx context.Context) *identity.List {
 	return highest
 }
 
-// send sends the list to all hosts of another one.
-func (s *Server) send(ctx context.Context, to *identity.List) {
+// sendList sends the list to all hosts of another one.
+func (s *Server) sendList(ctx context.Context, to *identity.List) {
 	text := s.list.Text()
-	each(ctx, to, func(ctx context.Context, host string) {
+	forEachHost(ctx, to, func(ctx context.Context, host string) {
 		if err := s.agents.SendList(ctx, host, text); err != nil {
 			s.log.Info("a host did not take the list; it will ask another one for it", "host", host, "err", err)
 		}
 	})
 }
 
-// each does something with the agent of every host of a list, all at once.
-func each(ctx context.Context, l *identity.List, do func(ctx context.Context, host string)) {
-	ctx, cancel := rtt.WithTimeout(ctx, agentTime, rtt.Connect+rtt.Request)
+// forEachHost does something with the agent of every host of a list, all at once.
+func forEachHost(ctx context.Context, l *identity.List, do func(ctx context.Context, host string)) {
+	ctx, cancel := rtt.WithTimeout(ctx, agentTimeout, rtt.Connect+rtt.Request)
 	defer cancel()
 	var all sync.WaitGroup
 	for _, h := range l.Hosts {

@@ -10,7 +10,7 @@ import (
 
 // slowCluster answers no request for a token until all that it expects are under way.
 type slowCluster struct {
-	cluster
+	fakeKubernetes
 	missing atomic.Int32
 	all     chan struct{}
 }
@@ -31,7 +31,7 @@ func (c *slowCluster) Issue(ctx context.Context, _, _ string, _ bool, _ time.Dur
 func TestSimultaneousJoins(t *testing.T) {
 	const hosts = 4
 	r := newRig(t)
-	kube := &slowCluster{cluster: cluster{name: "ours"}, all: make(chan struct{})}
+	kube := &slowCluster{fakeKubernetes: fakeKubernetes{name: "ours"}, all: make(chan struct{})}
 	kube.missing.Store(hosts)
 	r.kubernetes = kube
 	r.run(t)

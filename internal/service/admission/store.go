@@ -61,32 +61,32 @@ var (
 	ErrTooMany   = advice.Errorf("too many invitations are open: %s", advice.Sudo("suffrage host pending"))
 )
 
-func hash(secret [16]byte) string {
+func hashSecret(secret [16]byte) string {
 	sum := sha256.Sum256(secret[:])
 	return hex.EncodeToString(sum[:])
 }
 
-// Forget drops what is over.
-func (b *Store) Forget(now time.Time) {
-	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return !now.Before(i.Until.Add(ContinueTime)) })
-	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return !now.Before(a.Until) })
+// DropExpired drops what is over.
+func (s *Store) DropExpired(now time.Time) {
+	s.Invitations = slices.DeleteFunc(s.Invitations, func(i Invitation) bool { return !now.Before(i.Until.Add(ContinueTime)) })
+	s.Asking = slices.DeleteFunc(s.Asking, func(a Asking) bool { return !now.Before(a.Until) })
 }
 
 // Invite adds an invitation for a code.
-func (b *Store) Invite(c Code, now time.Time) (Invitation, error) {
-	b.Forget(now)
-	if b.countOpen(now) >= maxInvitations {
+func (s *Store) Invite(c Code, now time.Time) (Invitation, error) {
+	s.DropExpired(now)
+	if s.countOpen(now) >= maxInvitations {
 		return Invitation{}, ErrTooMany
 	}
-	secret := hash(c.Secret)
+	secret := hashSecret(c.Secret)
 	i := Invitation{ID: secret[:6], Secret: secret, Until: now.Add(InvitationTime)}
-	b.Invitations = append(b.Invitations, i)
+	s.Invitations = append(s.Invitations, i)
 	return i, nil
 }
 
 // countOpen counts the invitations that a new host could use now.
-func (b *Store) countOpen(now time.Time) (n int) {
-	for _, i := range b.Invitations {
+func (s *Store) countOpen(now time.Time) (n int) {
+	for _, i := range s.Invitations {
 		if i.Host == nil && now.Before(i.Until) {
 			n++
 		}
@@ -95,11 +95,11 @@ func (b *Store) countOpen(now time.Time) (n int) {
 }
 
 // expectsHost reports whether the owner has invited or confirmed a host that is not listed yet.
-func (b *Store) expectsHost(listed []identity.RosterHost, now time.Time) bool {
-	invited := slices.ContainsFunc(b.Invitations, func(i Invitation) bool {
+func (s *Store) expectsHost(listed []identity.RosterHost, now time.Time) bool {
+	invited := slices.ContainsFunc(s.Invitations, func(i Invitation) bool {
 		return now.Before(i.Until) && (i.Host == nil || !hasKey(listed, i.Host.Fingerprint))
 	})
-	return invited || slices.ContainsFunc(b.Asking, func(a Asking) bool {
+	return invited || slices.ContainsFunc(s.Asking, func(a Asking) bool {
 		return now.Before(a.Until) && a.Admitted && !hasKey(listed, a.Host.Fingerprint)
 	})
 }
@@ -108,12 +108,12 @@ func hasKey(hosts []identity.RosterHost, key identity.Fingerprint) bool {
 	return slices.ContainsFunc(hosts, func(h identity.RosterHost) bool { return h.Fingerprint == key })
 }
 
-// Use lets a host in by the secret of its code, or says why not. The first host that uses a code may use
+// UseCode lets a host in by the secret of its code, or says why not. The first host that uses a code may use
 // it again for a day.
-func (b *Store) Use(secret [16]byte, h identity.RosterHost, now time.Time) error {
-	sum := []byte(hash(secret))
-	for n := range b.Invitations {
-		i := &b.Invitations[n]
+func (s *Store) UseCode(secret [16]byte, h identity.RosterHost, now time.Time) error {
+	sum := []byte(hashSecret(secret))
+	for n := range s.Invitations {
+		i := &s.Invitations[n]
 		if subtle.ConstantTimeCompare([]byte(i.Secret), sum) != 1 {
 			continue
 		}
@@ -130,35 +130,35 @@ func (b *Store) Use(secret [16]byte, h identity.RosterHost, now time.Time) error
 }
 
 // Cancel takes an invitation back, or refuses a host that asks. It reports whether there was one.
-func (b *Store) Cancel(name string) bool {
-	before := len(b.Invitations) + len(b.Asking)
-	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return i.ID == name || i.Host != nil && i.Host.Name == name })
-	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return a.Host.Name == name })
-	return len(b.Invitations)+len(b.Asking) < before
+func (s *Store) Cancel(name string) bool {
+	before := len(s.Invitations) + len(s.Asking)
+	s.Invitations = slices.DeleteFunc(s.Invitations, func(i Invitation) bool { return i.ID == name || i.Host != nil && i.Host.Name == name })
+	s.Asking = slices.DeleteFunc(s.Asking, func(a Asking) bool { return a.Host.Name == name })
+	return len(s.Invitations)+len(s.Asking) < before
 }
 
-// Ask notes a host without a code, and reports whether the owner has admitted it.
-func (b *Store) Ask(h identity.RosterHost, now time.Time) (admitted bool, err error) {
-	b.Forget(now)
-	for n := range b.Asking {
-		if a := &b.Asking[n]; a.Host == h {
+// NoteAsking notes a host without a code, and reports whether the owner has admitted it.
+func (s *Store) NoteAsking(h identity.RosterHost, now time.Time) (admitted bool, err error) {
+	s.DropExpired(now)
+	for n := range s.Asking {
+		if a := &s.Asking[n]; a.Host == h {
 			a.Until = now.Add(InvitationTime)
 			return a.Admitted, nil
 		}
 	}
-	if len(b.Asking) >= maxAsking {
+	if len(s.Asking) >= maxAsking {
 		return false, errors.New("too many hosts ask at the moment: try again in 15 minutes, or use a code")
 	}
-	b.Asking = append(b.Asking, Asking{Host: h, Until: now.Add(InvitationTime)})
+	s.Asking = append(s.Asking, Asking{Host: h, Until: now.Add(InvitationTime)})
 	return false, nil
 }
 
 // Admit confirms a host that asks. Two hosts may ask by one name: then only a fingerprint tells which is meant.
-func (b *Store) Admit(name string, fingerprint identity.Fingerprint, now time.Time) (identity.RosterHost, error) {
-	b.Forget(now)
+func (s *Store) Admit(name string, fingerprint identity.Fingerprint, now time.Time) (identity.RosterHost, error) {
+	s.DropExpired(now)
 	var found []*Asking
-	for n := range b.Asking {
-		if a := &b.Asking[n]; a.Host.Name == name && (fingerprint.IsZero() || a.Host.Fingerprint == fingerprint) {
+	for n := range s.Asking {
+		if a := &s.Asking[n]; a.Host.Name == name && (fingerprint.IsZero() || a.Host.Fingerprint == fingerprint) {
 			found = append(found, a)
 		}
 	}
@@ -174,31 +174,31 @@ func (b *Store) Admit(name string, fingerprint identity.Fingerprint, now time.Ti
 }
 
 // Revoke drops what would let a removed key in again. A reinstalled host of the same name keeps its code.
-func (b *Store) Revoke(key identity.Fingerprint) {
-	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return i.Host != nil && i.Host.Fingerprint == key })
-	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return a.Host.Fingerprint == key })
+func (s *Store) Revoke(key identity.Fingerprint) {
+	s.Invitations = slices.DeleteFunc(s.Invitations, func(i Invitation) bool { return i.Host != nil && i.Host.Fingerprint == key })
+	s.Asking = slices.DeleteFunc(s.Asking, func(a Asking) bool { return a.Host.Fingerprint == key })
 }
 
 // noteInviter records the voter on which an invitation was made.
-func (b *Store) noteInviter(id, voter string) {
-	for n := range b.Invitations {
-		if b.Invitations[n].ID == id {
-			b.Invitations[n].By = voter
+func (s *Store) noteInviter(id, voter string) {
+	for n := range s.Invitations {
+		if s.Invitations[n].ID == id {
+			s.Invitations[n].By = voter
 		}
 	}
 }
 
 // noteAdmitter records the voter on which a host was confirmed.
-func (b *Store) noteAdmitter(h identity.RosterHost, voter string) {
-	for n := range b.Asking {
-		if b.Asking[n].Host == h {
-			b.Asking[n].By = voter
+func (s *Store) noteAdmitter(h identity.RosterHost, voter string) {
+	for n := range s.Asking {
+		if s.Asking[n].Host == h {
+			s.Asking[n].By = voter
 		}
 	}
 }
 
 // CancelBy drops the invitations and confirmations that were made on a host. A thief may have made them.
-func (b *Store) CancelBy(host string) {
-	b.Invitations = slices.DeleteFunc(b.Invitations, func(i Invitation) bool { return i.By == host })
-	b.Asking = slices.DeleteFunc(b.Asking, func(a Asking) bool { return a.By == host })
+func (s *Store) CancelBy(host string) {
+	s.Invitations = slices.DeleteFunc(s.Invitations, func(i Invitation) bool { return i.By == host })
+	s.Asking = slices.DeleteFunc(s.Asking, func(a Asking) bool { return a.By == host })
 }

@@ -32,7 +32,7 @@ func TestCode(t *testing.T) {
 			t.Errorf("%q is read", bad)
 		}
 	}
-	if !c.Fits(identity.Fingerprint{1, 2, 3}) || c.Fits(identity.Fingerprint{1, 2, 4}) {
+	if !c.MatchesFleet(identity.Fingerprint{1, 2, 3}) || c.MatchesFleet(identity.Fingerprint{1, 2, 4}) {
 		t.Error("it is of one fleet")
 	}
 }
@@ -70,11 +70,11 @@ func TestInvitation(t *testing.T) {
 		if _, err := b.Invite(c, began); err != nil {
 			t.Fatal(err)
 		}
-		if err := b.Use([16]byte{}, hostN(9), began); !errors.Is(err, ErrWrongCode) {
+		if err := b.UseCode([16]byte{}, hostN(9), began); !errors.Is(err, ErrWrongCode) {
 			t.Errorf("%s: another secret: %v", tt.name, err)
 		}
 		for _, u := range tt.uses {
-			if err := b.Use(c.Secret, hostN(u.host), began.Add(u.after)); !errors.Is(err, u.want) {
+			if err := b.UseCode(c.Secret, hostN(u.host), began.Add(u.after)); !errors.Is(err, u.want) {
 				t.Errorf("%s: h%d after %v: %v, want %v", tt.name, u.host, u.after, err, u.want)
 			}
 		}
@@ -96,14 +96,14 @@ func TestStoreIsBounded(t *testing.T) {
 		t.Error("one is cancelled, and nobody is not")
 	}
 	for i := range byte(maxAsking) {
-		if _, err := b.Ask(hostN(i), now); err != nil {
+		if _, err := b.NoteAsking(hostN(i), now); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := b.Ask(hostN(200), now); err == nil {
+	if _, err := b.NoteAsking(hostN(200), now); err == nil {
 		t.Error("one more host asks")
 	}
-	b.Forget(now.Add(2 * ContinueTime))
+	b.DropExpired(now.Add(2 * ContinueTime))
 	if len(b.Invitations)+len(b.Asking) != 0 {
 		t.Errorf("it keeps %+v", b)
 	}
@@ -114,7 +114,7 @@ func TestAsking(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	ask := func(h identity.RosterHost) bool {
 		t.Helper()
-		admitted, err := b.Ask(h, now)
+		admitted, err := b.NoteAsking(h, now)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -160,31 +160,31 @@ func TestListRules(t *testing.T) {
 		{"key taken", with(func(h *identity.RosterHost) { h.Fingerprint = hostN(2).Fingerprint }), "as h2 at"},
 	} {
 		l := list
-		changed, err := Add(&l, tt.host)
+		changed, err := addHost(&l, tt.host)
 		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) || changed != (len(l.Hosts) == 3) {
 			t.Errorf("%s: %v, %v", tt.name, changed, err)
 		}
 	}
 	l := list
 	for _, i := range []byte{3, 4} {
-		if _, err := Add(&l, hostN(i)); err != nil {
+		if _, err := addHost(&l, hostN(i)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if !slices.Equal(l.First, []string{"h1", "h2", "h3"}) || len(list.Hosts) != 2 {
 		t.Errorf("first voters %v", l.First)
 	}
-	if err := Remove(&l, "h1", false); err == nil || !strings.Contains(err.Error(), "authority") {
+	if err := removeHost(&l, "h1", false); err == nil || !strings.Contains(err.Error(), "authority") {
 		t.Errorf("remove the authority's host: %v", err)
 	}
-	if err := Remove(&l, "h9", false); err == nil {
+	if err := removeHost(&l, "h9", false); err == nil {
 		t.Error("there is no h9")
 	}
 	before := l
-	if err := Remove(&l, "h2", false); err != nil || !slices.Equal(l.First, []string{"h1", "h3"}) || len(l.Hosts) != 3 {
+	if err := removeHost(&l, "h2", false); err != nil || !slices.Equal(l.First, []string{"h1", "h3"}) || len(l.Hosts) != 3 {
 		t.Errorf("before the cluster is made another host takes its place: %v, %v", l.First, err)
 	}
-	if err := Remove(&before, "h2", true); err != nil || before.Voters != 0 || before.First != nil {
+	if err := removeHost(&before, "h2", true); err != nil || before.Voters != 0 || before.First != nil {
 		t.Errorf("after it nobody does: %v, %v", before.First, err)
 	}
 }

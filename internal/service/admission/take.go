@@ -68,7 +68,7 @@ func NewestList(ctx context.Context, from identity.Source, ask func(ctx context.
 		return nil, err
 	}
 	unknown := make(chan error, len(old.Hosts))
-	each(ctx, old, func(ctx context.Context, host string) {
+	forEachHost(ctx, old, func(ctx context.Context, host string) {
 		if text, err := ask(ctx, host, old.Number); err == nil && text != nil {
 			if _, err := from.Accept(text); errors.Is(err, identity.ErrUnknownSigner) {
 				unknown <- fmt.Errorf("the list of %s: %w", host, err)
@@ -105,12 +105,12 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 		return nil, err
 	}
 	for range 5 { // each newer list has its own copy
-		s, pending, err := t.unpack(l)
+		s, pending, err := t.unpackCopy(l)
 		if err != nil {
 			return nil, err
 		}
 		defer s.closeClients()
-		if newer := s.askAgents(ctx); newer != s.list { // before etcd, which may refuse the old copy
+		if newer := s.fetchNewestList(ctx); newer != s.list { // before etcd, which may refuse the old copy
 			l = newer
 			continue
 		}
@@ -118,7 +118,7 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 			return nil, advice.Errorf("only %d of the fleet's %d first voters have joined: let the others join first; if %s is gone, run: %s",
 				len(l.First), l.Voters, l.Signer().Name, advice.Sudo("suffrage authority reset"))
 		}
-		stored, version, err := s.load(ctx)
+		stored, version, err := s.loadRegisteredList(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("the takeover counts only after a compare-and-swap in etcd: %w", err)
 		}
@@ -137,7 +137,7 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 			}
 		}
 		if l.Signer().Name != t.Host {
-			if done, err := s.commit(ctx, t.claim(s), true, version); err != nil {
+			if done, err := s.commitList(ctx, t.buildTakeoverList(s), true, version); err != nil {
 				return nil, err
 			} else if !done {
 				continue
@@ -148,7 +148,7 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 	return nil, errors.New("the list of hosts keeps changing: run the same command again")
 }
 
-func (t Takeover) claim(s *Server) identity.List {
+func (t Takeover) buildTakeoverList(s *Server) identity.List {
 	next := *s.list
 	self, _ := next.Roster().ByName(t.Host)
 	next.Authority, next.Number = netip.AddrPortFrom(self.Address, next.Authority.Port()), next.Number+takeoverStep
@@ -162,8 +162,8 @@ func (t Takeover) claim(s *Server) identity.List {
 	return next
 }
 
-// unpack makes an inactive CA folder from this host's copy in a list.
-func (t Takeover) unpack(l *identity.List) (s *Server, pending bool, err error) {
+// unpackCopy makes an inactive CA folder from this host's copy in a list.
+func (t Takeover) unpackCopy(l *identity.List) (s *Server, pending bool, err error) {
 	secrets, err := OpenCopy(l, t.Host, t.Root)
 	if err != nil {
 		return nil, false, err
@@ -243,7 +243,7 @@ func Reset(dir, host string, l *identity.List, trusted []*x509.Certificate) (*id
 	next.Authority, next.Number = netip.AddrPortFrom(self.Address, l.Authority.Port()), l.Number+takeoverStep
 	next.CA = string(identity.EncodeCertificates(append(slices.Clone(trusted), own.Certificate())...))
 	next.Copies = &identity.Copies{Want: DefaultCopies}
-	retire(&next, lost, "")
+	markRetiring(&next, lost, "")
 	signed, err := own.SignList(next)
 	if err != nil {
 		return nil, nil, err

@@ -17,8 +17,8 @@ import (
 	"suffrage/internal/base/identity"
 )
 
-// register is etcd. It keeps every list that it ever stored.
-type register struct {
+// fakeRegister is etcd. It keeps every list that it ever stored.
+type fakeRegister struct {
 	mu     sync.Mutex
 	stored [][]byte
 	voters []string
@@ -30,7 +30,7 @@ type register struct {
 
 var errDown = errors.New("no quorum")
 
-func (r *register) Load(context.Context) ([]byte, string, error) {
+func (r *fakeRegister) Load(context.Context) ([]byte, string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.down {
@@ -42,7 +42,7 @@ func (r *register) Load(context.Context) ([]byte, string, error) {
 	return r.stored[len(r.stored)-1], strconv.Itoa(len(r.stored)), nil
 }
 
-func (r *register) Swap(_ context.Context, version string, text []byte) (bool, error) {
+func (r *fakeRegister) Swap(_ context.Context, version string, text []byte) (bool, error) {
 	if before := r.before; before != nil {
 		r.before = nil
 		before()
@@ -59,7 +59,7 @@ func (r *register) Swap(_ context.Context, version string, text []byte) (bool, e
 	return true, nil
 }
 
-func (r *register) Voters(context.Context) ([]string, error) { return r.voters, nil }
+func (r *fakeRegister) Voters(context.Context) ([]string, error) { return r.voters, nil }
 
 func (r *rig) must(err error) {
 	r.t.Helper()
@@ -78,7 +78,7 @@ type fleet struct {
 func newFleet(t *testing.T) *fleet {
 	f := &fleet{rig: newRig(t), roots: map[string]*identity.Key{}, takes: map[string]Takeover{}}
 	f.etcd.voters = []string{"h1", "h2", "h3"}
-	f.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter { return voter{} }
+	f.probePort = func(context.Context, string, netip.AddrPort, *identity.Authority) etcdProbe { return etcdProbe{} }
 	for i := byte(1); i <= 4; i++ {
 		name := fmt.Sprint("h", i)
 		if i > 1 {
@@ -95,18 +95,18 @@ func newFleet(t *testing.T) *fleet {
 
 func (f *fleet) add(ca *Server, i byte) error {
 	h := f.newcomer(i).Host
-	return ca.sign(f.t.Context(), func(l *identity.List) (bool, error) { return Add(l, h) })
+	return ca.editAndSign(f.t.Context(), func(l *identity.List) (bool, error) { return addHost(l, h) })
 }
 
-func (f *fleet) choose(w OwnerRequest) Copied {
+func (f *fleet) chooseHolders(w OwnerRequest) Copied {
 	f.t.Helper()
-	c, err := f.copies(f.t.Context(), w)
+	c, err := f.handleCopies(f.t.Context(), w)
 	f.must(err)
 	return c.(Copied)
 }
 
-// takeover is that of a host which has the list that h1 has when this is first called.
-func (f *fleet) takeover(host string) Takeover {
+// newTakeover is that of a host which has the list that h1 has when this is first called.
+func (f *fleet) newTakeover(host string) Takeover {
 	if _, ok := f.takes[host]; !ok {
 		own := ListIn(f.t.TempDir())
 		f.must(errors.Join(own.Write(f.List()), os.WriteFile(own.Authority, f.ca, 0o644)))
@@ -118,11 +118,11 @@ func (f *fleet) takeover(host string) Takeover {
 // takeOver returns the CA that runs on the host afterwards.
 func (f *fleet) takeOver(host string) *Server {
 	f.t.Helper()
-	_, err := f.takeover(host).Take(f.t.Context())
+	_, err := f.newTakeover(host).Take(f.t.Context())
 	f.must(err)
-	s, err := New(f.takeover(host).Options)
+	s, err := New(f.newTakeover(host).Options)
 	f.must(err)
-	s.voterOf = f.voterOf
+	s.probePort = f.probePort
 	return s
 }
 
@@ -164,28 +164,28 @@ func TestCopies(t *testing.T) {
 		}
 	}
 	want("in an older fleet")
-	f.choose(OwnerRequest{})
+	f.chooseHolders(OwnerRequest{})
 	want("by default", "h1", "h2", "h3")
 	if _, err := OpenCopy(f.List(), "h2", f.roots["h4"]); !errors.Is(err, ErrNoCopy) {
 		t.Errorf("another host's root key: %v", err)
 	}
-	f.must(f.takeOut(t.Context(), "h3", true))
+	f.must(f.removeFromFleet(t.Context(), "h3", true))
 	want("after a removal", "h1", "h2", "h4")
 	if got := f.List().Exposed(); !slices.Equal(got, []string{"h3"}) {
 		t.Errorf("exposed: %v", got)
 	}
-	if c := f.choose(OwnerRequest{Holders: []string{"h4"}}); !slices.Equal(c.Former, []string{"h2"}) {
+	if c := f.chooseHolders(OwnerRequest{Holders: []string{"h4"}}); !slices.Equal(c.Former, []string{"h2"}) {
 		t.Errorf("former holders: %v", c.Former)
 	}
 	want("as chosen", "h1", "h4")
 
 	f.agents.roots["h2"] = f.agents.roots["h4"] // an agent lies
 	for _, wrong := range []string{"h1", "h2", "h9"} {
-		if _, err := f.copies(t.Context(), OwnerRequest{Holders: []string{wrong}}); err == nil {
+		if _, err := f.handleCopies(t.Context(), OwnerRequest{Holders: []string{wrong}}); err == nil {
 			t.Errorf("%s got a copy", wrong)
 		}
 	}
-	f.choose(OwnerRequest{None: true})
+	f.chooseHolders(OwnerRequest{None: true})
 	want("offline")
 	f.checkOneHistory()
 	f.etcd.down = true
@@ -202,7 +202,7 @@ func TestTakeover(t *testing.T) {
 	}{{"all", true, true}, {"only etcd", false, true}, {"only agents", true, false}, {"nobody", false, false}} {
 		t.Run(c.name, func(t *testing.T) {
 			f := newFleet(t)
-			f.choose(OwnerRequest{})
+			f.chooseHolders(OwnerRequest{})
 			h2 := f.takeOver("h2")
 			f.agents.cut, f.etcd.down = !c.agents, !c.etcd
 			before := f.List()
@@ -225,7 +225,7 @@ func TestTakeover(t *testing.T) {
 func TestTakeoverRaces(t *testing.T) {
 	t.Run("with a signature", func(t *testing.T) {
 		f := newFleet(t)
-		f.choose(OwnerRequest{})
+		f.chooseHolders(OwnerRequest{})
 		f.etcd.before = func() { f.takeOver("h2") }
 		if err := f.add(f.Server, 5); err == nil {
 			t.Error("h1 signed after the takeover")
@@ -234,8 +234,8 @@ func TestTakeoverRaces(t *testing.T) {
 	})
 	t.Run("with a join that it must keep", func(t *testing.T) {
 		f := newFleet(t)
-		f.choose(OwnerRequest{})
-		f.takeover("h2")
+		f.chooseHolders(OwnerRequest{})
+		f.newTakeover("h2")
 		f.agents.cut = true
 		f.etcd.before = func() { f.must(f.add(f.Server, 5)) }
 		if _, ok := f.takeOver("h2").List().Roster().ByName("h5"); !ok {
@@ -244,7 +244,7 @@ func TestTakeoverRaces(t *testing.T) {
 	})
 	t.Run("with another one", func(t *testing.T) {
 		f := newFleet(t)
-		f.choose(OwnerRequest{})
+		f.chooseHolders(OwnerRequest{})
 		var h3 *Server
 		f.etcd.before = func() { h3 = f.takeOver("h3") }
 		h2 := f.takeOver("h2")
@@ -264,8 +264,8 @@ func TestTakeoverContinues(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFleet(t)
-			f.choose(OwnerRequest{})
-			first := f.takeover("h2")
+			f.chooseHolders(OwnerRequest{})
+			first := f.newTakeover("h2")
 			fault(f, &first)
 			if _, err := first.Take(t.Context()); err == nil || !Inactive(first.Dir) {
 				t.Fatalf("%v; inactive: %t", err, Inactive(first.Dir))
@@ -284,24 +284,24 @@ func TestTakeoverContinues(t *testing.T) {
 // TestTakeoverDuringReplacement loses the CA's host at each stage. The replacement still ends with a key that the
 // lost host never had.
 func TestTakeoverDuringReplacement(t *testing.T) {
-	for name, etcd := range map[string]voter{
-		"before etcd trusts the new CA": {runs: true},
-		"before the renewals":           {runs: true, trusts: true},
-		"before etcd forgets the old":   {runs: true, trusts: true, shows: true, others: true},
+	for name, etcd := range map[string]etcdProbe{
+		"before etcd trusts the new CA": {running: true},
+		"before the renewals":           {running: true, trustsCA: true},
+		"before etcd forgets the old":   {running: true, trustsCA: true, signedByCA: true, trustsOthers: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFleet(t)
-			f.choose(OwnerRequest{})
-			f.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter { return etcd }
-			r, err := f.replace(t.Context(), OwnerRequest{})
+			f.chooseHolders(OwnerRequest{})
+			f.probePort = func(context.Context, string, netip.AddrPort, *identity.Authority) etcdProbe { return etcd }
+			r, err := f.handleReplace(t.Context(), OwnerRequest{})
 			if f.must(err); !r.(Replacement).Blocked() {
 				t.Fatalf("%+v", r)
 			}
 			known := string(f.ca)
-			etcd = voter{runs: true, trusts: true, shows: true}
+			etcd = etcdProbe{running: true, trustsCA: true, signedByCA: true}
 			h2 := f.takeOver("h2")
-			f.must(h2.takeOut(t.Context(), "h1", true))
-			_, err = h2.replace(t.Context(), OwnerRequest{})
+			f.must(h2.removeFromFleet(t.Context(), "h1", true))
+			_, err = h2.handleReplace(t.Context(), OwnerRequest{})
 			f.must(err)
 			if l := h2.List(); len(l.Retiring) > 0 || strings.Contains(known, l.CA) {
 				t.Errorf("retiring %v; h1 knows the CA: %t", l.Retiring, strings.Contains(known, l.CA))
@@ -316,16 +316,16 @@ func TestTakeoverDuringReplacement(t *testing.T) {
 // TestTakeoverAfterUnsentList: only etcd has the first list of the new CA.
 func TestTakeoverAfterUnsentList(t *testing.T) {
 	f := newFleet(t)
-	f.choose(OwnerRequest{})
-	etcd := voter{runs: true}
-	f.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter { return etcd }
-	_, err := f.replace(t.Context(), OwnerRequest{})
+	f.chooseHolders(OwnerRequest{})
+	etcd := etcdProbe{running: true}
+	f.probePort = func(context.Context, string, netip.AddrPort, *identity.Authority) etcdProbe { return etcd }
+	_, err := f.handleReplace(t.Context(), OwnerRequest{})
 	f.must(err)
-	f.takeover("h2")
-	_, err = f.invite(t.Context(), OwnerRequest{})
+	f.newTakeover("h2")
+	_, err = f.handleInvite(t.Context(), OwnerRequest{})
 	f.must(err)
-	etcd.trusts, f.agents.cut = true, true
-	_, err = f.replace(t.Context(), OwnerRequest{})
+	etcd.trustsCA, f.agents.cut = true, true
+	_, err = f.handleReplace(t.Context(), OwnerRequest{})
 	f.must(err)
 	if len(f.store.Invitations) > 0 {
 		t.Error("an invitation outlives its CA")
@@ -338,10 +338,12 @@ func TestTakeoverAfterUnsentList(t *testing.T) {
 // TestForeignListInEtcd: any host can write the key, and a restored snapshot brings another fleet's.
 func TestForeignListInEtcd(t *testing.T) {
 	f, other := newFleet(t), newFleet(t)
-	f.choose(OwnerRequest{})
-	other.choose(OwnerRequest{})
-	other.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter { return voter{runs: true} }
-	_, err := other.replace(t.Context(), OwnerRequest{}) // so its list has a handover
+	f.chooseHolders(OwnerRequest{})
+	other.chooseHolders(OwnerRequest{})
+	other.probePort = func(context.Context, string, netip.AddrPort, *identity.Authority) etcdProbe {
+		return etcdProbe{running: true}
+	}
+	_, err := other.handleReplace(t.Context(), OwnerRequest{}) // so its list has a handover
 	f.must(err)
 	forged := fmt.Appendf(nil, "x\n"+`{"retiring":[{"ca":%q}],"handover":{}}`, f.Fingerprint())
 	for i, text := range [][]byte{forged, other.List().Text(), f.etcd.stored[0]} {
@@ -351,10 +353,10 @@ func TestForeignListInEtcd(t *testing.T) {
 
 	// h2 has replaced the CA, and etcd trusts the old one for a last moment.
 	h2 := f.takeOver("h2")
-	h2.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter {
-		return voter{runs: true, trusts: true, shows: true, others: true}
+	h2.probePort = func(context.Context, string, netip.AddrPort, *identity.Authority) etcdProbe {
+		return etcdProbe{running: true, trustsCA: true, signedByCA: true, trustsOthers: true}
 	}
-	_, err = h2.replace(t.Context(), OwnerRequest{})
+	_, err = h2.handleReplace(t.Context(), OwnerRequest{})
 	f.must(err)
 	if err := f.add(f.Server, 9); err == nil {
 		t.Error("the old CA overwrote the new one's list")
@@ -363,7 +365,7 @@ func TestForeignListInEtcd(t *testing.T) {
 
 func TestRemoteOwner(t *testing.T) {
 	f := newFleet(t)
-	f.choose(OwnerRequest{})
+	f.chooseHolders(OwnerRequest{})
 	f.run(t)
 	stranger, err := identity.GenerateKey()
 	f.must(err)
@@ -387,8 +389,8 @@ func TestRemoteOwner(t *testing.T) {
 // h1 was off while h2 took the CA over, so its own list still names h1.
 func TestFormerSignerLearnsOfTakeover(t *testing.T) {
 	f := newFleet(t)
-	f.choose(OwnerRequest{})
-	stored := f.takeover("h1").Fleet
+	f.chooseHolders(OwnerRequest{})
+	stored := f.newTakeover("h1").Fleet
 	taken := f.takeOver("h2").List()
 	trusted, err := identity.LoadAuthorities(f.source.Authority)
 	f.must(err)
@@ -423,12 +425,12 @@ func TestReset(t *testing.T) {
 	}
 	s, err := New(f.options(dir))
 	f.must(err)
-	etcd := voter{runs: true}
-	s.voterOf = func(context.Context, string, netip.AddrPort, *identity.Authority) voter { return etcd }
-	if s.continueReplacement(t.Context()); s.trustedFirst() || len(s.List().Holders()) > 0 {
+	etcd := etcdProbe{running: true}
+	s.probePort = func(context.Context, string, netip.AddrPort, *identity.Authority) etcdProbe { return etcd }
+	if s.continueReplacement(t.Context()); s.isPreferredCA() || len(s.List().Holders()) > 0 {
 		t.Error("hosts are to renew before etcd trusts the new CA")
 	}
-	etcd = voter{runs: true, trusts: true, shows: true}
+	etcd = etcdProbe{running: true, trustsCA: true, signedByCA: true}
 	s.continueReplacement(t.Context())
 	if l := s.List(); l.CA != string(identity.EncodeCertificates(own.Certificate())) || len(l.Retiring) > 0 || len(l.Holders()) != 2 {
 		t.Errorf("retiring %v, copies on %v", l.Retiring, l.Holders())

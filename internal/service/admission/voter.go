@@ -19,57 +19,57 @@ const (
 	peerPort = 2380
 )
 
-// voter is what a host's etcd makes of an authority.
-type voter struct {
-	runs   bool
-	trusts bool // it accepts certificates of that authority
-	shows  bool // its own certificate is of that authority
-	// others: it trusts more than one CA. Go's TLS names each to its clients.
-	others bool
-	err    error
+// etcdProbe is what a host's etcd makes of an authority.
+type etcdProbe struct {
+	running    bool
+	trustsCA   bool // it accepts certificates of that authority
+	signedByCA bool // its own certificate is of that authority
+	// trustsOthers: it trusts more than one CA. Go's TLS names each to its clients.
+	trustsOthers bool
+	err          error
 }
 
-// etcdPorts are where a host's etcd serves clients and peers.
-func (s *Server) etcdPorts(w OwnerRequest, h identity.RosterHost) (client, peer netip.AddrPort) {
-	return cmp.Or(w.Etcd[h.Name], s.etcdAt[h.Address], netip.AddrPortFrom(h.Address, EtcdPort)),
-		cmp.Or(w.Etcd[PeerKey(h.Name)], netip.AddrPortFrom(h.Address, peerPort))
+// etcdAddresses are where a host's etcd serves clients and peers.
+func (s *Server) etcdAddresses(cmd OwnerRequest, h identity.RosterHost) (client, peer netip.AddrPort) {
+	return cmp.Or(cmd.Etcd[h.Name], s.etcdAt[h.Address], netip.AddrPortFrom(h.Address, EtcdPort)),
+		cmp.Or(cmd.Etcd[PeerKey(h.Name)], netip.AddrPortFrom(h.Address, peerPort))
 }
 
 // probeEtcd judges a host's etcd by both of its ports. The peer port reads ca.crt when the process starts, and the
 // client port only when the member has joined. So a member that joined while the file changed has two versions of it.
-func (s *Server) probeEtcd(ctx context.Context, w OwnerRequest, h identity.RosterHost, by *identity.Authority) voter {
-	clientAt, peerAt := s.etcdPorts(w, h)
-	probed := make(chan voter, 1)
-	go func() { probed <- s.voterOf(ctx, h.Name, peerAt, by) }()
-	client, peer := s.voterOf(ctx, h.Name, clientAt, by), <-probed
+func (s *Server) probeEtcd(ctx context.Context, cmd OwnerRequest, h identity.RosterHost, ca *identity.Authority) etcdProbe {
+	clientAt, peerAt := s.etcdAddresses(cmd, h)
+	probed := make(chan etcdProbe, 1)
+	go func() { probed <- s.probePort(ctx, h.Name, peerAt, ca) }()
+	client, peer := s.probePort(ctx, h.Name, clientAt, ca), <-probed
 	switch {
 	case client.err != nil || peer.err != nil:
-		return voter{err: cmp.Or(client.err, peer.err)}
-	case !peer.runs:
+		return etcdProbe{err: cmp.Or(client.err, peer.err)}
+	case !peer.running:
 		return client
-	case !client.runs:
+	case !client.running:
 		return peer
 	}
-	return voter{runs: true, trusts: client.trusts && peer.trusts, shows: client.shows && peer.shows, others: client.others || peer.others}
+	return etcdProbe{running: true, trustsCA: client.trustsCA && peer.trustsCA, signedByCA: client.signedByCA && peer.signedByCA, trustsOthers: client.trustsOthers || peer.trustsOthers}
 }
 
-// voterOf connects to one port of a host's etcd with a certificate of the authority, and sends nothing.
-func voterOf(ctx context.Context, _ string, at netip.AddrPort, by *identity.Authority) (v voter) {
-	own, err := by.Client()
+// probeEtcdPort connects to one port of a host's etcd with a certificate of the authority, and sends nothing.
+func probeEtcdPort(ctx context.Context, _ string, at netip.AddrPort, ca *identity.Authority) (v etcdProbe) {
+	own, err := ca.Client()
 	if err != nil {
-		return voter{err: err}
+		return etcdProbe{err: err}
 	}
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", at.String())
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return voter{}
+		return etcdProbe{}
 	}
 	if err != nil {
-		return voter{err: err}
+		return etcdProbe{err: err}
 	}
 	defer conn.Close()
 	err = tls.Client(conn, &tls.Config{
 		GetClientCertificate: func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			v.others = len(asked.AcceptableCAs) > 1
+			v.trustsOthers = len(asked.AcceptableCAs) > 1
 			return &own, nil
 		},
 		MinVersion: tls.VersionTLS12,
@@ -77,13 +77,13 @@ func voterOf(ctx context.Context, _ string, at netip.AddrPort, by *identity.Auth
 		// Only who signed its certificate matters.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
-			v.shows = s.PeerCertificates[0].CheckSignatureFrom(by.Certificate()) == nil
+			v.signedByCA = s.PeerCertificates[0].CheckSignatureFrom(ca.Certificate()) == nil
 			return nil
 		},
 	}).HandshakeContext(ctx)
-	v.trusts = err == nil
-	v.runs = err == nil || strings.Contains(err.Error(), "remote error: tls: ") // its type is not exported
-	if !v.runs {
+	v.trustsCA = err == nil
+	v.running = err == nil || strings.Contains(err.Error(), "remote error: tls: ") // its type is not exported
+	if !v.running {
 		v.err = err
 	}
 	return v

@@ -42,7 +42,7 @@ func TestMemberThatStartedBeforeTheNewCA(t *testing.T) {
 	stop(late)
 	early.Start(false, false)
 	polltest.Until(t, membertest.Patience, "an open peer port", func() bool {
-		return voterOf(t.Context(), "", netip.AddrPortFrom(early.Address, peerPort), r.authority).runs
+		return probeEtcdPort(t.Context(), "", netip.AddrPortFrom(early.Address, peerPort), r.authority).running
 	})
 	old, err := os.ReadFile(c.CA)
 	r.must(errors.Join(err, os.WriteFile(c.CA, append(old, r.ca...), 0o644)))
@@ -50,13 +50,13 @@ func TestMemberThatStartedBeforeTheNewCA(t *testing.T) {
 	early.WaitServing()
 	late.WaitServing()
 
-	if v := voterOf(t.Context(), "", netip.AddrPortFrom(early.Address, EtcdPort), r.authority); !v.trusts {
+	if v := probeEtcdPort(t.Context(), "", netip.AddrPortFrom(early.Address, EtcdPort), r.authority); !v.trustsCA {
 		t.Fatalf("the client port does not have the new CA, so this test proves nothing: %+v", v)
 	}
-	if v := r.probeEtcd(t.Context(), OwnerRequest{}, hostOf(early), r.authority); !v.runs || v.trusts {
+	if v := r.probeEtcd(t.Context(), OwnerRequest{}, hostOf(early), r.authority); !v.running || v.trustsCA {
 		t.Errorf("the member that started before the change needs no restart: %+v", v)
 	}
-	if v := r.probeEtcd(t.Context(), OwnerRequest{}, hostOf(late), r.authority); !v.trusts || !v.others {
+	if v := r.probeEtcd(t.Context(), OwnerRequest{}, hostOf(late), r.authority); !v.trustsCA || !v.trustsOthers {
 		t.Errorf("the member that started after the change: %+v", v)
 	}
 
