@@ -82,7 +82,7 @@ var textReaders = []string{
 	"internal/base/identity/request.go",
 	// errors of Go's libraries that have no type
 	"internal/base/config/decode.go", "internal/base/identity/tls.go", "internal/base/ready/ready.go",
-	"internal/base/strict/json.go", "internal/service/admission/voter.go", "internal/service/agent/client.go",
+	"internal/base/strict/json.go", "internal/service/admission/etcdprobe.go", "internal/service/agent/client.go",
 	"internal/service/agent/logthrottle.go", "internal/service/agent/serve.go", "internal/service/backup/s3_error.go",
 	"internal/service/endpoint/offer.go",
 	// etcd's, and errors that gRPC has turned into text
