@@ -20,7 +20,8 @@ import (
 	"suffrage/internal/base/text"
 )
 
-// Newcomer is a host that wants to enter a fleet.
+// Newcomer is a host's client for the CA. A new host joins with it, and a listed host renews, moves or
+// leaves.
 type Newcomer struct {
 	Key  *identity.Key
 	Host identity.RosterHost
@@ -38,7 +39,8 @@ type Newcomer struct {
 	founded bool // Request.Founded
 }
 
-// OtherKeyError says that what answers at the address is not the fleet that the code is of.
+// OtherKeyError means that the CA at the address has another key than expected, so it belongs to another
+// fleet.
 type OtherKeyError struct{ Got identity.Fingerprint }
 
 func (e *OtherKeyError) Error() string {
@@ -48,13 +50,14 @@ func (e *OtherKeyError) Error() string {
 // ErrNoAnswer means that nobody answers at the address.
 var ErrNoAnswer = errors.New("nobody answers there")
 
-// Join enters with a code. It sends the code only to the fleet that it is of. The error is a *Refused where
-// the fleet refuses.
+// Join joins the fleet with a code. It sends the code only to the CA that made it. The error is a *Refused
+// if the CA refuses.
 func (n Newcomer) Join(ctx context.Context, c Code) (*Answer, error) {
 	return n.sendRequest(ctx, "/v1/join", hex.EncodeToString(c.Secret[:]), c.MatchesFleet)
 }
 
-// Fleet asks for the fingerprint of the fleet at the address, and sends nothing.
+// Fleet returns the fingerprint of the CA at n.Authority. It only does a TLS handshake, and sends no
+// request.
 func (n Newcomer) Fleet(ctx context.Context) (fleet identity.Fingerprint, err error) {
 	conn, err := n.dial(ctx, func(got identity.Fingerprint) bool { fleet = got; return true })
 	if err != nil {
@@ -69,6 +72,8 @@ func (n Newcomer) Ask(ctx context.Context, fleet identity.Fingerprint) (*Answer,
 	return n.sendRequest(ctx, "/v1/join", "", func(got identity.Fingerprint) bool { return got == fleet })
 }
 
+// dial opens a TLS connection to the CA with this host's key. It fails with an *OtherKeyError unless accept
+// allows the CA's key, and with ErrNoAnswer if it cannot connect.
 func (n Newcomer) dial(ctx context.Context, accept func(identity.Fingerprint) bool) (*tls.Conn, error) {
 	dialing, stop := context.WithTimeout(ctx, 5*time.Second)
 	defer stop()
@@ -91,6 +96,8 @@ func (n Newcomer) dial(ctx context.Context, accept func(identity.Fingerprint) bo
 	return conn, nil
 }
 
+// sendRequest sends this host's Request, with a new certificate signing request, to a route of the CA, and
+// returns the Answer. secret may be empty. accept decides whether the CA's key is the expected one.
 func (n Newcomer) sendRequest(ctx context.Context, route, secret string, accept func(identity.Fingerprint) bool) (*Answer, error) {
 	csr, err := identity.Request(n.Key, n.Host.Name, n.Host.Address)
 	if err != nil {
@@ -111,7 +118,8 @@ func (n Newcomer) sendRequest(ctx context.Context, route, secret string, accept 
 // several hosts waits for minutes. Each of its steps has a timeout, and pings find a CA that is gone.
 const requestTimeout = 5 * time.Minute
 
-// postJSON sends one request to the CA. The error is a *Refused if the CA refuses.
+// postJSON posts body to a route of the CA on a new connection, and decodes the answer. The error is a
+// *Refused if the CA refuses.
 func (n Newcomer) postJSON(ctx context.Context, route string, body []byte, accept func(identity.Fingerprint) bool, into any) error {
 	transport := httpclient.NewTransport(httpclient.Options{
 		DialHTTP2:     func(ctx context.Context, _, _ string) (net.Conn, error) { return n.dial(ctx, accept) },
@@ -173,7 +181,8 @@ func (n *Newcomer) WaitForApproval(ctx context.Context, fleet identity.Fingerpri
 	})
 }
 
-// askUntilDecided keeps the CA's present address in ca.
+// askUntilDecided calls ask every few seconds while the CA answers Waits. It follows the CA to its
+// successor, and then updates ca. It gives up if a CA that has answered before stays silent for maxSilence.
 func askUntilDecided(ctx context.Context, ca *netip.AddrPort, ask func(netip.AddrPort) (*Answer, error)) (*Answer, error) {
 	var successor netip.AddrPort
 	askPresentCA := func() (*Answer, error) {

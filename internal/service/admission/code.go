@@ -27,25 +27,25 @@ func NewCode(fleet identity.Fingerprint) Code {
 	return c
 }
 
-// MatchesFleet reports whether a key is the one that the code was made for.
+// MatchesFleet reports whether f is the fingerprint of the CA that made the code.
 func (c Code) MatchesFleet(f identity.Fingerprint) bool { return [16]byte(f[:16]) == c.Fleet }
 
-// codeEncoding survive every terminal, and a double click selects all of them.
+// codeEncoding has only characters that survive every terminal. A double click selects the whole code.
 var codeEncoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
 const checksumBytes = 3
 
-// String has 56 letters and digits. The last ones are a checksum.
+// String returns the code as 56 letters and digits. The last ones are a checksum.
 func (c Code) String() string {
 	b := append(c.Fleet[:], c.Secret[:]...)
 	sum := sha256.Sum256(b)
 	return codeEncoding.EncodeToString(append(b, sum[:checksumBytes]...))
 }
 
-// ErrCode is why a text is no code.
+// ErrCode means that a text is not a complete code.
 var ErrCode = advice.Errorf("this is not a whole code: copy the line from '%s' again", advice.Sudo("suffrage host invite"))
 
-// ParseCode reads a code. Spaces, dashes and capital letters do no harm.
+// ParseCode reads a code and verifies its checksum. It ignores spaces, dashes and the case of letters.
 func ParseCode(s string) (Code, error) {
 	s = strings.Map(func(r rune) rune {
 		if strings.ContainsRune(" -\t\r\n", r) {

@@ -27,7 +27,7 @@ const (
 	MaxCopies = 6
 )
 
-// Secrets are what a copy of the CA has.
+// Secrets are the content of a copy of the CA.
 type Secrets struct {
 	// Key is ca.key.
 	Key string `json:"key"`
@@ -52,7 +52,8 @@ func OpenCopy(l *identity.List, host string, root *identity.Key) (c Secrets, err
 	return c, json.Unmarshal(text, &c)
 }
 
-// HowToMove says how the CA gets to another host.
+// HowToMove returns advice on moving the CA to another host: take it over on a holder, or first make
+// copies.
 func HowToMove(l *identity.List) string {
 	if holders := l.Holders(); len(holders) > 0 {
 		return fmt.Sprintf("to move the CA, run %s", advice.Sudo("suffrage authority take").On(strings.Join(holders, " or ")))
@@ -60,7 +61,8 @@ func HowToMove(l *identity.List) string {
 	return fmt.Sprintf("to give other hosts a copy of the CA, run %s", advice.Sudo("suffrage authority copies").On(l.Signer().Name))
 }
 
-// readSecrets reads the content of a copy from the CA's folder.
+// readSecrets reads the Secrets from the CA's folder. It returns them as JSON, with a digest that shows
+// when they change.
 func (s *Server) readSecrets() (text []byte, digest string, err error) {
 	key, err := os.ReadFile(filepath.Join(s.dir, "ca.key"))
 	if err != nil {
@@ -76,13 +78,15 @@ func (s *Server) readSecrets() (text []byte, digest string, err error) {
 	return text, hex.EncodeToString(sum[:8]), err
 }
 
+// hasOutdatedCopies reports whether the CA's secrets have changed since the list's copies were encrypted.
 func (s *Server) hasOutdatedCopies(l *identity.List) bool {
 	_, digest, err := s.readSecrets()
 	return err == nil && len(l.Holders()) > 0 && l.Copies.Digest != digest
 }
 
-// sealCopies encrypts the CA anew for each holder. The CA's own host gets a copy too, so it can continue a takeover,
-// and take the CA back. A fleet without holders has no copy at all, so its CA can go offline.
+// sealCopies encrypts the CA's secrets anew for each holder, and puts the copies into the list. The CA's
+// own host gets one too, so it can continue a takeover, and take the CA back. A fleet without holders has
+// no copy at all, so its CA can go offline.
 func (s *Server) sealCopies(l *identity.List) error {
 	if l.Copies == nil {
 		return nil
@@ -109,7 +113,8 @@ func (s *Server) sealCopies(l *identity.List) error {
 	return nil
 }
 
-// setHolders names the hosts for which seal encrypts. The other holders become former ones.
+// setHolders sets the hosts for which sealCopies will encrypt a copy. It notes the other holders as former
+// ones, and drops a successor that is no holder any more.
 func setHolders(l *identity.List, names []string) {
 	copies, roster := *l.Copies, l.Roster()
 	copies.Former = slices.DeleteFunc(slices.Concat(copies.Former, l.Holders()), func(name string) bool {
@@ -127,6 +132,7 @@ func setHolders(l *identity.List, names []string) {
 	l.Copies = &copies
 }
 
+// setRoot records a host's root key in a list, and reports whether that is a change.
 func setRoot(l *identity.List, host string, root identity.Root) (changed bool) {
 	if l.Roots[host] == root {
 		return false
@@ -141,8 +147,8 @@ func setRoot(l *identity.List, host string, root identity.Root) (changed bool) {
 	return true
 }
 
-// addCopies chooses holders until there are enough, voters first. With K3s a standby gets none, because it has no
-// other access to the datastore.
+// addCopies adds holders to the list until there are as many as wanted, voters first. It adds none if the
+// owner has chosen them. With K3s a standby gets no copy, because it has no other access to the datastore.
 func (s *Server) addCopies(ctx context.Context, l *identity.List) (changed bool) {
 	holders := l.Holders()
 	if l.Copies == nil || l.Copies.Chosen || len(holders) >= l.Copies.Want || !s.isPreferredCA() {
@@ -175,7 +181,8 @@ type Copied struct {
 	Rootless map[string]string `json:"without_root_key,omitempty"`
 }
 
-// handleCopies sets the holders. It first learns the root keys of hosts that joined with an older version.
+// handleCopies gives the copies to the hosts that the owner names. Without names the CA chooses, unless the
+// owner wants none. It first fetches the root keys of hosts that joined with an older version.
 func (s *Server) handleCopies(ctx context.Context, cmd OwnerRequest) (any, error) {
 	names := slices.Compact(slices.Sorted(slices.Values(cmd.Holders)))
 	if len(names) > MaxCopies {
@@ -229,7 +236,8 @@ func addRoots(l *identity.List, roots map[string]identity.Root) {
 	}
 }
 
-// fetchRootKeys asks all agents for their hosts' root keys. rootless says what is wrong with the others.
+// fetchRootKeys asks all agents for their hosts' root keys. rootless has the reason for each host that gave
+// none, or gave another one than the list has.
 func (s *Server) fetchRootKeys(ctx context.Context) (roots map[string]identity.Root, rootless map[string]string) {
 	var mu sync.Mutex
 	roots, rootless = map[string]identity.Root{}, map[string]string{}

@@ -19,24 +19,26 @@ const (
 	peerPort = 2380
 )
 
-// etcdProbe is what a host's etcd makes of an authority.
+// etcdProbe is what a TLS handshake shows about a host's etcd and one CA.
 type etcdProbe struct {
-	running    bool
-	trustsCA   bool // it accepts certificates of that authority
-	signedByCA bool // its own certificate is of that authority
-	// trustsOthers: it trusts more than one CA. Go's TLS names each to its clients.
+	running    bool // it answered; if not and err is nil, nothing listens
+	trustsCA   bool // it accepts clients with a certificate of that CA
+	signedByCA bool // its own certificate is from that CA
+	// trustsOthers is true if it trusts more than one CA. Go's TLS names each of them to its clients.
 	trustsOthers bool
 	err          error
 }
 
-// etcdAddresses are where a host's etcd serves clients and peers.
+// etcdAddresses returns where a host's etcd serves clients and peers. Addresses in the command win over
+// Options.EtcdAt, and those over the usual ports.
 func (s *Server) etcdAddresses(cmd OwnerRequest, h identity.RosterHost) (client, peer netip.AddrPort) {
 	return cmp.Or(cmd.Etcd[h.Name], s.etcdAt[h.Address], netip.AddrPortFrom(h.Address, EtcdPort)),
 		cmp.Or(cmd.Etcd[PeerKey(h.Name)], netip.AddrPortFrom(h.Address, peerPort))
 }
 
-// probeEtcd judges a host's etcd by both of its ports. The peer port reads ca.crt when the process starts, and the
-// client port only when the member has joined. So a member that joined while the file changed has two versions of it.
+// probeEtcd probes both ports of a host's etcd, and returns the worse result for each question. The ports
+// may differ: the peer port reads ca.crt when the process starts, and the client port only when the member
+// has joined.
 func (s *Server) probeEtcd(ctx context.Context, cmd OwnerRequest, h identity.RosterHost, ca *identity.Authority) etcdProbe {
 	clientAt, peerAt := s.etcdAddresses(cmd, h)
 	probed := make(chan etcdProbe, 1)
@@ -53,7 +55,8 @@ func (s *Server) probeEtcd(ctx context.Context, cmd OwnerRequest, h identity.Ros
 	return etcdProbe{running: true, trustsCA: client.trustsCA && peer.trustsCA, signedByCA: client.signedByCA && peer.signedByCA, trustsOthers: client.trustsOthers || peer.trustsOthers}
 }
 
-// probeEtcdPort connects to one port of a host's etcd with a certificate of the authority, and sends nothing.
+// probeEtcdPort does a TLS handshake with one port of a host's etcd, with a client certificate of ca. It
+// returns whether etcd runs, trusts ca and has a certificate from it. It sends no request.
 func probeEtcdPort(ctx context.Context, _ string, at netip.AddrPort, ca *identity.Authority) (v etcdProbe) {
 	own, err := ca.Client()
 	if err != nil {

@@ -12,10 +12,11 @@ import (
 	"suffrage/internal/base/rtt"
 )
 
-// followEvery is how often the CA looks who votes. It is short, because a laptop may be closed soon after its swap.
+// followEvery is how often the CA checks who votes. It is short, because a laptop may be closed soon after its swap.
 const followEvery = 10 * time.Second
 
-// keepFollowingVotes moves the CA and its copies to the voters, until the context ends.
+// keepFollowingVotes calls releaseFirstVoters and followVotes every followEvery, until the context ends. So
+// the CA and its copies move to the voters.
 func (s *Server) keepFollowingVotes(ctx context.Context) {
 	for failing := false; ; {
 		err := errors.Join(s.releaseFirstVoters(ctx), s.followVotes(ctx))
@@ -49,7 +50,7 @@ func (s *Server) followVotes(ctx context.Context) error {
 	edit := func(l *identity.List) (bool, error) {
 		return shouldFollowVotes(l) && placeCopies(l, voters, s.withdrawn, !s.store.expectsHost(l.Hosts, time.Now())), nil
 	}
-	if due, _ := edit(new(*s.list)); !due && s.list.Successor() == "" { // with a successor, sign notices its takeover
+	if due, _ := edit(new(*s.list)); !due && s.list.Successor() == "" { // with a successor, editAndSign notices its takeover
 		return nil
 	}
 	return s.editAndSign(ctx, edit)
@@ -78,13 +79,17 @@ func successorAddress(l *identity.List) netip.AddrPort {
 	return netip.AddrPortFrom(successor.Address, l.Authority.Port())
 }
 
-// shouldFollowVotes is false if the owner has chosen the holders or none, and while the fleet or its CA is being made.
+// shouldFollowVotes reports whether the CA and its copies move to the voters by themselves. They do not if
+// the owner has chosen the holders or none, before the first cluster exists, or while the CA is being
+// replaced.
 func shouldFollowVotes(l *identity.List) bool {
 	return l.Copies != nil && !l.Copies.Chosen && !l.Founding() && !l.Replacing()
 }
 
-// placeCopies changes the holders and the successor of a list to fit the voters. A takeover ends invitations and
-// confirmations, so mayMove is false while a host is expected.
+// placeCopies moves the copies in a list from former voters to voters. If the CA's host has no vote, it
+// names a voter as the successor, preferred if possible. It waits while the number of voters is even or
+// below three. A takeover ends invitations and confirmations, so mayMove is false while a host is expected,
+// and then there is no successor.
 func placeCopies(l *identity.List, voters []string, preferred string, mayMove bool) (changed bool) {
 	signer, holders, successor := l.Signer().Name, l.Holders(), l.Successor()
 	votes := func(host string) bool { return slices.Contains(voters, host) }
@@ -124,7 +129,7 @@ func placeCopies(l *identity.List, voters []string, preferred string, mayMove bo
 
 // RegrowRegister is a Register on an etcd whose voters the controller adds after a restore.
 type RegrowRegister interface {
-	// HasRegrow reports whether the controller has taken that over.
+	// HasRegrow reports whether etcd has the controller's record of such a regrowth.
 	HasRegrow(ctx context.Context) (bool, error)
 }
 

@@ -20,11 +20,14 @@ import (
 // maxClockOffset is how far a new host's clock may be off.
 const maxClockOffset = time.Minute
 
-// Join answers POST /v1/join, from anybody.
+// Join answers POST /v1/join. Anybody may call it.
 func (s *Server) Join(w http.ResponseWriter, req *http.Request) {
 	s.serveHostRequest(w, req, s.handleJoin)
 }
 
+// serveHostRequest does what join, renew, move and leave have in common. It limits the rate, reads the
+// request, calls do, and writes the Answer or the refusal. An error that is no *Refused goes only to the
+// log.
 func (s *Server) serveHostRequest(w http.ResponseWriter, req *http.Request, do func(context.Context, Request, identity.RosterHost) (*Answer, error)) {
 	from, _ := netip.ParseAddrPort(req.RemoteAddr)
 	if !s.limiter.allow(from.Addr().Unmap(), time.Now()) {
@@ -57,13 +60,16 @@ func (s *Server) serveHostRequest(w http.ResponseWriter, req *http.Request, do f
 	writeRefusal(w, http.StatusForbidden, r)
 }
 
+// writeRefusal sends a refusal as JSON, with an HTTP status.
 func writeRefusal(w http.ResponseWriter, status int, r *Refused) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(r)
 }
 
-// handleJoin lets one host in. Until its code is checked or its owner has confirmed it, it learns only where to ask.
+// handleJoin adds a host to the list, and returns the list, its certificate and, with K3s, its kubeconfig.
+// The host needs a valid code or the owner's confirmation. Until then it learns only where to ask. It also
+// needs the fleet's version of etcd and a correct clock.
 func (s *Server) handleJoin(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	now := time.Now() // the wait for other hosts must not count against this one's clock or code
 	s.mu.Lock()
@@ -79,7 +85,7 @@ func (s *Server) handleJoin(ctx context.Context, r Request, h identity.RosterHos
 		return nil, newRefused(OtherClock, "this host's clock is %s: set it (%s), then run the same command again",
 			describeClockOffset(off), advice.Run("timedatectl set-ntp true"))
 	}
-	kubeconfig, err := s.issueJoinKubeconfig(ctx, r, h) // side by side with other hosts
+	kubeconfig, err := s.issueJoinKubeconfig(ctx, r, h) // without the lock, so that hosts join in parallel
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +115,7 @@ func (s *Server) handleJoin(ctx context.Context, r Request, h identity.RosterHos
 	return &Answer{List: string(s.list.Text()), Authority: string(s.ca), Certificate: string(certificate), Kubeconfig: kubeconfig}, nil
 }
 
-// describeClockOffset is how far a clock is off, in words.
+// describeClockOffset returns how far a clock is off, such as "2m0s slow".
 func describeClockOffset(off time.Duration) string {
 	if off < 0 {
 		return fmt.Sprintf("%s slow", -off)
@@ -117,7 +123,8 @@ func describeClockOffset(off time.Duration) string {
 	return fmt.Sprintf("%s fast", off)
 }
 
-// readHostRequest reads a request. The connection has to be made with the key that the certificate is asked for.
+// readHostRequest decodes a request, and returns the host that its certificate signing request describes.
+// It fails unless the connection was made with that host's key.
 func readHostRequest(req *http.Request) (r Request, h identity.RosterHost, err error) {
 	text, err := readAtMost(req.Body, maxRequest)
 	if err != nil {
@@ -146,7 +153,9 @@ func readHostRequest(req *http.Request) (r Request, h identity.RosterHost, err e
 	return r, h, nil
 }
 
-// checkMayJoin says why a host may not enter: its code is wrong, or its owner has not confirmed it.
+// checkMayJoin returns nil if the host has a valid code, or the owner has confirmed it. Otherwise it
+// returns the refusal. It marks a code as used by this host, and notes a host without a code as asking. The
+// caller holds mu.
 func (s *Server) checkMayJoin(r Request, h identity.RosterHost, now time.Time) error {
 	if r.Secret == "" {
 		admitted, err := s.store.NoteAsking(h, now)

@@ -26,15 +26,17 @@ type Kubernetes interface {
 // kubernetesTimeout bounds a few calls of the API server on a LAN.
 const kubernetesTimeout = 15 * time.Second
 
-// withKubernetesTimeout bounds a few calls of the API server.
+// withKubernetesTimeout returns a context whose timeout allows a few calls of the API server.
 func withKubernetesTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return rtt.WithTimeout(ctx, kubernetesTimeout, rtt.Connect+5*rtt.Quorum)
 }
 
-// TokenID names a host's tokens. A reinstalled host of the same name has another one.
+// TokenID returns the name of a host's Kubernetes tokens. It comes from the host's key, so a reinstalled
+// host of the same name has another one.
 func TokenID(key identity.Fingerprint) string { return hex.EncodeToString(key[:10]) }
 
-// issueJoinKubeconfig makes the kubeconfig of a new host, which has to be in the cluster of K3s that the fleet is.
+// issueJoinKubeconfig returns the kubeconfig for a host that joins. It refuses a host that is not in the
+// fleet's K3s cluster. It returns "" if K3s does not run the fleet's etcd.
 func (s *Server) issueJoinKubeconfig(ctx context.Context, r Request, h identity.RosterHost) (string, error) {
 	if s.kubernetes == nil {
 		return "", nil
@@ -58,7 +60,8 @@ func (s *Server) issueJoinKubeconfig(ctx context.Context, r Request, h identity.
 	return s.issueKubeconfig(ctx, h, r.root != nil)
 }
 
-// refreshKubernetes takes the lock, because a replacement of the CA writes the same kubeconfig.
+// refreshKubernetes updates the CA's own kubeconfig. It takes mu, because a replacement of the CA writes
+// the same file.
 func (s *Server) refreshKubernetes(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -67,8 +70,9 @@ func (s *Server) refreshKubernetes(ctx context.Context) error {
 	return s.kubernetes.Refresh(ctx, s.validity)
 }
 
-// issueKubeconfig makes a host's kubeconfig. A host without a root key may run an older version, which would not
-// change a standby's token when it gets a vote.
+// issueKubeconfig returns a kubeconfig with a new token for a host, or "" if K3s does not run the fleet's
+// etcd. A standby's token is read-only, but only if the host has a root key. Otherwise it may run an older
+// version, which would not change its token when it gets a vote.
 func (s *Server) issueKubeconfig(ctx context.Context, h identity.RosterHost, hasRoot bool) (string, error) {
 	if s.kubernetes == nil {
 		return "", nil
@@ -82,6 +86,8 @@ func (s *Server) issueKubeconfig(ctx context.Context, h identity.RosterHost, has
 	return string(text), nil
 }
 
+// refuseForMissingToken logs why the API server gave no token, and returns the refusal that tells the host
+// what to do.
 func (s *Server) refuseForMissingToken(err error) error {
 	s.log.Error("a host got no access to K3s's API server", "err", err)
 	return newRefused(Failed, "the authority cannot make a token at K3s's API server: check that K3s runs, and run the same command again; "+

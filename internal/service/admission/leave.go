@@ -14,6 +14,8 @@ func (s *Server) Leave(w http.ResponseWriter, req *http.Request) {
 	s.serveHostRequest(w, req, s.handleLeave)
 }
 
+// handleLeave removes the host with the request's key from the fleet. An unknown host gets the same empty
+// answer.
 func (s *Server) handleLeave(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -27,8 +29,9 @@ func (s *Server) handleLeave(ctx context.Context, r Request, h identity.RosterHo
 	return &Answer{}, nil
 }
 
-// removeFromFleet takes a host off the list and revokes its codes and its token. The list says that the CA must be replaced,
-// until checkRevocations finds that this is not needed.
+// removeFromFleet signs a list without the host, and revokes its codes and its Kubernetes token. That list
+// says that the CA must be replaced, until checkRevocations finds that a revocation is enough. The caller
+// holds mu.
 func (s *Server) removeFromFleet(ctx context.Context, name string, founded bool) error {
 	var removed identity.RosterHost
 	err := s.editAndSign(ctx, func(l *identity.List) (bool, error) {
@@ -55,7 +58,7 @@ func (s *Server) removeFromFleet(ctx context.Context, name string, founded bool)
 	return nil
 }
 
-// Leave takes this host off the list of the fleet that signs it. founded: the fleet's first cluster was made.
+// Leave asks the CA to remove this host from the list. founded means that the fleet's first cluster exists.
 func (n Newcomer) Leave(ctx context.Context, fleet identity.Source, founded bool) error {
 	n.founded = founded
 	_, err := n.sendRequest(ctx, "/v1/leave", "", fleet.Signs)

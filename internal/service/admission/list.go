@@ -9,8 +9,8 @@ import (
 	"suffrage/internal/base/identity"
 )
 
-// addHost puts a host on a list, and among the first voters while these are too few. A host that is on it
-// already with this key and address changes nothing.
+// addHost adds a host to a list, and to the first voters while those are too few. It changes nothing if the
+// host is listed exactly like this. It fails if its name, address or key is taken.
 func addHost(l *identity.List, h identity.RosterHost) (changed bool, err error) {
 	for _, o := range l.Hosts {
 		switch {
@@ -39,8 +39,9 @@ func addHost(l *identity.List, h identity.RosterHost) (changed bool, err error) 
 	return true, nil
 }
 
-// removeHost takes a host off a list. founded: the first cluster was made, so nobody else becomes one of its
-// first voters.
+// removeHost removes a host from a list, with its root key and its copy, and notes its key as removed. It
+// refuses the CA's own host. founded means that the first cluster exists, so no other host becomes a first
+// voter in its place.
 func removeHost(l *identity.List, name string, founded bool) error {
 	i := slices.IndexFunc(l.Hosts, func(h identity.RosterHost) bool { return h.Name == name })
 	switch {
@@ -65,7 +66,8 @@ func removeHost(l *identity.List, name string, founded bool) error {
 	return nil
 }
 
-// markRetiring notes that a CA must be replaced. host is the removed host that is the reason, or empty.
+// markRetiring notes in the list that a CA must be replaced. host is the removed host that is the reason,
+// or empty. It reports false if the list says so already.
 func markRetiring(l *identity.List, ca identity.Fingerprint, host string) (changed bool) {
 	r := identity.Retiring{CA: ca, Host: host}
 	if slices.Contains(l.Retiring, r) {

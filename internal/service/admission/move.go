@@ -23,6 +23,9 @@ func (s *Server) Move(w http.ResponseWriter, req *http.Request) {
 // tradeHeader carries Newcomer.Trade. An older CA would refuse it as a field of Request.
 const tradeHeader = "Suffrage-Trade"
 
+// handleMove gives a listed host its new address, even without etcd. It returns the new list, and a
+// certificate for that address. With trade, the host may take the address of another host whose agent does
+// not answer there, except that of the CA's host.
 func (s *Server) handleMove(ctx context.Context, r Request, h identity.RosterHost, trade bool) (*Answer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,11 +52,12 @@ func (s *Server) agentAnswers(ctx context.Context, host string) bool {
 	return err == nil
 }
 
-// setHostAddress gives a host on the list its new address, and the authority too if it is there. The host is known by its
-// key: a stranger learns nothing.
+// setHostAddress changes the address of a listed host, and that of the CA if it runs there. It finds the
+// host by its key and name, so a stranger learns nothing.
 //
-// If another host is listed at that address and has left it, the two trade addresses. A list needs a different address
-// for each host, so that one stands in until the other host moves too.
+// If another host is listed at the new address, hasLeft must confirm that it is gone from there. That host
+// then gets the old address as a placeholder until it moves too, because each host in a list needs its own
+// address.
 func setHostAddress(l *identity.List, h identity.RosterHost, hasLeft func(holder string) bool) (changed bool, err error) {
 	i := slices.IndexFunc(l.Hosts, func(o identity.RosterHost) bool { return o.Fingerprint == h.Fingerprint && o.Name == h.Name })
 	if i < 0 {
@@ -81,18 +85,20 @@ func setHostAddress(l *identity.List, h identity.RosterHost, hasLeft func(holder
 	return true, nil
 }
 
-// Move tells the fleet that signs the list this host's new address, which is in n.Host.
+// Move tells the CA this host's new address, which is in n.Host.
 func (n Newcomer) Move(ctx context.Context, fleet identity.Source) (*Answer, error) {
 	return n.sendRequest(ctx, "/v1/move", "", fleet.Signs)
 }
 
-// Fetch gets the list and ca.crt from a CA that this host does not trust yet. n.Host is its entry as it is.
+// Fetch gets the list and ca.crt from the CA with this fingerprint, which this host does not trust yet.
+// n.Host must be the host as it is listed, so that nothing moves.
 func (n Newcomer) Fetch(ctx context.Context, ca identity.Fingerprint) (*Answer, error) {
 	return n.sendRequest(ctx, "/v1/move", "", func(got identity.Fingerprint) bool { return got == ca })
 }
 
-// MoveAuthority does what Move does on the host with the authority's folder, while the authority cannot run, since its
-// address is gone. trade is as in Newcomer.
+// MoveAuthority is Move for the CA's own host. The CA cannot run while its address is gone, so this signs
+// the new list and the certificate directly with the key in dir. It starts from newest if that is newer
+// than the CA's list. trade is as in Newcomer.
 func MoveAuthority(dir string, key *identity.Key, h identity.RosterHost, newest *identity.List, trade bool) (*Answer, error) {
 	authority, err := identity.LoadAuthority(dir)
 	if err != nil {

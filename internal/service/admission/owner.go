@@ -21,10 +21,11 @@ import (
 	"suffrage/internal/base/strict"
 )
 
-// Socket is where the owner's commands reach the authority on its host. Only root can enter the folder.
+// Socket returns the path of the Unix socket at which the owner's commands reach the CA on its host. Only
+// root can enter the folder.
 func Socket(dir string) string { return filepath.Join(dir, "socket") }
 
-// Invited is a new invitation.
+// Invited is the answer to the command invite: a new invitation with its code.
 type Invited struct {
 	ID    string    `json:"id"`
 	Code  string    `json:"code"`
@@ -33,7 +34,7 @@ type Invited struct {
 	Authority string `json:"authority"`
 }
 
-// Open is what the owner is shown of invitations and of hosts that ask.
+// Open is the answer to the command pending: the invitations, and the hosts that ask without one.
 type Open struct {
 	// Fingerprint is the fleet's, which a host without a code shows too.
 	Fingerprint identity.Fingerprint `json:"fingerprint"`
@@ -41,7 +42,7 @@ type Open struct {
 	Asking      []Asking             `json:"asking"`
 }
 
-// OwnerRequest is what a command of the owner is about.
+// OwnerRequest has the arguments of a command of the owner. Each command reads only some of them.
 type OwnerRequest struct {
 	Host        string               `json:"host,omitempty"`
 	Fingerprint identity.Fingerprint `json:"fingerprint,omitzero"`
@@ -49,7 +50,7 @@ type OwnerRequest struct {
 	Founded bool `json:"founded,omitempty"`
 	// Etcd is where the etcd of each voter serves clients, by host. HOST/peer is where it serves its peers.
 	Etcd map[string]netip.AddrPort `json:"etcd,omitempty"`
-	// Continue: the replacement of the CA was begun, so begin no other one.
+	// Continue only continues a replacement of the CA, and begins no new one.
 	Continue bool `json:"continue,omitempty"`
 	// Holders are to keep copies of the CA. Without names the CA chooses two, unless None is set.
 	Holders []string `json:"holders,omitempty"`
@@ -61,8 +62,8 @@ type OwnerRequest struct {
 // PeerKey is the key in OwnerRequest.Etcd for a host's peer address. An older CA ignores it, but would refuse a new field.
 func PeerKey(host string) string { return host + "/peer" }
 
-// runOwnerCommand carries out one command of the owner. from is the voter that sent it, or empty on the CA's own host. Only root there
-// may choose the copies.
+// runOwnerCommand decodes one command of the owner, and runs its handler with mu held. from is the voter
+// that sent it, or empty on the CA's own host. Only root on that host may choose the holders of copies.
 func (s *Server) runOwnerCommand(req *http.Request, from string) (any, error) {
 	routes := map[string]func(context.Context, OwnerRequest) (any, error){
 		"POST /invite": s.handleInvite, "POST /pending": s.handlePending, "POST /admit": s.handleAdmit,
@@ -88,7 +89,7 @@ func (s *Server) runOwnerCommand(req *http.Request, from string) (any, error) {
 	return do(req.Context(), cmd)
 }
 
-// Owner answers the commands of the owner, on the Socket.
+// Owner returns the handler for the owner's commands on the Socket.
 func (s *Server) Owner() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /{verb}", func(w http.ResponseWriter, req *http.Request) {
@@ -121,7 +122,8 @@ func (s *Server) serveRemoteOwner(w http.ResponseWriter, req *http.Request) {
 	_ = json.NewEncoder(w).Encode(result)
 }
 
-// authenticateVoter returns the voter whose root key sent the request.
+// authenticateVoter returns the name of the host whose root key made the request's connection. It fails if
+// the list does not have that key, or if the host does not vote.
 func (s *Server) authenticateVoter(req *http.Request) (voter string, err error) {
 	key, err := identity.PeerKey(*req.TLS)
 	if err != nil {
@@ -145,7 +147,8 @@ func (s *Server) authenticateVoter(req *http.Request) (voter string, err error) 
 	return l.Hosts[i].Name, nil
 }
 
-// RemoteCommand is Command on another host than the CA's. root is that host's root key.
+// RemoteCommand sends a command of the owner to the CA on another host, and decodes the answer. root is
+// this host's root key, and this host must be a voter.
 func RemoteCommand(ctx context.Context, root *identity.Key, fleet identity.Source, name string, cmd OwnerRequest, into any) error {
 	l, err := fleet.LoadList()
 	if err != nil {
@@ -158,6 +161,8 @@ func RemoteCommand(ctx context.Context, root *identity.Key, fleet identity.Sourc
 	return Newcomer{Key: root, Authority: l.Authority}.postJSON(ctx, "/v1/owner/"+name, body, fleet.Signs, into)
 }
 
+// handleInvite makes and stores an invitation, and returns its code. It first postpones a move of the CA,
+// which would lose the invitation.
 func (s *Server) handleInvite(ctx context.Context, cmd OwnerRequest) (any, error) {
 	if err := s.postponeMove(ctx); err != nil {
 		return nil, err
@@ -174,11 +179,14 @@ func (s *Server) handleInvite(ctx context.Context, cmd OwnerRequest) (any, error
 	return Invited{ID: i.ID, Code: c.String(), Until: i.Until, Authority: s.list.Authority.String()}, nil
 }
 
+// handlePending returns the invitations, and the hosts that ask without one.
 func (s *Server) handlePending(context.Context, OwnerRequest) (any, error) {
 	s.store.DropExpired(time.Now())
 	return Open{Fingerprint: s.authority.Key().Fingerprint(), Invitations: s.store.Invitations, Asking: s.store.Asking}, nil
 }
 
+// handleAdmit confirms a host that asks without a code. The host joins with its next request. If the list
+// could not take it, handleAdmit fails and forgets the host.
 func (s *Server) handleAdmit(ctx context.Context, cmd OwnerRequest) (any, error) {
 	if err := s.postponeMove(ctx); err != nil {
 		return nil, err
@@ -188,7 +196,7 @@ func (s *Server) handleAdmit(ctx context.Context, cmd OwnerRequest) (any, error)
 		return nil, err
 	}
 	next := *s.list
-	if _, err := addHost(&next, h); err != nil { // result now, and not to a stranger
+	if _, err := addHost(&next, h); err != nil { // a trial, so that the owner hears of a conflict, and no stranger does
 		s.store.Cancel(h.Name)
 		return nil, err
 	}
@@ -196,6 +204,7 @@ func (s *Server) handleAdmit(ctx context.Context, cmd OwnerRequest) (any, error)
 	return h, s.saveStore()
 }
 
+// handleCancel cancels an invitation, or forgets a host that asks.
 func (s *Server) handleCancel(_ context.Context, cmd OwnerRequest) (any, error) {
 	if !s.store.Cancel(cmd.Host) {
 		return nil, advice.Errorf("there is no invitation and no host %s: %s", cmd.Host, advice.Sudo("suffrage host pending"))
@@ -203,6 +212,7 @@ func (s *Server) handleCancel(_ context.Context, cmd OwnerRequest) (any, error) 
 	return cmd, s.saveStore()
 }
 
+// handleRemove removes the host that the owner names from the fleet.
 func (s *Server) handleRemove(ctx context.Context, cmd OwnerRequest) (any, error) {
 	return cmd, s.removeFromFleet(ctx, cmd.Host, cmd.Founded)
 }
@@ -210,7 +220,8 @@ func (s *Server) handleRemove(ctx context.Context, cmd OwnerRequest) (any, error
 // ErrNoAuthority means that no authority runs on this host.
 var ErrNoAuthority = errors.New("the fleet's authority does not run on this host")
 
-// Command gives a command of the owner to the authority on this host.
+// Command sends a command of the owner to the CA on this host, through the Socket in dir, and decodes the
+// answer. It returns ErrNoAuthority if no CA runs here.
 func Command(ctx context.Context, dir, name string, cmd OwnerRequest, into any) error {
 	body, err := json.Marshal(cmd)
 	if err != nil {

@@ -8,32 +8,32 @@ import (
 	"suffrage/internal/base/identity"
 )
 
-// DefaultPort is where the authority listens for hosts. 7401 to 7403 and 7405 to 7407 are those of metrics, the page and FleetLock,
-// which may be at the same address.
+// DefaultPort is where the CA listens for hosts. The ports 7401 to 7403 and 7405 to 7407 serve metrics, the
+// web UI and FleetLock, perhaps at the same address.
 const DefaultPort = 7404
 
-// maxRequest and maxAnswer bound what is read, in bytes.
+// maxRequest and maxAnswer limit the size of a request and of an answer, in bytes.
 const (
 	maxRequest = 16 << 10
 	maxAnswer  = 1 << 20
 )
 
-// Request is what a new host sends.
+// Request is what a host sends to the CA in order to join, renew, move or leave.
 type Request struct {
-	// Secret is the code's, in hexadecimal digits. Empty: the host has no code, and asks.
+	// Secret is the code's secret, in hexadecimal digits. It is empty if the host has no code.
 	Secret string `json:"secret,omitempty"`
-	// Certificate asks for this host's certificate, in PEM. It has the host's name, address and key.
+	// Certificate is the certificate signing request, in PEM. It has the host's name, address and key.
 	Certificate string `json:"certificate_request"`
-	// Port is the agent's.
+	// Port is where the host's agent listens.
 	Port uint16 `json:"port"`
 	// Software and Etcd are versions, and Now is this host's clock.
 	Software string    `json:"software"`
 	Etcd     string    `json:"etcd"`
 	Now      time.Time `json:"now"`
-	// K3s names the cluster of the K3s that runs on this host (apiserver.ClusterOf), empty where
-	// none does.
+	// K3s identifies the cluster of the K3s that runs on this host (apiserver.ClusterOf). It is empty if
+	// none runs.
 	K3s string `json:"k3s,omitempty"`
-	// Founded is OwnerRequest.Founded, of a host that leaves.
+	// Founded is as in OwnerRequest. Only a host that leaves sets it.
 	Founded bool `json:"founded,omitempty"`
 
 	root *identity.Root // from rootHeader
@@ -42,18 +42,19 @@ type Request struct {
 // rootHeader has the public half of a new host's root key. An older CA would refuse it as a field of Request.
 const rootHeader = "Suffrage-Root"
 
-// Answer is what a host gets that is let in. One that renews gets only what it renews.
+// Answer is what the CA sends to a host that it accepts. After a renewal it has only the certificate and
+// the kubeconfig.
 type Answer struct {
 	// List is the signed list, with this host on it.
 	List string `json:"list,omitempty"`
 	// Authority and Certificate are ca.crt and host.crt.
 	Authority   string `json:"authority,omitempty"`
 	Certificate string `json:"certificate"`
-	// Kubeconfig is for the API server of a fleet whose etcd K3s runs. Empty: it is another fleet.
+	// Kubeconfig is for the API server of a fleet whose etcd K3s runs. It is empty in other fleets.
 	Kubeconfig string `json:"kubeconfig,omitempty"`
 }
 
-// Reason is a stable word for why a host is not let in.
+// Reason is a stable word for why the CA refuses a request.
 type Reason string
 
 // Reasons of a Refused.
@@ -64,16 +65,16 @@ const (
 	UsedCode   Reason = "used-code"   // another host used it
 	OtherEtcd  Reason = "other-etcd"  // this host has another version
 	OtherClock Reason = "other-clock" // this host's clock is off
-	OtherK3s   Reason = "other-k3s"   // K3s runs the fleet's etcd, and not the same cluster's here
+	OtherK3s   Reason = "other-k3s"   // this host is not in the K3s cluster that runs the fleet's etcd
 	Taken      Reason = "taken"       // the name, address or key is on the list already
 	Busy       Reason = "busy"        // too many tries
-	NotListed  Reason = "not-listed"  // it asks for a new certificate, and is not on the list like this
+	NotListed  Reason = "not-listed"  // the list does not have the host with this name, address and key
 	NotOwner   Reason = "not-owner"   // a command of the owner does not come from root on a voter
-	Malformed  Reason = "malformed"   // no request of this version
-	Failed     Reason = "failed"      // the authority could not do it
+	Malformed  Reason = "malformed"   // this version cannot read the request or the answer
+	Failed     Reason = "failed"      // the CA had an error
 )
 
-// Refused is the answer to a host that is not let in.
+// Refused is the CA's answer to a request that it refuses.
 type Refused struct {
 	Reason Reason `json:"reason"`
 	Text   string `json:"text"`
@@ -83,6 +84,7 @@ type Refused struct {
 	Successor netip.AddrPort `json:"successor,omitzero"`
 }
 
+// newRefused returns a Refused whose text is formatted as by advice.Textf.
 func newRefused(reason Reason, format string, values ...any) *Refused {
 	why := advice.Textf(format, values...)
 	return &Refused{Reason: reason, Text: why.Plain(), Parts: why.OmitIfWords()}

@@ -18,21 +18,25 @@ import (
 	"suffrage/internal/base/identity"
 )
 
-// Renewal renews a host's certificate.
+// Renewal keeps a host's certificates and its ca.crt current. The host's agent uses it.
 type Renewal struct {
 	Host string
 	Key  *identity.Key
-	// Fleet is where the host reads the signed list, and from it where the authority is.
+	// Fleet is where the host reads the signed list, which also has the CA's address.
 	Fleet identity.Source
-	// Dir has host.crt and ca.crt. They have to be links into Kept, since the agent cannot write in Dir.
+	// Dir has host.crt and ca.crt. The agent cannot write in Dir, so they must be links into Kept, where it
+	// can.
 	Dir, Kept string
 	// NeedsToken reports whether the host needs a new Kubernetes token before its certificate is due. It may be nil.
 	NeedsToken func(ctx context.Context, now time.Time) bool
 }
 
-// Renew asks the authority for a new certificate if it is time for one, and takes a new ca.crt from the signed list.
-// Whatever uses the two reads them anew for each connection. renews is false where a person does that: without a
-// signed list, or where host.crt is something else.
+// Renew updates ca.crt from the signed list. It then asks the CA for a new certificate if the old one is
+// due or no longer fits, or if the host needs a new token. Their users read both files anew for each
+// connection.
+//
+// renews is false if Suffrage does not renew this host's certificate: there is no signed list, the list
+// lacks the host, or host.crt is missing or the owner's own link.
 func (r Renewal) Renew(ctx context.Context, now time.Time) (renews bool, err error) {
 	list, err := r.Fleet.LoadList()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -59,8 +63,8 @@ func (r Renewal) Renew(ctx context.Context, now time.Time) (renews bool, err err
 	return true, r.requestCertificate(ctx, list, self, now)
 }
 
-// Datastore renews the certificate for clients of this host's datastore endpoint, if there is one and it is time. It
-// needs no authority.
+// Datastore renews datastore.crt, the certificate for clients of this host's endpoint, if it exists and is
+// due. The host signs it itself, without the CA.
 func (r Renewal) Datastore(now time.Time) error {
 	const name = "datastore.crt"
 	if _, err := r.Fleet.LoadList(); err != nil {
@@ -83,8 +87,9 @@ func (r Renewal) Datastore(now time.Time) error {
 	return durable.WriteFile(filepath.Join(r.Kept, name), text, 0o644)
 }
 
-// checkReplaceable looks whether a file is a link into Kept. A plain file may become one; any other link is the owner's
-// affair, and the file not ours.
+// checkReplaceable finds out whether the agent may replace a file in Dir. A link into Kept is ours. Any
+// other link is the owner's, and stays as it is. A file that is no link is ours too, but cannot be replaced
+// yet: the error says how to make it a link.
 func (r Renewal) checkReplaceable(name string) (ours bool, err error) {
 	file := filepath.Join(r.Dir, name)
 	to, err := os.Readlink(file)
@@ -94,7 +99,7 @@ func (r Renewal) checkReplaceable(name string) (ours bool, err error) {
 	return to == filepath.Join(r.Kept, name), nil
 }
 
-// updateTrustedCAs keeps ca.crt as the signed list has it.
+// updateTrustedCAs writes ca.crt if the signed list has another one.
 func (r Renewal) updateTrustedCAs(list *identity.List) error {
 	if now, err := os.ReadFile(r.Fleet.Authority); list.CA == "" || err == nil && string(now) == list.CA {
 		return nil
@@ -124,7 +129,8 @@ func (r Renewal) refreshEndpointTrust(self identity.RosterHost) error {
 	return durable.WriteFile(file, text, 0o644)
 }
 
-// saveFormerCertificate keeps host.crt if the next one is from another CA. An API server that runs may trust only the old CA.
+// saveFormerCertificate adds host.crt to the former certificates if the next one is from another CA. A
+// running API server may trust only the old CA, so the endpoint must still be able to offer it.
 func (r Renewal) saveFormerCertificate(next *x509.Certificate, now time.Time) error {
 	old, err := identity.LoadCertificate(filepath.Join(r.Dir, "host.crt"))
 	if err != nil || bytes.Equal(old.AuthorityKeyId, next.AuthorityKeyId) {
@@ -135,8 +141,9 @@ func (r Renewal) saveFormerCertificate(next *x509.Certificate, now time.Time) er
 	return durable.WriteFile(file, identity.EncodeCertificates(slices.Insert(others, 0, old)...), 0o644)
 }
 
-// checkCertificate says why peers would refuse a certificate, now or once the authority was replaced: the new one is the first
-// in ca.crt.
+// checkCertificate returns why peers would refuse a certificate for this host, or nil. It checks only
+// against the first CA in ca.crt, which is the one that stays after a replacement. It ignores that a
+// certificate expires soon.
 func (r Renewal) checkCertificate(cert *x509.Certificate, self identity.RosterHost, now time.Time) error {
 	authorities, err := identity.LoadAuthorities(r.Fleet.Authority)
 	if err != nil {
@@ -150,6 +157,8 @@ func (r Renewal) checkCertificate(cert *x509.Certificate, self identity.RosterHo
 	return nil
 }
 
+// requestCertificate gets a new certificate from the CA, checks it, and writes it to host.crt. With K3s it
+// also writes the new kubeconfig.
 func (r Renewal) requestCertificate(ctx context.Context, list *identity.List, self identity.RosterHost, now time.Time) error {
 	n := Newcomer{Key: r.Key, Host: self, Authority: list.Authority}
 	answer, err := n.sendRequest(ctx, "/v1/renew", "", r.Fleet.Signs)
@@ -167,7 +176,7 @@ func (r Renewal) requestCertificate(ctx context.Context, list *identity.List, se
 	if err != nil {
 		return fmt.Errorf("the new certificate from the fleet's authority on %s cannot be used: %w", at, err)
 	}
-	if answer.Kubeconfig != "" { // before the certificate, which is why it was asked for
+	if answer.Kubeconfig != "" { // first, because nothing would ask again once the new certificate is written
 		if err := durable.WriteFile(filepath.Join(r.Kept, KubeconfigFile), []byte(answer.Kubeconfig), 0o600); err != nil {
 			return err
 		}
@@ -189,16 +198,17 @@ func Renewed(dir string, fleet identity.Source) bool {
 	return err == nil && cert.CheckSignatureFrom(ca) == nil
 }
 
-// NoAnswer says what to do about a CA that does not answer.
+// NoAnswer returns the error for a CA that does not answer, with the command that starts it.
 func NoAnswer(l *identity.List) error {
 	return advice.Errorf("the fleet's authority on %s does not answer: run there: %s",
 		l.Signer().Name, advice.Sudo("systemctl start suffrage-authority").There())
 }
 
-// KubeconfigFile is where a host keeps Answer.Kubeconfig, in Kept, and the authority its own, in its folder.
+// KubeconfigFile is the name of a kubeconfig. A host has Answer.Kubeconfig there in Kept, and the CA has
+// its own in its folder.
 const KubeconfigFile = "kubeconfig"
 
-// Renew answers POST /v1/renew with a new certificate, from a host that is on the list with this name, address
+// Renew answers POST /v1/renew with a new certificate. The host must be on the list with this name, address
 // and key.
 func (s *Server) Renew(w http.ResponseWriter, req *http.Request) {
 	s.serveHostRequest(w, req, s.handleRenew)
@@ -214,12 +224,14 @@ func (n Newcomer) IsListed(ctx context.Context, c Code) (bool, error) {
 	return err == nil, err
 }
 
+// handleRenew signs a new certificate for a listed host, and with K3s issues a new kubeconfig. The list
+// does not change.
 func (s *Server) handleRenew(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	s.mu.Lock()
 	authority, list := s.authority, s.list
 	s.mu.Unlock()
 	certificate, err := authority.Sign([]byte(r.Certificate), list.Roster(), s.validity)
-	if _, ok := errors.AsType[*identity.RequestRefusedError](err); ok { // which would tell a stranger about the list
+	if _, ok := errors.AsType[*identity.RequestRefusedError](err); ok { // its text would tell a stranger about the list
 		return nil, newRefused(NotListed, "the authority's list of hosts does not have this host with this name, address and key")
 	}
 	if err != nil {

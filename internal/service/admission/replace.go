@@ -34,13 +34,14 @@ const nextFolder = "next"
 
 func (s *Server) nextDir() string { return filepath.Join(s.dir, nextFolder) }
 
-// handleReplace goes as far towards a new authority as is possible now. Given again, it goes on. No host is shut out on the way:
+// handleReplace begins or continues a replacement of the CA, and goes as far as is possible now. The result
+// names the hosts that it waits for. No host is shut out on the way:
 //
-//  1. All hosts get a ca.crt with both authorities. Etcd reads it when it starts.
-//  2. Once all hosts and all their etcds trust the new authority, it signs in place of the old one, and all hosts
-//     renew their certificates.
-//  3. Once all etcds show a certificate of the new authority, the old one is taken out of ca.crt.
-//  4. Once no etcd trusts the old authority, the list drops it from Retiring.
+//  1. All hosts get a ca.crt with both CAs. etcd reads it when it starts.
+//  2. Once all hosts and their etcd trust the new CA, it signs in place of the old one,
+//     and all hosts renew their certificates (switchToNextCA).
+//  3. Once every etcd shows a certificate of the new CA, the old one leaves ca.crt (dropOldCA).
+//  4. Once no etcd trusts the old CA, the list drops it from Retiring (finishReplacement).
 func (s *Server) handleReplace(ctx context.Context, cmd OwnerRequest) (any, error) {
 	r, begun, err := s.advanceReplacement(ctx, cmd)
 	if err != nil || r.Blocked() {
@@ -59,8 +60,8 @@ func (s *Server) handleReplace(ctx context.Context, cmd OwnerRequest) (any, erro
 	return r, err
 }
 
-// continueReplacement takes the steps that have become possible without a command: after a Reset, and after
-// the owner restarted etcd by hand.
+// continueReplacement takes those steps of a replacement that have become possible without a command: after
+// a Reset, and after the owner restarted etcd by hand. It does nothing while the old CA still signs.
 func (s *Server) continueReplacement(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,16 +73,18 @@ func (s *Server) continueReplacement(ctx context.Context) {
 	}
 }
 
-// isFormerCA reports whether a CA that must be replaced has stopped signing.
+// isFormerCA reports whether the CA that must be replaced is another one than the CA that signs now.
 func (s *Server) isFormerCA(r identity.Retiring) bool { return r.CA != s.authority.Key().Fingerprint() }
 
-// isPreferredCA reports whether hosts want certificates of this CA. After a Reset they do not yet.
+// isPreferredCA reports whether this CA is the first in ca.crt, so that hosts want its certificates. After
+// a Reset it is not yet.
 func (s *Server) isPreferredCA() bool {
 	trusted, err := identity.LoadAuthorities(s.source.Authority)
 	return err == nil && trusted[0].Equal(s.authority.Certificate())
 }
 
-// advanceReplacement continues a replacement, if one was begun.
+// advanceReplacement finds out from the CA's folder and the list how far a replacement is, and takes all
+// steps that are possible now. begun is false if there is no replacement.
 func (s *Server) advanceReplacement(ctx context.Context, cmd OwnerRequest) (r Replacement, begun bool, err error) {
 	trusted, err := identity.LoadAuthorities(s.source.Authority)
 	if err != nil {
@@ -105,7 +108,9 @@ func (s *Server) advanceReplacement(ctx context.Context, cmd OwnerRequest) (r Re
 	return r, true, err
 }
 
-// switchToNextCA lets the next CA sign once everybody trusts it.
+// switchToNextCA has all hosts trust the next CA, and returns the hosts that do not yet. Once all do, it
+// revokes the Kubernetes tokens, lets the next CA sign, and goes on with dropOldCA. After a Reset, next is
+// the CA that signs already.
 func (s *Server) switchToNextCA(ctx context.Context, cmd OwnerRequest, next *identity.Authority, trusted []*x509.Certificate) (Replacement, error) {
 	if err := s.publishTrustedCAs(ctx, next, trusted); err != nil {
 		return Replacement{}, err
@@ -145,7 +150,8 @@ func (s *Server) switchToNextCA(ctx context.Context, cmd OwnerRequest, next *ide
 	return s.dropOldCA(ctx, cmd, trusted)
 }
 
-// dropOldCA takes the old authority out once no etcd shows a certificate of it.
+// dropOldCA removes the old CA from ca.crt once every etcd shows a certificate of the new one, and goes on
+// with finishReplacement. Until then it returns the hosts that it waits for.
 func (s *Server) dropOldCA(ctx context.Context, cmd OwnerRequest, trusted []*x509.Certificate) (Replacement, error) {
 	if err := s.publishTrustedCAs(ctx, s.authority, trusted); err != nil {
 		return Replacement{}, err
@@ -159,7 +165,8 @@ func (s *Server) dropOldCA(ctx context.Context, cmd OwnerRequest, trusted []*x50
 	return s.finishReplacement(ctx, cmd)
 }
 
-// finishReplacement ends the replacement once every etcd has forgotten the old authority.
+// finishReplacement clears the old CA and its revocations from the list once no etcd trusts it any more.
+// Until then it returns the hosts whose etcd needs a restart.
 func (s *Server) finishReplacement(ctx context.Context, cmd OwnerRequest) (Replacement, error) {
 	if s.list.CA != string(s.ca) { // it was interrupted before the hosts had ca.crt
 		if err := s.publishTrustedCAs(ctx, s.authority, []*x509.Certificate{s.authority.Certificate()}); err != nil {
@@ -183,7 +190,8 @@ func (s *Server) finishReplacement(ctx context.Context, cmd OwnerRequest) (Repla
 	})
 }
 
-// publishTrustedCAs has all hosts trust these authorities. They want certificates of the first one. All but stays are retiring.
+// publishTrustedCAs writes all to ca.crt and to a signed list, from which the hosts take it. Hosts want
+// certificates of the first one. It marks every CA except stays as retiring.
 func (s *Server) publishTrustedCAs(ctx context.Context, stays *identity.Authority, all []*x509.Certificate) error {
 	ca := identity.EncodeCertificates(all...)
 	if string(s.ca) != string(ca) {
@@ -206,7 +214,9 @@ func (s *Server) publishTrustedCAs(ctx context.Context, stays *identity.Authorit
 	})
 }
 
-// findBlockingHosts asks all agents whether they trust an authority, and judges each etcd that runs.
+// findBlockingHosts returns the hosts that the next step of a replacement must wait for. A host blocks if
+// its agent does not answer ca, if its etcd cannot be probed, or if judge says that its running etcd needs
+// a restart or more time.
 func (s *Server) findBlockingHosts(ctx context.Context, cmd OwnerRequest, ca *identity.Authority, judge func(etcdProbe) (restart, waits bool)) Replacement {
 	agents, list := s.agentsWithKey(ca.Key()), s.list
 	found := make(chan Replacement, len(list.Hosts))

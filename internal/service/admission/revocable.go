@@ -10,7 +10,9 @@ import (
 // maxRevoked bounds identity.List.Revoked. One more removal needs a new CA, which empties it.
 const maxRevoked = 100
 
-// noteNewHost records whether a host that joins is revocable. Call it before its key is taken out of Removed.
+// noteNewHost updates the list's revocations for a host that joins. It ends a revocation of its key, and
+// marks the host as revocable if all its certificates are known. Call it before the key is taken out of
+// Removed.
 func noteNewHost(l *identity.List, h identity.RosterHost) {
 	hasKey := func(r identity.Revoked) bool { return r.Key == h.Fingerprint }
 	// A key that returns may have certificates of an older version, or for another address.
@@ -34,18 +36,21 @@ func exposeRevokedAt(l *identity.List, address netip.Addr) {
 	}
 }
 
-// requireNewCA records a reason to replace the CA that no revocation settles. Retiring knows hosts only by name, so
-// the revocations of all hosts of that name end with it.
+// requireNewCA records a reason to replace the CA that no revocation can settle. Retiring knows hosts only
+// by name, so it drops the revocations of all hosts of that name.
 func requireNewCA(l *identity.List, reason identity.Retiring) {
 	markRetiring(l, reason.CA, reason.Host)
 	l.Revoked = slices.DeleteFunc(slices.Clone(l.Revoked), func(r identity.Revoked) bool { return r.Retiring == reason })
 }
 
+// dropRevocable notes that a revocation cannot shut out the host with this key. Its removal will need a new
+// CA.
 func dropRevocable(l *identity.List, key identity.Fingerprint) {
 	l.Revocable = slices.DeleteFunc(slices.Clone(l.Revocable), func(k identity.Fingerprint) bool { return k == key })
 }
 
-// noteRemovedHost records that the CA must be replaced, and whether a revocation can do instead.
+// noteRemovedHost records that a host's removal needs a new CA. If the host is revocable, it also lists it
+// as revoked, so that checkRevocations can lift that need.
 func (s *Server) noteRemovedHost(l *identity.List, h identity.RosterHost) {
 	reason := identity.Retiring{CA: s.authority.Key().Fingerprint(), Host: h.Name}
 	revocable := slices.Contains(l.Revocable, h.Fingerprint) && !s.isReplacing(l) && len(l.Revoked) < maxRevoked
@@ -58,13 +63,14 @@ func (s *Server) noteRemovedHost(l *identity.List, h identity.RosterHost) {
 	}
 }
 
-// isReplacing reports whether some etcd may trust two CAs.
+// isReplacing reports whether a replacement of the CA is unfinished, so that some etcd may trust two CAs.
 func (s *Server) isReplacing(l *identity.List) bool {
 	return l.Replacing() || slices.ContainsFunc(l.Retiring, s.isFormerCA)
 }
 
-// updateRevocable runs before each signature. A new CA has issued nothing yet, so all hosts begin as revocable. A host
-// that gets the CA or a copy can sign itself any serial number.
+// updateRevocable updates which hosts are revocable, before each list is signed. With a new CA all are,
+// because it has issued nothing yet. The CA's host and the holders of copies are not, because they can sign
+// themselves any serial number.
 func (s *Server) updateRevocable(next *identity.List) {
 	if s.authority.Succeeds(s.list) {
 		next.Revocable = nil

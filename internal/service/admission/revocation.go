@@ -28,12 +28,13 @@ type Revocations struct {
 // Enforced reports whether the revoked hosts are shut out.
 func (r Revocations) Enforced() bool { return len(r.Accepting)+len(r.Unknown) == 0 }
 
+// handleRevocations runs checkRevocations for a command of the owner.
 func (s *Server) handleRevocations(ctx context.Context, cmd OwnerRequest) (any, error) {
 	return s.checkRevocations(ctx, cmd)
 }
 
-// recheckRevocations checks them without a command: after leave, when a voter is back, and when an older version has
-// got a vote.
+// recheckRevocations runs checkRevocations without a command, and only logs an error. The result may change
+// after a host has left, when a voter is back, and when a host with an older version has got a vote.
 func (s *Server) recheckRevocations(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,13 +43,15 @@ func (s *Server) recheckRevocations(ctx context.Context) {
 	}
 }
 
-// unconfirmedRevocations are the revoked hosts that some etcd may still accept.
+// unconfirmedRevocations returns the revoked hosts that some etcd may still accept. Those are still in
+// Retiring.
 func unconfirmedRevocations(l *identity.List) []identity.Revoked {
 	return slices.DeleteFunc(slices.Clone(l.Revoked), func(h identity.Revoked) bool { return !slices.Contains(l.Retiring, h.Retiring) })
 }
 
-// checkRevocations takes the revoked hosts out of Retiring once all voters refuse them. It puts them back if some
-// member accepts them.
+// checkRevocations tests whether the revoked hosts are shut out. Once all voters refuse them, it takes them
+// out of Retiring, so that the CA need not be replaced. It puts them back if a member accepts them. With
+// K3s it revokes their tokens instead of probing etcd.
 func (s *Server) checkRevocations(ctx context.Context, cmd OwnerRequest) (r Revocations, err error) {
 	revoked, open := s.list.Revoked, unconfirmedRevocations(s.list)
 	switch {
@@ -81,6 +84,7 @@ func (s *Server) checkRevocations(ctx context.Context, cmd OwnerRequest) (r Revo
 	return r, err
 }
 
+// revokeTokens revokes the Kubernetes tokens of the hosts. It reports each failure in Unknown.
 func (s *Server) revokeTokens(ctx context.Context, hosts []identity.Revoked) (r Revocations) {
 	ctx, cancel := withKubernetesTimeout(ctx)
 	defer cancel()
@@ -92,8 +96,8 @@ func (s *Server) revokeTokens(ctx context.Context, hosts []identity.Revoked) (r 
 	return r
 }
 
-// probeMembers tests both ports of each etcd with the serial number of a key. With needsVoters, a voter that does not
-// answer is unknown.
+// probeMembers tests whether both ports of each host's etcd refuse the serial number of a key, and returns
+// the hosts that accept it. With needsVoters it also reports each voter that does not answer, in Unknown.
 func (s *Server) probeMembers(ctx context.Context, cmd OwnerRequest, key identity.Fingerprint, needsVoters bool) (r Revocations) {
 	var voters []string
 	if needsVoters {
@@ -128,8 +132,9 @@ func (s *Server) probeMembers(ctx context.Context, cmd OwnerRequest, key identit
 	return Revocations{Accepting: slices.Compact(r.Accepting), Unknown: slices.Compact(r.Unknown)}
 }
 
-// refusesSerialOf reports whether one port of an etcd refuses the serial number of a key. etcd closes such a connection
-// without a reason, so it must also answer another serial number.
+// refusesSerialOf reports whether one port of an etcd refuses certificates with the serial number of a key.
+// etcd closes such a connection without a reason. So the refusal counts only if etcd answers a certificate
+// with another serial number.
 func refusesSerialOf(ctx context.Context, at netip.AddrPort, ca *identity.Authority, key identity.Fingerprint) (bool, error) {
 	if answers, err := answersSerialOf(ctx, at, ca, key); answers || err != nil {
 		return false, err
@@ -141,8 +146,8 @@ func refusesSerialOf(ctx context.Context, at netip.AddrPort, ca *identity.Author
 	return answers, err
 }
 
-// answersSerialOf asks etcd for its version. It returns false without an error if etcd completes the handshake, and
-// then closes the connection.
+// answersSerialOf reports whether etcd answers a request from a certificate with the serial number of a
+// key. It returns false without an error if etcd completes the handshake, and then closes the connection.
 func answersSerialOf(ctx context.Context, at netip.AddrPort, ca *identity.Authority, key identity.Fingerprint) (bool, error) {
 	cert, err := ca.ClientWithSerialOf(key)
 	if err != nil {

@@ -23,11 +23,11 @@ import (
 	"suffrage/internal/base/serve"
 )
 
-// maxConnections bounds those of all strangers together.
+// maxConnections limits the open connections to the CA's public port.
 const maxConnections = 64
 
-// Run serves new hosts at the list's address, and the owner's commands on the socket, until the context ends.
-// It returns ErrTakenOver once another host has the CA.
+// Run serves hosts at the CA's address in the list, and the owner's commands on the Socket, until the
+// context ends. It also does the CA's periodic work. It returns ErrTakenOver once another host has the CA.
 func (s *Server) Run(ctx context.Context) error {
 	parent, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -40,7 +40,7 @@ func (s *Server) Run(ctx context.Context) error {
 		return fmt.Errorf("admission: listen on %s: %w: is the mesh up?", at, err)
 	}
 	path := Socket(s.dir)
-	_ = os.Remove(path) // of a process that was killed
+	_ = os.Remove(path) // a killed process may have left it behind
 	private, err := net.Listen("unix", path)
 	if err != nil {
 		return errors.Join(fmt.Errorf("admission: listen on %s: %w", path, err), public.Close())
@@ -70,13 +70,15 @@ func (s *Server) Run(ctx context.Context) error {
 	return err
 }
 
-// The CA does its upkeep seldom, and sooner after a failure. It looks often whether a replacement can continue.
+// The CA does its upkeep seldom, and sooner after a failure. It checks often whether a replacement can continue.
 const (
 	upkeepEvery   = 10 * time.Minute
 	retryEvery    = 30 * time.Second
 	continueEvery = 5 * time.Second
 )
 
+// runUpkeep does the CA's periodic work until the context ends. It calls doUpkeep, continues a replacement
+// of the CA and checks the revocations, each at its own interval.
 func (s *Server) runUpkeep(ctx context.Context) {
 	var due, probed time.Time
 	for failed := ""; ; {
@@ -100,7 +102,8 @@ func (s *Server) runUpkeep(ctx context.Context) {
 	}
 }
 
-// doUpkeep renews the CA's token, keeps the copies current, and brings all hosts the list. It also notices a takeover.
+// doUpkeep renews the CA's Kubernetes token, signs a new list if the copies or ca.crt in it are outdated,
+// and sends the list to all hosts. It also notices if another host has taken the CA over.
 func (s *Server) doUpkeep(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -129,14 +132,16 @@ func (s *Server) doUpkeep(ctx context.Context) error {
 // writeTimeout is how long a host may take to read an answer.
 const writeTimeout = 30 * time.Second
 
-// pauseWriteTimeout keeps the CA's own work from counting against writeTime.
+// pauseWriteTimeout lifts a response's write deadline, so that the CA's own work does not count against it.
+// resume starts writeTimeout anew.
 func pauseWriteTimeout(w http.ResponseWriter) (resume func()) {
 	stream := http.NewResponseController(w)
 	_ = stream.SetWriteDeadline(time.Time{}) // HTTP/2 supports it
 	return func() { _ = stream.SetWriteDeadline(time.Now().Add(writeTimeout)) }
 }
 
-// newPublicServer is the server for strangers.
+// newPublicServer returns the HTTPS server for requests from other hosts. Anybody can connect, so its
+// limits are tight.
 func (s *Server) newPublicServer() *http.Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/join", s.Join)
@@ -156,7 +161,8 @@ func (s *Server) newPublicServer() *http.Server {
 	})
 }
 
-// currentTLSConfig shows the key of the authority, which may be a new one since the last connection.
+// currentTLSConfig returns the TLS settings for a new connection. They show the CA's key, which a
+// replacement changes.
 func (s *Server) currentTLSConfig(*tls.ClientHelloInfo) (*tls.Config, error) {
 	return s.tlsConfig.Load(), nil
 }
@@ -168,14 +174,14 @@ const (
 	maxAddresses = 4096
 )
 
-// rateLimiter counts requests by address. The zero value is ready.
+// rateLimiter counts the requests from each address in the current minute. The zero value is ready to use.
 type rateLimiter struct {
 	mu          sync.Mutex
 	minuteStart time.Time
 	requests    map[netip.Addr]int
 }
 
-// allow reports whether one more request is within the bounds, which begin anew each minute.
+// allow counts a request, and reports whether it is within the limits. The counts start anew each minute.
 func (l *rateLimiter) allow(from netip.Addr, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -190,6 +196,7 @@ func (l *rateLimiter) allow(from netip.Addr, now time.Time) bool {
 	return true
 }
 
+// readAtMost reads r to its end. It fails if there are more than most bytes.
 func readAtMost(r io.Reader, most int64) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(r, most+1))
 	if err == nil && int64(len(text)) > most {

@@ -21,10 +21,11 @@ import (
 	"suffrage/internal/base/identity"
 )
 
-// Agents are those of the fleet's hosts.
+// Agents is the CA's client for the agents of the fleet's hosts.
 type Agents interface {
-	// List gives a signed list whose number is above after, or nil.
+	// List returns the host's signed list if its number is above after, and otherwise nil.
 	List(ctx context.Context, host string, after uint64) ([]byte, error)
+	// SendList gives the host a signed list.
 	SendList(ctx context.Context, host string, text []byte) error
 	// Root asks for the public half of the host's root key.
 	Root(ctx context.Context, host string) (identity.Root, error)
@@ -32,27 +33,27 @@ type Agents interface {
 	Close()
 }
 
-// Server is the fleet's authority at work. It has a folder of its own, which no other process can read.
+// Server is the running CA. It has a folder of its own, which no other service can read.
 type Server struct {
 	dir             string
 	authority       *identity.Authority
-	ca              []byte // ca.crt; it has two authorities while one replaces the other
+	ca              []byte // ca.crt; it has two CAs while one replaces the other
 	source          identity.Source
-	agents          Agents // with the key of authority
-	clients         map[identity.Fingerprint]Agents
+	agents          Agents                          // the client that shows the key of authority
+	clients         map[identity.Fingerprint]Agents // all open clients, by their key; two during a replacement
 	newClient       func(*identity.Key) Agents
 	probePort       func(ctx context.Context, host string, at netip.AddrPort, ca *identity.Authority) etcdProbe
 	probeRevocation func(ctx context.Context, at netip.AddrPort, ca *identity.Authority, key identity.Fingerprint) (bool, error)
 	newRegister     func(own *identity.Authority, l *identity.List) Register
 	etcdAt          map[netip.Addr]netip.AddrPort
-	kubernetes      Kubernetes // nil: K3s does not run the fleet's etcd
+	kubernetes      Kubernetes // nil unless K3s runs the fleet's etcd
 	validity        time.Duration
 	software, etcd  string
 	log             *slog.Logger
 	limiter         rateLimiter
-	roster          atomic.Pointer[identity.Roster] // of list, for the client of the agents
-	tlsConfig       atomic.Pointer[tls.Config]      // with the authority's key
-	published       atomic.Pointer[identity.List]   // list, for those who must not wait for mu
+	roster          atomic.Pointer[identity.Roster] // the hosts that the client of the agents can reach
+	tlsConfig       atomic.Pointer[tls.Config]      // shows the key of authority
+	published       atomic.Pointer[identity.List]   // the same as list, for readers that must not wait for mu
 	stop            context.CancelCauseFunc         // ends Run
 
 	mu    sync.Mutex // held while the list, the store or the authority changes
@@ -62,7 +63,7 @@ type Server struct {
 	withdrawn string
 }
 
-// Options are what a Server is made of.
+// Options are what New needs.
 type Options struct {
 	// Dir has ca.key, ca.crt, the signed list, and the invitations.
 	Dir string
@@ -75,19 +76,19 @@ type Options struct {
 	EtcdAt map[netip.Addr]netip.AddrPort
 	// Kubernetes is nil unless K3s runs the fleet's etcd.
 	Kubernetes Kubernetes
-	// Validity is how long the certificates that it signs are good; 0 is identity.DefaultValidity.
+	// Validity is how long the certificates that it signs are valid. 0 means identity.DefaultValidity.
 	Validity time.Duration
 	// Software is this program's version, and Etcd that of its etcd.
 	Software, Etcd string
 	Log            *slog.Logger
 }
 
-// ListIn is where the authority keeps the list that it signed last.
+// ListIn returns the paths of the last signed list and of ca.crt in the CA's folder.
 func ListIn(dir string) identity.Source {
 	return identity.Source{List: filepath.Join(dir, "hosts.signed"), Authority: filepath.Join(dir, "ca.crt")}
 }
 
-// New reads the authority's folder.
+// New loads the CA's key, the list and the invitations from o.Dir. The Server does nothing before Run.
 func New(o Options) (*Server, error) {
 	authority, err := identity.LoadAuthority(o.Dir)
 	if err != nil {
@@ -113,15 +114,16 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// useAuthority has an authority sign, and show its key.
+// useAuthority makes a the CA that signs. The Server shows its key to hosts and to agents from now on.
 func (s *Server) useAuthority(a *identity.Authority) {
 	s.authority, s.agents = a, s.agentsWithKey(a.Key())
 	s.tlsConfig.Store(identity.JoinServerTLS(a.Key()))
 	s.closeClients(a.Key().Fingerprint())
 }
 
-// agentsWithKey returns the one client with this key. An agent limits the connections from each host, so a new client
-// for each poll would soon lock the CA's host out.
+// agentsWithKey returns the client of the agents that shows this key, and creates it at the first call. An
+// agent limits the connections from each host, so a new client for each poll would soon lock the CA's host
+// out.
 func (s *Server) agentsWithKey(key *identity.Key) Agents {
 	if s.clients[key.Fingerprint()] == nil {
 		s.clients[key.Fingerprint()] = s.newClient(key)
@@ -139,27 +141,30 @@ func (s *Server) closeClients(except ...identity.Fingerprint) {
 	}
 }
 
-// List is the list that was signed last.
+// List returns the newest signed list. It never waits for a running change.
 func (s *Server) List() *identity.List { return s.published.Load() }
 
-// Fingerprint is that of the fleet's key.
+// Fingerprint returns the fingerprint of the CA's key.
 func (s *Server) Fingerprint() identity.Fingerprint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.authority.Key().Fingerprint()
 }
 
+// setList makes l the current list in memory. It neither stores nor sends it.
 func (s *Server) setList(l *identity.List) {
 	s.list = l
 	s.published.Store(l)
 	s.roster.Store(l.Roster())
 }
 
-// InvitationsFile is in the authority's folder from its first invitation on.
+// InvitationsFile is the file in the CA's folder that has the Store. The first invitation creates it.
 const InvitationsFile = "invitations.json"
 
 func (s *Server) storeFile() string { return filepath.Join(s.dir, InvitationsFile) }
 
+// loadStore reads the invitations and the asking hosts from InvitationsFile. A missing file is an empty
+// Store.
 func (s *Server) loadStore() error {
 	text, err := os.ReadFile(s.storeFile())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -174,6 +179,7 @@ func (s *Server) loadStore() error {
 	return nil
 }
 
+// saveStore writes the invitations and the asking hosts durably to InvitationsFile.
 func (s *Server) saveStore() error {
 	text, err := json.Marshal(s.store)
 	if err == nil {

@@ -11,7 +11,8 @@ import (
 	"suffrage/internal/base/rtt"
 )
 
-// Register is the fleet's datastore, as the CA sees it.
+// Register is the CA's access to etcd. It stores the newest list there, so that two CAs cannot sign
+// competing ones.
 type Register interface {
 	// Load reads the newest list from a quorum. The text is nil if there is none.
 	Load(ctx context.Context) (text []byte, version string, err error)
@@ -22,7 +23,7 @@ type Register interface {
 }
 
 const (
-	// agentTimeout is how long the CA waits for agents on a LAN. One that is away gets the list from another one.
+	// agentTimeout is how long the CA waits for agents on a LAN. An absent agent gets the list from another one.
 	agentTimeout = 3 * time.Second
 	// registerTimeout bounds one call of the Register on a LAN. It connects, finds a server and calls it.
 	registerTimeout = 5 * time.Second
@@ -32,7 +33,8 @@ const (
 // ErrTakenOver means that the CA runs on another host.
 var ErrTakenOver = errors.New("another host has taken the CA over")
 
-// A change edits a copy of the list, and reports whether that must be signed. It may run more than once.
+// listEdit changes a shallow copy of the list, and reports whether the result must be signed. It must clone
+// a slice or map before it changes one. It may run more than once.
 type listEdit func(*identity.List) (bool, error)
 
 // etcdRequirement says whether a list may be signed while the Register does not answer.
@@ -40,11 +42,14 @@ type etcdRequirement bool
 
 const needsEtcd, evenWithoutEtcd etcdRequirement = true, false
 
-// editAndSign changes the list and sends it to all hosts.
+// editAndSign applies edit to the newest list. If that changes it, it signs the result, stores it and sends
+// it to all hosts. While another host could take the CA over, it refuses without etcd. The caller holds mu.
 func (s *Server) editAndSign(ctx context.Context, edit listEdit) error {
 	return s.editAndSignWith(ctx, needsEtcd, edit)
 }
 
+// editAndSignWith is editAndSign with a choice of whether it needs etcd. It first adopts a newer list from
+// the agents or the Register. It starts again if the Register changes meanwhile, up to four times in all.
 func (s *Server) editAndSignWith(ctx context.Context, needs etcdRequirement, edit listEdit) error {
 	shared := canBeTakenOver(s.list)
 	for range 4 {
@@ -80,16 +85,19 @@ func (s *Server) editAndSignWith(ctx context.Context, needs etcdRequirement, edi
 	return newRefused(Busy, "the list of hosts in etcd keeps changing: run the same command again")
 }
 
+// newNeedsEtcdRefusal returns the refusal to sign while the Register fails with err.
 func newNeedsEtcdRefusal(err error) error {
 	return newRefused(Failed, "the CA signs only while etcd works, because another host could have taken it over: %v; run: %s",
 		err, advice.Sudo("suffrage status"))
 }
 
-// canBeTakenOver reports whether another host could take the CA over. Nobody may until the first voters have joined.
+// canBeTakenOver reports whether another host could take the CA over. That needs a holder of a copy, and
+// all first voters must have joined.
 func canBeTakenOver(l *identity.List) bool { return len(l.Holders()) > 0 && !l.Founding() }
 
-// commitList signs the next list. A shared one leaves this process only through the Register. done is
-// false if the Register has changed meanwhile.
+// commitList gives next a higher number and fresh copies, signs it, stores it and sends it to all hosts. If
+// shared is set, the list first has to win a compare-and-swap in the Register, against version. done is
+// false if it has lost, and then it is neither stored nor sent.
 func (s *Server) commitList(ctx context.Context, next identity.List, shared bool, version string) (done bool, err error) {
 	next.Number++
 	if err := s.sealCopies(&next); err != nil {
@@ -116,7 +124,7 @@ func (s *Server) commitList(ctx context.Context, next identity.List, shared bool
 	s.setList(signed)
 	s.log.Info("signed a new list of hosts", "number", signed.Number, "hosts", len(signed.Hosts))
 	to := signed
-	if len(before.Hosts) > len(signed.Hosts) { // the host that is taken out learns it too
+	if len(before.Hosts) > len(signed.Hosts) { // the removed host must learn of its removal too
 		to = before
 	}
 	s.roster.Store(to.Roster())
@@ -125,8 +133,9 @@ func (s *Server) commitList(ctx context.Context, next identity.List, shared bool
 	return true, nil
 }
 
-// loadRegisteredList reads the Register. Every host can write etcd, and a restored one has the list of another fleet.
-// So a text that this CA cannot verify counts as none, unless this CA's successor signed it.
+// loadRegisteredList returns the list in the Register, and the version for a compare-and-swap. A list that
+// this CA cannot verify counts as none, because every host can write to etcd, and a restored etcd has the
+// list of another fleet. If the CA that replaces this one has signed it, the error is ErrTakenOver.
 func (s *Server) loadRegisteredList(ctx context.Context) (l *identity.List, version string, err error) {
 	ctx, cancel := rtt.WithTimeout(ctx, registerTimeout, registerTrips)
 	defer cancel()
@@ -140,6 +149,8 @@ func (s *Server) loadRegisteredList(ctx context.Context) (l *identity.List, vers
 	return l, version, nil
 }
 
+// fetchVoters asks etcd which hosts vote. Before the first cluster exists, it returns the list's first
+// voters.
 func (s *Server) fetchVoters(ctx context.Context, l *identity.List) ([]string, error) {
 	if l.Founding() {
 		return l.First, nil
@@ -149,7 +160,9 @@ func (s *Server) fetchVoters(ctx context.Context, l *identity.List) ([]string, e
 	return s.newRegister(s.authority, l).Voters(ctx)
 }
 
-// adoptNewerList continues from a list if it is newer. If that names another host for the CA, this CA ends.
+// adoptNewerList stores l and continues from it, if its number is higher than that of the current list. l
+// may be nil. If l names another host for the CA, it deactivates and stops this CA instead, and returns a
+// refusal.
 func (s *Server) adoptNewerList(l *identity.List) error {
 	if l == nil || l.Number <= s.list.Number {
 		return nil
@@ -168,8 +181,8 @@ func (s *Server) adoptNewerList(l *identity.List) error {
 	return nil
 }
 
-// fetchNewestList returns the highest list that any host has. This folder may come from a backup, and a list with an
-// old number would reach nobody.
+// fetchNewestList asks all agents, and returns the list with the highest number. That may be the CA's own.
+// The CA's folder may come from a backup, and no host would accept a list with an old number.
 func (s *Server) fetchNewestList(ctx context.Context) *identity.List {
 	var mu sync.Mutex
 	highest, number := s.list, s.list.Number
@@ -192,7 +205,8 @@ func (s *Server) fetchNewestList(ctx context.Context) *identity.List {
 	return highest
 }
 
-// sendList sends the list to all hosts of another one.
+// sendList sends the current list to the hosts that to names. It only logs a failure, because hosts also
+// get the list from each other.
 func (s *Server) sendList(ctx context.Context, to *identity.List) {
 	text := s.list.Text()
 	forEachHost(ctx, to, func(ctx context.Context, host string) {
@@ -202,7 +216,8 @@ func (s *Server) sendList(ctx context.Context, to *identity.List) {
 	})
 }
 
-// forEachHost does something with the agent of every host of a list, all at once.
+// forEachHost calls do for all hosts of a list in parallel, and waits for them. Their context has the
+// timeout for one request to an agent.
 func forEachHost(ctx context.Context, l *identity.List, do func(ctx context.Context, host string)) {
 	ctx, cancel := rtt.WithTimeout(ctx, agentTimeout, rtt.Connect+rtt.Request)
 	defer cancel()

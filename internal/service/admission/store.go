@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// InvitationTime is how long a code is good that nobody has used.
+	// InvitationTime is how long an unused code is valid.
 	InvitationTime = 15 * time.Minute
 	// ContinueTime is how long the host that used a code may use it again, after an interruption.
 	ContinueTime = 24 * time.Hour
@@ -25,18 +25,18 @@ const (
 
 // Invitation is a code without its secret.
 type Invitation struct {
-	// ID names it, for the owner.
+	// ID is the short name by which the owner knows it.
 	ID string `json:"id"`
-	// Secret is the SHA-256 of the code's.
+	// Secret is the SHA-256 of the code's secret.
 	Secret string    `json:"secret"`
 	Until  time.Time `json:"until"`
-	// Host is who used it, nil while nobody has.
+	// Host is the host that has used it, or nil.
 	Host *identity.RosterHost `json:"host,omitempty"`
 	// By is the voter on which it was made, unless that is the CA's host.
 	By string `json:"by,omitempty"`
 }
 
-// Asking is a host without a code.
+// Asking is a host that wants to join without a code, and needs the owner's confirmation.
 type Asking struct {
 	Host identity.RosterHost `json:"host"`
 	// Until is when it is forgotten, unless it asks again.
@@ -53,7 +53,7 @@ type Store struct {
 	Asking      []Asking     `json:"asking"`
 }
 
-// Reasons not to let a host in.
+// These are the errors of a Store.
 var (
 	ErrWrongCode = errors.New("the fleet does not know this code, or it was cancelled")
 	ErrLateCode  = errors.New("the code is older than 15 minutes")
@@ -61,12 +61,13 @@ var (
 	ErrTooMany   = advice.Errorf("too many invitations are open: %s", advice.Sudo("suffrage host pending"))
 )
 
+// hashSecret returns the form in which a code's secret is stored: its SHA-256, in hexadecimal digits.
 func hashSecret(secret [16]byte) string {
 	sum := sha256.Sum256(secret[:])
 	return hex.EncodeToString(sum[:])
 }
 
-// DropExpired drops what is over.
+// DropExpired drops the invitations that nobody can use any more, and the hosts that have stopped asking.
 func (s *Store) DropExpired(now time.Time) {
 	s.Invitations = slices.DeleteFunc(s.Invitations, func(i Invitation) bool { return !now.Before(i.Until.Add(ContinueTime)) })
 	s.Asking = slices.DeleteFunc(s.Asking, func(a Asking) bool { return !now.Before(a.Until) })
@@ -104,12 +105,13 @@ func (s *Store) expectsHost(listed []identity.RosterHost, now time.Time) bool {
 	})
 }
 
+// hasKey reports whether one of the hosts has this key.
 func hasKey(hosts []identity.RosterHost, key identity.Fingerprint) bool {
 	return slices.ContainsFunc(hosts, func(h identity.RosterHost) bool { return h.Fingerprint == key })
 }
 
-// UseCode lets a host in by the secret of its code, or says why not. The first host that uses a code may use
-// it again for a day.
+// UseCode marks the invitation with this secret as used by a host, or returns why that host cannot use it.
+// The first host that uses a code may use it again for a day.
 func (s *Store) UseCode(secret [16]byte, h identity.RosterHost, now time.Time) error {
 	sum := []byte(hashSecret(secret))
 	for n := range s.Invitations {
@@ -129,7 +131,8 @@ func (s *Store) UseCode(secret [16]byte, h identity.RosterHost, now time.Time) e
 	return ErrWrongCode
 }
 
-// Cancel takes an invitation back, or refuses a host that asks. It reports whether there was one.
+// Cancel drops the invitation with this ID or host name, and the asking hosts of this name. It reports
+// whether it found one.
 func (s *Store) Cancel(name string) bool {
 	before := len(s.Invitations) + len(s.Asking)
 	s.Invitations = slices.DeleteFunc(s.Invitations, func(i Invitation) bool { return i.ID == name || i.Host != nil && i.Host.Name == name })
@@ -137,7 +140,8 @@ func (s *Store) Cancel(name string) bool {
 	return len(s.Invitations)+len(s.Asking) < before
 }
 
-// NoteAsking notes a host without a code, and reports whether the owner has admitted it.
+// NoteAsking records that a host without a code asks to join, and reports whether the owner has admitted
+// it. It fails if too many hosts are asking.
 func (s *Store) NoteAsking(h identity.RosterHost, now time.Time) (admitted bool, err error) {
 	s.DropExpired(now)
 	for n := range s.Asking {
@@ -153,7 +157,8 @@ func (s *Store) NoteAsking(h identity.RosterHost, now time.Time) (admitted bool,
 	return false, nil
 }
 
-// Admit confirms a host that asks. Two hosts may ask by one name: then only a fingerprint tells which is meant.
+// Admit marks an asking host as confirmed by the owner, and returns it. The fingerprint may be zero, unless
+// several hosts ask under that name.
 func (s *Store) Admit(name string, fingerprint identity.Fingerprint, now time.Time) (identity.RosterHost, error) {
 	s.DropExpired(now)
 	var found []*Asking

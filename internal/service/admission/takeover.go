@@ -36,10 +36,12 @@ func Active(dir string) bool {
 	return err == nil && !Inactive(dir)
 }
 
+// deactivate marks a CA's folder, so that its CA does not run.
 func deactivate(dir string) error {
 	return writeOwned(dir, inactiveFile, fmt.Appendf(nil, "To run the CA here: %s\n", advice.Sudo("suffrage authority take").Plain()))
 }
 
+// activate durably removes the mark of deactivate, so that the folder's CA may run.
 func activate(dir string) error {
 	if err := os.Remove(filepath.Join(dir, inactiveFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -47,7 +49,8 @@ func activate(dir string) error {
 	return durable.Sync(dir)
 }
 
-// writeOwned writes a secret file for the folder's owner. The CA's service is another user than root.
+// writeOwned durably writes a file that belongs to the folder's owner, and that only this user can read. A
+// takeover runs as root, but the CA's service does not.
 func writeOwned(dir, name string, data []byte) error {
 	info, err := os.Stat(dir)
 	if err != nil {
@@ -98,7 +101,9 @@ type Takeover struct {
 // ErrNotSuccessor means that the CA has not named this host as its successor.
 var ErrNotSuccessor = errors.New("the CA has not named this host as its successor")
 
-// Take returns the list that names this host. It continues an interrupted takeover.
+// Take moves the CA to this host. It opens the copy in the newest list, signs a list that names this host,
+// stores that in etcd with a compare-and-swap, and activates the folder. It returns that list. It also
+// continues an interrupted takeover.
 func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 	l, err := t.Fleet.LoadList()
 	if err != nil {
@@ -148,6 +153,8 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 	return nil, errors.New("the list of hosts keeps changing: run the same command again")
 }
 
+// buildTakeoverList returns the unsigned list that names this host for the CA. Its number is higher by
+// takeoverStep.
 func (t Takeover) buildTakeoverList(s *Server) identity.List {
 	next := *s.list
 	self, _ := next.Roster().ByName(t.Host)
@@ -162,7 +169,8 @@ func (t Takeover) buildTakeoverList(s *Server) identity.List {
 	return next
 }
 
-// unpackCopy makes an inactive CA folder from this host's copy in a list.
+// unpackCopy decrypts this host's copy in a list into an inactive CA folder, and returns a Server for that
+// folder. pending is Secrets.Pending.
 func (t Takeover) unpackCopy(l *identity.List) (s *Server, pending bool, err error) {
 	secrets, err := OpenCopy(l, t.Host, t.Root)
 	if err != nil {
@@ -199,7 +207,8 @@ func (t Takeover) unpackCopy(l *identity.List) (s *Server, pending bool, err err
 	return s, secrets.Pending, err
 }
 
-// writeInactive replaces the content of a CA's folder.
+// writeInactive marks a CA's folder as inactive, and writes the files into it. It deletes the invitations
+// and a next CA.
 func writeInactive(dir string, files map[string]string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
