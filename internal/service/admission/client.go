@@ -103,7 +103,16 @@ func (n Newcomer) sendRequest(ctx context.Context, route, secret string, accept 
 	if err != nil {
 		return nil, err
 	}
-	body, err := json.Marshal(Request{Secret: secret, Certificate: string(csr), Port: n.Host.Port, Software: n.Software, Etcd: n.Etcd, Now: time.Now(), K3s: n.K3s, Founded: n.founded})
+	body, err := json.Marshal(Request{
+		Secret:      secret,
+		Certificate: string(csr),
+		Port:        n.Host.Port,
+		Software:    n.Software,
+		Etcd:        n.Etcd,
+		Now:         time.Now(),
+		K3s:         n.K3s,
+		Founded:     n.founded,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -72,8 +72,8 @@ func (s *Server) readSecrets() (text []byte, digest string, err error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, "", err
 	}
-	_, noNext := os.Stat(filepath.Join(s.nextDir(), "ca.key"))
-	text, err = json.Marshal(Secrets{string(key), string(kubeconfig), noNext == nil})
+	_, nextKeyErr := os.Stat(filepath.Join(s.nextDir(), "ca.key"))
+	text, err = json.Marshal(Secrets{Key: string(key), Kubeconfig: string(kubeconfig), Pending: nextKeyErr == nil})
 	sum := sha256.Sum256(text)
 	return text, hex.EncodeToString(sum[:8]), err
 }
@@ -162,8 +162,10 @@ func (s *Server) addCopies(ctx context.Context, l *identity.List) (changed bool)
 		candidates = slices.Concat(candidates, slices.Sorted(maps.Keys(l.Roots)))
 	}
 	for _, name := range candidates {
-		if _, ok := l.Roots[name]; ok && len(holders) < l.Copies.Want && name != l.Signer().Name && !slices.Contains(holders, name) {
-			holders, changed = append(holders, name), true
+		_, hasRoot := l.Roots[name]
+		if hasRoot && len(holders) < l.Copies.Want && name != l.Signer().Name && !slices.Contains(holders, name) {
+			holders = append(holders, name)
+			changed = true
 		}
 	}
 	setHolders(l, holders)

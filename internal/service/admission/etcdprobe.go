@@ -32,8 +32,9 @@ type etcdProbe struct {
 // etcdAddresses returns where a host's etcd serves clients and peers. Addresses in the command win over
 // Options.EtcdAt, and those over the usual ports.
 func (s *Server) etcdAddresses(cmd OwnerRequest, h identity.RosterHost) (client, peer netip.AddrPort) {
-	return cmp.Or(cmd.Etcd[h.Name], s.etcdAt[h.Address], netip.AddrPortFrom(h.Address, EtcdPort)),
-		cmp.Or(cmd.Etcd[PeerKey(h.Name)], netip.AddrPortFrom(h.Address, peerPort))
+	client = cmp.Or(cmd.Etcd[h.Name], s.etcdAt[h.Address], netip.AddrPortFrom(h.Address, EtcdPort))
+	peer = cmp.Or(cmd.Etcd[PeerKey(h.Name)], netip.AddrPortFrom(h.Address, peerPort))
+	return client, peer
 }
 
 // probeEtcd probes both ports of a host's etcd, and returns the worse result for each question. The ports
@@ -43,7 +44,8 @@ func (s *Server) probeEtcd(ctx context.Context, cmd OwnerRequest, h identity.Ros
 	clientAt, peerAt := s.etcdAddresses(cmd, h)
 	probed := make(chan etcdProbe, 1)
 	go func() { probed <- s.probePort(ctx, h.Name, peerAt, ca) }()
-	client, peer := s.probePort(ctx, h.Name, clientAt, ca), <-probed
+	client := s.probePort(ctx, h.Name, clientAt, ca)
+	peer := <-probed
 	switch {
 	case client.err != nil || peer.err != nil:
 		return etcdProbe{err: cmp.Or(client.err, peer.err)}
@@ -52,7 +54,12 @@ func (s *Server) probeEtcd(ctx context.Context, cmd OwnerRequest, h identity.Ros
 	case !client.running:
 		return peer
 	}
-	return etcdProbe{running: true, trustsCA: client.trustsCA && peer.trustsCA, signedByCA: client.signedByCA && peer.signedByCA, trustsOthers: client.trustsOthers || peer.trustsOthers}
+	return etcdProbe{
+		running:      true,
+		trustsCA:     client.trustsCA && peer.trustsCA,
+		signedByCA:   client.signedByCA && peer.signedByCA,
+		trustsOthers: client.trustsOthers || peer.trustsOthers,
+	}
 }
 
 // probeEtcdPort does a TLS handshake with one port of a host's etcd, with a client certificate of ca. It

@@ -48,7 +48,8 @@ func (s *Server) followVotes(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	edit := func(l *identity.List) (bool, error) {
-		return shouldFollowVotes(l) && placeCopies(l, voters, s.withdrawn, !s.store.expectsHost(l.Hosts, time.Now())), nil
+		mayMove := !s.store.expectsHost(l.Hosts, time.Now())
+		return shouldFollowVotes(l) && placeCopies(l, voters, s.withdrawn, mayMove), nil
 	}
 	if due, _ := edit(new(*s.list)); !due && s.list.Successor() == "" { // with a successor, editAndSign notices its takeover
 		return nil

@@ -20,6 +20,9 @@ import (
 // maxClockOffset is how far a new host's clock may be off.
 const maxClockOffset = time.Minute
 
+// hostHandler answers the request of a host that has proven its key.
+type hostHandler func(context.Context, Request, identity.RosterHost) (*Answer, error)
+
 // Join answers POST /v1/join. Anybody may call it.
 func (s *Server) Join(w http.ResponseWriter, req *http.Request) {
 	s.serveHostRequest(w, req, s.handleJoin)
@@ -28,10 +31,11 @@ func (s *Server) Join(w http.ResponseWriter, req *http.Request) {
 // serveHostRequest does what join, renew, move and leave have in common. It limits the rate, reads the
 // request, calls do, and writes the Answer or the refusal. An error that is no *Refused goes only to the
 // log.
-func (s *Server) serveHostRequest(w http.ResponseWriter, req *http.Request, do func(context.Context, Request, identity.RosterHost) (*Answer, error)) {
+func (s *Server) serveHostRequest(w http.ResponseWriter, req *http.Request, do hostHandler) {
 	from, _ := netip.ParseAddrPort(req.RemoteAddr)
 	if !s.limiter.allow(from.Addr().Unmap(), time.Now()) {
-		writeRefusal(w, http.StatusTooManyRequests, newRefused(Busy, "too many tries from this address: wait a minute, then run the same command again"))
+		busy := newRefused(Busy, "too many tries from this address: wait a minute, then run the same command again")
+		writeRefusal(w, http.StatusTooManyRequests, busy)
 		return
 	}
 	var a *Answer
@@ -79,7 +83,8 @@ func (s *Server) handleJoin(ctx context.Context, r Request, h identity.RosterHos
 		return nil, err
 	}
 	if r.Etcd != s.etcd {
-		return nil, newRefused(OtherEtcd, "the fleet has suffrage %s with etcd %s, and this host has suffrage %s with etcd %s: install the fleet's version here, then run the same command again", s.software, s.etcd, r.Software, r.Etcd)
+		return nil, newRefused(OtherEtcd, "the fleet has suffrage %s with etcd %s, and this host has suffrage %s with etcd %s: install the fleet's version here, then run the same command again",
+			s.software, s.etcd, r.Software, r.Etcd)
 	}
 	if off := r.Now.Sub(now).Round(time.Second); off.Abs() > maxClockOffset {
 		return nil, newRefused(OtherClock, "this host's clock is %s: set it (%s), then run the same command again",
@@ -170,15 +175,17 @@ func (s *Server) checkMayJoin(r Request, h identity.RosterHost, now time.Time) e
 		return nil
 	}
 	var secret [16]byte
-	if b, err := hex.DecodeString(r.Secret); err != nil || copy(secret[:], b) != len(secret) || len(b) != len(secret) {
+	decoded, err := hex.DecodeString(r.Secret)
+	if err != nil || len(decoded) != len(secret) {
 		return newRefused(WrongCode, "%v", ErrWrongCode)
 	}
+	copy(secret[:], decoded)
 	store := &s.store
 	if hasKey(s.list.Hosts, h.Fingerprint) {
 		// The line may have been typed on the wrong host, so the code stays good for another one.
 		store = &Store{Invitations: slices.Clone(store.Invitations)}
 	}
-	err := store.UseCode(secret, h, now)
+	err = store.UseCode(secret, h, now)
 	switch {
 	case errors.Is(err, ErrWrongCode):
 		return newRefused(WrongCode, "%v", err)

@@ -31,7 +31,10 @@ func (s *Server) handleMove(ctx context.Context, r Request, h identity.RosterHos
 	defer s.mu.Unlock()
 	// After a change of subnet etcd has no quorum until its voters have moved.
 	err := s.editAndSignWith(ctx, evenWithoutEtcd, func(l *identity.List) (bool, error) {
-		return setHostAddress(l, h, func(holder string) bool { return trade && holder != l.Signer().Name && !s.agentAnswers(ctx, holder) })
+		hasLeft := func(holder string) bool {
+			return trade && holder != l.Signer().Name && !s.agentAnswers(ctx, holder)
+		}
+		return setHostAddress(l, h, hasLeft)
 	})
 	if err != nil {
 		return nil, err
@@ -69,7 +72,8 @@ func setHostAddress(l *identity.List, h identity.RosterHost, hasLeft func(holder
 	}
 	holder := slices.IndexFunc(l.Hosts, func(o identity.RosterHost) bool { return o.Address == h.Address })
 	if holder >= 0 && !hasLeft(l.Hosts[holder].Name) {
-		return false, newRefused(Taken, "the address %s belongs to host %s: if that one has moved too, run the same command there first", h.Address, l.Hosts[holder].Name)
+		return false, newRefused(Taken, "the address %s belongs to host %s: if that one has moved too, run the same command there first",
+			h.Address, l.Hosts[holder].Name)
 	}
 	l.Hosts = slices.Clone(l.Hosts)
 	if holder >= 0 {

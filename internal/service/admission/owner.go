@@ -66,8 +66,13 @@ func PeerKey(host string) string { return host + "/peer" }
 // that sent it, or empty on the CA's own host. Only root on that host may choose the holders of copies.
 func (s *Server) runOwnerCommand(req *http.Request, from string) (any, error) {
 	routes := map[string]func(context.Context, OwnerRequest) (any, error){
-		"POST /invite": s.handleInvite, "POST /pending": s.handlePending, "POST /admit": s.handleAdmit,
-		"POST /cancel": s.handleCancel, "POST /remove": s.handleRemove, "POST /replace": s.handleReplace, "POST /revocations": s.handleRevocations,
+		"POST /invite":      s.handleInvite,
+		"POST /pending":     s.handlePending,
+		"POST /admit":       s.handleAdmit,
+		"POST /cancel":      s.handleCancel,
+		"POST /remove":      s.handleRemove,
+		"POST /replace":     s.handleReplace,
+		"POST /revocations": s.handleRevocations,
 	}
 	if from == "" {
 		routes["POST /copies"] = s.handleCopies

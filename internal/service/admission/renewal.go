@@ -47,18 +47,19 @@ func (r Renewal) Renew(ctx context.Context, now time.Time) (renews bool, err err
 	}
 	self, listed := list.Roster().ByName(r.Host)
 	cert, err := identity.LoadCertificate(filepath.Join(r.Dir, "host.crt"))
-	ours, mayNot := r.checkReplaceable("host.crt")
+	ours, notReplaceable := r.checkReplaceable("host.crt")
 	if !listed || errors.Is(err, fs.ErrNotExist) || !ours {
 		return false, nil
 	}
 	if err := errors.Join(r.updateTrustedCAs(list), r.refreshEndpointTrust(self)); err != nil {
 		return true, err
 	}
-	if err == nil && now.Before(identity.RenewAt(cert)) && r.checkCertificate(cert, self, now) == nil && (r.NeedsToken == nil || !r.NeedsToken(ctx, now)) {
+	current := err == nil && now.Before(identity.RenewAt(cert)) && r.checkCertificate(cert, self, now) == nil
+	if current && (r.NeedsToken == nil || !r.NeedsToken(ctx, now)) {
 		return true, nil
 	}
-	if mayNot != nil {
-		return true, mayNot
+	if notReplaceable != nil {
+		return true, notReplaceable
 	}
 	return true, r.requestCertificate(ctx, list, self, now)
 }
@@ -101,7 +102,7 @@ func (r Renewal) checkReplaceable(name string) (ours bool, err error) {
 
 // updateTrustedCAs writes ca.crt if the signed list has another one.
 func (r Renewal) updateTrustedCAs(list *identity.List) error {
-	if now, err := os.ReadFile(r.Fleet.Authority); list.CA == "" || err == nil && string(now) == list.CA {
+	if current, err := os.ReadFile(r.Fleet.Authority); list.CA == "" || err == nil && string(current) == list.CA {
 		return nil
 	}
 	ours, err := r.checkReplaceable("ca.crt")

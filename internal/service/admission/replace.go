@@ -115,7 +115,8 @@ func (s *Server) switchToNextCA(ctx context.Context, cmd OwnerRequest, next *ide
 	if err := s.publishTrustedCAs(ctx, next, trusted); err != nil {
 		return Replacement{}, err
 	}
-	if r := s.findBlockingHosts(ctx, cmd, next, func(v etcdProbe) (restart, waits bool) { return !v.trustsCA, false }); r.Blocked() {
+	mustTrustNext := func(p etcdProbe) (restart, waits bool) { return !p.trustsCA, false }
+	if r := s.findBlockingHosts(ctx, cmd, next, mustTrustNext); r.Blocked() {
 		return r, nil
 	}
 	if s.kubernetes != nil { // each host gets a new token with its new certificate
@@ -143,7 +144,11 @@ func (s *Server) switchToNextCA(ctx context.Context, cmd OwnerRequest, next *ide
 	}
 	if reset { // etcd accepts this CA now, so it can have copies
 		roots, _ := s.fetchRootKeys(ctx)
-		if err := s.editAndSign(ctx, func(l *identity.List) (bool, error) { addRoots(l, roots); return s.addCopies(ctx, l), nil }); err != nil {
+		err := s.editAndSign(ctx, func(l *identity.List) (bool, error) {
+			addRoots(l, roots)
+			return s.addCopies(ctx, l), nil
+		})
+		if err != nil {
 			return Replacement{}, err
 		}
 	}
@@ -156,7 +161,8 @@ func (s *Server) dropOldCA(ctx context.Context, cmd OwnerRequest, trusted []*x50
 	if err := s.publishTrustedCAs(ctx, s.authority, trusted); err != nil {
 		return Replacement{}, err
 	}
-	if r := s.findBlockingHosts(ctx, cmd, s.authority, func(v etcdProbe) (restart, waits bool) { return !v.trustsCA, !v.signedByCA }); r.Blocked() {
+	mustHaveRenewed := func(p etcdProbe) (restart, waits bool) { return !p.trustsCA, !p.signedByCA }
+	if r := s.findBlockingHosts(ctx, cmd, s.authority, mustHaveRenewed); r.Blocked() {
 		return r, nil
 	}
 	if err := s.publishTrustedCAs(ctx, s.authority, trusted[:1]); err != nil {
@@ -173,8 +179,10 @@ func (s *Server) finishReplacement(ctx context.Context, cmd OwnerRequest) (Repla
 			return Replacement{}, err
 		}
 	}
-	r := s.findBlockingHosts(ctx, cmd, s.authority, func(v etcdProbe) (restart, waits bool) { return v.trustsOthers, false })
-	if r.Done = true; r.Blocked() {
+	mustTrustNoOther := func(p etcdProbe) (restart, waits bool) { return p.trustsOthers, false }
+	r := s.findBlockingHosts(ctx, cmd, s.authority, mustTrustNoOther)
+	r.Done = true
+	if r.Blocked() {
 		return r, nil
 	}
 	return r, s.editAndSign(ctx, func(l *identity.List) (bool, error) {
@@ -202,7 +210,8 @@ func (s *Server) publishTrustedCAs(ctx context.Context, stays *identity.Authorit
 	}
 	return s.editAndSign(ctx, func(l *identity.List) (bool, error) {
 		changed := l.CA != string(ca) || !s.authority.Signed(l)
-		if l.CA = string(ca); stays != s.authority {
+		l.CA = string(ca)
+		if stays != s.authority {
 			l.Handover = s.authority.HandOver(stays)
 		}
 		for _, c := range all {
@@ -243,7 +252,8 @@ func (s *Server) findBlockingHosts(ctx context.Context, cmd OwnerRequest, ca *id
 	close(found)
 	var r Replacement
 	for f := range found {
-		r.Restart, r.Waits = append(r.Restart, f.Restart...), append(r.Waits, f.Waits...)
+		r.Restart = append(r.Restart, f.Restart...)
+		r.Waits = append(r.Waits, f.Waits...)
 	}
 	slices.Sort(r.Restart)
 	slices.Sort(r.Waits)

@@ -56,7 +56,8 @@ func (s *Server) noteRemovedHost(l *identity.List, h identity.RosterHost) {
 	revocable := slices.Contains(l.Revocable, h.Fingerprint) && !s.isReplacing(l) && len(l.Revoked) < maxRevoked
 	dropRevocable(l, h.Fingerprint)
 	// Retiring knows hosts only by name. The revocation of one must not settle another of the same name.
-	if unsettledNamesake := !markRetiring(l, reason.CA, reason.Host); revocable && !unsettledNamesake {
+	unsettledNamesake := !markRetiring(l, reason.CA, reason.Host)
+	if revocable && !unsettledNamesake {
 		l.Revoked = append(slices.Clone(l.Revoked), identity.Revoked{Retiring: reason, Key: h.Fingerprint, Address: h.Address})
 	} else {
 		requireNewCA(l, reason)

@@ -62,7 +62,8 @@ func (s *Server) checkRevocations(ctx context.Context, cmd OwnerRequest) (r Revo
 	default: // a member applies a whole list, so the newest stands for all
 		r = s.probeMembers(ctx, cmd, revoked[len(revoked)-1].Key, len(open) > 0)
 	}
-	settle, expose := r.Enforced() && len(open) > 0, len(r.Accepting) > 0 && len(open) == 0
+	settle := r.Enforced() && len(open) > 0          // the revocations work now, so the CA can stay
+	expose := len(r.Accepting) > 0 && len(open) == 0 // they have stopped working
 	if expose {
 		s.log.Warn("etcd accepts a removed host; upgrade Suffrage and restart etcd there, or replace the CA", "on", r.Accepting)
 	}

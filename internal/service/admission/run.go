@@ -45,7 +45,8 @@ func (s *Server) Run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("admission: listen on %s: %w", path, err), public.Close())
 	}
-	s.log.Info("the authority is ready", "listen", at, "list", s.List().Number, "hosts", len(s.List().Hosts), "key", s.authority.Key().Fingerprint())
+	s.log.Info("the authority is ready", "listen", at, "list", s.List().Number, "hosts", len(s.List().Hosts),
+		"key", s.authority.Key().Fingerprint())
 	group, ctx := errgroup.WithContext(parent)
 	group.Go(func() error { s.runUpkeep(ctx); return nil })
 	group.Go(func() error { s.keepFollowingVotes(ctx); return nil })
@@ -81,13 +82,15 @@ const (
 // of the CA and checks the revocations, each at its own interval.
 func (s *Server) runUpkeep(ctx context.Context) {
 	var due, probed time.Time
-	for failed := ""; ; {
+	lastLogged := ""
+	for {
 		if !time.Now().Before(due) {
 			err := s.doUpkeep(ctx)
-			if due = time.Now().Add(retryEvery); err == nil {
-				due, failed = time.Now().Add(upkeepEvery), ""
-			} else if ctx.Err() == nil && err.Error() != failed {
-				failed = err.Error()
+			due = time.Now().Add(retryEvery)
+			if err == nil {
+				due, lastLogged = time.Now().Add(upkeepEvery), ""
+			} else if ctx.Err() == nil && err.Error() != lastLogged {
+				lastLogged = err.Error()
 				s.log.Warn("the CA's upkeep failed; it tries again", "err", err)
 			}
 		}
@@ -114,14 +117,15 @@ func (s *Server) doUpkeep(ctx context.Context) error {
 		cancel()
 	}
 	err := s.editAndSign(ctx, func(l *identity.List) (bool, error) {
-		old := !s.authority.Signed(l) || s.hasOutdatedCopies(l)
+		changed := !s.authority.Signed(l) || s.hasOutdatedCopies(l)
 		if s.kubernetes != nil { // a host may have become a server
-			old = s.addCopies(ctx, l) || old
+			changed = s.addCopies(ctx, l) || changed
 		}
-		if l.CA != "" {
-			old, l.CA = old || l.CA != string(s.ca), string(s.ca)
+		if l.CA != "" && l.CA != string(s.ca) {
+			l.CA = string(s.ca)
+			changed = true
 		}
-		return old, nil
+		return changed, nil
 	})
 	if err == nil {
 		s.sendList(ctx, s.list)

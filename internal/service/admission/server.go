@@ -94,8 +94,18 @@ func New(o Options) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{dir: o.Dir, source: ListIn(o.Dir), newRegister: o.Register, etcdAt: o.EtcdAt, kubernetes: o.Kubernetes,
-		validity: cmp.Or(o.Validity, identity.DefaultValidity), software: o.Software, etcd: o.Etcd, log: o.Log, stop: func(error) {}}
+	s := &Server{
+		dir:         o.Dir,
+		source:      ListIn(o.Dir),
+		newRegister: o.Register,
+		etcdAt:      o.EtcdAt,
+		kubernetes:  o.Kubernetes,
+		validity:    cmp.Or(o.Validity, identity.DefaultValidity),
+		software:    o.Software,
+		etcd:        o.Etcd,
+		log:         o.Log,
+		stop:        func(error) {},
+	}
 	if s.ca, err = os.ReadFile(s.source.Authority); err != nil {
 		return nil, err
 	}

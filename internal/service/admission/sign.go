@@ -53,14 +53,17 @@ func (s *Server) editAndSign(ctx context.Context, edit listEdit) error {
 func (s *Server) editAndSignWith(ctx context.Context, needs etcdRequirement, edit listEdit) error {
 	shared := canBeTakenOver(s.list)
 	for range 4 {
-		version, unread := "", s.adoptNewerList(s.fetchNewestList(ctx))
-		if unread != nil {
-			return unread
+		if err := s.adoptNewerList(s.fetchNewestList(ctx)); err != nil {
+			return err
 		}
-		if shared = shared || canBeTakenOver(s.list); shared {
+		shared = shared || canBeTakenOver(s.list)
+		var version string
+		var registerErr error
+		if shared {
 			var stored *identity.List
-			if stored, version, unread = s.loadRegisteredList(ctx); errors.Is(unread, ErrTakenOver) {
-				return newRefused(Failed, "%v", unread)
+			stored, version, registerErr = s.loadRegisteredList(ctx)
+			if errors.Is(registerErr, ErrTakenOver) {
+				return newRefused(Failed, "%v", registerErr)
 			}
 			if err := s.adoptNewerList(stored); err != nil {
 				return err
@@ -74,11 +77,11 @@ func (s *Server) editAndSignWith(ctx context.Context, needs etcdRequirement, edi
 			shared = true
 			continue
 		}
-		if unread != nil && needs == needsEtcd {
-			return newNeedsEtcdRefusal(unread)
+		if registerErr != nil && needs == needsEtcd {
+			return newNeedsEtcdRefusal(registerErr)
 		}
-		switch done, err := s.commitList(ctx, next, shared && unread == nil, version); {
-		case err != nil, done:
+		done, err := s.commitList(ctx, next, shared && registerErr == nil, version)
+		if err != nil || done {
 			return err
 		}
 	}

@@ -135,7 +135,9 @@ func (s *Store) UseCode(secret [16]byte, h identity.RosterHost, now time.Time) e
 // whether it found one.
 func (s *Store) Cancel(name string) bool {
 	before := len(s.Invitations) + len(s.Asking)
-	s.Invitations = slices.DeleteFunc(s.Invitations, func(i Invitation) bool { return i.ID == name || i.Host != nil && i.Host.Name == name })
+	s.Invitations = slices.DeleteFunc(s.Invitations, func(i Invitation) bool {
+		return i.ID == name || i.Host != nil && i.Host.Name == name
+	})
 	s.Asking = slices.DeleteFunc(s.Asking, func(a Asking) bool { return a.Host.Name == name })
 	return len(s.Invitations)+len(s.Asking) < before
 }

@@ -158,7 +158,8 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 func (t Takeover) buildTakeoverList(s *Server) identity.List {
 	next := *s.list
 	self, _ := next.Roster().ByName(t.Host)
-	next.Authority, next.Number = netip.AddrPortFrom(self.Address, next.Authority.Port()), next.Number+takeoverStep
+	next.Authority = netip.AddrPortFrom(self.Address, next.Authority.Port())
+	next.Number += takeoverStep
 	if next.CA != "" {
 		next.CA = string(s.ca)
 	}
@@ -249,7 +250,8 @@ func Reset(dir, host string, l *identity.List, trusted []*x509.Certificate) (*id
 	}
 	next := *l
 	self, _ := l.Roster().ByName(host)
-	next.Authority, next.Number = netip.AddrPortFrom(self.Address, l.Authority.Port()), l.Number+takeoverStep
+	next.Authority = netip.AddrPortFrom(self.Address, l.Authority.Port())
+	next.Number += takeoverStep
 	next.CA = string(identity.EncodeCertificates(append(slices.Clone(trusted), own.Certificate())...))
 	next.Copies = &identity.Copies{Want: DefaultCopies}
 	markRetiring(&next, lost, "")
@@ -257,7 +259,8 @@ func Reset(dir, host string, l *identity.List, trusted []*x509.Certificate) (*id
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := writeInactive(dir, map[string]string{"ca.key": string(key), "ca.crt": next.CA, "hosts.signed": string(signed.Text())}); err != nil {
+	files := map[string]string{"ca.key": string(key), "ca.crt": next.CA, "hosts.signed": string(signed.Text())}
+	if err := writeInactive(dir, files); err != nil {
 		return nil, nil, err
 	}
 	return signed, own, activate(dir)
