@@ -116,7 +116,7 @@ func (s *Server) handleJoin(ctx context.Context, r Request, h identity.RosterHos
 	if err != nil {
 		return nil, err
 	}
-	s.log.Info("a host is let in", "host", h.Name, "address", h.Address, "key", h.Fingerprint)
+	s.log.Info("a host has joined", "host", h.Name, "address", h.Address, "key", h.Fingerprint)
 	return &Answer{List: string(s.list.Text()), Authority: string(s.ca), Certificate: string(certificate), Kubeconfig: kubeconfig}, nil
 }
 

@@ -89,7 +89,7 @@ func (s *Server) issueKubeconfig(ctx context.Context, h identity.RosterHost, has
 // refuseForMissingToken logs why the API server gave no token, and returns the refusal that tells the host
 // what to do.
 func (s *Server) refuseForMissingToken(err error) error {
-	s.log.Error("a host got no access to K3s's API server", "err", err)
+	s.log.Error("cannot make a host's token at K3s's API server", "err", err)
 	return newRefused(Failed, "the authority cannot make a token at K3s's API server: check that K3s runs, and run the same command again; "+
 		"if that fails too, first run '%s' on %s, or '%s' on a server with a copy",
 		advice.Sudo("suffrage init").There(), s.List().Signer().Name, advice.Sudo("suffrage authority take").There())

@@ -49,7 +49,7 @@ func (s *Server) removeFromFleet(ctx context.Context, name string, founded bool)
 	if err != nil {
 		return err
 	}
-	s.log.Info("a host is out of the fleet", "host", name)
+	s.log.Info("a host was removed from the fleet", "host", name)
 	if s.kubernetes != nil {
 		if err := s.kubernetes.Revoke(ctx, TokenID(removed.Fingerprint)); err != nil {
 			s.log.Warn("the host's Kubernetes token is not revoked yet", "host", name, "err", err)

@@ -148,7 +148,7 @@ func (s *Server) authenticateVoter(req *http.Request) (voter string, err error) 
 	case !slices.Contains(voters, l.Hosts[i].Name):
 		return "", fmt.Errorf("%s is no voter: run the same command on one of %s", l.Hosts[i].Name, strings.Join(voters, ", "))
 	}
-	s.log.Info("a command from another host", "from", l.Hosts[i].Name, "verb", fmt.Sprintf("%.20s", req.PathValue("verb")))
+	s.log.Info("running the owner's command from another host", "from", l.Hosts[i].Name, "verb", fmt.Sprintf("%.20s", req.PathValue("verb")))
 	return l.Hosts[i].Name, nil
 }
 

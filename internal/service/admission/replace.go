@@ -137,7 +137,7 @@ func (s *Server) switchToNextCA(ctx context.Context, cmd OwnerRequest, next *ide
 		}
 		s.useAuthority(next)
 	}
-	s.log.Info("a new authority signs", "key", next.Key().Fingerprint())
+	s.log.Info("the new CA signs from now on", "key", next.Key().Fingerprint())
 	trusted = append([]*x509.Certificate{next.Certificate()}, slices.DeleteFunc(trusted, next.Certificate().Equal)...)
 	if err := s.publishTrustedCAs(ctx, next, trusted); err != nil {
 		return Replacement{}, err

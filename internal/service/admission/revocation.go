@@ -39,7 +39,7 @@ func (s *Server) recheckRevocations(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, err := s.checkRevocations(ctx, OwnerRequest{}); err != nil {
-		s.log.Debug("the revocations are not checked", "err", err)
+		s.log.Debug("cannot check the revocations", "err", err)
 	}
 }
 

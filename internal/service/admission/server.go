@@ -196,7 +196,7 @@ func (s *Server) saveStore() error {
 		err = durable.WriteFile(s.storeFile(), text, 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("admission: keep the invitations: %w", err)
+		return fmt.Errorf("admission: save the invitations: %w", err)
 	}
 	return nil
 }

@@ -214,7 +214,7 @@ func (s *Server) sendList(ctx context.Context, to *identity.List) {
 	text := s.list.Text()
 	forEachHost(ctx, to, func(ctx context.Context, host string) {
 		if err := s.agents.SendList(ctx, host, text); err != nil {
-			s.log.Info("a host did not take the list; it will ask another one for it", "host", host, "err", err)
+			s.log.Info("cannot send the host list to a host; it will get the list from another host", "host", host, "err", err)
 		}
 	})
 }
