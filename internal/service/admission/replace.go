@@ -32,6 +32,7 @@ func (r Replacement) Blocked() bool { return len(r.Restart)+len(r.Waits) > 0 }
 // nextFolder has the new CA until it signs.
 const nextFolder = "next"
 
+// nextDir returns the path of the folder that has the new CA until it signs.
 func (s *Server) nextDir() string { return filepath.Join(s.dir, nextFolder) }
 
 // handleReplace begins or continues a replacement of the CA, and goes as far as is possible now. The result

@@ -171,6 +171,7 @@ func (s *Server) setList(l *identity.List) {
 // InvitationsFile is the file in the CA's folder that has the Store. The first invitation creates it.
 const InvitationsFile = "invitations.json"
 
+// storeFile returns the path of InvitationsFile.
 func (s *Server) storeFile() string { return filepath.Join(s.dir, InvitationsFile) }
 
 // loadStore reads the invitations and the asking hosts from InvitationsFile. A missing file is an empty

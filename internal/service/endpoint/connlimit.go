@@ -68,6 +68,7 @@ func (l *connLimiter) trackHandshake(v *countedConn) {
 // countedListener wraps each connection that it accepts in a countedConn.
 type countedListener struct{ net.Listener }
 
+// Accept returns the next connection as a *countedConn.
 func (l countedListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
@@ -82,6 +83,7 @@ type countedConn struct {
 	release func() // stops counting it; nil until its handshake has succeeded
 }
 
+// Close closes the connection, and frees its place in the limit.
 func (v *countedConn) Close() error {
 	if v.release != nil {
 		defer v.release()

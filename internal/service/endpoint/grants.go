@@ -38,6 +38,7 @@ type grants struct {
 	refreshed chan struct{} // closed when the next read that begins has ended
 }
 
+// newGrants returns an empty list of grants. refresh fills it.
 func newGrants() *grants {
 	return &grants{refreshNow: make(chan struct{}, 1), refreshed: make(chan struct{})}
 }

@@ -27,6 +27,7 @@ type voterConn struct {
 	closed   bool
 }
 
+// newVoterConn wraps a connection to a client URL. The member's ID is unknown until the first check.
 func newVoterConn(url string, conn *grpc.ClientConn) *voterConn {
 	v := &voterConn{url: url, conn: conn, label: url}
 	v.retired, v.endStreams = context.WithCancel(context.Background())
