@@ -135,6 +135,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	runCtx := ctx
 	group, ctx := errgroup.WithContext(ctx)
 	workersDone := a.startWorkers(ctx)
+	if a.serverWorker != nil { // the first round would read it only after some seconds
+		a.triggerWorkers(0, a.serverWorker)
+	}
 	saved := make(chan struct{})
 	go func() { a.file.keepSaving(ctx); close(saved) }()
 	waitForOrders := a.orders.acceptOrders(ctx)

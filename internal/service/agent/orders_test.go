@@ -121,6 +121,21 @@ func TestOrders(t *testing.T) {
 	})
 }
 
+// Without both, a controller would advise the owner to set agent.unit.
+func TestFirstReportHasTheServerOrWhyNot(t *testing.T) {
+	f := newTestFleet(t, "h1", "h2")
+	s, u := newSlowServer(t)
+	o := f.options("h2")
+	o.Server = s
+	u.mu.Lock() // systemd does not answer yet
+	f.start(o)
+	r, err := f.client("h1").Pull(t.Context(), "h2", 0)
+	u.mu.Unlock()
+	if err != nil || r.Facts.Server != nil || r.Facts.ServerError == "" {
+		t.Errorf("%v: the server is %+v, and the error %q", err, r.Facts.Server, r.Facts.ServerError)
+	}
+}
+
 func TestTwoOrdersAtOnce(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2")
 	s, _ := newSlowServer(t)

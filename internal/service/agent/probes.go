@@ -59,7 +59,10 @@ func (a *Agent) setUpProbes() {
 	a.rosterWorker = newWorker(r.addProbe("roster"), a.watchRoster)
 	if a.o.Server != nil {
 		a.serverWorker = newWorker(r.addProbe("server"), a.readServer)
-		a.serverWorker.onHang = func(time.Duration, time.Duration) { r.updateFacts(func(f *fitness.Facts) { f.Server = nil }) }
+		// A report with neither a state nor an error says that this agent controls no server.
+		unknown := func(why string) { r.updateFacts(func(f *fitness.Facts) { f.Server, f.ServerError = nil, why }) }
+		unknown("the agent has just started")
+		a.serverWorker.onHang = func(sofar, _ time.Duration) { unknown(describeHang(sofar)) }
 	}
 	a.factWorkers = []*worker{
 		newWorker(r.addProbe("link"), a.readLink),
