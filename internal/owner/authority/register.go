@@ -62,7 +62,7 @@ type etcdRegister struct {
 }
 
 // withClient connects to the etcd of all listed hosts for one call.
-func (r etcdRegister) withClient(call func(*clientv3.Client) error) error {
+func (r etcdRegister) withClient(ctx context.Context, call func(*clientv3.Client) error) error {
 	cert, err := r.own.Client()
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (r etcdRegister) withClient(call func(*clientv3.Client) error) error {
 		return err
 	}
 	defer client.Close()
-	if err := call(client); err != nil {
+	if err := fleet.CallExplained(ctx, cfg.Endpoints, cfg.TLS, func() error { return call(client) }); err != nil {
 		return fmt.Errorf("etcd does not answer (%w)", err)
 	}
 	return nil
@@ -96,7 +96,7 @@ func (r etcdRegister) withClient(call func(*clientv3.Client) error) error {
 
 func (r etcdRegister) Load(ctx context.Context) (text []byte, version string, err error) {
 	var revision int64
-	err = r.withClient(func(c *clientv3.Client) error {
+	err = r.withClient(ctx, func(c *clientv3.Client) error {
 		got, err := c.Get(ctx, RegisterKey)
 		if err == nil && len(got.Kvs) > 0 {
 			text, revision = got.Kvs[0].Value, got.Kvs[0].ModRevision
@@ -111,7 +111,7 @@ func (r etcdRegister) Swap(ctx context.Context, version string, text []byte) (sw
 	if err != nil {
 		return false, err
 	}
-	err = r.withClient(func(c *clientv3.Client) error {
+	err = r.withClient(ctx, func(c *clientv3.Client) error {
 		done, err := c.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(RegisterKey), "=", revision)).Then(clientv3.OpPut(RegisterKey, string(text))).Commit()
 		swapped = err == nil && done.Succeeded
 		return err
@@ -120,7 +120,7 @@ func (r etcdRegister) Swap(ctx context.Context, version string, text []byte) (sw
 }
 
 func (r etcdRegister) Voters(ctx context.Context) (names []string, err error) {
-	err = r.withClient(func(c *clientv3.Client) error {
+	err = r.withClient(ctx, func(c *clientv3.Client) error {
 		names, err = fleet.VoterHosts(ctx, c, r.list.Roster())
 		return err
 	})
@@ -129,7 +129,7 @@ func (r etcdRegister) Voters(ctx context.Context) (names []string, err error) {
 
 // HasRegrow reports whether a restored fleet still grows to its former size. It implements admission.RegrowRegister.
 func (r etcdRegister) HasRegrow(ctx context.Context) (has bool, err error) {
-	err = r.withClient(func(c *clientv3.Client) error {
+	err = r.withClient(ctx, func(c *clientv3.Client) error {
 		p, err := etcd.LoadPolicy(ctx, c)
 		has = p.Regrow != nil
 		return err

@@ -98,9 +98,13 @@ func (m *mover) startNewEtcd(ctx context.Context, v survey) error {
 }
 
 // getAsK3s reads through this host's datastore endpoint, with K3s's certificate.
-func getAsK3s(ctx context.Context, s settings.Settings, key string, opts ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+func getAsK3s(ctx context.Context, s settings.Settings, key string, opts ...clientv3.OpOption) (r *clientv3.GetResponse, err error) {
 	cfg := s.Etcd
 	cfg.Endpoints, cfg.Cert, cfg.Key = []string{"https://" + s.Endpoint.Listen}, filepath.Join(s.Dir, settings.DatastoreCert), filepath.Join(s.Dir, settings.DatastoreKey)
+	certificates, err := cfg.TLS()
+	if err != nil {
+		return nil, err
+	}
 	client, err := cfg.Client()
 	if err != nil {
 		return nil, err
@@ -108,7 +112,11 @@ func getAsK3s(ctx context.Context, s settings.Settings, key string, opts ...clie
 	defer client.Close()
 	ctx, cancel := rtt.WithTimeout(ctx, cfg.Timeout.Std(), rtt.Connect+rtt.Quorum)
 	defer cancel()
-	return client.Get(ctx, key, opts...)
+	err = fleet.CallExplained(ctx, cfg.Endpoints, certificates, func() (err error) {
+		r, err = client.Get(ctx, key, opts...)
+		return err
+	})
+	return r, err
 }
 
 // forgetOldCluster deletes the locks of the old members, and the keys of the other flavour.

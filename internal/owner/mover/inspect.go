@@ -136,7 +136,7 @@ func (m *mover) checkK3sCanRestart(ctx context.Context, v survey) error {
 		case move.Embedded:
 			err = m.withFleet(func(f *fleet.Client) (err error) {
 				r, err = f.KV.Get(ctx, key)
-				return err
+				return f.Explain(err)
 			})
 		}
 		if err != nil || len(r.Kvs) == 0 {
