@@ -64,9 +64,8 @@ or not root.`,
 			}
 			keys.Public = append([]string{}, all...) // never null
 			return printResult(c, keys, func(w io.Writer) {
-				if len(remove) > 0 { // scripts read the keys from stdout
-					defer fmt.Fprintf(c.ErrOrStderr(), "This changed only %s. Remove the key on the other hosts too, or a new\nvoter inherits it. To see whose keys differ: %s\n",
-						s.Host, advice.Run("suffrage status"))
+				if len(remove) > 0 {
+					defer noteOtherKeys(c, s, len(all) > 0)
 				}
 				switch {
 				case fresh:
@@ -85,6 +84,20 @@ or not root.`,
 	c.Flags().StringSliceVar(&add, "add", nil, "public key to add")
 	c.Flags().StringSliceVar(&remove, "remove", nil, "public key to remove")
 	return c
+}
+
+// noteOtherKeys says where a removed key may still be in use. It writes to stderr, because scripts read the keys
+// from stdout.
+func noteOtherKeys(c *cobra.Command, s settings.Settings, hasKey bool) {
+	w := c.ErrOrStderr()
+	fmt.Fprintf(w, "This changed only %s. Remove the key on the other hosts too, or a new\nvoter inherits it. ", s.Host)
+	if !hasKey { // status compares only hosts with a key
+		if hosts := backupfile.OtherHostsWithKeys(c.Context(), s.Path); len(hosts) > 0 {
+			fmt.Fprintf(w, "These hosts still have a key: %s\n", strings.Join(hosts, ", "))
+			return
+		}
+	}
+	fmt.Fprintf(w, "To see whose keys differ: %s\n", advice.Run("suffrage status"))
 }
 
 func keyFlag(c *cobra.Command) {
