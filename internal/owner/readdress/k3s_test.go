@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/owner/unfinished"
+	"suffrage/membership"
 	"suffrage/membership/host"
 )
 
@@ -82,6 +83,33 @@ func TestOldK3sNeedsAQuorum(t *testing.T) {
 		err := (&run{s: h.s}).checkK3sMovesWithoutQuorum(t.Context())
 		if (err == nil) != c.moves || err != nil && !strings.Contains(err.Error(), "suffrage cluster reset") {
 			t.Errorf("%s with %d members: %v", c.release, len(c.members), err)
+		}
+	}
+}
+
+func TestK3sThatWouldLoopNeedsAnotherServer(t *testing.T) {
+	alone := membership.View{}
+	withOthers := membership.View{Members: []membership.Member{{ID: "2", Host: "h2", Responding: true}}}
+	for _, c := range []struct {
+		release, settings string
+		view              membership.View
+		moves             bool
+	}{
+		{"v1.32.5", "", alone, true},
+		{"v1.32.9", "", alone, false},
+		{"v1.32.9", "", withOthers, true},
+		{"v1.32.9", "disable-network-policy: true\n", alone, true}, // the advised step
+		{"v1.32.10", "", alone, true},
+		{"v1.33.5", "", alone, false},
+		{"v1.34.1", "", alone, false},
+		{"v1.34.2", "", alone, true},
+	} {
+		h := newK3sHost(t)
+		must(t, os.WriteFile(filepath.Join(h.s.Dir, "k3s"), []byte("#!/bin/sh\necho k3s version "+c.release+"+k3s1\n"), 0o755))
+		writeFile(t, filepath.Join(h.s.Dir, "config.yaml"), c.settings)
+		err := (&run{s: h.s, from: h.from, to: h.to, voter: voterMissing}).checkNodeCanBeCorrected(t.Context(), c.view)
+		if (err == nil) != c.moves || err != nil && !strings.Contains(err.Error(), "Set disable-network-policy: true") {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

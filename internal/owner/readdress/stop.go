@@ -61,7 +61,13 @@ func (r *run) inspectVoter(ctx context.Context, f *fleet.Client) error {
 		return err
 	}
 	if r.s.Distro().Embedded && (r.voter == quorumLost || r.voter == quorumUnknown) {
-		return r.checkK3sMovesWithoutQuorum(ctx)
+		err = r.checkK3sMovesWithoutQuorum(ctx)
+	}
+	if r.s.Distro().Embedded && err == nil {
+		err = r.checkNodeCanBeCorrected(ctx, v)
+	}
+	if err != nil {
+		return err
 	}
 	if r.voter == voterMissing && r.interrupted && r.from == r.to && !r.here.Running {
 		r.voter = voterStopped
