@@ -161,6 +161,9 @@ type Host struct {
 	EtcdRuns *bool `json:"etcd_runs,omitempty"`
 	// Node is what Kubernetes says about the host.
 	Node *Node `json:"node,omitempty"`
+	// Obstacles says what in Kubernetes would undo a change of this host. It is read only if a plan takes its
+	// API server.
+	Obstacles string `json:"obstacles,omitempty"`
 	// Absences are those of the last two days, without maintenance and Suffrage's own restarts.
 	Absences []fitness.Absence `json:"absences,omitempty"`
 }

@@ -7,11 +7,15 @@ import (
 	"suffrage/fitness"
 )
 
-// podsClause continues a plan's reason. It names the pods that need the host that loses its API server.
+// podsClause continues a plan's reason. It names what would undo the change of the host that loses its API
+// server, and the pods that need that host.
 func (in Inputs) podsClause(host string) (clause string) {
 	h := in.View.host(host)
+	if h != nil && h.Obstacles != "" {
+		clause = fmt.Sprintf("; the change of %s will be undone unless you fix this: %s", host, h.Obstacles)
+	}
 	if h == nil || h.Node == nil {
-		return ""
+		return clause
 	}
 	if pods := h.Node.PinnedPods; pods != "" && in.shouldDrain(host) {
 		clause += fmt.Sprintf("; these pods keep running on %s, but none can restart until its K3s is back: %s", host, pods)

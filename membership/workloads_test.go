@@ -56,6 +56,15 @@ func TestPlanNamesStayingPods(t *testing.T) {
 	}
 }
 
+func TestPlanNamesObstacles(t *testing.T) {
+	f := newFleet(3, 1)
+	f.mustApply(t, "grades; wal_fsync h3 300x30ms")
+	f.host("h3").Node, f.host("h3").Obstacles = nil, "it has no Node"
+	if d := Decide(f.inputs()); d.Plan == nil || !strings.Contains(d.Plan.Why, "the change of h3 will be undone unless you fix this: it has no Node") {
+		t.Errorf("got\n%s", d)
+	}
+}
+
 // A swap of a full server for an etcd-only one would be undone after the new server has joined.
 func TestEtcdOnlyCandidateIsRefusedBeforehand(t *testing.T) {
 	for own, refused := range map[string]bool{"selinux": false, "disable-apiserver": true} {

@@ -16,7 +16,6 @@ import (
 	"suffrage/internal/service/agent"
 	"suffrage/internal/show/report"
 	"suffrage/internal/show/view"
-	"suffrage/membership/etcd"
 )
 
 func newReportCmd() *cobra.Command {
@@ -108,26 +107,28 @@ func readReport(c *cobra.Command, q report.Query, paths []string) (report.Report
 	}
 	defer noteSlow(c, "Collecting and reading the timelines")()
 	r, err := q.Collect(c.Context(), from)
-	if hosts := r.Answer.DrainedHosts(); err == nil && len(hosts) > 0 && s.Distro().Embedded {
-		r.StayingPods = readStayingPods(c.Context(), s.Path, hosts)
+	if hosts := r.Answer.DrainedHosts(); err == nil && len(hosts) > 0 {
+		r.StayingPods, r.Obstacles = foreseeChanges(c.Context(), s.Path, hosts)
 	}
 	return r, err
 }
 
-// readStayingPods returns the pods that drains would leave on these hosts. A report needs no quorum, so it
-// returns nothing if etcd cannot tell whether drains are on.
-func readStayingPods(ctx context.Context, path string, hosts []string) []string {
+// foreseeChanges returns the pods that drains would leave on these hosts, and what would stop their changes. A report
+// needs no quorum, so it returns nothing if etcd does not answer.
+func foreseeChanges(ctx context.Context, path string, hosts []string) (pods, obstacles []string) {
 	f, err := fleet.Open(path, nil)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	defer f.Close()
-	reads, cancel := f.WithTimeout(ctx)
-	defer cancel()
-	if p, err := etcd.LoadPolicy(reads, f.KV); err != nil || p.Drain == nil || !p.Drain.Value {
-		return nil
+	l, err := f.State(ctx)
+	if err != nil || l.Inputs.View.Error != "" {
+		return nil, nil
 	}
-	return f.StayingPods(ctx, hosts)
+	if l.Inputs.Policy.Drain {
+		pods = f.StayingPods(ctx, hosts)
+	}
+	return pods, append(l.UnarmedHosts(), f.Obstacles(ctx, l.Inputs, hosts)...)
 }
 
 func printReport(c *cobra.Command, r report.Report) error {

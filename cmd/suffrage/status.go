@@ -150,6 +150,7 @@ what would resolve it. It changes nothing.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return useState(c, func(_ *fleet.Client, l fleet.State) error {
+				l.Decision.Warnings = append(l.Decision.Warnings, l.PlanWarnings()...)
 				return printResult(c, l.Decision, func(w io.Writer) {
 					view.PrintPause(w, l.Inputs.Policy.Paused, l.Decision.At)
 					view.PrintDecision(w, l.Decision, l.Decision.At)

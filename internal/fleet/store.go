@@ -28,6 +28,7 @@ type store struct {
 	compare       *etcd.Comparer    // of the voters' data, for a leader
 	timeout       time.Duration     // of one call on a LAN
 	observe       func(context.Context) membership.View
+	isStandby     func() bool // this host has a standby's token
 }
 
 // Read asks for everything side by side. On a slow link each read takes up to five round trips.
@@ -207,7 +208,7 @@ func (b store) compareData(ctx context.Context, v *membership.View) error {
 const RecentOperations = 50
 
 func (f *Client) newStore(l *etcd.Leadership) store {
-	return store{kv: f.KV, nodes: f.Nodes, drainer: operationDrainer(f.Settings, f.Nodes), sharedLease: f.sharedLease, removesByNode: f.Settings.Distro().RemovesByNode, leader: l, compare: etcd.NewComparer(f.Settings.Etcd), timeout: f.requestTimeout(), observe: f.ViewEtcd}
+	return store{kv: f.KV, nodes: f.Nodes, drainer: operationDrainer(f.Settings, f.Nodes), sharedLease: f.sharedLease, removesByNode: f.Settings.Distro().RemovesByNode, leader: l, compare: etcd.NewComparer(f.Settings.Etcd), timeout: f.requestTimeout(), observe: f.ViewEtcd, isStandby: f.ReadOnly}
 }
 
 // ReadMarks merges the marks in etcd with those on Nodes. After an error it returns those that it could

@@ -21,36 +21,46 @@ type PinnedPodBook interface {
 	PinnedPods(ctx context.Context, host string) (string, error)
 }
 
+// obstacleBook is a Book that can tell what in Kubernetes would undo a change.
+type obstacleBook interface {
+	// Obstacles is about a host that loses its API server. leaving is its member, or nil if it keeps its vote.
+	Obstacles(ctx context.Context, h membership.Host, leaving *membership.Member, drains bool) string
+}
+
 // podsMaxAge is how long a host's list of pods is used.
 const podsMaxAge = time.Minute
 
 // podList is the last answer of the Book about the pods of a host.
 type podList struct {
 	host, controlPlane, pinned, pinnedError string
+	obstacles                               string
 	read                                    time.Time
 }
 
 // readPods lists a host's pods that need a control-plane node and, if drains is set, those that a drain
-// would not move. A list that cannot be read is empty.
-func (g *Gatherer) readPods(ctx context.Context, h membership.Host, drains bool) podList {
+// would not move. It also reads the obstacles. A list that cannot be read is empty.
+func (g *Gatherer) readPods(ctx context.Context, h membership.Host, leaving *membership.Member, drains bool) podList {
 	list := podList{host: h.Name, read: time.Now()}
-	var both sync.WaitGroup
-	if book, ok := g.Book.(PodBook); ok && h.Node.ControlPlane {
-		both.Go(func() { list.controlPlane, _ = book.ControlPlanePods(ctx, h.Name) })
+	var reads sync.WaitGroup
+	if book, ok := g.Book.(obstacleBook); ok {
+		reads.Go(func() { list.obstacles = book.Obstacles(ctx, h, leaving, drains) })
 	}
-	if book, ok := g.Book.(PinnedPodBook); ok && drains {
-		both.Go(func() {
+	if book, ok := g.Book.(PodBook); ok && h.Node != nil && h.Node.ControlPlane {
+		reads.Go(func() { list.controlPlane, _ = book.ControlPlanePods(ctx, h.Name) })
+	}
+	if book, ok := g.Book.(PinnedPodBook); ok && h.Node != nil && drains {
+		reads.Go(func() {
 			var err error
 			if list.pinned, err = book.PinnedPods(ctx, h.Name); err != nil {
 				list.pinnedError = clipError(err)
 			}
 		})
 	}
-	both.Wait()
+	reads.Wait()
 	return list
 }
 
-// Decide is membership.Decide with the pods that a plan concerns, which it adds to the inputs. Listing
+// Decide is membership.Decide with the pods and obstacles that a plan concerns, which it adds to the inputs. Listing
 // pods is expensive, so it reads only those of the host that would lose its API server. If they cannot
 // be read, the plan says so.
 func (g *Gatherer) Decide(ctx context.Context, in *membership.Inputs) membership.Decision {
@@ -59,19 +69,25 @@ func (g *Gatherer) Decide(ctx context.Context, in *membership.Inputs) membership
 		return d
 	}
 	host := d.Plan.LosesAPIServer()
-	i := slices.IndexFunc(in.View.Hosts, func(h membership.Host) bool { return h.Name == host && h.Node != nil })
+	i := slices.IndexFunc(in.View.Hosts, func(h membership.Host) bool { return h.Name == host })
 	if i < 0 {
 		return d
 	}
 	if g.pods.host != host || time.Since(g.pods.read) > podsMaxAge {
-		g.pods = g.readPods(ctx, in.View.Hosts[i], in.Policy.Drain)
+		var leaving *membership.Member
+		if j := slices.IndexFunc(in.View.Members, func(m membership.Member) bool { return m.ID == d.Plan.OutMember }); j >= 0 {
+			leaving = &in.View.Members[j]
+		}
+		g.pods = g.readPods(ctx, in.View.Hosts[i], leaving, in.Policy.Drain)
 	}
-	if g.pods.controlPlane == "" && g.pods.pinned == "" && g.pods.pinnedError == "" {
+	if g.pods == (podList{host: host, read: g.pods.read}) {
 		return d
 	}
-	node := *in.View.Hosts[i].Node
-	node.ControlPlanePods, node.PinnedPods, node.PodsError = g.pods.controlPlane, g.pods.pinned, g.pods.pinnedError
 	in.View.Hosts = slices.Clone(in.View.Hosts) // the caller may share them
-	in.View.Hosts[i].Node = &node
+	h := &in.View.Hosts[i]
+	if h.Obstacles = g.pods.obstacles; h.Node != nil {
+		h.Node = new(*h.Node)
+		h.Node.ControlPlanePods, h.Node.PinnedPods, h.Node.PodsError = g.pods.controlPlane, g.pods.pinned, g.pods.pinnedError
+	}
 	return membership.Decide(*in)
 }

@@ -277,4 +277,7 @@ func TestDrain(t *testing.T) {
 			return nil
 		})
 	}
+	if got := n.Obstacles(patient(t), membership.Host{Name: "h2"}, nil, true); !strings.Contains(got, "lacks the permission to evict pods:") {
+		t.Errorf("dry-run foresees %q", got)
+	}
 }

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -23,23 +24,28 @@ type addressedNode struct {
 // checkNoOtherName refuses a host without a Node of its name, if a Node of another name seems to run
 // there. It does not drain that Node, because a guess could evict the pods of another host.
 func (d Drainer) checkNoOtherName(ctx context.Context, host string) error {
-	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
-	defer cancel()
-	nodes, err := listAll[addressedNode](ctx, d.Nodes, listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize})
-	if err != nil {
+	other, sign, err := d.findOtherName(ctx, host, d.Address)
+	if other == "" {
 		return err
 	}
-	own := core.NodeAddress{Type: core.NodeInternalIP, Address: d.Address.String()}
+	return advice.Errorf("no Node is called %s, but Node %s has %s, and Suffrage drains only a Node with the host's name: "+
+		"run '%s', then this command with --no-drain, and afterwards '%s'",
+		host, other, sign, advice.Run("kubectl drain --ignore-daemonsets %s", other), advice.Run("kubectl uncordon %s", other))
+}
+
+// findOtherName returns the Node that seems to run on a host under another name, or "". sign is what they share.
+func (n *Nodes) findOtherName(ctx context.Context, host string, address netip.Addr) (name, sign string, err error) {
+	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
+	defer cancel()
+	nodes, err := listAll[addressedNode](ctx, n, listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize})
+	own := core.NodeAddress{Type: core.NodeInternalIP, Address: address.String()}
 	for _, node := range nodes {
-		sign := "its name with another domain"
-		if slices.Contains(node.Status.Addresses, own) {
-			sign = "its address"
-		} else if !strings.HasPrefix(node.Name, host+".") && !strings.HasPrefix(host, node.Name+".") {
-			continue
+		switch {
+		case slices.Contains(node.Status.Addresses, own):
+			return node.Name, "its address", nil
+		case strings.HasPrefix(node.Name, host+"."), strings.HasPrefix(host, node.Name+"."):
+			return node.Name, "its name with another domain", nil
 		}
-		return advice.Errorf("no Node is called %s, but Node %s has %s, and Suffrage drains only a Node with the host's name: "+
-			"run '%s', then this command with --no-drain, and afterwards '%s'",
-			host, node.Name, sign, advice.Run("kubectl drain --ignore-daemonsets %s", node.Name), advice.Run("kubectl uncordon %s", node.Name))
 	}
-	return nil
+	return "", "", err
 }

@@ -210,8 +210,15 @@ func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateF
 		l.Inputs.Policy.Drain = *a.Drain
 	}
 	watched, err := etcd.DryRunTimes(reads, f.KV)
-	in, laterPods := a.readPods(ctx, f, l.Inputs)
+	in, later := a.previewChanges(ctx, f, l.Inputs)
+	var laterPods []string
+	if in.Policy.Drain {
+		laterPods = f.StayingPods(ctx, later)
+	}
 	view.PrintActivePreview(w, in, a.Placement, laterPods...)
+	for _, line := range f.Obstacles(ctx, in, later) {
+		fmt.Fprint(w, view.Wrap("A later swap will be undone unless you fix this. "+line, ""), "\n\n")
+	}
 	if err != nil {
 		fmt.Fprintln(w, view.Wrap("The time in dry-run is unknown: "+err.Error(), ""))
 	} else {
@@ -222,9 +229,9 @@ func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateF
 	return Digest(a.Mode, cmp.Or(a.Placement, policy.Placement), policy.Drain, describeOpenRequest(l.Inputs)), nil
 }
 
-// readPods adds to the inputs the pods that the first change in mode active would meet. It also returns those
-// that the other swaps on the way would leave on their hosts.
-func (a SetMode) readPods(ctx context.Context, f *fleet.Client, in membership.Inputs) (_ membership.Inputs, later []string) {
+// previewChanges adds to the inputs the pods and obstacles that the first change in mode active would meet. It also
+// returns the hosts that lose their vote in later swaps.
+func (a SetMode) previewChanges(ctx context.Context, f *fleet.Client, in membership.Inputs) (_ membership.Inputs, later []string) {
 	if f.Nodes == nil || !in.Policy.Distro().Embedded {
 		return in, nil
 	}
@@ -232,14 +239,13 @@ func (a SetMode) readPods(ctx context.Context, f *fleet.Client, in membership.In
 	active.Policy.Mode, active.Policy.Placement = membership.Active, cmp.Or(a.Placement, in.Policy.Placement)
 	d := f.NewGatherer(nil).Decide(ctx, &active)
 	in.View.Hosts = active.View.Hosts
-	if d.Destination == nil || !in.Policy.Drain {
+	if d.Destination == nil {
 		return in, nil
 	}
-	var hosts []string
 	for _, swap := range d.Destination.Swaps {
 		if d.Plan == nil || swap.Out != d.Plan.Out {
-			hosts = append(hosts, swap.Out)
+			later = append(later, swap.Out)
 		}
 	}
-	return in, f.StayingPods(ctx, hosts)
+	return in, later
 }

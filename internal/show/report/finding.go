@@ -45,7 +45,7 @@ func (f *finding) say(format string, args ...any) {
 // findings are the reasons for the answer, and then how far it can be trusted.
 func (r Report) findings() []finding {
 	all := append([]finding{r.Answer.caveat()}, r.Answer.voteFindings()...)
-	all = append(all, r.planFinding(), r.podFinding(), r.Answer.leaderFinding(), r.troubleFinding(), r.operationFinding(), r.evidenceFinding())
+	all = append(all, r.planFinding(), r.obstacleFinding(), r.podFinding(), r.Answer.leaderFinding(), r.troubleFinding(), r.operationFinding(), r.evidenceFinding())
 	return slices.DeleteFunc(all, func(f finding) bool { return len(f.Lines) == 0 })
 }
 
@@ -114,6 +114,15 @@ func (a Answer) describe(o Outcome) finding {
 // howLong ends a sentence with a share of the time, and when it was last so.
 func (a Answer) howLong(seconds float64, s Span) string {
 	return fmt.Sprintf("%s of the time, last on %s.", percent(seconds, a.RecordedSeconds), stamp(s.Last))
+}
+
+func (r Report) obstacleFinding() finding {
+	f := finding{Topic: "Fix first"}
+	if len(r.Obstacles) > 0 {
+		f.say("Mode active would refuse or undo a change of these hosts.")
+		f.Lines = append(f.Lines, r.Obstacles...)
+	}
+	return f
 }
 
 func (r Report) podFinding() finding {

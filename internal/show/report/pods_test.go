@@ -25,3 +25,11 @@ func TestReportNamesStayingPods(t *testing.T) {
 		t.Errorf("%v:\n%s", err, &out)
 	}
 }
+
+func TestReportNamesObstacles(t *testing.T) {
+	var out strings.Builder
+	const line = "h3: it has no Node"
+	if err := (Report{Obstacles: []string{line}}).Text(&out); err != nil || !strings.Contains(out.String(), line) {
+		t.Errorf("%v:\n%s", err, &out)
+	}
+}

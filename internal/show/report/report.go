@@ -24,6 +24,9 @@ type Report struct {
 	// StayingPods has a line for each server on which the advised changes would leave pods now. It is absent
 	// without K3s or drains, and if the report is made from named files.
 	StayingPods []string `json:"staying_pods,omitempty"`
+	// Obstacles has a line for each host that would stop or undo the advised changes now. It is absent if there is
+	// none, or if the report is made from files.
+	Obstacles []string `json:"obstacles,omitempty"`
 	// Sources are where the timelines came from, and which could not be read.
 	Sources []Source `json:"sources,omitempty"`
 	// RecordedSeconds and UnknownSeconds are together the period.
