@@ -4,7 +4,6 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
-	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 
@@ -19,8 +18,8 @@ type FormerServers struct {
 	Commands []advice.Command
 }
 
-// These keep a message whole, because notify cuts its text and its next step at 600 bytes.
-const maxPodsText, maxCommandsText = 400, 480
+// maxCommandsText keeps the commands whole, because notify cuts a next step at 600 bytes.
+const maxCommandsText = 480
 
 // LastVoteTaken returns the ID of the newest operation that took a host's vote, or "" if that is no news.
 func (r Round) LastVoteTaken() string {
@@ -49,5 +48,5 @@ func (f *Findings) addFormerServers(r Round) {
 		next = advice.Textf("before you switch these hosts off, get the commands %s", status)
 	}
 	f.News = append(f.News, Notice{ID{FormerServersBusy, r.LastVoteTaken()}, "former servers still run pods",
-		advice.Textf("%s. A drain stops them. %s", text.Clip(strings.Join(former.Pods, ". "), maxPodsText), former.Losses), next})
+		advice.Textf("A drain stops them there. %s The pods are on %s.", former.Losses, strings.Join(former.Pods, ". On ")), next})
 }

@@ -27,7 +27,7 @@ func TestNewsOfFormerServers(t *testing.T) {
 			Commands: []advice.Command{advice.Run("kubectl cordon %s", host), advice.Run("kubectl drain %s", host)}}
 		news := r.Findings().News
 		i := slices.IndexFunc(news, func(n Notice) bool { return n.ID == ID{FormerServersBusy, "last"} })
-		if i < 0 || news[i].Text.Plain() != "h4: shop/db-0 (emptyDir). A drain stops them. Data is lost." || !strings.HasSuffix(news[i].Next.Plain(), wantNext) {
+		if i < 0 || news[i].Text.Plain() != "A drain stops them there. Data is lost. The pods are on h4: shop/db-0 (emptyDir)." || !strings.HasSuffix(news[i].Next.Plain(), wantNext) {
 			t.Errorf("want %q in %+v", wantNext, news)
 		}
 	}
