@@ -18,9 +18,9 @@ type FormerServer struct {
 	Host string `json:"host"`
 	// Pods names those that need care, each with the reason, and counts the others. It is empty if the host has none.
 	Pods string `json:"pods"`
-	// CoreDNS are the names of its CoreDNS pods.
+	// CoreDNS are the names of its pods that answer DNS.
 	CoreDNS []string `json:"coredns,omitempty"`
-	// NeededForDNS: it runs CoreDNS, and only former servers do.
+	// NeededForDNS: it has such a pod, and only former servers have one.
 	NeededForDNS bool `json:"needed_for_dns,omitempty"`
 	// ClosedBudget: the disruption budget of one of its pods allows no eviction now.
 	ClosedBudget bool `json:"closed_budget,omitempty"`
