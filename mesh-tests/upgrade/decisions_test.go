@@ -35,12 +35,10 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{first, `^simulated: refused removal-refused\(.*→ step wait|(dead\.txt:237|operation\.txt:249) →`, "a removal that was under way was called refused"},
 	{first, `^simulated: refused (grade-not-proven\(h\)|new-voter-not-responding.*voter-not-responding\(h\)) → refused`, "healthy hosts were judged by their round trips to dead voters"},
 	{first, `regrade\.txt:(143|164|177|397) →`, "a server that could not step down, or up again, waited for ever"},
-	{first, `target\.txt:290 →`, "an unknown figure was printed as 0"},
 	{second, `^simulated: refused .*voter-(down|not-responding).*voter-(down|not-responding).* → refused|operation\.txt:(365|462) →`, "healthy hosts were judged by their round trips to dead voters"},
 	{second, `(blame\.txt:(89|120|293)|kinds\.txt:125) →`, "many-unfit refused although there were better voters"},
 	{second, `(blame\.txt:165|kinds\.txt:(97|110)) →`, "the leader was to go to a voter with the same trouble"},
 	{second, `regrade\.txt:(143|164|177|397) →`, "a server that could not step down, or up again, waited for ever"},
-	{second, `target\.txt:402 →`, "an unknown figure was printed as 0"},
 	{first, `→ refused (membership-unknown|many-clusters)`, "the mode of the settings file was reported while the stored one could not be read"},
 	{second, `→ refused (membership-unknown|many-clusters)`, "the mode of the settings file was reported while the stored one could not be read"},
 	{first, `cluster\.txt:(55|69) →`, "etcd 3.5.25 and 3.6.9 were refused without a fault in their membership changes"},
@@ -70,13 +68,12 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{second, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
 	{third, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
 	{fourth, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
-	{fourth, `→ refused drain-failed`, "it advised to let pods move, although such pods do not make a drain fail"},
 }
 
 const fencedDuringPause = `(/returned\.txt:58|^simulated: refused paused\(\)) → plan h\d?> dead`
 
-// texts may be worded better at any time. Figures and reasons only explain an answer.
-var texts = []string{"detail", "why", "text", "next", "note", "warnings", "figures", "reasons", "turned_back"}
+// texts may be worded better at any time. Figures, reasons and the ranking only explain an answer.
+var texts = []string{"detail", "why", "text", "next", "advice", "ranked", "note", "warnings", "figures", "reasons", "turned_back"}
 
 // most is how many situations a failing test prints.
 const most = 20
