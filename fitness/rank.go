@@ -83,7 +83,7 @@ func (s Standing) Details() string {
 	if s.Headroom > 0 {
 		memory = s.Headroom.Text("B") + " of memory to spare"
 	} else if s.Headroom < 0 {
-		memory = (-s.Headroom).Text("B") + " of memory too little"
+		memory = (-s.Headroom).Text("B") + " less memory than the limit"
 	}
 	text := fmt.Sprintf("%s, %s, rtt %s, wal_fsync %s, %s", s.Link, path, p99(s.WorstRTT), p99(s.WAL), memory)
 	if s.Warnings != "" {

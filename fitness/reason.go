@@ -30,16 +30,21 @@ func (r Reason) String() string {
 	if r.Band == Unknown {
 		return fmt.Sprintf("%s unknown (%s)", what, r.Note)
 	}
-	s := r.Signal.Spec()
-	reason := cmp.Or(s.Reason, " "+string(s.Judged)+" %s, limit %s")
-	what += fmt.Sprintf(reason, r.Figure.Text(s.Unit), r.Limit.Text(s.Unit))
+	s, beforeNote := r.Signal.Spec(), ", "
 	switch {
-	case !r.Repeated:
-		return what
-	case r.Signal == Stability:
+	case r.Signal == Stability && r.Repeated:
 		return r.Note
+	case r.Signal == Stability:
+		return "its etcd or the host restarted"
+	case r.Signal == RTT && r.Figure == Inf:
+		what, beforeNote = fmt.Sprintf("pings to %s were lost or took over %s", r.Peer, r.Limit.Text(s.Unit)), " "
+	default:
+		what += fmt.Sprintf(cmp.Or(s.Reason, " "+string(s.Judged)+" %s, limit %s"), r.Figure.Text(s.Unit), r.Limit.Text(s.Unit))
 	}
-	return what + ", " + r.Note
+	if r.Repeated {
+		what += beforeNote + r.Note
+	}
+	return what
 }
 
 // severity returns a number that is higher for a worse band. Over is the worst, because a violation is a

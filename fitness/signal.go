@@ -113,8 +113,8 @@ var signals = []Spec{
 	},
 	{
 		Signal: Stability, Name: "Restarts", Column: "RESTARTS", Unit: "1", Judged: Highest,
-		Limit: func(Limits, int64) Limit { return singleLimit(0) },
-		Gates: true, Reason: ": %s restarts in one sample, limit %s",
+		Limit:  func(Limits, int64) Limit { return singleLimit(0) },
+		Gates:  true,
 		Metric: "stability_events_max",
 		Help:   "Most restarts and reboots in one sample. Above 0, find out what ended etcd or the host.",
 	},

@@ -54,18 +54,18 @@ func TestJudge(t *testing.T) {
 		{"between keeps the vote", []Reading{rtt, between}, "marginal: rtt to h3 p99 300 ms, limit 250 ms", 0, 5},
 		{"over", []Reading{slow, rtt}, "unfit: rtt to h3 p99 700 ms, limit 500 ms", Whole, 6},
 		{"disk only", []Reading{rtt, slowDisk}, "unfit: wal_fsync p99 30.0 ms, limit 10.0 ms", 12, 7}, // the network is not mentioned
-		{"lost", []Reading{gone}, "unfit: rtt to h4 p99 lost, limit 500 ms", 3, 8},
+		{"lost", []Reading{gone}, "unfit: pings to h4 were lost or took over 500 ms", 3, 8},
 		{"memory", []Reading{pressed}, "unfit: memory 1.0 GiB available, needs 2.0 GiB", 2, 7},
-		{"stability", []Reading{restarts}, "unfit: stability: 2 restarts in one sample, limit 0", 20, 7},
+		{"stability", []Reading{restarts}, "unfit: its etcd or the host restarted", 20, 7},
 		{"unknown is never fit", []Reading{rtt, missing}, "unknown: backend_commit unknown (have 99 samples, need 100)", 0, 4},
 		{"unknown weighs more than between", []Reading{between, missing}, // or a candidate would be called marginal for want of samples
 			"unknown: backend_commit unknown (have 99 samples, need 100); rtt to h3 p99 300 ms, limit 250 ms", 0, 4},
 		{"a violation is a fact beside what is unknown", []Reading{missing, slow},
 			"unfit: rtt to h3 p99 700 ms, limit 500 ms; backend_commit unknown (have 99 samples, need 100)", Whole, 6},
 		{"held is the longest of one reading", []Reading{slow, gone, slowDisk}, // two half windows of different signals make no whole one
-			"unfit: rtt to h4 p99 lost, limit 500 ms; rtt to h3 p99 700 ms, limit 500 ms; wal_fsync p99 30.0 ms, limit 10.0 ms", Whole, 6},
+			"unfit: pings to h4 were lost or took over 500 ms; rtt to h3 p99 700 ms, limit 500 ms; wal_fsync p99 30.0 ms, limit 10.0 ms", Whole, 6},
 		{"the fourth reason is counted", []Reading{slow, gone, slowDisk, pressed, between},
-			"unfit: memory 1.0 GiB available, needs 2.0 GiB; rtt to h4 p99 lost, limit 500 ms; rtt to h3 p99 700 ms, limit 500 ms; and 2 more", Whole, 6},
+			"unfit: memory 1.0 GiB available, needs 2.0 GiB; pings to h4 were lost or took over 500 ms; rtt to h3 p99 700 ms, limit 500 ms; and 2 more", Whole, 6},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			v := Judge("h1", c.readings)

@@ -178,12 +178,6 @@ func (a *assessment) sleptAlone(voter string, x fitness.Absence) bool {
 	})
 }
 
-// clearRecordAdvice returns the next step for a host that is refused because of its record.
-func clearRecordAdvice(host string) advice.Text {
-	return advice.Textf("%s; if it was repaired: %s",
-		advice.Run("suffrage explain %s", host), advice.Run("suffrage clear-quarantine %s", host))
-}
-
 // judgeAbsences returns the stability reading of a host whose absences make it unfit, or nil.
 func (a *assessment) judgeAbsences(h *Host) *fitness.Reading {
 	own := a.ownAbsences(h.Name)

@@ -18,7 +18,7 @@ import (
 
 var (
 	// command is a command line up to the punctuation of the sentence around it.
-	command     = regexp.MustCompile(`(sudo )?\b(?:suffrage [a-z]{2}|journalctl |etcdctl )[^,;(]*`)
+	command     = regexp.MustCompile(`(sudo )?\b(?:suffrage [a-z]{2}|journalctl |etcdctl |kubectl )[^,;(]*`)
 	placeholder = regexp.MustCompile(`\b(?:HOST|NAME|IN|OUT|STANDBY|ID|N|VALUE|FILE)\b|…`)
 )
 
@@ -90,7 +90,7 @@ func variants(in membership.Inputs) []membership.Inputs {
 
 // follow types the commands of a text, one after the other.
 func follow(in membership.Inputs, text string, seen map[string]int) error {
-	if strings.Contains(text, "stop its etcd, then: ") {
+	if strings.Contains(text, "'s etcd, then: ") {
 		in.View.Members = slices.Clone(in.View.Members)
 		for i, m := range in.View.Members {
 			in.View.Members[i].Responding = m.Responding && !strings.Contains(text, "remove-dead "+m.Host)
@@ -101,6 +101,8 @@ func follow(in membership.Inputs, text string, seen map[string]int) error {
 		switch {
 		case placeholder.MatchString(line):
 			return fmt.Errorf("%q is not complete", line)
+		case words[0] == "kubectl": // it reads the owner's kubeconfig
+			continue
 		case words[0] != "sudo":
 			return fmt.Errorf("%q lacks sudo", line)
 		case words[1] != "suffrage":

@@ -21,7 +21,7 @@ func Unarmed(in Inputs) []Refusal {
 		if r := a.checkControlsServer(name, "it carries out no orders"); r != nil {
 			out = append(out, *r)
 		} else if !h.Reachable {
-			out = append(out, hold(NotQualified, name, "its agent does not answer: "+h.Error, agentStatus.On(name)))
+			out = append(out, silentAgentRefusal(NotQualified, h))
 		}
 	}
 	return out

@@ -36,6 +36,7 @@ type assessment struct {
 	troubles        map[string][]fitness.Reading // voter → the readings that make it unfit, the worst first
 	shared          []fitness.Signal             // see findSharedSignals
 	route           *route                       // nil if the voters should stay
+	routeWithBest   *route                       // that of the decision's WithBest; describeDestinations sets it
 	ruledOutByZones []string                     // better voters that only the zones rule out
 	// core is that of the destination, if several voters have to go. Its hosts and the standbys are
 	// judged against it.
@@ -261,7 +262,12 @@ func without(hosts []string, not []string) []string {
 // make all three unfit. If nothing tells which end of a slow pair is to blame, the pair counts
 // against both.
 func (a *assessment) verdict(host string) fitness.Verdict {
-	return fitness.Judge(host, a.withoutExcusedReadings(host, a.evidence(host, a.referencePeers(host))))
+	return a.judge(host, a.withoutExcusedReadings(host, a.evidence(host, a.referencePeers(host))))
+}
+
+// judge returns the verdict on a host by these readings. Its reasons name the limits that decided.
+func (a *assessment) judge(host string, readings []fitness.Reading) fitness.Verdict {
+	return fitness.Judge(host, a.withDecidingLimits(host, readings))
 }
 
 // verdictDuring returns the verdict on a host during an operation. It leaves out the outgoing voter: a slow
@@ -276,13 +282,13 @@ func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
 	}
 	g := op.goal()
 	if host != op.In || g.Voters == nil && op.Change() != Grow {
-		return fitness.Judge(host, a.withoutExcusedReadings(host, a.evidence(host, beside)))
+		return a.judge(host, a.withoutExcusedReadings(host, a.evidence(host, beside)))
 	}
 	if g.Voters != nil {
 		beside = only(g.Beside, func(h string) bool { return slices.Contains(beside, h) })
 	}
 	evidence := a.withoutExcusedReadings(host, a.evidence(host, beside))
-	return fitness.Judge(host, only(evidence, func(r fitness.Reading) bool { return !a.isTolerable(r, g.Tolerated) }))
+	return a.judge(host, only(evidence, func(r fitness.Reading) bool { return !a.isTolerable(r, g.Tolerated) }))
 }
 
 // isTolerable reports whether a reading may miss its limit. Memory must still be safe, and pings must arrive.

@@ -67,26 +67,24 @@ func (a *assessment) mostInOneZone(hosts []string) (most int) {
 // judgeCandidate returns what a host is ranked by, or why it cannot take a place.
 func (a *assessment) judgeCandidate(host string, place vacancy) (fitness.Standing, *Refusal) {
 	if r := cmp.Or(a.checkNeeds(host, place, planning), a.checkNotSlowerThanOutgoing(host, place)); r != nil {
-		return fitness.Standing{}, new(place.nameInRefusal(*r))
+		return fitness.Standing{}, new(cannotGetVote(host, *r))
 	}
 	return a.standingFor(host, place), nil
 }
 
-// nameInRefusal adds to a candidate's refusal which vote it cannot get.
-func (v vacancy) nameInRefusal(r Refusal) Refusal {
-	take := "take the vote of " + v.out
-	if v.out == "" {
-		take = "get a vote"
-	}
-	r.Detail = "cannot " + take + ": " + r.Detail
+// cannotGetVote makes a sentence of what a candidate lacks.
+func cannotGetVote(host string, r Refusal) Refusal {
+	r.Detail = host + " cannot get a vote: " + r.Detail
 	return r
 }
 
 // checkCandidate says why a host is not good enough for a place on a route, or returns nil.
 // It does not ask for whole windows: only the next swap needs them (needFit).
 func (s *search) checkCandidate(to *route, in string, place vacancy) *Refusal {
-	refuse := func(why string) *Refusal { return new(hold(NoCandidate, in, why, clearRecordAdvice(in))) }
 	for _, r := range s.evidence(in, place.beside) {
+		refuse := func(why string) *Refusal {
+			return new(hold(NoCandidate, in, why, improveAdvice(in, []fitness.Reading{r}, nil)))
+		}
 		switch {
 		case r.Signal.Spec().Recorded() && recordOf(&r).Windows == 0:
 			return new(hold(SamplesMissing, in, "its "+string(r.Signal)+" is not measured yet", windowsFull))
@@ -122,7 +120,8 @@ func (a *assessment) checkNotSlowerThanOutgoing(host string, place vacancy) *Ref
 			continue
 		}
 		if is, was := expectedTime(a.pairReading(host, v)), expectedTime(a.pairReading(place.out, v)); isSlower(is, was) {
-			return new(hold(NoCandidate, host, fmt.Sprintf("it is slow too: its round trip to %s takes %s, that of %s %s", v, is.Text("s"), place.out, was.Text("s")), a.waitUntilFitAdvice(host)))
+			return new(hold(NoCandidate, host, fmt.Sprintf("its round trip to %s takes %s, but %s's takes %s", v, is.Text("s"), place.out, was.Text("s")),
+				waitOrImproveAdvice(host, []fitness.Reading{*a.pairReading(host, v)}, a.waitUntilFitAdvice(host))))
 		}
 	}
 	return nil
@@ -167,6 +166,14 @@ func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (
 		}
 	}
 	return pool
+}
+
+// asVoter returns a standing as a plan shows it: with the memory that the host has to spare while it votes.
+func (a *assessment) asVoter(s fitness.Standing) fitness.Standing {
+	if a.hosts[s.Host] != nil && a.memory(s.Host).Band != fitness.Unknown {
+		s.Headroom = a.memoryAsVoter(s.Host) - a.memory(s.Host).Limit.Voter
+	}
+	return s
 }
 
 // standingFor returns the figures by which a host is ranked for a place.

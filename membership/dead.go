@@ -25,26 +25,26 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 	}
 	switch {
 	case x == nil && presentID == "":
-		return reject(NotAVoter, "it is not a member of etcd", whoVotes)
+		return reject(NotAVoter, q.Dead+" is not a member of etcd", whoVotes)
 	case x == nil:
-		return reject(MembershipChanged, fmt.Sprintf("you confirmed member %s, but its member is %s now", q.Member, presentID),
+		return reject(MembershipChanged, fmt.Sprintf("you confirmed member %s, but %s's member is %s now", q.Member, q.Dead, presentID),
 			advice.Textf("check it, then ask again: %s", q.CommandLine()))
 	case x.Host != q.Dead:
-		return reject(MembershipChanged, fmt.Sprintf("member %s is on %s", x.ID, x.Label()), whoVotes)
+		return reject(MembershipChanged, fmt.Sprintf("member %s is on %s, not on %s", x.ID, x.Label(), q.Dead), whoVotes)
 	case x.Learner:
-		return reject(LearnerPresent, "it is a learner and has no vote", advice.From(advice.Run("etcdctl member remove %s", x.ID)))
+		return reject(LearnerPresent, q.Dead+" is a learner and has no vote", advice.From(advice.Run("etcdctl member remove %s", x.ID)))
 	case !x.Started():
-		return reject(UnstartedMember, "its etcd has never started, so there is nothing to fence",
+		return reject(UnstartedMember, q.Dead+"'s etcd has never started, so there is nothing to fence",
 			advice.From(advice.Run("etcdctl member remove %s", x.ID)))
 	case x.Responding:
-		return reject(NotDead, "its etcd answers", advice.Textf("to take its vote: %s", advice.Run("suffrage swap %s IN", q.Dead)))
+		return reject(NotDead, q.Dead+" is not dead: its etcd answers", advice.Textf("keep it as a voter%s", a.in.offerSwap(q.Dead, "IN")))
 	}
 	if h := a.hosts[q.Dead]; h != nil && h.Mark.IsPinned() {
-		w.refusals = append(w.refusals, rejected(Pinned, q.Dead, "pinned by "+h.Mark.Pinned.By, advice.Run("suffrage host unpin %s", q.Dead)))
+		w.refusals = append(w.refusals, rejected(Pinned, q.Dead, q.Dead+" is pinned by "+h.Mark.Pinned.By, advice.Run("suffrage host unpin %s", q.Dead)))
 	}
 	n, answering := len(a.in.View.Voters()), respondingVoters(a.in.View)
 	if len(answering) < Quorum(n) {
-		return reject(BelowMinimum, fmt.Sprintf("%d of %d voters answer, but %d must agree on a removal", len(answering), n, Quorum(n)),
+		return reject(BelowMinimum, fmt.Sprintf("%d of %d voters answer, but %d must agree on the removal of %s", len(answering), n, Quorum(n), q.Dead),
 			advice.Textf("bring %s back, or restore a snapshot: %s", q.Dead, advice.Run("suffrage snapshot list")))
 	}
 	if a.in.View.Leader() == x.ID {

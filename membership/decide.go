@@ -79,6 +79,9 @@ func Decide(in Inputs) Decision {
 	}
 	d.conclude(refusals, in)
 	if a.troubles != nil && in.Open == nil && in.Request == nil {
+		if d.WithBest != nil {
+			a.noteBestBlocked(&d)
+		}
 		a.noteMissedGain(&d)
 	}
 	if p := a.planReturnedCleanUp(); p != nil && !d.takesOut(p.Out) {
@@ -115,7 +118,7 @@ func (a *assessment) findWantedChange() wantedChange {
 func (a *assessment) changeForGuards(w wantedChange) change {
 	c := change{kind: w.kind}
 	if p := w.plan; p != nil {
-		c.then = "; then: " + p.String()
+		c.then = "; this plan waits: " + p.String()
 		c.leaves = a.in.View.member(cmp.Or(p.OutMember, p.Member))
 		c.onlyCleansUp = p.Dead && p.OutMember == ""
 	}
@@ -139,6 +142,11 @@ func (d *Decision) conclude(refusals []Refusal, in Inputs) {
 	if in.Previous != nil && sortKeyWords(in.Previous.Key) == sortKeyWords(d.Key()) {
 		d.Since = earlier(in.Previous.Since, in.Now)
 	}
+}
+
+// hasRefusal reports whether the decision has a refusal with the same code and subject.
+func (d Decision) hasRefusal(r Refusal) bool {
+	return slices.ContainsFunc(d.Refusals, func(o Refusal) bool { return o.Code == r.Code && o.Subject == r.Subject })
 }
 
 // takesOut reports whether the plan or the operation takes a host out.

@@ -82,9 +82,7 @@ func (d Decision) OfLeader() []Refusal {
 	if d.Leadership == nil {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(d.Leadership.Refusals), func(r Refusal) bool {
-		return slices.ContainsFunc(d.Refusals, func(o Refusal) bool { return o.Code == r.Code && o.Subject == r.Subject })
-	})
+	return slices.DeleteFunc(slices.Clone(d.Leadership.Refusals), d.hasRefusal)
 }
 
 // String shows a decision to people, in logs and in tests alike. Verdicts have their own

@@ -132,11 +132,11 @@ func (v View) isSilent(host string) bool {
 func (in Inputs) maintenanceRefusal(host string) Refusal {
 	d := in.DowntimeOf(host)
 	if d.Overdue(in.Now) {
-		return owner(DownOnPurpose, d.Host, "its time is over: it was "+d.String(),
+		return owner(DownOnPurpose, d.Host, d.Host+" is overdue: it was "+d.String(),
 			advice.Textf("when it runs again: %s; if it needs more time: %s",
 				d.UpCommand(), advice.Run("suffrage host down %s --for 1h --by %s", d.Host, d.By)))
 	}
-	return hold(DownOnPurpose, d.Host, "it is "+d.String(), advice.Textf("when it runs again: %s", d.UpCommand()))
+	return hold(DownOnPurpose, d.Host, d.Host+" is "+d.String(), advice.Textf("when it runs again: %s", d.UpCommand()))
 }
 
 // guardDowntime requires that no voter is in maintenance, although it may still answer. A host without a vote
@@ -167,8 +167,8 @@ func guardRemainingQuorum(a *assessment, c change) []Refusal {
 		return nil
 	}
 	return []Refusal{owner(NoTolerance, c.leaves.Label(),
-		fmt.Sprintf("without it nothing can be written: %s, and %d must answer", formatVoters(n), Quorum(n)),
-		advice.Textf("give other hosts a vote: %s", advice.Run("suffrage target 3"))).withFigure("voters", int64(n-1), int64(Quorum(n)), "1")}
+		fmt.Sprintf("without %s nothing can be written: the cluster has %s, and %d must answer", c.leaves.Label(), formatVoters(n), Quorum(n)),
+		a.in.threeVotersAdvice()).withFigure("voters", int64(n-1), int64(Quorum(n)), "1")}
 }
 
 // guardOtherAPIServer keeps the last working API server on. A voter of unknown grade counts as one,
@@ -189,14 +189,14 @@ func guardOtherAPIServer(a *assessment, c change) []Refusal {
 			return nil
 		default:
 			r := *h.checkNodeReady()
-			r.Detail = fmt.Sprintf("its API server must serve while %s is down, but %s", host, r.Detail)
+			r.Detail = fmt.Sprintf("another API server must serve while %s is down, but %s", host, r.Detail)
 			refusals = append(refusals, r)
 		}
 	}
 	if len(refusals) > 0 || len(a.voters) < 3 { // guardRemainingQuorum refuses with fewer
 		return refusals
 	}
-	return []Refusal{owner(NoTolerance, host, "it runs the only API server", next)}
+	return []Refusal{owner(NoTolerance, host, host+" runs the only API server", next)}
 }
 
 // guardUpgrades requires that no voter is about to be restarted by system-upgrade-controller, which
@@ -205,7 +205,7 @@ func guardUpgrades(in Inputs) (refusals []Refusal) {
 	for _, m := range in.View.Voters() {
 		if h := in.View.host(m.Host); h != nil && h.Node != nil && h.Node.Upgrade != "" {
 			refusals = append(refusals, hold(VoterNotResponding, h.Name,
-				"system-upgrade-controller is upgrading it, with the pod "+h.Node.Upgrade, "wait until that pod has finished"))
+				"system-upgrade-controller is upgrading "+h.Name+", with the pod "+h.Node.Upgrade, "wait until that pod has finished"))
 		}
 	}
 	return refusals
@@ -300,9 +300,8 @@ func Returning(in Inputs, host string) []Refusal {
 		if r := h.checkShutdown(); r != nil {
 			refusals = append(refusals, *r)
 		}
-		if r := needAgent(a, h, vacancy{}); r != nil && in.View.Trips == nil {
-			r.Subject = host
-			refusals = append(refusals, *r)
+		if !h.Reachable && in.View.Trips == nil {
+			refusals = append(refusals, silentAgentRefusal(NoCandidate, h))
 		}
 		if r := cmp.Or(h.checkNodeReady(), h.checkStaleNode(d), a.checkVoterServes(h)); r != nil {
 			refusals = append(refusals, *r)

@@ -94,9 +94,9 @@ func (a *assessment) missingReading(s fitness.Signal, host, peer string) fitness
 	return fitness.Reading{Signal: s, Host: host, Peer: peer, Note: note, Since: a.in.Now, Limit: a.in.Policy.Limits.For(s, 0)}
 }
 
-// violations are the readings by which a voter has been unfit for a whole window.
+// violations are the readings by which a voter has been unfit for a whole window, for a text or its figures.
 func (a *assessment) violations(voter string) []fitness.Reading {
-	return only(a.evidence(voter, a.voters), func(r fitness.Reading) bool { return isOverFor(&r, fitness.Whole) })
+	return a.withDecidingLimits(voter, only(a.evidence(voter, a.voters), func(r fitness.Reading) bool { return isOverFor(&r, fitness.Whole) }))
 }
 
 // isUnknown reports whether a reading cannot be judged, for instance because samples are missing.

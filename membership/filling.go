@@ -162,8 +162,8 @@ func guardDatabaseRoom(in Inputs) []Refusal {
 	for _, m := range respondingVoters(in.View) {
 		if left := max(0, m.Quota-m.DBSize); m.Quota > 0 && left < operationRoom {
 			out = append(out, owner(DatabaseFull, m.Label(),
-				fmt.Sprintf("its database has %d KiB left of %s, but an operation's records need %s",
-					left>>10, formatBytes(m.Quota), formatBytes(operationRoom)),
+				fmt.Sprintf("%s's database has %d KiB left of %s, but an operation's records need %s",
+					m.Label(), left>>10, formatBytes(m.Quota), formatBytes(operationRoom)),
 				advice.Textf("%s (docs/reference/refusals.md#database-full)", m.spaceAdvice())).withFigure("database_free", left, operationRoom, "B"))
 		}
 	}

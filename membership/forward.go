@@ -103,9 +103,9 @@ func (m *stateMachine) joinNewMember() (*Act, []Refusal) {
 	}
 	refusals := m.checkStartGuards("join")
 	if r := m.checkNewcomerNeeds(starting); r != nil {
-		refusals = append(refusals, *r)
+		refusals = append(refusals, cannotGetVote(m.op.In, *r))
 	} else if s == nil {
-		refusals = append(refusals, hold(NoCandidate, m.op.In, m.whyServerUnknown(m.op.In),
+		refusals = append(refusals, hold(NoCandidate, m.op.In, m.op.In+" cannot join yet: "+m.whyServerUnknown(m.op.In),
 			advice.Textf("%s; if nothing changes within %s, the operation ends", agentStatus.On(m.op.In), m.inputs.Policy.StallTime)))
 	}
 	if len(refusals) > 0 {
@@ -127,8 +127,8 @@ func (m *stateMachine) checkStartGuards(step string) []Refusal {
 // nil.
 func (m *stateMachine) checkNewcomerNeeds(at phase) *Refusal {
 	if m.inputs.View.host(m.op.In) == nil {
-		return new(owner(NoCandidate, m.op.In, "it was removed from the roster",
-			advice.Textf("add it to the roster again, or: %s", advice.Run("suffrage operations stop %s", m.op.ID))))
+		return new(owner(NoCandidate, m.op.In, "it was removed from the host list",
+			advice.Textf("add it to the host list again, or stop the operation: %s", advice.Run("suffrage operations stop %s", m.op.ID))))
 	}
 	return m.fleet.checkNeeds(m.op.In, vacancy{out: m.op.Out}, at)
 }
@@ -170,7 +170,7 @@ func (m *stateMachine) checkCriticalLearner() []Refusal {
 		return nil
 	}
 	if !m.incoming.Responding {
-		return []Refusal{hold(NewVoterNotResponding, m.op.In, "every write will need its vote, but it does not answer: "+m.incoming.Error,
+		return []Refusal{hold(NewVoterNotResponding, m.op.In, "every write will need "+m.op.In+"'s vote, but it does not answer: "+m.incoming.Error,
 			"wait until "+m.op.In+" answers; it gets its vote after that")}
 	}
 	return m.checkCaughtUp()
@@ -294,7 +294,7 @@ func (m *stateMachine) checkNewVoter() []Refusal {
 		return nil
 	}
 	if !m.incoming.Responding {
-		return []Refusal{hold(NewVoterNotResponding, m.op.In, "it votes but does not answer: "+m.incoming.Error, m.waitForNewcomerAdvice("answers"))}
+		return []Refusal{hold(NewVoterNotResponding, m.op.In, m.op.In+" votes but does not answer: "+m.incoming.Error, m.waitForNewcomerAdvice("answers"))}
 	}
 	if refusals := m.checkCaughtUp(); len(refusals) > 0 {
 		return refusals
@@ -306,15 +306,19 @@ func (m *stateMachine) checkNewVoter() []Refusal {
 		return refusals
 	}
 	if v := m.fleet.verdictDuring(m.op.In, *m.op); v.Status == fitness.Unfit {
-		return []Refusal{hold(NewVoterUnfit, m.op.In, v.String(),
+		return []Refusal{hold(NewVoterUnfit, m.op.In, "the new voter "+m.op.In+" is "+v.String(),
 			fmt.Sprintf("wait until %s is fit; if it stays unfit for %s, the operation is undone", m.op.In, m.inputs.Policy.holdTime()))}
 	}
 	// Samples from before its vote do not count, and the soak is shorter than a window.
 	for _, r := range m.fleet.ownReadings(m.op.In) {
 		if r.Doomed() && !m.fleet.isTolerable(r, m.op.goal().Tolerated) {
-			refusal := hold(NewVoterUnfit, m.op.In,
-				fmt.Sprintf("since it votes, %d of %d samples of %s have violated the limit of %s",
-					r.Over, r.Count, r.Signal, r.Limit.Voter.Text(r.Signal.Unit())),
+			detail := fmt.Sprintf("since %s got its vote, %d of %d samples of %s have missed the limit of %s",
+				m.op.In, r.Over, r.Count, r.Signal, r.Limit.Voter.Text(r.Signal.Unit()))
+			if r.Signal == fitness.Memory && slices.Contains(m.op.goal().Tolerated, r.Signal) { // the limit did not decide
+				detail = fmt.Sprintf("since %s got its vote, it has had as little as %s of memory available, which is not safe",
+					m.op.In, cmp.Or(r.Least, r.Figure).Text("B"))
+			}
+			refusal := hold(NewVoterUnfit, m.op.In, detail,
 				m.waitForNewcomerAdvice(fmt.Sprintf("has %d samples that show it is fit", fitness.WindowSize)))
 			refusal.Figures = figuresOf([]fitness.Reading{r})
 			return []Refusal{refusal}
@@ -334,7 +338,7 @@ func (m *stateMachine) checkStillQualified() []Refusal {
 		return nil
 	}
 	if r := m.checkNewcomerNeeds(removing); r != nil {
-		return []Refusal{hold(NewVoterUnfit, m.op.In, r.Detail, m.withOldVoterNote(r.NextStep()))}
+		return []Refusal{hold(NewVoterUnfit, m.op.In, "the new voter "+m.op.In+" does not qualify: "+r.Detail, m.withOldVoterNote(r.NextStep()))}
 	}
 	silent := only(m.fleet.ownReadings(m.op.In), func(r fitness.Reading) bool {
 		// Late samples do not withdraw a removal that is already requested.
@@ -343,7 +347,7 @@ func (m *stateMachine) checkStillQualified() []Refusal {
 	if len(silent) == 0 {
 		return nil
 	}
-	return []Refusal{hold(NewVoterUnfit, m.op.In, "", m.waitForNewcomerAdvice("is measured again")).withReadings(silent, 3)}
+	return []Refusal{hold(NewVoterUnfit, m.op.In, "the new voter "+m.op.In+" is not fully measured: ", m.waitForNewcomerAdvice("is measured again")).withReadings(silent, 3)}
 }
 
 // waitForNewcomerAdvice returns the advice to wait until the new voter does something, such as "answers".
@@ -370,7 +374,7 @@ func (m *stateMachine) checkCaughtUp() []Refusal {
 		return nil
 	}
 	return []Refusal{hold(VoterLagging, m.op.In,
-		fmt.Sprintf("it is %d entries behind, limit %d", lag, maxLagVoting), m.waitForNewcomerAdvice("has caught up")).
+		fmt.Sprintf("%s is %d entries behind, and the limit is %d", m.op.In, lag, maxLagVoting), m.waitForNewcomerAdvice("has caught up")).
 		withFigure("raft_lag", int64(min(lag, 1<<62)), maxLagVoting, "1")}
 }
 

@@ -28,27 +28,33 @@ func isSlower(x, than fitness.Figure) bool { return x > 1.05*than && x > than+no
 // checkSwapWorthwhile says why a swap to a good enough candidate is not worthwhile, or returns nil.
 func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 	swap := advice.Run("suffrage swap %s %s", m.Out, m.In)
-	next := advice.Textf("repair %s, or add a better host; to swap anyway: %s", m.Out, swap)
+	next := func() advice.Text { // most swaps are worthwhile, and need no words
+		if s.isVoterSilent(m.Out) { // the swap would be refused
+			return advice.Textf("%s; %s", s.describeVoterRepair(m.Out), whoAnswers)
+		}
+		return advice.Textf("%s; or add a better host; to swap anyway: %s", s.describeVoterRepair(m.Out), swap)
+	}
 	switch slow := s.checkNotSlowerThanOutgoing(m.In, m.place); {
 	case s.countLongAbsences(m.In) > s.countLongAbsences(m.Out) && !s.mayFail(m.Out):
-		return new(hold(NoCandidate, m.In, "its record has an absence of "+text.EstimateInWords(s.scaledHour())+" or more", clearRecordAdvice(m.In)))
+		return new(hold(NoCandidate, m.In, "its record has an absence of "+text.EstimateInWords(s.scaledHour())+" or more",
+			improveAdvice(m.In, []fitness.Reading{{Signal: fitness.Stability, DecidedBy: fitness.ByRecord}}, nil)))
 	case s.endsShortfall(m) && !s.isAsGood(m):
-		return new(hold(NoCandidate, m.In, "it has more memory, but is worse in links, disk or absences", next))
+		return new(hold(NoCandidate, m.In, "it has more memory than "+m.Out+", but is worse in links, disk or absences", next()))
 	case r.isGain:
 	case slow != nil:
 		return slow
 	case m.cured == nil && s.best && r.windows > 0 && r.windows < fitness.FewWindows:
-		return new(hold(NotHeld, m.In, "the records are too short to compare them", advice.Textf("wait for longer records; to swap now: %s", swap)))
+		return new(hold(NotHeld, m.In, "the records are too short to compare it with "+m.Out, advice.Textf("wait for longer records; to swap now: %s", swap)))
 	case m.cured == nil:
-		return new(hold(NoCandidate, m.In, "by their records it is not clearly better", next))
+		return new(hold(NoCandidate, m.In, "by the records it is not clearly better than "+m.Out, next()))
 	case s.reading(m.In, fitness.WALFsync).Record == nil: // one window cannot tell what writes take
 	case isSlower(r.after, r.before):
-		return new(owner(NoCandidate, m.In, fmt.Sprintf("a write would take %s instead of %s, and after a failure %s instead of %s",
-			r.cost.Write.Text("s"), s.presentCost.Write.Text("s"), r.cost.Degraded.Text("s"), s.presentCost.Degraded.Text("s")), next))
+		return new(owner(NoCandidate, m.In, fmt.Sprintf("with it a write would take %s instead of %s, and after a failure %s instead of %s",
+			r.cost.Write.Text("s"), s.presentCost.Write.Text("s"), r.cost.Degraded.Text("s"), s.presentCost.Degraded.Text("s")), next()))
 	case m.cured.Signal != fitness.RTT && isSlower(r.afterWithMargin(), r.before):
 		day := text.EstimateInWords(fitness.DayWindows * s.in.Policy.Window())
 		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours",
-			advice.Textf("wait until then; to swap now: %s", swap)))
+			advice.Textf("wait for longer records; to swap now: %s", swap)))
 	}
 	return nil
 }

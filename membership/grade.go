@@ -105,7 +105,7 @@ func (a *assessment) checkTwoFullServers(c change) (out []Refusal) {
 	}
 	for _, v := range others {
 		if h := a.hosts[v]; h.Grade() == fitness.EtcdOnly && !h.isSteppedDown() {
-			detail := "K3s's own settings make it etcd-only, and a swap of " + c.leaves.Host + " needs two full servers"
+			detail := "K3s's own settings make " + v + " etcd-only, and a swap of " + c.leaves.Host + " needs two full servers"
 			if bad := a.violations(c.leaves.Host); len(bad) > 0 {
 				detail += "; " + c.leaves.Host + " is unfit: " + describeReadings(bad, 3)
 			}
@@ -121,22 +121,30 @@ func (h *Host) isSteppedDown() bool {
 	return s != nil && s.Grade == fitness.EtcdOnly && s.Stepped
 }
 
+// enableAPIServerAdvice is the next step for a server that is etcd-only by K3s's own settings.
+func enableAPIServerAdvice(host string) string {
+	return "remove disable-apiserver from K3s's settings on " + host + ", and restart K3s there"
+}
+
 // etcdOnlyRefusal says why a voter is etcd-only, and what makes it full again.
 func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	op, up, wait := a.lastRegrade(host), advice.Textf("%s%s", a.in.Open.stopFirstAdvice(), advice.Run("suffrage regrade %s full", host)), "wait, or: "
+	if slices.Equal(a.in.Controllers, []string{host}) { // it would refuse the regrade
+		up = advice.Textf("the only controller runs on %s, so %s; then: %s", host, secondController, up)
+	}
 	if grow := advice.Textf("%s; then: ", advice.Run("suffrage target 3")); len(a.voters) < 3 {
 		up, wait = advice.Textf("%s%s", grow, up), "it waits for a third voter: "
 	}
 	switch {
 	case op == nil && a.failedAfterStepDown(host) != "":
-		return owner(GradeNotFull, host, "it was to lose its vote, and operation "+a.failedAfterStepDown(host)+" left it etcd-only", up)
+		return owner(GradeNotFull, host, host+" was to lose its vote, and operation "+a.failedAfterStepDown(host)+" left it etcd-only", up)
 	case op == nil:
-		return owner(GradeNotFull, host, "it is etcd-only, but no recorded operation made it so", up)
+		return owner(GradeNotFull, host, host+" is etcd-only, but no recorded operation made it so", up)
 	case op.By != ByController:
-		return owner(GradeNotFull, host, fmt.Sprintf("%s made it etcd-only at %s", op.By, formatTime(op.Ended)), up)
+		return owner(GradeNotFull, host, fmt.Sprintf("%s made %s etcd-only at %s", op.By, host, formatTime(op.Ended)), up)
 	case a.in.Policy.RegradeHeadroom <= 0:
 		return owner(GradeNotFull, host,
-			fmt.Sprintf("the controller made it etcd-only at %s, but automatic regrades are switched off now", formatTime(op.Ended)), up)
+			fmt.Sprintf("the controller made %s etcd-only at %s, but automatic regrades are switched off now", host, formatTime(op.Ended)), up)
 	}
 	r, need := a.memory(host), a.memoryForStepUp(host)
 	now := "an unknown amount is"
@@ -148,24 +156,23 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 		after = ""
 	}
 	refusal := hold(GradeNotFull, host,
-		fmt.Sprintf("it is etcd-only since %s because memory was short; it becomes full again%s when %s have been available for %s; %s available now",
-			formatTime(op.Ended), after, need.Text("B"), a.in.Policy.holdTime(), now),
+		fmt.Sprintf("%s has been etcd-only since %s, because memory was short; it becomes full again%s when %s have been available for %s; %s available now",
+			host, formatTime(op.Ended), after, need.Text("B"), a.in.Policy.holdTime(), now),
 		advice.Textf("%s%s%s", wait, up, a.orSwapAdvice(host)))
 	refusal.Figures = []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}
 	switch { // waiting does not help
 	case r.Whole() && r.Figure < need && (urgent || a.in.Now.After(op.Ended.Add(minEtcdOnlyTime))):
 		refusal.leaveToOwner(advice.Textf("free some memory on %s, or: %s%s", host, up, a.orSwapAdvice(host)))
 	case urgent && a.isExemptFromRegrade(host):
-		return owner(GradeNotFull, host, "it is etcd-only since "+formatTime(op.Ended)+", and Suffrage cannot make it full by itself now", up)
+		return owner(GradeNotFull, host, host+" has been etcd-only since "+formatTime(op.Ended)+", and Suffrage cannot make it full by itself now", up)
 	}
 	return refusal
 }
 
-// orSwapAdvice returns the end of an advice, which offers to swap the host out. It is "" if the number of
-// voters allows no swap.
+// orSwapAdvice returns the end of an advice, which offers to swap the host out. It is nil if no swap is possible.
 func (a *assessment) orSwapAdvice(host string) advice.Text {
 	if len(a.voters) != a.in.Policy.Target || a.in.Request != nil && a.in.Request.Change() == Resize {
 		return nil
 	}
-	return advice.Optionalf("; or take its vote: %s", advice.Run("suffrage swap %s IN", host))
+	return a.in.offerSwap(host, "IN")
 }

@@ -58,41 +58,48 @@ func guardCount(in Inputs) []Refusal {
 		out = append(out, owner(c, "", fmt.Sprintf(format, args...), next).withFigure("voters", int64(n), int64(limit), "1"))
 	}
 	target := askTarget
-	if n < 3 && p.Target < 3 {
-		target = advice.From(advice.Run("suffrage target 3"))
+	if n < 3 && (p.Target <= 3 || len(in.View.Hosts) < p.Target) {
+		target = in.threeVotersAdvice()
 	} else if isValidTarget(p.Target) {
 		target = advice.From(advice.Run("suffrage target %d", p.Target))
 	}
 	switch {
 	case n < 3:
-		refuse(BelowMinimum, 3, target, "%s; with fewer than 3, losing one loses the quorum, so no vote moves", formatVoters(n))
+		refuse(BelowMinimum, 3, target, "the cluster has only %s; with fewer than 3, losing one loses the quorum, so no vote moves", formatVoters(n))
 	case n > fitness.MaxVoters:
 		refuse(TooManyVoters, fitness.MaxVoters,
 			advice.Textf("remove voters by hand; etcd recommends at most %d; to see their IDs: %s",
 				MaxTarget, advice.Run("etcdctl member list")),
-			"%d voters; Suffrage judges at most %d", n, fitness.MaxVoters)
+			"the cluster has %d voters, but Suffrage judges at most %d", n, fitness.MaxVoters)
 	case n > p.Target:
 		if isValidTarget(n) && n < p.Maximum { // as with five servers that K3s had before Suffrage came
 			target = advice.Textf("%s; or to keep %s: %s", target, formatVoters(n), advice.Run("suffrage target %d", n))
 		}
-		refuse(ExtraVoter, p.Target, target, "%s, target %d", formatVoters(n), p.Target)
+		refuse(ExtraVoter, p.Target, target, "the cluster has %s, but the target is %d", formatVoters(n), p.Target)
 	case n < p.Target:
 		if hosts := len(in.View.Hosts); hosts < p.Target && isValidTarget(n) { // as after a restore onto fewer hosts
 			target = advice.Textf("the fleet has only %d hosts; to stay at %s: %s; or add a host: %s",
 				hosts, formatVoters(n), advice.Run("suffrage target %d", n), advice.Sudo("suffrage host invite"))
 		}
-		refuse(BelowTarget, p.Target, target, "%s, target %d", formatVoters(n), p.Target)
+		if in.Open != nil && in.Open.Change().Regrades() { // the request would wait for it, and it waits for this refusal
+			target = advice.Textf("%s%s", in.Open.stopFirstAdvice(), target)
+		}
+		refuse(BelowTarget, p.Target, target, "the cluster has %s, but the target is %d", formatVoters(n), p.Target)
 	}
 	if p.Target%2 == 0 {
 		refuse(EvenTarget, p.Target, askTarget, "the target is %d, but an even number of voters tolerates no more failures than one fewer", p.Target)
 	}
 	if all := len(in.View.Members); all+1 > p.Maximum && n <= p.Target {
 		out = append(out, owner(AtCeiling, "", fmt.Sprintf("a change adds one member to these %d, but the maximum is %d", all, p.Maximum),
-			advice.Textf("if you want that many, %s",
-				advice.Sudo("suffrage config set --local controller.maximum %d", max(all, p.Target)+1).On("each voter"))).
+			raiseMaximumAdvice(max(all, p.Target)+1)).
 			withFigure("members", int64(all), int64(p.Maximum), "1"))
 	}
 	return out
+}
+
+// raiseMaximumAdvice returns the step that allows so many members.
+func raiseMaximumAdvice(members int) advice.Text {
+	return advice.Textf("if you want that many, %s", advice.Sudo("suffrage config set --local controller.maximum %d", members).On("each voter"))
 }
 
 // guardRemovals finds requests to remove a member that do not belong to the open operation. An
@@ -102,7 +109,7 @@ func guardRemovals(in Inputs) []Refusal {
 	for _, r := range in.View.Removals {
 		if in.Open == nil || r.Operation != in.Open.ID {
 			out = append(out, owner(StaleRemoval, r.Host,
-				fmt.Sprintf("operation %s left a request to remove its member %s, made at %s", r.Operation, r.Member, formatTime(r.At)),
+				fmt.Sprintf("operation %s left a request to remove %s's member %s, made at %s", r.Operation, r.Host, r.Member, formatTime(r.At)),
 				advice.Run("suffrage operations withdraw %s", r.Host)))
 		}
 	}
@@ -114,8 +121,8 @@ func guardRemovals(in Inputs) []Refusal {
 func guardForeign(in Inputs) []Refusal {
 	return each(in.View.Foreign, func(f Foreign) Refusal {
 		return owner(ForeignController, f.Host, fmt.Sprintf("%s also adds and removes etcd members: Node %s has %s", f.Who, f.Host, f.Sign),
-			advice.Textf("only one of them may: %s, or take the host out of %s (docs/reference/refusals.md#foreign-controller)",
-				advice.Run("suffrage mode dry-run"), f.Who))
+			advice.Textf("take %s out of %s, and remove that sign from its Node: %s; until then Suffrage moves no vote (docs/reference/refusals.md#foreign-controller)",
+				f.Host, f.Who, advice.Run("kubectl edit node %s", f.Host)))
 	})
 }
 
@@ -126,12 +133,12 @@ func guardLearners(in Inputs) []Refusal {
 		if !m.Learner {
 			continue
 		}
-		r := hold(LearnerPresent, m.Label(), "somebody is adding this learner, and etcd allows only one",
+		r := hold(LearnerPresent, m.Label(), "somebody is adding the learner "+m.Label()+", and etcd allows only one",
 			"wait until it is promoted or removed")
 		left := slices.IndexFunc(in.Operations, func(o Operation) bool { return o.Outcome == Stopped && o.InMember == m.ID })
 		if left >= 0 && !in.Policy.Distro().JoinsItself { // K3s would promote it by itself
 			r = owner(LearnerPresent, m.Label(),
-				fmt.Sprintf("operation %s added this learner and was stopped, so nobody will promote it", in.Operations[left].ID),
+				fmt.Sprintf("operation %s added the learner %s and was stopped, so nobody will promote it", in.Operations[left].ID, m.Label()),
 				advice.Run("etcdctl member remove %s", m.ID))
 		}
 		out = append(out, r)
@@ -154,7 +161,7 @@ func guardAlarms(in Inputs) []Refusal {
 			next = compareHashes
 		}
 		slices.Sort(members)
-		out = append(out, owner(AlarmRaised, kind, "etcd raised this alarm for member "+strings.Join(slices.Compact(members), ", "), next))
+		out = append(out, owner(AlarmRaised, kind, "etcd raised the alarm "+kind+" for member "+strings.Join(slices.Compact(members), ", "), next))
 	}
 	return out
 }

@@ -32,7 +32,7 @@ func guardData(a *assessment, c change) []Refusal {
 			continue
 		}
 		refusals = append(refusals, owner(DataDiffers, m.Label(),
-			fmt.Sprintf("its data differ from the majority's at revision %d: %s", d.Revision, in.View.describeHashes()), in.replaceDamagedAdvice(m)))
+			fmt.Sprintf("%s's data differ from the majority's at revision %d: %s", m.Label(), d.Revision, in.View.describeHashes()), in.replaceDamagedAdvice(m)))
 	}
 	return refusals
 }
@@ -55,7 +55,7 @@ func guardCompared(in Inputs) []Refusal {
 			since = d.At
 		}
 		if wait := comparisonTimeout - in.Now.Sub(since); wait > 0 {
-			refusals = append(refusals, hold(DataUncompared, m.Label(), "its data have not been compared with the other voters' since "+formatTime(since),
+			refusals = append(refusals, hold(DataUncompared, m.Label(), m.Label()+"'s data have not been compared with the other voters' since "+formatTime(since),
 				"wait for the next comparison, until "+formatTime(since.Add(comparisonTimeout))+" at the latest (docs/7-background/swap.md#damaged-data)"))
 		}
 	}
@@ -86,14 +86,14 @@ func (in Inputs) replaceDamagedAdvice(m Member) advice.Text {
 	if len(in.View.Hosts) == 0 {
 		return advice.Textf("move its data directory aside and add it again, after: %s%s", advice.Run("etcdctl member remove %s", m.ID), page)
 	}
-	standbys := in.View.hostsThat(func(h Host) bool { return h.Mark.IsEligible() && in.View.Role(h.Name) == "standby" })
+	standbys := in.View.eligibleStandbys()
 	switch n := len(in.View.Voters()); {
 	case n > 3 && n%2 == 0: // shrinking removes a damaged voter first
 		return advice.Textf("%s%s", in.Open.stopFirstAdvice(), advice.Run("suffrage target %d", n-1))
 	case len(standbys) > 0:
 		return advice.Textf("%s%s", in.Open.stopFirstAdvice(), in.swapCommand(m.Label(), standbys[0]))
 	}
-	return advice.Textf("%sstop its etcd, then: %s%s", in.Open.stopFirstAdvice(), advice.Run("suffrage remove-dead %s", m.Label()), page)
+	return advice.Textf("%sstop %s's etcd, then: %s%s", in.Open.stopFirstAdvice(), m.Label(), advice.Run("suffrage remove-dead %s", m.Label()), page)
 }
 
 // maxUncomparedTime is how long the voters' data may go without a comparison before the owner gets a

@@ -8,7 +8,7 @@ import (
 	"suffrage/internal/base/advice"
 )
 
-// guardHosts requires that every voter is on a host of its own in the roster. Nobody measures a
+// guardHosts requires that every voter is on a host of its own in the host list. Nobody measures a
 // voter elsewhere, but it counts for the quorum.
 func guardHosts(in Inputs) []Refusal {
 	if len(in.View.Hosts) == 0 {
@@ -24,14 +24,14 @@ func guardHosts(in Inputs) []Refusal {
 		first, twice := on[m.Host]
 		switch {
 		case m.Host == "":
-			unmapped(m, "no host in the roster has its peer address "+strings.Join(m.PeerURLs, ", "),
+			unmapped(m, "no host in the host list has "+m.Label()+"'s peer address "+strings.Join(m.PeerURLs, ", "),
 				advice.Textf("if its host has a new address, run there: %s; if it never joined: %s (docs/reference/refusals.md#member-unmapped)",
 					advice.Sudo("suffrage cluster readdress").There(), advice.Sudo("suffrage host invite")))
 		case !known:
-			unmapped(m, fmt.Sprintf("member %s is on host %s, which is not in the roster", m.ID, m.Host),
-				advice.Textf("add the host to the roster, or invite it: %s", advice.Sudo("suffrage host invite")))
+			unmapped(m, fmt.Sprintf("member %s is on host %s, which is not in the host list", m.ID, m.Host),
+				advice.Textf("invite %s: %s", m.Host, advice.Sudo("suffrage host invite")))
 		case twice:
-			unmapped(m, fmt.Sprintf("members %s and %s both vote on it, but a host may have only one vote", first, m.ID),
+			unmapped(m, fmt.Sprintf("members %s and %s both vote on %s, but a host may have only one vote", first, m.ID, m.Host),
 				advice.Textf("move one of them to another host; to see both: %s", advice.Run("etcdctl member list")))
 		}
 		on[m.Host] = m.ID
@@ -77,7 +77,7 @@ func (h *Host) checkShutdown() *Refusal {
 	if h == nil || !h.Reachable || !h.Facts.ShuttingDown {
 		return nil
 	}
-	return new(hold(VoterNotResponding, h.Name, "it is shutting down", "wait until "+h.Name+" is back"))
+	return new(hold(VoterNotResponding, h.Name, h.Name+" is shutting down", "wait until "+h.Name+" is back"))
 }
 
 // lostInARow is how many pings in a row must be lost for a pair to count as cut off. A lossy link
@@ -124,7 +124,7 @@ func isCutOff(r *fitness.Reading) bool {
 // unreachableRefusal returns the refusal for a pair of hosts whose newest pings were lost.
 func unreachableRefusal(pair string, r *fitness.Reading) Refusal {
 	ref := hold(PairUnreachable, pair, fmt.Sprintf("the last %d pings from %s to %s were lost", r.LostNow, r.Host, r.Peer),
-		"check the network and the firewalls between them").withFigure("lost_in_a_row", int64(r.LostNow), lostInARow, "1")
+		"check the network and the firewalls between "+r.Host+" and "+r.Peer).withFigure("lost_in_a_row", int64(r.LostNow), lostInARow, "1")
 	ref.Figures[0].Peer = r.Peer
 	return ref
 }

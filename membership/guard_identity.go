@@ -17,7 +17,7 @@ func (v View) unusableRefusal(why string) Refusal {
 			advice.Textf("stop etcd on the hosts of the wrong cluster, and move its datastore aside%s (docs/reference/refusals.md#many-clusters)",
 				advice.Optionalf("; to see their hosts: %s", advice.Run("suffrage status"))))
 	}
-	return hold(MembershipUnknown, "", why, advice.Textf("to see which voters answer: %s", advice.Run("suffrage status")))
+	return hold(MembershipUnknown, "", why, whoAnswers)
 }
 
 // guardOneMember requires that each member belongs to one host. A copied SD card or virtual machine

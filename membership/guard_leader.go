@@ -20,29 +20,33 @@ func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) 
 	}
 	// Its pair with the present leader does not count: the move takes that out of the way.
 	evidence := a.withoutExcusedReadings(host, a.evidence(host, without(a.referencePeers(host), []string{a.leader})))
-	switch v := fitness.Judge(host, slices.DeleteFunc(evidence, acceptable)); {
+	evidence = slices.DeleteFunc(evidence, acceptable)
+	switch v := a.judge(host, evidence); {
 	case m == nil || !m.Responding:
-		return new(hold(VoterNotResponding, host, "its etcd does not answer, so it cannot lead", "wait until "+host+" answers"))
+		return new(hold(VoterNotResponding, host, host+"'s etcd does not answer, so it cannot lead", "wait until "+host+" answers"))
 	case top-m.AppliedIndex > maxLagVoting:
-		return new(hold(VoterLagging, host, fmt.Sprintf("it is %d entries behind, so it cannot lead", top-m.AppliedIndex),
+		return new(hold(VoterLagging, host, fmt.Sprintf("%s is %d entries behind, so it cannot lead", host, top-m.AppliedIndex),
 			"wait until "+host+" has caught up"))
 	case a.in.View.isDamaged(host):
-		return new(owner(DataDiffers, host, "its data differ from the majority's, so it cannot lead",
+		return new(owner(DataDiffers, host, host+"'s data differ from the majority's, so it cannot lead",
 			advice.Textf("choose another voter; to see how to replace this one: %s (docs/reference/refusals.md#data-differs)",
 				advice.Run("suffrage plan"))))
 	case a.in.isInMaintenance(host):
 		return new(a.in.maintenanceRefusal(host))
 	case h.Reachable && h.Facts.ShuttingDown:
-		return new(hold(NoCandidate, host, "it is about to shut down, so it is not made the leader", "wait until "+host+" is back"))
+		return new(hold(NoCandidate, host, host+" is about to shut down, so it cannot lead", "wait until "+host+" is back"))
 	case h.Mark.Eligible != nil && !h.Mark.Eligible.Value:
-		return new(owner(NoCandidate, host, "it is marked ineligible, so it is not made the leader", advice.Run("suffrage host eligible %s", host)))
+		return new(owner(NoCandidate, host, host+" is marked ineligible, so it cannot lead", advice.Run("suffrage host eligible %s", host)))
 	case a.isWitness(host) && !a.isWitness(a.leader):
-		return new(owner(NoCandidate, host, "it is a witness, and leads only if nobody else can", advice.Run("suffrage host unwitness %s", host)))
+		return new(owner(NoCandidate, host, host+" is a witness, and leads only if nobody else can", advice.Run("suffrage host unwitness %s", host)))
 	case h.Grade() == fitness.EtcdOnly:
-		return new(hold(GradeNotFull, host, "it is etcd-only, and K3s works best if the leader runs an API server",
-			"wait until "+host+" is full again"))
+		next := "wait until " + host + " is full again"
+		if !h.isSteppedDown() {
+			next = enableAPIServerAdvice(host)
+		}
+		return new(hold(GradeNotFull, host, host+" is etcd-only, and K3s works best if the leader runs an API server", next))
 	case a.in.View.Trips == nil && v.Status != fitness.Fit && v.Status != fitness.Marginal:
-		return new(hold(NoCandidate, host, "it cannot lead: "+v.String(), "wait until "+host+" is fit"))
+		return new(hold(NoCandidate, host, host+" cannot lead, because it is "+v.String(), waitOrImproveAdvice(host, evidence, "wait until "+host+" is fit")))
 	}
 	return nil
 }
@@ -56,7 +60,7 @@ const (
 )
 
 // guardLeaderMoves keeps the leader from going back and forth.
-func guardLeaderMoves(a *assessment, _ change) []Refusal {
+func guardLeaderMoves(a *assessment, c change) []Refusal {
 	var moves []LeaderMove
 	for _, m := range a.in.LeaderMoves {
 		if m.By == ByController && a.in.Now.Sub(m.At).Abs() < leaderDay {
@@ -78,14 +82,14 @@ func guardLeaderMoves(a *assessment, _ change) []Refusal {
 			advice.Textf("see etcd's log for what moved it; to move it again: %s", advice.Run("suffrage lead %s", last.To)))}
 	}
 	if len(moves) >= maxLeaderMoves {
-		return []Refusal{hold(LeaderRests, a.leader, fmt.Sprintf("the leader was moved %d times within a day", len(moves)),
-			advice.Textf("wait until %s, or: %s",
-				formatTime(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay)), advice.Run("suffrage lead HOST")))}
+		return []Refusal{hold(LeaderRests, a.leader, fmt.Sprintf("%s stays the leader, because the leader has moved %d times within a day", a.leader, len(moves)),
+			advice.Textf("it does not move before %s; to move it now: %s",
+				formatTime(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay)), advice.Run("suffrage lead %s", c.newLeader)))}
 	}
 	need := 2 * a.in.Policy.Window() << (len(moves) - 1)
 	r := hold(LeaderRests, a.leader,
-		fmt.Sprintf("the leader moved at %s, so it moves again only if another voter stays faster for %s", formatTime(last.At), need),
-		advice.Textf("wait, or: %s", advice.Run("suffrage lead HOST")))
+		fmt.Sprintf("the leader moved at %s, so %s hands over only if %s stays faster for %s", formatTime(last.At), a.leader, c.newLeader, need),
+		advice.Textf("wait, or: %s", advice.Run("suffrage lead %s", c.newLeader)))
 	if since := refusalStartTimes(a.in)(r); a.in.Now.Sub(since) >= need {
 		return nil
 	}

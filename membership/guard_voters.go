@@ -26,22 +26,26 @@ func guardVoters(in Inputs) []Refusal {
 		switch {
 		case !m.Started():
 			out = append(out, owner(UnstartedMember, m.ID,
-				"the voter at "+strings.Join(m.PeerURLs, ", ")+" has never started, but it counts for the quorum",
+				"the voter "+m.ID+" at "+strings.Join(m.PeerURLs, ", ")+" has never started, but it counts for the quorum",
 				advice.Textf("start its etcd, or remove it: %s", advice.Run("etcdctl member remove %s", m.ID))))
 		case !m.Responding && slices.Contains(in.View.StoppedByQuota(), m.Host):
 			out = append(out, silentVoterRefusal(in, m.Label(), etcdProgram, m.Error, m.Since, fullServersAdvice([]string{m.Host})))
 		case !m.Responding:
+			otherwise := in.goneVoterAdvice(m.Label())
+			if len(respondingVoters(in.View)) < Quorum(len(in.View.Voters())) { // its removal would be refused
+				otherwise = whoAnswers
+			}
 			out = append(out, silentVoterRefusal(in, m.Label(), etcdProgram, m.Error, m.Since,
-				advice.Textf("bring %s back; %s (docs/reference/refusals.md#voter-down)", m.Label(), in.goneVoterAdvice(m.Label()))))
+				advice.Textf("bring %s back; %s (docs/reference/refusals.md#voter-down)", m.Label(), otherwise)))
 		case lag > maxLag:
 			out = append(out, hold(VoterLagging, m.Label(),
-				fmt.Sprintf("it is %d entries behind the newest voter, limit %d", lag, maxLag), "wait until "+m.Label()+" has caught up").
+				fmt.Sprintf("%s is %d entries behind the newest voter, and the limit is %d", m.Label(), lag, maxLag), "wait until "+m.Label()+" has caught up").
 				withFigure("raft_lag", int64(min(lag, 1<<62)), maxLag, "1"))
 		}
 		// etcd lists an alarm among every member's errors, but guardAlarms reports it.
 		if m.Responding && len(m.StatusErrors) > 0 && len(in.View.Alarms) == 0 {
 			out = append(out, hold(VoterUnhealthy, m.Label(),
-				"its etcd reports: "+strings.Join(m.StatusErrors, "; "), "see the log of etcd on "+m.Label()))
+				m.Label()+"'s etcd reports: "+strings.Join(m.StatusErrors, "; "), "see the log of etcd on "+m.Label()))
 		}
 	}
 	return out
@@ -63,14 +67,17 @@ func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, n
 		return in.maintenanceRefusal(host)
 	}
 	since = silentSince(in, host, since)
-	wait := "wait until " + host + " answers again"
+	wait := advice.From("wait until " + host + " answers again")
+	if program != etcdProgram {
+		wait = advice.Textf("%s, or look %s", wait, agentStatus.On(host))
+	}
 	if why := in.describeExpiredCert(in.View.host(host)); why != "" && program == etcdProgram {
-		err, next, wait = why, advice.Textf("%s%s", in.renewAdvice(host), thenCheckAdvice(host)), in.renewAdvice(host)
+		err, next, wait = why, advice.Textf("%s%s", in.renewAdvice(host), thenCheckAdvice(host)), advice.From(in.renewAdvice(host))
 	}
 	if !since.IsZero() && in.Now.Sub(since) > in.Policy.Window() {
-		return owner(VoterDown, host, fmt.Sprintf("its %s has not answered since %s: %s", program, formatTime(since), err), next)
+		return owner(VoterDown, host, fmt.Sprintf("%s's %s has not answered since %s: %s", host, program, formatTime(since), err), next)
 	}
-	return hold(VoterNotResponding, host, "its "+program+" does not answer: "+err, wait)
+	return hold(VoterNotResponding, host, host+"'s "+program+" does not answer: "+err, wait)
 }
 
 // goneVoterAdvice tells the owner how to remove a voter that will not come back. It stops an open operation
@@ -125,7 +132,7 @@ func guardMemberLists(in Inputs) []Refusal {
 		}
 		if !slices.Equal(said, list) {
 			out = append(out, hold(MembershipDisagrees, m.Label(),
-				fmt.Sprintf("it lists members [%s], but the quorum lists [%s]", strings.Join(said, " "), strings.Join(list, " ")),
+				fmt.Sprintf("%s lists the members [%s], but the quorum lists [%s]", m.Label(), strings.Join(said, " "), strings.Join(list, " ")),
 				"wait until "+m.Label()+" has applied the last change"))
 		}
 	}
@@ -142,7 +149,12 @@ func guardLeader(in Inputs) []Refusal {
 	if leader != "" {
 		what = "the voters name a leader that is not a voter"
 	}
-	names := each(voters, func(m Member) string { return m.Label() + " names " + cmp.Or(m.Leader, "nobody") })
+	names := each(voters, func(m Member) string {
+		if named := in.View.member(m.Leader); named != nil {
+			return m.Label() + " names " + named.Label()
+		}
+		return m.Label() + " names " + cmp.Or(m.Leader, "nobody")
+	})
 	return []Refusal{hold(NoLeader, "", what+": "+strings.Join(names, ", "), forElection)}
 }
 
@@ -189,10 +201,10 @@ func guardVersions(a *assessment, c change) []Refusal {
 				next = "upgrade K3s on " + m.Label() + ", which brings a newer etcd (versions: docs/7-background/k3s.md)"
 			}
 			out = append(out, owner(UnsafeVersion, m.Label(),
-				fmt.Sprintf("it runs etcd %s: %s", cmp.Or(m.Version, "of an unknown version"), why), advice.Textf("%s%s", next, whatRuns)))
+				fmt.Sprintf("etcd %s runs on %s: %s", cmp.Or(m.Version, "of an unknown version"), m.Label(), why), advice.Textf("%s%s", next, whatRuns)))
 		}
 		if first := voters[0].Version; m.Version != first && m.Version != "" {
-			out = append(out, hold(VersionSkew, m.Label(), fmt.Sprintf("it runs etcd %s, but %s runs %s", m.Version, voters[0].Label(), first),
+			out = append(out, hold(VersionSkew, m.Label(), fmt.Sprintf("%s runs etcd %s, but %s runs %s", m.Label(), m.Version, voters[0].Label(), first),
 				"finish the upgrade: all voters must run the same version"))
 		}
 	}

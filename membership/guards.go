@@ -164,6 +164,8 @@ type change struct {
 	exemptsLeaver bool
 	// onlyCleansUp: the change fences and retires a host whose member is already removed.
 	onlyCleansUp bool
+	// newLeader is the voter that an automatic leader move has chosen.
+	newLeader string
 	// then is the plan in words, for refusals that only delay it.
 	then string
 }

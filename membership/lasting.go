@@ -1,7 +1,7 @@
 package membership
 
 import (
-	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,17 +29,21 @@ func (r *Refusal) escalateIfLasting(in Inputs) {
 // lastingAdvice is the next step if waiting does not help. It is nil for refusals with a fixed end (a cooldown,
 // a quarantine), those that the owner caused, and those of an operation, which ends by itself.
 func (r Refusal) lastingAdvice(in Inputs) advice.Text {
-	hosts := cmp.Or(strings.ReplaceAll(r.Subject, ",", " and "), "a host without a vote")
-	first, _, _ := strings.Cut(cmp.Or(r.Subject, "HOST"), ",")
+	hosts := strings.ReplaceAll(r.Subject, ",", " and ")
+	first, _, _ := strings.Cut(r.Subject, ",")
 	explain, etcdLog := advice.Run("suffrage explain %s", first), advice.Run("journalctl -u %s", in.Policy.etcdUnit())
 	var orSwap advice.Text
 	if in.Open == nil { // an open operation would refuse the swap
 		orSwap = in.offerSwap(first, "IN")
 	}
+	if slices.Contains([]Code{SamplesMissing, NoCandidate, HostNotReady, LeaseHeld}, r.Code) && r.NextStep().Has() {
+		return r.NextStep() // it fits the case better than the steps below
+	}
 	switch r.Code {
 	case MembershipUnknown:
 		if in.View.QuorumState() == QuorumServing { // a reset would give up a cluster that works
-			return advice.From("etcd works, so repair the read that fails (docs/reference/refusals.md#membership-unknown)")
+			return advice.Textf("etcd works, so repair the read that fails; to try it again: %s (docs/reference/refusals.md#membership-unknown)",
+				advice.Run("suffrage status"))
 		}
 		next := advice.Textf("bring the voters back; if most are gone for good: %s (docs/5-trouble/recovery.md)",
 			advice.Sudo("suffrage cluster reset"))
@@ -48,11 +52,11 @@ func (r Refusal) lastingAdvice(in Inputs) advice.Text {
 		}
 		return next
 	case SamplesMissing:
-		return advice.Textf("%s; then %s", explain, agentLog.On(hosts))
+		return explainAdvice(first)
 	case NoCandidate:
-		return advice.Textf("repair %s, or allow another host: %s", hosts, advice.Run("suffrage host eligible NAME"))
+		return improveAdvice(first, nil, nil)
 	case HostNotReady:
-		return advice.From(advice.Run("kubectl describe node %s", first))
+		return describeNodeAdvice(first)
 	case NoLeader:
 		return advice.Textf("see the log of each voter's etcd: %s (docs/reference/refusals.md#no-leader)", etcdLog.There())
 	case VoterLagging, VoterUnhealthy:
@@ -67,9 +71,6 @@ func (r Refusal) lastingAdvice(in Inputs) advice.Text {
 		return advice.Textf("finish the downgrade, or cancel it: %s", advice.Run("suffrage cluster cancel-downgrade"))
 	case ReplacingCA:
 		return advice.Textf("finish the replacement: %s", advice.Sudo("suffrage authority replace"))
-	case LeaseHeld:
-		return advice.Textf("if the program that holds the Lease is gone, release it; to see its holder: %s (docs/reference/refusals.md#lease-held)",
-			advice.Run("kubectl get leases -A"))
 	case LearnerPresent:
 		id := "ID"
 		if m := find(in.View.Members, func(m Member) bool { return m.Label() == r.Subject }); m != nil {
@@ -77,28 +78,9 @@ func (r Refusal) lastingAdvice(in Inputs) advice.Text {
 		}
 		return advice.Textf("see the log of etcd on %s; if nobody will promote it: %s", hosts, advice.Run("etcdctl member remove %s", id))
 	case ManyUnfit:
-		return repairSharedAdvice
+		return in.repairSharedAdvice(first)
 	case NoTolerance:
-		return advice.Textf("repair %s; to see its figures: %s%s", hosts, explain, orSwap)
+		return improveAdvice(first, nil, orSwap)
 	}
 	return nil
-}
-
-// repairSharedAdvice is the next step if many voters are unfit at once.
-var repairSharedAdvice = advice.Textf("find out what they share, and repair that%s",
-	advice.Optionalf("; to move one vote anyway: %s", advice.Run("suffrage swap OUT IN")))
-
-// offerSwap returns the clause that offers a swap instead of a repair.
-func (in Inputs) offerSwap(out, to string) advice.Text {
-	return advice.Optionalf(", or take its vote: %s", in.swapCommand(out, to))
-}
-
-// swapCommand returns the command for a swap. A swap needs as many voters as the target, so it may have to
-// set the target first.
-func (in Inputs) swapCommand(out, to string) advice.Text {
-	swap := advice.Run("suffrage swap %s %s", out, to)
-	if n := len(in.View.Voters()); n != in.Policy.Target && isValidTarget(n) {
-		return advice.Textf("%s; then: %s", advice.Run("suffrage target %d", n), swap)
-	}
-	return advice.From(swap)
 }

@@ -124,7 +124,7 @@ func (a *assessment) decideLeadership() *Leadership {
 			refusals = append(refusals, *r)
 			continue
 		}
-		l.Move, refusals = a.newLeaderMove(now, w, a.lastingReasonToMove(now, w)), a.checkAutomaticLeaderMove()
+		l.Move, refusals = a.newLeaderMove(now, w, a.lastingReasonToMove(now, w)), a.checkAutomaticLeaderMove(w.Leader)
 		break
 	}
 	if len(refusals) > 0 {
@@ -135,8 +135,8 @@ func (a *assessment) decideLeadership() *Leadership {
 
 // checkAutomaticLeaderMove returns the guards' refusals of an automatic leader move. If a witness leads, a
 // silent voter does not count: because of that voter the witness had to lead.
-func (a *assessment) checkAutomaticLeaderMove() []Refusal {
-	c := change{kind: Lead}
+func (a *assessment) checkAutomaticLeaderMove(to string) []Refusal {
+	c := change{kind: Lead, newLeader: to}
 	refusals := append(a.checkLeaderMove(), a.checkGuards(c, automatic)...)
 	if a.isWitness(a.leader) {
 		refusals = slices.DeleteFunc(refusals, func(r Refusal) bool { return codeForAge(r.Code) == VoterNotResponding })
@@ -158,7 +158,7 @@ func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
 	}
 	a := assess(in)
 	if !a.isVoter(host) {
-		return LeaderMove{}, []Refusal{rejected(NotAVoter, host, "it has no vote, so it cannot lead", whoVotes)}
+		return LeaderMove{}, []Refusal{rejected(NotAVoter, host, host+" has no vote, so it cannot lead", whoVotes)}
 	}
 	m := a.newLeaderMove(a.recentWriteTime(a.leader), a.recentWriteTime(host), "")
 	m.By = by
@@ -168,7 +168,7 @@ func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
 	}
 	if in.Open != nil {
 		refusals = append(refusals, hold(LeaderRests, a.leader,
-			fmt.Sprintf("operation %s is open, and it moves the leader itself if it has to", in.Open.ID),
+			fmt.Sprintf("%s stays the leader while operation %s is open, unless the operation moves it", a.leader, in.Open.ID),
 			advice.Textf("wait until it has ended: %s", advice.Run("suffrage operations list"))))
 	}
 	return *m, finalizeRefusals(refusals, in)

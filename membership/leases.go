@@ -45,7 +45,7 @@ func guardLeases(in Inputs) []Refusal {
 			until = "until " + formatTime(l.Until)
 		}
 		out = append(out, hold(LeaseHeld, "", fmt.Sprintf("another program, %q, holds the Lease %s %s", l.Holder, l.name(), until),
-			advice.Textf("wait; if that program is gone: %s",
+			advice.Textf("let that program finish; if it is gone, release the Lease: %s",
 				advice.Run("kubectl -n %s patch lease fleet-regrade -p %s", l.Namespace, `{"spec":{"holderIdentity":null}}`))))
 	}
 	return out

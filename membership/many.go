@@ -20,7 +20,7 @@ func guardMany(a *assessment, _ change) []Refusal {
 		return nil
 	}
 	if n := len(a.blame.Links); n > tolerance && a.route == nil && !slices.Contains(a.shared, fitness.RTT) {
-		r := a.manyUnfitRefusal(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, repairSharedAdvice)
+		r := a.manyUnfitRefusal(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, a.in.repairSharedAdvice(a.blame.MaybeLinks[0]))
 		if a.ruledOutByZones != nil {
 			r.Detail += "; " + strings.Join(a.ruledOutByZones, " ") + " would be faster, but would survive the loss of fewer zones"
 			r.SetNext(advice.Textf("add a host in another zone, or correct agent.zone; a host without one counts as a zone of its own; to see the zones: %s",

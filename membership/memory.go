@@ -49,6 +49,25 @@ func (a *assessment) leastMemory(host string) fitness.Figure {
 	return a.safeMemory(host)
 }
 
+// withDecidingLimits prepares a host's readings for a text. A voter is unfit only below its least memory, so the
+// text must name that, and not the limit for new voters.
+func (a *assessment) withDecidingLimits(host string, readings []fitness.Reading) []fitness.Reading {
+	if !a.isVoter(host) {
+		return readings
+	}
+	return withMemoryLimit(readings, a.leastMemory(host))
+}
+
+// withMemoryLimit changes the limit of the memory reading in a list, if the reading is below that limit too.
+func withMemoryLimit(readings []fitness.Reading, limit fitness.Figure) []fitness.Reading {
+	for i, r := range readings {
+		if r.Signal == fitness.Memory && r.Band == fitness.Over && r.Figure < limit {
+			readings[i].Limit = fitness.Limit{Voter: limit, Candidate: limit}
+		}
+	}
+	return readings
+}
+
 // isUnderPressure reports whether a voter has had less than its least memory for a whole window. The reading
 // alone cannot tell: a voter that always misses the limit has missed it for long at its first dip.
 func (a *assessment) isUnderPressure(host string) bool {

@@ -99,21 +99,14 @@ func (s *search) findObstacles(r *route) missedGain {
 		if !s.hosts[host].Mark.IsManaged() {
 			g.unmarked = append(g.unmarked, host)
 		}
-		var lack *Refusal
 		if s.isVoter(host) {
-			lack = s.checkMayLoseVote(host)
-		} else if lack = s.checkNeedsExceptFitness(host, vacancy{out: r.outs[0]}); lack == nil {
-			if swaps, refusal := s.findWorthwhileSwaps(&proven, host); swaps == nil {
-				lack = refusal
+			if stays := s.checkMayLoseVote(host); stays != nil && stays.Code != UnmanagedVoter {
+				g.lacks = append(g.lacks, *stays)
 			}
-		}
-		if lack != nil && lack.Code != UnmanagedVoter {
-			what := host + " cannot get a vote: "
-			if s.isVoter(host) {
-				what = host + " cannot lose its vote: "
-			}
-			lack.Detail = what + lack.Detail
-			g.lacks = append(g.lacks, *lack)
+		} else if lack := s.checkNeedsExceptFitness(host, vacancy{out: r.outs[0]}); lack != nil {
+			g.lacks = append(g.lacks, cannotGetVote(host, *lack))
+		} else if swaps, lack := s.findWorthwhileSwaps(&proven, host); swaps == nil {
+			g.lacks = append(g.lacks, cannotGetVote(host, *lack))
 		}
 	}
 	return g
@@ -136,7 +129,7 @@ func (a *assessment) describeMissedGain(d *Decision, g missedGain) {
 	case g.lacks != nil:
 		d.addWarnings(GainBlocked, faster)
 		for _, lack := range g.lacks {
-			if !slices.ContainsFunc(d.Refusals, func(r Refusal) bool { return r.Code == lack.Code && r.Subject == lack.Subject }) {
+			if !d.hasRefusal(lack) {
 				d.addWarnings(GainBlocked, advice.Textf("%s → %s", lack.Detail, lack.NextStep()))
 			}
 		}

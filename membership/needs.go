@@ -20,7 +20,8 @@ type need struct {
 	check func(a *assessment, h *Host, place vacancy) *Refusal
 }
 
-// needs are checked in this order, and the first one that is not met is reported. What disqualifies
+// needs are checked in this order, and the first one that is not met is reported. Its detail continues
+// the sentence of cannotGetVote, so it may call the host "it". What disqualifies
 // a candidate also stops the change before a vote is taken away, so each row without removing has a
 // reason. Measurements have their own rule once the host votes (checkNewVoter): samples
 // from before it joined do not count.
@@ -100,7 +101,7 @@ func needEvidence(_ *assessment, h *Host, _ vacancy) *Refusal {
 	if len(missing) == 0 {
 		return nil
 	}
-	return new(owner(NotQualified, "", "not measured: "+strings.Join(missing, ", "), explainAdvice(h.Name)))
+	return new(owner(NotQualified, "", "its agent has not measured "+joinWithAnd(missing), explainAdvice(h.Name)))
 }
 
 // needDurableDisk keeps an automatic vote from a host whose datastore a power cut would erase. Its fsync looks
@@ -125,15 +126,25 @@ func needVersion(a *assessment, h *Host, place vacancy) *Refusal {
 			continue
 		}
 		if s := a.hosts[v].Software; s != "" && h.Software != s {
-			return new(owner(VersionSkew, "", fmt.Sprintf("it runs suffrage %s, voter %s runs %s", h.Software, v, s),
-				advice.Textf("install the same version on %s and %s%s", h.Name, v, whatRuns)))
+			return new(owner(VersionSkew, "", fmt.Sprintf("it runs suffrage %s, but voter %s runs %s", h.Software, v, s),
+				advice.Textf("install the same version of Suffrage on %s and all voters%s", h.Name, whatRuns)))
 		}
 		if theirs := a.hosts[v].Facts.K3s; theirs != "" && h.Facts.K3s != theirs {
-			return new(owner(VersionSkew, "", fmt.Sprintf("it runs K3s %s, voter %s runs %s", cmp.Or(h.Facts.K3s, "of an unknown version"), v, theirs),
-				advice.Textf("install the voters' version of K3s on %s%s", h.Name, whatRuns)))
+			return new(owner(VersionSkew, "", fmt.Sprintf("it runs K3s %s, but voter %s runs %s", cmp.Or(h.Facts.K3s, "of an unknown version"), v, theirs),
+				a.installK3sAdvice(h.Name, theirs, place)))
 		}
 	}
 	return nil
+}
+
+// installK3sAdvice tells the owner to install a voter's K3s on the candidate. That is not enough if the voters
+// differ among themselves.
+func (a *assessment) installK3sAdvice(candidate, version string, place vacancy) advice.Text {
+	differs := func(v string) bool { return a.hosts[v].Facts.K3s != "" && a.hosts[v].Facts.K3s != version }
+	if slices.ContainsFunc(without(a.voters, []string{place.out, candidate}), differs) {
+		return advice.Textf("install the same version of K3s on %s and all voters%s", candidate, whatRuns)
+	}
+	return advice.Textf("install K3s %s on %s%s", version, candidate, whatRuns)
 }
 
 // needAPIServer refuses a host that would start as an etcd-only server in place of a full one. That swap would be
@@ -144,12 +155,12 @@ func needAPIServer(a *assessment, h *Host, place vacancy) *Refusal {
 		return nil
 	}
 	return new(owner(NotQualified, "", "its K3s settings make it etcd-only, so it cannot replace the API server of "+place.out,
-		"remove disable-apiserver from K3s's settings on "+h.Name))
+		advice.Textf("remove disable-apiserver from K3s's settings on %s%s", h.Name, thenCheckAdvice(h.Name))))
 }
 
 // needServer requires that the host's agent can start and stop its etcd, if Suffrage may act.
 func needServer(a *assessment, h *Host, _ vacancy) *Refusal {
-	return a.checkControlsServer(h.Name, "it cannot be made a voter")
+	return a.checkControlsServer(h.Name, "it cannot start one")
 }
 
 // checkControlsServer refuses a host whose agent cannot start and stop an etcd server, if Suffrage may act.
@@ -160,9 +171,9 @@ func (a *assessment) checkControlsServer(host, consequence string) *Refusal {
 		return nil
 	}
 	if why := h.Facts.ServerError; why != "" {
-		return new(hold(NotQualified, host, "its agent cannot read the state of its etcd server, so "+consequence+": "+why, agentLog.On(host)))
+		return new(hold(NotQualified, host, host+"'s agent cannot read the state of its etcd server, so "+consequence+": "+why, agentLog.On(host)))
 	}
-	return new(owner(NotQualified, host, "its agent controls no etcd server, so "+consequence, a.in.Policy.setUnitAdvice(host)))
+	return new(owner(NotQualified, host, host+"'s agent controls no etcd server, so "+consequence, a.in.Policy.setUnitAdvice(host)))
 }
 
 // needCertificate requires that the host's etcd certificate has not expired.
@@ -241,8 +252,8 @@ func needNoQuarantine(a *assessment, h *Host, _ vacancy) *Refusal {
 	if !a.in.Now.Before(until) {
 		return nil
 	}
-	return new(hold(Quarantine, "", why+", so it gets no vote until "+formatTime(until),
-		advice.Textf("wait until then, or: %s", advice.Run("suffrage clear-quarantine %s", h.Name))))
+	return new(hold(Quarantine, "", why+", so it is in quarantine",
+		advice.Textf("wait until %s, or end it now: %s", formatTime(until), advice.Run("suffrage clear-quarantine %s", h.Name))))
 }
 
 // needPaths requires that the host reaches the leader, through which it joins, and every voter
@@ -259,7 +270,7 @@ func needPaths(a *assessment, h *Host, place vacancy) *Refusal {
 	return nil
 }
 
-// waitUntilFitAdvice returns the advice for a candidate that is not fit, or has not been fit for long enough.
+// waitUntilFitAdvice returns the advice for a candidate whose trouble is new, or has just ended.
 func (a *assessment) waitUntilFitAdvice(host string) string {
 	return fmt.Sprintf("wait until %s has been fit for %s", host, a.in.Policy.holdTime())
 }
@@ -287,19 +298,28 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 	}
 	switch v := fitness.Judge(h.Name, evidence); {
 	case v.Status == fitness.StatusUnknown:
-		return new(hold(SamplesMissing, "", "", windowsFull).withReadings(only(evidence, missesCandidateLimit), 3))
+		return new(hold(SamplesMissing, "", "it is not fully measured: ", windowsFull).withReadings(only(evidence, missesCandidateLimit), 3))
 	case v.Status != fitness.Fit:
-		r := hold(NoCandidate, "", v.String(), a.waitUntilFitAdvice(h.Name))
-		r.Figures = figuresOf(only(evidence, missesCandidateLimit))
-		if slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool { return r.Repeated }) {
-			r.SetNext(clearRecordAdvice(h.Name))
-		}
-		if fitness.Figure(h.Facts.MemoryTotal) <= a.memory(h.Name).Limit.Candidate { // waiting would not help
-			r.leaveToOwner(addMemoryAdvice(h.Name))
-		}
-		return &r
+		return new(a.unfitCandidateRefusal(h, only(evidence, missesCandidateLimit), place))
 	case !v.Whole:
-		return new(a.notHeldRefusal("", v, a.waitUntilFitAdvice(h.Name)))
+		return new(notHeldRefusal("", "it has been fit for only "+a.in.Policy.formatSampleTime(v.Held), v, a.waitUntilFitAdvice(h.Name)))
 	}
 	return nil
+}
+
+// unfitCandidateRefusal returns the refusal for a candidate whose readings miss their limits.
+func (a *assessment) unfitCandidateRefusal(h *Host, missed []fitness.Reading, place vacancy) Refusal {
+	mayMissLimit := slices.Contains(place.tolerated, fitness.Memory)
+	if mayMissLimit {
+		missed = withMemoryLimit(missed, a.safeMemory(h.Name))
+	}
+	r := hold(NoCandidate, "", "it is "+fitness.Judge(h.Name, missed).String(), waitOrImproveAdvice(h.Name, missed, a.waitUntilFitAdvice(h.Name)))
+	r.Figures = figuresOf(missed)
+	switch isSmall := fitness.Figure(h.Facts.MemoryTotal) <= a.memory(h.Name).Limit.Candidate; {
+	case isSmall && mayMissLimit: // a lower limit would change nothing
+		r.leaveToOwner(improveAdvice(h.Name, missed, nil))
+	case isSmall: // waiting would not help
+		r.leaveToOwner(addMemoryAdvice(h.Name))
+	}
+	return r
 }

@@ -68,7 +68,12 @@ func (h *Host) checkNodeReady() *Refusal {
 	if h == nil || h.Node == nil || h.Node.Ready == nil || h.Node.Ready.Is() {
 		return nil
 	}
-	return new(hold(HostNotReady, h.Name, fmt.Sprintf("its Node is not Ready: %s", h.Node.Ready), advice.Run("kubectl describe node %s", h.Name)))
+	return new(hold(HostNotReady, h.Name, fmt.Sprintf("%s's Node is not Ready: %s", h.Name, h.Node.Ready), describeNodeAdvice(h.Name)))
+}
+
+// describeNodeAdvice is the next step for a host whose Node is not Ready.
+func describeNodeAdvice(host string) advice.Text {
+	return advice.Textf("find the cause: %s", advice.Run("kubectl describe node %s", host))
 }
 
 // checkStaleNode refuses a host that has rebooted during its maintenance, until its kubelet reports the new
@@ -81,7 +86,7 @@ func (h *Host) checkStaleNode(d *Downtime) *Refusal {
 	if !rebooted || h.Node == nil || h.Node.BootID != d.Boot {
 		return nil
 	}
-	return new(hold(HostNotReady, h.Name, "its kubelet has not reported since the reboot", advice.Run("kubectl describe node %s", h.Name)))
+	return new(hold(HostNotReady, h.Name, h.Name+"'s kubelet has not reported since the reboot", describeNodeAdvice(h.Name)))
 }
 
 // runsKubelet reports whether the host's K3s server runs a kubelet. The oldest agents do not report
@@ -123,5 +128,5 @@ func (a *assessment) checkVoterServes(h *Host) *Refusal {
 
 // notServingRefusal returns the refusal for a host whose API server or kubelet does not work yet.
 func notServingRefusal(host, why string) Refusal {
-	return hold(HostNotReady, host, why, advice.Textf("wait, or see K3s's log %s", k3sLog.On(host)))
+	return hold(HostNotReady, host, host+" does not serve yet: "+why, advice.Textf("wait, or see K3s's log %s", k3sLog.On(host)))
 }

@@ -74,7 +74,7 @@ func (m *stateMachine) checkFailedOrder(a *Act) *Refusal {
 	if a == nil || !m.lastActFailed(a.Verb, a.Host) || !slices.Contains(agentOrders, a.Verb) {
 		return nil
 	}
-	r := hold(OrderFailing, a.Host, fmt.Sprintf("its agent failed to carry out %q: %s", a.Verb, m.inputs.Failed.Error),
+	r := hold(OrderFailing, a.Host, fmt.Sprintf("%s's agent failed to carry out %q: %s", a.Host, a.Verb, m.inputs.Failed.Error),
 		advice.Textf("%s; the order is repeated until it succeeds", agentLog.On(a.Host)))
 	if m.refusedFor(OrderFailing, a.Host) > m.inputs.Policy.Window() {
 		r.Kind = Owner

@@ -50,6 +50,8 @@ func BestAdvice(mode string) advice.Command {
 // are fit, the leader stays, and no other voters would make writes clearly faster.
 func (d Decision) SteadyText() string {
 	switch {
+	case d.hasNote(BestBlocked):
+		return "no vote moves, and the way to better voters is blocked"
 	case d.WithBest != nil && d.WithBest.Gain() != "":
 		return "no vote moves, but --placement best would make writes faster"
 	case d.WithBest != nil:

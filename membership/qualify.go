@@ -70,13 +70,13 @@ func (a *assessment) checkVoterQualifies(v fitness.Verdict, refusals []Refusal) 
 		return r
 	}
 	if h := a.hosts[v.Host]; !h.Reachable {
-		return new(hold(SamplesMissing, v.Host, "its agent does not answer: "+h.Error, agentStatus.On(v.Host)))
+		return new(silentAgentRefusal(SamplesMissing, h))
 	}
 	if missing := a.checkVoterSamples(v, false); missing != nil {
 		return missing
 	}
 	if v.Status == fitness.Unfit {
-		return new(hold(NoCandidate, v.Host, v.String(), "wait until "+v.Host+" is fit again"))
+		return new(hold(NoCandidate, v.Host, v.Host+" is "+v.String(), waitOrImproveAdvice(v.Host, a.troubles[v.Host], "wait until "+v.Host+" is fit again")))
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func guardFruitless(a *assessment, _ change) []Refusal {
 	}
 	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("the last %d operations could not change anything: %s", n, last.TurnedBack),
 		advice.Textf("fix that%s; automatic swaps resume at %s",
-			advice.Optionalf(", then: %s", advice.Run("suffrage swap OUT IN")), formatTime(last.Ended.Add(rest))))}
+			a.in.swapClause(", then", "OUT", "IN"), formatTime(last.Ended.Add(rest))))}
 }
 
 // guardFutile stops automatic swaps that do not help. It counts only automatic swaps that
@@ -108,6 +108,6 @@ func guardFutile(a *assessment, _ change) []Refusal {
 	}
 	return []Refusal{owner(Futile, "", fmt.Sprintf("%d swaps within a day did not lower the worst round trip, so something else is slow", n),
 		advice.Textf("find out what is slow: %s%s",
-			advice.Run("suffrage operations list"), advice.Optionalf("; to swap anyway: %s", advice.Run("suffrage swap OUT IN")))).
+			advice.Run("suffrage operations list"), a.in.swapClause("; to swap anyway", "OUT", "IN"))).
 		withFigure("futile_swaps", int64(n), futileSwaps, "1")}
 }

@@ -99,6 +99,7 @@ var (
 	agentLog      = advice.Run("journalctl -u suffrage-agent")
 	k3sLog        = advice.Run("journalctl -u k3s*")
 	whoVotes      = advice.Textf("to see who votes: %s", advice.Run("suffrage status"))
+	whoAnswers    = advice.Textf("to see which voters answer: %s", advice.Run("suffrage status"))
 	whatRuns      = advice.Optionalf("; to see what runs: %s", advice.Run("suffrage versions"))
 	compareHashes = advice.Textf("change no members; compare hashes to find the damaged one: %s (docs/reference/refusals.md#alarm)",
 		advice.Run("etcdctl endpoint hashkv --cluster"))
@@ -108,9 +109,14 @@ var (
 	secondController = advice.Textf("run a second one %s", advice.Sudo("systemctl enable --now suffrage-controller").On("another voter"))
 )
 
+// silentAgentRefusal says that a host's agent does not answer.
+func silentAgentRefusal(c Code, h *Host) Refusal {
+	return hold(c, h.Name, h.Name+"'s agent does not answer: "+h.Error, agentStatus.On(h.Name))
+}
+
 // explainAdvice tells the owner how to find out why a host is not measured.
 func explainAdvice(host string) advice.Text {
-	return advice.Textf("%s; then %s", advice.Run("suffrage explain %s", host), agentLog.On(host))
+	return advice.Textf("find the cause: %s; then %s", advice.Run("suffrage explain %s", host), agentLog.On(host))
 }
 
 // thenCheckAdvice returns the end of an advice: check the standby after a change by hand.
@@ -118,7 +124,7 @@ func thenCheckAdvice(host string) advice.Text {
 	return advice.Textf("; then %s", advice.Sudo("suffrage standby check").On(host))
 }
 
-// addMemoryAdvice tells the owner what to do about a host whose memory is below the limit.
+// addMemoryAdvice tells the owner what to do about a host whose whole memory is below the limit.
 func addMemoryAdvice(host string) advice.Text {
 	return advice.Textf("add memory to %s, or lower controller.limits.storage_quota; to see that limit: %s",
 		host, advice.Run("suffrage config show"))

@@ -48,8 +48,9 @@ func (a *assessment) dueRegrades() []*Plan {
 		mayStepUp := s.Grade == fitness.EtcdOnly && s.Stepped && op != nil && op.By == ByController && a.hasMemoryForStepUp(v)
 		switch {
 		case s.Grade == fitness.Full && a.shouldStepDown(v):
-			why := fmt.Sprintf("%s is unfit: %s; as etcd-only it needs less and keeps its vote", v, describeReadings([]fitness.Reading{r}, 1))
-			down = append(down, a.newRegradePlan(v, fitness.EtcdOnly, why, figuresOf([]fitness.Reading{r})))
+			short := a.withDecidingLimits(v, []fitness.Reading{r})
+			why := fmt.Sprintf("%s is unfit: %s; as etcd-only it needs less and keeps its vote", v, describeReadings(short, 1))
+			down = append(down, a.newRegradePlan(v, fitness.EtcdOnly, why, figuresOf(short)))
 		case mayStepUp && (!a.in.Now.Before(op.Ended.Add(minEtcdOnlyTime)) || a.delayedRepair(v) != ""):
 			need := a.memoryForStepUp(v)
 			why := fmt.Sprintf("%s is etcd-only since %s, and now has enough memory to be full: %s available, needs %s",
@@ -159,12 +160,9 @@ func guardRestart(a *assessment, c change) []Refusal {
 	lasts := func(r *fitness.Reading) bool { return isOverFor(r, fitness.Whole) }
 	for _, other := range without(a.voters, []string{host}) {
 		if v := a.verdict(other); v.Status == fitness.Unfit {
-			r := hold(NoTolerance, other, fmt.Sprintf("it must serve while %s restarts, but it is %s", host, v), "wait until "+other+" is fit")
-			switch {
-			case a.isShortOfMemoryOnly(other): // each would wait for the other
-				r.leaveToOwner(addMemoryAdvice(other))
-			case slices.Contains(a.blame.Certain, other), slices.ContainsFunc(a.readingsOf(other).own[:], lasts): // waiting does not end its own trouble
-				r.leaveToOwner(advice.Textf("repair %s%s", other, a.in.offerSwap(other, "IN")))
+			r := hold(NoTolerance, other, fmt.Sprintf("%s must serve while %s restarts, but it is %s", other, host, v), "wait until "+other+" is fit")
+			if slices.Contains(a.blame.Certain, other) || slices.ContainsFunc(a.readingsOf(other).own[:], lasts) { // waiting does not end its own trouble
+				r.leaveToOwner(improveAdvice(other, a.violations(other), a.in.offerSwap(other, "IN")))
 			}
 			out = append(out, r)
 		}
@@ -173,12 +171,12 @@ func guardRestart(a *assessment, c change) []Refusal {
 			full++
 		case "":
 			out = append(out, hold(NoRemovalActor, other,
-				fmt.Sprintf("its agent does not report whether it runs an API server, and K3s needs one while %s runs none", host),
+				fmt.Sprintf("%s's agent does not report whether it runs an API server, and K3s needs one while %s runs none", other, host),
 				advice.Textf("%s; its Suffrage may be too old", agentLog.On(other))))
 		}
 	}
 	if full == 0 && len(out) == 0 {
-		out = append(out, owner(NoRemovalActor, host, "no other voter runs an API server, and K3s needs one to change members", secondAPIServer))
+		out = append(out, owner(NoRemovalActor, host, "no voter except "+host+" runs an API server, and K3s needs one to change members", secondAPIServer))
 	}
 	return out
 }
@@ -197,30 +195,30 @@ func (a *assessment) planRequestedRegrade(q Request) wantedChange {
 	}
 	switch {
 	case !a.in.Policy.Distro().Regrades:
-		return reject(NoGrades, "only K3s servers have grades, and this member already runs etcd alone",
-			advice.Textf("if memory is short, add some%s", advice.Optionalf(", or: %s", advice.Run("suffrage swap %s IN", q.Regrade))))
+		return reject(NoGrades, "only K3s servers have grades, and "+q.Regrade+" already runs etcd alone",
+			advice.Textf("if memory is short, add some%s", a.in.offerSwap(q.Regrade, "IN")))
 	case !a.isVoter(q.Regrade):
-		return reject(NotAVoter, "it has no vote, and only voters have grades", whoVotes)
+		return reject(NotAVoter, q.Regrade+" has no vote, and only voters have grades", whoVotes)
 	}
 	if r := a.checkControlsServer(q.Regrade, "it cannot restart one"); r != nil {
 		return refuse(*r)
 	}
 	switch {
 	case s == nil || s.Grade == "":
-		return refuse(hold(GradeNotProven, q.Regrade, "its agent does not report the grade of its K3s server", agentLog.On(q.Regrade)))
+		return refuse(hold(GradeNotProven, q.Regrade, q.Regrade+"'s agent does not report the grade of its K3s server", agentLog.On(q.Regrade)))
 	case s.Grade == q.To:
 		return w
 	case q.To == fitness.EtcdOnly && a.hosts[q.Regrade].hasUncheckedKubelet():
-		return reject(NoGrades, "it runs a kubelet, and its agent is too old to check that it starts again",
-			advice.Textf("upgrade Suffrage on %s%s", q.Regrade, advice.Optionalf(", or: %s", advice.Run("suffrage swap %s IN", q.Regrade))))
+		return reject(NoGrades, q.Regrade+" runs a kubelet, and its agent is too old to check that it starts again",
+			advice.Textf("upgrade Suffrage on %s%s", q.Regrade, a.in.offerSwap(q.Regrade, "IN")))
 	case s.Barred():
-		return refuse(owner(GradeNotProven, q.Regrade, "it is fenced, so it would not start again",
+		return refuse(owner(GradeNotProven, q.Regrade, q.Regrade+" is fenced, so it would not start again",
 			advice.Textf("%s (docs/reference/protocol.md#the-fence)", advice.Sudo("rm /var/lib/suffrage/fence.json").On(q.Regrade))))
 	case s.Grade == fitness.EtcdOnly && !s.Stepped:
-		return reject(GradeNotFull, "K3s's own settings make it etcd-only", advice.From("remove disable-apiserver from them and restart K3s on "+q.Regrade))
+		return reject(GradeNotFull, "K3s's own settings make "+q.Regrade+" etcd-only", advice.From(enableAPIServerAdvice(q.Regrade)))
 	case slices.Equal(a.in.Controllers, []string{q.Regrade}):
 		return refuse(owner(OnlyController, q.Regrade,
-			"the only controller runs on it, and a controller does not restart its own host's server", secondController))
+			"the only controller runs on "+q.Regrade+", and a controller does not restart its own host's server", secondController))
 	}
 	w.plan = a.newRegradePlan(q.Regrade, q.To, fmt.Sprintf("%s; it is %s", q.describeReason("asked for it"), s.Grade), figuresOf(nil))
 	return w

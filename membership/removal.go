@@ -64,7 +64,7 @@ func (m *stateMachine) removeOutgoing() (*Act, []Refusal) {
 		// The request goes before the member list is read again.
 		return m.wait(step, "the removal is under way"), nil
 	case !m.op.Asked.IsZero() && m.hasPendingCall():
-		return nil, []Refusal{hold(RemovalRefused, m.op.Out, "its removal was requested twice, but it is still a member",
+		return nil, []Refusal{hold(RemovalRefused, m.op.Out, m.op.Out+"'s removal was requested twice, but it is still a member",
 			fmt.Sprintf("wait: after %s the operation is undone", removalTimeout))}
 	}
 	if m.op.Asked.IsZero() {
@@ -92,7 +92,7 @@ func (m *stateMachine) whyServerUnknown(host string) string {
 // refuseUnproven returns the refusal for a host whose agent does not report its fence or its grade. After a
 // window the owner must act.
 func (m *stateMachine) refuseUnproven(c Code, host, consequence string) []Refusal {
-	r := hold(c, host, m.whyServerUnknown(host)+", so "+consequence, agentStatus.On(host))
+	r := hold(c, host, "the operation waits for "+host+": "+m.whyServerUnknown(host)+", so "+consequence, agentStatus.On(host))
 	if max(m.silentFor(host), m.refusedFor(c, host)) > m.inputs.Policy.Window() {
 		r.leaveToOwner(advice.Textf("bring %s or its agent back; %s", host, m.inputs.goneVoterAdvice(host)))
 		noVote := host != m.op.Regrade && !slices.Contains(m.voters, host)

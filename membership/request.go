@@ -156,7 +156,7 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 		w.refusals = append(w.refusals, rejected(c, subject, detail, next))
 	}
 	if !a.isVoter(q.Out) {
-		reject(NotAVoter, q.Out, "it has no vote", whoVotes)
+		reject(NotAVoter, q.Out, q.Out+" has no vote", whoVotes)
 	} else if r := a.checkMayLoseVote(q.Out); r != nil {
 		reject(r.Code, q.Out, r.Detail, r.NextStep())
 	}
@@ -171,11 +171,11 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	}
 	switch h := a.hosts[q.In]; {
 	case h == nil:
-		reject(NoCandidate, q.In, "it is not in the roster", advice.Textf("to see the roster: %s", advice.Run("suffrage host list")))
+		reject(NoCandidate, q.In, q.In+" is not in the host list", advice.Textf("to see the hosts: %s", advice.Run("suffrage host list")))
 	case a.listed[q.In]:
-		reject(NoCandidate, q.In, "it is already a member of etcd", advice.Textf("to see the standbys: %s", advice.Run("suffrage status")))
+		reject(NoCandidate, q.In, q.In+" is already a member of etcd", advice.Textf("to see the standbys: %s", advice.Run("suffrage status")))
 	case !h.Mark.IsEligible():
-		reject(NoCandidate, q.In, "it is not marked eligible", advice.From(advice.Run("suffrage host eligible %s", q.In)))
+		reject(NoCandidate, q.In, q.In+" is not marked eligible", advice.From(advice.Run("suffrage host eligible %s", q.In)))
 	default:
 		s, r := a.judgeCandidate(q.In, place)
 		standing = s
@@ -189,7 +189,7 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 		why += fmt.Sprintf("; %s is unfit: %s", q.Out, describeReadings(bad, 3))
 	}
 	w.plan = &Plan{Out: q.Out, In: q.In, OutMember: a.member[q.Out], Figures: figuresOf(a.violations(q.Out)),
-		Steps: a.withStepDown(Swap, q.Out, planSteps(Swap, q.Out, q.In)), Ranked: []string{standing.String()}, Goal: goal}
+		Steps: a.withStepDown(Swap, q.Out, planSteps(Swap, q.Out, q.In)), Ranked: a.formatRanking(standing, nil), Goal: goal}
 	w.plan.because(advice.Textf("%s; %s", why, a.describeNewcomer(standing, place)))
 	return w
 }

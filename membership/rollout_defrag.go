@@ -23,7 +23,7 @@ func (r Rollout) CanDefragment(in Inputs) []Refusal {
 	refusals := in.checkDefragSupport()
 	if h := in.View.host(Saver(in)); r.Automatic && h != nil && h.Facts.ScheduledSnapshot == nil {
 		refusals = append(refusals, owner(DiskSpace, h.Name,
-			"it has no snapshot schedule, so nothing would delete the daily snapshots",
+			h.Name+" has no snapshot schedule, so nothing would delete the daily snapshots",
 			advice.Textf("set snapshots.at, or run: %s", advice.Run("suffrage db defrag"))))
 	}
 	for _, host := range r.Left() {
@@ -42,11 +42,11 @@ func (in Inputs) checkDefragSupport() (refusals []Refusal) {
 		switch {
 		case in.View.Trips != nil:
 		case h.Reachable && !h.Facts.Defrag:
-			refusals = append(refusals, owner(VersionSkew, h.Name, "its Suffrage is too old to defragment",
+			refusals = append(refusals, owner(VersionSkew, h.Name, h.Name+"'s Suffrage is too old to defragment",
 				advice.Textf("upgrade Suffrage there%s", whatRuns)))
 		case !h.Reachable && slices.Contains(in.Controllers, h.Name):
 			refusals = append(refusals, hold(VersionSkew, h.Name,
-				"its agent does not answer, so its controller may be too old to defragment", agentStatus.On(h.Name)))
+				h.Name+"'s agent does not answer, so its controller may be too old to defragment", agentStatus.On(h.Name)))
 		}
 	}
 	return refusals
@@ -64,15 +64,15 @@ func (in Inputs) checkDefragNeeds(host string) (refusals []Refusal) {
 		if in.Policy.Distro().Embedded {
 			next = advice.Textf("upgrade K3s on %s%s", host, whatRuns)
 		}
-		refusals = append(refusals, owner(UnsafeVersion, host, why, next))
+		refusals = append(refusals, owner(UnsafeVersion, host, "on "+host+", "+why, next))
 	}
 	switch need := m.DBInUse + m.DBInUse/10 + logRoom; {
 	case !h.Reachable:
 	case h.Facts.Disk == "":
-		refusals = append(refusals, hold(DiskSpace, host, "its free disk space is unknown", explainAdvice(host)))
+		refusals = append(refusals, hold(DiskSpace, host, host+"'s free disk space is unknown", explainAdvice(host)))
 	case h.Facts.DiskFree < need:
 		refusals = append(refusals, owner(DiskSpace, host,
-			fmt.Sprintf("its disk has %s free, but a copy of the database and the log need %s", formatBytes(h.Facts.DiskFree), formatBytes(need)),
+			fmt.Sprintf("%s's disk has %s free, but a copy of the database and the log need %s", host, formatBytes(h.Facts.DiskFree), formatBytes(need)),
 			advice.Textf("free some disk space on %s; to see the sizes: %s", host,
 				advice.Run("suffrage db status"))).withFigure("disk_free", h.Facts.DiskFree, need, "B"))
 	}
@@ -102,7 +102,7 @@ func (r Rollout) Refusals(in Inputs, host string) []Refusal {
 	}
 	// etcd would wait for the end of the snapshot, and serve nothing meanwhile.
 	if h := in.View.host(host); h != nil && h.Reachable && h.Facts.ScheduledSnapshot != nil && h.Facts.ScheduledSnapshot.Running {
-		refusals = append(refusals, hold(SnapshotDue, host, "it is saving its scheduled snapshot", "wait until it is saved"))
+		refusals = append(refusals, hold(SnapshotDue, host, host+" is saving its scheduled snapshot", "wait until it is saved"))
 	}
 	return finalizeRefusals(append(refusals, in.checkDefragNeeds(host)...), in)
 }

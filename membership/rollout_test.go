@@ -444,7 +444,7 @@ func TestRolloutPassesOver(t *testing.T) {
 		{"a standby may not reboot", func(w *rolling) { w.host("h4").Facts.System.NoReboot = true }, RolloutDone, "3 of 4 hosts done; h4 was passed over: agent.reboot is not true in the settings of h4"},
 		{"a voter may not reboot", func(w *rolling) { w.host("h2").Facts.System.NoReboot = true }, RolloutStopped, "h2 could not begin for 1h0m0s: agent.reboot is not true in the settings of h2"},
 		{"a voter's agent is down", func(w *rolling) { w.off = "h2"; w.host("h2").Reachable = false }, RolloutStopped, "h2 could not begin for 1h0m0s: its agent does not answer"},
-		{"two voters", func(w *rolling) { w.in.View.Members = w.in.View.Members[:2] }, RolloutStopped, "without it nothing can be written: 2 voters, and 2 must answer; give other hosts a vote: suffrage target 3"},
+		{"two voters", func(w *rolling) { w.in.View.Members = w.in.View.Members[:2] }, RolloutStopped, "nothing can be written: the cluster has 2 voters, and 2 must answer; give other hosts a vote: suffrage target 3"},
 	} {
 		w := newRolling(t, Rollout{Work: RebootHost})
 		tt.spoil(w)

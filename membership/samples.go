@@ -30,12 +30,8 @@ func (p Policy) formatSampleTime(samples int) string {
 func (p Policy) holdTime() string { return p.formatSampleTime(fitness.Whole) }
 
 // notHeldRefusal says that a verdict has not lasted for long enough.
-func (a *assessment) notHeldRefusal(subject string, v fitness.Verdict, next string) Refusal {
-	lasted := "for " + a.in.Policy.formatSampleTime(v.Held) + " so far"
-	r := hold(NotHeld, subject, v.Status.String()+" "+lasted, next).withFigure("held", int64(v.Held), fitness.Whole, "1")
-	if len(v.Reasons) > 0 {
-		r.Detail = fmt.Sprintf("%s (%s)", v, lasted)
-	}
+func notHeldRefusal(subject, detail string, v fitness.Verdict, next string) Refusal {
+	r := hold(NotHeld, subject, detail, next).withFigure("held", int64(v.Held), fitness.Whole, "1")
 	r.Figures[0].Since = v.Since
 	return r
 }
@@ -66,11 +62,12 @@ func (a *assessment) checkVoterSamples(v fitness.Verdict, shared bool) *Refusal 
 	failing := only(slices.Clone(missing), fitness.Reading.HasBrokenProbe)
 	switch {
 	case len(failing) > 0:
-		return new(owner(ProbeFailing, v.Host, "", explainAdvice(v.Host)).withReadings(failing, 3))
+		return new(owner(ProbeFailing, v.Host, v.Host+" cannot be measured: ", explainAdvice(v.Host)).withReadings(failing, 3))
 	case len(missing) > 0:
-		return new(hold(SamplesMissing, v.Host, "", windowsFull).withReadings(missing, 3))
+		return new(hold(SamplesMissing, v.Host, v.Host+" is not fully measured: ", windowsFull).withReadings(missing, 3))
 	case v.Status == fitness.Unfit && !v.Whole && !shared:
-		return new(a.notHeldRefusal(v.Host, v, fmt.Sprintf("wait until %s is fit again or has been unfit for %s", v.Host, a.in.Policy.holdTime())))
+		detail := fmt.Sprintf("%s is %s (for %s so far)", v.Host, v, a.in.Policy.formatSampleTime(v.Held))
+		return new(notHeldRefusal(v.Host, detail, v, fmt.Sprintf("wait until %s is fit again or has been unfit for %s", v.Host, a.in.Policy.holdTime())))
 	}
 	return nil
 }

@@ -18,14 +18,14 @@ func guardSnapshots(a *assessment, c change) []Refusal {
 			continue
 		}
 		next := time.UnixMicro(s.Next).Round(time.Second)
-		due := fmt.Sprintf("its scheduled snapshot is due at %s, and no change starts in the %s before it", formatTime(next), margin)
+		due := fmt.Sprintf("%s's scheduled snapshot is due at %s, and no change starts in the %s before it", v, formatTime(next), margin)
 		switch {
 		case s.Running:
-			due = fmt.Sprintf("it has been saving its scheduled snapshot since %s", formatTime(next))
+			due = fmt.Sprintf("%s has been saving its scheduled snapshot since %s", v, formatTime(next))
 		case next.Sub(a.in.Now) > margin.Std(), a.isResizeUrgent():
 			continue
 		}
-		refusals = append(refusals, hold(SnapshotDue, v, due+c.then, "wait until it is saved; snapshots.at on "+v+" sets the time"))
+		refusals = append(refusals, hold(SnapshotDue, v, due+c.then, "wait until "+v+" has saved it; snapshots.at there sets the time"))
 	}
 	return refusals
 }

@@ -100,7 +100,7 @@ func ServiceOf(in Inputs) Service {
 	case s.CanLose > 0:
 		s.State = ServiceSafe
 	default:
-		s.State, s.Advice = ServiceEdge, advice.Textf("give other hosts a vote: %s", advice.Run("suffrage target 3"))
+		s.State, s.Advice = ServiceEdge, in.threeVotersAdvice()
 		if !in.Policy.Distro().MovesVotes {
 			s.Advice = advice.From("add members to etcd, until three vote")
 		}

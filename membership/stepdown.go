@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // With K3s, the outgoing server becomes etcd-only before it loses its vote. Otherwise its API server
@@ -50,14 +51,14 @@ func (m *stateMachine) checkNewcomerServes() []Refusal {
 	if m.op.Change() != Swap || in == nil || in.Checks == nil || oldStopped {
 		return nil
 	}
-	why := whyNotServing(in)
+	why, next := whyNotServing(in), m.waitForNewcomerAdvice("serves")
 	if in.Grade == fitness.EtcdOnly && out != nil && out.Grade == fitness.Full {
-		why = "K3s's own settings make it etcd-only, so it cannot replace an API server"
+		why, next = "K3s's own settings make it etcd-only, so it cannot replace an API server", m.withOldVoterNote(advice.From(enableAPIServerAdvice(m.op.In)))
 	}
 	if why == "" {
 		return nil
 	}
-	return []Refusal{hold(HostNotReady, m.op.In, why, m.waitForNewcomerAdvice("serves"))}
+	return []Refusal{hold(HostNotReady, m.op.In, m.op.In+" votes, but "+why, next)}
 }
 
 // stepDownOutgoing makes the outgoing server etcd-only, and then goes on to its removal. It does not wait for
@@ -83,7 +84,7 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 	m.op.Asked = time.Time{} // if a removal is in the journal, its request never arrived
 	if !slices.ContainsFunc(m.otherServers(), m.servesAPI) {
 		m.op.enterStep("step-down", m.inputs.Now)
-		return nil, []Refusal{hold(NoRemovalActor, m.op.Out, "no other voter has an API server that is ready",
+		return nil, []Refusal{hold(NoRemovalActor, m.op.Out, "no voter except "+m.op.Out+" has an API server that is ready",
 			"wait until one has; meanwhile "+m.op.Out+" keeps its vote")}
 	}
 	act, refusals := m.restartWithGrade(regradeStep, fitness.EtcdOnly, s, "its API server must stop before its member is removed")

@@ -16,7 +16,7 @@ func (m *stateMachine) moveLeaderFrom(step, from string) (*Act, []Refusal) {
 	to := m.fleet.chooseSuccessor(from, *m.op)
 	if to == "" {
 		return nil, []Refusal{hold(LeaderNotMoved, from,
-			"it must hand over leadership, but no other voter answers", "wait until another voter answers")}
+			from+" must hand over leadership, but no other voter answers", "wait until another voter answers")}
 	}
 	return m.beginAct(MoveLeader, step, to, m.inputs.View.voterOn(to).ID, "a handover is faster than an election"), nil
 }

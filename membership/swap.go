@@ -43,27 +43,42 @@ func (a *assessment) planNextSwap() (*Plan, []Refusal) {
 	case r.unmetNeed == nil:
 		return a.planFirstSwap(r), nil // an unfit voter that cannot move does not delay another
 	case len(r.swaps) > 1 || !r.swaps[0].endsLastingTrouble() || r.swaps[0].place.tolerated != nil:
-		return nil, []Refusal{r.swaps[0].place.nameInRefusal(*r.unmetNeed)}
+		return nil, a.withWaitingVoter(r.swaps[0].Out, cannotGetVote(r.swaps[0].In, *r.unmetNeed))
 	}
 	var refusals []Refusal
 	var stuck []string
 	for _, s := range a.blame.Suspects {
 		due := slices.ContainsFunc(a.troubles[s.Host], func(t fitness.Reading) bool { return t.Whole() && !slices.Contains(a.shared, t.Signal) })
 		if stays := a.checkMayLoseVote(s.Host); due && stays != nil {
-			stays.Detail += "; it is unfit: "
-			refusals = append(refusals, stays.withReadings(a.violations(stays.Subject), 3))
+			stays.Detail += "; " + s.Host + " is unfit: "
+			if stays.Code == Pinned {
+				stays.SetNext(advice.Textf("%s; or, %s", a.describeVoterRepair(s.Host), stays.NextStep()))
+			}
+			refusals = append(refusals, stays.withReadings(a.violations(s.Host), 3))
 		} else if due {
 			stuck = append(stuck, s.Host)
 		}
 	}
 	if r != nil { // one swap waits for its candidate: say what each of them lacks
 		_, lacks := a.rankCandidates(r.swaps[0].place)
-		refusals = append(refusals, lacks...)
+		refusals = append(refusals, a.withWaitingVoter(r.swaps[0].Out, lacks...)...)
 	} else if stuck != nil {
 		s := a.newSearch(a.in.Policy.Placement)
 		refusals = append(refusals, s.explainNoCandidate(slices.MinFunc(stuck, s.compareOutgoing))...)
 	}
 	return nil, refusals
+}
+
+// withWaitingVoter adds to the refusals of candidates which voter waits for one of them, and why.
+func (a *assessment) withWaitingVoter(out string, lacks ...Refusal) []Refusal {
+	why := "other voters would be better"
+	if bad := a.violations(out); len(bad) > 0 {
+		why = "it is unfit: " + describeReadings(bad, 1)
+	}
+	for i := range lacks {
+		lacks[i].Detail += "; " + out + " keeps its vote, although " + why
+	}
+	return lacks
 }
 
 // blameOf returns the evidence that a voter is to blame. Its By is "order" if there is none.
@@ -106,35 +121,50 @@ func (a *assessment) compareStandings(x, y fitness.Standing) int {
 	return x.Compare(y, a.in.Policy.Limits.For(fitness.RTT, 0), a.in.Policy.Limits.For(fitness.WALFsync, 0))
 }
 
-// formatRanking returns one line for each of the first standings, as a plan lists them.
-func formatRanking(ranked []fitness.Standing) []string {
-	return each(ranked[:min(len(ranked), maxRanked)], fitness.Standing.String)
+// formatRanking returns the lines with which a plan lists hosts. The chosen one is first, because more than its
+// standing went into that choice.
+func (a *assessment) formatRanking(chosen fitness.Standing, ranked []fitness.Standing) []string {
+	ranked = append([]fitness.Standing{chosen}, only(ranked, func(s fitness.Standing) bool { return s.Host != chosen.Host })...)
+	return each(ranked[:min(len(ranked), maxRanked)], func(s fitness.Standing) string { return a.asVoter(s).String() })
 }
 
 // explainNoCandidate says why no eligible host can take a voter's vote, or that no host is eligible.
 func (s *search) explainNoCandidate(out string) []Refusal {
-	if len(s.candidates()) == 0 {
-		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("no standby is eligible to replace %s; %[1]s is unfit: ", out), markHostAdvice).withReadings(s.violations(out), 3)}
-	}
 	place := s.vacancyOf(out)
 	if s.best { // findWorthwhileSwaps knows the figure that decided
 		place.tolerated = append(slices.Clone(latencySignals), fitness.Memory)
+	}
+	if len(s.candidates()) == 0 {
+		next := advice.Textf("%s; or %s", s.describeVoterRepair(out), s.moreCandidatesAdvice(place, 1))
+		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("%s to replace %s; %[2]s is unfit: ", s.describeLackOfCandidates(), out), next).withReadings(s.violations(out), 3)}
 	}
 	fit, lacks := s.rankCandidates(place)
 	for _, in := range fit[:min(len(fit), maxRanked)] { // their swaps are not worthwhile
 		to := s.outlineRoute([]string{out}, []string{in.Host})
 		swaps, r := s.findWorthwhileSwaps(to, in.Host)
-		later := hold(NotHeld, in.Host, "it would end only trouble that is too recent", "wait until that has lasted for "+s.in.Policy.holdTime())
+		later := hold(NotHeld, in.Host, "it would end only a new trouble of "+out, "wait until that trouble has lasted for "+s.in.Policy.holdTime())
 		if slices.ContainsFunc(swaps, routeSwap.endsLastingTrouble) && !s.keepsZoneTolerance(to) {
-			later = hold(NotHeld, in.Host, "the voters would survive the loss of fewer zones",
+			later = hold(NotHeld, in.Host, "with it the voters would survive the loss of fewer zones",
 				advice.Textf("wait for a standby in another zone; to swap now: %s", advice.Run("suffrage swap %s %s", out, in.Host)))
 		}
-		lacks = append(lacks, place.nameInRefusal(*cmp.Or(r, &later)))
+		lacks = append(lacks, cannotGetVote(in.Host, *cmp.Or(r, &later)))
 	}
-	return lacks
+	allow := s.allowAdvice(s.unmarkedStandbys(), place, 1)
+	for i, r := range lacks {
+		if r.Code == NoCandidate && allow != nil {
+			lacks[i].SetNext(advice.Textf("%s; or %s", r.NextStep(), allow))
+		}
+	}
+	return s.withWaitingVoter(out, lacks...)
 }
 
-var markHostAdvice = advice.Textf("mark a host: %s", advice.Run("suffrage host eligible HOST"))
+// describeLackOfCandidates begins a sentence about a fleet without an eligible standby.
+func (a *assessment) describeLackOfCandidates() string {
+	if every(a.names, func(h string) bool { return a.listed[h] }) {
+		return "the fleet has no standby"
+	}
+	return "no standby is eligible"
+}
 
 // checkMayLoseVote returns why a voter must keep its vote, such as a pin or no way to fence it, or nil.
 func (a *assessment) checkMayLoseVote(out string) *Refusal {
@@ -145,17 +175,17 @@ func (a *assessment) checkMayLoseVote(out string) *Refusal {
 		if mark.Pinned.Reason != "" {
 			reason = " (" + mark.Pinned.Reason + ")"
 		}
-		return new(hold(Pinned, out, fmt.Sprintf("pinned by %s%s", mark.Pinned.By, reason),
-			advice.Textf("repair the host, or: %s", advice.Run("suffrage host unpin %s", out))))
+		return new(hold(Pinned, out, fmt.Sprintf("%s is pinned by %s%s", out, mark.Pinned.By, reason),
+			advice.Textf("if its vote may go: %s", advice.Run("suffrage host unpin %s", out))))
 	case !mark.IsManaged():
-		return new(owner(UnmanagedVoter, out, "it has no mark, so it could not get its vote back", advice.Run("suffrage host eligible %s", out)))
+		return new(owner(UnmanagedVoter, out, out+" has no mark, so it could not get its vote back", advice.Run("suffrage host eligible %s", out)))
 	case unarmed != nil:
 		return unarmed
 	case a.runsOutsideUnit(out):
-		return new(owner(NotQualified, out, "its etcd runs outside the service that its agent controls, so it cannot be fenced",
-			advice.Textf("if Suffrage should only watch this etcd, %s", advice.Sudo("suffrage config unset --local agent.unit").On(out))))
+		return new(owner(NotQualified, out, out+"'s etcd runs outside the service that its agent controls, so it cannot be fenced",
+			advice.Textf("stop that etcd, and start the service that agent.unit names; if Suffrage should only watch it, %s", advice.Sudo("suffrage config unset --local agent.unit").On(out))))
 	case slices.Equal(a.in.Controllers, []string{out}):
-		return new(owner(OnlyController, out, "the only controller runs on it, and a controller does not take its own host's vote", secondController))
+		return new(owner(OnlyController, out, "the only controller runs on "+out+", and a controller does not take its own host's vote", secondController))
 	}
 	return a.checkFailedDrains(out)
 }
@@ -199,7 +229,7 @@ func guardCooldown(a *assessment, c change) []Refusal {
 // because its K3s would otherwise join again.
 func guardPaused(a *assessment, c change) []Refusal {
 	if p := a.in.Policy.Paused; p != nil && p.Value && !c.onlyCleansUp {
-		return []Refusal{hold(Paused, "", fmt.Sprintf("paused by %s%s", p.By, c.then), advice.Run("suffrage resume"))}
+		return []Refusal{hold(Paused, "", fmt.Sprintf("Suffrage is paused by %s%s", p.By, c.then), advice.Run("suffrage resume"))}
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func (a *assessment) planFirstSwap(r *route) *Plan {
 	ranked, _ := a.rankCandidates(m.place)
 	ranked = only(ranked, func(s fitness.Standing) bool { return !slices.Contains(m.place.beside, s.Host) }) // they get other votes
 	p := &Plan{Out: m.Out, In: m.In, OutMember: a.member[m.Out], Figures: figures,
-		Steps: a.withStepDown(Swap, m.Out, planSteps(Swap, m.Out, m.In)), Ranked: formatRanking(ranked), Goal: a.goalOf(r, m)}
+		Steps: a.withStepDown(Swap, m.Out, planSteps(Swap, m.Out, m.In)), Ranked: a.formatRanking(m.standing, ranked), Goal: a.goalOf(r, m)}
 	return p.because(joinReasons(why))
 }
 
@@ -70,11 +70,14 @@ func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) 
 
 // describeNewcomer returns the part of a plan's reason about the host that gets the vote.
 func (a *assessment) describeNewcomer(s fitness.Standing, place vacancy) advice.Text {
-	phrase := s.Host + " is fit"
+	s, phrase := a.asVoter(s), s.Host+" is fit"
 	missed := only(slices.Clone(place.tolerated), func(signal fitness.Signal) bool {
 		misses := func(r fitness.Reading) bool { return r.Signal == signal && limitsLikelyMissed(&r) > 0 }
 		return signal == fitness.Memory || slices.ContainsFunc(a.evidence(s.Host, place.beside), misses)
 	})
+	if s.Headroom < 0 && !slices.Contains(missed, fitness.Memory) {
+		phrase += " as a standby"
+	}
 	if len(missed) > 0 {
 		phrase = s.Host + " is the best choice, although as a voter it misses the limit for " + strings.Join(each(missed, func(s fitness.Signal) string { return string(s) }), " and ")
 	} else if s.WAL == 0 { // between one voter and three, nobody waits for a window
@@ -106,10 +109,31 @@ func (a *assessment) describeDestinations() (chosen, withBest *Destination) {
 	}
 	if a.in.Policy.Placement != PlaceBest {
 		if r := a.chooseRoute(PlaceBest); r != nil && (chosen == nil || isMuchFaster(r.cost.mean(), chosen.After.mean())) {
-			withBest = describe(r)
+			withBest, a.routeWithBest = describe(r), r
 		}
 	}
 	return chosen, withBest
+}
+
+// noteBestBlocked says if the first swap with the placement "best" would be refused too, so that nobody sets it in
+// vain. It leaves out refusals that end by waiting, and silent voters: keepAwakeAdvice covers these.
+func (a *assessment) noteBestBlocked(d *Decision) {
+	m := a.routeWithBest.swaps[0]
+	refusals := only(a.checkGuards(change{kind: Swap, leaves: a.in.View.voterOn(m.Out)}, planning), func(r Refusal) bool {
+		return r.Kind == Owner && r.Code != VoterDown || r.Code == VersionSkew
+	})
+	if r := a.routeWithBest.unmetNeed; r != nil && !r.Code.AboutWindows() {
+		refusals = append(refusals, cannotGetVote(m.In, *r))
+	}
+	if len(refusals) == 0 {
+		return
+	}
+	sortRefusals(refusals)
+	if r := refusals[0]; d.hasRefusal(r) {
+		d.addWarnings(BestBlocked, advice.Textf("--placement best would be refused too, until %s is lifted", r.Code))
+	} else {
+		d.addWarnings(BestBlocked, advice.Textf("--placement best would be refused: %s → %s", r.Detail, r.NextStep()))
+	}
 }
 
 // mayHaveDestination reports whether a vote can move by itself, and enough is known of the voters to say where.

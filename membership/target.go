@@ -69,7 +69,7 @@ func (a *assessment) checkRequestedTarget(q Request) []Refusal {
 		reject(EvenTarget, n-1, askTarget, "a target of %d is even: %[1]d voters tolerate no more failures than %d", n, n-1)
 	}
 	if n+1 > p.Maximum {
-		reject(AtCeiling, p.Maximum-1, advice.Textf("raise controller.maximum to %d or more", n+1),
+		reject(AtCeiling, p.Maximum-1, raiseMaximumAdvice(n+1),
 			"a target of %d is too high: a swap adds one member, but the maximum is %d", n, p.Maximum)
 	}
 	if p.Target != n {
@@ -115,7 +115,7 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 	switch {
 	case len(ranked) == 0:
 		if len(lacks) == 0 {
-			lacks = []Refusal{owner(NoCandidate, "", "no standby is eligible to become a voter", markHostAdvice)}
+			lacks = []Refusal{owner(NoCandidate, "", a.describeLackOfCandidates()+" to become a voter", a.moreCandidatesAdvice(place, 1+n%2))}
 		}
 		if n%2 == 0 && n > 3 {
 			for i := range lacks {
@@ -129,24 +129,24 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 			why = "two voters stop when either is lost"
 		}
 		tooFew := hold(NoCandidate, "", fmt.Sprintf("only %s is ready for a vote, and %s", ranked[0].Host, why),
-			advice.Textf("wait until a second host is ready: %s", advice.Run("suffrage qualify")))
+			advice.Textf("a second standby has to qualify; to see what each lacks: %s", advice.Run("suffrage qualify")))
 		if len(lacks) == 0 { // there is no other host that could become fit
 			tooFew.Kind = Owner
-			tooFew.SetNext(advice.Textf("mark another host: %s; or stay at %s: %s",
-				advice.Run("suffrage host eligible HOST"), formatVoters(n), advice.Run("suffrage target %d", n)))
+			tooFew.SetNext(advice.Textf("%s; or stay at %s: %s",
+				a.moreCandidatesAdvice(place, 1), formatVoters(n), advice.Run("suffrage target %d", n)))
 		}
 		return nil, append(lacks, tooFew)
 	}
 	// The candidate of the previous plan keeps its place while it is fit.
 	best := *cmp.Or(find(ranked, func(s fitness.Standing) bool { return a.wasPlanned("", s.Host) }), &ranked[0])
-	if !a.lacksMemory(best.Host) { // introduce names memory whenever it is tolerated
+	if !a.lacksMemory(best.Host) { // describeNewcomer names memory whenever it is tolerated
 		place.tolerated = only(place.tolerated, func(s fitness.Signal) bool { return s != fitness.Memory })
 	}
 	todo := planSteps(Grow, "", best.Host)
 	if n == 1 {
 		todo = stepsAtTwoVoters(todo, "")
 	}
-	p := &Plan{In: best.Host, Figures: figuresOf(nil), Steps: todo, Ranked: formatRanking(ranked)}
+	p := &Plan{In: best.Host, Figures: figuresOf(nil), Steps: todo, Ranked: a.formatRanking(best, ranked)}
 	return p.because(a.describeNewcomer(best, place)), nil
 }
 
@@ -198,7 +198,7 @@ func (a *assessment) rankLeavers(keep string) (may []leaver, kept []Refusal) {
 func (a *assessment) planShrink() (*Plan, []Refusal) {
 	n, q := len(a.in.View.Voters()), a.in.Request
 	if q.Keep != "" && !a.isVoter(q.Keep) {
-		return nil, []Refusal{rejected(NotAVoter, q.Keep, "it was to keep its vote, and has none", advice.Textf("ask again: %s", q.CommandLine()))}
+		return nil, []Refusal{rejected(NotAVoter, q.Keep, q.Keep+" was to keep its vote, but has none", advice.Textf("ask again: %s", q.CommandLine()))}
 	}
 	may, kept := a.rankLeavers(q.Keep)
 	if last := n == 3 && q.Target == 1; len(may) == 0 || last && len(may) == 1 {
@@ -223,7 +223,7 @@ func (a *assessment) planShrink() (*Plan, []Refusal) {
 	if n == 2 {
 		todo = stepsAtTwoVoters(todo, out)
 	}
-	return &Plan{Out: out, OutMember: a.member[out], Why: why, Figures: figuresOf(a.violations(out)), Steps: todo, Ranked: formatRanking(standings)}, nil
+	return &Plan{Out: out, OutMember: a.member[out], Why: why, Figures: figuresOf(a.violations(out)), Steps: todo, Ranked: a.formatRanking(goes.standing, standings)}, nil
 }
 
 // newLeaver collects what decides how soon a voter goes when the fleet shrinks.

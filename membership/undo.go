@@ -51,7 +51,7 @@ func (m *stateMachine) reasonToUndo() string {
 	case m.refusedFor(VoterLagging, m.op.In) > in.Policy.StallTime.Std():
 		return fmt.Sprintf("%s votes but did not catch up within %s", m.op.In, in.Policy.StallTime)
 	case m.refusedFor(HostNotReady, m.op.In) > m.serveTimeout() && len(m.checkNewcomerServes()) > 0:
-		return fmt.Sprintf("%s votes, but %s", m.op.In, m.checkNewcomerServes()[0].Detail)
+		return m.checkNewcomerServes()[0].Detail
 	}
 	switch {
 	case m.outgoing != nil && m.outgoing.Responding && m.refusedFor(OrderFailing, m.op.Out) > in.Policy.StallTime.Std():

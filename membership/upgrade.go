@@ -121,10 +121,10 @@ func (u Upgrade) checkJumpFrom(host, runs string, most int) []Refusal {
 	switch {
 	case isOlder(u.Version, runs):
 		return []Refusal{owner(OlderVersion, host,
-			fmt.Sprintf("it runs %s %s, and %s is older", u.programName(), runs, u.Version), advice.Textf("choose a newer version%s", whatRuns))}
+			fmt.Sprintf("%s runs %s %s, and %s is older", host, u.programName(), runs, u.Version), advice.Textf("choose a newer version%s", whatRuns))}
 	case now != 0 && then-now > most:
 		return []Refusal{owner(VersionSkew, host,
-			fmt.Sprintf("it runs %s %s, and %s is %d minor versions ahead, limit %d", u.programName(), runs, u.Version, then-now, most),
+			fmt.Sprintf("%s runs %s %s, and %s is %d minor versions ahead, but the limit is %d", host, u.programName(), runs, u.Version, then-now, most),
 			advice.Textf("first upgrade %s to %s %s%s", host, u.programName(), minorText(min(now+most, then-most)), whatRuns)).
 			withFigure("minor_versions", int64(then-now), int64(most), "1")}
 	}
@@ -133,7 +133,7 @@ func (u Upgrade) checkJumpFrom(host, runs string, most int) []Refusal {
 
 // unknownVersionRefusal returns the refusal for a host whose version nobody reports.
 func (u Upgrade) unknownVersionRefusal(host string) Refusal {
-	return owner(VersionSkew, host, "nobody reports which "+u.programName()+" it runs", explainAdvice(host))
+	return owner(VersionSkew, host, "nobody reports which "+u.programName()+" "+host+" runs", explainAdvice(host))
 }
 
 // checkEtcdUpgrade compares a version of etcd with what the members run. etcd refuses to go back to an
@@ -166,7 +166,7 @@ func (in Inputs) checkReadyForEtcd36(m Member, first string) []Refusal {
 		next = "first upgrade " + m.Label() + " by hand to " + first
 	}
 	return []Refusal{owner(UnsafeVersion, m.Label(),
-		fmt.Sprintf("it runs etcd %s, and if 3.6 follows, removed members can come back (etcd-io/etcd#20995)", m.Version),
+		fmt.Sprintf("%s runs etcd %s, and if 3.6 follows, removed members can come back (etcd-io/etcd#20995)", m.Label(), m.Version),
 		advice.Textf("%s%s", next, whatRuns))}
 }
 
@@ -207,7 +207,7 @@ func (in Inputs) checkK3sUpgrade(to Upgrade) (refusals []Refusal) {
 		refusals = append(refusals, to.checkJumpFrom(h.Name, h.k3sVersion(), kubeletMinors)...)
 		if minorOf(h.k3sVersion()) > minorOf(oldest.k3sVersion()) && oldest.k3sVersion() != "" {
 			refusals = append(refusals, owner(VersionSkew, h.Name,
-				fmt.Sprintf("its kubelet runs %s, newer than the API server of %s with %s", h.k3sVersion(), oldest.Name, oldest.k3sVersion()),
+				fmt.Sprintf("%s's kubelet runs %s, newer than the API server of %s with %s", h.Name, h.k3sVersion(), oldest.Name, oldest.k3sVersion()),
 				advice.Textf("upgrade the K3s servers first, beginning with %s%s", oldest.Name, whatRuns)))
 		}
 	}

@@ -89,8 +89,8 @@ func guardStaleRoles(in Inputs) (out []Refusal) {
 		}
 		if old := find(in.View.Hosts, crashes); old != nil {
 			out = append(out, owner(UnsafeVersion, h.Name,
-				fmt.Sprintf("its Node has the role etcd but no member, so K3s %s on %s can crash when a server joins (k3s-io/k3s@499e1b564)",
-					old.k3sVersion(), old.Name),
+				fmt.Sprintf("%s's Node has the role etcd but no member, so K3s %s on %s can crash when a server joins (k3s-io/k3s@499e1b564)",
+					h.Name, old.k3sVersion(), old.Name),
 				advice.Run("kubectl label node %s node-role.kubernetes.io/etcd-", h.Name)))
 		}
 	}

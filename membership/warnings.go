@@ -18,13 +18,15 @@ const (
 	MarksMissing NoteCode = "marks-missing"
 	// GainBlocked: writes would be faster with other voters, but a host lacks something.
 	GainBlocked NoteCode = "gain-blocked"
+	// BestBlocked: the placement "best" would choose other voters, but its first swap would be refused.
+	BestBlocked NoteCode = "best-blocked"
 	// RecordsShort: writes may be faster with other voters, but the records are too short to tell.
 	RecordsShort NoteCode = "records-short"
 )
 
 // Note is a warning as a value.
 type Note struct {
-	// Code is "limit-shared", "memory-accepted", "marks-missing", "gain-blocked" or "records-short"; absent for other warnings.
+	// Code is "limit-shared", "memory-accepted", "marks-missing", "gain-blocked", "best-blocked" or "records-short"; absent for other warnings.
 	Code NoteCode `json:"code,omitempty"`
 	// Advice is the warning in parts, with each command as a value.
 	Advice advice.Text `json:"advice"`

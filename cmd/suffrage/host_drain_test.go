@@ -107,7 +107,7 @@ func TestKubernetesDrain(t *testing.T) {
 	}
 	ready("False")
 	ctx, stop = context.WithCancel(t.Context())
-	waits := overheard{want: "its Node is not Ready: False", now: make(chan bool, 1)}
+	waits := overheard{want: "'s Node is not Ready: False", now: make(chan bool, 1)}
 	go func() { <-waits.now; stop() }()
 	if _, code := c.run(ctx, &waits, "host", "up", "h2"); code != exitFailed {
 		t.Errorf("host up while the Node is not Ready: exit %d: %s", code, waits.said.String())

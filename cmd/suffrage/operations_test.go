@@ -109,7 +109,7 @@ func TestOwnersCommands(t *testing.T) {
 
 	o.says("dry-run (from controller.mode", "mode")
 	o.fails(exitUsage, "add --yes", "mode", "active")
-	o.fails(exitUsage, "not-qualified(h1): its agent does not answer", "mode", "active")
+	o.fails(exitUsage, "not-qualified(h1): h1's agent does not answer", "mode", "active")
 	o.fails(exitUsage, "No controller leads", "mode", "active")
 	o.fails(exitUsage, "mode is one of dry-run, lead, active", "mode", "ACTIVE")
 	o.says("active (set by anna ", "mode", "active", "--yes", "--by", "anna", "--reason", "weeks of dry-run")

@@ -47,7 +47,7 @@ func findAdvice(text string) (found []advice) {
 			} else if named := hostPattern.FindAllString(line[:at[2]], 1); strings.Contains(clause, "there:") && named != nil {
 				a.where = named[0]
 			}
-			a.conditional = !a.ifLost && conditionWords.MatchString(clause) && !strings.Contains(clause, "if it was repaired")
+			a.conditional = !a.ifLost && conditionWords.MatchString(clause)
 			if end = at[3]; !placeholder.MatchString(a.line) {
 				found = append(found, a)
 			}

@@ -13,7 +13,7 @@ func TestFindAdvice(t *testing.T) {
 	}{
 		{"healthy: 3 of 3 voters answer; suffrage-agent runs, if suffrage status says so", nil},
 		{"suffrage: the agent of h2 is silent", nil},
-		{"mark another host: suffrage host eligible HOST; or stay at three: suffrage target 3",
+		{"choose one: suffrage lead HOST; or stay at three: suffrage target 3",
 			[]advice{{line: "suffrage target 3", conditional: true}}},
 		{"Waiting for h2: its agent does not answer; if it is gone for good:\n    sudo suffrage host replace h2\n",
 			[]advice{{line: "sudo suffrage host replace h2", ifLost: true}}},

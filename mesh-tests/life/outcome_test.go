@@ -3,7 +3,7 @@ package life
 import "testing"
 
 func TestIsRefusal(t *testing.T) {
-	const coded = "pinned(h1): pinned by root [hold]\n→ repair the host, or: suffrage host unpin h1\n"
+	const coded = "pinned(h1): h1 is pinned by root [hold]\n→ if its vote may go: suffrage host unpin h1\n"
 	for _, tt := range []struct {
 		printed string
 		code    int

@@ -27,6 +27,7 @@ var newGoNames = map[string]string{
 	"fitness.Facts.DiskInMemory":     "a key of the agents' reports, which other controllers read",
 	"fitness.Facts.DiskProblem":      "a key of the agents' reports, which other controllers read",
 	"membership.GainBlocked":         "programs that show a decision tell its notes apart by their codes",
+	"membership.BestBlocked":         "programs that show a decision tell its notes apart by their codes",
 	"membership.RecordsShort":        "programs that show a decision tell its notes apart by their codes",
 	"membership.Node.PodsError":      "a key of the recorded inputs: a plan says that it could not read the pods",
 	"membership.Policy.Undo":         "a program that records or replays inputs needs the owner's request to undo",

@@ -44,8 +44,6 @@ func (r Round) completeClause(clause advice.Text) advice.Text {
 
 func (r Round) completeCommand(c advice.Command) advice.Command {
 	switch {
-	case c.Is("suffrage", "host", "eligible") && hasPlaceholder(c):
-		c = advice.Run("suffrage qualify") // it prints the command for each host
 	case isRequest(c) && r.Inputs.Policy.Mode != membership.Active:
 		c = c.With("--" + AnyMode)
 	case c.Is("etcdctl", "member"), c.Is("etcdctl", "endpoint"):

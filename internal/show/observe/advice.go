@@ -43,7 +43,7 @@ func advise(r membership.Refusal, ob etcd.Observation) membership.Refusal {
 		id = m.ID
 		// From another network a healthy member may be out of reach.
 		if away := r.Code == membership.VoterNotResponding || r.Code == membership.VoterDown; away && ob.Error == "" && ob.Reached[m.ID] == "" {
-			r.Detail = "it could not be reached from here: " + m.Error
+			r.Detail = r.Subject + " could not be reached from here: " + m.Error
 			next = "if it runs, add its address to --endpoints, or run this on its own host; else start it"
 			if isLocalOnly(m) {
 				next = localOnlyAdvice

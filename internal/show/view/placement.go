@@ -27,15 +27,20 @@ func printPlacement(w io.Writer, d membership.Decision) {
 
 // ShowsGain reports whether printPlacement gives a time for a write.
 func ShowsGain(d membership.Decision) bool {
-	blocked := slices.ContainsFunc(d.Notes, func(n membership.Note) bool { return n.Code == membership.GainBlocked })
-	return blocked || d.NeedsMarks() || d.WithBest != nil && d.WithBest.Gain() != "" || d.Destination != nil && d.Destination.Gain() != ""
+	return hasNote(d, membership.GainBlocked) || d.NeedsMarks() || d.WithBest != nil && d.WithBest.Gain() != "" || d.Destination != nil && d.Destination.Gain() != ""
 }
 
-// printOutcomes shows both placements, and the command for "best". The decision must have WithBest.
+func hasNote(d membership.Decision, code membership.NoteCode) bool {
+	return slices.ContainsFunc(d.Notes, func(n membership.Note) bool { return n.Code == code })
+}
+
+// printOutcomes shows both placements, and the command for "best" unless it would be refused. The decision must have WithBest.
 func printOutcomes(w io.Writer, d membership.Decision) {
 	printLimitsOutcome(w, d)
 	printDestination(w, "with --placement best, ", d.WithBest)
-	fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", membership.BestAdvice(d.Mode)), "  "))
+	if !hasNote(d, membership.BestBlocked) {
+		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", membership.BestAdvice(d.Mode)), "  "))
+	}
 }
 
 // printLimitsOutcome shows where the placement "limits" leads. The decision must have WithBest.

@@ -95,6 +95,17 @@ func TestBlockedStandbysAreNamedOnce(t *testing.T) {
 		"h4 cannot get a vote: its disk has 1 MiB free", "suffrage qualify h4 The same holds for h5, h6.")
 }
 
+func TestBestIsNotOfferedIfItWouldBeRefused(t *testing.T) {
+	in := pagetest.Laptops.Look(time.Now()).Inputs
+	in.View.Members[1].Version = "3.7.99"
+	var out bytes.Buffer
+	PrintDecision(&out, membership.Decide(in), in.Now)
+	wantTexts(t, "plan", &out, "version-skew", "--placement best would be refused too", "with --placement best, best voters")
+	if strings.Contains(out.String(), membership.BestCommand(in.Policy.Mode)) {
+		t.Errorf("it offers the placement:\n%s", &out)
+	}
+}
+
 func TestDecisionShowsItsWarnings(t *testing.T) {
 	for _, d := range []membership.Decision{{Kind: membership.Steady}, {Kind: membership.Planned, Plan: &membership.Plan{Out: "h3", In: "h4"}}} {
 		d.Warnings = []string{"losing zone attic would lose the quorum"}

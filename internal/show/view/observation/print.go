@@ -280,19 +280,22 @@ func tableNotes(r observe.Report) []string {
 
 // mergeRefusals makes one refusal of those about the same unsafe version.
 func mergeRefusals(refusals []membership.Refusal) []membership.Refusal {
-	subjects := map[string][]string{} // by detail
+	detailFor := func(r membership.Refusal, hosts string) string {
+		return strings.Replace(r.Detail, " "+r.Subject+":", " "+hosts+":", 1)
+	}
+	subjects := map[string][]string{} // by the detail without its host
 	for _, r := range refusals {
 		if r.Code == membership.UnsafeVersion {
-			subjects[r.Detail] = append(subjects[r.Detail], r.Subject)
+			subjects[detailFor(r, "")] = append(subjects[detailFor(r, "")], r.Subject)
 		}
 	}
 	var out []membership.Refusal
 	for _, r := range refusals {
-		if all := subjects[r.Detail]; r.Code == membership.UnsafeVersion && len(all) > 1 {
+		if all := subjects[detailFor(r, "")]; r.Code == membership.UnsafeVersion && len(all) > 1 {
 			if r.Subject != all[0] {
 				continue
 			}
-			r.Subject = strings.Join(all, ", ")
+			r.Detail, r.Subject = detailFor(r, strings.Join(all, ", ")), strings.Join(all, ", ")
 			r.SetNext(advice.Textf("%s; then do the same on %s", r.NextStep(), strings.Join(all[1:], ", ")))
 		}
 		out = append(out, r)

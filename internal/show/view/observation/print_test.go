@@ -66,10 +66,10 @@ func TestAnswerComesFirst(t *testing.T) {
 // What is so of several members is said once.
 func TestMergedRefusals(t *testing.T) {
 	refusal := func(subject, version string) membership.Refusal {
-		return membership.Refusal{Code: "unsafe-version", Subject: subject, Detail: "etcd " + version, Next: "upgrade etcd on " + subject}
+		return membership.Refusal{Code: "unsafe-version", Subject: subject, Detail: "etcd " + version + " runs on " + subject + ": unsafe", Next: "upgrade etcd on " + subject}
 	}
 	got := mergeRefusals([]membership.Refusal{refusal("n1", "3.5.1"), refusal("n2", "3.5.2"), refusal("n3", "3.5.1")})
-	if len(got) != 2 || got[0].String() != "unsafe-version(n1, n3): etcd 3.5.1" || got[0].Next != "upgrade etcd on n1; then do the same on n3" || got[1].Subject != "n2" {
+	if len(got) != 2 || got[0].String() != "unsafe-version(n1, n3): etcd 3.5.1 runs on n1, n3: unsafe" || got[0].Next != "upgrade etcd on n1; then do the same on n3" || got[1].Subject != "n2" {
 		t.Errorf("%+v", got)
 	}
 }
