@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/services"
+	"suffrage/internal/host/stop"
 	"suffrage/membership/host"
 )
 
@@ -103,9 +104,9 @@ This does not check the quorum. Before you stop a voter, run suffrage host down.
 			for _, name := range args[1:] {
 				units = append(units, strings.TrimSuffix(name, ".service")+".service")
 			}
-			stop := noteSlow(c, "Waiting for "+strings.Join(args[1:], ", "))
+			done := noteSlow(c, "Waiting for "+strings.Join(args[1:], ", "))
 			err := controlServices(c.Context(), args[0], now, units)
-			if stop(); err != nil {
+			if done(); err != nil {
 				return err
 			}
 			return printResultf(c, map[string][]string{"services": units}, "done: %s\n", strings.Join(args, " "))
@@ -116,15 +117,19 @@ This does not check the quorum. Before you stop a voter, run suffrage host down.
 }
 
 func controlServices(ctx context.Context, verb string, now bool, units []string) error {
+	var typed []services.Unit // the owner has typed their names, as with systemctl
+	for _, name := range units {
+		typed = append(typed, services.Server(name, stop.Confirmed()))
+	}
 	switch {
 	case verb == "enable" && now:
 		return services.Local().EnableAndStart(ctx, units...)
 	case verb == "disable" && now:
-		return services.Local().DisableAndStop(ctx, units...)
+		return services.Local().DisableAndStop(ctx, typed...)
 	case verb == "enable", verb == "disable":
 		return services.Local().SetEnabled(ctx, verb == "enable", units...)
 	}
-	return services.Local().Run(ctx, host.Job(verb), units...)
+	return services.Local().Run(ctx, host.Job(verb), typed...)
 }
 
 func newContainerInstallCmd() *cobra.Command {

@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"go/types"
 	"io/fs"
 	"os"
 	"regexp"
@@ -20,12 +19,8 @@ type singleWay struct {
 	instead string
 	// patterns match the start of an expression or a statement that does the job by itself. Each has an example.
 	patterns map[string]string
-	// harmless matches such code where it does another job.
-	harmless string
 	// within limits the rule to some folders.
 	within []string
-	// allowedInSwitchOff allows the job in a function of type control.SwitchOff.
-	allowedInSwitchOff bool
 	// allowed has the files that may match, each with its reason.
 	allowed map[string]string
 }
@@ -150,60 +145,17 @@ var singleWays = []singleWay{
 		},
 	},
 	{
-		job:     "stops a unit that may be a voter",
-		instead: "action.Maintenance, which asks the guards first",
-		patterns: map[string]string{
-			`[\w.()]+\([\w.()]+, host\.Job(Stop|\w*Restart|Kill)\b`:       `services.Local().Run(ctx, host.JobStop, unit)`,
-			`\w+ :?= host\.Job(Stop|\w*Restart|Kill)$`:                    `job := host.JobRestart`,
-			`[\w.()]+\.DisableAndStop\(`:                                  `units.DisableAndStop(ctx, unit)`,
-			`.*\.(Stop|Reboot)\((ctx|context\.)[^()]*(\(\w*\))?\)$`:       `s.Unit.Stop(ctx)`,
-			`[\w.]+\.(StartAgain|(Stop|Restart|TryRestart|Kill)Unit\w*)$`: `run(c.StopUnitContext)`,
-		},
-		harmless: `(ctx|Job\w+)(, (machine\.(Address|Agent|Authority|Controller)Unit|EndpointSocket))+[)}]$|(authority|\.Agent)\.Stop\(ctx\)$`,
+		job:      "stops a server without the guards or a fence",
+		instead:  "stop.Guarded",
+		patterns: map[string]string{`\w+\.Confirmed\(\)$`: `_ = stop.Confirmed()`},
 		allowed: map[string]string{
-			// The guards have agreed.
-			"membership/host/server.go": "the orders to restart under the maintenance lock, and to retire a removed member",
-			"membership/host/grade.go":  "the order to regrade, which is a step of an operation",
-			"internal/daemon/server.go": "the order to reboot under the maintenance lock",
-			// The owner has asked for a recovery or a move.
-			"internal/owner/authority/reset.go": "a CA reset, if no voter can be spared or the agent takes no order",
-			"internal/owner/readdress/stop.go":  "in maintenance, unless it does not serve or the owner confirms that",
+			"internal/owner/authority/reset.go": "a CA reset, if no voter can be spared",
+			"internal/owner/readdress/stop.go":  "it does not serve, or the owner confirms that",
 			"internal/owner/recovery/host.go":   "a restore or a rejoin, which replaces this host's fleet",
 			"internal/owner/mover/steps.go":     "adopt and release, which stop all voters together",
 			"internal/host/standby/remove.go":   "uninstalling a host that has no vote, or the last host",
 			"cmd/suffrage/container.go":         "the owner's systemctl in a container",
 			"internal/daemon/replaced.go":       "a cluster that has just started, although the owner's restore has replaced it",
-			// The unit is no serving voter.
-			"membership/host/fence.go":                  "a member that started although it is fenced",
-			"membership/host/program.go":                "the unit of a rollout's program",
-			"internal/service/virtualip/hold/target.go": "the target of the virtual IP",
-			"internal/owner/hostconfig/local.go":        "the agent, the controller and the CA",
-			"internal/owner/recovery/rejoin.go":         "K3s's agent",
-			"internal/owner/readdress/k3s.go":           "K3s's agent",
-			"internal/host/container/k3s.go":            "K3s's agent",
-			"internal/host/container/restore.go":        "K3s's agent",
-			// These carry out a stop for the files above.
-			"internal/demo/units.go":            "through the supervisor",
-			"membership/host/systemd.go":        "through D-Bus",
-			"membership/host/socket.go":         "through a supervisor's socket",
-			"membership/host/job.go":            "through D-Bus",
-			"internal/host/services/units.go":   "through the service manager",
-			"internal/host/container/client.go": "through the container's entry point",
-			"internal/host/container/unit.go":   "through the container's entry point",
-		},
-	},
-	{
-		job:     "orders an agent to stop a voter",
-		instead: "the SwitchOff of control.Maintainer.Down, which asks the guards first",
-		patterns: map[string]string{
-			`[\w.]*Order\{.*Verb: membership\.(Restart|Reboot|Run|Regrade)\b`: `_ = Order{Verb: membership.Reboot}`,
-			`[\w.]+\.Restart\(ctx, `:   `o.Restart(ctx, host, member, why)`,
-			`\w+\.beginAct\(Regrade, `: `m.beginAct(Regrade, step)`,
-		},
-		allowedInSwitchOff: true,
-		allowed: map[string]string{
-			"membership/control/operator.go": "sends the order of Operator.Restart",
-			"membership/regrading.go":        "asks the same guards as a step of an operation",
 		},
 	},
 	{
@@ -297,10 +249,10 @@ func TestOneWayForEachJob(t *testing.T) {
 		t.Run(way.job, func(t *testing.T) {
 			seen := map[string]bool{}
 			for pattern, example := range way.patterns {
-				if len(way.find(pattern, parseSnippets(t, "example.go", "package p; func _() {"+example+"}"))) == 0 {
+				if len(findSnippets(pattern, parseSnippets(t, "example.go", "package p; func _() {"+example+"}"))) == 0 {
 					t.Errorf("the pattern %s misses its example: %s", pattern, example)
 				}
-				for _, s := range way.find(pattern, product) {
+				for _, s := range findSnippets(pattern, product) {
 					seen[s.at.Filename] = true
 					if way.covers(s.at.Filename) && way.allowed[s.at.Filename] == "" {
 						t.Errorf("%s %s: %.80s\nUse %s. For an exception, list the file with its reason.", s.at, way.job, s.text, way.instead)
@@ -320,14 +272,11 @@ func (w singleWay) covers(file string) bool {
 	return w.within == nil || slices.ContainsFunc(w.within, func(dir string) bool { return strings.HasPrefix(file, dir+"/") })
 }
 
-// find returns the snippets that begin with the pattern and are not harmless.
-func (w singleWay) find(pattern string, all []sourceSnippet) (found []sourceSnippet) {
-	does, harmless := regexp.MustCompile("^(?:"+pattern+")"), regexp.MustCompile(w.harmless)
+// findSnippets returns the snippets that begin with the pattern.
+func findSnippets(pattern string, all []sourceSnippet) (found []sourceSnippet) {
+	does := regexp.MustCompile("^(?:" + pattern + ")")
 	for _, s := range all {
-		if w.allowedInSwitchOff && s.inSwitchOff {
-			continue
-		}
-		if does.MatchString(s.text) && (w.harmless == "" || !harmless.MatchString(s.text)) {
+		if does.MatchString(s.text) {
 			found = append(found, s)
 		}
 	}
@@ -336,9 +285,8 @@ func (w singleWay) find(pattern string, all []sourceSnippet) (found []sourceSnip
 
 // sourceSnippet is the text of an expression or a statement.
 type sourceSnippet struct {
-	at          token.Position
-	text        string
-	inSwitchOff bool
+	at   token.Position
+	text string
 }
 
 // readProductSnippets parses the repository's Go files, without tests and their helpers.
@@ -366,29 +314,17 @@ func readProductSnippets(t *testing.T) (all []sourceSnippet) {
 	return all
 }
 
-var switchOffType = regexp.MustCompile(`Operator, .*\.Inputs, .*\.Downtime\) error$`)
-
 func parseSnippets(t *testing.T, path, source string) (all []sourceSnippet) {
 	positions := token.NewFileSet()
 	file, err := parser.ParseFile(positions, path, source, parser.SkipObjectResolution)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var switchOffEnd token.Pos
-	noteFunction := func(signature *ast.FuncType, end token.Pos) {
-		if switchOffType.MatchString(types.ExprString(signature)) {
-			switchOffEnd = max(switchOffEnd, end)
-		}
-	}
 	for node := range ast.Preorder(file) {
-		switch node := node.(type) {
-		case *ast.FuncLit:
-			noteFunction(node.Type, node.End())
-		case *ast.FuncDecl:
-			noteFunction(node.Type, node.End())
+		switch node.(type) {
 		case *ast.CallExpr, *ast.CompositeLit, *ast.SelectorExpr, *ast.BinaryExpr, *ast.AssignStmt, *ast.ReturnStmt, *ast.IfStmt, *ast.CaseClause:
 			start, end := positions.Position(node.Pos()), positions.Position(node.End())
-			all = append(all, sourceSnippet{start, source[start.Offset:end.Offset], node.Pos() < switchOffEnd})
+			all = append(all, sourceSnippet{start, source[start.Offset:end.Offset]})
 		}
 	}
 	return all

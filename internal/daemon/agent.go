@@ -70,7 +70,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	}
 	o := agent.Options{
 		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), RootKey: authority.PublicRootKey(s), Settings: follower,
-		Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: rebooter(s), Run: func(ctx context.Context, downtime string) error { return runProgram(ctx, s, downtime) }, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
+		Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: stopper{s, log}.rebooter(host.Reboot), Run: stopper{s, log}.runProgram, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
 	}
 	o.Datastore = newDatastoreDisk(s)
 	if server != nil {

@@ -13,7 +13,6 @@ import (
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/authority"
-	"suffrage/membership/host"
 )
 
 // handoverRetry is the wait after an attempt to take the CA over.
@@ -40,5 +39,5 @@ func startHandover(ctx context.Context, s settings.Settings) error {
 		_, err := authority.TakeIfSuccessor(ctx, s.Path, nil)
 		return err
 	}
-	return services.LocalManager().Do(ctx, host.JobStart, standby.HandoverUnit)
+	return services.Local().Start(ctx, standby.HandoverUnit)
 }

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -67,3 +68,11 @@ func TestFormerServerLeavesTheElectionWhenItsSwapEnds(t *testing.T) {
 		}
 	}
 }
+
+// seenLease is a store that answers with one record.
+type seenLease struct {
+	lease.Store
+	seen lease.Seen
+}
+
+func (l seenLease) Get(context.Context) (lease.Seen, error) { return l.seen, nil }

@@ -2,12 +2,14 @@ package daemon
 
 import (
 	"log/slog"
+	"net/netip"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet/settings"
@@ -45,4 +47,11 @@ func TestDataAreComparedOnSlowLinks(t *testing.T) {
 	if err != nil || !strings.Contains(log.String(), "data are the same") {
 		t.Errorf("%v\n%s", err, &log)
 	}
+}
+
+// slowLinks has this process measure round trips of 600 ms, until the test ends.
+func slowLinks(t *testing.T) {
+	laptop := netip.MustParseAddr("192.0.2.1")
+	rtt.Record(laptop, 600*time.Millisecond)
+	t.Cleanup(func() { rtt.Record(laptop, 0) })
 }

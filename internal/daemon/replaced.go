@@ -9,6 +9,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/stop"
 	"suffrage/membership/host"
 )
 
@@ -45,5 +46,5 @@ func stopServer(ctx context.Context, s settings.Settings) error {
 	if err != nil {
 		return err
 	}
-	return unit.Stop(ctx)
+	return stop.Server(ctx, stop.Confirmed(), unit.Stop) // the owner has confirmed the restore
 }

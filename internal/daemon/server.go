@@ -18,7 +18,6 @@ import (
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/service/agent"
-	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
@@ -47,7 +46,7 @@ func newServer(ctx context.Context, s settings.Settings, log *slog.Logger) (agen
 	return host.New(host.Options{
 		Host: s.Host, Data: s.Data, Datastore: m.DataDir, Snapshots: s.Snapshots.Dir, Peer: m.AdvertisePeer,
 		ChecksStarts: func(context.Context) bool { return true }, // a member of Suffrage joins only by an order
-		Fleet:        newLeaseReader(ctx, s), Unit: unit, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn, Renew: certificateRenewer(s, key),
+		Fleet:        newLeaseReader(ctx, s), Unit: serverUnit{unit, stopper{s, log}}, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn, Renew: certificateRenewer(s, key),
 	})
 }
 
@@ -63,7 +62,7 @@ const unitTime = 30 * time.Second
 
 // openUnit is what runs the server. One of systemd's is looked at first: better no
 // agent than one whose orders fail in the middle of a swap.
-func openUnit(ctx context.Context, s settings.Settings, u host.Systemd) (host.Unit, error) {
+func openUnit(ctx context.Context, s settings.Settings, u host.Systemd) (restartableUnit, error) {
 	if filepath.IsAbs(u.Name) {
 		return host.Socket(u.Name), nil
 	}
@@ -88,10 +87,7 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 	if err != nil {
 		return nil, config.Invalid(err)
 	}
-	k := &host.K3s{Config: s.K3s.ConfigDir, DataDir: s.K3s.DataDir, Probe: ready.Client{K3s: s.K3s.DataDir},
-		BeforeStepDown: func(ctx context.Context, k3s host.Settings, term uint64) error {
-			return prepareStepDown(ctx, s, k3s, lease.Term(term), log)
-		}}
+	k := &host.K3s{Config: s.K3s.ConfigDir, DataDir: s.K3s.DataDir, Probe: ready.Client{K3s: s.K3s.DataDir}}
 	if self, ok := roster.ByName(s.Host); ok {
 		k.Address = self.Address.String()
 	}
@@ -101,12 +97,8 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 	}
 	if u, is := unit.(k3sUnit); is {
 		k.Server, k.Log = u.K3sUnit, u.Log
-		prepare := k.BeforeStepDown
-		k.BeforeStepDown = func(ctx context.Context, k3s host.Settings, term uint64) error {
-			if err := newServerCorrector(s, k).correct(ctx, k3s); err != nil {
-				return err
-			}
-			return prepare(ctx, k3s, term)
+		k.BeforeStepDown = func(ctx context.Context, k3s host.Settings, _ uint64) error {
+			return newServerCorrector(s, k).correct(ctx, k3s)
 		}
 		k.Fetch = func(ctx context.Context, from, operation string) (host.Bundle, error) {
 			return fetchK3sBundle(ctx, s, from, operation)
@@ -120,7 +112,7 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 	return host.New(host.Options{
 		Host: s.Host, Data: s.Data, Datastore: s.Member.DataDir, Snapshots: s.Snapshots.Dir, Peer: settings.PeerURL(roster, s.Host),
 		ChecksStarts: func(ctx context.Context) bool { return checksK3sStarts(ctx, s, k) },
-		Fleet:        newLeaseReader(ctx, s), Unit: unit, K3s: k, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn,
+		Fleet:        newLeaseReader(ctx, s), Unit: serverUnit{unit, stopper{s, log}}, K3s: k, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn,
 	})
 }
 
@@ -180,7 +172,8 @@ func saveOwnSnapshot(ctx context.Context, s settings.Settings) (fitness.Snapshot
 }
 
 // rebooter is how the agent reboots this host, nil if the settings do not allow it.
-func rebooter(s settings.Settings) func(context.Context, string) error {
+func (st stopper) rebooter(reboot func(context.Context) error) func(context.Context, string) error {
+	s := st.s
 	if !s.Agent.Reboot {
 		return nil
 	}
@@ -192,12 +185,13 @@ func rebooter(s settings.Settings) func(context.Context, string) error {
 		if err != nil {
 			return err
 		}
-		return host.Reboot(ctx)
+		return st.stopAsPlanned(ctx, reboot, func(context.Context) bool { return true })
 	}
 }
 
-// runProgram starts the owner's program that this host is down for.
-func runProgram(ctx context.Context, s settings.Settings, downtime string) error {
+// runProgram starts the owner's program that this host is down for. It may restart the server at any moment.
+func (st stopper) runProgram(ctx context.Context, downtime string) error {
+	s := st.s
 	task, err := fleet.DowntimeTask(ctx, s, downtime)
 	if err != nil {
 		return err
@@ -206,7 +200,11 @@ func runProgram(ctx context.Context, s settings.Settings, downtime string) error
 	if !runs {
 		return fmt.Errorf("etcd does not say that %s is to run a program: it is in maintenance for something else", s.Host)
 	}
-	return host.Program{Name: name}.Run(ctx)
+	program := host.Program{Name: name}
+	return st.stopAsPlanned(ctx, program.Run, func(ctx context.Context) bool {
+		ran, err := program.Ran(ctx)
+		return err != nil || ran.Runs
+	})
 }
 
 func programRan(ctx context.Context, program string) (membership.Ran, error) {

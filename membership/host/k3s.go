@@ -39,7 +39,7 @@ type K3s struct {
 	Log func(ctx context.Context, since time.Time) (string, error)
 	// Probe asks the server's API server and kubelet. It may be nil.
 	Probe Prober
-	// BeforeStepDown moves the clients of the API server away. It gets the order's term. If it fails, K3s
+	// BeforeStepDown runs before a full server restarts as etcd-only. It gets the order's term. If it fails, K3s
 	// does not restart. It may be nil.
 	BeforeStepDown func(ctx context.Context, k3s Settings, term uint64) error
 	// Fetch gets the settings of another server for an operation. It may be nil.

@@ -72,7 +72,7 @@ func (h *testHost) withdrawCopies() {
 // loseCA destroys the CA on this host, after it has withdrawn its copies.
 func (h *testHost) loseCA() {
 	h.withdrawCopies()
-	must(h.t, h.Do(h.t.Context(), host.JobStop, machine.AuthorityUnit), os.RemoveAll(h.loadSettings().AuthorityDir()))
+	must(h.t, h.runJob(host.JobStop, machine.AuthorityUnit), os.RemoveAll(h.loadSettings().AuthorityDir()))
 }
 
 // h3 never gets its line, so the new CA cannot finish between two kills.

@@ -64,7 +64,7 @@ func newK3sHost(t *testing.T) *testHost {
 	h := newBareHost(t, 1)
 	h.k3s = &fakeK3s{api: fakeAPI{objects: map[string][]byte{}}}
 	installK3s(t)
-	must(t, h.Enable(t.Context(), k3sUnit, true), h.Do(t.Context(), host.JobStart, k3sUnit))
+	must(t, h.Enable(t.Context(), k3sUnit, true), h.runJob(host.JobStart, k3sUnit))
 	h.initFleet(0)
 	h.writeMarker()
 	h.awaitFleet("etcd has K3s's keys", func(ctx context.Context, f *fleet.Client) error {

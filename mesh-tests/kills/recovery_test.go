@@ -109,7 +109,7 @@ func TestReplaceStandby(t *testing.T) {
 	run := applyOn(h1, &recovery.ReplaceHost{Host: "h2"}, new(view.HostReplaced))
 	proceduretest.KillAt(t, "before list", run)
 
-	must(t, h2.Do(t.Context(), host.JobStart, machine.AgentUnit), hostcheck.WaitForAgent(t.Context(), nil, h2.config))
+	must(t, h2.runJob(host.JobStart, machine.AgentUnit), hostcheck.WaitForAgent(t.Context(), nil, h2.config))
 	err := run(t.Context())
 	unfinished.JournalAt(h1.config).RemoveObsolete(err)
 	if status := unfinished.DescribeInterrupted(h1.config); err == nil || !strings.Contains(err.Error(), "h2 answers") || len(status) > 0 {

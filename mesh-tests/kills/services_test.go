@@ -15,6 +15,7 @@ import (
 
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -70,7 +71,9 @@ func (m *manager) Enable(_ context.Context, unit string, on bool) error {
 	return nil
 }
 
-func (m *manager) Do(_ context.Context, job host.Job, unit string) error {
+func (m *manager) Do(_ context.Context, job services.Job) error { return m.runJob(job.Parts()) }
+
+func (m *manager) runJob(job host.Job, unit string) error {
 	if m.beforeJob != nil {
 		m.beforeJob(job, unit)
 	}
@@ -169,11 +172,11 @@ type orderedMember struct {
 }
 
 func (o *orderedMember) Start(ctx context.Context) error {
-	return o.manager.Do(ctx, host.JobStart, memberUnit)
+	return o.manager.runJob(host.JobStart, memberUnit)
 }
 
 func (o *orderedMember) Stop(ctx context.Context) error {
-	return o.manager.Do(ctx, host.JobStop, memberUnit)
+	return o.manager.runJob(host.JobStop, memberUnit)
 }
 
 func (o *orderedMember) StartAgain(ctx context.Context) error {
@@ -181,7 +184,7 @@ func (o *orderedMember) StartAgain(ctx context.Context) error {
 		return errors.New("permission denied")
 	}
 	o.restarts.Add(1)
-	return o.manager.Do(ctx, host.JobRestart, memberUnit)
+	return o.manager.runJob(host.JobRestart, memberUnit)
 }
 
 func (o *orderedMember) State(ctx context.Context) (host.UnitState, error) {

@@ -43,7 +43,7 @@ func Inside() bool { return os.Getenv(variable) != "" }
 // Here reaches the managers of this host.
 var Here = Client{Data}
 
-// Client reaches the managers that share a data directory. It is the services.Manager of a container.
+// Client reaches the managers that share a data directory. It is behind the services.Manager of a container.
 type Client struct{ data string }
 
 func stateFile(data, name string) string { return filepath.Join(data, "container", name) }

@@ -20,14 +20,23 @@ type Manager interface {
 	Reload(ctx context.Context) error
 	// Enable makes a unit start at every boot, or not.
 	Enable(ctx context.Context, unit string, on bool) error
-	// Do runs a job for a unit.
-	Do(ctx context.Context, job host.Job, unit string) error
+	// Do runs a job.
+	Do(ctx context.Context, job Job) error
 }
+
+// Job is a job for one unit. Only Units makes one, so no other code can stop a server without a permit.
+type Job struct {
+	verb host.Job
+	unit string
+}
+
+// Parts returns what is to be done, and to which unit.
+func (j Job) Parts() (verb host.Job, unit string) { return j.verb, j.unit }
 
 // LocalManager returns this host's manager. Tests replace it with machinetest.UseManager.
 var LocalManager = func() Manager {
 	if container.Inside() {
-		return container.Here
+		return supervisor{container.Here}
 	}
 	return systemd{}
 }
@@ -47,8 +56,15 @@ func (systemd) Enable(ctx context.Context, unit string, on bool) error {
 	return host.Systemd{Name: unit}.Enable(ctx, on)
 }
 
-func (systemd) Do(ctx context.Context, job host.Job, unit string) error {
-	return host.Systemd{Name: unit}.Do(ctx, job)
+func (systemd) Do(ctx context.Context, job Job) error {
+	return host.Systemd{Name: job.unit}.Do(ctx, job.verb)
+}
+
+// supervisor is the Manager in a container.
+type supervisor struct{ container.Client }
+
+func (s supervisor) Do(ctx context.Context, job Job) error {
+	return s.Client.Do(ctx, job.verb, job.unit)
 }
 
 // hasSystemd reports whether systemd has booted this machine (sd_booted(3)).

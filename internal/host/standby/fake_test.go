@@ -129,7 +129,8 @@ func (f *files) Enable(ctx context.Context, name string, on bool) error {
 	return nil
 }
 
-func (f *files) Do(_ context.Context, job host.Job, name string) error {
+func (f *files) Do(_ context.Context, j services.Job) error {
+	job, name := j.Parts()
 	f.running[name] = job != host.JobStop
 	return f.err
 }

@@ -14,6 +14,8 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
+	"suffrage/internal/host/services"
+	"suffrage/internal/host/stop"
 	"suffrage/membership/host"
 )
 
@@ -198,7 +200,8 @@ func (h Host) planStopServices(ctx context.Context, m *manifest) (out []action, 
 		}
 		always := unit == addressUnit || unit == memberUnit && h.EndsCluster
 		if f.Running || always && f.Loaded == "loaded" { // it may be waiting for its next start
-			out = append(out, action{change{}, "stop " + unit, func(ctx context.Context) error { return h.Systemd.Do(ctx, host.JobStop, unit) }})
+			units, leaving := services.Units{Manager: h.Systemd}, services.Server(unit, stop.Confirmed())
+			out = append(out, action{change{}, "stop " + unit, func(ctx context.Context) error { return units.Do(ctx, host.JobStop, leaving) }})
 		}
 		if always && f.Enabled == "enabled" && !m.hasChange(enabledUnit, unit) {
 			out = append(out, h.planDisable(unit, ""))

@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/host/stop"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
@@ -275,7 +276,11 @@ func (a *resetter) restartOwnEtcd(ctx context.Context, f *fleet.Client) error {
 		}
 		return restartInMaintenance(ctx, f, actor)
 	}
-	return restartMemberUnit(ctx, f)
+	f.Progress.Printf("Restarting etcd on %s", s.Host)
+	if err := services.Local().Run(ctx, host.JobRestart, services.Server(s.Distro().ServerUnit, stop.Confirmed())); err != nil {
+		return err
+	}
+	return awaitLeader(ctx, f)
 }
 
 // restartInMaintenance restarts this host's etcd without its agent. It asks the guards again: the failed order may
@@ -285,22 +290,22 @@ func restartInMaintenance(ctx context.Context, f *fleet.Client, actor action.Act
 		Actor: actor, Host: f.Settings.Host, For: action.RestartDowntime, Wait: 2 * time.Minute,
 		Drain: fleet.DrainOptions{Disabled: true},
 	}
-	if _, err := down.Begin(ctx, f); err != nil {
+	d, err := down.Begin(ctx, f)
+	if err != nil {
 		return err
 	}
-	if err := restartMemberUnit(ctx, f); err != nil {
+	f.Progress.Printf("Restarting etcd on %s", f.Settings.Host)
+	if err := action.StopInMaintenance(ctx, f.Settings, d.Member, 0, host.JobRestart, f.Settings.Distro().ServerUnit); err != nil {
 		return err // etcd may have stopped, so the maintenance must last
+	}
+	if err := awaitLeader(ctx, f); err != nil {
+		return err
 	}
 	return action.FinishMaintenance(ctx, f, actor)
 }
 
-// restartMemberUnit restarts this host's etcd, and waits for a leader. It asks no guard.
-func restartMemberUnit(ctx context.Context, f *fleet.Client) error {
-	s := f.Settings
-	f.Progress.Printf("Restarting etcd on %s", s.Host)
-	if err := services.Local().Run(ctx, host.JobRestart, s.Distro().ServerUnit); err != nil {
-		return err
-	}
+// awaitLeader waits until etcd has a leader after a restart.
+func awaitLeader(ctx context.Context, f *fleet.Client) error {
 	return procedure.Wait(ctx, f.Progress, 2*time.Minute, func(ctx context.Context) string {
 		if v := f.ViewEtcd(ctx); v.Error != "" || v.Leader() == "" {
 			return "etcd has no leader yet"

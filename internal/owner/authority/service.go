@@ -37,7 +37,7 @@ func Stop(ctx context.Context) error {
 	if !HasUnit(ctx) {
 		return nil
 	}
-	return services.Local().Run(ctx, host.JobStop, machine.AuthorityUnit)
+	return services.Local().Run(ctx, host.JobStop, services.Authority)
 }
 
 // HasUnit reports whether the CA's unit is installed on this host.

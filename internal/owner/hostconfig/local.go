@@ -164,7 +164,7 @@ func (l *localChange) updatePermissions(ctx context.Context, s settings.Settings
 		return err
 	}
 	if l.Touches("address") && len(s.Address.IP) == 0 && l.units.Exists(ctx, machine.AddressUnit) {
-		if err := l.units.DisableAndStop(ctx, machine.AddressUnit); err != nil { // first, while it may still stop its target
+		if err := l.units.DisableAndStop(ctx, services.Address); err != nil { // first, while it may still stop its target
 			return err
 		}
 		l.noteDone("disable --now", machine.AddressUnit)
@@ -180,12 +180,12 @@ func (l *localChange) updatePermissions(ctx context.Context, s settings.Settings
 }
 
 func (l *localChange) restartServices(ctx context.Context, s settings.Settings) error {
-	units := []string{machine.AgentUnit, machine.ControllerUnit}
+	units := []services.Unit{services.Agent, services.Controller}
 	if l.Touches("authority") {
-		units = append(units, machine.AuthorityUnit)
+		units = append(units, services.Authority)
 	}
 	for _, unit := range units {
-		if !l.units.Exists(ctx, unit) {
+		if !l.units.Exists(ctx, unit.Name()) {
 			continue // this host does not have it
 		}
 		if err := l.runJob(ctx, host.JobTryRestart, unit); err != nil {
@@ -199,7 +199,7 @@ func (l *localChange) restartServices(ctx context.Context, s settings.Settings) 
 		return err
 	}
 	l.noteDone("enable", machine.AddressUnit)
-	return l.runJob(ctx, host.JobRestart, machine.AddressUnit)
+	return l.runJob(ctx, host.JobRestart, services.Address)
 }
 
 // noteDone adds a change of a unit to the result, in the words of systemctl.
@@ -208,10 +208,10 @@ func (l *localChange) noteDone(verb, unit string) {
 }
 
 // runJob runs a job for a unit, and notes it.
-func (l *localChange) runJob(ctx context.Context, job host.Job, unit string) error {
+func (l *localChange) runJob(ctx context.Context, job host.Job, unit services.Unit) error {
 	err := l.units.Run(ctx, job, unit)
 	if err == nil {
-		l.noteDone(string(job), unit)
+		l.noteDone(string(job), unit.Name())
 	}
 	return err
 }

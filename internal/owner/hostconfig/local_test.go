@@ -41,7 +41,8 @@ func (m *mortalHost) Reload(context.Context) error { return m.step() }
 
 func (m *mortalHost) Enable(context.Context, string, bool) error { return m.step() }
 
-func (m *mortalHost) Do(_ context.Context, job host.Job, unit string) error {
+func (m *mortalHost) Do(_ context.Context, j services.Job) error {
+	job, unit := j.Parts()
 	_ = m.step()
 	switch job {
 	case host.JobRestart, host.JobTryRestart:

@@ -191,7 +191,7 @@ func (l *uninstaller) stopAuthority(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	if authority.HasUnit(ctx) { // a takeover may have failed before that
-		if err := services.Local().DisableAndStop(ctx, machine.AuthorityUnit); err != nil {
+		if err := services.Local().DisableAndStop(ctx, services.Authority); err != nil {
 			return nil, err
 		}
 	}

@@ -26,6 +26,7 @@ import (
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/disk"
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
@@ -88,7 +89,8 @@ func (h *sandboxHost) Enable(ctx context.Context, unit string, on bool) error {
 	return os.RemoveAll(h.link(unit))
 }
 
-func (h *sandboxHost) Do(_ context.Context, job host.Job, unit string) error {
+func (h *sandboxHost) Do(_ context.Context, j services.Job) error {
+	job, unit := j.Parts()
 	switch stop := h.stops[unit]; {
 	case job == host.JobStart && stop == nil:
 		s, err := settings.Load(settings.DefaultPath)

@@ -50,7 +50,7 @@ func ServeDatastore(ctx context.Context, path string) error {
 		return err
 	}
 	if s.Endpoint.Listen == EndpointAddress && !services.Local().IsActive(ctx, EndpointSocket) {
-		if err := services.Local().Run(ctx, host.JobStop, machine.AgentUnit); err != nil { // a socket starts before its service
+		if err := services.Local().Run(ctx, host.JobStop, services.Agent); err != nil { // a socket starts before its service
 			return err
 		}
 		if err := machine.EnableUnit(ctx, EndpointSocket); err != nil {
@@ -76,7 +76,7 @@ datastore-keyfile: %q
 // StopServingDatastore undoes ServeDatastore, apart from the settings, and says what it did.
 func StopServingDatastore(ctx context.Context, s settings.Settings) (did []string, err error) {
 	if services.Local().IsEnabled(ctx, EndpointSocket) { // it would start the agent again
-		if err := services.Local().DisableAndStop(ctx, EndpointSocket); err != nil {
+		if err := services.Local().DisableAndStop(ctx, services.EndpointSocket); err != nil {
 			return nil, err
 		}
 		did = append(did, "stop and disable "+EndpointSocket)

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/datastore/offline"
 	"suffrage/internal/host/services"
+	"suffrage/internal/host/stop"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
@@ -154,7 +155,7 @@ func (m *mover) fenceUnits(ctx context.Context, v survey) error {
 	if err := services.Local().Reload(ctx); err != nil {
 		return err
 	}
-	return services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, machine.ControllerUnit)
+	return services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, services.Controller)
 }
 
 func unfenceUnits(units ...string) error {
@@ -198,7 +199,7 @@ func removeFile(path string) error {
 
 // stopK3s stops the server. Its pods keep running, because its unit kills only K3s itself.
 func (m *mover) stopK3s(ctx context.Context, v survey) error {
-	return services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, v.Unit)
+	return services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, services.Server(v.Unit, stop.Confirmed()))
 }
 
 // memberStopTime is how long Suffrage's etcd may take to stop. Its leader would wait for up to three
@@ -208,11 +209,12 @@ const memberStopTime = 2 * time.Second
 // stopSuffrage stops the endpoint, the virtual IP, the agent and the member. It kills a member that takes longer than
 // memberStopTime.
 func (m *mover) stopSuffrage(ctx context.Context) error {
-	err := errors.Join(m.controlSocket(ctx, host.JobStop), services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, machine.AddressUnit, machine.AgentUnit))
-	kill := time.AfterFunc(memberStopTime, func() { _ = services.Local().Run(ctx, host.JobKill, memberUnit) }) // it may have ended
-	err = errors.Join(err, services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, memberUnit))
+	err := errors.Join(m.controlSocket(ctx, host.JobStop), services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, services.Address, services.Agent))
+	server := services.Server(memberUnit, stop.Confirmed())                                                // all voters stop together
+	kill := time.AfterFunc(memberStopTime, func() { _ = services.Local().Run(ctx, host.JobKill, server) }) // it may have ended
+	err = errors.Join(err, services.Installed(m.finder.Systemd).Run(ctx, host.JobStop, server))
 	if !kill.Stop() {
-		_ = services.Local().Run(ctx, host.JobResetFailed, memberUnit) // the kill is no fault
+		_ = services.Local().Run(ctx, host.JobResetFailed, server) // the kill is no fault
 	}
 	return err
 }
@@ -222,7 +224,7 @@ func (m *mover) controlSocket(ctx context.Context, job host.Job) error {
 	if !services.Local().IsEnabled(ctx, localk3s.EndpointSocket) {
 		return nil
 	}
-	return services.Local().Run(ctx, job, localk3s.EndpointSocket)
+	return services.Local().Run(ctx, job, services.EndpointSocket)
 }
 
 // stopEtcd stops Suffrage's services, and notes the last entry of this host's log. The data are copied from the most

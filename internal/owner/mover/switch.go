@@ -242,5 +242,5 @@ func (m *mover) startUnits(ctx context.Context, units ...string) error {
 			return err
 		}
 	}
-	return services.Installed(m.finder.Systemd).Run(ctx, host.JobQueueStart, units...)
+	return services.Installed(m.finder.Systemd).QueueStart(ctx, units...)
 }

@@ -281,7 +281,7 @@ func (r *run) correctNode(ctx context.Context) error {
 
 // restartK3sAgent only queues the restart, because systemd would wait until K3s's agent has reached a server.
 func (r *run) restartK3sAgent(ctx context.Context) error {
-	if err := services.Local().Run(ctx, host.JobQueueRestart, r.s.K3s.AgentUnit); err != nil {
+	if err := services.Local().Run(ctx, host.JobQueueRestart, services.K3sAgent(r.s.K3s.AgentUnit)); err != nil {
 		return err
 	}
 	return r.waitUntilK3sStaysUp(ctx, r.s.K3s.AgentUnit)

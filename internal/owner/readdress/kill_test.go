@@ -23,6 +23,8 @@ import (
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/services"
+	"suffrage/internal/host/stop"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/owner/unfinished"
@@ -109,7 +111,8 @@ func newVoters(t *testing.T, n int) []*testHost {
 	return hosts
 }
 
-func (h *testHost) Do(ctx context.Context, job host.Job, unit string) error {
+func (h *testHost) Do(ctx context.Context, j services.Job) error {
+	job, unit := j.Parts()
 	switch {
 	case unit != h.s.Distro().ServerUnit:
 	case job == host.JobStop && h.stopEtcd != nil:
@@ -118,7 +121,7 @@ func (h *testHost) Do(ctx context.Context, job host.Job, unit string) error {
 	case job == host.JobQueueStart && h.stopEtcd == nil:
 		h.startEtcd()
 	}
-	return h.Recorder.Do(ctx, job, unit)
+	return h.Recorder.Do(ctx, j)
 }
 
 func (h *testHost) startEtcd() {
@@ -197,7 +200,7 @@ func TestVoterKilledAtEveryStep(t *testing.T) {
 					voter.startEtcd()
 				}
 				h.createLease()
-				must(t, h.Do(t.Context(), host.JobStop, h.s.Distro().ServerUnit))
+				must(t, services.Units{Manager: h}.Do(t.Context(), host.JobStop, services.Server(h.s.Distro().ServerUnit, stop.Confirmed())))
 				h.Calls = nil
 				h.waitServing(others)
 				return proceduretest.Host{Journal: unfinished.Journal(h.s), Run: h.move, State: func() any {
@@ -241,11 +244,11 @@ type failingRestarts struct{ machinetest.Recorder }
 
 var errRestart = errors.New("the unit is masked")
 
-func (m *failingRestarts) Do(ctx context.Context, job host.Job, unit string) error {
-	if job == host.JobRestart {
+func (m *failingRestarts) Do(ctx context.Context, j services.Job) error {
+	if job, _ := j.Parts(); job == host.JobRestart {
 		return errRestart
 	}
-	return m.Recorder.Do(ctx, job, unit)
+	return m.Recorder.Do(ctx, j)
 }
 
 func TestVoterStartsAgainIfAServiceFails(t *testing.T) {
@@ -282,7 +285,7 @@ func TestMoveOfAnOlderVersionContinues(t *testing.T) {
 	h := hosts[0]
 	h.startEtcd()
 	h.createLease()
-	must(t, h.Do(t.Context(), host.JobStop, h.s.Distro().ServerUnit))
+	must(t, services.Units{Manager: h}.Do(t.Context(), host.JobStop, services.Server(h.s.Distro().ServerUnit, stop.Confirmed())))
 	for _, point := range []string{"listed", "after services", "after datastore"} {
 		proceduretest.KillAt(t, point, h.move)
 		must(t, os.RemoveAll(string(unfinished.Journal(h.s))))

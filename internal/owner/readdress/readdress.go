@@ -214,13 +214,13 @@ func (r *run) listAddress(ctx context.Context) error {
 
 // restartServices makes Suffrage's services listen at the new address.
 func (r *run) restartServices(ctx context.Context) error {
-	if err := services.Local().Run(ctx, host.JobRestart, machine.AgentUnit, machine.ControllerUnit); err != nil {
+	if err := services.Local().Run(ctx, host.JobRestart, services.Agent, services.Controller); err != nil {
 		return err
 	}
 	if l, _, _ := r.s.ListEntry(); l == nil || l.Signer().Name != r.s.Host {
 		return nil
 	}
-	if err := services.Local().Run(ctx, host.JobRestart, machine.AuthorityUnit); err != nil {
+	if err := services.Local().Run(ctx, host.JobRestart, services.Authority); err != nil {
 		return err
 	}
 	r.Progress.Printf("If other hosts have new addresses too, run on each: %s", advice.Sudo("suffrage cluster readdress --authority %s", r.to).There())

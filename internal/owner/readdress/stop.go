@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet"
 	"suffrage/internal/host/services"
+	"suffrage/internal/host/stop"
 	"suffrage/internal/owner/action"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -180,13 +181,14 @@ func (r *run) stopInMaintenance(ctx context.Context, m *control.Maintainer) erro
 	}
 	actor := r.actor()
 	want := membership.Downtime{Host: r.s.Host, By: actor.By, Reason: actor.Reason}
-	_, err := m.Down(ctx, want, action.RestartDowntime, func(held context.Context, o *control.Operator, _ membership.Inputs, _ membership.Downtime) error {
+	_, err := m.Down(ctx, want, action.RestartDowntime, func(held context.Context, o *control.Operator, _ membership.Inputs, d membership.Downtime) error {
 		if err := r.listAddress(held); err != nil {
 			return err
 		}
 		listed = true
 		if stopErr = o.Journal.Check(held); stopErr == nil {
-			stopErr = r.stopServer(ctx)
+			defer r.noteSlowStop()()
+			stopErr = action.StopInMaintenance(ctx, r.s, d.Member, o.Journal.Term(), host.JobStop, r.serverUnit())
 		}
 		return nil
 	})
@@ -226,12 +228,17 @@ func (r *run) serverUnit() string {
 	return r.s.Distro().ServerUnit
 }
 
+// stopServer stops a server that does not serve, or whose stop the owner has confirmed.
 func (r *run) stopServer(ctx context.Context) error {
-	defer r.Progress.IfSlow("Waiting for " + r.serverUnit() + " to stop; that can take a minute or more")()
-	return services.Local().Run(ctx, host.JobStop, r.serverUnit())
+	defer r.noteSlowStop()()
+	return services.Local().Run(ctx, host.JobStop, services.Server(r.serverUnit(), stop.Confirmed()))
+}
+
+func (r *run) noteSlowStop() (done func() bool) {
+	return r.Progress.IfSlow("Waiting for " + r.serverUnit() + " to stop; that can take a minute or more")
 }
 
 // startServer does not wait, because K3s may become ready only after the member update of the next step.
 func (r *run) startServer(ctx context.Context) error {
-	return services.Local().Run(ctx, host.JobQueueStart, r.serverUnit())
+	return services.Local().QueueStart(ctx, r.serverUnit())
 }

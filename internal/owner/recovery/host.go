@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/host/stop"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/localk3s"
@@ -99,15 +100,16 @@ func (m *localHost) checkEndpoints(first netip.Addr) error {
 	return fmt.Errorf("etcd.endpoints in %s lacks %s: remove that key, then run the same command again", m.s.Path, first)
 }
 
-// stopServices stops and disables the controller, the agent, the CA and the given units.
-func (m *localHost) stopServices(ctx context.Context, more ...string) error {
-	units := append([]string{machine.ControllerUnit, machine.AgentUnit, machine.AuthorityUnit}, more...)
+// stopServices stops and disables the controller, the agent, the CA, the server and the given units.
+func (m *localHost) stopServices(ctx context.Context, more ...services.Unit) error {
+	server := services.Server(m.serverUnit(), stop.Confirmed())
+	units := append([]services.Unit{services.Controller, services.Agent, services.Authority, server}, more...)
 	return services.Installed(m.finder.Systemd).DisableAndStop(ctx, units...)
 }
 
 // restartVirtualIP restarts the service of the virtual IP if it runs, so that it uses the new certificates.
 func (m *localHost) restartVirtualIP(ctx context.Context) error {
-	return services.Installed(m.finder.Systemd).Run(ctx, host.JobTryRestart, machine.AddressUnit)
+	return services.Installed(m.finder.Systemd).Run(ctx, host.JobTryRestart, services.Address)
 }
 
 // moveFleetAside renames the datastore and all that ties this host to its fleet. Settings, snapshots

@@ -165,7 +165,7 @@ func (m *localHost) k3sUnitAndJoinURL(ctx context.Context, at netip.Addr) (u hos
 // fleet's first host.
 func (m *localHost) leaveLostFleet(ctx context.Context, first netip.Addr) error {
 	defer m.progress.IfSlow("Stopping the services of the old fleet")()
-	if err := m.stopServices(ctx, m.serverUnit()); err != nil {
+	if err := m.stopServices(ctx); err != nil {
 		return err
 	}
 	if !m.s.Distro().Embedded {
@@ -190,7 +190,7 @@ func (m *localHost) leaveLostFleet(ctx context.Context, first netip.Addr) error 
 		return err
 	}
 	if agent {
-		if err := services.Local().Run(ctx, host.JobQueueRestart, u.Name); err != nil {
+		if err := services.Local().Run(ctx, host.JobQueueRestart, services.K3sAgent(u.Name)); err != nil {
 			return err
 		}
 	}

@@ -239,7 +239,7 @@ func (m *localHost) startK3s(ctx context.Context) error {
 	if err := services.Local().SetEnabled(ctx, true, m.serverUnit()); err != nil {
 		return err
 	}
-	if err := services.Local().Run(ctx, host.JobQueueStart, m.serverUnit()); err != nil {
+	if err := services.Local().QueueStart(ctx, m.serverUnit()); err != nil {
 		return err
 	}
 	return procedure.Wait(ctx, m.progress, k3sRestoreTimeout, func(ctx context.Context) string {

@@ -83,7 +83,7 @@ func (r *restorer) removeOldFile(context.Context) error {
 }
 
 func (r *restorer) stopOldServices(ctx context.Context) error {
-	return r.stopServices(ctx, r.serverUnit(), r.k3sAgentUnit())
+	return r.stopServices(ctx, services.K3sAgent(r.k3sAgentUnit()))
 }
 
 // portableKeys are the settings that a restore takes from a bundle. The others describe the old machine, or
@@ -247,12 +247,12 @@ func (r *restorer) startMember(ctx context.Context) error {
 	if _, err := h.Prepare(ctx, false); err != nil {
 		return err
 	}
-	return services.Local().Run(ctx, host.JobStart, distro.Etcd.ServerUnit)
+	return services.Local().Start(ctx, distro.Etcd.ServerUnit)
 }
 
 // acceptCluster removes what the snapshot says about the old hosts, and accepts the new cluster.
 func (r *restorer) acceptCluster(ctx context.Context) error {
-	if err := services.Installed(r.finder.Systemd).Run(ctx, host.JobStop, machine.ControllerUnit); err != nil { // a reboot may have started it
+	if err := services.Installed(r.finder.Systemd).Run(ctx, host.JobStop, services.Controller); err != nil { // a reboot may have started it
 		return err
 	}
 	if r.state.K3sUnit != "" {

@@ -178,7 +178,7 @@ func (s *orderRunner) runJob(ctx context.Context, j *job, by string) {
 	work, cancel := context.WithTimeout(ctx, limit)
 	began := time.Now()
 	done := s.excuse(j.order.Verb)
-	r := s.dispatchOrder(work, j.order)
+	r := s.dispatchOrder(WithOrder(work, j.order), j.order)
 	done(r)
 	cancel()
 	r.Reason = clip(r.Reason)
@@ -192,6 +192,19 @@ func (s *orderRunner) runJob(ctx context.Context, j *job, by string) {
 	s.afterOrder(ctx)
 	j.result = r
 	close(j.done)
+}
+
+type orderKey struct{}
+
+// WithOrder returns the context in which an order is carried out.
+func WithOrder(ctx context.Context, o host.Order) context.Context {
+	return context.WithValue(ctx, orderKey{}, o)
+}
+
+// OrderOf returns the context's order, or a zero Order.
+func OrderOf(ctx context.Context) host.Order {
+	o, _ := ctx.Value(orderKey{}).(host.Order)
+	return o
 }
 
 // dispatchOrder reboots the host, runs the owner's program, or passes the order to the etcd server.

@@ -39,7 +39,8 @@ func (r *Recorder) Enable(_ context.Context, unit string, on bool) error {
 }
 
 // Do notes the call.
-func (r *Recorder) Do(_ context.Context, job host.Job, unit string) error {
+func (r *Recorder) Do(_ context.Context, j services.Job) error {
+	job, unit := j.Parts()
 	return r.note(string(job) + " " + unit)
 }
 

@@ -99,5 +99,5 @@ func (t *Target) runSystemdJob(ctx context.Context, start bool) error {
 	if start {
 		job = host.JobStart
 	}
-	return services.LocalManager().Do(ctx, job, t.name)
+	return services.Local().Do(ctx, job, services.AddressTarget(t.name))
 }
