@@ -84,17 +84,8 @@ func newCluster(t *testing.T) cluster {
 
 func bootCluster(t *testing.T) cluster {
 	t.Helper()
-	program := findK3sForKubelets(t)
-	c, image := newCluster(t), makePodImage(t)
-	for i, name := range c.names {
-		m := bootNode(t, name, fmt.Sprintf("%s%d", podsMesh, i+11), image)
-		c.hosts[name] = m
-		m.outside("install", program, filepath.Join(m.dir, "root/usr/local/bin/k3s"))
-		c.startK3s(m)
-	}
-	h1 := c.hosts["h1"]
-	h1.run("cp", "/etc/rancher/k3s/k3s.yaml", adminConfig)
-	c.awaitPods()
+	c := newCluster(t)
+	c.bootK3s()
 	c.await("the pods are deleted", func() error { // they all began on the first host
 		_, err := c.kubectl("delete", "pods", "-l", "app=web")
 		return err
@@ -103,6 +94,20 @@ func bootCluster(t *testing.T) cluster {
 	c.installSuffrage()
 	c.awaitQuiet()
 	return c
+}
+
+// bootK3s boots the hosts, and waits until K3s runs all pods.
+func (c cluster) bootK3s() {
+	c.t.Helper()
+	program, image := findK3sForKubelets(c.t), makePodImage(c.t)
+	for i, name := range c.names {
+		m := bootNode(c.t, name, fmt.Sprintf("%s%d", podsMesh, i+11), image)
+		c.hosts[name] = m
+		m.outside("install", program, filepath.Join(m.dir, "root/usr/local/bin/k3s"))
+		c.startK3s(m)
+	}
+	c.hosts["h1"].run("cp", "/etc/rancher/k3s/k3s.yaml", adminConfig)
+	c.awaitPods()
 }
 
 func (c cluster) awaitPods() {
@@ -211,7 +216,7 @@ func (c cluster) standby() string {
 
 // k3sUnit is the unit that runs K3s on a host.
 func (c cluster) k3sUnit(name string) string {
-	if name == c.standby() {
+	if !slices.Contains(c.voters, name) {
 		return "k3s-agent"
 	}
 	return "k3s"

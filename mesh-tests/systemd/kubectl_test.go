@@ -11,7 +11,7 @@ import (
 
 // kubectl sends a command to the first API server that answers it.
 func (c cluster) kubectl(args ...string) (out string, err error) {
-	for _, name := range slices.Concat(c.voters, []string{c.standby()}) {
+	for _, name := range slices.Concat(c.voters, c.names) {
 		if out, err = c.hosts["h1"].try(c.kubectlAt(name, args...)...); err == nil {
 			break
 		}

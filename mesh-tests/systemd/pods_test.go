@@ -42,6 +42,57 @@ func TestPods(t *testing.T) {
 	}
 }
 
+// TestPodsPlannedStops compares the failed writes of planned stops with those of a plain restart, for each server stopped.
+func TestPodsPlannedStops(t *testing.T) {
+	c := newCluster(t)
+	c.names = c.voters
+	c.bootK3s()
+	c.installSuffrage()
+	h3 := c.hosts["h3"]
+	h3.run("suffrage", "config", "set", "--local", "agent.reboot", "true")
+	c.awaitQuiet()
+
+	plain := c.measure("systemctl restart k3s", func() { h3.run("systemctl", "restart", "k3s") })
+	rollout := c.measure("rollout restart", func() { c.suffrage("rollout", "restart", "--soak", "0s", "--yes") })
+	reboot := c.measure("host reboot", func() { c.rebootWithoutDrain(h3) })
+	onOtherHost := func(r request) bool { return r.host != h3.name } // a reboot ends the host's own pod
+	for _, planned := range []struct {
+		what                 string
+		failed, stops, plain int
+	}{
+		{"rollout restart", rollout.failedWrites(), len(c.voters), plain.failedWrites()},
+		{"host reboot", reboot.where(onOtherHost).failedWrites(), 1, plain.where(onOtherHost).failedWrites()},
+	} {
+		figures := fmt.Sprintf("%s failed %d writes in %d stops, and one plain restart %d", planned.what, planned.failed, planned.stops, planned.plain)
+		if 5*planned.failed > planned.stops*planned.plain {
+			t.Errorf("%s: want at most a fifth for each stop", figures)
+		} else {
+			t.Log(figures)
+		}
+	}
+}
+
+// rebootWithoutDrain runs "host reboot" on the first voter, and switches the host on when it has gone down.
+func (c cluster) rebootWithoutDrain(m *machine) {
+	c.t.Helper()
+	var said string
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		said, err = c.hosts[c.voters[0]].try("suffrage", "host", "reboot", m.name, "--no-drain", "--wait", "2m")
+	}()
+	select {
+	case <-done:
+		c.t.Fatalf("%s did not reboot: %v\n%s", m.name, err, said)
+	case <-m.exited:
+	}
+	m.power()
+	if <-done; err != nil {
+		c.t.Fatalf("%s is not healthy after its reboot: %v\n%s", m.name, err, said)
+	}
+}
+
 // baseline is what a cluster has installed, and what a plain restart of a server costs there.
 type baseline struct {
 	cluster

@@ -68,7 +68,7 @@ func (c cluster) measure(what string, change func()) traffic {
 
 // events matches the log lines that tell why a request failed or hung.
 const events = `starts to transfer leadership|became leader at|Stopping k3s|Stopped k3s|Started kubelet|this host (has|gives|lost) the address|` +
-	`cannot reset|pods may still be sent|without a last look`
+	`cannot reset|Resetting endpoints|msg=order|pods may still be sent|without a last look`
 
 // eventsSince lists the steps of operations, and the moves of etcd's leader and of the virtual IP, oldest first.
 func (c cluster) eventsSince(since time.Time) (lines []string) {
@@ -131,6 +131,11 @@ func (t traffic) ofKind(kinds ...string) traffic {
 func (t traffic) writes() traffic { return t.ofKind("write", "write-new") }
 
 func (t traffic) failed() traffic { return t.where(func(r request) bool { return r.failure != "" }) }
+
+// failedWrites counts those to the virtual IP too.
+func (t traffic) failedWrites() int {
+	return len(t.ofKind("write", "write-new", "virtual-ip").failed())
+}
 
 // median is the middle time of the requests that succeeded.
 func (t traffic) median() time.Duration {
