@@ -37,7 +37,7 @@ func DeviceOf(addr netip.Addr) (string, error) {
 			}
 		}
 	}
-	return "", fmt.Errorf("probes: link: no network device holds the mesh address %s: is the mesh up, and is the roster's address of this host right?", addr)
+	return "", fmt.Errorf("probes: link: no network device holds the mesh address %s: is the mesh up, and is this host's address in the host list right?", addr)
 }
 
 // ReadLink gives the class of a device, from sysfs below root. A device of an

@@ -27,7 +27,7 @@ func Copy(ctx context.Context, dataDir, host, dir string) (Saved, error) {
 		return Saved{}, fmt.Errorf("snapshots: copy %s: %w", from, err)
 	}
 	if !text.IsHostName(host) {
-		return fail(fmt.Errorf("host %q: want its name in the roster", host))
+		return fail(fmt.Errorf("host %q: want its name in the host list", host))
 	}
 	src, err := os.Open(from)
 	if err != nil {

@@ -108,8 +108,8 @@ With K3s, first correct node-ip if you have set it. Run the command also on host
 a vote, after the servers. It restarts K3s, points it at a server that exists, and
 corrects its Node. It ends when K3s has stayed up for 30 seconds.
 
-In a fleet without a signed list, first correct the roster, the settings and the
-certificates. Then run this on every host while its member is stopped.
+In a fleet without a signed list, first correct roster.yaml, the settings and
+the certificates. Then run this on every host while its member is stopped.
 
 Exit codes: 0 written, or nothing to write; 1 nothing was changed, because the member
 runs, it was refused, a host was not found, or the CA does not answer, or a step failed
@@ -168,7 +168,7 @@ func newClusterCreateCmd() *cobra.Command {
 are the hosts in member.initial_cluster. Run the command on each of them, starting
 with the first by name. Then start suffrage-member on all.
 
-The agents must run. The command asks every host of the roster. It refuses if one
+The agents must run. The command asks every listed host. It refuses if one
 has a datastore, a fence or other traces of a cluster, or if etcd answers.
 Datastores that were moved aside do not count. You must confirm each host that
 does not answer.
@@ -269,7 +269,7 @@ lines for the other hosts. The rest of this text is for a fleet set up by hand.
 started. The revision is raised, so that API servers and other clients with a
 cache read everything again.
 
-The command refuses if another host of the roster runs etcd, because there would
+The command refuses if another listed host runs etcd, because there would
 be two clusters. If a host does not answer, you must check that its etcd is dead,
 and type the text that is shown.
 

@@ -32,8 +32,8 @@ func newConfigCmd() *cobra.Command {
 		},
 	}, &cobra.Command{
 		Use:   "check",
-		Short: "Check this host's settings, key and roster",
-		Long: `Reports every mistake in the settings file, the host key and the roster, with
+		Short: "Check this host's settings, key and host list",
+		Long: `Reports every mistake in the settings file, the host key and the host list, with
 file, line and key. It warns of mistakes in the secrets. If the settings have a
 virtual IP, it also says why this host could not have it. A line that begins
 with "not checked" names what it has no evidence for.

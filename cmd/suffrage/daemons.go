@@ -11,13 +11,13 @@ func newAgentCmd() *cobra.Command {
 		Use:   "agent",
 		Short: "Measure this host and its connections to all others",
 		Long: `Run this on every host, usually as suffrage-agent.service. It measures round trips
-to all other hosts of the roster, fsync and commit times of the disk, memory and
-restarts. Other hosts of the roster read the samples over TLS. The agent decides
+to all other listed hosts, fsync and commit times of the disk, memory and
+restarts. Other listed hosts read the samples over TLS. The agent decides
 nothing.
 
 The settings turn on more:
   agent.unit       starts, fences and retires this host's etcd server, when hosts of
-                   the roster order it (docs/reference/protocol.md)
+                   the host list order it (docs/reference/protocol.md)
   agent.reboot     lets 'suffrage host reboot' reboot this host
   agent.fleetlock  answers systems that update themselves and ask before they reboot
   etcd.endpoints   on a voter, saves snapshots at the times in snapshots.at
@@ -32,7 +32,7 @@ The settings turn on more:
 /metrics, /livez and /readyz are on the address in agent.metrics.
 
 Exit codes: 0 stopped normally; 1 it could not listen, agent.unit cannot be used,
-or a disk still hung at the end; 2 wrong settings, key or roster.`,
+or a disk still hung at the end; 2 wrong settings, key or host list.`,
 		Example: "  suffrage agent --config /etc/suffrage/suffrage.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -74,7 +74,7 @@ func newMemberCmd() *cobra.Command {
 		Long: `Runs etcd with the settings in the section "member". Their defaults are
   name                        host
   data_dir                    etcd under data
-  listen_peer, listen_client  https on the host's roster address, 2380 and 2379
+  listen_peer, listen_client  https on its address in the host list, 2380, 2379
   ca, cert, key               ca.crt, host.crt and host.key in dir
 
 It does not start etcd if the data directory is empty, for example because a disk
@@ -122,7 +122,7 @@ The process needs the capabilities CAP_NET_ADMIN and CAP_NET_RAW. It reads the
 address only from a file that belongs to root.
 
 Exit codes: 0 stopped normally, and the address was given away; 1 the address could
-not be removed from this host; 2 wrong settings, key or roster.`,
+not be removed from this host; 2 wrong settings, key or host list.`,
 		Example: "  suffrage address --config /etc/suffrage/suffrage.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

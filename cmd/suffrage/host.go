@@ -49,7 +49,7 @@ careful mark wins: docs/4-operate/kubernetes.md.`,
 func newHostListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
-		Short:   "All hosts of the roster with their marks",
+		Short:   "List all hosts with their marks",
 		Example: "  suffrage host list",
 		Args:    cobra.NoArgs,
 		RunE: withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
@@ -132,7 +132,7 @@ absences and its time over the limits count only from now on. Use it after a
 repair. suffrage explain HOST shows the record.
 
 Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings, or
-the host is not in the roster.`,
+the host is not in the host list.`,
 		Example:           `  suffrage clear-quarantine h4 --reason "opened port 2380"`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: completeHosts,

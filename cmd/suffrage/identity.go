@@ -29,7 +29,7 @@ type hostFiles struct {
 
 func (f *hostFiles) flags(cmd *cobra.Command) {
 	f.dirFlag(cmd, "directory of host.key, host.crt, ca.crt and roster.yaml")
-	cmd.Flags().StringVar(&f.roster, "roster", "", "roster file (default DIR/roster.yaml)")
+	cmd.Flags().StringVar(&f.roster, "roster", "", "file with the host list (default DIR/roster.yaml)")
 }
 
 // dirFlag adds --dir. Without it the directory is that of the settings. A host without settings,
@@ -69,7 +69,7 @@ func newIdentityCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "identity",
 		Short: "Manage this host's key and certificates",
-		Long: `Every host has one ed25519 key, host.key, which never leaves it. The roster lists
+		Long: `Every host has one ed25519 key, host.key, which never leaves it. The host list has
 the fingerprints of all keys, so that hosts recognize each other. For TLS, etcd
 needs certificates. One machine holds the certificate authority (CA) that signs
 them.`,
@@ -77,7 +77,7 @@ them.`,
   suffrage identity init --host h1 --address 100.64.0.1
   # once, on the machine that keeps the CA
   suffrage identity ca init
-  # on every host, after its entry is in the roster
+  # on every host, after its entry is in the host list
   suffrage identity request > h1.csr
   # on the CA's machine; carry the answer back as /etc/suffrage/host.crt
   suffrage identity sign h1.csr > h1.crt
@@ -96,9 +96,9 @@ func newIdentityInitCmd() *cobra.Command {
 	var port uint16
 	cmd := &cobra.Command{
 		Use:   "init --host NAME --address IP",
-		Short: "Create this host's key and print its roster entry",
+		Short: "Create this host's key and print its entry for the host list",
 		Long: `Creates DIR/host.key and prints an entry for this host. Paste the entry under
-"hosts:" in the roster of every host. The command refuses if a key exists.`,
+"hosts:" in the host list of every host. The command refuses if a key exists.`,
 		Example: `  suffrage identity init --host h1 --address 100.64.0.1
   suffrage identity init --host h1 --address 100.64.0.1 -o json`,
 		Args: cobra.NoArgs,
@@ -117,7 +117,7 @@ func newIdentityInitCmd() *cobra.Command {
 			if err := key.Save(f.path("host.key")); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "created %s. Never copy it to another host. Put this under \"hosts:\" in the roster of every host:\n", f.path("host.key"))
+			fmt.Fprintf(cmd.ErrOrStderr(), "created %s. Never copy it to another host. Put this under \"hosts:\" in the host list of every host:\n", f.path("host.key"))
 			return printResultf(cmd, shownIdentity{Key: f.path("host.key"), Fingerprint: key.Fingerprint(), Host: &host, Entry: host.Entry()}, "%s", host.Entry())
 		},
 	}
@@ -166,7 +166,7 @@ func newIdentityShowCmd() *cobra.Command {
 	var f hostFiles
 	cmd := &cobra.Command{
 		Use:   "show",
-		Short: "Show this host's fingerprint, roster entry and certificate expiry",
+		Short: "Show this host's fingerprint, list entry and certificate expiry",
 		Example: `  suffrage identity show
   suffrage identity show -o json | jq -r .fingerprint`,
 		Args: cobra.NoArgs,
@@ -182,10 +182,10 @@ func newIdentityShowCmd() *cobra.Command {
 					fmt.Fprintf(out, "certificate  %s for %s, good until %s (%d days)\n", c.File, c.Subject, c.NotAfter.Format(time.RFC3339), days)
 				}
 				if shown.Host != nil {
-					fmt.Fprintf(out, "roster entry\n%s", shown.Entry)
+					fmt.Fprintf(out, "entry for the host list\n%s", shown.Entry)
 				} else {
 					name, _ := os.Hostname()
-					fmt.Fprintf(out, "roster entry (write this host's mesh address into it)\n  - name: %q\n    address: ADDRESS\n    fingerprint: %s\n", name, shown.Fingerprint)
+					fmt.Fprintf(out, "entry for the host list (write this host's mesh address into it)\n  - name: %q\n    address: ADDRESS\n    fingerprint: %s\n", name, shown.Fingerprint)
 				}
 			})
 		},
@@ -203,7 +203,7 @@ func (f *hostFiles) show(notes io.Writer) (shownIdentity, error) {
 	shown := shownIdentity{Key: f.path("host.key"), Fingerprint: key.Fingerprint()}
 	switch roster, err := f.hosts().Load(); {
 	case errors.Is(err, fs.ErrNotExist):
-		fmt.Fprintf(notes, "there is no roster at %s: create one with this host's name, address and fingerprint\n", f.rosterPath())
+		fmt.Fprintf(notes, "there is no host list at %s: create one with this host's name, address and fingerprint\n", f.rosterPath())
 	case err != nil:
 		return shownIdentity{}, err
 	default:

@@ -60,7 +60,7 @@ func newIdentityRequestCmd() *cobra.Command {
 to the machine of the certificate authority (CA) and run suffrage identity sign
 there.`,
 		Example: `  suffrage identity request > h1.csr
-  suffrage identity request --host h1 --address 100.64.0.1 > h1.csr   # without a roster`,
+  suffrage identity request --host h1 --address 100.64.0.1 > h1.csr   # without a host list`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			key, err := identity.LoadKey(f.path("host.key"))
@@ -79,8 +79,8 @@ there.`,
 		},
 	}
 	f.flags(cmd)
-	cmd.Flags().StringVar(&name, "host", "", "this host's name (default: from the roster)")
-	cmd.Flags().StringVar(&address, "address", "", "this host's address (default: from the roster)")
+	cmd.Flags().StringVar(&name, "host", "", "this host's name (default: from the host list)")
+	cmd.Flags().StringVar(&address, "address", "", "this host's address (default: from the host list)")
 	return cmd
 }
 
@@ -95,7 +95,7 @@ func (f *hostFiles) self(key *identity.Key, name, address string) (identity.Rost
 	}
 	host, ok := roster.ByFingerprint(key.Fingerprint())
 	if !ok {
-		return host, fmt.Errorf("identity: no host of %s has the fingerprint of %s, %s: add this host to the roster, or add --host and --address",
+		return host, fmt.Errorf("identity: no host of %s has the fingerprint of %s, %s: add this host to the host list, or add --host and --address",
 			f.rosterPath(), f.path("host.key"), key.Fingerprint())
 	}
 	return host, nil
@@ -110,7 +110,7 @@ func newIdentitySignCmd() *cobra.Command {
 		Long: `Run this on the machine of the certificate authority (CA). CSR is a file, or - for
 standard input.
 The command signs only if the name, the address and the key match one entry of the
-roster. It prints the certificate (PEM). Save it as DIR/host.crt on that host.`,
+host list. It prints the certificate (PEM). Save it as DIR/host.crt on that host.`,
 		Example: `  suffrage identity sign h1.csr > h1.crt
   ssh h1 suffrage identity request | suffrage identity sign - --roster roster.yaml > h1.crt`,
 		Args: cobra.ExactArgs(1),
@@ -172,7 +172,7 @@ func newIdentityCheckCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check this host's etcd certificate",
-		Long: `Checks that the certificate has the key, name and address of the roster, works for
+		Long: `Checks that the certificate has the key, name and address of the host list, works for
 servers and clients, and has not expired. DIR/ca.crt must be the signer, and this
 host's certificate must belong to DIR/host.key.
 
@@ -232,7 +232,7 @@ func (f *hostFiles) check(certPath string) (checkedCertificate, error) {
 		host, ok = roster.ByName(cert.Subject.CommonName)
 	}
 	if !ok {
-		return none, fmt.Errorf("identity: check %s: neither its key %s nor its name %q is in %s: name the roster that has its host", certPath, fp, cert.Subject.CommonName, f.rosterPath())
+		return none, fmt.Errorf("identity: check %s: neither its key %s nor its name %q is in %s: name the host list that has its host", certPath, fp, cert.Subject.CommonName, f.rosterPath())
 	}
 	authorities, err := identity.LoadAuthorities(f.path("ca.crt"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -92,7 +92,7 @@ func TestIdentityFromKeyToCertificate(t *testing.T) {
 	if err == nil || !strings.HasSuffix(err.Error(), ": certificate-names") || !strings.Contains(out, "lacks fd7a::3") {
 		t.Errorf("check after the move: %v\n%s", err, out)
 	}
-	if _, _, err := runIdentity(t, csr, "sign", "-", "--dir", ca, "--roster", roster); err == nil || !strings.Contains(err.Error(), "has the address [fd7a::2], the roster has fd7a::3") {
+	if _, _, err := runIdentity(t, csr, "sign", "-", "--dir", ca, "--roster", roster); err == nil || !strings.Contains(err.Error(), "has the address [fd7a::2], the host list has fd7a::3") {
 		t.Errorf("sign after the move: %v", err)
 	}
 }

@@ -45,7 +45,7 @@ With --for-k3s this host also gets the datastore endpoint, and a drop-in for K3s
 server that you install afterwards keeps its data in the fleet's etcd.
 
 If you set up the fleet by hand, with a roster.yaml, this command adopts it. From then
-on a signed list of hosts replaces the roster, and new hosts join with one line. Etcd
+on a signed host list replaces that file, and new hosts join with one line. Etcd
 does not restart. Copy the folder with the CA's ca.key and ca.crt to this host,
 and name it with --authority.
 

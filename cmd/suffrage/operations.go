@@ -108,7 +108,7 @@ because it could still be carried out later. This command cancels the request an
 checks that it is gone. It refuses while the operation is open.
 
 Exit codes: 0 no request is left; 1 it is still there, with the reason; 2 wrong
-arguments or settings, or the host is not in the roster.`,
+arguments or settings, or the host is not in the host list.`,
 		Example:           "  suffrage operations withdraw h3",
 		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,

@@ -59,7 +59,7 @@ settings and K3s's token. 'sudo suffrage init --from FILE' makes a fleet from it
 needs root, and a key: see suffrage snapshot key.
 
 Exit codes: 0 saved and verified; 1 not saved, with the reason; 2 wrong arguments
-or settings, or the host is not in the roster.`,
+or settings, or the host is not in the host list.`,
 		Example: `  suffrage snapshot save                          # of this host's own member
   sudo suffrage snapshot save --bundle /mnt/backup/fleet.age
   suffrage snapshot save --from h2 --dir /mnt/backup

@@ -49,7 +49,8 @@ The revision is raised, so that API servers and other clients with a cache read
 everything again.
 
 Exit codes: 0 restored; 1 not restored, with the reason, and DIR does not exist; 2
-wrong arguments or settings, not confirmed, or the host is not in the roster.`,
+wrong arguments or settings, not confirmed, or the host is not in the host
+list.`,
 		Example: `  suffrage snapshot restore FILE --to /var/lib/suffrage/etcd
   suffrage snapshot restore FILE --to /var/lib/suffrage/etcd --name h1 \
       --initial-cluster h1=https://10.0.0.1:2380,h2=https://10.0.0.2:2380`,
@@ -109,7 +110,7 @@ func (r restoreFlags) options(c *cobra.Command) (snapshots.RestoreOptions, error
 	switch {
 	case given && errors.Is(err, fs.ErrNotExist):
 		// A machine that has no settings yet, in the middle of a disaster.
-		fmt.Fprintf(c.ErrOrStderr(), "note: there is no %s, so the names are not checked against a roster\n", configPath(c))
+		fmt.Fprintf(c.ErrOrStderr(), "note: there is no %s, so the names are not checked against a host list\n", configPath(c))
 	case err != nil:
 		return o, err
 	default:

@@ -137,7 +137,7 @@ func TestSnapshotCommands(t *testing.T) {
 	}
 	// In a disaster there may be no settings.
 	_, notes, code := snapshotRun(t, "restore", s.Path, "--to", tmp+"/third", "--name", "h7", "--peer-url", "http://127.9.9.7:2380", "--config", tmp+"/none.yaml")
-	if code != exitOK || !strings.Contains(notes, "not checked against a roster") {
+	if code != exitOK || !strings.Contains(notes, "not checked against a host list") {
 		t.Errorf("restore without settings: exit %d: %s", code, notes)
 	}
 

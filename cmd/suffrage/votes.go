@@ -31,7 +31,7 @@ report: suffrage operations list shows the rest. If no controller takes up the
 request within 10 minutes, it expires.
 
 Exit codes: 0 done; 1 refused, undone, or not followed to the end, with the
-reason; 2 wrong arguments or settings, the host is not in the roster, or not
+reason; 2 wrong arguments or settings, the host is not in the host list, or not
 confirmed.`,
 		Example: `  suffrage swap h2 h5 --reason "h2 moves to another rack"`,
 		Args:    exactArgs("OUT", "IN"),
@@ -71,7 +71,7 @@ command reports each step. Ctrl-C ends only the report.
 
 Exit codes: 0 done, or nothing to do; 1 refused, undone, or not followed to the
 end, with the reason; 2 wrong arguments or settings, the host is not in the
-roster, or not confirmed.`,
+host list, or not confirmed.`,
 		Example: `  suffrage regrade h2 etcd-only --reason "room for the build"
   suffrage regrade h2 full`,
 		Args: exactArgs("HOST", "GRADE"),
@@ -115,7 +115,7 @@ and removes the member. The command reports each step. Ctrl-C ends only the
 report.
 
 Exit codes: 0 removed; 1 refused, undone, or not followed to the end, with the
-reason; 2 wrong arguments or settings, the host is not in the roster, or not
+reason; 2 wrong arguments or settings, the host is not in the host list, or not
 confirmed.`,
 		Example: `  suffrage remove-dead h3
   suffrage remove-dead h3 --confirm "remove h3 8211f1d0f64f3269" --reason "its disk is gone"`,

@@ -149,13 +149,13 @@ func followRoster(ctx context.Context, roster *identity.Followed, every time.Dur
 		case errors.Is(err, identity.ErrRemoved): // it must not lead a fleet that it is not in
 			return err
 		case taken:
-			log.Info("using the changed roster", "hosts", roster.Load().Len())
+			log.Info("using the changed host list", "hosts", roster.Load().Len())
 			bad = ""
 			if err := usable(); err != nil {
 				return err
 			}
 		case err != nil && err.Error() != bad:
-			log.Warn("the changed roster is ignored", "err", err)
+			log.Warn("the changed host list is ignored", "err", err)
 			bad = err.Error()
 		}
 	}

@@ -75,7 +75,7 @@ func CheckDatastoreOwner(s settings.Settings, m member.Config, log *slog.Logger)
 	moved, err := readdress.MovedMembers(s, all, m, roster)
 	switch at := slices.IndexFunc(moved, func(l member.Listed) bool { return l.ID == listed.ID }); {
 	case err != nil:
-		log.Warn("this member may find no quorum: the roster does not know all members", "err", err)
+		log.Warn("this member may find no quorum: the host list does not know all members", "err", err)
 	case len(all)-len(moved) < membership.Quorum(len(all)):
 		log.Warn("this member may find no quorum: its datastore lists members at addresses that no host has", "members", len(moved),
 			"next", every)

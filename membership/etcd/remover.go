@@ -252,7 +252,7 @@ func (a storedAnnotation) matchMember(members []membership.Member, hostOf func(s
 		return false, fmt.Sprintf("member %s has the peer URLs %q, not %s", a.Member, m.PeerURLs, a.Peer)
 	}
 	if h := (&Observer{hostOf: hostOf}).hostOfURLs([]string{a.Peer}); h != a.host {
-		return false, fmt.Sprintf("%s is the address of host %q in the roster, not of %s", a.Peer, h, a.host)
+		return false, fmt.Sprintf("%s is the address of host %q in the host list, not of %s", a.Peer, h, a.host)
 	}
 	return false, ""
 }

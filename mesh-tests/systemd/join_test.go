@@ -126,7 +126,7 @@ func TestOneLineAHost(t *testing.T) {
 		}
 		eventually(t, name+" refuses h4", func() bool {
 			_, err := old.Pull(t.Context(), name, 0)
-			return err != nil && strings.Contains(err.Error(), "none of the roster's 3 hosts has")
+			return err != nil && strings.Contains(err.Error(), "none of the 3 listed hosts has")
 		})
 	}
 	for _, unit := range []string{agentUnit, controllerUnit} {

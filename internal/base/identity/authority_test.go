@@ -131,9 +131,9 @@ func TestSignRefuses(t *testing.T) {
 		validity time.Duration
 		want     string
 	}{
-		{"a host that nobody entered", request(t, k1, "h9", "100.64.0.1"), 0, `identity: sign: the request is for host "h9", which is not in the roster: add it, or ask again with the right name`},
-		{"another key under h1's name", request(t, other, "h1", "100.64.0.1"), 0, "identity: sign: the request for host h1 has the fingerprint " + other.Fingerprint().String() + ", the roster has " + k1.Fingerprint().String() + ": correct the roster, or ask again on h1 ('suffrage identity request')"},
-		{"another address", request(t, k1, "h1", "100.64.0.2"), 0, "identity: sign: the request for host h1 has the address [100.64.0.2], the roster has 100.64.0.1: correct the roster, or ask again on h1 ('suffrage identity request')"},
+		{"a host that nobody entered", request(t, k1, "h9", "100.64.0.1"), 0, `identity: sign: the request is for host "h9", which is not in the host list: add it, or ask again with the right name`},
+		{"another key under h1's name", request(t, other, "h1", "100.64.0.1"), 0, "identity: sign: the request for host h1 has the fingerprint " + other.Fingerprint().String() + ", the host list has " + k1.Fingerprint().String() + ": correct the host list, or ask again on h1 ('suffrage identity request')"},
+		{"another address", request(t, k1, "h1", "100.64.0.2"), 0, "identity: sign: the request for host h1 has the address [100.64.0.2], the host list has 100.64.0.1: correct the host list, or ask again on h1 ('suffrage identity request')"},
 		{"altered on the way", pem.EncodeToMemory(block), 0, "identity: not a certificate request: its signature does not belong to its key, so it was altered on the way: x509: Ed25519 verification failure"},
 		{"a key of another kind", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: ecDER}), 0, "identity: not a certificate request: its key is of kind ECDSA, a host's is ed25519"},
 		{"no request", []byte("hello"), 0, "identity: not a certificate request: want one PEM block of type CERTIFICATE REQUEST, as 'suffrage identity request' prints it"},

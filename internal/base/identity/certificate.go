@@ -54,7 +54,7 @@ func CheckCertificate(cert *x509.Certificate, host RosterHost, authorities []*x5
 		out = append(out, CertificateProblem{Code: code, Host: host.Name, Detail: detail, Lift: renew})
 	}
 	if fp, err := FingerprintOf(cert.PublicKey); err != nil || fp != host.Fingerprint {
-		add(CertificateKey, fmt.Sprintf("the certificate is for the key %s, the roster has %s", fp, host.Fingerprint))
+		add(CertificateKey, fmt.Sprintf("the certificate is for the key %s, the host list has %s", fp, host.Fingerprint))
 	}
 	if missing := MissingNames(cert, host); len(missing) > 0 {
 		add(CertificateNames, "the certificate lacks "+strings.Join(missing, ", "))

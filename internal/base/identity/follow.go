@@ -56,7 +56,7 @@ func (f *Followed) Look() (taken bool, err error) {
 		return false, f.err
 	}
 	if f.err = f.read(); f.err != nil {
-		f.err = fmt.Errorf("%w (the roster from before it stays)", f.err)
+		f.err = fmt.Errorf("%w (the previous host list stays)", f.err)
 	}
 	return f.err == nil, f.err
 }
@@ -77,7 +77,7 @@ func (f *Followed) read() error {
 			path, f.host, advice.Run("suffrage identity show"))
 	}
 	if self.Fingerprint != f.key.Fingerprint() {
-		return fmt.Errorf("identity: %s: this host, %s, has the key %s, its entry has %s: correct it in the roster of every host", path, f.host, f.key.Fingerprint(), self.Fingerprint)
+		return fmt.Errorf("identity: %s: this host, %s, has the key %s, its entry has %s: correct it in the host list of every host", path, f.host, f.key.Fingerprint(), self.Fingerprint)
 	}
 	if before := f.roster.Load(); before != nil {
 		if old, _ := before.ByName(f.host); old.Address != self.Address {

@@ -87,7 +87,7 @@ func TestKeyIsNeverOverwritten(t *testing.T) {
 	if err != nil || got.Fingerprint() != keys[winner].Fingerprint() {
 		t.Errorf("the file holds %v (%v), the winner was %v", got, err, keys[winner])
 	}
-	want := "identity: save key " + path + ": file already exists: a key is never overwritten. 'suffrage identity show' prints its entry; move the key away if it is no longer in any roster"
+	want := "identity: save key " + path + ": file already exists: a key is never overwritten. 'suffrage identity show' prints its entry; move the key away if it is no longer in any host list"
 	if err := keys[1-winner].Save(path); err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}

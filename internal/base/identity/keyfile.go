@@ -27,7 +27,7 @@ func saveKey(path string, private crypto.Signer) error {
 	}
 	if err := writeNew(path, data, 0o600); err != nil {
 		if errors.Is(err, fs.ErrExist) {
-			return advice.Errorf("identity: save key %s: %w: a key is never overwritten. '%s' prints its entry; move the key away if it is no longer in any roster",
+			return advice.Errorf("identity: save key %s: %w: a key is never overwritten. '%s' prints its entry; move the key away if it is no longer in any host list",
 				path, fs.ErrExist, advice.Run("suffrage identity show"))
 		}
 		return fmt.Errorf("identity: save key: %w", err)

@@ -68,9 +68,9 @@ type RequestRefusedError struct {
 
 func (e *RequestRefusedError) Error() string {
 	if e.Field == "name" {
-		return fmt.Sprintf("identity: sign: the request is for host %q, which is not in the roster: add it, or ask again with the right name", text.Clip(e.Host, maxShown))
+		return fmt.Sprintf("identity: sign: the request is for host %q, which is not in the host list: add it, or ask again with the right name", text.Clip(e.Host, maxShown))
 	}
-	return fmt.Sprintf("identity: sign: the request for host %s has the %s %s, the roster has %s: correct the roster, or ask again on %s ('%s')",
+	return fmt.Sprintf("identity: sign: the request for host %s has the %s %s, the host list has %s: correct the host list, or ask again on %s ('%s')",
 		e.Host, e.Field, text.Clip(e.Got, maxShown), e.Wanted, e.Host, advice.Run("suffrage identity request"))
 }
 

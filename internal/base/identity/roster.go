@@ -149,7 +149,7 @@ func LoadRoster(path string) (*Roster, error) {
 	var f rosterFile
 	if err := config.Load(path, &f); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, advice.Errorf("identity: roster: %w; '%s' prints the entry of its host", err, advice.Run("suffrage identity init"))
+			return nil, advice.Errorf("identity: host list: %w; '%s' prints the entry of its host", err, advice.Run("suffrage identity init"))
 		}
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func LoadRoster(path string) (*Roster, error) {
 // NewRoster checks hosts as ParseRoster does.
 func NewRoster(hosts []RosterHost) (*Roster, error) {
 	if err := validate(hosts); err != nil {
-		return nil, fmt.Errorf("identity: roster: %w", err)
+		return nil, fmt.Errorf("identity: host list: %w", err)
 	}
 	return build(hosts), nil
 }

@@ -141,7 +141,7 @@ func TestRosterSize(t *testing.T) {
 func TestLoadRosterAbsent(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "roster.yaml")
 	_, err := identity.LoadRoster(path)
-	want := "identity: roster: config: read " + path + ": file does not exist: create it, or name the right file; 'suffrage identity init' prints the entry of its host"
+	want := "identity: host list: config: read " + path + ": file does not exist: create it, or name the right file; 'suffrage identity init' prints the entry of its host"
 	if err == nil || err.Error() != want {
 		t.Errorf("got  %v\nwant %s", err, want)
 	}
@@ -187,7 +187,7 @@ func TestRosterIgnoresOrder(t *testing.T) {
 
 func TestNewRosterChecks(t *testing.T) {
 	_, err := identity.NewRoster([]identity.RosterHost{hostN(1), hostN(1)})
-	if err == nil || !strings.HasPrefix(err.Error(), "identity: roster: hosts[1].name: found h1, which hosts[0]") {
+	if err == nil || !strings.HasPrefix(err.Error(), "identity: host list: hosts[1].name: found h1, which hosts[0]") {
 		t.Errorf("got %v", err)
 	}
 	if _, err := identity.NewRoster(nil); err == nil {

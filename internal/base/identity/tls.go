@@ -86,7 +86,7 @@ type WrongKeyError struct {
 }
 
 func (e *WrongKeyError) Error() string {
-	return fmt.Sprintf("identity: host %s at %s showed the key %s, the roster has %s: compare with '%s' on %s; if it was set up anew, correct its entry in every roster, otherwise another machine answers at its address",
+	return fmt.Sprintf("identity: host %s at %s showed the key %s, the host list has %s: compare with '%s' on %s; if it was set up anew, correct its entry in every host list, otherwise another machine answers at its address",
 		e.Host.Name, e.Host.AddrPort(), e.Got, e.Host.Fingerprint, advice.Run("suffrage identity show").There(), e.Host.Name)
 }
 
@@ -97,7 +97,7 @@ type UnknownKeyError struct {
 }
 
 func (e *UnknownKeyError) Error() string {
-	return fmt.Sprintf("identity: peer showed the key %s, which none of the roster's %d hosts has: if it is a host of this fleet, put its entry ('%s' there) in the roster of this host",
+	return fmt.Sprintf("identity: peer showed the key %s, which none of the %d listed hosts has: if it is a host of this fleet, put its entry ('%s' there) in the host list of this host",
 		e.Got, e.Hosts, advice.Run("suffrage identity show"))
 }
 
@@ -115,7 +115,7 @@ func (e *RefusedError) Error() string {
 	if e.Likely {
 		did = "closed the connection at once, most likely since it does not know"
 	}
-	return fmt.Sprintf("identity: host %s at %s %s this host's key %s (%v): put this host's entry in the roster on %s",
+	return fmt.Sprintf("identity: host %s at %s %s this host's key %s (%v): put this host's entry in the host list on %s",
 		e.Host.Name, e.Host.AddrPort(), did, e.Mine, e.err, e.Host.Name)
 }
 

@@ -104,8 +104,8 @@ func TestWrongKeyOfServer(t *testing.T) {
 	if !ok || wrong.Host != h1 || wrong.Got != impostor.Fingerprint() {
 		t.Fatalf("client: %v, want a WrongKeyError with host and both keys", clientErr)
 	}
-	want := "identity: host h1 at 127.0.9.1:7400 showed the key " + impostor.Fingerprint().String() + ", the roster has " + k1.Fingerprint().String() +
-		": compare with 'suffrage identity show' on h1; if it was set up anew, correct its entry in every roster, otherwise another machine answers at its address"
+	want := "identity: host h1 at 127.0.9.1:7400 showed the key " + impostor.Fingerprint().String() + ", the host list has " + k1.Fingerprint().String() +
+		": compare with 'suffrage identity show' on h1; if it was set up anew, correct its entry in every host list, otherwise another machine answers at its address"
 	if wrong.Error() != want {
 		t.Errorf("got  %s\nwant %s", wrong, want)
 	}
@@ -127,7 +127,7 @@ func TestClientNotInRoster(t *testing.T) {
 	if !ok || refused.Host != h1 || refused.Mine != stranger.Fingerprint() {
 		t.Fatalf("client: %v, want a RefusedError after Explain", clientErr)
 	}
-	want := "identity: host h1 at 127.0.9.1:7400 refused this host's key " + stranger.Fingerprint().String() + " (remote error: tls: bad certificate): put this host's entry in the roster on h1"
+	want := "identity: host h1 at 127.0.9.1:7400 refused this host's key " + stranger.Fingerprint().String() + " (remote error: tls: bad certificate): put this host's entry in the host list on h1"
 	if refused.Error() != want {
 		t.Errorf("got  %s\nwant %s", refused, want)
 	}

@@ -55,7 +55,7 @@ func addRefusals(err error) error {
 func (a Actions) checkHosts(o Order) error {
 	for _, h := range []string{o.Host, o.In} {
 		if _, ok := a.Fleet.Roster().ByName(h); h != "" && !ok {
-			return fmt.Errorf("the roster has no host %.70q", h)
+			return fmt.Errorf("the host list has no host %.70q", h)
 		}
 	}
 	return nil

@@ -53,7 +53,7 @@ type Window struct {
 	Since time.Time `json:"since,omitzero"`
 }
 
-var errNoHost = errors.New("page: the roster has no host of that name")
+var errNoHost = errors.New("page: the host list has no host of that name")
 
 // HostOf makes the model of one host.
 func HostOf(l fleet.State, name string, now time.Time) (HostModel, error) {

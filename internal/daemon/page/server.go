@@ -167,7 +167,7 @@ func (s *server) host(w http.ResponseWriter, r *http.Request) {
 	}
 	one, err := HostOf(l, r.PathValue("host"), m.now)
 	if err != nil {
-		s.render(w, http.StatusNotFound, shown{Model: m, Page: "error", Title: "no such host", Error: "The roster has no host of that name."})
+		s.render(w, http.StatusNotFound, shown{Model: m, Page: "error", Title: "no such host", Error: "The host list has no host of that name."})
 		return
 	}
 	s.render(w, http.StatusOK, shown{Model: m, Page: "host", Title: one.Host.Name, One: &one})

@@ -64,7 +64,7 @@ func TestAnswers(t *testing.T) {
 		{"GET", "127.0.0.1.evil.example", "/", 421, ""}, // looks like an address
 		{"GET", "localhost.evil.example", "/v1/fleet", 421, ""},
 		{"GET", "", "/", 421, ""},
-		{"GET", "127.0.0.1:7403", "/hosts/nobody", 404, "The roster has no host of that name"},
+		{"GET", "127.0.0.1:7403", "/hosts/nobody", 404, "The host list has no host of that name"},
 		{"GET", "127.0.0.1:7403", "/operations/none", 404, "No operation of that ID"},
 		{"GET", "127.0.0.1:7403", "/operations/20260225t000000-1", 200, "h4 was fit and is not any more"},
 		{"GET", "127.0.0.1:7403", "/report/day", 200, `<a href="/report/week">Last week</a>`},

@@ -71,7 +71,7 @@ func CreateRefusals(s Sight, initial map[string]string) (*host.Cluster, []member
 		i := slices.IndexFunc(s.Others, func(o Seen) bool { return o.Host == first })
 		switch {
 		case i < 0 || s.Others[i].Standing == nil:
-			why := "it is not in the roster"
+			why := "it is not in the host list"
 			if i >= 0 {
 				why = s.Others[i].Silence
 			}

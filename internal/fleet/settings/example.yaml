@@ -3,7 +3,7 @@
 # file wins over the fleet's shared settings (`suffrage config show`).
 # A duration is a number with a unit: 250ms, 3s, 5m. Sizes are in bytes.
 
-# This host's name in the roster (with K3s its node name). Required.
+# This host's name in the host list (with K3s its node name). Required.
 host: h1
 # Directory of host.key, roster.yaml, ca.crt and host.crt.
 dir: /etc/suffrage
@@ -19,7 +19,7 @@ data: /var/lib/suffrage
 flavour: etcd
 
 agent:
-  # Address and port of the agent's API and pings. Empty: those in the roster.
+  # Address and port of the agent's API and pings. Empty: those in the host list.
   listen: ""
   # Address of /metrics, /livez and /readyz. Keep it on loopback: plain HTTP.
   metrics: 127.0.0.1:7401
@@ -61,11 +61,11 @@ member:
   name: ""
   # Empty: etcd under data.
   data_dir: ""
-  # Empty: https on this host's address in the roster, ports 2380 and 2379.
+  # Empty: https on this host's address in the host list, ports 2380 and 2379.
   listen_peer: ""
   listen_client: ""
   # Empty: the same as listen_peer and listen_client. The peer URL must have the
-  # address in the roster.
+  # address in the host list.
   advertise_peer: ""
   advertise_client: ""
   # Name and peer URL of each first member. Only `suffrage cluster create` reads it.
@@ -110,7 +110,7 @@ controller:
   # The web UI.
   page:
     # IP address and port. Empty: no web UI. On loopback it is plain HTTP. Elsewhere it
-    # is HTTPS, and browsers need a certificate of a key in the roster.
+    # is HTTPS, and browsers need a certificate of a key in the host list.
     listen: 127.0.0.1:7403
     # Allow changes in the web UI (pin, eligible, pause, swap). On loopback every user of
     # this host can then make them, under any name.

@@ -234,7 +234,7 @@ func (s Settings) MemberConfig() (member.Config, error) {
 		}
 		roster, err := s.HostList().Load()
 		if err != nil {
-			return m, fmt.Errorf("set member.listen_peer and member.listen_client, or correct the roster: %w", err)
+			return m, fmt.Errorf("set member.listen_peer and member.listen_client, or correct the host list: %w", err)
 		}
 		h, ok := roster.ByName(s.Host)
 		if !ok {

@@ -25,7 +25,7 @@ import (
 func (s Settings) Validate() error {
 	var errs []error
 	if s.Host == "" {
-		errs = append(errs, config.Problem{Key: "host", Found: "nothing", Allowed: "this host's name in the roster"})
+		errs = append(errs, config.Problem{Key: "host", Found: "nothing", Allowed: "this host's name in the host list"})
 	}
 	for _, p := range []struct{ key, path string }{{"dir", s.Dir}, {"data", s.Data}} {
 		if !filepath.IsAbs(p.path) {
@@ -190,7 +190,7 @@ func (s Settings) CheckRosterEntry(key *identity.Key, roster *identity.Roster) e
 			s.Path, s.Host, s.RosterFile(), advice.Run("suffrage identity show"))
 	}
 	if h.Fingerprint != key.Fingerprint() {
-		return fmt.Errorf("%s: %s has fingerprint %s, the key in %s has %s: put the right one in the roster of every host",
+		return fmt.Errorf("%s: %s has fingerprint %s, the key in %s has %s: put the right one in the host list of every host",
 			s.RosterFile(), s.Host, h.Fingerprint, s.KeyFile(), key.Fingerprint())
 	}
 	return nil

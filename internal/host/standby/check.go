@@ -76,7 +76,7 @@ func (c Check) withSubject(subject string) Check {
 }
 
 // errSettings is the reason for a check that needs valid settings and a host list.
-var errSettings = errors.New("the settings, the key or the roster are wrong")
+var errSettings = errors.New("the settings, the key or the host list are wrong")
 
 // unknownIfUnlisted returns an unknown check, and true if the caller has to report it because the host list has
 // no address for this host.

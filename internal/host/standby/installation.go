@@ -39,7 +39,7 @@ func (h Host) checkSettings() Check {
 	if c := h.checkKeyOwner(); c.State != OK {
 		return c
 	}
-	return ok(name, fmt.Sprintf("%s, the key and the roster fit: host %s at %s", h.Config, h.Entry.Name, h.Entry.Address))
+	return ok(name, fmt.Sprintf("%s, the key and the host list fit: host %s at %s", h.Config, h.Entry.Name, h.Entry.Address))
 }
 
 // checkKeyOwner checks that the host's key belongs to the services' user. Even as root they lack the capability

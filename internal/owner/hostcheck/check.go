@@ -44,7 +44,7 @@ func Config(ctx context.Context, path string) (settings.Settings, view.ConfigChe
 	s, err := settings.Read(path)
 	if err != nil {
 		found(err)
-		check.NotChecked = []string{"the key, the roster and the secrets, because the settings name them"}
+		check.NotChecked = []string{"the key, the host list and the secrets, because the settings name them"}
 	} else {
 		// What the settings name can only be looked at when they can be read.
 		s.Complete()
@@ -57,7 +57,7 @@ func Config(ctx context.Context, path string) (settings.Settings, view.ConfigChe
 			check.Warnings = append(check.Warnings, clusterCreateWarnings(s, roster)...)
 		}
 		if s.Agentless() {
-			check.NotChecked = append(check.NotChecked, "a key and a roster, because a host without an agent needs none")
+			check.NotChecked = append(check.NotChecked, "a key and a host list, because a host without an agent needs none")
 		}
 		VirtualIP(ctx, s, roster, &check)
 		checkElections(ctx, machine.NewStandby(s, roster), s.Member.ElectionTimeout.Std(), &check)

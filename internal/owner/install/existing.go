@@ -28,7 +28,7 @@ const reinstalledPage = "docs/5-trouble/recovery.md#the-first-host-was-reinstall
 // host list and the host's certificates, in this order.
 func (e *Installer) checkNewFleet() error {
 	if dir := e.AuthorityDir; dir != "" {
-		return fmt.Errorf("nothing was changed: %s has no roster to adopt\n%s", e.Settings.Host, view.Wrap(
+		return fmt.Errorf("nothing was changed: %s has no roster.yaml to adopt\n%s", e.Settings.Host, view.Wrap(
 			"--authority adopts a fleet that was set up by hand, and needs "+e.Settings.HostList().Roster+
 				". To start a new fleet, leave the flag out. If you reinstalled this host, see "+reinstalledPage, "  "))
 	}

@@ -138,7 +138,7 @@ func TestInitRefusesAnExistingFleet(t *testing.T) {
 		{name: "only the host's files", lost: "data-authority", want: "this host's certificate"},
 		{name: "a damaged list", damaged: true, want: "unreadable"},
 		{name: "an outdated roster", joined: true, roster: true, want: "with h1, h2"},
-		{name: "a copy named by the flag", lost: "etc data-authority", flag: "--authority=copy", want: "no roster to adopt"},
+		{name: "a copy named by the flag", lost: "etc data-authority", flag: "--authority=copy", want: "no roster.yaml to adopt"},
 		{name: "interrupted after the key", lost: "data-authority etc/host.crt etc/ca.crt"},
 		{name: "interrupted after the CA", lost: list + " etc/host.crt etc/ca.crt"},
 		{name: "interrupted after the certificates"},

@@ -65,7 +65,7 @@ func (e *Installer) checkNoOtherFleet(fits func(identity.Fingerprint) bool) erro
 		return nil
 	}
 	if _, err := os.Stat(from.Roster); !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s has the roster of a fleet already, %s: if it left that fleet, move the file away, then run the same command again", e.Settings.Host, from.Roster)
+		return fmt.Errorf("%s has the host list of a fleet already, %s: if it left that fleet, move the file away, then run the same command again", e.Settings.Host, from.Roster)
 	}
 	if e.Settings.Distro().Embedded { // interrupted before it had the list
 		return nil

@@ -161,8 +161,8 @@ func TestUnknownKeyIsRefused(t *testing.T) {
 	if r, ok := errors.AsType[*identity.RefusedError](err); !ok || r.Host.Name != "h1" {
 		t.Errorf("%v, want a RefusedError", err)
 	}
-	polltest.Until(t, time.Minute, "h1 logs who was refused", func() bool { return f.log.count("none of the roster's 2 hosts has") > 0 })
-	if n := f.log.count("none of the roster's 2 hosts has"); n > 2 {
+	polltest.Until(t, time.Minute, "h1 logs who was refused", func() bool { return f.log.count("none of the 2 listed hosts has") > 0 })
+	if n := f.log.count("none of the 2 listed hosts has"); n > 2 {
 		t.Errorf("%d lines of it, want one per address that it came from", n)
 	}
 }
@@ -183,7 +183,7 @@ func TestRosterIsReadAgain(t *testing.T) {
 		return !p.OK && strings.Contains(p.Error, `did you mean "name"`)
 	})
 	time.Sleep(500 * time.Millisecond) // meanwhile the agent looks at the roster again
-	if n := f.log.count("the roster from before it stays"); n != 1 || probeOf(a.Report(0), "roster").OK {
+	if n := f.log.count("the previous host list stays"); n != 1 || probeOf(a.Report(0), "roster").OK {
 		t.Errorf("%d log lines, want one, and it to stay broken", n)
 	}
 	if a.roster.Load().Len() != 2 || len(series(a.Report(0), fitness.RTT, "h3").Samples) == 0 {
@@ -207,7 +207,7 @@ func TestNewRefuses(t *testing.T) {
 		{"no directory", func(o *Options) { o.Config.Dir = "" }, "dir"},
 		{"no roster", func(o *Options) { o.Roster.Roster += "x" }, "suffrage identity init"},
 		{"not in the roster", func(o *Options) { o.Host = "h9" }, "h9, is not in it"},
-		{"another host's key", func(o *Options) { o.Key = f.keys["h2"] }, "correct it in the roster"},
+		{"another host's key", func(o *Options) { o.Key = f.keys["h2"] }, "correct it in the host list"},
 		{"the port is taken", func(o *Options) { o.Host, o.Key = "h2", f.keys["h2"] }, "is another agent running"},
 		{"the metrics port is taken", func(o *Options) { o.Config.Metrics = busy.Addr().String() }, "agent.metrics"},
 	} {

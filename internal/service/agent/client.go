@@ -156,7 +156,7 @@ func (c *Client) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	name := addr[:max(0, strings.LastIndex(addr, "."))] // the name may have dots, the key has none
 	h, ok := c.roster().ByName(name)
 	if !ok || connectionName(h) != addr {
-		return nil, errors.New("the roster changed meanwhile: try again")
+		return nil, errors.New("the host list changed meanwhile: try again")
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.dialTimeout)
 	defer cancel()

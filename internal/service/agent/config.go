@@ -81,7 +81,7 @@ func (c Config) Validate() error {
 	var errs config.Problems
 	if c.Listen != "" {
 		if _, err := netip.ParseAddrPort(c.Listen); err != nil {
-			errs.Add("listen", strconv.Quote(c.Listen), "an IP address and a port, such as 100.64.0.1:7400, or nothing for the roster's")
+			errs.Add("listen", strconv.Quote(c.Listen), "an IP address and a port, such as 100.64.0.1:7400, or nothing for those in the host list")
 		}
 	}
 	if _, port, err := net.SplitHostPort(c.Metrics); err != nil || port == "" {

@@ -42,7 +42,7 @@ func (p *limitListener) Accept() (net.Conn, error) {
 		if from, ok := p.acquire(c.RemoteAddr()); ok {
 			return &limitedConn{c, sync.OnceFunc(func() { p.release(from) })}, nil
 		}
-		p.log.Printf("connection from %s: closed, there are too many from there, or from addresses that are not in the roster", c.RemoteAddr())
+		p.log.Printf("connection from %s: closed, there are too many from there, or from addresses that are not in the host list", c.RemoteAddr())
 		c.Close()
 	}
 }

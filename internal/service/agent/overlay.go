@@ -20,7 +20,7 @@ func (a *Agent) readOverlay(ctx context.Context, _ time.Duration) error {
 	if err != nil {
 		note = clip(err.Error())
 	} else if len(o.Paths) == 0 {
-		note = "Tailscale reaches none of the roster's hosts"
+		note = "Tailscale reaches none of the listed hosts"
 	}
 	now := a.store.now()
 	changed := a.paths.update(o.Paths, now)

@@ -13,7 +13,7 @@ import (
 func (a *Agent) watchRoster(context.Context, time.Duration) error {
 	taken, err := a.roster.Look()
 	if taken {
-		a.log.Info("using the changed roster", "hosts", a.roster.Load().Len())
+		a.log.Info("using the changed host list", "hosts", a.roster.Load().Len())
 	}
 	if errors.Is(err, identity.ErrRemoved) {
 		a.stop(err)
