@@ -17,7 +17,6 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/show/view"
-	"suffrage/internal/show/view/tui"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -183,15 +182,16 @@ func (v fleetViews) byName() map[string]string {
 
 func showEverywhere(t *testing.T, l fleet.State) fleetViews {
 	t.Helper()
-	var text, asJSON strings.Builder
+	var text, asJSON, top strings.Builder
 	s := view.NewStatus(settings.Settings{}, l)
 	s.Print(&text)
 	if err := view.WriteJSON(&asJSON, s); err != nil {
 		t.Fatal(err)
 	}
 	unwrap := func(text string) string { return strings.Join(strings.Fields(text), " ") }
-	top := strings.Join(tui.FirstPage(l, 80, 100)[1:], "\n") // without its title
-	return fleetViews{unwrap(text.String()), asJSON.String(), unwrap(top), html.UnescapeString(serveState(t, l, "/")), serveState(t, l, "/v1/fleet")}
+	s.PrintOverview(&top, l.Inputs.Now) // top prints its table between these two parts
+	s.PrintFindings(&top, l.Inputs.Now)
+	return fleetViews{unwrap(text.String()), asJSON.String(), unwrap(top.String()), html.UnescapeString(serveState(t, l, "/")), serveState(t, l, "/v1/fleet")}
 }
 
 // fixedSource gives the web UI always the same state.

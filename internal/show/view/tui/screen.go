@@ -162,13 +162,6 @@ func (s *screen) lines(width, height int, now time.Time) []string {
 	return out[:min(len(out), max(height, 1))]
 }
 
-// FirstPage returns the lines with which top begins for a state, without colours. It needs no terminal.
-func FirstPage(l fleet.State, width, height int) []string {
-	s := &screen{}
-	s.applyUpdate(update{state: l, at: l.Inputs.Now})
-	return s.lines(width, height, l.Inputs.Now)
-}
-
 // title is the first line; why there is no newer look goes below it where it is too long.
 func (s *screen) title(width int, now time.Time) (title string, trouble []string) {
 	title = "suffrage top: " + pageNames[s.page]

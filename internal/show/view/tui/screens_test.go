@@ -23,7 +23,9 @@ func TestScreens(t *testing.T) {
 		if l.Inputs.View.Error != "" {
 			l.Controller, l.ControllerNote = nil, "etcd cannot tell without a quorum"
 		}
-		file, got := filepath.Join("testdata", name+".txt"), strings.Join(FirstPage(l, 80, 24), "\n")+"\n"
+		s := &screen{}
+		s.applyUpdate(update{state: l, at: now})
+		file, got := filepath.Join("testdata", name+".txt"), strings.Join(s.lines(80, 24, now), "\n")+"\n"
 		if *rewrite {
 			if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 				t.Fatal(err)
