@@ -24,9 +24,10 @@ func newObserveCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "observe",
 		Short: "Find the slow host of any etcd, without installing anything",
-		Long: `Measures an etcd cluster (3.4 to 3.7) for a minute. It first says which voter is
-slowest, whether its disk or its link is the cause, and what would help. Then it
-shows the figures of each member, and whether a vote could be moved safely now.
+		Long: `Measures an etcd cluster (3.4 to 3.7), and answers within a minute. It first says
+which voter is slowest, whether its disk or its link is the cause, and what would
+help. Then it shows the figures of each member, and whether a vote could be moved
+safely now. With --for it measures for that long, and answers afterwards.
 Ctrl-C ends the measurement early and shows what it has.
 
 It needs no agent and no settings file. By default K3s shows a disk's figures only
@@ -75,6 +76,7 @@ func (f *observeFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	o.Within = !c.Flags().Changed("for")
 	if o.User, o.Password, err = readLogin(c, f.user); err != nil {
 		return err
 	}

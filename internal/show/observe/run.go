@@ -21,6 +21,8 @@ type Options struct {
 	Etcd etcd.Config
 	// For is how long to measure, 1s to 1h.
 	For time.Duration
+	// Within shortens the measurement, so that the whole run takes less than For.
+	Within bool
 	// Metrics are pages to read instead of looking for them; each says itself
 	// which member it is of.
 	Metrics []string
@@ -37,7 +39,7 @@ type Options struct {
 // Run looks, measures for o.For, looks again and judges. If ctx ends while it measures, it
 // judges what it has. If ctx ends before that, Run gives ctx's error.
 func Run(ctx context.Context, o Options) (Report, error) {
-	outside := ctx
+	outside, started := ctx, time.Now()
 	ctx, err := o.login(outside)
 	if err != nil {
 		return Report{}, err
@@ -63,6 +65,9 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	}
 	compare(first)
 	began := time.Now()
+	if o.Within {
+		o.For = timeToMeasure(o.For, began.Sub(started))
+	}
 	measured := o.measure(ctx, first)
 	if ctx.Err() != nil {
 		o.For = time.Since(began).Round(100 * time.Millisecond)
@@ -81,6 +86,15 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		}
 	}
 	return report(o, first, last, measured, compare(last)), nil
+}
+
+// finishTime is for the program's start, the last sample, and the second reading of the metrics.
+const finishTime = 4 * time.Second
+
+// timeToMeasure returns how much of a run's time is left for measuring. The last look at the cluster takes about as
+// long as the first. Half of the time is always left, because a p99 needs samples.
+func timeToMeasure(run, firstLook time.Duration) time.Duration {
+	return max(run-finishTime-2*firstLook, run/2).Truncate(time.Second)
 }
 
 // elsewhere is where a quorum answers while none does at the endpoints: they may be those
