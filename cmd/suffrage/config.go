@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/internal/base/text"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/show/view"
@@ -76,7 +77,7 @@ func printConfigCheck(w io.Writer, s settings.Settings, check view.ConfigCheck) 
 			fmt.Fprintf(w, "%s, %s and %s are correct\n", s.Path, s.KeyFile(), s.RosterFile())
 		}
 		for _, warning := range check.Warnings {
-			fmt.Fprintln(w, "warning: "+warning)
+			fmt.Fprintln(w, text.Fold(view.Width, "warning: "+warning))
 		}
 	}
 	printNotChecked(w, check.NotChecked, check.HowToCheck)

@@ -21,9 +21,7 @@ func PrintDecision(w io.Writer, d membership.Decision, now time.Time) {
 	if d.Plan != nil {
 		printPlan(w, d)
 	}
-	for _, t := range GroupWarnings(d, d.OtherWarnings()) {
-		fmt.Fprintf(w, "\n%s\n", wrapGroup(w, "warning: "+t))
-	}
+	printWarnings(w, d)
 }
 
 // printPlan writes the steps and candidates of a decision that has a plan.
@@ -115,7 +113,7 @@ func printLeadership(w io.Writer, d membership.Decision, now time.Time) {
 
 func printWarnings(w io.Writer, d membership.Decision) {
 	for _, t := range GroupWarnings(d, d.OtherWarnings()) {
-		fmt.Fprintf(w, "\nwarning: %s\n", t)
+		fmt.Fprintf(w, "\n%s\n", text.Fold(widthOf(w), "warning: "+t))
 	}
 }
 

@@ -78,13 +78,15 @@ type SizedBuffer struct {
 	Width int
 }
 
-// wrapOn breaks text at the width of what it is written to.
-func wrapOn(w io.Writer, said, indent string) string {
+func widthOf(w io.Writer) int {
 	if s, ok := w.(*SizedBuffer); ok {
-		return text.Wrap(s.Width, said, indent)
+		return s.Width
 	}
-	return Wrap(said, indent)
+	return Width
 }
+
+// wrapOn breaks text at the width of what it is written to.
+func wrapOn(w io.Writer, said, indent string) string { return text.Wrap(widthOf(w), said, indent) }
 
 // Wrap breaks text at 80 columns, each line behind the indent.
 func Wrap(said, indent string) string { return text.Wrap(Width, said, indent) }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/internal/daemon/page/pagetest"
+	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
 )
 
@@ -112,5 +113,17 @@ func TestDecisionShowsItsWarnings(t *testing.T) {
 		var out bytes.Buffer
 		PrintDecision(&out, d, time.Now())
 		wantTexts(t, string(d.Kind), &out, "warning: "+d.Warnings[0])
+	}
+}
+
+func TestLongWarningIsWrappedAroundItsCommand(t *testing.T) {
+	const command = "sudo suffrage config set --local controller.limits.wal_fsync 20ms"
+	l := pagetest.Fleet{}.Look(time.Now())
+	l.Decision.Warnings = []string{strings.Repeat("the disks are slow, and ", 4) + "the limit can be raised: " + command + "; then wait"}
+	var out bytes.Buffer
+	NewStatus(settings.Settings{}, l).Print(&out)
+	checkFits(t, out.String(), 24)
+	if !strings.Contains(out.String(), command) {
+		t.Errorf("the command is broken:\n%s", &out)
 	}
 }

@@ -173,8 +173,8 @@ func (s Status) printAddress(w io.Writer, now time.Time) {
 	switch {
 	case s.Address == nil:
 	case s.Address.Host == "" || s.Address.Silent:
-		fmt.Fprintf(w, "\nwarning: %s\n  → on each host that may have it: %s\n",
-			s.Address, advice.Run("journalctl -u suffrage-address").There())
+		fmt.Fprintf(w, "\n%s\n  → on each host that may have it: %s\n",
+			text.Fold(widthOf(w), "warning: "+s.Address.String()), advice.Run("journalctl -u suffrage-address").There())
 	default:
 		fmt.Fprintf(w, "%s %s\n", s.Address, formatSince(s.Address.Since, now))
 	}
