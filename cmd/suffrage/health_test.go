@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -168,6 +169,41 @@ func TestAllViewsShowAPause(t *testing.T) {
 	}
 }
 
+func TestAllViewsAdviseOneCommandForADeadHost(t *testing.T) {
+	const replace, remove = "sudo suffrage host replace h3", "suffrage remove-dead h3"
+	commands := regexp.MustCompile(`(sudo )?suffrage (host replace|remove-dead|authority) \w+`)
+	for name, c := range map[string]struct {
+		fleet pagetest.Fleet
+		want  string
+	}{
+		"the host is gone":      {pagetest.Fleet{Down: "h3", Silent: "h3", Backups: true}, replace},
+		"only its etcd is gone": {pagetest.Fleet{Down: "h3", Backups: true}, remove},
+		"a fleet made by hand":  {pagetest.Fleet{Down: "h3", Silent: "h3"}, remove},
+	} {
+		l := c.fleet.Look(time.Now())
+		var plan strings.Builder
+		view.PrintDecision(&plan, l.Decision, l.Inputs.Now)
+		texts := showEverywhere(t, l).byName()
+		texts["plan"] = plan.String()
+		for where, text := range texts {
+			if got := slices.Compact(commands.FindAllString(text, -1)); !slices.Equal(got, []string{c.want}) {
+				t.Errorf("%s: %s advises %q, want %q", name, where, got, c.want)
+			}
+		}
+	}
+}
+
+func TestNoViewAdvisesToReplaceAHostWithANewerCA(t *testing.T) {
+	l := pagetest.Fleet{Down: "h3", Silent: "h3"}.Look(time.Now())
+	l.OtherCluster = &fleet.OtherCluster{Newer: true, Hosts: []string{"h3"}, Text: "h3 replaced this cluster."}
+	l.AdviseReplace()
+	for where, text := range showEverywhere(t, l).byName() {
+		if strings.Contains(text, "host replace") || l.CanReplace {
+			t.Errorf("%s:\n%s", where, text)
+		}
+	}
+}
+
 var (
 	htmlTag     = regexp.MustCompile(`<[^>]*>`)
 	pauseEffect = regexp.MustCompile(`(no new operation starts|nothing new is started).*new switch`)
@@ -184,6 +220,7 @@ func showEverywhere(t *testing.T, l fleet.State) fleetViews {
 	t.Helper()
 	var text, asJSON, top strings.Builder
 	s := view.NewStatus(settings.Settings{}, l)
+	s.SetAuthority(l.Authority)
 	s.Print(&text)
 	if err := view.WriteJSON(&asJSON, s); err != nil {
 		t.Fatal(err)

@@ -193,8 +193,10 @@ func (f *Client) delegatedState(ctx context.Context) (State, error) {
 		return State{}, fmt.Errorf("the state from a server is unreadable: %w: run the same version of Suffrage on all hosts", err)
 	}
 	recordHostsForAdvice(s.Inputs.View)
-	return State{Inputs: s.Inputs, Decision: membership.Decide(s.Inputs), Controller: s.Controller, ControllerNote: s.ControllerNote, Rollout: s.Rollout, Address: s.Address,
-		OtherCluster: s.OtherCluster, Repaired: s.Repaired}, nil
+	l := State{Inputs: s.Inputs, Decision: membership.Decide(s.Inputs), Controller: s.Controller, ControllerNote: s.ControllerNote,
+		Rollout: s.Rollout, Address: s.Address, OtherCluster: s.OtherCluster, Repaired: s.Repaired}
+	f.adviseReplaceIfSigned(&l)
+	return l, nil
 }
 
 // delegatedTask is DowntimeTask without etcd's certificates. Any host can claim to be a voter. So only

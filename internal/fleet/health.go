@@ -1,6 +1,11 @@
 package fleet
 
-import "suffrage/membership"
+import (
+	"slices"
+
+	"suffrage/internal/rules/event"
+	"suffrage/membership"
+)
 
 // HealthState is the fleet's health in a word. The values are stable.
 type HealthState string
@@ -98,6 +103,27 @@ func (l State) Quorum() membership.Service {
 	s := membership.ServiceOf(l.Inputs)
 	if l.OtherCluster != nil && l.OtherCluster.Newer {
 		s.SetNext(nil)
+	} else if l.CanReplace {
+		s.SetNext(event.PreferReplace(l.Inputs.View, s.NextStep()))
 	}
 	return s
+}
+
+// AdviseReplace makes all views advise host replace for a dead host. Call it for a fleet with a signed host list.
+// It does nothing in a replaced cluster: there the silent host has a newer CA, and its removal would end the alarm.
+func (l *State) AdviseReplace() {
+	if l.OtherCluster != nil && l.OtherCluster.Newer {
+		return
+	}
+	l.CanReplace = true
+	l.Decision.Refusals = slices.Clone(l.Decision.Refusals) // the controller's round shares them
+	for i, r := range l.Decision.Refusals {
+		l.Decision.Refusals[i].SetNext(event.PreferReplace(l.Inputs.View, r.NextStep()))
+	}
+}
+
+func (f *Client) adviseReplaceIfSigned(l *State) {
+	if _, err := f.Settings.HostList().LoadList(); err == nil {
+		l.AdviseReplace()
+	}
 }

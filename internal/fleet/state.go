@@ -37,6 +37,8 @@ type State struct {
 	OtherCluster *OtherCluster
 	// Repaired is the newest unattended repair of a full database, or nil.
 	Repaired *membership.UnattendedRepair
+	// CanReplace is set if host replace is the way to remove a dead host. See AdviseReplace.
+	CanReplace bool
 	// Leads is set if this is a round of the leading controller itself.
 	Leads bool
 	// Series returns copies of a host's samples, or nil.
@@ -151,6 +153,7 @@ func (f *Client) StateOfRound(ctx context.Context, round *control.State, leader 
 func (f *Client) addRecords(ctx context.Context, l *State) {
 	recordHostsForAdvice(l.Inputs.View)
 	l.OtherCluster = f.otherCluster(ctx, l.Inputs.View)
+	f.adviseReplaceIfSigned(l)
 	if l.Inputs.View.Error != "" {
 		return
 	}

@@ -152,7 +152,7 @@ func (m Model) Safeguards() []view.Notice {
 		if len(m.Backups) == 0 {
 			lines = append(lines, view.Notice{Text: "no host sends backups"})
 		}
-		lines = append(lines, view.AuthorityNotices(*a, func(host string) bool {
+		lines = append(lines, view.AuthorityNotices(*a, m.Quorum.Service, func(host string) bool {
 			return slices.ContainsFunc(m.Hosts, func(h Host) bool { return h.Name == host && h.OnPurpose })
 		})...)
 	}

@@ -24,9 +24,26 @@ func (r Round) complete(text advice.Text) advice.Text {
 	text = text.MapOptional(r.completeClause).MapCommands(r.completeCommand)
 	first := slices.IndexFunc(text, func(p advice.Part) bool { return p.Command != nil && isRequest(*p.Command) })
 	if paused := r.Inputs.Policy.Paused; first >= 0 && paused != nil && paused.Value {
-		return advice.Textf("%s%s, then: %s", text[:first], advice.Sudo("suffrage resume"), text[first:])
+		text = advice.Textf("%s%s, then: %s", text[:first], advice.Sudo("suffrage resume"), text[first:])
+	}
+	if r.CanReplace {
+		return PreferReplace(r.Inputs.View, text)
 	}
 	return text
+}
+
+// PreferReplace advises host replace for a dead voter whose agent is silent too. remove-dead would leave that host's
+// key on the host list, and the fleet one voter short. host replace needs a signed host list, which package
+// membership does not know of.
+func PreferReplace(v membership.View, next advice.Text) advice.Text {
+	return next.MapCommands(func(c advice.Command) advice.Command {
+		for _, h := range v.Hosts {
+			if c.Is("suffrage", "remove-dead", h.Name) && !h.Reachable {
+				return advice.Sudo("suffrage host replace %s", h.Name)
+			}
+		}
+		return c
+	})
 }
 
 // completeClause makes the choice that a clause leaves to the reader.

@@ -83,6 +83,8 @@ type Round struct {
 	OtherCluster *Notice
 	// FormerServers is set after the last swap, if they still run pods.
 	FormerServers *FormerServers
+	// CanReplace is true if host replace is the way to remove a dead host.
+	CanReplace bool
 	// EtcdctlFlags name this host's certificate files to etcdctl.
 	EtcdctlFlags []string
 }

@@ -65,6 +65,10 @@ func TestFindings(t *testing.T) {
 			v.Members[2].Responding = false
 			refuse(r, membership.VoterDown, membership.Owner, "h3")
 		}, []string{"VoterGone|h3|suffrage remove-dead h3"}},
+		"a host is gone, in a paused fleet with a CA": {func(r *Round, v *view) {
+			v.Members[2].Responding, v.Hosts[2].Reachable, r.CanReplace = false, false, true
+			r.Inputs.Policy.Paused = &membership.Say{Value: true}
+		}, []string{"VoterGone|h3|sudo suffrage resume, then: sudo suffrage host replace h3"}},
 		"no controller": {func(r *Round, _ *view) { r.NoController = true },
 			[]string{"ControllerGone||sudo systemctl enable --now suffrage-controller"}},
 		"a full database elects no controller": {func(r *Round, v *view) {

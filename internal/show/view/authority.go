@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/internal/service/admission"
+	"suffrage/membership"
 )
 
 // SetAuthority adds the CA and its warnings. a is nil in a fleet without a signed list.
@@ -24,18 +25,7 @@ func (s *Status) SetAuthority(a *fleet.Authority) {
 		return
 	}
 	inMaintenance := func(host string) bool { return s.maintenance().DowntimeOf(host) != nil }
-	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, s.handoverWarnings(*a), authorityWarnings(*a, inMaintenance))
-	s.Quorum.SetNext(s.Quorum.NextStep().MapCommands(s.preferReplace))
-}
-
-// preferReplace advises the one command that does all for a dead voter whose agent is gone too.
-func (s *Status) preferReplace(c advice.Command) advice.Command {
-	for _, h := range s.Hosts {
-		if c.Is("suffrage", "remove-dead", h.Host) && !h.Agent {
-			return advice.Sudo("suffrage host replace %s", h.Host)
-		}
-	}
-	return c
+	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, s.handoverWarnings(*a), authorityWarnings(*a, s.Quorum, inMaintenance))
 }
 
 // handoverWarnings tell of a CA that should have followed the votes, and has not yet.
@@ -59,7 +49,7 @@ func (s *Status) handoverWarnings(a fleet.Authority) []string {
 		a.Host, advice.Sudo("suffrage authority take").On(strings.Join(able, " or ")))}
 }
 
-func authorityWarnings(a fleet.Authority, inMaintenance func(host string) bool) (out []string) {
+func authorityWarnings(a fleet.Authority, quorum membership.Service, inMaintenance func(host string) bool) (out []string) {
 	if a.Replaced {
 		return nil
 	}
@@ -80,7 +70,8 @@ func authorityWarnings(a fleet.Authority, inMaintenance func(host string) bool) 
 			len(a.Holders), a.Want, advice.Sudo("suffrage authority copies").On(a.Host))
 	}
 	for _, h := range a.Holders {
-		if why := a.Missing[h]; why != "" && !inMaintenance(h) {
+		down := slices.ContainsFunc(quorum.Silent, func(x membership.Silence) bool { return x.Voter == h }) // it has a next step already
+		if why := a.Missing[h]; why != "" && !inMaintenance(h) && !down {
 			warn("the CA's copy on %s is missing: %s; to choose other hosts, run %s",
 				h, why, advice.Sudo("suffrage authority copies").On(a.Host))
 		}
@@ -96,9 +87,9 @@ func authorityWarnings(a fleet.Authority, inMaintenance func(host string) bool) 
 }
 
 // AuthorityNotices say where the CA and its copies are, and what is wrong with them.
-func AuthorityNotices(a fleet.Authority, inMaintenance func(host string) bool) []Notice {
+func AuthorityNotices(a fleet.Authority, quorum membership.Service, inMaintenance func(host string) bool) []Notice {
 	out := []Notice{{Text: DescribeAuthority(a.Host, a.Holders)}}
-	for _, warning := range authorityWarnings(a, inMaintenance) {
+	for _, warning := range authorityWarnings(a, quorum, inMaintenance) {
 		out = append(out, Notice{warning, true})
 	}
 	return out

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"suffrage/internal/fleet"
+	"suffrage/membership"
 )
 
 func TestAuthorityWarnings(t *testing.T) {
@@ -25,7 +26,7 @@ func TestAuthorityWarnings(t *testing.T) {
 	} {
 		a := fleet.Authority{Host: "h1", Answers: true, Alive: true, Holders: []string{"h2", "h3"}, Want: 2}
 		c.change(&a)
-		if got := strings.Join(authorityWarnings(a, func(host string) bool { return host == "h2" }), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := strings.Join(authorityWarnings(a, membership.Service{}, func(host string) bool { return host == "h2" }), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

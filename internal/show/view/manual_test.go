@@ -44,7 +44,7 @@ func manualScreens() map[string]func(io.Writer) {
 	best.Best = true
 	return map[string]func(io.Writer){
 		"healthy":    status(look(pagetest.Fleet{Hosts: 4, Backups: true}, unpinned)),
-		"voter-down": status(look(pagetest.Fleet{Hosts: 4, Down: "h3"})),
+		"voter-down": status(look(pagetest.Fleet{Hosts: 4, Down: "h3", Silent: "h3", Backups: true}, unpinned)),
 		"slow-disks": status(look(pagetest.Fleet{Hosts: 3, SlowDisks: true})),
 		"zones":      status(look(pagetest.Fleet{Hosts: 4}, zones)),
 		"laptops":    status(look(laptops)),

@@ -82,7 +82,7 @@ var States = map[string]Fleet{
 	"swap":               {Hosts: 6, Open: true, Young: true},
 	"paused":             {Hosts: 6, Paused: true},
 	"silent-agent":       {Hosts: 6, Silent: "h3"},
-	"sleeping-voter":     {Hosts: 6, Down: "h3", Silent: "h3"},
+	"sleeping-voter":     {Hosts: 6, Down: "h3", Silent: "h3", Backups: true},
 	"dead-etcd":          {Hosts: 6, Down: "h3"},
 	"maintenance":        {Hosts: 6, Down: "h3", Silent: "h3", OnPurpose: "h3"},
 	"no-quorum":          {Hosts: 6, Error: noQuorum},
@@ -156,6 +156,10 @@ func (f Fleet) Look(now time.Time) fleet.State {
 	}
 	if f.Backups {
 		l.Authority = &fleet.Authority{Host: f.name(1), Answers: true, Alive: true, Holders: []string{"h2", "h3"}, Want: 2}
+		if f.Silent != "" {
+			l.Authority.Missing = map[string]string{f.Silent: "its agent does not answer"}
+		}
+		l.AdviseReplace()
 	}
 	return l
 }
