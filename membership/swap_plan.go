@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -55,8 +56,10 @@ func (a *assessment) replacesUnfitVoter(m routeSwap) bool {
 // explainGain returns the reasons and figures for a swap that is planned because it makes writes faster.
 func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) {
 	m, p := r.swaps[0], r.price
-	why = []advice.Text{advice.Textf("the best voters are %s: by the records of %s, the expected cost of a write falls from %s to %s",
-		strings.Join(r.voters, " "), text.EstimateInWords(time.Duration(p.windows)*a.in.Policy.Window()), p.before.Text("s"), p.after.Text("s"))}
+	// The expected cost decides, but it is only among the figures: beside the time of a write it would confuse.
+	gain := cmp.Or(a.compareWrites(a.voters, r.voters).Gain(), "they are the more reliable choice")
+	why = []advice.Text{advice.Textf("the best voters are %s: by the records of %s, %s",
+		strings.Join(r.voters, " "), text.EstimateInWords(time.Duration(p.windows)*a.in.Policy.Window()), gain)}
 	figures = []Datum{{Name: "expected_cost", Value: p.before, Limit: &p.after, Unit: "s"}}
 	distant := func(v string) bool {
 		return v != m.Out && isMuchFaster(a.estimateTime(m.In, v).time, a.estimateTime(m.Out, v).time)
@@ -189,12 +192,17 @@ func (a *assessment) destinationOfOpenSwap(op Operation) *Destination {
 	return a.newDestination(from, to, swaps)
 }
 
-// newDestination describes a way to other voters, with the cost of writes and the time that it takes.
-func (a *assessment) newDestination(from, to []string, swaps []Exchange) *Destination {
+// compareWrites returns a destination with only its voters, and the time of a write before and after.
+func (a *assessment) compareWrites(from, to []string) Destination {
 	leaders := from
 	if slices.Contains(from, a.leader) {
 		leaders = []string{a.leader}
 	}
+	return Destination{Voters: to, Before: a.writeCost(from, leaders), After: a.writeCost(to, to)}
+}
+
+// newDestination describes a way to other voters, with the cost of writes and the time that it takes.
+func (a *assessment) newDestination(from, to []string, swaps []Exchange) *Destination {
 	// After a swap the windows fill again, and the next candidate has to be fit for a whole one.
 	p, voters := a.in.Policy, from
 	pause := max(p.Cooldown(), fitness.FewWindows*p.Window())
@@ -206,8 +214,9 @@ func (a *assessment) newDestination(from, to []string, swaps []Exchange) *Destin
 	if changed := a.in.View.MembershipChanged; a.in.Open == nil && !changed.IsZero() {
 		takes += min(pause, max(0, changed.Add(pause).Sub(a.in.Now)))
 	}
-	return &Destination{Voters: to, Swaps: swaps, Before: a.writeCost(from, leaders), After: a.writeCost(to, to),
-		Takes: fitness.Duration(max(takes, p.Window()/5).Round(time.Second))}
+	d := a.compareWrites(from, to)
+	d.Swaps, d.Takes = swaps, fitness.Duration(max(takes, p.Window()/5).Round(time.Second))
+	return &d
 }
 
 // On a LAN, a swap waits about serverStartTime for K3s to start and stop. The new API server also needs about

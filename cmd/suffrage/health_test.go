@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"html"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -189,6 +190,42 @@ func TestAllViewsAdviseOneCommandForADeadHost(t *testing.T) {
 			if got := slices.Compact(commands.FindAllString(text, -1)); !slices.Equal(got, []string{c.want}) {
 				t.Errorf("%s: %s advises %q, want %q", name, where, got, c.want)
 			}
+		}
+	}
+}
+
+func TestEachScreenShowsOneWriteTime(t *testing.T) {
+	times := regexp.MustCompile(`[Aa] write (?:takes|would take|falls from) ([\d.]+ m?s(?: instead of [\d.]+ m?s)?)|(, [\d.]+ m?s with h\d)`)
+	states, best := maps.Clone(pagetest.States), pagetest.Laptops
+	best.Best = true
+	states["the README's"], states["the README's with best"] = pagetest.Laptops, best
+	for name, f := range states {
+		l := f.Look(time.Now())
+		var plan, preview strings.Builder
+		view.PrintDecision(&plan, l.Decision, l.Inputs.Now)
+		view.PrintActivePreview(&preview, l.Inputs, membership.PlaceBest)
+		v := showEverywhere(t, l)
+		for where, text := range map[string]string{"status": v.status, "top": v.top, "plan": plan.String(), "the preview": preview.String(),
+			"the web UI": htmlTag.ReplaceAllString(v.webUI, "")} {
+			var got []string
+			for _, m := range times.FindAllStringSubmatch(strings.Join(strings.Fields(text), " "), -1) {
+				got = append(got, m[1]+m[2])
+			}
+			if got = slices.Compact(got); len(got) > 1 || len(got) == 0 && f.Best {
+				t.Errorf("%s: %s shows the write times %q", name, where, got)
+			}
+		}
+	}
+}
+
+func TestPlanInModeActiveIsNoMereProposal(t *testing.T) {
+	l := pagetest.Fleet{Slow: "h3"}.Look(time.Now())
+	l.Inputs.Policy.Mode = membership.Active
+	l.Decision.Mode = membership.Active
+	v := showEverywhere(t, l)
+	for where, text := range map[string]string{"status": v.status, "top": v.top, "the web UI": v.webUI} {
+		if text = strings.ToLower(text); !strings.Contains(text, "about to swap h3 → h4") || strings.Contains(text, "would swap") {
+			t.Errorf("%s:\n%s", where, text)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/show/view"
-	"suffrage/membership"
 )
 
 // Problem answers the question which host is the problem.
@@ -118,14 +117,11 @@ func (m Model) OwnCause(host string) string {
 	return ""
 }
 
-// WriteTime is how long a write takes with the present leader. It is empty if that is unknown, if writes fail, or if
-// the web UI shows the write time of better voters.
+// WriteTime is view.PresentWrite's figure, or empty.
 func (m Model) WriteTime() string {
-	if l := m.Decision.Leadership; l != nil && m.Quorum.State != membership.ServiceReadOnly && !view.ShowsGain(m.Decision) {
-		for _, t := range l.Writes {
-			if t.Most < fitness.Inf && slices.ContainsFunc(m.Hosts, func(h Host) bool { return h.Name == t.Leader && h.Role == "leader" }) {
-				return t.Most.Text("s")
-			}
+	for _, h := range m.Hosts {
+		if l := view.PresentWrite(m.Decision, m.Quorum.Service, h.Name); l != nil && h.Role == "leader" {
+			return l.Writes[0].Most.Text("s")
 		}
 	}
 	return ""

@@ -17,7 +17,7 @@ import (
 // PrintDecision writes a decision with its steps, candidates and warnings.
 func PrintDecision(w io.Writer, d membership.Decision, now time.Time) {
 	PrintHeadline(w, d, now)
-	printLeadership(w, d, now)
+	printLeaderMove(w, d, now, d.Mode != membership.DryRun)
 	if d.Plan != nil {
 		printPlan(w, d)
 	}
@@ -47,11 +47,15 @@ func printPlan(w io.Writer, d membership.Decision) {
 
 // PrintHeadline writes the decision and its refusals.
 func PrintHeadline(w io.Writer, d membership.Decision, now time.Time) {
+	printHeadline(w, d, now, d.MayAct())
+}
+
+func printHeadline(w io.Writer, d membership.Decision, now time.Time, acts bool) {
 	switch d.Kind {
 	case membership.Steady:
 		fmt.Fprintf(w, "steady%s: %s\n", sinceIfKnown(" ", d.Since, now, ""), d.SteadyText())
 	case membership.Planned:
-		fmt.Fprintf(w, "would %s%s, because\n%s\n", d.Plan, sinceIfKnown(" (", d.Since, now, ")"), wrapOn(w, d.Plan.Reason().String(), "  "))
+		fmt.Fprintf(w, "%s %s%s, because\n%s\n", tense(acts), d.Plan, sinceIfKnown(" (", d.Since, now, ")"), wrapOn(w, d.Plan.Reason().String(), "  "))
 	case membership.StepNext:
 		op := d.Operation
 		what := OperationProgress(d)
@@ -89,26 +93,31 @@ func OperationProgress(d membership.Decision) string {
 	return "goes on"
 }
 
-// printLeadership says what writes take, whether another voter should lead, and why it does
-// not yet.
-func printLeadership(w io.Writer, d membership.Decision, now time.Time) {
-	l := d.Leadership
-	if l == nil {
-		return
-	}
-	fmt.Fprintln(w, wrapOn(w, l.String(), ""))
-	if ShowsGain(d) {
-		fmt.Fprintln(w, wrapOn(w, "(in the last minute; the other times are means from the hosts' records)", "  "))
-	}
-	switch {
-	case l.Move != nil && d.Mode == membership.DryRun:
-		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("would move the leader from %s to %s → %s", l.Move.From, l.Move.To, advice.Run("suffrage mode lead")), "  "))
+// printLeaderMove says whether another voter should lead, and why it does not yet.
+func printLeaderMove(w io.Writer, d membership.Decision, now time.Time, acts bool) {
+	switch l := d.Leadership; {
+	case l == nil:
 	case l.Move != nil:
-		fmt.Fprintln(w, wrapOn(w, "about to "+l.Move.String(), "  "))
+		line := fmt.Sprintf("%s move the leader from %s to %s", tense(acts), l.Move.From, l.Move.To)
+		if !showsGain(d) { // the reason has write times of another kind
+			line += ", because " + l.Move.Why
+		}
+		fmt.Fprintln(w, wrapOn(w, line, ""))
+		if d.Mode == membership.DryRun {
+			fmt.Fprintf(w, "  → %s\n", advice.Run("suffrage mode lead"))
+		}
 	case len(l.Refusals) > 0:
 		fmt.Fprintln(w, "another voter would be faster, but the leader stays:")
 		PrintRefusals(w, l.Refusals, now)
 	}
+}
+
+// tense comes before a planned change. acts is whether the controller will make it.
+func tense(acts bool) string {
+	if acts {
+		return "about to"
+	}
+	return "would"
 }
 
 func printWarnings(w io.Writer, d membership.Decision) {
@@ -204,7 +213,7 @@ func Summary(d membership.Decision) string {
 	case membership.Steady:
 		return "steady"
 	case membership.Planned:
-		return "would " + d.Plan.String() + ": " + d.Plan.Reason().String()
+		return tense(d.MayAct()) + " " + d.Plan.String() + ": " + d.Plan.Reason().String()
 	case membership.StepNext:
 		return d.Operation.Title() + ": " + d.Step.String()
 	}
@@ -224,9 +233,9 @@ func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.
 	in.Policy.Mode, in.Policy.Placement = membership.Active, cmp.Or(placement, in.Policy.Placement, membership.PlaceByLimits)
 	d := membership.Decide(in)
 	fmt.Fprintf(w, "In mode active, with placement %s:\n", in.Policy.Placement)
-	PrintHeadline(w, d, in.Now)
+	printHeadline(w, d, in.Now, false)
 	printOtherPlacement(w, in, d)
-	printLeadership(w, d, in.Now)
+	printLeaderMove(w, d, in.Now, false)
 	printWarnings(w, d)
 	fmt.Fprintln(w)
 	if in.Policy.Drain && in.Policy.Distro().Embedded {

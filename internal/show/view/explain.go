@@ -35,6 +35,7 @@ type Explanation struct {
 	leads       string // where its datastore endpoint leads
 	markUnknown bool   // etcd could not be read
 	slowest     Slowest
+	leadership  *membership.Leadership
 }
 
 // Explain projects the state of one host.
@@ -47,7 +48,7 @@ func Explain(l fleet.State, host string) Explanation {
 	e.leads = endpointRoute(e.Host.Facts.Endpoint, l.Inputs.View)
 	row := NewHostStatus(l, membership.ServiceOf(l.Inputs), e.Host)
 	e.Verdict, e.State = row.Verdict, row.State
-	e.slowest = FindSlowest(l.Inputs, l.Decision)
+	e.slowest, e.leadership = FindSlowest(l.Inputs, l.Decision), l.Decision.Leadership
 	for _, r := range l.Inputs.Readings {
 		switch {
 		case r.Host == host:
@@ -102,6 +103,9 @@ func (e Explanation) Print(w io.Writer) {
 		if r.Histogram != nil {
 			fmt.Fprintln(w, wrapOn(w, describeHistogram(r), "  "))
 		}
+	}
+	if e.leadership != nil && (e.Role == "voter" || e.Role == "leader") {
+		fmt.Fprintf(w, "\n%s\n", wrapOn(w, "lately, "+e.leadership.String(), ""))
 	}
 	e.printRecord(w)
 	e.printAbsences(w)

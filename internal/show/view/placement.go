@@ -25,13 +25,26 @@ func printPlacement(w io.Writer, d membership.Decision) {
 	}
 }
 
-// ShowsGain reports whether printPlacement gives a time for a write.
-func ShowsGain(d membership.Decision) bool {
+// showsGain reports whether printPlacement gives a time for a write.
+func showsGain(d membership.Decision) bool {
 	return hasNote(d, membership.GainBlocked) || d.NeedsMarks() || d.WithBest != nil && d.WithBest.Gain() != "" || d.Destination != nil && d.Destination.Gain() != ""
 }
 
 func hasNote(d membership.Decision, code membership.NoteCode) bool {
 	return slices.ContainsFunc(d.Notes, func(n membership.Note) bool { return n.Code == code })
+}
+
+// PresentWrite returns how long a write takes with the present leader. It returns nil if that is unknown, or if
+// writes fail. A screen has room for one write time, so it also returns nil if the decision has a gain to show.
+func PresentWrite(d membership.Decision, quorum membership.Service, leader string) *membership.Leadership {
+	if l := d.Leadership; l != nil && quorum.State != membership.ServiceReadOnly && !showsGain(d) {
+		for _, t := range l.Writes {
+			if t.Leader == leader && t.Most < fitness.Inf {
+				return &membership.Leadership{Writes: []membership.WriteTime{t}, Source: l.Source}
+			}
+		}
+	}
+	return nil
 }
 
 // printOutcomes shows both placements, and the command for "best" unless it would be refused. The decision must have WithBest.
@@ -50,11 +63,7 @@ func printLimitsOutcome(w io.Writer, d membership.Decision) {
 		printDestination(w, prefix, d.Destination)
 		return
 	}
-	line := prefix + "votes stay"
-	if now := d.WithBest.Before.Write; now > 0 {
-		line += "; by their records a write takes " + now.Text("s")
-	}
-	fmt.Fprintln(w, wrapOn(w, line, ""))
+	fmt.Fprintln(w, prefix+"votes stay")
 }
 
 func printDestination(w io.Writer, prefix string, to *membership.Destination) {
@@ -88,7 +97,7 @@ func printOtherPlacement(w io.Writer, in membership.Inputs, d membership.Decisio
 func printPlacementChoice(w io.Writer, limits fitness.Limits) {
 	fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("With --placement limits, the default, a vote moves only when its host misses a limit, such as %s for a "+
 		"round trip. With --placement best, it also moves when writes would get clearly faster. Once the hosts are measured, "+
-		"%s shows both write times if they differ.",
+		"%s shows what best would gain.",
 		limits.For(fitness.RTT, 0).Voter.Text("s"), advice.Run("suffrage status")), ""))
 	fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", membership.BestAdvice(membership.Active)), "  "))
 }

@@ -24,8 +24,8 @@ func wantTexts(t *testing.T, what string, out *bytes.Buffer, texts ...string) {
 func TestOwnerMeetsBothPlacements(t *testing.T) {
 	in := pagetest.Fleet{Hosts: 6, Laptops: 0.01}.Look(time.Now()).Inputs
 	d := membership.Decide(in)
-	limits := "with --placement limits, votes stay; by their records a write takes " + d.WithBest.Before.Write.Text("s")
-	best := "a write would take " + d.WithBest.After.Write.Text("s")
+	limits := "with --placement limits, votes stay"
+	best := "a write would take " + d.WithBest.After.Write.Text("s") + " instead of " + d.WithBest.Before.Write.Text("s")
 
 	var status bytes.Buffer
 	PrintHeadline(&status, d, in.Now)

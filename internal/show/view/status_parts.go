@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/internal/fleet"
+	"suffrage/membership"
 )
 
 // This file has the parts of the status that top arranges around its own table.
@@ -13,7 +14,8 @@ import (
 func (s Status) PrintOverview(w io.Writer, now time.Time) {
 	s.printService(w, now)
 	s.printController(w, now)
-	printLeadership(w, s.Decision, now)
+	s.printWriteTime(w)
+	printLeaderMove(w, s.Decision, now, s.Mode != membership.DryRun)
 	s.printRequest(w, now)
 }
 

@@ -16,10 +16,10 @@ import (
 )
 
 // Print writes whether etcd serves, what is wrong, the decision and the hosts, in this order.
-// If that makes it fit a terminal, it leaves out the blank lines, and then the write time with each leader.
+// If that makes it fit a terminal, it leaves out the blank lines, and then the write time.
 func (s Status) Print(w io.Writer) {
 	var whole, brief, briefest strings.Builder
-	s.printParagraphs(&whole, !ShowsGain(s.Decision)) // one time for a write is enough
+	s.printParagraphs(&whole, true)
 	s.printParagraphs(&brief, false)
 	s.omitsReminder = true
 	s.printParagraphs(&briefest, false)
@@ -29,15 +29,11 @@ func (s Status) Print(w io.Writer) {
 	fmt.Fprint(w, layouts[max(fitting, 0)])
 }
 
-func (s Status) printParagraphs(w io.Writer, leaderTimes bool) {
+func (s Status) printParagraphs(w io.Writer, writeTime bool) {
 	now := s.At
 	s.printService(w, now)
 	s.printDecision(w, now)
-	l := s.Decision.Leadership
-	another := l != nil && (l.Move != nil || len(l.Refusals) > 0)
-	if another {
-		printLeadership(w, s.Decision, now)
-	}
+	printLeaderMove(w, s.Decision, now, s.Mode != membership.DryRun)
 	s.printRequest(w, now)
 	rows := [][]string{{"HOST", "ROLE", "MARK", "VERDICT", "SINCE", "ZONE"}}
 	for _, h := range s.Hosts {
@@ -46,8 +42,8 @@ func (s Status) printParagraphs(w io.Writer, leaderTimes bool) {
 	Table(w, withoutZones(rows))
 	s.printReasons(w)
 	fmt.Fprintln(w)
-	if !another && leaderTimes {
-		printLeadership(w, s.Decision, now)
+	if writeTime {
+		s.printWriteTime(w)
 	}
 	s.printController(w, now)
 	s.printAuthority(w)
@@ -59,6 +55,13 @@ func (s Status) printParagraphs(w io.Writer, leaderTimes bool) {
 	s.printFormerServers(w)
 	s.printWarnings(w)
 	s.printSetup(w)
+}
+
+// printWriteTime prints nothing beside a leader move, whose reason has the time.
+func (s Status) printWriteTime(w io.Writer) {
+	if l := PresentWrite(s.Decision, s.Quorum, s.Leader); l != nil && s.Decision.Leadership.Move == nil {
+		fmt.Fprintln(w, wrapOn(w, l.String(), ""))
+	}
 }
 
 // printWarnings leaves out those that came first.
