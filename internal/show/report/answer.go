@@ -61,6 +61,7 @@ type Answer struct {
 	Unmarked []string `json:"unmarked,omitempty"`
 
 	hasStandby, triedLimits bool
+	openOperation           string // in the newest record
 }
 
 // Outcome is what one placement would have done. Its span is the time in which it had better voters.
@@ -80,6 +81,7 @@ func (t *trial) answer() Answer {
 	if m == nil {
 		return a
 	}
+	a.openOperation = m.Operation
 	for _, p := range placements {
 		if o := t.options[p]; o.any.total() > 0 {
 			a.Outcomes = append(a.Outcomes, o.outcome(p))

@@ -95,6 +95,7 @@ func TestAnswer(t *testing.T) {
 		{"a slow leader", hours(during(2, slowLeader)), LeadIsEnough, "sudo suffrage mode lead", "A slow write (p99) would take 4.00 ms instead of 302 ms."},
 		{"a leader that loses pings", hours(during(2, lostPings)), LeadIsEnough, "sudo suffrage mode lead", "4.00 ms instead of waiting for lost packets"},
 		{"mode lead is set", hours(during(2, slowLeader), during(30, mode("lead"))), No, "", "h1 would have led better"},
+		{"a swap waits", hours(during(30, withBest), during(1, mode("active"), swapping)), AlreadyActive, "", "operation op is still open."},
 		{"the move was made", hours(during(30, withBest), during(0.1, mode("active"), swapping), during(30, swapped)), No, "", "It ran 1 operation: swap h3 → h4."},
 		{"active", hours(during(2, mode("active"))), AlreadyActive, "", "The mode is active already. The votes"},
 		{"active, and best gains", hours(during(2, mode("active"), withBest)), AlreadyActive, active + " --placement best", gain},

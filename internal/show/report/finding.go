@@ -140,10 +140,15 @@ func (r Report) planFinding() finding {
 	for _, p := range plans[:min(3, len(plans))] {
 		f.say("Suffrage planned to %s for %s", p.Move, r.Answer.howLong(p.Seconds, p.Span))
 	}
-	if slices.ContainsFunc(plans, func(p MoveSpan) bool { return p.Out != "" && p.In != "" }) {
+	if r.Answer.plansSwap() && len(r.Answer.Outcomes) == 0 { // an outcome has a write time already
 		f.say("%s", slowWrite(r.Effect.Commit.Led))
 	}
 	return f
+}
+
+// plansSwap reports whether one of the plans without a destination is a swap.
+func (a Answer) plansSwap() bool {
+	return slices.ContainsFunc(a.Plans, func(p MoveSpan) bool { return p.Out != "" && p.In != "" })
 }
 
 func (a Answer) leaderFinding() finding {
@@ -151,7 +156,9 @@ func (a Answer) leaderFinding() finding {
 	if len(a.Leaders) > 0 {
 		l := a.Leaders[0]
 		f.say("%s would have led better than %s for %s", l.To, l.From, a.howLong(l.Seconds, l.Span))
-		f.say("%s", slowWrite(a.Writes))
+		if !a.plansSwap() && len(a.Outcomes) == 0 { // one write time is enough
+			f.say("%s", slowWrite(a.Writes))
+		}
 	}
 	return f
 }
@@ -193,7 +200,11 @@ func (r Report) operationFinding() finding {
 	f := finding{Topic: "What Suffrage did"}
 	if len(r.Operations) > 0 {
 		f.say("It ran %s: %s.", text.Count(len(r.Operations), "operation"), list(r.Operations, func(o OperatedSpan) string { return Move{o.Out, o.In, o.Regrade, o.To}.String() }))
-		f.say("To see how they ended, run:\n%s", advice.Sudo("suffrage operations list"))
+		if id := r.Answer.openOperation; id != "" {
+			f.say("When the records end, operation %s is still open. To see what it waits for, run:\n%s", id, advice.Sudo("suffrage status"))
+		} else {
+			f.say("To see how they ended, run:\n%s", advice.Sudo("suffrage operations list"))
+		}
 	}
 	return f
 }

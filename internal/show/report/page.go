@@ -34,7 +34,7 @@ func (r Report) HTML(w io.Writer, links ...Link) error {
 		Span:     text.Period(r.To.Sub(r.From).Seconds()),
 		Headline: r.Answer.headline(), Findings: r.findings(), How: method, Writes: r.writes.charts(), Ticks: timeMarks(r.From, r.To),
 		Decisions: decisionBlocks(r.kinds), DecisionHeight: decisionHeight,
-		Kinds: r.kindTable(), Plans: r.planTable(), Operations: r.operationTable(), Refusals: r.refusalTable(), Hosts: r.hostTable(3), Voters: r.votersTable(),
+		Kinds: r.kindTable(), Plans: r.planTable(), Operations: r.operationTable(), Refusals: r.refusalTable(), Hosts: r.hostTable(3), Voters: r.votersTable(true),
 		Figures: r.seriesTable(maxSeries), Unfit: r.unfitTable(), Held: r.heldTable(), Commit: r.commitTable(), Gaps: r.gapTable(),
 		Right: chartWidth - right}
 	for i, h := range r.Hosts {

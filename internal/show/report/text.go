@@ -17,7 +17,8 @@ import (
 // width is that of a terminal.
 const width = 80
 
-// Text writes the report for a terminal: the answer, its reasons, and then the tables.
+// Text writes the report for a terminal: the answer, its reasons, and then the tables. Only the reasons have a
+// write time. The HTML page and JSON have the others.
 func (r Report) Text(w io.Writer) error {
 	var b strings.Builder
 	fmt.Fprintln(&b, text.Wrap(width, r.Answer.headline(), ""))
@@ -27,8 +28,8 @@ func (r Report) Text(w io.Writer) error {
 	for _, f := range r.findings() {
 		fmt.Fprintf(&b, "\n%s\n%s\n", f.Topic, indented(f.Lines))
 	}
-	for _, t := range []table{r.operationTable(), r.votersTable(), r.planTable(), r.hostTable(1), r.seriesTable(5), r.kindTable(),
-		r.refusalTable(), r.unfitTable(), r.heldTable(), r.commitTable(), r.gapTable()} {
+	for _, t := range []table{r.operationTable(), r.votersTable(false), r.planTable(), r.hostTable(1), r.seriesTable(5), r.kindTable(),
+		r.refusalTable(), r.unfitTable(), r.heldTable(), r.gapTable()} {
 		if len(t.Rows) > 0 {
 			fmt.Fprintf(&b, "\n%s\n%s", strings.ToUpper(t.Title), t.text())
 		}
@@ -113,12 +114,16 @@ func (s Span) rest() []string { return []string{fmt.Sprint(s.Times), text.Period
 // when is when something was so first and last.
 func (s Span) when() []string { return []string{stamp(s.First), stamp(s.Last)} }
 
-func (r Report) votersTable() table {
-	t := table{"better voters", []string{"voters", "placement", "for", "mean write", "with them", "last"}, nil, []string{"last"}}
+func (r Report) votersTable(writeTimes bool) table {
+	t := table{"better voters", []string{"voters", "placement", "for", "last"}, nil, []string{"last"}}
+	if writeTimes {
+		t.Head = append(t.Head, "mean write", "with them")
+	}
 	add := func(all []DestinationSpan, placement string) {
 		for _, s := range all[:min(10, len(all))] {
 			d := s.Destination
-			t.Rows = append(t.Rows, []string{strings.Join(d.Voters, " "), placement, text.Period(s.Seconds), figure(d.Before.Write), figure(d.After.Write), stamp(s.Last)})
+			row := []string{strings.Join(d.Voters, " "), placement, text.Period(s.Seconds), stamp(s.Last), figure(d.Before.Write), figure(d.After.Write)}
+			t.Rows = append(t.Rows, row[:len(t.Head)])
 		}
 	}
 	add(r.WithBest, "best")
