@@ -32,12 +32,12 @@ func quorumOf(l fleet.State) Quorum {
 			!slices.ContainsFunc(s.Answering, func(voter string) bool { return view.VerdictOf(d, voter).Status != fitness.Unfit })}
 }
 
-// Sentence says how many voters answer, and what that means.
+// Sentence says how many voters answer, and what that means. The template adds the silent ones.
 func (q Quorum) Sentence() string {
 	if q.State == membership.ServiceSafe && len(q.Silent) == 0 {
 		return fmt.Sprintf("All %d voters answer, and etcd can lose %d of them.", q.Responding, q.CanLose)
 	}
-	return q.Text
+	return sentence(q.Line())
 }
 
 // OnlyMaintenance reports whether etcd works, and its only silent voter is in maintenance. The notice

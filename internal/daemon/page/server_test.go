@@ -111,7 +111,7 @@ func TestSilentVoter(t *testing.T) {
 func TestDownOnPurpose(t *testing.T) {
 	h, _ := handler(pagetest.Fleet{Down: "h3", Silent: "h3", OnPurpose: "h3"})
 	body := get(h, "GET", "localhost", "/").Body.String()
-	for _, want := range []string{"Not answering: h3 (in maintenance until", "<b>h3</b> is in maintenance until", "<code>suffrage host up h3</code>", `<td data-label="Verdict">in maintenance</td>`} {
+	for _, want := range []string{"Not answering: h3 (in maintenance)", "<b>h3</b> is in maintenance until", "<code>suffrage host up h3</code>", `<td data-label="Verdict">in maintenance</td>`} {
 		if !strings.Contains(body, want) {
 			t.Errorf("%q is not there:\n%s", want, body)
 		}

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -21,9 +20,6 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the expected answers")
 
-// moments are the parts of the text that depend on the time of the test.
-var moments = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:]+Z`)
-
 // TestStates keeps the answers and notices of the first page in each of pagetest.States.
 func TestStates(t *testing.T) {
 	var got strings.Builder
@@ -36,7 +32,7 @@ func TestStates(t *testing.T) {
 		fmt.Fprintf(&got, "# %s\n", name)
 		for n := range doc.Descendants() {
 			if n.Data == "dt" || n.Data == "dd" || n.Data == "p" && n.Parent.Data == "main" || hasClass(n, "shared") || hasClass(n, "reasons") {
-				fmt.Fprintln(&got, moments.ReplaceAllString(textOf(n), "TIME"))
+				fmt.Fprintln(&got, textOf(n))
 			}
 		}
 		got.WriteString("\n")
