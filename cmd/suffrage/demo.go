@@ -234,7 +234,8 @@ func (l *pipeWriter) Write(p []byte) (int, error) {
 func demoHints(program string, f *demo.Fleet) string {
 	cfg := "--config " + f.Hosts[0].Path(demo.ConfigFile)
 	return fmt.Sprintf(`         Ctrl-C stops everything. To look at the fleet from another terminal:
-           %s status %s`, program, cfg)
+           %s status \
+             %s`, program, cfg)
 }
 
 // DemoLed is a leader move, and what a client saw that wrote all the time.
@@ -250,6 +251,6 @@ type DemoLed struct {
 func printLed(c *cobra.Command, r demo.Result) error {
 	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 	out := DemoLed{r.Led.From, r.Led.To, ms(r.Before), ms(r.After), r.Writes.Writes, r.Writes.Failed}
-	return printResultf(c, out, "the median write took %.0f ms with %s as the leader, and takes %.0f ms with %s; %d of %d writes failed\n",
+	return printResultf(c, out, "the median write took %.0f ms with %s as the leader, and takes %.0f ms with %s\n%d of %d writes failed\n",
 		out.Before, out.From, out.After, out.To, out.FailedWrites, out.Writes)
 }

@@ -102,8 +102,8 @@ func demoDecision(t *testing.T, program string, args ...string) membership.Decis
 		t.Errorf("%d lines", n)
 	}
 	for line := range strings.Lines(said.String()) {
-		if len([]rune(line)) > 101 && strings.Contains(strings.TrimSpace(line), " ") { // one path may be
-			t.Errorf("wider than 100 columns: %s", line)
+		if len([]rune(line)) > 81 && strings.Contains(strings.TrimSpace(line), " ") { // one path may be
+			t.Errorf("wider than 80 columns: %s", line)
 		}
 	}
 	var d membership.Decision

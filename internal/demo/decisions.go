@@ -127,6 +127,8 @@ func allFit(d membership.Decision, hosts int) bool {
 func headline(d membership.Decision) (said, why string) {
 	because := func(why string) string { return ", because " + membership.FirstReason(why) }
 	switch {
+	case d.Kind == membership.Planned && d.MayAct():
+		return "about to " + d.Plan.String(), because(d.Plan.Why)
 	case d.Kind == membership.Planned:
 		return "would " + d.Plan.String(), because(d.Plan.Why)
 	case d.Operation != nil: // that a step waits for a moment is part of it

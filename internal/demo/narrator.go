@@ -25,7 +25,7 @@ type narrator struct {
 }
 
 // columns is the width of what stays.
-const columns = 100
+const columns = 80
 
 // say prints a line that stays.
 func (n *narrator) say(format string, args ...any) {

@@ -241,7 +241,8 @@ func (s *story) lost(ctx context.Context, c *Child) error {
 		return c.Exit()
 	}
 	s.tell.say("%v", c.Exit())
-	s.tell.say("to start it again: %s", strings.Join(c.Args, " "))
+	s.tell.say("to start it again:")
+	s.tell.block(strings.Join(c.Args, " ")) // in one piece, so that it can be pasted
 	return nil
 }
 

@@ -26,7 +26,7 @@ func TestUnfitStandbysAreExplained(t *testing.T) {
 	}})
 	s.explainUnfit()
 	for host, want := range map[string]bool{"h2": false, "h3": false, "h4": true, "h5": true} {
-		if got := strings.Contains(out.String(), host+" was unfit: "+slowDisk.String()); got != want {
+		if got := strings.Contains(strings.Join(strings.Fields(out.String()), " "), host+" was unfit: "+slowDisk.String()); got != want {
 			t.Errorf("%s is named: %t, want %t:\n%s", host, got, want, &out)
 		}
 	}
