@@ -96,3 +96,48 @@ func kernelRoundTrip(conn *net.TCPConn) (roundTrip time.Duration) {
 	})
 	return roundTrip
 }
+
+// watchInterval is the least time between two measurements of a watched connection.
+const watchInterval = time.Minute
+
+// Watch goes on measuring a connection of Dial while data arrive. A process that never connects again
+// would otherwise forget its slow links after maxAge. One goroutine reads at a time.
+func Watch(conn *net.TCPConn) net.Conn { return &watched{Conn: conn, tcp: conn, measured: time.Now()} }
+
+type watched struct {
+	net.Conn
+	tcp      *net.TCPConn
+	measured time.Time
+}
+
+func (w *watched) Read(p []byte) (int, error) {
+	n, err := w.Conn.Read(p)
+	if n > 0 && time.Since(w.measured) >= watchInterval {
+		w.measured = time.Now()
+		measure(w.tcp)
+	}
+	return n, err
+}
+
+// Listener measures the callers of a TCP listener. It is for a server that may have called nobody yet, such as
+// the first host of a fleet.
+type Listener struct{ net.Listener }
+
+// Accept records the round trip to the next caller.
+func (l Listener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		recordCaller(kernelRoundTrip(tcp))
+	}
+	return conn, err
+}
+
+// recordCaller keeps only the slowest caller, because callers can be strangers with any number of addresses.
+func recordCaller(roundTrip time.Duration) {
+	var anyCaller netip.Addr
+	measured.Lock()
+	defer measured.Unlock()
+	if last := measured.hosts[anyCaller]; roundTrip >= last.roundTrip || time.Since(last.at) > maxAge {
+		measured.hosts[anyCaller] = newMeasurement(roundTrip)
+	}
+}
