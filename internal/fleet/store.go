@@ -7,6 +7,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"suffrage/internal/base/rtt"
 	"suffrage/lease/kubernetes"
@@ -232,4 +233,18 @@ func ReadMarks(ctx context.Context, kv clientv3.KV, nodes *kube.Nodes) (kube.Loo
 	}
 	look.Marks = all
 	return look, errors.Join(err, onErr)
+}
+
+// Upgrades is control.UpgradeBook's.
+func (b store) Upgrades(ctx context.Context) (map[string]string, error) {
+	if b.nodes == nil {
+		return nil, nil
+	}
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
+	defer cancel()
+	pods, err := b.nodes.Upgrades(ctx)
+	if apierrors.IsForbidden(err) { // a fleet that never drains may lack the permission
+		return nil, nil
+	}
+	return pods, err
 }
