@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -249,4 +250,15 @@ func unitFile(command, env []string) host.UnitFile {
 		f.Program = append(f.Program, strings.ReplaceAll(word, "$", "$$"))
 	}
 	return f
+}
+
+// serviceVariable names the Compose service that runs K3s.
+const serviceVariable = "SUFFRAGE_K3S_SERVICE"
+
+// Reader returns for whom this process renders advice. It is nil outside a container.
+func Reader() *advice.Docker {
+	if !Inside() {
+		return nil
+	}
+	return &advice.Docker{K3sService: cmp.Or(os.Getenv(serviceVariable), "k3s")}
 }

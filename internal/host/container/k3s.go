@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net/http"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"suffrage/internal/base/advice"
@@ -179,4 +181,69 @@ func (e entryPoint) hook(ctx context.Context, args ...string) error {
 func exists(path ...string) bool {
 	_, err := os.Lstat(filepath.Join(path...))
 	return err == nil
+}
+
+// nodeNameVariable has the hostname of the container in which the Node began. A later container has another one.
+const nodeNameVariable = "SUFFRAGE_NODE_NAME"
+
+// adaptCommand returns the command line and the environment with which the owner's K3s runs.
+func adaptCommand(given []string) (command, env []string) {
+	command, server := cutServerFlag(given)
+	env = os.Environ()
+	set := func(name, value string) {
+		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, name+"=") })
+		env = append(env, name+"="+value)
+	}
+	// A swap names another server in a settings file. That overrides a variable, but not a flag.
+	if server != "" {
+		set("K3S_URL", server)
+	}
+	if name := os.Getenv(nodeNameVariable); name != "" && os.Getenv("K3S_NODE_NAME") == "" {
+		set("K3S_NODE_NAME", name)
+	}
+	return command, env
+}
+
+// cutServerFlag takes K3s's --server out of a command line, and returns its last value.
+func cutServerFlag(command []string) (rest []string, server string) {
+	for i := 0; i < len(command); i++ {
+		flag, value, hasValue := strings.Cut(command[i], "=")
+		switch isServer := slices.Contains([]string{"--server", "-server", "-s", "--s"}, flag); {
+		case isServer && hasValue:
+			server = value
+		case isServer && i+1 < len(command) && strings.Contains(command[i+1], "://"):
+			i++
+			server = command[i]
+		default:
+			rest = append(rest, command[i])
+		}
+	}
+	return rest, server
+}
+
+// nestCgroups lets the kubelet make cgroups below the container's own. In version 2 a cgroup can pass its
+// controllers on only while it has no processes, so they move to the child "init". K3s does the same, but
+// only as process 1 (EvacuateCgroup2 in pkg/cli/cmds).
+func nestCgroups(root string) error {
+	top := filepath.Join(root, "sys/fs/cgroup")
+	if !exists(top, "cgroup.type") {
+		return nil // version 1, or the machine's own root cgroup
+	}
+	if err := os.Mkdir(filepath.Join(top, "init"), 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	processes, err := os.ReadFile(filepath.Join(top, "cgroup.procs"))
+	if err != nil {
+		return err
+	}
+	for pid := range strings.FieldsSeq(string(processes)) {
+		if err := os.WriteFile(filepath.Join(top, "init/cgroup.procs"), []byte(pid), 0o644); err != nil && !errors.Is(err, syscall.ESRCH) {
+			return err
+		}
+	}
+	controllers, err := os.ReadFile(filepath.Join(top, "cgroup.controllers"))
+	for name := range strings.FieldsSeq(string(controllers)) {
+		err = errors.Join(err, os.WriteFile(filepath.Join(top, "cgroup.subtree_control"), []byte("+"+name), 0o644))
+	}
+	return err
 }
