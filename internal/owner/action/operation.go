@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/base/version"
 	"suffrage/internal/fleet"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
@@ -328,4 +330,17 @@ func describeStartDelay(ctx context.Context, f *fleet.Client) string {
 	}
 	return fmt.Sprintf("waiting for the controller on %s; if this lasts, see its log there: %s",
 		leader.Host, advice.Run("journalctl -u suffrage-controller").There())
+}
+
+// mayOlderControllerLead reports whether the leading controller's host has another version than this program. Only
+// agents tell theirs, and two builds between releases have no order.
+func mayOlderControllerLead(ctx context.Context, f *fleet.Client) bool {
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
+	leader, err := etcd.Leader(ctx, f.KV)
+	if err != nil || f.Key == nil {
+		return false
+	}
+	report, err := f.Agents.Pull(ctx, leader.Host, math.MaxInt64) // no samples
+	return err == nil && report.Software != version.This().String()
 }
