@@ -4,11 +4,16 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/procedure"
+	"suffrage/internal/datastore/founding"
+	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
+	"suffrage/membership/host"
 )
 
 // Journal returns this host's journal of root commands. It is beside the data directory, because the services'
@@ -68,4 +73,51 @@ func WithConfig(c advice.Command, path string) advice.Command {
 func AbsolutePath(path string) string {
 	absolute, _ := filepath.Abs(path) // it fails only if the working directory is gone
 	return cmp.Or(absolute, path)
+}
+
+// findResetSource returns the --from that continues a cluster reset of the services' user, or "" if none is open.
+// That user cannot write the journal.
+func findResetSource(s settings.Settings) string {
+	record, _ := host.ClusterRecord(s.Data) // the member explains a damaged one
+	// A restore and a move write the same record. A move's has no source.
+	if record != nil && !record.Made && record.By == host.ByReset && filepath.Dir(record.From) != RestoreDir(s) {
+		return record.From
+	}
+	s.Complete()
+	if has, err := member.HasDatastore(s.Member.DataDir); has || err != nil { // Standing would lock it for a moment
+		return ""
+	}
+	if here, err := s.Standing(); err == nil && isAsideWithoutRecord(here) {
+		return founding.Latest // a reset from own data has saved them as the newest snapshot
+	}
+	return ""
+}
+
+// isAsideWithoutRecord reports whether a reset has moved the datastore aside, and has not recorded its new cluster.
+func isAsideWithoutRecord(here host.Standing) bool {
+	if here.Datastore || here.Fence != "" || here.Join != "" {
+		return false
+	}
+	wasReset := here.Record != nil && here.Record.By == host.ByReset
+	return slices.ContainsFunc(here.Aside, func(old host.Aside) bool {
+		recorded := wasReset && (old.Cluster == "" || slices.Contains(here.Record.Replaces, old.Cluster))
+		return !recorded && strings.Contains(filepath.Base(old.Path), "replaced-") // only a reset gives this name
+	})
+}
+
+const (
+	// RotationName names a replacement of the CA in the journal.
+	RotationName = "authority-replace"
+	// RotationBegin is the step after which the host list shows that replacement.
+	RotationBegin = "begin"
+)
+
+// isEndedRotation reports whether an entry is a replacement of the CA that has ended without this host. Its command
+// would begin another one.
+func isEndedRotation(s settings.Settings, entry procedure.Entry) bool {
+	if entry.Name != RotationName || !slices.Contains(entry.Done, RotationBegin) {
+		return false
+	}
+	list, err := s.HostList().LoadList()
+	return err == nil && !list.Replacing() && len(list.Retiring) == 0
 }
