@@ -10,6 +10,7 @@
 package kubernetes
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,6 +22,7 @@ import (
 	coordination "k8s.io/api/coordination/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 
@@ -175,4 +177,66 @@ func encodeLease(r lease.Record, old lease.Version, now time.Time) ([]byte, erro
 func isDefiniteRejection(err error) bool {
 	return apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) ||
 		apierrors.IsNotFound(err) || apierrors.IsMethodNotSupported(err) || apierrors.IsRequestEntityTooLargeError(err) || apierrors.IsTooManyRequests(err)
+}
+
+// New returns a Store that uses the API server in cfg. It connects at the first call. Close it after
+// use.
+func New(cfg *rest.Config, namespace string) (*Store, error) {
+	settings := apiserver.DefaultConfig()
+	settings.Namespace = namespace
+	if err := settings.Validate(); err != nil {
+		return nil, fmt.Errorf("lease: %w", err)
+	}
+	scheme := runtime.NewScheme()
+	if err := coordination.AddToScheme(scheme); err != nil {
+		return nil, fmt.Errorf("lease: %w", err)
+	}
+	c, err := apiserver.New(cfg, coordination.SchemeGroupVersion, scheme)
+	if err != nil {
+		return nil, fmt.Errorf("lease: %w", err)
+	}
+	return &Store{api: c, namespace: namespace}, nil
+}
+
+// Close closes the connections.
+func (s *Store) Close() { s.api.Close() }
+
+// wrapError adds the operation and the Lease's name to an error, and advice if there is any.
+func (s *Store) wrapError(op string, err error) error {
+	help := ""
+	switch {
+	case apierrors.IsNotFound(err):
+		help = fmt.Sprintf("create it with '%s'", advice.Run("kubectl create namespace %s", s.namespace))
+	case apierrors.IsInvalid(err):
+		help = "all annotations of an object may have 256 KiB together, of which the record takes up to 95: remove what others put there"
+	}
+	return s.api.Failed(fmt.Sprintf("lease: %s Lease %s/%s", op, s.namespace, lease.Name), err, help)
+}
+
+// StoredKey is EtcdKey for a caller without an API server.
+func StoredKey(namespace string) string { return "/registry/leases/" + namespace + "/" + lease.Name }
+
+// protobufPrefix begins every object that an API server stores as protobuf, which is its default.
+const protobufPrefix = "k8s\x00"
+
+// DecodeStored returns the record in a value that was read from etcd at StoredKey. Its holder is zero if
+// another program has taken the Lease.
+func DecodeStored(value []byte) (lease.Record, error) {
+	wrapped, isProtobuf := bytes.CutPrefix(value, []byte(protobufPrefix))
+	if !isProtobuf {
+		return lease.Record{}, errors.New("lease: the API server stores the Lease encrypted or as JSON")
+	}
+	var wrapper runtime.Unknown
+	var l coordination.Lease
+	if err := errors.Join(wrapper.Unmarshal(wrapped), l.Unmarshal(wrapper.Raw)); err != nil {
+		return lease.Record{}, fmt.Errorf("%w: %w", lease.ErrUnreadable, err)
+	}
+	r, err := decodeRecord(l)
+	if err != nil {
+		return lease.Record{}, fmt.Errorf("%w: annotation %s: %w", lease.ErrUnreadable, Annotation, err)
+	}
+	if isForeign(l, r) {
+		r.Holder = lease.Holder{}
+	}
+	return r, nil
 }
