@@ -1,11 +1,13 @@
 package etcd
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/url"
 	"os"
 	"strings"
@@ -15,6 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/config"
@@ -178,3 +181,28 @@ func (c Config) Client() (*clientv3.Client, error) {
 	cl.KV = retryingKV{cl.KV, c.Timeout.Std() / 2}
 	return cl, nil
 }
+
+// Credentials returns TLS credentials for a long-lived client. They read the certificate files for each
+// connection, so a renewed certificate is used at once.
+func (c Config) Credentials() credentials.TransportCredentials { return reloadingCredentials{c} }
+
+// reloadingCredentials read the certificate files again at each handshake.
+type reloadingCredentials struct{ cfg Config }
+
+func (r reloadingCredentials) ClientHandshake(ctx context.Context, authority string, conn net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	t, err := r.cfg.TLS()
+	if err != nil {
+		return nil, nil, err
+	}
+	return credentials.NewTLS(t).ClientHandshake(ctx, authority, conn)
+}
+
+func (r reloadingCredentials) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return nil, nil, errors.New("etcd: these are a client's credentials")
+}
+
+func (r reloadingCredentials) Info() credentials.ProtocolInfo {
+	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
+}
+func (r reloadingCredentials) Clone() credentials.TransportCredentials { return r }
+func (r reloadingCredentials) OverrideServerName(string) error         { return nil }

@@ -1,9 +1,13 @@
 package etcd
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
+	"sync/atomic"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/lease"
 	"suffrage/membership"
@@ -49,4 +53,71 @@ func decodeJournal(data []byte) (*membership.Operation, error) {
 		return nil, fmt.Errorf("etcd: the journal in the Lease cannot be read: %w: use the version of suffrage that wrote it", err)
 	}
 	return &op, nil
+}
+
+const journalKey = "/suffrage/lease/journal"
+
+// SharedLease is a Lease that other programs write too. key is where this etcd stores it. A program
+// that replaces the Lease drops its record, so a copy of the journal is kept in etcd.
+func SharedLease(store lease.Store, key string, kv clientv3.KV) Lease {
+	return Lease{&journalCopy{Lease: Lease{store, key}, kv: kv}, key}
+}
+
+// journalCopy writes the copy before the record. So the copy is never older than a journal on which a
+// holder has acted.
+type journalCopy struct {
+	Lease
+	kv clientv3.KV
+	// last is this process's last write, if it succeeded. A renewal that follows it needs no new copy.
+	last atomic.Pointer[lease.Seen]
+}
+
+// Get returns the copy as the journal if the record is gone. It leaves out a copy that it cannot
+// read, because deleting the Lease is the owner's way to get rid of such a journal.
+func (c *journalCopy) Get(ctx context.Context) (lease.Seen, error) {
+	seen, err := c.Store.Get(ctx)
+	if err != nil || seen.Record.Term != 0 {
+		return seen, err
+	}
+	g, err := c.kv.Get(ctx, journalKey)
+	if err != nil {
+		return lease.Seen{}, fmt.Errorf("etcd: read %s: %w", journalKey, err)
+	}
+	if len(g.Kvs) > 0 {
+		if _, err := decodeJournal(g.Kvs[0].Value); err == nil {
+			seen.Record.Journal = g.Kvs[0].Value
+		}
+	}
+	return seen, nil
+}
+
+// Put writes the journal's copy, unless that is known to be current, and then the Lease's record.
+func (c *journalCopy) Put(ctx context.Context, r lease.Record, old lease.Version) (lease.Version, error) {
+	if last := c.last.Swap(nil); last == nil || last.Version != old || !bytes.Equal(last.Record.Journal, r.Journal) {
+		if err := c.saveCopy(ctx, r.Journal, old); err != nil {
+			return "", fmt.Errorf("etcd: write %s: %w", journalKey, err)
+		}
+	}
+	version, err := c.Store.Put(ctx, r, old)
+	if err == nil {
+		c.last.Store(&lease.Seen{Record: r, Version: version})
+	}
+	return version, err
+}
+
+// saveCopy stores the journal under journalKey. It writes nothing if the Lease has another version than old.
+// The Store then reports the conflict.
+func (c *journalCopy) saveCopy(ctx context.Context, journal []byte, old lease.Version) (err error) {
+	unchanged := clientv3.Compare(clientv3.ModRevision(c.Key), "=", 0)
+	if old != "" {
+		if unchanged, err = c.unchangedSince(lease.Seen{Version: old}); err != nil {
+			return err
+		}
+	}
+	write := clientv3.OpPut(journalKey, string(journal))
+	if len(journal) == 0 {
+		write = clientv3.OpDelete(journalKey)
+	}
+	_, err = c.kv.Txn(ctx).If(unchanged).Then(write).Commit()
+	return err
 }

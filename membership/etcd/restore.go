@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/strict"
+	"suffrage/lease"
 	"suffrage/membership"
 )
 
@@ -134,4 +135,72 @@ func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (not
 		return writes, nil
 	})
 	return notes, err
+}
+
+// Accept records this cluster as the right one, after a restore or a reset gave it a new ID. The owner calls
+// it, so it needs no leadership. It returns ErrConflict if somebody changed the record meanwhile.
+func Accept(ctx context.Context, kv clientv3.KV, clusterID string, voters []string, now time.Time) error {
+	g, err := kv.Get(ctx, recordKey)
+	if err != nil {
+		return fmt.Errorf("etcd: read %s: %w", recordKey, err)
+	}
+	var rev int64
+	if len(g.Kvs) > 0 {
+		rev = g.Kvs[0].ModRevision
+	}
+	next, _ := Next(Record{}, clusterID, voters, now)
+	next.Changed = now // everything measured before is of another cluster
+	value, err := json.Marshal(next)
+	if err != nil {
+		return fmt.Errorf("etcd: write %s: %w", recordKey, err)
+	}
+	unchanged := clientv3.Compare(clientv3.ModRevision(recordKey), "=", rev)
+	t, err := kv.Txn(ctx).If(unchanged).Then(clientv3.OpPut(recordKey, string(value)), clientv3.OpDelete(raftIndexKey)).Commit()
+	if err != nil {
+		return fmt.Errorf("etcd: write %s: %w", recordKey, err)
+	}
+	if !t.Succeeded {
+		return ErrConflict
+	}
+	return nil
+}
+
+// ForgetOldFleet deletes from a restored datastore what was true only of the old hosts: their locks,
+// elections, maintenance, removal requests, open operation and alarms. Marks, settings and history
+// stay. No controller may run meanwhile.
+func ForgetOldFleet(ctx context.Context, client *clientv3.Client, l Lease) error {
+	if _, err := client.AlarmDisarm(ctx, &clientv3.AlarmMember{}); err != nil {
+		return fmt.Errorf("etcd: clear the alarms of the old members: %w", err)
+	}
+	removals, err := loadAnnotations(ctx, client)
+	if err != nil {
+		return err
+	}
+	var deletes []clientv3.Op
+	for _, key := range []string{l.Key, journalKey, downtimeKey, dataKey, previousKey} {
+		deletes = append(deletes, clientv3.OpDelete(key))
+	}
+	for _, prefix := range []string{standbysDownPrefix, electionPrefix + "/", removerPrefix + "/"} {
+		deletes = append(deletes, clientv3.OpDelete(prefix, clientv3.WithPrefix()))
+	}
+	for _, a := range removals {
+		deletes = append(deletes, clientv3.OpDelete(hostsPrefix+a.host+removeSuffix))
+	}
+	for _, op := range deletes {
+		if _, err := client.Do(ctx, op); err != nil {
+			return fmt.Errorf("etcd: delete %s: %w", op.KeyBytes(), err)
+		}
+	}
+	// A missing Lease would keep its first taker waiting for a holder that cannot exist.
+	seen, err := l.Get(ctx)
+	if err != nil {
+		return err
+	}
+	free := lease.Record{
+		Term:     seen.Floor + 1,
+		Duration: lease.DefaultConfig().Duration,
+		Since:    time.Now().UTC().Truncate(time.Microsecond),
+	}
+	_, err = l.Put(ctx, free, seen.Version)
+	return err
 }
