@@ -5,9 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
+	"net/netip"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"golang.org/x/net/http/httpproxy"
 )
 
 // environment has the variables that systemd gives K3s, each with its value and its source.
@@ -127,3 +132,52 @@ func (u Systemd) K3sUnit(ctx context.Context) (K3sUnit, error) {
 
 // underRoot returns a path of the host with Root before it.
 func (u K3sUnit) underRoot(path string) string { return filepath.Join("/", u.Root, path) }
+
+const (
+	hostnameFile = "/proc/sys/kernel/hostname"
+	// nodeIDFile has the suffix for with-node-id. K3s makes it at its first start.
+	nodeIDFile = "/etc/rancher/node/id"
+)
+
+// NodeName returns the name that K3s gives its Node with these settings: node-name or else the whole
+// hostname, in lower case, and with with-node-id a suffix (GetHostnameAndIPs in pkg/util, and get in
+// pkg/agent/config).
+func (u K3sUnit) NodeName(s Settings) (string, error) {
+	name := s.Last("node-name").Value
+	if name == "" {
+		hostname, err := readSmallFile(u.underRoot(hostnameFile))
+		if err != nil {
+			return "", fmt.Errorf("host: read the hostname: %w", err)
+		}
+		name = strings.TrimSpace(string(hostname))
+	}
+	name = strings.ToLower(name)
+	withID, err := s.On("with-node-id")
+	if err != nil || !withID {
+		return name, err
+	}
+	id, err := readSmallFile(u.underRoot(nodeIDFile))
+	if err != nil {
+		return "", fmt.Errorf("host: with-node-id is set, and the ID of the Node is unknown until K3s has started once: %w", err)
+	}
+	return name + "-" + strings.TrimSpace(string(id)), nil
+}
+
+// Proxied returns the variable that makes K3s's etcd reach a peer through a proxy, or a zero Setting. K3s joins
+// both spellings of NO_PROXY (setNoProxyEnv in pkg/server/server.go).
+func (u K3sUnit) Proxied(peer netip.Addr) (Setting, error) {
+	e, err := u.readEnvironment()
+	if err != nil {
+		return Setting{}, err
+	}
+	proxy := e["HTTPS_PROXY"]
+	if proxy.Value == "" {
+		proxy = e["https_proxy"]
+	}
+	c := httpproxy.Config{HTTPSProxy: proxy.Value, NoProxy: e["NO_PROXY"].Value + "," + e["no_proxy"].Value}
+	through, err := c.ProxyFunc()(&url.URL{Scheme: "https", Host: net.JoinHostPort(peer.String(), "2380")})
+	if err != nil || through == nil {
+		return Setting{}, err
+	}
+	return proxy, nil
+}
