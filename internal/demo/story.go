@@ -16,6 +16,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/poll"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 )
 
@@ -265,4 +266,74 @@ func (s *story) closeDisks() error {
 		errs = append(errs, d.Close())
 	}
 	return errors.Join(append(errs, s.serving.Wait())...)
+}
+
+const (
+	// ledTime is what a leader move takes: it is recorded before it is made.
+	ledTime = time.Second
+	// timedAfter is for how long writes are timed then.
+	timedAfter = 3 * time.Second
+)
+
+// leadSlow makes the first host that is to be slow the leader, if it votes. That is where a
+// slow host costs most, and any election may put it there.
+func (s *story) leadSlow(ctx context.Context) {
+	for _, name := range slices.Sorted(maps.Keys(s.o.Slow)) {
+		h, err := s.fleet.Host(name)
+		if err != nil || !h.Voter || !s.o.Active || s.o.Slow[name] == 0 {
+			continue
+		}
+		if err := makeLeader(ctx, s.fleet, h); err != nil {
+			s.tell.say("%s could not be made the leader: %v", name, err)
+			return
+		}
+		s.tell.say("%s leads etcd now, as it can after any election", name)
+		return
+	}
+}
+
+// watchLeader tells of the first leader move.
+func (s *story) watchLeader(ctx context.Context) {
+	if s.led != nil {
+		return
+	}
+	m, err := readFirst(ctx, s.fleet, etcd.LeaderMoves)
+	if err != nil || m == nil {
+		return // etcd is asked again in a moment
+	}
+	s.led, s.ledAt = m, time.Now()
+	s.tell.say("the leader moves %s → %s, because %s", m.From, m.To, m.Why)
+}
+
+// noteUnfit remembers the last bad verdict of each host that the demo has not slowed down.
+// A host that is fit again stays noted until that has held for a window, because it
+// cannot get a vote before.
+func (s *story) noteUnfit(d membership.Decision) {
+	if s.unfit == nil {
+		s.unfit = map[string]fitness.Verdict{}
+	}
+	for _, v := range d.Verdicts {
+		onPurpose := s.slowed && (s.o.Slow[v.Host] > 0 || s.o.SlowDisk[v.Host] > 0)
+		switch {
+		case onPurpose, v.Status == fitness.Fit && v.Whole:
+			delete(s.unfit, v.Host)
+		case v.Status != fitness.Fit:
+			s.unfit[v.Host] = v
+		}
+	}
+}
+
+// explainUnfit prints these hosts, each with its worst measurement.
+func (s *story) explainUnfit() {
+	if len(s.unfit) == 0 {
+		return
+	}
+	lines := []string{"these hosts did not stay fit, although the demo did not slow them:"}
+	for _, host := range slices.Sorted(maps.Keys(s.unfit)) {
+		v := s.unfit[host]
+		v.Reasons = v.Reasons[:min(1, len(v.Reasons))]
+		lines = append(lines, fmt.Sprintf("%s was %s", host, v))
+	}
+	lines = append(lines, "all hosts share this machine: if it is busy, try again when it is idle")
+	s.tell.say("%s", strings.Join(lines, "\n"))
 }
