@@ -247,3 +247,82 @@ func listNewest(c *cobra.Command, last, most int, list func(context.Context, *fl
 		return list(ctx, f)
 	})
 }
+
+func newOperationsRetryCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "retry ID",
+		Short: "Try an undone or stopped operation again",
+		Long: `Use this after you have fixed what made a swap, a regrade or the removal of a
+dead member fail. The mode must be active, unless you add --any-mode.
+
+The command shows why the first try failed, checks all conditions again, and
+asks. A removal needs the same typed text as remove-dead. The command refuses if
+a later operation has changed the members or involved one of the same hosts.
+
+The controller starts a new operation, whose reason names the first try. The
+command reports each step. Ctrl-C ends only the report.
+
+Exit codes: 0 done, or nothing to do; 1 refused, undone, or not followed to the
+end, with the reason; 2 wrong arguments or settings, no operation has this ID,
+or not confirmed.`,
+		Example:           `  suffrage operations retry 20260301t000000-1 --reason "the port is open"`,
+		Args:              exactArgs("ID"),
+		ValidArgsFunction: completeOperations,
+		RunE: withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) error {
+			return performOperation(c, f, &action.Retry{Actor: actor, ID: args[0], Permitted: wantsAnyMode(c)})
+		}),
+	}
+	requestFlags(c)
+	c.Flags().Bool("yes", false, "do not ask for confirmation")
+	confirmFlag(c)
+	return c
+}
+
+func newOperationsUndoCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use:   "undo [ID]",
+		Short: "Undo the open operation, or say why it has to finish",
+		Long: `Goes back to the earlier voters: the old voter keeps its vote, and the new one
+becomes a standby again. A regraded server gets its earlier grade. It works in
+every mode, and during a pause. With ID it undoes only that operation.
+
+The controller cancels the removal request first, then lifts the old voter's
+fence, and removes the new member last. It removes a voter only while all others
+are healthy. A host that had begun to join gets no vote for a while (quarantine).
+
+An operation has to finish once the old voter's member is removed. So does a swap
+whose old host does not answer while the new one votes. The command says so.
+
+An undo does not keep Suffrage from planning the change again. For that, run
+suffrage pause. The command reports until the operation has ended. Ctrl-C ends
+only the report.
+
+Exit codes: 0 undone; 1 none is open, it has to finish, or it was not followed to
+the end, with the reason; 2 wrong arguments or settings, no operation with this ID
+is open, or not confirmed.`,
+		Example:           `  suffrage operations undo --reason "h4 moves to another rack tomorrow"`,
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: completeOperations,
+		RunE: withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) error {
+			a := &action.Undo{Actor: actor}
+			if len(args) == 1 {
+				a.ID = args[0]
+			}
+			if _, err := perform(c, f, a); err != nil {
+				return err
+			}
+			op, err := a.Wait(c.Context(), f)
+			if err != nil {
+				return err
+			}
+			r := view.NewOperationRecord(op, time.Now())
+			if err := printResult(c, r, r.Print); err != nil || op.Outcome == membership.Undone {
+				return err
+			}
+			return fmt.Errorf("operation %s ended %s before it could be undone", op.ID, op.Outcome)
+		}),
+	}
+	actorFlags(c)
+	c.Flags().Bool("yes", false, "do not ask for confirmation")
+	return c
+}
