@@ -82,7 +82,7 @@ func setHostAddress(l *identity.List, h identity.RosterHost, hasLeft func(holder
 	}
 	l.Hosts[i].Address = h.Address
 	dropRevocable(l, h.Fingerprint) // its certificates name several addresses now
-	exposeRevokedAt(l, h.Address)
+	requireNewCAIfAddressRevoked(l, h.Address)
 	if l.Authority.Addr() == was.Address {
 		l.Authority = netip.AddrPortFrom(h.Address, l.Authority.Port())
 	}

@@ -44,7 +44,7 @@ func (s *Server) nextDir() string { return filepath.Join(s.dir, nextFolder) }
 //  3. Once every etcd shows a certificate of the new CA, the old one leaves ca.crt (dropOldCA).
 //  4. Once no etcd trusts the old CA, the list drops it from Retiring (finishReplacement).
 func (s *Server) handleReplace(ctx context.Context, cmd OwnerRequest) (any, error) {
-	r, begun, err := s.advanceReplacement(ctx, cmd)
+	r, begun, err := s.advanceCAReplacement(ctx, cmd)
 	if err != nil || r.Blocked() {
 		return r, err
 	}
@@ -57,7 +57,7 @@ func (s *Server) handleReplace(ctx context.Context, cmd OwnerRequest) (any, erro
 	if _, err := identity.NewAuthority(s.nextDir()); err != nil {
 		return nil, err
 	}
-	r, _, err = s.advanceReplacement(ctx, cmd)
+	r, _, err = s.advanceCAReplacement(ctx, cmd)
 	return r, err
 }
 
@@ -69,7 +69,7 @@ func (s *Server) continueReplacement(ctx context.Context) {
 	if !slices.ContainsFunc(s.list.Retiring, s.isFormerCA) {
 		return
 	}
-	if _, _, err := s.advanceReplacement(ctx, OwnerRequest{}); err != nil {
+	if _, _, err := s.advanceCAReplacement(ctx, OwnerRequest{}); err != nil {
 		s.log.Debug("the replacement of the CA waits", "err", err)
 	}
 }
@@ -84,9 +84,9 @@ func (s *Server) isPreferredCA() bool {
 	return err == nil && trusted[0].Equal(s.authority.Certificate())
 }
 
-// advanceReplacement finds out from the CA's folder and the list how far a replacement is, and takes all
-// steps that are possible now. begun is false if there is no replacement.
-func (s *Server) advanceReplacement(ctx context.Context, cmd OwnerRequest) (r Replacement, begun bool, err error) {
+// advanceCAReplacement finds out from the CA's folder and the host list how far the replacement of the CA is. It takes all
+// steps that are possible now. begun is false if no replacement is under way.
+func (s *Server) advanceCAReplacement(ctx context.Context, cmd OwnerRequest) (r Replacement, begun bool, err error) {
 	trusted, err := identity.LoadAuthorities(s.source.Authority)
 	if err != nil {
 		return r, false, err

@@ -19,16 +19,17 @@ func noteNewHost(l *identity.List, h identity.RosterHost) {
 	known := !slices.Contains(l.Removed, h.Fingerprint) ||
 		slices.ContainsFunc(l.Revoked, func(r identity.Revoked) bool { return hasKey(r) && r.Address == h.Address })
 	l.Revoked = slices.DeleteFunc(slices.Clone(l.Revoked), hasKey)
-	exposeRevokedAt(l, h.Address)
+	requireNewCAIfAddressRevoked(l, h.Address)
 	// A fleet without Copies may have the Kubernetes rules of an older version, whose tokens belong to no host.
 	if known && l.Copies != nil {
 		l.Revocable = append(slices.Clone(l.Revocable), h.Fingerprint)
 	}
 }
 
-// exposeRevokedAt asks for a new CA if another host gets the address of a revoked one. Nobody checks the revocation
-// list when connecting to a server, so the old certificate could pose as the new host (docs/reference/etcd.md#revoked-certificates).
-func exposeRevokedAt(l *identity.List, address netip.Addr) {
+// requireNewCAIfAddressRevoked notes in the host list that the CA has to be replaced, if a host gets the address of a revoked
+// host. Nobody checks the revocation list when connecting to a server, so the old certificate could pose as the new host
+// (docs/reference/etcd.md#revoked-certificates).
+func requireNewCAIfAddressRevoked(l *identity.List, address netip.Addr) {
 	for _, r := range l.Revoked {
 		if r.Address == address {
 			requireNewCA(l, r.Retiring)

@@ -137,19 +137,19 @@ func (s *Server) probeMembers(ctx context.Context, cmd OwnerRequest, key identit
 // etcd closes such a connection without a reason. So the refusal counts only if etcd answers a certificate
 // with another serial number.
 func refusesSerialOf(ctx context.Context, at netip.AddrPort, ca *identity.Authority, key identity.Fingerprint) (bool, error) {
-	if answers, err := answersSerialOf(ctx, at, ca, key); answers || err != nil {
+	if answers, err := acceptsKeySerial(ctx, at, ca, key); answers || err != nil {
 		return false, err
 	}
-	answers, err := answersSerialOf(ctx, at, ca, ca.Key().Fingerprint())
+	answers, err := acceptsKeySerial(ctx, at, ca, ca.Key().Fingerprint())
 	if err == nil && !answers {
 		err = errors.New("it closes every connection")
 	}
 	return answers, err
 }
 
-// answersSerialOf reports whether etcd answers a request from a certificate with the serial number of a
-// key. It returns false without an error if etcd completes the handshake, and then closes the connection.
-func answersSerialOf(ctx context.Context, at netip.AddrPort, ca *identity.Authority, key identity.Fingerprint) (bool, error) {
+// acceptsKeySerial tests whether etcd has revoked a host's key. All certificates of one key have the same serial number, so it
+// sends a request with such a certificate. It returns false without an error if etcd closes the connection after the handshake.
+func acceptsKeySerial(ctx context.Context, at netip.AddrPort, ca *identity.Authority, key identity.Fingerprint) (bool, error) {
 	cert, err := ca.ClientWithSerialOf(key)
 	if err != nil {
 		return false, err

@@ -161,7 +161,7 @@ func (s *Server) Fingerprint() identity.Fingerprint {
 	return s.authority.Key().Fingerprint()
 }
 
-// setList makes l the current list in memory. It neither stores nor sends it.
+// setList makes l the current host list in memory. It neither stores nor sends it.
 func (s *Server) setList(l *identity.List) {
 	s.list = l
 	s.published.Store(l)

@@ -153,8 +153,8 @@ func (t Takeover) Take(ctx context.Context) (*identity.List, error) {
 	return nil, errors.New("the list of hosts keeps changing: run the same command again")
 }
 
-// buildTakeoverList returns the unsigned list that names this host for the CA. Its number is higher by
-// takeoverStep.
+// buildTakeoverList returns the unsigned host list in which this host runs the CA. Its number jumps by takeoverStep, so it
+// wins over lists of the old CA that this host has not seen.
 func (t Takeover) buildTakeoverList(s *Server) identity.List {
 	next := *s.list
 	self, _ := next.Roster().ByName(t.Host)

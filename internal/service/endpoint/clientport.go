@@ -221,8 +221,8 @@ type pacedBody struct {
 // roomKey is the context key under which the pacer finds pacedBody.room.
 type roomKey struct{}
 
-// withPacedBody returns the request with its body wrapped in a pacedBody. The gRPC server must have a
-// pacer.
+// withPacedBody limits how far the gRPC server reads a request ahead of its handler, to maxUnread bytes. The server
+// must have a pacer.
 func withPacedBody(r *http.Request) *http.Request {
 	b := &pacedBody{ReadCloser: r.Body, room: semaphore.NewWeighted(maxUnread)}
 	b.open, b.cancel = context.WithCancel(r.Context())

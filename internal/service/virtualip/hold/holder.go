@@ -101,7 +101,7 @@ type Holder struct {
 	loggedAt       map[string]time.Duration // when logOnce last got each message
 }
 
-// New returns a Holder. It does nothing before Run.
+// New returns the Holder of this host's virtual IP. It does nothing before Run.
 func New(s *address.State, o Options) *Holder {
 	return &Holder{
 		o:        o,
