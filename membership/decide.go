@@ -13,7 +13,7 @@ import (
 // Decide says what should be done. The same inputs give the same decision, in whatever order
 // their slices come.
 //
-// Decide first chooses the destination, the hosts that should vote (destination.go). It plans the
+// Decide first chooses the destination, the hosts that should vote (place_route.go). It plans the
 // next swap towards them if no guard refuses, the cooldown is over, and that swap's candidate has
 // been fit for a whole window. If memory is the only problem and K3s runs etcd, a regrade comes
 // first. If it plans nothing although something is wrong, it gives all the reasons, not only

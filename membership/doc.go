@@ -16,12 +16,12 @@
 //	          witness (it votes, but should not lead)
 //	View      one consistent observation of members, hosts and cluster facts
 //	Swap      one voter in, one voter out
-//	Destination  the hosts that should vote; swaps lead there (destination.go)
+//	Destination  the hosts that should vote; swaps lead there (place_route.go)
 //	Regrade   restart a K3s server without its API server (a step down, to
 //	          etcd-only) or with it again (a step up, to full); it keeps its vote
 //	Soak      the time for which all voters must be healthy before one goes
 //	Fence     a file that keeps the etcd of a host from starting
-//	Guard     a condition for a change (guards.go)
+//	Guard     a condition for a change (guard.go)
 //	Plan      what would be done, in steps
 //	Operation a plan that was started, with its journal; later it is history
 //	Act       the next thing to do for an open operation

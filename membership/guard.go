@@ -45,7 +45,7 @@ func exempt(p phase) phase { return p << 8 }
 // clusterGuards look at what etcd, Kubernetes and the agents answer.
 //
 // The removal of a dead voter is the way out of an emergency. So it needs only what makes it
-// safe: a quorum that agrees on it (dead.go), a leader, and a datastore that takes the Lease.
+// safe: a quorum that agrees on it (plan_remove_dead.go), a leader, and a datastore that takes the Lease.
 var clusterGuards = []guard{
 	{[]Code{ClusterReplaced}, "the cluster is the one that was recorded", fromInputs(guardIdentity),
 		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, removeDead: untilStart,

@@ -13,10 +13,10 @@ import (
 // chooseRoute tries every way to replace some voters by as many candidates. A set of voters is possible if
 // its swaps have a safe order, and it is a gain or a repair:
 //
-//   - A gain clearly lowers the expected cost (cost.go). With the placement "best", any safe host will do.
+//   - A gain clearly lowers the expected cost (place_cost.go). With the placement "best", any safe host will do.
 //   - A repair replaces unfit voters by fit hosts, and does not raise the expected cost.
 //
-// Each new voter must be good enough (candidate.go), and each swap worthwhile (gain.go). Of the possible
+// Each new voter must be good enough (place_candidate.go), and each swap worthwhile (place_gain.go). Of the possible
 // sets, pickBestRoute picks one.
 
 // route is a destination and the swaps that lead to it.

@@ -27,7 +27,7 @@ var allowed = map[string]map[string]string{
 		"slices":                        "order",
 		"strconv":                       "rounding a figure to the digits that it has",
 		"strings":                       "texts",
-		"regexp":                        "stored_text.go reads stored texts",
+		"regexp":                        "operation_stored_text.go reads stored texts",
 		"suffrage/internal/base/advice": "next steps; TestDecisionsAreTheSameForEveryReader shows that only its plain form is used",
 		"suffrage/fitness":              "what the numbers mean; pure itself",
 		"suffrage/internal/base/strict": "reads the JSON form of inputs from bytes; pure itself",

@@ -32,14 +32,14 @@ func TestRefusalsPage(t *testing.T) {
 	}
 	slices.Sort(documented)
 	if diff := cmp.Diff(codes(t), documented); diff != "" {
-		t.Errorf("codes.go and docs/reference/refusals.md differ (-codes +page):\n%s", diff)
+		t.Errorf("refusal_codes.go and docs/reference/refusals.md differ (-codes +page):\n%s", diff)
 	}
 }
 
-// codes are the constants of type Code in codes.go, sorted.
+// codes are the constants of type Code in refusal_codes.go, sorted.
 func codes(t *testing.T) []string {
 	t.Helper()
-	file, err := parser.ParseFile(token.NewFileSet(), "codes.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), "refusal_codes.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -166,11 +166,11 @@ var singleWays = []singleWay{
 			`([\w.]+, )*m\.Refusals = [\w.(), ]+$|[\w.]*Maintainer\{(?s:.*)Refusals:`: `m.Refusals = none`,
 		},
 		allowed: map[string]string{
-			"membership/downtime.go":        "the one way",
-			"membership/regrading.go":       "takes all of them",
-			"membership/control/rollout.go": "CanGoDown, with exceptions only for a defragmentation, which stops no process",
-			"membership/defrag.go":          "the repair of a full database, which stops no process",
-			"membership/repair.go":          "the same repair without the owner",
+			"membership/maintenance.go":       "the one way",
+			"membership/operation_regrade.go": "takes all of them",
+			"membership/control/rollout.go":   "CanGoDown, with exceptions only for a defragmentation, which stops no process",
+			"membership/defrag.go":            "the repair of a full database, which stops no process",
+			"membership/database_repair.go":   "the same repair without the owner",
 		},
 	},
 	{
