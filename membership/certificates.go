@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"fmt"
 	"time"
 
 	"suffrage/internal/base/advice"
@@ -44,4 +45,43 @@ func (a *assessment) warnCertificates() (out []advice.Text) {
 		out = append(out, advice.From(a.in.expiryWarning(at, what+" of "+h.Name, "nothing can connect to etcd with it", next)))
 	}
 	return out
+}
+
+// describeExpiredCert says when a host's etcd certificate expired. It returns "" if the certificate is valid or
+// unknown.
+func (in Inputs) describeExpiredCert(h *Host) string {
+	if h == nil || h.Facts.CertificateExpires == 0 || h.Facts.CertificateExpires > in.Now.UnixMicro() {
+		return ""
+	}
+	what := "its etcd certificate"
+	if h.Facts.Endpoint != nil { // the agent tells the earlier of the two
+		what = "its host.crt or datastore.crt"
+	}
+	return what + " expired on " + formatTime(time.UnixMicro(h.Facts.CertificateExpires))
+}
+
+// renewAdvice tells the owner how to renew the expired certificates of hosts. All hosts of a fleet renew theirs
+// in the same way.
+func (in Inputs) renewAdvice(hosts ...string) string {
+	h := in.View.host(hosts[0])
+	switch {
+	case in.Policy.Distro().Embedded:
+		return "restart K3s on " + joinNames(hosts) + " to renew its certificates"
+	case h != nil && h.Facts.Renewal != nil && h.Facts.Renewal.Failed != "":
+		return "the agent of " + h.Name + " should renew it, but " + h.Facts.Renewal.Failed
+	case h != nil && h.Facts.Renewal != nil:
+		return "start the authority and the agent of " + joinNames(hosts) + ", which renews it (docs/7-background/authority.md)"
+	}
+	return "renew the etcd certificate of " + joinNames(hosts) + " (docs/6-other/by-hand.md)"
+}
+
+// expiryWarning says when a certificate or a key expires or has expired, what follows from that, and what to
+// do.
+func (in Inputs) expiryWarning(at int64, what, follows, next string) string {
+	end := time.UnixMicro(at)
+	day := end.UTC().Format("2 January 2006")
+	if end.After(in.Now) {
+		return fmt.Sprintf("%s expires on %s, and then %s: %s", what, day, follows, next)
+	}
+	return fmt.Sprintf("%s expired on %s, so %s: %s", what, day, follows, next)
 }

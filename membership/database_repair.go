@@ -5,6 +5,39 @@ import (
 	"time"
 )
 
+// CanRepair says why a member of a full database must not be defragmented now: another voter is about to
+// go away, or is away for a time.
+//
+// It asks the guards for stopping a voter. But nothing else can be done while etcd refuses writes, so only
+// the refusals count that end by themselves. A dead voter, for one, can be removed only after the repair.
+func CanRepair(in Inputs, m Member) []Refusal {
+	if why := in.View.whyUnusable(); why != "" {
+		return []Refusal{in.View.unusableRefusal(why)}
+	}
+	if d := in.Downtime; d != nil && (d.Host == m.Host || in.View.isMaintenanceOver(*d)) {
+		in.Downtime = nil
+	}
+	refusals := assess(in).checkGuards(change{kind: GoDown, leaves: &m}, stopping)
+	return finalizeRefusals(only(refusals, func(r Refusal) bool {
+		switch r.Code {
+		case DownOnPurpose:
+			return r.Kind == Hold && in.View.voterOn(r.Subject) != nil
+		case PairUnreachable:
+			return true
+		case VoterNotResponding: // the owner has confirmed a plan that names the silent members
+			return in.View.voterAnswers(r.Subject)
+		}
+		return false
+	}), in)
+}
+
+// isMaintenanceOver reports whether a host's maintenance is over in fact. A full database cannot record its end.
+func (v View) isMaintenanceOver(d Downtime) bool {
+	h := v.host(d.Host)
+	rebooted := h != nil && h.Reachable && d.Boot != "" && h.Facts.System.BootID != d.Boot
+	return v.voterAnswers(d.Host) && (rebooted || d.Task == string(Defragment))
+}
+
 // UnattendedRepair is the record of a full database that an agent has repaired by itself.
 type UnattendedRepair struct {
 	At   time.Time `json:"at"`

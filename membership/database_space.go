@@ -209,6 +209,3 @@ func (g Growth) String() string {
 	}
 	return phrase
 }
-
-// formatBytes writes a size with its unit, such as MiB.
-func formatBytes(n int64) string { return fitness.Figure(n).Text("B") }

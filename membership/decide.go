@@ -2,9 +2,6 @@ package membership
 
 import (
 	"cmp"
-	"slices"
-	"strings"
-	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
@@ -114,6 +111,28 @@ func (a *assessment) findWantedChange() wantedChange {
 	return a.planAutomaticChange()
 }
 
+// planAutomaticChange returns the change that the measurements require. A server with enough memory steps up. A
+// server whose only problem is memory pressure steps down, because that keeps its vote and its data.
+// Everything else needs a swap. So does a server whose step down is refused.
+func (a *assessment) planAutomaticChange() wantedChange {
+	var refusals []Refusal
+	for _, p := range a.dueRegrades() {
+		w := wantedChange{kind: p.Change(), plan: p}
+		why := a.checkGuardTable(gradeGuards, a.changeForGuards(w), planning)
+		if len(why) == 0 {
+			return w
+		}
+		if !a.hasOnlySharedTrouble(p.Regrade) {
+			refusals = append(refusals, why...)
+		}
+	}
+	plan, why := a.planNextSwap()
+	if plan == nil {
+		return wantedChange{refusals: append(why, refusals...)}
+	}
+	return wantedChange{kind: Swap, plan: plan, refusals: why}
+}
+
 // changeForGuards describes a wanted change as the guards need it.
 func (a *assessment) changeForGuards(w wantedChange) change {
 	c := change{kind: w.kind}
@@ -144,16 +163,6 @@ func (d *Decision) conclude(refusals []Refusal, in Inputs) {
 	}
 }
 
-// hasRefusal reports whether the decision has a refusal with the same code and subject.
-func (d Decision) hasRefusal(r Refusal) bool {
-	return slices.ContainsFunc(d.Refusals, func(o Refusal) bool { return o.Code == r.Code && o.Subject == r.Subject })
-}
-
-// takesOut reports whether the plan or the operation takes a host out.
-func (d Decision) takesOut(out string) bool {
-	return d.Plan != nil && d.Plan.Out == out || d.Operation != nil && d.Operation.Out == out
-}
-
 // countFitVoters counts the voters that answer and may keep their vote. Two voters on one host count
 // as one.
 func (a *assessment) countFitVoters(verdicts []fitness.Verdict) int {
@@ -163,112 +172,4 @@ func (a *assessment) countFitVoters(verdicts []fitness.Verdict) int {
 	return count(verdicts, func(v fitness.Verdict) bool {
 		return a.isVoter(v.Host) && a.in.View.voterAnswers(v.Host) && (v.Status == fitness.Fit || v.Status == fitness.Marginal)
 	})
-}
-
-func (a *assessment) isVoter(host string) bool { return slices.Contains(a.voters, host) }
-
-// Key is the decision without its figures and times. Two decisions with the same key say the
-// same. Only a change of the key is recorded and counted.
-func (d Decision) Key() string {
-	if d.Plan != nil {
-		switch k := d.Plan.Change(); {
-		case k.Regrades():
-			return string(Planned) + " " + d.Plan.String()
-		case k == RemoveDead:
-			return planKey(d.Plan.Out, d.Plan.In) + " dead"
-		}
-		return planKey(d.Plan.Out, d.Plan.In)
-	}
-	parts := []string{string(d.Kind)}
-	if d.Step != nil {
-		parts = append(parts, string(d.Step.Verb)+"("+d.Step.Host+")")
-	}
-	parts = append(parts, each(d.Refusals, func(r Refusal) string { return string(r.Code) + "(" + r.Subject + ")" })...)
-	return strings.Join(parts, " ")
-}
-
-// sortKeyWords sorts the words of a decision's key, so that the order of its refusals does not matter. The
-// order changes when a refusal becomes the owner's and moves to the front.
-func sortKeyWords(key string) string {
-	words := strings.Fields(key)
-	slices.Sort(words)
-	return strings.Join(words, " ")
-}
-
-// planKey returns the key of a decision that plans to move a vote, such as "plan h3>h4".
-func planKey(out, in string) string { return string(Planned) + " " + out + ">" + in }
-
-// Remember returns what the next decision has to know about this one: its key, and since when it and its
-// refusals have lasted.
-func (d Decision) Remember() *Previous {
-	seen := func(r Refusal) RefusalSeen { return RefusalSeen{r.Code, r.Subject, r.Since} }
-	return &Previous{Key: d.Key(), Since: d.Since, Refusals: each(slices.Concat(d.Refusals, d.OfLeader()), seen)}
-}
-
-// finalizeRefusals sorts refusals, drops repeats of a code for one subject, and dates them. Those that have
-// lasted too long become the owner's.
-func finalizeRefusals(refusals []Refusal, in Inputs) []Refusal {
-	sinceWhen := refusalStartTimes(in)
-	sortRefusals(refusals)
-	seen := map[RefusalSeen]bool{}
-	out := []Refusal{} // never null in JSON
-	for _, r := range refusals {
-		k := RefusalSeen{Code: r.Code, Subject: r.Subject}
-		if seen[k] {
-			continue
-		}
-		seen[k] = true
-		r.Since = sinceWhen(r)
-		r.escalateIfLasting(in)
-		out = append(out, r)
-	}
-	sortRefusals(out) // some may have become the owner's
-	return out
-}
-
-// refusalStartTimes returns a function that says when a refusal began. If the previous decision did not have
-// the refusal, that is now.
-func refusalStartTimes(in Inputs) func(Refusal) time.Time {
-	since := map[RefusalSeen]time.Time{}
-	if in.Previous != nil {
-		for _, p := range in.Previous.Refusals {
-			k, t := RefusalSeen{Code: codeForAge(p.Code), Subject: p.Subject}, earlier(p.Since, in.Now)
-			if was, both := since[k]; both {
-				t = earlier(was, t)
-			}
-			since[k] = t
-		}
-	}
-	return func(r Refusal) time.Time {
-		if t, before := since[RefusalSeen{Code: codeForAge(r.Code), Subject: r.Subject}]; before {
-			return t
-		}
-		return in.Now
-	}
-}
-
-// codeForAge returns the code under which the age of a refusal is kept. A silent voter gets another code
-// after a window, because then it is the owner's case. That does not make the refusal younger.
-func codeForAge(c Code) Code {
-	if c == VoterDown {
-		return VoterNotResponding
-	}
-	return c
-}
-
-// sortRefusals puts first what the owner has to do.
-func sortRefusals(refusals []Refusal) {
-	slices.SortStableFunc(refusals, func(a, b Refusal) int {
-		return cmp.Or(
-			trueFirst(a.Kind == Owner, b.Kind == Owner),
-			cmp.Compare(a.Code, b.Code),
-			cmp.Compare(a.Subject, b.Subject),
-			cmp.Compare(a.Detail, b.Detail),
-		)
-	})
-}
-
-// earlier returns the earlier of two times. With it, no age is negative after a clock was set back.
-func earlier(a, b time.Time) time.Time {
-	return slices.MinFunc([]time.Time{b, a}, time.Time.Compare)
 }

@@ -65,6 +65,57 @@ type Decision struct {
 	Shared []fitness.Signal `json:"shared,omitempty"`
 }
 
+// MayAct reports whether the controller may carry out the decision's plan or step.
+func (d Decision) MayAct() bool { return d.Mode == Active || d.Permitted }
+
+// Key is the decision without its figures and times. Two decisions with the same key say the
+// same. Only a change of the key is recorded and counted.
+func (d Decision) Key() string {
+	if d.Plan != nil {
+		switch k := d.Plan.Change(); {
+		case k.Regrades():
+			return string(Planned) + " " + d.Plan.String()
+		case k == RemoveDead:
+			return planKey(d.Plan.Out, d.Plan.In) + " dead"
+		}
+		return planKey(d.Plan.Out, d.Plan.In)
+	}
+	parts := []string{string(d.Kind)}
+	if d.Step != nil {
+		parts = append(parts, string(d.Step.Verb)+"("+d.Step.Host+")")
+	}
+	parts = append(parts, each(d.Refusals, func(r Refusal) string { return string(r.Code) + "(" + r.Subject + ")" })...)
+	return strings.Join(parts, " ")
+}
+
+// sortKeyWords sorts the words of a decision's key, so that the order of its refusals does not matter. The
+// order changes when a refusal becomes the owner's and moves to the front.
+func sortKeyWords(key string) string {
+	words := strings.Fields(key)
+	slices.Sort(words)
+	return strings.Join(words, " ")
+}
+
+// planKey returns the key of a decision that plans to move a vote, such as "plan h3>h4".
+func planKey(out, in string) string { return string(Planned) + " " + out + ">" + in }
+
+// Remember returns what the next decision has to know about this one: its key, and since when it and its
+// refusals have lasted.
+func (d Decision) Remember() *Previous {
+	seen := func(r Refusal) RefusalSeen { return RefusalSeen{r.Code, r.Subject, r.Since} }
+	return &Previous{Key: d.Key(), Since: d.Since, Refusals: each(slices.Concat(d.Refusals, d.OfLeader()), seen)}
+}
+
+// hasRefusal reports whether the decision has a refusal with the same code and subject.
+func (d Decision) hasRefusal(r Refusal) bool {
+	return slices.ContainsFunc(d.Refusals, func(o Refusal) bool { return o.Code == r.Code && o.Subject == r.Subject })
+}
+
+// takesOut reports whether the plan or the operation takes a host out.
+func (d Decision) takesOut(out string) bool {
+	return d.Plan != nil && d.Plan.Out == out || d.Operation != nil && d.Operation.Out == out
+}
+
 // LeaderKey is the same as Key, for what the decision says about the leader.
 func (d Decision) LeaderKey() string {
 	key := ""
@@ -139,4 +190,35 @@ func (d Decision) String() string {
 		fmt.Fprintf(&b, "warning: %s\n", w)
 	}
 	return b.String()
+}
+
+// SteadyText puts a steady decision into words. It says "nothing needs doing" only if all voters
+// are fit, the leader stays, and no other voters would make writes clearly faster.
+func (d Decision) SteadyText() string {
+	switch {
+	case d.hasNote(BestBlocked):
+		return "no vote moves, and the way to better voters is blocked"
+	case d.WithBest != nil && d.WithBest.Gain() != "":
+		return "no vote moves, but --placement best would make writes faster"
+	case d.WithBest != nil:
+		return "no vote moves, but --placement best would choose better voters"
+	case d.hasNote(GainBlocked):
+		return "no vote moves, because the way to faster voters is blocked"
+	case d.NeedsMarks():
+		return "no vote moves, because hosts have no mark"
+	case d.hasNote(RecordsShort):
+		return "no vote moves yet, because the records are too short"
+	}
+	if d.FitVoters < d.Voters || len(d.Shared) > 0 || d.Leadership != nil && d.Leadership.Move != nil {
+		return "no vote moves"
+	}
+	return "nothing needs doing"
+}
+
+// OnlyShared reports whether a verdict has reasons, and all are about Shared signals. Views do not
+// repeat such reasons for each host.
+func (d Decision) OnlyShared(v fitness.Verdict) bool {
+	return len(v.Reasons) > 0 && !slices.ContainsFunc(v.Reasons, func(r fitness.Reason) bool {
+		return r.Band == fitness.Unknown || !slices.Contains(d.Shared, r.Signal)
+	})
 }

@@ -1,8 +1,12 @@
 package membership
 
 import (
+	"fmt"
 	"slices"
+	"strings"
+	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 )
 
@@ -30,6 +34,73 @@ type Note struct {
 	Code NoteCode `json:"code,omitempty"`
 	// Advice is the warning in parts, with each command as a value.
 	Advice advice.Text `json:"advice"`
+}
+
+// keyMargin is how long before its expiry a host's key for the overlay network gets a warning.
+const keyMargin = 7 * 24 * time.Hour
+
+// collectWarnings gives the decision all warnings for the owner, sorted. They delay nothing.
+func (a *assessment) collectWarnings(d *Decision) {
+	type about struct {
+		signal *fitness.Spec
+		who    string
+	}
+	worst := map[about]fitness.Figure{}
+	for i := range a.in.Readings {
+		r := &a.in.Readings[i]
+		if s := r.Signal.Spec(); s.Warning != "" && r.Band == fitness.Over {
+			who := r.Host
+			if s.Pair {
+				who = min(r.Host, r.Peer) + " and " + max(r.Host, r.Peer)
+			}
+			worst[about{s, who}] = max(worst[about{s, who}], r.Figure)
+		}
+	}
+	var out []string
+	for w, f := range worst {
+		out = append(out, fmt.Sprintf(w.signal.Warning, w.who, f.Text(w.signal.Unit)))
+	}
+	// In active mode an open operation lifts its own fences. An operation that was stopped while
+	// the agent was silent could not. A fence beside a requested removal is still needed.
+	liftsFences := a.in.Open != nil && a.in.MayAct()
+	for _, v := range a.voters {
+		s := a.hosts[v].Facts.Server
+		leaving := slices.ContainsFunc(a.in.View.Removals, func(r Removal) bool { return r.Host == v })
+		const fenced = " votes but is fenced, so its etcd cannot start again once it stops: "
+		switch {
+		case s == nil || !s.Barred() || liftsFences:
+		case a.in.Open != nil && slices.Contains(a.in.Open.About(), v): // the mode holds the operation
+			d.addWarnings("", advice.Textf("%s%s%s", v, fenced, undoCommand))
+		case !leaving:
+			out = append(out, v+fenced+"remove its fence.json (docs/reference/protocol.md#the-fence)")
+		}
+	}
+	out = append(out, a.warnDisks()...)
+	if w := a.zoneWarning(a.voters); w != "" {
+		out = append(out, w)
+	}
+	d.addWarnings(LimitShared, each(a.sharedWarnings(), advice.From)...)
+	d.addWarnings("", a.keepAwakeAdvice()...)
+	d.addWarnings(MemoryAccepted, each(a.acceptedShortfallNotes(), advice.From)...)
+	d.addWarnings("", a.warnFilling()...)
+	for _, h := range a.in.View.Hosts {
+		if at := h.Facts.OverlayExpires; at != 0 && at < a.in.Now.Add(keyMargin).UnixMicro() {
+			out = append(out, a.in.expiryWarning(at, "the Tailscale key of "+h.Name,
+				"the host has no network", "log in there again, or disable key expiry"))
+		}
+	}
+	d.addWarnings("", a.warnCertificates()...)
+	d.addWarnings("", a.in.warnReboots()...)
+	out = append(out, a.in.leaseWarnings()...)
+	d.addWarnings("", a.warnHighTarget()...)
+	d.addWarnings("", warnRegrow(a.in)...)
+	out = append(out, warnUncompared(a.in)...)
+	out = append(out, warnNotReadyForEtcd36(a.in)...)
+	d.addWarnings("", warnDefrag(a.in)...)
+	out = append(out, a.warnNoAgents()...)
+	d.Warnings = append(d.Warnings, out...)
+	slices.Sort(d.Warnings)
+	slices.SortFunc(d.Notes, func(x, y Note) int { return strings.Compare(x.Advice.Plain(), y.Advice.Plain()) })
 }
 
 // addWarnings adds warnings, and a Note for each that has a code or a command.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
@@ -227,14 +226,6 @@ func needPrepared(_ *assessment, h *Host, _ vacancy) *Refusal {
 		return nil
 	}
 	return new(owner(NotQualified, "", "it is not prepared: "+joinAtMost(p.Lacks, 3), advice.Sudo("suffrage standby check").On(h.Name)))
-}
-
-// joinAtMost joins the first texts, and says how many more there are.
-func joinAtMost(texts []string, most int) string {
-	if more := len(texts) - most; more > 0 {
-		return strings.Join(texts[:most], "; ") + fmt.Sprintf("; and %d more", more)
-	}
-	return strings.Join(texts, "; ")
 }
 
 // needNoDatastore requires that the host has no old datastore, because its etcd would start with that.

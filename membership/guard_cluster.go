@@ -1,7 +1,9 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -39,6 +41,55 @@ func guardIdentity(in Inputs) []Refusal {
 	return []Refusal{owner(ClusterReplaced, "",
 		fmt.Sprintf("this is cluster %s, but the recorded one is %s; a restore or a reset made a new cluster", v.ClusterID, v.RecordedClusterID),
 		advice.Textf("check the members; if this is the right cluster: %s", advice.Run("suffrage cluster accept %s", v.ClusterID)))}
+}
+
+// unusableRefusal returns the refusal for a view from which nothing may be decided, with the given reason.
+func (v View) unusableRefusal(why string) Refusal {
+	if len(v.Clusters) > 1 {
+		return owner(ManyClusters, "", cmp.Or(v.Error, why),
+			advice.Textf("stop etcd on the hosts of the wrong cluster, and move its datastore aside%s (docs/reference/refusals.md#many-clusters)",
+				advice.Optionalf("; to see their hosts: %s", advice.Run("suffrage status"))))
+	}
+	return hold(MembershipUnknown, "", why, whoAnswers)
+}
+
+// guardOneMember requires that each member belongs to one host. A copied SD card or virtual machine
+// gives two processes one identity. They can vote twice in a term, and then acknowledged writes are
+// lost.
+func guardOneMember(in Inputs) []Refusal {
+	on, why := map[string][]string{}, map[string][]string{} // by member ID
+	addClaim := func(id, what string, hosts ...string) {
+		on[id] = append(on[id], hosts...)
+		why[id] = append(why[id], what+" "+strings.Join(hosts, " and "))
+	}
+	for _, m := range in.View.Members {
+		if m.Host != "" {
+			addClaim(m.ID, "its peer address is that of", m.Host)
+		}
+		if m.ClientHost != "" {
+			addClaim(m.ID, "its client address is that of", m.ClientHost)
+		}
+	}
+	stores := map[string][]string{}
+	for _, h := range in.View.Hosts {
+		if s := h.Facts.Server; s != nil && s.Datastore && s.Member != "" && h.Reachable {
+			stores[s.Member] = append(stores[s.Member], h.Name)
+		}
+	}
+	for id, hosts := range stores {
+		slices.Sort(hosts)
+		addClaim(id, "its datastore is on", hosts...)
+	}
+	var out []Refusal
+	for _, id := range slices.Sorted(maps.Keys(on)) {
+		if hosts := slices.Compact(slices.Sorted(slices.Values(on[id]))); len(hosts) > 1 {
+			out = append(out, owner(IdentityMismatch, strings.Join(hosts, ","),
+				fmt.Sprintf("member %s belongs to more than one host: %s", id, strings.Join(why[id], ", ")),
+				advice.Textf("find the copy, stop etcd there, and move its datastore aside; to see the member's address: %s (docs/reference/refusals.md#identity-mismatch)",
+					advice.Run("etcdctl member list"))))
+		}
+	}
+	return out
 }
 
 // guardMinimum refuses with fewer than three voters, unless the owner asked for one.
@@ -114,16 +165,6 @@ func guardRemovals(in Inputs) []Refusal {
 		}
 	}
 	return out
-}
-
-// guardForeign refuses if another controller adds and removes members too. Each would undo the
-// other's changes.
-func guardForeign(in Inputs) []Refusal {
-	return each(in.View.Foreign, func(f Foreign) Refusal {
-		return owner(ForeignController, f.Host, fmt.Sprintf("%s also adds and removes etcd members: Node %s has %s", f.Who, f.Host, f.Sign),
-			advice.Textf("take %s out of %s, and remove that sign from its Node: %s; until then Suffrage moves no vote (docs/reference/refusals.md#foreign-controller)",
-				f.Host, f.Who, advice.Run("kubectl edit node %s", f.Host)))
-	})
 }
 
 // guardLearners refuses while the cluster has a learner, because etcd allows only one.

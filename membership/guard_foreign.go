@@ -8,6 +8,16 @@ import (
 	"suffrage/internal/base/advice"
 )
 
+// guardForeign refuses if another controller adds and removes members too. Each would undo the
+// other's changes.
+func guardForeign(in Inputs) []Refusal {
+	return each(in.View.Foreign, func(f Foreign) Refusal {
+		return owner(ForeignController, f.Host, fmt.Sprintf("%s also adds and removes etcd members: Node %s has %s", f.Who, f.Host, f.Sign),
+			advice.Textf("take %s out of %s, and remove that sign from its Node: %s; until then Suffrage moves no vote (docs/reference/refusals.md#foreign-controller)",
+				f.Host, f.Who, advice.Run("kubectl edit node %s", f.Host)))
+	})
+}
+
 // ForeignLease is a Kubernetes Lease named fleet-regrade that another program holds, or has in
 // another namespace.
 type ForeignLease struct {

@@ -3,57 +3,10 @@ package membership
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 )
-
-// minEtcdOnlyTime is how long a server stays stepped down. Each step restarts a voter, and this limits
-// it to four steps down and four up a day. Exception: see delayedRepair.
-const minEtcdOnlyTime = 6 * time.Hour
-
-// oppositeGrade returns etcd-only for full, and full for etcd-only.
-func oppositeGrade(g fitness.Grade) fitness.Grade {
-	if g == fitness.Full {
-		return fitness.EtcdOnly
-	}
-	return fitness.Full
-}
-
-// memory returns a host's reading of its available memory.
-func (a *assessment) memory(host string) fitness.Reading { return *a.reading(host, fitness.Memory) }
-
-// memoryForStepUp returns the available memory that a host needs before its server steps up. As a full server
-// it must not be under pressure again.
-func (a *assessment) memoryForStepUp(host string) fitness.Figure {
-	return a.leastMemory(host) + fitness.Figure(a.in.Policy.RegradeHeadroom)
-}
-
-// delayedRepair describes the swap of an unfit voter that waits until a host is a full server again, or returns "".
-// Such a host steps up as soon as it has the memory.
-func (a *assessment) delayedRepair(host string) string {
-	if a.route == nil || a.in.Request != nil {
-		return ""
-	}
-	m := a.route.swaps[0]
-	if !a.replacesUnfitVoter(m) || m.Out == host && a.checkTwoFullServers(change{kind: Swap, leaves: a.in.View.voterOn(host)}) == nil {
-		return ""
-	}
-	return fmt.Sprintf("the swap %s waits until %s is full, and %s is unfit: %s", m.Exchange, host, m.Out, describeReadings(a.violations(m.Out), 3))
-}
-
-// lastRegrade returns the operation that gave a host its grade, or nil if none is known or somebody
-// did it by hand.
-func (a *assessment) lastRegrade(host string) *Operation {
-	ops := only(slices.Clone(a.history), func(op Operation) bool {
-		return (op.Regrade == host || op.Out == host && op.wasStepDownOrdered()) && op.Outcome != Undone
-	})
-	if n := len(ops); n > 0 && ops[n-1].Outcome != Stopped && ops[n-1].Regrade == host {
-		return &ops[n-1]
-	}
-	return nil
-}
 
 // failedAfterStepDown returns the ID of the host's newest operation if that failed after the host's step down.
 func (a *assessment) failedAfterStepDown(host string) string {
@@ -111,6 +64,40 @@ func (a *assessment) checkTwoFullServers(c change) (out []Refusal) {
 			}
 			out = append(out, owner(GradeNotFull, v, detail, advice.Run("suffrage regrade %s full", c.leaves.Host)))
 		}
+	}
+	return out
+}
+
+// guardRestart requires that the other voters can serve while a server steps down. The restart
+// stops its etcd for seconds, and its API server for long. A step up asks less: nothing else can
+// change before it is done, so a slow voter must not block it.
+func guardRestart(a *assessment, c change) []Refusal {
+	if c.leaves == nil {
+		return nil
+	}
+	host := c.leaves.Host
+	var out []Refusal
+	full := 0
+	lasts := func(r *fitness.Reading) bool { return isOverFor(r, fitness.Whole) }
+	for _, other := range without(a.voters, []string{host}) {
+		if v := a.verdict(other); v.Status == fitness.Unfit {
+			r := hold(NoTolerance, other, fmt.Sprintf("%s must serve while %s restarts, but it is %s", other, host, v), "wait until "+other+" is fit")
+			if slices.Contains(a.blame.Certain, other) || slices.ContainsFunc(a.readingsOf(other).own[:], lasts) { // waiting does not end its own trouble
+				r.leaveToOwner(improveAdvice(other, a.violations(other), a.in.offerSwap(other, "IN")))
+			}
+			out = append(out, r)
+		}
+		switch a.hosts[other].Grade() {
+		case fitness.Full:
+			full++
+		case "":
+			out = append(out, hold(NoRemovalActor, other,
+				fmt.Sprintf("%s's agent does not report whether it runs an API server, and K3s needs one while %s runs none", other, host),
+				advice.Textf("%s; its Suffrage may be too old", agentLog.On(other))))
+		}
+	}
+	if full == 0 && len(out) == 0 {
+		out = append(out, owner(NoRemovalActor, host, "no voter except "+host+" runs an API server, and K3s needs one to change members", secondAPIServer))
 	}
 	return out
 }

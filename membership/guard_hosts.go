@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"suffrage/fitness"
@@ -80,10 +81,6 @@ func (h *Host) checkShutdown() *Refusal {
 	return new(hold(VoterNotResponding, h.Name, h.Name+" is shutting down", "wait until "+h.Name+" is back"))
 }
 
-// lostInARow is how many pings in a row must be lost for a pair to count as cut off. A lossy link
-// loses one or two.
-const lostInARow = 3
-
 // guardPairs requires that all voters reach each other. It leaves out voters that do not answer,
 // because other guards name them. Two voters that are cut off may both answer through a third one.
 // If that one leaves, the rest could not elect a leader. If the outgoing voter is down, it does not
@@ -116,15 +113,50 @@ func guardPairs(a *assessment, c change) []Refusal {
 	return out
 }
 
-// isCutOff reports whether the newest pings of a pair were lost.
-func isCutOff(r *fitness.Reading) bool {
-	return r != nil && r.Signal == fitness.RTT && r.LostNow >= lostInARow
-}
-
 // unreachableRefusal returns the refusal for a pair of hosts whose newest pings were lost.
 func unreachableRefusal(pair string, r *fitness.Reading) Refusal {
 	ref := hold(PairUnreachable, pair, fmt.Sprintf("the last %d pings from %s to %s were lost", r.LostNow, r.Host, r.Peer),
 		"check the network and the firewalls between "+r.Host+" and "+r.Peer).withFigure("lost_in_a_row", int64(r.LostNow), lostInARow, "1")
 	ref.Figures[0].Peer = r.Peer
 	return ref
+}
+
+// Unarmed lists the voters and eligible hosts that mode active could not change, because their
+// agents carry out no orders. The answer does not depend on the current mode: the owner wants it
+// before switching to active.
+func Unarmed(in Inputs) []Refusal {
+	in.Policy.Mode = Active
+	a := assess(in)
+	var out []Refusal
+	for _, name := range a.names {
+		h := a.hosts[name]
+		if !a.isVoter(name) && !h.Mark.IsEligible() {
+			continue
+		}
+		if r := a.checkControlsServer(name, "it carries out no orders"); r != nil {
+			out = append(out, *r)
+		} else if !h.Reachable {
+			out = append(out, silentAgentRefusal(NotQualified, h))
+		}
+	}
+	return out
+}
+
+// guardSaver refuses a change of members if no remaining voter could save the snapshot that
+// every such change begins with.
+func guardSaver(a *assessment, c change) []Refusal {
+	stay := a.voters
+	if c.leaves != nil {
+		stay = without(stay, []string{c.leaves.Host})
+	}
+	maySave := func(v string) bool {
+		h := a.hosts[v]
+		return !h.Reachable || h.Facts.Server != nil || h.Facts.ServerError != "" // a silent agent may be able to
+	}
+	if !a.in.MayAct() || len(stay) == 0 || slices.ContainsFunc(stay, maySave) {
+		return nil
+	}
+	return []Refusal{owner(SnapshotFailed, "",
+		fmt.Sprintf("every change begins with a snapshot, but no agent of the remaining voters (%s) can save one", strings.Join(stay, ", ")),
+		a.in.Policy.setUnitAdvice(stay[0]))}
 }

@@ -3,7 +3,46 @@ package membership
 import (
 	"fmt"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
+
+// guardCooldown waits after every change of membership and every operation, whatever its outcome.
+// It ignores an operation whose end lies more than a cooldown in the future: the clock of its
+// controller was ahead. The change of membership has its own record.
+//
+// Exception: halfway between one voter and three, it counts only from an operation that failed.
+func guardCooldown(a *assessment, c change) []Refusal {
+	last, what := a.in.View.MembershipChanged, "the membership changed"
+	if a.isResizeUrgent() {
+		last = time.Time{}
+	}
+	cooldown := a.in.Policy.Cooldown()
+	for _, o := range a.in.Operations {
+		if o.isCleanUpOnly() || o.Ended.After(a.in.Now.Add(cooldown)) || a.isResizeUrgent() && !o.Failed() {
+			continue
+		}
+		// If two ended together, the first by name counts, so the order of the inputs does not.
+		if d := o.Ended.Compare(last); d > 0 || d == 0 && "operation "+o.ID+" ended" < what {
+			last, what = o.Ended, "operation "+o.ID+" ended"
+		}
+	}
+	until := last.Add(cooldown)
+	if last.IsZero() || !a.in.Now.Before(until) {
+		return nil
+	}
+	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("%s at %s, and the cooldown is %s%s", what, formatTime(last), cooldown, c.then),
+		"wait until "+formatTime(until))}
+}
+
+// guardPaused refuses while the owner has paused Suffrage. Exception: a removed server that comes back is fenced,
+// because its K3s would otherwise join again.
+func guardPaused(a *assessment, c change) []Refusal {
+	if p := a.in.Policy.Paused; p != nil && p.Value && !c.onlyCleansUp {
+		return []Refusal{hold(Paused, "", fmt.Sprintf("Suffrage is paused by %s%s", p.By, c.then), advice.Run("suffrage resume"))}
+	}
+	return nil
+}
 
 // guardSnapshots delays a change while a voter saves its scheduled snapshot, or will do so before
 // the new voter has caught up and soaked. Both load the voters' disks. Each voter has its own
@@ -28,4 +67,14 @@ func guardSnapshots(a *assessment, c change) []Refusal {
 		refusals = append(refusals, hold(SnapshotDue, v, due+c.then, "wait until "+v+" has saved it; snapshots.at there sets the time"))
 	}
 	return refusals
+}
+
+// guardRotation refuses an operation while the fleet's CA is being replaced, because that restarts voters or ends
+// the controller's token. Exception: a step towards an odd number of three or more voters. The replacement may need it.
+func guardRotation(a *assessment, c change) []Refusal {
+	if n := len(a.in.View.Voters()); !a.in.ReplacingCA || n < 3 || n%2 == 0 {
+		return nil
+	}
+	return []Refusal{hold(ReplacingCA, "", "the fleet's CA is being replaced"+c.then,
+		advice.Textf("wait until that has ended; if it was interrupted: %s", advice.Sudo("suffrage authority replace")))}
 }

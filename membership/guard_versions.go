@@ -1,7 +1,9 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -9,6 +11,35 @@ import (
 
 	"suffrage/internal/base/advice"
 )
+
+// guardVersions requires the same safe version of etcd on all voters. A skew names the voters that
+// differ from the one with the lowest ID.
+func guardVersions(a *assessment, c change) []Refusal {
+	in := a.in
+	var out []Refusal
+	voters, why := respondingVoters(in.View), ""
+	if c.exemptsLeaver {
+		voters = slices.DeleteFunc(slices.Clone(voters), func(m Member) bool { return m.ID == c.leaves.ID })
+	}
+	for i, m := range voters {
+		if i == 0 || m.Version != voters[i-1].Version {
+			why = whyEtcdUnsafe(m.Version)
+		}
+		if why != "" {
+			next := "upgrade etcd on " + m.Label()
+			if in.Policy.Distro().Embedded {
+				next = "upgrade K3s on " + m.Label() + ", which brings a newer etcd (versions: docs/7-background/k3s.md)"
+			}
+			out = append(out, owner(UnsafeVersion, m.Label(),
+				fmt.Sprintf("etcd %s runs on %s: %s", cmp.Or(m.Version, "of an unknown version"), m.Label(), why), advice.Textf("%s%s", next, whatRuns)))
+		}
+		if first := voters[0].Version; m.Version != first && m.Version != "" {
+			out = append(out, hold(VersionSkew, m.Label(), fmt.Sprintf("%s runs etcd %s, but %s runs %s", m.Label(), m.Version, voters[0].Label(), first),
+				"finish the upgrade: all voters must run the same version"))
+		}
+	}
+	return out
+}
 
 // whyEtcdUnsafe says what is wrong with a version of etcd, or returns "". docs/reference/etcd.md#unsafe-versions
 // lists the faults.

@@ -158,20 +158,6 @@ func guardLeader(in Inputs) []Refusal {
 	return []Refusal{hold(NoLeader, "", what+": "+strings.Join(names, ", "), forElection)}
 }
 
-// respondingVoters returns the voters that answer. Do not change the slice.
-func respondingVoters(v View) []Member {
-	voters, silent := v.Voters(), func(m Member) bool { return !m.Responding }
-	if !slices.ContainsFunc(voters, silent) {
-		return voters
-	}
-	return slices.DeleteFunc(slices.Clone(voters), silent)
-}
-
-// voterAnswers reports whether a voter on the host answers.
-func (v View) voterAnswers(host string) bool {
-	return slices.ContainsFunc(v.Members, func(m Member) bool { return m.Host == host && !m.Learner && m.Responding })
-}
-
 // opinionOf returns the sorted IDs of the members, with a "?" behind a learner's, as in Member.Opinion.
 func opinionOf(members []Member) []string {
 	return slices.Sorted(slices.Values(each(members, func(m Member) string {
@@ -182,31 +168,33 @@ func opinionOf(members []Member) []string {
 	})))
 }
 
-// guardVersions requires the same safe version of etcd on all voters. A skew names the voters that
-// differ from the one with the lowest ID.
-func guardVersions(a *assessment, c change) []Refusal {
-	in := a.in
-	var out []Refusal
-	voters, why := respondingVoters(in.View), ""
-	if c.exemptsLeaver {
-		voters = slices.DeleteFunc(slices.Clone(voters), func(m Member) bool { return m.ID == c.leaves.ID })
+// checkMayLoseVote returns why a voter must keep its vote, such as a pin or no way to fence it, or nil.
+func (a *assessment) checkMayLoseVote(out string) *Refusal {
+	unarmed := a.checkControlsServer(out, "it cannot be fenced")
+	switch mark := a.hosts[out].Mark; {
+	case mark.IsPinned():
+		reason := ""
+		if mark.Pinned.Reason != "" {
+			reason = " (" + mark.Pinned.Reason + ")"
+		}
+		return new(hold(Pinned, out, fmt.Sprintf("%s is pinned by %s%s", out, mark.Pinned.By, reason),
+			advice.Textf("if its vote may go: %s", advice.Run("suffrage host unpin %s", out))))
+	case !mark.IsManaged():
+		return new(owner(UnmanagedVoter, out, out+" has no mark, so it could not get its vote back", advice.Run("suffrage host eligible %s", out)))
+	case unarmed != nil:
+		return unarmed
+	case a.runsOutsideUnit(out):
+		return new(owner(NotQualified, out, out+"'s etcd runs outside the service that its agent controls, so it cannot be fenced",
+			advice.Textf("stop that etcd, and start the service that agent.unit names; if Suffrage should only watch it, %s", advice.Sudo("suffrage config unset --local agent.unit").On(out))))
+	case slices.Equal(a.in.Controllers, []string{out}):
+		return new(owner(OnlyController, out, "the only controller runs on "+out+", and a controller does not take its own host's vote", secondController))
 	}
-	for i, m := range voters {
-		if i == 0 || m.Version != voters[i-1].Version {
-			why = whyEtcdUnsafe(m.Version)
-		}
-		if why != "" {
-			next := "upgrade etcd on " + m.Label()
-			if in.Policy.Distro().Embedded {
-				next = "upgrade K3s on " + m.Label() + ", which brings a newer etcd (versions: docs/7-background/k3s.md)"
-			}
-			out = append(out, owner(UnsafeVersion, m.Label(),
-				fmt.Sprintf("etcd %s runs on %s: %s", cmp.Or(m.Version, "of an unknown version"), m.Label(), why), advice.Textf("%s%s", next, whatRuns)))
-		}
-		if first := voters[0].Version; m.Version != first && m.Version != "" {
-			out = append(out, hold(VersionSkew, m.Label(), fmt.Sprintf("%s runs etcd %s, but %s runs %s", m.Label(), m.Version, voters[0].Label(), first),
-				"finish the upgrade: all voters must run the same version"))
-		}
-	}
-	return out
+	return a.checkFailedDrains(out)
+}
+
+// runsOutsideUnit reports whether the host's etcd runs outside the unit that its agent controls. A fence
+// of that unit would succeed and stop nothing.
+func (a *assessment) runsOutsideUnit(host string) bool {
+	s := a.hosts[host].server()
+	return s != nil && !s.Running && a.in.View.voterAnswers(host)
 }

@@ -87,17 +87,3 @@ func (v View) damagedMembers() []Member {
 func (v View) isDamaged(host string) bool {
 	return host != "" && slices.ContainsFunc(v.damagedMembers(), func(m Member) bool { return m.Host == host })
 }
-
-// moveLeaderOffDamaged moves leadership away from a voter with damaged data before a new member joins,
-// because etcd's leader sends a new member its data. It returns nil if there is nothing to do.
-func (m *stateMachine) moveLeaderOffDamaged() *Act {
-	joining := m.givesVote() && (m.incoming == nil || m.incoming.Learner)
-	if !joining || !m.inputs.View.isDamaged(m.leader) {
-		return nil
-	}
-	act, _ := m.moveLeaderFrom("snapshot", m.leader) // if nobody else can lead, the guards say so
-	if act != nil {
-		act.Why = "a new member copies its data from the leader, and the data of " + m.leader + " are damaged"
-	}
-	return act
-}

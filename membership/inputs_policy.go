@@ -1,5 +1,119 @@
 package membership
 
+import (
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/text"
+)
+
+// The modes of a Policy.
+const (
+	// DryRun: Suffrage decides in every round, and changes nothing.
+	DryRun = "dry-run"
+	// LeadOnly: Suffrage moves etcd's leader, but no votes.
+	LeadOnly = "lead"
+	Active   = "active"
+)
+
+// Modes are all modes, the one that may change least first.
+var Modes = []string{DryRun, LeadOnly, Active}
+
+// UnknownMode is the mode of a decision while etcd cannot be read. The owner's mode, target and
+// pause are stored there, so the Policy has only the values of the settings file.
+const UnknownMode = "unknown"
+
+// knownMode returns the policy's mode, or UnknownMode while etcd cannot be read.
+func (in Inputs) knownMode() string {
+	if in.View.Error != "" {
+		return UnknownMode
+	}
+	return in.Policy.Mode
+}
+
+// isPermitted reports whether the open operation, or else the request, carries its own permission. While
+// there is a request nothing else is planned, so the permission covers nothing else.
+func (in Inputs) isPermitted() bool {
+	if in.Open != nil {
+		return in.Open.Permitted() || in.isUndoRequested()
+	}
+	return in.Request != nil && in.Request.Permitted
+}
+
+// MayAct reports whether the controller may carry out a plan or a step now.
+func (in Inputs) MayAct() bool { return in.Policy.Mode == Active || in.isPermitted() }
+
+// K3s is the Flavour in which K3s runs etcd inside its servers. A server that starts adds
+// itself as a learner, and K3s promotes it once it has caught up. A server that was removed
+// joins again at its next start, unless it is fenced.
+const K3s = "k3s"
+
+// External is the Flavour in which somebody else runs etcd. Suffrage cannot start or stop a
+// member there, so it moves only the leader.
+const External = "external"
+
+// Policy is what the owner decided.
+type Policy struct {
+	// Mode is what Suffrage may do: "dry-run" (nothing), "lead" (move the leader only) or
+	// "active".
+	Mode string `json:"mode"`
+	// Placement is how eagerly votes move: "limits" or "best". Absent means "limits".
+	Placement Placement `json:"placement,omitempty"`
+	// Flavour is who runs etcd: "k3s", "external" (somebody else), or absent for the members of
+	// Suffrage itself.
+	Flavour string `json:"flavour,omitempty"`
+	// Target is the number of voters to keep: odd, at least 3, or 1 if the owner asked for that. Only a
+	// Request grows or shrinks the cluster.
+	Target int `json:"target"`
+	// Regrow is the number of voters to which a restored fleet grows as its hosts join. It is absent once the
+	// fleet has them, or the owner has set a target.
+	Regrow int `json:"regrow,omitempty"`
+	// Maximum is the highest number of members at any time. It is above Target, because a swap
+	// adds one for a while.
+	Maximum int `json:"maximum"`
+	// Period is the time between two samples.
+	Period fitness.Duration `json:"period"`
+	// StallTime is how long a learner may take to catch up. The cooldown is this and one window.
+	StallTime fitness.Duration `json:"stall_time"`
+	// Soak is how long all voters must be healthy before the old one goes.
+	Soak fitness.Duration `json:"soak,omitempty"`
+	// RegradeHeadroom is the memory, above safe memory, that an etcd-only server needs to become
+	// full again, in bytes. It has to be more than the change to etcd-only frees. If it is absent,
+	// no server changes its grade by itself.
+	RegradeHeadroom int64 `json:"regrade_headroom,omitempty"`
+	// Drain: with K3s, pods leave a host before it loses its API server. They have DrainTimeout for that.
+	Drain        bool             `json:"drain,omitempty"`
+	DrainTimeout fitness.Duration `json:"drain_timeout,omitempty"`
+	// Defrag: mode active defragments etcd by itself.
+	Defrag bool `json:"defrag,omitempty"`
+	// Paused: nothing new is started.
+	Paused *Say `json:"paused,omitempty"`
+	// Maintenance is when hosts that need a reboot get one; absent if only the owner reboots them.
+	Maintenance string `json:"maintenance,omitempty"`
+	// Stop is the operation that the owner ended.
+	Stop *Stop `json:"stop,omitempty"`
+	// Undo is the operation that the owner wants undone.
+	Undo   *Stop          `json:"undo,omitempty"`
+	Limits fitness.Limits `json:"limits"`
+}
+
+// isPaused reports whether the owner has paused Suffrage.
+func (p Policy) isPaused() bool { return p.Paused != nil && p.Paused.Value }
+
+// Window is the time that one window of samples takes.
+func (p Policy) Window() time.Duration { return fitness.WindowSize * p.Period.Std() }
+
+// Cooldown is the time to wait after any operation or membership change.
+func (p Policy) Cooldown() time.Duration { return p.StallTime.Std() + p.Window() }
+
+// formatSampleTime says how long so many samples take.
+func (p Policy) formatSampleTime(samples int) string {
+	return text.EstimateInWords(time.Duration(samples) * p.Period.Std())
+}
+
+// holdTime says how long a verdict has to last before Suffrage acts on it.
+func (p Policy) holdTime() string { return p.formatSampleTime(fitness.Whole) }
+
 // Capabilities describe how a distribution runs etcd. Code asks for a capability and does not compare
 // the names of flavours.
 type Capabilities struct {
@@ -30,3 +144,14 @@ func CapabilitiesOf(flavour string) Capabilities {
 
 // Distro returns the capabilities of the fleet's distribution.
 func (p Policy) Distro() Capabilities { return CapabilitiesOf(p.Flavour) }
+
+// etcdUnit is the usual name of the systemd unit that runs etcd.
+func (p Policy) etcdUnit() string {
+	switch d := p.Distro(); {
+	case d.Embedded:
+		return "k3s"
+	case d.OwnMember:
+		return "suffrage-member"
+	}
+	return "etcd"
+}

@@ -184,73 +184,6 @@ func (h *Host) server() *fitness.ServerFacts {
 	return h.Facts.Server
 }
 
-// Mark is what the owner said about a host. Each part tells who said it, when and why.
-type Mark struct {
-	// Eligible: true allows the host a vote, false forbids it. Without it the host gets no
-	// vote, but a voter keeps its vote.
-	Eligible *Say `json:"eligible,omitempty"`
-	// Pinned: it never loses its vote automatically.
-	Pinned *Say `json:"pinned,omitempty"`
-	// Cleared: its earlier failures are forgiven.
-	Cleared *Say `json:"cleared,omitempty"`
-	// Witness: it votes, leads only if nobody else can, and may be slow.
-	Witness *Say `json:"witness,omitempty"`
-}
-
-// Say is one statement of the owner.
-type Say struct {
-	Value  bool      `json:"value"`
-	By     string    `json:"by"`
-	At     time.Time `json:"at"`
-	Reason string    `json:"reason,omitempty"`
-}
-
-// And combines the marks that two places have for one host. The more cautious one counts:
-// pinned before not pinned, ineligible before eligible. Otherwise m counts before o.
-func (m Mark) And(o Mark) Mark {
-	if m.Eligible == nil || o.Eligible != nil && m.Eligible.Value && !o.Eligible.Value {
-		m.Eligible = o.Eligible
-	}
-	if m.Pinned == nil || o.Pinned != nil && o.Pinned.Value && !m.Pinned.Value {
-		m.Pinned = o.Pinned
-	}
-	m.Cleared, m.Witness = cmp.Or(m.Cleared, o.Cleared), cmp.Or(m.Witness, o.Witness)
-	return m
-}
-
-// IsEligible reports whether the owner allows the host a vote.
-func (m Mark) IsEligible() bool { return m.Eligible != nil && m.Eligible.Value }
-
-// IsPinned reports whether the owner forbids taking its vote.
-func (m Mark) IsPinned() bool { return m.Pinned != nil && m.Pinned.Value }
-
-// IsWitness reports whether the host should vote but not lead.
-func (m Mark) IsWitness() bool { return m.Witness != nil && m.Witness.Value }
-
-// IsManaged reports whether the owner marked the host as eligible, ineligible or pinned.
-func (m Mark) IsManaged() bool { return m.Eligible != nil || m.IsPinned() }
-
-// String is the mark for people: "eligible", "pinned, witness".
-func (m Mark) String() string {
-	if m.IsWitness() {
-		return m.Word() + ", witness"
-	}
-	return m.Word()
-}
-
-// Word is the mark in one word: pinned, eligible, ineligible or unmanaged.
-func (m Mark) Word() string {
-	switch {
-	case m.IsPinned():
-		return "pinned"
-	case m.IsEligible():
-		return "eligible"
-	case m.Eligible != nil:
-		return "ineligible"
-	}
-	return "unmanaged"
-}
-
 // Voters are the members that vote, sorted by ID. Do not change the slice: it may be the view's
 // own list.
 func (v View) Voters() []Member {
@@ -264,9 +197,28 @@ func (v View) Voters() []Member {
 	return out
 }
 
+// respondingVoters returns the voters that answer. Do not change the slice.
+func respondingVoters(v View) []Member {
+	voters, silent := v.Voters(), func(m Member) bool { return !m.Responding }
+	if !slices.ContainsFunc(voters, silent) {
+		return voters
+	}
+	return slices.DeleteFunc(slices.Clone(voters), silent)
+}
+
+// voterAnswers reports whether a voter on the host answers.
+func (v View) voterAnswers(host string) bool {
+	return slices.ContainsFunc(v.Members, func(m Member) bool { return m.Host == host && !m.Learner && m.Responding })
+}
+
 // member is the member with the ID, or nil.
 func (v View) member(id string) *Member {
 	return find(v.Members, func(m Member) bool { return m.ID == id })
+}
+
+// memberIDs are the IDs of all members, sorted.
+func (v View) memberIDs() []string {
+	return slices.Sorted(slices.Values(each(v.Members, func(m Member) string { return m.ID })))
 }
 
 // voterOn returns the voting member on a host, or nil.
@@ -290,6 +242,11 @@ func (v View) whyUnusable() string {
 		seen[name] = true
 	}
 	return ""
+}
+
+// isClusterReplaced reports whether a restore or a reset made a cluster that the owner has not accepted.
+func (v View) isClusterReplaced() bool {
+	return v.RecordedClusterID != "" && v.RecordedClusterID != v.ClusterID
 }
 
 // Leader is the ID of the leader that all responding voters name. It is empty if they do not
@@ -320,6 +277,12 @@ func (v View) hostsThat(match func(Host) bool) []string {
 	names := each(only(slices.Clone(v.Hosts), match), func(h Host) string { return h.Name })
 	slices.Sort(names)
 	return names
+}
+
+// isSilent reports whether a host's agent, or its voter, does not answer.
+func (v View) isSilent(host string) bool {
+	h, m := v.host(host), v.voterOn(host)
+	return h != nil && !h.Reachable || m != nil && !m.Responding
 }
 
 // UnknownRole is the role of a host while the member list cannot be read. Without the list,

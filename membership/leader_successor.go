@@ -21,6 +21,20 @@ func (m *stateMachine) moveLeaderFrom(step, from string) (*Act, []Refusal) {
 	return m.beginAct(MoveLeader, step, to, m.inputs.View.voterOn(to).ID, "a handover is faster than an election"), nil
 }
 
+// moveLeaderOffDamaged moves leadership away from a voter with damaged data before a new member joins,
+// because etcd's leader sends a new member its data. It returns nil if there is nothing to do.
+func (m *stateMachine) moveLeaderOffDamaged() *Act {
+	joining := m.givesVote() && (m.incoming == nil || m.incoming.Learner)
+	if !joining || !m.inputs.View.isDamaged(m.leader) {
+		return nil
+	}
+	act, _ := m.moveLeaderFrom("snapshot", m.leader) // if nobody else can lead, the guards say so
+	if act != nil {
+		act.Why = "a new member copies its data from the leader, and the data of " + m.leader + " are damaged"
+	}
+	return act
+}
+
 // chooseSuccessor returns the best voter to take over leadership from a host, or "" if none answers. If merit
 // does not decide, the fitter one wins. The new voter comes after its equals, because it is the least proven.
 func (a *assessment) chooseSuccessor(from string, op Operation) string {

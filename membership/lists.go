@@ -1,6 +1,9 @@
 package membership
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // find returns the first item that matches, as it stands in the list, or nil.
 func find[T any](list []T, matches func(T) bool) *T {
@@ -60,4 +63,25 @@ func subsets[T any](list []T, n int) (out [][]T) {
 		}
 	}
 	return out
+}
+
+// without returns a copy of a list of hosts without the given ones.
+func without(hosts []string, not []string) []string {
+	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return slices.Contains(not, h) })
+}
+
+// trueFirst compares two conditions for sorting: true comes before false.
+func trueFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return -1
+	}
+	return 1
+}
+
+// earlier returns the earlier of two times. With it, no age is negative after a clock was set back.
+func earlier(a, b time.Time) time.Time {
+	return slices.MinFunc([]time.Time{b, a}, time.Time.Compare)
 }

@@ -121,12 +121,6 @@ func (in Inputs) canTakeOverLock() bool {
 	return in.Downtime != nil && in.Downtime.Yields(in.Now) && in.View.voterOn(in.Downtime.Host) == nil
 }
 
-// isSilent reports whether a host's agent, or its voter, does not answer.
-func (v View) isSilent(host string) bool {
-	h, m := v.host(host), v.voterOn(host)
-	return h != nil && !h.Reachable || m != nil && !m.Responding
-}
-
 // maintenanceRefusal returns the refusal for a host that is in maintenance. Once the host is overdue, the owner
 // must act.
 func (in Inputs) maintenanceRefusal(host string) Refusal {

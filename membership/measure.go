@@ -177,6 +177,13 @@ func (a *assessment) readingsOf(host string) *readings {
 	return &readings{}
 }
 
+func (a *assessment) isVoter(host string) bool { return slices.Contains(a.voters, host) }
+
+// isVoterSilent reports whether a voter's etcd or its agent does not answer.
+func (a *assessment) isVoterSilent(host string) bool {
+	return !a.hosts[host].Reachable || !a.in.View.voterAnswers(host)
+}
+
 // roundTrips returns the readings of both directions between two hosts.
 func (a *assessment) roundTrips(host, peer string) pairReadings {
 	if i, votes := a.rank[peer]; votes {
@@ -224,6 +231,17 @@ func correctSuspects(whole, now []fitness.Suspect) []fitness.Suspect {
 	return out
 }
 
+// blameOf returns the evidence that a voter is to blame. Its By is "order" if there is none.
+func (a *assessment) blameOf(voter string) fitness.Suspect {
+	suspect := find(a.blame.Suspects, func(s fitness.Suspect) bool { return s.Host == voter })
+	return *cmp.Or(suspect, &fitness.Suspect{Host: voter, By: "order"})
+}
+
+// countSlowPairs counts the slow pairs of a voter, whether it is to blame for them or not.
+func (a *assessment) countSlowPairs(host string) int {
+	return count(a.blame.Pairs, func(p fitness.Pair) bool { return p.A == host || p.B == host })
+}
+
 // isSlow reports whether a host's pair with a voter has been over the voters' limit, in either
 // direction, for that many evaluations.
 func (a *assessment) isSlow(host, voter string, evaluations int) bool {
@@ -250,64 +268,6 @@ func (a *assessment) isFast(host, voter string) bool {
 // isOverFor reports whether a reading has been over its limit for at least that many evaluations.
 func isOverFor(r *fitness.Reading, evaluations int) bool {
 	return r != nil && r.Band == fitness.Over && r.Held >= evaluations
-}
-
-// without returns a copy of a list of hosts without the given ones.
-func without(hosts []string, not []string) []string {
-	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return slices.Contains(not, h) })
-}
-
-// verdict judges a host by its own readings and its pairs with the voters. It leaves out voters
-// that are certainly to blame for what is slow now. Otherwise one slow voter of three would
-// make all three unfit. If nothing tells which end of a slow pair is to blame, the pair counts
-// against both.
-func (a *assessment) verdict(host string) fitness.Verdict {
-	return a.judge(host, a.withoutExcusedReadings(host, a.evidence(host, a.referencePeers(host))))
-}
-
-// judge returns the verdict on a host by these readings. Its reasons name the limits that decided.
-func (a *assessment) judge(host string, readings []fitness.Reading) fitness.Verdict {
-	return fitness.Judge(host, a.withDecidingLimits(host, readings))
-}
-
-// verdictDuring returns the verdict on a host during an operation. It leaves out the outgoing voter: a slow
-// pair with that one says nothing about another host. The new voter is judged by the operation's goal.
-func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
-	beside := a.referencePeers(host)
-	if op.Change() == Grow && host == op.In {
-		beside = without(beside, a.votersSlowToOthers())
-	}
-	if host != op.Out {
-		beside = without(beside, []string{op.Out})
-	}
-	g := op.goal()
-	if host != op.In || g.Voters == nil && op.Change() != Grow {
-		return a.judge(host, a.withoutExcusedReadings(host, a.evidence(host, beside)))
-	}
-	if g.Voters != nil {
-		beside = only(g.Beside, func(h string) bool { return slices.Contains(beside, h) })
-	}
-	evidence := a.withoutExcusedReadings(host, a.evidence(host, beside))
-	return a.judge(host, only(evidence, func(r fitness.Reading) bool { return !a.isTolerable(r, g.Tolerated) }))
-}
-
-// isTolerable reports whether a reading may miss its limit. Memory must still be safe, and pings must arrive.
-func (a *assessment) isTolerable(r fitness.Reading, tolerated []fitness.Signal) bool {
-	return slices.Contains(tolerated, r.Signal) && !a.isDangerous(&r) && !isCutOff(&r)
-}
-
-// ownReadings returns the readings that concern the host alone, without its round trips.
-func (a *assessment) ownReadings(host string) []fitness.Reading { return a.evidence(host, nil) }
-
-// referencePeers returns the hosts against which a host's round trips are judged.
-func (a *assessment) referencePeers(host string) []string {
-	switch {
-	case a.core != nil && (!a.isVoter(host) || slices.Contains(a.core, host)):
-		return only(slices.Clone(a.core), func(h string) bool { return a.hasRoundTrip(host, h) && a.hosts[h].Reachable })
-	case slices.Contains(a.now.Certain, host):
-		return a.voters
-	}
-	return a.clear
 }
 
 // worstRoundTrip returns the worst p99 round trip among the voters. It is nil unless every pair has a

@@ -102,6 +102,15 @@ func (a *assessment) violations(voter string) []fitness.Reading {
 // isUnknown reports whether a reading cannot be judged, for instance because samples are missing.
 func isUnknown(r fitness.Reading) bool { return r.Band == fitness.Unknown }
 
+// lostInARow is how many pings in a row must be lost for a pair to count as cut off. A lossy link
+// loses one or two.
+const lostInARow = 3
+
+// isCutOff reports whether the newest pings of a pair were lost.
+func isCutOff(r *fitness.Reading) bool {
+	return r != nil && r.Signal == fitness.RTT && r.LostNow >= lostInARow
+}
+
 // missesCandidateLimit reports whether a reading is unknown, or not good enough for a new voter.
 func missesCandidateLimit(r fitness.Reading) bool { return r.Band != fitness.Under }
 

@@ -15,6 +15,9 @@ import (
 // etcd alone takes little more than its database.
 const k3sServerMemory = (1606 - 275) << 20
 
+// memory returns a host's reading of its available memory.
+func (a *assessment) memory(host string) fitness.Reading { return *a.reading(host, fitness.Memory) }
+
 // memoryAsVoter is the memory that a host has available while it votes.
 func (a *assessment) memoryAsVoter(host string) fitness.Figure {
 	r := a.reading(host, fitness.Memory)

@@ -6,6 +6,59 @@ import (
 	"suffrage/fitness"
 )
 
+// verdict judges a host by its own readings and its pairs with the voters. It leaves out voters
+// that are certainly to blame for what is slow now. Otherwise one slow voter of three would
+// make all three unfit. If nothing tells which end of a slow pair is to blame, the pair counts
+// against both.
+func (a *assessment) verdict(host string) fitness.Verdict {
+	return a.judge(host, a.withoutExcusedReadings(host, a.evidence(host, a.referencePeers(host))))
+}
+
+// judge returns the verdict on a host by these readings. Its reasons name the limits that decided.
+func (a *assessment) judge(host string, readings []fitness.Reading) fitness.Verdict {
+	return fitness.Judge(host, a.withDecidingLimits(host, readings))
+}
+
+// verdictDuring returns the verdict on a host during an operation. It leaves out the outgoing voter: a slow
+// pair with that one says nothing about another host. The new voter is judged by the operation's goal.
+func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
+	beside := a.referencePeers(host)
+	if op.Change() == Grow && host == op.In {
+		beside = without(beside, a.votersSlowToOthers())
+	}
+	if host != op.Out {
+		beside = without(beside, []string{op.Out})
+	}
+	g := op.goal()
+	if host != op.In || g.Voters == nil && op.Change() != Grow {
+		return a.judge(host, a.withoutExcusedReadings(host, a.evidence(host, beside)))
+	}
+	if g.Voters != nil {
+		beside = only(g.Beside, func(h string) bool { return slices.Contains(beside, h) })
+	}
+	evidence := a.withoutExcusedReadings(host, a.evidence(host, beside))
+	return a.judge(host, only(evidence, func(r fitness.Reading) bool { return !a.isTolerable(r, g.Tolerated) }))
+}
+
+// isTolerable reports whether a reading may miss its limit. Memory must still be safe, and pings must arrive.
+func (a *assessment) isTolerable(r fitness.Reading, tolerated []fitness.Signal) bool {
+	return slices.Contains(tolerated, r.Signal) && !a.isDangerous(&r) && !isCutOff(&r)
+}
+
+// ownReadings returns the readings that concern the host alone, without its round trips.
+func (a *assessment) ownReadings(host string) []fitness.Reading { return a.evidence(host, nil) }
+
+// referencePeers returns the hosts against which a host's round trips are judged.
+func (a *assessment) referencePeers(host string) []string {
+	switch {
+	case a.core != nil && (!a.isVoter(host) || slices.Contains(a.core, host)):
+		return only(slices.Clone(a.core), func(h string) bool { return a.hasRoundTrip(host, h) && a.hosts[h].Reachable })
+	case slices.Contains(a.now.Certain, host):
+		return a.voters
+	}
+	return a.clear
+}
+
 // isWitness reports whether the owner keeps a voter from leading.
 func (a *assessment) isWitness(host string) bool {
 	h := a.hosts[host]

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"time"
 
 	"suffrage/fitness"
 )
@@ -87,3 +88,24 @@ func (a Act) String() string {
 
 // Changes reports whether the act changes anything outside the journal.
 func (a Act) Changes() bool { return a.Verb != Wait && a.Verb != Finish }
+
+// An order has a deadline, after which its agent changes nothing more. The controller waits a little
+// longer before it concludes that the order had no effect, because the host's report may be some seconds old.
+const (
+	// orderTime is the time until an ordinary order's deadline. It is a little shorter than callTime.
+	orderTime = 25 * time.Second
+	// joinOrderTime is for the start of a server that joins by itself. The host first fetches K3s's
+	// settings from each voter and stops K3s's agent, which is slow on slow links. Older agents know no
+	// deadline, and give up after the same time.
+	joinOrderTime = 2 * time.Minute
+	// joinCallTime is callTime for such a start.
+	joinCallTime = joinOrderTime + callTime
+)
+
+// OrderDeadline returns the deadline of an order that is decided on these inputs, by the controller's clock.
+func (in Inputs) OrderDeadline(v Verb) time.Time {
+	if v == StartMember && in.Policy.Distro().JoinsItself {
+		return in.Now.Add(joinOrderTime)
+	}
+	return in.Now.Add(orderTime)
+}

@@ -345,6 +345,13 @@ func (m *stateMachine) beginAct(v Verb, step, host, member, why string) *Act {
 // wait returns the act that does nothing in this round, and enters its step in the journal.
 func (m *stateMachine) wait(step, why string) *Act { return m.beginAct(Wait, step, "", "", why) }
 
+// finish returns the act that ends the operation with an outcome.
+func (m *stateMachine) finish(o Outcome, why string) (*Act, []Refusal) {
+	act := m.beginAct(Finish, "record", "", "", cmp.Or(why, string(o)))
+	act.Outcome = o
+	return act, nil
+}
+
 // hasPendingCall reports whether an earlier call may still take effect.
 func (m *stateMachine) hasPendingCall() bool { return m.mayTakeEffect(m.op.Called) }
 
@@ -365,6 +372,19 @@ func (m *stateMachine) silentFor(host string) time.Duration {
 	default:
 		return max(1, m.since(h.Since))
 	}
+}
+
+// refusedFor returns how long a refusal of the previous decision has lasted, or 0 if that decision did not have
+// it.
+func (m *stateMachine) refusedFor(c Code, subject string) time.Duration {
+	if p := m.inputs.Previous; p != nil {
+		for _, r := range p.Refusals {
+			if r.Code == c && r.Subject == subject {
+				return m.since(r.Since)
+			}
+		}
+	}
+	return 0
 }
 
 // checkGuards returns the guards' refusals of the operation in a phase.

@@ -52,6 +52,14 @@ func (m *stateMachine) nextRegradeAct() (*Act, []Refusal) {
 	return m.soakRegrade(s)
 }
 
+// oppositeGrade returns etcd-only for full, and full for etcd-only.
+func oppositeGrade(g fitness.Grade) fitness.Grade {
+	if g == fitness.Full {
+		return fitness.EtcdOnly
+	}
+	return fitness.Full
+}
+
 // reasonToUndoRegrade says why a regrade should be undone, or returns "".
 func (m *stateMachine) reasonToUndoRegrade() string {
 	in, host := m.inputs, m.op.Regrade

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/base/advice"
 )
 
 // With K3s, the outgoing server becomes etcd-only before it loses its vote. Otherwise its API server
@@ -25,40 +24,9 @@ func (in *Inputs) mayStepDown(out string, voters int) bool {
 		voters >= 3 && !slices.Equal(in.Controllers, []string{out})
 }
 
-// withStepDown adds the step down to the steps of a swap or of shrinking, if it will be taken.
-func (a *assessment) withStepDown(kind ChangeKind, out string, all []Step) []Step {
-	if !a.in.mayStepDown(out, len(a.voters)) || kind == Shrink && a.isLastFullServer(out) {
-		return all
-	}
-	all = slices.Insert(all, slices.IndexFunc(all, func(s Step) bool { return s.Name == "remove" }),
-		Step{Name: regradeStep, Text: fmt.Sprintf("restart K3s on %s as etcd-only, once another API server is ready", out)})
-	for i := range all {
-		all[i].Number = i + 1
-	}
-	return all
-}
-
 // wasStepDownOrdered reports whether the outgoing server was ordered to step down.
 func (o Operation) wasStepDownOrdered() bool {
 	return o.Out != "" && !o.stepBegan(regradeStep).IsZero()
-}
-
-// checkNewcomerServes requires that the new server's API server and kubelet work, as long as the old API
-// server runs.
-func (m *stateMachine) checkNewcomerServes() []Refusal {
-	out, in := m.inputs.View.host(m.op.Out).server(), m.serverOf(m.op.In)
-	oldStopped := m.op.wasStepDownOrdered() && (out == nil || out.Grade != fitness.Full)
-	if m.op.Change() != Swap || in == nil || in.Checks == nil || oldStopped {
-		return nil
-	}
-	why, next := whyNotServing(in), m.waitForNewcomerAdvice("serves")
-	if in.Grade == fitness.EtcdOnly && out != nil && out.Grade == fitness.Full {
-		why, next = "K3s's own settings make it etcd-only, so it cannot replace an API server", m.withOldVoterNote(advice.From(enableAPIServerAdvice(m.op.In)))
-	}
-	if why == "" {
-		return nil
-	}
-	return []Refusal{hold(HostNotReady, m.op.In, m.op.In+" votes, but "+why, next)}
 }
 
 // stepDownOutgoing makes the outgoing server etcd-only, and then goes on to its removal. It does not wait for

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // reasonToUndo says why the operation should be undone, or returns "". That is possible as long as the outgoing
@@ -71,19 +72,6 @@ func (m *stateMachine) isTargetWithdrawn() bool {
 	return m.op.Change() == Grow && before >= target || m.op.Change() == Shrink && before <= target
 }
 
-// refusedFor returns how long a refusal of the previous decision has lasted, or 0 if that decision did not have
-// it.
-func (m *stateMachine) refusedFor(c Code, subject string) time.Duration {
-	if p := m.inputs.Previous; p != nil {
-		for _, r := range p.Refusals {
-			if r.Code == c && r.Subject == subject {
-				return m.since(r.Since)
-			}
-		}
-	}
-	return 0
-}
-
 // peerPortHint is the most frequent reason why a learner does not join although its agent answers. Only
 // its etcd can find out.
 const peerPortHint = "is port 2380 open to and from every voter? Its etcd's log says more"
@@ -122,6 +110,29 @@ func (m *stateMachine) reasonToDropLearner() string {
 		return x.Label() + " does not answer"
 	}
 	return ""
+}
+
+// whyStartFailed says why the new member's server does not run. If the order to start it has failed, that
+// error is the cause, and the server's log has nothing.
+func (m *stateMachine) whyStartFailed(timeout time.Duration) string {
+	in, s := m.op.In, m.serverOf(m.op.In)
+	why, failed := parseFailedAct(m.op.stepRecord("join").Note, StartMember, in)
+	if !failed || !m.lastActFailed(StartMember, in) && !s.AtRest() { // a later order may have succeeded
+		return fmt.Sprintf("the etcd of %s did not start within %s: %s", in, timeout, m.joinHint(s))
+	}
+	if server := parseSettingsError(why); m.inputs.View.host(server) != nil {
+		return advice.Textf("%s; %s", formatSettingsNotSent(server, in, why), agentLog.On(server)).Plain()
+	}
+	if s.JoinError != "" && !s.AtRest() {
+		why += "; K3s logged: " + s.JoinError
+	}
+	return advice.Textf("the order to start %s failed: %s; %s", in, why, agentLog.On(in)).Plain()
+}
+
+// excusesNewcomer reports whether another host made the operation fail. Then the host that was to get the vote
+// is not quarantined.
+func (o Operation) excusesNewcomer() bool {
+	return o.lackedSettings() || o.failedToDrain()
 }
 
 // hasLastingStatus reports whether a host has had this status for a whole window.
@@ -178,6 +189,20 @@ func (m *stateMachine) continueUndo() (*Act, []Refusal) {
 		return m.wait(undoStep, earlierOrder), nil
 	}
 	return m.finish(Undone, m.op.TurnedBack)
+}
+
+// mayStillStart reports whether the incoming host may still start a server that joins by itself, although
+// it shows no sign of that. Once it shows one, it gets an order to retire, which follows the start.
+func (m *stateMachine) mayStillStart() bool {
+	s := m.serverOf(m.op.In)
+	newestOrder := m.op.Called.Before(m.op.stepEnded("join"))
+	return m.wasSelfJoinOrdered() && newestOrder && s != nil && s.AtRest() && m.inputs.Now.Sub(m.op.Called) < joinCallTime
+}
+
+// haveStartsExpired reports whether every order to start the incoming host's server has expired. So an undo
+// also ends if that host cannot read the Lease, and refuses the order that would cancel them.
+func (m *stateMachine) haveStartsExpired(s *fitness.ServerFacts) bool {
+	return s.ChecksOrders && m.since(m.op.stepEnded("join")) > joinCallTime
 }
 
 // undoRemoval withdraws the requested removal of the outgoing voter, and then lifts its fence. It returns
@@ -241,4 +266,64 @@ func (m *stateMachine) removeNewMember() (*Act, []Refusal) {
 		return m.wait(undoStep, earlierOrder), nil
 	}
 	return m.beginAct(RemoveMember, undoStep, m.op.In, m.op.InMember, "the operation is undone"), nil
+}
+
+// The owner may ask to undo the open operation, in every mode and during a pause. That is one more reason for the
+// usual undo, with all its guards. The request names the operation, so it never affects a later one.
+
+// undoCommand makes that request.
+var undoCommand = advice.Run("suffrage operations undo")
+
+// isUndoRequested reports whether the owner has asked to undo the open operation.
+func (in Inputs) isUndoRequested() bool {
+	return in.Open != nil && in.Policy.Undo != nil && in.Policy.Undo.Operation == in.Open.ID
+}
+
+// acceptUndoRequest copies the owner's request into the journal. So an older controller, which cannot read the
+// request, goes on with the undo. If the removal happens first, the permission covers the clean-up.
+func (m *stateMachine) acceptUndoRequest() {
+	if !m.inputs.isUndoRequested() {
+		return
+	}
+	m.op.permit()
+	if q := m.inputs.Policy.Undo; m.op.TurnedBack == "" {
+		m.op.TurnedBack = q.By + " asked to undo it"
+		if q.Reason != "" {
+			m.op.TurnedBack += ": " + q.Reason
+		}
+	}
+}
+
+// WhyNotUndo says why the owner cannot have the open operation undone now, and what to do instead. It returns nil
+// if that is possible. in.Open must not be nil.
+func WhyNotUndo(in Inputs) advice.Text {
+	if why := in.View.whyUnusable(); why != "" {
+		return advice.Textf("%s: %s", why, advice.Run("suffrage status"))
+	}
+	m := &stateMachine{inputs: &in, op: in.Open.clone()}
+	m.findMembers()
+	op, foreign := m.op, m.checkForeignChanges()
+	newcomerVotes := m.incoming != nil && !m.incoming.Learner
+	var why advice.Text
+	switch {
+	case slices.ContainsFunc(in.Operations, func(o Operation) bool { return o.ID == op.ID }):
+		return advice.Textf("it has just ended: %s", advice.Run("suffrage operations show %s", op.ID))
+	case len(foreign) > 0:
+		return advice.Textf("%s; %s", foreign[0].Detail, foreign[0].NextStep())
+	case m.isOutgoingRemoved() && op.Change() == Swap:
+		why = advice.Textf("the member of %s is removed, and only the clean-up is left; to move the vote back afterwards: %s",
+			op.Out, advice.Run("suffrage swap %s %s", op.In, op.Out))
+	case m.isOutgoingRemoved():
+		why = advice.Textf("the member of %s is removed, and only the clean-up is left", op.Out)
+	case op.TurnedBack == "" && newcomerVotes && m.outgoing != nil && !m.outgoing.Responding && m.serverOf(op.Out) == nil:
+		// An undo cannot be taken back. It would keep the extra voter for as long as a laptop sleeps.
+		why = advice.Textf("%s does not answer, so the quorum may need the vote of %s; if %s comes back first, run again: %s",
+			op.Out, op.In, op.Out, undoCommand)
+	default:
+		return nil
+	}
+	if !in.MayAct() {
+		why = advice.Textf("%s; mode %s holds the operation; to let it finish: %s", why, in.Policy.Mode, advice.Run("suffrage mode %s", Active))
+	}
+	return advice.Textf("it has to finish, because %s", why)
 }

@@ -1,10 +1,13 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 )
 
@@ -20,6 +23,14 @@ const (
 
 // Placements are all placements.
 var Placements = []Placement{PlaceByLimits, PlaceBest}
+
+// BestCommand is the command that sets the placement "best" and keeps the mode.
+func BestCommand(mode string) string { return BestAdvice(mode).Plain() }
+
+// BestAdvice is BestCommand as a value.
+func BestAdvice(mode string) advice.Command {
+	return advice.Run("suffrage mode %s --placement best", mode)
+}
 
 // Destination is a better set of voters, and the way to it.
 type Destination struct {
@@ -79,4 +90,28 @@ func (d Destination) Gain() string {
 		return fmt.Sprintf("with %s down, "+format, down, after.Degraded.Text("s"), before.Degraded.Text("s"))
 	}
 	return ""
+}
+
+// findDestination stores the voters' troubles, the best route and the shared signals in the assessment.
+func (a *assessment) findDestination() {
+	a.troubles = map[string][]fitness.Reading{}
+	for _, v := range a.voters {
+		readings := a.withoutExcusedReadings(v, a.evidence(v, a.referencePeers(v)))
+		bad := slices.Clone(only(readings, func(r fitness.Reading) bool { return isOverFor(&r, 0) }))
+		slices.SortStableFunc(bad, func(x, y fitness.Reading) int {
+			return cmp.Or(trueFirst(x.Whole(), y.Whole()), trueFirst(a.isDangerous(&x), a.isDangerous(&y)))
+		})
+		a.troubles[v] = bad
+	}
+	var g Goal
+	if op := a.in.Open; op != nil {
+		g = op.goal()
+		g.Beside = append(g.Beside, op.In)
+	} else if a.route = cmp.Or(a.chooseRoute(a.in.Policy.Placement), a.chooseRouteToMoreMemory()); a.route != nil {
+		g = Goal{Voters: a.route.voters, Beside: a.route.core}
+	}
+	a.shared = a.findSharedSignals()
+	if g.Voters != nil && len(without(a.voters, g.Voters)) > 1 {
+		a.core = only(slices.Clone(g.Beside), func(h string) bool { return a.hosts[h] != nil })
+	}
 }

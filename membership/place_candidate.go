@@ -193,3 +193,26 @@ func (a *assessment) standingFor(host string, place vacancy) fitness.Standing {
 	s.Warnings = strings.Join(warnings, ", ")
 	return s
 }
+
+// wasPlanned reports whether the previous decision planned this swap.
+func (a *assessment) wasPlanned(out, in string) bool {
+	return a.in.Previous != nil && a.in.Previous.Key == planKey(out, in)
+}
+
+// rankCandidates returns the candidates that can take a place, best first, and what the others lack.
+func (a *assessment) rankCandidates(place vacancy) (ranked []fitness.Standing, lacks []Refusal) {
+	for _, name := range a.candidates() {
+		if standing, refusal := a.judgeCandidate(name, place); refusal == nil {
+			ranked = append(ranked, standing)
+		} else {
+			lacks = append(lacks, *refusal)
+		}
+	}
+	slices.SortFunc(ranked, a.compareStandings)
+	return ranked, lacks
+}
+
+// compareStandings orders two standings, the better first.
+func (a *assessment) compareStandings(x, y fitness.Standing) int {
+	return x.Compare(y, a.in.Policy.Limits.For(fitness.RTT, 0), a.in.Policy.Limits.For(fitness.WALFsync, 0))
+}

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -10,90 +9,6 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 )
-
-// planFirstSwap returns the first swap of a route, with its reasons in words.
-func (a *assessment) planFirstSwap(r *route) *Plan {
-	m := r.swaps[0]
-	var why []advice.Text
-	var figures []Datum
-	switch {
-	case a.endsShortfall(m):
-		why = []advice.Text{advice.Textf("%s has %s of memory available, which is safe but below the limit of %s, and %s is no worse in links, disk and absences",
-			m.Out, m.cured.Figure.Text("B"), m.cured.Limit.Voter.Text("B"), m.In)}
-		figures = figuresOf([]fitness.Reading{*m.cured})
-	case m.endsLastingTrouble():
-		bad := a.violations(m.Out)
-		why, figures = []advice.Text{advice.From(m.Out + " is unfit: " + describeReadings(bad, 3))}, figuresOf(bad)
-		switch by := a.blameOf(m.Out).By; {
-		case by == "witnesses":
-			why = append(why, advice.From("other hosts find it slow too"))
-		case by == "order" && len(r.swaps) == 1:
-			why = append(why, advice.From("either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown"))
-		}
-	default:
-		why, figures = a.explainGain(r)
-	}
-	why = append(why, a.describeNewcomer(m.standing, m.place))
-	why = append(why, a.describePowerCuts(slices.Concat(r.outs, r.ins))...)
-	ranked, _ := a.rankCandidates(m.place)
-	ranked = only(ranked, func(s fitness.Standing) bool { return !slices.Contains(m.place.beside, s.Host) }) // they get other votes
-	p := &Plan{Out: m.Out, In: m.In, OutMember: a.member[m.Out], Figures: figures,
-		Steps: a.withStepDown(Swap, m.Out, planSteps(Swap, m.Out, m.In)), Ranked: a.formatRanking(m.standing, ranked), Goal: a.goalOf(r, m)}
-	return p.because(joinReasons(why))
-}
-
-// goalOf returns what an operation has to store about its swap's route.
-func (a *assessment) goalOf(r *route, m routeSwap) *Goal {
-	return &Goal{Voters: r.finalVoters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !a.replacesUnfitVoter(m),
-		Partial: len(r.swaps) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest}
-}
-
-// replacesUnfitVoter reports whether a swap ends trouble that has made its voter unfit for a whole window.
-func (a *assessment) replacesUnfitVoter(m routeSwap) bool {
-	return m.endsLastingTrouble() && !a.endsShortfall(m)
-}
-
-// explainGain returns the reasons and figures for a swap that is planned because it makes writes faster.
-func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) {
-	m, p := r.swaps[0], r.price
-	// The expected cost decides, but it is only among the figures: beside the time of a write it would confuse.
-	gain := cmp.Or(a.compareWrites(a.voters, r.voters).Gain(), "they are the more reliable choice")
-	why = []advice.Text{advice.Textf("the best voters are %s: by the records of %s, %s",
-		strings.Join(r.voters, " "), text.EstimateInWords(time.Duration(p.windows)*a.in.Policy.Window()), gain)}
-	figures = []Datum{{Name: "expected_cost", Value: p.before, Limit: &p.after, Unit: "s"}}
-	distant := func(v string) bool {
-		return v != m.Out && isMuchFaster(a.estimateTime(m.In, v).time, a.estimateTime(m.Out, v).time)
-	}
-	if a.hosts[m.Out].Facts.Zone == "" && slices.ContainsFunc(m.place.beside, distant) {
-		why = append(why, advice.Textf("if %s is distant on purpose: %s, or %s",
-			m.Out, advice.Run("suffrage host pin %s", m.Out), advice.Run("suffrage host witness %s", m.Out)))
-	}
-	return why, figures
-}
-
-// describeNewcomer returns the part of a plan's reason about the host that gets the vote.
-func (a *assessment) describeNewcomer(s fitness.Standing, place vacancy) advice.Text {
-	s, phrase := a.asVoter(s), s.Host+" is fit"
-	missed := only(slices.Clone(place.tolerated), func(signal fitness.Signal) bool {
-		misses := func(r fitness.Reading) bool { return r.Signal == signal && limitsLikelyMissed(&r) > 0 }
-		return signal == fitness.Memory || slices.ContainsFunc(a.evidence(s.Host, place.beside), misses)
-	})
-	if s.Headroom < 0 && !slices.Contains(missed, fitness.Memory) {
-		phrase += " as a standby"
-	}
-	if len(missed) > 0 {
-		phrase = s.Host + " is the best choice, although as a voter it misses the limit for " + strings.Join(each(missed, func(s fitness.Signal) string { return string(s) }), " and ")
-	} else if s.WAL == 0 { // between one voter and three, nobody waits for a window
-		phrase = s.Host + " has missed no limit so far"
-	}
-	phrase += ": " + s.Details()
-	for _, op := range slices.Backward(a.history) {
-		if ago := a.in.Now.Sub(op.Ended); op.Out == s.Host && op.Outcome == Completed && ago < quarantineMost {
-			return advice.Textf("%s; it lost its vote %s ago: %s", phrase, text.EstimateInWords(ago), advice.Run("suffrage operations show %s", op.ID))
-		}
-	}
-	return advice.From(phrase)
-}
 
 // describeDestinations returns where the swaps lead, and where they would lead with the placement "best" if that
 // makes writes faster still. Each may be nil.
@@ -167,15 +82,6 @@ func (a *assessment) keepAwakeAdvice() []advice.Text {
 	takes := to.Takes.Std() + fitness.FewWindows*a.in.Policy.Window() // the windows fill again first
 	return []advice.Text{advice.Textf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
 		joinWithAnd(away), strings.Join(to.Voters, " "), setBest, joinWithAnd(awake), text.EstimateInWords(takes))}
-}
-
-// joinWithAnd returns "h1, h2 and h3". It needs at least one host.
-func joinWithAnd(hosts []string) string {
-	last := len(hosts) - 1
-	if last == 0 {
-		return hosts[0]
-	}
-	return strings.Join(hosts[:last], ", ") + " and " + hosts[last]
 }
 
 // destinationOfOpenSwap returns where an open swap and those after it lead, or nil.

@@ -136,6 +136,19 @@ func stepsAtTwoVoters(all []Step, out string) []Step {
 	return all
 }
 
+// withStepDown adds the step down to the steps of a swap or of shrinking, if it will be taken.
+func (a *assessment) withStepDown(kind ChangeKind, out string, all []Step) []Step {
+	if !a.in.mayStepDown(out, len(a.voters)) || kind == Shrink && a.isLastFullServer(out) {
+		return all
+	}
+	all = slices.Insert(all, slices.IndexFunc(all, func(s Step) bool { return s.Name == "remove" }),
+		Step{Name: regradeStep, Text: fmt.Sprintf("restart K3s on %s as etcd-only, once another API server is ready", out)})
+	for i := range all {
+		all[i].Number = i + 1
+	}
+	return all
+}
+
 // takeLease is the text of the first step of every plan.
 const takeLease = "take the shared Lease and check all conditions again"
 

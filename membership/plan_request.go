@@ -211,13 +211,3 @@ func (r Request) describeReason(what string) string {
 	}
 	return why
 }
-
-// rejected returns a refusal of the kind Reject, which ends the owner's request.
-func rejected[S advice.Step](c Code, subject, detail string, next S) Refusal {
-	return newRefusal(Reject, c, subject, detail, advice.From(next))
-}
-
-// countSlowPairs counts the slow pairs of a voter, whether it is to blame for them or not.
-func (a *assessment) countSlowPairs(host string) int {
-	return count(a.blame.Pairs, func(p fitness.Pair) bool { return p.A == host || p.B == host })
-}

@@ -4,35 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
-
-// findDestination stores the voters' troubles, the best route and the shared signals in the assessment.
-func (a *assessment) findDestination() {
-	a.troubles = map[string][]fitness.Reading{}
-	for _, v := range a.voters {
-		readings := a.withoutExcusedReadings(v, a.evidence(v, a.referencePeers(v)))
-		bad := slices.Clone(only(readings, func(r fitness.Reading) bool { return isOverFor(&r, 0) }))
-		slices.SortStableFunc(bad, func(x, y fitness.Reading) int {
-			return cmp.Or(trueFirst(x.Whole(), y.Whole()), trueFirst(a.isDangerous(&x), a.isDangerous(&y)))
-		})
-		a.troubles[v] = bad
-	}
-	var g Goal
-	if op := a.in.Open; op != nil {
-		g = op.goal()
-		g.Beside = append(g.Beside, op.In)
-	} else if a.route = cmp.Or(a.chooseRoute(a.in.Policy.Placement), a.chooseRouteToMoreMemory()); a.route != nil {
-		g = Goal{Voters: a.route.voters, Beside: a.route.core}
-	}
-	a.shared = a.findSharedSignals()
-	if g.Voters != nil && len(without(a.voters, g.Voters)) > 1 {
-		a.core = only(slices.Clone(g.Beside), func(h string) bool { return a.hosts[h] != nil })
-	}
-}
 
 // planNextSwap returns the next swap towards the destination, or says why there is none. No plan and no refusal
 // means that none is due.
@@ -69,6 +47,90 @@ func (a *assessment) planNextSwap() (*Plan, []Refusal) {
 	return nil, refusals
 }
 
+// planFirstSwap returns the first swap of a route, with its reasons in words.
+func (a *assessment) planFirstSwap(r *route) *Plan {
+	m := r.swaps[0]
+	var why []advice.Text
+	var figures []Datum
+	switch {
+	case a.endsShortfall(m):
+		why = []advice.Text{advice.Textf("%s has %s of memory available, which is safe but below the limit of %s, and %s is no worse in links, disk and absences",
+			m.Out, m.cured.Figure.Text("B"), m.cured.Limit.Voter.Text("B"), m.In)}
+		figures = figuresOf([]fitness.Reading{*m.cured})
+	case m.endsLastingTrouble():
+		bad := a.violations(m.Out)
+		why, figures = []advice.Text{advice.From(m.Out + " is unfit: " + describeReadings(bad, 3))}, figuresOf(bad)
+		switch by := a.blameOf(m.Out).By; {
+		case by == "witnesses":
+			why = append(why, advice.From("other hosts find it slow too"))
+		case by == "order" && len(r.swaps) == 1:
+			why = append(why, advice.From("either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown"))
+		}
+	default:
+		why, figures = a.explainGain(r)
+	}
+	why = append(why, a.describeNewcomer(m.standing, m.place))
+	why = append(why, a.describePowerCuts(slices.Concat(r.outs, r.ins))...)
+	ranked, _ := a.rankCandidates(m.place)
+	ranked = only(ranked, func(s fitness.Standing) bool { return !slices.Contains(m.place.beside, s.Host) }) // they get other votes
+	p := &Plan{Out: m.Out, In: m.In, OutMember: a.member[m.Out], Figures: figures,
+		Steps: a.withStepDown(Swap, m.Out, planSteps(Swap, m.Out, m.In)), Ranked: a.formatRanking(m.standing, ranked), Goal: a.goalOf(r, m)}
+	return p.because(joinReasons(why))
+}
+
+// goalOf returns what an operation has to store about its swap's route.
+func (a *assessment) goalOf(r *route, m routeSwap) *Goal {
+	return &Goal{Voters: r.finalVoters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !a.replacesUnfitVoter(m),
+		Partial: len(r.swaps) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest}
+}
+
+// replacesUnfitVoter reports whether a swap ends trouble that has made its voter unfit for a whole window.
+func (a *assessment) replacesUnfitVoter(m routeSwap) bool {
+	return m.endsLastingTrouble() && !a.endsShortfall(m)
+}
+
+// explainGain returns the reasons and figures for a swap that is planned because it makes writes faster.
+func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) {
+	m, p := r.swaps[0], r.price
+	// The expected cost decides, but it is only among the figures: beside the time of a write it would confuse.
+	gain := cmp.Or(a.compareWrites(a.voters, r.voters).Gain(), "they are the more reliable choice")
+	why = []advice.Text{advice.Textf("the best voters are %s: by the records of %s, %s",
+		strings.Join(r.voters, " "), text.EstimateInWords(time.Duration(p.windows)*a.in.Policy.Window()), gain)}
+	figures = []Datum{{Name: "expected_cost", Value: p.before, Limit: &p.after, Unit: "s"}}
+	distant := func(v string) bool {
+		return v != m.Out && isMuchFaster(a.estimateTime(m.In, v).time, a.estimateTime(m.Out, v).time)
+	}
+	if a.hosts[m.Out].Facts.Zone == "" && slices.ContainsFunc(m.place.beside, distant) {
+		why = append(why, advice.Textf("if %s is distant on purpose: %s, or %s",
+			m.Out, advice.Run("suffrage host pin %s", m.Out), advice.Run("suffrage host witness %s", m.Out)))
+	}
+	return why, figures
+}
+
+// describeNewcomer returns the part of a plan's reason about the host that gets the vote.
+func (a *assessment) describeNewcomer(s fitness.Standing, place vacancy) advice.Text {
+	s, phrase := a.asVoter(s), s.Host+" is fit"
+	missed := only(slices.Clone(place.tolerated), func(signal fitness.Signal) bool {
+		misses := func(r fitness.Reading) bool { return r.Signal == signal && limitsLikelyMissed(&r) > 0 }
+		return signal == fitness.Memory || slices.ContainsFunc(a.evidence(s.Host, place.beside), misses)
+	})
+	if s.Headroom < 0 && !slices.Contains(missed, fitness.Memory) {
+		phrase += " as a standby"
+	}
+	if len(missed) > 0 {
+		phrase = s.Host + " is the best choice, although as a voter it misses the limit for " + strings.Join(each(missed, func(s fitness.Signal) string { return string(s) }), " and ")
+	} else if s.WAL == 0 { // between one voter and three, nobody waits for a window
+		phrase = s.Host + " has missed no limit so far"
+	}
+	phrase += ": " + s.Details()
+	for _, op := range slices.Backward(a.history) {
+		if ago := a.in.Now.Sub(op.Ended); op.Out == s.Host && op.Outcome == Completed && ago < quarantineMost {
+			return advice.Textf("%s; it lost its vote %s ago: %s", phrase, text.EstimateInWords(ago), advice.Run("suffrage operations show %s", op.ID))
+		}
+	}
+	return advice.From(phrase)
+}
+
 // withWaitingVoter adds to the refusals of candidates which voter waits for one of them, and why.
 func (a *assessment) withWaitingVoter(out string, lacks ...Refusal) []Refusal {
 	why := "other voters would be better"
@@ -79,46 +141,6 @@ func (a *assessment) withWaitingVoter(out string, lacks ...Refusal) []Refusal {
 		lacks[i].Detail += "; " + out + " keeps its vote, although " + why
 	}
 	return lacks
-}
-
-// blameOf returns the evidence that a voter is to blame. Its By is "order" if there is none.
-func (a *assessment) blameOf(voter string) fitness.Suspect {
-	suspect := find(a.blame.Suspects, func(s fitness.Suspect) bool { return s.Host == voter })
-	return *cmp.Or(suspect, &fitness.Suspect{Host: voter, By: "order"})
-}
-
-// trueFirst compares two conditions for sorting: true comes before false.
-func trueFirst(a, b bool) int {
-	switch {
-	case a == b:
-		return 0
-	case a:
-		return -1
-	}
-	return 1
-}
-
-// wasPlanned reports whether the previous decision planned this swap.
-func (a *assessment) wasPlanned(out, in string) bool {
-	return a.in.Previous != nil && a.in.Previous.Key == planKey(out, in)
-}
-
-// rankCandidates returns the candidates that can take a place, best first, and what the others lack.
-func (a *assessment) rankCandidates(place vacancy) (ranked []fitness.Standing, lacks []Refusal) {
-	for _, name := range a.candidates() {
-		if standing, refusal := a.judgeCandidate(name, place); refusal == nil {
-			ranked = append(ranked, standing)
-		} else {
-			lacks = append(lacks, *refusal)
-		}
-	}
-	slices.SortFunc(ranked, a.compareStandings)
-	return ranked, lacks
-}
-
-// compareStandings orders two standings, the better first.
-func (a *assessment) compareStandings(x, y fitness.Standing) int {
-	return x.Compare(y, a.in.Policy.Limits.For(fitness.RTT, 0), a.in.Policy.Limits.For(fitness.WALFsync, 0))
 }
 
 // formatRanking returns the lines with which a plan lists hosts. The chosen one is first, because more than its
@@ -164,72 +186,4 @@ func (a *assessment) describeLackOfCandidates() string {
 		return "the fleet has no standby"
 	}
 	return "no standby is eligible"
-}
-
-// checkMayLoseVote returns why a voter must keep its vote, such as a pin or no way to fence it, or nil.
-func (a *assessment) checkMayLoseVote(out string) *Refusal {
-	unarmed := a.checkControlsServer(out, "it cannot be fenced")
-	switch mark := a.hosts[out].Mark; {
-	case mark.IsPinned():
-		reason := ""
-		if mark.Pinned.Reason != "" {
-			reason = " (" + mark.Pinned.Reason + ")"
-		}
-		return new(hold(Pinned, out, fmt.Sprintf("%s is pinned by %s%s", out, mark.Pinned.By, reason),
-			advice.Textf("if its vote may go: %s", advice.Run("suffrage host unpin %s", out))))
-	case !mark.IsManaged():
-		return new(owner(UnmanagedVoter, out, out+" has no mark, so it could not get its vote back", advice.Run("suffrage host eligible %s", out)))
-	case unarmed != nil:
-		return unarmed
-	case a.runsOutsideUnit(out):
-		return new(owner(NotQualified, out, out+"'s etcd runs outside the service that its agent controls, so it cannot be fenced",
-			advice.Textf("stop that etcd, and start the service that agent.unit names; if Suffrage should only watch it, %s", advice.Sudo("suffrage config unset --local agent.unit").On(out))))
-	case slices.Equal(a.in.Controllers, []string{out}):
-		return new(owner(OnlyController, out, "the only controller runs on "+out+", and a controller does not take its own host's vote", secondController))
-	}
-	return a.checkFailedDrains(out)
-}
-
-// runsOutsideUnit reports whether the host's etcd runs outside the unit that its agent controls. A fence
-// of that unit would succeed and stop nothing.
-func (a *assessment) runsOutsideUnit(host string) bool {
-	s := a.hosts[host].server()
-	return s != nil && !s.Running && a.in.View.voterAnswers(host)
-}
-
-// guardCooldown waits after every change of membership and every operation, whatever its outcome.
-// It ignores an operation whose end lies more than a cooldown in the future: the clock of its
-// controller was ahead. The change of membership has its own record.
-//
-// Exception: halfway between one voter and three, it counts only from an operation that failed.
-func guardCooldown(a *assessment, c change) []Refusal {
-	last, what := a.in.View.MembershipChanged, "the membership changed"
-	if a.isResizeUrgent() {
-		last = time.Time{}
-	}
-	cooldown := a.in.Policy.Cooldown()
-	for _, o := range a.in.Operations {
-		if o.isCleanUpOnly() || o.Ended.After(a.in.Now.Add(cooldown)) || a.isResizeUrgent() && !o.Failed() {
-			continue
-		}
-		// If two ended together, the first by name counts, so the order of the inputs does not.
-		if d := o.Ended.Compare(last); d > 0 || d == 0 && "operation "+o.ID+" ended" < what {
-			last, what = o.Ended, "operation "+o.ID+" ended"
-		}
-	}
-	until := last.Add(cooldown)
-	if last.IsZero() || !a.in.Now.Before(until) {
-		return nil
-	}
-	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("%s at %s, and the cooldown is %s%s", what, formatTime(last), cooldown, c.then),
-		"wait until "+formatTime(until))}
-}
-
-// guardPaused refuses while the owner has paused Suffrage. Exception: a removed server that comes back is fenced,
-// because its K3s would otherwise join again.
-func guardPaused(a *assessment, c change) []Refusal {
-	if p := a.in.Policy.Paused; p != nil && p.Value && !c.onlyCleansUp {
-		return []Refusal{hold(Paused, "", fmt.Sprintf("Suffrage is paused by %s%s", p.By, c.then), advice.Run("suffrage resume"))}
-	}
-	return nil
 }

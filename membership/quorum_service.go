@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -285,9 +284,6 @@ func (s Service) Word(v fitness.Verdict) string {
 	}
 	return v.Status.String()
 }
-
-// joinNames lists hosts with commas, or returns "none".
-func joinNames(hosts []string) string { return cmp.Or(strings.Join(hosts, ", "), "none") }
 
 var statusElsewhere = advice.Textf("run %s", advice.Run("suffrage status").On("another host"))
 

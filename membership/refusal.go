@@ -1,12 +1,13 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
-	"suffrage/internal/base/text"
 )
 
 // Code names a reason not to act. Codes never change: people search for them, and alerts and
@@ -93,57 +94,14 @@ func owner[S advice.Step](c Code, subject, detail string, next S) Refusal {
 	return newRefusal(Owner, c, subject, detail, advice.From(next))
 }
 
-// The next steps that several refusals share.
-var (
-	agentStatus   = advice.Run("systemctl status suffrage-agent")
-	agentLog      = advice.Run("journalctl -u suffrage-agent")
-	k3sLog        = advice.Run("journalctl -u k3s*")
-	whoVotes      = advice.Textf("to see who votes: %s", advice.Run("suffrage status"))
-	whoAnswers    = advice.Textf("to see which voters answer: %s", advice.Run("suffrage status"))
-	whatRuns      = advice.Optionalf("; to see what runs: %s", advice.Run("suffrage versions"))
-	compareHashes = advice.Textf("change no members; compare hashes to find the damaged one: %s (docs/reference/refusals.md#alarm)",
-		advice.Run("etcdctl endpoint hashkv --cluster"))
-	secondAPIServer = advice.Textf("run one on another voter: if its K3s settings have disable-apiserver, remove that, then: %s",
-		advice.Sudo("systemctl restart k3s").There())
-	forElection      = "wait a few seconds for an election"
-	secondController = advice.Textf("run a second one %s", advice.Sudo("systemctl enable --now suffrage-controller").On("another voter"))
-)
+// rejected returns a refusal of the kind Reject, which ends the owner's request.
+func rejected[S advice.Step](c Code, subject, detail string, next S) Refusal {
+	return newRefusal(Reject, c, subject, detail, advice.From(next))
+}
 
 // silentAgentRefusal says that a host's agent does not answer.
 func silentAgentRefusal(c Code, h *Host) Refusal {
 	return hold(c, h.Name, h.Name+"'s agent does not answer: "+h.Error, agentStatus.On(h.Name))
-}
-
-// explainAdvice tells the owner how to find out why a host is not measured.
-func explainAdvice(host string) advice.Text {
-	return advice.Textf("find the cause: %s; then %s", advice.Run("suffrage explain %s", host), agentLog.On(host))
-}
-
-// thenCheckAdvice returns the end of an advice: check the standby after a change by hand.
-func thenCheckAdvice(host string) advice.Text {
-	return advice.Textf("; then %s", advice.Sudo("suffrage standby check").On(host))
-}
-
-// addMemoryAdvice tells the owner what to do about a host whose whole memory is below the limit.
-func addMemoryAdvice(host string) advice.Text {
-	return advice.Textf("add memory to %s, or lower controller.limits.storage_quota; to see that limit: %s",
-		host, advice.Run("suffrage config show"))
-}
-
-// etcdUnit is the usual name of the systemd unit that runs etcd.
-func (p Policy) etcdUnit() string {
-	switch d := p.Distro(); {
-	case d.Embedded:
-		return "k3s"
-	case d.OwnMember:
-		return "suffrage-member"
-	}
-	return "etcd"
-}
-
-// setUnitAdvice returns the command that tells a host's agent which unit runs etcd.
-func (p Policy) setUnitAdvice(host string) advice.Text {
-	return advice.From(advice.Sudo("suffrage config set --local agent.unit %s.service", p.etcdUnit()).On(host))
 }
 
 // withFigure adds the one count that a refusal is about, with its limit.
@@ -153,8 +111,21 @@ func (r Refusal) withFigure(name string, value, limit int64, unit string) Refusa
 	return r
 }
 
-// formatVoters returns "1 voter" or "3 voters".
-func formatVoters(n int) string { return text.Count(n, "voter") }
+// withReadings adds the readings behind a refusal: in words, and as figures.
+func (r Refusal) withReadings(readings []fitness.Reading, most int) Refusal {
+	r.Detail += describeReadings(readings, most)
+	r.Figures = append(r.Figures, figuresOf(readings)...)
+	return r
+}
 
-// formatTime writes a time in UTC, as in RFC 3339.
-func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+// sortRefusals puts first what the owner has to do.
+func sortRefusals(refusals []Refusal) {
+	slices.SortStableFunc(refusals, func(a, b Refusal) int {
+		return cmp.Or(
+			trueFirst(a.Kind == Owner, b.Kind == Owner),
+			cmp.Compare(a.Code, b.Code),
+			cmp.Compare(a.Subject, b.Subject),
+			cmp.Compare(a.Detail, b.Detail),
+		)
+	})
+}

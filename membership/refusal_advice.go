@@ -151,3 +151,40 @@ func (in Inputs) threeVotersAdvice() advice.Text {
 	}
 	return advice.Textf("give other hosts a vote: %s", grow)
 }
+
+// The next steps that several refusals share.
+var (
+	agentStatus   = advice.Run("systemctl status suffrage-agent")
+	agentLog      = advice.Run("journalctl -u suffrage-agent")
+	k3sLog        = advice.Run("journalctl -u k3s*")
+	whoVotes      = advice.Textf("to see who votes: %s", advice.Run("suffrage status"))
+	whoAnswers    = advice.Textf("to see which voters answer: %s", advice.Run("suffrage status"))
+	whatRuns      = advice.Optionalf("; to see what runs: %s", advice.Run("suffrage versions"))
+	compareHashes = advice.Textf("change no members; compare hashes to find the damaged one: %s (docs/reference/refusals.md#alarm)",
+		advice.Run("etcdctl endpoint hashkv --cluster"))
+	secondAPIServer = advice.Textf("run one on another voter: if its K3s settings have disable-apiserver, remove that, then: %s",
+		advice.Sudo("systemctl restart k3s").There())
+	forElection      = "wait a few seconds for an election"
+	secondController = advice.Textf("run a second one %s", advice.Sudo("systemctl enable --now suffrage-controller").On("another voter"))
+)
+
+// explainAdvice tells the owner how to find out why a host is not measured.
+func explainAdvice(host string) advice.Text {
+	return advice.Textf("find the cause: %s; then %s", advice.Run("suffrage explain %s", host), agentLog.On(host))
+}
+
+// thenCheckAdvice returns the end of an advice: check the standby after a change by hand.
+func thenCheckAdvice(host string) advice.Text {
+	return advice.Textf("; then %s", advice.Sudo("suffrage standby check").On(host))
+}
+
+// addMemoryAdvice tells the owner what to do about a host whose whole memory is below the limit.
+func addMemoryAdvice(host string) advice.Text {
+	return advice.Textf("add memory to %s, or lower controller.limits.storage_quota; to see that limit: %s",
+		host, advice.Run("suffrage config show"))
+}
+
+// setUnitAdvice returns the command that tells a host's agent which unit runs etcd.
+func (p Policy) setUnitAdvice(host string) advice.Text {
+	return advice.From(advice.Sudo("suffrage config set --local agent.unit %s.service", p.etcdUnit()).On(host))
+}

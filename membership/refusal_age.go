@@ -8,6 +8,57 @@ import (
 	"suffrage/internal/base/advice"
 )
 
+// finalizeRefusals sorts refusals, drops repeats of a code for one subject, and dates them. Those that have
+// lasted too long become the owner's.
+func finalizeRefusals(refusals []Refusal, in Inputs) []Refusal {
+	sinceWhen := refusalStartTimes(in)
+	sortRefusals(refusals)
+	seen := map[RefusalSeen]bool{}
+	out := []Refusal{} // never null in JSON
+	for _, r := range refusals {
+		k := RefusalSeen{Code: r.Code, Subject: r.Subject}
+		if seen[k] {
+			continue
+		}
+		seen[k] = true
+		r.Since = sinceWhen(r)
+		r.escalateIfLasting(in)
+		out = append(out, r)
+	}
+	sortRefusals(out) // some may have become the owner's
+	return out
+}
+
+// refusalStartTimes returns a function that says when a refusal began. If the previous decision did not have
+// the refusal, that is now.
+func refusalStartTimes(in Inputs) func(Refusal) time.Time {
+	since := map[RefusalSeen]time.Time{}
+	if in.Previous != nil {
+		for _, p := range in.Previous.Refusals {
+			k, t := RefusalSeen{Code: codeForAge(p.Code), Subject: p.Subject}, earlier(p.Since, in.Now)
+			if was, both := since[k]; both {
+				t = earlier(was, t)
+			}
+			since[k] = t
+		}
+	}
+	return func(r Refusal) time.Time {
+		if t, before := since[RefusalSeen{Code: codeForAge(r.Code), Subject: r.Subject}]; before {
+			return t
+		}
+		return in.Now
+	}
+}
+
+// codeForAge returns the code under which the age of a refusal is kept. A silent voter gets another code
+// after a window, because then it is the owner's case. That does not make the refusal younger.
+func codeForAge(c Code) Code {
+	if c == VoterDown {
+		return VoterNotResponding
+	}
+	return c
+}
+
 // holdTimeout is how long a refusal may ask the owner to wait. After that, waiting does not help,
 // and the owner must act.
 const holdTimeout = time.Hour

@@ -9,6 +9,41 @@ import (
 	"suffrage/internal/base/advice"
 )
 
+// A database is worth defragmenting from these values on. They are OpenShift's
+// (openshift/enhancements#836).
+const (
+	fragmentedPercent = 45
+	fragmentedSize    = 100 << 20
+)
+
+// Fragmented reports whether a database file of this size is worth defragmenting. An inUse of 0
+// means unknown.
+func Fragmented(size, inUse int64) bool {
+	return inUse > 0 && size >= fragmentedSize && (size-inUse)*100 >= size*fragmentedPercent
+}
+
+// safeDefrag are the first releases of etcd, by minor version, without a known fault in
+// defragmentation. Source: etcd's changelogs. The last fault decides:
+//
+//	etcd-io/etcd#11613  3.4.4                   a file left by an earlier attempt corrupts the data
+//	etcd-io/etcd#14733  3.5.6                   after a crash, entries are applied twice
+//	etcd-io/etcd#18810  3.4.35, 3.5.17          a full disk crashes the member
+//	etcd-io/etcd#20271  3.4.38, 3.5.23, 3.6.5   a snapshot from the leader corrupts the data
+//
+// No check beforehand rules out the last one: a member can fall behind while it defragments.
+var safeDefrag = []string{"3.4.38", "3.5.23", "3.6.5"}
+
+// DefragUnsafe says why this version of etcd must not be defragmented while it runs, or returns "".
+func DefragUnsafe(etcdVersion string) (reason string) {
+	if toSemver(etcdVersion) == "" {
+		return fmt.Sprintf("nobody knows whether etcd %.40q defragments safely", etcdVersion)
+	}
+	if fixed := nextFixedRelease(safeDefrag, etcdVersion); fixed != "" {
+		return fmt.Sprintf("etcd %s can corrupt its data while it defragments (etcd-io/etcd#20271, fixed in %s)", etcdVersion, fixed)
+	}
+	return ""
+}
+
 // A member that defragments keeps its vote, but serves no request until it has copied its database.
 
 // defragInterval is the shortest time between two automatic defragmentations. A database can be

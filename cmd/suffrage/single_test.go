@@ -169,15 +169,14 @@ var singleWays = []singleWay{
 			"membership/maintenance.go":       "the one way",
 			"membership/operation_regrade.go": "takes all of them",
 			"membership/control/rollout.go":   "CanGoDown, with exceptions only for a defragmentation, which stops no process",
-			"membership/defrag.go":            "the repair of a full database, which stops no process",
-			"membership/database_repair.go":   "the same repair without the owner",
+			"membership/database_repair.go":   "the repair of a full database, with or without the owner, which stops no process",
 		},
 	},
 	{
 		job:      "decides whether there is a quorum",
 		instead:  "View.QuorumState",
 		patterns: map[string]string{`(return|[\w.]+ :?=) (membership\.)?Quorum(Serving|Lost)\b`: `state = membership.QuorumLost`},
-		allowed:  map[string]string{"membership/quorum_state.go": "the one way"},
+		allowed:  map[string]string{"membership/quorum.go": "the one way"},
 	},
 	{
 		job:      "calls a failed read a lost quorum",
