@@ -19,7 +19,8 @@ func (a *assessment) warnCertificates() (out []advice.Text) {
 		h := &a.in.View.Hosts[i]
 		at, renewal := h.Facts.CertificateExpires, h.Facts.Renewal
 		if renewal != nil && renewal.UnknownCA && (k3s || !a.listed[h.Name]) { // join refuses a host with Suffrage's etcd
-			out = append(out, advice.Textf("%s does not know the fleet's new CA, and takes no host list; run this on a voter, and type its line on %s: %s",
+			out = append(out, advice.Textf(
+				"%s does not know the fleet's new CA, and takes no host list; run this on a voter, and type its line on %s: %s",
 				h.Name, h.Name, advice.Sudo("suffrage host invite").There()))
 		}
 		if at == 0 || at >= a.in.Now.Add(certificateMargin).UnixMicro() {

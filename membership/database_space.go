@@ -164,7 +164,8 @@ func guardDatabaseRoom(in Inputs) []Refusal {
 			out = append(out, owner(DatabaseFull, m.Label(),
 				fmt.Sprintf("%s's database has %d KiB left of %s, but an operation's records need %s",
 					m.Label(), left>>10, formatBytes(m.Quota), formatBytes(operationRoom)),
-				advice.Textf("%s (docs/reference/refusals.md#database-full)", m.spaceAdvice())).withFigure("database_free", left, operationRoom, "B"))
+				advice.Textf("%s (docs/reference/refusals.md#database-full)", m.spaceAdvice())).
+				withFigure("database_free", left, operationRoom, "B"))
 		}
 	}
 	return out

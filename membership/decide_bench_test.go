@@ -28,7 +28,8 @@ func BenchmarkDecideBest(b *testing.B) { benchmarkDecide(b, large("days", "best"
 func BenchmarkDecideFiveSlow(b *testing.B) {
 	for _, placement := range Placements {
 		f := newFleet(5, 995)
-		for _, line := range []string{"rtt h1 * 300x150ms", "rtt h2 * 300x160ms", "rtt h3 * 300x170ms", "rtt h4 * 300x180ms", "rtt h5 * 300x190ms", "days", string(placement)} {
+		for _, line := range []string{"rtt h1 * 300x150ms", "rtt h2 * 300x160ms", "rtt h3 * 300x170ms",
+			"rtt h4 * 300x180ms", "rtt h5 * 300x190ms", "days", string(placement)} {
 			if err := f.apply(line); err != nil {
 				b.Fatal(err)
 			}

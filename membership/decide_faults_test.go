@@ -137,7 +137,8 @@ func (f *fleet) lasting(t *testing.T, states []string) string {
 		if r.Kind == Hold {
 			t.Errorf("%s: after a day it still lifts by itself: %s\n  → %s", states, r, r.Next)
 		}
-		for _, command := range regexp.MustCompile(`suffrage (swap|remove-dead|target|regrade) [A-Za-z0-9]+( [A-Z]+| h\d)?`).FindAllString(r.Next, -1) {
+		for _, command := range regexp.MustCompile(`suffrage (swap|remove-dead|target|regrade) [A-Za-z0-9]+( [A-Z]+| h\d)?`).
+			FindAllString(r.Next, -1) {
 			if !f.works(command, r) {
 				t.Errorf("%s: %s\n  → %s\n  does not work: %s", states, r, r.Next, command)
 			} else if !slices.Contains(works, command) {
@@ -145,7 +146,8 @@ func (f *fleet) lasting(t *testing.T, states []string) string {
 			}
 		}
 	}
-	if d.Plan == nil && len(works) == 0 && ill("h1 h2 h3") && !ill("h4 h5") && d.Kind != Steady && !slices.ContainsFunc(d.Refusals, func(r Refusal) bool { return r.Kind == Owner }) {
+	if d.Plan == nil && len(works) == 0 && ill("h1 h2 h3") && !ill("h4 h5") && d.Kind != Steady &&
+		!slices.ContainsFunc(d.Refusals, func(r Refusal) bool { return r.Kind == Owner }) {
 		t.Errorf("%s: the owner has nothing to do: %s", states, d)
 	}
 	if len(works) > 0 {
@@ -179,7 +181,8 @@ func (f *fleet) works(command string, why Refusal) bool {
 		in := f.inputs()
 		in.Request = &q
 		d := Decide(in)
-		return d.Kind == Planned || !slices.ContainsFunc(d.Refusals, func(r Refusal) bool { return r.Code == why.Code && r.Subject == why.Subject })
+		return d.Kind == Planned ||
+			!slices.ContainsFunc(d.Refusals, func(r Refusal) bool { return r.Code == why.Code && r.Subject == why.Subject })
 	})
 }
 
@@ -195,7 +198,8 @@ func TestMoreTroubleGivesNoFewerRefusals(t *testing.T) {
 				for _, ago := range []int{0, 20, 120} {
 					planned := func(n int) bool {
 						f := newFleet(voters, 2)
-						for _, line := range []string{bad, fmt.Sprintf("%s %dx%s %dx%s %dx%s", other.line, 300-n-ago, other.good, n, other.bad, ago, other.good)} {
+						for _, line := range []string{bad,
+							fmt.Sprintf("%s %dx%s %dx%s %dx%s", other.line, 300-n-ago, other.good, n, other.bad, ago, other.good)} {
 							if err := f.apply(line); err != nil {
 								t.Fatal(err)
 							}
@@ -206,7 +210,8 @@ func TestMoreTroubleGivesNoFewerRefusals(t *testing.T) {
 					for _, n := range []int{0, 1, 2, 3, 30, 60, 99, 100, 150, 180} {
 						now := planned(n)
 						if now && !before {
-							t.Errorf("%d voters, %s; %s bad for %d samples until %d ago: planned, and with less of it refused", voters, bad, other.line, n, ago)
+							t.Errorf("%d voters, %s; %s bad for %d samples until %d ago: planned, and with less of it refused",
+								voters, bad, other.line, n, ago)
 						}
 						before = now
 					}

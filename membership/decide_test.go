@@ -43,8 +43,10 @@ func TestPlanNeedsEverything(t *testing.T) {
 		never("an even number votes", len(v.Voters())%2 == 0)
 		never("a learner is there", len(v.Voters()) != len(v.Members))
 		never("an alarm is raised", len(v.Alarms) > 0)
-		never("the voters' data differ", v.Data != nil && slices.ContainsFunc(v.Data.Hashes, func(h MemberHash) bool { return h.Hash != v.Data.Hashes[0].Hash }) &&
-			!slices.ContainsFunc(v.damagedMembers(), func(m Member) bool { return m.Host == d.Plan.Out })) // a plan that moves the damaged one is allowed
+		never("the voters' data differ", v.Data != nil &&
+			slices.ContainsFunc(v.Data.Hashes, func(h MemberHash) bool { return h.Hash != v.Data.Hashes[0].Hash }) &&
+			// a plan that moves the damaged one is allowed
+			!slices.ContainsFunc(v.damagedMembers(), func(m Member) bool { return m.Host == d.Plan.Out }))
 		never("a downgrade is open", v.Downgrade != "")
 		never("no leader", !slices.ContainsFunc(v.Voters(), func(m Member) bool { return m.ID == v.Leader() }))
 		for _, m := range v.Voters() {
@@ -127,7 +129,8 @@ func checkWay(t *rapid.T, in Inputs, d Decision) {
 	for _, s := range swaps {
 		next := append(without(voters, []string{s.Out}), s.In)
 		out := in.View.host(s.Out).Mark
-		if out.IsPinned() || !out.IsManaged() || !in.View.host(s.In).Mark.IsEligible() || len(swaps) > 1 && survives(voters) && !survives(next) {
+		if out.IsPinned() || !out.IsManaged() || !in.View.host(s.In).Mark.IsEligible() ||
+			len(swaps) > 1 && survives(voters) && !survives(next) {
 			t.Errorf("%s is not allowed:\n%s", s, d)
 		}
 		voters = next
@@ -147,13 +150,15 @@ func hostsOf(v View) []string {
 
 func pairSlow(in Inputs, a, b string, held int) bool {
 	return slices.ContainsFunc(in.Readings, func(r fitness.Reading) bool {
-		return r.Signal == fitness.RTT && (r.Host == a && r.Peer == b || r.Host == b && r.Peer == a) && r.Band == fitness.Over && r.Held >= held
+		return r.Signal == fitness.RTT && (r.Host == a && r.Peer == b || r.Host == b && r.Peer == a) &&
+			r.Band == fitness.Over && r.Held >= held
 	})
 }
 
 func pairWavers(in Inputs, a, b string) bool {
 	return slices.ContainsFunc(in.Readings, func(r fitness.Reading) bool {
-		return r.Signal == fitness.RTT && (r.Host == a && r.Peer == b || r.Host == b && r.Peer == a) && (r.Band != fitness.Under || !r.Whole())
+		return r.Signal == fitness.RTT && (r.Host == a && r.Peer == b || r.Host == b && r.Peer == a) &&
+			(r.Band != fitness.Under || !r.Whole())
 	})
 }
 

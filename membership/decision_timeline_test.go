@@ -56,7 +56,8 @@ func TestReadMoment(t *testing.T) {
 	for _, test := range []struct{ why, line, want string }{
 		{"a good one", aMoment, ""},
 		{"an unknown key", strings.Replace(aMoment, "mode", "mood", 1), "mood: unknown key"},
-		{"of a later build", strings.NewReplacer(`"version":1`, `"version":2`, "mode", "mood").Replace(aMoment), "version 2; this build reads version 1"},
+		{"of a later build", strings.NewReplacer(`"version":1`, `"version":2`, "mode", "mood").Replace(aMoment),
+			"version 2; this build reads version 1"},
 		{"no time", strings.Replace(aMoment, "2026-01-01T12", "0001-01-01T00", 1), "no time"},
 		{"never another", strings.Replace(aMoment, "2m0s", "0s", 1), "more than 0"},
 		{"two on a line", aMoment + aMoment, "after top-level value"},

@@ -39,9 +39,11 @@ func newFleet(voters, standbys int) *fleet {
 		View: View{At: testNow, ClusterID: "c1", RecordedClusterID: "c1", MembershipSince: testNow.Add(-time.Hour)}}
 	for i := range voters + standbys {
 		name := "h" + strconv.Itoa(i+1)
-		f.in.View.Hosts = append(f.in.View.Hosts, Host{Name: name, Address: fmt.Sprintf("10.0.%d.%d", (i+1)/256, (i+1)%256), Reachable: true,
-			Since: testNow.Add(-time.Hour), Software: "v1", Mark: Mark{Eligible: &Say{Value: true, By: "owner", At: testNow.Add(-time.Hour)}},
-			Facts: fitness.Facts{Link: fitness.Link{Class: fitness.Wired}, MemoryTotal: 8 << 30, DiskFree: 100 << 30, Disk: "ext4 on /dev/vda"}})
+		f.in.View.Hosts = append(f.in.View.Hosts, Host{Name: name, Address: fmt.Sprintf("10.0.%d.%d", (i+1)/256, (i+1)%256),
+			Reachable: true, Since: testNow.Add(-time.Hour), Software: "v1",
+			Mark: Mark{Eligible: &Say{Value: true, By: "owner", At: testNow.Add(-time.Hour)}},
+			Facts: fitness.Facts{Link: fitness.Link{Class: fitness.Wired},
+				MemoryTotal: 8 << 30, DiskFree: 100 << 30, Disk: "ext4 on /dev/vda"}})
 		if i < voters {
 			f.addMember(name)
 		}
@@ -231,7 +233,8 @@ func (f *fleet) apply(line string) error {
 	case "controllers": // controllers HOST...
 		f.in.Controllers = w[1:]
 	case "moved": // moved AGO FROM TO [BY]: the leader
-		f.in.LeaderMoves = append(f.in.LeaderMoves, LeaderMove{From: arg(2), To: arg(3), Member: "m-" + arg(3), By: cmp.Or(arg(4), ByController), At: ago(arg(1))})
+		f.in.LeaderMoves = append(f.in.LeaderMoves,
+			LeaderMove{From: arg(2), To: arg(3), Member: "m-" + arg(3), By: cmp.Or(arg(4), ByController), At: ago(arg(1))})
 	case "mark": // mark HOST pinned|witness|eligible|ineligible|none [REASON]
 		h := f.host(arg(1))
 		say := func(b bool) *Say { return &Say{Value: b, By: "owner", At: f.in.Now, Reason: rest(3)} }
@@ -251,7 +254,8 @@ func (f *fleet) apply(line string) error {
 	case "down": // down HOST: it is about to shut down
 		f.host(arg(1)).Facts.ShuttingDown = true
 	case "downtime": // downtime HOST AGO [IN]: since when it is in maintenance, and when it should be back
-		f.in.Downtime = &Downtime{Host: arg(1), By: "anna", Reason: "new SSD", Since: ago(arg(2)), Until: f.in.Now.Add(f.in.Now.Sub(ago(cmp.Or(arg(3), "1h"))))}
+		f.in.Downtime = &Downtime{Host: arg(1), By: "anna", Reason: "new SSD",
+			Since: ago(arg(2)), Until: f.in.Now.Add(f.in.Now.Sub(ago(cmp.Or(arg(3), "1h"))))}
 	case "boots": // boots HOST BEFORE NOW NODE: the boot IDs of its downtime, its agent and its Node
 		f.in.Downtime.Boot, f.host(arg(1)).Facts.System.BootID, f.host(arg(1)).Node.BootID = arg(2), arg(3), arg(4)
 	case "upgrading": // upgrading HOST: system-upgrade-controller has a pod there
@@ -359,9 +363,11 @@ func (f *fleet) apply(line string) error {
 	case "changed": // changed AGO: the membership
 		v.MembershipChanged = ago(arg(1))
 	case "left": // left HOST: the learner of an operation that was stopped
-		f.in.Operations = append(f.in.Operations, Operation{ID: "op-left", Ended: f.in.Now, In: arg(1), InMember: "m-" + arg(1), Outcome: Stopped})
+		f.in.Operations = append(f.in.Operations,
+			Operation{ID: "op-left", Ended: f.in.Now, In: arg(1), InMember: "m-" + arg(1), Outcome: Stopped})
 	case "ended": // ended AGO OUT|- IN|- OUTCOME|untouched [BEFORE AFTER [SIGNAL]]: the worst round trips, and what it was for
-		op := Operation{ID: fmt.Sprintf("op-%d", len(f.in.Operations)+1), Ended: ago(arg(1)), Out: strings.Trim(arg(2), "-"), In: strings.Trim(arg(3), "-"),
+		op := Operation{ID: fmt.Sprintf("op-%d", len(f.in.Operations)+1), Ended: ago(arg(1)),
+			Out: strings.Trim(arg(2), "-"), In: strings.Trim(arg(3), "-"),
 			Outcome: Outcome(arg(4))}
 		if op.Failed() {
 			op.Called = op.Ended
@@ -414,7 +420,8 @@ func (f *fleet) apply(line string) error {
 	case "regrade": // regrade HOST TO AGO [REASON]
 		f.in.Request = &Request{Regrade: arg(1), To: fitness.Grade(arg(2)), By: "anna", At: ago(arg(3)), Reason: rest(4)}
 	case "regraded": // regraded AGO HOST TO BY OUTCOME [untouched]
-		op := Operation{ID: fmt.Sprintf("op-%d", len(f.in.Operations)+1), Ended: ago(arg(1)), Regrade: arg(2), To: fitness.Grade(arg(3)), By: arg(4), Outcome: Outcome(arg(5))}
+		op := Operation{ID: fmt.Sprintf("op-%d", len(f.in.Operations)+1), Ended: ago(arg(1)),
+			Regrade: arg(2), To: fitness.Grade(arg(3)), By: arg(4), Outcome: Outcome(arg(5))}
 		if arg(6) == "" {
 			op.Called = op.Ended
 		}
@@ -445,8 +452,9 @@ func (f *fleet) apply(line string) error {
 	case "drained": // this controller has finished the drain
 		f.in.Drained = f.in.Open.ID
 	case "undrained": // undrained AGO HOST: a swap was undone then, because its drain failed
-		f.in.Operations = append(f.in.Operations, Operation{ID: fmt.Sprintf("op-%d", len(f.in.Operations)+1), Ended: ago(arg(1)), Out: arg(2), In: "h4",
-			Outcome: Undone, TurnedBack: drainTimedOut + " within 10m0s: 1 pod with app=ci still running: ci/job-7"})
+		f.in.Operations = append(f.in.Operations,
+			Operation{ID: fmt.Sprintf("op-%d", len(f.in.Operations)+1), Ended: ago(arg(1)), Out: arg(2), In: "h4",
+				Outcome: Undone, TurnedBack: drainTimedOut + " within 10m0s: 1 pod with app=ci still running: ci/job-7"})
 	case "goes-on": // goes-on VERB HOST: the newest act had no answer
 		f.in.Failed = &Failure{Operation: f.in.Open.ID, Verb: Verb(arg(1)), Host: arg(2), Error: "no answer", Unknown: true}
 	case "unable": // unable HOST: it could not carry out an order
@@ -474,8 +482,9 @@ func (f *fleet) apply(line string) error {
 	case "returned": // returned HOST: it was away while its member was removed, and K3s runs there
 		f.apply("server " + arg(1) + " voter running datastore")
 		f.apply("holds " + arg(1) + " old")
-		f.in.Operations = append(f.in.Operations, Operation{ID: "op-dead", Ended: ago("10m"), Out: arg(1), Dead: true, OutMember: "m-old", Outcome: Completed,
-			ClusterID: v.ClusterID, MembersBefore: []string{"m-h1", "m-h2", "m-old"}})
+		f.in.Operations = append(f.in.Operations,
+			Operation{ID: "op-dead", Ended: ago("10m"), Out: arg(1), Dead: true, OutMember: "m-old", Outcome: Completed,
+				ClusterID: v.ClusterID, MembersBefore: []string{"m-h1", "m-h2", "m-old"}})
 	case "clients": // clients HOST OTHER: the client address of HOST's member is that of OTHER
 		f.member(arg(1)).ClientHost = arg(2)
 	case "asked": // asked AGO: when the removal was requested
@@ -496,7 +505,8 @@ func (f *fleet) apply(line string) error {
 	case "by":
 		f.in.Open.By = arg(1)
 	case "removal": // removal HOST OPERATION [REFUSED]: requested by the previous controller
-		v.Removals = append(v.Removals, Removal{Host: arg(1), Member: "m-" + arg(1), Operation: arg(2), At: f.in.Now, Term: f.in.Term, Refused: rest(3)})
+		v.Removals = append(v.Removals,
+			Removal{Host: arg(1), Member: "m-" + arg(1), Operation: arg(2), At: f.in.Now, Term: f.in.Term, Refused: rest(3)})
 	case "foreign": // foreign HOST WHO SIGN
 		v.Foreign = append(v.Foreign, Foreign{Host: arg(1), Who: arg(2), Sign: rest(3)})
 	case "lease": // lease NAMESPACE HOLDER|- [IN]: another program's, and when it expires
@@ -579,13 +589,16 @@ func (f *fleet) apply(line string) error {
 			}
 		}
 	case "soaked-swap": // soaked-swap OUT IN: with K3s, IN votes and serves, and the soak is over
-		for _, line := range []string{"open " + rest(1), "joined " + arg(2) + " voter 50s", "grades", "checks *", "called 50s", "step soak 40s", "soaked 35s"} {
+		for _, line := range []string{"open " + rest(1), "joined " + arg(2) + " voter 50s",
+			"grades", "checks *", "called 50s", "step soak 40s", "soaked 35s"} {
 			f.apply(line)
 		}
 	case "left-down": // left-down HOST: a swap was stopped after its step down
-		f.in.Operations = append(f.in.Operations, Operation{ID: "op-left", Ended: ago("1h"), Out: arg(1), In: "h4", Outcome: Stopped, Steps: []StepRecord{{Name: regradeStep, Begun: ago("1h")}}})
+		f.in.Operations = append(f.in.Operations, Operation{ID: "op-left", Ended: ago("1h"), Out: arg(1), In: "h4", Outcome: Stopped,
+			Steps: []StepRecord{{Name: regradeStep, Begun: ago("1h")}}})
 	case "stepped": // stepped AGO: the outgoing server was ordered to step down, and did
-		for _, line := range []string{"step regrade " + arg(1), "called " + arg(1), "server " + f.in.Open.Out + " etcd-only ordered", "checks " + f.in.Open.Out + " api"} {
+		for _, line := range []string{"step regrade " + arg(1), "called " + arg(1),
+			"server " + f.in.Open.Out + " etcd-only ordered", "checks " + f.in.Open.Out + " api"} {
 			f.apply(line)
 		}
 	case "k3s-settings": // k3s-settings HOST KEY=HASH...
@@ -715,7 +728,8 @@ func (f *fleet) server(host string, words []string) {
 				f.host(host).Facts.ServerError = "no answer from systemd"
 			}
 		case "saved":
-			s.Snapshots = append(s.Snapshots, fitness.SnapshotFacts{Operation: f.in.Open.ID, File: "op.db", Revision: 9, Size: 1 << 20, Hash: "abc"})
+			s.Snapshots = append(s.Snapshots,
+				fitness.SnapshotFacts{Operation: f.in.Open.ID, File: "op.db", Revision: 9, Size: 1 << 20, Hash: "abc"})
 		default:
 			panic(w)
 		}

@@ -54,15 +54,18 @@ var clusterGuards = []guard{
 		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting,
 			stepDown: untilStart, stepUp: untilStart, lead: planning, stop: stopping}},
 	{[]Code{NoLeader}, "all voters that answer name one voter as leader", fromInputs(guardLeader),
-		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting, removeDead: untilStart | voting,
+		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting,
+			shrink: untilStart | voting, removeDead: untilStart | voting,
 			stepDown: untilStart, stepUp: untilStart, lead: planning, stop: stopping}},
 	{[]Code{AlarmRaised}, "etcd raises no alarm", fromInputs(guardAlarms),
-		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting, removeDead: untilStart | voting,
+		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting,
+			shrink: untilStart | voting, removeDead: untilStart | voting,
 			stepDown: untilStart, stepUp: untilStart, lead: planning, stop: stopping}},
 	{[]Code{DatabaseFull}, "every voter's database has room for the operation's records", fromInputs(guardDatabaseRoom),
 		when{idle: planning, swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
 	{[]Code{StaleRemoval}, "no removal is left over from another operation", fromInputs(guardRemovals),
-		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting), removeDead: untilStart | exempt(voting),
+		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting),
+			shrink: untilStart | exempt(voting), removeDead: untilStart | exempt(voting),
 			stepDown: untilStart, stepUp: untilStart, stop: exempt(stopping)}},
 	{[]Code{UnstartedMember}, "every voter has started once", fromInputs(guardVoters),
 		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting),
@@ -70,7 +73,8 @@ var clusterGuards = []guard{
 	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "the etcd of every voter answers", fromInputs(guardVoters),
 		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting),
 			stepDown: untilStart, stepUp: untilStart, lead: planning, stop: exempt(stopping)}},
-	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "a quorum of the voters answers", fromInputs(guardQuorum), when{removeDead: exempt(starting | voting)}},
+	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "a quorum of the voters answers", fromInputs(guardQuorum),
+		when{removeDead: exempt(starting | voting)}},
 	{[]Code{VoterLagging, VoterUnhealthy}, "every voter is level and reports no error", fromInputs(guardVoters),
 		when{idle: planning, swap: exempt(untilVote | voting), grow: untilVote | exempt(voting), shrink: exempt(untilStart | voting),
 			stepDown: exempt(untilStart), stepUp: untilStart, stop: exempt(stopping)}},
@@ -83,7 +87,8 @@ var clusterGuards = []guard{
 	{[]Code{UnsafeVersion, VersionSkew}, "every voter runs the same safe version of etcd", guardVersions,
 		when{idle: planning, swap: exempt(untilStart | removing), grow: untilStart, shrink: exempt(untilStart | removing),
 			stepDown: untilStart, stepUp: untilStart}},
-	{[]Code{UnsafeVersion}, "with an older K3s, no Node has the role etcd without a member", fromInputs(guardStaleRoles), when{swap: untilStart, grow: untilStart}},
+	{[]Code{UnsafeVersion}, "with an older K3s, no Node has the role etcd without a member", fromInputs(guardStaleRoles),
+		when{swap: untilStart, grow: untilStart}},
 	{[]Code{DataDiffers}, "all voters store the same data", guardData,
 		when{idle: planning, swap: exempt(untilStart | removing), grow: untilStart, shrink: exempt(untilStart | removing),
 			stepDown: untilStart, stepUp: untilStart, stop: exempt(stopping)}},
@@ -111,10 +116,12 @@ var clusterGuards = []guard{
 		when{idle: planning, swap: planning, grow: planning, shrink: planning, removeDead: planning,
 			stepDown: planning, stepUp: planning, lead: planning, hostDown: planning}},
 	{[]Code{MemberUnmapped}, "every voter is on a host of its own", fromInputs(guardHosts),
-		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, stop: stopping}},
+		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart,
+			stepDown: untilStart, stepUp: untilStart, stop: stopping}},
 	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "the agent of every voter answers", fromInputs(guardAgents),
 		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart}},
-	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "where agents run, the agent of every other voter answers", guardOtherAgents, when{stop: exempt(stopping)}},
+	{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "where agents run, the agent of every other voter answers", guardOtherAgents,
+		when{stop: exempt(stopping)}},
 	{[]Code{VoterNotResponding}, "no voter is shutting down", fromInputs(guardShutdown),
 		when{swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, stop: exempt(stopping)}},
 	{[]Code{PairUnreachable}, "all voters reach each other", guardPairs,
@@ -142,7 +149,8 @@ var fleetGuards = []guard{
 	{[]Code{Paused}, "the owner has not paused Suffrage", guardPaused,
 		when{swap: planning, grow: planning, shrink: planning, removeDead: planning, stepDown: planning, stepUp: planning, lead: planning}},
 	{[]Code{DownOnPurpose}, "no host that votes is in maintenance", guardDowntime,
-		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, stepDown: untilStart, stepUp: untilStart, stop: stopping}},
+		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart,
+			stepDown: untilStart, stepUp: untilStart, stop: stopping}},
 	{[]Code{ReplacingCA}, "the fleet's CA is not being replaced", guardRotation,
 		when{swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
 	{[]Code{SnapshotDue}, "no voter is about to save its scheduled snapshot", guardSnapshots,
@@ -152,7 +160,8 @@ var fleetGuards = []guard{
 	{[]Code{CooldownRunning}, "the last operations could change something", guardFruitless, when{swap: automatic}},
 	{[]Code{Futile}, "the last swaps helped", guardFutile, when{swap: automatic}},
 	{[]Code{SamplesMissing}, "without agents: etcd's own round trips have been watched for a window", guardTrips, when{lead: automatic}},
-	{[]Code{LeaderMovedBack, LeaderRests}, "the leader has not just moved, and nobody else moves it back", guardLeaderMoves, when{lead: automatic}},
+	{[]Code{LeaderMovedBack, LeaderRests}, "the leader has not just moved, and nobody else moves it back", guardLeaderMoves,
+		when{lead: automatic}},
 }
 
 // change is the change that the guards are asked about.
@@ -207,7 +216,10 @@ func (w when) phases(k ChangeKind) phase {
 
 // checkGuards returns the refusals of all guards for a change in a phase.
 func (a *assessment) checkGuards(c change, at phase) []Refusal {
-	return slices.Concat(a.checkGuardTable(clusterGuards, c, at), a.checkGuardTable(gradeGuards, c, at), a.checkGuardTable(fleetGuards, c, at))
+	return slices.Concat(
+		a.checkGuardTable(clusterGuards, c, at),
+		a.checkGuardTable(gradeGuards, c, at),
+		a.checkGuardTable(fleetGuards, c, at))
 }
 
 // checkGuardTable returns the refusals of one table of guards for a change in a phase. Each row adds only the

@@ -30,14 +30,16 @@ var needs = []need{
 	{[]Code{NoCandidate}, "its agent answers", untilStart | removing, needAgent},
 	{[]Code{NotQualified}, "its own disk, memory and link have been measured", untilStart | removing, needEvidence},
 	// The owner's request ends when the operation begins.
-	{[]Code{NotQualified}, "its datastore would not be in memory, unless the owner names it or the voters' are too", planning, needDurableDisk},
+	{[]Code{NotQualified}, "its datastore would not be in memory, unless the owner names it or the voters' are too",
+		planning, needDurableDisk},
 	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", untilStart | removing, needVersion},
 	{[]Code{NotQualified}, "it has or can get the cluster-wide K3s settings of the servers", untilStart | removing, needSettings},
 	// After the start, checkNewcomerServes checks this.
 	{[]Code{NotQualified}, "its K3s settings allow an API server, if it replaces one", untilStart, needAPIServer},
 	{[]Code{NotQualified}, "in active mode its agent can start and stop its etcd", untilStart | removing, needServer},
 	{[]Code{NotQualified}, "its etcd certificate has not expired", untilStart | removing, needCertificate},
-	{[]Code{DiskSpace}, "it has room for two copies of the database and for etcd's log; after it has joined, for one copy", untilStart | removing, needSpace},
+	{[]Code{DiskSpace}, "it has room for two copies of the database and for etcd's log; after it has joined, for one copy",
+		untilStart | removing, needSpace},
 	// Its restart as a server makes its Node not Ready.
 	{[]Code{HostNotReady}, "its Node has been Ready for a window", planning, needNode},
 	// After the start, its etcd uses what this checks.
@@ -48,7 +50,8 @@ var needs = []need{
 	// Once it votes, guardPairs requires this of all voters.
 	{[]Code{PairUnreachable}, "it reaches every voter that stays, and the leader", planning, needPaths},
 	// This row must stay the last one: the choice of a destination leaves it out.
-	{[]Code{SamplesMissing, NoCandidate, NotHeld}, "it has been fit for a whole window, beside the voters of the destination", planning, needFit},
+	{[]Code{SamplesMissing, NoCandidate, NotHeld}, "it has been fit for a whole window, beside the voters of the destination",
+		planning, needFit},
 }
 
 // checkNeeds returns the refusal for the first condition for a vote that a host does not meet in a phase, or nil.
@@ -129,7 +132,8 @@ func needVersion(a *assessment, h *Host, place vacancy) *Refusal {
 				advice.Textf("install the same version of Suffrage on %s and all voters%s", h.Name, whatRuns)))
 		}
 		if theirs := a.hosts[v].Facts.K3s; theirs != "" && h.Facts.K3s != theirs {
-			return new(owner(VersionSkew, "", fmt.Sprintf("it runs K3s %s, but voter %s runs %s", cmp.Or(h.Facts.K3s, "of an unknown version"), v, theirs),
+			return new(owner(VersionSkew, "",
+				fmt.Sprintf("it runs K3s %s, but voter %s runs %s", cmp.Or(h.Facts.K3s, "of an unknown version"), v, theirs),
 				a.installK3sAdvice(h.Name, theirs, place)))
 		}
 	}
@@ -170,7 +174,8 @@ func (a *assessment) checkControlsServer(host, consequence string) *Refusal {
 		return nil
 	}
 	if why := h.Facts.ServerError; why != "" {
-		return new(hold(NotQualified, host, host+"'s agent cannot read the state of its etcd server, so "+consequence+": "+why, agentLog.On(host)))
+		return new(hold(NotQualified, host,
+			host+"'s agent cannot read the state of its etcd server, so "+consequence+": "+why, agentLog.On(host)))
 	}
 	return new(owner(NotQualified, host, host+"'s agent controls no etcd server, so "+consequence, a.in.Policy.setUnitAdvice(host)))
 }
@@ -289,7 +294,8 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 	}
 	switch v := fitness.Judge(h.Name, evidence); {
 	case v.Status == fitness.StatusUnknown:
-		return new(hold(SamplesMissing, "", "it is not fully measured: ", windowsFull).withReadings(only(evidence, missesCandidateLimit), 3))
+		return new(hold(SamplesMissing, "", "it is not fully measured: ", windowsFull).
+			withReadings(only(evidence, missesCandidateLimit), 3))
 	case v.Status != fitness.Fit:
 		return new(a.unfitCandidateRefusal(h, only(evidence, missesCandidateLimit), place))
 	case !v.Whole:
@@ -304,7 +310,8 @@ func (a *assessment) unfitCandidateRefusal(h *Host, missed []fitness.Reading, pl
 	if mayMissLimit {
 		missed = withMemoryLimit(missed, a.safeMemory(h.Name))
 	}
-	r := hold(NoCandidate, "", "it is "+fitness.Judge(h.Name, missed).String(), waitOrImproveAdvice(h.Name, missed, a.waitUntilFitAdvice(h.Name)))
+	r := hold(NoCandidate, "", "it is "+fitness.Judge(h.Name, missed).String(),
+		waitOrImproveAdvice(h.Name, missed, a.waitUntilFitAdvice(h.Name)))
 	r.Figures = figuresOf(missed)
 	switch isSmall := fitness.Figure(h.Facts.MemoryTotal) <= a.memory(h.Name).Limit.Candidate; {
 	case isSmall && mayMissLimit: // a lower limit would change nothing

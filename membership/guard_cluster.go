@@ -25,7 +25,8 @@ func checkView(in Inputs) []Refusal {
 		return []Refusal{in.View.unusableRefusal(in.View.whyUnusable())}
 	case age > maxViewAge:
 		return []Refusal{hold(MembershipUnknown, "",
-			fmt.Sprintf("the cluster was last read at %s, %s ago; the limit is %s", formatTime(in.View.At), age.Round(time.Second), maxViewAge), next)}
+			fmt.Sprintf("the cluster was last read at %s, %s ago; the limit is %s",
+				formatTime(in.View.At), age.Round(time.Second), maxViewAge), next)}
 	case len(in.View.Hosts) == 0:
 		return []Refusal{hold(MembershipUnknown, "", "no hosts are known", next)}
 	}
@@ -39,7 +40,8 @@ func guardIdentity(in Inputs) []Refusal {
 		return nil
 	}
 	return []Refusal{owner(ClusterReplaced, "",
-		fmt.Sprintf("this is cluster %s, but the recorded one is %s; a restore or a reset made a new cluster", v.ClusterID, v.RecordedClusterID),
+		fmt.Sprintf("this is cluster %s, but the recorded one is %s; a restore or a reset made a new cluster",
+			v.ClusterID, v.RecordedClusterID),
 		advice.Textf("check the members; if this is the right cluster: %s", advice.Run("suffrage cluster accept %s", v.ClusterID)))}
 }
 
@@ -116,7 +118,8 @@ func guardCount(in Inputs) []Refusal {
 	}
 	switch {
 	case n < 3:
-		refuse(BelowMinimum, 3, target, "the cluster has only %s; with fewer than 3, losing one loses the quorum, so no vote moves", formatVoters(n))
+		refuse(BelowMinimum, 3, target,
+			"the cluster has only %s; with fewer than 3, losing one loses the quorum, so no vote moves", formatVoters(n))
 	case n > fitness.MaxVoters:
 		refuse(TooManyVoters, fitness.MaxVoters,
 			advice.Textf("remove voters by hand; etcd recommends at most %d; to see their IDs: %s",
@@ -138,7 +141,8 @@ func guardCount(in Inputs) []Refusal {
 		refuse(BelowTarget, p.Target, target, "the cluster has %s, but the target is %d", formatVoters(n), p.Target)
 	}
 	if p.Target%2 == 0 {
-		refuse(EvenTarget, p.Target, askTarget, "the target is %d, but an even number of voters tolerates no more failures than one fewer", p.Target)
+		refuse(EvenTarget, p.Target, askTarget,
+			"the target is %d, but an even number of voters tolerates no more failures than one fewer", p.Target)
 	}
 	if all := len(in.View.Members); all+1 > p.Maximum && n <= p.Target {
 		out = append(out, owner(AtCeiling, "", fmt.Sprintf("a change adds one member to these %d, but the maximum is %d", all, p.Maximum),
@@ -150,7 +154,8 @@ func guardCount(in Inputs) []Refusal {
 
 // raiseMaximumAdvice returns the step that allows so many members.
 func raiseMaximumAdvice(members int) advice.Text {
-	return advice.Textf("if you want that many, %s", advice.Sudo("suffrage config set --local controller.maximum %d", members).On("each voter"))
+	return advice.Textf("if you want that many, %s",
+		advice.Sudo("suffrage config set --local controller.maximum %d", members).On("each voter"))
 }
 
 // guardRemovals finds requests to remove a member that do not belong to the open operation. An
@@ -160,7 +165,8 @@ func guardRemovals(in Inputs) []Refusal {
 	for _, r := range in.View.Removals {
 		if in.Open == nil || r.Operation != in.Open.ID {
 			out = append(out, owner(StaleRemoval, r.Host,
-				fmt.Sprintf("operation %s left a request to remove %s's member %s, made at %s", r.Operation, r.Host, r.Member, formatTime(r.At)),
+				fmt.Sprintf("operation %s left a request to remove %s's member %s, made at %s",
+					r.Operation, r.Host, r.Member, formatTime(r.At)),
 				advice.Run("suffrage operations withdraw %s", r.Host)))
 		}
 	}
@@ -179,7 +185,8 @@ func guardLearners(in Inputs) []Refusal {
 		left := slices.IndexFunc(in.Operations, func(o Operation) bool { return o.Outcome == Stopped && o.InMember == m.ID })
 		if left >= 0 && !in.Policy.Distro().JoinsItself { // K3s would promote it by itself
 			r = owner(LearnerPresent, m.Label(),
-				fmt.Sprintf("operation %s added the learner %s and was stopped, so nobody will promote it", in.Operations[left].ID, m.Label()),
+				fmt.Sprintf("operation %s added the learner %s and was stopped, so nobody will promote it",
+					in.Operations[left].ID, m.Label()),
 				advice.Run("etcdctl member remove %s", m.ID))
 		}
 		out = append(out, r)
@@ -202,7 +209,8 @@ func guardAlarms(in Inputs) []Refusal {
 			next = compareHashes
 		}
 		slices.Sort(members)
-		out = append(out, owner(AlarmRaised, kind, "etcd raised the alarm "+kind+" for member "+strings.Join(slices.Compact(members), ", "), next))
+		out = append(out, owner(AlarmRaised, kind,
+			"etcd raised the alarm "+kind+" for member "+strings.Join(slices.Compact(members), ", "), next))
 	}
 	return out
 }

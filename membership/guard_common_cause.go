@@ -49,7 +49,8 @@ func (a *assessment) manyUnfitRefusal(hosts []string, n, tolerance int, s fitnes
 		number = "at least " + number
 	}
 	r := Refusal{Code: ManyUnfit, Kind: k, Subject: strings.Join(hosts, ","), Figures: figuresOf(all),
-		Detail: fmt.Sprintf("%s of these voters are unfit, but only %d may fail, and no swap helps within the limits: %s%s", number, tolerance, strings.Join(described, ", "), a.commonFactsClause(hosts))}
+		Detail: fmt.Sprintf("%s of these voters are unfit, but only %d may fail, and no swap helps within the limits: %s%s",
+			number, tolerance, strings.Join(described, ", "), a.commonFactsClause(hosts))}
 	r.SetNext(next)
 	return r.withFigure("to_blame", int64(n), int64(tolerance), "1")
 }

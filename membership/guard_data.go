@@ -32,7 +32,8 @@ func guardData(a *assessment, c change) []Refusal {
 			continue
 		}
 		refusals = append(refusals, owner(DataDiffers, m.Label(),
-			fmt.Sprintf("%s's data differ from the majority's at revision %d: %s", m.Label(), d.Revision, in.View.describeHashes()), in.replaceDamagedAdvice(m)))
+			fmt.Sprintf("%s's data differ from the majority's at revision %d: %s", m.Label(), d.Revision, in.View.describeHashes()),
+			in.replaceDamagedAdvice(m)))
 	}
 	return refusals
 }
@@ -55,8 +56,10 @@ func guardCompared(in Inputs) []Refusal {
 			since = d.At
 		}
 		if wait := comparisonTimeout - in.Now.Sub(since); wait > 0 {
-			refusals = append(refusals, hold(DataUncompared, m.Label(), m.Label()+"'s data have not been compared with the other voters' since "+formatTime(since),
-				"wait for the next comparison, until "+formatTime(since.Add(comparisonTimeout))+" at the latest (docs/7-background/swap.md#damaged-data)"))
+			refusals = append(refusals, hold(DataUncompared, m.Label(),
+				m.Label()+"'s data have not been compared with the other voters' since "+formatTime(since),
+				"wait for the next comparison, until "+formatTime(since.Add(comparisonTimeout))+
+					" at the latest (docs/7-background/swap.md#damaged-data)"))
 		}
 	}
 	return refusals
@@ -84,7 +87,8 @@ func (v View) describeHashes() string {
 func (in Inputs) replaceDamagedAdvice(m Member) advice.Text {
 	const page = " (docs/reference/refusals.md#data-differs)"
 	if len(in.View.Hosts) == 0 {
-		return advice.Textf("move its data directory aside and add it again, after: %s%s", advice.Run("etcdctl member remove %s", m.ID), page)
+		return advice.Textf("move its data directory aside and add it again, after: %s%s",
+			advice.Run("etcdctl member remove %s", m.ID), page)
 	}
 	standbys := in.View.eligibleStandbys()
 	switch n := len(in.View.Voters()); {
@@ -93,7 +97,8 @@ func (in Inputs) replaceDamagedAdvice(m Member) advice.Text {
 	case len(standbys) > 0:
 		return advice.Textf("%s%s", in.Open.stopFirstAdvice(), in.swapCommand(m.Label(), standbys[0]))
 	}
-	return advice.Textf("%sstop %s's etcd, then: %s%s", in.Open.stopFirstAdvice(), m.Label(), advice.Run("suffrage remove-dead %s", m.Label()), page)
+	return advice.Textf("%sstop %s's etcd, then: %s%s", in.Open.stopFirstAdvice(), m.Label(),
+		advice.Run("suffrage remove-dead %s", m.Label()), page)
 }
 
 // maxUncomparedTime is how long the voters' data may go without a comparison before the owner gets a
@@ -106,5 +111,7 @@ func warnUncompared(in Inputs) []string {
 	if d == nil || in.Now.Sub(d.At) < maxUncomparedTime {
 		return nil
 	}
-	return []string{fmt.Sprintf("the voters' data have not been compared since %s, so damage would go unnoticed (docs/7-background/swap.md#damaged-data)", formatTime(d.At))}
+	return []string{fmt.Sprintf(
+		"the voters' data have not been compared since %s, so damage would go unnoticed (docs/7-background/swap.md#damaged-data)",
+		formatTime(d.At))}
 }

@@ -68,9 +68,12 @@ func (in Inputs) leaseWarnings() []string {
 	for _, l := range in.View.Leases {
 		switch {
 		case l.Elsewhere:
-			out = append(out, fmt.Sprintf("another program uses the Lease %s, so it does not wait for Suffrage: give it Suffrage's namespace (docs/4-operate/kubernetes.md#share-the-lease)", l.name()))
+			out = append(out, fmt.Sprintf(
+				"another program uses the Lease %s, so it does not wait for Suffrage: give it Suffrage's namespace (docs/4-operate/kubernetes.md#share-the-lease)",
+				l.name()))
 		case !l.isHeld(in.Now):
-			out = append(out, fmt.Sprintf("%q did not release the Lease %s, which expired at %s: Suffrage can take it once it has seen no renewal for the Lease's duration",
+			out = append(out, fmt.Sprintf(
+				"%q did not release the Lease %s, which expired at %s: Suffrage can take it once it has seen no renewal for the Lease's duration",
 				l.Holder, l.name(), formatTime(l.Until)))
 		}
 	}

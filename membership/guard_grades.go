@@ -81,8 +81,10 @@ func guardRestart(a *assessment, c change) []Refusal {
 	lasts := func(r *fitness.Reading) bool { return isOverFor(r, fitness.Whole) }
 	for _, other := range without(a.voters, []string{host}) {
 		if v := a.verdict(other); v.Status == fitness.Unfit {
-			r := hold(NoTolerance, other, fmt.Sprintf("%s must serve while %s restarts, but it is %s", other, host, v), "wait until "+other+" is fit")
-			if slices.Contains(a.blame.Certain, other) || slices.ContainsFunc(a.readingsOf(other).own[:], lasts) { // waiting does not end its own trouble
+			r := hold(NoTolerance, other,
+				fmt.Sprintf("%s must serve while %s restarts, but it is %s", other, host, v), "wait until "+other+" is fit")
+			if slices.Contains(a.blame.Certain, other) || slices.ContainsFunc(a.readingsOf(other).own[:], lasts) {
+				// waiting does not end its own trouble
 				r.leaveToOwner(improveAdvice(other, a.violations(other), a.in.offerSwap(other, "IN")))
 			}
 			out = append(out, r)
@@ -97,7 +99,8 @@ func guardRestart(a *assessment, c change) []Refusal {
 		}
 	}
 	if full == 0 && len(out) == 0 {
-		out = append(out, owner(NoRemovalActor, host, "no voter except "+host+" runs an API server, and K3s needs one to change members", secondAPIServer))
+		out = append(out, owner(NoRemovalActor, host,
+			"no voter except "+host+" runs an API server, and K3s needs one to change members", secondAPIServer))
 	}
 	return out
 }
@@ -115,7 +118,8 @@ func enableAPIServerAdvice(host string) string {
 
 // etcdOnlyRefusal says why a voter is etcd-only, and what makes it full again.
 func (a *assessment) etcdOnlyRefusal(host string) Refusal {
-	op, up, wait := a.lastRegrade(host), advice.Textf("%s%s", a.in.Open.stopFirstAdvice(), advice.Run("suffrage regrade %s full", host)), "wait, or: "
+	op, up, wait := a.lastRegrade(host),
+		advice.Textf("%s%s", a.in.Open.stopFirstAdvice(), advice.Run("suffrage regrade %s full", host)), "wait, or: "
 	if slices.Equal(a.in.Controllers, []string{host}) { // it would refuse the regrade
 		up = advice.Textf("the only controller runs on %s, so %s; then: %s", host, secondController, up)
 	}
@@ -131,7 +135,8 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 		return owner(GradeNotFull, host, fmt.Sprintf("%s made %s etcd-only at %s", op.By, host, formatTime(op.Ended)), up)
 	case a.in.Policy.RegradeHeadroom <= 0:
 		return owner(GradeNotFull, host,
-			fmt.Sprintf("the controller made %s etcd-only at %s, but automatic regrades are switched off now", host, formatTime(op.Ended)), up)
+			fmt.Sprintf("the controller made %s etcd-only at %s, but automatic regrades are switched off now",
+				host, formatTime(op.Ended)), up)
 	}
 	r, need := a.memory(host), a.memoryForStepUp(host)
 	now := "an unknown amount is"
@@ -151,7 +156,8 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	case r.Whole() && r.Figure < need && (urgent || a.in.Now.After(op.Ended.Add(minEtcdOnlyTime))):
 		refusal.leaveToOwner(advice.Textf("free some memory on %s, or: %s%s", host, up, a.orSwapAdvice(host)))
 	case urgent && a.isExemptFromRegrade(host):
-		return owner(GradeNotFull, host, host+" has been etcd-only since "+formatTime(op.Ended)+", and Suffrage cannot make it full by itself now", up)
+		return owner(GradeNotFull, host,
+			host+" has been etcd-only since "+formatTime(op.Ended)+", and Suffrage cannot make it full by itself now", up)
 	}
 	return refusal
 }

@@ -106,7 +106,8 @@ func guardFutile(a *assessment, _ change) []Refusal {
 	if n < futileSwaps {
 		return nil
 	}
-	return []Refusal{owner(Futile, "", fmt.Sprintf("%d swaps within a day did not lower the worst round trip, so something else is slow", n),
+	return []Refusal{owner(Futile, "",
+		fmt.Sprintf("%d swaps within a day did not lower the worst round trip, so something else is slow", n),
 		advice.Textf("find out what is slow: %s%s",
 			advice.Run("suffrage operations list"), a.in.swapClause("; to swap anyway", "OUT", "IN"))).
 		withFigure("futile_swaps", int64(n), futileSwaps, "1")}

@@ -157,6 +157,7 @@ func guardSaver(a *assessment, c change) []Refusal {
 		return nil
 	}
 	return []Refusal{owner(SnapshotFailed, "",
-		fmt.Sprintf("every change begins with a snapshot, but no agent of the remaining voters (%s) can save one", strings.Join(stay, ", ")),
+		fmt.Sprintf("every change begins with a snapshot, but no agent of the remaining voters (%s) can save one",
+			strings.Join(stay, ", ")),
 		a.in.Policy.setUnitAdvice(stay[0]))}
 }

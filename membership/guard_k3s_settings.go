@@ -71,7 +71,8 @@ func needSettings(a *assessment, h *Host, place vacancy) *Refusal {
 		return nil
 	}
 	return new(owner(NotQualified, "", "its K3s settings differ from the servers' in: "+strings.Join(keys, ", "),
-		advice.Textf("set these keys in K3s's config.yaml on %s as on the servers (docs/7-background/k3s.md#cluster-wide-settings)%s", h.Name, thenCheckAdvice(h.Name))))
+		advice.Textf("set these keys in K3s's config.yaml on %s as on the servers (docs/7-background/k3s.md#cluster-wide-settings)%s",
+			h.Name, thenCheckAdvice(h.Name))))
 }
 
 // Keys and digests of fitness.K3sCarry that have rules of their own.
@@ -137,7 +138,8 @@ func PlanCarry(own *fitness.K3sCarry, servers []CarrySource) (p CarryPlan) {
 		case want == NotCarried && have == "":
 			p.Manual = append(p.Manual, key)
 		case want == NotCarried, want == have && want != AnyValue:
-		case want == "" && (!resets || have == NotCarried || key == TokenKey || strings.HasPrefix(key, SANPrefix)): // the host keeps its own
+		case want == "" && (!resets || have == NotCarried || key == TokenKey || strings.HasPrefix(key, SANPrefix)):
+			// the host keeps its own
 		case !fixed:
 			p.Carry = append(p.Carry, key)
 		case want == "" || have == "" || digestsDiffer(want, have):

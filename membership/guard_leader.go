@@ -38,7 +38,8 @@ func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) 
 	case h.Mark.Eligible != nil && !h.Mark.Eligible.Value:
 		return new(owner(NoCandidate, host, host+" is marked ineligible, so it cannot lead", advice.Run("suffrage host eligible %s", host)))
 	case a.isWitness(host) && !a.isWitness(a.leader):
-		return new(owner(NoCandidate, host, host+" is a witness, and leads only if nobody else can", advice.Run("suffrage host unwitness %s", host)))
+		return new(owner(NoCandidate, host, host+" is a witness, and leads only if nobody else can",
+			advice.Run("suffrage host unwitness %s", host)))
 	case h.Grade() == fitness.EtcdOnly:
 		next := "wait until " + host + " is full again"
 		if !h.isSteppedDown() {
@@ -46,7 +47,8 @@ func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) 
 		}
 		return new(hold(GradeNotFull, host, host+" is etcd-only, and K3s works best if the leader runs an API server", next))
 	case a.in.View.Trips == nil && v.Status != fitness.Fit && v.Status != fitness.Marginal:
-		return new(hold(NoCandidate, host, host+" cannot lead, because it is "+v.String(), waitOrImproveAdvice(host, evidence, "wait until "+host+" is fit")))
+		return new(hold(NoCandidate, host, host+" cannot lead, because it is "+v.String(),
+			waitOrImproveAdvice(host, evidence, "wait until "+host+" is fit")))
 	}
 	return nil
 }
@@ -82,13 +84,15 @@ func guardLeaderMoves(a *assessment, c change) []Refusal {
 			advice.Textf("see etcd's log for what moved it; to move it again: %s", advice.Run("suffrage lead %s", last.To)))}
 	}
 	if len(moves) >= maxLeaderMoves {
-		return []Refusal{hold(LeaderRests, a.leader, fmt.Sprintf("%s stays the leader, because the leader has moved %d times within a day", a.leader, len(moves)),
+		return []Refusal{hold(LeaderRests, a.leader,
+			fmt.Sprintf("%s stays the leader, because the leader has moved %d times within a day", a.leader, len(moves)),
 			advice.Textf("it does not move before %s; to move it now: %s",
 				formatTime(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay)), advice.Run("suffrage lead %s", c.newLeader)))}
 	}
 	need := 2 * a.in.Policy.Window() << (len(moves) - 1)
 	r := hold(LeaderRests, a.leader,
-		fmt.Sprintf("the leader moved at %s, so %s hands over only if %s stays faster for %s", formatTime(last.At), a.leader, c.newLeader, need),
+		fmt.Sprintf("the leader moved at %s, so %s hands over only if %s stays faster for %s",
+			formatTime(last.At), a.leader, c.newLeader, need),
 		advice.Textf("wait, or: %s", advice.Run("suffrage lead %s", c.newLeader)))
 	if since := refusalStartTimes(a.in)(r); a.in.Now.Sub(since) >= need {
 		return nil

@@ -48,7 +48,8 @@ func (a *assessment) checkVoterSamples(v fitness.Verdict, shared bool) *Refusal 
 		return new(hold(SamplesMissing, v.Host, v.Host+" is not fully measured: ", windowsFull).withReadings(missing, 3))
 	case v.Status == fitness.Unfit && !v.Whole && !shared:
 		detail := fmt.Sprintf("%s is %s (for %s so far)", v.Host, v, a.in.Policy.formatSampleTime(v.Held))
-		return new(notHeldRefusal(v.Host, detail, v, fmt.Sprintf("wait until %s is fit again or has been unfit for %s", v.Host, a.in.Policy.holdTime())))
+		return new(notHeldRefusal(v.Host, detail, v,
+			fmt.Sprintf("wait until %s is fit again or has been unfit for %s", v.Host, a.in.Policy.holdTime())))
 	}
 	return nil
 }

@@ -16,7 +16,8 @@ import (
 func TestGuardsPage(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(conditions)
-	b.WriteString("| condition | refuses with | nothing | swap | grow | shrink | remove-dead | step-down | step-up | lead | host-down |\n|" + strings.Repeat(" --- |", 2+len(columns)) + "\n")
+	b.WriteString("| condition | refuses with | nothing | swap | grow | shrink | remove-dead | step-down | step-up | lead | host-down |\n|" +
+		strings.Repeat(" --- |", 2+len(columns)) + "\n")
 	for _, g := range slices.Concat(clusterGuards, gradeGuards, fleetGuards) {
 		cells := strings.Join(each(columns, func(k ChangeKind) string { return letters(g.when.phases(k)) }), " | ")
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", g.condition, quoted(g.codes), cells)

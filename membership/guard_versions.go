@@ -31,10 +31,12 @@ func guardVersions(a *assessment, c change) []Refusal {
 				next = "upgrade K3s on " + m.Label() + ", which brings a newer etcd (versions: docs/7-background/k3s.md)"
 			}
 			out = append(out, owner(UnsafeVersion, m.Label(),
-				fmt.Sprintf("etcd %s runs on %s: %s", cmp.Or(m.Version, "of an unknown version"), m.Label(), why), advice.Textf("%s%s", next, whatRuns)))
+				fmt.Sprintf("etcd %s runs on %s: %s", cmp.Or(m.Version, "of an unknown version"), m.Label(), why),
+				advice.Textf("%s%s", next, whatRuns)))
 		}
 		if first := voters[0].Version; m.Version != first && m.Version != "" {
-			out = append(out, hold(VersionSkew, m.Label(), fmt.Sprintf("%s runs etcd %s, but %s runs %s", m.Label(), m.Version, voters[0].Label(), first),
+			out = append(out, hold(VersionSkew, m.Label(),
+				fmt.Sprintf("%s runs etcd %s, but %s runs %s", m.Label(), m.Version, voters[0].Label(), first),
 				"finish the upgrade: all voters must run the same version"))
 		}
 	}
@@ -81,7 +83,8 @@ func warnNotReadyForEtcd36(in Inputs) []string {
 	if in.Policy.Distro().Embedded {
 		first, then = "K3s "+lastRepairK3s, minorText(minorOf(lastRepairK3s)+1)
 	}
-	return []string{fmt.Sprintf("etcd on %s is older than %s: upgrade to %s before %s, or removed members can come back (etcd-io/etcd#20995)",
+	return []string{fmt.Sprintf(
+		"etcd on %s is older than %s: upgrade to %s before %s, or removed members can come back (etcd-io/etcd#20995)",
 		joinNames(hosts), lastRepair, first, then)}
 }
 

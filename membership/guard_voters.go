@@ -39,7 +39,8 @@ func guardVoters(in Inputs) []Refusal {
 				advice.Textf("bring %s back; %s (docs/reference/refusals.md#voter-down)", m.Label(), otherwise)))
 		case lag > maxLag:
 			out = append(out, hold(VoterLagging, m.Label(),
-				fmt.Sprintf("%s is %d entries behind the newest voter, and the limit is %d", m.Label(), lag, maxLag), "wait until "+m.Label()+" has caught up").
+				fmt.Sprintf("%s is %d entries behind the newest voter, and the limit is %d", m.Label(), lag, maxLag),
+				"wait until "+m.Label()+" has caught up").
 				withFigure("raft_lag", int64(min(lag, 1<<62)), maxLag, "1"))
 		}
 		// etcd lists an alarm among every member's errors, but guardAlarms reports it.
@@ -86,7 +87,8 @@ func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, n
 func (in Inputs) goneVoterAdvice(host string) advice.Text {
 	first := in.Open.stopFirstAdvice()
 	if m := find(in.View.Members, func(m Member) bool { return m.Label() == host }); m != nil && !m.Started() {
-		return advice.Textf("if it is gone for good: %s%s", first, advice.Run("etcdctl member remove %s", m.ID)) // remove-dead refuses such a member
+		// remove-dead refuses such a member
+		return advice.Textf("if it is gone for good: %s%s", first, advice.Run("etcdctl member remove %s", m.ID))
 	}
 	if h := in.View.host(host); h != nil && h.Mark.IsPinned() {
 		first = advice.Textf("%s%s, then: ", first, advice.Run("suffrage host unpin %s", host))
@@ -132,7 +134,8 @@ func guardMemberLists(in Inputs) []Refusal {
 		}
 		if !slices.Equal(said, list) {
 			out = append(out, hold(MembershipDisagrees, m.Label(),
-				fmt.Sprintf("%s lists the members [%s], but the quorum lists [%s]", m.Label(), strings.Join(said, " "), strings.Join(list, " ")),
+				fmt.Sprintf("%s lists the members [%s], but the quorum lists [%s]",
+					m.Label(), strings.Join(said, " "), strings.Join(list, " ")),
 				"wait until "+m.Label()+" has applied the last change"))
 		}
 	}
@@ -180,14 +183,17 @@ func (a *assessment) checkMayLoseVote(out string) *Refusal {
 		return new(hold(Pinned, out, fmt.Sprintf("%s is pinned by %s%s", out, mark.Pinned.By, reason),
 			advice.Textf("if its vote may go: %s", advice.Run("suffrage host unpin %s", out))))
 	case !mark.IsManaged():
-		return new(owner(UnmanagedVoter, out, out+" has no mark, so it could not get its vote back", advice.Run("suffrage host eligible %s", out)))
+		return new(owner(UnmanagedVoter, out, out+" has no mark, so it could not get its vote back",
+			advice.Run("suffrage host eligible %s", out)))
 	case unarmed != nil:
 		return unarmed
 	case a.runsOutsideUnit(out):
 		return new(owner(NotQualified, out, out+"'s etcd runs outside the service that its agent controls, so it cannot be fenced",
-			advice.Textf("stop that etcd, and start the service that agent.unit names; if Suffrage should only watch it, %s", advice.Sudo("suffrage config unset --local agent.unit").On(out))))
+			advice.Textf("stop that etcd, and start the service that agent.unit names; if Suffrage should only watch it, %s",
+				advice.Sudo("suffrage config unset --local agent.unit").On(out))))
 	case slices.Equal(a.in.Controllers, []string{out}):
-		return new(owner(OnlyController, out, "the only controller runs on "+out+", and a controller does not take its own host's vote", secondController))
+		return new(owner(OnlyController, out,
+			"the only controller runs on "+out+", and a controller does not take its own host's vote", secondController))
 	}
 	return a.checkFailedDrains(out)
 }

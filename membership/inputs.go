@@ -126,7 +126,8 @@ const (
 func ReadInputs(data []byte) (Inputs, error) {
 	var in Inputs
 	if n := bytes.Count(data, []byte("{")); n > (64<<10+len(data))/leastObject {
-		return in, fmt.Errorf("membership: inputs: found %d objects {...} in %d bytes; allowed: one for each %d bytes", n, len(data), leastObject)
+		return in, fmt.Errorf("membership: inputs: found %d objects {...} in %d bytes; allowed: one for each %d bytes",
+			n, len(data), leastObject)
 	}
 	err := strict.JSON(data, MaxInputs, &in, strict.AtMost[Operation](maxOperations), strict.AtMost[Host](maxHosts),
 		strict.AtMost[Member](maxHosts), strict.AtMost[fitness.Reading](maxReadings), strict.AtMost[string](maxTexts))

@@ -103,7 +103,8 @@ func (in Inputs) findProblem() problem {
 	case in.View.At.IsZero():
 		return problem{"view/at", "", time}
 	case in.Failed != nil:
-		return checkOneOf("failed/verb", in.Failed.Verb, Drain, SaveSnapshot, StoreSwap, AddLearner, StartMember, Promote, MoveLeader, Fence, Unfence,
+		return checkOneOf("failed/verb", in.Failed.Verb,
+			Drain, SaveSnapshot, StoreSwap, AddLearner, StartMember, Promote, MoveLeader, Fence, Unfence,
 			AnnounceRemoval, RequestRemoval, WithdrawRemoval, RemoveMember, Retire, Regrade, Finish, Wait)
 	}
 	return problem{}
@@ -194,7 +195,8 @@ func (h Host) findProblem() problem {
 	p := cmp.Or(
 		checkPresent("name", h.Name, "the host's name"),
 		checkRange("absences", len(h.Absences), 0, fitness.MaxAbsences, "at most 100 absences"),
-		checkOneOf("facts/link/class", h.Facts.Link.Class, fitness.Wired, fitness.Wifi, fitness.Cellular, fitness.Virtual, fitness.UnknownLink, ""))
+		checkOneOf("facts/link/class", h.Facts.Link.Class,
+			fitness.Wired, fitness.Wifi, fitness.Cellular, fitness.Virtual, fitness.UnknownLink, ""))
 	for i, a := range h.Absences {
 		p = cmp.Or(p, absenceProblem(fmt.Sprint("absences/", i), a))
 	}

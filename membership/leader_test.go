@@ -72,7 +72,8 @@ func (d *day) round() {
 		if s.Samples == nil {
 			s.Samples = samples(k.signal, runs, now)
 		}
-		in.Readings = append(in.Readings, fitness.Read(s, fitness.Context{Host: k.host, Now: now, Period: testPeriod, Limit: in.Policy.Limits.For(k.signal, 8<<30)}))
+		in.Readings = append(in.Readings,
+			fitness.Read(s, fitness.Context{Host: k.host, Now: now, Period: testPeriod, Limit: in.Policy.Limits.For(k.signal, 8<<30)}))
 	}
 	in.LeaderMoves = d.moves
 	decision := Decide(in)

@@ -75,7 +75,8 @@ func guardTrips(a *assessment, _ change) []Refusal {
 		return nil
 	}
 	return []Refusal{hold(SamplesMissing, a.leader,
-		fmt.Sprintf("%s stays the leader, because etcd's own round trips have been watched for only %s of %s", a.leader, t.Watched.Std().Round(time.Second), a.in.Policy.Window()),
+		fmt.Sprintf("%s stays the leader, because etcd's own round trips have been watched for only %s of %s",
+			a.leader, t.Watched.Std().Round(time.Second), a.in.Policy.Window()),
 		"wait until then; the controller moves the leader")}
 }
 

@@ -161,7 +161,8 @@ func guardRemainingQuorum(a *assessment, c change) []Refusal {
 		return nil
 	}
 	return []Refusal{owner(NoTolerance, c.leaves.Label(),
-		fmt.Sprintf("without %s nothing can be written: the cluster has %s, and %d must answer", c.leaves.Label(), formatVoters(n), Quorum(n)),
+		fmt.Sprintf("without %s nothing can be written: the cluster has %s, and %d must answer",
+			c.leaves.Label(), formatVoters(n), Quorum(n)),
 		a.in.threeVotersAdvice()).withFigure("voters", int64(n-1), int64(Quorum(n)), "1")}
 }
 

@@ -86,9 +86,9 @@ func (b pairReadings) worstFigure() (f fitness.Figure) {
 // assess indexes the inputs by host, and finds out which voters are to blame for slow links.
 func assess(in Inputs) *assessment {
 	n := len(in.View.Hosts)
-	a := &assessment{in: in, names: make([]string, 0, n), hosts: make(map[string]*Host, n), rank: map[string]int{},
-		member: map[string]string{}, listed: map[string]bool{}, standbys: map[[2]string]*fitness.Reading{}, read: make(map[string]*readings, n),
-		estimates: map[[2]string]estimate{}}
+	a := &assessment{in: in, names: make([]string, 0, n), hosts: make(map[string]*Host, n),
+		rank: map[string]int{}, member: map[string]string{}, listed: map[string]bool{},
+		standbys: map[[2]string]*fitness.Reading{}, read: make(map[string]*readings, n), estimates: map[[2]string]estimate{}}
 	all := make([]readings, n)
 	for i := range in.View.Hosts {
 		h := &in.View.Hosts[i]

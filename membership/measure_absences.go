@@ -108,7 +108,9 @@ func (a *assessment) recentGroups() (groups [][]string) {
 // recordCovers reports whether a host's record shows what the host did during an absence of another one.
 func (a *assessment) recordCovers(host string, x fitness.Absence) bool {
 	absences := a.hosts[host].Absences
-	asleep := slices.ContainsFunc(absences, func(y fitness.Absence) bool { return a.isLongSleep(y) && y.From.Before(x.From) && y.To.After(x.To) })
+	asleep := slices.ContainsFunc(absences, func(y fitness.Absence) bool {
+		return a.isLongSleep(y) && y.From.Before(x.From) && y.To.After(x.To)
+	})
 	older := slices.ContainsFunc(absences, func(y fitness.Absence) bool { return y.Cause != fitness.NotReady && y.To.Before(x.From) })
 	return !asleep && (older || a.recordLength(host) >= a.in.Now.Sub(x.To))
 }
@@ -191,9 +193,11 @@ func (a *assessment) judgeAbsences(h *Host) *fitness.Reading {
 	for _, x := range own {
 		r.Since = earlier(r.Since, x.From)
 	}
-	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all", len(own), formatTime(r.Since), text.EstimateInWords(sum(own, absenceLength)))
+	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all",
+		len(own), formatTime(r.Since), text.EstimateInWords(sum(own, absenceLength)))
 	if len(own) == 1 {
-		r.Note = fmt.Sprintf("it slept or hung for %s from %s on, while a standby stayed up", text.EstimateInWords(absenceLength(own[0])), formatTime(r.Since))
+		r.Note = fmt.Sprintf("it slept or hung for %s from %s on, while a standby stayed up",
+			text.EstimateInWords(absenceLength(own[0])), formatTime(r.Since))
 	}
 	return r
 }

@@ -96,7 +96,8 @@ func (a *assessment) missingReading(s fitness.Signal, host, peer string) fitness
 
 // violations are the readings by which a voter has been unfit for a whole window, for a text or its figures.
 func (a *assessment) violations(voter string) []fitness.Reading {
-	return a.withDecidingLimits(voter, only(a.evidence(voter, a.voters), func(r fitness.Reading) bool { return isOverFor(&r, fitness.Whole) }))
+	return a.withDecidingLimits(voter,
+		only(a.evidence(voter, a.voters), func(r fitness.Reading) bool { return isOverFor(&r, fitness.Whole) }))
 }
 
 // isUnknown reports whether a reading cannot be judged, for instance because samples are missing.
@@ -120,7 +121,8 @@ func figuresOf(readings []fitness.Reading) []Datum {
 	out := make([]Datum, 0, len(readings))
 	for _, r := range readings {
 		limit := r.Limit.Candidate
-		d := Datum{Name: string(r.Signal), Value: r.Figure, Limit: &limit, Unit: r.Signal.Unit(), Peer: r.Peer, Count: r.Count, Since: r.Since}
+		d := Datum{Name: string(r.Signal), Value: r.Figure, Limit: &limit,
+			Unit: r.Signal.Unit(), Peer: r.Peer, Count: r.Count, Since: r.Since}
 		switch r.Band {
 		case fitness.Over:
 			limit = r.Limit.Voter

@@ -180,7 +180,8 @@ func (a *assessment) acceptedShortfallNotes() []string {
 	if len(a.shortfalls) == 0 {
 		return nil
 	}
-	note := "memory is below the limit but safe on " + strings.Join(each(a.shortfalls, func(r fitness.Reading) string { return r.Host }), ", ")
+	note := "memory is below the limit but safe on " +
+		strings.Join(each(a.shortfalls, func(r fitness.Reading) string { return r.Host }), ", ")
 	if a.in.Open == nil && (a.route == nil || !a.endsShortfall(a.route.swaps[0])) {
 		note += ", which is no reason to move a vote"
 	}

@@ -57,7 +57,8 @@ func TestAcceptedShortfall(t *testing.T) {
 		{"real pressure", "memory h4 300x300MiB", "plan regrade h4 to etcd-only"},
 		{"a large database", "database 1GiB", "plan regrade h4 to etcd-only"},
 		{"one dip", "record memory h4 20x1900MiB; memory h4 299x1900MiB 1x300MiB", "refused not-held(h4)"},
-		{"an earlier step down ends", "server h4 etcd-only; memory h4 300x2000MiB; regraded 6h h4 etcd-only controller completed", "plan regrade h4 to full"},
+		{"an earlier step down ends", "server h4 etcd-only; memory h4 300x2000MiB; regraded 6h h4 etcd-only controller completed",
+			"plan regrade h4 to full"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f := smallVoter(t)
@@ -71,7 +72,8 @@ func TestAcceptedShortfall(t *testing.T) {
 
 func TestAcceptedShortfallIsToldOnce(t *testing.T) {
 	d := Decide(smallVoter(t).inputs())
-	if notes := d.SharedNotes(); len(notes) != 1 || !strings.Contains(notes[0], "safe on h4,") || len(d.OtherWarnings()) > 0 || d.FitVoters != 3 {
+	if notes := d.SharedNotes(); len(notes) != 1 || !strings.Contains(notes[0], "safe on h4,") ||
+		len(d.OtherWarnings()) > 0 || d.FitVoters != 3 {
 		t.Errorf("notes %q in %s", notes, d)
 	}
 	if v := find(d.Verdicts, func(v fitness.Verdict) bool { return v.Host == "h4" }); v.Status != fitness.Fit {

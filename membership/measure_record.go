@@ -24,7 +24,8 @@ func applyRecord(r *fitness.Reading, p Policy) *fitness.Reading {
 	case (lasts || recurs) && !isOverFor(r, fitness.Whole):
 		r = new(*r)
 		r.Band, r.Held, r.Figure, r.DecidedBy = fitness.Over, fitness.Whole, rec.Tail, fitness.ByRecord
-		r.Note = fmt.Sprintf("for %s of the last %s", p.formatSampleTime(rec.Over*fitness.WindowSize), p.formatSampleTime(rec.Windows*fitness.WindowSize))
+		r.Note = fmt.Sprintf("for %s of the last %s",
+			p.formatSampleTime(rec.Over*fitness.WindowSize), p.formatSampleTime(rec.Windows*fitness.WindowSize))
 		if rec.Over == rec.Windows {
 			r.Note = "throughout the last " + p.formatSampleTime(rec.Windows*fitness.WindowSize)
 		}
@@ -83,7 +84,9 @@ func expectedTime(r *fitness.Reading) fitness.Figure {
 
 // limitsMissed counts the limits that a figure misses: the one for candidates, and the one for voters.
 func limitsMissed(r *fitness.Reading, f fitness.Figure) int {
-	return count([]fitness.Figure{r.Limit.Candidate, r.Limit.Voter}, func(limit fitness.Figure) bool { return r.Signal.Spec().Past(f, limit) })
+	return count([]fitness.Figure{r.Limit.Candidate, r.Limit.Voter}, func(limit fitness.Figure) bool {
+		return r.Signal.Spec().Past(f, limit)
+	})
 }
 
 // bothLimits is the number of limits that the figure of an unfit voter misses.

@@ -23,7 +23,8 @@ func TestSignalsThatDoNotGateBlockNothing(t *testing.T) {
 		}
 		for _, h := range in.View.Hosts {
 			band := rapid.SampledFrom([]fitness.Band{fitness.Unknown, fitness.Under, fitness.Over}).Draw(t, h.Name)
-			in.Readings = append(in.Readings, fitness.Reading{Signal: fitness.CPUPressure, Host: h.Name, Band: band, Figure: 0.7, Held: fitness.Whole})
+			in.Readings = append(in.Readings,
+				fitness.Reading{Signal: fitness.CPUPressure, Host: h.Name, Band: band, Figure: 0.7, Held: fitness.Whole})
 		}
 		with, after := Decide(in), assess(in)
 		after.core = before.core

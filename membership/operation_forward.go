@@ -57,7 +57,8 @@ func (m *stateMachine) saveSnapshot() (*Act, []Refusal) {
 		}
 	}
 	if len(savers) == 0 {
-		return nil, []Refusal{hold(SnapshotFailed, "", "no remaining voter can save a snapshot, because none of their agents reports an etcd server",
+		return nil, []Refusal{hold(SnapshotFailed, "",
+			"no remaining voter can save a snapshot, because none of their agents reports an etcd server",
 			advice.Textf("wait until one does, or see the agents' logs: %s", advice.Run("journalctl -u suffrage-agent")))}
 	}
 	best := slices.MinFunc(savers, func(x, y string) int {
@@ -159,7 +160,8 @@ func (m *stateMachine) checkCriticalLearner() []Refusal {
 		return nil
 	}
 	if !m.incoming.Responding {
-		return []Refusal{hold(NewVoterNotResponding, m.op.In, "every write will need "+m.op.In+"'s vote, but it does not answer: "+m.incoming.Error,
+		return []Refusal{hold(NewVoterNotResponding, m.op.In,
+			"every write will need "+m.op.In+"'s vote, but it does not answer: "+m.incoming.Error,
 			"wait until "+m.op.In+" answers; it gets its vote after that")}
 	}
 	return m.checkCaughtUp()

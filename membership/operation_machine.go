@@ -80,7 +80,8 @@ func (m *stateMachine) checkFailedOrder(a *Act) *Refusal {
 		r.Kind = Owner
 	}
 	if a.Verb == Fence && m.op.Change() == RemoveDead && m.joinsItself() { // see canSkipOrder
-		r.SetNext(advice.Textf("switch %s off; while it runs, its K3s could join again; to see why the order fails, %s", a.Host, agentLog.On(a.Host)))
+		r.SetNext(advice.Textf("switch %s off; while it runs, its K3s could join again; to see why the order fails, %s",
+			a.Host, agentLog.On(a.Host)))
 	}
 	return &r
 }

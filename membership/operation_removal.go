@@ -145,7 +145,8 @@ func (m *stateMachine) refuseUnproven(c Code, host, consequence string) []Refusa
 		r.leaveToOwner(advice.Textf("bring %s or its agent back; %s", host, m.inputs.goneVoterAdvice(host)))
 		noVote := host != m.op.Regrade && !slices.Contains(m.voters, host)
 		if noVote || m.inputs.View.voterAnswers(host) { // remove-dead would refuse
-			r.SetNext(advice.Textf("bring %s or its agent back; if it is gone for good: %s", host, advice.Run("suffrage operations stop %s", m.op.ID)))
+			r.SetNext(advice.Textf("bring %s or its agent back; if it is gone for good: %s",
+				host, advice.Run("suffrage operations stop %s", m.op.ID)))
 		}
 	}
 	return []Refusal{r}

@@ -76,7 +76,8 @@ func (m *stateMachine) interruptSoak(refusals []Refusal, othersHealthy bool) (*A
 	}
 	// If it restarted behind its fence, a second voter would be lost.
 	if m.canUnfence(m.op.Out) {
-		return m.beginAct(Unfence, "soak", m.op.Out, m.op.OutMember, "it keeps its vote for now and must be able to start: "+refusals[0].String()), nil
+		return m.beginAct(Unfence, "soak", m.op.Out, m.op.OutMember,
+			"it keeps its vote for now and must be able to start: "+refusals[0].String()), nil
 	}
 	if act := m.reviveOutgoing(); act != nil {
 		return act, nil
@@ -127,7 +128,8 @@ func (m *stateMachine) checkNewVoter() []Refusal {
 		return nil
 	}
 	if !m.incoming.Responding {
-		return []Refusal{hold(NewVoterNotResponding, m.op.In, m.op.In+" votes but does not answer: "+m.incoming.Error, m.waitForNewcomerAdvice("answers"))}
+		return []Refusal{hold(NewVoterNotResponding, m.op.In,
+			m.op.In+" votes but does not answer: "+m.incoming.Error, m.waitForNewcomerAdvice("answers"))}
 	}
 	if refusals := m.checkCaughtUp(); len(refusals) > 0 {
 		return refusals
@@ -171,7 +173,8 @@ func (m *stateMachine) checkStillQualified() []Refusal {
 		return nil
 	}
 	if r := m.checkNewcomerNeeds(removing); r != nil {
-		return []Refusal{hold(NewVoterUnfit, m.op.In, "the new voter "+m.op.In+" does not qualify: "+r.Detail, m.withOldVoterNote(r.NextStep()))}
+		return []Refusal{hold(NewVoterUnfit, m.op.In,
+			"the new voter "+m.op.In+" does not qualify: "+r.Detail, m.withOldVoterNote(r.NextStep()))}
 	}
 	silent := only(m.fleet.ownReadings(m.op.In), func(r fitness.Reading) bool {
 		// Late samples do not withdraw a removal that is already requested.
@@ -180,7 +183,8 @@ func (m *stateMachine) checkStillQualified() []Refusal {
 	if len(silent) == 0 {
 		return nil
 	}
-	return []Refusal{hold(NewVoterUnfit, m.op.In, "the new voter "+m.op.In+" is not fully measured: ", m.waitForNewcomerAdvice("is measured again")).withReadings(silent, 3)}
+	return []Refusal{hold(NewVoterUnfit, m.op.In, "the new voter "+m.op.In+" is not fully measured: ",
+		m.waitForNewcomerAdvice("is measured again")).withReadings(silent, 3)}
 }
 
 // checkNewcomerServes requires that the new server's API server and kubelet work, as long as the old API
@@ -193,7 +197,8 @@ func (m *stateMachine) checkNewcomerServes() []Refusal {
 	}
 	why, next := whyNotServing(in), m.waitForNewcomerAdvice("serves")
 	if in.Grade == fitness.EtcdOnly && out != nil && out.Grade == fitness.Full {
-		why, next = "K3s's own settings make it etcd-only, so it cannot replace an API server", m.withOldVoterNote(advice.From(enableAPIServerAdvice(m.op.In)))
+		why, next = "K3s's own settings make it etcd-only, so it cannot replace an API server",
+			m.withOldVoterNote(advice.From(enableAPIServerAdvice(m.op.In)))
 	}
 	if why == "" {
 		return nil

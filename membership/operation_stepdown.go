@@ -47,7 +47,8 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 	case m.hasPendingCall() && (!m.op.Asked.IsZero() || !begun && !m.op.stepBegan("remove").IsZero()):
 		return m.wait("step-down", earlierOrder), nil // a removal that was requested or withdrawn may still happen
 	case begun && m.since(m.op.stepBegan(regradeStep)) > m.serveTimeout():
-		return m.beginUndo(fmt.Sprintf("%s did not become etcd-only within %s: %s", m.op.Out, fitness.Duration(m.serveTimeout()), m.op.lastDelay()))
+		return m.beginUndo(fmt.Sprintf("%s did not become etcd-only within %s: %s",
+			m.op.Out, fitness.Duration(m.serveTimeout()), m.op.lastDelay()))
 	}
 	m.op.Asked = time.Time{} // if a removal is in the journal, its request never arrived
 	if !slices.ContainsFunc(m.otherServers(), m.servesAPI) {

@@ -243,7 +243,8 @@ func (m *stateMachine) removeNewMember() (*Act, []Refusal) {
 			// If it went down behind its fence, a second voter would be lost. If its removal still
 			// happens, its etcd finds out and sets the fence again.
 			if m.canUnfence(m.op.In) {
-				return m.beginAct(Unfence, undoStep, m.op.In, m.op.InMember, "it still votes, so it must be able to start: "+refusals[0].String()), nil
+				return m.beginAct(Unfence, undoStep, m.op.In, m.op.InMember,
+					"it still votes, so it must be able to start: "+refusals[0].String()), nil
 			}
 			return nil, refusals
 		}
@@ -323,7 +324,8 @@ func WhyNotUndo(in Inputs) advice.Text {
 		return nil
 	}
 	if !in.MayAct() {
-		why = advice.Textf("%s; mode %s holds the operation; to let it finish: %s", why, in.Policy.Mode, advice.Run("suffrage mode %s", Active))
+		why = advice.Textf("%s; mode %s holds the operation; to let it finish: %s",
+			why, in.Policy.Mode, advice.Run("suffrage mode %s", Active))
 	}
 	return advice.Textf("it has to finish, because %s", why)
 }

@@ -12,7 +12,8 @@ func requestUndo(f *fleet) {
 
 // The owner left mode active and paused while the old voter was fenced, and its removal was requested.
 func TestUndoLiftsTheFenceAfterTheWithdrawal(t *testing.T) {
-	f := script(t, "open h3 h4", "joined h4 voter 3m", "soaked 2m", "step remove 5s", "server h3 fenced", "asked 5s", "mode dry-run", "paused")
+	f := script(t, "open h3 h4", "joined h4 voter 3m", "soaked 2m",
+		"step remove 5s", "server h3 fenced", "asked 5s", "mode dry-run", "paused")
 	f.in.View.Removals = []Removal{{Host: "h3", Member: "m-h3", Operation: f.in.Open.ID}}
 	d := Decide(f.inputs())
 	if warnings := strings.Join(d.Warnings, "\n"); d.MayAct() || !strings.Contains(warnings, "once it stops: suffrage operations undo") {
@@ -54,12 +55,13 @@ func TestWhyNotUndo(t *testing.T) {
 		swap + "server h3 fenced; silent h3 1m":                       "", // only the undo lets it start again
 		swap + "silent h3 1m; agent h3 1m; turned h3 was pinned":      "",
 		swap + "silent h3 1m; agent h3 1m":                            "it has to finish, because h3 does not answer, so the quorum may need the vote of h4",
-		swap + "removed h3":                                           "only the clean-up is left; to move the vote back afterwards: suffrage swap h4 h3",
-		swap + "removed h3; mode dry-run":                             "mode dry-run holds the operation; to let it finish: suffrage mode active",
-		swap + "removed h2":                                           "m-h2 was removed; check the members, then: suffrage operations stop",
-		swap + "error no quorum":                                      "no quorum: suffrage status",
-		"burying h3; removed h3":                                      "it has to finish, because the member of h3 is removed",
-		"clearing h5":                                                 "it has to finish, because the member of h5 is removed",
+
+		swap + "removed h3":               "only the clean-up is left; to move the vote back afterwards: suffrage swap h4 h3",
+		swap + "removed h3; mode dry-run": "mode dry-run holds the operation; to let it finish: suffrage mode active",
+		swap + "removed h2":               "m-h2 was removed; check the members, then: suffrage operations stop",
+		swap + "error no quorum":          "no quorum: suffrage status",
+		"burying h3; removed h3":          "it has to finish, because the member of h3 is removed",
+		"clearing h5":                     "it has to finish, because the member of h5 is removed",
 	} {
 		f := script(t, strings.Split(lines, "; ")...)
 		why := WhyNotUndo(f.inputs())
@@ -125,7 +127,8 @@ func TestFailedStartsPause(t *testing.T) {
 }
 
 func TestFailedDrainQuarantinesNobody(t *testing.T) {
-	op := Operation{ID: "op", Out: "h3", In: "h4", Outcome: Undone, Called: testNow.Add(-20 * time.Minute), Ended: testNow.Add(-11 * time.Minute),
+	op := Operation{ID: "op", Out: "h3", In: "h4", Outcome: Undone,
+		Called: testNow.Add(-20 * time.Minute), Ended: testNow.Add(-11 * time.Minute),
 		TurnedBack: drainTimedOut + " within 10m0s: 1 pod with app=ci still running: ci/job-7"}
 	if d := decideAfter(t, op); d.Key() != "plan h3>h4" {
 		t.Errorf("got %s", d)

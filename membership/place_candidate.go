@@ -100,7 +100,8 @@ func (s *search) checkCandidate(to *route, in string, place vacancy) *Refusal {
 	}
 	// The server that it will run takes memory. That may be too much for the limit, but not for safety.
 	if has, needs := s.memoryAsVoter(in), s.leastMemory(in); has < needs {
-		return new(owner(NoCandidate, in, fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), needs.Text("B")),
+		return new(owner(NoCandidate, in,
+			fmt.Sprintf("as a voter it would have %s of memory available, and needs %s", has.Text("B"), needs.Text("B")),
 			advice.Textf("free some memory on %s; to see its figures: %s", in, advice.Run("suffrage explain %s", in))))
 	}
 	return nil
@@ -109,7 +110,8 @@ func (s *search) checkCandidate(to *route, in string, place vacancy) *Refusal {
 // wasPeerToBlame reports whether a link's repeated trouble has ended, like a voter's towards the same peer.
 func (a *assessment) wasPeerToBlame(link *fitness.Reading) bool {
 	calmAgain := func(r *fitness.Reading) bool { return r.Band == fitness.Under && missesRepeatedly(r) }
-	return link.Peer != "" && calmAgain(link) && slices.ContainsFunc(a.voters, func(v string) bool { return calmAgain(a.pairReading(v, link.Peer)) })
+	return link.Peer != "" && calmAgain(link) &&
+		slices.ContainsFunc(a.voters, func(v string) bool { return calmAgain(a.pairReading(v, link.Peer)) })
 }
 
 // checkNotSlowerThanOutgoing refuses a candidate that is slower than the voter it replaces, towards a voter
@@ -120,7 +122,8 @@ func (a *assessment) checkNotSlowerThanOutgoing(host string, place vacancy) *Ref
 			continue
 		}
 		if is, was := expectedTime(a.pairReading(host, v)), expectedTime(a.pairReading(place.out, v)); isSlower(is, was) {
-			return new(hold(NoCandidate, host, fmt.Sprintf("its round trip to %s takes %s, but %s's takes %s", v, is.Text("s"), place.out, was.Text("s")),
+			return new(hold(NoCandidate, host,
+				fmt.Sprintf("its round trip to %s takes %s, but %s's takes %s", v, is.Text("s"), place.out, was.Text("s")),
 				waitOrImproveAdvice(host, []fitness.Reading{*a.pairReading(host, v)}, a.waitUntilFitAdvice(host))))
 		}
 	}
@@ -184,11 +187,15 @@ func (a *assessment) standingFor(host string, place vacancy) fitness.Standing {
 	if memory := a.reading(host, fitness.Memory); memory.Band != fitness.Unknown {
 		s.Headroom = memory.Figure - memory.Limit.Candidate
 	}
-	s.Relayed = slices.ContainsFunc(h.Facts.Paths, func(p fitness.Path) bool { return p.Kind == "relayed" && slices.Contains(place.beside, p.Peer) })
+	s.Relayed = slices.ContainsFunc(h.Facts.Paths, func(p fitness.Path) bool {
+		return p.Kind == "relayed" && slices.Contains(place.beside, p.Peer)
+	})
 	for _, v := range place.beside {
 		s.WorstRTT = max(s.WorstRTT, a.roundTrips(host, v).worstFigure())
 	}
-	warnings := each(a.readingsOf(host).warnings, func(r *fitness.Reading) string { return r.Signal.Spec().Name + " " + r.Figure.Text(r.Signal.Unit()) })
+	warnings := each(a.readingsOf(host).warnings, func(r *fitness.Reading) string {
+		return r.Signal.Spec().Name + " " + r.Figure.Text(r.Signal.Unit())
+	})
 	slices.Sort(warnings) // the order of the inputs decides nothing
 	s.Warnings = strings.Join(warnings, ", ")
 	return s

@@ -61,7 +61,8 @@ func (a *assessment) mayHaveDestination() bool {
 		recorded := func(peer string) bool { return a.pairReading(peer, v).Record != nil }
 		return a.isVoterSilent(v) && (a.in.isInMaintenance(v) || !slices.ContainsFunc(a.voters, recorded))
 	}
-	return a.in.Policy.Distro().MovesVotes && len(a.voters) >= 3 && len(a.voters) == a.in.Policy.Target && !slices.ContainsFunc(a.voters, unknown)
+	return a.in.Policy.Distro().MovesVotes && len(a.voters) >= 3 && len(a.voters) == a.in.Policy.Target &&
+		!slices.ContainsFunc(a.voters, unknown)
 }
 
 // keepAwakeAdvice tells the owner which hosts to keep awake, if a silent voter prevents better voters.

@@ -44,7 +44,8 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 	case slow != nil:
 		return slow
 	case m.cured == nil && s.best && r.windows > 0 && r.windows < fitness.FewWindows:
-		return new(hold(NotHeld, m.In, "the records are too short to compare it with "+m.Out, advice.Textf("wait for longer records; to swap now: %s", swap)))
+		return new(hold(NotHeld, m.In, "the records are too short to compare it with "+m.Out,
+			advice.Textf("wait for longer records; to swap now: %s", swap)))
 	case m.cured == nil:
 		return new(hold(NoCandidate, m.In, "by the records it is not clearly better than "+m.Out, next()))
 	case s.reading(m.In, fitness.WALFsync).Record == nil: // one window cannot tell what writes take
@@ -64,7 +65,8 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 func (a *assessment) wouldCure(trouble *fitness.Reading, host string, towards []string) bool {
 	switch trouble.Signal {
 	case fitness.Stability:
-		rarer := clearFactor*len(a.ownAbsences(host)) <= len(a.ownAbsences(trouble.Host)) || a.countLongAbsences(host) < a.countLongAbsences(trouble.Host)
+		rarer := clearFactor*len(a.ownAbsences(host)) <= len(a.ownAbsences(trouble.Host)) ||
+			a.countLongAbsences(host) < a.countLongAbsences(trouble.Host)
 		return a.reading(host, fitness.Stability).Band != fitness.Over && (trouble.DecidedBy != fitness.ByRecord || rarer)
 	case fitness.Memory: // a quarter more is enough if that meets the limit
 		has := a.memoryAsVoter(host)
@@ -119,5 +121,7 @@ func (a *assessment) electionTimeout() fitness.Figure {
 
 // mayFail reports whether a voter's disk or memory is so bad that its etcd may stop.
 func (a *assessment) mayFail(voter string) bool {
-	return slices.ContainsFunc(a.troubles[voter], func(t fitness.Reading) bool { return t.Signal != fitness.Stability && a.isDangerous(&t) })
+	return slices.ContainsFunc(a.troubles[voter], func(t fitness.Reading) bool {
+		return t.Signal != fitness.Stability && a.isDangerous(&t)
+	})
 }

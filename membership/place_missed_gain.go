@@ -88,7 +88,9 @@ func (a *assessment) lowestPossibleCost() fitness.Figure {
 			trip = min(trip, expectedTime(r))
 		}
 	}
-	return fitness.MeanWrite(a.voters, a.voters[0], 0, func(string) fitness.Figure { return fsync }, func(_, _ string) fitness.Figure { return trip })
+	return fitness.MeanWrite(a.voters, a.voters[0], 0,
+		func(string) fitness.Figure { return fsync },
+		func(_, _ string) fitness.Figure { return trip })
 }
 
 // findObstacles returns what would keep the hosts of a route from swapping if their records were long enough.
@@ -144,7 +146,8 @@ func (a *assessment) describeMissedGain(d *Decision, g missedGain) {
 		d.addWarnings(RecordsShort, faster)
 	}
 	if !g.isGain {
-		d.addWarnings(RecordsShort, advice.Textf("the records are too short to rely on that gain; they need about %s more", text.EstimateInWords(wait)))
+		d.addWarnings(RecordsShort,
+			advice.Textf("the records are too short to rely on that gain; they need about %s more", text.EstimateInWords(wait)))
 	}
 }
 

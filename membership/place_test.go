@@ -50,7 +50,8 @@ func (f *fleet) applyPlacement(w []string) error {
 			}
 		}
 	case "absent", "unready", "restarted": // absent HOST FOR AGO...
-		h, cause := f.host(w[1]), map[string]fitness.Cause{"absent": fitness.Stalled, "unready": fitness.NotReady, "restarted": fitness.Restarted}[w[0]]
+		h, cause := f.host(w[1]),
+			map[string]fitness.Cause{"absent": fitness.Stalled, "unready": fitness.NotReady, "restarted": fitness.Restarted}[w[0]]
 		for _, ago := range w[3:] {
 			to := f.in.Now.Add(-span(ago))
 			h.Absences = append(h.Absences, fitness.Absence{From: to.Add(-span(w[2])), To: to, Cause: cause})
@@ -93,16 +94,19 @@ func (f *fleet) record(k reading, l fitness.Limit) *fitness.Record {
 	if f.records[k] == "" {
 		return nil
 	}
-	s := fitness.Series{Signal: k.signal, Summaries: each(samples(k.signal, f.records[k], f.in.Now), func(m fitness.Sample) fitness.Summary {
-		return fitness.Summary{At: m.At, Mean: fitness.Figure(m.Value), Figure: fitness.Figure(m.Value)}
-	})}
+	s := fitness.Series{Signal: k.signal,
+		Summaries: each(samples(k.signal, f.records[k], f.in.Now), func(m fitness.Sample) fitness.Summary {
+			return fitness.Summary{At: m.At, Mean: fitness.Figure(m.Value), Figure: fitness.Figure(m.Value)}
+		})}
 	return fitness.ReadRecord(s, fitness.Context{Now: f.in.Now, Period: testPeriod, Limit: l}, nil)
 }
 
 func TestOperationStoresItsGoal(t *testing.T) {
-	want := Goal{Voters: []string{"h4", "h5", "h6"}, Beside: []string{"h5", "h6"}, Tolerated: []fitness.Signal{fitness.Memory}, Gain: true, Partial: true, Best: true}
+	want := Goal{Voters: []string{"h4", "h5", "h6"}, Beside: []string{"h5", "h6"},
+		Tolerated: []fitness.Signal{fitness.Memory}, Gain: true, Partial: true, Best: true}
 	reasons := []Datum{{Name: "rtt", Value: 0.2, Unit: "s", Peer: "h1"}}
-	stored, err := json.Marshal(Begin(newFleet(3, 3).inputs(), Plan{Out: "h3", In: "h4", Figures: reasons, Goal: &want}, 1, ByController, ""))
+	stored, err := json.Marshal(Begin(newFleet(3, 3).inputs(),
+		Plan{Out: "h3", In: "h4", Figures: reasons, Goal: &want}, 1, ByController, ""))
 	var op Operation
 	if err != nil || json.Unmarshal(stored, &op) != nil {
 		t.Fatal(err, string(stored))
@@ -129,7 +133,8 @@ func TestDestinationOutlastsABadWindow(t *testing.T) {
 }
 
 func TestZoneTolerance(t *testing.T) {
-	for zones, want := range map[string]int{"---": 1, "abc": 1, "aab": 0, "aaa": 0, "-----": 2, "abcde": 2, "aabbc": 1, "aa---": 1, "aaabc": 0, "aabcdef": 2, "aabbcde": 1} {
+	for zones, want := range map[string]int{"---": 1, "abc": 1, "aab": 0, "aaa": 0, "-----": 2,
+		"abcde": 2, "aabbc": 1, "aa---": 1, "aaabc": 0, "aabcdef": 2, "aabbcde": 1} {
 		f := newFleet(len(zones), 0)
 		for i, zone := range zones {
 			f.in.View.Hosts[i].Facts.Zone = strings.Trim(string(zone), "-")

@@ -119,7 +119,8 @@ func warnRegrow(in Inputs) []advice.Text {
 	if len(j.excluded) > 0 {
 		why = " (" + joinAtMost(j.excluded, 3) + ")"
 	}
-	return []advice.Text{advice.Textf("%s, and grows to %d when %s joined%s: %s%s", has, next, hosts, why, advice.Sudo("suffrage host invite"), stay)}
+	return []advice.Text{advice.Textf("%s, and grows to %d when %s joined%s: %s%s",
+		has, next, hosts, why, advice.Sudo("suffrage host invite"), stay)}
 }
 
 // isRegrowing reports whether the open request is the one by which a restored fleet gets its voters back.

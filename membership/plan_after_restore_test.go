@@ -33,21 +33,26 @@ func TestNextRegrow(t *testing.T) {
 		changes          []string
 		want, warning    string
 	}{
-		{"alone", 1, 0, nil, "{[] 0 false}", "has 1 of its 5 voters, and grows to 3 when 2 more hosts have joined: sudo suffrage host invite; to stay at 1: suffrage target 1"},
+		{"alone", 1, 0, nil, "{[] 0 false}",
+			"has 1 of its 5 voters, and grows to 3 when 2 more hosts have joined: sudo suffrage host invite; to stay at 1: suffrage target 1"},
 		{"two hosts", 1, 1, nil, "{[] 0 false}", "when 1 more host has joined"},
 		{"three hosts", 1, 2, nil, "{[h2 h3] 3 false}", "the controller adds the next one"},
-		{"a pause", 1, 2, []string{"paused"}, "{[] 0 false}", "has 1 of its 5 voters, and does not grow while Suffrage is paused: suffrage resume"},
+		{"a pause", 1, 2, []string{"paused"}, "{[] 0 false}",
+			"has 1 of its 5 voters, and does not grow while Suffrage is paused: suffrage resume"},
 		{"four hosts", 1, 3, nil, "{[h2 h3] 3 false}", "the controller adds the next one"},
 		{"more hosts than votes", 1, 7, nil, "{[h2 h3 h4 h5] 5 false}", "the controller adds the next one"},
 		{"the owner's choice first", 1, 3, []string{"mark h4 eligible"}, "{[h2] 3 false}", "the controller adds the next one"},
 		{"an ineligible host", 1, 2, []string{"mark h3 ineligible"}, "{[] 0 false}", "(h3 is marked ineligible)"},
 		{"a silent host", 1, 2, []string{"agent h3"}, "{[] 0 false}", "(h3 does not answer)"},
 		{"a member that waits", 1, 2, []string{"server h3 running"}, "{[] 0 false}", "(suffrage-member runs on h3 without a vote)"},
-		{"requested", 1, 2, []string{"mark h2 eligible", "mark h3 eligible", "grow to 3 1s"}, "{[] 0 false}", "the controller adds the next one"},
-		{"another host for one that died", 2, 2, []string{"mark h3 eligible", "agent h3", "grow to 3 1s"}, "{[h4] 0 false}", "the controller adds the next one"},
+		{"requested", 1, 2, []string{"mark h2 eligible", "mark h3 eligible", "grow to 3 1s"},
+			"{[] 0 false}", "the controller adds the next one"},
+		{"another host for one that died", 2, 2, []string{"mark h3 eligible", "agent h3", "grow to 3 1s"},
+			"{[h4] 0 false}", "the controller adds the next one"},
 		{"the request is gone", 2, 1, []string{"target 3"}, "{[h3] 3 false}", "the controller adds the next one"},
 		{"the owner's request", 3, 2, []string{"request h3 h4 1s"}, "{[] 0 false}", "the controller adds the next one"},
-		{"five onto three", 3, 0, nil, "{[] 0 false}", "has 3 of its 5 voters, and grows to 5 when 2 more hosts have joined: sudo suffrage host invite; to stay at 3: suffrage target 3"},
+		{"five onto three", 3, 0, nil, "{[] 0 false}",
+			"has 3 of its 5 voters, and grows to 5 when 2 more hosts have joined: sudo suffrage host invite; to stay at 3: suffrage target 3"},
 		{"two more join later", 3, 2, nil, "{[h4 h5] 5 false}", "the controller adds the next one"},
 		{"the maximum", 3, 2, []string{"maximum 4"}, "{[] 0 false}", "raise controller.maximum to 6"},
 		{"an older version made four voters", 4, 0, []string{"target 1"}, "{[] 0 false}", "grows to 5 when 1 more host has joined"},
@@ -96,7 +101,8 @@ func TestRestoredFleetGrowsAtOnce(t *testing.T) {
 		refusal Code // "" for a plan
 	}{
 		{"during the cooldown", 1, nil, ""},
-		{"with few samples", 1, []string{"rtt h1 * 2x20ms", "wal_fsync h1 2x2ms", "wal_fsync h2 2x2ms", "memory h2 2x6GiB", "memory h3 2x6GiB"}, ""},
+		{"with few samples", 1,
+			[]string{"rtt h1 * 2x20ms", "wal_fsync h1 2x2ms", "wal_fsync h2 2x2ms", "memory h2 2x6GiB", "memory h3 2x6GiB"}, ""},
 		{"slow hosts", 1, slow, ""},
 		{"a slow third host", 2, slow, ""},
 		{"a failing disk", 1, []string{"wal_fsync h3 300x900ms"}, NoCandidate},
@@ -107,7 +113,8 @@ func TestRestoredFleetGrowsAtOnce(t *testing.T) {
 		{"no network", 1, []string{"rtt h1 h3 290x20ms 10xlost"}, PairUnreachable},
 		{"a pause", 1, []string{"paused"}, Paused},
 	} {
-		in := restoredFleet(t, tt.voters, 3-tt.voters, slices.Concat(tt.changes, []string{"mark h2 eligible", "mark h3 eligible", "grow to 3 1s"})...).inputs()
+		in := restoredFleet(t, tt.voters, 3-tt.voters,
+			slices.Concat(tt.changes, []string{"mark h2 eligible", "mark h3 eligible", "grow to 3 1s"})...).inputs()
 		in.Request.Permitted = true
 		d := Decide(in)
 		refused := slices.ContainsFunc(d.Refusals, func(r Refusal) bool { return r.Code == tt.refusal })
@@ -132,7 +139,8 @@ func TestSlowVoterOfARestoredFleetStays(t *testing.T) {
 		t.Fatal(Decide(in).Refusals)
 	}
 	begun := Begin(in, *plan, 1, "", "")
-	soaked := []string{"mark h3 eligible", "growing h3 3", "joined h3 voter 1m", "server h3 running unfenced datastore voter", "step soak 1m", "soaked 1m"}
+	soaked := []string{"mark h3 eligible", "growing h3 3", "joined h3 voter 1m",
+		"server h3 running unfenced datastore voter", "step soak 1m", "soaked 1m"}
 	in = restoredFleet(t, 2, 1, append(slow, soaked...)...).inputs()
 	completes := func() bool { s := Decide(in).Step; return s != nil && s.Outcome == Completed }
 	if completes() {

@@ -30,7 +30,8 @@ func (a *assessment) delayedRepair(host string) string {
 	if !a.replacesUnfitVoter(m) || m.Out == host && a.checkTwoFullServers(change{kind: Swap, leaves: a.in.View.voterOn(host)}) == nil {
 		return ""
 	}
-	return fmt.Sprintf("the swap %s waits until %s is full, and %s is unfit: %s", m.Exchange, host, m.Out, describeReadings(a.violations(m.Out), 3))
+	return fmt.Sprintf("the swap %s waits until %s is full, and %s is unfit: %s",
+		m.Exchange, host, m.Out, describeReadings(a.violations(m.Out), 3))
 }
 
 // lastRegrade returns the operation that gave a host its grade, or nil if none is known or somebody
@@ -184,7 +185,8 @@ func (a *assessment) planRequestedRegrade(q Request) wantedChange {
 	}
 	switch {
 	case s == nil || s.Grade == "":
-		return refuse(hold(GradeNotProven, q.Regrade, q.Regrade+"'s agent does not report the grade of its K3s server", agentLog.On(q.Regrade)))
+		return refuse(hold(GradeNotProven, q.Regrade, q.Regrade+"'s agent does not report the grade of its K3s server",
+			agentLog.On(q.Regrade)))
 	case s.Grade == q.To:
 		return w
 	case q.To == fitness.EtcdOnly && a.hosts[q.Regrade].hasUncheckedKubelet():

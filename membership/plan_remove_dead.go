@@ -40,11 +40,13 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 		return reject(NotDead, q.Dead+" is not dead: its etcd answers", advice.Textf("keep it as a voter%s", a.in.offerSwap(q.Dead, "IN")))
 	}
 	if h := a.hosts[q.Dead]; h != nil && h.Mark.IsPinned() {
-		w.refusals = append(w.refusals, rejected(Pinned, q.Dead, q.Dead+" is pinned by "+h.Mark.Pinned.By, advice.Run("suffrage host unpin %s", q.Dead)))
+		w.refusals = append(w.refusals,
+			rejected(Pinned, q.Dead, q.Dead+" is pinned by "+h.Mark.Pinned.By, advice.Run("suffrage host unpin %s", q.Dead)))
 	}
 	n, answering := len(a.in.View.Voters()), respondingVoters(a.in.View)
 	if len(answering) < Quorum(n) {
-		return reject(BelowMinimum, fmt.Sprintf("%d of %d voters answer, but %d must agree on the removal of %s", len(answering), n, Quorum(n), q.Dead),
+		return reject(BelowMinimum,
+			fmt.Sprintf("%d of %d voters answer, but %d must agree on the removal of %s", len(answering), n, Quorum(n), q.Dead),
 			advice.Textf("bring %s back, or restore a snapshot: %s", q.Dead, advice.Run("suffrage snapshot list")))
 	}
 	if a.in.View.Leader() == x.ID {
@@ -56,7 +58,8 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 		why += fmt.Sprintf("; its member %s has not answered since %s", x.ID, formatTime(x.Since))
 	}
 	why += fmt.Sprintf("; %s answer, and %d of the remaining %d are a quorum", strings.Join(stay, ", "), Quorum(n-1), n-1)
-	w.plan = &Plan{Out: q.Dead, Dead: true, OutMember: x.ID, Why: why, Figures: figuresOf(nil), Steps: planSteps(RemoveDead, q.Dead, ""), Ranked: []string{}}
+	w.plan = &Plan{Out: q.Dead, Dead: true, OutMember: x.ID, Why: why,
+		Figures: figuresOf(nil), Steps: planSteps(RemoveDead, q.Dead, ""), Ranked: []string{}}
 	return w
 }
 
@@ -81,10 +84,12 @@ func (a *assessment) planReturnedCleanUp() *Plan {
 			continue
 		}
 		return &Plan{Out: name, Dead: true, Figures: figuresOf(nil), Ranked: []string{},
-			Why: fmt.Sprintf("%s came back after its member %s was removed, and its K3s would join again at its next start", name, s.Member),
+			Why: fmt.Sprintf("%s came back after its member %s was removed, and its K3s would join again at its next start",
+				name, s.Member),
 			Steps: []Step{
 				{1, "lease", takeLease},
-				{2, "clean-up", fmt.Sprintf("fence %s, stop its K3s server, move its datastore aside and keep the host as a standby", name)},
+				{2, "clean-up",
+					fmt.Sprintf("fence %s, stop its K3s server, move its datastore aside and keep the host as a standby", name)},
 				{3, "record", "record the operation and release the Lease"},
 			}}
 	}

@@ -173,7 +173,8 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	case h == nil:
 		reject(NoCandidate, q.In, q.In+" is not in the host list", advice.Textf("to see the hosts: %s", advice.Run("suffrage host list")))
 	case a.listed[q.In]:
-		reject(NoCandidate, q.In, q.In+" is already a member of etcd", advice.Textf("to see the standbys: %s", advice.Run("suffrage status")))
+		reject(NoCandidate, q.In, q.In+" is already a member of etcd",
+			advice.Textf("to see the standbys: %s", advice.Run("suffrage status")))
 	case !h.Mark.IsEligible():
 		reject(NoCandidate, q.In, q.In+" is not marked eligible", advice.From(advice.Run("suffrage host eligible %s", q.In)))
 	default:
@@ -200,7 +201,8 @@ func (a *assessment) checkRequestAge(q Request) []Refusal {
 		return nil
 	}
 	return []Refusal{rejected(RequestOld, "",
-		fmt.Sprintf("%s at %s, was not started within %s", q, formatTime(q.At), RequestTime), advice.Textf("ask again: %s", q.CommandLine()))}
+		fmt.Sprintf("%s at %s, was not started within %s", q, formatTime(q.At), RequestTime),
+		advice.Textf("ask again: %s", q.CommandLine()))}
 }
 
 // describeReason says who made the request and why: "anna asked for it: new rack".

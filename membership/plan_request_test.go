@@ -143,7 +143,8 @@ func TestRequestedPlanNeedsItsPart(t *testing.T) {
 			never("there are enough", n >= in.Request.Target || in.Request.Target != in.Policy.Target)
 			never("it would pass the maximum", n+1 > in.Policy.Maximum)
 			for _, r := range in.Readings {
-				never(p.In+" is not fit", r.Host == p.In && r.Peer == "" && (r.Band != fitness.Under || !r.Whole()) && (n != 2 || r.Band == fitness.Over))
+				never(p.In+" is not fit", r.Host == p.In && r.Peer == "" && (r.Band != fitness.Under || !r.Whole()) &&
+					(n != 2 || r.Band == fitness.Over))
 			}
 		default:
 			shrunk++

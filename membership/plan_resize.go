@@ -98,7 +98,8 @@ func (a *assessment) planResize(q Request) wantedChange {
 		w.plan, w.refusals = a.planShrink()
 	}
 	if w.plan != nil {
-		w.plan.because(advice.Textf("%s; %s", q.describeReason(fmt.Sprintf("asked for %s instead of %d", formatVoters(q.Target), n)), w.plan.Reason()))
+		w.plan.because(advice.Textf("%s; %s",
+			q.describeReason(fmt.Sprintf("asked for %s instead of %d", formatVoters(q.Target), n)), w.plan.Reason()))
 	}
 	return w
 }
@@ -115,11 +116,13 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 	switch {
 	case len(ranked) == 0:
 		if len(lacks) == 0 {
-			lacks = []Refusal{owner(NoCandidate, "", a.describeLackOfCandidates()+" to become a voter", a.moreCandidatesAdvice(place, 1+n%2))}
+			lacks = []Refusal{owner(NoCandidate, "", a.describeLackOfCandidates()+" to become a voter",
+				a.moreCandidatesAdvice(place, 1+n%2))}
 		}
 		if n%2 == 0 && n > 3 {
 			for i := range lacks {
-				lacks[i].SetNext(advice.Textf("%s; or go back to an odd number: %s", lacks[i].NextStep(), advice.Run("suffrage target %d", n-1)))
+				lacks[i].SetNext(advice.Textf("%s; or go back to an odd number: %s",
+					lacks[i].NextStep(), advice.Run("suffrage target %d", n-1)))
 			}
 		}
 		return nil, lacks
@@ -198,7 +201,8 @@ func (a *assessment) rankLeavers(keep string) (may []leaver, kept []Refusal) {
 func (a *assessment) planShrink() (*Plan, []Refusal) {
 	n, q := len(a.in.View.Voters()), a.in.Request
 	if q.Keep != "" && !a.isVoter(q.Keep) {
-		return nil, []Refusal{rejected(NotAVoter, q.Keep, q.Keep+" was to keep its vote, but has none", advice.Textf("ask again: %s", q.CommandLine()))}
+		return nil, []Refusal{rejected(NotAVoter, q.Keep, q.Keep+" was to keep its vote, but has none",
+			advice.Textf("ask again: %s", q.CommandLine()))}
 	}
 	may, kept := a.rankLeavers(q.Keep)
 	if last := n == 3 && q.Target == 1; len(may) == 0 || last && len(may) == 1 {
@@ -223,7 +227,8 @@ func (a *assessment) planShrink() (*Plan, []Refusal) {
 	if n == 2 {
 		todo = stepsAtTwoVoters(todo, out)
 	}
-	return &Plan{Out: out, OutMember: a.member[out], Why: why, Figures: figuresOf(a.violations(out)), Steps: todo, Ranked: a.formatRanking(goes.standing, standings)}, nil
+	return &Plan{Out: out, OutMember: a.member[out], Why: why, Figures: figuresOf(a.violations(out)),
+		Steps: todo, Ranked: a.formatRanking(goes.standing, standings)}, nil
 }
 
 // newLeaver collects what decides how soon a voter goes when the fleet shrinks.

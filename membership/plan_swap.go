@@ -26,7 +26,9 @@ func (a *assessment) planNextSwap() (*Plan, []Refusal) {
 	var refusals []Refusal
 	var stuck []string
 	for _, s := range a.blame.Suspects {
-		due := slices.ContainsFunc(a.troubles[s.Host], func(t fitness.Reading) bool { return t.Whole() && !slices.Contains(a.shared, t.Signal) })
+		due := slices.ContainsFunc(a.troubles[s.Host], func(t fitness.Reading) bool {
+			return t.Whole() && !slices.Contains(a.shared, t.Signal)
+		})
 		if stays := a.checkMayLoseVote(s.Host); due && stays != nil {
 			stays.Detail += "; " + s.Host + " is unfit: "
 			if stays.Code == Pinned {
@@ -64,7 +66,8 @@ func (a *assessment) planFirstSwap(r *route) *Plan {
 		case by == "witnesses":
 			why = append(why, advice.From("other hosts find it slow too"))
 		case by == "order" && len(r.swaps) == 1:
-			why = append(why, advice.From("either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown"))
+			why = append(why,
+				advice.From("either end of the pair may be the slow one, so this one moves first, and the other is checked after the cooldown"))
 		}
 	default:
 		why, figures = a.explainGain(r)
@@ -118,14 +121,16 @@ func (a *assessment) describeNewcomer(s fitness.Standing, place vacancy) advice.
 		phrase += " as a standby"
 	}
 	if len(missed) > 0 {
-		phrase = s.Host + " is the best choice, although as a voter it misses the limit for " + strings.Join(each(missed, func(s fitness.Signal) string { return string(s) }), " and ")
+		phrase = s.Host + " is the best choice, although as a voter it misses the limit for " +
+			strings.Join(each(missed, func(s fitness.Signal) string { return string(s) }), " and ")
 	} else if s.WAL == 0 { // between one voter and three, nobody waits for a window
 		phrase = s.Host + " has missed no limit so far"
 	}
 	phrase += ": " + s.Details()
 	for _, op := range slices.Backward(a.history) {
 		if ago := a.in.Now.Sub(op.Ended); op.Out == s.Host && op.Outcome == Completed && ago < quarantineMost {
-			return advice.Textf("%s; it lost its vote %s ago: %s", phrase, text.EstimateInWords(ago), advice.Run("suffrage operations show %s", op.ID))
+			return advice.Textf("%s; it lost its vote %s ago: %s",
+				phrase, text.EstimateInWords(ago), advice.Run("suffrage operations show %s", op.ID))
 		}
 	}
 	return advice.From(phrase)
@@ -158,13 +163,16 @@ func (s *search) explainNoCandidate(out string) []Refusal {
 	}
 	if len(s.candidates()) == 0 {
 		next := advice.Textf("%s; or %s", s.describeVoterRepair(out), s.moreCandidatesAdvice(place, 1))
-		return []Refusal{owner(NoCandidate, "", fmt.Sprintf("%s to replace %s; %[2]s is unfit: ", s.describeLackOfCandidates(), out), next).withReadings(s.violations(out), 3)}
+		return []Refusal{owner(NoCandidate, "",
+			fmt.Sprintf("%s to replace %s; %[2]s is unfit: ", s.describeLackOfCandidates(), out), next).
+			withReadings(s.violations(out), 3)}
 	}
 	fit, lacks := s.rankCandidates(place)
 	for _, in := range fit[:min(len(fit), maxRanked)] { // their swaps are not worthwhile
 		to := s.outlineRoute([]string{out}, []string{in.Host})
 		swaps, r := s.findWorthwhileSwaps(to, in.Host)
-		later := hold(NotHeld, in.Host, "it would end only a new trouble of "+out, "wait until that trouble has lasted for "+s.in.Policy.holdTime())
+		later := hold(NotHeld, in.Host, "it would end only a new trouble of "+out,
+			"wait until that trouble has lasted for "+s.in.Policy.holdTime())
 		if slices.ContainsFunc(swaps, routeSwap.endsLastingTrouble) && !s.keepsZoneTolerance(to) {
 			later = hold(NotHeld, in.Host, "with it the voters would survive the loss of fewer zones",
 				advice.Textf("wait for a standby in another zone; to swap now: %s", advice.Run("suffrage swap %s %s", out, in.Host)))

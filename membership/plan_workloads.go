@@ -21,7 +21,8 @@ func (in Inputs) podsClause(host string) (clause string) {
 		clause += fmt.Sprintf("; these pods keep running on %s, but none can restart until its K3s is back: %s", host, pods)
 	}
 	if why := h.Node.PodsError; why != "" && in.shouldDrain(host) {
-		clause += fmt.Sprintf("; the pods on %s could not be read, and the change is undone if the controller cannot drain them: %s", host, why)
+		clause += fmt.Sprintf("; the pods on %s could not be read, and the change is undone if the controller cannot drain them: %s",
+			host, why)
 	}
 	if pods := h.Node.ControlPlanePods; pods != "" {
 		clause += fmt.Sprintf("; these pods select control-plane nodes and would lose %s: %s", host, pods)
@@ -36,12 +37,14 @@ func (in Inputs) workloadNotes(p Plan) (notes []string) {
 	}
 	restarted := only([]string{p.In, p.Out, p.Regrade}, func(host string) bool { return in.View.host(host).runsKubelet() })
 	if len(restarted) > 0 {
-		notes = append(notes, fmt.Sprintf("K3s restarts on %s. On slow links a host then has no kubelet for minutes. Its pods keep running "+
-			"and stay in their Services, but none starts or restarts there (docs/7-background/k3s.md#while-k3s-restarts).",
+		notes = append(notes, fmt.Sprintf(
+			"K3s restarts on %s. On slow links a host then has no kubelet for minutes. Its pods keep running "+
+				"and stay in their Services, but none starts or restarts there (docs/7-background/k3s.md#while-k3s-restarts).",
 			strings.Join(restarted, " and then on ")))
 	}
 	if carry, _ := in.View.PlanCarry(p.In, p.Out); len(carry.Lacking) > 0 {
-		notes = append(notes, fmt.Sprintf("%s will not get these K3s settings, which a server has: %s (docs/7-background/k3s.md#settings-that-stay-on-their-host).",
+		notes = append(notes, fmt.Sprintf(
+			"%s will not get these K3s settings, which a server has: %s (docs/7-background/k3s.md#settings-that-stay-on-their-host).",
 			p.In, joinAtMost(carry.Lacking, 10)))
 	}
 	if h := in.View.host(p.LosesAPIServer()); h != nil && h.Grade() != fitness.EtcdOnly {

@@ -11,10 +11,12 @@ func TestPlanSaysWhatWorkloadsSee(t *testing.T) {
 		why         string
 		lines, want []string
 	}{
-		{"a swap", []string{"grades", "drains h3", "drains h4", slowDisk}, []string{"K3s restarts on h4 and then on h3.", "a kubeconfig that points to h3 stops working"}},
+		{"a swap", []string{"grades", "drains h3", "drains h4", slowDisk},
+			[]string{"K3s restarts on h4 and then on h3.", "a kubeconfig that points to h3 stops working"}},
 		{"a step down", []string{"grades 1GiB", "drains h3", "memory h3 300x500MiB"}, []string{"K3s restarts on h3.", "points to h3"}},
 		{"no kubelets", []string{"grades", slowDisk}, []string{"points to h3"}},
-		{"the servers' own settings", []string{"grades", slowDisk, "k3s-carry h1 node-taint=a selinux", "k3s-carry h2 node-taint=a", "k3s-carry h3", "k3s-carry h4 selinux"},
+		{"the servers' own settings", []string{"grades", slowDisk, "k3s-carry h1 node-taint=a selinux",
+			"k3s-carry h2 node-taint=a", "k3s-carry h3", "k3s-carry h4 selinux"},
 			[]string{"h4 will not get these K3s settings, which a server has: node-taint=a (", "points to h3"}},
 		{"etcd runs outside Kubernetes", []string{"drains h3", slowDisk}, nil},
 	} {
@@ -60,7 +62,8 @@ func TestPlanNamesObstacles(t *testing.T) {
 	f := newFleet(3, 1)
 	f.mustApply(t, "grades; wal_fsync h3 300x30ms")
 	f.host("h3").Node, f.host("h3").Obstacles = nil, "it has no Node"
-	if d := Decide(f.inputs()); d.Plan == nil || !strings.Contains(d.Plan.Why, "the change of h3 will be undone unless you fix this: it has no Node") {
+	if d := Decide(f.inputs()); d.Plan == nil ||
+		!strings.Contains(d.Plan.Why, "the change of h3 will be undone unless you fix this: it has no Node") {
 		t.Errorf("got\n%s", d)
 	}
 }
@@ -70,7 +73,8 @@ func TestEtcdOnlyCandidateIsRefusedBeforehand(t *testing.T) {
 	for own, refused := range map[string]bool{"selinux": false, "disable-apiserver": true} {
 		f := newFleet(3, 1)
 		f.mustApply(t, "grades; wal_fsync h3 300x30ms; k3s-carry h1; k3s-carry h2; k3s-carry h3; k3s-carry h4 "+own)
-		if d := Decide(f.inputs()); (d.Plan == nil) != refused || strings.Contains(d.String(), "cannot replace the API server of h3") != refused {
+		if d := Decide(f.inputs()); (d.Plan == nil) != refused ||
+			strings.Contains(d.String(), "cannot replace the API server of h3") != refused {
 			t.Errorf("h4 has %s:\n%s", own, d)
 		}
 	}

@@ -133,7 +133,8 @@ func checkPure(t *testing.T, name string, allowed map[string]string) {
 	for _, i := range file.Imports {
 		path, _ := strconv.Unquote(i.Path.Value)
 		if _, ok := allowed[path]; !ok || i.Name != nil {
-			t.Errorf("%s imports %s; it is pure and imports, by their own names, only what purity_test.go lists", set.Position(i.Pos()), path)
+			t.Errorf("%s imports %s; it is pure and imports, by their own names, only what purity_test.go lists",
+				set.Position(i.Pos()), path)
 		}
 	}
 	ast.Inspect(file, func(n ast.Node) bool {

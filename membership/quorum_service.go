@@ -120,7 +120,8 @@ func ServiceOf(in Inputs) Service {
 		if s.Advice != nil {
 			s.Advice = advice.Textf("; then %s", s.Advice)
 		}
-		s.Advice = advice.Textf("find out which etcd has the right data, and stop the other (docs/reference/refusals.md#many-clusters)%s", s.Advice)
+		s.Advice = advice.Textf("find out which etcd has the right data, and stop the other (docs/reference/refusals.md#many-clusters)%s",
+			s.Advice)
 	}
 	s.setText()
 	s.SetNext(s.Advice)
@@ -220,8 +221,9 @@ func (s *Service) describeWithoutMembers(in Inputs) {
 		r := v.unusableRefusal("")
 		s.line, s.Advice = r.Detail, r.NextStep()
 	case v.isFounding():
-		s.line, s.Advice = "there is no etcd yet", advice.Textf("let the other first voters join; if you set the fleet up by hand, choose them: %s",
-			advice.Run("suffrage qualify"))
+		s.line, s.Advice = "there is no etcd yet",
+			advice.Textf("let the other first voters join; if you set the fleet up by hand, choose them: %s",
+				advice.Run("suffrage qualify"))
 	case v.Unanswered && v.QuorumState() == QuorumUnknown:
 		s.unseen, s.line = true, cannotTell+"no etcd answers, at any of the endpoints in the settings"
 		s.Advice = in.unknownQuorumAdvice(s)
@@ -296,7 +298,8 @@ func (in Inputs) unknownQuorumAdvice(s *Service) advice.Text {
 	if next := in.adviseOnFullServers(s, in.unknownQuorumAdvice); next != nil {
 		return next
 	}
-	return advice.Textf("if this host is cut off, the others may still work, so first %s; if the voters are down, %s", statusElsewhere, in.bringBackAdvice(s))
+	return advice.Textf("if this host is cut off, the others may still work, so first %s; if the voters are down, %s",
+		statusElsewhere, in.bringBackAdvice(s))
 }
 
 // bringBackAdvice tells the owner what to do about the voters that do not answer.

@@ -17,7 +17,8 @@ func TestService(t *testing.T) {
 	view := func(letters, err string) View {
 		v := View{Error: err}
 		for i, letter := range letters {
-			m := Member{ID: fmt.Sprint(i + 1), Name: fmt.Sprintf("h%d", i+1), Learner: letter == 'l', Responding: letter == 'a' || letter == 'l'}
+			m := Member{ID: fmt.Sprint(i + 1), Name: fmt.Sprintf("h%d", i+1),
+				Learner: letter == 'l', Responding: letter == 'a' || letter == 'l'}
 			if m.Host = m.Name; letter != 's' && letter != 'x' {
 				m.RaftTerm = 7
 			}
@@ -65,14 +66,18 @@ func TestService(t *testing.T) {
 	}{
 		{"all answer", Inputs{View: view("aaa", "")}, ServiceSafe, 1, "3 of 3 voters answer, can lose 1."},
 		{"five, one silent", Inputs{View: view("aaaas", "")}, ServiceSafe, 1, "4 of 5 voters answer, can lose 1. Not answering: h5."},
-		{"a learner counts for nothing", Inputs{View: view("aal", "")}, ServiceEdge, 0, "2 of 2 voters answer, and losing one stops all writes."},
+		{"a learner counts for nothing", Inputs{View: view("aal", "")}, ServiceEdge, 0,
+			"2 of 2 voters answer, and losing one stops all writes."},
 		{"one is silent", Inputs{View: view("aas", ""), Previous: seen}, ServiceEdge, 0, "Not answering: h3 (since 2026-03-02T11:00:00Z)."},
 		{"one runs and is cut off", Inputs{View: view("aar", "")}, ServiceEdge, 0, "Not answering: h3."},
-		{"two are silent", Inputs{View: view("rss", "no quorum")}, ServiceUnknown, 0, "Cannot tell from this host whether etcd works: 1 of 3 voters answers, and 2 must."},
+		{"two are silent", Inputs{View: view("rss", "no quorum")}, ServiceUnknown, 0,
+			"Cannot tell from this host whether etcd works: 1 of 3 voters answers, and 2 must."},
 		{"the silent ones are still a majority", Inputs{View: view("rxsss", "no quorum")}, ServiceUnknown, 0, "Cannot tell"},
 		{"reads are slow", Inputs{View: view("ttt", "no quorum")}, ServiceUnknown, 0, "no request through a quorum succeeds"},
-		{"the only one in reach serves", Inputs{View: view("ass", "")}, ServiceEdge, 0, "Etcd works, but only 1 of 3 voters answers this host."},
-		{"one is stopped, one silent", Inputs{View: view("rxs", "no quorum"), Previous: seen}, ServiceLost, 0, "Nothing can be written: 1 of 3 voters answers, and 2 must. Not answering: h2, h3 (since"},
+		{"the only one in reach serves", Inputs{View: view("ass", "")}, ServiceEdge, 0,
+			"Etcd works, but only 1 of 3 voters answers this host."},
+		{"one is stopped, one silent", Inputs{View: view("rxs", "no quorum"), Previous: seen}, ServiceLost, 0,
+			"Nothing can be written: 1 of 3 voters answers, and 2 must. Not answering: h2, h3 (since"},
 		{"no space", alarm(view("aaa", ""), "NOSPACE"), ServiceReadOnly, 1, "(alarm NOSPACE); 3 of 3 voters answer."},
 		{"corrupt, one silent", alarm(view("aas", ""), "CORRUPT"), ServiceReadOnly, 0, "CORRUPT; 2 of 3 voters answer. Not answering: h3."},
 		{"no space and no quorum", alarm(view("rxs", "no quorum"), "NOSPACE"), ServiceLost, 0, "Nothing can be written"},
@@ -80,8 +85,10 @@ func TestService(t *testing.T) {
 		{"all are overloaded", overloaded(3), ServiceReadOnly, 1, "over 5000 entries"},
 		{"one is overloaded", overloaded(1), ServiceSafe, 1, "can lose 1"},
 		{"no leader", Inputs{View: view("rrr", "no quorum")}, ServiceLost, 0, "3 of 3 voters answer, and there is no leader."},
-		{"only marks could not be read", Inputs{View: view("aaa", "the owner's marks could not be read")}, ServiceSafe, 1, "3 of 3 voters answer, can lose 1."},
-		{"nothing answers", Inputs{View: hosts(View{})}, ServiceUnknown, 0, "Cannot tell from this host whether etcd works: no etcd answers"},
+		{"only marks could not be read", Inputs{View: view("aaa", "the owner's marks could not be read")},
+			ServiceSafe, 1, "3 of 3 voters answer, can lose 1."},
+		{"nothing answers", Inputs{View: hosts(View{})}, ServiceUnknown, 0,
+			"Cannot tell from this host whether etcd works: no etcd answers"},
 		{"a stopped voter is cut off", Inputs{View: hosts(View{}, &yes, nil, nil)}, ServiceUnknown, 0, "Cannot tell"},
 		{"nothing answers, and agents tell who voted", Inputs{View: hosts(View{}, &yes, nil, &no)}, ServiceLost, 0, "Not answering: h1."},
 		{"nothing was made yet", Inputs{View: hosts(View{}, &no, nil, &no)}, ServiceUnknown, 0, "There is no etcd yet."},
@@ -92,7 +99,8 @@ func TestService(t *testing.T) {
 		if s.State != c.state || s.CanLose != c.canLose || !strings.Contains(s.Text, c.text) || (s.Next == "") != (s.State == ServiceSafe) {
 			t.Errorf("%s: %+v; want %s, %d, %q", c.name, s, c.state, c.canLose, c.text)
 		}
-		if s.Unseen() != strings.HasPrefix(s.Text, "Cannot tell") || s.Unseen() && !(strings.Contains(s.Next, statusElsewhere.String()) && strings.Contains(s.Next, "cluster reset")) {
+		if s.Unseen() != strings.HasPrefix(s.Text, "Cannot tell") ||
+			s.Unseen() && !(strings.Contains(s.Next, statusElsewhere.String()) && strings.Contains(s.Next, "cluster reset")) {
 			t.Errorf("%s: both cases need their commands: %s", c.name, s.Next)
 		}
 		if strings.Contains(strings.Replace(s.Next, statusElsewhere.String(), "", 1), "suffrage status") {
@@ -157,7 +165,8 @@ func TestServiceNamesTheFullDatabaseOfK3s(t *testing.T) {
 			v.Alarms = []Alarm{{Member: "h3", Kind: "NOSPACE"}}
 		}
 		for i, letter := range c.servers {
-			h := Host{Name: fmt.Sprint("h", i+1), Reachable: letter != 'o', Datastore: new(true), EtcdRuns: new(letter != 'f' && letter != 'x')}
+			h := Host{Name: fmt.Sprint("h", i+1), Reachable: letter != 'o',
+				Datastore: new(true), EtcdRuns: new(letter != 'f' && letter != 'x')}
 			h.Facts.K3sDatabase = &fitness.K3sDatabase{Size: 2<<30 - 1<<20}
 			switch letter {
 			case 'x':
@@ -169,14 +178,16 @@ func TestServiceNamesTheFullDatabaseOfK3s(t *testing.T) {
 			}
 			v.Hosts = append(v.Hosts, h)
 			if serves {
-				v.Members = append(v.Members, Member{ID: h.Name, Name: h.Name, Host: h.Name, Responding: letter == 'a', Since: in.Now.Add(-time.Hour)})
+				v.Members = append(v.Members,
+					Member{ID: h.Name, Name: h.Name, Host: h.Name, Responding: letter == 'a', Since: in.Now.Add(-time.Hour)})
 			}
 		}
 		if next := ServiceOf(in).Next; !strings.Contains(next, c.want) || strings.Contains(next, c.without) {
 			t.Errorf("%s: %s\nwant %q, and not %q", c.servers, next, c.want, c.without)
 		}
 		later := Refusal{Code: MembershipUnknown}.lastingAdvice(in).Plain()
-		if strings.Contains(later, "cluster reset") != (c.servers == "xxx" || c.servers == "ccc") || !serves && !strings.Contains(later, "bring ") {
+		if strings.Contains(later, "cluster reset") != (c.servers == "xxx" || c.servers == "ccc") ||
+			!serves && !strings.Contains(later, "bring ") {
 			t.Errorf("%s, after an hour: %s", c.servers, later)
 		}
 		for _, r := range guardVoters(in) {
@@ -217,7 +228,8 @@ func TestServiceKnowsExpiredCertificates(t *testing.T) {
 	now := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	in := Inputs{Now: now}
 	for _, name := range []string{"h1", "h2", "h3"} {
-		in.View.Members = append(in.View.Members, Member{ID: "m-" + name, Name: name, Host: name, PeerURLs: []string{"x"}, Error: "connection refused"})
+		in.View.Members = append(in.View.Members,
+			Member{ID: "m-" + name, Name: name, Host: name, PeerURLs: []string{"x"}, Error: "connection refused"})
 		h := Host{Name: name}
 		h.Facts.CertificateExpires = now.Add(-35 * 24 * time.Hour).UnixMicro()
 		in.View.Hosts = append(in.View.Hosts, h)

@@ -30,7 +30,8 @@ func isLastingMiss(r fitness.Reading) bool {
 // improveAdvice tells the owner what a host needs so that these readings meet their limits. The alternative is a
 // clause that offers another step, or nil.
 func improveAdvice(host string, bad []fitness.Reading, alternative advice.Text) advice.Text {
-	return advice.Textf("%s%s; to see %s's figures: %s", describeImprovement(host, bad), alternative, host, advice.Run("suffrage explain %s", host))
+	return advice.Textf("%s%s; to see %s's figures: %s",
+		describeImprovement(host, bad), alternative, host, advice.Run("suffrage explain %s", host))
 }
 
 // describeImprovement says what ends the trouble of these readings, such as "give h3 a faster disk".

@@ -253,7 +253,9 @@ var actions = []action{
 		}
 		f.resample(func(k reading) bool { return !known[k] }, named[0])
 	}},
-	{regexp.MustCompile(`(?:wait until|bring) (h\d+) (?:answers|is back|back|or its agent back)`), func(f *fleet, named []string) { f.revive(named[0]) }},
+	{regexp.MustCompile(`(?:wait until|bring) (h\d+) (?:answers|is back|back|or its agent back)`), func(f *fleet, named []string) {
+		f.revive(named[0])
+	}},
 	{regexp.MustCompile(`wait until another voter answers`), func(f *fleet, _ []string) {
 		for i, m := range f.in.View.Members { // in a script, a voter without a host stands for a silent one
 			f.in.View.Members[i].Host, f.in.View.Members[i].Responding = m.Name, true
@@ -266,7 +268,9 @@ var actions = []action{
 	{regexp.MustCompile(`wait until (h\d+) has applied the last change`), func(f *fleet, named []string) {
 		f.member(named[0]).Opinion = opinionOf(f.in.View.Members)
 	}},
-	{regexp.MustCompile(`the firewalls between (h\d+) and (h\d+)`), func(f *fleet, named []string) { f.ping(named[0], named[1], "300x1ms") }},
+	{regexp.MustCompile(`the firewalls between (h\d+) and (h\d+)`), func(f *fleet, named []string) {
+		f.ping(named[0], named[1], "300x1ms")
+	}},
 	{regexp.MustCompile(`install the same version of (Suffrage|K3s) on (h\d+) and all voters`), func(f *fleet, named []string) {
 		line := map[string]string{"Suffrage": "software %s v9", "K3s": "k3s-version %s v1.36.4+k3s1"}[named[0]]
 		for _, host := range append(each(f.in.View.Voters(), Member.Label), named[1]) {
@@ -281,7 +285,8 @@ var actions = []action{
 
 // onlyLooks reports whether a command changes nothing.
 func onlyLooks(c advice.Command) bool {
-	looks := []string{"suffrage explain", "suffrage qualify", "suffrage status", "suffrage versions", "suffrage standby check", "journalctl", "systemctl status"}
+	looks := []string{"suffrage explain", "suffrage qualify", "suffrage status",
+		"suffrage versions", "suffrage standby check", "journalctl", "systemctl status"}
 	return slices.ContainsFunc(looks, func(start string) bool { return c.Is(strings.Fields(start)...) })
 }
 

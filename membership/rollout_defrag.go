@@ -107,7 +107,8 @@ func (in Inputs) checkDefragNeeds(host string) (refusals []Refusal) {
 		refusals = append(refusals, hold(DiskSpace, host, host+"'s free disk space is unknown", explainAdvice(host)))
 	case h.Facts.DiskFree < need:
 		refusals = append(refusals, owner(DiskSpace, host,
-			fmt.Sprintf("%s's disk has %s free, but a copy of the database and the log need %s", host, formatBytes(h.Facts.DiskFree), formatBytes(need)),
+			fmt.Sprintf("%s's disk has %s free, but a copy of the database and the log need %s",
+				host, formatBytes(h.Facts.DiskFree), formatBytes(need)),
 			advice.Textf("free some disk space on %s; to see the sizes: %s", host,
 				advice.Run("suffrage db status"))).withFigure("disk_free", h.Facts.DiskFree, need, "B"))
 	}
@@ -129,7 +130,8 @@ func (r Rollout) Refusals(in Inputs, host string) []Refusal {
 	})
 	for i := range refusals {
 		if refusals[i].Code == NoTolerance {
-			refusals[i].SetNext(advice.Textf("to let clients wait while it defragments: %s", advice.Run("suffrage db defrag --allow-pause")))
+			refusals[i].SetNext(advice.Textf("to let clients wait while it defragments: %s",
+				advice.Run("suffrage db defrag --allow-pause")))
 		}
 	}
 	if len(refusals) == 0 {
@@ -241,7 +243,8 @@ func warnDefrag(in Inputs) []advice.Text {
 		return []advice.Text{advice.Textf("%s, but Suffrage cannot defragment it: %s; %s", why, f, f.NextStep())}
 	}
 	if in.Policy.Mode != Active {
-		return []advice.Text{advice.Textf("%s, so mode active would defragment etcd; to do it now: %s", why, advice.Run("suffrage db defrag"))}
+		return []advice.Text{advice.Textf("%s, so mode active would defragment etcd; to do it now: %s",
+			why, advice.Run("suffrage db defrag"))}
 	}
 	return nil
 }

@@ -73,7 +73,9 @@ func TestDefragRefusals(t *testing.T) {
 		{"unknown room", func(f *fleet) { f.host("h2").Facts.Disk = "" }, "disk-space(h2)", MoveWait},
 		{"an old standby", func(f *fleet) { f.host("h4").Facts.Defrag = false }, "version-skew(h4)", MoveBegin},
 		{"a standby is off", func(f *fleet) { f.host("h4").Reachable = false }, "", MoveBegin},
-		{"but its controller runs", func(f *fleet) { f.host("h4").Reachable, f.in.Controllers = false, []string{"h4"} }, "version-skew(h4)", MoveBegin},
+		{"but its controller runs", func(f *fleet) {
+			f.host("h4").Reachable, f.in.Controllers = false, []string{"h4"}
+		}, "version-skew(h4)", MoveBegin},
 		{"a swap", func(f *fleet) { f.in.Open = &Operation{ID: "op-1", Out: "h3", In: "h4"} }, "operation-open", MoveWait},
 		{"a reboot", func(f *fleet) { f.in.Downtime = down("h4") }, "down-on-purpose(h4)", MoveWait},
 		{"its own upgrade", func(f *fleet) { f.host("h2").Node = &Node{Upgrade: "apply-k3s"} }, "voter-not-responding(h2)", MoveWait},
@@ -100,7 +102,8 @@ func TestDefragRefusals(t *testing.T) {
 
 func TestDefragPausesClientsOnlyOnRequest(t *testing.T) {
 	in := newFragmented(2).inputs()
-	if held := NewRollout(in, Rollout{Work: Defragment}).CanDefragment(in); len(held) != 1 || !strings.HasSuffix(held[0].Next, "--allow-pause") {
+	if held := NewRollout(in, Rollout{Work: Defragment}).CanDefragment(in); len(held) != 1 ||
+		!strings.HasSuffix(held[0].Next, "--allow-pause") {
 		t.Errorf("without the flag: %+v", held)
 	}
 	if held := NewRollout(in, Rollout{Work: Defragment, AllowPause: true}).CanDefragment(in); len(held) > 0 {

@@ -26,7 +26,9 @@ func (in Inputs) warnReboots() (out []advice.Text) {
 			out = append(out, text)
 		}
 		if by := h.Facts.System.RebootsBy; by != "" {
-			out = append(out, advice.Textf("%s reboots by itself (%s) and asks nobody, so two hosts may be down at once (docs/4-operate/reboot.md)", h.Name, by))
+			out = append(out, advice.Textf(
+				"%s reboots by itself (%s) and asks nobody, so two hosts may be down at once (docs/4-operate/reboot.md)",
+				h.Name, by))
 		}
 	}
 	return out
@@ -42,13 +44,15 @@ func RebootsWanted(in Inputs) bool {
 func OnlyByHand(in Inputs) string {
 	switch p := in.Policy; {
 	case in.View.isClusterReplaced():
-		return advice.Textf("no host reboots by itself after a restore: %s", advice.Run("suffrage cluster accept %s", in.View.ClusterID)).Plain()
+		return advice.Textf("no host reboots by itself after a restore: %s",
+			advice.Run("suffrage cluster accept %s", in.View.ClusterID)).Plain()
 	case in.knownMode() == UnknownMode:
 		return "no host reboots by itself while etcd cannot be read"
 	case p.Mode == DryRun:
 		return "no host reboots by itself in dry-run"
 	case p.isPaused():
-		return advice.Textf("no host reboots by itself while Suffrage is paused by %s: %s", p.Paused.By, advice.Run("suffrage resume")).Plain()
+		return advice.Textf("no host reboots by itself while Suffrage is paused by %s: %s",
+			p.Paused.By, advice.Run("suffrage resume")).Plain()
 	}
 	return ""
 }

@@ -38,7 +38,8 @@ func TestWindow(t *testing.T) {
 			t.Errorf("%s at %s: open %v until %v", tt.window, tt.now, open, until)
 		}
 	}
-	for _, bad := range []string{"", "Sun", "Sunday 03:00-05:00", "Sun 3-5", "Sun 03:00", "Sun 03:00-03:00", "Sun 03:00-24:00", "Sun 03:00 - 05:00",
+	for _, bad := range []string{"", "Sun", "Sunday 03:00-05:00", "Sun 3-5",
+		"Sun 03:00", "Sun 03:00-03:00", "Sun 03:00-24:00", "Sun 03:00 - 05:00",
 		"Mon- 03:00-05:00", "Mon-Wed-Fri 03:00-05:00", "Mon,,Tue 03:00-05:00"} {
 		if _, err := ParseWindow(bad); err == nil {
 			t.Errorf("%q is taken", bad)

@@ -17,10 +17,18 @@ func TestRestartAppliesSettings(t *testing.T) {
 		want  string
 	}{
 		{"our etcd", func(*rolling) {}, "[agent h4 etcd h2 agent h2 etcd h3 etcd h1] done"},
-		{"a standby needs no unit", func(w *rolling) { w.host("h4").Facts.Server = nil }, "[agent h4 etcd h2 agent h2 etcd h3 etcd h1] done"},
-		{"somebody else's etcd", func(w *rolling) { w.in.Policy.Flavour, w.host("h2").Facts.Server = External, nil }, "[agent h4 agent h2] done"},
-		{"an old controller may lead", func(w *rolling) { w.in.Controllers, w.host("h3").Facts.Settings = []string{"h3"}, nil }, "[etcd h2 agent h2 etcd h3 etcd h1] done"},
-		{"an agent does not restart", func(w *rolling) { w.host("h4").Facts.Settings.Pending = []string{"stuck"} }, "[] stopped h4 did not come back healthy within 5m0s: its agent still has its old settings"},
+		{"a standby needs no unit", func(w *rolling) {
+			w.host("h4").Facts.Server = nil
+		}, "[agent h4 etcd h2 agent h2 etcd h3 etcd h1] done"},
+		{"somebody else's etcd", func(w *rolling) {
+			w.in.Policy.Flavour, w.host("h2").Facts.Server = External, nil
+		}, "[agent h4 agent h2] done"},
+		{"an old controller may lead", func(w *rolling) {
+			w.in.Controllers, w.host("h3").Facts.Settings = []string{"h3"}, nil
+		}, "[etcd h2 agent h2 etcd h3 etcd h1] done"},
+		{"an agent does not restart", func(w *rolling) {
+			w.host("h4").Facts.Settings.Pending = []string{"stuck"}
+		}, "[] stopped h4 did not come back healthy within 5m0s: its agent still has its old settings"},
 	} {
 		w := newRolling(t, Rollout{Work: RestartEtcd})
 		for _, name := range []string{"h1", "h3"} {

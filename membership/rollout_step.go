@@ -190,7 +190,8 @@ func (r Rollout) beginNextHost(in Inputs) RolloutStep {
 	}
 	step := func(do Move, why string) RolloutStep { return RolloutStep{Do: do, Host: next.Host, Why: why} }
 	skip := func(why string) RolloutStep {
-		if refusals := checkHostIsBack(in, next.Host); r.tookDown(in, next.Host) && len(refusals) > 0 { // its work failed, and it may be broken
+		if refusals := checkHostIsBack(in, next.Host); r.tookDown(in, next.Host) && len(refusals) > 0 {
+			// its work failed, and it may be broken
 			return r.Hindered(in.Now, next.Host, describeWait(refusals[0]))
 		}
 		return step(MoveSkip, why)
@@ -200,7 +201,8 @@ func (r Rollout) beginNextHost(in Inputs) RolloutStep {
 	case h == nil:
 		return step(MoveSkip, "it has left the fleet")
 	case r.isHeldByPause(in) && !r.tookDown(in, next.Host):
-		return step(MoveWait, advice.Textf("paused by %s, so no further host begins: %s", in.Policy.Paused.By, advice.Run("suffrage resume")).Plain())
+		return step(MoveWait,
+			advice.Textf("paused by %s, so no further host begins: %s", in.Policy.Paused.By, advice.Run("suffrage resume")).Plain())
 	case r.Work == Defragment:
 		return r.beginDefrag(in, next.Host)
 	case r.WhenRequired && h.Reachable && h.Facts.System.NeedsReboot == "":

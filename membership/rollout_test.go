@@ -225,7 +225,8 @@ func TestRolloutLooksAtVersions(t *testing.T) {
 		want     string
 	}{
 		{"all get it", nil, nil, 4, ""},
-		{"the program did nothing on h2", map[string]string{"h2": "0.2.0"}, nil, 2, "h2 has done its work, but it runs 0.2.0 and not suffrage 0.3.0"},
+		{"the program did nothing on h2", map[string]string{"h2": "0.2.0"}, nil, 2,
+			"h2 has done its work, but it runs 0.2.0 and not suffrage 0.3.0"},
 		{"h2 gets an etcd that is too new for the others", nil, map[string]string{"h2": "3.9.0"}, 2, "version-skew(h1)"},
 		{"the last host gets an older etcd", nil, map[string]string{"h1": "3.7.2"}, 4, "older-version(h2)"},
 	} {
@@ -239,7 +240,8 @@ func TestRolloutLooksAtVersions(t *testing.T) {
 			return true
 		}
 		r := w.run()
-		if want := map[bool]RolloutState{true: RolloutDone, false: RolloutStopped}[tt.want == ""]; r.State != want || !strings.Contains(r.Why, tt.want) || len(w.worked) != tt.worked {
+		if want := map[bool]RolloutState{true: RolloutDone, false: RolloutStopped}[tt.want == ""]; r.State != want ||
+			!strings.Contains(r.Why, tt.want) || len(w.worked) != tt.worked {
 			t.Errorf("%s: %s after %v: %s", tt.why, r.State, w.worked, r.Why)
 		}
 	}
@@ -250,7 +252,8 @@ func TestRolloutStopsAndGoesOn(t *testing.T) {
 	w := newRolling(t, Rollout{Work: RebootHost})
 	w.order = func(host string) bool { w.reboot(host, map[string]int{"h2": 60}[host]+3); return true }
 	r := w.run()
-	if r.State != RolloutStopped || !strings.Contains(r.Why, "h2 did not come back healthy within 5m0s") || !slices.Equal(w.worked, []string{"h4", "h2"}) || w.in.onPurpose() != "h2" {
+	if r.State != RolloutStopped || !strings.Contains(r.Why, "h2 did not come back healthy within 5m0s") ||
+		!slices.Equal(w.worked, []string{"h4", "h2"}) || w.in.onPurpose() != "h2" {
 		t.Fatalf("%s: %s; rebooted %v", r.State, r.Why, w.worked)
 	}
 	w.in.View.Hosts = append(w.in.View.Hosts, *w.host("h4"))
@@ -313,7 +316,8 @@ func TestRolloutSoaksAgain(t *testing.T) {
 		}
 		w.later[w.tick+2*30] = func() { w.answers("h4", false) } // twice --for
 		w.later[w.tick+2*30+tt.ticks] = func() { w.answers("h4", true) }
-		if r := w.run(); r.State != tt.want || tt.want == RolloutStopped && !strings.Contains(r.Why, "h4 did not come back healthy within 5m0s") {
+		if r := w.run(); r.State != tt.want ||
+			tt.want == RolloutStopped && !strings.Contains(r.Why, "h4 did not come back healthy within 5m0s") {
 			t.Errorf("after %d ticks of trouble: %s: %s; rebooted %v", tt.ticks, r.State, r.Why, w.worked)
 		}
 	}
@@ -338,7 +342,8 @@ func TestRolloutRunsPrograms(t *testing.T) {
 		return true
 	}
 	r := w.run()
-	if r.State != RolloutStopped || !strings.Contains(r.Why, "upgrade failed on h2: exit status 3") || !slices.Equal(w.worked, []string{"h4", "h2"}) {
+	if r.State != RolloutStopped || !strings.Contains(r.Why, "upgrade failed on h2: exit status 3") ||
+		!slices.Equal(w.worked, []string{"h4", "h2"}) {
 		t.Fatalf("%s: %s; ran on %v", r.State, r.Why, w.worked)
 	}
 	fails = false
@@ -394,7 +399,8 @@ func TestRolloutGoesOnAfterARepair(t *testing.T) {
 		w.r = w.r.Continue(NewRollout(w.inputs(), w.r))
 		tt.repair(w)
 		r := w.run()
-		if i := slices.IndexFunc(r.Hosts, func(h RolloutHost) bool { return h.Host == tt.host }); r.State != RolloutDone || r.Hosts[i].State != tt.want || w.in.Downtime != nil {
+		if i := slices.IndexFunc(r.Hosts, func(h RolloutHost) bool { return h.Host == tt.host }); r.State != RolloutDone ||
+			r.Hosts[i].State != tt.want || w.in.Downtime != nil {
 			t.Errorf("%s: %s: %s; %+v, down %v", tt.host, r.State, r.Why, r.Hosts, w.in.Downtime)
 		}
 	}
@@ -439,12 +445,28 @@ func TestRolloutPassesOver(t *testing.T) {
 		state RolloutState
 		want  string
 	}{
-		{"a standby is off", func(w *rolling) { w.off = "h4"; w.answers("h4", false) }, RolloutDone, "3 of 4 hosts done; h4 was passed over: its agent does not answer"},
-		{"a standby comes back soon", func(w *rolling) { w.answers("h4", false); w.later[3] = func() { w.answers("h4", true) } }, RolloutDone, "4 of 4 hosts done"},
-		{"a standby may not reboot", func(w *rolling) { w.host("h4").Facts.System.NoReboot = true }, RolloutDone, "3 of 4 hosts done; h4 was passed over: agent.reboot is not true in the settings of h4"},
-		{"a voter may not reboot", func(w *rolling) { w.host("h2").Facts.System.NoReboot = true }, RolloutStopped, "h2 could not begin for 1h0m0s: agent.reboot is not true in the settings of h2"},
-		{"a voter's agent is down", func(w *rolling) { w.off = "h2"; w.host("h2").Reachable = false }, RolloutStopped, "h2 could not begin for 1h0m0s: its agent does not answer"},
-		{"two voters", func(w *rolling) { w.in.View.Members = w.in.View.Members[:2] }, RolloutStopped, "nothing can be written: the cluster has 2 voters, and 2 must answer; give other hosts a vote: suffrage target 3"},
+		{"a standby is off", func(w *rolling) {
+			w.off = "h4"
+			w.answers("h4", false)
+		}, RolloutDone, "3 of 4 hosts done; h4 was passed over: its agent does not answer"},
+		{"a standby comes back soon", func(w *rolling) {
+			w.answers("h4", false)
+			w.later[3] = func() { w.answers("h4", true) }
+		}, RolloutDone, "4 of 4 hosts done"},
+		{"a standby may not reboot", func(w *rolling) {
+			w.host("h4").Facts.System.NoReboot = true
+		}, RolloutDone, "3 of 4 hosts done; h4 was passed over: agent.reboot is not true in the settings of h4"},
+		{"a voter may not reboot", func(w *rolling) {
+			w.host("h2").Facts.System.NoReboot = true
+		}, RolloutStopped, "h2 could not begin for 1h0m0s: agent.reboot is not true in the settings of h2"},
+		{"a voter's agent is down", func(w *rolling) {
+			w.off = "h2"
+			w.host("h2").Reachable = false
+		}, RolloutStopped, "h2 could not begin for 1h0m0s: its agent does not answer"},
+		{"two voters", func(w *rolling) {
+			w.in.View.Members = w.in.View.Members[:2]
+		}, RolloutStopped,
+			"nothing can be written: the cluster has 2 voters, and 2 must answer; give other hosts a vote: suffrage target 3"},
 	} {
 		w := newRolling(t, Rollout{Work: RebootHost})
 		tt.spoil(w)

@@ -121,10 +121,12 @@ func (u Upgrade) checkJumpFrom(host, runs string, most int) []Refusal {
 	switch {
 	case isOlder(u.Version, runs):
 		return []Refusal{owner(OlderVersion, host,
-			fmt.Sprintf("%s runs %s %s, and %s is older", host, u.programName(), runs, u.Version), advice.Textf("choose a newer version%s", whatRuns))}
+			fmt.Sprintf("%s runs %s %s, and %s is older", host, u.programName(), runs, u.Version),
+			advice.Textf("choose a newer version%s", whatRuns))}
 	case now != 0 && then-now > most:
 		return []Refusal{owner(VersionSkew, host,
-			fmt.Sprintf("%s runs %s %s, and %s is %d minor versions ahead, but the limit is %d", host, u.programName(), runs, u.Version, then-now, most),
+			fmt.Sprintf("%s runs %s %s, and %s is %d minor versions ahead, but the limit is %d",
+				host, u.programName(), runs, u.Version, then-now, most),
 			advice.Textf("first upgrade %s to %s %s%s", host, u.programName(), minorText(min(now+most, then-most)), whatRuns)).
 			withFigure("minor_versions", int64(then-now), int64(most), "1")}
 	}
@@ -207,7 +209,8 @@ func (in Inputs) checkK3sUpgrade(to Upgrade) (refusals []Refusal) {
 		refusals = append(refusals, to.checkJumpFrom(h.Name, h.k3sVersion(), kubeletMinors)...)
 		if minorOf(h.k3sVersion()) > minorOf(oldest.k3sVersion()) && oldest.k3sVersion() != "" {
 			refusals = append(refusals, owner(VersionSkew, h.Name,
-				fmt.Sprintf("%s's kubelet runs %s, newer than the API server of %s with %s", h.Name, h.k3sVersion(), oldest.Name, oldest.k3sVersion()),
+				fmt.Sprintf("%s's kubelet runs %s, newer than the API server of %s with %s",
+					h.Name, h.k3sVersion(), oldest.Name, oldest.k3sVersion()),
 				advice.Textf("upgrade the K3s servers first, beginning with %s%s", oldest.Name, whatRuns)))
 		}
 	}

@@ -128,7 +128,8 @@ func show(d Decision, c *datadriven.TestData) string {
 	if c.HasArg("figures") {
 		for _, r := range d.Refusals {
 			for _, f := range r.Figures {
-				b.WriteString(string(r.Code) + " " + f.Name + " " + f.Peer + " " + f.Value.Text(f.Unit) + " limit " + f.Limit.Text(f.Unit) + "\n")
+				b.WriteString(string(r.Code) + " " + f.Name + " " + f.Peer + " " +
+					f.Value.Text(f.Unit) + " limit " + f.Limit.Text(f.Unit) + "\n")
 			}
 		}
 	}
