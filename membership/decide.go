@@ -99,8 +99,8 @@ type wantedChange struct {
 // findWantedChange returns the change that the owner requests, or else the one that the readings call for.
 func (a *assessment) findWantedChange() wantedChange {
 	q := a.in.Request
+	// A request for a number of voters may wait for the host that is cleaned up.
 	if p := a.planReturnedCleanUp(); p != nil && (q == nil || q.Change() == Resize) {
-		// a request for a number of voters may wait for this host
 		return wantedChange{kind: RemoveDead, plan: p}
 	}
 	if q != nil {

@@ -45,7 +45,7 @@ func TestPlanNeedsEverything(t *testing.T) {
 		never("an alarm is raised", len(v.Alarms) > 0)
 		never("the voters' data differ", v.Data != nil &&
 			slices.ContainsFunc(v.Data.Hashes, func(h MemberHash) bool { return h.Hash != v.Data.Hashes[0].Hash }) &&
-			// a plan that moves the damaged one is allowed
+			// A plan that moves the damaged one is allowed.
 			!slices.ContainsFunc(v.damagedMembers(), func(m Member) bool { return m.Host == d.Plan.Out }))
 		never("a downgrade is open", v.Downgrade != "")
 		never("no leader", !slices.ContainsFunc(v.Voters(), func(m Member) bool { return m.ID == v.Leader() }))

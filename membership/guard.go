@@ -14,8 +14,8 @@ type guard struct {
 	when      when
 }
 
-// when has the phases in which a guard is checked, for each kind of change. idle is for what is
-// shown while no change is due.
+// when has the phases in which a guard is checked, for each kind of change. With idle, its refusals are
+// also shown while no change is due.
 type when struct {
 	idle, swap, grow, shrink, removeDead, stepDown, stepUp, lead, hostDown phase
 	// stop holds for every kind of change that stops a voter, so that none of them can forget a guard.
@@ -175,7 +175,7 @@ type change struct {
 	onlyCleansUp bool
 	// newLeader is the voter that an automatic leader move has chosen.
 	newLeader string
-	// then is the plan in words, for refusals that only delay it.
+	// planClause names the plan at the end of a refusal that only delays it.
 	then string
 }
 
@@ -241,7 +241,7 @@ func (a *assessment) checkGuardTable(table []guard, c change, at phase) []Refusa
 	return out
 }
 
-// Guards gives the reasons not to change the members now, as far as the cluster itself shows
+// Guards returns the reasons not to change the members now, as far as the cluster itself shows
 // them. What is unknown is a reason too.
 //
 // The guards do not rely on etcd's own checks. Its strict reconfiguration check counts a silent

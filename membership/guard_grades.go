@@ -84,7 +84,7 @@ func guardRestart(a *assessment, c change) []Refusal {
 			r := hold(NoTolerance, other,
 				fmt.Sprintf("%s must serve while %s restarts, but it is %s", other, host, v), "wait until "+other+" is fit")
 			if slices.Contains(a.blame.Certain, other) || slices.ContainsFunc(a.readingsOf(other).own[:], lasts) {
-				// waiting does not end its own trouble
+				// Waiting does not end its own trouble.
 				r.leaveToOwner(improveAdvice(other, a.violations(other), a.in.offerSwap(other, "IN")))
 			}
 			out = append(out, r)
@@ -118,8 +118,8 @@ func enableAPIServerAdvice(host string) string {
 
 // etcdOnlyRefusal says why a voter is etcd-only, and what makes it full again.
 func (a *assessment) etcdOnlyRefusal(host string) Refusal {
-	op, up, wait := a.lastRegrade(host),
-		advice.Textf("%s%s", a.in.Open.stopFirstAdvice(), advice.Run("suffrage regrade %s full", host)), "wait, or: "
+	op, wait := a.lastRegrade(host), "wait, or: "
+	up := advice.Textf("%s%s", a.in.Open.stopFirstAdvice(), advice.Run("suffrage regrade %s full", host))
 	if slices.Equal(a.in.Controllers, []string{host}) { // it would refuse the regrade
 		up = advice.Textf("the only controller runs on %s, so %s; then: %s", host, secondController, up)
 	}

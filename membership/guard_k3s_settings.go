@@ -139,7 +139,7 @@ func PlanCarry(own *fitness.K3sCarry, servers []CarrySource) (p CarryPlan) {
 			p.Manual = append(p.Manual, key)
 		case want == NotCarried, want == have && want != AnyValue:
 		case want == "" && (!resets || have == NotCarried || key == TokenKey || strings.HasPrefix(key, SANPrefix)):
-			// the host keeps its own
+			// The host keeps its own value.
 		case !fixed:
 			p.Carry = append(p.Carry, key)
 		case want == "" || have == "" || digestsDiffer(want, have):

@@ -7,7 +7,7 @@ import (
 	"suffrage/fitness"
 )
 
-// windowsFull is the next step where samples are missing.
+// windowsFull is the next step while samples are missing.
 var windowsFull = fmt.Sprintf("wait until every signal has %d samples", fitness.WindowSize)
 
 // notHeldRefusal says that a verdict has not lasted for long enough.

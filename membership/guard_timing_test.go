@@ -26,8 +26,8 @@ func TestNoOperationWhileTheCAIsReplaced(t *testing.T) {
 			in := newFleet(c.voters, 2).inputs()
 			in.ReplacingCA = replacing
 			refusals := assess(in).checkGuardTable(fleetGuards, change{kind: c.change}, planning)
-			if got := slices.ContainsFunc(refusals,
-				func(r Refusal) bool { return r.Code == ReplacingCA }); got != (replacing && c.refused) {
+			got := slices.ContainsFunc(refusals, func(r Refusal) bool { return r.Code == ReplacingCA })
+			if got != (replacing && c.refused) {
 				t.Errorf("%s, replacing %t: %v", c.why, replacing, refusals)
 			}
 		}

@@ -87,7 +87,7 @@ func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, n
 func (in Inputs) goneVoterAdvice(host string) advice.Text {
 	first := in.Open.stopFirstAdvice()
 	if m := find(in.View.Members, func(m Member) bool { return m.Label() == host }); m != nil && !m.Started() {
-		// remove-dead refuses such a member
+		// remove-dead refuses a member that has never started.
 		return advice.Textf("if it is gone for good: %s%s", first, advice.Run("etcdctl member remove %s", m.ID))
 	}
 	if h := in.View.host(host); h != nil && h.Mark.IsPinned() {

@@ -44,8 +44,8 @@ func (a *assessment) chooseSuccessor(from string, op Operation) string {
 	}
 	byMerit := a.leaderOrder(successors, from, op)
 	rank := func(v string) int {
-		return slices.Index([]fitness.Status{fitness.Fit, fitness.Marginal, fitness.StatusUnknown, fitness.Unfit},
-			a.verdictDuring(v, op).Status)
+		fittestFirst := []fitness.Status{fitness.Fit, fitness.Marginal, fitness.StatusUnknown, fitness.Unfit}
+		return slices.Index(fittestFirst, a.verdictDuring(v, op).Status)
 	}
 	return slices.MinFunc(successors, func(x, y string) int {
 		return cmp.Or(byMerit(x, y), cmp.Compare(rank(x), rank(y)), trueFirst(x != op.In, y != op.In))

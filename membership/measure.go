@@ -15,11 +15,11 @@ type assessment struct {
 	hosts  map[string]*Host
 	voters []string          // hosts that vote, sorted; guardHosts refuses for members without a host
 	clear  []string          // the voters except the witnesses, the silent ones, and those certainly to blame now
-	rank   map[string]int    // voter host → place in voters
+	rank   map[string]int    // voter host → index in voters
 	member map[string]string // voter host → member ID
 	listed map[string]bool   // hosts that have a member of any kind
 	leader string            // host that leads
-	// excuses are the hosts that may be slow or silent: see isExcused.
+	// excused are the hosts that may be slow or silent: see isExcused.
 	excuses []string
 
 	database int64 // the largest one among the voters, in bytes
@@ -46,7 +46,7 @@ type assessment struct {
 
 	read     map[string]*readings
 	standbys map[[2]string]*fitness.Reading // round trips between two hosts without a vote
-	blame    fitness.Blame                  // for what has been slow for a whole window: changes rest on it
+	blame    fitness.Blame                  // for what has been slow for a whole window; only this leads to a change
 	now      fitness.Blame                  // for what is slow at the moment
 	shaky    fitness.Blame                  // for what was slow within the window: candidates are judged by it
 }

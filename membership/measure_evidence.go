@@ -7,7 +7,7 @@ import (
 	"suffrage/fitness"
 )
 
-// evidence gives the readings by which a host is judged: its own, and its round trips with each
+// evidence returns the readings by which a host is judged: its own, and its round trips with each
 // of the given voters. A missing reading counts as unknown. The next call overwrites the
 // result: with a thousand hosts this is most of what a decision costs, so all calls share one
 // slice.

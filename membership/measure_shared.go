@@ -27,9 +27,8 @@ func (a *assessment) findSharedSignals() (shared []fitness.Signal) {
 
 // voterReadingsOverLimit returns the voters' readings of a host signal that are over the limit.
 func (a *assessment) voterReadingsOverLimit(s fitness.Signal) []*fitness.Reading {
-	return only(each(a.voters, func(v string) *fitness.Reading {
-		return a.reading(v, s)
-	}), func(r *fitness.Reading) bool { return isOverFor(r, 0) })
+	readings := each(a.voters, func(v string) *fitness.Reading { return a.reading(v, s) })
+	return only(readings, func(r *fitness.Reading) bool { return isOverFor(r, 0) })
 }
 
 // doAllLinksSpike reports whether a voter's link is over its limit, and that is usual for all links, as on
@@ -71,8 +70,8 @@ func (a *assessment) sharesTrouble(host string, trouble *fitness.Reading) bool {
 	case trouble.Signal == fitness.Memory:
 		return a.memoryAsVoter(host) < r.Limit.Voter
 	}
-	return (isOverFor(r, fitness.Whole) || rec.Over >= 2 && 10*rec.Over >= rec.Windows) &&
-		!isMuchFaster(expectedTime(r), expectedTime(trouble))
+	missesToo := isOverFor(r, fitness.Whole) || rec.Over >= 2 && 10*rec.Over >= rec.Windows
+	return missesToo && !isMuchFaster(expectedTime(r), expectedTime(trouble))
 }
 
 // hasOnlySharedTrouble reports whether a voter has trouble, and all hosts share all of it.

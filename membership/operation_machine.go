@@ -362,7 +362,7 @@ func (m *stateMachine) mayTakeEffect(called time.Time) bool {
 	return !called.IsZero() && m.inputs.Now.Sub(called) < callTime
 }
 
-// silentFor returns how long a host's agent has not answered, or 0 if it answers. A host outside the roster
+// silentFor returns how long a host's agent has not answered, or 0 if it answers. A host outside the host list
 // will never answer, so its time exceeds every timeout.
 func (m *stateMachine) silentFor(host string) time.Duration {
 	switch h := m.inputs.View.host(host); {

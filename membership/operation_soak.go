@@ -197,8 +197,8 @@ func (m *stateMachine) checkNewcomerServes() []Refusal {
 	}
 	why, next := whyNotServing(in), m.waitForNewcomerAdvice("serves")
 	if in.Grade == fitness.EtcdOnly && out != nil && out.Grade == fitness.Full {
-		why, next = "K3s's own settings make it etcd-only, so it cannot replace an API server",
-			m.withOldVoterNote(advice.From(enableAPIServerAdvice(m.op.In)))
+		why = "K3s's own settings make it etcd-only, so it cannot replace an API server"
+		next = m.withOldVoterNote(advice.From(enableAPIServerAdvice(m.op.In)))
 	}
 	if why == "" {
 		return nil

@@ -111,7 +111,7 @@ func (a *assessment) isDangerous(trouble *fitness.Reading) bool {
 	return trouble.Signal == fitness.WALFsync && (trouble.P50 >= heartbeat || recordOf(trouble).Recent >= a.electionTimeout())
 }
 
-// heartbeat is etcd's default interval, in seconds. A disk on which most fsyncs take longer is failing:
+// heartbeatInterval is etcd's default, in seconds. A disk on which most fsyncs take longer is failing:
 // the slowest measured one that works needs 45 ms.
 const heartbeat = 0.1
 

@@ -11,7 +11,7 @@ import (
 	"suffrage/internal/base/text"
 )
 
-// This file tells the owner of faster voters that the choice of a destination had to leave out. They may lack a
+// This file tells the owner about faster voters that the choice of a destination had to leave out. They may lack a
 // mark, be blocked, or have records that are too short. No refusal says so while no voter is unfit.
 
 // NeedsMarks reports whether writes would get faster if the owner marked more hosts. One of the SharedNotes names them.

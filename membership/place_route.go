@@ -131,8 +131,8 @@ func (s *search) canStopSearch(routes []*route, n int) bool {
 // pickBestRoute returns the best route, or nil if there is none. Earlier criteria outrank later ones.
 func (s *search) pickBestRoute(routes []*route) *route {
 	all := routes
-	if routes = only(slices.Clone(all),
-		func(r *route) bool { return s.keepsZoneTolerance(r) || s.mayGiveUpZone(r, all) }); len(routes) == 0 {
+	routes = only(slices.Clone(all), func(r *route) bool { return s.keepsZoneTolerance(r) || s.mayGiveUpZone(r, all) })
+	if len(routes) == 0 {
 		return nil
 	}
 	keep := func(wanted func(*route) bool) {

@@ -50,8 +50,8 @@ func (f *fleet) applyPlacement(w []string) error {
 			}
 		}
 	case "absent", "unready", "restarted": // absent HOST FOR AGO...
-		h, cause := f.host(w[1]),
-			map[string]fitness.Cause{"absent": fitness.Stalled, "unready": fitness.NotReady, "restarted": fitness.Restarted}[w[0]]
+		h := f.host(w[1])
+		cause := map[string]fitness.Cause{"absent": fitness.Stalled, "unready": fitness.NotReady, "restarted": fitness.Restarted}[w[0]]
 		for _, ago := range w[3:] {
 			to := f.in.Now.Add(-span(ago))
 			h.Absences = append(h.Absences, fitness.Absence{From: to.Add(-span(w[2])), To: to, Cause: cause})

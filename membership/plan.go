@@ -69,8 +69,8 @@ func planSteps(kind ChangeKind, out, in string) []Step {
 	if !kind.Gives() {
 		watched = "the voters that stay"
 	}
-	fence, stop := fmt.Sprintf("fence %s so that its etcd cannot start again, then request its removal", out),
-		fmt.Sprintf("stop %s's etcd", out)
+	fence := fmt.Sprintf("fence %s so that its etcd cannot start again, then request its removal", out)
+	stop := fmt.Sprintf("stop %s's etcd", out)
 	if kind == RemoveDead {
 		fence = fmt.Sprintf("fence %s if its agent answers, then request the removal of its member", out)
 		stop = fmt.Sprintf("if %s's agent answers, stop its etcd", out)

@@ -20,7 +20,7 @@ const (
 	Grow   ChangeKind = "grow"
 	Shrink ChangeKind = "shrink"
 	// RemoveDead: a dead voter out, by the owner's request. Without a member to remove, it is the
-	// clean-up of the host (returned.go).
+	// clean-up of the host (planReturnedCleanUp).
 	RemoveDead ChangeKind = "remove-dead"
 	// StepDown and StepUp restart a K3s server as etcd-only, or full again. It keeps its vote.
 	StepDown ChangeKind = "step-down"

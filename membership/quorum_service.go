@@ -221,9 +221,9 @@ func (s *Service) describeWithoutMembers(in Inputs) {
 		r := v.unusableRefusal("")
 		s.line, s.Advice = r.Detail, r.NextStep()
 	case v.isFounding():
-		s.line, s.Advice = "there is no etcd yet",
-			advice.Textf("let the other first voters join; if you set the fleet up by hand, choose them: %s",
-				advice.Run("suffrage qualify"))
+		s.line = "there is no etcd yet"
+		s.Advice = advice.Textf("let the other first voters join; if you set the fleet up by hand, choose them: %s",
+			advice.Run("suffrage qualify"))
 	case v.Unanswered && v.QuorumState() == QuorumUnknown:
 		s.unseen, s.line = true, cannotTell+"no etcd answers, at any of the endpoints in the settings"
 		s.Advice = in.unknownQuorumAdvice(s)

@@ -9,6 +9,8 @@ import (
 	"suffrage/internal/base/advice"
 )
 
+// A member that defragments keeps its vote, but serves no request until it has copied its database.
+
 // A database is worth defragmenting from these values on. They are OpenShift's
 // (openshift/enhancements#836).
 const (
@@ -43,8 +45,6 @@ func DefragUnsafe(etcdVersion string) (reason string) {
 	}
 	return ""
 }
-
-// A member that defragments keeps its vote, but serves no request until it has copied its database.
 
 // defragInterval is the shortest time between two automatic defragmentations. A database can be
 // fragmented again after each compaction, and then more of them gain nothing.

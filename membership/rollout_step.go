@@ -191,7 +191,7 @@ func (r Rollout) beginNextHost(in Inputs) RolloutStep {
 	step := func(do Move, why string) RolloutStep { return RolloutStep{Do: do, Host: next.Host, Why: why} }
 	skip := func(why string) RolloutStep {
 		if refusals := checkHostIsBack(in, next.Host); r.tookDown(in, next.Host) && len(refusals) > 0 {
-			// its work failed, and it may be broken
+			// Its work failed, and it may be broken.
 			return r.Hindered(in.Now, next.Host, describeWait(refusals[0]))
 		}
 		return step(MoveSkip, why)

@@ -153,7 +153,7 @@ func (in Inputs) checkEtcdUpgrade(to Upgrade) (refusals []Refusal) {
 	return refusals
 }
 
-// lastRepair is the etcd that has to run before 3.6. lastRepairK3s brings it, and the next minor
+// lastRepair is the version of etcd that has to run before 3.6. lastRepairK3s brings it, and the next minor
 // version of K3s brings 3.6.
 const lastRepair, lastRepairK3s = "3.5.26", "v1.33.7+k3s3"
 
