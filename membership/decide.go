@@ -106,7 +106,7 @@ func (a *assessment) findWantedChange() wantedChange {
 	if q != nil {
 		return a.planRequest(*q)
 	}
-	if guardMany(a, change{}) != nil {
+	if guardCommonCause(a, change{}) != nil {
 		return wantedChange{}
 	}
 	return a.planAutomaticChange()
@@ -138,7 +138,7 @@ func (a *assessment) planAutomaticChange() wantedChange {
 func (a *assessment) changeForGuards(w wantedChange) change {
 	c := change{kind: w.kind}
 	if p := w.plan; p != nil {
-		c.then = "; this plan waits: " + p.String()
+		c.planClause = "; this plan waits: " + p.String()
 		c.leaves = a.in.View.member(cmp.Or(p.OutMember, p.Member))
 		c.onlyCleansUp = p.Dead && p.OutMember == ""
 	}

@@ -27,6 +27,23 @@
 //	Act       the next thing to do for an open operation
 //	Refusal   a reason not to act: a stable code, a subject, the figures
 //
+// The names of the files tell their jobs. In the order of a decision:
+//
+//	inputs*     what a decision depends on: policy, view, marks
+//	decide      [Decide], which calls the other groups
+//	measure*    what the readings say about each host, and who is to blame
+//	place*      which hosts should vote
+//	plan*       the next change: a swap, a resize, a regrade, a removal
+//	guard*      the conditions for a change, and for a new voter
+//	operation*  the next act of a change that has begun
+//	leader*     which voter should lead
+//	decision*   the result, its warnings, and its line in the timeline
+//	refusal*    the codes, ages and next steps of refusals
+//
+// Other questions about the same inputs have their own files: maintenance (may a host go down?),
+// rollout* (work on one host after the other), quorum* (does etcd serve?), database* (space and
+// repair) and certificates (expiry). format and lists have small helpers.
+//
 // These rules hold for all inputs, and decide_test.go checks them over generated ones:
 //
 //   - A plan never takes the vote of a pinned host, and never gives one to a host that is

@@ -47,10 +47,10 @@ func exempt(p phase) phase { return p << 8 }
 // The removal of a dead voter is the way out of an emergency. So it needs only what makes it
 // safe: a quorum that agrees on it (plan_remove_dead.go), a leader, and a datastore that takes the Lease.
 var clusterGuards = []guard{
-	{[]Code{ClusterReplaced}, "the cluster is the one that was recorded", fromInputs(guardIdentity),
+	{[]Code{ClusterReplaced}, "the cluster is the one that was recorded", fromInputs(guardClusterID),
 		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart, removeDead: untilStart,
 			stepDown: untilStart, stepUp: untilStart, lead: planning, hostDown: planning}},
-	{[]Code{IdentityMismatch}, "each member belongs to one host", fromInputs(guardOneMember),
+	{[]Code{IdentityMismatch}, "each member belongs to one host", fromInputs(guardMemberIdentity),
 		when{idle: planning, swap: untilVote | voting, grow: untilVote | voting, shrink: untilStart | voting,
 			stepDown: untilStart, stepUp: untilStart, lead: planning, stop: stopping}},
 	{[]Code{NoLeader}, "all voters that answer name one voter as leader", fromInputs(guardLeader),
@@ -142,22 +142,22 @@ var fleetGuards = []guard{
 	{[]Code{SamplesMissing, ProbeFailing}, "every voter has been measured for a window", guardSamples,
 		when{idle: planning, swap: exempt(planning), grow: planning, shrink: exempt(planning), stepDown: exempt(planning)}},
 	{[]Code{NotHeld}, "no voter has been unfit for less than a whole window", guardSamples, when{idle: planning}},
-	{[]Code{ManyUnfit}, "no more voters are slow for one cause than may fail, or there is a better destination", guardMany,
+	{[]Code{ManyUnfit}, "no more voters are slow for one cause than may fail, or there is a better destination", guardCommonCause,
 		when{idle: planning, swap: automatic, grow: automatic, stepDown: automatic, stepUp: automatic}},
-	{[]Code{SnapshotFailed}, "in active mode the agent of a voter that stays can save a snapshot", guardSaver,
+	{[]Code{SnapshotFailed}, "in active mode the agent of a voter that stays can save a snapshot", guardSnapshotSaver,
 		when{swap: planning, grow: planning, shrink: planning, removeDead: planning}},
 	{[]Code{Paused}, "the owner has not paused Suffrage", guardPaused,
 		when{swap: planning, grow: planning, shrink: planning, removeDead: planning, stepDown: planning, stepUp: planning, lead: planning}},
 	{[]Code{DownOnPurpose}, "no host that votes is in maintenance", guardDowntime,
 		when{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart,
 			stepDown: untilStart, stepUp: untilStart, stop: stopping}},
-	{[]Code{ReplacingCA}, "the fleet's CA is not being replaced", guardRotation,
+	{[]Code{ReplacingCA}, "the fleet's CA is not being replaced", guardCAReplacement,
 		when{swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
-	{[]Code{SnapshotDue}, "no voter is about to save its scheduled snapshot", guardSnapshots,
+	{[]Code{SnapshotDue}, "no voter is about to save its scheduled snapshot", guardScheduledSnapshots,
 		when{swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
 	{[]Code{CooldownRunning}, "the cooldown after the last change is over", guardCooldown,
 		when{swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
-	{[]Code{CooldownRunning}, "the last operations could change something", guardFruitless, when{swap: automatic}},
+	{[]Code{CooldownRunning}, "the last operations could change something", guardRepeatedFailures, when{swap: automatic}},
 	{[]Code{Futile}, "the last swaps helped", guardFutile, when{swap: automatic}},
 	{[]Code{SamplesMissing}, "without agents: etcd's own round trips have been watched for a window", guardTrips, when{lead: automatic}},
 	{[]Code{LeaderMovedBack, LeaderRests}, "the leader has not just moved, and nobody else moves it back", guardLeaderMoves,
@@ -176,7 +176,7 @@ type change struct {
 	// newLeader is the voter that an automatic leader move has chosen.
 	newLeader string
 	// planClause names the plan at the end of a refusal that only delays it.
-	then string
+	planClause string
 }
 
 // isExempt reports whether a refusal does not count because it is about the voter that leaves.

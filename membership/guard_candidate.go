@@ -200,7 +200,7 @@ func needSpace(a *assessment, h *Host, _ vacancy) *Refusal {
 	if a.isVoter(h.Name) {
 		copies = 1
 	}
-	need := copies*a.database + logRoom
+	need := copies*a.largestDB + logRoom
 	if h.Facts.DiskFree >= need {
 		return nil
 	}
@@ -294,7 +294,7 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 	}
 	switch v := fitness.Judge(h.Name, evidence); {
 	case v.Status == fitness.StatusUnknown:
-		return new(hold(SamplesMissing, "", "it is not fully measured: ", windowsFull).
+		return new(hold(SamplesMissing, "", "it is not fully measured: ", waitForSamples).
 			withReadings(only(evidence, missesCandidateLimit), 3))
 	case v.Status != fitness.Fit:
 		return new(a.unfitCandidateRefusal(h, only(evidence, missesCandidateLimit), place))

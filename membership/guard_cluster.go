@@ -33,8 +33,8 @@ func checkView(in Inputs) []Refusal {
 	return nil
 }
 
-// guardIdentity refuses if a restore or a reset has made a new cluster that the owner has not accepted.
-func guardIdentity(in Inputs) []Refusal {
+// guardClusterID refuses if a restore or a reset has made a new cluster that the owner has not accepted.
+func guardClusterID(in Inputs) []Refusal {
 	v := in.View
 	if !v.isClusterReplaced() {
 		return nil
@@ -55,10 +55,10 @@ func (v View) unusableRefusal(why string) Refusal {
 	return hold(MembershipUnknown, "", why, whoAnswers)
 }
 
-// guardOneMember requires that each member belongs to one host. A copied SD card or virtual machine
+// guardMemberIdentity requires that each member belongs to one host. A copied SD card or virtual machine
 // gives two processes one identity. They can vote twice in a term, and then acknowledged writes are
 // lost.
-func guardOneMember(in Inputs) []Refusal {
+func guardMemberIdentity(in Inputs) []Refusal {
 	on, why := map[string][]string{}, map[string][]string{} // by member ID
 	addClaim := func(id, what string, hosts ...string) {
 		on[id] = append(on[id], hosts...)

@@ -10,11 +10,11 @@ import (
 	"suffrage/internal/base/advice"
 )
 
-// guardMany refuses if more voters are slow for one cause than may fail, and there is no better
+// guardCommonCause refuses if more voters are slow for one cause than may fail, and there is no better
 // destination. Slow links may share a cause, and so may restarts within a minute. A disk or
 // memory problem belongs to one host, and each swap solves one. With fewer than three voters none
 // may fail, and guardCount refuses.
-func guardMany(a *assessment, _ change) []Refusal {
+func guardCommonCause(a *assessment, _ change) []Refusal {
 	tolerance := Tolerance(len(a.voters), len(a.voters))
 	if len(a.voters) < 3 {
 		return nil

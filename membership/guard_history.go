@@ -9,11 +9,11 @@ import (
 	"suffrage/internal/base/advice"
 )
 
-// quarantineFirst is the quarantine of a candidate after one failed swap. Each further failure in a
-// row doubles it, up to quarantineMost.
+// firstQuarantine is the quarantine of a candidate after one failed swap. Each further failure in a
+// row doubles it, up to maxQuarantine.
 const (
-	quarantineFirst = 30 * time.Minute
-	quarantineMost  = 7 * 24 * time.Hour
+	firstQuarantine = 30 * time.Minute
+	maxQuarantine   = 7 * 24 * time.Hour
 )
 
 // quarantineAfterRemoval is how long a host that lost its vote gets no new one.
@@ -61,13 +61,13 @@ func (a *assessment) quarantineEnd(host string) (until time.Time, why string) {
 // quarantineTime returns the length of a quarantine after failures+1 failures in a row. It doubles with each
 // one, up to a week.
 func quarantineTime(failures int) time.Duration {
-	return min(quarantineFirst<<min(failures, 16), quarantineMost)
+	return min(firstQuarantine<<min(failures, 16), maxQuarantine)
 }
 
-// guardFruitless delays the next automatic swap after several operations in a row could change
+// guardRepeatedFailures delays the next automatic swap after several operations in a row could change
 // nothing, for instance because no voter can save a snapshot, or a server does not send K3s's
 // settings. Each further one doubles the delay, up to a day.
-func guardFruitless(a *assessment, _ change) []Refusal {
+func guardRepeatedFailures(a *assessment, _ change) []Refusal {
 	n, last := 0, Operation{}
 	for _, op := range a.history {
 		changedNothing := op.Outcome == Undone && (op.Called.IsZero() || op.lackedSettings())

@@ -142,9 +142,9 @@ func Unarmed(in Inputs) []Refusal {
 	return out
 }
 
-// guardSaver refuses a change of members if no remaining voter could save the snapshot that
+// guardSnapshotSaver refuses a change of members if no remaining voter could save the snapshot that
 // every such change begins with.
-func guardSaver(a *assessment, c change) []Refusal {
+func guardSnapshotSaver(a *assessment, c change) []Refusal {
 	stay := a.voters
 	if c.leaves != nil {
 		stay = without(stay, []string{c.leaves.Host})

@@ -7,8 +7,8 @@ import (
 	"suffrage/fitness"
 )
 
-// windowsFull is the next step while samples are missing.
-var windowsFull = fmt.Sprintf("wait until every signal has %d samples", fitness.WindowSize)
+// waitForSamples is the next step while samples are missing.
+var waitForSamples = fmt.Sprintf("wait until every signal has %d samples", fitness.WindowSize)
 
 // notHeldRefusal says that a verdict has not lasted for long enough.
 func notHeldRefusal(subject, detail string, v fitness.Verdict, next string) Refusal {
@@ -24,7 +24,7 @@ func guardSamples(a *assessment, _ change) []Refusal {
 	if a.isResizeUrgent() {
 		return nil
 	}
-	many := guardMany(a, change{}) != nil
+	many := guardCommonCause(a, change{}) != nil
 	var out []Refusal
 	for _, v := range a.voters {
 		if r := a.checkVoterSamples(a.verdict(v), many || a.hasOnlySharedTrouble(v)); r != nil && !a.isVoterSilent(v) {
@@ -45,7 +45,7 @@ func (a *assessment) checkVoterSamples(v fitness.Verdict, shared bool) *Refusal 
 	case len(failing) > 0:
 		return new(owner(ProbeFailing, v.Host, v.Host+" cannot be measured: ", explainAdvice(v.Host)).withReadings(failing, 3))
 	case len(missing) > 0:
-		return new(hold(SamplesMissing, v.Host, v.Host+" is not fully measured: ", windowsFull).withReadings(missing, 3))
+		return new(hold(SamplesMissing, v.Host, v.Host+" is not fully measured: ", waitForSamples).withReadings(missing, 3))
 	case v.Status == fitness.Unfit && !v.Whole && !shared:
 		detail := fmt.Sprintf("%s is %s (for %s so far)", v.Host, v, a.in.Policy.formatSampleTime(v.Held))
 		return new(notHeldRefusal(v.Host, detail, v,

@@ -31,7 +31,8 @@ func guardCooldown(a *assessment, c change) []Refusal {
 	if last.IsZero() || !a.in.Now.Before(until) {
 		return nil
 	}
-	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("%s at %s, and the cooldown is %s%s", what, formatTime(last), cooldown, c.then),
+	return []Refusal{hold(CooldownRunning, "",
+		fmt.Sprintf("%s at %s, and the cooldown is %s%s", what, formatTime(last), cooldown, c.planClause),
 		"wait until "+formatTime(until))}
 }
 
@@ -39,15 +40,15 @@ func guardCooldown(a *assessment, c change) []Refusal {
 // because its K3s would otherwise join again.
 func guardPaused(a *assessment, c change) []Refusal {
 	if p := a.in.Policy.Paused; p != nil && p.Value && !c.onlyCleansUp {
-		return []Refusal{hold(Paused, "", fmt.Sprintf("Suffrage is paused by %s%s", p.By, c.then), advice.Run("suffrage resume"))}
+		return []Refusal{hold(Paused, "", fmt.Sprintf("Suffrage is paused by %s%s", p.By, c.planClause), advice.Run("suffrage resume"))}
 	}
 	return nil
 }
 
-// guardSnapshots delays a change while a voter saves its scheduled snapshot, or will do so before
+// guardScheduledSnapshots delays a change while a voter saves its scheduled snapshot, or will do so before
 // the new voter has caught up and soaked. Both load the voters' disks. Each voter has its own
 // schedule, and its agent reports it.
-func guardSnapshots(a *assessment, c change) []Refusal {
+func guardScheduledSnapshots(a *assessment, c change) []Refusal {
 	margin := a.in.Policy.StallTime + a.in.Policy.Soak
 	var refusals []Refusal
 	for _, v := range a.voters {
@@ -64,17 +65,18 @@ func guardSnapshots(a *assessment, c change) []Refusal {
 		case next.Sub(a.in.Now) > margin.Std(), a.isResizeUrgent():
 			continue
 		}
-		refusals = append(refusals, hold(SnapshotDue, v, due+c.then, "wait until "+v+" has saved it; snapshots.at there sets the time"))
+		refusals = append(refusals, hold(SnapshotDue, v, due+c.planClause,
+			"wait until "+v+" has saved it; snapshots.at there sets the time"))
 	}
 	return refusals
 }
 
-// guardRotation refuses an operation while the fleet's CA is being replaced, because that restarts voters or ends
+// guardCAReplacement refuses an operation while the fleet's CA is being replaced, because that restarts voters or ends
 // the controller's token. Exception: a step towards an odd number of three or more voters. The replacement may need it.
-func guardRotation(a *assessment, c change) []Refusal {
+func guardCAReplacement(a *assessment, c change) []Refusal {
 	if n := len(a.in.View.Voters()); !a.in.ReplacingCA || n < 3 || n%2 == 0 {
 		return nil
 	}
-	return []Refusal{hold(ReplacingCA, "", "the fleet's CA is being replaced"+c.then,
+	return []Refusal{hold(ReplacingCA, "", "the fleet's CA is being replaced"+c.planClause,
 		advice.Textf("wait until that has ended; if it was interrupted: %s", advice.Sudo("suffrage authority replace")))}
 }

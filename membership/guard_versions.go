@@ -72,20 +72,20 @@ const (
 func warnNotReadyForEtcd36(in Inputs) []string {
 	var hosts []string
 	for _, m := range respondingVoters(in.View) {
-		if isOlder(m.Version, lastRepair) && whyEtcdUnsafe(m.Version) == "" {
+		if isOlder(m.Version, etcdBefore36) && whyEtcdUnsafe(m.Version) == "" {
 			hosts = append(hosts, m.Label())
 		}
 	}
 	if len(hosts) == 0 {
 		return nil
 	}
-	first, then := "etcd "+lastRepair, "3.6"
+	first, then := "etcd "+etcdBefore36, "3.6"
 	if in.Policy.Distro().Embedded {
-		first, then = "K3s "+lastRepairK3s, minorText(minorOf(lastRepairK3s)+1)
+		first, then = "K3s "+k3sBeforeEtcd36, minorText(minorOf(k3sBeforeEtcd36)+1)
 	}
 	return []string{fmt.Sprintf(
 		"etcd on %s is older than %s: upgrade to %s before %s, or removed members can come back (etcd-io/etcd#20995)",
-		joinNames(hosts), lastRepair, first, then)}
+		joinNames(hosts), etcdBefore36, first, then)}
 }
 
 // safeK3s are the first releases of K3s, by minor version, with a safe etcd. Later minor versions
@@ -101,7 +101,7 @@ func K3sFault(version string) string {
 	switch {
 	case SafeK3s(version) == "":
 		return ""
-	case minorOf(version) > minorOf(lastRepairK3s):
+	case minorOf(version) > minorOf(k3sBeforeEtcd36):
 		return corruptDefrag
 	}
 	return lostPromotion

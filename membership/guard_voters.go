@@ -158,7 +158,7 @@ func guardLeader(in Inputs) []Refusal {
 		}
 		return m.Label() + " names " + cmp.Or(m.Leader, "nobody")
 	})
-	return []Refusal{hold(NoLeader, "", what+": "+strings.Join(names, ", "), forElection)}
+	return []Refusal{hold(NoLeader, "", what+": "+strings.Join(names, ", "), waitForElection)}
 }
 
 // opinionOf returns the sorted IDs of the members, with a "?" behind a learner's, as in Member.Opinion.

@@ -113,11 +113,11 @@ func WriteInputs(w io.Writer, in Inputs) error {
 // size in memory. A file that Suffrage wrote has at least 106 bytes for each object, without
 // white space, and at most 200 ended operations.
 const (
-	leastObject   = 24
-	maxOperations = 2000
-	maxHosts      = 100_000
-	maxReadings   = 300_000
-	maxTexts      = 5_000_000
+	minBytesPerObject = 24
+	maxOperations     = 2000
+	maxHosts          = 100_000
+	maxReadings       = 300_000
+	maxTexts          = 5_000_000
 )
 
 // ReadInputs reads the JSON form strictly. It refuses an unknown key, a key that stands twice,
@@ -125,9 +125,9 @@ const (
 // and the key.
 func ReadInputs(data []byte) (Inputs, error) {
 	var in Inputs
-	if n := bytes.Count(data, []byte("{")); n > (64<<10+len(data))/leastObject {
+	if n := bytes.Count(data, []byte("{")); n > (64<<10+len(data))/minBytesPerObject {
 		return in, fmt.Errorf("membership: inputs: found %d objects {...} in %d bytes; allowed: one for each %d bytes",
-			n, len(data), leastObject)
+			n, len(data), minBytesPerObject)
 	}
 	err := strict.JSON(data, MaxInputs, &in, strict.AtMost[Operation](maxOperations), strict.AtMost[Host](maxHosts),
 		strict.AtMost[Member](maxHosts), strict.AtMost[fitness.Reading](maxReadings), strict.AtMost[string](maxTexts))

@@ -208,7 +208,7 @@ func (a *assessment) planMoveToFastest(may func(voter string) bool) *LeaderMove 
 // newLeaderMove returns an automatic move from one leader to another. It explains the move by their write
 // times, by the given reason, or by both.
 func (a *assessment) newLeaderMove(now, next WriteTime, reason string) *LeaderMove {
-	m := &LeaderMove{From: now.Leader, To: next.Leader, Member: a.member[next.Leader],
+	m := &LeaderMove{From: now.Leader, To: next.Leader, Member: a.memberID[next.Leader],
 		Before: now.Least, After: next.Most, By: ByController, At: a.in.Now}
 	m.Why = fmt.Sprintf("a write takes %s with %s as the leader, %s with %s", now.Least.Text("s"), m.From, next.Most.Text("s"), m.To)
 	if a.in.View.Trips != nil {

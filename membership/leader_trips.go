@@ -35,7 +35,7 @@ const ByTrips = "etcd's own round trips"
 
 // tripBetween returns etcd's own round trip between two voters. The slower of its two directions counts.
 func (a *assessment) tripBetween(x, y string) (way Trip, known bool) {
-	x, y = a.member[x], a.member[y]
+	x, y = a.memberID[x], a.memberID[y]
 	for _, t := range a.in.View.Trips.Pairs {
 		samePair := t.From == x && t.To == y || t.From == y && t.To == x
 		isSlower := t.Most > way.Most || t.Most == way.Most && t.Least > way.Least

@@ -10,20 +10,20 @@ import (
 // assessment is an index of the Inputs: who votes, and which readings belong to whom. It is built once for each
 // decision, and the rest of the decision only looks things up.
 type assessment struct {
-	in     Inputs
-	names  []string // of all hosts, sorted
-	hosts  map[string]*Host
-	voters []string          // hosts that vote, sorted; guardHosts refuses for members without a host
-	clear  []string          // the voters except the witnesses, the silent ones, and those certainly to blame now
-	rank   map[string]int    // voter host → index in voters
-	member map[string]string // voter host → member ID
-	listed map[string]bool   // hosts that have a member of any kind
-	leader string            // host that leads
+	in          Inputs
+	names       []string // of all hosts, sorted
+	hosts       map[string]*Host
+	voters      []string          // hosts that vote, sorted; guardHosts refuses for members without a host
+	soundVoters []string          // the voters except the witnesses, the silent ones, and those certainly to blame now
+	voterIndex  map[string]int    // voter host → index in voters
+	memberID    map[string]string // voter host → member ID
+	listed      map[string]bool   // hosts that have a member of any kind
+	leader      string            // host that leads
 	// excused are the hosts that may be slow or silent: see isExcused.
-	excuses []string
+	excused []string
 
-	database int64 // the largest one among the voters, in bytes
-	scratch  []fitness.Reading
+	largestDB int64 // the largest one among the voters, in bytes
+	scratch   []fitness.Reading
 
 	history []Operation       // those that have ended, oldest first
 	outages []fitness.Absence // of the whole fleet
@@ -44,11 +44,11 @@ type assessment struct {
 
 	estimates map[[2]string]estimate // a cache: hundreds of routes share a few links
 
-	read     map[string]*readings
-	standbys map[[2]string]*fitness.Reading // round trips between two hosts without a vote
-	blame    fitness.Blame                  // for what has been slow for a whole window; only this leads to a change
-	now      fitness.Blame                  // for what is slow at the moment
-	shaky    fitness.Blame                  // for what was slow within the window: candidates are judged by it
+	hostReadings map[string]*readings
+	standbyPairs map[[2]string]*fitness.Reading // round trips between two hosts without a vote
+	blame        fitness.Blame                  // for what has been slow for a whole window; only this leads to a change
+	blameNow     fitness.Blame                  // for what is slow at the moment
+	blameRecent  fitness.Blame                  // for what was slow within the window: candidates are judged by it
 }
 
 // readings are those of one host: its own, in the order of fitness.HostSignals, and its round
@@ -87,30 +87,30 @@ func (b pairReadings) worstFigure() (f fitness.Figure) {
 func assess(in Inputs) *assessment {
 	n := len(in.View.Hosts)
 	a := &assessment{in: in, names: make([]string, 0, n), hosts: make(map[string]*Host, n),
-		rank: map[string]int{}, member: map[string]string{}, listed: map[string]bool{},
-		standbys: map[[2]string]*fitness.Reading{}, read: make(map[string]*readings, n), estimates: map[[2]string]estimate{}}
+		voterIndex: map[string]int{}, memberID: map[string]string{}, listed: map[string]bool{},
+		standbyPairs: map[[2]string]*fitness.Reading{}, hostReadings: make(map[string]*readings, n), estimates: map[[2]string]estimate{}}
 	all := make([]readings, n)
 	for i := range in.View.Hosts {
 		h := &in.View.Hosts[i]
-		a.hosts[h.Name], a.read[h.Name] = h, &all[i]
+		a.hosts[h.Name], a.hostReadings[h.Name] = h, &all[i]
 		a.names = append(a.names, h.Name)
 	}
 	slices.Sort(a.names)
 	leader := in.View.Leader()
 	for _, m := range in.View.Voters() {
-		a.database = max(a.database, m.DBSize)
+		a.largestDB = max(a.largestDB, m.DBSize)
 		if m.ID == leader {
 			a.leader = m.Host
 		}
-		if _, known := a.hosts[m.Host]; known && a.member[m.Host] == "" {
+		if _, known := a.hosts[m.Host]; known && a.memberID[m.Host] == "" {
 			a.voters = append(a.voters, m.Host)
-			a.member[m.Host] = m.ID
+			a.memberID[m.Host] = m.ID
 		}
 	}
 	slices.Sort(a.voters)
 	a.voters = a.voters[:min(len(a.voters), fitness.MaxVoters)] // more are refused by guardCount
 	for i, v := range a.voters {
-		a.rank[v] = i
+		a.voterIndex[v] = i
 	}
 	for _, m := range in.View.Members {
 		a.listed[m.Host] = true
@@ -128,28 +128,30 @@ func assess(in Inputs) *assessment {
 		}
 	}
 	a.acceptShortfalls()
-	a.excuses = a.findExcused()
-	a.blame, a.now = a.findBlame(fitness.Whole), a.findBlame(0)
-	a.shaky = fitness.Find(fitness.Fleet{Voters: without(a.voters, a.excuses), Slow: a.isUnsteady, Fast: a.isFast})
-	a.blame.Suspects = correctSuspects(a.blame.Suspects, a.now.Suspects)
-	a.clear = only(without(a.voters, slices.Concat(a.now.Certain, a.excuses)), func(v string) bool { return a.hosts[v].Reachable })
+	a.excused = a.findExcused()
+	a.blame, a.blameNow = a.findBlame(fitness.Whole), a.findBlame(0)
+	a.blameRecent = fitness.Find(fitness.Fleet{Voters: without(a.voters, a.excused), Slow: a.isUnsteady, Fast: a.isFast})
+	a.blame.Suspects = correctSuspects(a.blame.Suspects, a.blameNow.Suspects)
+	a.soundVoters = only(without(a.voters, slices.Concat(a.blameNow.Certain, a.excused)), func(v string) bool {
+		return a.hosts[v].Reachable
+	})
 	return a
 }
 
 // indexReading stores a reading under its host, or under its pair of hosts.
 func (a *assessment) indexReading(r *fitness.Reading) {
 	if r.Signal == fitness.RTT {
-		i, toVoter := a.rank[r.Peer]
+		i, toVoter := a.voterIndex[r.Peer]
 		if toVoter {
 			storeOnce(&a.readingsOf(r.Host).pings[i].out, r)
 		}
-		if i, ok := a.rank[r.Host]; ok {
+		if i, ok := a.voterIndex[r.Host]; ok {
 			storeOnce(&a.readingsOf(r.Peer).pings[i].back, r)
 		} else if !toVoter {
 			pair := [2]string{r.Host, r.Peer}
-			kept := a.standbys[pair]
+			kept := a.standbyPairs[pair]
 			storeOnce(&kept, r)
-			a.standbys[pair] = kept
+			a.standbyPairs[pair] = kept
 		}
 	} else if i := slices.Index(fitness.HostSignals[:], r.Signal); i >= 0 {
 		storeOnce(&a.readingsOf(r.Host).own[i], r)
@@ -171,7 +173,7 @@ func storeOnce(slot **fitness.Reading, r *fitness.Reading) {
 // readingsOf returns the readings of a host. For a host that is not in the view they are empty, and nobody
 // keeps them.
 func (a *assessment) readingsOf(host string) *readings {
-	if r := a.read[host]; r != nil {
+	if r := a.hostReadings[host]; r != nil {
 		return r
 	}
 	return &readings{}
@@ -186,14 +188,14 @@ func (a *assessment) isVoterSilent(host string) bool {
 
 // roundTrips returns the readings of both directions between two hosts.
 func (a *assessment) roundTrips(host, peer string) pairReadings {
-	if i, votes := a.rank[peer]; votes {
+	if i, votes := a.voterIndex[peer]; votes {
 		return a.readingsOf(host).pings[i]
 	}
-	if i, votes := a.rank[host]; votes {
+	if i, votes := a.voterIndex[host]; votes {
 		b := a.readingsOf(peer).pings[i]
 		return pairReadings{b.back, b.out}
 	}
-	return pairReadings{a.standbys[[2]string{host, peer}], a.standbys[[2]string{peer, host}]}
+	return pairReadings{a.standbyPairs[[2]string{host, peer}], a.standbyPairs[[2]string{peer, host}]}
 }
 
 // hasRoundTrip reports whether a host has a reading of its round trip to another.

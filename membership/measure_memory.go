@@ -31,13 +31,13 @@ func (a *assessment) memoryAsVoter(host string) fitness.Figure {
 	case a.in.Policy.Distro().Embedded:
 		return max(0, available-k3sServerMemory)
 	}
-	return max(0, available-fitness.Figure(a.database))
+	return max(0, available-fitness.Figure(a.largestDB))
 }
 
 // safeMemory is the least memory that a voter needs for the real database, not for its quota: room
 // for a second copy, as in a defragmentation, and for the rest of the host.
 func (a *assessment) safeMemory(host string) fitness.Figure {
-	need := max(2*a.database, 256<<20, a.hosts[host].Facts.MemoryTotal/10)
+	need := max(2*a.largestDB, 256<<20, a.hosts[host].Facts.MemoryTotal/10)
 	return min(a.memory(host).Limit.Voter, fitness.Figure(need))
 }
 
@@ -138,9 +138,9 @@ func (a *assessment) endsShortfall(m routeSwap) bool {
 	return m.cured != nil && m.cured.Signal == fitness.Memory && a.memory(m.Out).Band == fitness.Under
 }
 
-// isAsGood reports whether a swap's candidate is no worse than its voter in links, kind of link, disk and
+// isCandidateNoWorse reports whether a swap's candidate is no worse than its voter in links, kind of link, disk and
 // absences. A shorter record may hide absences, so the candidate's must span a day, or about as much as the voter's.
-func (a *assessment) isAsGood(m routeSwap) bool {
+func (a *assessment) isCandidateNoWorse(m routeSwap) bool {
 	slower := func(r fitness.Reading) bool {
 		if !slices.Contains(latencySignals, r.Signal) {
 			return false

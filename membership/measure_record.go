@@ -16,7 +16,7 @@ func applyRecord(r *fitness.Reading, p Policy) *fitness.Reading {
 	}
 	lasts := r.Band == fitness.Over && rec.Streak >= fitness.FewWindows && rec.Often()
 	recurs := missesRepeatedly(r) && rec.Calm < fitness.HourWindows
-	fewSlowSamples := r.Probe == nil && r.P50 < r.Limit.Voter && r.Figure < heartbeat && rec.Streak < fitness.FewWindows
+	fewSlowSamples := r.Probe == nil && r.P50 < r.Limit.Voter && r.Figure < heartbeatInterval && rec.Streak < fitness.FewWindows
 	switch {
 	case r.Band == fitness.Over && fewSlowSamples && isSoundDisk(r):
 		r = new(*r)

@@ -32,7 +32,7 @@ func (a *assessment) voterReadingsOverLimit(s fitness.Signal) []*fitness.Reading
 }
 
 // doAllLinksSpike reports whether a voter's link is over its limit, and that is usual for all links, as on
-// Starlink. Links that are slow most of the time have a cause to repair, so guardMany reports them.
+// Starlink. Links that are slow most of the time have a cause to repair, so guardCommonCause reports them.
 func (a *assessment) doAllLinksSpike() bool {
 	isLink := func(r fitness.Reading) bool { return r.Signal == fitness.RTT }
 	troubled := func(v string) bool { return slices.ContainsFunc(a.troubles[v], isLink) }

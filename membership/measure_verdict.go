@@ -53,10 +53,10 @@ func (a *assessment) referencePeers(host string) []string {
 	switch {
 	case a.core != nil && (!a.isVoter(host) || slices.Contains(a.core, host)):
 		return only(slices.Clone(a.core), func(h string) bool { return a.hasRoundTrip(host, h) && a.hosts[h].Reachable })
-	case slices.Contains(a.now.Certain, host):
+	case slices.Contains(a.blameNow.Certain, host):
 		return a.voters
 	}
-	return a.clear
+	return a.soundVoters
 }
 
 // isWitness reports whether the owner keeps a voter from leading.
@@ -68,7 +68,7 @@ func (a *assessment) isWitness(host string) bool {
 // isExcused reports whether a host may be slow or silent, and makes no other host look slow. It is a
 // witness that the others form a quorum without, so nothing waits for it. Or it is in maintenance and
 // does not answer.
-func (a *assessment) isExcused(host string) bool { return slices.Contains(a.excuses, host) }
+func (a *assessment) isExcused(host string) bool { return slices.Contains(a.excused, host) }
 
 // findExcused returns the hosts that may be slow or silent: those in maintenance that do not answer, and the
 // witnesses while the other voters are a quorum.

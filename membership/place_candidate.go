@@ -45,7 +45,7 @@ func (a *assessment) vacancyOf(out string) vacancy {
 
 // knownSlowVoters returns the voters that are excused, or certainly were slow within the window.
 func (a *assessment) knownSlowVoters() []string {
-	return slices.Concat(a.blame.Certain, a.shaky.Certain, a.excuses)
+	return slices.Concat(a.blame.Certain, a.blameRecent.Certain, a.excused)
 }
 
 // votersSlowToOthers returns the voters that other hosts find slow. If two voters are slow with each other,
@@ -87,7 +87,7 @@ func (s *search) checkCandidate(to *route, in string, place vacancy) *Refusal {
 		}
 		switch {
 		case r.Signal.Spec().Recorded() && recordOf(&r).Windows == 0:
-			return new(hold(SamplesMissing, in, "its "+string(r.Signal)+" is not measured yet", windowsFull))
+			return new(hold(SamplesMissing, in, "its "+string(r.Signal)+" is not measured yet", waitForSamples))
 		case r.Peer != "" && expectedTime(&r) > s.electionTimeout()/2:
 			return refuse("its round trip to " + r.Peer + " takes over half the election timeout")
 		case limitsLikelyMissed(&r) == 0, s.isTolerable(r, place.tolerated), s.best && r.Signal == fitness.Memory, s.wasPeerToBlame(&r):
@@ -139,7 +139,7 @@ func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (
 	}
 	place, begun := s.vacancyOf(""), s.unfinishedGoal().Voters
 	misses, paired := map[string]int{}, map[string]bool{}
-	for pair := range s.standbys { // only these can be part of a destination with several new voters
+	for pair := range s.standbyPairs { // only these can be part of a destination with several new voters
 		paired[pair[0]] = len(s.blame.Hosts) > 1
 	}
 	for _, host := range without(standbys, begun) {

@@ -38,7 +38,7 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 	case s.countLongAbsences(m.In) > s.countLongAbsences(m.Out) && !s.mayFail(m.Out):
 		return new(hold(NoCandidate, m.In, "its record has an absence of "+text.EstimateInWords(s.scaledHour())+" or more",
 			improveAdvice(m.In, []fitness.Reading{{Signal: fitness.Stability, DecidedBy: fitness.ByRecord}}, nil)))
-	case s.endsShortfall(m) && !s.isAsGood(m):
+	case s.endsShortfall(m) && !s.isCandidateNoWorse(m):
 		return new(hold(NoCandidate, m.In, "it has more memory than "+m.Out+", but is worse in links, disk or absences", next()))
 	case r.isGain:
 	case slow != nil:
@@ -108,12 +108,12 @@ func (a *assessment) isDangerous(trouble *fitness.Reading) bool {
 	case fitness.Memory:
 		return cmp.Or(trouble.Least, trouble.Figure) < a.safeMemory(trouble.Host)
 	}
-	return trouble.Signal == fitness.WALFsync && (trouble.P50 >= heartbeat || recordOf(trouble).Recent >= a.electionTimeout())
+	return trouble.Signal == fitness.WALFsync && (trouble.P50 >= heartbeatInterval || recordOf(trouble).Recent >= a.electionTimeout())
 }
 
 // heartbeatInterval is etcd's default, in seconds. A disk on which most fsyncs take longer is failing:
 // the slowest measured one that works needs 45 ms.
-const heartbeat = 0.1
+const heartbeatInterval = 0.1
 
 func (a *assessment) electionTimeout() fitness.Figure {
 	return fitness.Figure(a.in.Policy.Limits.ElectionTimeout.Seconds())

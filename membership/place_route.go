@@ -275,6 +275,6 @@ func (s *search) compareOutgoing(x, y string) int {
 		trueFirst(x == s.leader && toBlame(x), y == s.leader && toBlame(y)), // every write waits for it
 		trueFirst(isSlower(withoutY, withoutX), isSlower(withoutX, withoutY)),
 		trueFirst(x != s.leader, y != s.leader), // so that the leader moves once
-		cmp.Compare(costWithout(x, s.clear), costWithout(y, s.clear)),
+		cmp.Compare(costWithout(x, s.soundVoters), costWithout(y, s.soundVoters)),
 		cmp.Compare(x, y))
 }

@@ -31,7 +31,7 @@ type RegrowStep struct {
 // hosts allow.
 func NextRegrow(in Inputs, restored time.Time) RegrowStep {
 	p := in.Policy
-	if p.Regrow == 0 || p.isPaused() || in.View.whyUnusable() != "" || guardIdentity(in) != nil {
+	if p.Regrow == 0 || p.isPaused() || in.View.whyUnusable() != "" || guardClusterID(in) != nil {
 		return RegrowStep{}
 	}
 	n, q := len(in.View.Voters()), in.Request

@@ -149,7 +149,7 @@ func (a *assessment) regradeRetryTime(host string) (until time.Time) {
 
 // newRegradePlan returns the plan that restarts a host's K3s server with another grade.
 func (a *assessment) newRegradePlan(host string, to fitness.Grade, why string, figures []Datum) *Plan {
-	return &Plan{Regrade: host, To: to, Member: a.member[host], Why: why, Figures: figures, Ranked: []string{}, Steps: []Step{
+	return &Plan{Regrade: host, To: to, Member: a.memberID[host], Why: why, Figures: figures, Ranked: []string{}, Steps: []Step{
 		{1, "lease", takeLease},
 		{2, "step-down", fmt.Sprintf("move etcd leadership away from %s, if it leads", host)},
 		{3, regradeStep, fmt.Sprintf("write K3s's settings on %s, check them, and restart it as %s", host, to)},

@@ -66,7 +66,7 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 // deadLeaderRefusal says that the voters still name a dead member as their leader. They do so for up to
 // two election timeouts.
 func deadLeaderRefusal(x Member) Refusal {
-	return hold(NoLeader, "", fmt.Sprintf("the voters still name %s as their leader, but it does not answer", x.Label()), forElection)
+	return hold(NoLeader, "", fmt.Sprintf("the voters still name %s as their leader, but it does not answer", x.Label()), waitForElection)
 }
 
 // planReturnedCleanUp plans the clean-up of a host whose member was removed while it was away. K3s continues

@@ -189,7 +189,7 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	if bad := a.violations(q.Out); len(bad) > 0 {
 		why += fmt.Sprintf("; %s is unfit: %s", q.Out, describeReadings(bad, 3))
 	}
-	w.plan = &Plan{Out: q.Out, In: q.In, OutMember: a.member[q.Out], Figures: figuresOf(a.violations(q.Out)),
+	w.plan = &Plan{Out: q.Out, In: q.In, OutMember: a.memberID[q.Out], Figures: figuresOf(a.violations(q.Out)),
 		Steps: a.withStepDown(Swap, q.Out, planSteps(Swap, q.Out, q.In)), Ranked: a.formatRanking(standing, nil), Goal: goal}
 	w.plan.because(advice.Textf("%s; %s", why, a.describeNewcomer(standing, place)))
 	return w

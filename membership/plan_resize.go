@@ -227,7 +227,7 @@ func (a *assessment) planShrink() (*Plan, []Refusal) {
 	if n == 2 {
 		todo = stepsAtTwoVoters(todo, out)
 	}
-	return &Plan{Out: out, OutMember: a.member[out], Why: why, Figures: figuresOf(a.violations(out)),
+	return &Plan{Out: out, OutMember: a.memberID[out], Why: why, Figures: figuresOf(a.violations(out)),
 		Steps: todo, Ranked: a.formatRanking(goes.standing, standings)}, nil
 }
 

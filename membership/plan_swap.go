@@ -76,7 +76,7 @@ func (a *assessment) planFirstSwap(r *route) *Plan {
 	why = append(why, a.describePowerCuts(slices.Concat(r.outs, r.ins))...)
 	ranked, _ := a.rankCandidates(m.place)
 	ranked = only(ranked, func(s fitness.Standing) bool { return !slices.Contains(m.place.beside, s.Host) }) // they get other votes
-	p := &Plan{Out: m.Out, In: m.In, OutMember: a.member[m.Out], Figures: figures,
+	p := &Plan{Out: m.Out, In: m.In, OutMember: a.memberID[m.Out], Figures: figures,
 		Steps: a.withStepDown(Swap, m.Out, planSteps(Swap, m.Out, m.In)), Ranked: a.formatRanking(m.standing, ranked), Goal: a.goalOf(r, m)}
 	return p.because(joinReasons(why))
 }
@@ -128,7 +128,7 @@ func (a *assessment) describeNewcomer(s fitness.Standing, place vacancy) advice.
 	}
 	phrase += ": " + s.Details()
 	for _, op := range slices.Backward(a.history) {
-		if ago := a.in.Now.Sub(op.Ended); op.Out == s.Host && op.Outcome == Completed && ago < quarantineMost {
+		if ago := a.in.Now.Sub(op.Ended); op.Out == s.Host && op.Outcome == Completed && ago < maxQuarantine {
 			return advice.Textf("%s; it lost its vote %s ago: %s",
 				phrase, text.EstimateInWords(ago), advice.Run("suffrage operations show %s", op.ID))
 		}

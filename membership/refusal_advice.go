@@ -165,7 +165,7 @@ var (
 		advice.Run("etcdctl endpoint hashkv --cluster"))
 	secondAPIServer = advice.Textf("run one on another voter: if its K3s settings have disable-apiserver, remove that, then: %s",
 		advice.Sudo("systemctl restart k3s").There())
-	forElection      = "wait a few seconds for an election"
+	waitForElection  = "wait a few seconds for an election"
 	secondController = advice.Textf("run a second one %s", advice.Sudo("systemctl enable --now suffrage-controller").On("another voter"))
 )
 

@@ -146,25 +146,25 @@ func (in Inputs) checkEtcdUpgrade(to Upgrade) (refusals []Refusal) {
 			refusals = append(refusals, to.unknownVersionRefusal(m.Label()))
 		}
 		refusals = append(refusals, to.checkJumpFrom(m.Label(), m.Version, serverMinors)...)
-		if minorOf(to.Version) > minorOf(lastRepair) {
-			refusals = append(refusals, in.checkReadyForEtcd36(m, "etcd "+lastRepair)...)
+		if minorOf(to.Version) > minorOf(etcdBefore36) {
+			refusals = append(refusals, in.checkReadyForEtcd36(m, "etcd "+etcdBefore36)...)
 		}
 	}
 	return refusals
 }
 
-// lastRepair is the version of etcd that has to run before 3.6. lastRepairK3s brings it, and the next minor
+// etcdBefore36 is the version of etcd that has to run before 3.6. k3sBeforeEtcd36 brings it, and the next minor
 // version of K3s brings 3.6.
-const lastRepair, lastRepairK3s = "3.5.26", "v1.33.7+k3s3"
+const etcdBefore36, k3sBeforeEtcd36 = "3.5.26", "v1.33.7+k3s3"
 
 // checkReadyForEtcd36 refuses to take a member to etcd 3.6 from a version after which removed members come back.
 func (in Inputs) checkReadyForEtcd36(m Member, first string) []Refusal {
-	if !isOlder(m.Version, lastRepair) {
+	if !isOlder(m.Version, etcdBefore36) {
 		return nil
 	}
 	next := "first upgrade every host to " + first
 	// A rollout to that version would be refused as a downgrade of such a member.
-	if slices.ContainsFunc(in.View.Members, func(o Member) bool { return isOlder(lastRepair, o.Version) }) {
+	if slices.ContainsFunc(in.View.Members, func(o Member) bool { return isOlder(etcdBefore36, o.Version) }) {
 		next = "first upgrade " + m.Label() + " by hand to " + first
 	}
 	return []Refusal{owner(UnsafeVersion, m.Label(),
@@ -178,9 +178,9 @@ func (in Inputs) checkReadyForEtcd36(m Member, first string) []Refusal {
 func (in Inputs) checkK3sUpgrade(to Upgrade) (refusals []Refusal) {
 	v := in.View
 	ours := in.Policy.Distro().Embedded // else K3s uses an etcd that it does not bring
-	if minorOf(to.Version) > minorOf(lastRepairK3s) && ours {
+	if minorOf(to.Version) > minorOf(k3sBeforeEtcd36) && ours {
 		for _, m := range v.Members {
-			refusals = append(refusals, in.checkReadyForEtcd36(m, "K3s "+lastRepairK3s)...)
+			refusals = append(refusals, in.checkReadyForEtcd36(m, "K3s "+k3sBeforeEtcd36)...)
 		}
 	}
 	var servers, agents []Host
