@@ -60,7 +60,7 @@ var mutants = []struct {
 	{"16", "a host starts as a member of no cluster", "control/operator.go", "Operation: op.ID, Member: a.Member}", "Operation: op.ID, Member: \"new\"}"},
 
 	{"18", "a host goes down beside a silent voter", "guard.go", "stop: exempt(stopping)}},\n\t{[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, \"a quorum", `}}, {[]Code{VoterNotResponding, VoterDown, DownOnPurpose}, "a quorum`},
-	{"18", "a vote moves while a host goes down", "guard.go", "guardDowntime,\n", "guardDowntime, when{idle: planning, stop: stopping}}, //"},
+	{"18", "a vote moves while a host goes down", "guard.go", "guardDowntime,\n\t\twhen{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart,\n", "guardDowntime, when{idle: planning, stop: stopping}}, //"},
 	{"18", "a host goes down beside an operation", "maintenance.go", "if in.Open != nil {", "if false {"},
 	{"18", "two persons take the same host down", "maintenance.go", "case own != nil && own.By != by:", "case false:"},
 	{"18", "two hosts go down at once", "maintenance.go", "if a.in.View.voterOn(d.Host) != nil || c.kind == NoChange || c.kind == GoDown && locks {",
