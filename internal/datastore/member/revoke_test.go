@@ -230,6 +230,6 @@ func TestEtcdConnectsToARevokedPeer(t *testing.T) {
 	select {
 	case <-asked:
 	case <-time.After(membertest.Patience):
-		t.Error("etcd checks the revocation list when it connects: docs/reference/etcd.md and exposeRevokedAt are outdated")
+		t.Error("etcd checks the revocation list when it connects: docs/reference/etcd.md and requireNewCAIfAddressRevoked are outdated")
 	}
 }
