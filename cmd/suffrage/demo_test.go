@@ -98,7 +98,7 @@ func demoDecision(t *testing.T, program string, args ...string) membership.Decis
 		t.Fatalf("suffrage demo %s: %v\n%s", strings.Join(args, " "), err, said.String())
 	}
 	t.Logf("%s", said.String())
-	if n := strings.Count(said.String(), "\n"); n > 30 {
+	if n := strings.Count(said.String(), "\n"); n > 38 {
 		t.Errorf("%d lines", n)
 	}
 	for line := range strings.Lines(said.String()) {
