@@ -49,7 +49,7 @@ func (f *Client) Obstacles(ctx context.Context, in membership.Inputs, hosts []st
 func (l State) UnarmedHosts() (lines []string) {
 	for _, r := range membership.Unarmed(l.Inputs) {
 		if r.Kind == membership.Owner {
-			lines = append(lines, advice.Textf("%s: %s; run %s", r.Subject, r.Detail, r.NextStep()).String())
+			lines = append(lines, advice.Textf("%s; run %s", r.Detail, r.NextStep()).String())
 		}
 	}
 	return lines
