@@ -22,7 +22,8 @@ func (c cluster) kubectl(args ...string) (out string, err error) {
 // kubectlAt returns the command line with which h1 asks the API server of a host.
 func (c cluster) kubectlAt(name string, args ...string) []string {
 	server := "https://" + c.hosts[name].address + ":6443"
-	return append([]string{"k3s", "kubectl", "--kubeconfig", adminConfig, "--server", server, "--request-timeout=20s"}, args...)
+	// A K3s that is built from cmd/server is kubectl only under that name.
+	return append([]string{"bash", "-c", `exec -a kubectl k3s "$@"`, "-", "--kubeconfig", adminConfig, "--server", server, "--request-timeout=20s"}, args...)
 }
 
 // list returns the sorted lines of "kubectl get" for all namespaces.
