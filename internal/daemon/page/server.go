@@ -72,6 +72,7 @@ var words = template.FuncMap{
 	"known":            figure,
 	"headline":         Headline,
 	"best":             membership.BestAdvice,
+	"isBestBlocked":    view.IsBestBlocked,
 	"stored":           membership.StoredAdvice,
 	"command":          advice.Run,
 	"signals":          fitness.Signals,

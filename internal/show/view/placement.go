@@ -34,6 +34,9 @@ func hasNote(d membership.Decision, code membership.NoteCode) bool {
 	return slices.ContainsFunc(d.Notes, func(n membership.Note) bool { return n.Code == code })
 }
 
+// IsBestBlocked reports whether the placement "best" would be refused too. Then no view advises it.
+func IsBestBlocked(d membership.Decision) bool { return hasNote(d, membership.BestBlocked) }
+
 // PresentWrite returns how long a write takes with the present leader. It returns nil if that is unknown, or if
 // writes fail. A screen has room for one write time, so it also returns nil if the decision has a gain to show.
 func PresentWrite(d membership.Decision, quorum membership.Service, leader string) *membership.Leadership {
@@ -51,7 +54,7 @@ func PresentWrite(d membership.Decision, quorum membership.Service, leader strin
 func printOutcomes(w io.Writer, d membership.Decision) {
 	printLimitsOutcome(w, d)
 	printDestination(w, "with --placement best, ", d.WithBest)
-	if !hasNote(d, membership.BestBlocked) {
+	if !IsBestBlocked(d) {
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", membership.BestAdvice(d.Mode)), "  "))
 	}
 }
