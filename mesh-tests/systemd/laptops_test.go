@@ -59,8 +59,7 @@ func TestPodsLaptops(t *testing.T) {
 		podsBefore = f.pods()
 	}
 	term := f.raftTerm(client)
-	planned := f.awaitDryRunPlan()
-	began := f.allowMoves()
+	planned, began := f.allowMoves()
 	swaps := f.awaitThreeSwaps()
 	if first := swaps[0]; first.Out != planned.Out || first.In != planned.In {
 		t.Errorf("dry-run planned to give the vote of %s to %s, and the first operation was: %s", planned.Out, planned.In, first.Title())
@@ -172,13 +171,16 @@ func (f *laptopFleet) awaitDryRunPlan() membership.Plan {
 	return *decision.Plan
 }
 
-// allowMoves types the last two commands of docs/2-install/docker.md, and returns when the mode became active.
-func (f *laptopFleet) allowMoves() (began time.Time) {
+// allowMoves types the last two commands of docs/2-install/docker.md, which mark the hosts and switch to mode active.
+// It returns what dry-run has planned in between, and when the mode became active.
+func (f *laptopFleet) allowMoves() (planned membership.Plan, began time.Time) {
 	for _, c := range pages.Of(f.t, "TestPodsLaptops", dockerPage) {
-		began = time.Now()
+		if strings.Contains(c.Text, "mode active") {
+			planned, began = f.awaitDryRunPlan(), time.Now()
+		}
 		f.t.Log(f.laptops[0].typeAsShown(c.Text))
 	}
-	return began
+	return planned, began
 }
 
 // shortenTimes shortens the window, the cooldown, and the wait for a disruption budget.
