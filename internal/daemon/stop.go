@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 
 	"suffrage/fitness"
@@ -37,9 +38,24 @@ func (u serverUnit) StartAgain(ctx context.Context) error {
 	case err != nil:
 		return err
 	case !state.Running || agent.OrderOf(ctx).To == fitness.Full:
-		return stop.Server(ctx, stop.Ordered(), u.restartableUnit.StartAgain)
+		return u.addCode(ctx, stop.Server(ctx, stop.Ordered(), u.restartableUnit.StartAgain))
 	}
-	return u.stopAsPlanned(ctx, u.restartableUnit.StartAgain, nil)
+	return u.addCode(ctx, u.stopAsPlanned(ctx, u.restartableUnit.StartAgain, nil))
+}
+
+// addCode gives a restart that its permit did not allow the code for the order's answer.
+func (u serverUnit) addCode(ctx context.Context, err error) error {
+	o := agent.OrderOf(ctx)
+	var code membership.Code
+	switch {
+	case errors.Is(err, stop.ErrDeadline):
+		code = host.LateOrder
+	case errors.Is(err, stop.ErrNotStopped) && o.Verb == membership.Regrade:
+		code = membership.GradeNotProven
+	default:
+		return err
+	}
+	return host.Result{Outcome: host.Failed, Code: code, Reason: err.Error()}.Err(u.s.Host, o)
 }
 
 // stopper carries out the planned stops that the agent is ordered to make.

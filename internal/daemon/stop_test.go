@@ -73,6 +73,22 @@ func TestFenceAndUndoWaitForNoClients(t *testing.T) {
 	})
 }
 
+func codeOf(err error) membership.Code {
+	if e, ok := errors.AsType[*host.OrderError](err); ok {
+		return e.Result.Code
+	}
+	return ""
+}
+
+func TestLateRestartHasItsCode(t *testing.T) {
+	unit := serverUnit{watchedUnit{stop: func(context.Context) error { return nil }}, stopper{}}
+	late := host.WithEnvelope(t.Context(), host.Envelope{Left: func() time.Duration { return -time.Second }})
+	err := unit.StartAgain(agent.WithOrder(late, host.Order{Verb: membership.Regrade, To: fitness.Full}))
+	if codeOf(err) != host.LateOrder {
+		t.Errorf("%v, want %s", err, host.LateOrder)
+	}
+}
+
 // stopRig is a K3s server that does not lead, among three voters. Its API server renews its key all the time.
 type stopRig struct {
 	stopper
@@ -224,6 +240,10 @@ func TestPlannedStopsMoveClientsFirst(t *testing.T) {
 	t.Log("the guards are checked after the clients have moved")
 	if err := unit.StartAgain(orderContext(t, host.Order{Verb: membership.Restart, Term: 7})); !errors.Is(err, lease.ErrLost) {
 		t.Errorf("without the Lease: %v", err)
+	}
+	stepDown := host.Order{Verb: membership.Regrade, To: fitness.EtcdOnly, Term: 7}
+	if err := unit.StartAgain(orderContext(t, stepDown)); codeOf(err) != membership.GradeNotProven {
+		t.Errorf("a step down without the Lease: %v, want %s", err, membership.GradeNotProven)
 	}
 	r.awaitKeyStays()
 	r.put("k3s/apiaddresses", `["127.0.0.1:6443"]`)

@@ -33,7 +33,8 @@ disable-scheduler: true
 `
 
 // Restarter is a Unit that can restart its process in one call, so that a crash of the caller cannot leave it
-// stopped. While the host is fenced it stops nothing and returns ErrFenced.
+// stopped. While the host is fenced it stops nothing and returns ErrFenced. If it returns an *OrderError, the order
+// ends with that result.
 type Restarter interface {
 	StartAgain(ctx context.Context) error
 }

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -61,6 +62,26 @@ func TestRegrade(t *testing.T) {
 	give(t, s, m.as(order(membership.StartMember, 5, "op2", "")))
 	if f := factsOf(t, s); f.Grade != fitness.Full {
 		t.Errorf("a new server: %+v", f)
+	}
+}
+
+// refusingUnit fails every restart.
+type refusingUnit struct {
+	Unit
+	err error
+}
+
+func (u refusingUnit) StartAgain(context.Context) error { return u.err }
+
+func TestUnitGivesARestartItsResult(t *testing.T) {
+	want := Result{Outcome: Failed, Code: membership.GradeNotProven, Reason: "it leads etcd", Term: 2}
+	for _, o := range []Order{regrade(2, fitness.EtcdOnly), order(membership.Restart, 2, "op", "aa")} {
+		m := newVoter(t)
+		s := m.server()
+		s.options.Unit = refusingUnit{m, want.Err("h4", o)}
+		if got := s.Order(t.Context(), o); got != want {
+			t.Errorf("%s: %+v, want %+v", o.Verb, got, want)
+		}
 	}
 }
 

@@ -123,6 +123,9 @@ func resultOf(err error, host string) Result {
 	if err == nil {
 		return Result{Outcome: Done}
 	}
+	if e, ok := err.(*OrderError); ok { // from a Restarter
+		return e.Result
+	}
 	reason := advice.Of(err).On(host).String()
 	if c, ok := errors.AsType[*codedError](err); ok {
 		return Result{Outcome: c.outcome, Code: c.code, Reason: reason}

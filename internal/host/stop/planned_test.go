@@ -174,10 +174,10 @@ func TestNoStopAfterTheOrdersDeadline(t *testing.T) {
 		deadline := time.Now().Add(5 * time.Second)
 		ctx := host.WithEnvelope(t.Context(), host.Envelope{Left: func() time.Duration { return time.Until(deadline) }})
 		slow := func(context.Context) error { time.Sleep(6 * time.Second); return nil }
-		if err := moveThenCheck(ctx, func(context.Context) {}, slow); !errors.Is(err, errDeadline) {
+		if err := moveThenCheck(ctx, func(context.Context) {}, slow); !errors.Is(err, ErrDeadline) {
 			t.Errorf("a planned stop: %v", err)
 		}
-		if err := Server(ctx, Ordered(), slow); !errors.Is(err, errDeadline) {
+		if err := Server(ctx, Ordered(), slow); !errors.Is(err, ErrDeadline) {
 			t.Errorf("a step up: %v", err)
 		}
 	})

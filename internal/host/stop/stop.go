@@ -56,11 +56,16 @@ func permitUnless(check func(context.Context) error) Permit {
 
 func checkOrder(ctx context.Context) error {
 	if left, _ := host.TimeLeft(ctx); left <= 0 {
-		return errDeadline
+		return ErrDeadline
 	}
 	return nil
 }
 
-var errDeadline = errors.New("the order's deadline has passed; its sender decides again")
+var (
+	// ErrNotStopped means that the permit did not allow the stop.
+	ErrNotStopped = errors.New("the server was not stopped")
+	// ErrDeadline is one cause of ErrNotStopped.
+	ErrDeadline = errors.New("the order's deadline has passed; its sender decides again")
+)
 
-func notStopped(why error) error { return fmt.Errorf("the server was not stopped: %w", why) }
+func notStopped(why error) error { return fmt.Errorf("%w: %w", ErrNotStopped, why) }
