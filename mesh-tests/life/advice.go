@@ -89,6 +89,11 @@ func startsWithMovedCommand(previous, line string) bool {
 
 func indent(line string) int { return len(line) - len(strings.TrimLeft(line, " ")) }
 
+var finalWarning = regexp.MustCompile(`(?m)^ *warning: .*(\n    .*)*\z`)
+
+// findFinalWarning returns the warning that a text ends with, including its wrapped lines, or "".
+func findFinalWarning(text string) string { return finalWarning.FindString(strings.TrimSpace(text)) }
+
 var confirmation = regexp.MustCompile(`no terminal: add (--yes|--confirm "[^"]+")`)
 
 // findConfirmation returns the flag that stands in for the owner's answer at a prompt, if a command asks for one.

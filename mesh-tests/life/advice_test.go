@@ -40,6 +40,19 @@ func TestFindAdvice(t *testing.T) {
 	}
 }
 
+func TestFindFinalWarning(t *testing.T) {
+	const wrapped = "warning: the database is nearly full: defragment it:\n    suffrage db defrag"
+	for text, want := range map[string]string{
+		"done\nwarning: no backup\n":              "warning: no backup",
+		"warning: no backup\n\n" + wrapped + "\n": wrapped,
+		wrapped + "\ndone\n":                      "",
+	} {
+		if got := findFinalWarning(text); got != want {
+			t.Errorf("%q: got %q", text, got)
+		}
+	}
+}
+
 func TestFindConfirmation(t *testing.T) {
 	for text, want := range map[string]string{
 		"needs a confirmation, and there is no terminal: add --yes":                   " --yes",

@@ -44,8 +44,8 @@ func (l *life) enter(h *host, line string, step *Step) result {
 	}
 	if !r.ok() {
 		l.hints = append(hintsOf(h, r.printed), l.hints...)
-	} else if last := lastLines(r.printed, 1); strings.HasPrefix(last, "warning: ") {
-		l.hints = append(hintsOf(h, last), l.hints...)
+	} else {
+		l.hints = append(hintsOf(h, findFinalWarning(r.printed)), l.hints...)
 	}
 	return r
 }
