@@ -35,10 +35,10 @@ var newGoNames = map[string]string{
 	"membership.WhyNotUndo":          "a program that offers the undo asks it first, as operations undo does",
 	"membership/etcd.Policy.Undo":    "a program requests the undo with it, as operations undo does",
 
-	"membership/kube.FormerServer":        "the result of Nodes.FormerServers, and a part of the JSON of status",
-	"membership/kube.Nodes.FormerServers": "status and the notifications classify pods by the drain's own rules",
-	"membership/kube.Nodes.Obstacles":     "dry-run asks what would undo a change, by the removal's own rules",
-	"membership.Host.Obstacles":           "a key of the recorded inputs: a plan says what would undo it",
+	"membership/kube.FormerServer":           "the result of Nodes.FormerServers, and a part of the JSON of status",
+	"membership/kube.(*Nodes).FormerServers": "status and the notifications classify pods by the drain's own rules",
+	"membership/kube.(*Nodes).Obstacles":     "dry-run asks what would undo a change, by the removal's own rules",
+	"membership.Host.Obstacles":              "a key of the recorded inputs: a plan says what would undo it",
 }
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is
