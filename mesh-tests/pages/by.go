@@ -97,12 +97,12 @@ var byCommand = map[string]string{
 	"systemctl enable --now suffrage-address":     "TestSandbox",
 	"K3S_BIN=/usr/local/bin/k3s make k3s-test":    no + "there is no K3s here",
 	"make bench-swap":                             Stage,
-	"make life CLOCK= PLAN=mesh-tests/life/plans/slow-voter.life":                        "TestLife",
-	"make life SEED=42 LIVES=2 STEPS=8":                                                  "TestLife",
-	"make bench-limits":                                                                  Stage,
-	"go test ./mesh-tests/record -run TestJudge -v -args DIRECTORY":                      Go,
-	"go test ./mesh-tests/history -run TestJudge -v -args FILE":                          Go,
-	"tc qdisc add dev eth0 root netem delay 75ms; sleep 900; tc qdisc del dev eth0 root": no + "this kernel has no netem",
+	"make life CLOCK= PLAN=mesh-tests/life/plans/slow-voter.life":                         "TestLife",
+	"make life SEED=42 LIVES=2 STEPS=8":                                                   "TestLife",
+	"make bench-limits":                                                                   Stage,
+	"go test ./mesh-tests/record -run TestJudge -v -args DIRECTORY":                       Go,
+	"go test ./mesh-tests/history -run TestJudge -v -args FILE":                           Go,
+	"tc qdisc add dev eth0 root netem delay 600ms; sleep 900; tc qdisc del dev eth0 root": no + "this kernel has no netem",
 
 	// Another release of etcd.
 	"mkdir /tmp/old && cp mesh-tests/etcd35/main.go /tmp/old && cd /tmp/old":    otherRelease,
