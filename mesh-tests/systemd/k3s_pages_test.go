@@ -64,8 +64,8 @@ func TestK3sPages(t *testing.T) {
 
 func (r *reader) follow(page string) {
 	for _, c := range pages.Commands(r.t, page) {
-		// The hosts have the program already, and only a life has an open operation to undo.
-		if _, cannotRun := pages.Not(c); cannotRun || c.RunBy(pages.Packages) || c.RunBy("TestLife") {
+		// The hosts have the program already. Only a life has an open operation to undo, and only a real K3s has pods to move.
+		if _, cannotRun := pages.Not(c); cannotRun || c.RunBy(pages.Packages) || c.RunBy("TestLife") || c.RunBy("freeLaptops") {
 			continue
 		}
 		hosts := []string{"h1"}
