@@ -201,8 +201,8 @@ func TimeLeft(ctx context.Context) (left time.Duration, known bool) {
 
 var errDeadline = errors.New("its deadline has passed, because this host or its network was too slow; its sender decides again")
 
-// checkDeadline returns an error if the order's deadline has passed. Call it right before each change that the
-// sender may no longer expect. outcome is Refused if the order has changed nothing so far, and otherwise Failed.
+// checkDeadline returns an error if the order's deadline has passed. Call it right before each change, because the sender
+// expects none after the deadline. outcome is Refused if the order has changed nothing so far, and otherwise Failed.
 func checkDeadline(ctx context.Context, outcome Outcome) error {
 	if expired := envelopeOf(ctx).Expired; expired != nil && expired() {
 		return &codedError{outcome, LateOrder, errDeadline}

@@ -65,8 +65,8 @@ func TestRefuseReservedWrite(t *testing.T) {
 	}
 }
 
-// FuzzRefuseReservedWrite: whatever comes, it does not panic, and what it lets through has no key
-// of ours where etcd would read one.
+// FuzzRefuseReservedWrite checks that no input causes a panic, and that an allowed request writes none of
+// Suffrage's keys.
 func FuzzRefuseReservedWrite(f *testing.F) {
 	for _, m := range []proto.Message{txnOnSuccess(put("/suffrage/request")), txnOnSuccess(nestedTxn(txnOnSuccess(put("/registry/a")))), &pb.PutRequest{Key: []byte("/suffrage/x")}} {
 		data, err := proto.Marshal(m)

@@ -12,7 +12,7 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// On slow links the check of a voter takes longer than etcd.timeout, and the voter is healthy all the same.
+// On slow links the check of a voter takes longer than etcd.timeout. The voter still counts as healthy.
 func TestLookOnSlowLink(t *testing.T) {
 	c := membertest.New(t, membertest.Options{Size: 1})
 	laptop := netip.MustParseAddr("192.0.2.1")
