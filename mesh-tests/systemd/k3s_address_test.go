@@ -32,7 +32,7 @@ func TestK3sReaddress(t *testing.T) {
 	h1, h2, h3, h4 := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"], f.hosts["h4"]
 	h2.put("/etc/rancher/k3s/config.yaml.d/bare.yaml", "disable-agent: true\n") // a maintenance would wait for a kubelet
 	for _, m := range []*machine{h1, h2, h3} {                                  // without a quorum, K3s may stop only when systemd kills it
-		m.put("/etc/systemd/system/k3s.service.d/stop.conf", "[Service]\nTimeoutStopSec=10\nEnvironment=K3S_DOUBLE_NETWORK_POLICY=1\n")
+		m.put("/etc/systemd/system/k3s.service.d/stop.conf", "[Service]\nTimeoutStopSec=10\n")
 		m.run("systemctl", "daemon-reload")
 	}
 	h1.enter("sudo suffrage init")

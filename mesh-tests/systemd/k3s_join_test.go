@@ -24,7 +24,7 @@ import (
 // kube-apiserver.
 const k3sStandIn = `#!/bin/sh
 [ "$1" != --version ] || { echo 'k3s version v1.34.9+k3s1 (abc)'; exit; }
-export SUFFRAGE_KUBE_APISERVER=DIR/kube-apiserver K3S_DOUBLE_MANAGE=500ms
+export SUFFRAGE_KUBE_APISERVER=DIR/kube-apiserver K3S_DOUBLE_MANAGE=500ms K3S_DOUBLE_NETWORK_POLICY=1
 systemd-notify --ready; exec DIR/k3s "$@"
 `
 

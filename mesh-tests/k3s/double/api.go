@@ -50,12 +50,29 @@ func (c *apiClient) list(ctx context.Context, selector string) ([]core.Node, err
 func (c *apiClient) internalIP(ctx context.Context, node string) (string, error) {
 	var n core.Node
 	err := c.core.Get().Resource("nodes").Name(node).Do(ctx).Into(&n)
+	return internalIPOf(&n), err
+}
+
+func internalIPOf(n *core.Node) string {
 	for _, a := range n.Status.Addresses {
 		if a.Type == core.NodeInternalIP {
-			return a.Address, err
+			return a.Address
 		}
 	}
-	return "", err
+	return ""
+}
+
+func (c *apiClient) setInternalIP(ctx context.Context, node, address string) error {
+	addresses := []core.NodeAddress{{Type: core.NodeInternalIP, Address: address}, {Type: core.NodeHostName, Address: node}}
+	return c.status(ctx, node, map[string]any{"addresses": addresses})
+}
+
+func (c *apiClient) annotate(ctx context.Context, node, key, value string) error {
+	text, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]string{key: value}}})
+	if err != nil {
+		return err
+	}
+	return c.core.Patch(types.MergePatchType).Resource("nodes").Name(node).Body(text).Do(ctx).Error()
 }
 
 func (c *apiClient) create(ctx context.Context, n *core.Node) error {

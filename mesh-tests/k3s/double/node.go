@@ -20,6 +20,8 @@ const (
 	labelETCD         = "node-role.kubernetes.io/etcd"
 	labelControlPlane = "node-role.kubernetes.io/control-plane"
 
+	annotationInternalIP = "k3s.io/internal-ip"
+
 	annotationName    = "etcd.k3s.cattle.io/node-name"
 	annotationAddress = "etcd.k3s.cattle.io/node-address"
 	annotationRemove  = "etcd.k3s.cattle.io/remove"
@@ -83,12 +85,12 @@ func registerOnce(ctx context.Context, o Options, api *apiClient) error {
 	if err := api.create(ctx, n); err != nil && !apierrors.IsAlreadyExists(err) {
 		return err
 	}
+	if err := api.annotate(ctx, o.NodeName, annotationInternalIP, o.NodeIP); err != nil {
+		return err
+	}
 	has, err := api.internalIP(ctx, o.NodeName)
-	// A kubelet leaves an address that is there to the cloud controller. The double has none, so it corrects the
-	// address itself unless a test is about that.
-	if err == nil && (has == "" || !o.NetworkPolicy) {
-		addresses := []core.NodeAddress{{Type: core.NodeInternalIP, Address: o.NodeIP}, {Type: core.NodeHostName, Address: o.NodeName}}
-		err = api.status(ctx, o.NodeName, map[string]any{"addresses": addresses})
+	if err == nil && has == "" { // a kubelet leaves an address that is there to the cloud controller
+		err = api.setInternalIP(ctx, o.NodeName, o.NodeIP)
 	}
 	if err != nil {
 		return err
@@ -97,4 +99,22 @@ func registerOnce(ctx context.Context, o Options, api *apiClient) error {
 		Type: core.NodeReady, Status: core.ConditionTrue, Reason: "KubeletReady", Message: "there is no kubelet here",
 		LastHeartbeatTime: meta.Now(), LastTransitionTime: meta.Now(),
 	})
+}
+
+// correctAddresses gives each Node the address of its annotation, once a minute. K3s's cloud controller does that
+// (InstanceMetadata in pkg/cloudprovider), and a server that keeps exiting never gets so far.
+func (s *server) correctAddresses(ctx context.Context) error {
+	api, err := s.kube.client()
+	if err != nil {
+		return err
+	}
+	for poll.Sleep(ctx, time.Minute) {
+		nodes, _ := api.list(ctx, "") // the next round tries again
+		for _, n := range nodes {
+			if want := n.Annotations[annotationInternalIP]; want != "" && want != internalIPOf(&n) {
+				s.log.Info("correcting the Node's address", "host", n.Name, "err", api.setInternalIP(ctx, n.Name, want))
+			}
+		}
+	}
+	return nil
 }

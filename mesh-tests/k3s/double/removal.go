@@ -25,6 +25,7 @@ func (s *server) controllers(c *stage) {
 	}
 	if !s.o.DisableAPIServer {
 		c.start("removal", s.removal)
+		c.start("cloud", s.correctAddresses)
 	}
 }
 
