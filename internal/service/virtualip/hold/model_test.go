@@ -40,6 +40,8 @@ var (
 //
 // The address is never on two hosts. Once the trouble ends, exactly one has it, and keeps it. All the time
 // a kernel now and then refuses a call, but never the same call twice in a row.
+//
+// A seed does not fix the order of goroutines that wake at the same instant, so no assertion may depend on a draw.
 func TestModel(t *testing.T) {
 	first, last := *modelFirst, *modelFirst+*modelSeeds-1
 	if *modelSeed != 0 {
@@ -201,6 +203,11 @@ func (w *world) run() {
 	w.mu.Lock()
 	w.calm, w.down, w.full, w.roundTrip = true, "", false, 0
 	w.mu.Unlock()
+	for _, m := range w.hosts {
+		m.mu.Lock()
+		m.frozen, m.deaf, m.mute, m.ill = time.Time{}, time.Time{}, time.Time{}, false
+		m.mu.Unlock()
+	}
 	time.Sleep(rest)
 	held := w.currentHolders()
 	if len(held) != 1 {
@@ -264,6 +271,7 @@ type machine struct {
 	deaf, mute  time.Time // until then no answers arrive, and no requests leave
 	stop        context.CancelFunc
 	generations int
+	passed      int             // checks in a row
 	refused     map[string]bool // the last call of each kind was
 	log         bytes.Buffer
 }
@@ -309,9 +317,6 @@ func (m *machine) injectFaults() {
 		w.mu.Lock()
 		if w.calm {
 			w.mu.Unlock()
-			m.mu.Lock()
-			m.frozen, m.deaf, m.mute, m.ill = time.Time{}, time.Time{}, time.Time{}, false
-			m.mu.Unlock()
 			return
 		}
 		switch what {
@@ -381,13 +386,18 @@ func (m *machine) clock() time.Duration {
 
 func (m *machine) check() error {
 	m.maybeFreezeOrCrash()
+	err, calm := m.refuses("check"), m.w.troubleIsOver()
 	m.mu.Lock()
-	ill := m.ill
-	m.mu.Unlock()
-	if ill {
-		return errors.New("ill")
+	defer m.mu.Unlock()
+	if m.ill {
+		err = errors.New("ill")
+	} else if calm && m.passed < minSuccesses {
+		err = nil // or it would take luck for a host to become healthy in time
 	}
-	return m.refuses("check")
+	if m.passed++; err != nil {
+		m.passed = 0
+	}
+	return err
 }
 
 // refuses reports whether the kernel refuses a call.
