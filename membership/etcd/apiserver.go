@@ -38,27 +38,18 @@ const (
 // It does nothing unless exactly one API server has an address for which isOwn is true, and another
 // one stays.
 func WithdrawAPIServer(ctx context.Context, c *clientv3.Client, isOwn func(netip.Addr) bool) error {
-	listed, err := c.Get(ctx, masterLeases, clientv3.WithPrefix(), clientv3.WithKeysOnly())
-	if err != nil {
-		return fmt.Errorf("etcd: list the API servers: %w", err)
-	}
-	var own []string
-	for _, kv := range listed.Kvs {
-		if addr, err := netip.ParseAddr(strings.TrimPrefix(string(kv.Key), masterLeases)); err == nil && isOwn(addr) {
-			own = append(own, string(kv.Key))
-		}
-	}
-	if len(own) != 1 || len(listed.Kvs) < 2 {
-		return nil
+	own, listed, err := findOwnKey(ctx, c, isOwn)
+	if own == "" || len(listed.Kvs) < 2 {
+		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if change := <-c.Watch(ctx, own[0], clientv3.WithRev(listed.Header.Revision+1)); len(change.Events) == 0 {
-		return fmt.Errorf("etcd: the API server did not renew %s", own[0])
+	if change := <-c.Watch(ctx, own, clientv3.WithRev(listed.Header.Revision+1)); len(change.Events) == 0 {
+		return fmt.Errorf("etcd: the API server did not renew %s", own)
 	}
 	renewed := time.Now()
-	if _, err := c.Delete(ctx, own[0]); err != nil {
-		return fmt.Errorf("etcd: delete %s: %w", own[0], err)
+	if _, err := c.Delete(ctx, own); err != nil {
+		return fmt.Errorf("etcd: delete %s: %w", own, err)
 	}
 	ctx, cancel = context.WithDeadline(ctx, renewed.Add(withdrawTime-lastCalls*time.Since(renewed)))
 	defer cancel()
@@ -70,6 +61,48 @@ func WithdrawAPIServer(ctx context.Context, c *clientv3.Client, isOwn func(netip
 			return fmt.Errorf("etcd: the other API servers did not drop this one's address within %s", time.Since(renewed).Round(100*time.Millisecond))
 		}
 	}
+}
+
+// PrepareKeepOut returns a function that keeps an API server out of the Service until its context ends. Call
+// PrepareKeepOut before WithdrawAPIServer, and the function after it. The function is nil unless exactly one API server
+// has an address for which isOwn is true.
+//
+// It deletes the server's key after each renewal, unless that is the last key. The server may still put its address
+// back, but then the next renewal of another server drops it again.
+func PrepareKeepOut(ctx context.Context, c *clientv3.Client, isOwn func(netip.Addr) bool) (func(context.Context), error) {
+	own, _, err := findOwnKey(ctx, c, isOwn)
+	if own == "" {
+		return nil, err
+	}
+	isLast := []clientv3.Cmp{hasNoKeys(masterLeases, own), hasNoKeys(own+"\x00", clientv3.GetPrefixRangeEnd(masterLeases))}
+	return func(ctx context.Context) {
+		for range c.Watch(ctx, own, clientv3.WithFilterDelete()) {
+			_, _ = c.Txn(ctx).If(isLast...).Else(clientv3.OpDelete(own)).Commit() // the next renewal tries again
+		}
+	}, nil
+}
+
+// hasNoKeys is the condition that a range is empty.
+func hasNoKeys(from, end string) clientv3.Cmp {
+	return clientv3.Compare(clientv3.CreateRevision(from), "=", 0).WithRange(end)
+}
+
+// findOwnKey lists the keys of all API servers. key is that of this host's, or "" unless there is exactly one.
+func findOwnKey(ctx context.Context, kv clientv3.KV, isOwn func(netip.Addr) bool) (key string, listed *clientv3.GetResponse, err error) {
+	listed, err = kv.Get(ctx, masterLeases, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	if err != nil {
+		return "", nil, fmt.Errorf("etcd: list the API servers: %w", err)
+	}
+	var own []string
+	for _, kv := range listed.Kvs {
+		if addr, err := netip.ParseAddr(strings.TrimPrefix(string(kv.Key), masterLeases)); err == nil && isOwn(addr) {
+			own = append(own, string(kv.Key))
+		}
+	}
+	if len(own) != 1 {
+		return "", listed, nil
+	}
+	return own[0], listed, nil
 }
 
 // loadAPIAddresses reads K3s's copy of the addresses of the Service kubernetes.

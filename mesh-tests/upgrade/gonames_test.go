@@ -34,6 +34,7 @@ var newGoNames = map[string]string{
 	"membership.Rollout.DuringPause": "it is stored, and a program that begins a rollout must keep it",
 	"membership.WhyNotUndo":          "a program that offers the undo asks it first, as operations undo does",
 	"membership/etcd.Policy.Undo":    "a program requests the undo with it, as operations undo does",
+	"membership/etcd.PrepareKeepOut": "a program that withdraws an API server before a reboot has to keep it out",
 
 	"membership/kube.FormerServer":           "the result of Nodes.FormerServers, and a part of the JSON of status",
 	"membership/kube.(*Nodes).FormerServers": "status and the notifications classify pods by the drain's own rules",
