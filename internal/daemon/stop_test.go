@@ -237,7 +237,9 @@ func TestPlannedStopsMoveClientsFirst(t *testing.T) {
 	hasEnded.Store(true)
 	r.awaitKeyStays()
 
-	t.Log("the guards are checked after the clients have moved")
+	t.Log("without the Lease the API server stays in the Service")
+	before, err := r.client.Get(t.Context(), ownAPIServer)
+	r.must(err)
 	if err := unit.StartAgain(orderContext(t, host.Order{Verb: membership.Restart, Term: 7})); !errors.Is(err, lease.ErrLost) {
 		t.Errorf("without the Lease: %v", err)
 	}
@@ -245,6 +247,13 @@ func TestPlannedStopsMoveClientsFirst(t *testing.T) {
 	if err := unit.StartAgain(orderContext(t, stepDown)); codeOf(err) != membership.GradeNotProven {
 		t.Errorf("a step down without the Lease: %v, want %s", err, membership.GradeNotProven)
 	}
+	after, err := r.client.Get(t.Context(), ownAPIServer)
+	r.must(err)
+	if after.Count == 0 || after.Kvs[0].CreateRevision != before.Kvs[0].CreateRevision {
+		t.Error("it has left the Service")
+	}
+
+	t.Log("the guards are checked after the clients have moved")
 	r.awaitKeyStays()
 	r.put("k3s/apiaddresses", `["127.0.0.1:6443"]`)
 	left := r.client.Watch(t.Context(), ownAPIServer, clientv3.WithFilterPut())

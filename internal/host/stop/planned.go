@@ -29,7 +29,7 @@ const (
 	// plannedTime limits that and the last check together. A controller, also the next holder of the Lease, expects
 	// an order to take effect within 30 s or never.
 	plannedTime = 27 * time.Second
-	// leaseTime limits the last look at the Lease on a LAN.
+	// leaseTime limits each look at the Lease on a LAN.
 	leaseTime = 2 * time.Second
 	// checksTime is what the waiting leaves of the order's time for the last checks, on a LAN.
 	checksTime = leaseTime + time.Second
@@ -58,20 +58,22 @@ type Plan struct {
 }
 
 // run moves the clients away, as far as that works in clientsTime. Then it checks that etcd can still spare the voter,
-// and stops the server.
+// and stops the server. If the Lease is lost already, it moves nothing: the next holder may be stopping another server.
 func (p Plan) run(ctx context.Context, stop func(context.Context) error) error {
 	// K3s should stop before its API server puts itself back into the Service, so the check has to be quick.
 	var recheck *etcd.Recheck
 	defer func() { recheck.Close() }()
 	staysOut, letReturn := context.WithTimeout(context.WithoutCancel(ctx), pendingTime)
+	var lost error
 	moveClients := func(moving context.Context) {
 		var beside sync.WaitGroup
 		defer beside.Wait()
 		beside.Go(func() { // the check needs it, so it goes on when the clients' time is over
 			recheck = etcd.NewObserver(p.Etcd, etcd.Options{HostOf: p.HostOf, ReadOnly: true}).PrepareRecheck(ctx)
 		})
-		if p.Lease != nil {
-			beside.Go(func() { _, _ = p.Lease(moving) }) // opens the connection
+		// This also opens the connection for the last look. Only that one warns if the Lease cannot be read.
+		if lost = checkLease(moving, p.Lease, slog.New(slog.DiscardHandler)); lost != nil {
+			return
 		}
 		beside.Go(func() { awaitVirtualIP(moving, p.VirtualIPs) })
 		beside.Go(func() {
@@ -84,6 +86,9 @@ func (p Plan) run(ctx context.Context, stop func(context.Context) error) error {
 		}
 	}
 	err := moveThenCheck(ctx, moveClients, func(ctx context.Context) error {
+		if lost != nil {
+			return lost
+		}
 		held := make(chan error, 1)
 		go func() { held <- checkLease(ctx, p.Lease, p.Log) }()
 		return cmp.Or(checkSpare(recheck.Members(ctx), p.Host, p.Member), <-held)

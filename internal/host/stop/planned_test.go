@@ -83,6 +83,20 @@ func TestPlannedStopEndsWithTheLease(t *testing.T) {
 	}
 }
 
+// The plan has no endpoints of etcd, so it is never allowed to stop.
+func TestClientsMoveUnlessTheLeaseIsLost(t *testing.T) {
+	for answer, want := range map[error]bool{nil: true, errors.New("the API server is starved"): true, lease.ErrLost: false} {
+		moved := false
+		p := Plan{Host: "h1", Log: slog.New(slog.DiscardHandler),
+			Lease:          func(context.Context) (clientv3.Cmp, error) { return clientv3.Cmp{}, answer },
+			HandOverLeader: func(context.Context) error { moved = true; return nil }}
+		err := Server(t.Context(), Guarded(p), func(context.Context) error { return nil })
+		if moved != want || !errors.Is(err, ErrNotStopped) || errors.Is(err, lease.ErrLost) == want {
+			t.Errorf("the Lease answers %v: the leader has moved: %t; %v", answer, moved, err)
+		}
+	}
+}
+
 // slowLinks has this process measure round trips of 600 ms, until the test ends.
 func slowLinks(t *testing.T) {
 	laptop := netip.MustParseAddr("192.0.2.1")
