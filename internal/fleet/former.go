@@ -11,33 +11,42 @@ import (
 	"suffrage/membership/kube"
 )
 
-// FormerServers are the running hosts that have lost their vote recently.
+// FormerServers are the hosts that have lost their vote recently.
 type FormerServers []kube.FormerServer
 
 // formerServerTime is how long a host counts as a former server. After that the owner seems to keep it.
 const formerServerTime = 7 * 24 * time.Hour
 
-// formerServers returns the running hosts that have lost their vote recently. It returns none before the last swap.
-func (l State) formerServers() (hosts []string) {
+// formerServers returns the hosts that have lost their vote recently, and still have a Node. It returns none before
+// the last swap.
+func (l State) formerServers() (running, off []string) {
 	in := l.Inputs
 	if in.Open != nil || l.Decision.Plan != nil || l.Decision.Destination != nil {
-		return nil
+		return nil, nil
 	}
+	var hosts []string
 	for _, op := range in.Operations {
-		h, _ := in.View.HostNamed(op.Out)
-		runs := h.Node != nil && h.Node.Ready != nil && h.Node.Ready.Is()
-		if runs && op.Outcome == membership.Completed && in.Now.Sub(op.Ended) < formerServerTime && in.View.Role(op.Out) == "standby" {
+		if op.Outcome == membership.Completed && in.Now.Sub(op.Ended) < formerServerTime && in.View.Role(op.Out) == "standby" {
 			hosts = append(hosts, op.Out)
 		}
 	}
 	slices.Sort(hosts)
-	return slices.Compact(hosts)
+	for _, name := range slices.Compact(hosts) {
+		switch h, _ := in.View.HostNamed(name); {
+		case h.Node == nil || h.Node.Ready == nil:
+		case h.Node.Ready.Is():
+			running = append(running, name)
+		default:
+			off = append(off, name)
+		}
+	}
+	return running, off
 }
 
 // FormerServers returns all former servers if any of them runs a pod, because a drain could move that pod to the
-// others. Only a server may read the pods.
+// others. Those that are off come last. Only a server may read the pods.
 func (f *Client) FormerServers(ctx context.Context, l State) (FormerServers, error) {
-	hosts := l.formerServers()
+	hosts, off := l.formerServers()
 	if len(hosts) == 0 || !f.Settings.Distro().Embedded {
 		return nil, nil
 	}
@@ -49,6 +58,9 @@ func (f *Client) FormerServers(ctx context.Context, l State) (FormerServers, err
 	all, err := f.Nodes.FormerServers(ctx, hosts)
 	if !slices.ContainsFunc(all, func(s kube.FormerServer) bool { return s.Pods != "" }) {
 		return nil, err
+	}
+	for _, host := range off {
+		all = append(all, kube.FormerServer{Host: host, Off: true})
 	}
 	return all, nil
 }
@@ -74,7 +86,8 @@ func (all FormerServers) PodLines() (lines []string) {
 	return lines
 }
 
-// Commands move the pods away for good, without a gap in DNS.
+// Commands move the pods away for good, without a gap in DNS. A host that is off is only cordoned, so that it gets
+// no pod when it wakes. Its drain would wait for pods that no kubelet ends.
 //
 // K3s's manifest of CoreDNS sets no number of replicas, so the new number stays when a server applies it again.
 // That CoreDNS exits at once when it is evicted, before the hosts have stopped sending it queries. So it first loses
@@ -92,7 +105,8 @@ func (all FormerServers) Commands() []advice.Command {
 		commands = append(commands, advice.Run("kubectl -n kube-system rollout status deploy coredns"),
 			advice.Run("kubectl -n kube-system label pod %s k8s-app-", dns), advice.Run("sleep 10"))
 	}
-	return append(commands, drainCommand(all.Hosts()).With("--timeout=2m"))
+	running := slices.DeleteFunc(slices.Clone(all), func(s kube.FormerServer) bool { return s.Off })
+	return append(commands, drainCommand(running.Hosts()).With("--timeout=2m"))
 }
 
 // OverrideBudgets returns the command that ends the pods whose disruption budget stays closed, or nil if all are

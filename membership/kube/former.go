@@ -16,7 +16,7 @@ import (
 // FormerServer is a host that has lost its vote, with the pods that would stop if you switched it off.
 type FormerServer struct {
 	Host string `json:"host"`
-	// Pods names those that need care, each with the reason, and counts the others. It is empty if the host has none.
+	// Pods names those that need care, each with the reason, and counts the others. It is empty if the host has none, or is off.
 	Pods string `json:"pods"`
 	// CoreDNS are the names of its pods that answer DNS.
 	CoreDNS []string `json:"coredns,omitempty"`
@@ -24,6 +24,8 @@ type FormerServer struct {
 	NeededForDNS bool `json:"needed_for_dns,omitempty"`
 	// ClosedBudget: the disruption budget of one of its pods allows no eviction now.
 	ClosedBudget bool `json:"closed_budget,omitempty"`
+	// Off: its Node is not ready, so a drain could not end its pods.
+	Off bool `json:"off,omitempty"`
 }
 
 // FormerServers describes the pods on hosts that are switched off together, so no pod can move from one of them

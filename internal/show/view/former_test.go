@@ -45,6 +45,14 @@ If a disruption budget makes that time out, this ends its pods anyway:
 	}
 }
 
+func TestStatusSaysWhyAFormerServerIsNotDrained(t *testing.T) {
+	s := Status{FormerServers: fleet.FormerServers{{Host: "h2", Pods: "1 pod that can move"}, {Host: "h1", Off: true}}}
+	var out strings.Builder
+	if s.printFormerServers(&out); !strings.Contains(out.String(), "\nh1 is off or not ready, so the commands only cordon it.\n") {
+		t.Errorf("it prints:%s", &out)
+	}
+}
+
 func TestPreviewNamesPodsOfLaterSwaps(t *testing.T) {
 	const line = "h1: ops/prometheus-0 (emptyDir)"
 	var out strings.Builder

@@ -356,6 +356,11 @@ func (s Status) printFormerServers(w io.Writer) {
 	for _, line := range s.FormerServers.PodLines() {
 		fmt.Fprintln(w, wrapOn(w, line, "  "))
 	}
+	for _, former := range s.FormerServers {
+		if former.Off {
+			fmt.Fprintln(w, wrapOn(w, former.Host+" is off or not ready, so the commands only cordon it.", ""))
+		}
+	}
 	fmt.Fprintln(w, wrapOn(w, "Before you switch these hosts off, move the pods. "+fleet.DrainLosses+" Run in this order:", ""))
 	for _, c := range s.FormerServers.Commands() {
 		fmt.Fprintf(w, "  %s\n", c)
