@@ -31,6 +31,8 @@ type Node struct {
 	PinnedPods string `json:"pinned_pods,omitempty"`
 	// PodsError is why those could not be read.
 	PodsError string `json:"pods_error,omitempty"`
+	// ClosedBudget: a disruption budget holds one of those pods, so the drain may last until its timeout.
+	ClosedBudget bool `json:"closed_budget,omitempty"`
 	// StaleEtcdRole: it has K3s's role etcd, but names no member.
 	StaleEtcdRole bool `json:"stale_etcd_role,omitempty"`
 	// Upgrade is the unfinished pod of system-upgrade-controller there. It is read only before an operation

@@ -143,7 +143,7 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 		op.permit()
 	}
 	if p.Change() == Swap {
-		takes := a.predictSwapTime(a.voters, p.In)
+		takes := a.predictSwapTime(a.voters, Exchange{Out: p.Out, In: p.In})
 		op.Figures = append(slices.Clone(op.Figures), Datum{Name: predictedFigure, Value: fitness.Figure(takes.Seconds()), Unit: "s"})
 	}
 	if !p.Change().Gives() {

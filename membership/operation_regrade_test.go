@@ -54,3 +54,29 @@ func TestPredictedTimeIncludesTheServersStart(t *testing.T) {
 		}
 	}
 }
+
+func TestPredictedTimeIncludesTheWaitForABudget(t *testing.T) {
+	const timeout = 7 * time.Minute
+	predict := func(closedOn string, drains bool) (swap, move time.Duration) {
+		f := newFleet(3, 2)
+		f.mustApply(t, "grades; drains h2; drains h3")
+		if closedOn != "" {
+			f.host(closedOn).Node.ClosedBudget = true
+		}
+		in := f.inputs()
+		in.Policy.Drain, in.Policy.DrainTimeout = drains, fitness.Duration(timeout)
+		way := assess(in).newDestination([]string{"h1", "h2", "h3"}, []string{"h1", "h2", "h4"}, []Exchange{{"h3", "h4"}})
+		return Begin(in, Plan{Out: "h3", In: "h4"}, 1, "anna", "").PredictedTime(), way.Takes.Std()
+	}
+	plainSwap, plainMove := predict("", true)
+	for _, tt := range []struct {
+		closedOn string
+		drains   bool
+		want     time.Duration
+	}{{"h3", true, timeout}, {"h3", false, 0}, {"h2", true, 0}} {
+		swap, move := predict(tt.closedOn, tt.drains)
+		if (swap-plainSwap).Round(time.Second) != tt.want || move-plainMove != tt.want {
+			t.Errorf("%+v: the budget adds %s to the swap, and %s to the move", tt, swap-plainSwap, move-plainMove)
+		}
+	}
+}

@@ -115,7 +115,7 @@ func (a *assessment) newDestination(from, to []string, swaps []Exchange) *Destin
 	pause := max(p.Cooldown(), fitness.FewWindows*p.Window())
 	takes := time.Duration(len(swaps)-1) * pause
 	for _, x := range swaps {
-		takes += a.predictSwapTime(voters, x.In)
+		takes += a.predictSwapTime(voters, x)
 		voters = append(without(voters, []string{x.Out}), x.In)
 	}
 	if changed := a.in.View.MembershipChanged; a.in.Open == nil && !changed.IsZero() {
@@ -134,13 +134,16 @@ const (
 )
 
 // predictSwapTime returns about how long it takes to give a host the vote of one of these voters. That is twice the
-// soak, and with K3s the start of a server. It does not include a drain.
-func (a *assessment) predictSwapTime(voters []string, in string) time.Duration {
+// soak, and with K3s the start of a server. A drain counts only if a disruption budget is known to hold it.
+func (a *assessment) predictSwapTime(voters []string, x Exchange) time.Duration {
 	takes := 2 * a.in.Policy.Soak.Std()
 	if !a.in.Policy.Distro().Embedded || len(voters) == 0 {
 		return takes
 	}
-	trips := each(voters, func(v string) fitness.Figure { return a.estimateTime(in, v).time })
+	if out := a.in.View.host(x.Out); a.in.shouldDrain(x.Out) && out.Node != nil && out.Node.ClosedBudget {
+		takes += a.in.Policy.DrainTimeout.Std()
+	}
+	trips := each(voters, func(v string) fitness.Figure { return a.estimateTime(x.In, v).time })
 	slices.Sort(trips)
 	if trip := trips[Quorum(len(voters)+1)-2]; trip < fitness.Inf { // the new voter is a part of the quorum
 		takes += time.Duration(startRoundTrips*min(trip, maxRoundTrip)) * time.Second

@@ -101,9 +101,15 @@ func (b store) ControlPlanePods(ctx context.Context, host string) (string, error
 
 // PinnedPods is control.PinnedPodBook's.
 func (b store) PinnedPods(ctx context.Context, host string) (string, error) {
+	pinned, _, err := b.ForeseeDrain(ctx, host)
+	return pinned, err
+}
+
+// ForeseeDrain is PinnedPods, and also reports whether a disruption budget holds one of them. The gatherer calls it.
+func (b store) ForeseeDrain(ctx context.Context, host string) (pinned string, isHeld bool, err error) {
 	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
-	return b.drainer.PinnedPods(ctx, host)
+	return b.drainer.ForeseeDrain(ctx, host)
 }
 
 func (b store) foreignLeases(ctx context.Context) (all []membership.ForeignLease, err error) {

@@ -21,6 +21,11 @@ type PinnedPodBook interface {
 	PinnedPods(ctx context.Context, host string) (string, error)
 }
 
+// drainBook is a PinnedPodBook that can also tell whether a disruption budget holds one of those pods.
+type drainBook interface {
+	ForeseeDrain(ctx context.Context, host string) (pinned string, isHeld bool, err error)
+}
+
 // obstacleBook is a Book that can tell what in Kubernetes would undo a change.
 type obstacleBook interface {
 	// Obstacles is about a host that loses its API server. leaving is its member, or nil if it keeps its vote.
@@ -34,6 +39,7 @@ const podsMaxAge = time.Minute
 type podList struct {
 	host, controlPlane, pinned, pinnedError string
 	obstacles                               string
+	closedBudget                            bool
 	read                                    time.Time
 }
 
@@ -51,7 +57,12 @@ func (g *Gatherer) readPods(ctx context.Context, h membership.Host, leaving *mem
 	if book, ok := g.Book.(PinnedPodBook); ok && h.Node != nil && drains {
 		reads.Go(func() {
 			var err error
-			if list.pinned, err = book.PinnedPods(ctx, h.Name); err != nil {
+			if foreseer, ok := book.(drainBook); ok {
+				list.pinned, list.closedBudget, err = foreseer.ForeseeDrain(ctx, h.Name)
+			} else {
+				list.pinned, err = book.PinnedPods(ctx, h.Name)
+			}
+			if err != nil {
 				list.pinnedError = clipError(err)
 			}
 		})
@@ -88,6 +99,7 @@ func (g *Gatherer) Decide(ctx context.Context, in *membership.Inputs) membership
 	if h.Obstacles = g.pods.obstacles; h.Node != nil {
 		h.Node = new(*h.Node)
 		h.Node.ControlPlanePods, h.Node.PinnedPods, h.Node.PodsError = g.pods.controlPlane, g.pods.pinned, g.pods.pinnedError
+		h.Node.ClosedBudget = g.pods.closedBudget
 	}
 	return membership.Decide(*in)
 }

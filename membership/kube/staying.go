@@ -98,9 +98,15 @@ func (n *Nodes) PinnedPods(ctx context.Context, host string) (string, error) {
 // PinnedPods names the pods that the drain would not move away from a host that stays up, each with the reason.
 // It changes nothing.
 func (d Drainer) PinnedPods(ctx context.Context, host string) (string, error) {
+	pinned, _, err := d.ForeseeDrain(ctx, host)
+	return pinned, err
+}
+
+// ForeseeDrain is PinnedPods, and also reports whether a disruption budget holds one of these pods.
+func (d Drainer) ForeseeDrain(ctx context.Context, host string) (pinned string, isHeld bool, err error) {
 	all, err := d.listPodsOn(ctx, host)
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	var awaited []core.Pod
 	if selector, err := labels.Parse(d.WaitFor); err == nil && d.WaitFor != "" {
@@ -110,14 +116,15 @@ func (d Drainer) PinnedPods(ctx context.Context, host string) (string, error) {
 	}
 	stay, leave, err := d.splitStaying(ctx, []string{host}, all)
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	stay[closedBudget] = d.selectHeldByBudgets(ctx, leave)
+	isHeld = len(stay[closedBudget]) > 0
 	if len(awaited) == 0 {
-		return stay.String(), nil
+		return stay.String(), isHeld, nil
 	}
 	names := fmt.Sprintf("%s (must finish within %s, or the change is undone); %s", joinFirstFew(podNames(awaited)), d.Timeout, stay)
-	return strings.TrimSuffix(names, "; "), nil
+	return strings.TrimSuffix(names, "; "), isHeld, nil
 }
 
 // selectHeldByBudgets returns the pods whose disruption budget allows no eviction now. The drain still tries,

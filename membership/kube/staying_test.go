@@ -15,13 +15,13 @@ func TestPlanAndDrainAgree(t *testing.T) {
 	for _, tt := range []struct {
 		why, pod, budgets, names string
 		drainer                  Drainer
-		evicted, fails           bool
+		isHeld, evicted, fails   bool
 	}{
 		{why: "an emptyDir", pod: podWith(emptyDir), names: "shop/db-0 (emptyDir)"},
 		{why: "its data may be lost", pod: podWith(emptyDir), drainer: Drainer{DeleteEmptyDirData: true}, evicted: true},
 		{why: "no controller", pod: bare, drainer: Drainer{DeleteEmptyDirData: true}, names: "shop/shell (no controller)"},
 		{why: "CoreDNS", pod: dns, names: "kube-system/coredns-1 (part of K3s)"},
-		{why: "a closed budget", pod: podWith(""), budgets: budget("shop", "0"), names: "shop/db-0 (unless a disruption budget opens)"},
+		{why: "a closed budget", pod: podWith(""), budgets: budget("shop", "0"), isHeld: true, names: "shop/db-0 (unless a disruption budget opens)"},
 		{why: "budgets that close later", pod: podWith(""), budgets: budget("shop", "1") + "," + budget("other", "0")},
 		{why: "a job that the drain waits for", pod: bare, drainer: Drainer{WaitFor: "app=ci"}, fails: true,
 			names: "shop/shell (must finish within 0s, or the change is undone)"},
@@ -32,6 +32,9 @@ func TestPlanAndDrainAgree(t *testing.T) {
 			d.Nodes, d.HostStaysUp = c.connect(t), true
 			if names, err := d.PinnedPods(t.Context(), "h3"); err != nil || names != tt.names || c.cordoned || c.evicted {
 				t.Errorf("the plan names %q, want %q: %v", names, tt.names, err)
+			}
+			if _, isHeld, err := d.ForeseeDrain(t.Context(), "h3"); err != nil || isHeld != tt.isHeld {
+				t.Errorf("a budget holds the drain: %t: %v", isHeld, err)
 			}
 			if err := d.Drain(t.Context(), "h3", "down-1", func(string) {}); (err != nil) != tt.fails || c.evicted != tt.evicted {
 				t.Errorf("evicted %t: %v", c.evicted, err)

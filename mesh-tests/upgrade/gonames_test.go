@@ -29,6 +29,7 @@ var newGoNames = map[string]string{
 	"membership.GainBlocked":         "programs that show a decision tell its notes apart by their codes",
 	"membership.BestBlocked":         "programs that show a decision tell its notes apart by their codes",
 	"membership.RecordsShort":        "programs that show a decision tell its notes apart by their codes",
+	"membership.Node.ClosedBudget":   "a key of the recorded inputs: the predicted time includes the drain's wait",
 	"membership.Node.PodsError":      "a key of the recorded inputs: a plan says that it could not read the pods",
 	"membership.Policy.Undo":         "a program that records or replays inputs needs the owner's request to undo",
 	"membership.Rollout.DuringPause": "it is stored, and a program that begins a rollout must keep it",
@@ -39,6 +40,7 @@ var newGoNames = map[string]string{
 	"membership/kube.FormerServer":           "the result of Nodes.FormerServers, and a part of the JSON of status",
 	"membership/kube.(*Nodes).FormerServers": "status and the notifications classify pods by the drain's own rules",
 	"membership/kube.(*Nodes).Obstacles":     "dry-run asks what would undo a change, by the removal's own rules",
+	"membership/kube.Drainer.ForeseeDrain":   "a program that gathers inputs fills in Node.ClosedBudget with it",
 	"membership.Host.Obstacles":              "a key of the recorded inputs: a plan says what would undo it",
 }
 
