@@ -1,6 +1,7 @@
 package page_test
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 	"suffrage/internal/daemon/page"
 	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/internal/fleet"
+	"suffrage/membership"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the expected answers")
@@ -53,6 +55,27 @@ func TestPageNamesPodsOnFormerServers(t *testing.T) {
 	const want = "Former servers still run pods.</b> h4: shop/db-0 (emptyDir). Before you switch them off"
 	if got := get(h, "GET", "127.0.0.1:7403", "/").Body.String(); !strings.Contains(got, want) {
 		t.Errorf("the web UI shows:\n%s", got)
+	}
+}
+
+// fixedState is a page.Source with one state.
+type fixedState fleet.State
+
+func (l fixedState) Look(context.Context) (fleet.State, error) { return fleet.State(l), nil }
+
+func TestPageAdvisesBestUnlessItWouldBeRefused(t *testing.T) {
+	for _, hasSkew := range []bool{false, true} {
+		l := pagetest.Laptops.Look(time.Now())
+		if hasSkew {
+			l.Inputs.View.Members[1].Version = "3.7.99"
+			l.Decision = membership.Decide(l.Inputs)
+		}
+		h := page.New(page.Options{Source: fixedState(l), History: &page.History{}, Host: "h1", Log: slog.New(slog.DiscardHandler)})
+		got := get(h, "GET", "127.0.0.1:7403", "/").Body.String()
+		advises, warns := strings.Contains(got, membership.BestCommand(l.Decision.Mode)), strings.Contains(got, "best would be refused")
+		if !strings.Contains(got, "With placement best, the voters would be") || advises == hasSkew || warns != hasSkew {
+			t.Errorf("version skew: %t; the web UI advises best: %t, and warns of it: %t\n%s", hasSkew, advises, warns, got)
+		}
 	}
 }
 
