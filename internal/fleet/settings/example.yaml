@@ -110,7 +110,8 @@ controller:
   # The web UI.
   page:
     # IP address and port. Empty: no web UI. On loopback it is plain HTTP. Elsewhere it
-    # is HTTPS, and browsers need a certificate of a key in the host list.
+    # is HTTPS, and clients need a key in the host list. Browsers cannot use such a key:
+    # reach loopback with `ssh -L`, or set `tailscale` below.
     listen: 127.0.0.1:7403
     # Allow changes in the web UI (pin, eligible, pause, swap). On loopback every user of
     # this host can then make them, under any name.
