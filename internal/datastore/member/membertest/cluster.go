@@ -25,6 +25,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/sys/unix"
 
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member"
@@ -265,11 +266,19 @@ func (m *Member) itself(o order) *exec.Cmd {
 	return cmd
 }
 
-// Signal sends a signal, such as SIGSTOP.
+// Signal sends a signal. After SIGSTOP it waits until the process is frozen: only one thread gets
+// the signal, and the others keep answering until that one has run.
 func (m *Member) Signal(s syscall.Signal) {
 	m.t.Helper()
 	if err := m.cmd.Process.Signal(s); err != nil {
 		m.t.Fatal(err)
+	}
+	if s != syscall.SIGSTOP {
+		return
+	}
+	// WNOWAIT leaves the exit status to cmd.Wait.
+	if err := unix.Waitid(unix.P_PID, m.cmd.Process.Pid, new(unix.Siginfo), unix.WSTOPPED|unix.WEXITED|unix.WNOWAIT, nil); err != nil {
+		m.t.Fatalf("%s does not freeze: %v", m.Name, err)
 	}
 }
 
