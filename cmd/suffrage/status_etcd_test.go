@@ -70,6 +70,9 @@ func TestStatusWithoutQuorum(t *testing.T) {
 	}
 	is(membership.ServiceSafe, exitOK, "NO CONTROLLER: 3 of 3 voters answer", "sudo systemctl enable --now suffrage-controller")
 	c.Members[1].Signal(syscall.SIGSTOP)
+	// h2 may have been the leader. Then the election can take longer than status waits.
+	c.Members[0].WaitServing()
+	c.Members[2].WaitServing()
 	is(membership.ServiceEdge, exitEdge, "NO CONTROLLER, AT RISK: 2 of 3 voters answer, and losing one stops all writes", "h2 does not answer", "→ on h2: systemctl status suffrage-member")
 	c.Members[2].Signal(syscall.SIGSTOP)
 	// No agent says what became of the silent ones, so they may serve behind a broken network.
