@@ -45,8 +45,18 @@ func TestObserve(t *testing.T) {
 // What writeCheck's comment claims: proposed through every voter, logged, and
 // no revision taken; and ReadOnly enters nothing at all into etcd's log.
 func testWritesNothing(t *testing.T, c *membertest.Cluster) {
-	cl, ctx := clientOf(t, c), patient(t)
+	first, ctx := configOf(c), patient(t)
+	first.Endpoints = first.Endpoints[:1]
+	cl, err := first.Client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
 	state := func() (revision int64, index uint64) {
+		// The two others can commit an entry before h1 has it. A read waits until h1 has caught up.
+		if _, err := cl.Get(ctx, "any"); err != nil {
+			t.Fatal(err)
+		}
 		s, err := cl.Status(ctx, c.Endpoints()[0])
 		if err != nil {
 			t.Fatal(err)
