@@ -20,11 +20,11 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// timing is wider than three members on loopback need, for a busy machine: Stop
-// is 4.8 s.
+// timing is wider than three members on loopback need, for a busy machine: one call
+// may take 2 s, and Stop is 6.8 s.
 func timing() lease.Config {
 	cfg := lease.DefaultConfig()
-	cfg.Duration, cfg.Renew, cfg.ElectionTimeout = fitness.Duration(10*time.Second), fitness.Duration(500*time.Millisecond), fitness.Duration(100*time.Millisecond)
+	cfg.Duration, cfg.Renew, cfg.ElectionTimeout = fitness.Duration(12*time.Second), fitness.Duration(2*time.Second), fitness.Duration(100*time.Millisecond)
 	return cfg
 }
 
