@@ -236,11 +236,12 @@ func (h *host) lead(ctx context.Context, l *lease.Held) error {
 		if err := l.Check(ctx); err != nil {
 			continue
 		}
+		now := w.m.Peek() // not under w.mu: a write holds the store's lock while it waits for that one
 		w.mu.Lock()
 		w.passes++
 		// If somebody deletes the record while the reply is on its way, nobody else has the
 		// Lease yet.
-		if now := w.m.Peek(); now.Term != 0 && (now.Term != l.Term() || now.Holder.Host != h.name) || l.Term() < w.passed {
+		if now.Term != 0 && (now.Term != l.Term() || now.Holder.Host != h.name) || l.Term() < w.passed {
 			w.fail("%s passed Check with term %d; the record has term %d of %s, term %d passed before", h.name, l.Term(), now.Term, now.Holder, w.passed)
 		}
 		w.passed = l.Term()
