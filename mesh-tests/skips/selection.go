@@ -81,6 +81,7 @@ func selectionsOf(root, call string) (all []selection, err error) {
 	}
 	if m := realK3sCall.FindStringSubmatch(recipes); m != nil {
 		booted := realK3sList.FindStringSubmatch(readFile(filepath.Join(root, "mesh-tests/real-k3s.sh")))
+		add("membership/host", m[1])
 		add("mesh-tests/k3s", m[1])
 		add("mesh-tests/systemd", m[1], booted[1])
 	}
