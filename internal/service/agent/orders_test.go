@@ -158,21 +158,32 @@ func TestTwoOrdersAtOnce(t *testing.T) {
 	if e, ok := errors.AsType[*host.OrderError](err); !ok || e.Result.Code != host.OrderUnderWay {
 		t.Errorf("another order meanwhile: %v", err)
 	}
-	// The same order again waits for the first one.
-	again := make(chan error)
-	go func() { again <- c.Order(t.Context(), "h2", save) }()
+	// The same order again waits for the first one. It skips the network, because a client cannot tell when it has arrived.
+	again, refusal := a.orders.startOrder(save, envelope{})
+	if again == nil {
+		t.Fatalf("the same order again: %+v", refusal)
+	}
 	select {
-	case err := <-again:
-		t.Fatalf("it did not wait: %v", err)
-	case <-s.begun:
-		t.Fatal("it was begun twice")
-	case <-time.After(100 * time.Millisecond):
+	case <-again.done:
+		t.Fatalf("it did not wait: %+v", again.result)
+	default:
 	}
 	s.end <- true
-	err = <-again
-	if e, ok := errors.AsType[*host.OrderError](err); !ok || e.Result.Outcome != host.Failed || e.Result.Code != membership.SnapshotFailed {
-		t.Errorf("%v", err)
+	select {
+	case <-again.done:
+	case <-s.begun:
+		t.Fatal("it was begun twice")
 	}
+	if again.result.Code != membership.SnapshotFailed {
+		t.Errorf("the end of the first order: %+v", again.result)
+	}
+	// A sender that waits learns of the failure.
+	s.end <- true
+	err = c.Order(t.Context(), "h2", save)
+	if e, ok := errors.AsType[*host.OrderError](err); !ok || e.Result.Outcome != host.Failed || e.Result.Code != membership.SnapshotFailed {
+		t.Fatalf("%v", err)
+	}
+	<-s.begun
 	// Stopping the agent ends the order that is under way.
 	go c.Order(t.Context(), "h2", save)
 	<-s.begun
