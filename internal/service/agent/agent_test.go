@@ -42,7 +42,7 @@ func TestAgentsMeasureEachOther(t *testing.T) {
 				return false
 			}
 		}
-		return len(r.Series) == 9 && probeOf(r, "overlay").OK && probeOf(r, "filesystem").OK
+		return len(r.Series) == 9 && probeOf(r, "overlay").OK && probeOf(r, "filesystem").OK && probeOf(r, "link").OK && probeOf(r, "member_metrics").OK
 	})
 	if last.Host != "h1" || last.Instance == "" || last.Software != "test" || last.Period.Std() != 20*time.Millisecond {
 		t.Errorf("%+v", last)
@@ -64,8 +64,8 @@ func TestAgentsMeasureEachOther(t *testing.T) {
 	if facts.Link.Device != "lo" || facts.Link.Class != fitness.Virtual || facts.MemoryTotal <= 0 || facts.DiskFree <= 0 || facts.Disk == "" {
 		t.Errorf("facts: %+v", facts)
 	}
-	if facts.Member != nil || !probeOf(last, "member_metrics").OK {
-		t.Errorf("a host without a member is a standby, and nothing is broken: %+v", facts)
+	if facts.Member != nil {
+		t.Errorf("a host without a member is a standby: %+v", facts)
 	}
 	if len(facts.Paths) != 0 || !strings.Contains(facts.OverlayNote, "no Tailscale here") {
 		t.Errorf("no Tailscale: %v %q", facts.Paths, facts.OverlayNote)
@@ -237,6 +237,7 @@ func TestBrokenDiskIsNeverFine(t *testing.T) {
 	if page := get(t, a, "/metrics"); !strings.Contains(page, `suffrage_agent_probe_success{probe="wal_fsync"} 0`) {
 		t.Error("the metric says that it works")
 	}
+	polltest.Until(t, time.Minute, "the other two probes have run too", func() bool { return f.log.count("probe fails") >= 4 })
 	if n := f.log.count("probe fails"); n != 4 {
 		t.Errorf("%d log lines, want one each for wal_fsync, backend_commit, stability and filesystem", n)
 	}

@@ -40,7 +40,10 @@ func TestControllersOfTheFirstReleaseReadThisAgent(t *testing.T) {
 	a := f.start(f.options("h2"))
 	a.store.addRing("mood", "") // a signal of a later version
 	f.start(f.options("h1"))
-	polltest.Until(t, time.Minute, "h2 has measured", func() bool { return len(series(a.Report(0), fitness.RTT, "h1").Samples) > 2 })
+	polltest.Until(t, time.Minute, "h2 has measured", func() bool {
+		r := a.Report(0)
+		return len(series(r, fitness.RTT, "h1").Samples) > 2 && len(series(r, fitness.Memory, "").Samples) > 0
+	})
 
 	r := raw(t, f, "h1", "h2", "")
 	if err := firstValidate(&r, "h2", f.load(), 0); err != nil {
