@@ -188,7 +188,10 @@ func TestRunRemovesOnlyItsOwnTemporaryDirectory(t *testing.T) {
 		temp := t.TempDir()
 		t.Setenv("TMPDIR", temp)
 		o, said := played(t, tc.crash)
-		o.Dir, o.Keep, o.Until, o.Slow = "", tc.keep, UntilSteady, nil
+		o.Dir, o.Keep = "", tc.keep
+		if tc.crash == "" { // otherwise only the crash ends the run, however late it comes
+			o.Until, o.Slow = UntilSteady, nil
+		}
 		_, err := Run(t.Context(), o)
 		if (err != nil) != (tc.crash != "") {
 			t.Errorf("%s: %v", tc.why, err)
