@@ -101,7 +101,7 @@ type stopRig struct {
 const ownAPIServer, otherAPIServer = "/registry/masterleases/127.0.0.1", "/registry/masterleases/203.0.113.77"
 
 func newStopRig(t *testing.T) *stopRig {
-	c, dir := membertest.New(t, membertest.Options{}), t.TempDir()
+	c, dir := membertest.New(t, membertest.Options{Set: membertest.SlowElections}), t.TempDir()
 	r := &stopRig{stopper: stopper{settings.Default(), slog.New(slog.NewTextHandler(t.Output(), nil))}, t: t}
 	machinetest.UseManager(t, machinetest.Services{})
 	roster := "hosts:\n"

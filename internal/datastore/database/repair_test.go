@@ -37,7 +37,7 @@ func newTestCluster(t *testing.T) *testCluster {
 	if testing.Short() {
 		t.Skip("starts etcd")
 	}
-	c := &testCluster{Cluster: membertest.New(t, membertest.Options{Quota: 8 << 20}), t: t, config: etcd.DefaultConfig()}
+	c := &testCluster{Cluster: membertest.New(t, membertest.Options{Quota: 8 << 20, Set: membertest.SlowElections}), t: t, config: etcd.DefaultConfig()}
 	c.config.Endpoints, c.config.Timeout = c.Endpoints(), fitness.Duration(10*time.Second)
 	var err error
 	c.client, err = c.config.Client()

@@ -24,7 +24,7 @@ func TestHandOverOnSlowLinks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts etcd")
 	}
-	c := membertest.New(t, membertest.Options{})
+	c := membertest.New(t, membertest.Options{Set: membertest.SlowElections})
 	cfg := settings.Default().Etcd
 	cfg.Endpoints = c.Endpoints()
 	findLeader := func() (leader int) {

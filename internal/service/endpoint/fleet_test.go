@@ -20,7 +20,6 @@ import (
 	"go.uber.org/zap"
 
 	"suffrage/fitness"
-	"suffrage/internal/datastore/member"
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/history"
@@ -84,11 +83,10 @@ func newFleet(t *testing.T, change func(*Options, *membertest.Cluster)) *fleet {
 	return startFleet(t, membertest.Options{}, change)
 }
 
-// newSteadyFleet is for tests in which no write may fail. It has K3s's election timeout, so a busy machine causes no election.
+// newSteadyFleet is for tests in which no write may fail.
 func newSteadyFleet(t *testing.T, change func(*Options, *membertest.Cluster)) *fleet {
 	t.Helper()
-	steady := func(c *member.Config) { c.ElectionTimeout = fitness.Duration(5 * time.Second) }
-	return startFleet(t, membertest.Options{Set: steady}, change)
+	return startFleet(t, membertest.Options{Set: membertest.SlowElections}, change)
 }
 
 func startFleet(t *testing.T, o membertest.Options, change func(*Options, *membertest.Cluster)) *fleet {

@@ -27,6 +27,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sys/unix"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member"
 )
@@ -84,6 +85,9 @@ type Options struct {
 	// Set changes one member's configuration before it starts.
 	Set func(*member.Config)
 }
+
+// SlowElections is for Options.Set. It sets K3s's election timeout, so a busy machine causes no election.
+func SlowElections(c *member.Config) { c.ElectionTimeout = fitness.Duration(5 * time.Second) }
 
 // Cluster is some members on loopback addresses of their own.
 type Cluster struct {
