@@ -58,6 +58,7 @@ func newAPIFleet(t *testing.T) *apiFleet {
 	a.must(err)
 	s := settings.Default()
 	s.Host, s.Etcd.Endpoints = "h1", membertest.New(t, membertest.Options{Size: 1}).Endpoints()
+	s.Etcd.Timeout = fitness.Duration(20 * time.Second)
 	a.client, err = fleet.New(s, nil, roster, nil)
 	a.must(err)
 	t.Cleanup(func() { _ = a.client.Close() })

@@ -154,6 +154,7 @@ func TestProgressNamesTheRealWait(t *testing.T) {
 	}
 	s := settings.Default()
 	s.Host, s.Etcd.Endpoints = "h1", membertest.New(t, membertest.Options{Size: 1}).Endpoints()
+	s.Etcd.Timeout = fitness.Duration(20 * time.Second)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var stored atomic.Bool

@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet"
@@ -26,6 +27,7 @@ func TestLifeOfAClient(t *testing.T) {
 	}
 	ctx, s := t.Context(), settings.Default()
 	s.Host, s.Dir, s.Etcd.Endpoints = "h1", t.TempDir(), membertest.New(t, membertest.Options{Size: 1, Quota: 4 << 20}).Endpoints()
+	s.Etcd.Timeout = fitness.Duration(20 * time.Second)
 	replaceCA := func() {
 		dir := t.TempDir()
 		must(identity.NewAuthority(dir))

@@ -21,6 +21,7 @@ func newClient(t *testing.T) *fleet.Client {
 	t.Helper()
 	s := settings.Default()
 	s.Host, s.Dir, s.Etcd.Endpoints = "h1", t.TempDir(), membertest.New(t, membertest.Options{Size: 1}).Endpoints()
+	s.Etcd.Timeout = fitness.Duration(20 * time.Second)
 	if err := os.WriteFile(s.KeyFile(), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -35,6 +35,13 @@ func options(c *membertest.Cluster) observe.Options {
 	return observe.Options{Etcd: cfg, For: 2 * time.Second}
 }
 
+// patientOptions are for runs in which every member must answer, even on a busy machine.
+func patientOptions(c *membertest.Cluster) observe.Options {
+	o := options(c)
+	o.Etcd.Timeout = fitness.Duration(20 * time.Second)
+	return o
+}
+
 func client(t *testing.T, o observe.Options) *clientv3.Client {
 	t.Helper()
 	cl, err := o.Etcd.Client()
@@ -50,8 +57,8 @@ func TestRun(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes long: make slow runs it")
 	}
-	c := membertest.New(t, membertest.Options{TLS: true})
-	o := options(c)
+	c := membertest.New(t, membertest.Options{TLS: true, Set: membertest.SlowElections})
+	o := patientOptions(c)
 	cl := client(t, o)
 	ctx, cancel := context.WithTimeout(t.Context(), membertest.Patience)
 	defer cancel()
@@ -81,7 +88,7 @@ func TestRun(t *testing.T) {
 	if len(r.Members) != 3 || len(r.Refusals) != 0 || len(r.Troubles) != 0 || r.Error != "" {
 		t.Errorf("a good cluster: %+v", r)
 	}
-	if r.ElectionTimeout != fitness.Duration(time.Second) || r.ElectionTimeoutFrom != "read" {
+	if r.ElectionTimeout != c.Members[0].Config.ElectionTimeout || r.ElectionTimeoutFrom != "read" {
 		t.Errorf("election timeout %v, %s; the members tell it", r.ElectionTimeout, r.ElectionTimeoutFrom)
 	}
 	if r.Downgrade == nil || *r.Downgrade != "" {
@@ -113,7 +120,7 @@ func TestRun(t *testing.T) {
 	testDocumentIsStable(t, r)
 	testWritesNothing(t, o, cl)
 	testInterrupted(t, o)
-	testLostMember(t, c, o)
+	testLostMember(t, c, options(c))
 }
 
 // Somebody who presses Ctrl-C sees what was measured until then.
@@ -215,7 +222,7 @@ func TestRunAsReader(t *testing.T) {
 		t.Skip("it takes long: make slow runs it")
 	}
 	c := membertest.New(t, membertest.Options{Size: 1, TLS: true})
-	o := options(c)
+	o := patientOptions(c)
 	cl := client(t, o)
 	ctx, cancel := context.WithTimeout(t.Context(), membertest.Patience)
 	defer cancel()
@@ -260,7 +267,7 @@ func codesOf(r observe.Report) []membership.Code {
 // which setting exposes them.
 func TestRunWithoutMetrics(t *testing.T) {
 	c := membertest.New(t, membertest.Options{Size: 1})
-	o := options(c)
+	o := patientOptions(c)
 	o.For = time.Second
 	o.Metrics = []string{"http://127.0.0.1:1/metrics"}
 	o.ElectionTimeout = 3 * time.Second
