@@ -118,7 +118,8 @@ const nightly = `[Unit]
 After=suffrage-address.target
 PartOf=suffrage-address.target
 [Service]
-ExecStart=sh -c 'grep -cw ` + shared + ` /proc/net/fib_trie >>/run/starts; exec sleep infinity'
+ExecStartPre=-sh -c 'grep -cw ` + shared + ` /proc/net/fib_trie >>/run/starts'
+ExecStart=sleep infinity
 ExecStop=cp /proc/net/fib_trie /run/nightly
 [Install]
 WantedBy=suffrage-address.target
