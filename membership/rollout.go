@@ -150,6 +150,8 @@ type RolloutHost struct {
 	// Before names the boot, or the run of the program, from before the work. With another one the
 	// work was done.
 	Before string `json:"before,omitempty"`
+	// BootID is the boot in which the program began.
+	BootID string `json:"boot_id,omitempty"`
 	// Begun is since when it works, or is not healthy in its soak.
 	Begun time.Time `json:"begun,omitzero"`
 	// Given: the host has the order.

@@ -52,6 +52,8 @@ type RolloutStep struct {
 	Again bool
 	// Size is that of the host's database file, when its defragmentation begins and when it is back.
 	Size int64
+	// bootID is that of the host, when a program begins there.
+	bootID string
 }
 
 const (
@@ -85,7 +87,7 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 	timedOut := !back && !in.Now.Before(h.Begun.Add(r.For.Std()))
 	lacks, figures := "", ""
 	if h.State == HostWorks {
-		if r.Work == RunProgram && h.Given && ran == (Ran{}) {
+		if r.Work == RunProgram && ran == (Ran{}) && (h.Given || h.hasRebooted(in)) { // it may have run, so it gets no second order
 			ran = Ran{Run: "gone", Failed: "the host rebooted meanwhile"}
 		}
 		if ran.Run != "" && ran.Run != h.Before && ran.Failed != "" {
@@ -130,6 +132,12 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 		return r.verifyUpgrade(in, *h)
 	}
 	return step(MoveDone, "")
+}
+
+// hasRebooted reports whether the host is known to have rebooted since its program began. It has forgotten its runs then.
+func (h RolloutHost) hasRebooted(in Inputs) bool {
+	there := in.View.host(h.Host)
+	return h.BootID != "" && there != nil && there.Facts.System.BootID != "" && there.Facts.System.BootID != h.BootID
 }
 
 // checkHostIsBack says why a host is not back yet. The next host waits until the data were compared (CanGoDown),
@@ -238,7 +246,11 @@ func (r Rollout) beginNextHost(in Inputs) RolloutStep {
 	if len(refusals) > 0 {
 		return r.Hindered(in.Now, next.Host, describeWait(refusals[0]))
 	}
-	return step(MoveBegin, "")
+	begin := step(MoveBegin, "")
+	if r.Work == RunProgram {
+		begin.bootID = h.Facts.System.BootID
+	}
+	return begin
 }
 
 // isHeldByPause reports whether a pause came after the owner began the rollout. It compares no clocks, because the
@@ -313,7 +325,7 @@ func (r Rollout) Done(s RolloutStep, now time.Time, before string, given bool) R
 		h.State, h.Why, r.Moved = HostPassed, s.Why, now
 	case MoveBegin:
 		if h.State != HostWorks {
-			h.State, h.Before, h.Back = HostWorks, before, time.Time{}
+			h.State, h.Before, h.BootID, h.Back = HostWorks, before, s.bootID, time.Time{}
 			h.SizeBefore, h.SizeAfter, h.Failed = s.Size, 0, ""
 		}
 		h.Begun, h.Given, r.Moved = now, given, now

@@ -562,3 +562,26 @@ func TestRolloutSurvivesControllers(t *testing.T) {
 		}
 	}
 }
+
+// The answer to the order is lost. After a reboot the host looks as if it never had the order.
+func TestRolloutRepeatsNoProgramAfterAReboot(t *testing.T) {
+	for reboots, want := range map[bool][]string{true: {"h4"}, false: {"h4", "h4"}} {
+		w := newRolling(t, Rollout{Work: RunProgram, Program: "upgrade"})
+		w.order = func(host string) bool {
+			if reboots {
+				w.reboot(host, 3)
+			} else {
+				w.worked = append(w.worked, host)
+			}
+			return false
+		}
+		for range 10 {
+			if w.r.State == RolloutRuns {
+				w.step()
+			}
+		}
+		if stopped := strings.Contains(w.r.Why, "the host rebooted meanwhile"); stopped != reboots || !slices.Equal(w.worked, want) {
+			t.Errorf("reboots %t: %s: %s; ordered on %v, want %v", reboots, w.r.State, w.r.Why, w.worked, want)
+		}
+	}
+}

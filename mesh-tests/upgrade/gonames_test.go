@@ -32,6 +32,7 @@ var newGoNames = map[string]string{
 	"membership.Node.ClosedBudget":   "a key of the recorded inputs: the predicted time includes the drain's wait",
 	"membership.Node.PodsError":      "a key of the recorded inputs: a plan says that it could not read the pods",
 	"membership.Policy.Undo":         "a program that records or replays inputs needs the owner's request to undo",
+	"membership.RolloutHost.BootID":  "it is stored, so that no controller runs a program again after a reboot",
 	"membership.Rollout.DuringPause": "it is stored, and a program that begins a rollout must keep it",
 	"membership.WhyNotUndo":          "a program that offers the undo asks it first, as operations undo does",
 	"membership/etcd.Policy.Undo":    "a program requests the undo with it, as operations undo does",
