@@ -24,7 +24,7 @@ const (
 	// virtualIPTime is how long a stop waits for the virtual IP to leave. The address service looks
 	// every second, and gives requests two seconds to finish.
 	virtualIPTime = 5 * time.Second
-	// clientsTime limits all waiting for clients. Leaving the Service takes up to 18.5 s of it.
+	// clientsTime limits the first look at the Lease and all waiting for clients. Leaving the Service takes up to 18.5 s.
 	clientsTime = 19 * time.Second
 	// plannedTime limits that and the last check together. A controller, also the next holder of the Lease, expects
 	// an order to take effect within 30 s or never.
@@ -71,8 +71,7 @@ func (p Plan) run(ctx context.Context, stop func(context.Context) error) error {
 		beside.Go(func() { // the check needs it, so it goes on when the clients' time is over
 			recheck = etcd.NewObserver(p.Etcd, etcd.Options{HostOf: p.HostOf, ReadOnly: true}).PrepareRecheck(ctx)
 		})
-		// This also opens the connection for the last look. Only that one warns if the Lease cannot be read.
-		if lost = checkLease(moving, p.Lease, slog.New(slog.DiscardHandler)); lost != nil {
+		if lost = peekAtLease(moving, p.Lease, &beside); lost != nil {
 			return
 		}
 		beside.Go(func() { awaitVirtualIP(moving, p.VirtualIPs) })
@@ -127,6 +126,29 @@ func moveThenCheck(ctx context.Context, move func(context.Context), check func(c
 		err = checkOrder(ctx)
 	}
 	return cmp.Or(context.Cause(ctx), err)
+}
+
+// peekAtLease fails if the Lease is soon found to be lost. A slow read goes on in reads, because it opens the
+// connection that checkLease needs.
+func peekAtLease(ctx context.Context, right etcd.Right, reads *sync.WaitGroup) error {
+	if right == nil {
+		return nil
+	}
+	answer := make(chan error, 1)
+	reads.Go(func() {
+		_, err := right(ctx)
+		answer <- err
+	})
+	soon, cancel := rtt.WithTimeout(ctx, leaseTime, rtt.Quorum)
+	defer cancel()
+	select {
+	case err := <-answer:
+		if errors.Is(err, lease.ErrLost) {
+			return err
+		}
+	case <-soon.Done():
+	}
+	return nil
 }
 
 // checkLease fails if the Lease is lost: the next holder may be stopping another voter. A Lease that cannot be read

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -95,6 +96,21 @@ func TestClientsMoveUnlessTheLeaseIsLost(t *testing.T) {
 			t.Errorf("the Lease answers %v: the leader has moved: %t; %v", answer, moved, err)
 		}
 	}
+}
+
+// The search for a ready API server can take longer than one look may. The last look needs its result.
+func TestSlowFirstLookAtTheLeaseIsNotCancelled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var reads sync.WaitGroup
+		connected := false
+		err := peekAtLease(t.Context(), func(ctx context.Context) (clientv3.Cmp, error) {
+			connected = poll.Sleep(ctx, 10*time.Second)
+			return clientv3.Cmp{}, lease.ErrLost
+		}, &reads)
+		if reads.Wait(); err != nil || !connected {
+			t.Errorf("the clients wait for a slow Lease: %v; connected: %t", err, connected)
+		}
+	})
 }
 
 // slowLinks has this process measure round trips of 600 ms, until the test ends.
