@@ -150,7 +150,7 @@ type RolloutHost struct {
 	// Before names the boot, or the run of the program, from before the work. With another one the
 	// work was done.
 	Before string `json:"before,omitempty"`
-	// BootID is the boot in which the program began.
+	// BootID is the boot in which the host got the order to run a program.
 	BootID string `json:"boot_id,omitempty"`
 	// Begun is since when it works, or is not healthy in its soak.
 	Begun time.Time `json:"begun,omitzero"`
@@ -275,7 +275,7 @@ func (r Rollout) Continue(newer Rollout) Rollout {
 		case HostWorks, HostSoaks:
 			h.Begun = now
 			// After other work the host shows whether it did it. If not, it gets the order again.
-			h.Given = h.Given && r.Work == RestartEtcd
+			h.Given, h.BootID = h.Given && r.Work == RestartEtcd, ""
 		case HostSkipped, HostPassed:
 			h.State, h.Why = HostWaits, ""
 		}

@@ -52,7 +52,7 @@ type RolloutStep struct {
 	Again bool
 	// Size is that of the host's database file, when its defragmentation begins and when it is back.
 	Size int64
-	// bootID is that of the host, when a program begins there.
+	// bootID is that of a host that gets the order to run a program.
 	bootID string
 }
 
@@ -87,7 +87,10 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 	timedOut := !back && !in.Now.Before(h.Begun.Add(r.For.Std()))
 	lacks, figures := "", ""
 	if h.State == HostWorks {
-		if r.Work == RunProgram && ran == (Ran{}) && (h.Given || h.hasRebooted(in)) { // it may have run, so it gets no second order
+		// A host forgets its runs when it reboots. So it gets an order again only in the same boot.
+		bootID := r.bootIDOf(in, h.Host)
+		isSameBoot := h.BootID == "" || bootID == h.BootID
+		if r.Work == RunProgram && ran == (Ran{}) && (h.Given || !isSameBoot && bootID != "") {
 			ran = Ran{Run: "gone", Failed: "the host rebooted meanwhile"}
 		}
 		if ran.Run != "" && ran.Run != h.Before && ran.Failed != "" {
@@ -97,8 +100,9 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 			return s
 		}
 		lacks = r.remainingWork(in, *h, ran)
-		if lacks != "" && !h.Given && !timedOut && !ran.Runs && !in.View.isSilent(h.Host) && in.Now.Sub(r.Moved) > reportTimeout {
-			return step(MoveOrder, "nobody knows whether it has the order")
+		mayLackOrder := lacks != "" && !h.Given && !ran.Runs && isSameBoot
+		if mayLackOrder && !timedOut && !in.View.isSilent(h.Host) && in.Now.Sub(r.Moved) > reportTimeout {
+			return RolloutStep{Do: MoveOrder, Host: h.Host, Why: "nobody knows whether it has the order", bootID: bootID}
 		}
 	}
 	refusals := checkHostIsBack(in, h.Host)
@@ -134,10 +138,12 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 	return step(MoveDone, "")
 }
 
-// hasRebooted reports whether the host is known to have rebooted since its program began. It has forgotten its runs then.
-func (h RolloutHost) hasRebooted(in Inputs) bool {
-	there := in.View.host(h.Host)
-	return h.BootID != "" && there != nil && there.Facts.System.BootID != "" && there.Facts.System.BootID != h.BootID
+// bootIDOf returns the boot of a host that runs a program, or "" for other work. An agent that has just started reports none.
+func (r Rollout) bootIDOf(in Inputs, host string) string {
+	if h := in.View.host(host); h != nil && r.Work == RunProgram {
+		return h.Facts.System.BootID
+	}
+	return ""
 }
 
 // checkHostIsBack says why a host is not back yet. The next host waits until the data were compared (CanGoDown),
@@ -246,11 +252,7 @@ func (r Rollout) beginNextHost(in Inputs) RolloutStep {
 	if len(refusals) > 0 {
 		return r.Hindered(in.Now, next.Host, describeWait(refusals[0]))
 	}
-	begin := step(MoveBegin, "")
-	if r.Work == RunProgram {
-		begin.bootID = h.Facts.System.BootID
-	}
-	return begin
+	return RolloutStep{Do: MoveBegin, Host: next.Host, bootID: r.bootIDOf(in, next.Host)}
 }
 
 // isHeldByPause reports whether a pause came after the owner began the rollout. It compares no clocks, because the
@@ -333,7 +335,7 @@ func (r Rollout) Done(s RolloutStep, now time.Time, before string, given bool) R
 		if given {
 			h.Begun = now
 		}
-		h.Given, r.Moved = given, now
+		h.Given, h.BootID, r.Moved = given, s.bootID, now
 	case MoveBack:
 		h.State, h.Back, h.SizeAfter, r.Moved = HostSoaks, now, s.Size, now
 	case MoveIll:

@@ -565,23 +565,31 @@ func TestRolloutSurvivesControllers(t *testing.T) {
 
 // The answer to the order is lost. After a reboot the host looks as if it never had the order.
 func TestRolloutRepeatsNoProgramAfterAReboot(t *testing.T) {
-	for reboots, want := range map[bool][]string{true: {"h4"}, false: {"h4", "h4"}} {
-		w := newRolling(t, Rollout{Work: RunProgram, Program: "upgrade"})
-		w.order = func(host string) bool {
-			if reboots {
-				w.reboot(host, 3)
-			} else {
-				w.worked = append(w.worked, host)
-			}
-			return false
+	w := newRolling(t, Rollout{Work: RunProgram, Program: "upgrade"})
+	w.order = func(host string) bool { w.worked = append(w.worked, host); return false }
+	for _, stage := range []struct {
+		what, bootID string
+		continues    bool
+		orders       int
+		want         RolloutState
+	}{
+		{"the order is repeated in the same boot", "boot 1", false, 2, RolloutRuns},
+		{"the agent has just started", "", false, 0, RolloutRuns},
+		{"the host has rebooted", "boot 2", false, 0, RolloutStopped},
+		{"the owner repeats the command", "boot 2", true, 2, RolloutRuns},
+		{"the owner has rebooted the host, and repeats the command", "boot 3", true, 1, RolloutRuns},
+		{"the host has rebooted again", "boot 4", false, 0, RolloutStopped},
+	} {
+		w.host("h4").Facts.System.BootID, w.worked = stage.bootID, nil
+		if stage.continues {
+			w.r = w.r.Continue(NewRollout(w.inputs(), w.r))
 		}
-		for range 10 {
-			if w.r.State == RolloutRuns {
-				w.step()
-			}
+		for i := 0; i < 10 && w.r.State == RolloutRuns; i++ {
+			w.step()
 		}
-		if stopped := strings.Contains(w.r.Why, "the host rebooted meanwhile"); stopped != reboots || !slices.Equal(w.worked, want) {
-			t.Errorf("reboots %t: %s: %s; ordered on %v, want %v", reboots, w.r.State, w.r.Why, w.worked, want)
+		rebooted := strings.Contains(w.r.Why, "the host rebooted meanwhile")
+		if len(w.worked) != stage.orders || w.r.State != stage.want || rebooted != (stage.want == RolloutStopped) {
+			t.Errorf("%s: %d orders, want %d; %s: %s", stage.what, len(w.worked), stage.orders, w.r.State, w.r.Why)
 		}
 	}
 }
