@@ -18,6 +18,11 @@ func (m *machine) setNodeIP(to string) {
 	m.run("sed", "-i", "s/^node-ip: .*/node-ip: "+to+"/", "/etc/rancher/k3s/config.yaml")
 }
 
+// hasInternalIP looks into a Node as etcd stores it.
+func hasInternalIP(node []byte, address string) bool {
+	return strings.Contains(string(node), fmt.Sprintf("InternalIP\x12%c%s", len(address), address))
+}
+
 // TestK3sReaddress moves a serving server, then the only one with an API server, and then all hosts at once.
 // The cluster and its data stay.
 func TestK3sReaddress(t *testing.T) {
@@ -57,7 +62,7 @@ func TestK3sReaddress(t *testing.T) {
 				t.Fatalf("%s is in cluster %x, and was in %x", m.name, now, cluster)
 			}
 			node, err := m.etcdClient(k3sTLS...).Get(t.Context(), "/registry/minions/"+m.name)
-			if m.must(err); len(node.Kvs) > 0 && !strings.Contains(string(node.Kvs[0].Value), fmt.Sprintf("InternalIP\x12%c%s", len(m.address), m.address)) {
+			if m.must(err); len(node.Kvs) > 0 && !hasInternalIP(node.Kvs[0].Value, m.address) {
 				t.Fatalf("the Node of %s does not have the address %s: %q", m.name, m.address, node.Kvs[0].Value)
 			}
 			eventually(t, "K3s accepts its member on "+m.name, func() bool {
@@ -136,6 +141,6 @@ func TestK3sReaddress(t *testing.T) {
 	client := h1.etcdClient(k3sTLS...)
 	eventually(t, "K3s's agent reports its new address", func() bool {
 		node, err := client.Get(t.Context(), "/registry/minions/h4")
-		return err == nil && len(node.Kvs) == 1 && strings.Contains(string(node.Kvs[0].Value), h4.address)
+		return err == nil && len(node.Kvs) == 1 && hasInternalIP(node.Kvs[0].Value, h4.address)
 	})
 }

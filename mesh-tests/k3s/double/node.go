@@ -101,14 +101,14 @@ func registerOnce(ctx context.Context, o Options, api *apiClient) error {
 	})
 }
 
-// correctAddresses gives each Node the address of its annotation, once a minute. K3s's cloud controller does that
-// (InstanceMetadata in pkg/cloudprovider), and a server that keeps exiting never gets so far.
+// correctAddresses gives each Node the address of its annotation. K3s's cloud controller does that once a minute
+// (InstanceMetadata in pkg/cloudprovider). A server that keeps exiting never gets so far.
 func (s *server) correctAddresses(ctx context.Context) error {
 	api, err := s.kube.client()
 	if err != nil {
 		return err
 	}
-	for poll.Sleep(ctx, time.Minute) {
+	for poll.Sleep(ctx, 20*time.Second) {
 		nodes, _ := api.list(ctx, "") // the next round tries again
 		for _, n := range nodes {
 			if want := n.Annotations[annotationInternalIP]; want != "" && want != internalIPOf(&n) {
