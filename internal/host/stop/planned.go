@@ -58,7 +58,8 @@ type Plan struct {
 }
 
 // run moves the clients away, as far as that works in clientsTime. Then it checks that etcd can still spare the voter,
-// and stops the server. If the Lease is lost already, it moves nothing: the next holder may be stopping another server.
+// and stops the server. If a first look finds the Lease lost, it moves nothing: the next holder may be stopping another
+// server. If that look is slow, the clients move anyway, and only the last look protects the stop.
 func (p Plan) run(ctx context.Context, stop func(context.Context) error) error {
 	// K3s should stop before its API server puts itself back into the Service, so the check has to be quick.
 	var recheck *etcd.Recheck
