@@ -364,7 +364,8 @@ func (s *Sim) changeMembersByHand() {
 // endChaos stops injecting faults and repairs them. What was broken from the start stays broken.
 func (s *Sim) endChaos() {
 	s.Logf("calm")
-	s.chaos, s.peopleActive, s.Alarm, s.Policy.Paused, s.Request = false, false, "", nil, nil
+	s.chaos, s.peopleActive, s.Alarm, s.Policy.Paused = false, false, "", nil
+	s.withdrawRequest()
 	s.setMode(membership.Active)
 	clear(s.cut)
 	for _, p := range s.Controllers {

@@ -20,6 +20,14 @@ func (s *Sim) submitRequest(q membership.Request) {
 	s.Logf("owner: %s", q)
 }
 
+// withdrawRequest takes the open request back. Perhaps no controller has seen it, so the voter that it keeps may go.
+func (s *Sim) withdrawRequest() {
+	if q := s.Request; q != nil {
+		s.Logf("owner: withdraws %s", q.Title())
+		s.Request, s.check.owner[len(s.check.owner)-1].Keep = nil, ""
+	}
+}
+
 // declareVoterDead lets the owner request the removal of a voter as dead, usually one that does not answer. If
 // the owner finds none, a voter loses its power for a long time.
 func (s *Sim) declareVoterDead() {

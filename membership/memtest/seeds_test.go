@@ -59,6 +59,8 @@ var failedOnce = map[int64]string{
 	7118: "somebody removed voters during an operation, and its newcomer went down behind its fence",
 	9546: "somebody changed the members of an operation that the owner stopped, and its fence stayed",
 	1922: "the controller ended between the intent to withdraw and the withdrawal, and the request had no time limit",
+
+	927260624: "the model kept a voter for a request that the owner had withdrawn before any controller saw it",
 }
 
 // failedOnceInK3s are the same for K3s.
