@@ -20,7 +20,10 @@ func rebootSeeds(most int) (seeds []int64) {
 	for i := range min(most, wanted()) {
 		seeds = append(seeds, firstSeed()+int64(i))
 	}
-	return append(seeds, 1087) // there a shrink removed the one voter that the owner wanted to keep
+	return append(seeds,
+		1087,      // a shrink removed the one voter that the owner wanted to keep
+		819605150, // the undo of a removal waited for a dead host, and the model's owner did not follow the advice
+	)
 }
 
 // Two persons take hosts down at any time, beside swaps, leader moves and controllers that crash. Those

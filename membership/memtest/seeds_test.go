@@ -109,7 +109,7 @@ func (s *Sim) whole() (failure string) {
 		if len(s.late) == 0 && s.whyUnsettled() == "" {
 			return ""
 		}
-		s.stopAfterForeignChange()
+		s.stopAsAdvised()
 	}
 	return "not settled: " + s.whyUnsettled()
 }

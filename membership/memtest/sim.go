@@ -122,11 +122,16 @@ func (s *Sim) whyUnsettled() string {
 	return s.whyUnhealthy()
 }
 
-// stopAfterForeignChange lets the owner stop the open operation if somebody else has changed the members.
-func (s *Sim) stopAfterForeignChange() {
+// stopAsAdvised lets the owner stop the open operation if somebody else has changed the members, or if it waits for
+// a host that the owner keeps switched off.
+func (s *Sim) stopAsAdvised() {
 	d, led := s.lastDecision()
-	if led && len(d.Refusals) > 0 && d.Refusals[0].Code == membership.MembershipChanged &&
-		(s.Policy.Stop == nil || s.Policy.Stop.Operation != d.Operation.ID) {
+	if !led || len(d.Refusals) == 0 {
+		return
+	}
+	r := d.Refusals[0]
+	waitsForDead := r.Code == membership.FenceNotProven && r.Kind == membership.Owner && s.isKeptOff(s.Host(r.Subject))
+	if (r.Code == membership.MembershipChanged || waitsForDead) && (s.Policy.Stop == nil || s.Policy.Stop.Operation != d.Operation.ID) {
 		s.Logf("owner: stop operation %s", d.Operation.ID)
 		s.Policy.Stop = &membership.Stop{Operation: d.Operation.ID, By: "owner", At: s.justAfterNow()}
 	}
