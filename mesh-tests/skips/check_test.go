@@ -25,7 +25,7 @@ func TestCheck(t *testing.T) {
 old passed c1 5 2020-01-02T00:00:00Z
 recent passed c2 5 2020-01-03T00:00:00Z
 long passed c1 60 2020-01-01T00:00:00Z
-broken failed c2 1 2020-01-04T00:00:00Z
+broken failed c2 1 2020-01-04T00:00:00Z it needs four cores
 removed passed c1 1 2020-01-01T00:00:00Z
 `
 	for _, tt := range []struct {
@@ -70,6 +70,9 @@ removed passed c1 1 2020-01-01T00:00:00Z
 			table := readFile(filepath.Join(ci, "results"))
 			if rows := joinMatches(`\n(\S+) +(\S+) +(\S+)`, table); tt.rows != "" && rows != tt.rows || tt.rows == "" && table != results {
 				t.Errorf("want the rows %q:\n%s", tt.rows, table)
+			}
+			if strings.Contains(table, "it needs four cores") == strings.Contains(ran, "broken") {
+				t.Errorf("a row keeps its reason until its part runs again, and %q ran:\n%s", ran, table)
 			}
 			if strings.Contains(tt.rows, "no-k3s") && !strings.Contains(string(out), "for lack of a real K3s: real") {
 				t.Errorf("it does not name the part that lacks K3s:\n%s", out)
