@@ -18,7 +18,7 @@ import (
 
 // TestAgentCost measures what one agent costs. Five real agents run as processes of their own
 // with the default period and a full record. Each is asked for its report once a period, as a
-// controller does. It takes some minutes and only checks the goals, so it has to be asked for:
+// controller does. It takes some minutes and only checks bounds, so it has to be asked for:
 //
 //	SUFFRAGE_AGENT_COST=2m go test -run TestAgentCost -v ./internal/service/agent
 //
@@ -87,11 +87,11 @@ func TestAgentCost(t *testing.T) {
 		pull()
 	}
 	took := time.Since(begun).Seconds()
-	var cpu, rss float64
+	var cpu, rss, own float64
 	for i, u := range usage(t, pids) {
-		share, mib := (u.cpu-before[i].cpu)/took*100, u.rss/(1<<20)
-		t.Logf("%s: %.2f %% of a core, %.1f MiB resident (%.1f MiB of it not backed by the program's file)", f.names[i], share, mib, u.anon/(1<<20))
-		cpu, rss = max(cpu, share), max(rss, mib)
+		share, mib, ownMiB := (u.cpu-before[i].cpu)/took*100, u.rss/(1<<20), u.anon/(1<<20)
+		t.Logf("%s: %.2f %% of a core, %.1f MiB resident (%.1f MiB of it not backed by the program's file)", f.names[i], share, mib, ownMiB)
+		cpu, rss, own = max(cpu, share), max(rss, mib), max(own, ownMiB)
 	}
 	r, err := client.Pull(t.Context(), "h1", 0)
 	if err != nil {
@@ -102,8 +102,9 @@ func TestAgentCost(t *testing.T) {
 	if n := len(series(r, fitness.RTT, "h2").Summaries); n < fitness.RecordSize-1 {
 		t.Errorf("h1 has %d summaries, want a full record", n)
 	}
-	if cpu >= 1 || rss >= 40 {
-		t.Error("over the goal of 1 % of a core and 40 MiB")
+	// The kernel decides how much of the program's file is resident. That differs by 10 MiB between two runs.
+	if cpu >= 1 || own >= 20 {
+		t.Error("an agent may take 1 % of a core, and 20 MiB of its own")
 	}
 	if strings.Contains(f.log.text.String(), "WARN") {
 		t.Logf("log:\n%s", f.log.text.String())
