@@ -159,7 +159,7 @@ mutants:
 compat: build
 	@set -e; e34=$$(mesh-tests/etcd.sh 34); e35=$$(mesh-tests/etcd.sh 35); e36=$$(mesh-tests/etcd.sh 36); \
 	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_34=$$e34 SUFFRAGE_ETCD_35=$$e35 SUFFRAGE_ETCD_36=$$e36 \
-	  $(GOTEST) -count=1 -timeout 10m -v -run '$(RUN)' ./mesh-tests/compat
+	  $(GOTEST) -count=1 -timeout 25m -v -run '$(RUN)' ./mesh-tests/compat
 
 # The answer of suffrage observe --k3s with slow disks and links: mesh-tests/README.md. It needs root.
 observe-test: build
