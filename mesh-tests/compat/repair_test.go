@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership"
@@ -20,13 +21,17 @@ func TestRepair(t *testing.T) {
 		c := membertest.New(t, membertest.Options{TLS: true, Server: r.program, Quota: 8 << 20})
 		until(t, c, "all well", well)
 		cl := clientOf(t, c)
-		db := func(fails bool, want string, args ...string) {
-			t.Helper()
+		run := func(args ...string) (string, error) {
 			cmd := exec.Command(os.Getenv("SUFFRAGE_BIN"), append(append([]string{"db"}, args...),
 				"--endpoints", c.Endpoints()[0], "--cacert", c.CA, "--cert", c.Cert, "--key", c.Key, "--timeout", "20s")...)
 			cmd.Dir = t.TempDir()
 			out, err := cmd.CombinedOutput()
-			if t.Logf("%s", out); (err != nil) != fails || !strings.Contains(string(out), want) {
+			t.Logf("%s", out)
+			return string(out), err
+		}
+		db := func(fails bool, want string, args ...string) {
+			t.Helper()
+			if out, err := run(args...); (err != nil) != fails || !strings.Contains(out, want) {
 				t.Fatalf("db %v: %v; want %q", args, err, want)
 			}
 		}
@@ -37,13 +42,27 @@ func TestRepair(t *testing.T) {
 			return
 		}
 		db(false, "etcd accepts writes again", "repair", "--yes")
-		for n := 0; ; n++ { // small values in order leave few free pages
-			if _, err := cl.Put(patient(t), fmt.Sprintf("/live/%05d", n), strings.Repeat("x", 20<<10)); errors.Is(err, rpctypes.ErrNoSpace) {
-				break
-			} else if err != nil {
-				t.Fatal(err)
+		// A database of live keys has free pages too, and more of them on a slow machine. So a repair may still make room.
+		for round := range 4 {
+			fillWithLiveKeys(t, cl, fmt.Sprint("/live/", round))
+			if out, err := run("repair", "--yes", "--no-snapshot"); err != nil {
+				if !strings.Contains(out, "--quota-backend-bytes=") {
+					t.Errorf("db repair: %v; want the advice to raise the quota", err)
+				}
+				return
 			}
 		}
-		db(true, "--quota-backend-bytes=", "repair", "--yes", "--no-snapshot")
+		t.Error("db repair still finds room in a database that is full of live keys")
 	})
+}
+
+// fillWithLiveKeys writes new keys until the database is full. Small values in order leave few free pages.
+func fillWithLiveKeys(t *testing.T, cl *clientv3.Client, prefix string) {
+	for n := 0; ; n++ {
+		if _, err := cl.Put(patient(t), fmt.Sprintf("%s/%05d", prefix, n), strings.Repeat("x", 20<<10)); errors.Is(err, rpctypes.ErrNoSpace) {
+			return
+		} else if err != nil {
+			t.Fatal(err)
+		}
+	}
 }
