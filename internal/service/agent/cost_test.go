@@ -102,9 +102,8 @@ func TestAgentCost(t *testing.T) {
 	if n := len(series(r, fitness.RTT, "h2").Summaries); n < fitness.RecordSize-1 {
 		t.Errorf("h1 has %d summaries, want a full record", n)
 	}
-	// The kernel decides how much of the program's file is resident. That differs by 10 MiB between two runs.
-	if cpu >= 1 || own >= 20 {
-		t.Error("an agent may take 1 % of a core, and 20 MiB of its own")
+	if cpu >= 1 || rss >= 40 || own >= 20 {
+		t.Error("over the goal of 1 % of a core and 40 MiB, of which 20 MiB are its own")
 	}
 	if strings.Contains(f.log.text.String(), "WARN") {
 		t.Logf("log:\n%s", f.log.text.String())
