@@ -37,6 +37,7 @@ func TestTurns(t *testing.T) {
 	must(t, err)
 	k := newKubelets(t, f, cfg)
 	k.do("POST", "/apis/policy/v1/namespaces/default/poddisruptionbudgets", budget)
+	k.do("POST", "/api/v1/namespaces/default/serviceaccounts", `{"metadata":{"name":"default"}}`) // a real K3s admits no pod without it
 	names := []string{"h2", "h3", "h1"}
 	for _, h := range names {
 		for i := range 2 {
