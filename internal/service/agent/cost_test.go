@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+	"golang.org/x/sys/unix"
 
 	"suffrage/fitness"
 	"suffrage/probes"
@@ -33,6 +34,7 @@ func TestAgentCost(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-o", program, "suffrage/cmd/suffrage").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	dropFromCache(t, program)
 	roster, err := os.ReadFile(f.roster)
 	if err != nil {
 		t.Fatal(err)
@@ -107,6 +109,20 @@ func TestAgentCost(t *testing.T) {
 	}
 	if strings.Contains(f.log.text.String(), "WARN") {
 		t.Logf("log:\n%s", f.log.text.String())
+	}
+}
+
+// dropFromCache makes the kernel read a program from the disk, as it does after a boot. A program that comes straight
+// from the linker counts up to 9 MiB more as resident than the same one after a boot or an installation.
+func dropFromCache(t *testing.T, path string) {
+	t.Helper()
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	if err := errors.Join(file.Sync(), unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED)); err != nil {
+		t.Fatal(err)
 	}
 }
 
