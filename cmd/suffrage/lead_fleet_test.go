@@ -11,12 +11,15 @@ import (
 	"suffrage/internal/demo"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
+	"suffrage/mesh-tests/apart"
+	"suffrage/mesh-tests/scripted"
 )
 
 // TestFleetLeads has three hosts, the slow one leading etcd. Its owner lets Suffrage move the
-// leader, then moves it himself, and no vote changes.
+// leader, then moves it himself, and no vote changes. It runs alone, because a member that stops has only
+// two seconds to hand over.
 func TestFleetLeads(t *testing.T) {
-	if ranBesideWithSlowH3(t, 150*time.Millisecond) {
+	if apart.RanScriptedAlone(t, scripted.Script{Hosts: map[string]scripted.Host{"h3": {Delay: 150 * time.Millisecond}}}) {
 		return
 	}
 	f := newOwnersFleet(t)
@@ -49,11 +52,11 @@ func TestFleetLeads(t *testing.T) {
 	if s := run1[view.Status](f, "h1", "status"); s.Leader != other {
 		t.Errorf("%s leads, not %s", s.Leader, other)
 	}
-	f.kill("member", other, syscall.SIGTERM)
-	f.wait(other+" hands over before it stops", func() bool {
-		log, err := os.ReadFile(filepath.Join(f.dir, other, "member.log"))
-		return err == nil && strings.Contains(string(log), "another voter leads now")
-	})
+	member := f.kill("member", other, syscall.SIGTERM)
+	f.wait("the member on "+other+" ends", func() bool { return syscall.Kill(member, 0) != nil })
+	if log, err := os.ReadFile(filepath.Join(f.dir, other, "member.log")); !strings.Contains(string(log), "another voter leads now") {
+		t.Errorf("%s did not hand over before it stopped: %v\n%s", other, err, log)
+	}
 	if out, code := f.run("h1", "lead", "h9"); code != exitUsage && code != exitFailed {
 		t.Errorf("exit %d for a host that is none: %s", code, out)
 	}

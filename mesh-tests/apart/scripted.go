@@ -14,12 +14,23 @@ import (
 // Without a lab program it skips the test.
 func RanScripted(t *testing.T, script scripted.Script) bool {
 	t.Helper()
+	return ranScripted(t, script, Run)
+}
+
+// RanScriptedAlone is RanScripted for a test that other fleets would starve.
+func RanScriptedAlone(t *testing.T, script scripted.Script) bool {
+	t.Helper()
+	return ranScripted(t, script, RunAlone)
+}
+
+func ranScripted(t *testing.T, script scripted.Script, run func(*testing.T, func(*exec.Cmd))) bool {
+	t.Helper()
 	program := os.Getenv(scripted.ProgramVariable)
 	if program == "" {
 		t.Skip("SKIPPED: it needs the lab program: make fleet, make kube-test or make k3s-test runs it")
 	}
 	if !Inside() {
-		Run(t, func(*exec.Cmd) {})
+		run(t, func(*exec.Cmd) {})
 		return true
 	}
 	file, err := scripted.Create(t.TempDir(), script)
