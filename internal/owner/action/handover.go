@@ -2,10 +2,12 @@ package action
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet"
 	"suffrage/internal/show/view"
@@ -52,8 +54,11 @@ func handOverLeader(ctx context.Context, path string) (*membership.LeaderMove, e
 		return etcd.NewChanger(f.Settings.Etcd, f.Settings.Member.ElectionTimeout.Std()).PrepareMoveLeader(ctx)
 	})
 	p, err := etcd.LoadPolicy(ctx, f.KV)
-	if m := view.NewMode(f, p); err != nil || m.Paused || m.Mode == membership.DryRun {
-		return nil, nil // without a quorum nobody leads
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the mode from etcd: %w", err)
+	}
+	if m := view.NewMode(f, p); m.Paused || m.Mode == membership.DryRun {
+		return nil, nil
 	}
 	l, err := readState()
 	if err != nil {
@@ -61,6 +66,9 @@ func handOverLeader(ctx context.Context, path string) (*membership.LeaderMove, e
 	}
 	m := membership.LeaveTo(l.Inputs, f.Settings.Host)
 	if m == nil {
+		if v := l.Inputs.View; v.Role(f.Settings.Host) == "leader" && len(v.Voters()) > 1 {
+			return nil, fmt.Errorf("no other voter may lead; to see their state and marks, run %s", advice.Run("suffrage status"))
+		}
 		return nil, nil
 	}
 	move, err := prepare()

@@ -15,19 +15,22 @@ import (
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
-// A voter answers only after the hand-over's time on a LAN is over.
-func TestHandOverOnSlowLinks(t *testing.T) {
+// startLeadingHost starts three members, and returns the path of the leader's settings, in mode lead.
+func startLeadingHost(t *testing.T) (c *membertest.Cluster, path string, findLeader func() int) {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("starts etcd")
 	}
-	c := membertest.New(t, membertest.Options{Set: membertest.SlowElections})
+	c = membertest.New(t, membertest.Options{Set: membertest.SlowElections})
 	cfg := settings.Default().Etcd
 	cfg.Endpoints = c.Endpoints()
-	findLeader := func() (leader int) {
+	findLeader = func() (leader int) {
 		polltest.Until(t, membertest.Patience, "all members but one say that they follow", func() bool {
 			others := slices.DeleteFunc(slices.Clone(c.Members), func(m *membertest.Member) bool { return etcd.Follows(t.Context(), cfg, m.Name, c.HostOf) })
 			if len(others) == 1 {
@@ -37,22 +40,70 @@ func TestHandOverOnSlowLinks(t *testing.T) {
 		})
 		return leader
 	}
-	before, dir := findLeader(), t.TempDir()
-	path := filepath.Join(dir, "s.yaml")
+	dir := t.TempDir()
+	path = filepath.Join(dir, "s.yaml")
 	text := fmt.Sprintf("host: %s\nflavour: external\ndir: %s\ndata: %[2]s/data\ncontroller: {mode: lead}\netcd: {endpoints: [%s]}\n",
-		c.Members[before].Name, dir, strings.Join(cfg.Endpoints, ", "))
+		c.Members[findLeader()].Name, dir, strings.Join(cfg.Endpoints, ", "))
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	return c, path, findLeader
+}
 
-	laptop, slow := netip.MustParseAddr("192.0.2.1"), c.Members[(before+1)%3]
+// assumeSlowLinks gives all timeouts their longest value.
+func assumeSlowLinks() (restore func()) {
+	laptop := netip.MustParseAddr("192.0.2.1")
 	rtt.Record(laptop, rtt.Max)
-	defer rtt.Record(laptop, 0)
-	slow.Signal(syscall.SIGSTOP)
-	time.AfterFunc(handOverTimeout+500*time.Millisecond, func() { slow.Signal(syscall.SIGCONT) })
+	return func() { rtt.Record(laptop, 0) }
+}
+
+func logHandOver(t *testing.T, path string) string {
 	var log strings.Builder
 	HandOverLeader(t.Context(), path, slog.New(slog.NewTextHandler(&log, nil)))
-	if !strings.Contains(log.String(), "another voter leads now") || findLeader() == before {
-		t.Errorf("%s still leads:\n%s", c.Members[before].Name, &log)
+	return log.String()
+}
+
+// A voter answers only after the hand-over's time on a LAN is over.
+func TestHandOverOnSlowLinks(t *testing.T) {
+	c, path, findLeader := startLeadingHost(t)
+	defer assumeSlowLinks()()
+	before := findLeader()
+	slow := c.Members[(before+1)%3]
+	slow.Signal(syscall.SIGSTOP)
+	time.AfterFunc(handOverTimeout+500*time.Millisecond, func() { slow.Signal(syscall.SIGCONT) })
+	if log := logHandOver(t, path); !strings.Contains(log, "another voter leads now") || findLeader() == before {
+		t.Errorf("%s still leads:\n%s", c.Members[before].Name, log)
 	}
+}
+
+func TestHandOverSaysWhyTheLeaderStays(t *testing.T) {
+	c, path, findLeader := startLeadingHost(t)
+	leader := findLeader()
+	followers := slices.Delete(slices.Clone(c.Members), leader, leader+1)
+	t.Run("the others are ineligible", func(t *testing.T) {
+		defer assumeSlowLinks()()
+		f, err := fleet.Open(path, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		_, err = etcd.UpdateMarks(t.Context(), f.KV, []string{followers[0].Name, followers[1].Name}, func(membership.Mark) (membership.Mark, error) {
+			return membership.Mark{Eligible: &membership.Say{Value: false, By: "anna", At: time.Now()}}, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if log := logHandOver(t, path); !strings.Contains(log, "no other voter may lead") || findLeader() != leader {
+			t.Errorf("the log has %q", log)
+		}
+	})
+	t.Run("etcd does not answer", func(t *testing.T) {
+		for _, m := range c.Members {
+			m.Signal(syscall.SIGSTOP)
+			defer m.Signal(syscall.SIGCONT)
+		}
+		if log := logHandOver(t, path); !strings.Contains(log, "cannot read the mode from etcd") {
+			t.Errorf("the log has %q", log)
+		}
+	})
 }
