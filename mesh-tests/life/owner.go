@@ -76,6 +76,9 @@ func (l *life) insist(h *host, line string, own bool) (r result) {
 		if rest := findRest(r.printed); rest != "" && rest != line { // the command itself has nothing left to do
 			return l.insist(h, rest, false)
 		}
+		if commands := findQuotaCommands(r.printed); commands != "" && !slices.Contains(followed, commands) { // enter has typed them
+			followed, deadline = append(followed, commands), time.Now().Add(patience)
+		}
 		isNew := func(a hint) bool {
 			return !slices.Contains(followed, a.line) && !a.conditional && l.applies(a) && !runs(a.line, readOnly...)
 		}
