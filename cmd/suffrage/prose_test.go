@@ -93,7 +93,7 @@ var textReaders = []string{
 	"membership/host/k3slog.go",
 	// those of the kernel, Prometheus and chat services
 	"internal/daemon/metrics.go", "internal/host/container/volume.go", "internal/service/notify/receipt.go",
-	"probes/etcdmetrics.go", "probes/kernel.go",
+	"internal/service/agent/resident.go", "probes/etcdmetrics.go", "probes/kernel.go",
 }
 
 var (
