@@ -56,6 +56,7 @@ func TestDefragCost(t *testing.T) {
 	megabytes := defrag.Megabytes(t)
 	f, clients := startDefragFleet(t, 8<<30)
 	defrag.Fragment(t, f.client, megabytes, megabytes/10)
+	quiet := defrag.Watch(t, clients, func() { time.Sleep(20 * time.Second) })
 	for { // a voter that was silent under the load must be compared, which takes two compactions
 		said, code := f.owner.run("h1", "db", "defrag")
 		if t.Log(said); code != exitFailed {
@@ -64,7 +65,6 @@ func TestDefragCost(t *testing.T) {
 		defrag.Compact(t, f.client)
 		time.Sleep(10 * time.Second)
 	}
-	quiet := defrag.Watch(t, clients, func() { time.Sleep(20 * time.Second) })
 	ours := defrag.Watch(t, clients, func() {
 		said, code := f.owner.run("h1", "db", "defrag", "--soak", "5s", "--yes")
 		if t.Log(said); code != exitOK {

@@ -36,13 +36,13 @@ func TestDefragCost(t *testing.T) {
 	must(t, err)
 	defer kv.Close()
 	defrag.Fragment(t, kv, megabytes, megabytes/10)
+	quiet := defrag.Watch(t, clients, func() { time.Sleep(20 * time.Second) })
 	s.WaitFor(20*time.Minute, "the voters are compared", func(ctx context.Context) error {
 		defrag.Compact(t, kv) // a big database is compared at compactions
 		time.Sleep(10 * time.Second)
 		return refused(ctx)
 	})
 
-	quiet := defrag.Watch(t, clients, func() { time.Sleep(20 * time.Second) })
 	ours := defrag.Watch(t, clients, func() {
 		said, err := s.says("db", "defrag", "--soak", "5s", "--yes")
 		t.Log(said)
