@@ -155,11 +155,7 @@ func readPage[T any](ctx context.Context, n *Nodes, q listQuery, next string) (l
 	if q.labels != "" {
 		req.Param("labelSelector", q.labels)
 	}
-	res := req.Do(ctx)
-	if err := res.Error(); err != nil { // Raw would not say what the server says
-		return l, err
-	}
-	text, err := res.Raw()
+	text, err := apiserver.Body(req.Do(ctx))
 	if err != nil {
 		return l, err
 	}

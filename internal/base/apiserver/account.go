@@ -24,7 +24,7 @@ func (s session) send(ctx context.Context, verb string, body, into any, path ...
 		}
 		req.SetHeader("Content-Type", "application/json").Body(text)
 	}
-	said, err := req.DoRaw(ctx)
+	said, err := Body(req.Do(ctx))
 	if err != nil {
 		return s.Failed(verb+" "+s.namespace+"/"+strings.Join(path, "/"), err, "")
 	}

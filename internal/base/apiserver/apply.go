@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/rest"
@@ -24,7 +25,9 @@ var plurals = map[string]string{
 
 // raw is a client for objects as text.
 func raw(cfg *rest.Config) (*Client, error) {
-	return New(cfg, schema.GroupVersion{Version: "v1"}, runtime.NewScheme())
+	core, scheme := schema.GroupVersion{Version: "v1"}, runtime.NewScheme()
+	meta.AddToGroupVersion(scheme, core) // for the Status of a failed call
+	return New(cfg, core, scheme)
 }
 
 // waveOf orders objects for Apply. A namespace comes before what is in it. A binding comes after

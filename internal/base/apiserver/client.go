@@ -86,6 +86,15 @@ func (c *Client) Close() { utilnet.CloseIdleConnectionsFor(c.http.Transport) }
 // first write for somebody else's.
 func (c *Client) Verb(verb string) *rest.Request { return c.rest.Verb(verb).MaxRetries(0) }
 
+// Body returns the text of an answer. Its error has the server's reason, which client-go's Raw and DoRaw replace
+// by "unknown".
+func Body(answer rest.Result) ([]byte, error) {
+	if err := answer.Error(); err != nil {
+		return nil, err
+	}
+	return answer.Raw()
+}
+
 type bounded struct{ http.RoundTripper }
 
 func (b bounded) RoundTrip(req *http.Request) (*http.Response, error) {

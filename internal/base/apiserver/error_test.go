@@ -82,3 +82,34 @@ func TestFailedHelps(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestErrorsHaveTheServersReason(t *testing.T) {
+	const reason = "a webhook says no"
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprintf(w, `{"kind":"Status","apiVersion":"v1","status":"Failure","code":403,"message":%q}`, reason)
+	}))
+	defer server.Close()
+	ctx, cfg := t.Context(), &rest.Config{Host: server.URL}
+	c, err := raw(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	s := session{Client: c, namespace: "suffrage"}
+	objects := []map[string]any{{"apiVersion": "v1", "kind": "Namespace", "metadata": map[string]any{"name": "suffrage"}}}
+	errorOf := func(_ any, err error) error { return err }
+	for call, err := range map[string]error{
+		"Apply":   Apply(ctx, cfg, objects),
+		"Delete":  Delete(ctx, cfg, objects),
+		"Version": errorOf(Version(ctx, cfg)),
+		"NodeIP":  errorOf(NodeIP(ctx, cfg, "h1")),
+		"create":  s.create(ctx, "secrets", "Secret", "host-a"),
+		"servers": errorOf(s.servers(ctx)),
+	} {
+		if err == nil || !strings.Contains(err.Error(), reason) {
+			t.Errorf("%s: %v", call, err)
+		}
+	}
+}

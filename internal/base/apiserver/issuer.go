@@ -106,7 +106,7 @@ func (i Issuer) Refresh(ctx context.Context, validity time.Duration) error {
 		return err
 	}
 	defer s.Close()
-	ca, err := s.Verb("GET").AbsPath("/cacerts").DoRaw(ctx)
+	ca, err := Body(s.Verb("GET").AbsPath("/cacerts").Do(ctx))
 	if failed := s.Failed("read K3s's CA", err, ""); err != nil && Away(failed) {
 		return failed
 	}

@@ -70,8 +70,8 @@ func (i Issuer) Voters(ctx context.Context) ([]string, error) {
 
 // servers names the Nodes that run etcd. Neither a kubelet nor Suffrage may set that label.
 func (s session) servers(ctx context.Context) (names []string, err error) {
-	said, err := s.Verb("GET").AbsPath("/api/v1/nodes").Param("labelSelector", "node-role.kubernetes.io/etcd=true").
-		SetHeader("Accept", "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1").DoRaw(ctx)
+	said, err := Body(s.Verb("GET").AbsPath("/api/v1/nodes").Param("labelSelector", "node-role.kubernetes.io/etcd=true").
+		SetHeader("Accept", "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1").Do(ctx))
 	if err != nil {
 		return nil, s.Failed("list the servers' Nodes", err, "")
 	}

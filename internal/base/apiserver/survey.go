@@ -20,7 +20,7 @@ func get(ctx context.Context, cfg *rest.Config, path, accept string, into any) e
 		return err
 	}
 	defer c.Close()
-	body, err := c.Verb("GET").AbsPath(path).SetHeader("Accept", "application/json"+accept).Do(ctx).Raw()
+	body, err := Body(c.Verb("GET").AbsPath(path).SetHeader("Accept", "application/json"+accept).Do(ctx))
 	if err != nil {
 		return c.Failed("read "+path, err, "")
 	}
@@ -85,7 +85,7 @@ func (n addressedNode) internalIP() string {
 
 // listNodes returns the Nodes that a selector matches. kind is labelSelector or fieldSelector.
 func listNodes(ctx context.Context, c *Client, kind, selector string) ([]addressedNode, error) {
-	body, err := c.Verb("GET").AbsPath("/api/v1/nodes").Param(kind, selector).SetHeader("Accept", "application/json").Do(ctx).Raw()
+	body, err := Body(c.Verb("GET").AbsPath("/api/v1/nodes").Param(kind, selector).SetHeader("Accept", "application/json").Do(ctx))
 	if err != nil {
 		return nil, c.Failed("list Nodes", err, "")
 	}

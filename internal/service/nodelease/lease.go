@@ -61,7 +61,7 @@ func (l apiLease) request(verb string) *rest.Request {
 
 // Read is Lease's.
 func (l apiLease) Read(ctx context.Context) (renewed string, byKubelet bool, err error) {
-	text, err := l.request("GET").Do(ctx).Raw()
+	text, err := apiserver.Body(l.request("GET").Do(ctx))
 	if err != nil {
 		return "", false, fmt.Errorf("read the Lease of Node %s: %w", l.node, err)
 	}
