@@ -344,7 +344,7 @@ func TestRealK3s(t *testing.T) {
 	}
 
 	// A new fleet has to wait until the old namespace is gone. This K3s has no controller that would remove it.
-	t.Log(h1.refused("sudo suffrage init"))
+	hint(t, h1.refused("sudo suffrage init"), "kubectl get namespaces")
 	h1.run("sh", "-c", `k3s kubectl -n suffrage delete secrets,configmaps,leases --all &&
 		echo '{"metadata": {"name": "suffrage"}}' | k3s kubectl replace --raw /api/v1/namespaces/suffrage/finalize -f -`)
 	h1.run("suffrage", "init")

@@ -141,6 +141,11 @@ func TestIssuer(t *testing.T) {
 	if code := s.As(t, kubetest.Admin, "/apis/rbac.authorization.k8s.io/v1/clusterroles/suffrage"); code != 404 {
 		t.Errorf("deleted, its ClusterRole answers %d", code)
 	}
+	// This cluster has no controller that would finish the deletion of the namespace.
+	polltest.Until(t, kubetest.Patience, "a new fleet is told to wait for the namespace", func() bool {
+		err := apiserver.Apply(ctx, admin, rules)
+		return err != nil && strings.Contains(err.Error(), "is being terminated: wait until 'kubectl get namespaces'")
+	})
 }
 
 // TestTokenDue: the token's own expiry counts, since an API server may grant less than a year.
