@@ -194,8 +194,10 @@ SEED  ?= 1
 LIVES ?= 1
 STEPS ?= 10
 CORES ?= $(shell nproc)
-# A drawn fleet looks idle while it boots, and later takes up to four cores. Kept plans are smaller.
-life: PARALLEL = $(if $(PLAN),$(shell nproc),$(shell n=$$(nproc); echo $$((n < 4 ? 1 : n / 4))))
+# A drawn fleet looks idle while it boots, and later takes up to four cores. So does a real K3s. Other kept plans
+# take one.
+life: CORES_EACH = $(if $(K3S_BIN),4,$(if $(PLAN),1,4))
+life: PARALLEL = $(shell n=$$(($$(nproc) / $(CORES_EACH))); echo $$((n < 1 ? 1 : n)))
 life: lab
 	@set -e; root=$$(mesh-tests/$(if $(K3S_BIN),pods,root).sh); $(if $(RELEASE),released=$$(mesh-tests/released.sh $(RELEASE));) \
 	SUFFRAGE_ROOT=$$root K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(LAB) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
