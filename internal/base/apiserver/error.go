@@ -54,7 +54,7 @@ func Unusable(err error) bool { return Away(err) || apierrors.IsUnauthorized(err
 func (c *Client) Failed(operation string, err error, help string) error {
 	switch {
 	case apierrors.HasStatusCause(err, core.NamespaceTerminatingCause):
-		help = fmt.Sprintf("wait until '%s' no longer lists it", advice.Run("kubectl get namespaces"))
+		help = fmt.Sprintf("wait until '%s' no longer lists that namespace", advice.Run("kubectl get namespaces"))
 	case apierrors.IsForbidden(err), apierrors.IsInvalid(err) && strings.Contains(err.Error(), "ValidatingAdmissionPolicy"):
 		// The message of the server names user, verb, resource and namespace.
 		help = fmt.Sprintf("Suffrage's permissions in Kubernetes are missing, or older than this version. To renew them, run '%s', with K3s '%s' on a server, or '%s' if you set up the fleet by hand",
