@@ -67,8 +67,9 @@ func WithdrawAPIServer(ctx context.Context, c *clientv3.Client, isOwn func(netip
 // PrepareKeepOut before WithdrawAPIServer, and the function after it. The function is nil unless exactly one API server
 // has an address for which isOwn is true.
 //
-// It deletes the server's key after each renewal, unless that is the last key. The server may still put its address
-// back, but then the next renewal of another server drops it again.
+// It deletes the server's key at once, because on a slow link WithdrawAPIServer may have run out of time. It deletes
+// the key again after each renewal, but never the last key. The server may still put its address back, but then the
+// next renewal of another server drops it again.
 func PrepareKeepOut(ctx context.Context, c *clientv3.Client, isOwn func(netip.Addr) bool) (func(context.Context), error) {
 	own, _, err := findOwnKey(ctx, c, isOwn)
 	if own == "" {
@@ -76,7 +77,7 @@ func PrepareKeepOut(ctx context.Context, c *clientv3.Client, isOwn func(netip.Ad
 	}
 	isLast := []clientv3.Cmp{hasNoKeys(masterLeases, own), hasNoKeys(own+"\x00", clientv3.GetPrefixRangeEnd(masterLeases))}
 	return func(ctx context.Context) {
-		for range c.Watch(ctx, own, clientv3.WithFilterDelete()) {
+		for range c.Watch(ctx, own, clientv3.WithCreatedNotify(), clientv3.WithFilterDelete()) {
 			_, _ = c.Txn(ctx).If(isLast...).Else(clientv3.OpDelete(own)).Commit() // the next renewal tries again
 		}
 	}, nil

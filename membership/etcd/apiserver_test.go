@@ -8,6 +8,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/membership/etcd"
 )
 
@@ -67,4 +68,13 @@ func testWithdrawAPIServer(t *testing.T, cl *clientv3.Client) {
 	if err := <-done; err != nil || !has("10.0.0.11") {
 		t.Errorf("after the Service dropped it: %v; the other one has its key: %t", err, has("10.0.0.11"))
 	}
+
+	// On a slow link the time for the withdrawal can end before a renewal.
+	put(leases+"10.0.0.1", "")
+	keepOut, err := etcd.PrepareKeepOut(ctx, cl, isOwn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	go keepOut(ctx)
+	polltest.Until(t, 30*time.Second, "the key is deleted without a renewal", func() bool { return !has("10.0.0.1") })
 }
