@@ -25,6 +25,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
+	"suffrage/internal/host/stop"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/service/agent"
@@ -253,6 +254,8 @@ func TestPlannedStopsMoveClientsFirst(t *testing.T) {
 		t.Error("it has left the Service")
 	}
 
+	r.checkLeavesWithSlowLease()
+
 	t.Log("the guards are checked after the clients have moved")
 	r.awaitKeyStays()
 	r.put("k3s/apiaddresses", `["127.0.0.1:6443"]`)
@@ -266,6 +269,24 @@ func TestPlannedStopsMoveClientsFirst(t *testing.T) {
 	if err := <-result; err == nil || !strings.Contains(err.Error(), "the voter "+r.other.Name+" does not answer") {
 		t.Errorf("after another voter has died: %v", err)
 	}
+}
+
+// checkLeavesWithSlowLease has the first look at the Lease take all the time that the clients have.
+func (r *stopRig) checkLeavesWithSlowLease() {
+	r.t.Helper()
+	plan, done, err := action.PlanStop(r.t.Context(), r.s, "", 0, r.log)
+	r.must(err)
+	defer done()
+	plan.Lease = func(ctx context.Context) (clientv3.Cmp, error) {
+		<-ctx.Done()
+		return clientv3.Cmp{}, ctx.Err()
+	}
+	order := host.WithEnvelope(r.t.Context(), host.Envelope{Left: func() time.Duration { return 4500 * time.Millisecond }})
+	before := r.deletions.Load()
+	polltest.Until(r.t, 30*time.Second, "the API server leaves the Service although the Lease is slow", func() bool {
+		err := stop.Server(order, stop.Guarded(plan), func(context.Context) error { return nil })
+		return err == nil && r.deletions.Load() > before
+	})
 }
 
 // awaitKeyStays waits until this API server has renewed its key ten times without a deletion.

@@ -72,7 +72,13 @@ func (p Plan) run(ctx context.Context, stop func(context.Context) error) error {
 		beside.Go(func() { // the check needs it, so it goes on when the clients' time is over
 			recheck = etcd.NewObserver(p.Etcd, etcd.Options{HostOf: p.HostOf, ReadOnly: true}).PrepareRecheck(ctx)
 		})
-		if lost = peekAtLease(moving, p.Lease, &beside); lost != nil {
+		awaitLease := sync.OnceValue(func() error { return peekAtLease(moving, p.Lease, &beside) })
+		beside.Go(func() {
+			if err := p.leaveService(moving, staysOut, awaitLease); err != nil {
+				p.Log.Warn("pods may still be sent to this API server after it stops", "err", err)
+			}
+		})
+		if lost = awaitLease(); lost != nil {
 			return
 		}
 		beside.Go(func() { awaitVirtualIP(moving, p.VirtualIPs) })
@@ -81,9 +87,6 @@ func (p Plan) run(ctx context.Context, stop func(context.Context) error) error {
 				p.Log.Warn("etcd's leader may still be on this host", "err", err)
 			}
 		})
-		if err := p.leaveService(moving, staysOut); err != nil {
-			p.Log.Warn("pods may still be sent to this API server after it stops", "err", err)
-		}
 	}
 	err := moveThenCheck(ctx, moveClients, func(ctx context.Context) error {
 		if lost != nil {

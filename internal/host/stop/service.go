@@ -18,7 +18,9 @@ const (
 )
 
 // leaveService takes this host's API server out of the Service kubernetes. It keeps it out until staysOut ends.
-func (p Plan) leaveService(ctx, staysOut context.Context) error {
+// It connects to etcd while the Lease is read, because each takes seconds on a slow link. It changes nothing until
+// awaitLease has returned nil.
+func (p Plan) leaveService(ctx, staysOut context.Context, awaitLease func() error) error {
 	if p.K3s == nil {
 		return nil
 	}
@@ -28,7 +30,7 @@ func (p Plan) leaveService(ctx, staysOut context.Context) error {
 	}
 	isOwn := func(a netip.Addr) bool { return hasAddress(a) || p.K3s.Advertises(a) }
 	keepOut, err := etcd.PrepareKeepOut(ctx, client, isOwn)
-	if keepOut == nil {
+	if keepOut == nil || awaitLease() != nil {
 		client.Close()
 		return err
 	}
