@@ -282,7 +282,7 @@ endif
 
 # What was released keeps working: mesh-tests/README.md. Each release is built from git
 # first, once. RELEASES=d22dfe0 compares with that one only.
-RELEASES ?= 375f8003 5d503ab9 d22dfe0 6d1e44e
+RELEASES ?= 37b5dc20 375f8003 5d503ab9 d22dfe0 6d1e44e
 upgrade-test: build
 	@set -e; for release in $(RELEASES); do \
 	  echo "== release $$release"; folder=$$(mesh-tests/released.sh $$release); \

@@ -20,6 +20,7 @@ case $release in
   d22dfe0) commit=d22dfe0b787490dec4d7bf05506119fe7e1685fa within='-deps ./cmd/suffrage' ;;
   5d503ab9) commit=5d503ab9a7d8d3c1d4e4d4d416b2e3a5c07681dd within='-deps ./cmd/suffrage' ;;
   375f8003) commit=375f800390da1eb0069e4afeea631dd38de81cb2 ;;
+  37b5dc20) commit=37b5dc2036694d05b9e87516bee70755310db39f ;;
   *) echo "released.sh: '$release' is not a release. See RELEASES in the Makefile." >&2; exit 2 ;;
 esac
 keep=$PWD/mesh-tests/upgrade/testdata/keep.go

@@ -18,32 +18,7 @@ import (
 // newGoNames has the exported names outside internal that the last release lacks. The next release promises them, so
 // each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new package or type covers all that is in it.
-var newGoNames = map[string]string{
-	"membership.Operation.PredictedTime": "views show it beside the real time; it is stored among the figures",
-	"membership.Node.InDocker":           "a key of the inputs; advice needs it while the host's agent is silent",
-
-	"fitness.BackupFacts.Keys":       "readers of a report see which hosts still use a removed backup key",
-	"snapshots.Keeper.Due":           "the agent's first backup does not wait for the schedule, and the guards still see it",
-	"fitness.Facts.DiskInMemory":     "a key of the agents' reports, which other controllers read",
-	"fitness.Facts.DiskProblem":      "a key of the agents' reports, which other controllers read",
-	"membership.GainBlocked":         "programs that show a decision tell its notes apart by their codes",
-	"membership.BestBlocked":         "programs that show a decision tell its notes apart by their codes",
-	"membership.RecordsShort":        "programs that show a decision tell its notes apart by their codes",
-	"membership.Node.ClosedBudget":   "a key of the recorded inputs: the predicted time includes the drain's wait",
-	"membership.Node.PodsError":      "a key of the recorded inputs: a plan says that it could not read the pods",
-	"membership.Policy.Undo":         "a program that records or replays inputs needs the owner's request to undo",
-	"membership.RolloutHost.BootID":  "it is stored, so that no controller runs a program again after a reboot",
-	"membership.Rollout.DuringPause": "it is stored, and a program that begins a rollout must keep it",
-	"membership.WhyNotUndo":          "a program that offers the undo asks it first, as operations undo does",
-	"membership/etcd.Policy.Undo":    "a program requests the undo with it, as operations undo does",
-	"membership/etcd.PrepareKeepOut": "a program that withdraws an API server before a reboot has to keep it out",
-
-	"membership/kube.FormerServer":           "the result of Nodes.FormerServers, and a part of the JSON of status",
-	"membership/kube.(*Nodes).FormerServers": "status and the notifications classify pods by the drain's own rules",
-	"membership/kube.(*Nodes).Obstacles":     "dry-run asks what would undo a change, by the removal's own rules",
-	"membership/kube.Drainer.ForeseeDrain":   "a program that gathers inputs fills in Node.ClosedBudget with it",
-	"membership.Host.Obstacles":              "a key of the recorded inputs: a plan says what would undo it",
-}
+var newGoNames = map[string]string{}
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is
 // newer than the last release, unless newGoNames has it.

@@ -18,10 +18,11 @@ const (
 	second = "d22dfe0"
 	third  = "5d503ab9"
 	fourth = "375f8003"
+	fifth  = "37b5dc20"
 )
 
 // releases has all of them, the oldest first.
-var releases = []string{first, second, third, fourth}
+var releases = []string{first, second, third, fourth, fifth}
 
 // release is the one that this run compares with. make upgrade-test runs once for each.
 var release = os.Getenv("SUFFRAGE_RELEASE")
