@@ -30,6 +30,7 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/embed"
 
+	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet"
@@ -68,7 +69,7 @@ func newK3sHost(t *testing.T) *testHost {
 	h.initFleet(0)
 	h.writeMarker()
 	h.awaitFleet("etcd has K3s's keys", func(ctx context.Context, f *fleet.Client) error {
-		_, err1 := f.KV.Put(ctx, localk3s.BootstrapKey(k3sToken), sealEmptyBootstrap(t))
+		_, err1 := f.KV.Put(ctx, bootstrap.Key(k3sToken), sealEmptyBootstrap(t))
 		_, err2 := f.KV.Put(ctx, snapshots.K3sKey, "[]")
 		return errors.Join(err1, err2)
 	})

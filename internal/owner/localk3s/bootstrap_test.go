@@ -1,11 +1,6 @@
 package localk3s
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
-	"crypto/pbkdf2"
-	"crypto/sha1"
-	"encoding/base64"
 	"errors"
 	"os"
 	"path/filepath"
@@ -13,25 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/datastore/bootstrap/bootstraptest"
 	"suffrage/membership/host"
 )
-
-// sealBootstrap encrypts as K3s does. TestAdoptSQLite reads the record of a real K3s.
-func sealBootstrap(t *testing.T, password, record string) []byte {
-	key, err1 := pbkdf2.Key(sha1.New, password, []byte("salt"), 4096, 32)
-	block, err2 := aes.NewCipher(key)
-	gcm, err3 := cipher.NewGCM(block)
-	if err := errors.Join(err1, err2, err3); err != nil {
-		t.Fatal(err)
-	}
-	nonce := make([]byte, gcm.NonceSize())
-	return []byte("salt:" + base64.StdEncoding.EncodeToString(gcm.Seal(nonce, nonce, []byte(record), nil)))
-}
 
 func TestK3sRestarts(t *testing.T) {
 	saved := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	const file = `{"Timestamp": "2026-01-02T03:04:05Z", "Content": "b2xk"}` // "old"
-	present := sealBootstrap(t, "hunter2", `{"PasswdFile": `+file+`, "ServiceKey": `+file+`, "Later": `+file+`}`)
+	present := bootstraptest.Seal(t, "hunter2", `{"PasswdFile": `+file+`, "ServiceKey": `+file+`, "Later": `+file+`}`)
 	for _, tt := range []struct {
 		name, token, passwd string
 		age                 time.Duration
@@ -44,7 +28,7 @@ func TestK3sRestarts(t *testing.T) {
 		{"a deleted token file", "/nowhere", "old", 0, present, "token-file /nowhere is missing"},
 		{"a changed file", "", "new", 3 * time.Second, present, "server/cred/passwd\n"},
 		{"a file that K3s replaces", "", "new", 2 * time.Second, present, ""},
-		{"a record without times", "", "new", time.Hour, sealBootstrap(t, "hunter2", `{"PasswdFile": "b2xk"}`), ""},
+		{"a record without times", "", "new", time.Hour, bootstraptest.Seal(t, "hunter2", `{"PasswdFile": "b2xk"}`), ""},
 		{"a short record", "", "old", 0, []byte("salt:AAAA"), "read K3s's bootstrap data on h1"},
 	} {
 		dir := t.TempDir()

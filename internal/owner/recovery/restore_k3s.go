@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
+	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/host/container"
@@ -133,7 +134,7 @@ func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 	if len(origin.Bootstrap) == 0 && r.state.Bundle == nil && r.From != founding.Own {
 		return errors.New("K3s runs etcd on this host, and that snapshot is not of K3s: name another file")
 	}
-	if len(origin.Bootstrap) > 0 && !slices.Contains(origin.Bootstrap, localk3s.BootstrapKey(token)) {
+	if len(origin.Bootstrap) > 0 && !slices.Contains(origin.Bootstrap, bootstrap.Key(token)) {
 		return errors.New("K3s's token on this host does not fit the snapshot: set the token of that time in K3s's settings")
 	}
 	return nil
@@ -142,8 +143,8 @@ func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 // k3sToken returns the token with which K3s has encrypted its data. It refuses another token in K3s's settings,
 // because K3s would start with that one.
 func (r *restorer) k3sToken(given host.Settings) (string, error) {
-	set := localk3s.ConfiguredToken(given, localk3s.TokenFile(r.s))
-	token := cmp.Or(set.Value, localk3s.ReadToken(localk3s.TokenFile(r.s)))
+	set := bootstrap.ConfiguredToken(given, localk3s.TokenFile(r.s))
+	token := cmp.Or(set.Value, bootstrap.ReadToken(localk3s.TokenFile(r.s)))
 	if b := r.state.Bundle; b != nil {
 		token = string(bytes.TrimSpace(b.Files[bundle.K3sToken]))
 	}

@@ -1,0 +1,64 @@
+package bootstrap
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+	"go.etcd.io/etcd/server/v3/storage/schema"
+	"google.golang.org/protobuf/proto"
+)
+
+// Fetch returns the records of a running etcd. It needs no quorum.
+func Fetch(ctx context.Context, kv clientv3.KV) (Records, error) {
+	got, err := kv.Get(ctx, Prefix, clientv3.WithPrefix(), clientv3.WithSerializable())
+	if err != nil {
+		return nil, fmt.Errorf("read K3s's bootstrap data: %w", err)
+	}
+	records := Records{}
+	for _, entry := range got.Kvs {
+		records[string(entry.Key)] = entry.Value
+	}
+	return records, nil
+}
+
+// Read returns the records in a snapshot, or in member/snap/db of a stopped etcd. It fails while that etcd runs, and an
+// etcd that starts waits for it.
+func Read(ctx context.Context, database string) (records Records, err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if damage := recover(); damage != nil { // bbolt panics on a damaged file
+			err = fmt.Errorf("%v", damage)
+		}
+		if err != nil {
+			records, err = nil, fmt.Errorf("read K3s's bootstrap data in %s: %w", database, err)
+		}
+	}()
+	db, err := bbolt.Open(database, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	if err != nil {
+		return nil, err
+	}
+	defer db.Close()
+	records = Records{}
+	return records, db.View(func(tx *bbolt.Tx) error {
+		return tx.Bucket(schema.Key.Name()).ForEach(func(revision, entry []byte) error {
+			if !bytes.Contains(entry[:min(len(entry), 32)], []byte(Prefix)) { // an entry begins with its key
+				return ctx.Err()
+			}
+			var kv mvccpb.KeyValue
+			if err := proto.Unmarshal(entry, &kv); err != nil || !bytes.HasPrefix(kv.Key, []byte(Prefix)) {
+				return err
+			}
+			if records[string(kv.Key)] = kv.Value; mvcc.IsTombstone(revision) {
+				delete(records, string(kv.Key))
+			}
+			return nil
+		})
+	})
+}
