@@ -240,6 +240,9 @@ func verifyBackup(c *cobra.Command, from string, drill bool) (view.Verified, err
 		return v, b.Explain(err)
 	}
 	v.Bundle = view.NewBundleContent(*b.Bundle)
+	if err := b.CheckRestorable(c.Context()); err != nil {
+		return v, err
+	}
 	if err := backupfile.NoteDecrypted(c.Context(), configPath(c), b.Bundle.Manifest); err != nil {
 		progressOf(c).Printf("note: status will still remind you: %v", err)
 	}

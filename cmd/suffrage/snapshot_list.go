@@ -122,7 +122,10 @@ func verifyFile(ctx context.Context, opener backupfile.Opener, path string) (sna
 	}
 	defer b.Close()
 	facts, err := snapshots.Verify(ctx, b.Path)
-	return facts, b.Explain(err)
+	if err != nil {
+		return facts, b.Explain(err)
+	}
+	return facts, b.CheckRestorable(ctx)
 }
 
 // listSnapshots lists one place, or all. It also returns the first one.

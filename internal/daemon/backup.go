@@ -2,11 +2,13 @@ package daemon
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"math"
+	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -16,6 +18,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
+	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/backupfile"
@@ -65,7 +68,7 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 	}
 	server.Worker = backup.NewWorker(backup.Options{
 		Host: s.Host, Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Rate: backupRate, Log: log,
-		Save: routine.Save, Keys: b.keys, Seal: b.seal, Places: b.places, Sent: b.noteSent,
+		Save: routine.Save, Keys: b.keys, Secrets: b.digestSecrets, Seal: b.seal, Places: b.places, Sent: b.noteSent,
 		StaysOn: func(ctx context.Context, name string) bool {
 			return backup.Peer{Agents: b.agents, Host: name}.StaysOn(ctx)
 		},
@@ -93,6 +96,37 @@ func (b backupHost) keys() (digest string, hasKey bool) {
 		digest = keys.Digest()
 	}
 	return digest, b.s.Distro().MovesVotes && (len(keys) > 0 || err != nil)
+}
+
+// digestSecrets is backup.Options.Secrets. It runs each minute, so it asks only this host's voter if there is one.
+func (b backupHost) digestSecrets(ctx context.Context) string {
+	if !b.s.Distro().Embedded || host.Fenced(b.s.Data) != nil {
+		return ""
+	}
+	cfg := b.s.Refreshed().Etcd
+	self, _ := b.roster().ByName(b.s.Host)
+	if i := slices.IndexFunc(cfg.Endpoints, func(endpoint string) bool {
+		u, err := url.Parse(endpoint)
+		return err == nil && (u.Hostname() == self.Address.String() || u.Hostname() == "127.0.0.1")
+	}); i >= 0 {
+		cfg.Endpoints = cfg.Endpoints[i : i+1]
+	}
+	client, err := cfg.Client()
+	if err != nil {
+		return ""
+	}
+	defer client.Close()
+	ctx, cancel := rtt.WithTimeout(ctx, cfg.Timeout.Std(), rtt.Connect+rtt.Request)
+	defer cancel()
+	records, err := bootstrap.Fetch(ctx, client)
+	if err != nil || len(records) == 0 {
+		return ""
+	}
+	token := backupfile.FindToken(ctx, b.s, records)
+	if token == "" {
+		return ""
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(records[bootstrap.Key(token)]))
 }
 
 // noOperation reports whether etcd says that none is open. A snapshot and its proof would disturb the soak.

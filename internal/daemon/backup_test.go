@@ -16,6 +16,8 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/datastore/bootstrap"
+	"suffrage/internal/datastore/bootstrap/bootstraptest"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet/settings"
@@ -78,5 +80,31 @@ func TestStandbyBacksUpForVotersWithoutKey(t *testing.T) {
 	t.Cleanup(running.Wait)
 	if _, err := b.source(t.Context()); !errors.Is(err, snapshots.ErrNoVote) {
 		t.Errorf("beside a voter with a key: %v", err)
+	}
+}
+
+func TestRotationsChangeTheDigestOfSecrets(t *testing.T) {
+	m, dir := membertest.New(t, membertest.Options{Size: 1}).Members[0], t.TempDir()
+	s := settings.Default()
+	s.Flavour, s.Dir, s.Data, s.Agent.Unit = "k3s", dir, dir, "none"
+	s.K3s.DataDir, s.K3s.ConfigDir, s.Etcd.Endpoints = dir, dir+"/config.yaml.d", []string{m.Config.AdvertiseClient}
+	client, err := s.Etcd.Client()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	b := backupHost{s: s, roster: func() *identity.Roster { return &identity.Roster{} }}
+	digest := func(token, record, hostsToken string) string {
+		_, err1 := client.Delete(t.Context(), bootstrap.Key("first"))
+		_, err2 := client.Put(t.Context(), bootstrap.Key(token), string(bootstraptest.Seal(t, token, record)))
+		if err := errors.Join(err1, err2, os.WriteFile(dir+"/config.yaml", []byte("token: "+hostsToken), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		return b.digestSecrets(t.Context())
+	}
+	first, again := digest("first", "old CA", "first"), b.digestSecrets(t.Context())
+	newCA, lacking, newToken := digest("first", "new CA", "first"), digest("second", "new CA", "first"), digest("second", "new CA", "second")
+	if again != first || lacking != "" || len(map[string]bool{"": true, first: true, newCA: true, newToken: true}) != 4 {
+		t.Errorf("first %q, again %q, a new CA %q, without the new token %q, with it %q", first, again, newCA, lacking, newToken)
 	}
 }

@@ -239,6 +239,11 @@ func authorityKeys(data []byte) (keys []ed25519.PublicKey) {
 	return keys
 }
 
+// ParseStoredList reads a copy of a host's list and ca.crt as that host does. So it follows handovers to a later CA.
+func ParseStoredList(text, authorities []byte) (*List, error) {
+	return parseListOrSuccessor(text, authorityKeys(authorities))
+}
+
 // ParseListBy reads a list that an authority of this PEM text signed.
 func ParseListBy(text, authorities []byte) (*List, error) {
 	return ParseList(text, authorityKeys(authorities))

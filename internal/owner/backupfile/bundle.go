@@ -80,6 +80,9 @@ func NewBundleWriter(f *fleet.Client, path string) (*BundleWriter, error) {
 	if err == nil {
 		err = addAuthorityKey(s, files)
 	}
+	if _, denied := os.ReadFile(localk3s.TokenFile(s)); errors.Is(denied, fs.ErrPermission) {
+		err = denied
+	}
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, config.Invalid(fmt.Errorf("%w: put sudo before the command", err))
 	}
@@ -100,18 +103,15 @@ func NewBundleWriter(f *fleet.Client, path string) (*BundleWriter, error) {
 	return &BundleWriter{f, path, to, files}, nil
 }
 
-// bundleFiles reads all small files but the CA's key. The services' user may not read the token of a K3s
-// that is only a client of etcd: with skipDenied that is no error.
+// bundleFiles reads all small files but the CA's key and K3s's token. With skipDenied it leaves out an optional file
+// that this user may not read.
 func bundleFiles(s settings.Settings, skipDenied bool) (map[string][]byte, error) {
 	from := s.HostList()
 	required := map[string]string{bundle.Settings: s.Path, bundle.HostList: from.List}
 	if from.Path() == from.Roster {
 		required = map[string]string{bundle.Settings: s.Path, bundle.Roster: from.Roster}
 	}
-	if s.Distro().Embedded {
-		required[bundle.K3sToken] = localk3s.TokenFile(s)
-	}
-	paths := map[string]string{bundle.CACert: from.Authority, bundle.SharedSettings: s.SharedFile(), bundle.K3sToken: localk3s.TokenFile(s)}
+	paths := map[string]string{bundle.CACert: from.Authority, bundle.SharedSettings: s.SharedFile()}
 	for name, path := range required {
 		paths[name] = path
 	}
@@ -199,6 +199,9 @@ func writeBundle(ctx context.Context, w io.Writer, s settings.Settings, to bundl
 	defer snapshot.Close()
 	manifest := bundle.Manifest{Time: saved.Time, Host: s.Host, Flavour: s.Flavour, ClusterID: saved.ClusterID, NoQuorum: saved.NoQuorum}
 	c := bundle.Content{Files: files, Manifest: manifest}
+	if err := completeBundle(ctx, s, &c, saved.Path); err != nil {
+		return err
+	}
 	return bundle.Write(w, to, c, contextReader{ctx, snapshot}, saved.Size)
 }
 

@@ -19,11 +19,8 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
-	"suffrage/internal/base/durable"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
-	"suffrage/internal/datastore/bootstrap"
-	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/services"
@@ -127,34 +124,11 @@ func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 		return config.Invalid(fmt.Errorf("K3s calls this host %s, not %s: leave --name out, or set K3s's node-name", node, name))
 	}
 	r.state.Host, r.state.K3sUnit = node, u.Name
-	token, err := r.k3sToken(given)
-	if err != nil {
-		return err
-	}
 	if len(origin.Bootstrap) == 0 && r.state.Bundle == nil && r.From != founding.Own {
 		return errors.New("K3s runs etcd on this host, and that snapshot is not of K3s: name another file")
 	}
-	if len(origin.Bootstrap) > 0 && !slices.Contains(origin.Bootstrap, bootstrap.Key(token)) {
-		return errors.New("K3s's token on this host does not fit the snapshot: set the token of that time in K3s's settings")
-	}
-	return nil
-}
-
-// k3sToken returns the token with which K3s has encrypted its data. It refuses another token in K3s's settings,
-// because K3s would start with that one.
-func (r *restorer) k3sToken(given host.Settings) (string, error) {
-	set := bootstrap.ConfiguredToken(given, localk3s.TokenFile(r.s))
-	token := cmp.Or(set.Value, bootstrap.ReadToken(localk3s.TokenFile(r.s)))
-	if b := r.state.Bundle; b != nil {
-		token = string(bytes.TrimSpace(b.Files[bundle.K3sToken]))
-	}
-	switch {
-	case token == "":
-		return "", errors.New("a snapshot of K3s needs the token of that time: set it in K3s's settings, then run the same command again")
-	case set.Value != "" && host.K3sPassword(set.Value) != host.K3sPassword(token):
-		return "", fmt.Errorf("K3s has another token in %s than the bundle: take it out there, then run the same command again", set.From)
-	}
-	return token, nil
+	_, err = r.chooseK3sToken(ctx, u, given)
+	return err
 }
 
 // restoreK3s runs K3s's own restore, with the command line and the variables of its unit.
@@ -175,11 +149,11 @@ func (r *restorer) restoreK3s(ctx context.Context) error {
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return err
 	}
-	token, err := r.k3sToken(given)
+	token, err := r.chooseK3sToken(ctx, u, given)
 	if err != nil {
 		return err
 	}
-	if err := r.installK3sToken(token); err != nil {
+	if err := r.installK3sToken(token, given); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, k3sRestoreTimeout)
@@ -194,21 +168,6 @@ func (r *restorer) restoreK3s(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, command[0], append(command[1:], flags...)...)
 	cmd.Env = slices.Concat([]string{"PATH=" + host.K3sPath()}, env, []string{"K3S_TOKEN=" + token})
 	return runK3sWithLog(cmd, log)
-}
-
-// installK3sToken writes the token. If K3s has run with another one, that cluster's secrets go aside.
-func (r *restorer) installK3sToken(token string) error {
-	path := localk3s.TokenFile(r.s)
-	dir := filepath.Dir(path)
-	if old, err := os.ReadFile(path); err == nil && host.K3sPassword(string(bytes.TrimSpace(old))) != host.K3sPassword(token) {
-		if err := renameAside(filepath.Join(dir, "tls"), filepath.Join(dir, "cred"), path); err != nil {
-			return err
-		}
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return err
-	}
-	return durable.WriteFile(path, []byte(token+"\n"), 0o600)
 }
 
 // runK3sWithLog runs K3s with its output in a file. K3s ends with this process, so two never restore at once.

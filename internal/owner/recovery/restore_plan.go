@@ -15,7 +15,6 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
-	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
@@ -53,7 +52,7 @@ func (r *restorer) planRestore(ctx context.Context) (preview string, err error) 
 	if err != nil {
 		return "", err
 	}
-	origin, err := snapshots.ReadOrigin(ctx, r.snapshotFile())
+	origin, err := backupfile.Inspect(ctx, r.state.Bundle, r.snapshotFile())
 	if err != nil {
 		return "", err
 	}
@@ -61,12 +60,10 @@ func (r *restorer) planRestore(ctx context.Context) (preview string, err error) 
 	if b := r.state.Bundle; b != nil && b.Files[bundle.SharedSettings] != nil {
 		r.state.Shared = b.Files[bundle.SharedSettings] // those that its host had accepted
 	}
-	if err := r.chooseHost(ctx, origin); err != nil {
+	if err := r.chooseHost(ctx, origin.Origin); err != nil {
 		return "", err
 	}
-	if err := r.findOldHosts(origin); err != nil {
-		return "", err
-	}
+	r.findOldHosts(origin)
 	if err := snapshots.Room(r.s.Member.DataDir, facts.Size); err != nil {
 		return "", err
 	}
@@ -226,20 +223,10 @@ func intendedVoters(origin snapshots.Origin) int {
 
 // findOldHosts lists the old members, and all other old hosts: one of them may have got a vote after
 // the snapshot.
-func (r *restorer) findOldHosts(origin snapshots.Origin) error {
-	var hosts []identity.RosterHost
-	if b := r.state.Bundle; b != nil && b.Files[bundle.HostList] != nil {
-		list, err := identity.ParseListBy(b.Files[bundle.HostList], b.Files[bundle.CACert])
-		if err != nil {
-			return fmt.Errorf("the host list in the bundle: %w", err)
-		}
-		hosts = list.Hosts
-	}
+func (r *restorer) findOldHosts(origin backupfile.Restorable) {
+	hosts := origin.Hosts
 	if list, err := r.s.HostList().LoadList(); err == nil {
 		hosts = slices.Concat(list.Hosts, hosts)
-	}
-	if len(origin.Members) > identity.MaxHosts {
-		return fmt.Errorf("the snapshot lists %d members, which no cluster has", len(origin.Members))
 	}
 	own := r.From == founding.Own
 	addIfElsewhere := func(p founding.Place) bool {
@@ -269,7 +256,6 @@ func (r *restorer) findOldHosts(origin snapshots.Origin) error {
 		}
 	}
 	r.state.Gone = slices.Compact(slices.Sorted(slices.Values(r.state.Gone)))
-	return nil
 }
 
 // hostOfK3sMember returns a member's name without the random suffix that K3s appends.

@@ -29,6 +29,7 @@ import (
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/distro"
+	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
@@ -131,13 +132,15 @@ func (r *restorer) restoreSettings(context.Context) error {
 	if machine.Exists(r.Config) {
 		return nil
 	}
-	merged, err := mergeSettings(install.FirstSettings(advice.Command{Args: []string{"suffrage", "init", "--from"}}, r.s, r.Progress), old)
+	fresh := install.FirstSettings(advice.Command{Args: []string{"suffrage", "init", "--from"}}, r.s, r.Progress)
+	merged, err := mergeSettings(fresh, old)
 	if err == nil {
 		s := settings.DefaultFor(r.s.Distro())
 		err = config.Decode(bundle.Settings, merged, &s)
 	}
-	if err != nil {
-		return fmt.Errorf("the settings in the bundle: %w; write %s yourself", err, r.Config)
+	if err != nil { // the data matter more than limits and timing
+		r.Progress.Printf("%s", view.Wrap("note: this host gets the default settings, because the bundle's are wrong: "+text.Line(err.Error()), ""))
+		merged = []byte(fresh)
 	}
 	return durable.WriteFile(r.Config, merged, 0o644)
 }

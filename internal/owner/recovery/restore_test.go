@@ -21,6 +21,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"google.golang.org/protobuf/proto"
 
+	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
@@ -30,7 +31,6 @@ import (
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/owner/unfinished"
-	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
 
@@ -297,8 +297,10 @@ func TestEveryOldHostIsNamed(t *testing.T) {
 	ca, err2 := os.ReadFile(e.Settings.HostList().Authority)
 	must(t, err1, err2)
 	r.state = unfinished.Restore{Host: "h1", Bundle: &bundle.Content{Files: map[string][]byte{bundle.HostList: list.Text(), bundle.CACert: ca}}}
-	must(t, r.findOldHosts(snapshots.Origin{Members: []snapshots.Member{{Name: "h2", PeerURLs: []string{f.members["h2"]}}}}))
-	if got := r.confirmationPhrase(); got != "restore on h1; etcd is dead on h2,h4" {
+	origin, err := backupfile.Inspect(t.Context(), r.state.Bundle, f.snapshotAfterRotation().Path)
+	must(t, err)
+	r.findOldHosts(origin)
+	if got := r.confirmationPhrase(); got != "restore on h1; etcd is dead on h2,h3,h4" {
 		t.Error(got)
 	}
 }
@@ -313,27 +315,6 @@ func TestBundleGrantsNoPower(t *testing.T) {
 	got := fmt.Sprint(s.Host, " ", s.Agent.Unit, " ", s.Agent.Period, s.Member.Quota, s.Snapshots.At)
 	if got != "h1 suffrage-member.service 1s 8589934592 [03:00]" || s.Agent.Reboot || len(s.Address.IP) > 0 || s.Member.ListenPeer+s.Snapshots.Dir != "" {
 		t.Errorf("%s from\n%s", got, merged)
-	}
-}
-
-func TestK3sTokenOfARestore(t *testing.T) {
-	fromBundle := &bundle.Content{Files: map[string][]byte{bundle.K3sToken: []byte("K10abc::server:old\n")}}
-	for _, tt := range []struct {
-		bundle    *bundle.Content
-		set, want string
-	}{
-		{fromBundle, "", "K10abc::server:old"},
-		{fromBundle, "old", "K10abc::server:old"},
-		{fromBundle, "new", "another token in config.yaml"},
-		{nil, "old", "old"},
-		{nil, "", "needs the token of that time"},
-	} {
-		r := restorer{state: unfinished.Restore{Bundle: tt.bundle}}
-		r.s.K3s.DataDir = t.TempDir()
-		got, err := r.k3sToken(host.Settings{"token": {{Value: tt.set, From: "config.yaml"}}})
-		if err == nil && got != tt.want || err != nil && !strings.Contains(err.Error(), tt.want) {
-			t.Errorf("with %q set: %q, %v; want %q", tt.set, got, err, tt.want)
-		}
 	}
 }
 

@@ -11,7 +11,8 @@ import (
 	"suffrage/snapshots"
 )
 
-// LacksSnapshot reports whether this host could send a backup, but has no snapshot for it: its key or its vote is new.
+// LacksSnapshot reports whether this host could send a backup, but has no snapshot for it: its key or its vote is new,
+// or K3s's token or CAs were rotated.
 // It says so only from the second call on, because an owner who has just made a key often saves a bundle by hand.
 // A failed save ends it too, because that has its own retries.
 func (w *Worker) LacksSnapshot(ctx context.Context) bool {
@@ -22,11 +23,19 @@ func (w *Worker) LacksSnapshot(ctx context.Context) bool {
 	}
 	defer w.unlock()
 	lacked := w.lacked
-	if w.lacked = w.state.Snapshot == nil && w.state.NotSaved == "" && w.hasKey(); w.lacked {
+	w.lacked = w.state.NotSaved == "" && w.hasKey() && (w.state.Snapshot == nil || w.state.predates(w.readSecrets(ctx)))
+	if w.lacked {
 		places, _ := w.Places() // the attempt reports the error
 		w.lacked = len(places) > 0
 	}
 	return lacked && w.lacked
+}
+
+func (w *Worker) readSecrets(ctx context.Context) string {
+	if w.Secrets == nil {
+		return ""
+	}
+	return w.Secrets(ctx)
 }
 
 // replaceLostCopy has Run send the last snapshot again if its holder has lost it. It saves no new one while that

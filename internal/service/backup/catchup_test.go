@@ -166,3 +166,28 @@ func TestNowWaitsForARunningBackup(t *testing.T) {
 		}
 	})
 }
+
+func TestRotationBringsAProvenBackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t)
+		l.pass(0.5)
+		for _, step := range []struct {
+			why, secrets string
+			saves        int
+		}{
+			{"an older version made the backup", "first", 2},
+			{"nothing changes", "first", 2},
+			{"this host lacks the new token", "", 2},
+			{"it has the new token", "second", 3},
+			{"nothing changes again", "second", 3},
+		} {
+			l.Secrets = func(context.Context) string { return step.secrets }
+			l.Worker = NewWorker(l.Options)
+			l.runWithKeeper(soon)
+			l.wantBackup(step.why, step.saves, "h2", bucketURL)
+			if l.drills != step.saves {
+				t.Errorf("%s: %d proofs, want %d", step.why, l.drills, step.saves)
+			}
+		}
+	})
+}

@@ -12,6 +12,7 @@
 //   - A copy counts only after it was read back and had the SHA-256 of what was sent.
 //   - A host without a backup does not wait for the schedule. Each minute it checks that its copies are still on
 //     hosts of the fleet, and sends the newest one again if that is gone.
+//   - No bundle is made that a restore would refuse. A rotation of K3s's token or CAs brings a new one, and a new proof.
 //   - A copy is removed only when as many newer ones count as are to be kept. Hosts and the bucket count
 //     separately. The order is that of sending, so a wrong clock removes nothing.
 //   - The Worker removes only what it has a receipt for, and writes the receipt before it sends.

@@ -22,6 +22,8 @@ const maxReceipts = 3000
 type state struct {
 	// Snapshot is the newest scheduled one. It is nil if this host has nothing to send.
 	Snapshot *snapshots.Saved `json:"snapshot,omitempty"`
+	// Secrets is what Options.Secrets returned before that snapshot.
+	Secrets string `json:"secrets,omitempty"`
 	// NotSaved is why the newest save failed. Failed is why sending or proving did.
 	NotSaved string `json:"not_saved,omitempty"`
 	Failed   string `json:"failed,omitempty"`
@@ -75,6 +77,9 @@ func (s *state) save(dir string) error {
 	}
 	return durable.WriteFile(stateFile(dir), data, 0o600)
 }
+
+// predates reports whether the snapshot may be older than these secrets.
+func (s *state) predates(secrets string) bool { return secrets != "" && secrets != s.Secrets }
 
 // add replaces the receipt of an earlier attempt, and returns the new one.
 func (s *state) add(r receipt) *receipt {

@@ -51,7 +51,10 @@ type Options struct {
 	Save func(context.Context) (snapshots.Saved, error)
 	// Keys reports whether the owner has given this host a public key, and a digest of all. Without one nothing is sent.
 	Keys func() (digest string, hasKey bool)
-	// Seal writes the encrypted bundle.
+	// Secrets returns a digest that changes when K3s's token or CAs are rotated. It returns "" if it cannot tell, or if
+	// this host lacks the new token. It may be nil.
+	Secrets func(context.Context) string
+	// Seal writes the encrypted bundle. It fails if a restore would refuse that.
 	Seal func(context.Context, snapshots.Saved, io.Writer) error
 	// Places returns the other hosts in the order to try them, and the bucket. With an error it returns
 	// only the hosts.
@@ -152,12 +155,13 @@ func (w *Worker) publish() {
 
 // Scheduled saves a snapshot, and has Run send it.
 func (w *Worker) Scheduled(ctx context.Context) error {
+	secrets := w.readSecrets(ctx)
 	saved, err := w.save(ctx)
 	if ctx.Err() != nil || !w.lock(ctx) {
 		return err
 	}
 	defer w.unlock()
-	w.record(saved, err)
+	w.record(saved, secrets, err)
 	w.retryIn(0)
 	return err
 }
@@ -169,7 +173,7 @@ func (w *Worker) retryIn(wait time.Duration) {
 }
 
 // record notes the outcome of a save.
-func (w *Worker) record(saved snapshots.Saved, err error) {
+func (w *Worker) record(saved snapshots.Saved, secrets string, err error) {
 	s := &w.state
 	switch s.NotSaved = ""; {
 	case errors.Is(err, snapshots.ErrNoVote), err == nil && !w.hasKey():
@@ -177,7 +181,10 @@ func (w *Worker) record(saved snapshots.Saved, err error) {
 	case err != nil:
 		s.NotSaved = describe(fmt.Errorf("no snapshot was saved: %w", err))
 	default:
-		s.Snapshot = &saved
+		if s.predates(secrets) {
+			s.Proven = time.Time{} // that proof was of a bundle with other secrets
+		}
+		s.Snapshot, s.Secrets = &saved, secrets
 	}
 	w.commit()
 }
@@ -235,12 +242,14 @@ func (w *Worker) Now(ctx context.Context) (*fitness.BackupFacts, error) {
 		w.commit()
 		return nil, advice.Errorf("%s has no public key to encrypt a bundle for. To make one: %s", w.Host, advice.Sudo("suffrage snapshot key --new"))
 	}
-	if s.Failed == "" || s.NotSaved != "" || s.Snapshot == nil || s.Snapshot.NoQuorum || time.Since(s.Snapshot.Time).Abs() > reuseFor {
+	secrets := w.readSecrets(ctx)
+	if s.Failed == "" || s.NotSaved != "" || s.Snapshot == nil || s.Snapshot.NoQuorum || s.predates(secrets) ||
+		time.Since(s.Snapshot.Time).Abs() > reuseFor {
 		saved, err := w.save(ctx)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		if w.record(saved, err); errors.Is(err, snapshots.ErrNoVote) {
+		if w.record(saved, secrets, err); errors.Is(err, snapshots.ErrNoVote) {
 			return nil, fmt.Errorf("%w: run this on a voter", err)
 		}
 	}

@@ -1,0 +1,75 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"suffrage/internal/base/durable"
+	"suffrage/internal/datastore/bootstrap"
+	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/owner/localk3s"
+	"suffrage/membership/host"
+)
+
+// chooseK3sToken returns the token that opens the staged snapshot: the bundle's, or one of this host. It refuses if the
+// owner's settings would start K3s with another one.
+func (r *restorer) chooseK3sToken(ctx context.Context, u host.K3sUnit, given host.Settings) (string, error) {
+	records, err := bootstrap.Read(ctx, r.snapshotFile())
+	if err != nil {
+		return "", err
+	}
+	ownFile := localk3s.TokenFile(r.s)
+	token := records.ChooseToken(slices.Insert(bootstrap.Tokens(u, r.s.K3s.ConfigDir, ownFile), 0, backupfile.BundledToken(r.state.Bundle))...)
+	if token == "" {
+		return "", fmt.Errorf("no K3s token on %s or in the backup opens these data\n"+
+			"  → Set the token of that time as 'token:' in %s\n  → Then run the same command again",
+			r.state.Host, strings.TrimSuffix(r.s.K3s.ConfigDir, ".d"))
+	}
+	flag, set := "token", bootstrap.ConfiguredToken(given, ownFile)
+	switch file := given.Last("token-file").Value; {
+	case file == ownFile || r.isCarried(file): // installK3sToken writes these
+		return token, nil
+	case file != "":
+		flag = "token-file"
+	case set.Value == "":
+		return token, nil
+	}
+	if host.K3sPassword(set.Value) != host.K3sPassword(token) {
+		return "", fmt.Errorf("K3s on %s would start with a token that does not open these data\n"+
+			"  → Take %s out of %s\n  → Then run the same command again",
+			r.state.Host, cmp.Or(given.Last(flag).Variable, flag), given.Last(flag).From)
+	}
+	return token, nil
+}
+
+// isCarried reports whether Suffrage wrote a file when this host got its vote.
+func (r *restorer) isCarried(file string) bool {
+	return filepath.Dir(file) == filepath.Join(r.s.K3s.ConfigDir, "suffrage-carried")
+}
+
+// installK3sToken writes the token where K3s will read it. If K3s has run with another one, the secrets of that time
+// go aside, and so does that token.
+func (r *restorer) installK3sToken(token string, given host.Settings) error {
+	replace := func(file string, secrets ...string) error {
+		if old := bootstrap.ReadToken(file); old != "" && host.K3sPassword(old) != host.K3sPassword(token) {
+			if err := renameAside(append(secrets, file)...); err != nil {
+				return err
+			}
+		}
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			return err
+		}
+		return durable.WriteFile(file, []byte(token+"\n"), 0o600)
+	}
+	ownFile := localk3s.TokenFile(r.s)
+	err := replace(ownFile, filepath.Join(filepath.Dir(ownFile), "tls"), filepath.Join(filepath.Dir(ownFile), "cred"))
+	if file := given.Last("token-file").Value; err == nil && r.isCarried(file) {
+		return replace(file)
+	}
+	return err
+}
