@@ -38,7 +38,7 @@ const (
 )
 
 // Writer publishes on Nodes what the leading controller measures, decides and does. It writes the
-// annotations of Reported, and Events with the Reasons.
+// annotations of Reported, and Events with the Reasons. It also clears what an earlier removal has left on a voter.
 //
 // Nothing waits for it: Offer never blocks on the API server, and Run writes only the newest round. A
 // Node is written when something has changed, and otherwise every ten minutes. The pause between two
@@ -56,6 +56,7 @@ type Writer struct {
 	events  event.Stream
 	now     time.Time // of the newest round
 	desired map[string]nodeAnnotations
+	voters  map[string]string // see managedVoters
 	waiting []nodeEvent
 	dropped int // Events, since the last pass
 	limits  map[string]*rate.Limiter
@@ -85,7 +86,9 @@ func (w *Writer) Offer(in membership.Inputs, d membership.Decision) {
 	}
 	desired := annotationsOf(in, d)
 	changed := !maps.EqualFunc(desired, w.desired, func(a, b nodeAnnotations) bool { return a.key == b.key })
-	w.now, w.desired = in.Now, desired
+	voters := managedVoters(in)
+	changed = changed || !maps.Equal(voters, w.voters)
+	w.now, w.desired, w.voters = in.Now, desired, voters
 	for _, e := range w.events.Take(round) {
 		if e.Minor || eventActions[string(e.Kind)] == "" {
 			continue
@@ -147,7 +150,7 @@ func (w *Writer) Run(ctx context.Context) error {
 // syncNodes reads the Nodes once, updates their annotations and creates the waiting Events.
 func (w *Writer) syncNodes(ctx context.Context) error {
 	w.mu.Lock()
-	desired, dropped := w.desired, w.dropped
+	desired, voters, dropped := w.desired, w.voters, w.dropped
 	w.dropped = 0
 	w.mu.Unlock()
 	if dropped > 0 {
@@ -163,7 +166,8 @@ func (w *Writer) syncNodes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = w.syncAnnotations(ctx, nodes, desired)
+	err = w.Nodes.clearStaleRemovals(ctx, nodes, voters) // first, because it needs the Nodes unchanged
+	err = errors.Join(err, w.syncAnnotations(ctx, nodes, desired))
 	w.logFailureOrRecovery("annotations", err)
 	eventErr := w.flushEvents(ctx, nodes)
 	w.logFailureOrRecovery("events", eventErr)
