@@ -93,6 +93,8 @@ type Facts struct {
 	// K3sDatabase is the size and the quota of the embedded etcd's database, also while the server does not run. It is
 	// absent on a host without etcd's data.
 	K3sDatabase *K3sDatabase `json:"k3s_database,omitempty"`
+	// K3sProblems are what the owner has to repair in the host's K3s. Older agents do not say.
+	K3sProblems []K3sProblem `json:"k3s_problems,omitempty"`
 	// ScheduledSnapshot is the next one of the host's schedule.
 	ScheduledSnapshot *ScheduledSnapshot `json:"scheduled_snapshot,omitempty"`
 	// Backup is absent if the host has no key for bundles, and no scheduled snapshot has failed.
@@ -149,6 +151,17 @@ type K3sCarry struct {
 	Fixed []string `json:"fixed,omitempty"`
 	// Own are the keys that this host sets for itself only, such as node-taint=CriticalAddonsOnly. They do not travel.
 	Own []string `json:"own,omitempty"`
+}
+
+// K3sProblem is a problem of the K3s that runs on a host, or of its next start.
+type K3sProblem struct {
+	// Code is "k3s-crashing", "token-wrong", "token-ignored" or "server-ignored". Later versions may add codes.
+	Code string `json:"code"`
+	// FailsStart: K3s fails to start, or would at its next start.
+	FailsStart bool `json:"fails_start,omitempty"`
+	// Text says what is wrong, and names the host. Next is what to do.
+	Text string `json:"text"`
+	Next string `json:"next"`
 }
 
 // K3sDatabase is the database of K3s's embedded etcd, as its files show it.

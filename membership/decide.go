@@ -75,6 +75,7 @@ func Decide(in Inputs) Decision {
 		d.Destination, d.WithBest = nil, nil // another change comes first, and the fleet will differ after it
 	}
 	d.conclude(refusals, in)
+	d.K3sProblems = a.findK3sProblems(d)
 	if a.troubles != nil && in.Open == nil && in.Request == nil {
 		if d.WithBest != nil {
 			a.noteBestBlocked(&d)

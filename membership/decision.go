@@ -48,6 +48,8 @@ type Decision struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Notes are those Warnings that have a code or a command, as values.
 	Notes []Note `json:"notes,omitempty"`
+	// K3sProblems are what the owner has to repair in K3s, sorted by host.
+	K3sProblems []HostProblem `json:"k3s_problems,omitempty"`
 	// Voters is the number of all voters, FitVoters the number of those that answer and are fit
 	// or marginal. Tolerance is how many of these may fail before the quorum is lost. The last
 	// two are 0 while the cluster cannot be read.
@@ -186,6 +188,9 @@ func (d Decision) String() string {
 		b.WriteString("\n")
 		refusals(d.OfLeader())
 	}
+	for _, p := range d.K3sProblems {
+		fmt.Fprintf(&b, "%s: %s\n  → %s\n", p.Code, p.Text, p.Next)
+	}
 	for _, w := range d.Warnings {
 		fmt.Fprintf(&b, "warning: %s\n", w)
 	}
@@ -193,9 +198,11 @@ func (d Decision) String() string {
 }
 
 // SteadyText puts a steady decision into words. It says "nothing needs doing" only if all voters
-// are fit, the leader stays, and no other voters would make writes clearly faster.
+// are fit, K3s has no problem, the leader stays, and no other voters would make writes clearly faster.
 func (d Decision) SteadyText() string {
 	switch {
+	case len(d.K3sProblems) > 0:
+		return "no vote moves, but K3s needs a repair"
 	case d.hasNote(BestBlocked):
 		return "no vote moves, and the way to better voters is blocked"
 	case d.WithBest != nil && d.WithBest.Gain() != "":

@@ -86,6 +86,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 				}
 				return given, err
 			}
+			o.K3sProblems = newCrashChecks(s)
 			o.K3sBundle, o.DatabaseSize = here.K3sBundle, s.DatabaseSize
 			o.OpenOperation = func(ctx context.Context) (*membership.Operation, membership.Mark, error) {
 				return openOperationAndMark(ctx, s)

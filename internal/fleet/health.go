@@ -13,7 +13,7 @@ type HealthState string
 // The states of the fleet's own cluster, and then those with a cluster on the other side of a restore.
 const (
 	HealthOK           HealthState = "healthy"
-	HealthDegraded     HealthState = "degraded"      // etcd works, but the marks or records cannot be read
+	HealthDegraded     HealthState = "degraded"      // etcd works, but the marks or records cannot be read, or a K3s is broken
 	HealthNoController HealthState = "no-controller" // etcd works, but no controller leads
 	HealthAtRisk       HealthState = "at-risk"       // etcd cannot lose another voter
 	HealthWritesFail   HealthState = "writes-fail"
@@ -68,6 +68,8 @@ func (l State) Health() Health {
 	case h.NoController:
 		h.Own = HealthNoController
 	case l.Decision.Mode == membership.UnknownMode: // for example, no API server runs
+		h.Own = HealthDegraded
+	case l.hasBrokenK3s():
 		h.Own = HealthDegraded
 	default:
 		h.Own = HealthOK

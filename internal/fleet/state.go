@@ -153,6 +153,7 @@ func (f *Client) StateOfRound(ctx context.Context, round *control.State, leader 
 func (f *Client) addRecords(ctx context.Context, l *State) {
 	recordHostsForAdvice(l.Inputs.View)
 	l.OtherCluster = f.otherCluster(ctx, l.Inputs.View)
+	l.protectOtherCluster()
 	f.adviseReplaceIfSigned(l)
 	if l.Inputs.View.Error != "" {
 		return

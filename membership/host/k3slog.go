@@ -63,9 +63,15 @@ func (s *Server) readJoinError(ctx context.Context, since time.Time, unit UnitSt
 		return "" // its secrets are unknown
 	}
 	if log, err := k.Log(ctx, since); err == nil {
-		w.text = clipMiddle(text.Line(settings.redactSecrets(findLastError(log))), maxJoinError)
+		w.text = settings.LastError(log)
 	}
 	return w.text
+}
+
+// LastError returns the last reason in K3s's log for which it exited, or else the last error. The result is one short
+// line, without the secrets of these settings.
+func (s Settings) LastError(log string) string {
+	return clipMiddle(text.Line(s.redactSecrets(findLastError(log))), maxJoinError)
 }
 
 // errorLine matches an error of K3s itself, which logs with logrus. The embedded etcd and Kubernetes

@@ -166,6 +166,18 @@ func (u Systemd) State(ctx context.Context) (s UnitState, err error) {
 	return s, err
 }
 
+// Restarts returns how often Restart= has started the unit. A requested start may reset that count. A unit is also
+// active while it waits for its restart.
+func (u Systemd) Restarts(ctx context.Context) (count int, active bool, err error) {
+	var state string
+	var restarts uint32
+	err = u.withConnection(ctx, "count the restarts of", func(c *connection) error {
+		return errors.Join(c.get(ctx, unitInterface, map[string]any{"ActiveState": &state}),
+			c.get(ctx, serviceInterface, map[string]any{"NRestarts": &restarts}))
+	})
+	return int(restarts), state != "inactive" && state != "failed", err
+}
+
 // expandCommand returns one ExecStart= of the unit with its variables replaced.
 func (u Systemd) expandCommand(p properties, s execCommand) ([]string, error) {
 	p.variables.Program = s.Args

@@ -18,7 +18,14 @@ import (
 // newGoNames has the exported names outside internal that the last release lacks. The next release promises them, so
 // each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new package or type covers all that is in it.
-var newGoNames = map[string]string{}
+var newGoNames = map[string]string{
+	"fitness.Facts.K3sProblems":          "a key of the agents' reports, which other controllers read",
+	"fitness.K3sProblem":                 "the type of that key",
+	"membership.Decision.K3sProblems":    "programs that show a decision must not say that nothing needs doing",
+	"membership.HostProblem":             "the type of that key",
+	"membership/host.Settings.LastError": "an agent quotes K3s's log without its secrets",
+	"membership/host.Systemd.Restarts":   "an agent notices that K3s keeps crashing",
+}
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is
 // newer than the last release, unless newGoNames has it.

@@ -90,7 +90,7 @@ type Host struct {
 	Responding  *bool           `json:"responding"`
 	MemberError string          `json:"member_error,omitempty"`
 	Verdict     fitness.Verdict `json:"verdict"`
-	// State is the verdict, or "down" if its voter does not answer.
+	// State is the verdict, or "down" if its voter does not answer, or else "crashing" if its K3s keeps crashing.
 	State string `json:"state"`
 	// OnPurpose: its owner took it down.
 	OnPurpose bool `json:"on_purpose,omitempty"`

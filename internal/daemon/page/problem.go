@@ -5,6 +5,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/show/view"
+	"suffrage/membership"
 )
 
 // Problem answers the question which host is the problem.
@@ -50,6 +51,9 @@ func (m Model) Problem() (p Problem) {
 	if hosts := take(func(h Host) bool { return isSilent(h) && !h.OnPurpose }); hosts != nil {
 		p.add("lost", view.HostsAre(hosts, "not answering"), "")
 	}
+	if hosts := take(m.hasK3sProblem); hosts != nil {
+		p.add("edge", "K3s needs a repair on "+view.ListHosts(hosts), "")
+	}
 	if hosts := take(func(h Host) bool { return !h.Agent && !h.OnPurpose }); hosts != nil {
 		p.add("edge", "No agent answers on "+view.ListHosts(hosts), "")
 	}
@@ -81,6 +85,10 @@ func (m Model) Problem() (p Problem) {
 		p.add("safe", "None", "every host is fit for a vote")
 	}
 	return p
+}
+
+func (m Model) hasK3sProblem(h Host) bool {
+	return slices.ContainsFunc(m.Decision.K3sProblems, func(p membership.HostProblem) bool { return p.Host == h.Name })
 }
 
 // commonCause is why these hosts are not fit. It is empty if their causes differ.

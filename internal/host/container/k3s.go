@@ -62,10 +62,15 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 		return err
 	}
 	defer log.close()
+	agentLog, err := newErrorLog(o.Output)
+	if err != nil {
+		return err
+	}
+	defer agentLog.close()
 	command, env := adaptCommand(command)
 	e := entryPoint{o, command}
 	agentEnv := append(slices.Clone(env), "K3S_CONFIG_FILE="+filepath.Join(o.Data, host.AgentFile))
-	agent := newService(distro.K3s.Paths.AgentUnit, []string{command[0], host.K3sAgent}, agentEnv, o.Output, o.Log)
+	agent := newService(distro.K3s.Paths.AgentUnit, []string{command[0], host.K3sAgent}, agentEnv, agentLog.input, o.Log)
 	agent.Allowed, agent.BeforeStart = e.checkFenced, e.writeAgentSettings
 	server := newService(distro.K3s.ServerUnit, command, env, log.input, o.Log)
 	server.Allowed = func() error { return host.Fenced(o.Data) }
@@ -104,6 +109,9 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 	m.route("GET /file", func(r *http.Request) (any, error) { return fileID(r.FormValue("path")), nil })
 	m.route("GET /errors", func(r *http.Request) (any, error) {
 		since, err := strconv.ParseInt(r.FormValue("since"), 10, 64)
+		if r.FormValue("unit") == agent.Name() {
+			return agentLog.since(time.Unix(since, 0)), err
+		}
 		return log.since(time.Unix(since, 0)), err
 	})
 	return m.run(ctx)

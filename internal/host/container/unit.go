@@ -53,7 +53,13 @@ func (u Unit) K3sUnit(ctx context.Context) (host.K3sUnit, error) {
 	return host.K3sUnit{Name: u.unit.Name, UnitFile: f}, err
 }
 
-// Log returns the last errors that K3s's server has logged since a time.
+// Restarts is like host.Systemd's. An older entry point counts none.
+func (u Unit) Restarts(ctx context.Context) (count int, active bool, err error) {
+	s, err := u.client.status(ctx, u.unit.Name)
+	return s.Restarts, s.PID != 0 || s.Restarts > 0, err
+}
+
+// Log returns the last errors that the unit has logged since a time.
 func (u Unit) Log(ctx context.Context, since time.Time) (string, error) {
-	return askK3s[string](ctx, u.client, fmt.Sprintf("/errors?since=%d", since.Unix()))
+	return askK3s[string](ctx, u.client, fmt.Sprintf("/errors?since=%d&unit=%s", since.Unix(), u.unit.Name))
 }

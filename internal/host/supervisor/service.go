@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"suffrage/membership/host"
@@ -32,6 +33,8 @@ type Service struct {
 	// mu is held while a child is spawned, so that Status never calls a running program stopped.
 	mu     sync.Mutex
 	newest Status
+	// restarts is Status.Restarts.
+	restarts atomic.Int64
 
 	// Only Run uses these.
 	exited <-chan struct{}  // nil once the exit of the newest child is noted
@@ -54,6 +57,8 @@ type Status struct {
 	Started    time.Time `json:"started,omitzero"`
 	// Starts counts the starts since Run began.
 	Starts int `json:"-"`
+	// Restarts counts the exits and the failed starts since the last stop. Another start follows each.
+	Restarts int `json:"restarts,omitempty"`
 
 	child *Child
 }
@@ -71,6 +76,7 @@ func (s *Service) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	status := s.newest
+	status.Restarts = int(s.restarts.Load())
 	if status.child != nil && !status.child.isRunning() {
 		status.PID, status.Started = 0, time.Time{}
 	}
@@ -122,6 +128,7 @@ func (s *Service) Run(ctx context.Context, startNow bool) {
 		case <-ctx.Done():
 		case <-s.exited:
 			s.noteExit()
+			s.restarts.Add(1)
 			s.retry, logged = time.After(s.Restart), ""
 		case <-s.retry:
 			if err := s.start(ctx); err != nil && err.Error() != logged {
@@ -176,6 +183,7 @@ func (s *Service) start(ctx context.Context) error {
 		err = s.spawnChild(ctx)
 	}
 	if err != nil {
+		s.restarts.Add(1)
 		s.retry = time.After(s.Restart)
 	}
 	return err
@@ -206,6 +214,7 @@ func (s *Service) stop(ctx context.Context) {
 	}
 	s.noteExit()
 	s.retry = nil
+	s.restarts.Store(0)
 }
 
 // noteExit logs once that the newest child has ended.

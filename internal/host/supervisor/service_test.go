@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os/exec"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/membership/host"
 )
 
@@ -49,5 +51,23 @@ func TestAProgramIsNotStoppedWhileItIsSpawned(t *testing.T) {
 	}
 	if status := <-seen; status.PID != 7 {
 		t.Errorf("during the spawn: %+v", status)
+	}
+}
+
+func TestRestartsAreCountedUntilAStop(t *testing.T) {
+	starts := 0
+	s := NewService("k3s", slog.New(slog.DiscardHandler), func(context.Context) (*Child, error) {
+		starts++
+		commands := [][]string{{"false"}, {"/no/such/program"}, {"false"}, {"sleep", "600"}}
+		return Spawn(exec.Command(commands[starts-1][0], commands[starts-1][1:]...), StopPolicy{Timeout: time.Minute})
+	})
+	s.Restart = time.Millisecond
+	go s.Run(t.Context(), true)
+	polltest.Until(t, time.Minute, "the third process", func() bool { return s.Status().Starts == 3 })
+	if got := s.Status().Restarts; got != 3 {
+		t.Errorf("two exits and a failed start count as %d restarts", got)
+	}
+	if err := s.Do(t.Context(), host.JobStop); err != nil || s.Status().Restarts != 0 {
+		t.Errorf("after a stop: %+v, %v", s.Status(), err)
 	}
 }

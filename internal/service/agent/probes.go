@@ -81,6 +81,9 @@ func (a *Agent) setUpProbes() {
 	if a.o.K3s != nil {
 		a.factWorkers = append(a.factWorkers, newWorker(r.addProbe("k3s"), a.readK3s))
 	}
+	if len(a.o.K3sProblems) > 0 {
+		a.factWorkers = append(a.factWorkers, a.newK3sProblemsWorker())
+	}
 }
 
 // newPreparationWorker makes the worker that checks whether this host could become a voter. Until the first

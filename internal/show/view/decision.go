@@ -21,7 +21,14 @@ func PrintDecision(w io.Writer, d membership.Decision, now time.Time) {
 	if d.Plan != nil {
 		printPlan(w, d)
 	}
+	printK3sProblems(w, d.K3sProblems)
 	printWarnings(w, d)
+}
+
+func printK3sProblems(w io.Writer, problems []membership.HostProblem) {
+	for _, p := range problems {
+		fmt.Fprintf(w, "%s\n%s\n", wrapOn(w, text.Line(p.Text), ""), wrapOn(w, "→ "+text.Line(p.NextStep().String()), "  "))
+	}
 }
 
 // printPlan writes the steps and candidates of a decision that has a plan.

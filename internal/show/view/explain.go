@@ -69,6 +69,8 @@ func (e Explanation) Print(w io.Writer) {
 	fmt.Fprintf(w, "%s (%s, %s): %s", e.Host.Name, roleWithGrade(e.Role, e.Host.Grade()), mark, e.State)
 	if e.State == membership.Down {
 		fmt.Fprintf(w, ": its etcd does not answer; measured: %s", e.Verdict.Status)
+	} else if e.State == fleet.Crashing {
+		fmt.Fprintf(w, ": its K3s keeps exiting; measured: %s", e.Verdict.Status)
 	} else if recent := isRecent(e.Verdict.Since, e.At); recent && e.Verdict.Whole {
 		fmt.Fprintf(w, " for over %s", text.Age(e.At.Sub(e.Verdict.Since)))
 	} else if recent {

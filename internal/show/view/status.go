@@ -83,7 +83,7 @@ type HostStatus struct {
 	Agent   bool            `json:"agent"`
 	Error   string          `json:"error,omitempty"`
 	Verdict fitness.Verdict `json:"verdict"`
-	// State is the verdict, or "down" if its voter does not answer.
+	// State is the verdict, or "down" if its voter does not answer, or else "crashing" if its K3s keeps crashing.
 	State string `json:"state"`
 	// Figures are those of its own signals with full windows.
 	Figures map[fitness.Signal]fitness.Figure `json:"figures,omitempty"`
@@ -100,7 +100,9 @@ func NewHostStatus(l fleet.State, service membership.Service, h membership.Host)
 		Agent: h.Reachable, Error: h.Error, Endpoint: h.Facts.Endpoint, Paths: h.Facts.Paths,
 		Verdict: VerdictOf(l.Decision, h.Name), Figures: map[fitness.Signal]fitness.Figure{},
 	}
-	row.State = service.Word(row.Verdict)
+	if row.State = service.Word(row.Verdict); row.State != membership.Down && l.KeepsCrashing(h.Name) {
+		row.State = fleet.Crashing
+	}
 	for _, r := range l.Inputs.Readings {
 		if r.Host == h.Name && r.Peer == "" && r.Count == fitness.WindowSize {
 			row.Figures[r.Signal] = r.Figure

@@ -105,6 +105,7 @@ func (s Status) printService(w io.Writer, now time.Time) {
 	if s.Quorum.Next != "" {
 		fmt.Fprintln(w, wrapOn(w, "→ "+s.Quorum.NextStep().String(), "  "))
 	}
+	printK3sProblems(w, s.Decision.K3sProblems)
 	if s.Health.NoController {
 		fmt.Fprintln(w, wrapOn(w, "no controller runs, so neither a vote nor the leader moves", "  "))
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", fleet.StartControllers), "  "))
@@ -224,7 +225,7 @@ func (s Status) since(h HostStatus, now time.Time) string {
 	if d := s.maintenance().DowntimeOf(h.Host); d != nil {
 		return Ago(d.Since, now)
 	}
-	if h.State != membership.Down {
+	if h.State != membership.Down && h.State != fleet.Crashing {
 		return cmp.Or(verdictAge(h.Verdict, now), "-")
 	}
 	if x := s.silence(h.Host); !x.Since.IsZero() {

@@ -67,6 +67,12 @@ func factsProblem(f *fitness.Facts, now int64) string {
 			texts = append(texts, c.APIServer, c.Kubelet)
 		}
 	}
+	if len(f.K3sProblems) > MaxK3sProblems {
+		return fmt.Sprintf("%d problems of K3s", len(f.K3sProblems))
+	}
+	for _, p := range f.K3sProblems {
+		texts = append(texts, p.Code, p.Text, p.Next)
+	}
 	if len(f.K3sSettings) > 1000 {
 		return fmt.Sprintf("%d settings of K3s", len(f.K3sSettings))
 	}

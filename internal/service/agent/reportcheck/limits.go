@@ -22,6 +22,8 @@ const (
 	MaxBounds = fitness.SeriesSize / fitness.BoundEvery
 	// MaxLacks limits the things that a host lacks to become a voter.
 	MaxLacks = 20
+	// MaxK3sProblems limits the problems of a host's K3s.
+	MaxK3sProblems = 10
 	// MaxEndpointMembers limits the members that an endpoint uses or is leaving.
 	MaxEndpointMembers = 64
 	// maxSettingsTexts limits the keys, values and problems of the settings together.

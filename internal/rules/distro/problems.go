@@ -1,0 +1,13 @@
+package distro
+
+// The codes of a fitness.K3sProblem. They never change.
+const (
+	// K3sCrashing: K3s's server or agent exits again and again.
+	K3sCrashing = "k3s-crashing"
+	// TokenWrong: the token of the server's next start does not open its datastore.
+	TokenWrong = "token-wrong"
+	// TokenIgnored: the owner's changed token is not used, because it does not open the datastore.
+	TokenIgnored = "token-ignored"
+	// ServerIgnored: the owner's changed server is not used, because it names a former voter.
+	ServerIgnored = "server-ignored"
+)

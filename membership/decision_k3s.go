@@ -1,0 +1,108 @@
+package membership
+
+import (
+	"slices"
+	"time"
+
+	"suffrage/internal/base/advice"
+)
+
+// HostProblem is something that the owner has to repair in a host's K3s. It moves no vote, and delays nothing.
+type HostProblem struct {
+	Host string `json:"host"`
+	// Code is "node-missing", "member-missing", or a code from the report of the host's agent.
+	Code string `json:"code"`
+	// Degrades: K3s does not work there, or its next start would fail. The fleet is then not healthy.
+	Degrades bool `json:"degrades,omitempty"`
+	// Text says what is wrong, and names the host. Next is what to do.
+	Text string `json:"text"`
+	Next string `json:"next"`
+	// Advice is Next in parts, with each command as a value; absent if the host's agent has written Next.
+	Advice advice.Text `json:"advice,omitempty"`
+}
+
+// The codes of the problems that no agent can see by itself.
+const (
+	nodeMissing   = "node-missing"
+	memberMissing = "member-missing"
+)
+
+// registerTime is how long after K3s's start its Node may still be missing.
+const registerTime = time.Minute
+
+// NextStep returns what the owner should do.
+func (p HostProblem) NextStep() advice.Text { return p.Advice.Or(p.Next) }
+
+// DiscardsData reports whether the next step moves a datastore aside.
+func (p HostProblem) DiscardsData() bool { return p.Code == memberMissing }
+
+// findK3sProblems returns the problems of all hosts. Those that agents report need no quorum.
+func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
+	for _, name := range a.names {
+		h := a.hosts[name]
+		if !h.Reachable { // its facts are old
+			continue
+		}
+		failsStart := false
+		for _, p := range h.Facts.K3sProblems {
+			all = append(all, HostProblem{Host: name, Code: p.Code, Degrades: p.FailsStart, Text: p.Text, Next: p.Next})
+			failsStart = failsStart || p.FailsStart
+		}
+		if !a.in.Policy.Distro().Embedded || a.in.View.whyUnusable() != "" || a.isBeingChanged(name, d) {
+			continue
+		}
+		add := func(code, text string, next advice.Text) {
+			all = append(all, HostProblem{name, code, true, text, next.Plain(), next})
+		}
+		switch {
+		case a.lacksNode(h):
+			add(nodeMissing, name+" votes but has no Node, so it runs no pods, and K3s cannot remove its member",
+				a.registerAdvice(name, failsStart))
+		case a.lacksMember(h):
+			add(memberMissing, name+" is a K3s server, but no member of etcd, as after the deletion of its Node or a cluster reset",
+				rejoinAdvice(name))
+		}
+	}
+	return all
+}
+
+// isBeingChanged reports whether the owner or the controller is at work on a host.
+func (a *assessment) isBeingChanged(host string, d Decision) bool {
+	return a.in.isInMaintenance(host) || a.in.Open != nil && slices.Contains(a.in.Open.About(), host) || d.MayAct() && d.takesOut(host)
+}
+
+// lacksNode reports whether a voter runs a kubelet, but has no Node. If no host has one, the Nodes were not read.
+func (a *assessment) lacksNode(h *Host) bool {
+	isStarting := a.in.Now.Sub(time.UnixMicro(h.Facts.K3sStarted)) < registerTime
+	return h.Node == nil && h.runsKubelet() && !isStarting && a.in.View.voterAnswers(h.Name) &&
+		slices.ContainsFunc(a.in.View.Hosts, func(other Host) bool { return other.Node != nil })
+}
+
+// registerAdvice brings a Node back. A kubelet registers its Node only once after each start.
+func (a *assessment) registerAdvice(host string, failsStart bool) advice.Text {
+	first := ""
+	switch voters := len(a.in.View.Voters()); {
+	case failsStart:
+		first = "first repair its start; "
+	case len(respondingVoters(a.in.View)) < voters:
+		first = "first bring back all voters; "
+	case voters < 3:
+		first = "writes stop meanwhile, but "
+	}
+	return advice.Textf("%sa restart brings the Node back, one server at a time; %s", first, advice.Sudo("systemctl restart k3s").On(host))
+}
+
+// lacksMember reports whether a server without a fence has the datastore of a member that etcd does not list. It leaves out
+// a stray etcd, because that one may have the right data. It also leaves a replaced voter to planReturnedCleanUp.
+func (a *assessment) lacksMember(h *Host) bool {
+	s := h.server()
+	return s != nil && s.Member != "" && !s.Barred() && !a.listed[h.Name] && a.in.View.member(s.Member) == nil &&
+		!slices.Contains(a.in.View.Strays, h.Name) && !(a.wasMember(s.Member) && len(a.voters) >= a.in.Policy.Target)
+}
+
+// rejoinAdvice makes such a server a voter again. A mere restart works only if its etcd has noticed the removal. After a
+// reset it has not, and two restarted servers would run the old cluster.
+func rejoinAdvice(host string) advice.Text {
+	return advice.Textf("if it should vote again, %s; move server/db out of K3s's data directory; then %s",
+		advice.Sudo("systemctl stop k3s").On(host), advice.Sudo("systemctl start k3s").On(host))
+}
