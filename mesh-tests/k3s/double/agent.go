@@ -26,7 +26,11 @@ func runAgent(ctx context.Context, o Options, log *slog.Logger) error {
 	if err := write(file, ca); err != nil {
 		return err
 	}
-	b, err := balancerOf(file, password(o.Token))
+	admin, err := from.get(ctx, pathAgent)
+	if err != nil {
+		return err
+	}
+	b, err := balancerOf(file, string(admin))
 	if err != nil {
 		return err
 	}
@@ -34,6 +38,7 @@ func runAgent(ctx context.Context, o Options, log *slog.Logger) error {
 	if err := register(ctx, o, b, log); err != nil {
 		return err
 	}
+	log.Info("k3s agent is up and running")
 	<-ctx.Done()
 	return nil
 }

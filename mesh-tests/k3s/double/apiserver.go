@@ -26,7 +26,7 @@ type apiServer struct {
 func (a *apiServer) args() ([]string, error) {
 	l, o := a.store.l, a.store.o
 	tokens := l.server("cred", "tokens.csv")
-	if err := write(tokens, fmt.Appendf(nil, "%s,admin,admin,system:masters\n", adminToken(a.password))); err != nil {
+	if err := write(tokens, fmt.Appendf(nil, "%s,admin,admin,system:masters\n", a.admin)); err != nil {
 		return nil, err
 	}
 	return []string{
@@ -104,7 +104,7 @@ func (a *apiServer) isReady(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	req.Header.Set("Authorization", "Bearer "+adminToken(a.password))
+	req.Header.Set("Authorization", "Bearer "+a.admin)
 	resp, err := a.proxy.Transport.RoundTrip(req)
 	if err != nil {
 		return false
@@ -121,7 +121,7 @@ func (a *apiServer) kubeconfig() error {
 	}
 	cfg := api.NewConfig()
 	cfg.Clusters["default"] = &api.Cluster{Server: endpoint(a.store.o.Loopback, supervisorPort), CertificateAuthorityData: ca}
-	cfg.AuthInfos["default"] = &api.AuthInfo{Token: adminToken(a.password)}
+	cfg.AuthInfos["default"] = &api.AuthInfo{Token: a.admin}
 	cfg.Contexts["default"] = &api.Context{Cluster: "default", AuthInfo: "default"}
 	cfg.CurrentContext = "default"
 	text, err := clientcmd.Write(*cfg)

@@ -38,7 +38,7 @@ func newBalancer(s *server) (*balancer, error) {
 	if !s.o.DisableAPIServer {
 		own = netip.AddrPortFrom(s.o.Loopback, supervisorPort).String()
 	}
-	b, err := balancerOf(s.l.tls("server-ca.crt"), s.password)
+	b, err := balancerOf(s.l.tls("server-ca.crt"), s.up.admin)
 	if err != nil {
 		return nil, err
 	}
@@ -53,14 +53,14 @@ func newBalancer(s *server) (*balancer, error) {
 	return b, nil
 }
 
-func balancerOf(ca, password string) (*balancer, error) {
+func balancerOf(ca, admin string) (*balancer, error) {
 	text, err := os.ReadFile(ca)
 	if err != nil {
 		return nil, err
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(text)
-	return &balancer{token: adminToken(password), inner: &http.Transport{
+	return &balancer{token: admin, inner: &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true, ResponseHeaderTimeout: time.Minute,
 	}}, nil
 }

@@ -18,10 +18,11 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// Paths of the supervisor. The second one's content is the double's own.
+// Paths of the supervisor. The content of the second and the third is the double's own.
 const (
 	pathCA        = "/cacerts"
 	pathBootstrap = "/v1-k3s/server-bootstrap"
+	pathAgent     = "/v1-k3s/config"
 	pathMembers   = "/db/info"
 )
 

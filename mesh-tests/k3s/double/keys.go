@@ -163,21 +163,31 @@ func hash(ca []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// adminToken is the administrator's at every API server of the cluster: all know
-// the password, so nothing more has to be exchanged. K3s has certificates
-// instead, which do not pass through a proxy.
-func adminToken(password string) string { return hash([]byte("admin of " + password)) }
+// adminToken is the administrator's at every API server of the cluster. K3s has certificates instead, which do not pass
+// through a proxy. Like them it outlasts a new token.
+func adminToken(l layout) (string, error) {
+	key, err := os.ReadFile(l.tls("service.key"))
+	return hash(key), err
+}
+
+// choosePassword returns the password of the given token, else that of the server's own file, else nothing.
+func choosePassword(l layout, given string) (string, error) {
+	if given != "" {
+		return password(given), nil
+	}
+	own, err := os.ReadFile(l.token())
+	if errors.Is(err, os.ErrNotExist) {
+		return "", nil
+	}
+	return password(strings.TrimSpace(string(own))), err
+}
 
 // setToken keeps the token of the cluster: the one that was given, else the one
 // that is there, else a new one. It gives its password.
 func setToken(l layout, given string) (string, error) {
-	p := password(given)
-	if p == "" {
-		old, err := os.ReadFile(l.token())
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			return "", err
-		}
-		p = password(strings.TrimSpace(string(old)))
+	p, err := choosePassword(l, given)
+	if err != nil {
+		return "", err
 	}
 	if p == "" {
 		p = rand.Text()

@@ -6,7 +6,7 @@
 //
 // What it does is taken from K3s's source around v1.33 (pkg/etcd,
 // pkg/configfilearg, pkg/executor/embed) and kept line by line by the tests of
-// the package above. What it has not: SQLite and external datastores, snapshots,
+// the package above. What it has not: SQLite and external datastores, scheduled snapshots,
 // a reset without one, kubelet, controller manager, scheduler and networks,
 // certificates of users (the administrator has a token). What servers
 // say to each other while one joins is its own, but for /cacerts and /db/info.
@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 )
 
@@ -39,6 +40,9 @@ func main() {
 func run(log *slog.Logger) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
+	if name := strings.Join(os.Args[1:min(3, len(os.Args))], " "); commands[name] != nil {
+		return runCommand(ctx, name, os.Args[3:])
+	}
 	o, err := parse(os.Args[1:], os.Getenv)
 	if err != nil {
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-const defaultConfig = "/etc/rancher/k3s/config.yaml"
+const defaultConfig, defaultDataDir = "/etc/rancher/k3s/config.yaml", "/var/lib/rancher/k3s"
 
 // Options are the flags of k3s that the double keeps.
 type Options struct {
@@ -21,6 +21,7 @@ type Options struct {
 	NodeIP           string
 	Server           string
 	Token            string
+	TokenFile        string
 	ClusterInit      bool
 	DisableAPIServer bool
 	DisableETCD      bool
@@ -76,6 +77,13 @@ func parse(args []string, env func(string) string) (Options, error) {
 	if o.Tuning, err = tuning(env); err != nil {
 		return o, err
 	}
+	if o.TokenFile != "" { // it beats the token, wherever each is set
+		token, err := os.ReadFile(o.TokenFile)
+		if err != nil {
+			return o, fmt.Errorf("--token-file: %w", err)
+		}
+		o.Token = strings.TrimSpace(string(token))
+	}
 	return o, o.validate()
 }
 
@@ -93,11 +101,12 @@ func (o *Options) flags(env func(string) string) *pflag.FlagSet {
 		return otherwise
 	}
 	f.StringP("config", "c", defaultConfig, "configuration file")
-	f.StringVarP(&o.DataDir, "data-dir", "d", or("K3S_DATA_DIR", "/var/lib/rancher/k3s"), "data directory")
+	f.StringVarP(&o.DataDir, "data-dir", "d", or("K3S_DATA_DIR", defaultDataDir), "data directory")
 	f.StringVar(&o.NodeName, "node-name", or("K3S_NODE_NAME", strings.ToLower(host)), "name of the Node")
 	f.StringVarP(&o.NodeIP, "node-ip", "i", "", "address of the Node")
 	f.StringVarP(&o.Server, "server", "s", env("K3S_URL"), "server to join")
 	f.StringVarP(&o.Token, "token", "t", env("K3S_TOKEN"), "shared secret")
+	f.StringVar(&o.TokenFile, "token-file", env("K3S_TOKEN_FILE"), "file with the shared secret")
 	f.StringArray("kubelet-arg", nil, "ignored: the double has no kubelet")
 	if o.Agent {
 		return f

@@ -41,11 +41,14 @@ func TestConfigFiles(t *testing.T) {
 			func(o Options) bool { return o.NodeName == "a" && slices.Equal(o.Unknown, []string{"flannel-backend"}) }},
 		{"the environment is weaker than a file", map[string]string{"config.yaml": "token: file\n"}, "", map[string]string{"K3S_TOKEN": "env"},
 			func(o Options) bool { return o.Token == "file" }},
+		{"a token file beats the command line", map[string]string{"token": "file\n"}, "--token=flag",
+			map[string]string{"K3S_TOKEN_FILE": "token"}, func(o Options) bool { return o.Token == "file" }},
 		{"the environment alone", nil, "", map[string]string{"K3S_TOKEN": "env"},
 			func(o Options) bool { return o.Token == "env" }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
+			t.Chdir(dir)
 			for name, content := range c.files {
 				file := filepath.Join(dir, name)
 				if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {

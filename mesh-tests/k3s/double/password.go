@@ -88,7 +88,7 @@ func (b *balancer) identify(ctx context.Context, o Options) error {
 // kubelet answers identify.
 func (s *supervisor) kubelet(w http.ResponseWriter, r *http.Request) {
 	given := []byte(r.Header.Get("Authorization"))
-	if subtle.ConstantTimeCompare(given, []byte("Bearer "+adminToken(s.password))) != 1 {
+	if subtle.ConstantTimeCompare(given, []byte("Bearer "+s.admin)) != 1 {
 		http.Error(w, "not authorized", http.StatusUnauthorized)
 		return
 	}

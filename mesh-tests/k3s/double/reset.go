@@ -17,6 +17,9 @@ func reset(o Options) error {
 	if o.Server != "" {
 		return errors.New("cannot perform cluster-reset while server URL is set")
 	}
+	if err := checkToken(o, o.RestorePath); err != nil {
+		return err
+	}
 	l := layout(o.DataDir)
 	if err := os.Rename(l.db(), fmt.Sprintf("%s-old-%d", l.db(), time.Now().UnixNano())); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -56,6 +55,9 @@ func newServer(ctx context.Context, o Options, log *slog.Logger) (*server, error
 	case s.fresh && !o.ClusterInit:
 		return nil, errors.New("neither --server nor --cluster-init, and no etcd datastore: K3s would use SQLite, the double has none")
 	default:
+		if err := s.reconcile(ctx); err != nil {
+			return nil, err
+		}
 		if err := newShared(s.l); err != nil {
 			return nil, err
 		}
@@ -146,18 +148,6 @@ func (s *server) etcd(ctx context.Context) error {
 		return err
 	}
 	return s.store.run(ctx)
-}
-
-// saveBootstrap fails if the database is full, as K3s's write at each start does. It stores nothing.
-func (s *server) saveBootstrap(ctx context.Context) error {
-	const key = "/bootstrap/double"
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	_, err := s.client.Txn(ctx).If(clientv3.Compare(clientv3.Version(key), "<", 0)).Then(clientv3.OpPut(key, "")).Commit()
-	if errors.Is(err, rpctypes.ErrNoSpace) {
-		return fmt.Errorf("failed to save bootstrap data: %w", err)
-	}
-	return nil
 }
 
 // usable waits until etcd can be used from here: it answers, this server's member

@@ -27,6 +27,7 @@ const (
 type supervisor struct {
 	store    *store
 	password string
+	admin    string      // the bearer token for the API
 	serving  atomic.Bool // kube-apiserver is ready
 	kube     *balancer
 	proxy    *httputil.ReverseProxy
@@ -37,13 +38,17 @@ func newSupervisor(s *store, password string) (*supervisor, error) {
 	if err != nil {
 		return nil, err
 	}
+	admin, err := adminToken(s.l)
+	if err != nil {
+		return nil, err
+	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
 	to := &url.URL{Scheme: "https", Host: netip.AddrPortFrom(s.o.Loopback, apiPort).String()}
 	// This speaks HTTP/1.1. kube-apiserver closes an HTTP/2 connection after a refused token, and the requests of other
 	// clients would fail with it (UnauthenticatedHTTP2DOSMitigation). K3s has no connection that its clients share.
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second}
-	return &supervisor{store: s, password: password, proxy: &httputil.ReverseProxy{
+	return &supervisor{store: s, password: password, admin: admin, proxy: &httputil.ReverseProxy{
 		Rewrite:       func(r *httputil.ProxyRequest) { r.SetURL(to) },
 		Transport:     transport,
 		FlushInterval: -1, // a watch has no end
@@ -92,6 +97,8 @@ func (s *supervisor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.file(w)
 	case pathBootstrap:
 		s.to(w, r, func() ([]byte, error) { return bootstrapFiles(s.store.l) })
+	case pathAgent:
+		s.to(w, r, func() ([]byte, error) { return []byte(s.admin), nil })
 	case pathMembers:
 		s.to(w, r, func() ([]byte, error) { return s.members(r.Context()) })
 	default:
