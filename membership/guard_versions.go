@@ -28,7 +28,7 @@ func guardVersions(a *assessment, c change) []Refusal {
 		if why != "" {
 			next := "upgrade etcd on " + m.Label()
 			if in.Policy.Distro().Embedded {
-				next = "upgrade K3s on " + m.Label() + ", which brings a newer etcd (versions: docs/7-background/k3s.md)"
+				next = "upgrade K3s on " + m.Label() + " to " + in.View.safeK3sFor(m) + " (versions: docs/7-background/k3s.md)"
 			}
 			out = append(out, owner(UnsafeVersion, m.Label(),
 				fmt.Sprintf("etcd %s runs on %s: %s", cmp.Or(m.Version, "of an unknown version"), m.Label(), why),
@@ -95,6 +95,19 @@ var safeK3s = []string{"v1.30.12", "v1.31.8", "v1.32.4", "v1.33.0", "v1.34.2"}
 // SafeK3s is the release of K3s from which on votes can be moved safely, or "" if this version is
 // safe.
 func SafeK3s(version string) string { return nextFixedRelease(safeK3s, version) }
+
+// safeK3sFor names the release of K3s that a member with an unsafe etcd needs. If its K3s is unknown, it names all that
+// come into question.
+func (v View) safeK3sFor(m Member) string {
+	if h, _ := v.HostNamed(m.Host); SafeK3s(h.k3sVersion()) != "" {
+		return SafeK3s(h.k3sVersion()) + " or a later patch"
+	}
+	releases := safeK3s
+	if strings.HasPrefix(m.Version, "3.6.") {
+		releases = only(slices.Clone(safeK3s), func(r string) bool { return minorOf(r) > minorOf(k3sBeforeEtcd36) })
+	}
+	return strings.Join(releases, ", ") + " or a later patch"
+}
 
 // K3sFault says what is wrong with the etcd of a K3s, or returns "" if this version is safe.
 func K3sFault(version string) string {
