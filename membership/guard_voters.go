@@ -86,9 +86,13 @@ func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, n
 // removal too.
 func (in Inputs) goneVoterAdvice(host string) advice.Text {
 	first := in.Open.stopFirstAdvice()
-	if m := find(in.View.Members, func(m Member) bool { return m.Label() == host }); m != nil && !m.Started() {
-		// remove-dead refuses a member that has never started.
+	switch m := find(in.View.Members, func(m Member) bool { return m.Label() == host }); {
+	case m == nil:
+	case !m.Started(): // remove-dead refuses such a member
 		return advice.Textf("if it is gone for good: %s%s", first, advice.Run("etcdctl member remove %s", m.ID))
+	case m.Host == "": // remove-dead takes only the hosts of the host list
+		return advice.Textf("if it is gone for good: %s%s (docs/reference/refusals.md#member-unmapped)",
+			first, advice.Run("etcdctl member remove %s", m.ID))
 	}
 	if h := in.View.host(host); h != nil && h.Mark.IsPinned() {
 		first = advice.Textf("%s%s, then: ", first, advice.Run("suffrage host unpin %s", host))

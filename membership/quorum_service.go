@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -240,6 +241,9 @@ func (s *Service) describeWithoutMembers(in Inputs) {
 // addSilentVoter lists a voter that does not answer. Maintenance or an expired certificate explains that better
 // than the error, and replaces it.
 func (s *Service) addSilentVoter(in Inputs, voter string, since time.Time, why string) {
+	if in.isBeingRestarted(voter) {
+		why = "Suffrage restarts its K3s for operation " + in.Open.ID
+	}
 	if known := in.describeExpiredCert(in.View.host(voter)); known != "" {
 		why = known
 		s.expired = append(s.expired, voter)
@@ -253,6 +257,18 @@ func (s *Service) addSilentVoter(in Inputs, voter string, since time.Time, why s
 		}
 	}
 	s.Silent = append(s.Silent, Silence{voter, silentSince(in, voter, since), why, onPurpose})
+}
+
+// isBeingRestarted reports whether the open operation has just restarted a host's K3s with another grade. That explains a
+// silent voter only while its agent answers, and sees no failing start.
+func (in Inputs) isBeingRestarted(host string) bool {
+	op, h := in.Open, in.View.host(host)
+	if op == nil || host != cmp.Or(op.Regrade, op.Out) || op.stepBegan(regradeStep).IsZero() || h.server() == nil {
+		return false
+	}
+	isRecent := func(step string) bool { return in.Now.Sub(op.stepBegan(step)) < longestK3sStart }
+	return (isRecent(regradeStep) || isRecent(undoStep)) &&
+		!slices.ContainsFunc(h.Facts.K3sProblems, func(p fitness.K3sProblem) bool { return p.FailsStart })
 }
 
 // describeSilent names the voters that do not answer.
@@ -312,6 +328,9 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 	}
 	if next := in.adviseOnFullServers(s, in.bringBackAdvice); next != nil {
 		return next
+	}
+	if len(s.Silent) == 1 && in.isBeingRestarted(s.Silent[0].Voter) {
+		return advice.From("wait until " + s.Silent[0].Voter + " is back, and stop no other voter meanwhile")
 	}
 	where := joinNames(each(s.Silent, func(x Silence) string { return x.Voter }))
 	if len(s.Silent) == 0 {

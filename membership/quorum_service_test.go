@@ -247,3 +247,38 @@ func TestServiceKnowsExpiredCertificates(t *testing.T) {
 		t.Errorf("next: %s", s.Next)
 	}
 }
+
+func TestAdviceFitsTheSilentVoter(t *testing.T) {
+	const wait, remove = "wait until h3 is back, and stop no other voter meanwhile", "suffrage remove-dead h3"
+	now := time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)
+	for name, c := range map[string]struct {
+		change func(*Inputs)
+		want   string
+	}{
+		"a swap restarts it":     {func(*Inputs) {}, wait},
+		"a regrade restarts it":  {func(in *Inputs) { in.Open.Out, in.Open.Regrade = "", "h3" }, wait},
+		"another host restarts":  {func(in *Inputs) { in.Open.Out = "h2" }, remove},
+		"no restart was ordered": {func(in *Inputs) { in.Open.Steps = nil }, remove},
+		"it takes too long":      {func(in *Inputs) { in.Now = now.Add(6 * time.Minute) }, remove},
+		"its agent is silent":    {func(in *Inputs) { in.View.Hosts[2].Reachable = false }, remove},
+		"it keeps crashing": {func(in *Inputs) {
+			in.View.Hosts[2].Facts.K3sProblems = []fitness.K3sProblem{{FailsStart: true}}
+		}, remove},
+		"it is not in the host list": {func(in *Inputs) {
+			in.Open, in.View.Hosts, in.View.Members[2].Host = nil, in.View.Hosts[:2], ""
+		}, "gone for good: etcdctl member remove 3 "},
+	} {
+		in := Inputs{Now: now, Policy: Policy{Flavour: K3s},
+			Open: &Operation{ID: "op1", Out: "h3", Steps: []StepRecord{{Name: regradeStep, Begun: now}}}}
+		for _, id := range []string{"1", "2", "3"} {
+			in.View.Members = append(in.View.Members, Member{ID: id, Name: "h" + id, Host: "h" + id, Responding: id != "3"})
+			in.View.Hosts = append(in.View.Hosts, Host{Name: "h" + id, Reachable: true, Facts: fitness.Facts{Server: &fitness.ServerFacts{}}})
+		}
+		c.change(&in)
+		s := ServiceOf(in)
+		isExplained := s.Silent[0].Error == "Suffrage restarts its K3s for operation op1"
+		if s.State != ServiceEdge || !strings.Contains(s.Next, c.want) || isExplained != (c.want == wait) {
+			t.Errorf("%s: %s, %q → %s; want %q", name, s.State, s.Silent[0].Error, s.Next, c.want)
+		}
+	}
+}
