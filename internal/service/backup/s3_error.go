@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
@@ -134,13 +135,30 @@ func (s *S3) answerAdvice(answer minio.ErrorResponse) string {
 	case says("quota", "storagefull"), status == http.StatusInsufficientStorage:
 		return "the bucket is full: free space there, and lower snapshots.s3_keep"
 	case answer.Code == minio.NoSuchBucket:
-		return "create it, or correct snapshots.s3"
+		return "create it, or correct snapshots.s3" + s.lookupAdvice(answer)
 	case answer.Code == minio.InvalidAccessKeyID && strings.HasPrefix(s.secrets.S3AccessKey.Reveal(), "ASIA") && !s.secrets.S3SessionToken.IsSet():
 		return "this is a temporary key of Amazon's: set its " + secret.KeyS3SessionToken
 	case status == http.StatusForbidden && s.role != nil:
-		return "allow this machine's IAM role to list, read, write and delete in the bucket"
+		return "allow this machine's IAM role to list, read, write and delete in the bucket" + s.lookupAdvice(answer)
 	case status == http.StatusForbidden, status == http.StatusUnauthorized:
-		return fmt.Sprintf("check %s and %s, and what they may do", secret.KeyS3AccessKey, secret.KeyS3SecretKey)
+		return fmt.Sprintf("check %s and %s, and what they may do", secret.KeyS3AccessKey, secret.KeyS3SecretKey) + s.lookupAdvice(answer)
 	}
 	return ""
+}
+
+// lookupAdvice adds a second cause to a refusal. A server that looks for the bucket in another part of the request may
+// only say that access is denied, or that there is no such bucket.
+func (s *S3) lookupAdvice(answer minio.ErrorResponse) string {
+	server := url.URL{Host: s.bucket.Server}
+	switch {
+	case answer.Code != minio.AccessDenied && answer.Code != minio.NoSuchBucket:
+		return ""
+	case s3utils.IsVirtualHostSupported(server, s.bucket.Name): // these providers name the true cause
+		return ""
+	case s.config.S3Lookup == snapshots.LookupDNS:
+		return ". If the server wants the bucket in the path, " + s.howToSet("s3_lookup", snapshots.LookupPath)
+	case net.ParseIP(server.Hostname()) != nil: // an address has no place for the bucket
+		return ""
+	}
+	return ". If the server wants the bucket in its name, " + s.howToSet("s3_lookup", snapshots.LookupDNS)
 }
