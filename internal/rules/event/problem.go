@@ -102,6 +102,10 @@ func (r Round) find() Findings {
 		f.addSpace(r)
 		f.addController(r) // an election needs writes
 	}
+	if len(in.View.Strays) > 0 && r.OtherCluster == nil {
+		addProblem(&f, TwoClusters, "stray", "a stray etcd runs beside the cluster", service.Text,
+			advice.Textf("%s; then: %s", service.NextStep(), advice.Run("suffrage status")))
+	}
 	f.addVoters(r, service)
 	f.addHosts(in)
 	f.addMissingBackup(r)

@@ -75,6 +75,7 @@ func TestFindings(t *testing.T) {
 			r.NoController, v.Alarms = true, []membership.Alarm{{Kind: "NOSPACE"}}
 		}, []string{"WritesFail||suffrage db repair"}},
 		"two clusters": {func(r *Round, _ *view) { r.OtherCluster = &Notice{Next: advice.From("stop h9")} }, []string{"TwoClusters||stop h9"}},
+		"a stray etcd": {func(_ *Round, v *view) { v.Strays = []string{"h4"} }, []string{"TwoClusters|stray|find out which etcd"}},
 		"a replaced cluster is not to be reset": {func(r *Round, v *view) {
 			r.OtherCluster, v.Members, v.Unanswered, v.Error = &Notice{Next: advice.From("--aside")}, nil, true, "timeout"
 		}, []string{"TwoClusters||--aside"}},
