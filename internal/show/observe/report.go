@@ -47,6 +47,14 @@ type Report struct {
 	k3s bool
 }
 
+// InstallPage is the page of the manual that installs Suffrage beside this cluster.
+func (r Report) InstallPage() string {
+	if r.k3s {
+		return "docs/2-install/k3s.md"
+	}
+	return "docs/6-other/your-etcd.md"
+}
+
 // Member is one member.
 type Member struct {
 	ID   string `json:"id"`

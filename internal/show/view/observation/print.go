@@ -35,7 +35,7 @@ func Print(w io.Writer, r observe.Report) {
 		fmt.Fprintln(w, view.Wrap(note, ""))
 	}
 	printTroubles(w, r)
-	printObservedRefusals(w, r.Refusals)
+	printObservedRefusals(w, r.Refusals, r.InstallPage())
 }
 
 func printAnswer(w io.Writer, a observe.Answer) {
@@ -116,9 +116,10 @@ func printTroubles(w io.Writer, r observe.Report) {
 	}
 }
 
-func printObservedRefusals(w io.Writer, refusals []membership.Refusal) {
+func printObservedRefusals(w io.Writer, refusals []membership.Refusal, installPage string) {
 	if len(refusals) == 0 {
-		fmt.Fprintln(w, "\n"+view.Wrap("As far as this command can see, a vote could be moved now. Suffrage's agents measure the rest: each host's disk and memory, and the round trips between hosts (docs/6-other/install.md).", ""))
+		fmt.Fprintln(w, "\n"+view.Wrap("As far as this command can see, a vote could be moved now. Suffrage's agents measure the rest: "+
+			"each host's disk and memory, and the round trips between hosts ("+installPage+").", ""))
 		return
 	}
 	fmt.Fprintf(w, "\nSuffrage would refuse to move a vote now:\n")
