@@ -53,10 +53,20 @@ func (m *Move) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc)
 			"Go on only if the other voters are off, or have new addresses too.", "") + "\n"
 		p.Phrase = "the other voters are off or have moved"
 	}
-	p.Report += action.PauseNote(r.paused)
+	p.Report += r.firewallNote() + action.PauseNote(r.paused)
 	p.Steps, err = action.ListSteps(ctx, r.s.Host, r.newProcedure())
 	p.Digest = action.Digest(p.Phrase, p.Steps, r.here.Member, r.authority.String())
 	return p, func() (netip.Addr, error) { return r.to, r.newProcedure().Run(ctx) }, err
+}
+
+// firewallNote is for a new address. This host cannot see whether the others have loaded Suffrage's firewall rules.
+func (r *run) firewallNote() string {
+	if r.from == r.to {
+		return ""
+	}
+	return advice.Textf("If you use Suffrage's firewall rules, they may block the new address.\n"+
+		"  → Load new ones on every host (docs/2-install/firewall.md#let-others-in):\n    %s\n",
+		advice.Sudo("suffrage host firewall --allow %s", r.to)).String()
 }
 
 // run is a Move with what the host shows now.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"suffrage/internal/base/identity"
@@ -80,5 +81,15 @@ func TestCertificateFollowsNoForeignLink(t *testing.T) {
 		if got := certificateFile(s); got != want {
 			t.Errorf("a link to %s: it writes %s, want %s", to, got, want)
 		}
+	}
+}
+
+func TestOnlyANewAddressGetsTheFirewallNote(t *testing.T) {
+	r := run{from: netip.MustParseAddr("192.0.2.1"), to: netip.MustParseAddr("192.0.2.11")}
+	if got := r.firewallNote(); !strings.Contains(got, "sudo suffrage host firewall --allow 192.0.2.11\n") {
+		t.Errorf("a new address: %q", got)
+	}
+	if r.to = r.from; r.firewallNote() != "" {
+		t.Errorf("the same address: %q", r.firewallNote())
 	}
 }
