@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -144,8 +143,8 @@ the host is not in the host list.`,
 				}
 				fmt.Fprintf(w, "%s can be tried again, requested by %s\n", host, s.By)
 				fmt.Fprintln(w, "its record is forgiven: earlier absences and time over the limits do not count")
-				if !mark.IsEligible() {
-					fmt.Fprintf(w, "it is %s; to allow it a vote, run: %s\n", mark.Word(), advice.Run("suffrage host eligible %s", host))
+				if note := action.EligibilityNote(c.Context(), f, host, mark); note != "" {
+					fmt.Fprintln(w, view.Wrap(note, ""))
 				}
 				marks = append(marks, mark)
 			}

@@ -160,6 +160,28 @@ func ClearQuarantine(ctx context.Context, f *fleet.Client, actor Actor, host str
 	return mark, f.ExplainWrite(err)
 }
 
+// EligibilityNote says why a host with this stored mark may get no vote, or returns "". Its Node's annotations count too.
+func EligibilityNote(ctx context.Context, f *fleet.Client, host string, stored membership.Mark) string {
+	ctx, cancel := f.WithTimeout(ctx)
+	defer cancel()
+	onNodes, err := nodeMarks(ctx, f)
+	if err != nil {
+		return err.Error()
+	}
+	return describeEligibility(host, stored, onNodes)
+}
+
+func describeEligibility(host string, stored membership.Mark, onNodes map[string]membership.Mark) string {
+	mark, nodeNote := mergeNodeMark(host, stored, onNodes)
+	switch {
+	case mark.IsEligible():
+		return ""
+	case nodeNote != "":
+		return nodeNote
+	}
+	return fmt.Sprintf("it is %s; to allow it a vote, run: %s", mark.Word(), advice.Run("suffrage host eligible %s", host))
+}
+
 // nodeMarks reads the marks that are annotations of Nodes, by host.
 func nodeMarks(ctx context.Context, f *fleet.Client) (map[string]membership.Mark, error) {
 	if f.Nodes == nil {
