@@ -2,14 +2,13 @@ package standby
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
+	"suffrage/internal/base/advice"
 	"suffrage/membership/host"
 )
 
-// checkFence checks that the host is fenced or needs no fence, so that a standby's server cannot start by
-// itself.
+// checkFence checks that the host is fenced or needs no fence, so that a standby's server cannot start by itself.
 func (h Host) checkFence() Check {
 	const name = "fence"
 	s, err := h.readStanding()
@@ -36,8 +35,7 @@ func (h Host) explainNoFenceNeeded(s host.Standing) string {
 	return ""
 }
 
-// checkDatastore checks that only a voter has a datastore. A standby's server would start with it instead of
-// joining.
+// checkDatastore checks that only a voter has a datastore. A standby's server would start with it instead of joining.
 func (h Host) checkDatastore(ctx context.Context) Check {
 	const name = "datastore"
 	s, err := h.readStanding()
@@ -51,15 +49,18 @@ func (h Host) checkDatastore(ctx context.Context) Check {
 	if s.Cluster != "" {
 		whose += fmt.Sprintf(" (member %s of cluster %s)", s.Member, s.Cluster)
 	}
-	aside := fmt.Sprintf("if nobody needs that member, and nothing runs: mv %s %s.old", h.Datastore, h.Datastore)
+	help := fmt.Sprintf("if %s lists this host as a voter, keep these data", advice.Sudo("suffrage status"))
 	running, _, err := h.isServerRunning(ctx)
+	if s.Fence != "" && !s.Running && !running && err == nil {
+		help += fmt.Sprintf("; otherwise: mv %s %s.old", h.Datastore, h.Datastore)
+	}
 	switch {
 	case s.Role == host.Standby:
-		return wrong(name, whose+", and this host is a standby: its server would go on with it instead of joining", aside)
-	case s.Role == host.Voter, s.Record != nil, s.Running, running:
+		return wrong(name, whose+", and this host is a standby: its server would go on with it instead of joining", help)
+	case s.Role == host.Voter, s.Record != nil, s.Running, running, h.K3s != nil && s.Fence == "": // K3s makes voters without our files
 		return ok(name, whose+": this host is a voter")
 	case err != nil:
-		return unknown(name, errors.Join(errors.New(whose), err))
+		return unknown(name, fmt.Errorf("%s: %w", whose, err))
 	}
-	return wrong(name, whose+", nothing runs it, and no file says that this host is a voter", aside)
+	return wrong(name, whose+", nothing runs it, and no file says that this host is a voter", help)
 }
