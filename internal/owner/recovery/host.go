@@ -37,6 +37,8 @@ type localHost struct {
 	progress   fleet.Progress
 	finder     localk3s.Finder
 	hasAddress func(netip.Addr) bool
+	// oldAgentPID is the process of K3s's agent before leaveLostFleet restarted it, or 0.
+	oldAgentPID uint32
 }
 
 func openLocalHost(o install.Options) (localHost, error) {

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
+	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
@@ -88,6 +89,8 @@ func (a *Rejoin) newProcedure(m *localHost, first netip.Addr, leaves bool, resul
 	}
 	if m.s.Distro().Embedded && host.Fenced(m.s.Data) == nil {
 		add("k3s", "start K3s", m.startK3s)
+	} else if m.s.Distro().Embedded {
+		add("k3s-agent", "wait for K3s's agent", m.waitForK3sAgent)
 	}
 	add("join", "join the new fleet", func(ctx context.Context) (err error) {
 		result.Result, result.Summary, err = install.Join(ctx, a.Options, a.Authority, a.Code)
@@ -190,9 +193,25 @@ func (m *localHost) leaveLostFleet(ctx context.Context, first netip.Addr) error 
 		return err
 	}
 	if agent {
+		m.oldAgentPID = u.PID
 		if err := services.Local().Run(ctx, host.JobQueueRestart, services.K3sAgent(u.Name)); err != nil {
 			return err
 		}
 	}
 	return m.moveFleetAside(agent)
+}
+
+// waitForK3sAgent waits until K3s's agent runs again, because a join asks it for its cluster. The restart is only queued,
+// so the old process may still be there.
+func (m *localHost) waitForK3sAgent(ctx context.Context) error {
+	unit := m.k3sAgentUnit()
+	return procedure.Wait(ctx, m.progress, 5*time.Minute, func(ctx context.Context) string {
+		u, err := m.finder.Unit(ctx, unit)
+		if err == nil && u.PID != m.oldAgentPID {
+			if k, err := m.finder.Find(ctx); err != nil || k != nil { // the join reports the error
+				return ""
+			}
+		}
+		return fmt.Sprintf("K3s's agent does not run on %s yet (%s says more)", m.s.Host, advice.Run("journalctl -u %s", unit))
+	})
 }

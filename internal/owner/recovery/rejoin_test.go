@@ -1,14 +1,20 @@
 package recovery
 
 import (
+	"context"
 	"net/netip"
+	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
+	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/machine"
+	"suffrage/internal/owner/machine/machinetest"
+	"suffrage/membership/host"
 )
 
 // join --aside may be killed after any rename.
@@ -40,5 +46,34 @@ func TestRejoinResumesWithItsFlags(t *testing.T) {
 	got := a.newProcedure(&localHost{s: settings.Default()}, netip.Addr{}, false, nil).Resume.Plain()
 	if want := "sudo suffrage join 192.0.2.1 CODE --aside --address 192.0.2.2 --config /srv/h2.yaml"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+// restartingAgent is a K3s agent that has the next of these processes at each look.
+type restartingAgent struct {
+	installedK3s
+	pids []uint32
+}
+
+func (a *restartingAgent) File(ctx context.Context, u host.Systemd) (host.UnitFile, error) {
+	file, err := a.installedK3s.File(ctx, u)
+	if file.PID = a.pids[0]; len(a.pids) > 1 {
+		a.pids = a.pids[1:]
+	}
+	return file, err
+}
+
+func TestRejoinWaitsForTheNewK3sAgent(t *testing.T) {
+	m := (&lostFleet{t: t}).k3sRestorer(nil).localHost
+	units := machinetest.Services{Commands: map[string]string{"k3s-agent.service": "k3s agent --node-name h1"}}
+	agent := &restartingAgent{installedK3s{units}, []uint32{7, 7, 0, 0, 8, 8}}
+	m.finder.Systemd, m.finder.Root, m.oldAgentPID = agent, t.TempDir(), 7
+	must(t, os.MkdirAll(m.s.Data, 0o700), os.WriteFile(filepath.Join(m.s.Data, "fence.json"), []byte("{}"), 0o600))
+	steps := (&Rejoin{}).newProcedure(&m, netip.Addr{}, false, nil).Steps
+	for _, step := range steps[:slices.IndexFunc(steps, func(s procedure.Step) bool { return s.Name == "join" })] {
+		must(t, step.Do(t.Context()))
+	}
+	if len(agent.pids) > 1 {
+		t.Errorf("the join begins before the processes %v", agent.pids)
 	}
 }
