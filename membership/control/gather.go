@@ -181,6 +181,9 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 	}
 	if view.Error == "" {
 		g.marks = entries.Marks
+		if b, ok := g.Book.(SpellBook); ok && (g.hasDecided || view.MembershipSince.Equal(view.At)) { // else they were just read
+			g.spells.loadRecovery(ctx, b, view.MembershipSince)
+		}
 	}
 	g.paired = g.choosePairedStandbys(results, g.marks)
 	if (!g.hasDecided || !g.agesLoaded) && view.Error == "" {

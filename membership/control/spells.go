@@ -19,6 +19,8 @@ const (
 	InOperation SpellKind = "operation"
 	// NodeNotReady is an absence.
 	NodeNotReady SpellKind = "not-ready"
+	// recovered is the moment of a restore or a reset. It has no host. The Book records it with the new membership.
+	recovered SpellKind = "recovery"
 )
 
 // Spell is a period in which a host was in maintenance, in an operation or not Ready. The controller
@@ -53,6 +55,8 @@ type spellLog struct {
 	all, saved []Spell
 	// loaded: the book's spells were read, so they may be replaced.
 	loaded bool
+	// membershipSince is that of the last look for a recovery.
+	membershipSince time.Time
 }
 
 // loadFrom replaces the spells with the stored ones. If the read fails, the round uses what is known,
@@ -62,11 +66,28 @@ func (s *spellLog) loadFrom(ctx context.Context, b SpellBook) {
 	if err != nil {
 		return
 	}
-	*s = spellLog{slices.Clone(saved), saved, true}
+	*s = spellLog{all: slices.Clone(saved), saved: saved, loaded: true}
 	for _, e := range ended {
 		s.addOrUpdate(e)
 	}
 }
+
+// loadRecovery looks for a recovery once for each membership. It is the only spell that the Gatherer does not record itself.
+func (s *spellLog) loadRecovery(ctx context.Context, b SpellBook, membershipSince time.Time) {
+	if s.membershipSince.Equal(membershipSince) {
+		return
+	}
+	saved, _, err := b.Spells(ctx)
+	if err != nil { // the next round tries again
+		return
+	}
+	s.membershipSince = membershipSince
+	if i := slices.IndexFunc(saved, isRecovery); i >= 0 && !slices.ContainsFunc(s.all, saved[i].Same) {
+		s.all = append(slices.DeleteFunc(s.all, isRecovery), saved[i])
+	}
+}
+
+func isRecovery(s Spell) bool { return s.Kind == recovered }
 
 // addOrUpdate adds a spell. If the spell is known already, it only updates its end.
 func (s *spellLog) addOrUpdate(n Spell) {
@@ -123,7 +144,8 @@ func (s *spellLog) notReadySpell(h membership.Host, now time.Time) Spell {
 // dropOld drops spells that are too old or too many. Absences go first, so that a flapping Node does
 // not take away the excuses of other hosts.
 func (s *spellLog) dropOld(oldest time.Time) {
-	s.all = slices.DeleteFunc(s.all, func(o Spell) bool { return !o.To.IsZero() && o.To.Before(oldest) })
+	// The recovery stays, because the absences that it excuses end later than it does.
+	s.all = slices.DeleteFunc(s.all, func(o Spell) bool { return !o.To.IsZero() && o.To.Before(oldest) && !isRecovery(o) })
 	for len(s.all) > MaxSpells {
 		i := slices.IndexFunc(s.all, func(o Spell) bool { return o.Kind == NodeNotReady && !o.To.IsZero() })
 		if i < 0 {
@@ -183,8 +205,16 @@ func (g *Gatherer) isDuringOperation(in membership.Inputs, at time.Time) bool {
 	})
 }
 
+// isPartOfRecovery reports whether a restore or a reset explains an absence. K3s restarts again and again without a
+// quorum, and nobody has recorded when that began. Afterwards the hosts get an hour to join again.
+func (g *Gatherer) isPartOfRecovery(in membership.Inputs, a fitness.Absence) bool {
+	return a.Cause != fitness.Stalled && slices.ContainsFunc(g.spells.all, func(s Spell) bool {
+		return isRecovery(s) && a.From.Before(s.From.Add(fitness.HourWindows*in.Policy.Window()))
+	})
+}
+
 // unexcusedAbsences returns the absences that a host's agent reported, and the times when its Node was
-// not Ready. It leaves out those that an excused span or an operation explains.
+// not Ready. It leaves out those that an excused span, an operation or a recovery explains.
 func (g *Gatherer) unexcusedAbsences(in membership.Inputs, host string, excused []fitness.Span) []fitness.Absence {
 	var all []fitness.Absence
 	if cache := g.reports[host]; cache != nil {
@@ -205,5 +235,6 @@ func (g *Gatherer) unexcusedAbsences(in membership.Inputs, host string, excused 
 			excused = append(excused, fitness.Span{From: op.Begun, To: op.Ended.Add(in.Policy.Window())})
 		}
 	}
+	all = slices.DeleteFunc(all, func(a fitness.Absence) bool { return g.isPartOfRecovery(in, a) })
 	return fitness.ReadAbsences(all, fitness.Context{Now: in.Now, Period: in.Policy.Period.Std()}, excused)
 }

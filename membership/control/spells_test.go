@@ -132,3 +132,41 @@ func TestOperationExcusesOtherNodes(t *testing.T) {
 		t.Errorf("got %v, want only the absence after the operation", got)
 	}
 }
+
+// resetBook records a recovery when it sees the membership, as the book in etcd does.
+type resetBook struct {
+	*spellBook
+	at time.Time
+}
+
+func (b resetBook) Membership(_ context.Context, v *membership.View) error {
+	b.saved, v.MembershipSince = []Spell{{Kind: "recovery", From: b.at, To: b.at}}, v.At
+	return nil
+}
+
+func TestRecoveryExcusesItsRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := recordedFleet(2)
+		time.Sleep(2 * time.Hour)
+		at := func(minute time.Duration, cause fitness.Cause) fitness.Absence {
+			from := f.start.Add(minute * time.Minute)
+			return fitness.Absence{From: from, To: from.Add(time.Minute), Cause: cause}
+		}
+		sleep, later := at(1, fitness.Stalled), at(100, fitness.Restarted)
+		f.absences = map[string][]fitness.Absence{
+			"h1": {sleep, at(10, fitness.Restarted), at(20, fitness.Restarted), at(40, fitness.Restarted), later},
+		}
+		for _, ledBefore := range []bool{false, true} {
+			g, book := f.gatherer(), &spellBook{testFleet: f}
+			g.Book = book
+			if got := gather(t, g).View.Hosts[0].Absences; len(got) != 5 {
+				t.Fatalf("without a recovery: %v", got)
+			}
+			g.Book, g.hasDecided = resetBook{book, f.start.Add(30 * time.Minute)}, ledBefore
+			got := gather(t, g).View.Hosts[0].Absences
+			if len(got) != 2 || got[0].Cause != sleep.Cause || !got[1].To.After(later.From) {
+				t.Errorf("led before %t: the absences are %v, want the sleep and the last restart", ledBefore, got)
+			}
+		}
+	})
+}

@@ -186,6 +186,7 @@ func testElection(t *testing.T, c *membertest.Cluster) {
 	testDryRuns(t, two, p1.l, p2.l)
 	testSpells(t, two, p1.l, p2.l)
 	testDryRunTimes(t, two, p1.l, p2.l)
+	testRecoveryIsRecorded(t, two, p2.l)
 	// Ending with its context it gives up its place at once.
 	ctx3, stop := context.WithCancel(ctx)
 	end3 := make(chan error, 1)

@@ -61,9 +61,22 @@ func LoadRecord(ctx context.Context, kv clientv3.KV) (Record, error) {
 	})
 }
 
-// SaveRecord writes the record only while l still leads.
+// SaveRecord writes the record only while l still leads. It also records a reset that the change shows.
 func SaveRecord(ctx context.Context, kv clientv3.KV, l Leadership, r Record) error {
+	old, err := LoadRecord(ctx, kv)
+	if err == nil && wasReset(old, r) {
+		if err := noteRecovery(ctx, kv, l.Right(), r.Since); err != nil {
+			return err
+		}
+	}
 	return saveAsLeader(ctx, kv, l, recordKey, r)
+}
+
+// wasReset reports whether all voters but one have gone at once. K3s's --cluster-reset does that, and keeps the
+// cluster's ID. A cluster with a quorum removes one member at a time.
+func wasReset(old, next Record) bool {
+	stayed := slices.DeleteFunc(slices.Clone(old.Members), func(id string) bool { return !slices.Contains(next.Members, id) })
+	return len(old.Members) >= 3 && len(stayed) == 1
 }
 
 // LoadData returns the last comparison of the voters' data, or nil.

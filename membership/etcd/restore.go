@@ -154,6 +154,9 @@ func Accept(ctx context.Context, kv clientv3.KV, clusterID string, voters []stri
 	if err != nil {
 		return fmt.Errorf("etcd: write %s: %w", recordKey, err)
 	}
+	if err := noteRecovery(ctx, kv, nil, now); err != nil {
+		return err
+	}
 	unchanged := clientv3.Compare(clientv3.ModRevision(recordKey), "=", rev)
 	t, err := kv.Txn(ctx).If(unchanged).Then(clientv3.OpPut(recordKey, string(value)), clientv3.OpDelete(raftIndexKey)).Commit()
 	if err != nil {

@@ -22,16 +22,17 @@ type storedSpells struct {
 	fields []map[string]json.RawMessage
 }
 
-// loadStoredSpells reads the spells with their raw fields. A damaged value counts as empty, so that it stops
-// no round and the next save repairs it.
 func loadStoredSpells(ctx context.Context, kv clientv3.KV) (storedSpells, error) {
-	return loadValue(ctx, kv, spellsKey, "", func(data []byte) (s storedSpells, _ error) {
-		if json.Unmarshal(data, &s.spells) != nil || json.Unmarshal(data, &s.fields) != nil ||
-			slices.ContainsFunc(s.spells, func(s control.Spell) bool { return s.From.IsZero() }) {
-			return storedSpells{}, nil
-		}
-		return s, nil
-	})
+	return loadValue(ctx, kv, spellsKey, "", func(data []byte) (storedSpells, error) { return decodeSpells(data), nil })
+}
+
+// decodeSpells takes a damaged value for empty, so that it stops no round and the next save repairs it.
+func decodeSpells(data []byte) (s storedSpells) {
+	if json.Unmarshal(data, &s.spells) != nil || json.Unmarshal(data, &s.fields) != nil ||
+		slices.ContainsFunc(s.spells, func(s control.Spell) bool { return s.From.IsZero() }) {
+		return storedSpells{}
+	}
+	return s
 }
 
 // LoadSpells returns the saved spells: the periods in the hosts' records that only the controller sees, such
@@ -41,11 +42,15 @@ func LoadSpells(ctx context.Context, kv clientv3.KV) ([]control.Spell, error) {
 	return s.spells, err
 }
 
-// SaveSpells replaces the spells while l still leads. It keeps their unknown fields.
+// SaveSpells replaces the spells while l still leads. It keeps their unknown fields, and the last recovery, which
+// the caller may not have read yet.
 func SaveSpells(ctx context.Context, kv clientv3.KV, l Leadership, all []control.Spell) error {
 	old, err := loadStoredSpells(ctx, kv)
 	if err != nil {
 		return err
+	}
+	if i := slices.IndexFunc(old.spells, isRecovery); i >= 0 && !slices.ContainsFunc(all, old.spells[i].Same) {
+		all = append(slices.DeleteFunc(slices.Clone(all), isRecovery), old.spells[i])
 	}
 	out := make([]any, len(all))
 	for i, s := range all {
@@ -62,6 +67,26 @@ func SaveSpells(ctx context.Context, kv clientv3.KV, l Leadership, all []control
 		}
 	}
 	return saveAsLeader(ctx, kv, l, spellsKey, out)
+}
+
+// recoveryKind marks the moment of a restore or a reset. Package control excuses the restarts around it.
+const recoveryKind control.SpellKind = "recovery"
+
+func isRecovery(s control.Spell) bool { return s.Kind == recoveryKind }
+
+// noteRecovery records a restore or a reset in the place of an earlier one.
+func noteRecovery(ctx context.Context, kv clientv3.KV, right Right, at time.Time) error {
+	return compareAndSwap(ctx, kv, right, []string{spellsKey}, func(values [][]byte) ([]clientv3.Op, error) {
+		out := []any{control.Spell{Kind: recoveryKind, From: at, To: at}}
+		old := decodeSpells(values[0])
+		for i, s := range old.spells {
+			if !isRecovery(s) {
+				out = append(out, old.fields[i])
+			}
+		}
+		value, err := json.Marshal(out)
+		return []clientv3.Op{clientv3.OpPut(spellsKey, string(value))}, err
+	})
 }
 
 // EndedMaintenance returns the maintenance that the log of the owner's requests shows as ended. A new

@@ -48,3 +48,36 @@ func testSpells(t *testing.T, cl *clientv3.Client, deposed, leads etcd.Leadershi
 		t.Errorf("ended maintenance %v, %v; want %v", got, err, want[0])
 	}
 }
+
+func testRecoveryIsRecorded(t *testing.T, cl *clientv3.Client, leads etcd.Leadership) {
+	ctx, at := patient(t), time.Unix(1000, 0).UTC()
+	others := []control.Spell{{Host: "h2", Kind: control.NodeNotReady, From: at}}
+	want := others
+	for _, step := range []struct {
+		voters             string
+		accepted, recovery bool
+	}{
+		{voters: "a b c"}, {voters: "a b d"}, {voters: "a b"}, {voters: "a"}, {voters: "a b c"},
+		{voters: "b", recovery: true},
+		{voters: "b e f"},
+		{voters: "b g h", recovery: true}, // the others have joined before a controller looked
+		{voters: "x", accepted: true, recovery: true},
+	} {
+		at = at.Add(time.Minute)
+		var err error
+		if voters := strings.Fields(step.voters); step.accepted {
+			err = etcd.Accept(ctx, cl, "c2", voters, at)
+		} else {
+			err = etcd.SaveRecord(ctx, cl, leads, etcd.Record{ClusterID: "c1", Members: voters, Since: at})
+		}
+		if err := errors.Join(err, etcd.SaveSpells(ctx, cl, leads, others)); err != nil {
+			t.Fatal(err)
+		}
+		if step.recovery {
+			want = []control.Spell{others[0], {Kind: "recovery", From: at, To: at}}
+		}
+		if got, err := etcd.LoadSpells(ctx, cl); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%+v: the spells are %v, %v; want %v", step, got, err, want)
+		}
+	}
+}
