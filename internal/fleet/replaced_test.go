@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,5 +81,15 @@ func TestTheOldClusterShowsWithoutAnAPIServer(t *testing.T) {
 	v.Error = "the owner's marks could not be read: no host has an API server that is ready"
 	if f.otherCluster(t.Context(), v) == nil {
 		t.Error("the old cluster is hidden")
+	}
+}
+
+// A host that removes its copy first would fetch the proof again.
+func TestProofIsWithdrawnAtItsSourceFirst(t *testing.T) {
+	s := settings.Default()
+	o := newerCluster(s, nil, identity.Replacement{})
+	_, then, _ := strings.Cut(o.Next, "rm -f "+s.HostList().FormerFleetsFile())
+	if !strings.Contains(then, "rm -f "+s.HostList().ReplacedFile()) || !strings.Contains(o.Text, "keeps its voters from starting") {
+		t.Errorf("%s\n%s", o.Text, o.Next)
 	}
 }

@@ -36,7 +36,7 @@ func TestOldVotersReturn(t *testing.T) {
 	h1.run("systemctl", "restart", memberUnit) // it has stored the proof
 	eventually(t, "h1 still refuses", func() bool { return h1.show(memberUnit, "ExecMainStatus") == "3" })
 	for _, m := range old {
-		m.enter(m.statusHint(`sudo rm -f \S+`))
+		m.enter(m.statusHint(`sudo rm -f \S+/replaced.json`))
 		m.switchOff()
 	}
 	for _, m := range old {

@@ -58,7 +58,8 @@ type FormerFleet struct {
 // maxFormerFleets is how many restores a host remembers.
 const maxFormerFleets = 4
 
-func (s Source) formerFleetsFile() string {
+// FormerFleetsFile has the Replacements that this host hands out.
+func (s Source) FormerFleetsFile() string {
 	return filepath.Join(filepath.Dir(s.List), "former-fleets.json")
 }
 
@@ -69,11 +70,11 @@ func (s Source) ReplacedFile() string { return filepath.Join(filepath.Dir(s.List
 func (s Source) AddFormerFleet(f FormerFleet) error {
 	all := slices.DeleteFunc(s.formerFleets(), func(o FormerFleet) bool { return o.Replacement.Key.Equal(f.Replacement.Key) })
 	all = append([]FormerFleet{f}, all...)
-	return writeJSON(s.formerFleetsFile(), all[:min(len(all), maxFormerFleets)])
+	return writeJSON(s.FormerFleetsFile(), all[:min(len(all), maxFormerFleets)])
 }
 
 func (s Source) formerFleets() (all []FormerFleet) {
-	if s.List == "" || readJSON(s.formerFleetsFile(), &all) != nil {
+	if s.List == "" || readJSON(s.FormerFleetsFile(), &all) != nil {
 		return nil
 	}
 	return all

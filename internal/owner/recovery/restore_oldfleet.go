@@ -17,6 +17,10 @@ const (
 	maxWatchedHosts = 64
 )
 
+// replacementWarning tells the owner in the preview what the proof will do.
+const replacementWarning = "This host signs a proof that its old cluster was replaced. Old voters that get it do not start again " +
+	"once that cluster has lost its quorum. So rehearse only on a machine outside the fleet."
+
 // signReplacement signs the proof for the old hosts that their cluster was replaced. It needs this host's old key, so
 // it runs before that is moved aside. It returns nil on a host that was in no fleet, or whose files are damaged: a
 // restore must work there too.

@@ -339,6 +339,9 @@ func (r *restorer) describePlan(ctx context.Context, facts snapshots.Facts) stri
 	if machine.Exists(r.s.Member.DataDir) || machine.Exists(r.s.HostList().List) {
 		lines = append(lines, "This host's old datastore and keys are moved aside, and kept.")
 	}
+	if signReplacement(r.s) != nil {
+		lines = append(lines, replacementWarning)
+	}
 	if len(r.state.Gone) > 0 {
 		lines = append(lines, "NOT ANSWERING: "+strings.Join(r.state.Gone, ", ")+". Check them yourself. If etcd runs there behind a broken network, there will be two clusters with different data.")
 	}

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/owner/unfinished"
+	"suffrage/snapshots"
 )
 
 func TestRestoreSaysWhatIsMissing(t *testing.T) {
@@ -27,5 +28,15 @@ func TestRestoreSaysWhatIsMissing(t *testing.T) {
 	var missing strings.Builder
 	if r.describeMissing(&missing); missing.Len() > 0 {
 		t.Errorf("a survivor lacks nothing, and reads:\n%s", &missing)
+	}
+}
+
+func TestPreviewWarnsOfTheProof(t *testing.T) {
+	f := newLostFleet(t, "etcd")
+	for path, inFleet := range map[string]bool{f.newSurvivor(): true, f.newHost(""): false} {
+		preview := f.restorer(path, f.bundle).describePlan(t.Context(), snapshots.Facts{})
+		if strings.Contains(preview, "signs a proof") != inFleet {
+			t.Errorf("in a fleet %t:\n%s", inFleet, preview)
+		}
 	}
 }
