@@ -20,7 +20,8 @@ func TestTokensIncludeOverriddenVariables(t *testing.T) {
 	}
 	u := host.K3sUnit{UnitFile: host.UnitFile{Program: []string{"k3s", "server"}, EnvironmentFiles: []string{dir + "/env"}}}
 	got := Tokens(u, dir+"/config.yaml.d", dir+"/token")
-	if all := slices.Compact(slices.Sorted(slices.Values(got))); got[0] != "file" || !slices.Equal(all, []string{"file", "own", "setting", "variable"}) {
+	all := slices.Compact(slices.Sorted(slices.Values(got)))
+	if got[0] != "file" || !slices.Equal(all, []string{"file", "own", "setting", "variable"}) {
 		t.Errorf("the tokens are %q", got)
 	}
 }

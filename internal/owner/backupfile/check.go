@@ -91,7 +91,8 @@ func (b *Backup) CheckRestorable(ctx context.Context) error {
 	}
 	r, err := Inspect(ctx, b.Bundle, b.file)
 	if err == nil && b.Bundle.Flavour == distro.K3s.Name && r.Records.ChooseToken(BundledToken(b.Bundle)) == "" {
-		err = errors.New("its data are intact, but its K3s token does not open them: to restore it, set the token of that time in K3s's settings")
+		err = errors.New("its data are intact, but its K3s token does not open them: " +
+			"to restore it, set the token of that time in K3s's settings")
 	}
 	if err != nil && ctx.Err() == nil {
 		return renamedError{bundle.ErrDamaged, fmt.Sprintf("%s: %v", b.from, b.Explain(err))}

@@ -139,7 +139,8 @@ func (r *restorer) restoreSettings(context.Context) error {
 		err = config.Decode(bundle.Settings, merged, &s)
 	}
 	if err != nil { // the data matter more than limits and timing
-		r.Progress.Printf("%s", view.Wrap("note: this host gets the default settings, because the bundle's are wrong: "+text.Line(err.Error()), ""))
+		r.Progress.Printf("%s", view.Wrap("note: this host gets the defaults, because the bundle's settings are wrong: "+
+			text.Line(err.Error()), ""))
 		merged = []byte(fresh)
 	}
 	return durable.WriteFile(r.Config, merged, 0o644)

@@ -24,7 +24,8 @@ func (r *restorer) chooseK3sToken(ctx context.Context, u host.K3sUnit, given hos
 		return "", err
 	}
 	ownFile := localk3s.TokenFile(r.s)
-	token := records.ChooseToken(slices.Insert(bootstrap.Tokens(u, r.s.K3s.ConfigDir, ownFile), 0, backupfile.BundledToken(r.state.Bundle))...)
+	onHost := bootstrap.Tokens(u, r.s.K3s.ConfigDir, ownFile)
+	token := records.ChooseToken(slices.Insert(onHost, 0, backupfile.BundledToken(r.state.Bundle))...)
 	if token == "" {
 		return "", fmt.Errorf("no K3s token on %s or in the backup opens these data\n"+
 			"  → Set the token of that time as 'token:' in %s\n  → Then run the same command again",
