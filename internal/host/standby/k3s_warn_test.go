@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"suffrage/internal/host/sockets"
 )
 
 // k3sKnows installs a K3s that has one flag more than Suffrage knows.
@@ -55,7 +57,7 @@ func TestPortOfTheServersChild(t *testing.T) {
 		r.must(os.Symlink("socket:["+pid+"]", r.underRoot("/proc/"+pid+"/fd/3")))
 	}
 	for inode, want := range map[string]State{"70": OK, "71": OK, "72": Wrong} {
-		if got := r.checkPort(serverPort{"clients", at}, []listener{{at, inode}}, true, 70, nil); got.State != want {
+		if got := r.checkPort(serverPort{"clients", at}, []sockets.Listener{{At: at, Inode: inode}}, true, 70, nil); got.State != want {
 			t.Errorf("the socket of process %s: %v, want %s", inode, got, want)
 		}
 	}

@@ -1,23 +1,19 @@
 package standby
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"net/netip"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/host/sockets"
 	"suffrage/membership/host"
 )
 
@@ -93,7 +89,7 @@ func (h Host) checkPorts(ctx context.Context) []Check {
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
-	listening, err := h.readListeners() // read these first, or a server that starts now would look like another process
+	listening, err := sockets.Root(h.Root).Listeners() // read these first, or a server that starts now would look like another process
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
@@ -107,18 +103,18 @@ func (h Host) checkPorts(ctx context.Context) []Check {
 
 // checkPort checks that one port is free, or held by the server. running, pid and err are the results of
 // isServerRunning.
-func (h Host) checkPort(w serverPort, listening []listener, running bool, pid uint32, err error) Check {
+func (h Host) checkPort(w serverPort, listening []sockets.Listener, running bool, pid uint32, err error) Check {
 	const name = "port"
-	i := slices.IndexFunc(listening, func(l listener) bool { return l.occupies(w.at) })
+	i := slices.IndexFunc(listening, func(l sockets.Listener) bool { return l.Occupies(w.at) })
 	switch {
 	case i < 0:
 		return ok(name, "free, for "+w.use)
 	case err != nil:
 		return unknown(name, fmt.Errorf("in use, and whether the server runs is not known: %w", err))
 	case !running:
-		return wrong(name, "another process than this host's server listens there, at "+listening[i].at.String(), findListenerHelp(w.at.Port()))
+		return wrong(name, "another process than this host's server listens there, at "+listening[i].At.String(), findListenerHelp(w.at.Port()))
 	}
-	mine, err := h.hasSocketWithChildren(pid, listening[i].inode)
+	mine, err := sockets.Root(h.Root).Holds(pid, listening[i].Inode)
 	switch {
 	case h.inContainer(): // it cannot see the processes of K3s
 		return ok(name, "in use, and the server runs; not checked: which process listens")
@@ -130,131 +126,6 @@ func (h Host) checkPort(w serverPort, listening []listener, running bool, pid ui
 		return wrong(name, "the server runs, and another process listens there", findListenerHelp(w.at.Port()))
 	}
 	return ok(name, "held by the server, for "+w.use)
-}
-
-// hasSocketWithChildren reports whether a process, or one that it has started, has this socket. With log, K3s runs
-// its server as a child.
-func (h Host) hasSocketWithChildren(pid uint32, inode string) (bool, error) {
-	if pid == 0 {
-		return false, nil
-	}
-	if has, err := h.hasSocket(pid, inode); has || err != nil {
-		return has, err
-	}
-	return slices.ContainsFunc(h.listChildren(pid), func(child uint32) bool {
-		has, _ := h.hasSocket(child, inode) // it may have ended
-		return has
-	}), nil
-}
-
-// listChildren returns the IDs of a process's children. It searches all of /proc, because not every kernel lists
-// them.
-func (h Host) listChildren(parent uint32) (out []uint32) {
-	entries, _ := os.ReadDir(h.underRoot("/proc"))
-	for _, e := range entries {
-		pid, err := strconv.ParseUint(e.Name(), 10, 32)
-		if err != nil {
-			continue
-		}
-		if status, _ := os.ReadFile(h.underRoot("/proc/" + e.Name() + "/status")); strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", parent)) {
-			out = append(out, uint32(pid))
-		}
-	}
-	return out
-}
-
-// hasSocket reports whether a process has the socket with this inode open.
-func (h Host) hasSocket(pid uint32, inode string) (bool, error) {
-	fds := h.underRoot(fmt.Sprintf("/proc/%d/fd", pid))
-	entries, err := os.ReadDir(fds)
-	if err != nil {
-		return false, err
-	}
-	for _, e := range entries {
-		if to, err := os.Readlink(filepath.Join(fds, e.Name())); err == nil && to == "socket:["+inode+"]" {
-			return true, nil
-		}
-	}
-	return false, nil
-}
-
-// listener is a TCP socket that listens.
-type listener struct {
-	at    netip.AddrPort
-	inode string
-}
-
-// occupies reports whether the listener keeps others from listening at this address.
-func (l listener) occupies(at netip.AddrPort) bool {
-	return l.at.Port() == at.Port() && (l.at.Addr() == at.Addr() || l.at.Addr().IsUnspecified() || at.Addr().IsUnspecified())
-}
-
-// maxSockets bounds a table of sockets, in bytes: 150 per connection.
-const maxSockets = 64 << 20
-
-// Listens reports whether a process listens at this address. It is false if that cannot be read.
-func (h Host) Listens(at netip.AddrPort) bool {
-	all, _ := h.readListeners()
-	return slices.ContainsFunc(all, func(l listener) bool { return l.occupies(at) })
-}
-
-// readListeners returns the listening TCP sockets of IPv4 and IPv6 from /proc.
-func (h Host) readListeners() (out []listener, err error) {
-	for _, name := range []string{"tcp", "tcp6"} {
-		f, err := os.Open(h.underRoot("/proc/self/net/" + name))
-		if errors.Is(err, fs.ErrNotExist) && name == "tcp6" {
-			continue // a kernel without it
-		}
-		if err != nil {
-			return nil, err
-		}
-		more, err := parseListeners(io.LimitReader(f, maxSockets))
-		f.Close()
-		if err != nil {
-			return nil, fmt.Errorf("/proc/self/net/%s: %w", name, err)
-		}
-		out = append(out, more...)
-	}
-	return out, nil
-}
-
-// tcpListenState is TCP_LISTEN (linux/include/net/tcp_states.h).
-const tcpListenState = "0A"
-
-// parseListeners returns the listening sockets in a table such as /proc/net/tcp (proc(5)).
-func parseListeners(r io.Reader) (out []listener, err error) {
-	lines := bufio.NewScanner(r)
-	for first := true; lines.Scan(); first = false {
-		f := strings.Fields(lines.Text())
-		if first || len(f) < 10 || f[3] != tcpListenState {
-			continue
-		}
-		at, err := parseSocket(f[1])
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, listener{at, f[9]})
-	}
-	return out, lines.Err()
-}
-
-// parseSocket parses an address and port of /proc/net/tcp, such as "0100007F:094B". The address has words of 32
-// bits in the machine's byte order, which is little-endian on all supported ones.
-func parseSocket(s string) (netip.AddrPort, error) {
-	address, port, _ := strings.Cut(s, ":")
-	b, err := hex.DecodeString(address)
-	if err == nil && len(b) != 4 && len(b) != 16 {
-		err = errors.New("no address")
-	}
-	n, perr := strconv.ParseUint(port, 16, 16)
-	if err := errors.Join(err, perr); err != nil {
-		return netip.AddrPort{}, fmt.Errorf("%.60q: %w", s, err)
-	}
-	for i := 0; i < len(b); i += 4 {
-		slices.Reverse(b[i : i+4])
-	}
-	a, _ := netip.AddrFromSlice(b)
-	return netip.AddrPortFrom(a.Unmap(), uint16(n)), nil
 }
 
 func findListenerHelp(port uint16) string {

@@ -15,7 +15,7 @@ import (
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/services"
-	"suffrage/internal/host/standby"
+	"suffrage/internal/host/sockets"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
@@ -129,7 +129,7 @@ func (e *Installer) CheckEtcdPorts(address netip.Addr) error {
 		return nil
 	}
 	for _, port := range []uint16{2379, 2380} {
-		if at := netip.AddrPortFrom(address, port); (standby.Host{Root: e.Finder.Root}).Listens(at) {
+		if at := netip.AddrPortFrom(address, port); sockets.Root(e.Finder.Root).Listens(at) {
 			return fmt.Errorf("nothing was changed: another program on %s listens at %s, where Suffrage would start etcd\n%s\n%s", e.Settings.Host, at,
 				view.Wrap(fmt.Sprintf("→ To see which, run: %s", advice.Sudo("ss -ltnp %s", fmt.Sprintf("sport = :%d", port))), "  "),
 				view.Wrap("→ For an etcd that Suffrage does not run, see docs/6-other/your-etcd.md. K3s has to run as a systemd service.", "  "))
