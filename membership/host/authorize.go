@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/rules/additions"
 	"suffrage/lease"
 	"suffrage/membership"
 )
@@ -152,7 +153,7 @@ func (s *Server) filterListedPeers(o Order) (map[string]string, error) {
 	}
 	peers := maps.Clone(o.Peers)
 	for _, name := range slices.Sorted(maps.Keys(o.Peers)) {
-		at, err := netip.ParseAddr(hostOf(o.Peers[name]))
+		at, err := netip.ParseAddr(additions.HostOf(o.Peers[name]))
 		switch {
 		case name == s.options.Host: // startMember compares it with this host's settings
 		case err == nil && slices.Contains(listed, at.Unmap()):

@@ -14,8 +14,7 @@ import (
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
+	"suffrage/internal/rules/additions"
 	"suffrage/membership"
 )
 
@@ -247,39 +246,17 @@ func (d *delivery) withJoinPort(server string) string {
 	if d == nil {
 		return server
 	}
-	return "https://" + net.JoinHostPort(hostOf(server), d.port)
+	return "https://" + net.JoinHostPort(additions.HostOf(server), d.port)
 }
 
-const carriedHeader = `# Suffrage carried these settings from the other servers. They override config.yaml, so change them
-# here. Suffrage removes this file when the host loses its vote.
-`
-
-// dropInMode returns the mode of carriedFile. Only root may read it if a value may be secret. A token is in
-// a file of its own, but K3s has no such file for other secrets.
-func (d *delivery) dropInMode() fs.FileMode {
-	for flag, values := range d.flags {
-		for _, value := range values {
-			if mayBeSecret(strings.TrimSuffix(flag, "+"), value) {
-				return 0o600
-			}
-		}
+// listAdditions returns the carried flags, or nil without a delivery.
+func (d *delivery) listAdditions() additions.List {
+	if d == nil {
+		return nil
 	}
-	return publicMode
-}
-
-// renderDropIn returns the YAML of the drop-in with the carried flags.
-func (d *delivery) renderDropIn() ([]byte, error) {
-	text := []byte(carriedHeader)
-	for _, flag := range slices.Sorted(maps.Keys(d.flags)) {
-		var value any = d.flags[flag]
-		if len(d.flags[flag]) == 1 && !strings.HasSuffix(flag, "+") {
-			value = d.flags[flag][0]
-		}
-		entry, err := yaml.Marshal(map[string]any{flag: value})
-		if err != nil {
-			return nil, fmt.Errorf("host: write the K3s setting %s: %w", flag, err)
-		}
-		text = append(text, entry...)
+	list := additions.List{}
+	for _, key := range slices.Sorted(maps.Keys(d.flags)) {
+		list = append(list, newAddition(additions.Carried, key, d.flags[key]))
 	}
-	return text, nil
+	return list
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/additions"
 	"suffrage/membership"
 )
 
@@ -57,11 +58,11 @@ func (in *incoming) start() Order {
 
 func (in *incoming) retire() Order { return in.machine.as(order(membership.Retire, 1, "op", "")) }
 
-// tree returns the host's files, without Suffrage's data and the drop-in that says where to join.
+// tree returns the host's files, without Suffrage's data and the files that say where to join.
 func (in *incoming) tree() map[string]string {
 	tree := map[string]string{}
 	in.must(fs.WalkDir(os.DirFS(in.root), ".", func(name string, d fs.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() && !strings.HasPrefix(name, "data/") && d.Name() != joinDropIn {
+		if err == nil && d.Type().IsRegular() && !strings.HasPrefix(name, "data/") && d.Name() != joinDropIn && !strings.Contains(name, additions.Folder) {
 			content, err := os.ReadFile(in.path(name))
 			tree[name] = string(content)
 			return err
@@ -303,7 +304,7 @@ func TestOnlyDropInsWithSecretsArePrivate(t *testing.T) {
 		server.put("config.yaml", strings.ReplaceAll(config, "USERS", server.path("users.csv")))
 		in := newIncoming(t, server.bundle())
 		give(t, in.server(), in.start())
-		in.must(in.server().options.K3s.setGrade(fileStore{}, fitness.EtcdOnly))
+		in.must(in.server().options.K3s.setGrade(t.Context(), fileStore{}, fitness.EtcdOnly))
 		for name, want := range map[string]fs.FileMode{carriedFile: want, joinDropIn: 0o644, gradeDropIn: 0o644} {
 			info, err := os.Stat(in.path("config.yaml.d/" + name))
 			in.must(err)

@@ -15,9 +15,6 @@ import (
 )
 
 const (
-	// carriedFile is the drop-in with the servers' settings. Its name sorts after numbered drop-ins. It
-	// does not begin like Suffrage's other drop-ins, because a server needs it even without Suffrage.
-	carriedFile = "suffrage-carried.yaml"
 	// carriedDir has the files that carriedFile names, and receiptFile. K3s ignores folders among its drop-ins.
 	carriedDir  = "suffrage-carried"
 	receiptFile = "receipt.json"
@@ -121,19 +118,6 @@ func syncParents(root *os.Root, name string) (err error) {
 		err = durable.Sync(filepath.Join(root.Name(), name))
 	}
 	return err
-}
-
-// writeCarriedSettings writes the drop-in with the carried flags, which completes a delivery. K3s's agent may
-// fail to start with these keys.
-func (k *K3s) writeCarriedSettings(f fileStore, d *delivery) error {
-	if d == nil {
-		return nil
-	}
-	text, err := d.renderDropIn()
-	if err != nil {
-		return err
-	}
-	return fileStore{path: k.Config, crashHook: f.crashHook}.writeWithMode(carriedFile, text, d.dropInMode())
 }
 
 // CarriedPaths returns the drop-in and the folder with carried settings, as far as they exist.

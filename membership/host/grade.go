@@ -2,35 +2,22 @@ package host
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/additions"
 	"suffrage/membership"
 )
 
 const (
-	// gradeDropIn is the drop-in that makes a server etcd-only. Without it K3s's own
-	// settings count.
-	gradeDropIn = "99-suffrage-grade.yaml"
-	gradeFile   = "grade.json"
-	// disableAPI is the setting that tells the grades apart; the two others are the
-	// leader-elected controllers, which do nothing without an API server.
+	gradeFile = "grade.json"
+	// disableAPI is the setting that tells the grades apart.
 	disableAPI = "disable-apiserver"
 	// disableAgent makes a server run without a kubelet.
 	disableAgent = "disable-agent"
 )
-
-const etcdOnlyDropIn = `# Written by Suffrage: an etcd-only server, which keeps its vote. To be whole again:
-# suffrage regrade HOST full
-disable-apiserver: true
-disable-controller-manager: true
-disable-scheduler: true
-`
 
 // Restarter is a Unit that can restart its process in one call, so that a crash of the caller cannot leave it
 // stopped. While the host is fenced it stops nothing and returns ErrFenced. If it returns an *OrderError, the order
@@ -125,32 +112,16 @@ func (k *K3s) runsKubelet(u UnitState) bool {
 
 // setGrade writes or removes the drop-in that makes the server etcd-only. It fails if another file overrides the
 // result.
-func (k *K3s) setGrade(f fileStore, to fitness.Grade) error {
-	d := fileStore{path: k.Config, crashHook: f.crashHook}
-	if err := os.MkdirAll(k.Config, 0o755); err != nil {
-		return fmt.Errorf("host: make K3s's directory of settings: %w", err)
-	}
-	do := func() error { return d.writeWithMode(gradeDropIn, []byte(etcdOnlyDropIn), publicMode) }
-	if to == fitness.Full {
-		do = func() error { return d.removeFile(gradeDropIn) }
-	}
-	if err := do(); err != nil {
+func (k *K3s) setGrade(ctx context.Context, f fileStore, to fitness.Grade) error {
+	if err := k.request(ctx, f, additions.Request{EtcdOnly: new(to == fitness.EtcdOnly)}); err != nil {
 		return err
 	}
 	is, err := k.readConfiguredGrade(true)
 	if err == nil && is != to {
-		return newFailure(membership.GradeNotProven, "%s was changed, but K3s's settings still say %s: another file sets %s", d.pathOf(gradeDropIn), is, disableAPI)
+		return newFailure(membership.GradeNotProven, "%s was changed, but K3s's settings still say %s: another file sets %s",
+			filepath.Join(k.Config, gradeDropIn), is, disableAPI)
 	}
 	return err
-}
-
-// removeGradeDropIn removes the drop-in that makes the server etcd-only, if it exists. The owner's settings may
-// still make it so.
-func (k *K3s) removeGradeDropIn(f fileStore) error {
-	if _, err := os.Stat(filepath.Join(k.Config, gradeDropIn)); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return fileStore{path: k.Config, crashHook: f.crashHook}.removeFile(gradeDropIn)
 }
 
 // SteppedDown reports whether Suffrage's settings in K3s's directory of drop-ins make the server
@@ -215,7 +186,7 @@ func (s *Server) regradeServer(ctx context.Context, o Order) error {
 		return err
 	}
 	if g.configured != o.To {
-		if err := s.options.K3s.setGrade(s.files, o.To); err != nil {
+		if err := s.options.K3s.setGrade(ctx, s.files, o.To); err != nil {
 			return err
 		}
 	}

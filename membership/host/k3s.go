@@ -2,16 +2,13 @@ package host
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"net"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
+	"suffrage/internal/rules/additions"
 	"suffrage/membership"
 )
 
@@ -45,10 +42,6 @@ type K3s struct {
 	// Fetch gets the settings of another server for an operation. It may be nil.
 	Fetch func(ctx context.Context, host, operation string) (Bundle, error)
 }
-
-// joinDropIn names the server that this host joins. It sorts after the owner's numbered drop-ins, so it
-// overrides them.
-const joinDropIn = "99-suffrage.yaml"
 
 // describeFlavour says who runs etcd here, for a refusal.
 func (s *Server) describeFlavour() string {
@@ -86,9 +79,9 @@ func (k *K3s) chooseJoinURL(ctx context.Context, self string, peers map[string]s
 	if err != nil {
 		return "", err
 	}
-	own := hostOf(peers[self])
+	own := additions.HostOf(peers[self])
 	for _, name := range slices.Sorted(maps.Keys(peers)) {
-		if at := hostOf(peers[name]); at != "" && at != own {
+		if at := additions.HostOf(peers[name]); at != "" && at != own {
 			return "https://" + net.JoinHostPort(at, joinPort(s, peers)), nil
 		}
 	}
@@ -103,7 +96,7 @@ func joinPort(s Settings, peers map[string]string) string {
 	}
 	if u, err := url.Parse(s.Last("server").Value); err == nil && u.Port() != "" {
 		for _, peer := range peers { // an address in front of the servers may have a port of its own
-			if hostOf(peer) == u.Hostname() {
+			if additions.HostOf(peer) == u.Hostname() {
 				return u.Port()
 			}
 		}
@@ -114,44 +107,30 @@ func joinPort(s Settings, peers map[string]string) string {
 // K3sPort is the default of K3s's --https-listen-port.
 const K3sPort = "6443"
 
-// hostOf returns the host of a URL, or "" if the URL is invalid.
-func hostOf(peer string) string {
-	u, err := url.Parse(peer)
-	if err != nil {
-		return ""
-	}
-	return u.Hostname()
-}
-
-// Both of K3s's services read the same files, and its agent does not start with a key
-// that only its server knows. A server only logs an unknown key, and goes on
-// (ValidFlags in pkg/configfilearg).
-const (
-	agentJoinFormat = "%s: %s\n"
-	// serverJoinFormat turns cluster-init off, or a removed server could come up as a new cluster of one.
-	serverJoinFormat = agentJoinFormat + "cluster-init: false\n"
-)
-
-// writeJoinDropIn writes the drop-in that tells K3s which server to join, with node-ip if that is needed. format
-// is agentJoinFormat or serverJoinFormat.
-func (k *K3s) writeJoinDropIn(ctx context.Context, f fileStore, format, server string) error {
-	s, err := k.readSettings(ctx, joinDropIn, gradeDropIn)
+// changeRole updates Suffrage's additions for a new role. If server is empty, K3s joins the one that it has.
+func (k *K3s) changeRole(ctx context.Context, f fileStore, role additions.Role, server string, carried *delivery) error {
+	u, err := k.readServerUnit(ctx)
 	if err != nil {
 		return err
 	}
-	// Only a server needs the address, and an agent keeps it. An agent's settings do not show dual-stack.
-	earlier, _ := ReadSettings(k.Config) // readSettings has checked them
-	serverNeedsAddress := format == serverJoinFormat && !s.NeedsTwoAddresses()
-	wroteAddressBefore := filepath.Base(earlier.Last("node-ip").From) == joinDropIn
-	if len(s["node-ip"]) == 0 && k.Address != "" && (serverNeedsAddress || wroteAddressBefore) {
-		format += "node-ip: " + k.Address + "\n"
+	s, err := u.Settings(k.Config)
+	if err != nil {
+		return err
 	}
-	if err := os.MkdirAll(k.Config, 0o755); err != nil {
-		return fmt.Errorf("host: make K3s's directory of settings: %w", err)
+	r := additions.Request{NewRole: true, Server: server, Carried: carried.listAdditions()}
+	if s.needsNodeIP(role != additions.Agent) {
+		r.NodeIP = k.Address
 	}
-	text := fmt.Sprintf("# Written by Suffrage at %s. It goes before what other files say.\n"+format,
-		time.Now().UTC().Format(time.RFC3339), s.Spelling("server"), server)
-	return fileStore{path: k.Config, crashHook: f.crashHook}.writeWithMode(joinDropIn, []byte(text), publicMode)
+	return u.request(ctx, f, k.Config, role, r)
+}
+
+// request changes some of Suffrage's additions, and keeps K3s's role.
+func (k *K3s) request(ctx context.Context, f fileStore, r additions.Request) error {
+	u, err := k.readServerUnit(ctx)
+	if err != nil {
+		return err
+	}
+	return u.request(ctx, f, k.Config, additions.Undecided, r)
 }
 
 // checkStart refuses a start with which K3s would join elsewhere, not at all, or make a cluster of its own.
@@ -174,7 +153,7 @@ func (k *K3s) checkStart(ctx context.Context, joins bool) error {
 // so a boot cannot start both, which would run the same containers. It writes before it stops anything, so the
 // agent goes on if the disk is not writable.
 func (k *K3s) prepareServerStart(ctx context.Context, f fileStore, server string, carried *delivery) error {
-	if err := k.writeJoinDropIn(ctx, f, agentJoinFormat, server); err != nil {
+	if err := k.request(ctx, f, additions.Request{Server: server}); err != nil {
 		return err
 	}
 	if err := k.writeCarriedFiles(f, carried); err != nil {
@@ -183,7 +162,7 @@ func (k *K3s) prepareServerStart(ctx context.Context, f fileStore, server string
 	if err := k.stopAgent(ctx, f); err != nil {
 		return err
 	}
-	return errors.Join(k.writeJoinDropIn(ctx, f, serverJoinFormat, server), k.removeGradeDropIn(f), k.writeCarriedSettings(f, carried))
+	return k.changeRole(ctx, f, additions.Joining, server, carried)
 }
 
 // stopAgent stops K3s's agent, if this host has a unit for it.
@@ -201,19 +180,7 @@ func (k *K3s) startAgent(ctx context.Context, f fileStore, server string) error 
 	if k == nil {
 		return nil
 	}
-	if server == "" {
-		s, err := ReadSettings(k.Config)
-		if err != nil {
-			return err
-		}
-		server = s.Last("server").Value
-	}
-	if server != "" { // else K3S_URL says it
-		if err := k.writeJoinDropIn(ctx, f, agentJoinFormat, server); err != nil {
-			return err
-		}
-	}
-	if err := k.removeGradeDropIn(f); err != nil {
+	if err := k.changeRole(ctx, f, additions.Agent, server, nil); err != nil {
 		return err
 	}
 	if k.Agent == nil {

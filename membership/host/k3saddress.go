@@ -4,15 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
-	"os"
 	"path/filepath"
-	"strings"
+
+	"suffrage/internal/rules/additions"
 )
 
 // OwnersSettings returns the unit's settings without the server and the node-ip that Suffrage has written.
-func (u K3sUnit) OwnersSettings(dir string) (Settings, error) { return u.Settings(dir, joinDropIn) }
+func (u K3sUnit) OwnersSettings(dir string) (Settings, error) {
+	return u.withoutAddedVariables(dir).Settings(dir, joinDropIn)
+}
 
 // OwnOverride returns Suffrage's drop-in if that gives a key a different value than the owner's settings do, or else "".
 func (u K3sUnit) OwnOverride(dir, key string) (file string, err error) {
@@ -32,17 +33,17 @@ func (s Settings) IsServerListening(ctx context.Context) bool {
 // SetNodeIP gives K3s a new address for its next start, unless the owner's settings have one. Only a server needs
 // the address. An agent gets it if Suffrage has written an earlier one.
 func (u K3sUnit) SetNodeIP(dir string, address netip.Addr, isServer bool) error {
-	owners, ownersErr := u.OwnersSettings(dir)
-	all, allErr := u.Settings(dir)
-	switch err := errors.Join(ownersErr, allErr); {
-	case err != nil:
+	s, err := u.Settings(dir)
+	if err != nil || !s.needsNodeIP(isServer) {
 		return err
-	case len(owners["node-ip"]) > 0:
-		return u.setJoinKey(dir, "node-ip", "")
-	case len(all["node-ip"]) > 0, isServer && !all.NeedsTwoAddresses():
-		return u.setJoinKey(dir, "node-ip", address.String())
 	}
-	return nil
+	return u.request(context.Background(), fileStore{}, dir, additions.Undecided, additions.Request{NodeIP: address.String()})
+}
+
+// needsNodeIP reports whether K3s needs this host's address as node-ip, or has one already. With dual-stack one
+// address would not do.
+func (s Settings) needsNodeIP(isServer bool) bool {
+	return len(s["node-ip"]) > 0 || isServer && !s.NeedsTwoAddresses()
 }
 
 // SetServer makes K3s join at this URL from its next start on. Unlike PointAt, it keeps K3s's role and grade.
@@ -54,33 +55,5 @@ func (u K3sUnit) SetServer(dir, server string) error {
 	if _, by := s.Overriding(u.underRoot(dir)); by.From != "" {
 		return fmt.Errorf("%s overrides %s: change its server to %s", by.From, joinDropIn, server)
 	}
-	return u.setJoinKey(dir, s.Spelling("server"), server)
-}
-
-// setJoinKey changes one key of Suffrage's drop-in, and keeps the others. An empty value removes the key.
-func (u K3sUnit) setJoinKey(dir, key, value string) error {
-	files := fileStore{path: u.underRoot(dir)}
-	old, err := readSmallFile(files.pathOf(joinDropIn))
-	if errors.Is(err, fs.ErrNotExist) {
-		old, err = []byte("# Written by Suffrage. It overrides other files.\n"), nil
-	}
-	if err != nil {
-		return err
-	}
-	text := ""
-	for line := range strings.Lines(string(old)) {
-		if !strings.HasPrefix(line, key+":") {
-			text += strings.TrimSuffix(line, "\n") + "\n"
-		}
-	}
-	if value != "" {
-		text += key + ": " + value + "\n"
-	}
-	if text == string(old) {
-		return nil
-	}
-	if err := os.MkdirAll(files.path, 0o755); err != nil {
-		return fmt.Errorf("host: make K3s's directory of settings: %w", err)
-	}
-	return files.writeWithMode(joinDropIn, []byte(text), publicMode)
+	return u.request(context.Background(), fileStore{}, dir, additions.Undecided, additions.Request{Server: server})
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"maps"
 	"slices"
+
+	"suffrage/internal/rules/additions"
 )
 
 // Environ returns the unit's variables as NAME=VALUE, to run K3s as systemd would. They may contain
@@ -17,16 +19,15 @@ func (u K3sUnit) Environ() (out []string, err error) {
 }
 
 // UndoStepDown makes this host a full server at its next start.
-func (k *K3s) UndoStepDown() error { return k.removeGradeDropIn(fileStore{}) }
+func (k *K3s) UndoStepDown() error {
+	return k.request(context.Background(), fileStore{}, additions.Request{EtcdOnly: new(false)})
+}
 
 // PointAt makes K3s join this server at its next start: as an agent, or as a full server.
 func (k *K3s) PointAt(ctx context.Context, server string, agent bool) error {
-	format := serverJoinFormat
+	role := additions.Joining
 	if agent {
-		format = agentJoinFormat
+		role = additions.Agent
 	}
-	if err := k.writeJoinDropIn(ctx, fileStore{}, format, server); err != nil {
-		return err
-	}
-	return k.UndoStepDown()
+	return k.changeRole(ctx, fileStore{}, role, server, nil)
 }

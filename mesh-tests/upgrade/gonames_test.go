@@ -19,6 +19,9 @@ import (
 // each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new package or type covers all that is in it.
 var newGoNames = map[string]string{
+	"membership/host.K3sUnit.ReadAdditions":   "checks and previews need the owner's settings apart from Suffrage's",
+	"membership/host.K3sUnit.UpdateAdditions": "orders, root commands and K3s's start share one writer",
+
 	"fitness.Facts.K3sProblems":          "a key of the agents' reports, which other controllers read",
 	"fitness.K3sProblem":                 "the type of that key",
 	"membership.Decision.K3sProblems":    "programs that show a decision must not say that nothing needs doing",

@@ -47,7 +47,7 @@ func TestK3sStandbyKilledAtEveryStep(t *testing.T) {
 		writeFile(t, filepath.Join(h.s.Data, "fence.json"), "{}")
 		return proceduretest.Host{Journal: unfinished.Journal(h.s), Run: h.move, State: func() any {
 			text, _ := os.ReadFile(dropIn)
-			if string(text) != kept+h.to.String()+"\n" || !h.isListedAt(h.to) || !slices.Contains(h.Calls, "restart --no-block k3s-agent.service") {
+			if !strings.HasSuffix(string(text), ".\n"+kept+h.to.String()+"\n") || !h.isListedAt(h.to) || !slices.Contains(h.Calls, "restart --no-block k3s-agent.service") {
 				t.Errorf("units %q, settings %s", h.Calls, text)
 			}
 			return slices.Compact(slices.Sorted(slices.Values(h.Calls)))
@@ -132,7 +132,7 @@ func TestNodeIPFollowsAfterAdopt(t *testing.T) {
 		dropIn := filepath.Join(h.s.K3s.ConfigDir, "99-suffrage.yaml")
 		writeFile(t, dropIn, "node-ip: "+h.from.String()+"\n")
 		return proceduretest.Host{Journal: unfinished.Journal(h.s), Run: h.move, State: func() any {
-			if text, _ := os.ReadFile(dropIn); string(text) != "node-ip: "+h.to.String()+"\n" {
+			if text, _ := os.ReadFile(dropIn); !strings.HasSuffix(string(text), ".\nnode-ip: "+h.to.String()+"\n") {
 				t.Errorf("K3s's settings are %s", text)
 			}
 			return h.isListedAt(h.to)

@@ -1,0 +1,154 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"suffrage/internal/rules/additions"
+)
+
+// Package additions decides what Suffrage adds to K3s's settings. This file reads its inputs, and additionfiles.go
+// writes its result.
+
+const (
+	joinDropIn  = string(additions.DropIn)
+	gradeDropIn = string(additions.Grade)
+	// carriedFile does not begin like Suffrage's other drop-ins, because a server needs it even without Suffrage.
+	carriedFile = string(additions.Carried)
+
+	additionsRecord = additions.Folder + "/record.json"
+	additionsLock   = additions.Folder + "/lock"
+)
+
+// addedVariables are the flags that Suffrage sets by their variables.
+var addedVariables = []string{"server", "token-file"}
+
+// ReadAdditions returns the owner's settings and Suffrage's present additions. dir is K3s's directory of drop-ins.
+// It is for Suffrage's own use.
+func (u K3sUnit) ReadAdditions(dir string) (in additions.Inputs, err error) {
+	owners, err := u.withoutAddedVariables(dir).Settings(dir, joinDropIn, gradeDropIn, carriedFile)
+	if err != nil {
+		return in, err
+	}
+	in = additions.Inputs{Owner: additions.Settings{}, KeyOf: settingKey, ReadsEnvironment: u.readsAddedVariables(dir)}
+	for flag, values := range owners {
+		for _, v := range values {
+			in.Owner[flag] = append(in.Owner[flag], u.describeOwnersValue(dir, v))
+		}
+	}
+	if in.Present, err = readAdditionFiles(u.underRoot(dir)); err != nil {
+		return in, err
+	}
+	record, err := readSmallFile(filepath.Join(u.underRoot(dir), additionsRecord))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return in, fmt.Errorf("host: %w", err)
+	}
+	if json.Unmarshal(record, &in.Record) != nil { // without a record, the owner's present values count as unchanged
+		in.Record = additions.Record{}
+	}
+	return in, nil
+}
+
+// UpdateAdditions computes Suffrage's additions anew, and writes those that have changed. complete adds the role and
+// the facts to the result of ReadAdditions. Nobody else changes the additions meanwhile. It is for Suffrage's own use.
+func (u K3sUnit) UpdateAdditions(ctx context.Context, dir string, complete func(*additions.Inputs) error) (additions.Result, error) {
+	return u.updateAdditions(ctx, fileStore{}, dir, complete)
+}
+
+func (u K3sUnit) updateAdditions(ctx context.Context, f fileStore, dir string, complete func(*additions.Inputs) error) (r additions.Result, err error) {
+	f.path = u.underRoot(dir)
+	unlock, err := lockAdditions(ctx, f)
+	if err != nil {
+		return r, err
+	}
+	defer unlock()
+	in, err := u.ReadAdditions(dir)
+	if err != nil {
+		return r, err
+	}
+	present := in.Present
+	if err := complete(&in); err != nil {
+		return r, err
+	}
+	r = additions.Compute(in)
+	return r, writeAdditionFiles(f, present, r, in.Request.Carried != nil)
+}
+
+// lockAdditions keeps the agent, a root command and a start of K3s from writing at the same time.
+func lockAdditions(ctx context.Context, f fileStore) (unlock func(), err error) {
+	if _, err := os.Stat(f.pathOf(additions.Folder)); err != nil {
+		// The agent's umask would hide the variables from other users' checks.
+		if err := cmp.Or(os.MkdirAll(f.pathOf(additions.Folder), 0o755), os.Chmod(f.pathOf(additions.Folder), 0o755), f.syncDir()); err != nil {
+			return nil, fmt.Errorf("host: make K3s's directory of settings: %w", err)
+		}
+	}
+	lock, err := os.OpenFile(f.pathOf(additionsLock), os.O_RDONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("host: lock: %w", err)
+	}
+	return acquireLock(ctx, lock)
+}
+
+// request changes the additions as an order or a command says.
+func (u K3sUnit) request(ctx context.Context, f fileStore, dir string, role additions.Role, r additions.Request) error {
+	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
+	defer cancel()
+	_, err := u.updateAdditions(ctx, f, dir, func(in *additions.Inputs) error {
+		in.Role, in.Request = role, r
+		return nil
+	})
+	return err
+}
+
+// withoutAddedVariables returns the unit with only the owner's variables.
+func (u K3sUnit) withoutAddedVariables(dir string) K3sUnit {
+	ours := filepath.Join(dir, additions.EnvironmentFile)
+	u.EnvironmentFiles = slices.DeleteFunc(slices.Clone(u.EnvironmentFiles), func(file string) bool { return file == ours })
+	return u
+}
+
+// readsAddedVariables reports whether the unit reads Suffrage's variables, and no later file overrides them.
+func (u K3sUnit) readsAddedVariables(dir string) bool {
+	i := slices.Index(u.EnvironmentFiles, filepath.Join(dir, additions.EnvironmentFile))
+	if i < 0 {
+		return false
+	}
+	u.Environment, u.EnvironmentFiles = nil, u.EnvironmentFiles[i+1:]
+	later, err := u.readEnvironment()
+	return err == nil && !slices.ContainsFunc(addedVariables, func(flag string) bool { return later[flagVariables[flag]].From != "" })
+}
+
+func (u K3sUnit) describeOwnersValue(dir string, v Setting) additions.Value {
+	out := additions.Value{Text: v.Value, Alias: v.Alias, Source: additions.File, From: strings.TrimPrefix(v.From, u.Root)}
+	switch {
+	case v.Variable != "":
+		out.Source = additions.Variable
+	case v.From == CommandLine:
+		out.Source, out.From = additions.CommandLine, u.Name
+	case filepath.Dir(v.From) == u.underRoot(dir) && filepath.Base(v.From) > joinDropIn:
+		out.Source = additions.LateFile
+	}
+	return out
+}
+
+// settingKey returns the key of a flag's value in a Bundle.
+func settingKey(flag, value string) string {
+	switch secret := strings.TrimSuffix(flag, "-file"); {
+	case slices.Contains(argumentFlags, flag):
+		key, _ := argumentKey(flag, value)
+		return key
+	case flag == sanFlag:
+		return flag + "=" + value
+	case slices.Contains(secretFileFlags, secret):
+		return secret
+	}
+	return flag
+}
