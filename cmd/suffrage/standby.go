@@ -53,7 +53,8 @@ it as root, or some checks stay unknown. It changes nothing.
 
 Beside K3s it also compares K3s's settings with the servers'. A warning names a
 setting that K3s ignores, or that this host would lack. A check that does not apply
-is skipped. Neither keeps the host from a vote.
+is skipped. Neither keeps the host from a vote. The lines "added" say what
+Suffrage adds to K3s's settings, and why.
 
 The agent repeats the checks of services, certificates, ports and kernel every
 half minute. If one fails, the host gets no vote (not-qualified).
@@ -65,7 +66,7 @@ arguments or settings.`,
 		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
 			stop := noteSlow(c, "Checking this host and waiting for the agents of the others")
 			checks := slices.Concat(h.Check(c.Context()), h.CheckK3sRemarks(c.Context()), h.CompareWithServers(c.Context()),
-				hostcheck.CheckListedAddress(c.Context(), h))
+				hostcheck.CheckAdditions(c.Context(), h), hostcheck.CheckListedAddress(c.Context(), h))
 			stop()
 			return printChecks(c, h.Entry.Name, checks)
 		}),
@@ -76,16 +77,21 @@ arguments or settings.`,
 func newStandbyAgentSettingsCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:    "agent-settings",
-		Short:  "Write the settings of K3s's agent from those of its server",
+		Short:  "Write the settings file of K3s's agent",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
 			if h.K3s == nil {
 				return config.Invalid(errors.New("flavour is not k3s, so no agent of K3s runs here"))
 			}
+			hostcheck.UpdateAdditions(c.Context(), h, c.ErrOrStderr())
 			ctx, cancel := rtt.WithTimeout(c.Context(), 20*time.Second, 2*(rtt.Connect+rtt.Quorum))
 			defer cancel()
-			return h.WriteAgentSettings(ctx)
+			k, err := h.Guest(ctx)
+			if err != nil {
+				return err
+			}
+			return k.WriteAgentFile(ctx)
 		}),
 	}
 }
@@ -105,6 +111,7 @@ func newStandbyBeforeStartCmd() *cobra.Command {
 			if h.K3s == nil {
 				return nil
 			}
+			hostcheck.UpdateAdditions(c.Context(), h, c.ErrOrStderr())
 			ctx, cancel := rtt.WithTimeout(c.Context(), 20*time.Second, 2*(rtt.Connect+rtt.Quorum))
 			defer cancel()
 			return h.BeforeStart(ctx)
@@ -112,9 +119,9 @@ func newStandbyBeforeStartCmd() *cobra.Command {
 	}
 }
 
-// newStandbyNotReplacedCmd is what the unit of K3s's server runs before every start. It also refuses if a setting
-// leads K3s away from its datastore. It fails for no other reason, because a mistake in Suffrage's settings must
-// not stop a voter.
+// newStandbyNotReplacedCmd is what the unit of K3s's server runs before every start. It also updates Suffrage's
+// additions to K3s's settings, and refuses if a setting leads K3s away from its datastore. It fails for no other
+// reason, because a mistake in Suffrage's settings must not stop a voter.
 func newStandbyNotReplacedCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:    "not-replaced",
@@ -123,6 +130,7 @@ func newStandbyNotReplacedCmd() *cobra.Command {
 		Args:   cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			h, _ := hostcheck.LoadStandby(configPath(c)) // after an error it has no K3s to check
+			hostcheck.UpdateAdditions(c.Context(), h, c.ErrOrStderr())
 			ctx, cancel := context.WithTimeout(c.Context(), 5*time.Second)
 			defer cancel()
 			datastore, err := h.CheckMovedDatastore(ctx)

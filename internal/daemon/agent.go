@@ -73,6 +73,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: stopper{s, log}.rebooter(host.Reboot), Run: stopper{s, log}.runProgram, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
 	}
 	o.Datastore = newDatastoreDisk(s)
+	var added *additionsKeeper
 	if server != nil {
 		o.EtcdStart = func() any { return fleet.LastEtcdStart(s) }
 		o.Lacks = machine.NewStandby(s, roster).Lacks
@@ -86,7 +87,8 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 				}
 				return given, err
 			}
-			o.K3sProblems = newCrashChecks(s)
+			added = &additionsKeeper{s: s, log: log}
+			o.K3sProblems = append(newCrashChecks(s), added.Problems)
 			o.K3sBundle, o.DatabaseSize = here.K3sBundle, s.DatabaseSize
 			o.OpenOperation = func(ctx context.Context) (*membership.Operation, membership.Mark, error) {
 				return openOperationAndMark(ctx, s)
@@ -141,6 +143,9 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	}
 	if s.Distro().Embedded {
 		group.Go(func() error { warm.run(ctx, s); return nil })
+	}
+	if added != nil {
+		group.Go(func() error { added.Run(ctx); return nil })
 	}
 	if keeper != nil {
 		group.Go(func() error { return keeper.Run(ctx) })

@@ -212,7 +212,7 @@ func (c Client) File(ctx context.Context, u host.Systemd) (host.UnitFile, error)
 		}
 		s.Environment = slices.Insert(s.Environment, 0, "K3S_NODE_NAME="+name)
 	}
-	f := unitFile(s.Command, s.Environment)
+	f := unitFile(s.Command, s.Environment, s.EnvironmentFiles...)
 	f.Running, f.PID, f.Started = s.PID != 0, uint32(s.PID), s.Started
 	if ownUnits[u.Name] != "" && !exists(enabledFile(c.data, u.Name)) || u.Name == distro.K3s.ServerUnit && exists(disabledFile(c.data)) {
 		f.Enabled = "disabled"
@@ -244,8 +244,8 @@ func (c Client) checkShared(ctx context.Context, u host.Systemd) error {
 }
 
 // unitFile escapes the command line, because its readers expand variables as systemd does.
-func unitFile(command, env []string) host.UnitFile {
-	f := host.UnitFile{Loaded: "loaded", Enabled: "enabled", Environment: env, EnvironmentFiles: []string{}}
+func unitFile(command, env []string, envFiles ...string) host.UnitFile {
+	f := host.UnitFile{Loaded: "loaded", Enabled: "enabled", Environment: env, EnvironmentFiles: append([]string{}, envFiles...)}
 	for _, word := range command {
 		f.Program = append(f.Program, strings.ReplaceAll(word, "$", "$$"))
 	}

@@ -21,13 +21,14 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/rules/additions"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 	"suffrage/probes"
 )
 
 // hookTimeout limits a command that runs before K3s starts or stops.
-const hookTimeout = 30 * time.Second
+const hookTimeout = time.Minute
 
 // Options are what a manager needs.
 type Options struct {
@@ -73,6 +74,8 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 	agent := newService(distro.K3s.Paths.AgentUnit, []string{command[0], host.K3sAgent}, agentEnv, agentLog.input, o.Log)
 	agent.Allowed, agent.BeforeStart = e.checkFenced, e.writeAgentSettings
 	server := newService(distro.K3s.ServerUnit, command, env, log.input, o.Log)
+	configDir, _ := host.K3sUnit{UnitFile: unitFile(command, env)}.ConfigDir(distro.K3s.Paths.ConfigDir) // it reads no file
+	server.envFiles = []string{filepath.Join(configDir, additions.EnvironmentFile)}
 	server.Allowed = func() error { return host.Fenced(o.Data) }
 	server.BeforeStop = e.handOverLeader
 	server.BeforeStart = func(ctx context.Context) error { // the container may have restarted since the order stopped the agent
@@ -180,9 +183,11 @@ func (e entryPoint) hook(ctx context.Context, args ...string) error {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, e.Program, args...)
 	cmd.Env = append(os.Environ(), variable+"=1")
-	if out, err := cmd.CombinedOutput(); err != nil {
+	out, err := cmd.CombinedOutput()
+	if err != nil {
 		return fmt.Errorf("suffrage %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(out))
 	}
+	_, _ = e.Output.Write(out) // its warnings must not stop K3s
 	return nil
 }
 

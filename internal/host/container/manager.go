@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -31,23 +32,33 @@ const stopTimeout = 90 * time.Second
 type service struct {
 	*supervisor.Service
 	command, env []string
+	// envFiles have more variables. Each start reads those that exist.
+	envFiles []string
 }
 
 func newService(name string, command, env []string, output *os.File, log *slog.Logger) *service {
-	spawn := func(context.Context) (*supervisor.Child, error) {
+	s := &service{command: command, env: env}
+	s.Service = supervisor.NewService(name, log, func(context.Context) (*supervisor.Child, error) {
 		cmd := exec.Command(command[0], command[1:]...)
-		cmd.Env, cmd.Stdout, cmd.Stderr = env, output, output
+		cmd.Env, cmd.Stdout, cmd.Stderr = s.environ(), output, output
 		return supervisor.Spawn(cmd, supervisor.StopPolicy{Timeout: stopTimeout})
-	}
-	return &service{supervisor.NewService(name, log, spawn), command, env}
+	})
+	return s
+}
+
+// environ returns the variables for a start. Of two with the same name the later one counts.
+func (s *service) environ() []string {
+	more, _ := host.K3sUnit{UnitFile: unitFile(nil, nil, s.envFiles...)}.Environ() // systemd skips an unreadable file too
+	return slices.Concat(s.env, more)
 }
 
 // unitStatus is what a manager says about a service.
 type unitStatus struct {
 	supervisor.Status
 	// Command and Environment may have secrets. Only root can open the socket.
-	Command     []string `json:"command"`
-	Environment []string `json:"environment"`
+	Command          []string `json:"command"`
+	Environment      []string `json:"environment"`
+	EnvironmentFiles []string `json:"environment_files,omitempty"`
 }
 
 // failure is the body of every answer whose status is not 200.
@@ -76,7 +87,7 @@ func (m *manager) run(ctx context.Context) error {
 	var running sync.WaitGroup
 	for _, s := range m.services {
 		m.route("GET /units/"+s.Name(), func(*http.Request) (any, error) {
-			return unitStatus{s.Status(), s.command, s.env}, nil
+			return unitStatus{s.Status(), s.command, s.env, s.envFiles}, nil
 		})
 		m.route("POST /units/"+s.Name()+"/{verb}", func(r *http.Request) (any, error) {
 			return nil, s.Do(r.Context(), host.Job(r.PathValue("verb")))

@@ -67,7 +67,7 @@ func serveRestore(m *manager, server, agent *service) {
 			}
 			defer log.Close()
 			cmd := exec.CommandContext(ctx, server.command[0], slices.Concat(server.command[1:], r.Form["flag"])...)
-			cmd.Env = append(slices.Clone(server.env), "K3S_TOKEN="+r.FormValue("token"))
+			cmd.Env = append(server.environ(), "K3S_TOKEN="+r.FormValue("token"))
 			cmd.Stdout, cmd.Stderr = log, log
 			return cmd.Run()
 		})

@@ -36,6 +36,7 @@ func (h Host) ForgetK3s(ctx context.Context, server bool) error {
 	if err != nil {
 		return fmt.Errorf("standby: %w", err)
 	}
+	todo = append(todo, h.planAdditionsHandover(role)...)
 	if role.other != "" {
 		todo = append(todo, h.planDisable(role.other, ""))
 	}

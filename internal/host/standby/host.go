@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -78,38 +77,14 @@ type K3s struct {
 	// DataDir is K3s's data directory, and ConfigDir where it reads settings beside
 	// the file config.yaml in the directory above.
 	DataDir, ConfigDir string
-	// Server is the URL at which this host's server would join, and TokenFile has the token for that. Prepare passes
-	// them as variables, so the owner's settings override them. They are empty if the owner or an earlier Prepare
-	// has set them.
-	Server, TokenFile string
+	// Voters are the addresses of the other voters, if the caller knows them. K3s's server may need one to join.
+	Voters []string
 	// Stays: Remove leaves K3s in its present role, also as a server.
 	Stays bool
 }
 
 // tokenFile returns the path at which K3s's server keeps the cluster's token.
 func (k K3s) tokenFile() string { return filepath.Join(k.DataDir, "server", "token") }
-
-// renderJoinDropIn returns the unit's drop-in that gives K3s a server and a token file as variables, or "" if
-// neither is set. It keeps a variable that only the earlier drop-in has. The caller takes that for the owner's setting.
-func (k K3s) renderJoinDropIn(earlier string) string {
-	// K3s does not start without its token file, so that path has to follow the data directory.
-	if k.TokenFile == "" && strings.Contains(earlier, "/server/token\n") && !strings.Contains(earlier, "="+k.tokenFile()+"\n") {
-		k.TokenFile = k.tokenFile()
-	}
-	if k.Server == "" && k.TokenFile == "" {
-		return ""
-	}
-	text := ""
-	for _, v := range []struct{ name, value string }{{"K3S_URL", k.Server}, {"K3S_TOKEN_FILE", k.TokenFile}} {
-		start := "Environment=" + v.name + "="
-		_, rest, _ := strings.Cut(earlier, start)
-		kept, _, _ := strings.Cut(rest, "\n")
-		if value := cmp.Or(v.value, kept); value != "" {
-			text += start + value + "\n"
-		}
-	}
-	return "# With these K3s joins the others again if its member was removed, and makes no cluster of its\n# own. Whatever you set yourself counts more.\n[Service]\n" + text
-}
 
 // underRoot returns a path of the host with Root before it.
 func (h Host) underRoot(path string) string {

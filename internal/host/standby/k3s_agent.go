@@ -3,7 +3,6 @@ package standby
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -12,34 +11,6 @@ import (
 
 // agentFile has the settings of K3s's agent, in data. Its unit names it (deploy/systemd/k3s).
 const agentFile = host.AgentFile
-
-// WriteAgentSettings writes a settings file for K3s's agent from the settings of K3s's server. The agent's unit
-// calls it before each start, so the owner's files need no change.
-func (h Host) WriteAgentSettings(ctx context.Context) error {
-	text, err := h.renderAgentSettings(ctx, func(variable string) bool { return os.Getenv(variable) != "" })
-	if err != nil {
-		return fmt.Errorf("standby: settings of K3s's agent: %w", err)
-	}
-	return replaceFile(h.underRoot(filepath.Join(h.Data, agentFile)), text, fileState{Mode: 0o600, UID: os.Geteuid(), GID: os.Getegid()})
-}
-
-// renderAgentSettings returns the settings file for K3s's agent, made from the server's settings. has reports
-// whether the agent has a variable of its own.
-func (h Host) renderAgentSettings(ctx context.Context, has func(variable string) bool) ([]byte, error) {
-	u, err := h.readK3sUnit(ctx, h.serverUnit())
-	if err != nil {
-		return nil, err
-	}
-	agent, err := h.readK3sUnit(ctx, host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true})
-	if err != nil {
-		return nil, err
-	}
-	command, err := agent.Command()
-	if err != nil {
-		return nil, err
-	}
-	return u.AgentSettings(h.K3s.ConfigDir, has, command)
-}
 
 // checkK3sAgent checks that K3s's agent would start with its settings, because it runs whenever the host has no
 // vote.

@@ -138,17 +138,6 @@ func TestMovedLogKeepsAHostFromAVote(t *testing.T) {
 	}
 }
 
-func TestTokenFileFollowsTheDataDirectory(t *testing.T) {
-	old := K3s{DataDir: "/var/lib/rancher/k3s"}
-	earlier := K3s{Server: "https://100.64.0.2:6443", TokenFile: old.tokenFile()}.renderJoinDropIn("")
-	if got := old.renderJoinDropIn(earlier); got != "" {
-		t.Errorf("without a move it writes %s", got)
-	}
-	if got, want := (K3s{DataDir: "/data/k3s"}).renderJoinDropIn(earlier), strings.Replace(earlier, old.DataDir, "/data/k3s", 1); got != want {
-		t.Errorf("after a move it writes %q, want %q", got, want)
-	}
-}
-
 // K3s and Suffrage both follow a link in place of the log's folder.
 func TestLinkedLogIsNoMove(t *testing.T) {
 	r := serverWith(t, founds, usualDB, "/nvme/wal/0.wal")

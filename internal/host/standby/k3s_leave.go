@@ -11,14 +11,12 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/host/guest"
 	"suffrage/membership/host"
 )
 
 // A host leaves in its present role: as K3s's agent if it is fenced, and otherwise as a server. What
 // K3s needs of Suffrage's files for that role stays, and is the owner's from then on.
-
-// LeftDropIn is the drop-in that gives K3s's agent settings of its own after a leave.
-const LeftDropIn = "suffrage-left.conf"
 
 // CheckRoleSettled refuses while this host is between K3s's two roles.
 func (h Host) CheckRoleSettled(ctx context.Context) error {
@@ -77,12 +75,15 @@ func (h Host) planAgentHandover(ctx context.Context, r k3sRole) ([]action, error
 	if err != nil || len(own) == 0 && !r.moved {
 		return nil, err
 	}
-	text, err := h.renderAgentSettings(ctx, func(string) bool { return false })
+	k, err := h.Guest(ctx)
+	if err != nil || k.AgentHasOwnFiles() {
+		return nil, err
+	}
+	text, err := k.RenderAgentFile(ctx)
 	if err != nil {
 		return nil, err
 	}
-	_, text, _ = bytes.Cut(text, []byte("\n")) // its comment
-	file, dropIn := filepath.Join(filepath.Dir(h.K3s.ConfigDir), "agent.yaml"), path.Join(dropIns, LeftDropIn)
+	file, dropIn := filepath.Join(filepath.Dir(h.K3s.ConfigDir), "agent.yaml"), path.Join(dropIns, guest.LeftDropIn)
 	if was, err := readFileState(h.underRoot(file)); err != nil || was != nil && !bytes.HasPrefix(was.Content, []byte(leftHeader)) {
 		return nil, fmt.Errorf("K3s's agent needs settings of its own in %s, and that name is taken: move the file away", file)
 	}

@@ -123,12 +123,3 @@ func TestLeaveSaysHowToEndAStepDown(t *testing.T) {
 		t.Errorf("it says:\n%s", said)
 	}
 }
-
-// The first server gets its token file while it is alone, and another server's URL later.
-func TestJoinDropInKeepsTheOtherVariable(t *testing.T) {
-	both := K3s{Server: "https://100.64.0.2:6443", TokenFile: "/token"}
-	first := K3s{TokenFile: both.TokenFile}.renderJoinDropIn("")
-	if got := (K3s{Server: both.Server}).renderJoinDropIn(first); got != both.renderJoinDropIn("") || !strings.Contains(got, "K3S_TOKEN_FILE=/token\n") {
-		t.Errorf("the drop-in is:\n%s", got)
-	}
-}

@@ -109,12 +109,14 @@ func TestK3sStays(t *testing.T) {
 			r.put(r.k3sConfigFile(), "node-ip: 100.64.0.4\ntoken: secret\nserver: https://100.64.0.1:6443\n")
 		}
 		before := r.tree()
-		r.K3s.Server = "https://100.64.0.1:6443"
+		r.K3s.Voters = []string{"100.64.0.1"}
 		r.prepare()
 		for name, c := range r.amiss() {
 			t.Errorf("%s prepared: %s %v", tt.there, name, c)
 		}
-		r.put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
+		if !tt.serves {
+			r.put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
+		}
 
 		r.K3s.Stays = true
 		if _, err := r.Remove(t.Context(), false, func(context.Context) (string, error) { return "voter", nil }); err != nil {

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -119,8 +120,9 @@ func (h Host) planPrepare(ctx context.Context) ([]action, error) {
 	if err != nil {
 		return nil, err
 	}
-	units, err := h.planUnits(ctx, len(files) > 0)
-	return slices.Concat(todo, fence, files, units), err
+	units, unitsErr := h.planUnits(ctx, len(files) > 0)
+	before, after, err := h.planAdditions(ctx, files, len(fence) > 0)
+	return slices.Concat(todo, fence, before, files, units, after), cmp.Or(unitsErr, err)
 }
 
 // planDir plans to create a directory and its parents, as far as they are missing.

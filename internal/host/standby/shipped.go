@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"suffrage/deploy"
+	"suffrage/internal/host/guest"
 	"suffrage/internal/rules/distro"
 )
 
@@ -144,11 +145,7 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile)
 	if text := h.renderLinkDropIn(); text != "" {
 		addOptional(agentUnit, "suffrage-datastore.conf", text)
 	}
-	const joinDropIn = "suffrage-join.conf"
-	earlier, _ := os.ReadFile(h.underRoot(path.Join(dropInDir, server+".d", joinDropIn))) // most hosts have none
-	if text := h.K3s.renderJoinDropIn(string(earlier)); text != "" {
-		addOptional(server, joinDropIn, text)
-	}
+	addOptional(server, guest.JoinDropIn, forThisHost.Replace(readEmbedded("k3s/join.conf")))
 	addRequired(server, startDropIn, forThisHost.Replace(readEmbedded("k3s/start.conf")))
 	for _, d := range []struct{ unit, from string }{
 		{agentUnit, agentUnit},

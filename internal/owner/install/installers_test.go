@@ -3,7 +3,6 @@ package install
 import (
 	"cmp"
 	"context"
-	"errors"
 	"net/http/httptest"
 	"net/netip"
 	"os"
@@ -182,6 +181,18 @@ func (l layout) install(t *testing.T, server string) (map[string]string, localk3
 // join lays the host down, and prepares it as init and join do. It returns the owner's files.
 func (l layout) join(t *testing.T, server string) (map[string]string, standby.Host) {
 	files, finder := l.install(t, server)
+	h, err := l.check(t, finder)
+	if err == nil {
+		_, err = h.Prepare(t.Context(), false)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files, h
+}
+
+// check makes the checks with which init and join begin, and returns the host that they would prepare.
+func (l layout) check(t *testing.T, finder localk3s.Finder) (standby.Host, error) {
 	k, err := finder.Find(t.Context())
 	if err != nil || k == nil || k.Fault != nil || k.Node != cmp.Or(l.node, "h1") {
 		t.Fatalf("found %+v, %v", k, err)
@@ -194,14 +205,9 @@ func (l layout) join(t *testing.T, server string) (map[string]string, standby.Ho
 	s.Complete()
 	h := machine.NewStandby(s, nil)
 	h.Root, h.Systemd, h.Entry.Address = finder.Root, finder.Systemd.(unitFiles), netip.MustParseAddr(cmp.Or(l.address, "10.0.0.1"))
-	k.ApplyJoin(h.K3s)
-	if err := errors.Join(h.CheckWritable(), h.CheckTwin()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := h.Prepare(t.Context(), false); err != nil {
-		t.Fatal(err)
-	}
-	return files, h
+	h.K3s.Voters = k.OtherServers
+	e := &Installer{Finder: finder, Settings: s, K3s: k}
+	return h, cmp.Or(e.checkInstallable(), h.CheckTwin(), e.tryK3sStart(t.Context()))
 }
 
 // unitFiles is a systemd that reads units and their drop-ins as installers write them.

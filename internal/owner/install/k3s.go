@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/guest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/sockets"
 	"suffrage/internal/owner/localk3s"
@@ -45,10 +46,10 @@ func (e *Installer) findK3s(ctx context.Context) (*localk3s.Installation, error)
 	return k, nil
 }
 
-// tryK3sStart refuses a new host whose running K3s server would not start again with Suffrage's drop-ins.
+// tryK3sStart refuses a new host whose K3s would not start again with Suffrage's drop-ins, or would get other settings.
 func (e *Installer) tryK3sStart(ctx context.Context) error {
 	s := e.Settings
-	if e.K3s == nil || !e.K3s.RunsEtcd || machine.Exists(s.HostList().List) { // in a fleet, a fence may be in order
+	if e.K3s == nil || machine.Exists(s.HostList().List) { // in a fleet, a fence may be in order
 		return nil
 	}
 	if !e.HasConfig {
@@ -57,7 +58,17 @@ func (e *Installer) tryK3sStart(ctx context.Context) error {
 	s.Complete()
 	h := machine.NewStandby(s, nil)
 	h.Root, h.Systemd = e.Finder.Root, e.Finder.Systemd
-	if err := h.TryStart(ctx); err != nil {
+	var err error
+	if e.K3s.RunsEtcd {
+		err = h.TryStart(ctx)
+	}
+	if err == nil && h.K3s != nil && (e.K3s.RunsEtcd || h.K3s.AgentUnit == e.K3s.Unit) {
+		var k guest.K3s
+		if k, err = h.Guest(ctx); err == nil {
+			err = k.CheckInstall(ctx, e.K3s.RunsEtcd)
+		}
+	}
+	if err != nil {
 		return fmt.Errorf("nothing was changed on %s: %w; then run the same command again", s.Host, err)
 	}
 	return nil
@@ -85,7 +96,7 @@ func (e *Installer) CheckK3sServer() error {
 // previewPrepare is what Prepare would do on a host with K3s that is on no list yet.
 func (e *Installer) previewPrepare(ctx context.Context) []string {
 	h := machine.NewStandby(e.Settings, nil)
-	e.K3s.ApplyJoin(h.K3s)
+	h.K3s.Voters = e.K3s.OtherServers
 	did, err := h.Prepare(ctx, true)
 	if err != nil {
 		return []string{"install the services (to see more: " + err.Error() + ")"}

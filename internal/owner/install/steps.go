@@ -103,7 +103,7 @@ func (e *Installer) installServices(ctx context.Context) error {
 		return err
 	}
 	if h.K3s != nil && e.K3s != nil {
-		e.K3s.ApplyJoin(h.K3s)
+		h.K3s.Voters = e.K3s.OtherServers
 	}
 	_, err = h.Prepare(ctx, false)
 	return err

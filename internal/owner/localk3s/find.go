@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"suffrage/internal/host/services"
+	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -61,7 +62,22 @@ func (f Finder) Find(ctx context.Context) (*Installation, error) {
 	if agent == nil {
 		return nil, nil
 	}
-	return Read(*agent, host.K3sAgent)
+	return f.readAgent(ctx, *agent)
+}
+
+// readAgent describes a K3s agent. Suffrage's drop-ins are for the server, so if the owner has a unit for that too, its
+// settings file decides where they go.
+func (f Finder) readAgent(ctx context.Context, u host.K3sUnit) (*Installation, error) {
+	k, err := Read(u, host.K3sAgent)
+	if err != nil {
+		return nil, err
+	}
+	h := standby.Host{Root: f.Root, Unit: k.ServerUnit, K3s: &standby.K3s{AgentUnit: u.Name}}
+	server, _ := f.Unit(ctx, k.ServerUnit) // most agents have none
+	if server.Loaded == "loaded" && h.TwinUnit() != k.ServerUnit {
+		k.Dirs.ConfigDir, err = server.ConfigDir(distro.K3s.Paths.ConfigDir)
+	}
+	return k, err
 }
 
 // roleOf returns the role in which a unit runs K3s, or "".

@@ -21,6 +21,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/guest"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
@@ -35,7 +36,7 @@ func Read(u host.K3sUnit, role string) (*Installation, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !machine.Exists(u.Root, "/etc/systemd/system", u.Name+".d", standby.LeftDropIn) { // else the server reads its usual files
+	if !machine.Exists(u.Root, "/etc/systemd/system", u.Name+".d", guest.LeftDropIn) { // else the server reads its usual files
 		if dirs.ConfigDir, err = u.ConfigDir(dirs.ConfigDir); err != nil {
 			return nil, err
 		}
@@ -74,10 +75,6 @@ func Read(u host.K3sUnit, role string) (*Installation, error) {
 			advice.Sudo("systemctl daemon-reload"))
 	}
 	k.Fault = cmp.Or(k.Fault, checkPaths(s), standby.CheckK3sDatastore(u, s, ""))
-	if s.Last("token").Value+s.Last("token-file").Value == "" {
-		k.tokenFile = filepath.Join(dirs.DataDir, "server", "token")
-	}
-	k.alone = s.Last("server").Value == ""
 	k.ClusterInit = clusterInit
 	return k, nil
 }
@@ -112,9 +109,7 @@ type Installation struct {
 	Address      netip.Addr // of a server's etcd
 	OtherServers []string   // addresses of the other servers' etcd
 	Port         string     // of the API servers, at which other hosts join
-	alone        bool       // its settings name no other server
 	ClusterInit  bool
-	tokenFile    string // has the token, if its settings have none
 	// Fault is a fault in its command line or its settings, which only the owner can change.
 	Fault error
 }
@@ -174,14 +169,6 @@ func (k *Installation) ReadMembers(ctx context.Context) error {
 		return advice.Errorf("K3s's etcd on this host is no member of its cluster: see '%s'", advice.Run("journalctl -u %s", k.Unit))
 	}
 	return nil
-}
-
-// ApplyJoin tells Prepare where this server joins if its member is removed, and with which token.
-func (k *Installation) ApplyJoin(to *standby.K3s) {
-	to.TokenFile = k.tokenFile
-	if k.alone && len(k.OtherServers) > 0 {
-		to.Server = "https://" + net.JoinHostPort(k.OtherServers[0], k.Port)
-	}
 }
 
 // ServerAddress returns the address of this server's etcd. It refuses another given address, because K3s has chosen

@@ -16,7 +16,6 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/secret"
 	"suffrage/internal/host/services"
-	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
@@ -147,7 +146,7 @@ func (m *mover) applySettings(ctx context.Context, v survey, fromText, toText []
 	}
 	h, err := hostcheck.LoadStandby(to.Path)
 	if err == nil && to.Distro().Embedded {
-		err = errors.Join(h.DisableMember(ctx), m.nameServerToJoin(ctx, h, v))
+		h.K3s.Voters, err = m.listOtherServers(), h.DisableMember(ctx)
 	}
 	if err != nil {
 		return err
@@ -158,26 +157,14 @@ func (m *mover) applySettings(ctx context.Context, v survey, fromText, toText []
 	return localk3s.ServeDatastore(ctx, to.Path)
 }
 
-// nameServerToJoin tells a K3s server where to join if its member is ever removed, as init does.
-func (m *mover) nameServerToJoin(ctx context.Context, h standby.Host, v survey) error {
-	if v.Store == "" {
-		return nil
-	}
-	u, err := m.finder.Unit(ctx, v.Unit)
-	if err != nil {
-		return err
-	}
-	k, err := localk3s.Read(u, host.K3sServer)
-	if err != nil {
-		return err
-	}
+// listOtherServers returns the addresses at which K3s can join if its member is ever removed.
+func (m *mover) listOtherServers() (addresses []string) {
 	for _, name := range m.plan().Servers {
 		if other, _ := m.roster.ByName(name); name != m.s.Host {
-			k.OtherServers = append(k.OtherServers, other.Address.String())
+			addresses = append(addresses, other.Address.String())
 		}
 	}
-	k.ApplyJoin(h.K3s)
-	return nil
+	return addresses
 }
 
 // chownToServices gives the host's files to the user of its services, who is root beside K3s. That root has

@@ -21,12 +21,12 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"google.golang.org/protobuf/proto"
 
-	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine/machinetest"

@@ -1,0 +1,181 @@
+package guest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"suffrage/internal/base/durable"
+	"suffrage/internal/rules/additions"
+	"suffrage/internal/rules/distro"
+	"suffrage/membership/host"
+)
+
+// K3s's agent does not start with a key that only its server knows. So its unit reads host.AgentFile in place of the
+// owner's files, and each start makes that file anew.
+
+// LeftDropIn is the drop-in that gives K3s's agent settings of its own after a leave.
+const LeftDropIn = "suffrage-left.conf"
+
+const agentHeader = "# Written by Suffrage whenever K3s's agent starts. Change your own settings instead.\n"
+
+// joinFlags say where and how K3s joins. The flags of a group count as one setting.
+var joinFlags = [][]string{{"server"}, {"token", "token-file"}}
+
+// agentSource says where K3s's agent gets its settings.
+type agentSource struct {
+	// dir has the drop-ins that the agent would read without Suffrage, and own are its settings then.
+	dir string
+	own additions.Settings
+	// inherits: it also gets the flags and variables of the server's unit, so that it stays the same Node.
+	inherits bool
+	// hasOwnFiles: the server reads other files, so all keys are meant for the agent.
+	hasOwnFiles bool
+	// isTwin: its unit has only copies of the server's variables, which may be out of date.
+	isTwin bool
+}
+
+// findAgentSource lets an agent that the owner has set up keep its settings. Any other one inherits the server's.
+func (k K3s) findAgentSource() (s agentSource, err error) {
+	server, serverErr := k.Server.Settings(k.Paths.ConfigDir)
+	standing, standingErr := k.readStanding()
+	if err := errors.Join(serverErr, standingErr); err != nil {
+		return s, err
+	}
+	wasServer := standing.Role != "" || standing.Fence != "" && !standing.Prepared || k.hasLeft()
+	usual := k.Paths.ConfigDir
+	if k.Twin == "" && !k.hasLeft() { // only the server's unit may name another file
+		files, _ := host.ReadSettings(k.path(distro.K3s.Paths.ConfigDir)) // unreadable ones are not in use
+		if len(files) > 0 || server.Last("config").From == host.CommandLine && !wasServer {
+			usual = distro.K3s.Paths.ConfigDir
+		}
+	}
+	unit := k.Agent
+	unit.Environment = slices.DeleteFunc(slices.Clone(unit.Environment), func(v string) bool { return strings.HasPrefix(v, "K3S_CONFIG_FILE=") })
+	if s.dir, err = unit.ConfigDir(usual); err != nil {
+		return s, err
+	}
+	in, inErr := unit.ReadAdditions(s.dir)
+	agent, agentErr := unit.Settings(s.dir)
+	if err := errors.Join(inErr, agentErr); err != nil {
+		return s, err
+	}
+	agentName, _ := unit.NodeName(agent) // standby check reports these errors
+	serverName, _ := k.Server.NodeName(server)
+	needsName := agentName != k.Name && serverName == k.Name
+	s.own, s.isTwin = in.Owner, k.Twin == k.Agent.Name
+	s.inherits = s.isTwin || k.Twin == "" && (needsName || wasServer && s.dir == k.Paths.ConfigDir)
+	s.hasOwnFiles = !s.inherits && s.dir != k.Paths.ConfigDir
+	return s, nil
+}
+
+// AgentHasOwnFiles reports whether the owner has given K3s's agent other settings files than its server.
+func (k K3s) AgentHasOwnFiles() bool {
+	s, err := k.findAgentSource()
+	return err == nil && s.hasOwnFiles
+}
+
+// hasLeft reports whether the agent got settings of its own when the host left a fleet.
+func (k K3s) hasLeft() bool { return k.exists("/etc/systemd/system", k.Agent.Name+".d", LeftDropIn) }
+
+// has reports whether the owner has given the agent itself one of these flags.
+func (s agentSource) has(flags ...string) bool {
+	return !s.isTwin && slices.ContainsFunc(flags, func(flag string) bool { return s.own.Last(flag).Text != "" })
+}
+
+// replaceOwners turns the server's joinFlags into those of the agent.
+func (s agentSource) replaceOwners(owner additions.Settings) {
+	for _, group := range joinFlags {
+		for _, flag := range group {
+			if s.has(group...) {
+				owner[flag] = s.own[flag]
+			}
+		}
+	}
+}
+
+// WriteAgentFile writes the settings for the next start of K3s's agent.
+func (k K3s) WriteAgentFile(ctx context.Context) error {
+	text, err := k.RenderAgentFile(ctx)
+	if err == nil {
+		err = durable.WriteFile(k.path(k.agentFile()), append([]byte(agentHeader), text...), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("write the settings of K3s's agent on %s: %w", k.Name, err)
+	}
+	return nil
+}
+
+// RenderAgentFile returns the owner's settings for K3s's agent, with Suffrage's additions.
+func (k K3s) RenderAgentFile(ctx context.Context) ([]byte, error) {
+	source, err := k.findAgentSource()
+	if err != nil {
+		return nil, err
+	}
+	in, r, computeErr := k.compute(ctx, additions.Agent, Facts{})
+	command, commandErr := k.Agent.Command()
+	keys, keysErr := k.readAgentKeys(source, command)
+	if err := errors.Join(computeErr, commandErr, keysErr); err != nil {
+		return nil, err
+	}
+	flags := host.Settings{}
+	flags.Add(command)
+	for _, group := range joinFlags {
+		for _, flag := range group {
+			_, added := r.Additions.Find(flag)
+			value := in.Owner.Last(flag)
+			if source.has(group...) && value.Source == additions.Variable {
+				value.Text = "" // it has that already
+			}
+			delete(keys, flags.Spelling(flag))
+			if text := cmp.Or(added, value.Text); text != "" && len(flags[flag]) == 0 {
+				keys[flag] = []string{text}
+			}
+		}
+	}
+	if _, address := r.Additions.Find("node-ip"); address != "" && !source.has("node-ip") {
+		keys["node-ip"] = []string{address}
+	}
+	return yaml.Marshal(keys)
+}
+
+// readAgentKeys returns the agent's settings that are neither on its command line nor among its variables.
+func (k K3s) readAgentKeys(s agentSource, command []string) (map[string][]string, error) {
+	keys := map[string][]string{}
+	if s.hasOwnFiles {
+		flags := host.Settings{}
+		flags.Add(command)
+		for flag, values := range s.own {
+			for _, v := range values {
+				if v.Source == additions.File || v.Source == additions.LateFile {
+					keys[flags.Spelling(flag)] = append(keys[flags.Spelling(flag)], v.Text)
+				}
+			}
+		}
+		return keys, nil
+	}
+	from := k.Server
+	if !s.inherits {
+		from.UnitFile = host.UnitFile{EnvironmentFiles: []string{}}
+	}
+	variables, err := k.Agent.Environ()
+	if err != nil {
+		return nil, err
+	}
+	text, err := from.AgentSettings(k.Paths.ConfigDir, func(name string) bool {
+		return !s.isTwin && slices.ContainsFunc(variables, func(v string) bool { return strings.HasPrefix(v, name+"=") && v != name+"=" })
+	}, command)
+	if err != nil {
+		return nil, err
+	}
+	return keys, yaml.Unmarshal(text, &keys)
+}
+
+// agentFile is the path of host.AgentFile.
+func (k K3s) agentFile() string { return filepath.Join(k.Data, host.AgentFile) }

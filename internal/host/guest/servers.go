@@ -1,0 +1,147 @@
+package guest
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"suffrage/internal/base/httpclient"
+	"suffrage/internal/rules/additions"
+	"suffrage/membership/host"
+)
+
+const (
+	// probeTimeout leaves time for a TLS connection and a request on a link of 600 ms.
+	probeTimeout = 4 * time.Second
+	// maxCA limits a server's CA certificates, in bytes.
+	maxCA = 1 << 20
+)
+
+// FetchCA makes the first request of a joining K3s. An open port would prove nothing, because a K3s agent with the
+// embedded registry listens there too. It sends no secret, so it does not verify the server.
+func FetchCA(ctx context.Context, server string) ([]byte, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(server, "/")+"/cacerts", nil)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := httpclient.New(probeTimeout, httpclient.Options{TLS: &tls.Config{InsecureSkipVerify: true}, SingleUse: true}).Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s answers with status %d", server, answer.StatusCode)
+	}
+	return io.ReadAll(io.LimitReader(answer.Body, maxCA))
+}
+
+// findPort returns the port at which the servers accept new nodes. All of them use the same one.
+func findPort(in additions.Inputs) string {
+	ports := host.Settings{}
+	for _, flag := range []string{"supervisor-port", "https-listen-port"} {
+		_, carried := in.Present.Find(flag)
+		ports[flag] = []host.Setting{{Value: cmp.Or(carried, in.Owner.Last(flag).Text)}}
+	}
+	_, present := in.Present.Find("server")
+	if u, err := url.Parse(present); err == nil && in.Role == additions.Agent { // it has lost the carried port
+		return cmp.Or(u.Port(), ports.Port(), host.K3sPort)
+	}
+	return cmp.Or(ports.Port(), host.K3sPort)
+}
+
+// probeServers asks only the servers whose answer can change the additions.
+func (k K3s) probeServers(ctx context.Context, in *additions.Inputs, f Facts) {
+	owner := in.Owner.Last("server")
+	_, present := in.Present.Find("server")
+	voters := in.Record.Voters
+	if f.Voters != nil {
+		voters = f.Voters
+	}
+	in.Fleet.Servers = map[string]additions.ServerState{}
+	if !in.NeedsServer() {
+		// A voter starts without its server, so only an override that may have to end delays a start.
+		if owner.Text == "" || owner.Source >= additions.LateFile || f.IsStopped && present == "" {
+			return
+		}
+		isVoter := names(ctx, owner.Text, append([]string{k.Address.String()}, voters...))
+		if isVoter && present == "" {
+			return
+		}
+		if state := k.probe(ctx, *in, f, owner.Text); state == additions.Answers || !isVoter && len(voters) > 0 {
+			in.Fleet.Servers[owner.Text] = state
+		}
+		return
+	}
+	if in.Role == additions.Agent && present == "" {
+		return
+	}
+	var owners, ours additions.ServerState
+	var both sync.WaitGroup
+	both.Go(func() { owners = k.probe(ctx, *in, f, owner.Text) })
+	both.Go(func() { ours = k.probe(ctx, *in, f, present) })
+	both.Wait()
+	in.Fleet.Servers[owner.Text], in.Fleet.Servers[present] = owners, ours
+	if owners != additions.Answers && ours != additions.Answers {
+		in.Fleet.Answering = k.findAnswering(ctx, in.Fleet, f, voters)
+	}
+}
+
+// probe returns what is behind a URL.
+func (k K3s) probe(ctx context.Context, in additions.Inputs, f Facts, server string) additions.ServerState {
+	if server == "" {
+		return additions.Unchecked
+	}
+	if _, err := f.FetchCA(ctx, server); err == nil {
+		return additions.Answers
+	}
+	if names(ctx, server, slices.Concat(k.listOthers(in.Record.Voters), in.Record.Former, []string{k.Address.String()})) {
+		return additions.Gone
+	}
+	return additions.Silent
+}
+
+// listOthers returns the addresses of these voters and of the other listed hosts. A voter may lack Suffrage.
+func (k K3s) listOthers(voters []string) []string {
+	all := slices.Clone(voters)
+	for _, address := range k.Others {
+		all = append(all, address.String())
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// findAnswering returns the URL of the other host that answers first as a K3s server, or "".
+func (k K3s) findAnswering(ctx context.Context, fleet additions.Fleet, f Facts, voters []string) (found string) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var all sync.WaitGroup
+	var first sync.Once
+	for _, address := range k.listOthers(voters) {
+		all.Go(func() {
+			if _, err := f.FetchCA(ctx, fleet.URL(address)); err == nil {
+				first.Do(func() { found = fleet.URL(address) })
+				cancel()
+			}
+		})
+	}
+	all.Wait()
+	return found
+}
+
+// names reports whether a URL leads to one of these addresses.
+func names(ctx context.Context, server string, addresses []string) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout/2)
+	defer cancel()
+	found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", additions.HostOf(server)) // an unknown name names no host
+	return slices.ContainsFunc(found, func(a netip.Addr) bool { return slices.Contains(addresses, a.Unmap().String()) })
+}

@@ -1,0 +1,68 @@
+package hostcheck
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/host/guest"
+	"suffrage/internal/host/standby"
+	"suffrage/membership/host"
+)
+
+// updateTimeout limits how long Suffrage's additions delay a start of K3s.
+const updateTimeout = 15 * time.Second
+
+// UpdateAdditions updates Suffrage's additions to K3s's settings just before K3s starts. It writes problems and errors
+// to K3s's log, because neither may stop that start.
+func UpdateAdditions(ctx context.Context, h standby.Host, log io.Writer) {
+	if h.K3s == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
+	defer cancel()
+	var problems []fitness.K3sProblem
+	k, err := h.Guest(ctx)
+	if err == nil {
+		problems, err = k.Update(ctx, guest.Facts{IsStopped: true, FetchCA: guest.FetchCA})
+	}
+	if err != nil {
+		fmt.Fprintf(log, "warning: K3s on %s starts with Suffrage's previous additions to its settings: %v\n", h.Entry.Name, err)
+	}
+	for _, p := range problems {
+		fmt.Fprintf(log, "%s\n  → %s\n", p.Text, p.Next)
+	}
+}
+
+// CheckAdditions lists what Suffrage adds to the settings of K3s's two units, and the problems of K3s's next start.
+// The host's other checks report settings that cannot be read.
+func CheckAdditions(ctx context.Context, h standby.Host) (out []standby.Check) {
+	if h.K3s == nil || !host.SystemdUnit.MatchString(h.Unit) {
+		return nil
+	}
+	k, err := h.Guest(ctx)
+	if err != nil {
+		return nil
+	}
+	facts, _ := k.AskEtcd(ctx) // status reports an etcd that is down
+	facts.FetchCA = guest.FetchCA
+	lines, problems, err := k.List(ctx, facts)
+	if err != nil {
+		return []standby.Check{{Name: "added", State: standby.Skipped, Found: "not checked: " + err.Error()}}
+	}
+	for _, unit := range []string{k.Server.Name, k.Agent.Name} {
+		for _, line := range lines[unit] {
+			out = append(out, standby.Check{Name: "added", Subject: unit, State: standby.OK, Found: line})
+		}
+	}
+	for _, p := range problems {
+		state := standby.Warning
+		if p.FailsStart {
+			state = standby.Wrong
+		}
+		out = append(out, standby.Check{Name: "k3s", State: state, Found: p.Text, Help: p.Next})
+	}
+	return out
+}
