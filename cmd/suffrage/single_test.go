@@ -100,6 +100,7 @@ var singleWays = []singleWay{
 		patterns: map[string]string{`\w+\.Rename(at2?)?$`: `os.Rename(dir, dir+".old")`},
 		allowed: map[string]string{
 			"internal/base/durable/durable.go":          "the rename of MoveAside",
+			"internal/base/datafence/datafence.go":      "exchanges a datastore and its fence in one step",
 			"internal/base/durable/write.go":            "names a finished file",
 			"internal/service/admission/replace.go":     "puts the CA's next key in place",
 			"internal/service/backup/store.go":          "names a received backup",

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/datafence"
 	"suffrage/membership"
 )
 
@@ -120,6 +121,9 @@ func crashAt(t *testing.T, n int, make func(*testing.T) *machine, given func(*te
 		give(t, s, m.as(then))
 		if behind := reboot && fenced && then.Verb == membership.Fence; m.k3s && m.agent.running != (want.Role == Standby || behind) {
 			t.Errorf("reboot %v: its K3s agent runs is %v, as a %s", reboot, m.agent.running, want.Role)
+		}
+		if datafence.IsSet(m.datastore) != (m.k3s && want.Role == Standby) {
+			t.Errorf("reboot %v: the fence in K3s's data directory is wrong for a %s", reboot, want.Role)
 		}
 		end := want
 		if m.k3s && want.Role == Voter {

@@ -13,12 +13,16 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/durable"
 )
 
 // hasDatastore reports whether etcd would find a datastore in its directory. It repeats member.HasDatastore, so
 // that this package need not import etcd's server.
 func hasDatastore(dir string) (bool, error) {
+	if datafence.IsSet(dir) {
+		return false, nil
+	}
 	f, err := os.Open(filepath.Join(dir, "member"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -51,7 +55,7 @@ var errInUse = errors.New("a process that the unit did not start has the datasto
 // database, which ends with the process.
 func checkDatastoreUnused(dir string) error {
 	f, err := os.Open(filepath.Join(dir, "member", "snap", "db"))
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
 		return nil
 	}
 	if err != nil {
@@ -75,13 +79,9 @@ func (s *Server) moveRemovedDatastore(member string) error {
 	return err
 }
 
-// k3sDatastoreFiles are K3s's own files in a datastore's directory. They move with the datastore: with a
-// tombstone K3s would try to move the directory, which fails for a mount point.
-var k3sDatastoreFiles = []string{"tombstone", "name", "config"}
-
 // hasTombstone reports whether K3s has marked a datastore as that of a removed member.
 func hasTombstone(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, k3sDatastoreFiles[0]))
+	_, err := os.Lstat(filepath.Join(dir, "tombstone"))
 	return err == nil
 }
 
@@ -95,7 +95,7 @@ func moveDatastoreAside(d fileStore, dir, why, member string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if !has && !hasTombstone(dir) {
+	if !has && !hasTombstone(dir) || datafence.IsSet(dir) {
 		// The process that moved it may have died before that was on the disk.
 		return "", durable.SyncExisting(dir, filepath.Dir(dir))
 	}
@@ -118,9 +118,10 @@ func moveDatastoreAside(d fileStore, dir, why, member string) (string, error) {
 		}
 	}
 	// The directory is a mount point or a link, so the datastore can move only within it. member/ moves last, so
-	// that a retry after a crash still finds the datastore.
+	// that a retry after a crash still finds the datastore. K3s's files move too: with a tombstone K3s would try to
+	// move the directory, which fails for a mount point.
 	to := filepath.Join(dir, mark)
-	mover.Entries = slices.Concat(k3sDatastoreFiles, []string{"member"})
+	mover.Entries = slices.Concat(datafence.K3sFiles, []string{"member"})
 	if err := mover.MoveAside(dir, to); err != nil {
 		return to, fmt.Errorf("host: move the datastore aside: %w", err)
 	}

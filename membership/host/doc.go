@@ -14,7 +14,7 @@
 //   - A refusal comes before any effect, and has a code.
 //   - The fence is written first and removed last. `suffrage member` and its unit
 //     both obey it, but a running process goes on. The fence is proven once it has
-//     refused a start.
+//     refused a start. A retired K3s server has a second one in place of its datastore.
 //   - No datastore is deleted. An old one is renamed, with the time and its member's ID.
 //   - `cluster create` works at most once on a host. It writes its record before the
 //     datastore, and no member starts until that is complete.

@@ -212,6 +212,9 @@ func (s *Server) unfenceMember(ctx context.Context) error {
 		if err := s.options.K3s.stopAgent(ctx, s.files); err != nil {
 			return err
 		}
+		if err := s.liftDataFence(); err != nil {
+			return err
+		}
 	}
 	if err := s.liftFence(ctx); err != nil || r.Role != Voter {
 		return err

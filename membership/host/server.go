@@ -190,6 +190,9 @@ func (s *Server) startMember(ctx context.Context, o Order) error {
 		if err := s.options.K3s.prepareServerStart(ctx, s.files, carried.withJoinPort(joinURL), carried); err != nil {
 			return err
 		}
+		if err := s.liftDataFence(); err != nil {
+			return err
+		}
 	case !hasData:
 		if err := s.files.writeJSON(joinFile, Join{o.Operation, o.Member, o.Peers}); err != nil {
 			return err
@@ -270,7 +273,7 @@ func (s *Server) retireMember(ctx context.Context, o Order) error {
 	if err != nil {
 		return err
 	}
-	if err := s.moveRemovedDatastore(member); err != nil {
+	if err := s.retireDatastore(member); err != nil {
 		return err
 	}
 	if err := s.files.removeFile(joinFile); err != nil {

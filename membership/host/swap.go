@@ -68,11 +68,14 @@ func (s *Server) isStartGuarded(ctx context.Context, maxAge time.Duration) bool 
 }
 
 // FinishSwap completes a stored swap that has ended without this host. If its member was removed, the host retires
-// itself. If the member stays, the host forgets the swap. Without a stored swap it only looks for the file.
+// itself. If the member stays, the host forgets the swap. Without a stored swap it only puts back a
+// missing fence in K3s's data directory.
 func (s *Server) FinishSwap(ctx context.Context) (retired bool, err error) {
 	var swap storedSwap
-	if stored, err := s.files.readJSON(swapFile, &swap); err != nil || !stored || s.options.Fleet == nil {
+	if stored, err := s.files.readJSON(swapFile, &swap); err != nil || s.options.Fleet == nil {
 		return false, err
+	} else if !stored {
+		return false, s.restoreDataFence(ctx)
 	}
 	if ended, err := s.hasOperationEnded(ctx, swap.Operation); err != nil || !ended {
 		return false, err

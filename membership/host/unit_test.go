@@ -5,10 +5,13 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"suffrage/internal/base/datafence"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -177,7 +180,8 @@ func (m *machine) datastores() []string {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	return got
+	within, _ := filepath.Glob(m.datastore + "/removed-*")
+	return slices.DeleteFunc(append(got, within...), datafence.IsSet)
 }
 
 // keepUp is what systemd does with Restart=always.

@@ -163,6 +163,16 @@ func (h *Host) running() bool {
 	}
 }
 
+// RunWithoutUnit runs K3s's server with more flags for a minute at most, and returns its output.
+func (h *Host) RunWithoutUnit(ctx context.Context, flags ...string) string {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, h.program[0], slices.Concat(h.program[1:], []string{"server"}, flags)...)
+	cmd.Env, cmd.WaitDelay = append(append(os.Environ(), "K3S_CONFIG_FILE="+h.Config()), h.Env...), time.Second
+	said, err := cmd.CombinedOutput()
+	return fmt.Sprintf("%s%v", said, err)
+}
+
 func (h *Host) launch() error {
 	log, err := os.OpenFile(h.Log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {

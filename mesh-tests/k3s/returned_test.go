@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,6 +52,10 @@ func TestReturned(t *testing.T) {
 	aside, err := filepath.Glob(h3.Datastore() + ".removed-*")
 	if err != nil || len(aside) != 1 {
 		t.Fatalf("datastores aside: %v, %v", aside, err)
+	}
+	// A playbook starts K3s without its unit. K3s itself obeys the fence in its data directory.
+	if said := h3.RunWithoutUnit(t.Context(), "--cluster-init", "--server="); !strings.Contains(said, "invalid state for wal directory") {
+		t.Fatalf("K3s starts on a former server:\n%s", said)
 	}
 	must(t, os.RemoveAll(h3.Datastore()))
 	must(t, os.Rename(aside[0], h3.Datastore()))

@@ -69,7 +69,7 @@ func TestAnsibleK3s(t *testing.T) {
 	}
 	h1.reboot()
 	eventually(t, "K3s's agent runs on h1", func() bool { return h1.show("k3s-agent", "ActiveState") == "active" })
-	h1.run("test", "!", "-e", "/var/lib/rancher/k3s/server/db/etcd")
+	h1.run("test", "-f", "/var/lib/rancher/k3s/server/db/etcd/member")
 	if got := h2.k3sVoters(); len(got) != 3 || got["h1"] != 0 || h1.show("k3s", "MainPID") != "0" {
 		t.Errorf("the voters are %v, and the server of h1 is %s", got, h1.show("k3s", "ActiveState"))
 	}

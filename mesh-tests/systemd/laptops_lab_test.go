@@ -163,7 +163,7 @@ func (m *machine) reportSmallMemory() {
 	following.Go(func() {
 		for ; m.t.Context().Err() == nil; time.Sleep(time.Second) {
 			available := asAgent
-			if _, err := os.Stat(filepath.Join(m.dir, "root/var/lib/rancher/k3s/server/db/etcd")); err == nil {
+			if _, err := os.Stat(filepath.Join(m.dir, "root/var/lib/rancher/k3s/server/db/etcd/name")); err == nil {
 				available = asServer
 			}
 			if err := m.writeMeminfo(total, available); err != nil {

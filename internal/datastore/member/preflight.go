@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 )
@@ -26,7 +27,7 @@ var ErrNoDatastore = errors.New("member: there is no datastore")
 // HasDatastore reports whether an etcd datastore is in the data directory.
 func HasDatastore(dir string) (bool, error) {
 	entries, err := os.ReadDir(filepath.Join(dir, "member"))
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || datafence.IsSet(dir) {
 		return false, nil
 	}
 	if err != nil {

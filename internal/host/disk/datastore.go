@@ -57,7 +57,8 @@ func (d *Datastore) dirs() etcdDirs {
 // that filesystem.
 func nearestDir(path string) string {
 	for path != filepath.Dir(path) {
-		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, unix.ENOTDIR) {
+		_, err := os.Stat(path + "/") // a former K3s server has a file in place of the folder member
+		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, unix.ENOTDIR) {
 			break
 		}
 		path = filepath.Dir(path)

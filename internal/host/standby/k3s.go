@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -189,10 +190,10 @@ func (h Host) checkK3sProxy(u host.K3sUnit) []Check {
 	return nil
 }
 
-// hasDatastoreDir reports whether etcd's directory exists, which shows that K3s is a server here.
+// hasDatastoreDir reports whether etcd's directory exists without a fence, which shows that K3s is a server here.
 func (h Host) hasDatastoreDir() bool {
 	_, err := os.Stat(h.underRoot(h.Datastore))
-	return err == nil
+	return err == nil && !datafence.IsSet(h.underRoot(h.Datastore))
 }
 
 // k3sDirectories returns K3s's directories in which Suffrage's agent writes, or nil without K3s. The datastore's

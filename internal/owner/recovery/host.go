@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -138,6 +139,9 @@ func (m *localHost) moveFleetAside(keepFence bool) error {
 		}
 	}
 	if !keepFence {
+		if err := datafence.Lift(m.s.Member.DataDir); err != nil {
+			return err
+		}
 		paths = append(paths, filepath.Join(m.s.Data, "fence.json"))
 	}
 	return renameAside(append(paths, m.s.HostList().Roster, m.s.HostList().List)...)

@@ -11,6 +11,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
@@ -54,7 +55,7 @@ func (a *Rejoin) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFun
 	if err != nil {
 		return p, nil, err
 	}
-	if !m.hasConfig && machine.Exists(m.s.K3s.Datastore()) {
+	if !m.hasConfig && machine.Exists(m.s.K3s.Datastore()) && !datafence.IsSet(m.s.K3s.Datastore()) {
 		return p, nil, fmt.Errorf("nothing was changed: this host was in no fleet, so --aside cannot move K3s's data\n  → If they are of the old cluster: stop K3s, move %s aside, and start it with the new --server\n  → Then leave --aside out", filepath.Dir(m.s.K3s.Datastore()))
 	}
 	leaves := m.isInOtherFleet(code) // also while the move is half done: the host list goes last

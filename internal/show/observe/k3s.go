@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/datafence"
 	"suffrage/membership/etcd"
 )
 
@@ -35,6 +36,9 @@ func K3s(dataDir string) (etcd.Config, error) {
 // hasEtcd says which datastore K3s has here, where it is not the embedded etcd. The
 // certificates in server/tls/etcd tell nothing: K3s always makes them.
 func hasEtcd(dataDir string) error {
+	if datafence.IsSet(filepath.Join(dataDir, "server", "db", "etcd")) {
+		return errors.New("this host has lost its vote, and runs no etcd: run this on a server")
+	}
 	for _, is := range []struct {
 		file string // below the data directory
 		not  bool   // where there is no such file

@@ -39,7 +39,10 @@ func (l layout) initialized() (bool, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
-	return err == nil && s.IsDir(), err
+	if err != nil {
+		return false, fmt.Errorf("invalid state for wal directory: %w", err)
+	}
+	return s.IsDir(), nil
 }
 
 // buried moves a datastore with a tombstone away and says where; "" without one. A
