@@ -130,14 +130,17 @@ func newStandbyNotReplacedCmd() *cobra.Command {
 		Args:   cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			h, _ := hostcheck.LoadStandby(configPath(c)) // after an error it has no K3s to check
-			hostcheck.UpdateAdditions(c.Context(), h, c.ErrOrStderr())
 			ctx, cancel := context.WithTimeout(c.Context(), 5*time.Second)
 			defer cancel()
 			datastore, err := h.CheckMovedDatastore(ctx)
 			if err != nil {
 				return err
 			}
-			return fleet.CheckNotReplacedIn(c.Context(), configPath(c), datastore)
+			if err := fleet.CheckNotReplacedIn(c.Context(), configPath(c), datastore); err != nil {
+				return err
+			}
+			hostcheck.UpdateAdditions(c.Context(), h, c.ErrOrStderr()) // last, so that its timeout cannot skip a guard
+			return nil
 		},
 	}
 }

@@ -34,7 +34,8 @@ func (s Settings) IsServerListening(ctx context.Context) bool {
 // the address. An agent gets it if Suffrage has written an earlier one.
 func (u K3sUnit) SetNodeIP(dir string, address netip.Addr, isServer bool) error {
 	s, err := u.Settings(dir)
-	if err != nil || !s.needsNodeIP(isServer) {
+	servers, _ := ReadSettings(u.underRoot(dir)) // an agent may have other files, and gets Suffrage's address from these
+	if err != nil || !s.needsNodeIP(isServer) && len(servers["node-ip"]) == 0 {
 		return err
 	}
 	return u.request(context.Background(), fileStore{}, dir, additions.Undecided, additions.Request{NodeIP: address.String()})

@@ -70,10 +70,12 @@ func (u K3sUnit) ConfigDir(usual string) (string, error) {
 func (u K3sUnit) chooseConfigDir(e environment, usual string) string {
 	flags := Settings{}
 	flags.Add(e.expandWords(u.Program))
-	file := cmp.Or(e[configVariable].Value, flags.Last("config").Value)
-	// Each start of K3s's agent makes AgentFile anew from the usual files, so its present content does not count.
-	isGenerated := filepath.Base(e[configVariable].Value) == AgentFile
-	if file == "" || isGenerated {
+	file := e[configVariable].Value
+	// Each start of K3s's agent makes AgentFile anew from the owner's files, so its present content does not count.
+	if file == "" || filepath.Base(file) == AgentFile {
+		file = flags.Last("config").Value
+	}
+	if file == "" {
 		return usual
 	}
 	return file + ".d"

@@ -76,6 +76,9 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 	server := newService(distro.K3s.ServerUnit, command, env, log.input, o.Log)
 	configDir, _ := host.K3sUnit{UnitFile: unitFile(command, env)}.ConfigDir(distro.K3s.Paths.ConfigDir) // it reads no file
 	server.envFiles = []string{filepath.Join(configDir, additions.EnvironmentFile)}
+	if !exists(o.Data, "fleet") && !e.hasDatastore() && !exists(configDir, string(additions.DropIn)) {
+		_ = os.Remove(server.envFiles[0]) // the owner has deleted the volumes to begin anew, and K3s's settings are a bind mount
+	}
 	server.Allowed = func() error { return host.Fenced(o.Data) }
 	server.BeforeStop = e.handOverLeader
 	server.BeforeStart = func(ctx context.Context) error { // the container may have restarted since the order stopped the agent

@@ -75,10 +75,18 @@ func (k K3s) findAgentSource() (s agentSource, err error) {
 	return s, nil
 }
 
-// AgentHasOwnFiles reports whether the owner has given K3s's agent other settings files than its server.
-func (k K3s) AgentHasOwnFiles() bool {
-	s, err := k.findAgentSource()
-	return err == nil && s.hasOwnFiles
+// FindAgentsOwnFile returns the settings file that the owner has given only to K3s's agent, or "". It also returns what
+// Suffrage adds to that file, each as "KEY: VALUE".
+func (k K3s) FindAgentsOwnFile(ctx context.Context) (file string, added []string) {
+	s, sourceErr := k.findAgentSource()
+	_, ours, err := k.computeAgent(ctx)
+	if sourceErr != nil || err != nil || !s.hasOwnFiles { // RenderAgentFile reports the errors
+		return "", nil
+	}
+	for _, a := range ours {
+		added = append(added, a.Flag+": "+a.Values[0])
+	}
+	return strings.TrimSuffix(s.dir, ".d"), added
 }
 
 // hasLeft reports whether the agent got settings of its own when the host left a fleet.
@@ -89,15 +97,21 @@ func (s agentSource) has(flags ...string) bool {
 	return !s.isTwin && slices.ContainsFunc(flags, func(flag string) bool { return s.own.Last(flag).Text != "" })
 }
 
-// replaceOwners turns the server's joinFlags into those of the agent.
-func (s agentSource) replaceOwners(owner additions.Settings) {
-	for _, group := range joinFlags {
-		for _, flag := range group {
-			if s.has(group...) {
-				owner[flag] = s.own[flag]
-			}
-		}
+// computeAgent returns the owner's joinFlags and Suffrage's additions, as K3s's agent gets them. An agent with a token
+// of its own does not get the one that the server's unit needs.
+func (k K3s) computeAgent(ctx context.Context) (additions.Settings, additions.List, error) {
+	s, sourceErr := k.findAgentSource()
+	in, r, err := k.compute(ctx, additions.Agent, Facts{})
+	if err := cmp.Or(sourceErr, err); err != nil {
+		return nil, nil, err
 	}
+	hasToken := s.has("token", "token-file")
+	if hasToken {
+		in.Owner["token"], in.Owner["token-file"] = s.own["token"], s.own["token-file"]
+	}
+	return in.Owner, r.Additions.Filter(func(a additions.Addition) bool {
+		return a.Flag == "server" || a.Flag == "token-file" && !hasToken || a.Flag == "node-ip" && !s.has("node-ip")
+	}), nil
 }
 
 // WriteAgentFile writes the settings for the next start of K3s's agent.
@@ -118,7 +132,7 @@ func (k K3s) RenderAgentFile(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	in, r, computeErr := k.compute(ctx, additions.Agent, Facts{})
+	owner, ours, computeErr := k.computeAgent(ctx)
 	command, commandErr := k.Agent.Command()
 	keys, keysErr := k.readAgentKeys(source, command)
 	if err := errors.Join(computeErr, commandErr, keysErr); err != nil {
@@ -128,8 +142,8 @@ func (k K3s) RenderAgentFile(ctx context.Context) ([]byte, error) {
 	flags.Add(command)
 	for _, group := range joinFlags {
 		for _, flag := range group {
-			_, added := r.Additions.Find(flag)
-			value := in.Owner.Last(flag)
+			_, added := ours.Find(flag)
+			value := owner.Last(flag)
 			if source.has(group...) && value.Source == additions.Variable {
 				value.Text = "" // it has that already
 			}
@@ -139,7 +153,7 @@ func (k K3s) RenderAgentFile(ctx context.Context) ([]byte, error) {
 			}
 		}
 	}
-	if _, address := r.Additions.Find("node-ip"); address != "" && !source.has("node-ip") {
+	if _, address := ours.Find("node-ip"); address != "" {
 		keys["node-ip"] = []string{address}
 	}
 	return yaml.Marshal(keys)

@@ -37,11 +37,9 @@ func (k K3s) List(ctx context.Context, f Facts) (map[string][]string, []fitness.
 		return lines, problems, nil
 	}
 	lines[k.Agent.Name] = []string{"it reads a copy of your settings in " + k.agentFile() + ": K3s's agent rejects a server's keys"}
-	in, r, err = k.compute(ctx, additions.Agent, Facts{})
-	for _, a := range r.Additions {
-		if slices.Contains([]string{"server", "token-file", "node-ip"}, a.Flag) {
-			lines[k.Agent.Name] = append(lines[k.Agent.Name], describe(a, in.Owner, "that copy"))
-		}
+	owner, ours, err := k.computeAgent(ctx)
+	for _, a := range ours {
+		lines[k.Agent.Name] = append(lines[k.Agent.Name], describe(a, owner, "that copy"))
 	}
 	return lines, problems, err
 }
@@ -76,17 +74,24 @@ func (k K3s) explainProblems(ctx context.Context, in additions.Inputs, r additio
 		case additions.TokenIgnored:
 			p = fitness.K3sProblem{Code: distro.TokenIgnored, Next: k.adviseChange("the token from "+k.ownTokenFile(), token),
 				Text: fmt.Sprintf("K3s on %s keeps its working token: the one in %s does not open its datastore", k.Name, token.From)}
+			if in.Role == additions.Joining {
+				p.Text = fmt.Sprintf("K3s on %s joins with its earlier token: the one in %s did not open its last datastore", k.Name, token.From)
+				p.Next = "if the cluster has that token now, write it to " + k.ownTokenFile() + " on " + k.Name
+			}
 		case additions.ServerIgnored:
 			_, used := r.Additions.Find("server")
 			p = fitness.K3sProblem{Code: distro.ServerIgnored, Next: k.adviseChange("the server "+used, server),
-				Text: fmt.Sprintf("K3s on %s keeps its working server: %s names %.80q, where no K3s server answers", k.Name, server.From, server.Text)}
+				Text: fmt.Sprintf("K3s on %s keeps its working server: %s names %.80q, which does not serve this cluster", k.Name, server.From, server.Text)}
 		case additions.ServerGone:
 			p = fitness.K3sProblem{Code: distro.ServerGone, FailsStart: true, Next: k.adviseChange("the server "+in.Fleet.Answering, server),
 				Text: fmt.Sprintf("K3s on %s cannot join: %s names %.80q, where no K3s server answers", k.Name, server.From, server.Text)}
 		}
 		out = append(out, p)
 	}
-	return append(out, k.checkAgentsCA(ctx, in, r, f)...)
+	if in.Role == additions.Agent && k.Agent.Name != "" && f.FetchCA != nil {
+		out = append(out, k.checkAgentsCA(ctx, f)...)
+	}
+	return out
 }
 
 // adviseChange tells the owner to set a value where the present one is.
@@ -106,10 +111,11 @@ func (k K3s) adviseChange(what string, at additions.Value) string {
 
 // checkAgentsCA names a K3s agent that still has the token from its time as a server, after the CA was rotated. Such a
 // token has the hash of the old CA, and K3s refuses every server with another one.
-func (k K3s) checkAgentsCA(ctx context.Context, in additions.Inputs, r additions.Result, f Facts) []fitness.K3sProblem {
-	_, file := r.Additions.Find("token-file")
-	_, server := r.Additions.Find("server")
-	if in.Role != additions.Agent || file == "" || f.FetchCA == nil {
+func (k K3s) checkAgentsCA(ctx context.Context, f Facts) []fitness.K3sProblem {
+	owner, ours, _ := k.computeAgent(ctx) // the caller has read the same files
+	_, file := ours.Find("token-file")
+	_, server := ours.Find("server")
+	if file == "" {
 		return nil
 	}
 	rest, isSecure := strings.CutPrefix(bootstrap.ReadToken(k.path(file)), "K10")
@@ -117,7 +123,7 @@ func (k K3s) checkAgentsCA(ctx context.Context, in additions.Inputs, r additions
 	if !isSecure || hash == "" {
 		return nil
 	}
-	ca, err := f.FetchCA(ctx, cmp.Or(server, in.Owner.Last("server").Text))
+	ca, err := f.FetchCA(ctx, cmp.Or(server, owner.Last("server").Text))
 	if err != nil || hasHash(ca, hash) {
 		return nil
 	}

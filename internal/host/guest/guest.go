@@ -84,7 +84,9 @@ func (k K3s) complete(ctx context.Context, in *additions.Inputs, f Facts) error 
 		if err != nil {
 			return err
 		}
-		source.replaceOwners(in.Owner)
+		if source.has("server") {
+			in.Owner["server"] = source.own["server"]
+		}
 	}
 	in.Fleet = additions.Fleet{Voters: f.Voters, Port: port}
 	if f.FetchCA != nil {

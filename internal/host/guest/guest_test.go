@@ -174,6 +174,13 @@ func TestNextStart(t *testing.T) {
 		{"the owner resets the cluster in the unit", func(r *rig) { r.promote(); r.put(config, "cluster-reset: true") }, "", "first", ""},
 		{"after a reset on h3 it joins there", func(r *rig) { r.promote(); r.wipe(); r.answering = []string{h3} }, h3, "first", ""},
 		{"and with the snapshot's token", func(r *rig) { r.promote(); r.wipe(); r.put(config, "token: older") }, h2, "older", ""},
+		{"a rejected token stays out", func(r *rig) { r.promote(); r.put(config, "token: nwe"); r.update(); r.wipe() }, h2, "first", "token-ignored"},
+		{"a voter of the old cluster still answers", func(r *rig) {
+			r.put(variables, "K3S_URL="+h3)
+			r.update()
+			r.voters = r.voters[:1]
+			r.promote()
+		}, h2, "first", ""},
 		{"without any answer it keeps its server", func(r *rig) { r.promote(); r.wipe(); r.answering = nil }, h2, "first", ""},
 		{"its command line names a former voter", func(r *rig) {
 			r.Server.Program = append(r.Server.Program, "--server", h1)
@@ -345,6 +352,22 @@ func TestFormerFirstServerAsAgent(t *testing.T) {
 	expect("after h2 has lost its vote too", "", "server: - "+h3+" token-file: - "+ownToken)
 	r.put(variables, "K3S_TOKEN=new\nK3S_URL="+balancer)
 	expect("with the owner's new values", "", "server: - "+balancer+" token: - new")
+}
+
+// The agent follows the votes, also by way of the owner's server. The server's unit keeps a token for the next vote.
+func TestAgentWithItsOwnVariables(t *testing.T) {
+	r := newRig(t)
+	r.becomeAgent()
+	r.Twin, r.Agent.Environment = "", []string{"K3S_TOKEN=agent", "K3S_URL=" + h1}
+	r.must((&host.K3s{Config: r.path(r.Paths.ConfigDir)}).PointAt(t.Context(), h2, true))
+	for _, server := range []string{h2, h1, h3} {
+		r.answering = []string{server}
+		problems := r.update()
+		text, err := r.RenderAgentFile(t.Context())
+		if _, token := r.start(); string(text) != "server:\n    - "+server+"\n" || token != "first" || problems != "" {
+			t.Errorf("with %s it reports %q, the server has the token %q, and the agent reads:\n%s%v", server, problems, token, text, err)
+		}
+	}
 }
 
 func TestListHasReasonsAndNoSecrets(t *testing.T) {

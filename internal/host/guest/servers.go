@@ -77,7 +77,9 @@ func (k K3s) probeServers(ctx context.Context, in *additions.Inputs, f Facts) {
 		if isVoter && present == "" {
 			return
 		}
-		if state := k.probe(ctx, *in, f, owner.Text); state == additions.Answers || !isVoter && len(voters) > 0 {
+		if !isVoter && names(ctx, owner.Text, slices.Concat(in.Record.Voters, in.Record.Former)) {
+			in.Fleet.Servers[owner.Text] = additions.Gone // if it answers, it runs another cluster
+		} else if state := k.probe(ctx, *in, f, owner.Text); state == additions.Answers || !isVoter && len(voters) > 0 {
 			in.Fleet.Servers[owner.Text] = state
 		}
 		return
@@ -91,7 +93,9 @@ func (k K3s) probeServers(ctx context.Context, in *additions.Inputs, f Facts) {
 	both.Go(func() { ours = k.probe(ctx, *in, f, present) })
 	both.Wait()
 	in.Fleet.Servers[owner.Text], in.Fleet.Servers[present] = owners, ours
-	if owners != additions.Answers && ours != additions.Answers {
+	if ours != additions.Answers && owners == additions.Answers {
+		in.Fleet.Answering = owner.Text
+	} else if ours != additions.Answers {
 		in.Fleet.Answering = k.findAnswering(ctx, in.Fleet, f, voters)
 	}
 }

@@ -2,6 +2,7 @@ package standby
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -72,13 +73,16 @@ func (h Host) planAgentHandover(ctx context.Context, r k3sRole) ([]action, error
 	if _, err := os.Stat(h.underRoot(path.Join(dropIns, "suffrage.conf"))); err != nil || r.unit != h.K3s.AgentUnit {
 		return nil, nil // it is a server, or an interrupted run has done this
 	}
-	own, err := host.ServersOwn(h.underRoot(h.K3s.ConfigDir))
-	if err != nil || len(own) == 0 && !r.moved {
+	own, ownErr := host.ServersOwn(h.underRoot(h.K3s.ConfigDir))
+	k, err := h.Guest(ctx)
+	if err := cmp.Or(ownErr, err); err != nil {
 		return nil, err
 	}
-	k, err := h.Guest(ctx)
-	if err != nil || k.AgentHasOwnFiles() {
-		return nil, err
+	switch file, added := k.FindAgentsOwnFile(ctx); {
+	case len(added) > 0:
+		return []action{noteAction("leave " + file + " as it is; before K3s's agent restarts, set there: " + strings.Join(added, ", "))}, nil
+	case file != "", len(own) == 0 && !r.moved:
+		return nil, nil
 	}
 	text, err := k.RenderAgentFile(ctx)
 	if err != nil {

@@ -122,6 +122,8 @@ type Record struct {
 	Server  string            `json:"server"`
 	Token   string            `json:"token"`
 	Carried map[string]string `json:"carried"`
+	// Rejected is the digest of a token of the owner that did not open the datastore.
+	Rejected string `json:"rejected"`
 	// Voters are the addresses of the other voters, as last seen. Former are the addresses of earlier ones.
 	Voters []string `json:"voters"`
 	Former []string `json:"former"`
@@ -186,7 +188,10 @@ func Compute(in Inputs) Result {
 		in.Present, in.Record.Carried = append(others, in.Request.Carried...), nil
 	}
 	if in.Request.NewRole { // the other role may have other settings
-		in.Record.Server, in.Record.Token = "", ""
+		in.Record.Server, in.Record.Token, in.Record.Rejected = "", "", ""
+	}
+	if in.Request.NewRole && in.Request.Server != "" { // after a restore the recorded voters are those of the old cluster
+		in.Fleet.Voters = []string{HostOf(in.Request.Server)}
 	}
 	in.ReadsEnvironment = in.ReadsEnvironment && !in.Request.Leave
 	c := computation{in, Result{Record: in.Record}}

@@ -30,7 +30,7 @@ const (
 	Answers
 	// Silent: none answers, and the URL names no host of the fleet. It may be a load balancer.
 	Silent
-	// Gone: none answers, and the URL names a present or an earlier host of the fleet.
+	// Gone: the URL names a former voter, or a host of the fleet on which none answers.
 	Gone
 )
 
@@ -120,6 +120,8 @@ func (c *computation) overridesServer(isChanged bool) bool {
 		return true
 	case present == "", isChanged:
 		return state == Gone
+	case c.Role == Agent: // K3s has cached the other servers for our URL, so we have to keep that current
+		return true
 	case c.NeedsServer() && c.Fleet.Servers[present] < Silent:
 		return owner.Text != present || c.Request.NewRole
 	}

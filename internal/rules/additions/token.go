@@ -30,12 +30,13 @@ func (c *computation) addToken() {
 		c.keepUndecided("token-file")
 		return
 	}
-	c.out.Record.Token = ""
+	c.out.Record.Token, c.out.Record.Rejected = "", ""
 	t := cmp.Or(c.Tokens, &Tokens{})
 	isGap := c.Owner.Last("token").Text+c.Owner.Last("token-file").Text == ""
 	isChanged := c.Tokens != nil && c.Record.Token != "" && c.Record.Token != digest(t.Owner.Password)
+	isRejected := isChanged && !isGap && (t.Tried || c.Record.Rejected == digest(t.Owner.Password))
 	file, used := c.chooseTokenFile(t)
-	if file == "" || !c.overridesToken(t, used, isGap, isChanged) {
+	if file == "" || !c.overridesToken(t, used, isGap, isChanged && !isRejected) {
 		if opens := t.Owner.Opens || isGap && t.Own.Opens; t.Tried && !opens {
 			c.report(TokenWrong)
 		}
@@ -44,7 +45,8 @@ func (c *computation) addToken() {
 	switch {
 	case t.Tried && !used.Opens:
 		c.report(TokenWrong)
-	case t.Tried && isChanged && !isGap:
+	case isRejected:
+		c.out.Record.Rejected = digest(t.Owner.Password)
 		c.report(TokenIgnored)
 	}
 	if c.out.Record.Token = c.Record.Token; c.Record.Token == "" && c.Tokens != nil {
@@ -68,7 +70,7 @@ func (c *computation) chooseTokenFile(t *Tokens) (string, Token) {
 }
 
 // overridesToken reports whether K3s needs Suffrage's token.
-func (c *computation) overridesToken(t *Tokens, ours Token, isGap, isChanged bool) bool {
+func (c *computation) overridesToken(t *Tokens, ours Token, isGap, isUntried bool) bool {
 	present, file := c.Present.Find("token-file")
 	source := c.Owner.Last("token-file").Source
 	switch {
@@ -85,7 +87,7 @@ func (c *computation) overridesToken(t *Tokens, ours Token, isGap, isChanged boo
 	case t.Owner.Opens, t.Owner.Password == ours.Password, ours.Password == "":
 		return false
 	}
-	return c.Role == Voter || !isChanged // without a datastore only K3s can try the token
+	return c.Role == Voter || !isUntried // without a datastore only K3s can try the token
 }
 
 // chooseTokenPlace uses the environment if that is enough. A reset in a shell then takes the token from its own flag,
@@ -97,7 +99,7 @@ func (c *computation) chooseTokenPlace(trustsFiles bool) Place {
 	switch {
 	case c.Role == Agent, c.ReadsEnvironment && c.Owner.Last("token-file").Source == Variable && !misleadsShell:
 		return Environment
-	case present.Place == Carried:
+	case present.Place == Carried, c.Request.Leave: // a server always keeps that file
 		return Carried
 	}
 	return DropIn
