@@ -175,7 +175,9 @@ func (c *clients) checkNumbers() error {
 
 // allowLoss gives up the writes after the last one that the source of a restore has. The old cluster must be off.
 func (c *clients) allowLoss(last int64) {
-	c.kept[len(c.kept)-1][1] = last
+	for i := range c.kept {
+		c.kept[i][1] = min(c.kept[i][1], last)
+	}
 	c.kept = append(c.kept, [2]int64{c.acknowledged.Load() + 2, math.MaxInt64}) // one answer may be on its way
 }
 

@@ -199,14 +199,20 @@ func withEtcd(hosts []*host) []*host {
 
 // restore loses all hosts, and brings a bundle to three reinstalled ones.
 func (l *life) restore(args) {
-	const file, key = "/root/fleet.age", "/root/backup.key"
+	const file = "/root/saved.age"
 	inDocker := slices.DeleteFunc(l.members(), func(h *host) bool { return !h.inDocker })
-	desk, old := l.desk(inDocker...), l.members()
+	desk := l.desk(inDocker...)
 	kept := l.clients.acknowledged.Load()
 	_, err := desk.sh("rm -f " + file)
 	l.must(err)
 	l.need(l.do(desk, "sudo suffrage snapshot save --bundle "+file))
-	bundle := desk.read(file)
+	l.restoreBundle(desk.read(file), kept)
+}
+
+// restoreBundle needs a bundle that has the writes up to kept.
+func (l *life) restoreBundle(bundle []byte, kept int64) {
+	const file, key = "/root/fleet.age", "/root/backup.key"
+	old := l.members()
 	l.loseCluster(old, kept)
 	first := old[l.number%len(old)]
 	l.reinstallAfterRestore(first)

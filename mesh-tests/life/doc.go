@@ -1,4 +1,4 @@
-// Package life draws the life of a fleet at random, runs it on booted hosts, and judges nine properties after each
+// Package life draws the life of a fleet at random, runs it on booted hosts, and judges ten properties after each
 // step. Most faults lie between two features, where no scenario looks. README.md describes `make life`.
 //
 // A [Plan] is a short text. [Draw] makes one from a seed, and [Run] carries it out on the machines of a [Lab], which

@@ -47,9 +47,10 @@ func TestDrawnPlans(t *testing.T) {
 }
 
 func TestAReleaseGetsOnlyStepsThatItHas(t *testing.T) {
+	const ofK3s = "restore-backup, k3s-rotate-token, k3s-rotate-ca, k3s-reset, k3s-delete-node, k3s-setting"
 	for release, lacks := range map[string]string{
-		firstRelease: "api, retry, undo, pause-rollout, import-s3, replace-holder, slow-voter, clock, weeks",
-		"375f8003":   "undo, pause-rollout, slow-voter, clock, weeks",
+		firstRelease: "api, retry, undo, pause-rollout, import-s3, replace-holder, " + ofK3s + ", slow-voter, clock, weeks",
+		"375f8003":   "undo, pause-rollout, " + ofK3s + ", slow-voter, clock, weeks",
 	} {
 		all := NewCoverage()
 		for seed := range uint64(40) {
@@ -107,7 +108,7 @@ func TestCoverage(t *testing.T) {
 
 func TestSelectSetups(t *testing.T) {
 	for list, want := range map[string]string{
-		"":          "[etcd endpoint released apiserver k3s docker] <nil>",
+		"":          "[etcd endpoint released apiserver k3s quickstart released-k3s docker] <nil>",
 		"k3s, etcd": "[k3s etcd] <nil>",
 		"k0s":       `[] there is no set-up "k0s"`,
 		"adopted":   "[] the set-up adopted needs a real K3s",

@@ -57,7 +57,8 @@ type Machine interface {
 	// InstallPackage installs the package under test, or that of the last release.
 	InstallPackage(released bool)
 	// InstallK3s starts K3s as a "server" or an "agent". Without the URL of a server it begins a cluster.
-	InstallK3s(role, server string)
+	// The token may be empty. The host also gets kubectl.
+	InstallK3s(role, server, token string)
 	// ComposeK3s starts a K3s server in Docker, and adds Suffrage's container. The host's command suffrage runs in that.
 	ComposeK3s(server string)
 	// TypeInCompose runs a script in the folder of that server's Compose file.
@@ -83,6 +84,11 @@ type host struct {
 	member, impaired atomic.Bool
 	// hasK3s: K3s is installed. inDocker: K3s and Suffrage run in containers.
 	hasK3s, inDocker bool
+	// k3sUnit is the unit that K3s's installer has written. k3sToken is in its variables, unless it is in config.yaml.
+	k3sUnit, k3sToken string
+	tokenInConfig     bool
+	// snapshotCount is the value in its config.yaml.
+	snapshotCount int
 	// small: it has 4 GB.
 	small bool
 	// lost: what it was in the fleet is gone for good.

@@ -28,6 +28,7 @@ const (
 	restartWorks   property = "7 (it survives a restart)"
 	nothingGrows   property = "8 (nothing grows without a bound)"
 	mission        property = "9 (the mission)"
+	k3sWorks       property = "10 (K3s's own procedures work)"
 )
 
 // judge checks the properties after a step. The step "restart" checks the seventh, and "slow-voter" the first half
@@ -49,6 +50,7 @@ func (l *life) judge() {
 		l.checkTruth(standbys[l.number%len(standbys)])
 	}
 	l.checkIntent()
+	l.checkK3sSetting()
 	l.checkOperations(l.desk())
 	l.checkEquipment(l.desk())
 	l.checkGrowth()

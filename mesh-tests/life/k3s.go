@@ -12,11 +12,14 @@ import (
 // The set-ups and the steps with K3s's embedded etcd.
 
 const (
-	k3sConfig  = "/etc/rancher/k3s/config.yaml"
-	k3sEtcdTLS = "/var/lib/rancher/k3s/server/tls/etcd/"
+	k3sConfig    = "/etc/rancher/k3s/config.yaml"
+	k3sServerDir = "/var/lib/rancher/k3s/server/"
+	k3sEtcdTLS   = k3sServerDir + "tls/etcd/"
 	// k3sTimes are the times of settings, for K3s's election timeout of 5 s.
 	k3sTimes = "agent.period 300ms agent.ping_timeout 2s controller.round 1s controller.soak 3s controller.stall_time 40s " +
 		"controller.lease.duration 45s controller.lease.renew 3s"
+	// looseK3sLimits are looseLimits for a host whose settings Suffrage has written.
+	looseK3sLimits = "controller.limits.wal_fsync 500ms controller.limits.backend_commit 1s controller.limits.memory_used_max 1"
 	// asInK3s gives Suffrage's etcd the quota and the times that K3s's own has in a life.
 	asInK3s = "member.quota 32MiB member.heartbeat 500ms member.election_timeout 5s"
 )
@@ -28,32 +31,27 @@ func (l *life) etcdUnit() string {
 	return "suffrage-member"
 }
 
-// writeK3sConfig writes the owner's settings. K3s's agent refuses those of a server unless Suffrage filters them.
-func (l *life) writeK3sConfig(h *host, forServer bool) {
-	text := when(!h.inDocker, "node-ip: "+h.Address()+"\n") // a Compose file has it as a flag
-	if forServer {
-		text += "etcd-arg: [quota-backend-bytes=33554432]\n"
-		// The packaged pods other than CoreDNS need images from the internet, and the stand-in has no kubelet.
-		text += when(l.lab.RealK3s, "disable: [servicelb, traefik, local-storage, metrics-server]\n")
-		text += when(!l.lab.RealK3s, "disable-agent: true\n")
+// installK3s installs a "server" or an "agent" that joins a server. With nil it begins a cluster.
+func (l *life) installK3s(h *host, role string, server *host) {
+	h.hasK3s, h.k3sToken = true, l.tokenFrom(server)
+	h.tokenInConfig, h.k3sUnit, h.snapshotCount = h.k3sToken == "", "k3s", l.snapshotCount
+	if role == "agent" {
+		h.k3sUnit, h.snapshotCount = "k3s-agent", 0
 	}
-	if string(h.read(k3sConfig)) != text {
-		l.put(h, k3sConfig, text, 0o644)
-	}
-}
-
-func (l *life) installK3s(h *host, role, server string) {
 	l.writeK3sConfig(h, role == "server")
-	h.hasK3s = true
+	url := ""
+	if server != nil {
+		url = k3sURL(server)
+	}
 	if h.inDocker {
-		h.ComposeK3s(server)
+		h.ComposeK3s(url)
 		return
 	}
 	// With its old password a reinstalled host gets its Node back.
 	if h.nodePassword != "" {
 		l.put(h, nodePasswordFile, h.nodePassword, 0o600)
 	}
-	h.InstallK3s(role, server)
+	h.InstallK3s(role, url, h.k3sToken)
 }
 
 const etcdPort = 2379
@@ -116,7 +114,10 @@ func k3sURL(h *host) string { return "https://" + h.Address() + ":6443" }
 
 // startK3sServer installs a server, and waits until it votes. The first one begins the cluster.
 func (l *life) startK3sServer(h, first *host) {
-	l.installK3s(h, "server", when(h != first, k3sURL(first)))
+	if h == first {
+		first = nil
+	}
+	l.installK3s(h, "server", first)
 	l.must(within(kubernetesStart, func() error {
 		return failIf(!h.Listens(apiServerPort) || !l.probe(h, h).writes, "K3s does not start on %s", h.Name())
 	}))
@@ -127,7 +128,7 @@ func (l *life) ensureK3sAgent(h *host) {
 	if !l.setup.has(embedded) || h.hasK3s {
 		return
 	}
-	l.installK3s(h, "agent", k3sURL(l.desk(h)))
+	l.installK3s(h, "agent", l.desk(h))
 	l.must(within(kubernetesStart, func() error {
 		return failIf(len(h.read("/var/lib/rancher/k3s/agent/server-ca.crt")) == 0, "K3s's agent does not start on %s", h.Name())
 	}))
@@ -138,7 +139,7 @@ func (l *life) settleBesideK3s(h *host) {
 	if h.hasK3s {
 		l.writeK3sConfig(h, true)
 		l.need(l.do(h, "sudo suffrage config set --local "+k3sTimes+when(l.setup.has(realK3s), " "+asInK3s)+
-			when(l.lab.RealK3s, " kubernetes.drain_timeout 30s")))
+			when(l.lab.RealK3s, " kubernetes.drain_timeout 30s")+when(l.setup.released, " "+looseK3sLimits)))
 	}
 }
 

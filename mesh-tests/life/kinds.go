@@ -38,7 +38,8 @@ const (
 	unreleased                    // every release lacks what it tests
 )
 
-// kinds are the owner's steps, and then what happens to a fleet. init fills the table, because its steps refer to it.
+// kinds are the owner's steps, K3s's own procedures, and what happens to a fleet. init fills the table, because its
+// steps refer to it.
 var kinds []kind
 
 func init() {
@@ -90,7 +91,16 @@ func init() {
 				}
 			}},
 		{usage: "restore", commands: "init, snapshot save, snapshot key", reports: 4, traits: major | alone | outage, run: (*life).restore, effect: keepThreeHosts},
+		{usage: "restore-backup", commands: "init", traits: major | outage | unreleased, only: embedded | native, run: (*life).restoreBackup,
+			effect: keepThreeHosts},
 		{usage: "upgrade", commands: "rollout restart", reports: 4, traits: scheduled, run: (*life).upgrade},
+
+		{usage: "k3s-rotate-token VOTER", traits: major | unreleased, only: embedded | native, run: (*life).rotateToken},
+		{usage: "k3s-rotate-ca VOTER", traits: major | unreleased, only: embedded | native, run: (*life).rotateK3sCA},
+		{usage: "k3s-rotate-certificates VOTER", only: embedded | native, run: (*life).rotateK3sCertificates},
+		{usage: "k3s-reset VOTER same-url|new-url", traits: major | outage | unreleased, only: embedded | native, run: (*life).resetK3s},
+		{usage: "k3s-delete-node VOTER", traits: major | unreleased, only: embedded | native, run: (*life).deleteNode},
+		{usage: "k3s-setting", traits: unreleased, only: embedded | native, run: (*life).changeK3sSetting},
 
 		{usage: "reboot HOST", traits: fault | beside, run: (*life).reboot},
 		{usage: "power-cut HOST", traits: fault | beside, run: (*life).powerCut},

@@ -35,8 +35,12 @@ type status struct {
 		Operation *struct{ ID string }
 		Refusals  []struct{ Code string }
 		Warnings  []string
+		// Older releases lack this one.
+		K3sProblems []k3sProblem `json:"k3s_problems"`
 	}
 }
+
+type k3sProblem struct{ Host, Code string }
 
 // ask runs a command that prints JSON.
 func ask[T any](h *host, command string) (answer T, err error) {

@@ -44,6 +44,11 @@ type life struct {
 	findings              []string
 	tried                 *Plan // the steps that have run
 
+	checkpoints []checkpoint
+	// These are what the owner has last chosen for K3s.
+	k3sPassword   string
+	snapshotCount int
+
 	// These are of the present step.
 	number      int
 	began       time.Time
@@ -62,6 +67,10 @@ type life struct {
 func Run(t *testing.T, lab Lab, p Plan, tried *Plan) {
 	l := &life{t: t, lab: lab, plan: p, setup: findSetup(p.Fleet.Setup), intent: intent{"mode": {"dry-run"}}, growth: growth{}, tried: tried, began: time.Now()}
 	l.surveyed, l.judged, l.lastJudged = map[*host]result{}, map[string]bool{}, l.began
+	l.k3sPassword, l.snapshotCount = "secret", defaultSnapshotCount
+	if l.setup.quickStart {
+		l.snapshotCount++
+	}
 	*tried = Plan{Fleet: p.Fleet}
 	if l.setup.has(realK3s) && !lab.RealK3s {
 		t.Fatalf("the set-up %s needs a real K3s: set K3S_BIN", l.setup.name)
@@ -89,6 +98,7 @@ func Run(t *testing.T, lab Lab, p Plan, tried *Plan) {
 func (l *life) step(s Step) {
 	l.takeImages()
 	l.number++
+	l.checkpoints = append(l.checkpoints, checkpoint{l.now(), l.clients.acknowledged.Load()})
 	earlierFindings := len(l.findings)
 	l.began, l.disturbance, l.refusal, l.hints, l.missed, l.showedLogs = time.Now(), nil, s.Refusal, nil, false, false
 	l.inbox.clear()

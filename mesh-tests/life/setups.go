@@ -16,6 +16,9 @@ type setup struct {
 	flags string
 	// released: the hosts begin with the package of the last release.
 	released bool
+	// quickStart: K3s's first server makes up the token, and the others get its long form. Only the servers have a
+	// certain setting, so a new voter gets it from Suffrage.
+	quickStart bool
 	// firstStep begins each drawn life, if it is set.
 	firstStep string
 }
@@ -38,6 +41,8 @@ var setups = []setup{
 	{name: "released", features: ownEtcd | native | oneClock, released: true, firstStep: "upgrade"},
 	{name: "apiserver", features: ownEtcd | native, flags: " --for-k3s", apiServers: 2},
 	{name: "k3s", features: embedded | native},
+	{name: "quickstart", features: embedded | native, quickStart: true},
+	{name: "released-k3s", features: embedded | native, quickStart: true, released: true, firstStep: "upgrade"},
 	{name: "docker", features: embedded, containers: 2},
 	{name: "adopted", features: embedded | native | realK3s, firstStep: "adopt"},
 }

@@ -152,6 +152,10 @@ func (l *life) left(h *host, leave result) {
 
 // upgrade installs the package under test as docs/4-operate/upgrade.md does: it restarts all but etcd, and a rollout does that.
 func (l *life) upgrade(args) {
+	if l.setup.has(embedded) {
+		l.upgradeBesideK3s()
+		return
+	}
 	for _, h := range l.hosts {
 		h.InstallPackage(false)
 	}

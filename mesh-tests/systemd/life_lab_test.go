@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/kubetest"
 	"suffrage/mesh-tests/life"
 	"suffrage/mesh-tests/scripted"
 )
@@ -42,6 +44,10 @@ func newLifeLab(t *testing.T, f life.Fleet) life.Lab {
 	}
 	if f.NeedsKubernetes() {
 		l.programs = copyK3s(t)
+		kubectl := filepath.Join(filepath.Dir(os.Getenv(kubetest.Variable)), "kubectl")
+		if out, err := exec.Command("cp", kubectl, l.programs).CombinedOutput(); err != nil {
+			t.Fatalf("copy kubectl: %v: %s", err, out)
+		}
 	}
 	if os.Getenv(k3s.Variable) != "" {
 		l.podImage = makeOrdinaryImages(t)
@@ -126,7 +132,12 @@ func (h *lifeHost) InstallPackage(released bool) {
 	h.m.run("dpkg", "-i", filepath.Join(h.lab.packages, version+".deb"))
 }
 
-func (h *lifeHost) InstallK3s(role, server string) {
+// adminKubectl works on a server of K3s, and on one of the stand-in.
+const adminKubectl = `#!/bin/sh
+HOME=/root exec DIR/kubectl --kubeconfig /var/lib/rancher/k3s/server/cred/admin.kubeconfig "$@"
+`
+
+func (h *lifeHost) InstallK3s(role, server, token string) {
 	program := strings.ReplaceAll(k3sStandIn, "DIR", h.lab.programs)
 	if h.lab.podImage != "" {
 		h.m.run("ln", "-s", h.lab.programs+"/k3s", "/usr/local/bin/k3s")
@@ -134,7 +145,12 @@ func (h *lifeHost) InstallK3s(role, server string) {
 		h.m.put("/usr/local/bin/k3s", program)
 		h.m.run("chmod", "0755", "/usr/local/bin/k3s")
 	}
-	environment, flags := "K3S_TOKEN='secret'\n", []string{"--cluster-init"}
+	h.m.put("/usr/bin/kubectl", strings.ReplaceAll(adminKubectl, "DIR", h.lab.programs))
+	h.m.run("chmod", "0755", "/usr/bin/kubectl")
+	environment, flags := "", []string{"--cluster-init"}
+	if token != "" {
+		environment = "K3S_TOKEN='" + token + "'\n"
+	}
 	if server != "" {
 		environment, flags = environment+"K3S_URL='"+server+"'\n", nil
 	}

@@ -1,0 +1,57 @@
+package life
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// backupFile has the fields of `suffrage snapshot list -o json`.
+type backupFile struct {
+	Path, Place string
+	Time        time.Time
+}
+
+// awaitBackupAfter returns the newest bundle that a host keeps for another, once there is one from after that time.
+func (l *life) awaitBackupAfter(since time.Time) (newest backupFile, err error) {
+	for began := time.Now(); time.Since(began) < backupReturns; pauseSince(began) {
+		var files []backupFile
+		files, err = ask[[]backupFile](l.desk(), "snapshot list")
+		for _, f := range files {
+			if l.host(f.Place) != nil && strings.HasSuffix(f.Path, ".age") && f.Time.After(newest.Time) {
+				newest = f
+			}
+		}
+		if newest.Time.After(since) {
+			return newest, nil
+		}
+	}
+	return newest, fmt.Errorf("the newest backup is %+v (error: %v)", newest, err)
+}
+
+// checkpoint says how many numbered keys were written when a step began.
+type checkpoint struct {
+	at      time.Time
+	written int64
+}
+
+// restoreBackup is restore from the newest backup that the fleet has.
+func (l *life) restoreBackup(args) {
+	newest, err := l.awaitBackupAfter(time.Time{})
+	if err != nil {
+		l.giveUp(nothingUnasked, "the fleet has no backup: %v", err)
+	}
+	l.note("the newest backup is %s", newest.Path)
+	name := strings.TrimPrefix(newest.Path, newest.Place+":")
+	bundle, err := l.host(newest.Place).sh(`cat "$(find /var/lib/suffrage/ -name ` + name + ` -print -quit)"`)
+	l.must(err)
+	var kept int64
+	for _, c := range l.checkpoints {
+		if c.at.Before(newest.Time) {
+			kept = c.written
+		}
+	}
+	clear(l.intent) // the choices of that time return
+	l.restraints.note("", l.now())
+	l.restoreBundle([]byte(bundle), kept)
+}
