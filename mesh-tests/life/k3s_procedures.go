@@ -57,7 +57,18 @@ func (l *life) restartK3sAgents() {
 	for _, h := range l.withRole("standby") {
 		l.typeK3s(h, "systemctl stop k3s-agent")
 		l.typeK3s(h, "systemctl start --no-block k3s-agent") // an agent that is refused keeps trying
-		if within(kubernetesStart, func() error { _, err := h.sh(isUp); return err }) != nil {
+		err := within(kubernetesStart, func() error {
+			_, err := h.sh(isUp)
+			if err != nil && h.k3sToken == "" { // K3s's steps leave such a host out, so status has to ask for its token
+				if s, _ := ask[status](l.desk(), "status"); s.hasWrongToken(h) {
+					l.printStatus(l.desk())
+					l.setK3sToken(h, l.desk().serverToken())
+					l.typeK3s(h, "systemctl restart --no-block k3s-agent")
+				}
+			}
+			return err
+		})
+		if err != nil {
 			l.giveUp(k3sWorks, "K3s's agent does not start on %s:\n%s", h.Name(), h.k3sLog())
 		}
 	}
@@ -86,13 +97,15 @@ func (l *life) rotateToken(a args) {
 	}
 }
 
+func (s status) hasWrongToken(h *host) bool {
+	return slices.Contains(s.Decision.K3sProblems, k3sProblem{h.Name(), "token-wrong"})
+}
+
 // awaitWrongTokens waits until status says of just these servers that their token would not start them.
 func (l *life) awaitWrongTokens(desk *host, want []*host) {
 	for began := time.Now(); ; pauseSince(began) {
 		s, err := ask[status](desk, "status")
-		named := slices.DeleteFunc(l.withRole("voter"), func(h *host) bool {
-			return !slices.Contains(s.Decision.K3sProblems, k3sProblem{h.Name(), "token-wrong"})
-		})
+		named := slices.DeleteFunc(l.withRole("voter"), func(h *host) bool { return !s.hasWrongToken(h) })
 		if err == nil && slices.Equal(named, want) {
 			l.printStatus(desk)
 			return
