@@ -335,6 +335,10 @@ func (c *collector) addManifests() error {
 			c.addValue(key, Value{}, false)
 		default:
 			content, err := c.readManifest(root, name)
+			if isPackagedGatewayChart(name, content) {
+				count--
+				return nil
+			}
 			c.addValue(key, Value{File: content}, err == nil)
 		}
 		c.fixed = append(c.fixed, key) // Suffrage replaces no manifest

@@ -170,6 +170,17 @@ func TestSenderReadsOnlyNamedFiles(t *testing.T) {
 	}
 }
 
+func TestGatewayManifestOfK3sIsNotCarried(t *testing.T) {
+	for content, want := range map[string]string{
+		"kind: HelmChart\nspec:\n  chart: https://%{KUBERNETES_API}%/static/charts/gateway-api-crd-1.6.103.tgz\n": "",
+		"kind: CustomResourceDefinition\n": "manifests/gateway-api-crd.yaml",
+	} {
+		if got := newK3sFiles(t, manifests+"gateway-api-crd.yaml", content).keys(); got != want {
+			t.Errorf("%q: the bundle has %q, want %q", content, got, want)
+		}
+	}
+}
+
 func TestSenderReadsOnlyOwnersManifests(t *testing.T) {
 	h := newK3sFiles(t, "elsewhere/private.yaml", "hunter2")
 	for _, name := range strings.Fields("app.yaml sub/b.JSON traefik.yaml.skip traefik.yaml metrics-server/auth-reader.yaml .hidden.yaml README.md") {

@@ -175,3 +175,9 @@ var manifestFile = regexp.MustCompile(`(^|/)[^./][^/]*\.((?i:yaml|yml|json)|skip
 func isOwnersManifest(name string) bool {
 	return manifestFile.MatchString(name) && !packagedManifests.MatchString(name)
 }
+
+// isPackagedGatewayChart recognises the manifest that K3s writes from 1.37 on. The name is not enough, because the
+// owner of an older K3s may install the Gateway API under it.
+func isPackagedGatewayChart(name string, content []byte) bool {
+	return name == "gateway-api-crd.yaml" && strings.Contains(string(content), "/static/charts/gateway-api-crd-")
+}
