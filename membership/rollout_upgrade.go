@@ -146,9 +146,7 @@ func (in Inputs) checkEtcdUpgrade(to Upgrade) (refusals []Refusal) {
 			refusals = append(refusals, to.unknownVersionRefusal(m.Label()))
 		}
 		refusals = append(refusals, to.checkJumpFrom(m.Label(), m.Version, serverMinors)...)
-		if minorOf(to.Version) > minorOf(etcdBefore36) {
-			refusals = append(refusals, in.checkReadyForEtcd36(m, "etcd "+etcdBefore36)...)
-		}
+		refusals = append(refusals, in.checkRequiredPatch(m, to)...)
 	}
 	return refusals
 }
@@ -157,19 +155,32 @@ func (in Inputs) checkEtcdUpgrade(to Upgrade) (refusals []Refusal) {
 // version of K3s brings 3.6.
 const etcdBefore36, k3sBeforeEtcd36 = "3.5.26", "v1.33.7+k3s3"
 
-// checkReadyForEtcd36 refuses to take a member to etcd 3.6 from a version after which removed members come back.
-func (in Inputs) checkReadyForEtcd36(m Member, first string) []Refusal {
-	if !isOlder(m.Version, etcdBefore36) {
-		return nil
+// requiredPatches are the versions of etcd that have to run before the next minor version, oldest first. k3s brings
+// such an etcd, and the next minor version of K3s brings the next one of etcd. See docs/reference/etcd.md#unsafe-versions.
+var requiredPatches = []struct{ etcd, k3s, why string }{
+	{etcdBefore36, k3sBeforeEtcd36, "if 3.6 follows, removed members can come back (etcd-io/etcd#20995)"},
+	{"3.6.11", "v1.36.2+k3s1", "etcd supports an upgrade to 3.7 only from 3.6.11 or later"},
+}
+
+// checkRequiredPatch refuses an upgrade of etcd or K3s with which a member would skip one of requiredPatches.
+func (in Inputs) checkRequiredPatch(m Member, to Upgrade) []Refusal {
+	for _, patch := range requiredPatches {
+		first := Upgrade{etcdProgram, patch.etcd}
+		if to.What == K3s {
+			first = Upgrade{K3s, patch.k3s}
+		}
+		if minorOf(to.Version) <= minorOf(first.Version) || !isOlder(m.Version, patch.etcd) {
+			continue
+		}
+		who := "every host"
+		// A rollout to that version would be refused as a downgrade of such a member.
+		if slices.ContainsFunc(in.View.Members, func(o Member) bool { return isOlder(first.Version, first.On(in.View, o.Host)) }) {
+			who = m.Label() + " by hand"
+		}
+		return []Refusal{owner(UnsafeVersion, m.Label(), fmt.Sprintf("%s runs etcd %s, and %s", m.Label(), m.Version, patch.why),
+			advice.Textf("first upgrade %s to %s%s", who, first, whatRuns))}
 	}
-	next := "first upgrade every host to " + first
-	// A rollout to that version would be refused as a downgrade of such a member.
-	if slices.ContainsFunc(in.View.Members, func(o Member) bool { return isOlder(etcdBefore36, o.Version) }) {
-		next = "first upgrade " + m.Label() + " by hand to " + first
-	}
-	return []Refusal{owner(UnsafeVersion, m.Label(),
-		fmt.Sprintf("%s runs etcd %s, and if 3.6 follows, removed members can come back (etcd-io/etcd#20995)", m.Label(), m.Version),
-		advice.Textf("%s%s", next, whatRuns))}
+	return nil
 }
 
 // checkK3sUpgrade compares a version of K3s with what the hosts run. API servers work together only with
@@ -177,10 +188,9 @@ func (in Inputs) checkReadyForEtcd36(m Member, first string) []Refusal {
 // server.
 func (in Inputs) checkK3sUpgrade(to Upgrade) (refusals []Refusal) {
 	v := in.View
-	ours := in.Policy.Distro().Embedded // else K3s uses an etcd that it does not bring
-	if minorOf(to.Version) > minorOf(k3sBeforeEtcd36) && ours {
+	if in.Policy.Distro().Embedded { // else K3s uses an etcd that it does not bring
 		for _, m := range v.Members {
-			refusals = append(refusals, in.checkReadyForEtcd36(m, "K3s "+k3sBeforeEtcd36)...)
+			refusals = append(refusals, in.checkRequiredPatch(m, to)...)
 		}
 	}
 	var servers, agents []Host
