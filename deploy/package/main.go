@@ -1,6 +1,6 @@
 // This program makes a release of the commit that is checked out: for each kind of
 // processor a .deb, an .rpm, a .tar.gz and an OCI image, and SHA256SUMS of them all.
-// `make release` runs it.
+// `make release` runs it. The .deb and the .rpm need Linux, because the program itself writes their manual pages.
 //
 // It is a module of its own, so that nfpm and what that needs stay out of the product's go.mod.
 //
@@ -31,8 +31,9 @@ import (
 func main() {
 	out := flag.String("out", "bin/release", "the folder for the release; what is in it is deleted")
 	archs := flag.String("arch", "amd64,arm64", "kinds of processors, as GOARCH names them")
+	withPackages := flag.Bool("packages", runtime.GOOS == "linux", "make the .deb and the .rpm too, which needs Linux")
 	flag.Parse()
-	if err := release(*out, strings.Split(*archs, ",")); err != nil {
+	if err := release(*out, strings.Split(*archs, ","), *withPackages); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
 		os.Exit(1)
 	}
@@ -63,7 +64,7 @@ func (c commit) packaged() string {
 	return version
 }
 
-func release(out string, archs []string) error {
+func release(out string, archs []string, withPackages bool) error {
 	work, err := os.MkdirTemp("", "suffrage-release-")
 	if err != nil {
 		return err
@@ -77,7 +78,7 @@ func release(out string, archs []string) error {
 	if err := c.compile(runtime.GOARCH, here); err != nil {
 		return err
 	}
-	said, err := run(work, nil, here, "version", "-o", "json")
+	said, err := run(c.tree, nil, "go", "run", "./deploy/version", "-program", here)
 	if err != nil {
 		return err
 	}
@@ -103,14 +104,23 @@ func release(out string, archs []string) error {
 				return err
 			}
 		}
+		name := filepath.Join(out, fmt.Sprintf("suffrage_%s_%s", c.name(), arch))
+		if err := errors.Join(c.archive(program, name+".tar.gz"), c.image(arch, program, name+".oci.tar")); err != nil {
+			return err
+		}
+		if !withPackages {
+			continue
+		}
 		lay := filepath.Join(c.tree, "deploy/package/install.sh")
 		if _, err := run(work, []string{"DESTDIR=" + root, "PREFIX=/usr", "RUN=" + here}, lay, program); err != nil {
 			return err
 		}
-		name := filepath.Join(out, fmt.Sprintf("suffrage_%s_%s", c.name(), arch))
-		if err := errors.Join(c.archive(program, name+".tar.gz"), c.packages(arch, root, name), c.image(arch, program, name+".oci.tar")); err != nil {
+		if err := c.packages(arch, root, name); err != nil {
 			return err
 		}
+	}
+	if !withPackages {
+		fmt.Println("Made the images and the .tar.gz files. For a .deb or an .rpm, run this on Linux.")
 	}
 	fmt.Printf("suffrage %s, commit %s, is in %s\n", c.build.Version, c.build.Commit, out)
 	return sums(out)

@@ -60,6 +60,18 @@ func clone(t *testing.T) string {
 	return dir
 }
 
+// A Mac can run neither the Linux program nor install.sh. It still makes the same image and archive.
+func TestReleaseWithoutLinux(t *testing.T) {
+	want, out := []string{one(t, "oci.tar"), one(t, "tar.gz")}, t.TempDir()
+	run(t, clone(t), "go", "run", "-C", "suffrage/deploy/package", ".", "-packages=false", "-out", out, "-arch", runtime.GOARCH)
+	for _, file := range want {
+		run(t, out, "cmp", file, filepath.Base(file))
+	}
+	if made, _ := filepath.Glob(filepath.Join(out, "suffrage_*")); len(made) != len(want) {
+		t.Errorf("it made %v", made)
+	}
+}
+
 // The second build is of another clone, and of one kind of processor only.
 func TestSameBytes(t *testing.T) {
 	first := release(t)
