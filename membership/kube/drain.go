@@ -31,6 +31,7 @@ type Drainer struct {
 	// HostStaysUp leaves pods running that would otherwise make the drain fail: those without a controller,
 	// with an emptyDir volume or with no other host, and those that have not left at the timeout. It also
 	// leaves K3s's own pods. Most of them have one replica, so evicting one would interrupt its Service.
+	// Pods that run to completion stay too.
 	HostStaysUp bool
 	// WaitFor is a label selector, or empty. No pod is evicted until the pods that match have finished.
 	WaitFor string

@@ -21,6 +21,7 @@ const (
 	noOtherHost  stayReason = "no other host"
 	usesEmptyDir stayReason = "emptyDir"
 	noController stayReason = "no controller"
+	runningJob   stayReason = "runs to completion"
 	closedBudget stayReason = "unless a disruption budget opens"
 	partOfK3s    stayReason = "part of K3s"
 )
@@ -31,7 +32,7 @@ type stayingPods map[stayReason][]core.Pod
 // String is "shop/db-0 (no other host); ops/prometheus-0, ops/grafana-0 (emptyDir)".
 func (s stayingPods) String() string {
 	var groups []string
-	for _, why := range []stayReason{noOtherHost, usesEmptyDir, noController, closedBudget, partOfK3s} {
+	for _, why := range []stayReason{noOtherHost, usesEmptyDir, noController, runningJob, closedBudget, partOfK3s} {
 		if pods := s[why]; len(pods) > 0 {
 			groups = append(groups, fmt.Sprintf("%s (%s)", joinFirstFew(podNames(pods)), why))
 		}
@@ -67,13 +68,23 @@ func (d Drainer) splitStaying(ctx context.Context, hosts []string, all []core.Po
 		return nil, nil, err
 	}
 	for _, p := range owners {
-		if why := d.evictionHarm(p); why != "" {
+		switch why := d.evictionHarm(p); {
+		case why != noController && runsToCompletion(p):
+			stay[runningJob] = append(stay[runningJob], p)
+		case why != "":
 			stay[why] = append(stay[why], p)
-		} else {
+		default:
 			leave = append(leave, p)
 		}
 	}
 	return stay, leave, nil
+}
+
+// runsToCompletion reports whether a pod ends by itself, so that an eviction would lose its work. The restart policy
+// shows that for any controller: Deployments and StatefulSets allow only Always, and Jobs forbid it.
+func runsToCompletion(p core.Pod) bool {
+	restart := p.Spec.RestartPolicy
+	return p.DeletionTimestamp == nil && (restart == core.RestartPolicyNever || restart == core.RestartPolicyOnFailure)
 }
 
 // evictionHarm says why an eviction would lose a pod or its data, or returns "". The emptyDir volumes of K3s's
