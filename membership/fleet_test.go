@@ -260,6 +260,8 @@ func (f *fleet) apply(line string) error {
 		f.in.Downtime.Boot, f.host(arg(1)).Facts.System.BootID, f.host(arg(1)).Node.BootID = arg(2), arg(3), arg(4)
 	case "upgrading": // upgrading HOST: system-upgrade-controller has a pod there
 		f.host(arg(1)).Node = &Node{Upgrade: "system-upgrade/apply"}
+	case "cordoned": // cordoned HOST: by its owner
+		f.host(arg(1)).Node = &Node{Cordoned: true}
 	case "passed-on": // the host in maintenance has passed the lock on
 		f.in.Downtime, f.in.StandbysDown = nil, f.in.Downtimes()
 	case "task": // task TASK: what the host in maintenance is down for

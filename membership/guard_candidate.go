@@ -42,6 +42,8 @@ var needs = []need{
 		untilStart | removing, needSpace},
 	// Its restart as a server makes its Node not Ready.
 	{[]Code{HostNotReady}, "its Node has been Ready for a window", planning, needNode},
+	// The owner's request ends when the operation begins, and others may cordon a new server.
+	{[]Code{NotQualified}, "its Node is not cordoned, unless the owner names it", planning, needNoCordon},
 	// After the start, its etcd uses what this checks.
 	{[]Code{NotQualified}, "`" + advice.Run("suffrage standby check").Plain() + "` finds nothing missing", untilStart, needPrepared},
 	// After the start, it has its own datastore.
@@ -222,6 +224,15 @@ func needNode(a *assessment, h *Host, _ vacancy) *Refusal {
 		return nil
 	}
 	return new(hold(HostNotReady, "", "its Node has been Ready only since "+formatTime(since), "wait until "+formatTime(since.Add(window))))
+}
+
+// needNoCordon keeps an automatic vote from a cordoned host, because its owner may be about to switch it off.
+func needNoCordon(a *assessment, h *Host, _ vacancy) *Refusal {
+	if h.Node == nil || !h.Node.Cordoned || a.in.Request != nil && a.in.Request.In == h.Name {
+		return nil
+	}
+	return new(owner(NotQualified, "", "its Node is cordoned",
+		advice.Textf("if %s stays on: %s", h.Name, advice.Run("kubectl uncordon %s", h.Name))))
 }
 
 // needPrepared requires that `suffrage standby check` finds nothing missing on the host.

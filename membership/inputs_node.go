@@ -21,6 +21,8 @@ type Node struct {
 	BootID string `json:"boot_id,omitempty"`
 	// InDocker: its kubelet runs in K3s's container image.
 	InDocker bool `json:"in_docker,omitempty"`
+	// Cordoned: somebody other than Suffrage has cordoned it.
+	Cordoned bool `json:"cordoned,omitempty"`
 	// ControlPlane: Kubernetes' API server runs there.
 	ControlPlane bool `json:"control_plane,omitempty"`
 	// ControlPlanePods names its pods that select control-plane nodes. They are read only if a plan

@@ -326,6 +326,7 @@ var commands = map[string]func(f *fleet, args []string, on string){
 	"suffrage cluster cancel-downgrade": func(f *fleet, _ []string, _ string) { f.in.View.Downgrade = "" },
 	"suffrage authority replace":        func(f *fleet, _ []string, _ string) { f.in.ReplacingCA = false },
 	"suffrage lead":                     func(f *fleet, args []string, _ string) { f.apply("leader " + args[0]) },
+	"kubectl uncordon":                  func(f *fleet, args []string, _ string) { f.host(args[0]).Node.Cordoned = false },
 	"kubectl label node":                func(f *fleet, args []string, _ string) { f.host(args[0]).Node.StaleEtcdRole = false },
 	"rm /var/lib/suffrage/fence.json":   func(f *fleet, _ []string, on string) { f.server(on, []string{"unfenced"}) },
 	"suffrage host eligible": func(f *fleet, hosts []string, _ string) {

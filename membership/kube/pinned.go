@@ -20,17 +20,17 @@ func (n *Nodes) splitPinned(ctx context.Context, hosts []string, all []core.Pod)
 	}
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
-	nodes, err := listAll[schedulingNode](ctx, n, listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize})
+	nodes, err := listAll[statusNode](ctx, n, listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize})
 	if err != nil {
 		return nil, nil, err
 	}
-	others := slices.DeleteFunc(nodes, func(node schedulingNode) bool { return slices.Contains(hosts, node.Name) || !node.takesPods() })
+	others := slices.DeleteFunc(nodes, func(node statusNode) bool { return slices.Contains(hosts, node.Name) || !node.takesPods() })
 	var volumes volumeAffinities
 	if slices.ContainsFunc(all, func(p core.Pod) bool { return isEvictable(p) && len(claimsOf(p)) > 0 }) {
 		volumes = n.readVolumeAffinities(ctx)
 	}
 	for _, p := range all {
-		canMove := slices.ContainsFunc(others, func(node schedulingNode) bool { return node.canRunPod(p, volumes) })
+		canMove := slices.ContainsFunc(others, func(node statusNode) bool { return node.canRunPod(p, volumes) })
 		if isEvictable(p) && !canMove {
 			pinned = append(pinned, p)
 		} else {
@@ -73,32 +73,23 @@ func claimsOf(p core.Pod) (claims []string) {
 	return claims
 }
 
-// schedulingNode has the parts of a Node that decide which pods it takes.
-type schedulingNode struct {
-	statusNode
-	Spec struct {
-		Unschedulable bool         `json:"unschedulable"`
-		Taints        []core.Taint `json:"taints"`
-	} `json:"spec"`
-}
-
 // takesPods reports whether the Node is neither cordoned nor known to be not Ready.
-func (n schedulingNode) takesPods() bool {
-	ready := n.toState().Ready
-	return !n.Spec.Unschedulable && (ready == nil || ready.Is())
+func (w statusNode) takesPods() bool {
+	ready := w.toState().Ready
+	return !w.Spec.Unschedulable && (ready == nil || ready.Is())
 }
 
 // canRunPod reports whether the pod's node selector, node affinity, tolerations and volumes allow this
 // Node. It does not look at free resources or at other pods.
-func (n schedulingNode) canRunPod(p core.Pod, volumes volumeAffinities) bool {
+func (w statusNode) canRunPod(p core.Pod, volumes volumeAffinities) bool {
 	for _, claim := range claimsOf(p) {
-		if required, known := volumes[claim]; !known || !n.matchesSelector(required) {
+		if required, known := volumes[claim]; !known || !w.matchesSelector(required) {
 			return false
 		}
 	}
-	return labels.SelectorFromValidatedSet(p.Spec.NodeSelector).Matches(labels.Set(n.Labels)) &&
-		n.matchesSelector(requiredNodes(p.Spec)) &&
-		!slices.ContainsFunc(n.Spec.Taints, func(t core.Taint) bool { return repelsPod(t, p.Spec.Tolerations) })
+	return labels.SelectorFromValidatedSet(p.Spec.NodeSelector).Matches(labels.Set(w.Labels)) &&
+		w.matchesSelector(requiredNodes(p.Spec)) &&
+		!slices.ContainsFunc(w.Spec.Taints, func(t core.Taint) bool { return repelsPod(t, p.Spec.Tolerations) })
 }
 
 // requiredNodes returns the required node affinity of a pod, or nil.
@@ -110,11 +101,11 @@ func requiredNodes(spec core.PodSpec) *core.NodeSelector {
 }
 
 // matchesSelector reports whether the Node meets any term of a selector. A nil selector matches all Nodes.
-func (n schedulingNode) matchesSelector(s *core.NodeSelector) bool {
+func (w statusNode) matchesSelector(s *core.NodeSelector) bool {
 	return s == nil || slices.ContainsFunc(s.NodeSelectorTerms, func(t core.NodeSelectorTerm) bool {
 		return len(t.MatchExpressions)+len(t.MatchFields) > 0 &&
-			meetsAll(n.Labels, t.MatchExpressions) &&
-			meetsAll(labels.Set{meta.ObjectNameField: n.Name}, t.MatchFields)
+			meetsAll(w.Labels, t.MatchExpressions) &&
+			meetsAll(labels.Set{meta.ObjectNameField: w.Name}, t.MatchFields)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	core "k8s.io/api/core/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"suffrage/internal/base/text"
@@ -17,9 +18,13 @@ const (
 	conditionEtcdIsVoter = "EtcdIsVoter"
 )
 
-// statusNode is a Node's metadata, with its conditions, its kubelet's version and its boot ID.
+// statusNode is a Node's metadata, with its cordon, taints and conditions, its kubelet's version and its boot ID.
 type statusNode struct {
 	meta.PartialObjectMetadata
+	Spec struct {
+		Unschedulable bool         `json:"unschedulable"`
+		Taints        []core.Taint `json:"taints"`
+	} `json:"spec"`
 	Status struct {
 		Conditions []condition `json:"conditions"`
 		NodeInfo   struct {
@@ -54,6 +59,7 @@ func (n *Nodes) State(ctx context.Context, host string) (*membership.Node, error
 func (w statusNode) toState() (n membership.Node) {
 	n.Kubelet = text.Cut(text.Line(w.Status.NodeInfo.KubeletVersion), maxWord)
 	n.InDocker = strings.HasPrefix(w.Status.NodeInfo.OSImage, "K3s ") // K3s's package/Dockerfile
+	n.Cordoned = w.Spec.Unschedulable && w.Annotations[Cordoned] == ""
 	n.BootID = text.Cut(text.Line(w.Status.NodeInfo.BootID), maxWord)
 	_, n.ControlPlane = w.Labels[k3sControlPlane]
 	n.StaleEtcdRole = w.Labels[etcdRole] == "true" && w.Annotations[k3sName] == ""

@@ -57,6 +57,19 @@ func TestState(t *testing.T) {
 	}
 }
 
+func TestOnlyAnothersCordonCounts(t *testing.T) {
+	for node, want := range map[string]bool{
+		`{}`:                              false,
+		`{"spec":{"unschedulable":true}}`: true,
+		`{"spec":{"unschedulable":true},"metadata":{"annotations":{"suffrage.io/cordoned":"down-1"}}}`: false,
+	} {
+		var n statusNode
+		if err := json.Unmarshal([]byte(node), &n); err != nil || n.toState().Cordoned != want {
+			t.Errorf("%s: %+v, %v", node, n.toState(), err)
+		}
+	}
+}
+
 func TestNodeInK3sImageIsInDocker(t *testing.T) {
 	for image, want := range map[string]bool{"K3s v1.36.3+k3s1": true, "Debian GNU/Linux 13 (trixie)": false, "": false} {
 		var n statusNode
