@@ -58,12 +58,12 @@ func printComposeSetup(w io.Writer, r compose.Result) {
 		done += " Its password and your K3s settings are now in " + r.Settings + "."
 	}
 	if r.ComposeFile != "" {
-		done += " Added COMPOSE_FILE to .env."
+		done += " Added COMPOSE_FILE to .env. If a playbook writes .env, add " + r.File + " to its list too."
 	}
 	warning := "WARNING: the next command replaces K3s's container. Its pods end, and its vote is missing until K3s is back. " +
 		"Do one server at a time, while the others are healthy."
 	always := "If you start Compose with -f, add -f " + r.File + " from now on."
-	fmt.Fprintf(w, "%s\n\n%s\n\n  %s\n\n%s\n", view.Wrap(done, ""), view.Wrap(warning, ""), advice.Run("docker compose up -d"), view.Wrap(always, ""))
+	fmt.Fprintf(w, "%s\n\n%s\n\n  %s\n\n%s\n", view.Wrap(done, ""), view.Wrap(warning, ""), r.UpCommand(), view.Wrap(always, ""))
 	fmt.Fprintf(w, "On the first server then run this. It prints the lines for the others.\n\n  %s\n",
 		advice.Sudo("suffrage init").For(&advice.Docker{}))
 }

@@ -82,7 +82,7 @@ func (p *project) readEnvironment(s service) (env variables, unread error) {
 	env = variables{}
 	for _, f := range s.EnvFiles {
 		content, err := []byte(nil), errors.New("it is outside the project's folder")
-		if filepath.IsLocal(f.Path) {
+		if filepath.IsLocal(p.relative(f.Path)) {
 			content, err = p.read(f.Path)
 		}
 		if isOptional := f.Required != nil && !*f.Required; err != nil && !(isOptional && errors.Is(err, fs.ErrNotExist)) {

@@ -46,13 +46,11 @@ func (p *project) planOverride(name string, etc *etcArchive, entrypoint string) 
 	if err := p.checkVolumes(name, etc); err != nil {
 		return o, err
 	}
-	o = override{Service: name, Profiles: s.Profiles, HostNetwork: s.NetworkMode == "host",
-		SetsGracePeriod: s.StopGracePeriod == "", MountsRancher: s.mountOf(rancherDir) == nil}
+	o = override{Service: name, Profiles: slices.Compact(slices.Sorted(slices.Values(s.Profiles))), HostNetwork: s.NetworkMode == "host",
+		SetsGracePeriod: s.StopGracePeriod == "", MountsRancher: s.mountOf(rancherDir) == nil, MountsTailscale: s.mayRunTailscale()}
 	if s.Hostname == "" { // Docker allows no hostname beside a sidecar's network, so the entry point gets a variable
 		o.NodeName = etc.hostname
 	}
-	// Only in a network of its own can Tailscale run in K3s's container.
-	o.MountsTailscale = s.NetworkMode == "" && !slices.ContainsFunc(s.Volumes, func(m mount) bool { return strings.Contains(m.Target, "run/tailscale") })
 	o.Entrypoint, err = chooseEntrypoint(name, s, entrypoint)
 	return o, err
 }
@@ -100,11 +98,12 @@ func chooseEntrypoint(name string, s service, choice string) ([]string, error) {
 		return nil, nil
 	case s.startsK3sDirectly():
 		k3s = s.Entrypoint
-	case choice != Replace && (len(s.Entrypoint) > 0 || !s.hasStockImage()):
+	case choice != Replace && s.mayHaveEntryScript():
 		return nil, fmt.Errorf("the service %s may have an entry point of its own\n"+
 			"  → If it only starts /bin/k3s, add: --entrypoint replace\n"+
-			"  → Otherwise end its script with this line, and add: --entrypoint keep\n"+
-			"    exec %s /bin/k3s \"$@\"", name, entryPoint)
+			"  → Otherwise add: --entrypoint keep\n"+
+			"    Change the script's line that starts the server, and keep all its flags:\n"+
+			"    exec %s /bin/k3s server YOUR_FLAGS", name, entryPoint)
 	}
 	if role := s.role(); role != host.K3sServer && !strings.HasPrefix(role, "$") {
 		return nil, fmt.Errorf("the command of the service %s does not begin with \"server\", and a container has to begin as a K3s server", name)

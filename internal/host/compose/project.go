@@ -32,13 +32,14 @@ var (
 )
 
 var (
-	listsFiles  = regexp.MustCompile(`(?m)^\s*(?:export\s+)?COMPOSE_FILE\s*=\s*["']?([^"'\s#]+)`)
+	listsFiles  = regexp.MustCompile(`(?m)^\s*(?:export\s+)?COMPOSE_FILE[ \t]*=[ \t]*("[^"\n]+"|'[^'\n]+'|[^"'\s#]+(?: +[^\s#]+)*)`)
 	serviceName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,63}$`)
 )
 
 // project is the owner's Compose project. Its variables are not expanded.
 type project struct {
 	dir      string
+	hostDir  string   // the same folder as Compose sees it; empty unless .env names it
 	env      []byte   // the content of .env
 	files    []string // in the order in which Compose merges them
 	listed   bool     // .env names the files
@@ -56,7 +57,7 @@ func readProject(dir string) (*project, error) {
 		}
 	}
 	if _, has := p.services["suffrage"]; has {
-		return nil, advice.Errorf("this project has the service suffrage already\n  → To start it: %s", advice.Run("docker compose up -d"))
+		return nil, advice.Errorf("this project has the service suffrage already\n  → To start it: %s", advice.Run("docker compose up -d suffrage"))
 	}
 	if _, has := p.services["install"]; has {
 		return nil, errors.New("this project has a service named install, and Suffrage needs that name: rename it")
@@ -69,38 +70,70 @@ func (p *project) findFiles() (err error) {
 		return err
 	}
 	if all := listsFiles.FindAllSubmatch(p.env, -1); all != nil {
-		p.files, p.listed = strings.Split(string(all[len(all)-1][1]), ":"), true
-		if filepath.Dir(p.files[0]) != "." { // Compose reads all paths from there
-			return fmt.Errorf("COMPOSE_FILE begins with %.80s, which is in another folder: run this command there", p.files[0])
-		}
-		return nil
+		return p.useListedFiles(strings.Split(strings.Trim(string(all[len(all)-1][1]), `"'`), ":"))
 	}
-	exists := func(name string) bool {
-		_, err := os.Stat(filepath.Join(p.dir, name))
-		return err == nil
-	}
-	base := slices.IndexFunc(baseFiles, exists)
+	base := slices.IndexFunc(baseFiles, p.exists)
 	if base < 0 {
 		return fmt.Errorf("%s has no compose.yaml or docker-compose.yml\n"+
 			"  → Run this in the project's folder, with -v \"$PWD:%[1]s\".\n"+
 			"  → If the file has another name, add COMPOSE_FILE=NAME to .env", p.dir)
 	}
 	p.files = []string{baseFiles[base]}
-	if i := slices.IndexFunc(overrideFiles, exists); i >= 0 {
+	if i := slices.IndexFunc(overrideFiles, p.exists); i >= 0 {
 		p.files = append(p.files, overrideFiles[i])
 	}
 	return nil
 }
 
+// useListedFiles takes the files of COMPOSE_FILE. Compose resolves all paths from the folder of the first one, so that
+// has to be the project's folder.
+func (p *project) useListedFiles(files []string) error {
+	p.files, p.listed = files, true
+	switch first := files[0]; {
+	case filepath.IsAbs(first) && p.exists(filepath.Base(first)):
+		p.hostDir = filepath.Dir(first)
+	case filepath.Dir(first) != ".":
+		return fmt.Errorf("COMPOSE_FILE begins with %.80s, which is in another folder: run this command there", first)
+	}
+	for _, name := range files {
+		if filepath.IsAbs(p.relative(name)) && !p.exists(name) {
+			return fmt.Errorf("COMPOSE_FILE has %.80s, which is outside the project's folder\n"+
+				"  → Mount it too, with: -v %q", name, name+":"+name+":ro")
+		}
+	}
+	return nil
+}
+
+// relative turns the host's path of a file in the project's folder into a relative one. It leaves other names as they are.
+func (p *project) relative(name string) string {
+	if within, err := filepath.Rel(p.hostDir, name); err == nil && filepath.IsLocal(within) {
+		return within
+	}
+	return name
+}
+
+// locate returns the path at which this process finds a file that the project names.
+func (p *project) locate(name string) string {
+	if name = p.relative(name); filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(p.dir, name)
+}
+
+func (p *project) exists(name string) bool {
+	_, err := os.Stat(p.locate(name))
+	return err == nil
+}
+
 func (p *project) read(name string) ([]byte, error) {
-	path := filepath.Join(p.dir, name)
+	path := p.locate(name)
 	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxFile) {
 		return nil, fmt.Errorf("%s is not a file of at most %d MiB", path, maxFile>>20)
 	}
 	return os.ReadFile(path)
 }
 
-// merge adds a file as Compose does: its volumes are added, and its other keys replace earlier ones.
+// merge adds a file as Compose does: its volumes and profiles are added, and its other keys replace earlier ones.
 func (p *project) merge(name string) error {
 	content, err := p.read(name)
 	if err != nil {

@@ -18,7 +18,7 @@ type service struct {
 	Hostname        string
 	NetworkMode     string `yaml:"network_mode"`
 	StopGracePeriod string `yaml:"stop_grace_period"`
-	Profiles        []string
+	Profiles        list[string]
 	Volumes         []mount
 	Tmpfs           list[string]
 	Environment     variables
@@ -33,6 +33,21 @@ func (s service) hasStockImage() bool {
 // startsK3sDirectly reports whether the Compose file names K3s itself as the entry point.
 func (s service) startsK3sDirectly() bool {
 	return len(s.Entrypoint) > 0 && len(s.Entrypoint) <= 2 && path.Base(s.Entrypoint[0]) == "k3s"
+}
+
+// mayRunTailscale reports whether tailscaled may run in K3s's container, with a socket that no other container sees.
+func (s service) mayRunTailscale() bool {
+	isShared := slices.ContainsFunc(s.Volumes, func(m mount) bool {
+		return strings.Contains(m.Target, "run/tailscale") || m.Type != "tmpfs" && isWithin(tailscaleDir, m.Target)
+	})
+	hasSidecar := strings.HasPrefix(s.NetworkMode, "service:") || strings.HasPrefix(s.NetworkMode, "container:")
+	// On the host's network it usually runs on the host, unless a script starts it.
+	return !isShared && !hasSidecar && (s.NetworkMode != "host" || s.mayHaveEntryScript())
+}
+
+// mayHaveEntryScript reports whether something other than K3s may be the container's entry point.
+func (s service) mayHaveEntryScript() bool {
+	return !s.startsK3sDirectly() && (len(s.Entrypoint) > 0 || !s.hasStockImage())
 }
 
 // args are what K3s gets, unless a script is in between.

@@ -19,6 +19,7 @@ import (
 	"strings"
 	"syscall"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 )
 
@@ -57,6 +58,8 @@ type Result struct {
 	Settings string `json:"settings,omitempty"`
 	// ComposeFile is the value of COMPOSE_FILE that was added to .env. It is empty if Compose finds the file by itself.
 	ComposeFile string `json:"compose_file,omitempty"`
+	// InProfile says that the service is in a profile, so Compose starts it only on request.
+	InProfile bool `json:"in_profile,omitempty"`
 }
 
 // Setup writes the files. No container changes until the owner runs 'docker compose up'. After an
@@ -66,7 +69,7 @@ func Setup(o Options) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("nothing was changed: %w", err)
 	}
-	r := Result{Service: plan.Service, Hostname: etc.hostname, File: p.overrideFile()}
+	r := Result{Service: plan.Service, Hostname: etc.hostname, File: p.overrideFile(), InProfile: len(plan.Profiles) > 0}
 	own := filepath.Join(o.Dir, ownDir)
 	if err := os.MkdirAll(own, 0o700); err != nil {
 		return r, err
@@ -84,8 +87,22 @@ func Setup(o Options) (Result, error) {
 	if err := p.write(r.File, plan.render()); err != nil || r.File != listedFile {
 		return r, err
 	}
-	r.ComposeFile = strings.Join(append(p.files, r.File), ":")
-	return r, p.write(envFile, fmt.Appendf(p.env, "\n# Added by Suffrage. K3s must never start without %s.\nCOMPOSE_FILE=%s\n", r.File, r.ComposeFile))
+	// If hostDir is another folder than this one after all, Compose misses this file and replaces no container.
+	r.ComposeFile = strings.Join(append(p.files, filepath.Join(p.hostDir, r.File)), ":")
+	value := r.ComposeFile
+	if strings.ContainsAny(value, " #") {
+		value = `"` + value + `"`
+	}
+	return r, p.write(envFile, fmt.Appendf(p.env, "\n# Added by Suffrage. K3s must never start without %s.\nCOMPOSE_FILE=%s\n", r.File, value))
+}
+
+// UpCommand starts Suffrage and K3s's server. In a profile it names the services, because the whole profile may also
+// have K3s's agent.
+func (r Result) UpCommand() advice.Command {
+	if r.InProfile {
+		return advice.Run("docker compose up -d %s suffrage", r.Service)
+	}
+	return advice.Run("docker compose up -d")
 }
 
 // inspect reads all input, and checks everything that could refuse the set-up.
