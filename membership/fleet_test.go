@@ -262,6 +262,8 @@ func (f *fleet) apply(line string) error {
 		f.host(arg(1)).Node = &Node{Upgrade: "system-upgrade/apply"}
 	case "cordoned": // cordoned HOST: by its owner
 		f.host(arg(1)).Node = &Node{Cordoned: true}
+	case "lease-namespace": // lease-namespace HOST [NAMESPACE]: as its settings have it
+		f.host(arg(1)).Facts.Settings = &fitness.SettingsFacts{Granted: map[string]string{"kubernetes.namespace": arg(2)}}
 	case "passed-on": // the host in maintenance has passed the lock on
 		f.in.Downtime, f.in.StandbysDown = nil, f.in.Downtimes()
 	case "task": // task TASK: what the host in maintenance is down for

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -64,12 +65,12 @@ func guardLeases(in Inputs) []Refusal {
 // leaseWarnings warns of another program's Lease that is in another namespace, or that expired without being
 // released.
 func (in Inputs) leaseWarnings() []string {
-	var out []string
+	out := in.View.warnSplitLease()
 	for _, l := range in.View.Leases {
 		switch {
 		case l.Elsewhere:
 			out = append(out, fmt.Sprintf(
-				"another program uses the Lease %s, so it does not wait for Suffrage: give it Suffrage's namespace (docs/4-operate/kubernetes.md#share-the-lease)",
+				"another program uses the Lease %s, so it does not wait for Suffrage: let both use one Lease (docs/4-operate/shared-lease.md)",
 				l.name()))
 		case !l.isHeld(in.Now):
 			out = append(out, fmt.Sprintf(
@@ -78,4 +79,41 @@ func (in Inputs) leaseWarnings() []string {
 		}
 	}
 	return out
+}
+
+// leaseNamespace returns the namespace of the Lease in a host's settings, or "" if its agent reports no settings.
+func (h Host) leaseNamespace() string {
+	if !h.Reachable || h.Facts.Settings == nil {
+		return ""
+	}
+	return cmp.Or(h.Facts.Settings.Granted["kubernetes.namespace"], defaultLeaseNamespace)
+}
+
+const defaultLeaseNamespace = "suffrage"
+
+// warnSplitLease names the hosts that have not followed a move of the Lease to another namespace. It compares only hosts
+// with the same Suffrage, because older agents do not report the namespace.
+func (v View) warnSplitLease() []string {
+	var moved *Host
+	for i := range v.Hosts {
+		h := &v.Hosts[i]
+		if ns := h.leaseNamespace(); ns != "" && ns != defaultLeaseNamespace && (moved == nil || h.Name < moved.Name) {
+			moved = h
+		}
+	}
+	if moved == nil {
+		return nil
+	}
+	var others []string
+	for _, h := range v.Hosts {
+		if ns := h.leaseNamespace(); ns != "" && ns != moved.leaseNamespace() && h.Software == moved.Software {
+			others = append(others, h.Name)
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	slices.Sort(others)
+	return []string{fmt.Sprintf("there are two Leases, so a swap would fail: kubernetes.namespace is %q on %s, but not on %s; "+
+		"make it the same on all hosts (docs/4-operate/shared-lease.md)", moved.leaseNamespace(), moved.Name, joinNames(others))}
 }

@@ -20,4 +20,4 @@ spec:
         - apiGroups: [coordination.k8s.io]
           resources: [leases]
           verbs: ["*"]
-          namespaces: [suffrage]
+          namespaces: [suffrage, kube-system] # the second one for docs/4-operate/shared-lease.md

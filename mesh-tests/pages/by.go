@@ -48,6 +48,7 @@ var byPage = map[string]string{
 	"docs/4-operate/web-ui.md":         Hosts,
 	"docs/4-operate/api.md":            Tailnet,
 	"docs/4-operate/kubernetes.md":     Kubernetes,
+	"docs/4-operate/shared-lease.md":   "TestKubernetesSharedLease",
 	"docs/4-operate/hosts.md":          "TestOneLineAHost",
 	"docs/5-trouble/lost-host.md":      "TestFirstHostLost",
 	"docs/5-trouble/lost-quorum.md":    "TestK3sRestore",

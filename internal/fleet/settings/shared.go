@@ -261,8 +261,9 @@ func (s Settings) StartValues() map[string]string {
 	return values
 }
 
-// GrantKeys are the keys with which root grants a power over a host, and that a new host may want too.
-var GrantKeys = []string{"agent.reboot", "address.ip", "address.serves"}
+// GrantKeys are the keys with which root grants a power over a host, and that a new host may want too. The
+// namespace is one, because the holder of its Lease may give orders.
+var GrantKeys = []string{"agent.reboot", "address.ip", "address.serves", "kubernetes.namespace"}
 
 // Facts describes settings from Read, and how they differ from those with which a service started.
 func (s Settings) Facts(started Settings) *fitness.SettingsFacts {

@@ -69,7 +69,8 @@ func (k *TokenKeeper) issueOwnToken(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	text, err := apiserver.IssueAsAdmin(ctx, admin, k.Settings.Kubernetes.Namespace, admission.TokenID(k.Key.Fingerprint()), identity.DefaultValidity)
+	accounts := apiserver.DefaultConfig().Namespace // kubernetes.namespace moves only the Lease
+	text, err := apiserver.IssueAsAdmin(ctx, admin, accounts, admission.TokenID(k.Key.Fingerprint()), identity.DefaultValidity)
 	if err != nil {
 		return err
 	}
