@@ -46,6 +46,8 @@ type View struct {
 	Foreign []Foreign `json:"foreign,omitempty"`
 	// Leases are the Kubernetes Leases named fleet-regrade that other programs use.
 	Leases []ForeignLease `json:"leases,omitempty"`
+	// Neighbours has a line for each thing of the owner's that the plan would break. It is read only if there is a plan.
+	Neighbours []string `json:"neighbours,omitempty"`
 	// Trips are etcd's own round trips, only if no host runs an agent.
 	Trips *Trips `json:"trips,omitempty"`
 	// Data is the last comparison of the voters' data; absent if nobody compares.

@@ -51,5 +51,5 @@ func (in Inputs) workloadNotes(p Plan) (notes []string) {
 		notes = append(notes, fmt.Sprintf("%s stops its API server, so a kubeconfig that points to %[1]s stops working. "+
 			"Use an address that lasts (docs/7-background/k3s.md#an-address-for-kubectl).", h.Name))
 	}
-	return notes
+	return append(notes, in.View.Neighbours...)
 }

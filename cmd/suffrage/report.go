@@ -112,27 +112,28 @@ func readReport(c *cobra.Command, q report.Query, paths []string) (report.Report
 	defer noteSlow(c, "Collecting and reading the timelines")()
 	r, err := q.Collect(c.Context(), from)
 	if hosts := r.Answer.DrainedHosts(); err == nil && len(hosts) > 0 {
-		r.StayingPods, r.Obstacles = foreseeChanges(c.Context(), s.Path, hosts)
+		foreseeChanges(c.Context(), s.Path, hosts, &r)
 	}
 	return r, err
 }
 
-// foreseeChanges returns the pods that drains would leave on these hosts, and what would stop their changes. A report
-// needs no quorum, so it returns nothing if etcd does not answer.
-func foreseeChanges(ctx context.Context, path string, hosts []string) (pods, obstacles []string) {
+// foreseeChanges adds the pods that drains would leave on these hosts, what would stop their changes, and what those would
+// break. A report needs no quorum, so it adds nothing if etcd does not answer.
+func foreseeChanges(ctx context.Context, path string, hosts []string, r *report.Report) {
 	f, err := fleet.Open(path, nil)
 	if err != nil {
-		return nil, nil
+		return
 	}
 	defer f.Close()
 	l, err := f.State(ctx)
 	if err != nil || l.Inputs.View.Error != "" {
-		return nil, nil
+		return
 	}
 	if l.Inputs.Policy.Drain {
-		pods = f.StayingPods(ctx, hosts)
+		r.StayingPods = f.StayingPods(ctx, hosts)
 	}
-	return pods, append(l.UnarmedHosts(), f.Obstacles(ctx, l.Inputs, hosts)...)
+	r.Neighbours = f.Neighbours(ctx, l.Inputs, hosts, r.Answer.PromotedHosts())
+	r.Obstacles = append(l.UnarmedHosts(), f.Obstacles(ctx, l.Inputs, hosts)...)
 }
 
 func printReport(c *cobra.Command, r report.Report) error {

@@ -97,6 +97,7 @@ type Gatherer struct {
 	reachability map[string]reachability    // host name → since when its agent has (not) answered
 	spells       spellLog
 	pods         podList
+	neighbours   neighbourList
 	open         *membership.Operation // the operation under way, set by the Loop
 	previous     *membership.Previous
 	// hasDecided is set if previous is this Gatherer's own decision.

@@ -71,7 +71,7 @@ func (g *Gatherer) readPods(ctx context.Context, h membership.Host, leaving *mem
 	return list
 }
 
-// Decide is membership.Decide with the pods and obstacles that a plan concerns, which it adds to the inputs. Listing
+// Decide is membership.Decide with the pods, obstacles and neighbours that a plan concerns, which it adds to the inputs. Listing
 // pods is expensive, so it reads only those of the host that would lose its API server. If they cannot
 // be read, the plan says so.
 func (g *Gatherer) Decide(ctx context.Context, in *membership.Inputs) membership.Decision {
@@ -79,20 +79,33 @@ func (g *Gatherer) Decide(ctx context.Context, in *membership.Inputs) membership
 	if d.Plan == nil || !in.Policy.Distro().Embedded {
 		return d
 	}
-	host := d.Plan.LosesAPIServer()
+	neighbours := make(chan []string)
+	go func(v membership.View) { neighbours <- g.readNeighbours(ctx, v, d.Plan) }(in.View)
+	hasPods := g.addPods(ctx, in, d.Plan)
+	lines := <-neighbours
+	if !hasPods && slices.Equal(lines, in.View.Neighbours) {
+		return d
+	}
+	in.View.Neighbours = lines
+	return membership.Decide(*in)
+}
+
+// addPods adds the pods and obstacles of the host that loses its API server, and reports whether there are any.
+func (g *Gatherer) addPods(ctx context.Context, in *membership.Inputs, p *membership.Plan) bool {
+	host := p.LosesAPIServer()
 	i := slices.IndexFunc(in.View.Hosts, func(h membership.Host) bool { return h.Name == host })
 	if i < 0 {
-		return d
+		return false
 	}
 	if g.pods.host != host || time.Since(g.pods.read) > podsMaxAge {
 		var leaving *membership.Member
-		if j := slices.IndexFunc(in.View.Members, func(m membership.Member) bool { return m.ID == d.Plan.OutMember }); j >= 0 {
+		if j := slices.IndexFunc(in.View.Members, func(m membership.Member) bool { return m.ID == p.OutMember }); j >= 0 {
 			leaving = &in.View.Members[j]
 		}
 		g.pods = g.readPods(ctx, in.View.Hosts[i], leaving, in.Policy.Drain)
 	}
 	if g.pods == (podList{host: host, read: g.pods.read}) {
-		return d
+		return false
 	}
 	in.View.Hosts = slices.Clone(in.View.Hosts) // the caller may share them
 	h := &in.View.Hosts[i]
@@ -101,7 +114,7 @@ func (g *Gatherer) Decide(ctx context.Context, in *membership.Inputs) membership
 		h.Node.ControlPlanePods, h.Node.PinnedPods, h.Node.PodsError = g.pods.controlPlane, g.pods.pinned, g.pods.pinnedError
 		h.Node.ClosedBudget = g.pods.closedBudget
 	}
-	return membership.Decide(*in)
+	return true
 }
 
 // UpgradeBook is a Book that knows where system-upgrade-controller is at work.

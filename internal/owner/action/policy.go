@@ -210,12 +210,15 @@ func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateF
 		l.Inputs.Policy.Drain = *a.Drain
 	}
 	watched, err := etcd.DryRunTimes(reads, f.KV)
-	in, later := a.previewChanges(ctx, f, l.Inputs)
+	in, later, neighbours := a.previewChanges(ctx, f, l.Inputs)
 	var laterPods []string
 	if in.Policy.Drain {
 		laterPods = f.StayingPods(ctx, later)
 	}
 	view.PrintActivePreview(w, in, a.Placement, laterPods...)
+	for _, line := range neighbours {
+		fmt.Fprint(w, view.Wrap(line, ""), "\n\n")
+	}
 	for _, line := range f.Obstacles(ctx, in, later) {
 		fmt.Fprint(w, view.Wrap("A later swap will be undone unless you fix this. "+line, ""), "\n\n")
 	}
@@ -230,22 +233,51 @@ func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateF
 }
 
 // previewChanges adds to the inputs the pods and obstacles that the first change in mode active would meet. It also
-// returns the hosts that lose their vote in later swaps.
-func (a SetMode) previewChanges(ctx context.Context, f *fleet.Client, in membership.Inputs) (_ membership.Inputs, later []string) {
+// returns the hosts that lose their vote in later swaps, and what of the owner's all these changes would break.
+func (a SetMode) previewChanges(ctx context.Context, f *fleet.Client, in membership.Inputs) (_ membership.Inputs, later, broken []string) {
 	if f.Nodes == nil || !in.Policy.Distro().Embedded {
-		return in, nil
+		return in, nil, nil
 	}
 	active := in
 	active.Policy.Mode, active.Policy.Placement = membership.Active, cmp.Or(a.Placement, in.Policy.Placement)
 	d := f.NewGatherer(nil).Decide(ctx, &active)
 	in.View.Hosts = active.View.Hosts
-	if d.Destination == nil {
-		return in, nil
-	}
-	for _, swap := range d.Destination.Swaps {
-		if d.Plan == nil || swap.Out != d.Plan.Out {
-			later = append(later, swap.Out)
+	leaving, joining := foreseeRoles(in.View, d)
+	if d.Destination != nil {
+		for _, swap := range d.Destination.Swaps {
+			if d.Plan == nil || swap.Out != d.Plan.Out {
+				later = append(later, swap.Out)
+			}
 		}
 	}
-	return in, later
+	return in, later, f.Neighbours(ctx, in, leaving, joining)
+}
+
+// foreseeRoles returns the hosts that lose their API server, and those that become servers, on the way to a decision's
+// destination. If no move is due, it returns all that may move: mode active will not ask again.
+func foreseeRoles(v membership.View, d membership.Decision) (leaving, joining []string) {
+	if p := d.Plan; p != nil && (p.LosesAPIServer() != "" || p.In != "") {
+		leaving, joining = []string{p.LosesAPIServer()}, []string{p.In}
+	}
+	if d.Destination != nil {
+		for _, swap := range d.Destination.Swaps {
+			leaving, joining = append(leaving, swap.Out), append(joining, swap.In)
+		}
+	}
+	if len(leaving) > 0 {
+		return leaving, joining
+	}
+	for _, h := range v.Hosts {
+		switch {
+		case h.Mark.Word() != "eligible":
+		case v.Role(h.Name) == "standby":
+			joining = append(joining, h.Name)
+		default:
+			leaving = append(leaving, h.Name)
+		}
+	}
+	if len(leaving) == 0 || len(joining) == 0 {
+		return nil, nil
+	}
+	return leaving, joining
 }

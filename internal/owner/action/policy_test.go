@@ -81,3 +81,32 @@ func TestClosedBudgetReachesTheInputs(t *testing.T) {
 		t.Errorf("the Node of %s is %+v", out.Name, out.Node)
 	}
 }
+
+// The gatherer finds Neighbours by its name too.
+func TestPlanAndPreviewNameNeighbours(t *testing.T) {
+	for nodes, count := range map[string]int{
+		`{"metadata":{"name":"h1"}}`: 0,
+		`{"metadata":{"name":"h1","labels":{"plan.upgrade.cattle.io/servers":"0a1b"}}}`: 1,
+	} {
+		f, l := newLaptopsClient(t, map[string]string{"nodes": nodes})
+		wantLines := func(text, hosts string) {
+			t.Helper()
+			text = strings.Join(strings.Fields(text), " ")
+			if strings.Count(text, "neighbours.md") != count || strings.Count(text, "its Plans (servers) on "+hosts) != count {
+				t.Errorf("want %d lines about %s in:\n%s", count, hosts, text)
+			}
+		}
+		d := f.NewGatherer(nil).Decide(t.Context(), &l.Inputs)
+		if d.Plan == nil {
+			t.Fatalf("there is no plan:\n%s", d)
+		}
+		wantLines(strings.Join(d.Plan.Notes, " "), d.Plan.Out+", "+d.Plan.In+" when")
+		for _, placement := range []membership.Placement{membership.PlaceBest, membership.PlaceByLimits} { // three swaps, and none
+			preview, err := Plan(t.Context(), f, SetMode{Mode: membership.Active, Placement: placement}, fixedState(l))
+			if err != nil {
+				t.Fatal(err)
+			}
+			wantLines(preview.Report, "h1, h2, h3, h4, h5")
+		}
+	}
+}

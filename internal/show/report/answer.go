@@ -138,6 +138,24 @@ func (a Answer) DrainedHosts() (hosts []string) {
 	return slices.Compact(hosts)
 }
 
+// PromotedHosts returns the standbys that would take the place of DrainedHosts.
+func (a Answer) PromotedHosts() (hosts []string) {
+	for _, o := range a.Outcomes {
+		for _, swap := range o.Destination.Swaps {
+			if o.Placement == a.Placement {
+				hosts = append(hosts, swap.In)
+			}
+		}
+	}
+	for _, p := range a.Plans {
+		if p.In != "" {
+			hosts = append(hosts, p.In)
+		}
+	}
+	slices.Sort(hosts)
+	return slices.Compact(hosts)
+}
+
 func (o *option) outcome(p membership.Placement) Outcome {
 	d := o.ways.report()[0].Destination
 	d.Before = membership.WriteCost{Write: o.write[0].at(0.5), Degraded: o.degraded[0].at(0.5)}

@@ -45,7 +45,8 @@ func (f *finding) say(format string, args ...any) {
 // findings are the reasons for the answer, and then how far it can be trusted.
 func (r Report) findings() []finding {
 	all := append([]finding{r.Answer.caveat()}, r.Answer.voteFindings()...)
-	all = append(all, r.planFinding(), r.obstacleFinding(), r.podFinding(), r.Answer.leaderFinding(), r.troubleFinding(), r.operationFinding(), r.evidenceFinding())
+	all = append(all, r.planFinding(), r.obstacleFinding(), r.neighbourFinding(), r.podFinding(),
+		r.Answer.leaderFinding(), r.troubleFinding(), r.operationFinding(), r.evidenceFinding())
 	return slices.DeleteFunc(all, func(f finding) bool { return len(f.Lines) == 0 })
 }
 
@@ -124,6 +125,8 @@ func (r Report) obstacleFinding() finding {
 	}
 	return f
 }
+
+func (r Report) neighbourFinding() finding { return finding{Topic: "May break", Lines: r.Neighbours} }
 
 func (r Report) podFinding() finding {
 	f := finding{Topic: "Your pods"}

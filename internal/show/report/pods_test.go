@@ -19,6 +19,9 @@ func TestReportNamesStayingPods(t *testing.T) {
 	if hosts := a.DrainedHosts(); !slices.Equal(hosts, []string{"h1", "h3"}) {
 		t.Errorf("the advised changes drain %q", hosts)
 	}
+	if hosts := a.PromotedHosts(); !slices.Equal(hosts, []string{"h4"}) {
+		t.Errorf("the advised changes promote %q", hosts)
+	}
 	var out strings.Builder
 	const line = "h3: ops/prometheus-0 (emptyDir)"
 	if err := (Report{StayingPods: []string{line}}).Text(&out); err != nil || !strings.Contains(out.String(), line) {
@@ -31,5 +34,15 @@ func TestReportNamesObstacles(t *testing.T) {
 	const line = "h3: it has no Node"
 	if err := (Report{Obstacles: []string{line}}).Text(&out); err != nil || !strings.Contains(out.String(), line) {
 		t.Errorf("%v:\n%s", err, &out)
+	}
+}
+
+func TestReportNamesNeighbours(t *testing.T) {
+	for count, lines := range [][]string{nil, {"These taints stay on h3."}} {
+		var out strings.Builder
+		err := Report{Neighbours: lines}.Text(&out)
+		if err != nil || strings.Count(out.String(), "May break") != count || strings.Count(out.String(), "taints stay on h3") != count {
+			t.Errorf("%v:\n%s", err, &out)
+		}
 	}
 }

@@ -27,6 +27,9 @@ type Report struct {
 	// Obstacles has a line for each host that would stop or undo the advised changes now. It is absent if there is
 	// none, or if the report is made from files.
 	Obstacles []string `json:"obstacles,omitempty"`
+	// Neighbours has a line for each thing of the owner's that the advised changes would break, with its remedy. It is
+	// absent if there is none, or if the report is made from files.
+	Neighbours []string `json:"neighbours,omitempty"`
 	// Sources are where the timelines came from, and which could not be read.
 	Sources []Source `json:"sources,omitempty"`
 	// RecordedSeconds and UnknownSeconds are together the period.

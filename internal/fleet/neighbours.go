@@ -1,0 +1,26 @@
+package fleet
+
+import (
+	"context"
+
+	"suffrage/internal/base/rtt"
+	"suffrage/membership"
+)
+
+// Neighbours says what of the owner's a change of K3s's servers would break. The gatherer calls it.
+func (b store) Neighbours(ctx context.Context, v membership.View, leaving, joining []string) []string {
+	if b.nodes == nil {
+		return nil
+	}
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
+	defer cancel()
+	return b.nodes.Neighbours(ctx, v, leaving, joining)
+}
+
+// Neighbours returns a line for each thing of the owner's that breaks if these hosts stop and begin to be K3s's servers.
+func (f *Client) Neighbours(ctx context.Context, in membership.Inputs, leaving, joining []string) []string {
+	if !in.Policy.Distro().Embedded || len(leaving)+len(joining) == 0 {
+		return nil
+	}
+	return f.newStore(nil).Neighbours(ctx, in.View, leaving, joining)
+}

@@ -1,0 +1,71 @@
+package kube_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"suffrage/fitness"
+	"suffrage/membership"
+	"suffrage/membership/kube"
+	"suffrage/mesh-tests/kubetest"
+)
+
+// The permissions of deploy/kubernetes are enough. Each line appears with its cause, and goes with its remedy.
+func TestNeighbours(t *testing.T) {
+	t.Parallel()
+	const user = "system:serviceaccount:suffrage:suffrage"
+	s := kubetest.New(t, user)
+	forK3s(t, s)
+	s.Create(t, nodes, `{"metadata":{"name":"h3"},"spec":{"taints":[{"key":"node.kubernetes.io/unschedulable","effect":"NoSchedule"}]},
+		"status":{"addresses":[{"type":"ExternalIP","address":"198.51.100.3"}]}}`)
+	s.Create(t, nodes, `{"metadata":{"name":"h4","labels":{"plan.upgrade.cattle.io/os":"disabled"}}}`)
+	s.Pod(t, "h3", "web", kubetest.ByReplicaSet, "")
+	n, err := kube.New(s.Config(user))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(n.Close)
+	until(t, func() error {
+		_, nodesErr := n.Look(patient(t))
+		_, podsErr := n.ControlPlanePods(patient(t), "h3")
+		return errors.Join(nodesErr, podsErr)
+	})
+	settings := map[string]string{"disable": "a"}
+	for _, name := range strings.Fields("h3 H4.lan 192.0.2.3 198.51.100.3 127.0.0.1 localhost kubernetes.default.svc 192.0.2.10 fd00::a") {
+		settings[membership.SANPrefix+name] = "a"
+	}
+	v := membership.View{Hosts: []membership.Host{{Name: "h3", Address: "192.0.2.3", Facts: fitness.Facts{
+		K3sCarry: &fitness.K3sCarry{Digests: settings},
+		Settings: &fitness.SettingsFacts{Granted: map[string]string{"address.ip": "192.0.2.10/24,fd00::a/64"}},
+	}}}}
+	names := func(out, in string, want ...string) {
+		t.Helper()
+		lines := n.Neighbours(patient(t), v, []string{out}, []string{in})
+		if len(lines) != len(want) {
+			t.Fatalf("%s → %s: got %q, want %q", out, in, lines, want)
+		}
+		for i, line := range lines {
+			if !strings.Contains(line, want[i]) {
+				t.Errorf("%q lacks %q", line, want[i])
+			}
+		}
+	}
+	names("h3", "h4")
+
+	const taint = `{"spec":{"taints":[{"key":"CriticalAddonsOnly","value":"true","effect":"NoExecute"}]}}`
+	s.Patch(t, nodes+"/h3", taint)
+	s.Patch(t, nodes+"/h3", `{"metadata":{"labels":{"plan.upgrade.cattle.io/servers":"0a1b"}}}`)
+	s.Pod(t, "h3", "kube-vip-h3", static, "")
+	settings["tls-san=kubernetes.lan"], settings["tls-san=192.0.2.30"] = "a", "a"
+	names("h3", "h4", "its Plans (servers) on h3, h4 when",
+		"stay on h3: default/kube-vip. If servers need them, use a DaemonSet, or copy their manifests to h4",
+		"stay on h3: CriticalAddonsOnly=true:NoExecute. If they are meant for servers, move them to h4",
+		"tls-san has 192.0.2.30, kubernetes.lan. A load balancer or DNS record with fixed servers there loses h3.")
+	names("h3", "", "on h3 when", "tls-san")
+	names("", "h4", "on h4 when")
+
+	s.Patch(t, nodes+"/h4", taint)
+	s.Pod(t, "h4", "kube-vip-h4", static, "")
+	names("h3", "h4", "Plans", "tls-san")
+}
