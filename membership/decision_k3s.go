@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 )
 
@@ -45,6 +46,9 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 		}
 		failsStart := false
 		for _, p := range h.Facts.K3sProblems {
+			if p.Code == unitConditionCode && !h.Mark.IsEligible() { // its role does not change
+				continue
+			}
 			all = append(all, HostProblem{Host: name, Code: p.Code, Degrades: p.FailsStart, Text: p.Text, Next: p.Next})
 			failsStart = failsStart || p.FailsStart
 		}
@@ -105,4 +109,15 @@ func (a *assessment) lacksMember(h *Host) bool {
 func rejoinAdvice(host string) advice.Text {
 	return advice.Textf("if it should vote again, %s; move server/db out of K3s's data directory; then %s",
 		advice.Sudo("systemctl stop k3s").On(host), advice.Sudo("systemctl start k3s").On(host))
+}
+
+// unitConditionCode is distro.UnitCondition. That package imports this one.
+const unitConditionCode = "unit-condition"
+
+// unitCondition returns the first condition of the owner's that may keep a host's K3s from changing its role, or nil.
+func (h *Host) unitCondition() *fitness.K3sProblem {
+	if h == nil {
+		return nil
+	}
+	return find(h.Facts.K3sProblems, func(p fitness.K3sProblem) bool { return p.Code == unitConditionCode })
 }

@@ -237,6 +237,9 @@ func needNoCordon(a *assessment, h *Host, _ vacancy) *Refusal {
 
 // needPrepared requires that `suffrage standby check` finds nothing missing on the host.
 func needPrepared(_ *assessment, h *Host, _ vacancy) *Refusal {
+	if c := h.unitCondition(); c != nil {
+		return new(owner(NotQualified, "", c.Text, c.Next))
+	}
 	p := h.Facts.Prepared
 	if p == nil || p.Ready {
 		return nil

@@ -14,6 +14,9 @@ func (in Inputs) podsClause(host string) (clause string) {
 	if h != nil && h.Obstacles != "" {
 		clause = fmt.Sprintf("; the change of %s will be undone unless you fix this: %s", host, h.Obstacles)
 	}
+	if c := h.unitCondition(); c != nil {
+		clause += fmt.Sprintf("; %s, so first %s", c.Text, c.Next)
+	}
 	if h == nil || h.Node == nil {
 		return clause
 	}

@@ -3,6 +3,8 @@ package membership
 import (
 	"strings"
 	"testing"
+
+	"suffrage/fitness"
 )
 
 func TestPlanSaysWhatWorkloadsSee(t *testing.T) {
@@ -76,6 +78,28 @@ func TestEtcdOnlyCandidateIsRefusedBeforehand(t *testing.T) {
 		if d := Decide(f.inputs()); (d.Plan == nil) != refused ||
 			strings.Contains(d.String(), "cannot replace the API server of h3") != refused {
 			t.Errorf("h4 has %s:\n%s", own, d)
+		}
+	}
+}
+
+// A new server has to start, so its condition refuses the swap. That of an unfit voter must not keep its vote there.
+func TestUnitConditionIsNamedForBothHosts(t *testing.T) {
+	decide := func(host, situation string) Decision {
+		f := newFleet(3, 1)
+		f.mustApply(t, "grades; "+situation)
+		f.host(host).Facts.K3sProblems = []fitness.K3sProblem{{Code: "unit-condition", Text: "it has a condition", Next: "remove it"}}
+		return Decide(f.inputs())
+	}
+	const slowDisk = "wal_fsync h3 300x30ms"
+	if d := decide("h4", slowDisk); d.Plan != nil || !strings.Contains(d.String(), "h4 cannot get a vote: it has a condition") {
+		t.Errorf("on the standby:\n%s", d)
+	}
+	if d := decide("h3", slowDisk); d.Plan == nil || !strings.Contains(d.Plan.Why, "it has a condition, so first remove it") {
+		t.Errorf("on the outgoing voter:\n%s", d)
+	}
+	for mark, want := range map[string]int{"eligible": 1, "ineligible": 0} {
+		if d := decide("h4", "mark h4 "+mark); len(d.K3sProblems) != want {
+			t.Errorf("on an %s host:\n%s", mark, d)
 		}
 	}
 }

@@ -66,7 +66,8 @@ arguments or settings.`,
 		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
 			stop := noteSlow(c, "Checking this host and waiting for the agents of the others")
 			checks := slices.Concat(h.Check(c.Context()), h.CheckK3sRemarks(c.Context()), h.CompareWithServers(c.Context()),
-				hostcheck.CheckAdditions(c.Context(), h), hostcheck.CheckListedAddress(c.Context(), h))
+				hostcheck.CheckAdditions(c.Context(), h), hostcheck.UnitConditions{Host: h}.Checks(c.Context()),
+				hostcheck.CheckListedAddress(c.Context(), h))
 			stop()
 			return printChecks(c, h.Entry.Name, checks)
 		}),

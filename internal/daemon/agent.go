@@ -25,6 +25,7 @@ import (
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
+	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/readdress"
 	"suffrage/internal/service/admission"
@@ -90,6 +91,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 			added = &additionsKeeper{s: s, log: log}
 			o.K3sProblems = append(newCrashChecks(s), added.Problems)
 			o.K3sBundle, o.DatabaseSize = here.K3sBundle, s.DatabaseSize
+			o.K3sProblems = append(o.K3sProblems, hostcheck.UnitConditions{Host: here}.Problems)
 			o.OpenOperation = func(ctx context.Context) (*membership.Operation, membership.Mark, error) {
 				return openOperationAndMark(ctx, s)
 			}

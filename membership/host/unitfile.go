@@ -29,6 +29,8 @@ type UnitFile struct {
 	Environment, EnvironmentFiles []string
 	// RequiredFiles are the EnvironmentFiles without which it does not start.
 	RequiredFiles []string
+	// Conditions are the lines that can prevent its start: ExecCondition=, Condition...= and Assert...=.
+	Conditions []string
 	// Unsafe is why an agent would not start the unit: it is masked or stale, it ignores the fence, or it has a
 	// *CommandLineError. It is nil for a unit that is not loaded.
 	Unsafe error
@@ -65,7 +67,8 @@ func (u Systemd) File(ctx context.Context) (f UnitFile, err error) {
 			}
 		}
 		f.Environment, f.EnvironmentFiles, f.RequiredFiles = p.variables.Environment, p.variables.EnvironmentFiles, p.variables.RequiredFiles
-		return nil
+		f.Conditions, err = c.readConditionLines(ctx, p)
+		return err
 	})
 	return f, err
 }

@@ -22,6 +22,11 @@ var newGoNames = map[string]string{
 	"membership/host.K3sUnit.ReadAdditions":   "checks and previews need the owner's settings apart from Suffrage's",
 	"membership/host.K3sUnit.UpdateAdditions": "orders, root commands and K3s's start share one writer",
 
+	"membership.Node.Cordoned":            "a key of the recorded inputs: a cordoned standby gets no automatic vote",
+	"membership.View.Neighbours":          "a key of the recorded inputs: a plan says what it would break",
+	"membership/kube.(*Nodes).Neighbours": "it reads that key",
+	"membership/host.UnitFile.Conditions": "an agent names a condition that would keep K3s from changing its role",
+
 	"fitness.Facts.K3sProblems":          "a key of the agents' reports, which other controllers read",
 	"fitness.K3sProblem":                 "the type of that key",
 	"membership.Decision.K3sProblems":    "programs that show a decision must not say that nothing needs doing",

@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -330,7 +331,7 @@ func (e *Installer) reportK3sProblems(ctx context.Context) {
 		return
 	}
 	h.Report = nil // its agent has just begun to measure
-	for _, k := range append(h.Check(ctx), h.CheckK3sRemarks(ctx)...) {
+	for _, k := range slices.Concat(h.Check(ctx), h.CheckK3sRemarks(ctx), hostcheck.UnitConditions{Host: h}.Checks(ctx)) {
 		if k.State != standby.OK && (k.Name == "k3s" || k.Name == "program") {
 			e.Progress.Printf("%s\n%s", view.Wrap("For you to decide: "+k.Found, ""), view.Wrap("→ "+k.Help, "  "))
 		}
