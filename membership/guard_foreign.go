@@ -70,7 +70,8 @@ func (in Inputs) leaseWarnings() []string {
 		switch {
 		case l.Elsewhere:
 			out = append(out, fmt.Sprintf(
-				"another program uses the Lease %s, so it does not wait for Suffrage: let both use one Lease (docs/4-operate/shared-lease.md)",
+				"another program uses the Lease %s, so it does not wait for Suffrage: "+
+					"let both use one Lease (docs/4-operate/shared-lease.md)",
 				l.name()))
 		case !l.isHeld(in.Now):
 			out = append(out, fmt.Sprintf(

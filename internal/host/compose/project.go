@@ -57,7 +57,8 @@ func readProject(dir string) (*project, error) {
 		}
 	}
 	if _, has := p.services["suffrage"]; has {
-		return nil, advice.Errorf("this project has the service suffrage already\n  → To start it: %s", advice.Run("docker compose up -d suffrage"))
+		return nil, advice.Errorf("this project has the service suffrage already\n  → To start it: %s",
+			advice.Run("docker compose up -d suffrage"))
 	}
 	if _, has := p.services["install"]; has {
 		return nil, errors.New("this project has a service named install, and Suffrage needs that name: rename it")

@@ -93,7 +93,8 @@ func Setup(o Options) (Result, error) {
 	if strings.ContainsAny(value, " #") {
 		value = `"` + value + `"`
 	}
-	return r, p.write(envFile, fmt.Appendf(p.env, "\n# Added by Suffrage. K3s must never start without %s.\nCOMPOSE_FILE=%s\n", r.File, value))
+	return r, p.write(envFile, fmt.Appendf(p.env,
+		"\n# Added by Suffrage. K3s must never start without %s.\nCOMPOSE_FILE=%s\n", r.File, value))
 }
 
 // UpCommand starts Suffrage and K3s's server. In a profile it names the services, because the whole profile may also
