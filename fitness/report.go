@@ -151,6 +151,8 @@ type K3sCarry struct {
 	Fixed []string `json:"fixed,omitempty"`
 	// Own are the keys that this host sets for itself only, such as node-taint=CriticalAddonsOnly. They do not travel.
 	Own []string `json:"own,omitempty"`
+	// Carried are the keys whose values this host got from the other servers with its vote.
+	Carried []string `json:"carried,omitempty"`
 }
 
 // K3sProblem is a problem of the K3s that runs on a host, or of its next start.

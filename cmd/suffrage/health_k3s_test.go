@@ -31,6 +31,10 @@ func TestAllViewsNameProblemsOfK3s(t *testing.T) {
 	noMember := func(_ *membership.Inputs, h *membership.Host) {
 		h.Facts.Server = &fitness.ServerFacts{Role: "voter", Datastore: true, Member: "dead"}
 	}
+	carried := func(in *membership.Inputs, h *membership.Host) {
+		in.View.Hosts[0].Facts.K3sCarry = &fitness.K3sCarry{}
+		h.Facts.K3sCarry = &fitness.K3sCarry{Digests: map[string]string{"disable": "k:a"}, Carried: []string{"disable"}}
+	}
 	noKubelet := func(_ *membership.Inputs, h *membership.Host) { h.Facts.Server.Kubelet = false }
 	starting := func(in *membership.Inputs, h *membership.Host) { h.Facts.K3sStarted = in.Now.UnixMicro() }
 	fenced := func(_ *membership.Inputs, h *membership.Host) { h.Facts.Server.Fenced = true }
@@ -49,6 +53,7 @@ func TestAllViewsNameProblemsOfK3s(t *testing.T) {
 		{"a wrong token", "", "h3", report(distro.TokenWrong, true), "degraded", "fit", "token-wrong", reported},
 		{"an ignored token", "", "h3", report(distro.TokenIgnored, false), "healthy", "fit", "token-ignored", reported},
 		{"an ignored server", "", "h3", report(distro.ServerIgnored, false), "healthy", "fit", "server-ignored", reported},
+		{"a setting that only a swap has left", "", "h3", []change{carried}, "healthy", "fit", "carried-differs", "suffrage-carried.yaml on h3"},
 		{"no Node", "", "h3", []change{noNode}, "degraded", "fit", "node-missing", "on h3: sudo systemctl restart k3s"},
 		{"no Node beside a dead voter", "dead-etcd", "h2", []change{noNode}, "at-risk", "fit", "node-missing", "first bring back all"},
 		{"no Node and a wrong token", "", "h3", append(report(distro.TokenWrong, true), noNode), "degraded", "fit",

@@ -42,7 +42,7 @@ type Bundle struct {
 	// EtcdOnly says that the server runs no API server. It may lack settings then.
 	EtcdOnly bool `json:"etcd_only,omitempty"`
 
-	fixed, own []string // see fitness.K3sCarry
+	fixed, own, carried []string // see fitness.K3sCarry
 	// macKey keys the digests. All servers have the same one, and no report has it.
 	macKey []byte
 }
@@ -63,7 +63,7 @@ type Value struct {
 // Facts returns the bundle's keys with digests of their values, so that other hosts can compare settings without
 // seeing a secret.
 func (b Bundle) Facts() *fitness.K3sCarry {
-	f := &fitness.K3sCarry{Digests: map[string]string{}, Fixed: b.fixed, Own: b.own}
+	f := &fitness.K3sCarry{Digests: map[string]string{}, Fixed: b.fixed, Own: b.own, Carried: b.carried}
 	for key, item := range b.Items {
 		_, public := equalFlags[key]
 		switch {
@@ -130,6 +130,7 @@ func (u K3sUnit) Bundle(configDir, dataDir string) (Bundle, error) {
 	if err := c.markFixedByLaterDropIns(u.underRoot(configDir)); err != nil {
 		return Bundle{}, fmt.Errorf("host: K3s's settings: %w", err)
 	}
+	c.listCarried()
 	slices.Sort(c.fixed)
 	c.fixed = slices.Compact(c.fixed)
 	return c.Bundle, nil
@@ -153,6 +154,19 @@ func (c *collector) addValue(key string, v Value, travels bool) {
 	} else {
 		c.Items[key] = Item{Manual: true}
 	}
+}
+
+// listCarried notes the items whose values are in carriedFile.
+func (c *collector) listCarried() {
+	for flag, values := range c.settings {
+		for _, v := range values {
+			if _, isItem := c.Items[settingKey(flag, v.Value)]; isItem && filepath.Base(v.From) == carriedFile {
+				c.carried = append(c.carried, settingKey(flag, v.Value))
+			}
+		}
+	}
+	slices.Sort(c.carried)
+	c.carried = slices.Compact(c.carried)
 }
 
 // markFixedByCommandLine marks a key as fixed if the command line sets it, because no drop-in can override that.

@@ -160,6 +160,9 @@ func TestCarryOnlyWhatDiffers(t *testing.T) {
 	if got, want := in.tree()["config.yaml.d/"+carriedFile], carriedHeader+"etcd-arg+:\n    - b=2\ntls-san+:\n    - h2.lan\n"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
+	if got := strings.Join(in.bundle().Facts().Carried, " "); got != "etcd-arg=b tls-san=h2.lan" {
+		t.Errorf("it reports as carried: %s", got)
+	}
 	in.put(manifests+"c.yaml", "edited")
 	give(t, in.server(), in.retire())
 	if got, _ := fs.Glob(os.DirFS(in.path(manifests)), "*"); strings.Join(got, " ") != "a.yaml c.yaml" {

@@ -28,6 +28,7 @@ var newGoNames = map[string]string{
 	"membership/host.UnitFile.Conditions": "an agent names a condition that would keep K3s from changing its role",
 
 	"fitness.Facts.K3sProblems":          "a key of the agents' reports, which other controllers read",
+	"fitness.K3sCarry.Carried":           "status names a carried setting that the owner has deleted elsewhere",
 	"fitness.K3sProblem":                 "the type of that key",
 	"membership.Decision.K3sProblems":    "programs that show a decision must not say that nothing needs doing",
 	"membership.HostProblem":             "the type of that key",
