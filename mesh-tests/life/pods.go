@@ -19,7 +19,7 @@ func (l *life) startWorkloads(server *host) {
 	const file = "/root/workloads.yaml"
 	l.put(server, file, l.lab.Workloads, 0o600)
 	l.must(within(kubernetesStart, func() error {
-		_, err := server.sh("/usr/local/bin/k3s kubectl apply -f " + file)
+		_, err := server.sh("kubectl apply -f " + file)
 		return err
 	}))
 }
