@@ -2,6 +2,7 @@ package life
 
 import (
 	"fmt"
+	"path"
 	"strings"
 	"time"
 )
@@ -16,8 +17,12 @@ type backupFile struct {
 func (l *life) awaitBackupAfter(since time.Time) (newest backupFile, err error) {
 	for began := time.Now(); time.Since(began) < backupReturns; pauseSince(began) {
 		var files []backupFile
-		files, err = ask[[]backupFile](l.desk(), "snapshot list")
+		desk := l.desk()
+		files, err = ask[[]backupFile](desk, "snapshot list")
 		for _, f := range files {
+			if path.IsAbs(f.Place) { // a host lists the copies that it keeps by their folder
+				f.Place, f.Path = desk.Name(), desk.Name()+":"+path.Base(f.Path)
+			}
 			if l.host(f.Place) != nil && strings.HasSuffix(f.Path, ".age") && f.Time.After(newest.Time) {
 				newest = f
 			}
