@@ -266,6 +266,7 @@ func TestK3sOneLineAHost(t *testing.T) {
 		changed := func(all []string) []string {
 			return slices.DeleteFunc(slices.Clone(all), func(line string) bool {
 				return strings.HasPrefix(line, "/etc/systemd/system/"+unit(name)+".service") || strings.Contains(line, "/var/lib/suffrage/") ||
+					strings.Contains(line, "/suffrage-added/record.json") || // it follows the votes, which have just moved
 					strings.Contains(line, "/k3s-suffrage.service") // TestK3sScripts has that link
 			})
 		}
