@@ -26,6 +26,7 @@ var newGoNames = map[string]string{
 	"membership.View.Neighbours":          "a key of the recorded inputs: a plan says what it would break",
 	"membership/kube.(*Nodes).Neighbours": "it reads that key",
 	"membership/host.UnitFile.Conditions": "an agent names a condition that would keep K3s from changing its role",
+	"membership/host.K3sUnit.Conditions":  "the same field, because K3sUnit embeds UnitFile",
 
 	"fitness.Facts.K3sProblems":          "a key of the agents' reports, which other controllers read",
 	"fitness.K3sCarry.Carried":           "status names a carried setting that the owner has deleted elsewhere",
