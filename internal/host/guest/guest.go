@@ -78,7 +78,7 @@ func (k K3s) complete(ctx context.Context, in *additions.Inputs, f Facts) error 
 	if in.Role == additions.Undecided {
 		return nil
 	}
-	port := findPort(*in)
+	port := k.findPort(*in)
 	if in.Role == additions.Agent && k.Agent.Name != "" {
 		source, err := k.findAgentSource()
 		if err != nil {

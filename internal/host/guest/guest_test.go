@@ -370,6 +370,20 @@ func TestAgentWithItsOwnVariables(t *testing.T) {
 	}
 }
 
+func TestAgentDoesNotSearchAtALoadBalancersPort(t *testing.T) {
+	const own = "https://10.0.0.99:8443"
+	r := newRig(t)
+	r.put(variables, "K3S_TOKEN=first\nK3S_URL="+own)
+	r.becomeAgent()
+	r.must((&host.K3s{Config: r.path(r.Paths.ConfigDir)}).PointAt(t.Context(), h2, true))
+	for _, server := range []string{own, h3} {
+		r.answering = []string{server}
+		if r.update(); r.shell().Last("server").Value != server {
+			t.Errorf("only %s answers, and it joins at %s", server, r.shell().Last("server").Value)
+		}
+	}
+}
+
 func TestListHasReasonsAndNoSecrets(t *testing.T) {
 	r := newRig(t)
 	r.Agent, r.Twin = host.K3sUnit{Name: "k3s-agent.service", Root: r.Server.Root}, "k3s-agent.service"

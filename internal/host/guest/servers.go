@@ -46,14 +46,16 @@ func FetchCA(ctx context.Context, server string) ([]byte, error) {
 }
 
 // findPort returns the port at which the servers accept new nodes. All of them use the same one.
-func findPort(in additions.Inputs) string {
+func (k K3s) findPort(in additions.Inputs) string {
 	ports := host.Settings{}
 	for _, flag := range []string{"supervisor-port", "https-listen-port"} {
 		_, carried := in.Present.Find(flag)
 		ports[flag] = []host.Setting{{Value: cmp.Or(carried, in.Owner.Last(flag).Text)}}
 	}
 	_, present := in.Present.Find("server")
-	if u, err := url.Parse(present); err == nil && in.Role == additions.Agent { // it has lost the carried port
+	// An agent has lost the carried port, so its server's URL tells. A load balancer may have a port of its own.
+	hosts := k.listOthers(slices.Concat(in.Record.Voters, in.Record.Former))
+	if u, err := url.Parse(present); err == nil && in.Role == additions.Agent && slices.Contains(hosts, u.Hostname()) {
 		return cmp.Or(u.Port(), ports.Port(), host.K3sPort)
 	}
 	return cmp.Or(ports.Port(), host.K3sPort)
