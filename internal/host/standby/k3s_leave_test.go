@@ -111,6 +111,20 @@ func TestAgentKeepsItsServerAfterLeaving(t *testing.T) {
 	}
 }
 
+func TestServerThatNeverMovedLosesSuffragesServer(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: what K3s has is root's")
+	}
+	r := k3sRig(t)
+	r.put(r.Datastore+"/member/wal/0.wal", "votes")
+	r.prepare()
+	r.put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
+	r.leave()
+	if left, _ := os.ReadDir(r.underRoot(r.K3s.ConfigDir)); len(left) > 0 {
+		t.Errorf("%v are left", left)
+	}
+}
+
 func TestLeaveSaysHowToEndAStepDown(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: what K3s has is root's")

@@ -154,6 +154,18 @@ func TestInstallKeepsTheOwnersValues(t *testing.T) {
 	})
 }
 
+// The agent's copy of a shared file would lack a key that Suffrage does not know.
+func TestJoinRefusesToDropAKey(t *testing.T) {
+	requireRoot(t)
+	l := layout{name: "agent", unit: agentUnitFile, start: quoted("agent"), files: map[string]string{k3sConfig: "newer-flag: hunter2\n"}}
+	_, finder := l.install(t, "")
+	_, err := l.check(t, finder)
+	const want = "nothing was changed on h1: with Suffrage, k3s-agent.service would start with other values for newer-flag: "
+	if err == nil || !strings.HasPrefix(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("got %v", err)
+	}
+}
+
 // runHooks does what K3s's units do before a start, while no other host answers.
 func runHooks(t *testing.T, h standby.Host) {
 	t.Helper()
