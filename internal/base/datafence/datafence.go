@@ -1,7 +1,7 @@
-// Package datafence keeps K3s's server from starting, whoever starts it.
+// Package datafence keeps K3s's server from starting, also without its unit.
 //
 // A fence in a unit or an entry script lasts only until a playbook rewrites those. This one is a plain file in place of
-// the folder "member" in etcd's directory. K3s then exits before it chooses a datastore, whatever its flags say
+// the folder "member" in etcd's directory. K3s then exits before it chooses a datastore, also with --cluster-init
 // (IsInitialized in pkg/etcd). All functions take etcd's directory, and can be repeated after a crash.
 package datafence
 

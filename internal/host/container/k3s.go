@@ -27,7 +27,8 @@ import (
 	"suffrage/probes"
 )
 
-// hookTimeout limits a command that runs before K3s starts or stops.
+// hookTimeout limits a command that runs before K3s starts or stops. After its guards, a start may have to read the whole
+// database to choose a token.
 const hookTimeout = time.Minute
 
 // Options are what a manager needs.
