@@ -1,0 +1,116 @@
+// Package pressure reads from the kernel whether this host is short of processor time, memory or I/O.
+package pressure
+
+import (
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/procfs"
+
+	"suffrage/internal/rules/cause"
+)
+
+// Counters are the kernel's totals at one time. What a kernel does not count stays 0.
+type Counters struct {
+	at time.Time
+	// cpu, memory and io are seconds of pressure.
+	cpu, memory, io float64
+	// used, stolen and all are seconds of processor time.
+	used, stolen, all float64
+	swapIns           float64
+	// groups has the cpu.stat of etcd's control group and of those above it, by directory.
+	groups map[string]map[string]float64
+}
+
+// Read reads the counters below root, which is "/" outside tests. pid is etcd's process. With 0, the CPU limits of this process
+// count instead, which are etcd's too in a shared container.
+func Read(root string, pid int, now time.Time) Counters {
+	c := Counters{at: now, groups: map[string]map[string]float64{}}
+	c.swapIns = readPairs(filepath.Join(root, "proc/vmstat"))["pswpin"]
+	for _, dir := range listCPUGroups(root, pid) {
+		c.groups[dir] = readPairs(filepath.Join(dir, "cpu.stat"))
+	}
+	proc, err := procfs.NewFS(filepath.Join(root, "proc"))
+	if err != nil {
+		return c
+	}
+	for resource, total := range map[string]*float64{"cpu": &c.cpu, "memory": &c.memory, "io": &c.io} {
+		if psi, err := proc.PSIStatsForResource(resource); err == nil && psi.Some != nil {
+			*total = float64(psi.Some.Total) / 1e6
+		}
+	}
+	if stat, err := proc.Stat(); err == nil {
+		t := stat.CPUTotal
+		c.used, c.stolen = t.User+t.Nice+t.System+t.IRQ+t.SoftIRQ, t.Steal
+		c.all = c.used + c.stolen + t.Idle + t.Iowait
+	}
+	return c
+}
+
+// Since returns the load between an older reading and this one.
+func (c Counters) Since(older Counters) cause.Load {
+	seconds := c.at.Sub(older.at).Seconds()
+	if seconds <= 0 {
+		return cause.Load{}
+	}
+	load := cause.Load{
+		CPU: share(c.cpu-older.cpu, seconds), Memory: share(c.memory-older.memory, seconds), IO: share(c.io-older.io, seconds),
+		Steal: share(c.stolen-older.stolen, c.all-older.all), SwapIns: max(c.swapIns-older.swapIns, 0) / seconds,
+	}
+	if c.cpu == 0 {
+		load.Busy = share(c.used-older.used, c.all-older.all)
+	}
+	for dir, now := range c.groups {
+		if then, ok := older.groups[dir]; ok {
+			load.Throttled = max(load.Throttled, share(now["nr_throttled"]-then["nr_throttled"], now["nr_periods"]-then["nr_periods"]))
+		}
+	}
+	return load
+}
+
+func share(part, whole float64) float64 {
+	if part <= 0 || whole <= 0 {
+		return 0
+	}
+	return min(part/whole, 1)
+}
+
+// listCPUGroups returns the directories of all control groups that can limit a process, in both versions.
+func listCPUGroups(root string, pid int) (dirs []string) {
+	process := "self"
+	if pid != 0 {
+		process = strconv.Itoa(pid)
+	}
+	text, _ := os.ReadFile(filepath.Join(root, "proc", process, "cgroup")) // the process may have ended
+	for line := range strings.Lines(string(text)) {
+		f := strings.SplitN(strings.TrimSpace(line), ":", 3) // number, controllers, path
+		if len(f) != 3 || f[1] != "" && !slices.Contains(strings.Split(f[1], ","), "cpu") {
+			continue
+		}
+		for dir := path.Clean("/" + f[2]); ; dir = path.Dir(dir) {
+			dirs = append(dirs, filepath.Join(root, "sys/fs/cgroup", f[1], dir))
+			if dir == "/" {
+				break
+			}
+		}
+	}
+	return dirs
+}
+
+// readPairs reads lines of a name and a count. A missing file has none.
+func readPairs(file string) map[string]float64 {
+	text, _ := os.ReadFile(file)
+	pairs := map[string]float64{}
+	for line := range strings.Lines(string(text)) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if n, err := strconv.ParseUint(value, 10, 64); err == nil {
+			pairs[name] = float64(n)
+		}
+	}
+	return pairs
+}

@@ -1,0 +1,106 @@
+// Package cause goes from evidence about etcd's voters to the causes of their trouble. It owns the causes, their words and their
+// remedies, so that all commands say the same. It does no I/O.
+//
+// An owner buys a disk or a cable on its word. So Find names a cause only on evidence of that cause itself. A slow answer alone
+// gives the cause Unknown, with the host on which to look.
+package cause
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"suffrage/internal/base/advice"
+)
+
+// Cause is why a voter is in trouble. The values appear in JSON, and never change.
+type Cause string
+
+// The causes.
+const (
+	Restarts   Cause = "restarts"
+	Down       Cause = "down"
+	Memory     Cause = "memory"
+	Hangs      Cause = "hangs"
+	CutOff     Cause = "cut-off"
+	Processor  Cause = "processor"
+	DiskStalls Cause = "disk-stalls"
+	LossyLink  Cause = "lossy-link"
+	SlowDisk   Cause = "slow-disk"
+	SlowLink   Cause = "slow-link"
+	Unknown    Cause = "unknown"
+)
+
+// Finding is one cause of trouble on one host.
+type Finding struct {
+	// Host is the voter. It is empty if the evidence points to no single one.
+	Host string `json:"host"`
+	// Cause is "slow-disk", "disk-stalls", "slow-link", "lossy-link", "cut-off", "processor", "memory", "hangs", "restarts", "down"
+	// or "unknown".
+	Cause Cause `json:"cause"`
+	// Summary is one sentence with the host and the cause.
+	Summary string `json:"summary"`
+	// Evidence has the figures, in whole sentences.
+	Evidence string `json:"evidence"`
+	// Remedy is what to do, in whole sentences. It may be empty if the cause is unknown.
+	Remedy string `json:"remedy,omitempty"`
+	// LookAt lists the hosts on which a measurement would tell more.
+	LookAt []string `json:"look_at,omitempty"`
+
+	// Next is Remedy with its commands as values.
+	Next advice.Text `json:"-"`
+
+	// delay orders the findings of one rank. It is what the slower requests take.
+	delay Millis
+}
+
+// causes has the words. Each format gets the host. A lower rank comes first.
+var causes = map[Cause]struct {
+	rank            int
+	summary, remedy string
+}{
+	Memory:     {0, "%s has too little memory.", "Move pods away from %s, or give it more memory."},
+	Restarts:   {1, "%s's etcd has restarted.", "Read in the log on %s why it ended."},
+	Hangs:      {1, "%s's etcd hangs.", "If that lasts, restart etcd on %s."},
+	CutOff:     {1, "%s is cut off from its peers.", "Open the peer port (TCP 2380 by default) to and from %s, and check the MTU."},
+	Down:       {2, "%s does not answer.", "If %s is down, repair that first."},
+	Processor:  {3, "%s has too little processor time.", "Move busy pods away from %s, or give it more processors."},
+	DiskStalls: {3, "%s's disk stalls.", "Look for other heavy writers on %s, and for disk errors in its kernel log."},
+	LossyLink:  {3, "%s's link loses packets.", "Check the cable, switch port, Wi-Fi or VPN of %s."},
+	SlowDisk:   {4, "%s's disk is slow.", "%s needs a faster disk, or fewer other writers on it."},
+	SlowLink:   {4, "%s's link is slow.", "%s needs a better link, or less other traffic on it."},
+	Unknown:    {5, "%s answers slowly.", ""},
+}
+
+// IsOutage reports whether the cause takes a voter out of the quorum. The other causes make it slow.
+func (c Cause) IsOutage() bool { return c == Restarts || c == Hangs || c == CutOff || c == Down }
+
+// Find returns what is wrong, the most important finding first. It returns nothing for a healthy cluster.
+func Find(e Evidence) []Finding {
+	found := e.judgeLinks()
+	for _, v := range e.Voters {
+		for _, judge := range []func(Voter) *Finding{e.judgeProcess, e.judgeContact, e.judgeLoad, e.judgeDisk} {
+			if f := judge(v); f != nil {
+				found = append(found, *f)
+			}
+		}
+	}
+	found = append(found, e.findUnexplained(found)...)
+	for i := range found {
+		found[i].Remedy = found[i].Next.Plain()
+	}
+	slices.SortStableFunc(found, func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(causes[a.Cause].rank, causes[b.Cause].rank), cmp.Compare(b.delay, a.delay))
+	})
+	return found
+}
+
+// newFinding returns a finding with the usual words of its cause.
+func newFinding(host string, c Cause, delay Millis, evidence string, values ...any) *Finding {
+	f := &Finding{Host: host, Cause: c, delay: delay}
+	f.Summary, f.Evidence = fmt.Sprintf(causes[c].summary, host), fmt.Sprintf(evidence, values...)
+	if remedy := causes[c].remedy; remedy != "" {
+		f.Next = advice.From(fmt.Sprintf(remedy, host))
+	}
+	return f
+}

@@ -1,0 +1,73 @@
+package cause
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Millis is a time in milliseconds.
+type Millis int64
+
+// MillisOf rounds a duration down.
+func MillisOf(d time.Duration) Millis { return Millis(d.Milliseconds()) }
+
+// String rounds down, so that "over" and "at least" stay true.
+func (m Millis) String() string {
+	switch {
+	case m < 1000:
+		return fmt.Sprintf("%d ms", int64(m))
+	case m < 10_000:
+		return fmt.Sprintf("%g s", float64(m/100)/10)
+	}
+	return fmt.Sprintf("%d s", int64(m/1000))
+}
+
+// Times counts how often each time was measured.
+type Times map[Millis]int
+
+// Add counts a time n times.
+func (t *Times) Add(d time.Duration, n int) {
+	if n <= 0 {
+		return
+	}
+	if *t == nil {
+		*t = Times{}
+	}
+	(*t)[MillisOf(max(d, 0))] += n
+}
+
+func (t Times) count() int { return t.countFrom(0) }
+
+func (t Times) countFrom(least Millis) (count int) {
+	for took, n := range t {
+		if took >= least {
+			count += n
+		}
+	}
+	return count
+}
+
+func (t Times) sumFrom(least Millis) (sum Millis) {
+	for took, n := range t {
+		if took >= least {
+			sum += took * Millis(n)
+		}
+	}
+	return sum
+}
+
+// percentile uses the nearest rank. It is 0 without samples.
+func (t Times) percentile(percent int) Millis {
+	rank := (t.count()*percent + 99) / 100
+	for _, took := range slices.Sorted(maps.Keys(t)) {
+		if rank -= t[took]; rank <= 0 {
+			return took
+		}
+	}
+	return 0
+}
+
+func (t Times) median() Millis  { return t.percentile(50) }
+func (t Times) longest() Millis { return t.percentile(100) }

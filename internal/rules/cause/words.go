@@ -1,0 +1,34 @@
+package cause
+
+import (
+	"fmt"
+	"math"
+	"strings"
+)
+
+// JoinNames returns "h1, h2 and h3".
+func JoinNames(names []string) string {
+	last := len(names) - 1
+	if last <= 0 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
+}
+
+func formatShare(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) }
+
+// formatExcess says by how much a time misses its limit. It rounds down.
+func formatExcess(took, limit, guidance Millis) string {
+	name := "etcd's guidance"
+	if limit != guidance {
+		name = "the limit"
+	}
+	times := float64(10*took/limit) / 10
+	if times >= 10 {
+		times = math.Floor(times)
+	}
+	if times <= 1 {
+		return fmt.Sprintf("more than %s of %s", name, limit)
+	}
+	return fmt.Sprintf("at least %g times %s of %s", times, name, limit)
+}
