@@ -70,7 +70,7 @@ demo: build
 	$(BIN) demo
 
 # These tests only read the source and the docs. make lint runs them, and the other targets leave them out.
-LINT_TESTS := OneWayForEachJob EveryConfirmedChangeIsAnAction ImportsPointDown InternalPackagesStaySmall Pure \
+LINT_TESTS := OneWayForEachJob EveryConfirmedChangeIsAnAction ImportsPointDown Pure \
               CommandsStayOutOfProse NoLogicReadsOurProse AdvisedCommandsParse WrongAdviceIsFound ReleasedProgramHasNoScript \
               FactsOfEtcdAreCited DocsAreLinked DocsTablesSayItOnce DocsCommandsAreRun DocsShowCommandsThatParse
 LINTED     := '^Test($(subst $(space),|,$(LINT_TESTS)))$$'

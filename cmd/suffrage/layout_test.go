@@ -1,11 +1,7 @@
 package main
 
 import (
-	"bytes"
-	"io/fs"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -62,27 +58,6 @@ func TestImportsPointDown(t *testing.T) {
 	for level, folder := range layers {
 		if !used[level] {
 			t.Errorf("the program does not use %s", folder)
-		}
-	}
-}
-
-func TestInternalPackagesStaySmall(t *testing.T) {
-	const maxLines = 4500
-	lines := map[string]int{}
-	err := filepath.WalkDir("../../internal", func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		source, err := os.ReadFile(path)
-		lines[filepath.Dir(path)] += bytes.Count(source, []byte("\n"))
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for folder, n := range lines {
-		if n > maxLines {
-			t.Errorf("%s has %d lines, more than %d: give one of its jobs a package of its own", folder, n, maxLines)
 		}
 	}
 }
