@@ -92,7 +92,11 @@ func newStandbyAgentSettingsCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return k.WriteAgentFile(ctx)
+			if err := k.WriteAgentFile(ctx); err != nil {
+				return err
+			}
+			hostcheck.SeedServerCache(c.Context(), k, c.ErrOrStderr())
+			return nil
 		}),
 	}
 }

@@ -61,11 +61,7 @@ func (k *additionsKeeper) Run(ctx context.Context) {
 func (k *additionsKeeper) update(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, additionsTimeout)
 	defer cancel()
-	roster, err := k.s.HostList().Load()
-	if err != nil {
-		return err
-	}
-	k3s, err := machine.NewStandby(k.s, roster).Guest(ctx)
+	k3s, err := loadGuest(ctx, k.s)
 	if err != nil {
 		return err
 	}
@@ -78,6 +74,15 @@ func (k *additionsKeeper) update(ctx context.Context) error {
 		k.problems.Store(&problems)
 	}
 	return err
+}
+
+// loadGuest reads the present host list and K3s's units.
+func loadGuest(ctx context.Context, s settings.Settings) (guest.K3s, error) {
+	roster, err := s.HostList().Load()
+	if err != nil {
+		return guest.K3s{}, err
+	}
+	return machine.NewStandby(s, roster).Guest(ctx)
 }
 
 // fetchCA asks a server again only if its last answer is old.

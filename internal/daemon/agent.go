@@ -74,7 +74,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 		Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: stopper{s, log}.rebooter(host.Reboot), Run: stopper{s, log}.runProgram, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
 	}
 	o.Datastore = newDatastoreDisk(s)
-	var added *additionsKeeper
+	var k3sLoops []func(context.Context)
 	if server != nil {
 		o.EtcdStart = func() any { return fleet.LastEtcdStart(s) }
 		o.Lacks = machine.NewStandby(s, roster).Lacks
@@ -88,8 +88,10 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 				}
 				return given, err
 			}
-			added = &additionsKeeper{s: s, log: log}
-			o.K3sProblems = append(newCrashChecks(s), added.Problems)
+			added := &additionsKeeper{s: s, log: log}
+			stranded := &strandedWatcher{host: s.Host, agent: localK3sAgent{s}, log: log}
+			k3sLoops = append(k3sLoops, added.Run, stranded.Run)
+			o.K3sProblems = append(newCrashChecks(s), added.Problems, stranded.Problems)
 			o.K3sBundle, o.DatabaseSize = here.K3sBundle, s.DatabaseSize
 			o.K3sProblems = append(o.K3sProblems, hostcheck.UnitConditions{Host: here}.Problems)
 			o.OpenOperation = func(ctx context.Context) (*membership.Operation, membership.Mark, error) {
@@ -146,8 +148,8 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	if s.Distro().Embedded {
 		group.Go(func() error { warm.run(ctx, s); return nil })
 	}
-	if added != nil {
-		group.Go(func() error { added.Run(ctx); return nil })
+	for _, run := range k3sLoops {
+		group.Go(func() error { run(ctx); return nil })
 	}
 	if keeper != nil {
 		group.Go(func() error { return keeper.Run(ctx) })

@@ -46,6 +46,8 @@ type Facts struct {
 	IsStopped bool
 	// FetchCA returns the CA certificates that the K3s server at a URL offers.
 	FetchCA func(ctx context.Context, server string) ([]byte, error)
+	// CheckAPI returns nil if that server runs an API server. Only the search for a stranded agent needs it.
+	CheckAPI func(ctx context.Context, server string) error
 }
 
 // Update writes the additions for K3s's next start, and returns the problems of that start.

@@ -28,13 +28,9 @@ const (
 )
 
 // FetchCA makes the first request of a joining K3s. An open port would prove nothing, because a K3s agent with the
-// embedded registry listens there too. It sends no secret, so it does not verify the server.
+// embedded registry listens there too.
 func FetchCA(ctx context.Context, server string) ([]byte, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(server, "/")+"/cacerts", nil)
-	if err != nil {
-		return nil, err
-	}
-	answer, err := httpclient.New(probeTimeout, httpclient.Options{TLS: &tls.Config{InsecureSkipVerify: true}, SingleUse: true}).Do(r)
+	answer, err := get(ctx, server, "/cacerts")
 	if err != nil {
 		return nil, err
 	}
@@ -43,6 +39,34 @@ func FetchCA(ctx context.Context, server string) ([]byte, error) {
 		return nil, fmt.Errorf("%s answers with status %d", server, answer.StatusCode)
 	}
 	return io.ReadAll(io.LimitReader(answer.Body, maxCA))
+}
+
+// CheckAPI returns nil if a K3s server runs an API server. That usually refuses us, and without one K3s answers 503.
+func CheckAPI(ctx context.Context, server string) error {
+	answer, err := get(ctx, server, "/version")
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode >= http.StatusInternalServerError {
+		return fmt.Errorf("%s answers with status %d", server, answer.StatusCode)
+	}
+	return nil
+}
+
+// get sends no secret, so it does not verify the server.
+func get(ctx context.Context, server, path string) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(server, "/")+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	return httpclient.New(probeTimeout, httpclient.Options{TLS: &tls.Config{InsecureSkipVerify: true}, SingleUse: true}).Do(r)
+}
+
+// checkAnswers returns nil if a K3s server answers at a URL.
+func (f Facts) checkAnswers(ctx context.Context, server string) error {
+	_, err := f.FetchCA(ctx, server)
+	return err
 }
 
 // findPort returns the port at which the servers accept new nodes. All of them use the same one.
@@ -98,7 +122,7 @@ func (k K3s) probeServers(ctx context.Context, in *additions.Inputs, f Facts) {
 	if ours != additions.Answers && owners == additions.Answers {
 		in.Fleet.Answering = owner.Text
 	} else if ours != additions.Answers {
-		in.Fleet.Answering = k.findAnswering(ctx, in.Fleet, f, voters)
+		in.Fleet.Answering = findFirst(ctx, listURLs(in.Fleet, k.listOthers(voters)), f.checkAnswers)
 	}
 }
 
@@ -107,7 +131,7 @@ func (k K3s) probe(ctx context.Context, in additions.Inputs, f Facts, server str
 	if server == "" {
 		return additions.Unchecked
 	}
-	if _, err := f.FetchCA(ctx, server); err == nil {
+	if f.checkAnswers(ctx, server) == nil {
 		return additions.Answers
 	}
 	if names(ctx, server, slices.Concat(k.listOthers(in.Record.Voters), in.Record.Former, []string{k.Address.String()})) {
@@ -126,16 +150,23 @@ func (k K3s) listOthers(voters []string) []string {
 	return slices.Compact(all)
 }
 
-// findAnswering returns the URL of the other host that answers first as a K3s server, or "".
-func (k K3s) findAnswering(ctx context.Context, fleet additions.Fleet, f Facts, voters []string) (found string) {
+func listURLs(fleet additions.Fleet, addresses []string) (urls []string) {
+	for _, address := range addresses {
+		urls = append(urls, fleet.URL(address))
+	}
+	return urls
+}
+
+// findFirst checks all servers at once. It returns the first that passes, or "".
+func findFirst(ctx context.Context, servers []string, check func(context.Context, string) error) (found string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var all sync.WaitGroup
 	var first sync.Once
-	for _, address := range k.listOthers(voters) {
+	for _, server := range servers {
 		all.Go(func() {
-			if _, err := f.FetchCA(ctx, fleet.URL(address)); err == nil {
-				first.Do(func() { found = fleet.URL(address) })
+			if check(ctx, server) == nil {
+				first.Do(func() { found = server })
 				cancel()
 			}
 		})

@@ -36,6 +36,18 @@ func UpdateAdditions(ctx context.Context, h standby.Host, log io.Writer) {
 	}
 }
 
+// SeedServerCache gives K3s's agent a server just before it starts, if it knows none that answers. It says so in K3s's log.
+func SeedServerCache(ctx context.Context, k guest.K3s, log io.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
+	defer cancel()
+	server, err := k.SeedServerCache(ctx, guest.Facts{FetchCA: guest.FetchCA, CheckAPI: guest.CheckAPI})
+	if err != nil {
+		fmt.Fprintf(log, "warning: K3s's agent on %s starts with the servers that it knows: %v\n", k.Name, err)
+	} else if server != "" {
+		fmt.Fprintf(log, "K3s's agent on %s knows no server that answers, so it also tries %s\n", k.Name, server)
+	}
+}
+
 // CheckAdditions lists what Suffrage adds to the settings of K3s's two units, and the problems of K3s's next start.
 // The host's other checks report settings that cannot be read.
 func CheckAdditions(ctx context.Context, h standby.Host) (out []standby.Check) {

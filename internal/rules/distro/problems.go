@@ -12,6 +12,6 @@ const (
 	TokenIgnored = "token-ignored"
 	// ServerIgnored: the owner's changed server is not used, because it names a former voter.
 	ServerIgnored = "server-ignored"
-	// ServerGone: a server without a datastore has to join at a former voter, and Suffrage cannot override that.
+	// ServerGone: an agent, or a server without a datastore, has to join at a former voter, and Suffrage cannot override that.
 	ServerGone = "server-gone"
 )

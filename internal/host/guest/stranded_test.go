@@ -1,0 +1,97 @@
+package guest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+const cacheFile = "/var/lib/rancher/k3s/agent/etc/k3s-agent-load-balancer.json"
+
+func TestNoAgentIsStranded(t *testing.T) {
+	cache := func(server, address string) string {
+		return `{"ServerURL": "` + server + `", "ServerAddresses": ["` + address + `"]}`
+	}
+	for _, tt := range []struct {
+		name                string
+		flag, variable      string // the owner's server
+		cache, ca           string
+		answering, etcdOnly string
+		missed              string // by the running agent
+		want                string // what its next start tries
+	}{
+		{name: "a step down has deleted the cache", flag: h1, answering: h3, want: h3 + " " + h1},
+		{name: "all votes have moved", variable: h1, cache: cache(h1, "10.0.0.2:6443"), answering: h3, missed: h3, want: h3 + " " + h1},
+		{name: "it names itself", flag: "https://10.0.0.4:6443", answering: h3, want: h3 + " https://10.0.0.4:6443"},
+		{name: "the flag beats the variable", flag: h1, variable: h3, answering: h3, want: h3 + " " + h1},
+		{name: "K3s would drop the cache", flag: h1 + "/", cache: cache(h2, "10.0.0.3:6443"), answering: h3, want: h3 + " " + h1},
+		{name: "a damaged cache", flag: h1, cache: "{", answering: h3, want: h3 + " " + h1},
+		{name: "a dead load balancer", flag: "https://10.0.0.99", answering: h3, want: h3 + " https://10.0.0.99:443"},
+		{name: "another port", flag: "https://10.0.0.1:7443", answering: "https://10.0.0.3:7443",
+			want: "https://10.0.0.3:7443 https://10.0.0.1:7443"},
+
+		{name: "its own server answers", flag: h2, answering: h2 + " " + h3},
+		{name: "a cached one answers", flag: h1, cache: cache(h1, "10.0.0.2:6443"), answering: h2 + " " + h3, want: h2 + " " + h1},
+		{name: "no network", flag: h1, cache: cache(h1, "10.0.0.2:6443"), want: h2 + " " + h1},
+		{name: "only etcd is up", flag: h1, cache: cache(h1, "10.0.0.2:6443"), answering: h3, etcdOnly: h3, want: h2 + " " + h1},
+		{name: "another cluster", flag: h1, cache: cache(h1, "10.0.0.2:6443"), ca: "our CA", answering: h3, want: h2 + " " + h1},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := newRig(t)
+			r.Agent = r.Server
+			r.Agent.Name, r.Agent.Program, r.Agent.EnvironmentFiles = "k3s-agent.service", []string{"k3s", "agent"}, []string{variables}
+			if r.Twin = r.Server.Name; tt.flag != "" {
+				r.Agent.Program = append(r.Agent.Program, "--server", tt.flag)
+			}
+			r.wipe()
+			r.put(r.Data+"/fence.json", "{}")
+			r.put(variables, "K3S_TOKEN=first\nK3S_URL="+tt.variable)
+			r.put("/var/lib/rancher/k3s/agent/server-ca.crt", cmp.Or(tt.ca, "the CA\n"))
+			if tt.cache != "" {
+				r.put(cacheFile, tt.cache)
+			}
+			r.answering = strings.Fields(tt.answering)
+			f := r.facts()
+			f.CheckAPI = func(_ context.Context, server string) error {
+				if server == tt.etcdOnly {
+					return errors.New("apiserver disabled")
+				}
+				return nil
+			}
+			if got := r.FindMissedServer(t.Context(), f); got != tt.missed {
+				t.Errorf("the running agent misses %q, want %q", got, tt.missed)
+			}
+			r.update()
+			_, err := r.SeedServerCache(t.Context(), f)
+			r.must(err)
+			if got := strings.Join(r.readServerCache().urls(), " "); got != tt.want {
+				t.Errorf("the cache has %q, want %q", got, tt.want)
+			}
+			if got := r.FindMissedServer(t.Context(), f); got != "" {
+				t.Errorf("after its restart it still misses %s", got)
+			}
+		})
+	}
+}
+
+func TestServerIsNeverStranded(t *testing.T) {
+	r := newRig(t)
+	r.put(cacheFile, `{"ServerURL": "`+h1+`"}`)
+	if got := r.FindMissedServer(t.Context(), r.facts()); got != "" {
+		t.Errorf("a voter misses %s", got)
+	}
+}
+
+func TestCheckAPI(t *testing.T) {
+	for status, want := range map[int]bool{http.StatusOK: true, http.StatusUnauthorized: true, http.StatusServiceUnavailable: false} {
+		server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+		if err := CheckAPI(t.Context(), server.URL); (err == nil) != want {
+			t.Errorf("status %d: %v", status, err)
+		}
+		server.Close()
+	}
+}
