@@ -260,6 +260,8 @@ func (f *fleet) apply(line string) error {
 		f.in.Downtime.Boot, f.host(arg(1)).Facts.System.BootID, f.host(arg(1)).Node.BootID = arg(2), arg(3), arg(4)
 	case "upgrading": // upgrading HOST: system-upgrade-controller has a pod there
 		f.host(arg(1)).Node = &Node{Upgrade: "system-upgrade/apply"}
+	case "k3s-command": // k3s-command HOST server|agent True|False: what its Node says, and whether that is Ready
+		f.host(arg(1)).Node = &Node{K3sCommand: arg(2), Ready: &Condition{Status: arg(3)}}
 	case "cordoned": // cordoned HOST: by its owner
 		f.host(arg(1)).Node = &Node{Cordoned: true}
 	case "lease-namespace": // lease-namespace HOST [NAMESPACE]: as its settings have it

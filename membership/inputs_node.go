@@ -17,6 +17,8 @@ type Node struct {
 	EtcdIsVoter *Condition `json:"etcd_is_voter,omitempty"`
 	// Kubelet is the version of the kubelet that runs. With K3s it is that of K3s.
 	Kubelet string `json:"kubelet,omitempty"`
+	// K3sCommand is "server" or "agent": the role in which K3s has last reached the cluster after a start.
+	K3sCommand string `json:"k3s_command,omitempty"`
 	// BootID is the boot in which the kubelet last reported.
 	BootID string `json:"boot_id,omitempty"`
 	// InDocker: its kubelet runs in K3s's container image.
@@ -73,6 +75,20 @@ func (h *Host) checkNodeReady() *Refusal {
 		return nil
 	}
 	return new(hold(HostNotReady, h.Name, fmt.Sprintf("%s's Node is not Ready: %s", h.Name, h.Node.Ready), describeNodeAdvice(h.Name)))
+}
+
+// whyNotBackAsAgent says why a former K3s server runs no pods yet, or returns "". Its Node's condition alone cannot tell,
+// because that stays Ready for 50 s without a kubelet.
+func (h *Host) whyNotBackAsAgent() string {
+	switch {
+	case h == nil || !h.Reachable || h.Node == nil || h.Node.K3sCommand == "":
+		return ""
+	case h.Node.K3sCommand == "server":
+		return "K3s's agent on " + h.Name + " has not reached a server"
+	case h.checkNodeReady() != nil:
+		return h.Name + "'s Node is not Ready again"
+	}
+	return ""
 }
 
 // describeNodeAdvice is the next step for a host whose Node is not Ready.

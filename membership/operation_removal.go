@@ -169,11 +169,30 @@ func (m *stateMachine) cleanUp() (*Act, []Refusal) {
 	refusals := m.checkVotersExcept("")
 	switch {
 	case len(refusals) == 0:
-		return m.finish(Completed, "the voters are as planned and healthy")
+		return m.finishOnceBackAsAgent()
 	case m.since(m.op.stepBegan("record")) < stall:
 		return nil, refusals
 	}
 	return m.finish(Completed, "the voters are as planned; "+refusals[0].String())
+}
+
+// agentStartTime is how long a former K3s server may take to be a Ready agent.
+const agentStartTime = 2 * time.Minute
+
+// finishOnceBackAsAgent completes the operation when the outgoing host can run pods again. If that takes too long, the
+// record says so. The voters do not depend on it.
+func (m *stateMachine) finishOnceBackAsAgent() (*Act, []Refusal) {
+	const planned = "the voters are as planned and healthy"
+	why := m.inputs.View.host(m.op.Out).whyNotBackAsAgent()
+	if why == "" || m.op.Change() == RemoveDead {
+		return m.finish(Completed, planned)
+	}
+	if m.since(m.op.stepBegan("record")) < min(agentStartTime, m.inputs.Policy.StallTime.Std()) {
+		return m.wait("record", why), nil
+	}
+	why = advice.Textf("%s; %s", why, advice.Sudo("journalctl -u k3s-agent").On(m.op.Out)).Plain()
+	m.op.noteDelay(why)
+	return m.finish(Completed, planned+", but "+why)
 }
 
 // retireHost stops and fences the etcd of a host that lost its member, moves its datastore aside, and

@@ -23,6 +23,7 @@ var newGoNames = map[string]string{
 	"membership/host.K3sUnit.UpdateAdditions": "orders, root commands and K3s's start share one writer",
 
 	"membership.Node.Cordoned":            "a key of the recorded inputs: a cordoned standby gets no automatic vote",
+	"membership.Node.K3sCommand":          "a key of the recorded inputs: a swap sees the old server return as an agent",
 	"membership.View.Neighbours":          "a key of the recorded inputs: a plan says what it would break",
 	"membership/kube.(*Nodes).Neighbours": "it reads that key",
 	"membership/host.UnitFile.Conditions": "an agent names a condition that would keep K3s from changing its role",
