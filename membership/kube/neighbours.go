@@ -33,7 +33,7 @@ func (n *Nodes) Neighbours(ctx context.Context, v membership.View, leaving, join
 		m.staticPods = n.readStaticPods(ctx, slices.Concat(m.leaving, m.joining))
 	}
 	reads.Wait()
-	lines := []string{m.describeUpgradePlans(), m.describeStaticPods(), m.describeTaints(), m.describeSharedNames()}
+	lines := []string{m.describeUpgradePlans(), m.describeStaticPods(), m.describeTaints(), m.describeSharedNames(), m.describeUnmanagedAgents()}
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 }
 
@@ -155,14 +155,35 @@ func (m serverMove) describeSharedNames() string {
 		"Give it all eligible hosts and a health check (%s#load-balancers).", joinSet(names), joinSet(hosts), neighboursPage)
 }
 
+// describeUnmanagedAgents warns of K3s agents without Suffrage whose settings name a leaving server. Only K3s's cache
+// leads them to another one.
+func (m serverMove) describeUnmanagedAgents() string {
+	var agents, servers []string
+	for _, node := range m.nodes {
+		command, server := readK3sStart(node.Annotations)
+		if command != "agent" || slices.ContainsFunc(m.view.Hosts, func(h membership.Host) bool { return h.Name == node.Name }) {
+			continue
+		}
+		for _, out := range m.leaving {
+			if isAmong(server, m.listNames(func(host string) bool { return host == out })) {
+				agents, servers = append(agents, node.Name), append(servers, out)
+			}
+		}
+	}
+	if len(agents) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("These K3s agents have no Suffrage, and join at %s: %s. One that is off while all votes move finds no server. "+
+		"Join them to the fleet (%s#agents-without-suffrage).", joinSet(servers), joinSet(agents), neighboursPage)
+}
+
 // isOwnName reports whether a name or an address is that of one host, of Kubernetes' Service, or of Suffrage's virtual IP.
 func (m serverMove) isOwnName(name string) bool {
 	if ip, err := netip.ParseAddr(name); err == nil && (ip.IsLoopback() || ip.IsUnspecified()) || name == "kubernetes" {
 		return true
 	}
-	own := []string{"localhost", "kubernetes.default"}
+	own := append(m.listNames(func(string) bool { return true }), "localhost", "kubernetes.default")
 	for _, h := range m.view.Hosts {
-		own = append(own, h.Name, h.Address)
 		if s := h.Facts.Settings; s != nil {
 			for prefix := range strings.SplitSeq(s.Granted["address.ip"], ",") {
 				ip, _, _ := strings.Cut(strings.TrimSpace(prefix), "/")
@@ -170,14 +191,31 @@ func (m serverMove) isOwnName(name string) bool {
 			}
 		}
 	}
-	for _, node := range m.nodes {
-		own = append(own, node.Name)
-		for _, a := range node.Status.Addresses {
-			own = append(own, a.Address)
+	return isAmong(name, own)
+}
+
+// listNames returns the names and addresses of the selected hosts and Nodes.
+func (m serverMove) listNames(selects func(host string) bool) (names []string) {
+	for _, h := range m.view.Hosts {
+		if selects(h.Name) {
+			names = append(names, h.Name, h.Address)
 		}
 	}
+	for _, node := range m.nodes {
+		if selects(node.Name) {
+			names = append(names, node.Name)
+			for _, a := range node.Status.Addresses {
+				names = append(names, a.Address)
+			}
+		}
+	}
+	return names
+}
+
+// isAmong reports whether a name is one of these, with or without a domain.
+func isAmong(name string, names []string) bool {
 	name = strings.ToLower(name)
-	return slices.ContainsFunc(own, func(o string) bool { // with or without a domain
+	return name != "" && slices.ContainsFunc(names, func(o string) bool {
 		return strings.HasPrefix(name+".", o+".") || strings.HasPrefix(o, name+".")
 	})
 }

@@ -2,6 +2,7 @@ package kube_test
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -67,5 +68,22 @@ func TestNeighbours(t *testing.T) {
 
 	s.Patch(t, nodes+"/h4", taint)
 	s.Pod(t, "h4", "kube-vip-h4", static, "")
+	names("h3", "h4", "Plans", "tls-san")
+
+	for name, args := range map[string]string{
+		"by-flag":     `["agent","--server","https://192.0.2.9:6443","-s","https://H3.lan:6443"]`,
+		"by-variable": `["--debug","agent","--node-name","server"]`,
+		"elsewhere":   `["agent","--server","https://192.0.2.30:6443"]`,
+		"a-server":    `["server"]`,
+		"damaged":     `["agent`,
+	} {
+		s.Create(t, nodes, fmt.Sprintf(`{"metadata":{"name":%q,"annotations":{"k3s.io/node-args":%q,"k3s.io/node-env":%q}}}`,
+			name, args, `{"K3S_URL":"https://198.51.100.3:6443"}`))
+	}
+	names("h3", "h4", "Plans", "tls-san", "have no Suffrage, and join at h3: by-flag, by-variable. ")
+	if node, err := n.State(patient(t), "by-variable"); err != nil || node.K3sCommand != "agent" {
+		t.Errorf("got %+v and %v, want an agent", node, err)
+	}
+	v.Hosts = append(v.Hosts, membership.Host{Name: "by-flag"}, membership.Host{Name: "by-variable"})
 	names("h3", "h4", "Plans", "tls-san")
 }
