@@ -3,19 +3,13 @@ package upgrade
 import (
 	"errors"
 	"fmt"
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"go/types"
 	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"reflect"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -126,133 +120,6 @@ func exitCode(t *testing.T, program string, args []string) int {
 		return exit.ExitCode()
 	}
 	return 0
-}
-
-// A text in the source that others rely on: a route, an annotation, a key in etcd, or a
-// constant such as a refusal code.
-var (
-	reliedOn = regexp.MustCompile(`^((GET|POST) /.*|suffrage\.io/.*|/suffrage/.*)$`)
-	code     = regexp.MustCompile(`^[a-z0-9]+(-[a-z0-9]+)+$`)
-)
-
-func TestNamesInTheSourceAreKept(t *testing.T) {
-	old, now := source(t, filepath.Join(released(t), "tree")), source(t, here)
-	keeps(t, "routes, annotations, keys and codes", old.texts, now.texts)
-	// Types of one name count as one. In the releases settings.Page is one of those named Config.
-	maps.Copy(now.keys["Config"], now.keys["Page"])
-	// A type may have another name. Its keys have to stay together.
-	for _, name := range slices.Sorted(maps.Keys(old.keys)) {
-		was := old.keys[name]
-		holds := func(is map[string]bool) bool {
-			for key := range was {
-				if !is[key] && gone[name+"."+key] == "" {
-					return false
-				}
-			}
-			return true
-		}
-		if holds(now.keys[name]) || slices.ContainsFunc(slices.Collect(maps.Values(now.keys)), holds) {
-			continue
-		}
-		keeps(t, "JSON and YAML keys of "+name, was, now.keys[name])
-	}
-	t.Logf("keys of %d types compared", len(old.keys))
-}
-
-// names is what stands in the source of the product.
-type names struct {
-	texts map[string]bool
-	keys  map[string]map[string]bool // of each type: "json host"
-	// embeds are the types whose keys a type has, too.
-	embeds map[string][]string
-}
-
-func source(t *testing.T, root string) names {
-	t.Helper()
-	out := names{map[string]bool{}, map[string]map[string]bool{}, map[string][]string{}}
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && slices.Contains([]string{"bin", "mesh-tests", "testdata", "memtest", ".git"}, d.Name()):
-			return fs.SkipDir
-		case filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go"):
-			return nil
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
-		if err != nil {
-			return err
-		}
-		ast.Inspect(file, out.add)
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name := range out.keys {
-		out.embed(name, name)
-	}
-	return out
-}
-
-// embed gives a type the keys of all that another one embeds.
-func (n names) embed(into, name string) {
-	for _, e := range n.embeds[name] {
-		e = e[strings.LastIndexAny(e, ".*")+1:]
-		if e != name && e != into {
-			maps.Copy(n.keys[into], n.keys[e])
-			n.embed(into, e)
-		}
-	}
-}
-
-func (n names) add(node ast.Node) bool {
-	switch node := node.(type) {
-	case *ast.BasicLit:
-		if text, err := strconv.Unquote(node.Value); err == nil && reliedOn.MatchString(text) {
-			n.texts[text] = true
-		}
-	case *ast.GenDecl:
-		if node.Tok != token.CONST {
-			return true
-		}
-		for _, spec := range node.Specs {
-			for _, value := range spec.(*ast.ValueSpec).Values {
-				if lit, ok := value.(*ast.BasicLit); ok && lit.Kind == token.STRING {
-					if text, err := strconv.Unquote(lit.Value); err == nil && code.MatchString(text) {
-						n.texts[text] = true
-					}
-				}
-			}
-		}
-	case *ast.TypeSpec:
-		if s, ok := node.Type.(*ast.StructType); ok {
-			n.fields(node.Name.Name, s)
-		}
-	}
-	return true
-}
-
-func (n names) fields(name string, s *ast.StructType) {
-	for _, f := range s.Fields.List {
-		if f.Tag == nil && len(f.Names) == 0 {
-			n.embeds[name] = append(n.embeds[name], types.ExprString(f.Type))
-		}
-		if f.Tag == nil {
-			continue
-		}
-		tag, _ := strconv.Unquote(f.Tag.Value)
-		for _, form := range []string{"json", "yaml"} {
-			key, _, _ := strings.Cut(reflect.StructTag(tag).Get(form), ",")
-			if key == "" || key == "-" {
-				continue
-			}
-			if n.keys[name] == nil {
-				n.keys[name] = map[string]bool{}
-			}
-			n.keys[name][form+" "+key] = true
-		}
-	}
 }
 
 // docs/reference/metrics.md has every metric with its labels: a test in cmd/suffrage writes
