@@ -13,9 +13,6 @@ import (
 	"suffrage/mesh-tests/pages"
 )
 
-// isOldPath reports whether a page only leads on from a path that the messages of a release name.
-func isOldPath(page string) bool { return filepath.Dir(page) == "docs" && page != "docs/README.md" }
-
 // docs/README.md names every page of the manual, docs/3-activate/observability.md every runbook, and each
 // link of a page leads to a file and a heading.
 func TestDocsAreLinked(t *testing.T) {
@@ -25,7 +22,7 @@ func TestDocsAreLinked(t *testing.T) {
 		if name, ok := strings.CutPrefix(page, "docs/runbooks/"); ok {
 			index, link = "docs/3-activate/observability.md", "../runbooks/"+name
 		}
-		if isOldPath(page) && !strings.HasPrefix(pages.Read(t, page), "# Moved\n") {
+		if filepath.Dir(page) == "docs" && page != "docs/README.md" {
 			t.Errorf("%s belongs in one of the manual's folders", page)
 		}
 		if strings.Count(page, "/") == 2 && strings.HasPrefix(page, "docs/") && !strings.Contains(pages.Read(t, index), "]("+link+")") {
@@ -36,9 +33,6 @@ func TestDocsAreLinked(t *testing.T) {
 			if _, err := os.Stat(filepath.Join("../..", to)); err != nil {
 				t.Errorf("%s links to %s: %v", page, link[1], err)
 				continue
-			}
-			if isOldPath(to) {
-				t.Errorf("%s links to %s, which has moved", page, link[1])
 			}
 			if link[2] == "" {
 				continue
@@ -74,7 +68,7 @@ func TestFactsOfEtcdAreCited(t *testing.T) {
 			return err
 		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") && d.Name() != ".." || path == "../../bin"):
 			return filepath.SkipDir
-		case !slices.Contains([]string{".go", ".md", ".txt"}, filepath.Ext(path)) || path == "../../docs/reference/etcd.md" || isOldPath(strings.TrimPrefix(path, "../../")):
+		case !slices.Contains([]string{".go", ".md", ".txt"}, filepath.Ext(path)) || path == "../../docs/reference/etcd.md":
 			return nil
 		}
 		for _, m := range citation.FindAllStringSubmatch(contentOf(t, path), -1) {

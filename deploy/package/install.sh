@@ -48,6 +48,7 @@ rm -rf "$share/doc/suffrage/docs" "$share/doc/suffrage/deploy"
 (cd "$pages" && find README.md docs deploy/grafana deploy/kube-prometheus deploy/prometheus -type f ! -name '*.go' ! -name '*.test.yml') | while read -r page; do
 	install -D -m 0644 "$pages/$page" "$share/doc/suffrage/$page"
 done
+"$here/moved-pages.sh" "$share/doc/suffrage/docs"
 
 # completion SHELL FILE
 completion() {

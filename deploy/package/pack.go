@@ -103,7 +103,7 @@ func (c commit) archive(program, name string) error {
 	for _, f := range units {
 		content = append(content, [2]string{f, "systemd/" + filepath.Base(f)})
 	}
-	for _, f := range []string{"after-install.sh", "install.sh", "needrestart.conf", "suffrage.sysusers"} {
+	for _, f := range []string{"after-install.sh", "install.sh", "moved-pages.sh", "needrestart.conf", "suffrage.sysusers"} {
 		content = append(content, [2]string{filepath.Join(c.tree, "deploy/package", f), f})
 	}
 	for _, of := range []string{"README.md", "docs", "deploy/grafana", "deploy/kube-prometheus", "deploy/prometheus"} {
