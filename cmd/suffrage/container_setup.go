@@ -43,7 +43,7 @@ writes compose.suffrage.yaml and adds it to COMPOSE_FILE in .env.`,
 			if err != nil {
 				return err
 			}
-			return printResult(c, r, func(w io.Writer) { printComposeSetup(w, r) })
+			return printResult(c, r, func(w io.Writer) { printComposeSetup(w, r, o.Entrypoint) })
 		},
 	}
 	c.Flags().StringVar(&o.Dir, "dir", "/compose", "the project's folder")
@@ -52,7 +52,7 @@ writes compose.suffrage.yaml and adds it to COMPOSE_FILE in .env.`,
 	return c
 }
 
-func printComposeSetup(w io.Writer, r compose.Result) {
+func printComposeSetup(w io.Writer, r compose.Result, entrypoint string) {
 	done := fmt.Sprintf("Wrote %s for the service %s. The Node keeps its name (the container's hostname is %s).", r.File, r.Service, r.Hostname)
 	if r.Settings != "" {
 		done += " Its password and your K3s settings are now in " + r.Settings + "."
@@ -60,10 +60,14 @@ func printComposeSetup(w io.Writer, r compose.Result) {
 	if r.ComposeFile != "" {
 		done += " Added COMPOSE_FILE to .env. If a playbook writes .env, add " + r.File + " to its list too."
 	}
+	fmt.Fprintf(w, "%s\n\n", view.Wrap(done, ""))
+	if entrypoint == compose.Keep {
+		fmt.Fprintf(w, "In your entry script, change the line that starts the server. Keep its flags:\n\n  %s\n\n", compose.ScriptLine)
+	}
 	warning := "WARNING: the next command replaces K3s's container. Its pods end, and its vote is missing until K3s is back. " +
 		"Do one server at a time, while the others are healthy."
 	always := "If you start Compose with -f, add -f " + r.File + " from now on."
-	fmt.Fprintf(w, "%s\n\n%s\n\n  %s\n\n%s\n", view.Wrap(done, ""), view.Wrap(warning, ""), r.UpCommand(), view.Wrap(always, ""))
+	fmt.Fprintf(w, "%s\n\n  %s\n\n%s\n", view.Wrap(warning, ""), r.UpCommand(), view.Wrap(always, ""))
 	fmt.Fprintf(w, "On the first server then run this. It prints the lines for the others.\n\n  %s\n",
 		advice.Sudo("suffrage init").For(&advice.Docker{}))
 }

@@ -25,6 +25,9 @@ const (
 	tailscaleDir = "/var/run/tailscale"
 )
 
+// ScriptLine starts K3s's server in an entry script of the owner's.
+const ScriptLine = "exec " + entryPoint + " /bin/k3s server YOUR_FLAGS"
+
 // override has the values for the template.
 type override struct {
 	Service string
@@ -103,7 +106,7 @@ func chooseEntrypoint(name string, s service, choice string) ([]string, error) {
 			"  → If it only starts /bin/k3s, add: --entrypoint replace\n"+
 			"  → Otherwise add: --entrypoint keep\n"+
 			"    Change the script's line that starts the server, and keep all its flags:\n"+
-			"    exec %s /bin/k3s server YOUR_FLAGS", name, entryPoint)
+			"    %s", name, ScriptLine)
 	}
 	if role := s.role(); role != host.K3sServer && !strings.HasPrefix(role, "$") {
 		return nil, fmt.Errorf("the command of the service %s does not begin with \"server\", and a container has to begin as a K3s server", name)
