@@ -47,6 +47,7 @@ services:
   suffrage:
     image: localhost/suffrage
     pull_policy: never
+    hostname: ${NODE_NAME}
     # If Tailscale runs in K3s's container, replace this line with the next one. Suffrage then enters
     # that container's network by itself. With service:k3s, Docker may not start it after a boot.
     network_mode: host

@@ -33,6 +33,8 @@ type override struct {
 	Service string
 	// Entrypoint is empty if the owner's entry point stays.
 	Entrypoint []string
+	// Hostname is that of K3s's present container.
+	Hostname string
 	// NodeName is empty if the Compose file has a hostname.
 	NodeName string
 	Profiles []string
@@ -51,6 +53,7 @@ func (p *project) planOverride(name string, etc *etcArchive, entrypoint string) 
 	}
 	o = override{Service: name, Profiles: slices.Compact(slices.Sorted(slices.Values(s.Profiles))), HostNetwork: s.NetworkMode == "host",
 		SetsGracePeriod: s.StopGracePeriod == "", MountsRancher: s.mountOf(rancherDir) == nil, MountsTailscale: s.mayRunTailscale()}
+	o.Hostname = etc.hostname
 	if s.Hostname == "" { // Docker allows no hostname beside a sidecar's network, so the entry point gets a variable
 		o.NodeName = etc.hostname
 	}

@@ -78,3 +78,13 @@ func TestSetupSharesTheSocketOfTailscaleInTheContainer(t *testing.T) {
 		}
 	}
 }
+
+// Docker's default would be the ID of Suffrage's container, which changes with each upgrade.
+func TestSuffragesContainerGetsTheServersHostname(t *testing.T) {
+	for network, want := range map[string]string{"bridge": containerID, "host": ""} {
+		dir := newProject(t, "compose.yaml", "services: {k3s: {image: rancher/k3s, command: server, network_mode: "+network+"}}")
+		if _, got := setUp(t, Options{Dir: dir}); got["suffrage"].Hostname != want {
+			t.Errorf("on the network %s the hostname is %q, want %q", network, got["suffrage"].Hostname, want)
+		}
+	}
+}

@@ -76,6 +76,7 @@ func content(dir, name string) string {
 type writtenService struct {
 	Entrypoint, Volumes, Profiles []string
 	Environment                   map[string]any
+	Hostname                      string
 	NetworkMode                   string   `yaml:"network_mode"`
 	CapAdd                        []string `yaml:"cap_add"`
 }
