@@ -182,7 +182,9 @@ BESIDE    = -parallel $(PARALLEL)
 systemd: build lab
 	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$(call extra,mesh-tests/kube.sh); docker=$(call extra,mesh-tests/docker.sh); \
 	firewall=$(call extra,mesh-tests/firewall.sh); s3=$(call extra,mesh-tests/conda.sh seaweedfs weed seaweedfs); \
+	ansible=$(call extra,mesh-tests/conda.sh ansible-lint ansible-playbook ansible-lint); \
 	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_FIREWALL_ROOT=$$firewall SUFFRAGE_WEED=$${s3:+$$s3/weed} \
+	  SUFFRAGE_ANSIBLE_PLAYBOOK=$${ansible:+$$ansible/ansible-playbook} \
 	  SUFFRAGE_KUBE_APISERVER=$${kubernetes:+$$kubernetes/kube-apiserver} SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) \
 	  SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/systemd
 

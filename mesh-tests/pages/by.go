@@ -54,6 +54,7 @@ var byPage = map[string]string{
 	"docs/5-trouble/lost-quorum.md":    "TestK3sRestore",
 	"docs/4-operate/database.md":       "TestFullDatabase",
 	"docs/4-operate/notify.md":         "TestNotifyCommands",
+	"docs/2-install/playbook.md":       "TestPlaybookFleet",
 	"docs/2-install/k3s.md":            K3s,
 	"docs/2-install/uninstall.md":      K3s,
 	"docs/3-activate/status.md":        K3s,
