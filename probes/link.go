@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/prometheus/procfs"
@@ -93,10 +94,25 @@ func classOf(root, device string) (fitness.LinkClass, error) {
 		return fitness.Wifi, nil
 	case uevent == "wwan":
 		return fitness.Cellular, nil
-	case !exists(dir, "device"):
+	case !exists(dir, "device"), isOfHypervisor(root, dir):
 		return fitness.Virtual, nil
 	}
 	return fitness.Wired, nil
+}
+
+// The drivers of network cards that exist only in virtual machines, and how hypervisors name themselves in DMI.
+var (
+	paravirtualDrivers = []string{"virtio_net", "hv_netvsc", "vmxnet3", "vif"}
+	hypervisorVendors  = []string{"QEMU", "VMware", "innotek", "Parallels", "Xen"}
+)
+
+// isOfHypervisor reports whether a network card is a virtual machine's. Such a card looks wired, even if the machine
+// below it is on Wi-Fi. An emulated card has the driver of a real one, so the machine's vendor counts too.
+func isOfHypervisor(root, dir string) bool {
+	driver, _ := os.Readlink(filepath.Join(dir, "device/driver"))
+	vendor, _ := os.ReadFile(filepath.Join(root, "sys/class/dmi/id/sys_vendor")) // many boards have no DMI
+	return slices.Contains(paravirtualDrivers, filepath.Base(driver)) ||
+		slices.ContainsFunc(hypervisorVendors, func(name string) bool { return strings.HasPrefix(string(vendor), name) })
 }
 
 func exists(dir, name string) bool {

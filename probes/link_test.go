@@ -46,6 +46,26 @@ func TestReadLink(t *testing.T) {
 	}
 }
 
+func TestCardOfAVirtualMachineIsNotWired(t *testing.T) {
+	for _, c := range []struct {
+		driver, vendor string
+		want           fitness.LinkClass
+	}{
+		{"virtio_net", "Apple Inc.", fitness.Virtual},
+		{"hv_netvsc", "Microsoft Corporation", fitness.Virtual},
+		{"e1000", "innotek GmbH", fitness.Virtual},
+		{"e1000", "Dell Inc.", fitness.Wired},
+		{"r8152", "Microsoft Corporation", fitness.Wired},
+	} {
+		root := t.TempDir()
+		put(t, root, "sys/class/net/eth0/device/driver -> ../../drivers/"+c.driver)
+		put(t, root, "sys/class/dmi/id/sys_vendor = "+c.vendor)
+		if got, err := probes.ReadLink(root, "eth0"); err != nil || got.Class != c.want {
+			t.Errorf("%s on a machine of %s is %s, want %s: %v", c.driver, c.vendor, got.Class, c.want, err)
+		}
+	}
+}
+
 func TestReadLinkRefuses(t *testing.T) {
 	root := plant(t, "laptop.tree")
 	for _, tt := range []struct{ why, device, want string }{
