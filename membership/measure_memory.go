@@ -25,13 +25,18 @@ func (a *assessment) memoryAsVoter(host string) fitness.Figure {
 	if r.Band == fitness.Unknown {
 		available = recordOf(r).Recent
 	}
-	switch {
-	case a.isVoter(host):
+	if a.isVoter(host) {
 		return available
-	case a.in.Policy.Distro().Embedded:
-		return max(0, available-k3sServerMemory)
 	}
-	return max(0, available-fitness.Figure(a.largestDB))
+	return max(0, available-a.serverMemory())
+}
+
+// serverMemory is how much more memory a host uses once it votes.
+func (a *assessment) serverMemory() fitness.Figure {
+	if a.in.Policy.Distro().Embedded {
+		return k3sServerMemory
+	}
+	return fitness.Figure(a.largestDB)
 }
 
 // safeMemory is the least memory that a voter needs for the real database, not for its quota: room
@@ -138,6 +143,19 @@ func (a *assessment) endsShortfall(m routeSwap) bool {
 	return m.cured != nil && m.cured.Signal == fitness.Memory && a.memory(m.Out).Band == fitness.Under
 }
 
+// hasLastinglyMoreMemory reports whether the records show that a swap's candidate has clearly more memory than its
+// voter, and was never short itself. Otherwise a job that runs on each host in turn would push the vote around.
+func (a *assessment) hasLastinglyMoreMemory(m routeSwap) bool {
+	is, was := recordOf(a.reading(m.In, fitness.Memory)), recordOf(m.cured)
+	return is.Over == 0 && a.isClearlyMoreMemory(m.In, is.Tail-a.serverMemory(), was.Tail)
+}
+
+// isClearlyMoreMemory reports whether a host has twice as much memory as another. A quarter more is enough if that
+// meets its limit.
+func (a *assessment) isClearlyMoreMemory(host string, has, than fitness.Figure) bool {
+	return has >= clearFactor*than || has >= max(1.25*than, a.memory(host).Limit.Voter)
+}
+
 // isCandidateNoWorse reports whether a swap's candidate is no worse than its voter in links, kind of link, disk and
 // absences. A shorter record may hide absences, so the candidate's must span a day, or about as much as the voter's.
 func (a *assessment) isCandidateNoWorse(m routeSwap) bool {
@@ -154,7 +172,8 @@ func (a *assessment) isCandidateNoWorse(m routeSwap) bool {
 	}
 	is, was := a.ownAbsences(m.In), a.ownAbsences(m.Out)
 	day := fitness.DayWindows * a.in.Policy.Window()
-	return !slices.ContainsFunc(a.evidence(m.Out, a.voters), slower) && a.compareStandings(link(m.In), link(m.Out)) <= 0 &&
+	return !slices.ContainsFunc(a.evidence(m.Out, a.voters), slower) &&
+		link(m.In).Compare(link(m.Out), fitness.Limit{}, fitness.Limit{}) <= 0 &&
 		len(is) <= len(was) && sum(is, absenceLength) <= sum(was, absenceLength) &&
 		a.recordLength(m.In) >= min(day, a.recordLength(m.Out)/10*9)
 }

@@ -38,6 +38,8 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 	case s.countLongAbsences(m.In) > s.countLongAbsences(m.Out) && !s.mayFail(m.Out):
 		return new(hold(NoCandidate, m.In, "its record has an absence of "+text.EstimateInWords(s.scaledHour())+" or more",
 			improveAdvice(m.In, []fitness.Reading{{Signal: fitness.Stability, DecidedBy: fitness.ByRecord}}, nil)))
+	case s.endsShortfall(m) && !s.hasLastinglyMoreMemory(m):
+		return new(hold(NoCandidate, m.In, "it has more memory than "+m.Out+" now, but not by the records", next()))
 	case s.endsShortfall(m) && !s.isCandidateNoWorse(m):
 		return new(hold(NoCandidate, m.In, "it has more memory than "+m.Out+", but is worse in links, disk or absences", next()))
 	case r.isGain:
@@ -68,9 +70,8 @@ func (a *assessment) wouldCure(trouble *fitness.Reading, host string, towards []
 		rarer := clearFactor*len(a.ownAbsences(host)) <= len(a.ownAbsences(trouble.Host)) ||
 			a.countLongAbsences(host) < a.countLongAbsences(trouble.Host)
 		return a.reading(host, fitness.Stability).Band != fitness.Over && (trouble.DecidedBy != fitness.ByRecord || rarer)
-	case fitness.Memory: // a quarter more is enough if that meets the limit
-		has := a.memoryAsVoter(host)
-		return has >= clearFactor*trouble.Figure || has >= max(1.25*trouble.Figure, a.memory(host).Limit.Voter)
+	case fitness.Memory:
+		return a.isClearlyMoreMemory(host, a.memoryAsVoter(host), trouble.Figure)
 	}
 	if trouble.Signal != fitness.RTT {
 		return hasBetterP99(trouble, trouble, a.reading(host, trouble.Signal))
