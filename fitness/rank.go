@@ -29,6 +29,9 @@ type Standing struct {
 //
 // Round trips and fsyncs count in steps of a tenth of the candidate's limit, memory in steps of
 // a GiB. A smaller difference is noise, and noise must not choose.
+//
+// The kind of link comes before the round trip, so use Compare for hosts whose round trips are alike.
+// Package membership first groups its candidates by them.
 func (s Standing) Compare(o Standing, rtt, wal Limit) int {
 	step := func(f, limit Figure) int {
 		if limit <= 0 || f >= 1e9*limit {

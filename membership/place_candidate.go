@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
@@ -65,9 +64,9 @@ func (a *assessment) mostInOneZone(hosts []string) (most int) {
 }
 
 // judgeCandidate returns what a host is ranked by, or why it cannot take a place.
-func (a *assessment) judgeCandidate(host string, place vacancy) (fitness.Standing, *Refusal) {
+func (a *assessment) judgeCandidate(host string, place vacancy) (standing, *Refusal) {
 	if r := cmp.Or(a.checkNeeds(host, place, planning), a.checkNotSlowerThanOutgoing(host, place)); r != nil {
-		return fitness.Standing{}, new(cannotGetVote(host, *r))
+		return standing{}, new(cannotGetVote(host, *r))
 	}
 	return a.standingFor(host, place), nil
 }
@@ -148,9 +147,10 @@ func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (
 			misses[host] = 1 + count(s.evidence(host, place.beside), missed) + s.countLongAbsences(host)
 		}
 	}
-	ranked := each(standbys, func(host string) fitness.Standing { return s.standingFor(host, place) })
-	slices.SortFunc(ranked, func(x, y fitness.Standing) int {
-		return cmp.Or(misses[x.Host]-misses[y.Host], trueFirst(paired[x.Host], paired[y.Host]), s.compareStandings(x, y))
+	ranked := each(standbys, func(host string) standing { return s.standingFor(host, place) })
+	order := s.newRanking(ranked)
+	slices.SortFunc(ranked, func(x, y standing) int {
+		return cmp.Or(misses[x.Host]-misses[y.Host], trueFirst(paired[x.Host], paired[y.Host]), order.compare(x, y))
 	})
 	for _, c := range ranked {
 		if len(pool) < max(3, 11-len(s.voters)) && slices.ContainsFunc(s.leavers, func(out string) bool { return suits(c.Host, out) }) {
@@ -164,7 +164,7 @@ func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (
 		if len(s.troubles[out]) == 0 || slices.ContainsFunc(pool, keepsZones) {
 			continue
 		}
-		if c := find(ranked, func(c fitness.Standing) bool { return keepsZones(c.Host) }); c != nil {
+		if c := find(ranked, func(c standing) bool { return keepsZones(c.Host) }); c != nil {
 			pool = append(pool, c.Host)
 		}
 	}
@@ -172,32 +172,10 @@ func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (
 }
 
 // asVoter returns a standing as a plan shows it: with the memory that the host has to spare while it votes.
-func (a *assessment) asVoter(s fitness.Standing) fitness.Standing {
+func (a *assessment) asVoter(s standing) standing {
 	if a.hosts[s.Host] != nil && a.memory(s.Host).Band != fitness.Unknown {
 		s.Headroom = a.memoryAsVoter(s.Host) - a.memory(s.Host).Limit.Voter
 	}
-	return s
-}
-
-// standingFor returns the figures by which a host is ranked for a place.
-func (a *assessment) standingFor(host string, place vacancy) fitness.Standing {
-	h := a.hosts[host]
-	s := fitness.Standing{Host: host, Link: h.Facts.Link.Class, Crowd: a.mostInOneZone(append([]string{host}, place.staying...)),
-		WAL: a.reading(host, fitness.WALFsync).Figure}
-	if memory := a.reading(host, fitness.Memory); memory.Band != fitness.Unknown {
-		s.Headroom = memory.Figure - memory.Limit.Candidate
-	}
-	s.Relayed = slices.ContainsFunc(h.Facts.Paths, func(p fitness.Path) bool {
-		return p.Kind == "relayed" && slices.Contains(place.beside, p.Peer)
-	})
-	for _, v := range place.beside {
-		s.WorstRTT = max(s.WorstRTT, a.roundTrips(host, v).worstFigure())
-	}
-	warnings := each(a.readingsOf(host).warnings, func(r *fitness.Reading) string {
-		return r.Signal.Spec().Name + " " + r.Figure.Text(r.Signal.Unit())
-	})
-	slices.Sort(warnings) // the order of the inputs decides nothing
-	s.Warnings = strings.Join(warnings, ", ")
 	return s
 }
 
@@ -207,7 +185,7 @@ func (a *assessment) wasPlanned(out, in string) bool {
 }
 
 // rankCandidates returns the candidates that can take a place, best first, and what the others lack.
-func (a *assessment) rankCandidates(place vacancy) (ranked []fitness.Standing, lacks []Refusal) {
+func (a *assessment) rankCandidates(place vacancy) (ranked []standing, lacks []Refusal) {
 	for _, name := range a.candidates() {
 		if standing, refusal := a.judgeCandidate(name, place); refusal == nil {
 			ranked = append(ranked, standing)
@@ -215,11 +193,6 @@ func (a *assessment) rankCandidates(place vacancy) (ranked []fitness.Standing, l
 			lacks = append(lacks, *refusal)
 		}
 	}
-	slices.SortFunc(ranked, a.compareStandings)
+	slices.SortFunc(ranked, a.newRanking(ranked).compare)
 	return ranked, lacks
-}
-
-// compareStandings orders two standings, the better first.
-func (a *assessment) compareStandings(x, y fitness.Standing) int {
-	return x.Compare(y, a.in.Policy.Limits.For(fitness.RTT, 0), a.in.Policy.Limits.For(fitness.WALFsync, 0))
 }

@@ -104,6 +104,7 @@ func withBestFirstVoters(in Inputs) Inputs {
 func withoutWeakestVoter(in Inputs) []Member {
 	a := assess(in)
 	all := each(a.voters, func(host string) leaver { return a.newLeaver(a.verdict(host)) })
-	goes := slices.MinFunc(all, a.compareLeavers).standing.Host
+	a.sortLeavers(all)
+	goes := all[0].standing.Host
 	return slices.DeleteFunc(slices.Clone(in.View.Members), func(m Member) bool { return m.Host == goes })
 }

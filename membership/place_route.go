@@ -45,7 +45,7 @@ func (r *route) countRepairs() int {
 type routeSwap struct {
 	Exchange
 	place    vacancy
-	standing fitness.Standing
+	standing standing
 	// cured is the trouble of Out that In does not have, or nil.
 	cured *fitness.Reading
 }
@@ -147,10 +147,18 @@ func (s *search) pickBestRoute(routes []*route) *route {
 		keep(func(r *route) bool { return top.saving()-r.saving() <= max(noise, top.cost.mean()/5) })
 		keep(s.keepsZoneTolerance)
 	}
-	return slices.MinFunc(routes, func(x, y *route) int {
-		return cmp.Or(y.countRepairs()-x.countRepairs(), len(y.core)-len(x.core), len(x.swaps)-len(y.swaps),
-			slices.CompareFunc(x.swaps, y.swaps, s.compareSwaps))
-	})
+	byMerit := func(x, y *route) int {
+		return cmp.Or(y.countRepairs()-x.countRepairs(), len(y.core)-len(x.core), len(x.swaps)-len(y.swaps))
+	}
+	first := slices.MinFunc(routes, byMerit)
+	keep(func(r *route) bool { return byMerit(r, first) == 0 })
+	for i := range first.swaps {
+		swaps := each(routes, func(r *route) routeSwap { return r.swaps[i] })
+		order := s.swapOrder(swaps)
+		best := slices.MinFunc(swaps, order)
+		keep(func(r *route) bool { return order(r.swaps[i], best) == 0 })
+	}
+	return routes[0]
 }
 
 // outlineRoute returns the route on which the ins replace the outs, with its price but without its swaps.
@@ -191,7 +199,7 @@ func (s *search) findSwaps(r *route) bool {
 		}
 		swaps = append(swaps, worthwhile...)
 	}
-	slices.SortFunc(swaps, s.compareSwaps)
+	slices.SortFunc(swaps, s.swapOrder(swaps))
 	if r.swaps = s.findSafeOrder(r, s.voters, swaps, map[string]bool{}); r.swaps != nil {
 		r.unmetNeed = s.checkNeeds(r.swaps[0].In, r.swaps[0].place, planning)
 	} else if s.ruledOutByZones == nil && !s.keepsZoneTolerance(r) {
@@ -247,13 +255,20 @@ func (s *search) findSafeOrder(r *route, from []string, swaps []routeSwap, tried
 	return nil
 }
 
-// compareSwaps orders swaps by their voters, then by their candidates. The candidate of the previous plan
-// comes first, so that changing figures do not change the decision.
-func (s *search) compareSwaps(x, y routeSwap) int {
-	return cmp.Or(
-		cmp.Compare(slices.Index(s.leavers, x.Out), slices.Index(s.leavers, y.Out)),
-		trueFirst(s.wasPlanned(x.Out, x.In), s.wasPlanned(y.Out, y.In)),
-		s.compareStandings(x.standing, y.standing))
+// swapOrder returns a function that orders these swaps by their voters, then by their candidates. The candidate of the
+// previous plan comes first until another is clearly nearer, so that changing figures do not change the decision.
+func (s *search) swapOrder(swaps []routeSwap) func(x, y routeSwap) int {
+	order := s.newRanking(each(swaps, func(m routeSwap) standing { return m.standing }))
+	stays := func(m routeSwap) bool {
+		return s.wasPlanned(m.Out, m.In) &&
+			!slices.ContainsFunc(swaps, func(o routeSwap) bool { return o.Out == m.Out && o.standing.isClearlyNearer(m.standing) })
+	}
+	return func(x, y routeSwap) int {
+		return cmp.Or(
+			cmp.Compare(slices.Index(s.leavers, x.Out), slices.Index(s.leavers, y.Out)),
+			trueFirst(stays(x), stays(y)),
+			order.compare(x.standing, y.standing))
+	}
 }
 
 // compareOutgoing orders the voters that may lose their vote, the first to go first.

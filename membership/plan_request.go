@@ -160,7 +160,7 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	} else if r := a.checkMayLoseVote(q.Out); r != nil {
 		reject(r.Code, q.Out, r.Detail, r.NextStep())
 	}
-	var standing fitness.Standing
+	var standing standing
 	var goal *Goal
 	place := a.vacancyOf(q.Out)
 	// A swap towards the destination is judged against that, whoever asks for it.

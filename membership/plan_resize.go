@@ -141,7 +141,8 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 		return nil, append(lacks, tooFew)
 	}
 	// The candidate of the previous plan keeps its place while it is fit.
-	best := *cmp.Or(find(ranked, func(s fitness.Standing) bool { return a.wasPlanned("", s.Host) }), &ranked[0])
+	stays := func(s standing) bool { return a.wasPlanned("", s.Host) && !ranked[0].isClearlyNearer(s) }
+	best := *cmp.Or(find(ranked, stays), &ranked[0])
 	if !a.lacksMemory(best.Host) { // describeNewcomer names memory whenever it is tolerated
 		place.tolerated = only(place.tolerated, func(s fitness.Signal) bool { return s != fitness.Memory })
 	}
@@ -162,7 +163,7 @@ type leaver struct {
 	crowd      int // the largest number of voters that would share a zone
 	zones      int // zones that would have a voter
 	leads      bool
-	standing   fitness.Standing
+	standing   standing
 }
 
 // Keeper returns the voter that stays if the owner asks for one: a pinned one, or the best. The owner
@@ -192,7 +193,7 @@ func (a *assessment) rankLeavers(keep string) (may []leaver, kept []Refusal) {
 		}
 		may = append(may, a.newLeaver(a.verdict(host)))
 	}
-	slices.SortFunc(may, a.compareLeavers)
+	a.sortLeavers(may)
 	return may, kept
 }
 
@@ -213,7 +214,7 @@ func (a *assessment) planShrink() (*Plan, []Refusal) {
 		}
 		return nil, kept
 	}
-	goes, standings := may[0], each(may, func(l leaver) fitness.Standing { return l.standing })
+	goes, standings := may[0], each(may, func(l leaver) standing { return l.standing })
 	out := goes.standing.Host
 	why := out + " ranks last of the voters that may go: " + goes.standing.Details()
 	if a.in.View.isDamaged(out) {
@@ -243,11 +244,16 @@ func (a *assessment) newLeaver(v fitness.Verdict) leaver {
 		wasPlanned: a.wasPlanned(v.Host, ""), leads: v.Host == a.leader, standing: a.standingFor(v.Host, place)}
 }
 
+// sortLeavers sorts the voters that may go, the first to go first.
+func (a *assessment) sortLeavers(all []leaver) {
+	slices.SortFunc(all, a.newRanking(each(all, func(l leaver) standing { return l.standing })).compareLeavers)
+}
+
 // compareLeavers orders the voters that may go: damaged, unfit, then unknown ones first; then those
 // whose removal leaves fewer slow pairs; then the previous plan, so that changing figures do not
 // change the decision; then the reverse ranking of candidates, by the zones of those that stay.
 // Among equals the leader is last, because it has to hand over first.
-func (a *assessment) compareLeavers(x, y leaver) int {
+func (r ranking) compareLeavers(x, y leaver) int {
 	xs, ys := x.standing, y.standing
 	xs.Host, ys.Host, xs.Crowd, ys.Crowd = "", "", 0, 0
 	return cmp.Or(
@@ -256,7 +262,7 @@ func (a *assessment) compareLeavers(x, y leaver) int {
 		trueFirst(x.wasPlanned, y.wasPlanned),
 		cmp.Compare(x.crowd, y.crowd),
 		cmp.Compare(y.zones, x.zones),
-		a.compareStandings(ys, xs),
+		r.compare(ys, xs),
 		trueFirst(!x.leads, !y.leads),
 		cmp.Compare(y.standing.Host, x.standing.Host),
 	)

@@ -75,7 +75,7 @@ func (a *assessment) planFirstSwap(r *route) *Plan {
 	why = append(why, a.describeNewcomer(m.standing, m.place))
 	why = append(why, a.describePowerCuts(slices.Concat(r.outs, r.ins))...)
 	ranked, _ := a.rankCandidates(m.place)
-	ranked = only(ranked, func(s fitness.Standing) bool { return !slices.Contains(m.place.beside, s.Host) }) // they get other votes
+	ranked = only(ranked, func(s standing) bool { return !slices.Contains(m.place.beside, s.Host) }) // they get other votes
 	p := &Plan{Out: m.Out, In: m.In, OutMember: a.memberID[m.Out], Figures: figures,
 		Steps: a.withStepDown(Swap, m.Out, planSteps(Swap, m.Out, m.In)), Ranked: a.formatRanking(m.standing, ranked), Goal: a.goalOf(r, m)}
 	return p.because(joinReasons(why))
@@ -111,7 +111,7 @@ func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) 
 }
 
 // describeNewcomer returns the part of a plan's reason about the host that gets the vote.
-func (a *assessment) describeNewcomer(s fitness.Standing, place vacancy) advice.Text {
+func (a *assessment) describeNewcomer(s standing, place vacancy) advice.Text {
 	s, phrase := a.asVoter(s), s.Host+" is fit"
 	missed := only(slices.Clone(place.tolerated), func(signal fitness.Signal) bool {
 		misses := func(r fitness.Reading) bool { return r.Signal == signal && limitsLikelyMissed(&r) > 0 }
@@ -150,9 +150,9 @@ func (a *assessment) withWaitingVoter(out string, lacks ...Refusal) []Refusal {
 
 // formatRanking returns the lines with which a plan lists hosts. The chosen one is first, because more than its
 // standing went into that choice.
-func (a *assessment) formatRanking(chosen fitness.Standing, ranked []fitness.Standing) []string {
-	ranked = append([]fitness.Standing{chosen}, only(ranked, func(s fitness.Standing) bool { return s.Host != chosen.Host })...)
-	return each(ranked[:min(len(ranked), maxRanked)], func(s fitness.Standing) string { return a.asVoter(s).String() })
+func (a *assessment) formatRanking(chosen standing, ranked []standing) []string {
+	ranked = append([]standing{chosen}, only(ranked, func(s standing) bool { return s.Host != chosen.Host })...)
+	return each(ranked[:min(len(ranked), maxRanked)], func(s standing) string { return a.asVoter(s).String() })
 }
 
 // explainNoCandidate says why no eligible host can take a voter's vote, or that no host is eligible.

@@ -93,7 +93,7 @@ func (a *assessment) unmarkedStandbys() []string {
 // allowAdvice returns the step that marks the best of these standbys, at most so many. It returns nil if each of
 // them lacks more than samples.
 func (a *assessment) allowAdvice(standbys []string, place vacancy, most int) advice.Text {
-	var ready []fitness.Standing
+	var ready []standing
 	var measuring []string
 	for _, host := range standbys {
 		if standing, r := a.judgeCandidate(host, place); r == nil {
@@ -102,8 +102,8 @@ func (a *assessment) allowAdvice(standbys []string, place vacancy, most int) adv
 			measuring = append(measuring, host)
 		}
 	}
-	slices.SortFunc(ready, a.compareStandings)
-	hosts := append(each(ready, func(s fitness.Standing) string { return s.Host }), measuring...)
+	slices.SortFunc(ready, a.newRanking(ready).compare)
+	hosts := append(each(ready, func(s standing) string { return s.Host }), measuring...)
 	if hosts = hosts[:min(len(hosts), most)]; len(hosts) == 0 {
 		return nil
 	}
