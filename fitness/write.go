@@ -2,56 +2,76 @@ package fitness
 
 import "slices"
 
-// Write is how long a write takes if leader leads the voters and the given number of other
-// voters is lost. It is Inf if too few are left for a quorum.
+// Writes returns how long a write takes for the clients of each voter, in the order of the voters, if leader leads
+// them and the given number of other voters is lost. All are Inf if too few are left for a quorum.
 //
-// A write first goes to the leader. Clients are assumed to be at all voters alike, so the
-// median of the voters' round trips to the leader counts. Then the leader writes to its own
-// disk and sends the entry to the others at the same time. It waits for as many of them as the
-// quorum needs. Each takes a round trip and an fsync.
+// A write goes from the client's member to the leader. The leader writes to its own disk and sends the entry to the
+// others at the same time. It waits for as many of them as the quorum needs. The client's member answers once it has
+// stored the entry too. So a slow follower is slow for its own clients, even if the quorum is fast.
 //
 // fsync and trip say how long each part takes. For an unknown part the caller chooses: 0 makes
 // the result a lower bound, Inf an upper bound.
-func Write(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) Figure {
-	commit, roundTrips := commitAndRoundTrips(voters, leader, lost, fsync, trip)
-	median := roundTrips[(len(roundTrips)-1)/2]
-	return commit + median
+func Writes(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) []Figure {
+	commit, times := commitAndDelays(voters, leader, lost, fsync, trip)
+	for i := range times {
+		times[i] += commit
+	}
+	return times
 }
 
-// MeanWrite is Write with the mean of the voters' round trips to the leader instead of their median. So
-// it also counts the clients of a single distant voter.
+// Write is the median of Writes: what the clients of most voters see.
+func Write(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) Figure {
+	commit, delays := commitAndDelays(voters, leader, lost, fsync, trip)
+	if len(delays) == 0 {
+		return commit
+	}
+	slices.Sort(delays)
+	return commit + delays[(len(delays)-1)/2]
+}
+
+// MeanWrite is the mean of Writes. So it also counts the clients of a single slow voter.
 func MeanWrite(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) Figure {
-	took, roundTrips := commitAndRoundTrips(voters, leader, lost, fsync, trip)
-	for _, roundTrip := range roundTrips {
-		took += roundTrip / Figure(len(roundTrips))
+	took, delays := commitAndDelays(voters, leader, lost, fsync, trip)
+	slices.Sort(delays) // so that the order of the voters cannot change the rounding
+	for _, delay := range delays {
+		took += delay / Figure(len(delays))
 	}
 	return took
 }
 
-// commitAndRoundTrips returns the two parts of a write's time. The first is how long the leader waits until
-// a quorum has the entry on disk, if the fastest lost followers are gone. The second are the round trips
-// from each voter to the leader, sorted. The leader's own is 0.
-func commitAndRoundTrips(
+// idleFsync is the longest fsync, in seconds, with which a disk is usually idle when the next write comes.
+const idleFsync = 0.005
+
+// storeTime returns how long a member needs to store an entry. A slow disk is often still busy with an earlier
+// one, so the time above idleFsync counts twice. docs/7-background/performance.md#the-time-of-a-write has the measurements.
+func storeTime(fsync Figure) Figure { return fsync + max(0, fsync-idleFsync) }
+
+// commitAndDelays returns the two parts of a write's time. The first is how long the leader waits until a quorum has
+// the entry on disk, if the fastest lost followers are gone. The second is how much longer each voter's clients wait.
+func commitAndDelays(
 	voters []string, leader string, lost int, fsync func(string) Figure, trip func(a, b string) Figure,
-) (commit Figure, roundTrips []Figure) {
+) (commit Figure, delays []Figure) {
 	acks := make([]Figure, 0, MaxVoters) // when each follower has confirmed the entry
-	roundTrips = make([]Figure, 1, len(voters)+1)
-	for _, v := range voters {
+	stores := make([]Figure, 0, MaxVoters)
+	delays = make([]Figure, len(voters))
+	for i, v := range voters {
+		stores = append(stores, storeTime(fsync(v)))
 		if v != leader {
-			roundTrip := trip(leader, v)
-			acks = append(acks, roundTrip+fsync(v))
-			roundTrips = append(roundTrips, roundTrip)
+			delays[i] = trip(leader, v)
+			acks = append(acks, delays[i]+stores[i])
 		}
 	}
 	slices.Sort(acks)
-	slices.Sort(roundTrips)
-	needed := len(voters) / 2 // followers that the quorum needs
-	switch {
-	case needed+lost > len(acks):
-		return Inf, roundTrips
-	case needed == 0:
-		return fsync(leader), roundTrips
-	default:
-		return max(fsync(leader), acks[needed+lost-1]), roundTrips
+	commit = storeTime(fsync(leader))
+	if needed := len(voters) / 2; needed+lost > len(acks) { // followers that the quorum needs
+		commit = Inf
+	} else if needed > 0 {
+		commit = max(commit, acks[needed+lost-1])
 	}
+	for i, store := range stores {
+		if store > commit {
+			delays[i] += store - commit
+		}
+	}
+	return commit, delays
 }

@@ -32,19 +32,22 @@ func (l Leadership) String() string {
 	for i, t := range l.Writes[:min(len(l.Writes), 5)] {
 		switch {
 		case i == 0:
-			text += t.Most.Text("s") + " with " + t.Leader + " as the leader"
+			text += t.Most.Text("s") + " with " + t.Leader + " as the leader" + t.Slowest.Suffix()
 		case t.Most < fitness.Inf:
-			text += ", " + t.Most.Text("s") + " with " + t.Leader
+			text += ", " + t.Most.Text("s") + " with " + t.Leader + t.Slowest.Suffix()
 		}
 	}
 	return text
 }
 
-// WriteTime is how long a write takes with this Leader: between Least and Most, in seconds.
+// WriteTime is how long a write takes with this Leader: between Least and Most, in seconds. That is the
+// median over the voters' clients.
 type WriteTime struct {
 	Leader string         `json:"leader"`
 	Least  fitness.Figure `json:"least"`
 	Most   fitness.Figure `json:"most"`
+	// Slowest is absent unless the clients of one voter wait much longer.
+	Slowest SlowServer `json:"slowest,omitzero"`
 }
 
 // LeaderMove is a move of etcd's leader from one voter to another.
@@ -210,7 +213,8 @@ func (a *assessment) planMoveToFastest(may func(voter string) bool) *LeaderMove 
 func (a *assessment) newLeaderMove(now, next WriteTime, reason string) *LeaderMove {
 	m := &LeaderMove{From: now.Leader, To: next.Leader, Member: a.memberID[next.Leader],
 		Before: now.Least, After: next.Most, By: ByController, At: a.in.Now}
-	m.Why = fmt.Sprintf("a write takes %s with %s as the leader, %s with %s", now.Least.Text("s"), m.From, next.Most.Text("s"), m.To)
+	m.Why = fmt.Sprintf("a write takes %s with %s as the leader, %s with %s", now.Least.Text("s"), m.From, next.Most.Text("s"), m.To) +
+		next.Slowest.Suffix()
 	if a.in.View.Trips != nil {
 		m.Why = "by " + ByTrips + ", " + m.Why
 	}
@@ -312,33 +316,40 @@ func (a *assessment) recentWriteTime(leader string) WriteTime {
 	if a.in.View.Trips != nil {
 		return a.writeTimeByTrips(leader)
 	}
-	took := func(unknown fitness.Figure, choose func(a, b fitness.Figure) fitness.Figure) fitness.Figure {
-		pick := func(readings ...*fitness.Reading) fitness.Figure {
-			out, known := unknown, false
-			for _, r := range readings {
-				if r == nil || r.Lately == [2]fitness.Figure{} {
-					continue
-				}
-				f := choose(r.Lately[0], r.Lately[1])
-				if known {
-					f = choose(out, f)
-				}
-				out, known = f, true
+	fsync, trip := a.recentParts(fitness.Inf, func(a, b fitness.Figure) fitness.Figure { return max(a, b) })
+	most := fitness.Write(a.voters, leader, 0, fsync, trip)
+	fsync, trip = a.recentParts(0, func(a, b fitness.Figure) fitness.Figure { return min(a, b) })
+	return WriteTime{leader, fitness.Write(a.voters, leader, 0, fsync, trip), most,
+		a.findSlowServer(a.voters, fitness.Writes(a.voters, leader, 0, fsync, trip), most)}
+}
+
+// recentParts returns the times of fsyncs and round trips by the newest samples. choose picks one of two medians.
+func (a *assessment) recentParts(
+	unknown fitness.Figure, choose func(a, b fitness.Figure) fitness.Figure,
+) (fsync func(string) fitness.Figure, trip func(x, y string) fitness.Figure) {
+	pick := func(readings ...*fitness.Reading) fitness.Figure {
+		out, known := unknown, false
+		for _, r := range readings {
+			if r == nil || r.Lately == [2]fitness.Figure{} {
+				continue
 			}
-			return out
+			f := choose(r.Lately[0], r.Lately[1])
+			if known {
+				f = choose(out, f)
+			}
+			out, known = f, true
 		}
-		return fitness.Write(a.voters, leader, 0, func(v string) fitness.Figure {
-			own := *a.reading(v, fitness.WALFsync)
-			if h := own.Histogram; h != nil { // 99 % of etcd's own fsyncs took no longer
-				own.Lately = [2]fitness.Figure{min(own.Lately[0], h.Hi), min(own.Lately[1], h.Hi)}
-			}
-			return pick(&own)
-		}, func(x, y string) fitness.Figure {
-			b := a.roundTrips(x, y)
-			return pick(b.out, b.back)
-		})
+		return out
 	}
-	return WriteTime{leader,
-		took(0, func(a, b fitness.Figure) fitness.Figure { return min(a, b) }),
-		took(fitness.Inf, func(a, b fitness.Figure) fitness.Figure { return max(a, b) })}
+	fsync = func(v string) fitness.Figure {
+		own := *a.reading(v, fitness.WALFsync)
+		if h := own.Histogram; h != nil { // 99 % of etcd's own fsyncs took no longer
+			own.Lately = [2]fitness.Figure{min(own.Lately[0], h.Hi), min(own.Lately[1], h.Hi)}
+		}
+		return pick(&own)
+	}
+	return fsync, func(x, y string) fitness.Figure {
+		b := a.roundTrips(x, y)
+		return pick(b.out, b.back)
+	}
 }

@@ -50,17 +50,18 @@ func (a *assessment) tripBetween(x, y string) (way Trip, known bool) {
 // agents. The time that the disks take is unknown and left out.
 func (a *assessment) writeTimeByTrips(leader string) WriteTime {
 	none := func(string) fitness.Figure { return 0 }
-	return WriteTime{leader,
-		fitness.Write(a.voters, leader, 0, none, func(x, y string) fitness.Figure {
-			t, _ := a.tripBetween(x, y)
-			return t.Least
-		}),
-		fitness.Write(a.voters, leader, 0, none, func(x, y string) fitness.Figure {
-			if t, known := a.tripBetween(x, y); known {
-				return t.Most
-			}
-			return fitness.Inf
-		})}
+	shortest := func(x, y string) fitness.Figure {
+		t, _ := a.tripBetween(x, y)
+		return t.Least
+	}
+	most := fitness.Write(a.voters, leader, 0, none, func(x, y string) fitness.Figure {
+		if t, known := a.tripBetween(x, y); known {
+			return t.Most
+		}
+		return fitness.Inf
+	})
+	return WriteTime{leader, fitness.Write(a.voters, leader, 0, none, shortest), most,
+		a.findSlowServer(a.voters, fitness.Writes(a.voters, leader, 0, none, shortest), most)}
 }
 
 // isWorthMoving reports whether a write with another leader is worth a leader move.

@@ -151,6 +151,7 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 	}
 	if !p.Change().Regrades() {
 		op.WorstBefore = a.worstRoundTrip()
+		op.Figures = slices.Concat(op.Figures, a.worstFsyncFigures(fsyncBeforeFigure))
 	}
 	return op
 }
@@ -178,7 +179,7 @@ func End(in Inputs, op Operation, o Outcome) Operation {
 	return op
 }
 
-// Measured adds the worst round trip after an operation. Nobody knows it when the operation
+// Measured adds the worst round trip and fsync after an operation. Nobody knows them when the operation
 // ends, since samples from before a change of members do not count. So the controller calls
 // Measured again in later rounds. ok is true once, when every pair of the voters has a full
 // window.
@@ -190,7 +191,10 @@ func Measured(in Inputs, op Operation) (measured Operation, ok bool) {
 	if !slices.Equal(in.View.memberIDs(), op.MembersAfter) {
 		return op, false
 	}
-	op.WorstAfter = assess(in).worstRoundTrip()
+	a := assess(in)
+	if op.WorstAfter = a.worstRoundTrip(); op.WorstAfter != nil {
+		op.Figures = slices.Concat(op.Figures, a.worstFsyncFigures(fsyncAfterFigure))
+	}
 	return op, op.WorstAfter != nil
 }
 

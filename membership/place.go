@@ -60,6 +60,8 @@ type WriteCost struct {
 	// as may fail, so that a write waits for the slowest one.
 	Write    fitness.Figure `json:"write"`
 	Degraded fitness.Figure `json:"degraded"`
+	// Slowest is absent unless the clients of one voter wait much longer than most, while all voters answer.
+	Slowest SlowServer `json:"slowest,omitzero"`
 }
 
 // String is "best voters: h4 h5 h6; a write would take 2.10 ms instead of 313 ms; 3 swaps, about
@@ -84,7 +86,7 @@ func (d Destination) Gain() string {
 	switch before, after := d.Before, d.After; {
 	case after == WriteCost{}:
 	case isSlower(before.Write, after.Write):
-		return fmt.Sprintf(format, after.Write.Text("s"), before.Write.Text("s"))
+		return fmt.Sprintf(format, after.Write.Text("s")+after.Slowest.Suffix(), before.Write.Text("s")+before.Slowest.Suffix())
 	case isSlower(before.Degraded, after.Degraded):
 		down := text.Count(Tolerance(len(d.Voters), len(d.Voters)), "voter")
 		return fmt.Sprintf("with %s down, "+format, down, after.Degraded.Text("s"), before.Degraded.Text("s"))

@@ -18,20 +18,39 @@ func (c WriteCost) mean() fitness.Figure { return c.Write + failureShare*(c.Degr
 // writeCost returns how long writes take with these voters and the best of the given leaders. It returns the
 // zero value if a needed measurement is missing.
 func (a *assessment) writeCost(voters, leaders []string) WriteCost {
-	fsync := func(v string) fitness.Figure { return a.estimateTime(v, "").time }
-	trip := func(x, y string) fitness.Figure { return a.estimateTime(x, y).time }
-	c := WriteCost{fitness.Inf, fitness.Inf}
-	for _, leader := range leaders {
-		if len(leaders) == 1 || !a.isWitness(leader) {
-			c.Write = min(c.Write, fitness.MeanWrite(voters, leader, 0, fsync, trip))
-			c.Degraded = min(c.Degraded, fitness.MeanWrite(voters, leader, Tolerance(len(voters), len(voters)), fsync, trip))
-		}
-	}
-	if c.Degraded == fitness.Inf {
-		return WriteCost{}
+	c, _ := a.writeCostAndLeader(voters, leaders)
+	return c
+}
+
+// describeWriteCost is writeCost with the slow server, which only views need.
+func (a *assessment) describeWriteCost(voters, leaders []string) WriteCost {
+	c, leader := a.writeCostAndLeader(voters, leaders)
+	if leader != "" {
+		c.Slowest = a.findSlowServer(voters, fitness.Writes(voters, leader, 0, a.expectedFsync, a.expectedTrip),
+			fitness.Write(voters, leader, 0, a.expectedFsync, a.expectedTrip))
 	}
 	return c
 }
+
+func (a *assessment) writeCostAndLeader(voters, leaders []string) (c WriteCost, best string) {
+	c = WriteCost{Write: fitness.Inf, Degraded: fitness.Inf}
+	for _, leader := range leaders {
+		if len(leaders) > 1 && a.isWitness(leader) {
+			continue
+		}
+		if took := fitness.MeanWrite(voters, leader, 0, a.expectedFsync, a.expectedTrip); took < c.Write {
+			c.Write, best = took, leader
+		}
+		c.Degraded = min(c.Degraded, fitness.MeanWrite(voters, leader, Tolerance(len(voters), len(voters)), a.expectedFsync, a.expectedTrip))
+	}
+	if c.Degraded == fitness.Inf {
+		return WriteCost{}, ""
+	}
+	return c, best
+}
+
+func (a *assessment) expectedFsync(host string) fitness.Figure { return a.estimateTime(host, "").time }
+func (a *assessment) expectedTrip(x, y string) fitness.Figure  { return a.estimateTime(x, y).time }
 
 // estimate is how long a round trip or an fsync will take, and how many recorded windows say so.
 type estimate struct {

@@ -105,7 +105,7 @@ func (a *assessment) compareWrites(from, to []string) Destination {
 	if slices.Contains(from, a.leader) {
 		leaders = []string{a.leader}
 	}
-	return Destination{Voters: to, Before: a.writeCost(from, leaders), After: a.writeCost(to, to)}
+	return Destination{Voters: to, Before: a.describeWriteCost(from, leaders), After: a.describeWriteCost(to, to)}
 }
 
 // newDestination describes a way to other voters, with the cost of writes and the time that it takes.

@@ -152,6 +152,10 @@ func (s *search) pickBestRoute(routes []*route) *route {
 	}
 	first := slices.MinFunc(routes, byMerit)
 	keep(func(r *route) bool { return byMerit(r, first) == 0 })
+	equals := slices.Clone(routes)
+	keep(func(r *route) bool {
+		return !slices.ContainsFunc(equals, func(o *route) bool { return s.replacesSlowerVoters(o, r) })
+	})
 	for i := range first.swaps {
 		swaps := each(routes, func(r *route) routeSwap { return r.swaps[i] })
 		order := s.swapOrder(swaps)
@@ -159,6 +163,13 @@ func (s *search) pickBestRoute(routes []*route) *route {
 		keep(func(r *route) bool { return order(r.swaps[i], best) == 0 })
 	}
 	return routes[0]
+}
+
+// replacesSlowerVoters reports whether a route makes clearly better use of the same candidates than another. If there
+// are too few for all unfit voters, those that stay remain slow for their own clients.
+func (s *search) replacesSlowerVoters(r, than *route) bool {
+	return r.windows >= fitness.FewWindows && isMuchFaster(r.cost.mean(), than.cost.mean()) && slices.Equal(r.ins, than.ins) &&
+		sum(r.outs, s.riskCost) >= sum(than.outs, s.riskCost) && s.zoneTolerance(r.voters) >= s.zoneTolerance(than.voters)
 }
 
 // outlineRoute returns the route on which the ins replace the outs, with its price but without its swaps.

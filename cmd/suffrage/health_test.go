@@ -195,7 +195,8 @@ func TestAllViewsAdviseOneCommandForADeadHost(t *testing.T) {
 }
 
 func TestEachScreenShowsOneWriteTime(t *testing.T) {
-	times := regexp.MustCompile(`[Aa] write (?:takes|would take|falls from) ([\d.]+ m?s(?: instead of [\d.]+ m?s)?)|(, [\d.]+ m?s with h\d)`)
+	times := regexp.MustCompile(`[Aa] write (?:takes|would take|falls from) ([\d.]+ m?s(?: \(.*?\))?(?: instead of [\d.]+ m?s)?)` +
+		`|(, [\d.]+ m?s with h\d)`)
 	states, best := maps.Clone(pagetest.States), pagetest.Laptops
 	best.Best = true
 	states["the README's"], states["the README's with best"] = pagetest.Laptops, best

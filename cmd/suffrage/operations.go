@@ -41,7 +41,8 @@ func newOperationsListCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List the open operation and past ones, newest first",
-		Long: `WORST P99 is the slowest round trip between two voters, before and after.
+		Long: `WORST P99 is the slowest round trip between two voters, before and after. If a
+swap replaced a slow disk, it is the slowest fsync of a voter.
 
 Exit codes: 0 listed; 1 not all could be read, with the reason; 2 wrong arguments
 or settings.`,

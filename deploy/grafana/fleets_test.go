@@ -10,12 +10,14 @@ func fleets() Dashboard {
 		Description: "One row for each fleet that this Prometheus scrapes.",
 		Panels: []Panel{
 			{Title: "Fleets", Kind: Table, Unit: Count, Width: 24, Height: 16,
-				Description: "Click on a fleet's name to open its dashboard. The write time is predicted from measurements, and is the upper bound. An empty cell is unknown.",
+				Description: "Click on a fleet's name to open its dashboard. The write time is predicted from measurements. " +
+					"If one server is much slower for its clients, it is that server's. An empty cell is unknown.",
 				Queries: []Query{
 					{quorum, "Quorum"},
 					{"max by (fleet) (suffrage_lasting_tolerance or suffrage_tolerance)", "Voters it can lose"},
 					{coded("suffrage_decision", "kind", "fleet", "", "steady", "plan", "step", "refused"), "Plan"},
-					{`max by (fleet) (suffrage_leader_write_seconds{bound="most"} and on (fleet, host) suffrage_host_role{role="leader"} == 1)`, "Write time"},
+					{`max by (fleet) (suffrage_leader_write_seconds{bound="most"} and on (fleet, host) suffrage_host_role{role="leader"} == 1` +
+						` or suffrage_slow_server_write_seconds)`, "Write time"},
 					{"time() - max by (fleet) (max_over_time(" + proven + "[14d]) != 0) or 0 * max by (fleet) (" + proven + ") - 1", "Age of the proven backup"}},
 				Columns: map[string]Column{
 					"Quorum":                   {Count, map[string]Word{"-1": {"unknown", orange}, "0": {"lost", red}, "1": {"yes", green}}},

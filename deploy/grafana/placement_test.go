@@ -33,8 +33,10 @@ func placement() Dashboard {
 				Description: "The hosts that vote after all swaps, by placement.",
 				Queries:     []Query{{"2 * (" + bestVoters + " and on (host) (" + voters + ")) or " + bestVoters, "{{host}} with {{placement}}"}}},
 			{Title: "A write with each voter as the leader", Kind: Series, Unit: Seconds, Min: &zero,
-				Description: "The upper end of the prediction from round trips and disks.",
-				Queries:     []Query{{`max by (host) (suffrage_leader_write_seconds{bound="most"})`, "{{host}}"}}},
+				Description: "The upper end of the prediction from round trips and disks. " +
+					"The clients of a server show 0 unless they wait much longer.",
+				Queries: []Query{{`max by (host) (suffrage_leader_write_seconds{bound="most"})`, "{{host}}"},
+					{"max by (host) (suffrage_slow_server_write_seconds)", "clients of {{host}}"}}},
 			writeGain("A write before and after the swaps", "full", "Predicted, while all voters answer."),
 			writeGain("The same with voters down", "bare", "Predicted, while as many voters are down as may fail."),
 			{Title: "Limits that all hosts miss", Kind: Timeline, Unit: Count, Words: yesNo, Width: 24, Height: 6,

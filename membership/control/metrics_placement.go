@@ -10,9 +10,13 @@ import (
 	"suffrage/membership"
 )
 
+const slowServerHelp = "Predicted time of a write for the clients of the slowest voter, if they wait much longer than most; " +
+	"0 for all other voters."
+
 var (
 	placementDesc        = newDesc("placement", "1 for the placement: limits or best; 0 for the other.", "placement")
 	leaderWriteDesc      = newDesc("leader_write_seconds", "Predicted time of a write with this voter as the leader; bound is least or most. Absent while it is unknown.", "host", "bound")
+	slowServerDesc       = newDesc("slow_server_write_seconds", slowServerHelp, "host")
 	leaderMoveDesc       = newDesc("leader_move_planned", "1 for the voter that should become the leader now, 0 for the others. In mode dry-run, suffrage mode lead allows the move.", "host")
 	destinationVoterDesc = newDesc("destination_voter", "1 for each of the best voters under this placement; absent if the present voters stay. While the placement is limits, best shows what it would gain.", "placement", "host")
 	destinationSwapsDesc = newDesc("destination_swaps", "Swaps left until the best voters vote; 0 if the present voters stay. suffrage plan shows the next one.", "placement")
@@ -25,7 +29,7 @@ var (
 
 // placementDescs returns the descriptions of the gauges about placement and lasting unfitness.
 func placementDescs() []*prometheus.Desc {
-	return []*prometheus.Desc{placementDesc, leaderWriteDesc, leaderMoveDesc, destinationVoterDesc, destinationSwapsDesc,
+	return []*prometheus.Desc{placementDesc, leaderWriteDesc, slowServerDesc, leaderMoveDesc, destinationVoterDesc, destinationSwapsDesc,
 		destinationTimeDesc, destinationWriteDesc, sharedDesc, voterUnfitDesc, lastingToleranceDesc}
 }
 
@@ -55,6 +59,19 @@ func collectPlacement(gauge gaugeFunc, in membership.Inputs, d membership.Decisi
 				gauge(leaderWriteDesc, float64(w.Most), w.Leader, "most")
 			}
 		}
+		collectSlowServer(gauge, in.View, l.Writes)
+	}
+}
+
+// collectSlowServer emits the slow server under the present leader, unless the time of a write is unknown.
+func collectSlowServer(gauge gaugeFunc, v membership.View, writes []membership.WriteTime) {
+	present := slices.IndexFunc(writes, func(w membership.WriteTime) bool { return v.Role(w.Leader) == "leader" && w.Most < fitness.Inf })
+	if present < 0 {
+		return
+	}
+	slow := writes[present].Slowest
+	for _, w := range writes {
+		gauge(slowServerDesc, oneIf(w.Leader == slow.Host)*float64(slow.Write), w.Leader)
 	}
 }
 

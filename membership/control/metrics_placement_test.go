@@ -56,6 +56,17 @@ func TestDryRunIsInMetricsAndLog(t *testing.T) {
 	}
 }
 
+func TestSlowServerIsInMetrics(t *testing.T) {
+	view := membership.View{Members: []membership.Member{
+		{ID: "a", Name: "h1", Host: "h1", Responding: true, Leader: "a"}, {ID: "c", Name: "h3", Host: "h3", Responding: true, Leader: "a"}}}
+	writes := []membership.WriteTime{
+		{Leader: "h1", Most: 0.002, Slowest: membership.SlowServer{Host: "h3", Write: 0.2}}, {Leader: "h3", Most: 0.2}}
+	r := prepare(t, newTestFleet(period, 3, 2))
+	r.loop.last.Store(&State{Inputs: membership.Inputs{View: view},
+		Decision: membership.Decision{Leadership: &membership.Leadership{Writes: writes}}})
+	wantSeries(t, values(t, r.reg), map[string]float64{`slow_server_write_seconds{host=h1}`: 0, `slow_server_write_seconds{host=h3}`: 0.2})
+}
+
 // All three voters miss the limit for their disks, and something else happens to h3.
 func TestAlertMetricsIgnoreSharedAndShortTrouble(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -31,6 +31,9 @@ var clauseEnd = regexp.MustCompile(`[,;]?\n|[,;] `)
 // age is how long a decision has stood. A command prints it only once a controller has decided the same.
 var age = regexp.MustCompile(` \(for [^)]*\)|, for \d[\w .]*(])`)
 
+// slowServer follows the time of a write. Whether a command prints it depends on who leads, and on the machine's load.
+var slowServer = regexp.MustCompile(`\s+\([^()]*'s\s+clients\)`)
+
 // Lacks returns the first clause of a page's example that a command did not print, or "". The
 // clauses must come in the page's order. Figures, times, IDs, host names and line breaks may differ,
 // and the command may print more, such as the warnings of a busy machine.
@@ -40,6 +43,7 @@ func Lacks(said, shown string) string {
 		kinds = append(kinds, "("+v.shown+")")
 	}
 	varies := regexp.MustCompile(strings.Join(kinds, "|"))
+	said, shown = slowServer.ReplaceAllString(said, ""), slowServer.ReplaceAllString(shown, "")
 	said, shown = age.ReplaceAllString(strings.Join(strings.Fields(said), " "), "$1"), age.ReplaceAllString(shown, "$1")
 	for _, clause := range clauseEnd.Split(shown, -1) {
 		clause = strings.Join(strings.Fields(clause), " ")

@@ -14,6 +14,7 @@ func TestLacks(t *testing.T) {
 		{"a line that begins with a digit", "of 58.3 ms\n1 swap", "of 59.1 ms\n1 swap", ""},
 		{"an age", "waiting (for 1 min 2 s):\n pinned [hold, for\n3 s]", "waiting:\n pinned [hold]", ""},
 		{"no age yet", "would swap, because", "would swap (for 11 s), because", ""},
+		{"another slow server", "9 ms (21 ms for h4's\nclients) instead of 90 ms", "8 ms instead of 59 ms (158 ms for h3's clients)", ""},
 		{"a count", "2 of 3 voters answer", "3 of 3 voters answer", "3 of 3 voters answer"},
 		{"another word", "h3 voter fit", "h3 voter unfit", "h3 voter unfit"},
 		{"another order", "b\na", "a\nb", "b"},

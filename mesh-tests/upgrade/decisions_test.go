@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/fitness"
 	"suffrage/membership"
 )
 
@@ -68,12 +69,24 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{second, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
 	{third, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
 	{fourth, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
+	{fourth, `/record\.txt:299 → plan h3>h4`, "a slow disk kept its vote, because the wait of its own clients was not counted"},
+	{fifth, `/record\.txt:300 → plan h3>h4`, "a slow disk kept its vote, because the wait of its own clients was not counted"},
 }
 
 const fencedDuringPause = `(/returned\.txt:58|^simulated: refused paused\(\)) → plan h\d?> dead`
 
 // texts may be worded better at any time. Figures, reasons and the ranking only explain an answer.
 var texts = []string{"detail", "why", "text", "next", "advice", "ranked", "note", "warnings", "figures", "reasons", "turned_back"}
+
+// changedWriteTime matches a predicted time that has another value. With a slow disk, the releases up to the fifth
+// predicted too little. They forgot that server's own clients, and the wait for an earlier fsync.
+var changedWriteTime = regexp.MustCompile(
+	`^\.(leadership\.(writes\[\d+]\.\w+|move\.(before|after))|(destination|with_best)\.(before|after)\.(write|degraded)) was `)
+
+func isSlowDisk(r fitness.Reading) bool {
+	const slow = 0.005
+	return r.Signal == fitness.WALFsync && (max(r.P50, r.Lately[0], r.Lately[1]) > slow || r.Record != nil && r.Record.Typical > slow)
+}
 
 // most is how many situations a failing test prints.
 const most = 20
@@ -85,10 +98,14 @@ type comparison struct {
 	count, failed int
 }
 
-func (c *comparison) add(name string, was any, now membership.Decision) {
+func (c *comparison) add(name string, was any, in membership.Inputs) {
 	c.t.Helper()
 	c.count++
+	now := membership.Decide(in)
 	changes := lost("", was, values(c.t, now), texts...)
+	if slices.Index(releases, release) <= slices.Index(releases, fifth) && slices.ContainsFunc(in.Readings, isSlowDisk) {
+		changes = slices.DeleteFunc(changes, changedWriteTime.MatchString)
+	}
 	if len(changes) == 0 {
 		return
 	}
@@ -154,7 +171,7 @@ func TestRecordedInputsAreDecidedAsBefore(t *testing.T) {
 		if (release == third || release == fourth) && in.Policy.Distro().Embedded {
 			dropPredictedTimes(all[name].Decision)
 		}
-		c.add(name, all[name].Decision, membership.Decide(in))
+		c.add(name, all[name].Decision, in)
 	}
 	c.end()
 	if c.count < 600 {

@@ -22,6 +22,12 @@ var newGoNames = map[string]string{
 	"membership/host.K3sUnit.ReadAdditions":   "checks and previews need the owner's settings apart from Suffrage's",
 	"membership/host.K3sUnit.UpdateAdditions": "orders, root commands and K3s's start share one writer",
 
+	"fitness.Writes":                  "decisions and reports need the time of a write for each voter's clients",
+	"membership.SlowServer":           "the type of the next two keys",
+	"membership.WriteCost.Slowest":    "a key of a decision: one write time would hide a slow server",
+	"membership.WriteTime.Slowest":    "the same for the times of the last minute",
+	"membership.Operation.WorstFsync": "views show that a swap has replaced a slow disk",
+
 	"membership.Node.Cordoned":            "a key of the recorded inputs: a cordoned standby gets no automatic vote",
 	"membership.Node.K3sCommand":          "a key of the recorded inputs: a swap sees the old server return as an agent",
 	"membership.View.Neighbours":          "a key of the recorded inputs: a plan says what it would break",

@@ -129,7 +129,7 @@ func (m Model) OwnCause(host string) string {
 func (m Model) WriteTime() string {
 	for _, h := range m.Hosts {
 		if l := view.PresentWrite(m.Decision, m.Quorum.Service, h.Name); l != nil && h.Role == "leader" {
-			return l.Writes[0].Most.Text("s")
+			return l.Writes[0].Most.Text("s") + l.Writes[0].Slowest.Suffix()
 		}
 	}
 	return ""

@@ -84,6 +84,7 @@ var words = template.FuncMap{
 	"chart":            chartOf,
 	"picture":          pictureOf,
 	"timeline":         timelineOf,
+	"worst":            view.WorstChange,
 	"outcome":          view.Outcome,
 	"whole":            func() int { return fitness.Whole },
 	"kind":             kind,

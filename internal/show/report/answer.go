@@ -16,6 +16,8 @@ const (
 	Yes Verdict = "yes"
 	// LeadIsEnough: only the leader should have moved.
 	LeadIsEnough Verdict = "lead"
+	// LeadHelps: the leader should have moved, but some server's clients would have stayed slow.
+	LeadHelps Verdict = "lead-helps"
 	// Hardly: something should have moved, but rarely.
 	Hardly Verdict = "hardly"
 	// No: nothing should have moved.
@@ -31,14 +33,14 @@ const (
 const (
 	// leastShare is the share of the time from which a move is worth a switch: a quarter of an hour a day.
 	leastShare = 0.01
-	// leastTrial is how long nothing must have moved for a No. Links and disks change with the hour of the day.
+	// leastTrial is how long it takes to be sure that no vote should move. Links and disks change with the hour.
 	leastTrial = 24 * time.Hour
 )
 
 // Answer is whether mode active is worth it. It counts only the time since the voters last changed.
 type Answer struct {
-	// Verdict is "yes", "lead" (that mode is enough), "hardly", "no" or "active" (it is already). If the answer is
-	// not known, it is "unmarked" or "too-early".
+	// Verdict is "yes", "lead" (that mode is enough), "lead-helps" (but some clients stay slow), "hardly", "no" or
+	// "active" (it is already). If the answer is not known, it is "unmarked" or "too-early".
 	Verdict Verdict `json:"verdict"`
 	// Placement is the one to choose; absent if it can stay.
 	Placement membership.Placement `json:"placement,omitempty"`
@@ -57,6 +59,8 @@ type Answer struct {
 	// Leaders and Writes are as in the effect.
 	Leaders []LedSpan `json:"leaders,omitempty"`
 	Writes  Compared  `json:"writes"`
+	// SlowServers are the voters whose clients no leader move would help.
+	SlowServers []SlowServerSpan `json:"slow_servers,omitempty"`
 	// Unmarked are the hosts without a mark, if there is a standby.
 	Unmarked []string `json:"unmarked,omitempty"`
 
@@ -91,6 +95,7 @@ func (t *trial) answer() Answer {
 	a.Unmarked, a.hasStandby, a.triedLimits = unmarked(m), len(m.Hosts) > len(m.Voters), t.triedLimits
 
 	matters := func(seconds float64) bool { return seconds >= leastShare*a.RecordedSeconds }
+	a.SlowServers = t.slow.lasting(matters)
 	chosen := slices.IndexFunc(a.Outcomes, func(o Outcome) bool { return matters(o.Seconds) })
 	if chosen >= 0 {
 		a.Placement = a.Outcomes[chosen].Placement
@@ -106,9 +111,12 @@ func (t *trial) answer() Answer {
 		a.Verdict, a.Next = Yes, activate(a.Placement)
 	case lacksMarks(m):
 		a.Verdict, a.Next = Unmarked, advice.Sudo("suffrage host eligible %s", a.Unmarked).String()
+	case t.judged < leastTrial:
 	case m.Mode == membership.DryRun && matters(t.leaders.spans.total().Seconds()):
 		a.Verdict, a.Next = LeadIsEnough, advice.Sudo("suffrage mode lead").String()
-	case t.judged < leastTrial:
+		if len(a.SlowServers) > 0 {
+			a.Verdict = LeadHelps
+		}
 	case len(a.Outcomes)+len(a.Plans) > 0:
 		a.Verdict = Hardly
 	default:
@@ -158,8 +166,9 @@ func (a Answer) PromotedHosts() (hosts []string) {
 
 func (o *option) outcome(p membership.Placement) Outcome {
 	d := o.ways.report()[0].Destination
-	d.Before = membership.WriteCost{Write: o.write[0].at(0.5), Degraded: o.degraded[0].at(0.5)}
-	d.After = membership.WriteCost{Write: o.write[1].at(0.5), Degraded: o.degraded[1].at(0.5)}
+	for i, cost := range []*membership.WriteCost{&d.Before, &d.After} {
+		cost.Write, cost.Degraded, cost.Slowest = o.write[i].at(0.5), o.degraded[i].at(0.5), o.slowest[i].median(cost.Slowest.Host)
+	}
 	return Outcome{p, *o.any.of[true], d, codeSpans(&o.refusals)}
 }
 

@@ -62,6 +62,15 @@ func TestAnswer(t *testing.T) {
 		m.Leader = "h3"
 		m.Figures["rtt h3 h1"], m.Figures["rtt h3 h2"] = membership.Reach{fitness.Inf, fitness.Inf}, membership.Reach{fitness.Inf, fitness.Inf}
 	}
+	leaderApart := func(m *membership.Moment) {
+		m.Leader, m.Figures["rtt h3 h1"], m.Figures["rtt h3 h2"] = "h3", membership.Reach{0.009, 0.009}, membership.Reach{0.009, 0.009}
+	}
+	slowDisk := func(host string) change {
+		return func(m *membership.Moment) { m.Figures["wal_fsync "+host] = membership.Reach{0.1, 0.1} }
+	}
+	withSlowServer := way.Before
+	withSlowServer.Slowest = membership.SlowServer{Host: "h3", Write: 0.296}
+	const lead = "sudo suffrage mode lead"
 	swapping := func(m *membership.Moment) { m.Kind, m.Operation, m.Out, m.In = membership.StepNext, "op", "h3", "h4" }
 	swapped := func(m *membership.Moment) { m.Voters = way.Voters }
 	asleep := func(m *membership.Moment) { m.Hosts[1].Status = fitness.StatusUnknown }
@@ -92,8 +101,14 @@ func TestAnswer(t *testing.T) {
 		{"one standby of two is enough", hours(during(30, unmark(5))), No, "", "without a mark: h5."},
 		{"marked just now", hours(during(30, unmark(4, 5)), during(1)), TooEarly, "", "in 1 h of records"},
 		{"three hosts need no marks", hours(during(30, unmark(1, 2, 3), func(m *membership.Moment) { m.Hosts = m.Hosts[:3] })), No, "", "No vote can move"},
-		{"a slow leader", hours(during(2, slowLeader)), LeadIsEnough, "sudo suffrage mode lead", "A slow write (p99) would take 4.00 ms instead of 302 ms."},
-		{"a leader that loses pings", hours(during(2, lostPings)), LeadIsEnough, "sudo suffrage mode lead", "4.00 ms instead of waiting for lost packets"},
+		{"a slow leader", hours(during(24, slowLeader)), LeadHelps, lead, "A slow write (p99) would take 4.00 ms instead of 302 ms."},
+		{"its clients stay slow", hours(during(24, slowLeader)), LeadHelps, lead, "h3's clients would have waited 153 ms"},
+		{"a leader with a slow disk", hours(during(24, slowDisk("h1"))), LeadHelps, lead, "h1's clients would have waited 196 ms"},
+		{"a follower with a slow disk", hours(during(24, slowDisk("h3"))), No, "", "sudo suffrage explain h3"},
+		{"a leader that loses pings", hours(during(24, lostPings)), LeadHelps, lead, "4.00 ms instead of waiting for lost packets"},
+		{"a leader a little apart", hours(during(24, leaderApart)), LeadIsEnough, lead, "4.00 ms instead of 20.0 ms"},
+		{"a leader move needs a day too", hours(during(2, leaderApart)), TooEarly, "", "h1 would have led better"},
+		{"a gain names the slow server", hours(during(2, costs(withSlowServer, way.After))), Yes, active, gain + " (296 ms for h3's clients)"},
 		{"mode lead is set", hours(during(2, slowLeader), during(30, mode("lead"))), No, "", "h1 would have led better"},
 		{"a swap waits", hours(during(30, withBest), during(1, mode("active"), swapping)), AlreadyActive, "", "operation op is still open."},
 		{"the move was made", hours(during(30, withBest), during(0.1, mode("active"), swapping), during(30, swapped)), No, "", "It ran 1 operation: swap h3 → h4."},

@@ -7,7 +7,7 @@ import (
 	"suffrage/membership"
 )
 
-// commit is how long a write would take: with the leader as it was, with the worst of all
+// commit is how long a write would take at the slowest voter: with the leader as it was, with the worst of all
 // as the leader, and with the worst as the leader while the fastest of the others is lost.
 // Each part of it is the p99 of a window of its own.
 type commit struct{ led, any, lost fitness.Figure }
@@ -16,7 +16,10 @@ type commit struct{ led, any, lost fitness.Figure }
 // a figure that it needs is not known.
 func commitOf(m *membership.Moment, voters []string, leader string) (c commit, ok bool) {
 	ok = len(voters) > 0
-	write := writes(m, voters, &ok)
+	fsync, trip := parts(m, &ok)
+	write := func(leader string, lost int) fitness.Figure {
+		return slices.Max(fitness.Writes(voters, leader, lost, fsync, trip))
+	}
 	for _, l := range voters {
 		took := write(l, 0)
 		c.any = max(c.any, took)
@@ -33,9 +36,8 @@ func commitOf(m *membership.Moment, voters []string, leader string) (c commit, o
 	return c, ok
 }
 
-// writes gives what a write takes with a leader while some voters are lost. It clears ok
-// where a figure is not known.
-func writes(m *membership.Moment, voters []string, ok *bool) func(leader string, lost int) fitness.Figure {
+// parts gives the p99 of a moment's fsyncs and round trips. Both clear ok where a figure is not known.
+func parts(m *membership.Moment, ok *bool) (func(voter string) fitness.Figure, func(a, b string) fitness.Figure) {
 	look := func(s fitness.Signal, host, peer string) (fitness.Figure, bool) {
 		f, known := m.Figures[membership.FigureKey(s, host, peer)]
 		return f[0], known
@@ -51,9 +53,7 @@ func writes(m *membership.Moment, voters []string, ok *bool) func(leader string,
 		*ok = *ok && (out || in)
 		return max(there, back)
 	}
-	return func(leader string, lost int) fitness.Figure {
-		return fitness.Write(voters, leader, lost, fsync, trip)
-	}
+	return fsync, trip
 }
 
 // bestLeader is the voter with which writes would be clearly faster, or else the present leader. It also
@@ -63,11 +63,11 @@ func bestLeader(m *membership.Moment) (to string, now, then fitness.Figure) {
 	if !ok {
 		return m.Leader, 0, 0
 	}
-	write := writes(m, m.Voters, &ok)
-	now = write(m.Leader, 0)
+	fsync, trip := parts(m, &ok)
+	now = fitness.Write(m.Voters, m.Leader, 0, fsync, trip)
 	to, then = m.Leader, now
 	for _, v := range m.Voters {
-		if took := write(v, 0); took < then {
+		if took := fitness.Write(m.Voters, v, 0, fsync, trip); took < then {
 			to, then = v, took
 		}
 	}

@@ -25,6 +25,7 @@ func (a Answer) headline() string {
 	return question + map[Verdict]string{
 		Yes:          "Yes.",
 		LeadIsEnough: "Mode lead is enough, which moves the leader.",
+		LeadHelps:    "Mode lead helps, but some clients stay slow.",
 		Hardly:       "Hardly: a move would rarely have helped.",
 		No:           "No: no vote would have moved.",
 		Unmarked:     "Not known: first mark the hosts that may vote.",
@@ -46,7 +47,7 @@ func (f *finding) say(format string, args ...any) {
 func (r Report) findings() []finding {
 	all := append([]finding{r.Answer.caveat()}, r.Answer.voteFindings()...)
 	all = append(all, r.planFinding(), r.obstacleFinding(), r.neighbourFinding(), r.podFinding(),
-		r.Answer.leaderFinding(), r.troubleFinding(), r.operationFinding(), r.evidenceFinding())
+		r.Answer.leaderFinding(), r.Answer.slowServerFinding(), r.troubleFinding(), r.operationFinding(), r.evidenceFinding())
 	return slices.DeleteFunc(all, func(f finding) bool { return len(f.Lines) == 0 })
 }
 
@@ -272,7 +273,9 @@ func list[T any](things []T, name func(T) string) string {
 var method = []string{
 	"The leading controller records what it sees and decides: each change within about ten seconds, and otherwise once a minute. A record counts until the next one. If that comes later than announced, the time between them is not known. It counts neither as good nor as bad.",
 	"The answer counts the time since the voters last changed. It is yes if a placement had better voters for at least 1 % of that time. It is no only after a day in which all voters were measured and marks allowed a move.",
-	"Write times are calculated from pings and disk probes. No client measured them, and they leave out the time within etcd. A write goes to the leader, and is done when the leader and a majority have it on disk. Clients are taken to be at all voters alike. A standby's disk was measured without etcd's own load.",
+	"Write times are calculated from pings and disk probes. No client measured them, and they cover only etcd's part. " +
+		"A write goes to the leader, and is done when the leader, a majority and the client's own server have it on disk. " +
+		"Clients are taken to be at all voters alike. A standby's disk was measured without etcd's own load.",
 	"The mean write time comes from each host's record of the two days before. A slow write (p99) adds up the p99 of each part over the newest 100 samples, so most writes are faster. Medians are rounded up by at most 5 %.",
 	advice.Textf("The report cannot say how many swaps would have followed the first ones, or whether a write would have failed. To see the reasons for one decision, run %s.",
 		advice.Run("suffrage replay")).String(),

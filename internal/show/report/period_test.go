@@ -150,9 +150,10 @@ func TestEffect(t *testing.T) {
 	}
 	near := func(f fitness.Figure, want float64) bool { return float64(f) >= want && float64(f) <= want*1.06 }
 	c := e.Commit
-	// Led by h1, a write takes 1 ms to h1, and 1 ms and 2 ms at h2. Led by h3 it takes two
+	// Led by h1, a write of h3's clients takes 150 ms to h1, and 1 ms and 2 ms at h2. Led by h3 it takes two
 	// slow trips; with h2 lost one of the two.
-	if !near(c.Led.Before.Median, 0.004) || !near(c.Led.After.Median, 0.004) || !near(c.AnyLeader.Before.Median, 0.302) || !near(c.AnyLeader.After.Median, 0.004) ||
+	if !near(c.Led.Before.Median, 0.153) || !near(c.Led.After.Median, 0.004) ||
+		!near(c.AnyLeader.Before.Median, 0.302) || !near(c.AnyLeader.After.Median, 0.004) ||
 		!near(c.OneLost.Before.Median, 0.302) || !near(c.OneLost.After.P95, 0.004) || c.LoweredSeconds != 240 {
 		t.Errorf("commit %+v", c)
 	}
@@ -200,7 +201,10 @@ func TestCommitIsAMajoritysTime(t *testing.T) {
 		trip := func(a, b int) float64 {
 			return float64(m.Figures[fmt.Sprintf("rtt v%d v%d", max(a, b), min(a, b))][0]) // none to itself
 		}
-		disk := func(v int) float64 { return float64(m.Figures[fmt.Sprint("wal_fsync v", v)][0]) }
+		disk := func(v int) float64 {
+			fsync := float64(m.Figures[fmt.Sprint("wal_fsync v", v)][0])
+			return max(fsync, 2*fsync-0.005) // with the wait for an earlier one
+		}
 		// first is the first of some times by which so many voters are ready.
 		first := func(need int, ready func(v int, by float64) bool, times []float64) float64 {
 			slices.Sort(times)
@@ -217,15 +221,18 @@ func TestCommitIsAMajoritysTime(t *testing.T) {
 			}
 			return math.Inf(1)
 		}
-		dumb := func(leader, lost int) float64 {
-			var answers, ways []float64
+		dumb := func(leader, lost int) (slowest float64) {
+			var answers []float64
 			for v := range voters {
-				answers, ways = append(answers, trip(leader, v)+disk(v)), append(ways, trip(leader, v))
+				answers = append(answers, trip(leader, v)+disk(v))
 			}
-			way := first(n/2+1, func(v int, by float64) bool { return trip(leader, v) <= by }, ways)
-			return way + first(n/2+1, func(v int, by float64) bool {
+			committed := first(n/2+1, func(v int, by float64) bool {
 				return v != lost && disk(leader) <= by && trip(leader, v)+disk(v) <= by
 			}, answers)
+			for v := range voters {
+				slowest = max(slowest, trip(leader, v)+max(committed, disk(v)))
+			}
+			return slowest
 		}
 		if want := dumb(0, -1); math.Abs(want-float64(got.led)) > 1e-9 {
 			t.Fatalf("led by v0 %v, want %v", got.led, want)

@@ -230,7 +230,7 @@ type UnfitVoter struct {
 	PlannedSeconds float64 `json:"planned_seconds"`
 }
 
-// Commit compares how long a write takes before and after the planned swaps.
+// Commit compares how long a write takes at the slowest voter, before and after the planned swaps.
 type Commit struct {
 	// CountedSeconds are compared, MissingSeconds are not, for lack of figures.
 	CountedSeconds float64 `json:"counted_seconds"`

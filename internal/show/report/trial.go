@@ -18,6 +18,7 @@ type trial struct {
 	options          map[membership.Placement]*option
 	plans            spans[Move] // those that lead to no destination
 	leaders          leaders
+	slow             slowServers
 }
 
 // option sums up the times in which one placement had better voters.
@@ -25,6 +26,7 @@ type option struct {
 	any             spans[bool]
 	ways            destinations
 	write, degraded [2]weights // before and after
+	slowest         [2]serverWrites
 	refusals        spans[membership.Code]
 }
 
@@ -80,6 +82,7 @@ func (t *trial) hold(m *membership.Moment, from, to time.Time, after bool) {
 	}
 	t.plans.hold(plans, from, to, after)
 	t.leaders.hold(m, from, to, after)
+	t.slow.hold(m, from, to, after)
 }
 
 func (o *option) hold(m *membership.Moment, d *membership.Destination, from, to time.Time, after bool) {
@@ -90,6 +93,7 @@ func (o *option) hold(m *membership.Moment, d *membership.Destination, from, to 
 		if d.Before.Write > 0 && d.After.Write > 0 {
 			for i, cost := range []membership.WriteCost{d.Before, d.After} {
 				o.write[i].add(cost.Write, to.Sub(from))
+				o.slowest[i].add(cost.Slowest, to.Sub(from))
 				o.degraded[i].add(cost.Degraded, to.Sub(from))
 			}
 		}

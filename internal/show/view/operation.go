@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"suffrage/fitness"
 	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
@@ -20,7 +19,8 @@ type OperationRecord struct {
 	Open bool `json:"open"`
 	// Seconds is how long it took, or has taken until now.
 	Seconds float64 `json:"seconds"`
-	// WorstLowered is whether the worst p99 went down; absent if that is unknown.
+	// WorstLowered is whether the worst p99 went down; absent if that is unknown. It is the p99 of fsyncs if the
+	// operation replaced a slow disk, and else that of round trips.
 	WorstLowered *bool `json:"worst_lowered,omitempty"`
 	// Steps are those that were begun.
 	Steps []StepTaken `json:"steps"`
@@ -39,8 +39,8 @@ func NewOperationRecord(op membership.Operation, now time.Time) OperationRecord 
 	for _, s := range op.Steps {
 		r.Steps = append(r.Steps, StepTaken{s, elapsedSeconds(s.Begun, s.Ended, now)})
 	}
-	if op.WorstBefore != nil && op.WorstAfter != nil {
-		r.WorstLowered = new(*op.WorstAfter < *op.WorstBefore)
+	if _, before, after := worstFigures(op); before != nil && after != nil {
+		r.WorstLowered = new(*after < *before)
 	}
 	return r
 }
@@ -67,7 +67,8 @@ func OperationRecords(open *membership.Operation, ended []membership.Operation, 
 func OperationRows(all []OperationRecord, now time.Time) [][]string {
 	rows := [][]string{{"ID", "OUTCOME", "CHANGE", "BEGAN", "TOOK", "WORST P99", "BY"}}
 	for _, r := range all {
-		rows = append(rows, []string{r.ID, Outcome(r.Operation), r.change(), Ago(r.Begun, now), text.Elapsed(r.Seconds), r.worst(), r.By})
+		rows = append(rows, []string{r.ID, Outcome(r.Operation), r.change(), Ago(r.Begun, now), text.Elapsed(r.Seconds),
+			WorstChange(r.Operation), r.By})
 	}
 	return rows
 }
@@ -89,7 +90,7 @@ func (r OperationRecord) Print(w io.Writer) {
 	if to := r.Destination(); to != nil {
 		rows = append(rows, []string{"  destination", strings.Join(to, " ")})
 	}
-	rows = append(rows, []string{"  worst p99", r.worst()})
+	rows = append(rows, []string{"  worst p99", WorstChange(r.Operation)})
 	if s := r.Snapshot; s != nil {
 		rows = append(rows, []string{"  snapshot", fmt.Sprintf("%s on %s, revision %d, %s", s.File, s.Host, s.Revision, Bytes(s.Size))})
 	} else {
@@ -105,12 +106,8 @@ func (r OperationRecord) Print(w io.Writer) {
 	if who := r.StoppedBy(); who != "" {
 		fmt.Fprintf(w, "\nStopped by:\n%s\n", wrapOn(w, who, "  "))
 	}
-	if r.WorstLowered != nil && !*r.WorstLowered {
-		phrase := "The slowest round trip between voters did not improve"
-		if slices.ContainsFunc(r.Figures, func(d membership.Datum) bool { return d.Name == string(fitness.RTT) }) { // that was its purpose
-			phrase += ": something else is slow. After two such automatic swaps within a day, they stop (futile)"
-		}
-		fmt.Fprintf(w, "\n%s\n", wrapOn(w, phrase+".", ""))
+	if note := explainNotLowered(r.Operation); note != "" {
+		fmt.Fprintf(w, "\n%s\n", wrapOn(w, note, ""))
 	}
 	r.printSteps(w)
 	r.printFigures(w)
@@ -140,18 +137,6 @@ func (r OperationRecord) change() string {
 		return "-" + r.Out
 	}
 	return r.Out + " → " + r.In
-}
-
-// worst is how the worst p99 changed, and in words where it did not get better.
-func (r OperationRecord) worst() string {
-	if r.WorstBefore == nil && r.WorstAfter == nil {
-		return "-"
-	}
-	s := Seconds(r.WorstBefore, "?") + " → " + Seconds(r.WorstAfter, "?")
-	if r.WorstLowered != nil && !*r.WorstLowered {
-		s += ", NOT lowered"
-	}
-	return s
 }
 
 func (r OperationRecord) printSteps(w io.Writer) {
