@@ -48,7 +48,9 @@ func (c *cluster) addProbes(i int) {
 	server := &c.nodes[i].server
 	add(fitness.WALFsync, i, func(t int) float64 { return c.fsync(forWAL, i, t) })
 	add(fitness.BackendCommit, i, func(t int) float64 { return c.commit(i, t) })
-	add(fitness.Memory, i, func(int) float64 { return float64(c.available(i, server.Running, server.Stepped)) * mib })
+	add(fitness.Memory, i, func(t int) float64 {
+		return float64(max(0, c.available(i, server.Running, server.Stepped)-c.jobUses(i, t))) * mib
+	})
 	add(fitness.Stability, i, func(int) float64 { return 0 })
 	for j, peer := range c.hosts {
 		if both := !c.hosts[i].pauses() && !peer.pauses(); j > i || j < i && !both {

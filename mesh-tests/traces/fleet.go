@@ -49,6 +49,7 @@ type host struct {
 	// A laptop sleeps every night. During its office hours it has the link officeLink.
 	night, office daily
 	officeLink    *profile
+	job           daily // it fills the memory
 }
 
 // daily is a time of each day. The first one begins at from. The zero value is no time.
@@ -189,6 +190,8 @@ func (h *host) set(key, value string, lib *library) (err error) {
 		h.laterDisk, err = lib.disk(name)
 	case "memory":
 		h.memory, err = memories[value], checkOneOf(value, "2GB", "4GB", "4GB-bare", "8GB", "16GB")
+	case "job":
+		h.job, err = parseDaily(value)
 	case "sleep":
 		h.night, err = parseDaily(value)
 	case "leave":
@@ -202,7 +205,7 @@ func (h *host) set(key, value string, lib *library) (err error) {
 		}
 		h.pause, h.pauseEvery = times[0], times[1]
 	default:
-		err = errors.New("unknown key; use link, disk, later_disk, memory, sleep, leave or pause")
+		err = errors.New("unknown key; use link, disk, later_disk, memory, job, sleep, leave or pause")
 	}
 	return err
 }

@@ -79,6 +79,18 @@ func TestAbsentLeaderStallsUntilElection(t *testing.T) {
 	}
 }
 
+func TestClientWaitsForItsOwnServer(t *testing.T) {
+	w := testWorld(t, "", "", "", "disk=hdd")
+	var through [3]cost
+	for at := range w.end {
+		through[at%3].add(w.write(new(w.firstVoters()), at), w.timeout)
+	}
+	fsync := 1000 * w.hosts[2].disk.mean
+	if fast, slow := through[1].mean(), through[2].mean(); fast > 3 || slow < fsync || slow > 3*fsync {
+		t.Errorf("a write takes %.1f ms through h2, and %.1f ms through h3, whose fsync takes %.1f ms", fast, slow, fsync)
+	}
+}
+
 func TestLaptopSleepsAndLeaves(t *testing.T) {
 	w := testWorld(t, "", "sleep=8h@2h leave=9h@12h", "sleep=8h@9h", "")
 	for at, want := range map[int]int{hour: 0, 3 * hour: 7 * hour, 11 * hour: 0, 12 * hour: commute, 14 * hour: 0, 21*hour - 1: 1, day + 9*hour: hour} {

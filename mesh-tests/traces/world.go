@@ -73,6 +73,8 @@ const (
 	forWAL
 	forCommit
 	forCommitMeta
+	forEarlierWrite
+	forGap
 )
 
 func newWorld(f *fleet, timeout int, placement membership.Placement, seed, length int) *world {
@@ -172,6 +174,15 @@ func (w *world) available(host int, serves, etcdOnly bool) int {
 	}
 }
 
+// jobUses is the memory that a host's daily job takes at that time, in MiB. A server with 8 GB then misses the
+// limit, but is safe.
+func (w *world) jobUses(host, t int) int {
+	if w.hosts[host].job.left(t) > 0 {
+		return 4000
+	}
+	return 0
+}
+
 // raft is who votes and who leads.
 type raft struct {
 	voters  []int // sorted; replaced, never changed in place
@@ -215,8 +226,17 @@ func (w *world) elect(r *raft, t int) bool {
 	return true
 }
 
+// busyFor is how much longer a member's disk works on another client's write, which came up to 100 ms earlier.
+func (w *world) busyFor(host, t int) float64 {
+	return max(0, w.fsync(forEarlierWrite, host, t)-float64(w.random(forGap, host, t, 1000))/1e4)
+}
+
+// store is how long a member takes until an entry is on its disk.
+func (w *world) store(host, t int) float64 { return w.busyFor(host, t) + w.fsync(forWrite, host, t) }
+
 // write is the time of a write. The voters take turns as its client, unless they are away. It goes to
-// the leader, which waits for its own disk and for the round trips and disks of a quorum.
+// the leader, which waits for its own disk and for the round trips and disks of a quorum. A follower passes
+// its client's write on once its disk is idle, and answers only when it has stored the entry too.
 func (w *world) write(r *raft, t int) float64 {
 	var acks [maxHosts]float64 // sorted
 	n, toLeader := 0, w.delay(r.leader, t)
@@ -224,16 +244,16 @@ func (w *world) write(r *raft, t int) float64 {
 		if v == r.leader {
 			continue
 		}
-		ack, i := toLeader+w.delay(v, t)+w.fsync(forWrite, v, t), n
+		ack, i := toLeader+w.delay(v, t)+w.store(v, t), n
 		for ; i > 0 && acks[i-1] > ack; i-- {
 			acks[i] = acks[i-1]
 		}
 		acks[i] = ack
 		n++
 	}
-	took := max(w.fsync(forWrite, r.leader, t), acks[len(r.voters)/2-1])
+	took := max(w.store(r.leader, t), acks[len(r.voters)/2-1])
 	if client := r.voters[uint32(t)%uint32(len(r.voters))]; client != r.leader && !w.isAbsent(client, t) && w.pauseLeft(client, t) == 0 {
-		took += toLeader + w.delay(client, t)
+		took = w.busyFor(client, t) + toLeader + w.delay(client, t) + max(took, w.store(client, t))
 	}
 	return took
 }
