@@ -35,7 +35,7 @@ space := $() $()
 RUN  ?= $(if $(TESTS),^($(subst $(space),|,$(strip $(TESTS))))$$,.)
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release check release-check package-test ansible-test demo test test-race slow kills slow-race fleet sim traces mutants compat observe-test systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-limits bench-swap bench-defrag fuzz goflags clean
+.PHONY: install release check release-check package-test ansible-test demo test test-race slow kills slow-race fleet sim traces mutants compat observe-test systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-limits bench-swap bench-writes bench-defrag fuzz goflags clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -314,6 +314,11 @@ bench-limits:
 # of it: two election timeouts, two sizes of the database, some minutes.
 bench-swap:
 	SUFFRAGE_BENCH_SWAP=1 go test -count=1 -timeout 40m -v -run 'TestSwapCost|TestLeadCost' ./cmd/suffrage
+
+# The predicted time of a write against real etcd, with a client at each voter. It needs root, and three minutes.
+bench-writes:
+	@set -e; etcd=$$(mesh-tests/etcd.sh 36); \
+	SUFFRAGE_BENCH_WRITES=$$etcd go test -count=1 -v -run TestWriteModel ./mesh-tests/writes
 
 # What clients see while MB megabytes are defragmented, beside etcdctl: a quarter of an hour.
 # With K3S_BIN it also measures K3s, which needs root.
