@@ -161,10 +161,10 @@ compat: build
 	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_34=$$e34 SUFFRAGE_ETCD_35=$$e35 SUFFRAGE_ETCD_36=$$e36 \
 	  $(GOTEST) -count=1 -timeout 25m -v -run '$(RUN)' ./mesh-tests/compat
 
-# The answer of suffrage observe --k3s with slow disks and links: mesh-tests/README.md. It needs root.
+# The answer of suffrage observe --k3s for each cause of trouble: mesh-tests/README.md. It needs root.
 observe-test: build
 	@set -e; etcd=$$(mesh-tests/etcd.sh 36); \
-	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_36=$$etcd go test -count=1 -timeout 15m -v -run '$(RUN)' ./mesh-tests/observe
+	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_36=$$etcd go test -count=1 -timeout 30m -v -run '$(RUN)' ./mesh-tests/observe $(if $(REWRITE),-rewrite)
 
 # The lab program has scripted samples, and a clock that can be moved. The clock takes some
 # minutes to compile, once. CLOCK= leaves it out, and the tests that need it.

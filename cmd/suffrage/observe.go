@@ -25,13 +25,14 @@ func newObserveCmd() *cobra.Command {
 		Use:   "observe",
 		Short: "Find the slow host of any etcd, without installing anything",
 		Long: `Measures an etcd cluster (3.4 to 3.7), and answers within a minute. It first says
-which voter is slowest, whether its disk or its link is the cause, and what would
-help. Then it shows the figures of each member, and whether a vote could be moved
-safely now. With --for it measures for that long, and answers afterwards.
+what happened meanwhile, which voter is in trouble and why, and what would help.
+It tells apart disks, links, processors, memory, hangs and restarts. Then it
+shows the figures of each member, and whether a vote could be moved safely now.
+With --for it measures for that long, and answers afterwards.
 Ctrl-C ends the measurement early and shows what it has.
 
-It needs no agent and no settings file. By default K3s shows a disk's figures only
-on its own host, so run this on each server. docs/6-other/observe.md explains the
+It needs no agent and no settings file. It sees the disk, processor and memory of
+its own host, so run it on each server. docs/6-other/observe.md explains the
 output.
 
 It only reads. A login with --user adds an entry to etcd's log, but changes no

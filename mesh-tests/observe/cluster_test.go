@@ -36,6 +36,9 @@ type cluster struct {
 	hosts   map[int]*lab.Host
 	disks   map[int]*lab.Disk
 	client  *clientv3.Client
+	// commands start etcd, and pids are its processes.
+	commands map[int][]string
+	pids     map[int]int
 }
 
 func must(t *testing.T, err error) {
@@ -64,6 +67,7 @@ func newCluster(t *testing.T, program string, withDisk []int) *cluster {
 	must(t, err)
 	closeAtEnd(t, network.Close)
 	c := &cluster{t: t, network: network, hosts: map[int]*lab.Host{}, disks: map[int]*lab.Disk{}}
+	c.commands, c.pids = map[int][]string{}, map[int]int{}
 	dir := t.TempDir()
 	for _, n := range withDisk {
 		at := filepath.Join(dir, fmt.Sprint(n), "server/db")
@@ -86,8 +90,8 @@ func newCluster(t *testing.T, program string, withDisk []int) *cluster {
 			must(t, os.WriteFile(file, content, 0o600))
 		}
 		// The lab names a proxy that does not answer, and etcd would use it for its peers.
-		_, err = h.Start(t.Context(), "etcd", append([]string{"env", "NO_PROXY=*", program}, k3sFlags(h, cfg)...)...)
-		must(t, err)
+		c.commands[n] = append([]string{"env", "NO_PROXY=*", program}, k3sFlags(h, cfg)...)
+		c.start(n)
 		cfg.Endpoints = append(cfg.Endpoints, urlOf(n, 2379))
 	}
 	t.Cleanup(func() {
@@ -103,6 +107,12 @@ func newCluster(t *testing.T, program string, withDisk []int) *cluster {
 	})
 	closeAtEnd(t, c.client.Close)
 	return c
+}
+
+func (c *cluster) start(host int) {
+	child, err := c.hosts[host].Start(c.t.Context(), "etcd", c.commands[host]...)
+	must(c.t, err)
+	c.pids[host] = child.PID
 }
 
 // k3sFlags are K3s's defaults: ETCD.cluster in its pkg/etcd/etcd.go. The metrics are on loopback,

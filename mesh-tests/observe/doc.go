@@ -1,3 +1,3 @@
 // Package observe tests the answer of `suffrage observe --k3s` on real etcd with K3s's default
-// listeners, on hosts with slow disks and slow links. `make observe-test` runs it.
+// listeners, on hosts with faults of their disks, links and processes. `make observe-test` runs it.
 package observe

@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"sync"
@@ -11,7 +12,15 @@ import (
 	"suffrage/mesh-tests/pages"
 )
 
-func TestMain(m *testing.M) { os.Exit(lab.Main(m)) }
+func TestMain(m *testing.M) {
+	if len(os.Args) != 5 || os.Args[1] != observerArgument {
+		os.Exit(lab.Main(m))
+	}
+	if err := runObserver(os.Args[2], os.Args[3], os.Args[4]); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
 
 // TestObserveAnswers runs the command on two of three servers, and reads its first paragraph.
 func TestObserveAnswers(t *testing.T) {
@@ -20,11 +29,10 @@ func TestObserveAnswers(t *testing.T) {
 		t.Skip("SUFFRAGE_BIN and SUFFRAGE_ETCD_36 name no programs; `make observe-test` builds them and runs this")
 	}
 	lab.Need(t)
-	const fsync, oneWay = 70 * time.Millisecond, 150 * time.Millisecond
+	const fsync = 70 * time.Millisecond
 	for _, test := range []struct {
 		name      string
 		slowDisks []int
-		slowLink  bool // of h3
 		leader    int
 		// want has the answer on a host: how it begins, and what else it says.
 		want map[int][]string
@@ -32,16 +40,12 @@ func TestObserveAnswers(t *testing.T) {
 		page string
 	}{
 		{name: "a slow disk", slowDisks: []int{3}, leader: 3, page: "README.md", want: map[int][]string{
-			1: {"Seen from here, h3 is the slowest voter: probably its disk is slow.", "disks of h2 and h3. Run this command on each server."},
-			3: {"Seen from here, h3 is the slowest voter: its disk is slow.", "times etcd's guidance of 10 ms.", "every write waits for it", "Suffrage can help"},
-		}},
-		{name: "a slow link", slowLink: true, leader: 1, want: map[int][]string{
-			1: {"Seen from here, h3 is the slowest voter: its link is slow.", "Clients of h3 wait longer.", "h3 needs a better link."},
-			3: {"h3 is far from h1 and h2: its own link is slow, or all links are.", "If all links are slow, every write waits.", "Run this command on h1 too."},
+			1: {"h3 answers slowly.", "It may wait for its disk", "Run this command on h3."},
+			3: {"h3's disk is slow.", "times etcd's guidance of 10 ms.", "every write waits for it", "Suffrage can help"},
 		}},
 		{name: "all disks slow", slowDisks: []int{1, 2, 3}, leader: 1, want: map[int][]string{
-			1: {"Probably all 3 voters have slow disks.", "h1's fsyncs is over", "Every write waits", "You need faster disks."},
-			3: {"Probably all 3 voters have slow disks.", "h3's fsyncs is over", "Run this command on each server."},
+			1: {"h1's disk is slow.", "h2 answers slowly.", "h3 answers slowly.", "only if you have better K3s agents"},
+			3: {"h3's disk is slow.", "Run this command on h1 and h2."},
 		}},
 		{name: "nothing wrong", leader: 1, want: map[int][]string{
 			1: {"Nothing that this run could measure is slow. The disk of h1 meets etcd's guidance. The links to h2 and h3 are fast."},
@@ -53,10 +57,6 @@ func TestObserveAnswers(t *testing.T) {
 			c.lead(test.leader)
 			for _, disk := range c.disks {
 				disk.Slow("", fsync)
-			}
-			for other := 1; test.slowLink && other < 3; other++ {
-				must(t, c.network.Set(3, other, lab.Link{Delay: oneWay}))
-				must(t, c.network.Set(other, 3, lab.Link{Delay: oneWay}))
 			}
 			c.write()
 			var runs sync.WaitGroup

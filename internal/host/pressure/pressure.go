@@ -23,6 +23,8 @@ type Counters struct {
 	// used, stolen and all are seconds of processor time.
 	used, stolen, all float64
 	swapIns           float64
+	// queued has the seconds that each thread of etcd has waited for a processor.
+	queued map[int]float64
 	// groups has the cpu.stat of etcd's control group and of those above it, by directory.
 	groups map[string]map[string]float64
 }
@@ -44,6 +46,7 @@ func Read(root string, pid int, now time.Time) Counters {
 			*total = float64(psi.Some.Total) / 1e6
 		}
 	}
+	c.queued = readQueueTimes(proc, pid)
 	if stat, err := proc.Stat(); err == nil {
 		t := stat.CPUTotal
 		c.used, c.stolen = t.User+t.Nice+t.System+t.IRQ+t.SoftIRQ, t.Steal
@@ -65,12 +68,26 @@ func (c Counters) Since(older Counters) cause.Load {
 	if c.cpu == 0 {
 		load.Busy = share(c.used-older.used, c.all-older.all)
 	}
+	for thread, then := range older.queued {
+		load.Queued = max(load.Queued, share(c.queued[thread]-then, seconds))
+	}
 	for dir, now := range c.groups {
 		if then, ok := older.groups[dir]; ok {
 			load.Throttled = max(load.Throttled, share(now["nr_throttled"]-then["nr_throttled"], now["nr_periods"]-then["nr_periods"]))
 		}
 	}
 	return load
+}
+
+func readQueueTimes(proc procfs.FS, pid int) map[int]float64 {
+	seconds := map[int]float64{}
+	threads, _ := proc.AllThreads(pid) // the process may be unknown, or have ended
+	for _, thread := range threads {
+		if stat, err := thread.Schedstat(); err == nil {
+			seconds[thread.PID] = float64(stat.WaitingNanoseconds) / 1e9
+		}
+	}
+	return seconds
 }
 
 func share(part, whole float64) float64 {

@@ -72,6 +72,8 @@ func TestFind(t *testing.T) {
 		{"only busy", "", func() { h1.Load.CPU, h1.Pings[20], h1.Fsyncs[16] = 0.95, 90, 20 }},
 		{"starved", "h1 processor", func() { h1.Load.CPU, h1.Pauses, h1.Fsyncs[128] = 0.9, pauses, 30 }},
 		{"starved, without PSI", "h1 processor", func() { h1.Load.Busy, h1.Pauses = 0.99, pauses }},
+		{"starved for seconds", "h1 processor", func() { h1.Load.Queued, h1.Pauses, h1.Silent = 0.9, Times{3000: 1}, true }},
+		{"starved for seconds, from afar", "h3 unknown @h3", func() { h3.Pauses, h3.Silent = Times{400: 20, 3000: 2}, true }},
 		{"throttled", "h1 processor", func() { h1.Load.Throttled, h1.Pauses = 0.8, pauses }},
 		{"steal", "h1 processor", func() { h1.Load.Steal = 0.6 }},
 		{"swapping", "h1 memory", func() { h1.Load, h1.Pauses = &Load{CPU: 0.9, SwapIns: 3000}, Times{2500: 9} }},

@@ -59,6 +59,8 @@ type Load struct {
 	IO     float64 `json:"io,omitempty"`
 	// Busy is the share of the processor time that was used. It is set only if the kernel counts no pressure.
 	Busy float64 `json:"busy,omitempty"`
+	// Queued is the largest share of the time in which one thread of etcd waited for a processor. A thread that hangs does not wait.
+	Queued float64 `json:"queued,omitempty"`
 	// Steal is the share of the processor time that the hypervisor kept.
 	Steal float64 `json:"steal,omitempty"`
 	// Throttled is the share of the scheduler's periods in which etcd reached a CPU limit.

@@ -41,7 +41,8 @@ func (e Evidence) linkFaults() []linkFault {
 			return fmt.Sprintf("Small packets pass between %s and %s, but large packets do not.", l.From, l.To)
 		}},
 		{LossyLink, func(l Link) float64 { return float64(e.outageOf(l)) / float64(hungRead) }, func(l Link) string {
-			return fmt.Sprintf("For %s, %s got no answer even from the kernel of %s.", e.outageOf(l), l.From, l.To)
+			return fmt.Sprintf("For %s, %s got no answer even from the kernel of %s. A paused virtual machine looks the same.",
+				e.outageOf(l), l.From, l.To)
 		}},
 		{LossyLink, func(l Link) float64 { return float64(l.Lost) / max(minLost, lossyShare*float64(l.Sent)) }, func(l Link) string {
 			return fmt.Sprintf("%d of %d packets from %s to %s had to be sent again.", l.Lost, l.Sent, l.From, l.To)

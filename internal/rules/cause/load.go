@@ -44,7 +44,7 @@ func (e Evidence) judgeLoad(v Voter) (f *Finding) {
 	switch {
 	case l.Memory >= severeShare || suffers && (l.Memory >= notableShare || l.SwapIns >= heavySwapping):
 		f = newFinding(v.Name, Memory, pause, "%s", describeMemory(l))
-	case v.Silent || v.Restarts > 0:
+	case v.Refused > 0 || v.Restarts > 0 || v.Silent && !e.isPausing(v):
 		return nil
 	case l.Steal >= severeShare || waits && l.Steal >= notableShare:
 		f = newFinding(v.Name, Processor, pause, "Its hypervisor kept %s of the processor time (steal).", formatShare(l.Steal))
@@ -52,9 +52,13 @@ func (e Evidence) judgeLoad(v Voter) (f *Finding) {
 	case waits && l.Throttled >= notableShare:
 		f = newFinding(v.Name, Processor, pause, "A CPU limit throttled etcd in %s of the scheduler's periods.", formatShare(l.Throttled))
 		f.Next = advice.Textf("Raise or remove the CPU limit of etcd's unit or container on %s.", v.Name)
-	case e.isPausing(v) && l.CPU >= busyShare && pause < hangTime:
+	case e.isPausing(v) && l.Queued >= max(notableShare, e.pausedShare(v)/2) && (!v.hangs() || l.Queued >= busyShare):
+		f = newFinding(v.Name, Processor, pause, "One thread of etcd waited for a processor %s of the time.", formatShare(l.Queued))
+	case !e.isPausing(v) || v.hangs():
+		return nil
+	case l.CPU >= busyShare:
 		f = newFinding(v.Name, Processor, pause, "Processes waited for a processor %s of the time.", formatShare(l.CPU))
-	case e.isPausing(v) && l.Busy >= 1-notableShare && pause < hangTime:
+	case l.Busy >= 1-notableShare:
 		f = newFinding(v.Name, Processor, pause, "Its processors were busy %s of the time.", formatShare(l.Busy))
 	default:
 		return nil

@@ -4,18 +4,26 @@ import (
 	"slices"
 
 	"suffrage/internal/base/advice"
-	"suffrage/internal/base/text"
 )
 
-// hangTime is a pause that other busy processes do not explain: the scheduler gives each its turn much sooner.
+// hangTime is a pause that a busy host rarely explains.
 const hangTime Millis = 2000
+
+// hangs reports whether etcd stood still for long. A starved process can do that too, but it also has many shorter pauses, or
+// is slow with all the answers that it gives.
+func (v Voter) hangs() bool {
+	longest := v.Pauses.longest()
+	short := v.Pauses.countFrom(longest/20) - v.Pauses.countFrom(hangTime)
+	crawls := short >= minSamples || short > 0 && v.Pings.median() >= longest/20
+	return longest >= hangTime && !crawls
+}
 
 // judgeProcess finds an etcd that has restarted, hangs or is down.
 func (e Evidence) judgeProcess(v Voter) (f *Finding) {
 	pause := v.Pauses.longest()
 	switch {
 	case v.Restarts > 0:
-		f = newFinding(v.Name, Restarts, v.Refused, "It had %s within %s.", text.Count(v.Restarts, "new start"), e.Period)
+		f = newFinding(v.Name, Restarts, v.Refused, "That happened %s within %s.", formatRepeats(v.Restarts), e.Period)
 		if v.Refused > 0 {
 			f.Evidence += " Its host refused connections for " + v.Refused.String() + "."
 		}
@@ -24,7 +32,7 @@ func (e Evidence) judgeProcess(v Voter) (f *Finding) {
 		}
 	case v.Silent && v.Refused > 0:
 		f = newFinding(v.Name, Down, v.Refused, "Its host refuses connections: etcd has stopped, or a firewall rejects them.")
-	case pause >= hangTime:
+	case v.hangs():
 		if e.judgeLoad(v) != nil {
 			return nil // a restart would not help
 		}
@@ -35,12 +43,15 @@ func (e Evidence) judgeProcess(v Voter) (f *Finding) {
 		if e.Unit != "" {
 			f.Next = advice.Textf("If that lasts, run %s", advice.Sudo("systemctl restart %s", e.Unit).On(v.Name))
 		}
-	case !v.Silent || e.isAlone() || slices.ContainsFunc(e.linksOf(v.Name), Link.losesLargePackets):
+	case !v.Silent || e.isPausing(v) || e.isAlone() || slices.ContainsFunc(e.linksOf(v.Name), Link.losesLargePackets):
 	case v.Unreachable > 0:
 		f = newFinding(v.Name, Down, v.Unreachable, "Not even its kernel answers: the host is off, or the network does not reach it.")
 		f.LookAt = v.lookAt()
 	default:
 		f = newFinding(v.Name, Down, 0, "Requests to its etcd fail.")
+		if v.Pings.count() > 0 {
+			f.Evidence += " Its port answers pings, so it may wait for its disk."
+		}
 		f.LookAt = v.lookAt()
 	}
 	return f

@@ -13,7 +13,7 @@ const slowQuorumRead Millis = 40
 // findUnexplained returns the trouble for which no cause was found. So trouble never ends in "nothing is slow".
 func (e Evidence) findUnexplained(found []Finding) (out []Finding) {
 	for _, v := range e.Voters {
-		if v.Silent || slices.ContainsFunc(found, func(f Finding) bool { return f.Host == v.Name }) {
+		if v.Silent && !e.isPausing(v) || slices.ContainsFunc(found, func(f Finding) bool { return f.Host == v.Name }) {
 			continue
 		}
 		if f := e.judgeAnswers(v); f != nil {
@@ -97,7 +97,7 @@ func (e Evidence) judgeQuorum() (out []Finding) {
 	case len(waiting) == 0:
 		return nil
 	case 2*len(waiting) > len(e.Voters) || len(e.Leaders) > 0 && slices.Contains(waiting, e.Leaders[0]):
-		f.Evidence = fmt.Sprintf("Reads through %s waited for the leader or for a majority.", JoinNames(waiting))
+		f.Evidence = "Reads had to wait for the leader or for a majority."
 	default:
 		for _, name := range waiting {
 			out = append(out, e.describeLaggard(e.voter(name)))

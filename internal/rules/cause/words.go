@@ -15,6 +15,13 @@ func JoinNames(names []string) string {
 	return strings.Join(names[:last], ", ") + " and " + names[last]
 }
 
+func formatRepeats(n int) string {
+	if n == 1 {
+		return "once"
+	}
+	return fmt.Sprintf("%d times", n)
+}
+
 func formatShare(share float64) string { return fmt.Sprintf("%.0f%%", 100*share) }
 
 // formatExcess says by how much a time misses its limit. It rounds down.

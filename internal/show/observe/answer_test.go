@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/cause"
 	"suffrage/membership"
 	"suffrage/probes"
 )
@@ -35,50 +36,71 @@ func histogramOf(samples []float64) probes.Histogram {
 	return h
 }
 
-// diskOf is a disk with these samples from before the run, and from during it.
-func diskOf(limit fitness.Figure, before, during []float64) Disk {
-	first, last := histogramOf(before), histogramOf(slices.Concat(before, during))
-	return pages{url: "x", first: probes.EtcdMetrics{WALFsync: first}, last: probes.EtcdMetrics{WALFsync: last}}.disk(limit, walFsync)
+// pageOf has these fsyncs from before the run and from during it, and fast commits.
+func pageOf(before, during []float64) pages {
+	return pages{url: "x", first: probes.EtcdMetrics{WALFsync: histogramOf(before), BackendCommit: histogramOf(nil)},
+		last: probes.EtcdMetrics{WALFsync: histogramOf(slices.Concat(before, during)), BackendCommit: histogramOf(ms(50, 5))}}
+}
+
+// situation is a run before it is judged.
+type situation struct {
+	Report
+	run measurement
 }
 
 // fastK3s is a healthy K3s with its default listeners, seen from h1, which leads.
-func fastK3s(voters int) Report {
-	r := Report{k3s: true, ElectionTimeout: fitness.Duration(5 * time.Second)}
+func fastK3s(voters int) *situation {
+	s := &situation{Report{k3s: true, For: fitness.Duration(time.Minute)}, measurement{members: map[string]*measured{}}}
 	for n := 1; n <= voters; n++ {
-		r.Members = append(r.Members, Member{ID: fmt.Sprint(n), Name: fmt.Sprintf("h%d-5e1f0a2b", n), Role: "voter", Responding: true, Leader: n == 1, here: n == 1,
-			RoundTrip: tripOf(ms(150, 1)), link: tripOf(ms(150, 1)), WALFsync: pages{}.disk(0.010, walFsync), BackendCommit: pages{}.disk(0.025, backendCommit)})
+		m := Member{ID: fmt.Sprint(n), Name: fmt.Sprintf("h%d-5e1f0a2b", n), Role: "voter", Responding: true, Leader: n == 1, here: n == 1}
+		s.Members, s.run.members[m.ID] = append(s.Members, m), &measured{}
+		link(n, 1)(s)
 	}
-	fsyncs(1, ms(200, 3))(&r)
-	return r
+	s.run.of("1").load = &cause.Load{}
+	fsyncs(1, ms(200, 3))(s)
+	return s
 }
 
-type change func(*Report)
+func (s *situation) answer() Answer {
+	for i, m := range s.Members {
+		page := s.run.of(m.ID).page
+		s.Members[i].WALFsync, s.Members[i].BackendCommit = page.disk(0.010, walFsync), page.disk(0.025, backendCommit)
+	}
+	return s.withEvidence(gatherEvidence(s.Report, s.run)).Answer()
+}
 
-func edit(n int, edit func(*Member)) change { return func(r *Report) { edit(&r.Members[n-1]) } }
+type change func(*situation)
+
+func edit(n int, edit func(*Member)) change { return func(s *situation) { edit(&s.Members[n-1]) } }
+
+func sample(n int, edit func(*measured)) change {
+	return func(s *situation) { edit(s.run.of(fmt.Sprint(n))) }
+}
 
 func fsyncs(n int, samples ...[]float64) change {
-	return edit(n, func(m *Member) {
-		m.WALFsync, m.BackendCommit = diskOf(0.010, nil, slices.Concat(samples...)), diskOf(0.025, nil, ms(50, 5))
-	})
+	return sample(n, func(m *measured) { m.page = pageOf(nil, slices.Concat(samples...)) })
 }
 
-// link delays reads too.
-func link(n int, samples ...[]float64) change {
-	return edit(n, func(m *Member) { m.link = tripOf(slices.Concat(samples...)); m.RoundTrip = m.link })
+func link(n int, trip cause.Millis) change {
+	times := cause.Times{trip: 150}
+	return sample(n, func(m *measured) { m.pings.link.RoundTrips, m.pings.voter.Pings, m.trip.times = times, times, times })
 }
 
 func heldReads(n int) change {
-	return edit(n, func(m *Member) { m.RoundTrip = tripOf(slices.Concat(ms(100, 1), ms(50, 120))) })
+	return sample(n, func(m *measured) { m.trip.times = cause.Times{1: 100, 120: 50} })
 }
 
 func down(n int) change {
-	return edit(n, func(m *Member) { m.Responding, m.RoundTrip, m.link = false, RoundTrip{}, RoundTrip{} })
+	return func(s *situation) {
+		s.Members[n-1].Responding = false
+		*s.run.of(fmt.Sprint(n)) = measured{pings: pings{voter: cause.Voter{Refused: 60_000}}}
+	}
 }
 
 func TestAnswer(t *testing.T) {
 	fast, slow := ms(200, 3), ms(200, 70)
-	notK3s := func(r *Report) { r.k3s = false }
-	noQuorum := func(r *Report) { r.Error = "no quorum" }
+	notK3s := func(s *situation) { s.k3s = false }
+	noQuorum := func(s *situation) { s.Error = "no quorum" }
 	const unseen = "This host cannot measure the disks of h2 and h3. Run this command on each server."
 	for _, test := range []struct {
 		why     string
@@ -93,78 +115,69 @@ func TestAnswer(t *testing.T) {
 			want: "Nothing is slow. The disks of h1, h2 and h3 meet etcd's guidance. The links to h2 and h3 are fast. Suffrage would gain little speed here."},
 
 		{why: "this host's disk", changes: []change{fsyncs(1, slow)},
-			want: "Seen from here, h1 is the slowest voter: its disk is slow. The p99 of h1's fsyncs is over 64 ms, at least 6.4 times etcd's guidance of 10 ms. " +
-				"h1 is etcd's leader, so every write waits for it. If the other disks are fast, Suffrage can help: it lets a fast voter lead, " +
-				"and can move this vote to a better K3s agent. Without such an agent, h1 needs a faster disk. " + unseen},
+			want: "h1's disk is slow. Most of its fsyncs take over 64 ms, at least 6.4 times etcd's guidance of 10 ms. " +
+				"h1 is etcd's leader, so every write waits for it. h1 needs a faster disk, or fewer other writers on it. " +
+				"If the other voters are fast, Suffrage can help: it lets a fast voter lead, and can move this vote to a better K3s agent. " + unseen},
 		{why: "a follower's disk", changes: []change{fsyncs(2, fast), fsyncs(3, slow), heldReads(3)},
-			want: "h3 is the slowest voter: its disk is slow. … 10 ms. Clients of h3 wait longer. … are up. Suffrage can help: … h3 needs a faster disk."},
-		{why: "a disk that cannot be seen is not taken for a link", changes: []change{heldReads(3)},
-			want: "Seen from here, h3 is the slowest voter: probably its disk is slow. One read in ten from h3 takes 120 ms or more, and its link explains only 1 ms. … " + unseen},
-		{why: "too slow for 100 fsyncs", changes: []change{fsyncs(1, ms(40, 1500))},
-			want: "… its disk is slow. Most of h1's 40 fsyncs took over 1.02 s, at least 102 times etcd's guidance of 10 ms. … faster disk. " + unseen},
+			want: "h3's disk is slow. … 10 ms. Clients of h3 wait longer. … are up. h3 needs a faster disk… K3s agent."},
+		{why: "a disk that cannot be seen is not blamed", changes: []change{heldReads(3)},
+			want: "h3 answers slowly. … held reads for up to 120 ms. … This host cannot tell more. Run this command on h3."},
 		{why: "a few slow fsyncs", changes: []change{fsyncs(1, fast, ms(3, 20))},
-			want: "… over 16 ms, at least 1.6 times etcd's guidance of 10 ms. Most of them are much faster, so check that with --for 10m. …"},
-		{why: "only commits are slow", changes: []change{edit(1, func(m *Member) { m.BackendCommit = diskOf(0.025, nil, slow) })},
-			want: "… its disk is slow. The p99 of h1's commits is over 64 ms, at least 2.5 times etcd's guidance of 25 ms. …"},
+			want: "… over 16 ms, at least 1.6 times etcd's guidance of 10 ms. Most of them are faster. …"},
+		{why: "slow fsyncs of a process that waits",
+			changes: []change{fsyncs(1, fast, ms(3, 20)), func(s *situation) { s.run.ownPauses = cause.Times{20: 9} }},
+			want:    "This run cannot tell whether a disk is slow. … The disk of h1 could not be measured well, …"},
 		{why: "two disks, the worse one first", changes: []change{fsyncs(2, slow), fsyncs(3, ms(200, 300))},
-			want: "h3 is the slowest voter: … 256 ms, … h2 is slow too. … 64 ms, … Every write waits for a slow voter, … " +
-				"Suffrage can help only if you have better K3s agents: … h2 and h3 need faster disks."},
-		{why: "all disks", changes: []change{fsyncs(1, slow), fsyncs(2, slow), fsyncs(3, slow)},
-			want: "All 3 voters have slow disks. … Every write waits … You need faster disks. Suffrage can help only if K3s agents have them: it then moves the votes there."},
-		{why: "all disks, with K3s's listeners", changes: []change{fsyncs(1, slow), heldReads(2), heldReads(3)},
-			want: "Probably all 3 voters have slow disks. … You need faster disks. … " + unseen},
+			want: "h3's disk is slow. … 256 ms, … h2's disk is slow. … Every write waits for a slow voter, … only if you have better K3s agents: …"},
+		{why: "what happened comes first", changes: []change{fsyncs(1, fast, ms(2, 3500)), func(s *situation) { s.LeaderChanges = 2 }},
+			want: "During this run: etcd held 2 elections. h1's disk stalls. 2 fsyncs took over 2 s. … may not move it by itself. …"},
+		{why: "counters that begin again", changes: []change{sample(1, func(m *measured) { m.page.first, m.page.last = m.page.last, m.page.first })},
+			want: "h1's etcd has restarted. That happened once within 60 s. … Moving a vote does not repair this. …"},
 
-		{why: "a link within the guidance", changes: []change{link(3, ms(150, 300))},
-			want: "Seen from here, h3 is the slowest voter: its link is slow. A round trip to h3 takes 300 ms. etcd's guidance allows 500 ms, but that only prevents elections. " +
-				"Clients of h3 wait longer. … are up. Suffrage can help: … h3 needs a better link. " + unseen},
-		{why: "a link too slow for a p99", changes: []change{link(3, ms(75, 800))}, want: "… A round trip to h3 takes 800 ms, 1.6 times etcd's guidance of 500 ms. …"},
-		{why: "a link with spikes", changes: []change{link(3, ms(120, 4), ms(30, 900))},
-			want: "… its link is slow. A round trip to h3 takes 4 ms. The p99 is 900 ms, 1.8 times etcd's guidance of 500 ms. Clients …"},
-		{why: "a link that loses requests", changes: []change{link(3, ms(120, 4), ms(5, math.Inf(1)))}, want: "… its link is slow. 5 of 125 requests to h3 got no answer in time. …"},
-		{why: "all links from here", changes: []change{link(2, ms(150, 310)), link(3, ms(150, 300)), edit(1, func(m *Member) { m.Leader = false })},
-			want: "h1 is far from h2 and h3: its own link is slow, or all links are. A round trip to h3 takes 300 ms. … If all links are slow, every write waits. … Run this command on h2 too. …"},
-		{why: "a disk and a link", voters: 5, changes: []change{fsyncs(1, slow), link(4, ms(150, 300))},
-			want: "Seen from here, h4 is the slowest voter: its link is slow. … h1 is slow too. … h1 needs a faster disk and h4 needs a better link. …"},
+		{why: "a link", changes: []change{link(3, 300)},
+			want: "h3's link is slow. A round trip from h1 to h3 takes 300 ms. Clients of h3 wait longer. … h3 needs a better link…"},
+		{why: "all links from here", changes: []change{link(2, 310), link(3, 300)},
+			want: "h1's link is slow. … at its end, or in the whole network. … Run this command on h2."},
+		{why: "a disk and a link", voters: 5, changes: []change{fsyncs(1, slow), link(4, 300)},
+			want: "h4's link is slow. … h1's disk is slow. … h4 needs a better link… h1 needs a faster disk… each slow vote …"},
 
 		{why: "an idle cluster", changes: []change{fsyncs(1, ms(12, 3), ms(1, 70))},
 			want: "This run cannot tell whether a disk is slow. The links to h2 and h3 are fast. etcd wrote too little to judge the disk of h1. Measure for longer: add --for 10m. " + unseen},
 		{why: "two slow fsyncs prove nothing", changes: []change{fsyncs(1, ms(2, 70))}, want: "This run cannot tell … add --for 10m. …"},
 		{why: "the limit lies within a bucket", changes: []change{fsyncs(1, ms(200, 12))}, want: "This run cannot tell … The disk of h1 may just meet or just miss etcd's guidance. …"},
-		{why: "no metrics here", changes: []change{edit(1, func(m *Member) { m.WALFsync = Disk{Says: NoMetrics} })},
+		{why: "no metrics here", changes: []change{sample(1, func(m *measured) { m.page = pages{} })},
 			want: "This run cannot tell … etcd's metrics, which time the disks of h1, h2 and h3, cannot be read. The reason is below."},
-		{why: "stalls before the run", changes: []change{edit(1, func(m *Member) { m.WALFsync = diskOf(0.010, ms(3, 4000), fast) })},
+		{why: "stalls before the run", changes: []change{sample(1, func(m *measured) { m.page = pageOf(ms(3, 4000), fast) })},
 			want: "Nothing that this run could measure is slow. … h1 has had 3 fsyncs of over 1 s since its etcd started. …"},
-		{why: "from a distant laptop", changes: []change{edit(1, func(m *Member) { m.here = false }), link(1, ms(150, 90)), link(2, ms(150, 90)), link(3, ms(150, 90))},
+		{why: "from a distant laptop", changes: []change{edit(1, func(m *Member) { m.here = false }), link(2, 90), link(3, 90)},
 			want: "Nothing that this run could measure is slow. The disk of h1 meets etcd's guidance. " + unseen + " No voter runs on this host. …"},
-		{why: "from a busy host", changes: []change{link(1, ms(150, 40)), link(2, ms(150, 40)), link(3, ms(150, 40))},
-			want: "Nothing that this run could measure is slow. The disk of h1 meets etcd's guidance. " + unseen + " This host is too busy to measure links: …"},
 
 		{why: "a single server", voters: 1, want: "Nothing is slow. The disk of h1 meets etcd's guidance."},
 		{why: "a single slow server", voters: 1, changes: []change{fsyncs(1, slow)},
-			want: "h1 is the only voter, and its disk is slow. … Every write waits for it. It needs a faster disk. Suffrage cannot speed up a single voter."},
+			want: "h1's disk is slow. … Every write waits for it. … Suffrage cannot speed up a single voter."},
 		{why: "a voter is down", changes: []change{down(3)},
-			want: "h3 does not answer. The disk of h1 meets etcd's guidance. The link to h2 is fast. If h3 is down, repair that first. … the disk of h2. Run this command on each server."},
+			want: "h3 does not answer. Its host refuses connections: … If h3 is down, repair that first. … the disk of h2. Run this command on each server."},
 		{why: "a voter is down, and another is slow", changes: []change{down(3), fsyncs(2, slow)},
-			want: "Seen from here, h2 is the slowest voter: … Without h3, every write waits for h2. … If h3 is down, repair that first. …"},
+			want: "h3 does not answer. … h2's disk is slow. … Without h3, every write waits for h2. If h3 is down, repair that first. …"},
 		{why: "a voter that listens on localhost is not down", changes: []change{down(3), edit(3, func(m *Member) { m.LocalOnly = true })},
 			want: "Nothing that this run could measure is slow. … " + unseen + " The link to h3 could not be measured."},
-		{why: "no quorum", changes: []change{noQuorum, down(2), down(3)}},
-		{why: "no quorum, and a slow disk", changes: []change{noQuorum, down(1), down(2), fsyncs(1, slow)}, want: "… h1 is the slowest voter: its disk is slow. … guidance of 10 ms."},
+		{why: "no quorum", changes: []change{noQuorum, down(2), down(3)}, want: "h2 does not answer. … h3 does not answer. …"},
+		{why: "no quorum, and a slow disk", changes: []change{noQuorum, down(1), down(2), fsyncs(1, slow)}, want: "… h1's disk is slow. …"},
 		{why: "a learner does not count", voters: 4, changes: []change{fsyncs(4, slow), edit(4, func(m *Member) { m.Role = "learner" })},
 			want: "Nothing that this run could measure is slow. … " + unseen},
 
 		{why: "not K3s", changes: []change{notK3s, fsyncs(1, slow)},
-			want: "Seen from here, h1-5e1f0a2b is the slowest voter: … it lets a fast voter lead. It moves votes only with K3s or its own etcd. …"},
+			want: "h1-5e1f0a2b's disk is slow. … it lets a fast voter lead. It moves votes only with K3s or its own etcd. …"},
 		{why: "not K3s, and most are slow", changes: []change{notK3s, fsyncs(1, slow), fsyncs(2, slow)}, want: "… Another leader would not help, …"},
-		{why: "two members of one Node", changes: []change{fsyncs(1, slow), edit(2, func(m *Member) { m.Name = "h1-00000000" })}, want: "Seen from here, h1-5e1f0a2b is …"},
+		{why: "two members of one Node", changes: []change{fsyncs(1, slow), edit(2, func(m *Member) { m.Name = "h1-00000000" })}, want: "h1-5e1f0a2b's …"},
 	} {
 		t.Run(test.why, func(t *testing.T) {
-			r := fastK3s(cmp.Or(test.voters, 3))
+			s := fastK3s(cmp.Or(test.voters, 3))
 			for _, change := range test.changes {
-				change(&r)
+				change(s)
 			}
-			a := r.Answer()
-			got := strings.Join(strings.Fields(strings.Join(append([]string{a.Verdict, a.Effect, a.Remedy}, a.Gaps...), " ")), " ")
+			a := s.answer()
+			got := strings.Join(strings.Fields(strings.Join(append(a.Lines(), a.Gaps...), " ")), " ")
 			if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(test.want), "…", ".*") + "$").MatchString(got) {
 				t.Errorf("got:  %s\nwant: %s", got, test.want)
 			}

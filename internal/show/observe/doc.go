@@ -2,13 +2,13 @@
 // nothing installed, nothing written. It is what `suffrage observe` prints.
 //
 // It reads: the member list (through a quorum and as each member has it),
-// Status, gRPC's health check, a key that need not exist, and the metrics pages.
+// Status, HTTP/2's settings, a key that need not exist, and the metrics pages.
 // It makes no call that enters etcd's log. So it does not list alarms with etcd's
 // Alarm call, which is a proposal like any write, but takes them from Status. A
 // login with a password is the exception.
 //
-// Report.Answer says which voter is slow, and why. It is a pure function: slow.go
-// has its rules, and answer.go its sentences.
+// measure.go runs the probes, and evidence.go passes their results to package cause, which names the host and the cause.
+// Report.Answer adds what follows for the cluster, and what the run could not see.
 //
 // What it cannot see is said, never guessed: a figure that a histogram's bucket
 // does not decide, a metrics page that is not exposed, a field that etcd 3.5

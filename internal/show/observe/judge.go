@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/cause"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
 // report judges what was seen at the start, at the end and in between.
-func report(o Options, first, last etcd.Observation, by map[string]*measured, data *membership.Data) Report {
+func report(o Options, first, last etcd.Observation, run measurement, data *membership.Data) Report {
 	r := Report{Version: ReportVersion, At: last.At, For: fitness.Duration(o.For), ClusterID: last.ClusterID, Error: last.Error,
 		Members: []Member{}, Alarms: append([]membership.Alarm{}, last.Alarms...), Troubles: append([]etcd.Trouble{}, last.Troubles...), Refusals: []membership.Refusal{}}
 	if last.DowngradeTold {
@@ -29,7 +30,7 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 	if o.K3s && last.Error == "" && len(last.Strays) == 0 { // one answered, so the silence of the other is no trouble
 		r.Troubles = slices.DeleteFunc(r.Troubles, func(t etcd.Trouble) bool { return slices.Contains(k3sEndpoints, t.Subject) })
 	}
-	r.timing(o, by)
+	r.timing(o, run.members)
 	if before := term(first); before != 0 {
 		r.LeaderChanges = term(last) - min(before, term(last))
 	}
@@ -55,9 +56,9 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 	for _, m := range last.Members {
 		out := member(m, last.Reached[m.ID], list, top)
 		out.Leader = leader != "" && leader == m.ID
-		got := cmp.Or(by[m.ID], &measured{})
+		got := run.of(m.ID)
 		out.RoundTrip, out.Metrics = got.trip, got.page.url
-		out.here, out.link = got.here, got.link
+		out.here = got.here
 		out.WALFsync = got.page.disk(limits.For(fitness.WALFsync, 0).Voter, walFsync)
 		out.BackendCommit = got.page.disk(limits.For(fitness.BackendCommit, 0).Voter, backendCommit)
 		r.Members = append(r.Members, out)
@@ -71,6 +72,15 @@ func report(o Options, first, last etcd.Observation, by map[string]*measured, da
 	for _, refusal := range guards(view, limits, o.flavour()) {
 		r.Refusals = append(r.Refusals, advise(refusal, last))
 	}
+	var evidence cause.Evidence
+	if len(last.Clusters) == 0 { // the members of two clusters are not each other's peers
+		evidence = gatherEvidence(r, run)
+	}
+	return r.withEvidence(evidence)
+}
+
+func (r Report) withEvidence(e cause.Evidence) Report {
+	r.Evidence, r.Events, r.Findings = e, e.Events(), append([]cause.Finding{}, cause.Find(e)...)
 	return r
 }
 

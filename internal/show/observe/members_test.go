@@ -26,7 +26,7 @@ func seenFromFirst(name, peer, client string) Report {
 		ob.Members = append(ob.Members, m)
 	}
 	ob = clarify(ob)
-	return report(Options{}, ob, ob, nil, nil)
+	return report(Options{}, ob, ob, measurement{}, nil)
 }
 
 func TestMembersWithOneName(t *testing.T) {
@@ -79,7 +79,7 @@ func TestK3sListensOnOneLoopbackAddress(t *testing.T) {
 	for k3s, troubles := range map[bool]int{true: 0, false: 1} {
 		ob := etcd.Observation{At: time.Now(), ClusterID: "c", Members: []membership.Member{healthyVoter("n1")},
 			Unmatched: []etcd.Trouble{{Subject: "https://[::1]:2379", What: "nothing listens"}}}
-		if r := report(Options{K3s: k3s}, ob, ob, nil, nil); len(r.Troubles) != troubles {
+		if r := report(Options{K3s: k3s}, ob, ob, measurement{}, nil); len(r.Troubles) != troubles {
 			t.Errorf("K3s %v: troubles %v", k3s, r.Troubles)
 		}
 	}
@@ -89,7 +89,7 @@ func TestFillingIsAWarning(t *testing.T) {
 	for size, warnings := range map[int64]int{100 << 20: 0, 950 << 20: 1} {
 		ob := etcd.Observation{At: time.Now(), ClusterID: "c", Members: []membership.Member{
 			{ID: "a1", Name: "h1", Responding: true, Leader: "a1", Version: "3.6.16", DBSize: size, DBInUse: size, Quota: 1 << 30}}}
-		if r := report(Options{}, ob, ob, nil, nil); len(r.Warnings) != warnings || r.WritesFail != "" {
+		if r := report(Options{}, ob, ob, measurement{}, nil); len(r.Warnings) != warnings || r.WritesFail != "" {
 			t.Errorf("%d MiB of 1 GiB: warnings %q, writes fail: %q", size>>20, r.Warnings, r.WritesFail)
 		}
 	}

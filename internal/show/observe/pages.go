@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"suffrage/fitness"
@@ -49,11 +48,6 @@ func (p pages) disk(limit fitness.Figure, of func(probes.EtcdMetrics) probes.His
 		return d
 	}
 	d.Lo, d.Hi, d.Count = h.P99()
-	for _, b := range h.Buckets {
-		if 2*b.Count < h.Count {
-			d.median = fitness.Figure(b.Le)
-		}
-	}
 	switch {
 	case d.Count < fitness.WindowSize:
 		d.Says = TooFew
@@ -75,26 +69,6 @@ func countAbove(h probes.Histogram, seconds float64) uint64 {
 		}
 	}
 	return 0
-}
-
-// findPages finds the metrics page of each member that answers.
-func (o Options) findPages(ctx context.Context, ob etcd.Observation) map[string]foundPage {
-	out := map[string]foundPage{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, m := range ob.Members {
-		if ob.Reached[m.ID] == "" {
-			continue
-		}
-		wg.Go(func() {
-			f := o.findPage(ctx, m, ob.Reached[m.ID], slices.Contains(ob.Shared, ob.Reached[m.ID]))
-			mu.Lock()
-			defer mu.Unlock()
-			out[m.ID] = f
-		})
-	}
-	wg.Wait()
-	return out
 }
 
 // loopbackPage is where K3s and kubeadm serve the metrics of their own host, by the kind of
@@ -166,7 +140,7 @@ func (o Options) readAgain(ctx context.Context, p *pages) []etcd.Trouble {
 		return []etcd.Trouble{{Subject: page, What: "it had one member's figures at the start and another's at the end, as behind a load balancer: no disk figures", Next: "name the members' own metrics pages with --metrics"}}
 	}
 	p.last = got
-	if _, ok := got.WALFsync.Since(p.first.WALFsync); !ok {
+	if p.hasRestarted() {
 		return []etcd.Trouble{{Subject: p.url, What: "its counters began again: the member restarted during the run", Next: "find out why, then run it again"}}
 	}
 	return nil

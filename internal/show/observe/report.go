@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/cause"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -43,6 +44,13 @@ type Report struct {
 	Refusals []membership.Refusal `json:"refusals"`
 	// Troubles are what could not be reached or read.
 	Troubles []etcd.Trouble `json:"troubles"`
+	// Events are the elections, and the reads that hung or failed during the run, in whole sentences.
+	Events []string `json:"events,omitempty"`
+	// Findings name the hosts in trouble and the causes, the most important first.
+	Findings []cause.Finding `json:"findings"`
+
+	// Evidence is what the events and the findings follow from.
+	Evidence cause.Evidence `json:"-"`
 
 	k3s bool
 }
@@ -90,8 +98,6 @@ type Member struct {
 
 	// here: it runs on the host that observes.
 	here bool
-	// link is the round trip of a request that needs no disk.
-	link RoundTrip
 }
 
 // Label is the member in few words.
@@ -106,7 +112,8 @@ type RoundTrip struct {
 	Count int             `json:"count"`
 	Lost  int             `json:"lost"`
 
-	p90 fitness.Figure
+	// times has a lost read with the time that it waited.
+	times cause.Times
 }
 
 // Words of Disk.Says.
@@ -127,8 +134,6 @@ type Disk struct {
 	// Says is "passes", "fails", "cannot say", "too few" or "no metrics".
 	Says string `json:"says"`
 
-	// median is the lower edge of the median's bucket.
-	median fitness.Figure
 	// stalls counts what took over a second since etcd started.
 	stalls uint64
 }

@@ -55,7 +55,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		return Report{}, err
 	}
 	if len(first.Members) == 0 {
-		return report(o, first, first, nil, nil), ErrUnreachable
+		return report(o, first, first, measurement{}, nil).withEvidence(o.examineEndpoints(ctx)), ErrUnreachable
 	}
 	comparer := etcd.NewComparer(o.Etcd)
 	compare := func(ob etcd.Observation) *membership.Data {
@@ -75,7 +75,15 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	if ctx, err = o.login(context.WithoutCancel(outside)); err != nil { // the first login may have ended
 		return Report{}, err
 	}
+	var pages sync.WaitGroup
+	pages.Go(func() { o.readPagesAgain(ctx, measured) })
+	if others := measured.rescueEndpoints(first); len(others) > 0 {
+		config := o.Etcd
+		config.Endpoints = slices.Compact(slices.Sorted(slices.Values(append(others, config.Endpoints...))))
+		observer = etcd.NewObserver(config, etcd.Options{ReadOnly: true})
+	}
 	last := clarify(observer.Observe(ctx))
+	pages.Wait()
 	if len(first.Clusters) > len(last.Clusters) {
 		last = first // a cluster that went silent still has its data, and may come back
 	}
@@ -88,8 +96,8 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	return report(o, first, last, measured, compare(last)), nil
 }
 
-// finishTime is for the program's start, the last sample, and the second reading of the metrics.
-const finishTime = 4 * time.Second
+// finishTime is for the program's start, the last sample, and the timeouts of a member that fails during the run.
+const finishTime = 9 * time.Second
 
 // timeToMeasure returns how much of a run's time is left for measuring. The last look at the cluster takes about as
 // long as the first. Half of the time is always left, because a p99 needs samples.
@@ -120,53 +128,23 @@ func (o Options) login(ctx context.Context) (context.Context, error) {
 	return ctx, nil
 }
 
-// measured is what was measured of one member.
-type measured struct {
-	here  bool
-	trip  RoundTrip
-	link  RoundTrip
-	page  pages
-	tried []etcd.Trouble
-}
-
-// measure watches every member that answers, all at once, until the time is over or ctx ends.
-func (o Options) measure(ctx context.Context, ob etcd.Observation) map[string]*measured {
-	end := time.Now().Add(o.For)
-	out := map[string]*measured{}
-	var wg sync.WaitGroup
-	up := 0
-	found := o.findPages(ctx, ob)
-	for _, m := range ob.Members {
-		r := &measured{}
-		out[m.ID] = r
-		if p, ok := found[m.ID]; ok {
-			r.page, r.tried = p.pages, p.tried
-		}
-		url := ob.Reached[m.ID]
-		if url == "" {
-			continue
-		}
-		if m.Responding {
-			up++
-		}
-		shared := slices.Contains(ob.Shared, url)
-		r.here = runsHere(m, url, r.page.url)
-		wg.Go(func() { r.trip = o.trips(ctx, m.ID, url, shared, end) })
-		if !shared && !m.Learner {
-			wg.Go(func() { r.link = o.measureLink(ctx, url, end) })
+// rescueEndpoints returns the voters that served reads until the end, if another one has stopped doing so. That one may be the only
+// endpoint, and its failure must not look like that of all.
+func (m measurement) rescueEndpoints(first etcd.Observation) (serving []string) {
+	failed := false
+	for id, url := range first.Reached {
+		switch h := m.of(id).raft; {
+		case len(h.reads) == 0: // a learner, or behind a load balancer
+		case len(h.served) > 0 && m.ended.Sub(h.served[len(h.served)-1]) < time.Second:
+			serving = append(serving, url)
+		default:
+			failed = true
 		}
 	}
-	wg.Go(func() { o.progress(ctx, end, len(ob.Members), up) })
-	wg.Wait()
-	ctx = context.WithoutCancel(ctx)
-	var again sync.WaitGroup
-	for _, r := range out {
-		if r.page.url != "" {
-			again.Go(func() { r.tried = append(r.tried, o.readAgain(ctx, &r.page)...) })
-		}
+	if !failed {
+		return nil
 	}
-	again.Wait()
-	return out
+	return serving
 }
 
 func (o Options) progress(ctx context.Context, end time.Time, members, up int) {

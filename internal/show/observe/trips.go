@@ -9,6 +9,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/rtt"
+	"suffrage/internal/rules/cause"
 	"suffrage/membership/etcd"
 )
 
@@ -21,7 +22,7 @@ func (o Options) sampleInterval() time.Duration {
 }
 
 // trips measures one member until end. At a shared URL others may answer, too.
-func (o Options) trips(ctx context.Context, id, url string, shared bool, end time.Time) RoundTrip {
+func (o Options) trips(ctx context.Context, id, url string, shared bool, end time.Time) (trip RoundTrip) {
 	t, err := o.Etcd.TLS()
 	if err != nil {
 		return RoundTrip{} // Observe has said so
@@ -43,9 +44,13 @@ func (o Options) trips(ctx context.Context, id, url string, shared bool, end tim
 	defer tick.Stop()
 	_ = o.ping(ctx, c) // makes the connection; it is no sample
 	var samples []float64
+	var times cause.Times
+	defer func() { trip.times = times }()
 	for time.Now().Before(end) && ctx.Err() == nil {
 		begun := time.Now()
-		switch err := o.ping(ctx, c); {
+		err := o.ping(ctx, c)
+		times.Add(time.Since(begun), 1)
+		switch {
 		case err == nil:
 			samples = append(samples, time.Since(begun).Seconds())
 		case errors.Is(err, etcd.ErrOtherMember):
@@ -83,7 +88,7 @@ func tripOf(samples []float64) RoundTrip {
 	rank := func(percent int) *fitness.Figure {
 		return new(fitness.Figure(sorted[(n*percent+99)/100-1]))
 	}
-	r.P50, r.p90 = rank(50), *rank(90)
+	r.P50 = rank(50)
 	if n >= fitness.WindowSize {
 		r.P99 = rank(99)
 	}

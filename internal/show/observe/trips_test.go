@@ -9,8 +9,8 @@ import (
 
 func TestRunEndsWithinItsTimeAndFillsItsWindows(t *testing.T) {
 	for firstLook, want := range map[time.Duration]time.Duration{
-		20 * time.Millisecond: 55 * time.Second,
-		4 * time.Second:       48 * time.Second, // a member is silent
+		20 * time.Millisecond: 50 * time.Second,
+		4 * time.Second:       43 * time.Second, // a member is silent
 		time.Minute:           30 * time.Second,
 	} {
 		o := Options{For: timeToMeasure(time.Minute, firstLook)}

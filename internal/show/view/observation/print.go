@@ -25,8 +25,10 @@ func Print(w io.Writer, r observe.Report) {
 		printAnswer(w, r.Answer())
 	} else {
 		printAnswer(w, r.Answer())
+		fmt.Fprintln(w)
 		printHealth(w, r)
 	}
+	fmt.Fprintln(w)
 	view.Table(w, memberRows(r))
 	fmt.Fprintln(w)
 	view.Table(w, measuredRows(r))
@@ -39,18 +41,12 @@ func Print(w io.Writer, r observe.Report) {
 }
 
 func printAnswer(w io.Writer, a observe.Answer) {
-	if a.Verdict == "" {
-		return
-	}
-	for _, part := range []string{a.Verdict, a.Effect, a.Remedy} {
-		if part != "" {
-			fmt.Fprintln(w, view.Wrap(part, ""))
-		}
+	for _, line := range a.Lines() {
+		fmt.Fprintln(w, view.Wrap(line, ""))
 	}
 	for _, gap := range a.Gaps {
 		fmt.Fprintln(w, "  → "+strings.TrimLeft(view.Wrap(gap, "    "), " "))
 	}
-	fmt.Fprintln(w)
 }
 
 func printHealth(w io.Writer, r observe.Report) {
@@ -65,13 +61,17 @@ func printHealth(w io.Writer, r observe.Report) {
 	if r.WritesFail != "" || len(r.Warnings) > 0 {
 		fmt.Fprintf(w, "  → %s and db repair take the same flags to reach etcd\n", advice.Run("suffrage db status"))
 	}
-	fmt.Fprintln(w)
 }
 
 // UnreachableEndpoints says for each endpoint what was wrong and what to do.
 func UnreachableEndpoints(r observe.Report) string {
 	var b strings.Builder
 	b.WriteString("observe: no endpoint returned a member list")
+	if len(r.Findings) > 0 {
+		for _, line := range r.Answer().Lines() {
+			b.WriteString("\n" + view.Wrap(line, ""))
+		}
+	}
 	for _, t := range r.Troubles {
 		fmt.Fprintf(&b, "\n%s\n%s", view.Wrap(t.String(), "  "), view.Wrap("→ "+t.Next, "    "))
 	}

@@ -1,0 +1,58 @@
+package observe
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"time"
+
+	"suffrage/internal/host/pressure"
+	"suffrage/internal/host/sockets"
+	"suffrage/internal/rules/cause"
+	"suffrage/membership"
+)
+
+// watchLoad returns what this host's kernel counts until ctx ends. The CPU limits are those of the process behind the endpoint.
+func watchLoad(ctx context.Context, endpoint string) cause.Load {
+	pid := 0
+	if u, err := url.Parse(endpoint); err == nil {
+		if at, err := netip.ParseAddrPort(u.Host); err == nil && isOwnAddress(u.Hostname()) {
+			pid = sockets.Root("").FindProcess(at)
+		}
+	}
+	first := pressure.Read("/", pid, time.Now())
+	<-ctx.Done()
+	return pressure.Read("/", pid, time.Now()).Since(first)
+}
+
+// watchOwnPauses measures how late this process wakes up. Its requests take that much longer, whatever the voters do.
+func (o Options) watchOwnPauses(ctx context.Context) (pauses cause.Times) {
+	for begun := time.Now(); ctx.Err() == nil; begun = time.Now() {
+		sleep(ctx, o.pingInterval())
+		pauses.Add(time.Since(begun)-o.pingInterval(), 1)
+	}
+	return pauses
+}
+
+// runsHere reports whether a member that answered at url runs on this host.
+// The URL alone does not tell, because it may be the near end of a tunnel.
+func runsHere(m membership.Member, url, metrics string) bool {
+	if metrics == loopbackPage(url) {
+		return true
+	}
+	return isOwnAddress(hostOf(url)) && isOwnAddress(peerHost(m))
+}
+
+func isOwnAddress(host string) bool {
+	address, err := netip.ParseAddr(host)
+	if err != nil || address.IsLoopback() {
+		return err == nil || host == "localhost"
+	}
+	own, _ := net.InterfaceAddrs() // without them the member counts as a remote one
+	return slices.ContainsFunc(own, func(a net.Addr) bool {
+		prefix, err := netip.ParsePrefix(a.String())
+		return err == nil && prefix.Addr() == address
+	})
+}

@@ -1,0 +1,171 @@
+package observe
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/url"
+	"sync"
+	"syscall"
+	"time"
+
+	"suffrage/internal/rules/cause"
+)
+
+const (
+	// pingsWanted in a run show a loss of one packet in a hundred.
+	pingsWanted     = 3000
+	minPingInterval = 15 * time.Millisecond
+	// connectionsWanted in a run take different ports, and so different queues and paths. Each gives one round trip of the kernel.
+	connectionsWanted     = 16
+	minPingsPerConnection = 10
+	redialInterval        = 100 * time.Millisecond
+)
+
+// pings is what the pings of one voter have shown.
+type pings struct {
+	voter cause.Voter
+	link  cause.Link
+	// answers is true if etcd still answered at the end.
+	answers bool
+}
+
+// pinger pings one voter.
+type pinger struct {
+	pings
+	endpoint           *url.URL
+	tls                *tls.Config
+	interval, lifetime time.Duration
+	// wasRefused is true from a refused connection to the next answer.
+	wasRefused bool
+	lastAnswer time.Time
+}
+
+func (o Options) pingInterval() time.Duration {
+	return min(max(o.For/pingsWanted, minPingInterval), redialInterval)
+}
+
+// newPinger returns false for a wrong URL or certificate. Observe reports these.
+func (o Options) newPinger(endpoint string) (*pinger, bool) {
+	u, urlErr := url.Parse(endpoint)
+	config, tlsErr := o.Etcd.TLS()
+	if urlErr != nil || tlsErr != nil || u.Port() == "" {
+		return nil, false
+	}
+	return &pinger{endpoint: u, tls: config, interval: o.pingInterval(), lifetime: o.For / connectionsWanted}, true
+}
+
+// watchPings pings an endpoint until ctx ends.
+func (o Options) watchPings(ctx context.Context, endpoint string) pings {
+	p, ok := o.newPinger(endpoint)
+	if !ok {
+		return pings{}
+	}
+	var large sync.WaitGroup
+	large.Go(func() { repeat(ctx, max(p.lifetime, time.Second), func() { p.sendLarge(ctx) }) })
+	for ctx.Err() == nil {
+		p.connectAndPing(ctx)
+	}
+	p.answers = !p.wasRefused && time.Since(p.lastAnswer) < networkTimeout
+	large.Wait()
+	return p.pings
+}
+
+func (p *pinger) connectAndPing(ctx context.Context) {
+	begun := time.Now()
+	c, err := dialPing(ctx, p.endpoint.Host, smallSegment)
+	if err == nil {
+		if err := p.useConnection(ctx, c); err != nil {
+			sleep(ctx, redialInterval)
+		}
+		return
+	}
+	sleep(ctx, redialInterval)
+	_, isLookup := errors.AsType[*net.DNSError](err)
+	switch took := cause.MillisOf(time.Since(begun)); {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		p.voter.Refused += took
+		p.wasRefused = true
+	case !isLookup && (ctx.Err() == nil || !p.link.IsMeasured()):
+		p.voter.Unreachable += took
+	}
+}
+
+// useConnection pings for the lifetime of one connection, and closes it.
+func (p *pinger) useConnection(ctx context.Context, c *pingConn) error {
+	defer c.close()
+	end, last, lost := time.Now().Add(p.lifetime), c.info(), 0
+	x, err := c.greet(ctx, p.endpoint, p.tls)
+	x.delay = 0 // a greeting takes several round trips
+	p.record(x, err)
+	for n := 0; err == nil && (n < minPingsPerConnection || time.Now().Before(end)) && sleep(ctx, p.interval); n++ {
+		resent := c.info().Resent
+		x, err = c.timeRequest(ctx, c.ping)
+		p.record(x, err)
+		if err == nil {
+			p.voter.Pings.Add(x.took, 1)
+			last = c.info()
+			lost = resent - last.Needless // only the next answer tells that a retransmission was needless
+		}
+	}
+	p.link.RoundTrips.Add(last.RoundTrip, 1)
+	p.link.Sent += last.Sent
+	p.link.Lost += max(lost, 0)
+	return err
+}
+
+func (p *pinger) record(x exchange, err error) {
+	if x.pause > 0 {
+		p.voter.Pauses.Add(x.pause, 1)
+	}
+	if errors.Is(err, errNotDelivered) {
+		p.voter.Unreachable += cause.MillisOf(x.delay)
+	}
+	if err != nil {
+		return
+	}
+	if x.delay > delayedAck {
+		p.link.Delays.Add(x.delay, 1)
+	}
+	if p.wasRefused {
+		p.voter.Restarts++
+	}
+	p.wasRefused, p.lastAnswer = false, time.Now()
+}
+
+// sendLarge sends one request in packets of the full size.
+func (p *pinger) sendLarge(ctx context.Context) {
+	c, err := dialPing(ctx, p.endpoint.Host, 0)
+	if err != nil {
+		return // the small pings tell why
+	}
+	defer c.close()
+	if _, err = c.greet(ctx, p.endpoint, p.tls); err == nil {
+		_, err = c.timeRequest(ctx, c.pingLarge)
+	}
+	switch {
+	case err == nil:
+		p.link.LargeSent++
+		p.link.LargeLost = 0
+	case errors.Is(err, errNotDelivered):
+		p.link.LargeSent++
+		p.link.LargeLost++
+	}
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// repeat calls do at once, and again after each interval, until ctx ends.
+func repeat(ctx context.Context, interval time.Duration, do func()) {
+	for again := ctx.Err() == nil; again; again = sleep(ctx, interval) {
+		do()
+	}
+}
