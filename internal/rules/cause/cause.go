@@ -77,6 +77,7 @@ func (c Cause) IsOutage() bool { return c == Restarts || c == Hangs || c == CutO
 
 // Find returns what is wrong, the most important finding first. It returns nothing for a healthy cluster.
 func Find(e Evidence) []Finding {
+	e.Voters = e.withoutFalsePauses()
 	found := e.judgeLinks()
 	for _, v := range e.Voters {
 		for _, judge := range []func(Voter) *Finding{e.judgeProcess, e.judgeContact, e.judgeLoad, e.judgeDisk} {

@@ -42,12 +42,16 @@ func (e Evidence) judgeDisk(v Voter) *Finding {
 		}
 	}
 	// An fsync that never returns is in no histogram.
-	if v.Load != nil && v.Load.IO >= severeShare && v.Stuck >= hangTime && v.Leaderless == 0 && v.Fsyncs.count() == 0 &&
-		!e.isPausing(v) && !e.hasBadLink(v) {
-		return newFinding(v.Name, DiskStalls, v.Stuck, "etcd finished no fsync for %s, and processes waited for I/O %s of the time.",
+	if v.Load != nil && v.Load.IO >= max(notableShare, e.shareOf(v.Stuck)/2) && e.isStuck(v) {
+		return newFinding(v.Name, DiskStalls, v.Stuck, "etcd stored nothing for %s, and processes waited for I/O %s of the time.",
 			v.Stuck, formatShare(v.Load.IO))
 	}
 	return nil
+}
+
+// isStuck reports whether a voter stored nothing, although its process ran and its links worked.
+func (e Evidence) isStuck(v Voter) bool {
+	return v.Stuck >= hangTime && v.Leaderless == 0 && v.Restarts == 0 && !e.isPausing(v) && !e.hasBadLink(v)
 }
 
 // countPauses counts the pauses of etcd that could have made one write take so long.

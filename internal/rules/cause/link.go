@@ -17,6 +17,8 @@ const (
 	// A link is lossy from both minLost packets and lossyShare of all.
 	minLost    = 3
 	lossyShare = 0.004
+	// lateShare of the time, spent waiting for late packets, makes a link slow.
+	lateShare = 0.05
 	// suspect is the severity from which a link no longer clears its two hosts.
 	suspect = 0.3
 )
@@ -41,7 +43,7 @@ func (e Evidence) linkFaults() []linkFault {
 			return fmt.Sprintf("Small packets pass between %s and %s, but large packets do not.", l.From, l.To)
 		}},
 		{LossyLink, func(l Link) float64 { return float64(e.outageOf(l)) / float64(hungRead) }, func(l Link) string {
-			return fmt.Sprintf("For %s, %s got no answer even from the kernel of %s. A paused virtual machine looks the same.",
+			return fmt.Sprintf("For at least %s, %s got no answer even from the kernel of %s. A paused virtual machine looks the same.",
 				e.outageOf(l), l.From, l.To)
 		}},
 		{LossyLink, func(l Link) float64 { return float64(l.Lost) / max(minLost, lossyShare*float64(l.Sent)) }, func(l Link) string {
@@ -51,7 +53,7 @@ func (e Evidence) linkFaults() []linkFault {
 			return fmt.Sprintf("A round trip from %s to %s takes %s.", l.From, l.To, l.RoundTrips.median())
 		}},
 		{SlowLink, func(l Link) float64 {
-			return max(e.shareOf(l.Delays.sumFrom(lateAck))/notableShare, float64(l.Delays.longest())/float64(hungRead))
+			return max(e.shareOf(l.Delays.sumFrom(lateAck))/lateShare, float64(l.Delays.longest())/float64(hungRead))
 		}, func(l Link) string {
 			return fmt.Sprintf("Packets between %s and %s were late or lost for %s of the time, and took up to %s longer.",
 				l.From, l.To, formatShare(e.shareOf(l.Delays.sumFrom(lateAck))), l.Delays.longest())
@@ -62,6 +64,22 @@ func (e Evidence) linkFaults() []linkFault {
 // losesLargePackets needs small packets that arrive reliably. Otherwise the size is not the reason.
 func (l Link) losesLargePackets() bool {
 	return l.LargeLost > 0 && (l.LargeLost >= minLost || l.LargeLost == l.LargeSent) && 20*l.Lost < l.Sent
+}
+
+// isBehindHeavyLoss reports whether a voter is seen only through a link that loses so much that answers stay away for seconds.
+func (e Evidence) isBehindHeavyLoss(v Voter) bool {
+	return v.Load == nil && slices.ContainsFunc(e.linksOf(v.Name), func(l Link) bool { return l.Lost >= minLost && 50*l.Lost >= l.Sent })
+}
+
+// withoutFalsePauses returns the voters without the pauses that lost packets explain: an answer can be lost after its acknowledgement.
+func (e Evidence) withoutFalsePauses() []Voter {
+	voters := slices.Clone(e.Voters)
+	for i, v := range voters {
+		if e.isBehindHeavyLoss(v) && v.Pauses.longest() < 5*hangTime {
+			voters[i].Pauses = nil
+		}
+	}
+	return voters
 }
 
 // outageOf returns for how long a link carried nothing. A host that has rebooted, or is still away, says nothing about its link.

@@ -44,6 +44,9 @@ func (e Evidence) judgeProcess(v Voter) (f *Finding) {
 			f.Next = advice.Textf("If that lasts, run %s", advice.Sudo("systemctl restart %s", e.Unit).On(v.Name))
 		}
 	case !v.Silent || e.isPausing(v) || e.isAlone() || slices.ContainsFunc(e.linksOf(v.Name), Link.losesLargePackets):
+		return nil
+	case e.isBehindHeavyLoss(v) && e.shareOf(v.Unreachable) < 0.5 && len(e.judgeLinks()) > 0:
+		return nil
 	case v.Unreachable > 0:
 		f = newFinding(v.Name, Down, v.Unreachable, "Not even its kernel answers: the host is off, or the network does not reach it.")
 		f.LookAt = v.lookAt()

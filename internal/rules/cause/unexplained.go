@@ -84,7 +84,7 @@ func (e Evidence) waitsForQuorum(v Voter) bool {
 }
 
 // judgeQuorum explains what it can if each voter looks healthy by itself.
-func (e Evidence) judgeQuorum() (out []Finding) {
+func (e Evidence) judgeQuorum() []Finding {
 	waiting := e.namesOf(e.waitsForQuorum)
 	f := Finding{Cause: Unknown, Summary: "The cause cannot be seen from here."}
 	switch pause := e.OwnPauses.longest(); {
@@ -92,6 +92,8 @@ func (e Evidence) judgeQuorum() (out []Finding) {
 		f.Evidence = fmt.Sprintf("The measurement itself stood still for %s.", pause)
 		f.Next = advice.From("Check whether this machine was paused, as for a snapshot or a backup.")
 		return []Finding{f}
+	case slices.ContainsFunc(e.Voters, e.isStuck):
+		return e.describeLaggards(e.namesOf(e.isStuck))
 	case e.Elections > 0:
 		f.Evidence = "A leader loses its role if its heartbeats are late, or if somebody moves it."
 	case len(waiting) == 0:
@@ -99,30 +101,36 @@ func (e Evidence) judgeQuorum() (out []Finding) {
 	case 2*len(waiting) > len(e.Voters) || len(e.Leaders) > 0 && slices.Contains(waiting, e.Leaders[0]):
 		f.Evidence = "Reads had to wait for the leader or for a majority."
 	default:
-		for _, name := range waiting {
-			out = append(out, e.describeLaggard(e.voter(name)))
-		}
-		return out
+		return e.describeLaggards(waiting)
 	}
 	former := e.Leaders[:max(len(e.Leaders)-1, min(len(e.Leaders), 1))]
 	if f.LookAt = e.namesOf(func(v Voter) bool { return v.Load == nil && slices.Contains(former, v.Name) }); f.LookAt != nil {
 		f.Evidence += fmt.Sprintf(" %s led at that time.", JoinNames(f.LookAt))
 	} else {
 		f.LookAt = e.namesOf(func(v Voter) bool { return v.Load == nil })
-		f.Next = advice.From("Look for warnings in etcd's log on the leader.")
+		f.Next = advice.From("Look for warnings in etcd's log on the leader, and for a limit on the traffic of the peer port.")
 	}
 	return []Finding{f}
 }
 
+func (e Evidence) describeLaggards(names []string) (out []Finding) {
+	for _, name := range names {
+		out = append(out, e.describeLaggard(e.voter(name)))
+	}
+	return out
+}
+
 func (e Evidence) describeLaggard(v Voter) Finding {
-	longest := v.QuorumReads.longest()
-	f := newFinding(v.Name, Unknown, longest, "Reads through it waited for up to %s, while the other voters kept up.", longest)
+	longest := max(v.QuorumReads.longest(), v.Stuck)
+	f := newFinding(v.Name, Unknown, longest, "Its clients waited for up to %s.", longest)
 	f.Summary, f.LookAt = v.Name+" falls behind the leader.", v.lookAt()
-	if v.Fsyncs.count() == 0 {
+	if e.isStuck(v) {
+		f.Evidence += " Its etcd runs, but stored nothing. An fsync may hang, or the leader's messages may not arrive."
+	} else if v.Fsyncs.count() == 0 {
 		f.Evidence += " It may wait for its disk, or for the leader's messages."
 	}
 	if v.Load != nil {
-		f.Next = advice.Textf("Look for warnings in etcd's log on %s, and check its peer port and the MTU.", v.Name)
+		f.Next = advice.Textf("Look for warnings in the logs of etcd and the kernel on %s, and check its peer port and the MTU.", v.Name)
 	}
 	return *f
 }

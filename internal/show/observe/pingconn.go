@@ -41,9 +41,9 @@ type pingConn struct {
 // exchange is the timing of one request.
 type exchange struct {
 	took time.Duration
-	// delay is how much later than a round trip the other kernel acknowledged it. pause is how long the process then kept it.
+	// inNetwork is how long the other kernel took to acknowledge it. pause is how long the process then kept it.
 	// Both count only what the kernel has shown, so a busy observer does not lengthen them.
-	delay, pause time.Duration
+	inNetwork, pause time.Duration
 }
 
 // dialPing opens the TCP connection. segment limits the size of its packets, unless it is 0.
@@ -115,7 +115,6 @@ func (c *pingConn) timeRequest(ctx context.Context, request func() error) (x exc
 	go func() { done <- request() }()
 	poll := time.NewTicker(kernelPoll)
 	defer poll.Stop()
-	var inNetwork time.Duration
 	for err == nil {
 		select {
 		case err = <-done:
@@ -131,13 +130,12 @@ func (c *pingConn) timeRequest(ctx context.Context, request func() error) (x exc
 		switch now := c.info(); {
 		case now.InFlight || now.OutOfOrder > before.OutOfOrder:
 			// Counting the polls leaves out the time in which this process did not run.
-			inNetwork += kernelPoll
-			x.delay = max(inNetwork-now.RoundTrip, 0)
-			if x.delay > networkTimeout+8*now.RoundTrip {
+			x.inNetwork += kernelPoll
+			if x.inNetwork > networkTimeout+8*now.RoundTrip {
 				err = errNotDelivered
 			}
 		case now.Sent > before.Sent && now.Received == before.Received:
-			x.pause = x.took - now.RoundTrip - max(x.delay-delayedAck, 0)
+			x.pause = x.took - max(now.RoundTrip, x.inNetwork-delayedAck)
 		}
 	}
 	c.close()

@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -20,7 +21,9 @@ const (
 	// connectionsWanted in a run take different ports, and so different queues and paths. Each gives one round trip of the kernel.
 	connectionsWanted     = 16
 	minPingsPerConnection = 10
-	redialInterval        = 100 * time.Millisecond
+	// greetingTrips is how many round trips TLS and HTTP/2 take at most.
+	greetingTrips  = 4
+	redialInterval = 100 * time.Millisecond
 )
 
 // pings is what the pings of one voter have shown.
@@ -40,6 +43,8 @@ type pinger struct {
 	// wasRefused is true from a refused connection to the next answer.
 	wasRefused bool
 	lastAnswer time.Time
+	// fastest is the shortest round trip of all connections. One that opens during a spike takes the spike for normal.
+	fastest time.Duration
 }
 
 func (o Options) pingInterval() time.Duration {
@@ -96,17 +101,19 @@ func (p *pinger) connectAndPing(ctx context.Context) {
 func (p *pinger) useConnection(ctx context.Context, c *pingConn) error {
 	defer c.close()
 	end, last, lost := time.Now().Add(p.lifetime), c.info(), 0
+	p.fastest = min(cmp.Or(p.fastest, last.RoundTrip), last.RoundTrip)
 	x, err := c.greet(ctx, p.endpoint, p.tls)
-	x.delay = 0 // a greeting takes several round trips
+	x.inNetwork -= (greetingTrips - 1) * (p.fastest + delayedAck)
 	p.record(x, err)
+	greeted := c.info() // the greeting's packets can overtake each other, which looks like loss
 	for n := 0; err == nil && (n < minPingsPerConnection || time.Now().Before(end)) && sleep(ctx, p.interval); n++ {
-		resent := c.info().Resent
+		resent := c.info().Resent - greeted.Resent
 		x, err = c.timeRequest(ctx, c.ping)
 		p.record(x, err)
 		if err == nil {
 			p.voter.Pings.Add(x.took, 1)
 			last = c.info()
-			lost = resent - last.Needless // only the next answer tells that a retransmission was needless
+			lost = resent - (last.Needless - greeted.Needless) // only the next answer tells that a retransmission was needless
 		}
 	}
 	p.link.RoundTrips.Add(last.RoundTrip, 1)
@@ -120,13 +127,13 @@ func (p *pinger) record(x exchange, err error) {
 		p.voter.Pauses.Add(x.pause, 1)
 	}
 	if errors.Is(err, errNotDelivered) {
-		p.voter.Unreachable += cause.MillisOf(x.delay)
+		p.voter.Unreachable += cause.MillisOf(x.inNetwork)
 	}
 	if err != nil {
 		return
 	}
-	if x.delay > delayedAck {
-		p.link.Delays.Add(x.delay, 1)
+	if delay := x.inNetwork - p.fastest; delay > delayedAck {
+		p.link.Delays.Add(delay, 1)
 	}
 	if p.wasRefused {
 		p.voter.Restarts++
