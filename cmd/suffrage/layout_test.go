@@ -50,7 +50,7 @@ func TestImportsPointDown(t *testing.T) {
 			case !ours || slices.Contains(deciders, to):
 			case layerOf(to) < layerOf(from):
 				t.Errorf("%s imports %s, which is above it", from, to)
-			case strings.HasPrefix(from, "internal/rules/") && to != "internal/base/advice": // TestPure checks that one
+			case strings.HasPrefix(from, "internal/rules/") && to != "internal/base/advice" && to != "internal/base/text": // see TestPure
 				t.Errorf("%s imports %s, but must stay free of I/O", from, to)
 			}
 		}

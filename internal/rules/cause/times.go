@@ -1,10 +1,12 @@
 package cause
 
 import (
-	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
+
+	"suffrage/internal/base/text"
 )
 
 // Millis is a time in milliseconds.
@@ -16,12 +18,12 @@ func MillisOf(d time.Duration) Millis { return Millis(d.Milliseconds()) }
 // String rounds down, so that "over" and "at least" stay true.
 func (m Millis) String() string {
 	switch {
-	case m < 1000:
-		return fmt.Sprintf("%d ms", int64(m))
-	case m < 10_000:
-		return fmt.Sprintf("%g s", float64(m/100)/10)
+	case m >= 10_000:
+		return text.Period(float64(m / 1000))
+	case m >= 1000:
+		m -= m % 100
 	}
-	return fmt.Sprintf("%d s", int64(m/1000))
+	return strings.Replace(text.Elapsed(float64(m)/1000), ".0 ", " ", 1)
 }
 
 // Times counts how often each time was measured.

@@ -132,7 +132,7 @@ func TestAnswer(t *testing.T) {
 		{why: "what happened comes first", changes: []change{fsyncs(1, fast, ms(2, 3500)), func(s *situation) { s.LeaderChanges = 2 }},
 			want: "During this run: etcd held 2 elections. h1's disk stalls. 2 fsyncs took over 2 s. … may not move it by itself. …"},
 		{why: "counters that begin again", changes: []change{sample(1, func(m *measured) { m.page.first, m.page.last = m.page.last, m.page.first })},
-			want: "h1's etcd has restarted. That happened once within 60 s. … Moving a vote does not repair this. …"},
+			want: "h1's etcd has restarted. That happened once within 1 min. … Moving a vote does not repair this. …"},
 
 		{why: "a link", changes: []change{link(3, 300)},
 			want: "h3's link is slow. A round trip from h1 to h3 takes 300 ms. Clients of h3 wait longer. … h3 needs a better link…"},
