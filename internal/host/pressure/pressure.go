@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"suffrage/internal/rules/cause"
+	"suffrage/probes"
 )
 
 // Counters are the kernel's totals at one time. What a kernel does not count stays 0.
@@ -23,6 +24,8 @@ type Counters struct {
 	// used, stolen and all are seconds of processor time.
 	used, stolen, all float64
 	swapIns           float64
+	// memoryUsed is a share, and no total.
+	memoryUsed float64
 	// queued has the seconds that each thread of etcd has waited for a processor.
 	queued map[int]float64
 	// groups has the cpu.stat of etcd's control group and of those above it, by directory.
@@ -36,6 +39,9 @@ func Read(root string, pid int, now time.Time) Counters {
 	c.swapIns = readPairs(filepath.Join(root, "proc/vmstat"))["pswpin"]
 	for _, dir := range listCPUGroups(root, pid) {
 		c.groups[dir] = readPairs(filepath.Join(dir, "cpu.stat"))
+	}
+	if m, err := probes.ReadMemory(root); err == nil {
+		c.memoryUsed = share(float64(m.Total-m.Available), float64(m.Total))
 	}
 	proc, err := procfs.NewFS(filepath.Join(root, "proc"))
 	if err != nil {
@@ -64,6 +70,9 @@ func (c Counters) Since(older Counters) cause.Load {
 	load := cause.Load{
 		CPU: share(c.cpu-older.cpu, seconds), Memory: share(c.memory-older.memory, seconds), IO: share(c.io-older.io, seconds),
 		Steal: share(c.stolen-older.stolen, c.all-older.all), SwapIns: max(c.swapIns-older.swapIns, 0) / seconds,
+	}
+	if used := max(c.memoryUsed, older.memoryUsed); used >= cause.FullMemory {
+		load.MemoryUsed = used
 	}
 	if c.cpu == 0 {
 		load.Busy = share(c.used-older.used, c.all-older.all)

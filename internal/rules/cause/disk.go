@@ -34,6 +34,10 @@ func (e Evidence) judgeDisk(v Voter) *Finding {
 	for _, judge := range []func(Voter, diskWrites) *Finding{e.judgeStalls, e.judgeMedian, e.judgeTail} {
 		for _, w := range kinds {
 			if f := judge(v, w); f != nil {
+				if slow := e.judgeMedian(v, w); slow != nil && f.Cause == DiskStalls { // it would be slow without the stalls too
+					slow.Evidence += " It also stalls: " + f.Evidence
+					f = slow
+				}
 				if v.Load != nil && v.Load.IO >= severeShare {
 					f.Evidence += fmt.Sprintf(" Processes waited for I/O %s of the time.", formatShare(v.Load.IO))
 				}

@@ -65,6 +65,8 @@ type Load struct {
 	Steal float64 `json:"steal,omitempty"`
 	// Throttled is the share of the scheduler's periods in which etcd reached a CPU limit.
 	Throttled float64 `json:"throttled,omitempty"`
+	// MemoryUsed is the share of the memory that was not available. It is set only from FullMemory on.
+	MemoryUsed float64 `json:"memory_used,omitempty"`
 	// SwapIns is how many pages a second came back from swap.
 	SwapIns float64 `json:"swap_ins,omitempty"`
 }

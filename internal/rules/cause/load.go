@@ -16,6 +16,8 @@ const (
 	severeShare = 0.30
 	// busyShare of CPU pressure explains pauses. Alone it means little: on a busy host something nearly always waits.
 	busyShare = 0.40
+	// FullMemory is a share of used memory that explains a crash. Without swap, the kernel may count no pressure before it.
+	FullMemory = 0.95
 	// heavySwapping is in pages a second.
 	heavySwapping = 250
 )
@@ -42,7 +44,8 @@ func (e Evidence) judgeLoad(v Voter) (f *Finding) {
 	waits := e.isPausing(v) || e.shareOf(e.OwnPauses.sumFrom(notablePause)) >= notableShare
 	suffers := waits || v.Restarts > 0 || e.holdsReads(v) || e.judgeDisk(v) != nil
 	switch {
-	case l.Memory >= severeShare || suffers && (l.Memory >= notableShare || l.SwapIns >= heavySwapping):
+	case l.Memory >= severeShare || suffers && (l.Memory >= notableShare || l.SwapIns >= heavySwapping),
+		l.MemoryUsed >= FullMemory && (v.Restarts > 0 || v.Refused > 0):
 		f = newFinding(v.Name, Memory, pause, "%s", describeMemory(l))
 	case v.Refused > 0 || v.Restarts > 0 || v.Silent && !e.isPausing(v):
 		return nil
@@ -73,6 +76,9 @@ func describeMemory(l Load) string {
 	var out []string
 	if l.Memory >= 0.01 {
 		out = append(out, fmt.Sprintf("Processes waited for memory %s of the time.", formatShare(l.Memory)))
+	}
+	if l.MemoryUsed > 0 {
+		out = append(out, fmt.Sprintf("%s of it was in use.", formatShare(l.MemoryUsed)))
 	}
 	if l.SwapIns >= 2 {
 		out = append(out, fmt.Sprintf("It swaps in %.0f pages a second.", l.SwapIns))

@@ -46,7 +46,8 @@ func (e Evidence) judgeAnswers(v Voter) *Finding {
 	case !e.holdsReads(v):
 		return nil
 	}
-	f := newFinding(v.Name, Unknown, v.Reads.percentile(90), "Its etcd answers pings in time, but held reads for up to %s.", v.Reads.longest())
+	f := newFinding(v.Name, Unknown, v.Reads.percentile(90), "Its etcd answers pings in time, but held reads back, one for at least %s.",
+		v.Reads.longest())
 	if v.Commits.count() == 0 {
 		f.Evidence += " It may wait for its disk, or be occupied with its database."
 	} else {

@@ -121,7 +121,7 @@ func TestAnswer(t *testing.T) {
 		{why: "a follower's disk", changes: []change{fsyncs(2, fast), fsyncs(3, slow), heldReads(3)},
 			want: "h3's disk is slow. … 10 ms. Clients of h3 wait longer. … are up. h3 needs a faster disk… K3s agent."},
 		{why: "a disk that cannot be seen is not blamed", changes: []change{heldReads(3)},
-			want: "h3 answers slowly. … held reads for up to 120 ms. … This host cannot tell more. Run this command on h3."},
+			want: "h3 answers slowly. … held reads back, one for at least 120 ms. … This host cannot tell more. Run this command on h3."},
 		{why: "a few slow fsyncs", changes: []change{fsyncs(1, fast, ms(3, 20))},
 			want: "… over 16 ms, at least 1.6 times etcd's guidance of 10 ms. Most of them are faster. …"},
 		{why: "slow fsyncs of a process that waits",
