@@ -164,7 +164,8 @@ compat: build
 # The answer of suffrage observe --k3s for each cause of trouble: mesh-tests/README.md. It needs root.
 observe-test: build
 	@set -e; etcd=$$(mesh-tests/etcd.sh 36); \
-	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_36=$$etcd go test -count=1 -timeout 30m -v -run '$(RUN)' ./mesh-tests/observe $(if $(REWRITE),-rewrite)
+	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_36=$$etcd \
+	  go test -count=1 -timeout 30m -v -run '$(RUN)' ./mesh-tests/observe $(if $(REWRITE),-rewrite)
 
 # The lab program has scripted samples, and a clock that can be moved. The clock takes some
 # minutes to compile, once. CLOCK= leaves it out, and the tests that need it.

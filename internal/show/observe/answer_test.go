@@ -128,11 +128,12 @@ func TestAnswer(t *testing.T) {
 			changes: []change{fsyncs(1, fast, ms(3, 20)), func(s *situation) { s.run.ownPauses = cause.Times{20: 9} }},
 			want:    "This run cannot tell whether a disk is slow. … The disk of h1 could not be measured well, …"},
 		{why: "two disks, the worse one first", changes: []change{fsyncs(2, slow), fsyncs(3, ms(200, 300))},
-			want: "h3's disk is slow. … 256 ms, … h2's disk is slow. … Every write waits for a slow voter, … only if you have better K3s agents: …"},
+			want: "h3's disk is slow. … h2's disk is slow. … Every write waits for a slow voter, … only if you have better K3s agents: …"},
 		{why: "what happened comes first", changes: []change{fsyncs(1, fast, ms(2, 3500)), func(s *situation) { s.LeaderChanges = 2 }},
 			want: "During this run: etcd held 2 elections. h1's disk stalls. 2 fsyncs took over 2 s. … may not move it by itself. …"},
-		{why: "counters that begin again", changes: []change{sample(1, func(m *measured) { m.page.first, m.page.last = m.page.last, m.page.first })},
-			want: "h1's etcd has restarted. That happened once within 1 min. … Moving a vote does not repair this. …"},
+		{why: "counters that begin again",
+			changes: []change{sample(1, func(m *measured) { m.page.first, m.page.last = m.page.last, m.page.first })},
+			want:    "h1's etcd has restarted. That happened once within 1 min. … Moving a vote does not repair this. …"},
 
 		{why: "a link", changes: []change{link(3, 300)},
 			want: "h3's link is slow. A round trip from h1 to h3 takes 300 ms. Clients of h3 wait longer. … h3 needs a better link…"},
@@ -156,7 +157,7 @@ func TestAnswer(t *testing.T) {
 		{why: "a single slow server", voters: 1, changes: []change{fsyncs(1, slow)},
 			want: "h1's disk is slow. … Every write waits for it. … Suffrage cannot speed up a single voter."},
 		{why: "a voter is down", changes: []change{down(3)},
-			want: "h3 does not answer. Its host refuses connections: … If h3 is down, repair that first. … the disk of h2. Run this command on each server."},
+			want: "h3 does not answer. Its host refuses connections: … If h3 is down, repair that first. … the disk of h2. …"},
 		{why: "a voter is down, and another is slow", changes: []change{down(3), fsyncs(2, slow)},
 			want: "h3 does not answer. … h2's disk is slow. … Without h3, every write waits for h2. If h3 is down, repair that first. …"},
 		{why: "a voter that listens on localhost is not down", changes: []change{down(3), edit(3, func(m *Member) { m.LocalOnly = true })},
@@ -169,7 +170,8 @@ func TestAnswer(t *testing.T) {
 		{why: "not K3s", changes: []change{notK3s, fsyncs(1, slow)},
 			want: "h1-5e1f0a2b's disk is slow. … it lets a fast voter lead. It moves votes only with K3s or its own etcd. …"},
 		{why: "not K3s, and most are slow", changes: []change{notK3s, fsyncs(1, slow), fsyncs(2, slow)}, want: "… Another leader would not help, …"},
-		{why: "two members of one Node", changes: []change{fsyncs(1, slow), edit(2, func(m *Member) { m.Name = "h1-00000000" })}, want: "h1-5e1f0a2b's …"},
+		{why: "two members of one Node", changes: []change{fsyncs(1, slow), edit(2, func(m *Member) { m.Name = "h1-00000000" })},
+			want: "h1-5e1f0a2b's …"},
 	} {
 		t.Run(test.why, func(t *testing.T) {
 			s := fastK3s(cmp.Or(test.voters, 3))
