@@ -105,6 +105,8 @@ type Member struct {
 	Responding bool `json:"responding"`
 	// Error is why it does not respond.
 	Error string `json:"error,omitempty"`
+	// Connection is "refused" if its host refused the connection, and "stuck" if the network did not carry the TLS handshake.
+	Connection string `json:"connection,omitempty"`
 	// Since is when Responding last changed. The silence of a new voter counts from its promotion.
 	Since time.Time `json:"since,omitzero"`
 	// Leader is the ID of the member that it follows. RaftTerm is the term of that leader.
@@ -126,6 +128,12 @@ type Member struct {
 	// its ID.
 	Opinion []string `json:"opinion,omitempty"`
 }
+
+// The values of Member.Connection. They only explain a silence.
+const (
+	ConnectionRefused = "refused"
+	ConnectionStuck   = "stuck"
+)
 
 // Started reports whether the member has ever started. Until then it counts for the quorum, but
 // is never healthy.

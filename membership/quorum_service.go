@@ -95,6 +95,9 @@ func ServiceOf(in Inputs) Service {
 		if len(s.Answering) >= s.Needed {
 			s.Advice = advice.From("wait a few seconds for an election; if there is none, the voters do not reach each other at port 2380: docs/runbooks/SuffrageNoQuorum.md")
 		}
+	case serving < s.Needed && v.reachesQuorumOfHosts(): // a voter has stopped while this host was asking
+		s.State, s.Advice = ServiceEdge, advice.Textf("%s; etcd may just have lost its quorum, so look again: %s",
+			in.lookAtSilentAdvice(&s), advice.Run("suffrage status"))
 	case serving < s.Needed: // others answer the voters that serve, but not this host
 		s.State, s.Advice = ServiceEdge, advice.Textf("repair this host's network; to see all voters, %s", statusElsewhere)
 	case s.CanLose > 0:
@@ -332,14 +335,10 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 	if len(s.Silent) == 1 && in.isBeingRestarted(s.Silent[0].Voter) {
 		return advice.From("wait until " + s.Silent[0].Voter + " is back, and stop no other voter meanwhile")
 	}
-	where := joinNames(each(s.Silent, func(x Silence) string { return x.Voter }))
-	if len(s.Silent) == 0 {
-		where = "each host that votes"
-	}
+	look := in.lookAtSilentAdvice(s)
 	if !in.Policy.Distro().MovesVotes {
-		return advice.From("start etcd on " + where)
+		return look
 	}
-	look := advice.Run("systemctl status %s", in.Policy.etcdUnit()).On(where)
 	if s.State != ServiceEdge && s.State != ServiceSafe {
 		return advice.Textf("%s; if a majority is gone for good, run %s (docs/5-trouble/recovery.md)",
 			look, advice.Sudo("suffrage cluster reset").On("a surviving voter"))
@@ -347,7 +346,27 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 	if lost := find(s.Silent, func(x Silence) bool { return !x.OnPurpose }); lost != nil {
 		return advice.Textf("%s; %s", look, in.goneVoterAdvice(lost.Voter))
 	}
-	return advice.From(look)
+	return look
+}
+
+// lookAtSilentAdvice is the first step on the hosts of the silent voters.
+func (in Inputs) lookAtSilentAdvice(s *Service) advice.Text {
+	where := joinNames(each(s.Silent, func(x Silence) string { return x.Voter }))
+	if len(s.Silent) == 0 {
+		where = "each host that votes"
+	}
+	if !in.Policy.Distro().MovesVotes {
+		return advice.From("start etcd on " + where)
+	}
+	return advice.From(advice.Run("systemctl status %s", in.Policy.etcdUnit()).On(where))
+}
+
+// reachesQuorumOfHosts reports whether this host's network carries answers from a majority of the voters. A refused
+// connection is an answer too.
+func (v View) reachesQuorumOfHosts() bool {
+	return count(v.Voters(), func(m Member) bool {
+		return m.Responding || m.RaftTerm > 0 || m.Connection == ConnectionRefused || v.isOutOfQuorum(m)
+	}) >= Quorum(len(v.Voters()))
 }
 
 // adviseOnFullServers is the next step if a full database has stopped K3s on some silent voters, or else nil.

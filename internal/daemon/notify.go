@@ -2,12 +2,14 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"suffrage/internal/base/advice"
@@ -65,13 +67,16 @@ func (n *notifyFleet) Peers(ctx context.Context) (answers map[string]notify.Stat
 	answers = map[string]notify.Status{}
 	var mu sync.Mutex
 	var asked sync.WaitGroup
+	var refused atomic.Bool // a host without its agent still shows that the network works
 	for _, h := range n.roster.Load().Hosts() {
 		if h.Name == n.settings.Host {
 			continue
 		}
 		asked.Go(func() {
 			var status notify.Status
-			if n.agents.Notify(ctx, h.Name, &status) == nil {
+			if err := n.agents.Notify(ctx, h.Name, &status); errors.Is(err, syscall.ECONNREFUSED) {
+				refused.Store(true)
+			} else if err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				answers[h.Name] = status
@@ -79,7 +84,7 @@ func (n *notifyFleet) Peers(ctx context.Context) (answers map[string]notify.Stat
 		})
 	}
 	asked.Wait()
-	return answers, len(answers) == 0 && n.roster.Load().Len() > 1
+	return answers, len(answers) == 0 && !refused.Load() && n.roster.Load().Len() > 1
 }
 
 func (n *notifyFleet) Look(ctx context.Context) event.Findings {

@@ -51,6 +51,9 @@ func TestNotifierSeesAHostThatHasJoined(t *testing.T) {
 		t.Errorf("before its host has joined, the member is on %q", host)
 	}
 	join("h1", fmt.Sprint(m.Address))
+	if _, alone := n.Peers(t.Context()); alone {
+		t.Error("h1 refuses the connection, but h2 doubts its own network")
+	}
 	if host := hostOfMember(); host != "h1" {
 		t.Errorf("after h1 has joined, its member is on %q", host)
 	}

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/tcpinfo"
 )
 
 // connStage is how far a connection got. A frozen process still accepts TCP connections.
@@ -41,6 +42,8 @@ type Conn struct {
 	mu    sync.Mutex
 	stage connStage
 	err   error // why the connection failed, with its type kept
+
+	handshaking atomic.Pointer[tls.Conn] // nil before and after the TLS handshake
 
 	member uint64 // the only one that may answer Ping; 0 for any
 	// timeout limits each request on a LAN; 0 leaves that to the caller.
@@ -110,6 +113,8 @@ func (c *Conn) dial(ctx context.Context, addr, name string, secure bool, t *tls.
 	t = t.Clone()
 	t.ServerName = name
 	tc := tls.Client(nc, t)
+	c.handshaking.Store(tc)
+	defer c.handshaking.Store(nil)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		nc.Close()
 		return nil, err
@@ -196,6 +201,8 @@ type CallError struct {
 	Err      error
 	// Accepted is true if at least the TCP connection was established.
 	Accepted bool
+
+	stuck bool // the network does not carry the TLS handshake
 }
 
 func (e *CallError) Error() string { return fmt.Sprintf("etcd: %s of %s: %v", e.Op, e.Endpoint, e.Err) }
@@ -210,6 +217,10 @@ func (c *Conn) wrapError(op string, err error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := &CallError{Op: op, Endpoint: c.Endpoint, Err: rpctypes.Error(err), Accepted: c.stage >= connected}
+	if tc := c.handshaking.Load(); tc != nil {
+		info, _ := tcpinfo.Read(tc)
+		e.stuck = info.IsStuck()
+	}
 	// A refusal by etcd itself (no leader, no space) may carry these codes too,
 	// and comes over a connection that works.
 	code := status.Code(err)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -104,6 +105,12 @@ func (l inspection) withFailure(err error) inspection {
 	endpoint := strings.Join(l.member.ClientURLs, ",")
 	if call := (*CallError)(nil); errors.As(err, &call) {
 		endpoint = call.Endpoint
+		if call.stuck {
+			l.member.Connection = membership.ConnectionStuck
+		}
+	}
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		l.member.Connection = membership.ConnectionRefused
 	}
 	what, next := Explain(err, endpoint)
 	if l.url != "" {

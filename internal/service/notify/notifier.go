@@ -36,7 +36,8 @@ import (
 
 // Fleet is what a Notifier sees of the other hosts.
 type Fleet interface {
-	// Peers returns the Status of each other host that answers. alone means that there are others, and none answers.
+	// Peers returns the Status of each other host that answers. alone means that there are others, and none answers
+	// or refuses the connection.
 	Peers(context.Context) (answers map[string]Status, alone bool)
 	// Look reads the fleet. It ends within a timeout.
 	Look(context.Context) event.Findings
