@@ -73,6 +73,8 @@ type Facts struct {
 	// Member is the host's etcd.
 	Member *MemberFacts  `json:"member,omitempty"`
 	Probes []ProbeStatus `json:"probes"`
+	// Symptoms are absent if the agent sees no trouble. Older agents do not say.
+	Symptoms *Symptoms `json:"symptoms,omitempty"`
 	// CertificateErrors are those between the host's etcd and other members. Only Suffrage's own etcd reports them.
 	CertificateErrors []CertificateError `json:"certificate_errors,omitempty"`
 	// Server is the state of the etcd that the agent controls.

@@ -39,6 +39,8 @@ type EtcdMetrics struct {
 	ElectionTimeout, Heartbeat fitness.Duration
 	// Version is etcd's, such as "3.7.3"; empty when the page does not tell.
 	Version string
+	// Leaderless is true if the member says that it has no leader.
+	Leaderless bool
 	// CertificateErrors are told by a member that Suffrage runs.
 	CertificateErrors []fitness.CertificateError
 }
@@ -53,6 +55,7 @@ const (
 	electionMetric  = "suffrage_member_election_timeout_seconds"
 	heartbeatMetric = "suffrage_member_heartbeat_seconds"
 	peerErrorMetric = "suffrage_member_peer_certificate_error"
+	hasLeaderMetric = "etcd_server_has_leader"
 	versionMetric   = "etcd_server_version"
 	tripMetric      = "etcd_network_peer_round_trip_time_seconds"
 	wantedAtTheMost = 4096 // lines
@@ -62,7 +65,8 @@ const (
 // the few metrics that are wanted are looked at, which is what makes reading a
 // page of some megabytes cheap.
 func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
-	families, err := wanted(r, walFsyncMetric, commitMetric, startedMetric, electionMetric, heartbeatMetric, versionMetric, peerErrorMetric)
+	families, err := wanted(r, walFsyncMetric, commitMetric, startedMetric, electionMetric, heartbeatMetric, versionMetric, peerErrorMetric,
+		hasLeaderMetric)
 	if err != nil {
 		return EtcdMetrics{}, err
 	}
@@ -83,6 +87,7 @@ func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
 			}
 		}
 	}
+	m.Leaderless = families[hasLeaderMetric] != nil && gauge(families[hasLeaderMetric], 1) == 0
 	m.CertificateErrors = certificateErrors(families[peerErrorMetric])
 	return m, nil
 }

@@ -78,6 +78,9 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	if server != nil {
 		o.EtcdStart = func() any { return fleet.LastEtcdStart(s) }
 		o.Lacks = machine.NewStandby(s, roster).Lacks
+		if s.Distro().OwnMember && host.SystemdUnit.MatchString(s.Agent.Unit) { // K3s has its own check for crashes
+			o.Restarts = host.Systemd{Name: s.Agent.Unit}.Restarts
+		}
 		if s.Distro().Embedded && host.SystemdUnit.MatchString(s.Agent.Unit) {
 			here := machine.NewStandby(s, roster)
 			o.K3s, o.K3sStarted = here.K3sVersion(), here.K3sStarted

@@ -6,7 +6,8 @@
 //
 // The script gives only the numbers. The real probes still run, at most twice a second, and they decide
 // whether a sample has a number at all. So a host that is off loses its pings, a full disk fails its
-// probes, and restarts and clock offsets are the real ones. etcd's histograms are left out.
+// probes, and restarts and clock offsets are the real ones. etcd's histograms are left out, and so
+// are the symptoms that a busy machine can cause.
 //
 // Each series begins with full windows when its probe first succeeds. Controllers ignore the samples from
 // before a membership change or a start of etcd. After those, the windows fill again in 300 samples.

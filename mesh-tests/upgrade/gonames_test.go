@@ -28,6 +28,16 @@ var newGoNames = map[string]string{
 	"membership.WriteTime.Slowest":    "the same for the times of the last minute",
 	"membership.Operation.WorstFsync": "views show that a swap has replaced a slow disk",
 
+	"fitness.Facts.Symptoms":        "a key of the agents' reports: status names a cause",
+	"fitness.Symptoms":              "the type of that key",
+	"fitness.DiskStall":             "a part of it",
+	"fitness.Load":                  "a part of it",
+	"fitness.PacketLoss":            "a part of it",
+	"probes.EtcdMetrics.Leaderless": "a member that starts without its peers serves only its metrics",
+	"membership.Member.Connection":  "a key of the recorded inputs: it tells a stopped etcd from a broken network",
+	"membership.ConnectionRefused":  "a value of that key",
+	"membership.ConnectionStuck":    "a value of that key",
+
 	"membership.Node.Cordoned":            "a key of the recorded inputs: a cordoned standby gets no automatic vote",
 	"membership.Node.K3sCommand":          "a key of the recorded inputs: a swap sees the old server return as an agent",
 	"membership.View.Neighbours":          "a key of the recorded inputs: a plan says what it would break",

@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/host/disk"
+	"suffrage/internal/service/symptoms"
 	"suffrage/probes"
 )
 
@@ -41,6 +42,7 @@ type Agent struct {
 	commit    *disk.Probe
 	stability *probes.Stability
 	member    *memberWatcher
+	symptoms  *symptoms.Watcher
 	orders    *orderRunner
 	calls     callCounts
 	newList   chan struct{} // signals that a newer host list was stored
@@ -143,6 +145,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	waitForOrders := a.orders.acceptOrders(ctx)
 	group.Go(func() error { return a.serveAPI(ctx) })
 	group.Go(func() error { return a.serveMetrics(ctx) })
+	group.Go(func() error { a.symptoms.Run(ctx, a.store.setSymptoms); return nil })
 	group.Go(func() error { a.pollLists(ctx); return nil })
 	group.Go(func() error {
 		a.schedule.run(ctx, func(n int64, late time.Duration) { a.tick(ctx, n, late) })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/service/symptoms"
 	"suffrage/probes"
 )
 
@@ -26,6 +27,7 @@ type memberWatcher struct {
 	url         string
 	client      *http.Client
 	store       *store
+	symptoms    *symptoms.Watcher
 	window      time.Duration // of fitness.WindowSize samples
 	wal         *ring
 	commit      *ring
@@ -69,6 +71,7 @@ func (m *memberWatcher) scrape(ctx context.Context) error {
 	m.lastScrape = now
 	m.recordFacts(got, now, time.Now())
 	m.recordDiskBounds(got, now)
+	m.symptoms.AddMetrics(got)
 	return nil
 }
 

@@ -63,6 +63,8 @@ type Options struct {
 	// K3sSettings reads the settings of K3s's server. It may be nil. The agent reports only
 	// what is not secret.
 	K3sSettings func(context.Context) (host.Settings, error)
+	// Restarts counts the automatic restarts of the unit of Suffrage's own etcd. It may be nil.
+	Restarts func(context.Context) (count int, active bool, err error)
 	// K3sProblems run as often as the other facts are read, one after the other.
 	K3sProblems []K3sCheck
 	// DatabaseSize returns the size of etcd's database file, or 0 if there is none. It may be nil.

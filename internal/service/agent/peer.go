@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/service/agent/reportcheck"
+	"suffrage/internal/service/symptoms"
 	"suffrage/probes"
 )
 
@@ -28,6 +29,7 @@ type peer struct {
 	overdue func() time.Duration
 	log     *slog.Logger
 	pinger  *probes.Pinger
+	link    *symptoms.Link
 	rtt     *ring
 	clock   *ring
 	away    atomic.Bool
@@ -43,13 +45,14 @@ func (a *Agent) startPinging(ctx context.Context, h identity.RosterHost) *peer {
 	p := &peer{
 		host: h, store: a.store, overdue: a.schedule.overdue, log: a.log.With("peer", h.Name),
 		rtt: a.store.addRing(fitness.RTT, h.Name), clock: a.store.addRing(fitness.Clock, h.Name),
-		ended: make(chan struct{}),
+		link: a.symptoms.AddLink(h.Name), ended: make(chan struct{}),
 	}
 	ctx, p.stop = context.WithCancel(ctx)
-	dialer := pingDialer{key: a.o.Key, self: a.self(), host: h}
+	dialer := pingDialer{key: a.o.Key, self: a.self(), host: h, link: p.link}
 	p.pinger = probes.NewPinger(a.askOnWrongKey(ctx, h, dialer.dial), a.o.Config.PingTimeout.Std(), p.recordPing)
 	go func() {
 		defer close(p.ended)
+		defer a.symptoms.DropLink(h.Name)
 		_ = p.pinger.Run(ctx) // always nil
 	}()
 	return p
@@ -67,6 +70,7 @@ func (p *peer) stopPinging() {
 func (p *peer) recordPing(o probes.Outcome) {
 	late := max(o.Late, p.overdue())
 	if !o.Lost() {
+		p.link.RecordAnswer()
 		rtt.Record(p.host.Address, o.RTT) // for the timeouts of this agent's own calls
 		p.store.addSample(p.rtt, o.RTT.Seconds(), late, fitness.Measured, "")
 		p.store.addSample(p.clock, o.Offset.Seconds(), late, fitness.Measured, "")
@@ -85,6 +89,7 @@ func (p *peer) recordPing(o probes.Outcome) {
 type pingDialer struct {
 	key        *identity.Key
 	self, host identity.RosterHost
+	link       *symptoms.Link // may be nil
 }
 
 // dial opens the TLS connection for pings, from this host's own mesh address. So the pings take the path of
@@ -92,6 +97,9 @@ type pingDialer struct {
 func (d pingDialer) dial(ctx context.Context) (net.Conn, error) {
 	dialer := net.Dialer{LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(d.self.Address, 0))}
 	raw, err := dialer.DialContext(ctx, "tcp", d.host.AddrPort().String())
+	if d.link != nil {
+		raw = d.link.Follow(raw)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("agent: ping host %s: %w", d.host.Name, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/service/agent/reportcheck"
+	"suffrage/internal/service/symptoms"
 	"suffrage/probes"
 )
 
@@ -25,8 +26,12 @@ func (a *Agent) setUpProbes() {
 	a.disks[0] = a.newDiskWorker("wal_fsync", wal, a.wal.Run)
 	a.disks[1] = a.newDiskWorker("backend_commit", commit, a.commit.Run)
 
+	a.symptoms = symptoms.New(symptoms.Options{
+		Metrics: c.MemberMetrics, Root: a.o.Root, Period: c.Period.Std(), Restarts: a.o.Restarts,
+		Now: func() time.Time { return time.UnixMicro(r.now()) }, IsOrdered: r.isOrdered,
+	})
 	a.member = &memberWatcher{
-		url: c.MemberMetrics, client: newMetricsClient(), store: r,
+		url: c.MemberMetrics, client: newMetricsClient(), store: r, symptoms: a.symptoms,
 		window: fitness.WindowSize * c.Period.Std(), wal: wal, commit: commit,
 	}
 	a.scrapeWorker = newWorker(r.addProbe("member_metrics"), func(ctx context.Context, _ time.Duration) error { return a.member.scrape(ctx) })

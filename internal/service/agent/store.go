@@ -136,6 +136,11 @@ func (r *store) updateFacts(change func(*fitness.Facts)) {
 	change(&r.facts)
 }
 
+// setSymptoms replaces the symptoms of the report. Nobody changes s afterwards.
+func (r *store) setSymptoms(s *fitness.Symptoms) {
+	r.updateFacts(func(f *fitness.Facts) { f.Symptoms = s })
+}
+
 // recordTick records how late a tick came, and a stall if the previous one was too long ago.
 func (r *store) recordTick(late, period time.Duration) {
 	at := r.now()

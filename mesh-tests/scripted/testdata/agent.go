@@ -132,10 +132,18 @@ func (r *store) recordTick(late, period time.Duration) {
 }
 
 func (r *store) report(after uint64) fitness.Report {
-	if player != nil {
-		player.catchUp()
+	if player == nil {
+		return r.realReport(after)
 	}
-	return r.realReport(after)
+	player.catchUp()
+	report := r.realReport(after)
+	if s := report.Facts.Symptoms; s != nil { // a busy machine can cause the others
+		report.Facts.Symptoms = nil
+		if s.Hung > 0 || s.Leaderless > 0 || s.Restarts > 0 {
+			report.Facts.Symptoms = &fitness.Symptoms{Span: s.Span, Hung: s.Hung, Leaderless: s.Leaderless, Restarts: s.Restarts}
+		}
+	}
+	return report
 }
 
 // catchUp adds the samples that are due. After a real pause it leaves a gap, as real probes do.

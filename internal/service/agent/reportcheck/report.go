@@ -164,6 +164,9 @@ func ignoreUnknown(r *fitness.Report) {
 	}
 	r.Absences = slices.DeleteFunc(r.Absences, func(a fitness.Absence) bool { return a.Cause != fitness.Stalled && a.Cause != fitness.Restarted })
 	f := &r.Facts
+	if f.Symptoms != nil && !arePossible(*f.Symptoms) { // they decide nothing, so the rest of the report still counts
+		f.Symptoms = nil
+	}
 	switch f.Link.Class {
 	case fitness.Wired, fitness.Wifi, fitness.Cellular, fitness.Virtual:
 	default:

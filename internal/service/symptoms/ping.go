@@ -1,0 +1,103 @@
+package symptoms
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/url"
+	"os"
+	"syscall"
+	"time"
+
+	"suffrage/internal/base/tcpinfo"
+)
+
+// pingRequest reaches no handler of etcd, and leaves no line in its log. Go's HTTP server answers it by itself.
+const pingRequest = "OPTIONS * HTTP/1.1\r\nHost: etcd\r\n\r\n"
+
+const localTimeout = time.Second
+
+type pingState int
+
+const (
+	unknown pingState = iota
+	refused
+	waiting
+	answered
+)
+
+// pingResult is what became of the previous ping.
+type pingResult struct {
+	state pingState
+	// waited is for how long etcd kept it, or has kept it so far.
+	waited time.Duration
+}
+
+// etcdPing asks whether the process of this host's etcd runs. It collects an answer only a period later, and the kernel tells when
+// it came. So a busy agent does not make etcd look slow.
+type etcdPing struct {
+	address  string
+	conn     net.Conn
+	sent     time.Time
+	received uint64 // bytes, before the open ping
+}
+
+func newEtcdPing(metrics string) *etcdPing {
+	u, _ := url.Parse(metrics) // the agent's settings are valid
+	return &etcdPing{address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80"))}
+}
+
+// check collects the open ping, and sends the next one.
+func (p *etcdPing) check(ctx context.Context) (result pingResult) {
+	if p.conn != nil {
+		if result = p.collect(); result.state == waiting {
+			return result
+		}
+	}
+	if result.state != answered {
+		p.close()
+		conn, err := (&net.Dialer{Timeout: localTimeout}).DialContext(ctx, "tcp", p.address)
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			return pingResult{state: refused}
+		} else if err != nil {
+			return result
+		}
+		p.conn, p.received = conn, 0
+	}
+	_ = p.conn.SetWriteDeadline(time.Now().Add(localTimeout))
+	if _, err := io.WriteString(p.conn, pingRequest); err != nil {
+		p.close()
+	}
+	p.sent = time.Now()
+	return result
+}
+
+func (p *etcdPing) collect() pingResult {
+	passed := time.Since(p.sent)
+	info, _ := tcpinfo.Read(p.conn)
+	hasAnswer, timeout := info.Received > p.received, time.Millisecond
+	if hasAnswer {
+		timeout = localTimeout
+	}
+	_ = p.conn.SetReadDeadline(time.Now().Add(timeout))
+	n, err := p.conn.Read(make([]byte, 4096))
+	p.received += uint64(n)
+	switch {
+	case err == nil && hasAnswer:
+		return pingResult{answered, max(passed-info.SinceData, 0)}
+	case err == nil: // it came just now, or the kernel does not tell
+		return pingResult{state: answered}
+	case errors.Is(err, os.ErrDeadlineExceeded) && !hasAnswer && !info.InFlight:
+		return pingResult{waiting, passed}
+	}
+	return pingResult{}
+}
+
+func (p *etcdPing) close() {
+	if p.conn != nil {
+		_ = p.conn.Close()
+		p.conn = nil
+	}
+}

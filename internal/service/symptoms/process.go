@@ -1,0 +1,99 @@
+package symptoms
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"suffrage/fitness"
+)
+
+const (
+	// etcd pauses if at least pausedShare of at least minPings pings wait for slowPing. A host that is only busy stays below that.
+	slowPing    = 40 * time.Millisecond
+	pausedShare = 0.3
+	minPings    = 20
+	// hangTime is a single pause that counts.
+	hangTime = 2 * time.Second
+	// startTime is for how long a new process may be slow. It replays its log, and K3s defragments.
+	startTime = 30 * time.Second
+	// unitInterval is the time between two questions to systemd.
+	unitInterval = 15 * time.Second
+)
+
+// processLog is what the pings of etcd have shown.
+type processLog struct {
+	newest pingResult
+	waits  timeline[time.Duration]
+	// seen is when etcd last listened, and absent when it last did not.
+	seen, absent time.Time
+	// The pings miss a process that ends at once, and its unit counts only automatic restarts. So there are two counts.
+	starts, crashes timeline[int]
+}
+
+func (p *processLog) record(now time.Time, ping pingResult, crashes int, isOrdered bool) {
+	p.newest = ping
+	if crashes > 0 {
+		p.crashes.add(now, crashes)
+	}
+	switch ping.state {
+	case refused:
+		p.absent, p.waits = now, nil
+	case waiting, answered:
+		if !p.seen.IsZero() && p.absent.After(p.seen) && !isOrdered {
+			p.starts.add(now, 1)
+		}
+		if p.seen = now; !p.isStarting(now) {
+			p.waits.add(now, ping.waited)
+		}
+	}
+}
+
+func (p *processLog) isStarting(at time.Time) bool { return at.Sub(p.absent) < startTime }
+
+func (p *processLog) countRestarts(oldest time.Time) int {
+	return max(sum(p.starts.keepFrom(oldest)), sum(p.crashes.keepFrom(oldest)))
+}
+
+// describePauses takes the share of the slow pings for the share of the time, because the pings come at random moments.
+func (p *processLog) describePauses(s *fitness.Symptoms, oldest time.Time) {
+	slow, longest := 0, p.newest.waited
+	for _, e := range p.waits.keepFrom(oldest) {
+		if longest = max(longest, e.value); e.value >= slowPing {
+			slow++
+		}
+	}
+	if p.newest.state == waiting && p.newest.waited >= hangTime {
+		s.Hung = fitness.Duration(p.newest.waited.Truncate(time.Second))
+	}
+	if share := float64(slow) / float64(max(len(p.waits), minPings)); share >= pausedShare || longest >= hangTime {
+		s.Paused, s.LongestPause = roundShare(share), fitness.Duration(longest.Truncate(10*time.Millisecond))
+	}
+}
+
+func roundShare(share float64) float64 { return math.Round(100*share) / 100 }
+
+// unitCounter follows the automatic restarts of etcd's unit while etcd does not listen.
+type unitCounter struct {
+	read  func(context.Context) (count int, active bool, err error)
+	at    time.Time
+	count int
+}
+
+// countNew returns the restarts since the previous read. Those before an outage may be months old, and do not count.
+func (u *unitCounter) countNew(ctx context.Context, now time.Time, ping pingResult) int {
+	if u.read == nil || ping.state != refused || now.Sub(u.at) < unitInterval {
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, localTimeout)
+	defer cancel()
+	count, active, err := u.read(ctx)
+	before := *u
+	if u.at, u.count = now, count; err != nil {
+		u.count = math.MaxInt // the next read begins anew
+	}
+	if err != nil || !active || now.Sub(before.at) > 2*shareSpan {
+		return 0
+	}
+	return max(count-before.count, 0)
+}

@@ -1,0 +1,138 @@
+// Package symptoms collects the evidence from which status names a cause: whether this host's etcd hangs, pauses or restarts,
+// whether its disk stalls, what the kernel is short of, and which links lose packets.
+//
+// It leaves out what is usual on a busy host, so a healthy host reports nothing.
+package symptoms
+
+import (
+	"context"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/poll"
+)
+
+const (
+	// shareSpan is the time that pauses and the load cover. Counts cover two windows, because their events are rare.
+	shareSpan   = time.Minute
+	minInterval = 200 * time.Millisecond
+	// jitter keeps the pings out of step with the periods of a CPU limit.
+	jitter = 100 * time.Millisecond
+	// sleepGap is a delay of the agent itself that means that the whole host slept.
+	sleepGap = 10 * time.Second
+)
+
+// Options are what a Watcher needs.
+type Options struct {
+	// Metrics is the URL of etcd's metrics. Root is the directory above procfs.
+	Metrics, Root string
+	// Period is the agent's.
+	Period time.Duration
+	// Now is a clock that runs on while the host sleeps.
+	Now func() time.Time
+	// IsOrdered reports whether an order explains that etcd stops or starts now.
+	IsOrdered func() bool
+	// Restarts counts the automatic restarts of etcd's unit. It may be nil.
+	Restarts func(context.Context) (count int, active bool, err error)
+}
+
+// Watcher follows one host. Its methods may be called concurrently.
+type Watcher struct {
+	o              Options
+	began          time.Time
+	interval, span time.Duration
+
+	mu      sync.Mutex
+	process processLog
+	metrics metricsLog
+	load    fitness.Load
+	links   map[string]*Link
+}
+
+// New returns a Watcher. Call Run after it.
+func New(o Options) *Watcher {
+	return &Watcher{o: o, began: o.Now(), interval: max(o.Period, minInterval), span: max(fitness.Whole*o.Period, shareSpan),
+		links: map[string]*Link{}}
+}
+
+// Run watches until the context ends. It passes the symptoms to publish once a period, or nil if there are none.
+func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
+	ping, meter, unit := newEtcdPing(w.o.Metrics), loadMeter{root: w.o.Root}, unitCounter{read: w.o.Restarts}
+	defer ping.close()
+	for last := w.o.Now(); ; {
+		wait := w.interval - jitter + rand.N(2*jitter)
+		due := w.o.Now().Add(wait)
+		if !poll.Sleep(ctx, wait) {
+			return
+		}
+		now := w.o.Now()
+		late := now.Sub(last) - wait
+		if last = now; late >= hangTime { // etcd may have stood still with the agent
+			ping.close()
+		}
+		if late >= sleepGap {
+			meter.forget()
+		}
+		answer := ping.check(ctx)
+		both := pingResult{answer.state, max(answer.waited, now.Sub(due))}
+		load, crashes := meter.measure(now, both, ping.address), unit.countNew(ctx, now, answer)
+		if answer.state == answered && meter.isPauseShared() {
+			answer = both
+		}
+		isOrdered := w.o.IsOrdered()
+
+		w.mu.Lock()
+		w.process.record(now, answer, crashes, isOrdered)
+		w.metrics.notePause(max(late, answer.waited))
+		w.load = load
+		w.mu.Unlock()
+		publish(w.summarize(now))
+	}
+}
+
+// summarize also drops the events that have grown too old.
+func (w *Watcher) summarize(now time.Time) *fitness.Symptoms {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	oldest := now.Add(-w.span)
+	s := fitness.Symptoms{Restarts: w.process.countRestarts(oldest), Stalls: w.metrics.listStalls(oldest), Losses: w.listLosses(oldest)}
+	w.process.describePauses(&s, now.Add(-max(shareSpan, minPings*w.interval)))
+	if w.process.newest.state == answered {
+		s.Leaderless = fitness.Duration(w.metrics.leaderless.Truncate(time.Second))
+	}
+	if s.LongestPause > 0 || isShortage(w.load) {
+		s.Load = w.load
+	}
+	if isStandby := w.process.seen.Before(oldest) && s.Restarts == 0; isStandby || reflect.ValueOf(s).IsZero() {
+		return nil
+	}
+	s.Span = fitness.Duration(min(now.Sub(w.began), w.span).Round(time.Second))
+	return &s
+}
+
+// timeline is a list of events, the oldest first.
+type timeline[T any] []event[T]
+
+type event[T any] struct {
+	at    time.Time
+	value T
+}
+
+func (t *timeline[T]) add(at time.Time, value T) { *t = append(*t, event[T]{at, value}) }
+
+// keepFrom drops the older events, and returns the rest.
+func (t *timeline[T]) keepFrom(oldest time.Time) timeline[T] {
+	*t = slices.DeleteFunc(*t, func(e event[T]) bool { return e.at.Before(oldest) })
+	return *t
+}
+
+func sum(t timeline[int]) (total int) {
+	for _, e := range t {
+		total += e.value
+	}
+	return total
+}

@@ -1,0 +1,161 @@
+package symptoms
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"reflect"
+	"testing"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/base/tcpinfo"
+	"suffrage/internal/host/pressure"
+	"suffrage/probes"
+)
+
+const period = 3 * time.Second
+
+var fast, gone = pingResult{state: answered}, pingResult{state: refused}
+
+// host feeds a Watcher by a clock of its own.
+type host struct {
+	*Watcher
+	now       time.Time
+	isOrdered bool
+}
+
+// newHost has been healthy for a minute.
+func newHost() *host {
+	h := &host{now: time.Unix(1e9, 0)}
+	h.Watcher = New(Options{Period: period, Now: func() time.Time { return h.now }})
+	h.pings(20, fast)
+	h.AddMetrics(page(0))
+	return h
+}
+
+func (h *host) pings(rounds int, results ...pingResult) {
+	for range rounds {
+		for _, r := range results {
+			h.now = h.now.Add(period)
+			h.process.record(h.now, r, 0, h.isOrdered)
+		}
+	}
+}
+
+// page has so many fsyncs above two seconds.
+func page(stalls uint64) probes.EtcdMetrics {
+	return probes.EtcdMetrics{WALFsync: probes.Histogram{Count: stalls, Buckets: []probes.Bucket{{Le: 2}, {Le: math.Inf(1), Count: stalls}}}}
+}
+
+func TestSymptoms(t *testing.T) {
+	const second = fitness.Duration(time.Second)
+	var h *host
+	slow := pingResult{answered, 100 * time.Millisecond}
+	endConnections := func(info tcpinfo.Info) {
+		l := h.AddLink("h2")
+		l.recordEnd(&linkConn{}, info)
+		l.recordEnd(&linkConn{}, info)
+	}
+	for _, test := range []struct {
+		name   string
+		happen func()
+		want   *fitness.Symptoms
+	}{
+		{"healthy", func() {}, nil},
+		{"busy", func() { h.load.CPU = 0.99; h.pings(9, slow, fast, fast, fast, fast) }, nil},
+		{"starved", func() { h.load.CPU = 0.9; h.pings(30, slow) },
+			&fitness.Symptoms{Paused: 1, LongestPause: second / 10, Load: fitness.Load{CPU: 0.9}}},
+		{"a slow start by order", func() { h.isOrdered = true; h.pings(1, gone); h.pings(9, slow); h.AddMetrics(page(1)) }, nil},
+		{"a hang", func() { h.pings(1, pingResult{waiting, period}) },
+			&fitness.Symptoms{Hung: 3 * second, LongestPause: 3 * second, Paused: 0.05}},
+		{"a crash loop", func() { h.pings(3, gone, fast) }, &fitness.Symptoms{Restarts: 3}},
+		{"a stall", func() { h.AddMetrics(page(1)); h.AddMetrics(page(2)) },
+			&fitness.Symptoms{Stalls: []fitness.DiskStall{{Signal: fitness.WALFsync, Count: 2, Over: 2 * second}}}},
+		{"an old stall", func() { h.AddMetrics(page(1)); h.pings(201, fast) }, nil},
+		{"a sleep during an fsync", func() { h.now = h.now.Add(time.Minute); h.AddMetrics(page(1)) }, nil},
+		{"no leader", func() {
+			for range 2 {
+				h.pings(10, fast)
+				h.AddMetrics(probes.EtcdMetrics{Leaderless: true})
+			}
+		}, &fitness.Symptoms{Leaderless: 30 * second}},
+		{"a standby that swaps", func() { h.load.Memory = 0.6; h.pings(201, gone) }, nil},
+		{"lost large packets", func() { endConnections(tcpinfo.Info{InFlight: true, Resent: 4}) },
+			&fitness.Symptoms{Losses: []fitness.PacketLoss{{Peer: "h2", LargeLost: 2}}}},
+		{"a frozen peer", func() { endConnections(tcpinfo.Info{Sent: 2}) }, nil},
+	} {
+		h = newHost()
+		test.happen()
+		got := h.summarize(h.now)
+		if got != nil {
+			got.Span = 0
+		}
+		if !reflect.DeepEqual(got, test.want) {
+			t.Errorf("%s: got %+v, want %+v", test.name, got, test.want)
+		}
+	}
+}
+
+func TestNeedlessRetransmissionsAreNoLoss(t *testing.T) {
+	var c linkConn
+	var got []int
+	for _, info := range []tcpinfo.Info{{Resent: 1}, {Resent: 1, Needless: 1}, {Resent: 6, Needless: 1}, {Resent: 6, Needless: 1}} {
+		got = append(got, c.countLoss(info))
+	}
+	if want := []int{0, 0, 0, 1}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestOldRestartsOfTheUnitDoNotCount(t *testing.T) {
+	count, now := 40, time.Unix(1e9, 0)
+	u := unitCounter{read: func(context.Context) (int, bool, error) { count += 3; return count, true, nil }}
+	if first, next := u.countNew(t.Context(), now, gone), u.countNew(t.Context(), now.Add(unitInterval), gone); first != 0 || next != 3 {
+		t.Errorf("got %d and %d new restarts, want 0 and 3", first, next)
+	}
+}
+
+func TestLoadMeterSeesSwapping(t *testing.T) {
+	m := loadMeter{root: t.TempDir()}
+	if err := os.Mkdir(m.root+"/proc", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	var load fitness.Load
+	for second := range int64(20) {
+		if err := os.WriteFile(m.root+"/proc/vmstat", fmt.Appendf(nil, "pswpin %d\n", 3000*second), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		load = m.measure(time.Unix(second, 0), fast, "")
+	}
+	if load.SwapIns != 3000 || !isShortage(load) {
+		t.Errorf("got %+v, want 3000 pages a second", load)
+	}
+}
+
+func TestPingTellsAHangFromAStop(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a ping reached a handler") }))
+	ping := newEtcdPing("http://" + server.Listener.Addr().String() + "/metrics")
+	defer ping.close()
+	await := func(what string, state pingState) {
+		polltest.Until(t, time.Minute, what, func() bool { return ping.check(t.Context()).state == state })
+	}
+	await("only the kernel takes the ping", waiting)
+	server.Start()
+	await("the process answers", answered)
+	await("it answers again", answered)
+	server.Close()
+	await("nothing listens", refused)
+}
+
+func TestLateAgentOnABusyHostSaysNothingOfEtcd(t *testing.T) {
+	for load, want := range map[fitness.Load]bool{{}: true, {CPU: 0.9}: false, {Busy: 1}: false, {CPU: 0.9, Throttled: 0.8}: true} {
+		if m := (loadMeter{reads: make(timeline[pressure.Counters], 3), load: load}); m.isPauseShared() != want {
+			t.Errorf("%+v: want %t", load, want)
+		}
+	}
+}
