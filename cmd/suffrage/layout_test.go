@@ -47,6 +47,7 @@ func TestImportsPointDown(t *testing.T) {
 			switch {
 			case path == "github.com/spf13/cobra" && from != "cmd/suffrage":
 				t.Errorf("%s imports cobra: pass a context and options instead", from)
+			case strings.HasPrefix(from, "internal/rules/") && strings.HasPrefix(to, "internal/rules/"): // both are free of I/O
 			case !ours || slices.Contains(deciders, to):
 			case layerOf(to) < layerOf(from):
 				t.Errorf("%s imports %s, which is above it", from, to)

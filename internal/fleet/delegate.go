@@ -195,6 +195,7 @@ func (f *Client) delegatedState(ctx context.Context) (State, error) {
 	recordHostsForAdvice(s.Inputs.View)
 	l := State{Inputs: s.Inputs, Decision: membership.Decide(s.Inputs), Controller: s.Controller, ControllerNote: s.ControllerNote,
 		Rollout: s.Rollout, Address: s.Address, OtherCluster: s.OtherCluster, Repaired: s.Repaired}
+	l.adviseRemedies()
 	f.adviseReplaceIfSigned(&l)
 	return l, nil
 }

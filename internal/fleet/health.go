@@ -3,6 +3,7 @@ package fleet
 import (
 	"slices"
 
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
@@ -102,7 +103,7 @@ func (h Health) WithoutOtherCluster() Health {
 // Quorum says who answers, and what to do about it. A replaced cluster gets no next step: nobody should repair
 // or reset it before choosing between the two.
 func (l State) Quorum() membership.Service {
-	s := membership.ServiceOf(l.Inputs)
+	s := diagnosis.Quorum(l.Inputs)
 	if l.OtherCluster != nil && l.OtherCluster.Newer {
 		s.SetNext(nil)
 	} else if l.CanReplace {
@@ -127,5 +128,16 @@ func (l *State) AdviseReplace() {
 func (f *Client) adviseReplaceIfSigned(l *State) {
 	if _, err := f.Settings.HostList().LoadList(); err == nil {
 		l.AdviseReplace()
+	}
+}
+
+// adviseRemedies gives the refusal about a silent voter the remedy for its cause.
+func (l *State) adviseRemedies() {
+	l.Decision.Refusals = slices.Clone(l.Decision.Refusals) // the controller's round shares them
+	for i, r := range l.Decision.Refusals {
+		isSilent := func(m membership.Member) bool { return m.Label() == r.Subject && !m.Responding }
+		if r.Code == membership.VoterDown && slices.ContainsFunc(l.Inputs.View.Members, isSilent) {
+			l.Decision.Refusals[i].SetNext(diagnosis.PutRemediesFirst(l.Inputs, r.NextStep(), r.Subject))
+		}
 	}
 }

@@ -154,6 +154,7 @@ func (f *Client) addRecords(ctx context.Context, l *State) {
 	recordHostsForAdvice(l.Inputs.View)
 	l.OtherCluster = f.otherCluster(ctx, l.Inputs.View)
 	l.protectOtherCluster()
+	l.adviseRemedies()
 	f.adviseReplaceIfSigned(l)
 	if l.Inputs.View.Error != "" {
 		return

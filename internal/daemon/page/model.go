@@ -8,6 +8,8 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/address"
+	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/event"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
@@ -66,6 +68,7 @@ type Model struct {
 
 	now          time.Time // of the serving, for ages
 	slowest      view.Slowest
+	findings     []cause.Finding
 	standbyLinks []Link // the pairs of which neither votes
 	former       fleet.FormerServers
 }
@@ -130,6 +133,7 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 		Controller: leader.Host, ControllerSince: leader.Since, ControllerNote: l.ControllerNote, ClusterID: v.ClusterID, Mode: d.Mode,
 		Paused: l.Inputs.Policy.Paused, Health: l.Health(), Quorum: quorumOf(l), OtherCluster: l.OtherCluster, Decision: d,
 		Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, now: now, former: l.FormerServers}
+	m.findings = diagnosis.Find(l.Inputs)
 	m.Hosts, m.Operations, m.slowest = hostsOf(l, m.Quorum.Service), operationsOf(l), view.FindSlowest(l.Inputs, d)
 	m.Links, m.standbyLinks = linksOf(l)
 	m.Events, m.Backups, m.Authority = eventsOf(l, seen), append([]view.Backup{}, view.BackupsOf(v.Hosts)...), l.Authority

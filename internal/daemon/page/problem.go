@@ -2,8 +2,10 @@ package page
 
 import (
 	"slices"
+	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
@@ -70,6 +72,11 @@ func (m Model) Problem() (p Problem) {
 		}
 		if hosts := take(func(h Host) bool { return h.Verdict.Status == status }); hosts != nil {
 			p.add("edge", view.HostsAre(hosts, status.String()), m.commonCause(hosts))
+		}
+	}
+	for _, f := range m.findings {
+		if !diagnosis.IsSlowness(f) { // the verdicts have said that
+			p.add("edge", strings.TrimSuffix(f.Summary, "."), "")
 		}
 	}
 	unmeasured := take(func(h Host) bool { return h.Verdict.Status == fitness.StatusUnknown })

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 )
 
@@ -69,7 +70,7 @@ func (r Round) Findings() Findings {
 }
 
 func (r Round) find() Findings {
-	in, service := r.Inputs, membership.ServiceOf(r.Inputs)
+	in, service := r.Inputs, diagnosis.Quorum(r.Inputs)
 	f := Findings{known: []Kind{StateUnreadable, QuorumLost}}
 	if o := r.OtherCluster; o != nil {
 		addProblem(&f, TwoClusters, "", "there are two clusters after a restore", o.Text, o.Next)
@@ -141,7 +142,8 @@ func (f *Findings) addController(r Round) {
 func (f *Findings) addVoters(r Round, service membership.Service) {
 	for _, s := range service.Silent {
 		if !s.OnPurpose {
-			addProblem(f, VoterGone, s.Voter, "voter "+s.Voter+" does not answer", service.Text, service.BringBackAdvice(r.Inputs, s.Voter))
+			next := diagnosis.PutRemediesFirst(r.Inputs, membership.ServiceOf(r.Inputs).BringBackAdvice(r.Inputs, s.Voter), s.Voter)
+			addProblem(f, VoterGone, s.Voter, "voter "+s.Voter+" does not answer", service.Text, next)
 		}
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 )
 
@@ -27,6 +29,8 @@ type Explanation struct {
 	Readings []fitness.Reading `json:"readings"`
 	// ByOthers are the round trips that others measured to it.
 	ByOthers []fitness.Reading `json:"by_others"`
+	// Findings are the causes of its trouble, if it votes.
+	Findings []cause.Finding `json:"findings,omitempty"`
 	// Downtime is why it is in maintenance.
 	Downtime *membership.Downtime `json:"downtime,omitempty"`
 	// Window is the length of one window of a record.
@@ -44,6 +48,7 @@ func Explain(l fleet.State, host string) Explanation {
 	e.Window = fitness.Duration(l.Inputs.Policy.Window())
 	e.Host, _ = l.Inputs.View.HostNamed(host)
 	e.Downtime = l.Inputs.DowntimeOf(host)
+	e.Findings = diagnosis.About(diagnosis.Find(l.Inputs), host)
 	e.markUnknown = l.Inputs.View.Error != ""
 	e.leads = endpointRoute(e.Host.Facts.Endpoint, l.Inputs.View)
 	row := NewHostStatus(l, membership.ServiceOf(l.Inputs), e.Host)
@@ -86,6 +91,9 @@ func (e Explanation) Print(w io.Writer) {
 		for _, cause := range t.Causes {
 			fmt.Fprintln(w, wrapOn(w, cause, "  "))
 		}
+	}
+	for _, f := range e.Findings {
+		printFinding(w, f)
 	}
 	if e.slowest.Hosts != nil {
 		fmt.Fprintln(w, wrapOn(w, e.slowest.String(), ""))

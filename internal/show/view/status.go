@@ -11,6 +11,8 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/rules/address"
+	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -36,6 +38,8 @@ type Status struct {
 	// Quorum is whether etcd works, who answers, and how many more voters can be lost.
 	Quorum membership.Service `json:"quorum"`
 	Hosts  []HostStatus       `json:"hosts"`
+	// Findings are the causes of the voters' trouble, the most important first. They move no vote.
+	Findings []cause.Finding `json:"findings,omitempty"`
 	// Controller is the one that leads, or null. Then ControllerNote is why.
 	Controller     *etcd.Leadership `json:"controller"`
 	ControllerNote string           `json:"controller_note,omitempty"`
@@ -142,6 +146,7 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
 	}
 	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, SettingsWarnings(cfg, v), peerCertificateWarnings(v), endpointWarnings(v))
+	s.Findings = diagnosis.Find(l.Inputs)
 	s.Backups, s.slowest = BackupsOf(v.Hosts), FindSlowest(l.Inputs, l.Decision)
 	for _, h := range v.Hosts {
 		hs := NewHostStatus(l, s.Quorum, h)

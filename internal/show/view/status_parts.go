@@ -2,9 +2,11 @@ package view
 
 import (
 	"io"
+	"slices"
 	"time"
 
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 )
 
@@ -28,6 +30,7 @@ func (s Status) HostRow(h HostStatus, now time.Time) []string {
 func (s Status) PrintFindings(w io.Writer, now time.Time) {
 	s.printDecision(w, now)
 	s.printWarnings(w)
+	s.Findings = slices.DeleteFunc(slices.Clone(s.Findings), diagnosis.IsSlowness) // the table shows those
 	s.printReasons(w)
 }
 

@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 )
 
@@ -93,6 +94,9 @@ func (s Status) printService(w io.Writer, now time.Time) {
 			text += ": " + x.Error
 		}
 		fmt.Fprintln(w, wrapOn(w, text, "  "))
+		if f := diagnosis.FindOutage(s.Findings, x.Voter); f != nil {
+			fmt.Fprintln(w, wrapOn(w, f.Summary+" "+f.Evidence, "  "))
+		}
 	}
 	for _, d := range s.maintenance().Downtimes() {
 		overdue := func(r membership.Refusal) bool {

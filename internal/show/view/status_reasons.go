@@ -16,6 +16,7 @@ func (s Status) printReasons(w io.Writer) {
 	if s.unjudged {
 		return
 	}
+	s.printCauses(w)
 	s.printSlowest(w)
 	var silent, troubled []HostStatus
 	for _, h := range s.Hosts {
