@@ -13,7 +13,7 @@ type Symptoms struct {
 	Leaderless Duration `json:"leaderless,omitempty"`
 	// Restarts counts the starts of etcd that no order explains.
 	Restarts int `json:"restarts,omitempty"`
-	// Stalls are etcd's writes that took over half a second.
+	// Stalls are the writes of etcd that took over half a second.
 	Stalls []DiskStall `json:"stalls,omitempty"`
 	// Load is absent unless etcd pauses, or the host is short of something.
 	Load Load `json:"load,omitzero"`
@@ -38,10 +38,14 @@ type Load struct {
 	IO     float64 `json:"io,omitempty"`
 	// Busy is the share of the processor time that was used. It is set only if the kernel counts no pressure.
 	Busy float64 `json:"busy,omitempty"`
+	// Queued is the largest share of the time in which one thread of etcd waited for a processor.
+	Queued float64 `json:"queued,omitempty"`
 	// Steal is the share of the processor time that the hypervisor kept.
 	Steal float64 `json:"steal,omitempty"`
-	// Throttled is the share of the scheduler's periods in which etcd reached a CPU limit.
+	// Throttled is the share of the scheduler's periods in which etcd reached its limit.
 	Throttled float64 `json:"throttled,omitempty"`
+	// MemoryUsed is the share of the memory in use. It is absent unless nearly all is.
+	MemoryUsed float64 `json:"memory_used,omitempty"`
 	// SwapIns is how many pages a second came back from swap.
 	SwapIns float64 `json:"swap_ins,omitempty"`
 }

@@ -124,6 +124,10 @@ var situations = []struct {
 	{"pauses without a shortage", "unknown", "", []change{pauses(fitness.Load{})}},
 	{"a hang", "hangs", "systemctl restart k3s", []change{silent(""), hung}},
 	{"a hang beside an older agent", "hangs", "systemctl restart k3s", []change{silent(""), probeHangs("member_metrics")}},
+	{"starved for long", "processor", "busy pods",
+		[]change{silent(""), reports(fitness.Symptoms{Hung: 9 * second, Load: fitness.Load{Queued: 0.9}})}},
+	{"killed for memory", "memory restarts", "more memory",
+		[]change{refused, reports(fitness.Symptoms{Restarts: 3, Load: fitness.Load{MemoryUsed: 0.99}})}},
 	{"a crash loop", "restarts", "journalctl -u k3s", []change{refused, crashes}},
 	{"K3s ends before etcd starts", "", "read its log", []change{refused, k3sCrashes}},
 	{"one crash", "restarts", "", []change{wasAbsent(fitness.Restarted), reads(fitness.Stability, 0, 1)}},
@@ -149,7 +153,11 @@ func fleetAfter(changes []change) membership.Inputs {
 func TestFindNamesHostAndCause(t *testing.T) {
 	for _, s := range situations {
 		found := diagnosis.Find(fleetAfter(s.changes))
-		if s.cause == "" && len(found) > 0 || s.cause != "" && (len(found) != 1 || found[0].Host != "h3" || string(found[0].Cause) != s.cause) {
+		var causes []string
+		for _, f := range diagnosis.About(found, "h3") {
+			causes = append(causes, string(f.Cause))
+		}
+		if len(causes) != len(found) || strings.Join(causes, " ") != s.cause {
 			t.Errorf("%s: got %+v, want %q", s.name, found, s.cause)
 		}
 	}

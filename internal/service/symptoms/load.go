@@ -41,9 +41,10 @@ func (m *loadMeter) measure(now time.Time, ping pingResult, address string) fitn
 	if oldest := m.reads[0]; now.Sub(oldest.at) >= 2*loadInterval {
 		l := counters.Since(oldest.value)
 		m.load = fitness.Load{CPU: roundShare(l.CPU), Memory: roundShare(l.Memory), IO: roundShare(l.IO), Busy: roundShare(l.Busy),
-			Steal: roundShare(l.Steal), SwapIns: math.Round(l.SwapIns)}
+			Steal: roundShare(l.Steal), MemoryUsed: roundShare(l.MemoryUsed), SwapIns: math.Round(l.SwapIns)}
 		if m.pid != 0 { // otherwise the limits are the agent's own
-			m.load.Throttled = roundShare(counters.Since(m.reads[len(m.reads)-2].value).Throttled)
+			lately := counters.Since(m.reads[len(m.reads)-2].value) // the oldest read may lack the process
+			m.load.Throttled, m.load.Queued = roundShare(lately.Throttled), roundShare(lately.Queued)
 		}
 	}
 	m.reads.keepFrom(now.Add(-shareSpan))

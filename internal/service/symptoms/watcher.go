@@ -104,7 +104,7 @@ func (w *Watcher) summarize(now time.Time) *fitness.Symptoms {
 	if w.process.newest.state == answered {
 		s.Leaderless = fitness.Duration(w.metrics.leaderless.Truncate(time.Second))
 	}
-	if s.LongestPause > 0 || isShortage(w.load) {
+	if s.LongestPause > 0 || isShortage(w.load) || s.Restarts > 0 && w.load.MemoryUsed > 0 {
 		s.Load = w.load
 	}
 	if isStandby := w.process.seen.Before(oldest) && s.Restarts == 0; isStandby || reflect.ValueOf(s).IsZero() {

@@ -18,7 +18,7 @@ func arePossible(s fitness.Symptoms) bool {
 		return false
 	}
 	l := s.Load
-	shares := []float64{s.Paused, l.CPU, l.Memory, l.IO, l.Busy, l.Steal, l.Throttled, l.SwapIns / (1 << 30)}
+	shares := []float64{s.Paused, l.CPU, l.Memory, l.IO, l.Busy, l.Queued, l.MemoryUsed, l.Steal, l.Throttled, l.SwapIns / (1 << 30)}
 	counts, times := []int{s.Restarts}, []fitness.Duration{s.Span, s.Hung, s.LongestPause, s.Leaderless}
 	for _, x := range s.Stalls {
 		if !x.Signal.Spec().Disk {
