@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.yaml.in/yaml/v3"
+
 	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 	"suffrage/membership/host"
@@ -47,23 +49,43 @@ func (c serverCache) urls() (all []string) {
 	return append(all, c.ServerURL)
 }
 
+// readBalancedServer returns the server in the agent's settings. It returns "" if the agent's load balancer is off,
+// because K3s then ignores the cache.
+func (k K3s) readBalancedServer(ctx context.Context) (string, error) {
+	const switchedOff = "disable-apiserver-lb"
+	var file map[string][]string
+	text, renderErr := k.RenderAgentFile(ctx)
+	owner, _, computeErr := k.computeAgent(ctx)
+	command, commandErr := k.Agent.Command()
+	if err := cmp.Or(renderErr, computeErr, commandErr, yaml.Unmarshal(text, &file)); err != nil {
+		return "", err
+	}
+	s := host.Settings{}
+	for _, flag := range []string{"server", switchedOff} {
+		for _, value := range file[flag] {
+			s[flag] = append(s[flag], host.Setting{Value: value})
+		}
+	}
+	s.Add(command)
+	if isOff, err := s.On(switchedOff); isOff || err != nil {
+		return "", err
+	}
+	return cmp.Or(s.Last("server").Value, owner.Last("server").Text), nil
+}
+
 // SeedServerCache gives K3s's agent a server that answers, if its next start would be stranded. That also works with a
 // server on its command line, which no setting overrides. It returns the URL that it has written, or "".
 func (k K3s) SeedServerCache(ctx context.Context, f Facts) (string, error) {
-	owner, ours, computeErr := k.computeAgent(ctx)
-	command, commandErr := k.Agent.Command()
-	if err := errors.Join(computeErr, commandErr); err != nil {
+	server, err := k.readBalancedServer(ctx)
+	if err != nil {
 		return "", err
 	}
-	flags := host.Settings{}
-	flags.Add(command)
-	_, added := ours.Find("server")
-	u, err := url.Parse(cmp.Or(flags.Last("server").Value, added, owner.Last("server").Text))
-	if err != nil || u.Scheme != "https" { // K3s reports that
+	u, err := url.Parse(server)
+	if err != nil || u.Scheme != "https" { // K3s reports a wrong one
 		return "", nil
 	}
 	cache := k.readServerCache()
-	if server := "https://" + net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")); cache.ServerURL != server {
+	if server = "https://" + net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")); cache.ServerURL != server {
 		cache = serverCache{ServerURL: server}
 	}
 	found := k.findUnknownServer(ctx, cache, f)
@@ -84,7 +106,8 @@ func (k K3s) FindMissedServer(ctx context.Context, f Facts) string {
 	if cache.ServerURL == "" || k.Role() != additions.Agent {
 		return ""
 	}
-	if f.checkAnswers(ctx, cache.urls()[0]) == nil { // the usual case costs one request
+	server, _ := k.readBalancedServer(ctx)                              // its start logs the error
+	if server == "" || k.checkCluster(ctx, f, cache.urls()[0]) == nil { // the usual case costs one request
 		return ""
 	}
 	return k.findUnknownServer(ctx, cache, f)
@@ -93,7 +116,7 @@ func (k K3s) FindMissedServer(ctx context.Context, f Facts) string {
 // findUnknownServer looks for a server of the agent's own cluster, unless one in the cache answers.
 func (k K3s) findUnknownServer(ctx context.Context, cache serverCache, f Facts) string {
 	known := cache.urls()
-	if findFirst(ctx, known, f.checkAnswers) != "" {
+	if findFirst(ctx, known, func(ctx context.Context, server string) error { return k.checkCluster(ctx, f, server) }) != "" {
 		return ""
 	}
 	in, err := k.Server.ReadAdditions(k.Paths.ConfigDir)
@@ -107,16 +130,21 @@ func (k K3s) findUnknownServer(ctx context.Context, cache serverCache, f Facts) 
 	if err == nil && (len(known) > 1 || names(ctx, known[0], slices.Concat(others, in.Record.Former, []string{k.Address.String()}))) {
 		fleet.Port = u.Port()
 	}
-	ownCA, _ := os.ReadFile(k.path(k.Paths.DataDir, "agent", "server-ca.crt")) // an agent without one has no cluster yet
 	unknown := slices.DeleteFunc(listURLs(fleet, others), func(server string) bool { return slices.Contains(known, server) })
 	return findFirst(ctx, unknown, func(ctx context.Context, server string) error {
-		ca, err := f.FetchCA(ctx, server)
-		if err != nil {
+		if err := k.checkCluster(ctx, f, server); err != nil {
 			return err
-		}
-		if !bytes.Contains(ca, bytes.TrimSpace(ownCA)) {
-			return fmt.Errorf("%s serves another cluster", server)
 		}
 		return f.CheckAPI(ctx, server)
 	})
+}
+
+// checkCluster returns nil if a server answers with the CA that the agent knows. A reinstalled host has another one.
+func (k K3s) checkCluster(ctx context.Context, f Facts, server string) error {
+	own, _ := os.ReadFile(k.path(k.Paths.DataDir, "agent", "server-ca.crt")) // an agent without one has no cluster yet
+	ca, err := f.FetchCA(ctx, server)
+	if err == nil && !bytes.Contains(ca, bytes.TrimSpace(own)) {
+		return fmt.Errorf("%s serves another cluster", server)
+	}
+	return err
 }

@@ -1,7 +1,6 @@
 package guest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -17,18 +16,21 @@ func TestNoAgentIsStranded(t *testing.T) {
 		return `{"ServerURL": "` + server + `", "ServerAddresses": ["` + address + `"]}`
 	}
 	for _, tt := range []struct {
-		name                string
-		flag, variable      string // the owner's server
-		cache, ca           string
-		answering, etcdOnly string
-		missed              string // by the running agent
-		want                string // what its next start tries
+		name              string
+		flag, variable    string // the owner's server
+		config, cache     string
+		answering         string
+		etcdOnly, foreign string
+		missed            string // by the running agent
+		want              string // what its next start tries
 	}{
 		{name: "a step down has deleted the cache", flag: h1, answering: h3, want: h3 + " " + h1},
 		{name: "all votes have moved", variable: h1, cache: cache(h1, "10.0.0.2:6443"), answering: h3, missed: h3, want: h3 + " " + h1},
 		{name: "it names itself", flag: "https://10.0.0.4:6443", answering: h3, want: h3 + " https://10.0.0.4:6443"},
 		{name: "the flag beats the variable", flag: h1, variable: h3, answering: h3, want: h3 + " " + h1},
 		{name: "K3s would drop the cache", flag: h1 + "/", cache: cache(h2, "10.0.0.3:6443"), answering: h3, want: h3 + " " + h1},
+		{name: "its server was reinstalled", flag: h1, answering: h1 + " " + h3, foreign: h1, want: h3 + " " + h1},
+		{name: "the file beats the variable", config: "server: " + h1, variable: h3, answering: h3, want: h3 + " " + h1},
 		{name: "a damaged cache", flag: h1, cache: "{", answering: h3, want: h3 + " " + h1},
 		{name: "a dead load balancer", flag: "https://10.0.0.99", answering: h3, want: h3 + " https://10.0.0.99:443"},
 		{name: "another port", flag: "https://10.0.0.1:7443", answering: "https://10.0.0.3:7443",
@@ -38,7 +40,9 @@ func TestNoAgentIsStranded(t *testing.T) {
 		{name: "a cached one answers", flag: h1, cache: cache(h1, "10.0.0.2:6443"), answering: h2 + " " + h3, want: h2 + " " + h1},
 		{name: "no network", flag: h1, cache: cache(h1, "10.0.0.2:6443"), want: h2 + " " + h1},
 		{name: "only etcd is up", flag: h1, cache: cache(h1, "10.0.0.2:6443"), answering: h3, etcdOnly: h3, want: h2 + " " + h1},
-		{name: "another cluster", flag: h1, cache: cache(h1, "10.0.0.2:6443"), ca: "our CA", answering: h3, want: h2 + " " + h1},
+		{name: "another cluster", flag: h1, cache: cache(h1, "10.0.0.2:6443"), answering: h3, foreign: h3, want: h2 + " " + h1},
+		{name: "K3s ignores the cache", flag: h1, config: "disable-apiserver-lb: true", cache: cache(h1, "10.0.0.2:6443"), answering: h3,
+			want: h2 + " " + h1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newRig(t)
@@ -50,12 +54,19 @@ func TestNoAgentIsStranded(t *testing.T) {
 			r.wipe()
 			r.put(r.Data+"/fence.json", "{}")
 			r.put(variables, "K3S_TOKEN=first\nK3S_URL="+tt.variable)
-			r.put("/var/lib/rancher/k3s/agent/server-ca.crt", cmp.Or(tt.ca, "the CA\n"))
+			r.put("/var/lib/rancher/k3s/agent/server-ca.crt", "the CA\n")
+			r.put(config, tt.config)
 			if tt.cache != "" {
 				r.put(cacheFile, tt.cache)
 			}
 			r.answering = strings.Fields(tt.answering)
 			f := r.facts()
+			f.FetchCA = func(ctx context.Context, server string) ([]byte, error) {
+				if server == tt.foreign {
+					return []byte("another CA"), nil
+				}
+				return r.facts().FetchCA(ctx, server)
+			}
 			f.CheckAPI = func(_ context.Context, server string) error {
 				if server == tt.etcdOnly {
 					return errors.New("apiserver disabled")
