@@ -42,13 +42,7 @@ func (e Evidence) linkFaults() []linkFault {
 		}, func(l Link) string {
 			return fmt.Sprintf("Small packets pass between %s and %s, but large packets do not.", l.From, l.To)
 		}},
-		{LossyLink, func(l Link) float64 { return float64(e.outageOf(l)) / float64(hungRead) }, func(l Link) string {
-			return fmt.Sprintf("For at least %s, %s got no answer even from the kernel of %s. A paused virtual machine looks the same.",
-				e.outageOf(l), l.From, l.To)
-		}},
-		{LossyLink, func(l Link) float64 { return float64(l.Lost) / max(minLost, lossyShare*float64(l.Sent)) }, func(l Link) string {
-			return fmt.Sprintf("%d of %d packets from %s to %s had to be sent again.", l.Lost, l.Sent, l.From, l.To)
-		}},
+		{LossyLink, e.rateLoss, e.describeLoss},
 		{SlowLink, func(l Link) float64 { return float64(l.RoundTrips.median()) / float64(cmp.Or(e.LinkLimit, slowTrip)) }, func(l Link) string {
 			return fmt.Sprintf("A round trip from %s to %s takes %s.", l.From, l.To, l.RoundTrips.median())
 		}},
@@ -59,6 +53,19 @@ func (e Evidence) linkFaults() []linkFault {
 				l.From, l.To, formatShare(e.shareOf(l.Delays.sumFrom(lateAck))), l.Delays.longest())
 		}},
 	}
+}
+
+// rateLoss takes single losses and outages as one fault, because chance decides which of them a bad cable shows to each peer.
+func (e Evidence) rateLoss(l Link) float64 {
+	return max(float64(l.Lost)/max(minLost, lossyShare*float64(l.Sent)), float64(e.outageOf(l))/float64(hungRead))
+}
+
+func (e Evidence) describeLoss(l Link) string {
+	if outage := e.outageOf(l); outage >= hungRead {
+		return fmt.Sprintf("For at least %s, %s got no answer even from the kernel of %s. A paused virtual machine looks the same.",
+			outage, l.From, l.To)
+	}
+	return fmt.Sprintf("%d of %d packets from %s to %s had to be sent again.", l.Lost, l.Sent, l.From, l.To)
 }
 
 // losesLargePackets needs small packets that arrive reliably. Otherwise the size is not the reason.

@@ -40,9 +40,13 @@ func (e Evidence) judgeAnswers(v Voter) *Finding {
 		return f
 	case v.Load == nil && (e.hasBadLink(v) || slices.ContainsFunc(e.Links, func(l Link) bool { return l.Lost >= minLost })):
 		return nil
-	case v.Load == nil && v.Pings.count() >= minSamples && v.Pings.percentile(75) >= slowTrip+e.roundTripTo(v):
+	case e.hasLatePings(v) && !e.areAllPingsLate():
 		return newFinding(v.Name, Unknown, v.Pings.percentile(75),
 			"One ping in four takes %s or more. That may be jitter on the way, or a busy processor.", v.Pings.percentile(75))
+	case v.Load != nil && e.areAllPingsLate():
+		f := newFinding(v.Name, Unknown, 0, "That may be jitter on its link, or its own busy processor.")
+		f.Summary, f.Next = v.Name+" gets late answers from all its peers.", advice.Textf("Check the link and the load of %s.", v.Name)
+		return f
 	case !e.holdsReads(v):
 		return nil
 	}
@@ -54,6 +58,15 @@ func (e Evidence) judgeAnswers(v Voter) *Finding {
 		f.Next = advice.Textf("Look in etcd's log on %s for a defragmentation, a compaction or large requests.", v.Name)
 	}
 	return f
+}
+
+// hasLatePings finds delays that are too short for the kernel to tell the link from the process.
+func (e Evidence) hasLatePings(v Voter) bool {
+	return v.Load == nil && v.Pings.count() >= minSamples && v.Pings.percentile(75) >= slowTrip+e.roundTripTo(v)
+}
+
+func (e Evidence) areAllPingsLate() bool {
+	return len(e.namesOf(e.hasLatePings)) >= max(2, len(e.Voters)-1)
 }
 
 func (e Evidence) roundTripTo(v Voter) (longest Millis) {

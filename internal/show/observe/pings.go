@@ -101,6 +101,7 @@ func (p *pinger) connectAndPing(ctx context.Context) {
 func (p *pinger) useConnection(ctx context.Context, c *pingConn) error {
 	defer c.close()
 	end, last, lost := time.Now().Add(p.lifetime), c.info(), 0
+	p.link.RoundTrips.Add(last.RoundTrip, 1) // TCP's handshake is a fair sample. Later the kernel keeps only the best one.
 	p.fastest = min(cmp.Or(p.fastest, last.RoundTrip), last.RoundTrip)
 	x, err := c.greet(ctx, p.endpoint, p.tls)
 	x.inNetwork -= (greetingTrips - 1) * (p.fastest + delayedAck)
@@ -116,7 +117,6 @@ func (p *pinger) useConnection(ctx context.Context, c *pingConn) error {
 			lost = resent - (last.Needless - greeted.Needless) // only the next answer tells that a retransmission was needless
 		}
 	}
-	p.link.RoundTrips.Add(last.RoundTrip, 1)
 	p.link.Sent += last.Sent
 	p.link.Lost += max(lost, 0)
 	return err
