@@ -56,16 +56,21 @@ func TestFind(t *testing.T) {
 
 		{"a slow link", "h3 slow-link", func() { to3.RoundTrips = Times{300: 9} }},
 		{"spikes", "h3 slow-link", func() { to3.Delays = Times{400: 30} }},
-		{"all links slow", "h1 slow-link @h3", func() { to2.RoundTrips, to3.RoundTrips = Times{18: 9}, Times{22: 9} }},
+		{"all links slow", "h1 slow-link @h3", func() { to2.RoundTrips, to3.RoundTrips = Times{21: 9}, Times{22: 9} }},
 		{"a lossy link", "h3 lossy-link", func() { to3.Lost, to3.Delays, h3.Reads[200] = 90, Times{200: 90}, 30 }},
-		{"our own lossy link", "h1 lossy-link @h3", func() { to2.Lost, to3.Lost, h2.Reads[200] = 8, 20, 30 }},
+		{"our own lossy link", "h1 lossy-link @h3", func() { to2.Lost, to3.Lost, h2.Reads[200] = 14, 20, 30 }},
 		{"lost answers are no pauses", "h1 lossy-link @h2", func() { to2.Lost, to3.Lost, h2.Pauses, h3.Silent = 600, 600, Times{3000: 1}, true }},
 		{"short spikes", "h3 slow-link", func() { to3.Delays = Times{600: 6} }},
 		{"loss to one peer, an outage to the other", "h1 lossy-link @h2", func() { h2.Unreachable, to3.Lost = 6000, 40 }},
 		{"jitter to one peer", "h3 unknown @h3", func() { h3.Pings[35] = 2000 }},
 		{"jitter to all peers", "h1 unknown", func() { h2.Pings[35], h3.Pings[35] = 2000, 2000 }},
+		{"one link slow, and one not fast", "slow-link @h3", func() { to2.RoundTrips, to3.RoundTrips = Times{7: 9}, Times{25: 9} }},
+		{"one lost packet convicts nobody", "lossy-link", func() {
+			to2.Sent, to2.Lost, to3.Sent, to3.Lost = 200, 1, 200, 3
+			e.Links = append(e.Links, Link{From: "h2", To: "h3", Sent: 200})
+		}},
 		{"two lost packets", "", func() { to3.Lost = 2 }},
-		{"no third host", "lossy-link", func() { to2.Lost, e.Links = 90, e.Links[:1] }},
+		{"no third host", "lossy-link @h2", func() { to2.Lost, e.Links = 90, e.Links[:1] }},
 		{"only one path", "lossy-link", func() { to3.Lost = 90; e.Links = append(e.Links, Link{From: "h2", To: "h3", Sent: 900}) }},
 		{"a link that was away", "h3 lossy-link", func() { h3.Unreachable = 6000 }},
 		{"a laptop's link", "", func() { to2.From, to3.From, to3.Lost, h3.Reads[200] = "", "", 90, 30 }},
@@ -86,12 +91,16 @@ func TestFind(t *testing.T) {
 		{"swapping", "h1 memory", func() { h1.Load, h1.Pauses = &Load{CPU: 0.9, SwapIns: 3000}, Times{2500: 9} }},
 		{"out of memory", "h1 memory, h1 restarts", func() { h1.Load.MemoryUsed, h1.Restarts = 0.98, 1 }},
 		{"full, but healthy", "", func() { h1.Load.MemoryUsed = 0.98 }},
+		{"a pod at its memory limit", "", func() { h1.Load.Memory = 0.6 }},
+		{"a hang beside that pod", "h1 hangs", func() { h1.Load.Memory, h1.Pauses = 0.6, Times{9000: 1} }},
 		{"harmless swapping", "", func() { h1.Load.SwapIns = 300 }},
 		{"pauses from afar", "h3 unknown @h3", func() { h3.Pauses = pauses }},
 		{"a hang on a busy host", "h1 hangs", func() { h1.Load.CPU, h1.Pauses = 0.9, Times{9000: 1} }},
 		{"a reboot", "h3 restarts", func() { h3.Restarts, h3.Unreachable, h3.Pauses = 1, 20_000, Times{3000: 1} }},
 		{"stopped", "h3 down", func() { h3.Silent, h3.Refused = true, 9000 }},
 
+		{"a finding hides no stuck voter", "h2 slow-link, h3 unknown @h3", func() { to2.RoundTrips, h3.Stuck = Times{30: 9}, 9000 }},
+		{"stuck behind a sick leader", "h3 lossy-link", func() { to3.Lost, h2.Stuck = 300, 3000 }},
 		{"an election", "unknown @h3", func() { e.Elections, e.Leaders = 1, []string{"h3", "h2"} }},
 		{"all wait", "unknown @h3", func() { h1.QuorumReads[3000], h2.QuorumReads[3000], h3.QuorumReads[3000] = 1, 1, 1 }},
 		{"a follower waits", "h2 unknown @h2", func() { h2.QuorumReads[3000] = 1 }},
@@ -107,6 +116,15 @@ func TestFind(t *testing.T) {
 			if f.Evidence == "" || f.Remedy == "" && f.LookAt == nil || strings.Contains(f.Summary+f.Evidence+f.Remedy, "%!") {
 				t.Errorf("%s: the finding lacks its evidence or a next step: %+v", test.why, f)
 			}
+		}
+	}
+}
+
+func TestOnlyASilentVoterIsToBeRestarted(t *testing.T) {
+	for _, silent := range []bool{true, false} {
+		found := Find(Evidence{Unit: "k3s.service", Voters: []Voter{{Name: "h1", Silent: silent, Pauses: Times{9000: 1}}}})
+		if len(found) != 1 || found[0].Next.Has("systemctl", "restart") != silent {
+			t.Errorf("silent %v: %+v", silent, found)
 		}
 	}
 }

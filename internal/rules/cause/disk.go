@@ -3,6 +3,7 @@ package cause
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"suffrage/internal/base/text"
 )
@@ -55,7 +56,16 @@ func (e Evidence) judgeDisk(v Voter) *Finding {
 
 // isStuck reports whether a voter stored nothing, although its process ran and its links worked.
 func (e Evidence) isStuck(v Voter) bool {
-	return v.Stuck >= hangTime && v.Leaderless == 0 && v.Restarts == 0 && !e.isPausing(v) && !e.hasBadLink(v)
+	return v.Stuck >= hangTime && v.Leaderless == 0 && v.Restarts == 0 && !e.isPausing(v) && !e.hasBadLink(v) && !e.isLeaderImpaired(v)
+}
+
+// isLeaderImpaired reports whether another voter has led that may have failed to send its entries.
+func (e Evidence) isLeaderImpaired(v Voter) bool {
+	return slices.ContainsFunc(e.Leaders, func(name string) bool {
+		leader := e.voter(name)
+		return name != v.Name && (leader.Silent || leader.Restarts > 0 || leader.Leaderless > 0 || e.isPausing(leader) ||
+			e.hasBadLink(leader) || leader.Fsyncs.longest() >= stallTime)
+	})
 }
 
 // countPauses counts the pauses of etcd that could have made one write take so long.

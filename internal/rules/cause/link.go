@@ -137,7 +137,8 @@ func (fault linkFault) blame(bad Link, links []Link) *Finding {
 	if from > to {
 		host, other = other, host
 	}
-	if from == to {
+	isOpen := from == to || max(from, to) == doubtful
+	if isOpen {
 		host = bad.From + " or " + bad.To
 	}
 	f := newFinding(host, fault.cause, bad.RoundTrips.median(), "%s", fault.describe(bad))
@@ -145,12 +146,15 @@ func (fault linkFault) blame(bad Link, links []Link) *Finding {
 		f.Next = advice.Textf("Give %s, its peers and any VPN between them an MTU that the path can carry.", host)
 	}
 	switch {
-	case from == to:
+	case isOpen:
 		f.Host = ""
 		f.Evidence += " The fault may be at either end, or between them."
+		if to == untested {
+			f.LookAt = []string{bad.To}
+		}
 	case min(from, to) == untested:
 		f.Evidence += fmt.Sprintf(" All links of %s are affected, so the fault is at its end, or in the whole network.", host)
-		f.LookAt = []string{other}
+		f.Next, f.LookAt = advice.Textf("%s But first make sure that the other links of %s are good.", f.Next, other), []string{other}
 	}
 	return f
 }
@@ -159,6 +163,7 @@ func (fault linkFault) blame(bad Link, links []Link) *Finding {
 const (
 	cleared = iota
 	untested
+	doubtful
 	suspected
 )
 
@@ -173,7 +178,11 @@ func (fault linkFault) suspicionOf(host string, bad Link, links []Link) int {
 		if fault.severity(l) < good {
 			return cleared
 		}
-		suspicion = suspected
+		if fault.severity(l) < 1 {
+			suspicion = doubtful
+		} else if suspicion == untested {
+			suspicion = suspected
+		}
 	}
 	return suspicion
 }

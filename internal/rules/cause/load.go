@@ -43,8 +43,11 @@ func (e Evidence) judgeLoad(v Voter) (f *Finding) {
 	l, pause := *v.Load, v.Pauses.longest()
 	waits := e.isPausing(v) || e.shareOf(e.OwnPauses.sumFrom(notablePause)) >= notableShare
 	suffers := waits || v.Restarts > 0 || e.holdsReads(v) || e.judgeDisk(v) != nil
+	// One pod at its own limit causes pressure too, while the host has memory to spare.
+	isShort := l.SwapIns >= heavySwapping || l.MemoryUsed >= FullMemory
 	switch {
-	case l.Memory >= severeShare || suffers && (l.Memory >= notableShare || l.SwapIns >= heavySwapping),
+	case l.Memory >= severeShare && isShort,
+		suffers && (isShort || !v.hangs()) && (l.Memory >= notableShare || l.SwapIns >= heavySwapping),
 		l.MemoryUsed >= FullMemory && (v.Restarts > 0 || v.Refused > 0):
 		f = newFinding(v.Name, Memory, pause, "%s", describeMemory(l))
 	case v.Refused > 0 || v.Restarts > 0 || v.Silent && !e.isPausing(v):

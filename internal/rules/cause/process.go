@@ -40,7 +40,9 @@ func (e Evidence) judgeProcess(v Voter) (f *Finding) {
 		if f.LookAt = v.lookAt(); f.LookAt != nil {
 			f.Evidence += " A host that is very short of memory or processor time looks the same from outside."
 		}
-		if e.Unit != "" {
+		if !v.Silent { // it votes again, so a restart could cost the quorum
+			f.Next = advice.Textf("Read in the logs of etcd and the kernel on %s why it stood still.", v.Name)
+		} else if e.Unit != "" {
 			f.Next = advice.Textf("If that lasts, run %s", advice.Sudo("systemctl restart %s", e.Unit).On(v.Name))
 		}
 	case !v.Silent || e.isPausing(v) || e.isAlone() || slices.ContainsFunc(e.linksOf(v.Name), Link.losesLargePackets):

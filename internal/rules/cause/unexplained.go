@@ -19,6 +19,8 @@ func (e Evidence) findUnexplained(found []Finding) (out []Finding) {
 		if f := e.judgeAnswers(v); f != nil {
 			f.LookAt = v.lookAt()
 			out = append(out, *f)
+		} else if e.isStuck(v) {
+			out = append(out, e.describeLaggard(v))
 		}
 	}
 	if len(found)+len(out) > 0 { // one sick voter can hold up the quorum for all
@@ -106,8 +108,6 @@ func (e Evidence) judgeQuorum() []Finding {
 		f.Evidence = fmt.Sprintf("The measurement itself stood still for %s.", pause)
 		f.Next = advice.From("Check whether this machine was paused, as for a snapshot or a backup.")
 		return []Finding{f}
-	case slices.ContainsFunc(e.Voters, e.isStuck):
-		return e.describeLaggards(e.namesOf(e.isStuck))
 	case e.Elections > 0:
 		f.Evidence = "A leader loses its role if its heartbeats are late, or if somebody moves it."
 	case len(waiting) == 0:

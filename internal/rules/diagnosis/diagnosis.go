@@ -82,7 +82,7 @@ func listVoters(in membership.Inputs) (voters []voter) {
 func (v voter) evidence(period cause.Millis) cause.Voter {
 	e := cause.Voter{Name: v.member.Label(), Pauses: v.pauses(period), Leaderless: cause.MillisOf(v.leaderlessTime()),
 		Fsyncs: v.diskTimes(fitness.WALFsync), Commits: v.diskTimes(fitness.BackendCommit)}
-	e.Silent = !v.answers() && e.Leaderless == 0 && v.symptoms.Paused == 0
+	e.Silent = !v.answers() && e.Leaderless == 0 && v.symptoms.Paused == 0 || v.hungTime().Seconds() >= 1
 	if e.Leaderless == 0 && v.hungTime() == 0 { // a restart that has not helped must not hide the cause
 		e.Restarts = v.countRestarts()
 	}

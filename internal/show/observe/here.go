@@ -14,7 +14,8 @@ import (
 	"suffrage/membership"
 )
 
-// watchLoad returns what this host's kernel counts until ctx ends. The CPU limits are those of the process behind the endpoint.
+// watchLoad returns what this host's kernel counts until ctx ends. It keeps the worst minute, because a long run would average
+// the trouble away. The CPU limits are those of the process behind the endpoint.
 func watchLoad(ctx context.Context, endpoint string) cause.Load {
 	pid := 0
 	if u, err := url.Parse(endpoint); err == nil {
@@ -22,9 +23,23 @@ func watchLoad(ctx context.Context, endpoint string) cause.Load {
 			pid = sockets.Root("").FindProcess(at)
 		}
 	}
-	first := pressure.Read("/", pid, time.Now())
-	<-ctx.Done()
-	return pressure.Read("/", pid, time.Now()).Since(first)
+	var worst cause.Load
+	older := pressure.Read("/", pid, time.Now())
+	for last, running := older, true; running; { // the windows overlap, so that the last one is not just a moment
+		running = sleep(ctx, time.Minute/2)
+		now := pressure.Read("/", pid, time.Now())
+		worst = worseLoad(worst, now.Since(older))
+		older, last = last, now
+	}
+	return worst
+}
+
+func worseLoad(a, b cause.Load) cause.Load {
+	return cause.Load{
+		CPU: max(a.CPU, b.CPU), Busy: max(a.Busy, b.Busy), Queued: max(a.Queued, b.Queued), Steal: max(a.Steal, b.Steal),
+		Throttled: max(a.Throttled, b.Throttled), IO: max(a.IO, b.IO),
+		Memory: max(a.Memory, b.Memory), MemoryUsed: max(a.MemoryUsed, b.MemoryUsed), SwapIns: max(a.SwapIns, b.SwapIns),
+	}
 }
 
 // watchOwnPauses measures how late this process wakes up. Its requests take that much longer, whatever the voters do.

@@ -15,7 +15,7 @@ import (
 func TestStatusAndExplainNameACauseOnce(t *testing.T) {
 	for _, down := range []string{"", "h3"} {
 		l := pagetest.Fleet{Down: down}.Look(time.Date(2026, 3, 3, 12, 0, 0, 0, time.UTC))
-		l.Inputs.View.Hosts[2].Facts.Symptoms = &fitness.Symptoms{Load: fitness.Load{Memory: 0.6}}
+		l.Inputs.View.Hosts[2].Facts.Symptoms = &fitness.Symptoms{Load: fitness.Load{Memory: 0.6, SwapIns: 3000}}
 		for _, shown := range []interface{ Print(io.Writer) }{NewStatus(settings.Settings{}, l), Explain(l, "h3")} {
 			var screen strings.Builder
 			shown.Print(&screen)
