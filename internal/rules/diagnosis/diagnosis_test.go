@@ -133,6 +133,9 @@ var situations = []struct {
 	{"one crash", "restarts", "", []change{wasAbsent(fitness.Restarted), reads(fitness.Stability, 0, 1)}},
 
 	{"stopped", "", "", []change{refused}},
+	{"stopped on a lossy link", "lossy-link", "", []change{refused, lossy}},
+	{"K3s crashes after a stall", "disk-stalls", "read its log", []change{refused, stalls(1), k3sCrashes}},
+	{"silent after a stall", "disk-stalls", "systemctl status", []change{silent(""), stalls(1)}},
 	{"stopped after a hang", "", "", []change{refused, hung}},
 	{"asleep, with an old report", "", "", []change{silent(""), hung, noAgent, lossy, noPings}},
 	{"just awake", "", "h3's etcd runs", []change{leaderless, wasAbsent(fitness.Stalled)}},

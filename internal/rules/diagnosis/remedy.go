@@ -22,7 +22,7 @@ func Quorum(in membership.Inputs) membership.Service {
 	var silent []string
 	for _, x := range s.Silent {
 		silent = append(silent, x.Voter)
-		if f := FindOutage(found, x.Voter); f != nil {
+		if f := FindOutage(in.View, found, x.Voter); f != nil {
 			s.Text += " " + f.Summary
 		}
 	}
@@ -30,10 +30,14 @@ func Quorum(in membership.Inputs) membership.Service {
 	return s
 }
 
-// FindOutage returns the finding that explains why a voter is silent, or nil. A slow disk or link does not.
-func FindOutage(found []cause.Finding, voter string) *cause.Finding {
+// FindOutage returns the finding that explains why a voter is silent, or nil. A slow disk or link does not, and only a crash
+// explains a refused connection.
+func FindOutage(view membership.View, found []cause.Finding, voter string) *cause.Finding {
+	hasEnded := slices.ContainsFunc(view.Members, func(m membership.Member) bool {
+		return m.Label() == voter && m.Connection == membership.ConnectionRefused
+	})
 	for i, f := range found {
-		if f.Host == voter && !IsSlowness(f) {
+		if f.Host == voter && !IsSlowness(f) && (!hasEnded || f.Cause == cause.Restarts || f.Cause == cause.Memory) {
 			return &found[i]
 		}
 	}
@@ -46,7 +50,9 @@ func PutRemediesFirst(in membership.Inputs, next advice.Text, silent ...string) 
 	for _, v := range listVoters(in) {
 		if remedy := v.remedy(found); remedy != nil && slices.Contains(silent, v.member.Label()) {
 			all = joinSteps(all, remedy)
-			unexplained--
+			if f := FindOutage(in.View, found, v.member.Label()); f == nil || f.Cause.IsOutage() {
+				unexplained--
+			}
 		}
 	}
 	if len(in.View.Strays) > 0 || len(in.View.Alarms) > 0 { // next begins with what is more urgent
@@ -62,7 +68,7 @@ func PutRemediesFirst(in membership.Inputs, next advice.Text, silent ...string) 
 
 // remedy returns nil if nothing shows that the voter runs.
 func (v voter) remedy(found []cause.Finding) advice.Text {
-	if f := FindOutage(found, v.member.Label()); f != nil {
+	if f := FindOutage(v.in.View, found, v.member.Label()); f != nil {
 		return f.Next
 	}
 	problems := v.host.Facts.K3sProblems

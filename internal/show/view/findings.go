@@ -25,7 +25,7 @@ func (s Status) printCauses(w io.Writer) {
 		switch {
 		case diagnosis.IsSlowness(f):
 			slow = append(slow, f.Summary)
-		case s.silence(f.Host).Voter == "" || diagnosis.FindOutage(s.Findings, f.Host) != &s.Findings[i]:
+		case s.silence(f.Host).Voter == "" || diagnosis.FindOutage(s.view, s.Findings, f.Host) != &s.Findings[i]:
 			printFinding(w, f)
 		}
 	}

@@ -70,6 +70,7 @@ type Status struct {
 	unjudged  bool     // no host runs an agent
 	measuring string   // how far the first samples are, empty once there are enough
 	slowest   Slowest
+	view      membership.View
 
 	omitsReminder bool // the screen has no room for the reminder to test a backup
 }
@@ -146,7 +147,7 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
 	}
 	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, SettingsWarnings(cfg, v), peerCertificateWarnings(v), endpointWarnings(v))
-	s.Findings = diagnosis.Find(l.Inputs)
+	s.Findings, s.view = diagnosis.Find(l.Inputs), v
 	s.Backups, s.slowest = BackupsOf(v.Hosts), FindSlowest(l.Inputs, l.Decision)
 	for _, h := range v.Hosts {
 		hs := NewHostStatus(l, s.Quorum, h)

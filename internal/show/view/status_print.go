@@ -94,7 +94,7 @@ func (s Status) printService(w io.Writer, now time.Time) {
 			text += ": " + x.Error
 		}
 		fmt.Fprintln(w, wrapOn(w, text, "  "))
-		if f := diagnosis.FindOutage(s.Findings, x.Voter); f != nil {
+		if f := diagnosis.FindOutage(s.view, s.Findings, x.Voter); f != nil {
 			fmt.Fprintln(w, wrapOn(w, f.Summary+" "+f.Evidence, "  "))
 		}
 	}
