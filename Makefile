@@ -35,7 +35,7 @@ space := $() $()
 RUN  ?= $(if $(TESTS),^($(subst $(space),|,$(strip $(TESTS))))$$,.)
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: install release check release-check package-test ansible-test demo test test-race slow kills slow-race fleet sim traces mutants compat observe-test systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-limits bench-swap bench-writes bench-defrag fuzz goflags clean
+.PHONY: install release check release-check package-test ansible-test k3s-ansible-test demo test test-race slow kills slow-race fleet sim traces mutants compat observe-test systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-limits bench-swap bench-writes bench-defrag fuzz goflags clean
 
 build:
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -223,13 +223,21 @@ package-test: build release
 	  SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run $(call only,TestPackage) ./mesh-tests/systemd; \
 	done
 
-# The role in deploy/ansible on booted hosts, and ansible-lint. It needs what package-test and
+# The role in deploy/ansible on booted hosts, live-roles, and ansible-lint. It needs what package-test and
 # kube-test need. Ansible is fetched where there is none.
 ansible-test: build lab release
 	@set -e; ansible=$$(mesh-tests/conda.sh ansible-lint ansible-lint ansible-lint); kubernetes=$$(mesh-tests/kube.sh); \
 	root=$$(mesh-tests/root-with.sh python "python3 python3-apt"); \
 	SUFFRAGE_ANSIBLE_DIR=$$ansible SUFFRAGE_PACKAGES=$(CURDIR)/bin/release SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(CURDIR)/$(BIN) \
-	  SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver go test -count=1 -timeout 20m -v -run $(call only,TestAnsible) ./mesh-tests/systemd
+	  SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
+	  go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestAnsible) ./mesh-tests/liveroles ./mesh-tests/systemd
+
+# The real k3s-ansible after a swap. It needs K3S_BIN, K3S_ANSIBLE and K3S_INSTALLER: mesh-tests/README.md.
+k3s-ansible-test: build lab
+	@set -e; ansible=$$(CONDA_ONLY=1 mesh-tests/conda.sh ansible-full ansible-playbook ansible netaddr); \
+	kubernetes=$$(mesh-tests/kube.sh); root=$$(mesh-tests/pods.sh k3s-ansible "procps python3 python3-apt"); \
+	SUFFRAGE_ANSIBLE_DIR=$$ansible SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) \
+	  SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver go test -count=1 -timeout 60m -v -run TestRealK3sAnsible ./mesh-tests/systemd
 
 # The dashboards and the alert rules, in a real Prometheus that scrapes the demo's
 # fleet: mesh-tests/README.md. Debian's package is fetched where there is none. A host

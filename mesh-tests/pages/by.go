@@ -107,6 +107,9 @@ var byCommand = map[string]string{
 	"go test ./mesh-tests/history -run TestJudge -v -args FILE":                           Go,
 	"tc qdisc add dev eth0 root netem delay 600ms; sleep 900; tc qdisc del dev eth0 root": no + "this kernel has no netem",
 
+	"ansible-playbook --forks=1 -i inventory.yml -i live-roles/inventory.yml " +
+		"live-roles/before.yml playbooks/site.yml live-roles/after.yml": "TestRealK3sAnsible",
+
 	// Another release of etcd.
 	"mkdir /tmp/old && cp mesh-tests/etcd35/main.go /tmp/old && cd /tmp/old":    otherRelease,
 	"go mod init old && go get go.etcd.io/etcd/server/v3/etcdmain@v3.5.21":      otherRelease,
