@@ -1,5 +1,7 @@
 - name: Start the fleet on one host  # noqa: run-once[task]
   delegate_to: "{{ suffrage_first }}"
+  vars:
+    ansible_host: "{{ suffrage_ansible_host | default(inventory_hostname) }}"
   run_once: true
   block:
     - name: Ask what init would do

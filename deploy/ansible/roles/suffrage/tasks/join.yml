@@ -3,6 +3,8 @@
     - name: Get a code
       ansible.builtin.command: suffrage host invite -o json
       delegate_to: "{{ suffrage_admin }}"
+      vars:
+        ansible_host: "{{ suffrage_ansible_host | default(inventory_hostname) }}"
       changed_when: true
       no_log: true
       register: suffrage_invite

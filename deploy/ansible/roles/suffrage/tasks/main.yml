@@ -1,3 +1,12 @@
+# Each delegated task sets ansible_host. One that is made of inventory_hostname would lead to the host that delegates.
+- name: Note where Ansible reaches each host  # noqa: run-once[task]
+  ansible.builtin.set_fact:
+    suffrage_ansible_host: "{{ hostvars[item].ansible_host | default(item) }}"
+  loop: "{{ suffrage_all }}"
+  delegate_to: "{{ item }}"
+  delegate_facts: true
+  run_once: true
+
 # This asks all hosts, also those that --limit or serial leave out. It changes nothing, and works
 # without the package.
 - name: Look for an existing fleet  # noqa: run-once[task]
@@ -12,6 +21,8 @@
     echo $state
   loop: "{{ suffrage_all }}"
   delegate_to: "{{ item }}"
+  vars:
+    ansible_host: "{{ suffrage_ansible_host | default(inventory_hostname) }}"
   run_once: true
   check_mode: false
   changed_when: false
@@ -72,6 +83,8 @@
 - name: Read the marks from etcd  # noqa: run-once[task]
   ansible.builtin.command: suffrage host list -o json
   delegate_to: "{{ suffrage_admin }}"
+  vars:
+    ansible_host: "{{ suffrage_ansible_host | default(inventory_hostname) }}"
   run_once: true
   when: suffrage_has_fleet
   check_mode: false

@@ -37,6 +37,8 @@
   ansible.builtin.command: suffrage host {{ item }} {{ suffrage_name | quote }} --by ansible
   loop: "{{ [] if ansible_check_mode or suffrage_marks == [] else suffrage_missing_marks }}"
   delegate_to: "{{ suffrage_admin }}"
+  vars:
+    ansible_host: "{{ suffrage_ansible_host | default(inventory_hostname) }}"
   changed_when: true
   register: suffrage_marked
   until: suffrage_marked is succeeded  # the voter may not know a new host yet

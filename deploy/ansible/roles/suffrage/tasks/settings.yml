@@ -5,6 +5,7 @@
       + ['--'] + suffrage_pairs }}"
   vars:
     suffrage_pairs: "{{ suffrage_settings.items() | map('map', 'string') | map('list') | flatten }}"
+    ansible_host: "{{ suffrage_ansible_host | default(inventory_hostname) }}"
   delegate_to: "{{ suffrage_admin }}"
   run_once: true
   when: suffrage_has_fleet and not (ansible_check_mode and hostvars[suffrage_admin].suffrage_copy.changed | default(false))
