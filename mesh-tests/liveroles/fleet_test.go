@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -60,11 +62,18 @@ func newRig(t *testing.T) *rig {
 	return r
 }
 
-// serveAPI listens at the address of the expected first server.
-func (r *rig) serveAPI(address string) {
+// serveAPI answers as K3s's server, at the address of the expected first server.
+func (r *rig) serveAPI(address string) { r.serve(address, "/cacerts") }
+
+// serve answers only one path, at api_port.
+func (r *rig) serve(address, path string) {
 	l, err := net.Listen("tcp", address+":0")
 	r.must(err)
-	r.Cleanup(func() { l.Close() })
+	mux := http.NewServeMux()
+	mux.HandleFunc(path, func(http.ResponseWriter, *http.Request) {})
+	server := &httptest.Server{Listener: l, Config: &http.Server{Handler: mux}}
+	server.StartTLS()
+	r.Cleanup(server.Close)
 	r.put("group_vars/all.yml", fmt.Sprint("api_port: ", l.Addr().(*net.TCPAddr).Port))
 }
 

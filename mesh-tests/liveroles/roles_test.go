@@ -110,11 +110,9 @@ func TestAnsibleRefuses(t *testing.T) {
 		"The roles cannot be read on h2: broken": func(r *rig) { r.put("suffrage", "#!/bin/sh\necho broken >&2; exit 1") },
 		"The role of h5 cannot be read":          func(r *rig) { r.put("host_vars/h5.yml", "ansible_python_interpreter: /bin/false") },
 		"health is quorum-lost":                  func(r *rig) { r.status.Health.State = fleet.HealthQuorumLost },
-		"health is degraded":                     func(r *rig) { r.status.Health.State, r.status.Mode = fleet.HealthDegraded, membership.UnknownMode },
 		"Operation op1 is open":                  func(r *rig) { r.status.Decision.Operation = &membership.Operation{ID: "op1"} },
 		"node1 is joining etcd":                  func(r *rig) { r.status.Hosts[0].Role = "learner" },
 		"node3 is in maintenance":                func(r *rig) { r.status.Downtime = &membership.Downtime{Host: "node3", Member: "3"} },
-		"A rollout is running":                   func(r *rig) { r.putJSON("rollout.json", membership.Rollout{State: membership.RolloutRuns}) },
 		"node3 votes, but no host":               func(r *rig) { r.remove("h3") },
 		"node2 votes, but no host":               func(r *rig) { r.remove("h2" + datastore + "/member") },
 		"h4 and h5 have the datastore":           func(r *rig) { r.putDatastore("h5", "node4") },
@@ -135,6 +133,13 @@ func TestAnsibleRefuses(t *testing.T) {
 			r.status.Hosts[1].Grade, r.status.Hosts[2].Grade = fitness.EtcdOnly, fitness.EtcdOnly
 			r.silence("node4")
 		},
+		"health is degraded": func(r *rig) {
+			r.status.Health.State, r.status.Mode = fleet.HealthDegraded, membership.UnknownMode
+		},
+		"A rollout is running": func(r *rig) {
+			r.putJSON("rollout.json", membership.Rollout{State: membership.RolloutRuns})
+		},
+		"at api_endpoint 127.0.0.2": func(r *rig) { r.serve("127.0.0.2", "/v2/") }, // an agent's registry
 	} {
 		t.Run(says, func(t *testing.T) {
 			r := newRig(t)

@@ -82,18 +82,31 @@
       check_mode: false
       register: suffrage_before
 
-    # A connection finds a former server under any of its names and addresses.
+    # A request finds a former server under any name. An open port proves nothing: with embedded-registry an agent has it too.
     - name: Check that api_endpoint leads to a server
-      ansible.builtin.wait_for:
-        host: "{{ hostvars[groups.server[0]].api_endpoint }}"
-        port: "{{ hostvars[groups.server[0]].api_port | default(6443) }}"
-        timeout: 5
-        msg: >-
-          No K3s server answers {{ groups.server[0] }} at api_endpoint {{ hostvars[groups.server[0]].api_endpoint }}.
-          If that is a former server, set api_endpoint to the virtual IP, or derive it from groups['server'][0].
-      delegate_to: "{{ groups.server[0] }}"
-      check_mode: false
       when: hostvars[groups.server[0]].api_endpoint is defined
+      vars:
+        suffrage_endpoint: "{{ hostvars[groups.server[0]].api_endpoint }}"
+        suffrage_port: "{{ hostvars[groups.server[0]].api_port | default(6443) }}"
+      block:
+        - name: Ask api_endpoint for K3s's public CA certificate
+          ansible.builtin.uri:
+            url: "https://{{ '[%s]' % suffrage_endpoint.strip('[]') if ':' in suffrage_endpoint else suffrage_endpoint
+              }}:{{ suffrage_port }}/cacerts"
+            validate_certs: false
+            use_proxy: false
+            use_netrc: false
+          delegate_to: "{{ groups.server[0] }}"
+          check_mode: false
+          failed_when: false
+          register: suffrage_answer
+
+        - name: Require a server at api_endpoint
+          ansible.builtin.fail:
+            msg: >-
+              No K3s server answers {{ groups.server[0] }} at api_endpoint {{ suffrage_endpoint }}: {{ suffrage_answer.msg }}.
+              If that is a former server, set api_endpoint to the virtual IP, or derive it from groups['server'][0].
+          when: suffrage_answer.status | default(0) != 200
 
     # The owner's pause stays as it is. Only a run on all hosts takes over the pause of a failed run.
     - name: Pause Suffrage
