@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/reuse"
 	"suffrage/membership"
 )
 
@@ -43,11 +44,14 @@ type armed struct {
 	// cannot do without any voter.
 	unchecked int
 	unspared  error
+	// mayReuse has, for each round, whether it could reuse connections.
+	mayReuse []bool
 }
 
 func (f *armed) Read(ctx context.Context) (Entries, error) {
 	e, err := f.testFleet.Read(ctx)
 	f.do(func() {
+		f.mayReuse = append(f.mayReuse, reuse.IsAllowed(ctx))
 		e.Request, e.Controllers, e.Leases = f.request, f.waiting, f.leases
 		if err == nil {
 			err = f.unread
@@ -187,6 +191,9 @@ func TestLoopActsOnlyWhereItIsTold(t *testing.T) {
 				}
 				if (f.taken.Load() > 0) != tc.taken || (f.open != nil) != tc.begun {
 					t.Errorf("took the Lease %d times, operation %+v", f.taken.Load(), f.open)
+				}
+				if first, last := f.mayReuse[0], f.mayReuse[len(f.mayReuse)-1]; !first || last == tc.taken {
+					t.Errorf("reuse in the first round: %v, in the last: %v; only rounds without the Lease may reuse", first, last)
 				}
 				if !tc.begun {
 					return

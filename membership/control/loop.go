@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/reuse"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
@@ -85,8 +86,11 @@ func (l *Loop) Run(ctx context.Context) error {
 	}()
 	tick := time.NewTicker(l.Round)
 	defer tick.Stop()
+	// These rounds change nothing. Those under the Lease decide again, on new connections.
+	routine, closeKept := reuse.Allow(ctx)
+	defer closeKept()
 	for {
-		in, d, err := l.gatherAndDecide(ctx, l.peekOperation(ctx), nil)
+		in, d, err := l.gatherAndDecide(routine, l.peekOperation(ctx), nil)
 		if err != nil {
 			return err
 		}

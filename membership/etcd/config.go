@@ -119,6 +119,7 @@ func (c Config) TLS() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("etcd: client certificate %s with key %s: %w: use a certificate and a key that were made together", c.Cert, c.Key, err)
 		}
+		t.Certificates = []tls.Certificate{pair}
 		// Send the certificate even to a server that does not list its CA. The server's
 		// refusal then says that it is wrong, and not that it is missing.
 		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
@@ -173,7 +174,7 @@ func (c Config) Client() (*clientv3.Client, error) {
 		// A write may take etcd's own 5 s + 2·E. Callers bound their calls; the
 		// client's logger would only repeat what they are told.
 		Logger:      zap.NewNop(),
-		DialOptions: dial,
+		DialOptions: append(dial, fixedWindows...),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("etcd: client for %s: %w", strings.Join(c.Endpoints, ", "), err)

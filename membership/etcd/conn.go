@@ -45,6 +45,10 @@ type Conn struct {
 
 	handshaking atomic.Pointer[tls.Conn] // nil before and after the TLS handshake
 
+	tls     *tls.Config
+	created time.Time
+	expires time.Time // when the first of its certificates does; zero without a handshake
+
 	member uint64 // the only one that may answer Ping; 0 for any
 	// timeout limits each request on a LAN; 0 leaves that to the caller.
 	timeout time.Duration
@@ -55,12 +59,19 @@ type Conn struct {
 }
 
 // Dial prepares a connection; it is made by the first call. t is used for https.
-func Dial(endpoint string, t *tls.Config) (*Conn, error) {
+func Dial(endpoint string, t *tls.Config) (*Conn, error) { return newConn(endpoint, t) }
+
+// fixedWindows turn off gRPC's estimate of the bandwidth, which sends a ping after nearly every answer. The size is
+// the most that the estimate would reach.
+var fixedWindows = []grpc.DialOption{grpc.WithStaticStreamWindowSize(16 << 20), grpc.WithStaticConnWindowSize(16 << 20)}
+
+// newConn is Dial with more options for gRPC.
+func newConn(endpoint string, t *tls.Config, options ...grpc.DialOption) (*Conn, error) {
 	u, err := parseEndpoint(endpoint)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
-	c := &Conn{Endpoint: endpoint}
+	c := &Conn{Endpoint: endpoint, tls: t, created: time.Now()}
 	dial := func(ctx context.Context, _ string) (net.Conn, error) {
 		nc, err := c.dial(ctx, u.Host, u.Hostname(), u.Scheme == "https", t)
 		if err != nil {
@@ -70,9 +81,9 @@ func Dial(endpoint string, t *tls.Config) (*Conn, error) {
 		return &recordingConn{Conn: nc, c: c}, nil
 	}
 	// TLS is spoken by the dialer, so that its errors keep their types.
-	c.grpc, err = grpc.NewClient("passthrough:///"+u.Host, grpc.WithContextDialer(dial),
+	c.grpc, err = grpc.NewClient("passthrough:///"+u.Host, append([]grpc.DialOption{grpc.WithContextDialer(dial),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDisableServiceConfig(),
-		grpc.WithDisableRetry(), grpc.WithIdleTimeout(0), grpc.WithUnaryInterceptor(c.invoke))
+		grpc.WithDisableRetry(), grpc.WithIdleTimeout(0), grpc.WithUnaryInterceptor(c.invoke)}, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: connect to %s: %w", endpoint, err)
 	}
@@ -120,6 +131,7 @@ func (c *Conn) dial(ctx context.Context, addr, name string, secure bool, t *tls.
 		return nil, err
 	}
 	c.recordStage(secured)
+	c.recordExpiry(tc.ConnectionState())
 	return tc, nil
 }
 

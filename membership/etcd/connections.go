@@ -52,7 +52,7 @@ func (o *Observer) connect(ctx context.Context, t *tls.Config, endpoints []strin
 
 // dialShared prepares a connection that its users' Close leaves open.
 func dialShared(endpoint string, t *tls.Config, timeout time.Duration) (*Conn, error) {
-	conn, err := Dial(endpoint, t)
+	conn, err := newConn(endpoint, t, fixedWindows...)
 	if err == nil {
 		conn.timeout, conn.shared = timeout, true
 	}

@@ -1,7 +1,7 @@
 // Package etcd is the etcd API as the rest of Suffrage sees it.
 //
-//	Observer  one consistent observation of the members, each on fresh
-//	          connections with a timeout of its own
+//	Observer  one consistent observation of the members, each on a
+//	          connection and with a timeout of its own
 //	Marks     what the owner has set for each host, under /suffrage/hosts/
 //	Record    the membership as Suffrage knew it, under /suffrage/membership
 //	Comparer  compares what the voters store; the result is under /suffrage/data
@@ -19,12 +19,14 @@
 // These are its rules:
 //
 //   - One member that hangs never makes another one look bad: each has its own
-//     connection. Only observers that display reuse connections (Pool).
+//     connection. Only observers that display (Pool) and the routine rounds over a
+//     healthy cluster (steady.go) reuse connections.
 //   - The member list that counts was read through a quorum, from a voter. A
 //     list that a member merely has in its own store is shown, never used.
 //   - Answering Status proves nothing. A voter responds when a request that has
-//     to pass through a quorum was served through it, on that fresh connection.
-//   - A change is sent only after that check of every voter, and goes to the leader.
+//     to pass through a quorum was served through it.
+//   - A change is sent only after that check of every voter on a new connection, and
+//     goes to the leader.
 //     Its outcome is unknown unless etcd's answer is a success or a known refusal.
 //   - What is written for an operation is written only while the Lease is held:
 //     its record is compared in the same transaction.

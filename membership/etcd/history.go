@@ -92,14 +92,15 @@ func isOperationID(id string) bool {
 // Operations returns up to limit ended operations, the newest first. If some are unreadable, it returns the
 // others and an error that names the keys.
 func Operations(ctx context.Context, kv clientv3.KV, limit int) ([]membership.Operation, error) {
-	g, err := kv.Get(ctx, operationsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(limit, 1), MaxOperations))),
+	newest := clientv3.OpGet(operationsPrefix, clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(limit, 1), MaxOperations))),
 		clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortDescend))
+	t, err := readIfChanged(ctx, kv, operationsPrefix, newest)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: read operations: %w", err)
 	}
 	var out []membership.Operation
 	var errs []error
-	for _, kv := range g.Kvs {
+	for _, kv := range t.Responses[0].GetResponseRange().Kvs {
 		op, err := decodeOperation(kv.Value)
 		if err == nil && operationsPrefix+op.ID != string(kv.Key) {
 			err = fmt.Errorf("it has the ID %q", op.ID)

@@ -30,14 +30,20 @@ var errNoClientURL = errors.New("etcd: it has no client URL")
 // checkKey is never written: see writeCheck.
 const checkKey = "/suffrage/check"
 
-// inspectMember reads one member's status. For a voter it also reads its own member list, and checks that it
-// reaches a quorum. Failures are part of the result.
-func (o *Observer) inspectMember(ctx context.Context, t *tls.Config, open connections, m *pb.Member, shared *sharedEndpoints, cluster string) inspection {
+// newInspection returns what the member list says about a member.
+func (o *Observer) newInspection(m *pb.Member) inspection {
 	l := inspection{member: membership.Member{ID: ID(m.ID), Name: m.Name, Host: o.hostOfURLs(m.PeerURLs),
 		PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner}}
 	if !slices.ContainsFunc(m.ClientURLs, func(u string) bool { return o.hostOfURLs([]string{u}) == l.member.Host }) {
 		l.member.ClientHost = o.hostOfURLs(m.ClientURLs)
 	}
+	return l
+}
+
+// inspectMember reads one member's status. For a voter it also reads its own member list, and checks that it
+// reaches a quorum. Failures are part of the result.
+func (o *Observer) inspectMember(ctx context.Context, t *tls.Config, open connections, m *pb.Member, shared *sharedEndpoints, cluster string) inspection {
+	l := o.newInspection(m)
 	if !l.member.Started() {
 		l.member.Error = "it was added but has never started"
 		l.trouble = &Trouble{Subject: l.label(), Member: l.member.ID, What: l.member.Error,

@@ -24,7 +24,7 @@ type Options struct {
 	// nothing is appended to etcd's log. The write check is stronger: reads pass
 	// where writes do not (NOSPACE, a stalled disk).
 	ReadOnly bool
-	// Pool has open connections, which save three round trips. If it is nil, every observation connects anew.
+	// Pool has open connections, which save three round trips. It may be nil.
 	Pool *Pool
 }
 
@@ -66,13 +66,23 @@ func (o *Observer) Observe(ctx context.Context) Observation {
 		ob.Troubles = []Trouble{{Subject: "certificates", What: what, Next: next}}
 		return ob
 	}
+	o.observeOrConfirm(ctx, t, &ob)
+	slices.SortFunc(ob.Members, func(a, b membership.Member) int { return cmp.Compare(a.ID, b.ID) })
+	ob.Alarms = sortAlarms(ob.Alarms)
+	slices.SortStableFunc(ob.Troubles, func(a, b Trouble) int { return cmp.Compare(a.Subject, b.Subject) })
+	o.trackSince(&ob)
+	return ob
+}
+
+// observeFully fills in ob, and assumes nothing from an earlier observation.
+func (o *Observer) observeFully(ctx context.Context, t *tls.Config, ob *Observation) {
 	open := o.connect(ctx, t, o.cfg.Endpoints)
 	defer open.close()
-	listed, waitAll := o.listMembers(ctx, open, &ob)
-	inspections := o.inspectMembers(ctx, t, open, listed, &ob)
+	listed, waitAll := o.listMembers(ctx, open, ob)
+	inspections := o.inspectMembers(ctx, t, open, listed, ob)
 	answers := waitAll()
 	if rivals := o.detectSplit(ctx, t, answers); rivals != nil {
-		ob, inspections = splitObservation(ob.At, rivals), nil
+		*ob, inspections = splitObservation(ob.At, rivals), nil
 		for _, r := range rivals {
 			inspections = append(inspections, o.inspectMembers(ctx, t, nil, r.members, &Observation{ClusterID: r.ID})...)
 		}
@@ -80,12 +90,8 @@ func (o *Observer) Observe(ctx context.Context) Observation {
 	for _, l := range inspections {
 		ob.addInspection(l)
 	}
-	o.recordUnmatched(&ob, answers)
-	slices.SortFunc(ob.Members, func(a, b membership.Member) int { return cmp.Compare(a.ID, b.ID) })
-	ob.Alarms = sortAlarms(ob.Alarms)
-	slices.SortStableFunc(ob.Troubles, func(a, b Trouble) int { return cmp.Compare(a.Subject, b.Subject) })
-	o.trackSince(&ob)
-	return ob
+	o.recordUnmatched(ob, answers)
+	o.keepIfSteady(ctx, t, *ob, open, answers)
 }
 
 // inspectMembers inspects the members of one cluster at once.

@@ -6,7 +6,7 @@ import (
 )
 
 // Pool keeps a connection to each endpoint that answers, for observers that only display. Whoever
-// decides connects anew, which proves that new clients can. The zero Pool is empty, and so is a nil one.
+// acts connects anew, which proves that new clients can. The zero Pool is empty, and so is a nil one.
 type Pool struct {
 	mu    sync.Mutex
 	conns map[string]*Conn // by endpoint

@@ -9,6 +9,9 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
+// ownPrefix begins every key of preloadedReads.
+const ownPrefix = "/suffrage/"
+
 // preloadedReads are the reads that gather the fleet's state, exactly as their functions make them.
 var preloadedReads = []clientv3.Op{
 	clientv3.OpGet(electionPrefix+"/", clientv3.WithPrefix()),
@@ -38,8 +41,8 @@ func Preload(ctx context.Context, kv clientv3.KV) (context.Context, context.Canc
 	p := &preload{done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
-		if r, err := kv.Do(ctx, clientv3.OpTxn(nil, preloadedReads, nil)); err == nil {
-			p.read = r.Txn()
+		if r, err := readIfChanged(ctx, kv, ownPrefix, preloadedReads...); err == nil {
+			p.read = r
 		}
 	}()
 	return context.WithValue(ctx, preloadKey{}, p), cancel

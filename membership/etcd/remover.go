@@ -50,7 +50,7 @@ type Remover struct {
 	TTL time.Duration
 	// HostOf names the host of the roster that has a peer address.
 	HostOf func(address string) string
-	// Every is the longest time between two reads of the annotations. 0 means 1 s.
+	// Every is the longest time between two reads of the annotations. 0 means 1 s, and 10 s while there is none.
 	Every time.Duration
 	Log   *slog.Logger
 
@@ -72,8 +72,13 @@ func (r *Remover) Run(ctx context.Context) error {
 		// timer starts a round too.
 		written := r.Client.Watch(ctx, hostsPrefix, clientv3.WithPrefix())
 		for {
-			if err := r.processAll(ctx, l); err != nil {
+			idle, err := r.processAll(ctx, l)
+			if err != nil {
 				return err
+			}
+			pause := time.Second
+			if idle && written != nil {
+				pause = idleRemoverPause
 			}
 			select {
 			case <-ctx.Done():
@@ -82,21 +87,24 @@ func (r *Remover) Run(ctx context.Context) error {
 				if !watched {
 					written = nil
 				}
-			case <-time.After(cmp.Or(r.Every, time.Second)):
+			case <-time.After(cmp.Or(r.Every, pause)):
 			}
 		}
 	})
 }
 
+// idleRemoverPause is how long a remover without work relies on its watch.
+const idleRemoverPause = 10 * time.Second
+
 // processAll processes each annotation once, unless it is unreadable, refused or only announced. It returns
-// only ErrLost, which ends the remover.
-func (r *Remover) processAll(ctx context.Context, l Leadership) error {
+// only ErrLost, which ends the remover. idle means that there is no annotation.
+func (r *Remover) processAll(ctx context.Context, l Leadership) (idle bool, _ error) {
 	readCtx, cancel := r.withKeyTimeout(ctx)
 	defer cancel()
 	all, err := loadAnnotations(readCtx, r.Client)
 	if err != nil {
 		r.logIfChanged("", "removals cannot be read", "err", err)
-		return nil
+		return false, nil
 	}
 	r.logIfChanged("", "")
 	for _, a := range all {
@@ -108,12 +116,12 @@ func (r *Remover) processAll(ctx context.Context, l Leadership) error {
 			r.inFlightUntil[a.host] = time.Now().Add(r.Changer.Most())
 		}
 		if err := r.processAnnotation(ctx, l, a); errors.Is(err, ErrLost) {
-			return err
+			return false, err
 		} else if err != nil && ctx.Err() == nil {
 			r.logIfChanged(a.host, "removal not done yet", "err", err)
 		}
 	}
-	return nil
+	return len(all) == 0, nil
 }
 
 // withKeyTimeout returns a context with the timeout for reading and writing keys.

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/reuse"
 	"suffrage/membership"
 )
 
@@ -36,16 +38,30 @@ func LoadRepair(ctx context.Context, kv clientv3.KV) (*membership.UnattendedRepa
 	})
 }
 
+// noSpaceKey is the key of the connection of ReportsNoSpace in package reuse.
+type noSpaceKey struct{}
+
 // ReportsNoSpace reports whether one member answers, and has the alarm NOSPACE. It does not append to etcd's log.
 func ReportsNoSpace(ctx context.Context, cfg Config, endpoint string) bool {
 	t, err := cfg.TLS()
 	if err != nil {
 		return false
 	}
-	conn, status, err := dialStatus(cfg.WithLogin(ctx), t, endpoint)
+	conn, kept := reuse.Take(ctx, noSpaceKey{}).(*Conn)
+	if kept && (conn.Endpoint != endpoint || !conn.isReusable(t)) {
+		conn.Close()
+		kept = false
+	}
+	if !kept {
+		if conn, err = newConn(endpoint, t, fixedWindows...); err != nil {
+			return false
+		}
+	}
+	status, err := conn.maintenance().Status(cfg.WithLogin(ctx), &pb.StatusRequest{})
 	if err != nil {
+		conn.Close()
 		return false
 	}
-	defer conn.Close()
+	reuse.Keep(ctx, noSpaceKey{}, conn)
 	return slices.ContainsFunc(status.Errors, func(e string) bool { return strings.Contains(e, "NOSPACE") })
 }
