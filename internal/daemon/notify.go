@@ -51,6 +51,7 @@ func newNotifyFleet(s settings.Settings, key *identity.Key) *notifyFleet {
 	n := &notifyFleet{settings: s}
 	if key != nil {
 		n.agents = agent.NewClient(key, n.roster.Load)
+		n.agents.PingRarely(notify.StepFor(s.Policy().Window()).Round())
 	}
 	return n
 }

@@ -9,6 +9,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/base/reuse"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/membership/etcd"
@@ -21,8 +22,10 @@ const alarmInterval, repairInterval = 15 * time.Second, time.Minute
 // repairWhenFull clears the alarm NOSPACE where the owner has allowed that. The agents do it, because a full etcd elects
 // no controller, and only they can store a snapshot.
 func repairWhenFull(ctx context.Context, s settings.Settings, self identity.RosterHost, log *slog.Logger) {
+	routine, closeKept := reuse.Allow(ctx)
+	defer closeKept()
 	for said, pause := "", alarmInterval; poll.Sleep(ctx, pause); {
-		if pause = alarmInterval; !isFull(ctx, s.Refreshed(), self) {
+		if pause = alarmInterval; !isFull(routine, s.Refreshed(), self) {
 			said = ""
 			continue
 		}

@@ -30,8 +30,11 @@ import (
 var errNewSettings = errors.New("the settings changed: this service ends, and starts again with the new ones")
 
 const (
-	// copyInterval is the time between two reads of the shared settings. `config set` also notifies all agents.
-	copyInterval = time.Minute
+	// copyInterval is the time between two reads of the shared settings, each on new connections. Only a host that
+	// was away needs them: `config set` notifies all agents, and an ordered start of Suffrage's etcd reads them first.
+	copyInterval = 5 * time.Minute
+	// copyRetry is the longest time from a failed read to the next.
+	copyRetry = time.Minute
 	// reloadDelay lets the answer leave before the agent ends.
 	reloadDelay = 200 * time.Millisecond
 )
@@ -80,13 +83,14 @@ func (f *settingsFollower) Run(ctx context.Context) error {
 // keepCopy calls refresh until the context ends. It logs each new error.
 func keepCopy(ctx context.Context, every time.Duration, log *slog.Logger, refresh func(context.Context) error) {
 	for said := ""; ; {
+		pause := min(every, copyRetry)
 		if err := refresh(ctx); err == nil {
-			said = ""
+			said, pause = "", every
 		} else if ctx.Err() == nil && err.Error() != said {
 			said = err.Error()
 			log.Info("using this host's copy of the shared settings", "err", err)
 		}
-		if !poll.Sleep(ctx, every) {
+		if !poll.Sleep(ctx, pause) {
 			return
 		}
 	}

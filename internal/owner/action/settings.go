@@ -68,7 +68,7 @@ func applySettings(ctx context.Context, f *fleet.Client, change settings.Change,
 	return view.SettingsChanged{Set: change.Set, Unset: change.Unset, Changed: !maps.Equal(old, values)}, err
 }
 
-// notifyAgents has each agent copy the shared settings now. One that misses this does it within a minute.
+// notifyAgents has each agent copy the shared settings now. One that misses this does it within five minutes.
 func notifyAgents(ctx context.Context, f *fleet.Client) []view.HostSettings {
 	ctx, cancel := f.Limit(ctx)
 	defer cancel()

@@ -45,6 +45,7 @@ type Agent struct {
 	symptoms  *symptoms.Watcher
 	orders    *orderRunner
 	calls     callCounts
+	reports   reportCompressor
 	newList   chan struct{} // signals that a newer host list was stored
 	// stuckAt is the number of the list that this host had when it could not verify a newer one, or 0.
 	stuckAt       atomic.Uint64

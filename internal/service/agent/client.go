@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"compress/gzip"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -11,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -36,6 +36,7 @@ type Client struct {
 	roster      func() *identity.Roster
 	transport   *http.Transport
 	dialTimeout time.Duration
+	lastReports sync.Map // a dictionary for each host's name
 }
 
 // NewClient makes a client that uses the key. It asks roster for the hosts at each call. Close
@@ -51,6 +52,10 @@ func NewClient(key *identity.Key, roster func() *identity.Roster) *Client {
 	})
 	return c
 }
+
+// PingRarely is for a client that polls every interval, and must come before its first call. Pings between the
+// polls would cost more than the polls. A dead connection is still closed soon after one poll has failed.
+func (c *Client) PingRarely(interval time.Duration) { c.transport.HTTP2.SendPingTimeout += interval }
 
 // Close ends all connections.
 func (c *Client) Close() { c.transport.CloseIdleConnections() }
@@ -103,19 +108,24 @@ func (e pullError) Cause() string {
 // fetchReport requests, unpacks and decodes a host's report, within maxReport bytes. The caller validates
 // it.
 func (c *Client) fetchReport(ctx context.Context, h identity.RosterHost, after uint64) (r fitness.Report, err error) {
-	resp, err := c.send(ctx, h, request{method: http.MethodGet, path: "/v1/report", query: reportQuery(after), gzip: true})
+	query := reportQuery(after)
+	var previous dictionary
+	if last, ok := c.lastReports.Load(h.Name); ok && after > 0 {
+		previous = last.(dictionary)
+		query.Set(dictionaryKey, previous.name)
+	}
+	resp, err := c.send(ctx, h, request{method: http.MethodGet, path: "/v1/report", query: query, gzip: true})
 	if err != nil {
 		return r, err
 	}
 	defer resp.Body.Close()
-	answer := progressReader{ctx, resp.Body}
-	body := &io.LimitedReader{R: answer, N: maxReport + 1}
-	if resp.Header.Get("Content-Encoding") == "gzip" {
-		if body.R, err = gzip.NewReader(io.LimitReader(answer, maxReport)); err != nil {
-			return r, fmt.Errorf("unpack its answer: %w", err)
-		}
+	unpacked, err := decompressReport(progressReader{ctx, resp.Body}, resp.Header.Get("Content-Encoding"), previous)
+	if err != nil {
+		return r, fmt.Errorf("unpack its answer: %w", err)
 	}
-	dec := json.NewDecoder(body)
+	var tail reportTail
+	body := &io.LimitedReader{R: unpacked, N: maxReport + 1}
+	dec := json.NewDecoder(io.TeeReader(body, &tail))
 	if err := dec.Decode(&r); err != nil {
 		if body.N <= 0 {
 			err = &reportcheck.InvalidError{Host: h.Name, Reason: fmt.Sprintf("longer than %d bytes", maxReport)}
@@ -127,6 +137,7 @@ func (c *Client) fetchReport(ctx context.Context, h identity.RosterHost, after u
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		return r, &reportcheck.InvalidError{Host: h.Name, Reason: "more after its end"}
 	}
+	c.lastReports.Store(h.Name, newDictionary(tail))
 	return r, nil
 }
 

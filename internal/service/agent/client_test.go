@@ -280,7 +280,9 @@ func TestOneConnectionPerHost(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2")
 	var asked atomic.Value
 	n := hostile(t, f, "h2", []string{"h2"}, func(w http.ResponseWriter, r *http.Request) {
-		asked.Store(r.URL.RawQuery)
+		query := r.URL.Query()
+		query.Del(dictionaryKey) // this agent ignores it, as older ones do
+		asked.Store(query.Encode())
 		json.NewEncoder(w).Encode(honest())
 	})
 	c := f.client("h1")

@@ -137,6 +137,7 @@ func (a *Agent) missesNewCA() bool {
 // every listEvery. After a new list it renews the certificate if needed.
 func (a *Agent) pollLists(ctx context.Context) {
 	client := NewClient(a.o.Key, a.roster.Load)
+	client.PingRarely(2 * listEvery) // it asks no host more often
 	defer client.Close()
 	lastLogged := ""
 	ask := func(h identity.RosterHost) {

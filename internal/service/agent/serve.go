@@ -1,9 +1,9 @@
 package agent
 
 import (
-	"compress/gzip"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net"
@@ -96,23 +96,16 @@ func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 	if q.Get(recordKey) != withRecord {
 		dropRecord(&r)
 	}
-	if after == 0 && req.Header.Get("Accept-Encoding") == "gzip" {
-		// A full report has to cross a slow uplink within the controller's timeout.
-		w.Header().Set("Content-Encoding", "gzip")
-		packer, _ := gzip.NewWriterLevel(w, gzip.BestSpeed) // the level is valid
-		defer packer.Close()
-		w = gzipResponse{w, packer}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	report, err := json.Marshal(r)
+	if err == nil {
+		err = a.reports.write(w, req, append(report, '\n'))
 	}
-	a.writeJSON(w, r)
+	if err != nil {
+		a.log.Debug("a report was not sent", "err", err)
+	}
 }
-
-// gzipResponse compresses the body of a response.
-type gzipResponse struct {
-	http.ResponseWriter
-	packer *gzip.Writer
-}
-
-func (g gzipResponse) Write(b []byte) (int, error) { return g.packer.Write(b) }
 
 // serveMetrics serves metrics and health, without TLS.
 func (a *Agent) serveMetrics(ctx context.Context) error {

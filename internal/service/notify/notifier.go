@@ -29,6 +29,7 @@ import (
 
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/base/reuse"
 	"suffrage/internal/host/secret"
 	"suffrage/internal/rules/event"
 	"suffrage/internal/service/inherit"
@@ -141,7 +142,9 @@ func (n *Notifier) Status() Status {
 // Run works until the context ends.
 func (n *Notifier) Run(ctx context.Context) error {
 	defer n.Fleet.Rest()
-	period := n.Step.times(1) / roundsPerStep
+	ctx, closeKept := reuse.Allow(ctx) // a notifier changes nothing
+	defer closeKept()
+	period := n.Step.Round()
 	for {
 		began := time.Now()
 		n.round(ctx)
@@ -166,6 +169,7 @@ func (n *Notifier) round(ctx context.Context) {
 	watching := slices.DeleteFunc(slices.Clone(n.channels), func(c *channel) bool { return c.sends || !c.succeeds })
 	if len(own)+len(watching) == 0 {
 		n.Fleet.Rest()
+		reuse.Release(ctx)
 		return
 	}
 	findings := n.Fleet.Look(ctx)

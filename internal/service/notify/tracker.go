@@ -15,6 +15,9 @@ type Step time.Duration
 // StepFor returns the step for the time that a window of samples takes.
 func StepFor(window time.Duration) Step { return Step(min(window/5, time.Minute)) }
 
+// Round returns the time between two rounds of a notifier.
+func (s Step) Round() time.Duration { return s.times(1) / roundsPerStep }
+
 func (s Step) times(n int) time.Duration { return time.Duration(s) * time.Duration(n) }
 
 // timing has the steps for which a problem must last before it is reported, and be absent before it is over.
