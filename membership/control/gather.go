@@ -146,7 +146,7 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 		wg.Go(func() {
 			pullCtx, cancel := rtt.WithTimeout(ctx, g.HostTimeout, rtt.Connect+rtt.Request)
 			defer cancel()
-			r, err := g.Agents.Pull(pullCtx, h.Name, after)
+			r, err := g.pullNeeded(pullCtx, h.Name, after, len(hosts))
 			results[i] = pullResult{h, r, err, time.Now()}
 		})
 	}

@@ -2,6 +2,7 @@ package control
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"time"
@@ -98,6 +99,25 @@ func (g *Gatherer) needsSeries(host string, k seriesKey) bool {
 		return true
 	}
 	return k.signal == fitness.RTT && g.paired[host] && g.paired[k.peer]
+}
+
+// peerFilter is Agents that can leave out the series of all peers but some.
+type peerFilter interface {
+	PullPeers(ctx context.Context, host string, after uint64, peers []string) (fitness.Report, error)
+}
+
+// pullNeeded gets a host's report. In a large fleet it asks a standby only for the peers that the previous round
+// needed. Otherwise the controller's traffic would grow with the square of the fleet.
+func (g *Gatherer) pullNeeded(ctx context.Context, host string, after uint64, fleetSize int) (fitness.Report, error) {
+	filter, ok := g.Agents.(peerFilter)
+	if !ok || after == 0 || g.voters == nil || g.voters[host] != "" || fleetSize-len(g.voters) <= maxPaired {
+		return g.Agents.Pull(ctx, host, after)
+	}
+	peers := slices.Collect(maps.Keys(g.voters))
+	if g.paired[host] {
+		peers = slices.AppendSeq(peers, maps.Keys(g.paired))
+	}
+	return filter.PullPeers(ctx, host, after, peers)
 }
 
 // appendSeries adds new samples and summaries to the cache, and drops the oldest. shift converts their

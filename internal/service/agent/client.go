@@ -67,12 +67,17 @@ func (c *Client) Close() { c.transport.CloseIdleConnections() }
 //   - *identity.RefusedError: the host does not know this host's key;
 //   - *reportcheck.InvalidError: the report cannot be true.
 func (c *Client) Pull(ctx context.Context, host string, after uint64) (fitness.Report, error) {
+	return c.PullPeers(ctx, host, after, nil)
+}
+
+// PullPeers is Pull without the series of other peers than these. Nil means all. Older agents always send all.
+func (c *Client) PullPeers(ctx context.Context, host string, after uint64, peers []string) (fitness.Report, error) {
 	roster := c.roster()
 	h, err := c.findHost(host)
 	if err != nil {
 		return fitness.Report{}, fmt.Errorf("agent: pull report of %s: %w", host, err)
 	}
-	r, err := c.fetchReport(ctx, h, after)
+	r, err := c.fetchReport(ctx, h, after, peers)
 	if err != nil {
 		return fitness.Report{}, pullError{h, c.explainError(ctx, err, h)}
 	}
@@ -107,8 +112,9 @@ func (e pullError) Cause() string {
 
 // fetchReport requests, unpacks and decodes a host's report, within maxReport bytes. The caller validates
 // it.
-func (c *Client) fetchReport(ctx context.Context, h identity.RosterHost, after uint64) (r fitness.Report, err error) {
+func (c *Client) fetchReport(ctx context.Context, h identity.RosterHost, after uint64, peers []string) (r fitness.Report, err error) {
 	query := reportQuery(after)
+	query[peerKey] = peers
 	var previous dictionary
 	if last, ok := c.lastReports.Load(h.Name); ok && after > 0 {
 		previous = last.(dictionary)

@@ -96,6 +96,9 @@ func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 	if q.Get(recordKey) != withRecord {
 		dropRecord(&r)
 	}
+	if q.Has(peerKey) {
+		dropOtherPeers(&r, q[peerKey])
+	}
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	report, err := json.Marshal(r)

@@ -18,6 +18,14 @@ const unknownKey, ignored = "unknown", "ignored"
 // report over their limit of 8 MiB.
 const recordKey, withRecord = "record", "1"
 
+// peerKey names a peer whose series the controller needs. Without it, it needs all.
+const peerKey = "peer"
+
+// dropOtherPeers leaves out the series of all peers but these.
+func dropOtherPeers(r *fitness.Report, peers []string) {
+	r.Series = slices.DeleteFunc(r.Series, func(s fitness.Series) bool { return s.Peer != "" && !slices.Contains(peers, s.Peer) })
+}
+
 // dropRecord leaves out the summaries and the absences.
 func dropRecord(r *fitness.Report) {
 	r.Absences = nil
