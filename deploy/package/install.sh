@@ -5,17 +5,22 @@
 # PREFIX is /usr/local unless you say otherwise. With DESTDIR it only writes files there: no
 # user is made and no service restarted. RUN is a program that works on this machine, where
 # PROGRAM is for another kind of processor.
+#
+# The services run only from /usr and /usr/local. With another PREFIX it changes nothing outside that directory.
 set -eu
 here=$(dirname "$0")
 program=$1
 PREFIX=${PREFIX:-/usr/local} DESTDIR=${DESTDIR:-} RUN=${RUN:-$program}
 
+PREFIX=$(realpath -ms -- "$PREFIX")
+case $PREFIX in /usr | /usr/local) system=yes ;; *) system= ;; esac
+
 if [ -z "$DESTDIR" ]; then
-	if [ "$PREFIX" != /usr ] && [ -e /usr/lib/systemd/system/suffrage-agent.service ]; then
+	if [ "$PREFIX" = /usr/local ] && [ -e /usr/lib/systemd/system/suffrage-agent.service ]; then
 		echo "install.sh: Suffrage's package is installed here, and these files would hide it. Remove the package first, or install a newer one." >&2
 		exit 1
 	fi
-	if [ "$(id -u)" != 0 ]; then
+	if [ "$(id -u)" != 0 ] && { [ -n "$system" ] || ! mkdir -p "$PREFIX" 2>/dev/null || [ ! -w "$PREFIX" ]; }; then
 		echo "install.sh: only root can install below $PREFIX, so this runs: sudo $0 $program" >&2
 		exec sudo PREFIX="$PREFIX" "$0" "$program"
 	fi
@@ -29,14 +34,17 @@ mv -f "$DESTDIR$PREFIX/bin/suffrage.new" "$DESTDIR$PREFIX/bin/suffrage" # at onc
 
 systemd=$here/systemd # as in the .tar.gz
 [ -d "$systemd" ] || systemd=$here/../systemd
+escaped=$(printf %s "$PREFIX" | sed 's/[&|\\]/\\&/g')
 for unit in "$systemd"/suffrage-*; do
 	install -D -m 0644 "$unit" "$units/${unit##*/}"
-	sed -i "s|/usr/local/bin/suffrage|$PREFIX/bin/suffrage|" "$units/${unit##*/}"
+	sed -i "s|/usr/local/bin/suffrage|$escaped/bin/suffrage|" "$units/${unit##*/}"
 done
 install -D -m 0644 "$here/suffrage.sysusers" "$DESTDIR$PREFIX/lib/sysusers.d/suffrage.conf"
-install -D -m 0644 "$here/needrestart.conf" "$DESTDIR/etc/needrestart/conf.d/suffrage.conf" # it reads only /etc
-[ -d "$DESTDIR$rules" ] || install -d "$DESTDIR$rules" # distributions keep it private
-install -m 0644 "$systemd/suffrage.rules" "$DESTDIR$rules/50-suffrage.rules"
+if [ -n "$system$DESTDIR" ]; then
+	install -D -m 0644 "$here/needrestart.conf" "$DESTDIR/etc/needrestart/conf.d/suffrage.conf" # it reads only /etc
+	[ -d "$DESTDIR$rules" ] || install -d "$DESTDIR$rules" # distributions keep it private
+	install -m 0644 "$systemd/suffrage.rules" "$DESTDIR$rules/50-suffrage.rules"
+fi
 
 rm -f "$share"/man/man1/suffrage*.1* "$share"/man/man5/suffrage.yaml.5*
 "$RUN" man "$share/man" >/dev/null
@@ -60,4 +68,7 @@ completion bash bash-completion/completions/suffrage
 completion zsh zsh/site-functions/_suffrage
 completion fish fish/vendor_completions.d/suffrage.fish
 
-[ -n "$DESTDIR" ] || exec "$here/after-install.sh" make
+[ -z "$DESTDIR" ] || exit 0
+[ -z "$system" ] || exec "$here/after-install.sh" make
+echo "Installed $PREFIX/bin/suffrage and its manual."
+echo "The services do not run from there. On a fleet's host, use PREFIX=/usr/local."
