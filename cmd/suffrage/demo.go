@@ -32,7 +32,9 @@ func newDemoCmd() *cobra.Command {
 It needs no root and no installation. When all hosts are fit, the demo slows h3
 down by 150 ms, and Suffrage moves its vote to another host. Ctrl-C stops
 everything. The limits for disks and memory are wider than usual, because all
-hosts share those of this machine.
+hosts share those of this machine. With less than a free core the demo runs more
+slowly and triples its limits and that delay, unless you give --period, --for,
+--slow or --slow-disk.
 
 To slow other hosts down, use --slow (network) or --slow-disk (needs Linux 5.5).
 
@@ -84,6 +86,9 @@ Exit codes: 0 --until was reached, or you stopped a demo without --until; 1
 		if err := demoMode(&o, mode); err != nil {
 			return config.Invalid(err)
 		}
+		if !f.Changed("period") && !f.Changed("for") && len(slow)+len(slowDisk) == 0 {
+			o.FitToMachine()
+		}
 		demoDefaults(&o, stays || term.IsTerminal(int(os.Stdin.Fd())))
 		if err := o.Validate(); err != nil {
 			return config.Invalid(err)
@@ -123,7 +128,7 @@ func demoMode(o *demo.Options, mode string) error {
 // demoDefaults fills in what nobody said. stays: somebody is there to stop it.
 func demoDefaults(o *demo.Options, stays bool) {
 	if len(o.Slow)+len(o.SlowDisk) == 0 && o.Until == demo.UntilStopped {
-		o.Slow = map[string]time.Duration{"h3": 150 * time.Millisecond}
+		o.Slow = map[string]time.Duration{"h3": o.Timing(150 * time.Millisecond)}
 	}
 	if o.Until == demo.UntilStopped && !stays {
 		o.Until = demo.UntilDecision

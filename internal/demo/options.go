@@ -72,6 +72,8 @@ type Options struct {
 	// Progress takes what is said; Width is that of its terminal, 0 for none.
 	Progress io.Writer
 	Width    func() int
+
+	slowdown int // see FitToMachine
 }
 
 const (

@@ -114,8 +114,7 @@ func (o Options) run(ctx context.Context, tell *narrator) (Result, error) {
 	}
 	d, err := s.play(limited)
 	if err == context.DeadlineExceeded {
-		s.explainUnfit()
-		err = fmt.Errorf("demo: %w; the last decision: %s", context.Cause(limited), s.last())
+		err = s.explainTimeout(context.Cause(limited))
 	}
 	if o.Until == UntilStopped || err != nil {
 		tell.say("stopping everything")

@@ -57,7 +57,7 @@ func HostSettings(f *Fleet, h Host, o Options) (settings.Settings, error) {
 	s.Agent.Zone = h.Zone
 	s.Agent.Unit = h.Path(UnitSocket)
 	s.Agent.Period = fitness.Duration(period)
-	s.Agent.PingTimeout = fitness.Duration(min(20*period, time.Second))
+	s.Agent.PingTimeout = fitness.Duration(min(20*period, o.Timing(time.Second)))
 
 	s.Etcd.Endpoints = f.ClientURLs()
 	s.Etcd.CA, s.Etcd.Cert, s.Etcd.Key = h.Path(CAFile), h.Path(CertFile), h.Path(KeyFile)
@@ -83,6 +83,12 @@ func HostSettings(f *Fleet, h Host, o Options) (settings.Settings, error) {
 	s.Controller.Limits.BackendCommit = fitness.Duration(backendCommitLimit)
 	s.Controller.Limits.StorageQuota = quota
 	s.Controller.Limits.MemoryUsedMax = 1
+	for _, d := range []*fitness.Duration{
+		&s.Member.ElectionTimeout, &s.Member.Heartbeat, &s.Etcd.Timeout, &s.Controller.Lease.Duration,
+		&s.Controller.Limits.ElectionTimeout, &s.Controller.Limits.WALFsync, &s.Controller.Limits.BackendCommit,
+	} {
+		*d = fitness.Duration(o.Timing(d.Std()))
+	}
 	return s, s.Validate()
 }
 

@@ -80,7 +80,7 @@ func (s *story) create(ctx context.Context, h Host) error {
 	return s.retry(ctx, "host "+h.Name+": no cluster could be created", func(ctx context.Context) error {
 		said, err := exec.CommandContext(ctx, s.o.Program, "cluster", "create", "--config", h.Path(ConfigFile), "--confirm", text).CombinedOutput()
 		if err != nil {
-			return fmt.Errorf("%w:\n%s", err, said)
+			return fmt.Errorf("%s (%w)", said, err)
 		}
 		return nil
 	})
@@ -124,13 +124,7 @@ func (s *story) launch(ctx context.Context, h Host, verb string) (*Child, error)
 
 // mark sets the owner's marks as soon as etcd takes them.
 func (s *story) mark(ctx context.Context) error {
-	log := s.fleet.Hosts[0].Path("member.log")
-	return s.retry(ctx, "etcd did not take the owner's marks", func(ctx context.Context) error {
-		if err := s.o.Mark(ctx, s.fleet); err != nil {
-			return fmt.Errorf("%w; the end of %s:\n%s", err, log, logTail(log))
-		}
-		return nil
-	})
+	return s.retry(ctx, "etcd did not take the owner's marks", func(ctx context.Context) error { return s.o.Mark(ctx, s.fleet) })
 }
 
 // retry calls try until it succeeds, a process dies or startLimit has passed.
@@ -149,7 +143,7 @@ func (s *story) retry(ctx context.Context, failure string, try func(context.Cont
 			if ctx.Err() == context.Canceled {
 				return ctx.Err()
 			}
-			return fmt.Errorf("demo: %w: %w", context.Cause(ctx), err)
+			return newFailure(context.Cause(ctx).Error(), err.Error(), "See the logs in "+s.fleet.Dir)
 		case <-time.After(pollEvery):
 		}
 	}

@@ -33,6 +33,8 @@ const (
 	again = time.Second
 	// tries is how often it may end before a run that waits for a decision ends too.
 	tries = 3
+	// maxRefusals is how many refusals such a run tells.
+	maxRefusals = 2
 )
 
 // story is one run: the fleet and what has been told of it so far.
@@ -50,6 +52,7 @@ type story struct {
 
 	serving    errgroup.Group // the disks
 	restarted  int
+	refusals   int
 	memberEnds map[string]int // by host, so that one that cannot start is not told of for ever
 	decision   membership.Decision
 	unfit      map[string]fitness.Verdict // by host: see noteUnfit
@@ -71,6 +74,9 @@ type story struct {
 // play starts everything and follows the decisions to the end.
 func (s *story) play(ctx context.Context) (Result, error) {
 	f := s.fleet
+	if s.o.slowdown > 1 {
+		s.tell.say("this machine has no core to spare, so the demo takes %d times as long", s.o.slowdown)
+	}
 	s.tell.say("%d hosts start on this machine; their files and logs are in %s", len(f.Hosts), f.Dir)
 	if s.o.Until == UntilSteady {
 		s.slowDown()
@@ -95,7 +101,7 @@ func (s *story) result() Result {
 func (s *story) follow(ctx context.Context) error {
 	ask := newDecisions(s.fleet)
 	defer ask.close()
-	tick := time.NewTicker(pollEvery)
+	tick := time.NewTicker(s.o.stretch(pollEvery))
 	defer tick.Stop()
 	patience := time.Now().Add(30*time.Second + 6*s.o.window())
 	nothing := len(s.o.Slow)+len(s.o.SlowDisk) == 0
@@ -169,6 +175,9 @@ func (s *story) show(d membership.Decision) {
 	lasts := d.Operation != nil || time.Since(s.since) > s.o.window()/2
 	if lasts && s.next != "" && s.next != s.told {
 		s.told = s.next
+		if s.isNeedlessRefusal(d) {
+			return
+		}
 		if to := d.Destination; to != nil && len(to.Swaps) > 1 && !slices.Equal(to.Voters, s.toldVoters) {
 			s.toldVoters = to.Voters
 			s.tell.say("%s", to)
@@ -177,13 +186,25 @@ func (s *story) show(d membership.Decision) {
 	}
 }
 
+// isNeedlessRefusal counts the refusals of a run that ends by itself, and reports whether it has told enough. On a
+// busy machine they change all the time, and would bury the result.
+func (s *story) isNeedlessRefusal(d membership.Decision) bool {
+	if d.Kind != membership.Refused || d.Operation != nil || s.o.Until == UntilStopped {
+		return false
+	}
+	s.refusals++
+	return s.refusals > maxRefusals
+}
+
 // fitNow tells that the fleet is well, or that it is not yet.
 func (s *story) fitNow(d membership.Decision) {
 	if allFit(d, len(s.fleet.Hosts)) {
 		s.tell.say("all hosts are fit")
 	} else {
 		s.tell.say("not every host has become fit; the demo continues anyway")
-		s.explainUnfit()
+		if unfit := s.firstUnfit(); unfit != "" {
+			s.tell.say("%s", unfit)
+		}
 	}
 	if s.o.Hints != nil && s.o.Until == UntilStopped {
 		s.tell.block(s.o.Hints(s.fleet))
@@ -321,19 +342,4 @@ func (s *story) noteUnfit(d membership.Decision) {
 			s.unfit[v.Host] = v
 		}
 	}
-}
-
-// explainUnfit prints these hosts, each with its worst measurement.
-func (s *story) explainUnfit() {
-	if len(s.unfit) == 0 {
-		return
-	}
-	lines := []string{"these hosts did not stay fit, although the demo did not slow them:"}
-	for _, host := range slices.Sorted(maps.Keys(s.unfit)) {
-		v := s.unfit[host]
-		v.Reasons = v.Reasons[:min(1, len(v.Reasons))]
-		lines = append(lines, fmt.Sprintf("%s was %s", host, v))
-	}
-	lines = append(lines, "all hosts share this machine: if it is busy, try again when it is idle")
-	s.tell.say("%s", strings.Join(lines, "\n"))
 }

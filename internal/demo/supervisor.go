@@ -103,14 +103,14 @@ type Child struct {
 	*supervisor.Child
 }
 
-// Exit says how the process ended, with the end of its log and where the rest
+// Exit says how the process ended, with a line of its log and where the rest
 // is. It must not be called before the process has ended.
 func (c *Child) Exit() error {
 	how := "ended with exit status 0"
 	if state := c.Wait(); !state.Success() {
 		how = "ended: " + state.String()
 	}
-	return fmt.Errorf("demo: %s %s; the last lines of %s:\n%s", c.Name, how, c.Log, logTail(c.Log))
+	return newFailure(c.Name+" "+how, lastLogLine(c.Log), "See "+c.Log)
 }
 
 const (

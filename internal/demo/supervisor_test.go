@@ -83,13 +83,13 @@ func TestSupervisorReportsACrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := (<-s.Died()).Exit().Error()
-	for _, want := range []string{"h3 member", "exit status 3", log, "  line 8\n", "  line 19"} {
+	for _, want := range []string{"h3 member", "exit status 3", log, "\nline 19\n"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("the report has no %q:\n%s", want, got)
 		}
 	}
-	if strings.Contains(got, "line 7\n") {
-		t.Errorf("the report has more than the last %d lines:\n%s", tailLines, got)
+	if strings.Count(got, "\n") != 2 {
+		t.Errorf("the report does not have three lines:\n%s", got)
 	}
 	cancel()
 	<-done

@@ -17,7 +17,7 @@ func (s *story) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	w := &writer{client: client}
+	w := &writer{client: client, pause: s.o.stretch(writePause), try: s.o.Timing(writeTry)}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	done := make(chan Writes, 1)
 	go func() { done <- w.Run(ctx) }()

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -24,10 +25,22 @@ func TestUnfitStandbysAreExplained(t *testing.T) {
 	s.show(membership.Decision{Verdicts: []fitness.Verdict{
 		{Host: "h2", Status: fitness.Fit, Whole: true}, unfit("h3"), {Host: "h4", Status: fitness.Fit}, unfit("h5"),
 	}})
-	s.explainUnfit()
-	for host, want := range map[string]bool{"h2": false, "h3": false, "h4": true, "h5": true} {
-		if got := strings.Contains(strings.Join(strings.Fields(out.String()), " "), host+" was unfit: "+slowDisk.String()); got != want {
-			t.Errorf("%s is named: %t, want %t:\n%s", host, got, want, &out)
-		}
+	lines := strings.Split(s.explainTimeout(errors.New("timed out")).Error(), "\n")
+	if want := "h4 was unfit: " + slowDisk.String(); len(lines) != 3 || lines[1] != want {
+		t.Errorf("got %q, want three lines with %q", lines, want)
+	}
+}
+
+func TestChangingRefusalsDoNotBuryTheResult(t *testing.T) {
+	var out strings.Builder
+	s := &story{o: Options{Until: UntilSwap}, tell: &narrator{w: &out, width: func() int { return 0 }}}
+	for _, host := range []string{"h1", "h2", "h3", "h4"} {
+		d := membership.Decision{Kind: membership.Refused, Refusals: []membership.Refusal{{Code: membership.NoCandidate, Subject: host}}}
+		s.show(d)
+		s.since = time.Time{} // it has lasted
+		s.show(d)
+	}
+	if n := strings.Count(out.String(), "no vote moves"); n != 2 {
+		t.Errorf("it told %d refusals, want 2:\n%s", n, &out)
 	}
 }

@@ -56,6 +56,8 @@ func (w Writes) Median(from, to time.Time) time.Duration {
 // it is answered, as any client of etcd does.
 type writer struct {
 	client *clientv3.Client
+	pause  time.Duration
+	try    time.Duration
 	seen   Writes
 }
 
@@ -65,7 +67,7 @@ func (w *writer) Run(ctx context.Context) Writes {
 		began := time.Now()
 		key, value := fmt.Sprintf("/demo/%d", n%100), fmt.Sprint(n)
 		for {
-			try, cancel := context.WithTimeout(ctx, writeTry)
+			try, cancel := context.WithTimeout(ctx, w.try)
 			_, err := w.client.Put(try, key, value)
 			cancel()
 			if ctx.Err() != nil {
@@ -84,7 +86,7 @@ func (w *writer) Run(ctx context.Context) Writes {
 				break
 			}
 		}
-		poll.Sleep(ctx, writePause)
+		poll.Sleep(ctx, w.pause)
 	}
 	return w.seen
 }

@@ -36,7 +36,7 @@ func demo(t *testing.T, flags ...string) (base string, end func()) {
 	}
 	defer out.Close()
 	// The browser must not slow the hosts down. Without root, nice only warns.
-	c := exec.Command("nice", append([]string{"-n", "-10", program, "demo", "--until", "stopped"}, flags...)...)
+	c := exec.Command("nice", append([]string{"-n", "-10", program, "demo", "--period", "50ms", "--until", "stopped"}, flags...)...)
 	c.Stderr = out
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	if err := c.Start(); err != nil {
