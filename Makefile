@@ -42,7 +42,7 @@ build:
 	go build -o $(BIN) ./cmd/suffrage
 
 # Installs on this machine what the packages install, below /usr/local. PREFIX and DESTDIR
-# are as usual.
+# are as usual, but the services run only from /usr and /usr/local.
 PREFIX  ?= /usr/local
 DESTDIR ?=
 install: build
@@ -314,8 +314,11 @@ govulncheck:
 bench:
 	go test -run '^$$' -bench . -benchmem ./fitness ./membership ./membership/control ./internal/show/report ./internal/service/agent ./internal/service/endpoint ./cmd/suffrage
 
-# What an agent costs, and the commands on their largest inputs. It needs 1 GB of disk.
-bench-limits:
+# What an idle fleet and an agent cost, and the commands on their largest inputs. It needs 1 GB of disk, and for the
+# traffic root and nftables. With HOSTS=60 it measures the fleet again at that size.
+HOSTS ?= 6
+bench-limits: build
+	SUFFRAGE_COST_HOSTS=$(HOSTS) SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 30m -v -run TestIdleFleet ./mesh-tests/cost
 	SUFFRAGE_AGENT_COST=2m go test -count=1 -v -run TestAgentCost ./internal/service/agent
 	SUFFRAGE_LIMITS=1 go test -count=1 -timeout 30m -v -run TestLimits ./cmd/suffrage
 

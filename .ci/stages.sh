@@ -46,6 +46,7 @@ install_tools() {
   command -v ip >/dev/null || missing+=(iproute2)
   command -v curl >/dev/null || missing+=(curl)
   command -v jq >/dev/null || missing+=(jq)
+  command -v nft >/dev/null || missing+=(nftables)
   /usr/bin/python3 -c 'import etcd3' 2>/dev/null || missing+=(python3-grpcio python3-etcd3)
   [ ${#missing[@]} = 0 ] ||
     { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}"; }
