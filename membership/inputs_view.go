@@ -87,7 +87,7 @@ type Removal struct {
 	Refused string `json:"refused,omitempty"`
 }
 
-// Member is one etcd member: as the cluster lists it, and as it answers on a new connection.
+// Member is one etcd member: as the cluster lists it, and as it answers.
 type Member struct {
 	ID string `json:"id"`
 	// Name is absent if the member never started.
