@@ -26,7 +26,7 @@ func needEtcd(t *testing.T) string {
 	}
 	lab.Need(t)
 	if _, err := os.ReadFile("/proc/pressure/cpu"); err != nil {
-		t.Skip("this kernel counts no pressure: start it with psi=1")
+		t.Skip("the kernel does not count CPU pressure: start it with psi=1")
 	}
 	return etcd
 }
