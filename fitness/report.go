@@ -99,7 +99,10 @@ type Facts struct {
 	K3sProblems []K3sProblem `json:"k3s_problems,omitempty"`
 	// ScheduledSnapshot is the next one of the host's schedule.
 	ScheduledSnapshot *ScheduledSnapshot `json:"scheduled_snapshot,omitempty"`
-	// Backup is absent if the host has no key for bundles, and no scheduled snapshot has failed.
+	// SnapshotRoom is how many bytes snapshots may still take before their disk comes near the kubelet's eviction
+	// limit. Older agents do not say.
+	SnapshotRoom *int64 `json:"snapshot_room,omitempty"`
+	// Backup is absent if the host has no key for bundles, and its scheduled snapshots have no problem.
 	Backup *BackupFacts `json:"backup,omitempty"`
 	// LacksNotifyURL: the host has no URL for notifications. Older agents do not say.
 	LacksNotifyURL bool `json:"lacks_notify_url,omitempty"`
@@ -124,6 +127,8 @@ type BackupFacts struct {
 	Proven int64 `json:"proven,omitempty"`
 	// Failed is why its newest snapshot, copy or proof failed.
 	Failed string `json:"failed,omitempty"`
+	// ShortOfSpace are the hosts on which it has deleted older snapshots or copies to make room for the newest.
+	ShortOfSpace []string `json:"short_of_space,omitempty"`
 }
 
 // BackupOverdue is the age from which the fleet's newest backup is a problem. The schedule runs at least daily.

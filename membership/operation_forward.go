@@ -39,7 +39,7 @@ func (m *stateMachine) goForward() (*Act, []Refusal) {
 func (m *stateMachine) outgoingLeads() bool { return m.outgoing != nil && m.leader == m.op.Out }
 
 // saveSnapshot orders a voter to save the operation's snapshot, and goes on once one reports it. It prefers a
-// voter that neither leads nor leaves: a copy only on the outgoing host does not count, and the leader is busy.
+// voter with room, and then one that is not the busy leader. A copy only on the outgoing host does not count.
 // If one voter fails, another one tries, because a full disk affects one host only.
 func (m *stateMachine) saveSnapshot() (*Act, []Refusal) {
 	if refusals := m.checkStartGuards("snapshot"); len(refusals) > 0 {
@@ -62,9 +62,18 @@ func (m *stateMachine) saveSnapshot() (*Act, []Refusal) {
 			advice.Textf("wait until one does, or see the agents' logs: %s", advice.Run("journalctl -u suffrage-agent")))}
 	}
 	best := slices.MinFunc(savers, func(x, y string) int {
-		return cmp.Or(cmp.Compare(slices.Index(m.op.Unsaved, x), slices.Index(m.op.Unsaved, y)), trueFirst(x != m.leader, y != m.leader))
+		return cmp.Or(cmp.Compare(slices.Index(m.op.Unsaved, x), slices.Index(m.op.Unsaved, y)),
+			trueFirst(m.inputs.View.hasSnapshotRoom(x), m.inputs.View.hasSnapshotRoom(y)), trueFirst(x != m.leader, y != m.leader))
 	})
 	return m.beginAct(SaveSnapshot, "snapshot", best, "", "every change begins with a snapshot"), nil
+}
+
+// hasSnapshotRoom reports whether a voter's snapshot keeps its disk away from the kubelet's eviction limit. It is true
+// if the agent does not say.
+func (v View) hasSnapshotRoom(voter string) bool {
+	h := v.host(voter)
+	return h == nil || h.Facts.SnapshotRoom == nil ||
+		!slices.ContainsFunc(v.Members, func(x Member) bool { return x.Host == voter && x.DBSize > *h.Facts.SnapshotRoom })
 }
 
 // givesVote reports whether the operation gives a host a vote.

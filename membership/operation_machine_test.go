@@ -215,3 +215,19 @@ func TestStartOfK3sNamesNoMember(t *testing.T) {
 		}
 	}
 }
+
+func TestSnapshotPrefersAVoterWithRoom(t *testing.T) {
+	for full, want := range map[string]string{"": "h2", "h2 h3": "h1", "h1 h2 h3": "h2"} { // h1 leads
+		f := script(t, "open h3 h4")
+		f.in.Open.Snapshot = nil
+		for _, host := range strings.Fields(full) {
+			f.in.View.host(host).Facts.SnapshotRoom = new(int64(99 << 20))
+		}
+		if d := Decide(f.inputs()); d.Step == nil || d.Step.Verb != SaveSnapshot || d.Step.Host != want {
+			t.Errorf("no room on %q: want a snapshot on %s:\n%s", full, want, d)
+		}
+		if got := Saver(f.inputs()); got == "" || !strings.Contains(full, want) && got != want {
+			t.Errorf("no room on %q: a rollout saves on %q, want %s", full, got, want)
+		}
+	}
+}

@@ -10,8 +10,8 @@ import (
 	"suffrage/internal/base/advice"
 )
 
-// Saver is a voter of which a snapshot can be saved, if possible not the leader; "" if there is none. Its
-// agent saves it, except where somebody else runs etcd.
+// Saver is a voter of which a snapshot can be saved, if possible one with room, and not the leader; "" if there is
+// none. Its agent saves it, except where somebody else runs etcd.
 func Saver(in Inputs) (host string) {
 	for _, m := range in.View.Voters() {
 		h := in.View.host(m.Host)
@@ -19,7 +19,11 @@ func Saver(in Inputs) (host string) {
 		if !m.Responding || !agent || in.View.isDamaged(m.Host) {
 			continue
 		}
-		if host = m.Host; m.ID != in.View.Leader() {
+		hasRoom := in.View.hasSnapshotRoom(m.Host)
+		if host == "" || hasRoom {
+			host = m.Host
+		}
+		if hasRoom && m.ID != in.View.Leader() {
 			return host
 		}
 	}

@@ -6,15 +6,19 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"suffrage/membership/etcd"
 )
 
 const (
 	// glance is the longest wait between two looks at the clock: timers stand
 	// still while a machine sleeps, and clocks are set.
 	glance = time.Minute
-	// A save that did not work is tried again, tries times in all.
+	// A failed save is tried again for retryFor. That time is short, because no operation begins meanwhile.
+	retryFor   = 10 * time.Minute
 	retryAfter = 5 * time.Minute
-	tries      = 3
+	// retrySoon is the wait if the voter may only be restarting.
+	retrySoon = 15 * time.Second
 )
 
 // Keeper saves at the times of a schedule.
@@ -47,21 +51,21 @@ func (k *Keeper) tell(next time.Time, saving bool) {
 }
 
 // Run saves at the times of the schedule until ctx ends, and gives ctx's error.
-// A save that does not work is logged and tried twice more, 5 minutes apart;
+// A save that does not work is logged and tried again for ten minutes;
 // what it left undone shows in the metrics. A host without a vote saves nothing.
 func (k *Keeper) Run(ctx context.Context) error {
-	failed := 0
+	var failingSince time.Time
 	for next := k.Schedule.Next(k.Host, time.Now()); ; {
 		k.tell(next, false)
 		if err := sleepUntil(ctx, next); err != nil {
 			return err
 		}
-		if failed == 0 && k.Due != nil && time.Now().Before(next) && k.Due(ctx) {
+		if failingSince.IsZero() && k.Due != nil && time.Now().Before(next) && k.Due(ctx) {
 			next = time.Now()
 		}
 		// A clock that was set back makes an earlier time the next one.
 		if now := time.Now(); now.Before(next) {
-			if t := k.Schedule.Next(k.Host, now); t.Before(next) && failed == 0 {
+			if t := k.Schedule.Next(k.Host, now); t.Before(next) && failingSince.IsZero() {
 				next = t
 			}
 			continue
@@ -73,18 +77,31 @@ func (k *Keeper) Run(ctx context.Context) error {
 		}
 		next = k.Schedule.Next(k.Host, time.Now())
 		if err == nil || errors.Is(err, ErrNoVote) {
-			failed = 0
+			failingSince = time.Time{}
 			continue
 		}
-		failed++
-		again := time.Now().Add(retryAfter)
-		if failed < tries && again.Before(next) {
+		again := time.Now().Add(retryWait(err, failingSince.IsZero()))
+		if failingSince.IsZero() {
+			failingSince = time.Now()
+		}
+		if time.Since(failingSince) < retryFor && again.Before(next) {
 			next = again
 		} else {
-			failed = 0
+			failingSince = time.Time{}
 		}
 		k.Log.Error("snapshot not saved", "host", k.Host, "err", err, "next", next)
 	}
+}
+
+// retryWait returns the wait after a failed save. Asking a silent voter costs nothing. A restart also breaks a
+// transfer, but that loads the disk, so only the first one is repeated soon.
+func retryWait(err error, isFirst bool) time.Duration {
+	_, silent := errors.AsType[silentError](err)
+	_, broken := errors.AsType[*etcd.CallError](err)
+	if silent || broken && isFirst {
+		return retrySoon
+	}
+	return retryAfter
 }
 
 // sleepUntil waits for a time, at most one glance; for ever where it is zero.

@@ -236,7 +236,7 @@ type voter struct {
 func openVoter(ctx context.Context, src Source) (*voter, error) {
 	endpoint := src.Etcd.Endpoints[0]
 	if err := ping(ctx, src.Etcd); err != nil {
-		return nil, err
+		return nil, silentError{err}
 	}
 	client, err := src.Etcd.Client()
 	if err != nil {
@@ -249,7 +249,7 @@ func openVoter(ctx context.Context, src Source) (*voter, error) {
 	s, err := v.maintenance.Status(status, &pb.StatusRequest{}, grpc.WaitForReady(true))
 	switch {
 	case err != nil:
-		err = v.fail(status, "status", err)
+		err = silentError{v.fail(status, "status", err)}
 	case etcd.ID(s.Header.GetMemberId()) != src.Member:
 		err = fmt.Errorf("member %s answers at %s, not %s: nothing was saved; look at where the address leads", etcd.ID(s.Header.GetMemberId()), endpoint, src.Member)
 	case s.IsLearner:
@@ -290,6 +290,11 @@ func (v *voter) fail(ctx context.Context, op string, err error) error {
 	return &etcd.CallError{Op: op, Endpoint: v.endpoint, Err: err, Accepted: true}
 }
 
+// silentError means that the voter did not answer, as during a restart. No transfer has begun.
+type silentError struct{ error }
+
+func (e silentError) Unwrap() error { return e.error }
+
 // ErrNoVote means that the host has no vote, so no snapshot is taken from it.
 var ErrNoVote = errors.New("snapshots: it has no vote")
 
@@ -307,7 +312,7 @@ type Source struct {
 // quorum: when that is lost, a snapshot of what is left is worth the most.
 func SourceOf(ob etcd.Observation, cfg etcd.Config, host string) (Source, error) {
 	if len(ob.Members) == 0 {
-		return Source{}, fmt.Errorf("snapshots: find the member of %s: %s", host, ob.Error)
+		return Source{}, silentError{fmt.Errorf("snapshots: find the member of %s: %s", host, ob.Error)}
 	}
 	var voters []string
 	for _, m := range ob.Members {
@@ -322,7 +327,8 @@ func SourceOf(ob etcd.Observation, cfg etcd.Config, host string) (Source, error)
 		case m.Learner:
 			return Source{}, fmt.Errorf("%w: %s is a learner still; voters: %s", ErrNoVote, host, strings.Join(voters, ", "))
 		case ob.Reached[m.ID] == "":
-			return Source{}, fmt.Errorf("snapshots: member %s of %s does not answer: %s; voters: %s", m.ID, host, m.Error, strings.Join(voters, ", "))
+			return Source{}, silentError{fmt.Errorf("snapshots: member %s of %s does not answer: %s; voters: %s",
+				m.ID, host, m.Error, strings.Join(voters, ", "))}
 		}
 		cfg.Endpoints = []string{ob.Reached[m.ID]}
 		return Source{Host: host, Member: m.ID, Etcd: cfg}, nil

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"suffrage/fitness"
+	"suffrage/membership/etcd"
 )
 
 func at(text string) time.Time {
@@ -145,6 +146,8 @@ func runKeeper(t *testing.T, s Schedule, d time.Duration, save func(n int) error
 func TestKeeper(t *testing.T) {
 	s := Config{At: []string{"06:00", "18:00"}}.Schedule()
 	broken := errors.New("disk full")
+	cutOff := &etcd.CallError{Op: "snapshot", Err: errors.New("EOF")}
+	_, silent := SourceOf(etcd.Observation{}, etcd.Config{}, "h1")
 	for _, tt := range []struct {
 		name string
 		s    Schedule
@@ -161,6 +164,10 @@ func TestKeeper(t *testing.T) {
 		}, "[6h0m0s 6h5m1s 18h0m0s 30h0m0s]"},
 		{"three tries, then the next time", s, func(int) error { return broken },
 			"[6h0m0s 6h5m1s 6h10m2s 18h0m0s 18h5m1s 18h10m2s 30h0m0s 30h5m1s 30h10m2s]"},
+		{"a restart", s, func(n int) error { return map[int]error{1: cutOff, 2: silent, 3: silent}[n] },
+			"[6h0m0s 6h0m16s 6h0m32s 6h0m48s 18h0m0s 30h0m0s]"},
+		{"transfers keep breaking", s, func(n int) error { return map[int]error{1: cutOff, 2: cutOff, 3: cutOff, 4: cutOff}[n] },
+			"[6h0m0s 6h0m16s 6h5m17s 6h10m18s 18h0m0s 30h0m0s]"},
 		{"no schedule", Schedule{}, func(int) error { return nil }, "[]"},
 	} {
 		if got := fmt.Sprint(runKeeper(t, tt.s, 31*time.Hour, tt.save)); got != tt.want {

@@ -12,9 +12,11 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
@@ -35,17 +37,19 @@ const backupRate = 10 << 20
 
 // backupHost connects package backup to this host.
 type backupHost struct {
-	s      settings.Settings
-	roster func() *identity.Roster
-	agents *agent.Client
-	log    *slog.Logger
+	s       settings.Settings
+	roster  func() *identity.Roster
+	agents  *agent.Client
+	metrics *snapshots.Metrics
+	log     *slog.Logger
 }
 
 // newBackups returns the agent's part in backups. The keeper is nil if no snapshots are scheduled. It first
 // removes unfinished saves, which can be large.
 func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (backup.Server, *snapshots.Keeper, error) {
 	snapshots.Tidy(s.Snapshots.Dir)
-	server := backup.Server{Host: s.Host, Store: backup.NewStore(s.Snapshots.Dir)}
+	disk := backup.NewDisk(s.Snapshots.Dir)
+	server := backup.Server{Host: s.Host, Store: backup.NewStore(disk)}
 	metrics, err := snapshots.NewMetrics(reg)
 	if err != nil {
 		return server, nil, fmt.Errorf("agent: metrics: %w", err)
@@ -55,22 +59,23 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 	}
 	var newest atomic.Pointer[identity.Roster]
 	newest.Store(first)
-	b := backupHost{s: s, log: log, roster: func() *identity.Roster { // the agent lives longer than a roster
+	b := backupHost{s: s, metrics: metrics, log: log, roster: func() *identity.Roster { // the agent lives longer than a roster
 		if roster, err := s.HostList().Load(); err == nil {
 			newest.Store(roster)
 		}
 		return newest.Load()
 	}}
 	b.agents = agent.NewClient(key, b.roster)
-	routine := snapshots.Routine{
-		Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Metrics: metrics, Log: log, Source: b.source,
-		Held: func(ctx context.Context) ([]string, error) { return heldSnapshots(ctx, s) },
-	}
 	server.Worker = backup.NewWorker(backup.Options{
-		Host: s.Host, Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Rate: backupRate, Log: log,
-		Save: routine.Save, Keys: b.keys, Secrets: b.digestSecrets, Seal: b.seal, Places: b.places, Sent: b.noteSent,
+		Host: s.Host, Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Disk: disk, Rate: backupRate, Log: log,
+		Save: b.save, Held: b.held, FormerVoters: b.formerVoters,
+		Keys: b.keys, Secrets: b.digestSecrets, Seal: b.seal, Places: b.places, Sent: b.noteSent,
 		StaysOn: func(ctx context.Context, name string) bool {
 			return backup.Peer{Agents: b.agents, Host: name}.StaysOn(ctx)
+		},
+		Verify: func(ctx context.Context, path string) error {
+			_, err := snapshots.Verify(ctx, path)
+			return err
 		},
 		Drill: func(ctx context.Context, dir, path string) error {
 			_, err := snapshots.DrillIn(ctx, dir, path, snapshots.ScratchCommand)
@@ -83,10 +88,70 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
 		return server, nil, config.Invalid(err)
 	}
+	var turn backup.Turn
+	hasTurn := func(ctx context.Context) bool {
+		own := server.Facts()
+		return own != nil && own.Proven != 0 || turn.HasCome(b.askEarlierVoters(ctx)) // only a first backup waits
+	}
 	due := func(ctx context.Context) bool {
-		return host.Fenced(s.Data) == nil && server.Worker.LacksSnapshot(ctx) && b.noOperation(ctx)
+		return host.Fenced(s.Data) == nil && server.Worker.LacksSnapshot(ctx) && b.noOperation(ctx) && hasTurn(ctx)
 	}
 	return server, &snapshots.Keeper{Host: s.Host, Schedule: s.Snapshots.Schedule(), Save: server.Worker.Scheduled, Due: due, Log: log}, nil
+}
+
+// save is backup.Options.Save.
+func (b backupHost) save(ctx context.Context, claim func(size int64) error) (snapshots.Saved, error) {
+	return snapshots.Routine{
+		Dir: b.s.Snapshots.Dir, Keep: b.s.Snapshots.Keep, Metrics: b.metrics, Log: b.log,
+		Held: func(ctx context.Context) ([]string, error) { return heldSnapshots(ctx, b.s) },
+		Source: func(ctx context.Context) (snapshots.Source, error) {
+			src, size, err := b.source(ctx)
+			if err != nil {
+				return src, err
+			}
+			return src, claim(size)
+		},
+	}.Save(ctx)
+}
+
+// held returns the snapshot of the open operation. While the Lease cannot be read, it returns those of all operations.
+func (b backupHost) held(ctx context.Context) (paths []string, err error) {
+	if open, err := heldSnapshots(ctx, b.s); err == nil {
+		return open, nil
+	}
+	all, err := host.Snapshots(b.s.Snapshots.Dir)
+	for _, f := range all {
+		paths = append(paths, f.File)
+	}
+	return paths, err
+}
+
+// askEarlierVoters returns the facts of the voters whose names come before this host's, as far as they answer.
+func (b backupHost) askEarlierVoters(ctx context.Context) (facts []fitness.Facts) {
+	s := b.s.Refreshed()
+	for _, m := range fleet.Observe(ctx, s.Etcd, b.roster()).Members {
+		if m.Learner || m.Host == "" || m.Host >= s.Host {
+			continue
+		}
+		if f, err := b.askFacts(ctx, m.Host); err == nil {
+			facts = append(facts, f)
+		}
+	}
+	return facts
+}
+
+// formerVoters is backup.Options.FormerVoters. It only orders the hosts, so it does without what etcd does not tell.
+func (b backupHost) formerVoters(ctx context.Context) []string {
+	const newest = 20
+	client, err := b.s.Refreshed().Etcd.Client()
+	if err != nil {
+		return nil
+	}
+	defer client.Close()
+	ctx, cancel := rtt.WithTimeout(ctx, b.s.Etcd.Timeout.Std(), rtt.Connect+rtt.Quorum)
+	defer cancel()
+	ended, _ := etcd.Operations(ctx, client, newest)
+	return backup.FindFormerVoters(ended, time.Now())
 }
 
 // keys also reports a key if the file cannot be read, so that the backup fails and says why.
@@ -135,14 +200,25 @@ func (b backupHost) noOperation(ctx context.Context) bool {
 	return err == nil && open == nil
 }
 
-// source is this host's voter. Votes move and keys do not. So a host with a key and no vote takes another
-// voter, unless one of those has a key itself.
-func (b backupHost) source(ctx context.Context) (snapshots.Source, error) {
+// source returns the voter for a snapshot, and the size of its database.
+func (b backupHost) source(ctx context.Context) (src snapshots.Source, size int64, err error) {
 	s := b.s.Refreshed()
 	if s.LacksEtcdCertificates() {
-		return snapshots.Source{}, fmt.Errorf("%w: %s is no K3s server", snapshots.ErrNoVote, s.Host)
+		return src, 0, fmt.Errorf("%w: %s is no K3s server", snapshots.ErrNoVote, s.Host)
 	}
 	look := fleet.Observe(ctx, s.Etcd, b.roster())
+	src, err = b.chooseSource(ctx, s, look)
+	for _, m := range look.Members {
+		if m.ID == src.Member {
+			size = m.DBSize
+		}
+	}
+	return src, size, err
+}
+
+// chooseSource returns this host's voter. Votes move and keys do not. So a host with a key and no vote takes another
+// voter, unless one of those has a key itself.
+func (b backupHost) chooseSource(ctx context.Context, s settings.Settings, look etcd.Observation) (snapshots.Source, error) {
 	src, err := snapshots.SourceOf(look, s.Etcd, s.Host)
 	if len(look.Members) == 0 && s.Distro().MovesVotes {
 		if here, unknown := s.Standing(); unknown == nil && (!here.Datastore || here.Fence != "") {
@@ -170,10 +246,15 @@ func (b backupHost) source(ctx context.Context) (snapshots.Source, error) {
 }
 
 func (b backupHost) makesBackups(ctx context.Context, name string) bool {
+	f, err := b.askFacts(ctx, name)
+	return err == nil && f.Backup != nil && f.Backup.HasKey
+}
+
+func (b backupHost) askFacts(ctx context.Context, name string) (fitness.Facts, error) {
 	ctx, cancel := b.s.WithHostTimeout(ctx)
 	defer cancel()
 	r, err := b.agents.Pull(ctx, name, math.MaxUint64) // no samples
-	return err == nil && r.Facts.Backup != nil && r.Facts.Backup.HasKey
+	return r.Facts, err
 }
 
 func (b backupHost) seal(ctx context.Context, saved snapshots.Saved, w io.Writer) error {

@@ -30,6 +30,8 @@ type hasKey struct{ agent.Backups }
 
 func (hasKey) Facts() *fitness.BackupFacts { return &fitness.BackupFacts{HasKey: true} }
 
+func (hasKey) SnapshotRoom() *int64 { return nil }
+
 // The only host with a key has lost its vote. Backups go on, until a voter has a key.
 func TestStandbyBacksUpForVotersWithoutKey(t *testing.T) {
 	must := func(errs ...error) {
@@ -58,15 +60,19 @@ func TestStandbyBacksUpForVotersWithoutKey(t *testing.T) {
 	b.agents = agent.NewClient(key, b.roster)
 	defer b.agents.Close()
 
-	if _, err := b.source(t.Context()); !errors.Is(err, snapshots.ErrNoVote) {
+	if _, _, err := b.source(t.Context()); !errors.Is(err, snapshots.ErrNoVote) {
 		t.Errorf("without a key: %v", err)
 	}
 	_, public, err := bundle.NewKey()
 	must(err)
 	_, err = backupfile.ChangeRecipients(s, []string{public}, nil)
 	must(err)
-	if src, err := b.source(t.Context()); err != nil || src.Host != "h1" {
-		t.Errorf("with the only key: %+v, %v", src, err)
+	if src, size, err := b.source(t.Context()); err != nil || src.Host != "h1" || size == 0 {
+		t.Errorf("with the only key: %+v of %d bytes, %v", src, size, err)
+	}
+	full := errors.New("no room")
+	if _, err := b.save(t.Context(), func(int64) error { return full }); !errors.Is(err, full) {
+		t.Errorf("on a full disk: %v", err)
 	}
 
 	metrics := httptest.NewServer(http.NotFoundHandler())
@@ -78,8 +84,13 @@ func TestStandbyBacksUpForVotersWithoutKey(t *testing.T) {
 	var running sync.WaitGroup
 	running.Go(func() { _ = voter.Run(t.Context()) })
 	t.Cleanup(running.Wait)
-	if _, err := b.source(t.Context()); !errors.Is(err, snapshots.ErrNoVote) {
+	if _, _, err := b.source(t.Context()); !errors.Is(err, snapshots.ErrNoVote) {
 		t.Errorf("beside a voter with a key: %v", err)
+	}
+	for self, want := range map[string]int{"h1": 0, "h2": 1} {
+		if b.s.Host = self; len(b.askEarlierVoters(t.Context())) != want {
+			t.Errorf("want %d voters before %s", want, self)
+		}
 	}
 }
 

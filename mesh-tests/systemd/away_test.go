@@ -135,7 +135,7 @@ func TestOwnerWhoIsAway(t *testing.T) {
 		}
 		return nil
 	})
-	h2.statusHint(`backup: .* h4 sent it to h1`)
+	h2.statusHint(`backup: .* h4 sent it to h2`)
 	h2.enter("sudo suffrage snapshot key --new")
 	h3.statusHint("the backup keys on h2 differ from those on h1, h4")
 

@@ -210,7 +210,7 @@ func (a *Agent) Report(after uint64) fitness.Report {
 		}
 	}
 	if a.o.Backups != nil {
-		r.Facts.Backup = a.o.Backups.Facts()
+		r.Facts.Backup, r.Facts.SnapshotRoom = a.o.Backups.Facts(), a.o.Backups.SnapshotRoom()
 	}
 	if a.o.Endpoint != nil {
 		r.Facts.Endpoint = a.o.Endpoint()

@@ -16,8 +16,9 @@ const BackupPath = "/v1/backups/"
 
 // Backups is the agent's part in backups. Package backup has the protocol.
 type Backups interface {
-	// Facts never waits.
+	// Facts and SnapshotRoom never wait.
 	Facts() *fitness.BackupFacts
+	SnapshotRoom() *int64
 	// Serve answers a request of a host whose key has proven its name.
 	Serve(w http.ResponseWriter, req *http.Request, from string)
 }
@@ -34,7 +35,7 @@ func (a *Agent) serveBackups(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// Backups sends a request below BackupPath to a host. The caller closes the answer. Its status is 2xx or 410:
+// Backups sends a request below BackupPath to a host. The caller closes the answer. Its status is 2xx, 410 or 507:
 // every other one is an error.
 func (c *Client) Backups(ctx context.Context, name, method, path string, body io.Reader, size int64) (*http.Response, error) {
 	h, err := c.findHost(name)
@@ -43,7 +44,9 @@ func (c *Client) Backups(ctx context.Context, name, method, path string, body io
 	}
 	resp, err := c.send(ctx, h, request{
 		method: method, path: BackupPath + path, body: body, size: size, mayRepeat: true,
-		accepts: func(status int) bool { return status/100 == 2 || status == http.StatusGone },
+		accepts: func(status int) bool {
+			return status/100 == 2 || status == http.StatusGone || status == http.StatusInsufficientStorage
+		},
 	})
 	switch status, refused := errors.AsType[*statusError](err); {
 	case err == nil:

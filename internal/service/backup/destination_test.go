@@ -132,7 +132,7 @@ func startHost(t *testing.T) (*Store, map[string]Peer) {
 	must(t, err)
 	member := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(member.Close)
-	c, store := agent.DefaultConfig(), NewStore(dir)
+	c, store := agent.DefaultConfig(), NewStore(newTestDisk(dir+"/snapshots", 1<<30))
 	c.Metrics, c.Dir, c.MemberMetrics, c.TailscaleSocket = "127.0.0.1:0", dir+"/probes", member.URL+"/metrics", dir+"/none"
 	a, err := agent.New(agent.Options{Config: c, Host: "h2", Key: keys["h2"], Roster: from, Log: slog.New(slog.DiscardHandler),
 		Registry: prometheus.NewRegistry(), Backups: Server{Host: "h2", Store: store}})
@@ -161,14 +161,7 @@ func TestPeer(t *testing.T) {
 func TestPeerLimits(t *testing.T) {
 	store, as := startHost(t)
 	store.mu.Lock()
-	store.free = func() (int64, error) { // a disk of 400 bytes
-		files, err := store.List()
-		free := int64(400)
-		for _, f := range files {
-			free -= f.Size
-		}
-		return free, err
-	}
+	store.disk = newTestDisk(store.disk.dir, 400)
 	store.mu.Unlock()
 	first, hundred := nameOf("h1", 1), strings.Repeat("x", 100)
 	must(t, put(t, as["h1"], first, hundred))

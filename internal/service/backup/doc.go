@@ -2,6 +2,7 @@
 //
 //	Worker  sends a bundle to one other host and to the bucket, prunes and proves
 //	Store   keeps the bundles of other hosts
+//	Disk    keeps both away from the limit at which the kubelet evicts pods
 //	Peer    is another host's Store, over the agents' mutual TLS
 //	S3      is a bucket
 //
@@ -15,6 +16,7 @@
 //   - No bundle is made that a restore would refuse. A rotation of K3s's token or CAs brings a new one, and a new proof.
 //   - A copy is removed only when as many newer ones count as are to be kept. Hosts and the bucket count
 //     separately. The order is that of sending, so a wrong clock removes nothing.
+//     Exception: a disk that is short of space keeps fewer snapshots and copies, but always a good one.
 //   - The Worker removes only what it has a receipt for, and writes the receipt before it sends.
 //   - Everything streams, through a temporary file. Transfers are slowed down, because etcd shares the disk
 //     and the link.

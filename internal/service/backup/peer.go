@@ -15,6 +15,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/service/agent"
+	"suffrage/membership"
 	"suffrage/snapshots"
 )
 
@@ -66,6 +67,24 @@ func staysOn(r fitness.Report) bool {
 	return !wasAway && r.Facts.Link.Class != fitness.Wifi && r.Facts.Link.Class != fitness.Cellular
 }
 
+// formerVoterTime is how long a lost vote counts against a host. By then its absences show whether it stays on.
+const formerVoterTime = 2 * 24 * time.Hour
+
+// FindFormerVoters returns the hosts that have just lost their votes. Their owner may be about to switch them off.
+// The newest operation comes first.
+func FindFormerVoters(ended []membership.Operation, now time.Time) (hosts []string) {
+	for _, op := range slices.Backward(ended) {
+		if op.Outcome != membership.Completed || now.Sub(op.Ended) > formerVoterTime {
+			continue
+		}
+		hosts = slices.DeleteFunc(hosts, func(h string) bool { return h == op.In })
+		if op.Out != "" {
+			hosts = append(hosts, op.Out)
+		}
+	}
+	return hosts
+}
+
 // Remove deletes a copy of this host's.
 func (p Peer) Remove(ctx context.Context, name string) error {
 	return p.call(ctx, http.MethodDelete, copiesPath+name, nil, 0, new(any))
@@ -79,6 +98,8 @@ func (p Peer) Get(ctx context.Context, name string) (io.ReadCloser, int64, error
 		return nil, 0, err
 	case resp.StatusCode == http.StatusGone:
 		err = errNoCopy
+	case resp.StatusCode == http.StatusInsufficientStorage:
+		err = errCrowded
 	case resp.ContentLength < 0:
 		err = errors.New("its answer has no size")
 	default:
@@ -114,6 +135,9 @@ func (p Peer) call(ctx context.Context, method, path string, body io.Reader, siz
 		return err
 	}
 	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusInsufficientStorage {
+		return errCrowded
+	}
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(result); err != nil {
 		return fmt.Errorf("read its answer: %w", err)
 	}

@@ -85,6 +85,11 @@ func (w *Worker) readOld(ctx context.Context) error {
 
 // drill works beside the snapshots, because /tmp may be in memory.
 func (w *Worker) drill(ctx context.Context) error {
+	release, err := w.claimRoom(ctx, w.state.Snapshot.Size)
+	if err != nil {
+		return err
+	}
+	defer release()
 	if err := os.MkdirAll(w.scratchDir(), 0o700); err != nil {
 		return err
 	}

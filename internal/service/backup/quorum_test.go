@@ -12,8 +12,8 @@ func TestBundleWithoutQuorumIsSentAndReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, noQuorum, counted := newLab(t), true, 0
 		save := l.Save
-		l.Save = func(ctx context.Context) (snapshots.Saved, error) {
-			saved, err := save(ctx)
+		l.Save = func(ctx context.Context, claim func(int64) error) (snapshots.Saved, error) {
+			saved, err := save(ctx, claim)
 			saved.NoQuorum = noQuorum
 			return saved, err
 		}

@@ -40,26 +40,17 @@ func (w *Worker) send(ctx context.Context, places []Place) error {
 		if slices.ContainsFunc(have, func(name string) bool { return IsURL(name) == bucket }) {
 			continue
 		}
-		var errs []error
-		for p := range w.candidates(ctx, places, bucket) {
-			if ctx.Err() != nil {
-				break
-			}
-			var err error
-			if file == nil {
-				if file, sealed, err = w.seal(ctx); err != nil {
-					return fmt.Errorf("no bundle was made: %w", err)
-				}
-				defer file.Close()
-			}
-			if err = w.sendTo(ctx, p, file, sealed); err == nil {
-				errs = nil
-				break
-			}
-			w.Log.Warn("bundle not sent", "to", p.Name, "err", describe(err))
-			errs = append(errs, fmt.Errorf("not sent to %s: %w", p.Name, err))
+		if !slices.ContainsFunc(places, func(p Place) bool { return IsURL(p.Name) == bucket }) || ctx.Err() != nil {
+			continue
 		}
-		failed = append(failed, errs...)
+		if file == nil {
+			var err error
+			if file, sealed, err = w.seal(ctx); err != nil {
+				return fmt.Errorf("no bundle was made: %w", err)
+			}
+			defer file.Close()
+		}
+		failed = append(failed, w.sendToOne(ctx, w.candidates(ctx, places, bucket), file, sealed))
 	}
 	if len(have) == 0 && len(w.state.placesOf(w.bundleName())) > 0 && !w.state.Snapshot.NoQuorum {
 		w.Sent(ctx, *w.state.Snapshot)
@@ -67,29 +58,65 @@ func (w *Worker) send(ctx context.Context, places []Place) error {
 	return errors.Join(append(failed, ctx.Err())...)
 }
 
-// candidates yields the buckets, or the hosts with those first that stay on. It asks about a host only when the
-// earlier ones have failed, because a silent one costs a timeout.
+// sendToOne sends the bundle to the first place that takes it. Older copies make way only if no place has room.
+func (w *Worker) sendToOne(ctx context.Context, places iter.Seq[Place], file *os.File, sealed receipt) error {
+	var errs []error
+	noteFailure := func(p Place, err error) {
+		w.Log.Warn("bundle not sent", "to", p.Name, "err", describe(err))
+		errs = append(errs, fmt.Errorf("not sent to %s: %w", p.Name, err))
+	}
+	var crowded []Place
+	for p := range places {
+		switch err := w.sendTo(ctx, p, file, sealed); {
+		case err == nil || ctx.Err() != nil:
+			return err
+		case errors.Is(err, errCrowded):
+			crowded = append(crowded, p)
+		default:
+			noteFailure(p, err)
+		}
+	}
+	for _, p := range crowded {
+		err := w.sendInPlaceOfOlder(ctx, p, file, sealed)
+		if err == nil {
+			return nil
+		}
+		noteFailure(p, err)
+	}
+	return errors.Join(errs...)
+}
+
+// candidates yields the buckets, or the hosts: first those that stay on, and former voters last. It asks about a host
+// only when the earlier ones have failed, because a silent one costs a timeout.
 func (w *Worker) candidates(ctx context.Context, places []Place, bucket bool) iter.Seq[Place] {
 	return func(yield func(Place) bool) {
-		var last []Place
+		var former []string
+		if !bucket {
+			former = w.FormerVoters(ctx)
+		}
+		var later, last []Place
 		for _, p := range places {
 			switch {
 			case IsURL(p.Name) != bucket:
-			case !bucket && !w.StaysOn(ctx, p.Name):
+			case slices.Contains(former, p.Name):
 				last = append(last, p)
+			case !bucket && !w.StaysOn(ctx, p.Name):
+				later = append(later, p)
 			case !yield(p):
 				return
 			}
 		}
-		slices.Values(last)(yield)
+		slices.Values(append(later, last...))(yield)
 	}
 }
 
 // seal writes the bundle to a file without a name, so a crash leaves nothing.
 func (w *Worker) seal(ctx context.Context) (*os.File, receipt, error) {
-	if err := snapshots.Room(w.Dir, w.state.Snapshot.Size); err != nil {
-		return nil, receipt{}, fmt.Errorf("%s has no room for it: free space there", w.Dir)
+	release, err := w.claimRoom(ctx, w.state.Snapshot.Size)
+	if err != nil {
+		return nil, receipt{}, err
 	}
+	defer release()
 	f, err := os.CreateTemp(w.Dir, "bundle-*.partial")
 	if err != nil {
 		return nil, receipt{}, err
@@ -136,15 +163,22 @@ func (w *Worker) prune(ctx context.Context, places []Place) {
 		if p == nil || failed[r.Place] {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(ctx, p.Timeout(transferTime(0)))
-		err := p.Remove(ctx, r.Name)
-		cancel()
-		if failed[r.Place] = err != nil; err != nil {
+		if err := w.removeCopy(ctx, *p, r); err != nil {
+			failed[r.Place] = true
 			w.Log.Warn("old bundle not removed", "from", r.Place, "name", r.Name, "err", describe(err))
-			continue
 		}
-		w.state.Copies = slices.DeleteFunc(w.state.Copies, func(other receipt) bool { return other == r })
 	}
+}
+
+// removeCopy removes a copy, and then its receipt.
+func (w *Worker) removeCopy(ctx context.Context, p Place, r receipt) error {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout(transferTime(0)))
+	defer cancel()
+	if err := p.Remove(ctx, r.Name); err != nil {
+		return err
+	}
+	w.state.Copies = slices.DeleteFunc(w.state.Copies, func(other receipt) bool { return other == r })
+	return nil
 }
 
 func find(places []Place, name string) *Place {

@@ -40,6 +40,14 @@ func (s Server) Facts() *fitness.BackupFacts {
 	return s.Worker.Facts()
 }
 
+// SnapshotRoom returns how many bytes snapshots may still take, or nil if that is unknown.
+func (s Server) SnapshotRoom() *int64 {
+	if s.Worker == nil {
+		return nil
+	}
+	return s.Worker.room.Load()
+}
+
 // Serve answers a host's request. 410 means that there is no such copy, because older agents answer 404.
 func (s Server) Serve(w http.ResponseWriter, req *http.Request, from string) {
 	path := strings.TrimPrefix(req.URL.Path, agent.BackupPath)
@@ -67,11 +75,14 @@ func (s Server) Serve(w http.ResponseWriter, req *http.Request, from string) {
 		return
 	}
 	_ = moving.SetWriteDeadline(time.Now().Add(stallTime))
-	if err != nil {
+	switch {
+	case errors.Is(err, errCrowded):
+		http.Error(w, err.Error(), http.StatusInsufficientStorage)
+	case err != nil:
 		http.Error(w, err.Error(), http.StatusConflict)
-		return
+	default:
+		_ = json.NewEncoder(w).Encode(result) // the caller notices a broken answer
 	}
-	_ = json.NewEncoder(w).Encode(result) // the caller notices a broken answer
 }
 
 func (s Server) now(req *http.Request, from string) (*fitness.BackupFacts, error) {

@@ -27,6 +27,8 @@ type state struct {
 	// NotSaved is why the newest save failed. Failed is why sending or proving did.
 	NotSaved string `json:"not_saved,omitempty"`
 	Failed   string `json:"failed,omitempty"`
+	// ShortOfSpace are the hosts on which older backups were deleted to make room for the newest one.
+	ShortOfSpace []string `json:"short_of_space,omitempty"`
 	// Proven is when the last successful proof began.
 	Proven time.Time `json:"proven,omitzero"`
 	// Copies are in the order of sending.
@@ -80,6 +82,12 @@ func (s *state) save(dir string) error {
 
 // predates reports whether the snapshot may be older than these secrets.
 func (s *state) predates(secrets string) bool { return secrets != "" && secrets != s.Secrets }
+
+func (s *state) noteShortage(host string) {
+	if !slices.Contains(s.ShortOfSpace, host) {
+		s.ShortOfSpace = append(s.ShortOfSpace, host)
+	}
+}
 
 // add replaces the receipt of an earlier attempt, and returns the new one.
 func (s *state) add(r receipt) *receipt {

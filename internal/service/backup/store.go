@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/shirou/gopsutil/v3/disk"
-
 	"suffrage/internal/base/durable"
 	"suffrage/snapshots"
 )
@@ -18,35 +16,32 @@ import (
 // maxCopies is how many copies one host may store. It is above the highest snapshots.keep.
 const maxCopies = 1024
 
+// errCrowded means that a host has room for a bundle only if its sender removes older ones.
+var errCrowded = errors.New("it has no room for more copies: free space there, or lower snapshots.keep")
+
 // CopiesDir is where a host keeps the bundles of the others.
 func CopiesDir(snapshotDir string) string { return filepath.Join(snapshotDir, "copies") }
 
 // Store keeps the bundles of other hosts, which it cannot decrypt. A host changes only copies with its own name.
-// All copies together get half of the space that would be free without them, and those of one host a quarter.
+// All copies together get half of the space that the Disk could spare without them, and those of one host a quarter.
 type Store struct {
 	dir  string
-	free func() (int64, error)
+	disk *Disk
 
 	mu       sync.Mutex
 	arriving map[string]int64 // the size of each host's running upload
 }
 
 // NewStore removes what interrupted uploads left.
-func NewStore(snapshotDir string) *Store {
-	dir := CopiesDir(snapshotDir)
+func NewStore(disk *Disk) *Store {
+	dir := CopiesDir(disk.dir)
 	entries, _ := os.ReadDir(dir) // the first upload makes it
 	for _, e := range entries {
 		if filepath.Ext(e.Name()) == ".partial" {
 			_ = os.Remove(filepath.Join(dir, e.Name())) // its host's next upload replaces it
 		}
 	}
-	return &Store{dir: dir, arriving: map[string]int64{}, free: func() (int64, error) {
-		usage, err := disk.Usage(dir)
-		if err != nil {
-			return 0, err
-		}
-		return int64(usage.Free), nil
-	}}
+	return &Store{dir: dir, arriving: map[string]int64{}, disk: disk}
 }
 
 // List returns all copies. The path of each is its name.
@@ -124,30 +119,38 @@ func (s *Store) reserve(from string, size int64) (release func(), err error) {
 		return nil, err
 	}
 	files, err1 := s.List()
-	space, err2 := s.free()
+	u, err2 := s.disk.measure()
 	if err := errors.Join(err1, err2); err != nil {
 		return nil, err
 	}
-	var all, own, count int64
+	var all, own, newest, count int64
 	for _, f := range files {
 		if all += f.Size; f.Host == from {
-			own, count = own+f.Size, count+1
+			own, newest, count = own+f.Size, f.Size, count+1 // the names begin with the time
 		}
 	}
-	space += all
+	space := u.spare() + all
 	for _, size := range s.arriving {
 		all += size
 	}
 	if size < 1 {
 		return nil, errors.New("a bundle needs a size")
 	}
-	if count >= maxCopies || size > space/4-own || size > space/2-all {
-		return nil, fmt.Errorf("it has no room for more copies in %s: free space there, or lower snapshots.keep", s.dir)
+	switch room := min(space/4-own, space/2-all); {
+	case count >= maxCopies || size > room+own-newest:
+		return nil, fmt.Errorf("it has no room for more copies in %s: free space there", s.dir)
+	case size > room:
+		return nil, errCrowded
+	}
+	unclaim, err := s.disk.claim(size)
+	if err != nil {
+		return nil, err
 	}
 	s.arriving[from] = size
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		delete(s.arriving, from)
+		unclaim()
 	}, nil
 }

@@ -8,8 +8,8 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,8 +20,10 @@ import (
 )
 
 const (
-	// firstRetry is the wait after a failure, and after a start. Each further failure multiplies it by 4.
-	firstRetry, longestRetry = 5 * time.Minute, 6 * time.Hour
+	// startDelay is the wait after a start of the agent.
+	startDelay = 5 * time.Minute
+	// firstRetry is the wait after a failure, which may be only a restart. Each further failure multiplies it by 4.
+	firstRetry, longestRetry = 20 * time.Second, 6 * time.Hour
 	// keyInterval is the time between two looks for a key.
 	keyInterval = 10 * time.Second
 	// holderInterval is the time between two checks that the other hosts still have their copies.
@@ -45,10 +47,17 @@ type Options struct {
 	// Dir has the snapshots.
 	Dir  string
 	Keep int
+	// Disk has Dir. The Store shares it.
+	Disk *Disk
 	// Rate limits each transfer, in bytes per second. 0 is no limit.
 	Rate int
-	// Save takes a verified snapshot. snapshots.ErrNoVote means that none is due from this host.
-	Save func(context.Context) (snapshots.Saved, error)
+	// Save takes a verified snapshot. It first calls claim once with the database's size, and fails if that does.
+	// snapshots.ErrNoVote means that none is due from this host.
+	Save func(ctx context.Context, claim func(size int64) error) (snapshots.Saved, error)
+	// Held returns the paths of the snapshots that an operation may need.
+	Held func(context.Context) ([]string, error)
+	// Verify reads a snapshot to its end, and fails if it is damaged.
+	Verify func(ctx context.Context, path string) error
 	// Keys reports whether the owner has given this host a public key, and a digest of all. Without one nothing is sent.
 	Keys func() (digest string, hasKey bool)
 	// Secrets returns a digest that changes when K3s's token or CAs are rotated. It returns "" if it cannot tell, or if
@@ -61,6 +70,8 @@ type Options struct {
 	Places func() ([]Place, error)
 	// StaysOn reports whether a host is likely to be there when its copy is needed. Other hosts are tried last.
 	StaysOn func(ctx context.Context, host string) bool
+	// FormerVoters returns the hosts that have just lost their votes. They are tried after all others.
+	FormerVoters func(context.Context) []string
 	// Sent hears of a bundle that has got a copy, unless its voter had no quorum.
 	Sent func(context.Context, snapshots.Saved)
 	// Drill starts etcd from a snapshot, with its datastore in dir.
@@ -74,10 +85,9 @@ type Worker struct {
 	next  *time.Timer            // the next attempt
 	keys  atomic.Pointer[string] // their digest, or nil without a key
 	facts atomic.Pointer[fitness.BackupFacts]
+	room  atomic.Pointer[int64] // what snapshots may still take, or nil if that is unknown
 
-	saving sync.Mutex // the directory takes one save at a time
-
-	busy   chan struct{} // a lock, held for a whole attempt
+	busy   chan struct{} // a lock, held for a whole save or attempt
 	state  state
 	wait   time.Duration // after the next failure
 	lacked bool          // LacksSnapshot has found nothing to send
@@ -85,7 +95,7 @@ type Worker struct {
 
 // NewWorker loads the receipts, and removes what an interrupted proof left.
 func NewWorker(o Options) *Worker {
-	w := &Worker{Options: o, next: time.NewTimer(firstRetry), busy: make(chan struct{}, 1), wait: firstRetry}
+	w := &Worker{Options: o, next: time.NewTimer(startDelay), busy: make(chan struct{}, 1), wait: firstRetry}
 	var err error
 	if w.state, err = loadState(o.Dir); err != nil {
 		o.Log.Warn("backup receipts unreadable: earlier copies stay until you delete them", "file", stateFile(o.Dir), "err", err)
@@ -119,10 +129,27 @@ func (w *Worker) hasKey() bool {
 	return has
 }
 
+// save takes a snapshot if the disk can spare the space. The caller holds the lock.
 func (w *Worker) save(ctx context.Context) (snapshots.Saved, error) {
-	w.saving.Lock()
-	defer w.saving.Unlock()
-	return w.Save(ctx)
+	w.state.ShortOfSpace = nil
+	release := func() {}
+	defer func() { release() }()
+	return w.Save(ctx, func(size int64) error {
+		claimed, err := w.claimRoom(ctx, size)
+		if err == nil {
+			release = claimed
+		}
+		return err
+	})
+}
+
+// measureRoom notes what snapshots may still take. It rounds down to MiB, so that the report rarely changes.
+func (w *Worker) measureRoom() {
+	if u, err := w.Disk.measure(); err == nil {
+		w.room.Store(new(max(0, u.spare()) >> 20 << 20))
+	} else {
+		w.room.Store(nil)
+	}
 }
 
 // Facts returns nil if there is nothing to report. It never waits.
@@ -132,15 +159,15 @@ func (w *Worker) Facts() *fitness.BackupFacts {
 		f.HasKey, f.Keys = true, *digest
 		return &f
 	}
-	if f.Failed != "" {
-		return &fitness.BackupFacts{Failed: f.Failed}
+	if f.Failed != "" || len(f.ShortOfSpace) > 0 {
+		return &fitness.BackupFacts{Failed: f.Failed, ShortOfSpace: f.ShortOfSpace}
 	}
 	return nil
 }
 
 func (w *Worker) publish() {
 	s := &w.state
-	f := fitness.BackupFacts{Failed: cmp.Or(s.NotSaved, s.Failed)}
+	f := fitness.BackupFacts{Failed: cmp.Or(s.NotSaved, s.Failed), ShortOfSpace: slices.Clone(s.ShortOfSpace)}
 	if f.Failed == "" && s.Snapshot != nil && s.Snapshot.NoQuorum {
 		f.Failed = s.Snapshot.Host + " had no quorum, so the newest bundle may have old data"
 	}
@@ -153,14 +180,17 @@ func (w *Worker) publish() {
 	w.facts.Store(&f)
 }
 
-// Scheduled saves a snapshot, and has Run send it.
+// Scheduled saves a snapshot after a running attempt has ended, and has Run send it.
 func (w *Worker) Scheduled(ctx context.Context) error {
-	secrets := w.readSecrets(ctx)
-	saved, err := w.save(ctx)
-	if ctx.Err() != nil || !w.lock(ctx) {
-		return err
+	if !w.lock(ctx) {
+		return ctx.Err()
 	}
 	defer w.unlock()
+	secrets := w.readSecrets(ctx)
+	saved, err := w.save(ctx)
+	if ctx.Err() != nil {
+		return err
+	}
 	w.record(saved, secrets, err)
 	w.retryIn(0)
 	return err
@@ -206,6 +236,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	keys, holders := time.NewTicker(keyInterval), time.NewTicker(holderInterval)
 	defer keys.Stop()
 	defer holders.Stop()
+	w.measureRoom()
 	for {
 		select {
 		case <-ctx.Done():
@@ -213,6 +244,7 @@ func (w *Worker) Run(ctx context.Context) error {
 		case <-keys.C:
 			w.hasKey()
 		case <-holders.C:
+			w.measureRoom()
 			if w.lock(ctx) {
 				w.replaceLostCopy(ctx)
 				w.unlock()

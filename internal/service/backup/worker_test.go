@@ -95,10 +95,12 @@ func newLab(t *testing.T) *lab {
 	for _, s := range []**shelf{&l.h2, &l.h3, &l.bucket} {
 		*s = &shelf{files: map[string][]byte{}, before: works}
 	}
+	dir := t.TempDir()
+	empty := &Disk{dir: dir, measure: func() (usage, error) { return usage{total: 1 << 40, free: 1 << 40}, nil }}
 	l.Worker = NewWorker(Options{
-		Host: "h1", Dir: t.TempDir(), Keep: keep, Log: slog.New(slog.DiscardHandler),
+		Host: "h1", Dir: dir, Disk: empty, Keep: keep, Log: slog.New(slog.DiscardHandler),
 		Keys: func() (string, bool) { return "digest", !l.keyless },
-		Save: func(context.Context) (snapshots.Saved, error) {
+		Save: func(context.Context, func(int64) error) (snapshots.Saved, error) {
 			l.saves++
 			return snapshots.Saved{Time: time.Now().Truncate(time.Second), Host: "h1", Path: l.Dir, Facts: snapshots.Facts{Size: l.size, Content: snapshots.Content{Revision: int64(l.saves)}}}, l.saveErr
 		},
@@ -110,9 +112,11 @@ func newLab(t *testing.T) *lab {
 			all := []Place{{"h2", l.h2}, {"h3", l.h3}, {bucketURL, l.bucket}}
 			return slices.DeleteFunc(all, func(p Place) bool { return slices.Contains(l.left, p.Name) }), nil
 		},
-		StaysOn: func(_ context.Context, host string) bool { return !slices.Contains(l.laptops, host) },
-		Sent:    func(context.Context, snapshots.Saved) {},
-		Drill:   func(context.Context, string, string) error { l.drills++; return l.drillErr },
+		StaysOn:      func(_ context.Context, host string) bool { return !slices.Contains(l.laptops, host) },
+		FormerVoters: func(context.Context) []string { return nil },
+		Held:         func(context.Context) ([]string, error) { return nil, nil },
+		Sent:         func(context.Context, snapshots.Saved) {},
+		Drill:        func(context.Context, string, string) error { l.drills++; return l.drillErr },
 	})
 	return l
 }

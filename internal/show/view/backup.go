@@ -25,6 +25,8 @@ type Backup struct {
 	Proven time.Time `json:"proven,omitzero"`
 	// Failed is why its newest snapshot, copy or proof failed.
 	Failed string `json:"failed,omitempty"`
+	// ShortOfSpace are the hosts on which it has deleted older snapshots or copies to make room for the newest.
+	ShortOfSpace []string `json:"short_of_space,omitempty"`
 	// Keys is a digest of its public keys. Older agents do not say.
 	Keys string `json:"keys,omitempty"`
 
@@ -46,6 +48,9 @@ func NewBackup(host string, f fitness.BackupFacts) Backup {
 	for _, place := range f.Places {
 		b.Places = append(b.Places, text.Line(place))
 	}
+	for _, short := range f.ShortOfSpace {
+		b.ShortOfSpace = append(b.ShortOfSpace, text.Line(short))
+	}
 	return b
 }
 
@@ -66,6 +71,23 @@ func (b Backup) Print(w io.Writer) {
 	} else if b.Failed == "" {
 		fmt.Fprintln(w, Wrap(fmt.Sprintf("%s saved a snapshot. To send it, it needs a key: %s", b.Host, advice.Sudo("suffrage snapshot key --new")), ""))
 	}
+	if shortage := describeShortage(b); shortage != "" {
+		fmt.Fprintln(w, Wrap(shortage, ""))
+	}
+}
+
+// describeShortage names the hosts that keep fewer backups than they should, or returns "".
+func describeShortage(backups ...Backup) string {
+	var hosts []string
+	for _, b := range backups {
+		hosts = append(hosts, b.ShortOfSpace...)
+	}
+	if len(hosts) == 0 {
+		return ""
+	}
+	slices.Sort(hosts)
+	return fmt.Sprintf("FEWER BACKUPS are kept on %s for lack of space: free some there, or lower snapshots.keep",
+		strings.Join(slices.Compact(hosts), ", "))
 }
 
 func (b Backup) describe(now time.Time) string {
@@ -113,6 +135,9 @@ func BackupNotices(backups []Backup, now time.Time) (out []Notice) {
 		}
 	case now.Sub(newest.Sent) > fitness.BackupOverdue || !newest.Proven.IsZero() && now.Sub(newest.Proven) > provenOverdue:
 		warn("BACKUP OVERDUE: run %s", backUp)
+	}
+	if shortage := describeShortage(backups...); shortage != "" {
+		warn("%s", shortage)
 	}
 	if same, others := splitByKeys(backups); others != nil {
 		warn("the backup keys on %s differ from those on %s. To compare them, run on each: %s",

@@ -26,6 +26,9 @@ func TestBackupLines(t *testing.T) {
 		"BACKUP FAILED on h1: no [2Jroom → To try again, run on h1: sudo suffrage snapshot backup":                         {NewBackup("h1", fitness.BackupFacts{Failed: "no\x1b[2Jroom", Sent: math.MaxInt64})},
 		"backups are not sent, because no host reports a key. Run on each voter: sudo suffrage snapshot key --add age1…":   nil,
 		"": {{Host: "h1"}},
+		"FEWER BACKUPS are kept on h1, h2 for lack of space: free some there, or lower snapshots.keep": {
+			NewBackup("h1", fitness.BackupFacts{ShortOfSpace: []string{"h2", "h1"}}), {Host: "h2", ShortOfSpace: []string{"h2"}},
+		},
 	} {
 		var b strings.Builder
 		Status{Backups: backups, Backup: &etcd.Bundle{Decrypted: true}}.printBackups(&b, now)

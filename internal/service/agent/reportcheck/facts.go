@@ -91,10 +91,10 @@ func factsProblem(f *fitness.Facts, now int64) string {
 		texts = slices.Concat(texts, c.Fixed, c.Own, c.Carried)
 	}
 	if b := f.Backup; b != nil {
-		if len(b.Places) > MaxPeers {
-			return fmt.Sprintf("its backup is in %d places", len(b.Places))
+		if n := max(len(b.Places), len(b.ShortOfSpace)); n > MaxPeers {
+			return fmt.Sprintf("its backup is in %d places", n)
 		}
-		texts = append(append(texts, b.Failed, b.Keys), b.Places...)
+		texts = slices.Concat(texts, []string{b.Failed, b.Keys}, b.Places, b.ShortOfSpace)
 	}
 	if f.Renewal != nil {
 		texts = append(texts, f.Renewal.Failed)
