@@ -60,6 +60,7 @@ func (m *stateMachine) removeOutgoing() (*Act, []Refusal) {
 		if m.op.Change() == RemoveDead {
 			m.op.enterStep(fenceOrdered, m.inputs.Now)
 		}
+		m.recordStateBeforeFence(s)
 		return m.beginAct(Fence, step, m.op.Out, m.op.OutMember, "its etcd must not start again after its removal"), nil
 	case !m.op.Asked.IsZero() && m.hasPendingCall() && m.since(m.op.Asked) < callTime:
 		// The request goes before the member list is read again.

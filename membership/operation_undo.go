@@ -304,7 +304,8 @@ func WhyNotUndo(in Inputs) advice.Text {
 	m := &stateMachine{inputs: &in, op: in.Open.clone()}
 	m.findMembers()
 	op, foreign := m.op, m.checkForeignChanges()
-	newcomerVotes := m.incoming != nil && !m.incoming.Learner
+	newcomerVotes := m.incoming != nil && (!m.incoming.Learner || m.joinsItself()) // K3s promotes it during the undo
+	lost := find(in.View.Voters(), func(x Member) bool { return x.ID != op.InMember && !x.Responding && !m.isDownBehindFence(x) })
 	var why advice.Text
 	switch {
 	case slices.ContainsFunc(in.Operations, func(o Operation) bool { return o.ID == op.ID }):
@@ -316,10 +317,10 @@ func WhyNotUndo(in Inputs) advice.Text {
 			op.Out, advice.Run("suffrage swap %s %s", op.In, op.Out))
 	case m.isOutgoingRemoved():
 		why = advice.Textf("the member of %s is removed, and only the clean-up is left", op.Out)
-	case op.TurnedBack == "" && newcomerVotes && m.outgoing != nil && !m.outgoing.Responding && m.serverOf(op.Out) == nil:
-		// An undo cannot be taken back. It would keep the extra voter for as long as a laptop sleeps.
+	case op.TurnedBack == "" && newcomerVotes && lost != nil:
+		// An undo cannot be taken back. It would keep the extra voter for as long as that voter is away.
 		why = advice.Textf("%s does not answer, so the quorum may need the vote of %s; if %s comes back first, run again: %s",
-			op.Out, op.In, op.Out, undoCommand)
+			lost.Label(), op.In, lost.Label(), undoCommand)
 	default:
 		return nil
 	}
@@ -328,4 +329,24 @@ func WhyNotUndo(in Inputs) advice.Text {
 			why, in.Policy.Mode, advice.Run("suffrage mode %s", Active))
 	}
 	return advice.Textf("it has to finish, because %s", why)
+}
+
+// failedBeforeFenceFigure is among an operation's figures if the outgoing voter had failed when it was last fenced.
+const failedBeforeFenceFigure = goalPrefix + "failed_before_fence"
+
+func isFailedBeforeFenceFigure(d Datum) bool { return d.Name == failedBeforeFenceFigure }
+
+// recordStateBeforeFence notes whether the outgoing voter has failed. One that is restarting for its step down has not.
+func (m *stateMachine) recordStateBeforeFence(s *fitness.ServerFacts) {
+	m.op.Figures = slices.DeleteFunc(slices.Clone(m.op.Figures), isFailedBeforeFenceFigure)
+	if restarts := s.Running && m.op.wasStepDownOrdered(); m.givesVote() && !m.outgoing.Responding && !restarts {
+		m.op.Figures = append(m.op.Figures, Datum{Name: failedBeforeFenceFigure, Value: 1, Unit: "1", Peer: m.op.Out})
+	}
+}
+
+// isDownBehindFence reports whether only this operation's fence keeps a voter from starting.
+func (m *stateMachine) isDownBehindFence(x Member) bool {
+	s := m.serverOf(x.Host)
+	return x.ID == m.op.OutMember && s != nil && s.Barred() && !s.Running && s.Datastore &&
+		!slices.ContainsFunc(m.op.Figures, isFailedBeforeFenceFigure)
 }

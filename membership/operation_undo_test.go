@@ -52,9 +52,17 @@ func TestWhyNotUndo(t *testing.T) {
 		"shrinking h3 1":                                              "",
 		"burying h3":                                                  "",
 		"regrading h3 etcd-only; called 5s":                           "",
-		swap + "server h3 fenced; silent h3 1m":                       "", // only the undo lets it start again
+		swap + "server h3 fenced stopped; silent h3 1m":               "", // only the undo lets it start again
 		swap + "silent h3 1m; agent h3 1m; turned h3 was pinned":      "",
 		swap + "silent h3 1m; agent h3 1m":                            "it has to finish, because h3 does not answer, so the quorum may need the vote of h4",
+
+		swap + "server h3 stopped; silent h3 1m":              "h3 does not answer",
+		swap + "server h3 fenced running; silent h3 1m":       "h3 does not answer",
+		swap + "server h3 fenced stopped aside; silent h3 1m": "h3 does not answer",
+		swap + "server h2 fenced stopped; silent h2 1m":       "h2 does not answer",
+		swap + "silent h4 1m":                                 "",
+		"growing h4 5; joined h4 voter 3m; silent h2 1m":      "h2 does not answer",
+		"k3s; open h3 h4; joined h4 learner 5s; silent h3 1m": "h3 does not answer",
 
 		swap + "removed h3":               "only the clean-up is left; to move the vote back afterwards: suffrage swap h4 h3",
 		swap + "removed h3; mode dry-run": "mode dry-run holds the operation; to let it finish: suffrage mode active",

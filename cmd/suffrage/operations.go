@@ -291,8 +291,9 @@ The controller cancels the removal request first, then lifts the old voter's
 fence, and removes the new member last. It removes a voter only while all others
 are healthy. A host that had begun to join gets no vote for a while (quarantine).
 
-An operation has to finish once the old voter's member is removed. So does a swap
-whose old host does not answer while the new one votes. The command says so.
+An operation has to finish once the old voter's member is removed. So does one
+whose new member votes while an earlier voter's etcd does not answer, unless only
+the operation's fence keeps that down. The command says so.
 
 An undo does not keep Suffrage from planning the change again. For that, run
 suffrage pause. The command reports until the operation has ended. Ctrl-C ends
