@@ -270,6 +270,9 @@ type ServerFacts struct {
 	// CanStoreSwap: once this voter has stored a swap, its server does not start as a new member. Older agents
 	// cannot store one.
 	CanStoreSwap bool `json:"can_store_swap,omitempty"`
+	// LeavesGently: an undo can move this voter's clients away before it removes the member. Older agents refuse
+	// the order to step down then.
+	LeavesGently bool `json:"leaves_gently,omitempty"`
 	// StoredSwap is the ID of the operation that it has stored.
 	StoredSwap string `json:"stored_swap,omitempty"`
 	// Snapshots are those that were saved for operations and verified.

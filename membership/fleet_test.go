@@ -716,6 +716,8 @@ func (f *fleet) server(host string, words []string) {
 			s.CanStoreSwap = true
 		case "stored":
 			s.CanStoreSwap, s.StoredSwap = true, f.in.Open.ID
+		case "gentle":
+			s.LeavesGently = true
 		case "checks-orders":
 			s.ChecksOrders = true
 		case "ordered": // its agent has seen the operation's Term

@@ -12,7 +12,7 @@ import (
 func (a *assessment) failedAfterStepDown(host string) string {
 	for _, op := range slices.Backward(a.history) {
 		if slices.Contains(op.About(), host) {
-			if op.Out == host && op.wasStepDownOrdered() && op.Failed() {
+			if op.Failed() && (op.Out == host && op.wasStepDownOrdered() || op.In == host && op.wasNewcomerSteppedDown()) {
 				return op.ID
 			}
 			break

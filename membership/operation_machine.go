@@ -38,6 +38,8 @@ func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
 		act, refusals = m.nextAct()
 	case m.requestedRemoval(m.op.Out) != nil: // an ended operation leaves no requested removal
 		act, refusals = m.beginAct(WithdrawRemoval, "remove", m.op.Out, m.op.OutMember, m.whyInterrupted(refusals)), nil
+	case m.requestedRemoval(m.op.In) != nil:
+		act, refusals = m.beginAct(WithdrawRemoval, undoStep, m.op.In, m.op.InMember, m.whyInterrupted(refusals)), nil
 	case stopped && fenced != nil && m.keepsFailingToUnfence(fenced.Host):
 		act, refusals = m.finishStopped(formatStop(*stop) + "; " + fenced.Host + " is still fenced")
 	case fenced != nil && m.canUnfence(fenced.Host):
@@ -50,6 +52,9 @@ func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
 		act, refusals = m.wait("remove", "the requested removal of "+m.op.Out+" may still happen"), nil
 	case stopped:
 		act, refusals = m.finishStopped(formatStop(*stop))
+	}
+	if act != nil && act.Step == undoStep && act.Changes() {
+		m.noteUndoStage(string(act.Verb), act.Host)
 	}
 	if len(refusals) > 0 {
 		m.op.noteDelay(refusals[0].String())
@@ -330,6 +335,8 @@ func (m *stateMachine) beginAct(v Verb, step, host, member, why string) *Act {
 		a.Peer = m.op.InPeer
 	case Unfence:
 		m.op.Unfenced = m.inputs.Now
+	case WithdrawRemoval:
+		late = host != m.op.In // that of the new voter was only announced
 	case RemoveMember:
 		late = m.joinsItself() // after its fence is lifted, a removed server joins again
 	case Retire:

@@ -126,7 +126,7 @@ func (m *stateMachine) restartWithGrade(step string, to fitness.Grade, s *fitnes
 	host, member := m.serverToRestart()
 	x := m.inputs.View.member(member)
 	if s.Running || x != nil && x.Responding {
-		if refusals := m.fleet.checkGuards(change{kind: m.op.Change(), leaves: x}, stopping); len(refusals) > 0 {
+		if refusals := m.checkRestart(m.op.Change(), x); len(refusals) > 0 {
 			return nil, refusals
 		}
 		if m.leader == host {
@@ -139,6 +139,11 @@ func (m *stateMachine) restartWithGrade(step string, to fitness.Grade, s *fitnes
 	act := m.beginAct(Regrade, step, host, member, why)
 	act.To = to
 	return act, nil
+}
+
+// checkRestart returns the guards' refusals to restart a voter for a kind of change.
+func (m *stateMachine) checkRestart(k ChangeKind, x *Member) []Refusal {
+	return m.fleet.checkGuards(change{kind: k, leaves: x}, stopping)
 }
 
 // reviveKubelet restarts an etcd-only server once more if K3s sends its kubelet to the host's own stopped API

@@ -87,7 +87,7 @@ const LeaveTime = 15 * time.Second
 // agents do not answer. It returns nil if no host that answers has an endpoint, because then there
 // are none.
 func (m *stateMachine) hostsUsingOutgoing() []string {
-	if !slices.ContainsFunc(m.inputs.View.Hosts, func(h Host) bool { return h.Reachable && h.Facts.Endpoint != nil }) {
+	if !m.inputs.View.hasEndpoints() {
 		return nil
 	}
 	return m.inputs.View.hostsThat(func(h Host) bool {
@@ -96,6 +96,11 @@ func (m *stateMachine) hostsUsingOutgoing() []string {
 		}
 		return h.sendsClientsTo(m.op.OutMember)
 	})
+}
+
+// hasEndpoints reports whether a host that answers has a datastore endpoint.
+func (v View) hasEndpoints() bool {
+	return slices.ContainsFunc(v.Hosts, func(h Host) bool { return h.Reachable && h.Facts.Endpoint != nil })
 }
 
 // sendsClientsTo reports whether the host's endpoint still sends clients to a member.
@@ -161,6 +166,9 @@ func (m *stateMachine) cleanUp() (*Act, []Refusal) {
 	const step = "clean-up"
 	if act := m.retireHost(m.op.Out, step); act != nil {
 		return act, nil
+	}
+	if m.requestedRemoval(m.op.In) != nil { // an undo had announced it
+		return m.beginAct(WithdrawRemoval, step, m.op.In, m.op.InMember, "it keeps its vote"), nil
 	}
 	stall := m.inputs.Policy.StallTime.Std()
 	if m.serverOf(m.op.Out) == nil && m.op.Change() != RemoveDead && m.since(m.op.stepBegan(step)) < stall {

@@ -40,7 +40,7 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 		return m.removeOutgoing()
 	case !begun && (!m.inputs.mayStepDown(m.op.Out, len(m.voters)) || len(m.otherServers()) == 0):
 		return m.removeOutgoing()
-	case begun && m.isRegradePending():
+	case begun && m.isRegradePending(m.op.Out):
 		return m.wait(regradeStep, "its restart was ordered and may still happen"), nil
 	case !s.Running || !m.outgoing.Responding: // it serves nobody
 		return m.removeOutgoing()
@@ -65,8 +65,8 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 
 // isRegradePending reports whether an earlier order may still take effect. An order to regrade that
 // has surely failed is repeated at once.
-func (m *stateMachine) isRegradePending() bool {
-	return m.hasPendingCall() && (!m.lastActFailed(Regrade, m.op.Out) || m.inputs.Failed.Unknown)
+func (m *stateMachine) isRegradePending(host string) bool {
+	return m.hasPendingCall() && (!m.lastActFailed(Regrade, host) || m.inputs.Failed.Unknown)
 }
 
 // otherServers are the voters that stay and may run an API server.
@@ -103,7 +103,7 @@ func (m *stateMachine) undoStepDown() (*Act, []Refusal) {
 	switch {
 	case s == nil:
 		return nil, m.refuseUnproven(GradeNotProven, m.op.Out, "its grade is not known")
-	case s.Grade != fitness.Full && m.isRegradePending():
+	case s.Grade != fitness.Full && m.isRegradePending(m.op.Out):
 		return m.wait(undoStep, earlierOrder), nil
 	case s.Grade == "" || s.Stepped:
 		return m.restartWithGrade(undoStep, fitness.Full, s, "it keeps its vote, so it runs its API server again")

@@ -236,7 +236,7 @@ func (m *stateMachine) undoRemoval() (*Act, []Refusal) {
 
 // removeNewMember removes the member that the operation added. Its host is fenced first if its agent answers,
 // or its etcd would join again. A new voter is removed only while all earlier voters are healthy, and never
-// while it leads.
+// while it leads. Its clients move away before the fence.
 func (m *stateMachine) removeNewMember() (*Act, []Refusal) {
 	if !m.incoming.Learner {
 		if refusals := m.checkVotersExcept(m.op.InMember); len(refusals) > 0 {
@@ -250,6 +250,9 @@ func (m *stateMachine) removeNewMember() (*Act, []Refusal) {
 		}
 		if m.leader == m.op.In {
 			return m.moveLeaderFrom(undoStep, m.op.In)
+		}
+		if act := m.moveClientsOffNewcomer(); act != nil {
+			return act, nil
 		}
 	}
 	// Beside one other voter, its vote is needed for its own removal. If it went down behind a

@@ -61,11 +61,20 @@ func TestUndoCommand(t *testing.T) {
 			<-requested
 			ended := op
 			ended.Outcome, ended.Ended = outcome, time.Now()
+			if outcome == membership.Undone {
+				ended.TurnedBack = "anna asked to undo it"
+				ended.Figures = []membership.Datum{{Name: "goal_undo_remove-member", Peer: "h2"}, {Name: "goal_undo_retire", Peer: "h2"}}
+			}
 			recorded <- errors.Join(etcd.NewHistory(kv, nil).Record(t.Context(), 1, ended), writeJournal(nil))
 		}()
 		out, notes, code := o.run("operations", "undo", "--yes")
 		if code != want || !strings.Contains(out, "operation op-1: "+string(outcome)) {
 			t.Fatalf("%s: exit %d:\n%s%s", outcome, code, notes, out)
+		}
+		for _, line := range []string{"being undone: anna asked", "removing the member of h2", "making h2 a standby again"} {
+			if outcome == membership.Undone && strings.Count(notes, line) != 1 {
+				t.Errorf("want %q once:\n%s", line, notes)
+			}
 		}
 		if err := <-recorded; err != nil {
 			t.Fatal(err)

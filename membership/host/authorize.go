@@ -105,6 +105,9 @@ func allowedReceivers(op membership.Operation, v membership.Verb) []string {
 	case membership.Fence, membership.Retire:
 		return []string{op.Out, op.In}
 	case membership.Regrade:
+		if op.TurnedBack != "" {
+			return op.About()
+		}
 		return []string{op.Out, op.Regrade}
 	case membership.Unfence:
 		return op.About()

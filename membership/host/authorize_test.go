@@ -112,6 +112,7 @@ func TestJournalCallsForOrders(t *testing.T) {
 		{h4Leaves, membership.StartMember, false},
 		{`{"id":"op","in":"h4","turned_back":"h3 was pinned"}`, membership.StartMember, false},
 		{`{"id":"op","in":"h4","turned_back":"h3 was pinned"}`, membership.Retire, true},
+		{`{"id":"op","in":"h4","turned_back":"h3 was pinned"}`, membership.Regrade, true},
 		{h4Leaves, membership.Fence, true},
 		{h4Leaves, membership.Unfence, true},
 		{h4Leaves, membership.Regrade, true},

@@ -54,6 +54,7 @@ func (s *Server) Facts(ctx context.Context) (fitness.ServerFacts, error) {
 			return out, err
 		}
 		out.CanStoreSwap, out.StoredSwap = s.isStartGuarded(ctx, startCheckAge), swap.Operation
+		out.LeavesGently = true
 	}
 	if s.options.K3s != nil && out.Role == Voter {
 		if !out.Running || out.Member == "" { // it has not joined yet, or it has exited

@@ -57,7 +57,8 @@ func TestLife(t *testing.T) {
 		t.Errorf("to begin with (-want +got):\n%s", diff)
 	}
 	give(t, s, order(membership.StartMember, 3, "op1", "aa"))
-	if diff := cmp.Diff(fitness.ServerFacts{Role: Voter, Running: true, Datastore: true, Term: 3}, factsOf(t, s)); diff != "" {
+	if diff := cmp.Diff(fitness.ServerFacts{Role: Voter, Running: true, Datastore: true, Term: 3, LeavesGently: true},
+		factsOf(t, s)); diff != "" {
 		t.Errorf("as a voter (-want +got):\n%s", diff)
 	}
 	if j, err := Joining(m.data); j != nil || err != nil {
@@ -65,7 +66,8 @@ func TestLife(t *testing.T) {
 	}
 
 	give(t, s, order(membership.Fence, 4, "op2", "aa"))
-	if diff := cmp.Diff(fitness.ServerFacts{Role: Voter, Running: true, Fenced: true, Datastore: true, Term: 4}, factsOf(t, s)); diff != "" {
+	if diff := cmp.Diff(fitness.ServerFacts{Role: Voter, Running: true, Fenced: true, Datastore: true, Term: 4, LeavesGently: true},
+		factsOf(t, s)); diff != "" {
 		t.Errorf("fenced, a process goes on (-want +got):\n%s", diff)
 	}
 	m.reboot()

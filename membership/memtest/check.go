@@ -39,7 +39,8 @@ type checker struct {
 	giver     *Caller              // of the newest order
 	ledFrom   map[string]time.Time // host → when a leader move left it
 
-	undoRequested map[string]bool // the operations that the owner wants undone
+	removedServing bool            // an undo has removed a voter that still had clients
+	undoRequested  map[string]bool // the operations that the owner wants undone
 }
 
 // reset records the present number of voters, and begins with no operations.
@@ -176,6 +177,9 @@ func (k *checker) checkOutcome(op membership.Operation, by *Caller) {
 		k.checkRegradeOutcome(op)
 		return
 	}
+	if r := k.c.Removals[op.In]; r != nil && r.Operation == op.ID {
+		k.fail("operation %s ends %s and the removal of %s is still announced", op.ID, op.Outcome, op.In)
+	}
 	if op.Outcome == membership.Stopped { // it must leave no requested removal, and no fenced voter
 		if r := k.c.Removals[op.Out]; r != nil && r.Operation == op.ID {
 			k.fail("operation %s is stopped and the removal of %s is still asked for", op.ID, op.Out)
@@ -248,9 +252,11 @@ func (k *checker) checkUndoStep(op membership.Operation, a membership.Act) {
 	switch a.Verb {
 	case membership.Wait, membership.WithdrawRemoval, membership.RemoveMember:
 	case membership.Unfence:
-		if r := k.c.Removals[a.Host]; r != nil && r.Operation == op.ID || k.c.Member(a.Member) == nil {
+		if r := k.c.Removals[a.Host]; r != nil && r.Operation == op.ID && a.Host != op.In || k.c.Member(a.Member) == nil {
 			k.fail("the fence of %s is lifted, but its member is removed or may be", a.Host)
 		}
+	case membership.AnnounceRemoval:
+		goesOn = a.Host != op.In
 	case membership.Fence, membership.Retire:
 		goesOn = a.Host == op.Out && !removed
 	case membership.MoveLeader:

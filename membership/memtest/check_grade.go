@@ -9,11 +9,12 @@ import (
 	"suffrage/membership/control"
 )
 
-// checkEtcdOnlyCount requires that at most one voter is etcd-only, besides the outgoing one.
+// checkEtcdOnlyCount requires that at most one voter is etcd-only, besides one that is losing its vote.
 func (k *checker) checkEtcdOnlyCount() {
 	var low []string
 	for _, m := range k.c.Voters() {
-		if h, op := k.c.Host(m.Host), k.c.Lease.Open; h.settings == fitness.EtcdOnly && (op == nil || op.Out != h.Name) {
+		h, op := k.c.Host(m.Host), k.c.Lease.Open
+		if h.settings == fitness.EtcdOnly && (op == nil || op.Out != h.Name && !isUndoneNewcomer(*op, h)) {
 			low = append(low, h.Name)
 		}
 	}
@@ -22,12 +23,17 @@ func (k *checker) checkEtcdOnlyCount() {
 	}
 }
 
+// isUndoneNewcomer reports whether an undo takes back the host's new vote.
+func isUndoneNewcomer(op membership.Operation, h *Host) bool {
+	return op.TurnedBack != "" && op.In == h.Name
+}
+
 // checkRestart requires that an operation restarts only its own voter. That voter must not lead, and all others
 // must be healthy.
 func (k *checker) checkRestart(h *Host, o control.Order) {
 	c, by, op := k.c, k.giver, k.ops[o.Operation]
 	k.checkMayChange("restart of "+h.Name, by)
-	if op.Regrade != h.Name && (op.Out != h.Name || op.Dead) {
+	if op.Regrade != h.Name && (op.Out != h.Name || op.Dead) && !isUndoneNewcomer(op, h) {
 		k.fail("%s is restarted by operation %s, whose it is not", h.Name, op.ID)
 	}
 	if was, ended := c.History[op.ID]; ended {
@@ -43,7 +49,7 @@ func (k *checker) checkRestart(h *Host, o control.Order) {
 	if h.answersAt.After(by.Spared) {
 		return // it was away when they did
 	}
-	if op.Change() == membership.Swap && o.To == fitness.EtcdOnly && c.servesAPI(h) {
+	if op.Change() == membership.Swap && h.Name == op.Out && o.To == fitness.EtcdOnly && c.servesAPI(h) {
 		k.checkAPIServerReplaced(h, c.Host(op.In), by)
 	}
 	if n := len(c.Voters()); n < 3 && !k.foreign {

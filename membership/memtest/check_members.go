@@ -110,6 +110,9 @@ func (k *checker) checkRemovalRequest(r membership.Removal, by *Caller) {
 	k.checkModeActive("request", by)
 	c, op := k.c, k.ops[r.Operation]
 	m, newcomer := c.Member(r.Member), c.Member(op.InMember)
+	if r.Host == op.In && !r.Held {
+		k.fail("removal of the new voter %s is requested, and not only announced", r.Host)
+	}
 	if r.Member != op.OutMember || m == nil {
 		return // too late: the removal controller refuses it
 	}
@@ -206,6 +209,7 @@ func (k *checker) checkRemoval(m *Member, by *Caller) {
 			h.leftover = !h.Fenced
 		}
 	case k.adds[by.Op]:
+		k.removedServing = k.removedServing || !m.Learner && k.hasClients(m)
 		if !h.Fenced && len(c.Voters()) != 2 && h.wasSeenBy(by) && !slices.Contains(op.Unable, h.Name) {
 			k.fail("%s is removed and its host answers and is not fenced", m.ID)
 		}
@@ -237,6 +241,15 @@ func (k *checker) checkRemoval(m *Member, by *Caller) {
 	if good < membership.Quorum(stay) && !by.Weak && !late {
 		k.fail("%s is removed with %d of %d well", m.ID, good, stay)
 	}
+}
+
+// hasClients reports whether a voter has clients that could have been moved away. Of two K3s servers none can restart.
+func (k *checker) hasClients(m *Member) bool {
+	c := k.c
+	if c.k3s != nil {
+		return c.servesAPI(c.Host(m.Host)) && len(c.Voters()) >= 3
+	}
+	return c.answers(m) && (c.Removals[m.Host] == nil || c.Now.Sub(c.asked[m.Host]) < membership.LeaveTime)
 }
 
 // checkAfterRemoval checks the state again once a member is gone.

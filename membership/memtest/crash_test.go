@@ -234,6 +234,10 @@ func ran(t *testing.T, k cachedKind, turn string, faults ...fault) *Sim {
 		}
 		s.Policy.Target = k.voters
 	}
+	// Several faults, or a long one, may use up the time that the clients have.
+	if s.check.removedServing && (len(faults) == 0 || len(faults) == 1 && faults[0].what == "crash") {
+		failed("the new voter was removed under its clients")
+	}
 	if why := s.whyUnhealthy(); why != "" {
 		failed("%s", why)
 	}

@@ -86,5 +86,5 @@ func (h *Host) allFacts() fitness.Facts {
 	return fitness.Facts{Link: fitness.Link{Class: fitness.Wired}, MemoryTotal: 8 << 30, DiskFree: free, Disk: "ext4", CertificateExpires: ends,
 		Server: &fitness.ServerFacts{Role: h.Role, Fenced: h.Fenced && !h.unproven, Unproven: h.Fenced && h.unproven,
 			Running: h.Running, Starts: h.starts, Datastore: h.Data != "", Member: h.Data, Term: h.Seen, Snapshots: h.Snapshots,
-			Grade: grade, Stepped: h.stepped, CanStoreSwap: !h.older, StoredSwap: h.swap}}
+			Grade: grade, Stepped: h.stepped, CanStoreSwap: !h.older, LeavesGently: !h.older, StoredSwap: h.swap}}
 }

@@ -38,8 +38,10 @@ var newGoNames = map[string]string{
 	"membership.ConnectionRefused":  "a value of that key",
 	"membership.ConnectionStuck":    "a value of that key",
 
-	"fitness.Facts.SnapshotRoom":       "a key of the agents' reports: the snapshot before a swap prefers a voter with room",
-	"fitness.BackupFacts.ShortOfSpace": "a key of the agents' reports: status says where fewer backups are kept",
+	"fitness.ServerFacts.LeavesGently":  "a key of the agents' reports: an undo gives older agents no order that they refuse",
+	"membership.Operation.UndoProgress": "commands print each stage of an undo",
+	"fitness.Facts.SnapshotRoom":        "a key of the agents' reports: the snapshot before a swap prefers a voter with room",
+	"fitness.BackupFacts.ShortOfSpace":  "a key of the agents' reports: status says where fewer backups are kept",
 
 	"membership.Node.Cordoned":            "a key of the recorded inputs: a cordoned standby gets no automatic vote",
 	"membership.Node.K3sCommand":          "a key of the recorded inputs: a swap sees the old server return as an agent",

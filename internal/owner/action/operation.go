@@ -190,9 +190,11 @@ type follower struct {
 	f       *fleet.Client
 	request membership.Request
 	// ended are the operations from before the request.
-	ended    []membership.Operation
-	id       string // of the operation, once it has begun
-	lastLine string
+	ended     []membership.Operation
+	id        string // of the operation, once it has begun
+	lastLine  string
+	undoLines int    // how many lines of the undo were reported
+	obstacle  string // the last one that was reported
 }
 
 // poll reads the operation once. It returns an error if the request will not start one.
@@ -218,8 +220,33 @@ func (w *follower) poll(parent context.Context) (membership.Operation, error) {
 		w.report("etcd cannot be read now: " + w.f.Explain(err).Error())
 		return membership.Operation{}, nil
 	}
-	w.report(view.OperationStep(op))
+	w.reportProgress(op)
 	return op, nil
+}
+
+// reportProgress reports the operation's step or outcome. Of an undo it reports the reason, each stage, and what
+// delays it.
+func (w *follower) reportProgress(op membership.Operation) {
+	if op.TurnedBack != "" {
+		w.reportUndo(op)
+	}
+	if op.TurnedBack == "" || !op.Open() {
+		w.report(view.OperationStep(op))
+	}
+}
+
+func (w *follower) reportUndo(op membership.Operation) {
+	op.Outcome = "" // its last stages may have ended between two looks
+	lines := append([]string{view.OperationStep(op)}, op.UndoProgress()...)
+	for ; w.undoLines < len(lines); w.undoLines++ {
+		w.report(lines[w.undoLines])
+	}
+	for _, s := range op.Steps {
+		if s.Ended.IsZero() && s.Note != "" && s.Note != w.obstacle {
+			w.obstacle = s.Note
+			w.report("last obstacle: " + s.Note)
+		}
+	}
 }
 
 // quietWait is how long a request waits without a word: some rounds.

@@ -77,6 +77,9 @@ func (a *Undo) describe(in membership.Inputs) []string {
 		results = append(results, "K3s on "+op.Regrade+" ends with its earlier grade, which may take a restart")
 	}
 	lines := []string{fmt.Sprintf("Suffrage undoes %s: %s.", op.Title(), strings.Join(results, ", and "))}
+	if op.In != "" && in.Policy.Distro().Regrades {
+		lines = append(lines, "If "+op.In+" votes, its clients move away first, which restarts K3s there.")
+	}
 	if len(op.MembersBefore) == 2 {
 		lines = append(lines, "Two voters remain, and etcd stops when either is lost.")
 	}
@@ -138,9 +141,10 @@ func (a *Undo) Wait(ctx context.Context, f *fleet.Client) (membership.Operation,
 		case err != nil: // while its leader moves etcd does not answer for a moment
 			w.report("etcd cannot be read now: " + f.Explain(err).Error())
 		case !op.Open():
+			w.reportProgress(op)
 			return op, nil
 		case op.Permitted() && op.TurnedBack != "": // the controller has accepted the request
-			w.report(describeUndoProgress(op))
+			w.reportProgress(op)
 		case time.Since(began) > quietWait:
 			w.report(describeUndoDelay(ctx, f, op))
 		}
