@@ -54,7 +54,7 @@ const External = "external"
 
 // Policy is what the owner decided.
 type Policy struct {
-	// Mode is what Suffrage may do: "dry-run" (nothing), "lead" (move the leader only) or
+	// Mode is what Suffrage may do: "dry-run" (move nothing), "lead" (move the leader only) or
 	// "active".
 	Mode string `json:"mode"`
 	// Placement is how eagerly votes move: "limits" or "best". Absent means "limits".

@@ -116,7 +116,7 @@ func newRoot() *cobra.Command {
 		Short: "Moves etcd votes between hosts by measured health",
 		Long: `Suffrage measures the hosts of a small etcd or K3s fleet: round trips, disk
 latency and memory. It moves etcd's leader and etcd's votes to the best hosts, and
-says why. By default it only reports.
+says why. By default it moves no vote.
 
 Start here:
   suffrage observe --endpoints https://10.0.0.1:2379 …   look at any etcd

@@ -24,7 +24,8 @@ func newModeCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "mode [dry-run|lead|active]",
 		Short: "Show or set what Suffrage may change",
-		Long: `  dry-run   only reports what it would do. The default.
+		Long: `  dry-run   reports what it would move. The default. Probes, snapshots and
+            fences work in every mode: see docs/3-activate/mode.md.
   lead      also moves etcd's leader to the voter with the fastest writes, but
             no votes. A gentle first step.
   active    moves the leader and votes, one swap at a time.

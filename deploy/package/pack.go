@@ -20,7 +20,7 @@ const (
 	summary     = "Moves etcd's leader and etcd's votes to the healthiest hosts"
 	description = `Suffrage measures the hosts of a small etcd or K3s fleet. It moves etcd's
 leader and etcd's votes to the hosts that do the job best, and says why. By
-default it only reports.`
+default it moves no vote.`
 )
 
 // pages is where install.sh puts README.md, docs, and the files for Prometheus and Grafana.

@@ -102,7 +102,7 @@ etcd:
   metrics: []
 
 controller:
-  # What Suffrage may change: dry-run (nothing), lead (etcd's leader) or active (leader
+  # What Suffrage may move: dry-run (nothing), lead (etcd's leader) or active (leader
   # and votes). `suffrage mode` overrides it for the whole fleet.
   mode: dry-run
   # Address of /metrics, /livez, /readyz and /decision. Keep it on loopback: plain HTTP.

@@ -70,7 +70,7 @@ type Settings struct {
 
 // Controller is the section "controller": timing and policy.
 type Controller struct {
-	// Mode is dry-run (it reports and changes nothing) or active (it acts), until
+	// Mode is dry-run (it reports and moves nothing) or active (it acts), until
 	// the owner says otherwise: suffrage mode.
 	Mode string `yaml:"mode"`
 	// Metrics is where /metrics, /livez, /readyz and /decision are served.
