@@ -17,7 +17,7 @@ func (m *machine) waitRegrown(voters int) {
 // waitAtRest waits until no operation is open and no request is left. It returns the status.
 func (m *machine) waitAtRest() string {
 	m.t.Helper()
-	m.statusHint(`mode dry-run \(nothing is changed\); controller on`)
+	m.statusHint(`mode dry-run \(no votes are moved\); controller on`)
 	status := m.statusText()
 	m.t.Log(status)
 	for _, code := range []string{"below-target", "below-minimum", "extra-voter", "quarantine"} {

@@ -167,7 +167,7 @@ func (s Status) printController(w io.Writer, now time.Time) {
 	if s.Decision.Permitted && s.Mode != membership.Active {
 		mode += " (only the confirmed change is made)"
 	} else if s.Mode == membership.DryRun {
-		mode += " (nothing is changed)"
+		mode += " (no votes are moved)"
 	}
 	if s.Controller == nil {
 		fmt.Fprintln(w, wrapOn(w, mode+"; controller: "+s.ControllerNote, ""))
