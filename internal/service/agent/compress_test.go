@@ -39,8 +39,9 @@ func TestReportsAreCompressedForEachKindOfClient(t *testing.T) {
 	}
 	pull("", dictionary{}, "")
 	slow, _ := pull("gzip", dictionary{}, "gzip")
-	fast, size := pull("gzip", newDictionary([]byte("from before the agent's restart")), "gzip")
+	fast, _ := pull("gzip", newDictionary([]byte("from before the agent's restart")), "gzip")
 	for range 2 * maxDictionaries {
+		var size int
 		if fast, size = pull("gzip", fast, "zlib-dict"); size > 150 {
 			t.Errorf("26 new bytes took %d", size)
 		}
