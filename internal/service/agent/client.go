@@ -209,7 +209,9 @@ func (c *Client) readTLSAlert(ctx context.Context, h identity.RosterHost) error 
 
 // explainError adds the next step to an error that does not say it.
 func (c *Client) explainError(ctx context.Context, err error, h identity.RosterHost) error {
-	if strings.Contains(err.Error(), "client conn could not be established") || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
+	// The kernel reports a reset only once. If a write gets that error, the read just ends.
+	isReset := errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.ErrUnexpectedEOF)
+	if isReset || strings.Contains(err.Error(), "client conn could not be established") {
 		// In TLS 1.3 a host refuses a key only after the handshake. If its alert is faster than
 		// the request, HTTP/2 hides it. If it is slower, the request finds a closed connection.
 		// A read shows the alert itself.
