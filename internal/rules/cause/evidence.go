@@ -1,5 +1,7 @@
 package cause
 
+import "suffrage/fitness"
+
 // Evidence is what was measured during one period. A zero value means "not measured", and never leads to a finding.
 type Evidence struct {
 	// Period is how long the measurement took.
@@ -51,25 +53,8 @@ type Voter struct {
 	Load *Load `json:"load,omitempty"`
 }
 
-// Load is what a host's kernel has counted. Shares are from 0 to 1.
-type Load struct {
-	// CPU, Memory and IO are the shares of the time in which a process waited for that resource.
-	CPU    float64 `json:"cpu,omitempty"`
-	Memory float64 `json:"memory,omitempty"`
-	IO     float64 `json:"io,omitempty"`
-	// Busy is the share of the processor time that was used. It is set only if the kernel counts no pressure.
-	Busy float64 `json:"busy,omitempty"`
-	// Queued is the largest share of the time in which one thread of etcd waited for a processor. A thread that hangs does not wait.
-	Queued float64 `json:"queued,omitempty"`
-	// Steal is the share of the processor time that the hypervisor kept.
-	Steal float64 `json:"steal,omitempty"`
-	// Throttled is the share of the scheduler's periods in which etcd reached a CPU limit.
-	Throttled float64 `json:"throttled,omitempty"`
-	// MemoryUsed is the share of the memory that was not available. It is set only from FullMemory on.
-	MemoryUsed float64 `json:"memory_used,omitempty"`
-	// SwapIns is how many pages a second came back from swap.
-	SwapIns float64 `json:"swap_ins,omitempty"`
-}
+// Load is what a host's kernel has counted, as agents report it.
+type Load = fitness.Load
 
 // Link is what the kernel of one host knows about its packets to a voter.
 type Link struct {

@@ -87,8 +87,7 @@ func (v voter) evidence(period cause.Millis) cause.Voter {
 		e.Restarts = v.countRestarts()
 	}
 	if l := v.symptoms.Load; v.host.Reachable {
-		e.Load = &cause.Load{CPU: l.CPU, Memory: l.Memory, IO: l.IO, Busy: l.Busy, Queued: l.Queued, Steal: l.Steal, Throttled: l.Throttled,
-			MemoryUsed: l.MemoryUsed, SwapIns: l.SwapIns}
+		e.Load = &l
 	}
 	return e
 }

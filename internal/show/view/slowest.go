@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/cause"
 	"suffrage/membership"
 )
 
@@ -147,12 +147,7 @@ func (s Slowest) String() string { return HostsAre(s.Hosts, "slowest") + ": " + 
 var timedThings = map[fitness.Signal]string{fitness.RTT: "round trips", fitness.WALFsync: "disk syncs", fitness.BackendCommit: "disk commits"}
 
 // ListHosts is "h1, h2 and h3".
-func ListHosts(hosts []string) string {
-	if n := len(hosts) - 1; n > 0 {
-		return strings.Join(hosts[:n], ", ") + " and " + hosts[n]
-	}
-	return strings.Join(hosts, "")
-}
+func ListHosts(hosts []string) string { return cause.JoinNames(hosts) }
 
 // HostsAre is "h3 is slow" or "h1 and h2 are slow".
 func HostsAre(hosts []string, what string) string {
