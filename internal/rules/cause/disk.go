@@ -12,7 +12,7 @@ const (
 	// etcd's guidance for a p99.
 	fsyncGuidance  Millis = 10
 	commitGuidance Millis = 25
-	// stallTime is K3s's heartbeat. One fsync of that length matters, whatever the p99 is.
+	// stallTime is K3s's heartbeat. One fsync of that length matters, even if the p99 is low.
 	stallTime Millis = 500
 	// minSamples is the fewest samples whose median counts. A p99 needs minTailSamples.
 	minSamples     = 5

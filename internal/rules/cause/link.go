@@ -19,7 +19,7 @@ const (
 	lossyShare = 0.004
 	// lateShare of the time, spent waiting for late packets, makes a link slow.
 	lateShare = 0.05
-	// suspect is the severity from which a link no longer clears its two hosts.
+	// suspect is a severity. Only a link below it shows that both of its hosts have a good network.
 	suspect = 0.3
 )
 

@@ -18,7 +18,7 @@ const (
 type metricsLog struct {
 	previous probes.EtcdMetrics
 	at       time.Time
-	// pause is the longest time since then for which etcd or the whole host stood still. etcd's clock runs on meanwhile.
+	// pause is the longest standstill of etcd or of its host after that read. etcd's clock runs on meanwhile.
 	pause      time.Duration
 	stalls     timeline[fitness.DiskStall]
 	leaderless time.Duration

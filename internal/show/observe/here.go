@@ -42,7 +42,7 @@ func worseLoad(a, b cause.Load) cause.Load {
 	}
 }
 
-// watchOwnPauses measures how late this process wakes up. Its requests take that much longer, whatever the voters do.
+// watchOwnPauses measures how late this process wakes up. Its requests take that much longer, even with fast voters.
 func (o Options) watchOwnPauses(ctx context.Context) (pauses cause.Times) {
 	for begun := time.Now(); ctx.Err() == nil; begun = time.Now() {
 		sleep(ctx, o.pingInterval())
