@@ -45,7 +45,7 @@ var singleWays = []singleWay{
 			"internal/base/apiserver/client.go":       "client-go makes its client from a kubeconfig",
 			"internal/service/backup/s3_transport.go": "minio's transport has the settings that S3 needs",
 			"internal/service/notify/request.go":      "services on the internet get Go's default transport, and may redirect",
-			"internal/service/notify/sender.go":       "shoutrrr builds its requests with the default client, which only records them",
+			"internal/service/notify/recorder.go":     "shoutrrr gets a client that only records its requests",
 		},
 	},
 	{

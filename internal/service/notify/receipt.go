@@ -75,7 +75,6 @@ var receipts = map[string]receipt{
 	"rocketchat": fieldIs("success", "true"),
 	"signal":     func(a answer) bool { return a.status == http.StatusCreated },
 	"slack":      slackReceipt,
-	"teams":      connectorReceipt,
 	"telegram":   fieldIs("ok", "true"),
 	"zulip":      fieldIs("result", "success"),
 }

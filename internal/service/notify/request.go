@@ -11,8 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
-	"sync/atomic"
 
 	"suffrage/internal/base/httpclient"
 )
@@ -81,48 +79,4 @@ func checkRedirect(next *http.Request, via []*http.Request) error {
 		return nil // an Apps Script has run, and its output is there
 	}
 	return http.ErrUseLastResponse
-}
-
-// recorder notes the requests that shoutrrr builds, and sends none.
-type recorder struct{ requests []request }
-
-func (r *recorder) RoundTrip(req *http.Request) (*http.Response, error) {
-	var body []byte
-	if req.Body != nil {
-		defer req.Body.Close()
-		body, _ = io.ReadAll(req.Body) // it is in memory
-	}
-	r.requests = append(r.requests, request{method: req.Method, url: req.URL.String(), header: req.Header.Clone(), body: body})
-	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader("{}"))}, nil
-}
-
-// Half of shoutrrr's services use http.DefaultClient and take no other. Nothing else in the program uses it. It
-// goes to the recorder for the moment in which a service builds its requests, and to the network otherwise.
-var (
-	recordingMu sync.Mutex
-	recording   atomic.Pointer[recorder]
-)
-
-func init() { http.DefaultClient.Transport = divertedTransport{} }
-
-type divertedTransport struct{}
-
-func (divertedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if r := recording.Load(); r != nil {
-		return r.RoundTrip(req)
-	}
-	return http.DefaultTransport.RoundTrip(req)
-}
-
-// record returns the requests that build makes with http.DefaultClient.
-func record(build func() error) ([]request, error) {
-	recordingMu.Lock()
-	defer recordingMu.Unlock()
-	r := new(recorder)
-	recording.Store(r)
-	defer recording.Store(nil)
-	if err := build(); len(r.requests) == 0 { // later errors are about the recorder's answer
-		return nil, err
-	}
-	return r.requests, nil
 }

@@ -2,26 +2,15 @@ package notify
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
-	"fmt"
-	"net"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 
-	"github.com/nicholas-fedor/shoutrrr/pkg/router"
-	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/discord"
-	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/mattermost"
-	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/rocketchat"
-	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/signal"
-	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/slack"
-	"github.com/nicholas-fedor/shoutrrr/pkg/services/incident/pagerduty"
+	"github.com/nicholas-fedor/shoutrrr/pkg/services/chat/zulip"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/push/gotify"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/push/ntfy"
 	"github.com/nicholas-fedor/shoutrrr/pkg/services/push/pushbullet"
-	"github.com/nicholas-fedor/shoutrrr/pkg/services/push/pushover"
 	"github.com/nicholas-fedor/shoutrrr/pkg/types"
 )
 
@@ -33,20 +22,14 @@ type sendFunc func(context.Context, Message) error
 
 var errNoRecipient = errors.New("it names no recipient")
 
-// newSendFunc does not connect. It does not use the router's Locate, which hides why a URL is wrong.
-func newSendFunc(name string, u *url.URL) (sendFunc, error) {
-	if name == "matrix" {
-		return newMatrix(u)
+// newSendFunc does not connect. The name is one of serviceNames.
+func newSendFunc(name string, u *url.URL) (send sendFunc, err error) {
+	if own := ownServices[name]; own != nil {
+		return own(u)
 	}
-	if address := workflowAddress(u); name == "teams" && address != "" {
-		return func(ctx context.Context, m Message) error {
-			_, err := postJSON(address, adaptiveCard(m)).send(ctx, reportsNoError)
-			return err
-		}, nil
-	}
-	service, err := new(router.ServiceRouter).NewService(name)
+	service := shoutrrrServices()[name]
 	if custom, is := service.(types.CustomURLService); is && u.Scheme != name {
-		u, err = custom.GetConfigURLFromCustom(u)
+		u, err = custom.GetServiceURLFromCustom(u)
 	}
 	if err == nil {
 		err = service.Initialize(u, nil)
@@ -54,7 +37,7 @@ func newSendFunc(name string, u *url.URL) (sendFunc, error) {
 	if err != nil {
 		return nil, err
 	}
-	if receipts[name] == nil { // e-mail, Lark and WeCom take no other client, and check the answer themselves
+	if receipts[name] == nil { // e-mail, Lark and WeCom check the answer themselves
 		return func(_ context.Context, m Message) error { return service.Send(format(name, m)) }, nil
 	}
 	return func(ctx context.Context, m Message) error {
@@ -82,33 +65,20 @@ func format(service string, m Message) (string, *types.Params) {
 	return m.String(), &types.Params{}
 }
 
-// buildRequests uses no network. A service that has its own client gets the diverted one.
+// buildRequests uses no network.
 func buildRequests(name string, service types.Service, m Message) (requests []request, err error) {
 	skipVerify := false
 	switch s := service.(type) {
 	case *gotify.Service:
 		return gotifyRequests(*s.Config, m)
-	case *signal.Service:
-		return signalRequests(s.Config, m), nil
-	case *slack.Service:
-		return slackRequests(s.Config, m), nil
 	case *pushbullet.Service:
 		return pushbulletRequests(s.Config, m), nil
+	case *zulip.Service:
+		return zulipRequests(s.Config, m), nil
 	case *ntfy.Service:
-		s.SetHTTPClient(http.DefaultClient) // each time, or it adds the title to those before
 		skipVerify = s.Config.DisableTLSVerification
-	case *discord.Service:
-		s.HTTPClient = http.DefaultClient
-	case *mattermost.Service:
-		s.GetHTTPClient().Transport = divertedTransport{}
-	case *pagerduty.Service:
-		s.SetHTTPClient(http.DefaultClient)
-	case *pushover.Service:
-		s.Client = http.DefaultClient
-	case *rocketchat.Service:
-		s.Client = http.DefaultClient
 	}
-	requests, err = record(func() error { return service.Send(format(name, m)) })
+	requests, err = record(name, service, m)
 	for i := range requests {
 		requests[i].skipVerify = skipVerify
 		if name == "discord" { // otherwise it answers before it saves the message, and hides a failure
@@ -125,7 +95,7 @@ func addQuery(address, parameter string) string {
 	return address + "?" + parameter
 }
 
-// gotifyRequests leaves the token to the server. Shoutrrr's Send refuses those of Gotify 3.
+// gotifyRequests leaves the token to the server. Shoutrrr's Send refuses a form that it does not know.
 func gotifyRequests(c gotify.Config, m Message) ([]request, error) {
 	c.Path = strings.TrimSuffix(c.Path, "/") // shoutrrr would double the slash
 	address, err := new(gotify.DefaultURLBuilder).BuildURL(&c)
@@ -149,25 +119,7 @@ func baseURL(disableTLS bool, host string) string {
 	return "https://" + host
 }
 
-func signalRequests(c *signal.Config, m Message) []request {
-	authorization := ""
-	if c.Token != "" {
-		authorization = "Bearer " + c.Token
-	} else if c.User != "" {
-		authorization = "Basic " + base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%s:%s", c.User, c.Password))
-	}
-	payload := map[string]any{"message": m.String(), "number": c.Source, "recipients": c.Recipients}
-	return []request{postJSON(baseURL(c.DisableTLS, net.JoinHostPort(c.Host, strconv.Itoa(c.Port)))+"/v2/send", payload).with("Authorization", authorization)}
-}
-
-func slackRequests(c *slack.Config, m Message) []request {
-	payload := slack.CreateJSONPayload(c, m.String())
-	if c.Token.IsAPIToken() {
-		return []request{postJSON("https://slack.com/api/chat.postMessage", payload).with("Authorization", c.Token.Authorization())}
-	}
-	return []request{postJSON(c.Token.WebhookURL(), payload)}
-}
-
+// pushbulletRequests has the token. Shoutrrr's Send loses it when it gets another client.
 func pushbulletRequests(c *pushbullet.Config, m Message) (requests []request) {
 	for _, target := range c.Targets {
 		push := pushbullet.NewNotePush(m.String(), c.Title)
@@ -177,26 +129,14 @@ func pushbulletRequests(c *pushbullet.Config, m Message) (requests []request) {
 	return requests
 }
 
-// workflowAddress returns the address of the Teams workflow in teams+ADDRESS or teams://?host=ADDRESS, or "".
-// Shoutrrr's own service knows only connectors, which Microsoft has retired.
-func workflowAddress(u *url.URL) string {
-	address, pasted := strings.CutPrefix(u.String(), "teams+")
-	if !pasted {
-		address = u.Query().Get("host")
+// zulipRequests uses the message type that every Zulip knows. Shoutrrr's Send needs Zulip 9, and first asks the server
+// for its limits.
+func zulipRequests(c *zulip.Config, m Message) []request {
+	form := zulip.CreatePayload(c, m.String())
+	if c.Type == "" {
+		form.Set("type", "stream")
 	}
-	if !strings.Contains(address, "/workflows/") {
-		return ""
-	}
-	return address
-}
-
-// adaptiveCard is the payload that Teams's workflows for webhooks expect.
-func adaptiveCard(m Message) any {
-	type object = map[string]any
-	blocks := []object{{"type": "TextBlock", "text": m.title, "weight": "Bolder", "wrap": true}}
-	for line := range strings.SplitSeq(m.body, "\n") {
-		blocks = append(blocks, object{"type": "TextBlock", "text": line, "wrap": true})
-	}
-	card := object{"type": "AdaptiveCard", "version": "1.2", "body": blocks}
-	return object{"type": "message", "attachments": []object{{"contentType": "application/vnd.microsoft.card.adaptive", "content": card}}}
+	address := url.URL{Scheme: "https", User: url.UserPassword(c.BotMail, c.BotKey), Host: c.Host, Path: "/api/v1/messages"}
+	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}
+	return []request{{method: http.MethodPost, url: address.String(), header: header, body: []byte(form.Encode())}}
 }

@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/nicholas-fedor/shoutrrr/pkg/router"
-
 	"suffrage/internal/base/text"
 	"suffrage/internal/host/secret"
 )
@@ -44,12 +42,6 @@ func (s *Service) Name() string {
 		return scheme
 	}
 	return "unknown"
-}
-
-// serviceNames leaves out the service that only logs.
-func serviceNames() []string {
-	names := slices.Sorted(slices.Values(new(router.ServiceRouter).ListServices()))
-	return slices.DeleteFunc(names, func(name string) bool { return name == "logger" })
 }
 
 // Check finds the mistakes in the URL that show without a connection.

@@ -142,6 +142,7 @@ func TestErrorsHideTheURL(t *testing.T) {
 		"smtp://" + mails + "/?from=zq@example.test&to=zq@a.test,zq@b.test":      "several recipients",
 		"ntfy://zq:%zq@127.0.0.1/zq":                                             "no URL",
 		server.URL + "/zq":                                                       "generic+",
+		"teams+" + server.URL + "/zq":                                            "no webhook of Teams",
 		"zq":                                                                     "ntfy, ",
 	} {
 		err := send(t, url)
