@@ -6,13 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/host/tailnet"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -109,9 +108,6 @@ func (h Host) checkK3sNodeName(u host.K3sUnit, s host.Settings) []Check {
 	return nil
 }
 
-// tailnets are where Tailscale's addresses lie (tailscale.com/kb/1015 and 1121).
-var tailnets = []netip.Prefix{netip.MustParsePrefix("100.64.0.0/10"), netip.MustParsePrefix("fd7a:115c:a1e0::/48")}
-
 // CheckK3sNodeIP checks that K3s would give its etcd this host's mesh address as the peer URL. If the owner has
 // set no node-ip, Suffrage sets it when the host gets a vote.
 func (h Host) CheckK3sNodeIP(ctx context.Context, s host.Settings) []Check {
@@ -122,7 +118,7 @@ func (h Host) CheckK3sNodeIP(ctx context.Context, s host.Settings) []Check {
 	}
 	vpn := s.UsesVPN() && h.isEtcdInVPN(ctx) // K3s then replaces node-ip with the VPN's address
 	switch {
-	case vpn && !slices.ContainsFunc(tailnets, func(p netip.Prefix) bool { return p.Contains(h.Entry.Address) }):
+	case vpn && !tailnet.IsAddress(h.Entry.Address):
 		return []Check{wrong(name, "vpn-auth is set: with it this K3s gives its etcd the VPN's address in place of node-ip "+address+" (k3s-io/k3s#14515)",
 			"let this host leave the fleet, and join with --address and its address in the VPN")}
 	case ip == "" && s.NeedsTwoAddresses() && !h.hasDatastoreDir():

@@ -3,14 +3,17 @@ package tailnet
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
+
+	"tailscale.com/client/local"
+	"tailscale.com/client/tailscale/apitype"
+	"tailscale.com/net/tsaddr"
 
 	"suffrage/internal/base/httpclient"
 )
@@ -21,13 +24,10 @@ const (
 	maxAnswer    = 1 << 20
 )
 
-var (
-	ipv4Range = netip.MustParsePrefix("100.64.0.0/10")
-	ipv6Range = netip.MustParsePrefix("fd7a:115c:a1e0::/48")
-)
-
 // IsAddress reports whether Tailscale gives such addresses to devices.
-func IsAddress(a netip.Addr) bool { return ipv4Range.Contains(a) || ipv6Range.Contains(a) }
+func IsAddress(a netip.Addr) bool {
+	return tsaddr.CGNATRange().Contains(a) || tsaddr.TailscaleULARange().Contains(a)
+}
 
 // Caller is a device of the tailnet.
 type Caller struct {
@@ -49,51 +49,51 @@ func (c Caller) ListedAs(list []string) string {
 	return ""
 }
 
-// whoisAnswer is the part of tailscaled's answer that identifies a device.
-type whoisAnswer struct {
-	Node struct {
-		Name    string
-		Tags    []string
-		Expired bool
-		// UnsignedPeerAPIOnly marks a device from outside the tailnet, such as a server of Funnel.
-		UnsignedPeerAPIOnly bool
-	}
-	UserProfile struct{ LoginName string }
-}
-
 // Whois asks the tailscaled behind a socket which device has an address. It sends no port, because tailscaled
 // would then also match the connections that it forwards.
 func Whois(ctx context.Context, socket string, address netip.Addr) (Caller, error) {
-	url := "http://local-tailscaled.sock/localapi/v0/whois?addr=" + address.WithZone("").String()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return Caller{}, err
-	}
-	resp, err := httpclient.New(whoisTimeout, httpclient.Options{Dial: httpclient.DialSocket(socket), SingleUse: true}).Do(req)
-	if err != nil {
-		return Caller{}, fmt.Errorf("ask tailscaled: %w", err)
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusNotFound {
+	ctx, cancel := context.WithTimeout(ctx, whoisTimeout)
+	defer cancel()
+	client := local.Client{OmitAuth: true, Transport: boundedTransport{socket}}
+	answer, err := client.WhoIs(ctx, address.WithZone("").String())
+	_, tooLong := errors.AsType[*http.MaxBytesError](err)
+	switch {
+	case errors.Is(err, local.ErrPeerNotFound):
 		return Caller{}, nil
+	case tooLong:
+		return Caller{}, fmt.Errorf("the answer of tailscaled at %s is longer than %d bytes", socket, maxAnswer)
+	case err != nil:
+		return Caller{}, fmt.Errorf("ask tailscaled at %s: %w", socket, err)
 	}
-	if resp.StatusCode != http.StatusOK {
-		return Caller{}, fmt.Errorf("tailscaled at %s answers %s", socket, resp.Status)
-	}
-	var answer whoisAnswer
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&answer); err != nil {
-		return Caller{}, fmt.Errorf("read the answer of tailscaled at %s: %w", socket, err)
-	}
-	return answer.caller(), nil
+	return callerOf(answer), nil
 }
 
-func (a whoisAnswer) caller() (c Caller) {
+// boundedTransport restricts Tailscale's client. By itself, that reads answers of any length, follows redirects, and
+// copies a whole answer into its error.
+type boundedTransport struct{ socket string }
+
+func (t boundedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := httpclient.NewTransport(httpclient.Options{Dial: httpclient.DialSocket(t.socket), SingleUse: true}).RoundTrip(req)
+	if err != nil {
+		return nil, fmt.Errorf("no answer: %w", err) // the client runs systemctl if it sees a bare dial error
+	}
+	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusNotFound {
+		return nil, errors.Join(fmt.Errorf("it answers %s", resp.Status), resp.Body.Close())
+	}
+	resp.Body = http.MaxBytesReader(nil, resp.Body, maxAnswer)
+	return resp, nil
+}
+
+func callerOf(a *apitype.WhoIsResponse) (c Caller) {
+	if a == nil || a.Node == nil {
+		return c
+	}
 	c.Device, _, _ = strings.Cut(a.Node.Name, ".")
 	switch {
-	case a.Node.Expired || a.Node.UnsignedPeerAPIOnly:
+	case a.Node.Expired || a.Node.UnsignedPeerAPIOnly: // the latter is from outside the tailnet, such as a server of Funnel
 	case len(a.Node.Tags) > 0: // a tagged device does not act for the user who has registered it
 		c.Names = a.Node.Tags
-	case a.UserProfile.LoginName != "":
+	case a.UserProfile != nil && a.UserProfile.LoginName != "":
 		c.Names = []string{a.UserProfile.LoginName}
 	}
 	return c

@@ -24,6 +24,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
+	"suffrage/internal/host/tailnet"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/membership"
@@ -99,7 +100,7 @@ func (r *run) preferNodeIP(given host.Settings) (netip.Addr, error) {
 		}
 	}
 	to, err := r.chooseAddress()
-	if err == nil && r.Address == "" && isTailscale(to) != isTailscale(r.from) {
+	if err == nil && r.Address == "" && tailnet.IsAddress(to) != tailnet.IsAddress(r.from) {
 		err = config.Invalid(fmt.Errorf("nothing was changed: only one of %s and %s is Tailscale's: choose the new address with --address", r.from, to))
 	}
 	return to, err

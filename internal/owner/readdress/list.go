@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/host/tailnet"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/service/admission"
@@ -37,16 +38,11 @@ func MoveStandby(ctx context.Context, s settings.Settings, key *identity.Key) er
 	if err != nil {
 		return err
 	}
-	if isTailscale(self.Address) && !isTailscale(at.Address) {
+	if tailnet.IsAddress(self.Address) && !tailnet.IsAddress(at.Address) {
 		return advice.Errorf("%s is Tailscale's, which is down; to give it up run here: %s",
 			self.Address, advice.Sudo("suffrage cluster readdress"))
 	}
 	return registerAddress(ctx, s, key, at.Address, netip.AddrPort{}, false)
-}
-
-// isTailscale reports whether an address is in one of Tailscale's ranges.
-func isTailscale(a netip.Addr) bool {
-	return netip.MustParsePrefix("100.64.0.0/10").Contains(a) || netip.MustParsePrefix("fd7a:115c:a1e0::/48").Contains(a)
 }
 
 // registerAddress has the CA list this host at a new address, and saves the new list and certificate. caAddress is
