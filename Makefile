@@ -215,7 +215,7 @@ life: lab
 # with apt what is missing.
 package-test: build release
 	@set -e; released=$$(mesh-tests/released.sh 6d1e44e); \
-	command -v rpmlint >/dev/null || { apt-get update -q; DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends rpm rpmlint; } >&2; \
+	command -v rpmlint >/dev/null || mesh-tests/apt.sh rpm rpmlint; \
 	export SUFFRAGE_PACKAGES=$(CURDIR)/bin/release SUFFRAGE_RELEASED=$$released SUFFRAGE_BIN=$(CURDIR)/$(BIN); \
 	go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/package; \
 	for suite in bookworm trixie; do \

@@ -48,8 +48,7 @@ install_tools() {
   command -v jq >/dev/null || missing+=(jq)
   command -v nft >/dev/null || missing+=(nftables)
   /usr/bin/python3 -c 'import etcd3' 2>/dev/null || missing+=(python3-grpcio python3-etcd3)
-  [ ${#missing[@]} = 0 ] ||
-    { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}"; }
+  mesh-tests/apt.sh "${missing[@]}"
 }
 
 require_root() {
@@ -63,6 +62,10 @@ require_root() {
 as_user() (
   home=/var/cache/suffrage-nobody
   nobody=(setpriv --reuid nobody --regid "$(id -g nobody)" --clear-groups)
+  if grep -qsx 1 /proc/sys/kernel/apparmor_restrict_unprivileged_userns; then
+    echo "AppArmor restricts user namespaces here, so some tests skip without root."
+    echo "To run them: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0"
+  fi
   tree=$(mktemp -d) || exit
   trap 'rm -rf "$tree"' EXIT
   git ls-files -z --cached --others --exclude-standard | tar -c --null -T - --ignore-failed-read | tar -x -C "$tree" &&

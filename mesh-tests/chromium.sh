@@ -5,9 +5,5 @@
 set -euo pipefail
 
 find() { command -v chromium || command -v chromium-browser || command -v google-chrome; }
-if ! find >/dev/null; then
-  echo "installing Debian's chromium (once)" >&2
-  install() { DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends chromium >&2; }
-  install || { apt-get -q update >&2 && install; }
-fi
+find >/dev/null || "$(dirname "$0")/apt.sh" chromium
 find

@@ -12,7 +12,8 @@ fi
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/suffrage/$name
 if [ ! -x "$cache/bin/$program" ] || [ -e "$cache.part" ]; then
   if ! command -v micromamba >/dev/null; then
-    echo "conda.sh: there is no $program. Put it on the PATH, or install micromamba" >&2
+    echo "conda.sh: install micromamba, which fetches $*." >&2
+    [ -n "${CONDA_ONLY:-}" ] || echo "Or put $program on the PATH." >&2
     exit 1
   fi
   echo "fetching conda-forge's $* (once)" >&2

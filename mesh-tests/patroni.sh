@@ -5,6 +5,7 @@ set -euo pipefail
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/suffrage/patroni
 if [ ! -x "$cache/bin/patroni" ]; then
+  command -v apt-get >/dev/null || { echo "TestPatroni needs apt. Run it on Debian or Ubuntu." >&2; exit 1; }
   echo "fetching Debian's patroni, postgresql and etcd-client (once)" >&2
   mkdir -p "${cache%/*}"
   work=$(mktemp -d "${cache%/*}/.patroni-XXXXXX")

@@ -10,8 +10,10 @@ runs:
     - uses: mamba-org/setup-micromamba@v2
     - shell: bash
       run: |
-        sudo apt-get update -q
-        sudo apt-get install -y -q --no-install-recommends debian-archive-keyring
+        # Tests without root mount file systems in user namespaces, which Ubuntu restricts.
+        sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+        # Some tests run the program as another user, and the clone is in this folder.
+        chmod o+x "$HOME"
         sudo git config --system --add safe.directory "$PWD"
         # Docker's firewall would drop the packets between the hosts on the lab's bridge.
         sudo iptables -P FORWARD ACCEPT
