@@ -63,7 +63,7 @@ check: ## run parts outside the gate (MINUTES=40 or PART=NAME)
 # The gate and all parts on one commit. It takes hours. A second run leaves out the parts that have passed on that commit.
 release-check: ## run the gate and all parts on one commit; takes hours
 	@test -x '$(K3S_BIN)' || { echo "It needs a real K3s. Run: make release-check K3S_BIN=/usr/local/bin/k3s" >&2; exit 1; }
-	@test -z "$$(git status --porcelain -- . ':!.ci/results')" || \
+	@test -z "$$(git status --porcelain)" || \
 	  { echo "It checks a commit, and this tree has changes. Commit them, or run: git stash -u" >&2; exit 1; }
 	bash .ci/run
 	PART=all .ci/check

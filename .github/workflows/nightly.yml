@@ -46,6 +46,9 @@ jobs:
           chmod +x "$RUNNER_TEMP/k3s"
           echo "K3S_BIN=$RUNNER_TEMP/k3s" >>"$GITHUB_ENV"
       - run: sudo env "PATH=$PATH" make check PART="$PART" K3S_BIN="${K3S_BIN:-}"
+      - name: Show the part's result
+        if: ${{ !cancelled() }}
+        run: sudo grep "^$PART " /root/.cache/suffrage/results | tee -a "$GITHUB_STEP_SUMMARY"
 
   # Vulnerabilities appear without a commit.
   govulncheck:

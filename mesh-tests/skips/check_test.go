@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/fstest"
 )
 
 // standIns replace the programs that .ci/check calls. The part that FAILING names fails, and the one that SKIPPING
@@ -44,30 +45,30 @@ removed passed c1 1 2020-01-01T00:00:00Z
 			"new:never:- old:passed:c1 recent:passed:c2 long:passed:c1 broken:failed:c2 real:no-k3s:c2", 1},
 		{"a release continues on its commit", "PART=all K3S_BIN=/bin/sh", "broken new real long old",
 			"new:passed:c2 old:passed:c2 recent:passed:c2 long:passed:c2 broken:passed:c2 real:passed:c2", 0},
+		{"another cache starts without a table", "XDG_CACHE_HOME=empty MINUTES=1", "new", "", 0},
 		{"an unknown part", "PART=nwe", "", "", 2},
 		{"no number", "MINUTES=1h", "", "", 2},
 		{"no program", "K3S_BIN=/", "", "", 2},
 	} {
 		t.Run(tt.why, func(t *testing.T) {
-			ci := filepath.Join(t.TempDir(), ".ci")
-			if err := os.Mkdir(ci, 0o700); err != nil {
+			home := t.TempDir()
+			if err := os.CopyFS(home, fstest.MapFS{
+				".cache/suffrage/results": {Data: []byte(results)},
+				"clone/.ci/parts":         {Data: []byte(parts)},
+				"clone/.ci/check":         {Data: []byte(readFile(root + "/.ci/check"))},
+				"clone/.ci/stages.sh":     {Data: []byte(readFile(root+"/.ci/stages.sh") + standIns)},
+			}); err != nil {
 				t.Fatal(err)
 			}
-			for name, content := range map[string]string{"parts": parts, "results": results,
-				"check": readFile(root + "/.ci/check"), "stages.sh": readFile(root+"/.ci/stages.sh") + standIns} {
-				if err := os.WriteFile(filepath.Join(ci, name), []byte(content), 0o600); err != nil {
-					t.Fatal(err)
-				}
-			}
-			cmd := exec.Command("bash", filepath.Join(ci, "check"))
-			cmd.Env = append(strings.Fields("COMMIT=c2 FAILING= SKIPPING= "+tt.env), "PATH="+os.Getenv("PATH"))
+			cmd := exec.Command("bash", filepath.Join(home, "clone/.ci/check"))
+			cmd.Env = append(strings.Fields("COMMIT=c2 FAILING= SKIPPING= "+tt.env), "PATH="+os.Getenv("PATH"), "HOME="+home)
 			out, _ := cmd.CombinedOutput()
 			// Only a part that asks for K3s may see it. The others would test it in place of the stand-in.
 			ran := joinMatches(`(?m)^ran (\w+) K3S_BIN=$`, string(out))
 			if code := cmd.ProcessState.ExitCode(); code != tt.code || ran != tt.ran {
 				t.Errorf("exit code %d after %q, want %d after %q:\n%s", code, ran, tt.code, tt.ran, out)
 			}
-			table := readFile(filepath.Join(ci, "results"))
+			table := readFile(filepath.Join(home, ".cache/suffrage/results"))
 			if rows := joinMatches(`\n(\S+) +(\S+) +(\S+)`, table); tt.rows != "" && rows != tt.rows || tt.rows == "" && table != results {
 				t.Errorf("want the rows %q:\n%s", tt.rows, table)
 			}
