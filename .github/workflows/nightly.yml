@@ -1,4 +1,4 @@
-# Each part of .ci/parts, on a machine of its own.
+# Each part of .ci/parts, on a machine of its own. The part that needs a clone of k3s-ansible is left out.
 name: Nightly
 
 on:
@@ -19,7 +19,7 @@ jobs:
         with:
           persist-credentials: false
       - id: parts
-        run: echo "parts=$(grep -oE '^[a-z0-9-]+' .ci/parts | jq -Rcn '[inputs]')" >>"$GITHUB_OUTPUT"
+        run: echo "parts=$(grep -v K3S_ANSIBLE .ci/parts | grep -oE '^[a-z0-9-]+' | jq -Rcn '[inputs]')" >>"$GITHUB_OUTPUT"
 
   part:
     needs: list

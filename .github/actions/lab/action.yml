@@ -12,7 +12,7 @@ runs:
       run: |
         # Tests without root mount file systems in user namespaces, which Ubuntu restricts.
         sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-        # Some tests run the program as another user, and the clone is in this folder.
+        # The clone is in this folder, which root could not enter from a user namespace.
         chmod o+x "$HOME"
         sudo git config --system --add safe.directory "$PWD"
         # Docker's firewall would drop the packets between the hosts on the lab's bridge.
