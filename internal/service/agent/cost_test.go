@@ -23,7 +23,7 @@ import (
 //
 //	SUFFRAGE_AGENT_COST=2m go test -run TestAgentCost -v ./internal/service/agent
 //
-// docs/2-install/requirements.md has the current figures.
+// docs/7-background/performance.md has the current figures.
 func TestAgentCost(t *testing.T) {
 	length, err := time.ParseDuration(os.Getenv("SUFFRAGE_AGENT_COST"))
 	if err != nil {
