@@ -34,13 +34,20 @@ func guardVersions(a *assessment, c change) []Refusal {
 				fmt.Sprintf("etcd %s runs on %s: %s", cmp.Or(m.Version, "of an unknown version"), m.Label(), why),
 				advice.Textf("%s%s", next, whatRuns)))
 		}
-		if first := voters[0].Version; m.Version != first && m.Version != "" {
+		if first := voters[0].Version; m.Version != first && m.Version != "" && !a.toleratesSkew(c, first, m.Version) {
 			out = append(out, hold(VersionSkew, m.Label(),
 				fmt.Sprintf("%s runs etcd %s, but %s runs %s", m.Label(), m.Version, voters[0].Label(), first),
 				"finish the upgrade: all voters must run the same version"))
 		}
 	}
 	return out
+}
+
+// toleratesSkew reports whether a fleet that urgently needs voters may grow with two patch releases of etcd. After an
+// upgrade of Suffrage, new members run its etcd beside one that has not restarted. With fewer than three voters
+// that restart would stop all writes, so the upgrade can only be finished afterwards.
+func (a *assessment) toleratesSkew(c change, one, other string) bool {
+	return c.kind == Grow && a.in.Policy.Distro().OwnMember && a.isResizeUrgent() && minorOf(one) == minorOf(other)
 }
 
 // whyEtcdUnsafe says what is wrong with a version of etcd, or returns "". docs/reference/etcd.md#unsafe-versions
