@@ -209,7 +209,7 @@ life: PARALLEL = $(shell n=$$(($$(nproc) / $(CORES_EACH))); echo $$((n < 1 ? 1 :
 life: lab ## run random lives of a fleet on booted hosts
 	@set -e; root=$$(mesh-tests/$(if $(K3S_BIN),pods,root).sh); $(if $(RELEASE),released=$$(mesh-tests/released.sh $(RELEASE));) \
 	SUFFRAGE_ROOT=$$root K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(LAB) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
-	  SUFFRAGE_LIFE_RELEASE='$(RELEASE)' SUFFRAGE_LIFE_LAST_RELEASE=$(firstword $(RELEASES)) \
+	  SUFFRAGE_LIFE_RELEASE='$(RELEASE)' SUFFRAGE_LIFE_LAST_RELEASE=$(lastword $(RELEASES)) \
 	  SUFFRAGE_LIFE_PROGRAM=$(if $(RELEASE),$$released/suffrage,$(LAB)) SUFFRAGE_LIFE_TREE=$(if $(RELEASE),$$released/tree,$(CURDIR)) \
 	  SUFFRAGE_LIFE_SEED='$(SEED)' SUFFRAGE_LIFE_LIVES='$(LIVES)' SUFFRAGE_LIFE_STEPS='$(STEPS)' SUFFRAGE_LIFE_SETUPS='$(SETUPS)' \
 	  SUFFRAGE_LIFE_CORES='$(CORES)' SUFFRAGE_LIFE_PLANS='$(abspath $(foreach plan,$(PLAN),$(or $(wildcard $(plan)),$(plan))))' \
@@ -219,7 +219,7 @@ life: lab ## run random lives of a fleet on booted hosts
 # installs and goes on Debian 12 and 13: mesh-tests/README.md. It needs root, and installs
 # with apt what is missing.
 package-test: build release ## install and remove the packages on booted hosts
-	@set -e; released=$$(mesh-tests/released.sh 6d1e44e); \
+	@set -e; released=$$(mesh-tests/released.sh $(firstword $(ALL_RELEASES))); \
 	command -v rpmlint >/dev/null || mesh-tests/apt.sh rpm rpmlint; \
 	export SUFFRAGE_PACKAGES=$(CURDIR)/bin/release SUFFRAGE_RELEASED=$$released SUFFRAGE_BIN=$(CURDIR)/$(BIN); \
 	go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/package; \
@@ -298,7 +298,9 @@ endif
 
 # What was released keeps working: mesh-tests/README.md. Each release is built from git
 # first, once. RELEASES=d22dfe0 compares with that one only.
-RELEASES ?= 37b5dc20 375f8003 5d503ab9 d22dfe0 6d1e44e
+ALL_RELEASES = $(shell awk '/^[[:alnum:]]/ { print $$1 }' mesh-tests/upgrade/releases.txt)
+LAST_RELEASE = $(lastword $(ALL_RELEASES))
+RELEASES    ?= $(ALL_RELEASES)
 upgrade-test: build ## test that what was released keeps working
 	@set -e; for release in $(RELEASES); do \
 	  echo "== release $$release"; folder=$$(mesh-tests/released.sh $$release); \

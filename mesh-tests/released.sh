@@ -12,16 +12,15 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 release=${1:-}
-# By default a release promises every package that another module can import, except the labs. Older
-# releases promise only those in the program, so not the test helpers.
+if ! read -r _ commit promised < <(awk -v name="$release" '/^[^#]/ && $1 == name ""' mesh-tests/upgrade/releases.txt); then
+  echo "released.sh: '$release' is not a release. See mesh-tests/upgrade/releases.txt." >&2
+  exit 2
+fi
 packages= within=./...
-case $release in
-  6d1e44e) commit=6d1e44e91c7a1d5adbeba08b0efb011a1e666ca8 packages='fitness membership probes lease snapshots' ;;
-  d22dfe0) commit=d22dfe0b787490dec4d7bf05506119fe7e1685fa within='-deps ./cmd/suffrage' ;;
-  5d503ab9) commit=5d503ab9a7d8d3c1d4e4d4d416b2e3a5c07681dd within='-deps ./cmd/suffrage' ;;
-  375f8003) commit=375f800390da1eb0069e4afeea631dd38de81cb2 ;;
-  37b5dc20) commit=37b5dc2036694d05b9e87516bee70755310db39f ;;
-  *) echo "released.sh: '$release' is not a release. See RELEASES in the Makefile." >&2; exit 2 ;;
+case $promised in
+  all) ;;
+  program) within='-deps ./cmd/suffrage' ;;
+  *) packages=$promised ;;
 esac
 keep=$PWD/mesh-tests/upgrade/testdata/keep.go
 
@@ -32,7 +31,8 @@ fi
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/suffrage/releases
 mkdir -p "$cache"
 cache=$(cd "$cache" && pwd -P) # tests compare the program's path with /proc/PID/exe
-out=$cache/$release-$({ echo "$commit"; go env GOVERSION GOARCH; cat mesh-tests/released.sh "$keep"; } | sha256sum | cut -c1-12)
+digest=$({ echo "$commit $promised"; go env GOVERSION GOARCH; cat mesh-tests/released.sh "$keep"; } | sha256sum)
+out=$cache/$release-${digest:0:12}
 
 # One clone builds, and the others wait for it. A finished folder never changes, so its users need no lock.
 exec 9>"$cache/$release.lock"

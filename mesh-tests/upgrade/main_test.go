@@ -1,28 +1,36 @@
 package upgrade
 
 import (
+	_ "embed"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 )
 
 // here is the root of this tree.
 const here = "../.."
 
-// The releases, as released.sh names them.
-const (
-	first  = "6d1e44e"
-	second = "d22dfe0"
-	third  = "5d503ab9"
-	fourth = "375f8003"
-	fifth  = "37b5dc20"
-)
+//go:embed releases.txt
+var releaseList string
 
-// releases has all of them, the oldest first.
-var releases = []string{first, second, third, fourth, fifth}
+// releases has the names of all releases, the oldest first.
+var releases = readReleases()
+
+// Some tests make exceptions for these releases.
+var first, second, third, fourth, fifth = releases[0], releases[1], releases[2], releases[3], releases[4]
+
+func readReleases() (names []string) {
+	for line := range strings.Lines(releaseList) {
+		if fields := strings.Fields(line); len(fields) > 0 && !strings.HasPrefix(line, "#") {
+			names = append(names, fields[0])
+		}
+	}
+	return names
+}
 
 // release is the one that this run compares with. make upgrade-test runs once for each.
 var release = os.Getenv("SUFFRAGE_RELEASE")
