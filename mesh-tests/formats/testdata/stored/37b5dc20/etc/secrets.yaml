@@ -1,0 +1,3 @@
+heartbeat_url: https://ping.example/own
+notify:
+    - ntfy://ntfy.example/own

@@ -1,0 +1,4 @@
+package fleet
+
+// RecordStart writes etcd-start.json.
+var RecordStart = recordStart
