@@ -6,6 +6,9 @@ import (
 	"suffrage/internal/daemon"
 )
 
+// extraAgentParts is empty in the released program. Only lab.go adds one.
+var extraAgentParts []daemon.AgentPart
+
 func newAgentCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "agent",
@@ -36,7 +39,7 @@ or a disk still hung at the end; 2 wrong settings, key or host list.`,
 		Example: "  suffrage agent --config /etc/suffrage/suffrage.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return daemon.RunAgent(c.Context(), configPath(c), newLog(c))
+			return daemon.RunAgent(c.Context(), configPath(c), newLog(c), extraAgentParts...)
 		},
 	}
 }

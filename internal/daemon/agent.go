@@ -36,8 +36,12 @@ import (
 	"suffrage/membership/kube"
 )
 
-// RunAgent measures this host and carries out orders until the context ends.
-func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
+// AgentPart adds one job to the options of an agent.
+type AgentPart func(*agent.Options) error
+
+// RunAgent measures this host and carries out orders until the context ends. Each extra part may change the
+// agent's options before it starts.
+func RunAgent(ctx context.Context, path string, log *slog.Logger, extra ...AgentPart) error {
 	if waitWhileRemoved(ctx, path, log) {
 		return nil
 	}
@@ -128,6 +132,11 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger) error {
 	o.Heartbeat = func(ctx context.Context) (bool, error) { return sendHeartbeat(ctx, s) }
 	heir := newHeir(s, key, log)
 	o.Inheritance = func(ctx context.Context, to string) (any, error) { return heir.Give(ctx, to) }
+	for _, add := range extra {
+		if err := add(&o); err != nil {
+			return err
+		}
+	}
 	a, err := agent.New(o)
 	if err != nil {
 		return err

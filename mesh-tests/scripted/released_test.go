@@ -23,7 +23,7 @@ func TestReleasedProgramHasNoScript(t *testing.T) {
 		}
 		for _, word := range []string{"SUFFRAGE_LAB", `"suffrage/mesh-tests/`} {
 			if bytes.Contains(source, []byte(word)) {
-				t.Errorf("%s has %s: only the overlay of mesh-tests/lab.sh may", path, word)
+				t.Errorf("%s has %s: only files with the build tag suffragelab may", path, word)
 			}
 		}
 	}

@@ -1,8 +1,8 @@
 // Package scripted tells the agents of a lab which samples to report. So a busy machine does not decide
 // who is fit, and a short agent.period costs almost nothing.
 //
-// Only the lab program follows a script. mesh-tests/lab.sh builds it, with testdata/agent.go laid over
-// internal/service/agent. Without Variable in its environment it measures as the released program does.
+// Only the lab program follows a script. mesh-tests/lab.sh builds it, with a build tag that passes Attach
+// to the agent. Without Variable in its environment it measures as the released program does.
 //
 // The script gives only the numbers. The real probes still run, at most twice a second, and they decide
 // whether a sample has a number at all. So a host that is off loses its pings, a full disk fails its

@@ -33,6 +33,7 @@ type Agent struct {
 	instance string
 	store    *store
 	file     *recordFile
+	pace     Pace
 	schedule *schedule
 	roster   *identity.Followed
 	stop     context.CancelCauseFunc // ends Run with the reason
@@ -81,7 +82,7 @@ func New(o Options) (*Agent, error) {
 		o.Datastore = &disk.Datastore{Root: o.Root, AgentDir: o.Config.Dir}
 	}
 	if o.Machine == nil {
-		o.Machine = localMachine(o.Root)
+		o.Machine = LocalMachine(o.Root)
 	}
 	roster, err := identity.Follow(o.Roster, o.Host, o.Key)
 	if err != nil {
@@ -89,11 +90,10 @@ func New(o Options) (*Agent, error) {
 	}
 	a := &Agent{
 		o: o, log: o.Log, instance: rand.Text(), newList: make(chan struct{}, 1),
-		store:    newStore(bootClock()),
-		schedule: &schedule{slot: o.Config.Period.Std() / slots},
-		roster:   roster,
-		peers:    map[string]*peer{},
-		paths:    seenPaths{},
+		store:  newStore(bootClock()),
+		roster: roster,
+		peers:  map[string]*peer{},
+		paths:  seenPaths{},
 	}
 	if err := os.MkdirAll(o.Config.Dir, 0o700); err != nil {
 		// The disk may come back; until then its probes say what is wrong.
@@ -101,6 +101,11 @@ func New(o Options) (*Agent, error) {
 	}
 	a.file = newRecordFile(o, a.store)
 	a.file.load()
+	if o.Sampler != nil {
+		a.store.sampler = o.Sampler
+	}
+	a.pace = a.store.sampler.Start(a.store.now, newPace(o.Config))
+	a.schedule = &schedule{slot: a.pace.Round / slots}
 	a.setUpProbes()
 	a.orders = &orderRunner{
 		hostName: o.Host, server: o.Server, reboot: o.Reboot, program: o.Run,
@@ -200,6 +205,7 @@ func (a *Agent) peerHosts() []identity.RosterHost {
 
 // Report is the agent's report, with the samples whose sequence number is above after.
 func (a *Agent) Report(after uint64) fitness.Report {
+	a.store.flush()
 	r := a.store.report(after)
 	r.Host, r.Instance, r.Software, r.Period = a.o.Host, a.instance, a.o.Software, a.o.Config.Period
 	r.Facts.Zone, r.Facts.Defrag = a.o.Config.Zone, true

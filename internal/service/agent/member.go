@@ -37,6 +37,9 @@ type memberWatcher struct {
 	pages       []metricsPage // of the newest window, oldest first
 	firstScrape int64         // when the first page of this process was read
 
+	// skipHistograms keeps etcd's own disk latency out of the reports.
+	skipHistograms bool
+
 	// configuredElection is the election timeout from K3s's etcd-arg, or 0. K3s's metrics lack it.
 	configuredElection atomic.Int64
 
@@ -70,7 +73,9 @@ func (m *memberWatcher) scrape(ctx context.Context) error {
 	}
 	m.lastScrape = now
 	m.recordFacts(got, now, time.Now())
-	m.recordDiskBounds(got, now)
+	if !m.skipHistograms {
+		m.recordDiskBounds(got, now)
+	}
 	m.symptoms.AddMetrics(got)
 	return nil
 }

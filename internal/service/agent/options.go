@@ -37,6 +37,8 @@ type Options struct {
 	Datastore *disk.Datastore
 	// Machine is where etcd runs. Nil means the agent's own.
 	Machine Machine
+	// Sampler makes the samples. Nil means one for each result of a probe.
+	Sampler Sampler
 	// Server is the host's etcd server, if the agent controls it. If it is nil, the agent
 	// refuses all orders for it.
 	Server Server
@@ -112,14 +114,14 @@ type Machine interface {
 	Link(ctx context.Context, device string) (fitness.Link, error)
 }
 
-// localMachine is the machine that the agent itself runs on. Its value is the directory above procfs and
+// LocalMachine is the machine that the agent itself runs on. Its value is the directory above procfs and
 // sysfs.
-type localMachine string
+type LocalMachine string
 
-func (root localMachine) Memory(context.Context) (probes.Memory, error) {
+func (root LocalMachine) Memory(context.Context) (probes.Memory, error) {
 	return probes.ReadMemory(string(root))
 }
 
-func (root localMachine) Link(_ context.Context, device string) (fitness.Link, error) {
+func (root LocalMachine) Link(_ context.Context, device string) (fitness.Link, error) {
 	return probes.ReadLink(string(root), device)
 }

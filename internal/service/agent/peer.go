@@ -49,7 +49,7 @@ func (a *Agent) startPinging(ctx context.Context, h identity.RosterHost) *peer {
 	}
 	ctx, p.stop = context.WithCancel(ctx)
 	dialer := pingDialer{key: a.o.Key, self: a.self(), host: h, link: p.link}
-	p.pinger = probes.NewPinger(a.askOnWrongKey(ctx, h, dialer.dial), a.o.Config.PingTimeout.Std(), p.recordPing)
+	p.pinger = probes.NewPinger(a.askOnWrongKey(ctx, h, dialer.dial), a.pace.PingTimeout, p.recordPing)
 	go func() {
 		defer close(p.ended)
 		defer a.symptoms.DropLink(h.Name)

@@ -32,7 +32,7 @@ func (a *Agent) setUpProbes() {
 	})
 	a.member = &memberWatcher{
 		url: c.MemberMetrics, client: newMetricsClient(), store: r, symptoms: a.symptoms,
-		window: fitness.WindowSize * c.Period.Std(), wal: wal, commit: commit,
+		window: fitness.WindowSize * c.Period.Std(), wal: wal, commit: commit, skipHistograms: a.pace.IgnoreLoad,
 	}
 	a.scrapeWorker = newWorker(r.addProbe("member_metrics"), func(ctx context.Context, _ time.Duration) error { return a.member.scrape(ctx) })
 
@@ -121,7 +121,7 @@ func (a *Agent) newDiskWorker(name string, g *ring, run func() (time.Duration, e
 		a.recordResult(g, took.Seconds(), late, err)
 		return err
 	})
-	w.hangAfter = max(2*a.o.Config.Period.Std(), 500*time.Millisecond)
+	w.hangAfter = a.pace.DiskHang
 	w.onHang = func(sofar, late time.Duration) {
 		// The run takes at least as long as it has taken so far, so this sample is true.
 		a.store.addSample(g, sofar.Seconds(), late, fitness.Measured, describeHang(sofar))

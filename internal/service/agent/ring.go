@@ -10,6 +10,7 @@ import (
 // ring holds the newest samples of one series, and the window for the metrics. The mutex of its
 // store guards it.
 type ring struct {
+	store     *store
 	signal    fitness.Signal
 	peer      string
 	samples   [fitness.SeriesSize]fitness.Sample

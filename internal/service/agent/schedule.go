@@ -55,10 +55,40 @@ const (
 	serverEvery      = 200 * time.Millisecond // or once a round, if rounds are longer
 )
 
+// Pace says how often the probes run, and how long they may take.
+type Pace struct {
+	// Round is the time between two runs of the probes that give samples.
+	Round time.Duration
+	// Facts, Scrape and Roster are the least times between two reads of the host's facts, of etcd's metrics and of the roster.
+	Facts, Scrape, Roster time.Duration
+	// PingTimeout is when a ping counts as lost. DiskHang is when a disk probe counts as hanging.
+	PingTimeout, DiskHang time.Duration
+	// IgnoreLoad leaves out two measurements that a busy machine distorts: etcd's histograms, and how late the ticks are.
+	IgnoreLoad bool
+}
+
+// newPace returns the pace that follows from the settings.
+func newPace(c Config) Pace {
+	period := c.Period.Std()
+	return Pace{
+		Round:       period,
+		Facts:       max(min(factsEvery, 10*period), minFactsInterval),
+		Scrape:      max(fitness.BoundEvery*period, minScrapeInterval),
+		Roster:      min(rosterEvery, 10*period),
+		PingTimeout: c.PingTimeout.Std(),
+		DiskHang:    max(2*period, 500*time.Millisecond),
+	}
+}
+
 // tick starts the probes of one slot of a round: the pings, one of the two disk probes, or all others that
 // are due.
 func (a *Agent) tick(ctx context.Context, n int64, late time.Duration) {
-	a.store.recordTick(late, a.o.Config.Period.Std())
+	recorded := late
+	if a.pace.IgnoreLoad {
+		recorded = 0
+	}
+	a.store.flush()
+	a.store.recordTick(recorded, max(a.o.Config.Period.Std(), a.pace.Round))
 	switch n % slots {
 	case 0:
 		a.syncPeers(ctx)
@@ -69,17 +99,17 @@ func (a *Agent) tick(ctx context.Context, n int64, late time.Duration) {
 		a.triggerWorkers(late, a.disks[n%slots-1])
 	case 3:
 		a.triggerWorkers(late, a.roundWorkers...)
-		now, period := time.Now(), a.o.Config.Period.Std()
+		now := time.Now()
 		if a.serverWorker != nil && a.dueServer.advanceIfDue(now, serverEvery) {
 			a.triggerWorkers(late, a.serverWorker)
 		}
-		if a.dueFacts.advanceIfDue(now, max(min(factsEvery, 10*period), minFactsInterval)) {
+		if a.dueFacts.advanceIfDue(now, a.pace.Facts) {
 			a.triggerWorkers(late, a.factWorkers...)
 		}
-		if a.dueScrape.advanceIfDue(now, max(fitness.BoundEvery*period, minScrapeInterval)) {
+		if a.dueScrape.advanceIfDue(now, a.pace.Scrape) {
 			a.triggerWorkers(late, a.scrapeWorker)
 		}
-		if a.dueRoster.advanceIfDue(now, min(rosterEvery, 10*period)) {
+		if a.dueRoster.advanceIfDue(now, a.pace.Roster) {
 			a.triggerWorkers(late, a.rosterWorker)
 		}
 	}

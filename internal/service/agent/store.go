@@ -15,14 +15,15 @@ import (
 type store struct {
 	now clock
 
-	mu     sync.Mutex
-	seq    uint64
-	rings  []*ring // hosts' signals first, then pairs by peer
-	record record
-	probes []*probe
-	facts  fitness.Facts
-	ticks  fitness.Window // how late the newest ticks were
-	ticked int64          // when the newest one was
+	mu      sync.Mutex
+	sampler Sampler
+	seq     uint64
+	rings   []*ring // hosts' signals first, then pairs by peer
+	record  record
+	probes  []*probe
+	facts   fitness.Facts
+	ticks   fitness.Window // how late the newest ticks were
+	ticked  int64          // when the newest one was
 }
 
 // probe is the state of one probe.
@@ -33,13 +34,14 @@ type probe struct {
 
 func newStore(now clock) *store {
 	r := &store{now: now, record: record{summaries: map[seriesKey][]fitness.Summary{}, urgent: make(chan struct{}, 1)}}
+	r.sampler = directSampler{}
 	r.facts.Link.Class, r.facts.Started = fitness.UnknownLink, now()
 	return r
 }
 
 // addRing creates and registers the ring for the samples of one signal and peer.
 func (r *store) addRing(s fitness.Signal, peer string) *ring {
-	n := &ring{signal: s, peer: peer}
+	n := &ring{store: r, signal: s, peer: peer}
 	if s.Spec().Recorded() {
 		n.summarizer = fitness.NewSummarizer(s)
 	}
@@ -57,7 +59,7 @@ func (r *store) dropPeer(peer string) {
 	r.rings = slices.DeleteFunc(r.rings, func(g *ring) bool { return g.peer == peer })
 }
 
-// addSample adds one sample to a ring. err is why the sample was lost or failed, or "". It returns
+// addSample gives a probe's result to the sampler. err is why it was lost or failed, or "". It returns
 // how many pings were lost in a row.
 func (r *store) addSample(g *ring, value float64, late time.Duration, state fitness.State, err string) int {
 	return r.addSampleAt(g, r.now(), value, late, state, err)
@@ -67,12 +69,21 @@ func (r *store) addSample(g *ring, value float64, late time.Duration, state fitn
 func (r *store) addSampleAt(g *ring, at int64, value float64, late time.Duration, state fitness.State, err string) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.seq++
-	before := g.lostInRow
-	g.add(fitness.Sample{Seq: r.seq, At: at, Value: value, Late: late.Seconds(), State: state})
-	r.record.summarize(g)
 	g.err = clip(err)
-	return max(before, g.lostInRow)
+	return r.sampler.Observe(g, fitness.Sample{At: at, Value: value, Late: late.Seconds(), State: state})
+}
+
+// flush lets the sampler add the samples that are due.
+func (r *store) flush() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sampler.Flush(func(yield func(Series) bool) {
+		for _, g := range r.rings {
+			if !yield(g) {
+				return
+			}
+		}
+	})
 }
 
 // addBound adds one read of etcd's histogram to a ring.
@@ -164,6 +175,7 @@ func (r *store) report(after uint64) fitness.Report {
 	}
 	out.Absences = slices.Clone(r.record.absences)
 	out.Facts.Paths = slices.Clone(r.facts.Paths)
+	out.Facts.Symptoms = r.sampler.FilterSymptoms(r.facts.Symptoms)
 	if m := r.facts.Member; m != nil {
 		out.Facts.Member = new(*m)
 	}

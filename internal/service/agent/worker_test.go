@@ -15,7 +15,7 @@ func diskAgent(period time.Duration) *Agent {
 	begin := time.Now()
 	a := &Agent{store: newStore(func() int64 { return time.Now().UnixMicro() }), schedule: &schedule{slot: period / slots, begin: begin}}
 	a.schedule.due.Store(int64(24 * time.Hour)) // never overdue
-	a.o.Config.Period = fitness.Duration(period)
+	a.pace = newPace(Config{Period: fitness.Duration(period)})
 	return a
 }
 
