@@ -61,8 +61,9 @@ func withK3sAgent(c plainEtcd, api string) plainEtcd {
 		config.Metrics, config.Dir, config.TailscaleSocket = "127.0.0.1:0", filepath.Join(dir, "probes"), filepath.Join(dir, "none")
 		config.MemberMetrics = "http://" + c.Members[0].Address.String() + ":1/metrics"
 		a, err := agent.New(agent.Options{Config: config, Host: name, Key: keys[name], Roster: identity.Source{Roster: filepath.Join(dir, "roster.yaml")},
-			Software: "test", Log: log, Registry: prometheus.NewRegistry(), Delegate: daemon.Delegate{Config: c.settings, Log: log}.Serve,
-			Standing: func() (host.Standing, error) { return host.Standing{Datastore: name == "h1"}, nil }})
+			Software: "test", Log: log, Registry: prometheus.NewRegistry(),
+			Calls: agent.CallOptions{Delegate: daemon.Delegate{Config: c.settings, Log: log}.Serve},
+			Etcd:  agent.EtcdOptions{Standing: func() (host.Standing, error) { return host.Standing{Datastore: name == "h1"}, nil }}})
 		must(err)
 		ended := make(chan error, 1)
 		go func() { ended <- a.Run(c.Context()) }()

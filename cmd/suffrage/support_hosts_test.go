@@ -81,7 +81,8 @@ func newSupportFleet(t *testing.T, c *membertest.Cluster) supportFleet {
 	config.Metrics, config.Dir, config.TailscaleSocket = "127.0.0.1:0", filepath.Join(s.Dir, "probes"), filepath.Join(s.Dir, "none")
 	config.MemberMetrics = "http://" + address.String() + ":1/metrics"
 	a, err := agent.New(agent.Options{Config: config, Host: "h2", Key: f.keys["h2"], Roster: s.HostList(),
-		Software: "test", Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(), Delegate: f.h2.Serve})
+		Software: "test", Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry(),
+		Calls: agent.CallOptions{Delegate: f.h2.Serve}})
 	must(err)
 	ended := make(chan error, 1)
 	go func() { ended <- a.Run(t.Context()) }()

@@ -19,18 +19,12 @@ import (
 	"suffrage/internal/base/version"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
-	"suffrage/internal/host/container"
 	"suffrage/internal/host/disk"
-	"suffrage/internal/host/power"
 	"suffrage/internal/host/standby"
-	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
-	"suffrage/internal/owner/hostcheck"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/readdress"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/service/agent"
-	"suffrage/internal/service/fleetlock"
 	"suffrage/membership"
 	"suffrage/membership/host"
 	"suffrage/membership/kube"
@@ -56,84 +50,28 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger, extra ...Agent
 			return err
 		}
 	}
-	reg, log := prometheus.NewRegistry(), log.With("host", s.Host)
-	server, err := newServer(ctx, s, log)
-	if err != nil {
+	w := &agentWiring{s: s, key: key, roster: roster, reg: prometheus.NewRegistry(), log: log.With("host", s.Host)}
+	if w.server, err = newServer(ctx, s, w.log); err != nil {
 		return err
 	}
-	follower := newSettingsFollower(s, log)
-	if server != nil {
-		server = refreshingServer{server, follower}
-	}
-	nodeKeeper := newNodeKeeper(s, log)
-	if server != nil && s.Distro().Embedded {
-		server = nodeKeepingServer{server, nodeKeeper}
-	}
-	backups, keeper, err := newBackups(s, key, roster, reg, log)
-	if err != nil {
-		return err
-	}
+	follower, datastore := newSettingsFollower(s, w.log), newDatastoreDisk(s)
+	w.addService(follower.Run)
 	o := agent.Options{
-		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), RootKey: authority.PublicRootKey(s), Settings: follower,
-		Software: version.This().String(), Log: log, Registry: reg, Server: server, Reboot: stopper{s, log}.rebooter(host.Reboot), Run: stopper{s, log}.runProgram, Ran: programRan, Standing: s.Standing, Certificates: watchedCertificates(s), Renew: certificateRenewer(s, key),
+		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), RootKey: authority.PublicRootKey(s),
+		Software: version.This().String(), Log: w.log, Registry: w.reg,
+
+		Settings:     follower,
+		Probes:       w.wireProbes(datastore),
+		Etcd:         w.wireEtcd(follower),
+		K3s:          w.wireK3s(datastore),
+		Maintenance:  w.wireMaintenance(),
+		Certificates: w.wireCertificates(),
+		Notify:       w.wireNotify(),
+		Calls:        w.wireCalls(),
 	}
-	o.Datastore = newDatastoreDisk(s)
-	var k3sLoops []func(context.Context)
-	if server != nil {
-		o.EtcdStart = func() any { return fleet.LastEtcdStart(s) }
-		o.Lacks = machine.NewStandby(s, roster).Lacks
-		if s.Distro().OwnMember && host.SystemdUnit.MatchString(s.Agent.Unit) { // K3s has its own check for crashes
-			o.Restarts = host.Systemd{Name: s.Agent.Unit}.Restarts
-		}
-		if s.Distro().Embedded && host.SystemdUnit.MatchString(s.Agent.Unit) {
-			here := machine.NewStandby(s, roster)
-			o.K3s, o.K3sStarted = here.K3sVersion(), here.K3sStarted
-			o.K3sSettings = func(ctx context.Context) (host.Settings, error) {
-				given, err := here.K3sServerSettings(ctx)
-				if err == nil {
-					o.Datastore.Follow(standby.K3sEtcdDirs(given, s.K3s.DataDir))
-				}
-				return given, err
-			}
-			added := &additionsKeeper{s: s, log: log}
-			stranded := &strandedWatcher{host: s.Host, agent: localK3sAgent{s}, log: log}
-			k3sLoops = append(k3sLoops, added.Run, stranded.Run)
-			o.K3sProblems = append(newCrashChecks(s), added.Problems, stranded.Problems)
-			o.K3sBundle, o.DatabaseSize = here.K3sBundle, s.DatabaseSize
-			o.K3sProblems = append(o.K3sProblems, hostcheck.UnitConditions{Host: here}.Problems)
-			o.OpenOperation = func(ctx context.Context) (*membership.Operation, membership.Mark, error) {
-				return openOperationAndMark(ctx, s)
-			}
-		}
-	}
-	var warm warmState
-	o.Delegate = routeCalls(s, log, &warm)
-	o.Backups, o.Records = backups, s.RecordsDir()
-	if container.Inside() {
-		o.Machine = container.Here
-	}
-	if keeper != nil {
-		o.Snapshots = keeper.State
-	}
-	leads, err := newEndpoint(s, key, roster, reg, log)
-	if err != nil {
-		return err
-	}
-	if leads != nil {
-		o.Endpoint = leads.Facts
-	}
-	const why = "etcd's leader moves to another host"
-	shutdown := &power.Watcher{Event: power.Shutdown, Why: why, Log: log}
-	sleep := &power.Watcher{Event: power.Sleep, Why: why, Log: log}
-	o.ShuttingDown = func() bool { return shutdown.Pending() || sleep.Pending() }
-	notifier := newNotifier(s, key, s.Agent.Dir, log)
-	o.Notify = func() any { return notifier.Status() }
-	o.LacksNotifyURL = func() bool { return len(notifier.Status()) == 0 }
-	o.Heartbeat = func(ctx context.Context) (bool, error) { return sendHeartbeat(ctx, s) }
-	heir := newHeir(s, key, log)
-	o.Inheritance = func(ctx context.Context, to string) (any, error) { return heir.Give(ctx, to) }
-	for _, add := range extra {
-		if err := add(&o); err != nil {
+	w.wireAddress()
+	for _, wire := range append([]AgentPart{w.wireBackups, w.wireEndpoint}, extra...) {
+		if err := wire(&o); err != nil {
 			return err
 		}
 	}
@@ -141,57 +79,12 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger, extra ...Agent
 	if err != nil {
 		return err
 	}
-	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	w.reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	agent.ReleaseCode()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return a.Run(ctx) })
-	group.Go(func() error { return follower.Run(ctx) })
-	group.Go(func() error { return notifier.Run(ctx) })
-	group.Go(func() error { nodeKeeper.Run(ctx); return nil })
-	group.Go(func() error { return followAddress(ctx, s, key, log, false) })
-	group.Go(func() error { followAuthority(ctx, s, log); return nil })
-	if server != nil { // only then can this host get a vote
-		group.Go(func() error { heir.Run(ctx); return nil })
-		group.Go(func() error { stopWhenReplaced(ctx, s, key, log); return nil })
-	}
-	if self, _ := roster.ByName(s.Host); s.Distro().MovesVotes { // otherwise there is no mode active
-		group.Go(func() error { repairWhenFull(ctx, s, self, log); return nil })
-	}
-	if s.Distro().Embedded {
-		group.Go(func() error { warm.run(ctx, s); return nil })
-	}
-	for _, run := range k3sLoops {
-		group.Go(func() error { run(ctx); return nil })
-	}
-	if keeper != nil {
-		group.Go(func() error { return keeper.Run(ctx) })
-	}
-	if backups.Worker != nil {
-		group.Go(func() error { return backups.Worker.Run(ctx) })
-	}
-	handOver := func() {
-		if len(s.Etcd.Endpoints) > 0 && !s.LacksEtcdCertificates() {
-			action.HandOverLeader(ctx, s.Path, log)
-		}
-	}
-	group.Go(func() error { shutdown.Run(ctx, handOver); return nil })
-	group.Go(func() error { sleep.Run(ctx, handOver); return nil })
-	if leads != nil {
-		group.Go(func() error { return leads.Run(ctx) })
-	}
-	if s.Agent.Fleetlock != "" {
-		group.Go(func() error {
-			return fleetlock.Run(ctx, s.Agent.Fleetlock, fleetlock.Handler(FleetLock{s.Path, log}, log))
-		})
-	}
-	group.Go(func() error { // suffrage-address may not read K3s's settings
-		if text := machine.NewStandby(s, roster).NodeIPWarning(ctx); text != "" {
-			log.Warn(text)
-		}
-		return nil
-	})
-	if s.Endpoint.Kubernetes != "" {
-		group.Go(func() error { return forwardKubernetes(ctx, s, log) })
+	for _, run := range w.services {
+		group.Go(func() error { return run(ctx) })
 	}
 	if err := group.Wait(); !errors.Is(err, context.Canceled) {
 		return err

@@ -73,7 +73,7 @@ func (f agentFleet) startAgent(name string, sendsHeartbeats bool) {
 	c.Metrics, c.Dir, c.MemberMetrics, c.TailscaleSocket = "127.0.0.1:0", s.Dir+"/probes", metrics.URL+"/metrics", s.Dir+"/none"
 	o := agent.Options{Config: c, Host: name, Key: key, Roster: s.HostList(), Log: slog.New(slog.DiscardHandler), Registry: prometheus.NewRegistry()}
 	if sendsHeartbeats {
-		o.Heartbeat = func(ctx context.Context) (bool, error) { return sendHeartbeat(ctx, s) }
+		o.Notify.Heartbeat = func(ctx context.Context) (bool, error) { return sendHeartbeat(ctx, s) }
 	}
 	a, err := agent.New(o)
 	f.must(err)

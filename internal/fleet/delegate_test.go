@@ -78,22 +78,22 @@ func TestStateIsAskedForWhileAVoterIsFound(t *testing.T) {
 	}
 	f := startAgents(t, agent.Options{
 		Host: "voter",
-		Standing: func() (host.Standing, error) {
+		Etcd: agent.EtcdOptions{Standing: func() (host.Standing, error) {
 			return host.Standing{Datastore: true}, errors.Join(await(voterAsked), await(standbyAsked))
-		},
-		Delegate: func(context.Context, agent.Call) (any, error) {
+		}},
+		Calls: agent.CallOptions{Delegate: func(context.Context, agent.Call) (any, error) {
 			close(voterAsked) // a second call would panic
 			return SharedState{ControllerNote: "from the voter"}, await(standbyCancelled)
-		},
+		}},
 	}, agent.Options{
-		Host:     "standby",
-		Standing: func() (host.Standing, error) { return host.Standing{}, nil },
-		Delegate: func(ctx context.Context, _ agent.Call) (any, error) {
+		Host: "standby",
+		Etcd: agent.EtcdOptions{Standing: func() (host.Standing, error) { return host.Standing{}, nil }},
+		Calls: agent.CallOptions{Delegate: func(ctx context.Context, _ agent.Call) (any, error) {
 			close(standbyAsked)
 			<-ctx.Done()
 			close(standbyCancelled)
 			return nil, ctx.Err()
-		},
+		}},
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), membertest.Patience)
 	defer cancel()

@@ -34,10 +34,10 @@ func Attach(o *agent.Options) error {
 	}
 	p := &player{path: path, host: o.Host, every: cmp.Or(script.Every, o.Config.Period.Std()), outcomes: map[agent.Series]*outcome{}}
 	p.script.Store(&script)
-	if o.Machine == nil {
-		o.Machine = agent.LocalMachine(cmp.Or(o.Root, "/"))
+	if o.Probes.Machine == nil {
+		o.Probes.Machine = agent.LocalMachine(cmp.Or(o.Probes.Root, "/"))
 	}
-	o.Sampler, o.Machine = p, machine{o.Machine, p}
+	o.Probes.Sampler, o.Probes.Machine = p, machine{o.Probes.Machine, p}
 	o.Log.Info("the samples follow a script", "file", path)
 	return nil
 }

@@ -50,7 +50,7 @@ func newRig(t *testing.T, script Script) *rig {
 	t.Setenv(Variable, file.Path)
 	o := agent.Options{Host: "h1", Config: agent.Config{Period: fitness.Duration(time.Second)}, Log: slog.New(slog.DiscardHandler)}
 	must(t, Attach(&o))
-	r := &rig{Sampler: o.Sampler, t: t, machine: o.Machine, file: file}
+	r := &rig{Sampler: o.Probes.Sampler, t: t, machine: o.Probes.Machine, file: file}
 	r.Start(r.clock, agent.Pace{})
 	return r
 }

@@ -142,7 +142,7 @@ func (h *sandboxHost) startAgent(s settings.Settings) (stop func()) {
 		s.Agent.Period, s.Agent.PingTimeout = s.Agent.Period/100, s.Agent.PingTimeout/10
 	}
 	a, err := agent.New(agent.Options{Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), Software: "test",
-		Log: quietLog, Registry: prometheus.NewRegistry(), Standing: s.Standing})
+		Log: quietLog, Registry: prometheus.NewRegistry(), Etcd: agent.EtcdOptions{Standing: s.Standing}})
 	must(h.t, err)
 	return h.serve(a.Run)
 }

@@ -77,12 +77,12 @@ func New(o Options) (*Agent, error) {
 	if o.Config.Dir == "" {
 		return nil, errors.New("agent: configuration: dir: no directory for the disk probes")
 	}
-	o.Root = cmp.Or(o.Root, "/")
-	if o.Datastore == nil {
-		o.Datastore = &disk.Datastore{Root: o.Root, AgentDir: o.Config.Dir}
+	o.Probes.Root = cmp.Or(o.Probes.Root, "/")
+	if o.Probes.Datastore == nil {
+		o.Probes.Datastore = &disk.Datastore{Root: o.Probes.Root, AgentDir: o.Config.Dir}
 	}
-	if o.Machine == nil {
-		o.Machine = LocalMachine(o.Root)
+	if o.Probes.Machine == nil {
+		o.Probes.Machine = LocalMachine(o.Probes.Root)
 	}
 	roster, err := identity.Follow(o.Roster, o.Host, o.Key)
 	if err != nil {
@@ -101,14 +101,14 @@ func New(o Options) (*Agent, error) {
 	}
 	a.file = newRecordFile(o, a.store)
 	a.file.load()
-	if o.Sampler != nil {
-		a.store.sampler = o.Sampler
+	if o.Probes.Sampler != nil {
+		a.store.sampler = o.Probes.Sampler
 	}
 	a.pace = a.store.sampler.Start(a.store.now, newPace(o.Config))
 	a.schedule = &schedule{slot: a.pace.Round / slots}
 	a.setUpProbes()
 	a.orders = &orderRunner{
-		hostName: o.Host, server: o.Server, reboot: o.Reboot, program: o.Run,
+		hostName: o.Host, server: o.Etcd.Server, reboot: o.Maintenance.Reboot, program: o.Maintenance.Run,
 		instance: a.instance, now: bootClock(), log: o.Log,
 		excuse: a.excuseOrder, afterOrder: a.refreshServerFacts,
 	}
@@ -169,7 +169,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	saveTimeout := time.After(lastSaveTimeout)
 	select {
 	case <-workersDone:
-		err = errors.Join(err, a.wal.Close(), a.commit.Close(), a.o.Datastore.Close())
+		err = errors.Join(err, a.wal.Close(), a.commit.Close(), a.o.Probes.Datastore.Close())
 	case <-time.After(2 * time.Second):
 		err = errors.Join(err, errors.New("agent: a probe still hangs at the end: see the kernel's log for the disk or daemon that does not answer"))
 	}
@@ -224,8 +224,8 @@ func (a *Agent) Report(after uint64) fitness.Report {
 	if a.o.Settings != nil {
 		r.Facts.Settings = a.o.Settings.Facts()
 	}
-	r.Facts.LacksNotifyURL = a.o.LacksNotifyURL != nil && a.o.LacksNotifyURL()
-	r.Facts.ShuttingDown = a.o.ShuttingDown != nil && a.o.ShuttingDown()
+	r.Facts.LacksNotifyURL = a.o.Notify.LacksURL != nil && a.o.Notify.LacksURL()
+	r.Facts.ShuttingDown = a.o.Maintenance.ShuttingDown != nil && a.o.Maintenance.ShuttingDown()
 	return r
 }
 

@@ -26,7 +26,7 @@ func TestAgentsMeasureEachOther(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2", "h3")
 	for _, n := range f.names {
 		o := f.options(n)
-		o.ShuttingDown = func() bool { return n == "h1" }
+		o.Maintenance.ShuttingDown = func() bool { return n == "h1" }
 		f.start(o)
 	}
 	c := f.client("h3")

@@ -21,11 +21,11 @@ func (a *Agent) serveK3sBundle(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
-	if a.o.K3sBundle == nil || a.o.OpenOperation == nil {
+	if a.o.K3s.Bundle == nil || a.o.K3s.OpenOperation == nil {
 		http.Error(w, "this agent controls no K3s server", http.StatusNotImplemented)
 		return
 	}
-	op, mark, err := a.o.OpenOperation(req.Context())
+	op, mark, err := a.o.K3s.OpenOperation(req.Context())
 	if err != nil {
 		http.Error(w, clip("it cannot read the journal or the marks: "+err.Error()), http.StatusServiceUnavailable)
 		return
@@ -43,7 +43,7 @@ func (a *Agent) serveK3sBundle(w http.ResponseWriter, req *http.Request) {
 		http.Error(w, refusal, http.StatusForbidden)
 		return
 	}
-	b, err := a.o.K3sBundle(req.Context())
+	b, err := a.o.K3s.Bundle(req.Context())
 	if err != nil {
 		http.Error(w, clip(err.Error()), http.StatusInternalServerError)
 		return

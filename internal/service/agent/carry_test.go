@@ -29,12 +29,12 @@ func TestK3sBundleGoesOnlyToTheIncomingHost(t *testing.T) {
 	unreadable, ineligible := &membership.Operation{ID: "op1", In: "h4"}, &membership.Operation{ID: "op1", In: "h4"}
 	f := newTestFleet(t, "h1", "h4", "h5")
 	o := f.options("h1")
-	o.K3s = func(context.Context) (string, error) { return "v1.36.3+k3s1", nil }
-	o.K3sStarted = func(context.Context) (time.Time, error) { return time.Time{}, nil }
-	o.K3sBundle = func(context.Context) (host.Bundle, error) {
+	o.K3s.Version = func(context.Context) (string, error) { return "v1.36.3+k3s1", nil }
+	o.K3s.Started = func(context.Context) (time.Time, error) { return time.Time{}, nil }
+	o.K3s.Bundle = func(context.Context) (host.Bundle, error) {
 		return host.K3sUnit{UnitFile: host.UnitFile{EnvironmentFiles: []string{}}}.Bundle(filepath.Join(dir, "config.yaml.d"), dir)
 	}
-	o.OpenOperation = func(context.Context) (op *membership.Operation, mark membership.Mark, err error) {
+	o.K3s.OpenOperation = func(context.Context) (op *membership.Operation, mark membership.Mark, err error) {
 		switch op = journal.Load(); op {
 		case unreadable:
 			err = errors.New("etcd does not answer")

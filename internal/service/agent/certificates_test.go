@@ -27,9 +27,9 @@ func TestFirstCertificateToEnd(t *testing.T) {
 		if err := os.WriteFile(path, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		o.Certificates = append(o.Certificates, path)
+		o.Certificates.Paths = append(o.Certificates.Paths, path)
 	}
-	o.Certificates = append(o.Certificates, filepath.Join(dir, "none.crt"))
+	o.Certificates.Paths = append(o.Certificates.Paths, filepath.Join(dir, "none.crt"))
 	f.start(o)
 	c := f.client("h1")
 	polltest.Until(t, time.Minute, "the first end", func() bool {
@@ -46,9 +46,9 @@ func TestFirstCertificateToEnd(t *testing.T) {
 func TestRenewal(t *testing.T) {
 	f := newTestFleet(t, "h1")
 	o := f.options("h1")
-	o.Certificates = []string{filepath.Join(t.TempDir(), "host.crt")}
+	o.Certificates.Paths = []string{filepath.Join(t.TempDir(), "host.crt")}
 	var answers atomic.Bool
-	o.Renew = func(context.Context) (bool, error) {
+	o.Certificates.Renew = func(context.Context) (bool, error) {
 		if answers.Load() {
 			return true, nil
 		}

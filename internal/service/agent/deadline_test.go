@@ -19,7 +19,7 @@ func TestOrderDeadline(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2")
 	s, _ := newSlowServer(t)
 	o := f.options("h2")
-	o.Server = s
+	o.Etcd.Server = s
 	a := f.start(o)
 	var now atomic.Int64
 	a.orders.mu.Lock()

@@ -90,7 +90,7 @@ func (a *Agent) serveCall(w http.ResponseWriter, req *http.Request) {
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
-	case a.o.Delegate == nil:
+	case a.o.Calls.Delegate == nil:
 		http.Error(w, "it acts for no other host", http.StatusNotImplemented)
 		return
 	case !a.calls.tryAdd(from, 1):
@@ -123,7 +123,8 @@ func (a *Agent) serveCall(w http.ResponseWriter, req *http.Request) {
 		_ = stream.SetWriteDeadline(time.Time{}) // a drain can take long
 	}
 	send(callLine{})
-	result, err := a.o.Delegate(req.Context(), Call{from, req.PathValue("verb"), args, func(line string) { send(callLine{Progress: line}) }})
+	progress := func(line string) { send(callLine{Progress: line}) }
+	result, err := a.o.Calls.Delegate(req.Context(), Call{from, req.PathValue("verb"), args, progress})
 	last := callLine{Done: true}
 	var encodeErr error
 	last.Result, encodeErr = json.Marshal(result)

@@ -17,7 +17,7 @@ import (
 func TestAnswerOfACallIsCompressed(t *testing.T) {
 	f, state := newTestFleet(t, "h1", "h2", "h3"), strings.Repeat("reading ", 10_000)
 	o := f.options("h2")
-	o.Delegate = func(context.Context, Call) (any, error) { return state, nil }
+	o.Calls.Delegate = func(context.Context, Call) (any, error) { return state, nil }
 	f.start(o)
 	c := f.client("h1")
 	h2, _ := c.roster().ByName("h2")
@@ -51,7 +51,7 @@ func TestAnswerOfACallIsCompressed(t *testing.T) {
 func TestErrorOfACallKeepsItsCommands(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2", "h3")
 	o := f.options("h2")
-	o.Delegate = func(context.Context, Call) (any, error) {
+	o.Calls.Delegate = func(context.Context, Call) (any, error) {
 		return nil, fmt.Errorf("h2: %w", advice.Errorf("see: %s", advice.Run("suffrage status")))
 	}
 	f.start(o)

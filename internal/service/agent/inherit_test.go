@@ -11,7 +11,7 @@ import (
 func TestInheritanceKnowsItsCaller(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2", "h3")
 	o := f.options("h1")
-	o.Inheritance = func(_ context.Context, to string) (any, error) {
+	o.Calls.Inheritance = func(_ context.Context, to string) (any, error) {
 		if to != "h2" {
 			return "secret", errors.New(to + " is no voter")
 		}

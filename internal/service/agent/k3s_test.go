@@ -19,15 +19,15 @@ func TestTellsK3s(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2")
 	var gone atomic.Bool
 	o := f.options("h2")
-	o.K3s = func(context.Context) (string, error) {
+	o.K3s.Version = func(context.Context) (string, error) {
 		if gone.Load() {
 			return "", errors.New("no such file")
 		}
 		return "v1.34.2+k3s1", nil
 	}
 	began := time.Now().Add(-time.Hour)
-	o.K3sStarted = func(context.Context) (time.Time, error) { return began, nil }
-	o.K3sSettings = func(context.Context) (host.Settings, error) { return host.Settings{}, nil }
+	o.K3s.Started = func(context.Context) (time.Time, error) { return began, nil }
+	o.K3s.Settings = func(context.Context) (host.Settings, error) { return host.Settings{}, nil }
 	f.start(o)
 	f.start(f.options("h1"))
 	c := f.client("h1")
@@ -56,13 +56,13 @@ func TestTellsK3s(t *testing.T) {
 // K3s's etcd has no metric for its election timeout, so the one from etcd-arg is reported.
 func TestTellsElectionTimeoutOfK3s(t *testing.T) {
 	w := newWatched()
-	a := &Agent{store: w.store, member: w.memberWatcher, o: Options{
-		K3s:        func(context.Context) (string, error) { return "v1.36.3+k3s1", nil },
-		K3sStarted: func(context.Context) (time.Time, error) { return time.Time{}, nil },
-		K3sSettings: func(context.Context) (host.Settings, error) {
+	a := &Agent{store: w.store, member: w.memberWatcher, o: Options{K3s: K3sOptions{
+		Version: func(context.Context) (string, error) { return "v1.36.3+k3s1", nil },
+		Started: func(context.Context) (time.Time, error) { return time.Time{}, nil },
+		Settings: func(context.Context) (host.Settings, error) {
 			return host.Settings{"etcd-arg": {{Value: "election-timeout=2500"}}}, nil
 		},
-	}}
+	}}}
 	if err := a.readK3s(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
@@ -76,14 +76,14 @@ func TestTellsElectionTimeoutOfK3s(t *testing.T) {
 
 func TestTellsDatabaseOfStoppedK3s(t *testing.T) {
 	w, size := newWatched(), int64(0)
-	a := &Agent{store: w.store, member: w.memberWatcher, o: Options{
-		K3s:          func(context.Context) (string, error) { return "v1.36.3+k3s1", nil },
-		K3sStarted:   func(context.Context) (time.Time, error) { return time.Time{}, nil },
+	a := &Agent{store: w.store, member: w.memberWatcher, o: Options{K3s: K3sOptions{
+		Version:      func(context.Context) (string, error) { return "v1.36.3+k3s1", nil },
+		Started:      func(context.Context) (time.Time, error) { return time.Time{}, nil },
 		DatabaseSize: func() int64 { return size },
-		K3sSettings: func(context.Context) (host.Settings, error) {
+		Settings: func(context.Context) (host.Settings, error) {
 			return host.Settings{"etcd-arg": {{Value: "quota-backend-bytes=64"}, {Value: "quota-backend-bytes=-1"}}}, nil
 		},
-	}}
+	}}}
 	told := func(onDisk int64) (d *fitness.K3sDatabase) {
 		size = onDisk
 		if err := a.readK3s(t.Context(), 0); err != nil {

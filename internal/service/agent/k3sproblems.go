@@ -13,11 +13,11 @@ import (
 // K3sCheck finds problems of this host's K3s. It has to end with the context. After an error its last result stays.
 type K3sCheck = func(context.Context) ([]fitness.K3sProblem, error)
 
-// newK3sProblemsWorker makes the worker that runs all of Options.K3sProblems.
+// newK3sProblemsWorker makes the worker that runs all of Options.K3s.Problems.
 func (a *Agent) newK3sProblemsWorker() *worker {
-	results := make([][]fitness.K3sProblem, len(a.o.K3sProblems))
+	results := make([][]fitness.K3sProblem, len(a.o.K3s.Problems))
 	return newWorker(a.store.addProbe("k3s_problems"), func(ctx context.Context, _ time.Duration) (failed error) {
-		for i, check := range a.o.K3sProblems {
+		for i, check := range a.o.K3s.Problems {
 			if found, err := check(ctx); err != nil {
 				failed = errors.Join(failed, err)
 			} else {

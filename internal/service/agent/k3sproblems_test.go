@@ -26,7 +26,7 @@ func TestReportHasTheProblemsOfK3s(t *testing.T) {
 	}
 	f := newTestFleet(t, "h1", "h2")
 	o := f.options("h2")
-	o.K3sProblems = []K3sCheck{check(crash, nil), check(token, errors.New("the datastore is locked"))}
+	o.K3s.Problems = []K3sCheck{check(crash, nil), check(token, errors.New("the datastore is locked"))}
 	f.start(o)
 	c := f.client("h1")
 	waitFor := func(what string, want ...fitness.K3sProblem) {

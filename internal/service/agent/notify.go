@@ -11,11 +11,11 @@ const maxNotify = 4 << 20
 
 // serveNotify answers GET /v1/notify with what this host knows about notifications.
 func (a *Agent) serveNotify(w http.ResponseWriter, req *http.Request) {
-	if a.o.Notify == nil {
+	if a.o.Notify.Status == nil {
 		http.NotFound(w, req)
 		return
 	}
-	a.writeJSON(w, a.o.Notify())
+	a.writeJSON(w, a.o.Notify.Status())
 }
 
 // Notify reads what a host knows about notifications. If its agent is too old for them, status stays as it is.
@@ -27,13 +27,13 @@ func (c *Client) Notify(ctx context.Context, name string, status any) error {
 	return err
 }
 
-// serveHeartbeat answers POST /v1/heartbeat. Any host may ask, because Options.Heartbeat checks etcd itself.
+// serveHeartbeat answers POST /v1/heartbeat. Any host may ask, because Options.Notify.Heartbeat checks etcd itself.
 func (a *Agent) serveHeartbeat(w http.ResponseWriter, req *http.Request) {
-	if a.o.Heartbeat == nil {
+	if a.o.Notify.Heartbeat == nil {
 		http.NotFound(w, req)
 		return
 	}
-	switch hasURL, err := a.o.Heartbeat(req.Context()); {
+	switch hasURL, err := a.o.Notify.Heartbeat(req.Context()); {
 	case err != nil:
 		http.Error(w, clip(err.Error()), http.StatusBadGateway)
 	case !hasURL:

@@ -31,6 +31,29 @@ type Options struct {
 	Log      *slog.Logger
 	// Registry gets the agent's metrics. /metrics serves it.
 	Registry *prometheus.Registry
+
+	// Each field below serves one job. The agent also runs with its zero value.
+
+	Probes       ProbeOptions
+	Etcd         EtcdOptions
+	K3s          K3sOptions
+	Maintenance  MaintenanceOptions
+	Certificates CertificateOptions
+	Notify       NotifyOptions
+	Calls        CallOptions
+	// Settings follows this host's settings.
+	Settings Settings
+	// Backups sends this host's bundles, and keeps those of others.
+	Backups Backups
+	// Snapshots tells when this host saves its next scheduled snapshot, and whether it is
+	// saving one now. The time is zero if the host has no schedule.
+	Snapshots func() (next time.Time, saving bool)
+	// Endpoint gives the state of this host's datastore endpoint.
+	Endpoint func() *fitness.EndpointFacts
+}
+
+// ProbeOptions say what the agent measures.
+type ProbeOptions struct {
 	// Root is the directory above procfs and sysfs. Empty means "/".
 	Root string
 	// Datastore is where etcd's files are or would be. Nil means in Config.Dir.
@@ -39,71 +62,80 @@ type Options struct {
 	Machine Machine
 	// Sampler makes the samples. Nil means one for each result of a probe.
 	Sampler Sampler
-	// Server is the host's etcd server, if the agent controls it. If it is nil, the agent
-	// refuses all orders for it.
+}
+
+// EtcdOptions connect the agent to this host's etcd server. Each may be nil.
+type EtcdOptions struct {
+	// Server is the server, if the agent controls it. Otherwise the agent refuses all orders for it.
 	Server Server
+	// Standing reports whether this host has data of any cluster, even if the agent does not control the server.
+	Standing func() (host.Standing, error)
+	// LastStart describes the last start of this host's etcd. It is nil if the agent cannot stop that etcd.
+	LastStart func() any
+	// Lacks lists what this host lacks to become a voter, as far as only the host itself can see that. It
+	// returns nothing if the host is prepared. It has to end with the context.
+	Lacks func(context.Context) []string
+	// Restarts counts the automatic restarts of the unit of Suffrage's own etcd.
+	Restarts func(context.Context) (count int, active bool, err error)
+}
+
+// K3sOptions connect the agent to K3s. They are empty if the server is not K3s's.
+type K3sOptions struct {
+	// Version gives the version that this host's server would run.
+	Version func(context.Context) (string, error)
+	// Started returns when the running K3s started, or zero if none runs. It must be set if Version is.
+	Started func(context.Context) (time.Time, error)
+	// Settings reads the settings of the server. It may be nil. The agent reports only what is not secret.
+	Settings func(context.Context) (host.Settings, error)
+	// Problems run as often as the other facts are read, one after the other.
+	Problems []K3sCheck
+	// DatabaseSize returns the size of etcd's database file, or 0 if there is none. It may be nil.
+	DatabaseSize func() int64
+	// Bundle reads what a new server gets from this one. OpenOperation reads the journal, and etcd's
+	// mark of its incoming host. If they are nil, this agent carries no settings.
+	Bundle        func(context.Context) (host.Bundle, error)
+	OpenOperation func(context.Context) (*membership.Operation, membership.Mark, error)
+}
+
+// MaintenanceOptions serve the planned downtimes of this host.
+type MaintenanceOptions struct {
 	// Reboot reboots this host for the downtime with that ID. Nil: the settings do not allow it.
 	Reboot func(ctx context.Context, downtime string) error
 	// Run starts the program that the downtime with that ID names. Ran tells how a program's newest run
 	// went. Nil: the owner has no programs here.
 	Run func(ctx context.Context, downtime string) error
 	Ran func(ctx context.Context, program string) (membership.Ran, error)
-	// Standing reports whether this host has data of any cluster, even if the agent does not control the server.
-	// If it is nil, requests for it get an error.
-	Standing func() (host.Standing, error)
-	// EtcdStart describes the last start of this host's etcd. It is nil if the agent cannot stop that etcd.
-	EtcdStart func() any
-	// Lacks lists what this host lacks to become a voter, as far as only the host itself can see that. It
-	// returns nothing if the host is prepared. It has to end with the context. If it is nil, the agent does not
-	// check.
-	Lacks func(context.Context) []string
-	// K3s gives the version of K3s that this host's server would run. Nil: the server is not
-	// K3s's.
-	K3s func(context.Context) (string, error)
-	// K3sStarted returns when the running K3s started, or zero if none runs. It must be set if K3s is.
-	K3sStarted func(context.Context) (time.Time, error)
-	// K3sSettings reads the settings of K3s's server. It may be nil. The agent reports only
-	// what is not secret.
-	K3sSettings func(context.Context) (host.Settings, error)
-	// Restarts counts the automatic restarts of the unit of Suffrage's own etcd. It may be nil.
-	Restarts func(context.Context) (count int, active bool, err error)
-	// K3sProblems run as often as the other facts are read, one after the other.
-	K3sProblems []K3sCheck
-	// DatabaseSize returns the size of etcd's database file, or 0 if there is none. It may be nil.
-	DatabaseSize func() int64
-	// K3sBundle reads what a new K3s server gets from this one. OpenOperation reads the journal, and etcd's
-	// mark of its incoming host. If they are nil, this agent carries no settings.
-	K3sBundle     func(context.Context) (host.Bundle, error)
-	OpenOperation func(context.Context) (*membership.Operation, membership.Mark, error)
-	// Certificates are the paths of the certificates with which this host and its clients
-	// connect to etcd. It is empty if etcd asks for none.
-	Certificates []string
+	// ShuttingDown tells whether this host is about to shut down. Nil: nobody knows.
+	ShuttingDown func() bool
+}
+
+// CertificateOptions name the certificates that the agent watches and renews.
+type CertificateOptions struct {
+	// Paths are the certificates with which this host and its clients connect to etcd. It is empty if etcd asks for none.
+	Paths []string
 	// Renew renews the host's certificate if it is time. renews tells whether the host renews
 	// its certificate itself at all. Nil: it does not.
 	Renew func(context.Context) (renews bool, err error)
-	// Snapshots tells when this host saves its next scheduled snapshot, and whether it is
-	// saving one now. The time is zero if the host has no schedule. Nil means the same.
-	Snapshots func() (next time.Time, saving bool)
-	// Backups sends this host's bundles, and keeps those of others. It may be nil.
-	Backups Backups
-	// Endpoint gives the state of this host's datastore endpoint. Nil: it has none.
-	Endpoint func() *fitness.EndpointFacts
-	// ShuttingDown tells whether this host is about to shut down. Nil: nobody knows.
-	ShuttingDown func() bool
-	// Notify returns what this host knows about notifications, for the other hosts. It may be nil.
-	Notify func() any
-	// LacksNotifyURL tells whether this host has no URL for notifications. It never waits, and may be nil.
-	LacksNotifyURL func() bool
-	// Heartbeat sends one for a controller that cannot. It reports whether this host has a URL for that. It may be nil.
+}
+
+// NotifyOptions connect the agent to this host's notifications. Each may be nil.
+type NotifyOptions struct {
+	// Status returns what this host knows about notifications, for the other hosts.
+	Status func() any
+	// LacksURL tells whether this host has no URL for notifications. It never waits.
+	LacksURL func() bool
+	// Heartbeat sends one for a controller that cannot. It reports whether this host has a URL for that.
 	Heartbeat func(context.Context) (hasURL bool, err error)
-	// Inheritance returns what this host gives to a new voter, or why that host gets nothing. It may be nil.
-	Inheritance func(ctx context.Context, to string) (any, error)
-	// Records is the directory of this host's controller. The agent serves the timeline in it. It may be empty.
-	Records string
-	// Settings follows this host's settings. It may be nil.
-	Settings Settings
-	// Delegate carries out a call of a host without etcd's certificates. Nil: the agent takes none.
+}
+
+// CallOptions answer the calls of other hosts. Each may be empty.
+type CallOptions struct {
+	// Delegate carries out a call of a host without etcd's certificates.
 	Delegate func(context.Context, Call) (result any, err error)
+	// Inheritance returns what this host gives to a new voter, or why that host gets nothing.
+	Inheritance func(ctx context.Context, to string) (any, error)
+	// Records is the directory of this host's controller. The agent serves the timeline in it.
+	Records string
 }
 
 // Machine reads what the agent cannot see for itself if etcd runs in another container.

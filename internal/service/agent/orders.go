@@ -282,7 +282,7 @@ func (a *Agent) writeJSON(w http.ResponseWriter, v any) {
 func (a *Agent) readServer(ctx context.Context, _ time.Duration) error {
 	a.readingServer.Lock()
 	defer a.readingServer.Unlock()
-	f, err := a.o.Server.Facts(ctx)
+	f, err := a.o.Etcd.Server.Facts(ctx)
 	a.store.updateFacts(func(facts *fitness.Facts) {
 		facts.Server, facts.ServerError = &f, ""
 		if err != nil {
@@ -294,7 +294,7 @@ func (a *Agent) readServer(ctx context.Context, _ time.Duration) error {
 
 // refreshServerFacts puts the etcd server's state into the report right after an order.
 func (a *Agent) refreshServerFacts(ctx context.Context) {
-	if a.o.Server == nil {
+	if a.o.Etcd.Server == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), runTimeout)

@@ -72,7 +72,7 @@ func TestOrders(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2", "h3")
 	s, u := newSlowServer(t)
 	o := f.options("h2")
-	o.Server = s
+	o.Etcd.Server = s
 	f.start(o)
 	f.start(f.options("h3"))
 	c := f.client("h1")
@@ -126,7 +126,7 @@ func TestFirstReportHasTheServerOrWhyNot(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2")
 	s, u := newSlowServer(t)
 	o := f.options("h2")
-	o.Server = s
+	o.Etcd.Server = s
 	u.mu.Lock() // systemd does not answer yet
 	f.start(o)
 	r, err := f.client("h1").Pull(t.Context(), "h2", 0)
@@ -140,7 +140,7 @@ func TestTwoOrdersAtOnce(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2")
 	s, _ := newSlowServer(t)
 	o := f.options("h2")
-	o.Server = s
+	o.Etcd.Server = s
 	a := f.start(o)
 	c := f.client("h1")
 	save := orderOf(membership.SaveSnapshot, 1)
@@ -197,7 +197,7 @@ func TestLateOrder(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2")
 	s, _ := newSlowServer(t)
 	o := f.options("h2")
-	o.Server = s
+	o.Etcd.Server = s
 	a := f.start(o)
 	c := f.client("h1")
 	post := func(after, body string) (int, host.Result) {
@@ -283,7 +283,7 @@ func TestRebootOrder(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2", "h3")
 	asked := make(chan string, 1)
 	o := f.options("h2")
-	o.Reboot = func(_ context.Context, downtime string) error {
+	o.Maintenance.Reboot = func(_ context.Context, downtime string) error {
 		if asked <- downtime; downtime != "down-1" {
 			return errors.New("h2 is not in maintenance")
 		}

@@ -16,7 +16,7 @@ func TestPrepared(t *testing.T) {
 	f := newTestFleet(t, "h1", "h2", "h3")
 	look, lacks := make(chan struct{}), []string{"unit suffrage-member.service is missing:\nnot installed", strings.Repeat("x", 3*reportcheck.MaxText)}
 	o := f.options("h2")
-	o.Lacks = func(ctx context.Context) []string {
+	o.Etcd.Lacks = func(ctx context.Context) []string {
 		select {
 		case <-look:
 		case <-ctx.Done():
@@ -25,7 +25,7 @@ func TestPrepared(t *testing.T) {
 	}
 	f.start(o)
 	o = f.options("h3")
-	o.Lacks = func(context.Context) []string { return nil }
+	o.Etcd.Lacks = func(context.Context) []string { return nil }
 	f.start(o)
 	c := f.client("h1")
 	prepared := func(host string) *fitness.Preparation {

@@ -18,7 +18,7 @@ import (
 // needs only a few lines here.
 func (a *Agent) setUpProbes() {
 	c, r := a.o.Config, a.store
-	a.wal, a.commit = a.o.Datastore.NewWAL(), a.o.Datastore.NewCommit()
+	a.wal, a.commit = a.o.Probes.Datastore.NewWAL(), a.o.Probes.Datastore.NewCommit()
 
 	wal, commit := r.addRing(fitness.WALFsync, ""), r.addRing(fitness.BackendCommit, "")
 	memory, stability := r.addRing(fitness.Memory, ""), r.addRing(fitness.Stability, "")
@@ -27,7 +27,7 @@ func (a *Agent) setUpProbes() {
 	a.disks[1] = a.newDiskWorker("backend_commit", commit, a.commit.Run)
 
 	a.symptoms = symptoms.New(symptoms.Options{
-		Metrics: c.MemberMetrics, Root: a.o.Root, Period: c.Period.Std(), Restarts: a.o.Restarts,
+		Metrics: c.MemberMetrics, Root: a.o.Probes.Root, Period: c.Period.Std(), Restarts: a.o.Etcd.Restarts,
 		Now: func() time.Time { return time.UnixMicro(r.now()) }, IsOrdered: r.isOrdered,
 	})
 	a.member = &memberWatcher{
@@ -36,11 +36,11 @@ func (a *Agent) setUpProbes() {
 	}
 	a.scrapeWorker = newWorker(r.addProbe("member_metrics"), func(ctx context.Context, _ time.Duration) error { return a.member.scrape(ctx) })
 
-	pressure, cpu := r.addRing(fitness.CPUPressure, ""), probes.NewCPUPressure(a.o.Root)
-	a.stability = probes.NewStability(a.o.Root, c.Dir, a.member.countRestarts)
+	pressure, cpu := r.addRing(fitness.CPUPressure, ""), probes.NewCPUPressure(a.o.Probes.Root)
+	a.stability = probes.NewStability(a.o.Probes.Root, c.Dir, a.member.countRestarts)
 	a.roundWorkers = []*worker{
 		newWorker(r.addProbe("memory"), func(ctx context.Context, late time.Duration) error {
-			m, err := a.o.Machine.Memory(ctx)
+			m, err := a.o.Probes.Machine.Memory(ctx)
 			if err == nil {
 				r.updateFacts(func(f *fitness.Facts) { f.MemoryTotal = m.Total })
 			}
@@ -62,7 +62,7 @@ func (a *Agent) setUpProbes() {
 		}),
 	}
 	a.rosterWorker = newWorker(r.addProbe("roster"), a.watchRoster)
-	if a.o.Server != nil {
+	if a.o.Etcd.Server != nil {
 		a.serverWorker = newWorker(r.addProbe("server"), a.readServer)
 		// A report with neither a state nor an error says that this agent controls no server.
 		unknown := func(why string) { r.updateFacts(func(f *fitness.Facts) { f.Server, f.ServerError = nil, why }) }
@@ -75,18 +75,18 @@ func (a *Agent) setUpProbes() {
 		newWorker(r.addProbe("filesystem"), a.readFilesystem),
 		newWorker(r.addProbe("system"), a.newSystemProbe()),
 	}
-	if a.o.Lacks != nil {
+	if a.o.Etcd.Lacks != nil {
 		a.factWorkers = append(a.factWorkers, a.newPreparationWorker())
 	}
-	if len(a.o.Certificates) > 0 {
+	if len(a.o.Certificates.Paths) > 0 {
 		w := newWorker(r.addProbe("certificate"), a.watchCertificates)
 		w.timeout, w.hangAfter = renewTimeout+runTimeout, renewTimeout+runTimeout
 		a.factWorkers = append(a.factWorkers, w)
 	}
-	if a.o.K3s != nil {
+	if a.o.K3s.Version != nil {
 		a.factWorkers = append(a.factWorkers, newWorker(r.addProbe("k3s"), a.readK3s))
 	}
-	if len(a.o.K3sProblems) > 0 {
+	if len(a.o.K3s.Problems) > 0 {
 		a.factWorkers = append(a.factWorkers, a.newK3sProblemsWorker())
 	}
 }
@@ -103,7 +103,7 @@ func (a *Agent) newPreparationWorker() *worker {
 	}
 	report("its agent has not looked yet")
 	w := newWorker(a.store.addProbe("prepared"), func(ctx context.Context, _ time.Duration) error {
-		lacks := a.o.Lacks(ctx)
+		lacks := a.o.Etcd.Lacks(ctx)
 		if ctx.Err() != nil {
 			lacks = append(lacks, "not looked at to the end: "+context.Cause(ctx).Error())
 		}
@@ -145,7 +145,7 @@ func (a *Agent) readLink(ctx context.Context, _ time.Duration) error {
 	link := fitness.Link{Class: fitness.UnknownLink}
 	device, err := probes.DeviceOf(a.self().Address)
 	if err == nil {
-		link, err = a.o.Machine.Link(ctx, device)
+		link, err = a.o.Probes.Machine.Link(ctx, device)
 	}
 	if err != nil {
 		link.Class, link.Note = cmp.Or(link.Class, fitness.UnknownLink), clip(err.Error())
@@ -166,7 +166,7 @@ const renewTimeout = 2 * time.Minute
 
 // renewCertificate renews the host's certificate if it is time. If that fails, the report says why.
 func (a *Agent) renewCertificate(ctx context.Context) {
-	if a.o.Renew == nil {
+	if a.o.Certificates.Renew == nil {
 		return
 	}
 	a.renewing.Lock()
@@ -174,7 +174,7 @@ func (a *Agent) renewCertificate(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 	var renewal *fitness.Renewal
-	if renews, err := a.o.Renew(ctx); renews {
+	if renews, err := a.o.Certificates.Renew(ctx); renews {
 		renewal = &fitness.Renewal{UnknownCA: a.missesNewCA()}
 		if err != nil {
 			renewal.Failed = clip(err.Error())
@@ -198,7 +198,7 @@ func (a *Agent) watchCertificates(ctx context.Context, _ time.Duration) error {
 // none.
 func (a *Agent) readCertificates() error {
 	var first int64
-	for _, path := range a.o.Certificates {
+	for _, path := range a.o.Certificates.Paths {
 		cert, err := identity.LoadCertificate(path)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -222,15 +222,15 @@ func (a *Agent) toReportClock(at time.Time) int64 {
 // readK3s asks for the version of K3s, its settings, and since when it runs. If that fails, the report has no
 // version: K3s may have been replaced.
 func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
-	version, err := a.o.K3s(ctx)
-	began, startErr := a.o.K3sStarted(ctx)
+	version, err := a.o.K3s.Version(ctx)
+	began, startErr := a.o.K3s.Started(ctx)
 	started := int64(0)
 	if !began.IsZero() {
 		started = max(a.store.now()-max(0, time.Since(began).Microseconds()), 1)
 	}
 	a.store.updateFacts(func(f *fitness.Facts) { f.K3s, f.K3sStarted = clip(version), started })
-	if a.o.K3sSettings != nil {
-		settings, readErr := a.o.K3sSettings(ctx)
+	if a.o.K3s.Settings != nil {
+		settings, readErr := a.o.K3s.Settings(ctx)
 		if readErr == nil { // otherwise the last known ones count, and a standby is not prepared
 			database := a.readK3sDatabase(settings.QuotaArgument())
 			a.store.updateFacts(func(f *fitness.Facts) { f.K3sSettings, f.K3sDatabase = settings.ClusterWide(), database })
@@ -238,8 +238,8 @@ func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 		}
 		err = errors.Join(err, readErr)
 	}
-	if a.o.K3sBundle != nil {
-		bundle, readErr := a.o.K3sBundle(ctx)
+	if a.o.K3s.Bundle != nil {
+		bundle, readErr := a.o.K3s.Bundle(ctx)
 		if readErr == nil {
 			carry := bundle.Facts()
 			a.store.updateFacts(func(f *fitness.Facts) { f.K3sCarry = carry })
@@ -251,8 +251,8 @@ func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 
 // readK3sDatabase returns nil if this host has no database.
 func (a *Agent) readK3sDatabase(quota int64) *fitness.K3sDatabase {
-	if a.o.DatabaseSize != nil {
-		if size := a.o.DatabaseSize(); size > 0 {
+	if a.o.K3s.DatabaseSize != nil {
+		if size := a.o.K3s.DatabaseSize(); size > 0 {
 			return &fitness.K3sDatabase{Size: size, Quota: quota}
 		}
 	}
@@ -265,9 +265,9 @@ func (a *Agent) newSystemProbe() func(context.Context, time.Duration) error {
 	var steal probes.Steal
 	var system fitness.System
 	return func(ctx context.Context, _ time.Duration) error {
-		share, err := steal.Sample(ctx, a.o.Root)
+		share, err := steal.Sample(ctx, a.o.Probes.Root)
 		if system.Kernel == "" {
-			s, serr := probes.ReadSystem(ctx, a.o.Root)
+			s, serr := probes.ReadSystem(ctx, a.o.Probes.Root)
 			if err = errors.Join(err, serr); serr == nil {
 				system = fitness.System{
 					OS: clip(s.OS), Kernel: clip(s.Kernel), Guest: clip(s.Guest), BootID: clip(s.BootID),
@@ -276,8 +276,8 @@ func (a *Agent) newSystemProbe() func(context.Context, time.Duration) error {
 			}
 		}
 		system.Steal = share
-		reboots := probes.ReadReboots(a.o.Root)
-		system.NeedsReboot, system.RebootsBy, system.NoReboot = clip(reboots.Needed), clip(reboots.By), a.o.Reboot == nil
+		reboots := probes.ReadReboots(a.o.Probes.Root)
+		system.NeedsReboot, system.RebootsBy, system.NoReboot = clip(reboots.Needed), clip(reboots.By), a.o.Maintenance.Reboot == nil
 		a.store.updateFacts(func(f *fitness.Facts) { f.System = system })
 		return err
 	}
@@ -285,7 +285,7 @@ func (a *Agent) newSystemProbe() func(context.Context, time.Duration) error {
 
 // readFilesystem puts the description and free space of the datastore's filesystem into the report.
 func (a *Agent) readFilesystem(context.Context, time.Duration) error {
-	fs, err := a.o.Datastore.Inspect()
+	fs, err := a.o.Probes.Datastore.Inspect()
 	if err != nil {
 		return err
 	}

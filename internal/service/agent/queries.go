@@ -36,11 +36,11 @@ func (c *Client) KnowsQuietAddress(ctx context.Context, h identity.RosterHost) (
 // serveStanding answers GET /v1/standing with whether this host has data of a cluster. It reads the files
 // now, because the last round may be out of date.
 func (a *Agent) serveStanding(w http.ResponseWriter, req *http.Request) {
-	if a.o.Standing == nil {
+	if a.o.Etcd.Standing == nil {
 		http.Error(w, "this agent does not know where its host keeps a datastore", http.StatusNotImplemented)
 		return
 	}
-	s, err := a.o.Standing()
+	s, err := a.o.Etcd.Standing()
 	if err != nil {
 		http.Error(w, clip(err.Error()), http.StatusInternalServerError)
 		return
@@ -57,11 +57,11 @@ func (c *Client) Standing(ctx context.Context, name string) (host.Standing, erro
 
 // serveRan answers GET /v1/ran?program=NAME with the result of the newest run of the owner's program.
 func (a *Agent) serveRan(w http.ResponseWriter, req *http.Request) {
-	if a.o.Ran == nil {
+	if a.o.Maintenance.Ran == nil {
 		http.Error(w, "this agent runs no programs of its owner", http.StatusNotImplemented)
 		return
 	}
-	r, err := a.o.Ran(req.Context(), req.URL.Query().Get("program"))
+	r, err := a.o.Maintenance.Ran(req.Context(), req.URL.Query().Get("program"))
 	if err != nil {
 		http.Error(w, clip(err.Error()), http.StatusInternalServerError)
 		return
@@ -112,18 +112,18 @@ func (c *Client) Whois(ctx context.Context, self string, address netip.Addr) (ca
 const maxInheritance = 256 << 10
 
 // serveInheritance answers GET /v1/inheritance with what a new voter gets from this host. The answer has
-// secrets, so Options.Inheritance learns who asks.
+// secrets, so Options.Calls.Inheritance learns who asks.
 func (a *Agent) serveInheritance(w http.ResponseWriter, req *http.Request) {
 	caller, err := identity.PeerName(*req.TLS, a.roster.Load())
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusForbidden)
 		return
 	}
-	if a.o.Inheritance == nil {
+	if a.o.Calls.Inheritance == nil {
 		http.NotFound(w, req)
 		return
 	}
-	values, err := a.o.Inheritance(req.Context(), caller)
+	values, err := a.o.Calls.Inheritance(req.Context(), caller)
 	if err != nil {
 		http.Error(w, clip(err.Error()), http.StatusForbidden)
 		return

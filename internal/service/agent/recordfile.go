@@ -69,7 +69,7 @@ type recordFile struct {
 // newRecordFile returns the file for a store's record, with the present boot ID. It does not read the record
 // yet.
 func newRecordFile(o Options, s *store) *recordFile {
-	id, _ := os.ReadFile(filepath.Join(o.Root, "proc/sys/kernel/random/boot_id")) // the stability probe reports the error
+	id, _ := os.ReadFile(filepath.Join(o.Probes.Root, "proc/sys/kernel/random/boot_id")) // the stability probe reports the error
 	return &recordFile{filepath.Join(o.Config.Dir, recordName), strings.TrimSpace(string(id)), o.Config.Period.Std(), s, o.Log}
 }
 

@@ -104,11 +104,11 @@ func (a *Agent) learnReplacement(ctx context.Context, h identity.RosterHost) {
 }
 
 func (a *Agent) serveEtcdStart(w http.ResponseWriter, req *http.Request) {
-	if a.o.EtcdStart == nil {
+	if a.o.Etcd.LastStart == nil {
 		http.NotFound(w, req)
 		return
 	}
-	a.writeJSON(w, a.o.EtcdStart())
+	a.writeJSON(w, a.o.Etcd.LastStart())
 }
 
 // EtcdStart reads how a host's etcd last started. It fails for an older agent.

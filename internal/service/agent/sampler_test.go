@@ -29,7 +29,7 @@ func (fillingSampler) Flush(all iter.Seq[Series]) {
 
 func TestSamplerDecidesWhatIsReported(t *testing.T) {
 	o := newTestFleet(t, "h1").options("h1")
-	o.Sampler = fillingSampler{}
+	o.Probes.Sampler = fillingSampler{}
 	a, err := New(o)
 	if err != nil {
 		t.Fatal(err)

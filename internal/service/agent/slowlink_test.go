@@ -18,8 +18,8 @@ func TestSlowRenewal(t *testing.T) {
 	}
 	f := newTestFleet(t, "h1")
 	o := f.options("h1")
-	o.Certificates = []string{filepath.Join(t.TempDir(), "host.crt")}
-	o.Renew = func(ctx context.Context) (bool, error) {
+	o.Certificates.Paths = []string{filepath.Join(t.TempDir(), "host.crt")}
+	o.Certificates.Renew = func(ctx context.Context) (bool, error) {
 		poll.Sleep(ctx, runTimeout)
 		return true, ctx.Err()
 	}

@@ -32,11 +32,11 @@ const (
 
 // serveTimelineList answers GET /v1/timeline/ with the names of the files. It is empty if the controller never led.
 func (a *Agent) serveTimelineList(w http.ResponseWriter, req *http.Request) {
-	if a.o.Records == "" {
+	if a.o.Calls.Records == "" {
 		http.NotFound(w, req)
 		return
 	}
-	entries, err := os.ReadDir(a.o.Records)
+	entries, err := os.ReadDir(a.o.Calls.Records)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		a.refuseTimeline(w, err)
 		return
@@ -53,11 +53,11 @@ func (a *Agent) serveTimelineList(w http.ResponseWriter, req *http.Request) {
 // serveTimelineFile answers GET /v1/timeline/NAME with one file, compressed with gzip.
 func (a *Agent) serveTimelineFile(w http.ResponseWriter, req *http.Request) {
 	name := req.PathValue("name")
-	if a.o.Records == "" || !timelineFile.MatchString(name) {
+	if a.o.Calls.Records == "" || !timelineFile.MatchString(name) {
 		http.NotFound(w, req)
 		return
 	}
-	f, err := os.OpenInRoot(a.o.Records, name)
+	f, err := os.OpenInRoot(a.o.Calls.Records, name)
 	if err != nil {
 		a.refuseTimeline(w, err)
 		return

@@ -24,7 +24,7 @@ func TestTimeline(t *testing.T) {
 	}
 	for host, records := range map[string]string{"h1": dir, "h2": filepath.Join(dir, "never-led"), "h3": "", "h4": filepath.Join(dir, "settings.json")} {
 		o := f.options(host)
-		o.Records = records
+		o.Calls.Records = records
 		f.start(o)
 	}
 	c := f.client("h2")

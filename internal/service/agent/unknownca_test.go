@@ -22,7 +22,7 @@ func TestReportsAListOfAnUnknownCA(t *testing.T) {
 		}
 		o := f.options(name)
 		o.Roster.Authority, o.Roster.List = filepath.Join(dir, "ca.crt"), filepath.Join(dir, "hosts.signed")
-		o.Renew = func(context.Context) (bool, error) { return true, nil }
+		o.Certificates.Renew = func(context.Context) (bool, error) { return true, nil }
 		l, err := ca.SignList(identity.List{Number: number, Hosts: []identity.RosterHost{f.hosts["h1"], f.hosts["h2"]}})
 		if err != nil || o.Roster.Write(l) != nil {
 			t.Fatal("no list: ", err)

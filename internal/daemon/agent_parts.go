@@ -1,0 +1,200 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/container"
+	"suffrage/internal/host/disk"
+	"suffrage/internal/host/power"
+	"suffrage/internal/host/standby"
+	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/hostcheck"
+	"suffrage/internal/owner/machine"
+	"suffrage/internal/service/agent"
+	"suffrage/internal/service/fleetlock"
+	"suffrage/membership"
+	"suffrage/membership/host"
+)
+
+// agentWiring builds the parts of an agent. Each wire method makes the options of one job, and adds the
+// background work of that job.
+type agentWiring struct {
+	s      settings.Settings
+	key    *identity.Key
+	roster *identity.Roster
+	reg    *prometheus.Registry
+	log    *slog.Logger
+	server agent.Server // nil if the agent controls none; this host then cannot get a vote
+
+	services []func(context.Context) error
+}
+
+// addService adds work that runs beside the agent. Its error ends the agent.
+func (w *agentWiring) addService(run func(context.Context) error) {
+	w.services = append(w.services, run)
+}
+
+// addTask is addService for work that cannot fail.
+func (w *agentWiring) addTask(run func(context.Context)) {
+	w.addService(func(ctx context.Context) error { run(ctx); return nil })
+}
+
+func (*agentWiring) wireProbes(datastore *disk.Datastore) agent.ProbeOptions {
+	o := agent.ProbeOptions{Datastore: datastore}
+	if container.Inside() {
+		o.Machine = container.Here
+	}
+	return o
+}
+
+func (w *agentWiring) wireEtcd(follower *settingsFollower) agent.EtcdOptions {
+	s := w.s
+	nodeKeeper := newNodeKeeper(s, w.log)
+	w.addTask(nodeKeeper.Run)
+	if self, _ := w.roster.ByName(s.Host); s.Distro().MovesVotes { // otherwise there is no mode active
+		w.addTask(func(ctx context.Context) { repairWhenFull(ctx, s, self, w.log) })
+	}
+	o := agent.EtcdOptions{Standing: s.Standing}
+	if w.server == nil {
+		return o
+	}
+	w.addTask(func(ctx context.Context) { stopWhenReplaced(ctx, s, w.key, w.log) })
+	o.Server = refreshingServer{w.server, follower}
+	if s.Distro().Embedded {
+		o.Server = nodeKeepingServer{o.Server, nodeKeeper}
+	}
+	o.LastStart = func() any { return fleet.LastEtcdStart(s) }
+	o.Lacks = machine.NewStandby(s, w.roster).Lacks
+	if s.Distro().OwnMember && host.SystemdUnit.MatchString(s.Agent.Unit) { // K3s has its own check for crashes
+		o.Restarts = host.Systemd{Name: s.Agent.Unit}.Restarts
+	}
+	return o
+}
+
+func (w *agentWiring) wireK3s(datastore *disk.Datastore) agent.K3sOptions {
+	s := w.s
+	if w.server == nil || !s.Distro().Embedded || !host.SystemdUnit.MatchString(s.Agent.Unit) {
+		return agent.K3sOptions{}
+	}
+	here := machine.NewStandby(s, w.roster)
+	added := &additionsKeeper{s: s, log: w.log}
+	stranded := &strandedWatcher{host: s.Host, agent: localK3sAgent{s}, log: w.log}
+	w.addTask(added.Run)
+	w.addTask(stranded.Run)
+	return agent.K3sOptions{
+		Version: here.K3sVersion(), Started: here.K3sStarted, Bundle: here.K3sBundle, DatabaseSize: s.DatabaseSize,
+		Problems: append(newCrashChecks(s), added.Problems, stranded.Problems, hostcheck.UnitConditions{Host: here}.Problems),
+		Settings: func(ctx context.Context) (host.Settings, error) {
+			given, err := here.K3sServerSettings(ctx)
+			if err == nil {
+				datastore.Follow(standby.K3sEtcdDirs(given, s.K3s.DataDir))
+			}
+			return given, err
+		},
+		OpenOperation: func(ctx context.Context) (*membership.Operation, membership.Mark, error) {
+			return openOperationAndMark(ctx, s)
+		},
+	}
+}
+
+func (w *agentWiring) wireMaintenance() agent.MaintenanceOptions {
+	s := w.s
+	const why = "etcd's leader moves to another host"
+	shutdown := &power.Watcher{Event: power.Shutdown, Why: why, Log: w.log}
+	sleep := &power.Watcher{Event: power.Sleep, Why: why, Log: w.log}
+	for _, watcher := range []*power.Watcher{shutdown, sleep} {
+		w.addTask(func(ctx context.Context) {
+			watcher.Run(ctx, func() {
+				if len(s.Etcd.Endpoints) > 0 && !s.LacksEtcdCertificates() {
+					action.HandOverLeader(ctx, s.Path, w.log)
+				}
+			})
+		})
+	}
+	if s.Agent.Fleetlock != "" {
+		w.addService(func(ctx context.Context) error {
+			return fleetlock.Run(ctx, s.Agent.Fleetlock, fleetlock.Handler(FleetLock{s.Path, w.log}, w.log))
+		})
+	}
+	return agent.MaintenanceOptions{
+		Reboot: stopper{s, w.log}.rebooter(host.Reboot), Run: stopper{s, w.log}.runProgram, Ran: programRan,
+		ShuttingDown: func() bool { return shutdown.Pending() || sleep.Pending() },
+	}
+}
+
+func (w *agentWiring) wireCertificates() agent.CertificateOptions {
+	w.addTask(func(ctx context.Context) { followAuthority(ctx, w.s, w.log) })
+	return agent.CertificateOptions{Paths: watchedCertificates(w.s), Renew: certificateRenewer(w.s, w.key)}
+}
+
+func (w *agentWiring) wireNotify() agent.NotifyOptions {
+	notifier := newNotifier(w.s, w.key, w.s.Agent.Dir, w.log)
+	w.addService(notifier.Run)
+	return agent.NotifyOptions{
+		Status:    func() any { return notifier.Status() },
+		LacksURL:  func() bool { return len(notifier.Status()) == 0 },
+		Heartbeat: func(ctx context.Context) (bool, error) { return sendHeartbeat(ctx, w.s) },
+	}
+}
+
+func (w *agentWiring) wireCalls() agent.CallOptions {
+	var warm warmState
+	if w.s.Distro().Embedded {
+		w.addTask(func(ctx context.Context) { warm.run(ctx, w.s) })
+	}
+	heir := newHeir(w.s, w.key, w.log)
+	if w.server != nil {
+		w.addTask(heir.Run)
+	}
+	return agent.CallOptions{
+		Delegate:    routeCalls(w.s, w.log, &warm),
+		Inheritance: func(ctx context.Context, to string) (any, error) { return heir.Give(ctx, to) },
+		Records:     w.s.RecordsDir(),
+	}
+}
+
+func (w *agentWiring) wireAddress() {
+	w.addService(func(ctx context.Context) error { return followAddress(ctx, w.s, w.key, w.log, false) })
+	w.addTask(func(ctx context.Context) { // suffrage-address may not read K3s's settings
+		if text := machine.NewStandby(w.s, w.roster).NodeIPWarning(ctx); text != "" {
+			w.log.Warn(text)
+		}
+	})
+}
+
+func (w *agentWiring) wireBackups(o *agent.Options) error {
+	backups, keeper, err := newBackups(w.s, w.key, w.roster, w.reg, w.log)
+	if err != nil {
+		return err
+	}
+	o.Backups = backups
+	if keeper != nil {
+		o.Snapshots = keeper.State
+		w.addService(keeper.Run)
+	}
+	if backups.Worker != nil {
+		w.addService(backups.Worker.Run)
+	}
+	return nil
+}
+
+func (w *agentWiring) wireEndpoint(o *agent.Options) error {
+	endpoint, err := newEndpoint(w.s, w.key, w.roster, w.reg, w.log)
+	if err != nil {
+		return err
+	}
+	if endpoint != nil {
+		o.Endpoint = endpoint.Facts
+		w.addService(endpoint.Run)
+	}
+	if w.s.Endpoint.Kubernetes != "" {
+		w.addService(func(ctx context.Context) error { return forwardKubernetes(ctx, w.s, w.log) })
+	}
+	return nil
+}
