@@ -2,6 +2,7 @@ package cost_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"net/netip"
 	"os"
@@ -48,30 +49,35 @@ func startFleet(t *testing.T) *fleet {
 	return f
 }
 
-// growTo adds eligible standbys.
+// growTo adds eligible standbys. Their data is in memory, because so many probes of one disk would stall the voters.
 func (f *fleet) growTo(hosts int) {
+	memory, err := os.MkdirTemp("/dev/shm", "suffrage-cost")
+	f.must(err)
+	f.t.Cleanup(func() { f.must(os.RemoveAll(memory)) })
 	roster, err := os.ReadFile(f.path(1, "roster.yaml"))
 	f.must(err)
 	mark := []string{"host", "eligible", "--config", f.path(1, "suffrage.yaml")}
 	for n := demoHosts + 1; n <= hosts; n++ {
 		key, err := identity.GenerateKey()
 		f.must(err)
-		f.must(os.MkdirAll(f.path(n, "data"), 0o700))
+		data := filepath.Join(memory, fmt.Sprint("h", n))
+		f.must(errors.Join(os.Mkdir(f.path(n, ""), 0o700), os.Mkdir(data, 0o700)))
 		f.must(key.Save(f.path(n, "host.key")))
 		h := identity.RosterHost{Name: fmt.Sprint("h", n), Address: netip.MustParseAddr(address(n)),
 			Port: 7400, Fingerprint: key.Fingerprint()}
 		roster, mark = append(roster, h.Entry()...), append(mark, h.Name)
 		settings := fmt.Sprintf("host: %s\ndir: %s\ndata: %s\nagent:\n  metrics: %s:7401\n",
-			h.Name, f.path(n, ""), f.path(n, "data"), h.Address)
+			h.Name, f.path(n, ""), data, h.Address)
 		f.must(os.WriteFile(f.path(n, "suffrage.yaml"), []byte(settings), 0o600))
 	}
 	for n := 1; n <= hosts; n++ {
 		f.must(durable.WriteFile(f.path(n, "roster.yaml"), roster, 0o644))
-		if n > demoHosts {
-			f.start("agent", "--config", f.path(n, "suffrage.yaml"))
-		}
 	}
 	f.run(f.program, mark...)
+	for n := demoHosts + 1; n <= hosts; n++ {
+		f.start("agent", "--config", f.path(n, "suffrage.yaml"))
+		time.Sleep(time.Second / 3) // all at once would starve the voters
+	}
 }
 
 func (f *fleet) path(host int, name string) string {
