@@ -24,7 +24,7 @@ const readyPause = 500 * time.Millisecond
 var errNoServer = errors.New("no host has an API server that is ready")
 
 // turns sends requests to one of several servers: the one that answered last, or else the first
-// that says it is ready. A request that failed is not sent again; the next one goes elsewhere.
+// that says it is ready. After a failure the next request goes elsewhere. Only a read is sent again.
 type turns struct {
 	http.RoundTripper
 	servers func() []string // addresses, without a port
@@ -56,6 +56,18 @@ func (t *turns) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		t.keep("", at)
 	}
+	resp, err := t.send(req, at)
+	if err != nil && req.Method == http.MethodGet && req.Context().Err() == nil { // a swap or an undo may have stopped it
+		if other := t.ready(req); other != "" {
+			t.keep("", other)
+			return t.send(req, other)
+		}
+	}
+	return resp, err
+}
+
+// send asks one server, and forgets it if it does not serve.
+func (t *turns) send(req *http.Request, at string) (*http.Response, error) {
 	resp, err := t.RoundTripper.RoundTrip(to(req, at))
 	if err != nil {
 		t.keep(at, "")

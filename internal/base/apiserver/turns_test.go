@@ -31,7 +31,7 @@ func (s *servers) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, nil
 }
 
-// What one server does not answer, the next request asks another one. No request is sent twice.
+// What one server does not answer, the next request asks another one. No write is sent twice.
 func TestTurns(t *testing.T) {
 	s := &servers{}
 	rt := &turns{RoundTripper: s, servers: func() []string { return []string{"10.0.0.3", "10.0.0.2", "10.0.0.1"} }}
@@ -60,6 +60,20 @@ func TestTurns(t *testing.T) {
 		if got, code := ask(); got != tt.want || code != tt.code {
 			t.Errorf("%+v: %s %d", tt, got, code)
 		}
+	}
+}
+
+func TestReadOutlivesItsServer(t *testing.T) {
+	s := &servers{}
+	s.codes.Store("10.0.0.2", http.StatusOK)
+	rt := &turns{RoundTripper: s, last: "10.0.0.1:6443", servers: func() []string { return []string{"10.0.0.1", "10.0.0.2"} }}
+	read := httptest.NewRequest(http.MethodGet, "https://10.0.0.9:6443/x", nil)
+	if resp, err := rt.RoundTrip(read); err != nil || resp.Request.URL.Host != "10.0.0.2:6443" {
+		t.Errorf("with another server: %v, %v", resp, err)
+	}
+	s.codes.Clear()
+	if _, err := rt.RoundTrip(read); err == nil || err.Error() != "10.0.0.2:6443: connection refused" {
+		t.Errorf("without another server: %v", err)
 	}
 }
 
