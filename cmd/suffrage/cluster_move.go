@@ -15,7 +15,7 @@ const moveHelp = `
 
 Run it on every host of the fleet at the same time. The host with the certificate
 authority (CA) waits for all others, shows the plan, and asks you to confirm it.
-Before that only the CA stops. It starts again when the command ends.
+K3s keeps running until you confirm. No host can join until the command ends.
 --dry-run checks only this host, and lists its steps.
 
 It fences and stops every K3s server before it copies the data. Pods keep running,
