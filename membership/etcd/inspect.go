@@ -42,7 +42,9 @@ func (o *Observer) newInspection(m *pb.Member) inspection {
 
 // inspectMember reads one member's status. For a voter it also reads its own member list, and checks that it
 // reaches a quorum. Failures are part of the result.
-func (o *Observer) inspectMember(ctx context.Context, t *tls.Config, open connections, m *pb.Member, shared *sharedEndpoints, cluster string) inspection {
+func (o *Observer) inspectMember(
+	ctx context.Context, t *tls.Config, open connections, m *pb.Member, shared *sharedEndpoints, cluster string,
+) inspection {
 	l := o.newInspection(m)
 	if !l.member.Started() {
 		l.member.Error = "it was added but has never started"

@@ -80,7 +80,8 @@ func (o *Observer) observeOrConfirm(ctx context.Context, t *tls.Config, ob *Obse
 			reuse.Keep(ctx, steadyKey{}, s)
 			return
 		}
-		defer s.Close() // not before, because etcd counts a cancelled write check as a failed proposal
+		// Close it last, because etcd counts a cancelled write check as a failed proposal.
+		defer s.Close() //nolint:errcheck // it has only connections
 	}
 	o.observeFully(ctx, t, ob)
 }

@@ -63,7 +63,9 @@ func (u K3sUnit) UpdateAdditions(ctx context.Context, dir string, complete func(
 	return u.updateAdditions(ctx, fileStore{}, dir, complete)
 }
 
-func (u K3sUnit) updateAdditions(ctx context.Context, f fileStore, dir string, complete func(*additions.Inputs) error) (r additions.Result, err error) {
+func (u K3sUnit) updateAdditions(
+	ctx context.Context, f fileStore, dir string, complete func(*additions.Inputs) error,
+) (r additions.Result, err error) {
 	f.path = u.underRoot(dir)
 	unlock, err := lockAdditions(ctx, f)
 	if err != nil {

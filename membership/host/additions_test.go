@@ -36,7 +36,8 @@ func TestAdditionsMoveWithoutAGap(t *testing.T) {
 		if !crashed {
 			u.EnvironmentFiles = []string{}
 		}
-		if s, err := u.Settings(configDir); err != nil || s.Last("server").Value != "https://voter:6443" || s.Last("token-file").Value != "/carried" {
+		if s, err := u.Settings(configDir); err != nil || s.Last("server").Value != "https://voter:6443" ||
+			s.Last("token-file").Value != "/carried" {
 			t.Fatalf("after %d steps K3s gets %v: %v", crashAt, s, err)
 		}
 		if record, err := os.ReadFile(u.underRoot(configDir + "/" + additionsRecord)); !strings.Contains(string(record), `"newer":1`) {

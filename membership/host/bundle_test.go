@@ -134,7 +134,8 @@ func TestOwnKeys(t *testing.T) {
 		"node-taint: ['a=b:NoExecute', 'c.io/d:NoSchedule']\nnode-label: e=hunter2,f=g":                          "node-label=e node-label=f node-taint=a node-taint=c.io/d",
 		"kubelet-arg: [max-pods=9]\nkube-apiserver-arg: [advertise-address=10.0.0.1, profiling=true]":            "kube-apiserver-arg=advertise-address kubelet-arg=max-pods",
 	} {
-		h := newK3sFiles(t, "config.yaml", config, "config.yaml.d/"+gradeDropIn, "disable-apiserver: true\ndisable-controller-manager: true\ndisable-scheduler: true")
+		h := newK3sFiles(t, "config.yaml", config,
+			"config.yaml.d/"+gradeDropIn, "disable-apiserver: true\ndisable-controller-manager: true\ndisable-scheduler: true")
 		if got := strings.Join(h.bundle().Facts().Own, " "); got != want {
 			t.Errorf("%q: %q, want %q", config, got, want)
 		}

@@ -62,7 +62,8 @@ func (in *incoming) retire() Order { return in.machine.as(order(membership.Retir
 func (in *incoming) tree() map[string]string {
 	tree := map[string]string{}
 	in.must(fs.WalkDir(os.DirFS(in.root), ".", func(name string, d fs.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() && !strings.HasPrefix(name, "data/") && d.Name() != joinDropIn && !strings.Contains(name, additions.Folder) {
+		if err == nil && d.Type().IsRegular() && !strings.HasPrefix(name, "data/") &&
+			d.Name() != joinDropIn && !strings.Contains(name, additions.Folder) {
 			content, err := os.ReadFile(in.path(name))
 			tree[name] = string(content)
 			return err

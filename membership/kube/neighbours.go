@@ -33,7 +33,9 @@ func (n *Nodes) Neighbours(ctx context.Context, v membership.View, leaving, join
 		m.staticPods = n.readStaticPods(ctx, slices.Concat(m.leaving, m.joining))
 	}
 	reads.Wait()
-	lines := []string{m.describeUpgradePlans(), m.describeStaticPods(), m.describeTaints(), m.describeSharedNames(), m.describeUnmanagedAgents()}
+	lines := []string{
+		m.describeUpgradePlans(), m.describeStaticPods(), m.describeTaints(), m.describeSharedNames(), m.describeUnmanagedAgents(),
+	}
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 }
 

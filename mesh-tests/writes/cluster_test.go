@@ -127,7 +127,7 @@ func (c *cluster) probe(call func() error) fitness.Figure {
 func (c *cluster) measureFsync(voter string) fitness.Figure {
 	f, err := os.Create(filepath.Join(c.servers[voter].data, "probe"))
 	c.must(err)
-	defer f.Close()
+	defer func() { c.must(f.Close()) }()
 	return c.probe(func() error {
 		if _, err := f.Write(make([]byte, 2048)); err != nil {
 			return err

@@ -44,7 +44,7 @@ func Read(ctx context.Context, database string) (records Records, err error) {
 	if err != nil {
 		return nil, err
 	}
-	defer db.Close()
+	defer db.Close() //nolint:errcheck // it is read-only
 	records = Records{}
 	return records, db.View(func(tx *bbolt.Tx) error {
 		return tx.Bucket(schema.Key.Name()).ForEach(func(revision, entry []byte) error {

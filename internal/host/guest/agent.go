@@ -57,7 +57,9 @@ func (k K3s) findAgentSource() (s agentSource, err error) {
 		}
 	}
 	unit := k.Agent
-	unit.Environment = slices.DeleteFunc(slices.Clone(unit.Environment), func(v string) bool { return strings.HasPrefix(v, "K3S_CONFIG_FILE=") })
+	unit.Environment = slices.DeleteFunc(slices.Clone(unit.Environment), func(v string) bool {
+		return strings.HasPrefix(v, "K3S_CONFIG_FILE=")
+	})
 	if s.dir, err = unit.ConfigDir(usual); err != nil {
 		return s, err
 	}

@@ -81,7 +81,8 @@ func (k K3s) explainProblems(ctx context.Context, in additions.Inputs, r additio
 		case additions.ServerIgnored:
 			_, used := r.Additions.Find("server")
 			p = fitness.K3sProblem{Code: distro.ServerIgnored, Next: k.adviseChange("the server "+used, server),
-				Text: fmt.Sprintf("K3s on %s keeps its working server: %s names %.80q, which does not serve this cluster", k.Name, server.From, server.Text)}
+				Text: fmt.Sprintf("K3s on %s keeps its working server: %s names %.80q, which does not serve this cluster",
+					k.Name, server.From, server.Text)}
 		case additions.ServerGone:
 			p = fitness.K3sProblem{Code: distro.ServerGone, FailsStart: true, Next: k.adviseChange("the server "+in.Fleet.Answering, server),
 				Text: fmt.Sprintf("K3s on %s cannot join: %s names %.80q, where no K3s server answers", k.Name, server.From, server.Text)}

@@ -174,7 +174,8 @@ func TestNextStart(t *testing.T) {
 		{"the owner resets the cluster in the unit", func(r *rig) { r.promote(); r.put(config, "cluster-reset: true") }, "", "first", ""},
 		{"after a reset on h3 it joins there", func(r *rig) { r.promote(); r.wipe(); r.answering = []string{h3} }, h3, "first", ""},
 		{"and with the snapshot's token", func(r *rig) { r.promote(); r.wipe(); r.put(config, "token: older") }, h2, "older", ""},
-		{"a rejected token stays out", func(r *rig) { r.promote(); r.put(config, "token: nwe"); r.update(); r.wipe() }, h2, "first", "token-ignored"},
+		{"a rejected token stays out", func(r *rig) { r.promote(); r.put(config, "token: nwe"); r.update(); r.wipe() },
+			h2, "first", "token-ignored"},
 		{"a voter of the old cluster still answers", func(r *rig) {
 			r.put(variables, "K3S_URL="+h3)
 			r.update()
@@ -225,7 +226,8 @@ func TestLaterChangesWin(t *testing.T) {
 			additions.Addition{Flag: "etcd-arg", Values: []string{"c=own", "a=carried", "b=carried"}},
 			additions.Addition{Flag: "kube-scheduler-arg", Values: []string{"a=carried", "b=carried"}, Appends: true})
 		want := map[string]string{"server": h2, "token": "first", "node-ip": "10.0.0.4", "cluster-init": "false", "cluster-domain": "carried",
-			"agent-token": "/carried", "flannel-backend": "", "etcd-arg=a": "carried", "etcd-arg=b": "carried", "etcd-arg=c": "own", "etcd-arg=d": "",
+			"agent-token": "/carried", "flannel-backend": "",
+			"etcd-arg=a": "carried", "etcd-arg=b": "carried", "etcd-arg=c": "own", "etcd-arg=d": "",
 			"kube-scheduler-arg=a": "carried", "kube-scheduler-arg=b": "carried"}
 		keys := append([]string{"server", "token", "server", "token"}, slices.Sorted(maps.Keys(want))...)
 		for i, key := range rapid.SliceOfN(rapid.SampledFrom(keys), 1, 6).Draw(rt, "changed keys") {

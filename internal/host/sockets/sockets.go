@@ -45,7 +45,8 @@ func (r Root) listChildren(parent uint32) (out []uint32) {
 		if err != nil {
 			continue
 		}
-		if status, _ := os.ReadFile(r.path("/proc/" + e.Name() + "/status")); strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", parent)) {
+		status, _ := os.ReadFile(r.path("/proc/" + e.Name() + "/status"))
+		if strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", parent)) {
 			out = append(out, uint32(pid))
 		}
 	}
@@ -98,8 +99,7 @@ func (r Root) Listeners() (out []Listener, err error) {
 			return nil, err
 		}
 		more, err := parseListeners(io.LimitReader(f, maxSockets))
-		f.Close()
-		if err != nil {
+		if err := errors.Join(err, f.Close()); err != nil {
 			return nil, fmt.Errorf("/proc/self/net/%s: %w", name, err)
 		}
 		out = append(out, more...)

@@ -112,7 +112,8 @@ func (h Host) noteServerSecrets(r k3sRole) []action {
 	if _, err := os.Stat(h.underRoot(filepath.Join(dir, "tls"))); err != nil || r.other != h.serverUnitName() {
 		return nil
 	}
-	return []action{noteAction(fmt.Sprintf("leave %s, which has the cluster's CA keys, its token and old datastores: K3s's agent needs at most the token, so delete tls, cred and db/etcd.* there", dir))}
+	return []action{noteAction(fmt.Sprintf("leave %s, which has the cluster's CA keys, its token and old datastores: "+
+		"K3s's agent needs at most the token, so delete tls, cred and db/etcd.* there", dir))}
 }
 
 // noteDataFence says how the owner can run K3s's server here again.
@@ -120,7 +121,8 @@ func (h Host) noteDataFence() []action {
 	if !datafence.IsSet(h.underRoot(h.Datastore)) {
 		return nil
 	}
-	return []action{noteAction("leave " + datafence.Path(h.Datastore) + ", which keeps K3s's server from founding a second cluster: its text says when to delete it")}
+	return []action{noteAction("leave " + datafence.Path(h.Datastore) +
+		", which keeps K3s's server from founding a second cluster: its text says when to delete it")}
 }
 
 // planCarriedHandover leaves the carried settings to a server. Any other host loses them, because they have

@@ -156,7 +156,8 @@ func (h Host) planRemove(ctx context.Context, m *manifest) (out []action, err er
 		if err != nil {
 			return nil, fmt.Errorf("standby: remove: %w", err)
 		}
-		out = slices.Concat(out, h.planAdditionsHandover(role), h.planCarriedHandover(role), settings, h.noteServerSecrets(role), h.noteDataFence())
+		out = slices.Concat(out, h.planAdditionsHandover(role), h.planCarriedHandover(role), settings,
+			h.noteServerSecrets(role), h.noteDataFence())
 	}
 	for _, c := range changes {
 		switch {

@@ -70,7 +70,8 @@ func Config(ctx context.Context, path string) (settings.Settings, view.ConfigChe
 		if len(s.Etcd.Endpoints) > 0 {
 			if err := s.Etcd.Validate(); err != nil {
 				found(config.Under("etcd", err))
-			} else if _, err := s.Etcd.TLS(); err != nil && (!s.LacksEtcdCertificates() || machine.Exists(s.Member.DataDir) && !datafence.IsSet(s.Member.DataDir)) {
+			} else if _, err := s.Etcd.TLS(); err != nil &&
+				(!s.LacksEtcdCertificates() || machine.Exists(s.Member.DataDir) && !datafence.IsSet(s.Member.DataDir)) {
 				found(err)
 			} else if err != nil {
 				check.NotChecked = append(check.NotChecked, "the certificates for etcd, because only K3s's servers have them")

@@ -128,7 +128,8 @@ func TestInstallKeepsTheOwnersValues(t *testing.T) {
 		h, err := l.check(t, finder)
 		want := nextStart(t, h, filepath.Base(l.unit))
 		if err != nil {
-			if !maps.Equal(tree, readTree(t, finder.Root)) || roles[0] == "server" || strings.Contains(l.start, "--config") && want["newer-flag"] == "" {
+			if !maps.Equal(tree, readTree(t, finder.Root)) || roles[0] == "server" ||
+				strings.Contains(l.start, "--config") && want["newer-flag"] == "" {
 				rt.Fatalf("it refuses without need, or after a change: %v", err)
 			}
 			return
@@ -187,8 +188,9 @@ func TestAgentWithItsOwnConfigKeepsIt(t *testing.T) {
 	requireRoot(t)
 	const own = "/etc/rancher/k3s/agent.yaml"
 	l := layout{name: "agent", unit: agentUnitFile, start: "/usr/local/bin/k3s agent --config " + own, files: map[string]string{
-		own:                            "server: https://10.0.0.2:6443\ntoken: secret\nnode-label: [shelf=top]\n",
-		serverUnitFile:                 "[Service]\nExecStart=/usr/local/bin/k3s server --config /etc/rancher/k3s/server.yaml --node-taint a=b:NoExecute\n",
+		own: "server: https://10.0.0.2:6443\ntoken: secret\nnode-label: [shelf=top]\n",
+		serverUnitFile: "[Service]\nExecStart=/usr/local/bin/k3s server --config /etc/rancher/k3s/server.yaml " +
+			"--node-taint a=b:NoExecute\n",
 		"/etc/rancher/k3s/server.yaml": "token: servers\nnode-label: [role=server]\n",
 	}}
 	_, finder := l.install(t, "")

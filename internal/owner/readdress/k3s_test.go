@@ -47,7 +47,8 @@ func TestK3sStandbyKilledAtEveryStep(t *testing.T) {
 		writeFile(t, filepath.Join(h.s.Data, "fence.json"), "{}")
 		return proceduretest.Host{Journal: unfinished.Journal(h.s), Run: h.move, State: func() any {
 			text, _ := os.ReadFile(dropIn)
-			if !strings.HasSuffix(string(text), ".\n"+kept+h.to.String()+"\n") || !h.isListedAt(h.to) || !slices.Contains(h.Calls, "restart --no-block k3s-agent.service") {
+			if !strings.HasSuffix(string(text), ".\n"+kept+h.to.String()+"\n") || !h.isListedAt(h.to) ||
+				!slices.Contains(h.Calls, "restart --no-block k3s-agent.service") {
 				t.Errorf("units %q, settings %s", h.Calls, text)
 			}
 			return slices.Compact(slices.Sorted(slices.Values(h.Calls)))

@@ -67,7 +67,7 @@ func promotedHost(config string) hostFiles {
 
 func TestK3sTokenOfARestore(t *testing.T) {
 	f := newLostFleet(t, "k3s")
-	f.h2.Close()
+	must(t, f.h2.Close())
 	snapshot, err := os.ReadFile(f.snapshotAfterRotation().Path)
 	must(t, err)
 	for _, tt := range []struct {
@@ -111,7 +111,7 @@ func TestK3sTokenOfARestore(t *testing.T) {
 
 func TestEverySealedBundleRestores(t *testing.T) {
 	f := newLostFleet(t, "k3s")
-	f.h2.Close()
+	must(t, f.h2.Close())
 	saved := f.snapshotAfterRotation()
 	for _, tt := range []struct {
 		files   hostFiles

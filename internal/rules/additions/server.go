@@ -56,7 +56,9 @@ func (c *computation) recordVoters() {
 	if c.Fleet.Voters == nil {
 		return
 	}
-	former := slices.DeleteFunc(slices.Concat(c.Record.Former, c.Record.Voters), func(a string) bool { return slices.Contains(c.Fleet.Voters, a) })
+	former := slices.DeleteFunc(slices.Concat(c.Record.Former, c.Record.Voters), func(a string) bool {
+		return slices.Contains(c.Fleet.Voters, a)
+	})
 	c.out.Record.Voters, c.out.Record.Former = slices.Sorted(slices.Values(c.Fleet.Voters)), former[max(0, len(former)-maxFormer):]
 }
 

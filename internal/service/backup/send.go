@@ -48,7 +48,7 @@ func (w *Worker) send(ctx context.Context, places []Place) error {
 			if file, sealed, err = w.seal(ctx); err != nil {
 				return fmt.Errorf("no bundle was made: %w", err)
 			}
-			defer file.Close()
+			defer file.Close() //nolint:errcheck // a temporary file, which has been read by then
 		}
 		failed = append(failed, w.sendToOne(ctx, w.candidates(ctx, places, bucket), file, sealed))
 	}

@@ -156,7 +156,8 @@ func testDocumentIsStable(t *testing.T, r observe.Report) {
 	if err := json.Unmarshal(b, &doc); err != nil {
 		t.Fatal(err)
 	}
-	for _, key := range strings.Fields("version at for cluster_id members election_timeout election_timeout_from downgrade alarms leader_changes refusals troubles findings") {
+	for _, key := range strings.Fields("version at for cluster_id members election_timeout election_timeout_from " +
+		"downgrade alarms leader_changes refusals troubles findings") {
 		if _, ok := doc[key]; !ok {
 			t.Errorf("no %q in the document", key)
 		}
