@@ -35,7 +35,7 @@ space := $() $()
 RUN  ?= $(if $(TESTS),^($(subst $(space),|,$(strip $(TESTS))))$$,.)
 only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
-.PHONY: help install release check release-check package-test ansible-test k3s-ansible-test demo test test-race slow kills slow-race fleet sim traces mutants compat observe-test systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint govulncheck bench bench-limits bench-swap bench-writes bench-defrag fuzz goflags clean
+.PHONY: help install release check release-check package-test ansible-test k3s-ansible-test demo test test-race slow kills slow-race fleet sim traces mutants compat observe-test systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint lint-new govulncheck bench bench-limits bench-swap bench-writes bench-defrag fuzz goflags clean
 
 build: ## compile bin/suffrage
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -87,7 +87,7 @@ TESTED   = $$(go tool -n gotestsum) --format pkgname --format-hide-empty-pkg --h
 TEST_FLAGS := -count=1 -p 3 -parallel 4 -timeout 30m -skip $(LINTED)
 
 # These targets mostly compile and compute. GOGC trades memory for their time.
-test test-race slow slow-race lint mutants sim traces: export GOGC := 300
+test test-race slow slow-race lint lint-new mutants sim traces: export GOGC := 300
 
 # make test needs no root and no C compiler. It leaves out the tests that take long, and those of deploy and
 # mesh-tests. Its one whole swap runs alone, because the linker would starve its five hosts.
@@ -307,7 +307,17 @@ upgrade-test: build ## test that what was released keeps working
 	  SUFFRAGE_RELEASE=$$release SUFFRAGE_RELEASED=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/upgrade; \
 	done
 
-lint: ## check the source and the docs
+# golangci-lint checks only the lines that are new since this commit. It does not move with the releases.
+LINT_SINCE := 37b5dc2036694d05b9e87516bee70755310db39f
+# It is fetched, because compiling it takes minutes. GOLANGCI_LINT=FILE takes your own.
+LINT_VERSION  := 2.12.2
+GOLANGCI_LINT ?= $$(CONDA_ONLY=1 mesh-tests/conda.sh golangci-lint-$(LINT_VERSION) \
+                   golangci-lint golangci-lint=$(LINT_VERSION))/golangci-lint
+lint-new: ## check only the new code, with golangci-lint
+	@git cat-file -e $(LINT_SINCE) || { echo "Finding the new lines needs the history. Run: git fetch --unshallow" >&2; exit 1; }
+	@set -e; linter=$(GOLANGCI_LINT); "$$linter" run --new-from-rev $(LINT_SINCE) ./...
+
+lint: lint-new ## check the source and the docs
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not formatted: $$out"; exit 1; }
 	go vet ./...
 	go tool staticcheck ./...
