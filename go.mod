@@ -2,6 +2,8 @@ module suffrage
 
 go 1.26.8
 
+toolchain go1.26.12
+
 require (
 	filippo.io/age v1.3.2
 	github.com/anishathalye/porcupine v1.3.1

@@ -73,7 +73,8 @@ as_user() (
   # This only saves time, so a failure does no harm. Go renews the time of a file that it uses once an hour.
   (cd "$(go env GOCACHE)" && find ./?? -type f -mmin -90 | tar -c -T -) |
     "${nobody[@]}" tar -x -m --skip-old-files -C $home/.cache/go-build || true
+  # With root's go command and root's GOTOOLCHAIN, that user gets the same version. It cannot read one that root has downloaded.
   env -C "$tree" -u GOCACHE -u GOMODCACHE -u GOPATH -u GOENV -u XDG_CACHE_HOME -u XDG_CONFIG_HOME -u XDG_RUNTIME_DIR -u TEST_LOG \
-    HOME=$home USER=nobody LOGNAME=nobody PATH="$(go env GOROOT)/bin:/usr/bin:/bin" GOPROXY="$(go env GOPROXY)" \
-    "${nobody[@]}" "$@"
+    HOME=$home USER=nobody LOGNAME=nobody PATH="$(GOTOOLCHAIN=local go env GOROOT)/bin:/usr/bin:/bin" GOPROXY="$(go env GOPROXY)" \
+    GOTOOLCHAIN="$(go env GOTOOLCHAIN)" "${nobody[@]}" "$@"
 )

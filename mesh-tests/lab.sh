@@ -22,6 +22,11 @@ overlay=
 if [ "${1:-}" != --no-clock ]; then
   work=$(mktemp -d)
   trap 'rm -rf "$work"' EXIT
+  # Go refuses overlays in the module cache, where it keeps a downloaded toolchain. A link gives that another path.
+  case $(go env GOROOT) in "$(go env GOMODCACHE)"/*)
+    ln -s "$(go env GOROOT)" "$work/go"
+    export GOROOT="$work/go" PATH="$work/go/bin:$PATH" GOTOOLCHAIN=local ;;
+  esac
   time=$(go env GOROOT)/src/time
   sed -E 's/^\tsec, nsec, mono := runtimeNow\(\)$/&\n\tsec += *labClock/' "$time/time.go" >"$work/time.go"
   if cmp -s "$time/time.go" "$work/time.go"; then

@@ -2,6 +2,8 @@ module suffrage/deploy/package
 
 go 1.26
 
+toolchain go1.26.12
+
 require github.com/goreleaser/nfpm/v2 v2.46.3
 
 require (
