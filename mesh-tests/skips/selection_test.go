@@ -12,13 +12,16 @@ const root = "../.."
 
 // make slow runs the tests outside the labs. If one skips there, the gate's last stage looks for it in the same selections.
 func TestEveryTestIsInTheGateOrInAPart(t *testing.T) {
-	var all []selection
+	var all, labs []selection
 	for _, call := range readMakeCalls(root) {
 		selections, err := selectionsOf(root, call)
 		if err != nil {
 			t.Fatal(err)
 		}
 		all = append(all, selections...)
+		if call != "lint" { // its packages are no labs, so make slow runs their other tests
+			labs = append(labs, selections...)
+		}
 		tests := testsBeside(t, selections)
 		for _, name := range regexp.MustCompile(`\bTest\w+`).FindAllString(call, -1) {
 			if !slices.ContainsFunc(tests, func(test test) bool { return test.Test == name && isSelected(selections, test) }) {
@@ -26,7 +29,7 @@ func TestEveryTestIsInTheGateOrInAPart(t *testing.T) {
 			}
 		}
 	}
-	labs := slices.DeleteFunc(slices.Clone(all), func(s selection) bool { return !strings.HasPrefix(s.pkg, "suffrage/mesh-tests/") })
+	labs = slices.DeleteFunc(labs, func(s selection) bool { return !strings.HasPrefix(s.pkg, "suffrage/mesh-tests/") })
 	tests := testsBeside(t, labs)
 	if len(tests) < 150 {
 		t.Errorf("only %d tests of labs were found", len(tests))
