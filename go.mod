@@ -1,6 +1,6 @@
 module suffrage
 
-go 1.26.8
+go 1.26.6
 
 toolchain go1.26.12
 
