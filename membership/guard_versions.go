@@ -45,7 +45,8 @@ func guardVersions(a *assessment, c change) []Refusal {
 
 // toleratesSkew reports whether a fleet that urgently needs voters may grow with two patch releases of etcd. After an
 // upgrade of Suffrage, new members run its etcd beside one that has not restarted. With fewer than three voters
-// that restart would stop all writes, so the upgrade can only be finished afterwards.
+// that restart would stop all writes, so the upgrade can only be finished afterwards. A restored fleet first gets
+// all its voters back, because nobody may be there to finish the upgrade.
 func (a *assessment) toleratesSkew(c change, one, other string) bool {
 	return c.kind == Grow && a.in.Policy.Distro().OwnMember && a.isResizeUrgent() && minorOf(one) == minorOf(other)
 }

@@ -92,6 +92,15 @@ func TestRegrowEndsAfterAWeek(t *testing.T) {
 }
 
 // The owner's own request waits in each of these situations.
+func TestRestoredFleetGrowsAcrossPatchReleases(t *testing.T) {
+	for version, grows := range map[string]bool{"3.7.5": true, "3.8.0": false} {
+		in := restoredFleet(t, 3, 2, "version h2 "+version, "mark h4 eligible", "mark h5 eligible", "grow to 5 1s").inputs()
+		if d := Decide(in); (d.Plan != nil) != grows {
+			t.Errorf("h2 runs etcd %s: %s: %v", version, d.Key(), d.Refusals)
+		}
+	}
+}
+
 func TestRestoredFleetGrowsAtOnce(t *testing.T) {
 	slow := []string{"rtt h1 * 300x330ms", "rtt h2 * 300x330ms", "wal_fsync h2 300x40ms", "wal_fsync h3 300x40ms"}
 	for _, tt := range []struct {
