@@ -29,6 +29,7 @@ find . \( -name '*.lock' -o -name lock \) -delete
 if [ -d data/etcd ]; then # they are mostly zeros
   tar --owner=0 --group=0 --remove-files -czf databases.tar.gz data/etcd data/snapshots
 fi
+[ ! -f data/etcd-start.json ] || sed -i "s/$(cat /proc/sys/kernel/random/boot_id)/boot-1/" data/etcd-start.json # it is this machine's
 find . -type d -empty -delete # git would lose them
 chmod -R u=rwX,go=rX .
 rm -rf "$out"
