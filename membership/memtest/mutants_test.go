@@ -27,7 +27,7 @@ var mutants = []struct {
 	{"8", "no fence", "operation_removal.go", "case s != nil && !fenced:", "case false:"},
 	{"8", "the newcomer is removed unfenced", "operation_undo.go", "if s != nil && !s.Fenced && !needed {", "if false && needed {"},
 	{"8", "the fence stays on a host that keeps its vote", "operation_undo.go", "case s != nil && s.Barred():", "case false:"},
-	{"8", "a fence that no start has proven is not lifted", "../fitness/report.go", "return s.Fenced || s.Unproven", "return s.Fenced"},
+	{"8", "a fence that no start has proven is not lifted", "../fitness/server.go", "return s.Fenced || s.Unproven", "return s.Fenced"},
 	{"8", "a server that joins by itself is left with a silent agent", "operation_undo.go", "return nil, m.refuseUnproven(FenceNotProven, m.op.In, \"its server may still", "return m.finish(Undone, m.op.TurnedBack) // (\""},
 	{"8", "a start from before is left to come", "operation_undo.go", "if started && s.Term < m.op.Term && !m.haveStartsExpired(s) {", "if false {"},
 	{"8", "a swap ends while its start is under way", "operation_undo.go", "if m.mayStillStart() {", "if false {"},
