@@ -83,6 +83,8 @@ type Facts struct {
 	ServerError string `json:"server_error,omitempty"`
 	// Prepared is whether the host could get a vote, as far as its agent sees.
 	Prepared *Preparation `json:"prepared,omitempty"`
+	// Etcd is the version of Suffrage's own etcd that a start would run. It is absent with any other etcd.
+	Etcd string `json:"etcd,omitempty"`
 	// K3s is the version that a start would run, such as v1.34.2+k3s1.
 	K3s string `json:"k3s,omitempty"`
 	// K3sStarted is when the K3s started that runs, as a server or as an agent; absent if none runs.

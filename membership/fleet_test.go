@@ -557,6 +557,10 @@ func (f *fleet) apply(line string) error {
 		f.in.Open.Asked, f.in.Open.Called = ago(arg(2)), ago(arg(2))
 	case "software":
 		f.host(arg(1)).Software = arg(2)
+	case "contains-etcd": // contains-etcd VERSION, on all hosts
+		for i := range f.in.View.Hosts {
+			f.in.View.Hosts[i].Facts.Etcd = arg(1)
+		}
 	case "free":
 		f.host(arg(1)).Facts.DiskFree = size(arg(2))
 	case "in-memory": // in-memory HOST...

@@ -33,6 +33,9 @@ var needs = []need{
 	{[]Code{NotQualified}, "its datastore would not be in memory, unless the owner names it or the voters' are too",
 		planning, needDurableDisk},
 	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", untilStart | removing, needVersion},
+	// Once it votes, guardVersions compares what runs.
+	{[]Code{VersionSkew}, "its Suffrage contains the etcd that the voters run, unless the fleet is short of a voter",
+		untilStart, needSameEtcd},
 	{[]Code{NotQualified}, "it has or can get the cluster-wide K3s settings of the servers", untilStart | removing, needSettings},
 	// After the start, checkNewcomerServes checks this.
 	{[]Code{NotQualified}, "its K3s settings allow an API server, if it replaces one", untilStart, needAPIServer},

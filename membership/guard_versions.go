@@ -51,6 +51,24 @@ func (a *assessment) toleratesSkew(c change, one, other string) bool {
 	return c.kind == Grow && a.in.Policy.Distro().OwnMember && a.isResizeUrgent() && minorOf(one) == minorOf(other)
 }
 
+// needSameEtcd keeps a change from beginning that guardVersions would stop halfway, with an even number of voters. An
+// upgrade of Suffrage restarts no member, so the voters may run an older etcd than a new member would.
+func needSameEtcd(a *assessment, h *Host, place vacancy) *Refusal {
+	voters := len(a.in.View.Voters())
+	isShort := place.out == "" && (voters == 1 || voters%2 == 0 || a.isRegrowing())
+	if h.Facts.Etcd == "" || isShort {
+		return nil
+	}
+	for _, m := range respondingVoters(a.in.View) {
+		if m.Host != place.out && m.Version != "" && m.Version != h.Facts.Etcd {
+			return new(owner(VersionSkew, "",
+				fmt.Sprintf("it would run etcd %s, but voter %s still runs %s", h.Facts.Etcd, m.Label(), m.Version),
+				advice.Textf("finish the upgrade of Suffrage: %s", advice.Run("suffrage rollout restart"))))
+		}
+	}
+	return nil
+}
+
 // whyEtcdUnsafe says what is wrong with a version of etcd, or returns "". docs/reference/etcd.md#unsafe-versions
 // lists the faults.
 func whyEtcdUnsafe(version string) string {

@@ -94,7 +94,8 @@ func TestRegrowEndsAfterAWeek(t *testing.T) {
 // The owner's own request waits in each of these situations.
 func TestRestoredFleetGrowsAcrossPatchReleases(t *testing.T) {
 	for version, grows := range map[string]bool{"3.7.5": true, "3.8.0": false} {
-		in := restoredFleet(t, 3, 2, "version h2 "+version, "mark h4 eligible", "mark h5 eligible", "grow to 5 1s").inputs()
+		in := restoredFleet(t, 3, 2, "version h2 "+version, "contains-etcd "+version,
+			"mark h4 eligible", "mark h5 eligible", "grow to 5 1s").inputs()
 		if d := Decide(in); (d.Plan != nil) != grows {
 			t.Errorf("h2 runs etcd %s: %s: %v", version, d.Key(), d.Refusals)
 		}

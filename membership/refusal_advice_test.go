@@ -354,6 +354,11 @@ var commands = map[string]func(f *fleet, args []string, on string){
 	"suffrage operations withdraw": func(f *fleet, args []string, _ string) {
 		f.in.View.Removals = only(f.in.View.Removals, func(r Removal) bool { return r.Host != args[0] })
 	},
+	"suffrage rollout restart": func(f *fleet, _ []string, _ string) {
+		for _, m := range f.in.View.Voters() {
+			f.member(m.Host).Version = f.host(m.Host).Facts.Etcd
+		}
+	},
 	"suffrage db repair": func(f *fleet, _ []string, _ string) {
 		f.in.View.Alarms = only(f.in.View.Alarms, func(a Alarm) bool { return a.Kind != "NOSPACE" })
 	},

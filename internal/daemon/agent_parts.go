@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"github.com/prometheus/client_golang/prometheus"
+	etcdversion "go.etcd.io/etcd/api/v3/version"
 
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
@@ -71,6 +72,9 @@ func (w *agentWiring) wireEtcd(follower *settingsFollower) agent.EtcdOptions {
 	}
 	o.LastStart = func() any { return fleet.LastEtcdStart(s) }
 	o.Lacks = machine.NewStandby(s, w.roster).Lacks
+	if s.Distro().OwnMember {
+		o.Version = etcdversion.Version
+	}
 	if s.Distro().OwnMember && host.SystemdUnit.MatchString(s.Agent.Unit) { // K3s has its own check for crashes
 		o.Restarts = host.Systemd{Name: s.Agent.Unit}.Restarts
 	}

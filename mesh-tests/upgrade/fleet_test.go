@@ -307,23 +307,20 @@ func (f *fleet) move(program string) {
 		if host == leader {
 			f.handOver(host)
 		}
-		n.Install(program)
-		for _, service := range []string{"agent", "controller", "member"} {
-			if pid, _ := n.Process(service); pid != 0 {
-				f.do(n.Restart(service))
-				f.wait(fmt.Sprintf("the %s of %s is %s", service, host, program), func() error {
-					if now, runs := n.Process(service); now == 0 || now == pid || runs != program {
-						return fmt.Errorf("process %d is %s", now, runs)
-					}
-					return nil
-				})
-			}
-		}
+		f.install(n, program, running(n, "agent", "controller", "member")...)
 		leader = f.well().Leader
 		if n.Fenced() == slices.Contains(s.Voters(), host) {
 			f.t.Errorf("%s: fenced: %t", host, n.Fenced())
 		}
 	}
+}
+
+// running returns those of the services that run on a host.
+func running(n *lab.Node, services ...string) []string {
+	return slices.DeleteFunc(services, func(service string) bool {
+		pid, _ := n.Process(service)
+		return pid == 0
+	})
 }
 
 // handOver moves the leadership of etcd away from a host, and waits until every datastore endpoint sends writes

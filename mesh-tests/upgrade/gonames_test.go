@@ -40,6 +40,7 @@ var newGoNames = map[string]string{
 
 	"fitness.ServerFacts.LeavesGently":  "a key of the agents' reports: an undo gives older agents no order that they refuse",
 	"membership.Operation.UndoProgress": "commands print each stage of an undo",
+	"fitness.Facts.Etcd":                "a key of the agents' reports: no swap begins before the members run an upgraded etcd",
 	"fitness.Facts.SnapshotRoom":        "a key of the agents' reports: the snapshot before a swap prefers a voter with room",
 	"fitness.BackupFacts.ShortOfSpace":  "a key of the agents' reports: status says where fewer backups are kept",
 

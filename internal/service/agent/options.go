@@ -64,10 +64,12 @@ type ProbeOptions struct {
 	Sampler Sampler
 }
 
-// EtcdOptions connect the agent to this host's etcd server. Each may be nil.
+// EtcdOptions connect the agent to this host's etcd server. Each may be empty.
 type EtcdOptions struct {
 	// Server is the server, if the agent controls it. Otherwise the agent refuses all orders for it.
 	Server Server
+	// Version is that of Suffrage's own etcd, if the server runs it.
+	Version string
 	// Standing reports whether this host has data of any cluster, even if the agent does not control the server.
 	Standing func() (host.Standing, error)
 	// LastStart describes the last start of this host's etcd. It is nil if the agent cannot stop that etcd.
