@@ -135,12 +135,20 @@ func (s fileScope) qualify(e ast.Expr) string {
 	return s[""] + "." + name
 }
 
+// matchLiteral returns a node's text, and whether the node is a string literal with that pattern.
+func matchLiteral(node ast.Node, pattern *regexp.Regexp) (string, bool) {
+	literal, is := node.(*ast.BasicLit)
+	if !is {
+		return "", false
+	}
+	text, err := strconv.Unquote(literal.Value)
+	return text, err == nil && pattern.MatchString(text)
+}
+
 func (n sourceNames) addTexts(node ast.Node) {
 	add := func(node ast.Node, pattern *regexp.Regexp) {
-		if literal, is := node.(*ast.BasicLit); is {
-			if text, err := strconv.Unquote(literal.Value); err == nil && pattern.MatchString(text) {
-				n.texts[text] = true
-			}
+		if text, is := matchLiteral(node, pattern); is {
+			n.texts[text] = true
 		}
 	}
 	add(node, reliedOn)
