@@ -61,7 +61,7 @@ type Facts struct {
 	DiskFree int64 `json:"disk_free"`
 	// Disk is the filesystem where the datastore is or would be, such as "ext4 on /dev/vda".
 	Disk string `json:"disk,omitempty"`
-	// DiskInMemory: a power cut would erase the datastore. Older agents do not say.
+	// DiskInMemory: a power cut would erase the datastore. Agents up to 375f800 do not say.
 	DiskInMemory bool `json:"disk_in_memory,omitempty"`
 	// DiskProblem is what the owner should know about that filesystem, with the next step. For example, it is
 	// in memory, or the probes measure another one.
@@ -73,7 +73,7 @@ type Facts struct {
 	// Member is the host's etcd.
 	Member *MemberFacts  `json:"member,omitempty"`
 	Probes []ProbeStatus `json:"probes"`
-	// Symptoms are absent if the agent sees no trouble. Older agents do not say.
+	// Symptoms are absent if the agent sees no trouble. Agents up to 37b5dc2 do not say.
 	Symptoms *Symptoms `json:"symptoms,omitempty"`
 	// CertificateErrors are those between the host's etcd and other members. Only Suffrage's own etcd reports them.
 	CertificateErrors []CertificateError `json:"certificate_errors,omitempty"`
@@ -97,22 +97,22 @@ type Facts struct {
 	// K3sDatabase is the size and the quota of the embedded etcd's database, also while the server does not run. It is
 	// absent on a host without etcd's data.
 	K3sDatabase *K3sDatabase `json:"k3s_database,omitempty"`
-	// K3sProblems are what the owner has to repair in the host's K3s. Older agents do not say.
+	// K3sProblems are what the owner has to repair in the host's K3s. Agents up to 37b5dc2 do not say.
 	K3sProblems []K3sProblem `json:"k3s_problems,omitempty"`
 	// ScheduledSnapshot is the next one of the host's schedule.
 	ScheduledSnapshot *ScheduledSnapshot `json:"scheduled_snapshot,omitempty"`
 	// SnapshotRoom is how many bytes snapshots may still take before their disk comes near the kubelet's eviction
-	// limit. Older agents do not say.
+	// limit. Agents up to 37b5dc2 do not say.
 	SnapshotRoom *int64 `json:"snapshot_room,omitempty"`
 	// Backup is absent if the host has no key for bundles, and its scheduled snapshots have no problem.
 	Backup *BackupFacts `json:"backup,omitempty"`
-	// LacksNotifyURL: the host has no URL for notifications. Older agents do not say.
+	// LacksNotifyURL: the host has no URL for notifications. Agents up to 5d503ab do not say.
 	LacksNotifyURL bool `json:"lacks_notify_url,omitempty"`
 	// Endpoint is the state of the host's datastore endpoint.
 	Endpoint *EndpointFacts `json:"endpoint,omitempty"`
 	// ShuttingDown: the host is about to shut down, reboot or sleep.
 	ShuttingDown bool `json:"shutting_down,omitempty"`
-	// Settings are absent if the agent is too old for shared settings.
+	// Settings are absent with agents up to d22dfe0, which have no shared settings.
 	Settings *SettingsFacts `json:"settings,omitempty"`
 }
 
@@ -120,7 +120,7 @@ type Facts struct {
 type BackupFacts struct {
 	// HasKey: the host has a public key to encrypt bundles for.
 	HasKey bool `json:"has_key"`
-	// Keys is a digest of all its public keys. Older agents do not say.
+	// Keys is a digest of all its public keys. Agents up to 375f800 do not say.
 	Keys string `json:"keys,omitempty"`
 	// Sent is when it saved the newest snapshot that has a copy elsewhere. Places are where.
 	Sent   int64    `json:"sent,omitempty"`

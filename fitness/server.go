@@ -18,12 +18,12 @@ type ServerFacts struct {
 	Member string `json:"member,omitempty"`
 	// Term is the highest term of the lease that the host has seen.
 	Term uint64 `json:"term"`
-	// ChecksOrders: the agent checks each order against the Lease and its deadline. Older agents do not.
+	// ChecksOrders: the agent checks each order against the Lease and its deadline. Agents up to 5d503ab do not.
 	ChecksOrders bool `json:"checks_orders,omitempty"`
-	// CanStoreSwap: once this voter has stored a swap, its server does not start as a new member. Older agents
+	// CanStoreSwap: once this voter has stored a swap, its server does not start as a new member. Agents up to 5d503ab
 	// cannot store one.
 	CanStoreSwap bool `json:"can_store_swap,omitempty"`
-	// LeavesGently: an undo can move this voter's clients away before it removes the member. Older agents refuse
+	// LeavesGently: an undo can move this voter's clients away before it removes the member. Agents up to 37b5dc2 refuse
 	// the order to step down then.
 	LeavesGently bool `json:"leaves_gently,omitempty"`
 	// StoredSwap is the ID of the operation that it has stored.
@@ -40,7 +40,7 @@ type ServerFacts struct {
 	// JoinError is the last error in K3s's log since Suffrage started the server. It is absent once
 	// the server runs as a member.
 	JoinError string `json:"join_error,omitempty"`
-	// Checks is whether the K3s server's API server and kubelet work. Older agents do not report them.
+	// Checks is whether the K3s server's API server and kubelet work. Agents up to d22dfe0 do not report them.
 	Checks *ServerChecks `json:"checks,omitempty"`
 }
 

@@ -122,7 +122,7 @@ been so. It also shows whether the agent's probe or etcd's own metrics decided,
 and what ranks the host among the candidates.
 
 The host's record follows: how long each signal was over its limit in the last
-two days, and when the host was absent. Older agents keep no record.
+two days, and when the host was absent. Agents up to d22dfe0 keep no record.
 
 It changes nothing.`,
 		Example:           "  suffrage explain h3\n  suffrage explain h3 -o json",

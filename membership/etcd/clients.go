@@ -46,7 +46,7 @@ type Client struct {
 type ClientEndpoint struct {
 	Host string `json:"host"`
 	URL  string `json:"url"`
-	// Certificate is what it shows to clients that do not offer Ed25519, in PEM. Older versions have none.
+	// Certificate is what it shows to clients that do not offer Ed25519, in PEM. Version 5d503ab has none.
 	Certificate string `json:"certificate,omitempty"`
 }
 

@@ -23,7 +23,7 @@ type ClientAdded struct {
 	CAFile    string                `json:"ca_file"`
 	CertFile  string                `json:"certificate_file"`
 	KeyFile   string                `json:"key_file"`
-	// Ed25519 is set if the client has kept such a key, which older versions made.
+	// Ed25519 is set if the client has kept such a key, which version 5d503ab made.
 	Ed25519 bool `json:"ed25519,omitempty"`
 }
 
