@@ -168,7 +168,7 @@ var byCommand = map[string]string{
 
 	// Rollouts, and what they need.
 	"sudo suffrage rollout run upgrade-k3s --to v1.36.4+k3s1":                                           Rollouts,
-	"sudo suffrage rollout run upgrade-suffrage":                                                        Rollouts,
+	"sudo suffrage rollout run upgrade-suffrage --no-drain":                                             Rollouts,
 	"sudo suffrage rollout run upgrade-packages":                                                        Rollouts,
 	"sudo suffrage rollout restart":                                                                     Rollouts,
 	"sudo suffrage rollout reboot --when-required":                                                      Rollouts,
