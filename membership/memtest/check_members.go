@@ -72,7 +72,12 @@ func (k *checker) hasSnapshot(op string) bool {
 func (k *checker) checkPromotion(id string, by *Caller) {
 	k.votes[id] = k.c.Now
 	if by.Foreign {
-		k.noteForeignChange(id)
+		// The removal of a dead voter may begin beside a learner. Its promotion does not make that removal less safe.
+		if op := k.c.Lease.Open; op != nil && op.Change() == membership.RemoveDead && slices.Contains(op.MembersBefore, id) {
+			k.foreign, k.foreignAt = true, k.c.Now
+		} else {
+			k.noteForeignChange(id)
+		}
 		return
 	}
 	k.checkMayChange("promote", by)
