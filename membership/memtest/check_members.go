@@ -29,7 +29,8 @@ func (k *checker) checkAdd(id string, by *Caller) {
 	if c.Alarm != "" && !k.alarmAt.After(by.ViewAt) {
 		k.fail("%s is added under an alarm", id)
 	}
-	if at := k.changed; !at.IsZero() && !at.After(by.ViewAt) && !(by.Weak && at.Equal(by.ViewAt)) && by.ViewAt.Sub(at) < settleTime {
+	if at := k.changed; !at.IsZero() && !at.After(by.ViewAt) && !(by.Weak && at.Equal(by.ViewAt)) &&
+		by.ViewAt.Sub(at) < settleTime && laggard(at) < len(c.Members)-1 {
 		k.fail("%s is added while not every voter has applied the change before", id)
 	}
 	for _, x := range c.Voters() {

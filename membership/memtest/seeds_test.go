@@ -61,6 +61,8 @@ var failedOnce = map[int64]string{
 	1922: "the controller ended between the intent to withdraw and the withdrawal, and the request had no time limit",
 
 	927260624: "the model kept a voter for a request that the owner had withdrawn before any controller saw it",
+
+	280494329: "the model expected a wait for the only voter, which had applied the last change",
 }
 
 // failedOnceInK3s are the same for K3s.

@@ -11,6 +11,9 @@ import (
 // settleTime is how long a voter may keep the member list from before a change.
 const settleTime = 6 * time.Second
 
+// laggard returns the index of the member that keeps the old list after a change. A small cluster may have no such member.
+func laggard(changed time.Time) int { return int(changed.Unix() % 3) }
+
 // answers reports whether a member answers on a new connection.
 func (c *Cluster) answers(m *Member) bool {
 	return c.isAlive(m) && m.Published && !c.Now.Before(c.Host(m.Host).portAt)
@@ -71,7 +74,7 @@ func (p *Controller) gatherInputs() membership.Inputs {
 		}
 		if x.Responding {
 			x.Leader, x.RaftTerm, x.RaftIndex, x.AppliedIndex, x.Version, x.DBSize, x.Opinion = c.Leader, c.Term, m.Index, m.Index, "3.7.3", 1<<20, c.opinion
-			if c.Now.Sub(c.Changed) < settleTime && c.Changed.Unix()%3 == int64(i) {
+			if c.Now.Sub(c.Changed) < settleTime && laggard(c.Changed) == i {
 				x.Opinion = c.before
 			}
 			if c.Host(m.Host).Spoilt == "etcd version" {
