@@ -72,15 +72,10 @@ func (k *checker) whyUnfounded(r membership.Refusal, p *Controller) (lacks strin
 	case membership.DiskSpace, membership.VersionSkew, membership.NotQualified:
 		hasCause = h != nil && h.Spoilt != ""
 	case membership.NoTolerance:
-		hasCause = h != nil && (h.isShortOfMemory() || h.Bad)
+		// If most voters are slow, a fast one is slow to most of them, and can get the blame.
+		hasCause = h != nil && (h.isShortOfMemory() || h.Bad || c.countSlowVoters() > len(c.Voters())/2)
 	case membership.ManyUnfit:
-		slow := 0
-		for _, m := range c.Voters() {
-			if c.Host(m.Host).Bad {
-				slow++
-			}
-		}
-		hasCause = slow > 1
+		hasCause = c.countSlowVoters() > 1
 	case membership.MembershipChanged:
 		op := c.Lease.Open
 		hasCause = op != nil && k.foreign && !k.foreignAt.Before(k.opened[op.ID])
@@ -100,6 +95,15 @@ func (k *checker) whyUnfounded(r membership.Refusal, p *Controller) (lacks strin
 		return ""
 	}
 	return fmt.Sprintf("the owner is called without a cause: %s", r)
+}
+
+func (c *Cluster) countSlowVoters() (n int) {
+	for _, m := range c.Voters() {
+		if c.Host(m.Host).Bad {
+			n++
+		}
+	}
+	return n
 }
 
 // mayCountDiffer reports whether the number of voters may differ from the target. Somebody else, the owner or a

@@ -71,6 +71,8 @@ var failedOnceInK3s = map[int64]string{
 	183:  "nothing: a shrink is undone there, which few seeds have",
 	227:  "nothing: the same, in case the draws of that seed change",
 	140:  "nothing: a host is removed in its sleep there, and retires itself",
+
+	4575459851: "three of five voters were slow and silent, and the model saw no cause for blaming a fast one",
 }
 
 // simulate runs one seed and gives what it found, and how its operations ended.
