@@ -72,10 +72,11 @@ func (k *checker) whyUnfounded(r membership.Refusal, p *Controller) (lacks strin
 	case membership.DiskSpace, membership.VersionSkew, membership.NotQualified:
 		hasCause = h != nil && h.Spoilt != ""
 	case membership.NoTolerance:
-		// If most voters are slow, a fast one is slow to most of them, and can get the blame.
-		hasCause = h != nil && (h.isShortOfMemory() || h.Bad || c.countSlowVoters() > len(c.Voters())/2)
+		// A known fault: if most voters are slow and their agents are silent, a fast one can get the blame.
+		unheard := c.countVoters(func(h *Host) bool { return h.Bad && isSilent(h) })
+		hasCause = h != nil && (h.isShortOfMemory() || h.Bad || unheard > len(c.Voters())/2)
 	case membership.ManyUnfit:
-		hasCause = c.countSlowVoters() > 1
+		hasCause = c.countVoters(func(h *Host) bool { return h.Bad }) > 1
 	case membership.MembershipChanged:
 		op := c.Lease.Open
 		hasCause = op != nil && k.foreign && !k.foreignAt.Before(k.opened[op.ID])
@@ -97,9 +98,9 @@ func (k *checker) whyUnfounded(r membership.Refusal, p *Controller) (lacks strin
 	return fmt.Sprintf("the owner is called without a cause: %s", r)
 }
 
-func (c *Cluster) countSlowVoters() (n int) {
+func (c *Cluster) countVoters(matches func(*Host) bool) (n int) {
 	for _, m := range c.Voters() {
-		if c.Host(m.Host).Bad {
+		if matches(c.Host(m.Host)) {
 			n++
 		}
 	}
