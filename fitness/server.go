@@ -16,6 +16,8 @@ type ServerFacts struct {
 	Datastore bool `json:"datastore"`
 	// Member is the ID of the datastore's member; absent if it cannot be read.
 	Member string `json:"member,omitempty"`
+	// DatastoreDir is the directory of a K3s server's datastore. Agents up to c4f9bec do not say.
+	DatastoreDir string `json:"datastore_dir,omitempty"`
 	// Term is the highest term of the lease that the host has seen.
 	Term uint64 `json:"term"`
 	// ChecksOrders: the agent checks each order against the Lease and its deadline. Agents up to 5d503ab do not.

@@ -44,6 +44,9 @@ func (s *Server) Facts(ctx context.Context) (fitness.ServerFacts, error) {
 			out.Member = id
 		}
 	}
+	if out.Datastore && s.options.K3s != nil {
+		out.DatastoreDir = s.options.Datastore
+	}
 	if _, err := s.files.readJSON(termFile, &term); err != nil {
 		return out, err
 	}

@@ -30,6 +30,9 @@ func TestK3sLife(t *testing.T) {
 	if f := factsOf(t, s); f.Role != Voter || !f.Running || f.Fenced || m.agent.running {
 		t.Errorf("as a server: %+v, its agent runs is %v", f, m.agent.running)
 	}
+	if got := factsOf(t, s).DatastoreDir; got != s.options.Datastore {
+		t.Errorf("it reports its datastore in %q, want %q", got, s.options.Datastore)
+	}
 	if got, want := settings(t, m), "server: https://127.0.0.1:6443\ncluster-init: false\n"; got != want {
 		t.Errorf("K3s reads %q, want %q", got, want)
 	}

@@ -28,6 +28,8 @@ var newGoNames = map[string]string{
 	"membership.WriteTime.Slowest":    "the same for the times of the last minute",
 	"membership.Operation.WorstFsync": "views show that a swap has replaced a slow disk",
 
+	"fitness.ServerFacts.DatastoreDir": "a key of the agents' reports: status gives the command that moves a datastore aside",
+
 	"fitness.Facts.Symptoms":        "a key of the agents' reports: status names a cause",
 	"fitness.Symptoms":              "the type of that key",
 	"fitness.DiskStall":             "a part of it",

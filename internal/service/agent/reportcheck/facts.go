@@ -62,7 +62,7 @@ func factsProblem(f *fitness.Facts, now int64) string {
 			}
 			texts = append(texts, n.Operation, n.File, n.Hash)
 		}
-		texts = append(texts, s.Member, s.JoinError, s.StoredSwap)
+		texts = append(texts, s.Member, s.DatastoreDir, s.JoinError, s.StoredSwap)
 		if c := s.Checks; c != nil {
 			texts = append(texts, c.APIServer, c.Kubelet)
 		}
