@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -66,7 +67,7 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 				a.registerAdvice(name, failsStart))
 		case a.lacksMember(h):
 			add(memberMissing, name+" is a K3s server, but no member of etcd, as after the deletion of its Node or a cluster reset",
-				rejoinAdvice(name))
+				a.rejoinAdvice(h))
 		}
 		if keys := a.findOutdatedCarried(h); len(keys) > 0 {
 			all = append(all, HostProblem{Host: name, Code: carriedDiffers,
@@ -119,19 +120,63 @@ func (a *assessment) registerAdvice(host string, failsStart bool) advice.Text {
 	return advice.Textf("%sa restart brings the Node back, one server at a time; %s", first, advice.Sudo("systemctl restart k3s").On(host))
 }
 
-// lacksMember reports whether a server without a fence has the datastore of a member that etcd does not list. It leaves out
-// a stray etcd, because that one may have the right data. It also leaves a replaced voter to planReturnedCleanUp.
-func (a *assessment) lacksMember(h *Host) bool {
+// isServerWithoutMember reports whether a server without a fence has the datastore of a member that etcd does not list.
+// It leaves out a stray etcd, because that one may have the right data.
+func (v View) isServerWithoutMember(h *Host) bool {
 	s := h.server()
-	return s != nil && s.Member != "" && !s.Barred() && !a.listed[h.Name] && a.in.View.member(s.Member) == nil &&
-		!slices.Contains(a.in.View.Strays, h.Name) && !(a.wasMember(s.Member) && len(a.voters) >= a.in.Policy.Target)
+	if s == nil || s.Member == "" || s.Barred() {
+		return false
+	}
+
+	isListed := slices.ContainsFunc(v.Members, func(m Member) bool { return m.Host == h.Name || m.ID == s.Member })
+	return !isListed && !slices.Contains(v.Strays, h.Name)
+}
+
+// lacksMember reports whether the owner should let a server without a member join again. It leaves a server to
+// planReturnedCleanUp if Suffrage has removed it, and no vote is missing.
+func (a *assessment) lacksMember(h *Host) bool {
+	isReplaced := a.owesCleanUp(h) && len(a.voters) >= a.in.Policy.Target
+	return a.in.View.isServerWithoutMember(h) && !isReplaced
 }
 
 // rejoinAdvice makes such a server a voter again. A mere restart works only if its etcd has noticed the removal. After a
 // reset it has not, and two restarted servers would run the old cluster.
-func rejoinAdvice(host string) advice.Text {
-	return advice.Textf("if it should vote again, %s; move server/db out of K3s's data directory; then %s",
-		advice.Sudo("systemctl stop k3s").On(host), advice.Sudo("systemctl start k3s").On(host))
+func (a *assessment) rejoinAdvice(h *Host) advice.Text {
+	// K3s's documentation removes server/db, the directory above the datastore.
+	s := h.server()
+	db := cmp.Or(s.DatastoreDir, defaultK3sDatastore)
+	if strings.HasSuffix(db, "/server/db/etcd") {
+		db = strings.TrimSuffix(db, "/etcd")
+	}
+
+	steps := advice.Textf("if it should vote again, %s; then %s; then %s",
+		advice.Sudo("systemctl stop k3s").On(h.Name),
+		advice.Sudo("mv %s %s.removed-%s", db, db, s.Member).On(h.Name),
+		advice.Sudo("systemctl start k3s").On(h.Name))
+
+	target := a.in.Policy.Target
+	if len(a.voters) < target || !isValidTarget(target) {
+		return steps
+	}
+	return advice.Textf("%s; that makes one voter too many, so then: %s", steps, advice.Run("suffrage target %d", target))
+}
+
+// defaultK3sDatastore stands in for the directory that an older agent does not report.
+const defaultK3sDatastore = "/var/lib/rancher/k3s/server/db/etcd"
+
+// rejoinPage has K3s's steps for a server without a member.
+const rejoinPage = "docs/4-operate/k3s-procedures.md#let-a-server-join-again"
+
+// rejoinOrGrowAdvice is the next step for a fleet that lacks voters while some servers have no member. It is nil if there
+// is no such server.
+func (in Inputs) rejoinOrGrowAdvice(target int) advice.Text {
+	hosts := in.View.hostsThat(func(h Host) bool { return in.View.isServerWithoutMember(&h) })
+	if len(hosts) == 0 || !in.Policy.Distro().JoinsItself {
+		return nil
+	}
+
+	return advice.Textf("let %s join again (%s); or give other hosts a vote: %s",
+		joinNames(hosts), rejoinPage, advice.Run("suffrage target %d", target))
 }
 
 // unitConditionCode is distro.UnitCondition. That package imports this one.

@@ -50,8 +50,8 @@
 //     not eligible.
 //   - Nothing is planned while the membership is unknown.
 //   - Nothing is planned automatically while a voter does not answer, or with fewer than
-//     three voters. Exception: the clean-up of a K3s server that was removed while it was
-//     away (planReturnedCleanUp). It moves no vote.
+//     three voters. Exception: the clean-up of a K3s server that Suffrage removed while it
+//     was away (planReturnedCleanUp). It moves no vote.
 //
 // An operation goes on one Act at a time. Each Act follows from the View, not from what was
 // done before. So if a controller dies, the next one finds the same next Act. Package memtest

@@ -491,6 +491,23 @@ func (f *fleet) apply(line string) error {
 		f.in.Operations = append(f.in.Operations,
 			Operation{ID: "op-dead", Ended: ago("10m"), Out: arg(1), Dead: true, OutMember: "m-old", Outcome: Completed,
 				ClusterID: v.ClusterID, MembersBefore: []string{"m-h1", "m-h2", "m-old"}})
+	case "dropped": // dropped HOST...: K3s or the owner has removed their members after an operation, and their servers are stopped
+		f.in.Operations = append(f.in.Operations, Operation{ID: "op-earlier", Ended: ago("48h"), Out: "h0", OutMember: "m-h0",
+			Outcome: Completed, ClusterID: v.ClusterID, MembersBefore: v.memberIDs(), MembersAfter: v.memberIDs()})
+		for _, m := range v.Members {
+			f.apply("server " + m.Host + " voter running datastore")
+		}
+		for _, host := range w[1:] {
+			f.apply("removed " + host)
+			f.apply("server " + host + " stopped")
+			f.apply("holds " + host + " " + host)
+		}
+	case "datastore-dir": // datastore-dir HOST DIR
+		f.host(arg(1)).Facts.Server.DatastoreDir = arg(2)
+	case "closed": // closed AGO OUTCOME: the open operation ended, with the members that are listed now
+		op := *f.in.Open
+		op.Outcome, op.Ended, op.MembersAfter = Outcome(arg(2)), ago(arg(1)), v.memberIDs()
+		f.in.Operations, f.in.Open = append(f.in.Operations, op), nil
 	case "clients": // clients HOST OTHER: the client address of HOST's member is that of OTHER
 		f.member(arg(1)).ClientHost = arg(2)
 	case "asked": // asked AGO: when the removal was requested

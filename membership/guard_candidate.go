@@ -251,10 +251,17 @@ func needPrepared(_ *assessment, h *Host, _ vacancy) *Refusal {
 }
 
 // needNoDatastore requires that the host has no old datastore, because its etcd would start with that.
-func needNoDatastore(_ *assessment, h *Host, _ vacancy) *Refusal {
+func needNoDatastore(a *assessment, h *Host, _ vacancy) *Refusal {
 	if s := h.Facts.Server; s == nil || !s.Datastore {
 		return nil
 	}
+
+	// On such a server, `standby check` finds nothing wrong.
+	if a.in.Policy.Distro().JoinsItself && a.lacksMember(h) {
+		return new(owner(DatastorePresent, "", "it is a K3s server with the datastore of a removed member",
+			advice.Textf("let it join again; to see the steps: %s (%s)", advice.Run("suffrage status"), rejoinPage)))
+	}
+
 	return new(owner(DatastorePresent, "", "it has an old datastore, and its etcd would start with that",
 		advice.Textf("move that datastore aside; to see how, %s", advice.Sudo("suffrage standby check").On(h.Name))))
 }

@@ -115,6 +115,9 @@ func guardCount(in Inputs) []Refusal {
 		target = in.threeVotersAdvice()
 	} else if isValidTarget(p.Target) {
 		target = advice.From(advice.Run("suffrage target %d", p.Target))
+		if rejoin := in.rejoinOrGrowAdvice(p.Target); rejoin != nil && n < p.Target {
+			target = rejoin
+		}
 	}
 	switch {
 	case n < 3:

@@ -69,7 +69,7 @@ func deadLeaderRefusal(x Member) Refusal {
 	return hold(NoLeader, "", fmt.Sprintf("the voters still name %s as their leader, but it does not answer", x.Label()), waitForElection)
 }
 
-// planReturnedCleanUp plans the clean-up of a host whose member was removed while it was away. K3s continues
+// planReturnedCleanUp plans the clean-up of a host whose member Suffrage removed while it was away. K3s continues
 // there without etcd, and its next start would make it a member again. Suffrage's own etcd finds
 // out that it was removed, and ends.
 //
@@ -79,10 +79,11 @@ func (a *assessment) planReturnedCleanUp() *Plan {
 		return nil
 	}
 	for _, name := range a.names {
-		s := a.hosts[name].server()
-		if s == nil || a.listed[name] || !a.wasMember(s.Member) {
+		if !a.owesCleanUp(a.hosts[name]) {
 			continue
 		}
+
+		s := a.hosts[name].server()
 		return &Plan{Out: name, Dead: true, Figures: figuresOf(nil), Ranked: []string{},
 			Why: fmt.Sprintf("%s came back after its member %s was removed, and its K3s would join again at its next start",
 				name, s.Member),
@@ -96,11 +97,57 @@ func (a *assessment) planReturnedCleanUp() *Plan {
 	return nil
 }
 
-// wasMember reports whether the ID belongs to a removed member of this cluster. etcd never gives an
-// ID twice.
-func (a *assessment) wasMember(id string) bool {
-	return id != "" && a.in.View.member(id) == nil && slices.ContainsFunc(a.in.Operations, func(o Operation) bool {
-		return o.ClusterID == a.in.View.ClusterID && slices.Contains(o.MembersBefore, id)
+// owesCleanUp reports whether a host has the datastore of a removed member, and Suffrage has to clean it up.
+//
+// Suffrage cleans up only after itself. After `kubectl delete node` or K3s's cluster reset, the owner follows K3s's
+// steps to let the server join again. A fence would make those steps fail.
+func (a *assessment) owesCleanUp(h *Host) bool {
+	s := h.server()
+	if s == nil || s.Member == "" {
+		return false
+	}
+	if a.listed[h.Name] || a.in.View.member(s.Member) != nil {
+		return false
+	}
+
+	return slices.ContainsFunc(a.in.Operations, func(o Operation) bool {
+		if o.ClusterID != a.in.View.ClusterID {
+			return false
+		}
+
+		// An interrupted operation has left its fence. Without the clean-up, the host would run K3s in neither role.
+		if s.Barred() && slices.Contains(o.MembersBefore, s.Member) {
+			return true
+		}
+
+		return o.hasRemoved(s.Member) && !a.gotNewMemberAfter(h.Name, o)
+	})
+}
+
+// hasRemoved reports whether an ended operation has removed this member. It reads only what every release records.
+func (o Operation) hasRemoved(id string) bool {
+	if o.OutMember != id {
+		return false
+	}
+	if o.Outcome == Completed {
+		return true
+	}
+
+	// An operation withdraws its request before it ends. So a later removal is somebody else's.
+	if slices.Contains(o.MembersAfter, id) {
+		return false
+	}
+
+	// An undo clears Asked. If the request takes effect anyway, the operation begins its clean-up.
+	return !o.Asked.IsZero() || !o.stepBegan("clean-up").IsZero()
+}
+
+// gotNewMemberAfter reports whether an operation has given the host a vote after a removal. That removal is then
+// finished, even if the host has the removed ID again: K3s's restore derives the ID from the host's address.
+func (a *assessment) gotNewMemberAfter(host string, removal Operation) bool {
+	return slices.ContainsFunc(a.in.Operations, func(o Operation) bool {
+		gotNewMember := o.In == host && o.Outcome == Completed && o.InMember != removal.OutMember
+		return gotNewMember && o.Ended.After(removal.Ended)
 	})
 }
 

@@ -150,6 +150,9 @@ func (in Inputs) threeVotersAdvice() advice.Text {
 	if hosts := len(in.View.Hosts); hosts > 0 && hosts < 3 {
 		return advice.Textf("add hosts until the fleet has 3: %s; then: %s", advice.Sudo("suffrage host invite"), grow)
 	}
+	if rejoin := in.rejoinOrGrowAdvice(3); rejoin != nil {
+		return rejoin
+	}
 	return advice.Textf("give other hosts a vote: %s", grow)
 }
 

@@ -61,7 +61,7 @@ func TestAllViewsNameProblemsOfK3s(t *testing.T) {
 		{"no kubelet", "", "h3", []change{noNode, noKubelet}, "healthy", "fit", "", ""},
 		{"no Node yet", "", "h3", []change{noNode, starting}, "healthy", "fit", "", ""},
 		{"unknown Nodes", "", "h3", []change{noNode, noAPIServer}, "degraded", "fit", "", ""},
-		{"no member", "", "h4", []change{noMember}, "degraded", "fit", "member-missing", "on h4: sudo systemctl stop k3s; move server/db"},
+		{"no member", "", "h4", []change{noMember}, "degraded", "fit", "member-missing", "on h4: sudo mv /var/lib/rancher/k3s/server/db "},
 		{"no member, behind a fence", "", "h4", []change{noMember, fenced}, "healthy", "fit", "", ""},
 		{"a stray etcd", "", "h4", []change{noMember, stray}, "healthy", "fit", "", ""},
 	} {

@@ -158,10 +158,26 @@ func (k *checker) checkJournalWrite(op membership.Operation, viewAt time.Time) {
 	if _, known := k.ops[op.ID]; !known && !k.isAuthorized(op) {
 		k.fail("operation %s begins, %s, and the owner did not ask for it", op.ID, op.Title())
 	}
+	if _, known := k.ops[op.ID]; !known {
+		k.checkOwnCleanUp(op)
+	}
 	if len(op.Steps) > 10 {
 		k.fail("operation %s has %d steps: its record grows", op.ID, len(op.Steps))
 	}
 	k.ops[op.ID] = op
+}
+
+// checkOwnCleanUp requires that an operation does not clean up a server whose member somebody else has removed.
+// Exception: Suffrage has already fenced it.
+func (k *checker) checkOwnCleanUp(op membership.Operation) {
+	onlyCleansUp := op.Dead && op.OutMember == ""
+	if !onlyCleansUp {
+		return
+	}
+
+	if h := k.c.Host(op.Out); h.Data != "" && h.droppedAs == h.Data && !h.Fenced {
+		k.fail("operation %s cleans up %s, although somebody else has removed its member %s", op.ID, h.Name, h.Data)
+	}
 }
 
 // checkOutcome requires that the members and hosts match the outcome of an operation that ends. The host that

@@ -183,6 +183,9 @@ func (k *checker) checkRemoval(m *Member, by *Caller) {
 		if op != nil && before == op.ID+" "+m.ID { // it came and went, and the members are the operation's again
 			delete(k.taken, op.ID)
 		}
+		if op == nil || op.OutMember != m.ID {
+			h.droppedAs = m.ID
+		}
 		h.leftover = true
 		return
 	}

@@ -41,6 +41,7 @@
 //	14  dry-run changes nothing, and a requested   checkModeActive, checkUndoStep
 //	    undo only goes back
 //	15  nothing is repaired by removing            checkDecision, checkMayChange, checkRemoval, whyUnfounded
+//	    or by cleaning up after others             checkOwnCleanUp
 //	16  no second cluster                          checkStart
 //	17  the leader moves to who answers, not back  checkLeaderMove, checkMoveRecorded
 //	18  one host is in maintenance, and the rest   checkHostDown, checkNoMaintenance

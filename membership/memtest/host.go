@@ -75,6 +75,7 @@ type Host struct {
 	buried     bool          // its owner takes it for dead, and it is off (k3s)
 	leftover   bool          // it lost its member while nobody could reach its agent
 	buriedAs   string        // the removed member as which K3s left a tombstone
+	droppedAs  string        // its member that somebody else has removed while no operation was removing it
 }
 
 // ailment is what may be wrong with a host whose agent answers.

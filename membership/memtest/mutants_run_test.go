@@ -78,7 +78,7 @@ func searchesFor(invariant, file string) (dir string, searches []search) {
 	return ".", []search{
 		{Tests: "TestRegrade|TestEveryStep|TestEveryCrash/^swap$"},
 		{Tests: "TestSimulation$", Seeds: "20"},
-		{Tests: "TestEvery|TestRemoval"},
+		{Tests: "TestEvery|TestRemoval|TestServersRemoved"},
 		{Tests: "TestSimulation$", Seeds: "1000"},
 		{Tests: "TestEvery", Seeds: "1000"},
 	}

@@ -47,6 +47,7 @@ var mutants = []struct {
 	{"13", "a host that is no longer eligible is promoted", "operation_undo.go", "!m.inputs.View.host(m.op.In).Mark.IsEligible():", "false:"},
 	{"14", "dry-run acts", "control/operator.go", "case !d.MayAct():", "case false:"},
 	{"15", "somebody else's change is ignored", "operation_machine.go", "if len(changes) == 0 {", "if true {"},
+	{"15", "a server that the owner has removed is fenced", "plan_remove_dead.go", "if s.Barred() && slices", "if slices"},
 	{"15", "the owner is called for a silent agent that is well", "guard_candidate.go", "&& h.Reachable && h.Facts.Server == nil", "&& h.Facts.Server == nil"},
 	{"15", "a stopped operation leaves its removal armed", "operation_machine.go", "case m.requestedRemoval(m.op.Out) != nil: //", "case false: //"},
 	{"15", "an operation that somebody else ended leaves its fence", "operation_machine.go", "case fenced != nil && m.canUnfence(fenced.Host):", "case false:"},
