@@ -16,9 +16,12 @@ import (
 const (
 	// evictionPercent is the free space below which K3s's kubelet evicts pods (pkg/daemons/agent in K3s's source).
 	evictionPercent = 5
-	// reservePercent is what backups leave free. The kubelet deletes unused images only below 15 %, so a healthy node
-	// is often that full. A larger reserve would give up backups for cached images.
+	// reservePercent is what older backups leave free. The kubelet deletes unused images only below 15 %, so a healthy
+	// node is often that full. A larger reserve would give up backups for cached images.
 	reservePercent = 10
+	// The newest backup may use the reserve. It stays above the eviction limit by the larger of these two margins.
+	marginPercent = 2
+	minMargin     = 1 << 30
 	// logRoom is what the log of an etcd may take at any time, also that of a drill.
 	logRoom = 128 << 20
 	// smallShare is the part of a disk, one in so many, that backups may take from the reserve. Without it a large
@@ -33,7 +36,16 @@ func (u usage) evictionLimit() int64 { return u.total * evictionPercent / 100 }
 
 func (u usage) reserve() int64 { return max(u.total*reservePercent/100, u.evictionLimit()+logRoom) }
 
-// spare returns how much more the backups may take. It is negative if they have too much.
+// floor is what the newest backup and its temporary files leave free. On a small disk that is the reserve.
+func (u usage) floor() int64 {
+	margin := max(u.total*marginPercent/100, minMargin)
+	return min(u.evictionLimit()+margin, u.reserve())
+}
+
+// spareForNewest returns how much more the newest backup may take. It is never less than spare.
+func (u usage) spareForNewest() int64 { return max(u.spare(), u.free-u.floor()) }
+
+// spare returns how much more the backups may take while older ones stay. It is negative if they have too much.
 func (u usage) spare() int64 {
 	small := min(u.total/smallShare-u.ours, u.free-logRoom)
 	if u.free+u.ours >= u.evictionLimit() { // otherwise the disk is beyond the limit even without backups
@@ -78,16 +90,17 @@ func sumFileSizes(dir string) (sum int64) {
 	return sum
 }
 
-// claim sets space aside until a write has ended. If there is too little, the error is a *shortage.
-func (d *Disk) claim(size int64) (release func(), err error) {
+// claim sets space aside until a write has ended. The limit is usage.spare or usage.spareForNewest. If there is too little,
+// the error is a *shortage.
+func (d *Disk) claim(size int64, limit func(usage) int64) (release func(), err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	u, err := d.measure()
 	if err != nil {
 		return nil, err
 	}
-	if missing := size + d.claimed - u.spare(); missing > 0 {
-		return nil, &shortage{dir: d.dir, missing: missing, usage: u, size: size + d.claimed}
+	if size+d.claimed > limit(u) {
+		return nil, &shortage{dir: d.dir, usage: u, size: size + d.claimed}
 	}
 	d.claimed += size
 	return func() {
@@ -97,14 +110,14 @@ func (d *Disk) claim(size int64) (release func(), err error) {
 	}, nil
 }
 
-// shortage refuses a write of some size. It would fit if backups of the missing size were deleted.
+// shortage refuses a write of some size.
 type shortage struct {
 	usage
-	dir           string
-	size, missing int64
+	dir  string
+	size int64
 }
 
 func (s *shortage) Error() string {
 	return fmt.Sprintf("%s has no room for it: it needs %s, and %s are free; backups leave %s, so that no pod is evicted: free space there",
-		s.dir, text.Size(s.size), text.Size(s.free), text.Size(s.reserve()))
+		s.dir, text.Size(s.size), text.Size(s.free), text.Size(s.floor()))
 }

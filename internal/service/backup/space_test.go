@@ -24,6 +24,18 @@ func newTestDisk(dir string, spare int64) *Disk {
 	}}
 }
 
+// newCrowdedDisk is a disk on which others have used up the reserve. While it has no backups, so many bytes are free above
+// the floor. Its backups do not count as small.
+func newCrowdedDisk(dir string, aboveFloor int64) *Disk {
+	return &Disk{dir: dir, measure: func() (usage, error) {
+		u, err := measureUsage(dir)
+		u.total = 100 << 30
+		u.free = 7<<30 + aboveFloor - u.ours
+		u.ours += u.total / smallShare
+		return u, err
+	}}
+}
+
 func TestSpare(t *testing.T) {
 	for _, c := range []struct {
 		why                     string
@@ -45,9 +57,26 @@ func TestSpare(t *testing.T) {
 	}
 }
 
+func TestSpareForNewest(t *testing.T) {
+	for _, c := range []struct {
+		why                     string
+		total, free, ours, want int64 // in MiB
+	}{
+		{"7 % of a large disk stay free", 250_000, 22_900, 1000, 5400},
+		{"5 % and 1 GiB of a smaller one", 32_000, 3000, 500, 376},
+		{"a small disk keeps only its reserve", 10_000, 1200, 500, 200},
+		{"small backups may go below the floor", 1_000_000, 60_000, 100, 900},
+		{"others may not", 1_000_000, 60_000, 1200, -200},
+	} {
+		if got := (usage{c.total << 20, c.free << 20, c.ours << 20}).spareForNewest(); got != c.want<<20 {
+			t.Errorf("%s: %d MiB, want %d", c.why, got>>20, c.want)
+		}
+	}
+}
+
 func TestWritesShareTheDisk(t *testing.T) {
 	d := newTestDisk(t.TempDir()+"/not/yet", 400)
-	release, err := d.claim(350)
+	release, err := d.claim(350, usage.spare)
 	must(t, err)
 	upload := func() error {
 		return NewStore(d).put("h1", nameOf("h1", 1), strings.NewReader(strings.Repeat("x", 60)), 60)
@@ -164,4 +193,78 @@ func TestFewerCopiesAreKept(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(store.dir, l.bundleName()), []byte("damaged!"), 0o600))
 	backUp("the last good one stays", 2, 3, 5)
 	backUp("the damaged one makes way at the next attempt", 2, 3, 6)
+}
+
+// Below the reserve each new backup replaces the older ones. Only the floor stops it.
+func TestNewestSnapshotUsesTheReserve(t *testing.T) {
+	for _, c := range []struct {
+		why           string
+		fit           int64 // how many snapshots, after four were saved
+		held, damaged string
+		keyless       bool
+		want          []int64
+		failed        string
+	}{
+		{why: "gigabytes are free", fit: 30_000, want: []int64{5}},
+		{why: "there is no bundle", fit: 30_000, keyless: true, want: []int64{5, 4}},
+		{why: "an operation needs the oldest", fit: 30_000, held: "*_1.db", want: []int64{5, 1}},
+		{why: "the last good one stays", fit: 30_000, keyless: true, damaged: "_4.db", want: []int64{5, 4, 3}},
+		{why: "none is good", fit: 30_000, keyless: true, damaged: ".db", want: []int64{5, 4, 3, 2, 1}},
+		{why: "just enough", fit: 2, want: []int64{5}},
+		{why: "deleting would not help", fit: 1, want: []int64{4, 3, 2, 1}, failed: "backups leave 7.0 GiB"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLab(t)
+			l.saveFiles()
+			l.keyless = c.keyless
+			l.Held = func(context.Context) ([]string, error) { return filepath.Glob(filepath.Join(l.Dir, c.held)) }
+			l.pass(2)
+
+			l.Verify = func(_ context.Context, path string) error {
+				if c.damaged != "" && strings.HasSuffix(path, c.damaged) {
+					return errBroken
+				}
+				return nil
+			}
+			l.Disk = newCrowdedDisk(l.Dir, c.fit*snapshotSize+snapshotSize/2)
+			l.pass(0.5)
+			if !c.keyless { // otherwise it may have nothing to report
+				l.failed(c.failed)
+			}
+
+			files, err := snapshots.List(l.Dir)
+			must(t, err)
+			var kept []int64
+			for _, f := range snapshots.Keep(files, 0, nil) {
+				kept = append(kept, f.Revision)
+			}
+			if !slices.Equal(kept, c.want) {
+				t.Errorf("%s: it keeps %v, want %v", c.why, kept, c.want)
+			}
+		})
+	}
+}
+
+func TestNewestCopyUsesTheReserve(t *testing.T) {
+	store, as := startHost(t)
+	store.mu.Lock()
+	store.disk = newCrowdedDisk(store.disk.dir, 1<<30)
+	store.mu.Unlock()
+	l := newLab(t)
+	l.Places = func() ([]Place, error) { return []Place{{"h2", as["h1"]}}, nil }
+	l.Keep = 10
+
+	for _, want := range [][]int64{{1}, {1, 2}, {2, 3}, {3, 4}} {
+		facts, err := l.Now(t.Context())
+		files, listErr := store.List()
+		must(t, errors.Join(err, listErr))
+
+		var kept []int64
+		for _, f := range files {
+			kept = append(kept, f.Revision)
+		}
+		if facts.Failed != "" || !slices.Equal(kept, want) {
+			t.Fatalf("h2 has %v, want %v: %+v", kept, want, facts)
+		}
+	}
 }

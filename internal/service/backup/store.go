@@ -129,20 +129,34 @@ func (s *Store) reserve(from string, size int64) (release func(), err error) {
 			own, newest, count = own+f.Size, f.Size, count+1 // the names begin with the time
 		}
 	}
-	space := u.spare() + all
+	var arriving int64
 	for _, size := range s.arriving {
-		all += size
+		arriving += size
 	}
 	if size < 1 {
 		return nil, errors.New("a bundle needs a size")
 	}
-	switch room := min(space/4-own, space/2-all); {
-	case count >= maxCopies || size > room+own-newest:
+
+	// One sender's copies may take a quarter of the space, and all copies half of it.
+	room := func(limit func(usage) int64) int64 {
+		space := limit(u) + all
+		return min(space/4-own, space/2-all-arriving)
+	}
+
+	// The copy may use the reserve once the sender has removed all but its last one.
+	limit := usage.spare
+	if count <= 1 {
+		limit = usage.spareForNewest
+	}
+
+	switch {
+	case count >= maxCopies || size > room(usage.spareForNewest)+own-newest:
 		return nil, fmt.Errorf("it has no room for more copies in %s: free space there", s.dir)
-	case size > room:
+	case size > room(limit):
 		return nil, errCrowded
 	}
-	unclaim, err := s.disk.claim(size)
+
+	unclaim, err := s.disk.claim(size, limit)
 	if err != nil {
 		return nil, err
 	}

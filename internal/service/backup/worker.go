@@ -146,7 +146,7 @@ func (w *Worker) save(ctx context.Context) (snapshots.Saved, error) {
 // measureRoom notes what snapshots may still take. It rounds down to MiB, so that the report rarely changes.
 func (w *Worker) measureRoom() {
 	if u, err := w.Disk.measure(); err == nil {
-		w.room.Store(new(max(0, u.spare()) >> 20 << 20))
+		w.room.Store(new(max(0, u.spareForNewest()) >> 20 << 20))
 	} else {
 		w.room.Store(nil)
 	}
