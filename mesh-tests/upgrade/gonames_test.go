@@ -19,47 +19,7 @@ import (
 // each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new package or type covers all that is in it.
 var newGoNames = map[string]string{
-	"membership/host.K3sUnit.ReadAdditions":   "checks and previews need the owner's settings apart from Suffrage's",
-	"membership/host.K3sUnit.UpdateAdditions": "orders, root commands and K3s's start share one writer",
-
-	"fitness.Writes":                  "decisions and reports need the time of a write for each voter's clients",
-	"membership.SlowServer":           "the type of the next two keys",
-	"membership.WriteCost.Slowest":    "a key of a decision: one write time would hide a slow server",
-	"membership.WriteTime.Slowest":    "the same for the times of the last minute",
-	"membership.Operation.WorstFsync": "views show that a swap has replaced a slow disk",
-
 	"fitness.ServerFacts.DatastoreDir": "a key of the agents' reports: status gives the command that moves a datastore aside",
-
-	"fitness.Facts.Symptoms":        "a key of the agents' reports: status names a cause",
-	"fitness.Symptoms":              "the type of that key",
-	"fitness.DiskStall":             "a part of it",
-	"fitness.Load":                  "a part of it",
-	"fitness.PacketLoss":            "a part of it",
-	"probes.EtcdMetrics.Leaderless": "a member that starts without its peers serves only its metrics",
-	"membership.Member.Connection":  "a key of the recorded inputs: it tells a stopped etcd from a broken network",
-	"membership.ConnectionRefused":  "a value of that key",
-	"membership.ConnectionStuck":    "a value of that key",
-
-	"fitness.ServerFacts.LeavesGently":  "a key of the agents' reports: an undo gives older agents no order that they refuse",
-	"membership.Operation.UndoProgress": "commands print each stage of an undo",
-	"fitness.Facts.Etcd":                "a key of the agents' reports: no swap begins before the members run an upgraded etcd",
-	"fitness.Facts.SnapshotRoom":        "a key of the agents' reports: the snapshot before a swap prefers a voter with room",
-	"fitness.BackupFacts.ShortOfSpace":  "a key of the agents' reports: status says where fewer backups are kept",
-
-	"membership.Node.Cordoned":            "a key of the recorded inputs: a cordoned standby gets no automatic vote",
-	"membership.Node.K3sCommand":          "a key of the recorded inputs: a swap sees the old server return as an agent",
-	"membership.View.Neighbours":          "a key of the recorded inputs: a plan says what it would break",
-	"membership/kube.(*Nodes).Neighbours": "it reads that key",
-	"membership/host.UnitFile.Conditions": "an agent names a condition that would keep K3s from changing its role",
-	"membership/host.K3sUnit.Conditions":  "the same field, because K3sUnit embeds UnitFile",
-
-	"fitness.Facts.K3sProblems":          "a key of the agents' reports, which other controllers read",
-	"fitness.K3sCarry.Carried":           "status names a carried setting that the owner has deleted elsewhere",
-	"fitness.K3sProblem":                 "the type of that key",
-	"membership.Decision.K3sProblems":    "programs that show a decision must not say that nothing needs doing",
-	"membership.HostProblem":             "the type of that key",
-	"membership/host.Settings.LastError": "an agent quotes K3s's log without its secrets",
-	"membership/host.Systemd.Restarts":   "an agent notices that K3s keeps crashing",
 }
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is
