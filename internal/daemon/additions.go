@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/host/guest"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/additions"
+	"suffrage/membership"
 )
 
 const (
@@ -30,6 +31,7 @@ type additionsKeeper struct {
 	s        settings.Settings
 	log      *slog.Logger
 	answers  sync.Map // a serverAnswer for each URL
+	pacer    comparePacer
 	problems atomic.Pointer[[]fitness.K3sProblem]
 }
 
@@ -69,8 +71,24 @@ func (k *additionsKeeper) update(ctx context.Context) error {
 	if facts.FetchCA = k.fetchCA; k3s.Role() == additions.Joining { // it needs a server that answers now
 		facts.FetchCA = guest.FetchCA
 	}
+
+	needsComparison := false
+	facts.FetchSettings = func(ctx context.Context) []membership.CarrySource {
+		needsComparison = true
+		if len(facts.Voters) == 0 || !k.pacer.isDue() {
+			return nil
+		}
+		return fetchVotersSettings(ctx, k.s, facts.Voters)
+	}
+
 	problems, err := k3s.Update(ctx, facts)
-	if err == nil && etcdErr == nil { // a wrong token stays in the report while it keeps etcd down
+	if !needsComparison {
+		k.pacer = comparePacer{}
+	}
+
+	// A wrong token stays in the report while it keeps etcd down.
+	isComplete := err == nil && etcdErr == nil
+	if isComplete || err != nil && len(problems) > 0 {
 		k.problems.Store(&problems)
 	}
 	return err

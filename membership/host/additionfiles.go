@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,8 +26,8 @@ const (
 	gradeHeader     = `# Written by Suffrage: an etcd-only server, which keeps its vote. To be whole again:
 # suffrage regrade HOST full
 `
-	carriedHeader = `# Suffrage carried these settings from the other servers. It takes one out when you change it in your
-# own settings. You may also delete it here. Suffrage removes this file when the host loses its vote.
+	carriedHeader = `# Suffrage carried these settings from the other servers. It hides one while your own settings have a
+# newer value. To drop one, delete its lines here. Suffrage removes this file when the host loses its vote.
 `
 )
 
@@ -75,6 +76,9 @@ func newAddition(place additions.Place, key string, values []string) additions.A
 // writeAdditionFiles rewrites the files that have changed. A variable is written before the drop-ins, and removed after
 // them. So after a crash K3s has the old or the new value, and never none. delivers says that carriedFile has to exist.
 func writeAdditionFiles(f fileStore, present additions.List, r additions.Result, delivers bool) error {
+	if err := beginCarriedRecord(f, r); err != nil {
+		return err
+	}
 	old, variables := present.In(additions.Environment), r.Additions.In(additions.Environment)
 	both := slices.Concat(old, variables)
 	if err := writeAdditionFile(f, additions.Environment, old, both, false); err != nil {
@@ -88,7 +92,10 @@ func writeAdditionFiles(f fileStore, present additions.List, r additions.Result,
 	if err := writeAdditionFile(f, additions.Environment, both, variables, false); err != nil {
 		return err
 	}
-	return writeAdditionsRecord(f, r.Record)
+	if err := finishCarriedRecord(f, r.Carried); err != nil {
+		return err
+	}
+	return writeRecord(f, additionsRecord, r.Record)
 }
 
 func writeAdditionFile(f fileStore, place additions.Place, old, next additions.List, always bool) error {
@@ -146,9 +153,9 @@ func renderAdditions(place additions.Place, list additions.List) ([]byte, error)
 	return text, nil
 }
 
-// writeAdditionsRecord stores the record if it has changed. It keeps the fields of later releases.
-func writeAdditionsRecord(f fileStore, r additions.Record) error {
-	old, _ := readSmallFile(f.pathOf(additionsRecord)) // ReadAdditions has checked it
+// writeRecord stores a record if it has changed. It keeps the fields of later releases.
+func writeRecord(f fileStore, name string, r any) error {
+	old, _ := os.ReadFile(f.pathOf(name)) //nolint:errcheck // ReadAdditions has checked it
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(old, &fields) // a damaged record is replaced
 	known, err := json.Marshal(r)
@@ -159,5 +166,5 @@ func writeAdditionsRecord(f fileStore, r additions.Record) error {
 	if err := cmp.Or(err, marshalErr); err != nil || bytes.Equal(old, text) {
 		return err
 	}
-	return f.writePrivate(additionsRecord, text)
+	return f.writePrivate(name, text)
 }

@@ -24,7 +24,7 @@ const (
 	// carriedFile does not begin like Suffrage's other drop-ins, because a server needs it even without Suffrage.
 	carriedFile = string(additions.Carried)
 
-	additionsRecord = additions.Folder + "/record.json"
+	additionsRecord = additions.RecordFile
 	additionsLock   = additions.Folder + "/lock"
 )
 
@@ -34,16 +34,31 @@ var addedVariables = []string{"server", "token-file"}
 // ReadAdditions returns the owner's settings and Suffrage's present additions. dir is K3s's directory of drop-ins.
 // It is for Suffrage's own use.
 func (u K3sUnit) ReadAdditions(dir string) (in additions.Inputs, err error) {
-	owners, err := u.withoutAddedVariables(dir).Settings(dir, joinDropIn, gradeDropIn, carriedFile)
+	owners, err := u.withoutAddedVariables(dir).readAllSources(dir, joinDropIn, gradeDropIn, carriedFile)
 	if err != nil {
 		return in, err
 	}
 	in = additions.Inputs{Owner: additions.Settings{}, KeyOf: settingKey, ReadsEnvironment: u.readsAddedVariables(dir)}
-	for flag, values := range owners {
-		for _, v := range values {
-			in.Owner[flag] = append(in.Owner[flag], u.describeOwnersValue(dir, v))
+	in.IsList = func(flag string) bool { return flagTypeOf(flag) == listFlag }
+	in.Pack = func(dataDir, key string, flags additions.Flags) (additions.Packed, bool) {
+		return u.packSetting(dir, dataDir, key, flags)
+	}
+
+	for flag, values := range owners.settings {
+		for i, v := range values {
+			value := u.describeOwnersValue(dir, v)
+			isInFile := value.Source == additions.File || value.Source == additions.LateFile
+			value.Appends = isInFile && i >= owners.plainValues[flag]
+			in.Owner[flag] = append(in.Owner[flag], value)
 		}
 	}
+
+	in.LacksCarriedFile = lacksCarriedFile(u.underRoot(dir))
+	in.Carried, err = readCarriedRecord(u.underRoot(dir))
+	if err != nil {
+		return in, err
+	}
+
 	if in.Present, err = readAdditionFiles(u.underRoot(dir)); err != nil {
 		return in, err
 	}
@@ -134,9 +149,9 @@ func (u K3sUnit) describeOwnersValue(dir string, v Setting) additions.Value {
 	case v.Variable != "":
 		out.Source = additions.Variable
 	case v.From == CommandLine:
-		out.Source, out.From = additions.CommandLine, u.Name
+		out.Source, out.From, out.FollowsCarried = additions.CommandLine, u.Name, true
 	case filepath.Dir(v.From) == u.underRoot(dir) && filepath.Base(v.From) > joinDropIn:
-		out.Source = additions.LateFile
+		out.Source, out.FollowsCarried = additions.LateFile, filepath.Base(v.From) > carriedFile
 	}
 	return out
 }

@@ -41,6 +41,9 @@ type Bundle struct {
 	Items map[string]Item `json:"items"`
 	// EtcdOnly says that the server runs no API server. It may lack settings then.
 	EtcdOnly bool `json:"etcd_only,omitempty"`
+	// Lasting has the items of each list that the server has on its command line or under "KEY+". A new list in
+	// config.yaml does not replace them. Older agents do not send it.
+	Lasting map[string][]string `json:"lasting,omitempty"`
 
 	fixed, own, carried []string // see fitness.K3sCarry
 	// macKey keys the digests. All servers have the same one, and no report has it.
@@ -109,21 +112,17 @@ func DecodeBundle(r io.Reader) (b Bundle, err error) {
 // Bundle collects the cluster-wide settings, files and manifests that K3s's server would start with. configDir
 // and dataDir are k3s.config_dir and k3s.data_dir.
 func (u K3sUnit) Bundle(configDir, dataDir string) (Bundle, error) {
-	s, err := u.Settings(configDir)
+	r, err := u.readAllSources(configDir)
 	if err != nil {
 		return Bundle{}, err
 	}
-	c := &collector{Bundle: Bundle{Items: map[string]Item{}}, unit: u, settings: s, serverDir: filepath.Join(dataDir, "server"), bytesLeft: maxCarriedFiles}
-	c.own = s.ownKeys()
+	record, _ := readCarriedRecord(u.underRoot(configDir)) //nolint:errcheck // without it, carried lists count as unknown
+
+	s := r.settings
+	c := u.newCollector(s, dataDir)
+	c.own, c.Lasting = s.ownKeys(), r.findLasting(record)
 	c.EtcdOnly, _ = s.On(disableAPI) // K3s does not start with an invalid value
-	// The digests must not help to guess a weak secret. So their key is one that K3s generated.
-	c.macKey, _ = readSmallFile(u.underRoot(filepath.Join(c.serverDir, "tls", "server-ca.key"))) // an agent has none
-	for _, flag := range secretFileFlags {
-		c.addToken(flag)
-	}
-	for _, flag := range slices.Sorted(maps.Keys(s)) {
-		c.addFlag(flag)
-	}
+	c.addSettings()
 	if c.addManifests() != nil { // without facts, the controller would take this agent for an older one
 		c.addValue(unlistedManifests, Value{}, false)
 	}
@@ -143,6 +142,25 @@ type collector struct {
 	settings  Settings
 	serverDir string
 	bytesLeft int // bytes of files that still fit
+}
+
+func (u K3sUnit) newCollector(s Settings, dataDir string) *collector {
+	c := &collector{unit: u, settings: s, serverDir: filepath.Join(dataDir, "server"), bytesLeft: maxCarriedFiles}
+	c.Items = map[string]Item{}
+
+	// The digests must not help to guess a weak secret. So their key is one that K3s generated.
+	c.macKey, _ = readSmallFile(u.underRoot(filepath.Join(c.serverDir, "tls", "server-ca.key"))) //nolint:errcheck // an agent has none
+	return c
+}
+
+// addSettings adds the tokens and the cluster-wide flags.
+func (c *collector) addSettings() {
+	for _, flag := range secretFileFlags {
+		c.addToken(flag)
+	}
+	for _, flag := range slices.Sorted(maps.Keys(c.settings)) {
+		c.addFlag(flag)
+	}
 }
 
 // addValue appends a value to an item. If the value cannot travel, the whole item cannot. A value counts

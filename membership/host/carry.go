@@ -24,6 +24,8 @@ type delivery struct {
 	// flags are the keys of carriedFile. files are in carriedDir, and manifests in K3s's folder for them.
 	flags            map[string][]string
 	files, manifests map[string][]byte
+	// lasting is Bundle.Lasting of all senders together.
+	lasting map[string][]string
 	// port is the port at which the servers accept new nodes.
 	port string
 }
@@ -42,7 +44,7 @@ func (k *K3s) fetchSettings(ctx context.Context, f fileStore, self string, o Ord
 	}
 	// The digests never leave this function, so any key will do.
 	macKey := []byte(rand.Text())
-	wanted := map[string]Item{}
+	wanted, lasting := map[string]Item{}, map[string][]string{}
 	var servers []membership.CarrySource
 	for _, from := range o.SettingsFrom {
 		b, err := k.Fetch(ctx, from, o.Operation)
@@ -56,6 +58,9 @@ func (k *K3s) fetchSettings(ctx context.Context, f fileStore, self string, o Ord
 			if was, has := wanted[key]; !has || was.Manual {
 				wanted[key] = item
 			}
+		}
+		for flag, items := range b.Lasting {
+			lasting[flag] = append(lasting[flag], items...)
 		}
 		b.macKey = macKey
 		servers = append(servers, membership.CarrySource{Host: from, Settings: b.Facts(), MayLack: b.EtcdOnly})
@@ -92,7 +97,7 @@ func (k *K3s) fetchSettings(ctx context.Context, f fileStore, self string, o Ord
 		return nil, newRefusal(r.Code, "%s: %s", r.Detail, r.NextStep())
 	}
 	d := newDelivery(filepath.Join(k.Config, carriedDir), append(plan.Carry, findStrayCredentials(wanted, settings)...), wanted, settings)
-	d.operation = o.Operation
+	d.operation, d.lasting = o.Operation, lasting
 	return d, nil
 }
 

@@ -12,11 +12,12 @@ import (
 	"slices"
 
 	"suffrage/internal/base/durable"
+	"suffrage/internal/rules/additions"
 )
 
 const (
 	// carriedDir has the files that carriedFile names, and receiptFile. K3s ignores folders among its drop-ins.
-	carriedDir  = "suffrage-carried"
+	carriedDir  = additions.CarriedFolder
 	receiptFile = "receipt.json"
 	// partialManifest is a manifest while it is written. K3s ignores names that begin with a dot.
 	partialManifest = ".suffrage-partial"
@@ -139,6 +140,9 @@ func (k *K3s) removeCarried(f fileStore) error {
 	if k == nil {
 		return nil
 	}
+	if err := k.removeSpareCopy(f); err != nil {
+		return err
+	}
 	dir := k.carriedStore(f)
 	for _, name := range []string{carriedFile, QuotaDropIn} {
 		if _, err := os.Lstat(filepath.Join(k.Config, name)); err == nil {
@@ -162,6 +166,15 @@ func (k *K3s) removeCarried(f fileStore) error {
 		return fmt.Errorf("host: remove the carried files: %w", err)
 	}
 	return nil
+}
+
+// removeSpareCopy has to come first, because the other files would be restored from that copy.
+func (k *K3s) removeSpareCopy(f fileStore) error {
+	spare := filepath.Join(k.DataDir, additions.SpareCopy)
+	if _, err := os.Lstat(spare); err != nil || k.DataDir == "" {
+		return nil
+	}
+	return fileStore{path: filepath.Dir(spare), crashHook: f.crashHook}.removeFile(filepath.Base(spare))
 }
 
 // removeManifests removes the carried manifests that still have these checksums, so the owner's edits stay.

@@ -118,6 +118,9 @@ func (k *K3s) changeRole(ctx context.Context, f fileStore, role additions.Role, 
 		return err
 	}
 	r := additions.Request{NewRole: true, Server: server, Carried: carried.listAdditions()}
+	if carried != nil {
+		r.Lasting = carried.lasting
+	}
 	if s.needsNodeIP(role != additions.Agent) {
 		r.NodeIP = k.Address
 	}

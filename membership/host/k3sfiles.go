@@ -82,9 +82,10 @@ func (r *settingsReader) addFiles(files []string) error {
 		}
 		for _, item := range items {
 			key, adds := strings.CutSuffix(formatFlagValue(item.Key), "+")
+			isPlain := !adds
 			_, seen := values[key]
 			if adds = adds && seen; !adds || blank[key] {
-				values[key] = nil
+				values[key], r.plainValues[key] = nil, 0
 			}
 			blank[key] = !adds && item.Value == nil
 			list, isList := item.Value.([]any)
@@ -93,6 +94,9 @@ func (r *settingsReader) addFiles(files []string) error {
 			}
 			for _, v := range list {
 				values[key] = append(values[key], Setting{Value: formatFlagValue(v), From: file})
+			}
+			if isPlain {
+				r.plainValues[key] = len(values[key])
 			}
 		}
 	}

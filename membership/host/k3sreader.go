@@ -17,6 +17,8 @@ type settingsReader struct {
 	unit     K3sUnit
 	readFile func(path string) ([]byte, error)
 	settings Settings
+	// plainValues counts the first values of each key, which a file sets without "+".
+	plainValues map[string]int
 	Remarks
 	// rejected are the reasons why K3s would not start.
 	rejected []Obstacle
@@ -45,7 +47,9 @@ type UnknownFlag struct {
 
 // newSettingsReader returns an empty reader for a unit's settings.
 func newSettingsReader(u K3sUnit) *settingsReader {
-	return &settingsReader{unit: u, readFile: readSmallFile, settings: Settings{}, Remarks: Remarks{IgnoredFlags: Settings{}}}
+	return &settingsReader{
+		unit: u, readFile: readSmallFile, settings: Settings{}, plainValues: map[string]int{}, Remarks: Remarks{IgnoredFlags: Settings{}},
+	}
 }
 
 // Settings returns the settings that K3s would start with, without the drop-ins named. The command line

@@ -20,6 +20,9 @@ import (
 // of a new package or type covers all that is in it.
 var newGoNames = map[string]string{
 	"fitness.ServerFacts.DatastoreDir": "a key of the agents' reports: status gives the command that moves a datastore aside",
+
+	"membership/host.Bundle.Lasting": "a carried list has to combine as it does on the servers",
+	"membership.Node.K3sSettings":    "a key of the recorded inputs: status names a setting that only the running K3s still has",
 }
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is

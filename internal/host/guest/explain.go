@@ -95,6 +95,14 @@ func (k K3s) explainProblems(ctx context.Context, in additions.Inputs, r additio
 	return out
 }
 
+// explainLostFiles is for Suffrage's agent. Its sandbox keeps it from writing once K3s's directory of drop-ins was deleted.
+func (k K3s) explainLostFiles() fitness.K3sProblem {
+	next := advice.Textf("on %s, run: %s; then: %s", k.Name,
+		advice.Sudo("suffrage standby prepare").There(), advice.Sudo("systemctl restart suffrage-agent").There())
+	return fitness.K3sProblem{Code: distro.CarriedMissing, Next: next.String(),
+		Text: fmt.Sprintf("%s on %s lacks the settings that came with the vote, and Suffrage cannot restore them", k.Paths.ConfigDir, k.Name)}
+}
+
 // adviseChange tells the owner to set a value where the present one is.
 func (k K3s) adviseChange(what string, at additions.Value) string {
 	next := advice.Textf("on %s, set %s in %s", k.Name, what, at.From)

@@ -14,11 +14,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"suffrage/fitness"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/rules/additions"
 	"suffrage/internal/rules/distro"
+	"suffrage/membership"
 	"suffrage/membership/host"
 )
 
@@ -48,10 +50,20 @@ type Facts struct {
 	FetchCA func(ctx context.Context, server string) ([]byte, error)
 	// CheckAPI returns nil if that server runs an API server. Only the search for a stranded agent needs it.
 	CheckAPI func(ctx context.Context, server string) error
+	// FetchSettings returns the cluster-wide settings of the Voters, or nil unless all of them answer. It is called only
+	// while a newer value of the owner hides a carried one.
+	FetchSettings func(ctx context.Context) []membership.CarrySource
 }
 
-// Update writes the additions for K3s's next start, and returns the problems of that start.
+// Update writes the additions for K3s's next start, and returns the problems of that start. It may return a problem
+// together with an error.
 func (k K3s) Update(ctx context.Context, f Facts) ([]fitness.K3sProblem, error) {
+	if k.isServer() {
+		if err := k.restoreLostFiles(); err != nil {
+			return []fitness.K3sProblem{k.explainLostFiles()}, err
+		}
+	}
+
 	var inputs *additions.Inputs
 	r, err := k.Server.UpdateAdditions(ctx, k.Paths.ConfigDir, func(in *additions.Inputs) error {
 		inputs, in.Role = in, k.Role()
@@ -60,7 +72,15 @@ func (k K3s) Update(ctx context.Context, f Facts) ([]fitness.K3sProblem, error) 
 	if err != nil {
 		return nil, err
 	}
-	return k.explainProblems(ctx, *inputs, r, f), nil
+
+	// An order may have changed the role meanwhile.
+	return k.explainProblems(ctx, *inputs, r, f), k.updateSpareCopy(k.Role())
+}
+
+// isServer reports whether K3s's next start is that of a server.
+func (k K3s) isServer() bool {
+	role := k.Role()
+	return role == additions.Voter || role == additions.Joining
 }
 
 // compute returns what Suffrage would add in a role, and changes nothing.
@@ -91,6 +111,11 @@ func (k K3s) complete(ctx context.Context, in *additions.Inputs, f Facts) error 
 		}
 	}
 	in.Fleet = additions.Fleet{Voters: f.Voters, Port: port}
+	if f.FetchSettings != nil {
+		fetch := sync.OnceValue(func() []membership.CarrySource { return f.FetchSettings(ctx) })
+		in.DataDir = k.Paths.DataDir
+		in.Fleet.AllVotersHave = func(key, digest string) bool { return allHave(fetch(), key, digest) }
+	}
 	if f.FetchCA != nil {
 		if k.probeServers(ctx, in, f); ctx.Err() != nil { // every server would count as silent
 			return ctx.Err()
@@ -98,6 +123,23 @@ func (k K3s) complete(ctx context.Context, in *additions.Inputs, f Facts) error 
 	}
 	in.Tokens = k.readTokens(ctx, *in, f)
 	return nil
+}
+
+// allHave reports whether all voters have a setting with this digest, and at least one. An etcd-only server needs few
+// settings, so it does not count for one that it lacks.
+func allHave(voters []membership.CarrySource, key, digest string) bool {
+	anyHas := false
+	for _, v := range voters {
+		theirs := v.Settings.Digests[key]
+		if theirs == "" && v.MayLack {
+			continue
+		}
+		if theirs != digest {
+			return false
+		}
+		anyHas = true
+	}
+	return anyHas
 }
 
 // Role returns what K3s does at its next start. While an order changes that, it is undecided.

@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/datastore/bootstrap/bootstraptest"
 	"suffrage/internal/rules/additions"
 	"suffrage/internal/rules/distro"
+	"suffrage/membership"
 	"suffrage/membership/host"
 )
 
@@ -39,6 +40,8 @@ type rig struct {
 	K3s
 	t                 *testing.T
 	voters, answering []string
+	// others are the settings of the other voters.
+	others []membership.CarrySource
 }
 
 func newRig(t *testing.T) *rig {
@@ -103,7 +106,7 @@ func (r *rig) update() string {
 	_, err := r.Update(r.t.Context(), f)
 	r.must(err)
 	if f.IsStopped = false; r.Role() == additions.Voter {
-		f.Voters = r.voters
+		f.Voters, f.FetchSettings = r.voters, r.fetchSettings
 		f.Records, err = bootstrap.Read(r.t.Context(), r.path(database))
 		r.must(err)
 	}

@@ -41,6 +41,13 @@ func (k K3s) AdoptVariables(ctx context.Context, dropIn string) error {
 
 // IsCurrent reports whether Update would leave the additions as they are.
 func (k K3s) IsCurrent(ctx context.Context, f Facts) (bool, error) {
+	if k.isServer() {
+		lost, err := k.findLostFiles()
+		if err != nil || len(lost) > 0 {
+			return false, err
+		}
+	}
+
 	in, r, err := k.compute(ctx, k.Role(), f)
 	values := func(l additions.List) map[string]string {
 		m := map[string]string{}
@@ -52,10 +59,16 @@ func (k K3s) IsCurrent(ctx context.Context, f Facts) (bool, error) {
 	return maps.Equal(values(in.Present), values(r.Additions)), err
 }
 
-// Release moves the additions that K3s needs into its drop-ins, and removes Suffrage's folder. Afterwards K3s starts
-// without JoinDropIn. A server keeps Suffrage's server to join only if it got its vote from Suffrage.
+// Release moves the additions that K3s needs into its drop-ins. It removes Suffrage's folder, the hidden carried settings
+// and the spare copy. Afterwards K3s starts without JoinDropIn.
+//
+// A server keeps Suffrage's server to join only if it got its vote from Suffrage.
 func (k K3s) Release(ctx context.Context, isServer, wasPromoted bool) error {
 	if isServer {
+		if err := k.restoreLostFiles(); err != nil {
+			return err
+		}
+
 		_, err := k.Server.UpdateAdditions(ctx, k.Paths.ConfigDir, func(in *additions.Inputs) error {
 			in.Role, in.Request.Leave = additions.Voter, true
 			in.Present = in.Present.Filter(func(a additions.Addition) bool { return wasPromoted || a.Flag != "server" })
@@ -64,6 +77,10 @@ func (k K3s) Release(ctx context.Context, isServer, wasPromoted bool) error {
 		if err != nil {
 			return err
 		}
+	}
+
+	if err := k.removeSpareCopy(); err != nil {
+		return err
 	}
 	return os.RemoveAll(k.path(k.Paths.ConfigDir, additions.Folder))
 }

@@ -2,6 +2,7 @@ package standby
 
 import (
 	"context"
+	"os"
 	"path"
 
 	"suffrage/internal/host/guest"
@@ -75,7 +76,9 @@ func (h Host) planAdditions(ctx context.Context, files []action, fences bool) (b
 
 // planAdditionsHandover plans to leave K3s only the additions that it needs in its present role.
 func (h Host) planAdditionsHandover(r k3sRole) []action {
-	if !h.isDir(h.additionsFolder()) {
+	_, err := os.Lstat(h.underRoot(path.Join(h.K3s.DataDir, additions.SpareCopy)))
+	hasSpareCopy := err == nil
+	if !h.isDir(h.additionsFolder()) && !hasSpareCopy {
 		return nil
 	}
 	return []action{h.guestAction("remove "+h.additionsFolder(), func(k guest.K3s, ctx context.Context) error {

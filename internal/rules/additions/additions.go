@@ -4,6 +4,7 @@
 //
 //   - Suffrage fills gaps. It overrides a value of the owner only for a reason, and stops when the reason ends.
 //   - A value that the owner changes later wins. Exceptions are the role, a step down and cluster-init.
+//   - What came with the vote is kept while the host votes. A newer value of the owner only hides it.
 //   - A changed token wins only if it opens the datastore. A changed server wins unless it names a former voter.
 //   - A server keeps a token and another server to join. Without them it would found a cluster once its datastore
 //     is gone. Both go to the unit's environment, where "k3s server --cluster-reset" in a shell does not see them.
@@ -18,11 +19,20 @@ import (
 	"slices"
 )
 
-// Folder has EnvironmentFile and the Record. Both paths begin in K3s's directory of drop-ins. K3s ignores folders there.
+// These paths begin in K3s's directory of drop-ins. K3s ignores folders there.
 const (
 	Folder          = "suffrage-added"
 	EnvironmentFile = Folder + "/server.env"
+	RecordFile      = Folder + "/record.json"
+
+	// CarriedFolder has the files that the carried settings name. Every release removes it with the vote.
+	CarriedFolder     = "suffrage-carried"
+	CarriedRecordFile = CarriedFolder + "/settings.json"
+	ReceiptFile       = CarriedFolder + "/receipt.json"
 )
+
+// SpareCopy has a copy of Suffrage's files on a host with carried settings. The path begins in K3s's data directory.
+const SpareCopy = "server/suffrage-carried.json"
 
 // Role is what K3s does at its next start.
 type Role int
@@ -57,6 +67,10 @@ type Value struct {
 	From string
 	// Alias is the flag's short name, if the owner used that. K3s rejects a flag that has both names.
 	Alias string
+	// Appends says that a file adds the value to a list, with "KEY+".
+	Appends bool
+	// FollowsCarried says that K3s reads the value after the Place Carried: in a later drop-in, or on the command line.
+	FollowsCarried bool
 }
 
 // Settings has the owner's values by the long names of K3s's flags. The last one counts.
@@ -118,9 +132,10 @@ func (l List) In(p Place) List { return l.Filter(func(a Addition) bool { return 
 
 // Record is what Compute has to know of its last run. It is stored as JSON.
 type Record struct {
-	// Server, Token and Carried have digests of what the owner had set when each override began.
-	Server  string            `json:"server"`
-	Token   string            `json:"token"`
+	// Server and Token have digests of what the owner had set when each override began.
+	Server string `json:"server"`
+	Token  string `json:"token"`
+	// Carried has such digests by key. Only releases without a CarriedRecord write them.
 	Carried map[string]string `json:"carried"`
 	// Rejected is the digest of a token of the owner that did not open the datastore.
 	Rejected string `json:"rejected"`
@@ -139,6 +154,8 @@ type Request struct {
 	EtcdOnly *bool
 	// Carried replaces the carried settings, unless it is nil.
 	Carried List
+	// Lasting has CarriedSetting.Lasting for each list, as far as the servers have told it.
+	Lasting map[string][]string
 	// Leave says that nothing will be computed again. So only what K3s needs stays, and it stays in K3s's files.
 	Leave bool
 }
@@ -151,11 +168,20 @@ type Inputs struct {
 	// Present is what Suffrage's files have now.
 	Present List
 	Record  Record
+	// Carried is nil if no settings were carried, or if an earlier release has carried them.
+	Carried *CarriedRecord
+	// LacksCarriedFile says that the Place Carried is lost, so its keys were not deleted on purpose.
+	LacksCarriedFile bool
 	// ReadsEnvironment says that the server's unit reads the Place Environment, after the owner's variables.
 	ReadsEnvironment bool
 	// KeyOf names the setting that a flag's value belongs to. Each argument of a component is one.
 	KeyOf func(flag, value string) string
-	Fleet Fleet
+	// IsList reports whether all values of a flag count, and not only the last one.
+	IsList func(flag string) bool
+	// Pack returns a setting as a server with the data directory DataDir would send it, and whether it could.
+	Pack    func(dataDir, key string, flags Flags) (Packed, bool)
+	DataDir string
+	Fleet   Fleet
 	// Tokens is nil if they were not read.
 	Tokens *Tokens
 }
@@ -178,14 +204,17 @@ const (
 type Result struct {
 	Additions List
 	Record    Record
-	Problems  []Problem
+	// Carried is nil if the host needs no such record. Files are new ones for CarriedFolder, by name.
+	Carried  *CarriedRecord
+	Files    map[string][]byte
+	Problems []Problem
 }
 
 // Compute returns what Suffrage adds to the owner's settings.
 func Compute(in Inputs) Result {
 	if in.Request.Carried != nil {
 		others := in.Present.Filter(func(a Addition) bool { return a.Place != Carried })
-		in.Present, in.Record.Carried = append(others, in.Request.Carried...), nil
+		in.Present, in.Carried, in.Record.Carried = append(others, in.Request.Carried...), nil, nil
 	}
 	if in.Request.NewRole { // the other role may have other settings
 		in.Record.Server, in.Record.Token, in.Record.Rejected = "", "", ""
@@ -194,7 +223,7 @@ func Compute(in Inputs) Result {
 		in.Fleet.Voters = []string{HostOf(in.Request.Server)}
 	}
 	in.ReadsEnvironment = in.ReadsEnvironment && !in.Request.Leave
-	c := computation{in, Result{Record: in.Record}}
+	c := computation{in, Result{Record: in.Record, Carried: in.Carried}}
 	c.recordVoters()
 	c.addServer()
 	c.addClusterInit()

@@ -18,6 +18,8 @@ type Fleet struct {
 	Servers map[string]ServerState
 	// Answering is the URL of another host that answers as a K3s server, if one was looked for and found.
 	Answering string
+	// AllVotersHave reports whether all other voters have a setting with this digest. It is nil if they cannot be asked.
+	AllVotersHave func(key, digest string) bool
 }
 
 // ServerState is what is behind a URL.

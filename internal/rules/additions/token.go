@@ -1,7 +1,5 @@
 package additions
 
-import "cmp"
-
 // Tokens are the tokens with which K3s could start.
 type Tokens struct {
 	// Owner is from the owner's settings, and Present from Suffrage's addition.
@@ -24,82 +22,181 @@ type Token struct {
 // NoToken is Record.Token on a host whose owner had set no token.
 var NoToken = digest("")
 
+// tokenChoice is what decides between the owner's token and Suffrage's.
+type tokenChoice struct {
+	// Tokens is zero unless wereRead.
+	Tokens
+	wereRead bool
+	// ours is the token that Suffrage would give K3s, and file has it. file is empty if there is none.
+	ours Token
+	file string
+	// isGap: the owner has set no token.
+	isGap bool
+	// isChanged: the owner's token is not the one in the Record.
+	isChanged bool
+	// wasTried: the owner's token was tried on a datastore, now or in an earlier run.
+	wasTried bool
+}
+
 // addToken names a token file, unless the owner's token will do. K3s prefers token-file to token, wherever they are set.
 func (c *computation) addToken() {
 	if c.Role == Undecided {
 		c.keepUndecided("token-file")
 		return
 	}
-	c.out.Record.Token, c.out.Record.Rejected = "", ""
-	t := cmp.Or(c.Tokens, &Tokens{})
-	isGap := c.Owner.Last("token").Text+c.Owner.Last("token-file").Text == ""
-	isChanged := c.Tokens != nil && c.Record.Token != "" && c.Record.Token != digest(t.Owner.Password)
-	isRejected := isChanged && !isGap && (t.Tried || c.Record.Rejected == digest(t.Owner.Password))
-	file, used := c.chooseTokenFile(t)
-	if file == "" || !c.overridesToken(t, used, isGap, isChanged && !isRejected) {
-		if opens := t.Owner.Opens || isGap && t.Own.Opens; t.Tried && !opens {
-			c.report(TokenWrong)
-		}
+
+	t := c.weighTokens()
+	overrides := c.overridesToken(t)
+	c.recordToken(t, overrides)
+
+	if overrides {
+		c.useOurToken(t)
 		return
 	}
-	switch {
-	case t.Tried && !used.Opens:
+
+	// Without any token K3s reads its own copy.
+	opens := t.Owner.Opens || t.isGap && t.Own.Opens
+	if t.Tried && !opens {
 		c.report(TokenWrong)
-	case isRejected:
-		c.out.Record.Rejected = digest(t.Owner.Password)
-		c.report(TokenIgnored)
 	}
-	if c.out.Record.Token = c.Record.Token; c.Record.Token == "" && c.Tokens != nil {
-		c.out.Record.Token = digest(t.Owner.Password)
+}
+
+func (c *computation) weighTokens() (t tokenChoice) {
+	if c.Tokens != nil {
+		t.Tokens, t.wereRead = *c.Tokens, true
 	}
-	reason := "the token that you have set is not the servers' token"
-	if isGap {
-		reason = "you have set no token, and K3s needs one to join the cluster"
-	}
-	c.add(c.chooseTokenPlace(isGap || isChanged), "token-file", reason, file)
+
+	owners := digest(t.Owner.Password)
+	t.isGap = c.Owner.Last("token").Text == "" && c.Owner.Last("token-file").Text == ""
+	t.isChanged = t.wereRead && c.Record.Token != "" && c.Record.Token != owners
+	t.wasTried = t.Tried || c.Record.Rejected == owners
+	t.file, t.ours = c.chooseTokenFile(t.Tokens)
+	return t
 }
 
 // chooseTokenFile prefers K3s's own copy to a carried token, because only that follows a rotation.
-func (c *computation) chooseTokenFile(t *Tokens) (string, Token) {
-	_, present := c.Present.Find("token-file")
-	isAsGood := t.Present.Password == "" || c.Role == Voter && t.Own.Password == t.Present.Password
-	if t.Own.Opens || t.Own.Password != "" && isAsGood {
+func (c *computation) chooseTokenFile(t Tokens) (string, Token) {
+	if t.Own.Opens {
 		return t.OwnFile, t.Own
 	}
+
+	isSame := c.Role == Voter && t.Own.Password == t.Present.Password
+	isAsGood := t.Present.Password == "" || isSame
+	if t.Own.Password != "" && isAsGood {
+		return t.OwnFile, t.Own
+	}
+
+	_, present := c.Present.Find("token-file")
 	return present, t.Present
 }
 
 // overridesToken reports whether K3s needs Suffrage's token.
-func (c *computation) overridesToken(t *Tokens, ours Token, isGap, isUntried bool) bool {
-	present, file := c.Present.Find("token-file")
+func (c *computation) overridesToken(t tokenChoice) bool {
+	present, presentFile := c.Present.Find("token-file")
+	isOverriding := presentFile != ""
+
+	// K3s would not get ours.
 	source := c.Owner.Last("token-file").Source
-	switch {
-	case source == CommandLine, source == LateFile && present.Place != Carried:
-		return false
-	case isGap && c.Request.Leave: // K3s reads its own copy, and ours would override a token that the owner sets later
-		return false
-	case isGap:
-		return file != "" || c.Role != Voter || c.ReadsEnvironment
-	case file == "", c.Role == Agent:
-		return false
-	case c.Tokens == nil:
-		return true
-	case t.Owner.Opens, t.Owner.Password == ours.Password, ours.Password == "":
+	isOutranked := source == CommandLine || source == LateFile && present.Place != Carried
+	if t.file == "" || isOutranked {
 		return false
 	}
-	return c.Role == Voter || !isUntried // without a datastore only K3s can try the token
+
+	if t.isGap {
+		return c.fillsTokenGap(isOverriding)
+	}
+
+	// An agent needs no token of a server.
+	if c.Role == Agent {
+		return false
+	}
+
+	// A playbook may have written the agents' token back to a host that Suffrage has made a server.
+	if !isOverriding {
+		return c.wasMadeServer() && t.ours.Opens && !t.Owner.Opens
+	}
+
+	// Nothing speaks against the present choice.
+	if !t.wereRead {
+		return true
+	}
+
+	oursIsNoBetter := t.ours.Password == "" || t.ours.Password == t.Owner.Password
+	if t.Owner.Opens || oursIsNoBetter {
+		return false
+	}
+
+	// Without a datastore only K3s can try a new token.
+	isUntried := t.isChanged && !t.wasTried
+	return c.Role == Voter || !isUntried
+}
+
+// fillsTokenGap reports whether Suffrage names a token although the owner has set none.
+func (c *computation) fillsTokenGap(isOverriding bool) bool {
+	// K3s reads its own copy, and ours would override a token that the owner sets later.
+	if c.Request.Leave {
+		return false
+	}
+
+	// A voter starts without one, so it gets none in a file that it did not need before.
+	return isOverriding || c.Role != Voter || c.ReadsEnvironment
+}
+
+// wasMadeServer reports whether this host is a server by an order or a restore of Suffrage.
+func (c *computation) wasMadeServer() bool {
+	_, clusterInit := c.out.Additions.Find("cluster-init")
+	return clusterInit != ""
+}
+
+// recordToken notes the owner's token when an override begins. A host that Suffrage has made a server keeps that note
+// after the override, so the same token is no news when it returns.
+func (c *computation) recordToken(t tokenChoice, overrides bool) {
+	c.out.Record.Token, c.out.Record.Rejected = "", ""
+	if !overrides && !c.wasMadeServer() {
+		return
+	}
+
+	c.out.Record.Token = c.Record.Token
+	if c.Record.Token == "" && t.wereRead {
+		c.out.Record.Token = digest(t.Owner.Password)
+	}
+}
+
+// useOurToken adds Suffrage's token, and reports what is wrong with it or with the owner's.
+func (c *computation) useOurToken(t tokenChoice) {
+	hasNewToken := t.isChanged && !t.isGap
+	switch {
+	case t.Tried && !t.ours.Opens:
+		c.report(TokenWrong)
+	case hasNewToken && t.wasTried:
+		c.out.Record.Rejected = digest(t.Owner.Password)
+		c.report(TokenIgnored)
+	}
+
+	reason := "the token that you have set is not the servers' token"
+	if t.isGap {
+		reason = "you have set no token, and K3s needs one to join the cluster"
+	}
+	c.add(c.chooseTokenPlace(t), "token-file", reason, t.file)
 }
 
 // chooseTokenPlace uses the environment if that is enough. A reset in a shell then takes the token from its own flag,
-// from the owner's files, or from K3s's own copy. trustsFiles says that the owner's files have no token for K3s's agent.
-func (c *computation) chooseTokenPlace(trustsFiles bool) Place {
-	present, _ := c.Present.Find("token-file")
+// from the owner's files, or from K3s's own copy.
+func (c *computation) chooseTokenPlace(t tokenChoice) Place {
+	// The token that Suffrage found in the owner's files is one for K3s's agent, and a reset would fail with it.
 	source := c.Owner.Last("token").Source
-	misleadsShell := (source == File || source == LateFile) && !trustsFiles
-	switch {
-	case c.Role == Agent, c.ReadsEnvironment && c.Owner.Last("token-file").Source == Variable && !misleadsShell:
+	isInFiles := source == File || source == LateFile
+	isFirstToken := !t.isGap && !t.isChanged
+	misleadsShell := isInFiles && isFirstToken
+
+	variableWins := c.ReadsEnvironment && c.Owner.Last("token-file").Source == Variable
+	if c.Role == Agent || variableWins && !misleadsShell {
 		return Environment
-	case present.Place == Carried, c.Request.Leave: // a server always keeps that file
+	}
+
+	// A server always keeps that file.
+	present, _ := c.Present.Find("token-file")
+	if present.Place == Carried || c.Request.Leave {
 		return Carried
 	}
 	return DropIn

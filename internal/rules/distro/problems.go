@@ -6,6 +6,8 @@ const (
 	K3sCrashing = "k3s-crashing"
 	// UnitCondition: only one of K3s's two units has a condition of the owner's, so the role may be unable to change.
 	UnitCondition = "unit-condition"
+	// CarriedMissing: files with carried settings were deleted, and could not be restored.
+	CarriedMissing = "carried-missing"
 	// TokenWrong: the token of the server's next start does not open its datastore.
 	TokenWrong = "token-wrong"
 	// TokenIgnored: the owner's changed token is not used, because it does not open the datastore.
