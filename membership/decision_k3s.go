@@ -13,7 +13,8 @@ import (
 // HostProblem is something that the owner has to repair in a host's K3s. It moves no vote, and delays nothing.
 type HostProblem struct {
 	Host string `json:"host"`
-	// Code is "node-missing", "member-missing", "carried-differs", or a code from the report of the host's agent.
+	// Code is "node-missing", "member-missing", "carried-differs", "settings-differ", "settings-pending", or a code from the
+	// report of the host's agent.
 	Code string `json:"code"`
 	// Degrades: K3s does not work there, or its next start would fail. The fleet is then not healthy.
 	Degrades bool `json:"degrades,omitempty"`
@@ -26,9 +27,11 @@ type HostProblem struct {
 
 // The codes of the problems that no agent can see by itself.
 const (
-	nodeMissing    = "node-missing"
-	memberMissing  = "member-missing"
-	carriedDiffers = "carried-differs"
+	nodeMissing     = "node-missing"
+	memberMissing   = "member-missing"
+	carriedDiffers  = "carried-differs"
+	settingsDiffer  = "settings-differ"
+	settingsPending = "settings-pending"
 )
 
 // registerTime is how long after K3s's start its Node may still be missing.
@@ -42,6 +45,7 @@ func (p HostProblem) DiscardsData() bool { return p.Code == memberMissing }
 
 // findK3sProblems returns the problems of all hosts. Those that agents report need no quorum.
 func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
+	voters := a.listSettingsOfVoters()
 	for _, name := range a.names {
 		h := a.hosts[name]
 		if !h.Reachable { // its facts are old
@@ -69,29 +73,9 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 			add(memberMissing, name+" is a K3s server, but no member of etcd, as after the deletion of its Node or a cluster reset",
 				a.rejoinAdvice(h))
 		}
-		if keys := a.findOutdatedCarried(h); len(keys) > 0 {
-			all = append(all, HostProblem{Host: name, Code: carriedDiffers,
-				Text: name + " got K3s settings with its vote that differ from another server's now: " + strings.Join(keys, ", "),
-				Next: "if you have changed or deleted them there, do the same in config.yaml.d/suffrage-carried.yaml on " + name +
-					", or in the files that it names; then restart K3s"})
-		}
+		all = append(all, findSettingsProblems(h, voters)...)
 	}
 	return all
-}
-
-// findOutdatedCarried returns the carried keys of a voter on which another voter disagrees. An owner who deletes a setting
-// from all config.yaml files finds nothing to delete on this host.
-func (a *assessment) findOutdatedCarried(h *Host) []string {
-	if h.Facts.K3sCarry == nil || len(h.Facts.K3sCarry.Carried) == 0 || !a.listed[h.Name] {
-		return nil
-	}
-	var servers []CarrySource
-	for _, name := range a.names {
-		if o := a.hosts[name]; a.listed[name] && o.Reachable && o.Facts.K3sCarry != nil {
-			servers = append(servers, CarrySource{name, o.Facts.K3sCarry, o.Grade() == fitness.EtcdOnly})
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(h.Facts.K3sCarry.Carried), func(key string) bool { return findDisagreement(key, servers) == "" })
 }
 
 // isBeingChanged reports whether the owner or the controller is at work on a host.

@@ -19,6 +19,9 @@ type Node struct {
 	Kubelet string `json:"kubelet,omitempty"`
 	// K3sCommand is "server" or "agent": the role in which K3s has last reached the cluster after a start.
 	K3sCommand string `json:"k3s_command,omitempty"`
+	// K3sSettings are the cluster-wide settings of that start, if Suffrage has made the host a server. Each is "KEY:DIGEST",
+	// with the digest of fitness.Facts.K3sSettings, and spaces separate them.
+	K3sSettings string `json:"k3s_settings,omitempty"`
 	// BootID is the boot in which the kubelet last reported.
 	BootID string `json:"boot_id,omitempty"`
 	// InDocker: its kubelet runs in K3s's container image.

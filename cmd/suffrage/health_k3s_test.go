@@ -35,6 +35,13 @@ func TestAllViewsNameProblemsOfK3s(t *testing.T) {
 		in.View.Hosts[0].Facts.K3sCarry = &fitness.K3sCarry{}
 		h.Facts.K3sCarry = &fitness.K3sCarry{Digests: map[string]string{"disable": "k:a"}, Carried: []string{"disable"}}
 	}
+	lost := func(in *membership.Inputs, h *membership.Host) {
+		in.View.Hosts[0].Facts.K3sCarry = &fitness.K3sCarry{Digests: map[string]string{"cluster-cidr": "k:a"}}
+		h.Facts.K3sCarry = &fitness.K3sCarry{}
+	}
+	lostByAll := func(_ *membership.Inputs, h *membership.Host) {
+		h.Facts.K3sCarry, h.Node.K3sSettings = &fitness.K3sCarry{}, "cluster-cidr:a"
+	}
 	noKubelet := func(_ *membership.Inputs, h *membership.Host) { h.Facts.Server.Kubelet = false }
 	starting := func(in *membership.Inputs, h *membership.Host) { h.Facts.K3sStarted = in.Now.UnixMicro() }
 	fenced := func(_ *membership.Inputs, h *membership.Host) { h.Facts.Server.Fenced = true }
@@ -54,6 +61,8 @@ func TestAllViewsNameProblemsOfK3s(t *testing.T) {
 		{"an ignored token", "", "h3", report(distro.TokenIgnored, false), "healthy", "fit", "token-ignored", reported},
 		{"an ignored server", "", "h3", report(distro.ServerIgnored, false), "healthy", "fit", "server-ignored", reported},
 		{"a setting that only a swap has left", "", "h3", []change{carried}, "healthy", "fit", "carried-differs", "suffrage-carried.yaml on h3"},
+		{"a lost setting", "", "h3", []change{lost}, "healthy", "fit", "settings-differ", "give h3 that voter"},
+		{"a setting that only runs", "", "h3", []change{lostByAll}, "healthy", "fit", "settings-pending", "kubectl describe node h3"},
 		{"no Node", "", "h3", []change{noNode}, "degraded", "fit", "node-missing", "on h3: sudo systemctl restart k3s"},
 		{"no Node beside a dead voter", "dead-etcd", "h2", []change{noNode}, "at-risk", "fit", "node-missing", "first bring back all"},
 		{"no Node and a wrong token", "", "h3", append(report(distro.TokenWrong, true), noNode), "degraded", "fit",

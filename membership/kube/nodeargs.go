@@ -2,7 +2,12 @@ package kube
 
 import (
 	"encoding/json"
+	"maps"
 	"net/url"
+	"slices"
+	"strings"
+
+	"suffrage/membership/host"
 )
 
 // K3s writes its arguments and variables to its Node at each start, without secrets (pkg/nodeconfig). The arguments
@@ -30,4 +35,40 @@ func readK3sStart(annotations map[string]string) (command, server string) {
 		return command, ""
 	}
 	return command, u.Hostname()
+}
+
+// readRunningSettings returns membership.Node.K3sSettings.
+func readRunningSettings(annotations map[string]string) string {
+	var args []string
+	if json.Unmarshal([]byte(annotations[k3sArgs]), &args) != nil {
+		return ""
+	}
+
+	// A switch takes its value only after "=".
+	var words []string
+	for _, arg := range args {
+		last := len(words) - 1
+		followsFlag := last >= 0 && strings.HasPrefix(words[last], "-") && !strings.Contains(words[last], "=")
+		if followsFlag && !strings.HasPrefix(arg, "-") {
+			words[last] += "=" + arg
+		} else {
+			words = append(words, arg)
+		}
+	}
+
+	// Suffrage sets this when it makes a host a server. On the owner's own servers no setting depends on Suffrage.
+	settings := host.Settings{}
+	settings.Add(words)
+	if settings.Last("cluster-init").Value != "false" {
+		return ""
+	}
+
+	digests := settings.ClusterWide()
+	delete(digests, "agent-token") // K3s also masks an empty one
+
+	var all []string
+	for _, key := range slices.Sorted(maps.Keys(digests)) {
+		all = append(all, key+":"+digests[key])
+	}
+	return strings.Join(all, " ")
 }

@@ -61,6 +61,7 @@ func (w statusNode) toState() (n membership.Node) {
 	n.InDocker = strings.HasPrefix(w.Status.NodeInfo.OSImage, "K3s ") // K3s's package/Dockerfile
 	n.Cordoned = w.Spec.Unschedulable && w.Annotations[Cordoned] == ""
 	n.K3sCommand, _ = readK3sStart(w.Annotations)
+	n.K3sSettings = readRunningSettings(w.Annotations)
 	n.BootID = text.Cut(text.Line(w.Status.NodeInfo.BootID), maxWord)
 	_, n.ControlPlane = w.Labels[k3sControlPlane]
 	n.StaleEtcdRole = w.Labels[etcdRole] == "true" && w.Annotations[k3sName] == ""

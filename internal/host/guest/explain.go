@@ -100,7 +100,7 @@ func (k K3s) explainLostFiles() fitness.K3sProblem {
 	next := advice.Textf("on %s, run: %s; then: %s", k.Name,
 		advice.Sudo("suffrage standby prepare").There(), advice.Sudo("systemctl restart suffrage-agent").There())
 	return fitness.K3sProblem{Code: distro.CarriedMissing, Next: next.String(),
-		Text: fmt.Sprintf("%s on %s lacks the settings that came with the vote, and Suffrage cannot restore them", k.Paths.ConfigDir, k.Name)}
+		Text: fmt.Sprintf("%s on %s lacks the carried settings, and Suffrage cannot restore them", k.Paths.ConfigDir, k.Name)}
 }
 
 // adviseChange tells the owner to set a value where the present one is.
