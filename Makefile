@@ -209,7 +209,7 @@ life: PARALLEL = $(shell n=$$(($$(nproc) / $(CORES_EACH))); echo $$((n < 1 ? 1 :
 life: lab ## run random lives of a fleet on booted hosts
 	@set -e; root=$$(mesh-tests/$(if $(K3S_BIN),pods,root).sh); $(if $(RELEASE),released=$$(mesh-tests/released.sh $(RELEASE));) \
 	SUFFRAGE_ROOT=$$root K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(LAB) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
-	  SUFFRAGE_LIFE_RELEASE='$(RELEASE)' SUFFRAGE_LIFE_LAST_RELEASE=$(lastword $(RELEASES)) \
+	  K3S_INSTALLER='$(abspath $(K3S_INSTALLER))' SUFFRAGE_LIFE_RELEASE='$(RELEASE)' SUFFRAGE_LIFE_LAST_RELEASE=$(lastword $(RELEASES)) \
 	  SUFFRAGE_LIFE_PROGRAM=$(if $(RELEASE),$$released/suffrage,$(LAB)) SUFFRAGE_LIFE_TREE=$(if $(RELEASE),$$released/tree,$(CURDIR)) \
 	  SUFFRAGE_LIFE_SEED='$(SEED)' SUFFRAGE_LIFE_LIVES='$(LIVES)' SUFFRAGE_LIFE_STEPS='$(STEPS)' SUFFRAGE_LIFE_SETUPS='$(SETUPS)' \
 	  SUFFRAGE_LIFE_CORES='$(CORES)' SUFFRAGE_LIFE_PLANS='$(abspath $(foreach plan,$(PLAN),$(or $(wildcard $(plan)),$(plan))))' \

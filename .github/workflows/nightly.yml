@@ -45,7 +45,9 @@ jobs:
           gh release download --repo k3s-io/k3s --pattern k3s --dir "$RUNNER_TEMP"
           chmod +x "$RUNNER_TEMP/k3s"
           echo "K3S_BIN=$RUNNER_TEMP/k3s" >>"$GITHUB_ENV"
-      - run: sudo env "PATH=$PATH" make check PART="$PART" K3S_BIN="${K3S_BIN:-}"
+          gh api -H 'Accept: application/vnd.github.raw' repos/k3s-io/k3s/contents/install.sh >"$RUNNER_TEMP/install.sh"
+          echo "K3S_INSTALLER=$RUNNER_TEMP/install.sh" >>"$GITHUB_ENV"
+      - run: sudo env "PATH=$PATH" make check PART="$PART" K3S_BIN="${K3S_BIN:-}" K3S_INSTALLER="${K3S_INSTALLER:-}"
       - name: Show the part's result
         if: ${{ !cancelled() }}
         run: sudo grep "^$PART " /root/.cache/suffrage/results | tee -a "$GITHUB_STEP_SUMMARY"

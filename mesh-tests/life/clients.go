@@ -56,6 +56,9 @@ func (l *life) startClients() {
 				return h
 			}
 		}
+		if running := withEtcd(l.hosts); len(running) > 0 && l.setup.has(installer) { // K3s outlives its fleet
+			return running[0]
+		}
 		return l.hosts[0]
 	}
 	c := &clients{etcd: l.connect(nil, l.tlsOf(source), clientURLs(l.hosts)), hosts: l.hosts, kept: [][2]int64{{1, math.MaxInt64}}}

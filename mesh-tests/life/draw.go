@@ -58,7 +58,7 @@ func (c *Coverage) String() string {
 		if k.reports > 0 {
 			all += len(interruptions)
 		}
-		if c.kinds[k.name()] == 0 {
+		if c.kinds[k.name()] == 0 && !k.is(neverDrawn) {
 			untried = append(untried, k.name())
 		}
 	}
@@ -173,7 +173,7 @@ func (d *drawing) kind(after string, allowed func(*kind) bool) *kind {
 	total := 0.0
 	for i := range kinds {
 		k := &kinds[i]
-		if k.is(scheduled) || !d.scope.allows(k) || !d.setup.has(k.only) || !k.fits(d.model) || !allowed(k) {
+		if k.is(scheduled|neverDrawn) || !d.scope.allows(k) || !d.setup.has(k.only) || !k.fits(d.model) || !allowed(k) {
 			continue
 		}
 		weight := math.Pow(float64(1+d.tried.kinds[k.name()]), -4)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -28,30 +29,37 @@ func (l *life) found() {
 	l.openInbox()
 	l.startClients()
 	l.ownOutage = true
-	first := l.hosts[0]
-	line := fmt.Sprint("sudo suffrage init --voters ", f.Voters, l.setup.flags)
 	if l.setup.has(embedded) {
 		for _, h := range l.hosts[:f.Voters] {
-			l.startK3sServer(h, first)
+			l.startK3sServer(h, l.hosts[0])
 		}
-		l.startWorkloads(first)
-		line = "sudo suffrage init"
+		l.startWorkloads(l.hosts[0])
+	}
+	l.initFleet(l.hosts[:f.Voters], l.hosts[f.Voters:f.Voters+f.Standbys])
+}
+
+// initFleet runs init on the first voter, lets the other hosts join, and sets the plan's mode.
+func (l *life) initFleet(voters, standbys []*host) {
+	first, line := voters[0], "sudo suffrage init"
+	if !l.setup.has(embedded) {
+		line += fmt.Sprint(" --voters ", len(voters), l.setup.flags)
 	}
 	lines := findJoinLines(l.need(l.do(first, line)).printed)
 	l.privateKey = regexp.MustCompile(`AGE-SECRET-KEY-\S+`).FindString(l.need(l.do(first, "sudo suffrage snapshot key --new")).printed)
 	l.publicKey = regexp.MustCompile(`age1\w+`).FindString(l.need(l.do(first, "sudo suffrage snapshot key")).printed)
 	l.joined(first, "")
-	for _, h := range l.hosts[1 : f.Voters+f.Standbys] {
+	for _, h := range slices.Concat(voters[1:], standbys) {
 		l.need(l.join(h, &lines, "", l.do))
 	}
-	for _, h := range l.hosts[f.Voters : f.Voters+f.Standbys] {
+
+	for _, h := range standbys {
 		l.need(l.do(first, "suffrage host eligible "+h.Name()))
 	}
-	if f.Voters > 3 {
-		l.intent["target"] = []string{fmt.Sprint(f.Voters)}
+	if len(voters) > 3 {
+		l.intent["target"] = []string{fmt.Sprint(len(voters))}
 	}
-	if f.Mode != "dry-run" {
-		l.need(l.do(first, "suffrage mode "+f.Mode+" --yes"))
+	if mode := l.plan.Fleet.Mode; mode != "dry-run" {
+		l.need(l.do(first, "suffrage mode "+mode+" --yes"))
 	}
 }
 

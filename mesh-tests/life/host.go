@@ -23,8 +23,14 @@ type Lab struct {
 	APIServer string
 	// RealK3s is false if the hosts get the stand-in.
 	RealK3s bool
+	// Installer is the path of K3s's install.sh on the hosts. It is empty if the lab has none.
+	Installer string
 	// Workloads are the manifests that a real K3s runs. Their DaemonSet client-dns asks CoreDNS.
 	Workloads string
+	// Writers take their place in the set-up installer. They also have the DaemonSet client-write.
+	Writers string
+	// Holds keeps the hosts running for a person when a life cannot go on.
+	Holds bool
 	// Scripted and MovesClocks say whether the program under test follows scripted samples, and Machine.SetClock.
 	Scripted, MovesClocks bool
 	// Address is the test's own on the network of the hosts.
@@ -59,6 +65,10 @@ type Machine interface {
 	// InstallK3s starts K3s as a "server" or an "agent". Without the URL of a server it begins a cluster.
 	// The token may be empty. The host also gets kubectl.
 	InstallK3s(role, server, token string)
+	// StageK3s gives the host what K3s's installer does not download: the program, images and kubectl.
+	StageK3s()
+	// EndPods does the part of K3s's uninstall script that works only with the containerd of a released K3s.
+	EndPods()
 	// ComposeK3s starts a K3s server in Docker, and adds Suffrage's container. The host's command suffrage runs in that.
 	ComposeK3s(server string)
 	// TypeInCompose runs a script in the folder of that server's Compose file.
@@ -87,6 +97,11 @@ type host struct {
 	// k3sUnit is the unit that K3s's installer has written. k3sToken is in its variables, unless it is in config.yaml.
 	k3sUnit, k3sToken string
 	tokenInConfig     bool
+	// isServer: the owner has last chosen that role for it, by K3s's steps or with a swap.
+	isServer bool
+	// firstRole is "server" or "agent", as in its first line for K3s's installer. founded: that line began the cluster.
+	firstRole string
+	founded   bool
 	// snapshotCount is the value in its config.yaml.
 	snapshotCount int
 	// small: it has 4 GB.

@@ -29,12 +29,17 @@ const (
 	nothingGrows   property = "8 (nothing grows without a bound)"
 	mission        property = "9 (the mission)"
 	k3sWorks       property = "10 (K3s's own procedures work)"
+	oneRole        property = "11 (each host runs K3s in one role)"
 )
 
 // judge checks the properties after a step. The step "restart" checks the seventh, and "slow-voter" the first half
 // of the ninth.
 func (l *life) judge() {
 	defer clear(l.surveyed)
+	if len(l.members()) == 0 {
+		l.judgeWithoutFleet()
+		return
+	}
 	if l.away == nil {
 		l.recover(selfRepair)
 	} else if err := l.awaitIdle(); err != nil {
@@ -42,6 +47,8 @@ func (l *life) judge() {
 		l.requireStatus()
 	}
 	l.awaitKubeAPIServers()
+	l.checkK3sRoles()
+	l.checkPodWrites()
 	l.checkWrites()
 	l.ownOutage = false
 	l.clients.record()
@@ -54,6 +61,16 @@ func (l *life) judge() {
 	l.checkOperations(l.desk())
 	l.checkEquipment(l.desk())
 	l.checkGrowth()
+}
+
+// judgeWithoutFleet checks what holds for a K3s cluster whose hosts have all left.
+func (l *life) judgeWithoutFleet() {
+	l.checkK3sRoles()
+	l.checkPodWrites()
+	l.checkWrites()
+	l.ownOutage = false
+	l.clients.record()
+	l.observe(l.hosts[0])
 }
 
 func (l *life) checkWrites() {

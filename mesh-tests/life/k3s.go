@@ -33,7 +33,7 @@ func (l *life) etcdUnit() string {
 
 // installK3s installs a "server" or an "agent" that joins a server. With nil it begins a cluster.
 func (l *life) installK3s(h *host, role string, server *host) {
-	h.hasK3s, h.k3sToken = true, l.tokenFrom(server)
+	h.hasK3s, h.k3sToken, h.isServer = true, l.tokenFrom(server), role == "server"
 	h.tokenInConfig, h.k3sUnit, h.snapshotCount = h.k3sToken == "", "k3s", l.snapshotCount
 	if role == "agent" {
 		h.k3sUnit, h.snapshotCount = "k3s-agent", 0
@@ -45,6 +45,13 @@ func (l *life) installK3s(h *host, role string, server *host) {
 	}
 	if h.inDocker {
 		h.ComposeK3s(url)
+		return
+	}
+	if h.firstRole == "" {
+		h.firstRole, h.founded = role, server == nil
+	}
+	if l.setup.has(installer) {
+		l.runInstaller(h, role, url)
 		return
 	}
 	// With its old password a reinstalled host gets its Node back.
@@ -137,7 +144,9 @@ func (l *life) ensureK3sAgent(h *host) {
 // settleBesideK3s gives a host that has joined the settings for a life.
 func (l *life) settleBesideK3s(h *host) {
 	if h.hasK3s {
-		l.writeK3sConfig(h, true)
+		if !l.setup.has(installer) { // there an agent has to start without Suffrage too
+			l.writeK3sConfig(h, true)
+		}
 		l.need(l.do(h, "sudo suffrage config set --local "+k3sTimes+when(l.setup.has(realK3s), " "+asInK3s)+
 			when(l.lab.RealK3s, " kubernetes.drain_timeout 30s")+when(l.setup.released, " "+looseK3sLimits)))
 	}

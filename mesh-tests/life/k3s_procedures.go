@@ -1,6 +1,7 @@
 package life
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -17,12 +18,18 @@ import (
 
 // typeK3s types a line of a procedure in root's shell, which has none of the variables of K3s's unit.
 func (l *life) typeK3s(h *host, line string) string {
-	clear(l.surveyed)
-	r := l.inBackground(h, "env HOME=/root PATH=/usr/local/sbin:/usr/local/bin:$PATH "+line)()
+	r := l.tryK3s(h, line)
 	if !r.ok() {
 		l.giveUp(k3sWorks, "on %s: %s: exit code %d: %s\n%s", h.Name(), line, r.code, lastLines(r.printed, 3), h.k3sLog())
 	}
 	return r.printed
+}
+
+// tryK3s is typeK3s for a line that may fail.
+func (l *life) tryK3s(h *host, line string) result {
+	clear(l.surveyed)
+	l.note("on %s: %s", h.Name(), line)
+	return l.inBackground(h, "env HOME=/root PATH=/usr/local/sbin:/usr/local/bin:$PATH "+line)()
 }
 
 func (h *host) k3sLog() string {
@@ -180,6 +187,50 @@ func (l *life) resetK3s(a args) {
 		}
 		l.rejoinK3s(h)
 	}
+	l.acceptCluster(first)
+}
+
+// resetK3sMembers makes one server the only member, without a snapshot. The others join it again.
+func (l *life) resetK3sMembers(a args) {
+	first, others := a.hosts[0], l.otherVoters(a.hosts[0])
+	l.checkWrites()
+	kept := l.clients.acknowledged.Load()
+	l.awaitK3sServer(first) // now it has those writes
+	for _, h := range append(slices.Clone(others), first) {
+		l.typeK3s(h, "systemctl stop k3s")
+	}
+	l.clients.allowLoss(kept)
+
+	l.typeK3s(first, "k3s server --cluster-reset")
+	l.clients.record()
+	l.typeK3s(first, "systemctl start k3s")
+	l.awaitK3sServer(first)
+	l.letControllerAct(first)
+	l.checkTruth(first)
+
+	for _, h := range others {
+		l.rejoinK3s(h)
+	}
+	l.acceptCluster(first)
+}
+
+// letControllerAct waits until a controller has had some rounds. Owners are slower than this test, so in mode active
+// a controller sees each stage of a procedure.
+func (l *life) letControllerAct(desk *host) {
+	if l.status.Mode != "active" {
+		return
+	}
+	l.require(k3sWorks, func() error {
+		return within(patience, func() error {
+			s, err := ask[status](desk, "status")
+			return cmp.Or(err, failIf(s.Controller == nil, "no controller leads"))
+		})
+	})
+	time.Sleep(2 * hold)
+}
+
+// acceptCluster lets Suffrage go on after a reset by K3s's steps.
+func (l *life) acceptCluster(first *host) {
 	l.recover(selfRepair)
 	for _, a := range findAdvice(l.printStatus(first).printed) {
 		if runs(a.line, "cluster accept") { // it is the owner's choice, so a recovery does not type it
@@ -208,6 +259,14 @@ func (l *life) deleteNode(a args) {
 	h := a.hosts[0]
 	desk := l.desk(h)
 	l.typeK3s(h, "systemctl stop k3s")
+	l.removeNode(desk, h)
+	l.letControllerAct(desk)
+	l.checkTruth(desk)
+	l.rejoinK3s(h)
+}
+
+// removeNode deletes a host's Node, and waits until K3s has removed its member, if it has one.
+func (l *life) removeNode(desk, h *host) {
 	l.typeK3s(desk, "kubectl delete node "+h.Name())
 	l.intent.forget(h.Name()) // its marks were on the Node
 	err := within(patience, func() error {
@@ -223,8 +282,6 @@ func (l *life) deleteNode(a args) {
 	if err != nil {
 		l.giveUp(k3sWorks, "the Node of %s is deleted: %v", h.Name(), err)
 	}
-	l.checkTruth(desk)
-	l.rejoinK3s(h)
 }
 
 // changeK3sSetting changes a value in config.yaml on all servers. checkK3sSetting then looks at what K3s runs with.

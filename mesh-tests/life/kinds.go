@@ -36,6 +36,8 @@ const (
 	labOnly                       // it needs the lab program's clock or its scripted samples
 	recent                        // firstRelease lacks its command
 	unreleased                    // every release lacks what it tests
+	neverDrawn                    // it ends or founds a fleet, so only a written plan has it
+	keepsRoles                    // no vote may move in it
 )
 
 // kinds are the owner's steps, K3s's own procedures, and what happens to a fleet. init fills the table, because its
@@ -99,8 +101,18 @@ func init() {
 		{usage: "k3s-rotate-ca VOTER", traits: major | unreleased, only: embedded | native, run: (*life).rotateK3sCA},
 		{usage: "k3s-rotate-certificates VOTER", only: embedded | native, run: (*life).rotateK3sCertificates},
 		{usage: "k3s-reset VOTER same-url|new-url", traits: major | outage | unreleased, only: embedded | native, run: (*life).resetK3s},
-		{usage: "k3s-delete-node VOTER", traits: major | unreleased, only: embedded | native, run: (*life).deleteNode},
+		{usage: "k3s-delete-node VOTER", traits: major | unreleased | keepsRoles, only: embedded | native, run: (*life).deleteNode},
 		{usage: "k3s-setting", traits: unreleased, only: embedded | native, run: (*life).changeK3sSetting},
+		{usage: "k3s-cluster-reset VOTER", traits: major | outage | unreleased | keepsRoles, only: installer, run: (*life).resetK3sMembers},
+		{usage: "k3s-reinstall HOST first-line|present-role", traits: major | unreleased | keepsRoles, only: installer,
+			run: (*life).reinstallK3s},
+		{usage: "k3s-fresh-system HOST", commands: "host invite, join", traits: major | unreleased | keepsRoles, only: installer,
+			run: (*life).reinstallSystem},
+		{usage: "k3s-rebuild 1|3", traits: outage | neverDrawn, only: installer, run: (*life).rebuildK3s},
+		{usage: "k3s-make-server HOST", traits: neverDrawn, only: installer, run: (*life).makeK3sServer},
+		{usage: "leave-all", commands: "leave", traits: neverDrawn, only: installer, run: (*life).leaveAll},
+		{usage: "purge-all", traits: neverDrawn, only: installer, run: (*life).purgeAll},
+		{usage: "init", commands: "init, join", traits: neverDrawn, only: installer, run: (*life).initAgain},
 
 		{usage: "reboot HOST", traits: fault | beside, run: (*life).reboot},
 		{usage: "power-cut HOST", traits: fault | beside, run: (*life).powerCut},

@@ -57,6 +57,7 @@ type life struct {
 	hints       []hint // of errors, the newest first
 	isBeside    bool   // the step that runs now is the second of its line
 	ownOutage   bool   // the test itself may have cost the quorum
+	keepsRoles  bool   // no vote may move in it
 	missed      bool   // it did not go as its line says, so it does not count as tried
 	showedLogs  bool
 }
@@ -74,6 +75,9 @@ func Run(t *testing.T, lab Lab, p Plan, tried *Plan) {
 	*tried = Plan{Fleet: p.Fleet}
 	if l.setup.has(realK3s) && !lab.RealK3s {
 		t.Fatalf("the set-up %s needs a real K3s: set K3S_BIN", l.setup.name)
+	}
+	if l.setup.has(installer) && lab.Installer == "" {
+		t.Fatalf("the set-up %s needs K3s's install.sh: set K3S_INSTALLER", l.setup.name)
 	}
 	t.Logf("the plan, in %s:\n%s", lab.Dir, p)
 	l.must(os.WriteFile(filepath.Join(lab.Dir, "plan.life"), []byte(p.String()), 0o644))
@@ -96,11 +100,13 @@ func Run(t *testing.T, lab Lab, p Plan, tried *Plan) {
 }
 
 func (l *life) step(s Step) {
+	defer l.catchAbandonedStep()
 	l.takeImages()
 	l.number++
 	l.checkpoints = append(l.checkpoints, checkpoint{l.now(), l.clients.acknowledged.Load()})
 	earlierFindings := len(l.findings)
 	l.began, l.disturbance, l.refusal, l.hints, l.missed, l.showedLogs = time.Now(), nil, s.Refusal, nil, false, false
+	l.keepsRoles = findKind(s.Kind).is(keepsRoles)
 	l.inbox.clear()
 	l.note("STEP %d: %s", l.number, s)
 	if s.At > 0 {
@@ -273,20 +279,31 @@ func (l *life) giveUp(p property, format string, args ...any) {
 	if l.clients != nil {
 		fmt.Fprint(l.t.Output(), l.printStatus(l.desk()).printed)
 	}
-	l.t.FailNow()
+	if !l.lab.Holds {
+		l.t.FailNow()
+	}
+	l.holdHosts()
 }
 
 // report ends a life. For one that has failed it saves the journals.
 func (l *life) report() {
 	for _, h := range l.hosts {
-		if h.stopAPIServer(); l.t.Failed() {
-			journal, _ := h.sh("journalctl -q -o short-precise" + when(h.inDocker, "; cat /srv/docker/containers/*/*.log"))
-			_ = os.WriteFile(filepath.Join(l.lab.Dir, h.Name()+".log"), []byte(journal), 0o644)
-		}
+		h.stopAPIServer()
 	}
 	if l.t.Failed() {
+		l.saveJournals()
 		ran := Plan{l.plan.Drawn, l.plan.Fleet, l.plan.Steps[:min(l.number, len(l.plan.Steps))]}
 		l.t.Logf("this life has failed:\n%s\n\n%s\nThe transcript and the journals are in %s. To run it again: make life PLAN=%[3]s/plan.life",
 			strings.Join(l.findings, "\n"), ran, l.lab.Dir)
+	}
+}
+
+func (l *life) saveJournals() {
+	for _, h := range l.hosts {
+		script := "journalctl -q -o short-precise" + when(h.inDocker, "; cat /srv/docker/containers/*/*.log")
+		journal, _ := h.sh(script) //nolint:errcheck // a host that is off has none
+		if err := os.WriteFile(filepath.Join(l.lab.Dir, h.Name()+".log"), []byte(journal), 0o644); err != nil {
+			l.note("the journal of %s is not saved: %v", h.Name(), err)
+		}
 	}
 }

@@ -27,11 +27,12 @@ type setup struct {
 type feature int
 
 const (
-	ownEtcd  feature = 1 << iota // Suffrage runs etcd
-	embedded                     // K3s runs etcd
-	native                       // no host runs Suffrage in Docker
-	oneClock                     // the lab can move the clock of every program that checks certificates
-	realK3s                      // the stand-in will not do
+	ownEtcd   feature = 1 << iota // Suffrage runs etcd
+	embedded                      // K3s runs etcd
+	native                        // no host runs Suffrage in Docker
+	oneClock                      // the lab can move the clock of every program that checks certificates
+	realK3s                       // the stand-in will not do
+	installer                     // K3s's install.sh installs it, and writes its uninstall script
 )
 
 var setups = []setup{
@@ -45,6 +46,7 @@ var setups = []setup{
 	{name: "released-k3s", features: embedded | native, quickStart: true, released: true, firstStep: "upgrade"},
 	{name: "docker", features: embedded, containers: 2},
 	{name: "adopted", features: embedded | native | realK3s, firstStep: "adopt"},
+	{name: "installer", features: embedded | native | realK3s | installer},
 }
 
 func (s *setup) has(f feature) bool { return s.features&f == f }
@@ -61,15 +63,19 @@ func (f Fleet) NeedsDocker() bool { return findSetup(f.Setup).containers > 0 }
 // NeedsRelease reports whether the hosts begin with the last release.
 func (f Fleet) NeedsRelease() bool { return findSetup(f.Setup).released }
 
+// NeedsInstaller reports whether the hosts run K3s's install.sh.
+func (f Fleet) NeedsInstaller() bool { return findSetup(f.Setup).has(installer) }
+
 // TakesRealK3s reports whether a real K3s can take the place of the stand-in.
 func (f Fleet) TakesRealK3s() bool { return findSetup(f.Setup).has(embedded | native) }
 
-// SelectSetups returns the set-ups of a list with commas or spaces. An empty list selects all that can run.
+// SelectSetups returns the set-ups of a list with commas or spaces. An empty list selects all that can run
+// without K3s's installer.
 func SelectSetups(list string, hasRealK3s bool) ([]string, error) {
 	cannotRun := func(name string) bool { return findSetup(name).has(realK3s) && !hasRealK3s }
 	names := strings.Fields(strings.ReplaceAll(list, ",", " "))
 	if len(names) == 0 {
-		return slices.DeleteFunc(setupNames(), cannotRun), nil
+		return slices.DeleteFunc(setupNames(), func(name string) bool { return cannotRun(name) || findSetup(name).has(installer) }), nil
 	}
 	for _, name := range names {
 		if findSetup(name) == nil {

@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"context"
+	_ "embed"
 	"fmt"
 	"os"
 	"os/exec"
@@ -52,16 +53,29 @@ func newLifeLab(t *testing.T, f life.Fleet) life.Lab {
 	if os.Getenv(k3s.Variable) != "" {
 		l.podImage = makeOrdinaryImages(t)
 	}
+	installer := ""
+	if from := os.Getenv("K3S_INSTALLER"); from != "" && f.NeedsInstaller() {
+		installer = filepath.Join(l.programs, "install.sh")
+		if out, err := exec.Command("cp", from, installer).CombinedOutput(); err != nil {
+			t.Fatalf("copy K3S_INSTALLER: %v: %s", err, out)
+		}
+	}
 	program := os.Getenv("SUFFRAGE_LIFE_PROGRAM")
 	return life.Lab{
 		Dir: dir, Address: mesh + "1", Boot: l.boot,
 		APIServer:   filepath.Join(l.programs, "kube-apiserver"),
 		RealK3s:     l.podImage != "",
 		Workloads:   readHomeLab(t, "h1", "h1", "h1"), // these pods refuse maintenance, so the other hosts get none
+		Writers:     writerPods,
+		Installer:   installer,
+		Holds:       os.Getenv("SUFFRAGE_LIFE_HOLD") != "",
 		Scripted:    program == lab.program,
 		MovesClocks: program == os.Getenv("SUFFRAGE_CLOCK_BIN"),
 	}
 }
+
+//go:embed testdata/writers.yaml
+var writerPods string
 
 // continueChildren keeps the children of this process running. A host that shuts down stops all its processes for a
 // moment. nsenter then stops too, and the host cannot end until nsenter has reaped its command.
@@ -145,8 +159,7 @@ func (h *lifeHost) InstallK3s(role, server, token string) {
 		h.m.put("/usr/local/bin/k3s", program)
 		h.m.run("chmod", "0755", "/usr/local/bin/k3s")
 	}
-	h.m.put("/usr/bin/kubectl", strings.ReplaceAll(adminKubectl, "DIR", h.lab.programs))
-	h.m.run("chmod", "0755", "/usr/bin/kubectl")
+	h.installKubectl()
 	environment, flags := "", []string{"--cluster-init"}
 	if token != "" {
 		environment = "K3S_TOKEN='" + token + "'\n"
@@ -156,6 +169,30 @@ func (h *lifeHost) InstallK3s(role, server, token string) {
 	}
 	h.m.must(h.m.installK3s(role, environment, flags...))
 }
+
+func (h *lifeHost) installKubectl() {
+	h.m.put("/usr/bin/kubectl", strings.ReplaceAll(adminKubectl, "DIR", h.lab.programs))
+	h.m.run("chmod", "0755", "/usr/bin/kubectl")
+}
+
+// StageK3s also puts back the lab's files in K3s's data directory, which the uninstall script deletes.
+func (h *lifeHost) StageK3s() {
+	h.m.run("ln", "-sf", h.lab.programs+"/k3s", "/usr/local/bin/k3s") // all hosts share one copy in memory
+	h.installKubectl()
+	for path, content := range kubeletFiles {
+		if strings.HasPrefix(path, "/var/lib/rancher/") {
+			h.m.put(path, content)
+		}
+	}
+	h.m.put("/var/lib/rancher/k3s/agent/images/pod.tar", h.lab.podImage)
+}
+
+// endPods runs in the host's process namespace. K3s's script finds shims only in K3s's data directory, and the lab has Debian's.
+const endPods = `for process in /proc/[0-9]*; do
+  case $(readlink $process/exe) in */containerd-shim* | /program*) kill -KILL ${process#/proc/} ;; esac
+done; true`
+
+func (h *lifeHost) EndPods() { h.m.run("sh", "-c", endPods) }
 
 // scriptedContainer is a Compose file that lets the agent in Suffrage's container follow the script.
 const scriptedContainer = `services:

@@ -3,6 +3,7 @@
 //	pod          waits, as the sandbox of a pod does
 //	pod web      answers HTTP on port 8080
 //	pod client   writes through the Service kubernetes and the virtual IP, and reads from the Service web
+//	pod write    only writes through the Service kubernetes, on one connection
 //	pod dns      looks up the Service kubernetes
 //	pod storage  keeps its disruption budget closed, except while its Node is cordoned
 //
@@ -47,6 +48,8 @@ func main() {
 			go repeat("virtual-ip", writer("virtual-ip", ip+":6443", false))
 		}
 		go repeat("service", readWeb)
+	case "write":
+		go repeat("write", writer("write", os.Getenv("KUBERNETES_SERVICE_HOST"), true))
 	case "dns":
 		go repeat("dns", lookUp)
 	case "storage":

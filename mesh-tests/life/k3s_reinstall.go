@@ -1,0 +1,93 @@
+package life
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+)
+
+// The steps in which one host gets K3s anew, and the fleet goes on.
+
+func (h *host) k3sRole() string {
+	if h.isServer {
+		return "server"
+	}
+	return "agent"
+}
+
+// reinstallK3s uninstalls K3s on a host, and installs it again: with the host's first line, or in its present role.
+// Meanwhile status has to name that host.
+func (l *life) reinstallK3s(a args) {
+	h := a.hosts[0]
+	desk := l.desk(h)
+	l.uninstallK3s(h)
+	l.awaitMissingK3s(desk, h)
+
+	l.removeNode(desk, h) // K3s's documentation asks for that before a host joins again
+	if a.word == "present-role" || h.firstRole == h.k3sRole() && !h.founded {
+		l.installK3s(h, h.k3sRole(), desk)
+		l.awaitK3s(h)
+		return
+	}
+
+	// The line no longer fits the host, so the advice decides who votes.
+	l.keepsRoles = false
+	server := desk
+	if h.founded {
+		server = nil
+	}
+	l.installK3s(h, h.firstRole, server)
+}
+
+// awaitMissingK3s waits until status says that a host has no K3s.
+func (l *life) awaitMissingK3s(desk, h *host) {
+	err := within(patience, func() error {
+		s, err := ask[status](desk, "status")
+		isNamed := slices.Contains(s.Decision.K3sProblems, k3sProblem{h.Name(), "k3s-missing"})
+		return cmp.Or(err, failIf(!isNamed, "it has the problems %v", s.Decision.K3sProblems))
+	})
+	if err != nil {
+		l.violate(statusTrue, "K3s is uninstalled on %s, and status does not say so: %v", h.Name(), err)
+	}
+	l.checkTruth(desk)
+}
+
+// reinstallSystem gives a host a fresh system. It joins K3s by K3s's steps, and only then the fleet. A server has to keep
+// the member that K3s has given it.
+func (l *life) reinstallSystem(a args) {
+	h := a.hosts[0]
+	desk := l.desk(h)
+	l.reinstall(h)
+	l.removeNode(desk, h)
+	l.installK3s(h, h.k3sRole(), desk)
+	l.awaitK3s(h)
+	h.lost = false
+
+	before := l.memberID(h)
+	lines := findJoinLines(l.typeAndObey(desk, "sudo suffrage host invite").printed)
+	l.need(l.join(h, &lines, "", l.typeAndObey))
+	l.recover(selfRepair)
+	if after := l.memberID(h); after != before {
+		l.violate(nothingUnasked, "%s had the member %x when it came back to the fleet, and now has %x", h.Name(), before, after)
+	}
+}
+
+// memberID returns 0 for a host that is no member of etcd.
+func (l *life) memberID(h *host) (id uint64) {
+	l.require(nothingUnasked, func() error {
+		ctx, cancel := context.WithTimeout(l.t.Context(), callTimeout)
+		defer cancel()
+		list, err := l.clients.etcd.MemberList(ctx)
+		if err != nil {
+			return err
+		}
+		for _, m := range list.Members {
+			if strings.HasPrefix(m.Name, h.Name()+"-") {
+				id = m.ID
+			}
+		}
+		return nil
+	})
+	return id
+}

@@ -1,0 +1,101 @@
+package life
+
+import (
+	"slices"
+	"strconv"
+)
+
+// The steps in which the owner ends the fleet, or builds K3s's cluster anew.
+
+const leaveLine = "sudo suffrage leave"
+
+// leaveAll follows docs/2-install/uninstall.md. K3s goes on, and each host keeps its role.
+func (l *life) leaveAll(args) {
+	ca := l.resolve("ca")
+	l.need(l.do(l.desk(), "sudo suffrage pause --reason uninstall"))
+	for _, h := range l.members() {
+		if h != ca {
+			l.typeAndObey(h, leaveLine)
+		}
+	}
+	for _, h := range l.members() {
+		l.typeAndObey(h, leaveLine)
+	}
+}
+
+// purgeAll removes the package, also from hosts that have not left.
+func (l *life) purgeAll(args) {
+	for _, h := range l.hosts {
+		l.typeK3s(h, "dpkg --purge suffrage")
+		h.member.Store(false)
+		h.equipped, h.image = false, ""
+	}
+}
+
+// rebuildK3s uninstalls K3s everywhere, and builds a new cluster. The step's word says how many of the first hosts are
+// its servers. Hosts that are still in the old fleet have to get out of it, the CA's host first.
+func (l *life) rebuildK3s(a args) {
+	servers, err := strconv.Atoi(a.word)
+	l.must(err)
+	hosts := l.runningK3sHosts()
+
+	l.checkWrites()
+	for _, h := range hosts {
+		l.uninstallK3s(h)
+		h.firstRole = ""
+	}
+	l.clients.allowLoss(0)
+	l.clients.record()
+
+	for i, h := range hosts {
+		switch {
+		case i == 0:
+			l.installK3s(h, "server", nil)
+		case i < servers:
+			l.installK3s(h, "server", hosts[0])
+		default:
+			l.installK3s(h, "agent", hosts[0])
+		}
+		l.awaitK3s(h)
+	}
+	l.startWorkloads(hosts[0])
+
+	for _, h := range l.members() {
+		l.typeAndObey(h, leaveLine)
+	}
+}
+
+// initAgain founds a new fleet on K3s's present cluster.
+func (l *life) initAgain(args) {
+	if len(l.members()) > 0 {
+		l.skip("there is a fleet")
+		return
+	}
+	for _, h := range l.hosts {
+		if len(h.read("/usr/bin/suffrage")) == 0 {
+			h.InstallPackage(false)
+		}
+	}
+
+	l.intent, l.regrows = intent{"mode": {"dry-run"}}, false
+	l.initFleet(l.chosenServers(), slices.DeleteFunc(l.runningK3sHosts(), func(h *host) bool { return h.isServer }))
+}
+
+const dataFence = k3sServerDir + "db/etcd/member"
+
+// makeK3sServer makes a former server that has left a server again, as the text of its fence says.
+func (l *life) makeK3sServer(a args) {
+	h := a.hosts[0]
+	text := string(h.read(dataFence))
+	if text == "" || h.member.Load() {
+		l.skip("%s is no former server that has left", h.Name())
+		return
+	}
+	l.transcribe("%s$ cat %s\n%s", h.Name(), dataFence, text)
+
+	l.setK3sVariable(h, "K3S_URL", k3sURL(l.chosenServers()[0]))
+	l.typeK3s(h, "rm "+dataFence)
+	h.isServer = true
+	l.startK3s(h, "systemctl start k3s")
+	l.awaitK3sServer(h)
+}
