@@ -27,7 +27,12 @@ func (l *life) restartHosts(hosts ...*host) {
 		_, _ = h.sh("systemctl --no-block reboot") // the reboot may end this command too
 	}
 	for _, h := range hosts {
-		l.must(within(3*time.Minute, func() error { return failIf(h.Boots() == boots[h], "%s does not reboot", h.Name()) }))
+		err := within(3*time.Minute, func() error { return failIf(h.Boots() == boots[h], "%s does not reboot", h.Name()) })
+		if err != nil && l.setup.has(installer) {
+			l.giveUp(oneRole, "%v: its boot waits for each enabled unit of K3s, so one of them may keep crashing", err)
+			continue
+		}
+		l.must(err)
 	}
 }
 

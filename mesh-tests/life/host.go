@@ -102,6 +102,9 @@ type host struct {
 	// firstRole is "server" or "agent", as in its first line for K3s's installer. founded: that line began the cluster.
 	firstRole string
 	founded   bool
+	// followed is the advice that the owner has typed after refused starts of K3s. nextStart is the line that is due then.
+	followed  []string
+	nextStart string
 	// snapshotCount is the value in its config.yaml.
 	snapshotCount int
 	// small: it has 4 GB.

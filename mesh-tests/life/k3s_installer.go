@@ -19,37 +19,46 @@ func (l *life) runInstaller(h *host, role, url string) {
 	if url != "" {
 		variables, flags = variables+" K3S_URL="+url, ""
 	}
-	l.startK3s(h, fmt.Sprintf("%s sh %s %s%s", variables, l.lab.Installer, role, flags))
+	h.followed = nil
+	l.tryStart(h, fmt.Sprintf("%s sh %s %s%s", variables, l.lab.Installer, role, flags))
 }
 
-// startK3s types a line that starts K3s's unit, and follows the advice in the journal until K3s runs.
-func (l *life) startK3s(h *host, line string) {
-	var followed []string
-	for {
-		began := time.Now()
-		if l.tryK3s(h, line).ok() {
-			return
-		}
+// tryStart types a line that starts K3s's unit. If that is refused, it follows the advice in the journal, and leaves the
+// next try to finishStart.
+func (l *life) tryStart(h *host, line string) {
+	began := time.Now()
+	h.nextStart = ""
+	if l.tryK3s(h, line).ok() {
+		return
+	}
 
-		advised, refused := l.awaitRefusal(h, began)
-		if !refused {
-			return // K3s has failed by itself, and systemd starts it again. The caller waits for that
-		}
-		if len(advised) == 0 {
-			l.giveUp(adviceWorks, "K3s's start is refused on %s, and its journal names no command:\n%s", h.Name(), h.k3sLog())
-			return
-		}
-		if slices.Contains(followed, advised[0].line) {
-			l.giveUp(adviceWorks, "K3s's start is still refused on %s after %q:\n%s", h.Name(), followed, h.k3sLog())
-			return
-		}
+	advised, refused := l.awaitRefusal(h, began)
+	if !refused {
+		return // K3s has failed by itself, and systemd starts it again. The caller waits for that
+	}
+	if len(advised) == 0 {
+		l.giveUp(adviceWorks, "K3s's start is refused on %s, and its journal names no command:\n%s", h.Name(), h.k3sLog())
+		return
+	}
+	if slices.Contains(h.followed, advised[0].line) {
+		l.giveUp(adviceWorks, "K3s's start is still refused on %s after %q:\n%s", h.Name(), h.followed, h.k3sLog())
+		return
+	}
+	h.followed = append(h.followed, advised[0].line)
+	r := l.obey(advised[0])
 
-		followed = append(followed, advised[0].line)
-		l.obey(advised[0])
-		if _, err := h.sh("systemctl is-active k3s k3s-agent | grep -q ^activ"); err == nil {
-			return // the advice has started it, perhaps in the other role
-		}
-		line = "systemctl start " + h.k3sUnit
+	// The command names the unit to start, or else the journal does. That may be the one of the other role.
+	h.nextStart = "systemctl start " + h.k3sUnit
+	next := slices.Concat(hintsOf(h, r.printed), advised[1:])
+	if i := slices.IndexFunc(next, func(a hint) bool { return strings.Contains(a.line, "systemctl start ") }); i >= 0 {
+		h.nextStart = strings.TrimPrefix(next[i].line, "sudo ")
+	}
+}
+
+// finishStart starts K3s again after each refusal.
+func (l *life) finishStart(h *host) {
+	for h.nextStart != "" {
+		l.tryStart(h, h.nextStart)
 	}
 }
 
@@ -137,6 +146,7 @@ func (l *life) uninstallK3s(h *host) {
 
 // awaitK3s waits until K3s works in the role that the owner has chosen for the host.
 func (l *life) awaitK3s(h *host) {
+	l.finishStart(h)
 	if h.isServer {
 		l.awaitK3sServer(h)
 		return

@@ -206,6 +206,9 @@ func (l *life) resetK3sMembers(a args) {
 	l.typeK3s(first, "systemctl start k3s")
 	l.awaitK3sServer(first)
 	l.letControllerAct(first)
+	for _, h := range others {
+		l.awaitK3sProblem(first, h, "member-missing")
+	}
 	l.checkTruth(first)
 
 	for _, h := range others {

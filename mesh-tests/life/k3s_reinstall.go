@@ -22,7 +22,8 @@ func (l *life) reinstallK3s(a args) {
 	h := a.hosts[0]
 	desk := l.desk(h)
 	l.uninstallK3s(h)
-	l.awaitMissingK3s(desk, h)
+	l.awaitK3sProblem(desk, h, "k3s-missing")
+	l.checkTruth(desk)
 
 	l.removeNode(desk, h) // K3s's documentation asks for that before a host joins again
 	if a.word == "present-role" || h.firstRole == h.k3sRole() && !h.founded {
@@ -38,19 +39,19 @@ func (l *life) reinstallK3s(a args) {
 		server = nil
 	}
 	l.installK3s(h, h.firstRole, server)
+	l.finishStart(h)
 }
 
-// awaitMissingK3s waits until status says that a host has no K3s.
-func (l *life) awaitMissingK3s(desk, h *host) {
-	err := within(patience, func() error {
+// awaitK3sProblem waits until status names a host with that problem.
+func (l *life) awaitK3sProblem(desk, h *host, code string) {
+	err := within(maxGap, func() error {
 		s, err := ask[status](desk, "status")
-		isNamed := slices.Contains(s.Decision.K3sProblems, k3sProblem{h.Name(), "k3s-missing"})
+		isNamed := slices.Contains(s.Decision.K3sProblems, k3sProblem{h.Name(), code})
 		return cmp.Or(err, failIf(!isNamed, "it has the problems %v", s.Decision.K3sProblems))
 	})
 	if err != nil {
-		l.violate(statusTrue, "K3s is uninstalled on %s, and status does not say so: %v", h.Name(), err)
+		l.violate(statusTrue, "status does not say %s of %s: %v", code, h.Name(), err)
 	}
-	l.checkTruth(desk)
 }
 
 // reinstallSystem gives a host a fresh system. It joins K3s by K3s's steps, and only then the fleet. A server has to keep

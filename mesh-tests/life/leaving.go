@@ -1,6 +1,7 @@
 package life
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 )
@@ -18,8 +19,8 @@ func (l *life) leaveAll(args) {
 			l.typeAndObey(h, leaveLine)
 		}
 	}
-	for _, h := range l.members() {
-		l.typeAndObey(h, leaveLine)
+	if ca != nil {
+		l.leaveIfMember(ca)
 	}
 }
 
@@ -38,17 +39,10 @@ func (l *life) rebuildK3s(a args) {
 	servers, err := strconv.Atoi(a.word)
 	l.must(err)
 	hosts := l.runningK3sHosts()
+	l.uninstallEverywhere()
 
-	l.checkWrites()
-	for _, h := range hosts {
-		l.uninstallK3s(h)
-		h.firstRole = ""
-	}
-	l.clients.allowLoss(0)
-	l.clients.record()
-
-	for i, h := range hosts {
-		switch {
+	install := func(h *host) {
+		switch i := slices.Index(hosts, h); {
 		case i == 0:
 			l.installK3s(h, "server", nil)
 		case i < servers:
@@ -56,13 +50,52 @@ func (l *life) rebuildK3s(a args) {
 		default:
 			l.installK3s(h, "agent", hosts[0])
 		}
+	}
+	var ca *host
+	if len(l.members()) > 0 {
+		ca = l.resolve("ca")
+	}
+	if ca != nil {
+		install(ca)
+		l.leaveIfMember(ca)
+	}
+	for _, h := range hosts {
+		if h != ca {
+			install(h)
+		}
 		l.awaitK3s(h)
 	}
 	l.startWorkloads(hosts[0])
 
-	for _, h := range l.members() {
+	for _, h := range hosts {
+		l.leaveIfMember(h)
+	}
+}
+
+func (l *life) leaveIfMember(h *host) {
+	if h.member.Load() {
 		l.typeAndObey(h, leaveLine)
 	}
+}
+
+// uninstallEverywhere begins with the hosts whose role has changed. Without a quorum their K3s would stop by itself.
+func (l *life) uninstallEverywhere() {
+	var changed, others []*host
+	for _, h := range l.runningK3sHosts() {
+		if h.k3sRole() != h.firstRole {
+			changed = append(changed, h)
+		} else {
+			others = append(others, h)
+		}
+	}
+
+	l.checkWrites()
+	for _, h := range append(changed, others...) {
+		l.uninstallK3s(h)
+		h.firstRole = ""
+	}
+	l.clients.allowLoss(0)
+	l.clients.record()
 }
 
 // initAgain founds a new fleet on K3s's present cluster.
@@ -83,6 +116,8 @@ func (l *life) initAgain(args) {
 
 const dataFence = k3sServerDir + "db/etcd/member"
 
+var indentedCommand = regexp.MustCompile(`(?m)^\s+sudo (.+)$`)
+
 // makeK3sServer makes a former server that has left a server again, as the text of its fence says.
 func (l *life) makeK3sServer(a args) {
 	h := a.hosts[0]
@@ -94,8 +129,13 @@ func (l *life) makeK3sServer(a args) {
 	l.transcribe("%s$ cat %s\n%s", h.Name(), dataFence, text)
 
 	l.setK3sVariable(h, "K3S_URL", k3sURL(l.chosenServers()[0]))
-	l.typeK3s(h, "rm "+dataFence)
+	steps := indentedCommand.FindAllStringSubmatch(text, -1)
+	if len(steps) == 0 {
+		l.giveUp(adviceWorks, "the fence on %s names no command: %s", h.Name(), oneLine(text))
+	}
+	for _, step := range steps {
+		l.typeK3s(h, step[1])
+	}
 	h.isServer = true
-	l.startK3s(h, "systemctl start k3s")
 	l.awaitK3sServer(h)
 }
