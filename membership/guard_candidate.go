@@ -34,7 +34,7 @@ var needs = []need{
 		planning, needDurableDisk},
 	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", untilStart | removing, needVersion},
 	// Once it votes, guardVersions compares what runs.
-	{[]Code{VersionSkew}, "its Suffrage contains the etcd that the voters run, unless the fleet is short of a voter",
+	{[]Code{VersionSkew}, "its Suffrage contains the voters' etcd, or its minor release if the fleet is short of a voter",
 		untilStart, needSameEtcd},
 	{[]Code{NotQualified}, "it has or can get the cluster-wide K3s settings of the servers", untilStart | removing, needSettings},
 	// After the start, checkNewcomerServes checks this.

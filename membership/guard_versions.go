@@ -53,18 +53,29 @@ func (a *assessment) toleratesSkew(c change, one, other string) bool {
 
 // needSameEtcd keeps a change from beginning that guardVersions would stop halfway, with an even number of voters. An
 // upgrade of Suffrage restarts no member, so the voters may run an older etcd than a new member would.
+// A fleet that is short of a voter may mix patch releases.
 func needSameEtcd(a *assessment, h *Host, place vacancy) *Refusal {
-	voters := len(a.in.View.Voters())
-	isShort := place.out == "" && (voters == 1 || voters%2 == 0 || a.isRegrowing())
-	if h.Facts.Etcd == "" || isShort {
+	if h.Facts.Etcd == "" {
 		return nil
 	}
+
+	voters := len(a.in.View.Voters())
+	lacksVoter := voters == 1 || voters%2 == 0 || a.isRegrowing()
+	mayMixPatches := place.out == "" && lacksVoter
 	for _, m := range respondingVoters(a.in.View) {
-		if m.Host != place.out && m.Version != "" && m.Version != h.Facts.Etcd {
-			return new(owner(VersionSkew, "",
-				fmt.Sprintf("it would run etcd %s, but voter %s still runs %s", h.Facts.Etcd, m.Label(), m.Version),
-				advice.Textf("finish the upgrade of Suffrage: %s", advice.Run("suffrage rollout restart"))))
+		differs := m.Version != "" && m.Version != h.Facts.Etcd
+		isTolerated := mayMixPatches && minorOf(m.Version) == minorOf(h.Facts.Etcd)
+		if m.Host == place.out || !differs || isTolerated {
+			continue
 		}
+
+		next := advice.Textf("finish the upgrade of Suffrage: %s", advice.Run("suffrage rollout restart"))
+		if voters < 3 { // a rollout refuses to stop the quorum
+			next = advice.Textf("finish the upgrade of Suffrage, which stops writes for some seconds: %s",
+				advice.Sudo("systemctl restart suffrage-member").On(m.Label()))
+		}
+		detail := fmt.Sprintf("it would run etcd %s, but voter %s still runs %s", h.Facts.Etcd, m.Label(), m.Version)
+		return new(owner(VersionSkew, "", detail, next))
 	}
 	return nil
 }

@@ -223,10 +223,15 @@ func (j *joiner) waitForApproval(ctx context.Context, n admission.Newcomer) (err
 	return j.explainRefusal(err, n.Authority)
 }
 
+// newNewcomer returns a client of the CA that names this program's versions.
+func newNewcomer(at netip.AddrPort) admission.Newcomer {
+	return admission.Newcomer{Authority: at, Software: version.This().String(), Etcd: etcdversion.Version}
+}
+
 // planNewcomer returns this host without its keys, at the address from which it reaches the authority. See also
 // moveToK3sAddress.
 func (e *Installer) planNewcomer(at netip.AddrPort) (admission.Newcomer, error) {
-	n := admission.Newcomer{Authority: at, Software: version.This().String(), Etcd: etcdversion.Version}
+	n := newNewcomer(at)
 	given := e.Address
 	address, err := identity.ParseAddress(given)
 	if given == "" {

@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member"
+	"suffrage/internal/fleet/settings"
 	"suffrage/internal/service/admission"
 )
 
@@ -47,6 +48,21 @@ func (e *Installer) checkMayJoin(ctx context.Context, at netip.AddrPort, code ad
 		}
 	}
 	e.Progress.Printf("The fleet has replaced its CA, and still lists %s. It gets new certificates.", e.Settings.Host)
+	return nil
+}
+
+// CheckInvitation refuses if the fleet would not accept this code, this program or this host's clock. It changes nothing.
+func CheckInvitation(ctx context.Context, s settings.Settings, at netip.AddrPort, code admission.Code) error {
+	key, err := identity.GenerateKey() // the host gets its own only when it joins
+	if err != nil {
+		return err
+	}
+
+	n := newNewcomer(at)
+	n.Key, n.Host = key, identity.RosterHost{Name: "newcomer", Address: at.Addr()} // the CA looks at neither
+	if err := n.Check(ctx, code); err != nil {
+		return (&Installer{Settings: s}).explainRefusal(err, at)
+	}
 	return nil
 }
 

@@ -115,7 +115,7 @@ func (m *localHost) isInOtherFleet(code admission.Code) bool {
 	return err != nil || !code.MatchesFleet(key)
 }
 
-// checkRejoin refuses unless the new fleet answers, and this host is no part of a quorum.
+// checkRejoin refuses unless the new fleet would let this host in, and this host is no part of a quorum.
 func (m *localHost) checkRejoin(ctx context.Context, at netip.AddrPort, code admission.Code) error {
 	if host.Fenced(m.s.Data) == nil { // a standby starts no etcd
 		if err := m.checkK3sDatastore(ctx); err != nil {
@@ -131,6 +131,9 @@ func (m *localHost) checkRejoin(ctx context.Context, at netip.AddrPort, code adm
 		return fmt.Errorf("the fleet at %s: %w: is the address right, and does suffrage-authority run there?", at, err)
 	case !code.MatchesFleet(fleet):
 		return fmt.Errorf("the fleet at %s did not make this code: copy the line again", at)
+	}
+	if err := install.CheckInvitation(ctx, m.s, at, code); err != nil {
+		return err
 	}
 	if m.s.Distro().Embedded {
 		u, server, err := m.k3sUnitAndJoinURL(ctx, at.Addr())

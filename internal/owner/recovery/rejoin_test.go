@@ -2,18 +2,26 @@ package recovery
 
 import (
 	"context"
+	"log/slog"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
+	"suffrage/internal/base/identity"
+	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/machine/machinetest"
+	"suffrage/internal/service/admission"
+	"suffrage/internal/service/agent"
 	"suffrage/membership/host"
 )
 
@@ -75,5 +83,42 @@ func TestRejoinWaitsForTheNewK3sAgent(t *testing.T) {
 	}
 	if len(agent.pids) > 1 {
 		t.Errorf("the join begins before the processes %v", agent.pids)
+	}
+}
+
+func TestRejoinAsksTheFleetBeforeItMovesData(t *testing.T) {
+	dir := t.TempDir()
+	ca, caErr := identity.NewAuthority(dir)
+	free, err := net.Listen("tcp", "127.0.81.1:0")
+	must(t, caErr, err)
+	at := netip.MustParseAddrPort(free.Addr().String())
+	first := identity.RosterHost{Name: "h0", Address: at.Addr(), Port: at.Port(), Fingerprint: ca.Key().Fingerprint()}
+	list, err := ca.SignList(identity.List{Number: 1, Hosts: []identity.RosterHost{first}, Authority: at, Voters: 3})
+	must(t, err, free.Close())
+	must(t, admission.ListIn(dir).Write(list))
+
+	server, err := admission.New(admission.Options{Dir: dir, Etcd: "3.99.0", Log: slog.New(slog.DiscardHandler),
+		Agents: func(key *identity.Key, roster func() *identity.Roster) admission.Agents {
+			return agent.NewClient(key, roster)
+		}})
+	must(t, err)
+	ended := make(chan error, 1)
+	go func() { ended <- server.Run(t.Context()) }()
+	t.Cleanup(func() { must(t, <-ended) })
+	var invited admission.Invited
+	polltest.Until(t, time.Minute, "the CA invites", func() bool {
+		return admission.Command(t.Context(), dir, "invite", admission.OwnerRequest{}, &invited) == nil
+	})
+	code, err := admission.ParseCode(invited.Code)
+	must(t, err)
+
+	m := localHost{s: settings.Default()}
+	m.s.Host, m.s.Data = "h2", t.TempDir()
+	for want, code := range map[string]admission.Code{
+		"the fleet has etcd 3.99.0": code, "does not know this code": admission.NewCode(ca.Key().Fingerprint()),
+	} {
+		if err := m.checkRejoin(t.Context(), at, code); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
 	}
 }

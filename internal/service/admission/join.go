@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
-	"slices"
 	"time"
 
 	"suffrage/internal/base/advice"
@@ -73,22 +72,17 @@ func writeRefusal(w http.ResponseWriter, status int, r *Refused) {
 
 // handleJoin adds a host to the list, and returns the list, its certificate and, with K3s, its kubeconfig.
 // The host needs a valid code or the owner's confirmation. Until then it learns only where to ask. It also
-// needs the fleet's version of etcd and a correct clock.
+// has to pass checkCompatible.
 func (s *Server) handleJoin(ctx context.Context, r Request, h identity.RosterHost) (*Answer, error) {
 	now := time.Now() // the wait for other hosts must not count against this one's clock or code
 	s.mu.Lock()
 	err := s.checkMayJoin(r, h, now)
+	if err == nil {
+		err = s.checkCompatible(r, now)
+	}
 	s.mu.Unlock()
 	if err != nil {
 		return nil, err
-	}
-	if r.Etcd != s.etcd {
-		return nil, newRefused(OtherEtcd, "the fleet has suffrage %s with etcd %s, and this host has suffrage %s with etcd %s: install the fleet's version here, then run the same command again",
-			s.software, s.etcd, r.Software, r.Etcd)
-	}
-	if off := r.Now.Sub(now).Round(time.Second); off.Abs() > maxClockOffset {
-		return nil, newRefused(OtherClock, "this host's clock is %s: set it (%s), then run the same command again",
-			describeClockOffset(off), advice.Run("timedatectl set-ntp true"))
 	}
 	kubeconfig, err := s.issueJoinKubeconfig(ctx, r, h) // without the lock, so that hosts join in parallel
 	if err != nil {
@@ -174,18 +168,26 @@ func (s *Server) checkMayJoin(r Request, h identity.RosterHost, now time.Time) e
 		}
 		return nil
 	}
-	var secret [16]byte
-	decoded, err := hex.DecodeString(r.Secret)
-	if err != nil || len(decoded) != len(secret) {
-		return newRefused(WrongCode, "%v", ErrWrongCode)
-	}
-	copy(secret[:], decoded)
+
 	store := &s.store
 	if hasKey(s.list.Hosts, h.Fingerprint) {
 		// The line may have been typed on the wrong host, so the code stays good for another one.
-		store = &Store{Invitations: slices.Clone(store.Invitations)}
+		store = store.cloneInvitations()
 	}
-	err = store.UseCode(secret, h, now)
+	if err := useCode(store, r.Secret, h, now); err != nil {
+		return err
+	}
+	return s.saveStore()
+}
+
+// useCode marks the invitation with this secret as used by a host, or returns the refusal.
+func useCode(store *Store, secret string, h identity.RosterHost, now time.Time) error {
+	decoded, err := hex.DecodeString(secret)
+	if err != nil || len(decoded) != len(Code{}.Secret) {
+		return newRefused(WrongCode, "%v", ErrWrongCode)
+	}
+
+	err = store.UseCode([16]byte(decoded), h, now)
 	switch {
 	case errors.Is(err, ErrWrongCode):
 		return newRefused(WrongCode, "%v", err)
@@ -194,5 +196,5 @@ func (s *Server) checkMayJoin(r Request, h identity.RosterHost, now time.Time) e
 	case errors.Is(err, ErrUsedCode):
 		return newRefused(UsedCode, "%v", err)
 	}
-	return errors.Join(err, s.saveStore())
+	return err
 }

@@ -63,7 +63,7 @@ const (
 	WrongCode  Reason = "wrong-code"  // no invitation has it
 	LateCode   Reason = "late-code"   // it is too old
 	UsedCode   Reason = "used-code"   // another host used it
-	OtherEtcd  Reason = "other-etcd"  // this host has another version
+	OtherEtcd  Reason = "other-etcd"  // a first voter has another minor release of etcd
 	OtherClock Reason = "other-clock" // this host's clock is off
 	OtherK3s   Reason = "other-k3s"   // this host is not in the K3s cluster that runs the fleet's etcd
 	Taken      Reason = "taken"       // the name, address or key is on the list already

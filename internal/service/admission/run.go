@@ -149,6 +149,7 @@ func pauseWriteTimeout(w http.ResponseWriter) (resume func()) {
 func (s *Server) newPublicServer() *http.Server {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/join", s.Join)
+	mux.HandleFunc("POST /v1/check", s.Check)
 	mux.HandleFunc("POST /v1/renew", s.Renew)
 	mux.HandleFunc("POST /v1/leave", s.Leave)
 	mux.HandleFunc("POST /v1/move", s.Move)

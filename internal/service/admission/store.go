@@ -85,6 +85,9 @@ func (s *Store) Invite(c Code, now time.Time) (Invitation, error) {
 	return i, nil
 }
 
+// cloneInvitations returns a Store in which a code can be tried without using it up.
+func (s *Store) cloneInvitations() *Store { return &Store{Invitations: slices.Clone(s.Invitations)} }
+
 // countOpen counts the invitations that a new host could use now.
 func (s *Store) countOpen(now time.Time) (n int) {
 	for _, i := range s.Invitations {
