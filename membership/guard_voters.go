@@ -72,6 +72,10 @@ func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, n
 	if program != etcdProgram {
 		wait = advice.Textf("%s, or look %s", wait, agentStatus.On(host))
 	}
+	if program != etcdProgram && in.Policy.Distro().JoinsItself { // its K3s may have joined again without Suffrage
+		join := advice.Textf("if %s was reinstalled, type there the line that this prints: %s", host, advice.Sudo("suffrage host invite"))
+		next, wait = advice.Textf("%s; %s", next, join), advice.Textf("%s; %s", wait, join)
+	}
 	if why := in.describeExpiredCert(in.View.host(host)); why != "" && program == etcdProgram {
 		err, next, wait = why, advice.Textf("%s%s", in.renewAdvice(host), thenCheckAdvice(host)), advice.From(in.renewAdvice(host))
 	}

@@ -54,15 +54,24 @@ func newHostPendingCmd() *cobra.Command {
 func newHostAdmitCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "admit HOST",
-		Short: "Let in a host that asks without a code",
+		Short: "Let in a host that asks without a code, or a reinstalled server",
 		Long: `First run 'sudo suffrage join ADDRESS' on HOST. It shows its key and waits. Confirm here
-if this command shows the same key.`,
+if this command shows the same key.
+
+It also gives a reinstalled K3s server a new key, which a code alone cannot do. Run it on
+another voter. HOST must be a healthy voter at its listed address, and its old key must not
+answer. It keeps its vote, and the old key is revoked.`,
 		Example: "  sudo suffrage host admit h4",
 		Args:    exactArgs("HOST"),
 		RunE: func(c *cobra.Command, args []string) error {
-			h, err := admitHost(c, args[0])
+			a := &authority.Admit{Path: configPath(c), Host: args[0], Progress: progressOf(c)}
+			h, err := admitHost(c, a)
 			if err != nil {
 				return err
+			}
+			if a.Replaced != "" {
+				return printResultf(c, h, "%s may join with its new key, and keeps its vote.\nUnless join still waits there, "+
+					"type the same line on %[1]s again within %d minutes.\n", h.Name, int(admission.InvitationTime.Minutes()))
 			}
 			return printResultf(c, h, "%s may join, and continues by itself within seconds\n", h.Name)
 		},
@@ -72,8 +81,7 @@ if this command shows the same key.`,
 }
 
 // admitHost has the owner confirm the host's key: with --fingerprint, or at a terminal.
-func admitHost(c *cobra.Command, name string) (h identity.RosterHost, err error) {
-	a := &authority.Admit{Path: configPath(c), Host: name, Progress: progressOf(c)}
+func admitHost(c *cobra.Command, a *authority.Admit) (h identity.RosterHost, err error) {
 	if given, _ := c.Flags().GetString("fingerprint"); given != "" {
 		key, err := identity.ParseFingerprint(given)
 		if err != nil {
@@ -88,7 +96,8 @@ func admitHost(c *cobra.Command, name string) (h identity.RosterHost, err error)
 	if _, err := action.Plan(c.Context(), nil, a, nil); err != nil {
 		return h, err
 	}
-	return h, config.Invalid(fmt.Errorf("nobody is at a terminal to compare the key: add --fingerprint %s if %s shows the same", *a.Key, name))
+	return h, config.Invalid(fmt.Errorf("nobody is at a terminal to compare the key: add --fingerprint %s if %s shows the same",
+		*a.Key, a.Host))
 }
 
 func newHostCancelCmd() *cobra.Command {

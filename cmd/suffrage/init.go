@@ -194,6 +194,9 @@ same cluster. It does not restart, and your K3s files stay as they are.
 On a host that the fleet still lists, a new line renews its certificates. That helps
 a standby that missed a replacement of the CA.
 
+A reinstalled K3s server that votes again keeps its vote. This command prints a line that
+confirms its new key. Type that on another voter, and then this one again.
+
 After a restore, --aside brings in a host of the old fleet. It stops the old services,
 and moves the datastore and the keys aside. K3s restarts, and joins the restored server.
 

@@ -62,8 +62,12 @@ func sendRequest(ctx context.Context, s settings.Settings, name string, w admiss
 		if replaced := fleet.CheckNotSurvivor(s, l.Roster(), l.Signer().Name); replaced != nil {
 			return false, replaced
 		}
-		return errors.Is(err, syscall.ECONNREFUSED), advice.Errorf("%w\n  → If %s is gone for good: %s",
-			admission.NoAnswer(l), l.Signer().Name, advice.Sudo("suffrage host replace %s", l.Signer().Name))
+		hostIsUp := errors.Is(err, syscall.ECONNREFUSED)
+		next := advice.Textf("  → If %s is gone for good: %s", l.Signer().Name, advice.Sudo("suffrage host replace %s", l.Signer().Name))
+		if hostIsUp && s.Distro().Embedded { // its K3s may vote again, and then host replace refuses
+			next = advice.Textf("%s\n%s", adviseLostCA(s.Host, l), next)
+		}
+		return hostIsUp, advice.Errorf("%w\n%s", admission.NoAnswer(l), next)
 	}
 	return false, err
 }

@@ -239,6 +239,8 @@ func checkRemovable(ctx context.Context, progress fleet.Progress, s settings.Set
 	case role == "voter" && hasSilentMember(ctx, s, name):
 		return false, advice.Errorf("%s is a voter, and its etcd does not answer\n  → If it is gone for good: %s",
 			name, advice.Sudo("suffrage host replace %s", name))
+	case role == "voter" && s.Distro().Embedded && hasSilentAgent(ctx, s, name): // a swap would refuse
+		return false, RefuseAgentlessVoter(s, name)
 	case role != "":
 		return false, advice.Errorf("%s is a %s: move its vote away first: %s", name, role, advice.Run("suffrage swap %s OTHER", name))
 	}

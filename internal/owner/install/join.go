@@ -200,12 +200,14 @@ func (j *joiner) askFleet(ctx context.Context) error {
 	}
 	n := j.newcomer
 	n.Key, n.Root, n.Host = j.key, &root, j.rosterEntry(j.key, n.Host.Address)
+	var proofErr error // only a reinstalled server needs the proof
+	n.Proof, proofErr = j.signWithEtcdKey(n.Host)
 	if j.code == nil {
 		return j.waitForApproval(ctx, n)
 	}
 	defer j.Progress.IfSlow("Waiting for the fleet's authority at " + n.Authority.String())()
 	if j.answer, err = n.Join(ctx, *j.code); err != nil {
-		return j.explainRefusal(err, n.Authority)
+		return j.explainJoinRefusal(err, n, proofErr)
 	}
 	return nil
 }
@@ -367,7 +369,7 @@ func (j *joiner) finishJoin(ctx context.Context) (err error) {
 				"such as CI jobs, forbid that: %s\n", advice.Sudo("suffrage host ineligible %s", r.Host))
 		}
 	}
-	w.WriteString(j.describeK3sInstall())
+	w.WriteString(j.describeK3sInstall() + j.describeOldCredentials())
 	r.Offers = j.findOffers(ctx)
 	view.PrintOffers(w, r.Offers)
 	j.result = &r

@@ -113,6 +113,8 @@ func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read ac
 			a.Host, advice.Sudo("suffrage mode %s", a.formerMode(mode)))
 	case !listed:
 		return p, f.CheckHosts([]string{a.Host})
+	case s.Distro().Embedded && m.Responding && !h.Reachable:
+		return p, procedure.Obsolete(a.entryName(), fmt.Errorf("nothing was changed: %w", authority.RefuseAgentlessVoter(s, a.Host)))
 	default:
 		return p, procedure.Obsolete(a.entryName(), a.refuseAnsweringHost(in.View))
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -33,6 +34,8 @@ type Newcomer struct {
 	K3s string
 	// Root is the public half of this host's root key. Only Join and Ask need it.
 	Root *identity.Root
+	// Proof is the result of SignProof on a K3s server. With it the host can replace the key that is listed for its address.
+	Proof []byte
 	// Trade lets Move take an address at which another host is listed. The owner has confirmed that it has left.
 	Trade bool
 
@@ -146,6 +149,9 @@ func (n Newcomer) postJSON(ctx context.Context, route string, body []byte, accep
 	if n.Root != nil {
 		text, _ := n.Root.MarshalText() // never fails
 		req.Header.Set(rootHeader, string(text))
+	}
+	if len(n.Proof) > 0 {
+		req.Header.Set(proofHeader, base64.StdEncoding.EncodeToString(n.Proof))
 	}
 	if n.Trade {
 		req.Header.Set(tradeHeader, "true")

@@ -20,6 +20,7 @@
 //
 //   - A host joins only with the owner's consent: a code that the owner handed over, or a fingerprint that
 //     the owner confirmed.
+//   - A listed address gets a new key only with a confirmed fingerprint, and only for a K3s server that votes there.
 //   - The new host checks the CA's key before it sends the code.
 //   - A stranger without a code learns the fleet's fingerprint, and nothing else. The number, duration and
 //     size of its connections and requests are limited.

@@ -3,6 +3,7 @@ package admission
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -93,10 +94,16 @@ func (s *Server) handleJoin(ctx context.Context, r Request, h identity.RosterHos
 	if err := s.checkMayJoin(r, h, now); err != nil { // the owner may have cancelled it meanwhile
 		return nil, err
 	}
-	err = s.editAndSign(ctx, func(l *identity.List) (bool, error) {
-		changed, err := addHost(l, h)
+	var replaced *identity.RosterHost
+	err = s.editAndSign(ctx, func(l *identity.List) (changed bool, err error) {
+		replaced, changed, err = s.addOrReplaceHost(ctx, l, h)
 		if err != nil {
-			return false, newRefused(Taken, "%v", err)
+			return false, newTakenRefusal(l, h, r.proof, err)
+		}
+		if replaced != nil {
+			if err := s.revokeCodes(*replaced); err != nil {
+				return false, err
+			}
 		}
 		if _, known := l.Roots[h.Name]; r.root != nil && (!known || r.Secret != "") { // an agent can ask, but has no code
 			changed = setRoot(l, h.Name, *r.root) || changed
@@ -105,6 +112,10 @@ func (s *Server) handleJoin(ctx context.Context, r Request, h identity.RosterHos
 	})
 	if err != nil {
 		return nil, err
+	}
+	if replaced != nil {
+		s.log.Info("a reinstalled server has a new key", "host", h.Name, "old_key", replaced.Fingerprint)
+		s.revokeToken(ctx, *replaced)
 	}
 	certificate, err := s.authority.Sign([]byte(r.Certificate), s.list.Roster(), s.validity)
 	if err != nil {
@@ -149,15 +160,20 @@ func readHostRequest(req *http.Request) (r Request, h identity.RosterHost, err e
 		}
 		r.root = &root
 	}
+	r.proof, err = base64.StdEncoding.DecodeString(req.Header.Get(proofHeader))
+	if err != nil || len(r.proof) > maxProof {
+		return r, h, errors.New("its proof is no signature")
+	}
 	return r, h, nil
 }
 
 // checkMayJoin returns nil if the host has a valid code, or the owner has confirmed it. Otherwise it
-// returns the refusal. It marks a code as used by this host, and notes a host without a code as asking. The
-// caller holds mu.
+// returns the refusal. It marks a code as used by this host, and notes a host without a code as asking. A
+// reinstalled server needs the confirmation even with a code. The caller holds mu.
 func (s *Server) checkMayJoin(r Request, h identity.RosterHost, now time.Time) error {
 	if r.Secret == "" {
 		admitted, err := s.store.NoteAsking(h, now)
+		s.store.noteProof(h, r.proof)
 		switch {
 		case err != nil:
 			return newRefused(Busy, "%v", err)
@@ -176,6 +192,9 @@ func (s *Server) checkMayJoin(r Request, h identity.RosterHost, now time.Time) e
 	}
 	if err := useCode(store, r.Secret, h, now); err != nil {
 		return err
+	}
+	if s.isReinstalled(h, r.proof) {
+		return s.checkNewKeyConfirmed(h, r.proof, now)
 	}
 	return s.saveStore()
 }

@@ -41,21 +41,33 @@ func (s *Server) removeFromFleet(ctx context.Context, name string, founded bool)
 		}
 		s.noteRemovedHost(l, removed)
 		s.addCopies(ctx, l)
-		// The codes end first. If the list were stored and the rest interrupted, the host could join again.
-		s.store.Revoke(removed.Fingerprint)
-		s.store.CancelBy(name)
-		return true, s.saveStore()
+		return true, s.revokeCodes(removed)
 	})
 	if err != nil {
 		return err
 	}
 	s.log.Info("a host was removed from the fleet", "host", name)
-	if s.kubernetes != nil {
-		if err := s.kubernetes.Revoke(ctx, TokenID(removed.Fingerprint)); err != nil {
-			s.log.Warn("the host's Kubernetes token is not revoked yet", "host", name, "err", err)
-		}
-	}
+	s.revokeToken(ctx, removed)
 	return nil
+}
+
+// revokeCodes ends the codes that a removed host has used or made. Call it before the list is stored. Otherwise the host
+// could join again after an interruption.
+func (s *Server) revokeCodes(removed identity.RosterHost) error {
+	s.store.Revoke(removed.Fingerprint)
+	s.store.CancelBy(removed.Name)
+	return s.saveStore()
+}
+
+// revokeToken ends a removed host's Kubernetes token. It only logs a failure, because the list still asks for a
+// revocation or a new CA.
+func (s *Server) revokeToken(ctx context.Context, removed identity.RosterHost) {
+	if s.kubernetes == nil {
+		return
+	}
+	if err := s.kubernetes.Revoke(ctx, TokenID(removed.Fingerprint)); err != nil {
+		s.log.Warn("the host's Kubernetes token is not revoked yet", "host", removed.Name, "err", err)
+	}
 }
 
 // Leave asks the CA to remove this host from the list. founded means that the fleet's first cluster exists.

@@ -20,10 +20,12 @@ func addHost(l *identity.List, h identity.RosterHost) (changed bool, err error) 
 			return false, advice.Errorf("this host is in the fleet already, as %s at %s: to give it another name or address, first take it out: %s",
 				o.Name, o.AddrPort(), advice.Sudo("suffrage host remove %s", o.Name).There())
 		case o.Name == h.Name:
-			return false, advice.Errorf("the fleet has a host %s already, at %s: choose another name with --name; if that host is gone or was reinstalled, run %s",
+			return false, advice.Errorf("the fleet has a host %s already, at %s: choose another name with --name; "+
+				"if that host is gone or was reinstalled, run %s; then run the same command again",
 				o.Name, o.Address, advice.Sudo("suffrage host replace %s", o.Name).On("a voter"))
 		case o.Address == h.Address:
-			return false, advice.Errorf("the address %s belongs to host %s: choose another one with --address; if that host is gone or was reinstalled, run %s",
+			return false, advice.Errorf("the address %s belongs to host %s: choose another one with --address; "+
+				"if that host is gone or was reinstalled, run %s; then run the same command again",
 				o.Address, o.Name, advice.Sudo("suffrage host replace %s", o.Name).On("a voter"))
 		}
 	}

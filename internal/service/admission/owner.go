@@ -69,6 +69,7 @@ func (s *Server) runOwnerCommand(req *http.Request, from string) (any, error) {
 		"POST /invite":      s.handleInvite,
 		"POST /pending":     s.handlePending,
 		"POST /admit":       s.handleAdmit,
+		"POST /readmit":     s.handleReadmit,
 		"POST /cancel":      s.handleCancel,
 		"POST /remove":      s.handleRemove,
 		"POST /replace":     s.handleReplace,
@@ -202,6 +203,11 @@ func (s *Server) handleAdmit(ctx context.Context, cmd OwnerRequest) (any, error)
 	}
 	next := *s.list
 	if _, err := addHost(&next, h); err != nil { // a trial, so that the owner hears of a conflict, and no stranger does
+		isReinstalled := slices.ContainsFunc(s.store.Asking, func(a Asking) bool { return a.Host == h && s.isReinstalled(h, a.Proof) })
+		if isReinstalled { // this version sends readmit
+			err = fmt.Errorf("%s is a reinstalled server, which this version of Suffrage cannot check: "+
+				"type its join line again, and run the same command on %s", h.Name, s.list.Signer().Name)
+		}
 		s.store.Cancel(h.Name)
 		return nil, err
 	}

@@ -36,7 +36,8 @@ type Request struct {
 	// Founded is as in OwnerRequest. Only a host that leaves sets it.
 	Founded bool `json:"founded,omitempty"`
 
-	root *identity.Root // from rootHeader
+	root  *identity.Root // from rootHeader
+	proof []byte         // from proofHeader
 }
 
 // rootHeader has the public half of a new host's root key. An older CA would refuse it as a field of Request.
@@ -67,6 +68,7 @@ const (
 	OtherClock Reason = "other-clock" // this host's clock is off
 	OtherK3s   Reason = "other-k3s"   // this host is not in the K3s cluster that runs the fleet's etcd
 	Taken      Reason = "taken"       // the name, address or key is on the list already
+	NewKey     Reason = "new-key"     // the owner has not confirmed the key of this reinstalled server yet
 	Busy       Reason = "busy"        // too many tries
 	NotListed  Reason = "not-listed"  // the list does not have the host with this name, address and key
 	NotOwner   Reason = "not-owner"   // a command of the owner does not come from root on a voter
@@ -82,6 +84,8 @@ type Refused struct {
 	Parts advice.Text `json:"advice,omitempty"`
 	// Successor tells a host that Waits where the CA is about to move. Older versions send none.
 	Successor netip.AddrPort `json:"successor,omitzero"`
+	// SawProof tells a host whose name or address is Taken that the CA has considered its Proof. Older versions ignore that.
+	SawProof bool `json:"saw_proof,omitempty"`
 }
 
 // newRefused returns a Refused whose text is formatted as by advice.Textf.

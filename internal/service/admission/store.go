@@ -45,6 +45,10 @@ type Asking struct {
 	Admitted bool `json:"admitted,omitempty"`
 	// By is the voter on which it was confirmed, unless that is the CA's host.
 	By string `json:"by,omitempty"`
+	// Proof is a K3s server's signature of Host, made with the key of its etcd.
+	Proof []byte `json:"proof,omitempty"`
+	// Replaces is the listed key that the owner has allowed it to replace.
+	Replaces identity.Fingerprint `json:"replaces,omitzero"`
 }
 
 // Store has the open invitations, and the hosts that ask without one.
@@ -160,6 +164,35 @@ func (s *Store) NoteAsking(h identity.RosterHost, now time.Time) (admitted bool,
 	}
 	s.Asking = append(s.Asking, Asking{Host: h, Until: now.Add(InvitationTime)})
 	return false, nil
+}
+
+// noteInvitedAsking records that a reinstalled server with a valid code asks, and reports whether the owner has confirmed
+// its key. The number of codes limits these hosts, so strangers cannot crowd them out.
+func (s *Store) noteInvitedAsking(h identity.RosterHost, proof []byte, now time.Time) (confirmed bool) {
+	s.DropExpired(now)
+	s.Asking = slices.DeleteFunc(s.Asking, func(a Asking) bool { return a.Host.Fingerprint == h.Fingerprint && a.Host != h })
+	i := slices.IndexFunc(s.Asking, func(a Asking) bool { return a.Host == h })
+	if i < 0 {
+		i = len(s.Asking)
+		s.Asking = append(s.Asking, Asking{Host: h})
+	}
+
+	s.Asking[i].Until, s.Asking[i].Proof = now.Add(InvitationTime), proof
+	return !s.Asking[i].Replaces.IsZero()
+}
+
+// noteProof keeps the newest proof of a host that asks.
+func (s *Store) noteProof(h identity.RosterHost, proof []byte) {
+	for n := range s.Asking {
+		if s.Asking[n].Host == h {
+			s.Asking[n].Proof = proof
+		}
+	}
+}
+
+// mayReplace reports whether the owner has confirmed that a host replaces this key.
+func (s *Store) mayReplace(h identity.RosterHost, old identity.Fingerprint) bool {
+	return slices.ContainsFunc(s.Asking, func(a Asking) bool { return a.Host == h && a.Replaces == old })
 }
 
 // Admit marks an asking host as confirmed by the owner, and returns it. The fingerprint may be zero, unless
