@@ -185,6 +185,21 @@ func (m *stateMachine) cleanUp() (*Act, []Refusal) {
 	return m.finish(Completed, "the voters are as planned; "+refusals[0].String())
 }
 
+// whyNotCleanedUp says why the outgoing host is no standby although its agent answers, or returns "". The plan promises
+// nothing for a host that is silent.
+func (m *stateMachine) whyNotCleanedUp() string {
+	h := m.inputs.View.host(m.op.Out)
+	if h == nil || !h.Reachable || m.serverOf(m.op.Out) != nil {
+		return ""
+	}
+
+	why := m.op.Out + " was not cleaned up: " + m.whyServerUnknown(m.op.Out)
+	if h.Facts.ServerError != "" {
+		return why
+	}
+	return advice.Textf("%s; %s", why, agentLog.On(m.op.Out)).Plain()
+}
+
 // agentStartTime is how long a former K3s server may take to be a Ready agent.
 const agentStartTime = 2 * time.Minute
 
@@ -192,6 +207,11 @@ const agentStartTime = 2 * time.Minute
 // record says so. The voters do not depend on it.
 func (m *stateMachine) finishOnceBackAsAgent() (*Act, []Refusal) {
 	const planned = "the voters are as planned and healthy"
+	if why := m.whyNotCleanedUp(); why != "" {
+		m.op.noteDelay(why)
+		return m.finish(Completed, planned+", but "+why)
+	}
+
 	why := m.inputs.View.host(m.op.Out).whyNotBackAsAgent()
 	if why == "" || m.op.Change() == RemoveDead {
 		return m.finish(Completed, planned)
