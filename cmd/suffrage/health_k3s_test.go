@@ -56,6 +56,8 @@ func TestAllViewsNameProblemsOfK3s(t *testing.T) {
 		{"a crashed voter", "dead-etcd", "h3", crash, "at-risk", "down", "k3s-crashing", reported},
 		{"a crashing standby", "", "h4", crash, "degraded", "crashing", "k3s-crashing", reported},
 		{"crashes without a quorum", "no-quorum", "h4", crash, "quorum-lost", "crashing", "k3s-crashing", reported},
+		{"a standby without K3s", "", "h4", report(distro.K3sMissing, true), "degraded", "no-k3s", "k3s-missing", reported},
+		{"K3s was installed again", "", "h4", report(distro.K3sUnprepared, true), "degraded", "fit", "k3s-unprepared", reported},
 		{"an old report", "sleeping-voter", "h3", crash, "at-risk", "down", "", ""},
 		{"a wrong token", "", "h3", report(distro.TokenWrong, true), "degraded", "fit", "token-wrong", reported},
 		{"an ignored token", "", "h3", report(distro.TokenIgnored, false), "healthy", "fit", "token-ignored", reported},

@@ -178,9 +178,13 @@ permits the agent to start and stop etcd. It also fences the host, so that etcd
 cannot start before the host gets a vote. Hosts that vote, or are in
 member.initial_cluster, are not fenced.
 
-It starts nothing and makes no keys or certificates. At the end it lists what is
-still missing. You can run it again at any time. suffrage standby remove undoes it,
-with the old files in /var/lib/suffrage-standby.
+It makes no keys or certificates. At the end it lists what is still missing. You
+can run it again at any time. suffrage standby remove undoes it, with the old
+files in /var/lib/suffrage-standby.
+
+It also repairs a host on which K3s was uninstalled and installed again. Only then
+does it start anything: Suffrage's agent, and on a standby K3s's agent. A voter on
+which you have installed K3s as an agent becomes a standby.
 
 Exit codes: 0 done, or nothing to do; 1 something could not be done, with the
 reason; 2 wrong arguments or settings.`,

@@ -51,9 +51,10 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger, extra ...Agent
 		}
 	}
 	w := &agentWiring{s: s, key: key, roster: roster, reg: prometheus.NewRegistry(), log: log.With("host", s.Host)}
-	if w.server, err = newServer(ctx, s, w.log); err != nil {
+	if err := w.wireServer(ctx); err != nil {
 		return err
 	}
+	s = w.s
 	follower, datastore := newSettingsFollower(s, w.log), newDatastoreDisk(s)
 	w.addService(follower.Run)
 	o := agent.Options{

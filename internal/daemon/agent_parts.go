@@ -3,10 +3,12 @@ package daemon
 import (
 	"context"
 	"log/slog"
+	"path/filepath"
 
 	"github.com/prometheus/client_golang/prometheus"
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -44,6 +46,30 @@ func (w *agentWiring) addService(run func(context.Context) error) {
 // addTask is addService for work that cannot fail.
 func (w *agentWiring) addTask(run func(context.Context)) {
 	w.addService(func(ctx context.Context) error { run(ctx); return nil })
+}
+
+// wireServer opens this host's server. If K3s was uninstalled, it may also change the agent's folder in the settings.
+func (w *agentWiring) wireServer(ctx context.Context) (err error) {
+	var problem *fitness.K3sProblem
+	if w.s.Distro().Embedded {
+		here := machine.NewStandby(w.s, w.roster)
+		problem, err = here.FindUninstall(ctx)
+		if err != nil {
+			return err
+		}
+		w.addService(func(ctx context.Context) error { return watchK3sInstallation(ctx, here, problem) })
+	}
+	if problem == nil {
+		w.server, err = newServer(ctx, w.s, w.log)
+		return err
+	}
+
+	w.log.Warn("this agent takes no orders: "+problem.Text, "next", problem.Next)
+	w.server = uninstalledServer{*problem}
+	if !machine.Exists(w.s.Agent.Dir) { // it is usually among K3s's data
+		w.s.Agent.Dir = filepath.Join(w.s.Data, "agent")
+	}
+	return nil
 }
 
 func (*agentWiring) wireProbes(datastore *disk.Datastore) agent.ProbeOptions {
@@ -87,13 +113,9 @@ func (w *agentWiring) wireK3s(datastore *disk.Datastore) agent.K3sOptions {
 		return agent.K3sOptions{}
 	}
 	here := machine.NewStandby(s, w.roster)
-	added := &additionsKeeper{s: s, log: w.log}
-	stranded := &strandedWatcher{host: s.Host, agent: localK3sAgent{s}, log: w.log}
-	w.addTask(added.Run)
-	w.addTask(stranded.Run)
 	return agent.K3sOptions{
 		Version: here.K3sVersion(), Started: here.K3sStarted, Bundle: here.K3sBundle, DatabaseSize: s.DatabaseSize,
-		Problems: append(newCrashChecks(s), added.Problems, stranded.Problems, hostcheck.UnitConditions{Host: here}.Problems),
+		Problems: w.wireK3sChecks(here),
 		Settings: func(ctx context.Context) (host.Settings, error) {
 			given, err := here.K3sServerSettings(ctx)
 			if err == nil {
@@ -105,6 +127,20 @@ func (w *agentWiring) wireK3s(datastore *disk.Datastore) agent.K3sOptions {
 			return openOperationAndMark(ctx, s)
 		},
 	}
+}
+
+// wireK3sChecks returns the checks for K3s's problems, and adds the tasks that some of them report on.
+func (w *agentWiring) wireK3sChecks(here standby.Host) []agent.K3sCheck {
+	if server, isUninstalled := w.server.(uninstalledServer); isUninstalled {
+		return []agent.K3sCheck{server.Problems}
+	}
+
+	s := w.s
+	added := &additionsKeeper{s: s, log: w.log}
+	stranded := &strandedWatcher{host: s.Host, agent: localK3sAgent{s}, log: w.log}
+	w.addTask(added.Run)
+	w.addTask(stranded.Run)
+	return append(newCrashChecks(s), added.Problems, stranded.Problems, hostcheck.UnitConditions{Host: here}.Problems)
 }
 
 func (w *agentWiring) wireMaintenance() agent.MaintenanceOptions {

@@ -11,9 +11,17 @@ import (
 const Crashing = "crashing"
 
 // KeepsCrashing reports whether a host's K3s does, as a server or as an agent.
-func (l State) KeepsCrashing(host string) bool {
+func (l State) KeepsCrashing(host string) bool { return l.hasK3sProblem(host, distro.K3sCrashing) }
+
+// NoK3s is the state of a host whose K3s was uninstalled.
+const NoK3s = "no-k3s"
+
+// LacksK3s reports whether a host's K3s was uninstalled.
+func (l State) LacksK3s(host string) bool { return l.hasK3sProblem(host, distro.K3sMissing) }
+
+func (l State) hasK3sProblem(host, code string) bool {
 	return slices.ContainsFunc(l.Decision.K3sProblems, func(p membership.HostProblem) bool {
-		return p.Host == host && p.Code == distro.K3sCrashing
+		return p.Host == host && p.Code == code
 	})
 }
 

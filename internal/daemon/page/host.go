@@ -21,7 +21,8 @@ type HostModel struct {
 	Role       string          `json:"role"`
 	Mark       string          `json:"mark"`
 	Verdict    fitness.Verdict `json:"verdict"`
-	// State is the verdict, or "down" if its voter does not answer, or else "crashing" if its K3s keeps crashing.
+	// State is the verdict, or "down" if its voter does not answer, or else "crashing" if its K3s keeps crashing,
+	// or "no-k3s" if its K3s was uninstalled.
 	State string `json:"state"`
 	// Windows are those that can make the host unfit, then the others.
 	Windows []Window `json:"windows"`

@@ -93,7 +93,8 @@ type Host struct {
 	Responding  *bool           `json:"responding"`
 	MemberError string          `json:"member_error,omitempty"`
 	Verdict     fitness.Verdict `json:"verdict"`
-	// State is the verdict, or "down" if its voter does not answer, or else "crashing" if its K3s keeps crashing.
+	// State is the verdict, or "down" if its voter does not answer, or else "crashing" if its K3s keeps crashing,
+	// or "no-k3s" if its K3s was uninstalled.
 	State string `json:"state"`
 	// OnPurpose: its owner took it down.
 	OnPurpose bool `json:"on_purpose,omitempty"`

@@ -114,7 +114,7 @@ func glyph(word string) string {
 		return "✓"
 	case "marginal", "edge", "between", "undone":
 		return "▲"
-	case "unfit", "down", fleet.Crashing, "lost", "over", "stopped":
+	case "unfit", "down", fleet.Crashing, fleet.NoK3s, "lost", "over", "stopped":
 		return "✕"
 	}
 	return "?"

@@ -110,6 +110,11 @@ func (d *Datastore) prepareProbeDir() (dir string, denied, err error) {
 	return dir, nil, fmt.Errorf("cannot write in %s: %w: check that disk's free space, and the kernel's log", filepath.Dir(dir), err)
 }
 
+// IsSandboxed reports whether a folder is read-only for this process alone, while its filesystem is writable.
+func IsSandboxed(dir string) bool {
+	return errors.Is(unix.Access(dir, unix.W_OK), syscall.EROFS) && !isReadOnly("/", dir)
+}
+
 // Close removes the probe folders outside AgentDir. Close the probes first.
 func (d *Datastore) Close() (err error) {
 	d.mu.Lock()

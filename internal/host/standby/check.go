@@ -93,6 +93,7 @@ func (h Host) Check(ctx context.Context) []Check {
 	if h.K3s == nil {
 		out = append(out, h.checkProgram(), h.checkServiceUser())
 	} else {
+		out = append(out, h.checkNotUninstalled(ctx)...)
 		out = append(append(out, h.checkK3sVersion(ctx)), h.checkK3sSettings(ctx)...)
 		if err := h.CheckTwin(); errors.Is(err, fs.ErrPermission) {
 			out = append(out, unknown("k3s", err))
@@ -122,6 +123,7 @@ func (h Host) Lacks(ctx context.Context) []string {
 		return nil
 	}
 	if h.usesSystemd() {
+		checks = append(checks, h.checkNotUninstalled(ctx)...)
 		checks = append(checks, h.checkFencedUnits(ctx)...)
 		if h.K3s != nil {
 			checks = append(append(checks, h.checkFence()), h.checkK3sSettings(ctx)...)

@@ -29,6 +29,8 @@ func (h Host) explainNoFenceNeeded(s host.Standing) string {
 	switch {
 	case s.Datastore || s.Running || s.Role == host.Voter:
 		return "this host is a voter"
+	case h.isOwnersServer(s):
+		return "K3s is installed as a server here, and joins by itself"
 	case h.Founder && h.K3s == nil && s.Role == "" && s.Record == nil:
 		return "initial_cluster names this host, and a member without a datastore does not start"
 	}

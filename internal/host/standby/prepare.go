@@ -89,6 +89,10 @@ func (h Host) planPrepare(ctx context.Context) ([]action, error) {
 	if c := h.checkUserNamespaces(); c.State != OK && !h.inContainer() { // before units are laid down that could not start
 		return nil, fmt.Errorf("standby: prepare: %s: %s", c.Found, c.Help)
 	}
+	repair, err := h.planRepair(ctx, uid, gid)
+	if err != nil {
+		return nil, err
+	}
 	if err := h.checkDatastoreNotMoved(ctx); err != nil {
 		return nil, err
 	}
@@ -106,10 +110,14 @@ func (h Host) planPrepare(ctx context.Context) ([]action, error) {
 		}
 		todo = append(todo, own...)
 	}
-	fence, err := h.planFence(ctx, uid, gid)
+	var fence []action
+	if repair.retire == nil { // it puts up the fence itself
+		fence, err = h.planFence(ctx, uid, gid)
+	}
 	if err != nil {
 		return nil, err
 	}
+	todo = append(todo, repair.retire...)
 	todo = append(todo, h.planServiceFolders(uid, gid)...)
 	todo = append(todo, h.planCertificateLinks(uid, gid)...)
 	todo = append(todo, h.planK3sDirs()...)
@@ -121,8 +129,8 @@ func (h Host) planPrepare(ctx context.Context) ([]action, error) {
 		return nil, err
 	}
 	units, unitsErr := h.planUnits(ctx, len(files) > 0)
-	before, after, err := h.planAdditions(ctx, files, len(fence) > 0)
-	return slices.Concat(todo, fence, before, files, units, after), cmp.Or(unitsErr, err)
+	before, after, err := h.planAdditions(ctx, files, len(fence)+len(repair.retire) > 0)
+	return slices.Concat(todo, fence, before, files, units, after, repair.start), cmp.Or(unitsErr, err)
 }
 
 // planDir plans to create a directory and its parents, as far as they are missing.

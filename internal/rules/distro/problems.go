@@ -4,6 +4,10 @@ package distro
 const (
 	// K3sCrashing: K3s's server or agent exits again and again.
 	K3sCrashing = "k3s-crashing"
+	// K3sMissing: K3s was uninstalled.
+	K3sMissing = "k3s-missing"
+	// K3sUnprepared: K3s is installed, but the folders in which Suffrage writes are gone, as after a reinstallation.
+	K3sUnprepared = "k3s-unprepared"
 	// UnitCondition: only one of K3s's two units has a condition of the owner's, so the role may be unable to change.
 	UnitCondition = "unit-condition"
 	// CarriedMissing: files with carried settings were deleted, and could not be restored.

@@ -76,6 +76,8 @@ func (e Explanation) Print(w io.Writer) {
 		fmt.Fprintf(w, ": its etcd does not answer; measured: %s", e.Verdict.Status)
 	} else if e.State == fleet.Crashing {
 		fmt.Fprintf(w, ": its K3s keeps exiting; measured: %s", e.Verdict.Status)
+	} else if e.State == fleet.NoK3s {
+		fmt.Fprintf(w, ": its K3s is not installed; measured: %s", e.Verdict.Status)
 	} else if recent := isRecent(e.Verdict.Since, e.At); recent && e.Verdict.Whole {
 		fmt.Fprintf(w, " for over %s", text.Age(e.At.Sub(e.Verdict.Since)))
 	} else if recent {

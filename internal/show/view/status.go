@@ -88,7 +88,8 @@ type HostStatus struct {
 	Agent   bool            `json:"agent"`
 	Error   string          `json:"error,omitempty"`
 	Verdict fitness.Verdict `json:"verdict"`
-	// State is the verdict, or "down" if its voter does not answer, or else "crashing" if its K3s keeps crashing.
+	// State is the verdict, or "down" if its voter does not answer, or else "crashing" if its K3s keeps crashing,
+	// or "no-k3s" if its K3s was uninstalled.
 	State string `json:"state"`
 	// Figures are those of its own signals with full windows.
 	Figures map[fitness.Signal]fitness.Figure `json:"figures,omitempty"`
@@ -107,6 +108,9 @@ func NewHostStatus(l fleet.State, service membership.Service, h membership.Host)
 	}
 	if row.State = service.Word(row.Verdict); row.State != membership.Down && l.KeepsCrashing(h.Name) {
 		row.State = fleet.Crashing
+	}
+	if row.State != membership.Down && l.LacksK3s(h.Name) {
+		row.State = fleet.NoK3s
 	}
 	for _, r := range l.Inputs.Readings {
 		if r.Host == h.Name && r.Peer == "" && r.Count == fitness.WindowSize {

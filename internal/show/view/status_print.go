@@ -229,7 +229,7 @@ func (s Status) since(h HostStatus, now time.Time) string {
 	if d := s.maintenance().DowntimeOf(h.Host); d != nil {
 		return Ago(d.Since, now)
 	}
-	if h.State != membership.Down && h.State != fleet.Crashing {
+	if !slices.Contains([]string{membership.Down, fleet.Crashing, fleet.NoK3s}, h.State) {
 		return cmp.Or(verdictAge(h.Verdict, now), "-")
 	}
 	if x := s.silence(h.Host); !x.Since.IsZero() {

@@ -228,7 +228,7 @@ func (s *screen) row(line string) string {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(line, "  "+w+"  ") })
 	}
 	switch {
-	case column("unfit", membership.Down, fleet.Crashing, "over"):
+	case column("unfit", membership.Down, fleet.Crashing, fleet.NoK3s, "over"):
 		return s.paint(red, line)
 	case column("marginal", "unknown", "between"):
 		return s.paint(yellow, line)

@@ -1,0 +1,170 @@
+package standby
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"suffrage/internal/host/services"
+	"suffrage/internal/rules/distro"
+	"suffrage/membership/host"
+)
+
+// jobRecorder notes the units that get a job.
+type jobRecorder struct {
+	*files
+	units []string
+}
+
+func (j *jobRecorder) Do(_ context.Context, job services.Job) error {
+	_, unit := job.Parts()
+	j.units = append(j.units, unit)
+	return nil
+}
+
+var unitOfRole = map[string]string{host.K3sServer: "k3s.service", host.K3sAgent: "k3s-agent.service"}
+
+// runK3sInstaller lays down what K3s's installer does for a role.
+func (r *rig) runK3sInstaller(role string) {
+	r.k3s("v1.34.9+k3s1")
+	r.put(dropInDir+"/"+unitOfRole[role], "[Service]\nExecStart=/usr/local/bin/k3s "+role+"\n")
+	r.put("/etc/rancher/k3s/config.yaml", "node-ip: 100.64.0.4\ntoken: secret\nserver: https://100.64.0.1:6443\n")
+	r.must(r.systemd.Enable(r.t.Context(), unitOfRole[role], true))
+	r.must(r.systemd.Reload(r.t.Context()))
+}
+
+// runK3sUninstaller deletes what K3s's uninstall script does.
+func (r *rig) runK3sUninstaller() {
+	for _, path := range []string{
+		"/usr/local/bin/k3s", "/etc/rancher/k3s", r.K3s.DataDir, dropInDir + "/k3s.service", dropInDir + "/k3s-agent.service",
+	} {
+		r.must(os.RemoveAll(r.underRoot(path)))
+	}
+	r.must(r.systemd.Reload(r.t.Context()))
+}
+
+func (r *rig) wantUninstallProblem(code string) {
+	r.t.Helper()
+	problem, err := r.FindUninstall(r.t.Context())
+	r.must(err)
+	switch {
+	case problem == nil && code == "":
+	case problem == nil, problem.Code != code:
+		r.t.Fatalf("the problem is %+v, want %q", problem, code)
+	case !strings.HasSuffix(problem.Next, "on h4: sudo suffrage standby prepare"):
+		r.t.Errorf("the next step is %q", problem.Next)
+	case !strings.Contains(strings.Join(r.Lacks(r.t.Context()), "\n"), problem.Text):
+		r.t.Errorf("the host could get a vote, although %s", problem.Text)
+	}
+}
+
+// preparedK3sRig is a prepared host whose owner has installed K3s in one role. moved is the role that a swap has given
+// it, or "".
+func preparedK3sRig(t *testing.T, installed, moved string) (*rig, *jobRecorder) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: what K3s has is root's")
+	}
+	r := k3sRig(t)
+	jobs := &jobRecorder{files: r.systemd}
+	r.Systemd = jobs
+	r.runK3sUninstaller()
+	r.runK3sInstaller(installed)
+	log := r.Datastore + "/member/wal/0.wal"
+	if installed == host.K3sServer {
+		r.put(log, "")
+	}
+	r.wantUninstallProblem("")
+	r.prepare()
+
+	switch moved {
+	case host.Voter:
+		r.put(log, "")
+		r.put(r.Data+"/role.json", `{"role": "voter"}`)
+		r.must(os.Remove(r.underRoot(r.Data + "/fence.json")))
+	case host.Standby:
+		r.must(host.Removed(t.Context(), r.underRoot(r.Data), r.underRoot(r.Datastore), "1"))
+	}
+	r.prepare()
+	if len(jobs.units) > 0 {
+		t.Fatalf("an ordinary prepare has started %v", jobs.units)
+	}
+	return r, jobs
+}
+
+func TestPrepareRepairsAReinstalledK3s(t *testing.T) {
+	const server, agent = host.K3sServer, host.K3sAgent
+	for name, c := range map[string]struct {
+		first, moved, second string
+		wantStandby          bool
+	}{
+		"a plain agent":                {agent, "", agent, true},
+		"an unmoved server":            {server, "", server, false},
+		"an unmoved server as agent":   {server, "", agent, true},
+		"a promoted agent":             {agent, host.Voter, agent, true},
+		"a promoted agent as a server": {agent, host.Voter, server, false},
+		"a former server":              {server, host.Standby, server, true},
+		"a former server as an agent":  {server, host.Standby, agent, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, jobs := preparedK3sRig(t, c.first, c.moved)
+			r.runK3sUninstaller()
+			r.wantUninstallProblem(distro.K3sMissing)
+			if did, err := r.Prepare(t.Context(), false); err == nil || len(did) > 0 {
+				t.Fatalf("without K3s it did %v, with the error %v", did, err)
+			}
+
+			r.runK3sInstaller(c.second)
+			r.systemd.running["k3s.service"] = !c.wantStandby // it tries to join
+			r.wantUninstallProblem(distro.K3sUnprepared)
+			r.prepare()
+			r.wantUninstallProblem("")
+
+			standing, err := r.readStanding()
+			r.must(err)
+			if isFenced := standing.Fence != ""; isFenced != c.wantStandby || isFenced && standing.Role == host.Voter {
+				t.Errorf("its standing is %+v", standing)
+			}
+			want := []string{agentUnit}
+			if c.wantStandby {
+				want = []string{"k3s-agent.service", agentUnit}
+			}
+			if !slices.Equal(jobs.units, want) {
+				t.Errorf("it has started %v, want %v", jobs.units, want)
+			}
+			if amiss := r.amiss(); len(amiss) > 0 {
+				t.Errorf("left to do: %v", amiss)
+			}
+			if did, err := r.Prepare(t.Context(), false); err != nil || len(did) > 0 {
+				t.Errorf("a second run did %v, with the error %v", did, err)
+			}
+		})
+	}
+}
+
+// An older agent could fence such a host for remove-dead, but could not retire it.
+func TestPrepareFinishesARemovalThatHung(t *testing.T) {
+	r, jobs := preparedK3sRig(t, host.K3sAgent, host.Voter)
+	r.runK3sUninstaller()
+	r.runK3sInstaller(host.K3sServer)
+	r.put(r.Data+"/fence.json", `{"operation": "op1"}`)
+	r.prepare()
+
+	standing, err := r.readStanding()
+	if err != nil || standing.Role != host.Standby || !slices.Contains(jobs.units, "k3s-agent.service") {
+		t.Errorf("its standing is %+v (%v), and it has started %v", standing, err, jobs.units)
+	}
+}
+
+// A package's upgrade runs Prepare too.
+func TestPrepareFencesNoVoterWhoseDiskIsNotMounted(t *testing.T) {
+	for installed, moved := range map[string]string{host.K3sServer: "", host.K3sAgent: host.Voter} {
+		r, _ := preparedK3sRig(t, installed, moved)
+		r.must(os.RemoveAll(r.underRoot(r.K3s.DataDir)))
+		r.prepare()
+		if err := host.Fenced(r.underRoot(r.Data)); err != nil {
+			t.Errorf("installed as %s: %v", installed, err)
+		}
+	}
+}
