@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
+	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -30,7 +31,12 @@ func Fetch(ctx context.Context, kv clientv3.KV) (Records, error) {
 
 // Read returns the records in a snapshot, or in member/snap/db of a stopped etcd. It fails while that etcd runs, and an
 // etcd that starts waits for it.
-func Read(ctx context.Context, database string) (records Records, err error) {
+func Read(ctx context.Context, database string) (Records, error) {
+	// bbolt turns the kernel's readahead off, so a cold file would be read page by page. etcd maps it like this too.
+	return readMapped(ctx, database, unix.MAP_POPULATE)
+}
+
+func readMapped(ctx context.Context, database string, mmapFlags int) (records Records, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if damage := recover(); damage != nil { // bbolt panics on a damaged file
@@ -40,7 +46,7 @@ func Read(ctx context.Context, database string) (records Records, err error) {
 			records, err = nil, fmt.Errorf("read K3s's bootstrap data in %s: %w", database, err)
 		}
 	}()
-	db, err := bbolt.Open(database, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	db, err := bbolt.Open(database, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second, MmapFlags: mmapFlags})
 	if err != nil {
 		return nil, err
 	}
