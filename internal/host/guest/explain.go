@@ -72,12 +72,20 @@ func (k K3s) explainProblems(ctx context.Context, in additions.Inputs, r additio
 			p = fitness.K3sProblem{Code: distro.TokenWrong, FailsStart: true, Next: k.adviseChange("the cluster's present token", token),
 				Text: "K3s on " + k.Name + " would not start again: its token does not open its datastore"}
 		case additions.TokenIgnored:
-			p = fitness.K3sProblem{Code: distro.TokenIgnored, Next: k.adviseChange("the token from "+k.ownTokenFile(), token),
+			// A running etcd may still be behind the others.
+			next := "if the cluster's token is being rotated to that one, keep it. Otherwise, " +
+				k.adviseChange("the token from "+k.ownTokenFile(), token)
+			p = fitness.K3sProblem{Code: distro.TokenIgnored, Next: next,
 				Text: fmt.Sprintf("K3s on %s keeps its working token: the one in %s does not open its datastore", k.Name, token.From)}
 			if in.Role == additions.Joining {
 				p.Text = fmt.Sprintf("K3s on %s joins with its earlier token: the one in %s did not open its last datastore", k.Name, token.From)
 				p.Next = "if the cluster has that token now, write it to " + k.ownTokenFile() + " on " + k.Name
 			}
+		case additions.TokenWaits:
+			next := advice.Textf("if the token was rotated while %s was off, keep yours: K3s gets it once its datastore has caught up. "+
+				"To check afterwards, run: %s", k.Name, advice.Sudo("suffrage status"))
+			p = fitness.K3sProblem{Code: distro.TokenIgnored, Next: next.String(),
+				Text: fmt.Sprintf("K3s on %s starts with its earlier token: the one in %s does not open its datastore yet", k.Name, token.From)}
 		case additions.ServerIgnored:
 			_, used := r.Additions.Find("server")
 			p = fitness.K3sProblem{Code: distro.ServerIgnored, Next: k.adviseChange("the server "+used, server),
@@ -85,7 +93,7 @@ func (k K3s) explainProblems(ctx context.Context, in additions.Inputs, r additio
 					k.Name, server.From, server.Text)}
 		case additions.ServerGone:
 			p = fitness.K3sProblem{Code: distro.ServerGone, FailsStart: true, Next: k.adviseChange("the server "+in.Fleet.Answering, server),
-				Text: fmt.Sprintf("K3s on %s cannot join: %s names %.80q, where no K3s server answers", k.Name, server.From, server.Text)}
+				Text: fmt.Sprintf("K3s on %s cannot join: %s names %.80q, where no server of this cluster answers", k.Name, server.From, server.Text)}
 		}
 		out = append(out, p)
 	}

@@ -200,6 +200,7 @@ func (k K3s) readTokens(ctx context.Context, in additions.Inputs, f Facts) *addi
 		f.Records, _ = bootstrap.Read(context.WithoutCancel(ctx), k.path(k.Paths.Datastore(), "member", "snap", "db"))
 	}
 	t.Tried = len(f.Records) > 0
+	t.MayBeBehind = t.Tried && f.IsStopped
 	for token := range files {
 		token.Opens = token.Password != "" && f.Records.OpensWith(token.Password)
 	}

@@ -194,6 +194,8 @@ const (
 	TokenWrong Problem = iota
 	// TokenIgnored: the owner's changed token does not open the datastore, so the working one stays.
 	TokenIgnored
+	// TokenWaits: the owner's changed token does not open the stopped datastore, which may have missed its rotation.
+	TokenWaits
 	// ServerIgnored: the owner's changed server names a former voter, so the working one stays.
 	ServerIgnored
 	// ServerGone: K3s has to join at a former voter, and Suffrage cannot override that.

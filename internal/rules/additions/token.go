@@ -9,6 +9,8 @@ type Tokens struct {
 	OwnFile string
 	// Tried says that all were tried on the datastore.
 	Tried bool
+	// MayBeBehind says that they were tried on a stopped etcd, which may have missed a rotation.
+	MayBeBehind bool
 }
 
 // Token is one of K3s's server tokens.
@@ -34,7 +36,7 @@ type tokenChoice struct {
 	isGap bool
 	// isChanged: the owner's token is not the one in the Record.
 	isChanged bool
-	// wasTried: the owner's token was tried on a datastore, now or in an earlier run.
+	// wasTried: the owner's token was tried on a running etcd, now or in an earlier run.
 	wasTried bool
 }
 
@@ -69,7 +71,7 @@ func (c *computation) weighTokens() (t tokenChoice) {
 	owners := digest(t.Owner.Password)
 	t.isGap = c.Owner.Last("token").Text == "" && c.Owner.Last("token-file").Text == ""
 	t.isChanged = t.wereRead && c.Record.Token != "" && c.Record.Token != owners
-	t.wasTried = t.Tried || c.Record.Rejected == owners
+	t.wasTried = t.Tried && !t.MayBeBehind || c.Record.Rejected == owners
 	t.file, t.ours = c.chooseTokenFile(t.Tokens)
 	return t
 }
@@ -168,9 +170,17 @@ func (c *computation) useOurToken(t tokenChoice) {
 	switch {
 	case t.Tried && !t.ours.Opens:
 		c.report(TokenWrong)
+	case hasNewToken && t.MayBeBehind:
+		c.report(TokenWaits)
 	case hasNewToken && t.wasTried:
-		c.out.Record.Rejected = digest(t.Owner.Password)
 		c.report(TokenIgnored)
+	}
+
+	// If no token opens the datastore, the owner's may still be the cluster's.
+	hasBetter := !t.Tried || t.ours.Opens
+	isRejected := t.wasTried && hasBetter
+	if hasNewToken && isRejected {
+		c.out.Record.Rejected = digest(t.Owner.Password)
 	}
 
 	reason := "the token that you have set is not the servers' token"

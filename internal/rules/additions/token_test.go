@@ -73,6 +73,8 @@ func TestToken(t *testing.T) {
 		{why: "a rotated token wins", role: Voter, owner: "new", earlier: "agent", present: Carried, opens: "new"},
 		{why: "a mistyped one does not", role: Voter, owner: "nwe", earlier: "agent", present: Carried, opens: "first",
 			place: Environment, file: "/own", problems: ignored},
+		{why: "a stopped etcd may have missed the rotation", role: Voter, owner: "new", present: Environment, opens: "first",
+			change: func(in *Inputs) { in.Tokens.MayBeBehind = true }, place: Environment, file: "/own", problems: []Problem{TokenWaits}},
 		{why: "a voter waits for a try", role: Voter, owner: "new", earlier: "agent", present: Carried, place: Environment, file: "/own"},
 		{why: "a joining server lets K3s try", role: Joining, owner: "new", earlier: "agent", present: Carried},
 		{why: "unless it was rejected", role: Joining, owner: "nwe", earlier: "agent", present: Carried,
