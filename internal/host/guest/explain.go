@@ -85,7 +85,8 @@ func (k K3s) explainProblems(ctx context.Context, in additions.Inputs, r additio
 			next := advice.Textf("if the token was rotated while %s was off, keep yours: K3s gets it once its datastore has caught up. "+
 				"To check afterwards, run: %s", k.Name, advice.Sudo("suffrage status"))
 			p = fitness.K3sProblem{Code: distro.TokenIgnored, Next: next.String(),
-				Text: fmt.Sprintf("K3s on %s starts with its earlier token: the one in %s does not open its datastore yet", k.Name, token.From)}
+				Text: fmt.Sprintf("K3s on %s starts with its earlier token: the one in %s does not open its datastore yet",
+					k.Name, token.From)}
 		case additions.ServerIgnored:
 			_, used := r.Additions.Find("server")
 			p = fitness.K3sProblem{Code: distro.ServerIgnored, Next: k.adviseChange("the server "+used, server),
@@ -93,7 +94,8 @@ func (k K3s) explainProblems(ctx context.Context, in additions.Inputs, r additio
 					k.Name, server.From, server.Text)}
 		case additions.ServerGone:
 			p = fitness.K3sProblem{Code: distro.ServerGone, FailsStart: true, Next: k.adviseChange("the server "+in.Fleet.Answering, server),
-				Text: fmt.Sprintf("K3s on %s cannot join: %s names %.80q, where no server of this cluster answers", k.Name, server.From, server.Text)}
+				Text: fmt.Sprintf("K3s on %s cannot join: %s names %.80q, where no server of this cluster answers",
+					k.Name, server.From, server.Text)}
 		}
 		out = append(out, p)
 	}

@@ -40,6 +40,8 @@ type rig struct {
 	K3s
 	t                 *testing.T
 	voters, answering []string
+	// foreign are servers that answer for another cluster.
+	foreign []string
 	// others are the settings of the other voters.
 	others []membership.CarrySource
 }
@@ -54,6 +56,7 @@ func newRig(t *testing.T) *rig {
 	r.Server.Program = []string{"k3s", "server"}
 	r.Server.EnvironmentFiles = []string{variables, filepath.Join(r.Paths.ConfigDir, additions.EnvironmentFile)}
 	r.put(ownToken, "K10ab::server:first\n")
+	r.put(r.Paths.DataDir+"/agent/server-ca.crt", "the CA")
 	r.put(r.Paths.Datastore()+"/member/wal/0.wal", "")
 	r.rotate("first")
 	return r
@@ -92,6 +95,9 @@ func (r *rig) promote(carried ...additions.Addition) {
 
 func (r *rig) facts() Facts {
 	return Facts{FetchCA: func(_ context.Context, server string) ([]byte, error) {
+		if slices.Contains(r.foreign, server) {
+			return []byte("another CA"), nil
+		}
 		if !slices.Contains(r.answering, server) {
 			return nil, errors.New("connection refused")
 		}
@@ -185,6 +191,27 @@ func TestNextStart(t *testing.T) {
 			r.voters = r.voters[:1]
 			r.promote()
 		}, h2, "first", ""},
+		{"its server runs another cluster", func(r *rig) { r.promote(); r.wipe(); r.foreign = []string{h2} }, h3, "first", ""},
+		{"and its own cluster is down", func(r *rig) { r.promote(); r.wipe(); r.answering, r.foreign = nil, []string{h2} }, h3, "first", ""},
+		{"only a foreign one answers", func(r *rig) { r.promote(); r.wipe(); r.answering, r.foreign = nil, []string{h1} }, h2, "first", ""},
+		{"the owner's former server runs another cluster", func(r *rig) {
+			r.put(variables, "K3S_URL="+h1)
+			r.promote()
+			r.wipe()
+			r.answering, r.foreign = []string{h3}, []string{h1}
+		}, h3, "first", ""},
+		{"that one alone answers", func(r *rig) {
+			r.put(variables, "K3S_URL="+h1)
+			r.promote()
+			r.wipe()
+			r.answering, r.foreign = nil, []string{h1}
+		}, h2, "first", ""},
+		{"the owner names a server with a new CA", func(r *rig) {
+			r.promote()
+			r.wipe()
+			r.put(variables, "K3S_URL="+h3)
+			r.answering, r.foreign = nil, []string{h2, h3}
+		}, h3, "first", ""},
 		{"without any answer it keeps its server", func(r *rig) { r.promote(); r.wipe(); r.answering = nil }, h2, "first", ""},
 		{"its command line names a former voter", func(r *rig) {
 			r.Server.Program = append(r.Server.Program, "--server", h1)
@@ -202,6 +229,32 @@ func TestNextStart(t *testing.T) {
 				t.Errorf("a reset in a shell would get %v", s)
 			}
 		})
+	}
+}
+
+// The stopped datastore still has the old token. K3s needs that one to catch up, but the owner has to keep the new one.
+func TestFirstServerWasOffDuringARotation(t *testing.T) {
+	for _, isWiped := range []bool{false, true} {
+		r := newRig(t)
+		r.update()
+		r.put(config, "token: new")
+
+		problems, err := r.Update(t.Context(), Facts{IsStopped: true})
+		r.must(err)
+		if _, token := r.start(); token != "first" || len(problems) != 1 || strings.Contains(problems[0].Next, ownToken) {
+			t.Errorf("it starts with %q, and reports %v", token, problems)
+		}
+
+		if isWiped {
+			r.wipe()
+		} else {
+			r.rotate("new")
+		}
+
+		codes := r.update()
+		if _, token := r.start(); token != "new" || codes != "" {
+			t.Errorf("wiped %v: its next start has %q, and it reports %q", isWiped, token, codes)
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -105,7 +106,11 @@ func (k K3s) probeServers(ctx context.Context, in *additions.Inputs, f Facts) {
 		}
 		if !isVoter && names(ctx, owner.Text, slices.Concat(in.Record.Voters, in.Record.Former)) {
 			in.Fleet.Servers[owner.Text] = additions.Gone // if it answers, it runs another cluster
-		} else if state := k.probe(ctx, *in, f, owner.Text); state == additions.Answers || !isVoter && len(voters) > 0 {
+			return
+		}
+
+		state := k.classify(ctx, *in, owner.Text, f.checkAnswers(ctx, owner.Text))
+		if state == additions.Answers || !isVoter && len(voters) > 0 {
 			in.Fleet.Servers[owner.Text] = state
 		}
 		return
@@ -113,28 +118,68 @@ func (k K3s) probeServers(ctx context.Context, in *additions.Inputs, f Facts) {
 	if in.Role == additions.Agent && present == "" {
 		return
 	}
-	var owners, ours additions.ServerState
+	k.findServerToJoin(ctx, in, f, voters)
+}
+
+// findServerToJoin asks the owner's server and Suffrage's. If neither serves this cluster, it looks for a host that does.
+func (k K3s) findServerToJoin(ctx context.Context, in *additions.Inputs, f Facts, voters []string) {
+	owners := in.Owner.Last("server").Text
+	_, ours := in.Present.Find("server")
+	check := func(ctx context.Context, server string) error {
+		if server == "" {
+			return errNoServer
+		}
+		return k.checkCluster(ctx, f, server)
+	}
+
+	var ownersErr, oursErr error
 	var both sync.WaitGroup
-	both.Go(func() { owners = k.probe(ctx, *in, f, owner.Text) })
-	both.Go(func() { ours = k.probe(ctx, *in, f, present) })
+	both.Go(func() { ownersErr = check(ctx, owners) })
+	both.Go(func() { oursErr = check(ctx, ours) })
 	both.Wait()
-	in.Fleet.Servers[owner.Text], in.Fleet.Servers[present] = owners, ours
-	if ours != additions.Answers && owners == additions.Answers {
-		in.Fleet.Answering = owner.Text
-	} else if ours != additions.Answers {
-		in.Fleet.Answering = findFirst(ctx, listURLs(in.Fleet, k.listOthers(voters)), f.checkAnswers)
+	in.Fleet.Servers[owners], in.Fleet.Servers[ours] = k.classify(ctx, *in, owners, ownersErr), k.classify(ctx, *in, ours, oursErr)
+
+	if oursErr == nil {
+		return
+	}
+	if ownersErr == nil {
+		in.Fleet.Answering = owners
+		return
+	}
+
+	in.Fleet.Answering = findFirst(ctx, listURLs(in.Fleet, k.listOthers(voters)), check)
+	if in.Fleet.Answering != "" {
+		return
+	}
+
+	// This host may have missed a rotation of the CA. So a server that the owner names now still wins.
+	if errors.Is(ownersErr, errOtherCluster) && owners != ours {
+		in.Fleet.Servers[owners] = additions.Unchecked
+	}
+
+	// K3s should wait for a voter that is down, and not join the other cluster.
+	if errors.Is(oursErr, errOtherCluster) {
+		in.Fleet.Substitute = findFirst(ctx, listURLs(in.Fleet, voters), func(ctx context.Context, server string) error {
+			if errors.Is(check(ctx, server), errOtherCluster) {
+				return errOtherCluster
+			}
+			return nil
+		})
 	}
 }
 
-// probe returns what is behind a URL.
-func (k K3s) probe(ctx context.Context, in additions.Inputs, f Facts, server string) additions.ServerState {
-	if server == "" {
+var errNoServer = errors.New("no server is set")
+
+// classify returns what is behind a URL. err is the result of a request to it.
+func (k K3s) classify(ctx context.Context, in additions.Inputs, server string, err error) additions.ServerState {
+	switch {
+	case server == "":
 		return additions.Unchecked
-	}
-	if f.checkAnswers(ctx, server) == nil {
+	case err == nil:
 		return additions.Answers
-	}
-	if names(ctx, server, slices.Concat(k.listOthers(in.Record.Voters), in.Record.Former, []string{k.Address.String()})) {
+	case errors.Is(err, errOtherCluster):
+		return additions.Gone
+	case names(ctx, server, slices.Concat(k.listOthers(in.Record.Voters), in.Record.Former, []string{k.Address.String()})):
 		return additions.Gone
 	}
 	return additions.Silent

@@ -139,12 +139,14 @@ func (k K3s) findUnknownServer(ctx context.Context, cache serverCache, f Facts) 
 	})
 }
 
+var errOtherCluster = errors.New("serves another cluster")
+
 // checkCluster returns nil if a server answers with the CA that the agent knows. A reinstalled host has another one.
 func (k K3s) checkCluster(ctx context.Context, f Facts, server string) error {
 	own, _ := os.ReadFile(k.path(k.Paths.DataDir, "agent", "server-ca.crt")) // an agent without one has no cluster yet
 	ca, err := f.FetchCA(ctx, server)
 	if err == nil && !bytes.Contains(ca, bytes.TrimSpace(own)) {
-		return fmt.Errorf("%s serves another cluster", server)
+		return fmt.Errorf("%s %w", server, errOtherCluster)
 	}
 	return err
 }

@@ -16,8 +16,10 @@ type Fleet struct {
 	Port string
 	// Servers has the states of the owner's URL and of Suffrage's, as far as they were checked.
 	Servers map[string]ServerState
-	// Answering is the URL of another host that answers as a K3s server, if one was looked for and found.
+	// Answering is the URL of another host that answers as a server of this cluster, if one was looked for and found.
 	Answering string
+	// Substitute is the URL of a voter that is down. It replaces Suffrage's server if that one runs another cluster.
+	Substitute string
 	// AllVotersHave reports whether all other voters have a setting with this digest. It is nil if they cannot be asked.
 	AllVotersHave func(key, digest string) bool
 }
@@ -32,7 +34,7 @@ const (
 	Answers
 	// Silent: none answers, and the URL names no host of the fleet. It may be a load balancer.
 	Silent
-	// Gone: the URL names a former voter, or a host of the fleet on which none answers.
+	// Gone: the URL names a former voter, or a host of the fleet on which none answers, or a server of another cluster.
 	Gone
 )
 
@@ -145,6 +147,8 @@ func (c *computation) chooseServer() string {
 		return present
 	case c.Fleet.Answering != "":
 		return c.Fleet.Answering
+	case c.Fleet.Substitute != "":
+		return c.Fleet.Substitute
 	case len(voters) > 0 && c.Fleet.Port != "" && (present == "" || !c.NeedsServer()):
 		return c.Fleet.URL(voters[0])
 	}
