@@ -127,7 +127,7 @@ func crashAt(t *testing.T, n int, make func(*testing.T) *machine, given func(*te
 		}
 		end := want
 		if m.k3s && want.Role == Voter {
-			end.Grade, end.Kubelet = fitness.Full, true
+			end.Grade, end.Kubelet, end.DatastoreDir = fitness.Full, true, m.datastore
 		}
 		// A fence lets a process that runs go on, and does not start one.
 		end.Running = want.Running && (!reboot || !fenced || then.Verb != membership.Fence)
