@@ -22,6 +22,8 @@ type UnitFile struct {
 	PID     uint32
 	// Started is when that process started; zero if systemd does not say.
 	Started time.Time
+	// Refused is when an assertion refused the unit's latest start; zero if none did.
+	Refused time.Time
 	// Program is what it starts, as written. K3sUnit.Command expands its variables.
 	Program []string
 	// Environment are its own variables, as NAME=VALUE, and EnvironmentFiles the files that
@@ -66,11 +68,23 @@ func (u Systemd) File(ctx context.Context) (f UnitFile, err error) {
 				f.Started = time.UnixMicro(int64(at))
 			}
 		}
+		f.Refused = c.readRefusal(ctx)
 		f.Environment, f.EnvironmentFiles, f.RequiredFiles = p.variables.Environment, p.variables.EnvironmentFiles, p.variables.RequiredFiles
 		f.Conditions, err = c.readConditionLines(ctx, p)
 		return err
 	})
 	return f, err
+}
+
+// readRefusal returns when an assertion refused the latest start. It is zero if none did, or if systemd does not say.
+func (c *connection) readRefusal(ctx context.Context) time.Time {
+	var passed bool
+	var at uint64
+	err := c.get(ctx, unitInterface, map[string]any{"AssertResult": &passed, "AssertTimestamp": &at})
+	if err != nil || passed || at == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(int64(at))
 }
 
 // ActiveServices names all services that run or are starting. It does not use Name.

@@ -23,6 +23,8 @@ var newGoNames = map[string]string{
 
 	"membership/host.Bundle.Lasting": "a carried list has to combine as it does on the servers",
 	"membership.Node.K3sSettings":    "a key of the recorded inputs: status names a setting that only the running K3s still has",
+
+	"membership/host.UnitFile.Refused": "the agent says in the unit's journal why the fence has refused a start",
 }
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is
