@@ -142,11 +142,14 @@ list, stops Suffrage's services, and restores the files and boot settings from b
 The data directory is renamed to DATA.removed-TIME. Files that you changed later are
 kept, and the command lists them.
 
-It refuses while the host has a vote in an etcd that Suffrage runs. K3s keeps running,
-in its present role.
+Beside K3s's embedded etcd it always works, also without a quorum, the other hosts or
+K3s. K3s keeps running in its present role. A K3s that you have installed anew gets the
+role that you installed. If its next start would make a new cluster, you have to type
+"start a new cluster on HOST". It also asks before the certificate authority (CA) leaves
+other hosts behind, and during a swap of this host.
 
-The host with the certificate authority (CA) leaves last. If it runs etcd, that etcd
-ends, so you have to type "end the fleet of HOST". Its data are kept.
+If Suffrage runs etcd, it refuses while the host has a vote. The host with the CA leaves
+last. Its etcd ends, so you have to type "end the fleet of HOST". Its data are kept.
 
 Exit codes: 0 done, or nothing to do; 1 refused, or something could not be done, with
 what to do; 2 wrong options or settings, or not root.`,
@@ -158,7 +161,7 @@ what to do; 2 wrong options or settings, or not root.`,
 			switch done := a.Changes(); {
 			case err != nil && len(done.Did) > 0:
 				return printDone(c, done, err)
-			case err != nil && a.EndsFleet(): // a missing confirmation is a refusal here, with exit code 1
+			case err != nil && a.NeedsConfirmation(): // a missing confirmation is a refusal here, with exit code 1
 				return errors.New(err.Error())
 			}
 			return err
@@ -166,6 +169,7 @@ what to do; 2 wrong options or settings, or not root.`,
 	}
 	dryRunFlag(c)
 	confirmFlag(c)
+	c.Flags().Bool("yes", false, "do not ask; a text that you have to type still needs --confirm")
 	return c
 }
 

@@ -119,7 +119,13 @@ func newStandbyBeforeStartCmd() *cobra.Command {
 			hostcheck.UpdateAdditions(c.Context(), h, c.ErrOrStderr())
 			ctx, cancel := rtt.WithTimeout(c.Context(), 20*time.Second, 2*(rtt.Connect+rtt.Quorum))
 			defer cancel()
-			return h.BeforeStart(ctx)
+			if err := h.BeforeStart(ctx); err != nil {
+				return err
+			}
+			if note := h.ExplainAddedServer(ctx); note != "" {
+				fmt.Fprintln(c.ErrOrStderr(), note)
+			}
+			return nil
 		},
 	}
 }
@@ -224,7 +230,7 @@ reason; 2 wrong arguments or settings.`,
 }
 
 func newStandbyRemoveCmd() *cobra.Command {
-	var dry bool
+	var dry, forPackage bool
 	c := &cobra.Command{
 		Use:   "remove",
 		Short: "Undo standby prepare on this host",
@@ -249,12 +255,19 @@ with the reason; 2 wrong arguments or settings.`,
 			if err != nil {
 				return err
 			}
+			if forPackage {
+				did, err := h.ReleaseK3s(c.Context(), dry)
+				return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, err)
+			}
+
 			defer noteSlow(c, "Checking whether this host is a member, and restoring what was there")()
 			did, err := h.Remove(c.Context(), dry, func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) })
 			return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, err)
 		}),
 	}
 	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would be done")
+	c.Flags().BoolVar(&forPackage, "for-package", false, "only give K3s's units back; the package's script runs this")
+	c.Flags().Lookup("for-package").Hidden = true
 	return c
 }
 

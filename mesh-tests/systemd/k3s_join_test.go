@@ -278,8 +278,8 @@ func TestK3sOneLineAHost(t *testing.T) {
 	eventually(t, "three voters after the upgrade", func() bool { return votes(h1) == 3 })
 
 	// Every host leaves again, the first one last.
-	if _, err := h1.try("suffrage", "leave"); err == nil || !strings.Contains(err.Error(), "it leaves last") {
-		t.Errorf("the authority left first: %v", err)
+	if _, err := h1.try("suffrage", "leave"); err == nil || !strings.Contains(err.Error(), "add --yes") {
+		t.Errorf("the authority left first, without asking: %v", err)
 	}
 	laid := h4.own()
 	t.Log(h4.run("suffrage", "leave", "--dry-run"))

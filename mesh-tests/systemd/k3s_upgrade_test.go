@@ -179,17 +179,51 @@ func TestK3sScripts(t *testing.T) {
 	if h.installK3s("agent", environment) == nil {
 		t.Error("K3s's installer started the agent beside the server")
 	}
+	eventually(t, "the agent's journal says why", func() bool {
+		return strings.Contains(h.run("journalctl", "-u", "k3s-agent"), "k3s-agent.service does not start on h1")
+	})
 	h.run("systemctl", "stop", "k3s-agent", "suffrage-*")
 	if now := h.show("k3s", "MainPID"); now != process {
 		t.Errorf("the voter was process %s, and is %s", process, now)
 	}
 
-	h.run("suffrage", "standby", "prepare") // brings back the alias that the installer removed
+	// Without Suffrage the server goes on, and the installer still starts no agent beside it.
+	t.Log(h.run("suffrage", "standby", "remove", "--for-package"))
+	h.must(h.installK3s("agent", environment))
+	said := h.run("journalctl", "-u", "k3s-agent")
+	if h.show("k3s-agent", "MainPID") != "0" || h.show("k3s", "MainPID") != process || !strings.Contains(said, "To keep that role") {
+		t.Errorf("the agent runs, or the server has restarted:\n%s", said)
+	}
+
+	// It has no datastore, so it starts only while it has a server and a token.
+	h.run("systemctl", "restart", "k3s")
+	h.run("sh", "-c", "rm -r /etc/rancher/k3s /etc/systemd/system/k3s-agent.service.env")
+	if _, err := h.try("systemctl", "restart", "k3s"); err == nil {
+		t.Error("it would found a cluster")
+	}
+	hint(t, h.run("journalctl", "-u", "k3s"), "It would start a second cluster")
+	h.must(h.installK3s("agent", environment))
+	eventually(t, "K3s's server runs again", func() bool { return h.show("k3s", "ActiveState") == "active" })
+
+	eventually(t, "the alias that the installer removed is back", func() bool { return len(findUnits()) == 2 })
 	killall()
 	h.run("systemctl", "disable", "k3s-agent")
+	h.run("systemctl", "daemon-reload")
 	h.run("rm", "/etc/systemd/system/k3s-agent.service")
 	if left := findUnits(); len(left) > 0 {
 		t.Errorf("the uninstall script would give up because of %v", left)
+	}
+	h.run("rm", "-rf", "/etc/rancher/k3s", "/var/lib/rancher/k3s")
+
+	// The unit that Suffrage wrote has ended with that K3s.
+	h.must(h.installK3s("agent", environment))
+	h.reboot()
+	eventually(t, "the new agent runs", func() bool { return h.show("k3s-agent", "ActiveState") == "active" })
+	eventually(t, "the old server's journal says why it does not", func() bool {
+		return strings.Contains(h.run("journalctl", "-b", "-u", "k3s"), "It has ended if you have uninstalled K3s")
+	})
+	if state := h.show("k3s", "ActiveState"); state != "inactive" || len(findUnits()) != 1 {
+		t.Errorf("the old server is %s, and K3s's scripts find %v", state, findUnits())
 	}
 }
 

@@ -16,17 +16,39 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
 )
 
-const text = `This host has lost its vote, so Suffrage has put this file in place of etcd's folder.
+// RenderText returns the fence's text for K3s's two units. files are the fence and the marker of K3s's role.
+func RenderText(server, agent string, files ...string) string {
+	return advice.Textf(`This host has lost its vote, so Suffrage has put this file in place of etcd's folder.
 It keeps K3s's server from starting, which would join again or found a second cluster.
 K3s then says "invalid state for wal directory". K3s's agent is not affected.
 
 Suffrage removes this file when the host gets a vote. To run a server here without
-Suffrage, let the host leave its fleet. Give K3s a present server and the token, take
-cluster-init out of its settings, and delete this file.
-`
+Suffrage, first let the host leave its fleet (docs/2-install/uninstall.md). In K3s's
+settings, set server: to a present server, set its token, and take cluster-init out.
+Then stop K3s's agent, because a host cannot run both roles, and start the server:
+
+  %s
+  %s
+  %s
+`, advice.Sudo("systemctl disable --now %s", agent), advice.Sudo("rm -f %s", files), advice.Sudo("systemctl enable --now %s", server)).Plain()
+}
+
+// text has K3s's usual units and paths. A leave rewords it for the host.
+var text = RenderText("k3s", "k3s-agent", "/var/lib/rancher/k3s/server/db/etcd/member", "/var/lib/rancher/k3s/suffrage-role")
+
+// Reword replaces the text of a fence that is set. It writes in place, so it never puts a lifted fence back.
+func Reword(dir, text string) error {
+	f, err := os.OpenFile(Path(dir), os.O_WRONLY|os.O_TRUNC, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Sync(), f.Close())
+}
 
 // K3sFiles are K3s's own files in etcd's directory. They belong to one member.
 var K3sFiles = []string{"tombstone", "name", "config"}

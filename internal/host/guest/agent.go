@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -60,6 +61,8 @@ func (k K3s) findAgentSource() (s agentSource, err error) {
 	unit.Environment = slices.DeleteFunc(slices.Clone(unit.Environment), func(v string) bool {
 		return strings.HasPrefix(v, "K3S_CONFIG_FILE=")
 	})
+	left, _ := findLeftVariables(k.Server.Root, unit.Name)
+	unit.EnvironmentFiles = slices.DeleteFunc(slices.Clone(unit.EnvironmentFiles), func(file string) bool { return file == left })
 	if s.dir, err = unit.ConfigDir(usual); err != nil {
 		return s, err
 	}
@@ -91,8 +94,26 @@ func (k K3s) FindAgentsOwnFile(ctx context.Context) (file string, added []string
 	return strings.TrimSuffix(s.dir, ".d"), added
 }
 
-// hasLeft reports whether the agent got settings of its own when the host left a fleet.
-func (k K3s) hasLeft() bool { return k.exists("/etc/systemd/system", k.Agent.Name+".d", LeftDropIn) }
+// HasLeft reports whether K3s's agent in this unit got settings of its own when the host left a fleet. The drop-in
+// outlasts K3s's uninstall script, but the file with its variable does not.
+func HasLeft(root, unit string) bool {
+	variables, hasDropIn := findLeftVariables(root, unit)
+	if variables == "" { // older releases set the variable in the drop-in
+		return hasDropIn
+	}
+	_, err := os.Lstat(filepath.Join("/", root, variables))
+	return err == nil
+}
+
+// findLeftVariables returns the file of variables that LeftDropIn names, if any.
+func findLeftVariables(root, unit string) (file string, hasDropIn bool) {
+	text, err := os.ReadFile(filepath.Join("/", root, "/etc/systemd/system", unit+".d", LeftDropIn))
+	_, rest, _ := strings.Cut(string(text), "\nEnvironmentFile=-")
+	file, _, _ = strings.Cut(rest, "\n")
+	return file, err == nil
+}
+
+func (k K3s) hasLeft() bool { return HasLeft(k.Server.Root, k.Agent.Name) }
 
 // has reports whether the owner has given the agent itself one of these flags.
 func (s agentSource) has(flags ...string) bool {

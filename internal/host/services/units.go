@@ -29,6 +29,9 @@ func K3sAgent(name string) Unit { return Unit{name: name} }
 // AddressTarget is the unit that is active while this host has the virtual IP.
 func AddressTarget(name string) Unit { return Unit{name: name} }
 
+// Watcher is a path unit.
+func Watcher(name string) Unit { return Unit{name: name} }
+
 // Server is a unit that may run etcd.
 func Server(name string, permit stop.Permit) Unit { return Unit{name, &permit} }
 

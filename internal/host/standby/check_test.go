@@ -258,6 +258,9 @@ func TestEveryFileIsShipped(t *testing.T) {
 	for _, s := range r.shippedFiles() {
 		laid[s.content] = true
 	}
+	laid[r.renderMarkerCondition()] = true
+	// A leave fills these in. TestRoleOutlastsPlaybooksAndRestores and TestLeftServerFoundsNoCluster run them.
+	laid[readEmbedded("k3s/left-other.conf")], laid[readEmbedded("k3s/left-server.conf")] = true, true
 	files := 0
 	r.must(fs.WalkDir(deploy.Systemd, "systemd", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

@@ -26,6 +26,10 @@ type Host struct {
 	// this one connects to them.
 	Others []netip.Addr
 	Source func(to netip.Addr) (netip.Addr, error)
+	// Names has the names of the other hosts.
+	Names map[netip.Addr]string
+	// FetchCA returns the CA certificates that the K3s server at a URL offers. It may be nil.
+	FetchCA func(ctx context.Context, server string) ([]byte, error)
 	// Config is the settings file. Problems says what is wrong with that, the key or the host list.
 	Config   string
 	Problems []string

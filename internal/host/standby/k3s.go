@@ -57,6 +57,7 @@ func (h Host) checkK3sSettings(ctx context.Context) []Check {
 	out = append(out, h.checkK3sWouldJoin(u, s)...)
 	out = append(out, h.checkK3sAgent(ctx)...)
 	out = append(out, h.checkK3sProxy(u)...)
+	out = append(out, h.checkMarker()...)
 	if len(out) > 0 {
 		return out
 	}

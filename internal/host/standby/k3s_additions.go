@@ -2,7 +2,6 @@ package standby
 
 import (
 	"context"
-	"os"
 	"path"
 
 	"suffrage/internal/host/guest"
@@ -76,12 +75,11 @@ func (h Host) planAdditions(ctx context.Context, files []action, fences bool) (b
 
 // planAdditionsHandover plans to leave K3s only the additions that it needs in its present role.
 func (h Host) planAdditionsHandover(r k3sRole) []action {
-	_, err := os.Lstat(h.underRoot(path.Join(h.K3s.DataDir, additions.SpareCopy)))
-	hasSpareCopy := err == nil
+	hasSpareCopy := h.exists(path.Join(h.K3s.DataDir, additions.SpareCopy))
 	if !h.isDir(h.additionsFolder()) && !hasSpareCopy {
 		return nil
 	}
 	return []action{h.guestAction("remove "+h.additionsFolder(), func(k guest.K3s, ctx context.Context) error {
-		return k.Release(ctx, r.unit == h.serverUnitName(), r.moved)
+		return k.Release(ctx, r.unit == h.serverUnitName() && !r.isNew, r.moved)
 	})}
 }

@@ -38,12 +38,9 @@ func TestLeaveInPresentRole(t *testing.T) {
 			}
 			if tt.present == "server" {
 				r.put(r.Datastore+"/member/wal/0.wal", "votes")
-				if err := r.CheckRoleSettled(t.Context()); err == nil {
-					t.Error("it may leave with a fence and a datastore")
-				}
 				r.must(os.Remove(r.underRoot(r.Data + "/fence.json")))
 			}
-			r.must(r.CheckRoleSettled(t.Context()))
+			r.put(r.K3s.DataDir+"/agent/server-ca.crt", "ca")
 			r.K3s.Stays = true
 			did, err := r.Remove(t.Context(), false, func(context.Context) (string, error) { return "", nil })
 			r.must(err)
@@ -60,6 +57,7 @@ func TestLeaveInPresentRole(t *testing.T) {
 				if text, _, _ := r.systemd.text(name); host.K3sRole(u.Program) != role || strings.Contains(text, "fence.json") {
 					t.Errorf("%s is:\n%s", name, text)
 				}
+				u.EnvironmentFiles = r.unitLines(name, "EnvironmentFile=-")
 				s, err := u.Settings(r.K3s.ConfigDir)
 				if file := s.Last("config").Value; file != "" {
 					s, err = u.Settings(file + ".d")
@@ -101,6 +99,7 @@ func TestAgentKeepsItsServerAfterLeaving(t *testing.T) {
 		r := k3sRig(t)
 		r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
 		r.put(r.k3sConfigFile(), "token: secret\n"+owners)
+		r.put(r.K3s.DataDir+"/agent/server-ca.crt", "ca")
 		r.prepare()
 		file := r.K3s.ConfigDir + "/99-suffrage.yaml"
 		r.put(file, present)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path"
 	"slices"
 
 	"suffrage/fitness"
@@ -22,13 +21,15 @@ import (
 
 // wasPreparedForK3s reports whether Prepare has run beside K3s. It writes this drop-in after the fence and the folders.
 func (h Host) wasPreparedForK3s() bool {
-	return h.K3s != nil && !h.isMissing(path.Join(dropInDir, agentUnit+".d", "suffrage.conf"))
+	return h.K3s != nil && h.exists(dropInPath(agentUnit, fenceDropIn))
 }
 
 func (h Host) isMissing(file string) bool {
 	_, err := os.Lstat(h.underRoot(file))
 	return errors.Is(err, fs.ErrNotExist)
 }
+
+func (h Host) exists(file string) bool { return !h.isMissing(file) }
 
 // hasLostK3sFolders reports whether one of the folders that Prepare has made for the agent is gone.
 func (h Host) hasLostK3sFolders() bool {

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"suffrage/internal/base/advice"
 	"suffrage/membership/host"
 )
 
@@ -40,19 +39,30 @@ func (h Host) BeforeStart(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("K3s on %s has no usable datastore, and its settings cannot be read: %w", h.Entry.Name, err)
 	}
-	lacks := h.checkK3sToken(s)
-	if s.Last("server").Value == "" {
-		lacks = []Check{{Found: "it names no server to join", Help: h.serverSettingHelp(s)}}
-	}
-	if len(lacks) > 0 {
-		return advice.Errorf("K3s on %s has no usable datastore, and would start a second cluster: %s\n  → set %s\n  → to start a new cluster on purpose, first run: %s",
-			h.Entry.Name, lacks[0].Found, lacks[0].Help, advice.Sudo("suffrage leave"))
+	if lacks := h.checkK3sCanJoin(s); len(lacks) > 0 {
+		return h.refuseFounding(ctx, lacks[0])
 	}
 	if !removed {
 		return nil
 	}
 	_, err = host.PutAside(h.underRoot(h.Datastore))
 	return err
+}
+
+// checkK3sCanJoin returns what K3s's server lacks to join a cluster. Without a datastore it then founds one.
+func (h Host) checkK3sCanJoin(s host.Settings) []Check {
+	if s.Last("server").Value == "" {
+		return []Check{{Found: "it names no server to join", Help: h.serverSettingHelp(s)}}
+	}
+	return h.checkK3sToken(s)
+}
+
+// hasUsableDatastore reports whether K3s's server would start with a datastore, wherever its settings put that.
+func (h Host) hasUsableDatastore(ctx context.Context) bool {
+	if d, _ := h.findMovedDatastore(ctx); d != nil {
+		return h.isIntact(d)
+	}
+	return h.isDir(usualWALDir(h.Datastore)) && !h.hasTombstone(h.Datastore)
 }
 
 // CheckMovedDatastore refuses a start with which a setting would lead K3s away from its datastore. The drop-in

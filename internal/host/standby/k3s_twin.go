@@ -72,7 +72,7 @@ func (h Host) planTwin() (out shippedFile, err error) {
 func (h Host) findInstalledUnit(unit string) string {
 	for _, dir := range []string{dropInDir, byHand.unitDir, packaged.unitDir, "/lib/systemd/system"} {
 		file := path.Join(dir, unit)
-		if text, _ := readSmallFile(h.underRoot(file)); dir == byHand.unitDir && strings.HasPrefix(string(text), twinHeader) {
+		if dir == byHand.unitDir && h.readTwin(unit) != "" {
 			return ""
 		}
 		if _, err := os.Lstat(h.underRoot(file)); err == nil {
@@ -133,8 +133,35 @@ func (h Host) renderTwin(name, role string) (string, error) {
 	}
 	at := strings.LastIndex(text, start)
 	head, tail := execStart.ReplaceAllString(text[:at], ""), text[at+len(start):]
-	out := head + renderProgramCondition(programOf(command)) + "ExecStart=" + strings.Join(command, " ") + tail
+	conditions := h.renderMarkerCondition() + renderProgramCondition(programOf(command))
+	out := h.renderTwinDependencies(name) + head + conditions + "ExecStart=" + strings.Join(command, " ") + tail
 	return twinHeader + name + ".\n" + strings.ReplaceAll(out, "%N", unit), nil
+}
+
+// renderTwinDependencies returns the twin's first section. original is the file of the owner's unit.
+func (h Host) renderTwinDependencies(original string) string {
+	text := "[Unit]\nRequiresMountsFor=" + h.K3s.DataDir + "\n"
+	if isByInstaller(original) {
+		text += "Wants=" + killallUnit + " " + killallWatcher + "\n"
+	}
+	return text + "\n"
+}
+
+// renderMarkerCondition returns the lines that end the twin with the K3s that it was made for.
+func (h Host) renderMarkerCondition() string {
+	return strings.ReplaceAll(readEmbedded("k3s/twin.conf"), usualK3sDataDir, h.K3s.DataDir)
+}
+
+// isTwinText reports whether Prepare has written this unit.
+func isTwinText(text []byte) bool { return strings.HasPrefix(string(text), twinHeader) }
+
+// readTwin returns the text of the twin with this name, or "" if there is none. An installed unit may hide it.
+func (h Host) readTwin(unit string) string {
+	text, err := readSmallFile(h.underRoot(path.Join(byHand.unitDir, unit)))
+	if err != nil || !isTwinText(text) {
+		return ""
+	}
+	return string(text)
 }
 
 // directStartHelp returns the advice to start K3s without a script, so that Prepare can make the unit for

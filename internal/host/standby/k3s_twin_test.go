@@ -47,7 +47,10 @@ func TestK3sTwin(t *testing.T) {
 		if got.unit != tt.made || got.path != byHand.unitDir+"/"+tt.made {
 			t.Errorf("%s: it makes %s in %s", tt.there, got.unit, got.path)
 		}
-		want := twinHeader + dropInDir + "/" + tt.there + ".\n" + strings.Replace(k3sFrom(tt.there, ""), "ExecStart=/usr/local/bin/k3s \\\n    ", "ExecCondition=test -x /usr/local/bin/k3s\nExecStart=/usr/local/bin/"+tt.starts, 1)
+		want := twinHeader + dropInDir + "/" + tt.there + ".\n" +
+			"[Unit]\nRequiresMountsFor=/var/lib/rancher/k3s\nWants=stop-k3s.service stop-k3s.path\n\n" +
+			strings.Replace(k3sFrom(tt.there, ""), "ExecStart=/usr/local/bin/k3s \\\n    ",
+				readEmbedded("k3s/twin.conf")+"ExecCondition=test -x /usr/local/bin/k3s\nExecStart=/usr/local/bin/"+tt.starts, 1)
 		want = strings.ReplaceAll(want, "%N", strings.TrimSuffix(tt.there, ".service"))
 		if diff := cmp.Diff(strings.TrimSpace(want), strings.TrimSpace(got.content)); diff != "" {
 			t.Error(diff)

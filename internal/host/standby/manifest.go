@@ -58,6 +58,8 @@ type manifest struct {
 	Data    string   `json:"data"`
 	Entries []string `json:"entries"`
 	Changes []change `json:"changes"`
+	// K3sReleased says that the package's removal has given K3s's units back. The package's script looks for this key.
+	K3sReleased bool `json:"k3s_released,omitempty"`
 }
 
 const manifestVersion = 1

@@ -22,6 +22,7 @@ func TestNodeIPHelpNamesThePlace(t *testing.T) {
 			r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
 			unit(r, "k3s-agent.service", "agent --node-ip 10.0.0.4")
 			r.put(r.k3sTwin().path, r.k3sTwin().content)
+			r.put(r.markerFile(), markerText)
 		},
 		"node-ip: 100.64.0.4 in " + config + ".d/local.yaml": func(r *rig) {
 			r.put(config+".d/local.yaml", "node-ip: 10.0.0.4\n")

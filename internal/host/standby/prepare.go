@@ -61,6 +61,7 @@ func (h Host) Prepare(ctx context.Context, dry bool) (did []string, err error) {
 	if err != nil {
 		return nil, err
 	}
+	m.K3sReleased = false
 	for _, a := range todo {
 		if a.Kind != "" {
 			m.recordChange(a.change)
@@ -99,6 +100,9 @@ func (h Host) planPrepare(ctx context.Context) ([]action, error) {
 	if err := h.CheckTwin(); err != nil {
 		return nil, fmt.Errorf("standby: prepare: %w", err)
 	}
+	if err := h.checkRoleIsUnchanged(ctx); err != nil {
+		return nil, err
+	}
 	todo, err := h.planDataDir(uid, gid)
 	if err != nil {
 		return nil, err
@@ -128,6 +132,7 @@ func (h Host) planPrepare(ctx context.Context) ([]action, error) {
 	if err != nil {
 		return nil, err
 	}
+	files = h.insertMarker(files)
 	units, unitsErr := h.planUnits(ctx, len(files) > 0)
 	before, after, err := h.planAdditions(ctx, files, len(fence)+len(repair.retire) > 0)
 	return slices.Concat(todo, fence, before, files, units, after, repair.start), cmp.Or(unitsErr, err)

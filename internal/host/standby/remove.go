@@ -61,6 +61,11 @@ func (h Host) Remove(ctx context.Context, dry bool, votes func(context.Context) 
 	if err != nil {
 		return nil, err
 	}
+	return applyActions(ctx, todo, dry)
+}
+
+// applyActions returns the descriptions of the actions that it has applied. With dry it applies none, and returns all.
+func applyActions(ctx context.Context, todo []action, dry bool) (did []string, err error) {
 	for _, a := range todo {
 		if !dry {
 			if err := a.apply(ctx); err != nil {
@@ -133,44 +138,34 @@ func (h Host) planRemove(ctx context.Context, m *manifest) (out []action, err er
 	if h.EndsCluster {
 		out = append(out, action{change{}, "check that etcd has stopped", h.checkStopped})
 	}
-	role, err := h.presentRole()
+	role, err := h.presentRole(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("standby: remove: %w", err)
 	}
+	changes = slices.DeleteFunc(changes, h.isLeftover)
 	for _, c := range changes {
-		if c.Kind == enabledUnit && c.Path != role.unit {
+		if c.Kind == enabledUnit {
 			out = append(out, h.planDisable(c.Path, ""))
 		}
 	}
-	if role.other != "" && !m.hasChange(enabledUnit, role.other) {
-		f, err := h.Systemd.File(ctx, host.Systemd{Name: role.other, Data: h.Data})
-		if err != nil {
-			return nil, fmt.Errorf("standby: remove: %w", err)
-		}
-		if f.Enabled == "enabled" {
-			out = append(out, h.planDisable(role.other, ", though it was enabled before: without the fence a boot would start K3s in both roles"))
-		}
+
+	handover, afterReload, err := h.planK3sHandover(ctx, m, role, true)
+	if err != nil {
+		return nil, fmt.Errorf("standby: remove: %w", err)
 	}
-	if h.K3s != nil {
-		settings, err := h.planAgentHandover(ctx, role)
-		if err != nil {
-			return nil, fmt.Errorf("standby: remove: %w", err)
-		}
-		out = slices.Concat(out, h.planAdditionsHandover(role), h.planCarriedHandover(role), settings,
-			h.noteServerSecrets(role), h.noteDataFence())
-	}
+	out = slices.Concat(out, handover, h.planK3sDataHandover(role))
 	for _, c := range changes {
-		switch {
-		case c.Kind == wroteFile && role.needsFile(c.Path):
-			out = append(out, noteAction("leave "+c.Path+", which runs K3s here"))
-		case c.Kind == wroteFile:
+		if c.Kind == wroteFile {
 			out = append(out, h.planRestoreFile(c)...)
 		}
 	}
 	if h.keepsK3sRole() {
-		out = slices.Concat(out, h.noteStepDown(), h.planK3sCleanup(ctx, role))
+		kubeconfig := filepath.Join(Kept(h.Data), "kubeconfig")
+		out = slices.Concat(out, h.noteStepDown(), h.planDelete(kubeconfig), h.planK3sCleanup(ctx, role))
 	}
 	out = append(out, action{change{}, "have systemd read its files again", h.Systemd.Reload})
+	out = append(out, afterReload...)
+
 	out = append(out, h.planRestoreCertificates()...)
 	out = append(out, h.planMoveDataAside(m)...)
 	for _, c := range changes {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path"
+	"slices"
 	"strings"
 
 	"suffrage/deploy"
@@ -22,6 +23,8 @@ const (
 
 	shippedData   = "/var/lib/suffrage"
 	shippedConfig = "/etc/suffrage/suffrage.yaml"
+
+	usualK3sDataDir = "/var/lib/rancher/k3s"
 )
 
 // HandoverUnit takes the CA over as root. The agent starts it.
@@ -55,6 +58,9 @@ const (
 )
 
 const dropInDir = "/etc/systemd/system"
+
+// fenceDropIn ties a unit of K3s to the fence. In Suffrage's own units it has what they need beside K3s.
+const fenceDropIn = "suffrage.conf"
 
 // detectLayout returns the paths of a package's installation or of a manual one. It knows a package by the
 // agent's unit.
@@ -125,7 +131,7 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile)
 	forThisHost := strings.NewReplacer(
 		byHand.program, program,
 		shippedData, h.Data,
-		"/var/lib/rancher/k3s", h.K3s.DataDir,
+		usualK3sDataDir, h.K3s.DataDir,
 		"/etc/rancher/k3s/config.yaml.d", h.K3s.ConfigDir,
 		"WantedBy=k3s.service", "WantedBy="+server,
 	)
@@ -134,10 +140,6 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile)
 	}
 	addOptional := func(unit, name, text string) {
 		out = append(out, shippedFile{path: path.Join(dropInDir, unit+".d", name), content: text})
-	}
-	if twin := h.k3sTwin(); twin.unit != "" {
-		out = append(out, twin)
-		out = append(out, h.killallFiles()...)
 	}
 	if server != distro.K3s.ServerUnit {
 		addOptional(agentUnit, "suffrage-order.conf", "# At a shutdown the agent stops after K3s's server.\n[Unit]\nBefore="+server+"\n")
@@ -155,13 +157,16 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile)
 		{addressUnit, addressUnit},
 	} {
 		if d.unit != "" && (d.unit != addressUnit || h.Address) {
-			addRequired(d.unit, "suffrage.conf", forThisHost.Replace(readEmbedded("k3s/"+d.from+".d/suffrage.conf")))
+			addRequired(d.unit, fenceDropIn, forThisHost.Replace(readEmbedded("k3s/"+d.from+".d/suffrage.conf")))
 		}
 	}
 	for _, unit := range ours {
 		if text := h.renderHomeDropIn(unit); text != "" && unit != addressTarget {
 			addRequired(unit, homeDropIn, text)
 		}
+	}
+	if twin := h.k3sTwin(); twin.unit != "" { // last, because it must not start without its drop-ins
+		out = slices.Concat(out, h.killallFiles(), []shippedFile{twin})
 	}
 	return out
 }

@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/guest"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/service/agent"
@@ -27,7 +28,7 @@ func LoadStandby(path string) (standby.Host, error) {
 	s.Complete()
 	key, roster, problems := Identity(s)
 	h := machine.NewStandby(s, roster)
-	h.Config = path
+	h.Config, h.FetchCA = path, guest.FetchCA
 	for _, e := range problems {
 		h.Problems = append(h.Problems, e.Error())
 	}

@@ -87,6 +87,17 @@ func (e *Installer) checkK3sHasNoFleet(ctx context.Context) error {
 	return nil
 }
 
+// checkSameCluster refuses a host that is still in the fleet of an earlier K3s cluster. init would continue that fleet,
+// with its old hosts and their roles.
+func (e *Installer) checkSameCluster() error {
+	h := machine.NewStandby(e.Settings, nil)
+	if h.K3s == nil || e.Restoring || !h.IsInOtherCluster() {
+		return nil
+	}
+	return advice.Errorf("nothing was changed: %s is still in the fleet of an earlier K3s cluster\n"+
+		"  → To take it out, run: %s\n  → Then run the same command again", e.Settings.Host, advice.Sudo("suffrage leave"))
+}
+
 // checkAdoption refuses to replace a host list that has changed since the roster was adopted.
 func (e *Installer) checkAdoption() error {
 	for _, dir := range authority.Dirs(e.Settings) {

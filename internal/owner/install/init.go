@@ -108,7 +108,7 @@ func (e *Installer) planNewFleet(ctx context.Context) ([]procedure.Step, error) 
 // planExistingFleet returns the steps for a host with a signed list. It cannot leave any out, because older versions
 // kept no journal of an interrupted init.
 func (e *Installer) planExistingFleet(ctx context.Context) ([]procedure.Step, error) {
-	if err := cmp.Or(e.checkSameOptions(e.list), e.checkSameAuthority()); err != nil {
+	if err := cmp.Or(e.checkSameCluster(), e.checkSameOptions(e.list), e.checkSameAuthority()); err != nil {
 		return nil, err
 	}
 	dir := e.Settings.AuthorityDir()

@@ -168,6 +168,12 @@ func TestLeaveSurvivesKills(t *testing.T) {
 			h.startK3s()
 			must(h.t, initWith(Options{})(h.t.Context()))
 			return leave
+		}},
+		scenario{name: "a reinstalled K3s server", has: "wants/k3s.service", lacks: "suffrage.conf", prepare: func(h *sandboxHost) command {
+			h.startK3s()
+			must(h.t, initWith(Options{})(h.t.Context()))
+			h.reinstallK3s()
+			return leave
 		}})
 }
 

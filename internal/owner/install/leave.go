@@ -33,7 +33,9 @@ type LeaveAction struct {
 	Config   string
 	Progress fleet.Progress
 
-	leaver *uninstaller // of the last plan; only EndsFleet and Changes read it
+	// These are of the last plan. Only NeedsConfirmation and Changes read them afterwards.
+	leaver *uninstaller
+	asks   bool
 }
 
 // uninstaller is a host that leaves its fleet.
@@ -51,6 +53,8 @@ type uninstaller struct {
 	restores, did []string
 	// warnings are printed last, because nobody finds them among twenty changes.
 	warnings []string
+	// k3s says what becomes of K3s. It is zero unless K3s runs the fleet's etcd.
+	k3s standby.Departure
 }
 
 // leaveState is in the journal, because the last steps run when the host list is gone.
@@ -62,9 +66,14 @@ type leaveState struct {
 	HasAuthority bool `json:"has_authority"`
 	// Unlisted is true once the host has had no vote, and is off the list. etcd refuses it from then on.
 	Unlisted bool `json:"unlisted"`
+	// Remaining are the hosts that stay in the fleet although its CA leaves.
+	Remaining []string `json:"remaining,omitempty"`
+	// InOtherCluster is true if K3s's server has other CAs than the fleet's cluster.
+	InOtherCluster bool `json:"in_other_cluster,omitempty"`
 }
 
-// Prepare refuses a host that the fleet needs. The last host ends the fleet's etcd, so it needs a confirmation.
+// Prepare refuses a host that Suffrage's own etcd needs. The last host ends that etcd, so it needs a confirmation.
+// Beside K3s's embedded etcd every host may leave, and a confirmation says what that costs.
 func (a *LeaveAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, commit action.Commit[view.StandbyDone], err error) {
 	if os.Geteuid() != 0 {
 		return p, nil, config.Invalid(advice.Errorf("only root can take a host out: %s", advice.Sudo("suffrage leave")))
@@ -79,24 +88,37 @@ func (a *LeaveAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.Sta
 	if err := l.planRestores(ctx); err != nil {
 		return p, nil, err
 	}
-	if a.leaver = l; a.EndsFleet() {
+
+	a.leaver = l
+	switch {
+	case a.endsFleet():
 		p.Report, p.Phrase = l.describeEnd(), "end the fleet of "+l.s.Host
+	case l.h.K3s != nil:
+		p = l.previewK3s(ctx)
 	}
+	a.asks = p.Phrase != "" || p.Question != ""
+
 	planned := l.newProcedure()
 	p.Steps, err = action.ListSteps(ctx, l.s.Host, planned)
-	p.Digest = action.Digest(p.Phrase, l.s.Data, l.leaveState) // the lines change whenever a service restarts
+	p.Digest = action.Digest(p.Phrase, p.Question, l.s.Data, l.leaveState, l.k3s.Unit) // the lines change whenever a service restarts
 	commit = func() (view.StandbyDone, error) {
-		if a.EndsFleet() && !l.isLastMember(ctx) {
+		if a.endsFleet() && !l.isLastMember(ctx) {
 			return a.Changes(), advice.Errorf("nothing was changed: another host has joined meanwhile: %s", advice.Sudo("suffrage host list"))
 		}
 		err := planned.Run(ctx)
+		if err == nil {
+			l.noteStoppedK3s()
+		}
 		return a.Changes(), err
 	}
 	return p, commit, err
 }
 
-// EndsFleet reports whether the plan ends the fleet's etcd.
-func (a *LeaveAction) EndsFleet() bool {
+// NeedsConfirmation reports whether the plan has a question or a phrase.
+func (a *LeaveAction) NeedsConfirmation() bool { return a.asks }
+
+// endsFleet reports whether the plan ends the fleet's etcd.
+func (a *LeaveAction) endsFleet() bool {
 	return a.leaver != nil && a.leaver.h.EndsCluster && !a.leaver.removed
 }
 
@@ -141,7 +163,21 @@ func (l *uninstaller) readHost(ctx context.Context, path string) error {
 	}
 	l.Host, l.Signed = l.s.Host, l.list != nil
 	l.HasAuthority = l.Signed && !l.removed && l.list.Signer().Name == l.s.Host
+	l.Remaining = l.listRemaining()
 	return nil
+}
+
+// listRemaining returns the other listed hosts, if this one has their CA.
+func (l *uninstaller) listRemaining() (names []string) {
+	if !l.HasAuthority {
+		return nil
+	}
+	for _, h := range l.list.Hosts {
+		if h.Name != l.s.Host {
+			names = append(names, h.Name)
+		}
+	}
+	return names
 }
 
 // planRestores refuses a host that may have a vote, unless it is the last one.
@@ -208,23 +244,21 @@ func isOnlyMember(listed []membership.Member, dataDir string) bool {
 	return err == nil && len(others) == 0
 }
 
-// checkMayLeave refuses a host without which others could not go on.
-func (l *uninstaller) checkMayLeave(ctx context.Context) error {
-	if l.HasAuthority && l.list != nil && len(l.list.Hosts) > 1 {
-		var others []string
-		for _, h := range l.list.Hosts {
-			if h.Name != l.s.Host {
-				others = append(others, h.Name)
-			}
-		}
-		return advice.Errorf("%s has the fleet's authority, which lets hosts in and renews certificates, so it leaves last: first run '%s' on %s; or, %s",
-			l.s.Host, advice.Sudo("suffrage leave").There(), strings.Join(others, ", "), admission.HowToMove(l.list))
+// checkMayLeave refuses a host without which Suffrage's own etcd could not go on. K3s's embedded etcd needs no host's
+// Suffrage, so there it only finds out what becomes of K3s.
+func (l *uninstaller) checkMayLeave(ctx context.Context) (err error) {
+	if l.h.K3s != nil {
+		l.h.K3s.Stays = true
+		l.InOtherCluster = l.InOtherCluster || l.h.IsInOtherCluster() // leave removes what shows that
+		l.k3s, err = l.h.PlanDeparture(ctx)
+		return err
 	}
-	if l.h.K3s == nil {
-		return checkDatastoreUnused(ctx, l.s)
+	if len(l.Remaining) > 0 && l.list != nil {
+		return advice.Errorf("%s has the fleet's authority, which lets hosts in and renews certificates, so it leaves last: "+
+			"first run '%s' on %s; or, %s",
+			l.s.Host, advice.Sudo("suffrage leave").There(), strings.Join(l.Remaining, ", "), admission.HowToMove(l.list))
 	}
-	l.h.K3s.Stays = true
-	return l.h.CheckRoleSettled(ctx)
+	return checkDatastoreUnused(ctx, l.s)
 }
 
 // checkDatastoreUnused refuses to take the endpoint away from a K3s that has run with it.

@@ -42,7 +42,7 @@ func (l *uninstaller) newProcedure() procedure.Procedure {
 	if file := localk3s.DatastoreDropInFile(l.s); machine.Exists(file) {
 		endpoint = []string{"remove " + file + ", and K3s's certificate for the endpoint"}
 	}
-	if l.HasAuthority && l.h.K3s != nil {
+	if l.isLastK3sHost() {
 		revoke = []string{"delete Suffrage's rules and its Lease in Kubernetes"}
 	}
 	for _, file := range l.writtenFiles() {
@@ -122,7 +122,7 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 		err = admission.Newcomer{Key: key, Host: self, Authority: l.list.Authority}.Leave(ctx, l.s.HostList(), founded)
 	}
 	if err != nil {
-		l.warn("%s is still on the fleet's list (%v): run %s",
+		l.warn("%s is still on the fleet's list (%v). If that fleet goes on, run %s",
 			l.s.Host, err, advice.Sudo("suffrage host remove %s", l.s.Host).On(l.list.Signer().Name))
 		return nil, nil
 	}
@@ -220,7 +220,7 @@ func (l *uninstaller) removeAuthorityUnitAndLink() error {
 // revokeKubernetesAccess takes Suffrage's rules, its Lease and what it wrote on the last Node out of Kubernetes, once the last
 // host of a fleet with K3s leaves. Your own marks on Nodes stay.
 func (l *uninstaller) revokeKubernetesAccess(ctx context.Context) ([]string, error) {
-	if l.h.K3s == nil || !l.HasAuthority {
+	if !l.isLastK3sHost() {
 		return nil, nil
 	}
 	ctx, cancel := rtt.WithTimeout(ctx, 30*time.Second, 10*rtt.Quorum)

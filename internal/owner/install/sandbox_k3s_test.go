@@ -42,7 +42,7 @@ func (h *sandboxHost) startK3s() {
 	ca, cert, key := dirs.EtcdTLS()
 	must(h.t, os.MkdirAll(filepath.Dir(ca), 0o700), os.Symlink(s.Etcd.CA, ca), os.Symlink(s.Etcd.Cert, cert), os.Symlink(s.Etcd.Key, key))
 	must(h.t, os.MkdirAll(filepath.Dir(dirs.Datastore()), 0o700))
-	h.startEtcd(s)
+	h.stopK3s = h.startEtcd(s)
 	h.write(memberNameFile, "h1")
 
 	h.api = &apiServer{objects: map[string][]byte{}}

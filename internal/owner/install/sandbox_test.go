@@ -51,7 +51,9 @@ type sandboxHost struct {
 	t *testing.T
 	// stops has a function for each unit that runs.
 	stops map[string]func()
-	api   *apiServer // nil without K3s
+	// api and stopK3s are nil without K3s.
+	api     *apiServer
+	stopK3s func()
 	// first is the fleet's first host, unless this one is. code is its invitation.
 	first *Installer
 	code  string

@@ -36,7 +36,7 @@ func Read(u host.K3sUnit, role string) (*Installation, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !machine.Exists(u.Root, "/etc/systemd/system", u.Name+".d", guest.LeftDropIn) { // else the server reads its usual files
+	if !guest.HasLeft(u.Root, u.Name) { // else the server reads its usual files
 		if dirs.ConfigDir, err = u.ConfigDir(dirs.ConfigDir); err != nil {
 			return nil, err
 		}

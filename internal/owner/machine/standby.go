@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -26,7 +27,7 @@ func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
 	h := standby.Host{
 		Software: version.This().String(), Dir: s.Dir, Data: s.Data, Records: s.RecordsDir(), Datastore: s.Member.DataDir, Quota: s.Member.Quota, Unit: s.Agent.Unit, Reboot: s.Agent.Reboot, Address: len(s.Address.IP) > 0,
 		Systemd: services.LocalManager(), Identity: founding.Identity, Now: time.Now, Synchronised: isClockSynchronised,
-		Source: standby.Source,
+		Source: standby.Source, Names: map[netip.Addr]string{},
 	}
 	h.Quota = cmp.Or(h.Quota, DefaultEtcdQuota)
 	for _, entry := range roster.Hosts() {
@@ -34,6 +35,7 @@ func NewStandby(s settings.Settings, roster *identity.Roster) standby.Host {
 			h.Entry = entry
 		} else {
 			h.Others = append(h.Others, entry.Address)
+			h.Names[entry.Address] = entry.Name
 		}
 	}
 	h.Entry.Name = s.Host

@@ -1,0 +1,194 @@
+package standby
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/pem"
+	"net"
+	"net/url"
+	"path/filepath"
+	"sync"
+
+	"suffrage/internal/base/advice"
+	"suffrage/internal/base/apiserver"
+	"suffrage/membership/host"
+)
+
+// A host without K3s's data may have been reinstalled for the old cluster, or for a new one. Or its disk is not mounted.
+// Only the owner knows. So Suffrage asks the listed hosts, and names each way.
+
+// ClusterServer is a listed host that serves the fleet's K3s cluster. The zero value says that none does.
+type ClusterServer struct{ Host, URL string }
+
+// FindClusterServer asks all other listed hosts at once, and returns the first that answers with the fleet's CA. Anybody
+// can repeat that answer, so it only chooses the advice.
+func (h Host) FindClusterServer(ctx context.Context) (found ClusterServer) {
+	if h.FetchCA == nil {
+		return found
+	}
+	fleetCA, port := h.readFleetCluster()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	var asked sync.WaitGroup
+	var first sync.Once
+	for _, address := range h.Others {
+		server := ClusterServer{cmp.Or(h.Names[address], address.String()), "https://" + net.JoinHostPort(address.String(), port)}
+		asked.Go(func() {
+			ca, err := h.FetchCA(ctx, server.URL)
+			if err == nil && !isOtherCluster(fleetCA, ca) {
+				first.Do(func() { found = server })
+				cancel()
+			}
+		})
+	}
+	asked.Wait()
+	return found
+}
+
+// IsInOtherCluster reports whether K3s's server on this host has other CAs than the fleet's cluster.
+func (h Host) IsInOtherCluster() bool {
+	fleetCA, _ := h.readFleetCluster()
+	own, err := readSmallFile(h.underRoot(filepath.Join(h.K3s.DataDir, "server", "tls", "server-ca.crt")))
+	return err == nil && isOtherCluster(fleetCA, own)
+}
+
+// readFleetCluster returns the CAs and the port of the fleet's cluster. They are in Suffrage's kubeconfig, which outlasts
+// K3s. A fleet that was set up by hand has none there.
+func (h Host) readFleetCluster() (ca []byte, port string) {
+	cfg, err := apiserver.Config{Kubeconfig: h.underRoot(filepath.Join(Kept(h.Data), "kubeconfig"))}.Server()
+	if err != nil {
+		return nil, host.K3sPort
+	}
+	server, err := url.Parse(cfg.Host)
+	if err != nil {
+		return cfg.CAData, host.K3sPort
+	}
+	return cfg.CAData, cmp.Or(server.Port(), host.K3sPort)
+}
+
+// isOtherCluster reports whether the fleet's CAs are known, and none of them is in ca. A rotation keeps the old root.
+func isOtherCluster(fleetCA, ca []byte) bool {
+	isKnown := false
+	for block, rest := pem.Decode(fleetCA); block != nil; block, rest = pem.Decode(rest) {
+		if bytes.Contains(ca, bytes.TrimSpace(pem.EncodeToMemory(block))) {
+			return false
+		}
+		isKnown = true
+	}
+	return isKnown
+}
+
+// NoClusterServer tells the owner what to check before a host gives up its cluster.
+const NoClusterServer = "No other listed host serves this fleet's cluster. If hosts are off, or K3s's disk is not mounted, fix that first"
+
+// adviseLeaving is the last way out of every refused start.
+func (h Host) adviseLeaving() advice.Text {
+	return advice.Textf("To take %s out of the fleet, for example for a new cluster, run: %s", h.Entry.Name, advice.Sudo("suffrage leave"))
+}
+
+// refuseFounding explains a start with which K3s's server would found a second cluster. lack is what its settings lack.
+func (h Host) refuseFounding(ctx context.Context, lack Check) error {
+	join := NoClusterServer + "\n  → To join a server, set " + lack.Help
+	if server := h.FindClusterServer(ctx); server.Host != "" {
+		join = h.DescribeJoin(server)
+	}
+	return advice.Errorf("K3s on %s has no usable datastore, and would start a second cluster: %s\n  → %s\n  → %s",
+		h.Entry.Name, lack.Found, join, h.adviseLeaving())
+}
+
+// DescribeJoin says how K3s's server on this host joins the fleet's cluster.
+func (h Host) DescribeJoin(server ClusterServer) string {
+	return server.Host + " serves this fleet's cluster. To join it, set server: " + server.URL + " and token: in " + h.k3sConfigFile() +
+		". The token is in " + h.K3s.tokenFile() + " on " + server.Host
+}
+
+// ExplainAddedServer says why a server without a datastore joins, although the owner's settings would found a cluster.
+// It returns "" for any other start.
+func (h Host) ExplainAddedServer(ctx context.Context) string {
+	u, err := h.readK3sUnit(ctx, h.serverUnit())
+	if err != nil || h.hasUsableDatastore(ctx) {
+		return ""
+	}
+	owners, ownersErr := u.OwnersSettings(h.K3s.ConfigDir)
+	all, allErr := u.Settings(h.K3s.ConfigDir)
+	if ownersErr != nil || allErr != nil || owners.Last("server").Value != "" {
+		return ""
+	}
+	return advice.Textf("K3s on %s has no datastore. Suffrage tells it to join at %s, so that it starts no second cluster\n  → %s",
+		h.Entry.Name, all.Last("server").Value, h.adviseLeaving()).String()
+}
+
+// FencedUnit returns the unit of K3s that the fence refuses now. It is "" on a server that has no unit for K3s's agent.
+func (h Host) FencedUnit() string {
+	if host.Fenced(h.underRoot(h.Data)) != nil {
+		return h.serverUnitName()
+	}
+	return h.K3s.AgentUnit
+}
+
+// ExplainFencedUnit says why FencedUnit does not start, and what to type. systemd itself only says "Assertion failed".
+func (h Host) ExplainFencedUnit(ctx context.Context) (string, error) {
+	s, err := h.readK3sState(ctx)
+	if err != nil {
+		return "", err
+	}
+	refused, allowed, runs, role := h.serverUnitName(), h.K3s.AgentUnit, s.agentRuns, "a standby, which runs K3s's agent"
+	if s.Fence == "" {
+		refused, allowed, runs, role = allowed, refused, s.serverRuns, "a voter, which runs K3s's server"
+	}
+
+	var next advice.Text
+	switch {
+	case s.isLosingVote():
+		next = advice.Textf("An operation is taking its vote. To follow that, run: %s", advice.Run("suffrage operations list"))
+	case s.isNew():
+		next = h.adviseReturning(ctx)
+	case runs, allowed == "":
+		next = advice.Textf("Nothing needs doing. To change the role, move a vote (docs/4-operate/votes.md)")
+	default:
+		next = advice.Textf("To start K3s in that role, run: %s", advice.Sudo("systemctl start %s", allowed))
+	}
+	return advice.Textf("%s does not start on %s: Suffrage has this host as %s\n  → %s\n  → %s",
+		refused, h.Entry.Name, role, next, h.adviseLeaving()).String(), nil
+}
+
+// adviseReturning says how a host without K3s's data returns to the fleet's cluster.
+func (h Host) adviseReturning(ctx context.Context) advice.Text {
+	server := h.FindClusterServer(ctx)
+	if server.Host == "" {
+		return advice.Textf("%s", NoClusterServer)
+	}
+	return advice.Textf("%s serves this fleet's cluster. To join it again, run: %s", server.Host, advice.Sudo("suffrage standby prepare"))
+}
+
+// ExplainRefusedStart says why an installed K3s cannot start on this host, and what to type. It returns "" if Suffrage
+// does not refuse it, or if that cannot be read. It changes nothing.
+func (h Host) ExplainRefusedStart(ctx context.Context) string {
+	if h.K3s == nil || !h.usesSystemd() || h.inContainer() {
+		return ""
+	}
+	s, err := h.readK3sState(ctx)
+	if err != nil || s.serverRuns || s.agentRuns && s.hasData {
+		return ""
+	}
+
+	if r := h.newRole(s.Fence == ""); s.isNew() && h.isInstalled(r.other) && !h.isInstalled(r.unit) {
+		text, _ := h.ExplainFencedUnit(ctx) //nolint:errcheck // the same state was just read
+		return text
+	}
+
+	mayStart := s.Fence == "" && h.isInstalled(h.serverUnitName())
+	if !mayStart || h.hasUsableDatastore(ctx) {
+		return ""
+	}
+	settings, err := h.K3sServerSettings(ctx)
+	if err != nil {
+		return ""
+	}
+	if lacks := h.checkK3sCanJoin(settings); len(lacks) > 0 {
+		return h.refuseFounding(ctx, lacks[0]).Error()
+	}
+	return ""
+}

@@ -1,0 +1,163 @@
+package standby
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"net/netip"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func caOf(names ...string) (ca []byte) {
+	for _, name := range names {
+		ca = append(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte(name)})...)
+	}
+	return ca
+}
+
+// serve makes the fleet's cluster one with the CA "old" and the port 7443. h1 answers there with ca, unless that is nil.
+func (r *rig) serve(ca []byte) {
+	r.put(Kept(r.Data)+"/kubeconfig", `
+clusters: [{name: f, cluster: {server: "https://100.64.0.9:7443", certificate-authority-data: `+
+		base64.StdEncoding.EncodeToString(caOf("old"))+`}}]
+contexts: [{name: f, context: {cluster: f}}]
+current-context: f
+`)
+	r.Names = map[netip.Addr]string{r.Others[0]: "h1"}
+	r.FetchCA = func(_ context.Context, server string) ([]byte, error) {
+		if ca == nil || server != "https://100.64.0.1:7443" {
+			return nil, errors.New("connection refused")
+		}
+		return ca, nil
+	}
+}
+
+func TestFindClusterServer(t *testing.T) {
+	for _, tt := range []struct {
+		why  string
+		ca   []byte
+		want string
+	}{
+		{"it is off", nil, ""},
+		{"the fleet's cluster", caOf("old"), "h1"},
+		{"after a rotation", caOf("next", "old"), "h1"},
+		{"a new cluster", caOf("new"), ""},
+		{"no K3s", []byte("<html>"), ""},
+	} {
+		r := k3sRig(t)
+		r.serve(tt.ca)
+		if got := r.FindClusterServer(t.Context()); got.Host != tt.want {
+			t.Errorf("%s: %+v", tt.why, got)
+		}
+	}
+}
+
+// The owner has uninstalled K3s, and has typed the first install line again.
+func TestRefusedStartSaysWhatToType(t *testing.T) {
+	const leave, prepare = "sudo suffrage leave", "To join it again, run: sudo suffrage standby prepare"
+	for _, tt := range []struct {
+		installed, present string
+		ca                 []byte
+		want               []string
+	}{
+		{"server", "server", nil, []string{"would start a second cluster", NoClusterServer, leave}},
+		{"server", "server", caOf("new"), []string{"would start a second cluster", NoClusterServer, leave}},
+		{"server", "server", caOf("old"), []string{"h1 serves this fleet's cluster", "server: https://100.64.0.1:7443", leave}},
+		{"server", "agent", nil, []string{"k3s.service does not start on h4", "a standby", NoClusterServer, leave}},
+		{"server", "agent", caOf("old"), []string{"k3s.service does not start on h4", prepare, leave}},
+		{"agent", "server", nil, []string{"k3s-agent.service does not start on h4", "a voter", NoClusterServer, leave}},
+		{"agent", "server", caOf("old"), []string{"k3s-agent.service does not start on h4", prepare, leave}},
+		{"agent", "agent", nil, nil},
+	} {
+		r := swappedRig(t, tt.installed, tt.present)
+		r.serve(tt.ca)
+		if said := r.ExplainRefusedStart(t.Context()); said != "" {
+			t.Errorf("%s as %s is only stopped: %s", tt.installed, tt.present, said)
+		}
+
+		r.uninstallK3s()
+		r.installK3s(tt.installed)
+		said := r.ExplainRefusedStart(t.Context())
+		for _, want := range tt.want {
+			if !strings.Contains(said, want) {
+				t.Errorf("%s as %s lacks %q:\n%s", tt.installed, tt.present, want, said)
+			}
+		}
+		if tt.want == nil && said != "" {
+			t.Errorf("a standby's agent may start: %s", said)
+		}
+	}
+}
+
+// A playbook starts the first role beside the present one.
+func TestFencedUnitIsExplained(t *testing.T) {
+	r := swappedRig(t, "server", "agent")
+	for runs, want := range map[bool]string{true: "Nothing needs doing", false: "sudo systemctl start k3s-agent.service"} {
+		r.systemd.running[k3sAgentUnit] = runs
+		said, err := r.ExplainFencedUnit(t.Context())
+		if err != nil || r.FencedUnit() != serverUnit || !strings.Contains(said, want) {
+			t.Errorf("%s, %v; want %q", said, err, want)
+		}
+	}
+}
+
+func TestAddedServerIsExplained(t *testing.T) {
+	r := swappedRig(t, "server", "server")
+	r.put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
+	if said := r.ExplainAddedServer(t.Context()); said != "" {
+		t.Errorf("with a datastore: %s", said)
+	}
+	r.must(os.RemoveAll(r.underRoot(r.Datastore)))
+	if said := r.ExplainAddedServer(t.Context()); !strings.Contains(said, "https://100.64.0.1:6443") || !strings.Contains(said, "leave") {
+		t.Errorf("without one: %q", said)
+	}
+}
+
+func TestPlanDeparture(t *testing.T) {
+	reinstall := func(role, config string) func(*rig) {
+		return func(r *rig) {
+			r.uninstallK3s()
+			r.installK3s(role)
+			r.put(r.k3sConfigFile(), config)
+		}
+	}
+	deleteDatastore := func(r *rig) { r.must(os.RemoveAll(r.underRoot(r.Datastore))) }
+	fence := func(r *rig) { r.put(r.Data+"/fence.json", `{"operation": "op"}`) }
+	const joins = "server: https://100.64.0.2:6443\ntoken: new\n"
+
+	for _, tt := range []struct {
+		why, installed, present string
+		do                      func(*rig)
+		want                    Departure
+	}{
+		{"a voter", "server", "server", func(r *rig) { r.systemd.running[serverUnit] = true },
+			Departure{Unit: serverUnit, IsServer: true, Runs: true}},
+		{"no K3s", "agent", "server", (*rig).uninstallK3s, Departure{IsNew: true}},
+		{"a first server without its datastore", "server", "server", deleteDatastore,
+			Departure{Unit: serverUnit, IsServer: true, FoundsCluster: true}},
+		{"a promoted host without its datastore", "agent", "server", deleteDatastore, Departure{Unit: serverUnit, IsServer: true}},
+		{"a new first server", "server", "agent", reinstall("server", "cluster-init: true\n"),
+			Departure{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true}},
+		{"a new server that joins", "server", "server", reinstall("server", joins), Departure{Unit: serverUnit, IsServer: true, IsNew: true}},
+		{"a new agent", "agent", "server", reinstall("agent", joins), Departure{Unit: k3sAgentUnit, IsNew: true, ChangesRole: true}},
+		{"a new first server beside an agent that finds no cluster", "server", "agent", func(r *rig) {
+			reinstall("server", "cluster-init: true\n")(r)
+			r.systemd.running[k3sAgentUnit] = true
+		}, Departure{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true, Stop: k3sAgentUnit}},
+		{"in a swap", "server", "server", fence, Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true}},
+		{"rebooted in a swap", "server", "server", func(r *rig) { fence(r); r.systemd.running[k3sAgentUnit] = true },
+			Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true, Stop: k3sAgentUnit}},
+	} {
+		r := swappedRig(t, tt.installed, tt.present)
+		tt.do(r)
+		got, err := r.PlanDeparture(t.Context())
+		if diff := cmp.Diff(tt.want, got); diff != "" || err != nil {
+			t.Errorf("%s: %v\n%s", tt.why, err, diff)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package standby
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+
+	"suffrage/internal/base/advice"
+)
+
+// ReleaseK3s gives K3s's units back as a leave does, before Suffrage's package is removed. The fence's drop-ins would
+// outlast K3s's uninstall script, and refuse a later K3s while no program can say why. The host stays in its fleet, and
+// the next Prepare takes the units again.
+func (h Host) ReleaseK3s(ctx context.Context, dry bool) (did []string, err error) {
+	m, err := h.readManifest()
+	if err != nil || m == nil || h.K3s == nil {
+		return nil, err
+	}
+	unlock, err := h.lockManifest()
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+
+	h = h.keepingK3sRole()
+	if err := h.checkNoDiskIsMissing(ctx); err != nil {
+		return nil, err
+	}
+	role, err := h.presentRole(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("standby: %w", err)
+	}
+	handover, afterReload, err := h.planK3sHandover(ctx, m, role, true)
+	if err != nil {
+		return nil, fmt.Errorf("standby: %w", err)
+	}
+	restore, _ := h.planRestoreSome(m, h.isK3sDropIn) // the manifest keeps them for the next Prepare
+	todo := slices.Concat(handover, h.planK3sDataHandover(role), h.planK3sCleanup(ctx, role), restore, afterReload)
+
+	if !dry {
+		m.K3sReleased = true
+		if err := h.saveManifest(m); err != nil {
+			return nil, err
+		}
+	}
+	return applyActions(ctx, todo, dry)
+}
+
+// keepingK3sRole returns a copy of the host on which K3s stays in its present role.
+func (h Host) keepingK3sRole() Host {
+	k3s := *h.K3s
+	h.K3s, k3s.Stays = &k3s, true
+	return h
+}
+
+// checkNoDiskIsMissing refuses to change K3s's role while its settings are still in place, because nobody confirms the
+// package's script. K3s's uninstall script would have deleted them too.
+func (h Host) checkNoDiskIsMissing(ctx context.Context) error {
+	d, err := h.PlanDeparture(ctx)
+	if err == nil && d.IsNew && d.ChangesRole && h.exists(h.additionsFolder()) {
+		return fmt.Errorf("nothing was changed: K3s on %s has no data in %s, and perhaps its disk is not mounted", h.Entry.Name, h.K3s.DataDir)
+	}
+	return err
+}
+
+// isK3sDropIn reports whether a file is a drop-in of one of K3s's units.
+func (h Host) isK3sDropIn(file string) bool {
+	return slices.ContainsFunc(h.k3sUnitNames(), func(unit string) bool { return file == dropInPath(unit, path.Base(file)) })
+}
+
+// checkRoleIsUnchanged refuses to take K3s's units again if K3s has got another role since ReleaseK3s. The fence would
+// give it the old one at its next start.
+func (h Host) checkRoleIsUnchanged(ctx context.Context) error {
+	m, err := h.readManifest()
+	if err != nil || m == nil || !m.K3sReleased || h.K3s == nil {
+		return err
+	}
+	s, err := h.readK3sState(ctx)
+	if err != nil {
+		return fmt.Errorf("standby: prepare: %w", err)
+	}
+	role, err := h.keepingK3sRole().presentRole(ctx)
+	if err != nil {
+		return fmt.Errorf("standby: prepare: %w", err)
+	}
+
+	isServer, wasServer := role.unit == h.serverUnitName(), s.Fence == ""
+	if isServer == wasServer && !h.IsInOtherCluster() {
+		return nil
+	}
+	return advice.Errorf("nothing was changed: K3s on %s has got another role or cluster while Suffrage was not installed\n  → %s",
+		h.Entry.Name, h.adviseLeaving())
+}
