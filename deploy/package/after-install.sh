@@ -57,7 +57,9 @@ fi
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 # An agent does not start if the drop-ins of an older version lack a line that it needs.
-if [ -e /var/lib/suffrage-standby/manifest.json ] && systemctl is-enabled --quiet suffrage-agent; then
+# After a removal of the package, K3s's units lack the guards against a second cluster.
+manifest=/var/lib/suffrage-standby/manifest.json
+if [ -e $manifest ] && { systemctl is-enabled --quiet suffrage-agent || grep -q '"k3s_released"' $manifest; }; then
 	suffrage standby prepare >/dev/null || echo "suffrage: this host may lack something new. To see what, run: sudo suffrage standby check" >&2
 fi
 invoke=systemctl

@@ -20,6 +20,8 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 for dir in /etc/suffrage /etc/suffrage-run /var/lib/suffrage /var/lib/suffrage-procedure; do
 	[ ! -d $dir ] || rmdir $dir 2>/dev/null || echo "suffrage: $dir stays, with what is in it"
 done
-if [ -e /var/lib/suffrage-standby/manifest.json ]; then
+if grep -qs '"k3s_released"' /var/lib/suffrage-standby/manifest.json; then
+	echo "suffrage: K3s keeps its present role. This host is still in its fleet. To take it out, install the package again, and run: sudo suffrage leave"
+elif [ -e /var/lib/suffrage-standby/manifest.json ]; then
 	echo "suffrage: what 'suffrage standby prepare' changed on this host stays too. To undo it, install the package again, run 'sudo suffrage standby remove', and remove the package."
 fi

@@ -32,3 +32,9 @@ if runs suffrage-endpoint.socket; then
 fi
 systemctl disable --quiet --now suffrage-address suffrage-authority suffrage-controller suffrage-agent
 systemctl disable --quiet suffrage-member
+
+# Without the program, the fence in K3s's units would refuse a later K3s, and nothing could say why.
+if [ -e /etc/systemd/system/suffrage-agent.service.d/suffrage.conf ]; then
+	suffrage standby remove --for-package ||
+		echo "suffrage: K3s's units keep Suffrage's drop-ins. To remove them, install the package again, and run: sudo suffrage leave" >&2
+fi
