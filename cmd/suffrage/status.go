@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/hostconfig"
 	"suffrage/internal/owner/recovery"
 	"suffrage/internal/owner/unfinished"
@@ -33,7 +34,8 @@ queries etcd and the agents directly, so it works even when the controller is do
 A K3s agent asks the agent of a server instead.
 
 It names the commands that were interrupted on this host. It forgets a join or a
-host replace once the fleet shows its result.
+host replace once the fleet shows its result. If Suffrage refuses to start a
+K3s without data on this host, it says why.
 
 After suffrage init, it ends with what is still to set up: marks, a placement, a
 backup key and notifications.
@@ -47,7 +49,7 @@ writes fail. Beside a second cluster, 4, 5 and 6 stay as they are.`,
 		Args:    cobra.NoArgs,
 	}
 	tell := c.Flags().Bool("exit-code", false, "exit with 1, 4, 5 or 6 if etcd fails or is at risk")
-	warned := false // the output has named the interrupted root commands
+	warned := false // the output has named this host's own trouble
 	show := withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
 		ctx, cancel := f.Preload(c.Context())
 		defer cancel()
@@ -70,7 +72,7 @@ writes fail. Beside a second cluster, 4, 5 and 6 stay as they are.`,
 		s.SetSetup(l, hostconfig.OwnSecrets(f.Settings))
 		s.SetAuthority(authority(l.Inputs.View))
 		recovery.ForgetFinished(ctx, f.Settings, l.Inputs)
-		s.WarnFirst(unfinished.DescribeInterrupted(configPath(c)))
+		s.WarnFirst(describeLocalTrouble(c))
 		warned = true
 		if err := printResult(c, s, s.Print); err != nil {
 			return err
@@ -88,12 +90,17 @@ writes fail. Beside a second cluster, 4, 5 and 6 stay as they are.`,
 		if err == nil || warned {
 			return err
 		}
-		if interrupted := unfinished.DescribeInterrupted(configPath(c)); len(interrupted) > 0 { // a half installed host has no status, and this says why
-			return fmt.Errorf("%w\n  → %s", err, strings.Join(interrupted, "\n  → "))
+		if trouble := describeLocalTrouble(c); len(trouble) > 0 { // a half installed host has no status, and this says why
+			return fmt.Errorf("%w\n  → %s", err, strings.Join(trouble, "\n  → "))
 		}
 		return err
 	}
 	return c
+}
+
+// describeLocalTrouble names the interrupted root commands, and a start of K3s that Suffrage refuses. It needs no fleet.
+func describeLocalTrouble(c *cobra.Command) []string {
+	return slices.Concat(unfinished.DescribeInterrupted(configPath(c)), hostcheck.ExplainRefusedStart(c.Context(), configPath(c)))
 }
 
 // statusExitCode speaks only of etcd, and not of Suffrage's own trouble. A second cluster turns 0 into 1.

@@ -113,6 +113,9 @@ func (w *agentWiring) wireK3s(datastore *disk.Datastore) agent.K3sOptions {
 		return agent.K3sOptions{}
 	}
 	here := machine.NewStandby(s, w.roster)
+	if !container.Inside() {
+		w.addTask(refusalLogger{localFencedK3s{s, here}, writeToUnitJournal, w.log}.Run)
+	}
 	return agent.K3sOptions{
 		Version: here.K3sVersion(), Started: here.K3sStarted, Bundle: here.K3sBundle, DatabaseSize: s.DatabaseSize,
 		Problems: w.wireK3sChecks(here),

@@ -1,0 +1,24 @@
+package hostcheck
+
+import (
+	"context"
+	"time"
+)
+
+// refusalTimeout leaves time to ask the other hosts, and keeps a silent systemd from delaying status for long.
+const refusalTimeout = 8 * time.Second
+
+// ExplainRefusedStart says why Suffrage keeps this host's K3s from starting. It returns nil if it does not.
+func ExplainRefusedStart(ctx context.Context, path string) []string {
+	h, err := LoadStandby(path)
+	if err != nil {
+		return nil // every command reports wrong settings
+	}
+	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
+	defer cancel()
+
+	if text := h.ExplainRefusedStart(ctx); text != "" {
+		return []string{text}
+	}
+	return nil
+}
