@@ -54,7 +54,7 @@ containerLogMaxSize: 1Gi
 . /run/flannel/subnet.env
 exec /usr/lib/cni/bridge <<END
 {"cniVersion": "1.0.0", "name": "cbr0", "type": "bridge", "isDefaultGateway": true, "hairpinMode": true,
- "mtu": $FLANNEL_MTU, "ipam": {"type": "host-local", "subnet": "${FLANNEL_SUBNET%.*}.0/24"}}
+ "forceAddress": true, "mtu": $FLANNEL_MTU, "ipam": {"type": "host-local", "subnet": "${FLANNEL_SUBNET%.*}.0/24"}}
 END
 `,
 }
