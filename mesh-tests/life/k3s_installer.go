@@ -47,8 +47,7 @@ func (l *life) tryStart(h *host, line string) {
 	h.followed = append(h.followed, advised[0].line)
 	r := l.obey(advised[0])
 
-	// The command names the unit to start, or else the journal does. That may be the one of the other role.
-	h.nextStart = "systemctl start " + h.k3sUnit
+	// The advice has started K3s, perhaps in the other role, or it names the unit to start.
 	next := slices.Concat(hintsOf(h, r.printed), advised[1:])
 	if i := slices.IndexFunc(next, func(a hint) bool { return strings.Contains(a.line, "systemctl start ") }); i >= 0 {
 		h.nextStart = strings.TrimPrefix(next[i].line, "sudo ")
@@ -77,11 +76,24 @@ func (l *life) awaitRefusal(h *host, since time.Time) (advised []hint, refused b
 		all, err := h.sh(script)
 		journal = k3sOwnLine.ReplaceAllString(all, "")
 		refused = refusedStart.MatchString(journal)
-		advised = slices.DeleteFunc(hintsOf(h, journal), func(a hint) bool { return runs(a.line, readOnly...) })
+		advised = findWaysOn(h, journal)
 		return cmp.Or(err, failIf(refused && len(advised) == 0, "it names no command"))
 	})
 	l.transcribe("%s$ %s\n%s[error: %v]", h.Name(), script, journal, err)
 	return advised, refused
+}
+
+// findWaysOn returns the commands in a refusal that change something. Those for a reinstalled host come first, because
+// these steps have no other trouble.
+func findWaysOn(h *host, printed string) []hint {
+	var hints []hint
+	for _, line := range unwrap(printed) {
+		if strings.Contains(line, "was reinstalled") {
+			hints = append(hints, hintsOf(h, line)...)
+		}
+	}
+	hints = append(hints, hintsOf(h, printed)...)
+	return slices.DeleteFunc(hints, func(a hint) bool { return runs(a.line, readOnly...) })
 }
 
 func (l *life) typeAndObey(h *host, line string) result { return l.obey(hint{advice{line: line}, h}) }
@@ -101,7 +113,7 @@ func (l *life) obey(a hint, refused ...string) result {
 	r := l.enter(h, a.line, nil)
 	l.note("%s: exit code %d", what, r.code)
 	if !r.ok() {
-		next := slices.DeleteFunc(hintsOf(h, r.printed), func(a hint) bool { return runs(a.line, readOnly...) })
+		next := findWaysOn(h, r.printed)
 		if len(next) == 0 {
 			l.giveUp(adviceWorks, "%s fails, and names no way on: %s", what, lastLines(r.printed, 8))
 			return r

@@ -177,7 +177,7 @@ func (h *lifeHost) installKubectl() {
 
 // StageK3s also puts back the lab's files in K3s's data directory, which the uninstall script deletes.
 func (h *lifeHost) StageK3s() {
-	h.m.run("ln", "-sf", h.lab.programs+"/k3s", "/usr/local/bin/k3s") // all hosts share one copy in memory
+	h.m.run("install", h.lab.programs+"/k3s", "/usr/local/bin/k3s") // the agent's sandbox could not follow a link
 	h.installKubectl()
 	for path, content := range kubeletFiles {
 		if strings.HasPrefix(path, "/var/lib/rancher/") {
