@@ -183,6 +183,7 @@ func (l *life) restart(a args) {
 	if typed := l.recover(whileBusy); len(typed) > 0 {
 		l.violate(restartWorks, "the fleet needed the owner: %q", typed)
 	}
+	l.checkPodWrites()
 	l.checkWrites()
 	l.ownOutage = false
 	l.clients.record()

@@ -24,6 +24,7 @@ func (l *life) startWorkloads(server *host) {
 		manifests = l.lab.Writers
 	}
 	l.put(server, file, manifests, 0o600)
+	l.podsChecked = time.Now()
 	l.must(within(kubernetesStart, func() error {
 		_, err := server.sh("kubectl apply -f " + file)
 		return err
@@ -62,7 +63,7 @@ func (h *host) findLookupAfter(since time.Time) error {
 }
 
 // checkPodWrites waits until the pod on each host has written through the API server. Unless the test has stopped the
-// cluster, some pod must have written every now and then during the step.
+// cluster, some pod must have written every now and then since the last check.
 func (l *life) checkPodWrites() {
 	if !l.setup.has(installer) {
 		return
@@ -74,7 +75,7 @@ func (l *life) checkPodWrites() {
 		var writes []podWrite
 		err := within(kubernetesStart, func() error {
 			log, err := h.sh("cat /var/log/pods/default_client-write-*/client/*.log")
-			writes = parsePodWrites(log, l.began)
+			writes = parsePodWrites(log, l.podsChecked)
 			isNew := func(w podWrite) bool { return w.failure == "" && w.began.After(since) }
 			return cmp.Or(err, failIf(!slices.ContainsFunc(writes, isNew), "its log ends with: %s", lastLines(log, 1)))
 		})
@@ -84,7 +85,8 @@ func (l *life) checkPodWrites() {
 		all = append(all, writes...)
 	}
 
-	failed, gap := summarizePodWrites(all, l.began)
+	failed, gap := summarizePodWrites(all, l.podsChecked)
+	l.podsChecked = time.Now()
 	l.note("%d of %d writes of pods have failed, and the longest time without one was %s", failed, len(all), gap.Round(time.Second/10))
 	if gap > maxGap && !l.ownOutage {
 		l.violate(quorumKept, "no pod could write for %s", gap.Round(time.Second))

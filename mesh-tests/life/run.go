@@ -39,6 +39,7 @@ type life struct {
 	ahead                 atomic.Int64 // how far the weeks have moved all clocks, in nanoseconds
 	clockMoved            atomic.Bool  // since the last count of what grows
 	adopted               atomic.Bool  // K3s has moved to Suffrage's etcd
+	podsChecked           time.Time    // the writes of pods are judged up to then
 	lastJoin              time.Time
 	regrows               bool // it was restored, so its target follows the hosts that join
 	findings              []string
