@@ -36,6 +36,8 @@ type K3s struct {
 	// Address is this host's in the host list, and Others are those of the other hosts.
 	Address netip.Addr
 	Others  []netip.Addr
+	// FleetCA returns the CA certificates of the fleet's cluster, or nil if they are unknown. It may be nil.
+	FleetCA func() []byte
 }
 
 // Facts are what the caller can find out. The zero Facts need neither the network nor the datastore.

@@ -115,7 +115,9 @@ func (k K3s) probeServers(ctx context.Context, in *additions.Inputs, f Facts) {
 		}
 		return
 	}
-	if in.Role == additions.Agent && present == "" {
+
+	// An agent with a server of the owner finds the others by itself.
+	if in.Role == additions.Agent && present == "" && owner.Text != "" {
 		return
 	}
 	k.findServerToJoin(ctx, in, f, voters)
@@ -126,10 +128,13 @@ func (k K3s) findServerToJoin(ctx context.Context, in *additions.Inputs, f Facts
 	owners := in.Owner.Last("server").Text
 	_, ours := in.Present.Find("server")
 	check := func(ctx context.Context, server string) error {
-		if server == "" {
+		switch server {
+		case "":
 			return errNoServer
+		case owners:
+			return k.checkCluster(ctx, f, server)
 		}
-		return k.checkCluster(ctx, f, server)
+		return k.checkFoundServer(ctx, f, server)
 	}
 
 	var ownersErr, oursErr error

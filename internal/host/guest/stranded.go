@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"net"
@@ -132,7 +133,7 @@ func (k K3s) findUnknownServer(ctx context.Context, cache serverCache, f Facts) 
 	}
 	unknown := slices.DeleteFunc(listURLs(fleet, others), func(server string) bool { return slices.Contains(known, server) })
 	return findFirst(ctx, unknown, func(ctx context.Context, server string) error {
-		if err := k.checkCluster(ctx, f, server); err != nil {
+		if err := k.checkFoundServer(ctx, f, server); err != nil {
 			return err
 		}
 		return f.CheckAPI(ctx, server)
@@ -149,4 +150,29 @@ func (k K3s) checkCluster(ctx context.Context, f Facts, server string) error {
 		return fmt.Errorf("%s %w", server, errOtherCluster)
 	}
 	return err
+}
+
+// checkFoundServer is checkCluster for a server that the owner has not named. A reinstalled K3s knows no CA, so Suffrage
+// sends it only to the fleet's cluster.
+func (k K3s) checkFoundServer(ctx context.Context, f Facts, server string) error {
+	if k.FleetCA == nil || k.exists(k.Paths.DataDir, "agent", "server-ca.crt") {
+		return k.checkCluster(ctx, f, server)
+	}
+	ca, err := f.FetchCA(ctx, server)
+	if err == nil && IsOtherCluster(k.FleetCA(), ca) {
+		return fmt.Errorf("%s %w", server, errOtherCluster)
+	}
+	return err
+}
+
+// IsOtherCluster reports whether the fleet's CAs are known, and none of them is in ca. A rotation keeps the old root.
+func IsOtherCluster(fleetCA, ca []byte) bool {
+	isKnown := false
+	for block, rest := pem.Decode(fleetCA); block != nil; block, rest = pem.Decode(rest) {
+		if bytes.Contains(ca, bytes.TrimSpace(pem.EncodeToMemory(block))) {
+			return false
+		}
+		isKnown = true
+	}
+	return isKnown
 }

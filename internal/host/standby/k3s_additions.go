@@ -14,6 +14,10 @@ import (
 func (h Host) Guest(ctx context.Context) (k guest.K3s, err error) {
 	k = guest.K3s{Name: h.Entry.Name, Data: h.Data, Twin: h.TwinUnit(), Address: h.Entry.Address, Others: h.Others,
 		Paths: distro.Paths{DataDir: h.K3s.DataDir, ConfigDir: h.K3s.ConfigDir}}
+	k.FleetCA = func() []byte {
+		ca, _ := h.readFleetCluster()
+		return ca
+	}
 	k.Server, err = h.readK3sUnit(ctx, h.serverUnit())
 	if err == nil && h.K3s.AgentUnit != "" {
 		k.Agent, err = h.readK3sUnit(ctx, host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true})
