@@ -2,6 +2,7 @@ package membership
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -494,14 +495,14 @@ func (f *fleet) apply(line string) error {
 	case "dropped": // dropped HOST...: K3s or the owner has removed their members after an operation, and their servers are stopped
 		f.in.Operations = append(f.in.Operations, Operation{ID: "op-earlier", Ended: ago("48h"), Out: "h0", OutMember: "m-h0",
 			Outcome: Completed, ClusterID: v.ClusterID, MembersBefore: v.memberIDs(), MembersAfter: v.memberIDs()})
+		var errs []error
 		for _, m := range v.Members {
-			f.apply("server " + m.Host + " voter running datastore")
+			errs = append(errs, f.apply("server "+m.Host+" voter running datastore"))
 		}
 		for _, host := range w[1:] {
-			f.apply("removed " + host)
-			f.apply("server " + host + " stopped")
-			f.apply("holds " + host + " " + host)
+			errs = append(errs, f.apply("removed "+host), f.apply("server "+host+" stopped"), f.apply("holds "+host+" "+host))
 		}
+		return errors.Join(errs...)
 	case "datastore-dir": // datastore-dir HOST DIR
 		f.host(arg(1)).Facts.Server.DatastoreDir = arg(2)
 	case "closed": // closed AGO OUTCOME: the open operation ended, with the members that are listed now

@@ -155,7 +155,7 @@ func renderAdditions(place additions.Place, list additions.List) ([]byte, error)
 
 // writeRecord stores a record if it has changed. It keeps the fields of later releases.
 func writeRecord(f fileStore, name string, r any) error {
-	old, _ := os.ReadFile(f.pathOf(name)) //nolint:errcheck // ReadAdditions has checked it
+	old, _ := os.ReadFile(f.pathOf(name)) // ReadAdditions has checked it
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(old, &fields) // a damaged record is replaced
 	known, err := json.Marshal(r)

@@ -116,7 +116,7 @@ func (u K3sUnit) Bundle(configDir, dataDir string) (Bundle, error) {
 	if err != nil {
 		return Bundle{}, err
 	}
-	record, _ := readCarriedRecord(u.underRoot(configDir)) //nolint:errcheck // without it, carried lists count as unknown
+	record, _ := readCarriedRecord(u.underRoot(configDir)) // without it, carried lists count as unknown
 
 	s := r.settings
 	c := u.newCollector(s, dataDir)
@@ -149,7 +149,7 @@ func (u K3sUnit) newCollector(s Settings, dataDir string) *collector {
 	c.Items = map[string]Item{}
 
 	// The digests must not help to guess a weak secret. So their key is one that K3s generated.
-	c.macKey, _ = readSmallFile(u.underRoot(filepath.Join(c.serverDir, "tls", "server-ca.key"))) //nolint:errcheck // an agent has none
+	c.macKey, _ = readSmallFile(u.underRoot(filepath.Join(c.serverDir, "tls", "server-ca.key"))) // an agent has none
 	return c
 }
 

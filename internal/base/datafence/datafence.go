@@ -34,7 +34,8 @@ Then stop K3s's agent, because a host cannot run both roles, and start the serve
   %s
   %s
   %s
-`, advice.Sudo("systemctl disable --now %s", agent), advice.Sudo("rm -f %s", files), advice.Sudo("systemctl enable --now %s", server)).Plain()
+`, advice.Sudo("systemctl disable --now %s", agent), advice.Sudo("rm -f %s", files),
+		advice.Sudo("systemctl enable --now %s", server)).Plain()
 }
 
 // text has K3s's usual units and paths. A leave rewords it for the host.

@@ -30,7 +30,8 @@ func (h *sandboxHost) listAbsentHost(name, address string) {
 	ca, caErr := identity.LoadAuthority(s.AuthorityDir())
 	must(h.t, listErr, caErr)
 
-	absent := identity.RosterHost{Name: name, Address: netip.MustParseAddr(address), Port: identity.DefaultPort, Fingerprint: identity.Fingerprint{1}}
+	absent := identity.RosterHost{Name: name, Address: netip.MustParseAddr(address), Port: identity.DefaultPort}
+	absent.Fingerprint = identity.Fingerprint{1}
 	list.Hosts, list.Number = append(slices.Clone(list.Hosts), absent), list.Number+1
 	signed, err := ca.SignList(*list)
 	must(h.t, err)

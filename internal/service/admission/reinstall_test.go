@@ -79,14 +79,14 @@ func (f *reinstalledFleet) confirm(h identity.RosterHost) error {
 	return err
 }
 
-func (f *reinstalledFleet) wantRefusal(n Newcomer, code Code, want Reason) *Refused {
+func (f *reinstalledFleet) wantRefusal(n Newcomer, code Code, want Reason) Refused {
 	f.t.Helper()
 	_, err := n.Join(f.t.Context(), code)
 	refusal, _ := errors.AsType[*Refused](err)
 	if refusalReason(err) != want || !hasKey(f.List().Hosts, f.old.Fingerprint) {
 		f.t.Fatalf("got %v, want the refusal %s and the old key on the list", err, want)
 	}
-	return refusal
+	return *refusal
 }
 
 func TestReinstalledServerGetsANewKey(t *testing.T) {
