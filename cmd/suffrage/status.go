@@ -49,7 +49,7 @@ writes fail. Beside a second cluster, 4, 5 and 6 stay as they are.`,
 		Args:    cobra.NoArgs,
 	}
 	tell := c.Flags().Bool("exit-code", false, "exit with 1, 4, 5 or 6 if etcd fails or is at risk")
-	warned := false // the output has named this host's own trouble
+	warned := false // the output has named the interrupted root commands
 	show := withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
 		ctx, cancel := f.Preload(c.Context())
 		defer cancel()
@@ -72,7 +72,7 @@ writes fail. Beside a second cluster, 4, 5 and 6 stay as they are.`,
 		s.SetSetup(l, hostconfig.OwnSecrets(f.Settings))
 		s.SetAuthority(authority(l.Inputs.View))
 		recovery.ForgetFinished(ctx, f.Settings, l.Inputs)
-		s.WarnFirst(describeLocalTrouble(c))
+		s.WarnFirst(unfinished.DescribeInterrupted(configPath(c)))
 		warned = true
 		if err := printResult(c, s, s.Print); err != nil {
 			return err
@@ -87,20 +87,18 @@ writes fail. Beside a second cluster, 4, 5 and 6 stay as they are.`,
 			return err
 		}
 		err := show(c, args)
+		if refusal := hostcheck.ExplainRefusedStart(c.Context(), configPath(c)); refusal != "" { // it needs no fleet
+			fmt.Fprintf(c.ErrOrStderr(), "\n%s\n", refusal)
+		}
 		if err == nil || warned {
 			return err
 		}
-		if trouble := describeLocalTrouble(c); len(trouble) > 0 { // a half installed host has no status, and this says why
-			return fmt.Errorf("%w\n  → %s", err, strings.Join(trouble, "\n  → "))
+		if interrupted := unfinished.DescribeInterrupted(configPath(c)); len(interrupted) > 0 { // a half installed host has no status, and this says why
+			return fmt.Errorf("%w\n  → %s", err, strings.Join(interrupted, "\n  → "))
 		}
 		return err
 	}
 	return c
-}
-
-// describeLocalTrouble names the interrupted root commands, and a start of K3s that Suffrage refuses. It needs no fleet.
-func describeLocalTrouble(c *cobra.Command) []string {
-	return slices.Concat(unfinished.DescribeInterrupted(configPath(c)), hostcheck.ExplainRefusedStart(c.Context(), configPath(c)))
 }
 
 // statusExitCode speaks only of etcd, and not of Suffrage's own trouble. A second cluster turns 0 into 1.

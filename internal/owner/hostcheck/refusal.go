@@ -8,17 +8,13 @@ import (
 // refusalTimeout leaves time to ask the other hosts, and keeps a silent systemd from delaying status for long.
 const refusalTimeout = 8 * time.Second
 
-// ExplainRefusedStart says why Suffrage keeps this host's K3s from starting. It returns nil if it does not.
-func ExplainRefusedStart(ctx context.Context, path string) []string {
+// ExplainRefusedStart says why Suffrage keeps this host's K3s from starting. It returns "" if it does not.
+func ExplainRefusedStart(ctx context.Context, path string) string {
 	h, err := LoadStandby(path)
 	if err != nil {
-		return nil // every command reports wrong settings
+		return "" // every command reports wrong settings
 	}
 	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
 	defer cancel()
-
-	if text := h.ExplainRefusedStart(ctx); text != "" {
-		return []string{text}
-	}
-	return nil
+	return h.ExplainRefusedStart(ctx)
 }
