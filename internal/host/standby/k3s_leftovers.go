@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/host/guest"
 	"suffrage/membership/host"
@@ -118,10 +119,12 @@ func (h Host) listStayingFiles(ctx context.Context, r k3sRole, hasEtcd bool) ([]
 
 // renderOtherRoleGuard returns the drop-in that keeps K3s from starting in the role that it does not have.
 func (h Host) renderOtherRoleGuard(r k3sRole) shippedFile {
-	first, files := "first check that the other servers keep a quorum, and remove the etcd member of this host", h.markerFile()
+	// K3s's agent does not start with a server's settings.
+	first := "first remove the etcd member of this host while the others keep a quorum, and give the agent a present server"
+	files := h.markerFile() + " " + filepath.Join(h.K3s.ConfigDir, "*suffrage*.yaml")
 	if r.other == h.serverUnitName() {
 		first = "first set server: and token: in " + h.k3sConfigFile() + ", so that K3s joins the cluster"
-		files += " " + filepath.Join(h.Datastore, "member")
+		files = h.markerFile() + " " + datafence.Path(h.Datastore)
 	}
 	fill := strings.NewReplacer(usualK3sDataDir, h.K3s.DataDir, "@PRESENT@", r.unit, "@FIRST@", first, "@FILES@", files)
 	return shippedFile{path: dropInPath(r.other, roleDropIn), content: fill.Replace(readEmbedded("k3s/left-other.conf"))}

@@ -136,6 +136,9 @@ func TestOwnerChangesTheRoleByHand(t *testing.T) {
 
 		r.typeCommands(steps)
 		r.wantBoot(tt.installed, steps)
+		if tt.installed == "agent" && r.exists(r.K3s.ConfigDir+"/99-suffrage.yaml") {
+			t.Error("K3s's agent gets a server's settings")
+		}
 		if starts, _ := r.start(roleUnits[otherRole(tt.installed)]); starts || datafence.IsSet(r.underRoot(r.Datastore)) {
 			t.Errorf("%+v: the old role starts by hand (%t), or the fence is still set", tt, starts)
 		}
@@ -252,14 +255,26 @@ func TestPackageReturns(t *testing.T) {
 	})
 }
 
-// Nobody confirms the package's script, so it never takes a missing disk for a new K3s.
-func TestPurgeWhileTheDiskIsNotMounted(t *testing.T) {
+// Nobody confirms the package's scripts, so they never take a missing disk for a new K3s.
+func TestPackageWhileTheDiskIsNotMounted(t *testing.T) {
 	r := swappedRig(t, "agent", "server")
 	r.must(os.Rename(r.underRoot(r.K3s.DataDir), r.underRoot("/disk")))
 	r.wantBoot("", "without its disk")
 	if _, err := r.ReleaseK3s(t.Context(), false); err == nil || !strings.Contains(err.Error(), "not mounted") {
-		t.Errorf("it says %v", err)
+		t.Errorf("a removal says %v", err)
+	}
+	if _, err := r.Prepare(t.Context(), false); err == nil || !strings.Contains(err.Error(), "not mounted") {
+		t.Errorf("an upgrade says %v", err)
 	}
 	r.must(os.Rename(r.underRoot("/disk"), r.underRoot(r.K3s.DataDir)))
 	r.wantBoot("server", "with its disk")
+}
+
+// An upgrade prepares the host unattended, also between the steps of K3s's restore.
+func TestRestoreAndPlaybookAreNoUninstall(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	r.must(os.RemoveAll(r.underRoot(r.K3s.ConfigDir)))
+	r.must(os.RemoveAll(r.underRoot(r.K3s.DataDir + "/server/db")))
+	r.prepare()
+	r.wantBoot("server", "after the upgrade")
 }

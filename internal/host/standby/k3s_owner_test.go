@@ -3,7 +3,6 @@ package standby
 import (
 	"os"
 	"os/exec"
-	"path"
 	"regexp"
 	"strings"
 	"testing"
@@ -115,7 +114,7 @@ func (r *rig) start(unit string, variables ...string) (starts bool, journal stri
 	}
 
 	for _, line := range append(r.unitLines(unit, "ExecCondition="), r.unitLines(unit, "ExecStartPre=/bin/sh")...) {
-		line = strings.NewReplacer("$$", "$", "%n", unit, "%H", r.Entry.Name).Replace(line)
+		line = strings.NewReplacer("$$", "$", "%n", unit, "%H", r.Entry.Name, byHand.program, "/not/installed").Replace(line)
 		if strings.HasPrefix(line, " -c") {
 			line = "/bin/sh" + line
 		}
@@ -151,9 +150,7 @@ func (r *rig) typeCommands(text string) {
 		case words[0] == "systemctl" && words[2] == "--now":
 			r.must(r.systemd.Enable(r.t.Context(), words[3], words[1] == "enable"))
 		case words[0] == "rm" && words[1] == "-f":
-			for _, file := range words[2:] {
-				r.must(os.RemoveAll(path.Join(r.Root, file)))
-			}
+			r.must(exec.CommandContext(r.t.Context(), "sh", "-c", hostPath.ReplaceAllString(command, "${1}"+r.Root+"$2")).Run())
 		default:
 			r.t.Fatalf("the owner cannot type %q", command)
 		}

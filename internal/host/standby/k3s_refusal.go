@@ -1,10 +1,8 @@
 package standby
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/pem"
 	"net"
 	"net/url"
 	"path/filepath"
@@ -12,6 +10,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
+	"suffrage/internal/host/guest"
 	"suffrage/membership/host"
 )
 
@@ -37,7 +36,7 @@ func (h Host) FindClusterServer(ctx context.Context) (found ClusterServer) {
 		server := ClusterServer{cmp.Or(h.Names[address], address.String()), "https://" + net.JoinHostPort(address.String(), port)}
 		asked.Go(func() {
 			ca, err := h.FetchCA(ctx, server.URL)
-			if err == nil && !isOtherCluster(fleetCA, ca) {
+			if err == nil && !guest.IsOtherCluster(fleetCA, ca) {
 				first.Do(func() { found = server })
 				cancel()
 			}
@@ -51,7 +50,7 @@ func (h Host) FindClusterServer(ctx context.Context) (found ClusterServer) {
 func (h Host) IsInOtherCluster() bool {
 	fleetCA, _ := h.readFleetCluster()
 	own, err := readSmallFile(h.underRoot(filepath.Join(h.K3s.DataDir, "server", "tls", "server-ca.crt")))
-	return err == nil && isOtherCluster(fleetCA, own)
+	return err == nil && guest.IsOtherCluster(fleetCA, own)
 }
 
 // readFleetCluster returns the CAs and the port of the fleet's cluster. They are in Suffrage's kubeconfig, which outlasts
@@ -66,18 +65,6 @@ func (h Host) readFleetCluster() (ca []byte, port string) {
 		return cfg.CAData, host.K3sPort
 	}
 	return cfg.CAData, cmp.Or(server.Port(), host.K3sPort)
-}
-
-// isOtherCluster reports whether the fleet's CAs are known, and none of them is in ca. A rotation keeps the old root.
-func isOtherCluster(fleetCA, ca []byte) bool {
-	isKnown := false
-	for block, rest := pem.Decode(fleetCA); block != nil; block, rest = pem.Decode(rest) {
-		if bytes.Contains(ca, bytes.TrimSpace(pem.EncodeToMemory(block))) {
-			return false
-		}
-		isKnown = true
-	}
-	return isKnown
 }
 
 // NoClusterServer tells the owner what to check before a host gives up its cluster.
@@ -144,7 +131,7 @@ func (h Host) ExplainFencedUnit(ctx context.Context) (string, error) {
 	case s.isLosingVote():
 		next = advice.Textf("An operation is taking its vote. To follow that, run: %s", advice.Run("suffrage operations list"))
 	case s.isNew():
-		next = h.adviseReturning(ctx)
+		next = h.adviseReturning(ctx, allowed)
 	case runs, allowed == "":
 		next = advice.Textf("Nothing needs doing. To change the role, move a vote (docs/4-operate/votes.md)")
 	default:
@@ -154,13 +141,18 @@ func (h Host) ExplainFencedUnit(ctx context.Context) (string, error) {
 		refused, h.Entry.Name, role, next, h.adviseLeaving()).String(), nil
 }
 
-// adviseReturning says how a host without K3s's data returns to the fleet's cluster.
-func (h Host) adviseReturning(ctx context.Context) advice.Text {
+// adviseReturning says how a host without K3s's data returns to the fleet's cluster. unit runs the role that it has there.
+func (h Host) adviseReturning(ctx context.Context, unit string) advice.Text {
 	server := h.FindClusterServer(ctx)
 	if server.Host == "" {
 		return advice.Textf("%s", NoClusterServer)
 	}
-	return advice.Textf("%s serves this fleet's cluster. To join it again, run: %s", server.Host, advice.Sudo("suffrage standby prepare"))
+
+	join := advice.Sudo("systemctl start %s", unit)
+	if h.hasLostK3sFolders() || h.lacksMarker(unit) {
+		join = prepareCommand
+	}
+	return advice.Textf("%s serves this fleet's cluster. To join it again, run: %s", server.Host, join)
 }
 
 // ExplainRefusedStart says why an installed K3s cannot start on this host, and what to type. It returns "" if Suffrage
@@ -175,7 +167,7 @@ func (h Host) ExplainRefusedStart(ctx context.Context) string {
 	}
 
 	if r := h.newRole(s.Fence == ""); s.isNew() && h.isInstalled(r.other) && !h.isInstalled(r.unit) {
-		text, _ := h.ExplainFencedUnit(ctx) //nolint:errcheck // the same state was just read
+		text, _ := h.ExplainFencedUnit(ctx) // the same state was just read
 		return text
 	}
 

@@ -127,6 +127,7 @@ func TestPlanDeparture(t *testing.T) {
 		}
 	}
 	deleteDatastore := func(r *rig) { r.must(os.RemoveAll(r.underRoot(r.Datastore))) }
+	unmount := func(r *rig) { r.must(os.RemoveAll(r.underRoot(r.K3s.DataDir))) }
 	fence := func(r *rig) { r.put(r.Data+"/fence.json", `{"operation": "op"}`) }
 	const joins = "server: https://100.64.0.2:6443\ntoken: new\n"
 
@@ -149,15 +150,31 @@ func TestPlanDeparture(t *testing.T) {
 			reinstall("server", "cluster-init: true\n")(r)
 			r.systemd.running[k3sAgentUnit] = true
 		}, Departure{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true, Stop: k3sAgentUnit}},
-		{"in a swap", "server", "server", fence, Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true}},
+		{"a promoted host without its disk", "agent", "server", unmount,
+			Departure{Unit: k3sAgentUnit, IsNew: true, ChangesRole: true, MayLackDisk: true}},
+		{"the same with two units of the owner", "agent", "server", func(r *rig) {
+			r.installK3s("server")
+			r.put(r.k3sConfigFile(), joins)
+			unmount(r)
+		}, Departure{Unit: serverUnit, IsServer: true, IsNew: true, MayLackDisk: true}},
+		{"a first server in a swap", "server", "server", fence,
+			Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true, FoundsCluster: true}},
+		{"another server in a swap", "server", "server", func(r *rig) { fence(r); r.put(r.k3sConfigFile(), joins) },
+			Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true}},
 		{"rebooted in a swap", "server", "server", func(r *rig) { fence(r); r.systemd.running[k3sAgentUnit] = true },
-			Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true, Stop: k3sAgentUnit}},
+			Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true, FoundsCluster: true, Stop: k3sAgentUnit}},
 	} {
 		r := swappedRig(t, tt.installed, tt.present)
 		tt.do(r)
 		got, err := r.PlanDeparture(t.Context())
 		if diff := cmp.Diff(tt.want, got); diff != "" || err != nil {
 			t.Errorf("%s: %v\n%s", tt.why, err, diff)
+		}
+
+		// Nobody confirms the package's script.
+		needsOwner := got.MayLackDisk || got.IsLosingVote || got.FoundsCluster && !got.IsNew
+		if _, err := r.ReleaseK3s(t.Context(), true); (err != nil) != needsOwner {
+			t.Errorf("%s: the package's removal says %v", tt.why, err)
 		}
 	}
 }

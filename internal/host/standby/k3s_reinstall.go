@@ -113,10 +113,19 @@ func (h Host) planRepair(ctx context.Context, uid, gid int) (p repairPlan, err e
 			"  → If this host stays without K3s: %s", problem.Text, advice.Sudo("suffrage leave"))
 	}
 
-	becomesAgent, err := h.isVoterLeftAsAgent(ctx)
+	s, err := h.readK3sState(ctx)
 	if err != nil {
 		return p, err
 	}
+
+	// A marker below the mount point would keep the twin from starting once the disk is back.
+	if h.mayLackDisk(s) && h.newRole(s.isServer()).isTwin {
+		return p, advice.Errorf("nothing was changed: K3s on %s has no data in %s, but it was not uninstalled\n"+
+			"  → If that disk is not mounted, mount it\n  → If the data are gone for good, run: %s\n  → Then run the same command again",
+			h.Entry.Name, h.K3s.DataDir, advice.Sudo("rm -r %s", h.additionsFolder()))
+	}
+
+	becomesAgent := h.isVoterLeftAsAgent(s)
 	if becomesAgent {
 		p.retire = []action{{change{}, "make this host a standby, because its datastore is gone and K3s is to run as an agent",
 			func(ctx context.Context) error { return h.makeStandby(ctx, uid, gid) }}}
@@ -138,23 +147,17 @@ func (h Host) planRepair(ctx context.Context, uid, gid int) (p repairPlan, err e
 
 // isVoterLeftAsAgent reports whether Suffrage takes this host for a voter, although only K3s's agent can run here. The
 // owner has installed that role, or a removal has fenced the host and could not finish.
-func (h Host) isVoterLeftAsAgent(ctx context.Context) (bool, error) {
-	s, err := h.readStanding()
-	if err != nil {
-		return false, err
+func (h Host) isVoterLeftAsAgent(s k3sState) bool {
+	if s.serverRuns {
+		return false
 	}
-	isRunning, _, err := h.isServerRunning(ctx)
-	if err != nil || isRunning {
-		return false, err
-	}
-
 	if s.Fence != "" {
-		return s.Role == host.Voter && !s.Datastore, nil
+		return s.Role == host.Voter && !s.Datastore
 	}
 
-	// A disk that is not mounted hides the datastore too, but it leaves K3s's settings in place.
-	wasWiped := !s.Datastore && h.isMissing(h.additionsFolder())
-	return wasWiped && h.TwinUnit() == h.serverUnitName(), nil
+	// A disk that is not mounted leaves K3s's settings in place. A restore and a playbook leave its certificates.
+	wasUninstalled := s.isNew() && h.isMissing(h.additionsFolder())
+	return wasUninstalled && h.TwinUnit() == h.serverUnitName()
 }
 
 // makeStandby fences a host that has no datastore, and records its new role.

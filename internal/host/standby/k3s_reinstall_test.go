@@ -162,7 +162,9 @@ func TestPrepareFencesNoVoterWhoseDiskIsNotMounted(t *testing.T) {
 	for installed, moved := range map[string]string{host.K3sServer: "", host.K3sAgent: host.Voter} {
 		r, _ := preparedK3sRig(t, installed, moved)
 		r.must(os.RemoveAll(r.underRoot(r.K3s.DataDir)))
-		r.prepare()
+		if _, err := r.Prepare(t.Context(), false); (err != nil) != (moved != "") { // only a promoted host needs the marker
+			t.Errorf("installed as %s: prepare says %v", installed, err)
+		}
 		if err := host.Fenced(r.underRoot(r.Data)); err != nil {
 			t.Errorf("installed as %s: %v", installed, err)
 		}

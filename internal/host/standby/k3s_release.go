@@ -24,7 +24,7 @@ func (h Host) ReleaseK3s(ctx context.Context, dry bool) (did []string, err error
 	defer unlock()
 
 	h = h.keepingK3sRole()
-	if err := h.checkNoDiskIsMissing(ctx); err != nil {
+	if err := h.checkNeedsNoConfirmation(ctx); err != nil {
 		return nil, err
 	}
 	role, err := h.presentRole(ctx)
@@ -36,7 +36,7 @@ func (h Host) ReleaseK3s(ctx context.Context, dry bool) (did []string, err error
 		return nil, fmt.Errorf("standby: %w", err)
 	}
 	restore, _ := h.planRestoreSome(m, h.isK3sDropIn) // the manifest keeps them for the next Prepare
-	todo := slices.Concat(handover, h.planK3sDataHandover(role), h.planK3sCleanup(ctx, role), restore, afterReload)
+	todo := slices.Concat(handover, h.planK3sDataHandover(role), h.noteStepDown(), h.planK3sCleanup(ctx, role), restore, afterReload)
 
 	if !dry {
 		m.K3sReleased = true
@@ -54,14 +54,21 @@ func (h Host) keepingK3sRole() Host {
 	return h
 }
 
-// checkNoDiskIsMissing refuses to change K3s's role while its settings are still in place, because nobody confirms the
-// package's script. K3s's uninstall script would have deleted them too.
-func (h Host) checkNoDiskIsMissing(ctx context.Context) error {
+// checkNeedsNoConfirmation refuses what only the owner may decide, because nobody confirms the package's script. The
+// drop-ins then stay. A K3s that was installed anew is the owner's decision already.
+func (h Host) checkNeedsNoConfirmation(ctx context.Context) error {
 	d, err := h.PlanDeparture(ctx)
-	if err == nil && d.IsNew && d.ChangesRole && h.exists(h.additionsFolder()) {
+	switch {
+	case err != nil:
+		return err
+	case d.MayLackDisk:
 		return fmt.Errorf("nothing was changed: K3s on %s has no data in %s, and perhaps its disk is not mounted", h.Entry.Name, h.K3s.DataDir)
+	case d.IsLosingVote:
+		return fmt.Errorf("nothing was changed: an operation is taking the vote of %s", h.Entry.Name)
+	case d.FoundsCluster && !d.IsNew:
+		return fmt.Errorf("nothing was changed: K3s on %s has no datastore, and would start a second cluster", h.Entry.Name)
 	}
-	return err
+	return nil
 }
 
 // isK3sDropIn reports whether a file is a drop-in of one of K3s's units.

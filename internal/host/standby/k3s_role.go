@@ -2,6 +2,7 @@ package standby
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 
@@ -127,7 +128,10 @@ type Departure struct {
 	IsServer, ChangesRole bool
 	// IsLosingVote says that an operation has fenced the server, and has not retired it.
 	IsLosingVote bool
-	// FoundsCluster says that K3s's next start would make a new cluster.
+	// MayLackDisk says that K3s has no data, but still has the settings that Suffrage added for a new role. K3s's uninstall
+	// script would have deleted both.
+	MayLackDisk bool
+	// FoundsCluster says that K3s's next start would make a new cluster, or the first one after its member's removal.
 	FoundsCluster bool
 }
 
@@ -143,7 +147,7 @@ func (h Host) PlanDeparture(ctx context.Context) (Departure, error) {
 	}
 
 	d := Departure{Unit: r.unit, IsNew: r.isNew, IsServer: r.unit == h.serverUnitName(), IsLosingVote: s.isLosingVote()}
-	d.ChangesRole = d.IsServer != s.isServer()
+	d.ChangesRole, d.MayLackDisk = d.IsServer != s.isServer(), h.mayLackDisk(s)
 	runs, otherRuns := s.agentRuns, s.serverRuns
 	if d.IsServer {
 		runs, otherRuns = otherRuns, runs
@@ -153,29 +157,33 @@ func (h Host) PlanDeparture(ctx context.Context) (Departure, error) {
 		d.Stop = r.other
 	}
 
-	if d.IsServer && !r.isTwin { // the twin refuses such a start by itself
+	keepsDatastore := h.hasUsableDatastore(ctx) && !d.IsLosingVote
+	if d.IsServer && !keepsDatastore && !r.isTwin { // the twin refuses such a start by itself
 		d.FoundsCluster, err = h.wouldFoundCluster(ctx, r)
 	}
 	return d, err
 }
 
-// wouldFoundCluster reports whether K3s's server would start a new cluster with the settings that stay.
+// mayLackDisk is Departure.MayLackDisk.
+func (h Host) mayLackDisk(s k3sState) bool {
+	return s.isNew() && s.Role != "" && h.exists(h.additionsFolder())
+}
+
+// wouldFoundCluster reports whether K3s's server would start a new cluster with the settings that stay, once it has no
+// datastore.
 func (h Host) wouldFoundCluster(ctx context.Context, r k3sRole) (bool, error) {
-	if h.hasUsableDatastore(ctx) {
-		return false, nil
-	}
 	u, err := h.readK3sUnit(ctx, h.serverUnit())
 	if err != nil {
 		return false, err
 	}
 
-	read := u.OwnersSettings
-	if r.moved { // it keeps Suffrage's server
-		read = func(dir string) (host.Settings, error) { return u.Settings(dir) }
-	}
-	s, err := read(h.K3s.ConfigDir)
-	if err != nil {
+	s, ownersErr := u.OwnersSettings(h.K3s.ConfigDir)
+	all, allErr := u.Settings(h.K3s.ConfigDir)
+	if err := errors.Join(ownersErr, allErr); err != nil {
 		return false, err
+	}
+	if r.moved { // it keeps Suffrage's server
+		s["server"] = all["server"]
 	}
 
 	hasOtherStore := s.Last("datastore-endpoint").Value != "" || h.exists(filepath.Join(h.K3s.DataDir, "server", "db", "state.db"))

@@ -19,10 +19,13 @@ func (l *uninstaller) previewK3s(ctx context.Context) (p action.Preview) {
 	if len(l.Remaining) > 0 && l.list != nil {
 		costs = append(costs, l.describeLostCA()...)
 	}
-	if l.k3s.IsLosingVote {
-		costs = append(costs, l.describeOpenOperation()...)
+	if l.k3s.MayLackDisk {
+		costs = append(costs, l.describeMissingDisk()...)
 	}
-	if l.k3s.ChangesRole || l.k3s.FoundsCluster {
+	switch {
+	case l.k3s.IsLosingVote:
+		costs = append(costs, l.describeOpenOperation()...)
+	case l.k3s.ChangesRole, l.k3s.FoundsCluster:
 		costs = append(costs, l.describeNextStart(ctx)...)
 	}
 	for _, line := range costs {
@@ -52,11 +55,24 @@ func (l *uninstaller) describeLostCA() []string {
 	}
 }
 
+// describeMissingDisk says what a host loses if its K3s only seems to be new.
+func (l *uninstaller) describeMissingDisk() []string {
+	return []string{
+		fmt.Sprintf("K3s on %s has no data in %s, but it still has its settings. Suffrage takes it for a new K3s, "+
+			"and removes the settings and the unit that it added for this host's role.", l.s.Host, l.h.K3s.DataDir),
+		"→ If K3s's disk is not mounted, stop here, and mount it",
+	}
+}
+
 // describeOpenOperation says what becomes of a server that is between K3s's two roles.
 func (l *uninstaller) describeOpenOperation() []string {
+	afterwards := "it joins again as a further voter"
+	if l.k3s.FoundsCluster {
+		afterwards = "it makes a new, empty cluster, because it lacks a server or a token to join with"
+	}
 	return []string{
 		fmt.Sprintf("An operation is taking the vote of %s. If the host leaves now, K3s stays a server there. "+
-			"If its etcd member is removed, it joins again as a further voter.", l.s.Host),
+			"Once its etcd member is removed, %s.", l.s.Host, afterwards),
 		fmt.Sprintf("→ If the fleet goes on, wait until the operation has ended: %s", advice.Run("suffrage operations list")),
 	}
 }
