@@ -27,7 +27,7 @@ func (l *life) holdHosts() {
 	answer := ""
 	for answer == "" {
 		time.Sleep(time.Second)
-		text, _ := os.ReadFile(file) //nolint:errcheck // it is missing until the person answers
+		text, _ := os.ReadFile(file) // it is missing until the person answers
 		answer = strings.TrimSpace(string(text))
 	}
 	l.must(os.Remove(file))

@@ -302,7 +302,7 @@ func (l *life) report() {
 func (l *life) saveJournals() {
 	for _, h := range l.hosts {
 		script := "journalctl -q -o short-precise" + when(h.inDocker, "; cat /srv/docker/containers/*/*.log")
-		journal, _ := h.sh(script) //nolint:errcheck // a host that is off has none
+		journal, _ := h.sh(script) // a host that is off has none
 		if err := os.WriteFile(filepath.Join(l.lab.Dir, h.Name()+".log"), []byte(journal), 0o644); err != nil {
 			l.note("the journal of %s is not saved: %v", h.Name(), err)
 		}
