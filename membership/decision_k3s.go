@@ -159,8 +159,11 @@ func (in Inputs) rejoinOrGrowAdvice(target int) advice.Text {
 		return nil
 	}
 
-	return advice.Textf("let %s join again (%s); or give other hosts a vote: %s",
-		joinNames(hosts), rejoinPage, advice.Run("suffrage target %d", target))
+	grow := advice.From(advice.Run("suffrage target %d", target))
+	if in.Policy.isPaused() { // the page on K3s's procedures advises a pause
+		grow = advice.Textf("%s; then: %s", advice.Run("suffrage resume"), grow)
+	}
+	return advice.Textf("let %s join again (%s); or give other hosts a vote: %s", joinNames(hosts), rejoinPage, grow)
 }
 
 // unitConditionCode is distro.UnitCondition. That package imports this one.

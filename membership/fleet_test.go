@@ -496,6 +496,11 @@ func (f *fleet) apply(line string) error {
 		f.in.Operations = append(f.in.Operations, Operation{ID: "op-earlier", Ended: ago("48h"), Out: "h0", OutMember: "m-h0",
 			Outcome: Completed, ClusterID: v.ClusterID, MembersBefore: v.memberIDs(), MembersAfter: v.memberIDs()})
 		var errs []error
+		for _, h := range v.Hosts {
+			if h.Facts.Server == nil && !slices.ContainsFunc(v.Members, func(m Member) bool { return m.Host == h.Name }) {
+				errs = append(errs, f.apply("server "+h.Name+" standby fenced"))
+			}
+		}
 		for _, m := range v.Members {
 			errs = append(errs, f.apply("server "+m.Host+" voter running datastore"))
 		}
