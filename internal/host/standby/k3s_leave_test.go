@@ -136,3 +136,10 @@ func TestLeaveSaysHowToEndAStepDown(t *testing.T) {
 		t.Errorf("it says:\n%s", said)
 	}
 }
+
+// Suffrage's agent restarts when K3s is uninstalled. Between two starts it has no process.
+func TestLeaveStopsAnAgentThatWaitsForItsRestart(t *testing.T) {
+	if said := swappedRig(t, "agent", "agent").leave(); !strings.Contains(said, "stop "+agentUnit) {
+		t.Errorf("it says:\n%s", said)
+	}
+}

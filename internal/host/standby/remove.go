@@ -195,7 +195,8 @@ func (h Host) planStopServices(ctx context.Context, m *manifest) (out []action, 
 			return nil, fmt.Errorf("standby: remove: %w", err)
 		}
 		always := unit == addressUnit || unit == memberUnit && h.EndsCluster
-		if f.Running || always && f.Loaded == "loaded" { // it may be waiting for its next start
+		mayRestart := always && f.Loaded == "loaded" || unit != memberUnit && f.Enabled == "enabled"
+		if f.Running || mayRestart { // it may be waiting for its next start
 			units, leaving := services.Units{Manager: h.Systemd}, services.Server(unit, stop.Confirmed())
 			out = append(out, action{change{}, "stop " + unit, func(ctx context.Context) error { return units.Do(ctx, host.JobStop, leaving) }})
 		}
