@@ -2,6 +2,7 @@ package membership
 
 import (
 	"cmp"
+	"slices"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
@@ -19,73 +20,130 @@ import (
 // While the owner has an open request, only that is planned or refused. Exception: a step up
 // that the request waits for.
 func Decide(in Inputs) Decision {
-	a, refusals := assess(in), checkView(in)
-	if refusals == nil {
-		a.findDestination()
+	a := assess(in)
+
+	// Without a usable view of the cluster, only the hosts can be judged.
+	if refusals := checkView(in); refusals != nil {
+		d := a.judgeHosts()
+		a.completeDecision(&d, refusals)
+		return d
 	}
-	d := Decision{At: in.Now, Mode: in.knownMode(), Voters: len(in.View.Voters()), Shared: a.shared,
-		Verdicts: make([]fitness.Verdict, 0, len(a.names))} // never null in JSON
-	a.collectWarnings(&d)
+
+	// The destination comes first, because standbys are judged against it.
+	a.findDestination()
+	d := a.judgeHosts()
+	d.Destination, d.WithBest = a.describeDestinations()
+	d.FitVoters = a.countFitVoters(d.Verdicts)
+	d.Tolerance = Tolerance(d.Voters, d.FitVoters)
+
+	var refusals []Refusal
+	switch {
+	case in.Open != nil:
+		refusals = a.decideNextStep(&d)
+	case !in.Policy.Distro().MovesVotes:
+		d.Leadership = a.decideLeadership()
+		refusals = a.checkExternalEtcd()
+	default:
+		d.Leadership = a.decideLeadership()
+		refusals = a.decideChange(&d)
+	}
+
+	a.completeDecision(&d, refusals)
+	return d
+}
+
+// judgeHosts begins a decision with the verdicts, the warnings and the open operation.
+func (a *assessment) judgeHosts() Decision {
+	in := &a.in
+	d := Decision{At: in.Now, Mode: in.knownMode(), Voters: len(in.View.Voters()), Shared: a.shared}
 	d.Permitted = in.View.Error == "" && in.isPermitted()
+	if in.Open != nil {
+		d.Operation = new(*in.Open)
+	}
+
+	a.collectWarnings(&d)
+
+	d.Verdicts = make([]fitness.Verdict, 0, len(a.names)) // never null in JSON
 	for _, name := range a.names {
 		d.Verdicts = append(d.Verdicts, a.verdict(name))
 	}
-	if refusals == nil {
-		d.Destination, d.WithBest = a.describeDestinations()
-		d.FitVoters = a.countFitVoters(d.Verdicts)
-		d.Tolerance = Tolerance(d.Voters, d.FitVoters)
-	}
-	switch {
-	case in.Open != nil:
-		op := *in.Open
-		if refusals == nil && in.LeaseTaken() {
-			refusals = guardLeases(in)
-		}
-		if refusals == nil {
-			op, d.Step, refusals = a.advanceOperation()
-		}
-		d.Operation = &op // while one is open, nothing else is decided
-	case refusals == nil && !in.Policy.Distro().MovesVotes: // somebody else changes the votes
-		d.Leadership, refusals = a.decideLeadership(), a.checkGuardTable(clusterGuards, change{kind: Lead}, planning)
-		if in.Request != nil {
-			refusals = []Refusal{rejected(ExternalEtcd, "", "somebody else runs etcd, so Suffrage changes no votes",
-				advice.Textf("add and remove members yourself; to move the leader: %s", advice.Run("suffrage lead HOST")))}
-		}
-	case refusals == nil:
-		d.Leadership = a.decideLeadership()
-		w := a.findWantedChange()
-		c := a.changeForGuards(w)
-		d.Plan, refusals = w.plan, w.refusals
-		if w.kind == Resize { // the target is reached or rejected, so there is no change to check
-			break
-		}
-		refusals = append(refusals, a.checkGuards(c, planning)...)
-		if own := a.checkGuards(c, automatic); in.Request == nil {
-			refusals = append(refusals, own...)
-		} else if d.Plan != nil {
-			d.Warnings = append(d.Warnings, each(own, Refusal.String)...)
-		}
-		if d.Plan != nil && len(refusals) == 0 {
-			d.Plan.because(advice.Textf("%s%s%s", d.Plan.Reason(), a.zoneRiskClause(d.Plan), in.podsClause(d.Plan.LosesAPIServer())))
-			d.Plan.Notes = in.workloadNotes(*d.Plan)
-			a.orderSteps(d.Plan)
+	return d
+}
+
+// decideNextStep gives a decision the next step of the open operation, and returns what delays it. While an operation is
+// open, nothing else is decided.
+func (a *assessment) decideNextStep(d *Decision) []Refusal {
+	if a.in.LeaseTaken() {
+		if refusals := guardLeases(a.in); refusals != nil {
+			return refusals
 		}
 	}
-	if p := d.Plan; p != nil && p.Goal == nil {
+
+	op, step, refusals := a.advanceOperation()
+	d.Operation, d.Step = &op, step
+	return refusals
+}
+
+// checkExternalEtcd returns the refusals for a cluster whose votes somebody else changes.
+func (a *assessment) checkExternalEtcd() []Refusal {
+	if a.in.Request != nil {
+		return []Refusal{rejected(ExternalEtcd, "", "somebody else runs etcd, so Suffrage changes no votes",
+			advice.Textf("add and remove members yourself; to move the leader: %s", advice.Run("suffrage lead HOST")))}
+	}
+	return a.checkGuardTable(clusterGuards, change{kind: Lead}, planning)
+}
+
+// decideChange gives a decision the plan for the wanted change, and returns the refusals against it.
+func (a *assessment) decideChange(d *Decision) []Refusal {
+	w := a.findWantedChange()
+	d.Plan = w.plan
+	if w.kind == Resize { // the target is reached or rejected, so there is no change to check
+		return w.refusals
+	}
+
+	c := a.changeForGuards(w)
+	refusals := slices.Concat(w.refusals, a.checkGuards(c, planning))
+
+	// Some guards stop only the controller. An owner who asks for the change gets a warning.
+	againstAutomatic := a.checkGuards(c, automatic)
+	if a.in.Request == nil {
+		refusals = append(refusals, againstAutomatic...)
+	} else if d.Plan != nil {
+		d.Warnings = append(d.Warnings, each(againstAutomatic, Refusal.String)...)
+	}
+
+	if d.Plan != nil && len(refusals) == 0 {
+		a.completePlan(d.Plan)
+	}
+	return refusals
+}
+
+// completePlan adds a plan's side effects, and puts its steps in order.
+func (a *assessment) completePlan(p *Plan) {
+	p.because(advice.Textf("%s%s%s", p.Reason(), a.zoneRiskClause(p), a.in.podsClause(p.LosesAPIServer())))
+	p.Notes = a.in.workloadNotes(*p)
+	a.orderSteps(p)
+}
+
+// completeDecision sets the kind of a decision, and adds what else the owner should know.
+func (a *assessment) completeDecision(d *Decision, refusals []Refusal) {
+	if d.Plan != nil && d.Plan.Goal == nil {
 		d.Destination, d.WithBest = nil, nil // another change comes first, and the fleet will differ after it
 	}
-	d.conclude(refusals, in)
-	d.K3sProblems = a.findK3sProblems(d)
-	if a.troubles != nil && in.Open == nil && in.Request == nil {
+	d.conclude(refusals, a.in)
+	d.K3sProblems = a.findK3sProblems(*d)
+
+	choosesVoters := a.in.Open == nil && a.in.Request == nil
+	if a.troubles != nil && choosesVoters {
 		if d.WithBest != nil {
-			a.noteBestBlocked(&d)
+			a.noteBestBlocked(d)
 		}
-		a.noteMissedGain(&d)
+		a.noteMissedGain(d)
 	}
+
 	if p := a.planReturnedCleanUp(); p != nil && !d.takesOut(p.Out) {
 		d.Warnings = append(d.Warnings, p.Why)
 	}
-	return d
 }
 
 // wantedChange is a change that the owner or the readings call for, with its own refusals. The guards add
