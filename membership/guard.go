@@ -135,6 +135,8 @@ var gradeGuards = []guard{
 	{[]Code{GradeNotFull, HostNotReady}, "every voter runs a full server, and its Node is Ready", guardGrades,
 		when{idle: planning, swap: exempt(untilStart), grow: untilStart, shrink: exempt(untilStart), stepDown: exempt(untilStart)}},
 	{[]Code{NoTolerance, NoRemovalActor}, "the others can do without the server that restarts", guardRestart, when{stepDown: untilStart}},
+	{[]Code{StartWouldFail}, "the server that stops would start again", guardNextStart,
+		when{stepDown: untilStart, stepUp: untilStart, stop: stopping}},
 }
 
 // fleetGuards look at the readings, the owner's settings and the past.

@@ -29,6 +29,8 @@ var needs = []need{
 	{[]Code{DownOnPurpose}, "it is not in maintenance", untilStart, needNoMaintenance},
 	{[]Code{NoCandidate}, "its agent answers", untilStart | removing, needAgent},
 	{[]Code{NotQualified}, "its own disk, memory and link have been measured", untilStart | removing, needEvidence},
+	// After the start, the soak shows whether its server works.
+	{[]Code{NotQualified}, "its K3s does not crash, and would start", untilStart, needWorkingK3s},
 	// The owner's request ends when the operation begins.
 	{[]Code{NotQualified}, "its datastore would not be in memory, unless the owner names it or the voters' are too",
 		planning, needDurableDisk},

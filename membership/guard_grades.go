@@ -126,6 +126,10 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	if grow := advice.Textf("%s; then: ", advice.Run("suffrage target 3")); len(a.voters) < 3 {
 		up, wait = advice.Textf("%s%s", grow, up), "it waits for a third voter: "
 	}
+	if p := a.in.View.restartProblem(host); p != nil {
+		return owner(GradeNotFull, host, host+" stays etcd-only, because its next start would fail: "+p.Text,
+			advice.Textf("%s; then: %s", p.Next, up))
+	}
 	switch {
 	case op == nil && a.failedAfterStepDown(host) != "":
 		return owner(GradeNotFull, host, host+" was to lose its vote, and operation "+a.failedAfterStepDown(host)+" left it etcd-only", up)

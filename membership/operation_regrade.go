@@ -38,6 +38,8 @@ func (m *stateMachine) nextRegradeAct() (*Act, []Refusal) {
 		return nil, m.refuseUnproven(GradeNotProven, m.op.Regrade, "its grade is not known")
 	case s.Grade != to && m.hasPendingCall():
 		return m.wait(step, "its restart was ordered and may still happen"), nil
+	case s.Grade != to && undoing && m.inputs.View.restartProblem(m.op.Regrade) != nil:
+		return m.finish(Undone, m.op.TurnedBack+m.keptGradeClause(m.op.Regrade, to))
 	case s.Grade != to && undoing:
 		return m.restartWithGrade(step, to, s, m.op.TurnedBack)
 	case s.Grade != to:
@@ -66,6 +68,7 @@ func (m *stateMachine) reasonToUndoRegrade() string {
 	stall := in.Policy.StallTime.Std()
 	automatic := m.op.By == ByController
 	memory := find(m.fleet.ownReadings(host), func(memory fitness.Reading) bool { return memory.Signal == fitness.Memory })
+	problem := in.View.restartProblem(host)
 	switch p := in.Policy.Paused; {
 	case m.op.Change() == StepDown && in.View.host(host).hasUncheckedKubelet():
 		return host + " runs a kubelet, and its agent is too old to check that it starts again"
@@ -83,6 +86,8 @@ func (m *stateMachine) reasonToUndoRegrade() string {
 		}
 	case p != nil && p.Value:
 		return fmt.Sprintf("paused by %s before anything was changed", p.By)
+	case problem != nil:
+		return fmt.Sprintf("%s was not restarted, because its next start would fail: %s; %s", host, problem.Text, problem.Next)
 	case m.sinceStart() > stall:
 		return fmt.Sprintf("nothing could be changed within %s: %s", in.Policy.StallTime, m.op.lastDelay())
 	case automatic && m.op.Change() == StepDown && memory.Band == fitness.Under && memory.Whole():

@@ -18,7 +18,12 @@ import (
 //   - An older agent cannot tell whether the kubelet survives the restart.
 //   - Of two voters, none can restart.
 //   - The only controller may need the API server of its own host.
+//   - A server that would not start again would be lost while it still votes.
 func (in *Inputs) mayStepDown(out string, voters int) bool {
+	if in.View.restartProblem(out) != nil {
+		return false
+	}
+
 	s := in.View.host(out).server()
 	return in.Policy.Distro().Regrades && s != nil && s.Checks != nil && s.Grade == fitness.Full &&
 		voters >= 3 && !slices.Equal(in.Controllers, []string{out})
@@ -43,6 +48,8 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 	case begun && m.isRegradePending(m.op.Out):
 		return m.wait(regradeStep, "its restart was ordered and may still happen"), nil
 	case !s.Running || !m.outgoing.Responding: // it serves nobody
+		return m.removeOutgoing()
+	case m.inputs.View.restartProblem(m.op.Out) != nil: // the problem appeared after an order that had no effect
 		return m.removeOutgoing()
 	case m.hasPendingCall() && (!m.op.Asked.IsZero() || !begun && !m.op.stepBegan("remove").IsZero()):
 		return m.wait("step-down", earlierOrder), nil // a removal that was requested or withdrawn may still happen
@@ -94,22 +101,25 @@ func (m *stateMachine) reviveOutgoing() *Act {
 }
 
 // undoStepDown makes the outgoing server full again, if the operation has stepped it down and is undone.
-// It returns nothing once the server serves. It gives up waiting for that after twice the stall time.
+// It returns nothing once the server serves. It gives up waiting for that after twice the stall time. A server
+// that would not start again stays etcd-only.
 func (m *stateMachine) undoStepDown() (*Act, []Refusal) {
 	if !m.op.wasStepDownOrdered() {
 		return nil, nil
 	}
 	s := m.inputs.View.host(m.op.Out).server()
+	mayRestart := m.inputs.View.restartProblem(m.op.Out) == nil
 	switch {
 	case s == nil:
 		return nil, m.refuseUnproven(GradeNotProven, m.op.Out, "its grade is not known")
 	case s.Grade != fitness.Full && m.isRegradePending(m.op.Out):
 		return m.wait(undoStep, earlierOrder), nil
-	case s.Grade == "" || s.Stepped:
+	case mayRestart && (s.Grade == "" || s.Stepped):
 		return m.restartWithGrade(undoStep, fitness.Full, s, "it keeps its vote, so it runs its API server again")
 	case s.Term < m.op.Term && !slices.Contains(m.op.Unable, m.op.Out):
 		// Once the agent has seen this Term, it refuses an earlier controller's order to step down.
 		return m.beginAct(Unfence, undoStep, m.op.Out, m.op.OutMember, "its grade is as before, and this cancels older orders"), nil
+	case s.Grade == "" || s.Stepped: // the result of the undo names the repair
 	case whyNotServing(s) != "" && m.since(m.op.stepBegan(undoStep)) < 2*m.inputs.Policy.StallTime.Std():
 		return m.wait(undoStep, m.op.Out+" is a full server again, but "+whyNotServing(s)), nil
 	}

@@ -188,6 +188,9 @@ func (m *stateMachine) continueUndo() (*Act, []Refusal) {
 	if m.hasPendingCall() {
 		return m.wait(undoStep, earlierOrder), nil
 	}
+	if m.op.wasStepDownOrdered() {
+		return m.finish(Undone, m.op.TurnedBack+m.keptGradeClause(m.op.Out, fitness.Full))
+	}
 	return m.finish(Undone, m.op.TurnedBack)
 }
 

@@ -48,6 +48,8 @@ func (m *stateMachine) stepDownNewcomer(s *fitness.ServerFacts) *Act {
 		return m.wait(undoStep, "the restart of "+in+" was ordered and may still happen")
 	case !s.Running || !m.incoming.Responding: // it serves nobody
 		return nil
+	case m.inputs.View.restartProblem(in) != nil:
+		return nil
 	case slices.ContainsFunc(others, isSteppedDown), !slices.ContainsFunc(others, m.servesAPI):
 		return nil
 	}

@@ -65,6 +65,13 @@ func (f *fleet) applyPlacement(w []string) error {
 		for _, host := range w[3:] {
 			f.host(host).Facts.MemoryTotal, f.series[reading{fitness.Memory, host, ""}] = size(w[1]), "300x"+w[2]
 		}
+	case "k3s-problem": // k3s-problem HOST CODE|none
+		facts := &f.host(w[1]).Facts
+		facts.K3sProblems = append(facts.K3sProblems, fitness.K3sProblem{Code: w[2], FailsStart: w[2] != "token-ignored",
+			Text: "K3s on " + w[1] + " has the problem " + w[2], Next: "repair K3s on " + w[1]})
+		if w[2] == "none" {
+			facts.K3sProblems = nil
+		}
 	case "opened", "soaking": // the planned swap has its snapshot, or has reached its soak
 		in := f.inputs()
 		p, series := Decide(in).Plan, f.series

@@ -229,6 +229,7 @@ var actions = []action{
 	does(`keep (h\d+) running`, "stability $1 300x0"),
 	does(`free some disk space on (h\d+)`, "free $1 100GiB"),
 	does(`install K3s (v\S+) on (h\d+)`, "k3s-version $2 $1"),
+	does(`repair K3s on (h\d+)`, "k3s-problem $1 none"),
 	does(`upgrade etcd on (h\d+)`, "version $1 3.7.3"),
 	does(`wait a few seconds for an election`, "leader h2"),
 	{regexp.MustCompile(`wait until (h\d+) (?:has been|is) fit`), func(f *fleet, named []string) {

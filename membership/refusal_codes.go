@@ -21,6 +21,8 @@ const (
 	GradeNotFull   Code = "grade-not-full"
 	NoTolerance    Code = "no-tolerance"
 	NoRemovalActor Code = "no-removal-actor"
+	// StartWouldFail: a running K3s server would not start again.
+	StartWouldFail Code = "start-would-fail"
 	// About what the owner asked for.
 	NoGrades Code = "no-grades"
 	// ExternalEtcd: somebody else runs etcd.

@@ -123,6 +123,9 @@ func (r Rollout) Refusals(in Inputs, host string) []Refusal {
 		return refusals
 	}
 	refusals = only(refusals, func(f Refusal) bool {
+		if f.Code == StartWouldFail { // a defragmentation restarts nothing
+			return false
+		}
 		// A member that was silent only because it defragmented has not restarted. To wait for the
 		// comparison of a big database would cost a quarter of an hour for each.
 		defragmented := slices.ContainsFunc(r.Hosts, func(h RolloutHost) bool { return h.Host == f.Subject && h.State == HostDone })

@@ -250,7 +250,8 @@ func (r Rollout) beginNextHost(in Inputs) RolloutStep {
 		return step(MovePass, lacks)
 	}
 	refusals := CanGoDown(in, next.Host, r.ID)
-	if never := find(refusals, func(r Refusal) bool { return r.Code == NoTolerance }); never != nil {
+	needsOwner := func(r Refusal) bool { return r.Code == NoTolerance || r.Code == StartWouldFail }
+	if never := find(refusals, needsOwner); never != nil {
 		return step(MoveStop, never.String()+"; "+never.Next)
 	}
 	if len(refusals) > 0 {

@@ -24,6 +24,8 @@ var newGoNames = map[string]string{
 	"membership/host.Bundle.Lasting": "a carried list has to combine as it does on the servers",
 	"membership.Node.K3sSettings":    "a key of the recorded inputs: status names a setting that only the running K3s still has",
 
+	"membership.StartWouldFail": "a refusal code: a rollout does not begin if it would lose a server",
+
 	"membership/host.UnitFile.Refused": "the agent says in the unit's journal why the fence has refused a start",
 }
 

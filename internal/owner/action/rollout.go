@@ -119,7 +119,10 @@ func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r 
 			continue
 		}
 		if votes {
-			held := slices.DeleteFunc(membership.CanGoDown(in, host, r.ID), func(r membership.Refusal) bool { return r.Code != membership.NoTolerance })
+			held := slices.DeleteFunc(membership.CanGoDown(in, host, r.ID), func(f membership.Refusal) bool {
+				losesServer := f.Code == membership.StartWouldFail && r.Work != membership.Defragment
+				return f.Code != membership.NoTolerance && !losesServer
+			})
 			if len(held) > 0 { // waiting does not help
 				return Refuse(held, in.Now, "nothing was begun: the fleet cannot do without %s", host)
 			}

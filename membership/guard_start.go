@@ -1,0 +1,131 @@
+package membership
+
+import (
+	"slices"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/advice"
+)
+
+// A K3s server can run for months with settings that fail its next start. A restart would then cost a voter. So
+// Suffrage does not restart such a server. It can still lose its vote, because a removal needs no restart.
+
+// These are codes of package distro, which imports this one.
+const (
+	crashingCode   = "k3s-crashing"
+	tokenWrongCode = "token-wrong"
+)
+
+// predictsFailedStart reports whether a problem fails K3s's next start. A crash predicts nothing: a restart, a step down
+// or an upgrade can be its cure.
+func predictsFailedStart(p fitness.K3sProblem) bool { return p.FailsStart && p.Code != crashingCode }
+
+// predictsFailedAgent reports whether a problem also keeps a server from starting as an agent. An agent opens no
+// datastore, so it needs no token for one.
+func predictsFailedAgent(p fitness.K3sProblem) bool {
+	return predictsFailedStart(p) && p.Code != tokenWrongCode
+}
+
+// findK3sProblem returns the first problem of a host's K3s that matches, or nil. The facts of a silent agent are old,
+// and no repair would change them.
+func (h *Host) findK3sProblem(matches func(fitness.K3sProblem) bool) *fitness.K3sProblem {
+	if h == nil || !h.Reachable {
+		return nil
+	}
+	return find(h.Facts.K3sProblems, matches)
+}
+
+// restartProblem returns why a running server would not start again, or nil. A server that is down has nothing to lose.
+func (v View) restartProblem(host string) *fitness.K3sProblem {
+	h := v.host(host)
+	problem := h.findK3sProblem(predictsFailedStart)
+	if problem == nil || v.voterAnswers(host) {
+		return problem
+	}
+
+	crashes := h.findK3sProblem(func(p fitness.K3sProblem) bool { return p.Code == crashingCode }) != nil
+	if s := h.server(); s == nil || !s.Running || crashes {
+		return nil
+	}
+	return problem
+}
+
+// repairK3sAdvice is the next step for a problem of a host's K3s.
+func repairK3sAdvice(p *fitness.K3sProblem) advice.Text {
+	return advice.Textf("%s; to check the repair: %s", p.Next, advice.Run("suffrage status"))
+}
+
+// guardNextStart requires that the server that stops would start again.
+func guardNextStart(a *assessment, c change) []Refusal {
+	if c.leaves == nil {
+		return nil
+	}
+	host := c.leaves.Host
+	p := a.in.View.restartProblem(host)
+	if p == nil {
+		return nil
+	}
+
+	next := repairK3sAdvice(p)
+	if a.in.Open == nil { // an open operation would refuse the swap
+		next = advice.Textf("%s%s", next, a.orSwapAdvice(host))
+	}
+	return []Refusal{owner(StartWouldFail, host, host+" must keep running, because its next start would fail: "+p.Text, next)}
+}
+
+// checkAutomaticSwapOut keeps the controller from stopping a server that would not start again, unless that voter is unfit.
+// If it could not even run pods as an agent, its etcd must be about to fail. The owner may always take its vote.
+func (a *assessment) checkAutomaticSwapOut(voter string) *Refusal {
+	p := a.in.View.restartProblem(voter)
+	if p == nil || a.in.Request != nil || a.mayFail(voter) {
+		return nil
+	}
+
+	detail := voter + " keeps its vote while it is fit, because its next start would fail: " + p.Text
+	if asAgent := a.hosts[voter].findK3sProblem(predictsFailedAgent); asAgent != nil {
+		p, detail = asAgent, voter+" keeps its vote, because it would not start as an agent: "+asAgent.Text
+	} else if a.isLastinglyUnfit(voter) {
+		return nil
+	}
+	return new(owner(StartWouldFail, voter, detail, advice.Textf("%s%s", repairK3sAdvice(p), a.orSwapAdvice(voter))))
+}
+
+// isLastinglyUnfit reports whether a voter has been unfit for a whole window. Memory that is safe does not count.
+func (a *assessment) isLastinglyUnfit(voter string) bool {
+	return slices.ContainsFunc(a.troubles[voter], func(t fitness.Reading) bool {
+		isSafeMemory := t.Signal == fitness.Memory && a.reading(voter, fitness.Memory).Band == fitness.Under
+		return t.Whole() && !isSafeMemory
+	})
+}
+
+// needWorkingK3s requires that the host's K3s neither crashes nor would fail to start.
+func needWorkingK3s(_ *assessment, h *Host, _ vacancy) *Refusal {
+	p := h.findK3sProblem(func(p fitness.K3sProblem) bool { return p.FailsStart })
+	if p == nil {
+		return nil
+	}
+	return new(owner(NotQualified, "", p.Text, repairK3sAdvice(p)))
+}
+
+// failedStartClause continues the reason of a plan whose outgoing server would not start again. Otherwise it returns "".
+func (in Inputs) failedStartClause(p *Plan) string {
+	problem := in.View.restartProblem(p.Out)
+	if problem == nil || p.Dead {
+		return ""
+	}
+	if asAgent := in.View.host(p.Out).findK3sProblem(predictsFailedAgent); asAgent != nil {
+		return "; " + p.Out + " does not step down first, and runs no K3s afterwards until you repair this: " + asAgent.Text
+	}
+	return "; " + p.Out + " does not step down first, so requests to its API server may hang until it stops: " + problem.Text
+}
+
+// keptGradeClause continues the result of an undo that could not restart a server with its former grade. Otherwise it
+// returns "".
+func (m *stateMachine) keptGradeClause(host string, former fitness.Grade) string {
+	p := m.inputs.View.restartProblem(host)
+	if p == nil || m.inputs.View.host(host).Grade() == former {
+		return ""
+	}
+	return advice.Textf("; %s was not made %s again, because its next start would fail: %s; %s; then: %s",
+		host, former, p.Text, p.Next, advice.Run("suffrage regrade %s %s", host, former)).Plain()
+}
