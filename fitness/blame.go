@@ -57,14 +57,15 @@ type Blame struct {
 	// cause, and moving one vote does not help.
 	Hosts []string
 	// Possible are those of Fleet.Own and of every explanation, sorted. If both ends explain a
-	// pair equally well, Hosts has one of them and Possible has both.
+	// pair equally well, Hosts has one of them and Possible has both. It also has both if the
+	// answer depends on a pair that nobody measured.
 	Possible []string
 	// Links are the first explanation, without regard to Fleet.Own. MaybeLinks are the voters
 	// of all explanations. Both are sorted. Slow links may share a cause. A bad disk concerns
 	// its host only.
 	Links, MaybeLinks []string
-	// Certain are the voters that are in every explanation, sorted. A slow pair with one of
-	// them says nothing about the other end.
+	// Certain are the voters that are in every explanation, sorted. Their blame does not rest on
+	// a pair that nobody measured. A slow pair with one of them says nothing about the other end.
 	Certain []string
 	// Suspects are the voters that might be moved. The surest come first, then those that clear
 	// the most pairs, then by name.
@@ -80,6 +81,8 @@ type Blame struct {
 //
 // Trying each voter alone ("would the pairs be fine without it?") is not enough either. With
 // two slow voters of five, no single removal helps.
+//
+// A pair that nobody measured clears neither of its ends: see findDoubtful.
 //
 // An unfit disk or memory does not explain slow pairs: a bad disk slows no ping.
 func Find(f Fleet) Blame {
@@ -114,6 +117,15 @@ func Find(f Fleet) Blame {
 	b.Links = covers[0].names(voters)
 	b.MaybeLinks = some.names(voters)
 	b.Hosts = (own | best).names(voters)
+
+	doubtful := f.findDoubtful(voters, slow, every)
+	every &^= doubtful
+	for i := range voters {
+		if doubtful.contains(i) {
+			some |= slow[i]
+		}
+	}
+
 	b.Possible = (own | some).names(voters)
 	b.Certain = every.names(voters)
 	for i, v := range voters {
@@ -138,6 +150,48 @@ func Find(f Fleet) Blame {
 		return x.Clears > y.Clears
 	})
 	return b
+}
+
+// findDoubtful returns those of the blamed voters whose blame rests on pairs that nobody measured.
+//
+// If three of five voters are slow and their agents are silent, only the two fast ones report slow pairs. Those two
+// are then the smallest explanation. So a blamed voter must also be in every explanation if the unmeasured pairs are
+// slow, or the witnesses must blame it.
+func (f Fleet) findDoubtful(voters []string, slow []voterSet, blamed voterSet) (doubtful voterSet) {
+	if blamed == 0 || f.Fast == nil {
+		return 0
+	}
+
+	atWorst := f.addUnmeasuredPairs(voters, slow)
+	if slices.Equal(atWorst, slow) {
+		return 0
+	}
+
+	for _, cover := range smallestCovers(atWorst) {
+		doubtful |= blamed &^ cover
+	}
+	for i, v := range voters {
+		if doubtful.contains(i) && f.askWitnesses(v, slow[i].names(voters)) == "witnesses" {
+			doubtful &^= 1 << i
+		}
+	}
+	return doubtful
+}
+
+// addUnmeasuredPairs returns the slow pairs, together with those that are not known to be fast. It leaves out the
+// voters without a slow pair, because nothing speaks against them.
+func (f Fleet) addUnmeasuredPairs(voters []string, slow []voterSet) []voterSet {
+	all := slices.Clone(slow)
+	for i := range voters {
+		for j := i + 1; j < len(voters); j++ {
+			bothInvolved := slow[i] != 0 && slow[j] != 0
+			if bothInvolved && !f.Fast(voters[i], voters[j]) {
+				all[i] |= 1 << j
+				all[j] |= 1 << i
+			}
+		}
+	}
+	return all
 }
 
 // askWitnesses finds out whether voter v or the other ends of its slow pairs are at fault. A host that does

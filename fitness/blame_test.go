@@ -64,6 +64,12 @@ func TestFind(t *testing.T) {
 		{5, "ab bc cd", "", nil, "a c", "a b c d", "", "b:order:2 c:order:2 a:order:1 d:order:1", "a path: the middle clears more"},
 		{5, "ab cd wb", "", nil, "a c", "a b c d", "", "b:witnesses:1 c:order:1 d:order:1", "two pairs, one of them settled"},
 		{7, "ab ac ad ae af ag", "", nil, "a", "a", "a", "a:pairs:6", "a star"},
+		{3, "ab ac", "bc", nil, "a", "a b c", "", "a:order:2 b:order:1 c:order:1", "b and c may both be slow"},
+		{3, "ab ac wb wc", "bc", nil, "a", "a b c", "", "b:witnesses:1 c:witnesses:1", "a witness finds that they are"},
+		{3, "ab ac wa", "bc", nil, "a", "a", "a", "a:pairs:2", "a witness finds that they are not"},
+		{5, "ab ac ad ae", "bc", nil, "a", "a", "a", "a:pairs:4", "a is to blame, whatever b and c would measure"},
+		{5, "ac ad ae bc bd be wc wd we", "cd ce de", nil, "a b", "a b c d e", "",
+			"c:witnesses:2 d:witnesses:2 e:witnesses:2", "three of five are slow and silent"},
 	} {
 		b := Find(fleetOf(tt.voters, tt.slow, tt.unmeasured, tt.own...))
 		got := []string{strings.Join(b.Hosts, " "), strings.Join(b.Possible, " "), strings.Join(b.Certain, " "), formatSuspects(b)}
@@ -125,6 +131,11 @@ func tryEveryRemoval(f Fleet) (smallest [][]string) {
 func TestFindAgreesWithTryingEveryRemoval(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f, slow := drawFleet(t)
+		isFast := f.Fast
+		f.Fast = func(a, b string) bool { // every pair of voters is measured
+			return isFast(a, b) || !slices.Contains(f.Others, a) && !f.Slow(a, b)
+		}
+
 		b := Find(f)
 		sets := tryEveryRemoval(f)
 		for _, v := range f.Voters {
@@ -164,6 +175,30 @@ func TestFindAgreesWithTryingEveryRemoval(t *testing.T) {
 		}
 		if len(b.Pairs) > 0 && len(b.Suspects) == 0 {
 			t.Errorf("slow %q: nobody is suspected", slow)
+		}
+	})
+}
+
+// Some voters are slow to everybody, and nobody measures the pairs among them. However many they are, no other
+// voter is certainly to blame.
+func TestFindNeverConvictsAFastVoter(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		voters := rapid.IntRange(2, 7).Draw(t, "voters")
+		bad := rapid.SliceOfDistinct(rapid.SampledFrom(strings.Split("abcdefg"[:voters], "")), rapid.ID).Draw(t, "bad")
+
+		f := fleetOf(voters, "", "")
+		f.Others = f.Others[:rapid.IntRange(0, 2).Draw(t, "witnesses")]
+		f.Slow = func(a, b string) bool { return slices.Contains(bad, a) != slices.Contains(bad, b) }
+		f.Fast = func(a, b string) bool { return !slices.Contains(bad, a) && !slices.Contains(bad, b) }
+
+		b := Find(f)
+		for _, v := range b.Certain {
+			if !slices.Contains(bad, v) {
+				t.Errorf("%v are slow, and %s is certainly to blame", bad, v)
+			}
+		}
+		if len(b.Pairs) > 0 && len(b.Suspects) == 0 {
+			t.Errorf("%v are slow, and nobody is suspected", bad)
 		}
 	})
 }

@@ -72,9 +72,7 @@ func (k *checker) whyUnfounded(r membership.Refusal, p *Controller) (lacks strin
 	case membership.DiskSpace, membership.VersionSkew, membership.NotQualified:
 		hasCause = h != nil && h.Spoilt != ""
 	case membership.NoTolerance:
-		// A known fault: if most voters are slow and their agents are silent, a fast one can get the blame.
-		unheard := c.countVoters(func(h *Host) bool { return h.Bad && isSilent(h) })
-		hasCause = h != nil && (h.isShortOfMemory() || h.Bad || unheard > len(c.Voters())/2)
+		hasCause = h != nil && (h.isShortOfMemory() || h.Bad)
 	case membership.ManyUnfit:
 		hasCause = c.countVoters(func(h *Host) bool { return h.Bad }) > 1
 	case membership.MembershipChanged:

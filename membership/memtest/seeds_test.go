@@ -72,7 +72,7 @@ var failedOnceInK3s = map[int64]string{
 	227:  "nothing: the same, in case the draws of that seed change",
 	140:  "nothing: a host is removed in its sleep there, and retires itself",
 
-	4575459851: "three of five voters were slow and silent, and the model saw no cause for blaming a fast one",
+	4575459851: "three of five voters were slow and silent, and a refusal blamed a fast one",
 }
 
 // simulate runs one seed and gives what it found, and how its operations ended.
