@@ -59,3 +59,9 @@ func (m *stateMachine) outgoingSleeps() bool {
 	return m.op.isSwapStored() && m.silentFor(m.op.Out) > asleepTime &&
 		!m.outgoing.Responding && m.since(m.outgoing.Since) > asleepTime
 }
+
+// outgoingMayHaveWoken reports whether the outgoing host's etcd answers while its agent reports no fence. If the
+// removal was announced in its sleep, it has none, and its API server runs again.
+func (m *stateMachine) outgoingMayHaveWoken() bool {
+	return m.op.isSwapStored() && m.outgoing.Responding && m.serverOf(m.op.Out) == nil
+}

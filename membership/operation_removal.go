@@ -40,6 +40,9 @@ func (m *stateMachine) removeOutgoing() (*Act, []Refusal) {
 	case removal != nil && s != nil && !fenced:
 		m.op.Asked = time.Time{}
 		return m.beginAct(WithdrawRemoval, step, m.op.Out, m.op.OutMember, "its fence is gone"), nil
+	case removal != nil && removal.Held && m.outgoingMayHaveWoken():
+		m.op.Asked = time.Time{}
+		return m.beginAct(WithdrawRemoval, step, m.op.Out, m.op.OutMember, "its etcd answers, but "+m.whyServerUnknown(m.op.Out)), nil
 	case removal != nil && removal.Refused != "" && m.outgoingSleeps():
 		// An undo would wait for the host to wake up, and four would vote all night.
 		m.op.Asked = time.Time{}

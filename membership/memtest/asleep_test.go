@@ -83,6 +83,30 @@ func TestSleeperThatWakesBeforeItsRemovalStepsDown(t *testing.T) {
 	}
 }
 
+// The removal of a sleeper is announced. Then the host wakes up without its agent, and its API server runs again.
+func TestEverySleeperThatWakesWithoutItsAgentIsAwaited(t *testing.T) {
+	s := newSim(1, 3, 2)
+	s.useK3s()
+	s.Host("h5").Agent = false // it may have clients, so a removal is announced first
+	h, slept, woke := s.Host("h3"), false, 0
+
+	endsWith(t, s, "map[completed:1]", func(round int) {
+		switch {
+		case !slept && len(s.Voters()) == 4:
+			s.noteFault(h, "it falls asleep")
+			h.Gone, slept = true, true
+		case woke == 0 && s.Removals["h3"] != nil:
+			s.noteFault(h, "it wakes up without its agent")
+			h.Gone, h.Agent, woke = false, false, round
+		case woke > 0 && round == woke+10:
+			if !s.votesOn(h) || s.Removals["h3"] != nil {
+				t.Errorf("the swap did not wait for the agent\n%s", s.Trace(60))
+			}
+			s.maybeRepair(h, 1)
+		}
+	})
+}
+
 func TestUndoneSwapIsForgotten(t *testing.T) {
 	s := newSim(1, 3, 1)
 	h, stored := s.Host("h3"), false

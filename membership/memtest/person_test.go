@@ -24,6 +24,7 @@ func rebootSeeds(most int) (seeds []int64) {
 		1087,      // a shrink removed the one voter that the owner wanted to keep
 		819605150, // the undo of a removal waited for a dead host, and the model's owner did not follow the advice
 		280495293, // K3s promoted a learner during the removal of a dead voter, and the model forbade that removal
+		770000126, // a host woke up without its agent while its removal was announced, and that removal was requested
 	)
 }
 
