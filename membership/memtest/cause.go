@@ -69,8 +69,12 @@ func (k *checker) whyUnfounded(r membership.Refusal, p *Controller) (lacks strin
 			}
 		}
 		hasCause = n >= 2
-	case membership.DiskSpace, membership.VersionSkew, membership.NotQualified:
+	case membership.DiskSpace, membership.VersionSkew:
 		hasCause = h != nil && h.Spoilt != ""
+	case membership.NotQualified:
+		hasCause = h != nil && (h.Spoilt != "" || h.failsStart())
+	case membership.StartWouldFail:
+		hasCause = h != nil && h.wouldNotStart()
 	case membership.NoTolerance:
 		hasCause = h != nil && (h.isShortOfMemory() || h.Bad)
 	case membership.ManyUnfit:

@@ -155,6 +155,7 @@ func (s *Sim) injectFaults(y faultRates) {
 	if happens(y.pressed) {
 		s.disturbGrades()
 	}
+	s.disturbStarts()
 	if happens(y.cuts) {
 		s.disturbNetwork()
 	}
@@ -366,6 +367,7 @@ func (s *Sim) endChaos() {
 	s.Logf("calm")
 	s.chaos, s.peopleActive, s.Alarm, s.Policy.Paused = false, false, "", nil
 	s.withdrawRequest()
+	s.repairProblems()
 	s.setMode(membership.Active)
 	clear(s.cut)
 	for _, p := range s.Controllers {

@@ -190,7 +190,7 @@ func (k *checker) checkOutcome(op membership.Operation, by *Caller) {
 		return
 	}
 	if op.Change().Regrades() {
-		k.checkRegradeOutcome(op)
+		k.checkRegradeOutcome(op, by)
 		return
 	}
 	if r := k.c.Removals[op.In]; r != nil && r.Operation == op.ID {
@@ -210,7 +210,7 @@ func (k *checker) checkOutcome(op membership.Operation, by *Caller) {
 		}
 		return
 	}
-	k.checkStepDownUndone(op)
+	k.checkStepDownUndone(op, by)
 	done, gone := k.c.Removed[op.OutMember] || op.Dead && op.OutMember == "", k.c.Member(op.InMember) == nil
 	switch {
 	case k.foreign:
@@ -251,6 +251,9 @@ func (k *checker) checkDecision(p *Controller, in membership.Inputs, d membershi
 		if lacks := k.whyUnfounded(r, p); lacks != "" {
 			k.fail("%s", lacks)
 		}
+	}
+	if d.Plan != nil {
+		k.checkChosen(k.c.Host(d.Plan.In), p.caller())
 	}
 	if d.Plan != nil && in.Open != nil {
 		k.fail("a plan beside the open operation %s", in.Open.ID)
@@ -315,6 +318,10 @@ func (k *checker) checkOrder(h *Host, o control.Order, by *Caller) {
 	}
 	if m := k.c.Member(h.Data); o.Verb == membership.Fence && !h.Fenced {
 		h.fencedDown = m == nil || !k.c.answers(m) || h.answersAt.IsZero() || h.answersAt.After(by.ViewAt) || by.Blind[h.Name]
+		h.spared = h.wasSparedBy(by)
+	}
+	if o.Verb == membership.StartMember && h.Role != "voter" {
+		k.checkChosen(h, by)
 	}
 	if o.Verb == membership.Retire {
 		for _, m := range k.c.Members {

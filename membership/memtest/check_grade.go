@@ -33,6 +33,7 @@ func isUndoneNewcomer(op membership.Operation, h *Host) bool {
 func (k *checker) checkRestart(h *Host, o control.Order) {
 	c, by, op := k.c, k.giver, k.ops[o.Operation]
 	k.checkMayChange("restart of "+h.Name, by)
+	k.checkWouldStart(h, by)
 	if op.Regrade != h.Name && (op.Out != h.Name || op.Dead) && !isUndoneNewcomer(op, h) {
 		k.fail("%s is restarted by operation %s, whose it is not", h.Name, op.ID)
 	}
@@ -91,13 +92,18 @@ func (k *checker) checkAPIServerStopped(h *Host, op membership.Operation) {
 	if k.c.k3s == nil || op.Dead || h.older || h.fencedDown || k.foreign || len(k.c.Voters()) < 3 {
 		return
 	}
-	if h.Running && h.runs == fitness.Full {
+	if h.Running && h.runs == fitness.Full && !h.spared {
 		k.fail("removal of %s is asked for and its API server runs", h.Name)
 	}
 }
 
 // checkStepDownUndone requires that an undone operation has made its outgoing server full again.
-func (k *checker) checkStepDownUndone(op membership.Operation) {
+// Exception: it would not start again.
+func (k *checker) checkStepDownUndone(op membership.Operation, by *Caller) {
+	if h := k.c.Host(op.Out); h != nil && h.wasSparedBy(by) {
+		return
+	}
+
 	regraded := slices.ContainsFunc(op.Steps, func(s membership.StepRecord) bool { return s.Name == "regrade" })
 	if h := k.c.Host(op.Out); regraded && op.Outcome == membership.Undone && (h.settings != fitness.Full || h.Running && h.runs != fitness.Full) {
 		k.fail("operation %s is undone and %s is %s, running as %q", op.ID, h.Name, h.settings, h.runs)
@@ -105,14 +111,17 @@ func (k *checker) checkStepDownUndone(op membership.Operation) {
 }
 
 // checkRegradeOutcome requires that a regrade ends with the grade that its outcome implies, and with the same
-// members. A completed one needs a kubelet.
-func (k *checker) checkRegradeOutcome(op membership.Operation) {
+// members. A completed one needs a kubelet. An undo leaves a server alone that would not start again.
+func (k *checker) checkRegradeOutcome(op membership.Operation, by *Caller) {
 	h := k.c.Host(op.Regrade)
 	want := op.To
 	switch op.Outcome {
 	case membership.Stopped:
 		return
 	case membership.Undone:
+		if h.wasSparedBy(by) {
+			return
+		}
 		want = map[fitness.Grade]fitness.Grade{fitness.Full: fitness.EtcdOnly, fitness.EtcdOnly: fitness.Full}[op.To]
 	}
 	if h.settings != want || h.Running && h.runs != want {

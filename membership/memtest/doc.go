@@ -50,6 +50,8 @@
 //	    is done once; a restore starts none
 //	20  K3s: never fewer ready API servers than    checkAPIServerReplaced, checkAPIServerStopped, checkStepDownUndone
 //	    before a swap; none outlives its member
+//	21  K3s: a server that would not start is      checkWouldStart, checkChosen
+//	    never restarted, and gets no vote
 //
 // A regrade keeps the members, and ends with the right grade and a kubelet (checkRegradeOutcome).
 // An automatic step up comes hours after the step down, unless another voter's swap waits for it (isRegradeDue).

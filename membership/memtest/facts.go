@@ -42,6 +42,7 @@ func (c *Cluster) endpointFacts(h *Host) *fitness.EndpointFacts {
 func (h *Host) reportedFacts() fitness.Facts {
 	f := h.allFacts()
 	f.ShuttingDown, f.System.BootID = h.stopping, h.bootID
+	f.K3sProblems = h.reportedProblems()
 	if h.Ails == mute {
 		f.Server, f.ServerError = nil, "no answer from systemd"
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/distro"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
@@ -52,11 +53,17 @@ type Host struct {
 	misrouted    bool
 	older        bool // its agent reports no checks, and stores no swap
 
+	// problem is the code of what its agent reports about K3s's next start.
+	problem    string
+	problemAt  time.Time // when that last changed
+	repairedAt time.Time // when it last ceased to forbid a restart
+
 	// On disk.
 	Role       string
 	Fenced     bool
 	unproven   bool   // the fence, if there is one
 	fencedDown bool   // its member did not answer when the fence was ordered
+	spared     bool   // it would not have started again when the fence was ordered
 	Data       string // the member whose datastore is in place
 	Aside      []string
 	Seen       uint64 // the highest Term
@@ -178,6 +185,8 @@ func (c *Cluster) startServer(h *Host) {
 	case h.Fenced || h.joining == "" && h.Data == "" && c.k3s == nil:
 		return
 	case h.swap != "" && c.k3s != nil && (h.Data == "" || h.buriedAs == h.Data):
+		return
+	case h.failsStart():
 		return
 	case c.Removed[h.Data] && !h.Gone:
 		c.check.checkRemovedStart(h)
@@ -310,6 +319,9 @@ func (c *Cluster) carryOutOrder(h *Host, o control.Order) error {
 // restartServer stops and starts a host's server, which then takes a while to answer.
 func (c *Cluster) restartServer(h *Host, o control.Order) {
 	c.check.checkRestart(h, o)
+	if h.problem == distro.K3sCrashing {
+		c.setProblem(h, "")
+	}
 	if h.Running && h.runs == fitness.Full {
 		h.apiStoppedAt = c.Now
 	}

@@ -23,6 +23,7 @@ func TestSimulationOfMaintenance(t *testing.T) {
 	}
 	var mu sync.Mutex
 	counts, seeds := map[string]int{}, rebootSeeds(max(60, wanted()/10))
+	withProblems := slices.DeleteFunc(problemSeeds(len(seeds)), func(seed int64) bool { return seed%2 == 0 }) // odd ones have K3s
 	simulateAll(t, func(seed int64) (*Sim, string) {
 		m := simulateMaintenance(t, seed)
 		mu.Lock()
@@ -31,7 +32,7 @@ func TestSimulationOfMaintenance(t *testing.T) {
 			counts[what] += n
 		}
 		return m.Sim, m.failure
-	}, nil, seeds)
+	}, nil, slices.Concat(seeds, withProblems))
 	t.Log(counts)
 	for _, what := range []string{"reboot rollouts", "restart rollouts", "run rollouts", "restored rollouts", "reboots by anna", "reboots by nobody", "swaps"} {
 		if counts[what] < len(seeds)/20 {
@@ -116,6 +117,8 @@ func (m *maintenanceRun) runRounds() {
 		}
 		if m.peopleActive = round < 240; m.peopleActive {
 			m.disturbFleet()
+		} else {
+			m.repairProblems()
 		}
 		m.actAsOwner()
 		if m.runRound(); !m.Quorum() {
@@ -131,6 +134,7 @@ func (m *maintenanceRun) runRounds() {
 }
 
 func (m *maintenanceRun) disturbFleet() {
+	m.disturbStarts()
 	if h := m.randomHost(); m.oneIn(60) {
 		h.Bad, h.BadSince = !h.Bad, m.Now.Add(-time.Hour)
 	}
@@ -212,8 +216,9 @@ func (m *maintenanceRun) reboot(h *Host, by string) {
 	})
 }
 
-// checkMayGoDown checks the real state of the model, not what the caller saw.
-func (m *maintenanceRun) checkMayGoDown(h *Host, downtime string) {
+// checkMayGoDown checks the real state of the model, not what the caller saw. Exception: a problem of K3s that appeared
+// after the caller's last look.
+func (m *maintenanceRun) checkMayGoDown(h *Host, downtime string, by *Caller) {
 	switch d := m.Downtime; {
 	case m.ID != m.recordedID:
 		m.check.fail("%s goes down before the restored cluster is accepted", h.Name)
@@ -224,6 +229,7 @@ func (m *maintenanceRun) checkMayGoDown(h *Host, downtime string) {
 	case m.Lease.Open != nil:
 		m.check.fail("%s goes down while operation %s is open", h.Name, m.Lease.Open.ID)
 	}
+	m.check.checkWouldStart(h, by)
 	for _, other := range m.Hosts {
 		if other != h && m.votesOn(other) && m.unavailable(other) {
 			m.check.fail("%s goes down while %s is down or shutting down", h.Name, other.Name)
@@ -232,7 +238,7 @@ func (m *maintenanceRun) checkMayGoDown(h *Host, downtime string) {
 }
 
 // carryOut is an agent that trusts the orders of a rollout, so it hides no fault of the controller.
-func (m *maintenanceRun) carryOut(h *Host, o control.Order) {
+func (m *maintenanceRun) carryOut(h *Host, o control.Order, by *Caller) {
 	switch {
 	case m.restored:
 		m.check.fail("a restored rollout orders %s on %s", o.Verb, h.Name)
@@ -244,7 +250,7 @@ func (m *maintenanceRun) carryOut(h *Host, o control.Order) {
 	case m.worked[h.Name] && o.Verb != membership.Restart: // a restart leaves no sign, so it may be repeated
 		m.check.fail("%s on %s for the second time", o.Verb, h.Name)
 	}
-	m.checkMayGoDown(h, o.Operation)
+	m.checkMayGoDown(h, o.Operation, by)
 	m.worked[h.Name] = true
 	switch o.Verb {
 	case membership.Reboot:
@@ -298,6 +304,6 @@ func (p *process) maintainHost(ctx context.Context) {
 		m.Logf("%s: %v", p.Name, err)
 		return
 	}
-	m.checkMayGoDown(h, d.ID())
+	m.checkMayGoDown(h, d.ID(), p.caller())
 	m.reboot(h, p.Name)
 }

@@ -147,6 +147,7 @@ func (k *checker) checkHostDown(h *Host, by *Caller) {
 	if !k.c.votesOn(h) {
 		return
 	}
+	k.checkWouldStart(h, by)
 	for _, m := range k.c.Voters() {
 		if m.Host != h.Name && !k.wasHealthy(m, by) {
 			k.fail("%s goes down while %s is not well", h.Name, m.ID)

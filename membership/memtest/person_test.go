@@ -103,6 +103,9 @@ func TestSimulationWithReboots(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			var took atomic.Int64
 			seeds := rebootSeeds(wanted())
+			if f.name == "k3s" {
+				seeds = append(seeds, problemSeeds(len(seeds)/4)...)
+			}
 			simulateAll(t, func(seed int64) (*Sim, string) {
 				s := newSim(seed, []int{3, 5}[seed%2], 2)
 				if f.name == "k3s" {

@@ -137,7 +137,7 @@ func (p *process) Order(_ context.Context, host string, o control.Order) error {
 		h := p.c.Host(host)
 		err := p.c.carryOutOrder(h, o)
 		if err == nil {
-			p.run.carryOut(h, o)
+			p.run.carryOut(h, o, p.caller())
 		}
 		return err
 	})

@@ -37,6 +37,19 @@ func firstSeed() int64 {
 	return 1
 }
 
+// problemSeeds returns so many seeds in which K3s has problems with its next start. It returns none if SUFFRAGE_SEED
+// names the only one to run.
+func problemSeeds(n int) (seeds []int64) {
+	if os.Getenv("SUFFRAGE_SEED") != "" {
+		return nil
+	}
+
+	for i := range n {
+		seeds = append(seeds, firstProblemSeed+firstSeed()+int64(i))
+	}
+	return seeds
+}
+
 // everything reports whether make sim runs as many seeds as it does by default.
 func everything() bool { return wanted() >= 10_000 }
 
@@ -176,6 +189,9 @@ func TestSimulation(t *testing.T) {
 			}
 			for i := range wanted() / 10 {
 				seeds = append(seeds, firstUndoSeed+firstSeed()+int64(i))
+			}
+			if f.name == "k3s" {
+				seeds = append(seeds, problemSeeds(wanted()/4)...)
 			}
 			simulateAll(t, f.simulate, f.kinds, seeds)
 		})

@@ -23,6 +23,7 @@ type Sim struct {
 	Controllers  []*Controller
 	Actor        *Actor
 	rng          *rand.Rand
+	problemRand  *rand.Rand // see newProblemRand
 	people       []*person
 	peopleActive bool // the people want to take hosts down
 	chaos        bool // things go wrong
@@ -39,7 +40,7 @@ func newSim(seed int64, voters, standbys int) *Sim {
 	s := &Sim{Cluster: New(voters, standbys), rng: rand.New(rand.NewSource(seed)), undoes: seed >= firstUndoSeed}
 	s.Policy = membership.Policy{Mode: membership.Active, Target: voters, Maximum: voters + 1, Period: fitness.Duration(300 * time.Millisecond),
 		StallTime: fitness.Duration(time.Minute), Soak: fitness.Duration(15 * time.Second), Limits: fitness.DefaultLimits()}
-	s.Actor = newActor(s.Cluster)
+	s.Actor, s.problemRand = newActor(s.Cluster), newProblemRand(seed)
 	for _, name := range []string{"c1", "c2"} {
 		p := newController(s.Cluster, name)
 		p.operator.Point = func(name string) {
