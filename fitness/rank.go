@@ -19,8 +19,7 @@ type Standing struct {
 	WAL      Figure
 	// Headroom is the available memory above the floor, in bytes.
 	Headroom Figure
-	// Warnings are the signals past their limits that never make a host unfit, with their
-	// figures. It is empty if there are none.
+	// Warnings say what speaks against the host without making it unfit. It is empty if nothing does.
 	Warnings string
 }
 
@@ -42,10 +41,10 @@ func (s Standing) Compare(o Standing, rtt, wal Limit) int {
 	return cmp.Or(
 		cmp.Compare(s.Crowd, o.Crowd),
 		cmp.Compare(s.linkRank(), o.linkRank()),
+		cmp.Compare(min(len(s.Warnings), 1), min(len(o.Warnings), 1)),
 		cmp.Compare(step(s.WorstRTT, rtt.Candidate), step(o.WorstRTT, rtt.Candidate)),
 		cmp.Compare(step(s.WAL, wal.Candidate), step(o.WAL, wal.Candidate)),
 		cmp.Compare(int64(o.Headroom)>>30, int64(s.Headroom)>>30),
-		cmp.Compare(min(len(s.Warnings), 1), min(len(o.Warnings), 1)),
 		cmp.Compare(s.Host, o.Host),
 	)
 }

@@ -25,13 +25,14 @@ func TestRankFirstDifferenceWins(t *testing.T) {
 		{Host: "z", Crowd: 1, Link: Cellular, Relayed: true, WorstRTT: ms(49), WAL: ms(9)},
 		{Host: "y", Crowd: 2, Link: Wired, WorstRTT: ms(49), WAL: ms(9)},
 		{Host: "x", Crowd: 2, Link: Virtual, WorstRTT: ms(48), WAL: ms(9)},
+		{Host: "b", Crowd: 2, Link: Virtual, WorstRTT: ms(1), WAL: ms(1), Headroom: 9 * gib, Warnings: "it needs a reboot"},
 		{Host: "w", Crowd: 2, Link: Wifi, WorstRTT: ms(47), WAL: ms(9)},
 		{Host: "v", Crowd: 2, Link: Cellular, WorstRTT: ms(46), WAL: ms(9)},
 		{Host: "u", Crowd: 2, Link: Wired, Relayed: true, WorstRTT: ms(11), WAL: ms(9)},
 		{Host: "t", Crowd: 2, Link: Wired, Relayed: true, WorstRTT: ms(16), WAL: ms(2.5)},
 		{Host: "s", Crowd: 2, Link: Wired, Relayed: true, WorstRTT: ms(16), WAL: ms(3.5), Headroom: 9 * gib},
 		{Host: "q", Crowd: 2, Link: Wired, Relayed: true, WorstRTT: ms(16), WAL: ms(3.5), Headroom: 8 * gib},
-		// A difference smaller than a step does not count: a warning decides, then the name.
+		// A difference smaller than a step does not count: the name decides.
 		{Host: "r", Crowd: 2, Link: Wired, Relayed: true, WorstRTT: ms(15.1), WAL: ms(3.1), Headroom: 8*gib + 1},
 		{Host: "a", Crowd: 2, Link: Wired, Relayed: true, WorstRTT: ms(15.1), WAL: ms(3.1), Headroom: 8*gib + 1, Warnings: "CPU pressure 80 %"},
 	}

@@ -1,6 +1,7 @@
 package fitness
 
-// Symptoms are the signs of trouble that an agent has seen around its etcd. They only name a cause, and no verdict reads them.
+// Symptoms are the signs of trouble that an agent has seen around its etcd. They name a cause, and count when a
+// host is chosen. No verdict reads them.
 type Symptoms struct {
 	// Span is how far back the counts reach. The pauses and the shares cover about a minute.
 	Span Duration `json:"span"`

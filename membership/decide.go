@@ -120,7 +120,7 @@ func (a *assessment) decideChange(d *Decision) []Refusal {
 
 // completePlan adds a plan's side effects, and puts its steps in order.
 func (a *assessment) completePlan(p *Plan) {
-	sideEffects := a.zoneRiskClause(p) + a.in.failedStartClause(p) + a.in.podsClause(p.LosesAPIServer())
+	sideEffects := a.blindSpotsClause(p) + a.zoneRiskClause(p) + a.in.failedStartClause(p) + a.in.podsClause(p.LosesAPIServer())
 	p.because(advice.Textf("%s%s", p.Reason(), sideEffects))
 	p.Notes = a.in.workloadNotes(*p)
 	a.orderSteps(p)
@@ -140,6 +140,7 @@ func (a *assessment) completeDecision(d *Decision, refusals []Refusal) {
 			a.noteBestBlocked(d)
 		}
 		a.noteMissedGain(d)
+		a.noteLeaderPauses(d)
 	}
 
 	if p := a.planReturnedCleanUp(); p != nil && !d.takesOut(p.Out) {

@@ -203,6 +203,8 @@ func (d Decision) SteadyText() string {
 	switch {
 	case len(d.K3sProblems) > 0:
 		return "no vote moves, but K3s needs a repair"
+	case d.hasNote(leaderPauses):
+		return "no vote moves, but the leader's etcd keeps standing still"
 	case d.hasNote(BestBlocked):
 		return "no vote moves, and the way to better voters is blocked"
 	case d.WithBest != nil && d.WithBest.Gain() != "":

@@ -30,8 +30,8 @@ const (
 
 // Note is a warning as a value.
 type Note struct {
-	// Code is "limit-shared", "memory-accepted", "marks-missing", "gain-blocked", "best-blocked" or "records-short";
-	// absent for other warnings.
+	// Code is "limit-shared", "memory-accepted", "marks-missing", "gain-blocked", "best-blocked", "records-short" or
+	// "leader-pauses"; absent for other warnings.
 	Code NoteCode `json:"code,omitempty"`
 	// Advice is the warning in parts, with each command as a value.
 	Advice advice.Text `json:"advice"`

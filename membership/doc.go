@@ -32,7 +32,7 @@
 //	inputs*     what a decision depends on: policy, view, marks
 //	decide      [Decide], which calls the other groups
 //	measure*    what the readings say about each host, and who is to blame
-//	place*      which hosts should vote
+//	place*      which hosts should vote, and what speaks against a host
 //	plan*       the next change: a swap, a resize, a regrade, a removal
 //	guard*      the conditions for a change, and for a new voter
 //	operation*  the next act of a change that has begun

@@ -29,6 +29,8 @@ var needs = []need{
 	{[]Code{DownOnPurpose}, "it is not in maintenance", untilStart, needNoMaintenance},
 	{[]Code{NoCandidate}, "its agent answers", untilStart | removing, needAgent},
 	{[]Code{NotQualified}, "its own disk, memory and link have been measured", untilStart | removing, needEvidence},
+	// Later the operation waits for it, or is undone.
+	{[]Code{NoCandidate}, "it is not shutting down", planning, needNoShutdown},
 	// After the start, the soak shows whether its server works.
 	{[]Code{NotQualified}, "its K3s does not crash, and would start", untilStart, needWorkingK3s},
 	// The owner's request ends when the operation begins.
@@ -93,6 +95,14 @@ func needAgent(_ *assessment, h *Host, _ vacancy) *Refusal {
 		return nil
 	}
 	return new(hold(NoCandidate, "", "its agent does not answer: "+h.Error, agentStatus.On(h.Name)))
+}
+
+// needNoShutdown requires that the host is not about to shut down, reboot or sleep.
+func needNoShutdown(_ *assessment, h *Host, _ vacancy) *Refusal {
+	if !h.Facts.ShuttingDown {
+		return nil
+	}
+	return new(hold(NoCandidate, "", "it is about to shut down", "wait until "+h.Name+" is back"))
 }
 
 // needEvidence requires that the host itself was measured.

@@ -121,14 +121,17 @@ func (a *assessment) decideLeadership() *Leadership {
 		}
 	}
 	var refusals []Refusal
+	var possible []WriteTime
 	for _, w := range better {
-		r := a.checkMayLead(w.Leader, a.mayLeadDespite)
-		if r != nil {
+		if r := cmp.Or(a.checkMayLead(w.Leader, a.mayLeadDespite), a.checkKeepsRunning(w.Leader)); r != nil {
 			refusals = append(refusals, *r)
-			continue
+		} else {
+			possible = append(possible, w)
 		}
+	}
+	if len(possible) > 0 {
+		w := a.pickLeader(possible)
 		l.Move, refusals = a.newLeaderMove(now, w, a.lastingReasonToMove(now, w)), a.checkAutomaticLeaderMove(w.Leader)
-		break
 	}
 	if len(refusals) > 0 {
 		l.Move, l.Refusals = nil, finalizeRefusals(refusals, a.in)
@@ -191,21 +194,13 @@ func LeaveTo(in Inputs, host string) *LeaderMove {
 }
 
 // planMoveToFastest plans a leader move to the voter with which writes are fastest, among those that may lead.
-// It returns nil if none may.
+// Concerns decide among equals. It returns nil if none may.
 func (a *assessment) planMoveToFastest(may func(voter string) bool) *LeaderMove {
-	var best *WriteTime
-	for _, v := range a.voters {
-		if v == a.leader || !may(v) {
-			continue
-		}
-		if w := a.recentWriteTime(v); best == nil || w.Most < best.Most {
-			best = &w
-		}
-	}
-	if best == nil {
+	possible := only(without(a.voters, []string{a.leader}), may)
+	if len(possible) == 0 {
 		return nil
 	}
-	return a.newLeaderMove(a.recentWriteTime(a.leader), *best, "")
+	return a.newLeaderMove(a.recentWriteTime(a.leader), a.pickLeader(each(possible, a.recentWriteTime)), "")
 }
 
 // newLeaderMove returns an automatic move from one leader to another. It explains the move by their write
@@ -245,7 +240,7 @@ func (a *assessment) lastingReasonToMove(now, next WriteTime) string {
 			return fmt.Sprintf("%s is unfit: %s", a.leader, describeReadings(a.violations(a.leader), 3))
 		}
 	}
-	if best && a.isLastinglyFaster(next.Leader) {
+	if best && a.isLastinglyFaster(next.Leader) && !a.hasSeriousConcern(next.Leader) {
 		return fmt.Sprintf("over a day and more, a write took %s with %s as the leader, and would have taken %s with %s",
 			was.Text("s"), a.leader, is.Text("s"), next.Leader)
 	}

@@ -48,7 +48,8 @@ func (a *assessment) chooseSuccessor(from string, op Operation) string {
 		return slices.Index(fittestFirst, a.verdictDuring(v, op).Status)
 	}
 	return slices.MinFunc(successors, func(x, y string) int {
-		return cmp.Or(byMerit(x, y), cmp.Compare(rank(x), rank(y)), trueFirst(x != op.In, y != op.In))
+		return cmp.Or(byMerit(x, y), cmp.Compare(rank(x), rank(y)), trueFirst(x != op.In, y != op.In),
+			trueFirst(len(a.concernsAbout(x)) == 0, len(a.concernsAbout(y)) == 0))
 	})
 }
 
@@ -82,6 +83,7 @@ func (a *assessment) leaderOrder(hosts []string, from string, op Operation) func
 	fastest := write(slices.MinFunc(hosts, func(x, y string) int { return cmp.Or(compare(x, y), cmp.Compare(write(x), write(y))) }))
 	merits = append(merits,
 		func(v string) bool { return !ClearlyFaster(write(v), fastest) },
+		func(v string) bool { return !a.hasSeriousConcern(v) },
 		func(v string) bool { return slices.Contains(op.Destination(), v) })
 	return compare
 }

@@ -46,6 +46,7 @@ type assessment struct {
 
 	hostReadings map[string]*readings
 	standbyPairs map[[2]string]*fitness.Reading // round trips between two hosts without a vote
+	clocksDiffer map[[2]string]bool             // pairs of hosts, in both orders
 	blame        fitness.Blame                  // for what has been slow for a whole window; only this leads to a change
 	blameNow     fitness.Blame                  // for what is slow at the moment
 	blameRecent  fitness.Blame                  // for what was slow within the window: candidates are judged by it
@@ -58,6 +59,9 @@ type readings struct {
 	pings [fitness.MaxVoters]pairReadings
 	// warnings are the readings past their limits that never make a host unfit.
 	warnings []*fitness.Reading
+	// concerns are a cache for concernsAbout. It is filled if hasConcerns is set.
+	concerns    concerns
+	hasConcerns bool
 }
 
 // pairReadings are the two readings of the pair of a host and a voter: the host's, and the voter's.
@@ -87,7 +91,7 @@ func (b pairReadings) worstFigure() (f fitness.Figure) {
 func assess(in Inputs) *assessment {
 	n := len(in.View.Hosts)
 	a := &assessment{in: in, names: make([]string, 0, n), hosts: make(map[string]*Host, n),
-		voterIndex: map[string]int{}, memberID: map[string]string{}, listed: map[string]bool{},
+		voterIndex: map[string]int{}, memberID: map[string]string{}, listed: map[string]bool{}, clocksDiffer: map[[2]string]bool{},
 		standbyPairs: map[[2]string]*fitness.Reading{}, hostReadings: make(map[string]*readings, n), estimates: map[[2]string]estimate{}}
 	all := make([]readings, n)
 	for i := range in.View.Hosts {
@@ -158,6 +162,8 @@ func (a *assessment) indexReading(r *fitness.Reading) {
 	} else if r.Band == fitness.Over && r.Signal.Spec().Ranks {
 		h := a.readingsOf(r.Host)
 		h.warnings = append(h.warnings, r)
+	} else if r.Band == fitness.Over && r.Signal == fitness.Clock {
+		a.clocksDiffer[[2]string{r.Host, r.Peer}], a.clocksDiffer[[2]string{r.Peer, r.Host}] = true, true
 	}
 }
 

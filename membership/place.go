@@ -83,9 +83,16 @@ func (d Destination) Clauses() []string {
 // Gain says how much faster writes get. It is empty if they get no faster, or nobody knows.
 func (d Destination) Gain() string {
 	const format = "a write would take %s instead of %s"
-	switch before, after := d.Before, d.After; {
+	before, after := d.Before, d.After
+
+	var fixed fitness.Figure // the share of a slow voter that stays
+	if after.Slowest.Host != "" && after.Slowest.Host == before.Slowest.Host {
+		fixed = min(before.Slowest.Write, after.Slowest.Write) / fitness.Figure(len(d.Voters))
+	}
+
+	switch {
 	case after == WriteCost{}:
-	case isSlower(before.Write, after.Write):
+	case isSlower(before.Write-fixed, after.Write-fixed):
 		return fmt.Sprintf(format, after.Write.Text("s")+after.Slowest.Suffix(), before.Write.Text("s")+before.Slowest.Suffix())
 	case isSlower(before.Degraded, after.Degraded):
 		down := text.Count(Tolerance(len(d.Voters), len(d.Voters)), "voter")

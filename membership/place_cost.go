@@ -127,6 +127,8 @@ type price struct {
 	// The time away of the voters that stay is the same before and after, so it is left out.
 	before, after fitness.Figure
 	margin        fitness.Figure // about the new voters' links
+	// fixedBefore and fixedAfter are the parts of before and after that slow voters cause, although they stay.
+	fixedBefore, fixedAfter fitness.Figure
 	// windows is the length of the shortest record behind these figures. It is 0 if writes are unknown.
 	windows int
 }
@@ -134,19 +136,50 @@ type price struct {
 func (p price) afterWithMargin() fitness.Figure { return p.after + p.margin }
 func (p price) saving() fitness.Figure          { return p.before - p.afterWithMargin() }
 
-// isClearGain reports whether the saving alone justifies a swap. With records of a day, less is enough.
+// isClearGain reports whether the saving alone justifies a swap. With records of a day, less is enough. What no swap
+// changes does not hide a gain. The total then falls too, because fixedAfter is never above fixedBefore.
 func (p price) isClearGain() bool {
-	lasting := p.windows >= fitness.DayWindows && 1.5*p.afterWithMargin() <= p.before && p.saving() >= 2*noise
-	return lasting || isMuchFaster(p.afterWithMargin(), p.before)
+	isClear := func(before, after fitness.Figure) bool {
+		lasting := p.windows >= fitness.DayWindows && 1.5*after <= before && before-after >= 2*noise
+		return lasting || isMuchFaster(after, before)
+	}
+	return isClear(p.before, p.afterWithMargin()) || isClear(p.before-p.fixedBefore, p.afterWithMargin()-p.fixedAfter)
+}
+
+// fixedCost returns what slow voters that stay add to the expected cost, before and after a route. That is their own
+// clients' time, and the wait for them after a failure.
+//
+// If their clients get slower, that counts against the route. If they get faster, only the total shows it: the noise of a
+// slow link would otherwise look like a gain between equal hosts.
+func (s *search) fixedCost(voters []string, leader string, cost WriteCost) (before, after fitness.Figure) {
+	writes := fitness.Writes(voters, leader, 0, s.expectedFsync, s.expectedTrip)
+	median := slices.Sorted(slices.Values(writes))[(len(writes)-1)/2]
+	share := (1 - failureShare) / fitness.Figure(len(voters))
+	for i, v := range voters {
+		if at, stays := s.voterIndex[v]; stays && ClearlyFaster(writes[i], median) {
+			before += share * s.presentWrites[at]
+			after += share * min(s.presentWrites[at], writes[i])
+		}
+	}
+	if before == 0 {
+		return 0, 0
+	}
+
+	degraded := s.presentCost.Degraded
+	return before + failureShare*degraded, after + failureShare*min(degraded, cost.Degraded)
 }
 
 // priceRoute returns the expected cost before and after a route.
 func (s *search) priceRoute(r *route) price {
-	p := price{cost: s.writeCost(r.voters, r.voters)}
+	cost, leader := s.writeCostAndLeader(r.voters, r.voters)
+	p := price{cost: cost}
 	if s.presentCost != (WriteCost{}) && p.cost != (WriteCost{}) {
 		p.before, p.after, p.margin, p.windows = s.presentCost.mean(), p.cost.mean(), sum(r.ins, s.newLinkMargin), fitness.RecordSize
 		for _, link := range slices.Concat(subsets(s.voters, 2), subsets(r.voters, 2)) {
 			p.windows = min(p.windows, s.estimateTime(link[0], link[1]).windows)
+		}
+		if p.before-p.after > noise {
+			p.fixedBefore, p.fixedAfter = s.fixedCost(r.voters, leader, cost)
 		}
 	}
 	if risk := sum(r.outs, s.riskCost); risk > 0 {

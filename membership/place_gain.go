@@ -34,6 +34,10 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 		}
 		return advice.Textf("%s; or add a better host; to swap anyway: %s", s.describeVoterRepair(m.Out), swap)
 	}
+	if r := s.checkSoundEnough(m); r != nil {
+		return r
+	}
+
 	switch slow := s.checkNotSlowerThanOutgoing(m.In, m.place); {
 	case s.countLongAbsences(m.In) > s.countLongAbsences(m.Out) && !s.mayFail(m.Out):
 		return new(hold(NoCandidate, m.In, "its record has an absence of "+text.EstimateInWords(s.scaledHour())+" or more",
@@ -60,6 +64,22 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 			advice.Textf("wait for longer records; to swap now: %s", swap)))
 	}
 	return nil
+}
+
+// checkSoundEnough refuses a candidate with a serious concern, unless it replaces an unfit voter or belongs to the begun
+// destination.
+func (s *search) checkSoundEnough(m routeSwap) *Refusal {
+	if !s.comesLast(m.In) || s.isLastinglyUnfit(m.Out) {
+		return nil
+	}
+	return new(hold(NoCandidate, m.In, s.concernsAbout(m.In).serious().text,
+		advice.Textf("to see its figures: %s; to swap anyway: %s",
+			advice.Run("suffrage explain %s", m.In), advice.Run("suffrage swap %s %s", m.Out, m.In))))
+}
+
+// comesLast reports whether a serious concern counts against a candidate. None changes a destination that was begun.
+func (s *search) comesLast(candidate string) bool {
+	return s.hasSeriousConcern(candidate) && !slices.Contains(s.begun, candidate)
 }
 
 // wouldCure reports whether a host is clearly better than a voter in the signal of that voter's trouble.

@@ -45,13 +45,15 @@ func (a *assessment) noteMissedGain(d *Decision) {
 // findMissedGain returns the fastest voters that the pins, the witnesses, the zones and the marks "ineligible" allow.
 // Of equally fast ones it takes those with the fewest obstacles. It returns nil unless they clearly beat a cost.
 func (a *assessment) findMissedGain(than fitness.Figure) *missedGain {
-	beats := func(cost fitness.Figure) bool {
-		return cost > 0 && price{before: than, after: cost, windows: fitness.RecordSize}.isClearGain()
+	beats := func(p price) bool {
+		p.before, p.after, p.margin, p.windows = than, p.cost.mean(), 0, fitness.RecordSize
+		return p.after > 0 && p.isClearGain()
 	}
-	if !beats(a.lowestPossibleCost()) { // this spares most fleets the search
+	lowestPossible := a.lowestPossibleCost()
+	if !beats(price{cost: WriteCost{Write: lowestPossible, Degraded: lowestPossible}}) { // this spares most fleets the search
 		return nil
 	}
-	s := &search{assessment: a, best: true, presentCost: a.writeCost(a.voters, a.voters)}
+	s := a.newEmptySearch(PlaceBest)
 	s.leavers = only(slices.Clone(a.voters), func(v string) bool { return !a.hosts[v].Mark.IsPinned() && !a.isWitness(v) })
 	s.pool = s.shortlist(a.possibleCandidates(), func(in, out string) bool { return true })
 	var routes []*route
@@ -59,7 +61,7 @@ func (a *assessment) findMissedGain(than fitness.Figure) *missedGain {
 	for n := 1; n <= min(len(s.leavers), len(s.pool)); n++ {
 		for _, outs := range subsets(s.leavers, n) {
 			for _, ins := range subsets(s.pool, n) {
-				if r := s.outlineRoute(outs, ins); beats(r.cost.mean()) && s.keepsZoneTolerance(r) {
+				if r := s.outlineRoute(outs, ins); beats(r.price) && s.keepsZoneTolerance(r) {
 					routes, lowest = append(routes, r), min(lowest, r.cost.mean())
 				}
 			}

@@ -3,13 +3,12 @@ package membership
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"suffrage/fitness"
 )
 
-// This file ranks hosts for a place: by zones, then by clearly better round trips, and only then by the kind of link
-// and the other figures. The kind of link can deceive, because a cable may end at a Wi-Fi bridge.
+// This file ranks hosts for a place: by zones, then by serious concerns, then by clearly better round trips, and only
+// then by the kind of link and the rest. The kind of link can deceive, because a cable may end at a Wi-Fi bridge.
 
 // standing is what a host is ranked by.
 type standing struct {
@@ -17,6 +16,8 @@ type standing struct {
 	// farthest and nearest are the worst and the best recorded p99 of its round trips to the other voters. If one of
 	// those is far from all hosts, only nearest tells the hosts apart.
 	farthest, nearest fitness.Figure
+	// comesLast: a serious concern speaks against the host. Warnings has all concerns in words.
+	comesLast bool
 }
 
 // standingFor returns the figures by which a host is ranked for a place.
@@ -36,11 +37,8 @@ func (a *assessment) standingFor(host string, place vacancy) standing {
 			s.farthest, s.nearest = max(s.farthest, trip), min(cmp.Or(s.nearest, trip), trip)
 		}
 	}
-	warnings := each(a.readingsOf(host).warnings, func(r *fitness.Reading) string {
-		return r.Signal.Spec().Name + " " + r.Figure.Text(r.Signal.Unit())
-	})
-	slices.Sort(warnings) // the order of the inputs decides nothing
-	s.Warnings = strings.Join(warnings, ", ")
+	against := a.concernsAbout(host)
+	s.Warnings, s.comesLast = against.String(), against.serious() != nil
 	return s
 }
 
@@ -81,6 +79,7 @@ func (a *assessment) newRanking(all []standing) ranking {
 // compare orders two of its standings, the better first.
 func (r ranking) compare(x, y standing) int {
 	return cmp.Or(x.Crowd-y.Crowd,
+		trueFirst(!x.comesLast, !y.comesLast),
 		r.farthest.of(x.farthest)-r.farthest.of(y.farthest),
 		r.nearest.of(x.nearest)-r.nearest.of(y.nearest),
 		x.Compare(y.Standing, r.rtt, r.wal))
@@ -88,6 +87,9 @@ func (r ranking) compare(x, y standing) int {
 
 // isClearlyNearer reports whether a host has clearly better round trips than another, and is as good for the zones.
 func (s standing) isClearlyNearer(than standing) bool {
+	if s.comesLast && !than.comesLast {
+		return false
+	}
 	return s.Crowd <= than.Crowd && s.farthest <= than.farthest &&
 		(isMuchFaster(s.farthest, than.farthest) || isMuchFaster(s.nearest, than.nearest))
 }

@@ -60,6 +60,8 @@ type search struct {
 	// begun is the destination of the last swap, if it has not been reached.
 	begun       []string
 	presentCost WriteCost
+	// presentWrites are the write times of each voter's clients with the best leader. They are nil if presentCost is unknown.
+	presentWrites []fitness.Figure
 	// leavers are the voters that may lose their vote, the first to go first.
 	leavers []string
 	pool    []string // the candidates that are tried
@@ -67,9 +69,19 @@ type search struct {
 	zoneRepairWaits bool
 }
 
+// newEmptySearch returns a search that knows the present cost, but has no hosts to try.
+func (a *assessment) newEmptySearch(p Placement) *search {
+	cost, leader := a.writeCostAndLeader(a.voters, a.voters)
+	s := &search{assessment: a, best: p == PlaceBest, presentCost: cost}
+	if leader != "" {
+		s.presentWrites = fitness.Writes(a.voters, leader, 0, a.expectedFsync, a.expectedTrip)
+	}
+	return s
+}
+
 // newSearch finds the voters that may go and the candidates for their votes.
 func (a *assessment) newSearch(p Placement) *search {
-	s := &search{assessment: a, best: p == PlaceBest, presentCost: a.writeCost(a.voters, a.voters)}
+	s := a.newEmptySearch(p)
 	if g := a.unfinishedGoal(); s.best || !g.Best {
 		s.begun = g.Voters
 	}
@@ -142,9 +154,10 @@ func (s *search) pickBestRoute(routes []*route) *route {
 	}
 	keep(func(r *route) bool { return r.unmetNeed == nil })
 	keep(func(r *route) bool { return slices.Equal(r.voters, s.begun) })
+	routes = s.withoutAvoidableConcerns(routes)
 	if s.best { // costs within a fifth count as equal, so that noise adds no swap to a route
 		top := slices.MaxFunc(routes, func(x, y *route) int { return cmp.Compare(x.saving(), y.saving()) })
-		keep(func(r *route) bool { return top.saving()-r.saving() <= max(noise, top.cost.mean()/5) })
+		keep(func(r *route) bool { return top.saving()-r.saving() <= max(noise, (top.cost.mean()-top.fixedAfter)/5) })
 		keep(s.keepsZoneTolerance)
 	}
 	byMerit := func(x, y *route) int {
@@ -163,6 +176,22 @@ func (s *search) pickBestRoute(routes []*route) *route {
 		keep(func(r *route) bool { return order(r.swaps[i], best) == 0 })
 	}
 	return routes[0]
+}
+
+// withoutAvoidableConcerns leaves out a route if another has fewer candidates that come last, repairs as much, and is as
+// good for the zones.
+func (s *search) withoutAvoidableConcerns(routes []*route) []*route {
+	all := slices.Clone(routes)
+	return only(routes, func(r *route) bool {
+		doubtful := count(r.ins, s.comesLast)
+		isSounder := func(o *route) bool {
+			if o.countRepairs() < r.countRepairs() || count(o.ins, s.comesLast) >= doubtful {
+				return false
+			}
+			return s.keepsZoneTolerance(o) || !s.keepsZoneTolerance(r)
+		}
+		return doubtful == 0 || !slices.ContainsFunc(all, isSounder)
+	})
 }
 
 // replacesSlowerVoters reports whether a route makes clearly better use of the same candidates than another. If there

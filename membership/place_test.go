@@ -72,6 +72,15 @@ func (f *fleet) applyPlacement(w []string) error {
 		if w[2] == "none" {
 			facts.K3sProblems = nil
 		}
+	case "pauses": // pauses HOST SHARE: its etcd stands still
+		f.host(w[1]).Facts.Symptoms = &fitness.Symptoms{Paused: sampled(fitness.CPUPressure, w[2])}
+	case "thrashes": // thrashes HOST: it swaps, and waits for memory
+		f.host(w[1]).Facts.Symptoms = &fitness.Symptoms{Load: fitness.Load{Memory: 0.6, SwapIns: 900}}
+	case "steal": // steal HOST SHARE
+		f.host(w[1]).Facts.System.Steal = sampled(fitness.CPUPressure, w[2])
+	case "large-lost": // large-lost HOST PEER...
+		lost := func(peer string) fitness.PacketLoss { return fitness.PacketLoss{Peer: peer, Sent: 100, LargeLost: 5} }
+		f.host(w[1]).Facts.Symptoms = &fitness.Symptoms{Losses: each(w[2:], lost)}
 	case "opened", "soaking": // the planned swap has its snapshot, or has reached its soak
 		in := f.inputs()
 		p, series := Decide(in).Plan, f.series

@@ -103,7 +103,10 @@ func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) 
 	distant := func(v string) bool {
 		return v != m.Out && isMuchFaster(a.estimateTime(m.In, v).time, a.estimateTime(m.Out, v).time)
 	}
-	if a.hosts[m.Out].Facts.Zone == "" && slices.ContainsFunc(m.place.beside, distant) {
+	switch {
+	case a.distanceClause(r.ins, r.outs) != "": // it is the new voters that are distant
+		why = append(why, advice.Textf("to keep the vote on %s: %s", m.Out, advice.Run("suffrage host pin %s", m.Out)))
+	case a.hosts[m.Out].Facts.Zone == "" && slices.ContainsFunc(m.place.beside, distant):
 		why = append(why, advice.Textf("if %s is distant on purpose: %s, or %s",
 			m.Out, advice.Run("suffrage host pin %s", m.Out), advice.Run("suffrage host witness %s", m.Out)))
 	}

@@ -106,6 +106,7 @@ var refusalSentences = map[membership.Code]string{
 	membership.FenceNotProven:        "the fence on HOST is not confirmed",
 	membership.OrderFailing:          "an order keeps failing on HOST",
 	membership.GradeNotProven:        "the grade of HOST is not confirmed",
+	membership.StartWouldFail:        "K3s on HOST would not start again",
 	membership.RemovalRefused:        "HOST has not been removed",
 	membership.StaleRemoval:          "an old request to remove HOST remains",
 	membership.DatastorePresent:      "HOST has an old datastore",

@@ -1,0 +1,285 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"suffrage/fitness"
+)
+
+// This file says what speaks against a host as a voter or as the leader. No concern makes a host unfit, so none takes a
+// vote or moves the leader. Concerns count when a host is chosen, under both placements.
+
+// concern is a fact that speaks against a host.
+type concern struct {
+	// text follows "but", as in "wired, direct, but its Node is cordoned".
+	text string
+	// isSerious: the host comes last, and gets no vote for mere speed. Other concerns decide only among equal hosts.
+	isSerious bool
+}
+
+// concerns are those of one host.
+type concerns []concern
+
+// serious returns the first serious concern, or nil.
+func (c concerns) serious() *concern { return find(c, func(x concern) bool { return x.isSerious }) }
+
+func (c concerns) String() string {
+	return strings.Join(each(c, func(x concern) string { return x.text }), ", ")
+}
+
+// These are shares of the time. Package cause names a cause from the same pressure or steal.
+const (
+	seriousPressure = 0.3
+	seriousPauses   = 0.2
+	nearlyAlways    = 0.9
+)
+
+const (
+	// heavySwapping is in pages a second.
+	heavySwapping = 250
+	// stuckConnections is how many connections in a row must lose their large packets until that is no chance.
+	stuckConnections = 3
+	// A link is lossy from both of these: a number of pings, and a share of all.
+	fewestLost, lossyShare = 3, 0.01
+)
+
+// concernsAbout returns what speaks against a host.
+func (a *assessment) concernsAbout(host string) concerns {
+	h, cache := a.hosts[host], a.readingsOf(host)
+	if h == nil || cache.hasConcerns {
+		return cache.concerns
+	}
+
+	var all concerns
+	add := func(isSerious bool, text string) {
+		if text != "" {
+			all = append(all, concern{text, isSerious})
+		}
+	}
+
+	// If all voters are saturated too, a saturated host is no step back.
+	saturation := a.describeSaturation(host)
+	if saturation != "" {
+		add(!a.areVotersSaturated(), saturation)
+	}
+	add(true, a.describeMemoryShortage(host))
+	add(true, h.describeNodeConcern())
+
+	if h.Reachable { // otherwise its facts are old
+		add(true, h.describePauses())
+		add(true, h.describeThrashing())
+		add(true, a.describeComingOutage(h))
+		add(true, a.describeLargePacketLoss(h))
+		add(false, a.describePacketLoss(h))
+		add(false, h.describeUpkeep())
+		add(false, h.describeDiskConcern())
+	}
+	if h.Reachable && len(all) == 0 { // the other concerns say more
+		add(false, h.describeRecentLoad())
+	}
+	add(false, a.describeClockOffset(host))
+
+	cache.concerns, cache.hasConcerns = all, true
+	return all
+}
+
+// hasSeriousConcern reports whether a host comes last.
+func (a *assessment) hasSeriousConcern(host string) bool {
+	return a.concernsAbout(host).serious() != nil
+}
+
+func formatShare(share float64) string { return fitness.Figure(share).Text("ratio") }
+
+// describeSaturation says that a host lacks processor time, or returns "".
+func (a *assessment) describeSaturation(host string) string {
+	warnings := each(a.readingsOf(host).warnings, func(r *fitness.Reading) string {
+		return r.Signal.Spec().Name + " " + r.Figure.Text(r.Signal.Unit())
+	})
+	if len(warnings) > 0 {
+		return slices.Max(warnings) // the order of the inputs decides nothing
+	}
+
+	h := a.hosts[host]
+	steal := h.Facts.System.Steal
+	if s := h.Facts.Symptoms; s != nil {
+		steal = max(steal, s.Load.Steal)
+	}
+	if h.Reachable && steal >= seriousPressure {
+		return "its hypervisor keeps " + formatShare(steal) + " of its processor time"
+	}
+	return ""
+}
+
+func (a *assessment) areVotersSaturated() bool {
+	return every(a.voters, func(v string) bool { return a.describeSaturation(v) != "" })
+}
+
+// describeMemoryShortage says that a host often lacks safe memory by its record, or returns "".
+func (a *assessment) describeMemoryShortage(host string) string {
+	record := a.reading(host, fitness.Memory).Record
+	if record == nil || record.Windows < fitness.FewWindows {
+		return ""
+	}
+
+	needs := a.leastMemory(host)
+	if !a.isVoter(host) && !a.hasVotedWithinRecord(host) { // otherwise its record includes a server
+		needs += a.serverMemory()
+	}
+	if record.Tail >= needs {
+		return ""
+	}
+	return fmt.Sprintf("by its record it often has only %s of memory available, and a vote needs %s", record.Tail.Text("B"), needs.Text("B"))
+}
+
+// describeThrashing says that a host waits for memory now, or returns "". Pressure alone may come from one pod at its limit.
+func (h *Host) describeThrashing() string {
+	s := h.Facts.Symptoms
+	if s == nil || s.Load.Memory < seriousPressure {
+		return ""
+	}
+	if s.Load.MemoryUsed == 0 && s.Load.SwapIns < heavySwapping {
+		return ""
+	}
+	return "its processes wait for memory " + formatShare(s.Load.Memory) + " of the time"
+}
+
+// describeRecentLoad says that a host has just been short of something, or returns "". A minute proves little.
+func (h *Host) describeRecentLoad() string {
+	s := h.Facts.Symptoms
+	if s == nil {
+		return ""
+	}
+
+	l := s.Load
+	waits := max(l.CPU, l.Memory, l.IO, l.Queued, l.Throttled) >= seriousPressure
+	if waits || l.Busy >= nearlyAlways || l.SwapIns >= heavySwapping {
+		return "it was overloaded in the last minute"
+	}
+	return ""
+}
+
+// hasVotedWithinRecord reports whether a host has lost a vote so recently that its record still shows that time.
+func (a *assessment) hasVotedWithinRecord(host string) bool {
+	return slices.ContainsFunc(a.history, func(op Operation) bool {
+		return op.Out == host && op.Outcome == Completed && a.in.Now.Sub(op.Ended) < a.recordLength(host)
+	})
+}
+
+// describeNodeConcern says what Kubernetes has against a host, or returns "".
+func (h *Host) describeNodeConcern() string {
+	switch {
+	case h.Node == nil:
+		return ""
+	case h.Node.Cordoned:
+		return "its Node is cordoned"
+	case h.Node.Upgrade != "":
+		return "system-upgrade-controller is upgrading it"
+	case h.checkNodeReady() != nil:
+		return "its Node is not Ready"
+	}
+	return ""
+}
+
+// describePauses says that a host's etcd keeps standing still, or returns "".
+func (h *Host) describePauses() string {
+	s := h.Facts.Symptoms
+	if !h.Reachable || s == nil || s.Paused < seriousPauses {
+		return ""
+	}
+	return "its etcd stands still " + formatShare(s.Paused) + " of the time"
+}
+
+// describeComingOutage says why a host may be lost soon, or returns "".
+func (a *assessment) describeComingOutage(h *Host) string {
+	if p := h.findK3sProblem(func(p fitness.K3sProblem) bool { return p.FailsStart }); p != nil {
+		return "its K3s needs a repair (" + p.Code + ")"
+	}
+
+	expiresSoon := func(at int64) bool { return at != 0 && at < a.in.Now.Add(keyMargin).UnixMicro() }
+	renewal := h.Facts.Renewal
+	isRenewed := a.in.Policy.Distro().Embedded || renewal != nil && renewal.Failed == ""
+	switch {
+	case h.Facts.ShuttingDown:
+		return "it is about to shut down"
+	case expiresSoon(h.Facts.OverlayExpires):
+		return "its Tailscale key expires within a week"
+	case expiresSoon(h.Facts.CertificateExpires) && !isRenewed:
+		return "its etcd certificate expires within a week"
+	}
+	return ""
+}
+
+// describeLargePacketLoss says that a host's link loses large packets, or returns "". Pings are small, so they do not
+// show that.
+func (a *assessment) describeLargePacketLoss(h *Host) string {
+	if a.losesPackets(h, func(l fitness.PacketLoss) bool { return l.LargeLost >= stuckConnections }) {
+		return "its link loses large packets"
+	}
+	return ""
+}
+
+// describePacketLoss says that a host's link has to send packets again, or returns "".
+func (a *assessment) describePacketLoss(h *Host) string {
+	isLossy := func(l fitness.PacketLoss) bool {
+		return l.Lost >= fewestLost && float64(l.Lost) >= lossyShare*float64(l.Sent)
+	}
+	if a.losesPackets(h, isLossy) {
+		return "its link loses packets"
+	}
+	return ""
+}
+
+// losesPackets reports whether the links between a host and most other voters have a kind of loss. Either end may report it.
+func (a *assessment) losesPackets(h *Host, matches func(fitness.PacketLoss) bool) bool {
+	reports := func(from *Host, peer string) bool {
+		isToPeer := func(l fitness.PacketLoss) bool { return l.Peer == peer && matches(l) }
+		return from.Facts.Symptoms != nil && slices.ContainsFunc(from.Facts.Symptoms.Losses, isToPeer)
+	}
+	return a.isOddToMostVoters(h.Name, func(v string) bool { return reports(h, v) || reports(a.hosts[v], h.Name) })
+}
+
+// describeClockOffset says that a host's clock differs from those of most other voters, or returns "".
+func (a *assessment) describeClockOffset(host string) string {
+	if a.isOddToMostVoters(host, func(v string) bool { return a.clocksDiffer[[2]string{host, v}] }) {
+		return "its clock is off"
+	}
+	return ""
+}
+
+// isOddToMostVoters reports whether a trouble of pairs concerns a host with most other voters. One pair does not tell
+// which end is to blame.
+func (a *assessment) isOddToMostVoters(host string, hasTrouble func(voter string) bool) bool {
+	troubled := count(a.voters, func(v string) bool { return v != host && hasTrouble(v) })
+	others := count(a.voters, func(v string) bool { return v != host })
+	return troubled >= 2 && 2*troubled > others
+}
+
+// describeUpkeep says that a host will reboot, or needs its owner. Otherwise it returns "".
+func (h *Host) describeUpkeep() string {
+	switch f := &h.Facts; {
+	case f.System.RebootsBy != "":
+		return "it reboots without asking"
+	case f.System.NeedsReboot != "":
+		return "it needs a reboot"
+	case f.Renewal != nil && (f.Renewal.UnknownCA || f.Renewal.Failed != ""):
+		return "it cannot renew its certificate"
+	case f.Settings != nil && len(f.Settings.Problems) > 0:
+		return "it cannot use some of its settings"
+	}
+	return ""
+}
+
+// describeDiskConcern says what a host's fsyncs do not show about its disk, or returns "".
+func (h *Host) describeDiskConcern() string {
+	switch f := &h.Facts; {
+	case f.Symptoms != nil && len(f.Symptoms.Stalls) > 0:
+		return "its disk has stalled"
+	case f.DiskProblem != "":
+		return "its agent warns about its disk"
+	case f.SnapshotRoom != nil && *f.SnapshotRoom <= 0:
+		return "its disk is nearly full"
+	}
+	return ""
+}

@@ -1,0 +1,97 @@
+package membership
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"suffrage/fitness"
+)
+
+// The expected cost covers the writes among the voters. This file tells the owner what that leaves out.
+
+// blindSpotsClause continues the reason of a plan that gives a vote. It concerns all new voters of the destination.
+func (a *assessment) blindSpotsClause(p *Plan) string {
+	if a.hosts[p.In] == nil {
+		return ""
+	}
+
+	ins, outs := []string{p.In}, []string{p.Out}
+	switch {
+	case p.Goal != nil:
+		ins, outs = without(p.Goal.Voters, a.voters), without(a.voters, p.Goal.Voters)
+	case p.Out == "": // the fleet grows
+		outs = a.voters
+	}
+	return a.distanceClause(ins, outs) + a.fsyncClause(ins)
+}
+
+// distanceClause warns if new voters are much farther than the old ones from at least half of the other hosts.
+// Otherwise it returns "".
+func (a *assessment) distanceClause(ins, outs []string) string {
+	type distance struct{ before, after fitness.Figure }
+	var farther []distance
+	measured := 0
+	for _, host := range a.names {
+		if slices.Contains(ins, host) {
+			continue
+		}
+		d := distance{after: a.meanTrip(host, ins)}
+		if d.after == fitness.Inf {
+			continue
+		}
+		d.before = a.meanTrip(host, outs)
+		if d.before == fitness.Inf {
+			continue
+		}
+
+		measured++
+		if ClearlyFaster(d.after, d.before) {
+			farther = append(farther, d)
+		}
+	}
+	if len(farther) == 0 || 2*len(farther) < measured {
+		return ""
+	}
+
+	slices.SortFunc(farther, func(x, y distance) int { return cmp.Or(cmp.Compare(x.after, y.after), cmp.Compare(x.before, y.before)) })
+	median := farther[len(farther)/2]
+	return fmt.Sprintf("; %d of %d other hosts are much farther from %s than from %s: a round trip takes %s instead of %s, "+
+		"and the time of a write does not include that", len(farther), measured, joinWithAnd(ins), joinWithAnd(outs),
+		median.after.Text("s"), median.before.Text("s"))
+}
+
+// meanTrip returns the mean of a host's measured round trips to some other hosts, or Inf if there are none.
+func (a *assessment) meanTrip(host string, to []string) fitness.Figure {
+	var total, measured fitness.Figure
+	for _, peer := range to {
+		b := a.roundTrips(host, peer)
+		r := cmp.Or(b.out, b.back)
+		if peer == host || r == nil || expectedTime(r) == fitness.Inf {
+			continue
+		}
+		total += expectedTime(r)
+		measured++
+	}
+	if measured == 0 {
+		return fitness.Inf
+	}
+	return total / measured
+}
+
+// shortestRealFsync is in seconds. Only a few disks with a protected cache confirm a write sooner.
+const shortestRealFsync = 50e-6
+
+// fsyncClause warns if the fsyncs of new voters are too fast to have reached a disk. Otherwise it returns "".
+func (a *assessment) fsyncClause(ins []string) (clause string) {
+	for _, host := range ins {
+		if a.hosts[host] == nil {
+			continue
+		}
+		if took := a.expectedFsync(host); took > 0 && took < shortestRealFsync {
+			clause += fmt.Sprintf("; an fsync on %s takes %.0f µs, which is too fast to have reached most disks, "+
+				"so check that no cache there loses writes in a power cut", host, max(1, took*1e6))
+		}
+	}
+	return clause
+}
