@@ -69,6 +69,12 @@ func searchesFor(invariant, file string) (dir string, searches []search) {
 		return filepath.Join("..", filepath.Dir(file)), []search{{Tests: "^Test"}}
 	case "leader":
 		return "..", []search{{Tests: "TestLeaveTo|TestDecide"}, {Tests: "TestLeader|TestSlowLeader", Seeds: "1000"}}
+	case "21":
+		return ".", []search{
+			{Tests: "WouldNotStart"},
+			{Tests: "TestSimulationOfMaintenance", Seeds: "1000"},
+			{Tests: "TestSimulation$/k3s", Seeds: "1000"},
+		}
 	case "19":
 		return ".", []search{{Tests: "TestSimulationOfMaintenance", Seeds: "10000"}}
 	case "18":

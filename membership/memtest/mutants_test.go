@@ -77,6 +77,22 @@ var mutants = []struct {
 	{"20", "the old API server stops before the new one is ready", "operation_soak.go", "return m.checkNewcomerServes()", "return nil"},
 	{"20", "an undone swap leaves its server etcd-only", "operation_stepdown.go", `case s.Grade == "" || s.Stepped:`, "case false:"},
 	{"20", "a regrade ends without a kubelet", "inputs_node.go", `case c.Kubelet != "":`, "case false:"},
+	{"20", "a sleeper that has woken is removed", "operation_removal.go", "removal.Held && m.outgoingMayHaveWoken():", "false:"},
+
+	{"21", "a regrade ignores the next start", "guard_start.go", "if c.leaves == nil {", "if c.leaves == nil || c.kind.Regrades() {"},
+	{"21", "a host goes down although it would not start", "guard.go", "stepUp: untilStart, stop: stopping}},\n}", "stepUp: untilStart}},\n}"},
+	{"21", "a host that would not start gets a vote", "guard_candidate.go", "untilStart, needWorkingK3s}", "0, needWorkingK3s}"},
+	{"21", "only the plan asks whether the newcomer starts", "guard_candidate.go",
+		"untilStart, needWorkingK3s}", "planning, needWorkingK3s}"},
+	{"21", "a host that crashes gets a vote", "guard_start.go",
+		"func(p fitness.K3sProblem) bool { return p.FailsStart })", "predictsFailedStart)"},
+	{"21", "a server that would be no agent is swapped", "guard_start.go", "&& p.Code != tokenWrongCode", "&& false"},
+	{"21", "a lost step down is ordered again", "operation_stepdown.go",
+		"case m.inputs.View.restartProblem(m.op.Out) != nil:", "case false:"},
+	{"21", "an undo restarts the outgoing server", "operation_stepdown.go", "case mayRestart && (", "case (mayRestart || true) && ("},
+	{"21", "an undo restarts the newcomer", "operation_undo_clients.go", "case m.inputs.View.restartProblem(in) != nil:", "case false:"},
+	{"21", "an undone regrade waits for the repair", "operation_regrade.go",
+		"undoing && m.inputs.View.restartProblem(m.op.Regrade) != nil:", "false:"},
 
 	{"leader", "it moves for a hair", "leader.go", "now >= leadFactor*then && now-then >= leadGain", "now > then"},
 	{"leader", "each move is as easy as the first", "guard_leader.go", "2 * a.in.Policy.Window() << (len(moves) - 1)", "2 * a.in.Policy.Window()"},
@@ -95,6 +111,7 @@ var mutants = []struct {
 	{"own", "a member starts on an old datastore", "host/server.go", "case hasData && !isRetry:", "case false:"},
 	{"own", "a member starts beside a running one", "host/server.go", "case unit.Running:", "case false:"},
 	{"own", "a fence counts as proven without a start", "host/fence.go", "if !f.Proven.IsZero() {", "if true {"},
+	{"own", "a pair that nobody measured counts as fast", "../fitness/blame.go", "every &^= doubtful", "every &^= 0"},
 	{"own", "a step that is done runs again", "../internal/base/procedure/procedure.go", "if s.Done != nil {", "if false {"},
 }
 
