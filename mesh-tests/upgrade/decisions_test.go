@@ -71,7 +71,14 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{fourth, fencedDuringPause, "a pause delayed the fence of a removed server that had come back"},
 	{fourth, `/record\.txt:299 → plan h3>h4`, "a slow disk kept its vote, because the wait of its own clients was not counted"},
 	{fifth, `/record\.txt:300 → plan h3>h4`, "a slow disk kept its vote, because the wait of its own clients was not counted"},
+	{second, saturatedStandby, "a standby with a saturated processor got the vote, because it had more memory"},
+	{third, saturatedStandby, "a standby with a saturated processor got the vote, because it had more memory"},
+	{fourth, saturatedStandby, "a standby with a saturated processor got the vote, because it had more memory"},
+	{fifth, saturatedStandby, "a standby with a saturated processor got the vote, because it had more memory"},
+	{sixth, saturatedStandby, "a standby with a saturated processor got the vote, because it had more memory"},
 }
+
+const saturatedStandby = `/signals\.txt:300 → plan h3>h5`
 
 const fencedDuringPause = `(/returned\.txt:58|^simulated: refused paused\(\)) → plan h\d?> dead`
 

@@ -21,7 +21,7 @@ var releaseList string
 var releases = readReleases()
 
 // Some tests make exceptions for these releases.
-var first, second, third, fourth, fifth = releases[0], releases[1], releases[2], releases[3], releases[4]
+var first, second, third, fourth, fifth, sixth = releases[0], releases[1], releases[2], releases[3], releases[4], releases[5]
 
 func readReleases() (names []string) {
 	for line := range strings.Lines(releaseList) {
