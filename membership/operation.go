@@ -54,7 +54,7 @@ type Operation struct {
 	// By is "controller", or the person who asked.
 	By string `json:"by,omitempty"`
 	// Why is the reason. Figures are the figures behind it. Those whose name begins with "goal_"
-	// store the goal of its plan.
+	// store the goal of its plan, and its write times.
 	Why     string  `json:"why,omitempty"`
 	Figures []Datum `json:"figures,omitempty"`
 	// ClusterID is the ID of the cluster. MembersBefore and MembersAfter are the IDs of its
@@ -151,7 +151,7 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 	}
 	if !p.Change().Regrades() {
 		op.WorstBefore = a.worstRoundTrip()
-		op.Figures = slices.Concat(op.Figures, a.worstFsyncFigures(fsyncBeforeFigure))
+		op.Figures = slices.Concat(op.Figures, a.worstFsyncFigures(fsyncBeforeFigure), a.promisedWriteFigures(p))
 	}
 	return op
 }
@@ -179,8 +179,8 @@ func End(in Inputs, op Operation, o Outcome) Operation {
 	return op
 }
 
-// Measured adds the worst round trip and fsync after an operation. Nobody knows them when the operation
-// ends, since samples from before a change of members do not count. So the controller calls
+// Measured adds the worst round trip and fsync, and the write time, after an operation. Nobody knows them when the
+// operation ends, since samples from before a change of members do not count. So the controller calls
 // Measured again in later rounds. ok is true once, when every pair of the voters has a full
 // window.
 func Measured(in Inputs, op Operation) (measured Operation, ok bool) {
@@ -193,7 +193,7 @@ func Measured(in Inputs, op Operation) (measured Operation, ok bool) {
 	}
 	a := assess(in)
 	if op.WorstAfter = a.worstRoundTrip(); op.WorstAfter != nil {
-		op.Figures = slices.Concat(op.Figures, a.worstFsyncFigures(fsyncAfterFigure))
+		op.Figures = slices.Concat(op.Figures, a.worstFsyncFigures(fsyncAfterFigure), a.measuredWriteFigures())
 	}
 	return op, op.WorstAfter != nil
 }
