@@ -50,6 +50,10 @@ func (l *Loop) leasePurpose(in membership.Inputs, d membership.Decision) string 
 	case dueLeaderMove(d) != nil:
 		return dueLeaderMove(d).String()
 	case !in.MayAct():
+		isIdle := in.Open == nil && in.Request == nil
+		if isIdle && len(findMeasured(in)) > 0 {
+			return recordingFigures
+		}
 		return ""
 	case in.Open != nil:
 		return "operation " + in.Open.ID
@@ -57,18 +61,29 @@ func (l *Loop) leasePurpose(in membership.Inputs, d membership.Decision) string 
 		return in.Request.String() // to clear it
 	case d.Kind == membership.Planned:
 		return d.Plan.String()
-	case hasUnrecordedFigures(in):
-		return "figures of an ended operation"
+	case len(findMeasured(in)) > 0:
+		return recordingFigures
 	}
 	return ""
 }
 
-// hasUnrecordedFigures reports whether the effect of an ended operation is measured, but not yet in the history.
-func hasUnrecordedFigures(in membership.Inputs) bool {
-	return slices.ContainsFunc(in.Operations, func(o membership.Operation) bool {
-		_, measured := membership.Measured(in, o)
-		return measured
-	})
+// recordingFigures is a purpose of the Lease.
+const recordingFigures = "figures of an ended operation"
+
+// findMeasured returns the ended operations whose effect is measured, but not yet in the history. Outside mode active it
+// returns only those that the owner permitted: their figures are the last part of that change.
+func findMeasured(in membership.Inputs) (out []membership.Operation) {
+	for _, ended := range in.Operations {
+		if !in.MayAct() && !ended.Permitted() {
+			continue
+		}
+
+		op, isNew := membership.Measured(in, ended)
+		if isNew {
+			out = append(out, op)
+		}
+	}
+	return out
 }
 
 // actUnderLease takes the Lease, and runs rounds until nothing is left to do.
@@ -147,6 +162,7 @@ func (l *Loop) runActiveRound(ctx context.Context, o *Operator, journal func() (
 	case l.leasePurpose(in, d) == "":
 		return "", errNothingToDo
 	case dueLeaderMove(d) != nil: // first, because a slow leader would slow down everything else
+	case !d.MayAct(): // only figures are recorded, so the plan disrupts nobody
 	case open == nil && l.disruptsOwnHost(d.Plan):
 		return "", ErrHandOver
 	case l.stopsOwnAPIServer(in, d):

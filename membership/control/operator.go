@@ -134,7 +134,7 @@ func (o *Operator) Act(ctx context.Context, in membership.Inputs, d membership.D
 	case dueLeaderMove(d) != nil:
 		return o.MoveLeader(ctx, *dueLeaderMove(d))
 	case !d.MayAct():
-		return nil
+		return o.recordFigures(ctx, in)
 	case d.Operation == nil:
 		return o.beginOperation(ctx, in, d)
 	case d.Step == nil || d.Step.Verb == membership.Wait:
@@ -180,15 +180,21 @@ func describeFailure(op membership.Operation, act membership.Act, err error) *me
 	return &membership.Failure{Operation: op.ID, Verb: act.Verb, Host: act.Host, Error: clipError(err), Unknown: errors.Is(err, ErrUnknown)}
 }
 
+// recordFigures adds the measured effect of ended operations to the history.
+func (o *Operator) recordFigures(ctx context.Context, in membership.Inputs) error {
+	for _, op := range findMeasured(in) {
+		if err := o.recordInHistory(ctx, op); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // beginOperation opens an operation for a plan. It also records the figures of ended operations, once
 // they are known.
 func (o *Operator) beginOperation(ctx context.Context, in membership.Inputs, d membership.Decision) error {
-	for _, ended := range in.Operations {
-		if m, ok := membership.Measured(in, ended); ok {
-			if err := o.recordInHistory(ctx, m); err != nil {
-				return err
-			}
-		}
+	if err := o.recordFigures(ctx, in); err != nil {
+		return err
 	}
 	if d.Kind != membership.Planned {
 		return nil

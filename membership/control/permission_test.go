@@ -86,3 +86,41 @@ func TestUndoTakesTheLeaseInDryRun(t *testing.T) {
 		}
 	})
 }
+
+func TestDryRunRecordsTheGainOfAPermittedSwap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &armed{testFleet: newTestFleet(period, 3, 2)}
+		g := f.gatherer()
+		var in membership.Inputs
+		for range 2 { // the first round only begins the windows
+			var err error
+			if in, err = g.Gather(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * window)
+		}
+		in.Policy.Mode = membership.DryRun
+
+		swap := membership.Operation{ID: "a", Out: "h4", In: "h3", ClusterID: in.View.ClusterID}
+		automatic := membership.End(in, swap, membership.Completed)
+		permitted := automatic
+		permitted.ID, permitted.Figures = "p", []membership.Datum{{Name: "goal_permitted", Value: 1, Unit: "1"}}
+		loop := &Loop{Acting: &Acting{}}
+
+		in.Operations = []membership.Operation{automatic}
+		if purpose := loop.leasePurpose(in, membership.Decide(in)); purpose != "" {
+			t.Errorf("dry-run takes the Lease for %s", purpose)
+		}
+
+		in.Operations = []membership.Operation{automatic, permitted}
+		measured := findMeasured(in)
+		if loop.leasePurpose(in, membership.Decide(in)) == "" || len(measured) != 1 || measured[0].WriteTimes().Since == 0 {
+			t.Fatalf("measured: %+v", measured)
+		}
+
+		in.Operations = measured
+		if purpose := loop.leasePurpose(in, membership.Decide(in)); purpose != "" {
+			t.Errorf("it keeps the Lease for %s", purpose)
+		}
+	})
+}
