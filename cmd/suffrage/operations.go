@@ -41,8 +41,12 @@ func newOperationsListCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "list",
 		Short: "List the open operation and past ones, newest first",
-		Long: `WORST P99 is the slowest round trip between two voters, before and after. If a
-swap replaced a slow disk, it is the slowest fsync of a voter.
+		Long: `Below each change of voters stand three write times: the one before, the one that
+the plan promised, and the one since. They are computed from measured round trips
+and fsyncs. The last comes one window after the change.
+
+An operation without write times shows the worst p99 instead: the slowest round
+trip between two voters, or the slowest fsync if it replaced a slow disk.
 
 Exit codes: 0 listed; 1 not all could be read, with the reason; 2 wrong arguments
 or settings.`,
@@ -64,7 +68,7 @@ or settings.`,
 				if len(out) == 0 {
 					fmt.Fprintln(c.OutOrStdout(), "no operations yet")
 				} else {
-					view.Table(c.OutOrStdout(), view.OperationRows(out, now))
+					view.PrintOperations(c.OutOrStdout(), out, now)
 				}
 				return errors.Join(err, openErr)
 			})

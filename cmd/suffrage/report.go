@@ -29,7 +29,8 @@ func newReportCmd() *cobra.Command {
 		Short: "Say whether mode active is worth it, from weeks of records",
 		Long: `Says whether mode active is worth it, and with which placement: what would have
 moved, and what writes would have gained. Tables of the hosts, the measurements
-and the refusals follow. Read it after a week or more of dry-run.
+and the refusals follow. Read it after a week or more of dry-run. After a move it
+gives the write time before, the promised one, and the one since.
 
 Each controller records a timeline only while it leads. The command collects them
 from the agents of all hosts, and names the hosts that it could not read. It needs
@@ -111,10 +112,28 @@ func readReport(c *cobra.Command, q report.Query, paths []string) (report.Report
 	}
 	defer noteSlow(c, "Collecting and reading the timelines")()
 	r, err := q.Collect(c.Context(), from)
-	if hosts := r.Answer.DrainedHosts(); err == nil && len(hosts) > 0 {
+	if err != nil {
+		return r, err
+	}
+
+	if len(r.Operations) > 0 || !r.Answer.VotersChanged.IsZero() {
+		addResults(c.Context(), s.Path, &r)
+	}
+	if hosts := r.Answer.DrainedHosts(); len(hosts) > 0 {
 		foreseeChanges(c.Context(), s.Path, hosts, &r)
 	}
-	return r, err
+	return r, nil
+}
+
+// addResults adds how the operations ended. A report needs no quorum, so it adds nothing if etcd does not answer.
+func addResults(ctx context.Context, path string, r *report.Report) {
+	f, err := fleet.Open(path, nil)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+
+	r.AddResults(f.EndedOperations(ctx))
 }
 
 // foreseeChanges adds the pods that drains would leave on these hosts, what would stop their changes, and what those would

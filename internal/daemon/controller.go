@@ -134,7 +134,11 @@ func newReporter(ctx context.Context, f *fleet.Client) page.Reporter {
 			from.Agents, from.Hosts = f.Agents, f.Roster().Names()
 		}
 		now := time.Now()
-		return report.Query{From: now.Add(-length), To: now, Log: io.Discard}.Collect(ctx, from)
+		r, err := report.Query{From: now.Add(-length), To: now, Log: io.Discard}.Collect(ctx, from)
+		if err == nil {
+			r.AddResults(f.EndedOperations(ctx))
+		}
+		return r, err
 	}
 }
 

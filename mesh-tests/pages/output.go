@@ -21,7 +21,6 @@ var varying = []struct{ shown, said string }{
 	{`\b(?:\d{8}[Tt][\w.-]*\w|[A-Z0-9-]{16,}|\w{24,})`, `\S+`}, // an ID, a code or a key
 	{`\b[0-9a-f]{8,}\b`, `[0-9a-f]+`},                          // a hash
 	{`\b(?:over )?` + number + unit + `\b(?: ` + number + unit + `\b)*`, `(?:over )?` + figure + `(?: ` + figure + `)*?`},
-	{`→ \?`, `→ (?:\?|` + figure + `)`}, // not measured yet
 	{`\b\d[\d.:]*\d\b`, number},
 }
 

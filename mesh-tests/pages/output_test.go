@@ -10,7 +10,7 @@ func TestLacks(t *testing.T) {
 		{"other line breaks", "a b\nc d", "a\nb c\nd", ""},
 		{"a warning between", "a\nwarning\nb", "a\nb", ""},
 		{"a clause between", "limit 100 ms, throughout the last hour; h4 is fit", "limit 100 ms; h4 is fit", ""},
-		{"measured since", "fit 3 s ago 185 ms → 2 ms controller", "fit over 51 s ago 170 ms → ? controller", ""},
+		{"other ages and figures", "fit 3 s ago 185 ms → 2 ms controller", "fit over 51 s ago 170 ms → 3 ms controller", ""},
 		{"a line that begins with a digit", "of 58.3 ms\n1 swap", "of 59.1 ms\n1 swap", ""},
 		{"an age", "waiting (for 1 min 2 s):\n pinned [hold, for\n3 s]", "waiting:\n pinned [hold]", ""},
 		{"no age yet", "would swap, because", "would swap (for 11 s), because", ""},

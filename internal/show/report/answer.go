@@ -77,6 +77,8 @@ type Outcome struct {
 	Destination membership.Destination `json:"destination"`
 	// Refusals are those meanwhile. They are known only for the placement that was set.
 	Refusals []CodeSpan `json:"refusals,omitempty"`
+
+	wasPursued bool
 }
 
 func (t *trial) answer() Answer {
@@ -169,7 +171,7 @@ func (o *option) outcome(p membership.Placement) Outcome {
 	for i, cost := range []*membership.WriteCost{&d.Before, &d.After} {
 		cost.Write, cost.Degraded, cost.Slowest = o.write[i].at(0.5), o.degraded[i].at(0.5), o.slowest[i].median(cost.Slowest.Host)
 	}
-	return Outcome{p, *o.any.of[true], d, codeSpans(&o.refusals)}
+	return Outcome{p, *o.any.of[true], d, codeSpans(&o.refusals), o.wasPursued}
 }
 
 func activate(p membership.Placement) string {

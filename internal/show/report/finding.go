@@ -45,9 +45,9 @@ func (f *finding) say(format string, args ...any) {
 
 // findings are the reasons for the answer, and then how far it can be trusted.
 func (r Report) findings() []finding {
-	all := append([]finding{r.Answer.caveat()}, r.Answer.voteFindings()...)
+	all := append([]finding{r.Answer.caveat(), r.operationFinding()}, r.Answer.voteFindings()...)
 	all = append(all, r.planFinding(), r.obstacleFinding(), r.neighbourFinding(), r.podFinding(),
-		r.Answer.leaderFinding(), r.Answer.slowServerFinding(), r.troubleFinding(), r.operationFinding(), r.evidenceFinding())
+		r.Answer.leaderFinding(), r.Answer.slowServerFinding(), r.troubleFinding(), r.evidenceFinding())
 	return slices.DeleteFunc(all, func(f finding) bool { return len(f.Lines) == 0 })
 }
 
@@ -83,8 +83,12 @@ func (a Answer) voteFindings() (out []finding) {
 	case len(a.Outcomes)+len(a.Plans) > 0, a.Verdict == Unmarked:
 	case a.RecordedSeconds > 0 && !a.hasStandby:
 		rest.say("No vote can move, because every host has one.")
+	case a.JudgedSeconds == 0 && !a.VotersChanged.IsZero():
+		rest.say("Not known yet: the new voters have not been measured.")
 	case a.JudgedSeconds == 0:
 		rest.say("Not known: at no time were all voters measured and marked.")
+	case a.Verdict == AlreadyActive:
+		rest.say("No other voters were clearly better in %s of records.", text.Period(a.JudgedSeconds))
 	default:
 		rest.say("No other voters would have been clearly better in %s of records.", text.Period(a.JudgedSeconds))
 	}
@@ -96,7 +100,11 @@ func (a Answer) voteFindings() (out []finding) {
 
 func (a Answer) describe(o Outcome) finding {
 	f, d := finding{Topic: "With " + placementName(o.Placement)}, o.Destination
-	f.say("The voters would have become %s.", strings.Join(d.Voters, ", "))
+	if o.wasPursued {
+		f.say("Suffrage chose the voters %s, and has not reached them.", strings.Join(d.Voters, ", "))
+	} else {
+		f.say("The voters would have become %s.", strings.Join(d.Voters, ", "))
+	}
 	f.say("That takes about %s: swap %s.", text.Period(d.Takes.Std().Seconds()), list(d.Swaps, membership.Exchange.String))
 	switch gain := d.Gain(); {
 	case gain != "":
@@ -200,19 +208,6 @@ func (r Report) troubleFinding() finding {
 	return f
 }
 
-func (r Report) operationFinding() finding {
-	f := finding{Topic: "What Suffrage did"}
-	if len(r.Operations) > 0 {
-		f.say("It ran %s: %s.", text.Count(len(r.Operations), "operation"), list(r.Operations, func(o OperatedSpan) string { return Move{o.Out, o.In, o.Regrade, o.To}.String() }))
-		if id := r.Answer.openOperation; id != "" {
-			f.say("When the records end, operation %s is still open. To see what it waits for, run:\n%s", id, advice.Sudo("suffrage status"))
-		} else {
-			f.say("To see how they ended, run:\n%s", advice.Sudo("suffrage operations list"))
-		}
-	}
-	return f
-}
-
 func (r Report) evidenceFinding() finding {
 	f := finding{Topic: "The evidence"}
 	f.say("The period is %s to %s (UTC).", stamp(r.From), stamp(r.To))
@@ -277,6 +272,7 @@ var method = []string{
 		"A write goes to the leader, and is done when the leader, a majority and the client's own server have it on disk. " +
 		"Clients are taken to be at all voters alike. A standby's disk was measured without etcd's own load.",
 	"The mean write time comes from each host's record of the two days before. A slow write (p99) adds up the p99 of each part over the newest 100 samples, so most writes are faster. Medians are rounded up by at most 5 %.",
+	"An operation's write times before and promised are such means. The one since uses the medians of one window after the change.",
 	advice.Textf("The report cannot say how many swaps would have followed the first ones, or whether a write would have failed. To see the reasons for one decision, run %s.",
 		advice.Run("suffrage replay")).String(),
 }

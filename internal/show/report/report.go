@@ -54,6 +54,9 @@ type Report struct {
 	Tolerance  []ToleranceSpan `json:"tolerance"`
 	Plans      []MoveSpan      `json:"plans"`
 	Operations []OperatedSpan  `json:"operations"`
+	// Results are how operations ended, the oldest first. They come from etcd, so they are absent without a quorum, and if
+	// the report is made from files.
+	Results []Result `json:"results,omitempty"`
 	// Refusals are at most 500. The code of the rest is "others".
 	Refusals []RefusedSpan `json:"refusals"`
 	// Asked is the time in which anything waited for the owner.

@@ -107,7 +107,9 @@ func (r Report) longestGap() (most float64) {
 }
 
 // kindWords are what kinds of decisions are called.
-var kindWords = map[string]string{"steady": "no vote moves", "plan": "would have acted", "step": "an operation under way", "refused": "refused"}
+var kindWords = map[string]string{
+	"steady": "no vote moves", "plan": "a change was planned", "step": "an operation under way", "refused": "refused",
+}
 
 func (s Span) rest() []string { return []string{fmt.Sprint(s.Times), text.Period(s.Longest)} }
 
@@ -132,7 +134,8 @@ func (r Report) votersTable(writeTimes bool) table {
 }
 
 func (r Report) planTable() table {
-	t := table{"plans that were not carried out", []string{"plan", "times", "stood for", "longest", "first", "last"}, nil, []string{"first", "longest"}}
+	t := table{"plans that waited for mode active", []string{"plan", "times", "stood for", "longest", "first", "last"},
+		nil, []string{"first", "longest"}}
 	for _, p := range r.Plans {
 		t.Rows = append(t.Rows, append([]string{p.Move.String(), fmt.Sprint(p.Times), text.Period(p.Seconds), text.Period(p.Longest)}, p.when()...))
 	}

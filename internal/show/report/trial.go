@@ -28,6 +28,7 @@ type option struct {
 	write, degraded [2]weights // before and after
 	slowest         [2]serverWrites
 	refusals        spans[membership.Code]
+	wasPursued      bool // the placement was set in mode active, so its swaps were real
 }
 
 // placements are those of options, the most eager first. The empty one is whichever was set under an older controller.
@@ -86,6 +87,11 @@ func (t *trial) hold(m *membership.Moment, from, to time.Time, after bool) {
 }
 
 func (o *option) hold(m *membership.Moment, d *membership.Destination, from, to time.Time, after bool) {
+	// A swap that cleans up still names its destination, although those voters vote.
+	if d != nil && slices.Equal(d.Voters, m.Voters) {
+		d = nil
+	}
+
 	var holds []bool
 	var refusals []membership.Code
 	if d != nil {
@@ -98,6 +104,7 @@ func (o *option) hold(m *membership.Moment, d *membership.Destination, from, to 
 			}
 		}
 		if d == m.Outlook.Destination { // the refusals are not about another placement
+			o.wasPursued = m.Mode == membership.Active
 			for _, r := range m.Refusals {
 				refusals = append(refusals, r.Code)
 			}

@@ -22,6 +22,8 @@ type OperationRecord struct {
 	// WorstLowered is whether the worst p99 went down; absent if that is unknown. It is the p99 of fsyncs if the
 	// operation replaced a slow disk, and else that of round trips.
 	WorstLowered *bool `json:"worst_lowered,omitempty"`
+	// WriteTimes are absent if the operation has recorded none.
+	WriteTimes membership.WriteTimes `json:"write_times,omitzero"`
 	// Steps are those that were begun.
 	Steps []StepTaken `json:"steps"`
 }
@@ -36,6 +38,7 @@ type StepTaken struct {
 // NewOperationRecord adds durations to an operation.
 func NewOperationRecord(op membership.Operation, now time.Time) OperationRecord {
 	r := OperationRecord{Operation: op, Open: op.Open(), Seconds: elapsedSeconds(op.Begun, op.Ended, now), Steps: []StepTaken{}}
+	r.WriteTimes = op.WriteTimes()
 	for _, s := range op.Steps {
 		r.Steps = append(r.Steps, StepTaken{s, elapsedSeconds(s.Begun, s.Ended, now)})
 	}
@@ -63,14 +66,39 @@ func OperationRecords(open *membership.Operation, ended []membership.Operation, 
 	return out
 }
 
-// OperationRows returns the table of "suffrage operations list".
+// OperationRows returns the table of operations in top.
 func OperationRows(all []OperationRecord, now time.Time) [][]string {
-	rows := [][]string{{"ID", "OUTCOME", "CHANGE", "BEGAN", "TOOK", "WORST P99", "BY"}}
+	rows := [][]string{{"ID", "OUTCOME", "CHANGE", "BEGAN", "TOOK", "WRITE TIME", "BY"}}
 	for _, r := range all {
 		rows = append(rows, []string{r.ID, Outcome(r.Operation), r.change(), Ago(r.Begun, now), text.Elapsed(r.Seconds),
-			WorstChange(r.Operation), r.By})
+			briefGain(r.Operation), r.By})
 	}
 	return rows
+}
+
+// PrintOperations writes the table of "suffrage operations list". What an operation has gained stands below its row, because
+// a terminal has no room for three more columns.
+func PrintOperations(w io.Writer, all []OperationRecord, now time.Time) {
+	rows := OperationRows(all, now)
+	column := slices.Index(rows[0], "WRITE TIME")
+	for i := range rows {
+		rows[i] = slices.Delete(rows[i], column, column+1)
+	}
+	var table strings.Builder
+	Table(&table, rows)
+	lines := strings.Split(table.String(), "\n")
+
+	fmt.Fprintln(w, lines[0])
+	for i, r := range all {
+		fmt.Fprintln(w, lines[i+1])
+		if gain := Gain(r.Operation); gain != "" {
+			fmt.Fprintln(w, wrapOn(w, gain, "  "))
+		}
+	}
+
+	if slices.ContainsFunc(all, func(r OperationRecord) bool { return HasWriteTimes(r.Operation) && !r.Failed() }) {
+		fmt.Fprintf(w, "\n%s\n", WriteTimesSource)
+	}
 }
 
 // Print writes the operation with its steps and figures.
@@ -90,6 +118,9 @@ func (r OperationRecord) Print(w io.Writer) {
 	if to := r.Destination(); to != nil {
 		rows = append(rows, []string{"  destination", strings.Join(to, " ")})
 	}
+	if !r.Change().Regrades() {
+		rows = append(rows, []string{"  write time", cmp.Or(WriteChange(r.Operation), "not recorded")})
+	}
 	rows = append(rows, []string{"  worst p99", WorstChange(r.Operation)})
 	if s := r.Snapshot; s != nil {
 		rows = append(rows, []string{"  snapshot", fmt.Sprintf("%s on %s, revision %d, %s", s.File, s.Host, s.Revision, Bytes(s.Size))})
@@ -97,6 +128,9 @@ func (r OperationRecord) Print(w io.Writer) {
 		rows = append(rows, []string{"  snapshot", "none was taken"})
 	}
 	Table(w, rows)
+	if HasWriteTimes(r.Operation) {
+		fmt.Fprintf(w, "\n%s\n", wrapOn(w, WriteVerdict(r.Operation)+" "+WriteTimesSource, ""))
+	}
 	if r.Why != "" {
 		fmt.Fprintf(w, "\nWhy:\n%s\n", wrapOn(w, renderStored(r.Why), "  "))
 	}

@@ -31,10 +31,18 @@ func worstFigures(op membership.Operation) (s fitness.Signal, before, after *fit
 // WorstChange says how an operation changed the worst p99, and whether it missed its purpose.
 func WorstChange(op membership.Operation) string {
 	signal, before, after := worstFigures(op)
-	if before == nil && after == nil {
+	var s string
+	switch {
+	case before == nil && after == nil:
 		return "-"
+	case after == nil:
+		s = before.Text("s") + " before"
+	case before == nil:
+		s = after.Text("s") + " since"
+	default:
+		s = before.Text("s") + " → " + after.Text("s")
 	}
-	s := Seconds(before, "?") + " → " + Seconds(after, "?")
+
 	if signal == fitness.WALFsync {
 		s = "fsync " + s
 	}

@@ -3,6 +3,7 @@ package tui
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -110,6 +111,9 @@ func (s *screen) printOperations(w *view.SizedBuffer, now time.Time) {
 		rows[i+1][0] = withCursor(r.ID == s.operation, r.ID)
 	}
 	s.table(w, rows, 6, 4, 3)
+	if slices.ContainsFunc(all, func(r view.OperationRecord) bool { return r.WriteTimes.Since > 0 }) {
+		fmt.Fprintf(w, "\n%s\n", view.WriteTimesSource)
+	}
 }
 
 // printOperation is what `suffrage operations show` shows.
