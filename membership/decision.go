@@ -65,6 +65,8 @@ type Decision struct {
 	// Shared are the signals whose limit the voters miss while no host does clearly better. A
 	// warning says so. Nothing is refused because of them.
 	Shared []fitness.Signal `json:"shared,omitempty"`
+	// Consequences are those Warnings that only follow from a voter that is off. Views leave them out.
+	Consequences []string `json:"consequences,omitempty"`
 }
 
 // MayAct reports whether the controller may carry out the decision's plan or step.

@@ -81,7 +81,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 		out = append(out, w)
 	}
 	d.addWarnings(LimitShared, each(a.sharedWarnings(), advice.From)...)
-	d.addWarnings("", a.keepAwakeAdvice()...)
+	a.adviseKeepingAwake(d)
 	d.addWarnings(MemoryAccepted, each(a.acceptedShortfallNotes(), advice.From)...)
 	d.addWarnings("", a.warnFilling()...)
 	for _, h := range a.in.View.Hosts {
@@ -131,9 +131,10 @@ func (d Decision) NoteOf(warning string) Note {
 // the voters stay, so views show them beside the decision.
 func (d Decision) SharedNotes() []string { return only(slices.Clone(d.Warnings), d.isSharedNote) }
 
-// OtherWarnings are the warnings without the SharedNotes.
+// OtherWarnings are the warnings without the SharedNotes and the Consequences.
 func (d Decision) OtherWarnings() []string {
-	return slices.DeleteFunc(slices.Clone(d.Warnings), d.isSharedNote)
+	isLeftOut := func(w string) bool { return d.isSharedNote(w) || slices.Contains(d.Consequences, w) }
+	return slices.DeleteFunc(slices.Clone(d.Warnings), isLeftOut)
 }
 
 func (d Decision) isSharedNote(warning string) bool { return d.NoteOf(warning).Code != "" }

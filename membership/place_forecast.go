@@ -34,7 +34,7 @@ func (a *assessment) describeDestinations() (chosen, withBest *Destination) {
 }
 
 // noteBestBlocked says if the first swap with the placement "best" would be refused too, so that nobody sets it in
-// vain. It leaves out refusals that end by waiting, and silent voters: keepAwakeAdvice covers these.
+// vain. It leaves out refusals that end by waiting, and silent voters: adviseKeepingAwake covers these.
 func (a *assessment) noteBestBlocked(d *Decision) {
 	m := a.routeWithBest.swaps[0]
 	refusals := only(a.checkGuards(change{kind: Swap, leaves: a.in.View.voterOn(m.Out)}, planning), func(r Refusal) bool {
@@ -65,11 +65,11 @@ func (a *assessment) mayHaveDestination() bool {
 		!slices.ContainsFunc(a.voters, unknown)
 }
 
-// keepAwakeAdvice tells the owner which hosts to keep awake, if a silent voter prevents better voters.
-func (a *assessment) keepAwakeAdvice() []advice.Text {
+// adviseKeepingAwake tells the owner which hosts to keep awake, if a silent voter prevents better voters.
+func (a *assessment) adviseKeepingAwake(d *Decision) {
 	away := only(slices.Clone(a.voters), a.isVoterSilent)
 	if len(away) == 0 || a.troubles == nil || a.in.Open != nil || a.in.Request != nil {
-		return nil
+		return
 	}
 	to, withBest := a.describeDestinations()
 	var setBest advice.Text
@@ -77,12 +77,22 @@ func (a *assessment) keepAwakeAdvice() []advice.Text {
 		to, setBest = withBest, advice.Textf("run %s, and ", BestAdvice(Active))
 	}
 	if to == nil {
-		return nil
+		return
 	}
 	awake := only(slices.Clone(a.voters), func(v string) bool { return a.isVoterSilent(v) || !slices.Contains(to.Voters, v) })
 	takes := to.Takes.Std() + fitness.FewWindows*a.in.Policy.Window() // the windows fill again first
-	return []advice.Text{advice.Textf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
-		joinWithAnd(away), strings.Join(to.Voters, " "), setBest, joinWithAnd(awake), text.EstimateInWords(takes))}
+	warning := advice.Textf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
+		joinWithAnd(away), strings.Join(to.Voters, " "), setBest, joinWithAnd(awake), text.EstimateInWords(takes))
+	d.addWarnings("", warning)
+
+	// The advice is for laptops that hand their votes over. A single server that is off only has to come back.
+	leaving := without(a.voters, to.Voters)
+	sleeps := func(v string) bool {
+		return slices.Contains(leaving, v) && (len(leaving) > 1 || len(a.hosts[v].Absences) > 1)
+	}
+	if !slices.ContainsFunc(away, sleeps) {
+		d.Consequences = append(d.Consequences, warning.Plain())
+	}
 }
 
 // destinationOfOpenSwap returns where an open swap and those after it lead, or nil.

@@ -147,6 +147,7 @@ func (a *assessment) withWaitingVoter(out string, lacks ...Refusal) []Refusal {
 	}
 	for i := range lacks {
 		lacks[i].Detail += "; " + out + " keeps its vote, although " + why
+		lacks[i].WaitingVoter = out
 	}
 	return lacks
 }

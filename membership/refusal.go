@@ -43,6 +43,8 @@ type Refusal struct {
 	Next string `json:"next"`
 	// Advice is Next in parts, with each command as a value; absent if it has no command.
 	Advice advice.Text `json:"advice,omitempty"`
+	// WaitingVoter is the voter that keeps its vote because this refusal holds for a candidate; absent for other refusals.
+	WaitingVoter string `json:"waiting_voter,omitempty"`
 }
 
 // NextStep returns Next as a value, which a view renders for its reader.

@@ -26,6 +26,11 @@ var newGoNames = map[string]string{
 
 	"membership.StartWouldFail": "a refusal code: a rollout does not begin if it would lose a server",
 
+	"membership.WriteTimes":            "a key of operations in JSON: it says whether a move was worth it",
+	"membership.Operation.WriteTimes":  "the views are in other packages, and the names of the stored figures stay private",
+	"membership.Refusal.WaitingVoter":  "a key of decisions: the views hide what only follows from a silent voter",
+	"membership.Decision.Consequences": "a key of decisions: the same for warnings",
+
 	"membership/host.UnitFile.Refused": "the agent says in the unit's journal why the fence has refused a start",
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 )
 
@@ -44,8 +45,11 @@ func (a Actions) Ask(ctx context.Context, o Order) (q Question, err error) {
 // addRefusals adds the reasons and next steps of a RefusedError to its text.
 func addRefusals(err error) error {
 	if refusal, ok := errors.AsType[*action.RefusedError](err); ok {
-		for _, r := range refusal.Decision.Refusals {
-			err = fmt.Errorf("%w; %s → %s", err, r, r.NextStep())
+		for _, shared := range diagnosis.ShareRefusals(refusal.Decision.Refusals) {
+			err = fmt.Errorf("%w; %s → %s", err, shared.First, shared.First.NextStep())
+			if shared.Others != "" {
+				err = fmt.Errorf("%w (%s)", err, shared.Others)
+			}
 		}
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
@@ -25,9 +26,10 @@ func Headline(d membership.Decision) string {
 	if len(d.Refusals) == 0 {
 		return "No vote moves"
 	}
-	r := d.Refusals[0] // the most urgent
+	reasons := diagnosis.ShareRefusals(d.Refusals)
+	r := reasons[0].First // the most urgent
 	text := headlinePrefixes[r.Kind] + strings.ReplaceAll(cmp.Or(refusalSentences[r.Code], r.Detail), "HOST", cmp.Or(r.Subject, "a host"))
-	if n := len(d.Refusals); n > 1 {
+	if n := len(reasons); n > 1 {
 		text += fmt.Sprintf(" (1 of %d reasons)", n)
 	}
 	return text

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -61,7 +62,10 @@ var words = template.FuncMap{
 	"hostsAre":         view.HostsAre,
 	"count":            text.Count,
 	"about":            func(d fitness.Duration) string { return text.EstimateInWords(d.Std()) },
-	"warnings":         view.GroupWarnings,
+	"warnings":         view.ShareWarnings,
+	"refusals":         diagnosis.ShareRefusals,
+	"k3sProblems":      diagnosis.ShareK3sProblems,
+	"waitingSwaps":     view.WaitingSwaps,
 	"glyph":            glyph,
 	"step":             view.StepName,
 	"lasting":          lasting,
@@ -85,6 +89,10 @@ var words = template.FuncMap{
 	"picture":          pictureOf,
 	"timeline":         timelineOf,
 	"worst":            view.WorstChange,
+	"gain":             view.Gain,
+	"writeChange":      view.WriteChange,
+	"writeVerdict":     view.WriteVerdict,
+	"writeTimesSource": func() string { return view.WriteTimesSource },
 	"outcome":          view.Outcome,
 	"whole":            func() int { return fitness.Whole },
 	"kind":             kind,

@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -247,9 +248,10 @@ func describeWait(d membership.Decision) string {
 	case len(d.Refusals) == 0:
 		return ""
 	}
-	r := d.Refusals[0]
+	causes := diagnosis.WithoutConsequences(d.Refusals)
+	r := causes[0]
 	text := fmt.Sprintf("waits: %s → %s", r, r.NextStep())
-	if more := len(d.Refusals) - 1; more > 0 {
+	if more := len(causes) - 1; more > 0 {
 		text += fmt.Sprintf(" (and %d more: %s)", more, advice.Run("suffrage plan"))
 	}
 	return text

@@ -182,7 +182,8 @@ func (f *Findings) addWaits(r Round, service membership.Service) {
 			advice.Textf("read it: %s; then allow it: %s", advice.Run("suffrage plan"), advice.Run("suffrage mode active")))
 	}
 	said := []membership.Code{membership.AlarmRaised, membership.DatabaseFull} // as WritesFail and SpaceLow
-	for _, refusal := range r.Decision.Refusals {
+	for _, shared := range diagnosis.ShareRefusals(r.Decision.Refusals) {
+		refusal := shared.First
 		gone := slices.ContainsFunc(service.Silent, func(s membership.Silence) bool { return s.Voter == refusal.Subject && !s.OnPurpose })
 		if refusal.Kind != membership.Owner || gone || slices.Contains(said, refusal.Code) {
 			continue
@@ -192,7 +193,11 @@ func (f *Findings) addWaits(r Round, service membership.Service) {
 		if !next.Has("suffrage") {
 			next = advice.Textf("%s; then: %s", next, advice.Run("suffrage plan"))
 		}
-		addProblem(f, OwnerNeeded, string(refusal.Code), "a refusal waits for you: "+string(refusal.Code), refusal.String(), next)
+		text := refusal.String()
+		if shared.Others != "" {
+			text += ". " + shared.Others
+		}
+		addProblem(f, OwnerNeeded, string(refusal.Code), "a refusal waits for you: "+string(refusal.Code), text, next)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 )
 
@@ -108,7 +109,7 @@ const repeatEvery = 30 * time.Minute
 
 // lastingRefusals returns the refusals that outlast a cooldown. Each gets a new ID every half hour.
 func (r Round) lastingRefusals() (events []Event) {
-	for _, refusal := range r.Decision.Refusals {
+	for _, refusal := range diagnosis.WithoutConsequences(r.Decision.Refusals) {
 		age := r.Inputs.Now.Sub(refusal.Since)
 		if age <= r.Inputs.Policy.Cooldown() || refusal.Code == membership.NotHeld && age < repeatEvery { // bursts in a row prolong not-held
 			continue

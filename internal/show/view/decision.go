@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 )
 
@@ -26,8 +26,17 @@ func PrintDecision(w io.Writer, d membership.Decision, now time.Time) {
 }
 
 func printK3sProblems(w io.Writer, problems []membership.HostProblem) {
-	for _, p := range problems {
+	for _, shared := range diagnosis.ShareK3sProblems(problems) {
+		p := shared.First
 		fmt.Fprintf(w, "%s\n%s\n", wrapOn(w, text.Line(p.Text), ""), wrapOn(w, "→ "+text.Line(p.NextStep().String()), "  "))
+		printOthers(w, shared.Others, "  ")
+	}
+}
+
+// printOthers writes the sentence about the other hosts with the same problem, if there is one.
+func printOthers(w io.Writer, others, indent string) {
+	if others != "" {
+		fmt.Fprintln(w, wrapOn(w, others, indent))
 	}
 }
 
@@ -58,6 +67,11 @@ func PrintHeadline(w io.Writer, d membership.Decision, now time.Time) {
 }
 
 func printHeadline(w io.Writer, d membership.Decision, now time.Time, acts bool) {
+	printOutcome(w, d, diagnosis.WithoutConsequences(d.Refusals), now, acts)
+}
+
+// printOutcome writes the decision with those of its refusals that the reader needs.
+func printOutcome(w io.Writer, d membership.Decision, refusals []membership.Refusal, now time.Time, acts bool) {
 	switch d.Kind {
 	case membership.Steady:
 		fmt.Fprintf(w, "steady%s: %s\n", sinceIfKnown(" ", d.Since, now, ""), d.SteadyText())
@@ -80,13 +94,31 @@ func printHeadline(w io.Writer, d membership.Decision, now time.Time, acts bool)
 		}
 	default:
 		what := "waiting"
-		if slices.ContainsFunc(d.Refusals, func(r membership.Refusal) bool { return r.Kind == membership.Owner }) {
+		if slices.ContainsFunc(refusals, func(r membership.Refusal) bool { return r.Kind == membership.Owner }) {
 			what = "waiting for you"
 		}
 		fmt.Fprintf(w, "%s%s:\n", what, sinceIfKnown(" (", d.Since, now, ")"))
 	}
-	PrintRefusals(w, d.Refusals, now)
+	PrintRefusals(w, refusals, now)
+	printWaitingSwaps(w, d)
 	printPlacement(w, d)
+}
+
+func printWaitingSwaps(w io.Writer, d membership.Decision) {
+	for _, line := range WaitingSwaps(d) {
+		fmt.Fprintln(w, wrapOn(w, line, ""))
+	}
+}
+
+// WaitingSwaps has a line for each unfit voter whose swap waits for a voter that is off.
+func WaitingSwaps(d membership.Decision) (lines []string) {
+	off := diagnosis.OffVoters(d.Refusals)
+	for _, host := range diagnosis.WaitingVoters(d.Refusals) {
+		if v := VerdictOf(d, host); len(v.Reasons) > 0 {
+			lines = append(lines, fmt.Sprintf("the swap of %s waits for %s; %[1]s is %[3]s", host, ListHosts(off), v))
+		}
+	}
+	return lines
 }
 
 // OperationProgress says what happens to the open operation of a decision that has a step.
@@ -114,9 +146,32 @@ func printLeaderMove(w io.Writer, d membership.Decision, now time.Time, acts boo
 			fmt.Fprintf(w, "  → %s\n", advice.Run("suffrage mode lead"))
 		}
 	case len(l.Refusals) > 0:
-		fmt.Fprintln(w, "another voter would be faster, but the leader stays:")
-		PrintRefusals(w, l.Refusals, now)
+		printLeaderRefusals(w, d, now)
 	}
+}
+
+// printLeaderRefusals says why the leader stays. It only names the refusals that the decision has too.
+func printLeaderRefusals(w io.Writer, d membership.Decision, now time.Time) {
+	var codes []string
+	var own []membership.Refusal
+	for _, r := range diagnosis.WithoutConsequences(d.Leadership.Refusals) {
+		isTold := slices.ContainsFunc(d.Refusals, func(o membership.Refusal) bool { return o.Code == r.Code && o.Subject == r.Subject })
+		if !isTold {
+			own = append(own, r)
+		} else if !slices.Contains(codes, string(r.Code)) {
+			codes = append(codes, string(r.Code))
+		}
+	}
+
+	line := "another voter would be faster, but the leader stays"
+	if len(codes) > 0 {
+		line += " (" + strings.Join(codes, ", ") + ")"
+	}
+	if len(own) > 0 {
+		line += ":"
+	}
+	fmt.Fprintln(w, wrapOn(w, line, ""))
+	PrintRefusals(w, own, now)
 }
 
 // tense comes before a planned change. acts is whether the controller will make it.
@@ -128,57 +183,32 @@ func tense(acts bool) string {
 }
 
 func printWarnings(w io.Writer, d membership.Decision) {
-	for _, t := range GroupWarnings(d, d.OtherWarnings()) {
-		fmt.Fprintf(w, "\n%s\n", text.Fold(widthOf(w), "warning: "+t))
+	for _, shared := range ShareWarnings(d, d.OtherWarnings()) {
+		fmt.Fprintf(w, "\n%s\n", text.Fold(widthOf(w), "warning: "+shared.First.String()))
+		printOthers(w, shared.Others, "  ")
 	}
 }
 
-// GroupWarnings returns some of a decision's warnings with the reader's commands, grouped by host.
-func GroupWarnings(d membership.Decision, warnings []string) []string {
-	var hosts, rendered []string
+// printNotes writes some of a decision's warnings without the word "warning".
+func printNotes(w io.Writer, d membership.Decision, warnings []string) {
+	for _, shared := range ShareWarnings(d, warnings) {
+		fmt.Fprintln(w, wrapOn(w, shared.First.String(), ""))
+		printOthers(w, shared.Others, "  ")
+	}
+}
+
+// ShareWarnings returns some of a decision's warnings. Hosts with the same problem share one.
+func ShareWarnings(d membership.Decision, warnings []string) []diagnosis.Shared[advice.Text] {
+	var hosts []string
 	for _, v := range d.Verdicts {
 		hosts = append(hosts, v.Host)
 	}
+
+	var texts []advice.Text
 	for _, warning := range warnings {
-		rendered = append(rendered, d.NoteOf(warning).Advice.String())
+		texts = append(texts, d.NoteOf(warning).Advice)
 	}
-	return groupByHost(rendered, hosts)
-}
-
-// wrapGroup wraps a result of GroupWarnings. The other hosts keep their own line.
-func wrapGroup(w io.Writer, group string) string {
-	first, others, found := strings.Cut(group, "\n")
-	if !found {
-		return wrapOn(w, first, "")
-	}
-	return wrapOn(w, first, "") + "\n" + wrapOn(w, others, "  ")
-}
-
-var hostWord = regexp.MustCompile(`[A-Za-z0-9]+(?:[.-][A-Za-z0-9]+)*`)
-
-// groupByHost keeps the first of the warnings that differ only in the host, and adds the other hosts to it.
-// Its commands stay as they are, so they can be pasted.
-func groupByHost(warnings, hosts []string) (out []string) {
-	place, others := map[string]int{}, map[int][]string{}
-	for _, warning := range warnings {
-		host := ""
-		pattern := hostWord.ReplaceAllStringFunc(warning, func(word string) string {
-			if host == "" && slices.Contains(hosts, word) || word == host {
-				host = word
-				return "\x00"
-			}
-			return word
-		})
-		if i, seen := place[pattern]; !seen {
-			place[pattern], out = len(out), append(out, warning)
-		} else if host != "" && warning != out[i] {
-			others[i] = append(others[i], host)
-		}
-	}
-	for i, more := range others {
-		out[i] += "\n" + Wrap("The same holds for "+strings.Join(more, ", ")+".", "  ")
-	}
-	return out
+	return diagnosis.ShareWarnings(texts, hosts)
 }
 
 // sinceIfKnown says since when something is so, where that is known: a command that
@@ -190,11 +220,13 @@ func sinceIfKnown(before string, since, now time.Time, after string) string {
 	return before + formatSince(since, now) + after
 }
 
-// PrintRefusals writes each refusal with its next step.
+// PrintRefusals writes each cause once, with its next step.
 func PrintRefusals(w io.Writer, refusals []membership.Refusal, now time.Time) {
-	for _, r := range refusals {
+	for _, shared := range diagnosis.ShareRefusals(refusals) {
+		r := shared.First
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s [%s%s]", r, r.Kind, sinceIfKnown(", ", r.Since, now, "")), "  "))
 		fmt.Fprintln(w, wrapOn(w, "→ "+r.NextStep().String(), "    "))
+		printOthers(w, shared.Others, "    ")
 	}
 }
 

@@ -108,10 +108,8 @@ func (e Explanation) Print(w io.Writer) {
 		}
 		Table(w, rows)
 	}
+	e.printNotes(w)
 	for _, r := range e.visibleReadings() {
-		if r.Note != "" {
-			fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("%s %s: %s", r.Signal, e.peer(r), r.Note), "  "))
-		}
 		if r.Histogram != nil {
 			fmt.Fprintln(w, wrapOn(w, describeHistogram(r), "  "))
 		}
@@ -245,6 +243,18 @@ func (e Explanation) visibleReadings() []fitness.Reading {
 	order := []fitness.Band{fitness.Over, fitness.Between, fitness.Unknown, fitness.Under}
 	slices.SortStableFunc(shown, func(a, b fitness.Reading) int { return slices.Index(order, a.Band) - slices.Index(order, b.Band) })
 	return shown
+}
+
+// printNotes writes the notes of the table's readings. Readings with the same note share it.
+func (e Explanation) printNotes(w io.Writer) {
+	noted := slices.DeleteFunc(slices.Clone(e.visibleReadings()), func(r fitness.Reading) bool { return r.Note == "" })
+	for _, alike := range groupBy(noted, func(r fitness.Reading) string { return r.Note }) {
+		var names []string
+		for _, r := range alike {
+			names = append(names, strings.TrimSpace(fmt.Sprint(r.Signal, " ", e.peer(r))))
+		}
+		fmt.Fprintln(w, wrapOn(w, strings.Join(names, ", ")+": "+alike[0].Note, "  "))
+	}
 }
 
 func (e Explanation) printFacts(w io.Writer) {

@@ -14,9 +14,7 @@ import (
 // printPlacement shows the limits that no move would meet, and where the swaps lead. If the
 // placement "best" would gain more, it shows the outcome of both placements.
 func printPlacement(w io.Writer, d membership.Decision) {
-	for _, note := range GroupWarnings(d, d.SharedNotes()) {
-		fmt.Fprintln(w, wrapGroup(w, note))
-	}
+	printNotes(w, d, d.SharedNotes())
 	switch {
 	case d.WithBest != nil:
 		printOutcomes(w, d)

@@ -5,7 +5,6 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,14 +64,5 @@ func checkScreen(t *testing.T, file, got string) {
 	}
 	if want, err := os.ReadFile(file); err != nil || string(want) != got {
 		t.Errorf("%s (%v): it prints\n%s", file, err, got)
-	}
-}
-
-func TestOneWarningForManyHosts(t *testing.T) {
-	reboot := func(host string) string { return host + " needs a reboot: suffrage host reboot " + host }
-	got := groupByHost([]string{reboot("h1"), reboot("h10"), "the clocks of h1 and h2 differ", reboot("pi.lan"), "no host", "h2 has other trouble"}, []string{"h1", "h10", "h2", "pi.lan"})
-	want := []string{reboot("h1") + "\n  The same holds for h10, pi.lan.", "the clocks of h1 and h2 differ", "no host", "h2 has other trouble"}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %q", got)
 	}
 }

@@ -115,12 +115,7 @@ func (s Status) printService(w io.Writer, now time.Time) {
 		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", fleet.StartControllers), "  "))
 	}
 	PrintPause(w, s.Paused, now)
-	for _, text := range s.filling {
-		if !slices.Contains(s.outdated, text) {
-			text = s.Decision.NoteOf(text).Advice.String()
-			fmt.Fprintln(w, wrapOn(w, text, ""))
-		}
-	}
+	printNotes(w, s.Decision, slices.DeleteFunc(slices.Clone(s.filling), func(t string) bool { return slices.Contains(s.outdated, t) }))
 	fmt.Fprintln(w)
 }
 
@@ -144,21 +139,22 @@ func (s Status) printDecision(w io.Writer, now time.Time) {
 		return
 	}
 	d := s.Decision
-	d.Refusals = nil
-	for _, r := range s.Decision.Refusals {
+	var refusals []membership.Refusal
+	for _, r := range diagnosis.WithoutConsequences(d.Refusals) {
 		if r.Code == membership.MembershipUnknown { // it points here
 			r.Next = "docs/reference/refusals.md#membership-unknown"
 		}
 		if !s.isRedundant(r) {
-			d.Refusals = append(d.Refusals, r)
+			refusals = append(refusals, r)
 		}
 	}
-	if d.Kind == membership.Refused && len(d.Refusals) == 0 {
+	if d.Kind == membership.Refused && len(refusals) == 0 {
 		fmt.Fprintln(w, s.waitingFor())
+		printWaitingSwaps(w, d)
 		printPlacement(w, d)
 		return
 	}
-	PrintHeadline(w, d, now)
+	printOutcome(w, d, refusals, now, d.MayAct())
 }
 
 // printController says who decides, and what it may do.
@@ -306,9 +302,17 @@ func (s Status) etcdUnreadable() bool {
 
 // isExplained: the decision says why a host is what it is, or there are no samples yet.
 func (s Status) isExplained(h HostStatus) bool {
-	why := h.Verdict.String()
-	return s.state(h) == "measuring" || s.Decision.OnlyShared(h.Verdict) || s.Decision.Plan != nil && strings.Contains(s.Decision.Plan.Why, why) ||
-		slices.ContainsFunc(s.Decision.Refusals, func(r membership.Refusal) bool { return strings.Contains(r.Detail, why) })
+	d, why := s.Decision, h.Verdict.String()
+	if s.state(h) == "measuring" || d.OnlyShared(h.Verdict) {
+		return true
+	}
+
+	isInPlan := d.Plan != nil && strings.Contains(d.Plan.Why, why)
+	waitsForSwap := s.showsDecision() && slices.Contains(diagnosis.WaitingVoters(d.Refusals), h.Host)
+	isInRefusal := slices.ContainsFunc(diagnosis.WithoutConsequences(d.Refusals), func(r membership.Refusal) bool {
+		return strings.Contains(r.Detail, why)
+	})
+	return isInPlan || waitsForSwap || isInRefusal
 }
 
 // samplingProgress says how far the first samples are where nothing else holds a decision back.
