@@ -147,6 +147,14 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 // AllLinks are the links of the voters, and then those between the standbys.
 func (m Model) AllLinks() []Link { return slices.Concat(m.Links, m.standbyLinks) }
 
+// WriteTimesSource says where the write times of the operations come from. It is empty if they have none.
+func (m Model) WriteTimesSource() string {
+	if !slices.ContainsFunc(m.Operations, view.HasWriteTimes) {
+		return ""
+	}
+	return view.WriteTimesSource
+}
+
 // FormerServers are those that still run pods.
 func (m Model) FormerServers() fleet.FormerServers { return m.former }
 

@@ -294,6 +294,9 @@ func ended(now time.Time) []membership.Operation {
 		WorstBefore: &before, WorstAfter: &after, Steps: steps(begun, "snapshot", "join", "promote", "soak", "remove"),
 		Snapshot: &membership.SnapshotRef{Host: "h1", File: "20260301t000000-1.db", Revision: 812, Size: 21 << 20, Hash: "9f"},
 		Figures:  []membership.Datum{{Name: "rtt", Value: before, Unit: "s", Peer: "h1"}}}
+	done.Figures = append(done.Figures, membership.Datum{Name: "goal_write_before", Value: 0.052, Unit: "s"},
+		membership.Datum{Name: "goal_write_promised", Value: 0.0031, Unit: "s"},
+		membership.Datum{Name: "goal_write_since", Value: 0.0034, Unit: "s"})
 	begun = begun.Add(-90 * time.Hour)
 	undone := membership.Operation{ID: "20260225t000000-1", Out: "h2", In: "h4", By: "ben@h1", Begun: begun, Ended: begun.Add(8 * time.Second), Outcome: membership.Undone,
 		TurnedBack: "h4 was fit and is not any more", Steps: steps(begun, "snapshot", "join")}
