@@ -131,7 +131,7 @@ func addResults(ctx context.Context, path string, r *report.Report) {
 	if err != nil {
 		return
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // it has only read
 
 	r.AddResults(f.EndedOperations(ctx))
 }

@@ -12,6 +12,6 @@ func (f *Client) EndedOperations(ctx context.Context) []membership.Operation {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 
-	ended, _ := etcd.Operations(ctx, f.KV, etcd.MaxOperations) //nolint:errcheck // the view names the command that tells the error
+	ended, _ := etcd.Operations(ctx, f.KV, etcd.MaxOperations) // the view names the command that tells the error
 	return ended
 }

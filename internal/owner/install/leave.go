@@ -100,7 +100,8 @@ func (a *LeaveAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.Sta
 
 	planned := l.newProcedure()
 	p.Steps, err = action.ListSteps(ctx, l.s.Host, planned)
-	p.Digest = action.Digest(p.Phrase, p.Question, l.s.Data, l.leaveState, l.k3s.Unit, l.k3s.MayLackDisk) // the lines change whenever a service restarts
+	// The lines of the steps are left out, because they change whenever a service restarts.
+	p.Digest = action.Digest(p.Phrase, p.Question, l.s.Data, l.leaveState, l.k3s.Unit, l.k3s.MayLackDisk)
 	commit = func() (view.StandbyDone, error) {
 		if a.endsFleet() && !l.isLastMember(ctx) {
 			return a.Changes(), advice.Errorf("nothing was changed: another host has joined meanwhile: %s", advice.Sudo("suffrage host list"))
