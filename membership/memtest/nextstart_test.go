@@ -3,6 +3,7 @@ package memtest
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"suffrage/fitness"
@@ -40,7 +41,9 @@ func loseFirstRestart(s *Sim) {
 	lost := false
 	for _, p := range s.Controllers {
 		p.fate = func(bool) fate {
-			if lost || p.Last.Step == nil || p.Last.Step.Verb != membership.Regrade {
+			restarts := p.Last.Step != nil && p.Last.Step.Verb == membership.Regrade
+			isJournaled := s.Lease.Open != nil && s.Lease.Open.Called.Equal(s.Now)
+			if lost || !restarts || !isJournaled {
 				return fateDone
 			}
 			lost = true
@@ -57,6 +60,7 @@ var problemCases = []problemCase{
 	{"incoming", "h4", distro.ServerGone, (*Sim).useK3s, nil, "[h1 h2 h5]"},
 	{"incoming that crashes", "h4", distro.K3sCrashing, (*Sim).useK3s, nil, "[h1 h2 h5]"},
 	{"incoming in an undo", "h4", distro.TokenWrong, (*Sim).useK3s, undoAtFour, "[h1 h2 h5]"},
+	{"incoming in an undo, after a lost order", "h4", distro.TokenWrong, loseFirstRestart, undoAtFour, "[h1 h2 h5]"},
 	{"step down", "h3", distro.TokenWrong, regrading[0].begin, nil, ""},
 	{"step down in an undo", "h3", distro.TokenWrong, regrading[0].begin, undoAfterStepDown, ""},
 	{"step up", "h3", distro.TokenWrong, regrading[1].begin, nil, "[h1 h2 h3]"},
@@ -99,6 +103,9 @@ func (tc problemCase) run(t *testing.T, appears int) {
 		}
 		s.runRound()
 
+		if s.swapWaitsForRepair() {
+			fail("the swap waits for a repair, although a removal needs no restart")
+		}
 		if round >= appears && len(s.History) > 0 && s.Lease.Open == nil {
 			break
 		}
@@ -119,6 +126,13 @@ func (tc problemCase) run(t *testing.T, appears int) {
 	if appears == 0 && tc.voters != "" && fmt.Sprint(voters) != tc.voters {
 		fail(fmt.Sprintf("the voters are %v, want %s", voters, tc.voters))
 	}
+}
+
+// swapWaitsForRepair reports whether a server that would not start delays the open swap, or its undo.
+func (s *Sim) swapWaitsForRepair() bool {
+	d, led := s.lastDecision()
+	isSwap := led && d.Operation != nil && d.Operation.Change() == membership.Swap
+	return isSwap && strings.Contains(d.String(), string(membership.StartWouldFail))
 }
 
 // Without this, the simulation could pass although its problems are harmless.
