@@ -162,7 +162,8 @@ func (h Host) ExplainRefusedStart(ctx context.Context) string {
 		return ""
 	}
 	s, err := h.readK3sState(ctx)
-	if err != nil || s.serverRuns || s.agentRuns && s.hasData {
+	isInCluster := s.serverRuns || s.agentRuns && s.hasData
+	if err != nil || isInCluster {
 		return ""
 	}
 

@@ -80,7 +80,8 @@ func (h Host) isK3sDropIn(file string) bool {
 // give it the old one at its next start.
 func (h Host) checkRoleIsUnchanged(ctx context.Context) error {
 	m, err := h.readManifest()
-	if err != nil || m == nil || !m.K3sReleased || h.K3s == nil {
+	wasReleased := m != nil && m.K3sReleased && h.K3s != nil
+	if err != nil || !wasReleased {
 		return err
 	}
 	s, err := h.readK3sState(ctx)

@@ -84,7 +84,8 @@ func (h Host) presentRole(ctx context.Context) (k3sRole, error) {
 	r := h.newRole(h.keepsK3sRole() && s.isServer())
 
 	// The twin has ended with the K3s that it was made for. A later K3s has the role in which the owner installed it.
-	isInUse := s.serverRuns || s.agentRuns || s.isServer() && s.Datastore
+	mayVote := s.isServer() && s.Datastore
+	isInUse := s.serverRuns || s.agentRuns || mayVote
 	hasEnded := s.isNew() || h.lacksMarker(r.unit) && !isInUse
 	lacksUnit := !h.isInstalled(r.unit) && (hasEnded || !r.isTwin)
 	if h.keepsK3sRole() && lacksUnit && h.isInstalled(r.other) {

@@ -195,8 +195,11 @@ func (h Host) planStopServices(ctx context.Context, m *manifest) (out []action, 
 			return nil, fmt.Errorf("standby: remove: %w", err)
 		}
 		always := unit == addressUnit || unit == memberUnit && h.EndsCluster
-		mayRestart := always && f.Loaded == "loaded" || unit != memberUnit && f.Enabled == "enabled"
-		if f.Running || mayRestart { // it may be waiting for its next start
+		mayRestart := f.Enabled == "enabled" && unit != memberUnit // it may be waiting for its next start
+		if always {
+			mayRestart = f.Loaded == "loaded"
+		}
+		if f.Running || mayRestart {
 			units, leaving := services.Units{Manager: h.Systemd}, services.Server(unit, stop.Confirmed())
 			out = append(out, action{change{}, "stop " + unit, func(ctx context.Context) error { return units.Do(ctx, host.JobStop, leaving) }})
 		}
