@@ -32,6 +32,7 @@ var newGoNames = map[string]string{
 	"membership.Decision.Consequences": "a key of decisions: the same for warnings",
 
 	"membership/host.UnitFile.Refused": "the agent says in the unit's journal why the fence has refused a start",
+	"membership/host.K3sUnit.Refused":  "it embeds UnitFile",
 }
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is
