@@ -32,7 +32,7 @@ func WriteChange(op membership.Operation) string {
 	return strings.Join(parts, ", ")
 }
 
-// A write time has to change by both of these, or it counts as the same. Medians and means of one link differ that much.
+// A write time has to change by both of these, or it counts as the same.
 const (
 	leastWriteFactor = 1.2
 	leastWriteChange = 0.001 // seconds
@@ -43,9 +43,14 @@ func WriteVerdict(op membership.Operation) string {
 	w := op.WriteTimes()
 	isLonger := func(x, than fitness.Figure) bool { return x > leastWriteFactor*than && x > than+leastWriteChange }
 
+	// The time since comes from medians, which can be half of the same hosts' means. Alone, it proves no gain.
+	promisedNoGain := w.Promised > 0 && !isLonger(w.Before, w.Promised)
+
 	var sentences []string
 	switch {
 	case w.Before == 0 || w.Since == 0:
+	case isLonger(w.Before, w.Since) && promisedNoGain:
+		sentences = append(sentences, "No gain was promised. The time since may be shorter only because it comes from medians.")
 	case isLonger(w.Before, w.Since) && w.Promised > 0 && isLonger(w.Since, w.Promised):
 		sentences = append(sentences, "Writes became faster, but less so than promised.")
 	case isLonger(w.Before, w.Since):

@@ -20,6 +20,7 @@ func TestOperationsSayWhetherTheyWereWorthIt(t *testing.T) {
 		{membership.Completed, 0.2, 0.002, 0.05, source, "faster, but less so than promised"},
 		{membership.Completed, 0.002, 0.002, 0.05, "50.0 ms since", "Writes became slower."},
 		{membership.Completed, 0.002, 0.002, 0.0025, "2.50 ms since", "Writes stayed about as fast."},
+		{membership.Completed, 0.00254, 0.00255, 0.00109, "1.09 ms since", "No gain was promised."},
 		{membership.Completed, 0.2, 0.002, 0, "2.00 ms promised, not measured since", source},
 		{membership.Undone, 0.2, 0.002, 0, "undone", "2.00 ms promised worst p99"},
 		// An older controller began it, or ran all of it.
