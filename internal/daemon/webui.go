@@ -14,9 +14,17 @@ import (
 	"suffrage/membership/etcd"
 )
 
+// presentState reads the fleet for each action, as a command does. The last round may not have the owner's last change.
+type presentState struct{ fleet *fleet.Client }
+
+// Look is page.Source.
+func (p presentState) Look(ctx context.Context) (fleet.State, error) {
+	return p.fleet.StateFrom(ctx, p.fleet.NewGatherer(nil))
+}
+
 // startWebUI serves the web UI on each address that the settings name.
 func startWebUI(ctx context.Context, group *errgroup.Group, f *fleet.Client, o page.Options) error {
-	c, actions := f.Settings.Controller.Page, &page.Actions{Fleet: f, Source: o.Source}
+	c, actions := f.Settings.Controller.Page, &page.Actions{Fleet: f, Source: presentState{f}}
 	if o.Owner = actions; c.API {
 		o.API = actions
 	}
