@@ -67,7 +67,7 @@ func TestFind(t *testing.T) {
 		{3, "ab ac", "bc", nil, "a", "a b c", "", "a:order:2 b:order:1 c:order:1", "b and c may both be slow"},
 		{3, "ab ac wb wc", "bc", nil, "a", "a b c", "", "b:witnesses:1 c:witnesses:1", "a witness finds that they are"},
 		{3, "ab ac wa", "bc", nil, "a", "a", "a", "a:pairs:2", "a witness finds that they are not"},
-		{5, "ab ac ad ae", "bc", nil, "a", "a", "a", "a:pairs:4", "a is to blame, whatever b and c would measure"},
+		{5, "ab ac ad ae", "bc", nil, "a", "a", "a", "a:pairs:4", "a is to blame even if the missing pair is slow"},
 		{5, "ac ad ae bc bd be wc wd we", "cd ce de", nil, "a b", "a b c d e", "",
 			"c:witnesses:2 d:witnesses:2 e:witnesses:2", "three of five are slow and silent"},
 	} {

@@ -173,7 +173,8 @@ func (d *drawing) kind(after string, allowed func(*kind) bool) *kind {
 	total := 0.0
 	for i := range kinds {
 		k := &kinds[i]
-		if k.is(scheduled|neverDrawn) || !d.scope.allows(k) || !d.setup.has(k.only) || !k.fits(d.model) || !allowed(k) {
+		mayBeDrawn := !k.is(scheduled|neverDrawn) && d.scope.allows(k) && d.setup.has(k.only)
+		if !mayBeDrawn || !k.fits(d.model) || !allowed(k) {
 			continue
 		}
 		weight := math.Pow(float64(1+d.tried.kinds[k.name()]), -4)

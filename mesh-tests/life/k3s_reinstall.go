@@ -32,7 +32,7 @@ func (l *life) reinstallK3s(a args) {
 		return
 	}
 
-	// The line no longer fits the host, so the advice decides who votes.
+	// The first install command is wrong for this host now. Following Suffrage's advice may change the voters.
 	l.keepsRoles = false
 	server := desk
 	if h.founded {

@@ -12,8 +12,8 @@ import (
 	"suffrage/internal/show/view"
 )
 
-// previewK3s returns what the owner has to confirm before this host leaves a fleet with K3s's embedded etcd. Usually
-// that is nothing.
+// previewK3s returns what the owner has to confirm before this host leaves a fleet with K3s's embedded etcd.
+// The preview is empty if leaving costs nothing.
 func (l *uninstaller) previewK3s(ctx context.Context) (p action.Preview) {
 	var costs []string
 	if len(l.Remaining) > 0 && l.list != nil {

@@ -44,7 +44,7 @@ func followsFrom(r membership.Refusal, off []string) bool {
 		return false
 	}
 
-	// No standby takes the vote of a silent voter, whatever that standby lacks.
+	// No standby can replace a silent voter, so the standby's own problem does not matter yet.
 	if isOff(r.WaitingVoter) {
 		return true
 	}
