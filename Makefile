@@ -1,4 +1,38 @@
-# The two commands a newcomer needs: make demo, make test. Go and make are enough. make help lists all targets.
+# The first four targets are all that most changes need. make help lists the others.
+# The labs, which boot hosts or fetch other programs, are in mesh-tests/labs.mk.
+
+.PHONY: build demo test lint help slow test-race slow-race lint-new govulncheck fuzz sim mutants bench install release goflags clean
+
+build: ## compile bin/suffrage
+	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
+	go build -o $(BIN) ./cmd/suffrage
+
+# A fleet of five hosts on this machine: one voter becomes slow, and its vote moves.
+demo: build ## watch a vote move in a fleet on this machine
+	$(BIN) demo
+
+# make test needs no root and no C compiler. It leaves out the tests that take long, and those of deploy and
+# mesh-tests. Its one whole swap runs alone, because the linker would starve its five hosts.
+test: ## run the quick tests; needs no root
+	@echo "This takes about 5 minutes on two cores. Each package says when it is done."
+	@go test -short $(TEST_FLAGS) \
+	  $$(go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vE '^suffrage/(deploy|mesh-tests)')
+	@echo "Now a vote moves between real etcd members, while clients write."
+	@set -e; program=$$(mesh-tests/lab.sh --no-clock); \
+	SUFFRAGE_LAB_BIN=$$program go test -count=1 -run '^TestSwapAskedFor$$' ./cmd/suffrage
+	@echo "Left out: long and root-only tests (make slow), and the labs (make check)."
+
+lint: lint-new ## check the source and the docs
+	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not formatted: $$out"; exit 1; }
+	go vet ./...
+	go tool staticcheck ./...
+	@go test -count=1 -run $(LINTED) ./cmd/suffrage ./membership ./mesh-tests/scripted
+
+help: ## list the targets
+	@awk -F ':.*## ' 'FNR == 1 && NR > 1 { print "\nThe labs (mesh-tests/README.md). Most need root." } \
+	  /^[a-z0-9-]+:.*## / { printf "make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+### Settings that all targets share
 
 BIN  := bin/suffrage
 CC   ?= cc
@@ -30,52 +64,11 @@ RACE_ENV := CGO_ENABLED=1 GORACE=atexit_sleep_ms=0
 endif
 GOTEST := $(RACE_ENV) go test $(RACE)
 
-# These select tests of the labs below (mesh-tests/README.md): TESTS='TestA TestB' by whole names, RUN as go test -run.
-space := $() $()
-RUN  ?= $(if $(TESTS),^($(subst $(space),|,$(strip $(TESTS))))$$,.)
-only  = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
-
-.PHONY: help install release check release-check package-test ansible-test k3s-ansible-test demo test test-race slow kills slow-race fleet sim traces mutants compat observe-test systemd life prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test build lab lint lint-new govulncheck bench bench-limits bench-swap bench-writes bench-defrag fuzz goflags clean
-
-build: ## compile bin/suffrage
-	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
-	go build -o $(BIN) ./cmd/suffrage
-
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "make %-17s %s\n", $$1, $$2 }' Makefile
-
-# Installs on this machine what the packages install, below /usr/local. PREFIX and DESTDIR
-# are as usual, but the services run only from /usr and /usr/local.
-PREFIX  ?= /usr/local
-DESTDIR ?=
-install: build ## install on this machine, below PREFIX
-	PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' deploy/package/install.sh $(BIN)
-
-# Packages of the commit that is checked out, in bin/release: deploy/package/main.go.
-ARCH ?= amd64,arm64
-release: ## write the packages and images to bin/release
-	go run -C deploy/package . -out $(CURDIR)/bin/release -arch $(ARCH)
-
-# The tests outside the gate, in parts. .ci/check explains MINUTES, PART and K3S_BIN.
-check: ## run parts outside the gate (MINUTES=40 or PART=NAME)
-	@.ci/check
-
-# The gate and all parts on one commit. It takes hours. A second run leaves out the parts that have passed on that commit.
-release-check: ## run the gate and all parts on one commit; takes hours
-	@test -x '$(K3S_BIN)' || { echo "It needs a real K3s. Run: make release-check K3S_BIN=/usr/local/bin/k3s" >&2; exit 1; }
-	@test -z "$$(git status --porcelain)" || \
-	  { echo "It checks a commit, and this tree has changes. Commit them, or run: git stash -u" >&2; exit 1; }
-	bash .ci/run
-	PART=all .ci/check
-
-# A fleet of five hosts on this machine: one voter becomes slow, and its vote moves.
-demo: build ## watch a vote move in a fleet on this machine
-	$(BIN) demo
-
 # These tests only read the source and the docs. make lint runs them, and the other targets leave them out.
 LINT_TESTS := OneWayForEachJob EveryConfirmedChangeIsAnAction ImportsPointDown Pure \
               CommandsStayOutOfProse NoLogicReadsOurProse AdvisedCommandsParse WrongAdviceIsFound ReleasedProgramHasNoScript \
               FactsOfEtcdAreCited DocsAreLinked DocsTablesSayItOnce DocsCommandsAreRun DocsShowCommandsThatParse
+space      := $() $()
 LINTED     := '^Test($(subst $(space),|,$(LINT_TESTS)))$$'
 # The longest packages start first, so that none runs alone at the end.
 LONGEST := ./cmd/suffrage ./membership/memtest ./membership/etcd ./membership/control
@@ -89,25 +82,12 @@ TEST_FLAGS := -count=1 -p 3 -parallel 4 -timeout 30m -skip $(LINTED)
 # These targets mostly compile and compute. GOGC trades memory for their time.
 test test-race slow slow-race lint lint-new mutants sim traces: export GOGC := 300
 
-# make test needs no root and no C compiler. It leaves out the tests that take long, and those of deploy and
-# mesh-tests. Its one whole swap runs alone, because the linker would starve its five hosts.
-test: ## run the quick tests; needs no root
-	@echo "This takes about 5 minutes on two cores. Each package says when it is done."
-	@go test -short $(TEST_FLAGS) \
-	  $$(go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vE '^suffrage/(deploy|mesh-tests)')
-	@echo "Now a vote moves between real etcd members, while clients write."
-	@set -e; program=$$(mesh-tests/lab.sh --no-clock); \
-	SUFFRAGE_LAB_BIN=$$program go test -count=1 -run '^TestSwapAskedFor$$' ./cmd/suffrage
-	@echo "Left out: long and root-only tests (make slow), and the labs (make check)."
+### More tests and checks
 
 # All tests that need no lab. Some need root, and skip without it.
 slow: ## run all tests that need no lab
 	@echo "This takes about 10 minutes on two cores. Each package says when it is done."
 	@$(TESTED) $(TEST_FLAGS) $$(go list $(LONGEST) ./... | grep -vx suffrage/mesh-tests/kills)
-
-# Restores, moves and the CA's commands, killed at every step. It needs root.
-kills: ## kill root commands at every step
-	go test -count=1 -parallel 4 -timeout 30m -v -run '$(RUN)' ./mesh-tests/kills
 
 # make slow and make kills with the race detector, which needs a C compiler and compiles all dependencies again. make test-race
 # leaves out the long tests. RACED='./lease/...' selects packages.
@@ -122,191 +102,6 @@ test-race slow-race:
 	@test -n "$(RACE)" || { echo "The race detector needs a C compiler, and there is no $(CC). Install gcc." >&2; exit 1; }
 	@$(RACE_ENV) $(TESTED) $(RACE) $(SHORT) $(TEST_FLAGS) $$(go list $(RACED) | grep -vxF "$$(go list $(UNRACED))")
 
-# Some tests of make fleet and make systemd need programs that take minutes to fetch. EXTRAS= leaves these out, and
-# such tests then skip. $(call extra,COMMAND) is the output of a command that fetches one.
-EXTRAS ?= yes
-extra   = $(if $(EXTRAS),$$($(1)))
-
-# The tests with real fleets that take minutes: trouble of every kind, a host that is
-# lost for good, a swap whose controller is killed at every step, and what the pages
-# show, typed. Ansible is fetched where there is none.
-fleet: lab ## test fleets on loopback, and the commands of the docs
-	@set -e; ansible=$(call extra,mesh-tests/conda.sh ansible ansible-playbook ansible-core); \
-	SUFFRAGE_ANSIBLE=$${ansible:+$$ansible/ansible-playbook} SUFFRAGE_FLEET=1 SUFFRAGE_LAB_BIN=$(LAB) \
-	  go test -count=1 -timeout 60m $(BESIDE) -v -skip $(LINTED) -run $(call only,TestFleet|TestSwap|TestDocs) ./cmd/suffrage
-	@set -e; s3=$(call extra,mesh-tests/conda.sh seaweedfs weed seaweedfs); \
-	SUFFRAGE_WEED=$${s3:+$$s3/weed} go test -count=1 -v -run $(call only,TestS3Server) ./internal/service/backup
-
-# The model cluster: SEEDS runs in which things go wrong, from SEED on, and every pair of
-# faults of a swap and of each way back. A seed that fails prints how to run it
-# again.
-SEEDS ?= 10000
-sim: export SUFFRAGE_FIRST_SEED = $(SEED)
-sim: ## simulate clusters with random faults
-	SUFFRAGE_SEEDS=$(SEEDS) go test -count=1 -timeout 60m -v -run 'TestSimulation|TestEvery' ./membership/memtest
-	SUFFRAGE_SEEDS=$(SEEDS) go test -count=1 -timeout 60m -v -run 'TestLeader|TestSlowLeader' ./membership
-	go test -count=1 -timeout 60m -v -run TestModel ./internal/service/virtualip/hold -model.first=$(SEED) -model.seeds=$(SEEDS)
-
-# Series of real links and disks, replayed through the rules for simulated days:
-# mesh-tests/traces/README.md. Without TRACES=DIR the series are generated.
-traces: SEEDS = 1
-traces: ## replay series of links and disks through the rules
-	@go run ./mesh-tests/traces -traces '$(TRACES)' -seeds $(SEEDS) -only '$(ONLY)' $(DAYS:%=-days %) \
-	  $(DRAW:%=-random %) $(ROUND:%=-round %) $(if $(V),-v) $(FLEETS)
-
-# The product broken by hand in one place each: the model has to find every one.
-# SHARE=2/15 runs every 15th mutant, from number 2 on. REWRITE=1 stores the test and the seed that kill each.
-SHARE ?= 0/1
-mutants: ## break the code on purpose, to test the tests
-	SUFFRAGE_MUTANTS=$(SHARE) go test -count=1 -timeout 60m -v -run TestMutants ./membership/memtest $(if $(REWRITE),-rewrite)
-
-# suffrage observe against real etcd 3.4, 3.5 and 3.6: mesh-tests/README.md.
-compat: build ## test against etcd 3.4, 3.5 and 3.6
-	@set -e; e34=$$(mesh-tests/etcd.sh 34); e35=$$(mesh-tests/etcd.sh 35); e36=$$(mesh-tests/etcd.sh 36); \
-	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_34=$$e34 SUFFRAGE_ETCD_35=$$e35 SUFFRAGE_ETCD_36=$$e36 \
-	  $(GOTEST) -count=1 -timeout 25m -v -run '$(RUN)' ./mesh-tests/compat
-
-# The answer of suffrage observe --k3s for each cause of trouble: mesh-tests/README.md. It needs root.
-observe-test: build ## test that suffrage observe names each cause
-	@set -e; etcd=$$(mesh-tests/etcd.sh 36); \
-	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_36=$$etcd \
-	  go test -count=1 -timeout 30m -v -run '$(RUN)' ./mesh-tests/observe $(if $(REWRITE),-rewrite)
-
-# The lab program has scripted samples, and a clock that can be moved. The clock takes some
-# minutes to compile, once. CLOCK= leaves it out, and the tests that need it.
-LAB   := $(CURDIR)/bin/suffrage-lab
-CLOCK ?= $(LAB)
-lab: ## compile the program with scripted samples for the labs
-	mesh-tests/lab.sh $(if $(CLOCK),,--no-clock)
-
-# Tests with scripted samples run side by side while the cores have time left, and at most PARALLEL of them.
-PARALLEL ?= $(shell expr 1 + $$(getconf _NPROCESSORS_ONLN))
-BESIDE    = -parallel $(PARALLEL)
-
-# Booted hosts, each with systemd as its first process: mesh-tests/README.md. It
-# needs root, and installs with apt what is missing. SUITE=bookworm is Debian 12.
-systemd: build lab ## test the fence and the units on booted hosts
-	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$(call extra,mesh-tests/kube.sh); docker=$(call extra,mesh-tests/docker.sh); \
-	firewall=$(call extra,mesh-tests/firewall.sh); s3=$(call extra,mesh-tests/conda.sh seaweedfs weed seaweedfs); \
-	ansible=$(call extra,mesh-tests/conda.sh ansible-lint ansible-playbook ansible-lint); \
-	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_FIREWALL_ROOT=$$firewall SUFFRAGE_WEED=$${s3:+$$s3/weed} \
-	  SUFFRAGE_ANSIBLE_PLAYBOOK=$${ansible:+$$ansible/ansible-playbook} \
-	  SUFFRAGE_KUBE_APISERVER=$${kubernetes:+$$kubernetes/kube-apiserver} SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) \
-	  SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/systemd
-
-# Random lives of a fleet on booted hosts, judged after each step: mesh-tests/life/README.md.
-# PLAN=FILE runs stored plans instead. RELEASE=375f8003 runs that release in place of this
-# tree. SETUPS=etcd,k3s draws only these set-ups. The drawn fleets fit a machine with CORES
-# cores. It needs root. The test builds Docker's root or a release only if a plan needs it.
-SEED  ?= 1
-LIVES ?= 1
-STEPS ?= 10
-CORES ?= $(shell nproc)
-# A drawn fleet looks idle while it boots, and later takes up to four cores. So does a real K3s. Other kept plans
-# take one.
-life: CORES_EACH = $(if $(K3S_BIN),4,$(if $(PLAN),1,4))
-life: PARALLEL = $(shell n=$$(($$(nproc) / $(CORES_EACH))); echo $$((n < 1 ? 1 : n)))
-life: lab ## run random lives of a fleet on booted hosts
-	@set -e; root=$$(mesh-tests/$(if $(K3S_BIN),pods,root).sh); $(if $(RELEASE),released=$$(mesh-tests/released.sh $(RELEASE));) \
-	SUFFRAGE_ROOT=$$root K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(LAB) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
-	  K3S_INSTALLER='$(abspath $(K3S_INSTALLER))' SUFFRAGE_LIFE_RELEASE='$(RELEASE)' SUFFRAGE_LIFE_LAST_RELEASE=$(lastword $(RELEASES)) \
-	  SUFFRAGE_LIFE_PROGRAM=$(if $(RELEASE),$$released/suffrage,$(LAB)) SUFFRAGE_LIFE_TREE=$(if $(RELEASE),$$released/tree,$(CURDIR)) \
-	  SUFFRAGE_LIFE_SEED='$(SEED)' SUFFRAGE_LIFE_LIVES='$(LIVES)' SUFFRAGE_LIFE_STEPS='$(STEPS)' SUFFRAGE_LIFE_SETUPS='$(SETUPS)' \
-	  SUFFRAGE_LIFE_CORES='$(CORES)' SUFFRAGE_LIFE_PLANS='$(abspath $(foreach plan,$(PLAN),$(or $(wildcard $(plan)),$(plan))))' \
-	  go test -count=1 -timeout 0 $(BESIDE) -v -run '^TestLife$$' ./mesh-tests/systemd
-
-# What `make release` and `make install` make: it is the same when it is made again, and it
-# installs and goes on Debian 12 and 13: mesh-tests/README.md. It needs root, and installs
-# with apt what is missing.
-package-test: build release ## install and remove the packages on booted hosts
-	@set -e; released=$$(mesh-tests/released.sh $(firstword $(ALL_RELEASES))); \
-	command -v rpmlint >/dev/null || mesh-tests/apt.sh rpm rpmlint; \
-	export SUFFRAGE_PACKAGES=$(CURDIR)/bin/release SUFFRAGE_RELEASED=$$released SUFFRAGE_BIN=$(CURDIR)/$(BIN); \
-	go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/package; \
-	for suite in bookworm trixie; do \
-	  root=$$(SUITE=$$suite mesh-tests/root.sh); \
-	  SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run $(call only,TestPackage) ./mesh-tests/systemd; \
-	done
-
-# The role in deploy/ansible on booted hosts, live-roles, and ansible-lint. It needs what package-test and
-# kube-test need. Ansible is fetched where there is none.
-ansible-test: build lab release ## test the Ansible role on booted hosts
-	@set -e; ansible=$$(mesh-tests/conda.sh ansible-lint ansible-lint ansible-lint); kubernetes=$$(mesh-tests/kube.sh); \
-	root=$$(mesh-tests/root-with.sh python "python3 python3-apt"); \
-	SUFFRAGE_ANSIBLE_DIR=$$ansible SUFFRAGE_PACKAGES=$(CURDIR)/bin/release SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(CURDIR)/$(BIN) \
-	  SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
-	  go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestAnsible) ./mesh-tests/liveroles ./mesh-tests/systemd
-
-# The real k3s-ansible after a swap. It needs K3S_BIN, K3S_ANSIBLE and K3S_INSTALLER: mesh-tests/README.md.
-k3s-ansible-test: build lab ## run the real k3s-ansible after a swap
-	@set -e; ansible=$$(CONDA_ONLY=1 mesh-tests/conda.sh ansible-full ansible-playbook ansible netaddr); \
-	kubernetes=$$(mesh-tests/kube.sh); root=$$(mesh-tests/pods.sh k3s-ansible "procps python3 python3-apt"); \
-	SUFFRAGE_ANSIBLE_DIR=$$ansible SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) \
-	  SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver go test -count=1 -timeout 60m -v -run TestRealK3sAnsible ./mesh-tests/systemd
-
-# The dashboards and the alert rules, in a real Prometheus that scrapes the demo's
-# fleet: mesh-tests/README.md. Debian's package is fetched where there is none. A host
-# whose clock is off needs a program of its own, some minutes once. It also needs what kube-test needs.
-prometheus: build ## test the dashboards and alerts in Prometheus
-	go run -C mesh-tests/operator . > bin/operator-crds.yaml
-	@set -e; folder=$$(mesh-tests/prometheus.sh); clock=$$(mesh-tests/lab.sh); kubernetes=$$(mesh-tests/kube.sh); \
-	discovering=$$(CONDA_ONLY=1 mesh-tests/conda.sh prometheus-conda prometheus prometheus); \
-	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl; \
-	export SUFFRAGE_KUBE_PROMETHEUS=$$discovering SUFFRAGE_OPERATOR_CRDS=$(CURDIR)/bin/operator-crds.yaml; \
-	SUFFRAGE_PROMETHEUS=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$$clock go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/prometheus
-
-# The page in a real Chromium, of fleets that are made up and of the demo's:
-# mesh-tests/README.md. Debian's package is installed where there is none.
-page-test: build ## test the web UI in Chromium
-	@set -e; chromium=$$(mesh-tests/chromium.sh); \
-	SUFFRAGE_CHROMIUM=$$chromium SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 15m -v -run '$(RUN)' ./mesh-tests/page
-
-# Hosts with networks and disks of their own, and what is done to them:
-# mesh-tests/README.md. It needs root. What came of each run is added to
-# bin/mesh-runs.jsonl. Without a Kubernetes API server, its test is skipped.
-# TestLaptops replays the series in TRACES=DIR, or generated ones.
-mesh: build lab ## test with slow links, slow disks and power cuts
-	kubernetes=$$(mesh-tests/kube.sh) && export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver; \
-	SUFFRAGE_PATRONI=$$(mesh-tests/patroni.sh) SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
-	  SUFFRAGE_MESH_RUNS=$(CURDIR)/bin/mesh-runs.jsonl SUFFRAGE_TRACES='$(abspath $(TRACES))' \
-	  go test -count=1 -timeout 60m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/scenarios
-
-# What agents say of the paths of a real Tailscale: mesh-tests/README.md. It needs
-# root; tailscaled is built first where it is not yet, some minutes on two cores.
-tailscale-test: build ## test against a real Tailscale
-	@set -e; programs=$$(mesh-tests/tailscale.sh); \
-	SUFFRAGE_TAILSCALE=$$programs SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/overlay
-
-# The Lease, marks and reports in Kubernetes, against a real API server and with a
-# real kubectl, which are fetched where there are none: mesh-tests/README.md.
-kube-test: lab ## test against a real Kubernetes API server
-	@set -e; kubernetes=$$(mesh-tests/kube.sh); \
-	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl SUFFRAGE_KUBE_SCHEDULER=$$kubernetes/kube-scheduler; \
-	$(GOTEST) -count=1 -timeout 20m -parallel 3 -v -run '$(RUN)' ./lease/kubernetes ./membership/kube ./internal/base/apiserver; \
-	SUFFRAGE_EVERY_VOTER=1 SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/service/endpoint ./internal/show/view/dbview ./cmd/suffrage
-
-# The K3s double against what K3s does, or K3S_BIN=/path/to/k3s itself:
-# mesh-tests/README.md. The double needs the API server, as kube-test does. K3S_BIN
-# also runs pods on booted hosts, which need what systemd needs.
-k3s-test: build lab ## test against K3s's stand-in, or K3S_BIN=FILE
-ifneq ($(K3S_BIN),)
-	@K3S_BIN='$(K3S_BIN)' mesh-tests/real-k3s.sh '$(RUN)'
-else
-	@set -e; kubernetes=$$(mesh-tests/kube.sh); \
-	SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 30m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/k3s/...
-endif
-
-# What was released keeps working: mesh-tests/README.md. Each release is built from git
-# first, once. RELEASES=d22dfe0 compares with that one only.
-ALL_RELEASES = $(shell awk '/^[[:alnum:]]/ { print $$1 }' mesh-tests/upgrade/releases.txt)
-LAST_RELEASE = $(lastword $(ALL_RELEASES))
-RELEASES    ?= $(ALL_RELEASES)
-upgrade-test: build ## test that what was released keeps working
-	@set -e; for release in $(RELEASES); do \
-	  echo "== release $$release"; folder=$$(mesh-tests/released.sh $$release); \
-	  SUFFRAGE_RELEASE=$$release SUFFRAGE_RELEASED=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/upgrade; \
-	done
-
 # golangci-lint checks only the lines that are new since this commit. It does not move with the releases.
 LINT_SINCE := 37b5dc2036694d05b9e87516bee70755310db39f
 # It is fetched, because compiling it takes minutes. GOLANGCI_LINT=FILE takes your own.
@@ -317,45 +112,9 @@ lint-new: ## check only the new code, with golangci-lint
 	@git cat-file -e $(LINT_SINCE) || { echo "Finding the new lines needs the history. Run: git fetch --unshallow" >&2; exit 1; }
 	@set -e; linter=$(GOLANGCI_LINT); "$$linter" run --new-from-rev $(LINT_SINCE) ./...
 
-lint: lint-new ## check the source and the docs
-	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not formatted: $$out"; exit 1; }
-	go vet ./...
-	go tool staticcheck ./...
-	@go test -count=1 -run $(LINTED) ./cmd/suffrage ./membership ./mesh-tests/scripted
-
 # Known vulnerabilities in the code that the program calls. It needs the internet.
 govulncheck: ## look for known vulnerabilities; needs the internet
 	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/suffrage
-
-# Figures for docs/7-background/performance.md.
-bench: ## run the benchmarks
-	go test -run '^$$' -bench . -benchmem ./fitness ./membership ./membership/control ./internal/show/report ./internal/service/agent ./internal/service/endpoint ./cmd/suffrage
-
-# What an idle fleet and an agent cost, and the commands on their largest inputs. It needs 1 GB of disk, and for the
-# traffic root and nftables. With HOSTS=60 it measures the fleet again at that size.
-HOSTS ?= 6
-bench-limits: build ## measure an idle fleet, and the largest inputs
-	SUFFRAGE_COST_HOSTS=$(HOSTS) SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 30m -v -run TestIdleFleet ./mesh-tests/cost
-	SUFFRAGE_AGENT_COST=2m go test -count=1 -v -run TestAgentCost ./internal/service/agent
-	SUFFRAGE_LIMITS=1 go test -count=1 -timeout 30m -v -run TestLimits ./cmd/suffrage
-
-# What a swap costs beside the same change by bare calls, and what a client sees
-# of it: two election timeouts, two sizes of the database, some minutes.
-bench-swap: ## measure what a swap costs
-	SUFFRAGE_BENCH_SWAP=1 go test -count=1 -timeout 40m -v -run 'TestSwapCost|TestLeadCost' ./cmd/suffrage
-
-# The predicted time of a write against real etcd, with a client at each voter. It needs root, and three minutes.
-bench-writes: ## compare predicted write times with real etcd
-	@set -e; etcd=$$(mesh-tests/etcd.sh 36); \
-	SUFFRAGE_BENCH_WRITES=$$etcd go test -count=1 -v -run TestWriteModel ./mesh-tests/writes
-
-# What clients see while MB megabytes are defragmented, beside etcdctl: a quarter of an hour.
-# With K3S_BIN it also measures K3s, which needs root.
-MB ?= 1000
-bench-defrag: build ## measure what clients see of a defragmentation
-	@set -e; etcd=$$(mesh-tests/conda.sh etcd etcdctl etcd); \
-	SUFFRAGE_ETCDCTL=$$etcd/etcdctl SUFFRAGE_BENCH_DEFRAG=$(MB) SUFFRAGE_BIN=$(CURDIR)/$(BIN) \
-	  go test -count=1 -p 1 -timeout 60m -v -run TestDefragCost ./cmd/suffrage $(if $(K3S_BIN),./mesh-tests/k3s)
 
 # Each fuzz target for so many inputs. A number, not a time: where a time ends
 # while an input runs, Go 1.26 now and then calls that a failure, "context
@@ -371,9 +130,45 @@ fuzz: ## run every fuzz target
 	    -test.fuzzcachedir "$$new/suffrage/$$dir"); \
 	done
 
+# The model cluster: SEEDS runs in which things go wrong, from SEED on, and every pair of
+# faults of a swap and of each way back. A seed that fails prints how to run it
+# again.
+SEEDS ?= 10000
+sim: export SUFFRAGE_FIRST_SEED = $(SEED)
+sim: ## simulate clusters with random faults
+	SUFFRAGE_SEEDS=$(SEEDS) go test -count=1 -timeout 60m -v -run 'TestSimulation|TestEvery' ./membership/memtest
+	SUFFRAGE_SEEDS=$(SEEDS) go test -count=1 -timeout 60m -v -run 'TestLeader|TestSlowLeader' ./membership
+	go test -count=1 -timeout 60m -v -run TestModel ./internal/service/virtualip/hold -model.first=$(SEED) -model.seeds=$(SEEDS)
+
+# The product broken by hand in one place each: the model has to find every one.
+# SHARE=2/15 runs every 15th mutant, from number 2 on. REWRITE=1 stores the test and the seed that kill each.
+SHARE ?= 0/1
+mutants: ## break the code on purpose, to test the tests
+	SUFFRAGE_MUTANTS=$(SHARE) go test -count=1 -timeout 60m -v -run TestMutants ./membership/memtest $(if $(REWRITE),-rewrite)
+
+# Figures for docs/7-background/performance.md.
+bench: ## run the benchmarks
+	go test -run '^$$' -bench . -benchmem ./fitness ./membership ./membership/control ./internal/show/report ./internal/service/agent ./internal/service/endpoint ./cmd/suffrage
+
+### Installing, releasing and cleaning up
+
+# Installs on this machine what the packages install, below /usr/local. PREFIX and DESTDIR
+# are as usual, but the services run only from /usr and /usr/local.
+PREFIX  ?= /usr/local
+DESTDIR ?=
+install: build ## install on this machine, below PREFIX
+	PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' deploy/package/install.sh $(BIN)
+
+# Packages of the commit that is checked out, in bin/release: deploy/package/main.go.
+ARCH ?= amd64,arm64
+release: ## write the packages and images to bin/release
+	go run -C deploy/package . -out $(CURDIR)/bin/release -arch $(ARCH)
+
 # For commands outside this file that should share its builds.
 goflags: ## print the GOFLAGS that share this file's builds
 	@echo "$$GOFLAGS"
 
 clean: ## remove bin
 	rm -rf bin
+
+include mesh-tests/labs.mk
