@@ -46,7 +46,7 @@ func newContainerK3sCmd() *cobra.Command {
 		Short: "Run K3s as a server, or as an agent while this host is fenced",
 		Long: `This is the entry point of K3s's container. It reads the fence before every
 start of K3s. Without the fence it runs the given command line. With the fence
-it runs K3s's agent, with the settings of the server.
+it runs the K3s agent, with the settings of the server.
 
 It restarts K3s when that exits. It also starts and stops K3s for Suffrage's
 agent, and tells it the container's memory limit.

@@ -189,8 +189,8 @@ can run it again at any time. suffrage standby remove undoes it, with the old
 files in /var/lib/suffrage-standby.
 
 It also repairs a host on which K3s was uninstalled and installed again. Only then
-does it start anything: Suffrage's agent, and on a standby K3s's agent. A voter on
-which you have installed K3s as an agent becomes a standby.
+does it start anything: Suffrage's agent, and on a standby the K3s agent. A voter
+on which you have installed K3s as an agent becomes a standby.
 
 Exit codes: 0 done, or nothing to do; 1 something could not be done, with the
 reason; 2 wrong arguments or settings.`,

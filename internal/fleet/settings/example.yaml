@@ -181,7 +181,7 @@ k3s:
   data_dir: /var/lib/rancher/k3s
   # K3s's directory for more settings. Suffrage writes 99-suffrage.yaml there.
   config_dir: /etc/rancher/k3s/config.yaml.d
-  # The systemd unit that runs K3s's agent while this host is not a server. agent.unit
+  # The systemd unit that runs the K3s agent while this host is not a server. agent.unit
   # (k3s.service) runs the server. Empty: none.
   agent_unit: k3s-agent.service
 
