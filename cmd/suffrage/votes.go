@@ -101,10 +101,13 @@ host list, or not confirmed.`,
 func newRemoveDeadCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "remove-dead HOST",
-		Short: "Remove the etcd member of a host that will not come back",
-		Long: `Use this if a voter's host is gone for good. Its member then no longer counts for
+		Short: "Remove an etcd member that will not come back",
+		Long: `Use this if a voter's etcd is gone for good. Its member then no longer counts for
 the quorum. Suffrage never does this by itself. Afterwards run suffrage target 3
-to give another host the vote.
+to give a host the vote.
+
+The host stays in the fleet. If the whole host is gone, run suffrage host replace
+instead, unless you set up the fleet by hand.
 
 The dead member must not answer. A majority of the voters must answer and have a
 leader. The mode must be active, unless you add --any-mode.
