@@ -148,7 +148,7 @@ mutants: ## break the code on purpose, to test the tests
 
 # Figures for docs/7-background/performance.md.
 bench: ## run the benchmarks
-	go test -run '^$$' -bench . -benchmem ./fitness ./membership ./membership/control ./internal/show/report ./internal/service/agent ./internal/service/endpoint ./cmd/suffrage
+	go test -run '^$$' -bench . -benchmem ./fitness ./membership ./membership/control ./internal/show/report ./internal/service/agent ./internal/service/endpoint ./internal/host/journal ./cmd/suffrage
 
 ### Installing, releasing and cleaning up
 

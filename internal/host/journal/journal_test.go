@@ -1,0 +1,169 @@
+package journal
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/metrics"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/rules/incident"
+)
+
+// fakeJournalctl puts a script first in the path, and returns its folder.
+func fakeJournalctl(t *testing.T, script string) string {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "journalctl"), []byte("#!/bin/sh\ncd "+dir+"\n"+script), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	return dir
+}
+
+func formatEntry(second int, message string) string {
+	return fmt.Sprintf(`{"__REALTIME_TIMESTAMP":"%d","_TRANSPORT":"stdout","MESSAGE":%q}`+"\n", (1_800_000_000+second)*1_000_000, message)
+}
+
+const slowFsync = `{"level":"warn","msg":"slow fdatasync","took":"11s"}`
+
+func TestRead(t *testing.T) {
+	const inBytes = `{"__REALTIME_TIMESTAMP":"1800000002000000","MESSAGE":[112,97,110,105,99,58,32,27,120]}` + "\n"
+	unusable := formatEntry(1, strings.Repeat("x", 2*maxEntry)) + "-- no JSON --\n" + `{"MESSAGE":null}` + "\n"
+	log := inBytes + unusable + formatEntry(0, slowFsync)
+	dir := fakeJournalctl(t, "echo \"$@\" >arguments\ncat <<'END'\n"+log+"END\n")
+
+	p := Read(t.Context(), Query{Unit: "k3s", Since: time.Unix(1_700_000_000, 0), Device: "/dev/sda2"})
+	if len(p.Incidents) != 2 || p.Partial {
+		t.Fatalf("%+v", p)
+	}
+	if p.Incidents[0].Reason != "panic: x" || p.Incidents[1].Device != "/dev/sda2" {
+		t.Errorf("%+v", p.Incidents)
+	}
+	if p.Since.Unix() != 1_800_000_000 {
+		t.Errorf("it has read back to %s", p.Since)
+	}
+
+	arguments, err := os.ReadFile(filepath.Join(dir, "arguments"))
+	const want = "--since=@1700000000 _SYSTEMD_UNIT=k3s.service + _PID=1 UNIT=k3s.service + _TRANSPORT=kernel"
+	if err != nil || !strings.Contains(string(arguments), want) {
+		t.Errorf("%s: %v", arguments, err)
+	}
+}
+
+func TestItSaysWhyItHasReadNothing(t *testing.T) {
+	const noPermission = "only root and the group systemd-journal may read the journal"
+	for script, want := range map[string]string{
+		"echo 'No journal files were opened due to insufficient permissions.' >&2; exit 1": noPermission,
+		"echo 'Hint: You are currently not seeing messages from other users.' >&2":         noPermission,
+		"echo 'No journal files were found.' >&2":                                          "the journal has no recent line of k3s",
+		`echo '{"__REALTIME_TIMESTAMP":"1","_TRANSPORT":"kernel","MESSAGE":"up"}'`:         "the journal has no recent line of k3s",
+		`printf 'Bad\033\nmessage' >&2; exit 1`:                                            "journalctl failed: Bad message",
+	} {
+		fakeJournalctl(t, script)
+		if got := Read(t.Context(), Query{Unit: "k3s"}).Unread; got != want {
+			t.Errorf("%s: got %q, want %q", script, got, want)
+		}
+	}
+
+	t.Setenv("PATH", t.TempDir())
+	if got := Read(t.Context(), Query{Unit: "k3s"}).Unread; got != "this host has no journalctl" {
+		t.Errorf("without the program: %q", got)
+	}
+}
+
+func TestAJournalThatHangsGivesWhatItHas(t *testing.T) {
+	// The empty lines are more than a pipe holds, so the reader has had the entry when the file appears.
+	dir := fakeJournalctl(t, "cat <<'END'\n"+formatEntry(0, slowFsync)+"END\nyes '' | head -c 600000\ntouch written\nexec sleep 600")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+
+	result := make(chan incident.Past, 1)
+	go func() { result <- Read(ctx, Query{Unit: "k3s"}) }()
+	polltest.NoError(t, time.Minute, "the script has written", func() error {
+		_, err := os.Stat(filepath.Join(dir, "written"))
+		return err
+	})
+	cancel()
+
+	if p := <-result; !p.Partial || len(p.Incidents) != 1 {
+		t.Errorf("%+v", p)
+	}
+}
+
+func TestAnEndlessJournalEnds(t *testing.T) {
+	fakeJournalctl(t, "exec yes '"+strings.TrimSpace(formatEntry(0, slowFsync))+"'")
+	if p := Read(t.Context(), Query{Unit: "k3s"}); !p.Partial || len(p.Incidents) != 1 {
+		t.Errorf("%+v", p)
+	}
+}
+
+// BenchmarkMillionLines reads two days of a server in trouble. It fails if they add 50 MiB to the memory that Go has from the kernel.
+func BenchmarkMillionLines(b *testing.B) {
+	for b.Loop() {
+		runtime.GC()
+		before := mappedBytes()
+
+		output, input := io.Pipe()
+		go func() { input.CloseWithError(writeTrouble(input, 1_000_000)) }()
+		reader := incident.NewReader(incident.Options{Unit: "k3s"})
+		readEntries(output, reader)
+		if p := reader.Past(); p.Partial || len(p.Incidents) == 0 {
+			b.Fatalf("partial: %v, with %d incidents", p.Partial, len(p.Incidents))
+		}
+
+		added := float64(mappedBytes()-before) / (1 << 20)
+		b.ReportMetric(added, "MiB-added")
+		if added >= 50 {
+			b.Errorf("they have added %.0f MiB", added)
+		}
+	}
+}
+
+// mappedBytes includes what Go has given back, so it never falls.
+func mappedBytes() uint64 {
+	sample := []metrics.Sample{{Name: "/memory/classes/total:bytes"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+// writeTrouble writes six lines a second, newest first. K3s exits every 20 seconds, which nearly fills the reader.
+func writeTrouble(w io.Writer, lines int) error {
+	padding := strings.Repeat("some words ", 25)
+	for i := range lines {
+		message := `I0103 03:12:00.000000 812 reflector.go:1] ` + padding
+		switch {
+		case i%120 == 0:
+			message = "k3s.service: Scheduled restart job, restart counter is at 1."
+		case i%120 == 1:
+			message = fmt.Sprintf(`time="x" level=fatal msg="%d %s"`, i, padding)
+		case i%2 == 0:
+			message = fmt.Sprintf(`{"level":"warn","msg":"apply request took too long","took":"2s","request":"key:\"/registry/k%d/a\""}`, i)
+		}
+
+		if _, err := io.WriteString(w, formatEntry(-i/6, message)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func FuzzEntries(f *testing.F) {
+	f.Add(formatEntry(0, slowFsync))
+	f.Add(`{"__REALTIME_TIMESTAMP":"9223372036854775807","MESSAGE":[112,97,110,105,99,58,32,255]}` + "\n" + `{"MESSAGE":["a","b"]}` + "\n")
+
+	f.Fuzz(func(t *testing.T, output string) {
+		reader := incident.NewReader(incident.Options{Unit: "k3s"})
+		readEntries(strings.NewReader(output), reader)
+
+		if _, err := json.Marshal(reader.Past()); err != nil {
+			t.Error(err)
+		}
+	})
+}

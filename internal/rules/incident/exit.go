@@ -1,0 +1,127 @@
+package incident
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+// justBefore is how long before an exit a sign can explain it. The Leases of K3s's components last for 15 to 45 seconds.
+const justBefore = time.Minute
+
+// death collects the lines with which a process ends.
+type death struct {
+	// first and last are the times of those lines.
+	first, last time.Time
+	// reason is the first fatal line. The later ones only say that something was canceled.
+	reason sign
+	// status is systemd's.
+	status string
+	// isFailure is false after an exit with status 0, unless systemd has restarted the unit.
+	isFailure bool
+}
+
+// followsFromSlowness matches the reasons that a slow or silent datastore leads to. Any other reason is its own explanation.
+var followsFromSlowness = regexp.MustCompile(`(?i)^$|leaderelection lost|deadline exceeded|timed? ?out|no leader|leader changed`)
+
+func (t *timeline) noteDeath(s sign) {
+	if t.isStopping {
+		return
+	}
+
+	d := cmp.Or(t.death, &death{first: s.at})
+	t.death = d
+
+	d.last = s.at
+	d.isFailure = d.isFailure || s.text != ""
+	if s.kind == ended {
+		d.status = cmp.Or(d.status, s.text)
+	} else if d.reason.kind == "" {
+		d.reason = s
+	}
+}
+
+// recordExit makes an incident of the process's end, if that was a failure.
+func (t *timeline) recordExit() {
+	d := t.death
+	t.death = nil
+	if d == nil || !d.isFailure {
+		return
+	}
+
+	exit := t.findTroubleBefore(d)
+	exit.Kind, exit.Time, exit.Until, exit.Count = Exit, d.first, d.first, 1
+	exit.Reason = cmp.Or(d.reason.text, d.status)
+
+	// K3s also writes to other disks than the datastore's.
+	if d.reason.shows == "" || strings.HasPrefix(d.reason.text, etcdPrefix) {
+		exit.Device = t.deviceOf(exit.After)
+	}
+
+	t.record(exit)
+	t.endLeaderless(d.first)
+
+	// The next process starts afresh.
+	t.troubles = nil
+	t.lastError = sign{text: exit.Reason, at: d.first}
+}
+
+// findTroubleBefore returns an incident with the trouble that explains an exit best, and its figures.
+func (t *timeline) findTroubleBefore(d *death) Incident {
+	if d.reason.shows != "" {
+		return Incident{After: d.reason.shows}
+	}
+	if !followsFromSlowness.MatchString(d.reason.text) {
+		return Incident{}
+	}
+
+	for _, kind := range []Kind{OutOfMemory, Sleep, DiskError, DiskFull, DatabaseFull} {
+		if t.sumUp(kind, d).count > 0 {
+			return Incident{After: kind}
+		}
+	}
+
+	// Slowness makes K3s give up, but sends it no signal.
+	if d.reason.text == "" && wasKilled.MatchString(d.status) {
+		return Incident{}
+	}
+
+	// A disk that stalls can cost the leader, but a lost leader stalls no disk.
+	if fsyncs := t.sumUp(SlowFsync, d); fsyncs.total >= longFsync {
+		return Incident{After: SlowFsync, Seconds: fsyncs.longest.Seconds()}
+	}
+	if t.leaderless != nil && !t.leaderless.Time.After(d.first) {
+		return Incident{After: NoLeader, Peers: t.leaderless.Peers}
+	}
+	if answers := t.sumUp(SlowAnswers, d); answers.count > 0 {
+		return Incident{After: SlowAnswers, Seconds: answers.longest.Seconds()}
+	}
+	return Incident{}
+}
+
+var wasKilled = regexp.MustCompile(`^code=(killed|dumped)`)
+
+// sumUp adds the signs of one kind from just before a death. etcd logs a slow fsync only when it returns, which can be after K3s's
+// last words.
+func (t *timeline) sumUp(kind Kind, d *death) (sum sign) {
+	for _, s := range slices.Backward(t.troubles) {
+		if d.first.Sub(s.at) > justBefore {
+			break
+		}
+		if s.kind == kind && !s.at.After(d.last.Add(stopDelay)) {
+			sum.count += s.count
+			sum.total += s.total
+			sum.longest = max(sum.longest, s.longest)
+		}
+	}
+	return sum
+}
+
+// figures differ between two repeats of one error: ports, times and IDs.
+var figures = regexp.MustCompile(`[0-9a-f]*[0-9][0-9a-f]*`)
+
+func hasSameWords(a, b string) bool {
+	return a == b || figures.ReplaceAllString(a, "") == figures.ReplaceAllString(b, "")
+}

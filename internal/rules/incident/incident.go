@@ -1,0 +1,104 @@
+// Package incident finds in the log of a K3s server or an etcd what has gone wrong, and when. It does no I/O.
+//
+// lines.go has the known lines, and turns each into a sign. reader.go collects the signs within its limits. timeline.go goes through
+// them in their order and makes incidents, and exit.go explains an exit. words.go has the sentences.
+//
+// Most lines show only trouble. An incident has a cause only if a line shows that cause itself. Stops by the owner, reboots and the
+// warnings of a normal start are no incident.
+package incident
+
+import "time"
+
+const (
+	// Period is how far back incidents are of interest.
+	Period = 48 * time.Hour
+	// Recent is how far back slow requests count as part of the present.
+	Recent = 10 * time.Minute
+)
+
+// Kind is what has happened. The values appear in JSON, and never change.
+type Kind string
+
+// The kinds.
+const (
+	Exit         Kind = "exit"
+	SlowFsync    Kind = "slow-fsync"
+	DiskFull     Kind = "disk-full"
+	DiskError    Kind = "disk-error"
+	OutOfMemory  Kind = "out-of-memory"
+	DatabaseFull Kind = "database-full"
+	DamagedData  Kind = "damaged-data"
+	NoLeader     Kind = "no-leader"
+	Elections    Kind = "elections"
+	SlowAnswers  Kind = "slow-answers"
+	// Sleep only explains an exit. It is no incident.
+	Sleep Kind = "sleep"
+)
+
+// Cause is why it has happened. The values appear in JSON, and never change.
+type Cause string
+
+// causes has the kinds that show a cause. NoLeader shows one only together with lost peers.
+var causes = map[Kind]Cause{
+	SlowFsync:    "disk-stalls",
+	DiskFull:     "disk-full",
+	DiskError:    "disk-fails",
+	OutOfMemory:  "memory",
+	DatabaseFull: "database-full",
+	DamagedData:  "damaged-data",
+	Sleep:        "sleep",
+}
+
+const noQuorum Cause = "no-quorum"
+
+// Incident is one trouble in the past. Repeats within ten minutes belong to it.
+type Incident struct {
+	// Kind is "exit", "slow-fsync", "disk-full", "disk-error", "out-of-memory", "database-full", "damaged-data", "no-leader",
+	// "elections" or "slow-answers".
+	Kind Kind `json:"kind"`
+	// Time is when it began.
+	Time time.Time `json:"time"`
+	// Until is the time of its last line.
+	Until time.Time `json:"until"`
+	// Count is how often it happened.
+	Count int `json:"count"`
+	// After is the kind of trouble just before an exit, or "sleep". It is absent if the log shows none.
+	After Kind `json:"after,omitempty"`
+	// Cause is "disk-stalls", "disk-full", "disk-fails", "memory", "database-full", "damaged-data", "no-quorum" or "sleep". It is absent
+	// unless a line shows it.
+	Cause Cause `json:"cause,omitempty"`
+	// Seconds is the longest fsync, request or time without a leader.
+	Seconds float64 `json:"seconds,omitempty"`
+	// Peers counts the peers that etcd could not reach while it had no leader.
+	Peers int `json:"peers,omitempty"`
+	// Device is the one below the datastore, if the cause is its disk.
+	Device string `json:"device,omitempty"`
+	// Reason is what the log gives as the reason for an exit, in one line without secrets.
+	Reason string `json:"reason,omitempty"`
+}
+
+// trouble returns the kind that the figures belong to.
+func (i Incident) trouble() Kind {
+	if i.Kind == Exit {
+		return i.After
+	}
+	return i.Kind
+}
+
+// Past is what one host's log tells.
+type Past struct {
+	// Incidents has the newest first.
+	Incidents []Incident `json:"incidents,omitempty"`
+	// Since is the time of the oldest line that was read.
+	Since time.Time `json:"since,omitzero"`
+	// Partial is true if a limit has ended the reading.
+	Partial bool `json:"partial,omitempty"`
+	// Unread is why the log could not be read.
+	Unread string `json:"unread,omitempty"`
+
+	// LastError is why the server last exited or cannot start, or else its last error. It is empty if the server has become ready since.
+	LastError   string    `json:"last_error,omitempty"`
+	LastErrorAt time.Time `json:"last_error_at,omitzero"`
+	// SlowRequests sums up the recent ones. The prefix that took the most time comes first.
+	SlowRequests []SlowRequests `json:"slow_requests,omitempty"`
+}

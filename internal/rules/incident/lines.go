@@ -1,0 +1,301 @@
+package incident
+
+import (
+	"encoding/json"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// These kinds of signs tell the life of the process and of its peers. They never leave the package.
+const (
+	starting   Kind = "starting"
+	ready      Kind = "ready"
+	stopping   Kind = "stopping"
+	stopped    Kind = "stopped"
+	restarting Kind = "restarting"
+	// ended is systemd's word that the process is gone.
+	ended Kind = "ended"
+	// fatal is the process's own word that it gives up.
+	fatal Kind = "fatal"
+	// blocked is why a start does not finish.
+	blocked     Kind = "blocked"
+	otherError  Kind = "error"
+	leaderFound Kind = "leader-found"
+	peerLost    Kind = "peer-lost"
+	peerFound   Kind = "peer-found"
+)
+
+// sign is what one known line shows.
+type sign struct {
+	kind Kind
+	at   time.Time
+	// shows is the trouble that the text of a fatal line names.
+	shows Kind
+	// text is a reason, or a peer's ID.
+	text string
+	// count is how many lines it stands for. longest and total are the times that they give.
+	count          int
+	longest, total time.Duration
+}
+
+// knownLine is a text by which a line is known.
+type knownLine struct {
+	text string
+	kind Kind
+}
+
+// jobLines begin systemd's messages about a job. It logs no "Stopping" for a unit that is still starting, and "Stopped" also before
+// an automatic restart.
+var jobLines = []knownLine{
+	{"Starting ", starting},
+	{"Started ", ready},
+	{"Stopping ", stopping},
+	{"Stopped ", stopped},
+}
+
+// unitLines follow the unit's name in systemd's messages.
+var unitLines = []knownLine{
+	{"Main process exited, ", ended},
+	{"Failed with result ", ended},
+	{"Deactivated successfully", ended},
+	{"Succeeded", ended}, // before systemd 248
+	{"Scheduled restart job", restarting},
+	{"A process of this unit has been killed by the OOM killer", OutOfMemory},
+	{"systemd-oomd killed ", OutOfMemory},
+}
+
+// etcdLines are parts of the field "msg". They are the same in etcd 3.5 and 3.6.
+var etcdLines = []knownLine{
+	{"starting an etcd server", starting},
+	{"slow fdatasync", SlowFsync}, // after one second
+	{"apply request took too long", SlowAnswers},
+	{"message exceeded backend quota", DatabaseFull},
+	{" lost leader ", NoLeader},
+	{" elected leader ", leaderFound},
+	{" changed leader from ", leaderFound},
+	{"peer became inactive", peerLost},
+	{"peer became active", peerFound},
+	{"removed remote peer", peerFound},
+}
+
+// shutdownPrefix begins the error with which newer releases of K3s give up. They then exit with status 0.
+const shutdownPrefix = "Shutdown request received: "
+
+// k3sLines begin K3s's own messages.
+var k3sLines = []knownLine{
+	{"Starting k3s v", starting},
+	{shutdownPrefix, fatal},
+	{"This node has been removed from the cluster", fatal},
+	{"Failed to test etcd connection: ", blocked},
+	{"Failed to test data store connection: ", blocked}, // older releases
+	{"Slow SQL", SlowAnswers},
+}
+
+// troubleInErrors are parts of an error that name its cause. The first that matches counts.
+var troubleInErrors = []knownLine{
+	{"inotify", ""}, // its limit gives "no space left on device" too
+	{"no space left on device", DiskFull},
+	{"disk quota exceeded", DiskFull},
+	{"database or disk is full", DiskFull},
+	{"input/output error", DiskError},
+	{"database space exceeded", DatabaseFull},
+	{"out of memory", OutOfMemory},
+	{"failed to recover v3 backend from snapshot", DamagedData},
+	{"failed to read WAL, cannot be repaired", DamagedData},
+	{"crc mismatch", DamagedData},
+	{"Was the raft log corrupted, truncated, or lost?", DamagedData},
+	{"failed to get all reachable pages", DamagedData},
+	{"invalid freelist page", DamagedData},
+	{"database disk image is malformed", DamagedData},
+}
+
+// These match the start of the kernel's lines. A pod that is killed at its own limit has "Memory cgroup" and another name.
+var (
+	oomLine     = regexp.MustCompile(`^(?:Out of memory.*: Kill|Memory cgroup out of memory: Kill.* \((?:k3s|k3s-server|etcd)\))`)
+	ioErrorLine = regexp.MustCompile(`^(?:(?:\w+: )?(?:I/O|critical \w+) error, dev |EXT4-fs error \(device )(\w+)`)
+)
+
+// wakeLine is the kernel's, after a suspend.
+const wakeLine = "PM: suspend exit"
+
+var (
+	// logrusLine is K3s's own format.
+	logrusLine = regexp.MustCompile(`^time="[^"]*" level=(\w+) msg=("(?:[^"\\]|\\.)*"|\S+)`)
+	// klogLine is the format of Kubernetes, for errors and fatal errors.
+	klogLine = regexp.MustCompile(`^([EF])\d{4} [\d:.]+ +\d+ \S+\] (.*)`)
+	// lostLease is the message with which a component of Kubernetes ends the process.
+	lostLease = regexp.MustCompile(`^"?(?i:leaderelection lost)`)
+	// sqlTime is in kine's line, in its older and newer form.
+	sqlTime = regexp.MustCompile(`(?:total time: |duration=)([\d.a-z]+)`)
+)
+
+// parse returns what a line shows. Its kind is empty for most lines. Each format is known by the start of the line, so what a pod or a
+// client puts into a line cannot pass for one.
+func (r *Reader) parse(at time.Time, line string) sign {
+	switch {
+	case strings.HasPrefix(line, `{"level":"`):
+		return r.parseEtcd(at, line)
+	case strings.HasPrefix(line, `time="`):
+		return parseK3s(line)
+	case strings.HasPrefix(line, "panic: "), strings.HasPrefix(line, "fatal error: "):
+		return newFatal(line)
+	case strings.HasPrefix(line, r.unitPrefix):
+		return parseUnit(strings.TrimPrefix(line, r.unitPrefix))
+	}
+
+	if m := klogLine.FindStringSubmatch(line); m != nil {
+		return parseKubernetes(m[1], m[2])
+	}
+	if kind := r.parseKernel(line); kind != "" {
+		return sign{kind: kind}
+	}
+	return sign{kind: lookUp(jobLines, line, strings.HasPrefix)}
+}
+
+func lookUp(table []knownLine, message string, matches func(message, text string) bool) Kind {
+	for _, known := range table {
+		if matches(message, known.text) {
+			return known.kind
+		}
+	}
+	return ""
+}
+
+func newFatal(reason string) sign {
+	return sign{kind: fatal, text: reason, shows: lookUp(troubleInErrors, reason, strings.Contains)}
+}
+
+// etcdPrefix begins a reason that etcd has given.
+const etcdPrefix = "etcd: "
+
+// etcdEntry has the fields of etcd's lines that matter here.
+type etcdEntry struct {
+	Level    string `json:"level"`
+	Message  string `json:"msg"`
+	Error    string `json:"error"`
+	Took     string `json:"took"`
+	Request  string `json:"request"`
+	Response string `json:"response"`
+	Peer     string `json:"peer-id"`
+	Removed  string `json:"removed-remote-peer-id"`
+}
+
+func (r *Reader) parseEtcd(at time.Time, line string) sign {
+	var e etcdEntry
+	if json.Unmarshal([]byte(line), &e) != nil {
+		return sign{}
+	}
+
+	if e.Level == "fatal" || e.Level == "panic" {
+		return newFatal(strings.TrimSuffix(etcdPrefix+e.Message+": "+e.Error, ": "))
+	}
+
+	s := sign{kind: lookUp(etcdLines, e.Message, strings.Contains), longest: parseDuration(e.Took)}
+	switch s.kind {
+	case SlowAnswers:
+		r.countRequest(at, s.longest, e.Request, e.Response)
+	case peerLost, peerFound:
+		s.text = e.Peer + e.Removed
+	case "":
+		s.kind = lookUp(troubleInErrors, e.Error, strings.Contains)
+	}
+	return s
+}
+
+func parseK3s(line string) sign {
+	m := logrusLine.FindStringSubmatch(line)
+	if m == nil {
+		return sign{}
+	}
+	level, message := m[1], unquote(m[2])
+
+	kind := lookUp(k3sLines, message, strings.HasPrefix)
+	switch {
+	case kind == fatal, level == "fatal", level == "panic":
+		return newFatal(unquote(strings.TrimPrefix(message, shutdownPrefix)))
+	case kind == blocked:
+		return sign{kind: blocked, text: message}
+	case kind == SlowAnswers:
+		return parseSlowSQL(line)
+	case level == "error":
+		return sign{kind: otherError, text: message}
+	}
+	return sign{kind: kind}
+}
+
+func parseSlowSQL(line string) sign {
+	m := sqlTime.FindStringSubmatch(line)
+	if m == nil {
+		return sign{}
+	}
+	return sign{kind: SlowAnswers, longest: parseDuration(m[1])}
+}
+
+func parseKubernetes(level, message string) sign {
+	if lostLease.MatchString(message) {
+		return newFatal("leaderelection lost")
+	}
+	if level == "F" {
+		return newFatal(message)
+	}
+	return sign{}
+}
+
+func parseUnit(message string) sign {
+	s := sign{kind: lookUp(unitLines, message, strings.HasPrefix)}
+
+	// systemd leaves this line out for status 0.
+	if status, failed := strings.CutPrefix(message, "Main process exited, "); failed {
+		s.text = status
+	}
+	return s
+}
+
+func (r *Reader) parseKernel(line string) Kind {
+	if strings.HasPrefix(line, wakeLine) {
+		return Sleep
+	}
+	if oomLine.MatchString(line) {
+		return OutOfMemory
+	}
+
+	// The volumes of pods have errors too, whenever their storage restarts.
+	if m := ioErrorLine.FindStringSubmatch(line); m != nil && isOnDisk(r.options.Device, m[1]) {
+		return DiskError
+	}
+	return ""
+}
+
+// isOnDisk reports whether a device, such as /dev/sda2, is the kernel's disk or one of its partitions.
+func isOnDisk(device, disk string) bool {
+	partition, isPrefix := strings.CutPrefix(device, "/dev/"+disk)
+	if !isPrefix || partition == "" {
+		return isPrefix
+	}
+
+	// A "p" stands between two numbers, as in nvme0n1p2.
+	if endsInDigit := strings.TrimRight(disk, "0123456789") != disk; endsInDigit {
+		return partition[0] == 'p'
+	}
+	return strings.Trim(partition, "0123456789") == ""
+}
+
+// parseDuration returns 0 for what is no plausible time.
+func parseDuration(s string) time.Duration {
+	d, err := time.ParseDuration(s)
+	if err != nil || d > Period {
+		return 0
+	}
+	return max(d, 0)
+}
+
+// unquote removes Go's quotes from a text, if it has any.
+func unquote(s string) string {
+	unquoted, err := strconv.Unquote(s)
+	if err != nil {
+		return s
+	}
+	return unquoted
+}

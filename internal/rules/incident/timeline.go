@@ -1,0 +1,240 @@
+package incident
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// sameIncident is the time within which a repeat belongs to the same incident.
+	sameIncident = 10 * time.Minute
+	// startTime is how long a start keeps a host busy: it unpacks images, and every controller lists its objects.
+	startTime = 2 * time.Minute
+	// longFsync matters even during a start. Slow fsyncs explain an exit only if they add up to it.
+	longFsync = 3 * time.Second
+	// longElection is more than a normal election takes with K3s's timeouts, as after the reboot of the leader's host.
+	longElection = 20 * time.Second
+	// manyElections is more than a restart of five servers in turn causes.
+	manyElections = 6
+	// lastingSlowness is how long requests have to stay slow. Any election delays some.
+	lastingSlowness = time.Minute
+	// stopDelay is how soon "Stopped" follows the end of a process that the owner has stopped.
+	stopDelay = time.Second
+	// maxPeers is more than a cluster has.
+	maxPeers = 16
+)
+
+// timeline goes through the signs, oldest first.
+type timeline struct {
+	device    string
+	incidents []Incident
+	// lastOf has the index of the last incident of each kind.
+	lastOf map[Kind]int
+
+	startedAt, readyAt time.Time
+	lastError          sign
+	// isStopping is true from the owner's stop to the next start.
+	isStopping bool
+	// death is nil until the process has given up or ended.
+	death *death
+	// troubles are the signs that can explain an exit.
+	troubles []sign
+
+	// leaderless is nil while etcd has a leader, and before its first one.
+	leaderless *Incident
+	lostPeers  map[string]bool
+}
+
+func follow(signs []sign, device string) *timeline {
+	t := &timeline{device: device, lastOf: map[Kind]int{}, lostPeers: map[string]bool{}}
+	for _, s := range signs {
+		t.step(s)
+	}
+
+	t.recordExit()
+	t.endLeaderless(time.Time{})
+	return t
+}
+
+func (t *timeline) step(s sign) {
+	switch s.kind {
+	case starting:
+		t.recordExit()
+		t.endLeaderless(time.Time{})
+		t.startedAt, t.isStopping = s.at, false
+		clear(t.lostPeers)
+
+	case ready:
+		t.readyAt, t.lastError, t.isStopping = s.at, sign{}, false
+
+	case stopping:
+		t.recordExit()
+		t.endLeaderless(s.at)
+		t.isStopping = true
+
+	case stopped:
+		// The owner has stopped a unit that was still starting. After a crash, "Scheduled restart job" would have come first.
+		if t.death != nil && s.at.Sub(t.death.last) <= stopDelay {
+			t.death = nil
+		}
+		t.recordExit()
+		t.endLeaderless(s.at)
+
+	case restarting:
+		t.isStopping = false
+		if t.death != nil {
+			t.death.isFailure = true
+		}
+		t.recordExit()
+
+	case fatal, ended:
+		t.noteDeath(s)
+
+	case blocked:
+		t.lastError = s
+
+	default:
+		t.noteTrouble(s)
+	}
+}
+
+func (t *timeline) noteTrouble(s sign) {
+	// A server that shuts down loses its leader and its peers.
+	if t.isStopping {
+		return
+	}
+
+	switch s.kind {
+	case peerLost:
+		if len(t.lostPeers) < maxPeers {
+			t.lostPeers[s.text] = true
+		}
+	case peerFound:
+		delete(t.lostPeers, s.text)
+	case NoLeader:
+		t.leaderless = cmp.Or(t.leaderless, &Incident{Kind: NoLeader, Time: s.at, Until: s.at, Count: 1})
+	case Sleep:
+		t.leaderless = nil // the network went down before the host
+		t.troubles = append(t.troubles, s)
+	case leaderFound:
+		t.endLeaderless(s.at)
+		t.record(Incident{Kind: Elections, Time: s.at, Until: s.at, Count: 1})
+	default:
+		t.troubles = append(t.troubles, s)
+		if t.standsAlone(s) {
+			t.record(Incident{Kind: s.kind, Time: s.at, Until: s.at, Count: s.count, Seconds: s.longest.Seconds(), Device: t.deviceOf(s.kind)})
+		}
+	}
+
+	if t.leaderless != nil && t.death == nil {
+		t.leaderless.Peers = max(t.leaderless.Peers, len(t.lostPeers))
+		t.leaderless.Until = s.at
+	}
+}
+
+// deviceOf returns the datastore's device if that kind of trouble is the disk's.
+func (t *timeline) deviceOf(k Kind) string {
+	if slices.Contains([]Kind{SlowFsync, DiskFull, DiskError}, k) {
+		return t.device
+	}
+	return ""
+}
+
+// standsAlone reports whether a sign counts although no exit follows it.
+func (t *timeline) standsAlone(s sign) bool {
+	isStarting := s.at.Sub(t.startedAt) < startTime
+	switch s.kind {
+	case SlowFsync:
+		return !isStarting || s.longest >= longFsync
+	case SlowAnswers:
+		return !isStarting && t.leaderless == nil
+	}
+	return true
+}
+
+// endLeaderless records a long time without a leader. If the end is not known, the last sign stands for it.
+func (t *timeline) endLeaderless(end time.Time) {
+	i := t.leaderless
+	t.leaderless = nil
+	if i == nil {
+		return
+	}
+
+	i.Until = cmp.Or(end, i.Until)
+	if lasted := i.Until.Sub(i.Time); lasted >= longElection {
+		i.Seconds = lasted.Seconds()
+		t.record(*i)
+	}
+}
+
+// record adds an incident, or counts it as a repeat of the last one of its kind.
+func (t *timeline) record(i Incident) {
+	i.Cause = causes[i.trouble()]
+	if i.trouble() == NoLeader && i.Peers > 0 {
+		i.Cause = noQuorum
+	}
+
+	if at, seen := t.lastOf[i.Kind]; seen && i.repeats(t.incidents[at]) {
+		last := &t.incidents[at]
+		last.Until = i.Until
+		last.Count += i.Count
+		last.Seconds = max(last.Seconds, i.Seconds)
+		return
+	}
+
+	t.lastOf[i.Kind] = len(t.incidents)
+	t.incidents = append(t.incidents, i)
+}
+
+func (i Incident) repeats(last Incident) bool {
+	if i.Time.Sub(last.Until) > sameIncident || i.After != last.After {
+		return false
+	}
+	if i.Cause != "" || last.Cause != "" {
+		return i.Cause == last.Cause
+	}
+	return hasSameWords(i.Reason, last.Reason)
+}
+
+// newestIncidents returns those that are worth telling, newest first.
+func (t *timeline) newestIncidents() (told []Incident) {
+	slices.SortStableFunc(t.incidents, func(a, b Incident) int { return b.Until.Compare(a.Until) })
+	for _, i := range t.incidents {
+		if len(told) == maxIncidents {
+			break
+		}
+		if !i.isNormal() && !slices.ContainsFunc(t.incidents, i.isToldBy) {
+			told = append(told, i)
+		}
+	}
+	return told
+}
+
+// isNormal reports whether a healthy cluster shows as much while its owner restarts the servers.
+func (i Incident) isNormal() bool {
+	switch i.Kind {
+	case Elections:
+		return i.Count < manyElections
+	case SlowAnswers:
+		return i.Until.Sub(i.Time) < lastingSlowness
+	}
+	return false
+}
+
+// isToldBy reports whether another incident at that time says the same, or more.
+func (i Incident) isToldBy(other Incident) bool {
+	overlaps := !i.Until.Before(other.Time.Add(-justBefore)) && !i.Time.After(other.Until.Add(justBefore))
+	if !overlaps || other.Kind == i.Kind {
+		return false
+	}
+
+	// These two show only trouble.
+	if (i.Kind == SlowAnswers || i.Kind == Elections) && other.Cause != "" {
+		return true
+	}
+
+	// Trouble that has lasted for longer than the exits is news.
+	isWithin := other.Time.Sub(i.Time) <= sameIncident && i.Until.Sub(other.Until) <= sameIncident
+	return other.After == i.Kind && isWithin
+}

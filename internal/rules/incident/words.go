@@ -1,0 +1,160 @@
+package incident
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
+)
+
+// Describe tells the incident in whole sentences. program is "K3s" or "etcd". Times are in the zone of now.
+func (i Incident) Describe(program string, now time.Time) string {
+	when := i.formatWhen(now)
+	if i.Kind == Exit {
+		return i.describeExit(program, when)
+	}
+
+	switch i.Kind {
+	case SlowFsync:
+		if i.Count > 1 {
+			return fmt.Sprintf("%d fsyncs%s took up to %s %s.", i.Count, i.onDevice(), i.formatSeconds(), when)
+		}
+		return fmt.Sprintf("An fsync%s took %s %s.", i.onDevice(), i.formatSeconds(), when)
+	case DiskFull:
+		return fmt.Sprintf("etcd found no space left%s %s.", i.onDevice(), when)
+	case DiskError:
+		return fmt.Sprintf("The disk had I/O errors%s %s.", i.onDevice(), when)
+	case OutOfMemory:
+		return fmt.Sprintf("A process was killed for lack of memory %s.", when)
+	case DatabaseFull:
+		return fmt.Sprintf("etcd's database was full %s.", when)
+	case DamagedData:
+		return fmt.Sprintf("etcd found damaged data %s.", when)
+	case NoLeader:
+		return i.describeNoLeader(when)
+	case Elections:
+		return fmt.Sprintf("etcd elected a leader %d times %s.", i.Count, when)
+	case SlowAnswers:
+		return fmt.Sprintf("Requests to the datastore took up to %s %s. The log does not show why.", i.formatSeconds(), when)
+	}
+	return fmt.Sprintf("%s had trouble %s.", program, when) // a newer version has stored it
+}
+
+func (i Incident) describeNoLeader(when string) string {
+	lasted := i.formatSeconds()
+	if i.Count > 1 {
+		lasted = "up to " + lasted
+	}
+
+	sentence := fmt.Sprintf("etcd had no leader for %s %s", lasted, when)
+	if i.Peers > 0 {
+		sentence += ", and could not reach " + text.Count(i.Peers, "peer")
+	}
+	return sentence + "."
+}
+
+func (i Incident) describeExit(program, when string) string {
+	if i.Count > 1 {
+		when = fmt.Sprintf("%d times %s", i.Count, when)
+	}
+	sentence := fmt.Sprintf("%s exited %s%s.", program, when, i.describeTroubleBefore())
+
+	// After the other causes, the reason is only a lost Lease or a signal.
+	reasonMatters := i.Cause == "" || slices.Contains([]Kind{DiskFull, DiskError, DamagedData}, i.After)
+	if i.Reason != "" && reasonMatters {
+		sentence += fmt.Sprintf(` The log says: "%s".`, strings.TrimSuffix(i.Reason, "."))
+	}
+	return sentence
+}
+
+func (i Incident) describeTroubleBefore() string {
+	switch i.After {
+	case SlowFsync:
+		if i.Count > 1 {
+			return fmt.Sprintf(", just after fsyncs of up to %s%s", i.formatSeconds(), i.onDevice())
+		}
+		return fmt.Sprintf(", just after an fsync of %s%s", i.formatSeconds(), i.onDevice())
+	case DiskFull:
+		return ", because no space was left" + i.onDevice()
+	case DiskError:
+		return ", just after an I/O error" + i.onDevice()
+	case OutOfMemory:
+		return ", just after memory ran out"
+	case DatabaseFull:
+		return ", while etcd's database was full"
+	case DamagedData:
+		return ", because its datastore is damaged"
+	case Sleep:
+		return ", just after the host woke up"
+	case SlowAnswers:
+		return fmt.Sprintf(", just after requests to the datastore took up to %s", i.formatSeconds())
+	case NoLeader:
+		if i.Peers > 0 {
+			return ", while etcd had no leader and could not reach " + text.Count(i.Peers, "peer")
+		}
+		return ", while etcd had no leader"
+	}
+	return ""
+}
+
+// remedies has what to do about each cause.
+var remedies = map[Cause]string{
+	causes[SlowFsync]:    "Look for what else wrote to that disk then, such as a backup or a pull of images.",
+	causes[DiskFull]:     "Keep space free on that disk.",
+	causes[DiskError]:    "Check that disk, its cable and its power supply.",
+	causes[OutOfMemory]:  "Move pods away from that host, or give it or its unit more memory.",
+	causes[DatabaseFull]: "Delete objects that you do not need, then defragment etcd.",
+	causes[DamagedData]:  "Let that server rejoin its cluster with an empty datastore. If it is the only one, restore a snapshot.",
+	causes[Sleep]:        "Keep that host awake, or move its vote.",
+	noQuorum:             "Find out whether the other servers were off then, or the network was down.",
+}
+
+// Remedy says what to do. Without a cause it names the part of the log to read.
+func (i Incident) Remedy(unit string) advice.Text {
+	if remedy := remedies[i.Cause]; remedy != "" {
+		return advice.From(remedy)
+	}
+	unit = strings.TrimSuffix(unit, ".service")
+	return advice.Textf("To read the log before it, run %s", advice.Sudo("journalctl -e -u %s --until @%d", unit, i.Time.Unix()+1))
+}
+
+func (i Incident) onDevice() string {
+	if i.Device == "" {
+		return ""
+	}
+	return " on " + i.Device
+}
+
+// formatSeconds rounds down.
+func (i Incident) formatSeconds() string {
+	if i.Seconds >= 10 {
+		return text.Period(math.Floor(i.Seconds))
+	}
+	return fmt.Sprintf("%g s", math.Floor(10*i.Seconds)/10)
+}
+
+// formatWhen returns "at 03:12", or "between 23:50 yesterday and 03:12".
+func (i Incident) formatWhen(now time.Time) string {
+	from, until := FormatTime(i.Time, now), FormatTime(i.Until, now)
+	isOneEvent := i.Count <= 1 || from == until
+	if isOneEvent {
+		return "at " + from
+	}
+	return fmt.Sprintf("between %s and %s", from, until)
+}
+
+// FormatTime returns "03:12" for a time on the day of now, "03:12 yesterday", or "03:12 on 2 Jan".
+func FormatTime(t, now time.Time) string {
+	t = t.In(now.Location())
+	switch t.Format(time.DateOnly) {
+	case now.Format(time.DateOnly):
+		return t.Format("15:04")
+	case now.AddDate(0, 0, -1).Format(time.DateOnly):
+		return t.Format("15:04") + " yesterday"
+	}
+	return t.Format("15:04 on 2 Jan")
+}
