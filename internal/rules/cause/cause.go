@@ -78,6 +78,7 @@ func (c Cause) IsOutage() bool { return c == Restarts || c == Hangs || c == CutO
 // Find returns what is wrong, the most important finding first. It returns nothing for a healthy cluster.
 func Find(e Evidence) []Finding {
 	e.Voters = e.withoutFalsePauses()
+
 	found := e.judgeLinks()
 	for _, v := range e.Voters {
 		for _, judge := range []func(Voter) *Finding{e.judgeProcess, e.judgeContact, e.judgeLoad, e.judgeDisk} {
@@ -87,21 +88,37 @@ func Find(e Evidence) []Finding {
 		}
 	}
 	found = append(found, e.findUnexplained(found)...)
-	for i := range found {
-		found[i].Remedy = found[i].Next.Plain()
-	}
+
 	slices.SortStableFunc(found, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(causes[a.Cause].rank, causes[b.Cause].rank), cmp.Compare(b.delay, a.delay))
 	})
 	return found
 }
 
-// newFinding returns a finding with the usual words of its cause.
-func newFinding(host string, c Cause, delay Millis, evidence string, values ...any) *Finding {
-	f := &Finding{Host: host, Cause: c, delay: delay}
-	f.Summary, f.Evidence = fmt.Sprintf(causes[c].summary, host), fmt.Sprintf(evidence, values...)
-	if remedy := causes[c].remedy; remedy != "" {
-		f.Next = advice.From(fmt.Sprintf(remedy, host))
+// newFinding returns a finding with the usual summary and remedy of its cause. The evidence is whole sentences, or empty ones.
+func newFinding(host string, c Cause, delay Millis, evidence ...string) *Finding {
+	f := &Finding{Host: host, Cause: c, Summary: fmt.Sprintf(causes[c].summary, host), Evidence: joinSentences(evidence...), delay: delay}
+	return f.withRemedy(usualRemedy(host, c))
+}
+
+// newUnknown returns a finding that has a summary of its own, and no remedy yet.
+func newUnknown(host, summary string, delay Millis, evidence ...string) *Finding {
+	return &Finding{Host: host, Cause: Unknown, Summary: summary, Evidence: joinSentences(evidence...), delay: delay}
+}
+
+func usualRemedy(host string, c Cause) advice.Text {
+	if causes[c].remedy == "" {
+		return nil
 	}
+	return advice.From(fmt.Sprintf(causes[c].remedy, host))
+}
+
+func (f *Finding) withRemedy(next advice.Text) *Finding {
+	f.Next, f.Remedy = next, next.Plain()
+	return f
+}
+
+func (f *Finding) withLookAt(hosts ...string) *Finding {
+	f.LookAt = hosts
 	return f
 }

@@ -12,96 +12,179 @@ const (
 	// etcd's guidance for a p99.
 	fsyncGuidance  Millis = 10
 	commitGuidance Millis = 25
-	// stallTime is K3s's heartbeat. One fsync of that length matters, even if the p99 is low.
-	stallTime Millis = 500
 	// minSamples is the fewest samples whose median counts. A p99 needs minTailSamples.
 	minSamples     = 5
 	minTailSamples = 100
+	// stallFactor is how many times the median a stall takes at least. Below that, the disk is always slow.
+	stallFactor = 8
 )
 
-// diskWrites is one kind of write that etcd times.
-type diskWrites struct {
+// writes are one kind of write that etcd times.
+type writes struct {
 	name            string
-	times           Times
 	limit, guidance Millis
+	// times has the writes that are known one by one.
+	times Times
+	// median and p99 are 0 if they are unknown, or if etcd's pauses explain them.
+	median, p99 Millis
+	// usual is the median, even if pauses explain it.
+	usual Millis
+	// hasOnlyP99 is true if nothing is known about the faster writes.
+	hasOnlyP99 bool
 }
 
-// judgeDisk finds a disk that is slow or stalls. etcd's clock runs on while its process is paused, so each rule discounts the pauses.
-func (e Evidence) judgeDisk(v Voter) *Finding {
-	kinds := []diskWrites{
-		{"fsync", v.Fsyncs, cmp.Or(e.FsyncLimit, fsyncGuidance), fsyncGuidance},
-		{"commit", v.Commits, cmp.Or(e.CommitLimit, commitGuidance), commitGuidance},
+// listWrites returns a voter's fsyncs and commits.
+func (e Evidence) listWrites(v Voter) []writes {
+	fsyncs := writes{name: "fsync", limit: cmp.Or(e.FsyncLimit, fsyncGuidance), guidance: fsyncGuidance, times: v.Fsyncs}
+	commits := writes{name: "commit", limit: cmp.Or(e.CommitLimit, commitGuidance), guidance: commitGuidance, times: v.Commits}
+	if v.Summary != nil {
+		return []writes{v.addWindow(fsyncs, v.Summary.Fsyncs), v.addWindow(commits, v.Summary.Commits)}
 	}
-	for _, judge := range []func(Voter, diskWrites) *Finding{e.judgeStalls, e.judgeMedian, e.judgeTail} {
-		for _, w := range kinds {
-			if f := judge(v, w); f != nil {
-				if slow := e.judgeMedian(v, w); slow != nil && f.Cause == DiskStalls { // it would be slow without the stalls too
-					slow.Evidence += " It also stalls: " + f.Evidence
-					f = slow
-				}
-				if v.Load != nil && v.Load.IO >= severeShare {
-					f.Evidence += fmt.Sprintf(" Processes waited for I/O %s of the time.", formatShare(v.Load.IO))
-				}
-				return f
-			}
+	return []writes{e.addPercentiles(v, fsyncs), e.addPercentiles(v, commits)}
+}
+
+// addPercentiles takes the percentiles from the samples.
+func (e Evidence) addPercentiles(v Voter, w writes) writes {
+	count, median, p99 := w.times.count(), w.times.median(), w.times.percentile(99)
+	if count < minSamples {
+		return w
+	}
+
+	w.usual = median
+	if !e.isPausing(v) || w.times.countFrom(median) > e.countPauses(v, median) {
+		w.median = median
+	}
+
+	unexplained := w.times.countFrom(p99) - e.countPauses(v, p99)
+	if count >= minTailSamples && 100*unexplained > count {
+		w.p99 = p99
+	}
+	return w
+}
+
+// addWindow takes the percentiles from an agent.
+func (v Voter) addWindow(w writes, window *Window) writes {
+	if window == nil {
+		return w
+	}
+
+	w.usual, w.hasOnlyP99 = window.Median, window.IsFromEtcd
+	if !window.IsFromEtcd && !v.keepsPausing(window.Median) {
+		w.median = window.Median
+	}
+
+	// One pause is enough to raise the p99 of so few writes.
+	if v.Pauses.longest() < window.P99/2 {
+		w.p99 = window.P99
+	}
+	return w
+}
+
+// isStall reports whether a write took much longer than is usual for this disk.
+func (w writes) isStall(took Millis) bool {
+	return took >= max(StallTime, w.limit, stallFactor*w.usual)
+}
+
+// judgeDisk finds a disk that is slow or stalls.
+func (e Evidence) judgeDisk(v Voter) *Finding {
+	all := e.listWrites(v)
+	finding := func(c Cause, delay Millis, evidence ...string) *Finding {
+		return newFinding(v.Name, c, delay, joinSentences(evidence...), describeIOPressure(v))
+	}
+
+	for _, w := range all {
+		if !e.hasStalls(v, w) {
+			continue
+		}
+		if w.median >= w.limit { // it would be slow without the stalls too
+			return finding(SlowDisk, w.median, w.describeMedian(), "It also stalls:", w.describeStalls())
+		}
+		return finding(DiskStalls, w.times.longest(), w.describeStalls())
+	}
+
+	for _, w := range all {
+		if w.median >= w.limit {
+			return finding(SlowDisk, w.median, w.describeMedian())
 		}
 	}
-	// An fsync that never returns is in no histogram.
-	if v.Load != nil && v.Load.IO >= max(notableShare, e.shareOf(v.Stuck)/2) && e.isStuck(v) {
-		return newFinding(v.Name, DiskStalls, v.Stuck, "etcd stored nothing for %s, and processes waited for I/O %s of the time.",
-			v.Stuck, formatShare(v.Load.IO))
+
+	for _, w := range all {
+		if w.isStall(w.p99) && !w.hasOnlyP99 {
+			return finding(DiskStalls, w.p99, w.describeTail())
+		}
+		if w.p99 >= w.limit {
+			return finding(SlowDisk, w.p99, w.describeTail())
+		}
 	}
-	return nil
+
+	return e.findEndlessFsync(v)
+}
+
+func (e Evidence) hasStalls(v Voter, w writes) bool {
+	longest := w.times.longest()
+	if !w.isStall(longest) || v.keepsPausing(longest) {
+		return false
+	}
+	return w.times.countFrom(longest) > e.countPauses(v, longest)
+}
+
+// findEndlessFsync finds an fsync that has not returned, and so is in no histogram.
+func (e Evidence) findEndlessFsync(v Voter) *Finding {
+	waitsForIO := v.Load != nil && v.Load.IO >= max(NotableShare, e.shareOf(v.Stuck)/2)
+	if !waitsForIO || !e.isStuck(v) {
+		return nil
+	}
+
+	return newFinding(v.Name, DiskStalls, v.Stuck,
+		fmt.Sprintf("etcd stored nothing for %s, and processes waited for I/O %s of the time.", v.Stuck, formatShare(v.Load.IO)))
 }
 
 // isStuck reports whether a voter stored nothing, although its process ran and its links worked.
 func (e Evidence) isStuck(v Voter) bool {
-	return v.Stuck >= hangTime && v.Leaderless == 0 && v.Restarts == 0 && !e.isPausing(v) && !e.hasBadLink(v) && !e.isLeaderImpaired(v)
+	return v.Stuck >= HangTime && !e.isImpaired(v) && !e.isLeaderImpaired(v)
+}
+
+// isImpaired reports whether something other than its disk can keep a voter from sending and receiving entries.
+func (e Evidence) isImpaired(v Voter) bool {
+	wasAway := v.Leaderless > 0 || v.Restarts > 0
+	return wasAway || e.isPausing(v) || e.hasBadLink(v)
 }
 
 // isLeaderImpaired reports whether another voter has led that may have failed to send its entries.
 func (e Evidence) isLeaderImpaired(v Voter) bool {
 	return slices.ContainsFunc(e.Leaders, func(name string) bool {
+		if name == v.Name {
+			return false
+		}
+
 		leader := e.voter(name)
-		return name != v.Name && (leader.Silent || leader.Restarts > 0 || leader.Leaderless > 0 || e.isPausing(leader) ||
-			e.hasBadLink(leader) || leader.Fsyncs.longest() >= stallTime)
+		return leader.Silent || e.isImpaired(leader) || leader.Fsyncs.longest() >= StallTime
 	})
 }
 
-// countPauses counts the pauses of etcd that could have made one write take so long.
-func (e Evidence) countPauses(v Voter, took Millis) int {
-	if v.Load == nil {
-		return v.Pauses.countFrom(took / 2)
-	}
-	return max(v.Pauses.countFrom(took/2), v.Pings.countFrom(took/2)) + e.OwnPauses.countFrom(took/2)
-}
-
-func (e Evidence) judgeStalls(v Voter, w diskWrites) *Finding {
-	longest := w.times.longest()
-	isUsual := w.times.count() >= minSamples && longest < 8*w.times.median()
-	if longest < max(stallTime, w.limit) || isUsual || w.times.countFrom(longest) <= e.countPauses(v, longest) {
-		return nil
-	}
-	stalls := w.times.countFrom(stallTime)
+func (w writes) describeStalls() string {
+	longest, stalls := w.times.longest(), w.times.countFrom(StallTime)
 	if stalls == w.times.countFrom(longest) {
-		return newFinding(v.Name, DiskStalls, longest, "%s took over %s.", text.Count(stalls, w.name), longest)
+		return fmt.Sprintf("%s took over %s.", text.Count(stalls, w.name), longest)
 	}
-	return newFinding(v.Name, DiskStalls, longest, "%s took over %s, the longest over %s.", text.Count(stalls, w.name), stallTime, longest)
+	return fmt.Sprintf("%s took over %s, the longest over %s.", text.Count(stalls, w.name), StallTime, longest)
 }
 
-func (e Evidence) judgeMedian(v Voter, w diskWrites) *Finding {
-	median := w.times.median()
-	if w.times.count() < minSamples || median < w.limit || e.isPausing(v) && w.times.countFrom(median) <= e.countPauses(v, median) {
-		return nil
-	}
-	return newFinding(v.Name, SlowDisk, median, "Most of its %ss take over %s, %s.", w.name, median, formatExcess(median, w.limit, w.guidance))
+func (w writes) describeMedian() string {
+	return fmt.Sprintf("Most of its %ss take over %s, %s.", w.name, w.median, formatExcess(w.median, w.limit, w.guidance))
 }
 
-func (e Evidence) judgeTail(v Voter, w diskWrites) *Finding {
-	p99, count := w.times.percentile(99), w.times.count()
-	if count < minTailSamples || p99 < w.limit || 100*(w.times.countFrom(p99)-e.countPauses(v, p99)) <= count {
-		return nil
+func (w writes) describeTail() string {
+	excess := formatExcess(w.p99, w.limit, w.guidance)
+	if w.hasOnlyP99 {
+		return fmt.Sprintf("etcd's own p99 of its %ss is over %s, %s.", w.name, w.p99, excess)
 	}
-	return newFinding(v.Name, SlowDisk, p99, "The p99 of its %ss is over %s, %s. Most of them are faster.",
-		w.name, p99, formatExcess(p99, w.limit, w.guidance))
+	return fmt.Sprintf("The p99 of its %ss is over %s, %s. Most of them are faster.", w.name, w.p99, excess)
+}
+
+func describeIOPressure(v Voter) string {
+	if v.Load == nil || v.Load.IO < severeShare {
+		return ""
+	}
+	return fmt.Sprintf("Processes waited for I/O %s of the time.", formatShare(v.Load.IO))
 }

@@ -2,7 +2,8 @@ package cause
 
 import "suffrage/fitness"
 
-// Evidence is what was measured during one period. A zero value means "not measured", and never leads to a finding.
+// Evidence is what was measured during one period. A zero value means "not measured", and never leads to a finding. observe fills
+// it with single samples, and an installed fleet with its agents' summaries. Neither derives one from the other.
 type Evidence struct {
 	// Period is how long the measurement took.
 	Period Millis  `json:"period"`
@@ -51,6 +52,25 @@ type Voter struct {
 	Commits Times `json:"commits,omitempty"`
 	// Load is nil unless something measured on its host.
 	Load *Load `json:"load,omitempty"`
+	// Summary is nil unless an agent has measured. Pauses then has only the longest pause, and Fsyncs and Commits only the stalls.
+	Summary *Summary `json:"summary,omitempty"`
+}
+
+// Summary is what an agent reports instead of its samples.
+type Summary struct {
+	// Paused is the share of the time in which etcd stood still.
+	Paused float64 `json:"paused,omitempty"`
+	// Fsyncs and Commits are nil unless the agent's window of them is over the limit. So no finding contradicts a verdict.
+	Fsyncs  *Window `json:"fsyncs,omitempty"`
+	Commits *Window `json:"commits,omitempty"`
+}
+
+// Window sums up the writes of an agent's probe.
+type Window struct {
+	Median Millis `json:"median"`
+	P99    Millis `json:"p99"`
+	// IsFromEtcd is true if etcd's own histogram has overruled the probe. P99 is then etcd's, and Median says nothing.
+	IsFromEtcd bool `json:"from_etcd,omitempty"`
 }
 
 // Load is what a host's kernel has counted, as agents report it.
@@ -63,6 +83,8 @@ type Link struct {
 	To   string `json:"to"`
 	// RoundTrips are the kernel's own, which a busy process does not lengthen.
 	RoundTrips Times `json:"round_trips,omitempty"`
+	// MedianTrip is what an agent reports instead.
+	MedianTrip Millis `json:"median_trip,omitempty"`
 	// Delays are the times by which acknowledgements came later than that.
 	Delays Times `json:"delays,omitempty"`
 	// Sent counts packets, and Lost those that had to be sent again.
@@ -71,6 +93,8 @@ type Link struct {
 	// LargeSent counts requests in full-sized packets, and LargeLost those that were lost since the last one arrived.
 	LargeSent int `json:"large_sent,omitempty"`
 	LargeLost int `json:"large_lost,omitempty"`
+	// HandshakesHang is true if connections open, but do not carry the large packets with which TLS begins.
+	HandshakesHang bool `json:"handshakes_hang,omitempty"`
 }
 
 // shareOf returns a time's share of the period.
@@ -99,6 +123,9 @@ func (e Evidence) namesOf(matches func(Voter) bool) (names []string) {
 	}
 	return names
 }
+
+// hasExited reports whether its process has ended during the period, or before it.
+func (v Voter) hasExited() bool { return v.Restarts > 0 || v.Refused > 0 }
 
 // lookAt returns the voter's name if nothing has measured on its host.
 func (v Voter) lookAt() []string {

@@ -14,8 +14,7 @@ const (
 	slowTrip Millis = 20
 	// lateAck is well above the 40 ms for which Linux holds an acknowledgement back if the process does not answer.
 	lateAck Millis = 80
-	// A link is lossy from both minLost packets and lossyShare of all.
-	minLost    = 3
+	// A link is lossy from both MinLost packets and lossyShare of all.
 	lossyShare = 0.004
 	// lateShare of the time, spent waiting for late packets, makes a link slow.
 	lateShare = 0.05
@@ -34,30 +33,44 @@ type linkFault struct {
 // linkFaults lists first the faults that also cause the later ones.
 func (e Evidence) linkFaults() []linkFault {
 	return []linkFault{
-		{CutOff, func(l Link) float64 {
-			if l.losesLargePackets() {
-				return 1
-			}
-			return 0
-		}, func(l Link) string {
-			return fmt.Sprintf("Small packets pass between %s and %s, but large packets do not.", l.From, l.To)
-		}},
+		{CutOff, rateLargePackets, describeLargePackets},
 		{LossyLink, e.rateLoss, e.describeLoss},
-		{SlowLink, func(l Link) float64 { return float64(l.RoundTrips.median()) / float64(cmp.Or(e.LinkLimit, slowTrip)) }, func(l Link) string {
-			return fmt.Sprintf("A round trip from %s to %s takes %s.", l.From, l.To, l.RoundTrips.median())
-		}},
-		{SlowLink, func(l Link) float64 {
-			return max(e.shareOf(l.Delays.sumFrom(lateAck))/lateShare, float64(l.Delays.longest())/float64(hungRead))
-		}, func(l Link) string {
-			return fmt.Sprintf("Packets between %s and %s were late or lost for %s of the time, and took up to %s longer.",
-				l.From, l.To, formatShare(e.shareOf(l.Delays.sumFrom(lateAck))), l.Delays.longest())
-		}},
+		{SlowLink, e.rateRoundTrip, describeRoundTrip},
+		{SlowLink, e.rateDelays, e.describeDelays},
 	}
+}
+
+func rateLargePackets(l Link) float64 {
+	if l.losesLargePackets() {
+		return 1
+	}
+	return 0
+}
+
+func describeLargePackets(l Link) string {
+	return fmt.Sprintf("Small packets pass between %s and %s, but large packets do not.", l.From, l.To)
+}
+
+func (e Evidence) rateRoundTrip(l Link) float64 {
+	return float64(l.roundTrip()) / float64(cmp.Or(e.LinkLimit, slowTrip))
+}
+
+func describeRoundTrip(l Link) string {
+	return fmt.Sprintf("A round trip from %s to %s takes %s.", l.From, l.To, l.roundTrip())
+}
+
+func (e Evidence) rateDelays(l Link) float64 {
+	return max(e.shareOf(l.Delays.sumFrom(lateAck))/lateShare, float64(l.Delays.longest())/float64(hungRead))
+}
+
+func (e Evidence) describeDelays(l Link) string {
+	return fmt.Sprintf("Packets between %s and %s were late or lost for %s of the time, and took up to %s longer.",
+		l.From, l.To, formatShare(e.shareOf(l.Delays.sumFrom(lateAck))), l.Delays.longest())
 }
 
 // rateLoss takes single losses and outages as one fault, because chance decides which of them a bad cable shows to each peer.
 func (e Evidence) rateLoss(l Link) float64 {
-	return max(float64(l.Lost)/max(minLost, lossyShare*float64(l.Sent)), float64(e.outageOf(l))/float64(hungRead))
+	return max(float64(l.Lost)/max(MinLost, lossyShare*float64(l.Sent)), float64(e.outageOf(l))/float64(hungRead))
 }
 
 func (e Evidence) describeLoss(l Link) string {
@@ -70,23 +83,18 @@ func (e Evidence) describeLoss(l Link) string {
 
 // losesLargePackets needs small packets that arrive reliably. Otherwise the size is not the reason.
 func (l Link) losesLargePackets() bool {
-	return l.LargeLost > 0 && (l.LargeLost >= minLost || l.LargeLost == l.LargeSent) && 20*l.Lost < l.Sent
+	smallArrive := 20*l.Lost < l.Sent
+	if l.HandshakesHang {
+		return l.Lost == 0 || smallArrive // small packets have opened each connection
+	}
+
+	allLost := l.LargeLost > 0 && l.LargeLost == l.LargeSent
+	return smallArrive && (allLost || l.LargeLost >= MinLost)
 }
 
 // isBehindHeavyLoss reports whether a voter is seen only through a link that loses so much that answers stay away for seconds.
 func (e Evidence) isBehindHeavyLoss(v Voter) bool {
-	return v.Load == nil && slices.ContainsFunc(e.linksOf(v.Name), func(l Link) bool { return l.Lost >= minLost && 50*l.Lost >= l.Sent })
-}
-
-// withoutFalsePauses returns the voters without the pauses that lost packets explain: an answer can be lost after its acknowledgement.
-func (e Evidence) withoutFalsePauses() []Voter {
-	voters := slices.Clone(e.Voters)
-	for i, v := range voters {
-		if e.isBehindHeavyLoss(v) && v.Pauses.longest() < 5*hangTime {
-			voters[i].Pauses = nil
-		}
-	}
-	return voters
+	return v.Load == nil && slices.ContainsFunc(e.linksOf(v.Name), func(l Link) bool { return l.Lost >= MinLost && 50*l.Lost >= l.Sent })
 }
 
 // outageOf returns for how long a link carried nothing. A host that has rebooted, or is still away, says nothing about its link.
@@ -100,7 +108,9 @@ func (e Evidence) outageOf(l Link) Millis {
 func (l Link) touches(host string) bool { return l.From == host || l.To == host }
 
 // IsMeasured reports whether anything came back over the link.
-func (l Link) IsMeasured() bool { return l.Sent > 0 || len(l.RoundTrips) > 0 }
+func (l Link) IsMeasured() bool { return l.Sent > 0 || len(l.RoundTrips) > 0 || l.HandshakesHang }
+
+func (l Link) roundTrip() Millis { return max(l.RoundTrips.median(), l.MedianTrip) }
 
 func (e Evidence) linksOf(host string) []Link {
 	return slices.DeleteFunc(slices.Clone(e.Links), func(l Link) bool { return !l.touches(host) })
@@ -116,6 +126,7 @@ func (e Evidence) hasBadLink(v Voter) bool {
 // judgeLinks returns at most one finding for each host, from its worst link.
 func (e Evidence) judgeLinks() (found []Finding) {
 	links := slices.DeleteFunc(slices.Clone(e.Links), func(l Link) bool { return l.From == "" || !l.IsMeasured() })
+
 	var explained []string
 	for _, fault := range e.linkFaults() {
 		slices.SortStableFunc(links, func(a, b Link) int { return cmp.Compare(fault.severity(b), fault.severity(a)) })
@@ -123,8 +134,10 @@ func (e Evidence) judgeLinks() (found []Finding) {
 			if fault.severity(l) < 1 || slices.ContainsFunc(explained, l.touches) {
 				continue
 			}
+
 			f := fault.blame(l, links)
-			found, explained = append(found, *f), append(explained, cmp.Or(f.Host, l.To))
+			found = append(found, *f)
+			explained = append(explained, cmp.Or(f.Host, l.To))
 		}
 	}
 	return found
@@ -133,30 +146,41 @@ func (e Evidence) judgeLinks() (found []Finding) {
 // blame decides which end of a bad link is at fault. The links to third hosts tell.
 func (fault linkFault) blame(bad Link, links []Link) *Finding {
 	from, to := fault.suspicionOf(bad.From, bad, links), fault.suspicionOf(bad.To, bad, links)
+	if from == to || max(from, to) == doubtful {
+		return fault.blameEitherEnd(bad, to == untested)
+	}
+
 	host, other := bad.To, bad.From
 	if from > to {
 		host, other = other, host
 	}
-	isOpen := from == to || max(from, to) == doubtful
-	if isOpen {
-		host = bad.From + " or " + bad.To
+	if min(from, to) != untested {
+		return newFinding(host, fault.cause, bad.roundTrip(), fault.describe(bad)).withRemedy(fault.remedy(host))
 	}
-	f := newFinding(host, fault.cause, bad.RoundTrips.median(), "%s", fault.describe(bad))
+
+	// Nothing shows that any link is good.
+	return newFinding(host, fault.cause, bad.roundTrip(), fault.describe(bad),
+		fmt.Sprintf("All links of %s are affected, so the fault is at its end, or in the whole network.", host)).
+		withRemedy(advice.Textf("%s But first make sure that the other links of %s are good.", fault.remedy(host), other)).
+		withLookAt(other)
+}
+
+// blameEitherEnd returns a finding without a host.
+func (fault linkFault) blameEitherEnd(bad Link, isFarEndUntested bool) *Finding {
+	either := bad.From + " or " + bad.To
+	f := &Finding{Cause: fault.cause, Summary: fmt.Sprintf(causes[fault.cause].summary, either), delay: bad.roundTrip(),
+		Evidence: joinSentences(fault.describe(bad), "The fault may be at either end, or between them.")}
+	if isFarEndUntested {
+		f.LookAt = []string{bad.To}
+	}
+	return f.withRemedy(fault.remedy(either))
+}
+
+func (fault linkFault) remedy(host string) advice.Text {
 	if fault.cause == CutOff {
-		f.Next = advice.Textf("Give %s, its peers and any VPN between them an MTU that the path can carry.", host)
+		return advice.Textf("Give %s, its peers and any VPN between them an MTU that the path can carry.", host)
 	}
-	switch {
-	case isOpen:
-		f.Host = ""
-		f.Evidence += " The fault may be at either end, or between them."
-		if to == untested {
-			f.LookAt = []string{bad.To}
-		}
-	case min(from, to) == untested:
-		f.Evidence += fmt.Sprintf(" All links of %s are affected, so the fault is at its end, or in the whole network.", host)
-		f.Next, f.LookAt = advice.Textf("%s But first make sure that the other links of %s are good.", f.Next, other), []string{other}
-	}
-	return f
+	return usualRemedy(host, fault.cause)
 }
 
 // What a host's other links say about it.
@@ -170,17 +194,20 @@ const (
 func (fault linkFault) suspicionOf(host string, bad Link, links []Link) int {
 	// A link just under the limit clears nobody, unless the bad one is much worse.
 	good := min(max(suspect, fault.severity(bad)/8), 1)
+
 	suspicion := untested
 	for _, l := range links {
-		if !l.touches(host) || l.touches(bad.From) && l.touches(bad.To) {
+		isSamePair := l.touches(bad.From) && l.touches(bad.To)
+		if !l.touches(host) || isSamePair {
 			continue
 		}
-		if fault.severity(l) < good {
+
+		switch severity := fault.severity(l); {
+		case severity < good:
 			return cleared
-		}
-		if fault.severity(l) < 1 {
+		case severity < 1:
 			suspicion = doubtful
-		} else if suspicion == untested {
+		case suspicion == untested:
 			suspicion = suspected
 		}
 	}

@@ -15,6 +15,9 @@ type Millis int64
 // MillisOf rounds a duration down.
 func MillisOf(d time.Duration) Millis { return Millis(d.Milliseconds()) }
 
+// Duration converts the time.
+func (m Millis) Duration() time.Duration { return time.Duration(m) * time.Millisecond }
+
 // String rounds down, so that "over" and "at least" stay true.
 func (m Millis) String() string {
 	switch {
@@ -64,7 +67,8 @@ func (t Times) sumFrom(least Millis) (sum Millis) {
 func (t Times) percentile(percent int) Millis {
 	rank := (t.count()*percent + 99) / 100
 	for _, took := range slices.Sorted(maps.Keys(t)) {
-		if rank -= t[took]; rank <= 0 {
+		rank -= t[took]
+		if rank <= 0 {
 			return took
 		}
 	}

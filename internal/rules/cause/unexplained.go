@@ -13,17 +13,20 @@ const slowQuorumRead Millis = 40
 // findUnexplained returns the trouble for which no cause was found. So trouble never ends in "nothing is slow".
 func (e Evidence) findUnexplained(found []Finding) (out []Finding) {
 	for _, v := range e.Voters {
-		if v.Silent && !e.isPausing(v) || slices.ContainsFunc(found, func(f Finding) bool { return f.Host == v.Name }) {
+		isGone := v.Silent && !e.isPausing(v)
+		if isGone || slices.ContainsFunc(found, func(f Finding) bool { return f.Host == v.Name }) {
 			continue
 		}
+
 		if f := e.judgeAnswers(v); f != nil {
-			f.LookAt = v.lookAt()
-			out = append(out, *f)
+			out = append(out, *f.withLookAt(v.lookAt()...))
 		} else if e.isStuck(v) {
-			out = append(out, e.describeLaggard(v))
+			out = append(out, *e.describeLaggard(v))
 		}
 	}
-	if len(found)+len(out) > 0 { // one sick voter can hold up the quorum for all
+
+	// One sick voter can hold up the quorum for all.
+	if len(found)+len(out) > 0 {
 		return out
 	}
 	return e.judgeQuorum()
@@ -31,35 +34,53 @@ func (e Evidence) findUnexplained(found []Finding) (out []Finding) {
 
 // judgeAnswers looks at the requests that a voter answers without its peers.
 func (e Evidence) judgeAnswers(v Voter) *Finding {
-	switch {
-	case e.isPausing(v):
-		pause := max(v.Pauses.longest(), v.Pings.longest())
-		f := newFinding(v.Name, Unknown, pause, "Its kernel answers in time, but etcd stood still for %s of the time, up to %s at once. "+
-			"It may be short of processor time or memory.", formatShare(e.pausedShare(v)), pause)
-		if v.Load != nil {
-			f.Next = advice.Textf("The kernel of %s reports no shortage, so check its hypervisor, its cooling and its limits.", v.Name)
-		}
-		return f
-	case v.Load == nil && (e.hasBadLink(v) || slices.ContainsFunc(e.Links, func(l Link) bool { return l.Lost >= minLost })):
-		return nil
-	case e.hasLatePings(v) && !e.areAllPingsLate():
-		return newFinding(v.Name, Unknown, v.Pings.percentile(75),
-			"One ping in four takes %s or more. That may be jitter on the way, or a busy processor.", v.Pings.percentile(75))
-	case v.Load != nil && e.areAllPingsLate():
-		f := newFinding(v.Name, Unknown, 0, "That may be jitter on its link, or its own busy processor.")
-		f.Summary, f.Next = v.Name+" gets late answers from all its peers.", advice.Textf("Check the link and the load of %s.", v.Name)
-		return f
-	case !e.holdsReads(v):
+	if e.isPausing(v) {
+		return e.describePauses(v)
+	}
+
+	// The way to a remote voter may be what is slow.
+	losesPackets := slices.ContainsFunc(e.Links, func(l Link) bool { return l.Lost >= MinLost })
+	if v.Load == nil && (e.hasBadLink(v) || losesPackets) {
 		return nil
 	}
-	f := newFinding(v.Name, Unknown, v.Reads.percentile(90), "Its etcd answers pings in time, but held reads back, one for at least %s.",
-		v.Reads.longest())
-	if v.Commits.count() == 0 {
-		f.Evidence += " It may wait for its disk, or be occupied with its database."
-	} else {
-		f.Next = advice.Textf("Look in etcd's log on %s for a defragmentation, a compaction or large requests.", v.Name)
+
+	if e.hasLatePings(v) && !e.areAllPingsLate() {
+		late := v.Pings.percentile(75)
+		return newFinding(v.Name, Unknown, late,
+			fmt.Sprintf("One ping in four takes %s or more. That may be jitter on the way, or a busy processor.", late))
 	}
-	return f
+
+	if v.Load != nil && e.areAllPingsLate() {
+		return newUnknown(v.Name, v.Name+" gets late answers from all its peers.", 0,
+			"That may be jitter on its link, or its own busy processor.").withRemedy(advice.Textf("Check the link and the load of %s.", v.Name))
+	}
+
+	if e.holdsReads(v) {
+		return describeHeldReads(v)
+	}
+	return nil
+}
+
+func (e Evidence) describePauses(v Voter) *Finding {
+	pause, share := max(v.Pauses.longest(), v.Pings.longest()), formatShare(e.pausedShare(v))
+	f := newFinding(v.Name, Unknown, pause,
+		fmt.Sprintf("Its kernel answers in time, but etcd stood still for %s of the time, up to %s at once.", share, pause),
+		"It may be short of processor time or memory.")
+	if v.Load == nil {
+		return f
+	}
+	return f.withRemedy(advice.Textf("The kernel of %s reports no shortage, so check its hypervisor, its cooling and its limits.", v.Name))
+}
+
+func describeHeldReads(v Voter) *Finding {
+	isDiskUnseen := v.Commits.count() == 0
+	f := newFinding(v.Name, Unknown, v.Reads.percentile(90),
+		fmt.Sprintf("Its etcd answers pings in time, but held reads back, one for at least %s.", v.Reads.longest()),
+		sentenceIf(isDiskUnseen, "It may wait for its disk, or be occupied with its database."))
+	if isDiskUnseen {
+		return f
+	}
+	return f.withRemedy(advice.Textf("Look in etcd's log on %s for a defragmentation, a compaction or large requests.", v.Name))
 }
 
 // hasLatePings finds delays that are too short for the kernel to tell the link from the process.
@@ -73,7 +94,7 @@ func (e Evidence) areAllPingsLate() bool {
 
 func (e Evidence) roundTripTo(v Voter) (longest Millis) {
 	for _, l := range e.linksOf(v.Name) {
-		longest = max(longest, l.RoundTrips.median())
+		longest = max(longest, l.roundTrip())
 	}
 	return longest
 }
@@ -83,9 +104,11 @@ func (e Evidence) holdsReads(v Voter) bool {
 	if v.Pings.count() == 0 {
 		return false
 	}
+
 	usual := v.Pings.percentile(95) + e.OwnPauses.percentile(95)
-	return v.Reads.count() >= 2*minSamples && v.Reads.percentile(90) >= 2*usual+commitGuidance ||
-		v.Reads.longest() >= hungRead+v.Pings.longest()+e.OwnPauses.longest()
+	areOftenSlow := v.Reads.count() >= 2*minSamples && v.Reads.percentile(90) >= 2*usual+commitGuidance
+	oneHung := v.Reads.longest() >= hungRead+v.Pings.longest()+e.OwnPauses.longest()
+	return areOftenSlow || oneHung
 }
 
 // waitsForQuorum reports whether a voter's reads through the quorum failed, hung or were often slow.
@@ -94,57 +117,69 @@ func (e Evidence) waitsForQuorum(v Voter) bool {
 	for _, o := range e.Voters {
 		ping = max(ping, o.Pings.percentile(95))
 	}
+
 	slow := slowQuorumRead + 3*ping + 2*e.OwnPauses.percentile(95)
-	return v.FailedReads > 0 || v.QuorumReads.longest() >= hungRead+3*ping ||
-		v.QuorumReads.countFrom(slow) >= minSamples && e.shareOf(v.QuorumReads.sumFrom(slow)) >= notableShare
+	areOftenSlow := v.QuorumReads.countFrom(slow) >= minSamples && e.shareOf(v.QuorumReads.sumFrom(slow)) >= NotableShare
+	oneHung := v.QuorumReads.longest() >= hungRead+3*ping
+	return v.FailedReads > 0 || oneHung || areOftenSlow
 }
+
+const cannotBeSeen = "The cause cannot be seen from here."
 
 // judgeQuorum explains what it can if each voter looks healthy by itself.
-func (e Evidence) judgeQuorum() []Finding {
-	waiting := e.namesOf(e.waitsForQuorum)
-	f := Finding{Cause: Unknown, Summary: "The cause cannot be seen from here."}
-	switch pause := e.OwnPauses.longest(); {
-	case pause >= hungRead:
-		f.Evidence = fmt.Sprintf("The measurement itself stood still for %s.", pause)
-		f.Next = advice.From("Check whether this machine was paused, as for a snapshot or a backup.")
-		return []Finding{f}
-	case e.Elections > 0:
-		f.Evidence = "A leader loses its role if its heartbeats are late, or if somebody moves it."
-	case len(waiting) == 0:
-		return nil
-	case 2*len(waiting) > len(e.Voters) || len(e.Leaders) > 0 && slices.Contains(waiting, e.Leaders[0]):
-		f.Evidence = "Reads had to wait for the leader or for a majority."
-	default:
-		return e.describeLaggards(waiting)
+func (e Evidence) judgeQuorum() (out []Finding) {
+	if pause := e.OwnPauses.longest(); pause >= hungRead {
+		f := newUnknown("", cannotBeSeen, 0, fmt.Sprintf("The measurement itself stood still for %s.", pause))
+		return []Finding{*f.withRemedy(advice.From("Check whether this machine was paused, as for a snapshot or a backup."))}
 	}
-	former := e.Leaders[:max(len(e.Leaders)-1, min(len(e.Leaders), 1))]
-	if f.LookAt = e.namesOf(func(v Voter) bool { return v.Load == nil && slices.Contains(former, v.Name) }); f.LookAt != nil {
-		f.Evidence += fmt.Sprintf(" %s led at that time.", JoinNames(f.LookAt))
-	} else {
-		f.LookAt = e.namesOf(func(v Voter) bool { return v.Load == nil })
-		f.Next = advice.From("Look for warnings in etcd's log on the leader, and for a limit on the traffic of the peer port.")
-	}
-	return []Finding{f}
-}
 
-func (e Evidence) describeLaggards(names []string) (out []Finding) {
-	for _, name := range names {
-		out = append(out, e.describeLaggard(e.voter(name)))
+	if e.Elections > 0 {
+		return []Finding{*e.pointToLeaders("A leader loses its role if its heartbeats are late, or if somebody moves it.")}
+	}
+
+	waiting := e.namesOf(e.waitsForQuorum)
+	leaderWaits := len(e.Leaders) > 0 && slices.Contains(waiting, e.Leaders[0])
+	if 2*len(waiting) > len(e.Voters) || leaderWaits {
+		return []Finding{*e.pointToLeaders("Reads had to wait for the leader or for a majority.")}
+	}
+
+	for _, name := range waiting {
+		out = append(out, *e.describeLaggard(e.voter(name)))
 	}
 	return out
 }
 
-func (e Evidence) describeLaggard(v Voter) Finding {
+// pointToLeaders sends the owner to the voters that led when the trouble began.
+func (e Evidence) pointToLeaders(evidence string) *Finding {
+	// After an election the last leader is no suspect.
+	suspects := e.Leaders
+	if len(suspects) > 1 {
+		suspects = suspects[:len(suspects)-1]
+	}
+
+	unseen := e.namesOf(func(v Voter) bool { return v.Load == nil && slices.Contains(suspects, v.Name) })
+	if unseen != nil {
+		return newUnknown("", cannotBeSeen, 0, evidence, JoinNames(unseen)+" led at that time.").withLookAt(unseen...)
+	}
+
+	return newUnknown("", cannotBeSeen, 0, evidence).
+		withRemedy(advice.From("Look for warnings in etcd's log on the leader, and for a limit on the traffic of the peer port.")).
+		withLookAt(e.namesOf(func(v Voter) bool { return v.Load == nil })...)
+}
+
+func (e Evidence) describeLaggard(v Voter) *Finding {
+	var guess string
+	switch {
+	case e.isStuck(v):
+		guess = "Its etcd runs, but stored nothing. An fsync may hang, or the leader's messages may not arrive."
+	case v.Fsyncs.count() == 0:
+		guess = "It may wait for its disk, or for the leader's messages."
+	}
+
 	longest := max(v.QuorumReads.longest(), v.Stuck)
-	f := newFinding(v.Name, Unknown, longest, "Its clients waited for up to %s.", longest)
-	f.Summary, f.LookAt = v.Name+" falls behind the leader.", v.lookAt()
-	if e.isStuck(v) {
-		f.Evidence += " Its etcd runs, but stored nothing. An fsync may hang, or the leader's messages may not arrive."
-	} else if v.Fsyncs.count() == 0 {
-		f.Evidence += " It may wait for its disk, or for the leader's messages."
+	f := newUnknown(v.Name, v.Name+" falls behind the leader.", longest, fmt.Sprintf("Its clients waited for up to %s.", longest), guess)
+	if v.Load == nil {
+		return f.withLookAt(v.Name)
 	}
-	if v.Load != nil {
-		f.Next = advice.Textf("Look for warnings in the logs of etcd and the kernel on %s, and check its peer port and the MTU.", v.Name)
-	}
-	return *f
+	return f.withRemedy(advice.Textf("Look for warnings in the logs of etcd and the kernel on %s, and check its peer port and the MTU.", v.Name))
 }

@@ -3,6 +3,7 @@ package cause
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -13,6 +14,19 @@ func JoinNames(names []string) string {
 		return strings.Join(names, "")
 	}
 	return strings.Join(names[:last], ", ") + " and " + names[last]
+}
+
+// joinSentences leaves out the empty ones.
+func joinSentences(sentences ...string) string {
+	return strings.Join(slices.DeleteFunc(slices.Clone(sentences), func(s string) bool { return s == "" }), " ")
+}
+
+// sentenceIf returns "" unless the condition holds.
+func sentenceIf(holds bool, format string, values ...any) string {
+	if !holds {
+		return ""
+	}
+	return fmt.Sprintf(format, values...)
 }
 
 func formatRepeats(n int) string {
@@ -30,6 +44,7 @@ func formatExcess(took, limit, guidance Millis) string {
 	if limit != guidance {
 		name = "the limit"
 	}
+
 	times := float64(10*took/limit) / 10
 	if times >= 10 {
 		times = math.Floor(times)

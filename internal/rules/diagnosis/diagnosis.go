@@ -16,26 +16,35 @@ import (
 
 // Find returns what is wrong with the voters, the most important finding first. It returns nothing for a healthy fleet.
 func Find(in membership.Inputs) []cause.Finding {
-	voters, limits := listVoters(in), in.Policy.Limits
+	return slices.DeleteFunc(cause.Find(gatherEvidence(in)), isToldElsewhere)
+}
+
+// isToldElsewhere reports whether status has better words for a finding.
+func isToldElsewhere(f cause.Finding) bool {
+	// The state of the quorum says who is down.
+	if f.Cause == cause.Down {
+		return true
+	}
+
+	// Voters that are all far apart have no host to blame. The table has their round trips.
+	hasNoCulprit := f.Host == "" || f.LookAt != nil
+	return f.Cause == cause.SlowLink && hasNoCulprit
+}
+
+func gatherEvidence(in membership.Inputs) cause.Evidence {
+	limits := in.Policy.Limits
 	e := cause.Evidence{Period: cause.MillisOf(in.Policy.Window()), Unit: unitOf(in.Policy),
 		FsyncLimit: millis(limits.WALFsync), CommitLimit: millis(limits.BackendCommit)}
-	for _, v := range voters {
-		e.Period = max(e.Period, millis(v.symptoms.Span))
-	}
+
+	voters := listVoters(in)
 	for i, v := range voters {
-		e.Voters = append(e.Voters, v.evidence(e.Period))
+		e.Period = max(e.Period, millis(v.symptoms.Span))
+		e.Voters = append(e.Voters, v.evidence())
 		for _, other := range voters[:i] {
 			e.Links = append(e.Links, linkBetween(other, v))
 		}
 	}
-	found := slices.DeleteFunc(cause.Find(e), func(f cause.Finding) bool {
-		// The state of the quorum says who is down. Voters that are all far apart have no host to blame.
-		return f.Cause == cause.Down || f.Cause == cause.SlowLink && (f.Host == "" || f.LookAt != nil)
-	})
-	for _, v := range voters {
-		v.quoteHistogram(found)
-	}
-	return found
+	return e
 }
 
 // About returns the findings that name a host.
@@ -61,9 +70,11 @@ func listVoters(in membership.Inputs) (voters []voter) {
 	for _, m := range in.View.Voters() {
 		h, _ := in.View.HostNamed(m.Host)
 		hasExpired := h.Facts.CertificateExpires != 0 && h.Facts.CertificateExpires <= in.Now.UnixMicro()
-		if in.DowntimeOf(m.Host) != nil || h.Facts.ShuttingDown || hasExpired || slices.Contains(in.View.StoppedByQuota(), m.Host) {
+		isDownByPlan := in.DowntimeOf(m.Host) != nil || h.Facts.ShuttingDown
+		if isDownByPlan || hasExpired || slices.Contains(in.View.StoppedByQuota(), m.Host) {
 			continue
 		}
+
 		v := voter{in: &in, member: m, host: h}
 		if h.Reachable {
 			v.symptoms = *cmp.Or(h.Facts.Symptoms, new(fitness.Symptoms))
@@ -79,15 +90,24 @@ func listVoters(in membership.Inputs) (voters []voter) {
 	return voters
 }
 
-func (v voter) evidence(period cause.Millis) cause.Voter {
-	e := cause.Voter{Name: v.member.Label(), Pauses: v.pauses(period), Leaderless: cause.MillisOf(v.leaderlessTime()),
-		Fsyncs: v.diskTimes(fitness.WALFsync), Commits: v.diskTimes(fitness.BackendCommit)}
-	e.Silent = !v.answers() && e.Leaderless == 0 && v.symptoms.Paused == 0 || v.hungTime().Seconds() >= 1
-	if e.Leaderless == 0 && v.hungTime() == 0 { // a restart that has not helped must not hide the cause
-		e.Restarts = v.countRestarts()
+func (v voter) evidence() cause.Voter {
+	e := cause.Voter{
+		Name: v.member.Label(), Silent: v.isSilent(), Leaderless: cause.MillisOf(v.leaderlessTime()),
+		Fsyncs: v.stalls(fitness.WALFsync), Commits: v.stalls(fitness.BackendCommit),
+		Summary: &cause.Summary{Fsyncs: v.slowWindow(fitness.WALFsync), Commits: v.slowWindow(fitness.BackendCommit)},
 	}
-	if l := v.symptoms.Load; v.host.Reachable {
-		e.Load = &l
+	if v.host.Reachable {
+		e.Load = &v.symptoms.Load
+	}
+
+	if longest := v.longestPause(); longest > 0 {
+		e.Pauses.Add(longest, 1)
+		e.Summary.Paused = v.symptoms.Paused
+	}
+
+	// A restart that has not helped must not hide the cause.
+	if e.Leaderless == 0 && v.hungTime() == 0 {
+		e.Restarts = v.unplannedRestarts()
 	}
 	return e
 }

@@ -166,6 +166,29 @@ func TestFindNamesHostAndCause(t *testing.T) {
 	}
 }
 
+// An agent reports no samples, so a finding may quote only the figures of its report.
+func TestFindingsQuoteWhatWasMeasured(t *testing.T) {
+	overruled := func(in *membership.Inputs) {
+		for i := range in.Readings {
+			in.Readings[i].Probe = new(fitness.Figure(0.004))
+		}
+	}
+	longPauses := reports(fitness.Symptoms{Paused: 0.83, LongestPause: 4 * second, Load: fitness.Load{CPU: 1}})
+
+	for want, changes := range map[string][]change{
+		"150 fsyncs took over 2 s.": {stalls(150)},
+		"The p99 of its fsyncs is over 3 s, at least 300 times etcd's guidance of 10 ms. Most of them are faster.": {
+			reads(fitness.WALFsync, 0.002, 3)},
+		"etcd's own p99 of its fsyncs is over 512 ms, at least 51 times etcd's guidance of 10 ms.": {
+			reads(fitness.WALFsync, 0.002, 0.512), overruled},
+		"Processes waited for a processor 100% of the time. etcd stood still for 83% of the time.": {longPauses},
+	} {
+		if found := diagnosis.Find(fleetAfter(changes)); len(found) != 1 || found[0].Evidence != want {
+			t.Errorf("got %+v, want %q", found, want)
+		}
+	}
+}
+
 func TestRemedyComesBeforeRemoval(t *testing.T) {
 	for _, s := range situations {
 		in := fleetAfter(s.changes)

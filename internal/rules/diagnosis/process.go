@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/rules/cause"
 	"suffrage/membership"
 )
 
@@ -16,12 +15,6 @@ const (
 	reconnectTime = 15 * time.Second
 	// loopRestarts make a crash loop.
 	loopRestarts = 2
-
-	// From busyShare of CPU pressure on, a pause of up to longestWait counts as one of usualWait.
-	busyShare                = 0.4
-	longestWait cause.Millis = 5000
-	usualWait   cause.Millis = 1000
-	oftenPaused              = 0.3
 )
 
 // hungTime returns for how long etcd has not answered its own agent. An older agent shows that only by its read of the metrics.
@@ -35,29 +28,34 @@ func (v voter) hungTime() time.Duration {
 	return v.symptoms.Hung.Std()
 }
 
-// pauses has the agent's longest pause, as often as it takes to make up the agent's share of the period.
-func (v voter) pauses(period cause.Millis) cause.Times {
-	longest := max(millis(v.symptoms.LongestPause), cause.MillisOf(v.hungTime()))
-	if longest == 0 || v.member.Connection == membership.ConnectionRefused {
-		return nil
+// isSilent reports whether etcd hangs now, or gives no sign of life to anybody.
+func (v voter) isSilent() bool {
+	isSeenRunning := v.answers() || v.leaderlessTime() > 0 || v.symptoms.Paused > 0
+	return !isSeenRunning || v.hungTime() >= time.Second
+}
+
+// longestPause is 0 if the process that paused has ended.
+func (v voter) longestPause() time.Duration {
+	if v.member.Connection == membership.ConnectionRefused {
+		return 0
 	}
-	// A very busy host can keep a process waiting for seconds. That is no hang, and counts only if it happens often.
-	if l := v.symptoms.Load; v.answers() && max(l.CPU, l.Busy) >= busyShare && longest < longestWait {
-		if longest = min(longest, usualWait); v.symptoms.Paused < oftenPaused {
-			return nil
-		}
-	}
-	return cause.Times{longest: max(1, int(v.symptoms.Paused*float64(period)/float64(longest)))}
+	return max(v.symptoms.LongestPause.Std(), v.hungTime())
 }
 
 // leaderlessTime returns for how long the voter has run without a leader, while others have a quorum.
 func (v voter) leaderlessTime() time.Duration {
 	m, view := v.member, v.in.View
-	rejectsPeer := func(h membership.Host) bool { return len(h.Facts.CertificateErrors) > 0 }
-	if m.Responding || m.Leader != "" || m.Connection == membership.ConnectionRefused || v.isReconnecting() ||
-		view.QuorumState() != membership.QuorumServing || slices.ContainsFunc(view.Hosts, rejectsPeer) {
+	hasLeader := m.Responding || m.Leader != ""
+	if hasLeader || m.Connection == membership.ConnectionRefused || v.isReconnecting() {
 		return 0
 	}
+
+	// A lost quorum and a rejected certificate have their own messages.
+	rejectsPeer := func(h membership.Host) bool { return len(h.Facts.CertificateErrors) > 0 }
+	if view.QuorumState() != membership.QuorumServing || slices.ContainsFunc(view.Hosts, rejectsPeer) {
+		return 0
+	}
+
 	seen := v.symptoms.Leaderless.Std()
 	if v.answers() { // a member gives its leader up only after an election timeout
 		return max(seen, v.in.Policy.Limits.ElectionTimeout.Std())
@@ -73,20 +71,23 @@ func (v voter) isReconnecting() bool {
 	return slices.ContainsFunc(v.host.Absences, func(a fitness.Absence) bool { return a.Cause == fitness.Stalled && isRecent(a.To) })
 }
 
-// countRestarts leaves out Suffrage's own restarts and those of maintenance, as the host's absences do.
-func (v voter) countRestarts() int {
+// unplannedRestarts leaves out Suffrage's own restarts and those of maintenance, as the host's absences do.
+func (v voter) unplannedRestarts() int {
 	if op := v.in.Open; op != nil && slices.Contains(op.About(), v.host.Name) {
 		return 0
 	}
+
 	restarts := v.symptoms.Restarts
 	wasAbsent := slices.ContainsFunc(v.host.Absences, func(a fitness.Absence) bool {
 		return a.Cause == fitness.Restarted && v.in.Now.Sub(a.To) < v.in.Policy.Window()
 	})
 	stability := v.reading(fitness.Stability, "")
+	isUnstable := stability.Band == fitness.Over || stability.Over > 0
+
 	switch {
 	case restarts >= loopRestarts && !v.member.Responding:
 		return restarts
-	case wasAbsent && v.member.Responding && (stability.Band == fitness.Over || stability.Over > 0):
+	case wasAbsent && v.member.Responding && isUnstable:
 		return max(restarts, 1)
 	}
 	return 0

@@ -8,10 +8,15 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/host/pressure"
 	"suffrage/internal/host/sockets"
+	"suffrage/internal/rules/cause"
 )
 
-// loadInterval is the time between two reads of the kernel's counters.
-const loadInterval = 5 * time.Second
+const (
+	// loadInterval is the time between two reads of the kernel's counters.
+	loadInterval = 5 * time.Second
+	// idleShare of CPU pressure is too little to delay the agent.
+	idleShare = 0.25
+)
 
 // loadMeter follows the kernel's counters, once the host has run etcd.
 type loadMeter struct {
@@ -55,8 +60,6 @@ func (m *loadMeter) measure(now time.Time, ping pingResult, address string) fitn
 // No ping can show that. On a host that is only busy, each process waits by itself.
 func (m *loadMeter) isPauseShared() bool {
 	l := m.load
-	return len(m.reads) > 2 && (max(l.CPU, l.Busy) < 0.25 || max(l.Throttled, l.Steal) >= 0.1)
+	isIdle, isLimited := max(l.CPU, l.Busy) < idleShare, max(l.Throttled, l.Steal) >= cause.NotableShare
+	return len(m.reads) > 2 && (isIdle || isLimited)
 }
-
-// isShortage reports whether a load can be a cause although etcd does not pause.
-func isShortage(l fitness.Load) bool { return l.Memory >= 0.1 || l.Steal >= 0.1 || l.SwapIns >= 250 }

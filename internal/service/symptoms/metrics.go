@@ -5,14 +5,12 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/cause"
 	"suffrage/probes"
 )
 
-const (
-	stallTime = 500 * time.Millisecond
-	// maxStalls is the largest number of buckets in one report. etcd has ten above stallTime.
-	maxStalls = 16
-)
+// maxStalls is the largest number of buckets in one report. etcd has ten above cause.StallTime.
+const maxStalls = 16
 
 // metricsLog is what etcd's metrics have shown.
 type metricsLog struct {
@@ -49,7 +47,7 @@ func (m *metricsLog) addStalls(now time.Time, signal fitness.Signal, newer, olde
 	for i := 1; i < len(grown.Buckets); i++ {
 		below := grown.Buckets[i-1]
 		over, count := time.Duration(min(below.Le, 3600)*float64(time.Second)), grown.Buckets[i].Count-below.Count
-		if count > 0 && over >= max(stallTime, 2*m.pause) {
+		if count > 0 && over >= max(cause.StallTime.Duration(), 2*m.pause) {
 			m.stalls.add(now, fitness.DiskStall{Signal: signal, Over: fitness.Duration(over), Count: int(min(count, 1000))})
 		}
 	}

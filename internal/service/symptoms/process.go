@@ -6,15 +6,13 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/cause"
 )
 
 const (
-	// etcd pauses if at least pausedShare of at least minPings pings wait for slowPing. A host that is only busy stays below that.
-	slowPing    = 40 * time.Millisecond
-	pausedShare = 0.3
-	minPings    = 20
-	// hangTime is a single pause that counts.
-	hangTime = 2 * time.Second
+	// etcd pauses if a share of cause.OftenPaused of at least minPings pings wait for slowPing.
+	slowPing = 40 * time.Millisecond
+	minPings = 20
 	// startTime is for how long a new process may be slow. It replays its log, and K3s defragments.
 	startTime = 30 * time.Second
 	// unitInterval is the time between two questions to systemd.
@@ -63,10 +61,12 @@ func (p *processLog) describePauses(s *fitness.Symptoms, oldest time.Time) {
 			slow++
 		}
 	}
+
+	hangTime := cause.HangTime.Duration()
 	if p.newest.state == waiting && p.newest.waited >= hangTime {
 		s.Hung = fitness.Duration(p.newest.waited.Truncate(time.Second))
 	}
-	if share := float64(slow) / float64(max(len(p.waits), minPings)); share >= pausedShare || longest >= hangTime {
+	if share := float64(slow) / float64(max(len(p.waits), minPings)); share >= cause.OftenPaused || longest >= hangTime {
 		s.Paused, s.LongestPause = roundShare(share), fitness.Duration(longest.Truncate(10*time.Millisecond))
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/base/tcpinfo"
 	"suffrage/internal/host/pressure"
+	"suffrage/internal/rules/cause"
 	"suffrage/probes"
 )
 
@@ -132,7 +133,7 @@ func TestLoadMeterSeesSwapping(t *testing.T) {
 		}
 		load = m.measure(time.Unix(second, 0), fast, "")
 	}
-	if load.SwapIns != 3000 || !isShortage(load) {
+	if load.SwapIns != 3000 || !cause.IsShortage(load) {
 		t.Errorf("got %+v, want 3000 pages a second", load)
 	}
 }
