@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"suffrage/internal/base/tcpinfo"
 )
 
 // MaxOutstanding is how many pings may wait for their outcome at once. A ping
@@ -242,11 +244,10 @@ func (p *Pinger) write(w *ping) {
 // listen reads answers until the connection ends.
 func (p *Pinger) listen(ctx context.Context, conn net.Conn) {
 	buf := make([]byte, FrameSize)
-	s := socketOf(conn)
 	for {
 		f, err := ReadFrame(conn, buf)
-		waited, fastest := s.look()
-		a := answer{conn: conn, frame: f, at: time.Now().Add(-waited), fastest: fastest, err: err}
+		info, _ := tcpinfo.Read(conn) // empty if the kernel does not tell
+		a := answer{conn: conn, frame: f, at: time.Now().Add(-info.Waited()), fastest: info.RoundTrip, err: err}
 		select {
 		case p.heard <- a:
 		case <-ctx.Done():

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"suffrage/internal/base/tcpinfo"
 )
 
 // pongIdle is how long a connection may stay silent before the answering side
@@ -16,7 +18,6 @@ const pongIdle = 5 * time.Minute
 // means that the other side closed it between two frames.
 func ServePings(conn net.Conn) error {
 	defer conn.Close()
-	s := socketOf(conn)
 	in, out := make([]byte, FrameSize), make([]byte, 0, FrameSize+MaxPadding)
 	for {
 		if err := conn.SetDeadline(time.Now().Add(pongIdle)); err != nil {
@@ -26,8 +27,8 @@ func ServePings(conn net.Conn) error {
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
-		waited, _ := s.look()
-		read := time.Now()
+		info, _ := tcpinfo.Read(conn) // empty if the kernel does not tell
+		waited, read := info.Waited(), time.Now()
 		if err == nil && f.Answer {
 			err = errors.New("an answer where a ping belongs")
 		}

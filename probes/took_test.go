@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"suffrage/internal/base/tcpinfo"
 )
 
 // Whatever a peer says it took, and whenever it says it: no round trip is shorter than
@@ -73,8 +75,8 @@ func connected(t *testing.T) (near, far net.Conn) {
 
 // waits is until something on the connection has waited that long to be read.
 func waits(conn net.Conn, least time.Duration) {
-	for s := socketOf(conn); ; time.Sleep(time.Millisecond) {
-		if waited, _ := s.look(); waited >= least {
+	for ; ; time.Sleep(time.Millisecond) {
+		if info, _ := tcpinfo.Read(conn); info.Waited() >= least {
 			return
 		}
 	}

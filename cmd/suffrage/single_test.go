@@ -49,6 +49,12 @@ var singleWays = []singleWay{
 		},
 	},
 	{
+		job:      "asks the kernel about a connection",
+		instead:  "tcpinfo.Read",
+		patterns: map[string]string{`\w+\.GetsockoptTCPInfo$`: `unix.GetsockoptTCPInfo(fd, level, option)`},
+		allowed:  map[string]string{"internal/base/tcpinfo/tcpinfo.go": "the one way"},
+	},
+	{
 		job:      "copies a stopped datastore",
 		instead:  "offline.Take or Rescue, which keep the writes that are only in etcd's log",
 		patterns: map[string]string{`(os\.CopyFS|snapshots\.Copy)$`: `os.CopyFS(to, from)`},

@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"suffrage/internal/base/tcpinfo"
 )
 
 // Max is the longest round trip that counts. So a very slow host cannot make others wait for ever.
@@ -82,19 +82,10 @@ func measure(conn *net.TCPConn) {
 }
 
 // kernelRoundTrip is 0 if the kernel does not tell it. Unlike the time that connecting took, it
-// includes neither a lost packet nor a wait for the processor. It is the least of the last minutes,
-// because the average includes delayed acknowledgements.
-func kernelRoundTrip(conn *net.TCPConn) (roundTrip time.Duration) {
-	raw, err := conn.SyscallConn()
-	if err != nil {
-		return 0
-	}
-	_ = raw.Control(func(fd uintptr) {
-		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
-			roundTrip = time.Duration(min(info.Rtt, info.Min_rtt)) * time.Microsecond
-		}
-	})
-	return roundTrip
+// includes neither a lost packet nor a wait for the processor.
+func kernelRoundTrip(conn *net.TCPConn) time.Duration {
+	info, _ := tcpinfo.Read(conn)
+	return info.RoundTrip
 }
 
 // watchInterval is the least time between two measurements of a watched connection.

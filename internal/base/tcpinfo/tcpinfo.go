@@ -26,6 +26,16 @@ type Info struct {
 	InFlight bool
 }
 
+// Waited returns for how long the newest data have waited for this process. It is too short by up to two ticks of the kernel's
+// clock, and never too long.
+func (i Info) Waited() time.Duration {
+	var tick unix.Timespec
+	if unix.ClockGetres(unix.CLOCK_MONOTONIC_COARSE, &tick) != nil {
+		return 0
+	}
+	return max(i.SinceData-time.Duration(tick.Nano()), 0)
+}
+
 // Read looks through wrappers such as *tls.Conn. It returns false if there is no open TCP connection below.
 func Read(conn net.Conn) (info Info, ok bool) {
 	switch c := conn.(type) {
