@@ -104,6 +104,7 @@ func (m *memberWatcher) recordFacts(got probes.EtcdMetrics, now int64, wall time
 			m.started = began
 			if !m.store.takeOrderedRestart(now) {
 				m.starts.Add(1)
+				m.symptoms.AddRestart()
 			}
 			m.pages = nil
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"suffrage/fitness"
+	"suffrage/internal/service/symptoms"
 	"suffrage/probes"
 )
 
@@ -21,6 +22,7 @@ func newWatched() *watched {
 	w := &watched{now: 1_700_000_000_000_000}
 	r := newStore(func() int64 { return w.now })
 	w.memberWatcher = &memberWatcher{store: r, window: 10 * time.Second, wal: r.addRing(fitness.WALFsync, ""), commit: r.addRing(fitness.BackendCommit, "")}
+	w.symptoms = symptoms.New(symptoms.Options{Now: time.Now})
 	return w
 }
 

@@ -28,7 +28,7 @@ func (a *Agent) setUpProbes() {
 
 	a.symptoms = symptoms.New(symptoms.Options{
 		Metrics: c.MemberMetrics, Root: a.o.Probes.Root, Period: c.Period.Std(), Restarts: a.o.Etcd.Restarts,
-		Now: func() time.Time { return time.UnixMicro(r.now()) }, IsOrdered: r.isOrdered,
+		Now: func() time.Time { return time.UnixMicro(r.now()) },
 	})
 	a.member = &memberWatcher{
 		url: c.MemberMetrics, client: newMetricsClient(), store: r, symptoms: a.symptoms,

@@ -99,13 +99,6 @@ func (r *store) addRestart(lastSeen, now int64) {
 	}
 }
 
-// isOrdered reports whether an order explains a restart now.
-func (r *store) isOrdered() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.now() <= r.record.orderedUntil
-}
-
 // setOrderedUntil sets the time up to which restarts are no absences, and returns the previous one.
 func (r *store) setOrderedUntil(until int64) (previous int64) {
 	r.mu.Lock()

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/host/restarts"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -39,25 +40,24 @@ type Watcher struct {
 	// Host is this host's name, Name that of the unit, and ConfigDir the folder of K3s's drop-ins.
 	Host, Name, ConfigDir string
 
-	read     time.Time // when count was read
-	count    int
+	counter  restarts.Counter
+	read     time.Time   // when the counter was read
 	restarts []time.Time // the newest ones, at most loopRestarts
 }
 
 // Problems returns one problem while the unit keeps crashing. Call it about twice a minute. A unit that cannot be read
 // counts as stopped: a host need not have both units, and other probes report a silent systemd.
 func (w *Watcher) Problems(ctx context.Context) ([]fitness.K3sProblem, error) {
-	count, active, err := w.Unit.Restarts(ctx)
+	reading, err := w.counter.Read(ctx, w.Unit.Restarts)
 	if err != nil {
-		w.read, w.restarts = time.Time{}, nil
 		return nil, nil
 	}
-	w.record(count, active)
+	w.record(reading)
 	if !w.isLooping() {
 		return nil, nil
 	}
 	name := strings.TrimSuffix(w.Name, ".service")
-	text := fmt.Sprintf("%s keeps crashing on %s (%d restarts)", name, w.Host, count)
+	text := fmt.Sprintf("%s keeps crashing on %s (%d restarts)", name, w.Host, reading.Total)
 	if cause := w.readLastError(ctx); cause != "" {
 		text += "; its last error: " + cause
 	}
@@ -66,19 +66,15 @@ func (w *Watcher) Problems(ctx context.Context) ([]fitness.K3sProblem, error) {
 }
 
 // record spreads new restarts evenly over the time since the last call. Those before the first call may be months old.
-func (w *Watcher) record(count int, active bool) {
+func (w *Watcher) record(r restarts.Reading) {
 	now := time.Now()
-	switch {
-	case w.read.IsZero() || !active:
-		w.count, w.restarts = count, nil
-	case count < w.count: // somebody has started it anew
-		w.count, w.restarts = 0, nil
+	if !r.Continues {
+		w.restarts = nil
 	}
-	added := count - w.count
-	for later := min(added, loopRestarts) - 1; later >= 0; later-- {
-		w.restarts = append(w.restarts, now.Add(-now.Sub(w.read)/time.Duration(added)*time.Duration(later)))
+	for later := min(r.New, loopRestarts) - 1; later >= 0; later-- {
+		w.restarts = append(w.restarts, now.Add(-now.Sub(w.read)/time.Duration(r.New)*time.Duration(later)))
 	}
-	w.read, w.count, w.restarts = now, count, w.restarts[max(0, len(w.restarts)-loopRestarts):]
+	w.read, w.restarts = now, w.restarts[max(0, len(w.restarts)-loopRestarts):]
 }
 
 func (w *Watcher) isLooping() bool {

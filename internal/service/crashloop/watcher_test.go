@@ -74,8 +74,12 @@ func TestProblemQuotesK3sWithoutSecrets(t *testing.T) {
 		if err := os.WriteFile(file, []byte(c.settings), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		w := Watcher{Unit: &scriptedUnit{"4", c.log}, Host: "h4", Name: "k3s-agent.service", ConfigDir: file + ".d"}
-		w.record(0, true)
+		unit := &scriptedUnit{"0", c.log}
+		w := Watcher{Unit: unit, Host: "h4", Name: "k3s-agent.service", ConfigDir: file + ".d"}
+		if _, err := w.Problems(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		unit.count = "4"
 		want := []fitness.K3sProblem{{Code: "k3s-crashing", FailsStart: true, Text: "k3s-agent keeps crashing on h4 (4 restarts)" + c.want,
 			Next: "find the cause on h4: sudo journalctl -e -u k3s-agent"}}
 		if got, err := w.Problems(t.Context()); err != nil || !slices.Equal(got, want) {

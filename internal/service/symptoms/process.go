@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/host/restarts"
 	"suffrage/internal/rules/cause"
 )
 
@@ -25,23 +26,30 @@ type processLog struct {
 	waits  timeline[time.Duration]
 	// seen is when etcd last listened, and absent when it last did not.
 	seen, absent time.Time
-	// The pings miss a process that ends at once, and its unit counts only automatic restarts. So there are two counts.
+	// The agent misses a process that ends at once, and its unit counts only automatic restarts. So the higher count holds.
 	starts, crashes timeline[int]
 }
 
-func (p *processLog) record(now time.Time, ping pingResult, crashes int, isOrdered bool) {
+// AddRestart takes each start of etcd that no order explains.
+func (w *Watcher) AddRestart() {
+	now := w.o.Now()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.process.starts.add(now, 1)
+}
+
+func (p *processLog) record(now time.Time, ping pingResult, crashes int) {
 	p.newest = ping
 	if crashes > 0 {
 		p.crashes.add(now, crashes)
 	}
+
 	switch ping.state {
 	case refused:
 		p.absent, p.waits = now, nil
 	case waiting, answered:
-		if !p.seen.IsZero() && p.absent.After(p.seen) && !isOrdered {
-			p.starts.add(now, 1)
-		}
-		if p.seen = now; !p.isStarting(now) {
+		p.seen = now
+		if !p.isStarting(now) {
 			p.waits.add(now, ping.waited)
 		}
 	}
@@ -73,27 +81,30 @@ func (p *processLog) describePauses(s *fitness.Symptoms, oldest time.Time) {
 
 func roundShare(share float64) float64 { return math.Round(100*share) / 100 }
 
-// unitCounter follows the automatic restarts of etcd's unit while etcd does not listen.
-type unitCounter struct {
-	read  func(context.Context) (count int, active bool, err error)
-	at    time.Time
-	count int
+// unitWatcher follows the automatic restarts of etcd's unit while etcd does not listen.
+type unitWatcher struct {
+	source  restarts.Source
+	counter restarts.Counter
+	at      time.Time
 }
 
-// countNew returns the restarts since the previous read. Those before an outage may be months old, and do not count.
-func (u *unitCounter) countNew(ctx context.Context, now time.Time, ping pingResult) int {
-	if u.read == nil || ping.state != refused || now.Sub(u.at) < unitInterval {
+// countNew returns the restarts since the previous read.
+func (u *unitWatcher) countNew(ctx context.Context, now time.Time, ping pingResult) int {
+	if u.source == nil || ping.state != refused || now.Sub(u.at) < unitInterval {
 		return 0
 	}
+
+	// The restarts since an earlier outage may be months old.
+	if now.Sub(u.at) > 2*shareSpan {
+		u.counter = restarts.Counter{}
+	}
+	u.at = now
+
 	ctx, cancel := context.WithTimeout(ctx, localTimeout)
 	defer cancel()
-	count, active, err := u.read(ctx)
-	before := *u
-	if u.at, u.count = now, count; err != nil {
-		u.count = math.MaxInt // the next read begins anew
-	}
-	if err != nil || !active || now.Sub(before.at) > 2*shareSpan {
+	reading, err := u.counter.Read(ctx, u.source)
+	if err != nil { // other probes report a silent systemd
 		return 0
 	}
-	return max(count-before.count, 0)
+	return reading.New
 }

@@ -14,6 +14,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/host/restarts"
 	"suffrage/internal/rules/cause"
 )
 
@@ -35,10 +36,8 @@ type Options struct {
 	Period time.Duration
 	// Now is a clock that runs on while the host sleeps.
 	Now func() time.Time
-	// IsOrdered reports whether an order explains that etcd stops or starts now.
-	IsOrdered func() bool
 	// Restarts counts the automatic restarts of etcd's unit. It may be nil.
-	Restarts func(context.Context) (count int, active bool, err error)
+	Restarts restarts.Source
 }
 
 // Watcher follows one host. Its methods may be called concurrently.
@@ -62,7 +61,7 @@ func New(o Options) *Watcher {
 
 // Run watches until the context ends. It passes the symptoms to publish once a period, or nil if there are none.
 func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
-	ping, meter, unit := newEtcdPing(w.o.Metrics), loadMeter{root: w.o.Root}, unitCounter{read: w.o.Restarts}
+	ping, meter, unit := newEtcdPing(w.o.Metrics), loadMeter{root: w.o.Root}, unitWatcher{source: w.o.Restarts}
 	defer ping.close()
 	for last := w.o.Now(); ; {
 		wait := w.interval - jitter + rand.N(2*jitter)
@@ -84,10 +83,9 @@ func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
 		if answer.state == answered && meter.isPauseShared() {
 			answer = both
 		}
-		isOrdered := w.o.IsOrdered()
 
 		w.mu.Lock()
-		w.process.record(now, answer, crashes, isOrdered)
+		w.process.record(now, answer, crashes)
 		w.metrics.notePause(max(late, answer.waited))
 		w.load = load
 		w.mu.Unlock()

@@ -26,8 +26,7 @@ var fast, gone = pingResult{state: answered}, pingResult{state: refused}
 // host feeds a Watcher by a clock of its own.
 type host struct {
 	*Watcher
-	now       time.Time
-	isOrdered bool
+	now time.Time
 }
 
 // newHost has been healthy for a minute.
@@ -43,7 +42,7 @@ func (h *host) pings(rounds int, results ...pingResult) {
 	for range rounds {
 		for _, r := range results {
 			h.now = h.now.Add(period)
-			h.process.record(h.now, r, 0, h.isOrdered)
+			h.process.record(h.now, r, 0)
 		}
 	}
 }
@@ -71,10 +70,11 @@ func TestSymptoms(t *testing.T) {
 		{"busy", func() { h.load.CPU = 0.99; h.pings(9, slow, fast, fast, fast, fast) }, nil},
 		{"starved", func() { h.load.CPU = 0.9; h.pings(30, slow) },
 			&fitness.Symptoms{Paused: 1, LongestPause: second / 10, Load: fitness.Load{CPU: 0.9}}},
-		{"a slow start by order", func() { h.isOrdered = true; h.pings(1, gone); h.pings(9, slow); h.AddMetrics(page(1)) }, nil},
+		{"a slow start", func() { h.pings(1, gone); h.pings(9, slow); h.AddMetrics(page(1)) }, nil},
 		{"a hang", func() { h.pings(1, pingResult{waiting, period}) },
 			&fitness.Symptoms{Hung: 3 * second, LongestPause: 3 * second, Paused: 0.05}},
-		{"a crash loop", func() { h.pings(3, gone, fast) }, &fitness.Symptoms{Restarts: 3}},
+		{"a crash loop", func() { h.AddRestart(); h.pings(1, gone, fast); h.AddRestart() }, &fitness.Symptoms{Restarts: 2}},
+		{"each crash counts once", func() { h.process.record(h.now, gone, 3); h.AddRestart() }, &fitness.Symptoms{Restarts: 3}},
 		{"a stall", func() { h.AddMetrics(page(1)); h.AddMetrics(page(2)) },
 			&fitness.Symptoms{Stalls: []fitness.DiskStall{{Signal: fitness.WALFsync, Count: 2, Over: 2 * second}}}},
 		{"an old stall", func() { h.AddMetrics(page(1)); h.pings(201, fast) }, nil},
@@ -115,7 +115,7 @@ func TestNeedlessRetransmissionsAreNoLoss(t *testing.T) {
 
 func TestOldRestartsOfTheUnitDoNotCount(t *testing.T) {
 	count, now := 40, time.Unix(1e9, 0)
-	u := unitCounter{read: func(context.Context) (int, bool, error) { count += 3; return count, true, nil }}
+	u := unitWatcher{source: func(context.Context) (int, bool, error) { count += 3; return count, true, nil }}
 	if first, next := u.countNew(t.Context(), now, gone), u.countNew(t.Context(), now.Add(unitInterval), gone); first != 0 || next != 3 {
 		t.Errorf("got %d and %d new restarts, want 0 and 3", first, next)
 	}
