@@ -85,6 +85,14 @@ func (i Incident) trouble() Kind {
 	return i.Kind
 }
 
+// MayComeFromPeer reports whether the log shows only that the datastore was slow. Any voter can cause that.
+func (i Incident) MayComeFromPeer() bool {
+	if i.Kind == Exit && i.After == "" {
+		return followsFromSlowness.MatchString(i.Reason) && i.Reason != ""
+	}
+	return i.Cause == ""
+}
+
 // Past is what one host's log tells.
 type Past struct {
 	// Incidents has the newest first.
@@ -96,9 +104,11 @@ type Past struct {
 	// Unread is why the log could not be read.
 	Unread string `json:"unread,omitempty"`
 
+	// Covers is the time from Since to the start of the reading.
+	Covers time.Duration `json:"-"`
 	// LastError is why the server last exited or cannot start, or else its last error. It is empty if the server has become ready since.
-	LastError   string    `json:"last_error,omitempty"`
-	LastErrorAt time.Time `json:"last_error_at,omitzero"`
+	LastError   string    `json:"-"`
+	LastErrorAt time.Time `json:"-"`
 	// SlowRequests sums up the recent ones. The prefix that took the most time comes first.
-	SlowRequests []SlowRequests `json:"slow_requests,omitempty"`
+	SlowRequests []SlowRequests `json:"-"`
 }

@@ -222,6 +222,11 @@ var logs = map[string]struct {
 	"the leader's host reboots": {
 		lines: []line{{0, peerGone("b2")}, {6, leaderLost}, {11, leaderElected}, {11, slowRead}},
 	},
+	"the owner restarts the other servers": {
+		lines: repeat(8, 90, func(at float64) []line {
+			return []line{{at, leaderLost}, {at, leaderElected}, {at + 1, peerGone("b2")}, {at + 2, slowRead}}
+		}),
+	},
 	"pods have trouble": {
 		lines: []line{
 			{0, "Memory cgroup out of memory: Killed process 99 (java) total-vm:1kB"}, {0, "I/O error, dev sdb, sector 8"},

@@ -146,10 +146,12 @@ func (r *Reader) Past() Past {
 
 	t := follow(signs, r.options.Device)
 	p := Past{Incidents: t.newestIncidents(), Since: r.oldest, Partial: r.isFull, SlowRequests: r.slowestRequests()}
+	if !r.oldest.IsZero() {
+		p.Covers = r.options.Now.Sub(r.oldest)
+	}
 
 	p.LastError, p.LastErrorAt = t.lastError.text, t.lastError.at
-	failsToStart := t.readyAt.Before(t.startedAt)
-	if p.LastError == "" && failsToStart && r.newestError.at.After(t.startedAt) {
+	if p.LastError == "" && t.isStarting && r.newestError.at.After(t.startedAt) {
 		p.LastError, p.LastErrorAt = r.makeSafe(r.newestError.text), r.newestError.at
 	}
 	return p

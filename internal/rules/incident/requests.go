@@ -19,19 +19,19 @@ const (
 // these warnings too, so they alone blame no client.
 type SlowRequests struct {
 	// Prefix begins the keys, such as "/registry/pods/". It never has the name of an object.
-	Prefix string `json:"prefix"`
+	Prefix string
 	// Count counts the warnings. Reads are among them, and Lists are the reads of more than one key.
-	Count int `json:"count"`
-	Reads int `json:"reads,omitempty"`
-	Lists int `json:"lists,omitempty"`
+	Count int
+	Reads int
+	Lists int
 	// Keys and Bytes are the sums over the answers.
-	Keys  int64 `json:"keys,omitempty"`
-	Bytes int64 `json:"bytes,omitempty"`
+	Keys  int64
+	Bytes int64
 	// Total and Longest are the times of the requests.
-	Total   time.Duration `json:"total"`
-	Longest time.Duration `json:"longest"`
+	Total   time.Duration
+	Longest time.Duration
 	// Newest is the time of the last warning.
-	Newest time.Time `json:"newest"`
+	Newest time.Time
 }
 
 var (

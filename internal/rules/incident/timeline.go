@@ -15,7 +15,7 @@ const (
 	longFsync = 3 * time.Second
 	// longElection is more than a normal election takes with K3s's timeouts, as after the reboot of the leader's host.
 	longElection = 20 * time.Second
-	// manyElections is more than a restart of five servers in turn causes.
+	// manyElections is more than the moves of the leader between two restarts of servers.
 	manyElections = 6
 	// lastingSlowness is how long requests have to stay slow. Any election delays some.
 	lastingSlowness = time.Minute
@@ -32,8 +32,10 @@ type timeline struct {
 	// lastOf has the index of the last incident of each kind.
 	lastOf map[Kind]int
 
-	startedAt, readyAt time.Time
-	lastError          sign
+	startedAt time.Time
+	lastError sign
+	// isStarting is true until the unit is ready, or has stopped.
+	isStarting bool
 	// isStopping is true from the owner's stop to the next start.
 	isStopping bool
 	// death is nil until the process has given up or ended.
@@ -62,11 +64,12 @@ func (t *timeline) step(s sign) {
 	case starting:
 		t.recordExit()
 		t.endLeaderless(time.Time{})
-		t.startedAt, t.isStopping = s.at, false
+		t.startedAt, t.isStarting, t.isStopping = s.at, true, false
 		clear(t.lostPeers)
+		t.excuseRestart()
 
 	case ready:
-		t.readyAt, t.lastError, t.isStopping = s.at, sign{}, false
+		t.lastError, t.isStarting, t.isStopping = sign{}, false, false
 
 	case stopping:
 		t.recordExit()
@@ -80,6 +83,7 @@ func (t *timeline) step(s sign) {
 		}
 		t.recordExit()
 		t.endLeaderless(s.at)
+		t.isStarting = false
 
 	case restarting:
 		t.isStopping = false
@@ -110,6 +114,7 @@ func (t *timeline) noteTrouble(s sign) {
 		if len(t.lostPeers) < maxPeers {
 			t.lostPeers[s.text] = true
 		}
+		t.excuseRestart()
 	case peerFound:
 		delete(t.lostPeers, s.text)
 	case NoLeader:
@@ -133,6 +138,12 @@ func (t *timeline) noteTrouble(s sign) {
 	}
 }
 
+// excuseRestart begins the counts anew that each restart of a server adds to.
+func (t *timeline) excuseRestart() {
+	delete(t.lastOf, Elections)
+	delete(t.lastOf, SlowAnswers)
+}
+
 // deviceOf returns the datastore's device if that kind of trouble is the disk's.
 func (t *timeline) deviceOf(k Kind) string {
 	if slices.Contains([]Kind{SlowFsync, DiskFull, DiskError}, k) {
@@ -143,12 +154,12 @@ func (t *timeline) deviceOf(k Kind) string {
 
 // standsAlone reports whether a sign counts although no exit follows it.
 func (t *timeline) standsAlone(s sign) bool {
-	isStarting := s.at.Sub(t.startedAt) < startTime
+	isBusy := s.at.Sub(t.startedAt) < startTime
 	switch s.kind {
 	case SlowFsync:
-		return !isStarting || s.longest >= longFsync
+		return !isBusy || s.longest >= longFsync
 	case SlowAnswers:
-		return !isStarting && t.leaderless == nil
+		return !isBusy && t.leaderless == nil
 	}
 	return true
 }
