@@ -41,6 +41,8 @@ type EtcdMetrics struct {
 	Version string
 	// Leaderless is true if the member says that it has no leader.
 	Leaderless bool
+	// LeaderChanges counts those that it has seen since it started.
+	LeaderChanges int
 	// CertificateErrors are told by a member that Suffrage runs.
 	CertificateErrors []fitness.CertificateError
 }
@@ -56,6 +58,7 @@ const (
 	heartbeatMetric = "suffrage_member_heartbeat_seconds"
 	peerErrorMetric = "suffrage_member_peer_certificate_error"
 	hasLeaderMetric = "etcd_server_has_leader"
+	leadersMetric   = "etcd_server_leader_changes_seen_total"
 	versionMetric   = "etcd_server_version"
 	tripMetric      = "etcd_network_peer_round_trip_time_seconds"
 	wantedAtTheMost = 4096 // lines
@@ -66,7 +69,7 @@ const (
 // page of some megabytes cheap.
 func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
 	families, err := wanted(r, walFsyncMetric, commitMetric, startedMetric, electionMetric, heartbeatMetric, versionMetric, peerErrorMetric,
-		hasLeaderMetric)
+		hasLeaderMetric, leadersMetric)
 	if err != nil {
 		return EtcdMetrics{}, err
 	}
@@ -88,6 +91,7 @@ func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
 		}
 	}
 	m.Leaderless = families[hasLeaderMetric] != nil && gauge(families[hasLeaderMetric], 1) == 0
+	m.LeaderChanges = int(gauge(families[leadersMetric], 1<<30))
 	m.CertificateErrors = certificateErrors(families[peerErrorMetric])
 	return m, nil
 }
@@ -201,10 +205,8 @@ func gauge(f *dto.MetricFamily, most float64) float64 {
 	if f == nil || len(f.Metric) == 0 {
 		return 0
 	}
-	v := f.Metric[0].GetGauge().GetValue()
-	if f.Metric[0].GetGauge() == nil {
-		v = f.Metric[0].GetUntyped().GetValue()
-	}
+	// A metric has one of these types, and the others give 0.
+	v := f.Metric[0].GetGauge().GetValue() + f.Metric[0].GetCounter().GetValue() + f.Metric[0].GetUntyped().GetValue()
 	if math.IsNaN(v) || v < 0 || v > most {
 		return 0
 	}

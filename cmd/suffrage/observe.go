@@ -28,7 +28,8 @@ func newObserveCmd() *cobra.Command {
 what happened meanwhile, which voter is in trouble and why, and what would help.
 It tells apart disks, links, processors, memory, hangs and restarts. Then it
 shows the figures of each member, and whether a vote could be moved safely now.
-With --for it measures for that long, and answers afterwards.
+With --k3s it also reads the last two days of the journal, and says when K3s
+exited and why. With --for it measures for that long, and answers afterwards.
 Ctrl-C ends the measurement early and shows what it has.
 
 It needs no agent and no settings file. It sees the disk, processor and memory of

@@ -1,6 +1,9 @@
 package cause
 
-import "suffrage/fitness"
+import (
+	"suffrage/fitness"
+	"suffrage/internal/rules/incident"
+)
 
 // Evidence is what was measured during one period. A zero value means "not measured", and never leads to a finding. observe fills
 // it with single samples, and an installed fleet with its agents' summaries. Neither derives one from the other.
@@ -16,6 +19,8 @@ type Evidence struct {
 	OwnPauses Times `json:"own_pauses,omitempty"`
 	// Unit is the systemd unit that runs etcd. With it, remedies have commands.
 	Unit string `json:"unit,omitempty"`
+	// Past is what this host's journal tells of the time before. It is nil if nothing has looked there.
+	Past *incident.Past `json:"past,omitempty"`
 	// FsyncLimit and CommitLimit are for a p99, and LinkLimit is for a median. 0 means the default.
 	FsyncLimit  Millis `json:"fsync_limit,omitempty"`
 	CommitLimit Millis `json:"commit_limit,omitempty"`
@@ -50,6 +55,8 @@ type Voter struct {
 	// Fsyncs and Commits were timed on its host. A histogram's bucket counts with its lower edge.
 	Fsyncs  Times `json:"fsyncs,omitempty"`
 	Commits Times `json:"commits,omitempty"`
+	// Earlier is nil if its etcd's metrics were not read.
+	Earlier *Earlier `json:"earlier,omitempty"`
 	// Load is nil unless something measured on its host.
 	Load *Load `json:"load,omitempty"`
 	// Summary is nil unless an agent has measured. Pauses then has only the longest pause, and Fsyncs and Commits only the stalls.

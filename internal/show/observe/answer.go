@@ -12,6 +12,8 @@ import (
 
 // Answer is what the owner reads first. Each part is whole sentences, or empty.
 type Answer struct {
+	// Past tells the trouble before the run if there is none now. Otherwise Earlier does. Reach says how far back the journal went.
+	Past, Earlier, Reach string
 	// Events say what happened during the run.
 	Events string
 	// Verdict has a line for each finding, with the host, the cause and the figures. Or it says that nothing is slow.
@@ -24,7 +26,7 @@ type Answer struct {
 
 // Lines returns all parts but the gaps, in the order in which the owner reads them.
 func (a Answer) Lines() []string {
-	all := strings.Join([]string{a.Events, a.Verdict, a.Effect, a.Remedy, a.Move}, "\n")
+	all := strings.Join([]string{a.Past, a.Events, a.Verdict, a.Effect, a.Remedy, a.Move, a.Earlier, a.Reach}, "\n")
 	return strings.FieldsFunc(all, func(r rune) bool { return r == '\n' })
 }
 
@@ -56,7 +58,9 @@ type diagnosis struct {
 }
 
 // Answer puts the findings into the owner's first paragraph. It depends on the report alone.
-func (r Report) Answer() Answer {
+func (r Report) Answer() Answer { return r.addPast(r.answerForNow()) }
+
+func (r Report) answerForNow() Answer {
 	d := diagnose(r)
 	var a Answer
 	if len(r.Events) > 0 {
@@ -73,8 +77,9 @@ func (r Report) Answer() Answer {
 	case len(d.slow) > 0:
 		a.Effect, a.Move = d.describeEffect(), d.describeMove()
 	case len(r.Findings) == 0:
-		a.Verdict = d.describeNothingSlow()
-		if len(d.listGaps()) == 0 && len(d.voters) > 1 {
+		a.Verdict = d.describeNothingSlow(r.hadTrouble())
+		isAllClear := len(d.listGaps()) == 0 && !r.hadTrouble()
+		if isAllClear && len(d.voters) > 1 {
 			a.Move = "Suffrage would gain little speed here."
 		}
 	}
@@ -177,7 +182,12 @@ func (d diagnosis) describeMove() string {
 // isSteady reports whether a cause shows in the percentiles by which Suffrage places votes.
 func isSteady(c cause.Cause) bool { return c == cause.SlowDisk || c == cause.SlowLink }
 
-func (d diagnosis) describeNothingSlow() string {
+func (d diagnosis) describeNothingSlow(hadTrouble bool) string {
+	now := ""
+	if hadTrouble {
+		now = " now"
+	}
+
 	fine := d.where(func(v voter) bool {
 		return v.WALFsync.Says == Passes && v.BackendCommit.Says != CannotSay && !missesGuidance(v.Member)
 	})
@@ -186,9 +196,9 @@ func (d diagnosis) describeNothingSlow() string {
 	case len(fine) == 0:
 		out = append(out, "This run cannot tell whether a disk is slow.")
 	case len(d.listGaps()) > 0:
-		out = append(out, "Nothing that this run could measure is slow.")
+		out = append(out, "Nothing that this run could measure is slow"+now+".")
 	default:
-		out = append(out, "Nothing is slow.")
+		out = append(out, "Nothing is slow"+now+".")
 	}
 	if len(fine) > 0 {
 		out = append(out, fmt.Sprintf("The %s of %s %s etcd's guidance.", byNumber(fine, "disk", "disks"), names(fine), byNumber(fine, "meets", "meet")))
@@ -209,10 +219,6 @@ func (d diagnosis) listGaps() (out []string) {
 	troubled := d.withCause(func(cause.Cause) bool { return true })
 	withDisk := func(is func(Member) bool) []voter {
 		return d.where(func(v voter) bool { return is(v.Member) && !contains(troubled, v) })
-	}
-	for _, v := range withDisk(func(m Member) bool { return m.WALFsync.stalls > 0 }) {
-		out = append(out, fmt.Sprintf("%s has had %s of over 1 s since its etcd started. Run this command again while the trouble lasts.",
-			v.name, text.Count(int(v.WALFsync.stalls), "fsync")))
 	}
 	say(withDisk(func(m Member) bool { return m.WALFsync.Says == TooFew }),
 		"etcd wrote too little to judge the %[2]s of %[1]s. Measure for longer: add --for 10m.", "disk", "disks")

@@ -149,7 +149,7 @@ func TestAnswer(t *testing.T) {
 		{why: "no metrics here", changes: []change{sample(1, func(m *measured) { m.page = pages{} })},
 			want: "This run cannot tell … etcd's metrics, which time the disks of h1, h2 and h3, cannot be read. The reason is below."},
 		{why: "stalls before the run", changes: []change{sample(1, func(m *measured) { m.page = pageOf(ms(3, 4000), fast) })},
-			want: "Nothing that this run could measure is slow. … h1 has had 3 fsyncs of over 1 s since its etcd started. …"},
+			want: "h1 has had 3 fsyncs of over 1 s since its etcd started. Nothing that this run could measure is slow now. …"},
 		{why: "from a distant laptop", changes: []change{edit(1, func(m *Member) { m.here = false }), link(2, 90), link(3, 90)},
 			want: "Nothing that this run could measure is slow. The disk of h1 meets etcd's guidance. " + unseen + " No voter runs on this host. …"},
 

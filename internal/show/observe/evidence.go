@@ -13,6 +13,7 @@ import (
 // gatherEvidence puts what was measured into the form that cause.Find reads.
 func gatherEvidence(r Report, run measurement) cause.Evidence {
 	e := cause.Evidence{Period: cause.MillisOf(r.For.Std()), Elections: int(r.LeaderChanges), OwnPauses: run.ownPauses, Unit: run.unit}
+	e.Past = run.past
 	voters, from := votersOf(r), ""
 	var histories []raftHistory
 	for _, v := range voters {
@@ -30,6 +31,7 @@ func gatherEvidence(r Report, run measurement) cause.Evidence {
 		out.Leaderless = cause.MillisOf(got.raft.timeWithoutLeader(histories, r.ElectionTimeout.Std()))
 		out.Stuck = cause.MillisOf(got.raft.timeStuck(histories))
 		out.Fsyncs, out.Commits = got.page.times(walFsync), got.page.times(backendCommit)
+		out.Earlier = got.page.earlier(r.At.Add(-r.For.Std()))
 		if got.page.hasRestarted() {
 			out.Restarts = max(out.Restarts, 1)
 		}

@@ -81,6 +81,7 @@ func report(o Options, first, last etcd.Observation, run measurement, data *memb
 
 func (r Report) withEvidence(e cause.Evidence) Report {
 	r.Evidence, r.Events, r.Findings = e, e.Events(), append([]cause.Finding{}, cause.Find(e)...)
+	r.Past, r.Counted = e.Past, e.Counted()
 	return r
 }
 

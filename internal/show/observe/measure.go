@@ -9,6 +9,7 @@ import (
 
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/distro"
+	"suffrage/internal/rules/incident"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -18,6 +19,7 @@ type measurement struct {
 	members   map[string]*measured // by ID
 	ownPauses cause.Times
 	unit      string
+	past      *incident.Past
 	ended     time.Time
 }
 

@@ -41,7 +41,6 @@ func (p pages) disk(limit fitness.Figure, of func(probes.EtcdMetrics) probes.His
 	if p.url == "" || len(of(p.last).Buckets) == 0 {
 		return d
 	}
-	d.stalls = countAbove(of(p.last), 1)
 	h, ok := of(p.last).Since(of(p.first))
 	if !ok {
 		d.Says = TooFew // it restarted: the totals began again
@@ -59,16 +58,6 @@ func (p pages) disk(limit fitness.Figure, of func(probes.EtcdMetrics) probes.His
 		d.Says = CannotSay
 	}
 	return d
-}
-
-// countAbove counts the observations that certainly took longer than so many seconds.
-func countAbove(h probes.Histogram, seconds float64) uint64 {
-	for _, b := range h.Buckets {
-		if b.Le >= seconds {
-			return h.Count - b.Count
-		}
-	}
-	return 0
 }
 
 // loopbackPage is where K3s and kubeadm serve the metrics of their own host, by the kind of

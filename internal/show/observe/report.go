@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/incident"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -48,6 +49,10 @@ type Report struct {
 	Events []string `json:"events,omitempty"`
 	// Findings name the hosts in trouble and the causes, the most important first.
 	Findings []cause.Finding `json:"findings"`
+	// Past is what this host's journal tells of the last two days. It is absent without --k3s.
+	Past *incident.Past `json:"past,omitempty"`
+	// Counted is the trouble that etcd has counted between its start and the run, in whole sentences.
+	Counted []string `json:"counted,omitempty"`
 
 	// Evidence is what the events and the findings follow from.
 	Evidence cause.Evidence `json:"-"`
@@ -133,7 +138,4 @@ type Disk struct {
 	Limit fitness.Figure `json:"limit"`
 	// Says is "passes", "fails", "cannot say", "too few" or "no metrics".
 	Says string `json:"says"`
-
-	// stalls counts what took over a second since etcd started.
-	stalls uint64
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/host/journal"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -44,6 +45,10 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	reading, stopReading := context.WithCancel(outside)
+	defer stopReading()
+	past := lookBack(reading, journal.Query{Unit: o.unit()})
+
 	observer := etcd.NewObserver(o.Etcd, etcd.Options{ReadOnly: true})
 	first := clarify(observer.Observe(ctx))
 	if others := elsewhere(first); len(others) > 0 {
@@ -55,7 +60,9 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		return Report{}, err
 	}
 	if len(first.Members) == 0 {
-		return report(o, first, first, measurement{}, nil).withEvidence(o.examineEndpoints(ctx)), ErrUnreachable
+		evidence := o.examineEndpoints(ctx)
+		evidence.Past = past()
+		return report(o, first, first, measurement{}, nil).withEvidence(evidence), ErrUnreachable
 	}
 	comparer := etcd.NewComparer(o.Etcd)
 	compare := func(ob etcd.Observation) *membership.Data {
@@ -93,6 +100,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 			last.Members[i].Responding, last.Members[i].Error = false, "it does not answer any more"
 		}
 	}
+	measured.past = past()
 	return report(o, first, last, measured, compare(last)), nil
 }
 

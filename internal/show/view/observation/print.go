@@ -67,7 +67,7 @@ func printHealth(w io.Writer, r observe.Report) {
 func UnreachableEndpoints(r observe.Report) string {
 	var b strings.Builder
 	b.WriteString("observe: no endpoint returned a member list")
-	if len(r.Findings) > 0 {
+	if len(r.Findings) > 0 || r.Past != nil {
 		for _, line := range r.Answer().Lines() {
 			b.WriteString("\n" + view.Wrap(line, ""))
 		}
