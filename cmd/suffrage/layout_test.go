@@ -26,6 +26,9 @@ func layerOf(pkg string) int {
 	return level
 }
 
+// pureBase are the packages of internal/base that do no I/O.
+var pureBase = []string{"internal/base/advice", "internal/base/redact", "internal/base/text"}
+
 func TestImportsPointDown(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, ".").Output()
 	if err != nil {
@@ -51,7 +54,7 @@ func TestImportsPointDown(t *testing.T) {
 			case !ours || slices.Contains(deciders, to):
 			case layerOf(to) < layerOf(from):
 				t.Errorf("%s imports %s, which is above it", from, to)
-			case strings.HasPrefix(from, "internal/rules/") && to != "internal/base/advice" && to != "internal/base/text": // see TestPure
+			case strings.HasPrefix(from, "internal/rules/") && !slices.Contains(pureBase, to): // see TestPure
 				t.Errorf("%s imports %s, but must stay free of I/O", from, to)
 			}
 		}

@@ -94,6 +94,8 @@ var textReaders = []string{
 	// those of the kernel, Prometheus and chat services
 	"internal/daemon/metrics.go", "internal/host/container/volume.go", "internal/service/notify/receipt.go",
 	"internal/service/agent/resident.go", "probes/etcdmetrics.go", "probes/kernel.go",
+	// the journal
+	"internal/host/journal/journal.go", "internal/rules/incident/lines.go",
 }
 
 var (

@@ -27,6 +27,8 @@ const (
 	maxComplaint = 400
 )
 
+const cannotRead = "the journal cannot be read: "
+
 // Query says what to read.
 type Query struct {
 	// Unit runs K3s's server or etcd.
@@ -55,7 +57,7 @@ func Read(ctx context.Context, q Query) incident.Past {
 		return incident.Past{Unread: "this host has no journalctl"}
 	}
 	if err != nil {
-		return incident.Past{Unread: "journalctl did not start: " + text.Line(err.Error())}
+		return incident.Past{Unread: cannotRead + text.Line(err.Error())}
 	}
 
 	// A process that waits for a disk cannot be killed, so nothing here waits for its end beyond the limit.
@@ -74,7 +76,7 @@ func Read(ctx context.Context, q Query) incident.Past {
 		past.Partial = past.Partial || err != nil
 		return past
 	case ctx.Err() != nil:
-		return incident.Past{Unread: "journalctl did not answer in time"}
+		return incident.Past{Unread: "the journal did not answer in time"}
 	}
 	return incident.Past{Unread: explainSilence(q.Unit, complaint.String(), err)}
 }
@@ -122,7 +124,7 @@ func explainSilence(unit, complaint string, err error) string {
 		return "only root and the group systemd-journal may read the journal"
 	}
 	if err != nil {
-		return "journalctl failed: " + cmp.Or(strings.Join(strings.Fields(text.Line(complaint)), " "), err.Error())
+		return cannotRead + cmp.Or(strings.Join(strings.Fields(text.Line(complaint)), " "), err.Error())
 	}
 	return "the journal has no recent line of " + unit
 }

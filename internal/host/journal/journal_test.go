@@ -64,7 +64,7 @@ func TestItSaysWhyItHasReadNothing(t *testing.T) {
 		"echo 'Hint: You are currently not seeing messages from other users.' >&2":         noPermission,
 		"echo 'No journal files were found.' >&2":                                          "the journal has no recent line of k3s",
 		`echo '{"__REALTIME_TIMESTAMP":"1","_TRANSPORT":"kernel","MESSAGE":"up"}'`:         "the journal has no recent line of k3s",
-		`printf 'Bad\033\nmessage' >&2; exit 1`:                                            "journalctl failed: Bad message",
+		`printf 'Bad\033\nmessage' >&2; exit 1`:                                            "the journal cannot be read: Bad message",
 	} {
 		fakeJournalctl(t, script)
 		if got := Read(t.Context(), Query{Unit: "k3s"}).Unread; got != want {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -22,9 +21,6 @@ type death struct {
 	// isFailure is false after an exit with status 0, unless systemd has restarted the unit.
 	isFailure bool
 }
-
-// followsFromSlowness matches the reasons that a slow or silent datastore leads to. Any other reason is its own explanation.
-var followsFromSlowness = regexp.MustCompile(`(?i)^$|leaderelection lost|deadline exceeded|timed? ?out|no leader|leader changed`)
 
 func (t *timeline) noteDeath(s sign) {
 	if t.isStopping {
@@ -56,7 +52,7 @@ func (t *timeline) recordExit() {
 	exit.Reason = cmp.Or(d.reason.text, d.status)
 
 	// K3s also writes to other disks than the datastore's.
-	if d.reason.shows == "" || strings.HasPrefix(d.reason.text, etcdPrefix) {
+	if d.reason.shows == "" || d.reason.isEtcds {
 		exit.Device = t.deviceOf(exit.After)
 	}
 
@@ -100,8 +96,6 @@ func (t *timeline) findTroubleBefore(d *death) Incident {
 	}
 	return Incident{}
 }
-
-var wasKilled = regexp.MustCompile(`^code=(killed|dumped)`)
 
 // sumUp adds the signs of one kind from just before a death. etcd logs a slow fsync only when it returns, which can be after K3s's
 // last words.

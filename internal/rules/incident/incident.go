@@ -38,23 +38,32 @@ const (
 // Cause is why it has happened. The values appear in JSON, and never change.
 type Cause string
 
+// The causes.
+const (
+	diskStalls   Cause = "disk-stalls"
+	diskFull     Cause = "disk-full"
+	diskFails    Cause = "disk-fails"
+	memory       Cause = "memory"
+	databaseFull Cause = "database-full"
+	damagedData  Cause = "damaged-data"
+	noQuorum     Cause = "no-quorum"
+	sleep        Cause = "sleep"
+)
+
 // causes has the kinds that show a cause. NoLeader shows one only together with lost peers.
 var causes = map[Kind]Cause{
-	SlowFsync:    "disk-stalls",
-	DiskFull:     "disk-full",
-	DiskError:    "disk-fails",
-	OutOfMemory:  "memory",
-	DatabaseFull: "database-full",
-	DamagedData:  "damaged-data",
-	Sleep:        "sleep",
+	SlowFsync:    diskStalls,
+	DiskFull:     diskFull,
+	DiskError:    diskFails,
+	OutOfMemory:  memory,
+	DatabaseFull: databaseFull,
+	DamagedData:  damagedData,
+	Sleep:        sleep,
 }
-
-const noQuorum Cause = "no-quorum"
 
 // Incident is one trouble in the past. Repeats within ten minutes belong to it.
 type Incident struct {
-	// Kind is "exit", "slow-fsync", "disk-full", "disk-error", "out-of-memory", "database-full", "damaged-data", "no-leader",
-	// "elections" or "slow-answers".
+	// Kind is what has happened.
 	Kind Kind `json:"kind"`
 	// Time is when it began.
 	Time time.Time `json:"time"`
@@ -62,16 +71,15 @@ type Incident struct {
 	Until time.Time `json:"until"`
 	// Count is how often it happened.
 	Count int `json:"count"`
-	// After is the kind of trouble just before an exit, or "sleep". It is absent if the log shows none.
+	// After is the trouble just before an exit. It is absent if the log shows none.
 	After Kind `json:"after,omitempty"`
-	// Cause is "disk-stalls", "disk-full", "disk-fails", "memory", "database-full", "damaged-data", "no-quorum" or "sleep". It is absent
-	// unless a line shows it.
+	// Cause is absent unless a line of the log shows it.
 	Cause Cause `json:"cause,omitempty"`
 	// Seconds is the longest fsync, request or time without a leader.
 	Seconds float64 `json:"seconds,omitempty"`
-	// Peers counts the peers that etcd could not reach while it had no leader.
+	// Peers is the number of peers that etcd could not reach while it had no leader.
 	Peers int `json:"peers,omitempty"`
-	// Device is the one below the datastore, if the cause is its disk.
+	// Device is the device below the datastore, if the cause is its disk.
 	Device string `json:"device,omitempty"`
 	// Reason is what the log gives as the reason for an exit, in one line without secrets.
 	Reason string `json:"reason,omitempty"`
@@ -95,7 +103,7 @@ func (i Incident) MayComeFromPeer() bool {
 
 // Past is what one host's log tells.
 type Past struct {
-	// Incidents has the newest first.
+	// Incidents are at most 50, the newest first.
 	Incidents []Incident `json:"incidents,omitempty"`
 	// Since is the time of the oldest line that was read.
 	Since time.Time `json:"since,omitzero"`

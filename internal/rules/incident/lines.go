@@ -8,23 +8,24 @@ import (
 	"time"
 )
 
-// These kinds of signs tell the life of the process and of its peers. They never leave the package.
+// These kinds of signs tell the life of the process and of its peers. They never leave the package, and have no type, so that the
+// manual does not list them as values of Kind.
 const (
-	starting   Kind = "starting"
-	ready      Kind = "ready"
-	stopping   Kind = "stopping"
-	stopped    Kind = "stopped"
-	restarting Kind = "restarting"
+	starting   = "starting"
+	ready      = "ready"
+	stopping   = "stopping"
+	stopped    = "stopped"
+	restarting = "restarting"
 	// ended is systemd's word that the process is gone.
-	ended Kind = "ended"
+	ended = "ended"
 	// fatal is the process's own word that it gives up.
-	fatal Kind = "fatal"
+	fatal = "fatal"
 	// blocked is why a start does not finish.
-	blocked     Kind = "blocked"
-	otherError  Kind = "error"
-	leaderFound Kind = "leader-found"
-	peerLost    Kind = "peer-lost"
-	peerFound   Kind = "peer-found"
+	blocked     = "blocked"
+	otherError  = "error"
+	leaderFound = "leader-found"
+	peerLost    = "peer-lost"
+	peerFound   = "peer-found"
 )
 
 // sign is what one known line shows.
@@ -33,6 +34,8 @@ type sign struct {
 	at   time.Time
 	// shows is the trouble that the text of a fatal line names.
 	shows Kind
+	// isEtcds is true for a fatal line of etcd itself.
+	isEtcds bool
 	// text is a reason, or a peer's ID.
 	text string
 	// count is how many lines it stands for. longest and total are the times that they give.
@@ -117,6 +120,12 @@ var (
 	ioErrorLine = regexp.MustCompile(`^(?:(?:\w+: )?(?:I/O|critical \w+) error, dev |EXT4-fs error \(device )(\w+)`)
 )
 
+// followsFromSlowness matches the reasons that a slow or silent datastore leads to. Any other reason is its own explanation.
+var followsFromSlowness = regexp.MustCompile(`(?i)^$|leaderelection lost|deadline exceeded|timed? ?out|no leader|leader changed`)
+
+// wasKilled matches systemd's status after a signal.
+var wasKilled = regexp.MustCompile(`^code=(killed|dumped)`)
+
 // wakeLine is the kernel's, after a suspend.
 const wakeLine = "PM: suspend exit"
 
@@ -167,9 +176,6 @@ func newFatal(reason string) sign {
 	return sign{kind: fatal, text: reason, shows: lookUp(troubleInErrors, reason, strings.Contains)}
 }
 
-// etcdPrefix begins a reason that etcd has given.
-const etcdPrefix = "etcd: "
-
 // etcdEntry has the fields of etcd's lines that matter here.
 type etcdEntry struct {
 	Level    string `json:"level"`
@@ -189,7 +195,9 @@ func (r *Reader) parseEtcd(at time.Time, line string) sign {
 	}
 
 	if e.Level == "fatal" || e.Level == "panic" {
-		return newFatal(strings.TrimSuffix(etcdPrefix+e.Message+": "+e.Error, ": "))
+		s := newFatal(strings.TrimSuffix("etcd: "+e.Message+": "+e.Error, ": "))
+		s.isEtcds = true
+		return s
 	}
 
 	s := sign{kind: lookUp(etcdLines, e.Message, strings.Contains), longest: parseDuration(e.Took)}

@@ -103,14 +103,14 @@ func (i Incident) describeTroubleBefore() string {
 
 // remedies has what to do about each cause.
 var remedies = map[Cause]string{
-	causes[SlowFsync]:    "Look for what else wrote to that disk then, such as a backup or a pull of images.",
-	causes[DiskFull]:     "Keep space free on that disk.",
-	causes[DiskError]:    "Check that disk, its cable and its power supply.",
-	causes[OutOfMemory]:  "Move pods away from that host, or give it or its unit more memory.",
-	causes[DatabaseFull]: "Delete objects that you do not need, then defragment etcd.",
-	causes[DamagedData]:  "Let that server rejoin its cluster with an empty datastore. If it is the only one, restore a snapshot.",
-	causes[Sleep]:        "Keep that host awake, or move its vote.",
-	noQuorum:             "Find out whether the other servers were off then, or the network was down.",
+	diskStalls:   "Look for what else wrote to that disk then, such as a backup or a pull of images.",
+	diskFull:     "Keep space free on that disk.",
+	diskFails:    "Check that disk, its cable and its power supply.",
+	memory:       "Move pods away from that host, or give it or its unit more memory.",
+	databaseFull: "Delete objects that you do not need, then defragment etcd.",
+	damagedData:  "Let that server rejoin its cluster with an empty datastore. If it is the only one, restore a snapshot.",
+	sleep:        "Keep that host awake, or move its vote.",
+	noQuorum:     "Find out whether the other servers were off then, or the network was down.",
 }
 
 // Remedy says what to do. Without a cause it names the part of the log to read.
@@ -134,7 +134,7 @@ func (i Incident) formatSeconds() string {
 	if i.Seconds >= 10 {
 		return text.Period(math.Floor(i.Seconds))
 	}
-	return fmt.Sprintf("%g s", math.Floor(10*i.Seconds)/10)
+	return strings.Replace(text.Elapsed(math.Floor(10*i.Seconds)/10), ".0 ", " ", 1)
 }
 
 // formatWhen returns "at 03:12", or "between 23:50 yesterday and 03:12".
