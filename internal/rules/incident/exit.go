@@ -7,8 +7,12 @@ import (
 	"time"
 )
 
-// justBefore is how long before an exit a sign can explain it. The Leases of K3s's components last for 15 to 45 seconds.
-const justBefore = time.Minute
+const (
+	// justBefore is how long before an exit a sign can explain it. The Leases of K3s's components last for 15 to 45 seconds.
+	justBefore = time.Minute
+	// slowExit is more than the kernel needs to end a large process on a busy host.
+	slowExit = 5 * time.Second
+)
 
 // death collects the lines with which a process ends.
 type death struct {
@@ -88,6 +92,12 @@ func (t *timeline) findTroubleBefore(d *death) Incident {
 	if fsyncs := t.sumUp(SlowFsync, d); fsyncs.total >= longFsync {
 		return Incident{After: SlowFsync, Seconds: fsyncs.longest.Seconds()}
 	}
+
+	// K3s exits at once when it has lost a Lease. An fsync that outlasts it gets no line, but the kernel waits for it.
+	if took := d.last.Sub(d.first); took >= slowExit && lostLease.MatchString(d.reason.text) {
+		return Incident{After: SlowExit, Seconds: took.Seconds()}
+	}
+
 	if t.leaderless != nil && !t.leaderless.Time.After(d.first) {
 		return Incident{After: NoLeader, Peers: t.leaderless.Peers}
 	}

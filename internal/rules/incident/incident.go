@@ -31,8 +31,9 @@ const (
 	NoLeader     Kind = "no-leader"
 	Elections    Kind = "elections"
 	SlowAnswers  Kind = "slow-answers"
-	// Sleep only explains an exit. It is no incident.
-	Sleep Kind = "sleep"
+	// These two only explain an exit.
+	Sleep    Kind = "sleep"
+	SlowExit Kind = "slow-exit"
 )
 
 // Cause is why it has happened. The values appear in JSON, and never change.
@@ -75,7 +76,7 @@ type Incident struct {
 	After Kind `json:"after,omitempty"`
 	// Cause is absent unless a line of the log shows it.
 	Cause Cause `json:"cause,omitempty"`
-	// Seconds is the longest fsync, request or time without a leader.
+	// Seconds is the longest fsync, request, exit or time without a leader.
 	Seconds float64 `json:"seconds,omitempty"`
 	// Peers is the number of peers that etcd could not reach while it had no leader.
 	Peers int `json:"peers,omitempty"`
@@ -98,7 +99,7 @@ func (i Incident) MayComeFromPeer() bool {
 	if i.Kind == Exit && i.After == "" {
 		return followsFromSlowness.MatchString(i.Reason) && i.Reason != ""
 	}
-	return i.Cause == ""
+	return i.Cause == "" && i.After != SlowExit
 }
 
 // Past is what one host's log tells.

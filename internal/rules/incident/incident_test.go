@@ -108,6 +108,10 @@ var logs = map[string]struct {
 		[]line{{0, leaseLost}, {4, fsync("14s")}, {4.1, exited}},
 		"[disk-stalls] K3s exited at 03:12, just after an fsync of 14 s on /dev/sda2.",
 	},
+	"an fsync that outlasts K3s": {
+		[]line{{0, slowRead}, {1, leaseLost}, {19, exited}},
+		`[] K3s exited at 03:12, and needed 18 s to end, as when a disk hangs. The log says: "leaderelection lost".`,
+	},
 	"a short fsync explains no exit": {
 		before(crash(9, leaseLost), line{0, fsync("1.1s")}),
 		unexplained + " [disk-stalls] An fsync on /dev/sda2 took 1.1 s at 03:12.",

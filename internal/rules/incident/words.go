@@ -88,6 +88,8 @@ func (i Incident) describeTroubleBefore() string {
 		return ", while etcd's database was full"
 	case DamagedData:
 		return ", because its datastore is damaged"
+	case SlowExit:
+		return fmt.Sprintf(", and needed %s to end, as when a disk hangs", i.formatSeconds())
 	case Sleep:
 		return ", just after the host woke up"
 	case SlowAnswers:
