@@ -186,6 +186,15 @@ var logs = map[string]struct {
 		[]line{{0, etcd("warn", "message exceeded backend quota; raising alarm")}},
 		"[database-full] etcd's database was full at 03:12.",
 	},
+	"a database that was full before the journal began": {
+		[]line{{0, k3s("warning", "Errors present on etcd cluster: memberID:1 alarm:NOSPACE")},
+			{90, etcd("warn", "failed to apply request", "error", "etcdserver: no space")}},
+		"[database-full] etcd's database was full between 03:12 and 03:13.",
+	},
+	"the kubelet gives up": {
+		crash(0, `E0103 03:12:00.000000 812 kubelet.go:1] "Failed to start ContainerManager" err="no cpuset"`),
+		`[] K3s exited at 03:12. The log says: "'Failed to start ContainerManager' err='no cpuset'".`,
+	},
 	"damaged data": {
 		crash(0, "panic: freepages: failed to get all reachable pages"),
 		"[damaged-data] K3s exited at 03:12, because its datastore is damaged. " +
@@ -281,6 +290,14 @@ func TestLastError(t *testing.T) {
 		if got := read(Options{}, lines).LastError; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestALongReasonKeepsBothEnds(t *testing.T) {
+	const start = "Failed to test data store connection: this server is not a member of the etcd cluster"
+	got := read(Options{}, []line{{0, k3s("info", start+strings.Repeat(" peer", 99)+" the end")}}).LastError
+	if !strings.HasPrefix(got, start) || !strings.HasSuffix(got, "the end") {
+		t.Error(got)
 	}
 }
 

@@ -96,6 +96,14 @@ var k3sLines = []knownLine{
 	{"Slow SQL", SlowAnswers},
 }
 
+// kubeletLines begin the errors after which the kubelet ends the process.
+var kubeletLines = []knownLine{
+	{`"Failed to start ContainerManager"`, fatal},
+	{`"Failed to start cAdvisor"`, fatal},
+	{`"Kubelet failed to get node info"`, fatal},
+	{`"Failed to initialize internal modules"`, fatal},
+}
+
 // troubleInErrors are parts of an error that name its cause. The first that matches counts.
 var troubleInErrors = []knownLine{
 	{"inotify", ""}, // its limit gives "no space left on device" too
@@ -104,6 +112,8 @@ var troubleInErrors = []knownLine{
 	{"database or disk is full", DiskFull},
 	{"input/output error", DiskError},
 	{"database space exceeded", DatabaseFull},
+	{"etcdserver: no space", DatabaseFull},
+	{"alarm:NOSPACE", DatabaseFull},
 	{"out of memory", OutOfMemory},
 	{"failed to recover v3 backend from snapshot", DamagedData},
 	{"failed to read WAL, cannot be repaired", DamagedData},
@@ -227,6 +237,8 @@ func parseK3s(line string) sign {
 		return sign{kind: blocked, text: message}
 	case kind == SlowAnswers:
 		return parseSlowSQL(line)
+	case lookUp(troubleInErrors, message, strings.Contains) == DatabaseFull: // the others may concern any disk or process
+		return sign{kind: DatabaseFull}
 	case level == "error":
 		return sign{kind: otherError, text: message}
 	}
@@ -245,7 +257,7 @@ func parseKubernetes(level, message string) sign {
 	if lostLease.MatchString(message) {
 		return newFatal("leaderelection lost")
 	}
-	if level == "F" {
+	if level == "F" || lookUp(kubeletLines, message, strings.HasPrefix) == fatal {
 		return newFatal(message)
 	}
 	return sign{}

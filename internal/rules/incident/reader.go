@@ -125,13 +125,14 @@ func (r *Reader) makeSafe(s string) string {
 	return strings.Clone(clipMiddle(redact.Secrets(s), maxReason))
 }
 
-// clipMiddle shortens an error to most bytes. It cuts out the middle, because a chain of errors has the cause at its end.
+// clipMiddle shortens an error to most bytes. It cuts out the middle, because some errors begin with their cause, and a chain
+// of errors ends with it.
 func clipMiddle(s string, most int) string {
 	if len(s) <= most {
 		return s
 	}
 	const gap = "…"
-	head := text.Cut(s, most/4)
+	head := text.Cut(s, most/2)
 	return head + gap + strings.ToValidUTF8(s[len(s)-(most-len(head)-len(gap)):], "")
 }
 

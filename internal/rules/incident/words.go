@@ -66,7 +66,8 @@ func (i Incident) describeExit(program, when string) string {
 	// After the other causes, the reason is only a lost Lease or a signal.
 	reasonMatters := i.Cause == "" || slices.Contains([]Kind{DiskFull, DiskError, DamagedData}, i.After)
 	if i.Reason != "" && reasonMatters {
-		sentence += fmt.Sprintf(` The log says: "%s".`, strings.TrimSuffix(i.Reason, "."))
+		quote := strings.ReplaceAll(strings.TrimSuffix(i.Reason, "."), `"`, "'")
+		sentence += fmt.Sprintf(` The log says: "%s".`, quote)
 	}
 	return sentence
 }
