@@ -28,15 +28,22 @@ const (
 	LossyLink  Cause = "lossy-link"
 	SlowDisk   Cause = "slow-disk"
 	SlowLink   Cause = "slow-link"
+	NoQuorum   Cause = "no-quorum"
+	DiskFull   Cause = "disk-full"
 	Unknown    Cause = "unknown"
+
+	DiskFails      Cause = "disk-fails"
+	BadCertificate Cause = "certificate"
+	LargeDatabase  Cause = "large-database"
+	Clients        Cause = "clients"
 )
 
 // Finding is one cause of trouble on one host.
 type Finding struct {
 	// Host is the voter. It is empty if the evidence points to no single one.
 	Host string `json:"host"`
-	// Cause is "slow-disk", "disk-stalls", "slow-link", "lossy-link", "cut-off", "processor", "memory", "hangs", "restarts", "down"
-	// or "unknown".
+	// Cause is "slow-disk", "disk-stalls", "slow-link", "lossy-link", "cut-off", "processor", "memory", "hangs", "restarts", "down",
+	// "no-quorum", "disk-full", "disk-fails", "certificate", "large-database", "clients" or "unknown". Later versions may add causes.
 	Cause Cause `json:"cause"`
 	// Summary is one sentence with the host and the cause.
 	Summary string `json:"summary"`
@@ -60,6 +67,8 @@ var causes = map[Cause]struct {
 	summary, remedy string
 }{
 	Memory:     {0, "%s has too little memory.", "Move pods away from %s, or give it more memory."},
+	DiskFull:   {0, "%s's disk is full.", "Free some space on that disk of %s."},
+	NoQuorum:   {1, "%s has no quorum.", "Start the peers of %s, or repair the network between them."},
 	Restarts:   {1, "%s's etcd has restarted.", "Read in the log on %s why it ended."},
 	Hangs:      {1, "%s's etcd hangs.", "If that lasts, restart etcd on %s."},
 	CutOff:     {1, "%s is cut off from its peers.", "Open the peer port (TCP 2380 by default) to and from %s, and check the MTU."},
@@ -70,9 +79,19 @@ var causes = map[Cause]struct {
 	SlowDisk:   {4, "%s's disk is slow.", "%s needs a faster disk, or fewer other writers on it."},
 	SlowLink:   {4, "%s's link is slow.", "%s needs a better link, or less other traffic on it."},
 	Unknown:    {5, "%s answers slowly.", ""},
+
+	DiskFails:      {0, "%s's disk takes no writes.", "Look for disk errors in the kernel log of %s. Repair or replace that disk."},
+	BadCertificate: {0, "%s has an expired certificate.", ""},
+	LargeDatabase:  {2, "%s's SQLite database is very large.", ""},
+	Clients:        {2, "Clients ask too much of %s's etcd.", ""},
 }
 
-// IsOutage reports whether the cause takes a voter out of the quorum. The other causes make it slow.
+// IsHardware reports whether the cause makes a voter slow, and a better host would not have it.
+func (c Cause) IsHardware() bool {
+	return slices.Contains([]Cause{Memory, Processor, DiskStalls, LossyLink, SlowDisk, SlowLink}, c)
+}
+
+// IsOutage reports whether the cause takes a voter out of the quorum.
 func (c Cause) IsOutage() bool { return c == Restarts || c == Hangs || c == CutOff || c == Down }
 
 // Find returns what is wrong, the most important finding first. It returns nothing for a healthy cluster.
@@ -81,17 +100,40 @@ func Find(e Evidence) []Finding {
 
 	found := e.judgeLinks()
 	for _, v := range e.Voters {
-		for _, judge := range []func(Voter) *Finding{e.judgeProcess, e.judgeContact, e.judgeLoad, e.judgeDisk} {
-			if f := judge(v); f != nil {
-				found = append(found, *f)
-			}
+		found = append(found, listFindings(e.judgeReadiness(v), e.judgeProcess(v), e.judgeContact(v), e.judgeLoad(v), e.judgeDisk(v))...)
+	}
+
+	// Clients are the cause only if nothing else is.
+	var clients []Finding
+	for _, v := range e.Voters {
+		clients = append(clients, listFindings(e.judgeClients(v, found))...)
+	}
+	found = append(found, clients...)
+
+	// An expired certificate explains no slow answer, but a K3s that has exited does.
+	var files []Finding
+	for _, f := range e.judgeServer() {
+		if f.Cause.IsOutage() {
+			found = append(found, f)
+		} else {
+			files = append(files, f)
 		}
 	}
-	found = append(found, e.findUnexplained(found)...)
+	found = slices.Concat(files, found, e.findUnexplained(found))
 
 	slices.SortStableFunc(found, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(causes[a.Cause].rank, causes[b.Cause].rank), cmp.Compare(b.delay, a.delay))
 	})
+	return found
+}
+
+// listFindings leaves out those that are nil.
+func listFindings(all ...*Finding) (found []Finding) {
+	for _, f := range all {
+		if f != nil {
+			found = append(found, *f)
+		}
+	}
 	return found
 }
 
@@ -101,9 +143,13 @@ func newFinding(host string, c Cause, delay Millis, evidence ...string) *Finding
 	return f.withRemedy(usualRemedy(host, c))
 }
 
-// newUnknown returns a finding that has a summary of its own, and no remedy yet.
+// newOwnFinding returns a finding that has a summary of its own, and no remedy yet.
+func newOwnFinding(host string, c Cause, summary string, delay Millis, evidence ...string) *Finding {
+	return &Finding{Host: host, Cause: c, Summary: summary, Evidence: joinSentences(evidence...), delay: delay}
+}
+
 func newUnknown(host, summary string, delay Millis, evidence ...string) *Finding {
-	return &Finding{Host: host, Cause: Unknown, Summary: summary, Evidence: joinSentences(evidence...), delay: delay}
+	return newOwnFinding(host, Unknown, summary, delay, evidence...)
 }
 
 func usualRemedy(host string, c Cause) advice.Text {

@@ -31,16 +31,28 @@ type writes struct {
 	usual Millis
 	// hasOnlyP99 is true if nothing is known about the faster writes.
 	hasOnlyP99 bool
+	// folder is nil if it is not known.
+	folder *Folder
 }
 
 // listWrites returns a voter's fsyncs and commits.
 func (e Evidence) listWrites(v Voter) []writes {
 	fsyncs := writes{name: "fsync", limit: cmp.Or(e.FsyncLimit, fsyncGuidance), guidance: fsyncGuidance, times: v.Fsyncs}
 	commits := writes{name: "commit", limit: cmp.Or(e.CommitLimit, commitGuidance), guidance: commitGuidance, times: v.Commits}
+	if s := e.serverOf(v); s != nil {
+		fsyncs.folder, commits.folder = s.Log, s.Data
+	}
+
 	if v.Summary != nil {
 		return []writes{v.addWindow(fsyncs, v.Summary.Fsyncs), v.addWindow(commits, v.Summary.Commits)}
 	}
-	return []writes{e.addPercentiles(v, fsyncs), e.addPercentiles(v, commits)}
+	fsyncs, commits = e.addPercentiles(v, fsyncs), e.addPercentiles(v, commits)
+
+	// A commit also waits for long reads, and grows with large writes.
+	if e.hasHeavyClients(v) {
+		commits.p99 = 0
+	}
+	return []writes{fsyncs, commits}
 }
 
 // addPercentiles takes the percentiles from the samples.
@@ -88,8 +100,8 @@ func (w writes) isStall(took Millis) bool {
 // judgeDisk finds a disk that is slow or stalls.
 func (e Evidence) judgeDisk(v Voter) *Finding {
 	all := e.listWrites(v)
-	finding := func(c Cause, delay Millis, evidence ...string) *Finding {
-		return newFinding(v.Name, c, delay, joinSentences(evidence...), describeIOPressure(v))
+	finding := func(w writes, c Cause, delay Millis, evidence ...string) *Finding {
+		return newFinding(v.Name, c, delay, joinSentences(evidence...), describeIOPressure(v), describeFolder(w.folder))
 	}
 
 	for _, w := range all {
@@ -97,27 +109,27 @@ func (e Evidence) judgeDisk(v Voter) *Finding {
 			continue
 		}
 		if w.median >= w.limit { // it would be slow without the stalls too
-			return finding(SlowDisk, w.median, w.describeMedian(), "It also stalls:", w.describeStalls())
+			return finding(w, SlowDisk, w.median, w.describeMedian(), "It also stalls:", w.describeStalls())
 		}
-		return finding(DiskStalls, w.times.longest(), w.describeStalls())
+		return finding(w, DiskStalls, w.times.longest(), w.describeStalls())
 	}
 
 	for _, w := range all {
 		if w.median >= w.limit {
-			return finding(SlowDisk, w.median, w.describeMedian())
+			return finding(w, SlowDisk, w.median, w.describeMedian())
 		}
 	}
 
 	for _, w := range all {
 		if w.isStall(w.p99) && !w.hasOnlyP99 {
-			return finding(DiskStalls, w.p99, w.describeTail())
+			return finding(w, DiskStalls, w.p99, w.describeTail())
 		}
 		if w.p99 >= w.limit {
-			return finding(SlowDisk, w.p99, w.describeTail())
+			return finding(w, SlowDisk, w.p99, w.describeTail())
 		}
 	}
 
-	return e.findEndlessFsync(v)
+	return e.findEndlessFsync(v, all[0].folder)
 }
 
 func (e Evidence) hasStalls(v Voter, w writes) bool {
@@ -129,14 +141,15 @@ func (e Evidence) hasStalls(v Voter, w writes) bool {
 }
 
 // findEndlessFsync finds an fsync that has not returned, and so is in no histogram.
-func (e Evidence) findEndlessFsync(v Voter) *Finding {
+func (e Evidence) findEndlessFsync(v Voter, log *Folder) *Finding {
 	waitsForIO := v.Load != nil && v.Load.IO >= max(NotableShare, e.shareOf(v.Stuck)/2)
 	if !waitsForIO || !e.isStuck(v) {
 		return nil
 	}
 
 	return newFinding(v.Name, DiskStalls, v.Stuck,
-		fmt.Sprintf("etcd stored nothing for %s, and processes waited for I/O %s of the time.", v.Stuck, formatShare(v.Load.IO)))
+		fmt.Sprintf("etcd stored nothing for %s, and processes waited for I/O %s of the time.", v.Stuck, formatShare(v.Load.IO)),
+		describeFolder(log))
 }
 
 // isStuck reports whether a voter stored nothing, although its process ran and its links worked.
@@ -181,6 +194,9 @@ func (w writes) describeTail() string {
 	}
 	return fmt.Sprintf("The p99 of its %ss is over %s, %s. Most of them are faster.", w.name, w.p99, excess)
 }
+
+// describeFolder tells the owner which disk is meant. The fast one that they have bought may be mounted elsewhere.
+func describeFolder(f *Folder) string { return sentenceIf(f != nil, "K3s writes to %s.", f) }
 
 func describeIOPressure(v Voter) string {
 	if v.Load == nil || v.Load.IO < severeShare {

@@ -15,6 +15,10 @@ const maxLeadersNamed = 6
 
 // Events returns what clients have felt during the period, in whole sentences.
 func (e Evidence) Events() (out []string) {
+	if e.Server != nil && e.Server.Silence > 0 {
+		out = append(out, fmt.Sprintf("%s's etcd served no client for the first %s.", e.Server.Name, e.Server.Silence))
+	}
+
 	if e.Elections > 0 {
 		hasFewLeaders := len(e.Leaders) > 1 && len(e.Leaders) <= maxLeadersNamed
 		leaders := sentenceIf(hasFewLeaders, ": the leader was %s", strings.Join(e.Leaders, ", then "))

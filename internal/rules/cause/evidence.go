@@ -19,6 +19,8 @@ type Evidence struct {
 	OwnPauses Times `json:"own_pauses,omitempty"`
 	// Unit is the systemd unit that runs etcd. With it, remedies have commands.
 	Unit string `json:"unit,omitempty"`
+	// Server is nil unless K3s's server is on the measuring host.
+	Server *Server `json:"server,omitempty"`
 	// Past is what this host's journal tells of the time before. It is nil if nothing has looked there.
 	Past *incident.Past `json:"past,omitempty"`
 	// FsyncLimit and CommitLimit are for a p99, and LinkLimit is for a median. 0 means the default.
@@ -39,6 +41,8 @@ type Voter struct {
 	Restarts int `json:"restarts,omitempty"`
 	// Leaderless is for how long it answered without a leader, although a majority of the voters ran and no election explains it.
 	Leaderless Millis `json:"leaderless,omitempty"`
+	// Unready is nil unless its process ran, and served no client yet.
+	Unready *Unready `json:"unready,omitempty"`
 	// Stuck is for how long its log did not grow while another voter was ahead.
 	Stuck Millis `json:"stuck,omitempty"`
 
@@ -55,6 +59,8 @@ type Voter struct {
 	// Fsyncs and Commits were timed on its host. A histogram's bucket counts with its lower edge.
 	Fsyncs  Times `json:"fsyncs,omitempty"`
 	Commits Times `json:"commits,omitempty"`
+	// Requests is nil if its etcd's metrics were not read.
+	Requests *Requests `json:"requests,omitempty"`
 	// Earlier is nil if its etcd's metrics were not read.
 	Earlier *Earlier `json:"earlier,omitempty"`
 	// Load is nil unless something measured on its host.

@@ -48,6 +48,11 @@ func (e Evidence) lacksMemory(v Voter) bool {
 		return true
 	}
 
+	// A K3s that is down shows no slow answers.
+	if e.isK3sDown(v) && hostIsShort && isUnderMemoryPressure(l) {
+		return true
+	}
+
 	// Pressure alone does not explain a hang.
 	if v.hangs() && !hostIsShort {
 		return false
@@ -73,9 +78,10 @@ func (e Evidence) findProcessorShortage(v Voter) *Finding {
 		return newFinding(v.Name, Processor, v.Pauses.longest(), fmt.Sprintf(evidence, formatShare(share)), e.describeStandstill(v))
 	}
 
-	// A slow processor ends no process, and leaves none silent without pauses.
-	isGone := v.Silent && !e.isPausing(v)
-	if v.hasExited() || isGone {
+	// A slow processor ends no etcd, and leaves none silent without pauses. But K3s exits if it cannot renew its Leases.
+	isGone := v.hasExited() || v.Silent && !e.isPausing(v)
+	mayHaveEndedK3s := e.isK3sDown(v) && l.Steal >= severeShare
+	if isGone && !mayHaveEndedK3s {
 		return nil
 	}
 

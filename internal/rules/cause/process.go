@@ -9,9 +9,16 @@ import (
 
 // judgeProcess finds an etcd that has restarted, hangs or is down.
 func (e Evidence) judgeProcess(v Voter) *Finding {
+	// K3s's unit says more than its port.
+	if e.serverOf(v) != nil && e.judgeUnit() != nil {
+		return nil
+	}
+
 	switch {
 	case v.Restarts > 0:
 		return e.describeRestarts(v)
+	case v.Unready != nil:
+		return nil
 	case v.Silent && v.Refused > 0:
 		return newFinding(v.Name, Down, v.Refused, "Its host refuses connections: etcd has stopped, or a firewall rejects them.")
 	case v.hangs():
@@ -47,6 +54,7 @@ func (e Evidence) judgeHang(v Voter) *Finding {
 	f := newFinding(v.Name, Hangs, pause,
 		fmt.Sprintf("Its kernel answered, but etcd did not for %s.", pause),
 		sentenceIf(v.Load == nil, "A host that is very short of memory or processor time looks the same from outside."),
+		sentenceIf(v.Load == nil && v.Pings.count() == 0, "So does an etcd that has started, and waits for its peers."),
 	).withLookAt(v.lookAt()...)
 
 	switch {

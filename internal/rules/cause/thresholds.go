@@ -14,6 +14,8 @@ const (
 	FullMemory = 0.95
 	// MinLost is the fewest lost packets, or connections in a row, that are no chance.
 	MinLost = 3
+	// MinFreeSpace is the size of one file of etcd's log, in bytes. etcd exits if it cannot make the next one.
+	MinFreeSpace = 64_000_000
 )
 
 // IsShortage reports whether a load can be a cause although etcd does not pause.

@@ -58,6 +58,12 @@ func (e Evidence) judgeAnswers(v Voter) *Finding {
 	if e.holdsReads(v) {
 		return describeHeldReads(v)
 	}
+
+	// Nothing times SQLite's writes, so only the kernel can tell.
+	if s := e.serverOf(v); s != nil && s.SQLite != nil && describeIOPressure(v) != "" {
+		return newUnknown(v.Name, v.Name+" waits for its disks.", 0, describeIOPressure(v), describeFolder(s.Data)).
+			withRemedy(advice.Textf("Look for heavy writers on %s, and for disk errors in its kernel log.", v.Name))
+	}
 	return nil
 }
 
@@ -181,5 +187,6 @@ func (e Evidence) describeLaggard(v Voter) *Finding {
 	if v.Load == nil {
 		return f.withLookAt(v.Name)
 	}
-	return f.withRemedy(advice.Textf("Look for warnings in the logs of etcd and the kernel on %s, and check its peer port and the MTU.", v.Name))
+	return f.withRemedy(
+		advice.Textf("Look for warnings in the logs of etcd and the kernel on %s, and check its peer port and the MTU.", v.Name))
 }

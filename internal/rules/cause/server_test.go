@@ -1,0 +1,129 @@
+package cause
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// healthyServer is the K3s of h1.
+func healthyServer() *Server {
+	now := time.Date(2027, 1, 3, 8, 0, 0, 0, time.UTC)
+	disk := &Folder{Path: "/k3s/db/etcd", Device: "/dev/sda2", Free: 9 << 30, Size: 20 << 30}
+	return &Server{
+		Name: "h1", Now: now, Unit: &Unit{IsRunning: true, IsActive: true, AllRestarts: 40}, Data: disk, Log: disk,
+		Certificates: []Certificate{
+			{File: "client.crt", From: now.AddDate(0, -1, 0), Until: now.AddDate(0, 0, 1)},
+			{File: "ca.crt", From: now.AddDate(0, -1, 0), Until: now.AddDate(9, 0, 0), IsCA: true},
+		},
+	}
+}
+
+// checkFindings wants the findings in brief, and some words of theirs.
+func checkFindings(t *testing.T, why string, e Evidence, want, words string) {
+	t.Helper()
+	found := Find(e)
+
+	var said string
+	for _, f := range found {
+		said += joinSentences(f.Summary, f.Evidence, f.Remedy) + " "
+		if f.Evidence == "" || f.Remedy == "" && f.LookAt == nil {
+			t.Errorf("%s: the finding lacks its evidence or a next step: %+v", why, f)
+		}
+	}
+
+	if got := brief(found); got != want || !strings.Contains(said, words) || strings.Contains(said, "%!") {
+		t.Errorf("%s: got %q, want %q with %q:\n%s", why, got, want, words, said)
+	}
+}
+
+func TestServerWithoutAnswer(t *testing.T) {
+	var s *Server
+	var v *Voter
+	refuses := func() { v.Silent, v.Refused = true, 50_000 }
+	stopped := func() { refuses(); *s.Unit = Unit{} }
+	waits := func(contacts ...Contact) {
+		v.Silent, v.Unready = true, &Unready{For: 40_000, IsLeaderless: true, Voters: len(contacts) + 1}
+		for i, c := range contacts {
+			n := string(rune('2' + i))
+			v.Unready.Peers = append(v.Unready.Peers, Peer{Name: "h" + n, Address: "10.0.0." + n + ":2380", Contact: c})
+		}
+	}
+	sqlite := func(size, log int64) { s.SQLite = &SQLite{File: "/k3s/db/state.db", Size: size, LogSize: log} }
+
+	for _, test := range []struct {
+		why, want, words string
+		change           func()
+	}{
+		{"stopped", "h1 down", "failed for good. To start it, run on h1: sudo systemctl start k3s", stopped},
+		{"a crash loop", "h1 restarts", "keeps restarting on h1. It was restarted 6 times during this run, and 40 times in all. " +
+			"Its last error: bad token.", func() { refuses(); s.Unit.Restarts, s.LastError, v.Restarts = 6, "bad token", 2 }},
+		{"between two starts", "h1 restarts", "K3s has exited on h1. It waits for its restart.", func() { refuses(); s.Unit.IsRunning = false }},
+		{"stuck before etcd", "h1 down", "K3s runs on h1, but its etcd does not.", refuses},
+		{"no systemd", "h1 down", "K3s's etcd does not run on h1.", func() { refuses(); s.Unit = nil }},
+
+		{"a full disk", "h1 disk-full, h1 down", "/k3s/db/etcd on /dev/sda2 has 0 KiB of 20.0 GiB left.", func() { stopped(); s.Data.Free = 0 }},
+		{"too little to start", "h1 disk-full, h1 down", "", func() { stopped(); s.Data.Free = 100 << 20 }},
+		{"the log's own disk", "h1 disk-full, h1 down", "/wal has", func() { stopped(); s.Log = &Folder{Path: "/wal", Size: 1 << 30} }},
+		{"no inodes", "h1 disk-full, h1 down", "no inodes", func() { stopped(); s.Data.LacksInodes = true }},
+		{"read-only", "h1 disk-fails, h1 down", "read-only", func() { stopped(); s.Data.IsReadOnly = true }},
+		{"swapping", "h1 memory, h1 down", "", func() { refuses(); v.Load = &Load{Memory: 0.6, SwapIns: 3000} }},
+		{"swapping without PSI", "h1 memory, h1 down", "", func() { refuses(); v.Load = &Load{SwapIns: 3000} }},
+		{"steal", "h1 down, h1 processor", "steal", func() { refuses(); v.Load = &Load{Steal: 0.75} }},
+
+		{"two peers are off", "h1 no-quorum", "It needs 2 of 3 voters. No answer comes from h2 (10.0.0.2:2380) and h3 (10.0.0.3:2380). " +
+			"Bring h2 and h3 back", func() { waits(OutOfReach, OutOfReach) }},
+		{"three of five", "h1 no-quorum", "Nothing listens at h3 (10.0.0.3:2380), or a firewall rejects it. TLS fails with h4",
+			func() { waits(Answers, Refuses, Rejects, OutOfReach) }},
+		{"half is no majority", "h1 no-quorum", "2 of 2", func() { waits(Refuses) }},
+		{"unknown peers", "h1 no-quorum", "Bring its peers back", func() { waits(); v.Unready.Voters = 0 }},
+		{"it exits while it waits", "h1 no-quorum, h1 restarts", "", func() { waits(Refuses, Refuses); s.Unit.Restarts = 1 }},
+		{"its peers do not reach it", "h1 cut-off @h2 @h3", "It reaches enough peers", func() { waits(Answers, Answers) }},
+		{"an election", "h1 unknown", "not elected a leader yet", func() { waits(Answers, Answers); v.Unready.For = 3000 }},
+		{"each start has no leader", "h1 restarts", "", func() { waits(Answers, Answers); s.Unit.Restarts = 3 }},
+		{"loading", "h1 unknown", "is still starting", func() { v.Silent, v.Unready = true, &Unready{For: 50_000, IsLoading: true} }},
+		{"a slow disk delays its start", "h1 slow-disk", "", func() { v.Silent, v.Unready, v.Fsyncs = true, &Unready{}, Times{4096: 9} }},
+		{"a hang", "h1 hangs", "systemctl restart", func() { v.Silent, v.Pauses = true, Times{50_000: 1} }},
+
+		{"an expired certificate", "h1 certificate", "client.crt expired at 2027-01-04 08:00 UTC. This host's clock says 2027-01-05 08:00 UTC. " +
+			"K3s renews its certificates when it starts.", func() { s.Now = s.Now.AddDate(0, 0, 2) }},
+		{"an expired CA", "h1 certificate", "rotate-ca", func() { s.Now = s.Now.AddDate(10, 0, 0) }},
+		{"a clock in the past", "h1 certificate", "Set the clock", func() { s.Now = time.Unix(0, 0) }},
+
+		{"SQLite", "", "", func() { sqlite(14<<20, 4<<20) }},
+		{"large SQLite", "h1 large-database", "/k3s/db/state.db has 7.0 GiB.", func() { sqlite(7<<30, 0) }},
+		{"its large log", "h1 large-database", "and its log 3.0 GiB", func() { sqlite(14<<20, 3<<30) }},
+		{"SQLite that crashes", "h1 restarts", "", func() { sqlite(1, 0); s.Unit.Restarts = 2 }},
+		{"SQLite that waits", "h1 unknown", "waited for I/O 50%", func() { sqlite(1, 0); v.Load.IO = 0.5 }},
+	} {
+		s = healthyServer()
+		e := Evidence{Period: 50_000, Unit: "k3s", Server: s, Voters: []Voter{{Name: "h1", Load: &Load{}}}}
+		v = &e.Voters[0]
+		test.change()
+		checkFindings(t, test.why, e, test.want, test.words)
+	}
+}
+
+func TestServerThatAnswers(t *testing.T) {
+	var e Evidence
+	for _, test := range []struct {
+		why, want, words string
+		change           func()
+	}{
+		{"old restarts", "", "", func() {}},
+		{"K3s runs in another unit", "", "", func() { *e.Server.Unit = Unit{} }},
+		{"a read-only view of its files", "", "", func() { e.Server.Data.IsReadOnly = true }},
+		{"room for the next file", "", "", func() { e.Server.Data.Free = 100 << 20 }},
+		{"a full disk hides no election", "h1 disk-full, unknown @h3", "", func() { e.Server.Data.Free, e.Elections = 0, 1 }},
+		{"a restart is told once", "h1 restarts", "K3s has exited", func() { e.Server.Unit.Restarts, e.Voters[0].Restarts = 1, 1 }},
+		{"a slow disk", "h1 slow-disk", "K3s writes to /k3s/db/etcd on /dev/sda2.", func() { e.Voters[0].Fsyncs = Times{64: 200} }},
+		{"a slow log", "h1 disk-stalls", "K3s writes to /wal on /dev/sdb.", func() {
+			e.Voters[0].Fsyncs[2048], e.Server.Log = 1, &Folder{Path: "/wal", Device: "/dev/sdb", Free: 1 << 30}
+		}},
+	} {
+		e = healthy()
+		e.Unit, e.Server = "k3s", healthyServer()
+		test.change()
+		checkFindings(t, test.why, e, test.want, test.words)
+	}
+}
