@@ -43,8 +43,19 @@ type EtcdMetrics struct {
 	Leaderless bool
 	// LeaderChanges counts those that it has seen since it started.
 	LeaderChanges int
+	// Clients counts since it started.
+	Clients EtcdClients
 	// CertificateErrors are told by a member that Suffrage runs.
 	CertificateErrors []fitness.CertificateError
+}
+
+// EtcdClients is what a member has counted of its clients.
+type EtcdClients struct {
+	// SlowRequests took over 100 ms, unless the owner has set another time.
+	SlowRequests             int64
+	SentBytes, ReceivedBytes int64
+	// Keys is how many the member has now.
+	Keys int64
 }
 
 // ErrNotEtcd says that a metrics page is not that of an etcd member.
@@ -59,6 +70,10 @@ const (
 	peerErrorMetric = "suffrage_member_peer_certificate_error"
 	hasLeaderMetric = "etcd_server_has_leader"
 	leadersMetric   = "etcd_server_leader_changes_seen_total"
+	slowMetric      = "etcd_server_slow_apply_total"
+	sentMetric      = "etcd_network_client_grpc_sent_bytes_total"
+	receivedMetric  = "etcd_network_client_grpc_received_bytes_total"
+	keysMetric      = "etcd_debugging_mvcc_keys_total"
 	versionMetric   = "etcd_server_version"
 	tripMetric      = "etcd_network_peer_round_trip_time_seconds"
 	wantedAtTheMost = 4096 // lines
@@ -69,7 +84,7 @@ const (
 // page of some megabytes cheap.
 func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
 	families, err := wanted(r, walFsyncMetric, commitMetric, startedMetric, electionMetric, heartbeatMetric, versionMetric, peerErrorMetric,
-		hasLeaderMetric, leadersMetric)
+		hasLeaderMetric, leadersMetric, slowMetric, sentMetric, receivedMetric, keysMetric)
 	if err != nil {
 		return EtcdMetrics{}, err
 	}
@@ -92,6 +107,8 @@ func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
 	}
 	m.Leaderless = families[hasLeaderMetric] != nil && gauge(families[hasLeaderMetric], 1) == 0
 	m.LeaderChanges = int(gauge(families[leadersMetric], 1<<30))
+	count := func(name string) int64 { return int64(gauge(families[name], 1<<60)) }
+	m.Clients = EtcdClients{count(slowMetric), count(sentMetric), count(receivedMetric), count(keysMetric)}
 	m.CertificateErrors = certificateErrors(families[peerErrorMetric])
 	return m, nil
 }

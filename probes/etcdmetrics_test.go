@@ -38,6 +38,9 @@ func TestParseCapturedPages(t *testing.T) {
 	if b.Version != "3.7.3" || b.Started != 1.79600477532e+09 || b.ElectionTimeout != 0 || b.WALFsync.Count != 357 {
 		t.Errorf("%+v", b)
 	}
+	if b.Clients != (probes.EtcdClients{Keys: 300}) {
+		t.Errorf("%+v, want 300 keys", b.Clients)
+	}
 	d, ok := b.WALFsync.Since(a.WALFsync)
 	if lo, hi, n := d.P99(); !ok || lo != 0 || hi != .001 || n != 300 {
 		t.Errorf("%v..%v of %d, want up to 1 ms of the 300 writes in between", lo, hi, n)
