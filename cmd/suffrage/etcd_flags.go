@@ -48,10 +48,12 @@ func (f *etcdFlags) given() bool {
 }
 
 // config checks the flags and finds K3s.
-func (f *etcdFlags) config() (etcd.Config, error) {
+func (f *etcdFlags) config() (etcd.Config, error) { return f.configWith(observe.K3s) }
+
+func (f *etcdFlags) configWith(findK3s func(dataDir string) (etcd.Config, error)) (etcd.Config, error) {
 	e := etcd.DefaultConfig()
 	if f.k3s {
-		k, err := observe.K3s(f.k3sDataDir)
+		k, err := findK3s(f.k3sDataDir)
 		if err != nil {
 			return e, errors.New(text.Wrap(view.Width-len("suffrage: "), err.Error(), ""))
 		}

@@ -26,10 +26,12 @@ func newObserveCmd() *cobra.Command {
 		Short: "Find the slow host of any etcd, without installing anything",
 		Long: `Measures an etcd cluster (3.4 to 3.7), and answers within a minute. It first says
 what happened meanwhile, which voter is in trouble and why, and what would help.
-It tells apart disks, links, processors, memory, hangs and restarts. Then it
-shows the figures of each member, and whether a vote could be moved safely now.
-With --k3s it also reads the last two days of the journal, and says when K3s
-exited and why. With --for it measures for that long, and answers afterwards.
+It tells apart disks, links, processors, memory, clients, hangs and restarts.
+Then it shows the figures of each member, and whether a vote could be moved now.
+With --k3s it begins with this host, so it also answers while K3s is down, waits
+for its quorum, or uses SQLite. It reads the last two days of the journal too,
+and says when K3s exited and why.
+With --for it measures for that long, and answers afterwards.
 Ctrl-C ends the measurement early and shows what it has.
 
 It needs no agent and no settings file. It sees the disk, processor and memory of
@@ -40,7 +42,7 @@ It only reads. A login with --user adds an entry to etcd's log, but changes no
 key.
 
 Exit codes: 0 a report was printed; 1 no endpoint returned a member list, with the
-reason for each; 2 wrong flags.`,
+reason for each and what this host shows; 2 wrong flags.`,
 		Example: `  sudo suffrage observe --k3s
   suffrage observe --endpoints https://10.0.0.1:2379 --cacert ca.crt \
       --cert client.crt --key client.key
@@ -59,9 +61,11 @@ reason for each; 2 wrong flags.`,
 // options checks the flags and finds K3s.
 func (f *observeFlags) options() (observe.Options, error) {
 	o := f.o
-	o.K3s = f.k3s
+	if f.k3s {
+		o.K3s, o.K3sDataDir = true, f.k3sDataDir
+	}
 	var err error
-	if o.Etcd, err = f.config(); err != nil {
+	if o.Etcd, err = f.configWith(observe.K3sServer); err != nil {
 		return o, err
 	}
 	if o.For < time.Second || o.For > time.Hour {
@@ -119,6 +123,9 @@ func (p *progress) say(elapsed time.Duration, members, responding int) {
 	}
 	p.last, p.said = elapsed, true
 	text := fmt.Sprintf("observing: %3.0f s; %d of %d members respond", elapsed.Seconds(), responding, members)
+	if members == 0 {
+		text = fmt.Sprintf("observing: %3.0f s; only this host so far", elapsed.Seconds())
+	}
 	if p.terminal {
 		fmt.Fprintf(p.w, "\r%s", text)
 		return

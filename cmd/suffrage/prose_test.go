@@ -96,6 +96,8 @@ var textReaders = []string{
 	"internal/service/agent/resident.go", "probes/etcdmetrics.go", "probes/kernel.go",
 	// the journal
 	"internal/host/journal/journal.go", "internal/rules/incident/lines.go",
+	// how crypto/tls marks the alert of a peer
+	"internal/show/observe/peers.go",
 }
 
 var (

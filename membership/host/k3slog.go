@@ -71,7 +71,7 @@ func (s *Server) readJoinError(ctx context.Context, since time.Time, unit UnitSt
 // LastError returns the last reason in K3s's log for which it exited, or else the last error. The result is one short
 // line, without the secrets of these settings.
 func (s Settings) LastError(log string) string {
-	return clipMiddle(text.Line(s.redactSecrets(findLastError(log))), maxJoinError)
+	return clipMiddle(text.Line(s.RedactSecrets(findLastError(log))), maxJoinError)
 }
 
 // errorLine matches an error of K3s itself, which logs with logrus. The embedded etcd and Kubernetes
@@ -106,8 +106,8 @@ func unquote(s string) string {
 // secretPatterns match a full token of K3s, a key of Tailscale, and the password in a URL.
 var secretPatterns = regexp.MustCompile(`K10[0-9a-f]{64}\S*|\btskey-\S+|joinKey=[^\s,]+|[^\s/:]+:[^\s/]+@`)
 
-// redactSecrets removes K3s's secrets from a message.
-func (s Settings) redactSecrets(message string) string {
+// RedactSecrets removes K3s's secrets from a message.
+func (s Settings) RedactSecrets(message string) string {
 	const hidden = "[secret]"
 	for _, flag := range []string{"token", "agent-token", "vpn-auth", "etcd-s3-secret-key", "etcd-s3-session-token"} {
 		for _, v := range s[flag] {

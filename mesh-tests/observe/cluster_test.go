@@ -89,6 +89,9 @@ func newCluster(t *testing.T, program string, withDisk []int) *cluster {
 		for file, content := range map[string][]byte{cfg.CA: cert, cfg.Cert: cert, cfg.Key: key} {
 			must(t, os.WriteFile(file, content, 0o600))
 		}
+		for link, file := range map[string]string{"peer-ca.crt": cfg.CA, "peer-server-client.crt": cfg.Cert, "peer-server-client.key": cfg.Key} {
+			must(t, os.Link(file, filepath.Join(tls, link)))
+		}
 		// The lab names a proxy that does not answer, and etcd would use it for its peers.
 		c.commands[n] = append([]string{"env", "NO_PROXY=*", program}, k3sFlags(h, cfg)...)
 		c.start(n)

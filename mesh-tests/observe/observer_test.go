@@ -44,7 +44,7 @@ func runObserver(name, dir, measureFor string) (err error) {
 	if err := errors.Join(unix.Sethostname([]byte(name)), mountPressure(name, dir)); err != nil {
 		return err
 	}
-	o := observe.Options{K3s: true}
+	o := observe.Options{K3s: true, K3sDataDir: dir}
 	if o.For, err = time.ParseDuration(measureFor); err != nil {
 		return err
 	}

@@ -24,6 +24,10 @@ var newGoNames = map[string]string{
 	"membership/host.Bundle.Lasting": "a carried list has to combine as it does on the servers",
 	"membership.Node.K3sSettings":    "a key of the recorded inputs: status names a setting that only the running K3s still has",
 
+	"membership/host.Settings.RedactSecrets": "observe quotes K3s's errors from the journal",
+
+	"probes.EtcdClients":               "observe tells heavy clients from a slow disk",
+	"probes.EtcdMetrics.Clients":       "the same",
 	"probes.EtcdMetrics.LeaderChanges": "observe tells of the elections before its run, and this is the one reader of etcd's metrics",
 
 	"membership.StartWouldFail": "a refusal code: a rollout does not begin if it would lose a server",

@@ -10,6 +10,8 @@ type Source func(context.Context) (count int, active bool, err error)
 type Reading struct {
 	// Total is the unit's own count, which may go back months. New is its part since the previous reading.
 	Total, New int
+	// IsActive is false for a unit that is stopped.
+	IsActive bool
 	// Continues is false if earlier restarts do not count any more: somebody has stopped the unit or started it anew, or
 	// there is no previous reading.
 	Continues bool
@@ -31,9 +33,9 @@ func (c *Counter) Read(ctx context.Context, source Source) (Reading, error) {
 	case err != nil:
 		return Reading{}, err
 	case !before.isKnown || !active:
-		return Reading{Total: total}, nil
+		return Reading{Total: total, IsActive: active}, nil
 	case total < before.total:
-		return Reading{Total: total, New: total}, nil
+		return Reading{Total: total, New: total, IsActive: true}, nil
 	}
-	return Reading{Total: total, New: total - before.total, Continues: true}, nil
+	return Reading{Total: total, New: total - before.total, IsActive: true, Continues: true}, nil
 }

@@ -24,6 +24,7 @@ func TestOnlyNewRestartsCount(t *testing.T) {
 		{why: "calm", count: 9, want: Reading{Total: 9, Continues: true}},
 	} {
 		got, err := c.Read(t.Context(), func(context.Context) (int, bool, error) { return step.count, !step.isStopped, step.err })
+		step.want.IsActive = !step.isStopped && step.err == nil
 		if got != step.want || !errors.Is(err, step.err) {
 			t.Errorf("%s: got %+v, %v; want %+v", step.why, got, err, step.want)
 		}

@@ -41,6 +41,12 @@ func advise(r membership.Refusal, ob etcd.Observation) membership.Refusal {
 			continue
 		}
 		id = m.ID
+		if r.Code == membership.LearnerPresent && !m.Started() {
+			r.Detail = "etcd allows only one learner, and this one is not ready: " + m.Error
+			r.SetNext(adviseOnUnstarted(m, ob.Members))
+			return r
+		}
+
 		// From another network a healthy member may be out of reach.
 		if away := r.Code == membership.VoterNotResponding || r.Code == membership.VoterDown; away && ob.Error == "" && ob.Reached[m.ID] == "" {
 			r.Detail = r.Subject + " could not be reached from here: " + m.Error
@@ -55,6 +61,17 @@ func advise(r membership.Refusal, ob etcd.Observation) membership.Refusal {
 		r.SetNext(advice.From(next))
 	}
 	return r
+}
+
+// adviseOnUnstarted says what to do about a member that was added, and has not joined.
+func adviseOnUnstarted(m membership.Member, all []membership.Member) advice.Text {
+	const check = "read the log of the host that tries to join; it needs that address, and the voters must reach it there"
+
+	// K3s removes a learner that makes no progress (learnerMaxStallTime in its pkg/etcd).
+	if m.Learner && isEmbedded(all) {
+		return advice.From(check + ". K3s removes this learner by itself after 5 minutes")
+	}
+	return advice.Textf("%s. If it will not join: %s", check, advice.Run("etcdctl member remove %s", m.ID))
 }
 
 // shared says what is not seen through a load balancer.
@@ -75,7 +92,8 @@ func NodeName(member string) string {
 	return member
 }
 
-// isEmbedded reports whether K3s or RKE2 named all members.
+// isEmbedded reports whether K3s or RKE2 named all members that have a name.
 func isEmbedded(members []membership.Member) bool {
-	return len(members) > 0 && !slices.ContainsFunc(members, func(m membership.Member) bool { return NodeName(m.Name) == m.Name })
+	named := slices.DeleteFunc(slices.Clone(members), func(m membership.Member) bool { return m.Name == "" })
+	return len(named) > 0 && !slices.ContainsFunc(named, func(m membership.Member) bool { return NodeName(m.Name) == m.Name })
 }

@@ -64,6 +64,21 @@ func TestAdvice(t *testing.T) {
 	}
 }
 
+func TestUnstartedLearnerHasItsAddressAndOneStep(t *testing.T) {
+	for name, want := range map[string]string{"n1-5e1f0a2b": "K3s removes this learner by itself", "n1": "etcdctl member remove 2a"} {
+		learner := membership.Member{ID: "2a", Learner: true, PeerURLs: []string{"https://10.0.0.77:2380"}}
+		ob := clarify(etcd.Observation{Members: []membership.Member{healthyVoter(name), learner}, Troubles: []etcd.Trouble{{Member: "2a"}}})
+
+		refusal, trouble := advise(membership.Refusal{Code: membership.LearnerPresent, Subject: "2a"}, ob), ob.Troubles[0]
+		if !strings.Contains(trouble.What, "10.0.0.77") || !strings.Contains(refusal.Detail, trouble.What) {
+			t.Errorf("%s: %q and %q", name, trouble.What, refusal.Detail)
+		}
+		if trouble.Next != refusal.Next || !strings.Contains(refusal.Next, want) {
+			t.Errorf("%s: %q and %q, want %q", name, trouble.Next, refusal.Next, want)
+		}
+	}
+}
+
 func TestNodeName(t *testing.T) {
 	for member, want := range map[string]string{"k3s-server-01-2de3a935": "k3s-server-01", "etcd-1": "etcd-1", "-2de3a935": "-2de3a935", "": ""} {
 		if got := NodeName(member); got != want {

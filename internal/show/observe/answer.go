@@ -71,17 +71,22 @@ func (r Report) answerForNow() Answer {
 		a.Remedy += f.Next.String() + "\n"
 	}
 	switch {
+	case r.hasNoEtcd:
+		return r.addOtherDatastore(a)
 	case r.Error != "": // without a quorum, speed is not the question
 		a.Gaps = d.adviseWhereToRun()
 		return a
 	case len(d.slow) > 0:
 		a.Effect, a.Move = d.describeEffect(), d.describeMove()
 	case len(r.Findings) == 0:
-		a.Verdict = d.describeNothingSlow(r.hadTrouble())
+		a.Verdict = d.describeNothingSlow(r.hadTrouble() || len(r.Events) > 0)
 		isAllClear := len(d.listGaps()) == 0 && !r.hadTrouble()
 		if isAllClear && len(d.voters) > 1 {
 			a.Move = "Suffrage would gain little speed here."
 		}
+	}
+	if slices.ContainsFunc(r.Findings, func(f cause.Finding) bool { return f.Cause == cause.Clients }) {
+		a.Move = "Moving a vote would not help: the data and the clients would follow it."
 	}
 	if slices.ContainsFunc(r.Findings, func(f cause.Finding) bool { return f.Cause.IsOutage() }) {
 		a.Move = "Moving a vote does not repair this. Suffrage moves none while a voter is out."
@@ -92,12 +97,27 @@ func (r Report) answerForNow() Answer {
 	return a
 }
 
+// addOtherDatastore says what a run can tell about a K3s without etcd.
+func (r Report) addOtherDatastore(a Answer) Answer {
+	db := r.Evidence.Server.SQLite
+	if db == nil {
+		a.Gaps = []string{r.Error}
+		return a
+	}
+
+	if len(r.Findings) == 0 {
+		a.Verdict = fmt.Sprintf("This run found nothing wrong with K3s's host or its files. %s.", db)
+	}
+	a.Gaps = []string{"This K3s keeps its data in SQLite, so there are no votes. This command cannot time SQLite's requests."}
+	return a
+}
+
 func diagnose(r Report) diagnosis {
 	d := diagnosis{k3s: r.k3s, voters: votersOf(r), findings: r.Findings}
 	d.links = d.where(func(v voter) bool {
 		return slices.ContainsFunc(r.Evidence.Links, func(l cause.Link) bool { return l.From != "" && l.To == v.name })
 	})
-	d.slow = d.withCause(func(c cause.Cause) bool { return c != cause.Unknown && !c.IsOutage() })
+	d.slow = d.withCause(cause.Cause.IsHardware)
 	return d
 }
 
@@ -128,13 +148,16 @@ func (d diagnosis) withCause(matches func(cause.Cause) bool) []voter {
 }
 
 func (d diagnosis) adviseWhereToRun() []string {
-	hosts := d.where(func(v voter) bool {
-		return slices.ContainsFunc(d.findings, func(f cause.Finding) bool { return slices.Contains(f.LookAt, v.name) })
-	})
+	var hosts []string
+	for _, f := range d.findings {
+		hosts = append(hosts, f.LookAt...)
+	}
 	if len(hosts) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("This host cannot tell more. Run this command on %s.", names(hosts))}
+
+	slices.Sort(hosts)
+	return []string{fmt.Sprintf("This host cannot tell more. Run this command on %s.", cause.JoinNames(slices.Compact(hosts)))}
 }
 
 func (d diagnosis) describeEffect() string {

@@ -167,6 +167,10 @@ func TestAnswer(t *testing.T) {
 		{why: "a learner does not count", voters: 4, changes: []change{fsyncs(4, slow), edit(4, func(m *Member) { m.Role = "learner" })},
 			want: "Nothing that this run could measure is slow. … " + unseen},
 
+		{why: "heavy clients", voters: 1, changes: []change{sample(1, func(m *measured) {
+			m.page.last.Clients = probes.EtcdClients{SlowRequests: 76, SentBytes: 600 << 20}
+		})}, want: "Clients ask too much of h1's etcd. 76 requests took over 100 ms. … Moving a vote would not help: …"},
+
 		{why: "not K3s", changes: []change{notK3s, fsyncs(1, slow)},
 			want: "h1-5e1f0a2b's disk is slow. … it lets a fast voter lead. It moves votes only with K3s or its own etcd. …"},
 		{why: "not K3s, and most are slow", changes: []change{notK3s, fsyncs(1, slow), fsyncs(2, slow)}, want: "… Another leader would not help, …"},

@@ -31,6 +31,7 @@ func gatherEvidence(r Report, run measurement) cause.Evidence {
 		out.Leaderless = cause.MillisOf(got.raft.timeWithoutLeader(histories, r.ElectionTimeout.Std()))
 		out.Stuck = cause.MillisOf(got.raft.timeStuck(histories))
 		out.Fsyncs, out.Commits = got.page.times(walFsync), got.page.times(backendCommit)
+		out.Requests = got.page.requests()
 		out.Earlier = got.page.earlier(r.At.Add(-r.For.Std()))
 		if got.page.hasRestarted() {
 			out.Restarts = max(out.Restarts, 1)
@@ -70,6 +71,19 @@ func listLeaders(voters []voter, histories []raftHistory) (names []string) {
 func (p pages) hasRestarted() bool {
 	_, continues := p.last.WALFsync.Since(p.first.WALFsync)
 	return p.url != "" && !continues
+}
+
+// requests returns nil unless the counters cover the run.
+func (p pages) requests() *cause.Requests {
+	if p.url == "" || p.hasRestarted() {
+		return nil
+	}
+
+	first, last := p.first.Clients, p.last.Clients
+	return &cause.Requests{
+		Slow: int(max(last.SlowRequests-first.SlowRequests, 0)), Keys: last.Keys,
+		Sent: max(last.SentBytes-first.SentBytes, 0), Received: max(last.ReceivedBytes-first.ReceivedBytes, 0),
+	}
 }
 
 // times returns what a histogram has counted during the run.

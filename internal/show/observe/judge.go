@@ -162,7 +162,8 @@ func listOf(members []membership.Member) []string {
 }
 
 func member(m membership.Member, url string, list []string, top uint64) Member {
-	out := Member{ID: m.ID, Name: m.Name, Alias: m.Host, LocalOnly: url == "" && isLocalOnly(m), Role: "voter", URL: url, Responding: m.Responding, Error: m.Error, Version: m.Version,
+	out := Member{ID: m.ID, Name: m.Name, Alias: m.Host, PeerURLs: m.PeerURLs, LocalOnly: url == "" && isLocalOnly(m), Role: "voter",
+		URL: url, Responding: m.Responding, Error: m.Error, Version: m.Version,
 		DBSize: m.DBSize, DBInUse: m.DBInUse, Quota: m.Quota, List: "not told"}
 	switch {
 	case m.Learner:

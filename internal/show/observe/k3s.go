@@ -16,12 +16,24 @@ import (
 // k3sEndpoints are where K3s's etcd may listen. It takes one of them, by the cluster's addresses.
 var k3sEndpoints = []string{"https://127.0.0.1:2379", "https://[::1]:2379"}
 
+// sqliteFile is below the data directory.
+const sqliteFile = "server/db/state.db"
+
 // K3s is how to reach the embedded etcd that the K3s server on this host uses.
 func K3s(dataDir string) (etcd.Config, error) {
-	c := etcd.DefaultConfig()
 	if err := hasEtcd(dataDir); err != nil {
+		return etcd.DefaultConfig(), err
+	}
+	return K3sServer(dataDir)
+}
+
+// K3sServer is like K3s, but accepts a server with any datastore. Run can still look at its host.
+func K3sServer(dataDir string) (etcd.Config, error) {
+	c := etcd.DefaultConfig()
+	if err := hasServer(dataDir); err != nil {
 		return c, err
 	}
+
 	dir := filepath.Join(dataDir, "server", "tls", "etcd")
 	c.Endpoints = slices.Clone(k3sEndpoints)
 	c.CA, c.Cert, c.Key = filepath.Join(dir, "server-ca.crt"), filepath.Join(dir, "client.crt"), filepath.Join(dir, "client.key")
@@ -33,32 +45,52 @@ func K3s(dataDir string) (etcd.Config, error) {
 	return c, nil
 }
 
-// hasEtcd says which datastore K3s has here, where it is not the embedded etcd. The
-// certificates in server/tls/etcd tell nothing: K3s always makes them.
-func hasEtcd(dataDir string) error {
+// hasServer returns an error unless K3s's server has its data here.
+func hasServer(dataDir string) error {
 	if datafence.IsSet(filepath.Join(dataDir, "server", "db", "etcd")) {
 		return errors.New("this host has lost its vote, and runs no etcd: run this on a server")
 	}
+
+	for _, needed := range []struct{ dir, lack string }{
+		{".", "there is no %s: this host runs no K3s, or with another --data-dir: name it with --k3s-data-dir"},
+		{"server", "%s has no data of a K3s server: run this on a server, or name its --data-dir with --k3s-data-dir"},
+	} {
+		found, err := there(filepath.Join(dataDir, needed.dir))
+		if err != nil {
+			return err
+		}
+		if !found {
+			return fmt.Errorf(needed.lack, dataDir)
+		}
+	}
+	return nil
+}
+
+// hasEtcd says which datastore K3s has here, where it is not the embedded etcd. The
+// certificates in server/tls/etcd tell nothing: K3s always makes them.
+func hasEtcd(dataDir string) error {
+	if err := hasServer(dataDir); err != nil {
+		return err
+	}
+
 	for _, is := range []struct {
 		file string // below the data directory
-		not  bool   // where there is no such file
 		err  error  // nil where there is an etcd
 	}{
-		{".", true, fmt.Errorf("there is no %s: this host runs no K3s, or with another --data-dir: name it with --k3s-data-dir", dataDir)},
-		{"server", true, fmt.Errorf("%s has no data of a K3s server: run this on a server, or name its --data-dir with --k3s-data-dir", dataDir)},
-		{"server/db/etcd/member/wal", false, nil},
+		{"server/db/etcd/member/wal", nil},
 		// A server with --disable-etcd has a way to the other servers' etcd at the same port.
-		{"server/etc/k3s-etcd-server-load-balancer.json", false, nil},
-		{"server/db/state.db", false, fmt.Errorf("this K3s keeps its data in SQLite (%s), not in etcd: there are no votes to look at", filepath.Join(dataDir, "server", "db", "state.db"))},
+		{"server/etc/k3s-etcd-server-load-balancer.json", nil},
+		{sqliteFile, fmt.Errorf("this K3s keeps its data in SQLite (%s), not in etcd: there are no votes to look at",
+			filepath.Join(dataDir, sqliteFile))},
 		// etcd-arg may move the log, or all of etcd's files. K3s writes config whenever it starts etcd.
-		{"server/db/etcd/member", false, nil},
-		{"server/db/etcd/config", false, nil},
+		{"server/db/etcd/member", nil},
+		{"server/db/etcd/config", nil},
 	} {
 		found, err := there(filepath.Join(dataDir, is.file))
 		if err != nil {
 			return err
 		}
-		if found != is.not {
+		if found {
 			return is.err
 		}
 	}

@@ -1,18 +1,21 @@
 package observe
 
 import (
+	"fmt"
 	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
 const localOnlyAdvice = "run this on its own host; or add the host's address to its --listen-client-urls and --advertise-client-urls"
 
-// clarify tells members with the same name apart, and says why those that advertise localhost were not reached.
+// clarify tells members with the same name apart. It says why those that advertise localhost were not reached, and gives those
+// that have never started their address, because they have no name.
 func clarify(ob etcd.Observation) etcd.Observation {
 	for i := range ob.Members {
 		m := &ob.Members[i]
@@ -21,11 +24,22 @@ func clarify(ob etcd.Observation) etcd.Observation {
 		if localOnly {
 			m.Error = "it advertises " + strings.Join(m.ClientURLs, ", ") + " to clients, which leads to it only on its own host"
 		}
+		if !m.Started() {
+			m.Error = fmt.Sprintf("it was added with the address %s, but has never started", text.Line(strings.Join(m.PeerURLs, ", ")))
+		}
+
 		for j := range ob.Troubles {
-			if t := &ob.Troubles[j]; t.Member == m.ID {
-				if t.Subject = m.Label(); localOnly {
-					t.What, t.Next = m.Error, localOnlyAdvice
-				}
+			t := &ob.Troubles[j]
+			if t.Member != m.ID {
+				continue
+			}
+
+			t.Subject = m.Label()
+			if localOnly {
+				t.What, t.Next = m.Error, localOnlyAdvice
+			}
+			if !m.Started() {
+				t.What, t.Next = m.Error, adviseOnUnstarted(*m, ob.Members).String()
 			}
 		}
 	}
@@ -59,6 +73,15 @@ func hostOf(rawURL string) string {
 		return ""
 	}
 	return u.Hostname()
+}
+
+// addressOf returns the host and the port of a URL, as text that is safe to print.
+func addressOf(rawURL string) string {
+	u, err := url.Parse(rawURL)
+	if err != nil {
+		return ""
+	}
+	return text.Line(u.Host)
 }
 
 // isLocalOnly reports whether a member has a host of its own, and tells clients only "this host", as k0s does.

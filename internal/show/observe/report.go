@@ -22,7 +22,7 @@ type Report struct {
 	For       fitness.Duration `json:"for"`
 	ClusterID string           `json:"cluster_id"`
 	// Error is why the member list could not be read through a quorum. Then Members are those that
-	// one member lists.
+	// one member lists. With a K3s that has no etcd, it names the datastore.
 	Error   string   `json:"error,omitempty"`
 	Members []Member `json:"members"`
 	// ElectionTimeout is the cluster's. ElectionTimeoutFrom is how it is known: "read", "given" or
@@ -58,7 +58,12 @@ type Report struct {
 	Evidence cause.Evidence `json:"-"`
 
 	k3s bool
+	// hasNoEtcd is true for a K3s with another datastore.
+	hasNoEtcd bool
 }
+
+// HasNoEtcd reports whether K3s on this host has another datastore. The answer then says so.
+func (r Report) HasNoEtcd() bool { return r.hasNoEtcd }
 
 // InstallPage is the page of the manual that installs Suffrage beside this cluster.
 func (r Report) InstallPage() string {
@@ -74,6 +79,8 @@ type Member struct {
 	Name string `json:"name"`
 	// Alias stands for a name that several members have. It is the member's peer address, or else its ID.
 	Alias string `json:"alias,omitempty"`
+	// PeerURLs are where the other members reach it.
+	PeerURLs []string `json:"peer_urls,omitempty"`
 	// LocalOnly: it was not reached, and advertises only addresses such as localhost to clients.
 	LocalOnly bool `json:"local_only,omitempty"`
 	// Role is "voter", "learner" or "unstarted". Leader: it leads.

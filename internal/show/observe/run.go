@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/internal/host/journal"
+	"suffrage/internal/rules/incident"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -31,77 +32,172 @@ type Options struct {
 	// default.
 	ElectionTimeout time.Duration
 	K3s             bool
+	// K3sDataDir makes the run begin with the K3s server on this host. It then goes on if that has no etcd, or one that does not answer.
+	K3sDataDir string
 	// User and Password log in to an etcd that wants that; User is empty for none.
 	User, Password string
-	// Progress, if any, is called about once a second.
+	// Progress, if any, is called about once a second. members is 0 while none is known.
 	Progress func(elapsed time.Duration, members, responding int)
+
+	// k3sUnit is nil outside tests.
+	k3sUnit k3sUnit
 }
 
 // Run looks, measures for o.For, looks again and judges. If ctx ends while it measures, it
 // judges what it has. If ctx ends before that, Run gives ctx's error.
-func Run(ctx context.Context, o Options) (Report, error) {
-	outside, started := ctx, time.Now()
+func Run(outside context.Context, o Options) (Report, error) {
+	started := time.Now()
+	outside, stop := context.WithCancel(outside)
+	defer stop()
 	ctx, err := o.login(outside)
 	if err != nil {
 		return Report{}, err
 	}
-	reading, stopReading := context.WithCancel(outside)
-	defer stopReading()
-	past := lookBack(reading, journal.Query{Unit: o.unit()})
 
-	observer := etcd.NewObserver(o.Etcd, etcd.Options{ReadOnly: true})
-	first := clarify(observer.Observe(ctx))
-	if others := elsewhere(first); len(others) > 0 {
-		o.Etcd.Endpoints = slices.Compact(slices.Sorted(slices.Values(append(others, o.Etcd.Endpoints...))))
-		observer = etcd.NewObserver(o.Etcd, etcd.Options{ReadOnly: true})
-		first = clarify(observer.Observe(ctx))
+	query, server := journal.Query{Unit: o.unit()}, o.watchOwnServer(ctx)
+	if server != nil {
+		query = server.query()
+	}
+	past := lookBack(outside, query)
+
+	look := timedLook{o: o}
+	var first etcd.Observation
+	if server.hasEtcd() {
+		first = look.at(ctx)
 	}
 	if err := ctx.Err(); err != nil {
 		return Report{}, err
 	}
-	if len(first.Members) == 0 {
-		evidence := o.examineEndpoints(ctx)
-		evidence.Past = past()
-		return report(o, first, first, measurement{}, nil).withEvidence(evidence), ErrUnreachable
+
+	if len(first.Members) == 0 && server != nil {
+		first = server.await(ctx, started.Add(o.timeToWait()), first, func() etcd.Observation { return look.at(ctx) })
 	}
+	if len(first.Members) == 0 {
+		return o.reportWithoutMembers(ctx, first, server, past), ErrUnreachable
+	}
+
+	o = look.o
+	if server != nil && server.waited > 0 {
+		o.For = max(o.For-server.waited, min(o.For, minMeasureTime)).Truncate(time.Second)
+	}
+	r, err := o.measureAndJudge(outside, ctx, first, look.took, past)
+	if err != nil || server == nil {
+		return r, err
+	}
+	return r.withEvidence(server.addEvidence(ctx, r.Evidence)), nil
+}
+
+// timedLook is the first look at a cluster.
+type timedLook struct {
+	// o gets the endpoints that the look has found.
+	o    Options
+	took time.Duration
+}
+
+func (l *timedLook) at(ctx context.Context) etcd.Observation {
+	began := time.Now()
+	ob := l.o.observe(ctx)
+	if others := elsewhere(ob); len(others) > 0 {
+		l.o = l.o.withEndpoints(others)
+		ob = l.o.observe(ctx)
+	}
+	l.took = time.Since(began)
+	return ob
+}
+
+func (o Options) observe(ctx context.Context) etcd.Observation {
+	return clarify(etcd.NewObserver(o.Etcd, etcd.Options{ReadOnly: true}).Observe(ctx))
+}
+
+func (o Options) withEndpoints(more []string) Options {
+	o.Etcd.Endpoints = slices.Compact(slices.Sorted(slices.Values(slices.Concat(more, o.Etcd.Endpoints))))
+	return o
+}
+
+// reportWithoutMembers judges what can be seen without etcd's answers. server may be nil.
+func (o Options) reportWithoutMembers(ctx context.Context, ob etcd.Observation, server *ownServer, past func() *incident.Past) Report {
+	if server == nil {
+		e := o.examineEndpoints(ctx)
+		e.Past = past()
+		return report(o, ob, ob, measurement{}, nil).withEvidence(e)
+	}
+
+	if err := server.files.noEtcd; err != nil {
+		ob = etcd.Observation{At: time.Now().UTC(), Error: err.Error()}
+	}
+	e := server.evidenceAlone(ctx, past())
+	o.For = e.Period.Duration().Round(100 * time.Millisecond)
+
+	r := report(o, ob, ob, measurement{}, nil).withEvidence(e)
+	r.hasNoEtcd = !server.hasEtcd()
+	return r
+}
+
+// measureAndJudge begins with a look that has listed the members. ctx is outside with the login.
+func (o Options) measureAndJudge(
+	outside, ctx context.Context, first etcd.Observation, firstLook time.Duration, past func() *incident.Past,
+) (Report, error) {
 	comparer := etcd.NewComparer(o.Etcd)
 	compare := func(ob etcd.Observation) *membership.Data {
 		var v membership.View
 		ob.Fill(&v)
 		return comparer.Compare(ctx, v, nil)
 	}
+	comparing := time.Now()
 	compare(first)
+
 	began := time.Now()
 	if o.Within {
-		o.For = timeToMeasure(o.For, began.Sub(started))
+		o.For = timeToMeasure(o.For, firstLook+began.Sub(comparing))
 	}
 	measured := o.measure(ctx, first)
 	if ctx.Err() != nil {
 		o.For = time.Since(began).Round(100 * time.Millisecond)
 	}
-	if ctx, err = o.login(context.WithoutCancel(outside)); err != nil { // the first login may have ended
+
+	// The first login may have ended.
+	ctx, err := o.login(context.WithoutCancel(outside))
+	if err != nil {
 		return Report{}, err
 	}
+
 	var pages sync.WaitGroup
 	pages.Go(func() { o.readPagesAgain(ctx, measured) })
-	if others := measured.rescueEndpoints(first); len(others) > 0 {
-		config := o.Etcd
-		config.Endpoints = slices.Compact(slices.Sorted(slices.Values(append(others, config.Endpoints...))))
-		observer = etcd.NewObserver(config, etcd.Options{ReadOnly: true})
-	}
-	last := clarify(observer.Observe(ctx))
+	last := keepKnown(first, o.withEndpoints(measured.rescueEndpoints(first)).observe(ctx))
 	pages.Wait()
+
+	measured.past = past()
+	return report(o, first, last, measured, compare(last)), nil
+}
+
+// keepKnown fills the last look at a cluster with what only the first one has seen.
+func keepKnown(first, last etcd.Observation) etcd.Observation {
+	// A cluster that went silent still has its data, and may come back.
 	if len(first.Clusters) > len(last.Clusters) {
-		last = first // a cluster that went silent still has its data, and may come back
+		return first
 	}
-	if len(last.Members) == 0 { // it went away meanwhile: the last list known, with today's error
-		last.Members = first.Members
+
+	if len(last.Members) == 0 {
+		last.ClusterID, last.Members = first.ClusterID, slices.Clone(first.Members)
 		for i := range last.Members {
 			last.Members[i].Responding, last.Members[i].Error = false, "it does not answer any more"
 		}
 	}
-	measured.past = past()
-	return report(o, first, last, measured, compare(last)), nil
+	return last
+}
+
+const (
+	// lastAttemptTime is for an attempt at a silent etcd that begins at the last moment, and for the shortest measurement after it.
+	lastAttemptTime = 8 * time.Second
+	minMeasureTime  = 5 * time.Second
+)
+
+// timeToWait returns for how long to keep trying an etcd that does not answer.
+func (o Options) timeToWait() time.Duration {
+	if o.Within {
+		return o.For - finishTime - lastAttemptTime
+	}
+	return o.For
 }
 
 // finishTime is for the program's start, the last sample, and the timeouts of a member that fails during the run.

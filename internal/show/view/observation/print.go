@@ -63,19 +63,30 @@ func printHealth(w io.Writer, r observe.Report) {
 	}
 }
 
-// UnreachableEndpoints says for each endpoint what was wrong and what to do.
+// UnreachableEndpoints is the error of a run in which no endpoint has listed the members. It has the cause, if one was found.
 func UnreachableEndpoints(r observe.Report) string {
 	var b strings.Builder
-	b.WriteString("observe: no endpoint returned a member list")
+	if r.HasNoEtcd() {
+		fmt.Fprintln(&b, "observe: this K3s has no etcd of its own")
+		printAnswer(&b, r.Answer())
+		return strings.TrimSuffix(b.String(), "\n")
+	}
+
+	fmt.Fprintln(&b, "observe: no endpoint returned a member list")
+	printAnswer(&b, r.Answer())
 	if len(r.Findings) > 0 || r.Past != nil {
-		for _, line := range r.Answer().Lines() {
-			b.WriteString("\n" + view.Wrap(line, ""))
+		fmt.Fprintln(&b, "\nWhat could not be read:")
+	}
+
+	for _, t := range r.Troubles {
+		fmt.Fprintln(&b, view.Wrap(t.String(), "  "))
+
+		// The step for one endpoint is a guess, and may contradict what K3s's host has shown.
+		if len(r.Findings) == 0 || r.Evidence.Server == nil {
+			fmt.Fprintln(&b, view.Wrap("→ "+t.Next, "    "))
 		}
 	}
-	for _, t := range r.Troubles {
-		fmt.Fprintf(&b, "\n%s\n%s", view.Wrap(t.String(), "  "), view.Wrap("→ "+t.Next, "    "))
-	}
-	return b.String()
+	return strings.TrimSuffix(b.String(), "\n")
 }
 
 func memberRows(r observe.Report) [][]string {
@@ -131,11 +142,12 @@ func printObservedRefusals(w io.Writer, refusals []membership.Refusal, installPa
 
 // describeHealth says whether the cluster works.
 func describeHealth(r observe.Report) string {
-	voters, answer, learners, localOnly := 0, 0, 0, 0
+	voters, answer, localOnly := 0, 0, 0
+	var learners []string
 	for _, m := range r.Members {
 		switch {
 		case m.Role == "learner":
-			learners++
+			learners = append(learners, text.Line(strings.Join(m.PeerURLs, ", ")))
 			continue
 		case m.Responding:
 			answer++
@@ -144,7 +156,7 @@ func describeHealth(r observe.Report) string {
 		}
 		voters++
 	}
-	line := fmt.Sprintf("Cluster %s: ", r.ClusterID)
+	line := strings.TrimSpace("Cluster "+r.ClusterID) + ": "
 	switch {
 	case slices.ContainsFunc(r.Refusals, func(f membership.Refusal) bool { return f.Code == membership.ManyClusters }):
 		return r.Error + "."
@@ -165,8 +177,8 @@ func describeHealth(r observe.Report) string {
 	default:
 		line += fmt.Sprintf("all %d voters answer, and it can lose %s of them", voters, cmp.Or(strings.TrimPrefix(strconv.Itoa(membership.Tolerance(voters, answer)), "0"), "none"))
 	}
-	if learners > 0 {
-		line += "; " + text.Count(learners, "learner")
+	if len(learners) > 0 {
+		line += fmt.Sprintf("; %s at %s", text.Count(len(learners), "learner"), strings.Join(learners, ", "))
 	}
 	return line + fmt.Sprintf(". Observed for %s.", r.For)
 }

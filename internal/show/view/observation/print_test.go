@@ -49,7 +49,9 @@ func TestObservedFits(t *testing.T) {
 func TestAnswerComesFirst(t *testing.T) {
 	slow := observe.Disk{Says: observe.Fails, Lo: 0.064, Limit: 0.010}
 	const answer = "raspberrypi-4b-1a2b3c4d's disk is slow."
-	for begins, r := range map[string]observe.Report{answer: {}, "WRITES FAIL": {WritesFail: "it is full"}, "Cluster : no quorum": {Error: "no quorum"}} {
+	for begins, r := range map[string]observe.Report{
+		answer: {}, "WRITES FAIL": {WritesFail: "it is full"}, "Cluster: no quorum": {Error: "no quorum"},
+	} {
 		r.Members = []observe.Member{{ID: "1", Name: "raspberrypi-4b-1a2b3c4d", Responding: true, WALFsync: slow}, {ID: "2", Responding: true}, {ID: "3"}}
 		r.Findings = cause.Find(cause.Evidence{Voters: []cause.Voter{{Name: r.Members[0].Name, Fsyncs: cause.Times{64: 200}}}})
 		var b bytes.Buffer

@@ -1,0 +1,229 @@
+package observe
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"slices"
+	"sync"
+	"time"
+
+	"suffrage/internal/base/text"
+	"suffrage/internal/host/journal"
+	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/incident"
+	"suffrage/membership/etcd"
+)
+
+const (
+	// maxAttempts limits the connections that queue up at an etcd that accepts none.
+	maxAttempts = 60
+	// glanceTime is how long a server is watched whose datastore is on other hosts. Little can be said about it.
+	glanceTime = 5 * time.Second
+	// warningsTimeout is for the journal of the run itself.
+	warningsTimeout = 2 * time.Second
+)
+
+// ownServer watches K3s's server on this host, beside the measurement of etcd.
+type ownServer struct {
+	o        Options
+	began    time.Time
+	files    serverFiles
+	readUnit func(context.Context) *cause.Unit
+	// hide removes its secrets from a text.
+	hide func(string) string
+
+	// The rest is set only if etcd did not answer at once.
+	endLoad func() cause.Load
+	silence silence
+	waited  time.Duration
+	voters  int
+	peers   []cause.Peer
+}
+
+// watchOwnServer returns nil unless the run is about K3s on this host.
+func (o Options) watchOwnServer(ctx context.Context) *ownServer {
+	isRemote := func(endpoint string) bool { return !isOwnAddress(hostOf(endpoint)) }
+	if o.K3sDataDir == "" || slices.ContainsFunc(o.Etcd.Endpoints, isRemote) {
+		return nil
+	}
+
+	s, unit := &ownServer{o: o, began: time.Now()}, o.findK3sUnit()
+	s.files, s.readUnit = readServerFiles(ctx, o.K3sDataDir), watchUnit(ctx, unit)
+	s.hide = readSecrets(ctx, unit, s.files.token)
+	return s
+}
+
+func (s *ownServer) hasEtcd() bool { return s == nil || s.files.noEtcd == nil }
+
+func (s *ownServer) device() string {
+	if s.files.Data == nil {
+		return ""
+	}
+	return cmp.Or(s.files.Log, s.files.Data).Device
+}
+
+// await watches this host until look finds the members, or the time is over. It returns the last observation. The measurement of
+// the load goes on until addEvidence, or until ctx ends.
+func (s *ownServer) await(ctx context.Context, end time.Time, last etcd.Observation, look func() etcd.Observation) etcd.Observation {
+	if !s.hasEtcd() && s.files.SQLite == nil {
+		end = time.Now().Add(min(glanceTime, time.Until(end)))
+	}
+
+	measuring, stopLoad := context.WithCancel(ctx)
+	load := make(chan cause.Load, 1)
+	go func() { load <- watchLoad(measuring, s.o.Etcd.Endpoints[0]) }()
+	s.endLoad = func() cause.Load {
+		stopLoad()
+		return <-load
+	}
+
+	waiting, stop := context.WithDeadline(ctx, end)
+	var progress sync.WaitGroup
+	progress.Go(func() { s.o.progress(waiting, s.began.Add(s.o.For), 0, 0) })
+	defer progress.Wait()
+	defer stop()
+
+	if !s.hasEtcd() {
+		<-waiting.Done()
+		return last
+	}
+
+	for since := s.began; ; {
+		seen, observed := s.attempt(ctx, look)
+		if len(observed.Members) > 0 {
+			s.waited = time.Since(s.began)
+			return observed
+		}
+
+		// An attempt that was interrupted has seen nothing.
+		if ctx.Err() != nil {
+			return last
+		}
+		s.silence.add(seen, time.Since(since))
+		last, since = observed, time.Now()
+
+		if !sleep(waiting, max(time.Second, s.o.For/maxAttempts)) {
+			return last
+		}
+	}
+}
+
+// attempt asks etcd for its members, and meanwhile examines its ports.
+func (s *ownServer) attempt(ctx context.Context, look func() etcd.Observation) (seen sighting, observed etcd.Observation) {
+	var wg sync.WaitGroup
+	wg.Go(func() { observed = look() })
+	sightings := s.o.examineAll(ctx, func(endpoint string) string { return cmp.Or(s.files.metrics, s.o.usualPage(endpoint)) })
+	wg.Wait()
+
+	// K3s listens at one of its two loopback addresses, and a host need not have both.
+	seen = sightings[0]
+	for _, other := range sightings[1:] {
+		if other.state > max(seen.state, failing) {
+			seen = other
+		}
+	}
+
+	if seen.state == leaderless {
+		peerURL := cmp.Or(s.files.peerURL, withPort("https", seen.endpoint, "2380"))
+		s.voters, s.peers = askPeers(ctx, s.o.K3sDataDir, peerURL, seen.page.member)
+	}
+	return seen, observed
+}
+
+// evidenceAlone returns the evidence of a run in which no etcd has listed the members.
+func (s *ownServer) evidenceAlone(ctx context.Context, past *incident.Past) cause.Evidence {
+	v := cause.Voter{Name: hostName()}
+	if s.silence.last.endpoint != "" {
+		v = s.silence.voter(v.Name)
+	}
+	if v.Unready != nil {
+		v.Unready.Voters, v.Unready.Peers = s.voters, s.peers
+	}
+	v.Load = new(s.endLoad())
+
+	period := cause.MillisOf(time.Since(s.began))
+	return cause.Evidence{Period: period, Voters: []cause.Voter{v}, Unit: s.o.unit(), Past: past, Server: s.describe(ctx, v.Name, past)}
+}
+
+// addEvidence adds what this host has shown to the evidence of a run in which etcd has answered.
+func (s *ownServer) addEvidence(ctx context.Context, e cause.Evidence) cause.Evidence {
+	e.Voters, e.Unit = slices.Clone(e.Voters), s.o.unit()
+	var earlierLoad *cause.Load
+	if s.endLoad != nil {
+		earlierLoad = new(s.endLoad())
+	}
+
+	// A server need not have a voter.
+	v := &cause.Voter{Name: hostName()}
+	if i := slices.IndexFunc(e.Voters, cause.Voter.IsHere); i >= 0 {
+		v = &e.Voters[i]
+	}
+	e.Server = s.describe(ctx, v.Name, e.Past)
+
+	// One look may fail by chance.
+	if s.silence.last.endpoint != "" {
+		e.Server.Silence = cause.MillisOf(s.waited)
+		v.Load, v.Restarts = earlierLoad, v.Restarts+s.silence.restarts
+		for pause, count := range s.silence.voter(v.Name).Pauses {
+			v.Pauses.Add(pause.Duration(), count)
+		}
+	}
+
+	if v.Requests.AreOftenSlow(e.Period) {
+		v.Requests.Kinds = s.readWarnings(ctx, e.Past)
+	}
+	return e
+}
+
+// describe reads the files again, because they may have changed during the run.
+func (s *ownServer) describe(ctx context.Context, name string, past *incident.Past) *cause.Server {
+	ctx = context.WithoutCancel(ctx)
+	server := readServerFiles(ctx, s.o.K3sDataDir).Server
+	if server.Data == nil {
+		server = s.files.Server
+	}
+	server.Name, server.Now, server.Unit = name, time.Now(), s.readUnit(ctx)
+
+	if past != nil && past.Unread == "" {
+		server.LastError = past.LastError
+	} else {
+		server.LastError = readContainerError(ctx, s.hide)
+	}
+
+	// An exit during the run is newer than what the journal had at its start.
+	if server.Unit != nil && server.Unit.Restarts > 0 {
+		server.LastError = cmp.Or(s.readRecent(ctx).LastError, server.LastError)
+	}
+	return &server
+}
+
+// readWarnings prefers etcd's warnings of the run to those before it.
+func (s *ownServer) readWarnings(ctx context.Context, past *incident.Past) []incident.SlowRequests {
+	if recent := s.readRecent(ctx).SlowRequests; len(recent) > 0 || past == nil {
+		return recent
+	}
+	return past.SlowRequests
+}
+
+// readRecent reads the journal of the run.
+func (s *ownServer) readRecent(ctx context.Context) incident.Past {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), warningsTimeout)
+	defer cancel()
+
+	q := s.query()
+	q.Since = s.began
+	return journal.Read(ctx, q)
+}
+
+func (s *ownServer) query() journal.Query {
+	return journal.Query{Unit: s.o.unit(), Device: s.device(), Hide: s.hide}
+}
+
+func hostName() string {
+	name, err := os.Hostname()
+	if err != nil {
+		return "this host"
+	}
+	return text.Line(name)
+}

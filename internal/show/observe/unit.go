@@ -1,0 +1,100 @@
+package observe
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"suffrage/internal/host/container"
+	"suffrage/internal/host/restarts"
+	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/distro"
+	"suffrage/internal/rules/incident"
+	"suffrage/membership/host"
+)
+
+// unitTimeout keeps a starved systemd from delaying the answer.
+const unitTimeout = 2 * time.Second
+
+// k3sUnit is K3s's server, under systemd or in a container.
+type k3sUnit interface {
+	State(context.Context) (host.UnitState, error)
+	Restarts(context.Context) (count int, active bool, err error)
+	K3sUnit(context.Context) (host.K3sUnit, error)
+}
+
+func (o Options) findK3sUnit() k3sUnit {
+	if o.k3sUnit != nil {
+		return o.k3sUnit
+	}
+
+	unit := host.Systemd{Name: distro.K3s.ServerUnit}
+	if container.Inside() {
+		return container.Here.Unit(unit)
+	}
+	return unit
+}
+
+// watchUnit begins to count a unit's restarts. The result reads its state, and gives nil if nothing knows the unit.
+func watchUnit(ctx context.Context, unit k3sUnit) func(context.Context) *cause.Unit {
+	var counter restarts.Counter
+	first, cancel := context.WithTimeout(ctx, unitTimeout)
+	defer cancel()
+	counter.Read(first, unit.Restarts) //nolint:errcheck // the next reading then has no new restarts
+
+	return func(ctx context.Context) *cause.Unit {
+		ctx, cancel := context.WithTimeout(ctx, unitTimeout)
+		defer cancel()
+		state, err := unit.State(ctx)
+		if err != nil {
+			return nil
+		}
+
+		reading, err := counter.Read(ctx, unit.Restarts)
+		if err != nil && !state.Running { // it may be stopped, or wait for its restart
+			return nil
+		}
+		return &cause.Unit{IsRunning: state.Running, IsActive: reading.IsActive, Restarts: reading.New, AllRestarts: reading.Total}
+	}
+}
+
+// readSecrets returns a function that removes the secrets of this host's K3s from a text.
+func readSecrets(ctx context.Context, unit k3sUnit, token string) (hide func(string) string) {
+	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
+	defer cancel()
+	file, err := unit.K3sUnit(ctx)
+	if err != nil { // only K3s's files count then
+		file = host.K3sUnit{UnitFile: host.UnitFile{EnvironmentFiles: []string{}}}
+	}
+
+	settings, err := file.Settings(distro.K3s.Paths.ConfigDir)
+	if err != nil {
+		return func(string) string { return "[not shown, because K3s's settings cannot be read]" }
+	}
+
+	// K3s makes a token if its settings have none.
+	settings["token"] = append(settings["token"], host.Setting{Value: token})
+	return settings.RedactSecrets
+}
+
+// readContainerError returns K3s's recent error in Suffrage's container, which has no journal.
+func readContainerError(ctx context.Context, hide func(string) string) string {
+	if !container.Inside() {
+		return ""
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
+	defer cancel()
+	now := time.Now()
+	log, err := container.Here.Unit(host.Systemd{Name: distro.K3s.ServerUnit}).Log(ctx, now.Add(-incident.Recent))
+	if err != nil {
+		return ""
+	}
+
+	// The container keeps no times.
+	reader := incident.NewReader(incident.Options{Unit: distro.K3s.ServerUnit, Now: now, Hide: hide})
+	for line := range strings.SplitSeq(log, "\n") {
+		reader.Add(now, line)
+	}
+	return reader.Past().LastError
+}
