@@ -102,6 +102,8 @@ type host struct {
 	// firstRole is "server" or "agent", as in its first line for K3s's installer. founded: that line began the cluster.
 	firstRole string
 	founded   bool
+	// installLine is its last line for K3s's installer.
+	installLine string
 	// followed is the advice that the owner has typed after refused starts of K3s. nextStart is the line that is due then.
 	followed  []string
 	nextStart string

@@ -58,6 +58,7 @@ func (l *life) judge() {
 	}
 	l.checkIntent()
 	l.checkK3sSetting()
+	l.checkSecrets()
 	l.checkOperations(l.desk())
 	l.checkEquipment(l.desk())
 	l.checkGrowth()

@@ -33,22 +33,10 @@ func (l *life) etcdUnit() string {
 
 // installK3s installs a "server" or an "agent" that joins a server. With nil it begins a cluster.
 func (l *life) installK3s(h *host, role string, server *host) {
-	h.hasK3s, h.k3sToken, h.isServer = true, l.tokenFrom(server), role == "server"
-	h.tokenInConfig, h.k3sUnit, h.snapshotCount = h.k3sToken == "", "k3s", l.snapshotCount
-	if role == "agent" {
-		h.k3sUnit, h.snapshotCount = "k3s-agent", 0
-	}
-	l.writeK3sConfig(h, role == "server")
-	url := ""
-	if server != nil {
-		url = k3sURL(server)
-	}
+	url := l.configureK3s(h, role, server)
 	if h.inDocker {
 		h.ComposeK3s(url)
 		return
-	}
-	if h.firstRole == "" {
-		h.firstRole, h.founded = role, server == nil
 	}
 	if l.setup.has(installer) {
 		l.runInstaller(h, role, url)
@@ -59,6 +47,24 @@ func (l *life) installK3s(h *host, role string, server *host) {
 		l.put(h, nodePasswordFile, h.nodePassword, 0o600)
 	}
 	h.InstallK3s(role, url, h.k3sToken)
+}
+
+// configureK3s writes the owner's settings for an installation. It returns the URL to join at, if there is a server.
+func (l *life) configureK3s(h *host, role string, server *host) (url string) {
+	h.hasK3s, h.k3sToken, h.isServer = true, l.tokenFrom(server), role == "server"
+	h.tokenInConfig, h.k3sUnit, h.snapshotCount = h.k3sToken == "", "k3s", l.snapshotCount
+	if role == "agent" {
+		h.k3sUnit, h.snapshotCount = "k3s-agent", 0
+	}
+	l.writeK3sConfig(h, role == "server")
+
+	if h.firstRole == "" && !h.inDocker {
+		h.firstRole, h.founded = role, server == nil
+	}
+	if server == nil {
+		return ""
+	}
+	return k3sURL(server)
 }
 
 const etcdPort = 2379

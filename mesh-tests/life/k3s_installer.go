@@ -14,13 +14,39 @@ import (
 
 // runInstaller installs and starts K3s. If Suffrage refuses the start, the owner does what the unit's journal says.
 func (l *life) runInstaller(h *host, role, url string) {
+	l.stageInstaller(h, role, url)
+	l.tryStart(h, h.installLine)
+}
+
+// stageInstaller gives the host K3s's program, and notes its line for the installer.
+func (l *life) stageInstaller(h *host, role, url string) {
 	h.StageK3s()
 	variables, flags := "INSTALL_K3S_SKIP_DOWNLOAD=true K3S_TOKEN="+h.k3sToken, " --cluster-init"
 	if url != "" {
 		variables, flags = variables+" K3S_URL="+url, ""
 	}
+	h.installLine, h.followed = fmt.Sprintf("%s sh %s %s%s", variables, l.lab.Installer, role, flags), nil
+}
+
+// rerunInstaller repeats a host's line for the installer, which is how K3s's documentation upgrades it. K3s has to restart
+// in its present role.
+func (l *life) rerunInstaller(a args) {
+	h := a.hosts[0]
+	before := l.k3sInvocation(h)
 	h.followed = nil
-	l.tryStart(h, fmt.Sprintf("%s sh %s %s%s", variables, l.lab.Installer, role, flags))
+	l.tryStart(h, "INSTALL_K3S_FORCE_RESTART=true "+h.installLine) // as for a new version
+	l.awaitK3s(h)
+
+	if l.k3sInvocation(h) == before {
+		l.violate(k3sWorks, "K3s has not restarted on %s, so it would still run the old version", h.Name())
+	}
+}
+
+// k3sInvocation identifies the present start of K3s in the host's role.
+func (l *life) k3sInvocation(h *host) string {
+	id, err := h.sh("systemctl show -P InvocationID k3s" + when(!h.isServer, "-agent"))
+	l.must(err)
+	return id
 }
 
 // tryStart types a line that starts K3s's unit. If that is refused, it follows the advice in the journal, and leaves the
@@ -232,6 +258,14 @@ func (l *life) checkK3sMembers() error {
 	slices.Sort(members)
 	got, want := strings.Join(members, ", "), names(l.chosenServers())
 	return failIf(got != want, "the servers should be %s, but etcd's members are %s", want, got)
+}
+
+// otherServer returns a server at which the owner runs kubectl for that host. It needs no fleet.
+func (l *life) otherServer(h *host) *host {
+	if h.member.Load() {
+		return l.desk(h)
+	}
+	return slices.DeleteFunc(l.chosenServers(), func(other *host) bool { return other == h })[0]
 }
 
 // chosenServers returns the hosts that the owner wants as K3s's servers.

@@ -132,7 +132,7 @@ func (l *life) rotateK3sCA(a args) {
 	}
 	const staged, ca = k3sServerDir + "rotate-ca", "tls/server-ca.crt"
 	first := a.hosts[0]
-	l.stageK3sCAs(first, staged)
+	l.stageK3sCAs(first, staged, true)
 	l.typeK3s(first, "k3s certificate rotate-ca --path="+staged)
 	l.restartK3sServers(first)
 	for _, h := range l.members() {
@@ -165,13 +165,18 @@ func (l *life) rotateK3sCertificates(a args) {
 
 var savedSnapshot = regexp.MustCompile(`on-demand-h\d-\d+`)
 
+// saveK3sSnapshot returns the file, and how many numbered keys it has at least.
+func (l *life) saveK3sSnapshot(h *host) (file string, kept int64) {
+	kept = l.clients.acknowledged.Load()
+	l.awaitK3sServer(h) // now it has those writes
+	return k3sServerDir + "db/snapshots/" + savedSnapshot.FindString(l.typeK3s(h, "k3s etcd-snapshot save")), kept
+}
+
 // resetK3s restores a snapshot on one server, and lets the others join it. With "new-url" the owner names that server
 // in their K3S_URL, and with "same-url" changes no setting.
 func (l *life) resetK3s(a args) {
 	first, others := a.hosts[0], l.otherVoters(a.hosts[0])
-	kept := l.clients.acknowledged.Load()
-	l.awaitK3sServer(first) // now it has those writes
-	snapshot := k3sServerDir + "db/snapshots/" + savedSnapshot.FindString(l.typeK3s(first, "k3s etcd-snapshot save"))
+	snapshot, kept := l.saveK3sSnapshot(first)
 	l.checkWrites()
 	for _, h := range l.withRole("voter") {
 		l.typeK3s(h, "systemctl stop k3s")
@@ -193,6 +198,7 @@ func (l *life) resetK3s(a args) {
 // resetK3sMembers makes one server the only member, without a snapshot. The others join it again.
 func (l *life) resetK3sMembers(a args) {
 	first, others := a.hosts[0], l.otherVoters(a.hosts[0])
+	defer l.pauseIf(a.word == "paused")()
 	l.checkWrites()
 	kept := l.clients.acknowledged.Load()
 	l.awaitK3sServer(first) // now it has those writes
@@ -215,6 +221,15 @@ func (l *life) resetK3sMembers(a args) {
 		l.rejoinK3s(h)
 	}
 	l.acceptCluster(first)
+}
+
+// pauseIf pauses Suffrage for a procedure, as the manual advises. Many owners do not.
+func (l *life) pauseIf(pauses bool) (resume func()) {
+	if !pauses {
+		return func() {}
+	}
+	l.need(l.do(l.desk(), "sudo suffrage pause"))
+	return func() { l.need(l.do(l.desk(), "sudo suffrage resume")) }
 }
 
 // letControllerAct waits until a controller has had some rounds. Owners are slower than this test, so in mode active
@@ -261,6 +276,7 @@ func (l *life) rejoinK3s(h *host) {
 func (l *life) deleteNode(a args) {
 	h := a.hosts[0]
 	desk := l.desk(h)
+	defer l.pauseIf(a.word == "paused")()
 	l.typeK3s(h, "systemctl stop k3s")
 	l.removeNode(desk, h)
 	l.letControllerAct(desk)
@@ -285,6 +301,23 @@ func (l *life) removeNode(desk, h *host) {
 	if err != nil {
 		l.giveUp(k3sWorks, "the Node of %s is deleted: %v", h.Name(), err)
 	}
+}
+
+// splitRoles lets a server run only etcd, judges the fleet, and gives it the other roles again.
+func (l *life) splitRoles(a args) {
+	const file = k3sConfig + ".d/50-roles.yaml"
+	h := a.hosts[0]
+	l.transcribe("%s: the owner writes %s", h.Name(), file)
+	l.put(h, file, "disable-apiserver: true\ndisable-controller-manager: true\ndisable-scheduler: true\n", 0o644)
+	l.typeK3s(h, "systemctl restart k3s")
+	l.letControllerAct(l.desk(h))
+	l.judge()
+	if h.Listens(controllerManagerPort) {
+		l.violate(k3sWorks, "the owner has made %s an etcd-only server, and it runs a controller manager", h.Name())
+	}
+
+	l.typeK3s(h, "rm "+file)
+	l.restartK3sServers(h)
 }
 
 // changeK3sSetting changes a value in config.yaml on all servers. checkK3sSetting then looks at what K3s runs with.

@@ -18,6 +18,7 @@ func (l *life) writeK3sConfig(h *host, forServer bool) {
 	if forServer {
 		count := when(h.snapshotCount > defaultSnapshotCount, fmt.Sprint(", snapshot-count=", h.snapshotCount))
 		text += "etcd-arg: [quota-backend-bytes=33554432" + count + "]\n"
+		text += when(l.encryptsSecrets, "secrets-encryption: true\n")
 		// The packaged pods other than CoreDNS need images from the internet, and the stand-in has no kubelet.
 		text += when(l.lab.RealK3s, "disable: [servicelb, traefik, local-storage, metrics-server]\n")
 		text += when(!l.lab.RealK3s, "disable-agent: true\n")

@@ -94,6 +94,7 @@ func (l *life) uninstallEverywhere() {
 		l.uninstallK3s(h)
 		h.firstRole = ""
 	}
+	l.encryptsSecrets = false
 	l.clients.allowLoss(0)
 	l.clients.record()
 }
@@ -118,12 +119,13 @@ const dataFence = k3sServerDir + "db/etcd/member"
 
 var indentedCommand = regexp.MustCompile(`(?m)^\s+sudo (.+)$`)
 
-// makeK3sServer makes a former server that has left a server again, as the text of its fence says.
+// makeK3sServer types the commands in the fence of a former server. One that has left becomes a server again. In a fleet
+// the start is refused, and the advice has to bring K3s's agent back.
 func (l *life) makeK3sServer(a args) {
 	h := a.hosts[0]
 	text := string(h.read(dataFence))
-	if text == "" || h.member.Load() {
-		l.skip("%s is no former server that has left", h.Name())
+	if text == "" {
+		l.skip("%s is no former server", h.Name())
 		return
 	}
 	l.transcribe("%s$ cat %s\n%s", h.Name(), dataFence, text)
@@ -132,10 +134,12 @@ func (l *life) makeK3sServer(a args) {
 	steps := indentedCommand.FindAllStringSubmatch(text, -1)
 	if len(steps) == 0 {
 		l.giveUp(adviceWorks, "the fence on %s names no command: %s", h.Name(), oneLine(text))
+		return
 	}
-	for _, step := range steps {
+	for _, step := range steps[:len(steps)-1] {
 		l.typeK3s(h, step[1])
 	}
-	h.isServer = true
-	l.awaitK3sServer(h)
+	h.isServer, h.followed = !h.member.Load(), nil
+	l.tryStart(h, steps[len(steps)-1][1])
+	l.awaitK3s(h)
 }

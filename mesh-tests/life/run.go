@@ -47,8 +47,9 @@ type life struct {
 
 	checkpoints []checkpoint
 	// These are what the owner has last chosen for K3s.
-	k3sPassword   string
-	snapshotCount int
+	k3sPassword     string
+	snapshotCount   int
+	encryptsSecrets bool
 
 	// These are of the present step.
 	number      int
