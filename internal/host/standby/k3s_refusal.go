@@ -132,13 +132,35 @@ func (h Host) ExplainFencedUnit(ctx context.Context) (string, error) {
 		next = advice.Textf("An operation is taking its vote. To follow that, run: %s", advice.Run("suffrage operations list"))
 	case s.isNew():
 		next = h.adviseReturning(ctx, allowed)
-	case runs, allowed == "":
-		next = advice.Textf("Nothing needs doing. To change the role, move a vote (docs/4-operate/votes.md)")
 	default:
-		next = advice.Textf("To start K3s in that role, run: %s", advice.Sudo("systemctl start %s", allowed))
+		if next, err = h.adviseKeepingRole(ctx, allowed, runs); err != nil {
+			return "", err
+		}
 	}
 	return advice.Textf("%s does not start on %s: Suffrage has this host as %s\n  → %s\n  → %s",
 		refused, h.Entry.Name, role, next, h.adviseLeaving()).String(), nil
+}
+
+// adviseKeepingRole says how K3s goes on in the role of unit. An owner who has tried the other role may have disabled that
+// unit, or deleted its marker. And K3s's installer replaces the program without restarting it.
+func (h Host) adviseKeepingRole(ctx context.Context, unit string, runs bool) (advice.Text, error) {
+	const otherRole = "To change the role, move a vote (docs/4-operate/votes.md)"
+	if unit == "" {
+		return advice.Textf(otherRole), nil
+	}
+	f, err := h.Systemd.File(ctx, host.Systemd{Name: unit, Data: h.Data, Behind: true})
+	if err != nil {
+		return advice.Text{}, err
+	}
+
+	next := advice.Textf("To start K3s in that role, run: %s", advice.Sudo("systemctl start %s", unit))
+	if runs {
+		next = advice.Textf("K3s runs in that role. If you have upgraded it, run: %s", advice.Sudo("systemctl restart %s", unit))
+	}
+	if f.Enabled == "disabled" || h.lacksMarker(unit) {
+		next = advice.Textf("No boot would start K3s in that role. To repair that, run: %s\n  → %s", prepareCommand, next)
+	}
+	return advice.Textf("%s\n  → "+otherRole, next), nil
 }
 
 // adviseReturning says how a host without K3s's data returns to the fleet's cluster. unit runs the role that it has there.

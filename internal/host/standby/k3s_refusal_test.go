@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/netip"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -94,14 +95,31 @@ func TestRefusedStartSaysWhatToType(t *testing.T) {
 	}
 }
 
-// A playbook starts the first role beside the present one.
+// A playbook or K3s's installer starts the first role. Or the owner tries to change the role by hand.
 func TestFencedUnitIsExplained(t *testing.T) {
-	r := swappedRig(t, "server", "agent")
-	for runs, want := range map[bool]string{true: "Nothing needs doing", false: "sudo systemctl start k3s-agent.service"} {
-		r.systemd.running[k3sAgentUnit] = runs
+	const start, restart = "sudo systemctl start k3s-agent.service", "sudo systemctl restart k3s-agent.service"
+	const prepare, leave = "sudo suffrage standby prepare", "sudo suffrage leave"
+	for _, tt := range []struct {
+		why  string
+		runs bool
+		edit func(*rig)
+		want []string
+	}{
+		{"an upgrade", true, func(*rig) {}, []string{restart, leave}},
+		{"stopped", false, func(*rig) {}, []string{start, leave}},
+		{"disabled", false, func(r *rig) { r.must(r.systemd.Enable(t.Context(), k3sAgentUnit, false)) }, []string{prepare, start, leave}},
+		{"no marker", false, func(r *rig) { r.must(os.Remove(r.underRoot(r.markerFile()))) }, []string{prepare, start, leave}},
+	} {
+		r := swappedRig(t, "server", "agent")
+		r.systemd.running[k3sAgentUnit] = tt.runs
+		tt.edit(r)
+
 		said, err := r.ExplainFencedUnit(t.Context())
-		if err != nil || r.FencedUnit() != serverUnit || !strings.Contains(said, want) {
-			t.Errorf("%s, %v; want %q", said, err, want)
+		if err != nil || r.FencedUnit() != serverUnit {
+			t.Fatalf("%s: %v, and %s is fenced", tt.why, err, r.FencedUnit())
+		}
+		if diff := cmp.Diff(tt.want, regexp.MustCompile(`sudo .*`).FindAllString(said, -1)); diff != "" {
+			t.Errorf("%s: %s\n%s", tt.why, diff, said)
 		}
 	}
 }
