@@ -15,9 +15,11 @@ const (
 	k3sConfig    = "/etc/rancher/k3s/config.yaml"
 	k3sServerDir = "/var/lib/rancher/k3s/server/"
 	k3sEtcdTLS   = k3sServerDir + "tls/etcd/"
-	// k3sTimes are the times of settings, for K3s's election timeout of 5 s.
-	k3sTimes = "agent.period 300ms agent.ping_timeout 2s controller.round 1s controller.soak 3s controller.stall_time 40s " +
-		"controller.lease.duration 45s controller.lease.renew 3s"
+	// k3sTimes and k3sPace are the times of settings, for K3s's election timeout of 5 s.
+	k3sTimes = "agent.ping_timeout 2s controller.soak 3s controller.lease.duration 45s controller.lease.renew 3s "
+	k3sPace  = "agent.period 300ms controller.round 1s controller.stall_time 40s"
+	// installerPace is slower, so that three fleets with a real K3s fit two cores.
+	installerPace = "agent.period 600ms controller.round 2s controller.stall_time 2m"
 	// looseK3sLimits are looseLimits for a host whose settings Suffrage has written.
 	looseK3sLimits = "controller.limits.wal_fsync 500ms controller.limits.backend_commit 1s controller.limits.memory_used_max 1"
 	// asInK3s gives Suffrage's etcd the quota and the times that K3s's own has in a life.
@@ -149,13 +151,17 @@ func (l *life) ensureK3sAgent(h *host) {
 
 // settleBesideK3s gives a host that has joined the settings for a life.
 func (l *life) settleBesideK3s(h *host) {
-	if h.hasK3s {
-		if !l.setup.has(installer) { // there an agent has to start without Suffrage too
-			l.writeK3sConfig(h, true)
-		}
-		l.need(l.do(h, "sudo suffrage config set --local "+k3sTimes+when(l.setup.has(realK3s), " "+asInK3s)+
-			when(l.lab.RealK3s, " kubernetes.drain_timeout 30s")+when(l.setup.released, " "+looseK3sLimits)))
+	if !h.hasK3s {
+		return
 	}
+
+	pace := installerPace
+	if !l.setup.has(installer) { // there an agent has to start without Suffrage too
+		l.writeK3sConfig(h, true)
+		pace = k3sPace
+	}
+	l.need(l.do(h, "sudo suffrage config set --local "+k3sTimes+pace+when(l.setup.has(realK3s), " "+asInK3s)+
+		when(l.lab.RealK3s, " kubernetes.drain_timeout 30s")+when(l.setup.released, " "+looseK3sLimits)))
 }
 
 // regrade takes a server's API server away, and gives it back.

@@ -37,7 +37,11 @@ func newLifeLab(t *testing.T, f life.Fleet) life.Lab {
 			_ = os.RemoveAll(dir)
 		}
 	})
-	script(t, func(s *scripted.Script) { s.Every = 40 * time.Millisecond })
+	sampleEvery := 40 * time.Millisecond
+	if f.NeedsInstaller() { // K3s takes longer to start than the windows to fill
+		sampleEvery = 250 * time.Millisecond
+	}
+	script(t, func(s *scripted.Script) { s.Every = sampleEvery })
 	go continueChildren(t.Context())
 	l := &lifeLab{t: t, packages: os.Getenv(packagesVariable)}
 	if !f.TakesRealK3s() {
