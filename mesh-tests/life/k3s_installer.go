@@ -18,9 +18,17 @@ func (l *life) runInstaller(h *host, role, url string) {
 	l.tryStart(h, h.installLine)
 }
 
+// After a restart, a K3s agent may tell systemd that it is ready only with its kubelet's next report. By default that takes
+// five minutes.
+const (
+	kubeletReportsFile = "/var/lib/rancher/k3s/agent/etc/kubelet.conf.d/50-reports.conf"
+	kubeletReports     = "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nnodeStatusReportFrequency: 20s\n"
+)
+
 // stageInstaller gives the host K3s's program, and notes its line for the installer.
 func (l *life) stageInstaller(h *host, role, url string) {
 	h.StageK3s()
+	l.put(h, kubeletReportsFile, kubeletReports, 0o644)
 	variables, flags := "INSTALL_K3S_SKIP_DOWNLOAD=true K3S_TOKEN="+h.k3sToken, " --cluster-init"
 	if url != "" {
 		variables, flags = variables+" K3S_URL="+url, ""
