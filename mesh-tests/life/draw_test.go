@@ -48,7 +48,7 @@ func TestDrawnPlans(t *testing.T) {
 
 func TestAReleaseGetsOnlyStepsThatItHas(t *testing.T) {
 	const ofK3s = "restore-backup, k3s-rotate-token, k3s-rotate-ca, k3s-reset, k3s-delete-node, k3s-setting, " +
-		"k3s-cluster-reset, k3s-restore-anew, k3s-force-ca, k3s-encrypt-secrets, k3s-split-roles, k3s-rerun-installer, " +
+		"k3s-cluster-reset, k3s-restore-anew, k3s-encrypt-secrets, k3s-split-roles, k3s-rerun-installer, " +
 		"k3s-bootstrap-token, k3s-reinstall, k3s-fresh-system, k3s-make-server"
 	for release, lacks := range map[string]string{
 		firstRelease: "api, retry, undo, pause-rollout, import-s3, replace-holder, " + ofK3s + ", slow-voter, clock, weeks",

@@ -14,37 +14,9 @@ import (
 	"time"
 )
 
-// forceK3sCA gives K3s CAs that the old ones have not signed. Old and new servers then refuse each other, so all restart
-// together. Agents and pods follow.
-func (l *life) forceK3sCA(a args) {
-	const staged = k3sServerDir + "forced-ca"
-	first, servers := a.hosts[0], l.withRole("voter")
-	l.stageK3sCAs(first, staged, false)
-	l.typeK3s(first, "k3s certificate rotate-ca --force --path="+staged)
-	for _, h := range servers {
-		l.awaitK3sServer(h) // now its datastore has the new CAs
-	}
-
-	for _, h := range servers {
-		l.typeK3s(h, "systemctl stop k3s")
-	}
-	for _, h := range servers {
-		l.typeK3s(h, "systemctl start --no-block k3s")
-	}
-	for _, h := range servers {
-		l.awaitK3sServer(h)
-	}
-
-	for _, h := range l.members() {
-		h.image = "" // it has the old CA
-	}
-	l.restartK3sAgents()
-	l.typeK3s(first, "kubectl delete pods --all --all-namespaces --wait=false")
-}
-
 // stageK3sCAs writes the files for k3s certificate rotate-ca, in the shape that K3s's documentation describes. Each CA
-// becomes an intermediate below a new root, which the old root may sign too. Service accounts get a second key.
-func (l *life) stageK3sCAs(h *host, dir string, crossSigns bool) {
+// becomes an intermediate below a new root, which the old root signs too. Service accounts get a second key.
+func (l *life) stageK3sCAs(h *host, dir string) {
 	for _, name := range []string{"client", "server", "request-header", "etcd/peer", "etcd/server"} {
 		file := "tls/" + name + "-ca"
 		oldCert, err1 := x509.ParseCertificate(rootBlock(h.read(k3sServerDir + file + ".crt")))
@@ -54,13 +26,8 @@ func (l *life) stageK3sCAs(h *host, dir string, crossSigns bool) {
 		old, root, ca := &k3sCA{oldCert, oldKey}, l.newK3sCA(name+"-root"), l.newK3sCA(name+"-ca")
 		crossSigned := l.signK3sCA(root, old)
 		root.cert = l.signK3sCA(root, root)
-		chain := []*x509.Certificate{l.signK3sCA(ca, root), root.cert}
-		if crossSigns {
-			chain = append(chain, crossSigned, old.cert)
-		}
-
 		var certs, keys string
-		for _, cert := range chain {
+		for _, cert := range []*x509.Certificate{l.signK3sCA(ca, root), root.cert, crossSigned, old.cert} {
 			certs += encodePEM("CERTIFICATE", cert.Raw)
 		}
 		for _, key := range []*ecdsa.PrivateKey{ca.key, root.key} {

@@ -132,7 +132,7 @@ func (l *life) rotateK3sCA(a args) {
 	}
 	const staged, ca = k3sServerDir + "rotate-ca", "tls/server-ca.crt"
 	first := a.hosts[0]
-	l.stageK3sCAs(first, staged, true)
+	l.stageK3sCAs(first, staged)
 	l.typeK3s(first, "k3s certificate rotate-ca --path="+staged)
 	l.restartK3sServers(first)
 	for _, h := range l.members() {

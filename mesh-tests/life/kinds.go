@@ -107,7 +107,6 @@ func init() {
 		{usage: "k3s-cluster-reset VOTER paused|unpaused", traits: major | outage | unreleased | keepsRoles, only: installer,
 			run: (*life).resetK3sMembers},
 		{usage: "k3s-restore-anew VOTER", traits: major | outage | unreleased | keepsRoles, only: installer, run: (*life).restoreAnew},
-		{usage: "k3s-force-ca VOTER", traits: major | outage | unreleased | keepsRoles, only: installer, run: (*life).forceK3sCA},
 		{usage: "k3s-encrypt-secrets VOTER", traits: major | unreleased | keepsRoles, only: installer, run: (*life).encryptSecrets},
 		{usage: "k3s-split-roles VOTER", traits: unreleased | keepsRoles, only: installer, run: (*life).splitRoles},
 		{usage: "k3s-rerun-installer HOST", traits: major | unreleased | keepsRoles, only: installer, run: (*life).rerunInstaller},
