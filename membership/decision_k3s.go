@@ -166,8 +166,15 @@ func (in Inputs) rejoinOrGrowAdvice(target int) advice.Text {
 	return advice.Textf("let %s join again (%s); or give other hosts a vote: %s", joinNames(hosts), rejoinPage, grow)
 }
 
-// unitConditionCode is distro.UnitCondition. That package imports this one.
-const unitConditionCode = "unit-condition"
+// These are distro.UnitCondition and distro.K3sMissing. That package imports this one.
+const (
+	unitConditionCode = "unit-condition"
+	k3sMissingCode    = "k3s-missing"
+)
+
+func (h *Host) lacksK3s() bool {
+	return slices.ContainsFunc(h.Facts.K3sProblems, func(p fitness.K3sProblem) bool { return p.Code == k3sMissingCode })
+}
 
 // unitCondition returns the first condition of the owner's that may keep a host's K3s from changing its role, or nil.
 func (h *Host) unitCondition() *fitness.K3sProblem {

@@ -43,11 +43,12 @@ func findSettingsProblems(h *Host, voters []CarrySource) (all []HostProblem) {
 	return all
 }
 
-// listSettingsOfVoters returns the settings of the voters whose agents answer.
+// listSettingsOfVoters returns the settings of the voters that have K3s, and whose agents answer.
 func (a *assessment) listSettingsOfVoters() (voters []CarrySource) {
 	for _, name := range a.names {
 		h := a.hosts[name]
-		if !a.listed[name] || !h.Reachable || h.Facts.K3sCarry == nil {
+		reportsSettings := h.Reachable && h.Facts.K3sCarry != nil
+		if !a.listed[name] || !reportsSettings || h.lacksK3s() {
 			continue
 		}
 
