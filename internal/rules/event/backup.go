@@ -44,7 +44,8 @@ func (f *Findings) addMissingBackup(r Round) {
 	if r.BackupSent != nil {
 		recorded = *r.BackupSent
 	}
-	expected := !recorded.IsZero() && len(f.silent) == 0 // a silent host may know of a copy
+	isSilent := func(h membership.Host) bool { return !h.Reachable }
+	expected := !recorded.IsZero() && !slices.ContainsFunc(r.Inputs.View.Hosts, isSilent) // a silent host may know of a copy
 	for _, b := range Backups(r.Inputs.View.Hosts) {
 		expected = expected || b.Expected
 		if sent := time.UnixMicro(b.Sent); b.Sent > 0 && sent.After(newest) {
@@ -66,5 +67,5 @@ func (f *Findings) addMissingBackup(r Round) {
 	case r.BackupSent != nil && (recorded.IsZero() || !newest.IsZero()): // etcd says that none is due, or knows of a recent one
 		return
 	}
-	f.silent = append(f.silent, "") // the round cannot rule out the problem with this key
+	f.undecided = append(f.undecided, ID{BackupFailed, ""})
 }

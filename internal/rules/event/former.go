@@ -47,6 +47,6 @@ func (f *Findings) addFormerServers(r Round) {
 	if len(line.Plain()) > maxCommandsText {
 		next = advice.Textf("before you switch these hosts off, get the commands %s", status)
 	}
-	f.News = append(f.News, Notice{ID{FormerServersBusy, r.LastVoteTaken()}, "former servers still run pods",
-		advice.Textf("A drain stops them there. %s The pods are on %s.", former.Losses, strings.Join(former.Pods, ". On ")), next})
+	f.News = append(f.News, newNotice(ID{FormerServersBusy, r.LastVoteTaken()}, "former servers still run pods",
+		advice.Textf("A drain stops them there. %s The pods are on %s.", former.Losses, strings.Join(former.Pods, ". On ")), next))
 }

@@ -21,6 +21,9 @@ const (
 	OwnerNeeded     Kind = "OwnerNeeded"
 	BackupFailed    Kind = "BackupFailed"
 	RenewalFailed   Kind = "RenewalFailed"
+
+	K3sCrashes       Kind = "K3sCrashes"
+	K3sWouldNotStart Kind = "K3sWouldNotStart"
 )
 
 // Notice is a problem or an event in words for the owner. Its ID is the same on every host.
@@ -29,6 +32,8 @@ type Notice struct {
 	// Title has only Suffrage's own words and names of hosts. Text may quote others. Next has the command to type.
 	Title      string
 	Text, Next advice.Text
+	// CoveredBy are the problems whose message tells of this one too. It needs no message while the owner knows of one that lasts.
+	CoveredBy []ID
 }
 
 // Findings are what one round has to tell the owner.
@@ -39,19 +44,26 @@ type Findings struct {
 	// Incomplete is set if another host may have more news, because this one could not read everything.
 	Incomplete bool
 
-	known  []Kind   // the round would show a problem of these kinds
-	silent []string // hosts that told nothing about themselves
+	known     []Kind // the round would show a problem of these kinds
+	undecided []ID   // except these, for example because their hosts are silent
 }
 
 // RulesOut reports whether the round shows that a problem is absent. Without a quorum most problems cannot be seen.
 func (f Findings) RulesOut(id ID) bool {
-	hostsOwn := id.Kind == BackupFailed || id.Kind == RenewalFailed
-	return slices.Contains(f.known, id.Kind) && !(hostsOwn && slices.Contains(f.silent, id.Key)) &&
-		!slices.ContainsFunc(f.Problems, func(p Notice) bool { return p.ID == id })
+	return slices.Contains(f.known, id.Kind) && !slices.Contains(f.undecided, id) && !f.Shows(id)
+}
+
+// Shows reports whether the round has a problem.
+func (f Findings) Shows(id ID) bool {
+	return slices.ContainsFunc(f.Problems, func(p Notice) bool { return p.ID == id })
+}
+
+func newNotice[T, N advice.Step](id ID, title string, text T, next N) Notice {
+	return Notice{ID: id, Title: title, Text: advice.From(text), Next: advice.From(next)}
 }
 
 func addProblem[T, N advice.Step](f *Findings, kind Kind, key, title string, text T, next N) {
-	f.Problems = append(f.Problems, Notice{ID{kind, key}, title, advice.From(text), advice.From(next)})
+	f.Problems = append(f.Problems, newNotice(ID{kind, key}, title, text, next))
 }
 
 // Unreadable returns the findings of a host that has no round at all.
@@ -64,6 +76,7 @@ func Unreadable(why string) (f Findings) {
 // Their commands work as printed, in the round's mode.
 func (r Round) Findings() Findings {
 	f := r.find()
+	f.addK3s(r.Inputs)
 	r.completeCommands(f.Problems)
 	r.completeCommands(f.News)
 	return f
@@ -154,7 +167,7 @@ const expiresSoon = 14 * 24 * time.Hour
 func (f *Findings) addHosts(in membership.Inputs) {
 	for _, h := range in.View.Hosts {
 		if !h.Reachable {
-			f.silent = append(f.silent, h.Name)
+			f.undecided = append(f.undecided, ID{BackupFailed, h.Name}, ID{RenewalFailed, h.Name})
 			continue
 		}
 		if b := h.Facts.Backup; b != nil && b.Failed != "" {
@@ -198,6 +211,9 @@ func (f *Findings) addWaits(r Round, service membership.Service) {
 			text += ". " + shared.Others
 		}
 		addProblem(f, OwnerNeeded, string(refusal.Code), "a refusal waits for you: "+string(refusal.Code), text, next)
+		if repeatsK3sProblem(refusal.Code) {
+			f.cover(ID{OwnerNeeded, string(refusal.Code)}, ID{K3sCrashes, refusal.Subject}, ID{K3sWouldNotStart, refusal.Subject})
+		}
 	}
 }
 
@@ -206,21 +222,21 @@ const newsAge = time.Hour
 
 func (f *Findings) addNews(r Round) {
 	if done := r.Repaired; done != nil && r.Inputs.Now.Sub(done.At) < newsAge {
-		f.News = append(f.News, Notice{ID{DatabaseRepaired, keyAt("", done.At)}, "a full database was repaired", advice.From(done.String()),
-			advice.Textf("see what fills it: %s", advice.Run("suffrage db status"))})
+		f.News = append(f.News, newNotice(ID{DatabaseRepaired, keyAt("", done.At)}, "a full database was repaired", done.String(),
+			advice.Textf("see what fills it: %s", advice.Run("suffrage db status"))))
 	}
 	for _, e := range r.Recorded(r.Inputs.Now.Add(-newsAge)) {
 		i := slices.IndexFunc(r.Inputs.Operations, func(op membership.Operation) bool { return op.ID+"end" == e.Key })
 		switch {
 		case e.Kind == RolloutEnded && e.Warning:
-			f.News = append(f.News, Notice{e.ID, "a rollout stopped", membership.StoredAdvice(e.Text), advice.From(advice.Run("suffrage rollout status"))})
+			f.News = append(f.News, newNotice(e.ID, "a rollout stopped", membership.StoredAdvice(e.Text), advice.Run("suffrage rollout status")))
 		case e.Kind == OperationEnded && i >= 0 && (e.Warning || !r.Inputs.Operations[i].Change().Regrades()):
 			op := r.Inputs.Operations[i]
 			if op.Why != "" {
 				e.Text += ". Its reason: " + op.Why
 			}
-			f.News = append(f.News, Notice{e.ID, op.Title() + " " + string(op.Outcome), membership.StoredAdvice(e.Text),
-				advice.From(advice.Run("suffrage operations show %s", op.ID))})
+			f.News = append(f.News, newNotice(e.ID, op.Title()+" "+string(op.Outcome), membership.StoredAdvice(e.Text),
+				advice.Run("suffrage operations show %s", op.ID)))
 		}
 	}
 }

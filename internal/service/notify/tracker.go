@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"slices"
 	"time"
 
 	"suffrage/internal/base/advice"
@@ -32,6 +33,9 @@ var timing = map[event.Kind]struct{ lasts, absent int }{
 	event.OwnerNeeded:     {30, 10}, // the owner may be at work right now
 	event.BackupFailed:    {30, 10}, // longer than the agent's own retries
 	event.RenewalFailed:   {30, 10},
+
+	event.K3sCrashes:       {2, 5}, // after a lost quorum, and before a silent voter
+	event.K3sWouldNotStart: {5, 5}, // longer than an edit of K3s's settings
 }
 
 // quietFor is how long a problem must be absent before it is over. That grows eightfold each time the problem comes
@@ -49,7 +53,7 @@ type Tracker struct {
 
 // Take adds the messages of one round to the ledger. alone means that no other host answered.
 func (t *Tracker) Take(l *Ledger, f event.Findings, now time.Time, alone bool) {
-	t.open(l, f.Problems, now, alone)
+	t.open(l, f, now, alone)
 	t.close(l, f, now)
 	for _, n := range f.News[max(0, len(f.News)-maxEntries/4):] {
 		if l.find(n.ID) == nil {
@@ -68,9 +72,21 @@ func (t *Tracker) watch(problems []event.Notice, now time.Time) {
 	t.present = present
 }
 
-func (t *Tracker) open(l *Ledger, problems []event.Notice, now time.Time, alone bool) {
-	t.watch(problems, now)
-	for _, p := range problems {
+func (t *Tracker) open(l *Ledger, f event.Findings, now time.Time, alone bool) {
+	t.watch(f.Problems, now)
+
+	isKnown := func(id event.ID) bool {
+		e := l.find(id)
+		return e != nil && e.isOpen() && f.Shows(id)
+	}
+
+	for _, p := range f.Problems {
+		// A covered problem has to outlast its cover by its own time, because the two rarely end in the same round.
+		if slices.ContainsFunc(p.CoveredBy, isKnown) {
+			t.present[p.ID] = now
+			continue
+		}
+
 		since := t.present[p.ID]
 		old := l.find(p.ID)
 		if now.Sub(since) < t.Step.times(timing[p.Kind].lasts) || old != nil && old.isOpen() || l.countOpen() >= maxEntries/2 {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/host/secret"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
@@ -49,6 +50,8 @@ type host struct {
 	looks                  int
 	// former: it is a former server, and cannot read the news of the others.
 	former bool
+	// k3s are the problems that its agent reports.
+	k3s []fitness.K3sProblem
 }
 
 // newWorld gives h1, h2 and so on these URLs.
@@ -115,8 +118,9 @@ func (h *host) Look(context.Context) event.Findings {
 	for _, name := range voters {
 		runs := slices.Contains(running, name)
 		in.View.Members = append(in.View.Members, membership.Member{ID: name, Host: name, Responding: runs && len(running) > 1})
-		if h.reaches(h.hosts[name]) {
-			in.View.Hosts = append(in.View.Hosts, membership.Host{Name: name, EtcdRuns: &runs})
+		if other := h.hosts[name]; h.reaches(other) {
+			facts := fitness.Facts{K3sProblems: other.k3s}
+			in.View.Hosts = append(in.View.Hosts, membership.Host{Name: name, Reachable: true, EtcdRuns: &runs, Facts: facts})
 		}
 	}
 	findings := event.Round{Inputs: in}.Findings()
