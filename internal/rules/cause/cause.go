@@ -94,6 +94,9 @@ func (c Cause) IsHardware() bool {
 // IsOutage reports whether the cause takes a voter out of the quorum.
 func (c Cause) IsOutage() bool { return c == Restarts || c == Hangs || c == CutOff || c == Down }
 
+// Summary is one sentence with the host and the cause.
+func (c Cause) Summary(host string) string { return fmt.Sprintf(causes[c].summary, host) }
+
 // Find returns what is wrong, the most important finding first. It returns nothing for a healthy cluster.
 func Find(e Evidence) []Finding {
 	e.Voters = e.withoutFalsePauses()
@@ -139,7 +142,7 @@ func listFindings(all ...*Finding) (found []Finding) {
 
 // newFinding returns a finding with the usual summary and remedy of its cause. The evidence is whole sentences, or empty ones.
 func newFinding(host string, c Cause, delay Millis, evidence ...string) *Finding {
-	f := &Finding{Host: host, Cause: c, Summary: fmt.Sprintf(causes[c].summary, host), Evidence: joinSentences(evidence...), delay: delay}
+	f := &Finding{Host: host, Cause: c, Summary: c.Summary(host), Evidence: joinSentences(evidence...), delay: delay}
 	return f.withRemedy(usualRemedy(host, c))
 }
 

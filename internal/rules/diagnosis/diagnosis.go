@@ -47,19 +47,6 @@ func gatherEvidence(in membership.Inputs) cause.Evidence {
 	return e
 }
 
-// EvidenceOf returns what an agent's symptoms say about its own host. It needs no controller and no other host.
-func EvidenceOf(host string, s fitness.Symptoms) cause.Evidence {
-	v := voter{symptoms: s}
-	e := cause.Voter{
-		Name: host, Silent: s.Hung > 0, Restarts: s.Restarts, Leaderless: millis(s.Leaderless), Load: &s.Load,
-		Fsyncs: v.stalls(fitness.WALFsync), Commits: v.stalls(fitness.BackendCommit), Summary: &cause.Summary{Paused: s.Paused},
-	}
-	if longest := max(s.LongestPause, s.Hung); longest > 0 {
-		e.Pauses.Add(longest.Std(), 1)
-	}
-	return cause.Evidence{Period: millis(s.Span), Voters: []cause.Voter{e}}
-}
-
 // About returns the findings that name a host.
 func About(found []cause.Finding, host string) []cause.Finding {
 	return slices.DeleteFunc(slices.Clone(found), func(f cause.Finding) bool { return f.Host != host })

@@ -9,7 +9,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/daemon/page/pagetest"
-	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/distro"
 	"suffrage/internal/rules/event"
@@ -186,20 +185,6 @@ func TestFindingsQuoteWhatWasMeasured(t *testing.T) {
 	} {
 		if found := diagnosis.Find(fleetAfter(changes)); len(found) != 1 || found[0].Evidence != want {
 			t.Errorf("got %+v, want %q", found, want)
-		}
-	}
-}
-
-func TestOneAgentNamesItsOwnCause(t *testing.T) {
-	for want, s := range map[cause.Cause]fitness.Symptoms{
-		cause.Hangs:      {Hung: 9 * second},
-		cause.Restarts:   {Restarts: 1},
-		cause.CutOff:     {Leaderless: 30 * second},
-		cause.Memory:     {Load: fitness.Load{Memory: 0.6, SwapIns: 3000}},
-		cause.DiskStalls: {Stalls: []fitness.DiskStall{{Signal: fitness.WALFsync, Count: 1, Over: 8 * second}}},
-	} {
-		if found := cause.Find(diagnosis.EvidenceOf("h1", s)); len(found) != 1 || found[0].Cause != want {
-			t.Errorf("got %+v, want %s", found, want)
 		}
 	}
 }
