@@ -10,8 +10,10 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/host/journal"
 	"suffrage/internal/host/restarts"
 	"suffrage/internal/rules/distro"
+	"suffrage/internal/rules/incident"
 	"suffrage/membership/host"
 )
 
@@ -39,6 +41,8 @@ type Watcher struct {
 	Unit Unit
 	// Host is this host's name, Name that of the unit, and ConfigDir the folder of K3s's drop-ins.
 	Host, Name, ConfigDir string
+	// Journal is journal.Read, or nil in a container.
+	Journal func(context.Context, journal.Query) incident.Past
 
 	counter  restarts.Counter
 	read     time.Time   // when the counter was read
@@ -90,11 +94,7 @@ func (w *Watcher) isLooping() bool {
 func (w *Watcher) readLastError(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
-	unit, err := w.Unit.K3sUnit(ctx)
-	if err != nil {
-		return ""
-	}
-	settings, err := unit.Settings(w.ConfigDir)
+	settings, err := w.readSettings(ctx)
 	if err != nil {
 		return ""
 	}
@@ -103,4 +103,12 @@ func (w *Watcher) readLastError(ctx context.Context) string {
 		return ""
 	}
 	return settings.LastError(log)
+}
+
+func (w *Watcher) readSettings(ctx context.Context) (host.Settings, error) {
+	unit, err := w.Unit.K3sUnit(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return unit.Settings(w.ConfigDir)
 }

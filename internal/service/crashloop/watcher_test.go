@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/incident"
 	"suffrage/membership/host"
 )
 
@@ -85,5 +86,34 @@ func TestProblemQuotesK3sWithoutSecrets(t *testing.T) {
 		if got, err := w.Problems(t.Context()); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%s: got %+v, %v; want %+v", c.settings, got, err, want)
 		}
+	}
+}
+
+func TestExitIsExplainedWithoutSecrets(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config.yaml")
+	if err := os.WriteFile(file, []byte("token: hunter2"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	const noise = `time="2026-03-01T03:12:00Z" level=error msg="a pod is not found"`
+	const fatal = `time="2026-03-01T03:12:00Z" level=fatal msg="hunter2 is wrong"`
+	for log, want := range map[string]string{noise + "\n" + fatal: "[secret] is wrong", noise: "", "": ""} {
+		w := Watcher{Unit: &scriptedUnit{"1", log}, Name: "k3s.service", ConfigDir: file + ".d"}
+		if got := w.ExplainExit(t.Context(), time.Now().Add(-time.Minute)); got.Reason != want {
+			t.Errorf("%s: got %+v, want %q", log, got, want)
+		}
+	}
+}
+
+func TestNewestExitOfTheJournalCounts(t *testing.T) {
+	at := func(minute int64) time.Time { return time.Unix(60*minute, 0) }
+	past := incident.Past{Incidents: []incident.Incident{
+		{Kind: incident.NoLeader, Until: at(9)}, {Kind: incident.Exit, Until: at(7)}, {Kind: incident.Exit, Until: at(8)},
+	}}
+	if got := newestExit(past, at(5)); !got.Until.Equal(at(8)) {
+		t.Errorf("got %+v", got)
+	}
+	if got := newestExit(past, at(8)); got.Kind != "" {
+		t.Errorf("an old exit was taken: %+v", got)
 	}
 }

@@ -1,0 +1,55 @@
+package crashloop
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"suffrage/internal/host/journal"
+	"suffrage/internal/rules/incident"
+)
+
+// causeTime is how long before an exit the log can show its cause.
+const causeTime = 2 * time.Minute
+
+// ExplainExit returns what K3s's log says about its newest exit after a time, or the zero value. It may run beside Problems.
+func (w *Watcher) ExplainExit(ctx context.Context, since time.Time) incident.Incident {
+	limited, cancel := context.WithTimeout(ctx, logTimeout)
+	defer cancel()
+
+	settings, err := w.readSettings(limited)
+	if err != nil { // their secrets could not be removed
+		return incident.Incident{}
+	}
+	hide := func(reason string) string { return settings.LastError("level=fatal msg=" + strconv.Quote(reason)) }
+
+	if w.Journal != nil {
+		return newestExit(w.Journal(ctx, journal.Query{Unit: w.Name, Since: since.Add(-causeTime), Hide: hide}), since)
+	}
+
+	log, err := w.Unit.Log(limited, since)
+	if err != nil {
+		return incident.Incident{}
+	}
+
+	now := time.Now()
+	reader := incident.NewReader(incident.Options{Unit: w.Name, Now: now, Hide: hide})
+	for _, line := range strings.Split(log, "\n") {
+		reader.Add(now, line)
+	}
+
+	// A container keeps only the last errors, and not their times.
+	exit := newestExit(reader.Past(), since)
+	exit.Time, exit.Until = time.Time{}, time.Time{}
+	return exit
+}
+
+func newestExit(past incident.Past, since time.Time) (newest incident.Incident) {
+	for _, i := range past.Incidents {
+		if i.Kind == incident.Exit && i.Until.After(since) {
+			newest, since = i, i.Until
+		}
+	}
+	return newest
+}

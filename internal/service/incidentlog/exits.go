@@ -1,0 +1,134 @@
+package incidentlog
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"suffrage/internal/host/restarts"
+	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/incident"
+)
+
+const (
+	// countEvery is the number of looks from one question to a unit to the next. Each look asks while etcd has just vanished.
+	countEvery = 10
+	// lookBack is how far back an exit can be when it is counted.
+	lookBack = 90 * time.Second
+	// explainGap is the time between two reads of the log in a crash loop.
+	explainGap = 30 * time.Second
+	// unitTimeout limits a question to systemd.
+	unitTimeout = 5 * time.Second
+)
+
+// exitCauses can end K3s, the likeliest first. A disk or link that is only slow does not.
+var exitCauses = []cause.Cause{cause.DiskFull, cause.Memory, cause.DiskStalls, cause.CutOff, cause.NoQuorum, cause.Processor, cause.Hangs}
+
+// Unit is a unit that runs K3s or etcd.
+type Unit struct {
+	// Program is "K3s" or "etcd".
+	Program string
+	// Restarts counts only the automatic ones. So a stop or a restart by somebody's order is no exit.
+	Restarts restarts.Source
+	// Explain returns what the log says about the newest exit after a time, or the zero value. It may be nil.
+	Explain func(ctx context.Context, since time.Time) incident.Incident
+}
+
+// exitWatcher records the exits of K3s or etcd.
+type exitWatcher struct {
+	*Recorder
+	units    []Unit
+	counters []restarts.Counter
+	counted  time.Time
+	// logged is what the log has said, and explained is when.
+	logged    incident.Incident
+	explained time.Time
+	// vanished is when etcd last stopped listening.
+	vanished time.Time
+	listens  bool
+}
+
+func newExitWatcher(r *Recorder) *exitWatcher {
+	units := r.o.Units
+	if len(units) == 0 {
+		countStarts := func(context.Context) (int, bool, error) { return r.o.Host.Etcd().Restarts, true, nil }
+		units = []Unit{{Program: "etcd", Restarts: countStarts}}
+	}
+	return &exitWatcher{Recorder: r, units: units, counters: make([]restarts.Counter, len(units))}
+}
+
+func (w *exitWatcher) look(ctx context.Context) {
+	listens := w.o.Host.Etcd().Listens
+	if w.listens && !listens {
+		w.vanished = now()
+	}
+	w.listens = listens
+
+	if isRecent(w.counted, countEvery*w.step) && !isRecent(w.vanished, doubtTime) {
+		return
+	}
+	w.counted = now()
+
+	for i, u := range w.units {
+		if count := countExits(ctx, u, &w.counters[i]); count > 0 {
+			w.record(ctx, u, count)
+		}
+	}
+}
+
+// countExits returns those since the last answer. It keeps errors from the counter, because systemd may hang with the disk that
+// ends K3s.
+func countExits(ctx context.Context, u Unit, counter *restarts.Counter) int {
+	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
+	defer cancel()
+
+	total, active, err := u.Restarts(ctx)
+	if err != nil {
+		return 0
+	}
+	reading, _ := counter.Read(ctx, func(context.Context) (int, bool, error) { return total, active, nil }) //nolint:errcheck // there is none
+	return reading.New
+}
+
+func (w *exitWatcher) record(ctx context.Context, u Unit, count int) {
+	// systemd counts an exit only when it starts the unit again, some seconds later.
+	at, last := now(), w.moments()
+	if isRecent(w.vanished, lookBack) && w.vanished.After(last.exited) {
+		at = w.vanished
+	}
+
+	w.mu.Lock()
+	w.last.exited = now()
+	w.mu.Unlock()
+
+	if u.Explain != nil && !isRecent(w.explained, explainGap) {
+		w.logged, w.explained = u.Explain(ctx, now().Add(-lookBack)), now()
+		at = cmp.Or(w.logged.Until, at).UTC().Truncate(time.Millisecond)
+	}
+
+	logged := w.logged
+	hasJustWoken := at.Sub(last.woke).Abs() < exitReach
+	if hasJustWoken && logged.Cause == "" && !logged.HasOwnReason() {
+		logged = logged.AfterSleep()
+	}
+
+	e := exit{mayJoin: listPossibleCauses(logged), Incident: Incident{
+		From: at, To: at, Cause: cmp.Or(cause.Cause(logged.Cause), cause.Restarts), Summary: logged.DescribeExitOn(u.Program, w.o.Name),
+		Exits: &Exits{Program: u.Program, Count: count, First: at, Last: at, Error: logged.Reason},
+	}}
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.history.exits = append(w.history.exits, e)
+}
+
+// listPossibleCauses returns what the agent's own findings can add to the log.
+func listPossibleCauses(logged incident.Incident) []cause.Cause {
+	switch {
+	case cause.Cause(logged.Cause) == cause.NoQuorum: // the log cannot tell whether the others had one
+		return []cause.Cause{cause.CutOff}
+	case logged.Cause != "" || logged.HasOwnReason():
+		return nil
+	}
+	return exitCauses
+}
