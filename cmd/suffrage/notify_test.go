@@ -94,6 +94,11 @@ func TestFleetTellsItsOwner(t *testing.T) {
 		out, _, code := f.suffrage("h2", "status", "--exit-code")
 		return code == exitLost && strings.HasPrefix(out, "QUORUM LOST: ")
 	})
+	f.eventually("the survivor records the loss", func() bool {
+		out, _, _ := f.suffrage("h1", "explain", "h2")
+		said := strings.Join(strings.Fields(out), " ")
+		return strings.Contains(said, "h2 has no quorum. Its etcd had no leader. etcd did not run on h1 and h3.")
+	})
 	ledger := func(name string) string {
 		data, _ := os.ReadFile(filepath.Join(f.settings[name].Data, "agent", "notified.json"))
 		return string(data)

@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/owner/recovery"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/address"
+	"suffrage/internal/service/incidentlog"
 	"suffrage/internal/show/view"
 	"suffrage/internal/show/view/tui"
 	"suffrage/membership"
@@ -121,10 +122,14 @@ func statusExitCode(h fleet.Health) int {
 func newExplainCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "explain HOST",
-		Short: "Show all measurements of one host, with their limits",
+		Short: "Show one host's measurements, limits and past incidents",
 		Long: `Shows each measurement with its limit, how much room is left, and how long it has
 been so. It also shows whether the agent's probe or etcd's own metrics decided,
 and what ranks the host among the candidates.
+
+It lists the host's incidents of the last two days with their times and causes,
+such as a full disk, a lost quorum or an exit of K3s. That needs only the host's
+agent, and no etcd.
 
 The host's record follows: how long each signal was over its limit in the last
 two days, and when the host was absent. Agents up to d22dfe0 keep no record.
@@ -134,10 +139,20 @@ It changes nothing.`,
 		Args:              exactArgs("HOST"),
 		ValidArgsFunction: completeHosts,
 		RunE: func(c *cobra.Command, args []string) error {
-			return useState(c, func(f *fleet.Client, l fleet.State) error {
+			return useFleet(c, func(f *fleet.Client) error {
 				if err := f.CheckHosts(args[:1]); err != nil {
 					return err
 				}
+
+				incidents := make(chan map[string]incidentlog.Record, 1)
+				go func() { incidents <- f.Incidents(c.Context(), args[0]) }()
+
+				l, err := f.Inspect(c.Context())
+				if err != nil {
+					return err
+				}
+
+				l.Incidents = <-incidents
 				e := view.Explain(l, args[0])
 				return printResult(c, e, e.Print)
 			})

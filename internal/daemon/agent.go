@@ -69,6 +69,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger, extra ...Agent
 		Certificates: w.wireCertificates(),
 		Notify:       w.wireNotify(),
 		Calls:        w.wireCalls(),
+		Incidents:    agent.IncidentOptions{Policy: s.Policy(), Units: listIncidentUnits(s)},
 	}
 	w.wireAddress()
 	for _, wire := range append([]AgentPart{w.wireBackups, w.wireEndpoint}, extra...) {

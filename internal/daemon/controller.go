@@ -27,6 +27,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/rules/event"
+	"suffrage/internal/service/incidentlog"
 	"suffrage/internal/show/report"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
@@ -263,8 +264,9 @@ type pageSource struct {
 	round   *control.State // the newest one that was shown while it leads
 	ofRound fleet.State
 
-	ca     pageCache[*fleet.Authority]
-	former pageCache[fleet.FormerServers]
+	ca        pageCache[*fleet.Authority]
+	former    pageCache[fleet.FormerServers]
+	incidents pageCache[map[string]incidentlog.Record]
 }
 
 // Look is page.Source.
@@ -281,6 +283,7 @@ func (p *pageSource) Look(ctx context.Context) (fleet.State, error) {
 			former, _ := p.fleet.FormerServers(lasting, state) // a standby may not read pods
 			return former
 		})
+		l.Incidents = p.incidents.get(ctx, func() map[string]incidentlog.Record { return readIncidents(lasting, p.fleet, v) })
 	}
 	return l, err
 }

@@ -3,23 +3,48 @@ package daemon
 import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/journal"
 	"suffrage/internal/service/agent"
 	"suffrage/internal/service/crashloop"
+	"suffrage/internal/service/incidentlog"
 	"suffrage/membership/host"
 )
 
 // newCrashChecks returns a check for each of K3s's units.
 func newCrashChecks(s settings.Settings) (checks []agent.K3sCheck) {
+	for _, w := range newCrashWatchers(s) {
+		checks = append(checks, w.Problems)
+	}
+	return checks
+}
+
+// listIncidentUnits returns the units whose exits the agent records. It is empty if the agent knows of no unit that counts them.
+func listIncidentUnits(s settings.Settings) (units []incidentlog.Unit) {
+	if !host.SystemdUnit.MatchString(s.Agent.Unit) {
+		return nil
+	}
+	if !s.Distro().Embedded { // that agent may not read the journal
+		return []incidentlog.Unit{{Program: "etcd", Restarts: host.Systemd{Name: s.Agent.Unit}.Restarts}}
+	}
+
+	for _, w := range newCrashWatchers(s) {
+		units = append(units, incidentlog.Unit{Program: "K3s", Restarts: w.Unit.Restarts, Explain: w.ExplainExit})
+	}
+	return units
+}
+
+func newCrashWatchers(s settings.Settings) (watchers []*crashloop.Watcher) {
 	for _, name := range []string{s.Agent.Unit, s.K3s.AgentUnit} {
 		if !host.SystemdUnit.MatchString(name) {
 			continue
 		}
+
 		unit := host.Systemd{Name: name}
-		w := &crashloop.Watcher{Unit: unit, Host: s.Host, Name: name, ConfigDir: s.K3s.ConfigDir}
+		w := &crashloop.Watcher{Unit: unit, Journal: journal.Read, Host: s.Host, Name: name, ConfigDir: s.K3s.ConfigDir}
 		if container.Inside() {
-			w.Unit = container.Here.Unit(unit)
+			w.Unit, w.Journal = container.Here.Unit(unit), nil
 		}
-		checks = append(checks, w.Problems)
+		watchers = append(watchers, w)
 	}
-	return checks
+	return watchers
 }

@@ -11,6 +11,8 @@ import (
 	"suffrage/internal/daemon/page"
 	"suffrage/internal/fleet"
 	"suffrage/internal/host/tailnet"
+	"suffrage/internal/service/incidentlog"
+	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
@@ -57,6 +59,17 @@ func startWebUI(ctx context.Context, group *errgroup.Group, f *fleet.Client, o p
 		group.Go(func() error { return page.Serve(ctx, onTailnet, handler, o.Log) })
 	}
 	return nil
+}
+
+// readIncidents asks only the hosts that have answered in this round, so that the others delay nothing.
+func readIncidents(ctx context.Context, f *fleet.Client, v membership.View) map[string]incidentlog.Record {
+	var hosts []string
+	for _, h := range v.Hosts {
+		if h.Reachable {
+			hosts = append(hosts, h.Name)
+		}
+	}
+	return f.Incidents(ctx, hosts...)
 }
 
 const (

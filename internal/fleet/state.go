@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/host/container"
 	"suffrage/internal/rules/address"
+	"suffrage/internal/service/incidentlog"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -33,6 +34,8 @@ type State struct {
 	Authority *Authority
 	// FormerServers still run pods. Only the web UI sets them, because listing pods is expensive.
 	FormerServers FormerServers
+	// Incidents has the records of some hosts. Only explain and the web UI set it, because it takes a call to each.
+	Incidents map[string]incidentlog.Record
 	// OtherCluster is set if this cluster was replaced by a restore, or if the one that it replaced runs.
 	OtherCluster *OtherCluster
 	// Repaired is the newest unattended repair of a full database, or nil.

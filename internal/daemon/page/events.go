@@ -16,7 +16,7 @@ import (
 type Event struct {
 	At time.Time `json:"at"`
 	// Kind is "decision", "destination", "verdict", "operation", "step", "mark", "pause",
-	// "membership", "maintenance", "rollout" or "controller".
+	// "membership", "maintenance", "rollout", "controller" or "incident".
 	Kind string `json:"kind"`
 	Host string `json:"host,omitempty"`
 	Text string `json:"text"`
@@ -45,6 +45,11 @@ func eventsOf(l fleet.State, seen []event.Event) []Event {
 	}
 	if c := l.Controller; c != nil && !c.Since.IsZero() {
 		out = append(out, Event{c.Since, "controller", c.Host, "its controller was elected"})
+	}
+	for _, h := range l.Inputs.View.Hosts {
+		for _, i := range l.Incidents[h.Name].List {
+			out = append(out, Event{i.From, "incident", h.Name, i.Describe()})
+		}
 	}
 	slices.Reverse(out)
 	slices.SortStableFunc(out, func(a, b Event) int { return b.At.Compare(a.At) })

@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/daemon/page"
 	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/internal/fleet"
+	"suffrage/internal/service/incidentlog"
 	"suffrage/membership"
 )
 
@@ -40,4 +41,29 @@ func TestShowsMaintenanceAndRollout(t *testing.T) {
 	r := membership.NewRollout(l.Inputs, membership.Rollout{Work: membership.RebootHost, By: "anna"})
 	l.Rollout = new(r.Done(membership.RolloutStep{Do: membership.MoveBegin, Host: "h4"}, l.Inputs.Now, "", true))
 	showsOnce("<b>h2</b> in maintenance until", "<b>h2</b> maintenance ended", ">rollout reboot begun, by anna", "is running at h4: 0 of 5 hosts done")
+}
+
+func TestShowsIncidents(t *testing.T) {
+	now := time.Now().UTC()
+	l := pagetest.Fleet{}.Look(now)
+	exits := &incidentlog.Exits{Program: "K3s", Count: 1, First: now, Last: now, Error: "<b>no space</b>"}
+	l.Incidents = map[string]incidentlog.Record{"h1": {}, "h2": {List: []incidentlog.Incident{
+		{From: now.Add(-time.Hour), To: now, Cause: "disk-full", Summary: "The disk is full.", Evidence: "Nothing is free.", Exits: exits},
+	}}}
+	handler := page.New(page.Options{Source: fixedSource{&l}, History: &page.History{}, Host: "h1", Log: slog.New(slog.DiscardHandler)})
+
+	for path, want := range map[string]string{
+		"/":            "<b>h2</b> The disk is full.",
+		"/events":      "&lt;b&gt;no space",
+		"/hosts/h1":    "No incident in the last two days.",
+		"/hosts/h2":    "&lt;b&gt;no space",
+		"/v1/fleet":    `"kind": "incident"`,
+		"/v1/hosts/h2": `"cause": "disk-full"`,
+	} {
+		w := httptest.NewRecorder()
+		handler.ServeHTTP(w, httptest.NewRequest("GET", "http://localhost"+path, nil))
+		if !strings.Contains(w.Body.String(), want) {
+			t.Errorf("%s: status %d without %q", path, w.Code, want)
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
+	"suffrage/internal/service/incidentlog"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
@@ -24,6 +25,8 @@ type HostModel struct {
 	// State is the verdict, or "down" if its voter does not answer, or else "crashing" if its K3s keeps crashing,
 	// or "no-k3s" if its K3s was uninstalled.
 	State string `json:"state"`
+	// Incidents is what its agent remembers of the last two days. It is absent until the agent has been asked.
+	Incidents *incidentlog.Record `json:"incidents,omitempty"`
 	// Windows are those that can make the host unfit, then the others.
 	Windows []Window `json:"windows"`
 }
@@ -64,7 +67,7 @@ func HostOf(l fleet.State, name string, now time.Time) (HostModel, error) {
 	}
 	row := view.NewHostStatus(l, membership.ServiceOf(l.Inputs), h)
 	m := HostModel{Version: ModelVersion, At: l.Inputs.Now, AgeSeconds: max(0, now.Sub(l.Inputs.Now).Seconds()), Host: h,
-		Role: row.Role, Mark: markOf(l, h), Verdict: row.Verdict, State: row.State, Windows: []Window{}}
+		Role: row.Role, Mark: markOf(l, h), Verdict: row.Verdict, State: row.State, Incidents: l.IncidentsOf(name), Windows: []Window{}}
 	type key struct {
 		signal fitness.Signal
 		peer   string

@@ -175,4 +175,5 @@ components:
         mark: {type: string}
         verdict: {type: object}
         state: {type: string}
+        incidents: {type: object}
         windows: {type: array, items: {type: object}}

@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/host/disk"
+	"suffrage/internal/service/incidentlog"
 	"suffrage/internal/service/symptoms"
 	"suffrage/probes"
 )
@@ -44,6 +45,7 @@ type Agent struct {
 	stability *probes.Stability
 	member    *memberWatcher
 	symptoms  *symptoms.Watcher
+	incidents *incidentlog.Recorder
 	orders    *orderRunner
 	calls     callCounts
 	reports   reportCompressor
@@ -107,6 +109,7 @@ func New(o Options) (*Agent, error) {
 	a.pace = a.store.sampler.Start(a.store.now, newPace(o.Config))
 	a.schedule = &schedule{slot: a.pace.Round / slots}
 	a.setUpProbes()
+	a.incidents = a.newIncidentRecorder()
 	a.orders = &orderRunner{
 		hostName: o.Host, server: o.Etcd.Server, reboot: o.Maintenance.Reboot, program: o.Maintenance.Run,
 		instance: a.instance, now: bootClock(), log: o.Log,
@@ -146,8 +149,11 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.serverWorker != nil { // the first round would read it only after some seconds
 		a.triggerWorkers(0, a.serverWorker)
 	}
+	var saving sync.WaitGroup
+	saving.Go(func() { a.file.keepSaving(ctx) })
+	saving.Go(func() { a.incidents.Run(ctx) })
 	saved := make(chan struct{})
-	go func() { a.file.keepSaving(ctx); close(saved) }()
+	go func() { saving.Wait(); close(saved) }()
 	waitForOrders := a.orders.acceptOrders(ctx)
 	group.Go(func() error { return a.serveAPI(ctx) })
 	group.Go(func() error { return a.serveMetrics(ctx) })

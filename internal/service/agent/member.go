@@ -43,6 +43,9 @@ type memberWatcher struct {
 	// configuredElection is the election timeout from K3s's etcd-arg, or 0. K3s's metrics lack it.
 	configuredElection atomic.Int64
 
+	// leaderless is true if the newest page showed no leader.
+	leaderless atomic.Bool
+
 	// last is when the member started and when it last answered. Unlike started, it outlasts a long
 	// outage.
 	last struct{ started, seen int64 }
@@ -77,6 +80,7 @@ func (m *memberWatcher) scrape(ctx context.Context) error {
 		m.recordDiskBounds(got, now)
 	}
 	m.symptoms.AddMetrics(got)
+	m.leaderless.Store(got.Leaderless)
 	return nil
 }
 

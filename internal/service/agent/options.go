@@ -10,6 +10,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/host/disk"
+	"suffrage/internal/service/incidentlog"
 	"suffrage/membership"
 	"suffrage/membership/host"
 	"suffrage/probes"
@@ -41,6 +42,7 @@ type Options struct {
 	Certificates CertificateOptions
 	Notify       NotifyOptions
 	Calls        CallOptions
+	Incidents    IncidentOptions
 	// Settings follows this host's settings.
 	Settings Settings
 	// Backups sends this host's bundles, and keeps those of others.
@@ -128,6 +130,14 @@ type NotifyOptions struct {
 	LacksURL func() bool
 	// Heartbeat sends one for a controller that cannot. It reports whether this host has a URL for that.
 	Heartbeat func(context.Context) (hasURL bool, err error)
+}
+
+// IncidentOptions serve the record of this host's incidents.
+type IncidentOptions struct {
+	// Policy has the limits. Zero means the defaults.
+	Policy membership.Policy
+	// Units run K3s or etcd on this host.
+	Units []incidentlog.Unit
 }
 
 // CallOptions answer the calls of other hosts. Each may be empty.

@@ -28,6 +28,8 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc("GET /v1/order", a.requireHost(a.serveLastOrder))
 	mux.HandleFunc("POST /v1/order", a.serveOrder)
 	mux.HandleFunc("GET /v1/standing", a.requireHost(a.serveStanding))
+	mux.HandleFunc("GET /v1/incidents", a.requireHost(a.serveIncidents))
+	mux.HandleFunc("GET /v1/leader", a.requireHost(a.serveLeader))
 	mux.HandleFunc("GET /v1/ran", a.requireHost(a.serveRan))
 	mux.HandleFunc("POST /v1/delegate/{verb}", a.serveCall)
 	mux.HandleFunc("GET /v1/k3s-settings", a.serveK3sBundle)

@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/diagnosis"
+	"suffrage/internal/service/incidentlog"
 	"suffrage/membership"
 )
 
@@ -31,6 +32,8 @@ type Explanation struct {
 	ByOthers []fitness.Reading `json:"by_others"`
 	// Findings are the causes of its trouble, if it votes.
 	Findings []cause.Finding `json:"findings,omitempty"`
+	// Incidents is what its agent remembers of the last two days. It is absent in a fleet without agents.
+	Incidents *incidentlog.Record `json:"incidents,omitempty"`
 	// Downtime is why it is in maintenance.
 	Downtime *membership.Downtime `json:"downtime,omitempty"`
 	// Window is the length of one window of a record.
@@ -49,6 +52,7 @@ func Explain(l fleet.State, host string) Explanation {
 	e.Host, _ = l.Inputs.View.HostNamed(host)
 	e.Downtime = l.Inputs.DowntimeOf(host)
 	e.Findings = diagnosis.About(diagnosis.Find(l.Inputs), host)
+	e.Incidents = l.IncidentsOf(host)
 	e.markUnknown = l.Inputs.View.Error != ""
 	e.leads = endpointRoute(e.Host.Facts.Endpoint, l.Inputs.View)
 	row := NewHostStatus(l, membership.ServiceOf(l.Inputs), e.Host)
@@ -65,7 +69,7 @@ func Explain(l fleet.State, host string) Explanation {
 	return e
 }
 
-// Print writes the verdict and its cause, and then the host's measurements, record and facts.
+// Print writes the verdict and its cause, and then the host's incidents, measurements, record and facts.
 func (e Explanation) Print(w io.Writer) {
 	mark := e.Host.Mark.Word()
 	if e.markUnknown {
@@ -99,6 +103,10 @@ func (e Explanation) Print(w io.Writer) {
 	}
 	if e.slowest.Hosts != nil {
 		fmt.Fprintln(w, wrapOn(w, e.slowest.String(), ""))
+	}
+	if e.Incidents != nil {
+		fmt.Fprintln(w)
+		printIncidents(w, e.Incidents)
 	}
 	if shown := e.visibleReadings(); len(shown) > 0 {
 		fmt.Fprintln(w)

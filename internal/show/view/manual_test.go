@@ -57,6 +57,7 @@ func manualScreens() map[string]func(io.Writer) {
 		"best":       status(look(best)),
 		"refusal":    status(look(pagetest.Fleet{Hosts: 4, Slow: "h3", Delay: 0.6}, unmarkedStandby)),
 		"explain":    Explain(look(pagetest.Fleet{Hosts: 4}), "h4").Print,
+		"incidents":  func(w io.Writer) { printIncidents(w, lastNight()) },
 		"preview":    func(w io.Writer) { PrintActivePreview(w, look(laptops).Inputs, membership.PlaceBest) },
 	}
 }
