@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// timeLimit ends the reading of a large journal, or of one on a disk that hangs.
-	timeLimit = 20 * time.Second
+	// timeLimit ends the reading of a large journal, or of one on a disk that hangs. observe measures for a little longer.
+	timeLimit = 40 * time.Second
 	// lowPriority lets a struggling K3s go first, and keeps the reading out of a measurement beside it.
 	lowPriority = 10
 	// maxComplaint limits what is kept of journalctl's own errors, in bytes.
