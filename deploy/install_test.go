@@ -1,6 +1,8 @@
 package deploy
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -39,5 +41,40 @@ func TestInstallWithAnyPrefix(t *testing.T) {
 		if told := strings.Contains(string(out), "PREFIX=/usr/local"); told != (destination == "") {
 			t.Errorf("with DESTDIR=%s it says: %s", destination, out)
 		}
+	}
+}
+
+// A file that gets its name before it is synced can be empty after a power cut.
+func TestInstallSyncsBeforeItRenames(t *testing.T) {
+	dir := t.TempDir()
+	program, prefix, log := filepath.Join(dir, "program"), filepath.Join(dir, "prefix"), filepath.Join(dir, "log")
+	mv, err := exec.LookPath("mv")
+	err = errors.Join(err,
+		os.WriteFile(program, []byte(standIn), 0o755),
+		os.WriteFile(filepath.Join(dir, "sync"), []byte("#!/bin/sh\necho sync \"$@\" >>\"$LOG\"\n"), 0o755),
+		os.WriteFile(filepath.Join(dir, "mv"), []byte("#!/bin/sh\necho mv \"$@\" >>\"$LOG\"\nexec "+mv+" \"$@\"\n"), 0o755))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	install := exec.Command("package/install.sh", program)
+	install.Env = append(os.Environ(), "PREFIX="+prefix, "DESTDIR=", "RUN=", "LOG="+log, "PATH="+dir+":"+os.Getenv("PATH"))
+	if out, err := install.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+
+	calls, readErr := os.ReadFile(log)
+	files, globErr := filepath.Glob(prefix + "/lib/*/*/suffrage-*")
+	if err := errors.Join(readErr, globErr); err != nil || len(files) == 0 {
+		t.Fatalf("%d units: %v", len(files), err)
+	}
+	for _, file := range append(files, prefix+"/bin/suffrage", prefix+"/lib/sysusers.d/suffrage.conf") {
+		beside := filepath.Join(filepath.Dir(file), "."+filepath.Base(file)+".new")
+		if !strings.Contains(string(calls), fmt.Sprintf("sync %s\nmv -f %[1]s %s\n", beside, file)) {
+			t.Errorf("%s is not synced before it gets its name", file)
+		}
+	}
+	if !strings.HasSuffix(string(calls), "sync -f "+prefix+"\n") {
+		t.Errorf("the last call does not sync the new names:\n%s", calls)
 	}
 }

@@ -54,6 +54,11 @@ if [ ! -e /etc/suffrage ]; then
 fi
 [ -e /etc/suffrage-run ] || install -d -m 0755 /etc/suffrage-run # for suffrage rollout run
 
+# A power cut must lose neither the files nor the user. rpm does not sync by default, nor dpkg what this script has changed.
+for dir in /etc /usr /usr/local; do
+	[ ! -d $dir ] || sync -f $dir
+done
+
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 # An agent does not start if the drop-ins of an older version lack a line that it needs.

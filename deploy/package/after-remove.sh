@@ -20,6 +20,10 @@ if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 for dir in /etc/suffrage /etc/suffrage-run /var/lib/suffrage /var/lib/suffrage-procedure; do
 	[ ! -d $dir ] || rmdir $dir 2>/dev/null || echo "suffrage: $dir stays, with what is in it"
 done
+# A power cut must not bring back the links that started the services.
+for dir in /etc /usr /usr/local; do
+	[ ! -d $dir ] || sync -f $dir
+done
 if grep -qs '"k3s_released"' /var/lib/suffrage-standby/manifest.json; then
 	echo "suffrage: K3s keeps its present role. This host is still in its fleet. To take it out, install the package again, and run: sudo suffrage leave"
 elif [ -e /var/lib/suffrage-standby/manifest.json ]; then

@@ -29,21 +29,29 @@ fi
 share=$DESTDIR$PREFIX/share units=$DESTDIR$PREFIX/lib/systemd/system rules=/usr/share/polkit-1/rules.d
 [ "$PREFIX" = /usr ] || rules=/etc/polkit-1/rules.d # an older polkit does not read /usr/local
 
-install -D -m 0755 "$program" "$DESTDIR$PREFIX/bin/suffrage.new"
-mv -f "$DESTDIR$PREFIX/bin/suffrage.new" "$DESTDIR$PREFIX/bin/suffrage" # at once, also while it runs
+# replace MODE FILE: replaces a file with standard input. After a power cut there is the old file or the
+# new one, and never an empty one: systemd takes an empty unit for a masked one.
+replace() {
+	new=${2%/*}/.${2##*/}.new
+	install -D -m "$1" /dev/null "$new"
+	cat >"$new"
+	[ -n "$DESTDIR" ] || sync "$new"
+	mv -f "$new" "$2"
+}
+
+replace 0755 "$DESTDIR$PREFIX/bin/suffrage" <"$program"
 
 systemd=$here/systemd # as in the .tar.gz
 [ -d "$systemd" ] || systemd=$here/../systemd
 escaped=$(printf %s "$PREFIX" | sed 's/[&|\\]/\\&/g')
 for unit in "$systemd"/suffrage-*; do
-	install -D -m 0644 "$unit" "$units/${unit##*/}"
-	sed -i "s|/usr/local/bin/suffrage|$escaped/bin/suffrage|" "$units/${unit##*/}"
+	text=$(sed "s|/usr/local/bin/suffrage|$escaped/bin/suffrage|" "$unit") # a pipe would hide an error of sed
+	printf '%s\n' "$text" | replace 0644 "$units/${unit##*/}"
 done
-install -D -m 0644 "$here/suffrage.sysusers" "$DESTDIR$PREFIX/lib/sysusers.d/suffrage.conf"
+replace 0644 "$DESTDIR$PREFIX/lib/sysusers.d/suffrage.conf" <"$here/suffrage.sysusers"
 if [ -n "$system$DESTDIR" ]; then
-	install -D -m 0644 "$here/needrestart.conf" "$DESTDIR/etc/needrestart/conf.d/suffrage.conf" # it reads only /etc
-	[ -d "$DESTDIR$rules" ] || install -d "$DESTDIR$rules" # distributions keep it private
-	install -m 0644 "$systemd/suffrage.rules" "$DESTDIR$rules/50-suffrage.rules"
+	replace 0644 "$DESTDIR/etc/needrestart/conf.d/suffrage.conf" <"$here/needrestart.conf" # it reads only /etc
+	replace 0644 "$DESTDIR$rules/50-suffrage.rules" <"$systemd/suffrage.rules"
 fi
 
 rm -f "$share"/man/man1/suffrage*.1* "$share"/man/man5/suffrage.yaml.5*
@@ -69,6 +77,7 @@ completion zsh zsh/site-functions/_suffrage
 completion fish fish/vendor_completions.d/suffrage.fish
 
 [ -z "$DESTDIR" ] || exit 0
-[ -z "$system" ] || exec "$here/after-install.sh" make
+[ -z "$system" ] || exec "$here/after-install.sh" make # it syncs all that is written
+sync -f "$PREFIX"
 echo "Installed $PREFIX/bin/suffrage and its manual."
 echo "The services do not run from there. On a fleet's host, use PREFIX=/usr/local."
