@@ -50,33 +50,24 @@ or not root.`,
 			if err != nil {
 				return err
 			}
-			var keys view.BundleKeys
-			public := ""
 			if fresh {
-				if keys.Private, public, err = bundle.NewKey(); err != nil {
-					return err
-				}
-				add = append(add, public)
+				return addNewKey(c, s, add, remove)
 			}
+
 			all, err := backupfile.ChangeRecipients(s, add, remove)
 			if err != nil {
 				return err
 			}
-			keys.Public = append([]string{}, all...) // never null
+			keys := view.BundleKeys{Public: append([]string{}, all...)} // never null
 			return printResult(c, keys, func(w io.Writer) {
 				if len(remove) > 0 {
 					defer noteOtherKeys(c, s, len(all) > 0)
 				}
-				switch {
-				case fresh:
-					fmt.Fprintf(w, "# public key: %s\n%s\n", public, keys.Private)
-					fmt.Fprintf(c.ErrOrStderr(), "Store this private key outside the fleet. %s keeps only the public one,\nand from now on sends each scheduled snapshot to another host.\nNext: %s\n",
-						s.Host, advice.Sudo("suffrage snapshot save --bundle FILE"))
-				case len(all) == 0:
+				if len(all) == 0 {
 					fmt.Fprintf(w, "%s has no key. To make one: %s\n", s.Host, advice.Sudo("suffrage snapshot key --new"))
-				default:
-					fmt.Fprintln(w, strings.Join(all, "\n"))
+					return
 				}
+				fmt.Fprintln(w, strings.Join(all, "\n"))
 			})
 		},
 	}
@@ -84,6 +75,43 @@ or not root.`,
 	c.Flags().StringSliceVar(&add, "add", nil, "public key to add")
 	c.Flags().StringSliceVar(&remove, "remove", nil, "public key to remove")
 	return c
+}
+
+// addNewKey makes a key pair. It delivers the private key before it stores the public one. Otherwise a full disk or a
+// power cut would leave backups that nobody can open.
+func addNewKey(c *cobra.Command, s settings.Settings, add, remove []string) error {
+	private, public, err := bundle.NewKey()
+	if err != nil {
+		return err
+	}
+	add = append(add, public)
+	all, err := backupfile.PlanRecipients(s, add, remove)
+	if err != nil {
+		return err
+	}
+
+	err = printResultf(c, view.BundleKeys{Private: private, Public: all}, "# public key: %s\n%s\n", public, private)
+	if err == nil {
+		err = syncAnswer(c)
+	}
+	if err != nil {
+		return fmt.Errorf("%s has no new key: %w; send the output to another place", s.Host, err)
+	}
+
+	if _, err := backupfile.ChangeRecipients(s, add, remove); err != nil {
+		return fmt.Errorf("%s does not use the printed key: %w", s.Host, err)
+	}
+	if wantsJSON(c) {
+		return nil
+	}
+
+	fmt.Fprintf(c.ErrOrStderr(), "Store this private key outside the fleet. %s keeps only the public one,\n"+
+		"and from now on sends each scheduled snapshot to another host.\nNext: %s\n",
+		s.Host, advice.Sudo("suffrage snapshot save --bundle FILE"))
+	if len(remove) > 0 {
+		noteOtherKeys(c, s, true)
+	}
+	return nil
 }
 
 // noteOtherKeys says where a removed key may still be in use. It writes to stderr, because scripts read the keys

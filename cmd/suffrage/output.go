@@ -81,6 +81,38 @@ func (c *safeWriter) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
+// syncAnswer returns the error of an earlier write to standard output. If that is a file, it returns when the file is on
+// the disk. It cannot reach a file behind a pipe.
+func syncAnswer(c *cobra.Command) error {
+	answer, isSafe := c.OutOrStdout().(*safeWriter)
+	if !isSafe {
+		return nil
+	}
+	if answer.err != nil {
+		return answer.err
+	}
+
+	file, isFile := answer.Writer.(syncableFile)
+	if !isFile {
+		return nil
+	}
+	if info, err := file.Stat(); err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+
+	// The shell has just made the file. ext4, xfs and btrfs store the name of a new file with its content.
+	if err := file.Sync(); err != nil {
+		return fmt.Errorf("the answer could not be written: %w", err)
+	}
+	return nil
+}
+
+// syncableFile is what syncAnswer needs of an os.File.
+type syncableFile interface {
+	Stat() (os.FileInfo, error)
+	Sync() error
+}
+
 // printNote ends the output of a command that has printed a command for another host.
 func printNote(answer, errs *safeWriter) {
 	errs.mu.Lock()

@@ -31,6 +31,15 @@ func recipientsFile(s settings.Settings) string { return machine.InheritFiles(s)
 
 // ChangeRecipients adds and removes public keys for this host's bundles, and returns all of them.
 func ChangeRecipients(s settings.Settings, add, remove []string) (bundle.Recipients, error) {
+	keys, err := PlanRecipients(s, add, remove)
+	if err != nil || len(add)+len(remove) == 0 {
+		return keys, err
+	}
+	return keys, keys.Save(machine.InheritFiles(s).OwnRecipients())
+}
+
+// PlanRecipients returns what ChangeRecipients would, and changes nothing.
+func PlanRecipients(s settings.Settings, add, remove []string) (bundle.Recipients, error) {
 	files := machine.InheritFiles(s)
 	// Root may list the agent's file. It encrypts for those keys only after it has made the file its own.
 	if keys, err := files.InheritedRecipients(); len(add)+len(remove) == 0 && (err != nil || len(keys) > 0) {
@@ -49,8 +58,7 @@ func ChangeRecipients(s settings.Settings, add, remove []string) (bundle.Recipie
 		}
 	}
 	keys = slices.DeleteFunc(append(keys, add...), func(key string) bool { return slices.Contains(remove, key) })
-	keys = slices.Compact(slices.Sorted(slices.Values(keys)))
-	return keys, keys.Save(files.OwnRecipients())
+	return slices.Compact(slices.Sorted(slices.Values(keys))), nil
 }
 
 // BundleWriter has all of a bundle but the snapshot.
