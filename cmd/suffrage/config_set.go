@@ -161,6 +161,9 @@ func changeSettings(c *cobra.Command, change settings.Change) error {
 	}
 	if local {
 		done, err := hostconfig.ChangeLocal(c.Context(), configPath(c), change, progressOf(c))
+		if err == nil {
+			err = syncHost(c)
+		}
 		if err != nil {
 			done.PrintLocal(c.ErrOrStderr())
 			return err

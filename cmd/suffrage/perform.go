@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/event"
 	"suffrage/internal/show/view"
@@ -335,10 +336,22 @@ func performSteps[R any](c *cobra.Command, f *fleet.Client, a action.Action[R], 
 		defer c.SetContext(c.Context())
 		c.SetContext(locked)
 	}
+	formerDirs := unfinished.HostDirs(configPath(c)) // leave removes the settings
 	result, err := perform(c, f, a)
 	if err != nil {
 		unfinished.JournalAt(configPath(c)).RemoveObsolete(err)
 		return err
 	}
-	return show(result)
+
+	// Show the result even if the disk fails. It may have a code or a next step.
+	syncErr := syncHost(c, formerDirs...)
+	return errors.Join(show(result), syncErr)
+}
+
+// syncHost returns when the changes of a root command are on the disk. It does nothing in a dry run.
+func syncHost(c *cobra.Command, moreDirs ...string) error {
+	if wantsDryRun(c) {
+		return nil
+	}
+	return machine.Sync(append(unfinished.HostDirs(configPath(c)), moreDirs...)...)
 }

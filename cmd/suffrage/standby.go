@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -209,6 +210,9 @@ reason; 2 wrong arguments or settings.`,
 					did = append(did, more...)
 				}
 			}
+			if len(did) > 0 {
+				err = cmp.Or(err, syncHost(c))
+			}
 			out := view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}
 			if err == nil && !dry {
 				out.Lacks = slices.DeleteFunc(h.Check(c.Context()), func(k standby.Check) bool { return k.State == standby.OK })
@@ -257,12 +261,12 @@ with the reason; 2 wrong arguments or settings.`,
 			}
 			if forPackage {
 				did, err := h.ReleaseK3s(c.Context(), dry)
-				return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, err)
+				return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, cmp.Or(err, syncHost(c)))
 			}
 
 			defer noteSlow(c, "Checking whether this host is a member, and restoring what was there")()
 			did, err := h.Remove(c.Context(), dry, func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) })
-			return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, err)
+			return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, cmp.Or(err, syncHost(c)))
 		}),
 	}
 	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would be done")

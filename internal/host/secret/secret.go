@@ -174,7 +174,7 @@ func Change(dir string, values map[string]string, gid int) (changed bool, err er
 		if old == nil {
 			return false, nil
 		}
-		return true, os.Remove(path)
+		return true, durable.Remove(path)
 	}
 	data, err := yaml.Marshal(all)
 	if _, ok := parse(data); err != nil || !ok {

@@ -4,8 +4,11 @@ package services
 
 import (
 	"context"
+	"errors"
 	"os"
+	"path/filepath"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/host/container"
 	"suffrage/membership/host"
 )
@@ -53,7 +56,17 @@ func (systemd) ActiveServices(ctx context.Context) ([]string, error) {
 func (systemd) Reload(ctx context.Context) error { return host.Systemd{Name: "all units"}.Reload(ctx) }
 
 func (systemd) Enable(ctx context.Context, unit string, on bool) error {
-	return host.Systemd{Name: unit}.Enable(ctx, on)
+	if err := (host.Systemd{Name: unit}).Enable(ctx, on); err != nil {
+		return err
+	}
+	return syncLinks()
+}
+
+// syncLinks makes the links that start units at a boot outlast a power cut. systemd does not sync them.
+func syncLinks() error {
+	const linksDir = "/etc/systemd/system"
+	dirs, err := filepath.Glob(linksDir + "/*.wants")
+	return errors.Join(err, durable.SyncExisting(append(dirs, linksDir)...))
 }
 
 func (systemd) Do(ctx context.Context, job Job) error {

@@ -84,6 +84,16 @@ func WriteJSON(path string, v any) error {
 	return durable.WriteFile(path, data, 0o600)
 }
 
+// Sync returns when all that a root command has changed in these directories is on the disk. Call it before the command
+// reports success. A command syncs the files that it writes, but not every owner or removal, nor what K3s writes for it.
+func Sync(dirs ...string) error {
+	if err := durable.SyncFilesystems(dirs...); err != nil {
+		return advice.Errorf("this host is changed, but a power cut could undo that: %w\n  → To see what is wrong with the disk: %s",
+			err, advice.Sudo("journalctl -k"))
+	}
+	return nil
+}
+
 func ownerOf(info os.FileInfo) (uid, gid int) {
 	st := info.Sys().(*syscall.Stat_t)
 	return int(st.Uid), int(st.Gid)
@@ -96,7 +106,7 @@ func CopyOwner(file, as string) error {
 		return err
 	}
 	uid, gid := ownerOf(info)
-	return os.Lchown(file, uid, gid)
+	return errors.Join(os.Lchown(file, uid, gid), durable.SyncFilesystems(file))
 }
 
 // ChownTree changes the owner of a directory and of all below it. It follows no link out of dir.

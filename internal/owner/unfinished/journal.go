@@ -28,6 +28,15 @@ func Journal(s settings.Settings) procedure.Journal {
 // JournalAt is Journal for a settings file.
 func JournalAt(path string) procedure.Journal { return Journal(readOrDefault(path)) }
 
+// HostDirs returns the directories in which root commands change a host, by its settings file.
+func HostDirs(path string) []string {
+	s := readOrDefault(path)
+	return []string{
+		"/etc", "/usr/local/lib", "/var/lib",
+		filepath.Dir(path), s.Dir, s.Data, filepath.Dir(s.Data), s.Member.DataDir, s.K3s.ConfigDir, s.K3s.DataDir,
+	}
+}
+
 func readOrDefault(path string) settings.Settings {
 	s, err := settings.Read(path)
 	if err != nil { // a fresh host gets its settings only in one of the steps

@@ -121,7 +121,7 @@ func (h *Heir) step(ctx context.Context) error {
 		}
 		h.Log.Warn("some voters gave no backup keys, bucket and notification URLs; if this host lacks them, set them here", "err", err)
 	}
-	return os.Remove(marker)
+	return durable.Remove(marker)
 }
 
 // hasVote also notes the voters that it sees while this host joins. One of them may be removed soon after.

@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/host/secret"
 )
 
@@ -98,7 +99,7 @@ func (f Files) HeartbeatURL() (secret.Value, error) {
 func (f Files) ForgetHeartbeatURL() (had bool, err error) { return f.forget(heartbeatFile) }
 
 func (f Files) forget(name string) (had bool, err error) {
-	err = os.Remove(filepath.Join(f.Kept, name))
+	err = durable.Remove(filepath.Join(f.Kept, name))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
