@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	etcdversion "go.etcd.io/etcd/api/v3/version"
@@ -153,9 +154,9 @@ func (w *agentWiring) wireMaintenance() agent.MaintenanceOptions {
 	sleep := &power.Watcher{Event: power.Sleep, Why: why, Log: w.log}
 	for _, watcher := range []*power.Watcher{shutdown, sleep} {
 		w.addTask(func(ctx context.Context) {
-			watcher.Run(ctx, func() {
+			watcher.Run(ctx, func(within time.Duration) {
 				if len(s.Etcd.Endpoints) > 0 && !s.LacksEtcdCertificates() {
-					action.HandOverLeader(ctx, s.Path, w.log)
+					action.HandOverLeaderWithin(ctx, s.Path, within, w.log)
 				}
 			})
 		})

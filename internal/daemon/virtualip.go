@@ -133,7 +133,7 @@ func holdVirtualIP(ctx context.Context, s settings.Settings, client *clientv3.Cl
 		Target:  target,
 		Log:     log,
 	})
-	go sleep.Run(ctx, func() { holder.HandOver(ctx) })
+	go sleep.Run(ctx, func(time.Duration) { holder.HandOver(ctx) })
 	return holder.Run(ctx)
 }
 

@@ -23,10 +23,15 @@ const (
 )
 
 const (
-	logind  = "org.freedesktop.login1"
-	manager = logind + ".Manager"
+	logind      = "org.freedesktop.login1"
+	manager     = logind + ".Manager"
+	managerPath = "/org/freedesktop/login1"
 	// pollEvery is the time between two checks for a shutdown that logind does not announce.
 	pollEvery = time.Second
+	// defaultDelay is logind's default for InhibitDelayMaxSec.
+	defaultDelay = 5 * time.Second
+	// maxDelay keeps a handover that cannot succeed from using up a delay of minutes, as the kubelet may set it.
+	maxDelay = 15 * time.Second
 )
 
 var signalOf = map[Event]string{Shutdown: "PrepareForShutdown", Sleep: "PrepareForSleep"}
@@ -44,9 +49,9 @@ type Watcher struct {
 // Pending is true from the announcement until the host resumes or the event is cancelled.
 func (w *Watcher) Pending() bool { return w.pending.Load() }
 
-// Run calls handOver before each event, and delays the event until handOver returns. It ends with
-// ctx or with the system bus. Pending keeps its value then, because a shutdown also stops the bus.
-func (w *Watcher) Run(ctx context.Context, handOver func()) {
+// Run calls handOver before each event, with the time that it may take. It delays the event until handOver returns.
+// It ends with ctx or with the system bus. Pending keeps its value then, because a shutdown also stops the bus.
+func (w *Watcher) Run(ctx context.Context, handOver func(within time.Duration)) {
 	bus, err := dbus.ConnectSystemBus(dbus.WithContext(ctx))
 	signals := make(chan *dbus.Signal, 16)
 	if err == nil {
@@ -59,10 +64,11 @@ func (w *Watcher) Run(ctx context.Context, handOver func()) {
 		return
 	}
 	for {
+		delay := readDelay(bus) // now, because every moment counts after the announcement
 		release := w.inhibit(bus)
 		if w.await(bus, signals, true) {
 			w.pending.Store(true) // first, so that no other host hands anything to this one
-			handOver()
+			handOver(delay)
 		}
 		release()
 		if !w.await(bus, signals, false) {
@@ -72,10 +78,19 @@ func (w *Watcher) Run(ctx context.Context, handOver func()) {
 	}
 }
 
+// readDelay returns how long logind waits for a delay lock, but at most maxDelay.
+func readDelay(bus *dbus.Conn) time.Duration {
+	var microseconds uint64
+	if err := bus.Object(logind, managerPath).StoreProperty(manager+".InhibitDelayMaxUSec", &microseconds); err != nil {
+		return defaultDelay
+	}
+	return time.Duration(min(microseconds, uint64(maxDelay.Microseconds()))) * time.Microsecond
+}
+
 // inhibit takes a delay lock. Without one the handover may still be fast enough.
 func (w *Watcher) inhibit(bus *dbus.Conn) (release func()) {
 	var fd dbus.UnixFD
-	err := bus.Object(logind, "/org/freedesktop/login1").Call(manager+".Inhibit", 0, string(w.Event), "suffrage", w.Why, "delay").Store(&fd)
+	err := bus.Object(logind, managerPath).Call(manager+".Inhibit", 0, string(w.Event), "suffrage", w.Why, "delay").Store(&fd)
 	if err != nil {
 		w.Log.Warn("systemd-logind will not wait for a handover; check that logind and polkit run", "event", w.Event, "err", err)
 		return func() {}

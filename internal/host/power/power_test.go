@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"math"
 	"os"
 	"os/exec"
 	"strings"
@@ -21,6 +22,8 @@ type fakeSystem struct {
 	daemon   *os.Process
 	locks    chan lock
 	stopping atomic.Bool
+	// delay is logind's InhibitDelayMaxUSec. With 0 logind does not tell it.
+	delay atomic.Uint64
 }
 
 // lock is a pipe, as in logind. It is released when nobody has the writing end open.
@@ -40,6 +43,9 @@ func (f *fakeSystem) Inhibit(what, _, _, mode string) (dbus.UnixFD, *dbus.Error)
 }
 
 func (f *fakeSystem) Get(_, property string) (dbus.Variant, *dbus.Error) {
+	if property == "InhibitDelayMaxUSec" && f.delay.Load() != 0 {
+		return dbus.MakeVariant(f.delay.Load()), nil
+	}
 	if property == "SystemState" && f.stopping.Load() {
 		return dbus.MakeVariant("stopping"), nil
 	}
@@ -70,6 +76,7 @@ func newFakeSystem(t *testing.T) *fakeSystem {
 	must(t, err)
 	must(t, f.Export(f, "/org/freedesktop/login1", manager))
 	must(t, f.Export(f, "/org/freedesktop/systemd1", "org.freedesktop.DBus.Properties"))
+	must(t, f.Export(f, "/org/freedesktop/login1", "org.freedesktop.DBus.Properties"))
 	for _, name := range []string{logind, "org.freedesktop.systemd1"} {
 		_, err := f.RequestName(name, 0)
 		must(t, err)
@@ -89,7 +96,7 @@ func TestHandOver(t *testing.T) {
 	for event, signal := range map[Event]string{Sleep: ".PrepareForSleep", Shutdown: ".PrepareForShutdown"} {
 		w := &Watcher{Event: event, Log: slog.New(slog.DiscardHandler)}
 		step := make(chan bool)
-		go w.Run(t.Context(), func() { step <- true; <-step })
+		go w.Run(t.Context(), func(time.Duration) { step <- true; <-step })
 		for round := range 2 {
 			if round > 0 {
 				must(t, f.Emit("/org/freedesktop/login1", manager+signal, false))
@@ -116,8 +123,26 @@ func TestDirectShutdown(t *testing.T) {
 	f := newFakeSystem(t)
 	f.stopping.Store(true)
 	w := &Watcher{Event: Shutdown, Log: slog.New(slog.DiscardHandler)}
-	w.Run(t.Context(), func() { must(t, f.daemon.Kill()) })
+	w.Run(t.Context(), func(time.Duration) { must(t, f.daemon.Kill()) })
 	if !w.Pending() {
 		t.Error("the shutdown is forgotten")
+	}
+}
+
+func TestHandOverGetsTheTimeOfLogind(t *testing.T) {
+	for microseconds, want := range map[uint64]time.Duration{0: defaultDelay, 8e6: 8 * time.Second, math.MaxUint64: maxDelay} {
+		t.Run(want.String(), func(t *testing.T) {
+			f := newFakeSystem(t)
+			f.delay.Store(microseconds)
+			w := &Watcher{Event: Sleep, Log: slog.New(slog.DiscardHandler)}
+			given := make(chan time.Duration)
+			go w.Run(t.Context(), func(within time.Duration) { given <- within })
+
+			<-f.locks
+			must(t, f.Emit("/org/freedesktop/login1", manager+".PrepareForSleep", true))
+			if got := <-given; got != want {
+				t.Errorf("the handover gets %v", got)
+			}
+		})
 	}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// handOverTimeout is how long a host that is about to stop tries to have another voter lead, on a LAN.
+	// handOverTimeout is how long a server that is about to stop tries to have another voter lead, on a LAN.
 	handOverTimeout = 2 * time.Second
 	// handOverTrips are a look at the fleet on new connections, and the move.
 	handOverTrips = rtt.Connect + 2*rtt.Quorum + rtt.Request
@@ -25,9 +25,17 @@ const (
 // HandOverLeader moves the leader away from this host, if it leads, before its etcd stops. An etcd that
 // is stopped hands over by itself, but to any voter, also to a distant one.
 func HandOverLeader(ctx context.Context, path string, log *slog.Logger) {
-	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(ctx), handOverTimeout, handOverTrips)
+	HandOverLeaderWithin(ctx, path, handOverTimeout, log)
+}
+
+// HandOverLeaderWithin is HandOverLeader for a caller that may have more time, as systemd-logind gives it before a
+// sleep. Slow links add to that time, because a host still runs for a while after logind has stopped waiting.
+func HandOverLeaderWithin(ctx context.Context, path string, timeout time.Duration, log *slog.Logger) {
+	timeout = max(timeout, handOverTimeout)
+	ctx, cancel := rtt.WithTimeout(context.WithoutCancel(ctx), timeout, handOverTrips)
 	defer cancel()
-	switch m, err := handOverLeader(ctx, path); {
+
+	switch m, err := handOverLeader(ctx, path, timeout); {
 	case err != nil:
 		log.Warn("the leader stays until etcd hands over by itself", "err", err)
 	case m != nil:
@@ -37,7 +45,7 @@ func HandOverLeader(ctx context.Context, path string, log *slog.Logger) {
 
 // handOverLeader returns nil if there was nothing to do. It reads side by side, because systemd-logind
 // waits only 5 s before the host sleeps.
-func handOverLeader(ctx context.Context, path string) (*membership.LeaderMove, error) {
+func handOverLeader(ctx context.Context, path string, timeout time.Duration) (*membership.LeaderMove, error) {
 	f, err := fleet.Open(path, nil)
 	if err != nil {
 		return nil, err
@@ -46,7 +54,9 @@ func handOverLeader(ctx context.Context, path string) (*membership.LeaderMove, e
 	if etcd.Follows(ctx, f.Settings.Etcd, f.Settings.Host, fleet.HostOf(f.Roster())) {
 		return nil, nil
 	}
-	f.Settings.Controller.HostTimeout = min(f.Settings.Controller.HostTimeout, fitness.Duration(handOverTimeout/2)) // a silent agent must not take it all
+
+	// A silent agent must not take all the time.
+	f.Settings.Controller.HostTimeout = min(f.Settings.Controller.HostTimeout, fitness.Duration(timeout/2))
 	ctx, stop := f.Preload(ctx)
 	defer stop()
 	readState := fleet.Begin(func() (fleet.State, error) { return f.State(ctx) })

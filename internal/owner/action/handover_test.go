@@ -76,6 +76,21 @@ func TestHandOverOnSlowLinks(t *testing.T) {
 	}
 }
 
+// On a LAN too, a voter may answer late. logind gives the time to wait for it.
+func TestHandOverUsesTheTimeItIsGiven(t *testing.T) {
+	c, path, findLeader := startLeadingHost(t)
+	before := findLeader()
+	slow := c.Members[(before+1)%3]
+	slow.Signal(syscall.SIGSTOP)
+	time.AfterFunc(handOverTimeout+500*time.Millisecond, func() { slow.Signal(syscall.SIGCONT) })
+
+	var log strings.Builder
+	HandOverLeaderWithin(t.Context(), path, 15*time.Second, slog.New(slog.NewTextHandler(&log, nil)))
+	if !strings.Contains(log.String(), "another voter leads now") || findLeader() == before {
+		t.Errorf("%s still leads:\n%s", c.Members[before].Name, &log)
+	}
+}
+
 func TestHandOverSaysWhyTheLeaderStays(t *testing.T) {
 	c, path, findLeader := startLeadingHost(t)
 	leader := findLeader()

@@ -24,7 +24,7 @@ func PlanStop(ctx context.Context, s settings.Settings, member string, term uint
 	}
 	p = stop.Plan{Host: s.Host, Member: member, Etcd: s.Etcd, HostOf: fleet.HostOf(roster), VirtualIPs: s.Address.Addresses(), Log: log}
 	p.HandOverLeader = func(ctx context.Context) error {
-		_, err := handOverLeader(ctx, s.Path)
+		_, err := handOverLeader(ctx, s.Path, handOverTimeout)
 		return err
 	}
 	if s.Distro().Embedded && host.Fenced(s.Data) == nil {
