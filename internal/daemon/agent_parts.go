@@ -95,7 +95,9 @@ func (w *agentWiring) wireEtcd(follower *settingsFollower) agent.EtcdOptions {
 	w.addTask(func(ctx context.Context) { stopWhenReplaced(ctx, s, w.key, w.log) })
 	o.Server = refreshingServer{w.server, follower}
 	if s.Distro().Embedded {
-		o.Server = nodeKeepingServer{o.Server, nodeKeeper}
+		syncer := newK3sFileSyncer(o.Server, s.K3s, w.log)
+		w.addTask(syncer.Run)
+		o.Server = nodeKeepingServer{syncer, nodeKeeper}
 	}
 	o.LastStart = func() any { return fleet.LastEtcdStart(s) }
 	o.Lacks = machine.NewStandby(s, w.roster).Lacks
