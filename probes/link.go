@@ -41,30 +41,124 @@ func DeviceOf(addr netip.Addr) (string, error) {
 	return "", fmt.Errorf("probes: link: no network device holds the mesh address %s: is the mesh up, and is this host's address in the host list right?", addr)
 }
 
-// ReadLink gives the class of a device, from sysfs below root. A device of an
-// overlay network (Tailscale, WireGuard) is classed by the device that carries
-// the default route, where procfs tells, and noted so: what carries the packets
-// is what sleeps and fades.
+// ReadLink gives the class of a device, from sysfs below root. What carries the packets is what sleeps and fades. So a
+// bond, a VLAN or a bridge gets the class of the device below it, and an overlay network (Tailscale, WireGuard) that
+// of the device with the default route. The note names those devices.
 func ReadLink(root, device string) (fitness.Link, error) {
-	class, err := classOf(root, device)
+	own, err := findCarrier(root, device, maxNesting)
 	if err != nil {
 		return fitness.Link{Class: fitness.UnknownLink, Device: device}, err
 	}
-	l := fitness.Link{Class: class, Device: device}
-	if class != fitness.Virtual || !isOverlay(root, device) {
-		return l, nil
+	if own.class != fitness.Virtual || !isOverlay(root, device) {
+		return own.asLink(), nil
 	}
-	under, err := defaultRoute(root)
-	if err != nil || under == device {
-		l.Note = device + " is an overlay; what carries it is not known"
-		return l, nil
+
+	link := own.asLink()
+	routed, err := defaultRoute(root)
+	if err != nil {
+		link.Note = device + " is an overlay; what carries it is not known"
+		return link, nil
 	}
-	if class, err = classOf(root, under); err != nil {
-		l.Note = fmt.Sprintf("%s is an overlay over %s, whose class is not known", device, under)
-		return l, nil
+	below, err := findCarrier(root, routed, maxNesting)
+	if err != nil {
+		link.Note = fmt.Sprintf("%s is an overlay over %s, whose class is not known", device, routed)
+		return link, nil
 	}
-	l.Class, l.Note = class, device+" over "+under
-	return l, nil
+	return below.under(device).asLink(), nil
+}
+
+// maxNesting is how many devices the kernel lets lie below each other (MAX_NEST_DEV).
+const maxNesting = 8
+
+// carrier is the class of what carries a device's packets, and the devices from the top down to that one.
+type carrier struct {
+	class   fitness.LinkClass
+	devices []string
+}
+
+// under returns the carrier of a device that lies on top of this one.
+func (c carrier) under(device string) carrier {
+	return carrier{c.class, append([]string{device}, c.devices...)}
+}
+
+func (c carrier) asLink() fitness.Link {
+	link := fitness.Link{Class: c.class, Device: c.devices[0]}
+	if len(c.devices) > 1 {
+		link.Note = strings.Join(c.devices, " over ")
+	}
+	return link
+}
+
+// findCarrier follows a device down to the hardware, through at most depth devices. If there is no hardware
+// below it, the device is its own carrier.
+func findCarrier(root, device string, depth int) (carrier, error) {
+	class, err := classOf(root, device)
+	own := carrier{class, []string{device}}
+	dir := filepath.Join(root, "sys/class/net", device)
+	if err != nil || depth == 0 || exists(dir, "device") {
+		return own, err
+	}
+
+	var hardware []carrier
+	for _, lower := range devicesInUseBelow(dir) {
+		c, err := findCarrier(root, lower, depth-1)
+		if err == nil && c.class != fitness.Virtual { // a bridge's ports come and go with its containers
+			hardware = append(hardware, c)
+		}
+	}
+	if len(hardware) == 0 {
+		return own, nil
+	}
+
+	// A bridge with a cable and a radio is an access point, and reaches the other hosts by the cable.
+	if devtype(dir) == "bridge" {
+		return slices.MinFunc(hardware, compareCarriers).under(device), nil
+	}
+
+	// A bond without an active device spreads the packets over all, so the worst one counts.
+	return slices.MaxFunc(hardware, compareCarriers).under(device), nil
+}
+
+// compareCarriers sorts the steadiest kind of hardware first.
+func compareCarriers(a, b carrier) int {
+	order := []fitness.LinkClass{fitness.Wired, fitness.Wifi, fitness.Cellular}
+	return slices.Index(order, a.class) - slices.Index(order, b.class)
+}
+
+// devicesInUseBelow names the devices directly below one: a bond's active device, or else those that are not down. If
+// all are down, it names all, so that the class does not change while a link is lost.
+func devicesInUseBelow(dir string) []string {
+	if active := readValue(dir, "bonding/active_slave"); active != "" {
+		return []string{active}
+	}
+
+	var all, inUse []string
+	entries, _ := os.ReadDir(dir) // a device that has gone has nothing below it
+	for _, entry := range entries {
+		name, isLower := strings.CutPrefix(entry.Name(), "lower_")
+		if !isLower {
+			continue
+		}
+
+		all = append(all, name)
+		state := readValue(dir, entry.Name()+"/operstate")
+		if state == "up" || state == "unknown" { // some drivers never tell
+			inUse = append(inUse, name)
+		}
+	}
+	if len(inUse) == 0 {
+		return all
+	}
+	return inUse
+}
+
+// readValue returns the text of a file of sysfs, or "" if it is missing.
+func readValue(dir, name string) string {
+	text, err := os.ReadFile(filepath.Join(dir, name))
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(string(text))
 }
 
 // classOf resolves one link and never recurses: following sysfs's links runs in
@@ -141,8 +235,8 @@ func isOverlay(root, device string) bool {
 	return exists(dir, "tun_flags") || devtype(dir) == "wireguard"
 }
 
-// defaultRoute is the device of the default route with the lowest metric. Only
-// IPv4 is looked at: a host with a mesh over IPv6 alone gets the note instead.
+// defaultRoute is the device of the default route with the lowest metric. It leaves out overlays, because their own
+// packets need another route. Only IPv4 is looked at: a host with a mesh over IPv6 alone gets the note instead.
 func defaultRoute(root string) (string, error) {
 	proc, err := procfs.NewFS(filepath.Join(root, "proc"))
 	if err != nil {
@@ -155,7 +249,11 @@ func defaultRoute(root string) (string, error) {
 	const up = 1 // RTF_UP
 	var best *procfs.NetRouteLine
 	for i, r := range routes {
-		if r.Destination == 0 && r.Mask == 0 && r.Flags&up != 0 && (best == nil || r.Metric < best.Metric) {
+		isDefault := r.Destination == 0 && r.Mask == 0 && r.Flags&up != 0
+		if !isDefault || isOverlay(root, r.Iface) {
+			continue
+		}
+		if best == nil || r.Metric < best.Metric {
 			best = &routes[i]
 		}
 	}

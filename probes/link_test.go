@@ -3,6 +3,7 @@ package probes_test
 import (
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,6 +44,62 @@ func TestReadLink(t *testing.T) {
 	put(t, root, `proc/net/route = Iface\tDestination\ntailscale0 00000000 0101A8C0 0003 0 0 1 00000000 0 0 0\n`)
 	if got, err := probes.ReadLink(root, "tailscale0"); err != nil || got.Class != fitness.Virtual || got.Note == "" {
 		t.Errorf("the overlay carries the default route: %+v, %v, want virtual and a note", got, err)
+	}
+}
+
+func TestWifiOnARealKernel(t *testing.T) {
+	for tree, want := range map[string]fitness.Link{
+		"kernel-wifi.tree":      {Class: fitness.Wifi, Device: "wlan0"},
+		"kernel-vlan.tree":      {Class: fitness.Wifi, Device: "vlan7", Note: "vlan7 over wlan0"},
+		"kernel-bond.tree":      {Class: fitness.Wifi, Device: "bond0", Note: "bond0 over wlan0"},
+		"kernel-wireguard.tree": {Class: fitness.Wifi, Device: "wg0", Note: "wg0 over bond0 over wlan0"},
+	} {
+		if got, err := probes.ReadLink(plant(t, tree), want.Device); err != nil || got != want {
+			t.Errorf("%s: %+v, %v, want %+v", tree, got, err, want)
+		}
+	}
+}
+
+// Each case puts the device top on the laptop's cable and radio.
+func TestDevicesBelowDecideTheClass(t *testing.T) {
+	const cable, radio = "enx00e04c680001", "wlp0s20f3"
+	lower := func(device string) string { return "top/lower_" + device + " -> ../" + device }
+	both := []string{lower(cable), lower(radio), radio + "/operstate = up"}
+	bothUp := append(slices.Clone(both), cable+"/operstate = up")
+
+	for _, c := range []struct {
+		name  string
+		files []string
+		class fitness.LinkClass
+		note  string
+	}{
+		{"a bond that uses the cable", append(slices.Clone(bothUp), "top/bonding/active_slave = "+cable), fitness.Wired, "top over " + cable},
+		{"a bond that uses the radio", append(slices.Clone(bothUp), "top/bonding/active_slave = "+radio), fitness.Wifi, "top over " + radio},
+		{"a bond that uses both", append(slices.Clone(bothUp), `top/bonding/active_slave = \n`), fitness.Wifi, "top over " + radio},
+		{"an access point", append(slices.Clone(bothUp), "top/uevent = DEVTYPE=bridge"), fitness.Wired, "top over " + cable},
+		{"a bridge without its cable", append(slices.Clone(both), "top/uevent = DEVTYPE=bridge"), fitness.Wifi, "top over " + radio},
+		{"a VLAN on a bridge", []string{lower("br0"), "br0/lower_eth1 -> ../eth1"}, fitness.Wifi, "top over br0 over eth1"},
+		{"only tunnels and devices that have gone", []string{lower("tailscale0"), lower("gone0")}, fitness.Virtual, ""},
+		{"a circle", []string{lower("top")}, fitness.Virtual, ""},
+	} {
+		root := plant(t, "laptop.tree")
+		for _, file := range c.files {
+			put(t, root, "sys/class/net/"+file)
+		}
+
+		want := fitness.Link{Class: c.class, Device: "top", Note: c.note}
+		if got, err := probes.ReadLink(root, "top"); err != nil || got != want {
+			t.Errorf("%s: %+v, %v, want %+v", c.name, got, err, want)
+		}
+	}
+}
+
+func TestOverlayWithTheDefaultRoute(t *testing.T) {
+	root := plant(t, "laptop.tree")
+	put(t, root, `proc/net/route = Iface\nwg0 00000000 00000000 0001 0 0 50 00000000 0 0 0\n`+
+		`eth1 00000000 0101A8C0 0003 0 0 600 00000000 0 0 0\n`)
+	if got, err := probes.ReadLink(root, "wg0"); err != nil || got.Note != "wg0 over eth1" {
+		t.Errorf("%+v, %v", got, err)
 	}
 }
 
