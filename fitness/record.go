@@ -172,7 +172,8 @@ func ShortestStall(period time.Duration) time.Duration { return max(3*period, 5*
 
 // ReadAbsences returns the absences that count, oldest first. It leaves out those that are too old,
 // and those that overlap an excused span. Absences within a window of each other become one, because
-// one reboot is also a restart of etcd and a Node that is not Ready.
+// one reboot is also a restart of etcd and a Node that is not Ready. It has the cause of the first one, unless
+// it is mostly a stall: etcd often restarts after a sleep, and was last seen before it.
 func ReadAbsences(all []Absence, c Context, excused []Span) []Absence {
 	window := WindowSize * c.Period
 	oldest := c.Now.Add(-RecordSize * window)
@@ -186,9 +187,20 @@ func ReadAbsences(all []Absence, c Context, excused []Span) []Absence {
 		case a.To.Before(oldest) || slices.ContainsFunc(excused, Span{a.From, a.To}.Overlaps):
 		case last < 0 || a.From.After(out[last].To) && a.From.Sub(out[last].From) > window:
 			out = append(out, a)
-		case a.To.After(out[last].To):
-			out[last].To = a.To
+		default:
+			out[last] = out[last].joinedWith(a)
 		}
 	}
 	return out[max(0, len(out)-MaxAbsences):]
+}
+
+// joinedWith returns the absence that covers this one and one that begins later.
+func (a Absence) joinedWith(later Absence) Absence {
+	if later.To.After(a.To) {
+		a.To = later.To
+	}
+	if later.Cause == Stalled && later.To.Sub(later.From) > a.To.Sub(a.From)/2 {
+		a.Cause = Stalled
+	}
+	return a
 }

@@ -91,6 +91,17 @@ func TestPartitionAgreesWithSorting(t *testing.T) {
 	})
 }
 
+// etcd was last seen shortly before the night, and restarts after it.
+func TestRestartAfterASleepDoesNotHideIt(t *testing.T) {
+	away := func(from, to int, c Cause) Absence { return Absence{minutesAgo(from), minutesAgo(to), c} }
+	all := []Absence{away(900, 800, Restarted), away(801, 799, Stalled), away(501, 19, Restarted), away(500, 20, Stalled)}
+
+	got := ReadAbsences(all, Context{Now: recordNow, Period: 3 * time.Second}, nil)
+	if want := []Absence{away(900, 799, Restarted), away(501, 19, Stalled)}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestReadAbsences(t *testing.T) {
 	away := func(from, to int, c Cause) Absence { return Absence{minutesAgo(from), minutesAgo(to), c} }
 	got := ReadAbsences([]Absence{
