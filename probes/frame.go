@@ -27,7 +27,10 @@ const (
 
 // Frame is a ping or its answer. Times are wall clock, nanoseconds since 1970:
 // T1 when the ping was sent, T2 when it arrived at the peer, T3 when the peer
-// answered. T2 and T3 are zero in a ping. An answer is padded as its ping was.
+// answered. An answer is padded as its ping was.
+//
+// In a ping T3 is zero. T2 is zero too, or 1 to ask for the peer's awake time in
+// place of T1 (see pause.go).
 //
 // T3 - T2 is how long the peer took. Agents of the first release put the time of
 // reading into T2, and use T2 and T3 for the offset of the clocks only.

@@ -33,6 +33,9 @@ type Outcome struct {
 	// Offset is how far the peer's clock is ahead of this one, in NTP's way:
 	// half of what the way there seems longer than the way back.
 	Offset time.Duration
+	// Paused is how long this host's clocks stood still since the peer's previous answer, by the word of that peer. It
+	// counts only time in which the peer was awake. Peers up to c4f9bec do not tell.
+	Paused time.Duration
 	// Late is what Send was given.
 	Late time.Duration
 	// Err is why the ping is lost; nil when it was answered.
@@ -76,6 +79,7 @@ type Pinger struct {
 	silent  bool               // nothing was heard on conn
 	stop    context.CancelFunc // ends the reader of conn
 	readers sync.WaitGroup
+	pauses  pauseMeter
 	seq     uint64
 	waiting [MaxOutstanding]ping // a ring in the order of sending
 	first   int
@@ -84,10 +88,11 @@ type Pinger struct {
 }
 
 type ping struct {
-	seq  uint64
-	at   time.Time
-	late time.Duration
-	sent bool
+	seq   uint64
+	at    time.Time
+	slept time.Duration // sleepTime when it was asked for
+	late  time.Duration
+	sent  bool
 }
 
 type link struct {
@@ -178,7 +183,7 @@ func (p *Pinger) send(ctx context.Context, late time.Duration) {
 	}
 	p.seq++
 	w := &p.waiting[(p.first+p.count)%MaxOutstanding]
-	*w = ping{seq: p.seq, at: time.Now(), late: late}
+	*w = ping{seq: p.seq, at: time.Now(), slept: sleepTime(), late: late}
 	p.count++
 	switch {
 	case p.conn != nil:
@@ -218,7 +223,7 @@ func (p *Pinger) connected(ctx context.Context, l link) {
 // write puts a ping on the connection. Frames are far smaller than the send
 // buffer, so the deadline is met only when the peer has been silent for long.
 func (p *Pinger) write(w *ping) {
-	f := Frame{Seq: w.seq, T1: w.at.UnixNano()}
+	f := Frame{Seq: w.seq, T1: w.at.UnixNano(), T2: asksForAwakeTime}
 	if p.written%largeEvery == 0 {
 		f.Padding = MaxPadding
 	}
@@ -286,7 +291,9 @@ func (p *Pinger) take(a answer) {
 	case a.at.Sub(w.at) >= p.timeout:
 		// The timer is about to say so.
 	default:
-		p.drop(outcome(*w, a))
+		o := outcome(*w, a)
+		o.Paused = p.pauses.measure(*w, a, sleepTime())
+		p.drop(o)
 	}
 }
 

@@ -35,6 +35,9 @@ func ServePings(conn net.Conn) error {
 		if err != nil {
 			return fmt.Errorf("probes: answer pings of %s: %w", conn.RemoteAddr(), err)
 		}
+		if f.T2 == asksForAwakeTime {
+			f.T1 = awakeTime()
+		}
 		// By the monotonic clock: somebody may set the other one in between.
 		f.Answer, f.T2, f.T3 = true, read.Add(-waited).UnixNano(), read.UnixNano()+int64(time.Since(read))
 		if _, err := conn.Write(f.Append(out[:0])); err != nil {

@@ -30,6 +30,8 @@ var newGoNames = map[string]string{
 	"probes.EtcdMetrics.Clients":       "the same",
 	"probes.EtcdMetrics.LeaderChanges": "observe tells of the elections before its run, and this is the one reader of etcd's metrics",
 
+	"probes.Outcome.Paused": "the agent is in another package, and only a ping's answer shows that this machine was paused",
+
 	"membership.StartWouldFail": "a refusal code: a rollout does not begin if it would lose a server",
 
 	"membership.WriteTimes":            "a key of operations in JSON: it says whether a move was worth it",

@@ -21,7 +21,8 @@
 //   - Each sample tells how late the agent itself was: at the tick that began it, or at its
 //     end if that was later.
 //   - Times are by a clock that starts at the wall clock's time and then follows the
-//     kernel's boot time. It never jumps, and it goes on while a laptop sleeps.
+//     kernel's boot time. It never jumps, and it goes on while a laptop sleeps. It stands
+//     still while a virtual machine is paused, so the record moves back by that time.
 //   - One port serves the API over HTTP/2 ("h2") and the ping frames (probes.PingProtocol).
 //     ALPN tells them apart. TLS checks the keys, so every host in the roster may read.
 //     Metrics are plain HTTP on a second port.

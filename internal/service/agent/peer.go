@@ -26,6 +26,7 @@ const MaxPeers = reportcheck.MaxPeers
 type peer struct {
 	host    identity.RosterHost
 	store   *store
+	period  time.Duration
 	overdue func() time.Duration
 	log     *slog.Logger
 	pinger  *probes.Pinger
@@ -43,7 +44,7 @@ const awayAfter = 3
 // startPinging starts to ping a host.
 func (a *Agent) startPinging(ctx context.Context, h identity.RosterHost) *peer {
 	p := &peer{
-		host: h, store: a.store, overdue: a.schedule.overdue, log: a.log.With("peer", h.Name),
+		host: h, store: a.store, period: a.recordPeriod(), overdue: a.schedule.overdue, log: a.log.With("peer", h.Name),
 		rtt: a.store.addRing(fitness.RTT, h.Name), clock: a.store.addRing(fitness.Clock, h.Name),
 		link: a.symptoms.AddLink(h.Name), ended: make(chan struct{}),
 	}
@@ -74,6 +75,7 @@ func (p *peer) recordPing(o probes.Outcome) {
 		rtt.Record(p.host.Address, o.RTT) // for the timeouts of this agent's own calls
 		p.store.addSample(p.rtt, o.RTT.Seconds(), late, fitness.Measured, "")
 		p.store.addSample(p.clock, o.Offset.Seconds(), late, fitness.Measured, "")
+		p.store.recordAnswer(p.host.Name, o.Paused, p.period)
 		if p.away.CompareAndSwap(true, false) {
 			p.log.Info("peer answers again")
 		}

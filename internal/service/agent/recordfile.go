@@ -91,7 +91,7 @@ func (f *recordFile) load() {
 		return
 	}
 	// Across a reboot only the wall clock tells how much time has passed. On a host without a
-	// hardware clock it may even have gone back.
+	// hardware clock it may even have gone back, until correctReboot sees that it is set.
 	present, age := f.currentHeader(), recordAge(f.period).Microseconds()
 	elapsed := present.Wall - saved.Wall
 	if f.bootID != "" && f.bootID == saved.BootID {
@@ -116,8 +116,13 @@ func (f *recordFile) load() {
 		r.orderedUntil = saved.OrderedUntil + shift
 	}
 	if f.bootID != "" && saved.BootID != "" && f.bootID != saved.BootID {
-		lastSeen := present.Now - max(0, present.Wall-f.lastProbeWrite())
-		f.store.addRestart(max(savedAt, lastSeen), present.Now)
+		measured := min(elapsed, present.Wall-f.lastProbeWrite())
+		recorded := min(max(0, measured), age)
+		f.store.addRestart(present.Now-recorded, present.Now)
+		f.store.lost.reboot = &reboot{
+			endedAt: present.Now, correctUntil: present.Now + clockSetWithin,
+			wallAhead: present.Wall - present.Now, measured: measured, recorded: recorded,
+		}
 		r.orderedUntil = 0 // one order explains one reboot
 		r.saveSoon()
 	}

@@ -88,7 +88,8 @@ func (a *Agent) tick(ctx context.Context, n int64, late time.Duration) {
 		recorded = 0
 	}
 	a.store.flush()
-	a.store.recordTick(recorded, max(a.o.Config.Period.Std(), a.pace.Round))
+	a.store.recordTick(recorded, a.recordPeriod())
+	a.store.recordWallClock(time.Now(), a.recordPeriod())
 	switch n % slots {
 	case 0:
 		a.syncPeers(ctx)
@@ -114,6 +115,9 @@ func (a *Agent) tick(ctx context.Context, n int64, late time.Duration) {
 		}
 	}
 }
+
+// recordPeriod is the period by which the record judges absences.
+func (a *Agent) recordPeriod() time.Duration { return max(a.o.Config.Period.Std(), a.pace.Round) }
 
 // dueTime is when something has to be done next.
 type dueTime time.Time

@@ -20,6 +20,7 @@ type store struct {
 	seq     uint64
 	rings   []*ring // hosts' signals first, then pairs by peer
 	record  record
+	lost    lostTime
 	probes  []*probe
 	facts   fitness.Facts
 	ticks   fitness.Window // how late the newest ticks were
@@ -34,6 +35,7 @@ type probe struct {
 
 func newStore(now clock) *store {
 	r := &store{now: now, record: record{summaries: map[seriesKey][]fitness.Summary{}, urgent: make(chan struct{}, 1)}}
+	r.lost.witnesses = map[string]*witness{}
 	r.sampler = directSampler{}
 	r.facts.Link.Class, r.facts.Started = fitness.UnknownLink, now()
 	return r
@@ -57,6 +59,7 @@ func (r *store) dropPeer(peer string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.rings = slices.DeleteFunc(r.rings, func(g *ring) bool { return g.peer == peer })
+	delete(r.lost.witnesses, peer)
 }
 
 // addSample gives a probe's result to the sampler. err is why it was lost or failed, or "". It returns
