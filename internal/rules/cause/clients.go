@@ -57,6 +57,10 @@ func (e Evidence) judgeClients(v Voter, found []Finding) *Finding {
 		sentenceIf(r.Keys >= manyKeys, "etcd has %d keys.", r.Keys),
 		describeKind(kind))
 
+	if r.Slow == 0 {
+		return f.withRemedy(advice.From("Find the client, and stop it or slow it down before it fills the database. " +
+			"With Kubernetes, the API server's metric apiserver_request_total counts the writes of each kind."))
+	}
 	if kind == nil {
 		return f.withRemedy(advice.Textf("Find the client, and stop it or slow it down. "+
 			"On %s, etcd's warnings \"apply request took too long\" name the keys of slow requests.", v.Name))
@@ -101,6 +105,14 @@ func (e Evidence) isMinorDiskFinding(f Finding) bool {
 		return false
 	}
 	return !slices.ContainsFunc(e.listWrites(e.voter(f.Host)), func(w writes) bool { return w.median >= w.limit })
+}
+
+// describeFlood tells the owner of a slow disk what it has to store.
+func (e Evidence) describeFlood(v Voter) string {
+	if v.Requests == nil || e.perSecond(v.Requests.Received) < floodingWrites {
+		return ""
+	}
+	return fmt.Sprintf("It has to store %s a second, which is far more than usual.", text.Size(e.perSecond(v.Requests.Received)))
 }
 
 func (e Evidence) perSecond(bytes int64) int64 {

@@ -32,6 +32,7 @@ func TestClients(t *testing.T) {
 		{"heavy writes", "h1 clients", "Clients write 5.0 MiB a second.", func() { h1.Requests.Received = 300 << 20 }},
 		{"they hold reads back", "h1 clients", "", func() { flood(); h1.Reads[300] = 50 }},
 		{"they delay a few commits", "h1 clients", "", func() { flood(); h1.Commits[128] = 9 }},
+		{"a long read holds a commit", "h1 clients", "", func() { flood(); h1.Commits[2048] = 1 }},
 		{"they use up the processors", "h1 clients, h1 processor", "", func() { flood(); h1.Load.CPU, h1.Pauses = 0.9, Times{150: 200} }},
 		{"a disk that cannot explain it", "h1 clients, h1 slow-disk", "", func() { flood(); h1.Fsyncs[16] = 20 }},
 
@@ -39,6 +40,9 @@ func TestClients(t *testing.T) {
 		{"slow, but small", "", "", func() { *h1.Requests = Requests{Slow: 90, Keys: 2000, Kinds: []incident.SlowRequests{leases}} }},
 		{"a few in an hour", "", "", func() { flood(); h1.Requests.Slow, e.Period = 9, 3_600_000 }},
 		{"a slow disk", "h1 slow-disk", "", func() { flood(); h1.Fsyncs = Times{32: 200} }},
+		{"a slow disk under heavy writes", "h1 slow-disk", "store 5.0 MiB a second", func() {
+			h1.Requests.Received, h1.Fsyncs = 300<<20, Times{32: 200}
+		}},
 		{"slow commits", "h1 slow-disk", "", func() { flood(); h1.Commits = Times{128: 200} }},
 		{"a stall", "h1 disk-stalls", "", func() { flood(); h1.Fsyncs[2048] = 1 }},
 		{"the leader's slow link", "h3 slow-link", "", func() { flood(); e.Links[1].RoundTrips = Times{300: 9} }},

@@ -48,9 +48,9 @@ func (e Evidence) listWrites(v Voter) []writes {
 	}
 	fsyncs, commits = e.addPercentiles(v, fsyncs), e.addPercentiles(v, commits)
 
-	// A commit also waits for long reads, and grows with large writes.
+	// A commit also waits for long reads, and grows with large writes. A disk that stalls shows in the fsyncs too.
 	if e.hasHeavyClients(v) {
-		commits.p99 = 0
+		commits.p99, commits.times = 0, nil
 	}
 	return []writes{fsyncs, commits}
 }
@@ -101,7 +101,7 @@ func (w writes) isStall(took Millis) bool {
 func (e Evidence) judgeDisk(v Voter) *Finding {
 	all := e.listWrites(v)
 	finding := func(w writes, c Cause, delay Millis, evidence ...string) *Finding {
-		return newFinding(v.Name, c, delay, joinSentences(evidence...), describeIOPressure(v), describeFolder(w.folder))
+		return newFinding(v.Name, c, delay, joinSentences(evidence...), describeIOPressure(v), describeFolder(w.folder), e.describeFlood(v))
 	}
 
 	for _, w := range all {
