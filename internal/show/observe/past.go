@@ -50,7 +50,7 @@ func (r Report) addPast(a Answer) Answer {
 
 	switch {
 	case len(lines) == 0:
-	case len(r.Findings) > 0 || r.Error != "":
+	case len(r.Findings) > 0 || (r.Error != "" && !r.hasNoEtcd):
 		a.Earlier = "Before this run: " + strings.Join(lines, "\n")
 	default:
 		a.Past, a.Remedy = strings.Join(lines, "\n"), r.adviseOnPast(incidents)

@@ -129,7 +129,9 @@ func (o Options) reportWithoutMembers(ctx context.Context, ob etcd.Observation, 
 	o.For = e.Period.Duration().Round(100 * time.Millisecond)
 
 	r := report(o, ob, ob, measurement{}, nil).withEvidence(e)
-	r.hasNoEtcd = !server.hasEtcd()
+	if !server.hasEtcd() {
+		r.hasNoEtcd, r.Refusals = true, []membership.Refusal{} // there is no vote to move
+	}
 	return r
 }
 
