@@ -47,6 +47,7 @@ type Unit struct {
 
 // Folder is a place where the datastore writes.
 type Folder struct {
+	// Path is empty and Size is 0 in an agent's report.
 	Path   string `json:"path"`
 	Device string `json:"device,omitempty"`
 	// Free and Size are those of its filesystem, in bytes.
@@ -185,20 +186,33 @@ func (e Evidence) judgeFolders() *Finding {
 				"The kernel does that after errors of a disk.")
 		}
 
-		freeSpace := advice.Textf("Free some space there, but delete nothing in %s. Old images, logs and snapshots often fill it.", f.Path)
 		if f.Free < needed {
-			return newFinding(s.Name, DiskFull, 0, fmt.Sprintf("%s has %s of %s left.", f, text.Size(f.Free), text.Size(f.Size))).
-				withRemedy(freeSpace)
+			size := sentenceIf(f.Size > 0, " of %s", text.Size(f.Size))
+			return describeFullDisk(s.Name, f, fmt.Sprintf("%s has %s%s left.", f, text.Size(f.Free), size))
 		}
 		if f.LacksInodes {
-			return newFinding(s.Name, DiskFull, 0, fmt.Sprintf("%s has no inodes left, so it takes no new file.", f)).withRemedy(freeSpace)
+			return describeFullDisk(s.Name, f, fmt.Sprintf("%s has no inodes left, so it takes no new file.", f))
 		}
 	}
 	return nil
 }
 
+func describeFullDisk(host string, folder *Folder, evidence string) *Finding {
+	f := newFinding(host, DiskFull, 0, evidence)
+	if folder.Path == "" {
+		return f
+	}
+	return f.withRemedy(advice.Textf("Free some space there, but delete nothing in %s. Old images, logs and snapshots often fill it.",
+		folder.Path))
+}
+
 // String is "/var/lib/etcd on /dev/sda2".
-func (f *Folder) String() string { return f.Path + sentenceIf(f.Device != "", " on %s", f.Device) }
+func (f *Folder) String() string {
+	if f.Path == "" {
+		return fmt.Sprintf("The datastore's filesystem (%s)", f.Device)
+	}
+	return f.Path + sentenceIf(f.Device != "", " on %s", f.Device)
+}
 
 func (e Evidence) judgeCertificates() *Finding {
 	s := e.Server

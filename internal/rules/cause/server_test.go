@@ -65,6 +65,9 @@ func TestServerWithoutAnswer(t *testing.T) {
 		{"a full disk", "h1 disk-full, h1 down", "/k3s/db/etcd on /dev/sda2 has 0 KiB of 20.0 GiB left.", func() { stopped(); s.Data.Free = 0 }},
 		{"too little to start", "h1 disk-full, h1 down", "", func() { stopped(); s.Data.Free = 100 << 20 }},
 		{"the log's own disk", "h1 disk-full, h1 down", "/wal has", func() { stopped(); s.Log = &Folder{Path: "/wal", Size: 1 << 30} }},
+		{"an agent's report", "h1 disk-full", "The datastore's filesystem (ext4 on /dev/vda) has 4 KiB left.", func() {
+			*s = Server{Name: "h1", Data: &Folder{Device: "ext4 on /dev/vda", Free: 4096}}
+		}},
 		{"no inodes", "h1 disk-full, h1 down", "no inodes", func() { stopped(); s.Data.LacksInodes = true }},
 		{"read-only", "h1 disk-fails, h1 down", "read-only", func() { stopped(); s.Data.IsReadOnly = true }},
 		{"swapping", "h1 memory, h1 down", "", func() { refuses(); v.Load = &Load{Memory: 0.6, SwapIns: 3000} }},

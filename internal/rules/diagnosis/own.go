@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
 	"suffrage/membership"
 )
@@ -26,9 +25,10 @@ type Own struct {
 // FindOwn returns the causes that a host can see in itself. It leaves out restarts and a missing leader, because their causes need
 // more than the agent's report.
 func FindOwn(o Own) (found []cause.Finding) {
-	if f := o.Host.Facts; f.Disk != "" && f.DiskFree < cause.MinFreeSpace {
-		found = append(found, cause.Finding{Host: o.Host.Name, Cause: cause.DiskFull, Summary: cause.DiskFull.Summary(o.Host.Name),
-			Evidence: "Only " + text.Size(f.DiskFree) + " are free (" + f.Disk + ")."})
+	// A full disk matters without an etcd too, because it may be why there is none.
+	if f := o.Host.Facts; f.Disk != "" {
+		disk := &cause.Folder{Device: f.Disk, Free: f.DiskFree}
+		found = cause.Find(cause.Evidence{Server: &cause.Server{Name: o.Host.Name, Data: disk}})
 	}
 	if !o.RunsEtcd {
 		return found
