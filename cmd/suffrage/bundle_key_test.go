@@ -67,7 +67,7 @@ func TestNewKeyIsOnTheDiskBeforeItIsUsed(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer file.Close()
+			defer file.Close() //nolint:errcheck // the test has read it
 
 			synced := ""
 			onSync := func() error {

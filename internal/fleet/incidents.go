@@ -22,7 +22,7 @@ func (f *Client) Incidents(ctx context.Context, hosts ...string) map[string]inci
 
 	records := map[string]incidentlog.Record{}
 	for host, wait := range calls {
-		records[host], _ = wait() //nolint:errcheck // the record has the error
+		records[host], _ = wait() // the record has the error
 	}
 	return records
 }

@@ -36,7 +36,8 @@ func TestRedact(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := Settings{"token": {{Value: "K10ab::server:hunter1"}, {}}, "token-file": {{Value: file}}}
-	got := s.RedactSecrets("hunter1 hunter2 K10" + strings.Repeat("a", 64) + "::node:hunter3 joinKey=hunter4 https://me:hunter5@10.0.0.1:6443/cacerts")
+	got := s.RedactSecrets("hunter1 hunter2 K10" + strings.Repeat("a", 64) +
+		"::node:hunter3 joinKey=hunter4 https://me:hunter5@10.0.0.1:6443/cacerts")
 	if strings.Contains(got, "hunter") || !strings.HasSuffix(got, "10.0.0.1:6443/cacerts") {
 		t.Error(got)
 	}

@@ -80,7 +80,7 @@ func syncFilesystem(dir string) error {
 	if err != nil {
 		return fmt.Errorf("durable: sync: %w", err)
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // it is open only for reading
 
 	if err := unix.Syncfs(int(f.Fd())); err != nil {
 		return fmt.Errorf("durable: sync the filesystem of %s: %w", dir, err)

@@ -83,7 +83,7 @@ func findNumber(pattern *regexp.Regexp, s string) int64 {
 	if m == nil {
 		return 0
 	}
-	n, _ := strconv.ParseInt(m[1], 10, 64) //nolint:errcheck // the patterns allow only 12 digits
+	n, _ := strconv.ParseInt(m[1], 10, 64) // the patterns allow only 12 digits
 	return n
 }
 

@@ -86,7 +86,7 @@ func countExits(ctx context.Context, u Unit, counter *restarts.Counter) int {
 	if err != nil {
 		return 0
 	}
-	reading, _ := counter.Read(ctx, func(context.Context) (int, bool, error) { return total, active, nil }) //nolint:errcheck // there is none
+	reading, _ := counter.Read(ctx, func(context.Context) (int, bool, error) { return total, active, nil }) // it cannot fail
 	return reading.New
 }
 

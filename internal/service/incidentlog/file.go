@@ -75,7 +75,7 @@ func (f *file) read() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer opened.Close()
+	defer opened.Close() //nolint:errcheck // it is open only for reading
 
 	data := make([]byte, fileSize)
 	_, err = io.ReadFull(opened, data)

@@ -124,7 +124,7 @@ func readSmallFile(name string) []byte {
 	if err != nil {
 		return nil
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // it is open only for reading
 
 	content, err := io.ReadAll(io.LimitReader(f, maxFileSize))
 	if err != nil {
