@@ -1,4 +1,4 @@
-# The gate, for each push. nightly.yml runs the other tests.
+# The quick tests and the gate, for each push. nightly.yml runs the other tests.
 name: CI
 
 on:
@@ -14,6 +14,28 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
+  # What a contributor runs first. It needs no root, and answers long before the gate.
+  quick:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    defaults:
+      run:
+        shell: bash # with pipefail, so that tee hides no failure
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: mkdir -p bin/logs
+      - run: make build 2>&1 | tee bin/logs/build.log
+      - run: make test 2>&1 | tee bin/logs/test.log
+      - if: ${{ failure() || cancelled() }}
+        uses: ./.github/actions/logs
+        with:
+          name: quick
+
   gate:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
@@ -24,3 +46,7 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/lab
       - run: sudo env "PATH=$PATH" bash .ci/run
+      - if: ${{ failure() || cancelled() }}
+        uses: ./.github/actions/logs
+        with:
+          name: gate

@@ -51,6 +51,10 @@ jobs:
       - name: Show the part's result
         if: ${{ !cancelled() }}
         run: sudo grep "^$PART " /root/.cache/suffrage/results | tee -a "$GITHUB_STEP_SUMMARY"
+      - if: ${{ failure() || cancelled() }}
+        uses: ./.github/actions/logs
+        with:
+          name: ${{ matrix.part }}
 
   # Vulnerabilities appear without a commit.
   govulncheck:
