@@ -84,6 +84,11 @@ func TestCheck(t *testing.T) {
 			r.put(byHand.program, "x")
 			r.must(os.Chmod(r.underRoot(byHand.program), 0o777))
 		}, "program ", Wrong, "can be changed by others", false},
+		{"a program that only root can run", func(r *rig) {
+			r.must(os.Remove(r.underRoot(byHand.program)))
+			r.put(byHand.program, "x")
+			r.must(os.Chmod(r.underRoot(byHand.program), 0o700))
+		}, "program ", Wrong, "users cannot run it", false},
 		{"no user", func(r *rig) { r.put("/etc/passwd", "root:x:0:0::/:/\n") }, "user ", Missing, "no user suffrage", false},
 		{"a directory of everybody's", func(r *rig) { r.must(os.Chmod(r.underRoot(r.Data), 0o777)) }, "directory /var/lib/suffrage", Wrong, "mode 0777", false},
 		{"a unit that somebody edited", func(r *rig) {

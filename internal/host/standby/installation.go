@@ -83,6 +83,10 @@ func (h Host) checkProgram() Check {
 	if why := explainUnsafeProgram(info); why != "" {
 		return wrong(name, program+" "+why, install)
 	}
+	if mode := info.Mode().Perm(); mode&0o011 == 0 { // cp with the umask 077 makes it so
+		return wrong(name, fmt.Sprintf("%s has the mode %04o, so the services' users cannot run it", program, mode),
+			advice.Sudo("chmod 755 %s", program).String())
+	}
 	b, err := buildinfo.ReadFile(h.underRoot(program))
 	if err != nil {
 		return wrong(name, program+" is no program of Suffrage: "+err.Error(), install)
