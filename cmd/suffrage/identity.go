@@ -15,6 +15,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/standby"
@@ -111,7 +112,7 @@ func newIdentityInitCmd() *cobra.Command {
 			if err != nil {
 				return config.Invalid(err)
 			}
-			if err := os.MkdirAll(f.dir, 0o755); err != nil {
+			if err := durable.MkdirPublic(f.dir); err != nil {
 				return fmt.Errorf("identity: make directory: %w", err)
 			}
 			if err := key.Save(f.path("host.key")); err != nil {

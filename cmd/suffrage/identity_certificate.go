@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 )
@@ -31,7 +32,7 @@ ca.crt to every host. The command refuses if ca.crt exists.`,
   suffrage identity ca init --dir ./authority -o json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := os.MkdirAll(f.dir, 0o755); err != nil {
+			if err := durable.MkdirPublic(f.dir); err != nil {
 				return fmt.Errorf("identity: make directory: %w", err)
 			}
 			a, err := identity.NewAuthority(f.dir)

@@ -124,6 +124,18 @@ var singleWays = []singleWay{
 		},
 	},
 	{
+		job:      "leaves it to the umask who can read a folder or a file",
+		instead:  "durable.MkdirPublic or durable.WriteFile",
+		patterns: map[string]string{`os\.(Mkdir|MkdirAll|WriteFile|OpenFile)\(.*, 0o\d\d[1-7]\)$`: `os.MkdirAll(dir, 0o755)`},
+		within:   []string{"cmd", "internal", "membership", "snapshots"},
+		allowed: map[string]string{
+			"cmd/suffrage/man.go":              "writes the caller's own files",
+			"internal/demo/files.go":           "all its hosts run as one user",
+			"internal/host/compose/archive.go": "only root in the container reads the copy",
+			"internal/host/container/k3s.go":   "writes control groups",
+		},
+	},
+	{
 		job:     "talks to systemd",
 		instead: "services.Local",
 		patterns: map[string]string{

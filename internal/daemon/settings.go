@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -200,7 +199,7 @@ func writeApplied(s settings.Settings) error {
 	if old, _ := config.ReadFile(path); string(old) == digest {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+	if err := durable.MkdirPublic(filepath.Dir(path)); err != nil {
 		return err
 	}
 	return durable.WriteFile(path, []byte(digest), 0o644)

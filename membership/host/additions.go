@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 )
 
@@ -102,8 +102,8 @@ func (u K3sUnit) updateAdditions(
 // lockAdditions keeps the agent, a root command and a start of K3s from writing at the same time.
 func lockAdditions(ctx context.Context, f fileStore) (unlock func(), err error) {
 	if _, err := os.Stat(f.pathOf(additions.Folder)); err != nil {
-		// The agent's umask would hide the variables from other users' checks.
-		if err := cmp.Or(os.MkdirAll(f.pathOf(additions.Folder), 0o755), os.Chmod(f.pathOf(additions.Folder), 0o755), f.syncDir()); err != nil {
+		// Other users' checks read the variables.
+		if err := durable.MkdirPublic(f.pathOf(additions.Folder)); err != nil {
 			return nil, fmt.Errorf("host: make K3s's directory of settings: %w", err)
 		}
 	}

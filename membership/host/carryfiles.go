@@ -61,7 +61,7 @@ func (k *K3s) writeCarriedFiles(f fileStore, d *delivery) error {
 		return nil
 	}
 	dir := k.carriedStore(f)
-	if err := errors.Join(os.MkdirAll(k.Config, 0o755), os.Mkdir(dir.path, 0o700), durable.Sync(k.Config)); err != nil {
+	if err := errors.Join(durable.MkdirPublic(k.Config), os.Mkdir(dir.path, 0o700), durable.Sync(k.Config)); err != nil {
 		return fmt.Errorf("host: make the folder for carried files: %w", err)
 	}
 	r := receipt{d.operation, map[string]string{}}

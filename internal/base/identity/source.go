@@ -112,7 +112,7 @@ func (s Source) Accept(text []byte) (taken bool, err error) {
 
 // Write replaces the list on disk. It appears whole, or not at all.
 func (s Source) Write(l *List) error {
-	err := os.MkdirAll(filepath.Dir(s.List), 0o755)
+	err := durable.MkdirPublic(filepath.Dir(s.List))
 	if err == nil {
 		err = durable.WriteFile(s.List, l.Text(), 0o644)
 	}

@@ -46,7 +46,7 @@ func (j Journal) Lock(ctx context.Context) (locked context.Context, unlock func(
 // takeLock returns the locked file. It does not use flock, because status must see the lock without taking it.
 func (j Journal) takeLock() (*os.File, error) {
 	parent := filepath.Dir(string(j))
-	if err := os.MkdirAll(parent, 0o755); err != nil {
+	if err := durable.MkdirPublic(parent); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(string(j), 0o700); err != nil {

@@ -116,7 +116,7 @@ func (s Settings) writeCopy(c sharedCopy) error {
 	if old, err := config.ReadFile(path); bytes.Equal(old, data) || errors.Is(err, fs.ErrNotExist) && string(data) == "{}" {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+	if err := durable.MkdirPublic(filepath.Dir(path)); err != nil {
 		return err
 	}
 	return durable.WriteFile(path, data, 0o644)

@@ -245,7 +245,7 @@ func (h Host) planWriteWithMode(file, text string, mode fs.FileMode) []action {
 		return nil
 	}
 	return []action{{change{}, "write " + file, func(context.Context) error {
-		if err := os.MkdirAll(filepath.Dir(at), 0o755); err != nil {
+		if err := durable.MkdirPublic(filepath.Dir(at)); err != nil {
 			return err
 		}
 		return replaceFile(at, []byte(text), fileState{Mode: mode, UID: os.Geteuid(), GID: os.Getegid()})

@@ -76,7 +76,7 @@ func AddClient(ctx context.Context, f *fleet.Client, actor Actor, n NewClient) (
 		pinned, r.Client.Pins = pinEndpoints(all.Endpoints)
 		authorities = append(authorities, pinned...)
 	}
-	err = os.MkdirAll(n.Dir, 0o755) // the client's user must reach the files
+	err = durable.MkdirPublic(n.Dir) // the client's user must reach the files
 	if err == nil {
 		err = errors.Join(durable.WriteFile(r.CAFile, identity.EncodeCertificates(authorities...), 0o644), durable.WriteFile(r.CertFile, cert, 0o644))
 	}

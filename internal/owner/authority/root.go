@@ -25,10 +25,10 @@ func PublicRootKey(s settings.Settings) string { return filepath.Join(RootDir(s)
 
 // EnsureRootKey loads this host's root key, or creates it.
 func EnsureRootKey(s settings.Settings) (identity.Root, error) {
-	if err := os.MkdirAll(RootDir(s), 0o755); err != nil {
+	if err := durable.MkdirPublic(RootDir(s)); err != nil {
 		return identity.Root{}, err
 	}
-	if err := os.Chmod(RootDir(s), 0o755); err != nil { // the umask may have hidden it from the agent
+	if err := os.Chmod(RootDir(s), 0o755); err != nil { // it may exist already, and the agent must read it
 		return identity.Root{}, err
 	}
 	key, err := identity.LoadKey(RootKeyFile(s))

@@ -159,7 +159,7 @@ func GrantKubernetesAccess(ctx context.Context, s settings.Settings, k3s *localk
 // SaveKubeconfig writes this host's kubeconfig. The agent renews it.
 func SaveKubeconfig(s settings.Settings, kubeconfig []byte) error {
 	dir := standby.Kept(s.Data)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := durable.MkdirPublic(dir); err != nil {
 		return err
 	}
 	return durable.WriteFile(filepath.Join(dir, admission.KubeconfigFile), kubeconfig, 0o600)

@@ -236,7 +236,7 @@ func (e *Installer) ensureKey() (*identity.Key, error) {
 	if key, err = identity.GenerateKey(); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(e.Settings.Dir, 0o755); err != nil {
+	if err := durable.MkdirPublic(e.Settings.Dir); err != nil {
 		return nil, err
 	}
 	if err := key.Save(e.Settings.KeyFile()); err != nil {

@@ -57,7 +57,7 @@ func ServeDatastore(ctx context.Context, path string) error {
 			return err
 		}
 	}
-	if err := os.MkdirAll(s.K3s.ConfigDir, 0o755); err != nil {
+	if err := durable.MkdirPublic(s.K3s.ConfigDir); err != nil {
 		return err
 	}
 	return durable.WriteFile(DatastoreDropInFile(s), []byte(renderDatastoreDropIn(s)), 0o644)

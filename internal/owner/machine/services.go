@@ -3,7 +3,6 @@ package machine
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 
 	"suffrage/deploy"
@@ -29,7 +28,8 @@ func EnableUnit(ctx context.Context, unit string) error {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(os.MkdirAll(UnitDir, 0o755), durable.WriteFile(filepath.Join(UnitDir, unit), text, 0o644), services.Local().Reload(ctx)); err != nil {
+		err = errors.Join(durable.MkdirPublic(UnitDir), durable.WriteFile(filepath.Join(UnitDir, unit), text, 0o644))
+		if err := errors.Join(err, services.Local().Reload(ctx)); err != nil {
 			return err
 		}
 	}

@@ -145,7 +145,7 @@ func (m *mover) fenceUnits(ctx context.Context, v survey) error {
 	for _, unit := range v.unitsToFence() {
 		dropIn, fence := fenceFiles(unit)
 		text := fmt.Sprintf("# K3s's data are moving. To continue: %s\n[Unit]\nAssertPathExists=!%s\n[Service]\nExecCondition=test ! -e %[2]s\n", m.run.Direction.Command().Plain(), fence)
-		if err := os.MkdirAll(filepath.Dir(dropIn), 0o755); err != nil {
+		if err := durable.MkdirPublic(filepath.Dir(dropIn)); err != nil {
 			return err
 		}
 		if err := errors.Join(durable.Sync("/etc/systemd/system"), durable.WriteFile(fence, nil, 0o644), durable.WriteFile(dropIn, []byte(text), 0o644)); err != nil {

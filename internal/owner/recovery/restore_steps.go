@@ -106,11 +106,11 @@ func (r *restorer) bundleTokenFile() string { return filepath.Join(r.s.Dir, "k3s
 
 // restoreSettings gives a host without settings those of the bundle, and the owner's public key.
 func (r *restorer) restoreSettings(context.Context) error {
-	if err := os.MkdirAll(r.s.Dir, 0o755); err != nil {
+	if err := durable.MkdirPublic(r.s.Dir); err != nil {
 		return err
 	}
 	if path := r.s.SharedFile(); r.state.Shared != nil && !machine.Exists(path) { // reading it checks each value
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), durable.WriteFile(path, r.state.Shared, 0o644)); err != nil {
+		if err := errors.Join(durable.MkdirPublic(filepath.Dir(path)), durable.WriteFile(path, r.state.Shared, 0o644)); err != nil {
 			return err
 		}
 	}

@@ -105,7 +105,7 @@ func (h *Heir) step(ctx context.Context) error {
 		if due {
 			return nil
 		}
-		return errors.Join(os.MkdirAll(h.Kept, 0o755), durable.WriteFile(marker, nil, 0o644))
+		return errors.Join(durable.MkdirPublic(h.Kept), durable.WriteFile(marker, nil, 0o644))
 	case !due || !h.hasVote(ctx):
 		return nil
 	}
