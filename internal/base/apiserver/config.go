@@ -37,6 +37,8 @@ type Config struct {
 	// Servers are the addresses of all hosts that may have an API server. Nil: only the one
 	// that the kubeconfig names is asked.
 	Servers func() []string `yaml:"-"`
+	// Local is this host's address among Servers, or "". A client that has had to use another server returns to it.
+	Local string `yaml:"-"`
 	// Ready is a result of FindReady. Reads try that server first, which saves the search for one.
 	Ready string `yaml:"-"`
 }
@@ -80,7 +82,7 @@ func (c Config) Server() (*rest.Config, error) {
 	}
 	if c.Servers != nil {
 		cfg.Wrap(func(rt http.RoundTripper) http.RoundTripper {
-			return &turns{RoundTripper: rt, servers: c.Servers, hint: c.Ready}
+			return &turns{RoundTripper: rt, servers: c.Servers, hint: c.Ready, local: c.Local}
 		})
 	}
 	if cfg.BearerToken != "" {

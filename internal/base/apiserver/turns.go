@@ -30,9 +30,12 @@ type turns struct {
 	servers func() []string // addresses, without a port
 	// hint was ready a short time ago. Only reads try it, and search for another server if it fails.
 	hint string
+	// local is this host's address, or "". Requests return to its server.
+	local string
 
-	mu   sync.Mutex
-	last string
+	mu     sync.Mutex
+	last   string
+	chosen time.Time // when last was set, or the local server was last checked
 }
 
 func (t *turns) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -56,6 +59,7 @@ func (t *turns) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		t.keep("", at)
 	}
+	t.returnToLocal(req, at)
 	resp, err := t.send(req, at)
 	if err != nil && req.Method == http.MethodGet && req.Context().Err() == nil { // a swap or an undo may have stopped it
 		if other := t.ready(req); other != "" {
@@ -109,7 +113,7 @@ func (t *turns) keep(was, is string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.last == was {
-		t.last = is
+		t.last, t.chosen = is, time.Now()
 	}
 }
 
@@ -140,23 +144,30 @@ func (t *turns) ready(req *http.Request) string {
 // isReady asks one server. A server gives etcd two seconds for this check, and on a slow link one lost packet
 // can use them up. So there it asks again after a failed check, until ctx ends.
 func (t *turns) isReady(ctx context.Context, at, authorization string) bool {
+	for {
+		status := t.readyStatus(ctx, at, authorization)
+		mayBeLate := status == http.StatusInternalServerError && rtt.Slowest() > 0
+		if !mayBeLate || !poll.Sleep(ctx, readyPause) {
+			return status != 0 && status < http.StatusInternalServerError
+		}
+	}
+}
+
+// readyStatus returns the HTTP status of a server's /readyz, or 0 if it does not answer.
+func (t *turns) readyStatus(ctx context.Context, at, authorization string) int {
 	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at+"/readyz", nil)
 	if err != nil {
-		return false
+		return 0
 	}
 	ask.Header.Set("Authorization", authorization)
-	for {
-		resp, err := t.RoundTripper.RoundTrip(ask)
-		if err != nil {
-			return false
-		}
-		_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer))
-		resp.Body.Close()
-		mayBeLate := resp.StatusCode == http.StatusInternalServerError && rtt.Slowest() > 0
-		if !mayBeLate || !poll.Sleep(ctx, readyPause) {
-			return resp.StatusCode < http.StatusInternalServerError
-		}
+
+	resp, err := t.RoundTripper.RoundTrip(ask)
+	if err != nil {
+		return 0
 	}
+	defer resp.Body.Close()
+	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer)) //nolint:errcheck // it only keeps the connection
+	return resp.StatusCode
 }
 
 func to(req *http.Request, at string) *http.Request {

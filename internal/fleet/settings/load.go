@@ -133,9 +133,12 @@ func (s *Settings) completeK3s() {
 	}
 	s.Agent.Dir = cmp.Or(s.Agent.Dir, filepath.Join(s.K3s.DataDir, "suffrage")) // usually on the datastore's filesystem
 	s.Member.DataDir = cmp.Or(s.Member.DataDir, s.K3s.Datastore())
-	if _, err := s.HostList().LoadList(); err == nil && s.Kubernetes.Kubeconfig == "" { // suffrage init and join keep it there
+	if list, err := s.HostList().LoadList(); err == nil && s.Kubernetes.Kubeconfig == "" { // suffrage init and join keep it there
 		s.Kubernetes.Kubeconfig = filepath.Join(standby.Kept(s.Data), admission.KubeconfigFile)
 		s.Kubernetes.Servers = ListedAddresses(s.HostList())
+		if self, isListed := list.Roster().ByName(s.Host); isListed {
+			s.Kubernetes.Local = self.Address.String()
+		}
 	}
 }
 
