@@ -45,9 +45,10 @@ metadata:
 rules:
   # The owner's marks are annotations of Nodes; verdict, decision and operation are
   # written there as others. Kubernetes cannot tie this to annotations: nodes.yaml does.
+  # Without watch the controller lists the Nodes in every round, which takes more traffic.
   - apiGroups: [""]
     resources: [nodes]
-    verbs: [list, patch]
+    verbs: [list, watch, patch]
   # The Lease is read by a list of its name, which tells etcd's revision too. Another program may
   # have a Lease of that name in another namespace.
   - apiGroups: [coordination.k8s.io]

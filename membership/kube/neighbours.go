@@ -27,7 +27,7 @@ func (n *Nodes) Neighbours(ctx context.Context, v membership.View, leaving, join
 	m := serverMove{view: v, leaving: sortedSet(leaving), joining: sortedSet(joining)}
 	var reads sync.WaitGroup
 	reads.Go(func() {
-		m.nodes, _ = listAll[core.Node](ctx, n, listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize})
+		m.nodes, _ = listAll[core.Node](ctx, n, fullNodes)
 	})
 	if len(m.leaving) > 0 && len(m.joining) > 0 {
 		m.staticPods = n.readStaticPods(ctx, slices.Concat(m.leaving, m.joining))

@@ -2,7 +2,7 @@
 // package reads the owner's marks from annotations, drains Nodes, and asks K3s to remove members. It
 // also publishes the controller's reports as annotations and Events.
 //
-// It uses the API server's quorum reads, and never guesses. If one mark does not follow
+// Except for Cache, it uses the API server's quorum reads. It never guesses: if one mark does not follow
 // docs/4-operate/kubernetes.md, all marks count as unreadable, and the error names the Node and the
 // annotation. The reports are for people, and nothing waits for them: see Writer.
 package kube
@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"strings"
 
+	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -42,10 +43,10 @@ type Nodes struct{ api, events *apiserver.Client }
 
 // New returns a client for the API server in cfg. Close it after use.
 func New(cfg *rest.Config) (*Nodes, error) {
-	core := schema.GroupVersion{Version: "v1"}
 	scheme := runtime.NewScheme()
-	meta.AddToGroupVersion(scheme, core)
-	api, err := apiserver.New(cfg, core, scheme)
+	meta.AddToGroupVersion(scheme, core.SchemeGroupVersion)
+	scheme.AddKnownTypes(core.SchemeGroupVersion, &core.Node{}) // for the events of a watch
+	api, err := apiserver.New(cfg, core.SchemeGroupVersion, scheme)
 	if err != nil {
 		return nil, fmt.Errorf("kube: %w", err)
 	}
@@ -75,10 +76,18 @@ type Look struct {
 // Look reads all Nodes. The error names each mark that cannot be read. The other marks are still
 // returned, for display.
 func (n *Nodes) Look(ctx context.Context) (l Look, err error) {
-	nodes, err := listAll[statusNode](ctx, n, listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize})
+	nodes, err := listAll[statusNode](ctx, n, fullNodes)
 	if err != nil {
 		return l, err
 	}
+	return lookAt(nodes)
+}
+
+// fullNodes lists all Nodes with their specs and states.
+var fullNodes = listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize}
+
+// lookAt is Look for Nodes that have been read.
+func lookAt(nodes []statusNode) (l Look, err error) {
 	l.Marks, l.States = map[string]membership.Mark{}, make(map[string]membership.Node, len(nodes))
 	var errs []error
 	for _, node := range nodes {
@@ -110,9 +119,15 @@ type listQuery struct {
 	labels       string // a label selector
 }
 
-// listAll reads all pages of a list. If a compaction of etcd makes the next page expire, it starts
+// listAll reads all pages of a list.
+func listAll[T any](ctx context.Context, n *Nodes, q listQuery) ([]T, error) {
+	all, _, err := listVersioned[T](ctx, n, q)
+	return all, err
+}
+
+// listVersioned is listAll with the list's resourceVersion. If a compaction of etcd makes the next page expire, it starts
 // again, but only once.
-func listAll[T any](ctx context.Context, n *Nodes, q listQuery) (all []T, err error) {
+func listVersioned[T any](ctx context.Context, n *Nodes, q listQuery) (all []T, version string, err error) {
 	restarted := false
 	for next := ""; ; {
 		page, err := readPage[T](ctx, n, q, next)
@@ -121,14 +136,14 @@ func listAll[T any](ctx context.Context, n *Nodes, q listQuery) (all []T, err er
 			continue
 		}
 		if err != nil {
-			return nil, n.api.Failed("kube: read "+q.kind, err, "")
+			return nil, "", n.api.Failed("kube: read "+q.kind, err, "")
 		}
 		all = append(all, page.Items...)
 		if next = page.Continue; next == "" {
-			return all, nil
+			return all, page.ResourceVersion, nil
 		}
 		if len(all) > maxListed {
-			return nil, n.api.Failed("kube: read "+q.kind, fmt.Errorf("there are more than %d", maxListed), "")
+			return nil, "", n.api.Failed("kube: read "+q.kind, fmt.Errorf("there are more than %d", maxListed), "")
 		}
 	}
 }

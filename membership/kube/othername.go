@@ -37,7 +37,7 @@ func (d Drainer) checkNoOtherName(ctx context.Context, host string) error {
 func (n *Nodes) findOtherName(ctx context.Context, host string, address netip.Addr) (name, sign string, err error) {
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
-	nodes, err := listAll[addressedNode](ctx, n, listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize})
+	nodes, err := listAll[addressedNode](ctx, n, fullNodes)
 	own := core.NodeAddress{Type: core.NodeInternalIP, Address: address.String()}
 	for _, node := range nodes {
 		switch {

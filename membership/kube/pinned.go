@@ -20,7 +20,7 @@ func (n *Nodes) splitPinned(ctx context.Context, hosts []string, all []core.Pod)
 	}
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
-	nodes, err := listAll[statusNode](ctx, n, listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize})
+	nodes, err := listAll[statusNode](ctx, n, fullNodes)
 	if err != nil {
 		return nil, nil, err
 	}

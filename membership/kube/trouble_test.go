@@ -267,8 +267,8 @@ func TestWriterRules(t *testing.T) {
 		}
 	}
 	until(t, func() error { return wrong(try(), "") })
-	if count := len(slices.Concat(verbs(roles)...)); count != 5 {
-		t.Errorf("%d verbs, want list and patch of Nodes, create and patch of Events, and list of the Lease", count)
+	if count := len(slices.Concat(verbs(roles)...)); count != 6 {
+		t.Errorf("%d verbs, want list, watch and patch of Nodes, create and patch of Events, and list of the Lease", count)
 	}
 	// Of Nodes only its own annotations.
 	for _, c := range []struct {

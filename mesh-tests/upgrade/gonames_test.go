@@ -32,6 +32,8 @@ var newGoNames = map[string]string{
 
 	"probes.Outcome.Paused": "the agent is in another package, and only a ping's answer shows that this machine was paused",
 
+	"membership/kube.Cache": "the controller's store is in another package, and Nodes must keep reading afresh",
+
 	"membership.StartWouldFail": "a refusal code: a rollout does not begin if it would lose a server",
 
 	"membership.WriteTimes":            "a key of operations in JSON: it says whether a move was worth it",

@@ -99,7 +99,8 @@ type bounded struct{ http.RoundTripper }
 
 func (b bounded) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := b.RoundTripper.RoundTrip(req)
-	if err == nil {
+	isWatch := req.URL.Query().Has("watch") // client-go bounds each of its events
+	if err == nil && !isWatch {
 		resp.Body = http.MaxBytesReader(nil, resp.Body, maxAnswer)
 	}
 	return resp, err
