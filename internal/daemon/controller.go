@@ -115,7 +115,7 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 			group, ctx := errgroup.WithContext(ctx)
 			group.Go(func() error { return runAsLeader(ctx, f, l, loop, history, log) })
 			if !f.Settings.Agentless() {
-				group.Go(func() error { return newRollouts(f, l, loop, log).Run(ctx) })
+				group.Go(func() error { return newRollouts(ctx, f, l, loop, log).Run(ctx) })
 			}
 			return group.Wait()
 		})

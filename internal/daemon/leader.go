@@ -198,10 +198,11 @@ func recordDryRun(ctx context.Context, f *fleet.Client, l etcd.Leadership, group
 }
 
 // newRollouts carries out rollouts while this controller leads.
-func newRollouts(f *fleet.Client, l etcd.Leadership, loop *control.Loop, log *slog.Logger) *control.Rollouts {
+func newRollouts(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *control.Loop, log *slog.Logger) *control.Rollouts {
 	dueDefrag := watchFragmentation(log)
+	maintainer := f.Maintainer(func(text string) { log.Info("rollout", "step", text) })
 	return &control.Rollouts{
-		Maintainer: f.Maintainer(func(text string) { log.Info("rollout", "step", text) }),
+		Maintainer: maintainer,
 		Workloads: func(r membership.Rollout) control.Workloads {
 			return f.Workloads(fleet.DrainOptions{Disabled: r.NoDrain, DeleteEmptyDirData: r.DeleteEmptyDirData, Timeout: max(f.Settings.Kubernetes.DrainTimeout.Std(), r.For.Std()/2)})
 		},
@@ -219,12 +220,33 @@ func newRollouts(f *fleet.Client, l etcd.Leadership, loop *control.Loop, log *sl
 			if s == nil {
 				return nil
 			}
-			return cmp.Or(dueRollout(f.Settings.Maintenance, s.Inputs, last, fleet.DefaultDrain(f.Settings)), dueDefrag(s.Inputs, last))
+			due := func(in membership.Inputs) *membership.Rollout {
+				return cmp.Or(dueRollout(f.Settings.Maintenance, in, last, fleet.DefaultDrain(f.Settings)), dueDefrag(in, last))
+			}
+			if f.Nodes == nil {
+				return due(s.Inputs)
+			}
+			return confirmDue(ctx, due, s.Inputs, maintainer.Look)
 		},
 		Round: f.Settings.Controller.Round.Std(),
 		Idle:  max(f.Settings.Controller.Round.Std(), 5*time.Second),
 		Log:   log,
 	}
+}
+
+// confirmDue returns a rollout only if it is also due in a new look at the fleet, because a round takes its Nodes from a watch.
+func confirmDue(ctx context.Context, due func(membership.Inputs) *membership.Rollout, round membership.Inputs,
+	look func(context.Context) (membership.Inputs, error),
+) *membership.Rollout {
+	if due(round) == nil {
+		return nil
+	}
+
+	fresh, err := look(ctx)
+	if err != nil || fresh.View.Error != "" {
+		return nil // the next round reports that, and this is asked again
+	}
+	return due(fresh)
 }
 
 // watchFragmentation returns membership.DueDefrag. In the other modes it logs what mode active would do, at most

@@ -42,9 +42,10 @@ type notifyFleet struct {
 	agents   *agent.Client // nil without agents
 	roster   atomic.Pointer[identity.Roster]
 
-	client   *fleet.Client // nil while it rests
-	gatherer *control.Gatherer
-	opened   time.Time
+	client    *fleet.Client // nil while it rests
+	gatherer  *control.Gatherer
+	stopWatch func() // of the gatherer
+	opened    time.Time
 }
 
 func newNotifyFleet(s settings.Settings, key *identity.Key) *notifyFleet {
@@ -167,12 +168,15 @@ func (n *notifyFleet) state(ctx context.Context) (_ fleet.State, err error) {
 		return n.client.State(ctx)
 	}
 	if n.gatherer == nil {
-		n.gatherer = n.client.NewGatherer(nil)
+		n.gatherer, n.stopWatch = n.client.NewWatchingGatherer()
 	}
 	return n.client.StateFrom(ctx, n.gatherer)
 }
 
 func (n *notifyFleet) Rest() {
+	if n.gatherer != nil {
+		n.stopWatch()
+	}
 	if n.client != nil {
 		_ = n.client.Close() // it has only read
 	}

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -35,6 +36,32 @@ func (f *Client) NewGatherer(l *etcd.Leadership) *control.Gatherer {
 		ReplacingCA: f.isReplacingCA,
 		HostTimeout: f.Settings.Controller.HostTimeout.Std(),
 	}
+}
+
+// NewWatchingGatherer is NewGatherer(nil) for a caller that looks again and again, and changes nothing. It takes the Nodes
+// from a watch, which stop ends.
+func (f *Client) NewWatchingGatherer() (g *control.Gatherer, stop func()) {
+	book := watchedStore{store: f.newStore(nil)}
+	book.readWatched, book.reset = book.WatchNodes(slog.New(slog.DiscardHandler)) // the controller reports a missing permission
+
+	g = f.NewGatherer(nil)
+	g.Book = book
+	return g, book.reset
+}
+
+// watchedStore is a store whose Nodes may be out of date.
+type watchedStore struct {
+	store
+	readWatched func(context.Context) (control.Entries, error)
+	reset       func()
+}
+
+func (b watchedStore) Read(ctx context.Context) (control.Entries, error) {
+	e, err := b.readWatched(ctx)
+	if err != nil { // a restore may follow
+		b.reset()
+	}
+	return e, err
 }
 
 // Gather collects inputs for display. Without a quorum it finds out which hosts have a datastore, and

@@ -1,8 +1,10 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"log/slog"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -32,8 +34,20 @@ type store struct {
 	isStandby     func() bool // this host has a standby's token
 }
 
-// Read asks for everything side by side. On a slow link each read takes up to five round trips.
-func (b store) Read(ctx context.Context) (e control.Entries, err error) {
+// Read is control.Book's. It lists the Nodes.
+func (b store) Read(ctx context.Context) (control.Entries, error) { return b.read(ctx, nil) }
+
+// WatchNodes returns a Read that takes the Nodes from a watch, and what ends that watch. The controller's loop calls it.
+func (b store) WatchNodes(log *slog.Logger) (read func(context.Context) (control.Entries, error), reset func()) {
+	if b.nodes == nil {
+		return b.Read, func() {}
+	}
+	cache := &kube.Cache{Nodes: b.nodes, Log: log}
+	return func(ctx context.Context) (control.Entries, error) { return b.read(ctx, cache) }, cache.Reset
+}
+
+// read asks for everything side by side. On a slow link each read takes up to five round trips. cache may be nil.
+func (b store) read(ctx context.Context, cache *kube.Cache) (e control.Entries, err error) {
 	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	ctx, stop := etcd.Preload(ctx, b.kv)
@@ -43,8 +57,13 @@ func (b store) Read(ctx context.Context) (e control.Entries, err error) {
 		e.Controllers, err = etcd.Controllers(ctx, b.kv)
 		return err
 	})
-	all.Go(func() error {
-		look, err := ReadMarks(ctx, b.kv, b.nodes)
+	all.Go(func() (err error) {
+		var look kube.Look
+		if cache == nil {
+			look, e.Removals, err = b.listMarksAndRemovals(ctx)
+		} else {
+			look, e.Removals, err = b.watchMarksAndRemovals(ctx, cache)
+		}
 		e.Marks, e.Nodes, e.Foreign = look.Marks, look.States, look.Foreign
 		return err
 	})
@@ -56,10 +75,6 @@ func (b store) Read(ctx context.Context) (e control.Entries, err error) {
 		}
 		said, err := etcd.LoadPolicy(ctx, b.kv)
 		e.Say = said.Fill
-		return err
-	})
-	all.Go(func() (err error) {
-		e.Removals, err = b.removals(ctx)
 		return err
 	})
 	all.Go(func() (err error) {
@@ -83,6 +98,26 @@ func (b store) Read(ctx context.Context) (e control.Entries, err error) {
 		return control.Entries{Controllers: e.Controllers}, err
 	}
 	return e, nil
+}
+
+// listMarksAndRemovals reads all that may be on Nodes, from new lists.
+func (b store) listMarksAndRemovals(ctx context.Context) (kube.Look, []membership.Removal, error) {
+	readRemovals := Begin(func() ([]membership.Removal, error) { return b.removals(ctx) })
+	look, err := ReadMarks(ctx, b.kv, b.nodes)
+	removals, removalsErr := readRemovals()
+	return look, removals, cmp.Or(err, removalsErr)
+}
+
+// watchMarksAndRemovals is listMarksAndRemovals with the Nodes of a cache.
+func (b store) watchMarksAndRemovals(ctx context.Context, cache *kube.Cache) (look kube.Look, removals []membership.Removal, err error) {
+	look, err = addStoredMarks(ctx, b.kv, func() (onNodes kube.Look, err error) {
+		onNodes, removals, err = cache.Read(ctx)
+		return onNodes, err
+	})
+	if err == nil && !b.removesByNode {
+		removals, err = etcd.Removals(ctx, b.kv)
+	}
+	return look, removals, err
 }
 
 func (b store) removals(ctx context.Context) ([]membership.Removal, error) {
@@ -221,12 +256,17 @@ func (f *Client) newStore(l *etcd.Leadership) store {
 // ReadMarks merges the marks in etcd with those on Nodes. After an error it returns those that it could
 // read.
 func ReadMarks(ctx context.Context, kv clientv3.KV, nodes *kube.Nodes) (kube.Look, error) {
-	readStored := Begin(func() (map[string]membership.Mark, error) { return etcd.Marks(ctx, kv) })
 	if nodes == nil {
-		said, err := readStored()
+		said, err := etcd.Marks(ctx, kv)
 		return kube.Look{Marks: said}, err
 	}
-	look, onErr := nodes.Look(ctx)
+	return addStoredMarks(ctx, kv, func() (kube.Look, error) { return nodes.Look(ctx) })
+}
+
+// addStoredMarks reads the marks in etcd beside the Nodes, and merges them.
+func addStoredMarks(ctx context.Context, kv clientv3.KV, readNodes func() (kube.Look, error)) (kube.Look, error) {
+	readStored := Begin(func() (map[string]membership.Mark, error) { return etcd.Marks(ctx, kv) })
+	look, onErr := readNodes()
 	said, err := readStored()
 	all := map[string]membership.Mark{}
 	for host, m := range look.Marks {

@@ -144,7 +144,7 @@ func (l *Loop) runActiveRound(ctx context.Context, o *Operator, journal func() (
 	if err != nil {
 		return "", err
 	}
-	in, d, err := l.gatherAndDecide(ctx, open, o)
+	in, d, err := l.gatherAndDecide(ctx, l.Gatherer.Book.Read, open, o)
 	if err != nil {
 		return "", err
 	}

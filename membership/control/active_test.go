@@ -46,6 +46,8 @@ type armed struct {
 	unspared  error
 	// mayReuse has, for each round, whether it could reuse connections.
 	mayReuse []bool
+	// wrapped is the Book in place of the fleet, or nil.
+	wrapped Book
 }
 
 func (f *armed) Read(ctx context.Context) (Entries, error) {
@@ -150,6 +152,9 @@ func (f *armed) run(t *testing.T, mode, on string) error {
 func (f *armed) runFor(ctx context.Context, mode, on string) error {
 	g := f.gatherer()
 	g.Agents, g.Book, g.Policy.Mode = f, f, mode
+	if f.wrapped != nil {
+		g.Book = f.wrapped
+	}
 	if f.k3s {
 		g.Policy.Flavour = membership.K3s
 	}

@@ -126,6 +126,11 @@ type pullResult struct {
 // Gather collects the inputs of one decision. It asks the agents and etcd at the same time, each host
 // with its own timeout.
 func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
+	return g.gatherWith(ctx, g.Book.Read)
+}
+
+// gatherWith is Gather with another way to read the Book.
+func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.Inputs, error) {
 	if g.reachability == nil {
 		g.reachability = map[string]reachability{}
 		g.mu.Lock()
@@ -157,7 +162,7 @@ func (g *Gatherer) Gather(ctx context.Context) (membership.Inputs, error) {
 			stop() // without a quorum the book cannot be read either
 		}
 	})
-	wg.Go(func() { entries, entriesErr = g.Book.Read(reading) })
+	wg.Go(func() { entries, entriesErr = read(reading) })
 	// Only the leading controller changes the spells, so it reads them once.
 	if b, ok := g.Book.(SpellBook); ok && (!g.hasDecided || !g.spells.loaded) {
 		wg.Go(func() { g.spells.loadFrom(reading, b) })

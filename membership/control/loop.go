@@ -86,15 +86,21 @@ func (l *Loop) Run(ctx context.Context) error {
 	}()
 	tick := time.NewTicker(l.Round)
 	defer tick.Stop()
-	// These rounds change nothing. Those under the Lease decide again, on new connections.
+	// These rounds change nothing. Those under the Lease decide again, on new connections and a new list of the Nodes.
 	routine, closeKept := reuse.Allow(ctx)
 	defer closeKept()
+	reader := newRoutineReader(l.Gatherer.Book, l.Log)
+	defer reader.reset()
 	for {
-		in, d, err := l.gatherAndDecide(routine, l.peekOperation(ctx), nil)
+		open := l.peekOperation(ctx)
+		in, d, err := l.gatherAndDecide(routine, reader.choose(open, l.Rollout.Load()), open, nil)
 		if err != nil {
 			return err
 		}
+		reader.note(in.View)
+
 		if purpose := l.leasePurpose(in, d); purpose != "" {
+			reader.reset() // no later round may see the Nodes as they were before the change
 			if err := l.actUnderLease(ctx, purpose); err != nil {
 				return err
 			}
@@ -149,10 +155,12 @@ func (l *Loop) peekOperation(ctx context.Context) *membership.Operation {
 // gatherAndDecide gathers the inputs and decides. It publishes, logs and records the decision, but does
 // not act on it. o is the operator while the Lease is held, and nil otherwise. The error is ErrAway if
 // another controller has to lead.
-func (l *Loop) gatherAndDecide(ctx context.Context, open *membership.Operation, o *Operator) (membership.Inputs, membership.Decision, error) {
+func (l *Loop) gatherAndDecide(
+	ctx context.Context, read readBook, open *membership.Operation, o *Operator,
+) (membership.Inputs, membership.Decision, error) {
 	began := time.Now()
 	l.Gatherer.open = open
-	in, err := l.Gatherer.Gather(ctx)
+	in, err := l.Gatherer.gatherWith(ctx, read)
 	if err != nil {
 		return in, membership.Decision{}, fmt.Errorf("control: round ended: %w", err)
 	}
