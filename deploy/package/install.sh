@@ -8,6 +8,7 @@
 #
 # The services run only from /usr and /usr/local. With another PREFIX it changes nothing outside that directory.
 set -eu
+umask 022 # every user reads the man pages and the completions
 here=$(dirname "$0")
 program=$1
 PREFIX=${PREFIX:-/usr/local} DESTDIR=${DESTDIR:-} RUN=${RUN:-$program}
