@@ -2,7 +2,6 @@ package crashloop
 
 import (
 	"context"
-	"strconv"
 	"strings"
 	"time"
 
@@ -22,10 +21,9 @@ func (w *Watcher) ExplainExit(ctx context.Context, since time.Time) incident.Inc
 	if err != nil { // their secrets could not be removed
 		return incident.Incident{}
 	}
-	hide := func(reason string) string { return settings.LastError("level=fatal msg=" + strconv.Quote(reason)) }
 
 	if w.Journal != nil {
-		return newestExit(w.Journal(ctx, journal.Query{Unit: w.Name, Since: since.Add(-causeTime), Hide: hide}), since)
+		return newestExit(w.Journal(ctx, journal.Query{Unit: w.Name, Since: since.Add(-causeTime), Hide: settings.RedactSecrets}), since)
 	}
 
 	log, err := w.Unit.Log(limited, since)
@@ -34,7 +32,7 @@ func (w *Watcher) ExplainExit(ctx context.Context, since time.Time) incident.Inc
 	}
 
 	now := time.Now()
-	reader := incident.NewReader(incident.Options{Unit: w.Name, Now: now, Hide: hide})
+	reader := incident.NewReader(incident.Options{Unit: w.Name, Now: now, Hide: settings.RedactSecrets})
 	for _, line := range strings.Split(log, "\n") {
 		reader.Add(now, line)
 	}
