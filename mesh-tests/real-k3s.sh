@@ -10,7 +10,7 @@ lab=$PWD/bin/suffrage-lab
 go test -count=1 -timeout 20m -v -run "$1" ./membership/host
 SUFFRAGE_LAB_BIN=$lab go test -count=1 -timeout 40m -parallel 1 -v -run "$1" ./mesh-tests/k3s
 
-booted=$(go test -list 'TestPods|TestK3sVPNAuth|TestNewK3s|TestAdoptSQLite' ./mesh-tests/systemd | grep '^Test')
+booted=$(go test -list 'TestPods|TestK3sVPNAuth|TestNewK3s|TestAdoptSQLite|TestK3sCrashes' ./mesh-tests/systemd | grep '^Test')
 export SUFFRAGE_BIN=$PWD/bin/suffrage SUFFRAGE_ROOT SUFFRAGE_DOCKER_ROOT SUFFRAGE_KUBE_APISERVER
 status=0
 for test in $(grep -E -- "$tests" <<<"$booted"); do

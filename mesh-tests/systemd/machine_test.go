@@ -217,6 +217,12 @@ func (m *machine) reboot() {
 // cut takes the power away and gives it back.
 func (m *machine) cut() {
 	m.t.Helper()
+	m.cutPower()
+	m.power()
+}
+
+func (m *machine) cutPower() {
+	m.t.Helper()
 	groups := cgroups()
 	group := filepath.Join(groups[len(groups)-1], name(m.name))
 	killCgroup(group)
@@ -224,7 +230,6 @@ func (m *machine) cut() {
 	// Linux kills what is born into a group that was killed once, where its parent is in
 	// one that was not; and systemd 257 has its services born into theirs.
 	removeCgroup(group)
-	m.power()
 }
 
 // destroy switches the host off and takes away what it was.
