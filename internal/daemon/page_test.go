@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/action"
+	"suffrage/internal/service/agent"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
 	"suffrage/membership/kube"
@@ -139,6 +140,7 @@ func TestPageShowsASwapInDryRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := &fleet.Client{Settings: settings.Default(), Roster: func() *identity.Roster { return roster }}
+	f.Agents = agent.NewClient(nil, func() *identity.Roster { return &identity.Roster{} }) // it knows no host, so it calls none
 	look := pagetest.Fleet{}.Look(time.Now())
 	p := page.Actions{Fleet: f, Source: &pageSource{fleet: f, loop: &control.Loop{}, history: &page.History{}, last: look, at: time.Now().Add(time.Hour)}}
 	q, err := p.Ask(t.Context(), page.Order{Verb: "swap", Host: "h3", In: "h4"})
