@@ -9,11 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"k8s.io/klog/v2"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
@@ -26,6 +28,9 @@ import (
 )
 
 func main() {
+	// client-go would print its errors in the middle of our output. It returns them too.
+	klog.SetSlogLogger(slog.New(slog.DiscardHandler))
+
 	if err := cmp.Or(container.EnterNetwork(), container.TrustPublicCAs()); err != nil {
 		fmt.Fprintln(os.Stderr, "suffrage:", err)
 		os.Exit(exitFailed)
