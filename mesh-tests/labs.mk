@@ -3,6 +3,7 @@
 
 .PHONY: check release-check lab kills fleet traces compat observe-test systemd life package-test ansible-test k3s-ansible-test
 .PHONY: prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test bench-limits bench-swap bench-writes bench-defrag
+.PHONY: kernel-test
 
 # These select tests: TESTS='TestA TestB' by whole names, RUN as go test -run.
 RUN ?= $(if $(TESTS),^($(subst $(space),|,$(strip $(TESTS))))$$,.)
@@ -79,6 +80,13 @@ systemd: build lab ## test the fence and the units on booted hosts
 	  SUFFRAGE_ANSIBLE_PLAYBOOK=$${ansible:+$$ansible/ansible-playbook} \
 	  SUFFRAGE_KUBE_APISERVER=$${kubernetes:+$$kubernetes/kube-apiserver} SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) \
 	  SUFFRAGE_CLOCK_BIN=$(CLOCK) go test -count=1 -timeout 120m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/systemd
+
+# One host in QEMU with Debian's kernel, beside booted hosts: mesh-tests/README.md. It needs root and amd64, but no KVM,
+# and installs with apt what is missing. CAPTURE=1 rewrites the kernel's files that quick tests replay.
+kernel-test: build lab ## test the probes in a VM with a kernel of its own
+	@set -e; root=$$(mesh-tests/root.sh); kernel=$$(mesh-tests/kernel.sh); kubernetes=$$(mesh-tests/kube.sh); \
+	SUFFRAGE_ROOT=$$root SUFFRAGE_KERNEL_ROOT=$$kernel SUFFRAGE_CAPTURE=$(CAPTURE) SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
+	  SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 90m -v -run $(call only,^TestKernel) ./mesh-tests/systemd
 
 # Random lives of a fleet on booted hosts, judged after each step: mesh-tests/life/README.md.
 # PLAN=FILE runs stored plans instead. RELEASE=375f8003 runs that release in place of this

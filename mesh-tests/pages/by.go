@@ -90,6 +90,7 @@ var byCommand = map[string]string{
 	"make kube-test":                              Stage,
 	"make k3s-test":                               Stage,
 	"make observe-test":                           Stage,
+	"make kernel-test":                            Stage,
 	"make compat":                                 Stage,
 	"make tailscale-test":                         Stage,
 	"make upgrade-test":                           Stage,

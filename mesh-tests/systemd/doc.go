@@ -6,6 +6,6 @@
 // host takes away what it made: its processes by their cgroup, its mounts, its
 // network namespace.
 //
-// What these hosts cannot show: resource limits (this needs the controllers in
-// cgroup v2), losing what was not synced (a killed host keeps the page cache).
+// These hosts share this machine's kernel, so they cannot show resource limits or the loss of what was not synced.
+// The TestKernel… tests have a host in QEMU: see package kernel.
 package systemd

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/poll/polltest"
+	"suffrage/mesh-tests/kernel"
 )
 
 // machine is one booted host.
@@ -32,6 +33,8 @@ type machine struct {
 	nspawn *exec.Cmd
 	exited chan struct{} // closed when nspawn has ended
 	leader int           // its first process, by our number
+
+	guest *kernel.VM // runs the host in place of nspawn, if it has a kernel of its own
 }
 
 // rebootCode is how systemd-nspawn ends when the host asked for a reboot.
@@ -294,6 +297,11 @@ func (m *machine) write(path, content string) error {
 // put writes a file in the running host.
 func (m *machine) put(path, content string) {
 	m.t.Helper()
+	if m.guest != nil {
+		_, err := m.feed(content, "install", "-D", "-m", "0644", "/dev/stdin", path)
+		m.must(err)
+		return
+	}
 	m.must(m.write("root"+path, content))
 }
 
@@ -301,6 +309,10 @@ func (m *machine) put(path, content string) {
 func (m *machine) try(args ...string) (string, error) { return m.feed("", args...) }
 
 func (m *machine) feed(in string, args ...string) (string, error) {
+	if m.guest != nil {
+		return m.guest.Run(in, args...)
+	}
+
 	// A command that hangs fails its test, with the journals. go test's own timeout would lose them.
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Minute)
 	defer cancel()
