@@ -49,6 +49,14 @@ type Load struct {
 	MemoryUsed float64 `json:"memory_used,omitempty"`
 	// SwapIns is how many pages a second came back from swap.
 	SwapIns float64 `json:"swap_ins,omitempty"`
+	// MajorFaults is how often a second a process had to wait for a page from the disk. It is absent unless the host thrashes.
+	MajorFaults float64 `json:"major_faults,omitempty"`
+	// OOMKills counts the processes that the kernel killed because the host had no memory left.
+	OOMKills int `json:"oom_kills,omitempty"`
+	// MemoryLimit is the limit of etcd's unit or container, in bytes. It is absent unless etcd has to wait for it.
+	MemoryLimit int64 `json:"memory_limit,omitempty"`
+	// LimitKills counts the processes that the kernel killed at that limit.
+	LimitKills int `json:"limit_kills,omitempty"`
 }
 
 // PacketLoss is what the kernel knows about an agent's pings to one peer.

@@ -147,6 +147,7 @@ var singleWays = []singleWay{
 			"internal/host/services/manager.go": "the one way",
 			"membership/host/bus.go":            "its connection",
 			"internal/host/power/power.go":      "watches logind, and controls no unit",
+			"internal/host/pressure/scope.go":   "reads where a unit has its limits, and controls no unit",
 		},
 	},
 	{

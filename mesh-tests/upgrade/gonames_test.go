@@ -21,6 +21,11 @@ import (
 var newGoNames = map[string]string{
 	"fitness.ServerFacts.DatastoreDir": "a key of the agents' reports: status gives the command that moves a datastore aside",
 
+	"fitness.Load.MajorFaults": "a key of the agents' reports: status names thrashing on a kernel that counts no pressure",
+	"fitness.Load.OOMKills":    "the same for an OOM kill",
+	"fitness.Load.MemoryLimit": "the same for a unit's memory limit",
+	"fitness.Load.LimitKills":  "the same for an OOM kill at that limit",
+
 	"membership/host.Bundle.Lasting": "a carried list has to combine as it does on the servers",
 	"membership.Node.K3sSettings":    "a key of the recorded inputs: status names a setting that only the running K3s still has",
 

@@ -3,9 +3,7 @@ package pressure
 
 import (
 	"os"
-	"path"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,7 +11,6 @@ import (
 	"github.com/prometheus/procfs"
 
 	"suffrage/internal/rules/cause"
-	"suffrage/probes"
 )
 
 // Counters are the kernel's totals at one time. What a kernel does not count stays 0.
@@ -23,26 +20,21 @@ type Counters struct {
 	cpu, memory, io float64
 	// used, stolen and all are seconds of processor time.
 	used, stolen, all float64
-	swapIns           float64
-	// memoryUsed is a share, and no total.
-	memoryUsed float64
+	paging            paging
+	limits            memoryGroups
 	// queued has the seconds that each thread of etcd has waited for a processor.
 	queued map[int]float64
 	// groups has the cpu.stat of etcd's control group and of those above it, by directory.
 	groups map[string]map[string]float64
 }
 
-// Read reads the counters below root, which is "/" outside tests. pid is etcd's process. With 0, the CPU limits of this process
-// count instead, which are etcd's too in a shared container.
-func Read(root string, pid int, now time.Time) Counters {
-	c := Counters{at: now, groups: map[string]map[string]float64{}}
-	c.swapIns = readPairs(filepath.Join(root, "proc/vmstat"))["pswpin"]
-	for _, dir := range listCPUGroups(root, pid) {
+// Read reads the counters below root, which is "/" outside tests.
+func Read(root string, etcd Scope, now time.Time) Counters {
+	c := Counters{at: now, paging: readPaging(root), limits: readMemoryGroups(root, etcd), groups: map[string]map[string]float64{}}
+	for _, dir := range etcd.listGroups(root, "cpu") {
 		c.groups[dir] = readPairs(filepath.Join(dir, "cpu.stat"))
 	}
-	if m, err := probes.ReadMemory(root); err == nil {
-		c.memoryUsed = share(float64(m.Total-m.Available), float64(m.Total))
-	}
+
 	proc, err := procfs.NewFS(filepath.Join(root, "proc"))
 	if err != nil {
 		return c
@@ -52,7 +44,7 @@ func Read(root string, pid int, now time.Time) Counters {
 			*total = float64(psi.Some.Total) / 1e6
 		}
 	}
-	c.queued = readQueueTimes(proc, pid)
+	c.queued = readQueueTimes(proc, etcd.pid)
 	if stat, err := proc.Stat(); err == nil {
 		t := stat.CPUTotal
 		c.used, c.stolen = t.User+t.Nice+t.System+t.IRQ+t.SoftIRQ, t.Steal
@@ -69,11 +61,11 @@ func (c Counters) Since(older Counters) cause.Load {
 	}
 	load := cause.Load{
 		CPU: share(c.cpu-older.cpu, seconds), Memory: share(c.memory-older.memory, seconds), IO: share(c.io-older.io, seconds),
-		Steal: share(c.stolen-older.stolen, c.all-older.all), SwapIns: max(c.swapIns-older.swapIns, 0) / seconds,
+		Steal: share(c.stolen-older.stolen, c.all-older.all),
 	}
-	if used := max(c.memoryUsed, older.memoryUsed); used >= cause.FullMemory {
-		load.MemoryUsed = used
-	}
+	c.paging.describe(&load, older.paging, seconds)
+	c.describeLimits(&load, older, seconds)
+
 	if c.cpu == 0 {
 		load.Busy = share(c.used-older.used, c.all-older.all)
 	}
@@ -104,28 +96,6 @@ func share(part, whole float64) float64 {
 		return 0
 	}
 	return min(part/whole, 1)
-}
-
-// listCPUGroups returns the directories of all control groups that can limit a process, in both versions.
-func listCPUGroups(root string, pid int) (dirs []string) {
-	process := "self"
-	if pid != 0 {
-		process = strconv.Itoa(pid)
-	}
-	text, _ := os.ReadFile(filepath.Join(root, "proc", process, "cgroup")) // the process may have ended
-	for line := range strings.Lines(string(text)) {
-		f := strings.SplitN(strings.TrimSpace(line), ":", 3) // number, controllers, path
-		if len(f) != 3 || f[1] != "" && !slices.Contains(strings.Split(f[1], ","), "cpu") {
-			continue
-		}
-		for dir := path.Clean("/" + f[2]); ; dir = path.Dir(dir) {
-			dirs = append(dirs, filepath.Join(root, "sys/fs/cgroup", f[1], dir))
-			if dir == "/" {
-				break
-			}
-		}
-	}
-	return dirs
 }
 
 // readPairs reads lines of a name and a count. A missing file has none.

@@ -33,14 +33,14 @@ func TestLoadBetweenTwoReadings(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			return Read(root, 7, time.Unix(int64(second), 0))
+			return Read(root, ScopeOfProcess(root, 7), time.Unix(int64(second), 0))
 		}
 		first := readAt(100)
 		want := cause.Load{CPU: 0.5, Memory: 0.2, IO: 0.1, Queued: 0.4, Steal: 0.25, Throttled: 0.8, MemoryUsed: 0.98, SwapIns: 300}
 		if got := readAt(200).Since(first); got != want {
 			t.Errorf("%s: got %+v, want %+v", group, got, want)
 		}
-		if got := Read(t.TempDir(), 0, time.Unix(300, 0)).Since(first); got != (cause.Load{}) {
+		if got := Read(t.TempDir(), Scope{}, time.Unix(300, 0)).Since(first); got != (cause.Load{}) {
 			t.Errorf("a kernel without counters: %+v", got)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 const (
@@ -19,7 +20,11 @@ func swapsHeavily(l Load) bool { return l.SwapIns >= heavySwapping }
 
 func isMemoryFull(l Load) bool { return l.MemoryUsed >= FullMemory }
 
-func isUnderMemoryPressure(l Load) bool { return l.Memory >= NotableShare || swapsHeavily(l) }
+func thrashes(l Load) bool { return l.MajorFaults > 0 }
+
+func isUnderMemoryPressure(l Load) bool {
+	return l.Memory >= NotableShare || swapsHeavily(l) || thrashes(l)
+}
 
 // judgeLoad finds a host that is short of memory or processor time.
 func (e Evidence) judgeLoad(v Voter) *Finding {
@@ -28,17 +33,46 @@ func (e Evidence) judgeLoad(v Voter) *Finding {
 	}
 
 	// Memory comes first, because swapping causes every other pressure.
+	if e.isAtMemoryLimit(v) {
+		return e.describeMemoryLimit(v)
+	}
 	if e.lacksMemory(v) {
 		return newFinding(v.Name, Memory, v.Pauses.longest(), describeMemory(*v.Load), e.describeStandstill(v))
 	}
 	return e.findProcessorShortage(v)
 }
 
+func (e Evidence) isAtMemoryLimit(v Voter) bool {
+	// The kernel's count may include other services, so etcd must have ended too.
+	wasKilled := v.Load.LimitKills > 0 && (v.hasExited() || v.Silent)
+	return wasKilled || v.Load.MemoryLimit > 0 && (e.suffers(v) || v.Silent)
+}
+
+func (e Evidence) describeMemoryLimit(v Voter) *Finding {
+	l := *v.Load
+	f := newFinding(v.Name, Memory, v.Pauses.longest(),
+		sentenceIf(l.MemoryLimit > 0, "The kernel holds it back at %s.", text.Size(l.MemoryLimit)),
+		sentenceIf(l.LimitKills > 0, "The kernel killed %s at that limit.", countProcesses(l.LimitKills)),
+		e.describeStandstill(v))
+	f.Summary = v.Name + "'s etcd is at its memory limit."
+
+	if e.Unit == "" {
+		return f.withRemedy(advice.Textf("Raise or remove the memory limit of etcd's unit or container on %s.", v.Name))
+	}
+	return f.withRemedy(advice.Textf("Raise or remove the memory limit of its unit or container. To see the unit's, run %s",
+		advice.Run("systemctl show %s -p MemoryHigh -p MemoryMax", e.Unit).On(v.Name)))
+}
+
 func (e Evidence) lacksMemory(v Voter) bool {
 	l := *v.Load
 
+	// It does not matter whom the kernel has chosen. The next one may be etcd.
+	if l.OOMKills > 0 {
+		return true
+	}
+
 	// One pod at its own limit causes pressure too, while the host has memory to spare.
-	hostIsShort := swapsHeavily(l) || isMemoryFull(l)
+	hostIsShort := swapsHeavily(l) || thrashes(l) || isMemoryFull(l)
 	if hostIsShort && l.Memory >= severeShare {
 		return true
 	}
@@ -128,5 +162,14 @@ func describeMemory(l Load) string {
 		sentenceIf(l.Memory >= 0.01, "Processes waited for memory %s of the time.", formatShare(l.Memory)),
 		sentenceIf(l.MemoryUsed > 0, "%s of it was in use.", formatShare(l.MemoryUsed)),
 		sentenceIf(l.SwapIns >= 2, "It swaps in %.0f pages a second.", l.SwapIns),
+		sentenceIf(thrashes(l) && !swapsHeavily(l), "It thrashes: programs wait for pages from the disk %.0f times a second.", l.MajorFaults),
+		sentenceIf(l.OOMKills > 0, "The kernel ran out of memory, and killed %s.", countProcesses(l.OOMKills)),
 	)
+}
+
+func countProcesses(n int) string {
+	if n == 1 {
+		return "1 process"
+	}
+	return fmt.Sprintf("%d processes", n)
 }

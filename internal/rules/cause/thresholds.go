@@ -19,4 +19,7 @@ const (
 )
 
 // IsShortage reports whether a load can be a cause although etcd does not pause.
-func IsShortage(l Load) bool { return isUnderMemoryPressure(l) || l.Steal >= NotableShare }
+func IsShortage(l Load) bool {
+	hasKills := l.OOMKills+l.LimitKills > 0
+	return isUnderMemoryPressure(l) || hasKills || l.Steal >= NotableShare
+}

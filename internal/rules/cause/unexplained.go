@@ -75,6 +75,11 @@ func (e Evidence) describePauses(v Voter) *Finding {
 	if v.Load == nil {
 		return f
 	}
+
+	if countsNoPressure := v.Load.Busy > 0; countsNoPressure {
+		return f.withRemedy(advice.Textf("The kernel of %s counts no pressure, so it can hide a shortage. "+
+			"Add psi=1 to its command line, and check its hypervisor, its cooling and its limits.", v.Name))
+	}
 	return f.withRemedy(advice.Textf("The kernel of %s reports no shortage, so check its hypervisor, its cooling and its limits.", v.Name))
 }
 

@@ -27,7 +27,7 @@ func (a *Agent) setUpProbes() {
 	a.disks[1] = a.newDiskWorker("backend_commit", commit, a.commit.Run)
 
 	a.symptoms = symptoms.New(symptoms.Options{
-		Metrics: c.MemberMetrics, Root: a.o.Probes.Root, Period: c.Period.Std(), Restarts: a.o.Etcd.Restarts,
+		Metrics: c.MemberMetrics, Root: a.o.Probes.Root, Period: c.Period.Std(), Unit: c.Unit, Restarts: a.o.Etcd.Restarts,
 		Now: func() time.Time { return time.UnixMicro(r.now()) },
 	})
 	a.member = &memberWatcher{

@@ -1,6 +1,7 @@
 package symptoms
 
 import (
+	"context"
 	"math"
 	"net/netip"
 	"time"
@@ -20,40 +21,90 @@ const (
 
 // loadMeter follows the kernel's counters, once the host has run etcd.
 type loadMeter struct {
-	root  string
-	reads timeline[pressure.Counters]
-	load  fitness.Load
-	// pid is etcd's process, or 0. The search reads all of /proc, so it runs only once, at the first slow ping.
-	pid      int
-	searched bool
+	// root is the directory above procfs, and unit runs etcd.
+	root, unit string
+	// span is for how long a kill counts: as long as the restart that it causes.
+	span time.Duration
+
+	reads             timeline[pressure.Counters]
+	kills, limitKills timeline[int]
+	load              fitness.Load
+
+	// etcd is whose limits count. The search is expensive, so it runs only while etcd is slow or gone.
+	etcd     pressure.Scope
+	searched time.Time
+	isGone   bool
 }
 
 func (m *loadMeter) forget() { m.reads, m.load = nil, fitness.Load{} }
 
 // measure returns the load of the last minute. address is where etcd listens.
-func (m *loadMeter) measure(now time.Time, ping pingResult, address string) fitness.Load {
-	if ping.state == unknown || ping.state == refused {
-		m.pid, m.searched = 0, false
-	}
-	if at, err := netip.ParseAddrPort(address); err == nil && ping.waited >= slowPing && !m.searched {
-		m.pid, m.searched = sockets.Root(m.root).FindProcess(at), true
-	}
-	if n := len(m.reads); n > 0 && now.Sub(m.reads[n-1].at) < loadInterval || n == 0 && ping.state == refused {
+func (m *loadMeter) measure(ctx context.Context, now time.Time, ping pingResult, address string) fitness.Load {
+	isStandby := len(m.reads) == 0 && ping.state == refused
+	if isStandby {
 		return m.load
 	}
-	counters := pressure.Read(m.root, m.pid, now)
-	m.reads.add(now, counters)
-	if oldest := m.reads[0]; now.Sub(oldest.at) >= 2*loadInterval {
-		l := counters.Since(oldest.value)
-		m.load = fitness.Load{CPU: roundShare(l.CPU), Memory: roundShare(l.Memory), IO: roundShare(l.IO), Busy: roundShare(l.Busy),
-			Steal: roundShare(l.Steal), MemoryUsed: roundShare(l.MemoryUsed), SwapIns: math.Round(l.SwapIns)}
-		if m.pid != 0 { // otherwise the limits are the agent's own
-			lately := counters.Since(m.reads[len(m.reads)-2].value) // the oldest read may lack the process
-			m.load.Throttled, m.load.Queued = roundShare(lately.Throttled), roundShare(lately.Queued)
-		}
+
+	m.followEtcd(ctx, now, ping, address)
+	if n := len(m.reads); n > 0 && now.Sub(m.reads[n-1].at) < loadInterval {
+		return m.load
+	}
+
+	m.reads.add(now, pressure.Read(m.root, m.etcd, now))
+	if now.Sub(m.reads[0].at) >= 2*loadInterval {
+		m.load = m.summarize(now)
 	}
 	m.reads.keepFrom(now.Add(-shareSpan))
 	return m.load
+}
+
+// followEtcd searches at once when etcd becomes slow or ends, and then once a minute while that lasts.
+func (m *loadMeter) followEtcd(ctx context.Context, now time.Time, ping pingResult, address string) {
+	isGone := ping.state == refused
+	if isGone != m.isGone {
+		m.isGone, m.searched = isGone, time.Time{}
+	}
+
+	hasTrouble := isGone || ping.waited >= slowPing
+	if hasTrouble && now.Sub(m.searched) >= shareSpan {
+		m.etcd, m.searched = m.findEtcd(ctx, address), now
+	}
+}
+
+// findEtcd prefers etcd's process, whose threads tell more. But the agent's sandbox may hide it, and a killed one is gone.
+func (m *loadMeter) findEtcd(ctx context.Context, address string) pressure.Scope {
+	if at, err := netip.ParseAddrPort(address); err == nil {
+		if pid := sockets.Root(m.root).FindProcess(at); pid != 0 {
+			return pressure.ScopeOfProcess(m.root, pid)
+		}
+	}
+
+	if m.unit == "" {
+		return pressure.Scope{}
+	}
+	return pressure.ScopeOfUnit(ctx, m.unit)
+}
+
+// summarize needs two reads.
+func (m *loadMeter) summarize(now time.Time) fitness.Load {
+	newest := m.reads[len(m.reads)-1].value
+	l, lately := newest.Since(m.reads[0].value), newest.Since(m.reads[len(m.reads)-2].value)
+	load := fitness.Load{
+		CPU: roundShare(l.CPU), Memory: roundShare(l.Memory), IO: roundShare(l.IO), Steal: roundShare(l.Steal),
+		Busy:       math.Ceil(100*l.Busy) / 100, // 0 would say that the kernel counts pressure
+		MemoryUsed: roundShare(l.MemoryUsed), SwapIns: math.Round(l.SwapIns), MajorFaults: math.Round(l.MajorFaults),
+	}
+
+	// Without etcd the limits are the agent's own. The oldest read may be from before the search.
+	if m.etcd.IsKnown() {
+		load.Throttled, load.Queued = roundShare(lately.Throttled), roundShare(lately.Queued)
+		load.MemoryLimit = max(l.MemoryLimit, lately.MemoryLimit)
+		m.limitKills.add(now, lately.LimitKills)
+	}
+
+	m.kills.add(now, lately.OOMKills)
+	load.OOMKills, load.LimitKills = sum(m.kills.keepFrom(now.Add(-m.span))), sum(m.limitKills.keepFrom(now.Add(-m.span)))
+	return load
 }
 
 // isPauseShared reports whether etcd stands still whenever the agent does, as in a container or virtual machine with a CPU limit.

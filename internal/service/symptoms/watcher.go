@@ -36,6 +36,8 @@ type Options struct {
 	Period time.Duration
 	// Now is a clock that runs on while the host sleeps.
 	Now func() time.Time
+	// Unit is the unit of systemd that runs etcd. It may be empty.
+	Unit string
 	// Restarts counts the automatic restarts of etcd's unit. It may be nil.
 	Restarts restarts.Source
 }
@@ -61,7 +63,8 @@ func New(o Options) *Watcher {
 
 // Run watches until the context ends. It passes the symptoms to publish once a period, or nil if there are none.
 func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
-	ping, meter, unit := newEtcdPing(w.o.Metrics), loadMeter{root: w.o.Root}, unitWatcher{source: w.o.Restarts}
+	ping, unit := newEtcdPing(w.o.Metrics), unitWatcher{source: w.o.Restarts}
+	meter := loadMeter{root: w.o.Root, unit: w.o.Unit, span: w.span}
 	defer ping.close()
 	for last := w.o.Now(); ; {
 		wait := w.interval - jitter + rand.N(2*jitter)
@@ -79,7 +82,7 @@ func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
 		}
 		answer := ping.check(ctx)
 		both := pingResult{answer.state, max(answer.waited, now.Sub(due))}
-		load, crashes := meter.measure(now, both, ping.address), unit.countNew(ctx, now, answer)
+		load, crashes := meter.measure(ctx, now, both, ping.address), unit.countNew(ctx, now, answer)
 		if answer.state == answered && meter.isPauseShared() {
 			answer = both
 		}

@@ -131,7 +131,7 @@ func TestLoadMeterSeesSwapping(t *testing.T) {
 		if err := os.WriteFile(m.root+"/proc/vmstat", fmt.Appendf(nil, "pswpin %d\n", 3000*second), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		load = m.measure(time.Unix(second, 0), fast, "")
+		load = m.measure(t.Context(), time.Unix(second, 0), fast, "")
 	}
 	if load.SwapIns != 3000 || !cause.IsShortage(load) {
 		t.Errorf("got %+v, want 3000 pages a second", load)

@@ -88,7 +88,7 @@ func (o Options) watchHost(ctx, running context.Context, m membership.Member, ob
 	url := cmp.Or(reached, advertisedURL(m))
 	var load cause.Load
 	var wg sync.WaitGroup
-	wg.Go(func() { load = watchLoad(running, url) }) // starts at once, because a starved etcd is slow to show its metrics
+	wg.Go(func() { load = o.watchLoad(running, url) }) // starts at once, because a starved etcd is slow to show its metrics
 	var found foundPage
 	switch {
 	case reached != "":

@@ -72,7 +72,7 @@ func (s *ownServer) await(ctx context.Context, end time.Time, last etcd.Observat
 
 	measuring, stopLoad := context.WithCancel(ctx)
 	load := make(chan cause.Load, 1)
-	go func() { load <- watchLoad(measuring, s.o.Etcd.Endpoints[0]) }()
+	go func() { load <- s.o.watchLoad(measuring, s.o.Etcd.Endpoints[0]) }()
 	s.endLoad = func() cause.Load {
 		stopLoad()
 		return <-load

@@ -19,7 +19,8 @@ func arePossible(s fitness.Symptoms) bool {
 	}
 	l := s.Load
 	shares := []float64{s.Paused, l.CPU, l.Memory, l.IO, l.Busy, l.Queued, l.MemoryUsed, l.Steal, l.Throttled, l.SwapIns / (1 << 30)}
-	counts, times := []int{s.Restarts}, []fitness.Duration{s.Span, s.Hung, s.LongestPause, s.Leaderless}
+	shares = append(shares, l.MajorFaults/(1<<30), float64(l.MemoryLimit)/(1<<60))
+	counts, times := []int{s.Restarts, l.OOMKills, l.LimitKills}, []fitness.Duration{s.Span, s.Hung, s.LongestPause, s.Leaderless}
 	for _, x := range s.Stalls {
 		if !x.Signal.Spec().Disk {
 			return false

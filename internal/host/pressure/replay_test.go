@@ -1,0 +1,154 @@
+package pressure
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/internal/rules/cause"
+)
+
+// k3s is the scope that an agent gets from systemd.
+var k3s = Scope{unitGroup: "/system.slice/k3s.service"}
+
+// plant writes files below a new directory. Each line has a path and the quoted content.
+func plant(t *testing.T, lines string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for line := range strings.Lines(lines) {
+		name, quoted, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if name == "#" || name == "" {
+			continue
+		}
+
+		content, err := strconv.Unquote(quoted)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		file := filepath.Join(dir, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// replay returns the load between the two readings of a capture. Its first line says where it comes from.
+// Later lines replace files of the capture.
+func replay(t *testing.T, name string, etcd Scope, later string) cause.Load {
+	t.Helper()
+	capture, err := os.ReadFile(filepath.Join("testdata", name+".txt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := plant(t, string(capture)+later)
+
+	read := func(reading string) Counters {
+		// Both readings need the same root, because groups are known by their directory.
+		root := filepath.Join(dir, "root")
+		if err := errors.Join(os.RemoveAll(root), os.Rename(filepath.Join(dir, reading), root)); err != nil {
+			t.Fatal(err)
+		}
+
+		var uptime float64
+		text, _ := os.ReadFile(filepath.Join(root, "proc/uptime"))
+		if _, err := fmt.Sscan(string(text), &uptime); err != nil {
+			t.Fatal(err)
+		}
+		return Read(root, etcd, time.UnixMilli(int64(1000*uptime)))
+	}
+	return read("newer").Since(read("older"))
+}
+
+// explain returns all that is said about a voter that keeps standing still under a load.
+func explain(load cause.Load, restarts int) (words string) {
+	voter := cause.Voter{Name: "h1", Load: &load, Restarts: restarts}
+	voter.Pauses.Add(400*time.Millisecond, 20)
+	for _, f := range cause.Find(cause.Evidence{Period: 20_000, Voters: []cause.Voter{voter}}) {
+		words += fmt.Sprintln(f.Summary, f.Evidence, f.Remedy)
+	}
+	return words
+}
+
+func TestCapturedShortagesAreNamed(t *testing.T) {
+	for name, want := range map[string]string{
+		"cpu-quota":   "A CPU limit throttled etcd",
+		"memory-high": "holds it back at 12",
+	} {
+		if words := explain(replay(t, name, k3s, ""), 0); !strings.Contains(words, want) {
+			t.Errorf("%s: %q is missing in: %s", name, want, words)
+		}
+	}
+}
+
+// These counters are made up. The rates are those of a VM that thrashed.
+func TestShortagesThatEveryKernelCounts(t *testing.T) {
+	for _, c := range []struct {
+		vmstat    string
+		available int
+		want      string
+	}{
+		{`workingset_refault_file 90000\npgmajfault 4000`, 70, "It thrashes"},
+		{`workingset_refault 90000\npgmajfault 4000`, 70, "It thrashes"},
+		{`workingset_refault_file 90000\npgmajfault 4000`, 700, "answers slowly"},
+		{`workingset_refault_file 90000\npgmajfault 30`, 70, "answers slowly"},
+		{`pgmajfault 4000`, 70, "answers slowly"},
+		{`oom_kill 1`, 700, "ran out of memory, and killed 1 process"},
+	} {
+		root := plant(t, fmt.Sprintf(`proc/vmstat "%s"`+"\n"+`proc/meminfo "MemTotal: 1000 kB\nMemAvailable: %d kB"`, c.vmstat, c.available))
+		load := Read(root, k3s, time.Unix(10, 0)).Since(Read(t.TempDir(), k3s, time.Unix(0, 0)))
+		if words := explain(load, 0); !strings.Contains(words, c.want) {
+			t.Errorf("%+v: got: %s", c, words)
+		}
+	}
+}
+
+// The unit has no control group while it waits for its restart.
+func TestKillAtTheUnitsLimitIsNamed(t *testing.T) {
+	limited := k3s
+	limited.hasMemoryMax = true
+	load := replay(t, "memory-max", limited, "")
+	if words := explain(load, 1); !strings.Contains(words, "at that limit") || load.OOMKills != 0 {
+		t.Errorf("got %+v: %s", load, words)
+	}
+}
+
+func TestKillAtAnotherLimitIsNoShortage(t *testing.T) {
+	load := replay(t, "memory-max", Scope{unitGroup: "/system.slice/other.service"}, "")
+	if load.OOMKills+load.LimitKills != 0 || load.MemoryLimit != 0 {
+		t.Errorf("got %+v", load)
+	}
+}
+
+func TestHealthyHostHasMemory(t *testing.T) {
+	for _, name := range []string{"healthy", "large-file"} {
+		load := replay(t, name, Scope{unitGroup: "/system.slice/suffrage-member.service"}, "")
+		if words := explain(load, 0); cause.IsShortage(load) || strings.Contains(words, "too little memory") {
+			t.Errorf("%s: got %+v: %s", name, load, words)
+		}
+	}
+}
+
+// The page cache fills every limit in time.
+func TestLimitThatOnlyTheCacheReachesIsHarmless(t *testing.T) {
+	const unit = "/sys/fs/cgroup/system.slice/suffrage-member.service/"
+	later := "older" + unit + `memory.max "100000000"` + "\nnewer" + unit + `memory.max "100000000"` +
+		"\nnewer" + unit + `memory.events "max 5000"`
+	if load := replay(t, "healthy", Scope{unitGroup: "/system.slice/suffrage-member.service"}, later); load.MemoryLimit != 0 {
+		t.Errorf("got %+v", load)
+	}
+}
+
+func TestShortageIsNotDeniedWithoutPressure(t *testing.T) {
+	if words := explain(cause.Load{Busy: 0.05}, 0); !strings.Contains(words, "counts no pressure") {
+		t.Errorf("got: %s", words)
+	}
+}
