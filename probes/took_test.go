@@ -181,7 +181,10 @@ func answerAsFirstRelease(t *testing.T, far net.Conn) {
 	if _, err := io.ReadFull(far, b); err != nil {
 		t.Fatal(err)
 	}
-	if got := hex.EncodeToString(b[:16]); got != "5346504e"+"0201"+"1000"+"0000000000000001" || strings.Trim(string(b[24:]), "\x00") != "" {
+
+	// That release overwrites T2 without reading it, so a ping may ask for the awake time there.
+	head, t2, rest := hex.EncodeToString(b[:16]), binary.BigEndian.Uint64(b[24:]), strings.Trim(string(b[32:]), "\x00")
+	if head != "5346504e"+"0201"+"1000"+"0000000000000001" || t2 != asksForAwakeTime || rest != "" {
 		t.Errorf("ping %x", b[:40])
 	}
 	answer, _ := hex.DecodeString(firstReleasePong)
