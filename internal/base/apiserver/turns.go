@@ -166,7 +166,7 @@ func (t *turns) readyStatus(ctx context.Context, at, authorization string) int {
 		return 0
 	}
 	defer resp.Body.Close()
-	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer)) //nolint:errcheck // it only keeps the connection
+	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, maxAnswer)) // it only keeps the connection
 	return resp.StatusCode
 }
 
