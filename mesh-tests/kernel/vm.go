@@ -74,13 +74,13 @@ func Start(h Hardware, log io.Writer) (*VM, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer theirMonitor.Close()
+	defer theirMonitor.Close() //nolint:errcheck // QEMU has its own copy
 
 	port, theirPort, err := connect()
 	if err != nil {
 		return nil, errors.Join(err, monitor.Close())
 	}
-	defer theirPort.Close()
+	defer theirPort.Close() //nolint:errcheck // QEMU has its own copy
 
 	vm := &VM{exited: make(chan struct{}), guest: rpc.NewClient(port), monitor: monitor, answers: json.NewDecoder(monitor)}
 	vm.qemu = exec.Command("ip", h.arguments()...)
@@ -116,7 +116,7 @@ func connect() (ours net.Conn, theirs *os.File, err error) {
 		return nil, nil, err
 	}
 	file := os.NewFile(uintptr(pair[0]), "ours")
-	defer file.Close()
+	defer file.Close() //nolint:errcheck // the connection has its own copy
 
 	ours, err = net.FileConn(file)
 	return ours, os.NewFile(uintptr(pair[1]), "theirs"), err

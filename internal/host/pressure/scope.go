@@ -47,7 +47,7 @@ func ScopeOfUnit(ctx context.Context, unit string) Scope {
 	if err != nil {
 		return Scope{}
 	}
-	defer bus.Close()
+	defer bus.Close() //nolint:errcheck // it has only answered questions
 
 	get := func(unit, kind, property string, value any) error {
 		const name = "org.freedesktop.systemd1"
