@@ -155,12 +155,21 @@ func (h Host) adviseKeepingRole(ctx context.Context, unit string, runs bool) (ad
 
 	next := advice.Textf("To start K3s in that role, run: %s", advice.Sudo("systemctl start %s", unit))
 	if runs {
-		next = advice.Textf("K3s runs in that role. If you have upgraded it, run: %s", advice.Sudo("systemctl restart %s", unit))
+		next = h.adviseRestart(unit)
 	}
 	if f.Enabled == "disabled" || h.lacksMarker(unit) {
 		next = advice.Textf("No boot would start K3s in that role. To repair that, run: %s\n  → %s", prepareCommand, next)
 	}
 	return advice.Textf("%s\n  → "+otherRole, next), nil
+}
+
+// adviseRestart finishes an upgrade. systemctl checks no quorum, so a voter's owner has to.
+func (h Host) adviseRestart(unit string) advice.Text {
+	condition := "If you have upgraded it"
+	if unit == h.serverUnitName() {
+		condition += ", and all other voters answer"
+	}
+	return advice.Textf("K3s runs in that role. %s, run: %s", condition, advice.Sudo("systemctl restart %s", unit))
 }
 
 // adviseReturning says how a host without K3s's data returns to the fleet's cluster. unit runs the role that it has there.

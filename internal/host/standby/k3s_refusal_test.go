@@ -124,6 +124,17 @@ func TestFencedUnitIsExplained(t *testing.T) {
 	}
 }
 
+// A restart of a voter costs the quorum while another one is down.
+func TestVoterIsRestartedOnlyBesideTheOthers(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	r.systemd.running[serverUnit] = true
+
+	said, err := r.ExplainFencedUnit(t.Context())
+	if want := "all other voters answer, run: sudo systemctl restart k3s.service"; err != nil || !strings.Contains(said, want) {
+		t.Errorf("%s, %v; want %q", said, err, want)
+	}
+}
+
 func TestAddedServerIsExplained(t *testing.T) {
 	r := swappedRig(t, "server", "server")
 	r.put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
