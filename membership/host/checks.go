@@ -112,5 +112,5 @@ func formatCheckError(err error) string {
 	if err == nil {
 		return ""
 	}
-	return clipMiddle(text.Line(err.Error()), maxCheckError)
+	return text.CutMiddle(text.Line(err.Error()), maxCheckError/4, maxCheckError) // a chain of errors ends with its cause
 }

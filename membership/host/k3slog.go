@@ -71,7 +71,7 @@ func (s *Server) readJoinError(ctx context.Context, since time.Time, unit UnitSt
 // LastError returns the last reason in K3s's log for which it exited, or else the last error. The result is one short
 // line, without the secrets of these settings.
 func (s Settings) LastError(log string) string {
-	return clipMiddle(text.Line(s.RedactSecrets(findLastError(log))), maxJoinError)
+	return text.CutMiddle(text.Line(s.RedactSecrets(findLastError(log))), maxJoinError/4, maxJoinError)
 }
 
 // errorLine matches an error of K3s itself, which logs with logrus. The embedded etcd and Kubernetes
@@ -129,15 +129,4 @@ func (s Settings) RedactSecrets(message string) string {
 		}
 	}
 	return secretPatterns.ReplaceAllLiteralString(message, hidden)
-}
-
-// clipMiddle shortens a text to most bytes by cutting out its middle, because a chain of errors has the cause at
-// its end.
-func clipMiddle(s string, most int) string {
-	if len(s) <= most {
-		return s
-	}
-	const gap = "…"
-	head := text.Cut(s, most/4)
-	return head + gap + strings.ToValidUTF8(s[len(s)-(most-len(head)-len(gap)):], "")
 }

@@ -89,3 +89,14 @@ func ShellQuote(s string) string {
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
+
+// CutMiddle shortens a text to most bytes. It keeps up to head bytes of the start, and as much of the end as fits.
+func CutMiddle(s string, head, most int) string {
+	if len(s) <= most {
+		return s
+	}
+
+	const gap = "…"
+	start := Cut(s, head)
+	return start + gap + strings.ToValidUTF8(s[len(s)-(most-len(start)-len(gap)):], "")
+}

@@ -122,18 +122,9 @@ func (r *Reader) makeSafe(s string) string {
 		s = r.options.Hide(s)
 	}
 	s = strings.Join(strings.Fields(text.Line(s)), " ")
-	return strings.Clone(clipMiddle(redact.Secrets(s), maxReason))
-}
 
-// clipMiddle shortens an error to most bytes. It cuts out the middle, because some errors begin with their cause, and a chain
-// of errors ends with it.
-func clipMiddle(s string, most int) string {
-	if len(s) <= most {
-		return s
-	}
-	const gap = "…"
-	head := text.Cut(s, most/2)
-	return head + gap + strings.ToValidUTF8(s[len(s)-(most-len(head)-len(gap)):], "")
+	// Some errors begin with their cause, and a chain of errors ends with it.
+	return strings.Clone(text.CutMiddle(redact.Secrets(s), maxReason/2, maxReason))
 }
 
 // Past returns what the lines so far have shown.
