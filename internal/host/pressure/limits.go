@@ -122,7 +122,8 @@ func (g memoryGroups) findBindingLimit(older memoryGroups, seconds float64) floa
 		isThrottled := now.high > 0 && now.current > now.high
 		isStalled := share(now.pressure-then.pressure, seconds) >= cause.NotableShare
 		isThrashing := (now.majorFaults-then.majorFaults)/seconds >= manyMajorFaults
-		waits := isThrottled || wasLimited && (isStalled || isThrashing)
+		hasSlowedDown := wasLimited && (isStalled || isThrashing)
+		waits := isThrottled || hasSlowedDown
 
 		switch {
 		case waits && g.countEvents(older, dir, "high") > 0:

@@ -45,7 +45,8 @@ func (e Evidence) judgeLoad(v Voter) *Finding {
 func (e Evidence) isAtMemoryLimit(v Voter) bool {
 	// The kernel's count may include other services, so etcd must have ended too.
 	wasKilled := v.Load.LimitKills > 0 && (v.hasExited() || v.Silent)
-	return wasKilled || v.Load.MemoryLimit > 0 && (e.suffers(v) || v.Silent)
+	isHeldBack := v.Load.MemoryLimit > 0 && (e.suffers(v) || v.Silent)
+	return wasKilled || isHeldBack
 }
 
 func (e Evidence) describeMemoryLimit(v Voter) *Finding {

@@ -37,7 +37,9 @@ func (s *saver) saveIfDue() {
 func hasNews(before, after Record) bool {
 	return slices.ContainsFunc(after.List, func(i Incident) bool {
 		return !slices.ContainsFunc(before.List, func(old Incident) bool {
-			return old.Cause == i.Cause && old.isWithin(0, i) && (old.Exits != nil || i.Exits == nil)
+			isSame := old.Cause == i.Cause && old.isWithin(0, i)
+			hasFirstExit := old.Exits == nil && i.Exits != nil
+			return isSame && !hasFirstExit
 		})
 	})
 }

@@ -74,7 +74,9 @@ func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
 		}
 		now := w.o.Now()
 		late := now.Sub(last) - wait
-		if last = now; late >= cause.HangTime.Duration() { // etcd may have stood still with the agent
+		last = now
+
+		if late >= cause.HangTime.Duration() { // etcd may have stood still with the agent
 			ping.close()
 		}
 		if late >= sleepGap {
@@ -106,7 +108,9 @@ func (w *Watcher) summarize(now time.Time) *fitness.Symptoms {
 	if w.process.newest.state == answered {
 		s.Leaderless = fitness.Duration(w.metrics.leaderless.Truncate(time.Second))
 	}
-	if s.LongestPause > 0 || cause.IsShortage(w.load) || s.Restarts > 0 && w.load.MemoryUsed > 0 {
+
+	mayHaveBeenKilled := s.Restarts > 0 && w.load.MemoryUsed > 0
+	if s.LongestPause > 0 || cause.IsShortage(w.load) || mayHaveBeenKilled {
 		s.Load = w.load
 	}
 	if isStandby := w.process.seen.Before(oldest) && s.Restarts == 0; isStandby || reflect.ValueOf(s).IsZero() {

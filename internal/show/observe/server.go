@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// filesTimeout is for a disk that hangs. The answer must come all the same.
+	// filesTimeout lets the command answer although the disk hangs.
 	filesTimeout = 2 * time.Second
 	// maxFileSize is far above that of a certificate, or of etcd's settings.
 	maxFileSize = 1 << 20

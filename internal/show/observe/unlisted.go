@@ -134,7 +134,7 @@ type silence struct {
 	// alive is the last sighting of a process. It has lasted for aliveFor.
 	alive    sighting
 	aliveFor time.Duration
-	// refusedFor is for how long nothing has listened since then.
+	// refusedFor is how long the port has refused connections after that sighting.
 	refusedFor time.Duration
 	restarts   int
 	pauses     cause.Times
