@@ -106,7 +106,7 @@ func CopyOwner(file, as string) error {
 		return err
 	}
 	uid, gid := ownerOf(info)
-	return errors.Join(os.Lchown(file, uid, gid), durable.SyncFilesystems(file))
+	return errors.Join(os.Lchown(file, uid, gid), durable.Sync(file))
 }
 
 // ChownTree changes the owner of a directory and of all below it. It follows no link out of dir.
