@@ -34,7 +34,7 @@ type ownServer struct {
 	hide func(string) string
 
 	// The rest is set only if etcd did not answer at once.
-	endLoad func() cause.Load
+	endLoad func() (_ *cause.Load, ownPauses cause.Times)
 	silence silence
 	waited  time.Duration
 	voters  int
@@ -70,13 +70,7 @@ func (s *ownServer) await(ctx context.Context, end time.Time, last etcd.Observat
 		end = time.Now().Add(min(glanceTime, time.Until(end)))
 	}
 
-	measuring, stopLoad := context.WithCancel(ctx)
-	load := make(chan cause.Load, 1)
-	go func() { load <- s.o.watchLoad(measuring, s.o.Etcd.Endpoints[0]) }()
-	s.endLoad = func() cause.Load {
-		stopLoad()
-		return <-load
-	}
+	s.beginLoad(ctx)
 
 	waiting, stop := context.WithDeadline(ctx, end)
 	var progress sync.WaitGroup
@@ -106,6 +100,23 @@ func (s *ownServer) await(ctx context.Context, end time.Time, last etcd.Observat
 		if !sleep(waiting, max(time.Second, s.o.For/maxAttempts)) {
 			return last
 		}
+	}
+}
+
+// beginLoad measures the load and this process's own pauses until endLoad. On a host that thrashes, those pauses may be the only
+// sign of trouble: the process is then too slow to time etcd.
+func (s *ownServer) beginLoad(ctx context.Context) {
+	ctx, stop := context.WithCancel(ctx)
+	var load cause.Load
+	var ownPauses cause.Times
+	var wg sync.WaitGroup
+	wg.Go(func() { load = s.o.watchLoad(ctx, s.o.Etcd.Endpoints[0]) })
+	wg.Go(func() { ownPauses = s.o.watchOwnPauses(ctx) })
+
+	s.endLoad = func() (*cause.Load, cause.Times) {
+		stop()
+		wg.Wait()
+		return &load, ownPauses
 	}
 }
 
@@ -140,10 +151,12 @@ func (s *ownServer) evidenceAlone(ctx context.Context, past *incident.Past) caus
 	if v.Unready != nil {
 		v.Unready.Voters, v.Unready.Peers = s.voters, s.peers
 	}
-	v.Load = new(s.endLoad())
 
-	period := cause.MillisOf(time.Since(s.began))
-	return cause.Evidence{Period: period, Voters: []cause.Voter{v}, Unit: s.o.unit(), Past: past, Server: s.describe(ctx, v.Name, past)}
+	e := cause.Evidence{Unit: s.o.unit(), Past: past}
+	v.Load, e.OwnPauses = s.endLoad()
+	e.Period, e.Voters = cause.MillisOf(time.Since(s.began)), []cause.Voter{v}
+	e.Server = s.describe(ctx, v.Name, past)
+	return e
 }
 
 // addEvidence adds what this host has shown to the evidence of a run in which etcd has answered.
@@ -151,7 +164,7 @@ func (s *ownServer) addEvidence(ctx context.Context, e cause.Evidence) cause.Evi
 	e.Voters, e.Unit = slices.Clone(e.Voters), s.o.unit()
 	var earlierLoad *cause.Load
 	if s.endLoad != nil {
-		earlierLoad = new(s.endLoad())
+		earlierLoad, _ = s.endLoad()
 	}
 
 	// A server need not have a voter.

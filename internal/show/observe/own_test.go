@@ -182,9 +182,13 @@ func TestRunBeginsWithThisHost(t *testing.T) {
 				t.Fatalf("got %v and the error %q", err, r.Error)
 			}
 
-			// This machine's own load and free space are no part of the test.
 			e := r.Evidence
-			e.Voters[0].Load, e.Server.Data, e.Server.Log = &cause.Load{}, nil, nil
+			if len(e.OwnPauses) == 0 {
+				t.Error("the run has not timed its own pauses")
+			}
+
+			// This machine's own load and free space are no part of the test.
+			e.Voters[0].Load, e.OwnPauses, e.Server.Data, e.Server.Log = &cause.Load{}, nil, nil, nil
 			r = r.withEvidence(e)
 
 			var first cause.Cause
