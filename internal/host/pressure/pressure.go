@@ -53,8 +53,8 @@ func Read(root string, etcd Scope, now time.Time) Counters {
 	return c
 }
 
-// Since returns the load between an older reading and this one.
-func (c Counters) Since(older Counters) cause.Load {
+// Since returns the load between an older reading and this one. Readings in between show how full the memory has been.
+func (c Counters) Since(older Counters, between ...Counters) cause.Load {
 	seconds := c.at.Sub(older.at).Seconds()
 	if seconds <= 0 {
 		return cause.Load{}
@@ -62,6 +62,9 @@ func (c Counters) Since(older Counters) cause.Load {
 	load := cause.Load{
 		CPU: share(c.cpu-older.cpu, seconds), Memory: share(c.memory-older.memory, seconds), IO: share(c.io-older.io, seconds),
 		Steal: share(c.stolen-older.stolen, c.all-older.all),
+	}
+	for _, reading := range between {
+		c.paging.used = max(c.paging.used, reading.paging.used)
 	}
 	c.paging.describe(&load, older.paging, seconds)
 	c.describeLimits(&load, older, seconds)

@@ -23,6 +23,8 @@ const (
 type loadMeter struct {
 	// root is the directory above procfs, and unit runs etcd.
 	root, unit string
+	// now is read right before the counters. On a host that thrashes, a minute can pass between two steps.
+	now func() time.Time
 	// span is for how long a kill counts: as long as the restart that it causes.
 	span time.Duration
 
@@ -36,25 +38,38 @@ type loadMeter struct {
 	isGone   bool
 }
 
-func (m *loadMeter) forget() { m.reads, m.load = nil, fitness.Load{} }
+// resume follows a time in which the agent did not run. The host has slept, so the older reads say nothing about now.
+// But a host that thrashes stops its agent too, and then those reads are the evidence.
+func (m *loadMeter) resume() {
+	wasShort := len(m.reads) > 0 && cause.IsShortage(m.loadUntil(pressure.Read(m.root, m.etcd, m.now())))
+	if !wasShort {
+		m.reads, m.load = nil, fitness.Load{}
+	}
+}
 
 // measure returns the load of the last minute. address is where etcd listens.
-func (m *loadMeter) measure(ctx context.Context, now time.Time, ping pingResult, address string) fitness.Load {
+func (m *loadMeter) measure(ctx context.Context, ping pingResult, address string) fitness.Load {
 	isStandby := len(m.reads) == 0 && ping.state == refused
 	if isStandby {
 		return m.load
 	}
 
-	m.followEtcd(ctx, now, ping, address)
+	m.followEtcd(ctx, m.now(), ping, address)
+
+	now := m.now()
 	if n := len(m.reads); n > 0 && now.Sub(m.reads[n-1].at) < loadInterval {
 		return m.load
 	}
 
+	// One read from before the last minute stays, because the agent may have stood still since then.
 	m.reads.add(now, pressure.Read(m.root, m.etcd, now))
+	for len(m.reads) > 2 && now.Sub(m.reads[1].at) >= shareSpan {
+		m.reads = m.reads[1:]
+	}
+
 	if now.Sub(m.reads[0].at) >= 2*loadInterval {
 		m.load = m.summarize(now)
 	}
-	m.reads.keepFrom(now.Add(-shareSpan))
 	return m.load
 }
 
@@ -85,10 +100,19 @@ func (m *loadMeter) findEtcd(ctx context.Context, address string) pressure.Scope
 	return pressure.ScopeOfUnit(ctx, m.unit)
 }
 
+// loadUntil returns the load since the oldest read.
+func (m *loadMeter) loadUntil(newest pressure.Counters) cause.Load {
+	var between []pressure.Counters
+	for _, read := range m.reads[1:] {
+		between = append(between, read.value)
+	}
+	return newest.Since(m.reads[0].value, between...)
+}
+
 // summarize needs two reads.
 func (m *loadMeter) summarize(now time.Time) fitness.Load {
 	newest := m.reads[len(m.reads)-1].value
-	l, lately := newest.Since(m.reads[0].value), newest.Since(m.reads[len(m.reads)-2].value)
+	l, lately := m.loadUntil(newest), newest.Since(m.reads[len(m.reads)-2].value)
 	load := fitness.Load{
 		CPU: roundShare(l.CPU), Memory: roundShare(l.Memory), IO: roundShare(l.IO), Steal: roundShare(l.Steal),
 		Busy:       math.Ceil(100*l.Busy) / 100, // 0 would say that the kernel counts pressure

@@ -24,7 +24,7 @@ const (
 	minInterval = 200 * time.Millisecond
 	// jitter keeps the pings out of step with the periods of a CPU limit.
 	jitter = 100 * time.Millisecond
-	// sleepGap is a delay of the agent itself that means that the whole host slept.
+	// sleepGap is a delay of the agent itself that means that the whole host slept or thrashed.
 	sleepGap = 10 * time.Second
 )
 
@@ -64,7 +64,7 @@ func New(o Options) *Watcher {
 // Run watches until the context ends. It passes the symptoms to publish once a period, or nil if there are none.
 func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
 	ping, unit := newEtcdPing(w.o.Metrics), unitWatcher{source: w.o.Restarts}
-	meter := loadMeter{root: w.o.Root, unit: w.o.Unit, span: w.span}
+	meter := loadMeter{root: w.o.Root, unit: w.o.Unit, now: w.o.Now, span: w.span}
 	defer ping.close()
 	for last := w.o.Now(); ; {
 		wait := w.interval - jitter + rand.N(2*jitter)
@@ -80,11 +80,11 @@ func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
 			ping.close()
 		}
 		if late >= sleepGap {
-			meter.forget()
+			meter.resume()
 		}
 		answer := ping.check(ctx)
 		both := pingResult{answer.state, max(answer.waited, now.Sub(due))}
-		load, crashes := meter.measure(ctx, now, both, ping.address), unit.countNew(ctx, now, answer)
+		load, crashes := meter.measure(ctx, both, ping.address), unit.countNew(ctx, now, answer)
 		if answer.state == answered && meter.isPauseShared() {
 			answer = both
 		}

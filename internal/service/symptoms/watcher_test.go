@@ -2,11 +2,13 @@ package symptoms
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"path/filepath"
 	"reflect"
 	"testing"
 	"time"
@@ -121,20 +123,73 @@ func TestOldRestartsOfTheUnitDoNotCount(t *testing.T) {
 	}
 }
 
-func TestLoadMeterSeesSwapping(t *testing.T) {
-	m := loadMeter{root: t.TempDir()}
-	if err := os.Mkdir(m.root+"/proc", 0o755); err != nil {
+// kernel is what a host has counted since its boot. A thousandth of its memory is one kB.
+type kernel struct{ second, swapIns, majorFaults, used int64 }
+
+// read lets the meter read the kernel. Each major fault rereads 20 pages.
+func (k kernel) read(t *testing.T, m *loadMeter) fitness.Load {
+	t.Helper()
+	dir := filepath.Join(m.root, "proc")
+	vmstat := fmt.Appendf(nil, "pswpin %d\npgmajfault %d\nworkingset_refault_file %d\n", k.swapIns, k.majorFaults, 20*k.majorFaults)
+	meminfo := fmt.Appendf(nil, "MemTotal: 1000 kB\nMemAvailable: %d kB\n", 1000-k.used)
+	err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(dir+"/vmstat", vmstat, 0o644), os.WriteFile(dir+"/meminfo", meminfo, 0o644))
+	if err != nil {
 		t.Fatal(err)
 	}
+
+	now := time.Unix(k.second, 0)
+	followsGap := m.now != nil && now.Sub(m.now()) >= sleepGap
+	m.now = func() time.Time { return now }
+	if followsGap {
+		m.resume()
+	}
+	return m.measure(t.Context(), fast, "")
+}
+
+func TestLoadMeterSeesSwapping(t *testing.T) {
+	m := &loadMeter{root: t.TempDir()}
 	var load fitness.Load
 	for second := range int64(20) {
-		if err := os.WriteFile(m.root+"/proc/vmstat", fmt.Appendf(nil, "pswpin %d\n", 3000*second), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		load = m.measure(t.Context(), time.Unix(second, 0), fast, "")
+		load = kernel{second: second, swapIns: 3000 * second}.read(t, m)
 	}
 	if load.SwapIns != 3000 || !cause.IsShortage(load) {
 		t.Errorf("got %+v, want 3000 pages a second", load)
+	}
+}
+
+func TestLoadAfterTheAgentStoodStill(t *testing.T) {
+	for _, c := range []struct {
+		name    string
+		reads   []kernel
+		isShort bool
+	}{
+		{"the host still thrashes", []kernel{{0, 0, 0, 300}, {100, 0, 20_000, 930}}, true},
+		{"the memory is free again", []kernel{{0, 0, 0, 300}, {5, 0, 0, 930}, {100, 0, 20_000, 300}}, true},
+		{"a quiet gap follows", []kernel{{0, 0, 0, 930}, {40, 0, 20_000, 930}, {55, 0, 20_000, 300}}, true},
+		{"a pod thrashes at its own limit", []kernel{{0, 0, 0, 300}, {100, 0, 20_000, 300}}, false},
+		{"a sleep follows", []kernel{{0, 0, 0, 930}, {40, 0, 20_000, 930}, {3600, 0, 20_000, 930}}, false},
+	} {
+		m := &loadMeter{root: t.TempDir()}
+		var load fitness.Load
+		for _, k := range c.reads {
+			load = k.read(t, m)
+		}
+		if cause.IsShortage(load) != c.isShort {
+			t.Errorf("%s: got %+v, want a shortage: %t", c.name, load, c.isShort)
+		}
+	}
+}
+
+func TestShortageThatStoppedTheAgentShowsForAMinute(t *testing.T) {
+	const gap = 100
+	m := &loadMeter{root: t.TempDir()}
+	kernel{used: 930}.read(t, m)
+
+	for second := int64(0); second <= 70; second += 5 {
+		load := kernel{second: gap + second, majorFaults: 20_000, used: 300}.read(t, m)
+		if want := second < 60; cause.IsShortage(load) != want {
+			t.Errorf("%d s after the agent has resumed: got %+v, want a shortage: %t", second, load, want)
+		}
 	}
 }
 
