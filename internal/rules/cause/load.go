@@ -22,6 +22,8 @@ func isMemoryFull(l Load) bool { return l.MemoryUsed >= FullMemory }
 
 func thrashes(l Load) bool { return l.MajorFaults > 0 }
 
+func countsNoPressure(l Load) bool { return l.Busy > 0 }
+
 func isUnderMemoryPressure(l Load) bool {
 	return l.Memory >= NotableShare || swapsHeavily(l) || thrashes(l)
 }
@@ -75,6 +77,11 @@ func (e Evidence) lacksMemory(v Voter) bool {
 	// One pod at its own limit causes pressure too, while the host has memory to spare.
 	hostIsShort := swapsHeavily(l) || thrashes(l) || isMemoryFull(l)
 	if hostIsShort && l.Memory >= severeShare {
+		return true
+	}
+
+	// Such a kernel cannot tell how severe it is.
+	if thrashes(l) && countsNoPressure(l) {
 		return true
 	}
 

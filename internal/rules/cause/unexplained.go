@@ -76,7 +76,7 @@ func (e Evidence) describePauses(v Voter) *Finding {
 		return f
 	}
 
-	if countsNoPressure := v.Load.Busy > 0; countsNoPressure {
+	if countsNoPressure(*v.Load) {
 		return f.withRemedy(advice.Textf("The kernel of %s counts no pressure, so it can hide a shortage. "+
 			"Add psi=1 to its command line, and check its hypervisor, its cooling and its limits.", v.Name))
 	}
