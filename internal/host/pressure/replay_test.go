@@ -80,8 +80,14 @@ func explain(load cause.Load, restarts int) (words string) {
 
 func TestCapturedShortagesAreNamed(t *testing.T) {
 	for name, want := range map[string]string{
-		"cpu-quota":   "A CPU limit throttled etcd",
-		"memory-high": "holds it back at 12",
+		"cpu-quota":                  "A CPU limit throttled etcd",
+		"memory-high":                "holds it back at 12",
+		"swapping":                   "It swaps in",
+		"swapping-without-pressure":  "It swaps in",
+		"thrashing":                  "It thrashes",
+		"thrashing-without-pressure": "It thrashes",
+		"oom-kill":                   "ran out of memory, and killed",
+		"oom-kill-without-pressure":  "ran out of memory, and killed",
 	} {
 		if words := explain(replay(t, name, k3s, ""), 0); !strings.Contains(words, want) {
 			t.Errorf("%s: %q is missing in: %s", name, want, words)
@@ -89,24 +95,33 @@ func TestCapturedShortagesAreNamed(t *testing.T) {
 	}
 }
 
-// These counters are made up. The rates are those of a VM that thrashed.
-func TestShortagesThatEveryKernelCounts(t *testing.T) {
-	for _, c := range []struct {
-		vmstat    string
-		available int
-		want      string
+// A host that thrashes may be too slow to time its etcd.
+func TestThrashingNeedsNoOtherSign(t *testing.T) {
+	for _, name := range []string{"thrashing", "thrashing-without-pressure"} {
+		load := replay(t, name, k3s, "")
+		found := cause.Find(cause.Evidence{Period: 20_000, Voters: []cause.Voter{{Name: "h1", Load: &load}}})
+		if len(found) != 1 || found[0].Cause != cause.Memory {
+			t.Errorf("%s: got %+v for %+v", name, found, load)
+		}
+	}
+}
+
+// Each case changes one thing in a capture.
+func TestThrashingNeedsAllThreeSigns(t *testing.T) {
+	counters := func(text string) string { return `older/proc/vmstat ""` + "\n" + `newer/proc/vmstat "` + text + `"` }
+	const roomy = `/proc/meminfo "MemTotal: 1000 kB\nMemAvailable: 700 kB"` + "\n"
+
+	for name, c := range map[string]struct {
+		later    string
+		thrashes bool
 	}{
-		{`workingset_refault_file 90000\npgmajfault 4000`, 70, "It thrashes"},
-		{`workingset_refault 90000\npgmajfault 4000`, 70, "It thrashes"},
-		{`workingset_refault_file 90000\npgmajfault 4000`, 700, "answers slowly"},
-		{`workingset_refault_file 90000\npgmajfault 30`, 70, "answers slowly"},
-		{`pgmajfault 4000`, 70, "answers slowly"},
-		{`oom_kill 1`, 700, "ran out of memory, and killed 1 process"},
+		"Linux before 5.9": {counters(`workingset_refault 900000\npgmajfault 40000`), true},
+		"free memory":      {"older" + roomy + "newer" + roomy, false},
+		"few major faults": {counters(`workingset_refault_file 900000\npgmajfault 30`), false},
+		"no refaults":      {counters(`pgmajfault 40000`), false},
 	} {
-		root := plant(t, fmt.Sprintf(`proc/vmstat "%s"`+"\n"+`proc/meminfo "MemTotal: 1000 kB\nMemAvailable: %d kB"`, c.vmstat, c.available))
-		load := Read(root, k3s, time.Unix(10, 0)).Since(Read(t.TempDir(), k3s, time.Unix(0, 0)))
-		if words := explain(load, 0); !strings.Contains(words, c.want) {
-			t.Errorf("%+v: got: %s", c, words)
+		if load := replay(t, "thrashing-without-pressure", k3s, c.later); (load.MajorFaults > 0) != c.thrashes {
+			t.Errorf("%s: got %+v", name, load)
 		}
 	}
 }
