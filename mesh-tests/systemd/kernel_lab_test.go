@@ -1,12 +1,18 @@
 package systemd
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"suffrage/internal/base/poll/polltest"
+	"suffrage/membership"
 	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/kernel"
 	"suffrage/mesh-tests/scripted"
@@ -53,7 +59,10 @@ func ranWithKernel(t *testing.T, program string) bool {
 	return true
 }
 
-const realProbes = "SUFFRAGE_BIN"
+const (
+	realProbes     = "SUFFRAGE_BIN"
+	scriptedProbes = scripted.ProgramVariable
+)
 
 // assembleVM makes a VM that is still off. It has the release in source. Until it boots, put writes to its future disk.
 func assembleVM(t *testing.T, host, address string, hardware kernel.Hardware) *vm {
@@ -90,6 +99,70 @@ func (v *vm) preinstall() {
 	v.outside("chroot", v.staged("/"), source+"/deploy/package/after-install.sh", "make")
 }
 
+// bootVM boots a VM that has the program and its units.
+func bootVM(t *testing.T, host, address string, hardware kernel.Hardware) *vm {
+	t.Helper()
+	v := assembleVM(t, host, address, hardware)
+	v.preinstall()
+	v.power()
+	return v
+}
+
+// bootK3sVM boots a VM that joins the K3s of a fleet from bootK3s: h4 as an agent, and any other as a server.
+func (f *fleet) bootK3sVM(host string, hardware kernel.Hardware) *vm {
+	f.t.Helper()
+	v := assembleVM(f.t, host, fmt.Sprintf("%s%d", mesh, len(f.names)+11), hardware)
+	f.names, f.hosts[host] = append(f.names, host), v.machine
+
+	v.outside("install", "-D", filepath.Join(lab.dir, "k3s/k3s"), v.staged("/opt/k3s/k3s"))
+	v.put("/usr/local/bin/k3s", strings.ReplaceAll(k3sStandIn, "DIR", "/opt/k3s"))
+	v.outside("chmod", "0755", v.staged("/usr/local/bin/k3s"))
+
+	settings := "node-ip: " + v.address + "\n"
+	if host != "h4" { // the VM is too small for an API server
+		settings += "disable-apiserver: true\n"
+	}
+	v.put(k3sConfig, settings)
+
+	v.preinstall()
+	v.power()
+	v.must(f.installK3s(host))
+	return v
+}
+
+// patience is a deadline for what an emulated processor does.
+const patience = 4 * time.Minute
+
+func await(t *testing.T, what string, try func() error) {
+	t.Helper()
+	polltest.Every(t, 3*time.Second, patience, what, try)
+}
+
+// succeed repeats a command until it succeeds.
+func (m *machine) succeed(args ...string) (out string) {
+	m.t.Helper()
+	await(m.t, strings.Join(args, " ")+" on "+m.name, func() (err error) {
+		if out, err = m.try(args...); err != nil {
+			return fmt.Errorf("%w%s", err, out)
+		}
+		return nil
+	})
+	return out
+}
+
+// awaitHost waits until explain knows something about a host.
+func (m *machine) awaitHost(host, what string, is func(membership.Host) error) {
+	m.t.Helper()
+	await(m.t, what, func() error {
+		var explanation struct{ Host membership.Host }
+		out, _ := m.try("suffrage", "explain", host, "-o", "json") // its exit code tells whether the host is fit
+		if err := json.Unmarshal([]byte(out), &explanation); err != nil {
+			return err
+		}
+		return is(explanation.Host)
+	})
+}
+
 // keep stores files of the VM's kernel for the quick tests that replay them, if make kernel-test has CAPTURE=1.
 func (v *vm) keep(path, content string) {
 	v.t.Helper()
@@ -103,7 +176,7 @@ func (v *vm) keep(path, content string) {
 func (v *vm) power() {
 	v.t.Helper()
 	if v.guest == nil {
-		v.outside("mke2fs", "-q", "-t", "ext4", "-E", "lazy_itable_init=0", "-d", v.staged("/"), v.hardware.Disk, "4G")
+		v.outside("mke2fs", "-q", "-t", "ext4", "-E", "lazy_itable_init=0", "-d", v.staged("/"), v.hardware.Disk, "8G")
 	}
 
 	guest, err := kernel.Start(v.hardware, os.Stderr)
@@ -122,6 +195,13 @@ func (v *vm) step(name string, others []*machine, do func(t *testing.T)) {
 		}
 		do(t)
 	})
+}
+
+// cut takes the power away and gives it back.
+func (v *vm) cut() {
+	v.t.Helper()
+	v.guest.CutPower()
+	v.power()
 }
 
 func (v *vm) destroy() {

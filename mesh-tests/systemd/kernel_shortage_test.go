@@ -2,27 +2,134 @@ package systemd
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"suffrage/internal/rules/cause"
 	"suffrage/mesh-tests/kernel"
 )
 
-const startLoad = "systemd-run --unit load --collect -p OOMPolicy=continue "
+// shortage is a fault of the VM, and the words that name it.
+type shortage struct {
+	name, begin, end string
+	// reads limits the disk to that many a second.
+	reads int
+	// isCrippling is true if the emulated host is then too slow for any answer. status can name it only afterwards.
+	isCrippling bool
+	named       string
+}
+
+const (
+	startLoad = "systemd-run --unit load --collect -p OOMPolicy=continue "
+	stopLoad  = "systemctl stop load"
+	limitK3s  = "systemctl set-property --runtime k3s "
+)
+
+// The lists have an order: a finding lasts for a minute, and may hide one that comes earlier here.
+var (
+	hostShortages = []shortage{
+		{
+			name: "thrashing", begin: startLoad + "guest squeeze 30; sleep 30", end: stopLoad,
+			reads: 400, isCrippling: true, named: "too little memory.* It thrashes",
+		},
+		{
+			name:  "swapping",
+			begin: "fallocate -l 600M /swap; chmod 600 /swap; mkswap /swap; swapon /swap; " + startLoad + "guest churn 400",
+			end:   stopLoad + "; swapoff /swap",
+			reads: 400, named: "too little memory.* It swaps in",
+		},
+		{
+			name: "oom-kill", begin: startLoad + "sh -c 'while :; do guest churn 440; sleep 3; done'", end: stopLoad,
+			isCrippling: true, named: "too little memory.* ran out of memory, and killed",
+		},
+	}
+	cpuLimit     = shortage{name: "cpu-quota", begin: limitK3s + "CPUQuota=1%", end: limitK3s + "CPUQuota=", named: "A CPU limit throttled"}
+	memoryLimits = []shortage{
+		{name: "memory-high", begin: limitK3s + "MemoryHigh=12M", end: limitK3s + "MemoryHigh=", named: "holds it back at 12"},
+		{name: "memory-max", begin: limitK3s + "MemoryMax=6M", end: limitK3s + "MemoryMax=", named: "killed .* at that limit"},
+	}
+)
+
+// TestKernelShortages makes a K3s server short of memory and processor time. observe on that host has to name each
+// shortage, and so has status on another. The agent runs in its sandbox, where it cannot see K3s's process.
+func TestKernelShortages(t *testing.T) {
+	if ranWithKernel(t, realProbes) {
+		return
+	}
+	nameShortages(t, "", "", slices.Concat([]shortage{cpuLimit}, hostShortages, memoryLimits))
+}
+
+// TestKernelShortagesWithoutPressure has a kernel that counts as little as a Raspberry Pi's.
+func TestKernelShortagesWithoutPressure(t *testing.T) {
+	if ranWithKernel(t, realProbes) {
+		return
+	}
+	nameShortages(t, "psi=0 cgroup_disable=memory", "-without-pressure", hostShortages)
+}
+
+func nameShortages(t *testing.T, parameters, suffix string, shortages []shortage) {
+	f := bootK3s(t, "h1", "h2")
+	h1, v := f.hosts["h1"], f.bootK3sVM("h3", kernel.Hardware{Parameters: parameters})
+	await(t, "K3s gives the VM its vote", func() error {
+		out, err := h1.try("suffrage", "observe", "--k3s", "--for", "1s", "-o", "json")
+		if strings.Count(out, `"role": "voter"`) != len(f.names) {
+			return errors.Join(err, errors.New(out))
+		}
+		return nil
+	})
+
+	lines := joinLines.FindAllString(h1.enter("sudo suffrage init"), -1)
+	f.hosts["h2"].enter(lines[0])
+	v.enter(lines[1])
+
+	for _, s := range shortages {
+		v.step(s.name, []*machine{h1}, func(t *testing.T) {
+			v.succeed("suffrage", "observe", "--k3s", "--for", "1s")
+			v.must(v.guest.LimitReads(s.reads))
+			v.enter(s.begin)
+			end := sync.OnceFunc(func() {
+				v.must(v.guest.LimitReads(0))
+				v.enter(s.end)
+			})
+			defer end()
+
+			await(t, "observe names it", func() error {
+				return checkNamed(t, v.observeAndCapture(s.name+suffix, "k3s.service", "--k3s"), s.named)
+			})
+			if s.isCrippling {
+				end()
+			}
+			await(t, "status names it", func() error { return checkNamed(t, h1.findings("status"), s.named) })
+		})
+	}
+}
+
+func checkNamed(t *testing.T, found []cause.Finding, pattern string) error {
+	var all []string
+	for _, f := range found {
+		words := f.Summary + " " + f.Evidence + " " + f.Remedy
+		if f.Host == "h3" && regexp.MustCompile(pattern).MatchString(words) {
+			t.Log(words)
+			return nil
+		}
+		all = append(all, words)
+	}
+	t.Logf("so far: %q", all)
+	return fmt.Errorf("none of %q says %q", all, pattern)
+}
 
 // TestKernelHealthy expects no finding on a healthy VM. The reader of a large file causes much memory pressure.
 func TestKernelHealthy(t *testing.T) {
 	if ranWithKernel(t, realProbes) {
 		return
 	}
-	v := assembleVM(t, "h1", mesh+"11", kernel.Hardware{OwnTime: true})
-	v.preinstall()
-	v.power()
+	v := bootVM(t, "h1", mesh+"11", kernel.Hardware{OwnTime: true})
 	v.enter("sudo suffrage init --address " + v.address)
 	const dir = "/etc/suffrage/"
 	flags := []string{"--endpoints", "https://" + v.address + ":2379",

@@ -1,0 +1,163 @@
+package systemd
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/membership"
+	"suffrage/mesh-tests/kernel"
+	"suffrage/mesh-tests/scripted"
+)
+
+const (
+	// night is how long the VM stays away.
+	night = 20 * time.Second
+	// quickWindow is a window of quickSettings. Absences that begin within one count as one.
+	quickWindow = fitness.WindowSize * 200 * time.Millisecond
+)
+
+// addVoterVM sets up the voters h1, h2 and the VM h3, in mode active.
+func (f *fleet) addVoterVM(v *vm) {
+	f.t.Helper()
+	f.hosts["h3"] = v.machine
+	threeVoters(f)
+
+	f.hosts["h1"].succeed("suffrage", "mode", "active", "--yes")
+}
+
+// TestKernelAbsences sends a voter away in three ways. Its record has to show each absence with its length.
+func TestKernelAbsences(t *testing.T) {
+	if ranWithKernel(t, scriptedProbes) {
+		return
+	}
+	f, v := bootFleetWith(t, bootInstalled, []string{"h1", "h2"}, nil), bootVM(t, "h3", mesh+"13", kernel.Hardware{})
+	script(t, func(s *scripted.Script) { s.Every = 100 * time.Millisecond }) // the VM has its copy already, and keeps the default
+	f.addVoterVM(v)
+	h1 := f.hosts["h1"]
+
+	v.step("pause", []*machine{h1}, func(*testing.T) {
+		time.Sleep(night) // its agent needs an answer from each peer first
+
+		left := time.Now()
+		v.pauseForNight()
+		h1.awaitAbsence(v, fitness.Stalled, left)
+	})
+
+	// The record joins this absence to the first, because both are within one window.
+	v.step("suspend", []*machine{h1}, func(t *testing.T) {
+		f.moveLeaderTo(v.machine)
+		h1.succeed("suffrage", "lead", "h2") // it fails until h2 is measured, and so may take over
+		f.moveLeaderTo(v.machine)
+
+		left := time.Now()
+		v.enter("echo deep >/sys/power/mem_sleep; systemctl --no-block suspend")
+		eventually(t, "the VM sleeps", v.guest.IsSuspended)
+		time.Sleep(night)
+		v.must(v.guest.Wake())
+
+		h1.awaitAbsence(v, fitness.Stalled, left)
+		if log := v.run("journalctl", "-u", agentUnit); !strings.Contains(log, "another voter leads now") {
+			t.Errorf("the leader has not handed over before it slept:\n%s", log)
+		}
+	})
+
+	v.step("no clock", []*machine{h1}, func(*testing.T) {
+		left := time.Now()
+		v.guest.CutPower()
+		time.Sleep(night)
+		v.hardware.NoClock = true
+		v.power()
+
+		v.succeed("journalctl", "-b", "-q", "-u", agentUnit, "-g", "level=")
+		v.setClock()
+		h1.awaitAbsence(v, fitness.Restarted, left)
+	})
+}
+
+// TestKernelNights pauses a voter's VM again and again, as a laptop does that sleeps. A standby has to get its vote.
+func TestKernelNights(t *testing.T) {
+	if ranWithKernel(t, scriptedProbes) {
+		return
+	}
+	f, v := bootFleetWith(t, bootQuick, []string{"h1", "h2"}, nil), bootVM(t, "h3", mesh+"13", kernel.Hardware{})
+	v.putQuickSettings()
+	f.addVoterVM(v)
+	h1, h4 := f.hosts["h1"], bootQuick(t, "h4", mesh+"14")
+	h4.enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine))
+	h1.run("suffrage", "mode", "dry-run", "--yes") // or one night could count as a window of lost pings
+	h1.run("suffrage", "host", "eligible", "h3", "h4")
+
+	for range 3 {
+		left := time.Now()
+		v.pauseForNight()
+		h1.awaitAbsence(v, fitness.Stalled, left)
+		time.Sleep(quickWindow)
+	}
+
+	h1.run("suffrage", "mode", "active", "--yes")
+	var op membership.Operation
+	await(t, "an operation ends", func() error {
+		all := says[[]membership.Operation](h1, "suffrage", "operations", "list")
+		if len(all) == 0 || all[0].Open() {
+			return errors.New(h1.statusText())
+		}
+		op = all[0]
+		return nil
+	})
+
+	t.Log(op.Why)
+	if op.Out != "h3" || op.Outcome != membership.Completed || !strings.Contains(op.Why, "absent") {
+		t.Errorf("h3 has not lost its vote for its absences:\n%s", h1.run("suffrage", "operations", "show", op.ID))
+	}
+}
+
+// pauseForNight stops all clocks of the VM, and corrects its time afterwards, as the tools of a hypervisor do.
+func (v *vm) pauseForNight() {
+	v.t.Helper()
+	v.must(v.guest.Pause())
+	time.Sleep(night)
+	v.must(v.guest.Continue())
+	v.setClock()
+}
+
+func (v *vm) setClock() {
+	v.t.Helper()
+	v.run("date", "-s", time.Now().Format(time.RFC3339Nano))
+}
+
+// awaitAbsence waits until the VM's record has an absence of about a night or more, which began at about that time.
+func (m *machine) awaitAbsence(v *vm, cause fitness.Cause, left time.Time) {
+	m.t.Helper()
+	m.awaitHost(v.name, "the record has the absence", func(h membership.Host) error {
+		i := slices.IndexFunc(h.Absences, func(a fitness.Absence) bool {
+			isLong, isNew := a.To.Sub(a.From) > night*3/4, a.To.After(left.Add(night/2))
+			return a.Cause == cause && isLong && isNew
+		})
+		if i < 0 {
+			return fmt.Errorf("%s left at %s, and has the absences %+v", v.name, left, h.Absences)
+		}
+		m.t.Logf("%s left at %s: %+v", v.name, left.Format(time.TimeOnly), h.Absences[i])
+		return nil
+	})
+}
+
+// moveLeaderTo asks each voter, because only the leader can do that.
+func (f *fleet) moveLeaderTo(to *machine) {
+	to.t.Helper()
+	status, err := to.ownEtcd().Status(to.t.Context(), "https://"+to.address+":2379")
+	to.must(err)
+
+	await(to.t, to.name+" leads", func() (err error) {
+		for _, m := range f.hosts {
+			if _, err = m.ownEtcd().MoveLeader(to.t.Context(), status.Header.MemberId); err == nil {
+				break
+			}
+		}
+		return err
+	})
+}

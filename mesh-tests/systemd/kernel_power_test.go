@@ -1,0 +1,137 @@
+package systemd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/membership/etcd"
+	"suffrage/mesh-tests/kernel"
+)
+
+// delayWrites makes the VM write only what a program syncs. Otherwise a slow VM hides a missing sync, because the kernel
+// writes everything after 30 s. noauto_da_alloc makes ext4 as strict as xfs: a rename does not write the file.
+func (v *vm) delayWrites() {
+	v.t.Helper()
+	v.enter(`mount -o remount,commit=3600,noauto_da_alloc /; sync; cd /proc/sys/vm
+echo 0 >dirty_writeback_centisecs; echo 95 >dirty_ratio; echo 90 >dirty_background_ratio`)
+}
+
+// cutAndCompare cuts the power. The files at and below the paths have to be as they were, with their owners and modes.
+func (v *vm) cutAndCompare(paths string) {
+	v.t.Helper()
+	list := func() []string {
+		script := `find ` + paths + ` -printf '%p %y %m %u %l\n' -type f -exec md5sum {} + 2>&1 | sort`
+		return strings.Split(v.run("sh", "-c", script), "\n")
+	}
+
+	// This shows that the cut loses what nobody has synced.
+	v.enter("echo unsynced >/root/canary")
+	before := list()
+	v.cut()
+
+	if canary, _ := v.try("cat", "/root/canary"); canary != "" {
+		v.t.Error("the power cut has lost nothing, so it proves nothing")
+	}
+	if diff := cmp.Diff(before, list()); diff != "" {
+		v.t.Errorf("the power cut has changed files (-before +after):\n%s", diff)
+	}
+}
+
+// installed is where Suffrage keeps what does not change while it runs.
+const installed = "/usr/local /etc/suffrage* /etc/systemd/system /etc/polkit-1 /etc/needrestart /etc/passwd /etc/group"
+
+// TestKernelPowerCutAfterSetup cuts the power after each command that sets up a first host.
+func TestKernelPowerCutAfterSetup(t *testing.T) {
+	if ranWithKernel(t, realProbes) {
+		return
+	}
+	v := assembleVM(t, "h1", mesh+"11", kernel.Hardware{})
+	v.power()
+
+	for _, c := range []struct{ name, command, paths string }{
+		{"install", source + "/deploy/package/install.sh " + source + "/suffrage", installed},
+		{"init", "sudo suffrage init --address " + v.address, installed + " /var/lib/suffrage-standby /var/lib/suffrage-authority/ca.*"},
+		{"backup key", "sudo suffrage snapshot key --new >/root/backup.key", installed + " /root/backup.key"},
+	} {
+		v.step(c.name, nil, func(*testing.T) {
+			v.delayWrites()
+			v.enter(c.command)
+			v.cutAndCompare(c.paths)
+		})
+	}
+	hint(t, v.succeed("suffrage", "snapshot", "key"), "age1")
+}
+
+// TestKernelPowerCutAfterJoin cuts the power of a K3s agent that has just joined. It has to come back as a prepared standby.
+func TestKernelPowerCutAfterJoin(t *testing.T) {
+	if ranWithKernel(t, scriptedProbes) {
+		return
+	}
+	f := bootK3s(t, "h1")
+	h1, v := f.hosts["h1"], f.bootK3sVM("h4", kernel.Hardware{})
+	v.succeed("test", "-e", "/var/lib/rancher/k3s/agent/server-ca.crt")
+	h1.enter("sudo suffrage init")
+
+	v.delayWrites()
+	v.enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine))
+	v.cutAndCompare(installed + " /etc/rancher /var/lib/suffrage-standby /var/lib/suffrage/fence.json")
+
+	v.succeed("systemctl", "is-active", "k3s-agent")
+	v.succeed("systemctl", "is-active", agentUnit)
+	v.succeed("suffrage", "standby", "check")
+}
+
+// TestKernelPowerCutAfterSwaps cuts the power of a host that has just got a vote, and again when it has just lost it.
+func TestKernelPowerCutAfterSwaps(t *testing.T) {
+	if ranWithKernel(t, scriptedProbes) {
+		return
+	}
+	f := quickFleet(t, "h1", "h2", "h3")
+	h2, v := f.hosts["h2"], bootVM(t, "h4", mesh+"14", kernel.Hardware{})
+	v.putQuickSettings()
+	v.enter(hint(t, f.hosts["h1"].enter("sudo suffrage host invite"), joinLine))
+	h2.run("suffrage", "host", "eligible", "h3", "h4")
+	h2.run("suffrage", "mode", "active", "--yes")
+	acknowledged, stopWrites := numberedWrites(t, h2.ownEtcd())
+
+	v.step("promotion", []*machine{h2}, func(t *testing.T) {
+		v.delayWrites()
+		h2.succeed("suffrage", "swap", "h3", "h4", "--yes")
+		stopWrites()
+		v.cutAndCompare(installed + " /var/lib/suffrage/fence.json")
+
+		v.succeed("suffrage", "status", "-o", "json")
+		hasWrites(t, v.ownEtcd(), acknowledged.Load())
+	})
+
+	v.step("fence", []*machine{h2}, func(t *testing.T) {
+		h2.succeed("suffrage", "clear-quarantine", "h3")
+		v.delayWrites()
+		h2.succeed("suffrage", "swap", "h4", "h3", "--yes")
+		v.run("test", "-s", "/var/lib/suffrage/fence.json")
+		v.cutAndCompare(installed + " /var/lib/suffrage/fence.json")
+
+		if _, err := v.try("systemctl", "start", memberUnit); err == nil {
+			t.Error("the fenced host starts its etcd")
+		}
+	})
+}
+
+// ownEtcd is a client of the etcd that Suffrage runs on the host.
+func (m *machine) ownEtcd() *clientv3.Client {
+	m.t.Helper()
+	for _, file := range []string{"ca.crt", "host.crt", "host.key"} {
+		m.must(m.write(file, m.run("cat", "/etc/suffrage/"+file)))
+	}
+
+	cfg := etcd.DefaultConfig()
+	cfg.Endpoints = []string{"https://" + m.address + ":2379"}
+	cfg.CA, cfg.Cert, cfg.Key = m.dir+"/ca.crt", m.dir+"/host.crt", m.dir+"/host.key"
+	client, err := cfg.Client()
+	m.must(err)
+	m.t.Cleanup(func() { client.Close() })
+	return client
+}
