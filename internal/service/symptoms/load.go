@@ -23,7 +23,7 @@ const (
 type loadMeter struct {
 	// root is the directory above procfs, and unit runs etcd.
 	root, unit string
-	// now is read right before the counters. On a host that thrashes, a minute can pass between two steps.
+	// now is read right before the counters. On a host that thrashes, a minute can pass between the ping and the read.
 	now func() time.Time
 	// span is for how long a kill counts: as long as the restart that it causes.
 	span time.Duration
@@ -38,11 +38,11 @@ type loadMeter struct {
 	isGone   bool
 }
 
-// resume follows a time in which the agent did not run. The host has slept, so the older reads say nothing about now.
-// But a host that thrashes stops its agent too, and then those reads are the evidence.
-func (m *loadMeter) resume() {
+// resume follows a long time in which the agent did not run. The older reads then say nothing about now. But a host that
+// thrashes stops its agent too, and then those reads are the evidence.
+func (m *loadMeter) resume(hasSlept bool) {
 	wasShort := len(m.reads) > 0 && cause.IsShortage(m.loadUntil(pressure.Read(m.root, m.etcd, m.now())))
-	if !wasShort {
+	if hasSlept || !wasShort {
 		m.reads, m.load = nil, fitness.Load{}
 	}
 }

@@ -66,7 +66,7 @@ func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
 	ping, unit := newEtcdPing(w.o.Metrics), unitWatcher{source: w.o.Restarts}
 	meter := loadMeter{root: w.o.Root, unit: w.o.Unit, now: w.o.Now, span: w.span}
 	defer ping.close()
-	for last := w.o.Now(); ; {
+	for last, lastAwake := w.o.Now(), time.Now(); ; {
 		wait := w.interval - jitter + rand.N(2*jitter)
 		due := w.o.Now().Add(wait)
 		if !poll.Sleep(ctx, wait) {
@@ -74,13 +74,14 @@ func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
 		}
 		now := w.o.Now()
 		late := now.Sub(last) - wait
-		last = now
+		slept := now.Sub(last) - time.Since(lastAwake) // Go's clock stands still while the host sleeps
+		last, lastAwake = now, time.Now()
 
 		if late >= cause.HangTime.Duration() { // etcd may have stood still with the agent
 			ping.close()
 		}
 		if late >= sleepGap {
-			meter.resume()
+			meter.resume(slept >= time.Second)
 		}
 		answer := ping.check(ctx)
 		both := pingResult{answer.state, max(answer.waited, now.Sub(due))}

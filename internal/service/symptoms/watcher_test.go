@@ -141,7 +141,7 @@ func (k kernel) read(t *testing.T, m *loadMeter) fitness.Load {
 	followsGap := m.now != nil && now.Sub(m.now()) >= sleepGap
 	m.now = func() time.Time { return now }
 	if followsGap {
-		m.resume()
+		m.resume(false)
 	}
 	return m.measure(t.Context(), fast, "")
 }
@@ -167,7 +167,7 @@ func TestLoadAfterTheAgentStoodStill(t *testing.T) {
 		{"the memory is free again", []kernel{{0, 0, 0, 300}, {5, 0, 0, 930}, {100, 0, 20_000, 300}}, true},
 		{"a quiet gap follows", []kernel{{0, 0, 0, 930}, {40, 0, 20_000, 930}, {55, 0, 20_000, 300}}, true},
 		{"a pod thrashes at its own limit", []kernel{{0, 0, 0, 300}, {100, 0, 20_000, 300}}, false},
-		{"a sleep follows", []kernel{{0, 0, 0, 930}, {40, 0, 20_000, 930}, {3600, 0, 20_000, 930}}, false},
+		{"a frozen container thaws", []kernel{{0, 0, 0, 930}, {40, 0, 20_000, 930}, {3600, 0, 20_000, 930}}, false},
 	} {
 		m := &loadMeter{root: t.TempDir()}
 		var load fitness.Load
@@ -177,6 +177,19 @@ func TestLoadAfterTheAgentStoodStill(t *testing.T) {
 		if cause.IsShortage(load) != c.isShort {
 			t.Errorf("%s: got %+v, want a shortage: %t", c.name, load, c.isShort)
 		}
+	}
+}
+
+// Otherwise the host would look idle during the sleep, and the sleep like a pause of etcd.
+func TestShortageDoesNotOutlastASleep(t *testing.T) {
+	m := &loadMeter{root: t.TempDir()}
+	for second := range int64(20) {
+		kernel{second: second, swapIns: 3000 * second}.read(t, m)
+	}
+
+	m.resume(true)
+	if load := (kernel{second: 20, swapIns: 60_000}).read(t, m); cause.IsShortage(load) || m.isPauseShared() {
+		t.Errorf("got %+v from %d reads", load, len(m.reads))
 	}
 }
 
