@@ -106,6 +106,17 @@ func TestThrashingNeedsNoOtherSign(t *testing.T) {
 	}
 }
 
+func TestMildThrashingNeedsASlowEtcd(t *testing.T) {
+	load := replay(t, "thrashing-without-pressure", k3s, "")
+	load.MajorFaults = 60
+	if found := cause.Find(cause.Evidence{Period: 20_000, Voters: []cause.Voter{{Name: "h1", Load: &load}}}); len(found) > 0 {
+		t.Errorf("got %+v", found)
+	}
+	if words := explain(load, 0); !strings.Contains(words, "It thrashes") {
+		t.Errorf("got: %s", words)
+	}
+}
+
 // Each case changes one thing in a capture.
 func TestThrashingNeedsAllThreeSigns(t *testing.T) {
 	counters := func(text string) string { return `older/proc/vmstat ""` + "\n" + `newer/proc/vmstat "` + text + `"` }

@@ -14,6 +14,8 @@ const (
 	busyShare = 0.40
 	// heavySwapping is in pages a second.
 	heavySwapping = 250
+	// severeThrashing is in major faults a second. It keeps a spinning disk or an SD card busy.
+	severeThrashing = 100
 )
 
 func swapsHeavily(l Load) bool { return l.SwapIns >= heavySwapping }
@@ -80,8 +82,8 @@ func (e Evidence) lacksMemory(v Voter) bool {
 		return true
 	}
 
-	// Such a kernel cannot tell how severe it is.
-	if thrashes(l) && countsNoPressure(l) {
+	// Without pressure, only the rate tells how severe it is.
+	if countsNoPressure(l) && l.MajorFaults >= severeThrashing {
 		return true
 	}
 
