@@ -57,6 +57,9 @@ func TestWifiOnARealKernel(t *testing.T) {
 		if got, err := probes.ReadLink(plant(t, tree), want.Device); err != nil || got != want {
 			t.Errorf("%s: %+v, %v, want %+v", tree, got, err, want)
 		}
+		if got, err := probes.ReadLink(plant(t, tree), "eth0"); err != nil || got.Class != fitness.Virtual {
+			t.Errorf("%s: the card beside the radio is %+v, %v", tree, got, err)
+		}
 	}
 }
 

@@ -30,7 +30,7 @@ func (f *fleet) addVoterVM(v *vm) {
 	f.hosts["h1"].succeed("suffrage", "mode", "active", "--yes")
 }
 
-// TestKernelAbsences sends a voter away in three ways. Its record has to show each absence with its length.
+// TestKernelAbsences sends a voter away in three ways. Its record has to show each absence.
 func TestKernelAbsences(t *testing.T) {
 	if ranWithKernel(t, scriptedProbes) {
 		return
@@ -130,13 +130,14 @@ func (v *vm) setClock() {
 	v.run("date", "-s", time.Now().Format(time.RFC3339Nano))
 }
 
-// awaitAbsence waits until the VM's record has an absence of about a night or more, which began at about that time.
+// awaitAbsence waits until the VM's record has an absence of about a night or more, which lasts beyond that time.
 func (m *machine) awaitAbsence(v *vm, cause fitness.Cause, left time.Time) {
 	m.t.Helper()
 	m.awaitHost(v.name, "the record has the absence", func(h membership.Host) error {
 		i := slices.IndexFunc(h.Absences, func(a fitness.Absence) bool {
 			isLong, isNew := a.To.Sub(a.From) > night*3/4, a.To.After(left.Add(night/2))
-			return a.Cause == cause && isLong && isNew
+			isPossible := a.From.After(left.Add(-time.Hour)) && a.To.Before(time.Now().Add(night))
+			return a.Cause == cause && isLong && isNew && isPossible
 		})
 		if i < 0 {
 			return fmt.Errorf("%s left at %s, and has the absences %+v", v.name, left, h.Absences)

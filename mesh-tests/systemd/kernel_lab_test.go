@@ -130,12 +130,12 @@ func (f *fleet) bootK3sVM(host string, hardware kernel.Hardware) *vm {
 	return v
 }
 
-// patience is a deadline for what an emulated processor does.
-const patience = 4 * time.Minute
+// vmTimeout is a deadline for what an emulated processor does.
+const vmTimeout = 4 * time.Minute
 
 func await(t *testing.T, what string, try func() error) {
 	t.Helper()
-	polltest.Every(t, 3*time.Second, patience, what, try)
+	polltest.Every(t, 3*time.Second, vmTimeout, what, try)
 }
 
 // succeed repeats a command until it succeeds.

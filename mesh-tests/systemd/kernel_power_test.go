@@ -11,8 +11,9 @@ import (
 	"suffrage/mesh-tests/kernel"
 )
 
-// delayWrites makes the VM write only what a program syncs. Otherwise a slow VM hides a missing sync, because the kernel
-// writes everything after 30 s. noauto_da_alloc makes ext4 as strict as xfs: a rename does not write the file.
+// delayWrites makes the VM write a file's content only if a program syncs it. Otherwise a slow VM hides a missing sync, because
+// the kernel writes everything after 30 s. With noauto_da_alloc a rename does not write the file. Names and owners are still
+// written with the next fsync of any program.
 func (v *vm) delayWrites() {
 	v.t.Helper()
 	v.enter(`mount -o remount,commit=3600,noauto_da_alloc /; sync; cd /proc/sys/vm
