@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -114,25 +115,37 @@ func TestSettingTheClockCorrectsAReboot(t *testing.T) {
 		{"a pause, then its step", 8 * time.Hour, "h2 5h, h3 5h, clock 5h", "restart 8h0m0s, stall 5h0m0s"},
 		{"a step, then its pause", 8 * time.Hour, "clock 5h, h2 5h", "restart 8h0m0s, stall 5h0m0s"},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				dir := t.TempDir()
-				earlier := loadedFile(dir, "a", &lines{})
-				earlier.store.record.addAbsence(fitness.Stalled, earlier.store.now()-2e6, earlier.store.now()-1e6)
-				if err := earlier.save(); err != nil {
-					t.Fatal(err)
-				}
-				shiftSavedWallClock(t, earlier.path, -c.clockShows)
+		// A shutdown saves the record. Before a power cut the host has run on since the last save.
+		for end, ranOn := range map[string]time.Duration{"shutdown": 0, "power cut": 40 * time.Minute} {
+			t.Run(c.name+"/"+end, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					dir := t.TempDir()
+					saveStall(t, dir, time.Now().Add(-c.clockShows), ranOn)
 
-				g := guest{store: loadedFile(dir, "b", &lines{}).store}
-				g.play(t, allAnswer+c.script)
-				wantAbsences(t, g.store, "stall 1s, "+c.want)
-				if all := g.report(0).Absences; all[1].From.Sub(all[0].To) != time.Second {
-					t.Errorf("the older record has not moved with the reboot: %+v", all)
-				}
+					g := guest{store: loadedFile(dir, "b", &lines{}).store}
+					g.play(t, allAnswer+c.script)
+					wantAbsences(t, g.store, "stall 1s, "+c.want)
+
+					all := g.report(0).Absences
+					if awake, want := all[1].From.Sub(all[0].To), ranOn+time.Second; awake != want {
+						t.Errorf("the host was awake for %s between the stall and the reboot, want %s", awake, want)
+					}
+				})
 			})
-		})
+		}
 	}
+}
+
+// saveStall leaves the files of an agent that saved a stall a second after its end, and then ran on until its host went off.
+func saveStall(t *testing.T, dir string, wentOff time.Time, ranOn time.Duration) {
+	t.Helper()
+	f, probe := loadedFile(dir, "a", &lines{}), filepath.Join(dir, "wal.probe")
+	f.store.record.addAbsence(fitness.Stalled, f.store.now()-2e6, f.store.now()-1e6)
+	if err := errors.Join(f.save(), os.WriteFile(probe, nil, 0o600), os.Chtimes(probe, time.Time{}, wentOff)); err != nil {
+		t.Fatal(err)
+	}
+
+	shiftSavedWallClock(t, f.path, time.Until(wentOff)-ranOn)
 }
 
 // shiftSavedWallClock changes the wall clock in a saved record that has no summaries.

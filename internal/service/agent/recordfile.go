@@ -90,10 +90,14 @@ func (f *recordFile) load() {
 		r.saveSoon() // the next run needs the boot ID
 		return
 	}
+
 	// Across a reboot only the wall clock tells how much time has passed. On a host without a
 	// hardware clock it may even have gone back, until correctReboot sees that it is set.
+	// The time from the save to the last sign of life has passed in any case.
 	present, age := f.currentHeader(), recordAge(f.period).Microseconds()
-	elapsed := present.Wall - saved.Wall
+	lastAlive := max(saved.Wall, f.lastProbeWrite())
+	ranOn := min(lastAlive-saved.Wall, saveEvery.Microseconds())
+	elapsed := max(present.Wall-saved.Wall, ranOn)
 	if f.bootID != "" && f.bootID == saved.BootID {
 		elapsed = present.Uptime - saved.Uptime
 	}
@@ -115,8 +119,9 @@ func (f *recordFile) load() {
 	if saved.OrderedUntil != 0 {
 		r.orderedUntil = saved.OrderedUntil + shift
 	}
+
 	if f.bootID != "" && saved.BootID != "" && f.bootID != saved.BootID {
-		measured := min(elapsed, present.Wall-f.lastProbeWrite())
+		measured := present.Wall - lastAlive
 		recorded := min(max(0, measured), age)
 		f.store.addRestart(present.Now-recorded, present.Now)
 		f.store.lost.reboot = &reboot{
