@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"suffrage/fitness"
@@ -21,7 +22,11 @@ import (
 	"suffrage/probes"
 )
 
-const period = 3 * time.Second
+const (
+	period = 3 * time.Second
+	// undialable has an invalid port, so a ping fails without a packet.
+	undialable = "http://127.0.0.1:99999/metrics"
+)
 
 var fast, gone = pingResult{state: answered}, pingResult{state: refused}
 
@@ -126,16 +131,22 @@ func TestOldRestartsOfTheUnitDoNotCount(t *testing.T) {
 // kernel is what a host has counted since its boot. A thousandth of its memory is one kB.
 type kernel struct{ second, swapIns, majorFaults, used int64 }
 
-// read lets the meter read the kernel. Each major fault rereads 20 pages.
-func (k kernel) read(t *testing.T, m *loadMeter) fitness.Load {
+// write puts the kernel's files below root. Each major fault rereads 20 pages.
+func (k kernel) write(t *testing.T, root string) {
 	t.Helper()
-	dir := filepath.Join(m.root, "proc")
+	dir := filepath.Join(root, "proc")
 	vmstat := fmt.Appendf(nil, "pswpin %d\npgmajfault %d\nworkingset_refault_file %d\n", k.swapIns, k.majorFaults, 20*k.majorFaults)
 	meminfo := fmt.Appendf(nil, "MemTotal: 1000 kB\nMemAvailable: %d kB\n", 1000-k.used)
 	err := errors.Join(os.MkdirAll(dir, 0o755), os.WriteFile(dir+"/vmstat", vmstat, 0o644), os.WriteFile(dir+"/meminfo", meminfo, 0o644))
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// read lets the meter read the kernel.
+func (k kernel) read(t *testing.T, m *loadMeter) fitness.Load {
+	t.Helper()
+	k.write(t, m.root)
 
 	now := time.Unix(k.second, 0)
 	followsGap := m.now != nil && now.Sub(m.now()) >= sleepGap
@@ -180,16 +191,37 @@ func TestLoadAfterTheAgentStoodStill(t *testing.T) {
 	}
 }
 
-// Otherwise the host would look idle during the sleep, and the sleep like a pause of etcd.
-func TestShortageDoesNotOutlastASleep(t *testing.T) {
-	m := &loadMeter{root: t.TempDir()}
-	for second := range int64(20) {
-		kernel{second: second, swapIns: 3000 * second}.read(t, m)
-	}
+// A host swaps, and then its agent does not run for 100 s. If it kept the load of before a sleep, the host would look idle
+// during the sleep, and the sleep like a pause of etcd.
+func TestShortageOutlastsAStallButNoSleep(t *testing.T) {
+	const gap, roundsBefore = 100 * time.Second, 10
 
-	m.resume(true)
-	if load := (kernel{second: 20, swapIns: 60_000}).read(t, m); cause.IsShortage(load) || m.isPauseShared() {
-		t.Errorf("got %+v from %d reads", load, len(m.reads))
+	for name, sleeps := range map[string]bool{"stall": false, "sleep": true} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, stop := context.WithCancel(t.Context())
+			root, round := t.TempDir(), 0
+			var slept time.Duration // Go's clock does not count it
+			w := New(Options{Metrics: undialable, Root: root, Period: period, Now: func() time.Time { return time.Now().Add(slept) }})
+
+			w.Run(ctx, func(*fitness.Symptoms) {
+				round++
+				kernel{swapIns: 100_000 * int64(round)}.write(t, root)
+
+				switch {
+				case round < roundsBefore:
+				case round > roundsBefore:
+					stop()
+				case sleeps:
+					slept = gap
+				default:
+					time.Sleep(gap)
+				}
+			})
+
+			if want := !sleeps; cause.IsShortage(w.load) != want {
+				t.Errorf("after a %s: got %+v, want a shortage: %t", name, w.load, want)
+			}
+		})
 	}
 }
 
