@@ -117,6 +117,20 @@ func TestMildThrashingNeedsASlowEtcd(t *testing.T) {
 	}
 }
 
+// A host that is short of memory also keeps its processors busy.
+func TestBusyProcessorHidesNoShortageOfMemory(t *testing.T) {
+	for _, name := range []string{"thrashing", "swapping", "oom-kill"} {
+		for _, kernel := range []string{"", "-without-pressure"} {
+			load := replay(t, name+kernel, k3s, "")
+			load.Queued, load.Throttled, load.Steal = 0.7, 0.7, 0.7
+
+			if words := explain(load, 0); !strings.Contains(words, "too little memory") || strings.Contains(words, "processor") {
+				t.Errorf("%s%s: got: %s", name, kernel, words)
+			}
+		}
+	}
+}
+
 // Each case changes one thing in a capture.
 func TestThrashingNeedsAllThreeSigns(t *testing.T) {
 	counters := func(text string) string { return `older/proc/vmstat ""` + "\n" + `newer/proc/vmstat "` + text + `"` }
