@@ -17,6 +17,8 @@ import (
 const (
 	// night is how long the VM stays away.
 	night = 20 * time.Second
+	// suspends is more than one, because a hand-over that is too slow fails only sometimes.
+	suspends = 3
 	// quickWindow is a window of quickSettings. Absences that begin within one count as one.
 	quickWindow = fitness.WindowSize * 200 * time.Millisecond
 )
@@ -48,25 +50,27 @@ func TestKernelAbsences(t *testing.T) {
 		h1.awaitAbsence(v, fitness.Stalled, left)
 	})
 
-	// The record joins this absence to the first, because both are within one window.
-	v.step("suspend", []*machine{h1}, func(t *testing.T) {
-		f.moveLeaderTo(v.machine)
-		h1.succeed("suffrage", "lead", "h2") // it fails until h2 is measured, and so may take over
-		f.moveLeaderTo(v.machine)
+	for n := 1; n <= suspends; n++ {
+		v.step(fmt.Sprint("suspend ", n), []*machine{h1}, func(t *testing.T) {
+			h1.forgetAbsences(v)
+			f.moveLeaderTo(v.machine)
+			h1.succeed("suffrage", "lead", "h2") // it fails until h2 is measured, and so may take over
+			f.moveLeaderTo(v.machine)
 
-		left := time.Now()
-		v.enter("echo deep >/sys/power/mem_sleep; systemctl --no-block suspend")
-		eventually(t, "the VM sleeps", v.guest.IsSuspended)
-		time.Sleep(night)
-		v.must(v.guest.Wake())
+			left := time.Now()
+			v.suspendForNight()
+			h1.awaitAbsence(v, fitness.Stalled, left)
 
-		h1.awaitAbsence(v, fitness.Stalled, left)
-		if log := v.run("journalctl", "-u", agentUnit); !strings.Contains(log, "another voter leads now") {
-			t.Errorf("the leader has not handed over before it slept:\n%s", log)
-		}
-	})
+			if log := v.run("journalctl", "-u", agentUnit); strings.Count(log, "another voter leads now") != n {
+				leaders := v.run("journalctl", "-u", memberUnit, "-g", "became (leader|follower)")
+				t.Errorf("the leader has not handed over before each of %d suspends:\n%s\n%s", n, log, leaders)
+			}
+		})
+	}
 
 	v.step("no clock", []*machine{h1}, func(*testing.T) {
+		h1.forgetAbsences(v)
+
 		left := time.Now()
 		v.guest.CutPower()
 		time.Sleep(night)
@@ -125,19 +129,33 @@ func (v *vm) pauseForNight() {
 	v.setClock()
 }
 
+// suspendForNight goes through systemd-logind, as a laptop does whose lid is closed.
+func (v *vm) suspendForNight() {
+	v.t.Helper()
+	v.enter("echo deep >/sys/power/mem_sleep; systemctl --no-block suspend")
+	eventually(v.t, "the VM sleeps", v.guest.IsSuspended)
+	time.Sleep(night)
+	v.must(v.guest.Wake())
+}
+
 func (v *vm) setClock() {
 	v.t.Helper()
 	v.run("date", "-s", time.Now().Format(time.RFC3339Nano))
 }
 
-// awaitAbsence waits until the VM's record has an absence of about a night or more, which lasts beyond that time.
+// forgetAbsences keeps the next absence of the VM from being joined with earlier ones of the same window.
+func (m *machine) forgetAbsences(v *vm) {
+	m.t.Helper()
+	m.succeed("suffrage", "clear-quarantine", v.name)
+}
+
+// awaitAbsence waits until the VM's record has an absence of about a night or more, which began when the VM left.
 func (m *machine) awaitAbsence(v *vm, cause fitness.Cause, left time.Time) {
 	m.t.Helper()
 	m.awaitHost(v.name, "the record has the absence", func(h membership.Host) error {
 		i := slices.IndexFunc(h.Absences, func(a fitness.Absence) bool {
-			isLong, isNew := a.To.Sub(a.From) > night*3/4, a.To.After(left.Add(night/2))
-			isPossible := a.From.After(left.Add(-time.Hour)) && a.To.Before(time.Now().Add(night))
-			return a.Cause == cause && isLong && isNew && isPossible
+			beganThen, isLong := a.From.Sub(left).Abs() < night*3/4, a.To.Sub(a.From) > night*3/4
+			return a.Cause == cause && beganThen && isLong && a.To.Before(time.Now())
 		})
 		if i < 0 {
 			return fmt.Errorf("%s left at %s, and has the absences %+v", v.name, left, h.Absences)
