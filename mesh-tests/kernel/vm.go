@@ -193,6 +193,20 @@ func (vm *VM) Capture(patterns ...string) (files map[string]string, err error) {
 	return files, err
 }
 
+// SetClock gives the VM this machine's time, as NTP would. Its hardware clock has only whole seconds.
+func (vm *VM) SetClock() error {
+	const tolerance, tries = 200 * time.Millisecond, 100
+
+	// The clock is late by less than the time that the call takes.
+	for range tries {
+		now := time.Now()
+		if err := vm.call("SetClock", now, new(bool)); err != nil || time.Since(now) < tolerance {
+			return err
+		}
+	}
+	return fmt.Errorf("the VM is too slow to set its clock within %v; run nothing beside it", tolerance)
+}
+
 func (vm *VM) call(method string, argument, result any) error {
 	const timeout = 10 * time.Minute
 	select {

@@ -78,7 +78,7 @@ func TestKernelAbsences(t *testing.T) {
 		v.power()
 
 		v.succeed("journalctl", "-b", "-q", "-u", agentUnit, "-g", "level=")
-		v.setClock()
+		v.must(v.guest.SetClock())
 		h1.awaitAbsence(v, fitness.Restarted, left)
 	})
 }
@@ -126,7 +126,7 @@ func (v *vm) pauseForNight() {
 	v.must(v.guest.Pause())
 	time.Sleep(night)
 	v.must(v.guest.Continue())
-	v.setClock()
+	v.must(v.guest.SetClock())
 }
 
 // suspendForNight goes through systemd-logind, as a laptop does whose lid is closed.
@@ -136,11 +136,6 @@ func (v *vm) suspendForNight() {
 	eventually(v.t, "the VM sleeps", v.guest.IsSuspended)
 	time.Sleep(night)
 	v.must(v.guest.Wake())
-}
-
-func (v *vm) setClock() {
-	v.t.Helper()
-	v.run("date", "-s", time.Now().Format(time.RFC3339Nano))
 }
 
 // forgetAbsences keeps the next absence of the VM from being joined with earlier ones of the same window.

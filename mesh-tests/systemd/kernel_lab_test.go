@@ -183,6 +183,10 @@ func (v *vm) power() {
 	v.must(err)
 	v.guest = guest
 	v.run("true")
+
+	if !v.hardware.NoClock {
+		v.must(guest.SetClock())
+	}
 }
 
 // step runs a part of a test, and gives it the VM's failures.

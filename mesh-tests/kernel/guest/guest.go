@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // Port is the name of the serial port.
@@ -58,6 +59,12 @@ func (Server) Run(c Command, result *Result) error {
 	}
 	result.Output = output.String()
 	return nil
+}
+
+// SetClock sets the wall clock.
+func (Server) SetClock(now time.Time, _ *bool) error {
+	value := syscall.NsecToTimeval(now.UnixNano())
+	return syscall.Settimeofday(&value)
 }
 
 // Capture reads the files that match the patterns.
