@@ -24,6 +24,9 @@ import (
 // RootVariable names the root that mesh-tests/kernel.sh prints.
 const RootVariable = "SUFFRAGE_KERNEL_ROOT"
 
+// commandLine is the kernel's. With norandmaps each run of a program has the same addresses, so QEMU translates its code only once.
+const commandLine = "console=ttyS0 quiet panic=-1 net.ifnames=0 mitigations=off norandmaps"
+
 // Hardware describes a VM. It has one processor and 512 MiB.
 type Hardware struct {
 	// Root has the kernel, Disk is an image of the filesystem, and Console gets what the kernel prints.
@@ -43,7 +46,7 @@ func (h Hardware) arguments() []string {
 	args := []string{
 		"netns", "exec", h.Namespace, "qemu-system-x86_64", "-accel", "tcg", "-m", "512", "-nodefaults", "-display", "none", "-no-reboot",
 		"-kernel", filepath.Join(h.Root, "boot/vmlinuz"), "-initrd", filepath.Join(h.Root, "boot/initramfs"),
-		"-append", "console=ttyS0 quiet panic=-1 net.ifnames=0 mitigations=off " + h.Parameters, "-serial", "file:" + h.Console,
+		"-append", commandLine + " " + h.Parameters, "-serial", "file:" + h.Console,
 		// What the VM has written stays in this machine's page cache when QEMU is killed. So QEMU need not sync.
 		"-drive", "if=none,id=disk,format=raw,cache=unsafe,file=" + h.Disk, "-device", "virtio-blk-pci,drive=disk",
 		"-netdev", "tap,id=net,ifname=tap0,script=no,downscript=no", "-device", "virtio-net-pci,netdev=net,romfile=",

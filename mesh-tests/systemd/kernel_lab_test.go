@@ -38,6 +38,12 @@ RestartSec=1
 OOMScoreAdjust=-1000
 `
 
+// neededDevices keeps udev from loading drivers for all of QEMU's hardware. That takes the emulated processor a minute.
+const neededDevices = `[Service]
+ExecStart=
+ExecStart=udevadm trigger --action=add -s block -s net -s virtio-ports
+`
+
 // ranWithKernel runs a test alone, in a network namespace that leads nowhere. It returns false in that process.
 // program names the variable with the program of all hosts: the released one measures, and the lab's has scripted samples.
 func ranWithKernel(t *testing.T, program string) bool {
@@ -79,9 +85,11 @@ func assembleVM(t *testing.T, host, address string, hardware kernel.Hardware) *v
 	m.put("/etc/systemd/network/eth0.network", "[Match]\nName=eth0\n[Network]\nAddress="+address+"/24\nLinkLocalAddressing=no\n")
 
 	m.put("/etc/systemd/system/guest.service", guestUnit)
+	m.put("/etc/systemd/system/systemd-udev-trigger.service.d/needed.conf", neededDevices)
 	m.outside("env", "CGO_ENABLED=0", "GOARCH=amd64", "go", "build", "-o", v.staged(guestProgram), "../kernel/guest/main")
 	m.outside("chroot", v.staged("/"), "sh", "-ec", `systemctl enable systemd-networkd; systemctl add-wants multi-user.target guest.service
-		systemctl mask ldconfig.service fstrim.timer; systemd-machine-id-setup`)
+		systemctl mask ldconfig.service modprobe@.service serial-getty@ttyS0.service fstrim.timer xfs_scrub_all.timer
+		systemd-machine-id-setup`)
 
 	m.outside("cp", "-r", filepath.Join(lab.dir, "release"), v.staged(source))
 	m.outside("cp", "-r", "../../README.md", "../../docs", v.staged(source))
