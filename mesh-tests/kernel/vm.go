@@ -5,6 +5,7 @@
 package kernel
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -27,7 +29,7 @@ const RootVariable = "SUFFRAGE_KERNEL_ROOT"
 // commandLine is the kernel's. With norandmaps each run of a program has the same addresses, so QEMU translates its code only once.
 const commandLine = "console=ttyS0 quiet panic=-1 net.ifnames=0 mitigations=off norandmaps"
 
-// Hardware describes a VM. It has one processor and 512 MiB.
+// Hardware describes a VM. It has one processor.
 type Hardware struct {
 	// Root has the kernel, Disk is an image of the filesystem, and Console gets what the kernel prints.
 	Root, Disk, Console string
@@ -35,6 +37,8 @@ type Hardware struct {
 	Namespace string
 	// Parameters are added to the kernel's command line.
 	Parameters string
+	// Memory is in MiB. The default is 512.
+	Memory int
 	// OwnTime makes each instruction take a nanosecond, however busy this machine is. The VM then looks healthy,
 	// but its clock falls behind that of its peers.
 	OwnTime bool
@@ -44,7 +48,8 @@ type Hardware struct {
 
 func (h Hardware) arguments() []string {
 	args := []string{
-		"netns", "exec", h.Namespace, "qemu-system-x86_64", "-accel", "tcg", "-m", "512", "-nodefaults", "-display", "none", "-no-reboot",
+		"netns", "exec", h.Namespace, "qemu-system-x86_64", "-accel", "tcg", "-nodefaults", "-display", "none", "-no-reboot",
+		"-m", strconv.Itoa(cmp.Or(h.Memory, 512)),
 		"-kernel", filepath.Join(h.Root, "boot/vmlinuz"), "-initrd", filepath.Join(h.Root, "boot/initramfs"),
 		"-append", commandLine + " " + h.Parameters, "-serial", "file:" + h.Console,
 		// What the VM has written stays in this machine's page cache when QEMU is killed. So QEMU need not sync.

@@ -11,12 +11,15 @@ import (
 	"suffrage/mesh-tests/kernel"
 )
 
+// roomy has memory for all files that a test touches. A kernel that needs room writes what nobody has synced.
+var roomy = kernel.Hardware{Memory: 2048}
+
 // delayWrites makes the VM write a file's content only if a program syncs it. Otherwise a slow VM hides a missing sync, because
 // the kernel writes everything after 30 s. With noauto_da_alloc a rename does not write the file. Names and owners are still
 // written with the next fsync of any program.
 func (v *vm) delayWrites() {
 	v.t.Helper()
-	v.enter(`mount -o remount,commit=3600,noauto_da_alloc /; sync; cd /proc/sys/vm
+	v.enter(`mount -o remount,commit=3600,noauto_da_alloc /; rm -f /root/canary; sync; cd /proc/sys/vm
 echo 0 >dirty_writeback_centisecs; echo 95 >dirty_ratio; echo 90 >dirty_background_ratio`)
 }
 
@@ -49,7 +52,7 @@ func TestKernelPowerCutAfterSetup(t *testing.T) {
 	if ranWithKernel(t, realProbes) {
 		return
 	}
-	v := assembleVM(t, "h1", mesh+"11", kernel.Hardware{})
+	v := assembleVM(t, "h1", mesh+"11", roomy)
 	v.power()
 
 	for _, c := range []struct{ name, command, paths string }{
@@ -72,7 +75,7 @@ func TestKernelPowerCutAfterJoin(t *testing.T) {
 		return
 	}
 	f := bootK3s(t, "h1")
-	h1, v := f.hosts["h1"], f.bootK3sVM("h4", kernel.Hardware{})
+	h1, v := f.hosts["h1"], f.bootK3sVM("h4", roomy)
 	v.succeed("test", "-e", "/var/lib/rancher/k3s/agent/server-ca.crt")
 	h1.enter("sudo suffrage init")
 
@@ -91,7 +94,7 @@ func TestKernelPowerCutAfterSwaps(t *testing.T) {
 		return
 	}
 	f := quickFleet(t, "h1", "h2", "h3")
-	h2, v := f.hosts["h2"], bootVM(t, "h4", mesh+"14", kernel.Hardware{})
+	h2, v := f.hosts["h2"], bootVM(t, "h4", mesh+"14", roomy)
 	v.putQuickSettings()
 	v.enter(hint(t, f.hosts["h1"].enter("sudo suffrage host invite"), joinLine))
 	h2.run("suffrage", "host", "eligible", "h3", "h4")
