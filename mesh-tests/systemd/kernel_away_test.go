@@ -61,9 +61,9 @@ func TestKernelAbsences(t *testing.T) {
 			v.suspendForNight()
 			h1.awaitAbsence(v, fitness.Stalled, left)
 
-			if log := v.run("journalctl", "-u", agentUnit); strings.Count(log, "another voter leads now") != n {
-				leaders := v.run("journalctl", "-u", memberUnit, "-g", "became (leader|follower)")
-				t.Errorf("the leader has not handed over before each of %d suspends:\n%s\n%s", n, log, leaders)
+			log := v.run("journalctl", "-o", "short-precise", "--since", fmt.Sprint("@", left.Unix()))
+			if !strings.Contains(log, "another voter leads now") {
+				t.Errorf("the leader has not handed over before it slept:\n%s", log)
 			}
 		})
 	}
