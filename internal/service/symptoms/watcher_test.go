@@ -191,8 +191,20 @@ func TestLoadAfterTheAgentStoodStill(t *testing.T) {
 	}
 }
 
-// A host swaps, and then its agent does not run for 100 s. If it kept the load of before a sleep, the host would look idle
-// during the sleep, and the sleep like a pause of etcd.
+// Otherwise the host would look idle during the sleep, and the sleep like a pause of etcd.
+func TestShortageDoesNotOutlastASleep(t *testing.T) {
+	m := &loadMeter{root: t.TempDir()}
+	for second := range int64(20) {
+		kernel{second: second, swapIns: 3000 * second}.read(t, m)
+	}
+
+	m.resume(true)
+	if load := (kernel{second: 20, swapIns: 60_000}).read(t, m); cause.IsShortage(load) || m.isPauseShared() {
+		t.Errorf("got %+v from %d reads", load, len(m.reads))
+	}
+}
+
+// A host swaps, and then its agent does not run for 100 s.
 func TestShortageOutlastsAStallButNoSleep(t *testing.T) {
 	const gap, roundsBefore = 100 * time.Second, 10
 
