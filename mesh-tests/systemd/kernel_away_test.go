@@ -61,9 +61,9 @@ func TestKernelAbsences(t *testing.T) {
 			v.suspendForNight()
 			h1.awaitAbsence(v, fitness.Stalled, left)
 
-			log := v.run("journalctl", "-o", "short-precise", "--since", fmt.Sprint("@", left.Unix()))
-			if !strings.Contains(log, "another voter leads now") {
-				t.Errorf("the leader has not handed over before it slept:\n%s", log)
+			since := fmt.Sprint("--since=@", left.Unix())
+			if !strings.Contains(v.run("journalctl", since, "-u", agentUnit), "another voter leads now") {
+				t.Errorf("the leader has not handed over before it slept:\n%s", v.run("journalctl", since, "-o", "short-precise"))
 			}
 		})
 	}
