@@ -136,6 +136,16 @@ func TestSettingTheClockCorrectsAReboot(t *testing.T) {
 	}
 }
 
+func TestProbeFromTheFutureKeepsTheRecord(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ahead = 9000 * time.Hour
+		dir := t.TempDir()
+		saveStall(t, dir, time.Now().Add(ahead), ahead)
+
+		wantAbsences(t, loadedFile(dir, "b", &lines{}).store, "stall 1s, restart 0s")
+	})
+}
+
 // saveStall leaves the files of an agent that saved a stall a second after its end, and then ran on until its host went off.
 func saveStall(t *testing.T, dir string, wentOff time.Time, ranOn time.Duration) {
 	t.Helper()

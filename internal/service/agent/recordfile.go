@@ -93,7 +93,8 @@ func (f *recordFile) load() {
 
 	// Across a reboot only the wall clock tells how much time has passed. On a host without a
 	// hardware clock it may even have gone back, until correctReboot sees that it is set.
-	// The time from the save to the last sign of life has passed in any case.
+	// The time from the save to the last sign of life has passed in any case. It is at most saveEvery,
+	// so more means that the clock was ahead.
 	present, age := f.currentHeader(), recordAge(f.period).Microseconds()
 	lastAlive := max(saved.Wall, f.lastProbeWrite())
 	ranOn := min(lastAlive-saved.Wall, saveEvery.Microseconds())
