@@ -119,9 +119,6 @@ func newStopRig(t *testing.T) *stopRig {
 	r.s, err = settings.Load(path)
 	r.must(err)
 	r.s.Flavour, r.s.K3s.ConfigDir, r.s.K3s.DataDir, r.s.Agent.Reboot = membership.K3s, dir+"/config.yaml.d", dir+"/k3s", true
-	r.client, err = r.s.Etcd.Client()
-	r.must(err)
-	t.Cleanup(func() { r.client.Close() })
 
 	hosts, err := r.s.HostList().Load()
 	r.must(err)
@@ -141,6 +138,13 @@ func newStopRig(t *testing.T) *stopRig {
 		return nil
 	})
 	r.s.Host, r.other = followers[0].Name, followers[1]
+
+	// A client repeats no write that it has sent to a killed member. So the test asks only its own, as an API server does.
+	own := r.s.Etcd
+	own.Endpoints = []string{followers[0].Config.AdvertiseClient}
+	r.client, err = own.Client()
+	r.must(err)
+	t.Cleanup(func() { r.client.Close() })
 
 	r.put(otherAPIServer, "")
 	r.put(ownAPIServer, "")
