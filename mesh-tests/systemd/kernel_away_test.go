@@ -3,6 +3,7 @@ package systemd
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -23,6 +24,9 @@ const (
 	quickWindow = fitness.WindowSize * 200 * time.Millisecond
 )
 
+// slowHostDelay is what leader.md advises for a slow host. The emulated processor needs more than logind's 5 s.
+const slowHostDelay = "[Login]\nInhibitDelayMaxSec=15\n"
+
 // addVoterVM sets up the voters h1, h2 and the VM h3, in mode active.
 func (f *fleet) addVoterVM(v *vm) {
 	f.t.Helper()
@@ -37,7 +41,11 @@ func TestKernelAbsences(t *testing.T) {
 	if ranWithKernel(t, scriptedProbes) {
 		return
 	}
-	f, v := bootFleetWith(t, bootInstalled, []string{"h1", "h2"}, nil), bootVM(t, "h3", mesh+"13", kernel.Hardware{})
+	f, v := bootFleetWith(t, bootInstalled, []string{"h1", "h2"}, nil), assembleVM(t, "h3", mesh+"13", kernel.Hardware{})
+	v.put("/etc/systemd/logind.conf.d/delay.conf", slowHostDelay)
+	v.preinstall()
+	v.power()
+
 	script(t, func(s *scripted.Script) { s.Every = 100 * time.Millisecond }) // the VM has its copy already, and keeps the default
 	f.addVoterVM(v)
 	h1 := f.hosts["h1"]
@@ -51,7 +59,7 @@ func TestKernelAbsences(t *testing.T) {
 	})
 
 	for n := 1; n <= suspends; n++ {
-		v.step(fmt.Sprint("suspend ", n), []*machine{h1}, func(t *testing.T) {
+		v.step(fmt.Sprint("suspend ", n), []*machine{h1}, func(*testing.T) {
 			h1.forgetAbsences(v)
 			f.moveLeaderTo(v.machine)
 			h1.succeed("suffrage", "lead", "h2") // it fails until h2 is measured, and so may take over
@@ -60,11 +68,7 @@ func TestKernelAbsences(t *testing.T) {
 			left := time.Now()
 			v.suspendForNight()
 			h1.awaitAbsence(v, fitness.Stalled, left)
-
-			since := fmt.Sprint("--since=@", left.Unix())
-			if !strings.Contains(v.run("journalctl", since, "-u", agentUnit), "another voter leads now") {
-				t.Errorf("the leader has not handed over before it slept:\n%s", v.run("journalctl", since, "-o", "short-precise"))
-			}
+			v.checkHandedOverBeforeSleep(left)
 		})
 	}
 
@@ -136,6 +140,19 @@ func (v *vm) suspendForNight() {
 	eventually(v.t, "the VM sleeps", v.guest.IsSuspended)
 	time.Sleep(night)
 	v.must(v.guest.Wake())
+}
+
+// checkHandedOverBeforeSleep does not accept a hand-over that ends only after the VM has woken.
+func (v *vm) checkHandedOverBeforeSleep(left time.Time) {
+	v.t.Helper()
+	journal := v.run("journalctl", fmt.Sprint("--since=@", left.Unix()), "-o", "short-precise")
+
+	awake, _, hasSlept := strings.Cut(journal, "PM: suspend entry")
+	handOver := regexp.MustCompile(`.*another voter leads now.*`).FindString(awake)
+	if !hasSlept || handOver == "" {
+		v.t.Errorf("the leader has not handed over before it slept:\n%s", journal)
+	}
+	v.t.Log(handOver)
 }
 
 // forgetAbsences keeps the next absence of the VM from being joined with earlier ones of the same window.
