@@ -76,14 +76,27 @@ func handOverLeader(ctx context.Context, path string, timeout time.Duration) (*m
 	}
 	m := membership.LeaveTo(l.Inputs, f.Settings.Host)
 	if m == nil {
-		if v := l.Inputs.View; v.Role(f.Settings.Host) == "leader" && len(v.Voters()) > 1 {
-			return nil, fmt.Errorf("no other voter may lead; to see their state and marks, run %s", advice.Run("suffrage status"))
-		}
-		return nil, nil
+		return nil, whyNobodyTakesOver(l.Inputs.View, f.Settings.Host)
 	}
 	move, err := prepare()
 	if err != nil {
 		return nil, err
 	}
 	return m, move(m.Member)
+}
+
+// whyNobodyTakesOver explains a hand-over without a target. It returns nil if the host has nothing to hand over.
+func whyNobodyTakesOver(v membership.View, host string) error {
+	role, status := v.Role(host), advice.Run("suffrage status")
+	switch {
+	case role == "standby" || role == "learner":
+		return nil
+	case v.Error != "":
+		return fmt.Errorf("cannot read etcd's members: %s", v.Error)
+	case v.Leader() == "":
+		return fmt.Errorf("the voters name no common leader; to see their state, run %s", status)
+	case role == "leader" && len(v.Voters()) > 1:
+		return fmt.Errorf("no other voter may lead; to see their state and marks, run %s", status)
+	}
+	return nil
 }

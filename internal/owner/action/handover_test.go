@@ -91,6 +91,31 @@ func TestHandOverUsesTheTimeItIsGiven(t *testing.T) {
 	}
 }
 
+func TestWhyNobodyTakesOver(t *testing.T) {
+	voter := func(id, leader string) membership.Member {
+		return membership.Member{ID: id, Host: "h" + id, Responding: leader != "", Leader: leader}
+	}
+	members := func(m ...membership.Member) membership.View { return membership.View{Members: m} }
+	for _, tc := range []struct {
+		name string
+		view membership.View
+		want string
+	}{
+		{"it leads", members(voter("1", "1"), voter("2", "1")), "no other voter may lead"},
+		{"nobody answers", members(voter("1", ""), voter("2", "")), "the voters name no common leader"},
+		{"an election", members(voter("1", "1"), voter("2", "2")), "the voters name no common leader"},
+		{"no list", membership.View{Error: "too late"}, "cannot read etcd's members: too late"},
+		{"no quorum", membership.View{Error: "too late", Members: []membership.Member{voter("1", "1"), voter("2", "1")}}, "too late"},
+		{"it follows", members(voter("1", "2"), voter("2", "2")), "<nil>"},
+		{"it is alone", members(voter("1", "1")), "<nil>"},
+		{"a standby", members(voter("2", "")), "<nil>"},
+	} {
+		if got := fmt.Sprint(whyNobodyTakesOver(tc.view, "h1")); !strings.Contains(got, tc.want) {
+			t.Errorf("%s: %s, want %s", tc.name, got, tc.want)
+		}
+	}
+}
+
 func TestHandOverSaysWhyTheLeaderStays(t *testing.T) {
 	c, path, findLeader := startLeadingHost(t)
 	leader := findLeader()
