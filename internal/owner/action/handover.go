@@ -55,8 +55,11 @@ func handOverLeader(ctx context.Context, path string, timeout time.Duration) (*m
 		return nil, nil
 	}
 
-	// A silent agent must not take all the time.
-	f.Settings.Controller.HostTimeout = min(f.Settings.Controller.HostTimeout, fitness.Duration(timeout/2))
+	// On a slow host each request needs its share of the time. But a silent agent must not take it all.
+	share, half := fitness.Duration(timeout/3), fitness.Duration(timeout/2)
+	f.Settings.Etcd.Timeout = max(f.Settings.Etcd.Timeout, share)
+	f.Settings.Controller.HostTimeout = min(max(f.Settings.Controller.HostTimeout, share), half)
+
 	ctx, stop := f.Preload(ctx)
 	defer stop()
 	readState := fleet.Begin(func() (fleet.State, error) { return f.State(ctx) })

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -68,27 +69,49 @@ func TestHandOverOnSlowLinks(t *testing.T) {
 	c, path, findLeader := startLeadingHost(t)
 	defer assumeSlowLinks()()
 	before := findLeader()
-	slow := c.Members[(before+1)%3]
-	slow.Signal(syscall.SIGSTOP)
-	time.AfterFunc(handOverTimeout+500*time.Millisecond, func() { slow.Signal(syscall.SIGCONT) })
+	freeze(t, c.Members[(before+1)%3], late)
 	if log := logHandOver(t, path); !strings.Contains(log, "another voter leads now") || findLeader() == before {
 		t.Errorf("%s still leads:\n%s", c.Members[before].Name, log)
 	}
 }
 
-// On a LAN too, a voter may answer late. logind gives the time to wait for it.
+// On a LAN too, voters may answer late. logind gives the time to wait for them, and a silent one must not take it all.
 func TestHandOverUsesTheTimeItIsGiven(t *testing.T) {
-	c, path, findLeader := startLeadingHost(t)
-	before := findLeader()
-	slow := c.Members[(before+1)%3]
-	slow.Signal(syscall.SIGSTOP)
-	time.AfterFunc(handOverTimeout+500*time.Millisecond, func() { slow.Signal(syscall.SIGCONT) })
+	for name, frozenFor := range map[string][]time.Duration{
+		"a voter is late":   {late},
+		"a quorum is late":  {late, late},
+		"a voter is silent": {membertest.Patience},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, path, findLeader := startLeadingHost(t)
+			before := findLeader()
+			var thaws []func()
+			for i, d := range frozenFor {
+				thaws = append(thaws, freeze(t, c.Members[(before+1+i)%3], d))
+			}
 
-	var log strings.Builder
-	HandOverLeaderWithin(t.Context(), path, 15*time.Second, slog.New(slog.NewTextHandler(&log, nil)))
-	if !strings.Contains(log.String(), "another voter leads now") || findLeader() == before {
-		t.Errorf("%s still leads:\n%s", c.Members[before].Name, &log)
+			var log strings.Builder
+			HandOverLeaderWithin(t.Context(), path, 15*time.Second, slog.New(slog.NewTextHandler(&log, nil)))
+			for _, thaw := range thaws {
+				thaw()
+			}
+			if !strings.Contains(log.String(), "another voter leads now") || findLeader() == before {
+				t.Errorf("%s still leads:\n%s", c.Members[before].Name, &log)
+			}
+		})
 	}
+}
+
+// late is longer than a hand-over on a LAN and than etcd.timeout. It is shorter than the election timeout.
+const late = handOverTimeout + 500*time.Millisecond
+
+// freeze stops a member for a time, or until thaw is called.
+func freeze(t *testing.T, m *membertest.Member, d time.Duration) (thaw func()) {
+	m.Signal(syscall.SIGSTOP)
+	thaw = sync.OnceFunc(func() { m.Signal(syscall.SIGCONT) })
+	time.AfterFunc(d, thaw)
+	t.Cleanup(thaw)
+	return thaw
 }
 
 func TestWhyNobodyTakesOver(t *testing.T) {
