@@ -74,6 +74,7 @@ func TestKernelAbsences(t *testing.T) {
 
 	v.step("no clock", []*machine{h1}, func(*testing.T) {
 		h1.forgetAbsences(v)
+		time.Sleep(night) // the outage begins at the last disk probe, and would be forgotten too if that were older
 
 		left := time.Now()
 		v.guest.CutPower()
