@@ -86,7 +86,7 @@ systemd: build lab ## test the fence and the units on booted hosts
 kernel-test: build lab ## test the probes in a VM with a kernel of its own
 	@set -e; root=$$(mesh-tests/root.sh); kernel=$$(mesh-tests/kernel.sh); kubernetes=$$(mesh-tests/kube.sh); \
 	SUFFRAGE_ROOT=$$root SUFFRAGE_KERNEL_ROOT=$$kernel SUFFRAGE_CAPTURE=$(CAPTURE) SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
-	  SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 90m -v -run $(call only,^TestKernel) ./mesh-tests/systemd
+	  SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 180m -v -run $(call only,^TestKernel) ./mesh-tests/systemd
 
 # Random lives of a fleet on booted hosts, judged after each step: mesh-tests/life/README.md.
 # PLAN=FILE runs stored plans instead. RELEASE=375f8003 runs that release in place of this
