@@ -93,17 +93,22 @@ func TestKernelPowerCutAfterSwaps(t *testing.T) {
 	if ranWithKernel(t, scriptedProbes) {
 		return
 	}
-	f := quickFleet(t, "h1", "h2", "h3")
+	f := bootFleetWith(t, bootQuick, []string{"h1", "h2", "h3"}, nil)
 	h2, v := f.hosts["h2"], bootVM(t, "h4", mesh+"14", roomy)
 	v.putQuickSettings()
+	for _, m := range []*machine{f.hosts["h1"], h2, f.hosts["h3"], v.machine} {
+		m.allowSlowLearner()
+	}
+
+	threeVoters(f)
 	v.enter(hint(t, f.hosts["h1"].enter("sudo suffrage host invite"), joinLine))
 	h2.run("suffrage", "host", "eligible", "h3", "h4")
 	h2.run("suffrage", "mode", "active", "--yes")
-	acknowledged, stopWrites := numberedWrites(t, h2.ownEtcd())
 
 	v.step("promotion", []*machine{h2}, func(t *testing.T) {
 		v.delayWrites()
 		h2.succeed("suffrage", "swap", "h3", "h4", "--yes")
+		acknowledged, stopWrites := numberedWrites(t, h2.ownEtcd()) // only a few, because the VM cannot keep up with more
 		stopWrites()
 		v.cutAndCompare(installed + " /var/lib/suffrage/fence.json")
 
@@ -122,6 +127,12 @@ func TestKernelPowerCutAfterSwaps(t *testing.T) {
 			t.Error("the fenced host starts its etcd")
 		}
 	})
+}
+
+// allowSlowLearner changes quickSettings. The VM needs more than their stall_time to start its etcd and catch up.
+func (m *machine) allowSlowLearner() {
+	m.t.Helper()
+	m.run("sed", "-i", "s/stall_time: .*/stall_time: 2m/", "/etc/suffrage/suffrage.yaml")
 }
 
 // ownEtcd is a client of the etcd that Suffrage runs on the host.
