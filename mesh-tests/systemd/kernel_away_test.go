@@ -65,10 +65,10 @@ func TestKernelAbsences(t *testing.T) {
 			h1.succeed("suffrage", "lead", "h2") // it fails until h2 is measured, and so may take over
 			f.moveLeaderTo(v.machine)
 
-			left := time.Now()
-			v.suspendForNight()
+			asked := time.Now()
+			left := v.suspendForNight()
+			v.checkHandedOverBeforeSleep(asked)
 			h1.awaitAbsence(v, fitness.Stalled, left)
-			v.checkHandedOverBeforeSleep(left)
 		})
 	}
 
@@ -134,26 +134,29 @@ func (v *vm) pauseForNight() {
 	v.must(v.guest.SetClock())
 }
 
-// suspendForNight goes through systemd-logind, as a laptop does whose lid is closed.
-func (v *vm) suspendForNight() {
+// suspendForNight goes through systemd-logind, as a laptop does whose lid is closed. left is when the VM fell asleep.
+func (v *vm) suspendForNight() (left time.Time) {
 	v.t.Helper()
 	v.enter("echo deep >/sys/power/mem_sleep; systemctl --no-block suspend")
 	eventually(v.t, "the VM sleeps", v.guest.IsSuspended)
+
+	left = time.Now()
 	time.Sleep(night)
 	v.must(v.guest.Wake())
+	return left
 }
 
 // checkHandedOverBeforeSleep does not accept a hand-over that ends only after the VM has woken.
-func (v *vm) checkHandedOverBeforeSleep(left time.Time) {
+func (v *vm) checkHandedOverBeforeSleep(asked time.Time) {
 	v.t.Helper()
-	journal := v.run("journalctl", fmt.Sprint("--since=@", left.Unix()), "-o", "short-precise")
+	journal := v.run("journalctl", fmt.Sprint("--since=@", asked.Unix()), "-o", "short-precise")
 
 	awake, _, hasSlept := strings.Cut(journal, "PM: suspend entry")
 	handOver := regexp.MustCompile(`.*another voter leads now.*`).FindString(awake)
 	if !hasSlept || handOver == "" {
 		v.t.Errorf("the leader has not handed over before it slept:\n%s", journal)
 	}
-	v.t.Log(handOver)
+	v.t.Logf("asked to sleep at %s: %s", asked.Format(time.TimeOnly), handOver)
 }
 
 // forgetAbsences keeps the next absence of the VM from being joined with earlier ones of the same window.
