@@ -58,6 +58,10 @@ func TestKernelAbsences(t *testing.T) {
 		h1.awaitAbsence(v, fitness.Stalled, left)
 	})
 
+	// A controller may move the leader away from the slow VM too, and then its agent has nothing to hand over.
+	for _, m := range f.hosts {
+		m.run("systemctl", "stop", controllerUnit)
+	}
 	for n := 1; n <= suspends; n++ {
 		v.step(fmt.Sprint("suspend ", n), []*machine{h1}, func(*testing.T) {
 			h1.forgetAbsences(v)
