@@ -88,16 +88,26 @@ func TestKernelPowerCutAfterJoin(t *testing.T) {
 	v.succeed("suffrage", "standby", "check")
 }
 
+// patientSettings make windows of 100 seconds. With quickSettings the probes leave the VM too little time to start its etcd.
+const patientSettings = `member: {heartbeat: 500ms, election_timeout: 5s}
+etcd: {timeout: 8s}
+agent: {unit: ` + memberUnit + `, period: 1s, ping_timeout: 5s}
+controller:
+  host_timeout: 10s
+  soak: 3s
+  stall_time: 90s
+  limits: {election_timeout: 5s}
+`
+
 // TestKernelPowerCutAfterSwaps cuts the power of a host that has just got a vote, and again when it has just lost it.
 func TestKernelPowerCutAfterSwaps(t *testing.T) {
 	if ranWithKernel(t, scriptedProbes) {
 		return
 	}
-	f := bootFleetWith(t, bootQuick, []string{"h1", "h2", "h3"}, nil)
+	f := bootFleetWith(t, bootInstalled, []string{"h1", "h2", "h3"}, nil)
 	h2, v := f.hosts["h2"], bootVM(t, "h4", mesh+"14", roomy)
-	v.putQuickSettings()
 	for _, m := range []*machine{f.hosts["h1"], h2, f.hosts["h3"], v.machine} {
-		m.allowSlowLearner()
+		m.put("/etc/suffrage/suffrage.yaml", "host: "+m.name+"\n"+patientSettings)
 	}
 
 	threeVoters(f)
@@ -127,12 +137,6 @@ func TestKernelPowerCutAfterSwaps(t *testing.T) {
 			t.Error("the fenced host starts its etcd")
 		}
 	})
-}
-
-// allowSlowLearner changes quickSettings. The VM needs more than their stall_time to start its etcd and catch up.
-func (m *machine) allowSlowLearner() {
-	m.t.Helper()
-	m.run("sed", "-i", "s/stall_time: .*/stall_time: 2m/", "/etc/suffrage/suffrage.yaml")
 }
 
 // ownEtcd is a client of the etcd that Suffrage runs on the host.
