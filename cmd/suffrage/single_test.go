@@ -74,7 +74,7 @@ var singleWays = []singleWay{
 			`[\w.]+\.Done = append\(|machine\.WriteJSON$`: `state.Done = append(state.Done, name)`,
 			`\w+\.((Fcntl)?Flock|LockDirectory)$`:         `unix.Flock(fd, unix.LOCK_EX)`,
 		},
-		within: []string{"internal/base/procedure", "internal/owner", "internal/host/standby", "internal/datastore"},
+		within: []string{"internal/base/procedure", "internal/owner", "internal/host/standby", "internal/host/leaving", "internal/datastore"},
 		allowed: map[string]string{
 			"internal/base/procedure/procedure.go": "the one way",
 			"internal/datastore/move/run.go":       "cancels a step of the runner when another host undoes the move",
@@ -88,7 +88,7 @@ var singleWays = []singleWay{
 			"internal/owner/machine/files.go":      "implements LockDirectory",
 			"internal/owner/hostconfig/local.go":   "locks one edit of the settings",
 			"internal/owner/hostconfig/secrets.go": "locks one edit of a secret",
-			"internal/host/standby/manifest.go":    "locks the record of what leave has to restore",
+			"internal/host/manifest/manifest.go":   "locks the record of what leave has to restore",
 		},
 	},
 	{
@@ -173,7 +173,7 @@ var singleWays = []singleWay{
 			"internal/owner/readdress/stop.go":  "it does not serve, or the owner confirms that",
 			"internal/owner/recovery/host.go":   "a restore or a rejoin, which replaces this host's fleet",
 			"internal/owner/mover/steps.go":     "adopt and release, which stop all voters together",
-			"internal/host/standby/remove.go":   "uninstalling a host that has no vote, or the last host",
+			"internal/host/leaving/remove.go":   "uninstalling a host that has no vote, or the last host",
 			"cmd/suffrage/container.go":         "the owner's systemctl in a container",
 			"internal/daemon/replaced.go":       "a cluster that has just started, although the owner's restore has replaced it",
 		},

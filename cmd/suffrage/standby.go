@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/hostcheck"
@@ -260,12 +261,12 @@ with the reason; 2 wrong arguments or settings.`,
 				return err
 			}
 			if forPackage {
-				did, err := h.ReleaseK3s(c.Context(), dry)
+				did, err := leaving.Host{Host: h}.ReleaseK3s(c.Context(), dry)
 				return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, cmp.Or(err, syncHost(c)))
 			}
 
 			defer noteSlow(c, "Checking whether this host is a member, and restoring what was there")()
-			did, err := h.Remove(c.Context(), dry, func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) })
+			did, err := leaving.Host{Host: h}.Remove(c.Context(), dry, func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) })
 			return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, cmp.Or(err, syncHost(c)))
 		}),
 	}

@@ -38,7 +38,7 @@ func TestRenamedPieceIsFound(t *testing.T) {
 		{"membership/etcd", "names/"},
 		{"membership", "stored_by"},
 		{"internal/base/identity", "former-fleets.json"},
-		{"internal/host/standby", "manifest.json"}, // other packages have such a file too
+		{"internal/host/manifest", "manifest.json"}, // other packages have such a file too
 	} {
 		files, quoted := maps.Clone(all), strconv.Quote(p.text)
 		maps.DeleteFunc(files, func(_, text string) bool { return !strings.Contains(text, quoted) })

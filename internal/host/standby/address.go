@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/host/manifest"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -55,13 +56,13 @@ func Source(to netip.Addr) (netip.Addr, error) {
 func (h Host) InstalledK3s(ctx context.Context) (all []host.Settings, err error) {
 	server, agent, dir := distro.K3s.ServerUnit, distro.K3s.Paths.AgentUnit, distro.K3s.Paths.ConfigDir
 	if h.K3s != nil {
-		server, agent, dir = h.serverUnitName(), h.K3s.AgentUnit, h.K3s.ConfigDir
+		server, agent, dir = h.ServerUnitName(), h.K3s.AgentUnit, h.K3s.ConfigDir
 	}
 	for _, name := range []string{server, agent} {
 		if !host.SystemdUnit.MatchString(name) {
 			continue
 		}
-		u, err := h.readK3sUnit(ctx, host.Systemd{Name: name, Data: h.Data})
+		u, err := h.ReadK3sUnit(ctx, host.Systemd{Name: name, Data: h.Data})
 		if err != nil {
 			return nil, err
 		}
@@ -124,21 +125,21 @@ func (h Host) nodeIPHelp(s host.Settings) string {
 	want, first, last := strings.Join(all, ","), s["node-ip"][0], s.Last("node-ip")
 	switch {
 	case last.From == host.CommandLine:
-		unit, then := h.serverUnitName(), advice.Sudo("systemctl daemon-reload").String()
-		if h.k3sTwin().unit == unit { // Prepare copies the flags from the agent's unit
+		unit, then := h.ServerUnitName(), advice.Sudo("systemctl daemon-reload").String()
+		if h.K3sTwin().Unit == unit { // Prepare copies the flags from the agent's unit
 			unit, then = h.K3s.AgentUnit, prepareCommand.String()
 		}
 		return fmt.Sprintf("set --node-ip %s in %s, and in no file of K3s's, then run: %s", want, unit, then)
 	case first.From != last.From || first.Alias != "":
-		return fmt.Sprintf("set node-ip to %s in %s, and nowhere else", want, h.stripRoot(last.From))
+		return fmt.Sprintf("set node-ip to %s in %s, and nowhere else", want, h.StripRoot(last.From))
 	}
-	return "node-ip: " + want + " in " + h.stripRoot(first.From) // the role in deploy/ansible reads this form
+	return "node-ip: " + want + " in " + h.StripRoot(first.From) // the role in deploy/ansible reads this form
 }
 
 // requireNodeIP refuses to set up the virtual IP beside a K3s without node-ip. A host on which it is
 // set up already only gets the warning.
-func (h Host) requireNodeIP(ctx context.Context, files []action) error {
-	begins := slices.ContainsFunc(files, func(a action) bool {
+func (h Host) requireNodeIP(ctx context.Context, files []manifest.Action) error {
+	begins := slices.ContainsFunc(files, func(a manifest.Action) bool {
 		return a.Was == nil && (a.Path == addressRules || a.Path == filepath.Join(dropInDir, addressUnit+".d", "suffrage.conf"))
 	})
 	if !begins {

@@ -9,7 +9,7 @@ import (
 
 func TestNodeIPWarning(t *testing.T) {
 	const config = "/etc/rancher/k3s/config.yaml"
-	unit := func(r *rig, name, text string) { r.put(dropInDir+"/"+name, "[Service]\n"+text+"\n") }
+	unit := func(r *rig, name, text string) { r.Put(dropInDir+"/"+name, "[Service]\n"+text+"\n") }
 	for _, tt := range []struct {
 		why    string
 		change func(*rig)
@@ -19,27 +19,27 @@ func TestNodeIPWarning(t *testing.T) {
 		{"K3s uses Suffrage's etcd", func(r *rig) { r.K3s, r.Unit = nil, memberUnit }, true},
 		{"no virtual IP", func(r *rig) { r.Address = false }, false},
 		{"no K3s", func(r *rig) { r.Host = newRig(t).Host; r.Address = true }, false},
-		{"no systemd", func(r *rig) { r.systemd.err = fs.ErrNotExist }, false},
-		{"node-ip in a drop-in", func(r *rig) { r.put(config+".d/ip.yaml", "node-ip: 100.64.0.4\n") }, false},
+		{"no systemd", func(r *rig) { r.Units.Err = fs.ErrNotExist }, false},
+		{"node-ip in a drop-in", func(r *rig) { r.Put(config+".d/ip.yaml", "node-ip: 100.64.0.4\n") }, false},
 		{"node-ip as a flag", func(r *rig) { unit(r, "k3s.service", "ExecStart=k3s server -i 100.64.0.4") }, false},
 		{"only the server has it, and the agent runs", func(r *rig) {
 			unit(r, "k3s.service", "ExecStart=k3s server -i 100.64.0.4")
-			r.systemd.running["k3s-agent.service"] = true
+			r.Units.Running["k3s-agent.service"] = true
 		}, true},
 		{"the agent gets the server's settings at its next start", func(r *rig) {
 			unit(r, "k3s.service", "ExecStart=k3s server -i 100.64.0.4")
 			unit(r, "k3s-agent.service", "ExecStart=k3s agent\nEnvironment=K3S_CONFIG_FILE="+r.Data+"/"+agentFile)
-			r.systemd.running["k3s-agent.service"] = true
+			r.Units.Running["k3s-agent.service"] = true
 		}, false},
 		{"the agent runs with a file of its own", func(r *rig) {
 			unit(r, "k3s-agent.service", "ExecStart=k3s agent\nEnvironment=K3S_CONFIG_FILE=/etc/agent.yaml")
-			r.put("/etc/agent.yaml", "node-ip: [100.64.0.4]\n")
-			r.systemd.running["k3s-agent.service"] = true
+			r.Put("/etc/agent.yaml", "node-ip: [100.64.0.4]\n")
+			r.Units.Running["k3s-agent.service"] = true
 		}, false},
 	} {
 		r := k3sRig(t)
 		r.Address = true
-		r.put(config, "token: secret\n")
+		r.Put(config, "token: secret\n")
 		tt.change(r)
 		if got := r.NodeIPWarning(t.Context()); (got != "") != tt.warns || tt.warns && !strings.Contains(got, "Set node-ip in "+config+" ") {
 			t.Errorf("%s: %q; want a warning: %v", tt.why, got, tt.warns)
@@ -51,11 +51,11 @@ func TestNodeIPWarning(t *testing.T) {
 func TestVirtualIPRequiresNodeIP(t *testing.T) {
 	r := k3sRig(t)
 	r.Address = true
-	r.put(r.k3sConfigFile(), "token: secret\n")
+	r.Put(r.K3sConfigFile(), "token: secret\n")
 	if _, err := r.Prepare(t.Context(), true); err == nil || !strings.Contains(err.Error(), "has no node-ip") {
 		t.Errorf("a new virtual IP: %v", err)
 	}
-	r.put(dropInDir+"/"+addressUnit+".d/suffrage.conf", "# of an earlier release\n")
+	r.Put(dropInDir+"/"+addressUnit+".d/suffrage.conf", "# of an earlier release\n")
 	if _, err := r.Prepare(t.Context(), true); err != nil {
 		t.Errorf("a virtual IP that runs: %v", err)
 	}
@@ -68,7 +68,7 @@ func TestNodeIPHelpKeepsDualStack(t *testing.T) {
 		"[fd00::4, 10.0.0.4]": "100.64.0.4,fd00::4",
 	} {
 		r := k3sRig(t)
-		r.put("/etc/rancher/k3s/config.yaml", "token: x\nnode-ip: "+given+"\n")
+		r.Put("/etc/rancher/k3s/config.yaml", "token: x\nnode-ip: "+given+"\n")
 		if got := r.amiss()["k3s "].Help; got != "node-ip: "+want+" in /etc/rancher/k3s/config.yaml" {
 			t.Errorf("node-ip %s: the help is %q, want %s", given, got, want)
 		}
@@ -77,7 +77,7 @@ func TestNodeIPHelpKeepsDualStack(t *testing.T) {
 
 func TestDualStackNeedsNodeIP(t *testing.T) {
 	r := k3sRig(t)
-	r.put("/etc/rancher/k3s/config.yaml", "token: x\ncluster-cidr: 10.42.0.0/16,fd00::/56\n")
+	r.Put("/etc/rancher/k3s/config.yaml", "token: x\ncluster-cidr: 10.42.0.0/16,fd00::/56\n")
 	if got := fmt.Sprint(r.checkK3sSettings(t.Context())); !strings.Contains(got, "K3s is dual-stack and has no node-ip") {
 		t.Errorf("the checks are %s", got)
 	}

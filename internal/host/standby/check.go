@@ -98,10 +98,10 @@ func (h Host) Check(ctx context.Context) []Check {
 		if err := h.CheckTwin(); errors.Is(err, fs.ErrPermission) {
 			out = append(out, unknown("k3s", err))
 		} else if err != nil {
-			out = append(out, wrong("k3s", h.stripRoot(err.Error()), fmt.Sprintf("correct that, then run: %s", prepareCommand)))
+			out = append(out, wrong("k3s", h.StripRoot(err.Error()), fmt.Sprintf("correct that, then run: %s", prepareCommand)))
 		}
 	}
-	if !h.inContainer() {
+	if !h.InContainer() {
 		out = append(out, h.checkUserNamespaces())
 	}
 	out = append(out, h.checkDirectories()...)

@@ -15,6 +15,7 @@ import (
 	"suffrage/deploy"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/version"
+	"suffrage/internal/host/standby/standbytest"
 )
 
 func builtAs(t *testing.T, path string) string {
@@ -46,14 +47,14 @@ func TestCheckOfABareHost(t *testing.T) {
 func laid(t *testing.T) *rig {
 	t.Helper()
 	r := newRig(t)
-	r.must(os.Mkdir(r.underRoot(r.Data), 0o750))
-	r.put(r.Data+"/fence.json", "{}\n")
+	r.Must(os.Mkdir(r.underRoot(r.Data), 0o750))
+	r.Put(r.Data+"/fence.json", "{}\n")
 	for _, s := range r.shippedFiles() {
-		r.put(s.path, s.content)
+		r.Put(s.Path, s.Content)
 	}
-	r.must(r.systemd.Reload(t.Context()))
-	r.must(r.systemd.Enable(t.Context(), agentUnit, true))
-	r.must(r.systemd.Enable(t.Context(), memberUnit, true))
+	r.Must(r.Units.Reload(t.Context()))
+	r.Must(r.Units.Enable(t.Context(), agentUnit, true))
+	r.Must(r.Units.Enable(t.Context(), memberUnit, true))
 	return r
 }
 
@@ -76,57 +77,57 @@ func TestCheck(t *testing.T) {
 		lacks bool // the agent tells it too
 	}{
 		{"settings that do not fit", func(r *rig) { r.Problems = []string{"no such host"} }, "settings ", Wrong, "no such host", false},
-		{"a key of another user", func(r *rig) { r.put("/etc/passwd", fmt.Sprintf("suffrage:x:%d:0::/:/\n", os.Getuid()+1)) }, "settings ", Wrong, "cannot read it", false},
-		{"no program", func(r *rig) { r.must(os.Remove(r.underRoot(byHand.program))) }, "program ", Missing, "there is no /usr", false},
+		{"a key of another user", func(r *rig) { r.Put("/etc/passwd", fmt.Sprintf("suffrage:x:%d:0::/:/\n", os.Getuid()+1)) }, "settings ", Wrong, "cannot read it", false},
+		{"no program", func(r *rig) { r.Must(os.Remove(r.underRoot(byHand.program))) }, "program ", Missing, "there is no /usr", false},
 		{"another version", func(r *rig) { r.Software = "v9" }, "program ", Wrong, "this is v9", false},
 		{"a program of everybody's", func(r *rig) {
-			r.must(os.Remove(r.underRoot(byHand.program)))
-			r.put(byHand.program, "x")
-			r.must(os.Chmod(r.underRoot(byHand.program), 0o777))
+			r.Must(os.Remove(r.underRoot(byHand.program)))
+			r.Put(byHand.program, "x")
+			r.Must(os.Chmod(r.underRoot(byHand.program), 0o777))
 		}, "program ", Wrong, "can be changed by others", false},
 		{"a program that only root can run", func(r *rig) {
-			r.must(os.Remove(r.underRoot(byHand.program)))
-			r.put(byHand.program, "x")
-			r.must(os.Chmod(r.underRoot(byHand.program), 0o700))
+			r.Must(os.Remove(r.underRoot(byHand.program)))
+			r.Put(byHand.program, "x")
+			r.Must(os.Chmod(r.underRoot(byHand.program), 0o700))
 		}, "program ", Wrong, "users cannot run it", false},
-		{"no user", func(r *rig) { r.put("/etc/passwd", "root:x:0:0::/:/\n") }, "user ", Missing, "no user suffrage", false},
-		{"a directory of everybody's", func(r *rig) { r.must(os.Chmod(r.underRoot(r.Data), 0o777)) }, "directory /var/lib/suffrage", Wrong, "mode 0777", false},
+		{"no user", func(r *rig) { r.Put("/etc/passwd", "root:x:0:0::/:/\n") }, "user ", Missing, "no user suffrage", false},
+		{"a directory of everybody's", func(r *rig) { r.Must(os.Chmod(r.underRoot(r.Data), 0o777)) }, "directory /var/lib/suffrage", Wrong, "mode 0777", false},
 		{"a unit that somebody edited", func(r *rig) {
-			r.put(byHand.unitDir+"/"+controllerUnit, "[Unit]\n")
-			r.must(r.systemd.Reload(t.Context()))
+			r.Put(byHand.unitDir+"/"+controllerUnit, "[Unit]\n")
+			r.Must(r.Units.Reload(t.Context()))
 		}, "unit " + controllerUnit, Wrong, "another than this version ships", false},
 		{"a unit that goes before ours", func(r *rig) {
-			r.put(dropInDir+"/"+agentUnit, readEmbedded(agentUnit))
-			r.must(r.systemd.Reload(t.Context()))
+			r.Put(dropInDir+"/"+agentUnit, ReadEmbedded(agentUnit))
+			r.Must(r.Units.Reload(t.Context()))
 		}, "unit " + agentUnit, Wrong, "goes before", false},
-		{"not reloaded", func(r *rig) { r.put(dropInDir+"/"+memberUnit+".d/mine.conf", "[Service]\n") }, "unit " + memberUnit, Wrong, "newer than what systemd", true},
-		{"not enabled", func(r *rig) { r.must(r.systemd.Enable(t.Context(), memberUnit, false)) }, "unit " + memberUnit, Missing, "not enabled", true},
-		{"masked", func(r *rig) { r.must(os.Symlink("/dev/null", r.underRoot(dropInDir+"/"+memberUnit))) }, "unit " + memberUnit, Wrong, "masked", true},
+		{"not reloaded", func(r *rig) { r.Put(dropInDir+"/"+memberUnit+".d/mine.conf", "[Service]\n") }, "unit " + memberUnit, Wrong, "newer than what systemd", true},
+		{"not enabled", func(r *rig) { r.Must(r.Units.Enable(t.Context(), memberUnit, false)) }, "unit " + memberUnit, Missing, "not enabled", true},
+		{"masked", func(r *rig) { r.Must(os.Symlink("/dev/null", r.underRoot(dropInDir+"/"+memberUnit))) }, "unit " + memberUnit, Wrong, "masked", true},
 		{"another unit, without the fence", func(r *rig) {
 			r.Unit = "own.service"
-			r.put(dropInDir+"/own.service", "[Service]\nExecStart=/bin/true\n")
-			r.must(r.systemd.Reload(t.Context()))
+			r.Put(dropInDir+"/own.service", "[Service]\nExecStart=/bin/true\n")
+			r.Must(r.Units.Reload(t.Context()))
 		}, "unit own.service", Wrong, "ignores the fence", true},
 		{"no orders", func(r *rig) { r.Unit = "" }, "orders ", Missing, "agent.unit is not set", false},
-		{"no user namespaces", func(r *rig) { r.put("/proc/sys/user/max_user_namespaces", "0\n") }, "namespaces ", Wrong, "switched off", true},
-		{"a kernel without them", func(r *rig) { r.must(os.Remove(r.underRoot("/proc/sys/user/max_user_namespaces"))) }, "namespaces ", Missing, "no user namespaces", true},
-		{"no polkit", func(r *rig) { r.must(os.RemoveAll(r.underRoot("/etc/polkit-1"))) }, "orders ", Missing, "polkit is not installed", false},
-		{"no fence", func(r *rig) { r.must(os.Remove(r.underRoot(r.Data + "/fence.json"))) }, "fence ", Missing, "must not start", false},
-		{"no certificate", func(r *rig) { r.must(os.Remove(r.underRoot("/etc/suffrage/host.crt"))) }, "certificates ", Missing, "host.crt", true},
-		{"a certificate for another address", func(r *rig) { r.sign(netip.MustParseAddr("100.64.0.5"), 0) }, "certificates ", Wrong, "certificate-names", true},
+		{"no user namespaces", func(r *rig) { r.Put("/proc/sys/user/max_user_namespaces", "0\n") }, "namespaces ", Wrong, "switched off", true},
+		{"a kernel without them", func(r *rig) { r.Must(os.Remove(r.underRoot("/proc/sys/user/max_user_namespaces"))) }, "namespaces ", Missing, "no user namespaces", true},
+		{"no polkit", func(r *rig) { r.Must(os.RemoveAll(r.underRoot("/etc/polkit-1"))) }, "orders ", Missing, "polkit is not installed", false},
+		{"no fence", func(r *rig) { r.Must(os.Remove(r.underRoot(r.Data + "/fence.json"))) }, "fence ", Missing, "must not start", false},
+		{"no certificate", func(r *rig) { r.Must(os.Remove(r.underRoot("/etc/suffrage/host.crt"))) }, "certificates ", Missing, "host.crt", true},
+		{"a certificate for another address", func(r *rig) { r.Sign(netip.MustParseAddr("100.64.0.5"), 0) }, "certificates ", Wrong, "certificate-names", true},
 		{"a certificate that has ended", func(r *rig) { r.Now = func() time.Time { return time.Now().Add(100 * 365 * 24 * time.Hour) } }, "certificates ", Wrong, "expired", true},
-		{"a key that others may read", func(r *rig) { r.must(os.Chmod(r.underRoot("/etc/suffrage/host.key"), 0o644)) }, "certificates ", Wrong, "mode 0644", true},
+		{"a key that others may read", func(r *rig) { r.Must(os.Chmod(r.underRoot("/etc/suffrage/host.key"), 0o644)) }, "certificates ", Wrong, "mode 0644", true},
 		{"another authority", func(r *rig) {
-			r.must(errors.Join(os.Remove(r.underRoot("/etc/suffrage/ca.key")), os.Remove(r.underRoot("/etc/suffrage/ca.crt"))))
+			r.Must(errors.Join(os.Remove(r.underRoot("/etc/suffrage/ca.key")), os.Remove(r.underRoot("/etc/suffrage/ca.crt"))))
 			_, err := identity.NewAuthority(r.underRoot("/etc/suffrage"))
-			r.must(err)
+			r.Must(err)
 		}, "certificates ", Wrong, "not accepted", true},
-		{"an old datastore", func(r *rig) { r.put(r.Datastore+"/member/wal/0.wal", "x") }, "datastore ", Wrong, "nothing runs it", false},
+		{"an old datastore", func(r *rig) { r.Put(r.Datastore+"/member/wal/0.wal", "x") }, "datastore ", Wrong, "nothing runs it", false},
 		{"a standby's old datastore", func(r *rig) {
-			r.put(r.Datastore+"/member/wal/0.wal", "x")
-			r.put(r.Data+"/role.json", `{"role":"standby"}`)
+			r.Put(r.Datastore+"/member/wal/0.wal", "x")
+			r.Put(r.Data+"/role.json", `{"role":"standby"}`)
 		}, "datastore ", Wrong, "instead of joining", false},
-		{"a stranger on a port", func(r *rig) { r.put("/proc/self/net/tcp", listening) }, "port 100.64.0.4:2379", Wrong, "another process", true},
+		{"a stranger on a port", func(r *rig) { r.Put("/proc/self/net/tcp", listening) }, "port 100.64.0.4:2379", Wrong, "another process", true},
 		{"K3s's etcd behind the interface's first address", func(r *rig) {
 			r.K3s, r.Source = &K3s{}, func(netip.Addr) (netip.Addr, error) { return netip.MustParseAddr("100.64.0.9"), nil }
 		}, "address ", Wrong, "leave from 100.64.0.9", true},
@@ -134,7 +135,7 @@ func TestCheck(t *testing.T) {
 		{"a clock away from both peers", func(r *rig) { r.Report = clocks(3600, 3600) }, "time ", Wrong, "away from h1 +3600000 ms, h2", false},
 		{"a clock away from one of two", func(r *rig) { r.Report = clocks(3600, 0.002) }, "time ", Unknown, "cannot be told", false},
 		{"no room", func(r *rig) { r.Quota = 1 << 60 }, "disk ", Missing, "twice the quota", false},
-		{"no systemd", func(r *rig) { r.systemd.err = errors.New("there is no system bus") }, "unit " + memberUnit, Unknown, "no system bus", true},
+		{"no systemd", func(r *rig) { r.Units.Err = errors.New("there is no system bus") }, "unit " + memberUnit, Unknown, "no system bus", true},
 	} {
 		t.Run(tt.why, func(t *testing.T) {
 			r := laid(t)
@@ -154,20 +155,20 @@ func TestCheck(t *testing.T) {
 // What looks like trouble and is none.
 func TestCheckOfAVoter(t *testing.T) {
 	r := laid(t)
-	r.must(os.Remove(r.underRoot(r.Data + "/fence.json")))
-	r.put(r.Datastore+"/member/wal/0.wal", "x")
-	r.put("/proc/self/net/tcp", listening)
-	r.systemd.running[memberUnit] = true
+	r.Must(os.Remove(r.underRoot(r.Data + "/fence.json")))
+	r.Put(r.Datastore+"/member/wal/0.wal", "x")
+	r.Put("/proc/self/net/tcp", listening)
+	r.Units.Running[memberUnit] = true
 	r.Report = clocks(0.1, -0.2, 9)
 	if got := r.amiss(); len(got) > 0 {
 		t.Errorf("a voter that runs: %v", got)
 	}
 	r = laid(t)
-	r.must(os.Remove(r.underRoot(r.Data + "/fence.json")))
+	r.Must(os.Remove(r.underRoot(r.Data + "/fence.json")))
 	r.Founder = true
 	r.Source = func(netip.Addr) (netip.Addr, error) { return netip.MustParseAddr("100.64.0.9"), nil } // the member binds
-	r.put(dropInDir+"/"+memberUnit+".d/mine.conf", "[Service]\nNice=1\n")
-	r.must(r.systemd.Reload(t.Context()))
+	r.Put(dropInDir+"/"+memberUnit+".d/mine.conf", "[Service]\nNice=1\n")
+	r.Must(r.Units.Reload(t.Context()))
 	if got := r.amiss(); len(got) > 0 {
 		t.Errorf("one of the first voters, with a drop-in of the owner's: %v", got)
 	}
@@ -203,8 +204,8 @@ func TestElsewhere(t *testing.T) {
 		r.Data, r.Records = tt.data, tt.records
 		got := map[string]string{}
 		for _, s := range r.shippedFiles() {
-			if filepath.Base(s.path) == "suffrage-data.conf" {
-				got[s.unit] = s.content
+			if filepath.Base(s.Path) == "suffrage-data.conf" {
+				got[s.Unit] = s.Content
 			}
 		}
 		for unit, want := range tt.want {
@@ -230,7 +231,7 @@ func TestFenceIsMounted(t *testing.T) {
 			}
 			units := map[string]string{}
 			for _, s := range r.shippedFiles() {
-				units[s.unit] += s.content
+				units[s.Unit] += s.Content
 			}
 			fenced := 0
 			for unit, text := range units {
@@ -252,27 +253,27 @@ func TestFenceIsMounted(t *testing.T) {
 // but for two that are for some hosts only: the socket of the endpoint, and the authority, which suffrage
 // init lays down.
 func TestEveryFileIsShipped(t *testing.T) {
-	laid := map[string]bool{readEmbedded("suffrage-endpoint.socket"): true, readEmbedded("suffrage-authority.service"): true}
+	laid := map[string]bool{ReadEmbedded("suffrage-endpoint.socket"): true, ReadEmbedded("suffrage-authority.service"): true}
 	r := newRig(t)
 	r.Reboot, r.Address = true, true
 	for _, s := range r.shippedFiles() {
-		laid[s.content] = true
+		laid[s.Content] = true
 	}
 	r.Unit, r.K3s = "k3s.service", &K3s{AgentUnit: "k3s-agent.service", DataDir: "/var/lib/rancher/k3s", ConfigDir: "/etc/rancher/k3s/config.yaml.d"}
-	r.put(dropInDir+"/k3s.service", k3sFrom("k3s.service", "server"))
+	r.Put(dropInDir+"/k3s.service", standbytest.RenderK3sUnit("k3s.service", "server"))
 	for _, s := range r.shippedFiles() {
-		laid[s.content] = true
+		laid[s.Content] = true
 	}
 	laid[r.renderMarkerCondition()] = true
 	// A leave fills these in. TestRoleOutlastsPlaybooksAndRestores and TestLeftServerFoundsNoCluster run them.
-	laid[readEmbedded("k3s/left-other.conf")], laid[readEmbedded("k3s/left-server.conf")] = true, true
+	laid[ReadEmbedded("k3s/left-other.conf")], laid[ReadEmbedded("k3s/left-server.conf")] = true, true
 	files := 0
-	r.must(fs.WalkDir(deploy.Systemd, "systemd", func(path string, d fs.DirEntry, err error) error {
+	r.Must(fs.WalkDir(deploy.Systemd, "systemd", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		files++
-		if !laid[readEmbedded(strings.TrimPrefix(path, "systemd/"))] {
+		if !laid[ReadEmbedded(strings.TrimPrefix(path, "systemd/"))] {
 			t.Errorf("%s is laid down nowhere", path)
 		}
 		return nil

@@ -21,27 +21,22 @@ func TestExternal(t *testing.T) {
 		t.Errorf("the agent tells %v", got)
 	}
 	did, err := r.Prepare(t.Context(), false)
-	r.must(err)
+	r.Must(err)
 	if said := strings.Join(did, "\n"); !strings.Contains(said, controllerUnit) || !strings.Contains(said, agentUnit) || strings.Contains(said, memberUnit) || strings.Contains(said, "fence") {
 		t.Errorf("it did\n%s", said)
 	}
 	if got := r.amiss(); len(got) > 0 {
 		t.Errorf("then it lacks %v", got)
 	}
-	_, err = r.Remove(t.Context(), false, nil)
-	r.must(err)
-	if _, err := os.Stat(r.underRoot(byHand.unitDir + "/" + agentUnit)); !os.IsNotExist(err) {
-		t.Errorf("the agent's unit after its removal: %v", err)
-	}
 }
 
 // One controller without agents needs neither a key nor a roster.
 func TestExternalAlone(t *testing.T) {
 	r := newRig(t)
-	r.must(os.Remove(r.underRoot("/etc/suffrage/host.key")))
+	r.Must(os.Remove(r.underRoot("/etc/suffrage/host.key")))
 	r.External, r.Alone, r.Unit = true, true, ""
 	did, err := r.Prepare(t.Context(), false)
-	r.must(err)
+	r.Must(err)
 	if got := r.amiss(); len(got) > 0 || strings.Contains(strings.Join(did, " "), agentUnit) {
 		t.Errorf("it did %q, and lacks %v", did, got)
 	}

@@ -11,7 +11,7 @@ import (
 // checkFence checks that the host is fenced or needs no fence, so that a standby's server cannot start by itself.
 func (h Host) checkFence() Check {
 	const name = "fence"
-	s, err := h.readStanding()
+	s, err := h.ReadStanding()
 	switch {
 	case err != nil:
 		return unknown(name, err)
@@ -40,7 +40,7 @@ func (h Host) explainNoFenceNeeded(s host.Standing) string {
 // checkDatastore checks that only a voter has a datastore. A standby's server would start with it instead of joining.
 func (h Host) checkDatastore(ctx context.Context) Check {
 	const name = "datastore"
-	s, err := h.readStanding()
+	s, err := h.ReadStanding()
 	if err != nil {
 		return unknown(name, err)
 	}
@@ -52,7 +52,7 @@ func (h Host) checkDatastore(ctx context.Context) Check {
 		whose += fmt.Sprintf(" (member %s of cluster %s)", s.Member, s.Cluster)
 	}
 	help := fmt.Sprintf("if %s lists this host as a voter, keep these data", advice.Sudo("suffrage status"))
-	running, _, err := h.isServerRunning(ctx)
+	running, _, err := h.IsServerRunning(ctx)
 	if s.Fence != "" && !s.Running && !running && err == nil {
 		help += fmt.Sprintf("; otherwise: mv %s %s.old", h.Datastore, h.Datastore)
 	}

@@ -17,10 +17,10 @@ func TestOnlyAFencedDatastoreIsToBeMoved(t *testing.T) {
 		"a fenced host that runs": {rig: laid, fenced: true, runs: true, ok: true},
 	} {
 		r := tt.rig(t)
-		r.put(r.Datastore+"/member/wal/0.wal", "x")
-		r.systemd.running[r.Unit] = tt.runs
+		r.Put(r.Datastore+"/member/wal/0.wal", "x")
+		r.Units.Running[r.Unit] = tt.runs
 		if !tt.fenced {
-			r.must(os.RemoveAll(r.underRoot(r.Data + "/fence.json")))
+			r.Must(os.RemoveAll(r.underRoot(r.Data + "/fence.json")))
 		}
 		if c := r.checkDatastore(t.Context()); (c.State != Wrong) != tt.ok || strings.Contains(c.Help, "mv ") != tt.move {
 			t.Errorf("%s: %+v", name, c)

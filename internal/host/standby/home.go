@@ -57,7 +57,7 @@ func (h Host) isInHome(path string) bool {
 // resolveLinks follows the links in the part of a path that exists.
 func (h Host) resolveLinks(path string) string {
 	if target, err := filepath.EvalSymlinks(h.underRoot(path)); err == nil {
-		return filepath.Join("/", h.stripRoot(target))
+		return filepath.Join("/", h.StripRoot(target))
 	}
 	if parent := filepath.Dir(path); parent != path {
 		return filepath.Join(h.resolveLinks(parent), filepath.Base(path))

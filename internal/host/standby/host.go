@@ -2,7 +2,6 @@ package standby
 
 import (
 	"context"
-	"errors"
 	"net/netip"
 	"path/filepath"
 	"strings"
@@ -11,12 +10,13 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member"
+	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
 
-// Host describes this host by its settings. Its methods check it, prepare it as a standby, and undo that.
+// Host describes this host by its settings. Its methods check it, and prepare it as a standby.
 type Host struct {
 	// Root is the directory that stands for the host's /. It may be empty.
 	Root string
@@ -50,8 +50,6 @@ type Host struct {
 	Address bool
 	// Member is the validated section member of the settings. It is unused with K3s.
 	Member member.Config
-	// EndsCluster lets Remove stop this host's member. The caller knows that there is no other member.
-	EndsCluster bool
 	// Founder: initial_cluster names this host.
 	Founder bool
 	// K3s is nil unless K3s runs etcd.
@@ -83,12 +81,13 @@ type K3s struct {
 	DataDir, ConfigDir string
 	// Voters are the addresses of the other voters, if the caller knows them. K3s's server may need one to join.
 	Voters []string
-	// Stays: Remove leaves K3s in its present role, also as a server.
-	Stays bool
 }
 
 // tokenFile returns the path at which K3s's server keeps the cluster's token.
 func (k K3s) tokenFile() string { return filepath.Join(k.DataDir, "server", "token") }
+
+// Files reads and plans changes to the host's files.
+func (h Host) Files() manifest.Root { return manifest.Root(h.Root) }
 
 // underRoot returns a path of the host with Root before it.
 func (h Host) underRoot(path string) string {
@@ -98,25 +97,25 @@ func (h Host) underRoot(path string) string {
 	return filepath.Join(h.Root, path)
 }
 
-// readStanding reads what this host has of any cluster: its fence, role and datastores.
-func (h Host) readStanding() (host.Standing, error) {
+// ReadStanding reads what this host has of any cluster: its fence, role and datastores.
+func (h Host) ReadStanding() (host.Standing, error) {
 	return host.StandingOf(h.underRoot(h.Data), h.underRoot(h.Datastore), h.Identity)
 }
 
 // usesSystemd reports whether a unit of systemd runs the server.
 func (h Host) usesSystemd() bool { return strings.HasSuffix(h.Unit, ".service") }
 
-// serverUnit returns the unit that runs etcd: Suffrage's member, or K3s's server.
-func (h Host) serverUnit() host.Systemd {
-	u := host.Systemd{Name: h.serverUnitName(), Data: h.Data}
+// ServerUnit returns the unit that runs etcd: Suffrage's member, or K3s's server.
+func (h Host) ServerUnit() host.Systemd {
+	u := host.Systemd{Name: h.ServerUnitName(), Data: h.Data}
 	if h.K3s != nil {
 		u.K3s, u.DataDir, u.Config = true, h.K3s.DataDir, h.K3s.ConfigDir
 	}
 	return u
 }
 
-// serverUnitName returns agent.unit if that is a service, and otherwise the flavour's usual unit.
-func (h Host) serverUnitName() string {
+// ServerUnitName returns agent.unit if that is a service, and otherwise the flavour's usual unit.
+func (h Host) ServerUnitName() string {
 	switch {
 	case h.usesSystemd():
 		return h.Unit
@@ -126,14 +125,14 @@ func (h Host) serverUnitName() string {
 	return memberUnit
 }
 
-// isServerRunning reports whether the server runs. It also returns its process ID, or 0 if that is unknown.
-func (h Host) isServerRunning(ctx context.Context) (bool, uint32, error) {
+// IsServerRunning reports whether the server runs. It also returns its process ID, or 0 if that is unknown.
+func (h Host) IsServerRunning(ctx context.Context) (bool, uint32, error) {
 	if h.Socket != nil {
 		s, err := h.Socket.State(ctx)
 		return s.Running, 0, err
 	}
-	f, err := h.Systemd.File(ctx, h.serverUnit())
-	if h.inContainer() {
+	f, err := h.Systemd.File(ctx, h.ServerUnit())
+	if h.InContainer() {
 		f.PID = 0 // it is that of another namespace
 	}
 	return f.Running, f.PID, err
@@ -149,8 +148,8 @@ type Container interface {
 	K3sHasFlag(ctx context.Context, flag string) (bool, error)
 }
 
-// inContainer reports whether K3s runs in a container, without systemd.
-func (h Host) inContainer() bool {
+// InContainer reports whether K3s runs in a container, without systemd.
+func (h Host) InContainer() bool {
 	_, is := h.Systemd.(Container)
 	return is
 }
@@ -166,5 +165,3 @@ func askContainerRelease(ctx context.Context, c Container) (release, error) {
 	}
 	return parseRelease(containerK3s, []byte(said))
 }
-
-var errLeaveContainer = errors.New("nothing was changed: without the fence this container could start K3s in the wrong role, so it leaves by its Compose file: see docs/2-install/docker.md")

@@ -51,7 +51,7 @@ func (h Host) checkKeyOwner() Check {
 	if err != nil {
 		return unknown(name, err)
 	}
-	uid, _, err := h.lookupServiceUser()
+	uid, _, err := h.LookupServiceUser()
 	if err != nil {
 		return ok(name, "") // the check of the user says it
 	}
@@ -116,7 +116,7 @@ func explainUnsafeProgram(info fs.FileInfo) string {
 
 // checkServiceUser checks that the services' user exists.
 func (h Host) checkServiceUser() Check {
-	uid, _, err := h.lookupServiceUser()
+	uid, _, err := h.LookupServiceUser()
 	if errors.Is(err, errNoUser) {
 		return missing("user", err.Error(), AddUserCommand(h.Data).String())
 	}
@@ -128,9 +128,9 @@ func (h Host) checkServiceUser() Check {
 
 var errNoUser = errors.New("there is no user " + serviceUser)
 
-// lookupServiceUser returns the IDs of the user who runs the services and owns their files. With K3s that is
+// LookupServiceUser returns the IDs of the user who runs the services and owns their files. With K3s that is
 // root.
-func (h Host) lookupServiceUser() (uid, gid int, err error) {
+func (h Host) LookupServiceUser() (uid, gid int, err error) {
 	if h.K3s != nil {
 		return 0, 0, nil
 	}
@@ -165,7 +165,7 @@ func (h Host) lookupServiceUser() (uid, gid int, err error) {
 // mode.
 func (h Host) checkDirectories() []Check {
 	const name = "directory"
-	uid, gid, err := h.lookupServiceUser()
+	uid, gid, err := h.LookupServiceUser()
 	out := []Check{}
 	for _, d := range []struct {
 		path           string

@@ -11,13 +11,14 @@ import (
 	"strings"
 
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/tailnet"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
 
-// readK3sUnit reads the unit of K3s's server or agent from systemd.
-func (h Host) readK3sUnit(ctx context.Context, u host.Systemd) (host.K3sUnit, error) {
+// ReadK3sUnit reads the unit of K3s's server or agent from systemd.
+func (h Host) ReadK3sUnit(ctx context.Context, u host.Systemd) (host.K3sUnit, error) {
 	f, err := h.Systemd.File(ctx, u)
 	return host.K3sUnit{Name: u.Name, UnitFile: f, Root: h.Root}, err
 }
@@ -29,7 +30,7 @@ func (h Host) checkK3sSettings(ctx context.Context) []Check {
 	if c, is := h.unknownIfUnlisted(name); is {
 		return []Check{c}
 	}
-	u, err := h.readK3sUnit(ctx, h.serverUnit())
+	u, err := h.ReadK3sUnit(ctx, h.ServerUnit())
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
@@ -38,7 +39,7 @@ func (h Host) checkK3sSettings(ctx context.Context) []Check {
 		return []Check{unknown(name, err)}
 	}
 	if err != nil {
-		return []Check{wrong(name, h.stripRoot(err.Error()), "correct that file")}
+		return []Check{wrong(name, h.StripRoot(err.Error()), "correct that file")}
 	}
 	obstacles, err := u.Obstacles(ctx, h.K3s.ConfigDir, h.K3s.DataDir, !h.hasDatastoreDir())
 	if err != nil {
@@ -46,11 +47,11 @@ func (h Host) checkK3sSettings(ctx context.Context) []Check {
 	}
 	var out []Check
 	for _, o := range obstacles {
-		out = append(out, wrong(name, h.stripRoot(o.Found), h.stripRoot(o.Help)))
+		out = append(out, wrong(name, h.StripRoot(o.Found), h.StripRoot(o.Help)))
 	}
 	out = append(out, h.checkK3sRunsEtcd(s)...)
 	for _, o := range locateK3sDatastore(u, s, "").moves { // checkK3sRunsEtcd and Obstacles compare data-dir
-		out = append(out, wrong(name, h.stripRoot(o.Found), o.Help))
+		out = append(out, wrong(name, h.StripRoot(o.Found), o.Help))
 	}
 	out = append(out, h.checkK3sNodeName(u, s)...)
 	out = append(out, h.CheckK3sNodeIP(ctx, s)...)
@@ -66,7 +67,7 @@ func (h Host) checkK3sSettings(ctx context.Context) []Check {
 
 // K3sServerSettings reads the settings that K3s's server would start with.
 func (h Host) K3sServerSettings(ctx context.Context) (host.Settings, error) {
-	u, err := h.readK3sUnit(ctx, h.serverUnit())
+	u, err := h.ReadK3sUnit(ctx, h.ServerUnit())
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +78,7 @@ func (h Host) K3sServerSettings(ctx context.Context) (host.Settings, error) {
 func (h Host) checkK3sRunsEtcd(s host.Settings) (out []Check) {
 	const name = "k3s"
 	if on, _ := s.On("disable-etcd"); on && s.Last("disable-etcd").From != host.CommandLine { // Obstacles has the other faults
-		from := h.stripRoot(s.Last("disable-etcd").From)
+		from := h.StripRoot(s.Last("disable-etcd").From)
 		out = append(out, wrong(name, "disable-etcd is set in "+from+", with which K3s keeps no vote", "take it out of "+from))
 	}
 	data := s.Last("data-dir")
@@ -85,8 +86,8 @@ func (h Host) checkK3sRunsEtcd(s host.Settings) (out []Check) {
 		data = host.Setting{Value: distro.K3s.Paths.DataDir, From: "K3s itself"}
 	}
 	if data.From != host.CommandLine && filepath.Clean(data.Value) != filepath.Clean(h.K3s.DataDir) {
-		out = append(out, wrong(name, fmt.Sprintf("its data directory is %s by %s, and k3s.data_dir is %s", data.Value, h.stripRoot(data.From), h.K3s.DataDir),
-			"correct k3s.data_dir in "+h.Config+", or set data-dir in "+h.k3sConfigFile()))
+		out = append(out, wrong(name, fmt.Sprintf("its data directory is %s by %s, and k3s.data_dir is %s", data.Value, h.StripRoot(data.From), h.K3s.DataDir),
+			"correct k3s.data_dir in "+h.Config+", or set data-dir in "+h.K3sConfigFile()))
 	}
 	if s.Last("datastore-endpoint").Value != "" {
 		out = append(out, wrong(name, "datastore-endpoint is set: then K3s runs no etcd", "flavour: etcd, or take it out"))
@@ -101,10 +102,10 @@ func (h Host) checkK3sNodeName(u host.K3sUnit, s host.Settings) []Check {
 	case errors.Is(err, fs.ErrPermission):
 		return []Check{unknown(name, err)}
 	case err != nil:
-		return []Check{wrong(name, h.stripRoot(err.Error()), "correct K3s's settings, or start K3s")}
+		return []Check{wrong(name, h.StripRoot(err.Error()), "correct K3s's settings, or start K3s")}
 	case node != h.Entry.Name:
 		return []Check{wrong(name, fmt.Sprintf("K3s's node-name is %s, and the host list has %s", node, h.Entry.Name),
-			"if the Node is called "+h.Entry.Name+", set that as node-name in "+h.k3sConfigFile()+"; otherwise let this host leave the fleet and join as "+node)}
+			"if the Node is called "+h.Entry.Name+", set that as node-name in "+h.K3sConfigFile()+"; otherwise let this host leave the fleet and join as "+node)}
 	}
 	return nil
 }
@@ -124,7 +125,7 @@ func (h Host) CheckK3sNodeIP(ctx context.Context, s host.Settings) []Check {
 			"let this host leave the fleet, and join with --address and its address in the VPN")}
 	case ip == "" && s.NeedsTwoAddresses() && !h.hasDatastoreDir():
 		return []Check{missing(name, "K3s is dual-stack and has no node-ip, so its etcd may get another address than "+address,
-			"set node-ip in "+h.k3sConfigFile()+" to "+address+" and this host's address of the other family")}
+			"set node-ip in "+h.K3sConfigFile()+" to "+address+" and this host's address of the other family")}
 	case !vpn && ip != "" && ip != address:
 		return []Check{wrong(name, fmt.Sprintf("node-ip is %s, the mesh address %s", ip, address), h.nodeIPHelp(s))}
 	}
@@ -136,7 +137,7 @@ func (h Host) CheckK3sNodeIP(ctx context.Context, s host.Settings) []Check {
 func (h Host) checkK3sWouldJoin(u host.K3sUnit, s host.Settings) []Check {
 	out := h.checkK3sToken(s)
 	// A first server has nobody to join, until Suffrage takes its vote in a swap.
-	if h.hasDatastoreDir() && s.Last("server").Value == "" && !ChecksStart(u) && !h.inContainer() {
+	if h.hasDatastoreDir() && s.Last("server").Value == "" && !ChecksStart(u) && !h.InContainer() {
 		out = append(out, missing("k3s", "it is a server and names no other one: if its member were removed while it is away, it would come back as a cluster of its own (k3s-io/k3s#13623)",
 			fmt.Sprintf("%s; or %s", prepareCommand, h.serverSettingHelp(s))))
 	}
@@ -145,7 +146,7 @@ func (h Host) checkK3sWouldJoin(u host.K3sUnit, s host.Settings) []Check {
 
 // serverSettingHelp returns advice on the setting that tells K3s where to join.
 func (h Host) serverSettingHelp(s host.Settings) string {
-	return "server: https://ADDRESS:" + cmp.Or(s.Port(), host.K3sPort) + " of another server in " + h.k3sConfigFile()
+	return "server: https://ADDRESS:" + cmp.Or(s.Port(), host.K3sPort) + " of another server in " + h.K3sConfigFile()
 }
 
 // checkK3sToken checks that K3s's settings have a token, because a server without one founds its own cluster.
@@ -154,9 +155,9 @@ func (h Host) checkK3sToken(s host.Settings) (out []Check) {
 	// K3s reads its generated token in server/token too late. Without a token in its settings it founds a
 	// cluster (assignManagedDriver in pkg/cluster/managed.go).
 	const alone = ", and K3s joins nobody without one: it would make a cluster of its own"
-	help := "token-file in " + h.k3sConfigFile() + ", with the token of the servers; on a server that is " + h.K3s.tokenFile()
+	help := "token-file in " + h.K3sConfigFile() + ", with the token of the servers; on a server that is " + h.K3s.tokenFile()
 	if file := s.Last("token-file"); file.Value != "" { // it overrides token
-		text, err := readSmallFile(h.underRoot(file.Value))
+		text, err := manifest.ReadSmallFile(h.underRoot(file.Value))
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			out = append(out, missing(name, "there is no token in "+file.Value+", which token-file names"+alone, help))
@@ -164,7 +165,7 @@ func (h Host) checkK3sToken(s host.Settings) (out []Check) {
 			out = append(out, missing(name, "the token in "+file.Value+", which token-file names, is empty"+alone, help))
 		}
 	} else if token := s.Last("token"); token.Value == "" && token.From != "" {
-		out = append(out, missing(name, "the token in "+h.stripRoot(token.From)+" is empty"+alone, help))
+		out = append(out, missing(name, "the token in "+h.StripRoot(token.From)+" is empty"+alone, help))
 	} else if token.Value == "" {
 		out = append(out, missing(name, "there is no token in its settings"+alone, help))
 	}
@@ -180,7 +181,7 @@ func (h Host) checkK3sProxy(u host.K3sUnit) []Check {
 		case err != nil:
 			return []Check{wrong(name, "the proxy of "+u.Name+" cannot be used: "+err.Error(), "correct HTTPS_PROXY in its environment")}
 		case proxy.From != "":
-			return []Check{wrong(name, fmt.Sprintf("%s in %s sends etcd's connections to %s through a proxy", proxy.Variable, h.stripRoot(proxy.From), to),
+			return []Check{wrong(name, fmt.Sprintf("%s in %s sends etcd's connections to %s through a proxy", proxy.Variable, h.StripRoot(proxy.From), to),
 				"add the addresses of all hosts to NO_PROXY there")}
 		}
 	}
@@ -202,28 +203,13 @@ func (h Host) k3sDirectories() []string {
 	return []string{h.K3s.ConfigDir, filepath.Join(h.K3s.DataDir, "server"), filepath.Join(h.K3s.DataDir, "suffrage")}
 }
 
-// k3sConfigFile returns the path of the owner's config.yaml.
-func (h Host) k3sConfigFile() string { return strings.TrimSuffix(h.K3s.ConfigDir, ".d") }
+// K3sConfigFile returns the path of the owner's config.yaml.
+func (h Host) K3sConfigFile() string { return strings.TrimSuffix(h.K3s.ConfigDir, ".d") }
 
-// stripRoot removes Root from the paths in a text, so that a message names them as the host sees them.
-func (h Host) stripRoot(s string) string {
+// StripRoot removes Root from the paths in a text, so that a message names them as the host sees them.
+func (h Host) StripRoot(s string) string {
 	if h.Root == "" {
 		return s
 	}
 	return strings.ReplaceAll(s, h.Root, "")
-}
-
-// maxFileSize bounds a file that people or installers write, in bytes.
-const maxFileSize = 1 << 20
-
-// readSmallFile reads a regular file, and fails if it is larger than maxFileSize.
-func readSmallFile(path string) ([]byte, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() || info.Size() > maxFileSize {
-		return nil, fmt.Errorf("%s: not a file of at most %d KiB", path, maxFileSize>>10)
-	}
-	return os.ReadFile(path)
 }

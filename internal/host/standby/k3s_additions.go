@@ -5,6 +5,7 @@ import (
 	"path"
 
 	"suffrage/internal/host/guest"
+	"suffrage/internal/host/manifest"
 	"suffrage/internal/rules/additions"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -18,24 +19,24 @@ func (h Host) Guest(ctx context.Context) (k guest.K3s, err error) {
 		ca, _ := h.readFleetCluster()
 		return ca
 	}
-	k.Server, err = h.readK3sUnit(ctx, h.serverUnit())
+	k.Server, err = h.ReadK3sUnit(ctx, h.ServerUnit())
 	if err == nil && h.K3s.AgentUnit != "" {
-		k.Agent, err = h.readK3sUnit(ctx, host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true})
+		k.Agent, err = h.ReadK3sUnit(ctx, host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true})
 	}
 	return k, err
 }
 
 // TwinUnit returns the unit of K3s that Suffrage makes from the other one, or "".
 func (h Host) TwinUnit() string {
-	if h.inContainer() {
+	if h.InContainer() {
 		return h.K3s.AgentUnit
 	}
-	return h.k3sTwin().unit
+	return h.K3sTwin().Unit
 }
 
-// guestAction returns an action that reads K3s's units when it runs, because earlier actions change them.
-func (h Host) guestAction(description string, do func(guest.K3s, context.Context) error) action {
-	return action{change{}, description, func(ctx context.Context) error {
+// GuestAction returns an action that reads K3s's units when it runs, because earlier actions change them.
+func (h Host) GuestAction(description string, do func(guest.K3s, context.Context) error) manifest.Action {
+	return manifest.Action{Description: description, Apply: func(ctx context.Context) error {
 		k, err := h.Guest(ctx)
 		if err != nil {
 			return err
@@ -44,12 +45,12 @@ func (h Host) guestAction(description string, do func(guest.K3s, context.Context
 	}}
 }
 
-// additionsFolder has Suffrage's variables for K3s's server.
-func (h Host) additionsFolder() string { return path.Join(h.K3s.ConfigDir, additions.Folder) }
+// AdditionsFolder has Suffrage's variables for K3s's server.
+func (h Host) AdditionsFolder() string { return path.Join(h.K3s.ConfigDir, additions.Folder) }
 
 // planAdditions plans to write Suffrage's additions to K3s's settings. The actions in before precede the drop-ins among
 // files, so that K3s can start wherever Prepare is interrupted. fences says that Prepare fences the host.
-func (h Host) planAdditions(ctx context.Context, files []action, fences bool) (before, after []action, err error) {
+func (h Host) planAdditions(ctx context.Context, files []manifest.Action, fences bool) (before, after []manifest.Action, err error) {
 	if h.K3s == nil || !h.usesSystemd() {
 		return nil, nil, nil
 	}
@@ -63,27 +64,16 @@ func (h Host) planAdditions(ctx context.Context, files []action, fences bool) (b
 	}
 	for _, a := range files {
 		if path.Base(a.Path) == guest.JoinDropIn && a.Was != nil {
-			before = append(before, h.guestAction("copy the variables of "+a.Path, func(k guest.K3s, ctx context.Context) error {
+			before = append(before, h.GuestAction("copy the variables of "+a.Path, func(k guest.K3s, ctx context.Context) error {
 				return k.AdoptVariables(ctx, string(a.Was.Content))
 			}))
 		}
 	}
 	if k.Agent.Loaded == "loaded" && (fences || k.Role() == additions.Agent) {
-		before = append(before, h.guestAction("write "+path.Join(h.Data, agentFile), guest.K3s.WriteAgentFile))
+		before = append(before, h.GuestAction("write "+path.Join(h.Data, agentFile), guest.K3s.WriteAgentFile))
 	}
-	return before, []action{h.guestAction("write "+h.additionsFolder(), func(k guest.K3s, ctx context.Context) error {
+	return before, []manifest.Action{h.GuestAction("write "+h.AdditionsFolder(), func(k guest.K3s, ctx context.Context) error {
 		_, err := k.Update(ctx, facts)
 		return err
 	})}, nil
-}
-
-// planAdditionsHandover plans to leave K3s only the additions that it needs in its present role.
-func (h Host) planAdditionsHandover(r k3sRole) []action {
-	hasSpareCopy := h.exists(path.Join(h.K3s.DataDir, additions.SpareCopy))
-	if !h.isDir(h.additionsFolder()) && !hasSpareCopy {
-		return nil
-	}
-	return []action{h.guestAction("remove "+h.additionsFolder(), func(k guest.K3s, ctx context.Context) error {
-		return k.Release(ctx, r.unit == h.serverUnitName() && !r.isNew, r.moved)
-	})}
 }

@@ -19,7 +19,7 @@ func (h Host) checkK3sAgent(ctx context.Context) []Check {
 	if h.K3s.AgentUnit == "" {
 		return nil
 	}
-	u, err := h.readK3sUnit(ctx, host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true})
+	u, err := h.ReadK3sUnit(ctx, host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true})
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
@@ -35,7 +35,7 @@ func (h Host) checkK3sAgent(ctx context.Context) []Check {
 		return []Check{wrong(name, fmt.Sprintf("%s in %s has K3s's agent read %s, and not the settings that Suffrage writes for it", at.Variable, at.From, at.Value), "take it out of "+at.From)}
 	}
 	if conflicts := u.Conflicts(s); len(conflicts) > 0 {
-		return []Check{wrong(name, h.stripRoot(conflicts[0].Found), h.stripRoot(conflicts[0].Help))}
+		return []Check{wrong(name, h.StripRoot(conflicts[0].Found), h.StripRoot(conflicts[0].Help))}
 	}
 	own, err := host.ServersOwn(h.underRoot(h.K3s.ConfigDir))
 	if err != nil {

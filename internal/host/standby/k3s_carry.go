@@ -17,7 +17,7 @@ import (
 
 // K3sBundle reads the cluster-wide settings, files and manifests that K3s's server would start with.
 func (h Host) K3sBundle(ctx context.Context) (host.Bundle, error) {
-	u, err := h.readK3sUnit(ctx, h.serverUnit())
+	u, err := h.ReadK3sUnit(ctx, h.ServerUnit())
 	if err != nil {
 		return host.Bundle{}, err
 	}
@@ -152,7 +152,7 @@ func (h Host) warnLacking(ctx context.Context, keys []string, servers []membersh
 	if len(lacking) == 0 {
 		return out
 	}
-	help := "set those that this host needs in " + h.k3sConfigFile()
+	help := "set those that this host needs in " + h.K3sConfigFile()
 	if slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, "node-taint=") }) {
 		help += ". K3s taints only a new Node, so also run: " + advice.Run("kubectl taint node %s KEY=VALUE:EFFECT", h.Entry.Name).String()
 	}
@@ -167,7 +167,7 @@ func (h Host) requireEqualSettings(own host.Settings, servers map[string]fitness
 		theirs = append(theirs, f.K3sSettings)
 	}
 	if keys := membership.DifferingSettings(own.ClusterWide(), theirs); len(keys) > 0 {
-		return wrong("k3s", "its settings differ from the servers' in: "+strings.Join(keys, ", "), "set these keys in "+h.k3sConfigFile()+" as on the servers")
+		return wrong("k3s", "its settings differ from the servers' in: "+strings.Join(keys, ", "), "set these keys in "+h.K3sConfigFile()+" as on the servers")
 	}
 	return sameSettingsCheck(servers)
 }

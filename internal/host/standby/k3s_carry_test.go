@@ -17,15 +17,15 @@ func TestCompareWithServers(t *testing.T) {
 	}
 	r := k3sRig(t)
 	r.Others = []netip.Addr{netip.MustParseAddr("10.0.0.1")}
-	r.must(r.systemd.Reload(t.Context()))
+	r.Must(r.Units.Reload(t.Context()))
 	factsWith := func(config string) fitness.Facts {
-		r.put(r.k3sConfigFile(), config)
-		r.must(os.MkdirAll(r.underRoot(r.Datastore+"/member/wal"), 0o700))
+		r.Put(r.K3sConfigFile(), config)
+		r.Must(os.MkdirAll(r.underRoot(r.Datastore+"/member/wal"), 0o700))
 		defer os.RemoveAll(r.underRoot(r.Datastore))
 		settings, err := r.K3sServerSettings(t.Context())
-		r.must(err)
+		r.Must(err)
 		bundle, err := r.K3sBundle(t.Context())
-		r.must(err)
+		r.Must(err)
 		return fitness.Facts{Server: &fitness.ServerFacts{}, K3sSettings: settings.ClusterWide(), K3sCarry: bundle.Facts()}
 	}
 	const usual = "cluster-cidr: 10.60.0.0/16\ndisable: traefik\n"
@@ -50,7 +50,7 @@ func TestCompareWithServers(t *testing.T) {
 		if tt.older {
 			h2.K3sCarry = nil
 		}
-		r.put(r.k3sConfigFile(), tt.own)
+		r.Put(r.K3sConfigFile(), tt.own)
 		r.Servers = func(context.Context) map[string]fitness.Facts { return map[string]fitness.Facts{"h1": h1, "h2": h2} }
 		all := r.CompareWithServers(t.Context())
 		if got := all[len(all)-1]; got.State != tt.want || !strings.HasSuffix(got.Found, tt.found) || Ready(all) != (tt.want != Wrong) {
@@ -59,7 +59,7 @@ func TestCompareWithServers(t *testing.T) {
 	}
 
 	server := factsWith(usual)
-	r.put(r.k3sConfigFile(), "")
+	r.Put(r.K3sConfigFile(), "")
 	for unanswered, want := range map[int]State{2: OK, 1000: Unknown} {
 		r.Servers = func(context.Context) map[string]fitness.Facts {
 			if unanswered--; unanswered >= 0 {
@@ -91,7 +91,7 @@ func TestCompareWithServers(t *testing.T) {
 	} {
 		r.Servers = func(context.Context) map[string]fitness.Facts { return tt.servers }
 		if tt.want == Skipped {
-			r.must(os.MkdirAll(r.underRoot(r.Datastore+"/member/wal"), 0o700))
+			r.Must(os.MkdirAll(r.underRoot(r.Datastore+"/member/wal"), 0o700))
 		}
 		synctest.Test(t, func(t *testing.T) {
 			all := r.CompareWithServers(t.Context())

@@ -127,7 +127,7 @@ func (d k3sDatastore) explainMove(root string) error {
 	if len(d.moves) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s: %s", Host{Root: root}.stripRoot(d.moves[0].Found), d.moves[0].Help)
+	return fmt.Errorf("%s: %s", Host{Root: root}.StripRoot(d.moves[0].Found), d.moves[0].Help)
 }
 
 // findMovedDatastore returns K3s's datastore if a setting moves it. It returns nil if the settings cannot be read.
@@ -135,7 +135,7 @@ func (h Host) findMovedDatastore(ctx context.Context) (*k3sDatastore, host.Setti
 	if h.K3s == nil {
 		return nil, nil
 	}
-	u, err := h.readK3sUnit(ctx, h.serverUnit())
+	u, err := h.ReadK3sUnit(ctx, h.ServerUnit())
 	if err != nil {
 		return nil, nil
 	}
@@ -183,7 +183,7 @@ func (h Host) isIntact(d *k3sDatastore) bool {
 // checkMovedStart lets K3s start on a moved datastore if that is intact, and K3s would use it.
 func (h Host) checkMovedStart(d *k3sDatastore, s host.Settings) error {
 	refuse := func(why string) error {
-		return advice.Errorf("K3s on %s %s: %s\n  → %s", h.Entry.Name, why, h.stripRoot(d.moves[0].Found), d.moves[0].Help)
+		return advice.Errorf("K3s on %s %s: %s\n  → %s", h.Entry.Name, why, h.StripRoot(d.moves[0].Found), d.moves[0].Help)
 	}
 	clusterInit, _ := s.On("cluster-init") // K3s does not start with an invalid value
 	joins := s.Last("server").Value != "" && len(h.checkK3sToken(s)) == 0
@@ -198,7 +198,7 @@ func (h Host) checkMovedStart(d *k3sDatastore, s host.Settings) error {
 		return refuse("would not start etcd, and would run a second cluster on another datastore")
 	}
 	if err := host.CheckStoredSwap(h.underRoot(h.Data)); err != nil { // K3s would join again if its member is gone
-		return fmt.Errorf("K3s on %s does not see its datastore: %s: %w", h.Entry.Name, h.stripRoot(d.moves[0].Found), err)
+		return fmt.Errorf("K3s on %s does not see its datastore: %s: %w", h.Entry.Name, h.StripRoot(d.moves[0].Found), err)
 	}
 	return nil
 }

@@ -22,9 +22,9 @@ const (
 // serverWith is a K3s server with this config.yaml and these files.
 func serverWith(t *testing.T, config string, files ...string) *rig {
 	r := k3sRig(t)
-	r.put(r.k3sConfigFile(), config)
+	r.Put(r.K3sConfigFile(), config)
 	for _, file := range files {
-		r.put(file, "")
+		r.Put(file, "")
 	}
 	return r
 }
@@ -84,8 +84,8 @@ func TestEverySourceCanMoveTheDatastore(t *testing.T) {
 		unit + ".d/own.conf": "Environment=K3S_CONFIG_FILE=/etc/other.yaml",
 	} {
 		r := serverWith(t, founds, usualLog)
-		r.put("/etc/other.yaml", "d: /new")
-		r.put(file, text)
+		r.Put("/etc/other.yaml", "d: /new")
+		r.Put(file, text)
 		_, err := r.CheckMovedDatastore(t.Context())
 		wantError(t, file, err, "/new")
 	}
@@ -98,12 +98,12 @@ func TestUnknownPlaceAllowsTheStart(t *testing.T) {
 		refusal string
 	}{
 		"K3s has lost its data-dir":   {func(*rig) {}, "is /var/lib/rancher/k3s by default"},
-		"a wrapper may have it":       {func(r *rig) { r.put(dropInDir+"/k3s.service", "ExecStart=/opt/k3s.sh server") }, ""},
-		"the path is relative":        {func(r *rig) { r.put(r.k3sConfigFile(), "data-dir: k3s") }, ""},
-		"its settings cannot be read": {func(r *rig) { r.put(r.k3sConfigFile(), "a: [") }, ""},
-		"systemd does not answer":     {func(r *rig) { r.systemd.err = os.ErrDeadlineExceeded }, ""},
+		"a wrapper may have it":       {func(r *rig) { r.Put(dropInDir+"/k3s.service", "ExecStart=/opt/k3s.sh server") }, ""},
+		"the path is relative":        {func(r *rig) { r.Put(r.K3sConfigFile(), "data-dir: k3s") }, ""},
+		"its settings cannot be read": {func(r *rig) { r.Put(r.K3sConfigFile(), "a: [") }, ""},
+		"systemd does not answer":     {func(r *rig) { r.Units.Err = os.ErrDeadlineExceeded }, ""},
 		"a link leads there": {func(r *rig) {
-			r.must(os.Symlink(r.underRoot("/data"), r.underRoot("/var/lib/rancher")))
+			r.Must(os.Symlink(r.underRoot("/data"), r.underRoot("/var/lib/rancher")))
 		}, ""},
 	} {
 		r := serverWith(t, founds, movedEtcd+"/member/wal/0.wal")
@@ -141,7 +141,7 @@ func TestMovedLogKeepsAHostFromAVote(t *testing.T) {
 // K3s and Suffrage both follow a link in place of the log's folder.
 func TestLinkedLogIsNoMove(t *testing.T) {
 	r := serverWith(t, founds, usualDB, "/nvme/wal/0.wal")
-	r.must(os.Symlink(r.underRoot("/nvme/wal"), r.underRoot(filepath.Dir(usualLog))))
-	r.must(r.TryStart(t.Context()))
-	r.must(r.BeforeStart(t.Context()))
+	r.Must(os.Symlink(r.underRoot("/nvme/wal"), r.underRoot(filepath.Dir(usualLog))))
+	r.Must(r.TryStart(t.Context()))
+	r.Must(r.BeforeStart(t.Context()))
 }

@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 
+	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/membership/host"
 )
@@ -15,11 +16,11 @@ import (
 // unit either, because the installer would then restart a voter. So a third unit passes the stop on.
 const (
 	killallPattern = dropInDir + "/k3s*.service"
-	// killallUnit is that unit. Its name does not begin with suffrage, or stopping 'suffrage-*' would stop K3s.
-	killallUnit   = "stop-k3s.service"
-	killallDropIn = "suffrage-killall.conf"
-	// killallWatcher puts that unit's alias back after K3s's installer has removed it. The twin starts it.
-	killallWatcher = "stop-k3s.path"
+	// KillallUnit is that unit. Its name does not begin with suffrage, or stopping 'suffrage-*' would stop K3s.
+	KillallUnit   = "stop-k3s.service"
+	KillallDropIn = "suffrage-killall.conf"
+	// KillallWatcher puts that unit's alias back after K3s's installer has removed it. The twin starts it.
+	KillallWatcher = "stop-k3s.path"
 )
 
 // isByInstaller reports whether K3s's scripts know the unit in this file.
@@ -28,65 +29,49 @@ func isByInstaller(file string) bool {
 	return err == nil && matches
 }
 
-// killallFiles returns the files with which K3s's scripts stop the twin, if K3s's installer set up this
+// KillallFiles returns the files with which K3s's scripts stop the twin, if K3s's installer set up this
 // host. No check requires them, because a host can vote without them.
-func (h Host) killallFiles() []shippedFile {
-	twin := h.k3sTwin().unit
-	if twin == "" || h.inContainer() {
+func (h Host) KillallFiles() []ShippedFile {
+	twin := h.K3sTwin().Unit
+	if twin == "" || h.InContainer() {
 		return nil
 	}
-	original := h.serverUnitName()
+	original := h.ServerUnitName()
 	if twin == original {
 		original = h.K3s.AgentUnit
 	}
 	if !isByInstaller(h.findInstalledUnit(original)) {
 		return nil
 	}
-	service := strings.ReplaceAll(readEmbedded("k3s/"+killallUnit), usualK3sDataDir, h.K3s.DataDir)
-	return []shippedFile{
-		{path: path.Join(byHand.unitDir, killallUnit), content: service},
-		{path: path.Join(byHand.unitDir, killallWatcher), content: readEmbedded("k3s/" + killallWatcher)},
-		{path: path.Join(dropInDir, twin+".d", killallDropIn), content: readEmbedded("k3s/killall.conf")},
-		{path: path.Join(dropInDir, original+".d", killallDropIn), content: readEmbedded("k3s/uninstall.conf")},
+	service := strings.ReplaceAll(ReadEmbedded("k3s/"+KillallUnit), UsualK3sDataDir, h.K3s.DataDir)
+	return []ShippedFile{
+		{Path: path.Join(byHand.unitDir, KillallUnit), Content: service},
+		{Path: path.Join(byHand.unitDir, KillallWatcher), Content: ReadEmbedded("k3s/" + KillallWatcher)},
+		{Path: path.Join(dropInDir, twin+".d", KillallDropIn), Content: ReadEmbedded("k3s/killall.conf")},
+		{Path: path.Join(dropInDir, original+".d", KillallDropIn), Content: ReadEmbedded("k3s/uninstall.conf")},
 	}
 }
 
-// planKillallAlias plans to enable killallUnit, which creates the alias that k3s-killall.sh finds.
-func (h Host) planKillallAlias(ctx context.Context) ([]action, error) {
-	if h.killallFiles() == nil {
+// planKillallAlias plans to enable KillallUnit, which creates the alias that k3s-killall.sh finds.
+func (h Host) planKillallAlias(ctx context.Context) ([]manifest.Action, error) {
+	if h.KillallFiles() == nil {
 		return nil, nil
 	}
-	f, err := h.Systemd.File(ctx, host.Systemd{Name: killallUnit, Data: h.Data})
+	f, err := h.Systemd.File(ctx, host.Systemd{Name: KillallUnit, Data: h.Data})
 	if err != nil {
 		return nil, fmt.Errorf("standby: prepare: %w", err)
 	}
 	if f.Enabled == "enabled" || f.Loaded == "masked" {
-		return h.planStartWatcher(ctx), nil
+		return h.PlanStartWatcher(ctx), nil
 	}
-	return append([]action{h.planEnable(killallUnit)}, h.planStartWatcher(ctx)...), nil
+	return append([]manifest.Action{h.PlanEnable(KillallUnit)}, h.PlanStartWatcher(ctx)...), nil
 }
 
-// planStartWatcher plans to start killallWatcher beside a twin that runs without it, as after an upgrade.
-func (h Host) planStartWatcher(ctx context.Context) []action {
+// PlanStartWatcher plans to start KillallWatcher beside a twin that runs without it, as after an upgrade.
+func (h Host) PlanStartWatcher(ctx context.Context) []manifest.Action {
 	units := services.Units{Manager: h.Systemd}
-	if !units.IsActive(ctx, h.k3sTwin().unit) || units.IsActive(ctx, killallWatcher) {
+	if !units.IsActive(ctx, h.K3sTwin().Unit) || units.IsActive(ctx, KillallWatcher) {
 		return nil
 	}
-	return []action{{change{}, "start " + killallWatcher, func(ctx context.Context) error { return units.Start(ctx, killallWatcher) }}}
-}
-
-// planEndKillall plans to stop killallWatcher, and to remove the alias.
-func (h Host) planEndKillall() []action {
-	if !h.exists(path.Join(byHand.unitDir, killallUnit)) {
-		return nil
-	}
-	units, disable := services.Units{Manager: h.Systemd}, h.planDisable(killallUnit, "")
-	return []action{{change{}, disable.description, func(ctx context.Context) error {
-		if units.IsActive(ctx, killallWatcher) {
-			if err := units.Do(ctx, host.JobStop, services.Watcher(killallWatcher)); err != nil {
-				return err
-			}
-		}
-		return disable.apply(ctx)
-	}}}
+	return []manifest.Action{{Description: "start " + KillallWatcher, Apply: func(ctx context.Context) error { return units.Start(ctx, KillallWatcher) }}}
 }

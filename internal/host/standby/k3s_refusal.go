@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/host/guest"
+	"suffrage/internal/host/manifest"
 	"suffrage/membership/host"
 )
 
@@ -49,7 +50,7 @@ func (h Host) FindClusterServer(ctx context.Context) (found ClusterServer) {
 // IsInOtherCluster reports whether K3s's server on this host has other CAs than the fleet's cluster.
 func (h Host) IsInOtherCluster() bool {
 	fleetCA, _ := h.readFleetCluster()
-	own, err := readSmallFile(h.underRoot(filepath.Join(h.K3s.DataDir, "server", "tls", "server-ca.crt")))
+	own, err := manifest.ReadSmallFile(h.underRoot(filepath.Join(h.K3s.DataDir, "server", "tls", "server-ca.crt")))
 	return err == nil && guest.IsOtherCluster(fleetCA, own)
 }
 
@@ -87,15 +88,15 @@ func (h Host) refuseFounding(ctx context.Context, lack Check) error {
 
 // DescribeJoin says how K3s's server on this host joins the fleet's cluster.
 func (h Host) DescribeJoin(server ClusterServer) string {
-	return server.Host + " serves this fleet's cluster. To join it, set server: " + server.URL + " and token: in " + h.k3sConfigFile() +
+	return server.Host + " serves this fleet's cluster. To join it, set server: " + server.URL + " and token: in " + h.K3sConfigFile() +
 		". The token is in " + h.K3s.tokenFile() + " on " + server.Host
 }
 
 // ExplainAddedServer says why a server without a datastore joins, although the owner's settings would found a cluster.
 // It returns "" for any other start.
 func (h Host) ExplainAddedServer(ctx context.Context) string {
-	u, err := h.readK3sUnit(ctx, h.serverUnit())
-	if err != nil || h.hasUsableDatastore(ctx) {
+	u, err := h.ReadK3sUnit(ctx, h.ServerUnit())
+	if err != nil || h.HasUsableDatastore(ctx) {
 		return ""
 	}
 	owners, ownersErr := u.OwnersSettings(h.K3s.ConfigDir)
@@ -110,27 +111,27 @@ func (h Host) ExplainAddedServer(ctx context.Context) string {
 // FencedUnit returns the unit of K3s that the fence refuses now. It is "" on a server that has no unit for K3s's agent.
 func (h Host) FencedUnit() string {
 	if host.Fenced(h.underRoot(h.Data)) != nil {
-		return h.serverUnitName()
+		return h.ServerUnitName()
 	}
 	return h.K3s.AgentUnit
 }
 
 // ExplainFencedUnit says why FencedUnit does not start, and what to type. systemd itself only says "Assertion failed".
 func (h Host) ExplainFencedUnit(ctx context.Context) (string, error) {
-	s, err := h.readK3sState(ctx)
+	s, err := h.ReadK3sState(ctx)
 	if err != nil {
 		return "", err
 	}
-	refused, allowed, runs, role := h.serverUnitName(), h.K3s.AgentUnit, s.agentRuns, "a standby, which runs K3s's agent"
+	refused, allowed, runs, role := h.ServerUnitName(), h.K3s.AgentUnit, s.AgentRuns, "a standby, which runs K3s's agent"
 	if s.Fence == "" {
-		refused, allowed, runs, role = allowed, refused, s.serverRuns, "a voter, which runs K3s's server"
+		refused, allowed, runs, role = allowed, refused, s.ServerRuns, "a voter, which runs K3s's server"
 	}
 
 	var next advice.Text
 	switch {
-	case s.isLosingVote():
+	case s.IsLosingVote():
 		next = advice.Textf("An operation is taking its vote. To follow that, run: %s", advice.Run("suffrage operations list"))
-	case s.isNew():
+	case s.IsNew():
 		next = h.adviseReturning(ctx, allowed)
 	default:
 		if next, err = h.adviseKeepingRole(ctx, allowed, runs); err != nil {
@@ -166,7 +167,7 @@ func (h Host) adviseKeepingRole(ctx context.Context, unit string, runs bool) (ad
 // adviseRestart finishes an upgrade. systemctl checks no quorum, so a voter's owner has to.
 func (h Host) adviseRestart(unit string) advice.Text {
 	condition := "If you have upgraded it"
-	if unit == h.serverUnitName() {
+	if unit == h.ServerUnitName() {
 		condition += ", and all other voters answer"
 	}
 	return advice.Textf("K3s runs in that role. %s, run: %s", condition, advice.Sudo("systemctl restart %s", unit))
@@ -189,29 +190,29 @@ func (h Host) adviseReturning(ctx context.Context, unit string) advice.Text {
 // ExplainRefusedStart says why an installed K3s cannot start on this host, and what to type. It returns "" if Suffrage
 // does not refuse it, or if that cannot be read. It changes nothing.
 func (h Host) ExplainRefusedStart(ctx context.Context) string {
-	if h.K3s == nil || !h.usesSystemd() || h.inContainer() {
+	if h.K3s == nil || !h.usesSystemd() || h.InContainer() {
 		return ""
 	}
-	s, err := h.readK3sState(ctx)
-	isInCluster := s.serverRuns || s.agentRuns && s.hasData
+	s, err := h.ReadK3sState(ctx)
+	isInCluster := s.ServerRuns || s.AgentRuns && s.HasData
 	if err != nil || isInCluster {
 		return ""
 	}
 
-	if r := h.newRole(s.Fence == ""); s.isNew() && h.isInstalled(r.other) && !h.isInstalled(r.unit) {
+	if r := h.NewK3sRole(s.Fence == ""); s.IsNew() && h.IsInstalled(r.Other) && !h.IsInstalled(r.Unit) {
 		text, _ := h.ExplainFencedUnit(ctx) // the same state was just read
 		return text
 	}
 
-	mayStart := s.Fence == "" && h.isInstalled(h.serverUnitName())
-	if !mayStart || h.hasUsableDatastore(ctx) {
+	mayStart := s.Fence == "" && h.IsInstalled(h.ServerUnitName())
+	if !mayStart || h.HasUsableDatastore(ctx) {
 		return ""
 	}
 	settings, err := h.K3sServerSettings(ctx)
 	if err != nil {
 		return ""
 	}
-	if lacks := h.checkK3sCanJoin(settings); len(lacks) > 0 {
+	if lacks := h.CheckK3sCanJoin(settings); len(lacks) > 0 {
 		return h.refuseFounding(ctx, lacks[0]).Error()
 	}
 	return ""

@@ -23,7 +23,7 @@ func caOf(names ...string) (ca []byte) {
 
 // serve makes the fleet's cluster one with the CA "old" and the port 7443. h1 answers there with ca, unless that is nil.
 func (r *rig) serve(ca []byte) {
-	r.put(Kept(r.Data)+"/kubeconfig", `
+	r.Put(Kept(r.Data)+"/kubeconfig", `
 clusters: [{name: f, cluster: {server: "https://100.64.0.9:7443", certificate-authority-data: `+
 		base64.StdEncoding.EncodeToString(caOf("old"))+`}}]
 contexts: [{name: f, context: {cluster: f}}]
@@ -81,8 +81,8 @@ func TestRefusedStartSaysWhatToType(t *testing.T) {
 			t.Errorf("%s as %s is only stopped: %s", tt.installed, tt.present, said)
 		}
 
-		r.uninstallK3s()
-		r.installK3s(tt.installed)
+		r.UninstallK3s()
+		r.InstallK3s(tt.installed)
 		said := r.ExplainRefusedStart(t.Context())
 		for _, want := range tt.want {
 			if !strings.Contains(said, want) {
@@ -107,11 +107,11 @@ func TestFencedUnitIsExplained(t *testing.T) {
 	}{
 		{"an upgrade", true, func(*rig) {}, []string{restart, leave}},
 		{"stopped", false, func(*rig) {}, []string{start, leave}},
-		{"disabled", false, func(r *rig) { r.must(r.systemd.Enable(t.Context(), k3sAgentUnit, false)) }, []string{prepare, start, leave}},
-		{"no marker", false, func(r *rig) { r.must(os.Remove(r.underRoot(r.markerFile()))) }, []string{prepare, start, leave}},
+		{"disabled", false, func(r *rig) { r.Must(r.Units.Enable(t.Context(), k3sAgentUnit, false)) }, []string{prepare, start, leave}},
+		{"no marker", false, func(r *rig) { r.Must(os.Remove(r.underRoot(r.MarkerFile()))) }, []string{prepare, start, leave}},
 	} {
 		r := swappedRig(t, "server", "agent")
-		r.systemd.running[k3sAgentUnit] = tt.runs
+		r.Units.Running[k3sAgentUnit] = tt.runs
 		tt.edit(r)
 
 		said, err := r.ExplainFencedUnit(t.Context())
@@ -127,7 +127,7 @@ func TestFencedUnitIsExplained(t *testing.T) {
 // A restart of a voter costs the quorum while another one is down.
 func TestVoterIsRestartedOnlyBesideTheOthers(t *testing.T) {
 	r := swappedRig(t, "agent", "server")
-	r.systemd.running[serverUnit] = true
+	r.Units.Running[serverUnit] = true
 
 	said, err := r.ExplainFencedUnit(t.Context())
 	if want := "all other voters answer, run: sudo systemctl restart k3s.service"; err != nil || !strings.Contains(said, want) {
@@ -137,73 +137,12 @@ func TestVoterIsRestartedOnlyBesideTheOthers(t *testing.T) {
 
 func TestAddedServerIsExplained(t *testing.T) {
 	r := swappedRig(t, "server", "server")
-	r.put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
+	r.Put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
 	if said := r.ExplainAddedServer(t.Context()); said != "" {
 		t.Errorf("with a datastore: %s", said)
 	}
-	r.must(os.RemoveAll(r.underRoot(r.Datastore)))
+	r.Must(os.RemoveAll(r.underRoot(r.Datastore)))
 	if said := r.ExplainAddedServer(t.Context()); !strings.Contains(said, "https://100.64.0.1:6443") || !strings.Contains(said, "leave") {
 		t.Errorf("without one: %q", said)
-	}
-}
-
-func TestPlanDeparture(t *testing.T) {
-	reinstall := func(role, config string) func(*rig) {
-		return func(r *rig) {
-			r.uninstallK3s()
-			r.installK3s(role)
-			r.put(r.k3sConfigFile(), config)
-		}
-	}
-	deleteDatastore := func(r *rig) { r.must(os.RemoveAll(r.underRoot(r.Datastore))) }
-	unmount := func(r *rig) { r.must(os.RemoveAll(r.underRoot(r.K3s.DataDir))) }
-	fence := func(r *rig) { r.put(r.Data+"/fence.json", `{"operation": "op"}`) }
-	const joins = "server: https://100.64.0.2:6443\ntoken: new\n"
-
-	for _, tt := range []struct {
-		why, installed, present string
-		do                      func(*rig)
-		want                    Departure
-	}{
-		{"a voter", "server", "server", func(r *rig) { r.systemd.running[serverUnit] = true },
-			Departure{Unit: serverUnit, IsServer: true, Runs: true}},
-		{"no K3s", "agent", "server", (*rig).uninstallK3s, Departure{IsNew: true}},
-		{"a first server without its datastore", "server", "server", deleteDatastore,
-			Departure{Unit: serverUnit, IsServer: true, FoundsCluster: true}},
-		{"a promoted host without its datastore", "agent", "server", deleteDatastore, Departure{Unit: serverUnit, IsServer: true}},
-		{"a new first server", "server", "agent", reinstall("server", "cluster-init: true\n"),
-			Departure{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true}},
-		{"a new server that joins", "server", "server", reinstall("server", joins), Departure{Unit: serverUnit, IsServer: true, IsNew: true}},
-		{"a new agent", "agent", "server", reinstall("agent", joins), Departure{Unit: k3sAgentUnit, IsNew: true, ChangesRole: true}},
-		{"a new first server beside an agent that finds no cluster", "server", "agent", func(r *rig) {
-			reinstall("server", "cluster-init: true\n")(r)
-			r.systemd.running[k3sAgentUnit] = true
-		}, Departure{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true, Stop: k3sAgentUnit}},
-		{"a promoted host without its disk", "agent", "server", unmount,
-			Departure{Unit: k3sAgentUnit, IsNew: true, ChangesRole: true, MayLackDisk: true}},
-		{"the same with two units of the owner", "agent", "server", func(r *rig) {
-			r.installK3s("server")
-			r.put(r.k3sConfigFile(), joins)
-			unmount(r)
-		}, Departure{Unit: serverUnit, IsServer: true, IsNew: true, MayLackDisk: true}},
-		{"a first server in a swap", "server", "server", fence,
-			Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true, FoundsCluster: true}},
-		{"another server in a swap", "server", "server", func(r *rig) { fence(r); r.put(r.k3sConfigFile(), joins) },
-			Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true}},
-		{"rebooted in a swap", "server", "server", func(r *rig) { fence(r); r.systemd.running[k3sAgentUnit] = true },
-			Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true, FoundsCluster: true, Stop: k3sAgentUnit}},
-	} {
-		r := swappedRig(t, tt.installed, tt.present)
-		tt.do(r)
-		got, err := r.PlanDeparture(t.Context())
-		if diff := cmp.Diff(tt.want, got); diff != "" || err != nil {
-			t.Errorf("%s: %v\n%s", tt.why, err, diff)
-		}
-
-		// Nobody confirms the package's script.
-		needsOwner := got.MayLackDisk || got.IsLosingVote || got.FoundsCluster && !got.IsNew
-		if _, err := r.ReleaseK3s(t.Context(), true); (err != nil) != needsOwner {
-			t.Errorf("%s: the package's removal says %v", tt.why, err)
-		}
 	}
 }

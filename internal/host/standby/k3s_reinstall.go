@@ -10,6 +10,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/host/disk"
+	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -21,7 +22,7 @@ import (
 
 // wasPreparedForK3s reports whether Prepare has run beside K3s. It writes this drop-in after the fence and the folders.
 func (h Host) wasPreparedForK3s() bool {
-	return h.K3s != nil && h.exists(dropInPath(agentUnit, fenceDropIn))
+	return h.K3s != nil && h.exists(DropInPath(agentUnit, FenceDropIn))
 }
 
 func (h Host) isMissing(file string) bool {
@@ -98,7 +99,7 @@ func (h Host) isOwnersServer(s host.Standing) bool {
 // repairPlan has what Prepare adds after K3s was installed again.
 type repairPlan struct {
 	// retire precedes K3s's folders, because they end the evidence of the uninstall. start comes last.
-	retire, start []action
+	retire, start []manifest.Action
 }
 
 // planRepair plans to bring a host back after K3s was installed again. It refuses while K3s is missing. It never starts
@@ -113,42 +114,42 @@ func (h Host) planRepair(ctx context.Context, uid, gid int) (p repairPlan, err e
 			"  → If this host stays without K3s: %s", problem.Text, advice.Sudo("suffrage leave"))
 	}
 
-	s, err := h.readK3sState(ctx)
+	s, err := h.ReadK3sState(ctx)
 	if err != nil {
 		return p, err
 	}
 
 	// A marker below the mount point would keep the twin from starting once the disk is back.
-	if h.mayLackDisk(s) && h.newRole(s.isServer()).isTwin {
+	if h.MayLackDisk(s) && h.NewK3sRole(s.IsServer()).IsTwin {
 		return p, advice.Errorf("nothing was changed: K3s on %s has no data in %s, but it was not uninstalled\n"+
 			"  → If that disk is not mounted, mount it\n  → If the data are gone for good, run: %s\n  → Then run the same command again",
-			h.Entry.Name, h.K3s.DataDir, advice.Sudo("rm -r %s", h.additionsFolder()))
+			h.Entry.Name, h.K3s.DataDir, advice.Sudo("rm -r %s", h.AdditionsFolder()))
 	}
 
 	becomesAgent := h.isVoterLeftAsAgent(s)
 	if becomesAgent {
-		p.retire = []action{{change{}, "make this host a standby, because its datastore is gone and K3s is to run as an agent",
-			func(ctx context.Context) error { return h.makeStandby(ctx, uid, gid) }}}
+		p.retire = []manifest.Action{{Description: "make this host a standby, because its datastore is gone and K3s is to run as an agent",
+			Apply: func(ctx context.Context) error { return h.makeStandby(ctx, uid, gid) }}}
 	}
 
 	units := services.Units{Manager: h.Systemd}
 	isStandby := becomesAgent || host.Fenced(h.underRoot(h.Data)) != nil
 	if isStandby && h.K3s.AgentUnit != "" {
-		p.start = append(p.start, action{change{}, "start " + h.K3s.AgentUnit, func(ctx context.Context) error {
+		p.start = append(p.start, manifest.Action{Description: "start " + h.K3s.AgentUnit, Apply: func(ctx context.Context) error {
 			return units.QueueStart(ctx, h.K3s.AgentUnit)
 		}})
 	}
 	if units.IsEnabled(ctx, agentUnit) { // a restore has disabled it on purpose
-		p.start = append(p.start, action{change{}, "restart " + agentUnit + ", so that it can write in K3s's folders",
-			func(ctx context.Context) error { return units.Run(ctx, host.JobQueueRestart, services.Agent) }})
+		p.start = append(p.start, manifest.Action{Description: "restart " + agentUnit + ", so that it can write in K3s's folders",
+			Apply: func(ctx context.Context) error { return units.Run(ctx, host.JobQueueRestart, services.Agent) }})
 	}
 	return p, nil
 }
 
 // isVoterLeftAsAgent reports whether Suffrage takes this host for a voter, although only K3s's agent can run here. The
 // owner has installed that role, or a removal has fenced the host and could not finish.
-func (h Host) isVoterLeftAsAgent(s k3sState) bool {
-	if s.serverRuns {
+func (h Host) isVoterLeftAsAgent(s K3sState) bool {
+	if s.ServerRuns {
 		return false
 	}
 	if s.Fence != "" {
@@ -156,15 +157,15 @@ func (h Host) isVoterLeftAsAgent(s k3sState) bool {
 	}
 
 	// A disk that is not mounted leaves K3s's settings in place. A restore and a playbook leave its certificates.
-	wasUninstalled := s.isNew() && h.isMissing(h.additionsFolder())
-	return wasUninstalled && h.TwinUnit() == h.serverUnitName()
+	wasUninstalled := s.IsNew() && h.isMissing(h.AdditionsFolder())
+	return wasUninstalled && h.TwinUnit() == h.ServerUnitName()
 }
 
 // makeStandby fences a host that has no datastore, and records its new role.
 func (h Host) makeStandby(ctx context.Context, uid, gid int) error {
 	data := h.underRoot(h.Data)
 	if host.Fenced(data) == nil {
-		lock, err := h.blockStarts(ctx, uid, gid)
+		lock, err := h.BlockStarts(ctx, uid, gid)
 		if err != nil {
 			return err
 		}

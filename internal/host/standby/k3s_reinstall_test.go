@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"suffrage/internal/host/services"
+	"suffrage/internal/host/standby/standbytest"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
 
 // jobRecorder notes the units that get a job.
 type jobRecorder struct {
-	*files
+	*standbytest.Systemd
 	units []string
 }
 
@@ -28,11 +29,11 @@ var unitOfRole = map[string]string{host.K3sServer: "k3s.service", host.K3sAgent:
 
 // runK3sInstaller lays down what K3s's installer does for a role.
 func (r *rig) runK3sInstaller(role string) {
-	r.k3s("v1.34.9+k3s1")
-	r.put(dropInDir+"/"+unitOfRole[role], "[Service]\nExecStart=/usr/local/bin/k3s "+role+"\n")
-	r.put("/etc/rancher/k3s/config.yaml", "node-ip: 100.64.0.4\ntoken: secret\nserver: https://100.64.0.1:6443\n")
-	r.must(r.systemd.Enable(r.t.Context(), unitOfRole[role], true))
-	r.must(r.systemd.Reload(r.t.Context()))
+	r.StageK3s("v1.34.9+k3s1")
+	r.Put(dropInDir+"/"+unitOfRole[role], "[Service]\nExecStart=/usr/local/bin/k3s "+role+"\n")
+	r.Put("/etc/rancher/k3s/config.yaml", "node-ip: 100.64.0.4\ntoken: secret\nserver: https://100.64.0.1:6443\n")
+	r.Must(r.Units.Enable(r.T.Context(), unitOfRole[role], true))
+	r.Must(r.Units.Reload(r.T.Context()))
 }
 
 // runK3sUninstaller deletes what K3s's uninstall script does.
@@ -40,23 +41,23 @@ func (r *rig) runK3sUninstaller() {
 	for _, path := range []string{
 		"/usr/local/bin/k3s", "/etc/rancher/k3s", r.K3s.DataDir, dropInDir + "/k3s.service", dropInDir + "/k3s-agent.service",
 	} {
-		r.must(os.RemoveAll(r.underRoot(path)))
+		r.Must(os.RemoveAll(r.underRoot(path)))
 	}
-	r.must(r.systemd.Reload(r.t.Context()))
+	r.Must(r.Units.Reload(r.T.Context()))
 }
 
 func (r *rig) wantUninstallProblem(code string) {
-	r.t.Helper()
-	problem, err := r.FindUninstall(r.t.Context())
-	r.must(err)
+	r.T.Helper()
+	problem, err := r.FindUninstall(r.T.Context())
+	r.Must(err)
 	switch {
 	case problem == nil && code == "":
 	case problem == nil, problem.Code != code:
-		r.t.Fatalf("the problem is %+v, want %q", problem, code)
+		r.T.Fatalf("the problem is %+v, want %q", problem, code)
 	case !strings.HasSuffix(problem.Next, "on h4: sudo suffrage standby prepare"):
-		r.t.Errorf("the next step is %q", problem.Next)
-	case !strings.Contains(strings.Join(r.Lacks(r.t.Context()), "\n"), problem.Text):
-		r.t.Errorf("the host could get a vote, although %s", problem.Text)
+		r.T.Errorf("the next step is %q", problem.Next)
+	case !strings.Contains(strings.Join(r.Lacks(r.T.Context()), "\n"), problem.Text):
+		r.T.Errorf("the host could get a vote, although %s", problem.Text)
 	}
 }
 
@@ -67,24 +68,24 @@ func preparedK3sRig(t *testing.T, installed, moved string) (*rig, *jobRecorder) 
 		t.Skip("SKIPPED: what K3s has is root's")
 	}
 	r := k3sRig(t)
-	jobs := &jobRecorder{files: r.systemd}
+	jobs := &jobRecorder{Systemd: r.Units}
 	r.Systemd = jobs
 	r.runK3sUninstaller()
 	r.runK3sInstaller(installed)
 	log := r.Datastore + "/member/wal/0.wal"
 	if installed == host.K3sServer {
-		r.put(log, "")
+		r.Put(log, "")
 	}
 	r.wantUninstallProblem("")
 	r.prepare()
 
 	switch moved {
 	case host.Voter:
-		r.put(log, "")
-		r.put(r.Data+"/role.json", `{"role": "voter"}`)
-		r.must(os.Remove(r.underRoot(r.Data + "/fence.json")))
+		r.Put(log, "")
+		r.Put(r.Data+"/role.json", `{"role": "voter"}`)
+		r.Must(os.Remove(r.underRoot(r.Data + "/fence.json")))
 	case host.Standby:
-		r.must(host.Removed(t.Context(), r.underRoot(r.Data), r.underRoot(r.Datastore), "1"))
+		r.Must(host.Removed(t.Context(), r.underRoot(r.Data), r.underRoot(r.Datastore), "1"))
 	}
 	r.prepare()
 	if len(jobs.units) > 0 {
@@ -116,13 +117,13 @@ func TestPrepareRepairsAReinstalledK3s(t *testing.T) {
 			}
 
 			r.runK3sInstaller(c.second)
-			r.systemd.running["k3s.service"] = !c.wantStandby // it tries to join
+			r.Units.Running["k3s.service"] = !c.wantStandby // it tries to join
 			r.wantUninstallProblem(distro.K3sUnprepared)
 			r.prepare()
 			r.wantUninstallProblem("")
 
-			standing, err := r.readStanding()
-			r.must(err)
+			standing, err := r.ReadStanding()
+			r.Must(err)
 			if isFenced := standing.Fence != ""; isFenced != c.wantStandby || isFenced && standing.Role == host.Voter {
 				t.Errorf("its standing is %+v", standing)
 			}
@@ -148,10 +149,10 @@ func TestPrepareFinishesARemovalThatHung(t *testing.T) {
 	r, jobs := preparedK3sRig(t, host.K3sAgent, host.Voter)
 	r.runK3sUninstaller()
 	r.runK3sInstaller(host.K3sServer)
-	r.put(r.Data+"/fence.json", `{"operation": "op1"}`)
+	r.Put(r.Data+"/fence.json", `{"operation": "op1"}`)
 	r.prepare()
 
-	standing, err := r.readStanding()
+	standing, err := r.ReadStanding()
 	if err != nil || standing.Role != host.Standby || !slices.Contains(jobs.units, "k3s-agent.service") {
 		t.Errorf("its standing is %+v (%v), and it has started %v", standing, err, jobs.units)
 	}
@@ -161,7 +162,7 @@ func TestPrepareFinishesARemovalThatHung(t *testing.T) {
 func TestPrepareFencesNoVoterWhoseDiskIsNotMounted(t *testing.T) {
 	for installed, moved := range map[string]string{host.K3sServer: "", host.K3sAgent: host.Voter} {
 		r, _ := preparedK3sRig(t, installed, moved)
-		r.must(os.RemoveAll(r.underRoot(r.K3s.DataDir)))
+		r.Must(os.RemoveAll(r.underRoot(r.K3s.DataDir)))
 		if _, err := r.Prepare(t.Context(), false); (err != nil) != (moved != "") { // only a promoted host needs the marker
 			t.Errorf("installed as %s: prepare says %v", installed, err)
 		}

@@ -15,8 +15,8 @@ import (
 // new cluster, also without cluster-init. So Suffrage leaves the flag where it is. One drop-in names
 // a server to join, and another one checks each start without a datastore.
 
-// startDropIn is the drop-in of K3s's server that calls BeforeStart.
-const startDropIn = "suffrage-start.conf"
+// StartDropIn is the drop-in of K3s's server that calls BeforeStart.
+const StartDropIn = "suffrage-start.conf"
 
 // BeforeStart refuses a start with which K3s's server would found a second cluster. While a swap takes
 // this host's vote, it also refuses one with which the server would join again.
@@ -39,7 +39,7 @@ func (h Host) BeforeStart(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("K3s on %s has no usable datastore, and its settings cannot be read: %w", h.Entry.Name, err)
 	}
-	if lacks := h.checkK3sCanJoin(s); len(lacks) > 0 {
+	if lacks := h.CheckK3sCanJoin(s); len(lacks) > 0 {
 		return h.refuseFounding(ctx, lacks[0])
 	}
 	if !removed {
@@ -49,16 +49,16 @@ func (h Host) BeforeStart(ctx context.Context) error {
 	return err
 }
 
-// checkK3sCanJoin returns what K3s's server lacks to join a cluster. Without a datastore it then founds one.
-func (h Host) checkK3sCanJoin(s host.Settings) []Check {
+// CheckK3sCanJoin returns what K3s's server lacks to join a cluster. Without a datastore it then founds one.
+func (h Host) CheckK3sCanJoin(s host.Settings) []Check {
 	if s.Last("server").Value == "" {
 		return []Check{{Found: "it names no server to join", Help: h.serverSettingHelp(s)}}
 	}
 	return h.checkK3sToken(s)
 }
 
-// hasUsableDatastore reports whether K3s's server would start with a datastore, wherever its settings put that.
-func (h Host) hasUsableDatastore(ctx context.Context) bool {
+// HasUsableDatastore reports whether K3s's server would start with a datastore, wherever its settings put that.
+func (h Host) HasUsableDatastore(ctx context.Context) bool {
 	if d, _ := h.findMovedDatastore(ctx); d != nil {
 		return h.isIntact(d)
 	}
@@ -92,5 +92,5 @@ func (h Host) TryStart(ctx context.Context) error {
 
 // ChecksStart reports whether systemd calls BeforeStart for this unit.
 func ChecksStart(u host.K3sUnit) bool {
-	return slices.ContainsFunc(u.DropIns, func(file string) bool { return path.Base(file) == startDropIn })
+	return slices.ContainsFunc(u.DropIns, func(file string) bool { return path.Base(file) == StartDropIn })
 }

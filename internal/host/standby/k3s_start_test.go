@@ -25,12 +25,12 @@ func TestStartDropIn(t *testing.T) {
 	} {
 		r := k3sRig(t)
 		for _, file := range tt.files {
-			r.put(r.Datastore+"/"+file, "")
+			r.Put(r.Datastore+"/"+file, "")
 		}
-		r.put("/suffrage", "#!/bin/sh\n"+tt.suffrage+"\n")
-		r.must(os.Chmod(r.underRoot("/suffrage"), 0o755))
+		r.Put("/suffrage", "#!/bin/sh\n"+tt.suffrage+"\n")
+		r.Must(os.Chmod(r.underRoot("/suffrage"), 0o755))
 		script := "true"
-		for line := range strings.Lines(readEmbedded("k3s/start.conf")) {
+		for line := range strings.Lines(ReadEmbedded("k3s/start.conf")) {
 			if command, ok := strings.CutPrefix(line, "ExecStartPre=/bin/sh -c "); ok {
 				script += " && (" + strings.Trim(command, "'\n") + ")"
 			}
@@ -51,7 +51,7 @@ func TestBeforeStartWithoutDatastore(t *testing.T) {
 		"cluster-init: true\ntoken: x\nserver: https://100.64.0.1:6443": "",
 	} {
 		r := k3sRig(t)
-		r.put(r.k3sConfigFile(), config)
+		r.Put(r.K3sConfigFile(), config)
 		if err := r.BeforeStart(t.Context()); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", config, err, want)
 		}

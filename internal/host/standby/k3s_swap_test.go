@@ -17,10 +17,10 @@ func TestBeforeStartWithAStoredSwap(t *testing.T) {
 		{nil, false},
 	} {
 		r := k3sRig(t)
-		r.put(r.k3sConfigFile(), "cluster-init: true\ntoken: x\nserver: https://100.64.0.1:6443")
-		r.put(r.Data+"/swap.json", `{"operation": "op"}`)
+		r.Put(r.K3sConfigFile(), "cluster-init: true\ntoken: x\nserver: https://100.64.0.1:6443")
+		r.Put(r.Data+"/swap.json", `{"operation": "op"}`)
 		for _, file := range tt.files {
-			r.put(r.Datastore+"/"+file, "")
+			r.Put(r.Datastore+"/"+file, "")
 		}
 		err := r.BeforeStart(t.Context())
 		if (err == nil) != tt.starts || err != nil && !strings.Contains(err.Error(), "a swap takes this host's vote") {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/host/manifest"
 	"suffrage/membership/host"
 )
 
@@ -24,9 +25,9 @@ const twinHeader = "# Written by 'suffrage standby prepare' from "
 
 var execStart = regexp.MustCompile(`(?m)^ExecStart=(?:.*\\\n)*.*$`)
 
-// k3sTwin returns the unit that Prepare writes for K3s's other role. It is empty if both of K3s's units are
+// K3sTwin returns the unit that Prepare writes for K3s's other role. It is empty if both of K3s's units are
 // installed, or neither.
-func (h Host) k3sTwin() shippedFile {
+func (h Host) K3sTwin() ShippedFile {
 	out, _ := h.planTwin() // CheckTwin reports the error
 	return out
 }
@@ -39,11 +40,11 @@ func (h Host) CheckTwin() error {
 
 // planTwin finds out which of K3s's two units is missing, and makes its file from the other one. It writes
 // nothing.
-func (h Host) planTwin() (out shippedFile, err error) {
+func (h Host) planTwin() (out ShippedFile, err error) {
 	if h.K3s == nil || h.K3s.AgentUnit == "" {
 		return out, nil
 	}
-	server, agent := h.findInstalledUnit(h.serverUnitName()), h.findInstalledUnit(h.K3s.AgentUnit)
+	server, agent := h.findInstalledUnit(h.ServerUnitName()), h.findInstalledUnit(h.K3s.AgentUnit)
 	switch {
 	case server == "" || agent == "":
 	case h.isUnusedPackageUnit(server) && h.isEnabled(agent):
@@ -55,15 +56,15 @@ func (h Host) planTwin() (out shippedFile, err error) {
 	switch {
 	case server != "" && agent == "":
 		if text, err = h.renderTwin(server, "agent"); err == nil {
-			out.unit = h.K3s.AgentUnit
+			out.Unit = h.K3s.AgentUnit
 		}
 	case server == "" && agent != "":
 		if text, err = h.renderTwin(agent, "server"); err == nil {
-			out.unit = h.serverUnitName()
+			out.Unit = h.ServerUnitName()
 		}
 	}
-	if out.unit != "" {
-		out.path, out.content = path.Join(byHand.unitDir, out.unit), text
+	if out.Unit != "" {
+		out.Path, out.Content = path.Join(byHand.unitDir, out.Unit), text
 	}
 	return out, err
 }
@@ -72,7 +73,7 @@ func (h Host) planTwin() (out shippedFile, err error) {
 func (h Host) findInstalledUnit(unit string) string {
 	for _, dir := range []string{dropInDir, byHand.unitDir, packaged.unitDir, "/lib/systemd/system"} {
 		file := path.Join(dir, unit)
-		if dir == byHand.unitDir && h.readTwin(unit) != "" {
+		if dir == byHand.unitDir && h.ReadTwin(unit) != "" {
 			return ""
 		}
 		if _, err := os.Lstat(h.underRoot(file)); err == nil {
@@ -104,7 +105,7 @@ func (h Host) ownersDropIns(file string) []string {
 func (h Host) renderTwin(name, role string) (string, error) {
 	var parts []string
 	for _, file := range append([]string{h.underRoot(name)}, h.ownersDropIns(name)...) {
-		text, err := readSmallFile(file)
+		text, err := manifest.ReadSmallFile(file)
 		if err != nil {
 			return "", err
 		}
@@ -142,23 +143,23 @@ func (h Host) renderTwin(name, role string) (string, error) {
 func (h Host) renderTwinDependencies(original string) string {
 	text := "[Unit]\nRequiresMountsFor=" + h.K3s.DataDir + "\n"
 	if isByInstaller(original) {
-		text += "Wants=" + killallUnit + " " + killallWatcher + "\n"
+		text += "Wants=" + KillallUnit + " " + KillallWatcher + "\n"
 	}
 	return text + "\n"
 }
 
 // renderMarkerCondition returns the lines that end the twin with the K3s that it was made for.
 func (h Host) renderMarkerCondition() string {
-	return strings.ReplaceAll(readEmbedded("k3s/twin.conf"), usualK3sDataDir, h.K3s.DataDir)
+	return strings.ReplaceAll(ReadEmbedded("k3s/twin.conf"), UsualK3sDataDir, h.K3s.DataDir)
 }
 
-// isTwinText reports whether Prepare has written this unit.
-func isTwinText(text []byte) bool { return strings.HasPrefix(string(text), twinHeader) }
+// IsTwinText reports whether Prepare has written this unit.
+func IsTwinText(text []byte) bool { return strings.HasPrefix(string(text), twinHeader) }
 
-// readTwin returns the text of the twin with this name, or "" if there is none. An installed unit may hide it.
-func (h Host) readTwin(unit string) string {
-	text, err := readSmallFile(h.underRoot(path.Join(byHand.unitDir, unit)))
-	if err != nil || !isTwinText(text) {
+// ReadTwin returns the text of the twin with this name, or "" if there is none. An installed unit may hide it.
+func (h Host) ReadTwin(unit string) string {
+	text, err := manifest.ReadSmallFile(h.underRoot(path.Join(byHand.unitDir, unit)))
+	if err != nil || !IsTwinText(text) {
 		return ""
 	}
 	return string(text)
@@ -235,7 +236,7 @@ func (h Host) expandRole(name, text string, args []string) ([]string, error) {
 		for _, word := range serverFlags(words) {
 			if secretFlag.MatchString(word) || !plainWord.MatchString(word) {
 				return nil, fmt.Errorf("%s in %s has a secret or special characters, which Suffrage does not copy into the unit of K3s's server: leave only the word agent there, and move the flags to %s",
-					arg, name, h.k3sConfigFile())
+					arg, name, h.K3sConfigFile())
 			}
 		}
 		return slices.Concat(args[:i], words, args[i+1:]), nil

@@ -1,34 +1,15 @@
 package standby
 
 import (
-	"context"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"suffrage/internal/host/standby/standbytest"
+
 	"github.com/google/go-cmp/cmp"
 )
-
-// installed is a unit as K3s's installer writes it.
-const installed = `[Unit]
-Description=Lightweight Kubernetes
-
-[Install]
-WantedBy=multi-user.target
-
-[Service]
-Type=notify
-EnvironmentFile=-/etc/default/%N
-EnvironmentFile=-/etc/systemd/system/UNIT.env
-KillMode=process
-ExecStart=/usr/local/bin/k3s \
-    COMMAND
-`
-
-func k3sFrom(unit, command string) string {
-	return strings.NewReplacer("UNIT", unit, "COMMAND", command).Replace(installed)
-}
 
 // Prepare makes the unit of K3s that the owner did not install, with the program and the environment of the
 // one that he did.
@@ -40,24 +21,24 @@ func TestK3sTwin(t *testing.T) {
 	} {
 		r := k3sRig(t)
 		for _, unit := range []string{"k3s.service", "k3s-agent.service"} {
-			r.must(os.Remove(r.underRoot(dropInDir + "/" + unit)))
+			r.Must(os.Remove(r.underRoot(dropInDir + "/" + unit)))
 		}
-		r.put(dropInDir+"/"+tt.there, k3sFrom(tt.there, tt.command))
-		got := r.k3sTwin()
-		if got.unit != tt.made || got.path != byHand.unitDir+"/"+tt.made {
-			t.Errorf("%s: it makes %s in %s", tt.there, got.unit, got.path)
+		r.Put(dropInDir+"/"+tt.there, standbytest.RenderK3sUnit(tt.there, tt.command))
+		got := r.K3sTwin()
+		if got.Unit != tt.made || got.Path != byHand.unitDir+"/"+tt.made {
+			t.Errorf("%s: it makes %s in %s", tt.there, got.Unit, got.Path)
 		}
 		want := twinHeader + dropInDir + "/" + tt.there + ".\n" +
 			"[Unit]\nRequiresMountsFor=/var/lib/rancher/k3s\nWants=stop-k3s.service stop-k3s.path\n\n" +
-			strings.Replace(k3sFrom(tt.there, ""), "ExecStart=/usr/local/bin/k3s \\\n    ",
-				readEmbedded("k3s/twin.conf")+"ExecCondition=test -x /usr/local/bin/k3s\nExecStart=/usr/local/bin/"+tt.starts, 1)
+			strings.Replace(standbytest.RenderK3sUnit(tt.there, ""), "ExecStart=/usr/local/bin/k3s \\\n    ",
+				ReadEmbedded("k3s/twin.conf")+"ExecCondition=test -x /usr/local/bin/k3s\nExecStart=/usr/local/bin/"+tt.starts, 1)
 		want = strings.ReplaceAll(want, "%N", strings.TrimSuffix(tt.there, ".service"))
-		if diff := cmp.Diff(strings.TrimSpace(want), strings.TrimSpace(got.content)); diff != "" {
+		if diff := cmp.Diff(strings.TrimSpace(want), strings.TrimSpace(got.Content)); diff != "" {
 			t.Error(diff)
 		}
-		r.put(dropInDir+"/"+tt.made, "[Service]\n")
-		if got := r.k3sTwin(); got.unit != "" {
-			t.Errorf("both are installed, and it makes %s", got.unit)
+		r.Put(dropInDir+"/"+tt.made, "[Service]\n")
+		if got := r.K3sTwin(); got.Unit != "" {
+			t.Errorf("both are installed, and it makes %s", got.Unit)
 		}
 	}
 }
@@ -73,11 +54,11 @@ func TestTwinStartsK3s(t *testing.T) {
 		"/usr/local/bin/k3s $COMMAND":                                              "/usr/local/bin/k3s agent",
 	} {
 		r := k3sRig(t)
-		r.must(os.Remove(r.underRoot(dropInDir + "/k3s-agent.service")))
-		r.put(dropInDir+"/k3s.service", "[Service]\nExecStart="+start+"\n")
+		r.Must(os.Remove(r.underRoot(dropInDir + "/k3s-agent.service")))
+		r.Put(dropInDir+"/k3s.service", "[Service]\nExecStart="+start+"\n")
 		_, err := r.Prepare(t.Context(), true)
 		if want != "" {
-			if got := r.k3sTwin().content; err != nil || !strings.HasSuffix(got, "test -x /usr/local/bin/k3s\nExecStart="+want+"\n") {
+			if got := r.K3sTwin().Content; err != nil || !strings.HasSuffix(got, "test -x /usr/local/bin/k3s\nExecStart="+want+"\n") {
 				t.Errorf("%s: %v\n%s", start, err, got)
 			}
 			continue
@@ -89,74 +70,23 @@ func TestTwinStartsK3s(t *testing.T) {
 	}
 }
 
-// A host leaves as it came: K3s goes on in its role, and what Suffrage wrote is gone.
-func TestK3sStays(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("SKIPPED: what K3s has is root's")
-	}
-	for _, tt := range []struct {
-		there, command string
-		serves         bool
-	}{{"k3s.service", "server", true}, {"k3s-agent.service", "agent", false}} {
-		r := k3sRig(t)
-		for _, unit := range []string{"k3s.service", "k3s-agent.service"} {
-			r.must(os.Remove(r.underRoot(dropInDir + "/" + unit)))
-		}
-		r.put(dropInDir+"/"+tt.there, strings.ReplaceAll(k3sFrom(tt.there, tt.command), "\\\n", ""))
-		r.must(r.systemd.Reload(t.Context()))
-		r.must(r.systemd.Enable(t.Context(), tt.there, true))
-		r.systemd.running[tt.there] = true
-		if tt.serves {
-			r.put(r.Datastore+"/member/wal/0.wal", "votes")
-		} else {
-			r.put(r.k3sConfigFile(), "node-ip: 100.64.0.4\ntoken: secret\nserver: https://100.64.0.1:6443\n")
-		}
-		before := r.tree()
-		r.K3s.Voters = []string{"100.64.0.1"}
-		r.prepare()
-		for name, c := range r.amiss() {
-			t.Errorf("%s prepared: %s %v", tt.there, name, c)
-		}
-		if !tt.serves {
-			r.put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
-		}
-
-		r.K3s.Stays = true
-		if _, err := r.Remove(t.Context(), false, func(context.Context) (string, error) { return "voter", nil }); err != nil {
-			t.Fatal(err)
-		}
-		after := slices.DeleteFunc(r.tree(), func(line string) bool { return strings.Contains(line, ".removed-") })
-		if diff := cmp.Diff(before, after); diff != "" {
-			t.Errorf("%s: left:\n%s", tt.there, diff)
-		}
-	}
-}
-
 // Hosts that an earlier release prepared lack the files for k3s-killall.sh, and must stay standbys.
 func TestKillallFilesAreOptional(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: what K3s has is root's")
 	}
 	r := k3sRig(t)
-	r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
-	r.must(r.systemd.Reload(t.Context()))
+	r.Must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
+	r.Must(r.Units.Reload(t.Context()))
 	r.prepare()
-	files := []string{r.systemd.link(killallUnit), r.underRoot(byHand.unitDir + "/" + killallUnit),
-		r.underRoot(dropInDir + "/k3s.service.d/" + killallDropIn), r.underRoot(dropInDir + "/k3s-agent.service.d/" + killallDropIn)}
+	files := []string{r.Units.Link(KillallUnit), r.underRoot(byHand.unitDir + "/" + KillallUnit),
+		r.underRoot(dropInDir + "/k3s.service.d/" + KillallDropIn), r.underRoot(dropInDir + "/k3s-agent.service.d/" + KillallDropIn)}
 	for _, file := range files {
-		r.must(os.Remove(file))
+		r.Must(os.Remove(file))
 	}
-	r.must(r.systemd.Reload(t.Context()))
+	r.Must(r.Units.Reload(t.Context()))
 	for name, c := range r.amiss() {
 		t.Errorf("%s: %v", name, c)
-	}
-
-	r.prepare()
-	r.must(r.ForgetK3s(t.Context(), false))
-	for _, file := range files {
-		if _, err := os.Lstat(file); err == nil {
-			t.Errorf("%s outlasts K3s's embedded etcd", file)
-		}
 	}
 }
 
@@ -167,8 +97,8 @@ func TestAgentOutlastsServer(t *testing.T) {
 		r.Unit = server
 		var before []string
 		for _, s := range r.shippedFiles() {
-			for line := range strings.Lines(s.content) {
-				if units, ok := strings.CutPrefix(line, "Before="); ok && strings.Contains(s.path, agentUnit) {
+			for line := range strings.Lines(s.Content) {
+				if units, ok := strings.CutPrefix(line, "Before="); ok && strings.Contains(s.Path, agentUnit) {
 					before = append(before, strings.Fields(units)...)
 				}
 			}
@@ -182,10 +112,10 @@ func TestAgentOutlastsServer(t *testing.T) {
 // "k3s server $ARGS" would get the word agent, and ignore all flags behind it.
 func TestK3sTwinNeedsTheRole(t *testing.T) {
 	r := k3sRig(t)
-	r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
-	r.put(dropInDir+"/k3s-agent.service", k3sFrom("k3s-agent.service", "$ARGS"))
-	if got := r.k3sTwin(); got.unit != "" {
-		t.Errorf("it makes:\n%s", got.content)
+	r.Must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
+	r.Put(dropInDir+"/k3s-agent.service", standbytest.RenderK3sUnit("k3s-agent.service", "$ARGS"))
+	if got := r.K3sTwin(); got.Unit != "" {
+		t.Errorf("it makes:\n%s", got.Content)
 	}
 }
 
@@ -196,19 +126,46 @@ func TestK3sUnitsWithOtherNames(t *testing.T) {
 	}
 	r := k3sRig(t)
 	for _, unit := range []string{"k3s.service", "k3s-agent.service"} {
-		r.must(os.Remove(r.underRoot(dropInDir + "/" + unit)))
+		r.Must(os.Remove(r.underRoot(dropInDir + "/" + unit)))
 	}
 	r.Unit, r.K3s.AgentUnit = "k3s-server.service", "k3s.service"
-	r.put(byHand.unitDir+"/k3s.service", "[Service]\nExecStart=/usr/local/bin/k3s agent\n")
-	r.must(r.systemd.Reload(t.Context()))
-	r.systemd.running["k3s.service"] = true
+	r.Put(byHand.unitDir+"/k3s.service", "[Service]\nExecStart=/usr/local/bin/k3s agent\n")
+	r.Must(r.Units.Reload(t.Context()))
+	r.Units.Running["k3s.service"] = true
 	r.prepare()
 	for name, c := range r.amiss() {
 		t.Errorf("%s: %v", name, c)
 	}
 	for unit, want := range map[string]string{r.Unit: "k3s server", agentUnit: "Before=" + r.Unit, controllerUnit: "WantedBy=" + r.Unit} {
-		if text, _, _ := r.systemd.text(unit); !strings.Contains(text, want) {
+		if text, _, _ := r.Units.Text(unit); !strings.Contains(text, want) {
 			t.Errorf("%s lacks %q", unit, want)
 		}
+	}
+}
+
+// An upgrade gives the twin of an older release its marker. K3s starts wherever that is interrupted, and keeps running.
+func TestUpgradeAddsTheMarker(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	r.Put(byHand.unitDir+"/"+serverUnit, twinHeader+"k3s-agent.service.\n[Service]\nExecStart=/usr/local/bin/k3s server\n")
+	r.Must(os.Remove(r.underRoot(r.MarkerFile())))
+	r.Units.Running[serverUnit] = true
+	if checks := r.checkMarker(); len(checks) > 0 {
+		t.Errorf("an older twin lacks %v", checks)
+	}
+
+	todo, err := r.PlanPrepare(t.Context())
+	r.Must(err)
+	for _, a := range todo {
+		r.Must(a.Apply(t.Context()))
+		r.WantBoot("server", "after "+a.Description)
+	}
+	if !r.Units.Running[serverUnit] || !r.Units.Running[KillallWatcher] {
+		t.Errorf("these run: %v", r.Units.Running)
+	}
+
+	r.Must(os.Remove(r.underRoot(r.MarkerFile())))
+	r.WantBoot("", "without the marker")
+	if len(r.checkMarker()) == 0 {
+		t.Error("no check names the missing marker")
 	}
 }

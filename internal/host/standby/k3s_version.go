@@ -75,7 +75,7 @@ func (r release) String() string { return fmt.Sprintf("v1.%d.%s", r.minor, r.res
 
 // findK3sProgram returns the K3s that the server's unit starts. It fails if root cannot run that safely.
 func (h Host) findK3sProgram(ctx context.Context) (path string, info fs.FileInfo, err error) {
-	f, err := h.Systemd.File(ctx, h.serverUnit())
+	f, err := h.Systemd.File(ctx, h.ServerUnit())
 	if err == nil && len(f.Program) == 0 {
 		err = errNoUnit
 	}
@@ -154,7 +154,7 @@ func (h Host) K3sVersion() func(context.Context) (string, error) {
 // K3sStarted is when the K3s started that runs here, as a server or as an agent. It is zero if none
 // runs.
 func (h Host) K3sStarted(ctx context.Context) (time.Time, error) {
-	units := []host.Systemd{h.serverUnit()}
+	units := []host.Systemd{h.ServerUnit()}
 	if h.K3s.AgentUnit != "" {
 		units = append(units, host.Systemd{Name: h.K3s.AgentUnit, Behind: true})
 	}

@@ -15,9 +15,9 @@ func TestK3sVersion(t *testing.T) {
 	r := k3sRig(t)
 	program, asked := r.underRoot("/usr/local/bin/k3s"), r.underRoot("/usr/local/bin/asked")
 	says := func(version string, at time.Time) {
-		r.put("/usr/local/bin/k3s", "#!/bin/sh\necho x >> "+asked+"\necho 'k3s version "+version+" (abc)'\n")
-		r.must(os.Chmod(program, 0o755))
-		r.must(os.Chtimes(program, at, at))
+		r.Put("/usr/local/bin/k3s", "#!/bin/sh\necho x >> "+asked+"\necho 'k3s version "+version+" (abc)'\n")
+		r.Must(os.Chmod(program, 0o755))
+		r.Must(os.Chtimes(program, at, at))
 	}
 	version := r.K3sVersion()
 	is := func(want string, times int) {
@@ -40,12 +40,12 @@ func TestK3sVersion(t *testing.T) {
 		why, want string
 		do        func()
 	}{
-		{"others could change what is run", "can be changed by others", func() { r.must(os.Chmod(program, 0o777)) }},
+		{"others could change what is run", "can be changed by others", func() { r.Must(os.Chmod(program, 0o777)) }},
 		{"it is none", "no K3s 1.x", func() { says("", installed.Add(2*time.Hour)) }},
-		{"it is gone", "no such file", func() { r.must(os.Remove(program)) }},
+		{"it is gone", "no such file", func() { r.Must(os.Remove(program)) }},
 		{"no unit names it", "no unit", func() {
-			r.must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
-			r.must(r.systemd.Reload(t.Context()))
+			r.Must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
+			r.Must(r.Units.Reload(t.Context()))
 		}},
 	} {
 		tc.do()
@@ -59,7 +59,7 @@ func TestK3sVersion(t *testing.T) {
 func TestK3sStarted(t *testing.T) {
 	r := k3sRig(t)
 	for _, runs := range []string{"", "k3s.service", "k3s-agent.service"} {
-		r.systemd.running = map[string]bool{runs: true}
+		r.Units.Running = map[string]bool{runs: true}
 		got, err := r.K3sStarted(t.Context())
 		if err != nil || got.IsZero() != (runs == "") || runs != "" && got.Unix() != int64(len(runs)) {
 			t.Errorf("%q runs since %s, %v", runs, got, err)
@@ -78,8 +78,8 @@ func TestK3sVersionBehindWrapper(t *testing.T) {
 		"/usr/local/bin/k3s --data-dir /srv/k3s server",
 	} {
 		r := k3sRig(t)
-		r.put(dropInDir+"/k3s.service", "[Service]\nExecStart="+start+"\n")
-		r.must(r.systemd.Reload(t.Context()))
+		r.Put(dropInDir+"/k3s.service", "[Service]\nExecStart="+start+"\n")
+		r.Must(r.Units.Reload(t.Context()))
 		if got, err := r.K3sVersion()(t.Context()); err != nil || got != "v1.34.9+k3s1" {
 			t.Errorf("%s: %q, %v", start, got, err)
 		}

@@ -15,7 +15,7 @@ func (h Host) CheckK3sRemarks(ctx context.Context) (out []Check) {
 	if h.K3s == nil || !h.usesSystemd() {
 		return nil
 	}
-	u, err := h.readK3sUnit(ctx, h.serverUnit())
+	u, err := h.ReadK3sUnit(ctx, h.ServerUnit())
 	if err != nil {
 		return nil
 	}
@@ -24,18 +24,18 @@ func (h Host) CheckK3sRemarks(ctx context.Context) (out []Check) {
 		return nil
 	}
 	for _, o := range remarks.Ignored {
-		out = append(out, warning(name, h.stripRoot(o.Found), h.stripRoot(o.Help)))
+		out = append(out, warning(name, h.StripRoot(o.Found), h.StripRoot(o.Help)))
 	}
 	hasFlag := h.newFlagAsker(ctx)
 	for _, f := range remarks.Unknown {
 		switch has, err := hasFlag(f.Name); {
 		case err != nil:
-			out = append(out, warning(name, fmt.Sprintf("not checked: Suffrage does not know %s, and %v", h.stripRoot(f.Place), err), unknownKeyHelp(f.Name)))
+			out = append(out, warning(name, fmt.Sprintf("not checked: Suffrage does not know %s, and %v", h.StripRoot(f.Place), err), unknownKeyHelp(f.Name)))
 		case has:
 		case f.Fatal:
-			out = append(out, wrong(name, u.Name+" would not start: K3s does not know "+h.stripRoot(f.Place), unknownKeyHelp(f.Name)))
+			out = append(out, wrong(name, u.Name+" would not start: K3s does not know "+h.StripRoot(f.Place), unknownKeyHelp(f.Name)))
 		default:
-			out = append(out, warning(name, "K3s ignores "+h.stripRoot(f.Place)+", because it has no such setting", unknownKeyHelp(f.Name)))
+			out = append(out, warning(name, "K3s ignores "+h.StripRoot(f.Place)+", because it has no such setting", unknownKeyHelp(f.Name)))
 		}
 	}
 	return out

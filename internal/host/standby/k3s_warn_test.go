@@ -11,7 +11,7 @@ import (
 
 // k3sKnows installs a K3s that has one flag more than Suffrage knows.
 func (r *rig) k3sKnows(flag string) {
-	r.put("/usr/local/bin/k3s", `#!/bin/sh
+	r.Put("/usr/local/bin/k3s", `#!/bin/sh
 case $1$4 in
 --version) echo 'k3s version v1.37.0+k3s1 (abc)' ;;
 server--`+flag+`) echo "flag needs an argument: ${4#-}" ;;
@@ -38,9 +38,9 @@ func TestK3sRemarks(t *testing.T) {
 	} {
 		r := k3sRig(t)
 		r.k3sKnows("newer")
-		r.put(dropInDir+"/k3s.service", "[Service]\nExecStart=/usr/local/bin/k3s server "+tt.args+"\n")
-		r.put(r.k3sConfigFile(), tt.config)
-		r.must(r.systemd.Reload(t.Context()))
+		r.Put(dropInDir+"/k3s.service", "[Service]\nExecStart=/usr/local/bin/k3s server "+tt.args+"\n")
+		r.Put(r.K3sConfigFile(), tt.config)
+		r.Must(r.Units.Reload(t.Context()))
 		if got := append(r.CheckK3sRemarks(t.Context()), Check{})[0]; got.State != tt.state || !strings.Contains(got.Found+": "+got.Help, tt.text) {
 			t.Errorf("%+v: %+v", tt, got)
 		}
@@ -52,9 +52,9 @@ func TestPortOfTheServersChild(t *testing.T) {
 	r := k3sRig(t)
 	at := netip.MustParseAddrPort("127.0.0.1:2379")
 	for pid, parent := range map[string]string{"70": "1", "71": "70", "72": "700"} {
-		r.put("/proc/"+pid+"/status", "Name:\tk3s\nPPid:\t"+parent+"\n")
-		r.must(os.Mkdir(r.underRoot("/proc/"+pid+"/fd"), 0o700))
-		r.must(os.Symlink("socket:["+pid+"]", r.underRoot("/proc/"+pid+"/fd/3")))
+		r.Put("/proc/"+pid+"/status", "Name:\tk3s\nPPid:\t"+parent+"\n")
+		r.Must(os.Mkdir(r.underRoot("/proc/"+pid+"/fd"), 0o700))
+		r.Must(os.Symlink("socket:["+pid+"]", r.underRoot("/proc/"+pid+"/fd/3")))
 	}
 	for inode, want := range map[string]State{"70": OK, "71": OK, "72": Wrong} {
 		if got := r.checkPort(serverPort{"clients", at}, []sockets.Listener{{At: at, Inode: inode}}, true, 70, nil); got.State != want {
@@ -65,8 +65,8 @@ func TestPortOfTheServersChild(t *testing.T) {
 
 func TestK3sInAHomeFolder(t *testing.T) {
 	r := k3sRig(t)
-	r.must(os.MkdirAll(r.underRoot("/home/large"), 0o755))
-	r.must(os.Symlink("home/large", r.underRoot("/linked")))
+	r.Must(os.MkdirAll(r.underRoot("/home/large"), 0o755))
+	r.Must(os.Symlink("home/large", r.underRoot("/linked")))
 	for _, tt := range []struct{ dataDir, unit, want string }{
 		{"/homes/k3s", agentUnit, ""},
 		{"/home/k3s", agentUnit, "ProtectHome=tmpfs\nBindReadOnlyPaths=-/home/k3s\nBindPaths=-/home/k3s/server\nBindPaths=-/home/k3s/suffrage\n"},
@@ -76,8 +76,8 @@ func TestK3sInAHomeFolder(t *testing.T) {
 		r.K3s.DataDir = tt.dataDir
 		got := ""
 		for _, s := range r.shippedFiles() {
-			if s.path == dropInDir+"/"+tt.unit+".d/"+homeDropIn {
-				_, got, _ = strings.Cut(s.content, "[Service]\n")
+			if s.Path == dropInDir+"/"+tt.unit+".d/"+homeDropIn {
+				_, got, _ = strings.Cut(s.Content, "[Service]\n")
 			}
 		}
 		if got != tt.want {
@@ -92,8 +92,8 @@ func TestAgentMayWriteWhereTheDatastoreIsLinked(t *testing.T) {
 		t.Errorf("without a link: %q", got)
 	}
 	r.Datastore = "/srv/db/etcd"
-	r.must(os.MkdirAll(r.underRoot("/srv/ssd"), 0o755))
-	r.must(os.Symlink("ssd", r.underRoot("/srv/db")))
+	r.Must(os.MkdirAll(r.underRoot("/srv/ssd"), 0o755))
+	r.Must(os.Symlink("ssd", r.underRoot("/srv/db")))
 	if got := r.renderLinkDropIn(); !strings.HasSuffix(got, "[Service]\nReadWritePaths=-/srv/ssd\n") {
 		t.Errorf("with a link: %q", got)
 	}

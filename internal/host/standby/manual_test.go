@@ -27,16 +27,16 @@ func TestInstallPageListsAllFiles(t *testing.T) {
 
 	for _, absentUnit := range []string{"k3s.service", "k3s-agent.service"} {
 		r := installPackage(k3sRig(t))
-		r.must(os.Remove(r.underRoot(path.Join(dropInDir, absentUnit))))
+		r.Must(os.Remove(r.underRoot(path.Join(dropInDir, absentUnit))))
 		if absentUnit == r.K3s.AgentUnit {
-			r.put(r.Datastore+"/member/wal/0.wal", "log")
+			r.Put(r.Datastore+"/member/wal/0.wal", "log")
 		}
-		r.must(r.systemd.Reload(t.Context()))
+		r.Must(r.Units.Reload(t.Context()))
 
-		before := r.tree()
+		before := r.Tree()
 		r.prepare()
 
-		for _, line := range r.tree() {
+		for _, line := range r.Tree() {
 			fields := strings.Fields(line)
 			isNewFile := !slices.Contains(before, line) && strings.HasPrefix(fields[1], "-")
 			if isNewFile && !isListed(patterns, fields[0]) {

@@ -93,7 +93,7 @@ func (h Host) checkPorts(ctx context.Context) []Check {
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
-	running, pid, err := h.isServerRunning(ctx)
+	running, pid, err := h.IsServerRunning(ctx)
 	var out []Check
 	for _, w := range wants {
 		out = append(out, h.checkPort(w, listening, running, pid, err).withSubject(w.at.String()))
@@ -102,7 +102,7 @@ func (h Host) checkPorts(ctx context.Context) []Check {
 }
 
 // checkPort checks that one port is free, or held by the server. running, pid and err are the results of
-// isServerRunning.
+// IsServerRunning.
 func (h Host) checkPort(w serverPort, listening []sockets.Listener, running bool, pid uint32, err error) Check {
 	const name = "port"
 	i := slices.IndexFunc(listening, func(l sockets.Listener) bool { return l.Occupies(w.at) })
@@ -116,7 +116,7 @@ func (h Host) checkPort(w serverPort, listening []sockets.Listener, running bool
 	}
 	mine, err := sockets.Root(h.Root).Holds(pid, listening[i].Inode)
 	switch {
-	case h.inContainer(): // it cannot see the processes of K3s
+	case h.InContainer(): // it cannot see the processes of K3s
 		return ok(name, "in use, and the server runs; not checked: which process listens")
 	case pid == 0, errors.Is(err, fs.ErrPermission), errors.Is(err, fs.ErrNotExist):
 		return ok(name, "in use, and the server runs; not checked: which process listens (root could tell)")

@@ -13,16 +13,9 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/durable"
+	"suffrage/internal/host/manifest"
 	"suffrage/membership/host"
 )
-
-// action is one planned change. The manifest records it only if it has a Kind.
-type action struct {
-	change
-	// description tells the owner what it does.
-	description string
-	apply       func(context.Context) error
-}
 
 // Prepare makes this host a standby: it creates the directories, the fence and the units that are missing. It
 // returns a line for each change. With dry it only returns the lines.
@@ -33,7 +26,7 @@ func (h Host) Prepare(ctx context.Context, dry bool) (did []string, err error) {
 				advice.Sudo("suffrage standby prepare"))
 		}
 	}
-	todo, err := h.planPrepare(ctx)
+	todo, err := h.PlanPrepare(ctx)
 	if err == nil {
 		err = h.checkWritable(todo)
 	}
@@ -42,21 +35,22 @@ func (h Host) Prepare(ctx context.Context, dry bool) (did []string, err error) {
 	}
 	if dry {
 		for _, a := range todo {
-			did = append(did, a.description)
+			did = append(did, a.Description)
 		}
 		return did, nil
 	}
-	unlock, err := h.lockManifest()
+	unlock, err := h.Files().Lock()
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	if todo, err = h.planPrepare(ctx); err != nil { // somebody else may just have done it
+	if todo, err = h.PlanPrepare(ctx); err != nil { // somebody else may just have done it
 		return nil, err
 	}
-	m, err := h.readManifest()
+	m, err := h.Files().Read()
 	if err == nil && m == nil {
-		m, err = h.newManifest()
+		// suffrage join has just written the host list, and a host that leaves does not keep it.
+		m, err = h.Files().New(h.Data, h.Now(), fleetFolder)
 	}
 	if err != nil {
 		return nil, err
@@ -64,30 +58,30 @@ func (h Host) Prepare(ctx context.Context, dry bool) (did []string, err error) {
 	m.K3sReleased = false
 	for _, a := range todo {
 		if a.Kind != "" {
-			m.recordChange(a.change)
+			m.RecordChange(a.Change)
 		}
-		if err := h.saveManifest(m); err != nil { // even for a fence alone, because the manifest lists what the data directory had
+		if err := h.Files().Save(m); err != nil { // even for a fence alone, because the manifest lists what the data directory had
 			return did, err
 		}
-		if err := a.apply(ctx); err != nil {
-			return did, fmt.Errorf("standby: %s: %w; given again it goes on from here", a.description, err)
+		if err := a.Apply(ctx); err != nil {
+			return did, fmt.Errorf("standby: %s: %w; given again it goes on from here", a.Description, err)
 		}
-		did = append(did, a.description)
+		did = append(did, a.Description)
 	}
 	return did, nil
 }
 
-// planPrepare returns Prepare's actions. The data directory and the fence come first, and units are enabled
+// PlanPrepare returns Prepare's actions. The data directory and the fence come first, and units are enabled
 // last, so that no boot starts an unfenced server.
-func (h Host) planPrepare(ctx context.Context) ([]action, error) {
-	uid, gid, err := h.lookupServiceUser()
+func (h Host) PlanPrepare(ctx context.Context) ([]manifest.Action, error) {
+	uid, gid, err := h.LookupServiceUser()
 	if errors.Is(err, errNoUser) {
 		err = fmt.Errorf("%w: %s", err, h.checkServiceUser().Help)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("standby: prepare: %w", err)
 	}
-	if c := h.checkUserNamespaces(); c.State != OK && !h.inContainer() { // before units are laid down that could not start
+	if c := h.checkUserNamespaces(); c.State != OK && !h.InContainer() { // before units are laid down that could not start
 		return nil, fmt.Errorf("standby: prepare: %s: %s", c.Found, c.Help)
 	}
 	repair, err := h.planRepair(ctx, uid, gid)
@@ -114,7 +108,7 @@ func (h Host) planPrepare(ctx context.Context) ([]action, error) {
 		}
 		todo = append(todo, own...)
 	}
-	var fence []action
+	var fence []manifest.Action
 	if repair.retire == nil { // it puts up the fence itself
 		fence, err = h.planFence(ctx, uid, gid)
 	}
@@ -139,20 +133,20 @@ func (h Host) planPrepare(ctx context.Context) ([]action, error) {
 }
 
 // planDir plans to create a directory and its parents, as far as they are missing.
-func (h Host) planDir(path string, f fileState) (out []action) {
+func (h Host) planDir(path string, f manifest.FileState) (out []manifest.Action) {
 	if _, err := os.Lstat(h.underRoot(path)); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if up := filepath.Dir(path); up != path {
-		out = h.planDir(up, fileState{Mode: 0o755, UID: os.Geteuid(), GID: os.Getegid()})
+		out = h.planDir(up, manifest.FileState{Mode: 0o755, UID: os.Geteuid(), GID: os.Getegid()})
 	}
 	return append(out, h.planMkdir(path, f))
 }
 
 // planMkdir plans to create one directory with the mode and owner of f.
-func (h Host) planMkdir(path string, f fileState) action {
+func (h Host) planMkdir(path string, f manifest.FileState) manifest.Action {
 	at := h.underRoot(path)
-	return action{change{Kind: madeDirectory, Path: path}, "make directory " + path, func(context.Context) error {
+	return manifest.Action{Change: manifest.Change{Kind: manifest.MadeDirectory, Path: path}, Description: "make directory " + path, Apply: func(context.Context) error {
 		return durable.InDir(at, func(dir *os.Root, name string) error {
 			if err := dir.Mkdir(name, 0o700); err != nil {
 				return err
@@ -163,17 +157,17 @@ func (h Host) planMkdir(path string, f fileState) action {
 }
 
 // planDataDir plans to create the data directory, or to correct its owner and mode.
-func (h Host) planDataDir(uid, gid int) ([]action, error) {
+func (h Host) planDataDir(uid, gid int) ([]manifest.Action, error) {
 	if _, err := os.Lstat(h.underRoot(h.Data)); errors.Is(err, fs.ErrNotExist) {
-		return h.planDir(h.Data, fileState{Mode: dataMode, UID: uid, GID: gid}), nil
+		return h.planDir(h.Data, manifest.FileState{Mode: dataMode, UID: uid, GID: gid}), nil
 	}
 	return h.planOwner(h.Data, uid, gid, dataMode)
 }
 
 // planOwner plans to give an existing directory to the services' user, and to take away permissions beyond most.
-func (h Host) planOwner(dir string, uid, gid int, most fs.FileMode) ([]action, error) {
+func (h Host) planOwner(dir string, uid, gid int, most fs.FileMode) ([]manifest.Action, error) {
 	at := h.underRoot(dir)
-	was, err := readFileState(at)
+	was, err := manifest.ReadFileState(at)
 	if err != nil {
 		return nil, fmt.Errorf("standby: prepare: %w", err)
 	}
@@ -185,7 +179,7 @@ func (h Host) planOwner(dir string, uid, gid int, most fs.FileMode) ([]action, e
 		return nil, nil
 	}
 	say := fmt.Sprintf("give %s to user %d, with mode %04o", dir, uid, mode)
-	return []action{{change{Kind: madeDirectory, Path: dir, Was: was}, say, func(context.Context) error {
+	return []manifest.Action{{Change: manifest.Change{Kind: manifest.MadeDirectory, Path: dir, Was: was}, Description: say, Apply: func(context.Context) error {
 		return errors.Join(os.Lchown(at, uid, gid), os.Chmod(at, mode))
 	}}}, nil
 }
@@ -193,7 +187,7 @@ func (h Host) planOwner(dir string, uid, gid int, most fs.FileMode) ([]action, e
 // planServiceFolders plans the folders that only some services may write or see. They must exist early, because
 // systemd grants and hides only what exists when it starts a unit (systemd.exec(5), ReadWritePaths=). The
 // actions must follow those of planDataDir.
-func (h Host) planServiceFolders(uid, gid int) (out []action) {
+func (h Host) planServiceFolders(uid, gid int) (out []manifest.Action) {
 	for _, name := range append([]string{fleetFolder}, hiddenFromMember...) {
 		path, mode := filepath.Join(h.Data, name), fs.FileMode(0o700)
 		switch {
@@ -204,7 +198,7 @@ func (h Host) planServiceFolders(uid, gid int) (out []action) {
 		case h.K3s != nil: // there is no member to hide it from
 			continue
 		}
-		f := fileState{Mode: mode, UID: uid, GID: gid}
+		f := manifest.FileState{Mode: mode, UID: uid, GID: gid}
 		if filepath.Dir(path) != filepath.Clean(h.Data) {
 			out = append(out, h.planDir(path, f)...)
 		} else if _, err := os.Lstat(h.underRoot(path)); errors.Is(err, fs.ErrNotExist) {
@@ -216,14 +210,14 @@ func (h Host) planServiceFolders(uid, gid int) (out []action) {
 
 // planK3sDirs plans to create K3s's directories in which Suffrage's agent writes. Those in K3s's data directory
 // get the mode that K3s would give them.
-func (h Host) planK3sDirs() (out []action) {
+func (h Host) planK3sDirs() (out []manifest.Action) {
 	made := map[string]bool{}
 	for _, dir := range h.k3sDirectories() {
 		mode := fs.FileMode(0o755)
 		if filepath.Dir(dir) == filepath.Clean(h.K3s.DataDir) {
 			mode = 0o700
 		}
-		for _, a := range h.planDir(dir, fileState{Mode: mode, UID: os.Geteuid(), GID: os.Getegid()}) {
+		for _, a := range h.planDir(dir, manifest.FileState{Mode: mode, UID: os.Geteuid(), GID: os.Getegid()}) {
 			if !made[a.Path] {
 				made[a.Path] = true
 				out = append(out, a)
@@ -237,26 +231,26 @@ func (h Host) planK3sDirs() (out []action) {
 // datastore to appear, and fails if none does.
 func (h Host) needsFence(ctx context.Context) (bool, error) {
 	for end := time.Now().Add(datastoreTimeout); ; time.Sleep(datastoreTimeout / 50) {
-		s, err := h.readStanding()
+		s, err := h.ReadStanding()
 		if err != nil || s.Fence != "" || h.explainNoFenceNeeded(s) != "" {
 			return false, err
 		}
-		running, _, err := h.isServerRunning(ctx)
+		running, _, err := h.IsServerRunning(ctx)
 		if err != nil || !running {
 			return err == nil, err
 		}
 		if ctx.Err() == nil && time.Now().Before(end) {
 			continue
 		}
-		return false, fmt.Errorf("%s runs here without a datastore in %s: then this host is no standby, and a fence would keep its server from starting again; look at member.data_dir (k3s.data_dir)", h.serverUnitName(), h.Datastore)
+		return false, fmt.Errorf("%s runs here without a datastore in %s: then this host is no standby, and a fence would keep its server from starting again; look at member.data_dir (k3s.data_dir)", h.ServerUnitName(), h.Datastore)
 	}
 }
 
 // datastoreTimeout is how long a server that has just started may take to make its datastore.
 const datastoreTimeout = 5 * time.Second
 
-// blockStarts keeps members from starting and the fence from changing, until the result is closed.
-func (h Host) blockStarts(ctx context.Context, uid, gid int) (*host.Preparing, error) {
+// BlockStarts keeps members from starting and the fence from changing, until the result is closed.
+func (h Host) BlockStarts(ctx context.Context, uid, gid int) (*host.Preparing, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, orderTimeout, errors.New("an order is carried out here"))
 	defer cancel()
 	return host.Prepare(ctx, h.underRoot(h.Data), uid, gid)
@@ -267,7 +261,7 @@ const orderTimeout = 10 * time.Second
 
 // planFence plans to fence a host that is no voter. The action checks that again under the lock, because a
 // running agent may get an order at any moment.
-func (h Host) planFence(ctx context.Context, uid, gid int) ([]action, error) {
+func (h Host) planFence(ctx context.Context, uid, gid int) ([]manifest.Action, error) {
 	if h.External {
 		return nil, nil
 	}
@@ -277,8 +271,8 @@ func (h Host) planFence(ctx context.Context, uid, gid int) ([]action, error) {
 		return nil, nil
 	}
 	path := filepath.Join(h.Data, "fence.json")
-	return []action{{change{}, "put up the fence, " + path, func(ctx context.Context) error {
-		lock, err := h.blockStarts(ctx, uid, gid)
+	return []manifest.Action{{Description: "put up the fence, " + path, Apply: func(ctx context.Context) error {
+		lock, err := h.BlockStarts(ctx, uid, gid)
 		if err != nil {
 			return err
 		}
@@ -294,31 +288,31 @@ func (h Host) planFence(ctx context.Context, uid, gid int) ([]action, error) {
 
 // planFiles plans to write the units, drop-ins and polkit rules that are missing or differ. It leaves a
 // package's files alone.
-func (h Host) planFiles() (out []action, err error) {
+func (h Host) planFiles() (out []manifest.Action, err error) {
 	made := map[string]bool{}
 	for _, s := range h.shippedFiles() {
 		if s.packaged {
 			continue
 		}
-		dir := filepath.Dir(s.path)
+		dir := filepath.Dir(s.Path)
 		if _, err := os.Stat(h.underRoot(dir)); dir == filepath.Dir(byHand.rules) && errors.Is(err, fs.ErrNotExist) {
 			continue // no polkit: the check says so
 		}
-		was, err := readFileState(h.underRoot(s.path))
+		was, err := manifest.ReadFileState(h.underRoot(s.Path))
 		if err != nil {
 			return nil, fmt.Errorf("standby: prepare: %w", err)
 		}
-		if was != nil && string(was.Content) == s.content {
+		if was != nil && string(was.Content) == s.Content {
 			continue
 		}
-		for _, a := range h.planDir(dir, fileState{Mode: 0o755, UID: os.Geteuid(), GID: os.Getegid()}) {
+		for _, a := range h.planDir(dir, manifest.FileState{Mode: 0o755, UID: os.Geteuid(), GID: os.Getegid()}) {
 			if !made[a.Path] {
 				made[a.Path] = true
 				out = append(out, a)
 			}
 		}
-		out = append(out, action{change{Kind: wroteFile, Path: s.path, Was: was, Wrote: checksum([]byte(s.content))}, "write " + s.path, func(context.Context) error {
-			return replaceFile(h.underRoot(s.path), []byte(s.content), fileState{Mode: 0o644, UID: os.Geteuid(), GID: os.Getegid()})
+		out = append(out, manifest.Action{Change: manifest.Change{Kind: manifest.WroteFile, Path: s.Path, Was: was, Wrote: manifest.Checksum([]byte(s.Content))}, Description: "write " + s.Path, Apply: func(context.Context) error {
+			return manifest.ReplaceFile(h.underRoot(s.Path), []byte(s.Content), manifest.FileState{Mode: 0o644, UID: os.Geteuid(), GID: os.Getegid()})
 		}})
 	}
 	return out, nil
@@ -326,13 +320,13 @@ func (h Host) planFiles() (out []action, err error) {
 
 // planUnits plans to reload systemd if unit files change, and to enable the units that must start at boot. The
 // fence still decides whether a server starts.
-func (h Host) planUnits(ctx context.Context, written bool) (out []action, err error) {
-	m, err := h.readManifest()
+func (h Host) planUnits(ctx context.Context, written bool) (out []manifest.Action, err error) {
+	m, err := h.Files().Read()
 	if err != nil {
 		return nil, err
 	}
 	stale := written
-	var enables []action
+	var enables []manifest.Action
 	for _, u := range h.requiredUnits() {
 		f, err := h.Systemd.File(ctx, u.Systemd)
 		if err != nil {
@@ -340,23 +334,23 @@ func (h Host) planUnits(ctx context.Context, written bool) (out []action, err er
 		}
 		stale = stale || f.Stale
 		_, ours := h.findShippedUnit(u.Name)
-		wanted := u.startsAtBoot && f.Enabled != "enabled" || u.startsWithServer && !m.hasChange(enabledUnit, u.Name)
+		wanted := u.startsAtBoot && f.Enabled != "enabled" || u.startsWithServer && !m.HasChange(manifest.EnabledUnit, u.Name)
 		canEnable := f.Loaded == "loaded" || ours && f.Loaded != "masked"
 		if !wanted || !canEnable {
 			continue // Check reports a unit that is masked or missing
 		}
-		enables = append(enables, h.planEnable(u.Name))
+		enables = append(enables, h.PlanEnable(u.Name))
 	}
 	if stale {
-		out = append(out, action{change{}, "have systemd read its files again", h.Systemd.Reload})
+		out = append(out, manifest.Action{Description: "have systemd read its files again", Apply: h.Systemd.Reload})
 	}
 	alias, err := h.planKillallAlias(ctx)
 	return slices.Concat(out, alias, enables), err
 }
 
-// planEnable plans to enable a unit. The manifest records that, so that Remove disables it.
-func (h Host) planEnable(unit string) action {
-	return action{change{Kind: enabledUnit, Path: unit}, "enable " + unit, func(ctx context.Context) error {
+// PlanEnable plans to enable a unit. The manifest records that, so that Remove disables it.
+func (h Host) PlanEnable(unit string) manifest.Action {
+	return manifest.Action{Change: manifest.Change{Kind: manifest.EnabledUnit, Path: unit}, Description: "enable " + unit, Apply: func(ctx context.Context) error {
 		return h.Systemd.Enable(ctx, unit, true)
 	}}
 }

@@ -24,7 +24,7 @@ const (
 	shippedData   = "/var/lib/suffrage"
 	shippedConfig = "/etc/suffrage/suffrage.yaml"
 
-	usualK3sDataDir = "/var/lib/rancher/k3s"
+	UsualK3sDataDir = "/var/lib/rancher/k3s"
 )
 
 // HandoverUnit takes the CA over as root. The agent starts it.
@@ -46,7 +46,7 @@ type layout struct{ program, unitDir, rules string }
 // Drop-ins lie in /etc in both layouts. Units never do, because systemctl cannot mask a
 // unit that lies in /etc.
 var (
-	byHand   = layout{"/usr/local/bin/suffrage", "/usr/local/lib/systemd/system", "/etc/polkit-1/rules.d/50-suffrage.rules"}
+	byHand   = layout{"/usr/local/bin/suffrage", LocalUnitDir, "/etc/polkit-1/rules.d/50-suffrage.rules"}
 	packaged = layout{"/usr/bin/suffrage", "/usr/lib/systemd/system", "/usr/share/polkit-1/rules.d/50-suffrage.rules"}
 )
 
@@ -57,10 +57,13 @@ const (
 	addressRules = "/etc/polkit-1/rules.d/52-suffrage-address.rules"
 )
 
+// LocalUnitDir has the units that Prepare writes.
+const LocalUnitDir = "/usr/local/lib/systemd/system"
+
 const dropInDir = "/etc/systemd/system"
 
-// fenceDropIn ties a unit of K3s to the fence. In Suffrage's own units it has what they need beside K3s.
-const fenceDropIn = "suffrage.conf"
+// FenceDropIn ties a unit of K3s to the fence. In Suffrage's own units it has what they need beside K3s.
+const FenceDropIn = "suffrage.conf"
 
 // detectLayout returns the paths of a package's installation or of a manual one. It knows a package by the
 // agent's unit.
@@ -71,18 +74,21 @@ func (h Host) detectLayout() layout {
 	return byHand
 }
 
-// shippedFile is a unit, drop-in or polkit rule that a standby needs.
-type shippedFile struct {
-	// unit is the unit whose check requires the file. It is empty for polkit's rules and optional files.
-	unit, path, content string
+// IsPackaged reports whether a package has installed Suffrage.
+func (h Host) IsPackaged() bool { return h.detectLayout() == packaged }
+
+// ShippedFile is a unit, drop-in or polkit rule that a standby needs.
+type ShippedFile struct {
+	// Unit is the unit whose check requires the file. It is empty for polkit's rules and optional files.
+	Unit, Path, Content string
 	// packaged says that it came with the package, so Prepare only checks it. A copy elsewhere
 	// would hide the package's next version.
 	packaged bool
 }
 
 // shippedFiles returns all units, drop-ins and polkit rules that this host needs, with their contents.
-func (h Host) shippedFiles() []shippedFile {
-	if h.inContainer() {
+func (h Host) shippedFiles() []ShippedFile {
+	if h.InContainer() {
 		return nil
 	}
 	ours := []string{agentUnit, memberUnit, controllerUnit}
@@ -96,50 +102,50 @@ func (h Host) shippedFiles() []shippedFile {
 		ours = append(ours, addressUnit, addressTarget)
 	}
 	at := h.detectLayout()
-	var out []shippedFile
+	var out []ShippedFile
 	for _, unit := range ours {
-		text := strings.ReplaceAll(readEmbedded(unit), byHand.program, at.program)
-		out = append(out, shippedFile{unit, path.Join(at.unitDir, unit), text, at == packaged})
+		text := strings.ReplaceAll(ReadEmbedded(unit), byHand.program, at.program)
+		out = append(out, ShippedFile{unit, path.Join(at.unitDir, unit), text, at == packaged})
 		if text := h.renderDataDropIn(unit); text != "" {
-			out = append(out, shippedFile{unit, path.Join(dropInDir, unit+".d", "suffrage-data.conf"), text, false})
+			out = append(out, ShippedFile{unit, path.Join(dropInDir, unit+".d", "suffrage-data.conf"), text, false})
 		}
 	}
 	if !h.Alone { // the agent starts it
-		out = append(out, shippedFile{agentUnit, path.Join(at.unitDir, programUnit), readEmbedded(programUnit), at == packaged})
+		out = append(out, ShippedFile{agentUnit, path.Join(at.unitDir, programUnit), ReadEmbedded(programUnit), at == packaged})
 	}
 	if h.Reboot && h.K3s == nil { // beside K3s the agent runs as root
-		out = append(out, shippedFile{"", rebootRules, readEmbedded("reboot.rules"), false})
+		out = append(out, ShippedFile{"", rebootRules, ReadEmbedded("reboot.rules"), false})
 	}
 	if h.Address && h.K3s == nil {
-		out = append(out, shippedFile{"", addressRules, readEmbedded("address.rules"), false})
+		out = append(out, ShippedFile{"", addressRules, ReadEmbedded("address.rules"), false})
 	}
 	if h.External {
 		return out
 	}
-	handover := strings.ReplaceAll(readEmbedded(HandoverUnit), byHand.program, at.program)
-	out = append(out, shippedFile{agentUnit, path.Join(at.unitDir, HandoverUnit), handover, at == packaged})
+	handover := strings.ReplaceAll(ReadEmbedded(HandoverUnit), byHand.program, at.program)
+	out = append(out, ShippedFile{agentUnit, path.Join(at.unitDir, HandoverUnit), handover, at == packaged})
 	if h.K3s == nil {
-		return append(out, shippedFile{"", at.rules, readEmbedded("suffrage.rules"), at == packaged})
+		return append(out, ShippedFile{"", at.rules, ReadEmbedded("suffrage.rules"), at == packaged})
 	}
 	return append(out, h.shippedK3sFiles(at.program, ours)...)
 }
 
 // shippedK3sFiles returns the files that only a host with K3s's embedded etcd needs. program is the path of
 // Suffrage, and ours are its units on this host.
-func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile) {
-	server := h.serverUnitName()
+func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile) {
+	server := h.ServerUnitName()
 	forThisHost := strings.NewReplacer(
 		byHand.program, program,
 		shippedData, h.Data,
-		usualK3sDataDir, h.K3s.DataDir,
+		UsualK3sDataDir, h.K3s.DataDir,
 		"/etc/rancher/k3s/config.yaml.d", h.K3s.ConfigDir,
 		"WantedBy=k3s.service", "WantedBy="+server,
 	)
 	addRequired := func(unit, name, text string) {
-		out = append(out, shippedFile{unit: unit, path: path.Join(dropInDir, unit+".d", name), content: text})
+		out = append(out, ShippedFile{Unit: unit, Path: path.Join(dropInDir, unit+".d", name), Content: text})
 	}
 	addOptional := func(unit, name, text string) {
-		out = append(out, shippedFile{path: path.Join(dropInDir, unit+".d", name), content: text})
+		out = append(out, ShippedFile{Path: path.Join(dropInDir, unit+".d", name), Content: text})
 	}
 	if server != distro.K3s.ServerUnit {
 		addOptional(agentUnit, "suffrage-order.conf", "# At a shutdown the agent stops after K3s's server.\n[Unit]\nBefore="+server+"\n")
@@ -147,8 +153,8 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile)
 	if text := h.renderLinkDropIn(); text != "" {
 		addOptional(agentUnit, "suffrage-datastore.conf", text)
 	}
-	addOptional(server, guest.JoinDropIn, forThisHost.Replace(readEmbedded("k3s/join.conf")))
-	addRequired(server, startDropIn, forThisHost.Replace(readEmbedded("k3s/start.conf")))
+	addOptional(server, guest.JoinDropIn, forThisHost.Replace(ReadEmbedded("k3s/join.conf")))
+	addRequired(server, StartDropIn, forThisHost.Replace(ReadEmbedded("k3s/start.conf")))
 	for _, d := range []struct{ unit, from string }{
 		{agentUnit, agentUnit},
 		{controllerUnit, controllerUnit},
@@ -157,7 +163,7 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile)
 		{addressUnit, addressUnit},
 	} {
 		if d.unit != "" && (d.unit != addressUnit || h.Address) {
-			addRequired(d.unit, fenceDropIn, forThisHost.Replace(readEmbedded("k3s/"+d.from+".d/suffrage.conf")))
+			addRequired(d.unit, FenceDropIn, forThisHost.Replace(ReadEmbedded("k3s/"+d.from+".d/suffrage.conf")))
 		}
 	}
 	for _, unit := range ours {
@@ -165,8 +171,8 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile)
 			addRequired(unit, homeDropIn, text)
 		}
 	}
-	if twin := h.k3sTwin(); twin.unit != "" { // last, because it must not start without its drop-ins
-		out = slices.Concat(out, h.killallFiles(), []shippedFile{twin})
+	if twin := h.K3sTwin(); twin.Unit != "" { // last, because it must not start without its drop-ins
+		out = slices.Concat(out, h.KillallFiles(), []ShippedFile{twin})
 	}
 	return out
 }
@@ -174,8 +180,8 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []shippedFile)
 // findShippedUnit returns the path of a unit's main file, and whether Suffrage supplies it.
 func (h Host) findShippedUnit(unit string) (file string, ours bool) {
 	for _, s := range h.shippedFiles() {
-		if s.unit == unit && path.Base(s.path) == unit {
-			return s.path, true
+		if s.Unit == unit && path.Base(s.Path) == unit {
+			return s.Path, true
 		}
 	}
 	return "", false
@@ -212,8 +218,8 @@ func (h Host) renderDataDropIn(unit string) string {
 	return text + "\nReadOnlyPaths=-" + path.Join(h.Data, fleetFolder) + "\n"
 }
 
-// readEmbedded returns a file of deploy/systemd, which is built into the program.
-func readEmbedded(name string) string {
+// ReadEmbedded returns a file of deploy/systemd, which is built into the program.
+func ReadEmbedded(name string) string {
 	b, err := deploy.Systemd.ReadFile("systemd/" + name)
 	if err != nil {
 		panic("standby: " + err.Error()) // all names are constants of this package

@@ -42,7 +42,7 @@ func (h Host) fencedUnits() []unit {
 	if h.External {
 		return nil
 	}
-	out := []unit{{Systemd: h.serverUnit(), startsAtBoot: true, obeysFence: true}}
+	out := []unit{{Systemd: h.ServerUnit(), startsAtBoot: true, obeysFence: true}}
 	if h.K3s != nil && h.K3s.AgentUnit != "" {
 		out = append(out, unit{Systemd: host.Systemd{Name: h.K3s.AgentUnit, Data: h.Data, Behind: true}, startsAtBoot: true, obeysFence: true})
 	}
@@ -74,9 +74,9 @@ func (h Host) checkUnit(ctx context.Context, u unit, compareFiles bool) Check {
 	if err != nil {
 		return unknown(name, err).withSubject(u.Name)
 	}
-	var mine []shippedFile
+	var mine []ShippedFile
 	for _, s := range h.shippedFiles() {
-		if s.unit == u.Name {
+		if s.Unit == u.Name {
 			mine = append(mine, s)
 		}
 	}
@@ -139,25 +139,25 @@ func (h Host) describeOwnersDropIns(f host.UnitFile) []string {
 }
 
 // checkShippedFile checks that a file exists with the content that this version ships.
-func (h Host) checkShippedFile(s shippedFile) Check {
+func (h Host) checkShippedFile(s ShippedFile) Check {
 	name := "unit"
-	if s.unit == "" {
+	if s.Unit == "" {
 		name = "orders"
 	}
 	help := prepareCommand.String()
 	if s.packaged {
 		help = reinstallHelp
 	}
-	got, err := os.ReadFile(h.underRoot(s.path))
+	got, err := os.ReadFile(h.underRoot(s.Path))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return missing(name, s.path+" is not there", help)
+		return missing(name, s.Path+" is not there", help)
 	case err != nil:
 		return unknown(name, err)
-	case string(got) != s.content:
-		return wrong(name, s.path+" is another than this version ships", fmt.Sprintf("%s; your own changes go into drop-ins", help))
+	case string(got) != s.Content:
+		return wrong(name, s.Path+" is another than this version ships", fmt.Sprintf("%s; your own changes go into drop-ins", help))
 	}
-	return ok(name, s.path+" is as shipped")
+	return ok(name, s.Path+" is as shipped")
 }
 
 // checkOrderPermission checks that this host's agent has a unit for the server, and the permission to start and
@@ -167,7 +167,7 @@ func (h Host) checkOrderPermission(ctx context.Context) []Check {
 	switch {
 	case h.Unit == "":
 		return []Check{missing(name, "agent.unit is not set, so the agent takes no orders",
-			advice.Sudo("suffrage config set --local agent.unit %s", h.serverUnitName()).String())}
+			advice.Sudo("suffrage config set --local agent.unit %s", h.ServerUnitName()).String())}
 	case !h.usesSystemd():
 		return []Check{ok(name, "through the socket "+h.Unit)}
 	case h.K3s != nil:

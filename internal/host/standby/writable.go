@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"suffrage/internal/host/manifest"
+
 	"golang.org/x/sys/unix"
 )
 
@@ -12,16 +14,16 @@ import (
 // are files that the caller will write. It changes nothing.
 func (h Host) CheckWritable(more ...string) error {
 	files, _ := h.planFiles() // Prepare reports files that it cannot read
-	for _, path := range append(more, h.Data, manifestDir) {
-		files = append(files, action{change: change{Kind: wroteFile, Path: path}})
+	for _, path := range append(more, h.Data, manifest.Dir) {
+		files = append(files, manifest.Action{Change: manifest.Change{Kind: manifest.WroteFile, Path: path}})
 	}
 	return h.checkWritable(append(files, h.planK3sDirs()...))
 }
 
 // checkWritable names the first file or directory of these actions that is on a read-only filesystem.
-func (h Host) checkWritable(todo []action) error {
+func (h Host) checkWritable(todo []manifest.Action) error {
 	for _, a := range todo {
-		if a.Kind != wroteFile && a.Kind != madeDirectory {
+		if a.Kind != manifest.WroteFile && a.Kind != manifest.MadeDirectory {
 			continue
 		}
 		if dir := h.findReadOnlyParent(a.Path); dir != "" {

@@ -14,8 +14,8 @@ import (
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/services"
-	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
@@ -42,7 +42,7 @@ type LeaveAction struct {
 type uninstaller struct {
 	leaveState
 	s    settings.Settings
-	h    standby.Host
+	h    leaving.Host
 	list *identity.List // nil: a person writes the fleet's roster, or the list is aside
 	// removed: the other hosts have taken this one out while it was down.
 	removed bool
@@ -54,7 +54,7 @@ type uninstaller struct {
 	// warnings are printed last, because nobody finds them among twenty changes.
 	warnings []string
 	// k3s says what becomes of K3s. It is zero unless K3s runs the fleet's etcd.
-	k3s standby.Departure
+	k3s leaving.Departure
 }
 
 // leaveState is in the journal, because the last steps run when the host list is gone.
@@ -141,10 +141,10 @@ func (l *uninstaller) readHost(ctx context.Context, path string) error {
 		l.s = settings.Default() // leave removes only settings with the usual paths
 		l.s.Path, l.s.Host = path, l.Host
 		l.s.Complete()
-		l.h, l.listIsAside = machine.NewStandby(l.s, nil), true
+		l.h.Host, l.listIsAside = machine.NewStandby(l.s, nil), true
 		return nil
 	}
-	if l.h, err = hostcheck.LoadStandby(path); err != nil {
+	if l.h.Host, err = hostcheck.LoadStandby(path); err != nil {
 		return err
 	}
 	if l.s, err = settings.Load(path); err != nil {
@@ -185,7 +185,7 @@ func (l *uninstaller) listRemaining() (names []string) {
 func (l *uninstaller) planRestores(ctx context.Context) (err error) {
 	defer l.progress.IfSlow("Checking whether this host has a vote")()
 	l.restores, err = l.h.Remove(ctx, true, l.readRole)
-	if errors.Is(err, standby.ErrMember) && l.isLastMember(ctx) {
+	if errors.Is(err, leaving.ErrMember) && l.isLastMember(ctx) {
 		l.h.EndsCluster = true
 		l.restores, err = l.h.Remove(ctx, true, l.readRole)
 	}
@@ -249,7 +249,7 @@ func isOnlyMember(listed []membership.Member, dataDir string) bool {
 // Suffrage, so there it only finds out what becomes of K3s.
 func (l *uninstaller) checkMayLeave(ctx context.Context) (err error) {
 	if l.h.K3s != nil {
-		l.h.K3s.Stays = true
+		l.h.KeepsK3sRole = true
 		l.InOtherCluster = l.InOtherCluster || l.h.IsInOtherCluster() // leave removes what shows that
 		l.k3s, err = l.h.PlanDeparture(ctx)
 		return err

@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/secret"
 	"suffrage/internal/host/services"
 	"suffrage/internal/owner/hostcheck"
@@ -122,7 +123,7 @@ func (m *mover) applySettings(ctx context.Context, v survey, fromText, toText []
 		return err
 	}
 	if from.Distro().Embedded {
-		if err := machine.NewStandby(from, m.roster).ForgetK3s(ctx, v.Store != ""); err != nil {
+		if err := (leaving.Host{Host: machine.NewStandby(from, m.roster)}).ForgetK3s(ctx, v.Store != ""); err != nil {
 			return err
 		}
 	}
@@ -146,7 +147,7 @@ func (m *mover) applySettings(ctx context.Context, v survey, fromText, toText []
 	}
 	h, err := hostcheck.LoadStandby(to.Path)
 	if err == nil && to.Distro().Embedded {
-		h.K3s.Voters, err = m.listOtherServers(), h.DisableMember(ctx)
+		h.K3s.Voters, err = m.listOtherServers(), leaving.Host{Host: h}.DisableMember(ctx)
 	}
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package standby
+package leaving
 
 import (
 	"os"
@@ -8,21 +8,23 @@ import (
 
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/host/guest"
+	"suffrage/internal/host/standby"
+	"suffrage/internal/host/standby/standbytest"
 )
 
 // departures are the ways in which Suffrage gives K3s back.
 var departures = map[string]func(*rig){
 	"leave": func(r *rig) { r.leave() },
 	"purge": func(r *rig) {
-		_, err := r.ReleaseK3s(r.t.Context(), false)
-		r.must(err)
+		_, err := r.ReleaseK3s(r.T.Context(), false)
+		r.Must(err)
 	},
 }
 
 // forEachHost runs a test on each kind of host.
 func forEachHost(t *testing.T, test func(r *rig, installed, present string)) {
-	for installed := range roleUnits {
-		for present := range roleUnits {
+	for installed := range standbytest.RoleUnits {
+		for present := range standbytest.RoleUnits {
 			t.Run(installed+" as "+present, func(t *testing.T) { test(swappedRig(t, installed, present), installed, present) })
 		}
 	}
@@ -41,26 +43,26 @@ func forEachDeparture(t *testing.T, test func(r *rig, installed, present string,
 func TestLaterK3sIsAsWithoutSuffrage(t *testing.T) {
 	forEachDeparture(t, func(r *rig, installed, present string, depart func(*rig)) {
 		depart(r)
-		r.wantBoot(present, "afterwards")
-		_, err := os.Lstat(r.systemd.link(killallUnit))
+		r.WantBoot(present, "afterwards")
+		_, err := os.Lstat(r.Units.Link(standby.KillallUnit))
 		if hasAlias := err == nil; hasAlias != (installed != present) {
-			r.t.Errorf("k3s-killall.sh finds the alias: %t", hasAlias)
+			r.T.Errorf("k3s-killall.sh finds the alias: %t", hasAlias)
 		}
 
-		for _, later := range []string{installed, otherRole(installed)} {
-			r.uninstallK3s()
-			r.installK3s(later)
-			r.wantBoot(later, "with a new "+later)
-			r.runK3s(later)
-			r.wantBoot(later, "with the data of a new "+later)
+		for _, later := range []string{installed, standbytest.OtherRole(installed)} {
+			r.UninstallK3s()
+			r.InstallK3s(later)
+			r.WantBoot(later, "with a new "+later)
+			r.RunK3s(later)
+			r.WantBoot(later, "with the data of a new "+later)
 
-			for _, file := range r.unitLines(roleUnits[later], "EnvironmentFile=-") {
-				if r.exists(file) {
-					r.t.Errorf("the new %s reads %s", later, file)
+			for _, file := range r.UnitLines(standbytest.RoleUnits[later], "EnvironmentFile=-") {
+				if r.Has(file) {
+					r.T.Errorf("the new %s reads %s", later, file)
 				}
 			}
-			if set := r.unitLines(roleUnits[later], "Environment="); len(set) > 0 || guest.HasLeft(r.Root, k3sAgentUnit) {
-				r.t.Errorf("the new %s has settings of the old fleet: %q", later, set)
+			if set := r.UnitLines(standbytest.RoleUnits[later], "Environment="); len(set) > 0 || guest.HasLeft(r.Root, k3sAgentUnit) {
+				r.T.Errorf("the new %s has settings of the old fleet: %q", later, set)
 			}
 		}
 	})
@@ -68,22 +70,22 @@ func TestLaterK3sIsAsWithoutSuffrage(t *testing.T) {
 
 // The owner may uninstall K3s first, and give Suffrage up only when the new K3s does not start.
 func TestReinstalledK3sGetsItsInstalledRole(t *testing.T) {
-	for later := range roleUnits {
+	for later := range standbytest.RoleUnits {
 		t.Run("new "+later, func(t *testing.T) {
 			forEachDeparture(t, func(r *rig, _, _ string, depart func(*rig)) {
-				r.uninstallK3s()
-				r.installK3s(later)
-				if starts, _ := r.start(roleUnits[otherRole(later)]); starts {
-					r.t.Errorf("the %s of the old K3s starts", otherRole(later))
+				r.UninstallK3s()
+				r.InstallK3s(later)
+				if starts, _ := r.Start(standbytest.RoleUnits[standbytest.OtherRole(later)]); starts {
+					r.T.Errorf("the %s of the old K3s starts", standbytest.OtherRole(later))
 				}
-				r.put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
-				r.must(datafence.Set(r.underRoot(r.Datastore))) // Suffrage's agent puts both back
+				r.Put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
+				r.Must(datafence.Set(r.Path(r.Datastore))) // Suffrage's agent puts both back
 
 				depart(r)
-				r.wantBoot(later, "afterwards")
+				r.WantBoot(later, "afterwards")
 				for _, file := range append(r.listLeftovers(), r.K3s.ConfigDir+"/99-suffrage.yaml", datafence.Path(r.Datastore)) {
-					if r.exists(file) {
-						r.t.Errorf("%s is left", file)
+					if r.Has(file) {
+						r.T.Errorf("%s is left", file)
 					}
 				}
 			})
@@ -93,11 +95,11 @@ func TestReinstalledK3sGetsItsInstalledRole(t *testing.T) {
 
 func TestLeaveNeedsNoK3s(t *testing.T) {
 	forEachDeparture(t, func(r *rig, _, _ string, depart func(*rig)) {
-		r.uninstallK3s()
+		r.UninstallK3s()
 		depart(r)
-		for _, line := range r.tree() {
+		for _, line := range r.Tree() {
 			if strings.Contains(line, "systemd/system/") && strings.Contains(line, "k3s") && !strings.Contains(line, ".d ") {
-				r.t.Errorf("left: %s", line)
+				r.T.Errorf("left: %s", line)
 			}
 		}
 	})
@@ -107,39 +109,39 @@ func TestLeaveNeedsNoK3s(t *testing.T) {
 func TestRoleOutlastsPlaybooksAndRestores(t *testing.T) {
 	forEachDeparture(t, func(r *rig, installed, present string, depart func(*rig)) {
 		depart(r)
-		r.installK3s(installed)
-		r.wantBoot(present, "after the installer")
+		r.InstallK3s(installed)
+		r.WantBoot(present, "after the installer")
 
-		r.must(os.Rename(r.underRoot("/etc/rancher/k3s"), r.underRoot("/etc/rancher/old")))
-		r.wantBoot(present, "without settings")
+		r.Must(os.Rename(r.Path("/etc/rancher/k3s"), r.Path("/etc/rancher/old")))
+		r.WantBoot(present, "without settings")
 
-		r.must(os.Rename(r.underRoot("/etc/rancher/old"), r.underRoot("/etc/rancher/k3s")))
-		r.must(os.RemoveAll(r.underRoot(r.K3s.DataDir + "/server/db")))
-		r.wantBoot(present, "without server/db")
+		r.Must(os.Rename(r.Path("/etc/rancher/old"), r.Path("/etc/rancher/k3s")))
+		r.Must(os.RemoveAll(r.Path(r.K3s.DataDir + "/server/db")))
+		r.WantBoot(present, "without server/db")
 	})
 }
 
 // The fence's text and the refused unit's journal each lead to one role.
 func TestOwnerChangesTheRoleByHand(t *testing.T) {
 	for _, tt := range []struct{ installed, source string }{{"server", "fence"}, {"server", "journal"}, {"agent", "journal"}} {
-		r := swappedRig(t, tt.installed, otherRole(tt.installed))
+		r := swappedRig(t, tt.installed, standbytest.OtherRole(tt.installed))
 		r.leave()
-		starts, steps := r.start(roleUnits[tt.installed])
+		starts, steps := r.Start(standbytest.RoleUnits[tt.installed])
 		if starts {
 			t.Fatalf("%+v: it starts beside the other role", tt)
 		}
 		if tt.source == "fence" {
-			text, err := os.ReadFile(r.underRoot(datafence.Path(r.Datastore)))
-			r.must(err)
+			text, err := os.ReadFile(r.Path(datafence.Path(r.Datastore)))
+			r.Must(err)
 			steps = string(text)
 		}
 
-		r.typeCommands(steps)
-		r.wantBoot(tt.installed, steps)
-		if tt.installed == "agent" && r.exists(r.K3s.ConfigDir+"/99-suffrage.yaml") {
+		r.TypeCommands(steps)
+		r.WantBoot(tt.installed, steps)
+		if tt.installed == "agent" && r.Has(r.K3s.ConfigDir+"/99-suffrage.yaml") {
 			t.Error("K3s's agent gets a server's settings")
 		}
-		if starts, _ := r.start(roleUnits[otherRole(tt.installed)]); starts || datafence.IsSet(r.underRoot(r.Datastore)) {
+		if starts, _ := r.Start(standbytest.RoleUnits[standbytest.OtherRole(tt.installed)]); starts || datafence.IsSet(r.Path(r.Datastore)) {
 			t.Errorf("%+v: the old role starts by hand (%t), or the fence is still set", tt, starts)
 		}
 	}
@@ -166,14 +168,14 @@ func TestLeftServerFoundsNoCluster(t *testing.T) {
 	} {
 		r := swappedRig(t, "agent", "server")
 		r.leave()
-		r.must(os.RemoveAll(r.underRoot(r.K3s.ConfigDir)))
-		r.must(os.RemoveAll(r.underRoot(r.Datastore)))
-		r.put(r.k3sConfigFile(), tt.config)
+		r.Must(os.RemoveAll(r.Path(r.K3s.ConfigDir)))
+		r.Must(os.RemoveAll(r.Path(r.Datastore)))
+		r.Put(r.K3sConfigFile(), tt.config)
 		for _, file := range tt.files {
-			r.put(r.Datastore+"/"+file, "")
+			r.Put(r.Datastore+"/"+file, "")
 		}
 
-		starts, journal := r.start(serverUnit, tt.variables...)
+		starts, journal := r.Start(serverUnit, tt.variables...)
 		if starts != tt.starts || !starts && !strings.Contains(journal, "It would start a second cluster") {
 			t.Errorf("%s: it starts: %t\n%s", tt.why, starts, journal)
 		}
@@ -185,50 +187,23 @@ func TestSecondFleetEndsTheLeftovers(t *testing.T) {
 	r := swappedRig(t, "server", "agent")
 	r.leave()
 	r.prepare()
-	r.wantBoot("agent", "in the second fleet")
-	if text, err := os.ReadFile(r.underRoot(r.agentVariablesFile())); err != nil || strings.Contains(string(text), "K3S_CONFIG_FILE") {
+	r.WantBoot("agent", "in the second fleet")
+	if text, err := os.ReadFile(r.Path(r.AgentVariablesFile())); err != nil || strings.Contains(string(text), "K3S_CONFIG_FILE") {
 		t.Errorf("K3s's agent ignores the settings that Suffrage writes: %s, %v", text, err)
 	}
 
-	r.must(os.Remove(r.underRoot(r.Data + "/fence.json")))
-	r.must(datafence.Lift(r.underRoot(r.Datastore)))
-	r.runK3s("server")
-	r.wantBoot("server", "with its vote")
+	r.Must(os.Remove(r.Path(r.Data + "/fence.json")))
+	r.Must(datafence.Lift(r.Path(r.Datastore)))
+	r.RunK3s("server")
+	r.WantBoot("server", "with its vote")
 
 	r.Now = func() time.Time { return time.Now().Add(time.Hour) } // it names the folder that goes aside
 	r.leave()
-	r.wantBoot("server", "after the second leave")
-	for _, file := range append(r.listLeftovers(), dropInPath(k3sAgentUnit, guest.LeftDropIn), byHand.unitDir+"/"+k3sAgentUnit) {
-		if r.exists(file) {
+	r.WantBoot("server", "after the second leave")
+	for _, file := range append(r.listLeftovers(), standby.DropInPath(k3sAgentUnit, guest.LeftDropIn), standby.LocalUnitDir+"/"+k3sAgentUnit) {
+		if r.Has(file) {
 			t.Errorf("%s is left", file)
 		}
-	}
-}
-
-// An upgrade gives the twin of an older release its marker. K3s starts wherever that is interrupted, and keeps running.
-func TestUpgradeAddsTheMarker(t *testing.T) {
-	r := swappedRig(t, "agent", "server")
-	r.put(byHand.unitDir+"/"+serverUnit, twinHeader+"k3s-agent.service.\n[Service]\nExecStart=/usr/local/bin/k3s server\n")
-	r.must(os.Remove(r.underRoot(r.markerFile())))
-	r.systemd.running[serverUnit] = true
-	if checks := r.checkMarker(); len(checks) > 0 {
-		t.Errorf("an older twin lacks %v", checks)
-	}
-
-	todo, err := r.planPrepare(t.Context())
-	r.must(err)
-	for _, a := range todo {
-		r.must(a.apply(t.Context()))
-		r.wantBoot("server", "after "+a.description)
-	}
-	if !r.systemd.running[serverUnit] || !r.systemd.running[killallWatcher] {
-		t.Errorf("these run: %v", r.systemd.running)
-	}
-
-	r.must(os.Remove(r.underRoot(r.markerFile())))
-	r.wantBoot("", "without the marker")
-	if len(r.checkMarker()) == 0 {
-		t.Error("no check names the missing marker")
 	}
 }
 
@@ -237,44 +212,44 @@ func TestPackageReturns(t *testing.T) {
 	forEachHost(t, func(r *rig, _, present string) {
 		departures["purge"](r)
 		r.prepare()
-		r.wantBoot(present, "with the package")
-		if len(r.unitLines(serverUnit, "AssertPathExists=")) == 0 {
-			r.t.Error("K3s's server ignores the fence")
+		r.WantBoot(present, "with the package")
+		if len(r.UnitLines(serverUnit, "AssertPathExists=")) == 0 {
+			r.T.Error("K3s's server ignores the fence")
 		}
 
 		departures["purge"](r)
-		later := otherRole(present)
-		r.uninstallK3s()
-		r.installK3s(later)
-		r.runK3s(later)
-		if _, err := r.Prepare(r.t.Context(), false); err == nil || !strings.Contains(err.Error(), "sudo suffrage leave") {
-			r.t.Errorf("prepare says %v", err)
+		later := standbytest.OtherRole(present)
+		r.UninstallK3s()
+		r.InstallK3s(later)
+		r.RunK3s(later)
+		if _, err := r.Prepare(r.T.Context(), false); err == nil || !strings.Contains(err.Error(), "sudo suffrage leave") {
+			r.T.Errorf("prepare says %v", err)
 		}
 		r.leave()
-		r.wantBoot(later, "after the leave")
+		r.WantBoot(later, "after the leave")
 	})
 }
 
 // Nobody confirms the package's scripts, so they never take a missing disk for a new K3s.
 func TestPackageWhileTheDiskIsNotMounted(t *testing.T) {
 	r := swappedRig(t, "agent", "server")
-	r.must(os.Rename(r.underRoot(r.K3s.DataDir), r.underRoot("/disk")))
-	r.wantBoot("", "without its disk")
+	r.Must(os.Rename(r.Path(r.K3s.DataDir), r.Path("/disk")))
+	r.WantBoot("", "without its disk")
 	if _, err := r.ReleaseK3s(t.Context(), false); err == nil || !strings.Contains(err.Error(), "not mounted") {
 		t.Errorf("a removal says %v", err)
 	}
 	if _, err := r.Prepare(t.Context(), false); err == nil || !strings.Contains(err.Error(), "not mounted") {
 		t.Errorf("an upgrade says %v", err)
 	}
-	r.must(os.Rename(r.underRoot("/disk"), r.underRoot(r.K3s.DataDir)))
-	r.wantBoot("server", "with its disk")
+	r.Must(os.Rename(r.Path("/disk"), r.Path(r.K3s.DataDir)))
+	r.WantBoot("server", "with its disk")
 }
 
 // An upgrade prepares the host unattended, also between the steps of K3s's restore.
 func TestRestoreAndPlaybookAreNoUninstall(t *testing.T) {
 	r := swappedRig(t, "agent", "server")
-	r.must(os.RemoveAll(r.underRoot(r.K3s.ConfigDir)))
-	r.must(os.RemoveAll(r.underRoot(r.K3s.DataDir + "/server/db")))
+	r.Must(os.RemoveAll(r.Path(r.K3s.ConfigDir)))
+	r.Must(os.RemoveAll(r.Path(r.K3s.DataDir + "/server/db")))
 	r.prepare()
-	r.wantBoot("server", "after the upgrade")
+	r.WantBoot("server", "after the upgrade")
 }

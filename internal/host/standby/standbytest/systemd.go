@@ -1,4 +1,4 @@
-package standby
+package standbytest
 
 import (
 	"bufio"
@@ -14,20 +14,20 @@ import (
 	"suffrage/membership/host"
 )
 
-// files is a Systemd that has loaded the units of a root, and knows as much of
+// Systemd is a service manager that has loaded the units of a root, and knows as much of
 // them as is asked here.
-type files struct {
+type Systemd struct {
 	services.Manager
 	root    string
 	loaded  map[string]string
-	running map[string]bool
-	err     error // of everything: there is no systemd
+	Running map[string]bool
+	Err     error // of everything: there is no systemd
 }
 
-var places = []string{dropInDir, byHand.unitDir, packaged.unitDir}
+var places = []string{dropInDir, localUnitDir, packagedUnitDir}
 
-// text is all that the files say of a unit now.
-func (f *files) text(name string) (text, fragment string, dropIns []string) {
+// Text is all that the files say of a unit now.
+func (f *Systemd) Text(name string) (text, fragment string, dropIns []string) {
 	for _, p := range places {
 		if b, err := os.ReadFile(filepath.Join(f.root, p, name)); err == nil {
 			text, fragment = string(b), filepath.Join(p, name)
@@ -43,23 +43,24 @@ func (f *files) text(name string) (text, fragment string, dropIns []string) {
 	return text, fragment, dropIns
 }
 
-func (f *files) File(_ context.Context, u host.Systemd) (out host.UnitFile, err error) {
-	if f.err != nil {
-		return out, f.err
+// File reads a unit from the files.
+func (f *Systemd) File(_ context.Context, u host.Systemd) (out host.UnitFile, err error) {
+	if f.Err != nil {
+		return out, f.Err
 	}
-	text, fragment, dropIns := f.text(u.Name)
+	text, fragment, dropIns := f.Text(u.Name)
 	if to, err := os.Readlink(filepath.Join(f.root, dropInDir, u.Name)); err == nil && to == "/dev/null" {
 		return host.UnitFile{Loaded: "masked"}, nil
 	}
 	if fragment == "" {
 		return host.UnitFile{Loaded: "not-found"}, nil
 	}
-	out = host.UnitFile{Loaded: "loaded", Fragment: fragment, DropIns: dropIns, Enabled: "disabled", Running: f.running[u.Name]}
+	out = host.UnitFile{Loaded: "loaded", Fragment: fragment, DropIns: dropIns, Enabled: "disabled", Running: f.Running[u.Name]}
 	if out.Running {
 		out.Started = time.Unix(int64(len(u.Name)), 0)
 	}
 	out.Stale = f.loaded[u.Name] != text
-	if _, err := os.Lstat(f.link(u.Name)); err == nil {
+	if _, err := os.Lstat(f.Link(u.Name)); err == nil {
 		out.Enabled = "enabled"
 	}
 	honours := 0 // of the two lines that a fence needs
@@ -90,47 +91,51 @@ func (f *files) File(_ context.Context, u host.Systemd) (out host.UnitFile, err 
 	return out, nil
 }
 
-func (f *files) link(name string) string {
+// Link returns the path of the link that enables a unit.
+func (f *Systemd) Link(name string) string {
 	return filepath.Join(f.root, dropInDir, "multi-user.target.wants", name)
 }
 
-func (f *files) Reload(context.Context) error {
-	if f.err != nil {
-		return f.err
+// Reload takes the present files for loaded.
+func (f *Systemd) Reload(context.Context) error {
+	if f.Err != nil {
+		return f.Err
 	}
 	f.loaded = map[string]string{}
 	for _, p := range places {
 		entries, _ := os.ReadDir(filepath.Join(f.root, p))
 		for _, e := range entries {
-			f.loaded[e.Name()], _, _ = f.text(e.Name())
+			f.loaded[e.Name()], _, _ = f.Text(e.Name())
 		}
 	}
 	return nil
 }
 
-func (f *files) Enable(ctx context.Context, name string, on bool) error {
-	_, fragment, _ := f.text(name)
+// Enable makes or removes the link.
+func (f *Systemd) Enable(ctx context.Context, name string, on bool) error {
+	_, fragment, _ := f.Text(name)
 	switch {
-	case f.err != nil:
-		return f.err
+	case f.Err != nil:
+		return f.Err
 	case !on:
-		_ = os.Remove(f.link(name))
-		_ = os.Remove(filepath.Dir(f.link(name)))
+		_ = os.Remove(f.Link(name))
+		_ = os.Remove(filepath.Dir(f.Link(name)))
 		return nil
 	case fragment == "":
 		return errors.New("no such unit " + name)
 	}
-	if err := os.MkdirAll(filepath.Dir(f.link(name)), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(f.Link(name)), 0o755); err != nil {
 		return err
 	}
-	if err := os.Symlink(fragment, f.link(name)); !errors.Is(err, fs.ErrExist) {
+	if err := os.Symlink(fragment, f.Link(name)); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
 	return nil
 }
 
-func (f *files) Do(_ context.Context, j services.Job) error {
+// Do only notes whether the unit runs.
+func (f *Systemd) Do(_ context.Context, j services.Job) error {
 	job, name := j.Parts()
-	f.running[name] = job != host.JobStop
-	return f.err
+	f.Running[name] = job != host.JobStop
+	return f.Err
 }

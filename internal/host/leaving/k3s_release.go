@@ -1,4 +1,4 @@
-package standby
+package leaving
 
 import (
 	"context"
@@ -6,28 +6,29 @@ import (
 	"path"
 	"slices"
 
-	"suffrage/internal/base/advice"
+	"suffrage/internal/host/manifest"
+	"suffrage/internal/host/standby"
 )
 
 // ReleaseK3s gives K3s's units back as a leave does, before Suffrage's package is removed. The fence's drop-ins would
 // outlast K3s's uninstall script, and refuse a later K3s while no program can say why. The host stays in its fleet, and
 // the next Prepare takes the units again.
 func (h Host) ReleaseK3s(ctx context.Context, dry bool) (did []string, err error) {
-	m, err := h.readManifest()
+	m, err := h.Files().Read()
 	if err != nil || m == nil || h.K3s == nil {
 		return nil, err
 	}
-	unlock, err := h.lockManifest()
+	unlock, err := h.Files().Lock()
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
 
-	h = h.keepingK3sRole()
+	h.KeepsK3sRole = true
 	if err := h.checkNeedsNoConfirmation(ctx); err != nil {
 		return nil, err
 	}
-	role, err := h.presentRole(ctx)
+	role, err := h.findRole(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("standby: %w", err)
 	}
@@ -40,18 +41,11 @@ func (h Host) ReleaseK3s(ctx context.Context, dry bool) (did []string, err error
 
 	if !dry {
 		m.K3sReleased = true
-		if err := h.saveManifest(m); err != nil {
+		if err := h.Files().Save(m); err != nil {
 			return nil, err
 		}
 	}
-	return applyActions(ctx, todo, dry)
-}
-
-// keepingK3sRole returns a copy of the host on which K3s stays in its present role.
-func (h Host) keepingK3sRole() Host {
-	k3s := *h.K3s
-	h.K3s, k3s.Stays = &k3s, true
-	return h
+	return manifest.Apply(ctx, todo, dry)
 }
 
 // checkNeedsNoConfirmation refuses what only the owner may decide, because nobody confirms the package's script. The
@@ -73,30 +67,5 @@ func (h Host) checkNeedsNoConfirmation(ctx context.Context) error {
 
 // isK3sDropIn reports whether a file is a drop-in of one of K3s's units.
 func (h Host) isK3sDropIn(file string) bool {
-	return slices.ContainsFunc(h.k3sUnitNames(), func(unit string) bool { return file == dropInPath(unit, path.Base(file)) })
-}
-
-// checkRoleIsUnchanged refuses to take K3s's units again if K3s has got another role since ReleaseK3s. The fence would
-// give it the old one at its next start.
-func (h Host) checkRoleIsUnchanged(ctx context.Context) error {
-	m, err := h.readManifest()
-	wasReleased := m != nil && m.K3sReleased && h.K3s != nil
-	if err != nil || !wasReleased {
-		return err
-	}
-	s, err := h.readK3sState(ctx)
-	if err != nil {
-		return fmt.Errorf("standby: prepare: %w", err)
-	}
-	role, err := h.keepingK3sRole().presentRole(ctx)
-	if err != nil {
-		return fmt.Errorf("standby: prepare: %w", err)
-	}
-
-	isServer, wasServer := role.unit == h.serverUnitName(), s.Fence == ""
-	if isServer == wasServer && !h.IsInOtherCluster() {
-		return nil
-	}
-	return advice.Errorf("nothing was changed: K3s on %s has got another role or cluster while Suffrage was not installed\n  → %s",
-		h.Entry.Name, h.adviseLeaving())
+	return slices.ContainsFunc(h.K3sUnitNames(), func(unit string) bool { return file == standby.DropInPath(unit, path.Base(file)) })
 }

@@ -1,0 +1,185 @@
+package leaving
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"suffrage/internal/base/advice"
+	"suffrage/internal/base/datafence"
+	"suffrage/internal/host/guest"
+	"suffrage/internal/host/manifest"
+	"suffrage/internal/host/standby"
+	"suffrage/internal/rules/additions"
+	"suffrage/membership/host"
+)
+
+// A host leaves in its present role. What K3s needs of Suffrage's files for that role stays, until K3s is uninstalled.
+
+// planK3sHandover plans what K3s's units need without Suffrage's drop-ins. The actions in before have to precede the
+// removal of those, and the ones in after have to follow systemd's reload. hasEtcd says that K3s keeps its embedded etcd.
+func (h Host) planK3sHandover(ctx context.Context, m *manifest.Manifest, r standby.K3sRole, hasEtcd bool) (before, after []manifest.Action, err error) {
+	if h.K3s == nil {
+		return nil, nil, nil
+	}
+	units, after, err := h.planLeftovers(ctx, m, r, hasEtcd)
+	if err != nil {
+		return nil, nil, err
+	}
+	settings, err := h.planAgentHandover(ctx, r)
+	return slices.Concat(units, h.planAdditionsHandover(r), settings), after, err
+}
+
+// planK3sDataHandover plans what becomes of the carried settings and of a former server's data directory.
+func (h Host) planK3sDataHandover(r standby.K3sRole) []manifest.Action {
+	if h.K3s == nil {
+		return nil
+	}
+	return slices.Concat(h.planCarriedHandover(r), h.noteServerSecrets(r), h.planDataFenceHandover(r))
+}
+
+// planAgentHandover plans a lasting settings file for K3s's agent, for when Suffrage stops writing one. The
+// agent needs it if its settings come from the server's unit, or if K3s's files have keys that only a server
+// knows.
+func (h Host) planAgentHandover(ctx context.Context, r standby.K3sRole) ([]manifest.Action, error) {
+	unit := h.K3s.AgentUnit
+	file, dropIn := filepath.Join(filepath.Dir(h.K3s.ConfigDir), "agent.yaml"), standby.DropInPath(unit, guest.LeftDropIn)
+	if r.IsNew || r.Unit != unit {
+		return slices.Concat(h.Files().PlanDelete(dropIn), h.Files().PlanDelete(h.AgentVariablesFile())), nil
+	}
+	if !h.exists(standby.DropInPath(unit, standby.FenceDropIn)) {
+		return nil, nil // an interrupted run has done this
+	}
+
+	own, ownErr := host.ServersOwn(h.underRoot(h.K3s.ConfigDir))
+	k, err := h.Guest(ctx)
+	if err := cmp.Or(ownErr, err); err != nil {
+		return nil, err
+	}
+	needsFile := len(own) > 0 || r.Moved || guest.HasLeft(h.Root, unit)
+	switch ownFile, added := k.FindAgentsOwnFile(ctx); {
+	case len(added) > 0:
+		return []manifest.Action{manifest.Note("leave " + ownFile + " as it is; before K3s's agent restarts, set there: " + strings.Join(added, ", "))}, nil
+	case ownFile != "", !needsFile:
+		return nil, nil
+	}
+
+	text, err := k.RenderAgentFile(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if was, err := manifest.ReadFileState(h.underRoot(file)); err != nil || was != nil && !bytes.HasPrefix(was.Content, []byte(leftHeader)) {
+		return nil, fmt.Errorf("K3s's agent needs settings of its own in %s, and that name is taken: move the file away", file)
+	}
+
+	// The drop-in outlasts K3s's uninstall script, so it only names a file that does not.
+	return slices.Concat(
+		h.Files().PlanWriteWithMode(file, leftHeader+string(text), 0o600),
+		h.Files().PlanWrite(h.AgentVariablesFile(), leftHeader+"K3S_CONFIG_FILE="+file+"\n"),
+		h.Files().PlanWrite(dropIn, leftHeader+"[Service]\nEnvironmentFile=-"+h.AgentVariablesFile()+"\n"),
+		[]manifest.Action{manifest.Note(fmt.Sprintf("leave %s: %s reads it in place of %s from now on", file, unit, h.K3sConfigFile()))},
+	), nil
+}
+
+// leftHeader begins the files that stay.
+const leftHeader = "# Written when this host left Suffrage's fleet. K3s's agent needs it. You may change it.\n"
+
+// noteServerSecrets warns of what a K3s agent still has from its time as a server.
+func (h Host) noteServerSecrets(r standby.K3sRole) []manifest.Action {
+	dir := filepath.Join(h.K3s.DataDir, "server")
+	if _, err := os.Stat(h.underRoot(filepath.Join(dir, "tls"))); err != nil || r.Other != h.ServerUnitName() {
+		return nil
+	}
+	return []manifest.Action{manifest.Note(fmt.Sprintf("leave %s, which has the cluster's CA keys, its token and old datastores: "+
+		"K3s's agent needs at most the token, so delete tls, cred and db/etcd.* there", dir))}
+}
+
+// planDataFenceHandover leaves the fence in K3s's data directory, with today's steps for lifting it. A new K3s server
+// loses it, because the owner has confirmed that role.
+func (h Host) planDataFenceHandover(r standby.K3sRole) []manifest.Action {
+	dir, fence := h.underRoot(h.Datastore), datafence.Path(h.Datastore)
+	switch {
+	case !datafence.IsSet(dir):
+		return nil
+	case r.IsNew:
+		return []manifest.Action{{Description: "remove " + fence, Apply: func(context.Context) error { return datafence.Lift(dir) }}}
+	}
+	say := "leave " + fence + ", which keeps K3s's server from founding a second cluster: its text says when to delete it"
+	steps := datafence.RenderText(h.ServerUnitName(), h.K3s.AgentUnit, fence, h.MarkerFile())
+	return []manifest.Action{{Description: say, Apply: func(context.Context) error { return datafence.Reword(dir, steps) }}}
+}
+
+// planCarriedHandover leaves the carried settings to a server. Any other host loses them, because they have
+// secrets, and K3s's agent does not start with them.
+func (h Host) planCarriedHandover(r standby.K3sRole) []manifest.Action {
+	k := &host.K3s{Config: h.underRoot(h.K3s.ConfigDir), DataDir: h.underRoot(h.K3s.DataDir)}
+	switch paths := h.StripRoot(strings.Join(k.CarriedPaths(), " and ")); {
+	case paths == "":
+		return nil
+	case r.Unit == h.ServerUnitName() && !r.IsNew:
+		return []manifest.Action{manifest.Note("leave " + paths + ": K3s's server needs them, and they override " + h.K3sConfigFile())}
+	default:
+		return []manifest.Action{{Description: "remove " + paths + ", and the carried manifests", Apply: func(context.Context) error { return k.RemoveCarried() }}}
+	}
+}
+
+// planK3sCleanup plans to remove what Suffrage's agent wrote in K3s's folders. A server that got its vote from
+// Suffrage keeps that, because it needs those settings.
+func (h Host) planK3sCleanup(ctx context.Context, r standby.K3sRole) (out []manifest.Action) {
+	var files []string
+	if r.Moved && r.Unit == h.ServerUnitName() {
+		out = append(out, manifest.Note("leave "+filepath.Join(h.K3s.ConfigDir, "99-suffrage*.yaml")+": K3s's server needs them"))
+	} else {
+		ours, _ := filepath.Glob(h.underRoot(filepath.Join(h.K3s.ConfigDir, "99-suffrage*.yaml")))
+		files = append(ours, h.underRoot(filepath.Join(h.K3s.DataDir, "suffrage")))
+	}
+	if kept := h.findAgentsServer(ctx, r); kept != "" {
+		files = slices.DeleteFunc(files, func(file string) bool { return file == h.underRoot(kept) })
+		out = append(out, manifest.Note("leave "+kept+": it names a server for K3s's agent; delete it once "+h.K3sConfigFile()+" names a running server"))
+	}
+	for _, file := range files {
+		if _, err := os.Lstat(file); err == nil {
+			out = append(out, manifest.Action{Description: "remove " + h.StripRoot(file), Apply: func(context.Context) error { return os.RemoveAll(file) }})
+		}
+	}
+	return out
+}
+
+// findAgentsServer returns Suffrage's drop-in if that points K3s's agent to a different server than the owner's settings.
+// The owner's server may have lost its vote, and K3s forgets all others when that setting changes. An agent that reads
+// agent.yaml needs the drop-in when the host joins again.
+func (h Host) findAgentsServer(ctx context.Context, r standby.K3sRole) (file string) {
+	if r.IsNew || r.Unit == "" || r.Unit != h.K3s.AgentUnit {
+		return ""
+	}
+	if u, err := h.ReadK3sUnit(ctx, host.Systemd{Name: r.Unit, Data: h.Data, Behind: true}); err == nil { // K3s may be uninstalled
+		file, _ = u.OwnOverride(h.K3s.ConfigDir, "server") // K3s does not start with unreadable settings either
+	}
+	return file
+}
+
+// noteStepDown says how the owner ends a step down, because no controller will.
+func (h Host) noteStepDown() []manifest.Action {
+	if !host.SteppedDown(h.underRoot(h.K3s.ConfigDir)) {
+		return nil
+	}
+	return []manifest.Action{manifest.Note(fmt.Sprintf("leave K3s etcd-only. For a full server, delete %s if it is still there, and run: %s; if the Node is cordoned, run: %s",
+		filepath.Join(h.K3s.ConfigDir, "99-suffrage-grade.yaml"), advice.Sudo("systemctl restart %s", h.ServerUnitName()), advice.Run("kubectl uncordon %s", h.Entry.Name)))}
+}
+
+// planAdditionsHandover plans to leave K3s only the additions that it needs in its present role.
+func (h Host) planAdditionsHandover(r standby.K3sRole) []manifest.Action {
+	hasSpareCopy := h.exists(path.Join(h.K3s.DataDir, additions.SpareCopy))
+	if !h.exists(h.AdditionsFolder()) && !hasSpareCopy {
+		return nil
+	}
+	return []manifest.Action{h.GuestAction("remove "+h.AdditionsFolder(), func(k guest.K3s, ctx context.Context) error {
+		return k.Release(ctx, r.Unit == h.ServerUnitName() && !r.IsNew, r.Moved)
+	})}
+}

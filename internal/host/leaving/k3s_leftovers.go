@@ -1,0 +1,179 @@
+package leaving
+
+import (
+	"context"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"suffrage/internal/base/datafence"
+	"suffrage/internal/host/manifest"
+	"suffrage/internal/host/services"
+	"suffrage/internal/host/standby"
+	"suffrage/membership/host"
+)
+
+// The leftovers are the files of K3s's units that outlast Suffrage. They have effect only with standby's marker.
+//
+// The manifest does not decide what stays. An earlier fleet may have left these files, and they outlast the manifest.
+
+// listLeftovers returns the files of K3s's units that may outlast Suffrage, whether they exist or not. The marker comes
+// first, because the others have no effect without it.
+func (h Host) listLeftovers() []string {
+	if h.K3s == nil {
+		return nil
+	}
+	files := []string{h.MarkerFile(), path.Join(standby.LocalUnitDir, standby.KillallUnit), path.Join(standby.LocalUnitDir, standby.KillallWatcher)}
+	for _, unit := range h.K3sUnitNames() {
+		files = append(files, standby.DropInPath(unit, standby.KillallDropIn), standby.DropInPath(unit, standby.RoleDropIn))
+		if h.ReadTwin(unit) != "" {
+			files = append(files, path.Join(standby.LocalUnitDir, unit))
+		}
+	}
+	return files
+}
+
+// listStayingFiles returns the leftovers that K3s needs in its role, in the order in which to write them.
+// hasEtcd says that K3s's server keeps its embedded etcd.
+func (h Host) listStayingFiles(ctx context.Context, r standby.K3sRole, hasEtcd bool) ([]standby.ShippedFile, error) {
+	needsGuard := r.IsTwin || r.Moved && hasEtcd
+	if !needsGuard || !h.IsInstalled(r.Other) {
+		return nil, nil
+	}
+	files := []standby.ShippedFile{{Path: h.MarkerFile(), Content: standby.MarkerText}, h.renderOtherRoleGuard(r)}
+	if !r.IsTwin {
+		return files, nil
+	}
+
+	twin := standby.ShippedFile{Path: path.Join(standby.LocalUnitDir, r.Unit), Content: h.ReadTwin(r.Unit)}
+	if current := h.K3sTwin(); current.Unit == r.Unit && !strings.Contains(twin.Content, standby.MarkerName) {
+		twin = current // an older release wrote it
+	}
+	files = slices.Concat(files, h.KillallFiles(), []standby.ShippedFile{twin})
+	if r.Unit != h.ServerUnitName() || !hasEtcd {
+		return files, nil
+	}
+
+	guard, err := h.renderFoundingGuard(ctx)
+	return append(files, guard), err
+}
+
+// renderOtherRoleGuard returns the drop-in that keeps K3s from starting in the role that it does not have.
+func (h Host) renderOtherRoleGuard(r standby.K3sRole) standby.ShippedFile {
+	// K3s's agent does not start with a server's settings.
+	first := "first remove the etcd member of this host while the others keep a quorum, and give the agent a present server"
+	files := h.MarkerFile() + " " + filepath.Join(h.K3s.ConfigDir, "*suffrage*.yaml")
+	if r.Other == h.ServerUnitName() {
+		first = "first set server: and token: in " + h.K3sConfigFile() + ", so that K3s joins the cluster"
+		files = h.MarkerFile() + " " + datafence.Path(h.Datastore)
+	}
+	fill := strings.NewReplacer(standby.UsualK3sDataDir, h.K3s.DataDir, "@PRESENT@", r.Unit, "@FIRST@", first, "@FILES@", files)
+	return standby.ShippedFile{Path: standby.DropInPath(r.Other, standby.RoleDropIn), Content: fill.Replace(standby.ReadEmbedded("k3s/left-other.conf"))}
+}
+
+// renderFoundingGuard returns the drop-in that does the work of BeforeStart without Suffrage's program.
+func (h Host) renderFoundingGuard(ctx context.Context) (standby.ShippedFile, error) {
+	s, err := h.K3sServerSettings(ctx)
+	if err != nil {
+		return standby.ShippedFile{}, err
+	}
+	token := "$$K3S_TOKEN$$K3S_TOKEN_FILE"
+	if s.Last("token").From == host.CommandLine || s.Last("token-file").From == host.CommandLine {
+		token = "on the command line"
+	}
+	fill := strings.NewReplacer(standby.UsualK3sDataDir, h.K3s.DataDir, "@CONFIG@", h.K3sConfigFile(), "@TOKEN@", token)
+	return standby.ShippedFile{Path: standby.DropInPath(h.ServerUnitName(), standby.RoleDropIn), Content: fill.Replace(standby.ReadEmbedded("k3s/left-server.conf"))}, nil
+}
+
+// planLeftovers plans to write the files that stay, and to remove the other leftovers. The actions in before have to
+// precede the removal of the fence's drop-ins, and those in after have to follow systemd's reload.
+func (h Host) planLeftovers(ctx context.Context, m *manifest.Manifest, r standby.K3sRole, hasEtcd bool) (before, after []manifest.Action, err error) {
+	staying, err := h.listStayingFiles(ctx, r, hasEtcd)
+	if err != nil {
+		return nil, nil, err
+	}
+	stays := map[string]bool{}
+	for _, f := range staying {
+		before, stays[f.Path] = append(before, h.Files().PlanWrite(f.Path, f.Content)...), true
+	}
+	if r.IsTwin {
+		before = append(before, manifest.Note("leave "+path.Join(standby.LocalUnitDir, r.Unit)+", which runs K3s here"))
+	}
+	if stays[h.MarkerFile()] {
+		before = append(before, manifest.Note("leave "+h.MarkerFile()+", which keeps K3s in its role until you uninstall K3s"))
+	} else {
+		before = append(before, h.Files().PlanDelete(h.MarkerFile())...)
+	}
+
+	for _, unit := range h.K3sUnitNames() {
+		goesOn := unit == r.Unit && (r.IsTwin || h.IsInstalled(unit))
+		if !goesOn {
+			before = append(before, h.planDisableRole(ctx, m, unit)...)
+		}
+	}
+
+	// Disabling K3s's unit removes the alias too, so this comes later.
+	if stays[path.Join(standby.LocalUnitDir, standby.KillallUnit)] {
+		after = append([]manifest.Action{h.PlanEnable(standby.KillallUnit)}, h.PlanStartWatcher(ctx)...)
+	} else {
+		before = append(before, h.planEndKillall()...)
+	}
+
+	for _, file := range h.listLeftovers() {
+		switch {
+		case stays[file], file == h.MarkerFile():
+		case h.isEdited(m, file):
+			before = append(before, manifest.Note("leave "+file+", which was changed since"))
+		default:
+			before = append(before, h.Files().PlanDelete(file)...)
+		}
+	}
+	return before, after, nil
+}
+
+// planDisableRole plans to disable a unit of K3s that must not start at a boot.
+func (h Host) planDisableRole(ctx context.Context, m *manifest.Manifest, unit string) []manifest.Action {
+	if f, err := h.Systemd.File(ctx, host.Systemd{Name: unit, Data: h.Data}); err == nil && f.Enabled != "enabled" {
+		return nil // the action reports an error
+	}
+	if m.HasChange(manifest.EnabledUnit, unit) {
+		return []manifest.Action{h.planDisable(unit, "")}
+	}
+	return []manifest.Action{h.planDisable(unit, ", though it was enabled before: without the fence a boot would start K3s in both roles")}
+}
+
+// isEdited reports whether the owner has changed a file since Prepare wrote it.
+func (h Host) isEdited(m *manifest.Manifest, file string) bool {
+	i := m.FindChange(manifest.WroteFile, file)
+	text, err := manifest.ReadSmallFile(h.underRoot(file))
+	return i >= 0 && err == nil && m.Changes[i].IsEditedSince(text)
+}
+
+// isLeftover reports whether planLeftovers deals with a change, so that the manifest must not undo it.
+func (h Host) isLeftover(c manifest.Change) bool {
+	if h.K3s == nil {
+		return false
+	}
+	if c.Kind == manifest.EnabledUnit {
+		return c.Path == standby.KillallUnit || slices.Contains(h.K3sUnitNames(), c.Path)
+	}
+	wasTwin := c.Was != nil && standby.IsTwinText(c.Was.Content)
+	return c.Kind == manifest.WroteFile && (wasTwin || slices.Contains(h.listLeftovers(), c.Path))
+}
+
+// planEndKillall plans to stop killallWatcher, and to remove the alias.
+func (h Host) planEndKillall() []manifest.Action {
+	if !h.exists(path.Join(standby.LocalUnitDir, standby.KillallUnit)) {
+		return nil
+	}
+	units, disable := services.Units{Manager: h.Systemd}, h.planDisable(standby.KillallUnit, "")
+	return []manifest.Action{{Description: disable.Description, Apply: func(ctx context.Context) error {
+		if units.IsActive(ctx, standby.KillallWatcher) {
+			if err := units.Do(ctx, host.JobStop, services.Watcher(standby.KillallWatcher)); err != nil {
+				return err
+			}
+		}
+		return disable.Apply(ctx)
+	}}}
+}

@@ -1,0 +1,85 @@
+package standby
+
+import (
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"suffrage/internal/host/guest"
+	"suffrage/internal/host/manifest"
+)
+
+// K3s's uninstall script knows nothing of the units and drop-ins that Suffrage leaves, but it empties K3s's data
+// directory. So each of them depends on a file there, and has no effect on a later K3s. The marker is neither in
+// server/db, which a restore deletes, nor in /etc/rancher/k3s, which playbooks empty.
+
+const (
+	// MarkerName is the marker's name in K3s's data directory.
+	MarkerName = "suffrage-role"
+	MarkerText = "Suffrage's units and drop-ins for K3s have effect only while this file exists.\n" +
+		"K3s's uninstall script deletes it. Do not delete it unless K3s's journal says so.\n"
+
+	// agentVariablesName is the file in K3s's data directory that names the settings of K3s's agent after a leave.
+	agentVariablesName = "suffrage-agent.env"
+
+	// RoleDropIn guards a unit of K3s after a leave.
+	RoleDropIn = "suffrage-role.conf"
+)
+
+func (h Host) MarkerFile() string { return filepath.Join(h.K3s.DataDir, MarkerName) }
+
+func (h Host) AgentVariablesFile() string { return filepath.Join(h.K3s.DataDir, agentVariablesName) }
+
+// K3sUnitNames returns the units of K3s's roles.
+func (h Host) K3sUnitNames() []string {
+	return slices.DeleteFunc([]string{h.ServerUnitName(), h.K3s.AgentUnit}, func(unit string) bool { return unit == "" })
+}
+
+func DropInPath(unit, name string) string { return path.Join(dropInDir, unit+".d", name) }
+
+// insertMarker adds the marker to the actions that write Prepare's files. It precedes the twin, which needs it. It
+// follows the fence's drop-ins and the end of an earlier leave's guards, because it gives all leftovers their effect again.
+func (h Host) insertMarker(files []manifest.Action) []manifest.Action {
+	marker, twin := h.planEndLeftGuards(), h.K3sTwin()
+	if twin.Unit == "" {
+		return append(files, marker...)
+	}
+	marker = append(marker, h.Files().PlanWrite(h.MarkerFile(), MarkerText)...)
+
+	at := slices.IndexFunc(files, func(a manifest.Action) bool { return a.Path == twin.Path })
+	if at < 0 {
+		at = len(files)
+	}
+	return slices.Insert(files, at, marker...)
+}
+
+// lacksMarker reports whether a unit is a twin that would not start. Those of older releases need no marker.
+func (h Host) lacksMarker(unit string) bool {
+	return strings.Contains(h.ReadTwin(unit), MarkerName) && !h.exists(h.MarkerFile())
+}
+
+// checkMarker names a twin that would not start.
+func (h Host) checkMarker() []Check {
+	twin := h.K3sTwin().Unit
+	if !h.lacksMarker(twin) {
+		return nil
+	}
+	return []Check{missing("k3s", twin+" does not start without "+h.MarkerFile(), prepareCommand.String())}
+}
+
+// planEndLeftGuards plans to end what an earlier leave has written. The actions must follow the fence's drop-ins, which
+// decide K3s's role from then on.
+func (h Host) planEndLeftGuards() (out []manifest.Action) {
+	if h.K3s == nil || h.InContainer() {
+		return nil
+	}
+	for _, unit := range h.K3sUnitNames() {
+		out = append(out, h.Files().PlanDelete(DropInPath(unit, RoleDropIn))...)
+	}
+	// The file itself stays, because it shows that the agent's settings come from the server's.
+	if guest.HasLeft(h.Root, h.K3s.AgentUnit) && h.exists(h.AgentVariablesFile()) {
+		out = append(out, h.Files().PlanWrite(h.AgentVariablesFile(), "# This host is in a fleet, so Suffrage writes the agent's settings.\n")...)
+	}
+	return out
+}
