@@ -56,6 +56,9 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 			if p.Code == unitConditionCode && !h.Mark.IsEligible() { // its role does not change
 				continue
 			}
+			if p.Code == k3sOffCode && a.needsNoStart(h, d) {
+				continue
+			}
 			all = append(all, HostProblem{Host: name, Code: p.Code, Degrades: p.FailsStart, Text: p.Text, Next: p.Next})
 			failsStart = failsStart || p.FailsStart
 		}
@@ -81,6 +84,14 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 // isBeingChanged reports whether the owner or the controller is at work on a host.
 func (a *assessment) isBeingChanged(host string, d Decision) bool {
 	return a.in.isInMaintenance(host) || a.in.Open != nil && slices.Contains(a.in.Open.About(), host) || d.MayAct() && d.takesOut(host)
+}
+
+// needsNoStart reports whether it would be wrong to advise a start of a host's K3s. A server without a member would run
+// the old cluster.
+func (a *assessment) needsNoStart(h *Host, d Decision) bool {
+	isRemoved := a.in.View.whyUnusable() == "" && a.in.View.isServerWithoutMember(h)
+	hasStarted := h.server() != nil && h.server().Running // the problem is some seconds older
+	return isRemoved || hasStarted || a.isBeingChanged(h.Name, d)
 }
 
 // lacksNode reports whether a voter runs a kubelet, but has no Node. If no host has one, the Nodes were not read.

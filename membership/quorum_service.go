@@ -349,16 +349,24 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 	return look
 }
 
-// lookAtSilentAdvice is the first step on the hosts of the silent voters.
+// lookAtSilentAdvice is the first step on the hosts of the silent voters. Where K3s is only off, that is its start.
 func (in Inputs) lookAtSilentAdvice(s *Service) advice.Text {
-	where := joinNames(each(s.Silent, func(x Silence) string { return x.Voter }))
-	if len(s.Silent) == 0 {
-		where = "each host that votes"
+	starts, others := in.adviseStarts(each(s.Silent, func(x Silence) string { return x.Voter }))
+	if len(s.Silent) == 0 { // nobody can say who votes
+		starts, others = in.adviseServerStarts(), []string{"each host that votes"}
 	}
 	if !in.Policy.Distro().MovesVotes {
-		return advice.From("start etcd on " + where)
+		return advice.From("start etcd on " + joinNames(others))
 	}
-	return advice.From(advice.Run("systemctl status %s", in.Policy.etcdUnit()).On(where))
+
+	look := advice.From(advice.Run("systemctl status %s", in.Policy.etcdUnit()).On(joinNames(others)))
+	switch {
+	case starts == nil:
+		return look
+	case len(others) == 0:
+		return starts
+	}
+	return advice.Textf("%s; %s", starts, look)
 }
 
 // reachesQuorumOfHosts reports whether this host's network carries answers from a majority of the voters. A refused

@@ -98,6 +98,9 @@ func (r Refusal) lastingAdvice(in Inputs) advice.Text {
 		}
 		next := advice.Textf("bring the voters back; if most are gone for good: %s (docs/5-trouble/recovery.md)",
 			advice.Sudo("suffrage cluster reset"))
+		if starts := in.adviseServerStarts(); starts != nil {
+			next = advice.Textf("%s; %s", starts, next)
+		}
 		if full := in.View.StoppedByQuota(); len(full) > 0 {
 			next = advice.Textf("%s; also, bring back any voter that is off (docs/5-trouble/recovery.md)", fullServersAdvice(full))
 		}

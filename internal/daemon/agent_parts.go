@@ -146,7 +146,8 @@ func (w *agentWiring) wireK3sChecks(here standby.Host) []agent.K3sCheck {
 	stranded := &strandedWatcher{host: s.Host, agent: localK3sAgent{s}, log: w.log}
 	w.addTask(added.Run)
 	w.addTask(stranded.Run)
-	return append(newCrashChecks(s), added.Problems, stranded.Problems, hostcheck.UnitConditions{Host: here}.Problems)
+	off := &offWatcher{units: here}
+	return append(newCrashChecks(s), off.Problems, added.Problems, stranded.Problems, hostcheck.UnitConditions{Host: here}.Problems)
 }
 
 func (w *agentWiring) wireMaintenance() agent.MaintenanceOptions {

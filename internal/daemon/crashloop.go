@@ -1,9 +1,13 @@
 package daemon
 
 import (
+	"context"
+
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/journal"
+	"suffrage/internal/host/standby"
+	"suffrage/internal/owner/machine"
 	"suffrage/internal/service/agent"
 	"suffrage/internal/service/crashloop"
 	"suffrage/internal/service/incidentlog"
@@ -40,11 +44,23 @@ func newCrashWatchers(s settings.Settings) (watchers []*crashloop.Watcher) {
 		}
 
 		unit := host.Systemd{Name: name}
-		w := &crashloop.Watcher{Unit: unit, Journal: journal.Read, Host: s.Host, Name: name, ConfigDir: s.K3s.ConfigDir}
+		w := &crashloop.Watcher{Unit: waitingUnit{unit, machine.NewStandby(s, nil)}, Journal: journal.Read, Host: s.Host, Name: name, ConfigDir: s.K3s.ConfigDir}
 		if container.Inside() {
 			w.Unit, w.Journal = container.Here.Unit(unit), nil
 		}
 		watchers = append(watchers, w)
 	}
 	return watchers
+}
+
+// waitingUnit is a unit of K3s whose retries do not count while it only waits for K3s's data.
+type waitingUnit struct {
+	host.Systemd
+	here standby.Host
+}
+
+// Restarts reports a waiting unit as stopped.
+func (u waitingUnit) Restarts(ctx context.Context) (count int, active bool, err error) {
+	count, active, err = u.Systemd.Restarts(ctx)
+	return count, active && !u.here.WaitsForMarker(u.Name), err
 }

@@ -30,9 +30,11 @@ func (l State) hasBrokenK3s() bool {
 	return slices.ContainsFunc(l.Decision.K3sProblems, func(p membership.HostProblem) bool { return p.Degrades })
 }
 
-// protectOtherCluster drops the advice to move a datastore aside while the owner has to choose between two clusters.
+// protectOtherCluster drops the advice to move a datastore aside, or to start one, while the owner has to choose between two clusters.
 func (l *State) protectOtherCluster() {
 	if l.OtherCluster != nil { // the controller's round shares the list
-		l.Decision.K3sProblems = slices.DeleteFunc(slices.Clone(l.Decision.K3sProblems), membership.HostProblem.DiscardsData)
+		l.Decision.K3sProblems = slices.DeleteFunc(slices.Clone(l.Decision.K3sProblems), func(p membership.HostProblem) bool {
+			return p.DiscardsData() || p.Code == distro.K3sOff
+		})
 	}
 }

@@ -264,7 +264,7 @@ func TestEveryFileIsShipped(t *testing.T) {
 	for _, s := range r.shippedFiles() {
 		laid[s.Content] = true
 	}
-	laid[r.renderMarkerCondition()] = true
+	laid[ReadEmbedded("k3s/twin.conf")] = strings.Contains(r.K3sTwin().Content, MarkerName)
 	// A leave fills these in. TestRoleOutlastsPlaybooksAndRestores and TestLeftServerFoundsNoCluster run them.
 	laid[ReadEmbedded("k3s/left-other.conf")], laid[ReadEmbedded("k3s/left-server.conf")] = true, true
 	files := 0

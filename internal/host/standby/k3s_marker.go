@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"context"
 	"path"
 	"path/filepath"
 	"slices"
@@ -8,6 +9,9 @@ import (
 
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/manifest"
+	"suffrage/internal/host/services"
+	"suffrage/internal/host/stop"
+	"suffrage/membership/host"
 )
 
 // K3s's uninstall script knows nothing of the units and drop-ins that Suffrage leaves, but it empties K3s's data
@@ -40,18 +44,45 @@ func DropInPath(unit, name string) string { return path.Join(dropInDir, unit+".d
 
 // insertMarker adds the marker to the actions that write Prepare's files. It precedes the twin, which needs it. It
 // follows the fence's drop-ins and the end of an earlier leave's guards, because it gives all leftovers their effect again.
-func (h Host) insertMarker(files []manifest.Action) []manifest.Action {
+// fences says that Prepare fences the host.
+func (h Host) insertMarker(ctx context.Context, files []manifest.Action, fences bool) []manifest.Action {
 	marker, twin := h.planEndLeftGuards(), h.K3sTwin()
 	if twin.Unit == "" {
 		return append(files, marker...)
 	}
-	marker = append(marker, h.Files().PlanWrite(h.MarkerFile(), MarkerText)...)
+	present := h.presentUnit()
+	if fences {
+		present = h.K3s.AgentUnit
+	}
+	marker = append(marker, h.planMarker(ctx, present)...)
 
 	at := slices.IndexFunc(files, func(a manifest.Action) bool { return a.Path == twin.Path })
 	if at < 0 {
 		at = len(files)
 	}
 	return slices.Insert(files, at, marker...)
+}
+
+// planMarker plans to write the marker, unless it exists. present is the unit of K3s's role. The other one may be waiting
+// for the marker, so it is stopped first.
+func (h Host) planMarker(ctx context.Context, present string) (out []manifest.Action) {
+	write := h.Files().PlanWrite(h.MarkerFile(), MarkerText)
+	for _, unit := range h.K3sUnitNames() {
+		if len(write) > 0 && unit != present {
+			out = append(out, h.PlanEndWaiting(ctx, unit)...)
+		}
+	}
+	return append(out, write...)
+}
+
+// PlanEndWaiting plans to stop a unit that systemd is about to start. It leaves one alone that has a process.
+func (h Host) PlanEndWaiting(ctx context.Context, unit string) []manifest.Action {
+	if !h.IsWaiting(ctx, unit) {
+		return nil
+	}
+	return []manifest.Action{{Description: "stop " + unit + ", which waits for its next start", Apply: func(ctx context.Context) error {
+		return services.Units{Manager: h.Systemd}.Do(ctx, host.JobStop, services.Server(unit, stop.Confirmed()))
+	}}}
 }
 
 // lacksMarker reports whether a unit is a twin that would not start. Those of older releases need no marker.

@@ -3,6 +3,8 @@ package standby
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
 	"net"
 	"net/url"
 	"path/filepath"
@@ -47,11 +49,24 @@ func (h Host) FindClusterServer(ctx context.Context) (found ClusterServer) {
 	return found
 }
 
-// IsInOtherCluster reports whether K3s's server on this host has other CAs than the fleet's cluster.
+// IsInOtherCluster reports whether K3s on this host has other CAs than the fleet's cluster.
 func (h Host) IsInOtherCluster() bool {
 	fleetCA, _ := h.readFleetCluster()
 	own, err := manifest.ReadSmallFile(h.underRoot(filepath.Join(h.K3s.DataDir, "server", "tls", "server-ca.crt")))
-	return err == nil && guest.IsOtherCluster(fleetCA, own)
+	if errors.Is(err, fs.ErrNotExist) {
+		own, err = manifest.ReadSmallFile(h.underRoot(filepath.Join(h.K3s.DataDir, "agent", "server-ca.crt")))
+	}
+	return err == nil && len(own) > 0 && guest.IsOtherCluster(fleetCA, own)
+}
+
+// CheckOwnCluster refuses a host whose K3s has joined another cluster. All that it reads there says nothing of its fleet.
+func (h Host) CheckOwnCluster() error {
+	if h.K3s == nil || !h.IsInOtherCluster() {
+		return nil
+	}
+	return advice.Errorf("K3s on %s is in another cluster than its fleet: it has other CA certificates.\n"+
+		"Suffrage cannot work there while the host is in its old fleet.\n  → To take it out of that fleet, run: %s\n"+
+		"  → Then start a new fleet, or join one (docs/2-install/k3s.md)", h.Entry.Name, advice.Sudo("suffrage leave"))
 }
 
 // readFleetCluster returns the CAs and the port of the fleet's cluster. They are in Suffrage's kubeconfig, which outlasts

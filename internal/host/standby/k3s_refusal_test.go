@@ -146,3 +146,17 @@ func TestAddedServerIsExplained(t *testing.T) {
 		t.Errorf("without one: %q", said)
 	}
 }
+
+func TestHostOfAnotherClusterIsToldToLeave(t *testing.T) {
+	for role, file := range map[string]string{"server": "/server/tls/server-ca.crt", "agent": "/agent/server-ca.crt"} {
+		r := swappedRig(t, role, role)
+		r.serve(caOf("old"))
+		r.Put(r.K3s.DataDir+file, string(caOf("rotated", "old")))
+		r.Must(r.CheckOwnCluster())
+
+		r.Put(r.K3s.DataDir+file, string(caOf("new")))
+		if err := r.CheckOwnCluster(); err == nil || !hasAll(err.Error(), "another cluster", "sudo suffrage leave") {
+			t.Errorf("%s: %v", role, err)
+		}
+	}
+}

@@ -43,7 +43,8 @@ func (h Host) IsLockedOutOfK3s() bool {
 	return slices.ContainsFunc(h.k3sDirectories(), func(dir string) bool { return disk.IsSandboxed(h.underRoot(dir)) })
 }
 
-// FindUninstall returns the problem of a host whose K3s was uninstalled after the last Prepare, or nil.
+// FindUninstall returns the problem of a host that has lost K3s's folders since the last Prepare, or nil. K3s was
+// uninstalled, or its data have moved, or their disk is missing.
 func (h Host) FindUninstall(ctx context.Context) (*fitness.K3sProblem, error) {
 	if !h.hasLostK3sFolders() {
 		return nil, nil
@@ -57,6 +58,9 @@ func (h Host) FindUninstall(ctx context.Context) (*fitness.K3sProblem, error) {
 	if !isInstalled {
 		return &fitness.K3sProblem{Code: distro.K3sMissing, FailsStart: true, Text: "K3s is not installed on " + name,
 			Next: advice.Textf("install K3s again, then run %s", prepareCommand.On(name)).String()}, nil
+	}
+	if problem := h.findMisplacedData(ctx); problem != nil {
+		return problem, nil
 	}
 	return &fitness.K3sProblem{Code: distro.K3sUnprepared, FailsStart: true,
 		Text: "K3s's folders on " + name + " were deleted, as by its uninstall script, so Suffrage cannot change its role",
@@ -112,6 +116,9 @@ func (h Host) planRepair(ctx context.Context, uid, gid int) (p repairPlan, err e
 	if problem.Code == distro.K3sMissing {
 		return p, advice.Errorf("nothing was changed: %s\n  → Install K3s, then run the same command again\n"+
 			"  → If this host stays without K3s: %s", problem.Text, advice.Sudo("suffrage leave"))
+	}
+	if problem.Code != distro.K3sUnprepared {
+		return p, advice.Errorf("nothing was changed: %s\n  → %s", problem.Text, problem.Next)
 	}
 
 	s, err := h.ReadK3sState(ctx)

@@ -134,23 +134,9 @@ func (h Host) renderTwin(name, role string) (string, error) {
 	}
 	at := strings.LastIndex(text, start)
 	head, tail := execStart.ReplaceAllString(text[:at], ""), text[at+len(start):]
-	conditions := h.renderMarkerCondition() + renderProgramCondition(programOf(command))
-	out := h.renderTwinDependencies(name) + head + conditions + "ExecStart=" + strings.Join(command, " ") + tail
+	body, checks := deferRequiredFiles(head + "ExecStart=" + strings.Join(command, " ") + tail)
+	out := renderTwinDependencies(name) + body + h.renderMarkerChecks(name, programOf(command)) + checks
 	return twinHeader + name + ".\n" + strings.ReplaceAll(out, "%N", unit), nil
-}
-
-// renderTwinDependencies returns the twin's first section. original is the file of the owner's unit.
-func (h Host) renderTwinDependencies(original string) string {
-	text := "[Unit]\nRequiresMountsFor=" + h.K3s.DataDir + "\n"
-	if isByInstaller(original) {
-		text += "Wants=" + KillallUnit + " " + KillallWatcher + "\n"
-	}
-	return text + "\n"
-}
-
-// renderMarkerCondition returns the lines that end the twin with the K3s that it was made for.
-func (h Host) renderMarkerCondition() string {
-	return strings.ReplaceAll(ReadEmbedded("k3s/twin.conf"), UsualK3sDataDir, h.K3s.DataDir)
 }
 
 // IsTwinText reports whether Prepare has written this unit.
@@ -242,15 +228,6 @@ func (h Host) expandRole(name, text string, args []string) ([]string, error) {
 		return slices.Concat(args[:i], words, args[i+1:]), nil
 	}
 	return nil, fmt.Errorf("%s hides K3s's flags: %s", name, directStartHelp(host.K3sServer))
-}
-
-// renderProgramCondition returns an ExecCondition= line that ends a unit's restarts once K3s's program is gone.
-// k3s-uninstall.sh does not remove the unit that Prepare wrote.
-func renderProgramCondition(program string) string {
-	if !path.IsAbs(program) {
-		return ""
-	}
-	return "ExecCondition=test -x " + program + "\n"
 }
 
 // isAgent reports whether a word of a command line is K3s's subcommand agent.

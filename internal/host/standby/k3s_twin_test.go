@@ -29,9 +29,9 @@ func TestK3sTwin(t *testing.T) {
 			t.Errorf("%s: it makes %s in %s", tt.there, got.Unit, got.Path)
 		}
 		want := twinHeader + dropInDir + "/" + tt.there + ".\n" +
-			"[Unit]\nRequiresMountsFor=/var/lib/rancher/k3s\nWants=stop-k3s.service stop-k3s.path\n\n" +
-			strings.Replace(standbytest.RenderK3sUnit(tt.there, ""), "ExecStart=/usr/local/bin/k3s \\\n    ",
-				ReadEmbedded("k3s/twin.conf")+"ExecCondition=test -x /usr/local/bin/k3s\nExecStart=/usr/local/bin/"+tt.starts, 1)
+			"[Unit]\nWants=stop-k3s.service stop-k3s.path\n\n" +
+			strings.Replace(standbytest.RenderK3sUnit(tt.there, ""), "k3s \\\n    ", tt.starts, 1) +
+			r.renderMarkerChecks(dropInDir+"/"+tt.there, "/usr/local/bin/k3s")
 		want = strings.ReplaceAll(want, "%N", strings.TrimSuffix(tt.there, ".service"))
 		if diff := cmp.Diff(strings.TrimSpace(want), strings.TrimSpace(got.Content)); diff != "" {
 			t.Error(diff)
@@ -58,7 +58,7 @@ func TestTwinStartsK3s(t *testing.T) {
 		r.Put(dropInDir+"/k3s.service", "[Service]\nExecStart="+start+"\n")
 		_, err := r.Prepare(t.Context(), true)
 		if want != "" {
-			if got := r.K3sTwin().Content; err != nil || !strings.HasSuffix(got, "test -x /usr/local/bin/k3s\nExecStart="+want+"\n") {
+			if got := r.K3sTwin().Content; err != nil || !hasAll(got, `lacks "/usr/local/bin/k3s"`, "\nExecStart="+want+"\n") {
 				t.Errorf("%s: %v\n%s", start, err, got)
 			}
 			continue
@@ -168,4 +168,8 @@ func TestUpgradeAddsTheMarker(t *testing.T) {
 	if len(r.checkMarker()) == 0 {
 		t.Error("no check names the missing marker")
 	}
+}
+
+func hasAll(text string, parts ...string) bool {
+	return !slices.ContainsFunc(parts, func(part string) bool { return !strings.Contains(text, part) })
 }

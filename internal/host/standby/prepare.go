@@ -126,10 +126,11 @@ func (h Host) PlanPrepare(ctx context.Context) ([]manifest.Action, error) {
 	if err != nil {
 		return nil, err
 	}
-	files = h.insertMarker(files)
+	files = h.insertMarker(ctx, files, len(fence)+len(repair.retire) > 0)
 	units, unitsErr := h.planUnits(ctx, len(files) > 0)
 	before, after, err := h.planAdditions(ctx, files, len(fence)+len(repair.retire) > 0)
-	return slices.Concat(todo, fence, before, files, units, after, repair.start), cmp.Or(unitsErr, err)
+	resume, resumeErr := h.planResume()
+	return slices.Concat(todo, fence, before, files, units, after, resume, repair.start), cmp.Or(unitsErr, err, resumeErr)
 }
 
 // planDir plans to create a directory and its parents, as far as they are missing.

@@ -17,6 +17,7 @@ const (
 	agentUnit      = "suffrage-agent.service"
 	memberUnit     = "suffrage-member.service"
 	controllerUnit = "suffrage-controller.service"
+	authorityUnit  = "suffrage-authority.service"
 	programUnit    = "suffrage-run@.service"
 	addressUnit    = "suffrage-address.service"
 	addressTarget  = "suffrage-address.target"

@@ -23,6 +23,11 @@ func UpdateAdditions(ctx context.Context, h standby.Host, log io.Writer) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
+	if sign := h.FindMissingDisk(ctx); sign != "" { // it would pass for a host that has to join
+		fmt.Fprintf(log, "K3s on %s lacks its disk: %s\n  → Mount that disk\n", h.Entry.Name, sign)
+		return
+	}
+
 	var problems []fitness.K3sProblem
 	k, err := h.Guest(ctx)
 	if err == nil {

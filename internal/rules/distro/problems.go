@@ -8,7 +8,16 @@ const (
 	K3sMissing = "k3s-missing"
 	// K3sUnprepared: K3s is installed, but the folders in which Suffrage writes are gone, as after a reinstallation.
 	K3sUnprepared = "k3s-unprepared"
-	// UnitCondition: only one of K3s's two units has a condition of the owner's, so the role may be unable to change.
+	// K3sOff: K3s's unit is stopped, and systemd will not start it.
+	K3sOff = "k3s-off"
+	// DiskMissing: a disk with K3s's data is not mounted.
+	DiskMissing = "disk-missing"
+	// DataMoved: K3s's settings name another data directory than Suffrage's.
+	DataMoved = "data-moved"
+	// MarkerMissing: K3s runs in the unit that Suffrage wrote, and that lacks its marker.
+	MarkerMissing = "marker-missing"
+	// UnitCondition: only one of K3s's two units has a condition of the owner's, or the other role's unit lacks its marker.
+	// So the role may be unable to change.
 	UnitCondition = "unit-condition"
 	// CarriedMissing: files with carried settings were deleted, and could not be restored.
 	CarriedMissing = "carried-missing"

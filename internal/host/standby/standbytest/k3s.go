@@ -52,7 +52,7 @@ func (m *Machine) UninstallK3s() {
 			m.Must(os.Remove(m.Path(dropInDir + "/" + unit)))
 		}
 	}
-	for _, file := range []string{"/etc/rancher/k3s", K3sDataDir, "/usr/local/bin/k3s"} {
+	for _, file := range []string{"/etc/rancher/k3s", K3sDataDir, "/var/lib/kubelet", "/usr/local/bin/k3s"} {
 		m.Must(os.RemoveAll(m.Path(file)))
 	}
 	m.Must(m.Units.Reload(m.T.Context()))
@@ -72,7 +72,13 @@ func (m *Machine) UnitLines(unit, prefix string) []string {
 
 var hostPath = regexp.MustCompile(`(^|[ "])(/var/lib/|/etc/|/usr/local/)`)
 
-// Start reports whether systemd would start a unit, and returns the unit's journal. Suffrage's program is not installed.
+// moveBelowTop makes the paths of a script those of the test.
+func (m *Machine) moveBelowTop(script string) string {
+	return hostPath.ReplaceAllString(script, "${1}"+strings.TrimSuffix(m.Top, "/")+"$2")
+}
+
+// Start reports whether systemd would start a unit, and returns the unit's journal. Suffrage's program is not installed,
+// and there is no mount unit.
 func (m *Machine) Start(unit string, variables ...string) (starts bool, journal string) {
 	if _, fragment, _ := m.Units.Text(unit); fragment == "" {
 		return false, "no such unit"
@@ -85,14 +91,14 @@ func (m *Machine) Start(unit string, variables ...string) (starts bool, journal 
 	}
 
 	for _, line := range append(m.UnitLines(unit, "ExecCondition="), m.UnitLines(unit, "ExecStartPre=/bin/sh")...) {
-		line = strings.NewReplacer("$$", "$", "%n", unit, "%H", m.Listed.Name, localProgram, "/not/installed").Replace(line)
+		line = strings.NewReplacer("$$", "$", "%%", "%", "%n", unit, "%H", m.Listed.Name, localProgram, "/not/installed").Replace(line)
 		if strings.HasPrefix(line, " -c") {
 			line = "/bin/sh" + line
 		}
-		command := exec.CommandContext(m.T.Context(), "sh", "-c", hostPath.ReplaceAllString(line, "${1}"+m.Top+"$2"))
+		command := exec.CommandContext(m.T.Context(), "sh", "-c", m.moveBelowTop(strings.ReplaceAll(line, "systemctl cat", "false")))
 		command.Env = append([]string{"PATH=/usr/bin:/bin"}, variables...)
 		if out, err := command.CombinedOutput(); err != nil {
-			return false, strings.ReplaceAll(string(out), m.Top, "")
+			return false, strings.ReplaceAll(string(out), m.Path("/")+"/", "/")
 		}
 	}
 	return true, ""
@@ -120,8 +126,8 @@ func (m *Machine) TypeCommands(text string) {
 		case !isCommand:
 		case words[0] == "systemctl" && words[2] == "--now":
 			m.Must(m.Units.Enable(m.T.Context(), words[3], words[1] == "enable"))
-		case words[0] == "rm" && words[1] == "-f":
-			m.Must(exec.CommandContext(m.T.Context(), "sh", "-c", hostPath.ReplaceAllString(command, "${1}"+m.Top+"$2")).Run())
+		case words[0] == "rm", words[0] == "mv":
+			m.Must(exec.CommandContext(m.T.Context(), "sh", "-c", m.moveBelowTop(command)).Run())
 		default:
 			m.T.Fatalf("the owner cannot type %q", command)
 		}

@@ -52,8 +52,17 @@ type Machine struct {
 // New returns a host without K3s.
 func New(t *testing.T) *Machine {
 	t.Helper()
-	top := t.TempDir()
-	m := &Machine{T: t, Top: top, Units: &Systemd{root: top, Running: map[string]bool{}}}
+	m := NewAt(t, t.TempDir())
+	m.Put("/proc/self/net/tcp", "  sl\n")
+	m.Put("/proc/sys/kernel/hostname", "H4\n")
+	m.Put("/proc/sys/user/max_user_namespaces", "96000\n")
+	return m
+}
+
+// NewAt is New for a top directory that has a /proc already.
+func NewAt(t *testing.T, top string) *Machine {
+	t.Helper()
+	m := &Machine{T: t, Top: top, Units: &Systemd{root: top, Running: map[string]bool{}, Waiting: map[string]bool{}}}
 	for _, d := range []string{"/etc/suffrage", dropInDir, "/etc/polkit-1/rules.d", "/usr/local/bin", "/usr/local/lib", "/var/lib"} {
 		m.Must(os.MkdirAll(m.Path(d), 0o755))
 	}
@@ -77,9 +86,6 @@ func New(t *testing.T) *Machine {
 	m.Must(err)
 	m.Must(os.Symlink(self, m.Path(localProgram)))
 	m.Put("/etc/passwd", fmt.Sprintf("root:x:0:0::/root:/bin/sh\nsuffrage:x:%d:%d::/:/bin/sh\n", os.Getuid(), os.Getgid()))
-	m.Put("/proc/self/net/tcp", "  sl\n")
-	m.Put("/proc/sys/kernel/hostname", "H4\n")
-	m.Put("/proc/sys/user/max_user_namespaces", "96000\n")
 	m.Must(m.Units.Reload(t.Context()))
 	return m
 }

@@ -21,7 +21,11 @@ type Systemd struct {
 	root    string
 	loaded  map[string]string
 	Running map[string]bool
-	Err     error // of everything: there is no systemd
+	// Waiting has the units that have no process, and that Restart= will start.
+	Waiting map[string]bool
+	// ShowsEnvironmentFiles lets File name them. Otherwise readers take those of K3s's installer.
+	ShowsEnvironmentFiles bool
+	Err                   error // of everything: there is no systemd
 }
 
 var places = []string{dropInDir, localUnitDir, packagedUnitDir}
@@ -70,6 +74,9 @@ func (f *Systemd) File(_ context.Context, u host.Systemd) (out host.UnitFile, er
 		}
 		if v, is := strings.CutPrefix(lines.Text(), "Environment="); is {
 			out.Environment = append(out.Environment, v)
+		}
+		if file, is := strings.CutPrefix(lines.Text(), "EnvironmentFile=-"); is && f.ShowsEnvironmentFiles {
+			out.EnvironmentFiles = append(out.EnvironmentFiles, file)
 		}
 		assert, test := "!", "! "
 		if u.Behind {
@@ -136,6 +143,18 @@ func (f *Systemd) Enable(ctx context.Context, name string, on bool) error {
 // Do only notes whether the unit runs.
 func (f *Systemd) Do(_ context.Context, j services.Job) error {
 	job, name := j.Parts()
-	f.Running[name] = job != host.JobStop
+	f.Running[name], f.Waiting[name] = job != host.JobStop, false
 	return f.Err
+}
+
+// ActiveServices names the units that run or wait.
+func (f *Systemd) ActiveServices(context.Context) (names []string, _ error) {
+	for _, units := range []map[string]bool{f.Running, f.Waiting} {
+		for name, is := range units {
+			if is {
+				names = append(names, name)
+			}
+		}
+	}
+	return names, f.Err
 }

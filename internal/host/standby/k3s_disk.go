@@ -1,0 +1,59 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	systemdunit "github.com/coreos/go-systemd/v22/unit"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/text"
+	"suffrage/internal/rules/distro"
+	"suffrage/membership/host"
+)
+
+// A disk that is not mounted looks like a K3s without data. Only a link that leads nowhere, or a mount unit that is not
+// active, tells the two apart.
+
+// FindMissingDisk says what shows that a disk on the path to K3s's datastore is missing. It returns "" if nothing does.
+func (h Host) FindMissingDisk(ctx context.Context) string {
+	if h.K3s == nil || h.InContainer() || h.exists(filepath.Join(h.Datastore, "member")) {
+		return ""
+	}
+
+	for dir := h.Datastore; dir != "/"; dir = filepath.Dir(dir) {
+		target, linkErr := os.Readlink(h.underRoot(dir))
+		if _, err := os.Stat(h.underRoot(dir)); linkErr == nil && errors.Is(err, fs.ErrNotExist) {
+			return fmt.Sprintf("%s is a link to %s, which is missing", dir, text.Line(target))
+		}
+	}
+
+	for dir := h.resolveLinks(h.Datastore); dir != "/"; dir = filepath.Dir(dir) {
+		mount, err := h.Systemd.File(ctx, host.Systemd{Name: systemdunit.UnitNamePathEscape(dir) + ".mount"})
+		if err == nil && mount.Loaded == "loaded" && !mount.Running {
+			return dir + " is not mounted"
+		}
+	}
+	return ""
+}
+
+// findMisplacedData returns the problem of a K3s whose data are not lost, but elsewhere than Suffrage looks. It returns
+// nil if nothing shows that.
+func (h Host) findMisplacedData(ctx context.Context) *fitness.K3sProblem {
+	name := h.Entry.Name
+	if d, _ := h.findMovedDatastore(ctx); d != nil {
+		return &fitness.K3sProblem{Code: distro.DataMoved, FailsStart: true,
+			Text: "Suffrage does not find K3s's data on " + name + ": " + h.StripRoot(d.moves[0].Found),
+			Next: "on " + name + ", " + d.moves[0].Help}
+	}
+	if sign := h.FindMissingDisk(ctx); sign != "" {
+		return &fitness.K3sProblem{Code: distro.DiskMissing, FailsStart: true,
+			Text: "K3s on " + name + " waits for its disk: " + sign,
+			Next: "on " + name + ", mount that disk; K3s then starts by itself"}
+	}
+	return nil
+}

@@ -1,0 +1,45 @@
+package standby
+
+import (
+	"path"
+	"regexp"
+	"strings"
+)
+
+// The twin starts whenever the owner's unit would. So it requires no mount, because systemd never repeats a start whose
+// dependency has failed. It waits by failing, and Restart= tries again.
+
+// renderTwinDependencies returns the twin's first section. original is the file of the owner's unit.
+func renderTwinDependencies(original string) string {
+	if !isByInstaller(original) {
+		return ""
+	}
+	return "[Unit]\nWants=" + KillallUnit + " " + KillallWatcher + "\n\n"
+}
+
+// renderMarkerChecks returns the twin's last section. With it the twin waits for K3s's data, and ends with the K3s that it
+// was made for.
+func (h Host) renderMarkerChecks(original, program string) string {
+	program = h.resolveProgram(unquote(program))
+	fill := strings.NewReplacer("@DATA@", h.K3s.DataDir, "@CONFIG@", h.K3sConfigFile(), "@OWNERS_UNIT@", original,
+		"@PROGRAM@", program, "@PROGRAM_DIR@", path.Dir(program))
+	return fill.Replace(ReadEmbedded("k3s/twin.conf"))
+}
+
+// environmentFile matches a required file without wildcards, and the empty value that ends the earlier ones.
+var environmentFile = regexp.MustCompile(`(?m)^EnvironmentFile=(/[^\s*?\[]*|)$`)
+
+// deferRequiredFiles makes a unit's environment files optional, and returns lines that require them later. Without such
+// a file systemd runs no condition, so the twin would keep retrying after K3s's uninstall script has deleted it.
+func deferRequiredFiles(unit string) (optional, checks string) {
+	optional = environmentFile.ReplaceAllStringFunc(unit, func(line string) string {
+		file := strings.TrimPrefix(line, "EnvironmentFile=")
+		if file == "" {
+			checks = ""
+			return line
+		}
+		checks += "ExecStartPre=stat --dereference --printf= " + file + "\n" // unlike test, it names a missing file
+		return "EnvironmentFile=-" + file
+	})
+	return optional, checks
+}

@@ -1,0 +1,152 @@
+package standby
+
+import (
+	"cmp"
+	"os"
+	"strings"
+	"testing"
+
+	"suffrage/fitness"
+	"suffrage/internal/host/standby/standbytest"
+	"suffrage/internal/rules/distro"
+)
+
+// tryTwin returns what one start of a promoted agent's server comes to.
+func (r *rig) tryTwin(variables ...string) string {
+	switch starts, journal := r.Start(serverUnit, variables...); {
+	case starts:
+		return "starts"
+	case strings.Contains(journal, "waits for the data"):
+		return "waits"
+	case strings.Contains(journal, "It has ended if"):
+		return "ends"
+	default:
+		return journal
+	}
+}
+
+// unmount hides K3s's data. With a target, a link leads there.
+func (r *rig) unmount(target string) {
+	r.Must(os.Rename(r.Path(r.K3s.DataDir), r.Path("/var/lib/disk")))
+	if target != "" {
+		r.Must(os.Symlink(r.Path(target), r.Path(r.K3s.DataDir)))
+	}
+}
+
+// The booted hosts of TestOurUnitStartsWhenTheOwnersWould add systemd's retries and its mount units.
+func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
+	const ownersUnit, program = dropInDir + "/" + k3sAgentUnit, "/usr/local/bin/k3s"
+	remove := func(files ...string) func(*rig) {
+		return func(r *rig) {
+			for _, file := range files {
+				r.Must(os.RemoveAll(r.Path(file)))
+			}
+		}
+	}
+	unlink := func(r *rig) { r.unmount("/mnt/ssd") }
+	type steps = []func(*rig)
+
+	for why, tt := range map[string]struct {
+		steps steps
+		want  string
+	}{
+		"a sound host":                {nil, "starts"},
+		"a link that leads nowhere":   {steps{unlink}, "waits"},
+		"no folder":                   {steps{remove(standbytest.K3sDataDir)}, "waits"},
+		"no folder, and no settings":  {steps{remove(standbytest.K3sDataDir, "/etc/rancher")}, "waits"},
+		"data without the marker":     {steps{remove(standbytest.K3sDataDir + "/" + MarkerName)}, "ends"},
+		"no program":                  {steps{remove(program)}, "ends"},
+		"no program, and no data":     {steps{unlink, remove(program)}, "ends"},
+		"no unit, and no data":        {steps{unlink, remove(ownersUnit)}, "ends"},
+		"the owner has tidied a unit": {steps{remove(ownersUnit)}, "starts"},
+		"the marker outlasts a link":  {steps{remove(ownersUnit, program+"-killall.sh")}, "ends"},
+		"installed, and never run":    {steps{(*rig).UninstallK3s, func(r *rig) { r.InstallK3s("agent") }}, "ends"},
+		"another data directory": {steps{func(r *rig) {
+			r.unmount("")
+			r.Put(r.K3s.ConfigDir+"/10-disk.yaml", "data-dir: \""+r.Path("/var/lib/disk")+"\" # the SSD\n")
+		}}, "starts"},
+	} {
+		t.Run(why, func(t *testing.T) {
+			r := swappedRig(t, "agent", "server")
+			r.Put(program+"-killall.sh", "")
+			r.Put("/var/lib/kubelet/cpu_manager_state", "")
+			r.Must(os.Remove(r.Path(DropInPath(serverUnit, StartDropIn)))) // it would run Suffrage's program
+			for _, step := range tt.steps {
+				step(r)
+			}
+			if got := r.tryTwin(); got != tt.want {
+				t.Errorf("it %s, want: it %s", got, tt.want)
+			}
+		})
+	}
+}
+
+func TestRequiredEnvironmentFilesComeAfterTheConditions(t *testing.T) {
+	unit, checks := deferRequiredFiles("EnvironmentFile=/old\nEnvironmentFile=\nEnvironmentFile=-/a\nEnvironmentFile=/b\nEnvironmentFile=/c*\n")
+	if want := "EnvironmentFile=-/old\nEnvironmentFile=\nEnvironmentFile=-/a\nEnvironmentFile=-/b\nEnvironmentFile=/c*\n"; unit != want {
+		t.Errorf("the unit is:\n%s", unit)
+	}
+	if !strings.HasSuffix(checks, " /b\n") || strings.Count(checks, "\n") != 1 {
+		t.Errorf("it requires:\n%s", checks)
+	}
+}
+
+// The server of an earlier fleet waits for a marker. The next fleet has the host as an agent.
+func TestMarkerStartsNoWaitingUnit(t *testing.T) {
+	r := swappedRig(t, "agent", "agent")
+	r.Must(os.Remove(r.Path(r.MarkerFile())))
+	r.Units.Waiting[serverUnit] = true
+
+	todo, err := r.PlanPrepare(t.Context())
+	r.Must(err)
+	for _, a := range todo {
+		r.Must(a.Apply(t.Context()))
+		if r.Has(r.MarkerFile()) && r.Units.Waiting[serverUnit] {
+			t.Fatalf("after %q the server's next try finds the marker", a.Description)
+		}
+	}
+	if !r.Has(r.MarkerFile()) {
+		t.Error("there is no marker")
+	}
+}
+
+func TestAgentNamesAK3sThatIsOff(t *testing.T) {
+	mountUnit := func(r *rig) {
+		r.unmount("")
+		r.Put(dropInDir+"/var-lib-rancher.mount", "")
+	}
+	moveData := func(r *rig) {
+		r.unmount("")
+		r.Put(r.K3sConfigFile(), "data-dir: /var/lib/disk\n")
+	}
+	loseMarker := func(r *rig) { r.Must(os.Remove(r.Path(r.MarkerFile()))) }
+
+	for _, tt := range []struct {
+		installed, present string
+		do                 func(*rig)
+		code, says         string
+	}{
+		{"agent", "server", func(r *rig) { r.Units.Running[serverUnit] = true }, "", ""},
+		{"agent", "server", func(r *rig) { r.Units.Waiting[serverUnit] = true }, "", ""},
+		{"agent", "server", func(*rig) {}, distro.K3sOff, "on h4: sudo systemctl start k3s.service"},
+		{"server", "agent", func(*rig) {}, distro.K3sOff, "on h4: sudo systemctl start k3s-agent.service"},
+		{"agent", "server", loseMarker, distro.MarkerMissing, "sudo suffrage standby prepare; then on h4: sudo systemctl start k3s.service"},
+		{"server", "server", loseMarker, distro.UnitCondition, "k3s-agent.service would not start on h4"},
+		{"agent", "server", func(r *rig) { r.unmount("/mnt/ssd") }, distro.DiskMissing, "/mnt/ssd, which is missing"},
+		{"server", "server", mountUnit, distro.DiskMissing, "/var/lib/rancher is not mounted"},
+		{"agent", "server", moveData, distro.DataMoved, "K3s's data-dir is /var/lib/disk"},
+	} {
+		r := swappedRig(t, tt.installed, tt.present)
+		tt.do(r)
+		lost, err := r.FindUninstall(t.Context())
+		r.Must(err)
+
+		got := cmp.Or(lost, r.FindMissingMarker(t.Context()), r.FindStoppedK3s(t.Context()), &fitness.K3sProblem{})
+		if got.Code != tt.code || !strings.Contains(got.Text+"; "+got.Next, tt.says) {
+			t.Errorf("%s as %s: got %+v, want %s with %q", tt.installed, tt.present, got, tt.code, tt.says)
+		}
+		if _, err := r.Prepare(t.Context(), true); (err != nil) != (lost != nil) {
+			t.Errorf("%s: prepare says %v", tt.code, err)
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package membership
+
+import (
+	"slices"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/advice"
+)
+
+// These are distro.K3sOff, distro.MarkerMissing and distro.DiskMissing. That package imports this one.
+const (
+	k3sOffCode        = "k3s-off"
+	markerMissingCode = "marker-missing"
+	diskMissingCode   = "disk-missing"
+)
+
+// findStartStep returns the step that starts a host's K3s. It is nil unless the host's agent says that K3s is only off.
+func (in Inputs) findStartStep(h *Host) advice.Text {
+	if h == nil || !h.Reachable || !in.Policy.Distro().Embedded {
+		return nil
+	}
+	reported := h.findK3sProblem(func(p fitness.K3sProblem) bool {
+		return slices.Contains([]string{k3sOffCode, markerMissingCode, diskMissingCode}, p.Code)
+	})
+	if reported != nil {
+		return advice.From(reported.Next)
+	}
+
+	// An agent reports such a problem only after a while, and an older one never.
+	s := h.server()
+	isStopped := s != nil && s.Datastore && !s.Running
+	if !isStopped || s.Barred() || h.findK3sProblem(func(p fitness.K3sProblem) bool { return p.FailsStart }) != nil {
+		return nil
+	}
+	return advice.From(advice.Sudo("systemctl start %s", in.Policy.etcdUnit()).On(h.Name))
+}
+
+// adviseStarts returns the steps that start K3s on those of the hosts where it is only off, and the other hosts.
+func (in Inputs) adviseStarts(hosts []string) (steps advice.Text, others []string) {
+	for _, name := range hosts {
+		switch step := in.findStartStep(in.View.host(name)); {
+		case step == nil:
+			others = append(others, name)
+		case steps == nil:
+			steps = step
+		default:
+			steps = advice.Textf("%s; %s", steps, step)
+		}
+	}
+	return steps, others
+}
+
+// adviseServerStarts is adviseStarts for a fleet in which nobody can say who votes.
+func (in Inputs) adviseServerStarts() advice.Text {
+	steps, _ := in.adviseStarts(in.View.hostsThat(func(h Host) bool { return h.server() == nil || !h.server().Barred() }))
+	return steps
+}
