@@ -148,6 +148,10 @@ role that you installed. If its next start would make a new cluster, you have to
 "start a new cluster on HOST". It also asks before the certificate authority (CA) leaves
 other hosts behind, and during a swap of this host.
 
+It starts nothing that Suffrage has held off. A server whose cluster was restored or reset
+elsewhere is disabled. If that is proven, its datastore moves aside after you have typed
+"set the datastore of HOST aside". The command then says how the server joins again.
+
 If Suffrage runs etcd, it refuses while the host has a vote. The host with the CA leaves
 last. Its etcd ends, so you have to type "end the fleet of HOST". Its data are kept.
 

@@ -14,11 +14,10 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet"
-	"suffrage/internal/fleet/settings"
-	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/hostcheck"
+	"suffrage/internal/owner/install"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/show/view"
@@ -246,29 +245,25 @@ are kept, and the command lists them. K3s's server will not start at boot, becau
 would join the cluster again.
 
 The command refuses while this host is a member of etcd, or if it cannot read the
-member list.
+member list. Beside K3s it also refuses a host that has a datastore, lacks its disk, or
+is in a swap. suffrage leave asks you what to do there.
 
 Exit codes: 0 done, or nothing to do; 1 refused, or something could not be done,
 with the reason; 2 wrong arguments or settings.`,
 		Example: "  sudo suffrage standby remove --dry-run\n  sudo suffrage standby remove",
 		Args:    cobra.NoArgs,
-		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
-			s, err := settings.Load(configPath(c))
-			if err == nil {
-				err = unfinished.CheckNoMoveAt(configPath(c))
+		RunE: func(c *cobra.Command, _ []string) error {
+			remove := install.RemoveStandby
+			if forPackage {
+				remove = install.ReleaseK3s
 			}
-			if err != nil {
+			defer noteSlow(c, "Checking whether this host is a member, and restoring what was there")()
+			done, err := remove(c.Context(), configPath(c), dry)
+			if done.Host == "" {
 				return err
 			}
-			if forPackage {
-				did, err := leaving.Host{Host: h}.ReleaseK3s(c.Context(), dry)
-				return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, cmp.Or(err, syncHost(c)))
-			}
-
-			defer noteSlow(c, "Checking whether this host is a member, and restoring what was there")()
-			did, err := leaving.Host{Host: h}.Remove(c.Context(), dry, func(ctx context.Context) (string, error) { return fleet.MemberRole(ctx, s) })
-			return printDone(c, view.StandbyDone{Host: h.Entry.Name, DryRun: dry, Did: did}, cmp.Or(err, syncHost(c)))
-		}),
+			return printDone(c, done, cmp.Or(err, syncHost(c)))
+		},
 	}
 	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would be done")
 	c.Flags().BoolVar(&forPackage, "for-package", false, "only give K3s's units back; the package's script runs this")

@@ -62,9 +62,10 @@ done
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload
 # An agent does not start if the drop-ins of an older version lack a line that it needs.
-# After a removal of the package, K3s's units lack the guards against a second cluster.
+# After a removal of the package, the services are off, and K3s's units lack the guards against a second cluster.
 manifest=/var/lib/suffrage-standby/manifest.json
-if [ -e $manifest ] && { systemctl is-enabled --quiet suffrage-agent || grep -q '"k3s_released"' $manifest; }; then
+was_removed() { [ -e /var/lib/suffrage-standby/stopped-services ] || grep -q '"k3s_released"' $manifest; }
+if [ -e $manifest ] && { systemctl is-enabled --quiet suffrage-agent || was_removed; }; then
 	suffrage standby prepare >/dev/null || echo "suffrage: this host may lack something new. To see what, run: sudo suffrage standby check" >&2
 fi
 invoke=systemctl

@@ -30,11 +30,35 @@ if runs suffrage-endpoint.socket; then
 	END
 	exit 1
 fi
-systemctl disable --quiet --now suffrage-address suffrage-authority suffrage-controller suffrage-agent
+
+# K3s's guards pass once the program is gone. Exit status 1 says that this would start what they hold off.
+guards_k3s=
+[ ! -e /etc/systemd/system/suffrage-agent.service.d/suffrage.conf ] || guards_k3s=yes
+if [ -n "$guards_k3s" ]; then
+	suffrage standby remove --for-package --dry-run >/dev/null || [ $? != 1 ]
+fi
+
+# standby prepare enables these again when the package is back.
+services="suffrage-address suffrage-authority suffrage-controller suffrage-agent"
+stopped=/var/lib/suffrage-standby/stopped-services
+if [ -e /var/lib/suffrage-standby/manifest.json ]; then
+	for service in $services; do
+		if systemctl is-enabled --quiet "$service"; then echo "$service.service"; fi
+	done >>$stopped
+	sync $stopped
+fi
+# shellcheck disable=SC2086 # it has several words
+systemctl disable --quiet --now $services
 systemctl disable --quiet suffrage-member
 
 # Without the program, the fence in K3s's units would refuse a later K3s, and nothing could say why.
-if [ -e /etc/systemd/system/suffrage-agent.service.d/suffrage.conf ]; then
-	suffrage standby remove --for-package ||
+if [ -n "$guards_k3s" ]; then
+	status=0
+	suffrage standby remove --for-package || status=$?
+	if [ $status = 1 ]; then
+		echo "suffrage: not removed, and its services are stopped. To start them again, run: sudo suffrage standby prepare" >&2
+		exit 1
+	elif [ $status != 0 ]; then
 		echo "suffrage: K3s's units keep Suffrage's drop-ins. To remove them, install the package again, and run: sudo suffrage leave" >&2
+	fi
 fi

@@ -76,6 +76,9 @@ func newAddition(place additions.Place, key string, values []string) additions.A
 // writeAdditionFiles rewrites the files that have changed. A variable is written before the drop-ins, and removed after
 // them. So after a crash K3s has the old or the new value, and never none. delivers says that carriedFile has to exist.
 func writeAdditionFiles(f fileStore, present additions.List, r additions.Result, delivers bool) error {
+	if err := saveHidden(f, r.Hidden); err != nil { // first, because the record that has them goes
+		return err
+	}
 	if err := beginCarriedRecord(f, r); err != nil {
 		return err
 	}
@@ -167,4 +170,27 @@ func writeRecord(f fileStore, name string, r any) error {
 		return err
 	}
 	return f.writePrivate(name, text)
+}
+
+const hiddenHeader = `# These settings came from the other servers with this host's vote. Your own settings hid them when Suffrage left.
+# K3s ignores this file. If your settings lose one of these keys, copy it to config.yaml.
+`
+
+// saveHidden adds to additions.HiddenFile, because an earlier leave may have written it.
+func saveHidden(f fileStore, hidden additions.List) error {
+	rendered, err := renderAdditions(additions.Carried, hidden)
+	if err != nil || len(hidden) == 0 {
+		return err
+	}
+	text, err := os.ReadFile(f.pathOf(additions.HiddenFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		text, err = []byte(hiddenHeader), os.MkdirAll(f.pathOf(carriedDir), 0o700)
+	}
+
+	entries := bytes.TrimPrefix(rendered, []byte(carriedHeader))
+	if err != nil || bytes.HasSuffix(text, entries) {
+		return err
+	}
+	folder := fileStore{path: f.pathOf(carriedDir), crashHook: f.crashHook}
+	return folder.writePrivate(filepath.Base(additions.HiddenFile), append(text, entries...))
 }

@@ -20,22 +20,27 @@ import (
 	"suffrage/internal/base/durable"
 )
 
-// RenderText returns the fence's text for K3s's two units. files are the fence and the marker of K3s's role.
+// RenderText returns the fence's text. files are the fence, and perhaps the marker of K3s's role. server and agent are
+// K3s's units. Either is empty if the host does not keep it.
 func RenderText(server, agent string, files ...string) string {
-	return advice.Textf(`This host has lost its vote, so Suffrage has put this file in place of etcd's folder.
+	const explanation = `This host has lost its vote, so Suffrage has put this file in place of etcd's folder.
 It keeps K3s's server from starting, which would join again or found a second cluster.
 K3s then says "invalid state for wal directory". K3s's agent is not affected.
 
 Suffrage removes this file when the host gets a vote. To run a server here without
 Suffrage, first let the host leave its fleet (docs/2-install/uninstall.md). In K3s's
 settings, set server: to a present server, set its token, and take cluster-init out.
-Then stop K3s's agent, because a host cannot run both roles, and start the server:
+Then run these commands. A host cannot run both of K3s's roles.
 
-  %s
-  %s
-  %s
-`, advice.Sudo("systemctl disable --now %s", agent), advice.Sudo("rm -f %s", files),
-		advice.Sudo("systemctl enable --now %s", server)).Plain()
+`
+	steps := advice.Textf("  %s\n", advice.Sudo("rm -f %s", files))
+	if agent != "" {
+		steps = advice.Textf("  %s\n%s", advice.Sudo("systemctl disable --now %s", agent), steps)
+	}
+	if server == "" {
+		return explanation + steps.Plain() + "\nThis host has no unit for K3s's server. So then run K3s's installer for a server.\n"
+	}
+	return explanation + advice.Textf("%s  %s\n", steps, advice.Sudo("systemctl enable --now %s", server)).Plain()
 }
 
 // text has K3s's usual units and paths. A leave rewords it for the host.

@@ -2,6 +2,7 @@ package guest
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -214,11 +215,49 @@ func TestReleaseLeavesOnlyWhatK3sGets(t *testing.T) {
 			r.put(config, agentsFile+"cluster-cidr: 10.2.0.0/16")
 		}
 
-		r.must(r.Release(t.Context(), true, true))
+		r.must(r.Release(t.Context(), Leave{IsServer: true, KeepsServer: true}))
 		r.expectStart("after a leave", want)
 		if r.exists(r.Paths.DataDir, additions.SpareCopy) || r.exists(dropIns, additions.CarriedRecordFile) {
 			t.Error("hidden settings are left")
 		}
+	}
+}
+
+// The playbook writes the agent's file again after the leave.
+func TestReleaseKeepsHiddenSettings(t *testing.T) {
+	r := newPromoted(t)
+	want := r.describeStart()
+	r.put(auditFile, "rules")
+	r.put(config, serversFile+"kube-apiserver-arg: [audit-policy-file="+auditFile+"]\n")
+	r.update()
+	r.must(r.Release(t.Context(), Leave{IsServer: true, KeepsServer: true}))
+
+	r.put(config, "token: first\n")
+	r.expectStart("with the agent's file", want)
+	if r.exists(dropIns, additions.HiddenFile) {
+		t.Error("equal settings count as different")
+	}
+}
+
+func TestReleaseSavesSettingsThatDiffer(t *testing.T) {
+	r := newPromoted(t)
+	r.put(config, agentsFile+"cluster-cidr: 10.2.0.0/16\nkube-apiserver-arg: [audit-policy-file=/other]\n")
+	r.update()
+	shown, hidden, err := r.ListCarriedKeys(t.Context())
+	r.must(err)
+	if !slices.Contains(shown, "secrets-encryption") || !slices.Equal(hidden, []string{"cluster-cidr", "kube-apiserver-arg"}) {
+		t.Errorf("it names %q as shown, and %q as hidden", shown, hidden)
+	}
+
+	for range 2 { // an interrupted leave runs again
+		r.must(r.Release(t.Context(), Leave{IsServer: true, KeepsServer: true}))
+	}
+	text, readErr := os.ReadFile(r.path(dropIns, additions.HiddenFile))
+	info, err := os.Stat(r.path(dropIns, additions.HiddenFile))
+	r.must(errors.Join(readErr, err))
+	saved := "\ncluster-cidr: 10.1.0.0/16\nkube-apiserver-arg+:\n    - audit-policy-file=" + auditCopy + "\n"
+	if !strings.HasSuffix(string(text), "config.yaml."+saved) || info.Mode() != 0o600 || !r.exists(auditCopy) {
+		t.Errorf("with the mode %v it has saved:\n%s", info.Mode(), text)
 	}
 }
 
@@ -228,7 +267,7 @@ func TestSpareCopyEndsWithTheVoteAndTheCluster(t *testing.T) {
 			r.must((&host.K3s{Config: r.path(r.Paths.ConfigDir), DataDir: r.path(r.Paths.DataDir)}).RemoveCarried())
 		},
 		"an older release has made it an agent": func(r *rig) { r.wipe(); r.put(r.Data+"/fence.json", "{}") },
-		"it leaves as an agent":                 func(r *rig) { r.must(r.Release(t.Context(), false, false)) },
+		"it leaves as an agent":                 func(r *rig) { r.must(r.Release(t.Context(), Leave{})) },
 		"the owner builds another cluster":      func(r *rig) { r.put(clusterCA, "another CA") },
 	} {
 		r := newPromoted(t)

@@ -61,7 +61,7 @@ type Facts struct {
 // together with an error.
 func (k K3s) Update(ctx context.Context, f Facts) ([]fitness.K3sProblem, error) {
 	if k.isServer() {
-		if err := k.restoreLostFiles(); err != nil {
+		if err := k.RestoreLostFiles(); err != nil {
 			return []fitness.K3sProblem{k.explainLostFiles()}, err
 		}
 	}

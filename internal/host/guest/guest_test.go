@@ -376,7 +376,7 @@ func TestReleasedServerKeepsWhatItNeeds(t *testing.T) {
 		r := newRig(t)
 		r.put(config, own)
 		r.promote()
-		r.must(r.Release(t.Context(), true, true))
+		r.must(r.Release(t.Context(), Leave{IsServer: true, KeepsServer: true}))
 		want := map[string]string{"token": token, "server": h2, "cluster-init": "false"}
 		if got := r.valuesOf(want); !maps.Equal(got, want) || r.exists(r.Paths.ConfigDir, additions.Folder) {
 			t.Errorf("with %q K3s gets %v", own, got)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -57,32 +56,6 @@ func (k K3s) IsCurrent(ctx context.Context, f Facts) (bool, error) {
 		return m
 	}
 	return maps.Equal(values(in.Present), values(r.Additions)), err
-}
-
-// Release moves the additions that K3s needs into its drop-ins. It removes Suffrage's folder, the hidden carried settings
-// and the spare copy. Afterwards K3s starts without JoinDropIn.
-//
-// A server keeps Suffrage's server to join only if it got its vote from Suffrage.
-func (k K3s) Release(ctx context.Context, isServer, wasPromoted bool) error {
-	if isServer {
-		if err := k.restoreLostFiles(); err != nil {
-			return err
-		}
-
-		_, err := k.Server.UpdateAdditions(ctx, k.Paths.ConfigDir, func(in *additions.Inputs) error {
-			in.Role, in.Request.Leave = additions.Voter, true
-			in.Present = in.Present.Filter(func(a additions.Addition) bool { return wasPromoted || a.Flag != "server" })
-			return k.complete(ctx, in, Facts{})
-		})
-		if err != nil {
-			return err
-		}
-	}
-
-	if err := k.removeSpareCopy(); err != nil {
-		return err
-	}
-	return os.RemoveAll(k.path(k.Paths.ConfigDir, additions.Folder))
 }
 
 // CheckInstall refuses a host on which K3s would start with other values than today once Suffrage is installed. A gap

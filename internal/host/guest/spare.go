@@ -89,8 +89,8 @@ func (k K3s) findLostFiles() (map[string]spareFile, error) {
 	return files, nil
 }
 
-// restoreLostFiles writes the lost files again. The two that show a loss come last, so a crash hides none.
-func (k K3s) restoreLostFiles() error {
+// RestoreLostFiles writes the lost files again. The two that show a loss come last, so a crash hides none.
+func (k K3s) RestoreLostFiles() error {
 	lost, err := k.findLostFiles()
 	if err != nil {
 		return fmt.Errorf("read the copy of the carried settings on %s: %w", k.Name, err)

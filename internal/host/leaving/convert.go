@@ -30,7 +30,7 @@ func (h Host) ForgetK3s(ctx context.Context, server bool) error {
 
 	role := h.NewK3sRole(server)
 	role.Moved = h.IsInstalled(role.Other)
-	handover, afterReload, err := h.planK3sHandover(ctx, m, role, false)
+	handover, afterReload, err := h.planK3sHandover(ctx, m, Departure{Role: role}, false)
 	if err != nil {
 		return fmt.Errorf("standby: %w", err)
 	}

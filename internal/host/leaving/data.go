@@ -16,10 +16,10 @@ import (
 )
 
 // planMoveDataAside plans to move the datastore aside, and all that came into the data directory since Prepare.
-// It deletes no data.
+// It deletes no data, and leaves K3s's datastore to Hold.
 func (h Host) planMoveDataAside(m *manifest.Manifest) (out []manifest.Action) {
 	data, aside := h.underRoot(m.Data), h.underRoot(m.Data)+"."+durable.AsideMark("removed", h.Now())
-	if in, err := filepath.Rel(m.Data, h.Datastore); !h.keepsK3sRole() && (err != nil || !filepath.IsLocal(in)) {
+	if in, err := filepath.Rel(m.Data, h.Datastore); h.K3s == nil && (err != nil || !filepath.IsLocal(in)) {
 		if s, err := h.ReadStanding(); err != nil || s.Datastore {
 			out = append(out, manifest.Action{Description: "move the datastore " + h.Datastore + " aside", Apply: func(context.Context) error {
 				_, err := host.PutAside(h.underRoot(h.Datastore))

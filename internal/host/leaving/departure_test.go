@@ -4,8 +4,16 @@ import (
 	"os"
 	"testing"
 
+	"suffrage/internal/rules/nextstart"
+
 	"github.com/google/go-cmp/cmp"
 )
+
+// outcome is what TestPlanDeparture compares of a Departure.
+type outcome struct {
+	Unit, Stop                                                                   string
+	Runs, IsServer, IsNew, ChangesRole, IsLosingVote, MayLackDisk, FoundsCluster bool
+}
 
 func TestPlanDeparture(t *testing.T) {
 	reinstall := func(role, config string) func(*rig) {
@@ -23,45 +31,47 @@ func TestPlanDeparture(t *testing.T) {
 	for _, tt := range []struct {
 		why, installed, present string
 		do                      func(*rig)
-		want                    Departure
+		want                    outcome
 	}{
 		{"a voter", "server", "server", func(r *rig) { r.Units.Running[serverUnit] = true },
-			Departure{Unit: serverUnit, IsServer: true, Runs: true}},
-		{"no K3s", "agent", "server", (*rig).UninstallK3s, Departure{IsNew: true}},
+			outcome{Unit: serverUnit, IsServer: true, Runs: true}},
+		{"no K3s", "agent", "server", (*rig).UninstallK3s, outcome{IsNew: true}},
 		{"a first server without its datastore", "server", "server", deleteDatastore,
-			Departure{Unit: serverUnit, IsServer: true, FoundsCluster: true}},
-		{"a promoted host without its datastore", "agent", "server", deleteDatastore, Departure{Unit: serverUnit, IsServer: true}},
+			outcome{Unit: serverUnit, IsServer: true, FoundsCluster: true}},
+		{"a promoted host without its datastore", "agent", "server", deleteDatastore, outcome{Unit: serverUnit, IsServer: true}},
 		{"a new first server", "server", "agent", reinstall("server", "cluster-init: true\n"),
-			Departure{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true}},
-		{"a new server that joins", "server", "server", reinstall("server", joins), Departure{Unit: serverUnit, IsServer: true, IsNew: true}},
-		{"a new agent", "agent", "server", reinstall("agent", joins), Departure{Unit: k3sAgentUnit, IsNew: true, ChangesRole: true}},
+			outcome{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true}},
+		{"a new server that joins", "server", "server", reinstall("server", joins), outcome{Unit: serverUnit, IsServer: true, IsNew: true}},
+		{"a new agent", "agent", "server", reinstall("agent", joins), outcome{Unit: k3sAgentUnit, IsNew: true, ChangesRole: true}},
 		{"a new first server beside an agent that finds no cluster", "server", "agent", func(r *rig) {
 			reinstall("server", "cluster-init: true\n")(r)
 			r.Units.Running[k3sAgentUnit] = true
-		}, Departure{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true, Stop: k3sAgentUnit}},
+		}, outcome{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true, Stop: k3sAgentUnit}},
 		{"a promoted host without its disk", "agent", "server", unmount,
-			Departure{Unit: k3sAgentUnit, IsNew: true, ChangesRole: true, MayLackDisk: true}},
+			outcome{Unit: k3sAgentUnit, IsNew: true, ChangesRole: true, MayLackDisk: true}},
 		{"the same with two units of the owner", "agent", "server", func(r *rig) {
 			r.InstallK3s("server")
 			r.Put(r.K3sConfigFile(), joins)
 			unmount(r)
-		}, Departure{Unit: serverUnit, IsServer: true, IsNew: true, MayLackDisk: true}},
+		}, outcome{Unit: serverUnit, IsServer: true, IsNew: true, MayLackDisk: true}},
 		{"a first server in a swap", "server", "server", fence,
-			Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true, FoundsCluster: true}},
+			outcome{Unit: serverUnit, IsServer: true, IsLosingVote: true, FoundsCluster: true}},
 		{"another server in a swap", "server", "server", func(r *rig) { fence(r); r.Put(r.K3sConfigFile(), joins) },
-			Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true}},
+			outcome{Unit: serverUnit, IsServer: true, IsLosingVote: true}},
 		{"rebooted in a swap", "server", "server", func(r *rig) { fence(r); r.Units.Running[k3sAgentUnit] = true },
-			Departure{Unit: serverUnit, IsServer: true, IsLosingVote: true, FoundsCluster: true, Stop: k3sAgentUnit}},
+			outcome{Unit: serverUnit, IsServer: true, IsLosingVote: true, FoundsCluster: true, Stop: k3sAgentUnit}},
 	} {
 		r := swappedRig(t, tt.installed, tt.present)
 		tt.do(r)
-		got, err := r.PlanDeparture(t.Context())
+		d, err := r.PlanDeparture(t.Context())
+		got := outcome{Unit: d.Unit, Stop: d.Stop, Runs: d.UnitRuns, IsServer: d.Unit == serverUnit, IsNew: d.Role.IsNew,
+			ChangesRole: d.ChangesRole, IsLosingVote: d.IsLosingVote, MayLackDisk: d.LacksDisk, FoundsCluster: d.Outcome == nextstart.Founds}
 		if diff := cmp.Diff(tt.want, got); diff != "" || err != nil {
 			t.Errorf("%s: %v\n%s", tt.why, err, diff)
 		}
 
 		// Nobody confirms the package's script.
-		needsOwner := got.MayLackDisk || got.IsLosingVote || got.FoundsCluster && !got.IsNew
+		needsOwner := got.MayLackDisk || got.IsLosingVote || got.FoundsCluster
 		if _, err := r.ReleaseK3s(t.Context(), true); (err != nil) != needsOwner {
 			t.Errorf("%s: the package's removal says %v", tt.why, err)
 		}

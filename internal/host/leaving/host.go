@@ -5,6 +5,8 @@
 //   - Remove restores what the manifest has, and leaves files that were changed since. It moves the
 //     datastore aside, and all else that came into the data directory.
 //   - Remove refuses a host that is a member of the cluster, or may be one.
+//   - Beside K3s, nothing goes before nextstart.Predict has said what K3s does then. What needs the owner is refused
+//     without a confirmation.
 //   - No order can start a member while Remove runs.
 //   - The functions that plan change nothing.
 package leaving
@@ -19,6 +21,7 @@ import (
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/rules/distro"
+	"suffrage/internal/rules/nextstart"
 )
 
 // Host is a host that Suffrage leaves.
@@ -28,6 +31,17 @@ type Host struct {
 	KeepsK3sRole bool
 	// EndsCluster lets Remove stop this host's member. The caller knows that there is no other member.
 	EndsCluster bool
+	// Confirmed is the departure that the owner has confirmed, or nil.
+	Confirmed *Departure
+	// Fleet is nil if the other hosts cannot be asked.
+	Fleet Fleet
+}
+
+// Fleet asks the other hosts. One that does not answer says nothing.
+type Fleet interface {
+	AskAboutDatastore(context.Context) nextstart.Fleet
+	// IsInOperation reports whether an open operation changes this host's role.
+	IsInOperation(context.Context) bool
 }
 
 // The units of Suffrage that a removal stops.
@@ -39,18 +53,6 @@ var (
 )
 
 func (h Host) keepsK3sRole() bool { return h.K3s != nil && h.KeepsK3sRole }
-
-// findRole returns the role in which K3s goes on. It is zero without K3s's embedded etcd.
-func (h Host) findRole(ctx context.Context) (standby.K3sRole, error) {
-	if h.K3s == nil {
-		return standby.K3sRole{}, nil
-	}
-	s, err := h.ReadK3sState(ctx)
-	if !h.KeepsK3sRole {
-		return h.AgentRole(s), err
-	}
-	return h.PresentRole(s), err
-}
 
 func (h Host) underRoot(path string) string { return filepath.Join(h.Root, path) }
 

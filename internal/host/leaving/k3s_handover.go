@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,7 +15,6 @@ import (
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/standby"
-	"suffrage/internal/rules/additions"
 	"suffrage/membership/host"
 )
 
@@ -24,24 +22,24 @@ import (
 
 // planK3sHandover plans what K3s's units need without Suffrage's drop-ins. The actions in before have to precede the
 // removal of those, and the ones in after have to follow systemd's reload. hasEtcd says that K3s keeps its embedded etcd.
-func (h Host) planK3sHandover(ctx context.Context, m *manifest.Manifest, r standby.K3sRole, hasEtcd bool) (before, after []manifest.Action, err error) {
+func (h Host) planK3sHandover(ctx context.Context, m *manifest.Manifest, d Departure, hasEtcd bool) (before, after []manifest.Action, err error) {
 	if h.K3s == nil {
 		return nil, nil, nil
 	}
-	units, after, err := h.planLeftovers(ctx, m, r, hasEtcd)
+	units, after, err := h.planLeftovers(ctx, m, d.Role, hasEtcd)
 	if err != nil {
 		return nil, nil, err
 	}
-	settings, err := h.planAgentHandover(ctx, r)
-	return slices.Concat(units, h.planAdditionsHandover(r), settings), after, err
+	settings, err := h.planAgentHandover(ctx, d.Role)
+	return slices.Concat(units, h.planAdditionsHandover(d), settings), after, err
 }
 
 // planK3sDataHandover plans what becomes of the carried settings and of a former server's data directory.
-func (h Host) planK3sDataHandover(r standby.K3sRole) []manifest.Action {
+func (h Host) planK3sDataHandover(ctx context.Context, d Departure) []manifest.Action {
 	if h.K3s == nil {
 		return nil
 	}
-	return slices.Concat(h.planCarriedHandover(r), h.noteServerSecrets(r), h.planDataFenceHandover(r))
+	return slices.Concat(h.planCarriedHandover(ctx, d), h.noteServerSecrets(d.Role), h.planDataFenceHandover(d.Role))
 }
 
 // planAgentHandover plans a lasting settings file for K3s's agent, for when Suffrage stops writing one. The
@@ -111,35 +109,33 @@ func (h Host) planDataFenceHandover(r standby.K3sRole) []manifest.Action {
 		return []manifest.Action{{Description: "remove " + fence, Apply: func(context.Context) error { return datafence.Lift(dir) }}}
 	}
 	say := "leave " + fence + ", which keeps K3s's server from founding a second cluster: its text says when to delete it"
-	steps := datafence.RenderText(h.ServerUnitName(), h.K3s.AgentUnit, fence, h.MarkerFile())
+	steps := h.renderFenceText(r)
 	return []manifest.Action{{Description: say, Apply: func(context.Context) error { return datafence.Reword(dir, steps) }}}
 }
 
-// planCarriedHandover leaves the carried settings to a server. Any other host loses them, because they have
-// secrets, and K3s's agent does not start with them.
-func (h Host) planCarriedHandover(r standby.K3sRole) []manifest.Action {
-	k := &host.K3s{Config: h.underRoot(h.K3s.ConfigDir), DataDir: h.underRoot(h.K3s.DataDir)}
-	switch paths := h.StripRoot(strings.Join(k.CarriedPaths(), " and ")); {
-	case paths == "":
-		return nil
-	case r.Unit == h.ServerUnitName() && !r.IsNew:
-		return []manifest.Action{manifest.Note("leave " + paths + ": K3s's server needs them, and they override " + h.K3sConfigFile())}
-	default:
-		return []manifest.Action{{Description: "remove " + paths + ", and the carried manifests", Apply: func(context.Context) error { return k.RemoveCarried() }}}
+// renderFenceText names only the units that the host keeps.
+func (h Host) renderFenceText(r standby.K3sRole) string {
+	server, fence := h.ServerUnitName(), datafence.Path(h.Datastore)
+	switch {
+	case r.Unit == server:
+		return datafence.RenderText(server, "", fence)
+	case !h.IsInstalled(server):
+		server = ""
 	}
+	return datafence.RenderText(server, h.K3s.AgentUnit, fence, h.MarkerFile())
 }
 
-// planK3sCleanup plans to remove what Suffrage's agent wrote in K3s's folders. A server that got its vote from
-// Suffrage keeps that, because it needs those settings.
-func (h Host) planK3sCleanup(ctx context.Context, r standby.K3sRole) (out []manifest.Action) {
+// planK3sCleanup plans to remove what Suffrage's agent wrote in K3s's folders. A server keeps that if it needs
+// those settings.
+func (h Host) planK3sCleanup(ctx context.Context, d Departure) (out []manifest.Action) {
 	var files []string
-	if r.Moved && r.Unit == h.ServerUnitName() {
+	if h.keepsAddedSettings(d) {
 		out = append(out, manifest.Note("leave "+filepath.Join(h.K3s.ConfigDir, "99-suffrage*.yaml")+": K3s's server needs them"))
 	} else {
 		ours, _ := filepath.Glob(h.underRoot(filepath.Join(h.K3s.ConfigDir, "99-suffrage*.yaml")))
 		files = append(ours, h.underRoot(filepath.Join(h.K3s.DataDir, "suffrage")))
 	}
-	if kept := h.findAgentsServer(ctx, r); kept != "" {
+	if kept := h.findAgentsServer(ctx, d.Role); kept != "" {
 		files = slices.DeleteFunc(files, func(file string) bool { return file == h.underRoot(kept) })
 		out = append(out, manifest.Note("leave "+kept+": it names a server for K3s's agent; delete it once "+h.K3sConfigFile()+" names a running server"))
 	}
@@ -173,13 +169,19 @@ func (h Host) noteStepDown() []manifest.Action {
 		filepath.Join(h.K3s.ConfigDir, "99-suffrage-grade.yaml"), advice.Sudo("systemctl restart %s", h.ServerUnitName()), advice.Run("kubectl uncordon %s", h.Entry.Name)))}
 }
 
-// planAdditionsHandover plans to leave K3s only the additions that it needs in its present role.
-func (h Host) planAdditionsHandover(r standby.K3sRole) []manifest.Action {
-	hasSpareCopy := h.exists(path.Join(h.K3s.DataDir, additions.SpareCopy))
-	if !h.exists(h.AdditionsFolder()) && !hasSpareCopy {
-		return nil
+// planKeepOwnersLines plans to take Suffrage's lines out of a drop-in of K3s that the owner has edited. They would keep K3s
+// from starting once the fence or the settings are gone.
+func (h Host) planKeepOwnersLines(file string, now manifest.FileState) []manifest.Action {
+	var kept []byte
+	for line := range bytes.Lines(now.Content) {
+		if !bytes.Contains(line, []byte("suffrage")) && !bytes.Contains(line, []byte(h.Data)) {
+			kept = append(kept, line...)
+		}
 	}
-	return []manifest.Action{h.GuestAction("remove "+h.AdditionsFolder(), func(k guest.K3s, ctx context.Context) error {
-		return k.Release(ctx, r.Unit == h.ServerUnitName() && !r.IsNew, r.Moved)
-	})}
+
+	out := h.Files().PlanWriteWithMode(file, string(kept), now.Mode)
+	for i := range out {
+		out[i].Description = "take Suffrage's lines out of " + file + ", and leave yours"
+	}
+	return out
 }

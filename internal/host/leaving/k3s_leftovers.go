@@ -36,7 +36,7 @@ func (h Host) listLeftovers() []string {
 
 // listStayingFiles returns the leftovers that K3s needs in its role, in the order in which to write them.
 // hasEtcd says that K3s's server keeps its embedded etcd.
-func (h Host) listStayingFiles(ctx context.Context, r standby.K3sRole, hasEtcd bool) ([]standby.ShippedFile, error) {
+func (h Host) listStayingFiles(ctx context.Context, m *manifest.Manifest, r standby.K3sRole, hasEtcd bool) ([]standby.ShippedFile, error) {
 	needsGuard := r.IsTwin || r.Moved && hasEtcd
 	if !needsGuard || !h.IsInstalled(r.Other) {
 		return nil, nil
@@ -47,8 +47,8 @@ func (h Host) listStayingFiles(ctx context.Context, r standby.K3sRole, hasEtcd b
 	}
 
 	twin := standby.ShippedFile{Path: path.Join(standby.LocalUnitDir, r.Unit), Content: h.ReadTwin(r.Unit)}
-	if current := h.K3sTwin(); current.Unit == r.Unit && !strings.Contains(twin.Content, standby.MarkerName) {
-		twin = current // an older release wrote it
+	if current := h.K3sTwin(); current.Unit == r.Unit && !h.isEdited(m, twin.Path) {
+		twin = current // an older release may have written it
 	}
 	files = slices.Concat(files, h.KillallFiles(), []standby.ShippedFile{twin})
 	if r.Unit != h.ServerUnitName() || !hasEtcd {
@@ -89,11 +89,16 @@ func (h Host) renderFoundingGuard(ctx context.Context) (standby.ShippedFile, err
 // planLeftovers plans to write the files that stay, and to remove the other leftovers. The actions in before have to
 // precede the removal of the fence's drop-ins, and those in after have to follow systemd's reload.
 func (h Host) planLeftovers(ctx context.Context, m *manifest.Manifest, r standby.K3sRole, hasEtcd bool) (before, after []manifest.Action, err error) {
-	staying, err := h.listStayingFiles(ctx, r, hasEtcd)
+	staying, err := h.listStayingFiles(ctx, m, r, hasEtcd)
 	if err != nil {
 		return nil, nil, err
 	}
 	stays := map[string]bool{}
+	for _, unit := range h.K3sUnitNames() {
+		if unit != r.Unit { // Restart= would start it once its guards are gone, or the marker is back
+			before = append(before, h.PlanEndWaiting(ctx, unit)...)
+		}
+	}
 	for _, f := range staying {
 		before, stays[f.Path] = append(before, h.Files().PlanWrite(f.Path, f.Content)...), true
 	}

@@ -1,6 +1,7 @@
 package leaving
 
 import (
+	"context"
 	"os"
 	"strings"
 	"testing"
@@ -8,8 +9,10 @@ import (
 
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/host/guest"
+	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/host/standby/standbytest"
+	"suffrage/internal/rules/nextstart"
 )
 
 // departures are the ways in which Suffrage gives K3s back.
@@ -75,6 +78,7 @@ func TestReinstalledK3sGetsItsInstalledRole(t *testing.T) {
 			forEachDeparture(t, func(r *rig, _, _ string, depart func(*rig)) {
 				r.UninstallK3s()
 				r.InstallK3s(later)
+				r.Put(r.K3sConfigFile(), "server: https://100.64.0.2:6443\ntoken: new\n") // founding a cluster needs a confirmation
 				if starts, _ := r.Start(standbytest.RoleUnits[standbytest.OtherRole(later)]); starts {
 					r.T.Errorf("the %s of the old K3s starts", standbytest.OtherRole(later))
 				}
@@ -252,4 +256,73 @@ func TestRestoreAndPlaybookAreNoUninstall(t *testing.T) {
 	r.Must(os.RemoveAll(r.Path(r.K3s.DataDir + "/server/db")))
 	r.prepare()
 	r.WantBoot("server", "after the upgrade")
+}
+
+// An agent that was a server for some time keeps no unit for that role.
+func TestFenceNamesOnlyUnitsThatStay(t *testing.T) {
+	r := swappedRig(t, "agent", "agent")
+	r.Must(datafence.Set(r.Path(r.Datastore)))
+	r.leave()
+	text, err := os.ReadFile(r.Path(datafence.Path(r.Datastore)))
+	if err != nil || strings.Contains(string(text), serverUnit) || !strings.Contains(string(text), "K3s's installer") {
+		t.Errorf("%v:\n%s", err, text)
+	}
+}
+
+// The package's script has stopped these. The owner had switched the controller off before.
+func TestPackageBringsItsServicesBack(t *testing.T) {
+	for why, tt := range map[string]struct {
+		stopped       string
+		hasController bool
+	}{"this release's script": {agentUnit + "\n", false}, "an older one": {"", true}} {
+		r := swappedRig(t, "server", "server")
+		for _, unit := range []string{agentUnit, controllerUnit} {
+			r.Must(r.Units.Enable(t.Context(), unit, false))
+		}
+		departures["purge"](r)
+		if tt.stopped != "" {
+			r.Put(standby.StoppedServicesFile, tt.stopped)
+		}
+
+		r.prepare()
+		runs := func(unit string) bool { return r.Units.Running[unit] && r.Has(r.StripRoot(r.Units.Link(unit))) }
+		if !runs(agentUnit) || runs(controllerUnit) != tt.hasController {
+			t.Errorf("%s: these run: %v", why, r.Units.Running)
+		}
+		if again := r.prepare(); len(again) > 0 {
+			t.Errorf("%s: a second prepare does %q", why, again)
+		}
+	}
+}
+
+// busyFleet has an open operation that names this host.
+type busyFleet struct{}
+
+func (busyFleet) AskAboutDatastore(context.Context) nextstart.Fleet { return nextstart.Fleet{} }
+
+func (busyFleet) IsInOperation(context.Context) bool { return true }
+
+func TestPackageStaysOnTheIncomingHost(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	r.Fleet = busyFleet{}
+	if _, err := r.ReleaseK3s(t.Context(), true); err == nil || !strings.Contains(err.Error(), "an operation is changing the role of h4") {
+		t.Errorf("the removal says %v", err)
+	}
+}
+
+// A host that an older release has prepared leaves with a unit that waits for its disk.
+func TestLeaveRenewsTheTwin(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	twin := r.K3sTwin()
+	old := strings.Replace(twin.Content, "[Service]", "[Unit]\nRequiresMountsFor=/var/lib/rancher/k3s\n[Service]", 1)
+	m, err := r.Files().Read()
+	r.Must(err)
+	m.RecordChange(manifest.Change{Kind: manifest.WroteFile, Path: twin.Path, Wrote: manifest.Checksum([]byte(old))})
+	r.Must(r.Files().Save(m))
+	r.Put(twin.Path, old)
+
+	r.leave()
+	if got := r.ReadTwin(serverUnit); got != twin.Content {
+		t.Errorf("the unit is:\n%s", got)
+	}
 }

@@ -13,6 +13,8 @@ import (
 // ReleaseK3s gives K3s's units back as a leave does, before Suffrage's package is removed. The fence's drop-ins would
 // outlast K3s's uninstall script, and refuse a later K3s while no program can say why. The host stays in its fleet, and
 // the next Prepare takes the units again.
+//
+// Nobody confirms a package's script. So it refuses whatever needs the owner, and never moves a datastore.
 func (h Host) ReleaseK3s(ctx context.Context, dry bool) (did []string, err error) {
 	m, err := h.Files().Read()
 	if err != nil || m == nil || h.K3s == nil {
@@ -25,19 +27,16 @@ func (h Host) ReleaseK3s(ctx context.Context, dry bool) (did []string, err error
 	defer unlock()
 
 	h.KeepsK3sRole = true
-	if err := h.checkNeedsNoConfirmation(ctx); err != nil {
+	d, err := h.checkDeparture(ctx, dry)
+	if err != nil {
 		return nil, err
 	}
-	role, err := h.findRole(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("standby: %w", err)
-	}
-	handover, afterReload, err := h.planK3sHandover(ctx, m, role, true)
+	handover, afterReload, err := h.planK3sHandover(ctx, m, d, true)
 	if err != nil {
 		return nil, fmt.Errorf("standby: %w", err)
 	}
 	restore, _ := h.planRestoreSome(m, h.isK3sDropIn) // the manifest keeps them for the next Prepare
-	todo := slices.Concat(handover, h.planK3sDataHandover(role), h.noteStepDown(), h.planK3sCleanup(ctx, role), restore, afterReload)
+	todo := slices.Concat(handover, h.planK3sDataHandover(ctx, d), h.noteStepDown(), h.planK3sCleanup(ctx, d), restore, afterReload)
 
 	if !dry {
 		m.K3sReleased = true
@@ -48,24 +47,7 @@ func (h Host) ReleaseK3s(ctx context.Context, dry bool) (did []string, err error
 	return manifest.Apply(ctx, todo, dry)
 }
 
-// checkNeedsNoConfirmation refuses what only the owner may decide, because nobody confirms the package's script. The
-// drop-ins then stay. A K3s that was installed anew is the owner's decision already.
-func (h Host) checkNeedsNoConfirmation(ctx context.Context) error {
-	d, err := h.PlanDeparture(ctx)
-	switch {
-	case err != nil:
-		return err
-	case d.MayLackDisk:
-		return fmt.Errorf("nothing was changed: K3s on %s has no data in %s, and perhaps its disk is not mounted", h.Entry.Name, h.K3s.DataDir)
-	case d.IsLosingVote:
-		return fmt.Errorf("nothing was changed: an operation is taking the vote of %s", h.Entry.Name)
-	case d.FoundsCluster && !d.IsNew:
-		return fmt.Errorf("nothing was changed: K3s on %s has no datastore, and would start a second cluster", h.Entry.Name)
-	}
-	return nil
-}
-
 // isK3sDropIn reports whether a file is a drop-in of one of K3s's units.
 func (h Host) isK3sDropIn(file string) bool {
-	return slices.ContainsFunc(h.K3sUnitNames(), func(unit string) bool { return file == standby.DropInPath(unit, path.Base(file)) })
+	return h.K3s != nil && slices.ContainsFunc(h.K3sUnitNames(), func(unit string) bool { return file == standby.DropInPath(unit, path.Base(file)) })
 }

@@ -59,7 +59,11 @@ func (h Host) Remove(ctx context.Context, dry bool, votes func(context.Context) 
 	if err := h.checkNotMember(ctx, votes); err != nil {
 		return nil, err
 	}
-	todo, err := h.planRemove(ctx, m)
+	d, err := h.checkDeparture(ctx, dry)
+	if err != nil {
+		return nil, err
+	}
+	todo, err := h.planRemove(ctx, m, d)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +113,7 @@ func (h Host) checkStopped(ctx context.Context) error {
 
 // planRemove returns Remove's actions. The services stop first. The fence goes last, with the data, so that no
 // server can start on the way.
-func (h Host) planRemove(ctx context.Context, m *manifest.Manifest) (out []manifest.Action, err error) {
+func (h Host) planRemove(ctx context.Context, m *manifest.Manifest, d Departure) (out []manifest.Action, err error) {
 	changes := slices.Clone(m.Changes)
 	slices.Reverse(changes)
 	if h.IsPackaged() { // it replaced the units that Prepare wrote before, and they would hide its own
@@ -123,10 +127,6 @@ func (h Host) planRemove(ctx context.Context, m *manifest.Manifest) (out []manif
 	if h.EndsCluster {
 		out = append(out, manifest.Action{Description: "check that etcd has stopped", Apply: h.checkStopped})
 	}
-	role, err := h.findRole(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("standby: remove: %w", err)
-	}
 	changes = slices.DeleteFunc(changes, h.isLeftover)
 	for _, c := range changes {
 		if c.Kind == manifest.EnabledUnit {
@@ -134,11 +134,11 @@ func (h Host) planRemove(ctx context.Context, m *manifest.Manifest) (out []manif
 		}
 	}
 
-	handover, afterReload, err := h.planK3sHandover(ctx, m, role, true)
+	handover, afterReload, err := h.planK3sHandover(ctx, m, d, true)
 	if err != nil {
 		return nil, fmt.Errorf("standby: remove: %w", err)
 	}
-	out = slices.Concat(out, handover, h.planK3sDataHandover(role))
+	out = slices.Concat(out, handover, h.planK3sDataHandover(ctx, d))
 	for _, c := range changes {
 		if c.Kind == manifest.WroteFile {
 			out = append(out, h.planRestoreFile(c)...)
@@ -146,7 +146,7 @@ func (h Host) planRemove(ctx context.Context, m *manifest.Manifest) (out []manif
 	}
 	if h.keepsK3sRole() {
 		kubeconfig := filepath.Join(standby.Kept(h.Data), "kubeconfig")
-		out = slices.Concat(out, h.noteStepDown(), h.Files().PlanDelete(kubeconfig), h.planK3sCleanup(ctx, role))
+		out = slices.Concat(out, h.noteStepDown(), h.Files().PlanDelete(kubeconfig), h.planK3sCleanup(ctx, d))
 	}
 	out = append(out, manifest.Action{Description: "have systemd read its files again", Apply: h.Systemd.Reload})
 	out = append(out, afterReload...)
@@ -158,6 +158,7 @@ func (h Host) planRemove(ctx context.Context, m *manifest.Manifest) (out []manif
 			out = append(out, h.planRestoreDir(c)...)
 		}
 	}
+	out = append(out, h.Files().PlanDelete(standby.StoppedServicesFile)...)
 	return append(out, manifest.Action{Description: "forget what was prepared", Apply: func(context.Context) error {
 		return errors.Join(os.Remove(h.Files().File()), os.Remove(h.underRoot(manifest.Dir)), durable.Sync(filepath.Dir(h.underRoot(manifest.Dir))))
 	}}), nil
@@ -224,6 +225,8 @@ func (h Host) planRestoreFile(c manifest.Change) []manifest.Action {
 	switch {
 	case err == nil && now == nil && c.Was == nil:
 		return nil
+	case now != nil && c.IsEditedSince(now.Content) && h.isK3sDropIn(c.Path):
+		return h.planKeepOwnersLines(c.Path, *now)
 	case err != nil, now != nil && c.IsEditedSince(now.Content):
 		return []manifest.Action{manifest.Note("leave " + c.Path + ", which was changed since")}
 	case c.Was == nil:

@@ -17,12 +17,10 @@ import (
 	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/services"
 	"suffrage/internal/owner/action"
-	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/service/admission"
-	"suffrage/internal/service/agent"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
@@ -43,14 +41,16 @@ type uninstaller struct {
 	leaveState
 	s    settings.Settings
 	h    leaving.Host
-	list *identity.List // nil: a person writes the fleet's roster, or the list is aside
+	list *identity.List // nil: a person writes the fleet's roster, or the list is aside or unreadable
+	// listErr says why a signed host list cannot be read.
+	listErr error
 	// removed: the other hosts have taken this one out while it was down.
 	removed bool
 	// listIsAside: an interrupted run has passed all checks, and has moved the host list aside.
 	listIsAside bool
 	progress    fleet.Progress
-	// restores are the planned changes that undo standby.Prepare. did are the changes that this run has made.
-	restores, did []string
+	// holds keep an old datastore from starting, and restores undo standby.Prepare. did are the changes that this run has made.
+	holds, restores, did []string
 	// warnings are printed last, because nobody finds them among twenty changes.
 	warnings []string
 	// k3s says what becomes of K3s. It is zero unless K3s runs the fleet's etcd.
@@ -70,6 +70,8 @@ type leaveState struct {
 	Remaining []string `json:"remaining,omitempty"`
 	// InOtherCluster is true if K3s's server has other CAs than the fleet's cluster.
 	InOtherCluster bool `json:"in_other_cluster,omitempty"`
+	// HoldsK3s is true if K3s's server stays off. The signs of an old datastore go with the host list.
+	HoldsK3s bool `json:"holds_k3s,omitempty"`
 }
 
 // Prepare refuses a host that Suffrage's own etcd needs. The last host ends that etcd, so it needs a confirmation.
@@ -101,14 +103,14 @@ func (a *LeaveAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.Sta
 	planned := l.newProcedure()
 	p.Steps, err = action.ListSteps(ctx, l.s.Host, planned)
 	// The lines of the steps are left out, because they change whenever a service restarts.
-	p.Digest = action.Digest(p.Phrase, p.Question, l.s.Data, l.leaveState, l.k3s.Unit, l.k3s.MayLackDisk)
+	p.Digest = action.Digest(p.Phrase, p.Question, l.s.Data, l.leaveState, l.k3s.Unit, l.k3s.Outcome, l.k3s.Sign, l.k3s.LacksDisk)
 	commit = func() (view.StandbyDone, error) {
 		if a.endsFleet() && !l.isLastMember(ctx) {
 			return a.Changes(), advice.Errorf("nothing was changed: another host has joined meanwhile: %s", advice.Sudo("suffrage host list"))
 		}
 		err := planned.Run(ctx)
 		if err == nil {
-			l.noteStoppedK3s()
+			l.noteStoppedK3s(ctx)
 		}
 		return a.Changes(), err
 	}
@@ -144,13 +146,7 @@ func (l *uninstaller) readHost(ctx context.Context, path string) error {
 		l.h.Host, l.listIsAside = machine.NewStandby(l.s, nil), true
 		return nil
 	}
-	if l.h.Host, err = hostcheck.LoadStandby(path); err != nil {
-		return err
-	}
-	if l.s, err = settings.Load(path); err != nil {
-		return err
-	}
-	if err := unfinished.CheckNoMove(l.s); err != nil {
+	if l.h, l.s, err = loadLeaving(path); err != nil {
 		return err
 	}
 	if l.listIsAside = l.Signed && !machine.Exists(l.s.HostList().List); l.listIsAside {
@@ -158,12 +154,15 @@ func (l *uninstaller) readHost(ctx context.Context, path string) error {
 	}
 	if l.list, err = l.s.HostList().LoadList(); err != nil {
 		l.list = nil
+		if machine.Exists(l.s.HostList().List) {
+			l.listErr = err
+		}
 	}
-	if l.removed = l.wasRemoved(ctx); l.removed {
+	if l.removed = fleet.IsUnlisted(ctx, l.s); l.removed {
 		l.h.EndsCluster = l.h.K3s == nil // its member belongs to no cluster
 	}
-	l.Host, l.Signed = l.s.Host, l.list != nil
-	l.HasAuthority = l.Signed && !l.removed && l.list.Signer().Name == l.s.Host
+	l.Host, l.Signed = l.s.Host, l.list != nil || l.listErr != nil
+	l.HasAuthority = l.list != nil && !l.removed && l.list.Signer().Name == l.s.Host
 	l.Remaining = l.listRemaining()
 	return nil
 }
@@ -209,20 +208,6 @@ To stop Suffrage and keep etcd, run this instead:
 `, l.s.Host, l.s.Data, advice.Sudo("systemctl disable --now suffrage-controller suffrage-agent suffrage-authority"))
 }
 
-// wasRemoved asks the other hosts whether they have taken this one out. Then it has no vote, because a voter cannot
-// be taken out.
-func (l *uninstaller) wasRemoved(ctx context.Context) bool {
-	key, err := identity.LoadKey(l.s.KeyFile())
-	if err != nil || l.list == nil {
-		return false
-	}
-	ctx, cancel := l.s.WithHostTimeout(ctx)
-	defer cancel()
-	agents := agent.NewClient(key, l.list.Roster)
-	defer agents.Close()
-	return fleet.WasRemoved(ctx, agents, l.list, l.s.Host)
-}
-
 // isLastMember reports whether this is the fleet's only host now, and its etcd names no other member.
 func (l *uninstaller) isLastMember(ctx context.Context) bool {
 	list, err := l.s.HostList().LoadList()
@@ -247,12 +232,9 @@ func isOnlyMember(listed []membership.Member, dataDir string) bool {
 
 // checkMayLeave refuses a host without which Suffrage's own etcd could not go on. K3s's embedded etcd needs no host's
 // Suffrage, so there it only finds out what becomes of K3s.
-func (l *uninstaller) checkMayLeave(ctx context.Context) (err error) {
+func (l *uninstaller) checkMayLeave(ctx context.Context) error {
 	if l.h.K3s != nil {
-		l.h.KeepsK3sRole = true
-		l.InOtherCluster = l.InOtherCluster || l.h.IsInOtherCluster() // leave removes what shows that
-		l.k3s, err = l.h.PlanDeparture(ctx)
-		return err
+		return l.planDeparture(ctx)
 	}
 	if len(l.Remaining) > 0 && l.list != nil {
 		return advice.Errorf("%s has the fleet's authority, which lets hosts in and renews certificates, so it leaves last: "+

@@ -52,6 +52,7 @@ func (l *uninstaller) newProcedure() procedure.Procedure {
 		Name: leaveName, Resume: unfinished.WithConfig(advice.Sudo("suffrage leave"), l.s.Path),
 		Journal: unfinished.Journal(l.s), Progress: l.progress, Data: &l.leaveState,
 		Steps: []procedure.Step{
+			l.newStep("hold", "keep K3s's server from starting", l.holds, l.holdK3s),
 			l.newStep("unlist", "leave the list of hosts", unlist, l.leaveList),
 			l.newStep("authority", "stop the authority", stopCA, l.stopAuthority),
 			l.newStep("endpoint", "stop the datastore endpoint", endpoint, l.stopEndpoint),
@@ -105,6 +106,9 @@ func (l *uninstaller) mustLeaveList() bool {
 
 // leaveList asks the authority to take this host off the list, and says what to type there if that fails.
 func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
+	if l.listErr != nil {
+		l.warnOfUnreadList()
+	}
 	if !l.mustLeaveList() {
 		return nil, nil
 	}
@@ -128,6 +132,15 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 	}
 	l.Unlisted = true
 	return []string{"take " + l.s.Host + " off the fleet's list"}, nil
+}
+
+// warnOfUnreadList says what leave cannot do without the host list.
+func (l *uninstaller) warnOfUnreadList() {
+	l.warn("%s is still on the fleet's list, because it cannot read its own copy. If that fleet goes on, run %s",
+		l.s.Host, advice.Sudo("suffrage host remove %s", l.s.Host).On("a voter"))
+	if machine.Exists(l.s.AuthorityDir()) {
+		l.warn("the fleet's CA keeps running on %s. To stop it, run: %s", l.s.Host, advice.Sudo("systemctl disable --now suffrage-authority"))
+	}
 }
 
 // endMaintenance ends this host's maintenance. It has to run while the fleet still accepts this host.

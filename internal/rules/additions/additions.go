@@ -158,6 +158,8 @@ type Request struct {
 	Lasting map[string][]string
 	// Leave says that nothing will be computed again. So only what K3s needs stays, and it stays in K3s's files.
 	Leave bool
+	// JoinsAgain says that a server which leaves will start without its datastore, so it needs a token.
+	JoinsAgain bool
 }
 
 // Inputs are the owner's present settings, the role and the fleet.
@@ -210,6 +212,8 @@ type Result struct {
 	Carried  *CarriedRecord
 	Files    map[string][]byte
 	Problems []Problem
+	// Hidden are the carried settings that K3s does not get after a leave, because the owner has other values.
+	Hidden List
 }
 
 // Compute returns what Suffrage adds to the owner's settings.

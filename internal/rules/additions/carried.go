@@ -43,14 +43,13 @@ func (c *computation) addCarried() {
 		settings[i] = c.followVoters(s)
 	}
 
-	next := c.showCarried(settings)
-	c.out.Additions = append(c.out.Additions, next...)
-
-	// After a leave nobody would bring a hidden setting back.
 	if c.Request.Leave {
-		c.out.Carried = nil
+		c.addCarriedForGood(settings)
 		return
 	}
+
+	next := c.showCarried(settings)
+	c.out.Additions = append(c.out.Additions, next...)
 
 	written := []map[string]string{c.digestByKey(present), c.digestByKey(next)}
 	c.out.Carried = &CarriedRecord{Settings: settings, Written: slices.CompactFunc(written, maps.Equal)}
@@ -78,15 +77,9 @@ func (c *computation) followVoters(s CarriedSetting) CarriedSetting {
 		return s
 	}
 
-	owners := c.ownerValues(s.Key)
-	candidates := []Flags{c.ownerFlags(s.Key)}
-	_, appended, later := splitLayers(owners)
-	if c.isList(s) { // the others may combine it with their command line
-		candidates = append(candidates, Flags{s.Key: union(c.combineList(s), SplitItems(texts(later)...))})
-	}
-
+	_, appended, later := splitLayers(c.ownerValues(s.Key))
 	carried, isComparable := c.Pack(c.DataDir, s.Key, s.Flags)
-	for _, candidate := range candidates {
+	for _, candidate := range c.listOwnersForms(s) {
 		newer, travels := c.Pack(c.DataDir, s.Key, candidate)
 		isCarriedAlready := isComparable && newer.Digest == carried.Digest
 		if !travels || isCarriedAlready || !c.Fleet.AllVotersHave(s.Key, newer.Digest) {
@@ -106,6 +99,16 @@ func (c *computation) followVoters(s CarriedSetting) CarriedSetting {
 		break
 	}
 	return s
+}
+
+// listOwnersForms returns the owner's value of a setting, in each form in which other servers may have it.
+func (c *computation) listOwnersForms(s CarriedSetting) []Flags {
+	forms := []Flags{c.ownerFlags(s.Key)}
+	if c.isList(s) { // the others may combine it with their command line
+		_, _, later := splitLayers(c.ownerValues(s.Key))
+		forms = append(forms, Flags{s.Key: union(c.combineList(s), SplitItems(texts(later)...))})
+	}
+	return forms
 }
 
 // showCarried returns what the Place Carried needs for these settings.

@@ -137,7 +137,7 @@ func (c *computation) overridesToken(t tokenChoice) bool {
 func (c *computation) fillsTokenGap(isOverriding bool) bool {
 	// K3s reads its own copy, and ours would override a token that the owner sets later.
 	if c.Request.Leave {
-		return false
+		return c.Request.JoinsAgain
 	}
 
 	// A voter starts without one, so it gets none in a file that it did not need before.
@@ -206,7 +206,7 @@ func (c *computation) chooseTokenPlace(t tokenChoice) Place {
 
 	// A server always keeps that file.
 	present, _ := c.Present.Find("token-file")
-	if present.Place == Carried || c.Request.Leave {
+	if present.Place == Carried || c.Request.Leave && !c.Request.JoinsAgain {
 		return Carried
 	}
 	return DropIn

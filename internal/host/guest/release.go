@@ -1,0 +1,68 @@
+package guest
+
+import (
+	"context"
+	"os"
+	"slices"
+
+	"suffrage/internal/rules/additions"
+)
+
+// Leave says how K3s goes on without Suffrage.
+type Leave struct {
+	IsServer bool
+	// KeepsServer leaves a server the URL at which Suffrage lets it join.
+	KeepsServer bool
+	// JoinsAgain also leaves it a token. Server is then the URL to join, if one is known.
+	JoinsAgain bool
+	Server     string
+}
+
+// Release moves the additions that K3s needs into its drop-ins. It removes Suffrage's folder and the spare copy.
+// Afterwards K3s starts without JoinDropIn.
+func (k K3s) Release(ctx context.Context, l Leave) error {
+	if l.IsServer {
+		if err := k.RestoreLostFiles(); err != nil {
+			return err
+		}
+
+		_, err := k.Server.UpdateAdditions(ctx, k.Paths.ConfigDir, func(in *additions.Inputs) error { return k.completeLeave(ctx, in, l) })
+		if err != nil {
+			return err
+		}
+	}
+
+	if err := k.removeSpareCopy(); err != nil {
+		return err
+	}
+	return os.RemoveAll(k.path(k.Paths.ConfigDir, additions.Folder))
+}
+
+func (k K3s) completeLeave(ctx context.Context, in *additions.Inputs, l Leave) error {
+	in.Role, in.DataDir = additions.Voter, k.Paths.DataDir
+	in.Request = additions.Request{Leave: true, JoinsAgain: l.JoinsAgain, Server: l.Server}
+	in.Present = in.Present.Filter(func(a additions.Addition) bool { return l.KeepsServer || a.Flag != "server" })
+	return k.complete(ctx, in, Facts{})
+}
+
+// ListCarriedKeys returns the keys of the carried settings that a server gets after Release, and of those that only
+// additions.HiddenFile has. It changes nothing.
+func (k K3s) ListCarriedKeys(ctx context.Context) (shown, hidden []string, err error) {
+	in, err := k.Server.ReadAdditions(k.Paths.ConfigDir)
+	if err == nil {
+		err = k.completeLeave(ctx, &in, Leave{IsServer: true})
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+
+	keys := func(l additions.List) (all []string) {
+		for _, a := range l {
+			all = append(all, a.Flag)
+		}
+		slices.Sort(all)
+		return slices.Compact(all)
+	}
+	r := additions.Compute(in)
+	return keys(r.Additions.In(additions.Carried)), keys(r.Hidden), nil
+}

@@ -1,0 +1,69 @@
+package leaving
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strings"
+
+	"suffrage/internal/host/guest"
+	"suffrage/internal/host/manifest"
+	"suffrage/internal/rules/additions"
+	"suffrage/membership/host"
+)
+
+// planAdditionsHandover plans to leave K3s only the additions that it needs in its present role.
+func (h Host) planAdditionsHandover(d Departure) []manifest.Action {
+	hasSpareCopy := h.exists(path.Join(h.K3s.DataDir, additions.SpareCopy))
+	if !h.exists(h.AdditionsFolder()) && !hasSpareCopy {
+		return nil
+	}
+	return []manifest.Action{h.GuestAction("remove "+h.AdditionsFolder(), func(k guest.K3s, ctx context.Context) error {
+		l := guest.Leave{IsServer: h.staysServer(d), KeepsServer: h.keepsAddedSettings(d)}
+		if d.MustStayOff() {
+			l.JoinsAgain, l.Server = true, h.joinURL(ctx, d.Witness)
+		}
+		return k.Release(ctx, l)
+	})}
+}
+
+// planCarriedHandover leaves the carried settings to a server. Any other host loses them, because they have
+// secrets, and K3s's agent does not start with them.
+func (h Host) planCarriedHandover(ctx context.Context, d Departure) []manifest.Action {
+	k := &host.K3s{Config: h.underRoot(h.K3s.ConfigDir), DataDir: h.underRoot(h.K3s.DataDir)}
+	paths := h.StripRoot(strings.Join(k.CarriedPaths(), " and "))
+	switch {
+	case paths == "":
+		return nil
+	case h.staysServer(d):
+		return h.noteCarried(ctx, paths)
+	}
+	remove := func(context.Context) error { return k.RemoveCarried() }
+	return []manifest.Action{{Description: "remove " + paths + ", and the carried manifests", Apply: remove}}
+}
+
+// noteCarried names the keys of the carried settings, and no value.
+func (h Host) noteCarried(ctx context.Context, paths string) []manifest.Action {
+	shown, hidden := h.listCarriedKeys(ctx)
+	kept := "leave " + paths + ", which came from the other servers"
+	if len(shown) > 0 {
+		kept += fmt.Sprintf(": K3s's server needs them for %s, and they override %s", strings.Join(shown, ", "), h.K3sConfigFile())
+	}
+
+	out := []manifest.Action{manifest.Note(kept)}
+	if len(hidden) > 0 {
+		out = append(out, manifest.Note(fmt.Sprintf("save the carried values of %s in %s: your own settings hide them, and K3s ignores "+
+			"that file. If you take those keys out of your settings, copy them from there",
+			strings.Join(hidden, ", "), path.Join(h.K3s.ConfigDir, additions.HiddenFile))))
+	}
+	return out
+}
+
+// listCarriedKeys is guest.K3s.ListCarriedKeys. Settings that cannot be read have no keys, and stop the handover later.
+func (h Host) listCarriedKeys(ctx context.Context) (shown, hidden []string) {
+	k, err := h.Guest(ctx)
+	if err == nil {
+		shown, hidden, _ = k.ListCarriedKeys(ctx) //nolint:errcheck // see above
+	}
+	return shown, hidden
+}
