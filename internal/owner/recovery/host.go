@@ -38,6 +38,8 @@ type localHost struct {
 	progress   fleet.Progress
 	finder     localk3s.Finder
 	hasAddress func(netip.Addr) bool
+	// isLeftAgent says that K3s is an agent on a host without a fleet, and so without a fence.
+	isLeftAgent bool
 	// oldAgentPID is the process of K3s's agent before leaveLostFleet restarted it, or 0.
 	oldAgentPID uint32
 }
@@ -89,7 +91,13 @@ func (m *localHost) checkNoQuorum(ctx context.Context) error {
 	if v.Error != "" && v.QuorumState() != membership.QuorumServing {
 		return context.Cause(ctx)
 	}
-	return advice.Errorf("etcd runs on this host and has its quorum, so nothing is lost\n  → To see the fleet: %s\n  → To replace its data anyway, first run %s",
+	return m.explainQuorum()
+}
+
+// explainQuorum refuses to replace a datastore whose cluster serves.
+func (m *localHost) explainQuorum() error {
+	return advice.Errorf("this host's etcd cluster has its quorum, so nothing is lost\n  → To see the fleet: %s\n"+
+		"  → To replace its data anyway, first run %s",
 		advice.Sudo("suffrage status"), advice.Sudo("systemctl stop %s", m.serverUnit()).On("every voter"))
 }
 

@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
-	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
@@ -39,41 +37,51 @@ type Rejoin struct {
 type Rejoined = install.Outcome[view.JoinResult]
 
 // Prepare needs no confirmation once this host has left its old fleet.
-func (a *Rejoin) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (p action.Preview, _ action.Commit[Rejoined], err error) {
+func (a *Rejoin) Prepare(ctx context.Context, _ *fleet.Client, _ action.StateFunc) (action.Preview, action.Commit[Rejoined], error) {
+	var result Rejoined
+	p, steps, err := a.plan(ctx, &result)
+	if err != nil {
+		return p, nil, err
+	}
+
+	p.Steps, err = action.ListSteps(ctx, p.Steps.Host, steps)
+	p.Digest = action.Digest(p.Phrase, p.Steps)
+	return p, func() (Rejoined, error) {
+		err := steps.Run(ctx)
+		return result, err
+	}, err
+}
+
+// plan makes all checks, and returns the steps. They fill result.
+func (a *Rejoin) plan(ctx context.Context, result *Rejoined) (p action.Preview, steps procedure.Procedure, err error) {
 	code, err := admission.ParseCode(a.Code)
 	if err != nil {
-		return p, nil, config.Invalid(err)
+		return p, steps, config.Invalid(err)
 	}
 	at, err := authority.ParseAddress(a.Authority)
 	if err != nil {
-		return p, nil, config.Invalid(err)
+		return p, steps, config.Invalid(err)
 	}
 	m, err := openLocalHost(a.Options)
 	if err == nil {
 		err = cmp.Or(unfinished.CheckNoRestore(m.s), unfinished.CheckNoMove(m.s), checkEntryPointRestores(ctx))
 	}
 	if err != nil {
-		return p, nil, err
+		return p, steps, err
 	}
-	if !m.hasConfig && machine.Exists(m.s.K3s.Datastore()) && !datafence.IsSet(m.s.K3s.Datastore()) {
-		return p, nil, fmt.Errorf("nothing was changed: this host was in no fleet, so --aside cannot move K3s's data\n  → If they are of the old cluster: stop K3s, move %s aside, and start it with the new --server\n  → Then leave --aside out", filepath.Dir(m.s.K3s.Datastore()))
+	leaves, err := m.mustMoveAside(ctx, at.Addr(), code)
+	if err != nil {
+		return p, steps, fmt.Errorf("nothing was changed: %w", err)
 	}
-	leaves := m.isInOtherFleet(code) // also while the move is half done: the host list goes last
 	if leaves {
 		if err := m.checkRejoin(ctx, at, code); err != nil {
-			return p, nil, fmt.Errorf("nothing was changed: %w", err)
+			return p, steps, fmt.Errorf("nothing was changed: %w", err)
 		}
 		p.Report = m.s.Host + " leaves its old fleet. Its datastore and keys are moved aside, and kept.\n"
 		p.Phrase = "the old fleet of " + m.s.Host + " is gone"
 	}
-	var result Rejoined
-	steps := a.newProcedure(&m, at.Addr(), leaves, &result)
-	p.Steps, err = action.ListSteps(ctx, m.s.Host, steps)
-	p.Digest = action.Digest(p.Phrase, p.Steps)
-	return p, func() (Rejoined, error) {
-		err := steps.Run(ctx)
-		return result, err
-	}, err
+	p.Steps.Host = m.s.Host
+	return p, a.newProcedure(&m, at.Addr(), leaves, result), nil
 }
 
 // newProcedure returns the steps under the name of a plain join, because that command can finish them too.
@@ -88,7 +96,7 @@ func (a *Rejoin) newProcedure(m *localHost, first netip.Addr, leaves bool, resul
 	if leaves {
 		add("aside", "stop the old services, and move their files aside", func(ctx context.Context) error { return m.leaveLostFleet(ctx, first) })
 	}
-	if m.s.Distro().Embedded && host.Fenced(m.s.Data) == nil {
+	if m.s.Distro().Embedded && !m.runsK3sAgent() {
 		add("k3s", "start K3s", m.startK3s)
 	} else if m.s.Distro().Embedded {
 		add("k3s-agent", "wait for K3s's agent", m.waitForK3sAgent)
@@ -99,6 +107,21 @@ func (a *Rejoin) newProcedure(m *localHost, first netip.Addr, leaves bool, resul
 	})
 	add("virtual-ip", "", m.restartVirtualIP)
 	return p
+}
+
+// mustMoveAside reports whether this host has anything of another fleet or cluster. first is the new fleet's host.
+func (m *localHost) mustMoveAside(ctx context.Context, first netip.Addr, code admission.Code) (bool, error) {
+	if err := m.findLeftK3s(ctx); err != nil {
+		return false, err
+	}
+	isInOtherFleet := m.isInOtherFleet(code) // also while the move is half done: the host list goes last
+	if m.s.Distro().Embedded {
+		return m.mustMoveK3sAside(ctx, first, isInOtherFleet)
+	}
+	if !isInOtherFleet {
+		return false, nil
+	}
+	return true, m.checkNoQuorum(ctx)
 }
 
 // isInOtherFleet reports whether this host has the host list of another fleet than the one that made the code.
@@ -115,9 +138,9 @@ func (m *localHost) isInOtherFleet(code admission.Code) bool {
 	return err != nil || !code.MatchesFleet(key)
 }
 
-// checkRejoin refuses unless the new fleet would let this host in, and this host is no part of a quorum.
+// checkRejoin refuses unless the new fleet would let this host in, and K3s can join it.
 func (m *localHost) checkRejoin(ctx context.Context, at netip.AddrPort, code admission.Code) error {
-	if host.Fenced(m.s.Data) == nil { // a standby starts no etcd
+	if !m.runsK3sAgent() { // a standby starts no etcd
 		if err := m.checkK3sDatastore(ctx); err != nil {
 			return err
 		}
@@ -149,13 +172,13 @@ func (m *localHost) checkRejoin(ctx context.Context, at netip.AddrPort, code adm
 				u.Name, old.Value, server, advice.Sudo("systemctl daemon-reload"))
 		}
 	}
-	return cmp.Or(m.checkEndpoints(at.Addr()), machine.CheckLinks(m.s), m.checkNoQuorum(ctx))
+	return cmp.Or(m.checkEndpoints(at.Addr()), machine.CheckLinks(m.s))
 }
 
 // k3sUnitAndJoinURL returns the unit of K3s's present role, and the URL of the server at an address.
 func (m *localHost) k3sUnitAndJoinURL(ctx context.Context, at netip.Addr) (u host.K3sUnit, server string, err error) {
 	name := m.serverUnit()
-	if host.Fenced(m.s.Data) != nil {
+	if m.runsK3sAgent() {
 		name = m.k3sAgentUnit()
 	}
 	if u, err = m.finder.Unit(ctx, name); err != nil {

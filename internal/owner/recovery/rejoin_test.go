@@ -86,10 +86,11 @@ func TestRejoinWaitsForTheNewK3sAgent(t *testing.T) {
 	}
 }
 
-func TestRejoinAsksTheFleetBeforeItMovesData(t *testing.T) {
-	dir := t.TempDir()
+// startInvitingCA runs the CA of a fleet with this version of etcd, and returns its address and an invitation.
+func startInvitingCA(t *testing.T, dir, address, etcd string) (netip.AddrPort, string) {
+	must(t, os.MkdirAll(dir, 0o700))
 	ca, caErr := identity.NewAuthority(dir)
-	free, err := net.Listen("tcp", "127.0.81.1:0")
+	free, err := net.Listen("tcp", address+":0")
 	must(t, caErr, err)
 	at := netip.MustParseAddrPort(free.Addr().String())
 	first := identity.RosterHost{Name: "h0", Address: at.Addr(), Port: at.Port(), Fingerprint: ca.Key().Fingerprint()}
@@ -97,7 +98,7 @@ func TestRejoinAsksTheFleetBeforeItMovesData(t *testing.T) {
 	must(t, err, free.Close())
 	must(t, admission.ListIn(dir).Write(list))
 
-	server, err := admission.New(admission.Options{Dir: dir, Etcd: "3.99.0", Log: slog.New(slog.DiscardHandler),
+	server, err := admission.New(admission.Options{Dir: dir, Etcd: etcd, Log: slog.New(slog.DiscardHandler),
 		Agents: func(key *identity.Key, roster func() *identity.Roster) admission.Agents {
 			return agent.NewClient(key, roster)
 		}})
@@ -109,8 +110,15 @@ func TestRejoinAsksTheFleetBeforeItMovesData(t *testing.T) {
 	polltest.Until(t, time.Minute, "the CA invites", func() bool {
 		return admission.Command(t.Context(), dir, "invite", admission.OwnerRequest{}, &invited) == nil
 	})
-	code, err := admission.ParseCode(invited.Code)
-	must(t, err)
+	return at, invited.Code
+}
+
+func TestRejoinAsksTheFleetBeforeItMovesData(t *testing.T) {
+	dir := t.TempDir()
+	at, invitation := startInvitingCA(t, dir, "127.0.81.1", "3.99.0")
+	code, codeErr := admission.ParseCode(invitation)
+	ca, caErr := identity.LoadAuthority(dir)
+	must(t, codeErr, caErr)
 
 	m := localHost{s: settings.Default()}
 	m.s.Host, m.s.Data = "h2", t.TempDir()

@@ -65,6 +65,7 @@ func (m *localHost) useK3sUnit(ctx context.Context, name string) error {
 		return err
 	}
 	m.s = k.ApplyTo(m.s)
+	m.s.Host = cmp.Or(m.s.Host, k.Node)
 	m.s.Complete()
 	return nil
 }
