@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/event"
@@ -169,6 +170,9 @@ func onAnyHost(c *cobra.Command) *cobra.Command {
 }
 
 func useFleet(c *cobra.Command, use func(*fleet.Client) error) error {
+	if err := hostcheck.CheckOwnCluster(configPath(c)); err != nil {
+		return err
+	}
 	open := fleet.Open
 	if c.Annotations[delegates] != "" {
 		open = fleet.OpenOrDelegate

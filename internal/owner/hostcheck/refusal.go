@@ -3,6 +3,9 @@ package hostcheck
 import (
 	"context"
 	"time"
+
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/machine"
 )
 
 // refusalTimeout leaves time to ask the other hosts, and keeps a silent systemd from delaying status for long.
@@ -17,4 +20,14 @@ func ExplainRefusedStart(ctx context.Context, path string) string {
 	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
 	defer cancel()
 	return h.ExplainRefusedStart(ctx)
+}
+
+// CheckOwnCluster refuses a host whose K3s has joined another cluster than its fleet's.
+func CheckOwnCluster(path string) error {
+	s, err := settings.Read(path)
+	if err != nil {
+		return nil // every command reports wrong settings
+	}
+	s.Complete()
+	return machine.NewStandby(s, nil).CheckOwnCluster()
 }
