@@ -135,18 +135,7 @@ func (l *life) resetCA(args) {
 // With return-unseen the old voters boot while the survivor is cut off.
 func (l *life) reset(a args) {
 	survivor := a.hosts[0]
-	others := slices.DeleteFunc(l.members(), func(h *host) bool { return h == survivor })
-	voters := slices.DeleteFunc(l.withRole("voter"), func(h *host) bool { return h == survivor })
-	kept := l.clients.acknowledged.Load()
-	l.must(within(maxGap, func() error {
-		return failIf(!l.probe(survivor, survivor).reads, "%s does not catch up", survivor.Name())
-	}))
-	l.loseCluster(voters, kept)
-	l.checkTruth(survivor)
-	for _, h := range others {
-		h.member.Store(false)
-	}
-	lines := l.restored(survivor, "sudo suffrage cluster reset")
+	others, voters, lines := l.resetTo(survivor)
 	if a.word == "reinstalled" {
 		l.joinReinstalled(others, lines)
 		return
@@ -174,6 +163,23 @@ func (l *life) reset(a args) {
 	if !unseen && strings.Contains(l.inbox.text(), "there are two clusters") {
 		l.violate(statusTrue, "a notification reports two clusters while the old hosts join the new one")
 	}
+}
+
+// resetTo switches the other voters off, and resets the cluster to the survivor. It returns the other hosts, the voters
+// among them, and the printed lines that let them join.
+func (l *life) resetTo(survivor *host) (others, voters []*host, lines []string) {
+	others = slices.DeleteFunc(l.members(), func(h *host) bool { return h == survivor })
+	voters = slices.DeleteFunc(l.withRole("voter"), func(h *host) bool { return h == survivor })
+	kept := l.clients.acknowledged.Load()
+	l.must(within(maxGap, func() error {
+		return failIf(!l.probe(survivor, survivor).reads, "%s does not catch up", survivor.Name())
+	}))
+	l.loseCluster(voters, kept)
+	l.checkTruth(survivor)
+	for _, h := range others {
+		h.member.Store(false)
+	}
+	return others, voters, l.restored(survivor, "sudo suffrage cluster reset")
 }
 
 // bootUnseen lets the old voters form their cluster while the survivor is cut off. Then it gives them time to stop.

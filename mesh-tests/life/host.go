@@ -180,9 +180,8 @@ const looseLimits = `    wal_fsync: 500ms
 
 // writeSettings writes the settings file of a host that has none. Beside K3s, Suffrage has to write it.
 func (l *life) writeSettings(h *host) {
-	const file = "/etc/suffrage/suffrage.yaml"
-	if len(h.read(file)) == 0 && !h.hasK3s {
-		l.put(h, file, "host: "+h.Name()+"\n"+settings+when(l.setup.released || !l.lab.Scripted, looseLimits), 0o644)
+	if len(h.read(settingsFile)) == 0 && !h.hasK3s {
+		l.put(h, settingsFile, "host: "+h.Name()+"\n"+settings+when(l.setup.released || !l.lab.Scripted, looseLimits), 0o644)
 	}
 }
 

@@ -199,6 +199,16 @@ func (l *life) resetK3s(a args) {
 func (l *life) resetK3sMembers(a args) {
 	first, others := a.hosts[0], l.otherVoters(a.hosts[0])
 	defer l.pauseIf(a.word == "paused")()
+	l.resetK3sTo(first, others)
+
+	for _, h := range others {
+		l.rejoinK3s(h)
+	}
+	l.acceptCluster(first)
+}
+
+// resetK3sTo stops all servers, and starts the first one as the only member.
+func (l *life) resetK3sTo(first *host, others []*host) {
 	l.checkWrites()
 	kept := l.clients.acknowledged.Load()
 	l.awaitK3sServer(first) // now it has those writes
@@ -216,11 +226,6 @@ func (l *life) resetK3sMembers(a args) {
 		l.awaitK3sProblem(first, h, "member-missing")
 	}
 	l.checkTruth(first)
-
-	for _, h := range others {
-		l.rejoinK3s(h)
-	}
-	l.acceptCluster(first)
 }
 
 // pauseIf pauses Suffrage for a procedure, as the manual advises. Many owners do not.

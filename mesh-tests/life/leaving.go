@@ -68,6 +68,9 @@ func (l *life) rebuildK3s(a args) {
 	l.startWorkloads(hosts[0])
 
 	for _, h := range hosts {
+		if h.member.Load() {
+			l.checkOtherClusterIsNamed(h)
+		}
 		l.leaveIfMember(h)
 	}
 }

@@ -1,0 +1,163 @@
+package systemd
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"suffrage/membership"
+	"suffrage/membership/host"
+)
+
+// needyK3s fails where K3s does. On an empty folder it writes its first files, and then cannot join under its old name.
+const needyK3s = `#!/bin/sh -e
+[ "$1" != --version ] || { echo 'k3s version v1.34.9+k3s1 (abc)'; exit; }
+data=$(sed -n 's/^data-dir: //p' /etc/rancher/k3s/config.yaml)
+data=${data:-/var/lib/rancher/k3s}
+mkdir -p $data/agent $data/server/tls $data/server/db/etcd
+echo ca >$data/agent/server-ca.crt
+[ "$1" = agent ] || test -e $data/server/db/etcd/member/wal/0.wal
+grep -qF "$(sed -n 's/^node-ip: //p' /etc/rancher/k3s/config.yaml)" /proc/net/fib_trie
+test -n "$K3S_TOKEN"
+systemd-notify --ready; exec sleep infinity
+`
+
+// bootTrouble keeps K3s from starting at a boot, until end has run. The scripts get $unit, the file of the owner's unit.
+type bootTrouble struct {
+	name             string
+	begin, end, undo string
+}
+
+const k3sData = "/var/lib/rancher/k3s"
+
+// lateMount is an entry of fstab whose disk does not come at the boot.
+func lateMount(at string) (begin, end, undo string) {
+	begin = `printf '[Service]\nType=oneshot\nExecStart=test -e /run/disk\n' >/etc/systemd/system/disk.service
+		mkdir -p ` + at + `; echo '/srv/disk ` + at + ` none bind,nofail,x-systemd.requires=disk.service 0 0' >/etc/fstab; `
+	return begin, "touch /run/disk; systemctl start " + at, "systemctl stop " + at + "; rm /etc/fstab; "
+}
+
+func listBootTroubles() (all []bootTrouble) {
+	// The second time, K3s's first files are below the mount point.
+	begin, end, undo := lateMount(k3sData)
+	all = append(all,
+		bootTrouble{"a late disk", "mv " + k3sData + " /srv/disk; " + begin, end, "true"},
+		bootTrouble{"a late disk over old files", "systemctl stop " + k3sData + "; mkdir -p " + k3sData + "/server/tls", end,
+			undo + "rm -r " + k3sData + "; mv /srv/disk " + k3sData})
+
+	begin, end, undo = lateMount("/mnt/ssd")
+	for _, dir := range []string{"/var/lib/rancher", k3sData, k3sData + "/server", k3sData + "/server/db", k3sData + "/server/db/etcd"} {
+		all = append(all, bootTrouble{"a late disk behind the link " + dir,
+			begin + "mkdir /srv/disk; mv " + dir + " /srv/disk/data; ln -s /mnt/ssd/data " + dir, end,
+			undo + "rm " + dir + "; mv /srv/disk/data " + dir + "; rmdir /srv/disk"})
+	}
+
+	return append(all,
+		bootTrouble{"a missing environment file", "mv $unit.env /srv/env", "mv /srv/env $unit.env", "true"},
+		bootTrouble{name: lateNetwork})
+}
+
+const lateNetwork = "a late network"
+
+// h1 is an agent that Suffrage has made a server, and h2 a server that K3s's installer has set up. Both get the same
+// trouble at a boot. Neither boot may hang, and both must start by themselves once it is over.
+func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	f := bootFleet(t, []string{"h1", "h2"}, nil)
+	ours, owners := f.hosts["h1"], f.hosts["h2"]
+	units := map[*machine]string{ours: "k3s-agent.service", owners: "k3s.service"}
+	const environment = "K3S_TOKEN='secret'\nK3S_URL='https://" + absentServer + ":6443'\n"
+	for h := range units {
+		h.put("/usr/local/bin/k3s", needyK3s)
+		h.run("chmod", "0755", "/usr/local/bin/k3s")
+		h.put("/etc/rancher/k3s/config.yaml", "node-ip: "+h.address+"\n")
+		h.run("mkdir", "-p", "/var/lib/kubelet")
+	}
+	owners.put(k3sData+"/server/db/etcd/member/wal/0.wal", "")
+	owners.must(owners.installK3s("server", environment))
+
+	ours.must(ours.installK3s("agent", environment))
+	f.k3sInstalled()
+	f.asHost()
+	ours.run("sed", "-i", `s/"$1" = agent/& -o -e \/run\/joining/`, "/usr/local/bin/k3s")
+	ours.run("touch", "/run/joining")
+	f.orderWithoutCluster(host.Order{Verb: membership.StartMember, Term: 1, Operation: "op1",
+		Peers: map[string]string{"h1": "https://" + ours.address + ":2380", "h2-0a1b2c3d": "https://" + absentServer + ":2380"}})
+	ours.put(k3sData+"/server/db/etcd/member/wal/0.wal", "")
+
+	onBoth := func(script string) {
+		for h, unit := range units {
+			h.run("sh", "-ec", "unit=/etc/systemd/system/"+unit+"; "+script)
+		}
+	}
+	awaitBoth := func(what string, is func(*machine) bool) {
+		t.Helper()
+		eventually(t, "the installer's unit "+what, func() bool { return is(owners) })
+		eventually(t, "our unit "+what, func() bool { return is(ours) })
+	}
+	runs := func(h *machine) bool { return h.show("k3s", "ActiveState") == "active" }
+	retries := func(h *machine) bool {
+		count, err := strconv.Atoi(h.show("k3s", "NRestarts"))
+		return err == nil && count >= 3 && !runs(h)
+	}
+	changeAddresses := func(verb string) {
+		for h := range units {
+			h.outside("ip", "-n", name(h.name), "address", verb, h.address+"/24", "dev", "eth0")
+		}
+	}
+
+	compare := func(when string, trouble bootTrouble) {
+		t.Log(when+":", trouble.name)
+		onBoth("systemctl stop k3s; " + trouble.begin)
+		if trouble.name == lateNetwork {
+			changeAddresses("del")
+		}
+		for h := range units {
+			h.reboot()
+		}
+		awaitBoth("keeps trying with "+trouble.name, retries)
+		if state := ours.show("k3s-agent", "ActiveState"); state != "inactive" {
+			t.Errorf("%s, with %s, K3s's agent is %s", when, trouble.name, state)
+		}
+
+		if trouble.name == lateNetwork {
+			changeAddresses("add")
+		}
+		onBoth(trouble.end)
+		awaitBoth("starts after "+trouble.name, runs)
+		onBoth("systemctl stop k3s; " + trouble.undo)
+	}
+	for _, trouble := range listBootTroubles() {
+		compare("in the fleet", trouble)
+	}
+
+	// Older installers require their environment file, and some owners let the unit mount its disk.
+	onBoth(`sed -i "s|=-$unit.env|=$unit.env|" $unit; mkdir -p $unit.d; systemctl daemon-reload
+		printf '[Service]\nExecStartPre=-/bin/sh /srv/mount\n' >$unit.d/mount.conf; systemctl daemon-reload`)
+	ours.run("suffrage", "standby", "prepare")
+	ours.run("suffrage", "standby", "remove", "--for-package")
+	ours.run("systemctl", "disable", "--now", "suffrage-agent", "suffrage-controller")
+	ours.run("rm", "/usr/local/bin/suffrage")
+	for _, trouble := range append(listBootTroubles(), bootTrouble{"a disk that the unit mounts",
+		"mv " + k3sData + " /srv/disk; ln -s /mnt/ssd " + k3sData, "echo 'mount --bind /srv/disk /mnt/ssd' >/srv/mount",
+		"rm /srv/mount " + k3sData + "; umount /mnt/ssd; mv /srv/disk " + k3sData}) {
+		compare("without Suffrage", trouble)
+	}
+
+	onBoth("mv " + k3sData + " /srv/k3s; echo 'data-dir: /srv/k3s' >>/etc/rancher/k3s/config.yaml; systemctl start --no-block k3s")
+	awaitBoth("follows a data directory that has moved", runs)
+
+	// The uninstall script deletes only a link, so the marker survives. The installer then reloads systemd.
+	ours.run("sh", "-ec", "systemctl stop k3s; mv /usr/local/bin/k3s /srv/program; rm -r /etc/rancher/k3s /var/lib/kubelet "+
+		"/etc/systemd/system/k3s-agent.service*")
+	ours.reboot()
+	eventually(t, "our unit ends after the uninstall", func() bool {
+		return strings.Contains(ours.run("journalctl", "-b", "-u", "k3s"), "It has ended if you have uninstalled K3s")
+	})
+	ours.run("sh", "-ec", "ln -s /srv/k3s "+k3sData+"; mv /srv/program /usr/local/bin/k3s; systemctl daemon-reload; systemctl start k3s")
+	if state, process := ours.show("k3s", "ActiveState"), ours.show("k3s", "ExecMainPID"); state != "inactive" || process != "0" {
+		t.Errorf("after the uninstall our unit is %s, and has run the process %s", state, process)
+	}
+}
