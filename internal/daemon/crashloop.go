@@ -44,7 +44,8 @@ func newCrashWatchers(s settings.Settings) (watchers []*crashloop.Watcher) {
 		}
 
 		unit := host.Systemd{Name: name}
-		w := &crashloop.Watcher{Unit: waitingUnit{unit, machine.NewStandby(s, nil)}, Journal: journal.Read, Host: s.Host, Name: name, ConfigDir: s.K3s.ConfigDir}
+		w := &crashloop.Watcher{Unit: waitingUnit{unit, machine.NewStandby(s, nil)}, Journal: journal.Read, Host: s.Host, Name: name,
+			ConfigDir: s.K3s.ConfigDir}
 		if container.Inside() {
 			w.Unit, w.Journal = container.Here.Unit(unit), nil
 		}

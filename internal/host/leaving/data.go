@@ -36,9 +36,12 @@ func (h Host) planMoveDataAside(m *manifest.Manifest) (out []manifest.Action) {
 	}
 	switch {
 	case err == nil && m.Entries == nil && len(added) == 0:
-		out = append(out, manifest.Action{Description: "remove directory " + m.Data, Apply: func(context.Context) error { return os.Remove(data) }})
+		out = append(out, manifest.Action{Description: "remove directory " + m.Data, Apply: func(context.Context) error {
+			return os.Remove(data)
+		}})
 	case err == nil && len(added) > 0:
-		out = append(out, manifest.Action{Description: fmt.Sprintf("move what is in %s since then, the fence last, to %s.removed-*", m.Data, m.Data), Apply: func(context.Context) error {
+		say := fmt.Sprintf("move what is in %s since then, the fence last, to %s.removed-*", m.Data, m.Data)
+		out = append(out, manifest.Action{Description: say, Apply: func(context.Context) error {
 			return moveAside(data, aside, added, m.Entries == nil)
 		}})
 	}

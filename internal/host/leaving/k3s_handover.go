@@ -22,7 +22,9 @@ import (
 
 // planK3sHandover plans what K3s's units need without Suffrage's drop-ins. The actions in before have to precede the
 // removal of those, and the ones in after have to follow systemd's reload. hasEtcd says that K3s keeps its embedded etcd.
-func (h Host) planK3sHandover(ctx context.Context, m *manifest.Manifest, d Departure, hasEtcd bool) (before, after []manifest.Action, err error) {
+func (h Host) planK3sHandover(
+	ctx context.Context, m *manifest.Manifest, d Departure, hasEtcd bool,
+) (before, after []manifest.Action, err error) {
 	if h.K3s == nil {
 		return nil, nil, nil
 	}
@@ -63,7 +65,8 @@ func (h Host) planAgentHandover(ctx context.Context, r standby.K3sRole) ([]manif
 	needsFile := len(own) > 0 || r.Moved || guest.HasLeft(h.Root, unit)
 	switch ownFile, added := k.FindAgentsOwnFile(ctx); {
 	case len(added) > 0:
-		return []manifest.Action{manifest.Note("leave " + ownFile + " as it is; before K3s's agent restarts, set there: " + strings.Join(added, ", "))}, nil
+		return []manifest.Action{manifest.Note("leave " + ownFile + " as it is; before K3s's agent restarts, set there: " +
+			"" + strings.Join(added, ", "))}, nil
 	case ownFile != "", !needsFile:
 		return nil, nil
 	}
@@ -137,11 +140,14 @@ func (h Host) planK3sCleanup(ctx context.Context, d Departure) (out []manifest.A
 	}
 	if kept := h.findAgentsServer(ctx, d.Role); kept != "" {
 		files = slices.DeleteFunc(files, func(file string) bool { return file == h.underRoot(kept) })
-		out = append(out, manifest.Note("leave "+kept+": it names a server for K3s's agent; delete it once "+h.K3sConfigFile()+" names a running server"))
+		out = append(out, manifest.Note("leave "+kept+": it names a server for K3s's agent; delete it once "+h.K3sConfigFile()+" "+
+			"names a running server"))
 	}
 	for _, file := range files {
 		if _, err := os.Lstat(file); err == nil {
-			out = append(out, manifest.Action{Description: "remove " + h.StripRoot(file), Apply: func(context.Context) error { return os.RemoveAll(file) }})
+			out = append(out, manifest.Action{Description: "remove " + h.StripRoot(file), Apply: func(context.Context) error {
+				return os.RemoveAll(file)
+			}})
 		}
 	}
 	return out
@@ -165,8 +171,10 @@ func (h Host) noteStepDown() []manifest.Action {
 	if !host.SteppedDown(h.underRoot(h.K3s.ConfigDir)) {
 		return nil
 	}
-	return []manifest.Action{manifest.Note(fmt.Sprintf("leave K3s etcd-only. For a full server, delete %s if it is still there, and run: %s; if the Node is cordoned, run: %s",
-		filepath.Join(h.K3s.ConfigDir, "99-suffrage-grade.yaml"), advice.Sudo("systemctl restart %s", h.ServerUnitName()), advice.Run("kubectl uncordon %s", h.Entry.Name)))}
+	return []manifest.Action{manifest.Note(fmt.Sprintf("leave K3s etcd-only. For a full server, delete %s if it is still there, "+
+		"and run: %s; if the Node is cordoned, run: %s",
+		filepath.Join(h.K3s.ConfigDir, "99-suffrage-grade.yaml"), advice.Sudo("systemctl restart %s", h.ServerUnitName()),
+		advice.Run("kubectl uncordon %s", h.Entry.Name)))}
 }
 
 // planKeepOwnersLines plans to take Suffrage's lines out of a drop-in of K3s that the owner has edited. They would keep K3s

@@ -32,11 +32,13 @@ func TestLeaveInPresentRole(t *testing.T) {
 			r.Must(r.Units.Enable(t.Context(), units[tt.installed], true))
 			r.prepare() // with a fence
 			r.Put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
-			carried := []string{r.K3s.ConfigDir + "/suffrage-carried.yaml", r.K3s.ConfigDir + "/suffrage-carried/agent-token.0", r.K3s.DataDir + "/server/manifests/app.yaml"}
+			carried := []string{r.K3s.ConfigDir + "/suffrage-carried.yaml", r.K3s.ConfigDir + "/suffrage-carried/agent-token.0",
+				r.K3s.DataDir + "/server/manifests/app.yaml"}
 			r.Put(carried[0], "agent-token-file: "+carried[1]+"\n")
 			r.Put(carried[1], "hunter2")
 			r.Put(carried[2], "hunter3")
-			r.Put(r.K3s.ConfigDir+"/suffrage-carried/receipt.json", `{"operation":"op","manifests":{"app.yaml":"`+fmt.Sprintf("%x", sha256.Sum256([]byte("hunter3")))+`"}}`)
+			r.Put(r.K3s.ConfigDir+"/suffrage-carried/receipt.json",
+				`{"operation":"op","manifests":{"app.yaml":"`+fmt.Sprintf("%x", sha256.Sum256([]byte("hunter3")))+`"}}`)
 			if tt.installed == "server" {
 				r.Put(r.K3s.DataDir+"/server/tls/server-ca.key", "key")
 			}
@@ -66,7 +68,8 @@ func TestLeaveInPresentRole(t *testing.T) {
 				if file := s.Last("config").Value; file != "" {
 					s, err = u.Settings(file + ".d")
 				}
-				if err != nil || s.Last("token").Value != "secret" || s.Last("server").Value == "" || len(s["flannel-iface"]) != 1 || (len(s["disable"]) > 0) != (role == "server") {
+				if err != nil || s.Last("token").Value != "secret" || s.Last("server").Value == "" || len(s["flannel-iface"]) != 1 ||
+					(len(s["disable"]) > 0) != (role == "server") {
 					t.Errorf("%s starts with %v, %v", name, s, err)
 				}
 			}

@@ -24,7 +24,8 @@ func (h Host) listLeftovers() []string {
 	if h.K3s == nil {
 		return nil
 	}
-	files := []string{h.MarkerFile(), path.Join(standby.LocalUnitDir, standby.KillallUnit), path.Join(standby.LocalUnitDir, standby.KillallWatcher)}
+	files := []string{h.MarkerFile(), path.Join(standby.LocalUnitDir, standby.KillallUnit),
+		path.Join(standby.LocalUnitDir, standby.KillallWatcher)}
 	for _, unit := range h.K3sUnitNames() {
 		files = append(files, standby.DropInPath(unit, standby.KillallDropIn), standby.DropInPath(unit, standby.RoleDropIn))
 		if h.ReadTwin(unit) != "" {
@@ -69,7 +70,8 @@ func (h Host) renderOtherRoleGuard(r standby.K3sRole) standby.ShippedFile {
 		files = h.MarkerFile() + " " + datafence.Path(h.Datastore)
 	}
 	fill := strings.NewReplacer(standby.UsualK3sDataDir, h.K3s.DataDir, "@PRESENT@", r.Unit, "@FIRST@", first, "@FILES@", files)
-	return standby.ShippedFile{Path: standby.DropInPath(r.Other, standby.RoleDropIn), Content: fill.Replace(standby.ReadEmbedded("k3s/left-other.conf"))}
+	return standby.ShippedFile{Path: standby.DropInPath(r.Other, standby.RoleDropIn),
+		Content: fill.Replace(standby.ReadEmbedded("k3s/left-other.conf"))}
 }
 
 // renderFoundingGuard returns the drop-in that does the work of BeforeStart without Suffrage's program.
@@ -83,12 +85,15 @@ func (h Host) renderFoundingGuard(ctx context.Context) (standby.ShippedFile, err
 		token = "on the command line"
 	}
 	fill := strings.NewReplacer(standby.UsualK3sDataDir, h.K3s.DataDir, "@CONFIG@", h.K3sConfigFile(), "@TOKEN@", token)
-	return standby.ShippedFile{Path: standby.DropInPath(h.ServerUnitName(), standby.RoleDropIn), Content: fill.Replace(standby.ReadEmbedded("k3s/left-server.conf"))}, nil
+	return standby.ShippedFile{Path: standby.DropInPath(h.ServerUnitName(), standby.RoleDropIn),
+		Content: fill.Replace(standby.ReadEmbedded("k3s/left-server.conf"))}, nil
 }
 
 // planLeftovers plans to write the files that stay, and to remove the other leftovers. The actions in before have to
 // precede the removal of the fence's drop-ins, and those in after have to follow systemd's reload.
-func (h Host) planLeftovers(ctx context.Context, m *manifest.Manifest, r standby.K3sRole, hasEtcd bool) (before, after []manifest.Action, err error) {
+func (h Host) planLeftovers(
+	ctx context.Context, m *manifest.Manifest, r standby.K3sRole, hasEtcd bool,
+) (before, after []manifest.Action, err error) {
 	staying, err := h.listStayingFiles(ctx, m, r, hasEtcd)
 	if err != nil {
 		return nil, nil, err

@@ -49,5 +49,6 @@ func (h Host) ReleaseK3s(ctx context.Context, dry bool) (did []string, err error
 
 // isK3sDropIn reports whether a file is a drop-in of one of K3s's units.
 func (h Host) isK3sDropIn(file string) bool {
-	return h.K3s != nil && slices.ContainsFunc(h.K3sUnitNames(), func(unit string) bool { return file == standby.DropInPath(unit, path.Base(file)) })
+	return h.K3s != nil && slices.ContainsFunc(h.K3sUnitNames(),
+		func(unit string) bool { return file == standby.DropInPath(unit, path.Base(file)) })
 }

@@ -89,11 +89,13 @@ func (h Host) checkNotMember(ctx context.Context, votes func(context.Context) (s
 		return fmt.Errorf("%w: %w", ErrMember, err)
 	}
 	if s.Role == host.Voter {
-		return advice.Errorf("%w: its role file says voter: move its vote away first (%s, or remove-dead)", ErrMember, advice.Run("suffrage swap"))
+		return advice.Errorf("%w: its role file says voter: move its vote away first (%s, or remove-dead)", ErrMember,
+			advice.Run("suffrage swap"))
 	}
 	role, err := votes(ctx)
 	if err != nil {
-		return fmt.Errorf("%w: whether it is cannot be told now, and taking the server of a voter away would cost a vote: %w; ask again when that answers", ErrMember, err)
+		return fmt.Errorf("%w: whether it is cannot be told now, and taking the server of a voter away would cost a vote: %w; ask "+
+			"again when that answers", ErrMember, err)
 	}
 	if role != "" {
 		return advice.Errorf("%w: the member list has it as a %s: move its vote away first (%s, or remove-dead)",
@@ -118,7 +120,8 @@ func (h Host) planRemove(ctx context.Context, m *manifest.Manifest, d Departure)
 	slices.Reverse(changes)
 	if h.IsPackaged() { // it replaced the units that Prepare wrote before, and they would hide its own
 		changes = slices.DeleteFunc(changes, func(c manifest.Change) bool {
-			return c.Kind == manifest.WroteFile && filepath.Dir(c.Path) == standby.LocalUnitDir && strings.HasPrefix(filepath.Base(c.Path), "suffrage-")
+			return c.Kind == manifest.WroteFile && filepath.Dir(c.Path) == standby.LocalUnitDir &&
+				strings.HasPrefix(filepath.Base(c.Path), "suffrage-")
 		})
 	}
 	if out, err = h.planStopServices(ctx, m); err != nil {
@@ -160,7 +163,8 @@ func (h Host) planRemove(ctx context.Context, m *manifest.Manifest, d Departure)
 	}
 	out = append(out, h.Files().PlanDelete(standby.StoppedServicesFile)...)
 	return append(out, manifest.Action{Description: "forget what was prepared", Apply: func(context.Context) error {
-		return errors.Join(os.Remove(h.Files().File()), os.Remove(h.underRoot(manifest.Dir)), durable.Sync(filepath.Dir(h.underRoot(manifest.Dir))))
+		return errors.Join(os.Remove(h.Files().File()), os.Remove(h.underRoot(manifest.Dir)),
+			durable.Sync(filepath.Dir(h.underRoot(manifest.Dir))))
 	}}), nil
 }
 
@@ -187,7 +191,9 @@ func (h Host) planStopServices(ctx context.Context, m *manifest.Manifest) (out [
 		}
 		if f.Running || mayRestart {
 			units, leaving := services.Units{Manager: h.Systemd}, services.Server(unit, stop.Confirmed())
-			out = append(out, manifest.Action{Description: "stop " + unit, Apply: func(ctx context.Context) error { return units.Do(ctx, host.JobStop, leaving) }})
+			out = append(out, manifest.Action{Description: "stop " + unit, Apply: func(ctx context.Context) error {
+				return units.Do(ctx, host.JobStop, leaving)
+			}})
 		}
 		if always && f.Enabled == "enabled" && !m.HasChange(manifest.EnabledUnit, unit) {
 			out = append(out, h.planDisable(unit, ""))
@@ -237,7 +243,9 @@ func (h Host) planRestoreFile(c manifest.Change) []manifest.Action {
 			return durable.Sync(filepath.Dir(at))
 		}}}
 	}
-	return []manifest.Action{{Description: "put back " + c.Path, Apply: func(context.Context) error { return manifest.ReplaceFile(at, c.Was.Content, *c.Was) }}}
+	return []manifest.Action{{Description: "put back " + c.Path, Apply: func(context.Context) error {
+		return manifest.ReplaceFile(at, c.Was.Content, *c.Was)
+	}}}
 }
 
 // planRestoreDir plans to remove a directory that Prepare created, if it is empty. An older directory gets its
@@ -257,4 +265,5 @@ func (h Host) planRestoreDir(c manifest.Change) []manifest.Action {
 	}}}
 }
 
-var errLeaveContainer = errors.New("nothing was changed: without the fence this container could start K3s in the wrong role, so it leaves by its Compose file: see docs/2-install/docker.md")
+var errLeaveContainer = errors.New("nothing was changed: without the fence this container could start K3s in the wrong role, so " +
+	"it leaves by its Compose file: see docs/2-install/docker.md")

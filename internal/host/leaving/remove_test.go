@@ -230,7 +230,8 @@ func TestRemoveLeavesWhatWasChanged(t *testing.T) {
 	r.prepare()
 	r.Put(standby.LocalUnitDir+"/"+agentUnit, "mine")
 	did := r.remove()
-	if got, err := os.ReadFile(r.Path(standby.LocalUnitDir + "/" + agentUnit)); string(got) != "mine" || !slices.ContainsFunc(did, func(s string) bool { return strings.HasSuffix(s, "which was changed since") }) {
+	if got, err := os.ReadFile(r.Path(standby.LocalUnitDir + "/" + agentUnit)); string(got) != "mine" ||
+		!slices.ContainsFunc(did, func(s string) bool { return strings.HasSuffix(s, "which was changed since") }) {
 		t.Errorf("%q %v %q", got, err, did)
 	}
 }

@@ -72,10 +72,12 @@ func (r Root) Read() (*Manifest, error) {
 	}
 	var m Manifest
 	if err := json.Unmarshal(data, &m); err != nil {
-		return nil, fmt.Errorf("standby: read the manifest %s: %w; it was written here by suffrage standby prepare: look at what changed it", r.File(), err)
+		return nil, fmt.Errorf("standby: read the manifest %s: %w; it was written here by suffrage standby prepare: look at what "+
+			"changed it", r.File(), err)
 	}
 	if m.Version != manifestVersion {
-		return nil, fmt.Errorf("standby: the manifest %s has version %d, this suffrage reads %d: use the one that wrote it", r.File(), m.Version, manifestVersion)
+		return nil, fmt.Errorf("standby: the manifest %s has version %d, this suffrage reads %d: use the one that wrote it", r.File(),
+			m.Version, manifestVersion)
 	}
 	return &m, nil
 }
@@ -139,7 +141,8 @@ func (r Root) Lock() (unlock func(), err error) {
 		return nil, fmt.Errorf("standby: %w", err)
 	}
 	if owner := int(info.Sys().(*syscall.Stat_t).Uid); !info.IsDir() || info.Mode().Perm() != 0o700 || owner != os.Geteuid() {
-		return nil, fmt.Errorf("standby: %s has to be a directory of root's with mode 0700, and is %s of user %d: look at what made it", Dir, info.Mode(), owner)
+		return nil, fmt.Errorf("standby: %s has to be a directory of root's with mode 0700, and is %s of user %d: look at what made it",
+			Dir, info.Mode(), owner)
 	}
 	f, err := os.Open(dir)
 	if err != nil {

@@ -77,7 +77,8 @@ func TestCheck(t *testing.T) {
 		lacks bool // the agent tells it too
 	}{
 		{"settings that do not fit", func(r *rig) { r.Problems = []string{"no such host"} }, "settings ", Wrong, "no such host", false},
-		{"a key of another user", func(r *rig) { r.Put("/etc/passwd", fmt.Sprintf("suffrage:x:%d:0::/:/\n", os.Getuid()+1)) }, "settings ", Wrong, "cannot read it", false},
+		{"a key of another user", func(r *rig) { r.Put("/etc/passwd", fmt.Sprintf("suffrage:x:%d:0::/:/\n", os.Getuid()+1)) }, "settings ",
+			Wrong, "cannot read it", false},
 		{"no program", func(r *rig) { r.Must(os.Remove(r.underRoot(byHand.program))) }, "program ", Missing, "there is no /usr", false},
 		{"another version", func(r *rig) { r.Software = "v9" }, "program ", Wrong, "this is v9", false},
 		{"a program of everybody's", func(r *rig) {
@@ -91,7 +92,8 @@ func TestCheck(t *testing.T) {
 			r.Must(os.Chmod(r.underRoot(byHand.program), 0o700))
 		}, "program ", Wrong, "users cannot run it", false},
 		{"no user", func(r *rig) { r.Put("/etc/passwd", "root:x:0:0::/:/\n") }, "user ", Missing, "no user suffrage", false},
-		{"a directory of everybody's", func(r *rig) { r.Must(os.Chmod(r.underRoot(r.Data), 0o777)) }, "directory /var/lib/suffrage", Wrong, "mode 0777", false},
+		{"a directory of everybody's", func(r *rig) { r.Must(os.Chmod(r.underRoot(r.Data), 0o777)) }, "directory /var/lib/suffrage", Wrong,
+			"mode 0777", false},
 		{"a unit that somebody edited", func(r *rig) {
 			r.Put(byHand.unitDir+"/"+controllerUnit, "[Unit]\n")
 			r.Must(r.Units.Reload(t.Context()))
@@ -100,9 +102,12 @@ func TestCheck(t *testing.T) {
 			r.Put(dropInDir+"/"+agentUnit, ReadEmbedded(agentUnit))
 			r.Must(r.Units.Reload(t.Context()))
 		}, "unit " + agentUnit, Wrong, "goes before", false},
-		{"not reloaded", func(r *rig) { r.Put(dropInDir+"/"+memberUnit+".d/mine.conf", "[Service]\n") }, "unit " + memberUnit, Wrong, "newer than what systemd", true},
-		{"not enabled", func(r *rig) { r.Must(r.Units.Enable(t.Context(), memberUnit, false)) }, "unit " + memberUnit, Missing, "not enabled", true},
-		{"masked", func(r *rig) { r.Must(os.Symlink("/dev/null", r.underRoot(dropInDir+"/"+memberUnit))) }, "unit " + memberUnit, Wrong, "masked", true},
+		{"not reloaded", func(r *rig) { r.Put(dropInDir+"/"+memberUnit+".d/mine.conf", "[Service]\n") }, "unit " + memberUnit, Wrong,
+			"newer than what systemd", true},
+		{"not enabled", func(r *rig) { r.Must(r.Units.Enable(t.Context(), memberUnit, false)) }, "unit " + memberUnit, Missing,
+			"not enabled", true},
+		{"masked", func(r *rig) { r.Must(os.Symlink("/dev/null", r.underRoot(dropInDir+"/"+memberUnit))) }, "unit " + memberUnit, Wrong,
+			"masked", true},
 		{"another unit, without the fence", func(r *rig) {
 			r.Unit = "own.service"
 			r.Put(dropInDir+"/own.service", "[Service]\nExecStart=/bin/true\n")
@@ -110,13 +115,16 @@ func TestCheck(t *testing.T) {
 		}, "unit own.service", Wrong, "ignores the fence", true},
 		{"no orders", func(r *rig) { r.Unit = "" }, "orders ", Missing, "agent.unit is not set", false},
 		{"no user namespaces", func(r *rig) { r.Put("/proc/sys/user/max_user_namespaces", "0\n") }, "namespaces ", Wrong, "switched off", true},
-		{"a kernel without them", func(r *rig) { r.Must(os.Remove(r.underRoot("/proc/sys/user/max_user_namespaces"))) }, "namespaces ", Missing, "no user namespaces", true},
+		{"a kernel without them", func(r *rig) { r.Must(os.Remove(r.underRoot("/proc/sys/user/max_user_namespaces"))) }, "namespaces ",
+			Missing, "no user namespaces", true},
 		{"no polkit", func(r *rig) { r.Must(os.RemoveAll(r.underRoot("/etc/polkit-1"))) }, "orders ", Missing, "polkit is not installed", false},
 		{"no fence", func(r *rig) { r.Must(os.Remove(r.underRoot(r.Data + "/fence.json"))) }, "fence ", Missing, "must not start", false},
 		{"no certificate", func(r *rig) { r.Must(os.Remove(r.underRoot("/etc/suffrage/host.crt"))) }, "certificates ", Missing, "host.crt", true},
-		{"a certificate for another address", func(r *rig) { r.Sign(netip.MustParseAddr("100.64.0.5"), 0) }, "certificates ", Wrong, "certificate-names", true},
+		{"a certificate for another address", func(r *rig) { r.Sign(netip.MustParseAddr("100.64.0.5"), 0) }, "certificates ", Wrong,
+			"certificate-names", true},
 		{"a certificate that has ended", func(r *rig) { r.Now = func() time.Time { return time.Now().Add(100 * 365 * 24 * time.Hour) } }, "certificates ", Wrong, "expired", true},
-		{"a key that others may read", func(r *rig) { r.Must(os.Chmod(r.underRoot("/etc/suffrage/host.key"), 0o644)) }, "certificates ", Wrong, "mode 0644", true},
+		{"a key that others may read", func(r *rig) { r.Must(os.Chmod(r.underRoot("/etc/suffrage/host.key"), 0o644)) }, "certificates ",
+			Wrong, "mode 0644", true},
 		{"another authority", func(r *rig) {
 			r.Must(errors.Join(os.Remove(r.underRoot("/etc/suffrage/ca.key")), os.Remove(r.underRoot("/etc/suffrage/ca.crt"))))
 			_, err := identity.NewAuthority(r.underRoot("/etc/suffrage"))

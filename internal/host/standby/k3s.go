@@ -86,7 +86,8 @@ func (h Host) checkK3sRunsEtcd(s host.Settings) (out []Check) {
 		data = host.Setting{Value: distro.K3s.Paths.DataDir, From: "K3s itself"}
 	}
 	if data.From != host.CommandLine && filepath.Clean(data.Value) != filepath.Clean(h.K3s.DataDir) {
-		out = append(out, wrong(name, fmt.Sprintf("its data directory is %s by %s, and k3s.data_dir is %s", data.Value, h.StripRoot(data.From), h.K3s.DataDir),
+		out = append(out, wrong(name, fmt.Sprintf("its data directory is %s by %s, and k3s.data_dir is %s", data.Value,
+			h.StripRoot(data.From), h.K3s.DataDir),
 			"correct k3s.data_dir in "+h.Config+", or set data-dir in "+h.K3sConfigFile()))
 	}
 	if s.Last("datastore-endpoint").Value != "" {
@@ -105,7 +106,8 @@ func (h Host) checkK3sNodeName(u host.K3sUnit, s host.Settings) []Check {
 		return []Check{wrong(name, h.StripRoot(err.Error()), "correct K3s's settings, or start K3s")}
 	case node != h.Entry.Name:
 		return []Check{wrong(name, fmt.Sprintf("K3s's node-name is %s, and the host list has %s", node, h.Entry.Name),
-			"if the Node is called "+h.Entry.Name+", set that as node-name in "+h.K3sConfigFile()+"; otherwise let this host leave the fleet and join as "+node)}
+			"if the Node is called "+h.Entry.Name+", set that as node-name in "+h.K3sConfigFile()+"; otherwise let this host leave the "+
+				"fleet and join as "+node)}
 	}
 	return nil
 }
@@ -181,7 +183,8 @@ func (h Host) checkK3sProxy(u host.K3sUnit) []Check {
 		case err != nil:
 			return []Check{wrong(name, "the proxy of "+u.Name+" cannot be used: "+err.Error(), "correct HTTPS_PROXY in its environment")}
 		case proxy.From != "":
-			return []Check{wrong(name, fmt.Sprintf("%s in %s sends etcd's connections to %s through a proxy", proxy.Variable, h.StripRoot(proxy.From), to),
+			return []Check{wrong(name, fmt.Sprintf("%s in %s sends etcd's connections to %s through a proxy", proxy.Variable,
+				h.StripRoot(proxy.From), to),
 				"add the addresses of all hosts to NO_PROXY there")}
 		}
 	}

@@ -167,7 +167,8 @@ func (h Host) requireEqualSettings(own host.Settings, servers map[string]fitness
 		theirs = append(theirs, f.K3sSettings)
 	}
 	if keys := membership.DifferingSettings(own.ClusterWide(), theirs); len(keys) > 0 {
-		return wrong("k3s", "its settings differ from the servers' in: "+strings.Join(keys, ", "), "set these keys in "+h.K3sConfigFile()+" as on the servers")
+		return wrong("k3s", "its settings differ from the servers' in: "+strings.Join(keys, ", "),
+			"set these keys in "+h.K3sConfigFile()+" as on the servers")
 	}
 	return sameSettingsCheck(servers)
 }

@@ -73,5 +73,7 @@ func (h Host) PlanStartWatcher(ctx context.Context) []manifest.Action {
 	if !units.IsActive(ctx, h.K3sTwin().Unit) || units.IsActive(ctx, KillallWatcher) {
 		return nil
 	}
-	return []manifest.Action{{Description: "start " + KillallWatcher, Apply: func(ctx context.Context) error { return units.Start(ctx, KillallWatcher) }}}
+	return []manifest.Action{{Description: "start " + KillallWatcher, Apply: func(ctx context.Context) error {
+		return units.Start(ctx, KillallWatcher)
+	}}}
 }

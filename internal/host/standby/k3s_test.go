@@ -61,10 +61,13 @@ func TestK3sCheck(t *testing.T) {
 			r.Must(os.Remove(r.underRoot(dropInDir + "/k3s.service.d/suffrage.conf")))
 			r.Must(r.Units.Reload(t.Context()))
 		}, "unit k3s.service", Missing, "is not there"},
-		{"no fence: a boot would start the server", func(r *rig) { r.Must(os.Remove(r.underRoot(r.Data + "/fence.json"))) }, "fence ", Missing, "must not start"},
-		{"K3s never ran here", func(r *rig) { r.Must(os.RemoveAll(r.underRoot(r.K3s.DataDir))) }, "directory /var/lib/rancher/k3s/server", Missing, "226/NAMESPACE"},
+		{"no fence: a boot would start the server", func(r *rig) { r.Must(os.Remove(r.underRoot(r.Data + "/fence.json"))) }, "fence ",
+			Missing, "must not start"},
+		{"K3s never ran here", func(r *rig) { r.Must(os.RemoveAll(r.underRoot(r.K3s.DataDir))) }, "directory /var/lib/rancher/k3s/server",
+			Missing, "226/NAMESPACE"},
 		{"a stranger where servers join", func(r *rig) {
-			r.Put("/proc/self/net/tcp", "  sl\n   0: 00000000:192B 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1 0\n")
+			r.Put("/proc/self/net/tcp", "  sl\n   0: 00000000:192B 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        "+
+				"0 4711 1 0\n")
 		}, "port 100.64.0.4:6443", Wrong, "another process"},
 		{"a directory that root without its powers cannot enter", func(r *rig) {
 			r.Must(errors.Join(os.Chmod(r.underRoot("/etc/suffrage"), 0o750), os.Chown(r.underRoot("/etc/suffrage"), 4711, 4711)))
@@ -78,7 +81,10 @@ func TestK3sCheck(t *testing.T) {
 			r.Must(r.Units.Reload(t.Context()))
 		}, "k3s ", Wrong, "rejects -t in k3s-agent.service"},
 		{"neither true nor false", config("token: x\nnode-ip: 100.64.0.4\ncluster-init: maybe\n"), "k3s ", Wrong, "want true or false"},
-		{"a drop-in behind Suffrage's", func(r *rig) { r.Put("/etc/rancher/k3s/config.yaml.d/own.yaml", "server: https://100.64.0.1:6443\n") }, "k3s ", Wrong, "/etc/rancher/k3s/config.yaml.d/own.yaml sets server"},
+		{"a drop-in behind Suffrage's", func(r *rig) {
+			r.Put("/etc/rancher/k3s/config.yaml.d/own.yaml",
+				"server: https://100.64.0.1:6443\n")
+		}, "k3s ", Wrong, "/etc/rancher/k3s/config.yaml.d/own.yaml sets server"},
 		{"no etcd", config("token: x\nnode-ip: 100.64.0.4\ndisable-etcd: on\n"), "k3s ", Wrong, "disable-etcd is set in /etc/rancher/k3s/config.yaml"},
 		{"another data directory", config("token: x\nnode-ip: 100.64.0.4\ndata-dir: /data/k3s\n"), "k3s ", Wrong, "its data directory is /data/k3s by /etc/rancher/k3s/config.yaml"},
 		{"a data directory that K3s was not told", func(r *rig) { r.K3s.DataDir = "/data/k3s" }, "k3s ", Wrong, "is /var/lib/rancher/k3s by K3s itself"},
@@ -115,10 +121,12 @@ func TestK3sCheck(t *testing.T) {
 		{"an external datastore", config("token: x\nnode-ip: 100.64.0.4\ndatastore-endpoint: x\n"), "k3s ", Wrong, "runs no etcd"},
 		{"what only a server knows, on a host that an earlier release prepared", func(r *rig) {
 			config("token: x\nnode-ip: 100.64.0.4\nnode-label: [a=b]\ntls-san: [k3s.lan]\nkube-controller-arg: [a=b]\n")(r)
-			r.Put(dropInDir+"/k3s-agent.service.d/suffrage.conf", "[Unit]\nAssertPathExists=/var/lib/suffrage/fence.json\n[Service]\nExecCondition=test -e /var/lib/suffrage/fence.json\n")
+			r.Put(dropInDir+"/k3s-agent.service.d/suffrage.conf",
+				"[Unit]\nAssertPathExists=/var/lib/suffrage/fence.json\n[Service]\nExecCondition=test -e /var/lib/suffrage/fence.json\n")
 			r.Must(r.Units.Reload(t.Context()))
 		}, "k3s ", Wrong, "does not know kube-controller-arg, tls-san"},
-		{"K3s's agent reads another file", func(r *rig) { r.Put(dropInDir+"/k3s-agent.service.env", "K3S_CONFIG_FILE=/etc/mine.yaml\n") }, "k3s ", Wrong, "/etc/mine.yaml, and not the settings"},
+		{"K3s's agent reads another file", func(r *rig) { r.Put(dropInDir+"/k3s-agent.service.env", "K3S_CONFIG_FILE=/etc/mine.yaml\n") },
+			"k3s ", Wrong, "/etc/mine.yaml, and not the settings"},
 		{"so does its server", func(r *rig) {
 			r.Put("/etc/mine.yaml", "node-ip: 100.64.0.4\ntoken: secret\n")
 			r.Put("/etc/default/k3s", "K3S_CONFIG_FILE=/etc/mine.yaml\n")
@@ -134,13 +142,16 @@ func TestK3sCheck(t *testing.T) {
 			r.Put(dropInDir+"/k3s.service.env", "K3S_TOKEN='x'\n")
 		}, "k3s ", Missing, "the token in /etc/rancher/k3s/config.yaml is empty"},
 		{"the token's file is not there", config("node-ip: 100.64.0.4\ntoken: x\ntoken-file: /etc/token\n"), "k3s ", Missing, "no token in /etc/token"},
-		{"a data directory in the environment", func(r *rig) { r.Put("/etc/sysconfig/k3s", "K3S_DATA_DIR=/data/k3s\n") }, "k3s ", Wrong, "is /data/k3s by /etc/sysconfig/k3s"},
+		{"a data directory in the environment", func(r *rig) { r.Put("/etc/sysconfig/k3s", "K3S_DATA_DIR=/data/k3s\n") }, "k3s ", Wrong,
+			"is /data/k3s by /etc/sysconfig/k3s"},
 		{"a stranger where servers join, on another port", func(r *rig) {
 			command("server --https-listen-port 6444")(r)
-			r.Put("/proc/self/net/tcp", "  sl\n   0: 00000000:192C 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1 0\n")
+			r.Put("/proc/self/net/tcp", "  sl\n   0: 00000000:192C 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        "+
+				"0 4711 1 0\n")
 		}, "port 100.64.0.4:6444", Wrong, "another process"},
 		{"a stranger where etcd speaks HTTP", func(r *rig) {
-			r.Put("/proc/self/net/tcp", "  sl\n   0: 0100007F:094E 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4711 1 0\n")
+			r.Put("/proc/self/net/tcp", "  sl\n   0: 0100007F:094E 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        "+
+				"0 4711 1 0\n")
 		}, "port 127.0.0.1:2382", Wrong, "another process"},
 		{"two agents' units", func(r *rig) {
 			r.Put(dropInDir+"/k3s.service", "[Service]\nExecStart=/usr/local/bin/k3s agent\n")
@@ -149,7 +160,8 @@ func TestK3sCheck(t *testing.T) {
 		{"a proxy between the hosts", func(r *rig) {
 			r.Put(dropInDir+"/k3s.service.env", "HTTPS_PROXY=http://proxy.lan:3128\nNO_PROXY=localhost,10.0.0.0/8\n")
 		}, "k3s ", Wrong, "HTTPS_PROXY in /etc/systemd/system/k3s.service.env sends etcd's connections to 100.64.0.1 through a proxy"},
-		{"half of K3s's certificates", func(r *rig) { r.Must(os.MkdirAll(r.underRoot("/var/lib/rancher/k3s/server/tls/etcd"), 0o755)) }, "certificates ", Wrong, "client.key"},
+		{"half of K3s's certificates", func(r *rig) { r.Must(os.MkdirAll(r.underRoot("/var/lib/rancher/k3s/server/tls/etcd"), 0o755)) },
+			"certificates ", Wrong, "client.key"},
 	} {
 		t.Run(tt.why, func(t *testing.T) {
 			r := prepared(t)

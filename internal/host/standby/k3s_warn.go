@@ -30,7 +30,8 @@ func (h Host) CheckK3sRemarks(ctx context.Context) (out []Check) {
 	for _, f := range remarks.Unknown {
 		switch has, err := hasFlag(f.Name); {
 		case err != nil:
-			out = append(out, warning(name, fmt.Sprintf("not checked: Suffrage does not know %s, and %v", h.StripRoot(f.Place), err), unknownKeyHelp(f.Name)))
+			out = append(out, warning(name, fmt.Sprintf("not checked: Suffrage does not know %s, and %v", h.StripRoot(f.Place), err),
+				unknownKeyHelp(f.Name)))
 		case has:
 		case f.Fatal:
 			out = append(out, wrong(name, u.Name+" would not start: K3s does not know "+h.StripRoot(f.Place), unknownKeyHelp(f.Name)))

@@ -147,14 +147,15 @@ func (h Host) planDir(path string, f manifest.FileState) (out []manifest.Action)
 // planMkdir plans to create one directory with the mode and owner of f.
 func (h Host) planMkdir(path string, f manifest.FileState) manifest.Action {
 	at := h.underRoot(path)
-	return manifest.Action{Change: manifest.Change{Kind: manifest.MadeDirectory, Path: path}, Description: "make directory " + path, Apply: func(context.Context) error {
-		return durable.InDir(at, func(dir *os.Root, name string) error {
-			if err := dir.Mkdir(name, 0o700); err != nil {
-				return err
-			}
-			return errors.Join(dir.Chmod(name, f.Mode), dir.Lchown(name, f.UID, f.GID), durable.Sync(dir.Name()))
-		})
-	}}
+	return manifest.Action{Change: manifest.Change{Kind: manifest.MadeDirectory, Path: path}, Description: "make directory " + path,
+		Apply: func(context.Context) error {
+			return durable.InDir(at, func(dir *os.Root, name string) error {
+				if err := dir.Mkdir(name, 0o700); err != nil {
+					return err
+				}
+				return errors.Join(dir.Chmod(name, f.Mode), dir.Lchown(name, f.UID, f.GID), durable.Sync(dir.Name()))
+			})
+		}}
 }
 
 // planDataDir plans to create the data directory, or to correct its owner and mode.
@@ -180,9 +181,10 @@ func (h Host) planOwner(dir string, uid, gid int, most fs.FileMode) ([]manifest.
 		return nil, nil
 	}
 	say := fmt.Sprintf("give %s to user %d, with mode %04o", dir, uid, mode)
-	return []manifest.Action{{Change: manifest.Change{Kind: manifest.MadeDirectory, Path: dir, Was: was}, Description: say, Apply: func(context.Context) error {
-		return errors.Join(os.Lchown(at, uid, gid), os.Chmod(at, mode))
-	}}}, nil
+	return []manifest.Action{{Change: manifest.Change{Kind: manifest.MadeDirectory, Path: dir, Was: was}, Description: say,
+		Apply: func(context.Context) error {
+			return errors.Join(os.Lchown(at, uid, gid), os.Chmod(at, mode))
+		}}}, nil
 }
 
 // planServiceFolders plans the folders that only some services may write or see. They must exist early, because
@@ -243,7 +245,8 @@ func (h Host) needsFence(ctx context.Context) (bool, error) {
 		if ctx.Err() == nil && time.Now().Before(end) {
 			continue
 		}
-		return false, fmt.Errorf("%s runs here without a datastore in %s: then this host is no standby, and a fence would keep its server from starting again; look at member.data_dir (k3s.data_dir)", h.ServerUnitName(), h.Datastore)
+		return false, fmt.Errorf("%s runs here without a datastore in %s: then this host is no standby, and a fence would keep its "+
+			"server from starting again; look at member.data_dir (k3s.data_dir)", h.ServerUnitName(), h.Datastore)
 	}
 }
 
@@ -312,8 +315,10 @@ func (h Host) planFiles() (out []manifest.Action, err error) {
 				out = append(out, a)
 			}
 		}
-		out = append(out, manifest.Action{Change: manifest.Change{Kind: manifest.WroteFile, Path: s.Path, Was: was, Wrote: manifest.Checksum([]byte(s.Content))}, Description: "write " + s.Path, Apply: func(context.Context) error {
-			return manifest.ReplaceFile(h.underRoot(s.Path), []byte(s.Content), manifest.FileState{Mode: 0o644, UID: os.Geteuid(), GID: os.Getegid()})
+		out = append(out, manifest.Action{Change: manifest.Change{Kind: manifest.WroteFile, Path: s.Path, Was: was,
+			Wrote: manifest.Checksum([]byte(s.Content))}, Description: "write " + s.Path, Apply: func(context.Context) error {
+			return manifest.ReplaceFile(h.underRoot(s.Path), []byte(s.Content),
+				manifest.FileState{Mode: 0o644, UID: os.Geteuid(), GID: os.Getegid()})
 		}})
 	}
 	return out, nil
@@ -351,7 +356,8 @@ func (h Host) planUnits(ctx context.Context, written bool) (out []manifest.Actio
 
 // PlanEnable plans to enable a unit. The manifest records that, so that Remove disables it.
 func (h Host) PlanEnable(unit string) manifest.Action {
-	return manifest.Action{Change: manifest.Change{Kind: manifest.EnabledUnit, Path: unit}, Description: "enable " + unit, Apply: func(ctx context.Context) error {
-		return h.Systemd.Enable(ctx, unit, true)
-	}}
+	return manifest.Action{Change: manifest.Change{Kind: manifest.EnabledUnit, Path: unit}, Description: "enable " + unit,
+		Apply: func(ctx context.Context) error {
+			return h.Systemd.Enable(ctx, unit, true)
+		}}
 }

@@ -38,7 +38,8 @@ func TestControllerStartsWithTheServer(t *testing.T) {
 
 			m, err := r.Files().Read()
 			r.Must(err)
-			m.Changes = slices.DeleteFunc(m.Changes, func(c manifest.Change) bool { return c.Kind == manifest.EnabledUnit && c.Path == controllerUnit })
+			m.Changes = slices.DeleteFunc(m.Changes,
+				func(c manifest.Change) bool { return c.Kind == manifest.EnabledUnit && c.Path == controllerUnit })
 			r.Must(r.Files().Save(m))
 			r.prepare()
 			if got := enabled(); got != "enabled" {

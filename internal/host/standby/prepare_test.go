@@ -23,7 +23,8 @@ func TestPrepareIsRefused(t *testing.T) {
 		want string
 	}{
 		{"no user", func(r *rig) { r.Put("/etc/passwd", "") }, "useradd"},
-		{"a server elsewhere", func(r *rig) { r.Put(byHand.unitDir+"/"+memberUnit, "x"); r.Units.Running[memberUnit] = true }, "look at member.data_dir"},
+		{"a server elsewhere", func(r *rig) { r.Put(byHand.unitDir+"/"+memberUnit, "x"); r.Units.Running[memberUnit] = true },
+			"look at member.data_dir"},
 		{"no systemd", func(r *rig) { r.Units.Err = errors.New("no bus") }, "no bus"},
 		{"no user namespaces", func(r *rig) { r.Put("/proc/sys/user/max_user_namespaces", "0\n") }, "sysctl user.max_user_namespaces"},
 		{"a link for a unit", func(r *rig) {

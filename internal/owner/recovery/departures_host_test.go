@@ -267,7 +267,8 @@ func (h *departingHost) joinFleet() *identity.Key {
 	h.Must(errors.Join(readErr, caErr, keyErr))
 
 	h.Listed.Address = netip.MustParseAddr("127.0.0.4")
-	h1 := identity.RosterHost{Name: "h1", Address: netip.MustParseAddr(presentAddress), Port: identity.DefaultPort, Fingerprint: key.Fingerprint()}
+	h1 := identity.RosterHost{Name: "h1", Address: netip.MustParseAddr(presentAddress), Port: identity.DefaultPort,
+		Fingerprint: key.Fingerprint()}
 	list, err := ca.SignList(identity.List{Number: 1, Hosts: []identity.RosterHost{h1, h.Listed}, Voters: 3,
 		Authority: netip.AddrPortFrom(h1.Address, 7499)})
 	h.Must(errors.Join(err, os.MkdirAll(standby.Kept(s.Data), 0o755)))

@@ -174,7 +174,8 @@ func (h *departingHost) checkSettings() {
 	}
 	h.Put(standbytest.K3sConfig, agentsConfig)
 	got, _ := h.readK3sSettings(standbytest.ServerUnit)
-	for key, want := range map[string]string{"cluster-cidr": "10.1.0.0/16", "etcd-s3-secret-key": carriedSecret, "disable": "servicelb,traefik"} {
+	for key, want := range map[string]string{"cluster-cidr": "10.1.0.0/16", "etcd-s3-secret-key": carriedSecret,
+		"disable": "servicelb,traefik"} {
 		isSaved := h.settings == settingsHiddenOther && strings.Contains(h.printed, key) && h.isSavedForRoot(key, want)
 		if got[key] != want && !isSaved {
 			h.fail("K3s starts with %s: %q, want %q", key, got[key], want)
