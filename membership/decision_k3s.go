@@ -59,6 +59,9 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 			if p.Code == k3sOffCode && a.needsNoStart(h, d) {
 				continue
 			}
+			if p.Code == k3sOffCode && h.isK3sServer() && a.in.View.QuorumState() != QuorumServing {
+				p.Next = unlessReset + p.Next
+			}
 			all = append(all, HostProblem{Host: name, Code: p.Code, Degrades: p.FailsStart, Text: p.Text, Next: p.Next})
 			failsStart = failsStart || p.FailsStart
 		}
@@ -90,6 +93,9 @@ func (a *assessment) isBeingChanged(host string, d Decision) bool {
 // the old cluster.
 func (a *assessment) needsNoStart(h *Host, d Decision) bool {
 	isRemoved := a.in.View.whyUnusable() == "" && a.in.View.isServerWithoutMember(h)
+	if h.isK3sServer() && a.in.View.findPendingReset() != nil {
+		isRemoved = true
+	}
 	hasStarted := h.server() != nil && h.server().Running // the problem is some seconds older
 	return isRemoved || hasStarted || a.isBeingChanged(h.Name, d)
 }

@@ -7,9 +7,10 @@ import (
 	"suffrage/internal/base/advice"
 )
 
-// These are distro.K3sOff, distro.MarkerMissing and distro.DiskMissing. That package imports this one.
+// These are distro.K3sOff, distro.K3sReset, distro.MarkerMissing and distro.DiskMissing. That package imports this one.
 const (
 	k3sOffCode        = "k3s-off"
+	k3sResetCode      = "k3s-reset"
 	markerMissingCode = "marker-missing"
 	diskMissingCode   = "disk-missing"
 )
@@ -37,6 +38,10 @@ func (in Inputs) findStartStep(h *Host) advice.Text {
 
 // adviseStarts returns the steps that start K3s on those of the hosts where it is only off, and the other hosts.
 func (in Inputs) adviseStarts(hosts []string) (steps advice.Text, others []string) {
+	if reset := in.View.findPendingReset(); reset != nil { // the others would run the old cluster
+		return advice.From(reset.Next), nil
+	}
+
 	for _, name := range hosts {
 		switch step := in.findStartStep(in.View.host(name)); {
 		case step == nil:
@@ -47,7 +52,25 @@ func (in Inputs) adviseStarts(hosts []string) (steps advice.Text, others []strin
 			steps = advice.Textf("%s; %s", steps, step)
 		}
 	}
+
+	if steps != nil && in.View.QuorumState() != QuorumServing {
+		steps = advice.Textf("%s%s", unlessReset, steps)
+	}
 	return steps, others
+}
+
+// unlessReset precedes a start while no member list shows that the server is still a member.
+const unlessReset = "unless you have reset or restored the cluster, "
+
+// findPendingReset returns the problem of a server that K3s has reset, and that has not started since. It is nil if there
+// is none.
+func (v View) findPendingReset() *fitness.K3sProblem {
+	for _, h := range v.Hosts {
+		if p := h.findK3sProblem(func(p fitness.K3sProblem) bool { return p.Code == k3sResetCode }); p != nil && h.Reachable {
+			return p
+		}
+	}
+	return nil
 }
 
 // adviseServerStarts is adviseStarts for a fleet in which nobody can say who votes.
@@ -55,3 +78,6 @@ func (in Inputs) adviseServerStarts() advice.Text {
 	steps, _ := in.adviseStarts(in.View.hostsThat(func(h Host) bool { return h.server() == nil || !h.server().Barred() }))
 	return steps
 }
+
+// isK3sServer reports whether a start of the host's K3s would run a datastore.
+func (h *Host) isK3sServer() bool { return h.server() != nil && h.server().Datastore }

@@ -14,10 +14,11 @@ func TestStartComesBeforeAReset(t *testing.T) {
 		return []fitness.K3sProblem{{Code: code, FailsStart: code != k3sOffCode, Next: "the step for " + code}}
 	}
 	for want, facts := range map[string]fitness.Facts{
-		"on h2: sudo systemctl start k3s; on h3: systemctl status k3s; if": {Server: stopped},
-		"the step for k3s-off; on h3: systemctl status k3s; if":            {Server: stopped, K3sProblems: problem(k3sOffCode)},
-		"the step for disk-missing; on h3: systemctl status k3s; if":       {K3sProblems: problem(diskMissingCode)},
-		"on h2, h3: systemctl status k3s; if":                              {Server: stopped, K3sProblems: problem(crashingCode)},
+		unlessReset + "on h2: sudo systemctl start k3s; on h3: systemctl status k3s; if": {Server: stopped},
+		"the step for k3s-off; on h3: systemctl status k3s; if":                          {Server: stopped, K3sProblems: problem(k3sOffCode)},
+		"the step for disk-missing; on h3: systemctl status k3s; if":                     {K3sProblems: problem(diskMissingCode)},
+		"the step for k3s-reset; if":                                                     {Server: stopped, K3sProblems: problem(k3sResetCode)},
+		"on h2, h3: systemctl status k3s; if":                                            {Server: stopped, K3sProblems: problem(crashingCode)},
 	} {
 		in := Inputs{Policy: Policy{Flavour: K3s}, View: View{Error: "no quorum",
 			Members: []Member{{ID: "1", Host: "h1", RaftTerm: 7}, {ID: "2", Host: "h2"}, {ID: "3", Host: "h3"}},

@@ -12,7 +12,8 @@ const offTime = 15 * time.Second
 
 // k3sUnits are K3s's units on this host.
 type k3sUnits interface {
-	FindMissingMarker(context.Context) *fitness.K3sProblem
+	FindTwinProblem(context.Context) *fitness.K3sProblem
+	FindPendingReset(context.Context) *fitness.K3sProblem
 	FindStoppedK3s(context.Context) *fitness.K3sProblem
 }
 
@@ -24,8 +25,12 @@ type offWatcher struct {
 
 // Problems is an agent.K3sCheck.
 func (w *offWatcher) Problems(ctx context.Context) (all []fitness.K3sProblem, _ error) {
-	if p := w.units.FindMissingMarker(ctx); p != nil {
+	if p := w.units.FindTwinProblem(ctx); p != nil {
 		all = append(all, *p)
+	}
+
+	if p := w.units.FindPendingReset(ctx); p != nil {
+		return append(all, *p), nil
 	}
 
 	stopped := w.units.FindStoppedK3s(ctx)

@@ -13,7 +13,9 @@ import (
 // stoppedUnits are K3s's units with this problem.
 type stoppedUnits struct{ stopped *fitness.K3sProblem }
 
-func (*stoppedUnits) FindMissingMarker(context.Context) *fitness.K3sProblem { return nil }
+func (*stoppedUnits) FindTwinProblem(context.Context) *fitness.K3sProblem { return nil }
+
+func (*stoppedUnits) FindPendingReset(context.Context) *fitness.K3sProblem { return nil }
 
 func (u *stoppedUnits) FindStoppedK3s(context.Context) *fitness.K3sProblem { return u.stopped }
 

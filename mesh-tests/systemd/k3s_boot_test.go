@@ -73,7 +73,6 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		h.put("/usr/local/bin/k3s", needyK3s)
 		h.run("chmod", "0755", "/usr/local/bin/k3s")
 		h.put("/etc/rancher/k3s/config.yaml", "node-ip: "+h.address+"\n")
-		h.run("mkdir", "-p", "/var/lib/kubelet")
 	}
 	owners.put(k3sData+"/server/db/etcd/member/wal/0.wal", "")
 	owners.must(owners.installK3s("server", environment))
@@ -132,6 +131,16 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 	for _, trouble := range listBootTroubles() {
 		compare("in the fleet", trouble)
 	}
+
+	// A mount that is under way covers an old copy of the data, with the marker. Only our unit waits for it.
+	ours.run("sh", "-ec", `cp -a `+k3sData+` /srv/disk; touch /srv/disk/new
+		printf '[Service]\nType=oneshot\nExecStart=sleep 5\n' >/etc/systemd/system/disk.service
+		printf '[Service]\nExecStartPre=/bin/sh -c "test -e `+k3sData+`/new || touch /srv/old-copy"\n' >/etc/systemd/system/k3s.service.d/z.conf
+		echo '/srv/disk `+k3sData+` none bind,nofail,x-systemd.requires=disk.service 0 0' >/etc/fstab`)
+	ours.reboot()
+	eventually(t, "our unit starts on the disk", func() bool { return runs(ours) })
+	ours.run("sh", "-ec", "test ! -e /srv/old-copy; systemctl stop k3s "+k3sData+"; rm -r /etc/fstab /srv/disk "+
+		"/etc/systemd/system/k3s.service.d/z.conf")
 
 	// Older installers require their environment file, and some owners let the unit mount its disk.
 	onBoth(`sed -i "s|=-$unit.env|=$unit.env|" $unit; mkdir -p $unit.d; systemctl daemon-reload

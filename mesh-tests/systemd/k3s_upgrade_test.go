@@ -31,6 +31,7 @@ func (m *machine) installK3s(role, environment string, args ...string) error {
 	const dir = "/etc/systemd/system/"
 	_, _ = m.try("systemctl", "disable", "-q", unit) // at first there is none
 	m.run("rm", "-f", dir+unit, dir+unit+".env")
+	m.run("mkdir", "-p", "/var/lib/kubelet") // as K3s's first start does
 	m.put(dir+unit+".env", environment)
 	m.run("chmod", "0600", dir+unit+".env")
 	m.put(dir+unit, fmt.Sprintf(`[Unit]
@@ -213,7 +214,7 @@ func TestK3sScripts(t *testing.T) {
 	if left := findUnits(); len(left) > 0 {
 		t.Errorf("the uninstall script would give up because of %v", left)
 	}
-	h.run("rm", "-rf", "/etc/rancher/k3s", "/var/lib/rancher/k3s")
+	h.run("rm", "-rf", "/etc/rancher/k3s", "/var/lib/rancher/k3s", "/var/lib/kubelet")
 
 	// The unit that Suffrage wrote has ended with that K3s.
 	h.must(h.installK3s("agent", environment))

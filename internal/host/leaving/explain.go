@@ -97,14 +97,13 @@ func (h Host) ExplainHeldServer(ctx context.Context, d Departure) string {
 	join := h.describeJoinSetting(ctx, d.Witness)
 
 	if !datafence.IsSet(h.underRoot(h.Datastore)) {
-		db := filepath.Dir(h.Datastore)
-		steps := advice.Textf("  %s", start)
-		if h.exists(datafence.Path(h.Datastore)) {
-			steps = advice.Textf("  %s\n%s", advice.Sudo("mv %s %s", db, db+"."+durable.AsideMark("removed", h.Now())), steps)
-		}
+		// Either folder above the files may be a mount point. K3s must not start if the move fails.
+		aside := filepath.Join(h.Datastore, durable.AsideMark("removed", h.Now()))
+		files := []string{datafence.Path(h.Datastore), filepath.Join(h.Datastore, "name")}
 		return advice.Textf("K3s's server on %s is stopped and disabled. No datastore was moved, so do not just start it.\n"+
 			"First mount all its disks, and find out which cluster is the present one.\n"+
-			"To join that cluster, %s. Then run:\n%s", name, join, steps).String()
+			"To join that cluster, %s. Then run:\n  %s && %s && %s\nIf there is no datastore to move, run only the last command.",
+			name, join, advice.Sudo("mkdir %s", aside), advice.Sudo("mv %s %s", files, aside), start).String()
 	}
 
 	fence := datafence.Path(h.Datastore)
@@ -112,7 +111,7 @@ func (h Host) ExplainHeldServer(ctx context.Context, d Departure) string {
 		"To join the present cluster, %s. Then run:\n  %s\n  %s", name, fence, join, advice.Sudo("rm -f %s", fence), start)
 	if aside := h.findNewestAside(); aside != "" {
 		files := slices.DeleteFunc([]string{aside + "/member", aside + "/name"}, func(file string) bool { return !h.exists(file) })
-		said = advice.Textf("%s\nIts old datastore is in %s. Only if the old cluster is the right one, put it back: %s && %s",
+		said = advice.Textf("%s\nIts old datastore is in %s. Put it back only if the old cluster is the right one.\nTo do so, run: %s && %s",
 			said, aside, advice.Sudo("rm -f %s", fence), advice.Sudo("mv %s %s", files, h.Datastore))
 	}
 	return said.String()

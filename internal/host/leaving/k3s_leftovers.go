@@ -5,9 +5,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strings"
 
-	"suffrage/internal/base/datafence"
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
@@ -52,41 +50,39 @@ func (h Host) listStayingFiles(ctx context.Context, m *manifest.Manifest, r stan
 		twin = current // an older release may have written it
 	}
 	files = slices.Concat(files, h.KillallFiles(), []standby.ShippedFile{twin})
-	if r.Unit != h.ServerUnitName() || !hasEtcd {
-		return files, nil
-	}
 
-	guard, err := h.renderFoundingGuard(ctx)
-	return append(files, guard), err
+	guard := h.FillK3sTemplate("left-marker.conf")
+	if r.Unit == h.ServerUnitName() && hasEtcd {
+		founding, err := h.renderFoundingGuard(ctx)
+		if err != nil {
+			return nil, err
+		}
+		guard += founding
+	}
+	return append(files, standby.ShippedFile{Path: standby.DropInPath(r.Unit, standby.RoleDropIn), Content: guard}), nil
 }
 
 // renderOtherRoleGuard returns the drop-in that keeps K3s from starting in the role that it does not have.
 func (h Host) renderOtherRoleGuard(r standby.K3sRole) standby.ShippedFile {
 	// K3s's agent does not start with a server's settings.
 	first := "first remove the etcd member of this host while the others keep a quorum, and give the agent a present server"
-	files := h.MarkerFile() + " " + filepath.Join(h.K3s.ConfigDir, "*suffrage*.yaml")
+	file := filepath.Join(h.K3s.ConfigDir, "*suffrage*.yaml")
 	if r.Other == h.ServerUnitName() {
 		first = "first set server: and token: in " + h.K3sConfigFile() + ", so that K3s joins the cluster"
-		files = h.MarkerFile() + " " + datafence.Path(h.Datastore)
+		file = "$$data/server/db/etcd/member"
 	}
-	fill := strings.NewReplacer(standby.UsualK3sDataDir, h.K3s.DataDir, "@PRESENT@", r.Unit, "@FIRST@", first, "@FILES@", files)
-	return standby.ShippedFile{Path: standby.DropInPath(r.Other, standby.RoleDropIn),
-		Content: fill.Replace(standby.ReadEmbedded("k3s/left-other.conf"))}
+	guard := h.FillK3sTemplate("left-other.conf", "@PRESENT@", r.Unit, "@FIRST@", first, "@FILES@", "$$data/suffrage-role "+file)
+	return standby.ShippedFile{Path: standby.DropInPath(r.Other, standby.RoleDropIn), Content: h.FillK3sTemplate("left-marker.conf") + guard}
 }
 
-// renderFoundingGuard returns the drop-in that does the work of BeforeStart without Suffrage's program.
-func (h Host) renderFoundingGuard(ctx context.Context) (standby.ShippedFile, error) {
+// renderFoundingGuard returns the lines that do the work of BeforeStart without Suffrage's program.
+func (h Host) renderFoundingGuard(ctx context.Context) (string, error) {
 	s, err := h.K3sServerSettings(ctx)
-	if err != nil {
-		return standby.ShippedFile{}, err
-	}
 	token := "$$K3S_TOKEN$$K3S_TOKEN_FILE"
 	if s.Last("token").From == host.CommandLine || s.Last("token-file").From == host.CommandLine {
 		token = "on the command line"
 	}
-	fill := strings.NewReplacer(standby.UsualK3sDataDir, h.K3s.DataDir, "@CONFIG@", h.K3sConfigFile(), "@TOKEN@", token)
-	return standby.ShippedFile{Path: standby.DropInPath(h.ServerUnitName(), standby.RoleDropIn),
-		Content: fill.Replace(standby.ReadEmbedded("k3s/left-server.conf"))}, nil
+	return h.FillK3sTemplate("left-server.conf", "@TOKEN@", token), err
 }
 
 // planLeftovers plans to write the files that stay, and to remove the other leftovers. The actions in before have to

@@ -326,3 +326,31 @@ func TestLeaveRenewsTheTwin(t *testing.T) {
 		t.Errorf("the unit is:\n%s", got)
 	}
 }
+
+// K3s's uninstall script deletes only a link, and the owner makes that link again.
+func TestMarkerBehindALinkEndsWithK3s(t *testing.T) {
+	for installed := range standbytest.RoleUnits {
+		r := swappedRig(t, installed, standbytest.OtherRole(installed))
+		r.leave()
+		r.Must(os.Rename(r.Path(r.K3s.DataDir), r.Path("/disk")))
+		r.UninstallK3s()
+		r.Must(os.Symlink(r.Path("/disk"), r.Path(r.K3s.DataDir)))
+		r.InstallK3s(installed)
+
+		r.WantBoot(installed, "with a new "+installed)
+		r.Put("/var/lib/kubelet/cpu_manager_state", "")
+		r.WantBoot(installed, "once the new "+installed+" has run")
+	}
+}
+
+func TestGuardsFollowAMovedDataDirectory(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	r.leave()
+	r.Must(os.Rename(r.Path(r.K3s.DataDir), r.Path("/var/lib/disk")))
+	r.Put(r.K3sConfigFile(), "data-dir: "+r.Path("/var/lib/disk")+"\n")
+	r.InstallK3s("agent")
+	r.WantBoot("server", "after the installer")
+
+	r.Must(os.RemoveAll(r.Path("/var/lib/disk/server/db")))
+	r.WantBoot("", "without a datastore and a token")
+}

@@ -324,7 +324,8 @@ func TestPreparedByAnEarlierRelease(t *testing.T) {
 	m, err := r.Files().Read()
 	r.Must(err)
 	for path, content := range map[string]string{
-		dropInDir + "/k3s-agent.service.d/suffrage.conf":      "[Unit]\nAssertPathExists=/var/lib/suffrage/fence.json\nRequiresMountsFor=/var/lib/suffrage\n[Service]\nExecCondition=test -e /var/lib/suffrage/fence.json\n",
+		dropInDir + "/k3s-agent.service.d/suffrage.conf": "[Unit]\nAssertPathExists=/var/lib/suffrage/fence.json\n" +
+			"RequiresMountsFor=/var/lib/suffrage\n[Service]\nExecCondition=test -e /var/lib/suffrage/fence.json\n",
 		dropInDir + "/" + controllerUnit + ".d/suffrage.conf": "[Service]\nUser=root\n",
 	} {
 		r.Put(path, content)

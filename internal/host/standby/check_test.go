@@ -99,7 +99,7 @@ func TestCheck(t *testing.T) {
 			r.Must(r.Units.Reload(t.Context()))
 		}, "unit " + controllerUnit, Wrong, "another than this version ships", false},
 		{"a unit that goes before ours", func(r *rig) {
-			r.Put(dropInDir+"/"+agentUnit, ReadEmbedded(agentUnit))
+			r.Put(dropInDir+"/"+agentUnit, readEmbedded(agentUnit))
 			r.Must(r.Units.Reload(t.Context()))
 		}, "unit " + agentUnit, Wrong, "goes before", false},
 		{"not reloaded", func(r *rig) { r.Put(dropInDir+"/"+memberUnit+".d/mine.conf", "[Service]\n") }, "unit " + memberUnit, Wrong,
@@ -261,7 +261,7 @@ func TestFenceIsMounted(t *testing.T) {
 // but for two that are for some hosts only: the socket of the endpoint, and the authority, which suffrage
 // init lays down.
 func TestEveryFileIsShipped(t *testing.T) {
-	laid := map[string]bool{ReadEmbedded("suffrage-endpoint.socket"): true, ReadEmbedded("suffrage-authority.service"): true}
+	laid := map[string]bool{readEmbedded("suffrage-endpoint.socket"): true, readEmbedded("suffrage-authority.service"): true}
 	r := newRig(t)
 	r.Reboot, r.Address = true, true
 	for _, s := range r.shippedFiles() {
@@ -272,16 +272,18 @@ func TestEveryFileIsShipped(t *testing.T) {
 	for _, s := range r.shippedFiles() {
 		laid[s.Content] = true
 	}
-	laid[ReadEmbedded("k3s/twin.conf")] = strings.Contains(r.K3sTwin().Content, MarkerName)
+	laid[readEmbedded("k3s/twin.conf")] = strings.Contains(r.K3sTwin().Content, MarkerName)
 	// A leave fills these in. TestRoleOutlastsPlaybooksAndRestores and TestLeftServerFoundsNoCluster run them.
-	laid[ReadEmbedded("k3s/left-other.conf")], laid[ReadEmbedded("k3s/left-server.conf")] = true, true
+	for _, name := range []string{"other", "server", "marker"} {
+		laid[readEmbedded("k3s/left-"+name+".conf")] = true
+	}
 	files := 0
 	r.Must(fs.WalkDir(deploy.Systemd, "systemd", func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
 		}
 		files++
-		if !laid[ReadEmbedded(strings.TrimPrefix(path, "systemd/"))] {
+		if !laid[readEmbedded(strings.TrimPrefix(path, "systemd/"))] {
 			t.Errorf("%s is laid down nowhere", path)
 		}
 		return nil

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	systemdunit "github.com/coreos/go-systemd/v22/unit"
 
@@ -32,20 +33,27 @@ func (h Host) FindMissingDisk(ctx context.Context) string {
 		}
 	}
 
-	for dir := h.resolveLinks(h.Datastore); dir != "/"; dir = filepath.Dir(dir) {
-		mount, err := h.Systemd.File(ctx, host.Systemd{Name: systemdunit.UnitNamePathEscape(dir) + ".mount"})
-		if err == nil && mount.Loaded == "loaded" && !mount.Running {
-			return dir + " is not mounted"
+	for _, unit := range listMountUnits(h.resolveLinks(h.Datastore)) {
+		if mount, err := h.Systemd.File(ctx, host.Systemd{Name: unit}); err == nil && mount.Loaded == "loaded" && !mount.Running {
+			return systemdunit.UnitNamePathUnescape(strings.TrimSuffix(unit, ".mount")) + " is not mounted"
 		}
 	}
 	return ""
+}
+
+// listMountUnits returns the names that systemd gives to mounts at a folder, and at those above it.
+func listMountUnits(dir string) (units []string) {
+	for dir = filepath.Join("/", dir); dir != "/"; dir = filepath.Dir(dir) {
+		units = append(units, systemdunit.UnitNamePathEscape(dir)+".mount")
+	}
+	return units
 }
 
 // findMisplacedData returns the problem of a K3s whose data are not lost, but elsewhere than Suffrage looks. It returns
 // nil if nothing shows that.
 func (h Host) findMisplacedData(ctx context.Context) *fitness.K3sProblem {
 	name := h.Entry.Name
-	if d, _ := h.findMovedDatastore(ctx); d != nil {
+	if d, _ := h.findMovedDatastore(ctx); d != nil && !h.hasOutdatedServerTwin() {
 		return &fitness.K3sProblem{Code: distro.DataMoved, FailsStart: true,
 			Text: "Suffrage does not find K3s's data on " + name + ": " + h.StripRoot(d.moves[0].Found),
 			Next: "on " + name + ", " + d.moves[0].Help}
@@ -56,4 +64,11 @@ func (h Host) findMisplacedData(ctx context.Context) *fitness.K3sProblem {
 			Next: "on " + name + ", mount that disk; K3s then starts by itself"}
 	}
 	return nil
+}
+
+// hasOutdatedServerTwin reports whether Prepare would write another command line into the server's unit. What the present
+// one says about K3s's data then does not count.
+func (h Host) hasOutdatedServerTwin() bool {
+	twin := h.K3sTwin()
+	return twin.Unit == h.ServerUnitName() && execStart.FindString(twin.Content) != execStart.FindString(h.ReadTwin(twin.Unit))
 }

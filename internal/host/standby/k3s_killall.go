@@ -43,12 +43,12 @@ func (h Host) KillallFiles() []ShippedFile {
 	if !isByInstaller(h.findInstalledUnit(original)) {
 		return nil
 	}
-	service := strings.ReplaceAll(ReadEmbedded("k3s/"+KillallUnit), UsualK3sDataDir, h.K3s.DataDir)
+	service := strings.ReplaceAll(readEmbedded("k3s/"+KillallUnit), usualK3sDataDir, h.K3s.DataDir)
 	return []ShippedFile{
 		{Path: path.Join(byHand.unitDir, KillallUnit), Content: service},
-		{Path: path.Join(byHand.unitDir, KillallWatcher), Content: ReadEmbedded("k3s/" + KillallWatcher)},
-		{Path: path.Join(dropInDir, twin+".d", KillallDropIn), Content: ReadEmbedded("k3s/killall.conf")},
-		{Path: path.Join(dropInDir, original+".d", KillallDropIn), Content: ReadEmbedded("k3s/uninstall.conf")},
+		{Path: path.Join(byHand.unitDir, KillallWatcher), Content: readEmbedded("k3s/" + KillallWatcher)},
+		{Path: path.Join(dropInDir, twin+".d", KillallDropIn), Content: readEmbedded("k3s/killall.conf")},
+		{Path: path.Join(dropInDir, original+".d", KillallDropIn), Content: readEmbedded("k3s/uninstall.conf")},
 	}
 }
 

@@ -42,6 +42,23 @@ func (h Host) K3sUnitNames() []string {
 
 func DropInPath(unit, name string) string { return path.Join(dropInDir, unit+".d", name) }
 
+// These are parts of the scripts in K3s's units, which have to work without Suffrage's program.
+const (
+	// findDataScript sets $data. It follows an owner who has moved K3s's data directory, and the marker with it.
+	findDataScript = `data="@DATA@"; test -e "$$data/suffrage-role" || { \
+    moved=$$(grep -hs "^data-dir:" "@CONFIG@" "@CONFIG@.d"/*.yaml | grep -o "/[[:alnum:]/._-]*" | tail -n 1); \
+    data=$${moved:-$${K3S_DATA_DIR:-$$data}}; }`
+	// hasRunScript fails after K3s's uninstall script, until a K3s runs again. A playbook may delete the second file, and
+	// a server without a kubelet lacks the first.
+	hasRunScript = `test -e /var/lib/kubelet || test -L /var/lib/kubelet || test -e "@CONFIG@.d/99-suffrage.yaml"`
+)
+
+// FillK3sTemplate returns a file of deploy/systemd/k3s for this host. more are further placeholders, each with its value.
+func (h Host) FillK3sTemplate(name string, more ...string) string {
+	text := strings.NewReplacer("@FIND_DATA@", findDataScript, "@HAS_RUN@", hasRunScript).Replace(readEmbedded("k3s/" + name))
+	return strings.NewReplacer(append(more, "@DATA@", h.K3s.DataDir, "@CONFIG@", h.K3sConfigFile())...).Replace(text)
+}
+
 // insertMarker adds the marker to the actions that write Prepare's files. It precedes the twin, which needs it. It
 // follows the fence's drop-ins and the end of an earlier leave's guards, because it gives all leftovers their effect again.
 // fences says that Prepare fences the host.

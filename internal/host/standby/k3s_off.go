@@ -3,10 +3,13 @@ package standby
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
+	"strings"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -31,11 +34,14 @@ func (h Host) IsWaiting(ctx context.Context, unit string) bool {
 	return err == nil && slices.Contains(active, unit) && !services.Units{Manager: h.Systemd}.IsActive(ctx, unit)
 }
 
-// FindMissingMarker returns the problem of a twin that would not start, or nil.
-func (h Host) FindMissingMarker(ctx context.Context) *fitness.K3sProblem {
+// FindTwinProblem returns the problem of a twin that would not start, or nil.
+func (h Host) FindTwinProblem(ctx context.Context) *fitness.K3sProblem {
 	twin, name := h.K3sTwin().Unit, h.Entry.Name
-	if !h.lacksMarker(twin) {
+	if twin == "" {
 		return nil
+	}
+	if !h.lacksMarker(twin) {
+		return h.findLateUnitFolder(twin)
 	}
 
 	text := fmt.Sprintf("%s would not start on %s, because %s is missing", twin, name, h.MarkerFile())
@@ -47,6 +53,38 @@ func (h Host) FindMissingMarker(ctx context.Context) *fitness.K3sProblem {
 		next = advice.Textf("%s; then %s", next, advice.Sudo("systemctl start %s", twin).On(name))
 	}
 	return &fitness.K3sProblem{Code: distro.MarkerMissing, FailsStart: true, Text: text, Next: next.String()}
+}
+
+// findLateUnitFolder names a twin that no boot finds. systemd reads the units before it mounts any filesystem but / and /usr.
+func (h Host) findLateUnitFolder(twin string) *fitness.K3sProblem {
+	fstab, _ := manifest.ReadSmallFile(h.underRoot("/etc/fstab")) //nolint:errcheck // a host need not have one
+	isLate := slices.ContainsFunc(strings.Split(string(fstab), "\n"), func(line string) bool {
+		f := strings.Fields(line)
+		isEntry := len(f) >= 4 && !strings.HasPrefix(f[0], "#")
+		if !isEntry || strings.Contains(f[3], "x-initrd.mount") {
+			return false
+		}
+		return strings.HasPrefix(f[1], "/usr/local") && strings.HasPrefix(LocalUnitDir+"/", path.Clean(f[1])+"/")
+	})
+	if !isLate {
+		return nil
+	}
+
+	name := h.Entry.Name
+	return &fitness.K3sProblem{Code: distro.UnitCondition,
+		Text: fmt.Sprintf("%s would not start at a boot of %s, because %s is on a filesystem that is mounted later", twin, name, LocalUnitDir),
+		Next: "on " + name + ", give that filesystem the option x-initrd.mount in /etc/fstab, and build the initrd again"}
+}
+
+// FindPendingReset returns the problem of a server that K3s's own reset has made the only member, and that has not started
+// since. It returns nil otherwise. K3s deletes that flag at its next start.
+func (h Host) FindPendingReset(ctx context.Context) *fitness.K3sProblem {
+	wasReset := h.exists(path.Join(path.Dir(h.Datastore), "reset-flag")) && h.presentUnit() == h.ServerUnitName()
+	if !wasReset || (services.Units{Manager: h.Systemd}).IsActive(ctx, h.ServerUnitName()) {
+		return nil
+	}
+	return &fitness.K3sProblem{Code: distro.K3sReset, Text: "K3s on " + h.Entry.Name + " was reset or restored, and has not started since",
+		Next: advice.Textf("start no other server; %s", advice.Sudo("systemctl start %s", h.ServerUnitName()).On(h.Entry.Name)).String()}
 }
 
 // FindStoppedK3s returns the problem of a K3s that does not run, and that systemd will not start. It returns nil

@@ -1,12 +1,14 @@
 package standby
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/host/manifest"
 	"suffrage/membership/host"
 )
 
@@ -26,6 +28,8 @@ type K3sRole struct {
 type K3sState struct {
 	host.Standing
 	ServerRuns, AgentRuns bool
+	// hasLeftAsAgent says that an earlier leave has made K3s an agent. No fence shows that any more.
+	hasLeftAsAgent bool
 	// HasData is false after K3s's uninstall script, and while K3s's disk is not mounted.
 	HasData bool
 }
@@ -49,6 +53,9 @@ func (h Host) ReadK3sState(ctx context.Context) (s K3sState, err error) {
 	hasCertificates := slices.ContainsFunc([]string{"server/tls", "agent/server-ca.crt"}, func(name string) bool {
 		return h.exists(filepath.Join(h.K3s.DataDir, name))
 	})
+	server := h.ServerUnitName()
+	guard, _ := manifest.ReadSmallFile(h.underRoot(DropInPath(server, RoleDropIn))) //nolint:errcheck // most hosts have none
+	s.hasLeftAsAgent = bytes.Contains(guard, []byte("in the role of "+h.K3s.AgentUnit)) && h.exists(h.MarkerFile())
 	s.HasData = s.Datastore || hasCertificates
 	return s, nil
 }
@@ -67,7 +74,7 @@ func (s K3sState) IsServer() bool {
 	switch {
 	case s.ServerRuns, s.IsLosingVote():
 		return true
-	case s.AgentRuns && !s.Datastore:
+	case s.AgentRuns && !s.Datastore, s.hasLeftAsAgent:
 		return false
 	}
 	return s.Fence == ""

@@ -30,7 +30,7 @@ func TestStartDropIn(t *testing.T) {
 		r.Put("/suffrage", "#!/bin/sh\n"+tt.suffrage+"\n")
 		r.Must(os.Chmod(r.underRoot("/suffrage"), 0o755))
 		script := "true"
-		for line := range strings.Lines(ReadEmbedded("k3s/start.conf")) {
+		for line := range strings.Lines(readEmbedded("k3s/start.conf")) {
 			if command, ok := strings.CutPrefix(line, "ExecStartPre=/bin/sh -c "); ok {
 				script += " && (" + strings.Trim(command, "'\n") + ")"
 			}

@@ -135,7 +135,7 @@ func (h Host) renderTwin(name, role string) (string, error) {
 	at := strings.LastIndex(text, start)
 	head, tail := execStart.ReplaceAllString(text[:at], ""), text[at+len(start):]
 	body, checks := deferRequiredFiles(head + "ExecStart=" + strings.Join(command, " ") + tail)
-	out := renderTwinDependencies(name) + body + h.renderMarkerChecks(name, programOf(command)) + checks
+	out := h.renderTwinDependencies(name) + body + h.renderMarkerChecks(name, programOf(command)) + checks
 	return twinHeader + name + ".\n" + strings.ReplaceAll(out, "%N", unit), nil
 }
 

@@ -10,20 +10,20 @@ import (
 // dependency has failed. It waits by failing, and Restart= tries again.
 
 // renderTwinDependencies returns the twin's first section. original is the file of the owner's unit.
-func renderTwinDependencies(original string) string {
-	if !isByInstaller(original) {
-		return ""
+func (h Host) renderTwinDependencies(original string) string {
+	// A mount that is under way may cover an old copy of the data. An order alone cannot fail the start.
+	text := "[Unit]\nAfter=" + strings.Join(listMountUnits(h.K3s.DataDir), " ") + "\n"
+	if isByInstaller(original) {
+		text += "Wants=" + KillallUnit + " " + KillallWatcher + "\n"
 	}
-	return "[Unit]\nWants=" + KillallUnit + " " + KillallWatcher + "\n\n"
+	return text + "\n"
 }
 
 // renderMarkerChecks returns the twin's last section. With it the twin waits for K3s's data, and ends with the K3s that it
 // was made for.
 func (h Host) renderMarkerChecks(original, program string) string {
 	program = h.resolveProgram(unquote(program))
-	fill := strings.NewReplacer("@DATA@", h.K3s.DataDir, "@CONFIG@", h.K3sConfigFile(), "@OWNERS_UNIT@", original,
-		"@PROGRAM@", program, "@PROGRAM_DIR@", path.Dir(program))
-	return fill.Replace(ReadEmbedded("k3s/twin.conf"))
+	return h.FillK3sTemplate("twin.conf", "@OWNERS_UNIT@", original, "@PROGRAM@", program, "@PROGRAM_DIR@", path.Dir(program))
 }
 
 // environmentFile matches a required file without wildcards, and the empty value that ends the earlier ones.

@@ -69,7 +69,6 @@ func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
 		t.Run(why, func(t *testing.T) {
 			r := swappedRig(t, "agent", "server")
 			r.Put(program+"-killall.sh", "")
-			r.Put("/var/lib/kubelet/cpu_manager_state", "")
 			r.Must(os.Remove(r.Path(DropInPath(serverUnit, StartDropIn)))) // it would run Suffrage's program
 			for _, step := range tt.steps {
 				step(r)
@@ -82,7 +81,8 @@ func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
 }
 
 func TestRequiredEnvironmentFilesComeAfterTheConditions(t *testing.T) {
-	unit, checks := deferRequiredFiles("EnvironmentFile=/old\nEnvironmentFile=\nEnvironmentFile=-/a\nEnvironmentFile=/b\nEnvironmentFile=/c*\n")
+	unit, checks := deferRequiredFiles("EnvironmentFile=/old\nEnvironmentFile=\n" +
+		"EnvironmentFile=-/a\nEnvironmentFile=/b\nEnvironmentFile=/c*\n")
 	if want := "EnvironmentFile=-/old\nEnvironmentFile=\nEnvironmentFile=-/a\nEnvironmentFile=-/b\nEnvironmentFile=/c*\n"; unit != want {
 		t.Errorf("the unit is:\n%s", unit)
 	}
@@ -134,6 +134,10 @@ func TestAgentNamesAK3sThatIsOff(t *testing.T) {
 		{"server", "server", loseMarker, distro.UnitCondition, "k3s-agent.service would not start on h4"},
 		{"agent", "server", func(r *rig) { r.unmount("/mnt/ssd") }, distro.DiskMissing, "/mnt/ssd, which is missing"},
 		{"server", "server", mountUnit, distro.DiskMissing, "/var/lib/rancher is not mounted"},
+		{"agent", "agent", func(r *rig) { r.Put("/etc/fstab", "UUID=1 /usr/local btrfs subvol=/@/usr/local 0 0\n") }, distro.UnitCondition,
+			"x-initrd.mount"},
+		{"agent", "agent", func(r *rig) { r.Put("/etc/fstab", "UUID=1 /usr/local/share ext4 defaults\n") }, distro.K3sOff, ""},
+		{"server", "server", func(r *rig) { r.Put(r.K3s.DataDir+"/server/db/reset-flag", "") }, distro.K3sReset, "start no other server"},
 		{"agent", "server", moveData, distro.DataMoved, "K3s's data-dir is /var/lib/disk"},
 	} {
 		r := swappedRig(t, tt.installed, tt.present)
@@ -141,12 +145,27 @@ func TestAgentNamesAK3sThatIsOff(t *testing.T) {
 		lost, err := r.FindUninstall(t.Context())
 		r.Must(err)
 
-		got := cmp.Or(lost, r.FindMissingMarker(t.Context()), r.FindStoppedK3s(t.Context()), &fitness.K3sProblem{})
+		got := cmp.Or(lost, r.FindTwinProblem(t.Context()), r.FindPendingReset(t.Context()), r.FindStoppedK3s(t.Context()), &fitness.K3sProblem{})
 		if got.Code != tt.code || !strings.Contains(got.Text+"; "+got.Next, tt.says) {
 			t.Errorf("%s as %s: got %+v, want %s with %q", tt.installed, tt.present, got, tt.code, tt.says)
 		}
 		if _, err := r.Prepare(t.Context(), true); (err != nil) != (lost != nil) {
 			t.Errorf("%s: prepare says %v", tt.code, err)
 		}
+	}
+}
+
+// Only Prepare gives the twin the new flag, so the old twin must not make it refuse.
+func TestPrepareFollowsANewDataDirectory(t *testing.T) {
+	r := swappedRig(t, "agent", "agent")
+	r.UninstallK3s()
+	r.InstallK3s("agent")
+	r.Put(dropInDir+"/"+k3sAgentUnit, "[Service]\nExecStart=/usr/local/bin/k3s agent --data-dir /mnt/ssd/k3s\n")
+	r.Put(r.K3sConfigFile(), "node-ip: 100.64.0.4\ntoken: secret\n")
+	r.K3s.DataDir, r.Datastore = "/mnt/ssd/k3s", "/mnt/ssd/k3s/server/db/etcd"
+
+	r.prepare()
+	if twin := r.ReadTwin(serverUnit); !strings.Contains(twin, "k3s server --data-dir /mnt/ssd/k3s") {
+		t.Errorf("the twin is:\n%s", twin)
 	}
 }

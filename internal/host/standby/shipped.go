@@ -25,7 +25,7 @@ const (
 	shippedData   = "/var/lib/suffrage"
 	shippedConfig = "/etc/suffrage/suffrage.yaml"
 
-	UsualK3sDataDir = "/var/lib/rancher/k3s"
+	usualK3sDataDir = "/var/lib/rancher/k3s"
 )
 
 // HandoverUnit takes the CA over as root. The agent starts it.
@@ -105,28 +105,28 @@ func (h Host) shippedFiles() []ShippedFile {
 	at := h.detectLayout()
 	var out []ShippedFile
 	for _, unit := range ours {
-		text := strings.ReplaceAll(ReadEmbedded(unit), byHand.program, at.program)
+		text := strings.ReplaceAll(readEmbedded(unit), byHand.program, at.program)
 		out = append(out, ShippedFile{unit, path.Join(at.unitDir, unit), text, at == packaged})
 		if text := h.renderDataDropIn(unit); text != "" {
 			out = append(out, ShippedFile{unit, path.Join(dropInDir, unit+".d", "suffrage-data.conf"), text, false})
 		}
 	}
 	if !h.Alone { // the agent starts it
-		out = append(out, ShippedFile{agentUnit, path.Join(at.unitDir, programUnit), ReadEmbedded(programUnit), at == packaged})
+		out = append(out, ShippedFile{agentUnit, path.Join(at.unitDir, programUnit), readEmbedded(programUnit), at == packaged})
 	}
 	if h.Reboot && h.K3s == nil { // beside K3s the agent runs as root
-		out = append(out, ShippedFile{"", rebootRules, ReadEmbedded("reboot.rules"), false})
+		out = append(out, ShippedFile{"", rebootRules, readEmbedded("reboot.rules"), false})
 	}
 	if h.Address && h.K3s == nil {
-		out = append(out, ShippedFile{"", addressRules, ReadEmbedded("address.rules"), false})
+		out = append(out, ShippedFile{"", addressRules, readEmbedded("address.rules"), false})
 	}
 	if h.External {
 		return out
 	}
-	handover := strings.ReplaceAll(ReadEmbedded(HandoverUnit), byHand.program, at.program)
+	handover := strings.ReplaceAll(readEmbedded(HandoverUnit), byHand.program, at.program)
 	out = append(out, ShippedFile{agentUnit, path.Join(at.unitDir, HandoverUnit), handover, at == packaged})
 	if h.K3s == nil {
-		return append(out, ShippedFile{"", at.rules, ReadEmbedded("suffrage.rules"), at == packaged})
+		return append(out, ShippedFile{"", at.rules, readEmbedded("suffrage.rules"), at == packaged})
 	}
 	return append(out, h.shippedK3sFiles(at.program, ours)...)
 }
@@ -138,7 +138,7 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile)
 	forThisHost := strings.NewReplacer(
 		byHand.program, program,
 		shippedData, h.Data,
-		UsualK3sDataDir, h.K3s.DataDir,
+		usualK3sDataDir, h.K3s.DataDir,
 		"/etc/rancher/k3s/config.yaml.d", h.K3s.ConfigDir,
 		"WantedBy=k3s.service", "WantedBy="+server,
 	)
@@ -154,8 +154,8 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile)
 	if text := h.renderLinkDropIn(); text != "" {
 		addOptional(agentUnit, "suffrage-datastore.conf", text)
 	}
-	addOptional(server, guest.JoinDropIn, forThisHost.Replace(ReadEmbedded("k3s/join.conf")))
-	addRequired(server, StartDropIn, forThisHost.Replace(ReadEmbedded("k3s/start.conf")))
+	addOptional(server, guest.JoinDropIn, forThisHost.Replace(readEmbedded("k3s/join.conf")))
+	addRequired(server, StartDropIn, forThisHost.Replace(readEmbedded("k3s/start.conf")))
 	for _, d := range []struct{ unit, from string }{
 		{agentUnit, agentUnit},
 		{controllerUnit, controllerUnit},
@@ -164,7 +164,7 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile)
 		{addressUnit, addressUnit},
 	} {
 		if d.unit != "" && (d.unit != addressUnit || h.Address) {
-			addRequired(d.unit, FenceDropIn, forThisHost.Replace(ReadEmbedded("k3s/"+d.from+".d/suffrage.conf")))
+			addRequired(d.unit, FenceDropIn, forThisHost.Replace(readEmbedded("k3s/"+d.from+".d/suffrage.conf")))
 		}
 	}
 	for _, unit := range ours {
@@ -219,8 +219,8 @@ func (h Host) renderDataDropIn(unit string) string {
 	return text + "\nReadOnlyPaths=-" + path.Join(h.Data, fleetFolder) + "\n"
 }
 
-// ReadEmbedded returns a file of deploy/systemd, which is built into the program.
-func ReadEmbedded(name string) string {
+// readEmbedded returns a file of deploy/systemd, which is built into the program.
+func readEmbedded(name string) string {
 	b, err := deploy.Systemd.ReadFile("systemd/" + name)
 	if err != nil {
 		panic("standby: " + err.Error()) // all names are constants of this package

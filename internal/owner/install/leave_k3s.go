@@ -156,7 +156,12 @@ func (l *uninstaller) describeWayBack(ctx context.Context) (lines []string) {
 func (l *uninstaller) noteStoppedK3s(ctx context.Context) {
 	d := l.k3s
 	if l.HoldsK3s && d.Unit == l.h.ServerUnitName() {
-		l.warnings = append(l.warnings, "\n"+l.h.ExplainHeldServer(ctx, d))
+		for _, line := range strings.Split(l.h.ExplainHeldServer(ctx, d), "\n") {
+			if !strings.Contains(line, "sudo ") { // a command stays on its line
+				line = view.Wrap(line, "")
+			}
+			l.warnings = append(l.warnings, line)
+		}
 		return
 	}
 	isOld := d.Sign != nextstart.NoSign && d.Unit == l.h.ServerUnitName()

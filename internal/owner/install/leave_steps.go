@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
+	"suffrage/internal/rules/nextstart"
 	"suffrage/internal/service/admission"
 	"suffrage/membership/kube"
 )
@@ -124,6 +125,9 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 		here, serr := l.s.Standing()
 		founded := serr != nil || l.list.Voters == 0 || here.Record != nil
 		err = admission.Newcomer{Key: key, Host: self, Authority: l.list.Authority}.Leave(ctx, l.s.HostList(), founded)
+	}
+	if err != nil && l.k3s.Sign == nextstart.Replaced { // that fleet is over
+		return nil, nil
 	}
 	if err != nil {
 		l.warn("%s is still on the fleet's list (%v). If that fleet goes on, run %s",

@@ -44,12 +44,20 @@ func (h *departingHost) judge(printed string) {
 		h.Must(errors.Join(os.RemoveAll(standbytest.K3sDataDir), os.Rename(unmountedDisk, standbytest.K3sDataDir)))
 		h.checkStart(printed)
 	}
+	if !h.isServer() && !h.hasGivenUp() && h.startServer() != staysOff {
+		h.fail("K3s's server can start on an agent")
+	}
 	h.checkDatastoreIsKept()
 	h.checkSettings()
 	h.checkWayOn(printed)
 }
 
 func (h *departingHost) hasTyped(phrase string) bool { return strings.Contains(h.typed, phrase) }
+
+// hasGivenUp reports whether the owner has confirmed that this K3s has no data.
+func (h *departingHost) hasGivenUp() bool {
+	return h.hasTyped("leave without the disk") || h.hasTyped("start a new cluster")
+}
 
 // checkStart tries all that needs no decision of the owner: a boot, systemd's next try, and a start that was advised.
 func (h *departingHost) checkStart(printed string) {
@@ -157,7 +165,7 @@ func (h *departingHost) checkDatastoreIsKept() {
 
 // checkSettings puts the agent's config.yaml back, as the next run of a playbook does.
 func (h *departingHost) checkSettings() {
-	if h.hasTyped("leave without the disk") || h.hasTyped("start a new cluster") {
+	if h.hasGivenUp() {
 		return
 	}
 	// A package that comes back writes its drop-ins anew, as every upgrade does.
@@ -193,8 +201,17 @@ func (h *departingHost) isSavedForRoot(key, want string) bool {
 
 // checkWayOn wants K3s to work again: at the next boot, or after the commands that were printed.
 func (h *departingHost) checkWayOn(printed string) {
-	if strings.Contains(h.typed, "disk") || h.hasTyped("start a new cluster") || h.Has(standbytest.Data+"/fence.json") {
+	if h.hasGivenUp() && findSteps(printed) == "" || h.Has(standbytest.Data+"/fence.json") {
 		return // the owner has given that K3s up, or Suffrage's fence still chooses its role
+	}
+	if h.hasGivenUp() {
+		if h.isServer() {
+			h.TypeCommands(findSteps(printed))
+		}
+		if h.startServer() == runsDatastore {
+			h.fail("after the printed commands K3s runs its old datastore")
+		}
+		return
 	}
 	if !h.isServer() {
 		if starts, journal := h.Start(standbytest.AgentUnit); !starts || !h.Has(h.Units.Link(standbytest.AgentUnit)) {

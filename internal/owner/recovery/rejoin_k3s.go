@@ -56,7 +56,9 @@ func (m *localHost) mustMoveK3sAside(ctx context.Context, first netip.Addr, isIn
 	isUnproven := d.Outcome == nextstart.Serves && d.Sign == nextstart.NoSign && !d.IsInUse()
 	switch {
 	case d.LacksDisk:
-		return false, fmt.Errorf("%s\n  → Mount that disk, then run the same command again", h.DescribeDanger(ctx, d))
+		return false, advice.Errorf("%s\n  → Mount that disk, then run the same command again\n"+
+			"  → If the data are gone for good, first remove a link or mount that leads to them, and run: %s",
+			h.DescribeDanger(ctx, d), advice.Sudo("rm -rf %s", h.AdditionsFolder()))
 	case d.IsServed && hasTwoClusters:
 		return false, m.explainQuorum()
 	case d.IsServed && isInOtherFleet:

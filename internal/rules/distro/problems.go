@@ -10,6 +10,8 @@ const (
 	K3sUnprepared = "k3s-unprepared"
 	// K3sOff: K3s's unit is stopped, and systemd will not start it.
 	K3sOff = "k3s-off"
+	// K3sReset: K3s's own reset has made this server the only member, and it has not started since.
+	K3sReset = "k3s-reset"
 	// DiskMissing: a disk with K3s's data is not mounted.
 	DiskMissing = "disk-missing"
 	// DataMoved: K3s's settings name another data directory than Suffrage's.

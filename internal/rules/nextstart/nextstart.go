@@ -180,8 +180,7 @@ func (e Evidence) judgeDatastore(isServed bool) (Outcome, Sign) {
 func (e Evidence) findProof(isServed bool) Sign {
 	if r := e.Fleet.Replacement; r != nil {
 		isNamed := r.Cluster == "" || e.Cluster == "" || r.Cluster == e.Cluster
-		hasRejoined := slices.ContainsFunc(e.Fleet.Answers, func(a Answer) bool { return a.Address == r.Address && e.isListedIn(a) })
-		if isNamed && !hasRejoined {
+		if isNamed && !e.hasRejoined() {
 			return Replaced
 		}
 	}
@@ -224,9 +223,14 @@ func (e Evidence) isListedIn(a Answer) bool {
 	return a.Cluster == e.Cluster && slices.Contains(a.Members, e.Member)
 }
 
+// hasRejoined reports whether the host of the restore lists this member. Its cluster may have the old one's ID.
+func (e Evidence) hasRejoined() bool {
+	return slices.ContainsFunc(e.Fleet.Answers, func(a Answer) bool { return a.Address == e.Fleet.Replacement.Address && e.isListedIn(a) })
+}
+
 // findWitness prefers the host that has signed a restore, even if it does not answer.
 func (e Evidence) findWitness() Answer {
-	if r := e.Fleet.Replacement; r != nil {
+	if r := e.Fleet.Replacement; r != nil && !e.hasRejoined() {
 		return Answer{Host: r.Host, Address: r.Address}
 	}
 	for _, a := range e.Fleet.Answers {

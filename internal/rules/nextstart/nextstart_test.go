@@ -86,3 +86,12 @@ func TestNoDatastoreInUseIsTouched(t *testing.T) {
 		}
 	})
 }
+
+func TestRejoinedServerHasNoOtherCluster(t *testing.T) {
+	joined := Answer{Address: restore.Address, Cluster: "new", Members: []string{"h1", "h2"}}
+	e := Evidence{Role: Server, Datastore: Present, Cluster: "new", Member: "h2",
+		Fleet: Fleet{Replacement: restore, Answers: []Answer{joined}}}
+	if s := Predict(e); s.Witness.Address != "" || s.NeedsOwner() {
+		t.Errorf("%+v", s)
+	}
+}

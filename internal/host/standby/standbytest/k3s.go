@@ -36,6 +36,7 @@ func (m *Machine) InstallK3s(role string) {
 // RunK3s writes the data that K3s has after its first start.
 func (m *Machine) RunK3s(role string) {
 	m.Put(K3sDataDir+"/agent/server-ca.crt", "ca")
+	m.Put("/var/lib/kubelet/cpu_manager_state", "")
 	if role == "server" {
 		m.Put(K3sDataDir+"/server/tls/server-ca.key", "key")
 		m.Put(K3sDatastore+"/member/wal/0.wal", "votes")
@@ -92,6 +93,7 @@ func (m *Machine) Start(unit string, variables ...string) (starts bool, journal 
 
 	for _, line := range append(m.UnitLines(unit, "ExecCondition="), m.UnitLines(unit, "ExecStartPre=/bin/sh")...) {
 		line = strings.NewReplacer("$$", "$", "%%", "%", "%n", unit, "%H", m.Listed.Name, localProgram, "/not/installed").Replace(line)
+		line = strings.TrimPrefix(line, "-")
 		if strings.HasPrefix(line, " -c") {
 			line = "/bin/sh" + line
 		}
@@ -119,14 +121,19 @@ func (m *Machine) WantBoot(role, when string) {
 // TypeCommands does what the indented commands of a text do.
 func (m *Machine) TypeCommands(text string) {
 	m.T.Helper()
+	var commands []string
 	for line := range strings.Lines(text) {
-		command, isCommand := strings.CutPrefix(line, "  sudo ")
+		if joined, isCommand := strings.CutPrefix(line, "  sudo "); isCommand {
+			commands = append(commands, strings.Split(joined, " && sudo ")...)
+		}
+	}
+
+	for _, command := range commands {
 		words := strings.Fields(command)
 		switch {
-		case !isCommand:
 		case words[0] == "systemctl" && words[2] == "--now":
 			m.Must(m.Units.Enable(m.T.Context(), words[3], words[1] == "enable"))
-		case words[0] == "rm", words[0] == "mv":
+		case words[0] == "rm", words[0] == "mv", words[0] == "mkdir":
 			m.Must(exec.CommandContext(m.T.Context(), "sh", "-c", m.moveBelowTop(command)).Run())
 		default:
 			m.T.Fatalf("the owner cannot type %q", command)
