@@ -34,10 +34,10 @@ func AskAboutDatastore(ctx context.Context, s settings.Settings, more ...netip.A
 	} else {
 		isUnlisted := Begin(func() (bool, error) { return IsUnlisted(ctx, s), nil })
 		f.Replacement = findReplacement(ctx, s, roster)
-		f.IsUnlisted, _ = isUnlisted() //nolint:errcheck // it has no error
+		f.IsUnlisted, _ = isUnlisted()
 	}
 
-	f.Answers, _ = answers() //nolint:errcheck // it has no error
+	f.Answers, _ = answers()
 	return f
 }
 
@@ -93,7 +93,7 @@ func listEtcdEndpoints(s settings.Settings, roster *identity.Roster, more []neti
 	for _, h := range roster.Hosts() {
 		addresses = append(addresses, h.Address.String())
 	}
-	own, others, _ := member.ListedIn(s.Member.DataDir) //nolint:errcheck // there may be none, or etcd has it open
+	own, others, _ := member.ListedIn(s.Member.DataDir) // there may be none, or etcd has it open
 	for _, m := range append(others, own) {
 		for _, peer := range m.PeerURLs {
 			addresses = append(addresses, additions.HostOf(peer))
@@ -149,7 +149,7 @@ func IsInOperation(ctx context.Context, s settings.Settings) bool {
 	if err != nil {
 		return false
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // it has only read
 	ctx, cancel := f.Limit(ctx)
 	defer cancel()
 	open, _, err := f.Lease.Open(ctx)

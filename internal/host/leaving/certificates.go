@@ -45,7 +45,7 @@ func readKeptFile(path string) (content []byte, err error) {
 		if err != nil {
 			return err
 		}
-		defer f.Close()
+		defer f.Close() //nolint:errcheck // it is open only for reading
 		if content, err = io.ReadAll(io.LimitReader(f, manifest.MaxFileSize+1)); err == nil && len(content) > manifest.MaxFileSize {
 			err = fmt.Errorf("%s is larger than %d KiB", path, manifest.MaxFileSize>>10)
 		}

@@ -19,7 +19,7 @@ func TestMoveAsideInABindMount(t *testing.T) {
 	if err := errors.Join(os.WriteFile(filepath.Join(dir, "fence.json"), nil, 0o600), unix.Mount(dir, dir, "", unix.MS_BIND, "")); err != nil {
 		t.Fatal(err)
 	}
-	defer unix.Unmount(dir, 0)
+	defer unix.Unmount(dir, 0) //nolint:errcheck // the mount ends with the test
 	if err := moveAside(dir, filepath.Join(dir, "../removed"), []string{"fence.json"}, true); err != nil {
 		t.Fatal(err)
 	}

@@ -140,13 +140,13 @@ func (h Host) joinURL(ctx context.Context, witness nextstart.Answer) string {
 	if witness.Address == "" {
 		return ""
 	}
-	s, _ := h.K3sServerSettings(ctx) //nolint:errcheck // without settings K3s has its usual port
+	s, _ := h.K3sServerSettings(ctx) // without settings K3s has its usual port
 	return "https://" + net.JoinHostPort(witness.Address, cmp.Or(s.Port(), host.K3sPort))
 }
 
 // findNewestAside returns the folder of the datastore that the fence has replaced last, or "".
 func (h Host) findNewestAside() (newest string) {
-	s, _ := h.ReadStanding() //nolint:errcheck // then no folder is named
+	s, _ := h.ReadStanding() // then no folder is named
 	for _, aside := range s.Aside {
 		if strings.Contains(filepath.Base(aside.Path), "removed-") {
 			newest = h.StripRoot(aside.Path)

@@ -63,7 +63,7 @@ func (h Host) noteCarried(ctx context.Context, paths string) []manifest.Action {
 func (h Host) listCarriedKeys(ctx context.Context) (shown, hidden []string) {
 	k, err := h.Guest(ctx)
 	if err == nil {
-		shown, hidden, _ = k.ListCarriedKeys(ctx) //nolint:errcheck // see above
+		shown, hidden, _ = k.ListCarriedKeys(ctx)
 	}
 	return shown, hidden
 }

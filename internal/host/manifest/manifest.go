@@ -149,10 +149,10 @@ func (r Root) Lock() (unlock func(), err error) {
 		return nil, fmt.Errorf("standby: %w", err)
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
+		f.Close() //nolint:errcheck // it is open only for its lock
 		return nil, fmt.Errorf("standby: another suffrage standby is at work here (%w): wait for its end", err)
 	}
-	return func() { f.Close() }, nil
+	return func() { f.Close() }, nil //nolint:errcheck // it is open only for its lock
 }
 
 // IsEditedSince reports whether a file has neither the content that Prepare wrote nor its earlier one.

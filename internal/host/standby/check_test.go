@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"debug/buildinfo"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,18 +13,8 @@ import (
 
 	"suffrage/deploy"
 	"suffrage/internal/base/identity"
-	"suffrage/internal/base/version"
 	"suffrage/internal/host/standby/standbytest"
 )
-
-func builtAs(t *testing.T, path string) string {
-	t.Helper()
-	b, err := buildinfo.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return version.Of(b).String()
-}
 
 // Before anything is laid down each thing that Prepare lays down is missing, and
 // nothing else is.

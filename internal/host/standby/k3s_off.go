@@ -57,7 +57,7 @@ func (h Host) FindTwinProblem(ctx context.Context) *fitness.K3sProblem {
 
 // findLateUnitFolder names a twin that no boot finds. systemd reads the units before it mounts any filesystem but / and /usr.
 func (h Host) findLateUnitFolder(twin string) *fitness.K3sProblem {
-	fstab, _ := manifest.ReadSmallFile(h.underRoot("/etc/fstab")) //nolint:errcheck // a host need not have one
+	fstab, _ := manifest.ReadSmallFile(h.underRoot("/etc/fstab")) // a host need not have one
 	isLate := slices.ContainsFunc(strings.Split(string(fstab), "\n"), func(line string) bool {
 		f := strings.Fields(line)
 		isEntry := len(f) >= 4 && !strings.HasPrefix(f[0], "#")

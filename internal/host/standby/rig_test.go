@@ -51,14 +51,6 @@ func swappedRig(t *testing.T, installed, present string) *rig {
 	return r
 }
 
-// packageRig is a host on which the package was installed.
-func packageRig(t *testing.T) *rig { return installPackage(newRig(t)) }
-
-func installPackage(r *rig) *rig {
-	r.InstallPackage()
-	return r
-}
-
 func (r *rig) prepare() []string {
 	r.T.Helper()
 	did, err := r.Prepare(r.T.Context(), false)

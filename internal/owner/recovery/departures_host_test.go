@@ -410,7 +410,7 @@ func saveFiles(t *testing.T, dirs ...string) (all savedFiles) {
 // restore first empties the directories.
 func (all savedFiles) restore(t *testing.T, dirs ...string) {
 	for _, dir := range dirs {
-		entries, _ := os.ReadDir(dir) //nolint:errcheck // a missing one is empty
+		entries, _ := os.ReadDir(dir) // a missing one is empty
 		for _, e := range entries {
 			must(t, os.RemoveAll(filepath.Join(dir, e.Name())))
 		}

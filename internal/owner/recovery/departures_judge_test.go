@@ -83,7 +83,7 @@ func (h *departingHost) startServer() k3sDeed {
 
 	_, dataErr := os.Stat(standbytest.K3sDataDir)
 	_, logErr := os.Stat(standbytest.K3sDatastore + "/member/wal")
-	token, _ := os.ReadFile(settings["token-file"]) //nolint:errcheck // then there is no token
+	token, _ := os.ReadFile(settings["token-file"]) // then there is no token
 	switch {
 	case logErr == nil:
 		return runsDatastore
@@ -99,7 +99,7 @@ func (h *departingHost) startServer() k3sDeed {
 func (h *departingHost) readK3sSettings(unit string) (settings map[string]string, variables []string) {
 	variables = h.UnitLines(unit, "Environment=")
 	for _, file := range h.UnitLines(unit, "EnvironmentFile=-") {
-		text, _ := os.ReadFile(file) //nolint:errcheck // it is optional
+		text, _ := os.ReadFile(file) // it is optional
 		variables = append(variables, strings.Split(strings.ReplaceAll(string(text), `"`, ""), "\n")...)
 	}
 	variables = slices.DeleteFunc(variables, func(line string) bool { return !strings.HasPrefix(line, "K3S_") })
