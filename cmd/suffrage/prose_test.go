@@ -89,6 +89,7 @@ var textReaders = []string{
 	"internal/datastore/member/log.go", "internal/datastore/member/peers.go", "internal/datastore/member/run.go",
 	"internal/show/support/filter.go", "membership/etcd/explain.go",
 	// K3s's
+	"internal/host/standby/k3s_marker.go", // placeholders in the scripts of K3s's units
 	"internal/base/ready/kubelet.go", "internal/host/standby/k3s_version.go", "membership/host/k3sask.go",
 	"membership/host/k3slog.go",
 	// those of the kernel, Prometheus and chat services

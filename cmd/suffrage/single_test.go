@@ -74,7 +74,8 @@ var singleWays = []singleWay{
 			`[\w.]+\.Done = append\(|machine\.WriteJSON$`: `state.Done = append(state.Done, name)`,
 			`\w+\.((Fcntl)?Flock|LockDirectory)$`:         `unix.Flock(fd, unix.LOCK_EX)`,
 		},
-		within: []string{"internal/base/procedure", "internal/owner", "internal/host/standby", "internal/host/leaving", "internal/datastore"},
+		within: []string{"internal/base/procedure", "internal/owner", "internal/host/standby", "internal/host/leaving",
+			"internal/host/manifest", "internal/datastore"},
 		allowed: map[string]string{
 			"internal/base/procedure/procedure.go": "the one way",
 			"internal/datastore/move/run.go":       "cancels a step of the runner when another host undoes the move",

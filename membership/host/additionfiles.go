@@ -136,6 +136,11 @@ func renderAdditions(place additions.Place, list additions.List) ([]byte, error)
 		text = []byte(carriedHeader)
 		list = slices.SortedStableFunc(slices.Values(list), func(a, b additions.Addition) int { return cmp.Compare(a.Flag, b.Flag) })
 	}
+	return appendEntries(text, list)
+}
+
+// appendEntries appends the additions as keys of a K3s settings file.
+func appendEntries(text []byte, list additions.List) ([]byte, error) {
 	for _, a := range list {
 		key, value := cmp.Or(a.Alias, a.Flag), any(a.Values)
 		switch {
@@ -178,7 +183,7 @@ const hiddenHeader = `# These settings came from the other servers with this hos
 
 // saveHidden adds to additions.HiddenFile, because an earlier leave may have written it.
 func saveHidden(f fileStore, hidden additions.List) error {
-	rendered, err := renderAdditions(additions.Carried, hidden)
+	entries, err := appendEntries(nil, hidden)
 	if err != nil || len(hidden) == 0 {
 		return err
 	}
@@ -186,8 +191,6 @@ func saveHidden(f fileStore, hidden additions.List) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		text, err = []byte(hiddenHeader), os.MkdirAll(f.pathOf(carriedDir), 0o700)
 	}
-
-	entries := bytes.TrimPrefix(rendered, []byte(carriedHeader))
 	if err != nil || bytes.HasSuffix(text, entries) {
 		return err
 	}

@@ -90,31 +90,39 @@ func (d Departure) covers(later Departure) bool {
 	return !later.IsSuspect() || d.Sign != nextstart.NoSign
 }
 
-// ExplainHeldServer says how a server that stays off goes on. Call it after Remove, because it reads the settings that stay.
-func (h Host) ExplainHeldServer(ctx context.Context, d Departure) string {
-	name, unit := h.Entry.Name, h.ServerUnitName()
-	start := advice.Sudo("systemctl enable --now %s", unit)
-	join := h.describeJoinSetting(ctx, d.Witness)
+// ExplainHeldServer says how a server that stays off goes on, in paragraphs and in lines with commands. Call it after
+// Remove, because it reads the settings that stay.
+func (h Host) ExplainHeldServer(ctx context.Context, d Departure) []advice.Text {
+	name, fence := h.Entry.Name, datafence.Path(h.Datastore)
+	start, lift := advice.Sudo("systemctl enable --now %s", h.ServerUnitName()), advice.Sudo("rm -f %s", fence)
+	join := advice.Textf("To join the present cluster, %s.", h.describeJoinSetting(ctx, d.Witness))
+	then := advice.Textf("Then run:")
 
 	if !datafence.IsSet(h.underRoot(h.Datastore)) {
 		// Either folder above the files may be a mount point. K3s must not start if the move fails.
 		aside := filepath.Join(h.Datastore, durable.AsideMark("removed", h.Now()))
-		files := []string{datafence.Path(h.Datastore), filepath.Join(h.Datastore, "name")}
-		return advice.Textf("K3s's server on %s is stopped and disabled. No datastore was moved, so do not just start it.\n"+
-			"First mount all its disks, and find out which cluster is the present one.\n"+
-			"To join that cluster, %s. Then run:\n  %s && %s && %s\nIf there is no datastore to move, run only the last command.",
-			name, join, advice.Sudo("mkdir %s", aside), advice.Sudo("mv %s %s", files, aside), start).String()
+		files := []string{fence, filepath.Join(h.Datastore, "name")}
+		return []advice.Text{
+			advice.Textf("K3s's server on %s is stopped and disabled. No datastore was moved, so do not just start it. "+
+				"First mount all its disks, and find out which cluster is the present one.", name),
+			join, then,
+			advice.Textf("  %s && %s && %s", advice.Sudo("mkdir %s", aside), advice.Sudo("mv %s %s", files, aside), start),
+			advice.Textf("If there is no datastore to move, run only the last command."),
+		}
 	}
 
-	fence := datafence.Path(h.Datastore)
-	said := advice.Textf("K3s's server on %s is stopped and disabled, and %s keeps it from starting.\n"+
-		"To join the present cluster, %s. Then run:\n  %s\n  %s", name, fence, join, advice.Sudo("rm -f %s", fence), start)
-	if aside := h.findNewestAside(); aside != "" {
-		files := slices.DeleteFunc([]string{aside + "/member", aside + "/name"}, func(file string) bool { return !h.exists(file) })
-		said = advice.Textf("%s\nIts old datastore is in %s. Put it back only if the old cluster is the right one.\nTo do so, run: %s && %s",
-			said, aside, advice.Sudo("rm -f %s", fence), advice.Sudo("mv %s %s", files, h.Datastore))
+	said := []advice.Text{
+		advice.Textf("K3s's server on %s is stopped and disabled, and %s keeps it from starting.", name, fence),
+		join, then, advice.Textf("  %s", lift), advice.Textf("  %s", start),
 	}
-	return said.String()
+	aside := h.findNewestAside()
+	if aside == "" {
+		return said
+	}
+	files := slices.DeleteFunc([]string{aside + "/member", aside + "/name"}, func(file string) bool { return !h.exists(file) })
+	return append(said,
+		advice.Textf("Its old datastore is in %s. Put it back only if the old cluster is the right one.", aside),
+		advice.Textf("To do so, run: %s && %s", lift, advice.Sudo("mv %s %s", files, h.Datastore)))
 }
 
 // describeJoinSetting says what K3s's server needs before it may start without a datastore.

@@ -54,8 +54,8 @@ func (h Host) ReadK3sState(ctx context.Context) (s K3sState, err error) {
 		return h.exists(filepath.Join(h.K3s.DataDir, name))
 	})
 	server := h.ServerUnitName()
-	guard, _ := manifest.ReadSmallFile(h.underRoot(DropInPath(server, RoleDropIn))) // most hosts have none
-	s.hasLeftAsAgent = bytes.Contains(guard, []byte("in the role of "+h.K3s.AgentUnit)) && h.exists(h.MarkerFile())
+	guard, _ := manifest.ReadSmallFile(h.underRoot(DropInPath(server, RoleDropIn))) // it names the unit that goes on
+	s.hasLeftAsAgent = bytes.Contains(guard, []byte(h.K3s.AgentUnit)) && h.K3s.AgentUnit != "" && h.exists(h.MarkerFile())
 	s.HasData = s.Datastore || hasCertificates
 	return s, nil
 }

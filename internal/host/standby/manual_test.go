@@ -26,7 +26,8 @@ func TestInstallPageListsAllFiles(t *testing.T) {
 	}
 
 	for _, absentUnit := range []string{"k3s.service", "k3s-agent.service"} {
-		r := installPackage(k3sRig(t))
+		r := k3sRig(t)
+		r.InstallPackage()
 		r.Must(os.Remove(r.underRoot(path.Join(dropInDir, absentUnit))))
 		if absentUnit == r.K3s.AgentUnit {
 			r.Put(r.Datastore+"/member/wal/0.wal", "log")

@@ -156,8 +156,9 @@ func (l *uninstaller) describeWayBack(ctx context.Context) (lines []string) {
 func (l *uninstaller) noteStoppedK3s(ctx context.Context) {
 	d := l.k3s
 	if l.HoldsK3s && d.Unit == l.h.ServerUnitName() {
-		for _, line := range strings.Split(l.h.ExplainHeldServer(ctx, d), "\n") {
-			if !strings.Contains(line, "sudo ") { // a command stays on its line
+		for _, said := range l.h.ExplainHeldServer(ctx, d) {
+			line := said.String()
+			if !said.Has() { // a command stays on its line
 				line = view.Wrap(line, "")
 			}
 			l.warnings = append(l.warnings, line)
