@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -74,7 +75,14 @@ func TestInstallSyncsBeforeItRenames(t *testing.T) {
 			t.Errorf("%s is not synced before it gets its name", file)
 		}
 	}
-	if !strings.HasSuffix(string(calls), "sync -f "+prefix+"\n") {
-		t.Errorf("the last call does not sync the new names:\n%s", calls)
+
+	lastCall := strings.Fields(string(calls[strings.LastIndex(string(calls), "sync "):]))
+	for _, name := range []string{"bin", "lib/systemd/system", "share/man/man1", "share/doc/suffrage/README.md"} {
+		if !slices.Contains(lastCall, filepath.Join(prefix, name)) {
+			t.Errorf("the last call does not sync %s", name)
+		}
+	}
+	if slices.Contains(lastCall, "-f") {
+		t.Error("it syncs a whole filesystem")
 	}
 }

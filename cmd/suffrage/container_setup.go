@@ -10,7 +10,6 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/host/compose"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/show/view"
 )
 
@@ -41,9 +40,6 @@ writes compose.suffrage.yaml and adds it to COMPOSE_FILE in .env.`,
 			}
 			o.Etc = c.InOrStdin()
 			r, err := compose.Setup(o)
-			if err == nil {
-				err = machine.Sync(o.Dir)
-			}
 			if err != nil {
 				return err
 			}

@@ -340,7 +340,7 @@ func performSteps[R any](c *cobra.Command, f *fleet.Client, a action.Action[R], 
 		defer c.SetContext(c.Context())
 		c.SetContext(locked)
 	}
-	formerDirs := unfinished.HostDirs(configPath(c)) // leave removes the settings
+	formerPaths := unfinished.HostPaths(configPath(c)) // leave removes the settings
 	result, err := perform(c, f, a)
 	if err != nil {
 		unfinished.JournalAt(configPath(c)).RemoveObsolete(err)
@@ -348,14 +348,14 @@ func performSteps[R any](c *cobra.Command, f *fleet.Client, a action.Action[R], 
 	}
 
 	// Show the result even if the disk fails. It may have a code or a next step.
-	syncErr := syncHost(c, formerDirs...)
+	syncErr := syncHost(c, formerPaths...)
 	return errors.Join(show(result), syncErr)
 }
 
 // syncHost returns when the changes of a root command are on the disk. It does nothing in a dry run.
-func syncHost(c *cobra.Command, moreDirs ...string) error {
+func syncHost(c *cobra.Command, morePaths ...string) error {
 	if wantsDryRun(c) {
 		return nil
 	}
-	return machine.Sync(append(unfinished.HostDirs(configPath(c)), moreDirs...)...)
+	return machine.Sync(append(unfinished.HostPaths(configPath(c)), morePaths...)...)
 }

@@ -55,9 +55,9 @@ fi
 [ -e /etc/suffrage-run ] || install -d -m 0755 /etc/suffrage-run # for suffrage rollout run
 
 # A power cut must lose neither the files nor the user. rpm does not sync by default, nor dpkg what this script has changed.
-for dir in /etc /usr /usr/local; do
-	[ ! -d $dir ] || sync -f $dir
-done
+# Only recent changes are synced. A sync of a whole filesystem would write the pods' files too, and hold up etcd.
+find -H /etc /usr/bin /usr/lib/systemd/system /usr/lib/sysusers.d /usr/share/polkit-1 /usr/local/bin /usr/local/lib/systemd \
+	-xdev \( -type f -o -type d \) -cmin -2 -print0 2>/dev/null | xargs -0r sync || true # a file may have gone meanwhile
 
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload

@@ -21,9 +21,9 @@ for dir in /etc/suffrage /etc/suffrage-run /var/lib/suffrage /var/lib/suffrage-p
 	[ ! -d $dir ] || rmdir $dir 2>/dev/null || echo "suffrage: $dir stays, with what is in it"
 done
 # A power cut must not bring back the links that started the services.
-for dir in /etc /usr /usr/local; do
-	[ ! -d $dir ] || sync -f $dir
-done
+# Only recent changes are synced. A sync of a whole filesystem would write the pods' files too, and hold up etcd.
+find -H /etc /usr/bin /usr/lib/systemd/system /usr/local/bin /usr/local/lib/systemd \
+	-xdev -type d -cmin -2 -print0 2>/dev/null | xargs -0r sync || true # a directory may have gone meanwhile
 if grep -qs '"k3s_released"' /var/lib/suffrage-standby/manifest.json; then
 	echo "suffrage: K3s keeps its present role. This host is still in its fleet. To take it out, install the package again, and run: sudo suffrage leave"
 elif [ -e /var/lib/suffrage-standby/manifest.json ]; then

@@ -78,7 +78,13 @@ completion zsh zsh/site-functions/_suffrage
 completion fish fish/vendor_completions.d/suffrage.fish
 
 [ -z "$DESTDIR" ] || exit 0
-[ -z "$system" ] || exec "$here/after-install.sh" make # it syncs all that is written
-sync -f "$PREFIX"
+
+# A sync of the whole filesystem would write the pods' files too, and hold up etcd.
+{
+	find -H "$PREFIX" -maxdepth 3 -xdev -type d -cmin -2 -print0
+	find -H "$share/doc/suffrage" "$share"/man/man[15]/suffrage* "$share"/*/*/*suffrage* -print0
+} | xargs -0r sync
+
+[ -z "$system" ] || exec "$here/after-install.sh" make
 echo "Installed $PREFIX/bin/suffrage and its manual."
 echo "The services do not run from there. On a fleet's host, use PREFIX=/usr/local."

@@ -35,59 +35,6 @@ func SyncTree(dir string) error {
 	})
 }
 
-// SyncFilesystems returns when all changes are on the disk, on each filesystem that has one of the paths. That includes
-// owners, links, removals and what other programs have written. For a missing path, its nearest parent counts.
-//
-// Unlike sync(2) it leaves other filesystems alone, so a network mount that hangs cannot hold it up.
-func SyncFilesystems(paths ...string) error {
-	var errs []error
-	for _, dir := range onePerFilesystem(paths) {
-		errs = append(errs, syncFilesystem(dir))
-	}
-	return errors.Join(errs...)
-}
-
-// onePerFilesystem returns one directory for each filesystem of the paths.
-func onePerFilesystem(paths []string) (dirs []string) {
-	seen := map[uint64]bool{}
-	for _, path := range paths {
-		dir, device, found := nearestReadableDir(path)
-		if found && !seen[device] {
-			seen[device] = true
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs
-}
-
-// nearestReadableDir returns the path, or else the nearest of its parents that this process can open, with its device.
-func nearestReadableDir(path string) (dir string, device uint64, found bool) {
-	for dir = path; dir != ""; dir = filepath.Dir(dir) {
-		var info unix.Stat_t
-		isDir := unix.Stat(dir, &info) == nil && info.Mode&unix.S_IFMT == unix.S_IFDIR
-		if isDir && unix.Access(dir, unix.R_OK) == nil {
-			return dir, info.Dev, true
-		}
-		if dir == filepath.Dir(dir) {
-			break
-		}
-	}
-	return "", 0, false
-}
-
-func syncFilesystem(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return fmt.Errorf("durable: sync: %w", err)
-	}
-	defer f.Close() //nolint:errcheck // it is open only for reading
-
-	if err := unix.Syncfs(int(f.Fd())); err != nil {
-		return fmt.Errorf("durable: sync the filesystem of %s: %w", dir, err)
-	}
-	return nil
-}
-
 // Remove removes a file or an empty directory, and returns when that is on the disk. Its errors are those of os.Remove.
 func Remove(path string) error {
 	if err := os.Remove(path); err != nil {

@@ -5,7 +5,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 )
 
@@ -28,21 +27,5 @@ func TestRenameNeverReplaces(t *testing.T) {
 	}
 	if err := Sync(a); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("%v, want that it is gone", err)
-	}
-}
-
-func TestEachFilesystemIsSyncedOnce(t *testing.T) {
-	dir := t.TempDir()
-	file := filepath.Join(dir, "file")
-	if err := os.WriteFile(file, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-
-	paths := []string{"", filepath.Join(dir, "removed/by/leave"), file, dir, "/proc/version"}
-	if got, want := onePerFilesystem(paths), []string{dir, "/proc"}; !slices.Equal(got, want) {
-		t.Errorf("it syncs %q, want %q", got, want)
-	}
-	if err := SyncFilesystems(paths...); err != nil {
-		t.Error(err)
 	}
 }

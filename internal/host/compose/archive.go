@@ -10,8 +10,9 @@ import (
 	"path"
 	"regexp"
 	"strings"
-	"syscall"
+	"time"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -114,8 +115,7 @@ func (etc *etcArchive) saveRancher(dir string, s service) error {
 			return err
 		}
 	}
-	syscall.Sync() // the only other copy goes with the container
-	return nil
+	return durable.SyncChanged(time.Time{}, dir) // the only other copy goes with the container
 }
 
 func (e entry) save(root *os.Root) error {

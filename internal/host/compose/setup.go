@@ -148,5 +148,5 @@ func giveToOwner(path, project string) error {
 		return err
 	}
 	owner := info.Sys().(*syscall.Stat_t)
-	return os.Lchown(path, int(owner.Uid), int(owner.Gid))
+	return errors.Join(os.Lchown(path, int(owner.Uid), int(owner.Gid)), durable.Sync(path))
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -84,10 +85,14 @@ func WriteJSON(path string, v any) error {
 	return durable.WriteFile(path, data, 0o600)
 }
 
-// Sync returns when all that a root command has changed in these directories is on the disk. Call it before the command
+// unsyncedSince is the time from which a change may be only in memory. The minute before this process covers an
+// interrupted run of the same command. The kernel has written older changes by itself.
+var unsyncedSince = time.Now().Add(-time.Minute)
+
+// Sync returns when all that a root command has changed at and below these paths is on the disk. Call it before the command
 // reports success. A command syncs the files that it writes, but not every owner or removal, nor what K3s writes for it.
-func Sync(dirs ...string) error {
-	if err := durable.SyncFilesystems(dirs...); err != nil {
+func Sync(paths ...string) error {
+	if err := durable.SyncChanged(unsyncedSince, paths...); err != nil {
 		return advice.Errorf("this host is changed, but a power cut could undo that: %w\n  → To see what is wrong with the disk: %s",
 			err, advice.Sudo("journalctl -k"))
 	}

@@ -28,13 +28,22 @@ func Journal(s settings.Settings) procedure.Journal {
 // JournalAt is Journal for a settings file.
 func JournalAt(path string) procedure.Journal { return Journal(readOrDefault(path)) }
 
-// HostDirs returns the directories in which root commands change a host, by its settings file.
-func HostDirs(path string) []string {
+// HostPaths returns the places in which root commands change a host, by its settings file. They leave out most of K3s's data
+// directory, because images and the volumes of pods are there.
+func HostPaths(path string) []string {
 	s := readOrDefault(path)
-	return []string{
-		"/etc", "/usr/local/lib", "/var/lib",
-		filepath.Dir(path), s.Dir, s.Data, filepath.Dir(s.Data), s.Member.DataDir, s.K3s.ConfigDir, s.K3s.DataDir,
+	paths := []string{"/etc", "/usr/local/lib/systemd", path, s.Dir, s.Data, s.Member.DataDir, s.K3s.ConfigDir}
+
+	patterns := []string{"/var/lib/suffrage*", s.Data + "-*"}
+	if s.K3s.DataDir != "" {
+		paths = append(paths, filepath.Join(s.K3s.DataDir, "server"))
+		patterns = append(patterns, filepath.Join(s.K3s.DataDir, "suffrage*"), filepath.Join(s.K3s.DataDir, "agent", "*.*"))
 	}
+	for _, pattern := range patterns {
+		matches, _ := filepath.Glob(pattern) // it fails only for a malformed pattern
+		paths = append(paths, matches...)
+	}
+	return paths
 }
 
 func readOrDefault(path string) settings.Settings {
