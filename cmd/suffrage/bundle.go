@@ -64,7 +64,7 @@ or not root.`,
 					defer noteOtherKeys(c, s, len(all) > 0)
 				}
 				if len(all) == 0 {
-					fmt.Fprintf(w, "%s has no key. To make one: %s\n", s.Host, advice.Sudo("suffrage snapshot key --new"))
+					fmt.Fprintf(w, "%s has no key.%s\n", s.Host, backupfile.AdviseKey(c.Context(), s))
 					return
 				}
 				fmt.Fprintln(w, strings.Join(all, "\n"))

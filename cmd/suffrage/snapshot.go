@@ -79,7 +79,7 @@ or settings, or the host is not in the host list.`,
 			var bundle *backupfile.BundleWriter
 			var err error
 			if c.Flags().Changed("bundle") {
-				if bundle, err = backupfile.NewBundleWriter(f, bundlePath); err != nil {
+				if bundle, err = backupfile.NewBundleWriter(c.Context(), f, bundlePath); err != nil {
 					return err
 				}
 			}

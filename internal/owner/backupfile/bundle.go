@@ -70,7 +70,7 @@ type BundleWriter struct {
 }
 
 // NewBundleWriter reads this host's files. It fails early, before a snapshot is taken for nothing.
-func NewBundleWriter(f *fleet.Client, path string) (*BundleWriter, error) {
+func NewBundleWriter(ctx context.Context, f *fleet.Client, path string) (*BundleWriter, error) {
 	s := f.Settings
 	if !s.Distro().MovesVotes {
 		return nil, config.Invalid(s.Distro().ErrNoMember)
@@ -102,8 +102,7 @@ func NewBundleWriter(f *fleet.Client, path string) (*BundleWriter, error) {
 		return nil, err
 	}
 	if len(to) == 0 {
-		return nil, advice.Errorf("%s has no public key to encrypt a bundle for\n  → To make a key pair: %s\n  → If you have one: %s",
-			s.Host, advice.Sudo("suffrage snapshot key --new"), advice.Sudo("suffrage snapshot key --add age1…"))
+		return nil, errNoKey(ctx, s)
 	}
 	if files[bundle.CAKey] == nil {
 		f.Progress.Printf("note: %s has no copy of the CA, so the bundle lacks it. A restore makes a new one.", s.Host)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/service/agent"
@@ -22,6 +23,24 @@ func OtherHostsWithKeys(ctx context.Context, path string) []string {
 	ctx, cancel := s.WithHostTimeout(ctx)
 	defer cancel()
 	return selectHostsWithKeys(ctx, agents, slices.DeleteFunc(slices.Clone(roster.Names()), func(name string) bool { return name == s.Host }))
+}
+
+// AdviseKey returns the next steps for a host without a backup key. If another host has one, the owner must not make a second.
+func AdviseKey(ctx context.Context, s settings.Settings) advice.Text {
+	return adviseKey(OtherHostsWithKeys(ctx, s.Path))
+}
+
+func adviseKey(hostsWithKeys []string) advice.Text {
+	add := advice.Sudo("suffrage snapshot key --add age1…")
+	if len(hostsWithKeys) == 0 {
+		return advice.Textf("\n  → To make a key pair: %s\n  → If you have one: %s", advice.Sudo("suffrage snapshot key --new"), add)
+	}
+	return advice.Textf("\n  → To see the fleet's key, %s\n  → To add it here: %s",
+		advice.Sudo("suffrage snapshot key").On(hostsWithKeys[0]), add)
+}
+
+func errNoKey(ctx context.Context, s settings.Settings) error {
+	return advice.Errorf("%s has no public key to encrypt a bundle for%s", s.Host, AdviseKey(ctx, s))
 }
 
 func selectHostsWithKeys(ctx context.Context, agents control.Agents, hosts []string) []string {

@@ -20,3 +20,16 @@ func TestHostsWithKeysAreNamed(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+// With a second key, the owner's private key would not open the newest backups.
+func TestNoSecondKeyIsAdvised(t *testing.T) {
+	const first = "\n  → To make a key pair: sudo suffrage snapshot key --new\n  → If you have one: sudo suffrage snapshot key --add age1…"
+	if got := adviseKey(nil).String(); got != first {
+		t.Errorf("in a fleet without a key: %q", got)
+	}
+
+	const second = "\n  → To see the fleet's key, on h2: sudo suffrage snapshot key\n  → To add it here: sudo suffrage snapshot key --add age1…"
+	if got := adviseKey([]string{"h2", "h5"}).String(); got != second {
+		t.Errorf("in a fleet with a key: %q", got)
+	}
+}

@@ -228,8 +228,14 @@ func BackUpNow(ctx context.Context, s settings.Settings) (view.Backup, error) {
 	}
 	defer agents.Close()
 	facts, err := backup.Peer{Agents: agents, Host: s.Host}.BackUpNow(ctx)
-	if err != nil && !errors.As(err, new(*agent.CallError)) {
+	isRefusal := errors.As(err, new(*agent.CallError))
+	if err != nil && !isRefusal {
 		err = fmt.Errorf("the agent of %s: %w", s.Host, err)
+	}
+
+	// The agent does not know whether other hosts have a key.
+	if keys, keysErr := PlanRecipients(s, nil, nil); isRefusal && keysErr == nil && len(keys) == 0 {
+		err = errNoKey(ctx, s)
 	}
 	return view.NewBackup(s.Host, facts), err
 }

@@ -272,7 +272,8 @@ func (w *Worker) Now(ctx context.Context) (*fitness.BackupFacts, error) {
 	if !w.hasKey() && s.NotSaved == "" {
 		s.Snapshot, s.Failed = nil, ""
 		w.commit()
-		return nil, advice.Errorf("%s has no public key to encrypt a bundle for. To make one: %s", w.Host, advice.Sudo("suffrage snapshot key --new"))
+		return nil, advice.Errorf("%s has no public key to encrypt a bundle for. To see how to add one: %s",
+			w.Host, advice.Sudo("suffrage snapshot key"))
 	}
 	secrets := w.readSecrets(ctx)
 	if s.Failed == "" || s.NotSaved != "" || s.Snapshot == nil || s.Snapshot.NoQuorum || s.predates(secrets) ||

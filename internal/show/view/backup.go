@@ -69,7 +69,8 @@ func (b Backup) Print(w io.Writer) {
 	if !b.Sent.IsZero() {
 		fmt.Fprintln(w, Wrap(b.describe(time.Now()), ""))
 	} else if b.Failed == "" {
-		fmt.Fprintln(w, Wrap(fmt.Sprintf("%s saved a snapshot. To send it, it needs a key: %s", b.Host, advice.Sudo("suffrage snapshot key --new")), ""))
+		fmt.Fprintln(w, Wrap(fmt.Sprintf("%s saved a snapshot, but has no key to send it. To see how to add one: %s",
+			b.Host, advice.Sudo("suffrage snapshot key")), ""))
 	}
 	if shortage := describeShortage(b); shortage != "" {
 		fmt.Fprintln(w, Wrap(shortage, ""))
