@@ -92,6 +92,9 @@ type Facts struct {
 	// K3sSettings are the cluster-wide settings that its server would start with. Each has a hash of
 	// its value, or "set" if the value may be secret. They are absent if they are unknown.
 	K3sSettings map[string]string `json:"k3s_settings,omitzero"`
+	// K3sJoinsAt is the host and the port of a --server on its server's command line, which Suffrage cannot override.
+	// Agents up to a3dc12c do not say.
+	K3sJoinsAt string `json:"k3s_joins_at,omitempty"`
 	// K3sCarry is what its server would pass on to a new server. It is absent if the agent cannot carry settings.
 	K3sCarry *K3sCarry `json:"k3s_carry,omitempty"`
 	// K3sDatabase is the size and the quota of the embedded etcd's database, also while the server does not run. It is

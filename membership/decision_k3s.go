@@ -150,7 +150,7 @@ func (a *assessment) rejoinAdvice(h *Host) advice.Text {
 		db = strings.TrimSuffix(db, "/etcd")
 	}
 
-	steps := advice.Textf("if it should vote again, %s; then %s; then %s",
+	steps := advice.Textf("if it should vote again, %s%s; then %s; then %s", a.serverFlagAdvice(h),
 		advice.Sudo("systemctl stop k3s").On(h.Name),
 		advice.Sudo("mv %s %s.removed-%s", db, db, s.Member).On(h.Name),
 		advice.Sudo("systemctl start k3s").On(h.Name))
@@ -160,6 +160,32 @@ func (a *assessment) rejoinAdvice(h *Host) advice.Text {
 		return steps
 	}
 	return advice.Textf("%s; that makes one voter too many, so then: %s", steps, advice.Run("suffrage target %d", target))
+}
+
+// serverFlagAdvice is the first step for a server whose --server names a host that does not vote. K3s could not join there.
+// It is empty for any other address, such as that of a load balancer.
+func (a *assessment) serverFlagAdvice(h *Host) advice.Text {
+	colon := strings.LastIndex(h.Facts.K3sJoinsAt, ":")
+	if colon < 0 {
+		return nil
+	}
+	address, port := strings.Trim(h.Facts.K3sJoinsAt[:colon], "[]"), h.Facts.K3sJoinsAt[colon+1:]
+
+	v := a.in.View
+	named := find(v.Hosts, func(other Host) bool {
+		return other.Address == address || strings.HasPrefix(address+".", other.Name+".")
+	})
+	voter := find(v.Hosts, func(other Host) bool { return v.voterAnswers(other.Name) })
+	if named == nil || voter == nil || v.voterAnswers(named.Name) {
+		return nil
+	}
+
+	server := "https://" + voter.Address + ":" + port
+	if strings.Contains(voter.Address, ":") {
+		server = "https://[" + voter.Address + "]:" + port
+	}
+	return advice.Textf("set the server %s in the unit of %s, because K3s cannot join at %s; then %s; then ",
+		server, h.Name, named.Name, advice.Sudo("systemctl daemon-reload").On(h.Name))
 }
 
 // defaultK3sDatastore stands in for the directory that an older agent does not report.

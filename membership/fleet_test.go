@@ -510,6 +510,8 @@ func (f *fleet) apply(line string) error {
 		return errors.Join(errs...)
 	case "datastore-dir": // datastore-dir HOST DIR
 		f.host(arg(1)).Facts.Server.DatastoreDir = arg(2)
+	case "joins-at": // joins-at HOST ADDRESS: its --server
+		f.host(arg(1)).Facts.K3sJoinsAt = arg(2)
 	case "closed": // closed AGO OUTCOME: the open operation ended, with the members that are listed now
 		op := *f.in.Open
 		op.Outcome, op.Ended, op.MembersAfter = Outcome(arg(2)), ago(arg(1)), v.memberIDs()

@@ -108,3 +108,17 @@ func TestPullFromNameWithDomain(t *testing.T) {
 		t.Errorf("the report of %q: %v", r.Host, err)
 	}
 }
+
+func TestTellsOnlyAServerThatCannotBeOverridden(t *testing.T) {
+	for server, want := range map[host.Setting]string{
+		{}: "",
+		{Value: "https://10.0.0.1:6443", From: "/etc/rancher/k3s/config.yaml"}: "",
+		{Value: "https://10.0.0.1:6443", From: host.CommandLine}:               "10.0.0.1:6443",
+		{Value: "https://me:secret@[fd00::1]:6443/", From: host.CommandLine}:   "[fd00::1]:6443",
+		{Value: "://", From: host.CommandLine}:                                 "",
+	} {
+		if got := findServerFlag(host.Settings{"server": {server}}); got != want {
+			t.Errorf("%+v: got %q, want %q", server, got, want)
+		}
+	}
+}

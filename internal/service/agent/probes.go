@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"net/url"
 	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/service/agent/reportcheck"
 	"suffrage/internal/service/symptoms"
+	"suffrage/membership/host"
 	"suffrage/probes"
 )
 
@@ -233,7 +235,9 @@ func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 		settings, readErr := a.o.K3s.Settings(ctx)
 		if readErr == nil { // otherwise the last known ones count, and a standby is not prepared
 			database := a.readK3sDatabase(settings.QuotaArgument())
-			a.store.updateFacts(func(f *fitness.Facts) { f.K3sSettings, f.K3sDatabase = settings.ClusterWide(), database })
+			a.store.updateFacts(func(f *fitness.Facts) {
+				f.K3sSettings, f.K3sDatabase, f.K3sJoinsAt = settings.ClusterWide(), database, clip(findServerFlag(settings))
+			})
 			a.member.configuredElection.Store(int64(settings.ElectionTimeout()))
 		}
 		err = errors.Join(err, readErr)
@@ -247,6 +251,16 @@ func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 		err = cmp.Or(err, readErr) // both read the same files
 	}
 	return errors.Join(err, startErr)
+}
+
+// findServerFlag returns the host and the port of a --server on K3s's command line. The rest of that URL may be secret.
+func findServerFlag(s host.Settings) string {
+	server := s.Last("server")
+	u, err := url.Parse(server.Value)
+	if err != nil || server.From != host.CommandLine {
+		return ""
+	}
+	return u.Host
 }
 
 // readK3sDatabase returns nil if this host has no database.

@@ -41,7 +41,7 @@ func factsProblem(f *fitness.Facts, now int64) string {
 	texts := []string{
 		f.Link.Device, f.Link.Note, f.OverlayNote, f.Disk, f.DiskProblem,
 		f.System.OS, f.System.Kernel, f.System.Guest, f.System.BootID, f.System.NeedsReboot, f.System.RebootsBy,
-		f.Etcd, f.K3s, f.ServerError,
+		f.Etcd, f.K3s, f.K3sJoinsAt, f.ServerError,
 	}
 	if f.Member != nil {
 		texts = append(texts, f.Member.Note)
