@@ -18,37 +18,7 @@ import (
 // newGoNames has the exported names outside internal that the last release lacks. The next release promises them, so
 // each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new package or type covers all that is in it.
-var newGoNames = map[string]string{
-	"fitness.ServerFacts.DatastoreDir": "a key of the agents' reports: status gives the command that moves a datastore aside",
-
-	"fitness.Load.MajorFaults": "a key of the agents' reports: status names thrashing on a kernel that counts no pressure",
-	"fitness.Load.OOMKills":    "the same for an OOM kill",
-	"fitness.Load.MemoryLimit": "the same for a unit's memory limit",
-	"fitness.Load.LimitKills":  "the same for an OOM kill at that limit",
-
-	"membership/host.Bundle.Lasting": "a carried list has to combine as it does on the servers",
-	"membership.Node.K3sSettings":    "a key of the recorded inputs: status names a setting that only the running K3s still has",
-
-	"membership/host.Settings.RedactSecrets": "observe quotes K3s's errors from the journal",
-
-	"probes.EtcdClients":               "observe tells heavy clients from a slow disk",
-	"probes.EtcdMetrics.Clients":       "the same",
-	"probes.EtcdMetrics.LeaderChanges": "observe tells of the elections before its run, and this is the one reader of etcd's metrics",
-
-	"probes.Outcome.Paused": "the agent is in another package, and only a ping's answer shows that this machine was paused",
-
-	"membership/kube.Cache": "the controller's store is in another package, and Nodes must keep reading afresh",
-
-	"membership.StartWouldFail": "a refusal code: a rollout does not begin if it would lose a server",
-
-	"membership.WriteTimes":            "a key of operations in JSON: it says whether a move was worth it",
-	"membership.Operation.WriteTimes":  "the views are in other packages, and the names of the stored figures stay private",
-	"membership.Refusal.WaitingVoter":  "a key of decisions: the views hide what only follows from a silent voter",
-	"membership.Decision.Consequences": "a key of decisions: the same for warnings",
-
-	"membership/host.UnitFile.Refused": "the agent says in the unit's journal why the fence has refused a start",
-	"membership/host.K3sUnit.Refused":  "it embeds UnitFile",
-}
+var newGoNames = map[string]string{}
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is
 // newer than the last release, unless newGoNames has it.
