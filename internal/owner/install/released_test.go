@@ -9,9 +9,14 @@ import (
 )
 
 func TestJournalOfARelease(t *testing.T) {
-	var got leaveState
-	_, err := procedure.Journal("../../../mesh-tests/formats/testdata/stored/375f8003/data-procedure").Load(leaveName, &got)
-	if want := (leaveState{Host: "h1", Signed: true, HasAuthority: true, Unlisted: true}); err != nil || !cmp.Equal(got, want) {
-		t.Errorf("read %+v, want %+v: %v", got, want, err)
+	for release, want := range map[string]leaveState{
+		"375f8003": {Host: "h1", Signed: true, HasAuthority: true, Unlisted: true},
+		"a3dc12c9": {Host: "h1", Signed: true, HasAuthority: true, Remaining: []string{"h2", "h3"}, InOtherCluster: true},
+	} {
+		var got leaveState
+		_, err := procedure.Journal("../../../mesh-tests/formats/testdata/stored/"+release+"/data-procedure").Load(leaveName, &got)
+		if err != nil || !cmp.Equal(got, want) {
+			t.Errorf("%s: read %+v, want %+v: %v", release, got, want, err)
+		}
 	}
 }

@@ -1,0 +1,2 @@
+server: https://192.0.2.1:6443
+token: secret
