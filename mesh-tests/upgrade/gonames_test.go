@@ -18,7 +18,9 @@ import (
 // newGoNames has the exported names outside internal that the last release lacks. The next release promises them, so
 // each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new package or type covers all that is in it.
-var newGoNames = map[string]string{}
+var newGoNames = map[string]string{
+	"fitness.Facts.K3sJoinsAt": "a key of the agents' reports: the steps for a rejoin change a --server that names no voter",
+}
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is
 // newer than the last release, unless newGoNames has it.
