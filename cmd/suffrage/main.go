@@ -242,15 +242,7 @@ func rejectUnknownArgs(c *cobra.Command) {
 			if len(args) == 0 {
 				return nil
 			}
-			err := fmt.Errorf("unknown command %q for %q; see: %s --help", args[0], c.CommandPath(), c.CommandPath())
-			near := commandsMeaning(c, args[0]) // a meaning counts before a similar spelling
-			if similar := c.SuggestionsFor(args[0]); len(near) == 0 && len(similar) > 0 {
-				near = similar[:1]
-			}
-			if len(near) > 0 {
-				err = fmt.Errorf(`unknown command %q for %q; did you mean "%s"?`, args[0], c.CommandPath(), strings.Join(near, `" or "`))
-			}
-			return err
+			return advice.Errorf("unknown command %q for %q; %s", args[0], c.CommandPath(), hintFor(c, args[0]))
 		}
 		c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
 	}
@@ -266,6 +258,26 @@ func rejectUnknownArgs(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		rejectUnknownArgs(sub)
 	}
+}
+
+// hintFor says what somebody may have meant by a word that is no command below c.
+func hintFor(c *cobra.Command, word string) advice.Text {
+	switch {
+	case !c.HasParent() && word == "restore": // the wrong one of the ways loses data
+		return advice.Textf("docs/5-trouble/restore.md says which way fits.\n  → To restore a backup on a fresh host: %s",
+			advice.Sudo("suffrage init --from FILE --key KEY"))
+	case !c.HasParent() && word == "web":
+		return advice.Textf("each controller serves the web UI, by default at\nhttp://127.0.0.1:7403/ (docs/4-operate/web-ui.md)")
+	}
+
+	near := commandsMeaning(c, word) // a meaning counts before a similar spelling
+	if similar := c.SuggestionsFor(word); len(near) == 0 && len(similar) > 0 {
+		near = similar[:1]
+	}
+	if len(near) == 0 {
+		return advice.Textf("see: %s --help", c.CommandPath())
+	}
+	return advice.Textf(`did you mean "%s"?`, strings.Join(near, `" or "`))
 }
 
 // commandsMeaning returns the commands below c that have this name or stand for this word, the shortest paths first.

@@ -21,7 +21,12 @@ func TestWrongWordsEndWithTwo(t *testing.T) {
 		{"upgrade", `did you mean "rollout"`}, // not regrade
 		{"stop", `did you mean "pause" or "operations stop"`},
 		{"backup", `did you mean "snapshot backup"`},
-		{"restore", `did you mean "cluster reset" or "snapshot restore"`},
+		{"restore", "sudo suffrage init --from FILE"},
+		{"cluster restore", `did you mean "reset"?`},
+		{"install", `did you mean "init" or "join"`},
+		{"uninstall", `did you mean "leave"?`},
+		{"move", `did you mean "lead" or "swap"?`},
+		{"web", "http://127.0.0.1:7403/"},
 		{"mode on", `got "on"`},
 		{"regrad", `did you mean "regrade"`},
 		{"host", ""}, // asks for nothing: help, no mistake

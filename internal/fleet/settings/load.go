@@ -27,7 +27,12 @@ import (
 // Load reads, validates and completes a settings file.
 func Load(path string) (Settings, error) {
 	s, err := Read(path)
-	if errors.Is(err, fs.ErrNotExist) {
+	switch isMissing := errors.Is(err, fs.ErrNotExist); {
+	case isMissing && path == DefaultPath:
+		err = advice.Errorf("this host is in no fleet: %s: %w\n  → To start a fleet here: %s\n"+
+			"  → To join one, run this on one of its hosts: %s\n  → To look at K3s without a fleet: %s", path, fs.ErrNotExist,
+			advice.Sudo("suffrage init"), advice.Sudo("suffrage host invite"), advice.Sudo("suffrage observe --k3s"))
+	case isMissing:
 		err = advice.Errorf("%w with --config; '%s' writes it for a new fleet, and '%s' prints one",
 			err, advice.Sudo("suffrage init"), advice.Run("suffrage config example"))
 	}

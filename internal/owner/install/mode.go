@@ -77,7 +77,7 @@ func describeMode(p membership.Policy) string {
 	var said string
 	switch p.Mode {
 	case membership.DryRun:
-		said = fmt.Sprintf("The mode is dry-run: Suffrage measures and reports.\nTo let it move votes: %s", advice.Sudo("suffrage mode active"))
+		said = fmt.Sprintf("The mode is dry-run: Suffrage measures and reports.\nTo see what it would do: %s", advice.Sudo("suffrage plan"))
 	case membership.LeadOnly:
 		said = fmt.Sprintf("The mode is lead: Suffrage moves etcd's leader by itself.\nTo let it move votes too: %s",
 			advice.Sudo("suffrage mode active"))

@@ -13,7 +13,7 @@ func TestDescribeMode(t *testing.T) {
 		policy     membership.Policy
 		says, next string
 	}{
-		{membership.Policy{Mode: membership.DryRun}, "is dry-run", "mode active"},
+		{membership.Policy{Mode: membership.DryRun}, "is dry-run", "plan"},
 		{membership.Policy{Mode: membership.LeadOnly}, "is lead", "mode active"},
 		{membership.Policy{Mode: membership.Active}, "moves votes and etcd's leader by itself", "mode dry-run"},
 		{membership.Policy{Mode: membership.Active, Paused: paused}, "paused by anna", "resume"},
