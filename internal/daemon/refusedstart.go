@@ -19,6 +19,8 @@ const (
 	// refusalInterval is about the time that an owner needs to open the journal after a failed start.
 	refusalInterval = 4 * time.Second
 	refusalTimeout  = 20 * time.Second
+	// bootSpread is how far apart the starts of K3s's two units can be at a boot.
+	bootSpread = 3 * refusalInterval
 )
 
 // refusalLogger writes to the journal of K3s's unit why the fence has refused its start. The fence is an assertion,
@@ -34,21 +36,34 @@ type refusalLogger struct {
 type fencedK3s interface {
 	// LastRefusal returns the unit, and when its latest start was refused. The time is zero if it was not.
 	LastRefusal(context.Context) (unit string, at time.Time)
+	// Started returns when K3s began to run in its other unit. The time is zero if it does not run.
+	Started(context.Context) time.Time
 	Explain(context.Context) (string, error)
 }
 
-// Run explains each refused start once, until the context ends.
+// Run explains each refused start once, until the context ends. It says nothing of a sound boot.
 func (l refusalLogger) Run(ctx context.Context) {
 	var explained time.Time
 	for {
 		if unit, at := l.k3s.LastRefusal(ctx); !at.IsZero() && !at.Equal(explained) {
-			l.explain(ctx, unit)
+			if isFirst := explained.IsZero(); !isFirst || !l.isPartOfBoot(ctx, at) {
+				l.explain(ctx, unit)
+			}
 			explained = at
 		}
 		if !poll.Sleep(ctx, refusalInterval) {
 			return
 		}
 	}
+}
+
+// isPartOfBoot reports whether K3s has started in its present role together with the refused unit. A boot starts both units.
+func (l refusalLogger) isPartOfBoot(ctx context.Context, refused time.Time) bool {
+	started := l.k3s.Started(ctx)
+	for waited := time.Duration(0); started.IsZero() && waited < bootSpread && poll.Sleep(ctx, refusalInterval); waited += refusalInterval {
+		started = l.k3s.Started(ctx)
+	}
+	return started.After(refused.Add(-bootSpread))
 }
 
 func (l refusalLogger) explain(ctx context.Context, unit string) {
@@ -86,6 +101,12 @@ func (k localFencedK3s) LastRefusal(ctx context.Context) (unit string, at time.T
 		return "", at
 	}
 	return unit, f.Refused
+}
+
+// Started takes a unit that cannot be read for one that does not run.
+func (k localFencedK3s) Started(ctx context.Context) time.Time {
+	started, _ := k.here.K3sStarted(ctx)
+	return started
 }
 
 // Explain asks the hosts of the present list.
