@@ -36,8 +36,8 @@ func TestSwapDecided(t *testing.T) {
 		refused string // the error, empty where the swap may be asked for
 	}{
 		{"armed", armed, "text", "", ""},
-		{"dry-run", func(*membership.Inputs) {}, "text", " 3  start etcd on h5", "first run: suffrage mode active"},
-		{"dry-run in JSON", func(*membership.Inputs) {}, "json", `"kind": "plan"`, "first run: suffrage mode active"},
+		{"dry-run", func(*membership.Inputs) {}, "text", " 3  start etcd on h5", "h5 --any-mode"},
+		{"dry-run in JSON", func(*membership.Inputs) {}, "json", `"kind": "plan"`, "h5 --any-mode"},
 		{"paused", func(in *membership.Inputs) {
 			armed(in)
 			in.Policy.Paused = &membership.Say{Value: true, By: "ben"}

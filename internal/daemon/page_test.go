@@ -145,7 +145,7 @@ func TestPageShowsASwapInDryRun(t *testing.T) {
 	p := page.Actions{Fleet: f, Source: &pageSource{fleet: f, loop: &control.Loop{}, history: &page.History{}, last: look, at: time.Now().Add(time.Hour)}}
 	q, err := p.Ask(t.Context(), page.Order{Verb: "swap", Host: "h3", In: "h4"})
 	lines := strings.Join(q.Lines, "\n")
-	if err != nil || q.Not == nil || !strings.Contains(q.Not.Error(), "the mode is dry-run; first run: suffrage mode active") {
+	if err != nil || q.Not == nil || !strings.Contains(q.Not.Error(), "the mode is dry-run; to make this one change, run: suffrage swap") {
 		t.Errorf("%v, %v", q.Not, err)
 	}
 	for _, want := range []string{"swap h3 → h4", "the owner asked for it", "snapshot: save a snapshot", "promote: promote h4", "remove: fence h3"} {

@@ -196,6 +196,7 @@ func (f *Client) delegatedState(ctx context.Context) (State, error) {
 	l := State{Inputs: s.Inputs, Decision: membership.Decide(s.Inputs), Controller: s.Controller, ControllerNote: s.ControllerNote,
 		Rollout: s.Rollout, Address: s.Address, OtherCluster: s.OtherCluster, Repaired: s.Repaired}
 	l.adviseRemedies()
+	l.permitRequests()
 	f.adviseReplaceIfSigned(&l)
 	return l, nil
 }

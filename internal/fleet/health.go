@@ -106,7 +106,11 @@ func (l State) Quorum() membership.Service {
 	s := diagnosis.Quorum(l.Inputs)
 	if l.OtherCluster != nil && l.OtherCluster.Newer {
 		s.SetNext(nil)
-	} else if l.CanReplace {
+		return s
+	}
+
+	s.SetNext(event.PermitRequests(l.Inputs.Policy.Mode, s.NextStep()))
+	if l.CanReplace {
 		s.SetNext(event.PreferReplace(l.Inputs.View, s.NextStep()))
 	}
 	return s
@@ -139,5 +143,13 @@ func (l *State) adviseRemedies() {
 		if r.Code == membership.VoterDown && slices.ContainsFunc(l.Inputs.View.Members, isSilent) {
 			l.Decision.Refusals[i].SetNext(diagnosis.PutRemediesFirst(l.Inputs, r.NextStep(), r.Subject))
 		}
+	}
+}
+
+// permitRequests makes the commands in the decision's next steps work in the present mode.
+func (l *State) permitRequests() {
+	l.Decision.Refusals = slices.Clone(l.Decision.Refusals) // the controller's round shares them
+	for i, r := range l.Decision.Refusals {
+		l.Decision.Refusals[i].SetNext(event.PermitRequests(l.Inputs.Policy.Mode, r.NextStep()))
 	}
 }

@@ -158,6 +158,7 @@ func (f *Client) addRecords(ctx context.Context, l *State) {
 	l.OtherCluster = f.otherCluster(ctx, l.Inputs.View)
 	l.protectOtherCluster()
 	l.adviseRemedies()
+	l.permitRequests()
 	f.adviseReplaceIfSigned(l)
 	if l.Inputs.View.Error != "" {
 		return

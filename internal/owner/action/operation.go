@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/version"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/event"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -55,7 +56,7 @@ func (a *Operation) Prepare(ctx context.Context, f *fleet.Client, read StateFunc
 		return p, nil, refuseRequest(*q, d)
 	}
 	if p.Plan = d.Plan; !d.MayAct() {
-		return p, nil, &RefusedError{modeError(d), d}
+		return p, nil, &RefusedError{modeError(d, *q), d}
 	}
 	p.Digest = Digest(describeRequest(*q), sortedSteps(d.Plan), sortedVoters(in.View), describeOpenRequest(state.Inputs))
 	var w strings.Builder
@@ -152,11 +153,13 @@ func pendingRequestHint(q membership.Request) string {
 	return "the controller takes it up first"
 }
 
-func modeError(d membership.Decision) error {
+// modeError advises no other mode, because mode active would let Suffrage make other changes too.
+func modeError(d membership.Decision, q membership.Request) error {
 	if d.Mode == membership.UnknownMode {
 		return advice.Errorf("nothing was requested: etcd cannot be read; run: %s", advice.Run("suffrage status"))
 	}
-	return advice.Errorf("nothing was requested: the mode is %s; first run: %s", d.Mode, advice.Run("suffrage mode %s", membership.Active))
+	return advice.Errorf("nothing was requested: the mode is %s; to make this one change, run: %s",
+		d.Mode, q.CommandLine().With("--"+event.AnyMode))
 }
 
 // describeRequest describes a request without its actor.

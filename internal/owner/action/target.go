@@ -97,7 +97,7 @@ func planTarget(w io.Writer, in membership.Inputs, q membership.Request) (change
 	case open == nil && d.Voters == q.Target:
 		return false, nil
 	case !d.MayAct():
-		return false, &RefusedError{advice.Errorf("%w; for this change alone: %s", modeError(d), advice.Run("suffrage target %d --any-mode", q.Target)), d}
+		return false, &RefusedError{modeError(d, q), d}
 	}
 	switch {
 	case open != nil:

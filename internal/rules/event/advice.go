@@ -46,6 +46,18 @@ func PreferReplace(v membership.View, next advice.Text) advice.Text {
 	})
 }
 
+// PermitRequests makes the advised requests work in a mode other than active.
+func PermitRequests(mode string, next advice.Text) advice.Text {
+	return next.MapCommands(func(c advice.Command) advice.Command { return permit(mode, c) })
+}
+
+func permit(mode string, c advice.Command) advice.Command {
+	if mode == membership.Active || !isRequest(c) || slices.Contains(c.Args, "--"+AnyMode) {
+		return c
+	}
+	return c.With("--" + AnyMode)
+}
+
 // completeClause makes the choice that a clause leaves to the reader.
 func (r Round) completeClause(clause advice.Text) advice.Text {
 	for _, c := range clause.Commands() {
@@ -61,8 +73,8 @@ func (r Round) completeClause(clause advice.Text) advice.Text {
 
 func (r Round) completeCommand(c advice.Command) advice.Command {
 	switch {
-	case isRequest(c) && r.Inputs.Policy.Mode != membership.Active:
-		c = c.With("--" + AnyMode)
+	case isRequest(c):
+		c = permit(r.Inputs.Policy.Mode, c)
 	case c.Is("etcdctl", "member"), c.Is("etcdctl", "endpoint"):
 		c.Args = slices.Concat(c.Args[:1], r.flagsToReachVoter(), c.Args[1:])
 	}
