@@ -37,7 +37,8 @@ func (l *life) leaveAfterK3sReset(a args) {
 
 	for i, printed := range l.leaveOldServers(first, others) {
 		h := others[i]
-		steps := indentedCommand.FindAllStringSubmatch(printed, -1)
+		_, rejoin, _ := strings.Cut(printed, "To join the present cluster")
+		steps := indentedCommand.FindAllStringSubmatch(rejoin, -1)
 		if len(steps) == 0 {
 			l.giveUp(adviceWorks, "leave on %s does not say how K3s joins again: %s", h.Name(), lastLines(printed, 8))
 		}
