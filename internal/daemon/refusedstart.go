@@ -44,9 +44,10 @@ type fencedK3s interface {
 // Run explains each refused start once, until the context ends. It says nothing of a sound boot.
 func (l refusalLogger) Run(ctx context.Context) {
 	var explained time.Time
-	for {
+	for began := time.Now(); ; {
 		if unit, at := l.k3s.LastRefusal(ctx); !at.IsZero() && !at.Equal(explained) {
-			if isFirst := explained.IsZero(); !isFirst || !l.isPartOfBoot(ctx, at) {
+			mayBeOfBoot := explained.IsZero() && at.Before(began.Add(refusalInterval))
+			if !mayBeOfBoot || !l.isPartOfBoot(ctx, at) {
 				l.explain(ctx, unit)
 			}
 			explained = at

@@ -68,6 +68,7 @@ func TestSoundBootIsSilent(t *testing.T) {
 		{"the agent restarts after a boot", -time.Hour, -time.Hour, 0},
 		{"a boot at which K3s stays off", time.Second, time.Hour, 1},
 		{"the owner starts the other role", time.Second, -time.Minute, 1},
+		{"the owner starts one role after the other", 11 * time.Second, 10 * time.Second, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			u := &refusedUnit{at: time.Now().Add(c.refused), started: time.Now().Add(c.started)}
