@@ -9,6 +9,9 @@ import (
 // patience is how long the owner repeats a command that is refused: for two windows, a cooldown and an expired Lease.
 const patience = 90 * time.Second
 
+// realK3sCooldown is longer than patience, because a real K3s needs more time to start.
+const realK3sCooldown = 3 * time.Minute
+
 // hint is advice, and the host that printed it.
 type hint struct {
 	advice
@@ -87,7 +90,8 @@ func (l *life) insist(h *host, line string, own bool) (r result) {
 			followed = append(followed, a.line)
 			hints, deadline = l.follow(a), time.Now().Add(patience)
 		}
-		if time.Now().After(deadline) {
+		isCoolingDown := l.lab.RealK3s && r.isRefusalWith("cooldown") && time.Since(began) < realK3sCooldown+patience
+		if time.Now().After(deadline) && !isCoolingDown {
 			return r
 		}
 	}

@@ -70,6 +70,7 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 	units := map[*machine]string{ours: "k3s-agent.service", owners: "k3s.service"}
 	const environment = "K3S_TOKEN='secret'\nK3S_URL='https://" + absentServer + ":6443'\n"
 	for h := range units {
+		h.run("rm", "/etc/systemd/system-generators/systemd-fstab-generator") // the lab masks it
 		h.put("/usr/local/bin/k3s", needyK3s)
 		h.run("chmod", "0755", "/usr/local/bin/k3s")
 		h.put("/etc/rancher/k3s/config.yaml", "node-ip: "+h.address+"\n")
