@@ -241,7 +241,8 @@ func (m *machine) destroy() {
 		said, _ := m.try("journalctl", "-b", "-n", "60", "--no-pager", "-o", "short-monotonic")
 		// K3s or etcd can fill the last lines.
 		failures, _ := m.try("journalctl", "-b", "-n", "10", "--no-pager", "-o", "short-monotonic", "--identifier", "suffrage", "--grep", "level=ERROR")
-		m.t.Logf("the journal of %s:\n%s\nits last errors:\n%s", m.name, said, failures)
+		ofK3s, _ := m.try("journalctl", "-b", "-n", "20", "--no-pager", "-o", "short-monotonic", "-u", "k3s", "-u", "k3s-agent")
+		m.t.Logf("the journal of %s:\n%s\nits last errors:\n%s\nthe last lines of K3s's units:\n%s", m.name, said, failures, ofK3s)
 	}
 	if m.nspawn != nil && !m.down() {
 		if m.leader != 0 {
