@@ -76,6 +76,8 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		h.put("/etc/rancher/k3s/config.yaml", "node-ip: "+h.address+"\n")
 	}
 	owners.put(k3sData+"/server/db/etcd/member/wal/0.wal", "")
+	// The lab's units retry every second, which exceeds systemd's limit on starts. The installer's wait five.
+	owners.put("/etc/systemd/system/k3s.service.d/limit.conf", "[Unit]\nStartLimitIntervalSec=0\n")
 	owners.must(owners.installK3s("server", environment))
 
 	ours.must(ours.installK3s("agent", environment))

@@ -18,6 +18,7 @@ const k3sProgram = `#!/bin/sh
 role=$1; shift
 file=${K3S_CONFIG_FILE:-/etc/rancher/k3s/config.yaml}
 if [ $role = agent ] && grep -E '^(cluster-cidr|disable|tls-san|etcd-s3-secret-key|cluster-init):' $file; then echo "not defined"; exit 1; fi
+mkdir -p /var/lib/rancher/k3s/agent; touch /var/lib/rancher/k3s/agent/server-ca.crt
 { echo "args $*"; echo "token $K3S_TOKEN"; cat $file; } > /run/k3s.$role
 systemd-notify --ready; exec sleep infinity
 `

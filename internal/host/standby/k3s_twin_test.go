@@ -29,7 +29,8 @@ func TestK3sTwin(t *testing.T) {
 			t.Errorf("%s: it makes %s in %s", tt.there, got.Unit, got.Path)
 		}
 		want := twinHeader + dropInDir + "/" + tt.there + ".\n" +
-			"[Unit]\nAfter=var-lib-rancher-k3s.mount var-lib-rancher.mount var-lib.mount var.mount\nWants=stop-k3s.service stop-k3s.path\n\n" +
+			"[Unit]\nAfter=var-lib-rancher-k3s.mount var-lib-rancher.mount var-lib.mount var.mount\n" +
+			"StartLimitIntervalSec=0\nWants=stop-k3s.service stop-k3s.path\n\n" +
 			strings.Replace(standbytest.RenderK3sUnit(tt.there, ""), "k3s \\\n    ", tt.starts, 1) +
 			r.renderMarkerChecks(dropInDir+"/"+tt.there, "/usr/local/bin/k3s")
 		want = strings.ReplaceAll(want, "%N", strings.TrimSuffix(tt.there, ".service"))

@@ -13,6 +13,10 @@ import (
 func (h Host) renderTwinDependencies(original string) string {
 	// A mount that is under way may cover an old copy of the data. An order alone cannot fail the start.
 	text := "[Unit]\nAfter=" + strings.Join(listMountUnits(h.K3s.DataDir), " ") + "\n"
+
+	// The twin fails sooner than K3s would, so it could reach systemd's limit on starts where the owner's unit does not.
+	text += "StartLimitIntervalSec=0\n"
+
 	if isByInstaller(original) {
 		text += "Wants=" + KillallUnit + " " + KillallWatcher + "\n"
 	}
