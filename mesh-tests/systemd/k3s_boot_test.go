@@ -34,15 +34,18 @@ const k3sData = "/var/lib/rancher/k3s"
 func lateMount(at string) (begin, end, undo string) {
 	begin = `printf '[Service]\nType=oneshot\nExecStart=test -e /run/disk\n' >/etc/systemd/system/disk.service
 		mkdir -p ` + at + `; echo '/srv/disk ` + at + ` none bind,nofail,x-systemd.requires=disk.service 0 0' >/etc/fstab; `
-	return begin, "touch /run/disk; systemctl start " + at, "systemctl stop " + at + "; rm /etc/fstab; "
+	return begin, "touch /run/disk; systemctl start " + at, unmount(at) + "rm /etc/fstab; "
 }
+
+// unmount first stops Suffrage's agent, because its probes keep files open on K3s's disk. The next boot starts it.
+func unmount(at string) string { return "systemctl stop 'suffrage-agent*'; systemctl stop " + at + "; " }
 
 func listBootTroubles() (all []bootTrouble) {
 	// The second time, K3s's first files are below the mount point.
 	begin, end, undo := lateMount(k3sData)
 	all = append(all,
 		bootTrouble{"a late disk", "mv " + k3sData + " /srv/disk; " + begin, end, "true"},
-		bootTrouble{"a late disk over old files", "systemctl stop " + k3sData + "; mkdir -p " + k3sData + "/server/tls", end,
+		bootTrouble{"a late disk over old files", unmount(k3sData) + "mkdir -p " + k3sData + "/server/tls", end,
 			undo + "rm -r " + k3sData + "; mv /srv/disk " + k3sData})
 
 	begin, end, undo = lateMount("/mnt/ssd")
@@ -142,7 +145,7 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		echo '/srv/disk `+k3sData+` none bind,nofail,x-systemd.requires=disk.service 0 0' >/etc/fstab`)
 	ours.reboot()
 	eventually(t, "our unit starts on the disk", func() bool { return runs(ours) })
-	ours.run("sh", "-ec", "test ! -e /srv/old-copy; systemctl stop k3s "+k3sData+"; rm -r /etc/fstab /srv/disk "+
+	ours.run("sh", "-ec", "test ! -e /srv/old-copy; systemctl stop k3s; "+unmount(k3sData)+"rm -r /etc/fstab /srv/disk "+
 		"/etc/systemd/system/k3s.service.d/z.conf")
 
 	// Older installers require their environment file, and some owners let the unit mount its disk.
