@@ -9,8 +9,8 @@ import (
 // patience is how long the owner repeats a command that is refused: for two windows, a cooldown and an expired Lease.
 const patience = 90 * time.Second
 
-// realK3sCooldown is longer than patience, because a real K3s needs more time to start.
-const realK3sCooldown = 3 * time.Minute
+// realK3sWait is the extra time for a real K3s's windows and cooldown. They are longer, because it needs more time to start.
+const realK3sWait = 3 * time.Minute
 
 // hint is advice, and the host that printed it.
 type hint struct {
@@ -90,8 +90,9 @@ func (l *life) insist(h *host, line string, own bool) (r result) {
 			followed = append(followed, a.line)
 			hints, deadline = l.follow(a), time.Now().Add(patience)
 		}
-		isCoolingDown := l.lab.RealK3s && r.isRefusalWith("cooldown") && time.Since(began) < realK3sCooldown+patience
-		if time.Now().After(deadline) && !isCoolingDown {
+		endsByItself := r.isRefusalWith("cooldown") || r.isRefusalWith("not-held")
+		waitsForK3s := l.lab.RealK3s && endsByItself && time.Since(began) < realK3sWait+patience
+		if time.Now().After(deadline) && !waitsForK3s {
 			return r
 		}
 	}
