@@ -227,6 +227,15 @@ func TestK3sScripts(t *testing.T) {
 	if state := h.show("k3s", "ActiveState"); state != "inactive" || len(findUnits()) != 1 {
 		t.Errorf("the old server is %s, and K3s's scripts find %v", state, findUnits())
 	}
+
+	// A marker that has survived behind a link brings the alias back. A later server's uninstall script removes it too.
+	killall()
+	h.run("sh", "-ec", "cd /etc/systemd/system; systemctl disable k3s-agent; mv k3s-agent.service k3s.service; systemctl enable stop-k3s")
+	killall()
+	h.run("sh", "-ec", "systemctl disable k3s; rm /etc/systemd/system/k3s.service")
+	if left := findUnits(); len(left) > 0 {
+		t.Errorf("the uninstall script of a later server would give up because of %v", left)
+	}
 }
 
 // releasePage stands in for curl. It serves /var/lib/release as K3s's binary, and /var/lib/sums as its checksums.
