@@ -12,6 +12,9 @@ const patience = 90 * time.Second
 // realK3sWait is the extra time for a real K3s's windows and cooldown. They are longer, because it needs more time to start.
 const realK3sWait = 3 * time.Minute
 
+// passingRefusals are words of refusals that end by themselves. The last are printed for one that has ended already.
+var passingRefusals = []string{"cooldown", "not-held", "snapshot-due", "the log of the leading controller has the reason"}
+
 // hint is advice, and the host that printed it.
 type hint struct {
 	advice
@@ -90,8 +93,7 @@ func (l *life) insist(h *host, line string, own bool) (r result) {
 			followed = append(followed, a.line)
 			hints, deadline = l.follow(a), time.Now().Add(patience)
 		}
-		endsByItself := r.isRefusalWith("cooldown") || r.isRefusalWith("not-held")
-		waitsForK3s := l.lab.RealK3s && endsByItself && time.Since(began) < realK3sWait+patience
+		waitsForK3s := l.lab.RealK3s && slices.ContainsFunc(passingRefusals, r.isRefusalWith) && time.Since(began) < realK3sWait+patience
 		if time.Now().After(deadline) && !waitsForK3s {
 			return r
 		}
