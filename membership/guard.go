@@ -160,7 +160,7 @@ var fleetGuards = []guard{
 	{[]Code{CooldownRunning}, "the cooldown after the last change is over", guardCooldown,
 		when{swap: planning, grow: planning, shrink: planning, stepDown: planning, stepUp: planning}},
 	{[]Code{CooldownRunning}, "the last operations could change something", guardRepeatedFailures, when{swap: automatic}},
-	{[]Code{Futile}, "the last swaps helped", guardFutile, when{swap: automatic}},
+	{[]Code{Futile}, "the last swaps of this kind helped", guardFutile, when{swap: automatic}},
 	{[]Code{SamplesMissing}, "without agents: etcd's own round trips have been watched for a window", guardTrips, when{lead: automatic}},
 	{[]Code{LeaderMovedBack, LeaderRests}, "the leader has not just moved, and nobody else moves it back", guardLeaderMoves,
 		when{lead: automatic}},

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 )
 
@@ -19,20 +18,18 @@ const (
 // quarantineAfterRemoval is how long a host that lost its vote gets no new one.
 const quarantineAfterRemoval = time.Hour
 
-// futileSwaps automatic swaps within futileTime that did not lower the worst p99 stop further ones,
-// because something else is slow.
-const (
-	futileSwaps = 2
-	futileTime  = 24 * time.Hour
-)
-
 // historySinceCleared returns the operations that ended after the owner last cleared the host, oldest first.
 func (a *assessment) historySinceCleared(host string) []Operation {
-	cleared := time.Time{}
-	if c := a.hosts[host].Mark.Cleared; c != nil {
-		cleared = c.At
-	}
+	cleared := a.clearedAt(host)
 	return only(slices.Clone(a.history), func(op Operation) bool { return op.Ended.After(cleared) })
+}
+
+// clearedAt returns when the owner last cleared a host, or the zero time.
+func (a *assessment) clearedAt(host string) time.Time {
+	if c := a.hosts[host].Mark.Cleared; c != nil {
+		return c.At
+	}
+	return time.Time{}
 }
 
 // quarantineEnd returns until when a host gets no vote, and why: its last swaps failed, or it
@@ -89,26 +86,4 @@ func guardRepeatedFailures(a *assessment, _ change) []Refusal {
 	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("the last %d operations could not change anything: %s", n, last.TurnedBack),
 		advice.Textf("fix that%s; automatic swaps resume at %s",
 			a.in.swapClause(", then", "OUT", "IN"), formatTime(last.Ended.Add(rest))))}
-}
-
-// guardFutile stops automatic swaps that do not help. It counts only automatic swaps that
-// should have lowered the worst round trip. A swap after which slow voters remain cannot.
-func guardFutile(a *assessment, _ change) []Refusal {
-	step := a.in.Policy.Limits.For(fitness.RTT, 0).Candidate / 10 // less is noise, as in the ranking
-	n := count(a.in.Operations, func(op Operation) bool {
-		counts := op.Outcome == Completed && op.By == ByController && a.in.Now.Sub(op.Ended) < futileTime &&
-			slices.ContainsFunc(op.Figures, func(d Datum) bool { return d.Name == string(fitness.RTT) })
-		if g := op.goal(); g.Gain || g.Partial {
-			return false
-		}
-		return counts && op.WorstBefore != nil && op.WorstAfter != nil && *op.WorstAfter > *op.WorstBefore-step
-	})
-	if n < futileSwaps {
-		return nil
-	}
-	return []Refusal{owner(Futile, "",
-		fmt.Sprintf("%d swaps within a day did not lower the worst round trip, so something else is slow", n),
-		advice.Textf("find out what is slow: %s%s",
-			advice.Run("suffrage operations list"), a.in.swapClause("; to swap anyway", "OUT", "IN"))).
-		withFigure("futile_swaps", int64(n), futileSwaps, "1")}
 }

@@ -31,6 +31,7 @@ type assessment struct {
 	powerCuts []fitness.Absence
 	// shortfalls are the readings of the voters whose memory is below the limit, but safe: see acceptShortfalls.
 	shortfalls []fitness.Reading
+	setbacks   []setback // the newest first
 
 	// findDestination sets these.
 	troubles        map[string][]fitness.Reading // voter → the readings that make it unfit, the worst first
@@ -132,6 +133,7 @@ func assess(in Inputs) *assessment {
 		}
 	}
 	a.acceptShortfalls()
+	a.setbacks = a.findSetbacks()
 	a.excused = a.findExcused()
 	a.blame, a.blameNow = a.findBlame(fitness.Whole), a.findBlame(0)
 	a.blameRecent = fitness.Find(fitness.Fleet{Voters: without(a.voters, a.excused), Slow: a.isUnsteady, Fast: a.isFast})

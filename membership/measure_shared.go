@@ -67,6 +67,8 @@ func (a *assessment) sharesTrouble(host string, trouble *fitness.Reading) bool {
 		return !a.isVoter(host) && !a.hosts[host].Mark.IsEligible()
 	case a.wouldCure(trouble, host, nil):
 		return false
+	case !isOverFor(r, fitness.Whole) && a.findRepeatedSetback(Exchange{trouble.Host, host}, trouble.Signal) != nil:
+		return false // only its record has the trouble, from a vote that it has lost
 	case trouble.Signal == fitness.Memory:
 		return a.memoryAsVoter(host) < r.Limit.Voter
 	}

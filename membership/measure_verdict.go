@@ -30,7 +30,7 @@ func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
 		beside = without(beside, []string{op.Out})
 	}
 	g := op.goal()
-	if host != op.In || g.Voters == nil && op.Change() != Grow {
+	if host != op.In {
 		return a.judge(host, a.withoutExcusedReadings(host, a.evidence(host, beside)))
 	}
 	if g.Voters != nil {

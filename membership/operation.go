@@ -151,7 +151,8 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 	}
 	if !p.Change().Regrades() {
 		op.WorstBefore = a.worstRoundTrip()
-		op.Figures = slices.Concat(op.Figures, a.worstFsyncFigures(fsyncBeforeFigure), a.promisedWriteFigures(p))
+		op.Figures = slices.Concat(op.Figures, a.worstFsyncFigures(fsyncBeforeFigure), a.promisedWriteFigures(p),
+			a.levelFigures(op), a.expectedMissFigures(op))
 	}
 	return op
 }

@@ -53,6 +53,9 @@ func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
 	case stopped:
 		act, refusals = m.finishStopped(formatStop(*stop))
 	}
+	if beginsUndo := a.in.Open.TurnedBack == "" && m.op.TurnedBack != ""; beginsUndo {
+		m.op.Figures = slices.Concat(m.op.Figures, a.undoneLevelFigures(*m.op))
+	}
 	if act != nil && act.Step == undoStep && act.Changes() {
 		m.noteUndoStage(string(act.Verb), act.Host)
 	}

@@ -77,6 +77,9 @@ func (a *assessment) estimateTime(host, peer string) estimate {
 	case isOverFor(r, 0) && r.P50 < fitness.Inf && ofStandby: // a standby's new trouble counts at once
 		e.time = max(e.time, r.P50)
 	}
+	if peer == "" && ofStandby {
+		e.time = max(e.time, a.fsyncWithVote(host))
+	}
 	a.estimates[[2]string{host, peer}] = e
 	return e
 }

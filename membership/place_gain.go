@@ -34,7 +34,7 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 		}
 		return advice.Textf("%s; or add a better host; to swap anyway: %s", s.describeVoterRepair(m.Out), swap)
 	}
-	if r := s.checkSoundEnough(m); r != nil {
+	if r := cmp.Or(s.checkSoundEnough(m), s.checkGainsDespiteSetbacks(m)); r != nil {
 		return r
 	}
 
@@ -85,6 +85,9 @@ func (s *search) comesLast(candidate string) bool {
 // wouldCure reports whether a host is clearly better than a voter in the signal of that voter's trouble.
 // For round trips it is enough that it is better towards one of the given hosts.
 func (a *assessment) wouldCure(trouble *fitness.Reading, host string, towards []string) bool {
+	if a.findRepeatedSetback(Exchange{trouble.Host, host}, trouble.Signal) != nil {
+		return false
+	}
 	switch trouble.Signal {
 	case fitness.Stability:
 		rarer := clearFactor*len(a.ownAbsences(host)) <= len(a.ownAbsences(trouble.Host)) ||

@@ -99,6 +99,22 @@ func (f *fleet) applyPlacement(w []string) error {
 		op = End(f.in, op, Completed)
 		op.Ended, op.WorstAfter = f.in.Now.Add(-span(w[1])), op.WorstBefore
 		f.in.Operations, f.in.Previous = append(f.in.Operations, op), nil
+	case "cleared": // cleared HOST: by the owner
+		f.host(w[1]).Mark.Cleared = &Say{Value: true, By: "anna", At: f.in.Now}
+	case "unstored": // the operations have no levels
+		isLevel := func(d Datum) bool {
+			return strings.HasPrefix(d.Name, incomingLevel) || strings.HasPrefix(d.Name, outgoingLevel)
+		}
+		for i := range f.in.Operations {
+			f.in.Operations[i].Figures = slices.DeleteFunc(f.in.Operations[i].Figures, isLevel)
+		}
+	case "swapped-by": // swapped-by NAME: who began the last operation
+		f.in.Operations[len(f.in.Operations)-1].By = w[1]
+	case "disk": // disk RUNS WINDOWS HOST...: the fsyncs of the window, and those of the record, with commas between the runs
+		for _, host := range w[3:] {
+			k := reading{fitness.WALFsync, host, ""}
+			f.series[k], f.records[k] = strings.ReplaceAll(w[1], ",", " "), strings.ReplaceAll(w[2], ",", " ")
+		}
 	default:
 		return fmt.Errorf("no such line: %s", strings.Join(w, " "))
 	}

@@ -99,7 +99,7 @@ func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) 
 	gain := cmp.Or(a.compareWrites(a.voters, r.voters).Gain(), "they are the more reliable choice")
 	why = []advice.Text{advice.Textf("the best voters are %s: by the records of %s, %s",
 		strings.Join(r.voters, " "), text.EstimateInWords(time.Duration(p.windows)*a.in.Policy.Window()), gain)}
-	figures = []Datum{{Name: "expected_cost", Value: p.before, Limit: &p.after, Unit: "s"}}
+	figures = []Datum{{Name: expectedCostFigure, Value: p.before, Limit: &p.after, Unit: "s"}}
 	distant := func(v string) bool {
 		return v != m.Out && isMuchFaster(a.estimateTime(m.In, v).time, a.estimateTime(m.Out, v).time)
 	}
@@ -172,6 +172,11 @@ func (s *search) explainNoCandidate(out string) []Refusal {
 			withReadings(s.violations(out), 3)}
 	}
 	fit, lacks := s.rankCandidates(place)
+	if futile := s.checkSetbacks(out, s.candidates(), fit); futile != nil { // it speaks for all candidates that look alike
+		mayHelp := func(in string) bool { return s.findFutileRepair(Exchange{out, in}) == nil }
+		fit = only(fit, func(c standing) bool { return mayHelp(c.Host) })
+		lacks = append(only(lacks, func(r Refusal) bool { return mayHelp(r.Subject) }), *futile)
+	}
 	for _, in := range fit[:min(len(fit), maxRanked)] { // their swaps are not worthwhile
 		to := s.outlineRoute([]string{out}, []string{in.Host})
 		swaps, r := s.findWorthwhileSwaps(to, in.Host)

@@ -31,7 +31,6 @@ var beyondTheModel = map[Code]string{
 	NoRemovalActor:    "the owner has to choose a server, and edit K3s's settings there",
 	DatastorePresent:  "the command that moves the datastore aside comes from the host's own check",
 	MembershipUnknown: "the owner has to find out why a read fails",
-	Futile:            "the owner has to find out what is slow; a swap by request only bypasses the refusal",
 	OperationOpen:     "it ends with the operation, which only package memtest runs to its end",
 }
 
@@ -63,8 +62,12 @@ func TestAdvisedStepsLiftTheirRefusals(t *testing.T) {
 	}
 }
 
-// isSameRefusal compares code and subject. Without a subject, no-candidate is about the hosts in its detail.
+// isSameRefusal compares code and subject. Without a subject, no-candidate is about the hosts in its detail. Futile is about
+// the voter that waits.
 func isSameRefusal(a, b Refusal) bool {
+	if a.Code == Futile && a.WaitingVoter != b.WaitingVoter {
+		return false
+	}
 	return a.Code == b.Code && a.Subject == b.Subject && (a.Code != NoCandidate || a.Subject != "" || a.Detail == b.Detail)
 }
 

@@ -2,6 +2,7 @@ package memtest
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"suffrage/fitness"
@@ -68,7 +69,11 @@ func (k *checker) whyUnfounded(r membership.Refusal, p *Controller) (lacks strin
 				n++
 			}
 		}
-		hasCause = n >= 2
+		// A swap may also have given a vote to a host that has since had the trouble of a vote.
+		hasCause = n >= 2 || slices.ContainsFunc(slices.Collect(maps.Values(c.History)), func(op membership.Operation) bool {
+			in := c.Host(op.In)
+			return in != nil && (in.card || !in.PressedAt.IsZero())
+		})
 	case membership.DiskSpace, membership.VersionSkew:
 		hasCause = h != nil && h.Spoilt != ""
 	case membership.NotQualified:
@@ -76,7 +81,7 @@ func (k *checker) whyUnfounded(r membership.Refusal, p *Controller) (lacks strin
 	case membership.StartWouldFail:
 		hasCause = h != nil && h.wouldNotStart()
 	case membership.NoTolerance:
-		hasCause = h != nil && (h.isShortOfMemory() || h.Bad)
+		hasCause = h != nil && (h.isShortOfMemory() || h.Bad || h.card)
 	case membership.ManyUnfit:
 		hasCause = c.countVoters(func(h *Host) bool { return h.Bad }) > 1
 	case membership.MembershipChanged:

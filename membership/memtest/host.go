@@ -28,6 +28,9 @@ type Host struct {
 	Rate     uint64        // entries a second while catching up
 	Late     time.Duration // from its first start until its client port opens
 	Mark     membership.Mark
+	// card: its disk is slow once its etcd has answered for cardTime.
+	card     bool
+	cardTime time.Duration
 	stopping bool // it is shutting down
 	bootID   string
 	orders   int // how many its agent has begun

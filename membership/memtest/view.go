@@ -112,6 +112,19 @@ func (p *Controller) gatherInputs() membership.Inputs {
 	return in
 }
 
+func (c *Cluster) isCardSlow(h *Host) bool {
+	return h.card && h.Running && c.Now.Sub(h.answersAt) >= h.cardTime
+}
+
+// measureCard changes the reading of a disk into that of a card. A card meets the limit only while it is idle.
+func measureCard(r *fitness.Reading, isLoaded bool) {
+	r.Figure, r.P50 = 0.04, 0.025
+	if isLoaded {
+		r.Band, r.Figure, r.P50 = fitness.Over, 0.3, 0.05
+	}
+	r.Lately = [2]fitness.Figure{r.P50, r.P50}
+}
+
 // inventReadings returns plausible readings. A bad host is slow with every peer, nothing is known about a
 // silent agent, and the windows begin again after a change of members.
 func (p *Controller) inventReadings(now time.Time) []fitness.Reading {
@@ -139,11 +152,14 @@ func (p *Controller) inventReadings(now time.Time) []fitness.Reading {
 			if r.Signal == fitness.RTT || r.Signal == fitness.WALFsync {
 				r.P50, r.Lately = r.Figure, [2]fitness.Figure{r.Figure, r.Figure}
 			}
+			if r.Signal == fitness.WALFsync && h.card {
+				measureCard(&r, c.isCardSlow(h))
+			}
 			r.Held = int(min(c.Now.Sub(since)/c.Policy.Period.Std(), fitness.Whole))
 			r.Since = since.Add(p.Offset)
 		} else if h.Reachable() && !p.cannot[h.Name] { // the window fills
 			r.Count = int(min(max(1, c.Now.Sub(c.Changed)/c.Policy.Period.Std()), fitness.WindowSize-1))
-			if bad {
+			if bad || r.Signal == fitness.WALFsync && c.isCardSlow(h) {
 				r.Over = r.Count
 			}
 		}

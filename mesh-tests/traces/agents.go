@@ -46,8 +46,8 @@ func (c *cluster) addProbes(i int) {
 		return p
 	}
 	server := &c.nodes[i].server
-	add(fitness.WALFsync, i, func(t int) float64 { return c.fsync(forWAL, i, t) })
-	add(fitness.BackendCommit, i, func(t int) float64 { return c.commit(i, t) })
+	add(fitness.WALFsync, i, func(t int) float64 { return c.fsync(forWAL, i, t, server.Running) })
+	add(fitness.BackendCommit, i, func(t int) float64 { return c.commit(i, t, server.Running) })
 	add(fitness.Memory, i, func(t int) float64 {
 		return float64(max(0, c.available(i, server.Running, server.Stepped)-c.jobUses(i, t))) * mib
 	})

@@ -43,6 +43,7 @@ type host struct {
 	link            *profile
 	disk, laterDisk *profile
 	diskChanges     int
+	votingDisk      *profile // what disk is like while etcd runs on it, or nil
 	memory          memory
 	// The host sleeps or stalls for pause seconds in every pauseEvery.
 	pause, pauseEvery int
@@ -182,6 +183,8 @@ func (h *host) set(key, value string, lib *library) (err error) {
 		h.link, err = lib.link(value)
 	case "disk":
 		h.disk, err = lib.disk(value)
+	case "voting_disk":
+		h.votingDisk, err = lib.disk(value)
 	case "later_disk":
 		name, at, _ := strings.Cut(value, "@")
 		if h.diskChanges, err = parseSeconds(at); err != nil {
@@ -205,7 +208,7 @@ func (h *host) set(key, value string, lib *library) (err error) {
 		}
 		h.pause, h.pauseEvery = times[0], times[1]
 	default:
-		err = errors.New("unknown key; use link, disk, later_disk, memory, job, sleep, leave or pause")
+		err = errors.New("unknown key; use link, disk, voting_disk, later_disk, memory, job, sleep, leave or pause")
 	}
 	return err
 }

@@ -110,7 +110,7 @@ const memoryLimit = 2048
 // one in any signal. Memory above the limit is no advantage.
 func (w *world) isNeedless(in, out, t int) bool {
 	signals := func(i int) []float64 {
-		h, disk := w.hosts[i], w.diskAt(i, t)
+		h, disk := w.hosts[i], w.diskAt(i, t, true)
 		return []float64{h.link.mean, h.link.p99, disk.mean, disk.p99,
 			float64(max(0, memoryLimit-w.available(i, true, false))), float64(h.pause) / float64(max(1, h.pauseEvery)),
 			float64(h.night.length + h.office.length)}

@@ -134,20 +134,25 @@ func (w *world) delay(host, t int) float64 {
 
 func (w *world) isAbsent(host, t int) bool { return w.delay(host, t) > float64(w.timeout) }
 
-func (w *world) diskAt(host, t int) *profile {
-	if h := &w.hosts[host]; h.laterDisk != nil && t >= h.diskChanges {
+// diskAt returns what a host's disk is like, with or without etcd on it.
+func (w *world) diskAt(host, t int, serves bool) *profile {
+	switch h := &w.hosts[host]; {
+	case h.laterDisk != nil && t >= h.diskChanges:
 		return h.laterDisk
+	case h.votingDisk != nil && serves:
+		return h.votingDisk
+	default:
+		return h.disk
 	}
-	return w.hosts[host].disk
 }
 
-func (w *world) fsync(use, host, t int) float64 {
-	values := w.diskAt(host, t).values
+func (w *world) fsync(use, host, t int, serves bool) float64 {
+	values := w.diskAt(host, t, serves).values
 	return values[w.random(use, host, t, len(values))]
 }
 
-func (w *world) commit(host, t int) float64 {
-	return w.fsync(forCommit, host, t) + w.fsync(forCommitMeta, host, t)
+func (w *world) commit(host, t int, serves bool) float64 {
+	return w.fsync(forCommit, host, t, serves) + w.fsync(forCommitMeta, host, t, serves)
 }
 
 // Sizes in MiB.
@@ -228,11 +233,13 @@ func (w *world) elect(r *raft, t int) bool {
 
 // busyFor is how much longer a member's disk works on another client's write, which came up to 100 ms earlier.
 func (w *world) busyFor(host, t int) float64 {
-	return max(0, w.fsync(forEarlierWrite, host, t)-float64(w.random(forGap, host, t, 1000))/1e4)
+	return max(0, w.fsync(forEarlierWrite, host, t, true)-float64(w.random(forGap, host, t, 1000))/1e4)
 }
 
 // store is how long a member takes until an entry is on its disk.
-func (w *world) store(host, t int) float64 { return w.busyFor(host, t) + w.fsync(forWrite, host, t) }
+func (w *world) store(host, t int) float64 {
+	return w.busyFor(host, t) + w.fsync(forWrite, host, t, true)
+}
 
 // write is the time of a write. The voters take turns as its client, unless they are away. It goes to
 // the leader, which waits for its own disk and for the round trips and disks of a quorum. A follower passes
