@@ -132,6 +132,7 @@ func (a *assessment) completeDecision(d *Decision, refusals []Refusal) {
 		d.Destination, d.WithBest = nil, nil // another change comes first, and the fleet will differ after it
 	}
 	d.conclude(refusals, a.in)
+	a.nameWorstFirst(d.Refusals)
 	d.K3sProblems = a.findK3sProblems(*d)
 
 	choosesVoters := a.in.Open == nil && a.in.Request == nil

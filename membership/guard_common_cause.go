@@ -39,7 +39,7 @@ func guardCommonCause(a *assessment, _ change) []Refusal {
 func (a *assessment) manyUnfitRefusal(hosts []string, n, tolerance int, s fitness.Signal, k RefusalKind, next advice.Text) Refusal {
 	var described []string
 	var all []fitness.Reading
-	for _, h := range hosts {
+	for _, h := range slices.SortedStableFunc(slices.Values(hosts), a.worstFirst) {
 		bad := only(a.evidence(h, a.referencePeers(h)), func(r fitness.Reading) bool { return r.Signal == s && isOverFor(&r, 0) })
 		described = append(described, fmt.Sprintf("%s (%s)", h, describeReadings(bad, 1)))
 		all = append(all, bad...)

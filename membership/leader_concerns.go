@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 )
 
@@ -13,9 +14,7 @@ const leaderPauses NoteCode = "leader-pauses"
 // pickLeader returns the best of some possible leaders. Among those that are about equally fast, one with a serious
 // concern comes last. Other concerns outweigh only noise.
 func (a *assessment) pickLeader(options []WriteTime) WriteTime {
-	options = slices.SortedFunc(slices.Values(options), func(x, y WriteTime) int {
-		return cmp.Or(cmp.Compare(x.Most, y.Most), cmp.Compare(x.Leader, y.Leader))
-	})
+	options = a.sortLeaders(options)
 
 	best := options[0]
 	if sound := find(options, func(w WriteTime) bool { return !a.hasSeriousConcern(w.Leader) }); sound != nil {
@@ -29,6 +28,43 @@ func (a *assessment) pickLeader(options []WriteTime) WriteTime {
 		return *flawless
 	}
 	return best
+}
+
+// sortLeaders returns some possible leaders, the fastest first. The median write often ties, because it leaves out the slowest
+// clients. So among those that are as fast as the fastest one, the mean decides. Noise decides only after that, and then the
+// records do.
+func (a *assessment) sortLeaders(options []WriteTime) []WriteTime {
+	mean := func(w WriteTime) fitness.Figure { return a.recentMeanWrite(w.Leader) }
+	median := withoutNoise(options, func(w WriteTime) fitness.Figure { return w.Most })
+	fastest := slices.Min(each(options, median))
+	clearMean := withoutNoise(only(slices.Clone(options), func(w WriteTime) bool { return median(w) == fastest }), mean)
+	return slices.SortedFunc(slices.Values(options), func(x, y WriteTime) int {
+		return cmp.Or(cmp.Compare(median(x), median(y)), cmp.Compare(clearMean(x), clearMean(y)),
+			cmp.Compare(x.Most, y.Most), cmp.Compare(mean(x), mean(y)),
+			cmp.Compare(a.usualWriteTime(x.Leader), a.usualWriteTime(y.Leader)),
+			cmp.Compare(x.Leader, y.Leader))
+	})
+}
+
+// withoutNoise returns a function like time, but with one result for all that differ from the shortest of these only by noise.
+func withoutNoise(options []WriteTime, time func(WriteTime) fitness.Figure) func(WriteTime) fitness.Figure {
+	shortest := slices.Min(each(options, time))
+	return func(w WriteTime) fitness.Figure {
+		if took := time(w); isSlower(took, shortest) {
+			return took
+		}
+		return shortest
+	}
+}
+
+// recentMeanWrite returns the mean time of a write while a voter leads, by the newest samples. It is infinite if a part is
+// unknown.
+func (a *assessment) recentMeanWrite(leader string) fitness.Figure {
+	if a.in.View.Trips != nil {
+		return fitness.MeanWrite(a.voters, leader, 0, noFsync, a.longestTrip)
+	}
+	fsync, trip := a.recentParts(fitness.Inf, func(x, y fitness.Figure) fitness.Figure { return max(x, y) })
+	return fitness.MeanWrite(a.voters, leader, 0, fsync, trip)
 }
 
 // checkKeepsRunning refuses an automatic leader move to a voter whose etcd keeps standing still. The agents' pings do

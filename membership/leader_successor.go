@@ -49,7 +49,8 @@ func (a *assessment) chooseSuccessor(from string, op Operation) string {
 	}
 	return slices.MinFunc(successors, func(x, y string) int {
 		return cmp.Or(byMerit(x, y), cmp.Compare(rank(x), rank(y)), trueFirst(x != op.In, y != op.In),
-			trueFirst(len(a.concernsAbout(x)) == 0, len(a.concernsAbout(y)) == 0))
+			trueFirst(len(a.concernsAbout(x)) == 0, len(a.concernsAbout(y)) == 0),
+			cmp.Compare(a.writeTimeAfter(op, from, x), a.writeTimeAfter(op, from, y)))
 	})
 }
 
@@ -64,13 +65,7 @@ func (a *assessment) possibleSuccessors(from string, op Operation) []string {
 // leaderOrder returns a function that compares the given hosts as leaders, the best first. It counts what would
 // make the leader move again. Write times are those among the voters after the operation.
 func (a *assessment) leaderOrder(hosts []string, from string, op Operation) func(x, y string) int {
-	after := without(a.voters, []string{op.Out, op.In})
-	if from == op.In { // the operation is undone
-		after = without(a.voters, []string{op.In})
-	} else if a.hosts[op.In] != nil {
-		after = append(after, op.In)
-	}
-	write := func(v string) fitness.Figure { return cmp.Or(a.writeCost(after, []string{v}).Write, fitness.Inf) }
+	write := func(v string) fitness.Figure { return a.writeTimeAfter(op, from, v) }
 	merits := []func(string) bool{
 		func(v string) bool { return !a.isWitness(v) },
 		func(v string) bool { return a.hosts[v].Grade() != fitness.EtcdOnly }, // K3s's loop beside the leader needs an API server
@@ -86,6 +81,18 @@ func (a *assessment) leaderOrder(hosts []string, from string, op Operation) func
 		func(v string) bool { return !a.hasSeriousConcern(v) },
 		func(v string) bool { return slices.Contains(op.Destination(), v) })
 	return compare
+}
+
+// writeTimeAfter returns how long a write takes with a leader after an operation, in which the host from hands over. It is
+// infinite if that is unknown.
+func (a *assessment) writeTimeAfter(op Operation, from, leader string) fitness.Figure {
+	after := without(a.voters, []string{op.Out, op.In})
+	if from == op.In { // the operation is undone
+		after = without(a.voters, []string{op.In})
+	} else if a.hosts[op.In] != nil {
+		after = append(after, op.In)
+	}
+	return cmp.Or(a.writeCost(after, []string{leader}).Write, fitness.Inf)
 }
 
 // isLikelyToStayUp reports whether nothing suggests that a host's etcd will stop.

@@ -46,22 +46,26 @@ func (a *assessment) tripBetween(x, y string) (way Trip, known bool) {
 	return way, known
 }
 
+// longestTrip returns the upper bound of etcd's own round trip between two voters.
+func (a *assessment) longestTrip(x, y string) fitness.Figure {
+	if t, known := a.tripBetween(x, y); known {
+		return t.Most
+	}
+	return fitness.Inf
+}
+
+func noFsync(string) fitness.Figure { return 0 }
+
 // writeTimeByTrips returns how long a write takes with a leader by etcd's own round trips, for a fleet without
 // agents. The time that the disks take is unknown and left out.
 func (a *assessment) writeTimeByTrips(leader string) WriteTime {
-	none := func(string) fitness.Figure { return 0 }
 	shortest := func(x, y string) fitness.Figure {
 		t, _ := a.tripBetween(x, y)
 		return t.Least
 	}
-	most := fitness.Write(a.voters, leader, 0, none, func(x, y string) fitness.Figure {
-		if t, known := a.tripBetween(x, y); known {
-			return t.Most
-		}
-		return fitness.Inf
-	})
-	return WriteTime{leader, fitness.Write(a.voters, leader, 0, none, shortest), most,
-		a.findSlowServer(a.voters, fitness.Writes(a.voters, leader, 0, none, shortest), most)}
+	most := fitness.Write(a.voters, leader, 0, noFsync, a.longestTrip)
+	return WriteTime{leader, fitness.Write(a.voters, leader, 0, noFsync, shortest), most,
+		a.findSlowServer(a.voters, fitness.Writes(a.voters, leader, 0, noFsync, shortest), most)}
 }
 
 // isWorthMoving reports whether a write with another leader is worth a leader move.

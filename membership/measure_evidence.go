@@ -137,5 +137,29 @@ func figuresOf(readings []fitness.Reading) []Datum {
 
 // describeReadings puts at most so many readings into words, the worst first.
 func describeReadings(readings []fitness.Reading, most int) string {
-	return joinAtMost(each(fitness.Judge("", readings).Reasons, fitness.Reason.String), most)
+	reasons := fitness.Judge("", readings).Reasons
+	if len(reasons) > most {
+		moveWorstToFront(reasons)
+	}
+	return joinAtMost(each(reasons, fitness.Reason.String), most)
+}
+
+// moveWorstToFront keeps a time that is much further over its limit than the first one from hiding behind "and 1 more".
+func moveWorstToFront(reasons []fitness.Reason) {
+	excess := func(r fitness.Reason) fitness.Figure {
+		if r.Band != fitness.Over || !r.Signal.Spec().Slows() || r.Limit <= 0 {
+			return 0
+		}
+		return r.Figure / r.Limit
+	}
+	worst := 0
+	for i, r := range reasons {
+		if excess(r) > excess(reasons[worst]) {
+			worst = i
+		}
+	}
+	if r := reasons[worst]; excess(reasons[0]) > 0 && excess(r) >= clearFactor*excess(reasons[0]) {
+		copy(reasons[1:], reasons[:worst])
+		reasons[0] = r
+	}
 }

@@ -65,7 +65,7 @@ func (a *assessment) sharesTrouble(host string, trouble *fitness.Reading) bool {
 	switch {
 	case rec.Windows == 0: // nobody knows; that matters if it may vote
 		return !a.isVoter(host) && !a.hosts[host].Mark.IsEligible()
-	case a.wouldCure(trouble, host, nil):
+	case a.wouldCure(trouble, host, nil), trouble.Whole() && isSeveralTimesWorse(trouble, r):
 		return false
 	case !isOverFor(r, fitness.Whole) && a.findRepeatedSetback(Exchange{trouble.Host, host}, trouble.Signal) != nil:
 		return false // only its record has the trouble, from a vote that it has lost

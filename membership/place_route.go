@@ -153,7 +153,7 @@ func (s *search) pickBestRoute(routes []*route) *route {
 		}
 	}
 	keep(func(r *route) bool { return r.unmetNeed == nil })
-	keep(func(r *route) bool { return slices.Equal(r.voters, s.begun) })
+	keep(func(r *route) bool { return slices.Equal(r.voters, s.begun) && !s.keepsWorseVoter(r) })
 	routes = s.withoutAvoidableConcerns(routes)
 	if s.best { // costs within a fifth count as equal, so that noise adds no swap to a route
 		top := slices.MaxFunc(routes, func(x, y *route) int { return cmp.Compare(x.saving(), y.saving()) })
@@ -325,6 +325,7 @@ func (s *search) compareOutgoing(x, y string) int {
 	return cmp.Or(
 		trueFirst(s.mayFail(x), s.mayFail(y)),
 		trueFirst(toBlame(x), toBlame(y)),
+		s.worstFirst(x, y),
 		cmp.Compare(s.blameOf(y).Clears, s.blameOf(x).Clears),
 		trueFirst(planned(x), planned(y)),                                   // so that changing figures do not change the plan
 		trueFirst(x == s.leader && toBlame(x), y == s.leader && toBlame(y)), // every write waits for it

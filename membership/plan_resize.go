@@ -246,10 +246,13 @@ func (a *assessment) newLeaver(v fitness.Verdict) leaver {
 
 // sortLeavers sorts the voters that may go, the first to go first.
 func (a *assessment) sortLeavers(all []leaver) {
-	slices.SortFunc(all, a.newRanking(each(all, func(l leaver) standing { return l.standing })).compareLeavers)
+	order := a.newRanking(each(all, func(l leaver) standing { return l.standing }))
+	slices.SortFunc(all, func(x, y leaver) int {
+		return cmp.Or(cmp.Compare(y.severity, x.severity), a.worstFirst(x.standing.Host, y.standing.Host), order.compareLeavers(x, y))
+	})
 }
 
-// compareLeavers orders the voters that may go: damaged, unfit, then unknown ones first; then those
+// compareLeavers orders voters that are about equally sound: first those
 // whose removal leaves fewer slow pairs; then the previous plan, so that changing figures do not
 // change the decision; then the reverse ranking of candidates, by the zones of those that stay.
 // Among equals the leader is last, because it has to hand over first.
@@ -257,7 +260,6 @@ func (r ranking) compareLeavers(x, y leaver) int {
 	xs, ys := x.standing, y.standing
 	xs.Host, ys.Host, xs.Crowd, ys.Crowd = "", "", 0, 0
 	return cmp.Or(
-		cmp.Compare(y.severity, x.severity),
 		cmp.Compare(x.slowPairs, y.slowPairs),
 		trueFirst(x.wasPlanned, y.wasPlanned),
 		cmp.Compare(x.crowd, y.crowd),
