@@ -47,6 +47,21 @@ func (a *assessment) warnFilling() []advice.Text {
 	return out
 }
 
+// logSpace is what etcd's log can grow to: the five files that it keeps, and the one that it allocates in advance.
+const logSpace = 6 * 64 << 20
+
+// warnLittleSpace warns of voters whose disk may fill up in normal work. warnFilling takes over when it is nearly full.
+func (a *assessment) warnLittleSpace() (out []string) {
+	need := logSpace + 2*a.largestDB
+	for _, v := range a.voters {
+		if h := a.hosts[v]; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree >= 2*logRoom && h.Facts.DiskFree < need {
+			out = append(out, fmt.Sprintf("the disk of %s has only %s free, but etcd's log, a snapshot and a defragmentation can take %s: "+
+				"free some space there", v, formatBytes(h.Facts.DiskFree), formatBytes(need)))
+		}
+	}
+	return out
+}
+
 // warnDisks passes on the problems that agents report about the disks of voters and candidates. A voter whose disk the
 // probes miss gets no warning, because etcd's own histograms measure it.
 func (a *assessment) warnDisks() (out []string) {

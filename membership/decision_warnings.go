@@ -77,10 +77,11 @@ func (a *assessment) collectWarnings(d *Decision) {
 		}
 	}
 	out = append(out, a.warnDisks()...)
+	out = append(out, a.warnLittleSpace()...)
 	if w := a.zoneWarning(a.voters); w != "" {
 		out = append(out, w)
 	}
-	d.addWarnings(LimitShared, each(a.sharedWarnings(), advice.From)...)
+	d.addWarnings(LimitShared, a.sharedWarnings()...)
 	a.adviseKeepingAwake(d)
 	d.addWarnings(MemoryAccepted, each(a.acceptedShortfallNotes(), advice.From)...)
 	d.addWarnings("", a.warnFilling()...)

@@ -257,6 +257,22 @@ func (a *assessment) isLastinglyFaster(voter string) bool {
 	return is > 0 && isSlower(a.usualWriteTime(a.leader), lastingLeadFactor*is) && a.isKnownForADay(voter)
 }
 
+// findFasterLeader returns the one of these voters with which writes would be fastest by the records. It returns "" if the
+// present leader is about as fast, or the others may not lead.
+func (a *assessment) findFasterLeader(voters []string) string {
+	if !slices.Contains(voters, a.leader) {
+		return ""
+	}
+	others := only(without(voters, []string{a.leader}), func(v string) bool {
+		return a.checkMayLead(v, a.mayLeadNow) == nil && a.checkKeepsRunning(v) == nil
+	})
+	cost, leader := a.writeCostAndLeader(voters, others)
+	if leader == "" || !isSlower(a.writeCost(voters, []string{a.leader}).Write, lastingLeadFactor*cost.Write) {
+		return ""
+	}
+	return leader
+}
+
 // isOnlyBrieflyFaster reports whether a voter looks faster only for the moment. By the records of a day, writes
 // are slower with it as the leader than with the present one, both usually and now.
 func (a *assessment) isOnlyBrieflyFaster(now WriteTime, voter string) bool {

@@ -43,6 +43,10 @@ type assessment struct {
 	// judged against it.
 	core []string
 
+	// searchedBest is a cache for bestRoute. It is filled if hasSearchedBest is set.
+	searchedBest    *route
+	hasSearchedBest bool
+
 	estimates map[[2]string]estimate // a cache: hundreds of routes share a few links
 
 	hostReadings map[string]*readings

@@ -1,10 +1,12 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // findSharedSignals returns the signals of disk and memory whose limit a voter misses while all other hosts are
@@ -38,15 +40,26 @@ func (a *assessment) doAllLinksSpike() bool {
 	troubled := func(v string) bool { return slices.ContainsFunc(a.troubles[v], isLink) }
 	standsOut := func(r fitness.Reading) bool {
 		rec := r.Record
-		return isLink(r) && (rec == nil || limitsMissed(&r, rec.Tail) == 0 || max(rec.Typical, r.P50) > r.Limit.Voter || isCutOff(&r))
+		if !isLink(r) || a.isRuledOut(r.Host) || a.isRuledOut(r.Peer) {
+			return false
+		}
+		return rec == nil || limitsMissed(&r, rec.Tail) == 0 || max(rec.Typical, r.P50) > r.Limit.Voter || isCutOff(&r)
 	}
 	return a.route == nil && slices.ContainsFunc(a.voters, troubled) && !slices.ContainsFunc(a.in.Readings, standsOut)
 }
 
-// isNoAlternative reports whether no vote would move to a host even if it meets a limit. Under "best" that is a
-// host which lost its vote to the present voters. For memory, which is safe below the limit too, it is another
-// voter, as long as there are standbys to compare with.
+// isRuledOut reports whether a host has no member, and its owner has marked it ineligible.
+func (a *assessment) isRuledOut(host string) bool {
+	return a.hosts[host] != nil && !a.listed[host] && !a.mayBecomeEligible(host)
+}
+
+// isNoAlternative reports whether no vote would move to a host even if it meets a limit. That is a host that is ruled out.
+// Under "best" it is also a host which lost its vote to the present voters. For memory, which is safe below the limit
+// too, it is another voter, as long as there are standbys to compare with.
 func (a *assessment) isNoAlternative(host string, s fitness.Signal) bool {
+	if a.isRuledOut(host) {
+		return true
+	}
 	if a.route != nil {
 		return false
 	}
@@ -82,17 +95,49 @@ func (a *assessment) hasOnlySharedTrouble(voter string) bool {
 	return len(t) > 0 && every(t, func(r fitness.Reading) bool { return slices.Contains(a.shared, r.Signal) })
 }
 
-// sharedWarnings say once for each shared signal that moving a vote would not help.
-func (a *assessment) sharedWarnings() []string {
-	return each(a.shared, func(s fitness.Signal) string {
-		limit := a.in.Policy.Limits.For(s, a.hosts[a.voters[0]].Facts.MemoryTotal).Voter
-		miss := fmt.Sprintf("miss the limit for %s (%s) as voters", s, limit.Text(s.Unit()))
-		if s != fitness.RTT {
-			trouble := a.voterReadingsOverLimit(s)[0]
-			if others := only(slices.Clone(a.names), func(h string) bool { return !a.sharesTrouble(h, trouble) }); len(others) > 0 {
-				return fmt.Sprintf("all hosts except %s %s, and no move would help with that", joinWithAnd(others), miss)
-			}
+// sharedWarnings say once for each shared signal that the hosts miss its limit. They add that no move would help only if
+// that is so with both placements, for the votes and for the leader.
+func (a *assessment) sharedWarnings() (out []advice.Text) {
+	if len(a.shared) == 0 {
+		return nil
+	}
+	l := cmp.Or(a.decideLeadership(), &Leadership{})
+	isLeaderTold, faster := l.Move != nil || len(l.Refusals) > 0, a.findFasterLeader(a.voters)
+	mayHelp := isLeaderTold || faster != "" || a.in.Open != nil || a.route != nil || a.bestRoute() != nil
+
+	for i, s := range a.shared {
+		miss, others := a.describeSharedMiss(s)
+		switch {
+		case i == 0 && faster != "" && !isLeaderTold && a.in.Open == nil:
+			out = append(out, advice.Textf("%s, but %s", miss, a.adviseFasterLeader(faster)))
+		case mayHelp:
+			out = append(out, advice.From(miss))
+		case len(others) > 0:
+			out = append(out, advice.From(miss+", and no move would help with that"))
+		default:
+			out = append(out, advice.From(miss+", so no move would help with that"))
 		}
-		return "all hosts " + miss + ", so no move would help with that"
-	})
+	}
+	return out
+}
+
+// describeSharedMiss says which hosts miss the limit of a shared signal. It also returns the others.
+func (a *assessment) describeSharedMiss(s fitness.Signal) (miss string, others []string) {
+	limit := a.in.Policy.Limits.For(s, 0).Voter
+	if s != fitness.RTT {
+		trouble := a.voterReadingsOverLimit(s)[0]
+		limit, others = trouble.Limit.Voter, only(slices.Clone(a.names), func(h string) bool { return !a.sharesTrouble(h, trouble) })
+	}
+	who := "all hosts"
+	if len(others) > 0 {
+		who += " except " + joinWithAnd(others)
+	}
+	return fmt.Sprintf("%s miss the limit for %s (%s) as voters", who, s, limit.Text(s.Unit())), others
+}
+
+// adviseFasterLeader says what a leader would gain that Suffrage does not choose by itself, and how to get that.
+func (a *assessment) adviseFasterLeader(leader string) advice.Text {
+	saved := 1 - a.usualWriteTime(leader)/a.usualWriteTime(a.leader) // a share, because views have a write time of their own
+	return advice.Textf("%s would lead faster, and writes would take %s less time; to move the leader: %s",
+		leader, saved.Text("ratio"), advice.Run("suffrage lead %s", leader))
 }

@@ -42,6 +42,9 @@ type Destination struct {
 	// their best leader. Each is absent while it is unknown.
 	Before WriteCost `json:"before,omitzero"`
 	After  WriteCost `json:"after,omitzero"`
+	// AfterLeaderMove is the time of a write with the present voters and their best leader; absent unless that is
+	// shorter than before. The swaps gain only the rest.
+	AfterLeaderMove WriteCost `json:"after_leader_move,omitzero"`
 	// Takes is about how long the swaps take, with the waits between them.
 	Takes fitness.Duration `json:"takes"`
 }
@@ -80,10 +83,13 @@ func (d Destination) Clauses() []string {
 	return out
 }
 
-// Gain says how much faster writes get. It is empty if they get no faster, or nobody knows.
+// Gain says how much faster the swaps make writes. It is empty if they get no faster, or nobody knows.
 func (d Destination) Gain() string {
 	const format = "a write would take %s instead of %s"
-	before, after := d.Before, d.After
+	before, after, now := d.Before, d.After, ""
+	if d.AfterLeaderMove != (WriteCost{}) {
+		before, now = d.AfterLeaderMove, " after a leader move alone, and "+d.Before.Write.Text("s")+" now"
+	}
 
 	var fixed fitness.Figure // the share of a slow voter that stays
 	if after.Slowest.Host != "" && after.Slowest.Host == before.Slowest.Host {
@@ -93,7 +99,7 @@ func (d Destination) Gain() string {
 	switch {
 	case after == WriteCost{}:
 	case isSlower(before.Write-fixed, after.Write-fixed):
-		return fmt.Sprintf(format, after.Write.Text("s")+after.Slowest.Suffix(), before.Write.Text("s")+before.Slowest.Suffix())
+		return fmt.Sprintf(format, after.Write.Text("s")+after.Slowest.Suffix(), before.Write.Text("s")+before.Slowest.Suffix()+now)
 	case isSlower(before.Degraded, after.Degraded):
 		down := text.Count(Tolerance(len(d.Voters), len(d.Voters)), "voter")
 		return fmt.Sprintf("with %s down, "+format, down, after.Degraded.Text("s"), before.Degraded.Text("s"))

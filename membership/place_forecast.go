@@ -26,11 +26,19 @@ func (a *assessment) describeDestinations() (chosen, withBest *Destination) {
 		chosen = describe(a.route)
 	}
 	if a.in.Policy.Placement != PlaceBest {
-		if r := a.chooseRoute(PlaceBest); r != nil && (chosen == nil || isMuchFaster(r.cost.mean(), chosen.After.mean())) {
+		if r := a.bestRoute(); r != nil && (chosen == nil || isMuchFaster(r.cost.mean(), chosen.After.mean())) {
 			withBest, a.routeWithBest = describe(r), r
 		}
 	}
 	return chosen, withBest
+}
+
+// bestRoute returns the route under the placement "best", or nil. The search runs once.
+func (a *assessment) bestRoute() *route {
+	if !a.hasSearchedBest {
+		a.searchedBest, a.hasSearchedBest = a.chooseRoute(PlaceBest), true
+	}
+	return a.searchedBest
 }
 
 // noteBestBlocked says if the first swap with the placement "best" would be refused too, so that nobody sets it in
@@ -115,7 +123,11 @@ func (a *assessment) compareWrites(from, to []string) Destination {
 	if slices.Contains(from, a.leader) {
 		leaders = []string{a.leader}
 	}
-	return Destination{Voters: to, Before: a.describeWriteCost(from, leaders), After: a.describeWriteCost(to, to)}
+	d := Destination{Voters: to, Before: a.describeWriteCost(from, leaders), After: a.describeWriteCost(to, to)}
+	if faster := a.findFasterLeader(from); faster != "" {
+		d.AfterLeaderMove = a.describeWriteCost(from, []string{faster})
+	}
+	return d
 }
 
 // newDestination describes a way to other voters, with the cost of writes and the time that it takes.

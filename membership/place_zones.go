@@ -46,7 +46,7 @@ func (a *assessment) zoneTolerance(voters []string) (lost int) {
 }
 
 // zoneWarning warns if losing one zone would lose the quorum of these voters. A voter without a
-// zone shares with nobody. There is no warning if the whole fleet is in one zone: its owner
+// zone shares with nobody. There is no warning if all hosts that may vote are in one zone: the owner
 // knows that.
 func (a *assessment) zoneWarning(voters []string) string {
 	if len(voters) < 3 { // losing any one of them loses the quorum
@@ -54,7 +54,9 @@ func (a *assessment) zoneWarning(voters []string) string {
 	}
 	in, all := map[string][]string{}, map[string]bool{}
 	for _, h := range a.in.View.Hosts {
-		all[h.Facts.Zone] = true
+		if !a.isRuledOut(h.Name) {
+			all[h.Facts.Zone] = true
+		}
 	}
 	for _, v := range voters {
 		in[a.hosts[v].Facts.Zone] = append(in[a.hosts[v].Facts.Zone], v)

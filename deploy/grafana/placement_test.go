@@ -40,7 +40,7 @@ func placement() Dashboard {
 			writeGain("A write before and after the swaps", "full", "Predicted, while all voters answer."),
 			writeGain("The same with voters down", "bare", "Predicted, while as many voters are down as may fail."),
 			{Title: "Limits that all hosts miss", Kind: Timeline, Unit: Count, Words: yesNo, Width: 24, Height: 6,
-				Description: "No host does clearly better, so no move would help and no alert fires.",
+				Description: "No host that may vote does clearly better, so no alert fires.",
 				Queries:     []Query{{"max by (signal) (suffrage_limit_missed_by_all)", "{{signal}}"}}},
 		},
 	}

@@ -13,6 +13,9 @@ import (
 const slowServerHelp = "Predicted time of a write for the clients of the slowest voter, if they wait much longer than most; " +
 	"0 for all other voters."
 
+const sharedHelp = "1 if the voters miss the limit of this signal and no host does clearly better. No alert fires. " +
+	"suffrage status says whether a move would help."
+
 var (
 	placementDesc        = newDesc("placement", "1 for the placement: limits or best; 0 for the other.", "placement")
 	leaderWriteDesc      = newDesc("leader_write_seconds", "Predicted time of a write with this voter as the leader; bound is least or most. Absent while it is unknown.", "host", "bound")
@@ -22,7 +25,7 @@ var (
 	destinationSwapsDesc = newDesc("destination_swaps", "Swaps left until the best voters vote; 0 if the present voters stay. suffrage plan shows the next one.", "placement")
 	destinationTimeDesc  = newDesc("destination_remaining_seconds", "About how long those swaps take, with the waits between them.", "placement")
 	destinationWriteDesc = newDesc("destination_write_seconds", "Predicted time of a write; when is before or after those swaps. quorum is full, or bare while as many voters are down as may fail.", "placement", "when", "quorum")
-	sharedDesc           = newDesc("limit_missed_by_all", "1 if the voters miss the limit of this signal and no host does clearly better. No move would help, and no alert fires.", "signal")
+	sharedDesc           = newDesc("limit_missed_by_all", sharedHelp, "signal")
 	voterUnfitDesc       = newDesc("voter_unfit", "1 if the voter is unfit for a whole window or repeatedly, and not only by a limit that all hosts miss. Run suffrage explain HOST.", "host")
 	lastingToleranceDesc = newDesc("lasting_tolerance", "How many more voters can be lost, counted on those that answer and whose suffrage_voter_unfit is 0. 0: switch nothing off.")
 )

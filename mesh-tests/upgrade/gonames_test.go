@@ -20,6 +20,8 @@ import (
 // of a new package or type covers all that is in it.
 var newGoNames = map[string]string{
 	"fitness.Facts.K3sJoinsAt": "a key of the agents' reports: the steps for a rejoin change a --server that names no voter",
+
+	"membership.Destination.AfterLeaderMove": "a key of decisions: views and the report tell the leader's gain from that of the swaps",
 }
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is

@@ -168,8 +168,11 @@ func (a Answer) PromotedHosts() (hosts []string) {
 
 func (o *option) outcome(p membership.Placement) Outcome {
 	d := o.ways.report()[0].Destination
-	for i, cost := range []*membership.WriteCost{&d.Before, &d.After} {
+	for i, cost := range []*membership.WriteCost{&d.Before, &d.After, &d.AfterLeaderMove} {
 		cost.Write, cost.Degraded, cost.Slowest = o.write[i].at(0.5), o.degraded[i].at(0.5), o.slowest[i].median(cost.Slowest.Host)
+	}
+	if d.AfterLeaderMove.Write >= 0.9*d.Before.Write { // the best voter led for most of the time
+		d.AfterLeaderMove = membership.WriteCost{}
 	}
 	return Outcome{p, *o.any.of[true], d, codeSpans(&o.refusals), o.wasPursued}
 }

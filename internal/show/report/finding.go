@@ -200,7 +200,7 @@ func (r Report) troubleFinding() finding {
 		f.say("Voters without measurements: %s.", list(unmeasured, func(h Host) string { return h.Host + " for " + text.Period(h.Voter.Unknown) }))
 	}
 	for _, s := range r.Shared {
-		f.say("For %s the voters missed the limit of %s. No host did clearly better, so no move would have helped.", text.Period(s.Seconds), s.Signal)
+		f.say("For %s the voters missed the limit of %s. No host that may vote did clearly better.", text.Period(s.Seconds), s.Signal)
 	}
 	if i := slices.IndexFunc(r.Refusals, func(s RefusedSpan) bool { return s.Kind == membership.Owner }); i >= 0 {
 		f.say("Refusals waited for you for %s, most of all %s.", text.Period(r.Asked.Seconds), r.Refusals[i].Code)

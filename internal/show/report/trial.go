@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -25,8 +26,8 @@ type trial struct {
 type option struct {
 	any             spans[bool]
 	ways            destinations
-	write, degraded [2]weights // before and after
-	slowest         [2]serverWrites
+	write, degraded [3]weights // before, after, and after a leader move alone
+	slowest         [3]serverWrites
 	refusals        spans[membership.Code]
 	wasPursued      bool // the placement was set in mode active, so its swaps were real
 }
@@ -97,7 +98,7 @@ func (o *option) hold(m *membership.Moment, d *membership.Destination, from, to 
 	if d != nil {
 		holds = []bool{true}
 		if d.Before.Write > 0 && d.After.Write > 0 {
-			for i, cost := range []membership.WriteCost{d.Before, d.After} {
+			for i, cost := range []membership.WriteCost{d.Before, d.After, cmp.Or(d.AfterLeaderMove, d.Before)} {
 				o.write[i].add(cost.Write, to.Sub(from))
 				o.slowest[i].add(cost.Slowest, to.Sub(from))
 				o.degraded[i].add(cost.Degraded, to.Sub(from))
