@@ -135,6 +135,10 @@ func (a *assessment) completeDecision(d *Decision, refusals []Refusal) {
 	a.nameWorstFirst(d.Refusals)
 	d.K3sProblems = a.findK3sProblems(*d)
 
+	if a.in.Open == nil {
+		a.noteGathering(d)
+	}
+
 	choosesVoters := a.in.Open == nil && a.in.Request == nil
 	if a.troubles != nil && choosesVoters {
 		if d.WithBest != nil {

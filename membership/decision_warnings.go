@@ -26,12 +26,14 @@ const (
 	BestBlocked NoteCode = "best-blocked"
 	// RecordsShort: writes may be faster with other voters, but the records are too short to tell.
 	RecordsShort NoteCode = "records-short"
+	// VotesGather: the plan, or the placement "best", would move the votes from several places to one.
+	VotesGather NoteCode = "votes-gather"
 )
 
 // Note is a warning as a value.
 type Note struct {
-	// Code is "limit-shared", "memory-accepted", "marks-missing", "gain-blocked", "best-blocked", "records-short" or
-	// "leader-pauses"; absent for other warnings.
+	// Code is "limit-shared", "memory-accepted", "marks-missing", "gain-blocked", "best-blocked", "records-short",
+	// "votes-gather" or "leader-pauses"; absent for other warnings.
 	Code NoteCode `json:"code,omitempty"`
 	// Advice is the warning in parts, with each command as a value.
 	Advice advice.Text `json:"advice"`
@@ -128,8 +130,8 @@ func (d Decision) NoteOf(warning string) Note {
 	return Note{Advice: advice.From(warning)}
 }
 
-// SharedNotes are the warnings about Shared signals, accepted memory and gains out of reach. They explain why
-// the voters stay, so views show them beside the decision.
+// SharedNotes are the warnings about Shared signals, accepted memory, gains out of reach and votes that gather. They
+// concern the choice of the voters, so views show them beside the decision.
 func (d Decision) SharedNotes() []string { return only(slices.Clone(d.Warnings), d.isSharedNote) }
 
 // OtherWarnings are the warnings without the SharedNotes and the Consequences.

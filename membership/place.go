@@ -45,6 +45,8 @@ type Destination struct {
 	// AfterLeaderMove is the time of a write with the present voters and their best leader; absent unless that is
 	// shorter than before. The swaps gain only the rest.
 	AfterLeaderMove WriteCost `json:"after_leader_move,omitzero"`
+	// Gathered are all these voters, or a quorum of them, if they seem to be in one place and the present ones do not.
+	Gathered []string `json:"gathered,omitempty"`
 	// Takes is about how long the swaps take, with the waits between them.
 	Takes fitness.Duration `json:"takes"`
 }

@@ -144,6 +144,7 @@ func (a *assessment) newDestination(from, to []string, swaps []Exchange) *Destin
 		takes += min(pause, max(0, changed.Add(pause).Sub(a.in.Now)))
 	}
 	d := a.compareWrites(from, to)
+	d.Gathered = a.findGathered(from, to)
 	d.Swaps, d.Takes = swaps, fitness.Duration(max(takes, p.Window()/5).Round(time.Second))
 	return &d
 }

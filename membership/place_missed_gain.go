@@ -119,7 +119,8 @@ func (s *search) findObstacles(r *route) missedGain {
 // describeMissedGain adds a gain and its obstacles to a decision. It leaves out those that a refusal names.
 func (a *assessment) describeMissedGain(d *Decision, g missedGain) {
 	manyUnfit := find(d.Refusals, func(r Refusal) bool { return r.Code == ManyUnfit })
-	gain, wait := a.newDestination(a.voters, g.voters, nil).Gain(), a.timeUntilProven(g.route)
+	to := a.newDestination(a.voters, g.voters, nil)
+	gain, wait := to.Gain(), a.timeUntilProven(g.route)
 	// While a voter's trouble is new, short records exaggerate it.
 	if gain == "" || !g.isGain && (wait == 0 || d.Kind != Steady && manyUnfit == nil) {
 		return
@@ -129,6 +130,9 @@ func (a *assessment) describeMissedGain(d *Decision, g missedGain) {
 		faster, withMarks = advice.Textf("with --placement best, %s", faster), withMarks+" and --placement best"
 	}
 	marks := advice.Run("suffrage host eligible %s", g.unmarked)
+	if lacksOnlyMarks := g.lacks == nil && g.unmarked != nil; lacksOnlyMarks && to.Gathered != nil && !d.hasNote(VotesGather) {
+		d.addWarnings(VotesGather, advice.Textf("%s, %s", withMarks, to.GatheringWarning()))
+	}
 	switch {
 	case g.lacks != nil:
 		d.addWarnings(GainBlocked, faster)

@@ -76,7 +76,13 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{fourth, saturatedStandby, "a standby with a saturated processor got the vote, because it had more memory"},
 	{fifth, saturatedStandby, "a standby with a saturated processor got the vote, because it had more memory"},
 	{sixth, saturatedStandby, "a standby with a saturated processor got the vote, because it had more memory"},
+	{fourth, votesGather, "faster voters were offered without a word that they are in one place"},
+	{fifth, votesGather, "faster voters were offered without a word that they are in one place"},
+	{sixth, votesGather, "faster voters were offered without a word that they are in one place"},
+	{seventh, votesGather, "faster voters were offered without a word that they are in one place"},
 }
+
+const votesGather = `/(missedgain\.txt:(121|175|214|228)|night\.txt:140|slow_stays\.txt:37) → .*\[votes-gather\]`
 
 const saturatedStandby = `/signals\.txt:300 → plan h3>h5`
 

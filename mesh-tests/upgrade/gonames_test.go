@@ -21,7 +21,10 @@ import (
 var newGoNames = map[string]string{
 	"fitness.Facts.K3sJoinsAt": "a key of the agents' reports: the steps for a rejoin change a --server that names no voter",
 
-	"membership.Destination.AfterLeaderMove": "a key of decisions: views and the report tell the leader's gain from that of the swaps",
+	"membership.Destination.AfterLeaderMove":  "a key of decisions: views and the report tell the leader's gain from that of the swaps",
+	"membership.Destination.Gathered":         "a key of decisions and outlooks: the report warns of votes that gather",
+	"membership.Destination.GatheringWarning": "the report has the same sentence as the decision",
+	"membership.VotesGather":                  "the code of a note: views print it before the plan",
 }
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is

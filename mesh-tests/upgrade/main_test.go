@@ -21,7 +21,10 @@ var releaseList string
 var releases = readReleases()
 
 // Some tests make exceptions for these releases.
-var first, second, third, fourth, fifth, sixth = releases[0], releases[1], releases[2], releases[3], releases[4], releases[5]
+var (
+	first, second, third, fourth = releases[0], releases[1], releases[2], releases[3]
+	fifth, sixth, seventh        = releases[4], releases[5], releases[6]
+)
 
 func readReleases() (names []string) {
 	for line := range strings.Lines(releaseList) {

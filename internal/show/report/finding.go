@@ -100,6 +100,9 @@ func (a Answer) voteFindings() (out []finding) {
 
 func (a Answer) describe(o Outcome) finding {
 	f, d := finding{Topic: "With " + placementName(o.Placement)}, o.Destination
+	if warning := d.GatheringWarning(); warning != nil {
+		f.say("Note that %s", warning)
+	}
 	if o.wasPursued {
 		f.say("Suffrage chose the voters %s, and has not reached them.", strings.Join(d.Voters, ", "))
 	} else {

@@ -72,6 +72,7 @@ func printHeadline(w io.Writer, d membership.Decision, now time.Time, acts bool)
 
 // printOutcome writes the decision with those of its refusals that the reader needs.
 func printOutcome(w io.Writer, d membership.Decision, refusals []membership.Refusal, now time.Time, acts bool) {
+	printNotes(w, d, leadingNotes(d))
 	switch d.Kind {
 	case membership.Steady:
 		fmt.Fprintf(w, "steady%s: %s\n", sinceIfKnown(" ", d.Since, now, ""), d.SteadyText())

@@ -14,13 +14,29 @@ import (
 // printPlacement shows the limits that no move would meet, and where the swaps lead. If the
 // placement "best" would gain more, it shows the outcome of both placements.
 func printPlacement(w io.Writer, d membership.Decision) {
-	printNotes(w, d, d.SharedNotes())
+	printNotes(w, d, slices.DeleteFunc(d.SharedNotes(), func(n string) bool { return slices.Contains(leadingNotes(d), n) }))
 	switch {
 	case d.WithBest != nil:
 		printOutcomes(w, d)
 	case d.Destination != nil:
 		printDestination(w, "", d.Destination)
 	}
+}
+
+// leadingNotes are those that the owner has to read before the plan. Without a plan they come before the destination.
+func leadingNotes(d membership.Decision) []string {
+	return slices.DeleteFunc(d.SharedNotes(), func(n string) bool { return d.Plan == nil || d.NoteOf(n).Code != membership.VotesGather })
+}
+
+// withoutRepeatedDestination leaves out a destination whose voters and gain the reason of the plan has too. Beside a leader
+// move it stays, or that move would show a second write time.
+func withoutRepeatedDestination(d membership.Decision) membership.Decision {
+	isForGain := d.Plan != nil && d.Plan.Goal != nil && d.Plan.Goal.Gain
+	movesLeader := d.Leadership != nil && d.Leadership.Move != nil
+	if isForGain && !movesLeader && d.WithBest == nil {
+		d.Destination = nil
+	}
+	return d
 }
 
 // showsGain reports whether printPlacement gives a time for a write.

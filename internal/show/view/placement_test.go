@@ -127,3 +127,15 @@ func TestLongWarningIsWrappedAroundItsCommand(t *testing.T) {
 		t.Errorf("the command is broken:\n%s", &out)
 	}
 }
+
+func TestGatheringComesBeforeThePlanAndTheOffer(t *testing.T) {
+	for isBest, later := range map[bool]string{true: "would swap h3", false: "best voters:"} {
+		l := pagetest.Fleet{Hosts: 5, Slow: "h3", K3s: true, Best: isBest}.Look(time.Now())
+		var out strings.Builder
+		PrintDecision(&out, l.Decision, l.Inputs.Now)
+		before, _, found := strings.Cut(out.String(), later)
+		if !found || !strings.Contains(before, "in one place") || strings.Count(out.String(), "in one place") != 1 {
+			t.Errorf("want one warning before %q, got:\n%s", later, &out)
+		}
+	}
+}

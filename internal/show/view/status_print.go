@@ -17,15 +17,18 @@ import (
 )
 
 // Print writes whether etcd serves, what is wrong, the decision and the hosts, in this order.
-// If that makes it fit a terminal, it leaves out the blank lines, and then the write time.
+// If that makes it fit a terminal, it leaves out the blank lines, then the write time, and at last what it repeats.
 func (s Status) Print(w io.Writer) {
-	var whole, brief, briefest strings.Builder
+	var whole, brief, briefer, briefest strings.Builder
 	s.printParagraphs(&whole, true)
 	s.printParagraphs(&brief, false)
 	s.omitsReminder = true
+	s.printParagraphs(&briefer, false)
+	s.Decision = withoutRepeatedDestination(s.Decision)
 	s.printParagraphs(&briefest, false)
 	tighten := strings.NewReplacer("\n\n", "\n").Replace
-	layouts := []string{whole.String(), tighten(whole.String()), tighten(brief.String()), tighten(briefest.String())}
+	layouts := []string{whole.String(), tighten(whole.String()), tighten(brief.String()),
+		tighten(briefer.String()), tighten(briefest.String())}
 	fitting := slices.IndexFunc(layouts, func(text string) bool { return countRows(text) <= screenHeight })
 	fmt.Fprint(w, layouts[max(fitting, 0)])
 }
