@@ -51,7 +51,8 @@ type Spec struct {
 	// HostSignals gate. A new signal must not: every host with an older agent would become
 	// unknown, and so would all recorded inputs.
 	Gates bool
-	// Ranks: if two fit candidates are otherwise equal, the one past this limit comes second.
+	// Ranks: a host past this limit comes last as a candidate and as a leader, and gets no vote for mere speed. If all
+	// voters are past it too, it decides only among equal hosts.
 	Ranks bool
 	// Reason says why a host is unfit. It follows the signal's name and is a format for the
 	// figure and the limit. If it is empty, it is " p99 %s, limit %s".

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/shortage"
 )
 
 // This file says what speaks against a host as a voter or as the leader. No concern makes a host unfit, so none takes a
@@ -29,16 +30,9 @@ func (c concerns) String() string {
 	return strings.Join(each(c, func(x concern) string { return x.text }), ", ")
 }
 
-// These are shares of the time. Package cause names a cause from the same pressure or steal.
 const (
-	seriousPressure = 0.3
-	seriousPauses   = 0.2
-	nearlyAlways    = 0.9
-)
-
-const (
-	// heavySwapping is in pages a second.
-	heavySwapping = 250
+	// seriousPauses is a share of the time.
+	seriousPauses = 0.2
 	// stuckConnections is how many connections in a row must lose their large packets until that is no chance.
 	stuckConnections = 3
 	// A link is lossy from both of these: a number of pings, and a share of all.
@@ -59,10 +53,9 @@ func (a *assessment) concernsAbout(host string) concerns {
 		}
 	}
 
-	// If all voters are saturated too, a saturated host is no step back.
-	saturation := a.describeSaturation(host)
-	if saturation != "" {
-		add(!a.areVotersSaturated(), saturation)
+	// If all voters have a warning too, a host with it is no step back.
+	for _, s := range a.warnedSignals(host) {
+		add(!every(a.voters, func(v string) bool { return a.describeWarning(v, s) != "" }), a.describeWarning(host, s))
 	}
 	add(true, a.describeMemoryShortage(host))
 	add(true, h.describeNodeConcern())
@@ -92,28 +85,40 @@ func (a *assessment) hasSeriousConcern(host string) bool {
 
 func formatShare(share float64) string { return fitness.Figure(share).Text("ratio") }
 
-// describeSaturation says that a host lacks processor time, or returns "".
-func (a *assessment) describeSaturation(host string) string {
-	warnings := each(a.readingsOf(host).warnings, func(r *fitness.Reading) string {
-		return r.Signal.Spec().Name + " " + r.Figure.Text(r.Signal.Unit())
-	})
-	if len(warnings) > 0 {
-		return slices.Max(warnings) // the order of the inputs decides nothing
+// warnedSignals returns the signals that rank hosts, and in which this one is past the limit. They are sorted.
+func (a *assessment) warnedSignals(host string) []fitness.Signal {
+	signals := each(a.readingsOf(host).warnings, func(r *fitness.Reading) fitness.Signal { return r.Signal })
+	if a.describeSteal(host) != "" {
+		signals = append(signals, fitness.CPUPressure)
 	}
+	slices.Sort(signals)
+	return slices.Compact(signals)
+}
 
+// describeWarning says that a host is past the limit of a signal that ranks, or returns "". Steal counts as CPU pressure.
+func (a *assessment) describeWarning(host string, s fitness.Signal) (text string) {
+	for _, r := range a.readingsOf(host).warnings {
+		if r.Signal == s {
+			text = max(text, s.Spec().Name+" "+r.Figure.Text(s.Unit())) // the order of the inputs decides nothing
+		}
+	}
+	if text == "" && s == fitness.CPUPressure {
+		return a.describeSteal(host)
+	}
+	return text
+}
+
+// describeSteal says that a host's hypervisor keeps much of its processor time, or returns "".
+func (a *assessment) describeSteal(host string) string {
 	h := a.hosts[host]
 	steal := h.Facts.System.Steal
 	if s := h.Facts.Symptoms; s != nil {
 		steal = max(steal, s.Load.Steal)
 	}
-	if h.Reachable && steal >= seriousPressure {
+	if h.Reachable && shortage.OfProcessor(steal) {
 		return "its hypervisor keeps " + formatShare(steal) + " of its processor time"
 	}
 	return ""
-}
-
-func (a *assessment) areVotersSaturated() bool {
-	return every(a.voters, func(v string) bool { return a.describeSaturation(v) != "" })
 }
 
 // describeMemoryShortage says that a host often lacks safe memory by its record, or returns "".
@@ -133,28 +138,22 @@ func (a *assessment) describeMemoryShortage(host string) string {
 	return fmt.Sprintf("by its record it often has only %s of memory available, and a vote needs %s", record.Tail.Text("B"), needs.Text("B"))
 }
 
-// describeThrashing says that a host waits for memory now, or returns "". Pressure alone may come from one pod at its limit.
+// describeThrashing says that a host lacks memory now, or returns "".
 func (h *Host) describeThrashing() string {
-	s := h.Facts.Symptoms
-	if s == nil || s.Load.Memory < seriousPressure {
+	switch s := h.Facts.Symptoms; {
+	case s == nil || !shortage.ThreatensEtcd(s.Load):
 		return ""
+	case s.Load.OOMKills > 0:
+		return "it has run out of memory, and its kernel has killed a process"
+	case s.Load.Memory >= shortage.Severe:
+		return "its processes wait for memory " + formatShare(s.Load.Memory) + " of the time"
 	}
-	if s.Load.MemoryUsed == 0 && s.Load.SwapIns < heavySwapping {
-		return ""
-	}
-	return "its processes wait for memory " + formatShare(s.Load.Memory) + " of the time"
+	return "it thrashes for lack of memory"
 }
 
 // describeRecentLoad says that a host has just been short of something, or returns "". A minute proves little.
 func (h *Host) describeRecentLoad() string {
-	s := h.Facts.Symptoms
-	if s == nil {
-		return ""
-	}
-
-	l := s.Load
-	waits := max(l.CPU, l.Memory, l.IO, l.Queued, l.Throttled) >= seriousPressure
-	if waits || l.Busy >= nearlyAlways || l.SwapIns >= heavySwapping {
+	if s := h.Facts.Symptoms; s != nil && shortage.IsOverloaded(s.Load) {
 		return "it was overloaded in the last minute"
 	}
 	return ""

@@ -76,6 +76,9 @@ func (f *fleet) applyPlacement(w []string) error {
 		f.host(w[1]).Facts.Symptoms = &fitness.Symptoms{Paused: sampled(fitness.CPUPressure, w[2])}
 	case "thrashes": // thrashes HOST: it swaps, and waits for memory
 		f.host(w[1]).Facts.Symptoms = &fitness.Symptoms{Load: fitness.Load{Memory: 0.6, SwapIns: 900}}
+	case "load": // load HOST JSON: what its kernel has counted
+		f.host(w[1]).Facts.Symptoms = &fitness.Symptoms{}
+		return json.Unmarshal([]byte(strings.Join(w[2:], " ")), &f.host(w[1]).Facts.Symptoms.Load)
 	case "steal": // steal HOST SHARE
 		f.host(w[1]).Facts.System.Steal = sampled(fitness.CPUPressure, w[2])
 	case "large-lost": // large-lost HOST PEER...
@@ -184,5 +187,19 @@ func TestLeaderThatStopsHandsOverDespiteRecords(t *testing.T) {
 	}
 	if _, held := LeadTo(f.inputs(), "h2", "anna"); len(held) > 0 || LeaveTo(f.inputs(), "h1") == nil {
 		t.Errorf("the leader stays: %v", held)
+	}
+}
+
+// A new signal that ranks is not excused by another one that all voters miss.
+func TestEachSignalRanksByItself(t *testing.T) {
+	f := newFleet(3, 2)
+	for _, host := range []string{"h1", "h2", "h3", "h4", "h5"} {
+		f.series[reading{fitness.CPUPressure, host, ""}] = "300x80%"
+	}
+	a := assess(f.inputs())
+	h5 := a.readingsOf("h5")
+	h5.warnings = append(h5.warnings, &fitness.Reading{Signal: "temperature", Host: "h5", Band: fitness.Over, Figure: 1})
+	if a.hasSeriousConcern("h4") || !a.hasSeriousConcern("h5") {
+		t.Errorf("want only h5 to come last, got %+v and %+v", a.concernsAbout("h4"), a.concernsAbout("h5"))
 	}
 }

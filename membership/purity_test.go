@@ -34,6 +34,11 @@ var allowed = map[string]map[string]string{
 		"suffrage/internal/base/text":   "numbers with their nouns; pure itself",
 		"time":                          "durations, and times that are arguments; the clock is refused below",
 		"unicode":                       "which texts can be printed",
+
+		"suffrage/internal/rules/shortage": "what a host is short of, as the diagnosis defines it; pure itself",
+	},
+	"../internal/rules/shortage": {
+		"suffrage/fitness": "the type of a host's load",
 	},
 	"../internal/base/strict": {
 		"bytes":                              "the text that the caller read",

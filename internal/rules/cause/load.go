@@ -5,29 +5,16 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/shortage"
 )
 
-const (
-	// severeShare of memory pressure or steal is trouble even if no request was seen to wait.
-	severeShare = 0.30
-	// busyShare of CPU pressure explains pauses. Alone it means little: on a busy host something nearly always waits.
-	busyShare = 0.40
-	// heavySwapping is in pages a second.
-	heavySwapping = 250
-	// severeThrashing is in major faults a second. It keeps a spinning disk or an SD card busy.
-	severeThrashing = 100
-)
+// Package shortage defines these, because the choice of hosts needs them too.
+const severeShare, busyShare = shortage.Severe, shortage.BusyPressure
 
-func swapsHeavily(l Load) bool { return l.SwapIns >= heavySwapping }
-
-func isMemoryFull(l Load) bool { return l.MemoryUsed >= FullMemory }
-
-func thrashes(l Load) bool { return l.MajorFaults > 0 }
-
-func countsNoPressure(l Load) bool { return l.Busy > 0 }
+func countsNoPressure(l Load) bool { return shortage.CountsNoPressure(l) }
 
 func isUnderMemoryPressure(l Load) bool {
-	return l.Memory >= NotableShare || swapsHeavily(l) || thrashes(l)
+	return l.Memory >= NotableShare || shortage.SwapsHeavily(l) || shortage.Thrashes(l)
 }
 
 // judgeLoad finds a host that is short of memory or processor time.
@@ -70,25 +57,13 @@ func (e Evidence) describeMemoryLimit(v Voter) *Finding {
 
 func (e Evidence) lacksMemory(v Voter) bool {
 	l := *v.Load
-
-	// It does not matter whom the kernel has chosen. The next one may be etcd.
-	if l.OOMKills > 0 {
+	if shortage.OfMemory(l) {
 		return true
 	}
-
-	// One pod at its own limit causes pressure too, while the host has memory to spare.
-	hostIsShort := swapsHeavily(l) || thrashes(l) || isMemoryFull(l)
-	if hostIsShort && l.Memory >= severeShare {
-		return true
-	}
-
-	// Without pressure, only the rate tells how severe it is.
-	if countsNoPressure(l) && l.MajorFaults >= severeThrashing {
-		return true
-	}
+	hostIsShort := shortage.IsMemoryScarce(l)
 
 	// The kernel has probably killed etcd.
-	if isMemoryFull(l) && v.hasExited() {
+	if shortage.IsMemoryFull(l) && v.hasExited() {
 		return true
 	}
 
@@ -124,13 +99,13 @@ func (e Evidence) findProcessorShortage(v Voter) *Finding {
 
 	// A slow processor ends no etcd, and leaves none silent without pauses. But K3s exits if it cannot renew its Leases.
 	isGone := v.hasExited() || v.Silent && !e.isPausing(v)
-	mayHaveEndedK3s := e.isK3sDown(v) && l.Steal >= severeShare
+	mayHaveEndedK3s := e.isK3sDown(v) && shortage.OfProcessor(l.Steal)
 	if isGone && !mayHaveEndedK3s {
 		return nil
 	}
 
 	stealExplainsWaits := e.hasToWait(v) && l.Steal >= NotableShare
-	if l.Steal >= severeShare || stealExplainsWaits {
+	if shortage.OfProcessor(l.Steal) || stealExplainsWaits {
 		return finding("Its hypervisor kept %s of the processor time (steal).", l.Steal).
 			withRemedy(advice.Textf("Give the virtual machine %s processors of its own, or move other guests away.", v.Name))
 	}
@@ -156,7 +131,7 @@ func (e Evidence) findProcessorShortage(v Voter) *Finding {
 		return nil
 	case l.CPU >= busyShare:
 		return finding("Processes waited for a processor %s of the time.", l.CPU)
-	case l.Busy >= 1-NotableShare:
+	case l.Busy >= shortage.FullyBusy:
 		return finding("Its processors were busy %s of the time.", l.Busy)
 	}
 	return nil
@@ -172,7 +147,8 @@ func describeMemory(l Load) string {
 		sentenceIf(l.Memory >= 0.01, "Processes waited for memory %s of the time.", formatShare(l.Memory)),
 		sentenceIf(l.MemoryUsed > 0, "%s of it was in use.", formatShare(l.MemoryUsed)),
 		sentenceIf(l.SwapIns >= 2, "It swaps in %.0f pages a second.", l.SwapIns),
-		sentenceIf(thrashes(l) && !swapsHeavily(l), "It thrashes: programs wait for pages from the disk %.0f times a second.", l.MajorFaults),
+		sentenceIf(shortage.Thrashes(l) && !shortage.SwapsHeavily(l),
+			"It thrashes: programs wait for pages from the disk %.0f times a second.", l.MajorFaults),
 		sentenceIf(l.OOMKills > 0, "The kernel ran out of memory, and killed %s.", countProcesses(l.OOMKills)),
 	)
 }

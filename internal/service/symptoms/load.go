@@ -19,7 +19,7 @@ const (
 	idleShare = 0.25
 )
 
-// loadMeter follows the kernel's counters, once the host has run etcd.
+// loadMeter follows the kernel's counters.
 type loadMeter struct {
 	// root is the directory above procfs, and unit runs etcd.
 	root, unit string
@@ -33,9 +33,9 @@ type loadMeter struct {
 	load              fitness.Load
 
 	// etcd is whose limits count. The search is expensive, so it runs only while etcd is slow or gone.
-	etcd     pressure.Scope
-	searched time.Time
-	isGone   bool
+	etcd               pressure.Scope
+	searched           time.Time
+	hasRunEtcd, isGone bool
 }
 
 // resume follows a long time in which the agent did not run. The older reads then say nothing about now. But a host that
@@ -49,12 +49,9 @@ func (m *loadMeter) resume(hasSlept bool) {
 
 // measure returns the load of the last minute. address is where etcd listens.
 func (m *loadMeter) measure(ctx context.Context, ping pingResult, address string) fitness.Load {
-	isStandby := len(m.reads) == 0 && ping.state == refused
-	if isStandby {
-		return m.load
+	if m.hasRunEtcd = m.hasRunEtcd || ping.state != refused; m.hasRunEtcd {
+		m.followEtcd(ctx, m.now(), ping, address)
 	}
-
-	m.followEtcd(ctx, m.now(), ping, address)
 
 	now := m.now()
 	if n := len(m.reads); n > 0 && now.Sub(m.reads[n-1].at) < loadInterval {

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/host/restarts"
 	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/shortage"
 )
 
 const (
@@ -114,11 +115,22 @@ func (w *Watcher) summarize(now time.Time) *fitness.Symptoms {
 	if s.LongestPause > 0 || cause.IsShortage(w.load) || mayHaveBeenKilled {
 		s.Load = w.load
 	}
-	if isStandby := w.process.seen.Before(oldest) && s.Restarts == 0; isStandby || reflect.ValueOf(s).IsZero() {
+	if isStandby := w.process.seen.Before(oldest) && s.Restarts == 0; isStandby {
+		s = standbySymptoms(w.load)
+	}
+	if reflect.ValueOf(s).IsZero() {
 		return nil
 	}
 	s.Span = fitness.Duration(min(now.Sub(w.began), w.span).Round(time.Second))
 	return &s
+}
+
+// standbySymptoms returns what a host without etcd reports: only a lack of memory, which speaks against a vote.
+func standbySymptoms(l fitness.Load) fitness.Symptoms {
+	if !shortage.ThreatensEtcd(l) {
+		return fitness.Symptoms{}
+	}
+	return fitness.Symptoms{Load: l}
 }
 
 // timeline is a list of events, the oldest first.

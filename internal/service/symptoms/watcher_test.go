@@ -92,7 +92,8 @@ func TestSymptoms(t *testing.T) {
 				h.AddMetrics(probes.EtcdMetrics{Leaderless: true})
 			}
 		}, &fitness.Symptoms{Leaderless: 30 * second}},
-		{"a standby that swaps", func() { h.load.Memory = 0.6; h.pings(201, gone) }, nil},
+		{"a standby with a pod at its limit", func() { h.load.Memory = 0.6; h.pings(201, gone) }, nil},
+		{"a standby after an OOM kill", func() { h.load.OOMKills = 1; h.pings(201, gone) }, &fitness.Symptoms{Load: fitness.Load{OOMKills: 1}}},
 		{"lost large packets", func() { endConnections(tcpinfo.Info{InFlight: true, Resent: 4}) },
 			&fitness.Symptoms{Losses: []fitness.PacketLoss{{Peer: "h2", LargeLost: 2}}}},
 		{"a frozen peer", func() { endConnections(tcpinfo.Info{Sent: 2}) }, nil},
@@ -165,6 +166,21 @@ func TestLoadMeterSeesSwapping(t *testing.T) {
 	}
 	if load.SwapIns != 3000 || !cause.IsShortage(load) {
 		t.Errorf("got %+v, want 3000 pages a second", load)
+	}
+}
+
+func TestStandbyReportsThatItThrashes(t *testing.T) {
+	root, now := t.TempDir(), time.Unix(1e9, 0)
+	clock := func() time.Time { return now }
+	w, m := New(Options{Period: period, Now: clock}), &loadMeter{root: root, now: clock}
+	for second := range int64(20) {
+		now = now.Add(time.Second)
+		kernel{majorFaults: 200 * second, used: 930}.write(t, root)
+		w.load = m.measure(t.Context(), gone, "")
+		w.process.record(now, gone, 0)
+	}
+	if s := w.summarize(now); s == nil || s.Load.MajorFaults != 200 || !m.searched.IsZero() {
+		t.Errorf("got %+v, and a search for etcd at %v; want 200 major faults a second, and no search", s, m.searched)
 	}
 }
 
