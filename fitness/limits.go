@@ -12,7 +12,7 @@ type Limits struct {
 	// BackendCommit is the p99 from which a commit of the database is too slow.
 	BackendCommit Duration `json:"backend_commit" yaml:"backend_commit"`
 	// StorageQuota is the memory that must stay available, in bytes. etcd maps its database into
-	// memory, so this is its quota.
+	// memory, so the default stands for the quota that etcd reports.
 	StorageQuota int64 `json:"storage_quota" yaml:"storage_quota"`
 	// MemoryUsedMax is the share of memory that may be in use, 0 to 1.
 	MemoryUsedMax float64 `json:"memory_used_max" yaml:"memory_used_max"`

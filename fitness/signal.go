@@ -110,7 +110,7 @@ var signals = []Spec{
 		},
 		Gates: true, Reason: " %s available, needs %s",
 		Metric: "memory_available_min_bytes",
-		Help:   "Lowest available memory. Below etcd's storage quota the host is unfit: find out what uses it.",
+		Help:   "Lowest available memory. Below etcd's quota, find out what uses it. A voter stays fit while it has safe memory.",
 	},
 	{
 		Signal: Stability, Name: "Restarts", Column: "RESTARTS", Unit: "1", Judged: Highest,

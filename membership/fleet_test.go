@@ -19,6 +19,8 @@ type fleet struct {
 	series  map[reading]string // what was sampled, as runs such as "297x20ms 3xlost"
 	errors  map[reading]string // the error of a probe that fails
 	records map[reading]string // past windows as runs, each window with equal samples
+	// followedQuota replaces the policy's in the limits of the readings, as package control does it.
+	followedQuota int64
 }
 
 type reading struct {
@@ -104,6 +106,8 @@ func (f *fleet) member(host string) *Member {
 func (f *fleet) inputs() Inputs {
 	in := f.in
 	in.Readings = nil
+	limits := in.Policy.Limits
+	limits.StorageQuota = cmp.Or(f.followedQuota, limits.StorageQuota)
 	read := map[string]fitness.Reading{} // hosts with the same samples have the same readings
 	for k, runs := range f.series {
 		memory := int64(0)
@@ -115,7 +119,7 @@ func (f *fleet) inputs() Inputs {
 		r, done := read[same]
 		if !done {
 			r = fitness.Read(fitness.Series{Signal: k.signal, Samples: samples(k.signal, runs, in.Now), Error: f.errors[k]},
-				fitness.Context{Now: in.Now, Period: testPeriod, Limit: in.Policy.Limits.For(k.signal, memory)})
+				fitness.Context{Now: in.Now, Period: testPeriod, Limit: limits.For(k.signal, memory)})
 			read[same] = r
 		}
 		r.Host, r.Peer, r.Record = k.host, k.peer, f.record(k, r.Limit)

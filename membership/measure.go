@@ -137,6 +137,7 @@ func assess(in Inputs) *assessment {
 		}
 	}
 	a.acceptShortfalls()
+	a.acceptStandbys()
 	a.setbacks = a.findSetbacks()
 	a.excused = a.findExcused()
 	a.blame, a.blameNow = a.findBlame(fitness.Whole), a.findBlame(0)

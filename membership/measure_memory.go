@@ -50,11 +50,53 @@ func (a *assessment) safeMemory(host string) fitness.Figure {
 // limit if the owner has set one. Safe memory grows with the host's total, which in a container is the
 // container's limit.
 func (a *assessment) leastMemory(host string) fitness.Figure {
-	set, usual := a.in.Policy.Limits, fitness.DefaultLimits()
-	if set.StorageQuota != usual.StorageQuota || set.MemoryUsedMax != usual.MemoryUsedMax {
+	if a.hasOwnMemoryLimit() {
 		return a.memory(host).Limit.Voter
 	}
 	return a.safeMemory(host)
+}
+
+// hasOwnMemoryLimit reports whether the owner has set a limit for memory. Otherwise the limit of the readings follows
+// etcd's quota.
+func (a *assessment) hasOwnMemoryLimit() bool {
+	set, usual := a.in.Policy.Limits, fitness.DefaultLimits()
+	return set.StorageQuota != usual.StorageQuota || set.MemoryUsedMax != usual.MemoryUsedMax
+}
+
+// standbyMemoryLimit returns the limit that a standby has to meet. A quota above etcd's default raises it only to safe memory,
+// because an owner who raises the quota must not lose the candidates by that.
+func (a *assessment) standbyMemoryLimit(r *fitness.Reading) fitness.Figure {
+	if a.hasOwnMemoryLimit() {
+		return r.Limit.Voter
+	}
+	usual := a.in.Policy.Limits.For(fitness.Memory, a.hosts[r.Host].Facts.MemoryTotal).Voter
+	return min(r.Limit.Voter, max(usual, a.safeMemory(r.Host)))
+}
+
+// missesOnlyLargeQuota reports whether a standby's memory is enough, if a quota has raised the limit of its reading.
+func (a *assessment) missesOnlyLargeQuota(r *fitness.Reading) bool {
+	if r.Signal != fitness.Memory {
+		return false
+	}
+	limit := a.standbyMemoryLimit(r)
+	return limit < r.Limit.Voter && badness(fitness.Memory, highestLevel(r).tail) >= limit
+}
+
+// acceptStandbys judges the standbys that miss the memory limit again, by their own limit.
+func (a *assessment) acceptStandbys() {
+	for _, host := range a.names {
+		slot := &a.readingsOf(host).own[slices.Index(fitness.HostSignals[:], fitness.Memory)]
+		if !isOverFor(*slot, 0) || a.isVoter(host) {
+			continue
+		}
+		r := **slot
+		if a.missesOnlyLargeQuota(&r) {
+			r.Band = fitness.Under
+		} else if limit := a.standbyMemoryLimit(&r); r.Figure < limit {
+			r.Limit = fitness.Limit{Voter: limit, Candidate: limit}
+		}
+		*slot = &r
+	}
 }
 
 // withDecidingLimits prepares a host's readings for a text. A voter is unfit only below its least memory, so the

@@ -90,6 +90,7 @@ func (s *search) checkCandidate(to *route, in string, place vacancy) *Refusal {
 		case r.Peer != "" && expectedTime(&r) > s.electionTimeout()/2:
 			return refuse("its round trip to " + r.Peer + " takes over half the election timeout")
 		case limitsLikelyMissed(&r) == 0, s.isTolerable(r, place.tolerated), s.best && r.Signal == fitness.Memory, s.wasPeerToBlame(&r):
+		case s.missesOnlyLargeQuota(&r):
 		case s.best && !to.isGain && r.Signal != fitness.Stability:
 			return refuse(fmt.Sprintf("it misses the limit for %s, and is no clear gain: the expected cost would be %s instead of %s",
 				r.Signal, to.afterWithMargin().Text("s"), to.before.Text("s")))

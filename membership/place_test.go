@@ -76,6 +76,8 @@ func (f *fleet) applyPlacement(w []string) error {
 		f.host(w[1]).Facts.Symptoms = &fitness.Symptoms{Paused: sampled(fitness.CPUPressure, w[2])}
 	case "thrashes": // thrashes HOST: it swaps, and waits for memory
 		f.host(w[1]).Facts.Symptoms = &fitness.Symptoms{Load: fitness.Load{Memory: 0.6, SwapIns: 900}}
+	case "follows-quota": // follows-quota SIZE: etcd reports it, and the owner has set no limit
+		f.followedQuota = size(w[1])
 	case "load": // load HOST JSON: what its kernel has counted
 		f.host(w[1]).Facts.Symptoms = &fitness.Symptoms{}
 		return json.Unmarshal([]byte(strings.Join(w[2:], " ")), &f.host(w[1]).Facts.Symptoms.Load)

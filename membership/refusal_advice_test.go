@@ -494,7 +494,7 @@ func (f *fleet) revive(host string) {
 }
 
 func (f *fleet) clone() *fleet {
-	c := &fleet{series: maps.Clone(f.series), errors: maps.Clone(f.errors), records: maps.Clone(f.records)}
+	c := &fleet{series: maps.Clone(f.series), errors: maps.Clone(f.errors), records: maps.Clone(f.records), followedQuota: f.followedQuota}
 	data, err := json.Marshal(f.in)
 	if err != nil || json.Unmarshal(data, &c.in) != nil {
 		panic(fmt.Sprint("the inputs cannot be copied: ", err))

@@ -33,6 +33,24 @@ func (g *Gatherer) effectivePolicy(v membership.View) membership.Policy {
 	return p
 }
 
+// limitsForReadings returns the policy's limits. Unless the owner has set a limit for memory, that follows the quota which
+// the voters report. The smallest one counts, because one full member stops all writes.
+//
+// The policy keeps the owner's value, because a decision has to know whether the owner has set one.
+func limitsForReadings(in membership.Inputs) fitness.Limits {
+	limits, quota := in.Policy.Limits, int64(0)
+	for _, m := range in.View.Voters() {
+		if m.Quota > 0 && (quota == 0 || m.Quota < quota) {
+			quota = m.Quota
+		}
+	}
+	usual := fitness.DefaultLimits()
+	if quota > 0 && limits.StorageQuota == usual.StorageQuota && limits.MemoryUsedMax == usual.MemoryUsedMax {
+		limits.StorageQuota = quota
+	}
+	return limits
+}
+
 // warmUpTime is how long after the start of a member its host's samples do not count. At first etcd
 // replays its log, and its peers tell it nothing during the first elections.
 func warmUpTime(l fitness.Limits) time.Duration { return 5 * l.ElectionTimeout.Std() }
@@ -54,6 +72,7 @@ func (g *Gatherer) computeReadings(in membership.Inputs, hosts []Roster, excused
 			}
 		}
 	}
+	limits := limitsForReadings(in)
 	var out []fitness.Reading
 	for _, h := range hosts {
 		cache := g.reports[h.Name]
@@ -65,7 +84,7 @@ func (g *Gatherer) computeReadings(in membership.Inputs, hosts []Roster, excused
 				continue // it was taken out of the roster
 			}
 			c := fitness.Context{Host: h.Name, Now: cache.received, Period: min(cache.report.Period.Std(), maxPeriod), NotBefore: notBefore[h.Name],
-				Limit: in.Policy.Limits.For(s.Signal, cache.report.Facts.MemoryTotal)}
+				Limit: limits.For(s.Signal, cache.report.Facts.MemoryTotal)}
 			if p := notBefore[s.Peer]; s.Peer != "" && p.After(c.NotBefore) {
 				c.NotBefore = p
 			}

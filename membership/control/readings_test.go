@@ -23,3 +23,27 @@ func TestElectionTimeoutOfK3s(t *testing.T) {
 		}
 	}
 }
+
+func TestMemoryLimitFollowsTheQuota(t *testing.T) {
+	const gib = 1 << 30
+	for _, c := range []struct {
+		name              string
+		set, h1, h2, want int64
+	}{
+		{"no quota is reported", 2 * gib, 0, 0, 2 * gib},
+		{"a larger quota", 2 * gib, 8 * gib, 8 * gib, 8 * gib},
+		{"a smaller quota", 2 * gib, gib, gib, gib},
+		{"quotas that differ", 2 * gib, 8 * gib, 4 * gib, 4 * gib},
+		{"a silent voter", 2 * gib, 0, 8 * gib, 8 * gib},
+		{"the owner's limit", 3 * gib, 8 * gib, 8 * gib, 3 * gib},
+	} {
+		in := membership.Inputs{Policy: membership.Policy{Limits: fitness.DefaultLimits()},
+			View: membership.View{Members: []membership.Member{{ID: "1", Host: "h1", Quota: c.h1}, {ID: "2", Host: "h2", Quota: c.h2}}}}
+		in.Policy.Limits.StorageQuota = c.set
+		g := &Gatherer{reports: map[string]*reportCache{"h1": {}}}
+		g.reports["h1"].series = map[seriesKey]*fitness.Series{{fitness.Memory, ""}: {Signal: fitness.Memory}}
+		if got := g.computeReadings(in, []Roster{{Name: "h1"}}, nil)[0].Limit.Voter; got != fitness.Figure(c.want) {
+			t.Errorf("%s: the limit is %s, want %s", c.name, got.Text("B"), fitness.Figure(c.want).Text("B"))
+		}
+	}
+}

@@ -171,6 +171,7 @@ controller:
     wal_fsync: 10ms
     backend_commit: 25ms
     # Bytes of memory that must stay available: the largest size of the database.
+    # With the defaults of both limits for memory, the quota that etcd reports counts.
     storage_quota: 2147483648
     # Largest share of memory that may be in use.
     memory_used_max: 0.9
