@@ -13,8 +13,7 @@ import (
 const slowServerHelp = "Predicted time of a write for the clients of the slowest voter, if they wait much longer than most; " +
 	"0 for all other voters."
 
-const sharedHelp = "1 if the voters miss the limit of this signal and no host does clearly better. No alert fires. " +
-	"suffrage status says whether a move would help."
+const sharedHelp = "1 if the voters miss the limit of this signal and no host does clearly better. No alert fires."
 
 var (
 	placementDesc        = newDesc("placement", "1 for the placement: limits or best; 0 for the other.", "placement")
