@@ -1,5 +1,5 @@
-// Package cause goes from evidence about etcd's voters to the causes of their trouble. It owns the causes, their words and their
-// remedies, so that all commands say the same. It does no I/O.
+// Package cause goes from evidence about etcd's voters to the causes of their trouble. All commands use it, so they say the same.
+// Package catalog has the words and the remedy of each cause. Neither does I/O.
 //
 // An owner buys a disk or a cable on its word. So Find names a cause only on evidence of that cause itself. A slow answer alone
 // gives the cause Unknown, with the host on which to look.
@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/rules/catalog"
 )
 
 // Cause is why a voter is in trouble. The values appear in JSON, and never change.
@@ -61,30 +62,7 @@ type Finding struct {
 	delay Millis
 }
 
-// causes has the words. Each format gets the host. A lower rank comes first.
-var causes = map[Cause]struct {
-	rank            int
-	summary, remedy string
-}{
-	Memory:     {0, "%s has too little memory.", "Move pods away from %s, or give it more memory."},
-	DiskFull:   {0, "%s's disk is full.", "Free some space on that disk of %s."},
-	NoQuorum:   {1, "%s has no quorum.", "Start the peers of %s, or repair the network between them."},
-	Restarts:   {1, "%s's etcd has restarted.", "Read in the log on %s why it ended."},
-	Hangs:      {1, "%s's etcd hangs.", "If that lasts, restart etcd on %s."},
-	CutOff:     {1, "%s is cut off from its peers.", "Open the peer port (TCP 2380 by default) to and from %s, and check the MTU."},
-	Down:       {2, "%s does not answer.", "If %s is down, repair that first."},
-	Processor:  {3, "%s has too little processor time.", "Move busy pods away from %s, or give it more processors."},
-	DiskStalls: {3, "%s's disk stalls.", "Look for other heavy writers on %s, and for disk errors in its kernel log."},
-	LossyLink:  {3, "%s's link loses packets.", "Check the cable, switch port, Wi-Fi or VPN of %s."},
-	SlowDisk:   {4, "%s's disk is slow.", "%s needs a faster disk, or fewer other writers on it."},
-	SlowLink:   {4, "%s's link is slow.", "%s needs a better link, or less other traffic on it."},
-	Unknown:    {5, "%s answers slowly.", ""},
-
-	DiskFails:      {0, "%s's disk takes no writes.", "Look for disk errors in the kernel log of %s. Repair or replace that disk."},
-	BadCertificate: {0, "%s has an expired certificate.", ""},
-	LargeDatabase:  {2, "%s's SQLite database is very large.", ""},
-	Clients:        {2, "Clients ask too much of %s's etcd.", ""},
-}
+func (c Cause) row() catalog.Row { return catalog.Find(string(c)) }
 
 // IsHardware reports whether the cause makes a voter slow, and a better host would not have it.
 func (c Cause) IsHardware() bool {
@@ -95,7 +73,7 @@ func (c Cause) IsHardware() bool {
 func (c Cause) IsOutage() bool { return c == Restarts || c == Hangs || c == CutOff || c == Down }
 
 // Summary is one sentence with the host and the cause.
-func (c Cause) Summary(host string) string { return fmt.Sprintf(causes[c].summary, host) }
+func (c Cause) Summary(host string) string { return fmt.Sprintf(c.row().Summary, host) }
 
 // Find returns what is wrong, the most important finding first. It returns nothing for a healthy cluster.
 func Find(e Evidence) []Finding {
@@ -125,7 +103,7 @@ func Find(e Evidence) []Finding {
 	found = slices.Concat(files, found, e.findUnexplained(found))
 
 	slices.SortStableFunc(found, func(a, b Finding) int {
-		return cmp.Or(cmp.Compare(causes[a.Cause].rank, causes[b.Cause].rank), cmp.Compare(b.delay, a.delay))
+		return cmp.Or(cmp.Compare(a.Cause.row().Rank, b.Cause.row().Rank), cmp.Compare(b.delay, a.delay))
 	})
 	return found
 }
@@ -155,12 +133,7 @@ func newUnknown(host, summary string, delay Millis, evidence ...string) *Finding
 	return newOwnFinding(host, Unknown, summary, delay, evidence...)
 }
 
-func usualRemedy(host string, c Cause) advice.Text {
-	if causes[c].remedy == "" {
-		return nil
-	}
-	return advice.From(fmt.Sprintf(causes[c].remedy, host))
-}
+func usualRemedy(host string, c Cause) advice.Text { return c.row().Advise(host) }
 
 func (f *Finding) withRemedy(next advice.Text) *Finding {
 	f.Next, f.Remedy = next, next.Plain()

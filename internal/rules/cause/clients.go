@@ -62,8 +62,8 @@ func (e Evidence) judgeClients(v Voter, found []Finding) *Finding {
 			"With Kubernetes, the API server's metric apiserver_request_total counts the writes of each kind."))
 	}
 	if kind == nil {
-		return f.withRemedy(advice.Textf("Find the client, and stop it or slow it down. "+
-			"On %s, etcd's warnings \"apply request took too long\" name the keys of slow requests.", v.Name))
+		return f.withRemedy(advice.Textf("%s On %s, etcd's warnings \"apply request took too long\" name the keys of slow requests.",
+			usualRemedy(v.Name, Clients), v.Name))
 	}
 	return f.withRemedy(advice.From("Find the program that uses these objects, and stop it or slow it down. Delete those that nobody needs."))
 }

@@ -168,7 +168,7 @@ func (fault linkFault) blame(bad Link, links []Link) *Finding {
 // blameEitherEnd returns a finding without a host.
 func (fault linkFault) blameEitherEnd(bad Link, isFarEndUntested bool) *Finding {
 	either := bad.From + " or " + bad.To
-	f := &Finding{Cause: fault.cause, Summary: fmt.Sprintf(causes[fault.cause].summary, either), delay: bad.roundTrip(),
+	f := &Finding{Cause: fault.cause, Summary: fault.cause.Summary(either), delay: bad.roundTrip(),
 		Evidence: joinSentences(fault.describe(bad), "The fault may be at either end, or between them.")}
 	if isFarEndUntested {
 		f.LookAt = []string{bad.To}

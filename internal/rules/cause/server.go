@@ -230,8 +230,7 @@ func (e Evidence) judgeCertificates() *Finding {
 
 	if expired := matching(func(c Certificate) bool { return c.Until.Before(s.Now) }); len(expired) > 0 {
 		return newFinding(s.Name, BadCertificate, 0, describeExpiry(expired), clock).
-			withRemedy(advice.Textf("K3s renews its certificates when it starts. If that clock is right, restart one server at a time. Run %s",
-				advice.Sudo("systemctl restart %s", e.Unit).On(s.Name)))
+			withRemedy(advice.Textf("%s Run %s", usualRemedy(s.Name, BadCertificate), advice.Sudo("systemctl restart %s", e.Unit).On(s.Name)))
 	}
 
 	if early := matching(func(c Certificate) bool { return c.From.After(s.Now) }); len(early) > 0 {
@@ -256,8 +255,8 @@ func (e Evidence) judgeSQLite() *Finding {
 	findFailures := advice.Sudo("journalctl -u %s -g %s", e.Unit, "Compact failed").On(e.Server.Name)
 	return newFinding(e.Server.Name, LargeDatabase, 0, db.String()+".",
 		"A healthy one has at most a few hundred MiB. A large one slows K3s's requests and its start.").
-		withRemedy(advice.Textf("Either K3s fails to compact it, or one kind of object floods it. Back up %s before you change it. "+
-			"To look for failed compactions, run %s", path.Dir(db.File), findFailures))
+		withRemedy(advice.Textf("%s Back up %s before you change it. To look for failed compactions, run %s",
+			usualRemedy(e.Server.Name, LargeDatabase), path.Dir(db.File), findFailures))
 }
 
 // String is "/db/state.db has 7.0 GiB, and its log 12.0 MiB".

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"suffrage/internal/rules/catalog"
 )
 
 const (
@@ -77,7 +79,7 @@ func (t *timeline) findTroubleBefore(d *death) Incident {
 		return Incident{}
 	}
 
-	for _, kind := range []Kind{OutOfMemory, Sleep, DiskError, DiskFull, DatabaseFull} {
+	for _, kind := range listFatalTroubles() {
 		if t.sumUp(kind, d).count > 0 {
 			return Incident{After: kind}
 		}
@@ -105,6 +107,17 @@ func (t *timeline) findTroubleBefore(d *death) Incident {
 		return Incident{After: SlowAnswers, Seconds: answers.longest.Seconds()}
 	}
 	return Incident{}
+}
+
+// listFatalTroubles returns the kinds of which one sign explains an exit, the likeliest first.
+func listFatalTroubles() []Kind {
+	kinds := []Kind{OutOfMemory, Sleep, DiskError}
+	for _, row := range catalog.Table {
+		if kind := kindOf(row.Name); row.HasErrors() && !slices.Contains(kinds, kind) {
+			kinds = append(kinds, kind)
+		}
+	}
+	return kinds
 }
 
 // sumUp adds the signs of one kind from just before a death. etcd logs a slow fsync only when it returns, which can be after K3s's

@@ -7,7 +7,11 @@
 // warnings of a normal start are no incident.
 package incident
 
-import "time"
+import (
+	"time"
+
+	"suffrage/internal/rules/catalog"
+)
 
 const (
 	// Period is how far back incidents are of interest.
@@ -36,35 +40,38 @@ const (
 	SlowExit Kind = "slow-exit"
 )
 
-// Cause is why it has happened. The values appear in JSON, and never change.
+// Cause is why it has happened: the name of a row in package catalog. The values appear in JSON, and never change.
 type Cause string
 
-// The causes.
-const (
-	diskStalls   Cause = "disk-stalls"
-	diskFull     Cause = "disk-full"
-	diskFails    Cause = "disk-fails"
-	memory       Cause = "memory"
-	databaseFull Cause = "database-full"
-	damagedData  Cause = "damaged-data"
-	noQuorum     Cause = "no-quorum"
-	sleep        Cause = "sleep"
-)
+// noQuorum is the cause of NoLeader, but only together with lost peers.
+const noQuorum = "no-quorum"
 
-// causes has the kinds that show a cause. NoLeader shows one only together with lost peers.
-var causes = map[Kind]Cause{
-	SlowFsync:    diskStalls,
-	DiskFull:     diskFull,
-	DiskError:    diskFails,
-	OutOfMemory:  memory,
-	DatabaseFull: databaseFull,
-	DamagedData:  damagedData,
-	Sleep:        sleep,
+// otherNames has the kinds whose cause has another name. Any other kind shows a cause if the catalog has a row with its name.
+var otherNames = map[Kind]Cause{SlowFsync: "disk-stalls", DiskError: "disk-fails", OutOfMemory: "memory"}
+
+// cause returns "" for a kind that shows only trouble.
+func (k Kind) cause() Cause {
+	if c, differs := otherNames[k]; differs {
+		return c
+	}
+	return Cause(catalog.Find(string(k)).Name)
 }
+
+// kindOf returns the kind that shows a cause of the catalog.
+func kindOf(cause string) Kind {
+	for k, c := range otherNames {
+		if string(c) == cause {
+			return k
+		}
+	}
+	return Kind(cause)
+}
+
+func (c Cause) row() catalog.Row { return catalog.Find(string(c)) }
 
 // Incident is one trouble in the past. Repeats within ten minutes belong to it.
 type Incident struct {
-	// Kind is what has happened.
+	// Kind is what has happened. It may also be the name of a cause.
 	Kind Kind `json:"kind"`
 	// Time is when it began.
 	Time time.Time `json:"time"`
@@ -72,9 +79,9 @@ type Incident struct {
 	Until time.Time `json:"until"`
 	// Count is how often it happened.
 	Count int `json:"count"`
-	// After is the trouble just before an exit. It is absent if the log shows none.
+	// After is the trouble just before an exit. It may also be the name of a cause. It is absent if the log shows none.
 	After Kind `json:"after,omitempty"`
-	// Cause is absent unless a line of the log shows it.
+	// Cause is absent unless the log shows it. docs/6-other/observe.md lists the values. Later versions may add causes.
 	Cause Cause `json:"cause,omitempty"`
 	// Seconds is the longest fsync, request, exit or time without a leader.
 	Seconds float64 `json:"seconds,omitempty"`

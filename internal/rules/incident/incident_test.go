@@ -266,14 +266,16 @@ func TestIncidents(t *testing.T) {
 	}
 }
 
-func TestEveryCauseHasARemedy(t *testing.T) {
-	for _, cause := range causes {
-		if remedies[cause] == "" {
-			t.Errorf("%s has none", cause)
+func TestEveryIncidentHasANextStep(t *testing.T) {
+	for name, c := range logs {
+		for _, i := range read(Options{}, c.lines).Incidents {
+			if readsLog := i.Remedy("h1", "k3s").Has("journalctl", "-e", "-u"); readsLog != (i.Cause == "") {
+				t.Errorf("%s: the cause %q has the remedy %s", name, i.Cause, i.Remedy("h1", "k3s"))
+			}
 		}
 	}
 
-	got := Incident{Kind: Exit, Time: night}.Remedy("k3s.service").Plain()
+	got := Incident{Kind: Exit, Time: night}.Remedy("h1", "k3s.service").Plain()
 	if want := "To read the log before it, run sudo journalctl -e -u k3s --until @1798945921"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"suffrage/internal/rules/catalog"
 )
 
 // These kinds of signs tell the life of the process and of its peers. They never leave the package, and have no type, so that the
@@ -104,26 +106,6 @@ var kubeletLines = []knownLine{
 	{`"Failed to initialize internal modules"`, fatal},
 }
 
-// troubleInErrors are parts of an error that name its cause. The first that matches counts.
-var troubleInErrors = []knownLine{
-	{"inotify", ""}, // its limit gives "no space left on device" too
-	{"no space left on device", DiskFull},
-	{"disk quota exceeded", DiskFull},
-	{"database or disk is full", DiskFull},
-	{"input/output error", DiskError},
-	{"database space exceeded", DatabaseFull},
-	{"etcdserver: no space", DatabaseFull},
-	{"alarm:NOSPACE", DatabaseFull},
-	{"out of memory", OutOfMemory},
-	{"failed to recover v3 backend from snapshot", DamagedData},
-	{"failed to read WAL, cannot be repaired", DamagedData},
-	{"crc mismatch", DamagedData},
-	{"Was the raft log corrupted, truncated, or lost?", DamagedData},
-	{"failed to get all reachable pages", DamagedData},
-	{"invalid freelist page", DamagedData},
-	{"database disk image is malformed", DamagedData},
-}
-
 // These match the start of the kernel's lines. A pod that is killed at its own limit has "Memory cgroup" and another name.
 var (
 	oomLine     = regexp.MustCompile(`^(?:Out of memory.*: Kill|Memory cgroup out of memory: Kill.* \((?:k3s|k3s-server|etcd)\))`)
@@ -183,7 +165,7 @@ func lookUp(table []knownLine, message string, matches func(message, text string
 }
 
 func newFatal(reason string) sign {
-	return sign{kind: fatal, text: reason, shows: lookUp(troubleInErrors, reason, strings.Contains)}
+	return sign{kind: fatal, text: reason, shows: kindOf(catalog.MatchError(reason))}
 }
 
 // etcdEntry has the fields of etcd's lines that matter here.
@@ -217,7 +199,7 @@ func (r *Reader) parseEtcd(at time.Time, line string) sign {
 	case peerLost, peerFound:
 		s.text = e.Peer + e.Removed
 	case "":
-		s.kind = lookUp(troubleInErrors, e.Error, strings.Contains)
+		s.kind = kindOf(catalog.MatchError(e.Error))
 	}
 	return s
 }
@@ -237,8 +219,8 @@ func parseK3s(line string) sign {
 		return sign{kind: blocked, text: message}
 	case kind == SlowAnswers:
 		return parseSlowSQL(line)
-	case lookUp(troubleInErrors, message, strings.Contains) == DatabaseFull: // the others may concern any disk or process
-		return sign{kind: DatabaseFull}
+	case catalog.MatchDatastoreError(message) != "":
+		return sign{kind: kindOf(catalog.MatchDatastoreError(message))}
 	case level == "error":
 		return sign{kind: otherError, text: message}
 	}

@@ -110,7 +110,7 @@ func (r *Reader) keep(s sign) {
 
 // comesInFloods reports whether a log can have many lines of that kind in a second.
 func comesInFloods(k Kind) bool {
-	return slices.Contains([]Kind{SlowAnswers, DatabaseFull, DiskFull, DiskError}, k)
+	return k == SlowAnswers || k != OutOfMemory && k.cause().row().HasErrors()
 }
 
 // makeSafe returns a short line without secrets, which shares no memory with the log's line.

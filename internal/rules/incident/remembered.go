@@ -12,7 +12,7 @@ func (i Incident) HasOwnReason() bool {
 
 // AfterSleep returns the exit with a sleep as its cause. The log of a paused virtual machine does not show one.
 func (i Incident) AfterSleep() Incident {
-	i.After, i.Cause = Sleep, causes[Sleep]
+	i.After, i.Cause = Sleep, Sleep.cause()
 	return i
 }
 

@@ -181,7 +181,7 @@ func (t *timeline) endLeaderless(end time.Time) {
 
 // record adds an incident, or counts it as a repeat of the last one of its kind.
 func (t *timeline) record(i Incident) {
-	i.Cause = causes[i.trouble()]
+	i.Cause = i.trouble().cause()
 	if i.trouble() == NoLeader && i.Peers > 0 {
 		i.Cause = noQuorum
 	}

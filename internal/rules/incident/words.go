@@ -25,15 +25,13 @@ func (i Incident) Describe(program string, now time.Time) string {
 		}
 		return fmt.Sprintf("An fsync%s took %s %s.", i.onDevice(), i.formatSeconds(), when)
 	case DiskFull:
-		return fmt.Sprintf("etcd found no space left%s %s.", i.onDevice(), when)
+		return fmt.Sprintf("The datastore found no space left%s %s.", i.onDevice(), when)
 	case DiskError:
 		return fmt.Sprintf("The disk had I/O errors%s %s.", i.onDevice(), when)
 	case OutOfMemory:
 		return fmt.Sprintf("A process was killed for lack of memory %s.", when)
 	case DatabaseFull:
 		return fmt.Sprintf("etcd's database was full %s.", when)
-	case DamagedData:
-		return fmt.Sprintf("etcd found damaged data %s.", when)
 	case NoLeader:
 		return i.describeNoLeader(when)
 	case Elections:
@@ -41,7 +39,7 @@ func (i Incident) Describe(program string, now time.Time) string {
 	case SlowAnswers:
 		return fmt.Sprintf("Requests to the datastore took up to %s %s. The log does not show why.", i.formatSeconds(), when)
 	}
-	return fmt.Sprintf("%s had trouble %s.", program, when) // a newer version has stored it
+	return fmt.Sprintf("%s had trouble %s%s.", program, when, describeBecause(i.Kind))
 }
 
 func (i Incident) describeNoLeader(when string) string {
@@ -63,8 +61,8 @@ func (i Incident) describeExit(program, when string) string {
 	}
 	sentence := fmt.Sprintf("%s exited %s%s.", program, when, i.describeTroubleBefore())
 
-	// After the other causes, the reason is only a lost Lease or a signal.
-	reasonMatters := i.Cause == "" || slices.Contains([]Kind{DiskFull, DiskError, DamagedData}, i.After)
+	// After these, the reason is only a lost Lease or a signal.
+	reasonMatters := i.Cause == "" || !slices.Contains([]Kind{SlowFsync, OutOfMemory, DatabaseFull, Sleep, NoLeader}, i.After)
 	if i.Reason != "" && reasonMatters {
 		quote := strings.ReplaceAll(strings.TrimSuffix(i.Reason, "."), `"`, "'")
 		sentence += fmt.Sprintf(` The log says: "%s".`, quote)
@@ -80,15 +78,13 @@ func (i Incident) describeTroubleBefore() string {
 		}
 		return fmt.Sprintf(", just after an fsync of %s%s", i.formatSeconds(), i.onDevice())
 	case DiskFull:
-		return ", because no space was left" + i.onDevice()
+		return describeBecause(DiskFull) + i.onDevice()
 	case DiskError:
 		return ", just after an I/O error" + i.onDevice()
 	case OutOfMemory:
 		return ", just after memory ran out"
 	case DatabaseFull:
 		return ", while etcd's database was full"
-	case DamagedData:
-		return ", because its datastore is damaged"
 	case SlowExit:
 		return fmt.Sprintf(", and needed %s to end, as when a disk hangs", i.formatSeconds())
 	case Sleep:
@@ -101,25 +97,21 @@ func (i Incident) describeTroubleBefore() string {
 		}
 		return ", while etcd had no leader"
 	}
+	return describeBecause(i.After)
+}
+
+// describeBecause returns "" unless the catalog has words for that kind.
+func describeBecause(k Kind) string {
+	if because := k.cause().row().Because; because != "" {
+		return ", because " + because
+	}
 	return ""
 }
 
-// remedies has what to do about each cause.
-var remedies = map[Cause]string{
-	diskStalls:   "Look for what else wrote to that disk then, such as a backup or a pull of images.",
-	diskFull:     "Keep space free on that disk.",
-	diskFails:    "Check that disk, its cable and its power supply.",
-	memory:       "Move pods away from that host, or give it or its unit more memory.",
-	databaseFull: "Delete objects that you do not need, then defragment etcd.",
-	damagedData:  "Let that server rejoin its cluster with an empty datastore. If it is the only one, restore a snapshot.",
-	sleep:        "Keep that host awake, or move its vote.",
-	noQuorum:     "Find out whether the other servers were off then, or the network was down.",
-}
-
 // Remedy says what to do. Without a cause it names the part of the log to read.
-func (i Incident) Remedy(unit string) advice.Text {
-	if remedy := remedies[i.Cause]; remedy != "" {
-		return advice.From(remedy)
+func (i Incident) Remedy(host, unit string) advice.Text {
+	if remedy := i.Cause.row().AdviseAfterwards(host); remedy != nil {
+		return remedy
 	}
 	unit = strings.TrimSuffix(unit, ".service")
 	return advice.Textf("To read the log before it, run %s", advice.Sudo("journalctl -e -u %s --until @%d", unit, i.Time.Unix()+1))

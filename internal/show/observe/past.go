@@ -101,7 +101,14 @@ func (r Report) adviseOnPast(incidents []incident.Incident) string {
 	case incidents[0].MayComeFromPeer() && len(votersOf(r)) > 1:
 		return "Another server may have caused that. Run this command on each."
 	}
-	return incidents[0].Remedy(r.Evidence.Unit).String()
+	return incidents[0].Remedy(r.nameOfThisHost(), r.Evidence.Unit).String()
+}
+
+func (r Report) nameOfThisHost() string {
+	if r.Evidence.Server == nil {
+		return "this host"
+	}
+	return r.Evidence.Server.Name
 }
 
 // describeReach says how far back the journal went.
