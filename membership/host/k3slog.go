@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"suffrage/internal/base/redact"
 	"suffrage/internal/base/text"
 )
 
@@ -25,14 +27,18 @@ const (
 	maxJoinError = 240
 )
 
-// Log returns the newest lines that the unit has logged since a time.
+// Log returns the newest lines that the unit has logged since a time, the oldest first.
 func (u Systemd) Log(ctx context.Context, since time.Time) (string, error) {
-	out, err := exec.CommandContext(ctx, "journalctl", "--quiet", "--output=cat", "--lines=500",
+	// Without --reverse, journalctl counts its lines forwards from --since.
+	out, err := exec.CommandContext(ctx, "journalctl", "--quiet", "--output=cat", "--reverse", "--lines=500",
 		"--unit="+u.Name, fmt.Sprintf("--since=@%d", since.Unix())).Output()
 	if err != nil {
 		return "", fmt.Errorf("host: read the log of %s: %w", u.Name, err)
 	}
-	return string(out), nil
+
+	lines := slices.Collect(strings.Lines(string(out)))
+	slices.Reverse(lines)
+	return strings.Join(lines, ""), nil
 }
 
 // joinErrorCache caches K3s's last error, because Facts runs several times a second.
@@ -69,9 +75,9 @@ func (s *Server) readJoinError(ctx context.Context, since time.Time, unit UnitSt
 }
 
 // LastError returns the last reason in K3s's log for which it exited, or else the last error. The result is one short
-// line, without the secrets of these settings.
+// line, without the secrets of these settings, and without what looks like a secret.
 func (s Settings) LastError(log string) string {
-	return text.CutMiddle(text.Line(s.RedactSecrets(findLastError(log))), maxJoinError/4, maxJoinError)
+	return text.CutMiddle(redact.LogLine(findLastError(log), s.RedactSecrets), maxJoinError/4, maxJoinError)
 }
 
 // errorLine matches an error of K3s itself, which logs with logrus. The embedded etcd and Kubernetes

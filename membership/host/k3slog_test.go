@@ -43,6 +43,15 @@ func TestRedact(t *testing.T) {
 	}
 }
 
+// The error goes into reports and notifications. It may have secrets that this host's settings lack.
+func TestLastErrorHidesWhatLooksLikeASecret(t *testing.T) {
+	const log = `level=fatal msg="hunter1 fails: password=hunter2, Bearer hunter3hunter3, value:\"hunter4\" \x1b[2J"`
+	got := Settings{"token": {{Value: "hunter1"}}}.LastError(log)
+	if want := "[secret] fails: password=[hidden] Bearer [hidden], [hidden] [2J"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 // After an order to start, the facts have K3s's error. A standby has none.
 func TestK3sJoinError(t *testing.T) {
 	m := newK3s(t)

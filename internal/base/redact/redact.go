@@ -4,6 +4,8 @@ package redact
 import (
 	"regexp"
 	"strings"
+
+	"suffrage/internal/base/text"
 )
 
 // Hidden stands in the place of a secret.
@@ -42,6 +44,19 @@ func Secrets(s string) string {
 		from = at[1]
 	}
 	return out.String() + hideBetweenEscapes(s[from:])
+}
+
+// storedValue matches an object as a request to K3s's datastore has it, in etcd's form and in SQL's. It may be a Secret.
+var storedValue = regexp.MustCompile(`\bvalue:"(?:[^"\\]|\\.)*"?|\[\d+(?: \d+){7,}\]?`)
+
+// LogLine prepares a message of K3s's log to leave its host. The result is one line of plain text. hideOwn removes the secrets that
+// this host knows, and may be nil.
+func LogLine(message string, hideOwn func(string) string) string {
+	if hideOwn != nil {
+		message = hideOwn(message)
+	}
+	message = text.Line(storedValue.ReplaceAllLiteralString(message, Hidden))
+	return Secrets(strings.Join(strings.Fields(message), " "))
 }
 
 func hideBetweenEscapes(s string) string {
