@@ -15,13 +15,30 @@ const maxEntry = 256 << 10
 
 // entry is one line of journalctl's JSON.
 type entry struct {
-	Micros    int64   `json:"__REALTIME_TIMESTAMP,string"`
+	Micros int64 `json:"__REALTIME_TIMESTAMP,string"`
+	// Uptime is in microseconds since the boot, without the times in which the host slept.
+	Uptime    int64   `json:"__MONOTONIC_TIMESTAMP,string"`
+	Cursor    string  `json:"__CURSOR"`
+	Boot      string  `json:"_BOOT_ID"`
+	Process   string  `json:"_PID"`
 	Message   message `json:"MESSAGE"`
 	Transport string  `json:"_TRANSPORT"`
 }
 
 // hasTime reports whether the entry has a time with a year of four digits, as JSON needs.
 func (e entry) hasTime() bool { return e.Micros > 0 && time.UnixMicro(e.Micros).Year() < 9999 }
+
+func (e entry) source() incident.Source {
+	switch {
+	case e.Transport == "kernel":
+		return incident.Kernel
+	case e.Process == "1":
+		return incident.Systemd
+	case e.Process != "":
+		return incident.Process
+	}
+	return incident.Unknown
+}
 
 // message is a string, or an array of bytes if it has control characters or is no UTF-8.
 type message string
@@ -37,24 +54,19 @@ func (m *message) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// readEntries passes journalctl's output to the reader, until either ends. It reports whether any line was not the kernel's.
-func readEntries(output io.Reader, reader *incident.Reader) (hasUnit bool) {
+// readEntries passes journalctl's output to take, until that returns false. It reports whether it has read all.
+func readEntries(output io.Reader, take func(entry) bool) (hasEnded bool) {
 	lines := bufio.NewReaderSize(output, maxEntry)
 	for {
 		// The pieces of a longer line are no JSON, and are left out below.
 		line, err := lines.ReadSlice('\n')
 		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
-			return hasUnit
+			return true
 		}
 
 		var e entry
-		if json.Unmarshal(line, &e) != nil || !e.hasTime() {
-			continue
-		}
-
-		hasUnit = hasUnit || e.Transport != "kernel"
-		if !reader.Add(time.UnixMicro(e.Micros), string(e.Message)) {
-			return hasUnit
+		if json.Unmarshal(line, &e) == nil && e.hasTime() && !take(e) {
+			return false
 		}
 	}
 }

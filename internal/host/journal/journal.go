@@ -1,14 +1,18 @@
 // Package journal reads the past of a K3s server or an etcd from systemd's journal. It runs journalctl, and writes nothing.
+//
+// It does not trust the dates. A host without a battery begins each boot in the past, and a clock can step back. journalctl's --since
+// would stop at the first such line. So clock.go dates each line, and the reading ends by that date.
 package journal
 
 import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,13 +31,11 @@ const (
 	maxComplaint = 400
 )
 
-const cannotRead = "the journal cannot be read: "
-
 // Query says what to read.
 type Query struct {
 	// Unit runs K3s's server or etcd.
 	Unit string
-	// Since is the time of the oldest line of interest. Zero means incident.Period ago.
+	// Since is the time of the oldest line of interest. Zero means incident.Period ago, and then each boot in the journal is searched.
 	Since time.Time
 	// Device is the one below the datastore, if it is known.
 	Device string
@@ -46,50 +48,107 @@ func Read(ctx context.Context, q Query) incident.Past {
 	ctx, cancel := context.WithTimeout(ctx, timeLimit)
 	defer cancel()
 
-	now := time.Now()
+	r := newReading(q, cmp.Or(q.Since, time.Now().Add(-incident.Period)))
+	hasEnded, err := r.run(ctx, q.listMatches())
+	if err == nil && !hasEnded && q.Since.IsZero() {
+		err = r.readOtherBoots(ctx, q)
+	}
+
+	switch {
+	case r.hasUnit:
+		past := r.reader.Past()
+		past.Partial = past.Partial || err != nil
+		return past
+	case ctx.Err() != nil:
+		return incident.Past{Unread: "the journal did not answer in time"}
+	case err != nil:
+		return incident.Past{Unread: err.Error()}
+	}
+	return incident.Past{Unread: "the journal has no recent line of " + q.Unit}
+}
+
+// listMatches asks for the unit's own lines, for systemd's lines about it, and for the kernel's. Each of these also has to match
+// more. journald sets the fields that begin with "_", so no other program can add a line.
+func (q Query) listMatches(more ...string) []string {
+	unit := strings.TrimSuffix(q.Unit, ".service") + ".service"
+	return slices.Concat(
+		[]string{"_SYSTEMD_UNIT=" + unit}, more, []string{"+", "_PID=1", "UNIT=" + unit}, more, []string{"+", "_TRANSPORT=kernel"}, more)
+}
+
+// bootID matches a boot in the journal.
+var bootID = regexp.MustCompile(`(?m)^[0-9a-f]{32}$`)
+
+// readOtherBoots reads what the first run has missed. journalctl orders the files of different boots by their dates, so one line of
+// 1970 puts all lines before it in its file behind the oldest of the others.
+func (r *reading) readOtherBoots(ctx context.Context, q Query) error {
+	var list []byte
+	err := runJournalctl(ctx, []string{"--field=_BOOT_ID"}, func(output io.Reader) bool {
+		list, _ = io.ReadAll(output) // the run's own error says more
+		return true
+	})
+	if err != nil {
+		return ctx.Err() // the first run has still read all that it was asked for
+	}
+
+	for _, id := range bootID.FindAllString(string(list), -1) {
+		b, arguments := cmp.Or(r.boots[id], &bootProgress{}), q.listMatches("_BOOT_ID="+id)
+		if b.isDone || r.isFull {
+			continue
+		}
+		if b.cursor != "" {
+			arguments = append([]string{"--after-cursor=" + b.cursor}, arguments...)
+		}
+
+		if _, err := r.run(ctx, arguments); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// run reads entries newest first. It reports whether journalctl had no more.
+func (r *reading) run(ctx context.Context, arguments []string) (hasEnded bool, err error) {
+	format := []string{"--reverse", "--all", "--output=json", "--output-fields=MESSAGE,_TRANSPORT,_PID"}
+	err = runJournalctl(ctx, slices.Concat(format, arguments), func(output io.Reader) bool {
+		hasEnded = readEntries(output, r.take)
+		return hasEnded
+	})
+	return hasEnded, err
+}
+
+// runJournalctl passes the output to read, which reports whether it has read all. If not, the process is killed.
+func runJournalctl(ctx context.Context, arguments []string, read func(io.Reader) bool) error {
+	running, kill := context.WithCancel(ctx)
+	defer kill()
+
 	var complaint head
-	cmd := exec.CommandContext(ctx, "journalctl", q.arguments(now)...)
+	cmd := exec.CommandContext(running, "journalctl", append([]string{"--no-pager"}, arguments...)...)
 	cmd.Stderr, cmd.WaitDelay = &complaint, time.Second
 	cmd.Env = append(os.Environ(), "SYSTEMD_COLORS=0", "LC_ALL=C")
 
 	output, err := start(cmd)
 	if errors.Is(err, exec.ErrNotFound) {
-		return incident.Past{Unread: "this host has no journalctl"}
+		return errors.New("this host has no journalctl")
 	}
 	if err != nil {
-		return incident.Past{Unread: cannotRead + text.Line(err.Error())}
+		return explainFailure("", err)
 	}
 
 	// A process that waits for a disk cannot be killed, so nothing here waits for its end beyond the limit.
-	context.AfterFunc(ctx, func() { output.Close() })
-	reader := incident.NewReader(incident.Options{Unit: q.Unit, Now: now, Device: q.Device, Hide: q.Hide})
-	hasUnit := readEntries(output, reader)
-
-	past := reader.Past()
-	if past.Partial {
-		cancel()
+	context.AfterFunc(running, func() { output.Close() })
+	hasReadAll := read(output)
+	if !hasReadAll {
+		kill()
 	}
+
 	err = wait(ctx, cmd)
-
 	switch {
-	case hasUnit:
-		past.Partial = past.Partial || err != nil
-		return past
 	case ctx.Err() != nil:
-		return incident.Past{Unread: "the journal did not answer in time"}
+		return ctx.Err()
+	case !hasReadAll:
+		return explainFailure(complaint.String(), nil)
 	}
-	return incident.Past{Unread: explainSilence(q.Unit, complaint.String(), err)}
-}
-
-// arguments asks for the unit's own lines, for systemd's lines about it, and for the kernel's. journald sets the fields that begin
-// with "_", so no other program can add a line.
-func (q Query) arguments(now time.Time) []string {
-	unit := strings.TrimSuffix(q.Unit, ".service") + ".service"
-	since := cmp.Or(q.Since, now.Add(-incident.Period))
-	return []string{
-		"--no-pager", "--reverse", "--all", "--output=json", "--output-fields=MESSAGE,_TRANSPORT", fmt.Sprintf("--since=@%d", since.Unix()),
-		"_SYSTEMD_UNIT=" + unit, "+", "_PID=1", "UNIT=" + unit, "+", "_TRANSPORT=kernel",
-	}
+	return explainFailure(complaint.String(), err)
 }
 
 func start(cmd *exec.Cmd) (io.ReadCloser, error) {
@@ -117,16 +176,16 @@ func wait(ctx context.Context, cmd *exec.Cmd) error {
 	}
 }
 
-// explainSilence says why the journal has given no line of the unit.
-func explainSilence(unit, complaint string, err error) string {
+// explainFailure returns nil if journalctl has done what it was asked.
+func explainFailure(complaint string, err error) error {
 	// journalctl shows other users their own lines, and a hint.
 	if strings.Contains(complaint, "insufficient permissions") || strings.Contains(complaint, "not seeing messages") {
-		return "only root and the group systemd-journal may read the journal"
+		return errors.New("only root and the group systemd-journal may read the journal")
 	}
-	if err != nil {
-		return cannotRead + cmp.Or(strings.Join(strings.Fields(text.Line(complaint)), " "), err.Error())
+	if err == nil {
+		return nil
 	}
-	return "the journal has no recent line of " + unit
+	return errors.New("the journal cannot be read: " + strings.Join(strings.Fields(text.Line(cmp.Or(complaint, err.Error()))), " "))
 }
 
 // head keeps the start of what is written to it.

@@ -27,31 +27,34 @@ func fakeJournalctl(t *testing.T, script string) string {
 	return dir
 }
 
+// began is an hour before the tests, in seconds.
+var began = time.Now().Unix() - 3600
+
 func formatEntry(second int, message string) string {
-	return fmt.Sprintf(`{"__REALTIME_TIMESTAMP":"%d","_TRANSPORT":"stdout","MESSAGE":%q}`+"\n", (1_800_000_000+second)*1_000_000, message)
+	return fmt.Sprintf(`{"__REALTIME_TIMESTAMP":"%d","_TRANSPORT":"stdout","MESSAGE":%q}`+"\n", (began+int64(second))*1_000_000, message)
 }
 
 const slowFsync = `{"level":"warn","msg":"slow fdatasync","took":"11s"}`
 
 func TestRead(t *testing.T) {
-	const inBytes = `{"__REALTIME_TIMESTAMP":"1800000002000000","MESSAGE":[112,97,110,105,99,58,32,27,120]}` + "\n"
+	inBytes := strings.Replace(formatEntry(2, ""), `""`, "[112,97,110,105,99,58,32,27,120]", 1)
 	unusable := formatEntry(1, strings.Repeat("x", 2*maxEntry)) + "-- no JSON --\n" + `{"MESSAGE":null}` + "\n"
-	log := inBytes + unusable + formatEntry(0, slowFsync)
+	log := inBytes + unusable + formatEntry(0, slowFsync) + formatEntry(-900, slowFsync)
 	dir := fakeJournalctl(t, "echo \"$@\" >arguments\ncat <<'END'\n"+log+"END\n")
 
-	p := Read(t.Context(), Query{Unit: "k3s", Since: time.Unix(1_700_000_000, 0), Device: "/dev/sda2"})
+	p := Read(t.Context(), Query{Unit: "k3s", Since: time.Unix(began-60, 0), Device: "/dev/sda2"})
 	if len(p.Incidents) != 2 || p.Partial {
 		t.Fatalf("%+v", p)
 	}
 	if p.Incidents[0].Reason != "panic: x" || p.Incidents[1].Device != "/dev/sda2" {
 		t.Errorf("%+v", p.Incidents)
 	}
-	if p.Since.Unix() != 1_800_000_000 {
+	if p.Since.Unix() != began {
 		t.Errorf("it has read back to %s", p.Since)
 	}
 
 	arguments, err := os.ReadFile(filepath.Join(dir, "arguments"))
-	const want = "--since=@1700000000 _SYSTEMD_UNIT=k3s.service + _PID=1 UNIT=k3s.service + _TRANSPORT=kernel"
+	const want = "_SYSTEMD_UNIT=k3s.service + _PID=1 UNIT=k3s.service + _TRANSPORT=kernel"
 	if err != nil || !strings.Contains(string(arguments), want) {
 		t.Errorf("%s: %v", arguments, err)
 	}
@@ -112,9 +115,9 @@ func BenchmarkMillionLines(b *testing.B) {
 
 		output, input := io.Pipe()
 		go func() { input.CloseWithError(writeTrouble(input, 1_000_000)) }()
-		reader := incident.NewReader(incident.Options{Unit: "k3s"})
-		readEntries(output, reader)
-		if p := reader.Past(); p.Partial || len(p.Incidents) == 0 {
+		r := newReading(Query{Unit: "k3s"}, time.Time{})
+		readEntries(output, r.take)
+		if p := r.reader.Past(); p.Partial || len(p.Incidents) == 0 {
 			b.Fatalf("partial: %v, with %d incidents", p.Partial, len(p.Incidents))
 		}
 
@@ -159,10 +162,10 @@ func FuzzEntries(f *testing.F) {
 	f.Add(`{"__REALTIME_TIMESTAMP":"9223372036854775807","MESSAGE":[112,97,110,105,99,58,32,255]}` + "\n" + `{"MESSAGE":["a","b"]}` + "\n")
 
 	f.Fuzz(func(t *testing.T, output string) {
-		reader := incident.NewReader(incident.Options{Unit: "k3s"})
-		readEntries(strings.NewReader(output), reader)
+		r := newReading(Query{Unit: "k3s"}, time.Unix(1, 0))
+		readEntries(strings.NewReader(output), r.take)
 
-		if _, err := json.Marshal(reader.Past()); err != nil {
+		if _, err := json.Marshal(r.reader.Past()); err != nil {
 			t.Error(err)
 		}
 	})

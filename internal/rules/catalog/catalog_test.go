@@ -20,6 +20,7 @@ func TestErrorsNameTheirCause(t *testing.T) {
 		{"fatal error: runtime: out of memory", "memory", false},
 		{"walpb: crc mismatch", "damaged-data", false},
 		{"error while range on /registry/pods/: database disk image is malformed", "damaged-data", true},
+		{"Failed to test etcd connection: this server is not a member of the etcd cluster. Found [a], expect: b", "not-a-member", false},
 
 		{"inotify_add_watch: no space left on device", "", false},
 		{"timed out waiting for the condition", "", false},

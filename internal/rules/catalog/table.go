@@ -51,6 +51,18 @@ var Table = []Row{
 			"If it is the only one, restore a snapshot of etcd, or a backup of SQLite's state.db."),
 	},
 	{
+		Name: "not-a-member", Rank: 0, Summary: "%s is no member of its etcd cluster.",
+		Errors:  []string{"this server is not a member of the etcd cluster"},
+		Because: "etcd's member list lacks its name or its address",
+		Remedy: say("If HOST has a new address, give it the old one back, or see \"New addresses\" in docs/5-trouble/recovery.md. " +
+			"If it has a new name or was removed, it has to join the other servers again."),
+	},
+	{
+		Name: "host-down", Rank: 0, Summary: "%s keeps going down.",
+		Remedy: say("Check the power supply and the cooling of HOST, and whether it has a new kernel. "+
+			"To read the end of the previous boot, run %s", advice.Sudo("journalctl -e -b -1")),
+	},
+	{
 		Name: "certificate", Rank: 0, Summary: "%s has an expired certificate.",
 		Remedy: say("K3s renews its certificates when it starts. If that clock is right, restart one server at a time."),
 	},

@@ -2,7 +2,6 @@ package incident
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"time"
 
@@ -22,8 +21,10 @@ type death struct {
 	first, last time.Time
 	// reason is the first fatal line. The later ones only say that something was canceled.
 	reason sign
-	// status is systemd's.
-	status string
+	// status and result are systemd's. A unit that has had no process has only a result.
+	status, result string
+	// quote is that of the first line.
+	quote *Quote
 	// isFailure is false after an exit with status 0, unless systemd has restarted the unit.
 	isFailure bool
 }
@@ -33,16 +34,33 @@ func (t *timeline) noteDeath(s sign) {
 		return
 	}
 
-	d := cmp.Or(t.death, &death{first: s.at})
+	d := cmp.Or(t.death, &death{first: s.at, quote: s.quote.orNil()})
 	t.death = d
 
 	d.last = s.at
 	d.isFailure = d.isFailure || s.text != ""
-	if s.kind == ended {
+	switch {
+	case s.kind == ended && isResult(s.text):
+		d.result = s.text
+	case s.kind == ended:
 		d.status = cmp.Or(d.status, s.text)
-	} else if d.reason.kind == "" {
+	case s.kind == fatal && d.reason.kind == "":
 		d.reason = s
 	}
+}
+
+// noteRestart records the exit before an automatic restart, also if no line has told of that exit.
+func (t *timeline) noteRestart(s sign) {
+	t.isStopping = false
+	if t.death == nil && t.hasExited {
+		return
+	}
+
+	if t.death == nil {
+		t.noteDeath(s)
+	}
+	t.death.isFailure = true
+	t.recordExit()
 }
 
 // recordExit makes an incident of the process's end, if that was a failure.
@@ -55,7 +73,7 @@ func (t *timeline) recordExit() {
 
 	exit := t.findTroubleBefore(d)
 	exit.Kind, exit.Time, exit.Until, exit.Count = Exit, d.first, d.first, 1
-	exit.Reason = cmp.Or(d.reason.text, d.status)
+	exit.Reason, exit.Quote = cmp.Or(d.reason.text, d.status, d.result), d.quote
 
 	// K3s also writes to other disks than the datastore's.
 	if d.reason.shows == "" || d.reason.isEtcds {
@@ -66,8 +84,9 @@ func (t *timeline) recordExit() {
 	t.endLeaderless(d.first)
 
 	// The next process starts afresh.
-	t.troubles = nil
-	t.lastError = sign{text: exit.Reason, at: d.first}
+	t.troubles, t.hasExited, t.unreadySince = nil, true, time.Time{}
+	t.upheavals = append(t.upheavals, d.first)
+	t.lastError = sign{kind: Exit, at: d.first, shows: exit.After, text: exit.Reason, quote: exit.Quote}
 }
 
 // findTroubleBefore returns an incident with the trouble that explains an exit best, and its figures.
@@ -103,7 +122,7 @@ func (t *timeline) findTroubleBefore(d *death) Incident {
 	if t.leaderless != nil && !t.leaderless.Time.After(d.first) {
 		return Incident{After: NoLeader, Peers: t.leaderless.Peers}
 	}
-	if answers := t.sumUp(SlowAnswers, d); answers.count > 0 {
+	if answers := t.sumUp(SlowAnswers, d); answers.longest >= slowAnswer {
 		return Incident{After: SlowAnswers, Seconds: answers.longest.Seconds()}
 	}
 	return Incident{}
@@ -134,11 +153,4 @@ func (t *timeline) sumUp(kind Kind, d *death) (sum sign) {
 		}
 	}
 	return sum
-}
-
-// figures differ between two repeats of one error: ports, times and IDs.
-var figures = regexp.MustCompile(`[0-9a-f]*[0-9][0-9a-f]*`)
-
-func hasSameWords(a, b string) bool {
-	return a == b || figures.ReplaceAllString(a, "") == figures.ReplaceAllString(b, "")
 }

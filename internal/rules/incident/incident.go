@@ -1,10 +1,11 @@
 // Package incident finds in the log of a K3s server or an etcd what has gone wrong, and when. It does no I/O.
 //
-// lines.go has the known lines, and turns each into a sign. reader.go collects the signs within its limits. timeline.go goes through
-// them in their order and makes incidents, and exit.go explains an exit. words.go has the sentences.
+// lines.go has the known lines, and turns each into a sign. reader.go and boot.go collect the signs within their limits, and quote.go
+// the words around them. timeline.go goes through the signs in their order and makes incidents. exit.go explains an exit, and life.go
+// follows the starts and the boots. words.go has the sentences.
 //
-// Most lines show only trouble. An incident has a cause only if a line shows that cause itself. Stops by the owner, reboots and the
-// warnings of a normal start are no incident.
+// Most lines show only trouble. An incident has a cause only if a line shows that cause itself. Otherwise it quotes the log. No exit,
+// start or slow request depends on one known line. Stops by the owner, reboots and the warnings of a normal start are no incident.
 package incident
 
 import (
@@ -35,6 +36,8 @@ const (
 	NoLeader     Kind = "no-leader"
 	Elections    Kind = "elections"
 	SlowAnswers  Kind = "slow-answers"
+	SlowStart    Kind = "slow-start"
+	HostDown     Kind = "host-down"
 	// These two only explain an exit.
 	Sleep    Kind = "sleep"
 	SlowExit Kind = "slow-exit"
@@ -69,7 +72,7 @@ func kindOf(cause string) Kind {
 
 func (c Cause) row() catalog.Row { return catalog.Find(string(c)) }
 
-// Incident is one trouble in the past. Repeats within ten minutes belong to it.
+// Incident is one trouble in the past. Repeats within ten minutes belong to it. All times that the host went down are one incident.
 type Incident struct {
 	// Kind is what has happened. It may also be the name of a cause.
 	Kind Kind `json:"kind"`
@@ -79,11 +82,11 @@ type Incident struct {
 	Until time.Time `json:"until"`
 	// Count is how often it happened.
 	Count int `json:"count"`
-	// After is the trouble just before an exit. It may also be the name of a cause. It is absent if the log shows none.
+	// After is the trouble just before an exit, or what held a start up. It may also be the name of a cause. It is absent if the log shows none.
 	After Kind `json:"after,omitempty"`
 	// Cause is absent unless the log shows it. docs/6-other/observe.md lists the values. Later versions may add causes.
 	Cause Cause `json:"cause,omitempty"`
-	// Seconds is the longest fsync, request, exit or time without a leader.
+	// Seconds is the longest fsync, request, start, exit or time without a leader.
 	Seconds float64 `json:"seconds,omitempty"`
 	// Peers is the number of peers that etcd could not reach while it had no leader.
 	Peers int `json:"peers,omitempty"`
@@ -91,11 +94,13 @@ type Incident struct {
 	Device string `json:"device,omitempty"`
 	// Reason is what the log gives as the reason for an exit, in one line without secrets.
 	Reason string `json:"reason,omitempty"`
+	// Quote is what else the log says at its end. It may be absent if the cause is known.
+	Quote *Quote `json:"quote,omitempty"`
 }
 
 // trouble returns the kind that the figures belong to.
 func (i Incident) trouble() Kind {
-	if i.Kind == Exit {
+	if i.Kind == Exit || i.Kind == SlowStart {
 		return i.After
 	}
 	return i.Kind
@@ -106,7 +111,7 @@ func (i Incident) MayComeFromPeer() bool {
 	if i.Kind == Exit && i.After == "" {
 		return followsFromSlowness.MatchString(i.Reason) && i.Reason != ""
 	}
-	return i.Cause == "" && i.After != SlowExit
+	return i.Cause == "" && i.After != SlowExit && i.Kind != SlowStart
 }
 
 // Past is what one host's log tells.
@@ -119,12 +124,28 @@ type Past struct {
 	Partial bool `json:"partial,omitempty"`
 	// Unread is why the log could not be read.
 	Unread string `json:"unread,omitempty"`
+	// PowerCut is the time of the last line before the host went down, if it did so only once. That is no incident.
+	PowerCut time.Time `json:"power_cut,omitzero"`
 
 	// Covers is the time from Since to the start of the reading.
 	Covers time.Duration `json:"-"`
 	// LastError is why the server last exited or cannot start, or else its last error. It is empty if the server has become ready since.
 	LastError   string    `json:"-"`
 	LastErrorAt time.Time `json:"-"`
+	// LastCause is the cause of that error, if the log shows one.
+	LastCause Cause `json:"-"`
+	// LastQuote belongs to that exit. Without an exit it has the newest lines.
+	LastQuote *Quote `json:"-"`
+	// Slowness sums up the recent requests that took a second or more.
+	Slowness Slowness `json:"-"`
 	// SlowRequests sums up the recent ones. The prefix that took the most time comes first.
 	SlowRequests []SlowRequests `json:"-"`
+}
+
+// Slowness sums up slow requests to the datastore.
+type Slowness struct {
+	Count   int
+	Longest time.Duration
+	// Newest leaves out those of a start, which keeps every host busy.
+	Newest time.Time
 }

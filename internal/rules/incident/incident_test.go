@@ -55,6 +55,10 @@ const (
 	unitStarted  = "Started k3s.service - Lightweight Kubernetes."
 	unitStopping = "Stopping k3s.service - Lightweight Kubernetes..."
 	unitStopped  = "Stopped k3s.service - Lightweight Kubernetes."
+	// kernel marks a line of the kernel, and booting is the first one of a boot.
+	kernel   = "kernel: "
+	booting  = kernel + "Linux version 6.1.0"
+	podFails = `E0103 03:12:00.000000 812 pod_workers.go:1] "Error syncing pod, skipping" err="back-off 5m0s restarting failed container"`
 )
 
 var (
@@ -68,6 +72,18 @@ func crash(at float64, lastWords string) []line {
 	return []line{{at, lastWords}, {at + 0.1, exited}, {at + 0.1, failed}, {at + 5, scheduled}, {at + 5, unitStopped}, {at + 5, unitStarting}}
 }
 
+// start is a start without trouble, which takes nine seconds.
+func start(at float64) []line {
+	return []line{
+		{at, unitStarting}, {at, k3s("info", "Starting k3s v1.36.3+k3s1")}, {at + 9, k3s("info", "k3s is up and running")}, {at + 9, unitStarted},
+	}
+}
+
+// every repeats a line.
+func every(n int, from, step float64, text string) []line {
+	return repeat(n, step, func(at float64) []line { return []line{{from + at, text}} })
+}
+
 func before(last []line, first ...line) []line { return append(first, last...) }
 
 func repeat(n int, step float64, lines func(at float64) []line) (all []line) {
@@ -79,9 +95,26 @@ func repeat(n int, step float64, lines func(at float64) []line) (all []line) {
 
 func read(o Options, lines []line) Past {
 	o.Unit, o.Device = "k3s", "/dev/sda2"
-	r := NewReader(o)
+	var log []Line
+	boot := 0
 	for _, l := range lines {
-		r.Add(night.Add(time.Duration(l.seconds*float64(time.Second))), l.text)
+		from := Process
+		switch {
+		case l.text == booting:
+			from = Kernel
+			boot++
+		case strings.HasPrefix(l.text, kernel):
+			from = Kernel
+		case strings.Contains(l.text, "k3s.service"):
+			from = Systemd
+		}
+		at := night.Add(time.Duration(l.seconds * float64(time.Second)))
+		log = append(log, Line{Boot: fmt.Sprint(boot), At: at, From: from, Text: strings.TrimPrefix(l.text, kernel)})
+	}
+
+	r := NewReader(o)
+	for _, l := range slices.Backward(log) {
+		r.Add(l)
 	}
 	return r.Past()
 }
@@ -93,6 +126,8 @@ func describe(p Past) string {
 	}
 	return strings.Join(sentences, " ")
 }
+
+const notAMember = "Failed to test etcd connection: this server is not a member of the etcd cluster"
 
 const unexplained = `[] K3s exited at 03:12. The log says: "leaderelection lost".`
 
@@ -137,19 +172,22 @@ var logs = map[string]struct {
 			{0, k3s("info", "Slow SQL (started: 2027-01-03 03:12:00 +0000 UTC m=+9.1) (total time: 2.5s): SELECT")},
 			{90, k3s("warning", "Slow SQL: SELECT") + " duration=7.5s name=List"},
 		},
-		"[] Requests to the datastore took up to 7.5 s between 03:12 and 03:13. The log does not show why.",
+		"[] Requests to the datastore took up to 7.5 s between 03:12 and 03:13. " +
+			`The log says: "Slow SQL (started: 2027-01-03 03:12:00 +0000 UTC m=+9.1) (total time: 2.5s): SELECT", and then "Slow SQL: SELECT".`,
 	},
 	"two of three servers are off": {
 		before(crash(11, leaseLost), line{0, peerGone("b2")}, line{0, peerGone("c3")}, line{6, leaderLost}, line{9, slowRead}),
 		"[no-quorum] K3s exited at 03:12, while etcd had no leader and could not reach 2 peers.",
 	},
 	"a lost quorum that K3s survives": {
-		[]line{{0, peerGone("b2")}, {6, leaderLost}, {7, peerGone("c3")}, {306, leaderElected}},
+		slices.Concat([]line{{0, peerGone("b2")}, {6, leaderLost}, {7, peerGone("c3")}},
+			every(29, 10, 10, slowRead), []line{{306, leaderElected}}),
 		"[no-quorum] etcd had no leader for 5 min at 03:12, and could not reach 2 peers.",
 	},
 	"many elections": {
 		repeat(6, 60, func(at float64) []line { return []line{{at, leaderLost}, {at + 2, leaderElected}} }),
-		"[] etcd elected a leader 6 times between 03:12 and 03:17.",
+		"[] etcd elected a leader 6 times between 03:12 and 03:17. " +
+			`The log says: "etcd: raft.node: a1 lost leader b2 at term 4", and then "etcd: raft.node: a1 elected leader b2 at term 5".`,
 	},
 	"a full disk, again and again": {
 		repeat(20, 7, func(at float64) []line {
@@ -167,19 +205,19 @@ var logs = map[string]struct {
 		`[] K3s exited at 03:12. The log says: "inotify_add_watch: no space left on device".`,
 	},
 	"the kernel kills K3s": {
-		[]line{{0, "Memory cgroup out of memory: Killed process 812 (k3s-server) total-vm:1kB"}, {0.2, killed}, {5, scheduled}},
+		[]line{{0, kernel + "Memory cgroup out of memory: Killed process 812 (k3s-server) total-vm:1kB"}, {0.2, killed}, {5, scheduled}},
 		"[memory] K3s exited at 03:12, just after memory ran out.",
 	},
 	"somebody else kills it": {
 		[]line{{0, slowRead}, {1, killed}},
-		`[] K3s exited at 03:12. The log says: "code=killed, status=9/KILL".`,
+		`[] K3s exited at 03:12. The log says: "code=killed, status=9/KILL". Before that: "etcd: apply request took too long".`,
 	},
 	"the host runs out of memory": {
-		[]line{{0, "Out of memory: Killed process 99 (java) total-vm:1kB"}},
+		[]line{{0, kernel + "Out of memory: Killed process 99 (java) total-vm:1kB"}},
 		"[memory] A process was killed for lack of memory at 03:12.",
 	},
 	"the datastore's disk fails": {
-		[]line{{0, "I/O error, dev sda, sector 8 op 0x1:(WRITE)"}},
+		[]line{{0, kernel + "I/O error, dev sda, sector 8 op 0x1:(WRITE)"}},
 		"[disk-fails] The disk had I/O errors on /dev/sda2 at 03:12.",
 	},
 	"a full database": {
@@ -201,7 +239,7 @@ var logs = map[string]struct {
 			`The log says: "panic: freepages: failed to get all reachable pages".`,
 	},
 	"a laptop wakes up": {
-		before(crash(3, leaseLost), line{-9000, leaderLost}, line{0, "PM: suspend exit"}, line{1, leaderElected}),
+		before(crash(3, leaseLost), line{-9000, leaderLost}, line{0, kernel + "PM: suspend exit"}, line{1, leaderElected}),
 		"[sleep] K3s exited at 03:12, just after the host woke up.",
 	},
 	"a newer K3s gives up with status 0": {
@@ -220,6 +258,67 @@ var logs = map[string]struct {
 		unexplained,
 	},
 
+	"last words that no table has": {
+		before(crash(1, "Error: failed to run Kubelet: swap is on"), line{0, k3s("info", "Running kubelet")}),
+		`[] K3s exited at 03:12. The log says: "code=exited, status=1/FAILURE". ` +
+			`Before that: "Running kubelet", and then "Error: failed to run Kubelet: swap is on".`,
+	},
+	"a dump begins with its reason": {
+		before(crash(0, "gs 0x0"), line{0, k3s("info", "Hello")}, line{0, "SIGILL: illegal instruction"}, line{0, "goroutine 1:"}),
+		`[] K3s exited at 03:12. The log says: "code=exited, status=1/FAILURE". Before that: "SIGILL: illegal instruction", and then "gs 0x0".`,
+	},
+	"systemd cannot run the program": {
+		before(crash(0, "k3s.service: Failed at step EXEC spawning /bin/k3s: Permission denied"),
+			line{0, unitStarting}, line{0, "k3s.service: Found left-over process 9 (containerd-shim) in control group"}),
+		`[] K3s exited at 03:12. The log says: "code=exited, status=1/FAILURE". ` +
+			`Before that: "Failed at step EXEC spawning /bin/k3s: Permission denied".`,
+	},
+	"systemd gets no process": {
+		[]line{{0, "k3s.service: Failed to load environment files: No such file or directory"}, {0, failed}, {5, scheduled}},
+		`[] K3s exited at 03:12. The log says: "Failed with result 'exit-code'". ` +
+			`Before that: "Failed to load environment files: No such file or directory".`,
+	},
+	"systemd ends a start": {
+		before(crash(2, k3s("info", "Bye")), line{0, "k3s.service: start operation timed out. Terminating."}, line{1, k3s("info", "Stop")}),
+		`[] K3s exited at 03:12. The log says: "code=exited, status=1/FAILURE". ` +
+			`Before that: "start operation timed out. Terminating", and then "Bye".`,
+	},
+	"the real error comes long before the exit": {
+		slices.Concat(every(2, 0, 1, k3s("error", "range on /a: no such table: kine")),
+			every(1, 2, 1, k3s("error", "range on /b: no such table: kine")), every(9, 3, 1, podFails), crash(31, k3s("fatal", "timed out"))),
+		`[] K3s exited at 03:12. The log says: "timed out". This error came 3 times: "range on /b: no such table: kine".`,
+	},
+	"so does a known one": {
+		append(every(6, 0, 1, k3s("error", "range: database disk image is malformed")), crash(31, k3s("fatal", "timed out"))...),
+		`[damaged-data] K3s exited at 03:12, because its datastore is damaged. The log says: "timed out". ` +
+			`This error came 6 times: "range: database disk image is malformed".`,
+	},
+	"a quote has nothing of the previous process": {
+		slices.Concat(every(3, 0, 1, k3s("error", "old")), []line{{5, unitStopping}, {6, unitStopped}}, start(7), crash(20, leaseLost)),
+		unexplained,
+	},
+	"a start that never ends": {
+		append(start(0)[:2], every(40, 30, 30, k3s("info", "Waiting to retrieve agent configuration"))...),
+		`[] K3s was not ready for 20 min after its start at 03:12. The log says: "Waiting to retrieve agent configuration".`,
+	},
+	"a start with a new address": {
+		slices.Concat(start(0)[:2], every(20, 30, 30, k3s("info", notAMember)), []line{{601, exited}, {601, unitStopped}}),
+		"[not-a-member] K3s was not ready for 10 min after its start at 03:12, because etcd's member list lacks its name or its address. " +
+			`This error came 4 times: "` + notAMember + `".`,
+	},
+	"a host that keeps going down": {
+		repeat(19, 150, func(at float64) []line { return before(start(at+12), line{at, booting}) }),
+		"[host-down] The host went down 18 times between 03:12 and 03:54. Each time its journal ends without a shutdown.",
+	},
+	"one long stall": {
+		[]line{{0, k3s("warning", "Slow SQL: INSERT") + " duration=9.2s"}},
+		`[] Requests to the datastore took up to 9.2 s at 03:12. The log says: "Slow SQL: INSERT".`,
+	},
+	"many late writes": {
+		every(150, 0, 0.6, etcd("warn", "request stats", "time spent", "612ms", "response type", "/etcdserverpb.KV/Txn")),
+		`[] Requests to the datastore took up to 600 ms between 03:12 and 03:13. The log says: "etcd: request stats".`,
+	},
+
 	"the owner stops it": {
 		lines: []line{{0, unitStopping}, {1, leaderLost}, {1, leaseLost}, {2, exited}, {2, failed}, {2, unitStopped}, {900, unitStarting}},
 	},
@@ -228,6 +327,22 @@ var logs = map[string]struct {
 	},
 	"the host loses its power": {
 		lines: []line{{0, unitStarted}, {5, leaderLost}, {3000, unitStarting}, {3030, leaderElected}},
+	},
+	"one power cut among reboots": {
+		lines: slices.Concat(start(0), []line{{60, unitStopping}, {61, unitStopped}, {90, booting}}, start(99), []line{{200, booting}},
+			start(209), []line{{300, unitStopping}, {400, booting}}, start(409)),
+	},
+	"boots in which K3s does not run": {
+		lines: repeat(4, 150, func(at float64) []line {
+			return []line{{at, booting}, {at + 9, unitStarting}, {at + 9, "fenced"}, {at + 9, "k3s.service: Skipped due to 'exec-condition'."}}
+		}),
+	},
+	"usual errors for hours": {
+		lines: slices.Concat(start(0), every(900, 10, 12, podFails), every(900, 11000, 12, k3s("error", "Failed to sync a chart"))),
+	},
+	"a late answer now and then, and a defragmentation": {
+		lines: append(every(50, 0, 300, request("700ms", "", "")),
+			line{15000, etcd("warn", "request stats", "time spent", "9s", "response type", "/etcdserverpb.Maintenance/Defragment")}),
 	},
 	"a normal start": {
 		lines: []line{{0, unitStarting}, {2, peerGone("b2")}, {9, fsync("1.4s")}, {10, slowRead}, {80, slowRead}, {90, unitStarted}},
@@ -242,8 +357,8 @@ var logs = map[string]struct {
 	},
 	"pods have trouble": {
 		lines: []line{
-			{0, "Memory cgroup out of memory: Killed process 99 (java) total-vm:1kB"}, {0, "I/O error, dev sdb, sector 8"},
-			{0, "I/O error, dev sd, sector 8"}, {1, `E0103 03:12:00.000000 812 pod_workers.go:1] "Error syncing pod" err="leaderelection lost"`},
+			{0, kernel + "Memory cgroup out of memory: Killed process 99 (java) total-vm:1kB"}, {0, kernel + "I/O error, dev sdb, sector 8"},
+			{0, kernel + "I/O error, dev sd, sector 8"}, {1, `E0103 03:12:00.000000 812 pod_workers.go:1] "Error syncing pod" err="leaderelection lost"`},
 			{2, `I0103 03:12:00.000000 812 a.go:1] ` + fsync("9s")},
 		},
 	},
@@ -255,12 +370,6 @@ func TestIncidents(t *testing.T) {
 			past := read(Options{}, c.lines)
 			if got := describe(past); got != c.want {
 				t.Errorf("got  %s\nwant %s", got, c.want)
-			}
-
-			newestFirst := slices.Clone(c.lines)
-			slices.Reverse(newestFirst)
-			if got := describe(read(Options{}, newestFirst)); got != c.want {
-				t.Errorf("newest first: %s\nwant %s", got, c.want)
 			}
 		})
 	}
@@ -282,7 +391,6 @@ func TestEveryIncidentHasANextStep(t *testing.T) {
 }
 
 func TestLastError(t *testing.T) {
-	notAMember := "Failed to test etcd connection: this server is not a member of the etcd cluster"
 	for want, lines := range map[string][]line{
 		"bad flag":     append(crash(0, k3s("fatal", "bad flag")), line{6, k3s("error", "not ready")}),
 		notAMember:     append(crash(0, leaseLost), line{9, k3s("info", notAMember)}),
@@ -313,6 +421,39 @@ func TestReasonsShowNoSecretAndStayText(t *testing.T) {
 	}
 }
 
+func TestQuotesShowNoSecretAndNoStoredObject(t *testing.T) {
+	const txn = `error in txn request_put:<key:"/registry/secrets/a" value:"k8s\"swordfish" > as hunter2: locked`
+	const sql = "Slow SQL: INSERT : [[/registry/secrets/a [115 119 111 114 100 102 105 115 104]]] password=swordfish \x1b[2J"
+	hide := func(s string) string { return strings.ReplaceAll(s, "hunter2", "[own]") }
+
+	got := read(Options{Hide: hide}, append(every(2, 0, 1, k3s("error", txn)), crash(3, k3s("info", sql))...)).Incidents[0].Quote
+	want := &Quote{
+		Repeated: `error in txn request_put:<key:"/registry/secrets/a" [hidden] > as [own]: locked`, Repeats: 2,
+		LastLines: []string{"Slow SQL: INSERT : [[/registry/secrets/a [hidden]]] password=[hidden] [2J"},
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+func TestOnePowerCutIsKnown(t *testing.T) {
+	if got, want := read(Options{}, logs["one power cut among reboots"].lines).PowerCut, night.Add(108*time.Second); !got.Equal(want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	if got := read(Options{}, logs["a host that keeps going down"].lines).PowerCut; !got.IsZero() {
+		t.Errorf("many are no power cut: %s", got)
+	}
+}
+
+func TestThePresentBootIsTheLastWhateverItsClockSays(t *testing.T) {
+	r := NewReader(Options{Unit: "k3s", Boot: "now"})
+	r.Add(Line{Boot: "earlier", At: morning, From: Systemd, Text: unitStopped})
+	r.Add(Line{Boot: "now", At: night, From: Process, Text: k3s("info", "Hello")})
+	if p := r.Past(); !p.PowerCut.IsZero() {
+		t.Errorf("the boot that runs has ended at %s", p.PowerCut)
+	}
+}
+
 func TestSlowRequests(t *testing.T) {
 	const reports = `key:"/registry/audit.example/reports/a\000" range_end:"/registry/audit.example/reports0" limit:500 `
 	got := read(Options{Now: night}, []line{
@@ -338,7 +479,7 @@ func TestSlowRequests(t *testing.T) {
 func TestAFullReaderKeepsTheNewest(t *testing.T) {
 	r := NewReader(Options{Unit: "k3s"})
 	at := morning
-	for r.Add(at, fsync("2s")) {
+	for r.Add(Line{At: at, Text: fsync("2s")}) {
 		at = at.Add(-time.Hour)
 	}
 
@@ -391,7 +532,7 @@ func FuzzLog(f *testing.F) {
 		}
 		p := read(Options{}, lines)
 
-		all := describe(p) + p.LastError + fmt.Sprint(p.SlowRequests)
+		all := describe(p) + p.LastError + p.LastQuote.Describe("") + fmt.Sprint(p.SlowRequests)
 		if !utf8.ValidString(all) || strings.ContainsFunc(all, unicode.IsControl) {
 			t.Errorf("%q is no plain text", all)
 		}

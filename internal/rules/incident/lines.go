@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"cmp"
 	"encoding/json"
 	"regexp"
 	"strconv"
@@ -28,13 +29,15 @@ const (
 	leaderFound = "leader-found"
 	peerLost    = "peer-lost"
 	peerFound   = "peer-found"
+	// usual is a line that a healthy server has too. No quote has it.
+	usual = "usual"
 )
 
 // sign is what one known line shows.
 type sign struct {
 	kind Kind
 	at   time.Time
-	// shows is the trouble that the text of a fatal line names.
+	// shows is the trouble that the text names, for a line that ends or blocks K3s.
 	shows Kind
 	// isEtcds is true for a fatal line of etcd itself.
 	isEtcds bool
@@ -43,6 +46,8 @@ type sign struct {
 	// count is how many lines it stands for. longest and total are the times that they give.
 	count          int
 	longest, total time.Duration
+	// quote is nil or empty for most kinds.
+	quote *Quote
 }
 
 // knownLine is a text by which a line is known.
@@ -58,18 +63,34 @@ var jobLines = []knownLine{
 	{"Started ", ready},
 	{"Stopping ", stopping},
 	{"Stopped ", stopped},
+	{"Failed to start ", usual},
 }
 
 // unitLines follow the unit's name in systemd's messages.
 var unitLines = []knownLine{
-	{"Main process exited, ", ended},
-	{"Failed with result ", ended},
+	{statusPrefix, ended},
+	{resultPrefix, ended},
 	{"Deactivated successfully", ended},
 	{"Succeeded", ended}, // before systemd 248
 	{"Scheduled restart job", restarting},
 	{"A process of this unit has been killed by the OOM killer", OutOfMemory},
 	{"systemd-oomd killed ", OutOfMemory},
+	{"Skipped due to ", stopped},
+
+	// K3s's pods outlast it in its unit.
+	{"Consumed ", usual},
+	{"Unit process ", usual},
+	{"Found left-over process ", usual},
+	{"This usually indicates ", usual},
 }
+
+// These begin systemd's two lines about a failure. It leaves out the first for status 0, and for a unit that has had no process.
+const (
+	statusPrefix = "Main process exited, "
+	resultPrefix = "Failed with result "
+)
+
+func isResult(text string) bool { return strings.HasPrefix(text, resultPrefix) }
 
 // etcdLines are parts of the field "msg". They are the same in etcd 3.5 and 3.6.
 var etcdLines = []knownLine{
@@ -91,6 +112,7 @@ const shutdownPrefix = "Shutdown request received: "
 // k3sLines begin K3s's own messages.
 var k3sLines = []knownLine{
 	{"Starting k3s v", starting},
+	{"k3s is up and running", ready},
 	{shutdownPrefix, fatal},
 	{"This node has been removed from the cluster", fatal},
 	{"Failed to test etcd connection: ", blocked},
@@ -106,6 +128,14 @@ var kubeletLines = []knownLine{
 	{`"Failed to initialize internal modules"`, fatal},
 }
 
+// usualErrors are parts of the errors that a healthy server repeats: those of pods, of its start and of its stop.
+var usualErrors = []knownLine{
+	{"Error syncing pod", usual},
+	{"metrics.k8s.io", usual},
+	{"runtime core not ready", usual},
+	{"context canceled", usual},
+}
+
 // These match the start of the kernel's lines. A pod that is killed at its own limit has "Memory cgroup" and another name.
 var (
 	oomLine     = regexp.MustCompile(`^(?:Out of memory.*: Kill|Memory cgroup out of memory: Kill.* \((?:k3s|k3s-server|etcd)\))`)
@@ -119,40 +149,58 @@ var followsFromSlowness = regexp.MustCompile(`(?i)^$|leaderelection lost|deadlin
 var wasKilled = regexp.MustCompile(`^code=(killed|dumped)`)
 
 // wakeLine is the kernel's, after a suspend.
-const wakeLine = "PM: suspend exit"
+var wakeLine = regexp.MustCompile(`^PM: suspend exit`)
 
 var (
 	// logrusLine is K3s's own format.
 	logrusLine = regexp.MustCompile(`^time="[^"]*" level=(\w+) msg=("(?:[^"\\]|\\.)*"|\S+)`)
-	// klogLine is the format of Kubernetes, for errors and fatal errors.
-	klogLine = regexp.MustCompile(`^([EF])\d{4} [\d:.]+ +\d+ \S+\] (.*)`)
+	// klogLine begins a line in the format of Kubernetes.
+	klogLine = regexp.MustCompile(`^[IWEF]\d{4} [\d:.]+ +\d+ \S+\] `)
 	// lostLease is the message with which a component of Kubernetes ends the process.
 	lostLease = regexp.MustCompile(`^"?(?i:leaderelection lost)`)
 	// sqlTime is in kine's line, in its older and newer form.
 	sqlTime = regexp.MustCompile(`(?:total time: |duration=)([\d.a-z]+)`)
 )
 
-// parse returns what a line shows. Its kind is empty for most lines. Each format is known by the start of the line, so what a pod or a
-// client puts into a line cannot pass for one.
-func (r *Reader) parse(at time.Time, line string) sign {
+// parse returns what a line shows, and what it says. The kind is empty for most lines.
+func (r *Reader) parse(l Line) (sign, remark) {
+	if l.From == Kernel {
+		return sign{kind: r.parseKernel(l.Text)}, remark{}
+	}
+
+	s, said := r.parseByFormat(l)
+	switch {
+	case s.kind == usual:
+		return sign{}, remark{}
+	case isAboutLife(s.kind), lookUp(usualErrors, said.text, strings.Contains) != "":
+		return s, remark{}
+	}
+	return s, said
+}
+
+// parseByFormat knows each format by the start of the line, so what a pod or a client puts into a line cannot pass for one.
+func (r *Reader) parseByFormat(l Line) (sign, remark) {
+	line := l.Text
 	switch {
 	case strings.HasPrefix(line, `{"level":"`):
-		return r.parseEtcd(at, line)
+		return r.parseEtcd(l.At, line)
 	case strings.HasPrefix(line, `time="`):
 		return parseK3s(line)
 	case strings.HasPrefix(line, "panic: "), strings.HasPrefix(line, "fatal error: "):
-		return newFatal(line)
+		return newFatal(line), remark{}
 	case strings.HasPrefix(line, r.unitPrefix):
 		return parseUnit(strings.TrimPrefix(line, r.unitPrefix))
 	}
 
-	if m := klogLine.FindStringSubmatch(line); m != nil {
-		return parseKubernetes(m[1], m[2])
+	if head := klogLine.FindString(line); head != "" {
+		return parseKubernetes(head[0], line[len(head):])
 	}
-	if kind := r.parseKernel(line); kind != "" {
-		return sign{kind: kind}
+
+	said := remark{strings.TrimSpace(line), plain}
+	if l.From == Process {
+		return sign{}, said
 	}
-	return sign{kind: lookUp(jobLines, line, strings.HasPrefix)}
+	return sign{kind: cmp.Or(r.parseKernel(line), lookUp(jobLines, line, strings.HasPrefix))}, said
 }
 
 func lookUp(table []knownLine, message string, matches func(message, text string) bool) Kind {
@@ -174,25 +222,31 @@ type etcdEntry struct {
 	Message  string `json:"msg"`
 	Error    string `json:"error"`
 	Took     string `json:"took"`
+	Spent    string `json:"time spent"`
+	Method   string `json:"response type"`
 	Request  string `json:"request"`
 	Response string `json:"response"`
 	Peer     string `json:"peer-id"`
 	Removed  string `json:"removed-remote-peer-id"`
 }
 
-func (r *Reader) parseEtcd(at time.Time, line string) sign {
+func (r *Reader) parseEtcd(at time.Time, line string) (sign, remark) {
 	var e etcdEntry
 	if json.Unmarshal([]byte(line), &e) != nil {
-		return sign{}
+		return sign{}, remark{}
 	}
 
+	said := remark{text: strings.TrimSuffix("etcd: "+e.Message+": "+e.Error, ": ")}
 	if e.Level == "fatal" || e.Level == "panic" {
-		s := newFatal(strings.TrimSuffix("etcd: "+e.Message+": "+e.Error, ": "))
+		s := newFatal(said.text)
 		s.isEtcds = true
-		return s
+		return s, said
+	}
+	if e.Level == "error" || e.Error != "" {
+		said.tone = failure
 	}
 
-	s := sign{kind: lookUp(etcdLines, e.Message, strings.Contains), longest: parseDuration(e.Took)}
+	s := sign{kind: lookUp(etcdLines, e.Message, strings.Contains), longest: e.findTime()}
 	switch s.kind {
 	case SlowAnswers:
 		r.countRequest(at, s.longest, e.Request, e.Response)
@@ -201,30 +255,44 @@ func (r *Reader) parseEtcd(at time.Time, line string) sign {
 	case "":
 		s.kind = kindOf(catalog.MatchError(e.Error))
 	}
-	return s
+
+	// A warning with a time shows slowness, whatever its words are.
+	if s.kind == "" && e.Level == "warn" && s.longest > 0 {
+		s.kind = SlowAnswers
+	}
+	return s, said
 }
 
-func parseK3s(line string) sign {
+// findTime returns how long something took, or 0. Only "time spent" has a write's wait for the log, but it also times slow
+// maintenance.
+func (e etcdEntry) findTime() time.Duration {
+	if e.Method == "/etcdserverpb.KV/Txn" || e.Method == "/etcdserverpb.KV/Put" {
+		return parseDuration(e.Spent)
+	}
+	return parseDuration(e.Took)
+}
+
+func parseK3s(line string) (sign, remark) {
 	m := logrusLine.FindStringSubmatch(line)
 	if m == nil {
-		return sign{}
+		return sign{}, remark{line, plain}
 	}
 	level, message := m[1], unquote(m[2])
 
-	kind := lookUp(k3sLines, message, strings.HasPrefix)
+	kind, inDatastore := lookUp(k3sLines, message, strings.HasPrefix), kindOf(catalog.MatchDatastoreError(message))
 	switch {
 	case kind == fatal, level == "fatal", level == "panic":
-		return newFatal(unquote(strings.TrimPrefix(message, shutdownPrefix)))
+		return newFatal(unquote(strings.TrimPrefix(message, shutdownPrefix))), remark{}
 	case kind == blocked:
-		return sign{kind: blocked, text: message}
-	case kind == SlowAnswers:
-		return parseSlowSQL(line)
-	case catalog.MatchDatastoreError(message) != "":
-		return sign{kind: kindOf(catalog.MatchDatastoreError(message))}
+		return sign{kind: blocked, text: message, shows: kindOf(catalog.MatchError(message))}, remark{message, failure}
+	case inDatastore != "":
+		return sign{kind: inDatastore}, remark{message, failure}
 	case level == "error":
-		return sign{kind: otherError, text: message}
+		return sign{kind: otherError, text: message}, remark{message, failure}
+	case kind == SlowAnswers, level == "warning": // a warning with a time shows slowness, whatever its words are
+		return parseSlowSQL(line), remark{text: message}
 	}
-	return sign{kind: kind}
+	return sign{kind: kind}, remark{text: message}
 }
 
 func parseSlowSQL(line string) sign {
@@ -235,28 +303,28 @@ func parseSlowSQL(line string) sign {
 	return sign{kind: SlowAnswers, longest: parseDuration(m[1])}
 }
 
-func parseKubernetes(level, message string) sign {
-	if lostLease.MatchString(message) {
-		return newFatal("leaderelection lost")
+func parseKubernetes(level byte, message string) (sign, remark) {
+	switch {
+	case level == 'I', level == 'W':
+		return sign{}, remark{text: message}
+	case lostLease.MatchString(message):
+		return newFatal("leaderelection lost"), remark{}
+	case level == 'F', lookUp(kubeletLines, message, strings.HasPrefix) == fatal:
+		return newFatal(message), remark{}
 	}
-	if level == "F" || lookUp(kubeletLines, message, strings.HasPrefix) == fatal {
-		return newFatal(message)
-	}
-	return sign{}
+	return sign{}, remark{message, failure}
 }
 
-func parseUnit(message string) sign {
+func parseUnit(message string) (sign, remark) {
 	s := sign{kind: lookUp(unitLines, message, strings.HasPrefix)}
-
-	// systemd leaves this line out for status 0.
-	if status, failed := strings.CutPrefix(message, "Main process exited, "); failed {
+	if status, failed := strings.CutPrefix(message, statusPrefix); failed || isResult(message) {
 		s.text = status
 	}
-	return s
+	return s, remark{message, systemds}
 }
 
 func (r *Reader) parseKernel(line string) Kind {
-	if strings.HasPrefix(line, wakeLine) {
+	if wakeLine.MatchString(line) {
 		return Sleep
 	}
 	if oomLine.MatchString(line) {

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -16,10 +17,10 @@ const (
 	maxIncidents = 50
 	// maxReason is in bytes.
 	maxReason = 240
-	// sameSign is the time within which warnings of one kind become one sign.
-	sameSign = 10 * time.Second
 	// slowAnswer is the time from which a request counts as trouble. etcd warns from 100 ms on, which healthy servers reach.
 	slowAnswer = time.Second
+	// lateAnswer is the time from which many requests count.
+	lateAnswer = 500 * time.Millisecond
 )
 
 // Options say whose log it is.
@@ -28,24 +29,43 @@ type Options struct {
 	Unit string
 	// Now is when the reading began.
 	Now time.Time
+	// Boot is the ID of the host's present boot, if it is known.
+	Boot string
 	// Device is the one below the datastore, if it is known.
 	Device string
 	// Hide removes the host's own secrets from a text. It may be nil. What looks like a secret is hidden anyway.
 	Hide func(string) string
 }
 
-// Reader collects what the lines of a log show. It takes them newest first or oldest first.
+// Source is who has written a line.
+type Source int
+
+// The sources. Unknown may be any of the others.
+const (
+	Unknown Source = iota
+	Systemd
+	Process
+	Kernel
+)
+
+// Line is one line of the unit's processes, of systemd about the unit, or of the kernel.
+type Line struct {
+	// Boot is the ID of the boot in which it was written, if the log tells.
+	Boot string
+	At   time.Time
+	From Source
+	Text string
+}
+
+// Reader collects what the lines of a log show. It takes the lines of each boot newest first, and the boots in any order.
 type Reader struct {
 	options    Options
 	unitPrefix string
 
-	signs []sign
-	// lastOf has the index of the last sign of each kind.
-	lastOf map[Kind]int
-	// first and last are the times of the first and last line that were added.
-	first, last time.Time
-	oldest      time.Time
-	isFull      bool
+	boots  map[string]*boot
+	signs  int
+	oldest time.Time
+	isFull bool
 
 	// newestError is not among the signs, because some errors repeat every few seconds for days.
 	newestError sign
@@ -57,60 +77,50 @@ func NewReader(o Options) *Reader {
 	return &Reader{
 		options:    o,
 		unitPrefix: strings.TrimSuffix(o.Unit, ".service") + ".service: ",
-		lastOf:     map[Kind]int{},
+		boots:      map[string]*boot{},
 		requests:   map[string]*SlowRequests{},
 	}
 }
 
-// Add reads one line of the unit, of systemd about the unit, or of the kernel. It returns false if the reader is full.
-func (r *Reader) Add(at time.Time, line string) bool {
-	if len(r.signs) >= maxSigns {
+// ReadText reads a log without times, whose oldest line comes first. All its lines count as written now.
+func ReadText(o Options, log string) Past {
+	r := NewReader(o)
+	for _, line := range slices.Backward(strings.Split(log, "\n")) {
+		r.Add(Line{At: o.Now, Text: line})
+	}
+	return r.Past()
+}
+
+// Add reads one line. It returns false if the reader is full.
+func (r *Reader) Add(l Line) bool {
+	if r.signs+len(r.boots) >= maxSigns {
 		r.isFull = true
 		return false
 	}
-
-	if r.first.IsZero() {
-		r.first, r.oldest = at, at
+	if r.oldest.IsZero() || l.At.Before(r.oldest) {
+		r.oldest = l.At
 	}
-	if at.Before(r.oldest) {
-		r.oldest = at
-	}
-	r.last = at
 
-	s := r.parse(at, line)
-	s.at, s.count, s.total = at, 1, s.longest
-	r.keep(s)
+	b := r.boots[l.Boot]
+	if b == nil {
+		b = newBoot(l.Boot, l.At, r.makeSafe)
+		r.boots[l.Boot] = b
+	}
+	b.hasRun = b.hasRun || l.From == Process
+
+	s, said := r.parse(l)
+	s.at, s.count, s.total = l.At, 1, s.longest
+	if s.kind == otherError && s.at.After(r.newestError.at) {
+		r.newestError = s
+	}
+	if s.kind == otherError || s.kind == SlowAnswers && s.longest < lateAnswer {
+		s.kind = ""
+	}
+
+	if b.add(s, said) {
+		r.signs++
+	}
 	return true
-}
-
-func (r *Reader) keep(s sign) {
-	switch {
-	case s.kind == "", s.kind == SlowAnswers && s.longest < slowAnswer:
-		return
-	case s.kind == otherError:
-		if s.at.After(r.newestError.at) {
-			r.newestError = s
-		}
-		return
-	}
-
-	if i, seen := r.lastOf[s.kind]; seen && comesInFloods(s.kind) {
-		if last := &r.signs[i]; s.at.Sub(last.at).Abs() < sameSign {
-			last.count++
-			last.total += s.total
-			last.longest = max(last.longest, s.longest)
-			return
-		}
-	}
-
-	s.text = r.makeSafe(s.text)
-	r.lastOf[s.kind] = len(r.signs)
-	r.signs = append(r.signs, s)
-}
-
-// comesInFloods reports whether a log can have many lines of that kind in a second.
-func comesInFloods(k Kind) bool {
-	return k == SlowAnswers || k != OutOfMemory && k.cause().row().HasErrors()
 }
 
 // makeSafe returns a short line without secrets, which shares no memory with the log's line.
@@ -118,33 +128,47 @@ func (r *Reader) makeSafe(s string) string {
 	if s == "" {
 		return ""
 	}
-	if r.options.Hide != nil {
-		s = r.options.Hide(s)
-	}
-	s = strings.Join(strings.Fields(text.Line(s)), " ")
 
 	// Some errors begin with their cause, and a chain of errors ends with it.
-	return strings.Clone(text.CutMiddle(redact.Secrets(s), maxReason/2, maxReason))
+	return strings.Clone(text.CutMiddle(redact.LogLine(s, r.options.Hide), maxReason/2, maxReason))
 }
 
-// Past returns what the lines so far have shown.
+// Past returns what the lines have shown. Add no line after it.
 func (r *Reader) Past() Past {
-	// Lines with the same time keep the order in which they were written.
-	signs := slices.Clone(r.signs)
-	if r.last.Before(r.first) {
-		slices.Reverse(signs)
+	boots := r.listBoots()
+	for _, b := range boots {
+		b.finishQuotes(func(*quoter) bool { return true })
 	}
-	slices.SortStableFunc(signs, func(a, b sign) int { return a.at.Compare(b.at) })
 
-	t := follow(signs, r.options.Device)
-	p := Past{Incidents: t.newestIncidents(), Since: r.oldest, Partial: r.isFull, SlowRequests: r.slowestRequests()}
+	t := follow(boots, r.options)
+	p := Past{Incidents: t.newestIncidents(), Since: r.oldest, Partial: r.isFull, PowerCut: t.findPowerCut()}
+	p.SlowRequests, p.Slowness = r.slowestRequests(), t.slowness
 	if !r.oldest.IsZero() {
 		p.Covers = r.options.Now.Sub(r.oldest)
 	}
 
-	p.LastError, p.LastErrorAt = t.lastError.text, t.lastError.at
-	if p.LastError == "" && t.isStarting && r.newestError.at.After(t.startedAt) {
-		p.LastError, p.LastErrorAt = r.makeSafe(r.newestError.text), r.newestError.at
+	last := t.lastError
+	if last.text == "" && t.isStarting && r.newestError.at.After(t.startedAt) {
+		last.text, last.at = r.makeSafe(r.newestError.text), r.newestError.at
+	}
+	p.LastError, p.LastErrorAt, p.LastCause, p.LastQuote = last.text, last.at, last.shows.cause(), last.quote.orNil()
+	if p.LastQuote == nil && last.kind != Exit && len(boots) > 0 {
+		p.LastQuote = boots[len(boots)-1].end.quote.orNil()
 	}
 	return p
+}
+
+// listBoots returns them oldest first. The present one is the last, whatever its clock says.
+func (r *Reader) listBoots() []*boot {
+	return slices.SortedFunc(maps.Values(r.boots), func(a, b *boot) int {
+		switch {
+		case a.id == r.options.Boot:
+			return 1
+		case b.id == r.options.Boot:
+			return -1
+		case a.end.at.Equal(b.end.at):
+			return strings.Compare(a.id, b.id)
+		}
+		return a.end.at.Compare(b.end.at)
+	})
 }

@@ -6,7 +6,7 @@ import "strings"
 
 // HasOwnReason reports whether an exit's reason explains it, such as a wrong setting. Trouble at the same time is then chance.
 func (i Incident) HasOwnReason() bool {
-	isOnlyStatus := strings.HasPrefix(i.Reason, "code=")
+	isOnlyStatus := strings.HasPrefix(i.Reason, "code=") || isResult(i.Reason)
 	return i.After == "" && !isOnlyStatus && !followsFromSlowness.MatchString(i.Reason)
 }
 

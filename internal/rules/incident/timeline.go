@@ -19,6 +19,10 @@ const (
 	manyElections = 6
 	// lastingSlowness is how long requests have to stay slow. Any election delays some.
 	lastingSlowness = time.Minute
+	// longAnswer matters even once, unless an election or an exit explains it.
+	longAnswer = 3 * time.Second
+	// manyLateAnswers within ten seconds count as one slow answer.
+	manyLateAnswers = 5
 	// stopDelay is how soon "Stopped" follows the end of a process that the owner has stopped.
 	stopDelay = time.Second
 	// maxPeers is more than a cluster has.
@@ -28,6 +32,7 @@ const (
 // timeline goes through the signs, oldest first.
 type timeline struct {
 	device    string
+	now       time.Time
 	incidents []Incident
 	// lastOf has the index of the last incident of each kind.
 	lastOf map[Kind]int
@@ -38,65 +43,78 @@ type timeline struct {
 	isStarting bool
 	// isStopping is true from the owner's stop to the next start.
 	isStopping bool
+	// hasExited is true from a recorded exit to the next start. isDown is true while the unit has no process.
+	hasExited, isDown bool
+	// unreadySince is when the process began, until it is ready or has ended.
+	unreadySince time.Time
 	// death is nil until the process has given up or ended.
 	death *death
 	// troubles are the signs that can explain an exit.
 	troubles []sign
+	// upheavals are the times of elections, lost peers, stops and exits. Each delays some requests.
+	upheavals []time.Time
+	slowness  Slowness
 
 	// leaderless is nil while etcd has a leader, and before its first one.
 	leaderless *Incident
 	lostPeers  map[string]bool
 }
 
-func follow(signs []sign, device string) *timeline {
-	t := &timeline{device: device, lastOf: map[Kind]int{}, lostPeers: map[string]bool{}}
-	for _, s := range signs {
-		t.step(s)
-	}
+// follow takes the boots oldest first.
+func follow(boots []*boot, o Options) *timeline {
+	t := &timeline{device: o.Device, now: o.Now, lastOf: map[Kind]int{}, lostPeers: map[string]bool{}}
+	for n, b := range boots {
+		for _, s := range b.listSigns() {
+			t.step(s)
+		}
 
-	t.recordExit()
-	t.endLeaderless(time.Time{})
+		t.recordExit()
+		t.endLeaderless(time.Time{})
+		t.endStart(b.end)
+		if n < len(boots)-1 {
+			t.endBoot(b)
+		}
+	}
 	return t
 }
 
 func (t *timeline) step(s sign) {
 	switch s.kind {
 	case starting:
-		t.recordExit()
-		t.endLeaderless(time.Time{})
-		t.startedAt, t.isStarting, t.isStopping = s.at, true, false
-		clear(t.lostPeers)
-		t.excuseRestart()
+		t.noteStart(s)
 
 	case ready:
-		t.lastError, t.isStarting, t.isStopping = sign{}, false, false
+		t.endStart(s)
+		t.lastError, t.isStarting, t.isStopping, t.isDown = sign{}, false, false, false
 
 	case stopping:
 		t.recordExit()
 		t.endLeaderless(s.at)
-		t.isStopping = true
+		t.upheavals = append(t.upheavals, s.at)
+		t.isStopping, t.unreadySince = true, time.Time{} // systemd says this only of a unit that was ready
 
 	case stopped:
 		// The owner has stopped a unit that was still starting. After a crash, "Scheduled restart job" would have come first.
 		if t.death != nil && s.at.Sub(t.death.last) <= stopDelay {
-			t.death = nil
+			s.quote, t.death = t.death.quote, nil
 		}
 		t.recordExit()
 		t.endLeaderless(s.at)
-		t.isStarting = false
+		t.endStart(s)
+		t.isStarting, t.isDown = false, true
 
 	case restarting:
-		t.isStopping = false
-		if t.death != nil {
-			t.death.isFailure = true
-		}
-		t.recordExit()
+		t.noteRestart(s)
 
 	case fatal, ended:
 		t.noteDeath(s)
+		t.isDown = t.isDown || s.kind == ended
 
 	case blocked:
 		t.lastError = s
+		if s.shows != "" {
+			t.troubles = append(t.troubles, sign{kind: s.shows, at: s.at, count: 1})
+		}
 
 	default:
 		t.noteTrouble(s)
@@ -109,6 +127,10 @@ func (t *timeline) noteTrouble(s sign) {
 		return
 	}
 
+	if slices.Contains([]Kind{peerLost, NoLeader, leaderFound, Sleep}, s.kind) {
+		t.upheavals = append(t.upheavals, s.at)
+	}
+
 	switch s.kind {
 	case peerLost:
 		if len(t.lostPeers) < maxPeers {
@@ -119,22 +141,39 @@ func (t *timeline) noteTrouble(s sign) {
 		delete(t.lostPeers, s.text)
 	case NoLeader:
 		t.leaderless = cmp.Or(t.leaderless, &Incident{Kind: NoLeader, Time: s.at, Until: s.at, Count: 1})
+		t.leaderless.Quote = cmp.Or(s.quote.orNil(), t.leaderless.Quote)
 	case Sleep:
 		t.leaderless = nil // the network went down before the host
 		t.troubles = append(t.troubles, s)
 	case leaderFound:
 		t.endLeaderless(s.at)
-		t.record(Incident{Kind: Elections, Time: s.at, Until: s.at, Count: 1})
+		t.record(Incident{Kind: Elections, Time: s.at, Until: s.at, Count: 1, Quote: s.quote.orNil()})
 	default:
 		t.troubles = append(t.troubles, s)
+		t.noteSlowness(s)
 		if t.standsAlone(s) {
-			t.record(Incident{Kind: s.kind, Time: s.at, Until: s.at, Count: s.count, Seconds: s.longest.Seconds(), Device: t.deviceOf(s.kind)})
+			t.record(Incident{
+				Kind: s.kind, Time: s.at, Until: s.at, Count: s.count,
+				Seconds: s.longest.Seconds(), Device: t.deviceOf(s.kind), Quote: s.quote.orNil(),
+			})
 		}
 	}
 
 	if t.leaderless != nil && t.death == nil {
 		t.leaderless.Peers = max(t.leaderless.Peers, len(t.lostPeers))
 		t.leaderless.Until = s.at
+	}
+}
+
+func (t *timeline) noteSlowness(s sign) {
+	if s.kind != SlowAnswers || s.longest < slowAnswer || t.now.Sub(s.at) > Recent {
+		return
+	}
+
+	t.slowness.Count += s.count
+	t.slowness.Longest = max(t.slowness.Longest, s.longest)
+	if t.standsAlone(s) {
+		t.slowness.Newest = s.at
 	}
 }
 
@@ -159,7 +198,8 @@ func (t *timeline) standsAlone(s sign) bool {
 	case SlowFsync:
 		return !isBusy || s.longest >= longFsync
 	case SlowAnswers:
-		return !isBusy && t.leaderless == nil
+		isSlow := s.longest >= slowAnswer || s.count >= manyLateAnswers
+		return isSlow && !isBusy && t.leaderless == nil
 	}
 	return true
 }
@@ -188,7 +228,10 @@ func (t *timeline) record(i Incident) {
 
 	if at, seen := t.lastOf[i.Kind]; seen && i.repeats(t.incidents[at]) {
 		last := &t.incidents[at]
-		last.Until = i.Until
+		if i.Until.After(last.Until) { // the clocks of two boots may overlap
+			last.Until = i.Until
+		}
+		last.Quote = cmp.Or(i.Quote, last.Quote)
 		last.Count += i.Count
 		last.Seconds = max(last.Seconds, i.Seconds)
 		return
@@ -199,6 +242,9 @@ func (t *timeline) record(i Incident) {
 }
 
 func (i Incident) repeats(last Incident) bool {
+	if i.Kind == HostDown {
+		return true
+	}
 	if i.Time.Sub(last.Until) > sameIncident || i.After != last.After {
 		return false
 	}
@@ -215,7 +261,7 @@ func (t *timeline) newestIncidents() (told []Incident) {
 		if len(told) == maxIncidents {
 			break
 		}
-		if !i.isNormal() && !slices.ContainsFunc(t.incidents, i.isToldBy) {
+		if !t.isNormal(i) && !slices.ContainsFunc(t.incidents, i.isToldBy) {
 			told = append(told, i)
 		}
 	}
@@ -223,20 +269,27 @@ func (t *timeline) newestIncidents() (told []Incident) {
 }
 
 // isNormal reports whether a healthy cluster shows as much while its owner restarts the servers.
-func (i Incident) isNormal() bool {
+func (t *timeline) isNormal(i Incident) bool {
 	switch i.Kind {
+	case HostDown:
+		return i.Count == 1
 	case Elections:
 		return i.Count < manyElections
 	case SlowAnswers:
-		return i.Until.Sub(i.Time) < lastingSlowness
+		isStall := i.Seconds >= longAnswer.Seconds() && !slices.ContainsFunc(t.upheavals, i.isNear)
+		return i.Until.Sub(i.Time) < lastingSlowness && !isStall
 	}
 	return false
+}
+
+func (i Incident) isNear(at time.Time) bool {
+	return i.Time.Sub(at) <= justBefore && at.Sub(i.Until) <= justBefore
 }
 
 // isToldBy reports whether another incident at that time says the same, or more.
 func (i Incident) isToldBy(other Incident) bool {
 	overlaps := !i.Until.Before(other.Time.Add(-justBefore)) && !i.Time.After(other.Until.Add(justBefore))
-	if !overlaps || other.Kind == i.Kind {
+	if !overlaps || other.Kind == i.Kind || other.Kind == HostDown {
 		return false
 	}
 

@@ -13,12 +13,59 @@ import (
 
 // Describe tells the incident in whole sentences. program is "K3s" or "etcd". Times are in the zone of now.
 func (i Incident) Describe(program string, now time.Time) string {
-	when := i.formatWhen(now)
-	if i.Kind == Exit {
-		return i.describeExit(program, when)
+	sentence := i.describeTrouble(program, now)
+
+	// After these, the log's words are only a consequence, such as a lost Lease or a signal.
+	if i.Cause != "" && slices.Contains([]Kind{SlowFsync, OutOfMemory, DatabaseFull, Sleep, NoLeader}, i.trouble()) {
+		return sentence
+	}
+	return strings.TrimSpace(sentence + " " + DescribeLog(i.Reason, i.Quote))
+}
+
+// DescribeLog quotes the reason for an exit, and what else the log says. Both may be missing.
+func DescribeLog(reason string, q *Quote) string {
+	if reason == "" {
+		return q.Describe("The log says")
+	}
+	return strings.TrimSpace(fmt.Sprintf("The log says: %s. %s", quoteLine(reason), q.Describe("Before that")))
+}
+
+// Describe returns whole sentences, or "" for a nil quote. lead introduces the last lines.
+func (q *Quote) Describe(lead string) string {
+	if q == nil {
+		return ""
 	}
 
+	var lines, sentences []string
+	for _, line := range q.LastLines {
+		lines = append(lines, quoteLine(line))
+	}
+	if lines != nil {
+		sentences = append(sentences, fmt.Sprintf("%s: %s.", lead, strings.Join(lines, ", and then ")))
+	}
+	if q.Repeated != "" {
+		sentences = append(sentences, fmt.Sprintf("This error came %d times: %s.", q.Repeats, quoteLine(q.Repeated)))
+	}
+	return strings.Join(sentences, " ")
+}
+
+func quoteLine(line string) string {
+	return `"` + strings.ReplaceAll(strings.TrimSuffix(line, "."), `"`, "'") + `"`
+}
+
+func (i Incident) describeTrouble(program string, now time.Time) string {
+	when := i.formatWhen(now)
 	switch i.Kind {
+	case Exit:
+		if i.Count > 1 {
+			when = fmt.Sprintf("%d times %s", i.Count, when)
+		}
+		return fmt.Sprintf("%s exited %s%s.", program, when, i.describeTroubleBefore())
+	case SlowStart:
+		return fmt.Sprintf("%s was not ready for %s after its start at %s%s.",
+			program, text.Age(time.Duration(i.Seconds)*time.Second), FormatTime(i.Time, now), describeBecause(i.After))
+	case HostDown:
+		return fmt.Sprintf("The host went down %d times %s. Each time its journal ends without a shutdown.", i.Count, when)
 	case SlowFsync:
 		if i.Count > 1 {
 			return fmt.Sprintf("%d fsyncs%s took up to %s %s.", i.Count, i.onDevice(), i.formatSeconds(), when)
@@ -37,7 +84,7 @@ func (i Incident) Describe(program string, now time.Time) string {
 	case Elections:
 		return fmt.Sprintf("etcd elected a leader %d times %s.", i.Count, when)
 	case SlowAnswers:
-		return fmt.Sprintf("Requests to the datastore took up to %s %s. The log does not show why.", i.formatSeconds(), when)
+		return fmt.Sprintf("Requests to the datastore took up to %s %s.", i.formatSeconds(), when)
 	}
 	return fmt.Sprintf("%s had trouble %s%s.", program, when, describeBecause(i.Kind))
 }
@@ -53,21 +100,6 @@ func (i Incident) describeNoLeader(when string) string {
 		sentence += ", and could not reach " + text.Count(i.Peers, "peer")
 	}
 	return sentence + "."
-}
-
-func (i Incident) describeExit(program, when string) string {
-	if i.Count > 1 {
-		when = fmt.Sprintf("%d times %s", i.Count, when)
-	}
-	sentence := fmt.Sprintf("%s exited %s%s.", program, when, i.describeTroubleBefore())
-
-	// After these, the reason is only a lost Lease or a signal.
-	reasonMatters := i.Cause == "" || !slices.Contains([]Kind{SlowFsync, OutOfMemory, DatabaseFull, Sleep, NoLeader}, i.After)
-	if i.Reason != "" && reasonMatters {
-		quote := strings.ReplaceAll(strings.TrimSuffix(i.Reason, "."), `"`, "'")
-		sentence += fmt.Sprintf(` The log says: "%s".`, quote)
-	}
-	return sentence
 }
 
 func (i Incident) describeTroubleBefore() string {
@@ -114,7 +146,11 @@ func (i Incident) Remedy(host, unit string) advice.Text {
 		return remedy
 	}
 	unit = strings.TrimSuffix(unit, ".service")
-	return advice.Textf("To read the log before it, run %s", advice.Sudo("journalctl -e -u %s --until @%d", unit, i.Time.Unix()+1))
+	until := i.Time
+	if i.Kind == SlowStart {
+		until = i.Until
+	}
+	return advice.Textf("To read the log before it, run %s", advice.Sudo("journalctl -e -u %s --until @%d", unit, until.Unix()+1))
 }
 
 func (i Incident) onDevice() string {

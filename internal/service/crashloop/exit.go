@@ -2,7 +2,6 @@ package crashloop
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"suffrage/internal/host/journal"
@@ -31,14 +30,10 @@ func (w *Watcher) ExplainExit(ctx context.Context, since time.Time) incident.Inc
 		return incident.Incident{}
 	}
 
-	now := time.Now()
-	reader := incident.NewReader(incident.Options{Unit: w.Name, Now: now, Hide: settings.RedactSecrets})
-	for _, line := range strings.Split(log, "\n") {
-		reader.Add(now, line)
-	}
+	past := incident.ReadText(incident.Options{Unit: w.Name, Now: time.Now(), Hide: settings.RedactSecrets}, log)
 
 	// A container keeps only the last errors, and not their times.
-	exit := newestExit(reader.Past(), since)
+	exit := newestExit(past, since)
 	exit.Time, exit.Until = time.Time{}, time.Time{}
 	return exit
 }

@@ -2,7 +2,6 @@ package observe
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"suffrage/internal/host/container"
@@ -92,9 +91,5 @@ func readContainerError(ctx context.Context, hide func(string) string) string {
 	}
 
 	// The container keeps no times.
-	reader := incident.NewReader(incident.Options{Unit: distro.K3s.ServerUnit, Now: now, Hide: hide})
-	for line := range strings.SplitSeq(log, "\n") {
-		reader.Add(now, line)
-	}
-	return reader.Past().LastError
+	return incident.ReadText(incident.Options{Unit: distro.K3s.ServerUnit, Now: now, Hide: hide}, log).LastError
 }
