@@ -145,10 +145,11 @@ var singleWays = []singleWay{
 			`host\.Systemd\{.*\}\.(Do|Launch|Start|Stop|Enable|Reload)$`: `host.Systemd{Name: unit}.Do(ctx, job)`,
 		},
 		allowed: map[string]string{
-			"internal/host/services/manager.go": "the one way",
-			"membership/host/bus.go":            "its connection",
-			"internal/host/power/power.go":      "watches logind, and controls no unit",
-			"internal/host/pressure/scope.go":   "reads where a unit has its limits, and controls no unit",
+			"internal/host/services/manager.go":  "the one way",
+			"membership/host/bus.go":             "its connection",
+			"internal/host/power/power.go":       "watches logind, and controls no unit",
+			"internal/host/restarts/starting.go": "reads how long a start has taken, and controls no unit",
+			"internal/host/pressure/scope.go":    "reads where a unit has its limits, and controls no unit",
 		},
 	},
 	{

@@ -1,4 +1,5 @@
-// Package restarts follows how often systemd, or the supervisor of a container, has started a unit again.
+// Package restarts follows how often systemd, or the supervisor of a container, has started a unit again, and how long a
+// start takes.
 package restarts
 
 import "context"

@@ -81,6 +81,7 @@ var Table = []Row{
 	{Name: "sleep", Rank: 1, Summary: "%s has slept.", Remedy: say("Keep HOST awake, or move its vote.")},
 
 	{Name: "down", Rank: 2, Summary: "%s does not answer.", Remedy: say("If HOST is down, repair that first.")},
+	{Name: "not-ready", Rank: 2, Summary: "K3s is not ready on %s.", Remedy: say("Read in the log on HOST what K3s waits for.")},
 	{
 		Name: "large-database", Rank: 2, Summary: "%s's SQLite database is very large.",
 		Remedy: say("Find out whether K3s fails to compact it, or one kind of object floods it."),

@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/rules/catalog"
+	"suffrage/internal/rules/incident"
 )
 
 // Cause is why a voter is in trouble. The values appear in JSON, and never change.
@@ -37,6 +38,8 @@ const (
 	BadCertificate Cause = "certificate"
 	LargeDatabase  Cause = "large-database"
 	Clients        Cause = "clients"
+	NotReady       Cause = "not-ready"
+	HostDown       Cause = "host-down"
 )
 
 // Finding is one cause of trouble on one host.
@@ -44,7 +47,8 @@ type Finding struct {
 	// Host is the voter. It is empty if the evidence points to no single one.
 	Host string `json:"host"`
 	// Cause is "slow-disk", "disk-stalls", "slow-link", "lossy-link", "cut-off", "processor", "memory", "hangs", "restarts", "down",
-	// "no-quorum", "disk-full", "disk-fails", "certificate", "large-database", "clients" or "unknown". Later versions may add causes.
+	// "no-quorum", "disk-full", "disk-fails", "certificate", "large-database", "clients", "not-ready", "host-down" or "unknown". K3s's log
+	// can also show "database-full", "damaged-data" and "not-a-member". Later versions may add causes.
 	Cause Cause `json:"cause"`
 	// Summary is one sentence with the host and the cause.
 	Summary string `json:"summary"`
@@ -57,6 +61,8 @@ type Finding struct {
 
 	// Next is Remedy with its commands as values.
 	Next advice.Text `json:"-"`
+	// Tells is the kind of incident whose newest one lasts, and is this finding.
+	Tells incident.Kind `json:"-"`
 
 	// delay orders the findings of one rank. It is what the slower requests take.
 	delay Millis
@@ -81,7 +87,8 @@ func Find(e Evidence) []Finding {
 
 	found := e.judgeLinks()
 	for _, v := range e.Voters {
-		found = append(found, listFindings(e.judgeReadiness(v), e.judgeProcess(v), e.judgeContact(v), e.judgeLoad(v), e.judgeDisk(v))...)
+		found = append(found, listFindings(
+			e.judgeReadiness(v), e.judgeProcess(v), e.judgeContact(v), e.judgeLoad(v), e.judgeDisk(v), e.judgeSQLiteDisk(v))...)
 	}
 
 	// Clients are the cause only if nothing else is.
@@ -101,6 +108,7 @@ func Find(e Evidence) []Finding {
 		}
 	}
 	found = slices.Concat(files, found, e.findUnexplained(found))
+	found = append(found, listFindings(e.judgeLastError(found))...)
 
 	slices.SortStableFunc(found, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.Cause.row().Rank, b.Cause.row().Rank), cmp.Compare(b.delay, a.delay))
@@ -142,5 +150,10 @@ func (f *Finding) withRemedy(next advice.Text) *Finding {
 
 func (f *Finding) withLookAt(hosts ...string) *Finding {
 	f.LookAt = hosts
+	return f
+}
+
+func (f *Finding) telling(k incident.Kind) *Finding {
+	f.Tells = k
 	return f
 }

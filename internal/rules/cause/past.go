@@ -2,14 +2,20 @@ package cause
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/incident"
 )
 
 const (
 	// warnedFsync is the time from which etcd logs "slow fdatasync". Shorter stalls of an unknown day are not worth telling.
 	warnedFsync Millis = 1000
+	// lateFsync is the edge of a bucket. Such fsyncs count once they add up to lateFsyncsTime a day, which no start reaches.
+	lateFsync      Millis = 256
+	lateFsyncsTime Millis = 5000
 	// manyLeaders is more than two upgrades of all servers cause. It counts only if it is also the average of a day.
 	manyLeaders = 12
 )
@@ -26,18 +32,21 @@ type Earlier struct {
 // IsHere reports whether the evidence was gathered on the voter's host.
 func (v Voter) IsHere() bool { return v.Load != nil }
 
-// Counted returns the trouble that etcd has counted before the period, in whole sentences. Its counters tell no times, so this leaves
-// out what the journal tells better.
+// Counted returns the trouble that etcd or the kernel has counted before the period, in whole sentences. Their counters tell no
+// times, so this leaves out what the journal tells better.
 func (e Evidence) Counted() (sentences []string) {
+	if disk := e.describeEarlierSQLiteDisk(); disk != "" {
+		sentences = append(sentences, disk)
+	}
+
 	var elections string
 	for _, v := range e.Voters {
 		if v.Earlier == nil {
 			continue
 		}
 
-		if stalls := v.Earlier.Fsyncs.countFrom(warnedFsync); stalls > 0 && !e.journalCovers(v) {
-			sentences = append(sentences, fmt.Sprintf("%s has had %s of over %s %s.",
-				v.Name, text.Count(stalls, "fsync"), warnedFsync, v.Earlier.describePeriod()))
+		if disk := e.describeEarlierDisk(v); disk != "" {
+			sentences = append(sentences, disk)
 		}
 
 		// All voters see the same leaders.
@@ -47,6 +56,47 @@ func (e Evidence) Counted() (sentences []string) {
 		}
 	}
 	return sentences
+}
+
+// describeEarlierDisk returns "" unless etcd has counted slow fsyncs that the journal does not tell.
+func (e Evidence) describeEarlierDisk(v Voter) string {
+	fsyncs, period := v.Earlier.Fsyncs, v.Earlier.describePeriod()
+	if stalls := fsyncs.countFrom(warnedFsync); stalls > 0 && !e.journalCovers(v) {
+		return fmt.Sprintf("%s has had %s of over %s %s.", v.Name, text.Count(stalls, "fsync"), warnedFsync, period)
+	}
+
+	// One bad night counts after a long uptime too, if the log shows slow requests.
+	days := v.Earlier.countDays()
+	if v.IsHere() && e.hadSlowRequests() {
+		days = 1
+	}
+
+	late := fsyncs.sumFrom(lateFsync) - fsyncs.sumFrom(warnedFsync)
+	if float64(late) < float64(lateFsyncsTime)*days {
+		return ""
+	}
+	return fmt.Sprintf("%s's disk has been slow at times: %s took over %s %s.",
+		v.Name, text.Count(fsyncs.countFrom(lateFsync), "fsync"), lateFsync, period)
+}
+
+// AdviseOnCounted returns the remedy for the first disk that Counted tells of, or nil.
+func (e Evidence) AdviseOnCounted() advice.Text {
+	if e.describeEarlierSQLiteDisk() != "" {
+		return DiskStalls.row().AdviseAfterwards(e.Server.Name)
+	}
+	for _, v := range e.Voters {
+		if v.Earlier != nil && e.describeEarlierDisk(v) != "" {
+			return DiskStalls.row().AdviseAfterwards(v.Name)
+		}
+	}
+	return nil
+}
+
+// hadSlowRequests reports whether this host's journal shows some.
+func (e Evidence) hadSlowRequests() bool {
+	return e.Past != nil && slices.ContainsFunc(e.Past.Incidents, func(i incident.Incident) bool {
+		return i.Kind == incident.SlowAnswers || i.After == incident.SlowAnswers
+	})
 }
 
 // journalCovers reports whether the journal was read for the whole life of the voter's etcd.
@@ -61,8 +111,12 @@ func (e Evidence) journalCovers(v Voter) bool {
 }
 
 func (e Earlier) hasManyLeaders() bool {
-	days := max(float64(e.Uptime)/float64(MillisOf(24*time.Hour)), 1)
-	return e.Uptime > 0 && float64(e.Leaders) >= manyLeaders*days
+	return e.Uptime > 0 && float64(e.Leaders) >= manyLeaders*e.countDays()
+}
+
+// countDays returns at least 1.
+func (e Earlier) countDays() float64 {
+	return max(float64(e.Uptime)/float64(MillisOf(24*time.Hour)), 1)
 }
 
 func (e Earlier) describePeriod() string {

@@ -9,6 +9,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/incident"
 )
 
 // largeSQLite is in bytes. K3s compacts its history every five minutes, so even a large cluster stays far below it.
@@ -24,12 +25,26 @@ type Server struct {
 	Unit *Unit `json:"unit,omitempty"`
 	// LastError is why K3s has last exited, or cannot start. It is empty if K3s has become ready since.
 	LastError string `json:"last_error,omitempty"`
+	// LastErrorAt is the time of that error, and LastCause the cause that the log shows for it.
+	LastErrorAt time.Time `json:"last_error_at,omitzero"`
+	LastCause   Cause     `json:"last_cause,omitempty"`
+	// Quote is what else the log says before that exit. Without an exit it has the newest lines.
+	Quote *incident.Quote `json:"quote,omitempty"`
+	// Starting is for how long its process has run without telling systemd that it is ready.
+	Starting Millis `json:"starting,omitempty"`
+	// APIError is why its API server is not ready. IsChecked is false if neither that server nor systemd could be asked.
+	APIError  string `json:"api_error,omitempty"`
+	IsChecked bool   `json:"checked,omitempty"`
+	// SlowSQL sums up the recent slow requests of a K3s without etcd.
+	SlowSQL incident.Slowness `json:"slow_sql,omitzero"`
 	// Silence is for how long its etcd served no client at the start of the run, if it did later.
 	Silence Millis `json:"silence,omitempty"`
 
 	// Data has the database, and Log has etcd's log. They are nil if the kernel did not tell.
 	Data *Folder `json:"data,omitempty"`
 	Log  *Folder `json:"log,omitempty"`
+	// Disk is the device below them.
+	Disk DiskUse `json:"disk,omitzero"`
 	// SQLite is nil unless that is the datastore.
 	SQLite       *SQLite       `json:"sqlite,omitempty"`
 	Certificates []Certificate `json:"certificates,omitempty"`
@@ -81,12 +96,12 @@ func (e Evidence) serverOf(v Voter) *Server {
 	return e.Server
 }
 
-// judgeServer finds what is wrong with K3s's unit and files.
+// judgeServer finds what is wrong with K3s's host, unit and files.
 func (e Evidence) judgeServer() []Finding {
 	if e.Server == nil {
 		return nil
 	}
-	return listFindings(e.judgeFolders(), e.judgeCertificates(), e.judgeSQLite(), e.judgeUnit())
+	return listFindings(e.judgeFolders(), e.judgeCertificates(), e.judgeSQLite(), e.judgeCrashes(), e.judgeUnit(), e.judgeStart())
 }
 
 // isK3sDown reports whether the voter is K3s on the measuring host, and has exited or does not serve.
@@ -109,7 +124,7 @@ func (e Evidence) judgeUnit() *Finding {
 	isRefusing := v.Silent && v.Refused > 0 && v.Unready == nil
 
 	readLog := e.adviseOnLog(s.Name, "To see why, run")
-	if e.judgeFolders() != nil || e.judgeLoad(v) != nil {
+	if e.judgeFolders() != nil || e.judgeLoad(v) != nil || s.showsCause(e.Period) {
 		readLog = e.adviseOnLog(s.Name, "If K3s still fails after that, run")
 	}
 
@@ -137,16 +152,15 @@ func (e Evidence) judgeUnit() *Finding {
 // describeK3s returns a finding with K3s's last error. The format of the summary gets the host.
 func (e Evidence) describeK3s(c Cause, summary, evidence string) *Finding {
 	s := e.Server
-	if e.judgeFolders() != nil { // its error would only repeat that finding
+	// Its error would only repeat the finding about its disk. The last lines before a stop explain nothing.
+	isStopped := s.Unit != nil && !s.Unit.IsActive
+	if e.judgeFolders() != nil || isStopped && s.LastError == "" {
 		return newOwnFinding(s.Name, c, fmt.Sprintf(summary, s.Name), 0, evidence)
 	}
-	return newOwnFinding(s.Name, c, fmt.Sprintf(summary, s.Name), 0, evidence, s.describeLastError())
+	return newOwnFinding(s.Name, c, fmt.Sprintf(summary, s.Name), 0, evidence, s.quoteLog())
 }
 
 func (s *Server) describeLastError() string {
-	if s == nil || s.LastError == "" {
-		return ""
-	}
 	return "Its last error: " + strings.TrimSuffix(s.LastError, ".") + "."
 }
 

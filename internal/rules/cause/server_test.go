@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"suffrage/internal/rules/incident"
 )
 
 // healthyServer is the K3s of h1.
@@ -49,6 +51,14 @@ func TestServerWithoutAnswer(t *testing.T) {
 			v.Unready.Peers = append(v.Unready.Peers, Peer{Name: "h" + n, Address: "10.0.0." + n + ":2380", Contact: c})
 		}
 	}
+	slowSQL := func(ago time.Duration) {
+		s.SQLite, s.SlowSQL = &SQLite{File: "/k3s/db/state.db"}, incident.Slowness{Count: 40, Longest: 9 * time.Second, Newest: s.Now.Add(-ago)}
+	}
+	card := DiskUse{IsCounted: true, Busy: 0.96, WriteTime: 320, Waited: 0.6}
+	fails := func(c Cause, ago time.Duration) {
+		refuses()
+		s.Unit.Restarts, s.LastError, s.LastCause, s.LastErrorAt = 2, "timed out", c, s.Now.Add(-ago)
+	}
 	sqlite := func(size, log int64) { s.SQLite = &SQLite{File: "/k3s/db/state.db", Size: size, LogSize: log} }
 
 	for _, test := range []struct {
@@ -61,6 +71,19 @@ func TestServerWithoutAnswer(t *testing.T) {
 		{"between two starts", "h1 restarts", "K3s has exited on h1. It waits for its restart.", func() { refuses(); s.Unit.IsRunning = false }},
 		{"stuck before etcd", "h1 down", "K3s runs on h1, but its etcd does not.", refuses},
 		{"no systemd", "h1 down", "K3s's etcd does not run on h1.", func() { refuses(); s.Unit = nil }},
+
+		{"its words", "h1 restarts", `Its last error: timed out. The log also says: "bye". This error came 6 times: "locked".`, func() {
+			fails("", 0)
+			s.Quote = &incident.Quote{Repeated: "locked", Repeats: 6, LastLines: []string{"timed out", "bye"}}
+		}},
+		{"a stop needs no words", "h1 down", "failed for good. To start it", func() {
+			stopped()
+			s.Quote = &incident.Quote{LastLines: []string{"bye"}}
+		}},
+		{"a known cause has its remedy", "h1 database-full, h1 restarts", "sudo suffrage db repair --k3s", func() { fails("database-full", 0) }},
+		{"its risk comes first", "h1 damaged-data, h1 restarts", "is damaged. The repair can lose data,", func() { fails("damaged-data", 0) }},
+		{"an old cause may be repaired", "h1 restarts", "To see why", func() { fails("database-full", time.Hour) }},
+		{"a cause is told once", "h1 disk-full, h1 restarts", "has 0 KiB", func() { fails(DiskFull, 0); s.Data.Free = 0 }},
 
 		{"a full disk", "h1 disk-full, h1 down", "/k3s/db/etcd on /dev/sda2 has 0 KiB of 20.0 GiB left.", func() { stopped(); s.Data.Free = 0 }},
 		{"too little to start", "h1 disk-full, h1 down", "", func() { stopped(); s.Data.Free = 100 << 20 }},
@@ -98,6 +121,14 @@ func TestServerWithoutAnswer(t *testing.T) {
 		{"its large log", "h1 large-database", "and its log 3.0 GiB", func() { sqlite(14<<20, 3<<30) }},
 		{"SQLite that crashes", "h1 restarts", "", func() { sqlite(1, 0); s.Unit.Restarts = 2 }},
 		{"SQLite that waits", "h1 unknown", "waited for I/O 50%", func() { sqlite(1, 0); v.Load.IO = 0.5 }},
+		{"SQLite on a slow card", "h1 slow-disk", "40 requests to the datastore took up to 9 s. The disk was busy 96% of the time, " +
+			"and a write took 320 ms on average.", func() { slowSQL(0); s.Disk = card }},
+		{"its device is unknown", "h1 slow-disk", "waited for I/O 60%", func() { slowSQL(0); s.Disk = DiskUse{Waited: 0.6} }},
+		{"another disk is busy", "h1 unknown", "datastore is slow", func() { slowSQL(0); s.Disk = DiskUse{IsCounted: true, Waited: 0.6} }},
+		{"a fast disk is busy", "h1 unknown", "datastore is slow", func() { slowSQL(0); s.Disk = DiskUse{IsCounted: true, Busy: 1, WriteTime: 2} }},
+		{"swapping keeps the card busy", "h1 unknown", "datastore is slow", func() { slowSQL(0); s.Disk, v.Load.SwapIns = card, 3000 }},
+		{"a busy card without slow requests", "h1 unknown", "waits for its disks", func() { sqlite(1, 0); s.Disk = card }},
+		{"slow requests have ended", "", "", func() { slowSQL(5 * time.Minute) }},
 	} {
 		s = healthyServer()
 		e := Evidence{Period: 50_000, Unit: "k3s", Server: s, Voters: []Voter{{Name: "h1", Load: &Load{}}}}
@@ -109,10 +140,29 @@ func TestServerWithoutAnswer(t *testing.T) {
 
 func TestServerThatAnswers(t *testing.T) {
 	var e Evidence
+	wentDown := func(count int, ago time.Duration) {
+		at := e.Server.Now.Add(-ago)
+		e.Past = &incident.Past{Incidents: []incident.Incident{{Kind: incident.HostDown, Count: count, Time: at.Add(-time.Hour), Until: at}}}
+	}
+
 	for _, test := range []struct {
 		why, want, words string
 		change           func()
 	}{
+		{"a start that never ends", "h1 not-ready", `It has been starting for 20 min. The log says: "no node".`, func() {
+			e.Server.Starting, e.Server.Quote = 1_200_000, &incident.Quote{LastLines: []string{"no node"}}
+		}},
+		{"its known cause", "h1 not-a-member, h1 not-ready", "give it the old one back", func() {
+			e.Server.Starting, e.Server.LastCause, e.Server.LastErrorAt = 1_200_000, "not-a-member", e.Server.Now
+		}},
+		{"a young start is no all-clear", "h1 unknown", "K3s is still starting", func() { e.Server.Starting = 20_000 }},
+		{"its API server fails", "h1 not-ready", "readiness: it answers with 500.", func() { e.Server.APIError = "it answers with 500" }},
+		{"errors of a ready K3s", "", "", func() {
+			e.Server.Quote, e.Server.LastCause, e.Server.LastErrorAt = &incident.Quote{Repeated: "a pod", Repeats: 90}, Memory, e.Server.Now
+		}},
+		{"its host keeps going down", "h1 host-down", "went down 18 times", func() { wentDown(18, time.Minute) }},
+		{"that has ended", "", "", func() { wentDown(18, 5*time.Hour) }},
+
 		{"old restarts", "", "", func() {}},
 		{"K3s runs in another unit", "", "", func() { *e.Server.Unit = Unit{} }},
 		{"a read-only view of its files", "", "", func() { e.Server.Data.IsReadOnly = true }},
@@ -128,5 +178,21 @@ func TestServerThatAnswers(t *testing.T) {
 		e.Unit, e.Server = "k3s", healthyServer()
 		test.change()
 		checkFindings(t, test.why, e, test.want, test.words)
+	}
+}
+
+func TestASlowCardExplainsRequestsThatWereSlow(t *testing.T) {
+	slow := &incident.Past{Incidents: []incident.Incident{{Kind: incident.SlowAnswers}}}
+	for _, c := range []struct {
+		past    *incident.Past
+		average Millis
+		want    string
+	}{
+		{slow, 320, "h1's disk has been slow: since the boot, a write took 320 ms on average."}, {slow, 9, ""}, {&incident.Past{}, 320, ""},
+	} {
+		e := Evidence{Past: c.past, Server: &Server{Name: "h1", SQLite: &SQLite{}, Disk: DiskUse{EarlierWriteTime: c.average}}}
+		if got := strings.Join(e.Counted(), " "); got != c.want || (e.AdviseOnCounted() == nil) != (c.want == "") {
+			t.Errorf("got %q and the remedy %q, want %q", got, e.AdviseOnCounted(), c.want)
+		}
 	}
 }

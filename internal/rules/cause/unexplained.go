@@ -58,13 +58,7 @@ func (e Evidence) judgeAnswers(v Voter) *Finding {
 	if e.holdsReads(v) {
 		return describeHeldReads(v)
 	}
-
-	// Nothing times SQLite's writes, so only the kernel can tell.
-	if s := e.serverOf(v); s != nil && s.SQLite != nil && describeIOPressure(v) != "" {
-		return newUnknown(v.Name, v.Name+" waits for its disks.", 0, describeIOPressure(v), describeFolder(s.Data)).
-			withRemedy(advice.Textf("Look for heavy writers on %s, and for disk errors in its kernel log.", v.Name))
-	}
-	return nil
+	return e.judgeSQL(v)
 }
 
 func (e Evidence) describePauses(v Voter) *Finding {

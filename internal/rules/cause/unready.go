@@ -117,7 +117,7 @@ func (e Evidence) describeSlowStart(v Voter) *Finding {
 	}
 
 	f := newOwnFinding(v.Name, Unknown, v.Name+"'s etcd is still starting.", v.Unready.For,
-		fmt.Sprintf("It has served no client for at least %s.", v.Unready.For), reason, e.serverOf(v).describeLastError())
+		fmt.Sprintf("It has served no client for at least %s.", v.Unready.For), reason, e.serverOf(v).quoteLog())
 	if e.Unit == "" {
 		return f.withRemedy(advice.From("A restart would begin that again. Wait, and read its log."))
 	}

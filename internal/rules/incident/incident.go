@@ -134,7 +134,7 @@ type Past struct {
 	LastErrorAt time.Time `json:"-"`
 	// LastCause is the cause of that error, if the log shows one.
 	LastCause Cause `json:"-"`
-	// LastQuote belongs to that exit. Without an exit it has the newest lines.
+	// LastQuote belongs to that exit. Without an exit, and during a long start, it has the newest lines.
 	LastQuote *Quote `json:"-"`
 	// Slowness sums up the recent requests that took a second or more.
 	Slowness Slowness `json:"-"`

@@ -403,6 +403,19 @@ func TestLastError(t *testing.T) {
 	}
 }
 
+func TestLastQuote(t *testing.T) {
+	exit := before(crash(1, k3s("fatal", "timed out")), line{0, k3s("error", "locked")})
+	for want, lines := range map[string][]line{
+		"locked":  append(slices.Clone(exit), line{9, k3s("info", "waiting")}),
+		"waiting": append(slices.Clone(exit), line{900, k3s("info", "waiting")}),
+		"serving": append(start(0), line{900, k3s("info", "serving")}),
+	} {
+		if got := read(Options{}, lines).LastQuote; got == nil || !slices.Equal(got.LastLines, []string{want}) {
+			t.Errorf("got %+v, want %q", got, want)
+		}
+	}
+}
+
 func TestALongReasonKeepsBothEnds(t *testing.T) {
 	const start = "Failed to test data store connection: this server is not a member of the etcd cluster"
 	got := read(Options{}, []line{{0, k3s("info", start+strings.Repeat(" peer", 99)+" the end")}}).LastError

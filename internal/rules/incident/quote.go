@@ -3,6 +3,7 @@ package incident
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -30,6 +31,20 @@ func (q *Quote) orNil() *Quote {
 		return nil
 	}
 	return q
+}
+
+// Without returns the quote without a line that is told elsewhere.
+func (q *Quote) Without(line string) *Quote {
+	if q == nil {
+		return nil
+	}
+
+	isTold := func(other string) bool { return hasSameWords(line, other) }
+	rest := &Quote{LastLines: slices.DeleteFunc(slices.Clone(q.LastLines), isTold)}
+	if !isTold(q.Repeated) {
+		rest.Repeated, rest.Repeats = q.Repeated, q.Repeats
+	}
+	return rest.orNil()
 }
 
 // tone is the sort of a line that a quote can have.

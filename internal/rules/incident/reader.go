@@ -152,8 +152,14 @@ func (r *Reader) Past() Past {
 		last.text, last.at = r.makeSafe(r.newestError.text), r.newestError.at
 	}
 	p.LastError, p.LastErrorAt, p.LastCause, p.LastQuote = last.text, last.at, last.shows.cause(), last.quote.orNil()
-	if p.LastQuote == nil && last.kind != Exit && len(boots) > 0 {
-		p.LastQuote = boots[len(boots)-1].end.quote.orNil()
+	if len(boots) == 0 {
+		return p
+	}
+
+	// The words of a start that lasts matter more than those of the exit before it.
+	end := boots[len(boots)-1].end
+	if hasGoneOn := t.isStarting && !t.isDown && end.at.Sub(last.at) > quoteTime; last.kind != Exit || hasGoneOn {
+		p.LastQuote = end.quote.orNil()
 	}
 	return p
 }

@@ -12,7 +12,8 @@ import (
 
 // Answer is what the owner reads first. Each part is whole sentences, or empty.
 type Answer struct {
-	// Past tells the trouble before the run if there is none now. Otherwise Earlier does. Reach says how far back the journal went.
+	// Past tells the trouble before the run if there is none now. Otherwise Earlier does, with its remedies.
+	// Reach says how far back the journal went.
 	Past, Earlier, Reach string
 	// Events say what happened during the run.
 	Events string
@@ -58,7 +59,13 @@ type diagnosis struct {
 }
 
 // Answer puts the findings into the owner's first paragraph. It depends on the report alone.
-func (r Report) Answer() Answer { return r.addPast(r.answerForNow()) }
+func (r Report) Answer() Answer {
+	a := r.answerForNow()
+	if s := r.Evidence.Server; s != nil && !s.IsChecked && len(r.Findings) == 0 {
+		a.Gaps = append(a.Gaps, "This run could ask neither systemd nor the API server whether K3s is ready.")
+	}
+	return r.addPast(a)
+}
 
 func (r Report) answerForNow() Answer {
 	d := diagnose(r)
@@ -106,9 +113,9 @@ func (r Report) addOtherDatastore(a Answer) Answer {
 	}
 
 	if len(r.Findings) == 0 {
-		a.Verdict = fmt.Sprintf("This run found nothing wrong with K3s's host or its files. %s.", db)
+		a.Verdict = fmt.Sprintf("This run found nothing wrong with K3s's host or its files%s. %s.", sayNow(r.hadTrouble()), db)
 	}
-	a.Gaps = []string{"This K3s keeps its data in SQLite, so there are no votes. This command cannot time SQLite's requests."}
+	a.Gaps = []string{"This K3s keeps its data in SQLite, so there are no votes. Only its log tells of slow requests, from 1 s on."}
 	return a
 }
 
@@ -205,19 +212,23 @@ func (d diagnosis) describeMove() string {
 // isSteady reports whether a cause shows in the percentiles by which Suffrage places votes.
 func isSteady(c cause.Cause) bool { return c == cause.SlowDisk || c == cause.SlowLink }
 
-func (d diagnosis) describeNothingSlow(hadTrouble bool) string {
-	now := ""
+// sayNow limits an all-clear to the present.
+func sayNow(hadTrouble bool) string {
 	if hadTrouble {
-		now = " now"
+		return " now"
 	}
+	return ""
+}
 
+func (d diagnosis) describeNothingSlow(hadTrouble bool) string {
+	now := sayNow(hadTrouble)
 	fine := d.where(func(v voter) bool {
 		return v.WALFsync.Says == Passes && v.BackendCommit.Says != CannotSay && !missesGuidance(v.Member)
 	})
 	var out []string
 	switch {
 	case len(fine) == 0:
-		out = append(out, "This run cannot tell whether a disk is slow.")
+		out = append(out, "This run cannot tell whether a disk is slow"+now+".")
 	case len(d.listGaps()) > 0:
 		out = append(out, "Nothing that this run could measure is slow"+now+".")
 	default:

@@ -8,7 +8,8 @@
 // login with a password is the exception. It reads no range of keys, so it never adds to a flood.
 //
 // measure.go runs the probes, and evidence.go passes their results to package cause, which names the host and the cause.
-// With K3s, own.go also watches this host: its unit, its files, and an etcd that lists no members (unlisted.go, peers.go).
+// With K3s, own.go also watches this host: its unit, its files, its readiness (ready.go), and an etcd that lists no members
+// (unlisted.go, peers.go).
 // Report.Answer adds what follows for the cluster, and what the run could not see.
 //
 // What it cannot see is said, never guessed: a figure that a histogram's bucket

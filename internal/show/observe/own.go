@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/base/text"
 	"suffrage/internal/host/journal"
+	"suffrage/internal/host/pressure"
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/incident"
 	"suffrage/membership/etcd"
@@ -30,6 +31,11 @@ type ownServer struct {
 	began    time.Time
 	files    serverFiles
 	readUnit func(context.Context) *cause.Unit
+	unit     k3sUnit
+	// endAPIChecks returns why its API server is not ready.
+	endAPIChecks func() string
+	// disk is the first reading.
+	disk pressure.DiskCounters
 	// hide removes its secrets from a text.
 	hide func(string) string
 
@@ -48,9 +54,16 @@ func (o Options) watchOwnServer(ctx context.Context) *ownServer {
 		return nil
 	}
 
-	s, unit := &ownServer{o: o, began: time.Now()}, o.findK3sUnit()
-	s.files, s.readUnit = readServerFiles(ctx, o.K3sDataDir), watchUnit(ctx, unit)
-	s.hide = readSecrets(ctx, unit, s.files.token)
+	s := &ownServer{o: o, began: time.Now(), unit: o.findK3sUnit()}
+	s.files, s.readUnit = readServerFiles(ctx, o.K3sDataDir), watchUnit(ctx, s.unit)
+	s.disk = pressure.ReadDisk("/", s.files.disk, time.Now())
+
+	settings := readSettings(ctx, s.unit)
+	s.hide = hideSecrets(settings, s.files.token)
+	if !runsAPIServer(settings) {
+		s.files.apiServer = ""
+	}
+	s.endAPIChecks = watchAPIServer(ctx, o.K3sDataDir, s.files.apiServer)
 	return s
 }
 
@@ -197,35 +210,68 @@ func (s *ownServer) describe(ctx context.Context, name string, past *incident.Pa
 		server = s.files.Server
 	}
 	server.Name, server.Now, server.Unit = name, time.Now(), s.readUnit(ctx)
+	server.Disk = pressure.ReadDisk("/", s.files.disk, time.Now()).Since(s.disk)
+	s.addReadiness(ctx, &server)
 
-	if past != nil && past.Unread == "" {
-		server.LastError = past.LastError
-	} else {
-		server.LastError = readContainerError(ctx, s.hide)
-	}
-
-	// An exit during the run is newer than what the journal had at its start.
-	if server.Unit != nil && server.Unit.Restarts > 0 {
-		server.LastError = cmp.Or(s.readRecent(ctx).LastError, server.LastError)
+	log := s.readNewestLog(ctx, server, past)
+	server.LastError, server.LastErrorAt, server.LastCause = log.LastError, log.LastErrorAt, cause.Cause(log.LastCause)
+	server.Quote = log.LastQuote
+	if !s.hasEtcd() {
+		server.SlowSQL = log.Slowness
 	}
 	return &server
 }
 
+func (s *ownServer) addReadiness(ctx context.Context, server *cause.Server) {
+	server.APIError, server.IsChecked = s.endAPIChecks(), s.files.apiServer != ""
+
+	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
+	defer cancel()
+	if starting, err := s.unit.Starting(ctx); err == nil && server.Unit != nil {
+		server.Starting = cause.MillisOf(starting)
+		server.IsChecked = server.IsChecked || server.Unit.IsRunning
+	}
+}
+
+// readNewestLog returns what the log says about the present. past is the journal at the start of the run.
+func (s *ownServer) readNewestLog(ctx context.Context, server cause.Server, past *incident.Past) incident.Past {
+	if past == nil || past.Unread != "" {
+		return readContainerLog(ctx, s.hide)
+	}
+
+	// Without etcd, only the log tells of slow requests during the run.
+	hasExited := server.Unit != nil && server.Unit.Restarts > 0
+	if s.hasEtcd() && !hasExited && server.Starting == 0 && server.APIError == "" {
+		return *past
+	}
+
+	log := s.readJournal(ctx, s.began.Add(-incident.Recent))
+	if log.Unread != "" || log.Partial && log.LastError == "" {
+		return *past
+	}
+
+	// The exit or the start may be older than those minutes.
+	if isDown := server.Unit != nil && !server.Unit.IsRunning; log.LastError == "" && (isDown || hasExited || server.Starting > 0) {
+		return *past
+	}
+	return log
+}
+
 // readWarnings prefers etcd's warnings of the run to those before it.
 func (s *ownServer) readWarnings(ctx context.Context, past *incident.Past) []incident.SlowRequests {
-	if recent := s.readRecent(ctx).SlowRequests; len(recent) > 0 || past == nil {
+	if recent := s.readJournal(ctx, s.began).SlowRequests; len(recent) > 0 || past == nil {
 		return recent
 	}
 	return past.SlowRequests
 }
 
-// readRecent reads the journal of the run.
-func (s *ownServer) readRecent(ctx context.Context) incident.Past {
+// readJournal reads its newest part.
+func (s *ownServer) readJournal(ctx context.Context, since time.Time) incident.Past {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), warningsTimeout)
 	defer cancel()
 
 	q := s.query()
-	q.Since = s.began
+	q.Since = since
 	return journal.Read(ctx, q)
 }
 

@@ -28,7 +28,11 @@ import (
 type scriptedUnit struct {
 	isRunning       bool
 	restarts, count int
+	starting        time.Duration
+	flags           []string
 }
+
+func (u *scriptedUnit) Starting(context.Context) (time.Duration, error) { return u.starting, nil }
 
 func (u *scriptedUnit) State(context.Context) (host.UnitState, error) {
 	return host.UnitState{Running: u.isRunning}, nil
@@ -39,8 +43,8 @@ func (u *scriptedUnit) Restarts(context.Context) (int, bool, error) {
 	return u.count, u.isRunning || u.restarts > 0, nil
 }
 
-func (*scriptedUnit) K3sUnit(context.Context) (host.K3sUnit, error) {
-	program := []string{"k3s", "server", "--config=/dev/null", "--agent-token=hunter2"}
+func (u *scriptedUnit) K3sUnit(context.Context) (host.K3sUnit, error) {
+	program := append([]string{"k3s", "server", "--config=/dev/null", "--agent-token=hunter2"}, u.flags...)
 	return host.K3sUnit{UnitFile: host.UnitFile{Program: program, EnvironmentFiles: []string{}}}, nil
 }
 
@@ -145,6 +149,14 @@ func (s *fakeServer) useSQLite(size int64) {
 	s.must(os.Truncate(s.write("db/state.db", ""), size))
 }
 
+// serveAPI is a K3s with SQLite whose API server answers with a status.
+func (s *fakeServer) serveAPI(status int) {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }))
+	s.Cleanup(server.Close)
+	s.useSQLite(14 << 20)
+	s.write("cred/admin.kubeconfig", "clusters:\n- cluster:\n    server: "+server.URL+"\n")
+}
+
 func TestRunBeginsWithThisHost(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes long: make slow runs it")
@@ -171,6 +183,12 @@ func TestRunBeginsWithThisHost(t *testing.T) {
 		"expired":      {func(s *fakeServer) { s.issueCertificates(time.Now().Add(-time.Hour)) }, cause.BadCertificate, "client.crt expired"},
 		"large SQLite": {func(s *fakeServer) { s.useSQLite(7 << 30) }, cause.LargeDatabase, "state.db has 7.0 GiB"},
 		"SQLite":       {func(s *fakeServer) { s.useSQLite(14 << 20) }, "", "found nothing wrong"},
+		"a start that never ends": {func(s *fakeServer) { s.useSQLite(14 << 20); s.unit.starting = 20 * time.Minute },
+			cause.NotReady, "It has been starting for 20 min."},
+		"an API server that fails": {func(s *fakeServer) { s.serveAPI(500) }, cause.NotReady, "it answers with 500"},
+		"a ready API server":       {func(s *fakeServer) { s.serveAPI(200) }, "", "found nothing wrong"},
+		"no API server in its role": {func(s *fakeServer) { s.serveAPI(500); s.unit.flags = []string{"--disable-apiserver"} },
+			"", "found nothing wrong"},
 		"external datastore": {func(s *fakeServer) { s.must(os.RemoveAll(s.o.K3sDataDir + "/server/db")); s.unit.isRunning = false },
 			cause.Down, "--datastore-endpoint"},
 	} {
@@ -189,6 +207,7 @@ func TestRunBeginsWithThisHost(t *testing.T) {
 
 			// This machine's own load and free space are no part of the test.
 			e.Voters[0].Load, e.OwnPauses, e.Server.Data, e.Server.Log = &cause.Load{}, nil, nil, nil
+			e.Server.Disk = cause.DiskUse{}
 			r = r.withEvidence(e)
 
 			var first cause.Cause

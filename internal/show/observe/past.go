@@ -46,12 +46,12 @@ func (r Report) hadTrouble() bool { return len(r.Counted) > 0 || len(r.rankIncid
 // addPast adds what happened before the run. Trouble that lasts matters more, so it stays first.
 func (r Report) addPast(a Answer) Answer {
 	now, incidents := r.At.Local(), r.rankIncidents()
-	lines := slices.Concat(describeIncidents(incidents, now), r.Counted)
+	lines := slices.Concat(r.describeIncidents(incidents, now), r.Counted)
 
 	switch {
 	case len(lines) == 0:
 	case len(r.Findings) > 0 || (r.Error != "" && !r.hasNoEtcd):
-		a.Earlier = "Before this run: " + strings.Join(lines, "\n")
+		a.Earlier = "Before this run: " + strings.Join(slices.Concat(lines, r.listRemedies(incidents)), "\n")
 	default:
 		a.Past, a.Remedy = strings.Join(lines, "\n"), r.adviseOnPast(incidents)
 	}
@@ -61,47 +61,88 @@ func (r Report) addPast(a Answer) Answer {
 	case p.Unread != "":
 		a.Gaps = append(a.Gaps, fmt.Sprintf("This run cannot look back: %s.%s", p.Unread, r.describeUptime()))
 	default:
-		a.Reach = describeReach(*p, now)
+		a.Reach = describeReach(*p, now, len(r.Findings)+len(r.Counted) > 0)
 	}
 	return a
 }
 
-// rankIncidents returns the exits and then the other incidents, the newest of each first.
+// rankIncidents returns the exits and crashes, and then the other incidents, the newest of each first. It leaves out one that lasts,
+// if a finding tells it.
 func (r Report) rankIncidents() []incident.Incident {
 	if r.Past == nil {
 		return nil
 	}
 
+	told := map[incident.Kind]bool{}
+	for _, f := range r.Findings {
+		told[f.Tells] = true
+	}
+
 	var exits, others []incident.Incident
 	for _, i := range r.Past.Incidents {
-		if i.Kind == incident.Exit {
+		isRecent := i.Kind == incident.HostDown || r.At.Sub(i.Until) <= incident.Recent+r.For.Std()
+		switch {
+		case told[i.Kind] && isRecent:
+			told[i.Kind] = false
+		case i.Kind == incident.Exit, i.Kind == incident.HostDown:
 			exits = append(exits, i)
-		} else {
+		default:
 			others = append(others, i)
 		}
 	}
 	return append(exits, others...)
 }
 
-func describeIncidents(all []incident.Incident, now time.Time) (lines []string) {
+// describeIncidents gives only one quote, which keeps the answer on one screen. JSON has all.
+func (r Report) describeIncidents(all []incident.Incident, now time.Time) (lines []string) {
+	hasQuoted := r.Evidence.Server != nil && r.Evidence.Server.LastError != "" && len(r.Findings) > 0
 	for _, i := range all[:min(len(all), toldIncidents)] {
+		if hasQuoted {
+			i.Quote = nil
+		}
+		hasQuoted = hasQuoted || i.Quote != nil && i.Cause == ""
 		lines = append(lines, i.Describe("K3s", now))
 	}
+
 	if more := len(all) - toldIncidents; more > 0 {
 		lines = append(lines, fmt.Sprintf("With -o json, this command lists %s.", text.Count(more, "more incident")))
 	}
 	return lines
 }
 
-// adviseOnPast says what to do about the first incident.
-func (r Report) adviseOnPast(incidents []incident.Incident) string {
-	switch {
-	case len(incidents) == 0:
-		return "Run this command again while the trouble lasts."
-	case incidents[0].MayComeFromPeer() && len(votersOf(r)) > 1:
-		return "Another server may have caused that. Run this command on each."
+// listRemedies has one for each known cause that the answer tells, unless a finding has that cause.
+func (r Report) listRemedies(incidents []incident.Incident) (remedies []string) {
+	hasRemedy := map[cause.Cause]bool{"": true}
+	for _, f := range r.Findings {
+		hasRemedy[f.Cause] = true
 	}
-	return incidents[0].Remedy(r.nameOfThisHost(), r.Evidence.Unit).String()
+
+	for _, i := range incidents[:min(len(incidents), toldIncidents)] {
+		if c := cause.Cause(i.Cause); !hasRemedy[c] {
+			hasRemedy[c] = true
+			remedies = append(remedies, i.Remedy(r.nameOfThisHost(), r.Evidence.Unit).String())
+		}
+	}
+
+	if disk := r.Evidence.AdviseOnCounted(); disk != nil && !hasRemedy[cause.DiskStalls] && !hasRemedy[cause.SlowDisk] {
+		remedies = append(remedies, disk.String())
+	}
+	return remedies
+}
+
+// adviseOnPast says what to do about each known cause, and where to look if the first incident has none.
+func (r Report) adviseOnPast(incidents []incident.Incident) string {
+	steps := r.listRemedies(incidents)
+	switch {
+	case len(incidents) == 0 && len(steps) == 0:
+		return "Run this command again while the trouble lasts."
+	case len(incidents) == 0, incidents[0].Cause != "":
+	case incidents[0].MayComeFromPeer() && len(votersOf(r)) > 1:
+		steps = append(steps, "Another server may have caused that. Run this command on each.")
+	default:
+		steps = append(steps, incidents[0].Remedy(r.nameOfThisHost(), r.Evidence.Unit).String())
+	}
+	return strings.Join(steps, "\n")
 }
 
 func (r Report) nameOfThisHost() string {
@@ -112,7 +153,7 @@ func (r Report) nameOfThisHost() string {
 }
 
 // describeReach says how far back the journal went.
-func describeReach(p incident.Past, now time.Time) string {
+func describeReach(p incident.Past, now time.Time, hasOtherTrouble bool) string {
 	since := incident.FormatTime(p.Since, now)
 	sentence := fmt.Sprintf("This host's journal goes back to %s.", since)
 	switch {
@@ -122,8 +163,12 @@ func describeReach(p incident.Past, now time.Time) string {
 		sentence = "This host's journal was read for the last two days."
 	}
 
-	if len(p.Incidents) == 0 {
+	// The journal's silence is no all-clear beside other evidence.
+	if len(p.Incidents) == 0 && !hasOtherTrouble {
 		sentence += " It shows no incident."
+	}
+	if !p.PowerCut.IsZero() {
+		sentence += fmt.Sprintf(" The host was off once after %s without a shutdown, as in a power cut.", incident.FormatTime(p.PowerCut, now))
 	}
 	return sentence
 }

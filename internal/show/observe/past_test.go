@@ -30,6 +30,17 @@ func TestAnswerTellsThePast(t *testing.T) {
 		})
 	}
 
+	lateFsyncs := func(uptime time.Duration, count int) change {
+		return sample(1, func(m *measured) {
+			m.page = pageOf(ms(count, 600), ms(200, 3))
+			m.page.first.Started = float64(morning.Add(-time.Minute - uptime).Unix())
+		})
+	}
+	slow := incident.Incident{Kind: incident.SlowAnswers, Time: night, Until: night, Count: 90, Seconds: 0.6}
+	full := incident.Incident{Kind: incident.DatabaseFull, Time: night, Until: night, Count: 1, Cause: "database-full"}
+	quoted := lostLease
+	quoted.Quote = &incident.Quote{Repeated: "no route", Repeats: 7}
+
 	const calm = "Nothing is slow. The disk of h1 meets etcd's guidance. "
 	for name, c := range map[string]struct {
 		voters  int
@@ -45,6 +56,23 @@ func TestAnswerTellsThePast(t *testing.T) {
 		"no cause, alone":  {1, []change{twoDays(lostLease)}, "… run sudo journalctl -e -u k3s --until @…"},
 		"no cause, with peers": {3, []change{twoDays(lostLease)},
 			"… Another server may have caused that. Run this command on each. …"},
+
+		"each known cause has its remedy": {1, []change{twoDays(lostLease, crash, full)},
+			"… Look for what else wrote … run sudo suffrage db status --k3s To read the log before it, run …"},
+		"also beside a finding": {1, []change{twoDays(full), fsyncs(1, ms(200, 70))},
+			"h1's disk is slow. … Before this run: etcd's database was full at 03:12. To see what fills the database, …"},
+		"one quote": {1, []change{twoDays(quoted, quoted)},
+			`… lost". This error came 7 times: "no route". K3s exited at 03:12. The log says: "leaderelection lost". Nothing is slow now. …`},
+		"one power cut": {1, []change{past(incident.Past{Covers: incident.Period, PowerCut: night})},
+			calm + "… It shows no incident. The host was off once after 03:12 without a shutdown, as in a power cut."},
+
+		"a slow night that etcd has counted": {1, []change{twoDays(), lateFsyncs(20*time.Hour, 30)},
+			"h1's disk has been slow at times: 30 fsyncs took over 256 ms since its etcd started 20 h ago. Nothing is slow now. " +
+				"… Look for what else wrote to that disk then, … read for the last two days."},
+		"as many in a month are normal": {1, []change{twoDays(), lateFsyncs(720*time.Hour, 30)}, calm + "… It shows no incident."},
+		"unless the log has that night": {1, []change{twoDays(slow), lateFsyncs(720*time.Hour, 30)},
+			"Requests to the datastore took up to 600 ms at 03:12. h1's disk has been slow at times: … Look for what else wrote …"},
+		"a few late fsyncs": {1, []change{twoDays(), lateFsyncs(time.Hour, 4)}, calm + "… It shows no incident."},
 
 		"a short journal": {1, []change{past(incident.Past{Since: night, Covers: 5 * time.Hour})},
 			calm + "This host's journal goes back to 03:12. It shows no incident."},

@@ -51,7 +51,7 @@ type Report struct {
 	Findings []cause.Finding `json:"findings"`
 	// Past is what this host's journal tells of the last two days. It is absent without --k3s.
 	Past *incident.Past `json:"past,omitempty"`
-	// Counted is the trouble that etcd has counted between its start and the run, in whole sentences.
+	// Counted is the trouble that etcd or the kernel has counted before the run, in whole sentences.
 	Counted []string `json:"counted,omitempty"`
 
 	// Evidence is what the events and the findings follow from.

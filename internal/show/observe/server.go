@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"suffrage/internal/base/text"
+	"suffrage/internal/host/pressure"
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/distro"
 	"suffrage/probes"
@@ -40,7 +41,11 @@ type serverFiles struct {
 	noEtcd error
 	// metrics is the page of its etcd, and peerURL its peer port. They are empty if its settings do not tell.
 	metrics, peerURL string
-	token            string
+	// apiServer is the address of its API server, or empty.
+	apiServer string
+	// disk is below the datastore's log.
+	disk  pressure.Disk
+	token string
 }
 
 // etcdSettings is the file that K3s writes at each start of etcd. It includes the owner's etcd-arg.
@@ -67,7 +72,7 @@ func readServerFiles(ctx context.Context, dataDir string) serverFiles {
 }
 
 func inspectDataDir(dataDir string) serverFiles {
-	files := serverFiles{noEtcd: hasEtcd(dataDir)}
+	files := serverFiles{noEtcd: hasEtcd(dataDir), apiServer: readAPIAddress(dataDir)}
 	server := filepath.Join(dataDir, "server")
 	files.token = strings.TrimSpace(string(readSmallFile(filepath.Join(server, "token"))))
 	for _, name := range neededCertificates {
@@ -78,6 +83,7 @@ func inspectDataDir(dataDir string) serverFiles {
 
 	if files.noEtcd != nil {
 		files.Data, files.SQLite = readFolder(filepath.Join(server, "db")), readSQLite(dataDir)
+		files.disk = pressure.FindDisk("/", files.Data)
 		return files
 	}
 
@@ -100,6 +106,7 @@ func inspectDataDir(dataDir string) serverFiles {
 	if files.Log == nil || files.Data != nil && files.Log.Device == files.Data.Device {
 		files.Log = files.Data
 	}
+	files.disk = pressure.FindDisk("/", files.Log)
 
 	if own := firstOwnURL(settings.Metrics); own != "" {
 		files.metrics = own + "/metrics"

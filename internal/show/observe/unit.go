@@ -2,6 +2,7 @@ package observe
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"suffrage/internal/host/container"
@@ -20,6 +21,21 @@ type k3sUnit interface {
 	State(context.Context) (host.UnitState, error)
 	Restarts(context.Context) (count int, active bool, err error)
 	K3sUnit(context.Context) (host.K3sUnit, error)
+	// Starting returns for how long its process has run without becoming ready, or 0.
+	Starting(context.Context) (time.Duration, error)
+}
+
+type systemdUnit struct{ host.Systemd }
+
+func (u systemdUnit) Starting(ctx context.Context) (time.Duration, error) {
+	return restarts.ReadStart(ctx, u.Name)
+}
+
+type containerUnit struct{ container.Unit }
+
+// Starting fails, because K3s tells only systemd that it is ready.
+func (containerUnit) Starting(context.Context) (time.Duration, error) {
+	return 0, errors.ErrUnsupported
 }
 
 func (o Options) findK3sUnit() k3sUnit {
@@ -29,9 +45,9 @@ func (o Options) findK3sUnit() k3sUnit {
 
 	unit := host.Systemd{Name: distro.K3s.ServerUnit}
 	if container.Inside() {
-		return container.Here.Unit(unit)
+		return containerUnit{container.Here.Unit(unit)}
 	}
-	return unit
+	return systemdUnit{unit}
 }
 
 // watchUnit begins to count a unit's restarts. The result reads its state, and gives nil if nothing knows the unit.
@@ -57,8 +73,8 @@ func watchUnit(ctx context.Context, unit k3sUnit) func(context.Context) *cause.U
 	}
 }
 
-// readSecrets returns a function that removes the secrets of this host's K3s from a text.
-func readSecrets(ctx context.Context, unit k3sUnit, token string) (hide func(string) string) {
+// readSettings returns nil if K3s's settings cannot be read.
+func readSettings(ctx context.Context, unit k3sUnit) host.Settings {
 	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
 	defer cancel()
 	file, err := unit.K3sUnit(ctx)
@@ -68,6 +84,14 @@ func readSecrets(ctx context.Context, unit k3sUnit, token string) (hide func(str
 
 	settings, err := file.Settings(distro.K3s.Paths.ConfigDir)
 	if err != nil {
+		return nil
+	}
+	return settings
+}
+
+// hideSecrets returns a function that removes the secrets of this host's K3s from a text.
+func hideSecrets(settings host.Settings, token string) func(string) string {
+	if settings == nil {
 		return func(string) string { return "[not shown, because K3s's settings cannot be read]" }
 	}
 
@@ -76,10 +100,16 @@ func readSecrets(ctx context.Context, unit k3sUnit, token string) (hide func(str
 	return settings.RedactSecrets
 }
 
-// readContainerError returns K3s's recent error in Suffrage's container, which has no journal.
-func readContainerError(ctx context.Context, hide func(string) string) string {
+// runsAPIServer reports false for an etcd-only server, and if the settings do not tell.
+func runsAPIServer(settings host.Settings) bool {
+	isOff, err := settings.On("disable-apiserver")
+	return settings != nil && err == nil && !isOff
+}
+
+// readContainerLog reads K3s's recent errors in Suffrage's container, which has no journal.
+func readContainerLog(ctx context.Context, hide func(string) string) incident.Past {
 	if !container.Inside() {
-		return ""
+		return incident.Past{}
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
@@ -87,9 +117,9 @@ func readContainerError(ctx context.Context, hide func(string) string) string {
 	now := time.Now()
 	log, err := container.Here.Unit(host.Systemd{Name: distro.K3s.ServerUnit}).Log(ctx, now.Add(-incident.Recent))
 	if err != nil {
-		return ""
+		return incident.Past{}
 	}
 
 	// The container keeps no times.
-	return incident.ReadText(incident.Options{Unit: distro.K3s.ServerUnit, Now: now, Hide: hide}, log).LastError
+	return incident.ReadText(incident.Options{Unit: distro.K3s.ServerUnit, Now: now, Hide: hide}, log)
 }

@@ -1,0 +1,91 @@
+package cause
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"suffrage/internal/rules/incident"
+)
+
+// This file has the findings for which the journal or K3s's readiness is the evidence.
+
+const (
+	// manyCrashes of the host, the last one within crashesLast, mean that the next one is likely.
+	manyCrashes = 3
+	crashesLast = 30 * time.Minute
+)
+
+// showsCause reports whether K3s's last error names a cause that may last. An old one may have been repaired.
+func (s *Server) showsCause(period Millis) bool {
+	return s.LastCause.row().HasErrors() && s.Now.Sub(s.LastErrorAt) <= incident.Recent+period.Duration()
+}
+
+// judgeLastError finds the cause that the log gives for a K3s that is down or not ready. found has the other findings.
+func (e Evidence) judgeLastError(found []Finding) *Finding {
+	s := e.Server
+	if s == nil || !s.showsCause(e.Period) {
+		return nil
+	}
+
+	// A measurement says more.
+	isKnown := slices.ContainsFunc(found, func(f Finding) bool { return f.Host == s.Name && f.Cause == s.LastCause })
+	hasTrouble := e.judgeUnit() != nil || s.isUnready() || e.voter(s.Name).Unready != nil
+	if isKnown || !hasTrouble {
+		return nil
+	}
+
+	when := incident.FormatTime(s.LastErrorAt, s.Now)
+	return newFinding(s.Name, s.LastCause, 0, fmt.Sprintf("The log shows that K3s failed at %s, because %s.", when, s.LastCause.row().Because))
+}
+
+// judgeCrashes finds a host that keeps going down.
+func (e Evidence) judgeCrashes() *Finding {
+	if e.Past == nil {
+		return nil
+	}
+
+	s := e.Server
+	for _, i := range e.Past.Incidents {
+		if i.Kind == incident.HostDown && i.Count >= manyCrashes && s.Now.Sub(i.Until) <= crashesLast {
+			return newFinding(s.Name, HostDown, 0, i.Describe("K3s", s.Now)).telling(i.Kind)
+		}
+	}
+	return nil
+}
+
+func (s *Server) isUnready() bool { return s.Starting > 0 || s.APIError != "" }
+
+// judgeStart finds a K3s that runs, and is not ready. A process that lives is not enough, and neither is an etcd that serves.
+func (e Evidence) judgeStart() *Finding {
+	s, v := e.Server, e.voter(e.Server.Name)
+
+	// The findings about its unit and its etcd say more.
+	if !s.isUnready() || e.judgeUnit() != nil || v.Unready != nil || v.Silent {
+		return nil
+	}
+
+	if s.Starting == 0 {
+		return newFinding(s.Name, NotReady, 0, fmt.Sprintf("Its API server fails the check for readiness: %s.", s.APIError), s.quoteLog()).
+			withRemedy(e.adviseOnLog(s.Name, "To see why, run"))
+	}
+
+	lasted := fmt.Sprintf("It has been starting for %s.", s.Starting)
+	if s.Starting.Duration() < incident.LongStart {
+		return newUnknown(s.Name, "K3s is still starting on "+s.Name+".", 0, lasted, s.quoteLog()).
+			withRemedy(e.adviseOnLog(s.Name, "A start can take some minutes. To follow it, run"))
+	}
+	return newFinding(s.Name, NotReady, 0, lasted, s.quoteLog()).
+		withRemedy(e.adviseOnLog(s.Name, "To see what it waits for, run")).telling(incident.SlowStart)
+}
+
+// quoteLog returns K3s's own words about why it has exited or is not ready.
+func (s *Server) quoteLog() string {
+	if s == nil {
+		return ""
+	}
+	if s.LastError == "" {
+		return incident.DescribeLog("", s.Quote)
+	}
+	return joinSentences(s.describeLastError(), s.Quote.Without(s.LastError).Describe("The log also says"))
+}
