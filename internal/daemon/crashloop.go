@@ -2,10 +2,12 @@ package daemon
 
 import (
 	"context"
+	"time"
 
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/journal"
+	"suffrage/internal/host/restarts"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/service/agent"
@@ -32,7 +34,12 @@ func listIncidentUnits(s settings.Settings) (units []incidentlog.Unit) {
 	}
 
 	for _, w := range newCrashWatchers(s) {
-		units = append(units, incidentlog.Unit{Program: "K3s", Restarts: w.Unit.Restarts, Explain: w.ExplainExit})
+		u := incidentlog.Unit{Program: "K3s", Restarts: w.Unit.Restarts, Explain: w.ExplainExit}
+		if w.Journal != nil {
+			u.ReadLog = w.ReadJournal
+			u.Starting = func(ctx context.Context) (time.Duration, error) { return restarts.ReadStart(ctx, w.Name) }
+		}
+		units = append(units, u)
 	}
 	return units
 }

@@ -20,3 +20,11 @@ func (i Incident) AfterSleep() Incident {
 func (i Incident) DescribeExitOn(program, host string) string {
 	return program + " exited on " + host + i.describeTroubleBefore() + "."
 }
+
+// DescribeQuote returns what the log says beside the reason for an exit, in whole sentences. It is empty if the cause says all.
+func (i Incident) DescribeQuote() string {
+	if i.isExplained() {
+		return ""
+	}
+	return i.Quote.Describe(chooseLead(i.Reason))
+}

@@ -14,20 +14,31 @@ import (
 // Describe tells the incident in whole sentences. program is "K3s" or "etcd". Times are in the zone of now.
 func (i Incident) Describe(program string, now time.Time) string {
 	sentence := i.describeTrouble(program, now)
-
-	// After these, the log's words are only a consequence, such as a lost Lease or a signal.
-	if i.Cause != "" && slices.Contains([]Kind{SlowFsync, OutOfMemory, DatabaseFull, Sleep, NoLeader}, i.trouble()) {
+	if i.isExplained() {
 		return sentence
 	}
 	return strings.TrimSpace(sentence + " " + DescribeLog(i.Reason, i.Quote))
 }
 
+// isExplained reports whether the log's words are only a consequence of the cause, such as a lost Lease or a signal.
+func (i Incident) isExplained() bool {
+	return i.Cause != "" && slices.Contains([]Kind{SlowFsync, OutOfMemory, DatabaseFull, Sleep, NoLeader}, i.trouble())
+}
+
 // DescribeLog quotes the reason for an exit, and what else the log says. Both may be missing.
 func DescribeLog(reason string, q *Quote) string {
 	if reason == "" {
-		return q.Describe("The log says")
+		return q.Describe(chooseLead(reason))
 	}
-	return strings.TrimSpace(fmt.Sprintf("The log says: %s. %s", quoteLine(reason), q.Describe("Before that")))
+	return strings.TrimSpace(fmt.Sprintf("The log says: %s. %s", quoteLine(reason), q.Describe(chooseLead(reason))))
+}
+
+// chooseLead returns the words before the last lines, which follow the reason if there is one.
+func chooseLead(reason string) string {
+	if reason == "" {
+		return "The log says"
+	}
+	return "Before that"
 }
 
 // Describe returns whole sentences, or "" for a nil quote. lead introduces the last lines.

@@ -38,6 +38,18 @@ func (w *Watcher) ExplainExit(ctx context.Context, since time.Time) incident.Inc
 	return exit
 }
 
+// ReadJournal reads the unit's journal from a time on, or for two days if that is zero. It may run beside Problems.
+func (w *Watcher) ReadJournal(ctx context.Context, since time.Time) incident.Past {
+	limited, cancel := context.WithTimeout(ctx, logTimeout)
+	defer cancel()
+
+	hide := func(string) string { return "[not shown, because K3s's settings cannot be read]" }
+	if settings, err := w.readSettings(limited); err == nil {
+		hide = settings.RedactSecrets
+	}
+	return w.Journal(ctx, journal.Query{Unit: w.Name, Since: since, Hide: hide})
+}
+
 func newestExit(past incident.Past, since time.Time) (newest incident.Incident) {
 	for _, i := range past.Incidents {
 		if i.Kind == incident.Exit && i.Until.After(since) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/host/journal"
 	"suffrage/internal/rules/incident"
 	"suffrage/membership/host"
 )
@@ -115,5 +116,22 @@ func TestNewestExitOfTheJournalCounts(t *testing.T) {
 	}
 	if got := newestExit(past, at(8)); got.Kind != "" {
 		t.Errorf("an old exit was taken: %+v", got)
+	}
+}
+
+func TestTheJournalIsReadWithoutSecrets(t *testing.T) {
+	for settings, want := range map[string]string{"token: hunter2": "[secret] is wrong", "token: [hunter2": "[not shown"} {
+		file := filepath.Join(t.TempDir(), "config.yaml")
+		if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {
+			t.Fatal(err)
+		}
+
+		read := func(_ context.Context, q journal.Query) incident.Past {
+			return incident.Past{LastError: q.Hide("hunter2 is wrong")}
+		}
+		w := Watcher{Unit: &scriptedUnit{}, ConfigDir: file + ".d", Journal: read}
+		if got := w.ReadJournal(t.Context(), time.Time{}).LastError; !strings.HasPrefix(got, want) {
+			t.Errorf("%s: got %q, want %q", settings, got, want)
+		}
 	}
 }

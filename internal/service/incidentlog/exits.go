@@ -32,6 +32,10 @@ type Unit struct {
 	Restarts restarts.Source
 	// Explain returns what the log says about the newest exit after a time, or the zero value. It may be nil.
 	Explain func(ctx context.Context, since time.Time) incident.Incident
+	// Starting returns for how long its process has run without becoming ready, or 0. ReadLog reads its journal from a time on, or for
+	// two days if that is zero. Both are nil in a container, and for etcd.
+	Starting func(context.Context) (time.Duration, error)
+	ReadLog  func(ctx context.Context, since time.Time) incident.Past
 }
 
 // exitWatcher records the exits of K3s or etcd.
@@ -114,7 +118,7 @@ func (w *exitWatcher) record(ctx context.Context, u Unit, count int) {
 
 	e := exit{mayJoin: listPossibleCauses(logged), Incident: Incident{
 		From: at, To: at, Cause: cmp.Or(cause.Cause(logged.Cause), cause.Restarts), Summary: logged.DescribeExitOn(u.Program, w.o.Name),
-		Exits: &Exits{Program: u.Program, Count: count, First: at, Last: at, Error: logged.Reason},
+		Exits: &Exits{Program: u.Program, Count: count, First: at, Last: at, Error: logged.Reason, Quote: logged.DescribeQuote()},
 	}}
 
 	w.mu.Lock()

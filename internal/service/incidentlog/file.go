@@ -177,6 +177,11 @@ func (f *file) encode(r Record) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+
+		// The stored quote may belong to an earlier exit.
+		if exits, has := fields["exits"].(map[string]any); has && i.Exits != nil && i.Exits.Quote == "" {
+			delete(exits, "quote")
+		}
 		list = append(list, fields)
 	}
 

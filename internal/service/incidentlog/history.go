@@ -141,7 +141,11 @@ func (i *Incident) absorb(other Incident) {
 
 	// Copies of the incident share the old value.
 	old, added := i.Exits, other.Exits
-	i.Exits = &Exits{Program: added.Program, Count: old.Count + added.Count, Error: cmp.Or(added.Error, old.Error),
+	said := old
+	if added.Error+added.Quote != "" {
+		said = added
+	}
+	i.Exits = &Exits{Program: added.Program, Count: old.Count + added.Count, Error: said.Error, Quote: said.Quote,
 		First: earlier(old.First, added.First), Last: later(old.Last, added.Last)}
 }
 

@@ -21,6 +21,8 @@ const (
 	maxIncidents = 100
 	maxName      = 40
 	maxText      = 240
+	// maxQuote has room for three lines of a log.
+	maxQuote = 800
 )
 
 // Record is what a host's agent remembers.
@@ -44,8 +46,8 @@ type Incident struct {
 	To   time.Time `json:"to"`
 	// Ongoing: the agent still sees it.
 	Ongoing bool `json:"ongoing,omitempty"`
-	// Cause is that of a finding, or one that K3s's log shows: "disk-fails", "database-full", "damaged-data" or "sleep". It is "restarts"
-	// for exits that nothing explains. Later versions may add causes.
+	// Cause is that of a finding, or one that K3s's log shows: "disk-fails", "database-full", "damaged-data", "not-a-member" or
+	// "sleep". It is "restarts" for exits that nothing explains. Later versions may add causes.
 	Cause cause.Cause `json:"cause"`
 	// Summary is one sentence with the host and the cause.
 	Summary string `json:"summary"`
@@ -70,6 +72,8 @@ type Exits struct {
 	Last time.Time `json:"last"`
 	// Error is the newest reason from its log, without secrets. It is absent if the agent has found none.
 	Error string `json:"error,omitempty"`
+	// Quote is what else the log says before that exit, in whole sentences without secrets. It may be absent if the cause is known.
+	Quote string `json:"quote,omitempty"`
 }
 
 // Describe tells what happened, in whole sentences with times in UTC.
@@ -93,6 +97,9 @@ func (i Incident) Describe() string {
 	}
 	if e.Error != "" {
 		said += ` The log says: "` + strings.TrimSuffix(e.Error, ".") + `".`
+	}
+	if e.Quote != "" {
+		said += " " + e.Quote
 	}
 	return said
 }
@@ -155,7 +162,7 @@ func (i Incident) clean() Incident {
 	i.Summary, i.Evidence = clip(i.Summary, maxText), clip(i.Evidence, maxText)
 	if i.Exits != nil {
 		e := *i.Exits
-		e.Program, e.Error = clip(e.Program, maxName), clip(e.Error, maxText)
+		e.Program, e.Error, e.Quote = clip(e.Program, maxName), clip(e.Error, maxText), clip(e.Quote, maxQuote)
 		i.Exits = &e
 	}
 	return i

@@ -120,6 +120,12 @@ func (r *Recorder) Run(ctx context.Context) {
 	jobs.Go(func() { r.repeat(ctx, newFindingWatcher(r).look) })
 	jobs.Go(func() { r.repeat(ctx, (&quorumWatcher{Recorder: r}).look) })
 	jobs.Go(func() { r.repeat(ctx, newExitWatcher(r).look) })
+	for _, u := range r.o.Units {
+		if u.ReadLog != nil {
+			jobs.Go(func() { r.recordCrashes(ctx, u) })
+			jobs.Go(func() { r.repeat(ctx, (&startWatcher{Recorder: r, unit: u}).look) })
+		}
+	}
 
 	r.repeat(ctx, func(context.Context) { r.saver.saveIfDue() })
 	r.saver.saveIfChanged(r.Record())

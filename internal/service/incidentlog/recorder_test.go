@@ -37,6 +37,10 @@ type server struct {
 	restarts int
 	unitErr  error
 	logged   incident.Incident
+	// starting is since when K3s has not been ready, and past is its journal. wholeReads counts the reads of two days.
+	starting   time.Time
+	past       incident.Past
+	wholeReads int
 	// questions counts those to etcd and the peers.
 	questions int
 }
@@ -54,7 +58,7 @@ func newServer(t *testing.T) *server {
 func (s *server) start() {
 	policy := membership.Policy{Period: fitness.Duration(3 * time.Second), Limits: fitness.DefaultLimits()}
 	s.recorder = New(Options{Name: "h1", File: s.file, Host: s, Policy: policy, Log: slog.New(slog.DiscardHandler),
-		Units: []Unit{{Program: "K3s", Restarts: s.countRestarts, Explain: s.explain}}})
+		Units: []Unit{{Program: "K3s", Restarts: s.countRestarts, Explain: s.explain, Starting: s.readStart, ReadLog: s.readLog}}})
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -92,6 +96,22 @@ func (s *server) countRestarts(context.Context) (int, bool, error) {
 
 func (s *server) explain(context.Context, time.Time) incident.Incident {
 	return locked(s, func() incident.Incident { return s.logged })
+}
+
+func (s *server) readStart(context.Context) (time.Duration, error) {
+	if since := locked(s, func() time.Time { return s.starting }); !since.IsZero() {
+		return time.Since(since), nil
+	}
+	return 0, nil
+}
+
+func (s *server) readLog(_ context.Context, since time.Time) incident.Past {
+	return locked(s, func() incident.Past {
+		if since.IsZero() {
+			s.wholeReads++
+		}
+		return s.past
+	})
 }
 
 // set changes the server, and lets time pass.
@@ -400,5 +420,75 @@ func TestRecordWaitsInMemoryForItsDisk(t *testing.T) {
 		if r, err := (&file{path: s.file}).load(); err != nil || len(r.List) != 1 || s.recorder.Record().Unsaved != "" {
 			t.Errorf("got %+v, %v", r, err)
 		}
+	})
+}
+
+func TestAnExitWithoutACauseQuotesTheLog(t *testing.T) {
+	onServer(t, func(s *server) {
+		s.crash(incident.Incident{Kind: incident.Exit, Reason: "timed out", Quote: &incident.Quote{Repeated: "no such table", Repeats: 6}})
+		time.Sleep(3 * time.Minute)
+		s.stop()
+		s.start()
+		s.expectWords(s.expect("restarts 1-1 1")[0], `K3s exited on h1. The log says: "timed out". This error came 6 times: "no such table".`)
+
+		// The quote belongs to its reason, also in the file.
+		time.Sleep(time.Minute)
+		s.crash(lostLease)
+		time.Sleep(3 * time.Minute)
+		s.stop()
+		s.start()
+		if exits := s.expect("restarts 1-5 2")[0].Exits; exits.Error != lostLease.Reason || exits.Quote != "" {
+			t.Errorf("got %+v", exits)
+		}
+	})
+}
+
+func TestAStartThatNeverEndsIsAnIncident(t *testing.T) {
+	onServer(t, func(s *server) {
+		s.set(4*time.Minute, func() { s.starting = time.Now() })
+		s.expect()
+
+		s.set(16*time.Minute+10*time.Second, func() { s.past.LastQuote = &incident.Quote{LastLines: []string{"no node"}} })
+		i := s.expect("not-ready 1-21 0")[0]
+		s.expectWords(i, `K3s is not ready on h1. It has been starting for 20 min 8 s. The log says: "no node".`)
+		if !i.Ongoing {
+			t.Error("it is not ongoing")
+		}
+
+		s.set(time.Hour, func() { s.starting = time.Time{} })
+		s.expect("not-ready 1-21 0")
+	})
+}
+
+func TestALongStartHasTheCauseOfItsLog(t *testing.T) {
+	onServer(t, func(s *server) {
+		s.set(6*time.Minute+10*time.Second, func() {
+			s.starting, s.past = time.Now(), incident.Past{LastError: "not a member", LastErrorAt: time.Now(), LastCause: "not-a-member"}
+		})
+		s.expectWords(s.expect("not-a-member 1-7 0")[0],
+			"h1 is no member of its etcd cluster. It has been starting for 6 min 8 s. Its last error: not a member.")
+	})
+}
+
+func TestAHostThatKeepsGoingDownIsAnIncident(t *testing.T) {
+	onServer(t, func(s *server) {
+		boot := func(past incident.Past) {
+			s.stop()
+			s.set(10*time.Minute, func() { s.past = past })
+			s.start()
+			time.Sleep(time.Minute)
+		}
+		if reads := locked(s, func() int { return s.wholeReads }); reads > 0 {
+			t.Errorf("it has read two days %d times after a shutdown", reads)
+		}
+
+		first := time.Now()
+		boot(incident.Past{PowerCut: first})
+		s.expect()
+
+		for count := 2; count <= 3; count++ {
+			boot(incident.Past{Incidents: []incident.Incident{{Kind: incident.HostDown, Time: first, Until: time.Now(), Count: count}}})
+		}
+		s.expectWords(s.expect("host-down 1-23 0")[0], "h1 keeps going down. Two or more boots ended without a shutdown.")
 	})
 }
