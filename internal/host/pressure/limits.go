@@ -19,10 +19,10 @@ type memoryGroups struct {
 	top, etcd []string
 	// limited has those of etcd's groups that have a limit.
 	limited map[string]limitedGroup
-	// unitHasMax is true if systemd says so, even while the unit has no group.
-	unitHasMax bool
-	// hasController is false if no process can have a memory limit, in any version.
-	hasController bool
+	// etcdHasMax is true if systemd says so, even while the unit has no group, or if version 1 has a limit for etcd.
+	etcdHasMax bool
+	// hasVersion1 is true if that version has the limits instead.
+	hasVersion1 bool
 }
 
 type limitedGroup struct {
@@ -34,8 +34,8 @@ type limitedGroup struct {
 
 func readMemoryGroups(root string, etcd Scope) memoryGroups {
 	g := memoryGroups{events: map[string]map[string]float64{}, limited: map[string]limitedGroup{}}
-	g.top, g.etcd, g.unitHasMax = listTopGroups(root), etcd.listGroups(root, ""), etcd.hasMemoryMax
-	g.hasController = len(g.top) > 0 || exists(filepath.Join(root, cgroupMount, "memory/memory.stat"))
+	g.top, g.etcd, g.hasVersion1 = listTopGroups(root), etcd.listGroups(root, ""), hasVersion1(root)
+	g.etcdHasMax = etcd.hasMemoryMax || g.hasVersion1 && hasVersion1Limit(root, etcd)
 
 	for _, dir := range g.top {
 		g.events[dir] = readPairs(filepath.Join(dir, "memory.events"))
@@ -76,8 +76,10 @@ func (c Counters) describeLimits(load *cause.Load, older Counters, seconds float
 	load.OOMKills, load.LimitKills = now.countHostKills(then), now.countLimitKills(then)
 	load.MemoryLimit = int64(now.findBindingLimit(then, seconds))
 
-	// The host's own count includes pods at their limits. So it serves only where there are no limits.
-	if !now.hasController && !then.hasController {
+	switch {
+	case now.hasVersion1:
+		c.describeVersion1Kills(load, older)
+	case len(now.top)+len(then.top) == 0: // the host's own count would include pods at their limits, but here nothing can have one
 		load.OOMKills = int(max(c.paging.kills-older.paging.kills, 0))
 	}
 }
@@ -103,7 +105,7 @@ func (g memoryGroups) countHostKills(older memoryGroups) (kills int) {
 
 // countLimitKills also looks at the groups above etcd's, because a kill can take etcd's own group and its counts away.
 func (g memoryGroups) countLimitKills(older memoryGroups) (kills int) {
-	hasMax := g.unitHasMax
+	hasMax := g.etcdHasMax
 	for _, dir := range g.etcd {
 		hasMax = hasMax || g.limited[dir].max+older.limited[dir].max > 0
 		if hasMax && g.countEvents(older, dir, "oom") > 0 {
@@ -135,7 +137,7 @@ func (g memoryGroups) findBindingLimit(older memoryGroups, seconds float64) floa
 	return 0
 }
 
-// readNumber returns 0 for a missing file, and for "max".
+// readNumber returns 0 for a missing file, for "max", and for the huge number that means the same in version 1.
 func readNumber(dir, name string) float64 {
 	text, _ := os.ReadFile(filepath.Join(dir, name))
 	n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 60)

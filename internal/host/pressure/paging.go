@@ -2,6 +2,7 @@ package pressure
 
 import (
 	"path/filepath"
+	"strings"
 
 	"suffrage/internal/rules/cause"
 	"suffrage/probes"
@@ -23,6 +24,8 @@ type paging struct {
 	swapIns, majorFaults, kills float64
 	// refaults are pages of files that were read again soon after the kernel had dropped them.
 	refaults float64
+	// reclaims counts how often a process had to free memory of the host before it got some.
+	reclaims float64
 	// used is a share, and no total.
 	used float64
 }
@@ -31,6 +34,11 @@ func readPaging(root string) paging {
 	counts := readPairs(filepath.Join(root, "proc/vmstat"))
 	p := paging{swapIns: counts["pswpin"], majorFaults: counts["pgmajfault"], kills: counts["oom_kill"]}
 	p.refaults = counts["workingset_refault_file"] + counts["workingset_refault"] // Linux 5.9 has renamed it
+	for name, count := range counts {
+		if strings.HasPrefix(name, "allocstall") { // one for each zone
+			p.reclaims += count
+		}
+	}
 
 	if m, err := probes.ReadMemory(root); err == nil {
 		p.used = share(float64(m.Total-m.Available), float64(m.Total))

@@ -192,3 +192,28 @@ func TestShortageIsNotDeniedWithoutPressure(t *testing.T) {
 		t.Errorf("got: %s", words)
 	}
 }
+
+func TestKillsUnderVersion1(t *testing.T) {
+	const noLimit, limit = "9223372036854771712", "1073741824"
+	for _, c := range []struct {
+		why, limit      string
+		kills, reclaims int
+		want            cause.Load
+	}{
+		{"the host runs out of memory", noLimit, 1, 400, cause.Load{OOMKills: 1}},
+		{"a pod reaches its limit", noLimit, 1, 0, cause.Load{}},
+		{"K3s has a limit", limit, 1, 2, cause.Load{LimitKills: 1}},
+		{"the host frees its cache", limit, 0, 400, cause.Load{}},
+	} {
+		read := func(second int64, kills, reclaims int) Counters {
+			counts := fmt.Sprintf("oom_kill %d\nallocstall_normal %d\nallocstall_movable %[2]d\n", 3+kills, 50+reclaims/2)
+			return Read(plant(t, fmt.Sprintf(`proc/vmstat %q
+				proc/self/cgroup "4:memory:/user.slice\n0::/user.slice"
+				sys/fs/cgroup/memory/memory.stat ""
+				sys/fs/cgroup/memory/system.slice/k3s.service/memory.limit_in_bytes %q`, counts, c.limit)), k3s, time.Unix(second, 0))
+		}
+		if got := read(20, c.kills, c.reclaims).Since(read(0, 0, 0)); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", c.why, got, c.want)
+		}
+	}
+}
