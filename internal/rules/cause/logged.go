@@ -30,13 +30,13 @@ func (e Evidence) judgeLastError(found []Finding) *Finding {
 
 	// A measurement says more.
 	isKnown := slices.ContainsFunc(found, func(f Finding) bool { return f.Host == s.Name && f.Cause == s.LastCause })
-	hasTrouble := e.judgeUnit() != nil || s.isUnready() || e.voter(s.Name).Unready != nil
+	start := e.judgeStart()
+	hasTrouble := e.judgeUnit() != nil || e.voter(s.Name).Unready != nil || start != nil && start.Cause != Unknown
 	if isKnown || !hasTrouble {
 		return nil
 	}
 
-	when := incident.FormatTime(s.LastErrorAt, s.Now)
-	return newFinding(s.Name, s.LastCause, 0, fmt.Sprintf("The log shows that K3s failed at %s, because %s.", when, s.LastCause.row().Because))
+	return newFinding(s.Name, s.LastCause, 0, fmt.Sprintf("K3s's log shows that, last at %s.", incident.FormatTime(s.LastErrorAt, s.Now)))
 }
 
 // judgeCrashes finds a host that keeps going down.
@@ -54,24 +54,46 @@ func (e Evidence) judgeCrashes() *Finding {
 	return nil
 }
 
-func (s *Server) isUnready() bool { return s.Starting > 0 || s.APIError != "" }
+// countRecentExits returns those of the newest incident, if it is recent and K3s has not been ready since.
+func (e Evidence) countRecentExits() int {
+	s := e.Server
+	if e.Past == nil || s.LastError == "" {
+		return 0
+	}
+
+	for _, i := range e.Past.Incidents {
+		if i.Kind == incident.Exit && s.Now.Sub(i.Until) <= incident.Recent+e.Period.Duration() {
+			return i.Count
+		}
+	}
+	return 0
+}
 
 // judgeStart finds a K3s that runs, and is not ready. A process that lives is not enough, and neither is an etcd that serves.
 func (e Evidence) judgeStart() *Finding {
 	s, v := e.Server, e.voter(e.Server.Name)
 
 	// The findings about its unit and its etcd say more.
-	if !s.isUnready() || e.judgeUnit() != nil || v.Unready != nil || v.Silent {
+	if e.judgeUnit() != nil || v.Unready != nil || v.Silent {
 		return nil
 	}
 
-	if s.Starting == 0 {
+	// A short run can fall between two exits of a crash loop.
+	isLong := s.Starting.Duration() >= incident.LongStart
+	switch exits := e.countRecentExits(); {
+	case exits > 1 && !isLong:
+		return e.describeK3s(Restarts, "K3s keeps restarting on %s.", "It has not been ready since its last exit.").withRemedy(e.adviseOnExit())
+	case exits > 0 && !isLong:
+		return e.describeK3s(Restarts, "K3s has exited on %s.", "It has not been ready since.").withRemedy(e.adviseOnExit())
+	case s.Starting == 0 && s.APIError == "":
+		return nil
+	case s.Starting == 0:
 		return newFinding(s.Name, NotReady, 0, fmt.Sprintf("Its API server fails the check for readiness: %s.", s.APIError), s.quoteLog()).
 			withRemedy(e.adviseOnLog(s.Name, "To see why, run"))
 	}
 
 	lasted := fmt.Sprintf("It has been starting for %s.", s.Starting)
-	if s.Starting.Duration() < incident.LongStart {
+	if !isLong {
 		return newUnknown(s.Name, "K3s is still starting on "+s.Name+".", 0, lasted, s.quoteLog()).
 			withRemedy(e.adviseOnLog(s.Name, "A start can take some minutes. To follow it, run"))
 	}

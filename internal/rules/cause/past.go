@@ -58,7 +58,7 @@ func (e Evidence) Counted() (sentences []string) {
 	return sentences
 }
 
-// describeEarlierDisk returns "" unless etcd has counted slow fsyncs that the journal does not tell.
+// describeEarlierDisk returns "" unless etcd has counted slow fsyncs that neither the journal nor a finding tells.
 func (e Evidence) describeEarlierDisk(v Voter) string {
 	fsyncs, period := v.Earlier.Fsyncs, v.Earlier.describePeriod()
 	if stalls := fsyncs.countFrom(warnedFsync); stalls > 0 && !e.journalCovers(v) {
@@ -72,7 +72,7 @@ func (e Evidence) describeEarlierDisk(v Voter) string {
 	}
 
 	late := fsyncs.sumFrom(lateFsync) - fsyncs.sumFrom(warnedFsync)
-	if float64(late) < float64(lateFsyncsTime)*days {
+	if float64(late) < float64(lateFsyncsTime)*days || e.judgeDisk(v) != nil {
 		return ""
 	}
 	return fmt.Sprintf("%s's disk has been slow at times: %s took over %s %s.",

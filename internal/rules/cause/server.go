@@ -123,10 +123,7 @@ func (e Evidence) judgeUnit() *Finding {
 	s, v := e.Server, e.voter(e.Server.Name)
 	isRefusing := v.Silent && v.Refused > 0 && v.Unready == nil
 
-	readLog := e.adviseOnLog(s.Name, "To see why, run")
-	if e.judgeFolders() != nil || e.judgeLoad(v) != nil || s.showsCause(e.Period) {
-		readLog = e.adviseOnLog(s.Name, "If K3s still fails after that, run")
-	}
+	readLog := e.adviseOnExit()
 
 	// An etcd that answers belongs to another unit than the one that is stopped.
 	answers := !v.Silent && v.Pings.count() > 0
@@ -147,6 +144,15 @@ func (e Evidence) judgeUnit() *Finding {
 
 	return e.describeK3s(Down, "K3s's etcd does not run on %s.", "Nothing listens on its port.").
 		withRemedy(advice.From("Check whether K3s runs, and read the end of its log."))
+}
+
+// adviseOnExit follows the remedy of another finding, if that explains the exit.
+func (e Evidence) adviseOnExit() advice.Text {
+	s := e.Server
+	if e.judgeFolders() != nil || e.judgeLoad(e.voter(s.Name)) != nil || s.showsCause(e.Period) {
+		return e.adviseOnLog(s.Name, "If K3s still fails after that, run")
+	}
+	return e.adviseOnLog(s.Name, "To see why, run")
 }
 
 // describeK3s returns a finding with K3s's last error. The format of the summary gets the host.

@@ -81,7 +81,7 @@ func TestServerWithoutAnswer(t *testing.T) {
 			s.Quote = &incident.Quote{LastLines: []string{"bye"}}
 		}},
 		{"a known cause has its remedy", "h1 database-full, h1 restarts", "sudo suffrage db repair --k3s", func() { fails("database-full", 0) }},
-		{"its risk comes first", "h1 damaged-data, h1 restarts", "is damaged. The repair can lose data,", func() { fails("damaged-data", 0) }},
+		{"its risk comes first", "h1 damaged-data, h1 restarts", "08:00. The repair can lose data,", func() { fails("damaged-data", 0) }},
 		{"an old cause may be repaired", "h1 restarts", "To see why", func() { fails("database-full", time.Hour) }},
 		{"a cause is told once", "h1 disk-full, h1 restarts", "has 0 KiB", func() { fails(DiskFull, 0); s.Data.Free = 0 }},
 
@@ -125,7 +125,7 @@ func TestServerWithoutAnswer(t *testing.T) {
 			"and a write took 320 ms on average.", func() { slowSQL(0); s.Disk = card }},
 		{"its device is unknown", "h1 slow-disk", "waited for I/O 60%", func() { slowSQL(0); s.Disk = DiskUse{Waited: 0.6} }},
 		{"another disk is busy", "h1 unknown", "datastore is slow", func() { slowSQL(0); s.Disk = DiskUse{IsCounted: true, Waited: 0.6} }},
-		{"a fast disk is busy", "h1 unknown", "datastore is slow", func() { slowSQL(0); s.Disk = DiskUse{IsCounted: true, Busy: 1, WriteTime: 2} }},
+		{"a fast disk is busy", "h1 unknown", "datastore is slow", func() { slowSQL(0); s.Disk = card; s.Disk.WriteTime = 2 }},
 		{"swapping keeps the card busy", "h1 unknown", "datastore is slow", func() { slowSQL(0); s.Disk, v.Load.SwapIns = card, 3000 }},
 		{"a busy card without slow requests", "h1 unknown", "waits for its disks", func() { sqlite(1, 0); s.Disk = card }},
 		{"slow requests have ended", "", "", func() { slowSQL(5 * time.Minute) }},
@@ -140,6 +140,10 @@ func TestServerWithoutAnswer(t *testing.T) {
 
 func TestServerThatAnswers(t *testing.T) {
 	var e Evidence
+	exited := func(count int) {
+		e.Past = &incident.Past{Incidents: []incident.Incident{{Kind: incident.Exit, Count: count, Until: e.Server.Now.Add(-time.Minute)}}}
+		e.Server.LastError = "timed out"
+	}
 	wentDown := func(count int, ago time.Duration) {
 		at := e.Server.Now.Add(-ago)
 		e.Past = &incident.Past{Incidents: []incident.Incident{{Kind: incident.HostDown, Count: count, Time: at.Add(-time.Hour), Until: at}}}
@@ -156,6 +160,12 @@ func TestServerThatAnswers(t *testing.T) {
 			e.Server.Starting, e.Server.LastCause, e.Server.LastErrorAt = 1_200_000, "not-a-member", e.Server.Now
 		}},
 		{"a young start is no all-clear", "h1 unknown", "K3s is still starting", func() { e.Server.Starting = 20_000 }},
+		{"a young start has no cause yet", "h1 unknown", "", func() {
+			e.Server.Starting, e.Server.LastCause, e.Server.LastErrorAt = 20_000, "not-a-member", e.Server.Now
+		}},
+		{"a start between two exits", "h1 restarts", "keeps restarting on h1", func() { exited(8); e.Server.Starting = 20_000 }},
+		{"only the log knows of the exit", "h1 restarts", "has exited on h1. It has not been ready since.", func() { exited(1) }},
+		{"it has become ready since", "", "", func() { exited(8); e.Server.LastError = "" }},
 		{"its API server fails", "h1 not-ready", "readiness: it answers with 500.", func() { e.Server.APIError = "it answers with 500" }},
 		{"errors of a ready K3s", "", "", func() {
 			e.Server.Quote, e.Server.LastCause, e.Server.LastErrorAt = &incident.Quote{Repeated: "a pod", Repeats: 90}, Memory, e.Server.Now

@@ -102,5 +102,8 @@ func (e Evidence) describeEarlierSQLiteDisk() string {
 	if s == nil || s.SQLite == nil || s.Disk.EarlierWriteTime < slowAverageWrite || !e.hadSlowRequests() {
 		return ""
 	}
+	if e.judgeSQLiteDisk(e.voter(s.Name)) != nil { // they last
+		return ""
+	}
 	return fmt.Sprintf("%s's disk has been slow: since the boot, a write took %s on average.", s.Name, s.Disk.EarlierWriteTime)
 }

@@ -301,6 +301,10 @@ var logs = map[string]struct {
 		append(start(0)[:2], every(40, 30, 30, k3s("info", "Waiting to retrieve agent configuration"))...),
 		`[] K3s was not ready for 20 min after its start at 03:12. The log says: "Waiting to retrieve agent configuration".`,
 	},
+	"the check that fails": {
+		append(start(0)[:2], line{600, k3s("info", `/readyz failed: ("[+]ping ok\n[-]rbac failed: withheld\n[+]a/b-c ok\n")`)}),
+		`[] K3s was not ready for 10 min after its start at 03:12. The log says: "/readyz failed: ('[-]rbac failed: withheld\n')".`,
+	},
 	"a start with a new address": {
 		slices.Concat(start(0)[:2], every(20, 30, 30, k3s("info", notAMember)), []line{{601, exited}, {601, unitStopped}}),
 		"[not-a-member] K3s was not ready for 10 min after its start at 03:12, because etcd's member list lacks its name or its address. " +

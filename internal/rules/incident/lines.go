@@ -134,6 +134,7 @@ var usualErrors = []knownLine{
 	{"metrics.k8s.io", usual},
 	{"runtime core not ready", usual},
 	{"context canceled", usual},
+	{"Trace[", usual}, // the many lines about one request to the API server
 }
 
 // These match the start of the kernel's lines. A pod that is killed at its own limit has "Memory cgroup" and another name.
@@ -158,6 +159,8 @@ var (
 	klogLine = regexp.MustCompile(`^[IWEF]\d{4} [\d:.]+ +\d+ \S+\] `)
 	// lostLease is the message with which a component of Kubernetes ends the process.
 	lostLease = regexp.MustCompile(`^"?(?i:leaderelection lost)`)
+	// passedCheck is in an answer of /readyz. A quote needs its room for the check that has failed.
+	passedCheck = regexp.MustCompile(`\[\+\][\w/.-]+ ok(?:\\+n|\n)`)
 	// sqlTime is in kine's line, in its older and newer form.
 	sqlTime = regexp.MustCompile(`(?:total time: |duration=)([\d.a-z]+)`)
 )
@@ -277,7 +280,7 @@ func parseK3s(line string) (sign, remark) {
 	if m == nil {
 		return sign{}, remark{line, plain}
 	}
-	level, message := m[1], unquote(m[2])
+	level, message := m[1], passedCheck.ReplaceAllLiteralString(unquote(m[2]), "")
 
 	kind, inDatastore := lookUp(k3sLines, message, strings.HasPrefix), kindOf(catalog.MatchDatastoreError(message))
 	switch {

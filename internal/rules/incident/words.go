@@ -61,7 +61,7 @@ func (q *Quote) Describe(lead string) string {
 }
 
 func quoteLine(line string) string {
-	return `"` + strings.ReplaceAll(strings.TrimSuffix(line, "."), `"`, "'") + `"`
+	return `"` + strings.NewReplacer(`\"`, "'", `"`, "'").Replace(strings.TrimSuffix(line, ".")) + `"`
 }
 
 func (i Incident) describeTrouble(program string, now time.Time) string {

@@ -241,7 +241,8 @@ func (s *ownServer) readNewestLog(ctx context.Context, server cause.Server, past
 
 	// Without etcd, only the log tells of slow requests during the run.
 	hasExited := server.Unit != nil && server.Unit.Restarts > 0
-	if s.hasEtcd() && !hasExited && server.Starting == 0 && server.APIError == "" {
+	isReady := server.Starting == 0 && server.APIError == ""
+	if s.hasEtcd() && isReady && !hasExited && past.LastError == "" {
 		return *past
 	}
 
