@@ -30,7 +30,7 @@ It tells apart disks, links, processors, memory, clients, hangs and restarts.
 Then it shows the figures of each member, and whether a vote could be moved now.
 With --k3s it begins with this host, so it also answers while K3s is down, waits
 for its quorum, or uses SQLite. It reads the last two days of the journal too,
-and says when K3s exited and why.
+and says when K3s exited and why. If it knows no cause, it quotes the log.
 With --for it measures for that long, and answers afterwards.
 Ctrl-C ends the measurement early and shows what it has.
 
