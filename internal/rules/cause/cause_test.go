@@ -53,6 +53,7 @@ func TestFind(t *testing.T) {
 		{"a hang during an fsync", "h1 hangs", func() { h1.Fsyncs[2048], h1.Pauses = 1, Times{3000: 1} }},
 		{"a paused machine", "unknown", func() { h1.Fsyncs[2048], e.OwnPauses = 1, Times{3000: 1} }},
 		{"held reads prove no slow disk", "h3 unknown @h3", func() { h3.Reads[120] = 50 }},
+		{"held reads here, without a commit", "h1 unknown", func() { h1.Reads[120], h1.Commits = 50, nil }},
 
 		{"a slow link", "h3 slow-link", func() { to3.RoundTrips = Times{300: 9} }},
 		{"spikes", "h3 slow-link", func() { to3.Delays = Times{400: 30} }},

@@ -82,7 +82,7 @@ func describeHeldReads(v Voter) *Finding {
 	f := newFinding(v.Name, Unknown, v.Reads.percentile(90),
 		fmt.Sprintf("Its etcd answers pings in time, but held reads back, one for at least %s.", v.Reads.longest()),
 		sentenceIf(isDiskUnseen, "It may wait for its disk, or be occupied with its database."))
-	if isDiskUnseen {
+	if isDiskUnseen && v.Load == nil { // a measurement on its host tells more
 		return f
 	}
 	return f.withRemedy(advice.Textf("Look in etcd's log on %s for a defragmentation, a compaction or large requests.", v.Name))
