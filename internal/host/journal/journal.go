@@ -27,6 +27,8 @@ const (
 	timeLimit = 40 * time.Second
 	// lowPriority lets a struggling K3s go first, and keeps the reading out of a measurement beside it.
 	lowPriority = 10
+	// maxBootList is in bytes. It has room for more boots than the time limit allows.
+	maxBootList = 1 << 20
 	// maxComplaint limits what is kept of journalctl's own errors, in bytes.
 	maxComplaint = 400
 )
@@ -50,7 +52,7 @@ func Read(ctx context.Context, q Query) incident.Past {
 
 	r := newReading(q, cmp.Or(q.Since, time.Now().Add(-incident.Period)))
 	hasEnded, err := r.run(ctx, q.listMatches())
-	if err == nil && !hasEnded && q.Since.IsZero() {
+	if isCutShort := !hasEnded && !r.isFull; err == nil && isCutShort && q.Since.IsZero() {
 		err = r.readOtherBoots(ctx, q)
 	}
 
@@ -83,8 +85,8 @@ var bootID = regexp.MustCompile(`(?m)^[0-9a-f]{32}$`)
 func (r *reading) readOtherBoots(ctx context.Context, q Query) error {
 	var list []byte
 	err := runJournalctl(ctx, []string{"--field=_BOOT_ID"}, func(output io.Reader) bool {
-		list, _ = io.ReadAll(output) // the run's own error says more
-		return true
+		list, _ = io.ReadAll(io.LimitReader(output, maxBootList)) // the run's own error says more
+		return len(list) < maxBootList
 	})
 	if err != nil {
 		return ctx.Err() // the first run has still read all that it was asked for

@@ -107,6 +107,14 @@ func TestAnEndlessJournalEnds(t *testing.T) {
 	}
 }
 
+func TestAnEndlessListOfBootsEnds(t *testing.T) {
+	log := formatEntry(0, slowFsync) + formatEntry(-300_000, slowFsync)
+	fakeJournalctl(t, "case $* in *--field=*) exec yes;; esac\ncat <<'END'\n"+log+"END\n")
+	if p := Read(t.Context(), Query{Unit: "k3s"}); p.Partial || len(p.Incidents) != 1 {
+		t.Errorf("%+v", p)
+	}
+}
+
 // BenchmarkMillionLines reads two days of a server in trouble. It fails if they add 50 MiB to the memory that Go has from the kernel.
 func BenchmarkMillionLines(b *testing.B) {
 	for b.Loop() {
