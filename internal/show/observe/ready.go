@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"regexp"
 	"sync"
 	"time"
+
+	"go.yaml.in/yaml/v3"
 
 	"suffrage/internal/base/ready"
 	"suffrage/internal/base/text"
@@ -15,16 +16,21 @@ import (
 // readyInterval is the time between two checks of the API server.
 const readyInterval = 2 * time.Second
 
-// apiServerURL finds the address in a kubeconfig that K3s has written.
-var apiServerURL = regexp.MustCompile(`(?m)^ *server: https://(\S+)$`)
-
 // readAPIAddress returns where K3s's own components reach its API server, or "" if that is not on this host.
 func readAPIAddress(dataDir string) string {
-	m := apiServerURL.FindSubmatch(readSmallFile(filepath.Join(dataDir, "server", "cred", "admin.kubeconfig")))
-	if m == nil || !isOwnAddress(hostOf("https://"+string(m[1]))) {
+	var kubeconfig struct {
+		Clusters []struct{ Cluster struct{ Server string } }
+	}
+	err := yaml.Unmarshal(readSmallFile(filepath.Join(dataDir, "server", "cred", "admin.kubeconfig")), &kubeconfig)
+	if err != nil || len(kubeconfig.Clusters) == 0 {
 		return ""
 	}
-	return string(m[1])
+
+	server := kubeconfig.Clusters[0].Cluster.Server
+	if !isOwnAddress(hostOf(server)) {
+		return ""
+	}
+	return addressOf(server)
 }
 
 // watchAPIServer checks K3s's readiness until the result is called. That returns why it is not ready, or "". systemd hears only once
