@@ -82,7 +82,8 @@ type Incident struct {
 	Until time.Time `json:"until"`
 	// Count is how often it happened.
 	Count int `json:"count"`
-	// After is the trouble just before an exit, or what held a start up. It may also be the name of a cause. It is absent if the log shows none.
+	// After is the trouble just before an exit, or what held a start up. It may also be the name of a cause. It is absent if the log
+	// shows none.
 	After Kind `json:"after,omitempty"`
 	// Cause is absent unless the log shows it. docs/6-other/observe.md lists the values. Later versions may add causes.
 	Cause Cause `json:"cause,omitempty"`

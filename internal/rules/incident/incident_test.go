@@ -362,7 +362,8 @@ var logs = map[string]struct {
 	"pods have trouble": {
 		lines: []line{
 			{0, kernel + "Memory cgroup out of memory: Killed process 99 (java) total-vm:1kB"}, {0, kernel + "I/O error, dev sdb, sector 8"},
-			{0, kernel + "I/O error, dev sd, sector 8"}, {1, `E0103 03:12:00.000000 812 pod_workers.go:1] "Error syncing pod" err="leaderelection lost"`},
+			{0, kernel + "I/O error, dev sd, sector 8"},
+			{1, `E0103 03:12:00.000000 812 pod_workers.go:1] "Error syncing pod" err="leaderelection lost"`},
 			{2, `I0103 03:12:00.000000 812 a.go:1] ` + fsync("9s")},
 		},
 	},
