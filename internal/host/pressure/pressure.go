@@ -1,4 +1,4 @@
-// Package pressure reads from the kernel whether this host is short of processor time, memory or I/O.
+// Package pressure reads from the kernel whether this host is short of processor time, memory or I/O, and who writes to a disk.
 package pressure
 
 import (

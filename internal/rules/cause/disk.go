@@ -101,7 +101,8 @@ func (w writes) isStall(took Millis) bool {
 func (e Evidence) judgeDisk(v Voter) *Finding {
 	all := e.listWrites(v)
 	finding := func(w writes, c Cause, delay Millis, evidence ...string) *Finding {
-		return newFinding(v.Name, c, delay, joinSentences(evidence...), describeIOPressure(v), describeFolder(w.folder), e.describeFlood(v))
+		return newFinding(v.Name, c, delay,
+			joinSentences(evidence...), describeIOPressure(v), e.describeFolder(w.folder), e.describeFlood(v))
 	}
 
 	for _, w := range all {
@@ -149,7 +150,7 @@ func (e Evidence) findEndlessFsync(v Voter, log *Folder) *Finding {
 
 	return newFinding(v.Name, DiskStalls, v.Stuck,
 		fmt.Sprintf("etcd stored nothing for %s, and processes waited for I/O %s of the time.", v.Stuck, formatShare(v.Load.IO)),
-		describeFolder(log))
+		e.describeFolder(log))
 }
 
 // isStuck reports whether a voter stored nothing, although its process ran and its links worked.
@@ -195,8 +196,17 @@ func (w writes) describeTail() string {
 	return fmt.Sprintf("The p99 of its %ss is over %s, %s. Most of them are faster.", w.name, w.p99, excess)
 }
 
-// describeFolder tells the owner which disk is meant. The fast one that they have bought may be mounted elsewhere.
-func describeFolder(f *Folder) string { return sentenceIf(f != nil, "K3s writes to %s.", f) }
+// describeFolder tells the owner which disk is meant, and who else writes there. The fast one that they have bought may be mounted
+// elsewhere.
+func (e Evidence) describeFolder(f *Folder) string {
+	if f == nil {
+		return ""
+	}
+
+	// The writers were counted on the log's disk.
+	isCounted := f.Device == cmp.Or(e.Server.Log, e.Server.Data).Device
+	return joinSentences(fmt.Sprintf("K3s writes to %s.", f), sentenceIf(isCounted, "%s", e.Server.describeWriter()))
+}
 
 func describeIOPressure(v Voter) string {
 	if v.Load == nil || v.Load.IO < severeShare {

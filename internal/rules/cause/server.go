@@ -45,6 +45,8 @@ type Server struct {
 	Log  *Folder `json:"log,omitempty"`
 	// Disk is the device below them.
 	Disk DiskUse `json:"disk,omitzero"`
+	// Writer is nil if the control groups count no other writer on that disk.
+	Writer *Writer `json:"writer,omitempty"`
 	// SQLite is nil unless that is the datastore.
 	SQLite       *SQLite       `json:"sqlite,omitempty"`
 	Certificates []Certificate `json:"certificates,omitempty"`

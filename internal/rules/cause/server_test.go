@@ -180,6 +180,20 @@ func TestServerThatAnswers(t *testing.T) {
 		{"a full disk hides no election", "h1 disk-full, unknown @h3", "", func() { e.Server.Data.Free, e.Elections = 0, 1 }},
 		{"a restart is told once", "h1 restarts", "K3s has exited", func() { e.Server.Unit.Restarts, e.Voters[0].Restarts = 1, 1 }},
 		{"a slow disk", "h1 slow-disk", "K3s writes to /k3s/db/etcd on /dev/sda2.", func() { e.Voters[0].Fsyncs = Times{64: 200} }},
+		{"its other writer", "h1 slow-disk", "/dev/sda2. The pod a/b wrote 41 MB/s to that disk, and K3s 0.2 MB/s. h1 needs", func() {
+			e.Voters[0].Fsyncs, e.Server.Writer = Times{64: 200}, &Writer{Name: "The pod a/b", Rate: 41_300_000, OwnRate: new(int64(200_000))}
+		}},
+		{"K3s writes more", "h1 slow-disk", "/dev/sda2. h1 needs", func() {
+			e.Voters[0].Fsyncs, e.Server.Writer = Times{64: 200}, &Writer{Name: "The pod a/b", Rate: 2e6, OwnRate: new(int64(9e6))}
+		}},
+		{"a small writer", "h1 slow-disk", "/dev/sda2. h1 needs", func() {
+			e.Voters[0].Fsyncs, e.Server.Writer = Times{64: 200}, &Writer{Name: "The pod a/b", Rate: 9000}
+		}},
+		{"the writer is on the log's disk", "h1 slow-disk", "/dev/sda2. h1 needs", func() {
+			e.Voters[0].Commits, e.Server.Writer = Times{64: 200}, &Writer{Name: "The pod a/b", Rate: 9e6}
+			e.Server.Log = &Folder{Path: "/wal", Device: "/dev/sdb", Free: 1 << 30}
+		}},
+		{"a writer beside a fast disk", "", "", func() { e.Server.Writer = &Writer{Name: "The pod a/b", Rate: 9e8} }},
 		{"a slow log", "h1 disk-stalls", "K3s writes to /wal on /dev/sdb.", func() {
 			e.Voters[0].Fsyncs[2048], e.Server.Log = 1, &Folder{Path: "/wal", Device: "/dev/sdb", Free: 1 << 30}
 		}},

@@ -61,7 +61,7 @@ func (e Evidence) judgeSQLiteDisk(v Voter) *Finding {
 	if !isItsDisk || hasOtherReason {
 		return nil
 	}
-	return newFinding(v.Name, SlowDisk, MillisOf(s.SlowSQL.Longest), s.describeSlowSQL(), waits, describeFolder(s.Data)).
+	return newFinding(v.Name, SlowDisk, MillisOf(s.SlowSQL.Longest), s.describeSlowSQL(), waits, e.describeFolder(s.Data)).
 		telling(incident.SlowAnswers)
 }
 
@@ -87,7 +87,7 @@ func (e Evidence) judgeSQL(v Voter) *Finding {
 	if waits == "" {
 		return nil
 	}
-	return newUnknown(v.Name, v.Name+" waits for its disks.", 0, waits, describeFolder(s.Data)).
+	return newUnknown(v.Name, v.Name+" waits for its disks.", 0, waits, e.describeFolder(s.Data)).
 		withRemedy(advice.Textf("Look for heavy writers on %s, and for disk errors in its kernel log.", v.Name))
 }
 

@@ -34,8 +34,9 @@ type ownServer struct {
 	unit     k3sUnit
 	// endAPIChecks returns why its API server is not ready.
 	endAPIChecks func() string
-	// disk is the first reading.
-	disk pressure.DiskCounters
+	// disk and writers are the first readings.
+	writers pressure.Writers
+	disk    pressure.DiskCounters
 	// hide removes its secrets from a text.
 	hide func(string) string
 
@@ -56,7 +57,7 @@ func (o Options) watchOwnServer(ctx context.Context) *ownServer {
 
 	s := &ownServer{o: o, began: time.Now(), unit: o.findK3sUnit()}
 	s.files, s.readUnit = readServerFiles(ctx, o.K3sDataDir), watchUnit(ctx, s.unit)
-	s.disk = pressure.ReadDisk("/", s.files.disk, time.Now())
+	s.disk, s.writers = pressure.ReadDisk("/", s.files.disk, time.Now()), pressure.ReadWriters("/", s.files.disk, time.Now())
 
 	settings := readSettings(ctx, s.unit)
 	s.hide = hideSecrets(settings, s.files.token)
@@ -211,6 +212,7 @@ func (s *ownServer) describe(ctx context.Context, name string, past *incident.Pa
 	}
 	server.Name, server.Now, server.Unit = name, time.Now(), s.readUnit(ctx)
 	server.Disk = pressure.ReadDisk("/", s.files.disk, time.Now()).Since(s.disk)
+	server.Writer = pressure.ReadWriters("/", s.files.disk, time.Now()).Since(s.writers, s.o.unit())
 	s.addReadiness(ctx, &server)
 
 	log := s.readNewestLog(ctx, server, past)
