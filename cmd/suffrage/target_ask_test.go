@@ -49,7 +49,8 @@ func TestTargetDecided(t *testing.T) {
 			}
 		}, false, "", "pinned", "1 voter (h1) would be refused"},
 		{"no room", 5, func(in *membership.Inputs) { in.Policy.Maximum = 5 }, false, "", "controller.maximum 6", "would be refused"},
-		{"dry-run", 5, func(in *membership.Inputs) { in.Policy.Mode = membership.DryRun }, false, "", "steps:", "to make this one change, run: suffrage target 5 --any-mode"},
+		{"dry-run", 5, func(in *membership.Inputs) { in.Policy.Mode = membership.DryRun }, false, "", "steps:",
+			"to make this one change, run: suffrage target 5 --any-mode"},
 		{"taken back in dry-run", 3, func(in *membership.Inputs) { in.Policy.Mode = membership.DryRun }, false, "", "", ""},
 		{"it waits while paused", 5, func(in *membership.Inputs) {
 			in.Policy.Paused = &membership.Say{Value: true, By: "ben"}

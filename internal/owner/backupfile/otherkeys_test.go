@@ -28,7 +28,8 @@ func TestNoSecondKeyIsAdvised(t *testing.T) {
 		t.Errorf("in a fleet without a key: %q", got)
 	}
 
-	const second = "\n  → To see the fleet's key, on h2: sudo suffrage snapshot key\n  → To add it here: sudo suffrage snapshot key --add age1…"
+	const second = "\n  → To see the fleet's key, on h2: sudo suffrage snapshot key\n" +
+		"  → To add it here: sudo suffrage snapshot key --add age1…"
 	if got := adviseKey([]string{"h2", "h5"}).String(); got != second {
 		t.Errorf("in a fleet with a key: %q", got)
 	}

@@ -346,7 +346,8 @@ func TestNow(t *testing.T) {
 		l := newLab(t)
 		l.keyless = true
 		l.pass(0.5)
-		if _, err := l.Now(t.Context()); err == nil || !strings.Contains(err.Error(), "has no public key") || l.Facts() != nil || len(l.h2.files) > 0 {
+		_, err := l.Now(t.Context())
+		if err == nil || !strings.Contains(err.Error(), "has no public key") || l.Facts() != nil || len(l.h2.files) > 0 {
 			t.Errorf("without a key: %v, %+v", err, l.Facts())
 		}
 		if _, err := os.Stat(stateFile(l.Dir)); err == nil {
