@@ -38,7 +38,9 @@ func lateMount(at string) (begin, end, undo string) {
 }
 
 // unmount first stops Suffrage's agent, because its probes keep files open on K3s's disk. The next boot starts it.
-func unmount(at string) string { return "systemctl stop 'suffrage-agent*'; systemctl stop " + at + "; " }
+func unmount(at string) string {
+	return "systemctl stop 'suffrage-agent*'; systemctl stop " + at + "; "
+}
 
 func listBootTroubles() (all []bootTrouble) {
 	// The second time, K3s's first files are below the mount point.
