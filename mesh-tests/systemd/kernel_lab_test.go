@@ -138,8 +138,8 @@ func (f *fleet) bootK3sVM(host string, hardware kernel.Hardware) *vm {
 	return v
 }
 
-// vmTimeout is a deadline for what an emulated processor does.
-const vmTimeout = 4 * time.Minute
+// vmTimeout is a deadline for what an emulated processor does. After its boot, a swap alone waits 225 s for samples.
+const vmTimeout = 6 * time.Minute
 
 func await(t *testing.T, what string, try func() error) {
 	t.Helper()
