@@ -143,7 +143,8 @@ func (k *checker) isRegradeDue(op membership.Operation) bool {
 	}
 	urgent := slices.ContainsFunc(k.c.Voters(), func(m *Member) bool {
 		h, lately := k.c.Host(m.Host), k.c.Now.Add(-k.c.Policy.Window())
-		return m.Host != op.Regrade && (h.Bad || h.isShortOfMemory() || h.BadSince.After(lately) || h.PressedAt.After(lately))
+		isUnfit := h.Bad || h.isShortOfMemory() || k.c.isCardSlow(h)
+		return m.Host != op.Regrade && (isUnfit || h.BadSince.After(lately) || h.PressedAt.After(lately))
 	})
 	for _, was := range k.c.History {
 		if was.Regrade == op.Regrade && was.To == fitness.EtcdOnly && was.By == membership.ByController && was.Outcome == membership.Completed &&
