@@ -88,6 +88,9 @@ func (a *Actor) isSafeRemoval(m *Member, r membership.Removal) bool {
 	if c.Policy.Mode != membership.Active || op == nil || op.ID != r.Operation || op.TurnedBack != "" || c.Leader == m.ID {
 		return false
 	}
+	if op.Change() == membership.RemoveDead && c.k3s == nil && c.answers(m) { // K3s does not look
+		return false
+	}
 	for _, id := range op.MembersBefore {
 		if c.Member(id) == nil {
 			return false
