@@ -49,8 +49,15 @@ type Cause string
 // noQuorum is the cause of NoLeader, but only together with lost peers.
 const noQuorum = "no-quorum"
 
+// The causes whose names differ from those of their kinds.
+const (
+	diskStalls Cause = "disk-stalls"
+	diskFails  Cause = "disk-fails"
+	lowMemory  Cause = "memory"
+)
+
 // otherNames has the kinds whose cause has another name. Any other kind shows a cause if the catalog has a row with its name.
-var otherNames = map[Kind]Cause{SlowFsync: "disk-stalls", DiskError: "disk-fails", OutOfMemory: "memory"}
+var otherNames = map[Kind]Cause{SlowFsync: diskStalls, DiskError: diskFails, OutOfMemory: lowMemory}
 
 // cause returns "" for a kind that shows only trouble.
 func (k Kind) cause() Cause {
