@@ -152,8 +152,13 @@ func (vm *VM) IsSuspended() bool {
 }
 
 // LimitReads lets the disk answer that many reads a second. 0 removes the limit.
-func (vm *VM) LimitReads(perSecond int) error {
-	limits := map[string]any{"device": "disk", "iops_rd": perSecond, "iops_wr": 0, "iops": 0, "bps_rd": 0, "bps_wr": 0, "bps": 0}
+func (vm *VM) LimitReads(perSecond int) error { return vm.limitDisk(perSecond, 0) }
+
+// LimitWrites is LimitReads for writes.
+func (vm *VM) LimitWrites(perSecond int) error { return vm.limitDisk(0, perSecond) }
+
+func (vm *VM) limitDisk(reads, writes int) error {
+	limits := map[string]any{"device": "disk", "iops_rd": reads, "iops_wr": writes, "iops": 0, "bps_rd": 0, "bps_wr": 0, "bps": 0}
 	return vm.order("block_set_io_throttle", limits, nil)
 }
 

@@ -73,7 +73,24 @@ func TestKernelShortagesWithoutPressure(t *testing.T) {
 	nameShortages(t, "psi=0 cgroup_disable=memory", "-without-pressure", hostShortages)
 }
 
-func nameShortages(t *testing.T, parameters, suffix string, shortages []shortage) {
+// TestKernelOtherWriter lets a unit write to the slow disk of a K3s server. Suffrage is not set up, and no unit has IOAccounting=.
+func TestKernelOtherWriter(t *testing.T) {
+	if ranWithKernel(t, realProbes) {
+		return
+	}
+	f, v := bootVotingVM(t, "")
+	numberedWrites(t, f.hosts["h1"].k3sEtcd())
+
+	v.must(v.guest.LimitWrites(25))
+	v.enter("systemd-run --unit backup sh -c 'while :; do dd if=/dev/zero of=/var/backup bs=1M count=4 conv=fsync status=none; done'")
+	await(t, "observe names the unit", func() error {
+		found := v.findings("observe", "--k3s", "--for", "30s")
+		return checkNamed(t, found, `The unit backup.service wrote [\d.]+ MB/s to that disk, and K3s [\d.]+ MB/s`)
+	})
+}
+
+// bootVotingVM returns three K3s servers, of which h3 is a VM with these parameters for its kernel.
+func bootVotingVM(t *testing.T, parameters string) (*fleet, *vm) {
 	f := bootK3s(t, "h1", "h2")
 	h1, v := f.hosts["h1"], f.bootK3sVM("h3", kernel.Hardware{Parameters: parameters})
 	await(t, "K3s gives the VM its vote", func() error {
@@ -83,6 +100,12 @@ func nameShortages(t *testing.T, parameters, suffix string, shortages []shortage
 		}
 		return nil
 	})
+	return f, v
+}
+
+func nameShortages(t *testing.T, parameters, suffix string, shortages []shortage) {
+	f, v := bootVotingVM(t, parameters)
+	h1 := f.hosts["h1"]
 
 	lines := joinLines.FindAllString(h1.enter("sudo suffrage init"), -1)
 	f.hosts["h2"].enter(lines[0])
