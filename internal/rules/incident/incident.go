@@ -49,11 +49,11 @@ type Cause string
 // noQuorum is the cause of NoLeader, but only together with lost peers.
 const noQuorum = "no-quorum"
 
-// The causes whose names differ from those of their kinds.
+// The causes whose names differ from those of their kinds. They have no type, or the reference would list them as its only values.
 const (
-	diskStalls Cause = "disk-stalls"
-	diskFails  Cause = "disk-fails"
-	lowMemory  Cause = "memory"
+	diskStalls = "disk-stalls"
+	diskFails  = "disk-fails"
+	lowMemory  = "memory"
 )
 
 // otherNames has the kinds whose cause has another name. Any other kind shows a cause if the catalog has a row with its name.
