@@ -54,7 +54,10 @@ const logSpace = 6 * 64 << 20
 func (a *assessment) warnLittleSpace() (out []string) {
 	need := logSpace + 2*a.largestDB
 	for _, v := range a.voters {
-		if h := a.hosts[v]; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree >= 2*logRoom && h.Facts.DiskFree < need {
+		h := a.hosts[v]
+		hasReported := h.Reachable && h.Facts.Disk != ""
+		isTight := h.Facts.DiskFree >= 2*logRoom && h.Facts.DiskFree < need
+		if hasReported && isTight {
 			out = append(out, fmt.Sprintf("the disk of %s has only %s free, but etcd's log, a snapshot and a defragmentation can take %s: "+
 				"free some space there", v, formatBytes(h.Facts.DiskFree), formatBytes(need)))
 		}

@@ -29,7 +29,7 @@ func TestSeveralTimesWorse(t *testing.T) {
 	}
 }
 
-// Whatever equal disks take with and without a vote, the second swap never follows. A disk that is clearly better gets a vote.
+// Equal disks never get a second swap, at any speed with and without a vote. A disk that is clearly better gets a vote.
 func TestEqualCardsGetOneSwap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		idle, loaded := rapid.IntRange(2, 6).Draw(t, "idle"), rapid.IntRange(15, 300).Draw(t, "loaded")

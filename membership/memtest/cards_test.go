@@ -66,7 +66,7 @@ func TestOwnerSwapsCardsAnyway(t *testing.T) {
 	})
 }
 
-// The invariants hold with cards too, whatever else goes wrong.
+// The invariants hold with cards and random faults together.
 func TestSimulationOfCards(t *testing.T) {
 	var seeds []int64
 	for i := range wanted() / 10 {

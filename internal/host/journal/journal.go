@@ -52,7 +52,8 @@ func Read(ctx context.Context, q Query) incident.Past {
 
 	r := newReading(q, cmp.Or(q.Since, time.Now().Add(-incident.Period)))
 	hasEnded, err := r.run(ctx, q.listMatches())
-	if isCutShort := !hasEnded && !r.isFull; err == nil && isCutShort && q.Since.IsZero() {
+	stoppedAtOldLine := err == nil && !hasEnded && !r.isFull
+	if stoppedAtOldLine && q.Since.IsZero() {
 		err = r.readOtherBoots(ctx, q)
 	}
 

@@ -85,8 +85,8 @@ func WriteJSON(path string, v any) error {
 	return durable.WriteFile(path, data, 0o600)
 }
 
-// unsyncedSince is the time from which a change may be only in memory. The minute before this process covers an
-// interrupted run of the same command. The kernel has written older changes by itself.
+// Changes after unsyncedSince may be only in memory. It is a minute before this process began, to cover an interrupted
+// run of the same command. The kernel has written older changes by itself.
 var unsyncedSince = time.Now().Add(-time.Minute)
 
 // Sync returns when all that a root command has changed at and below these paths is on the disk. Call it before the command

@@ -31,7 +31,8 @@ func (e Evidence) judgeLastError(found []Finding) *Finding {
 	// A measurement says more.
 	isKnown := slices.ContainsFunc(found, func(f Finding) bool { return f.Host == s.Name && f.Cause == s.LastCause })
 	start := e.judgeStart()
-	hasTrouble := e.judgeUnit() != nil || e.voter(s.Name).Unready != nil || start != nil && start.Cause != Unknown
+	isLongStart := start != nil && start.Cause != Unknown
+	hasTrouble := e.judgeUnit() != nil || e.voter(s.Name).Unready != nil || isLongStart
 	if isKnown || !hasTrouble {
 		return nil
 	}

@@ -57,8 +57,9 @@ func (e Evidence) judgeSQLiteDisk(v Voter) *Finding {
 
 	// A lack of memory keeps every disk busy, and so does a database that is too large.
 	waits, isItsDisk := s.describeWaits(v)
-	hasOtherReason := v.Load != nil && IsShortage(*v.Load) || e.judgeSQLite() != nil && !s.Disk.IsCounted
-	if !isItsDisk || hasOtherReason {
+	hasShortage := v.Load != nil && IsShortage(*v.Load)
+	mayBeItsSize := e.judgeSQLite() != nil && !s.Disk.IsCounted
+	if !isItsDisk || hasShortage || mayBeItsSize {
 		return nil
 	}
 	return newFinding(v.Name, SlowDisk, MillisOf(s.SlowSQL.Longest), s.describeSlowSQL(), waits, e.describeFolder(s.Data)).

@@ -259,7 +259,7 @@ func (r *Reader) parseEtcd(at time.Time, line string) (sign, remark) {
 		s.kind = kindOf(catalog.MatchError(e.Error))
 	}
 
-	// A warning with a time shows slowness, whatever its words are.
+	// Any warning that has a duration shows slowness.
 	if s.kind == "" && e.Level == "warn" && s.longest > 0 {
 		s.kind = SlowAnswers
 	}
@@ -292,7 +292,7 @@ func parseK3s(line string) (sign, remark) {
 		return sign{kind: inDatastore}, remark{message, failure}
 	case level == "error":
 		return sign{kind: otherError, text: message}, remark{message, failure}
-	case kind == SlowAnswers, level == "warning": // a warning with a time shows slowness, whatever its words are
+	case kind == SlowAnswers, level == "warning": // any warning that has a duration shows slowness
 		return parseSlowSQL(line), remark{text: message}
 	}
 	return sign{kind: kind}, remark{text: message}

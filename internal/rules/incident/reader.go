@@ -158,13 +158,14 @@ func (r *Reader) Past() Past {
 
 	// The words of a start that lasts matter more than those of the exit before it.
 	end := boots[len(boots)-1].end
-	if hasGoneOn := t.isStarting && !t.isDown && end.at.Sub(last.at) > quoteTime; last.kind != Exit || hasGoneOn {
+	isLongStart := t.isStarting && !t.isDown && end.at.Sub(last.at) > quoteTime
+	if last.kind != Exit || isLongStart {
 		p.LastQuote = end.quote.orNil()
 	}
 	return p
 }
 
-// listBoots returns them oldest first. The present one is the last, whatever its clock says.
+// listBoots returns the boots, oldest first. The present boot comes last, even if its clock is behind.
 func (r *Reader) listBoots() []*boot {
 	return slices.SortedFunc(maps.Values(r.boots), func(a, b *boot) int {
 		switch {

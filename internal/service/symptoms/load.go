@@ -49,7 +49,10 @@ func (m *loadMeter) resume(hasSlept bool) {
 
 // measure returns the load of the last minute. address is where etcd listens.
 func (m *loadMeter) measure(ctx context.Context, ping pingResult, address string) fitness.Load {
-	if m.hasRunEtcd = m.hasRunEtcd || ping.state != refused; m.hasRunEtcd {
+	if ping.state != refused {
+		m.hasRunEtcd = true
+	}
+	if m.hasRunEtcd {
 		m.followEtcd(ctx, m.now(), ping, address)
 	}
 

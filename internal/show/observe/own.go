@@ -254,7 +254,9 @@ func (s *ownServer) readNewestLog(ctx context.Context, server cause.Server, past
 	}
 
 	// The exit or the start may be older than those minutes.
-	if isDown := server.Unit != nil && !server.Unit.IsRunning; log.LastError == "" && (isDown || hasExited || server.Starting > 0) {
+	isDown := server.Unit != nil && !server.Unit.IsRunning
+	hasTrouble := isDown || hasExited || server.Starting > 0
+	if hasTrouble && log.LastError == "" {
 		return *past
 	}
 	return log
