@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 
@@ -91,6 +89,7 @@ type properties struct {
 	invocation string
 	assertions []assertion
 	conditions []execCommand
+	preStarts  []execCommand
 	starts     []execCommand
 	variables  UnitFile // only its environment
 }
@@ -171,7 +170,7 @@ func (c *connection) readProperties(ctx context.Context) (p properties, err erro
 	if err := c.get(ctx, unitInterface, map[string]any{"NeedDaemonReload": &p.stale, "Asserts": &p.assertions}); err != nil {
 		return p, err
 	}
-	if err := c.get(ctx, serviceInterface, map[string]any{"ExecCondition": &p.conditions}); err != nil {
+	if err := c.get(ctx, serviceInterface, map[string]any{"ExecCondition": &p.conditions, "ExecStartPre": &p.preStarts}); err != nil {
 		return p, err
 	}
 	err = c.readCommandLine(ctx, &p)
@@ -205,36 +204,6 @@ func (c *connection) readCommandLine(ctx context.Context, p *properties) error {
 // isRunning reports whether the unit has a process. A unit that waits for its restart has none.
 func (p properties) isRunning() bool {
 	return p.pid != 0 || p.active == "active" || p.active == "reloading" || p.active == "deactivating"
-}
-
-// hasPathAssertion reports whether an AssertPathExists= requires the path to exist, or to be absent, as
-// mustExist says. A triggering assertion does not count, because any other one of those lets a start pass.
-func (p properties) hasPathAssertion(path string, mustExist bool) bool {
-	for _, a := range p.assertions {
-		if a.Kind == "AssertPathExists" && a.Negate != mustExist && !a.Trigger && filepath.Clean(a.Param) == path {
-			return true
-		}
-	}
-	return false
-}
-
-// hasPathCondition reports whether an ExecCondition= requires the path to exist, or to be absent, as mustExist
-// says. Unlike an assertion, that also stops Restart=. systemd before 247 reports the program with its whole
-// path.
-func (p properties) hasPathCondition(path string, mustExist bool) bool {
-	return slices.ContainsFunc(p.conditions, func(e execCommand) bool {
-		return !e.IgnoreFailure && len(e.Args) > 0 && filepath.Base(e.Args[0]) == "test" &&
-			slices.EqualFunc(e.Args[1:], pathTestCommand(path, mustExist)[1:], func(is, want string) bool { return filepath.Clean(is) == want })
-	})
-}
-
-// pathTestCommand returns the command for ExecCondition= that requires the path to exist, or to be absent. If
-// the program test is missing, the unit does not start.
-func pathTestCommand(path string, mustExist bool) []string {
-	if mustExist {
-		return []string{"test", "-e", path}
-	}
-	return []string{"test", "!", "-e", path}
 }
 
 // adviseOnBusError returns advice to append to an error of D-Bus, or nil.

@@ -33,7 +33,8 @@ const systemBus = "unix:path=/run/dbus/system_bus_socket"
 // The assertion makes a refused start an error. systemd reports a failed condition as a success
 // (systemd.unit(5)). But since systemd 254, Restart= ignores assertions, because a unit that waits for its
 // restart counts as activating (unit_start in src/core/unit.c). ExecCondition= runs at every start, and
-// ends the restarts if it fails.
+// ends the restarts if it fails. It also ends them if systemd cannot run it, as without the unit's log file.
+// That must not happen to the owner's K3s, so the drop-ins in deploy/systemd/k3s have two lines in its place.
 //
 // Only the unit as systemd has loaded it counts, never a file. systemd checks both lines only at a start,
 // so the fence of a running member cannot be tried. The loaded lines are the proof then, and Retire tries

@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 
 	"suffrage/internal/base/datafence"
@@ -90,6 +92,15 @@ func (m *Machine) Start(unit string, variables ...string) (starts bool, journal 
 			return false, "Assertion failed"
 		}
 	}
+	if anyOf := m.UnitLines(unit, "ConditionPathExists=|"); len(anyOf) > 0 && !slices.ContainsFunc(anyOf, m.Has) {
+		return false, "No trigger condition was met"
+	}
+
+	var answers []string // of systemctl
+	for _, other := range RoleUnits {
+		answers = append(answers, "systemctl -q is-active "+other, strconv.FormatBool(m.Units.Running[other]))
+	}
+	withoutSystemd := strings.NewReplacer(append(answers, "systemctl cat", "false", "exec systemctl stop", "exec false")...)
 
 	for _, line := range append(m.UnitLines(unit, "ExecCondition="), m.UnitLines(unit, "ExecStartPre=/bin/sh")...) {
 		line = strings.NewReplacer("$$", "$", "%%", "%", "%n", unit, "%H", m.Listed.Name, localProgram, "/not/installed").Replace(line)
@@ -97,7 +108,7 @@ func (m *Machine) Start(unit string, variables ...string) (starts bool, journal 
 		if strings.HasPrefix(line, " -c") {
 			line = "/bin/sh" + line
 		}
-		command := exec.CommandContext(m.T.Context(), "sh", "-c", m.moveBelowTop(strings.ReplaceAll(line, "systemctl cat", "false")))
+		command := exec.CommandContext(m.T.Context(), "sh", "-c", m.moveBelowTop(withoutSystemd.Replace(line)))
 		command.Env = append([]string{"PATH=/usr/bin:/bin"}, variables...)
 		if out, err := command.CombinedOutput(); err != nil {
 			return false, strings.ReplaceAll(string(out), m.Path("/")+"/", "/")

@@ -78,12 +78,13 @@ func (f *Systemd) File(_ context.Context, u host.Systemd) (out host.UnitFile, er
 		if file, is := strings.CutPrefix(lines.Text(), "EnvironmentFile=-"); is && f.ShowsEnvironmentFiles {
 			out.EnvironmentFiles = append(out.EnvironmentFiles, file)
 		}
-		assert, test := "!", "! "
+		assert, test, fence := "!", "! ", u.Data+"/fence.json"
 		if u.Behind {
 			assert, test = "", ""
 		}
 		switch lines.Text() {
-		case "AssertPathExists=" + assert + u.Data + "/fence.json", "ExecCondition=test " + test + "-e " + u.Data + "/fence.json":
+		case "AssertPathExists=" + assert + fence, "ExecCondition=test " + test + "-e " + fence,
+			"ExecCondition=-/bin/sh -c 'test " + test + `-e "` + fence + `" || exec systemctl stop %n'`:
 			honours++
 		}
 	}
