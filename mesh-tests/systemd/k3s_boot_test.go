@@ -57,7 +57,16 @@ func listBootTroubles() (all []bootTrouble) {
 			undo + "rm " + dir + "; mv /srv/disk/data " + dir + "; rmdir /srv/disk"})
 	}
 
+	// systemd itself fails before it runs any command of the unit. The drop-in is for k3s.service, which is our unit on h1.
+	const dropIn = "/etc/systemd/system/k3s.service.d/late.conf"
+	for _, line := range []string{"WorkingDirectory=/srv/late", "StandardOutput=append:/srv/late/k3s.log", "ReadWritePaths=/srv/late"} {
+		all = append(all, bootTrouble{"a late folder for " + line, "printf '[Service]\\n" + line + "\\n' >" + dropIn,
+			"mkdir /srv/late", "rm -r /srv/late " + dropIn})
+	}
+
 	return append(all,
+		bootTrouble{"a disk that a script mounts over old files", "mv " + k3sData + " /srv/disk; mkdir -p " + k3sData + "/server/tls",
+			"mount --bind /srv/disk " + k3sData, unmount(k3sData) + "rm -r " + k3sData + "; mv /srv/disk " + k3sData},
 		bootTrouble{"a missing environment file", "mv $unit.env /srv/env", "mv /srv/env $unit.env", "true"},
 		bootTrouble{name: lateNetwork})
 }
@@ -169,10 +178,12 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 	// The uninstall script deletes only a link, so the marker survives. The installer then reloads systemd.
 	ours.run("sh", "-ec", "systemctl stop k3s; mv /usr/local/bin/k3s /srv/program; rm -r /etc/rancher/k3s /var/lib/kubelet "+
 		"/etc/systemd/system/k3s-agent.service*")
+	ours.put("/etc/systemd/system/k3s.service.d/log.conf", "[Service]\nStandardOutput=append:/var/lib/kubelet/k3s.log\n")
 	ours.reboot()
-	eventually(t, "our unit ends after the uninstall", func() bool {
-		return strings.Contains(ours.run("journalctl", "-b", "-u", "k3s"), "It has ended if you have uninstalled K3s")
+	eventually(t, "our unit ends after the uninstall, which has deleted its log's folder", func() bool {
+		return ours.show("k3s", "ConditionTimestampMonotonic") != "0" && ours.show("k3s", "ActiveState") == "inactive"
 	})
+	ours.run("rm", "/etc/systemd/system/k3s.service.d/log.conf")
 	ours.run("sh", "-ec", "ln -s /srv/k3s "+k3sData+"; mv /srv/program /usr/local/bin/k3s; systemctl daemon-reload; systemctl start k3s")
 	if state, process := ours.show("k3s", "ActiveState"), ours.show("k3s", "ExecMainPID"); state != "inactive" || process != "0" {
 		t.Errorf("after the uninstall our unit is %s, and has run the process %s", state, process)

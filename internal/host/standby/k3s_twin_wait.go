@@ -27,7 +27,16 @@ func (h Host) renderTwinDependencies(original string) string {
 // was made for.
 func (h Host) renderMarkerChecks(original, program string) string {
 	program = h.resolveProgram(unquote(program))
-	return h.FillK3sTemplate("twin.conf", "@OWNERS_UNIT@", original, "@PROGRAM@", program, "@PROGRAM_DIR@", path.Dir(program))
+
+	// K3s's uninstall script deletes the alias, and its installer does not create it. While it exists, data without the marker
+	// may be old files below a disk that a script mounts. A package has no such script.
+	sameK3s := original
+	if isByInstaller(original) {
+		sameK3s = killallAlias
+	}
+
+	return h.FillK3sTemplate("twin.conf", "@OWNERS_UNIT@", original, "@OWNERS_NAME@", path.Base(original), "@SAME_K3S@", sameK3s,
+		"@PROGRAM@", program, "@PROGRAM_DIR@", path.Dir(program))
 }
 
 // environmentFile matches a required file without wildcards, and the empty value that ends the earlier ones.

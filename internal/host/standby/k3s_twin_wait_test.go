@@ -18,7 +18,7 @@ func (r *rig) tryTwin(variables ...string) string {
 		return "starts"
 	case strings.Contains(journal, "waits for the data"):
 		return "waits"
-	case strings.Contains(journal, "It has ended if"):
+	case strings.Contains(journal, "It has ended if"), strings.Contains(journal, "No trigger condition"):
 		return "ends"
 	default:
 		return journal
@@ -44,6 +44,9 @@ func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
 		}
 	}
 	unlink := func(r *rig) { r.unmount("/mnt/ssd") }
+	loseMarker := remove(standbytest.K3sDataDir + "/" + MarkerName)
+	keepAlias := func(r *rig) { r.Put(killallAlias, "") }
+	runAgent := func(r *rig) { r.Units.Running[k3sAgentUnit] = true }
 	type steps = []func(*rig)
 
 	for why, tt := range map[string]struct {
@@ -54,7 +57,9 @@ func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
 		"a link that leads nowhere":   {steps{unlink}, "waits"},
 		"no folder":                   {steps{remove(standbytest.K3sDataDir)}, "waits"},
 		"no folder, and no settings":  {steps{remove(standbytest.K3sDataDir, "/etc/rancher")}, "waits"},
-		"data without the marker":     {steps{remove(standbytest.K3sDataDir + "/" + MarkerName)}, "ends"},
+		"data of a later K3s":         {steps{loseMarker}, "ends"},
+		"old data below a late disk":  {steps{loseMarker, keepAlias}, "waits"},
+		"a later K3s that runs":       {steps{loseMarker, keepAlias, runAgent}, "ends"},
 		"no program":                  {steps{remove(program)}, "ends"},
 		"no program, and no data":     {steps{unlink, remove(program)}, "ends"},
 		"no unit, and no data":        {steps{unlink, remove(ownersUnit)}, "ends"},

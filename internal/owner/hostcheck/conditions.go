@@ -15,8 +15,9 @@ import (
 )
 
 // ownCondition matches what Suffrage puts into K3s's units: the fences of a swap and of a move, and the tests for
-// K3s's program and for the twin's marker.
-var ownCondition = regexp.MustCompile(`/fence\.json$|/suffrage-move\.fence$|/suffrage-role"|^ExecCondition=(\S*/)?test -x \S+$`)
+// K3s's program, its installation and the twin's marker.
+var ownCondition = regexp.MustCompile(`/fence\.json$|/suffrage-move\.fence$|/suffrage-role"|^ExecCondition=(\S*/)?test -x \S+$` +
+	`|^ConditionPathExists=\|\S+(\.service|/k3s-killall\.sh)$`)
 
 // UnitConditions finds the owner's conditions that could keep K3s from starting in its other role.
 type UnitConditions struct{ Host standby.Host }

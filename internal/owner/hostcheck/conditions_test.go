@@ -21,7 +21,8 @@ func (c conditionalUnits) File(_ context.Context, u host.Systemd) (host.UnitFile
 	lines := append(c.server, "AssertPathExists=!/data/fence.json", "ExecCondition=test ! -e /data/fence.json",
 		"AssertPathExists=!/etc/systemd/system/k3s.service.d/suffrage-move.fence")
 	if u.Name == "k3s-agent.service" {
-		lines = append(c.agent, "ExecCondition=test -e /data/fence.json", "ExecCondition=/usr/bin/test -x /usr/local/bin/k3s")
+		lines = append(c.agent, "ExecCondition=test -e /data/fence.json", "ExecCondition=/usr/bin/test -x /usr/local/bin/k3s",
+			"ConditionPathExists=|/etc/systemd/system/k3s.service", "ConditionPathExists=|/usr/local/bin/k3s-killall.sh")
 	}
 	return host.UnitFile{Loaded: "loaded", Conditions: lines}, nil
 }
