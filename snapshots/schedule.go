@@ -18,7 +18,7 @@ import (
 type Config struct {
 	// Dir is where they are; each host has its own. Empty: snapshots under data.
 	Dir string `yaml:"dir"`
-	// At are times of day in UTC, "HH:MM", at most 24. UTC since a day on which
+	// At are times of day in UTC, such as "03:00", at most 24. UTC since a day on which
 	// the clock is put back has no second midnight there. An empty list turns
 	// the schedule off.
 	At []string `yaml:"at"`
@@ -110,10 +110,10 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// timeOfDay reads "HH:MM" and nothing shorter.
+// timeOfDay reads "03:00" or "3:00".
 func timeOfDay(s string) (time.Duration, error) {
 	t, err := time.Parse("15:04", s)
-	if err != nil || t.Format("15:04") != s {
+	if err != nil {
 		return 0, fmt.Errorf("snapshots: %q is not HH:MM", s)
 	}
 	return time.Duration(t.Hour())*time.Hour + time.Duration(t.Minute())*time.Minute, nil

@@ -99,7 +99,8 @@ func TestConfig(t *testing.T) {
 		{"no jitter", func(c *Config) { c.Jitter = 0 }, ""},
 		{"relative", func(c *Config) { c.Dir = "snapshots" }, "dir: "},
 		{"no time", func(c *Config) { c.At = []string{"24:00"} }, "at[0]: "},
-		{"short", func(c *Config) { c.At = []string{"00:00", "6:00"} }, "at[1]: "}, // one way to write a time
+		{"twice, in two spellings", func(c *Config) { c.At = []string{"06:00", "6:00"} }, "each time once"},
+		{"short minutes", func(c *Config) { c.At = []string{"00:00", "6:0"} }, "at[1]: "},
 		{"seconds", func(c *Config) { c.At = []string{"06:00:00"} }, "at[0]: "},
 		{"twice", func(c *Config) { c.At = []string{"06:00", "06:00"} }, "each time once"},
 		{"too many", func(c *Config) { c.At = make([]string, 25) }, "at most 24"},

@@ -65,7 +65,7 @@ and s3_proxy need --local too. They go into secrets.yaml beside the host's key,
 and nothing restarts. Give - as the value: the command then asks for it or reads
 stdin, so it stays out of the shell's history.
 
-Write a list with commas, and a size as 512MiB or 4GiB.`,
+Write a list with commas, and a size as 512MiB, 4GiB or 4Gi.`,
 		Example: `  suffrage config set member.quota 4GiB --reason "the database grows"
   suffrage config set snapshots.at 00:00,08:00,16:00 snapshots.keep 9
   sudo suffrage config set --local agent.reboot true

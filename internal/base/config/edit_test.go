@@ -45,6 +45,7 @@ var edits = []struct{ why, file, key, value, want string }{
 	{"a wrong type", "host: h1\n", "agent.reboot", "maybe", "error: true or false"},
 	{"older programs read no yes", "host: h1\n", "agent.reboot", "yes", "host: h1\nagent:\n  reboot: true\n"},
 	{"a key without a value", "agent:\n  reboot:\n  period:\n", "agent.reboot", "true", "agent:\n  reboot: true\n  period:\n"},
+	{"older programs read no Gi", "host: h1\n", "agent.limits.quota", "1Gi", "host: h1\nagent:\n  limits:\n    quota: 1073741824\n"},
 	{"a wrong size", "host: h1\n", "agent.limits.quota", "4GB", "error: such as 512MiB"},
 	{"two lines", "host: h1\n", "host", "a\nagent: {reboot: true}", "error: one line"},
 }

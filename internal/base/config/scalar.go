@@ -49,9 +49,8 @@ func respell(n *yaml.Node, v reflect.Value) {
 	if v.Kind() == reflect.Bool {
 		plain.Value = switches[strings.ToLower(plain.Value)]
 	}
-	if size := sizeForm.FindStringSubmatch(plain.Value); size != nil && v.Type() == sizeType {
-		count, _ := strconv.ParseInt(size[1], 10, 64) // it has at most seven digits
-		plain.Value = strconv.FormatInt(count<<sizeShift[size[2]], 10)
+	if size, ok := parseSize(plain.Value); ok && v.Type() == sizeType {
+		plain.Value = strconv.FormatInt(size, 10)
 	}
 	if _, tags := wanted(v); strings.Contains(tags, plain.ShortTag()) {
 		n.Value, n.Tag, n.Style = plain.Value, plain.ShortTag(), 0
@@ -95,6 +94,8 @@ func wanted(v reflect.Value) (allowed, tags string) {
 		return "text (in quotes if it reads as something else)", "!!str !!timestamp " + number
 	case v.Kind() == reflect.Bool:
 		return "true or false", "!!bool"
+	case v.Type() == sizeType:
+		return "a size such as 512MiB or 4Gi, or a whole number of bytes", number
 	case v.CanInt(), v.CanUint():
 		return "a whole number in decimal", number
 	case v.CanFloat():

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -47,9 +45,6 @@ func set(into any, key, value string) (*yaml.Node, error) {
 	n, w := nodeOf(v.Type(), value), &walk{lines: map[string]int{}}
 	if w.value(n, v, key); len(w.problems) > 0 {
 		e := w.problems[0].(*Error)
-		if v.Type() == sizeType {
-			e.Allowed = "a size such as 512MiB or 4GiB"
-		}
 		return nil, fmt.Errorf("%s: %s", key, sentence(e.What, e.Found, e.Allowed))
 	}
 	return n, nil
@@ -74,22 +69,6 @@ func leavesOf(v reflect.Value, key string) map[string]reflect.Value {
 		maps.Copy(all, leavesOf(field, join(key, name)))
 	}
 	return all
-}
-
-var (
-	sizeType  = reflect.TypeFor[int64]()
-	sizeForm  = regexp.MustCompile(`^([1-9][0-9]{0,6}) ?([KMG])iB$`)
-	sizeShift = map[string]int{"K": 10, "M": 20, "G": 30}
-)
-
-// Size writes a number of bytes exactly, in the largest unit that fits.
-func Size(n int64) string {
-	for _, unit := range []string{"G", "M", "K"} {
-		if shift := sizeShift[unit]; n > 0 && n%(1<<shift) == 0 && n>>shift < 1e7 {
-			return fmt.Sprintf("%d%siB", n>>shift, unit)
-		}
-	}
-	return strconv.FormatInt(n, 10)
 }
 
 func format(v reflect.Value) string {

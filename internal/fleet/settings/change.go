@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -79,6 +80,19 @@ func (c Change) ApplyShared(d distro.Distro, values map[string]string) error {
 	return checkShared(d, values, c.Keys())
 }
 
+// respell returns a value as older programs read it. Package config does the same for numbers, sizes and switches.
+func respell(key, value string) string {
+	if key == keyAt {
+		return padHours(value)
+	}
+	return value
+}
+
+var shortHour = regexp.MustCompile(`\b[0-9]:[0-9][0-9]\b`)
+
+// padHours turns "3:00,15:00" into "03:00,15:00".
+func padHours(times string) string { return shortHour.ReplaceAllString(times, "0$0") }
+
 // fixedKeys say who a host is and where its data are. With another value it would start without its datastore.
 var fixedKeys = []string{"host", "dir", "data", "flavour", "member.name", "member.data_dir", "k3s.data_dir"}
 
@@ -95,7 +109,7 @@ func (c Change) ApplyLocal(path string, data []byte) ([]byte, Settings, error) {
 	for _, key := range c.Keys() {
 		var value *string
 		if v, set := c.Set[key]; set {
-			value = &v
+			value = new(respell(key, v))
 		}
 		var err error
 		if data, err = config.Edit(path, data, &Settings{}, key, value); err != nil {

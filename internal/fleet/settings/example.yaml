@@ -38,8 +38,8 @@ agent:
   dir: ""
   # etcd's metrics page on this host. If nothing listens there, the host is a standby.
   member_metrics: http://127.0.0.1:2381/metrics
-  # Hosts in the same zone can fail together (a room, a power strip). Letter case makes no
-  # difference. Empty: unknown.
+  # Hosts in the same zone can fail together (a room, a power strip). The name may be in
+  # any language. Letter case makes no difference. Empty: unknown.
   zone: ""
   # Shows whether Tailscale reaches other hosts directly or through a relay, and who
   # calls the web UI.

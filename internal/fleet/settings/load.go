@@ -91,9 +91,12 @@ func LoadHost(path string) (Settings, *identity.Key, *identity.Roster, error) {
 	return s, key, roster, nil
 }
 
-// normalize gives names and URLs the one spelling that everything else compares: small letters, and no
-// slash at the end. What cannot be read stays as it is, for the checks to say so.
+// normalize gives names, URLs and times the one spelling that everything else compares: small letters, no
+// slash at the end, and two digits for the hour. What cannot be read stays as it is, for the checks to say so.
 func (s *Settings) normalize() {
+	for i, at := range s.Snapshots.At {
+		s.Snapshots.At[i] = padHours(at)
+	}
 	m := &s.Member
 	for _, u := range []*string{&m.ListenPeer, &m.ListenClient, &m.AdvertisePeer, &m.AdvertiseClient, &m.Metrics} {
 		*u = etcd.Endpoints([]string{*u})[0]

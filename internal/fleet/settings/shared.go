@@ -114,7 +114,7 @@ const maxShared = 200
 func parseShared(key, value string) (string, error) {
 	k, shared := findShared(key)
 	s := Default()
-	if err := config.Set(&s, key, value); err != nil {
+	if err := config.Set(&s, key, respell(key, value)); err != nil {
 		return "", err
 	}
 	parsed := config.Values(&s)[key]
