@@ -8,7 +8,10 @@ import (
 	"net/url"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
+
+	"golang.org/x/text/unicode/norm"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/config"
@@ -99,8 +102,8 @@ func (c Config) Validate() error {
 	if u, err := url.Parse(c.MemberMetrics); err != nil || u.Scheme != "http" || u.Host == "" {
 		errs.Add("member_metrics", strconv.Quote(c.MemberMetrics), "a URL such as http://127.0.0.1:2381/metrics")
 	}
-	if !reportcheck.IsPrintable(c.Zone, reportcheck.MaxZone) {
-		errs.Add("zone", fmt.Sprintf("%.80q", c.Zone), fmt.Sprintf("up to %d printable ASCII characters", reportcheck.MaxZone))
+	if !reportcheck.IsZone(c.zone()) {
+		errs.Add("zone", fmt.Sprintf("%.80q", c.Zone), fmt.Sprintf("one line of up to %d printable characters", reportcheck.MaxZone))
 	}
 	if !filepath.IsAbs(c.TailscaleSocket) {
 		errs.Add("tailscale_socket", strconv.Quote(c.TailscaleSocket), "an absolute path")
@@ -115,3 +118,10 @@ func (c Config) Validate() error {
 	}
 	return errors.Join(errs...)
 }
+
+// invisibleInZone replaces what keyboards of some languages put between letters and words.
+var invisibleInZone = strings.NewReplacer("\u00a0", " ", "\u3000", " ", "\u200c", "", "\u200d", "")
+
+// zone returns the name that the agent reports. Names that look the same have to be the same zone, and one editor
+// writes "ü" as one character, another as two.
+func (c Config) zone() string { return norm.NFC.String(invisibleInZone.Replace(c.Zone)) }

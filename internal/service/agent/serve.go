@@ -98,6 +98,9 @@ func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 	if q.Get(recordKey) != withRecord {
 		dropRecord(&r)
 	}
+	if q.Get(zoneKey) != anyLanguage {
+		r.Facts.Zone = asciiZone(r.Facts.Zone)
+	}
 	if q.Has(peerKey) {
 		dropOtherPeers(&r, q[peerKey])
 	}

@@ -17,7 +17,7 @@ const maxDatabase = 1 << 48
 // factsProblem says which of a host's facts is impossible or too large, or returns "".
 func factsProblem(f *fitness.Facts, now int64) string {
 	switch {
-	case !IsPrintable(f.Zone, MaxZone):
+	case !IsZone(f.Zone):
 		return "its zone is not printable or too long"
 	case !(f.System.Steal >= 0 && f.System.Steal <= 1) || f.System.Booted > now+Slack:
 		return fmt.Sprintf("its machine started at %d and lost %v of its processor time", f.System.Booted, f.System.Steal)

@@ -3,8 +3,10 @@ package reportcheck
 import (
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/text"
 )
 
 // MinPeriod and MaxPeriod limit the time between two samples.
@@ -32,10 +34,12 @@ const (
 
 // These limit a report's texts, in bytes.
 const (
-	MaxText         = 400 // an error
-	MaxZone         = 64
+	MaxText         = 400  // an error
 	MaxSettingsText = 2000 // a key, value or problem of the settings
 )
+
+// MaxZone limits the name of a zone, in characters.
+const MaxZone = 64
 
 // These limit how much later than the report itself a time in it may be, in microseconds.
 const (
@@ -51,4 +55,9 @@ const (
 // IsPrintable reports whether s is printable ASCII of at most limit bytes.
 func IsPrintable(s string, limit int) bool {
 	return len(s) <= limit && !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
+}
+
+// IsZone reports whether a name in any language is printable, and short enough for a zone.
+func IsZone(name string) bool {
+	return text.Line(name) == name && utf8.RuneCountInString(name) <= MaxZone
 }
