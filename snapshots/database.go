@@ -46,6 +46,7 @@ const every = 4096
 // readDatabase opens a database without writing to it, reads every key and
 // checks every page.
 func readDatabase(ctx context.Context, path string) (c Content, err error) {
+	var newer error
 	err = view(path, func(tx *bolt.Tx) error {
 		// In this order: bbolt checks in a goroutine of its own, where a page that
 		// makes no sense ends the process (bbolt 1.5.0, DB.freepages). Reading
@@ -53,19 +54,24 @@ func readDatabase(ctx context.Context, path string) (c Content, err error) {
 		if err := readAll(ctx, tx); err != nil {
 			return err
 		}
+		if err := checkPages(tx); err != nil {
+			return err
+		}
+
+		// The pages are sound. So if a newer etcd wrote them, its format is the likely reason for an error.
+		newer = checkVersion(readStorageVersion(tx))
 		if c, err = readContent(ctx, tx, 0); err != nil {
 			return err
 		}
-		if err := c.readState(tx); err != nil {
-			return err
-		}
-		return checkPages(tx)
+		return c.readState(tx)
 	})
 	switch {
 	case err == nil:
 		return c, nil
 	case ctx.Err() != nil:
 		return c, fmt.Errorf("snapshots: verify: read %s: %w", path, context.Cause(ctx))
+	case newer != nil:
+		return c, fmt.Errorf("snapshots: %s cannot be read: %w", path, newer)
 	}
 	return c, bad(path, "%v", err)
 }
@@ -158,12 +164,9 @@ func checkPages(tx *bolt.Tx) error {
 }
 
 func readContent(ctx context.Context, tx *bolt.Tx, compact int64) (Content, error) {
-	c := Content{CompactRevision: compact}
+	c := Content{CompactRevision: compact, StorageVersion: readStorageVersion(tx)}
 	if err := checkBuckets(tx); err != nil {
 		return c, err
-	}
-	if v := schema.ReadStorageVersionFromSnapshot(tx); v != nil {
-		c.StorageVersion = v.String()
 	}
 	meta, keys := tx.Bucket(schema.Meta.Name()), tx.Bucket(schema.Key.Name())
 	for _, name := range [][]byte{schema.FinishedCompactKeyName, schema.ScheduledCompactKeyName} {

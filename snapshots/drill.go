@@ -63,6 +63,9 @@ func Drill(ctx context.Context, path string, command func() *exec.Cmd) (Drilled,
 func DrillIn(ctx context.Context, dir, path string, command func() *exec.Cmd) (Drilled, error) {
 	began := time.Now()
 	return withSnapshot(ctx, path, dir, func(snapshot string, facts Facts) (Drilled, error) {
+		if err := checkVersion(facts.StorageVersion); err != nil {
+			return Drilled{Snapshot: facts}, fmt.Errorf("snapshots: no etcd was started from %s: %w", filepath.Base(path), err)
+		}
 		d, err := startAndCompare(ctx, dir, snapshot, facts, began, command)
 		if err != nil {
 			err = fmt.Errorf("%w: %s: %w", ErrDrill, path, err)

@@ -42,6 +42,10 @@ func (f Facts) Warnings() (all []string) {
 	if f.LogProblem != "" {
 		all = append(all, "etcd's log is not used: "+f.LogProblem+". Unless etcd was stopped cleanly, its last writes may be missing.")
 	}
+	if newer, is := errors.AsType[newerEtcdError](checkVersion(f.StorageVersion)); is {
+		all = append(all, fmt.Sprintf("This backup is from etcd %s, so only a K3s or an etcd of at least that version can start from it. "+
+			"This Suffrage has etcd %s.", newer.theirs, newer.ours))
+	}
 	if f.Alarm == pb.AlarmType_CORRUPT {
 		all = append(all, "etcd had raised its CORRUPT alarm, so these data may be wrong. A restore clears the alarm. Prefer an older backup.")
 	}
