@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# etcd.sh 35|36: builds the etcd server of that series from its module and
+# etcd.sh 35|36|37: builds the etcd server of that series from its module and
 # prints where it is. It is kept outside the tree, under a key of all that it is
 # built from, and used again while that is the same; older ones are removed.
 #

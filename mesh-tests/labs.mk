@@ -58,10 +58,10 @@ traces: ## replay series of links and disks through the rules
 	@go run ./mesh-tests/traces -traces '$(TRACES)' -seeds $(SEEDS) -only '$(ONLY)' $(DAYS:%=-days %) \
 	  $(DRAW:%=-random %) $(ROUND:%=-round %) $(if $(V),-v) $(FLEETS)
 
-# suffrage observe against real etcd 3.4, 3.5 and 3.6: mesh-tests/README.md.
-compat: build ## test against etcd 3.4, 3.5 and 3.6
-	@set -e; e34=$$(mesh-tests/etcd.sh 34); e35=$$(mesh-tests/etcd.sh 35); e36=$$(mesh-tests/etcd.sh 36); \
-	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_34=$$e34 SUFFRAGE_ETCD_35=$$e35 SUFFRAGE_ETCD_36=$$e36 \
+# suffrage observe against real etcd 3.4 to 3.7: mesh-tests/README.md.
+compat: build ## test against etcd 3.4 to 3.7
+	@set -e; e34=$$(mesh-tests/etcd.sh 34); e35=$$(mesh-tests/etcd.sh 35); e36=$$(mesh-tests/etcd.sh 36); e37=$$(mesh-tests/etcd.sh 37); \
+	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_34=$$e34 SUFFRAGE_ETCD_35=$$e35 SUFFRAGE_ETCD_36=$$e36 SUFFRAGE_ETCD_37=$$e37 \
 	  $(GOTEST) -count=1 -timeout 25m -v -run '$(RUN)' ./mesh-tests/compat
 
 # The answer of suffrage observe --k3s for each cause of trouble: mesh-tests/README.md. It needs root.

@@ -39,6 +39,7 @@ var releases = []release{
 	{series: "3.4", variable: "SUFFRAGE_ETCD_34"},
 	{series: "3.5", variable: "SUFFRAGE_ETCD_35"},
 	{series: "3.6", variable: "SUFFRAGE_ETCD_36", tells: true},
+	{series: "3.7", variable: "SUFFRAGE_ETCD_37", tells: true},
 }
 
 // each runs f for every series that there is a program of.
