@@ -163,6 +163,8 @@ type K3sCarry struct {
 	Fixed []string `json:"fixed,omitempty"`
 	// Own are the keys that this host sets for itself only, such as node-taint=CriticalAddonsOnly. They do not travel.
 	Own []string `json:"own,omitempty"`
+	// Unknown are the flags that Suffrage does not know, such as those of a newer K3s. They do not travel.
+	Unknown []string `json:"unknown,omitempty"`
 	// Carried are the keys whose values this host got from the other servers with its vote.
 	Carried []string `json:"carried,omitempty"`
 }

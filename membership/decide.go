@@ -120,7 +120,8 @@ func (a *assessment) decideChange(d *Decision) []Refusal {
 
 // completePlan adds a plan's side effects, and puts its steps in order.
 func (a *assessment) completePlan(p *Plan) {
-	sideEffects := a.blindSpotsClause(p) + a.zoneRiskClause(p) + a.in.failedStartClause(p) + a.in.podsClause(p.LosesAPIServer())
+	sideEffects := a.blindSpotsClause(p) + a.zoneRiskClause(p) + a.in.failedStartClause(p) + a.unknownFlagsClause(p) +
+		a.in.podsClause(p.LosesAPIServer())
 	p.because(advice.Textf("%s%s", p.Reason(), sideEffects))
 	p.Notes = a.in.workloadNotes(*p)
 	a.orderSteps(p)

@@ -28,12 +28,14 @@ const (
 	RecordsShort NoteCode = "records-short"
 	// VotesGather: the plan, or the placement "best", would move the votes from several places to one.
 	VotesGather NoteCode = "votes-gather"
+	// K3sUntested: a host runs a newer K3s than any that Suffrage was tested with. The owner need not do anything.
+	K3sUntested NoteCode = "k3s-untested"
 )
 
 // Note is a warning as a value.
 type Note struct {
 	// Code is "limit-shared", "memory-accepted", "marks-missing", "gain-blocked", "best-blocked", "records-short",
-	// "votes-gather" or "leader-pauses"; absent for other warnings.
+	// "votes-gather", "k3s-untested" or "leader-pauses"; absent for other warnings.
 	Code NoteCode `json:"code,omitempty"`
 	// Advice is the warning in parts, with each command as a value.
 	Advice advice.Text `json:"advice"`
@@ -100,6 +102,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 	d.addWarnings("", warnRegrow(a.in)...)
 	out = append(out, warnUncompared(a.in)...)
 	out = append(out, warnNotReadyForEtcd36(a.in)...)
+	d.addWarnings(K3sUntested, noteUntestedK3s(a.in)...)
 	d.addWarnings("", warnDefrag(a.in)...)
 	out = append(out, a.warnNoAgents()...)
 	d.Warnings = append(d.Warnings, out...)

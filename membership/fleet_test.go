@@ -651,6 +651,9 @@ func (f *fleet) apply(line string) error {
 		carry := &fitness.K3sCarry{Digests: map[string]string{}}
 		for _, pair := range w[2:] {
 			key, digest, travels := strings.Cut(pair, ":")
+			if flag, isUnknown := strings.CutPrefix(key, "?"); isUnknown { // a flag that Suffrage does not know
+				carry.Unknown, key = append(carry.Unknown, flag), flag
+			}
 			if !travels {
 				carry.Own = append(carry.Own, key)
 				continue

@@ -125,6 +125,24 @@ func warnNotReadyForEtcd36(in Inputs) []string {
 		joinNames(hosts), etcdBefore36, first, then)}
 }
 
+// newestTestedK3s is the newest K3s that the labs have run. Later patch releases of it get no note.
+const newestTestedK3s = "v1.36.3"
+
+// noteUntestedK3s says once for the whole fleet that its newest K3s is of a later minor version than any that was tested.
+func noteUntestedK3s(in Inputs) []advice.Text {
+	newest := 0
+	for _, h := range in.View.Hosts {
+		newest = max(newest, minorOf(h.k3sVersion()))
+	}
+
+	tested := minorOf(newestTestedK3s)
+	if !in.Policy.Distro().Embedded || newest <= tested {
+		return nil
+	}
+	return []advice.Text{advice.Textf("K3s %s is newer than %s, the newest that Suffrage was tested with; Suffrage carries on as usual",
+		minorText(newest), minorText(tested))}
+}
+
 // safeK3s are the first releases of K3s, by minor version, with a safe etcd. Later minor versions
 // have had one from the start. Source: the component versions in K3s's release notes.
 var safeK3s = []string{"v1.30.12", "v1.31.8", "v1.32.4", "v1.33.0", "v1.34.2"}

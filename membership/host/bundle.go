@@ -45,7 +45,7 @@ type Bundle struct {
 	// config.yaml does not replace them. Older agents do not send it.
 	Lasting map[string][]string `json:"lasting,omitempty"`
 
-	fixed, own, carried []string // see fitness.K3sCarry
+	fixed, own, unknown, carried []string // see fitness.K3sCarry
 	// macKey keys the digests. All servers have the same one, and no report has it.
 	macKey []byte
 }
@@ -66,7 +66,7 @@ type Value struct {
 // Facts returns the bundle's keys with digests of their values, so that other hosts can compare settings without
 // seeing a secret.
 func (b Bundle) Facts() *fitness.K3sCarry {
-	f := &fitness.K3sCarry{Digests: map[string]string{}, Fixed: b.fixed, Own: b.own, Carried: b.carried}
+	f := &fitness.K3sCarry{Digests: map[string]string{}, Fixed: b.fixed, Own: b.own, Unknown: b.unknown, Carried: b.carried}
 	for key, item := range b.Items {
 		_, public := equalFlags[key]
 		switch {
@@ -120,7 +120,7 @@ func (u K3sUnit) Bundle(configDir, dataDir string) (Bundle, error) {
 
 	s := r.settings
 	c := u.newCollector(s, dataDir)
-	c.own, c.Lasting = s.ownKeys(), r.findLasting(record)
+	c.own, c.unknown, c.Lasting = s.ownKeys(), s.unknownFlags(), r.findLasting(record)
 	c.EtcdOnly, _ = s.On(disableAPI) // K3s does not start with an invalid value
 	c.addSettings()
 	if c.addManifests() != nil { // without facts, the controller would take this agent for an older one

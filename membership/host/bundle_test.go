@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -97,7 +98,7 @@ func TestEveryServerFlagIsClassified(t *testing.T) {
 		}
 	}
 	for _, flag := range slices.Concat(hostFlags, argumentFlags, slices.Collect(maps.Keys(equalFlags)), slices.Collect(maps.Keys(carriedFlags))) {
-		if !slices.Contains(strings.Fields(serverFlags), flag) {
+		if !slices.Contains(strings.Fields(serverFlags), flag) && !slices.Contains(newerFlags, flag) {
 			t.Errorf("K3s has no flag %s", flag)
 		}
 	}
@@ -112,6 +113,7 @@ func TestBundleKeys(t *testing.T) {
 		{"tls-san: ['a.lan,b.lan', '*.lan']\nnewer: x", "K3S_TOKEN=a", "tls-san=*.lan tls-san=a.lan tls-san=b.lan token"},
 		{"", "AWS_ACCESS_KEY_ID=a", ""},
 		{"etcd-s3: true", "AWS_ACCESS_KEY_ID=a AWS_SESSION_TOKEN=b", "etcd-s3 etcd-s3-access-key etcd-s3-session-token!"},
+		{"etcd-snapshot-restrictions: [snapshot-dir, s3-bucket]", "", "etcd-snapshot-restrictions"},
 		{"etcd-s3-endpoint-ca: LS0tLS1C", "", "etcd-s3-endpoint-ca"},
 		{"etcd-arg: [force-new-cluster=true, name=a, 'listen-client-urls=https://127.0.0.1:2379,https://10.0.0.1:2379']", "", ""},
 		{"etcd-arg: ['listen-metrics-urls=http://0.0.0.0:2381']\nkube-scheduler-arg: bind-address=0.0.0.0", "", "etcd-arg=listen-metrics-urls kube-scheduler-arg=bind-address"},
@@ -148,6 +150,31 @@ func TestOwnKeys(t *testing.T) {
 		}
 		if f := newK3sFiles(t, "config.yaml", flag+": "+cmp.Or(value, "a")).bundle().Facts(); len(f.Digests)+len(f.Own) == 0 && !slices.Contains(managedFlags, flag) {
 			t.Errorf("%s is neither carried nor named", flag)
+		}
+	}
+}
+
+// A flag of a newer K3s is named, also if it is switched off, and among more keys than a report takes.
+func TestUnknownFlagsAreReported(t *testing.T) {
+	config := "newer: hunter2\nnewer-switch: false\nnewer-list: [a, b]\netcd-snapshot-restrictions: all\nnode-label:"
+	for i := range maxOwnKeys {
+		config += "\n- label" + strconv.Itoa(i) + "=a"
+	}
+	config += "\nzone-aware: true"
+
+	facts := newK3sFiles(t, "config.yaml", config).bundle().Facts()
+	if got, want := strings.Join(facts.Unknown, " "), "newer newer-list newer-switch zone-aware"; got != want {
+		t.Errorf("the unknown flags are %q, want %q", got, want)
+	}
+}
+
+// A promoted server gets the restrictions as one list, whose order does not count.
+func TestSnapshotRestrictionsTravel(t *testing.T) {
+	for _, config := range []string{"[snapshot-dir, s3-bucket]", "s3-bucket,snapshot-dir"} {
+		items := newK3sFiles(t, "config.yaml", restrictionsFlag+": "+config).bundle().Items
+		delivered := newDelivery("", []string{restrictionsFlag}, items, nil).flags[restrictionsFlag]
+		if !items[restrictionsFlag].isValid(restrictionsFlag) || !slices.Equal(delivered, []string{"s3-bucket,snapshot-dir"}) {
+			t.Errorf("%s arrives as %q", config, delivered)
 		}
 	}
 }

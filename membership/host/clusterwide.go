@@ -100,7 +100,7 @@ func (s Settings) canonicalValue(flag string) string {
 	for _, v := range s[flag] {
 		items = append(items, strings.Fields(strings.ReplaceAll(v.Value, ",", " "))...)
 	}
-	if flag == "disable" { // the order of networks matters: the first is the primary one
+	if flag == "disable" || flag == restrictionsFlag { // the order of networks matters: the first is the primary one
 		slices.Sort(items)
 	}
 	return strings.Join(slices.Compact(items), ",")

@@ -37,6 +37,7 @@ var carriedFlags = map[string]string{
 	"etcd-snapshot-compress":           "false",
 	"etcd-snapshot-name":               "etcd-snapshot",
 	"etcd-snapshot-reconcile-interval": "10m",
+	restrictionsFlag:                   "",
 	"etcd-snapshot-retention":          "5",
 	"etcd-snapshot-schedule-cron":      "0 */12 * * *",
 	"https-listen-port":                K3sPort,
@@ -49,6 +50,8 @@ const (
 	s3CAFlag      = "etcd-s3-endpoint-ca"
 	s3SessionFlag = "etcd-s3-session-token"
 	sanFlag       = "tls-san"
+	// restrictionsFlag came with K3s 1.34.13, 1.35.10, 1.36.6 and 1.37.2.
+	restrictionsFlag = "etcd-snapshot-restrictions"
 )
 
 // secretFileFlags have a second flag with the suffix "-file", which counts more.
@@ -71,11 +74,16 @@ func defaultOf(flag string) (value string, carried bool) {
 	return value, carried
 }
 
-// knownFlags are all flags of K3s 1.36, by their long names.
-var knownFlags = slices.Concat(slices.Sorted(maps.Keys(equalFlags)), slices.Sorted(maps.Keys(carriedFlags)), argumentFlags, agentFlags, hostFlags,
-	[]string{"agent-token", "agent-token-file", sanFlag})
+// newerFlags are classified, but K3s 1.36.3 lacks them. Only a host's K3s can tell whether it has one.
+var newerFlags = []string{restrictionsFlag}
 
-// KnownK3sFlag reports whether K3s 1.36 has a flag with this long name.
+// knownFlags are all flags of K3s 1.36.3, by their long names.
+var knownFlags = slices.DeleteFunc(
+	slices.Concat(slices.Sorted(maps.Keys(equalFlags)), slices.Sorted(maps.Keys(carriedFlags)), argumentFlags, agentFlags, hostFlags,
+		[]string{"agent-token", "agent-token-file", sanFlag}),
+	func(flag string) bool { return slices.Contains(newerFlags, flag) })
+
+// KnownK3sFlag reports whether K3s 1.36.3 has a flag with this long name.
 func KnownK3sFlag(flag string) bool { return slices.Contains(knownFlags, flag) }
 
 // NearestK3sFlag returns the flag that a misspelt key probably means, or "".

@@ -88,7 +88,7 @@ var typedFlags = map[flagType][]string{
 	durationFlag: {"etcd-s3-timeout", "etcd-snapshot-reconcile-interval"},
 	listFlag: slices.Concat(argumentFlags, []string{
 		"airgap-extra-registry", "cluster-cidr", "cluster-dns", "disable", "kube-proxy-arg", "kubelet-arg", "node-external-dns",
-		"node-external-ip", "node-internal-dns", "node-ip", "node-label", "node-taint", "service-cidr", sanFlag,
+		"node-external-ip", "node-internal-dns", "node-ip", "node-label", "node-taint", "service-cidr", sanFlag, restrictionsFlag,
 	}),
 }
 

@@ -39,6 +39,18 @@ func (s Settings) ownKeys() (keys []string) {
 	return keys[:min(len(keys), maxOwnKeys)]
 }
 
+// unknownFlags returns the sorted flags that Suffrage has not classified, for fitness.K3sCarry.Unknown.
+func (s Settings) unknownFlags() (flags []string) {
+	for flag, values := range s {
+		isClassified := KnownK3sFlag(flag) || slices.Contains(newerFlags, flag)
+		if !isClassified && len(values) > 0 && reportableFlag.MatchString(flag) {
+			flags = append(flags, flag)
+		}
+	}
+	slices.Sort(flags)
+	return flags[:min(len(flags), maxOwnKeys)]
+}
+
 // ownKeysOf returns the keys under which a report lists one value of a host's own flag. They contain only names,
 // because the value may be secret.
 func ownKeysOf(flag, value string) (keys []string) {

@@ -186,7 +186,7 @@ func askFlag(t *testing.T, k3s, flag string) string {
 		}
 	}
 	for _, listed := range regexp.MustCompile(`(?m)^ +--?([\w-]+)`).FindAllStringSubmatch(said, -1) {
-		if !KnownK3sFlag(listed[1]) && listed[1] != "help" {
+		if !KnownK3sFlag(listed[1]) && !slices.Contains(newerFlags, listed[1]) && listed[1] != "help" {
 			t.Fatalf("K3s has the new flag %s: add it to k3sflags.go and k3sgrammar.go", listed[1])
 		}
 	}

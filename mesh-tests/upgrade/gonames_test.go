@@ -19,11 +19,13 @@ import (
 // each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new package or type covers all that is in it.
 var newGoNames = map[string]string{
+	"fitness.K3sCarry.Unknown": "a key of the agents' reports: a plan names the flags of K3s that a new server does not get",
 	"fitness.Facts.K3sJoinsAt": "a key of the agents' reports: the steps for a rejoin change a --server that names no voter",
 
 	"membership.Destination.AfterLeaderMove":  "a key of decisions: views and the report tell the leader's gain from that of the swaps",
 	"membership.Destination.Gathered":         "a key of decisions and outlooks: the report warns of votes that gather",
 	"membership.Destination.GatheringWarning": "the report has the same sentence as the decision",
+	"membership.K3sUntested":                  "the code of a note: views tell it from a trouble",
 	"membership.VotesGather":                  "the code of a note: views print it before the plan",
 }
 

@@ -82,13 +82,13 @@ func factsProblem(f *fitness.Facts, now int64) string {
 		}
 	}
 	if c := f.K3sCarry; c != nil {
-		if len(c.Digests) > 1000 || len(c.Fixed) > 1000 || len(c.Own) > 1000 || len(c.Carried) > len(c.Digests) {
+		if len(c.Digests) > 1000 || len(c.Fixed) > 1000 || len(c.Own)+len(c.Unknown) > 1000 || len(c.Carried) > len(c.Digests) {
 			return fmt.Sprintf("%d settings of K3s to carry, %d fixed ones, and %d of its own", len(c.Digests), len(c.Fixed), len(c.Own))
 		}
 		for key, digest := range c.Digests {
 			texts = append(texts, key, digest)
 		}
-		texts = slices.Concat(texts, c.Fixed, c.Own, c.Carried)
+		texts = slices.Concat(texts, c.Fixed, c.Own, c.Unknown, c.Carried)
 	}
 	if b := f.Backup; b != nil {
 		if n := max(len(b.Places), len(b.ShortOfSpace)); n > MaxPeers {
