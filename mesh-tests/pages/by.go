@@ -53,6 +53,8 @@ var byPage = map[string]string{
 	"docs/5-trouble/lost-host.md":      "TestFirstHostLost",
 	"docs/5-trouble/lost-quorum.md":    "TestK3sRestore",
 	"docs/4-operate/database.md":       "TestFullDatabase",
+	"docs/4-operate/shutdown.md":       "TestRealK3sRecipes",
+	"docs/4-operate/no-spare.md":       "TestRealK3sRecipes",
 	"docs/4-operate/notify.md":         "TestNotifyCommands",
 	"docs/2-install/playbook.md":       "TestPlaybookFleet",
 	"docs/2-install/k3s.md":            K3s,
