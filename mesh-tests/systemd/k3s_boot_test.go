@@ -2,7 +2,6 @@ package systemd
 
 import (
 	"strconv"
-	"strings"
 	"testing"
 
 	"suffrage/membership"
