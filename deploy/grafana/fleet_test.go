@@ -45,16 +45,17 @@ func fleet() Dashboard {
 				Queries:     []Query{{roleOf(""), "{{host}}"}}},
 
 			{Title: "Round trips by pair, as a share of the limit", Kind: Timeline, Unit: Share, Width: 24, Height: 12,
-				Description: "p99 of each ordered pair with a voter at one end. From 50% a standby is no candidate, above 100% a voter is unfit.",
-				Steps:       []Step{{0, green}, {0.5, yellow}, {1, red}},
-				Queries:     []Query{{"max by (host, peer) (suffrage_rtt_p99_seconds) / on () group_left () max(suffrage_rtt_limit_seconds)", "{{host}} → {{peer}}"}}},
+				Description: "p99 of each ordered pair with a voter at one end. " +
+					"From 50% a standby is no candidate, above 100% a voter is unfit. Lost pings count as 10 s.",
+				Steps:   []Step{{0, green}, {0.5, yellow}, {1, red}},
+				Queries: []Query{{roundTripShare, "{{host}} → {{peer}}"}}},
 		}, own(false), []Panel{
 			{Title: "Who answers", Kind: Timeline, Unit: Count, Words: upDown,
 				Description: "The agents, and the voters' etcd.",
 				Queries: []Query{
 					{"min by (host) (suffrage_agent_up)", "agent on {{host}}"},
 					{"min by (host) (suffrage_voter_up)", "voter on {{host}}"}}},
-			{Title: "What holds now", Kind: Table, Unit: Seconds,
+			{Title: "What holds now", Kind: Table, Unit: Seconds, ValueTitle: "for", Empty: "nothing is refused",
 				Description: "Each refusal and for how long it has held. docs/reference/refusals.md says what lifts it.",
 				Queries:     []Query{{"sort_desc(max by (code, subject) (suffrage_refusal_age_seconds))", ""}}},
 			{Title: "Virtual IP", Kind: Timeline, Unit: Count,
@@ -75,5 +76,7 @@ func fleet() Dashboard {
 		}),
 	}
 }
+
+var roundTripShare = finite("max by (host, peer) (suffrage_rtt_p99_seconds)") + " / on () group_left () max(suffrage_rtt_limit_seconds)"
 
 var decision = coded("suffrage_decision", "kind", "", "", "steady", "plan", "step", "refused")

@@ -3,7 +3,7 @@ package grafana
 func fleets() Dashboard {
 	// The first of these that a fleet has counts. A learner never notices that its leader is gone.
 	const quorum = `max by (fleet) (etcd_server_has_leader{job="suffrage-member"} unless etcd_server_is_learner == 1)` +
-		` or max by (fleet) (suffrage_voter_up) or 0 * max by (fleet) (up{job=~"suffrage-.+"}) - 1`
+		` or max by (fleet) (suffrage_voter_up)`
 	const proven = "suffrage_backup_proven_timestamp_seconds"
 	return Dashboard{
 		UID: "suffrage-fleets", Title: "Suffrage: all fleets", AllFleets: true,
@@ -11,7 +11,7 @@ func fleets() Dashboard {
 		Panels: []Panel{
 			{Title: "Fleets", Kind: Table, Unit: Count, Width: 24, Height: 16,
 				Description: "Click on a fleet's name to open its dashboard. The write time is predicted from measurements. " +
-					"If one server is much slower for its clients, it is that server's. An empty cell is unknown.",
+					"If one server is much slower for its clients, it is that server's.",
 				Queries: []Query{
 					{quorum, "Quorum"},
 					{"max by (fleet) (suffrage_lasting_tolerance or suffrage_tolerance)", "Voters it can lose"},
@@ -20,7 +20,7 @@ func fleets() Dashboard {
 						` or suffrage_slow_server_write_seconds)`, "Write time"},
 					{"time() - max by (fleet) (max_over_time(" + proven + "[14d]) != 0) or 0 * max by (fleet) (" + proven + ") - 1", "Age of the proven backup"}},
 				Columns: map[string]Column{
-					"Quorum":                   {Count, map[string]Word{"-1": {"unknown", orange}, "0": {"lost", red}, "1": {"yes", green}}},
+					"Quorum":                   {Count, map[string]Word{"0": {"lost", red}, "1": {"yes", green}}},
 					"Voters it can lose":       {Unit: Count},
 					"Plan":                     {Count, kinds},
 					"Write time":               {Unit: Seconds},

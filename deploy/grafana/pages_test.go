@@ -34,6 +34,14 @@ var (
 	atStep   = map[string]Word{"0": {"·", grey}, "1": {"here", blue}}
 )
 
+// lostPings is the time in seconds that stands for lost pings. No real round trip is as long, because a ping is lost after 5 s.
+const lostPings = "10"
+
+var lostPingsWord = map[string]Word{lostPings: {"pings lost", red}}
+
+// finite replaces the +Inf of lost pings. Grafana would draw a gap, and print "∞ years".
+func finite(expr string) string { return "clamp_max(" + expr + ", " + lostPings + ")" }
+
 // coded makes one number of a metric that is 1 for one of some label's values:
 // the place of that value in the list. by is what it is told apart by.
 func coded(metric, label, by, also string, values ...string) string {

@@ -9,6 +9,7 @@ package grafana
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"regexp"
 	"strings"
 
@@ -47,6 +48,10 @@ type Panel struct {
 	Min *float64
 	// Empty replaces "No data" in a panel that is often empty.
 	Empty string
+	// Logarithmic is for a chart that has to show milliseconds beside lost pings.
+	Logarithmic bool
+	// ValueTitle names the column of figures in a table of one query.
+	ValueTitle string
 	// Columns make one table of all queries, with a row for each fleet. The keys are the queries' legends.
 	Columns map[string]Column
 }
@@ -177,6 +182,7 @@ func (p placed) Build() (dashboard.Panel, error) {
 			q.Expr = ofFleet(q.Expr)
 		}
 		if c, set := p.Columns[q.Legend]; set {
+			q.Expr = ofEachFleet(q.Expr)
 			b.OverrideByName("Value #"+ref, c.properties(q.Legend))
 		}
 		query := prometheus.NewDataqueryBuilder().RefId(ref).Datasource(source).Expr(q.Expr).LegendFormat(q.Legend)
@@ -190,23 +196,49 @@ func (p placed) Build() (dashboard.Panel, error) {
 		}
 		b.WithTarget(query)
 	}
+	if p.ValueTitle != "" {
+		b.OverrideByName("Value", []dashboard.DynamicConfigValue{{Id: "displayName", Value: p.ValueTitle}})
+	}
 	if p.Columns != nil {
-		b.WithTransformation(dashboard.DataTransformerConfig{Id: "merge", Options: map[string]any{}})
+		byFleet := map[string]any{"sort": []map[string]string{{"field": "fleet"}}}
+		b.WithTransformation(dashboard.DataTransformerConfig{Id: "merge", Options: map[string]any{}}).
+			WithTransformation(dropColumn(sharedLabel)).
+			WithTransformation(dashboard.DataTransformerConfig{Id: "sortBy", Options: byFleet})
 		b.OverrideByName("fleet", []dashboard.DynamicConfigValue{{Id: "links", Value: []map[string]string{{"title": "Open this fleet", "url": fleetURL}}}})
 	}
 	return b.Build()
+}
+
+const (
+	// sharedLabel is a label that all queries of a merged table have.
+	sharedLabel = "shared"
+	// unknownCell is the value of a fleet for which a query has no result.
+	unknownCell = "-1000"
+)
+
+// ofEachFleet gives a query a row for each fleet. Grafana merges queries only by a column that all of them have.
+// A query without a result has none, and a fleet need not have the label fleet.
+func ofEachFleet(expr string) string {
+	unknown := `0 * max by (fleet) (up{job=~"suffrage-.+"}) + ` + unknownCell
+	return `label_replace(` + expr + ` or ` + unknown + `, "` + sharedLabel + `", "1", "", "")`
+}
+
+func dropColumn(name string) dashboard.DataTransformerConfig {
+	return dashboard.DataTransformerConfig{Id: "organize", Options: map[string]any{"excludeByName": map[string]bool{name: true}}}
 }
 
 // fleetURL opens the dashboard of the fleet that a table's cell names.
 const fleetURL = "/d/" + fleetUID + "?var-fleet=${__value.text}&var-datasource=${datasource}"
 
 func (c Column) properties(title string) []dashboard.DynamicConfigValue {
-	all := []dashboard.DynamicConfigValue{{Id: "displayName", Value: title}, {Id: "unit", Value: c.Unit}}
-	if c.Words == nil {
-		return all
+	words := map[string]Word{unknownCell: {"unknown", grey}}
+	maps.Copy(words, c.Words)
+	return []dashboard.DynamicConfigValue{
+		{Id: "displayName", Value: title},
+		{Id: "unit", Value: c.Unit},
+		{Id: "mappings", Value: mappings(words)},
+		{Id: "custom.cellOptions", Value: common.NewTableColorTextCellOptions()},
 	}
-	return append(all, dashboard.DynamicConfigValue{Id: "mappings", Value: mappings(c.Words)},
-		dashboard.DynamicConfigValue{Id: "custom.cellOptions", Value: common.NewTableColorTextCellOptions()})
 }
 
 // visualization has the options of the panel's kind. It sets every choice, because the SDK writes ""
@@ -220,7 +252,11 @@ func (p Panel) visualization() cog.Builder[dashboard.Panel] {
 		return stat.NewPanelBuilder().ReduceOptions(common.NewReduceDataOptionsBuilder().Calcs(last)).Orientation(common.VizOrientationAuto).
 			TextMode(common.BigValueTextModeValueAndName).ColorMode(common.BigValueColorModeValue).GraphMode(common.BigValueGraphModeNone)
 	case Series:
-		return timeseries.NewPanelBuilder().LineWidth(1).FillOpacity(0).ShowPoints(common.VisibilityModeNever).
+		chart := timeseries.NewPanelBuilder()
+		if p.Logarithmic {
+			chart.ScaleDistribution(common.NewScaleDistributionConfigBuilder().Type(common.ScaleDistributionLog).Log(10))
+		}
+		return chart.LineWidth(1).FillOpacity(0).ShowPoints(common.VisibilityModeNever).
 			Legend(legend.DisplayMode(common.LegendDisplayModeTable).Placement(common.LegendPlacementRight).Calcs(last)).
 			Tooltip(tooltip.Mode(common.TooltipDisplayModeMulti).Sort(common.SortOrderDescending))
 	case Timeline:
@@ -230,7 +266,7 @@ func (p Panel) visualization() cog.Builder[dashboard.Panel] {
 	}
 	// Every row of an instant query has the same time.
 	return table.NewPanelBuilder().ShowHeader(true).Footer(common.NewTableFooterOptionsBuilder().Reducer([]string{})).
-		WithTransformation(dashboard.DataTransformerConfig{Id: "organize", Options: map[string]any{"excludeByName": map[string]bool{"Time": true}}})
+		WithTransformation(dropColumn("Time"))
 }
 
 // colours uses thresholds only if the panel has steps. In that mode a state timeline replaces each

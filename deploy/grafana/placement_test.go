@@ -58,8 +58,9 @@ func planned(label string) string {
 }
 
 func writeGain(title, quorum, description string) Panel {
-	return Panel{Title: title, Description: description, Kind: Series, Unit: Seconds, Min: &zero, Empty: "no swap is wanted",
+	return Panel{Title: title, Description: description, Kind: Series, Unit: Seconds, Empty: "no swap is wanted",
+		Logarithmic: true, Words: lostPingsWord,
 		Queries: []Query{
-			{`max(suffrage_destination_write_seconds{when="before", quorum="` + quorum + `"})`, "now"},
-			{`max by (placement) (suffrage_destination_write_seconds{when="after", quorum="` + quorum + `"})`, "with {{placement}}"}}}
+			{finite(`max(suffrage_destination_write_seconds{when="before", quorum="` + quorum + `"})`), "now"},
+			{finite(`max by (placement) (suffrage_destination_write_seconds{when="after", quorum="` + quorum + `"})`), "with {{placement}}"}}}
 }

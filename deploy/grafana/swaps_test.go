@@ -3,6 +3,9 @@ package grafana
 // voters selects the hosts that hold a vote.
 const voters = `max by (host) (suffrage_host_role{role=~"leader|voter"}) == 1`
 
+const votersRoundTrips = `max by (host, peer) (suffrage_rtt_p99_seconds) and on (host) (` + voters + `)` +
+	` and on (peer) label_replace(` + voters + `, "peer", "$1", "host", "(.*)")`
+
 func swaps() Dashboard {
 	panels := []Panel{
 		{Title: "Acts", Kind: Stat, Unit: Count, Width: 8, Height: 4, Words: yesNo,
@@ -35,10 +38,10 @@ func swaps() Dashboard {
 		{Title: "Refusals that began, within the hour", Kind: Series, Unit: Count, Min: &zero, Height: 10,
 			Description: "By code. Many: something swings around a limit.",
 			Queries:     []Query{{"sum by (code) (increase(suffrage_refusals_total[1h]))", "{{code}}"}}},
-		{Title: "Worst round trip among the voters", Kind: Series, Unit: Seconds, Min: &zero,
-			Description: "What a swap is to lower: p99 of the slowest pair of voters.",
+		{Title: "Worst round trip among the voters", Kind: Series, Unit: Seconds, Logarithmic: true, Words: lostPingsWord,
+			Description: "What a swap is to lower: p99 of the slowest pair of voters. Lost pings are drawn at 10 s.",
 			Queries: []Query{
-				{"max(max by (host, peer) (suffrage_rtt_p99_seconds) and on (host) (" + voters + `) and on (peer) label_replace(` + voters + `, "peer", "$1", "host", "(.*)"))`, "p99"},
+				{finite("max(" + votersRoundTrips + ")"), "p99"},
 				{"max(suffrage_rtt_limit_seconds)", "limit"}}},
 		{Title: "Changes of the decision, within the hour", Kind: Series, Unit: Count, Min: &zero,
 			Description: "Decisions that said something else than the one before. Only the lasting ones are logged.",
