@@ -141,11 +141,13 @@ k3s-ansible-test: build lab ## run the real k3s-ansible after a swap
 # The dashboards and the alert rules, in a real Prometheus that scrapes the demo's
 # fleet: mesh-tests/README.md. Debian's package is fetched where there is none. A host
 # whose clock is off needs a program of its own, some minutes once. It also needs what kube-test needs.
+# Grafana's library comes from npm, and Node.js from conda-forge where there is none.
 prometheus: build ## test the dashboards and alerts in Prometheus
 	go run -C mesh-tests/operator . > bin/operator-crds.yaml
 	@set -e; folder=$$(mesh-tests/prometheus.sh); clock=$$(mesh-tests/lab.sh); kubernetes=$$(mesh-tests/kube.sh); \
 	discovering=$$(CONDA_ONLY=1 mesh-tests/conda.sh prometheus-conda prometheus prometheus); \
 	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl; \
+	node=$$(mesh-tests/conda.sh nodejs npm nodejs); PATH=$$PATH:$$node; grafana=$$(mesh-tests/grafana.sh); export SUFFRAGE_GRAFANA=$$grafana; \
 	export SUFFRAGE_KUBE_PROMETHEUS=$$discovering SUFFRAGE_OPERATOR_CRDS=$(CURDIR)/bin/operator-crds.yaml; \
 	SUFFRAGE_PROMETHEUS=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$$clock go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/prometheus
 

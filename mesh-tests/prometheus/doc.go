@@ -1,7 +1,8 @@
 // Package prometheus proves that a real Prometheus can work with what is in
 // deploy: it reads the scrape jobs and the rules, its promtool runs their unit
 // tests, every query of every dashboard panel has a result with a running fleet,
-// and each alert fires when what it is about is wrong with that fleet.
+// and each alert fires when what it is about is wrong with that fleet. Grafana's own
+// library turns the results into what a reader sees (grafana_test.go).
 //
 // It has tests only, and they skip unless these variables name the programs;
 // `make prometheus` sets them:
@@ -9,6 +10,7 @@
 //	SUFFRAGE_PROMETHEUS   the folder of prometheus and promtool
 //	SUFFRAGE_BIN          suffrage itself
 //	SUFFRAGE_CLOCK_BIN    suffrage with a clock that can be set: mesh-tests/lab.sh
+//	SUFFRAGE_GRAFANA      the node_modules with @grafana/data: mesh-tests/grafana.sh; node must be on the PATH
 //
 // TestKubePrometheus applies deploy/kube-prometheus to a real API server, and also needs:
 //

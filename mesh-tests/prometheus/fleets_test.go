@@ -1,15 +1,14 @@
 package prometheus
 
 import (
-	"encoding/json"
 	"fmt"
-	"maps"
-	"net/url"
-	"os"
-	"strconv"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
+
+const columns = "Quorum | Voters it can lose | Plan | Write time | Age of the proven backup"
 
 func TestAllFleetsDashboard(t *testing.T) {
 	folder, _, _ := programs(t)
@@ -19,7 +18,7 @@ suffrage_leader_write_seconds{host="h1",bound="least"} 0.25
 suffrage_leader_write_seconds{host="h1",bound="most"} 0.5
 suffrage_leader_write_seconds{host="h2",bound="most"} 2
 `
-	proven := fmt.Sprint("suffrage_backup_proven_timestamp_seconds ", time.Now().Add(-3*time.Hour).Unix())
+	proven := fmt.Sprint("suffrage_backup_proven_timestamp_seconds ", time.Now().Add(-100*time.Hour).Unix())
 	const unproven = "suffrage_backup_proven_timestamp_seconds 0"
 	s := startServer(t, folder, map[string][]target{
 		"suffrage-agent": {{madeUp(t, proven), "h1", attic}, {madeUp(t, unproven), "h2", attic}, {madeUp(t, unproven), "b1", barn}, {freeAddress(t), "c1", "cellar"}},
@@ -32,67 +31,51 @@ suffrage_leader_write_seconds{host="h2",bound="most"} 2
 			{madeUp(t, "etcd_server_has_leader 1\netcd_server_is_learner 1"), "b2", barn}},
 		"suffrage-address": {{madeUp(t, ""), "h1", attic}},
 	})
-	want := map[cell]float64{
-		{attic, "Quorum"}: 1, {attic, "Voters it can lose"}: 1, {attic, "Plan"}: 1, {attic, "Write time"}: 0.5, {attic, backupAge}: 3,
-		{barn, "Quorum"}: 0, {barn, backupAge}: -1,
-		{"cellar", "Quorum"}: -1,
-		{"shed", "Quorum"}:   1,
-	}
-	eventually(t, patience, "each fleet has its row", func() error {
-		got := fleetsTable(t, s)
-		got[cell{attic, backupAge}] = float64(int(got[cell{attic, backupAge}]) / 3600)
-		if !maps.Equal(got, want) {
-			return fmt.Errorf("got %v, want %v", got, want)
-		}
-		return nil
+	checkFleets(t, s, "fleet | "+columns,
+		"attic | yes | 1 | plan | 500 ms | 4.17 days",
+		"barn | lost | unknown | unknown | unknown | none",
+		"cellar | unknown | unknown | unknown | unknown | unknown",
+		"shed | yes | unknown | unknown | unknown | unknown")
+}
+
+// Without a quorum no controller leads, so most queries of the table have no result for any fleet.
+func TestAllFleetsDashboardWithoutAController(t *testing.T) {
+	folder, _, _ := programs(t)
+	s := startServer(t, folder, map[string][]target{
+		"suffrage-agent":      {{madeUp(t, "suffrage_backup_proven_timestamp_seconds 0"), "h1", attic}},
+		"suffrage-controller": {{madeUp(t, "suffrage_leading 0"), "", attic}},
+		"suffrage-member":     {{madeUp(t, "etcd_server_has_leader 0"), "h1", attic}},
+		"suffrage-address":    {{madeUp(t, ""), "h1", attic}},
 	})
+	checkFleets(t, s, "fleet | "+columns, "attic | lost | unknown | unknown | unknown | none")
 }
 
-const backupAge = "Age of the proven backup"
-
-// cell is a place in the table of all fleets.
-type cell struct{ fleet, column string }
-
-// fleetsTable runs the queries of the dashboard of all fleets.
-func fleetsTable(t *testing.T, s *server) map[cell]float64 {
-	t.Helper()
-	var page struct {
-		Panels []struct {
-			Targets []struct{ Expr, LegendFormat string }
-		}
-	}
-	b, err := os.ReadFile("../../deploy/grafana/fleets.json")
-	decode(t, b, err, &page)
-	table := map[cell]float64{}
-	for _, q := range page.Panels[0].Targets {
-		var answer struct {
-			Result []struct {
-				Metric map[string]string
-				Value  [2]any
-			}
-		}
-		b, err := s.get("/api/v1/query", url.Values{"query": {q.Expr}})
-		decode(t, b, err, &answer)
-		for _, r := range answer.Result {
-			at := cell{r.Metric["fleet"], q.LegendFormat}
-			if delete(r.Metric, "fleet"); len(r.Metric) > 0 {
-				t.Fatalf("%v has the labels %v, so Grafana would give it another row", at, r.Metric)
-			}
-			if table[at], err = strconv.ParseFloat(fmt.Sprint(r.Value[1]), 64); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	return table
+// The targets of kube-prometheus-stack have no label fleet.
+func TestAllFleetsDashboardWithoutAName(t *testing.T) {
+	folder, _, _ := programs(t)
+	s := startServer(t, folder, map[string][]target{
+		"suffrage-agent":      {{madeUp(t, "suffrage_backup_proven_timestamp_seconds 0"), "h1", ""}},
+		"suffrage-controller": {{madeUp(t, "suffrage_tolerance 1\nsuffrage_decision{kind=\"steady\"} 1"), "", ""}},
+		"suffrage-member":     {{madeUp(t, "etcd_server_has_leader 1"), "h1", ""}},
+		"suffrage-address":    {{madeUp(t, ""), "h1", ""}},
+	})
+	checkFleets(t, s, columns, "yes | 1 | steady | unknown | none")
 }
 
-// decode reads the JSON that a call has returned with err.
-func decode(t *testing.T, b []byte, err error, into any) {
+// checkFleets compares the table of all fleets with its head and rows, once Prometheus has scraped each target.
+func checkFleets(t *testing.T, s *server, want ...string) {
 	t.Helper()
-	if err == nil {
-		err = json.Unmarshal(b, into)
+	holds(t, s, "each target is scraped", `min(count_over_time(up[1m])) > 2`)
+	if got := fleetsTable(t, s).rows(); !slices.Equal(got, want) {
+		t.Errorf("the table is\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+}
+
+// fleetsTable draws the table of all fleets as it is now.
+func fleetsTable(t *testing.T, s *server) picture {
+	t.Helper()
+	now := time.Now()
+	pictures := draw(t, s, readPanels(t, "fleets"), now, now, time.Second)
+	checkReadable(t, pictures)
+	return pictures[0]
 }

@@ -80,7 +80,7 @@ func TestKubePrometheus(t *testing.T) {
 	c.kubectl(t, "annotate", "nodes", "h4", kube.Verdict+"=unknown")
 	holds(t, s, "a new standby appears, and none of its targets is down", `count(up == 1) == 16`, `suffrage_agent_probe_success{host="h4"}`)
 	eventually(t, patience, "a fleet without a name has a full row", func() error {
-		if got := fleetsTable(t, s); len(got) != 5 || got[cell{"", "Quorum"}] != 1 {
+		if got := fleetsTable(t, s).rows(); len(got) != 2 || !strings.HasPrefix(got[1], "yes | ") || strings.Contains(got[1], "unknown") {
 			return fmt.Errorf("it has %v", got)
 		}
 		return nil

@@ -41,6 +41,7 @@ func TestPromtool(t *testing.T) {
 
 func TestFleet(t *testing.T) {
 	folder, suffrage, clock := programs(t)
+	grafanaModules(t)
 	f := startFleet(t, suffrage)
 	s := startServer(t, folder, f.targets(t))
 	// Snapshots are saved at a minute: the first one is waited for while there is other work.
@@ -60,7 +61,10 @@ func TestFleet(t *testing.T) {
 	restore() // a swap saves one too
 	controllerFaults(t, f, s, clock)
 	seen(t, s, began)
-	panels(t, s, began)
+
+	pictures := draw(t, s, readPanels(t, "*"), began, time.Now(), 4*time.Second)
+	checkAllQueriesAnswer(t, pictures)
+	checkReadable(t, pictures)
 }
 
 // hostFaults are those of voters and agents, one after the other: each alert has to fire,
@@ -302,43 +306,4 @@ func seen(t *testing.T, s *server, began time.Time) {
 			t.Errorf("docs/3-activate/observability.md does not name %s", m[1])
 		}
 	}
-}
-
-// variables are what Grafana fills in.
-var variables = strings.NewReplacer("$__rate_interval", "10s", "$host", "h1", "$fleet", attic)
-
-// panels runs the queries of every panel over the whole run: an error, or no
-// series at all, fails.
-func panels(t *testing.T, s *server, began time.Time) {
-	t.Helper()
-	files, err := filepath.Glob("../../deploy/grafana/*.json")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no dashboards: %v", err)
-	}
-	now, queries := time.Now(), 0
-	for _, file := range files {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var page struct {
-			Panels []struct {
-				Title   string
-				Targets []struct{ Expr string }
-			}
-		}
-		if err := json.Unmarshal(b, &page); err != nil {
-			t.Fatalf("%s: %v", file, err)
-		}
-		for _, p := range page.Panels {
-			for _, q := range p.Targets {
-				queries++
-				n, err := s.series(variables.Replace(q.Expr), began, now)
-				if err != nil || n == 0 {
-					t.Errorf("%s, %q: %d series, %v: %s", filepath.Base(file), p.Title, n, err, q.Expr)
-				}
-			}
-		}
-	}
-	t.Logf("%d queries of %d dashboards over %v", queries, len(files), now.Sub(began).Round(time.Second))
 }
