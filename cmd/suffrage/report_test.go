@@ -43,7 +43,7 @@ func TestReportShowsPlacement(t *testing.T) {
 	}
 	check(exitOK, "Yes, with placement best. → sudo suffrage mode active --placement best", "a write would take 2.00 ms instead of 313 ms",
 		"With placement limits The voters would have become h1, h4, h5. That takes about 20 min: swap h3 → h4, h2 → h5.",
-		"For 20 s the voters missed the limit of wal_fsync")
+		"For 20 s the voters missed the limit for syncs of the disk")
 	day := filepath.Join(dir, "20260303")
 	if lines, err := os.ReadFile(day + control.TimelineSuffix); err != nil || bytes.Contains(lines, []byte("swaps")) {
 		t.Errorf("the timeline is %s, %v", lines, err)
@@ -51,7 +51,7 @@ func TestReportShowsPlacement(t *testing.T) {
 	if err := os.WriteFile(day+control.OutlookSuffix, []byte("damaged\n"+`{"at":"2026-03-03T12:00:00Z","shared":["rtt"],"newer":1}`+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	check(exitUsage, "outlook.jsonl:1", "missed the limit of rtt")
+	check(exitUsage, "outlook.jsonl:1", "missed the limit for round trips")
 
 	timeline.MaxBytes, in.Now = 1<<10, in.Now.Add(24*time.Hour)
 	err := timeline.Note(in, membership.Decision{Destination: &way})

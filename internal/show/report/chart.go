@@ -10,16 +10,13 @@ import (
 	"suffrage/fitness"
 )
 
-// The size of a chart in its own units, and the room beside its plot.
-const (
-	chartWidth = 800
-	left       = 64
-	right      = 8
-	plotWidth  = chartWidth - left - right
-)
+// chartWidth is 100, because places across a chart are in percent. So a chart fits any screen, and its letters keep their size.
+const chartWidth = 100
 
 // x is where a column begins.
-func x(c int) float64 { return left + float64(plotWidth)*float64(c)/Columns }
+func x(c int) float64 { return chartWidth * float64(c) / Columns }
+
+func hundredth(v float64) float64 { return math.Round(v*100) / 100 }
 
 // mark is a line or a text on an axis.
 type mark struct {
@@ -51,11 +48,11 @@ func timeMarks(from, to time.Time) (out []mark) {
 		if t.Before(from) {
 			continue
 		}
-		at := left + plotWidth*float64(t.Sub(from))/float64(span)
-		if at > chartWidth-60 { // its text would be cut off
+		at := chartWidth * float64(t.Sub(from)) / float64(span)
+		if at > chartWidth-10 { // its text would be cut off
 			break
 		}
-		out = append(out, mark{math.Round(at*10) / 10, t.UTC().Format(form)})
+		out = append(out, mark{hundredth(at), t.UTC().Format(form)})
 	}
 	return out
 }
@@ -102,14 +99,14 @@ func decisionBlocks(kinds []kindColumn) (out []block) {
 		}
 		if slices.Equal(rows, open) {
 			for _, i := range at {
-				out[i].W = tenth(x(c+1) - out[i].X)
+				out[i].W = hundredth(x(c+1) - out[i].X)
 			}
 			continue
 		}
 		open, at = rows, nil
 		for _, r := range rows {
 			at = append(at, len(out))
-			out = append(out, block{tenth(x(c)), r.y, tenth(x(c+1) - x(c)), r.h, r.class})
+			out = append(out, block{hundredth(x(c)), r.y, hundredth(x(c+1) - x(c)), r.h, r.class})
 		}
 	}
 	return out
@@ -139,19 +136,19 @@ func stripBlocks(s *[Columns]stripColumn, y float64) (out []block) {
 		}
 		if worst >= 0 {
 			look := stripLooks[worst]
-			if last >= 0 && out[last].Class == look.class && out[last].X+out[last].W >= x(c)-0.2 {
-				out[last].W = tenth(x(c+1) - out[last].X)
+			if last >= 0 && out[last].Class == look.class && out[last].X+out[last].W >= x(c)-0.02 {
+				out[last].W = hundredth(x(c+1) - out[last].X)
 			} else {
 				last = len(out)
-				out = append(out, block{tenth(x(c)), y + stripHeight - look.h, tenth(x(c+1) - x(c)), look.h, look.class})
+				out = append(out, block{hundredth(x(c)), y + stripHeight - look.h, hundredth(x(c+1) - x(c)), look.h, look.class})
 			}
 		}
 		if s[c].votes > 0 {
-			if vote >= 0 && out[vote].X+out[vote].W >= x(c)-0.2 {
-				out[vote].W = tenth(x(c+1) - out[vote].X)
+			if vote >= 0 && out[vote].X+out[vote].W >= x(c)-0.02 {
+				out[vote].W = hundredth(x(c+1) - out[vote].X)
 			} else {
 				vote = len(out)
-				out = append(out, block{tenth(x(c)), y + stripHeight + 2, tenth(x(c+1) - x(c)), 2, "votes"})
+				out = append(out, block{hundredth(x(c)), y + stripHeight + 2, hundredth(x(c+1) - x(c)), 2, "votes"})
 			}
 		}
 	}
@@ -217,7 +214,7 @@ func band(low, high *[Columns]fitness.Figure, sc scale) (area, ceiling string) {
 			end++
 		}
 		at := func(b *strings.Builder, command string, px float64, f fitness.Figure) {
-			fmt.Fprintf(b, "%s%.1f %.1f", command, px, sc.y(float64(f)))
+			fmt.Fprintf(b, "%s%.2f %.1f", command, px, sc.y(float64(f)))
 		}
 		for i := c; i < end; i++ {
 			command := "L"

@@ -83,7 +83,7 @@ func (a Answer) slowServerFinding() finding {
 	for _, s := range a.SlowServers[:min(3, len(a.SlowServers))] {
 		wait := "for lost packets"
 		if s.Write < fitness.Inf {
-			wait = figure(s.Write) + " for a slow write (p99)"
+			wait = figure(s.Write) + " for a slow write"
 		}
 		f.say("%s's clients would have waited %s, %s", s.Host, wait, a.howLong(s.Seconds, s.Span))
 	}

@@ -119,7 +119,7 @@ func (a Answer) describe(o Outcome) finding {
 	}
 	f.say("There were better voters %s", a.howLong(o.Seconds, o.Span))
 	if len(o.Refusals) > 0 && o.Refusals[0].Seconds >= o.Seconds/2 {
-		f.say("For %s of that, a swap had to wait: refusal %s.", text.Period(o.Refusals[0].Seconds), o.Refusals[0].Code)
+		f.say("For %s of that, a swap had to wait. The table of refusals says why.", text.Period(o.Refusals[0].Seconds))
 	}
 	return f
 }
@@ -184,9 +184,9 @@ func slowWrite(c Compared) string {
 	case after == 0 || after == fitness.Inf:
 		return "What writes would gain is not known."
 	case before == fitness.Inf:
-		return "A slow write (p99) would take " + figure(after) + " instead of waiting for lost packets."
+		return "A slow write would take " + figure(after) + " instead of waiting for lost packets."
 	default:
-		return "A slow write (p99) would take " + figure(after) + " instead of " + figure(before) + "."
+		return "A slow write would take " + figure(after) + " instead of " + figure(before) + "."
 	}
 }
 
@@ -203,12 +203,27 @@ func (r Report) troubleFinding() finding {
 		f.say("Voters without measurements: %s.", list(unmeasured, func(h Host) string { return h.Host + " for " + text.Period(h.Voter.Unknown) }))
 	}
 	for _, s := range r.Shared {
-		f.say("For %s the voters missed the limit of %s. No host that may vote did clearly better.", text.Period(s.Seconds), s.Signal)
+		f.say("For %s the voters missed the limit for %s. No host that may vote did clearly better.",
+			text.Period(s.Seconds), signalInWords(s.Signal))
 	}
-	if i := slices.IndexFunc(r.Refusals, func(s RefusedSpan) bool { return s.Kind == membership.Owner }); i >= 0 {
-		f.say("Refusals waited for you for %s, most of all %s.", text.Period(r.Asked.Seconds), r.Refusals[i].Code)
+	if r.Asked.Seconds > 0 {
+		f.say("Suffrage waited for you for %s. The table of refusals says why.", text.Period(r.Asked.Seconds))
 	}
 	return f
+}
+
+// signalInWords completes "the limit for".
+func signalInWords(s fitness.Signal) string {
+	switch spec := s.Spec(); {
+	case s == fitness.WALFsync:
+		return "syncs of the disk"
+	case s == fitness.BackendCommit:
+		return "commits to the disk"
+	case spec.Pair:
+		return "round trips"
+	default:
+		return strings.ToLower(spec.Name)
+	}
 }
 
 func (r Report) evidenceFinding() finding {

@@ -13,11 +13,16 @@ import (
 //go:embed page.tmpl
 var pageText string
 
-var page = template.Must(template.New("page").Parse(pageText))
+var page = template.Must(template.New("page").Funcs(template.FuncMap{
+	"list": func(v ...any) []any { return v },
+}).Parse(pageText))
 
-// maxCharts bounds the pictures of p99 over time; the table has more, the JSON
-// form all.
-const maxCharts = 30
+const (
+	// maxCharts bounds the charts of links and disks. The table has more, and JSON has all.
+	maxCharts = 30
+	// maxOpenCharts is how many of them the page shows without a click.
+	maxOpenCharts = 2
+)
 
 // Link leads from the page to another one.
 type Link struct{ Text, To string }
@@ -30,65 +35,111 @@ func (r Report) HTML(w io.Writer, links ...Link) error {
 	if r.From.Format(day) == r.To.Format(day) {
 		title = "Suffrage on " + r.From.Format(day)
 	}
-	v := pageView{Report: r, Title: title, Links: links,
-		Span:     text.Period(r.To.Sub(r.From).Seconds()),
-		Headline: r.Answer.headline(), Findings: r.findings(), How: method, Writes: r.writes.charts(), Ticks: timeMarks(r.From, r.To),
-		Decisions: decisionBlocks(r.kinds), DecisionHeight: decisionHeight,
-		Kinds: r.kindTable(), Plans: r.planTable(), Operations: r.operationTable(), Refusals: r.refusalTable(), Hosts: r.hostTable(3), Voters: r.votersTable(true),
-		Figures: r.seriesTable(maxSeries), Unfit: r.unfitTable(), Held: r.heldTable(), Commit: r.commitTable(), Gaps: r.gapTable(),
-		Right: chartWidth - right}
-	for i, h := range r.Hosts {
-		y := float64(i * (stripHeight + 14))
-		v.Strips = append(v.Strips, strip{h.Host, y, y + stripHeight - 4, stripBlocks(h.strip, y)})
-	}
-	v.StripsHeight = len(r.Hosts) * (stripHeight + 14)
-	for i, s := range r.Series[:min(maxCharts, len(r.Series))] {
-		sc := scaleOf(s.low[:], s.high[:], []fitness.Figure{s.Limit})
-		c := chart{ID: i, Name: fmt.Sprintf("%s %s", s.Signal.Spec().Name, s.of()), LimitY: sc.y(float64(s.Limit)), Limit: s.Limit.Text("s"), Marks: sc.marks(),
-			About: fmt.Sprintf("limit %s, median %s, 95 %% of the time up to %s, worst %s; over the limit for %s of %s", s.Limit.Text("s"), figure(s.Median), figure(s.P95), figure(s.Worst), text.Period(s.OverSeconds), text.Period(s.KnownSeconds))}
-		c.Area, c.Line = band(s.low, s.high, sc)
-		v.Charts = append(v.Charts, c)
-	}
-	v.More = len(r.Series) - len(v.Charts)
+	v := pageView{Report: r, Title: title, Links: links, Span: text.Period(r.To.Sub(r.From).Seconds()),
+		Headline: r.Answer.headline(), Findings: r.findings(), How: method,
+		Ticks: timeMarks(r.From, r.To), Moves: r.moveMarks(), Decisions: decisionBlocks(r.kinds),
+		Kinds: r.kindTable(), Plans: r.planTable(), Operations: r.operationTable(), Refusals: r.refusalTable(),
+		Hosts: r.hostTable(3), Voters: r.votersTable(true), Figures: r.seriesTable(maxSeries), Unfit: r.unfitTable(),
+		Held: r.heldTable(), Commit: r.commitTable(), Gaps: r.gapTable()}
+	v.addWriteCharts()
+	v.addStrips()
+	v.addSeriesCharts()
+
 	if err := page.Execute(w, v); err != nil {
 		return fmt.Errorf("report: write page: %w", err)
 	}
 	return nil
 }
 
-// pageView is what the page shows.
+// pageView is what the page shows. The reader opens what is folded.
 type pageView struct {
 	Report
-	Title, Span    string
-	Links          []Link
-	Headline       string
-	Findings       []finding
-	How            []string
-	Writes         []writeChart
-	Ticks          []mark
-	Decisions      []block
-	DecisionHeight int
-	Strips         []strip
-	StripsHeight   int
-	Charts         []chart
-	More           int
-	Right          int
+	Title, Span string
+	Links       []Link
+	Headline    string
+	Findings    []finding
+	How         []string
+
+	Ticks []mark
+	Moves moveMarks
+
+	Writes, FoldedWrites []chart
+	Strips               []strip
+	StripsHeight         int
+	Decisions            []block
+	Worst, FoldedSeries  []chart
+	// Uncharted is how many series are only in the table.
+	Uncharted int
 
 	Kinds, Voters, Plans, Operations, Refusals, Hosts, Figures, Unfit, Held, Commit, Gaps table
 }
 
+// strip is a host's verdicts over time. Y is where its name stands.
 type strip struct {
 	Host   string
 	Y      float64
-	Text   float64
 	Blocks []block
 }
 
+// chart shows times on one scale. Its paths are in a box of chartWidth by plotHeight.
 type chart struct {
-	ID          int
-	Name, About string
-	Area, Line  string
-	LimitY      float64
-	Limit       string
-	Marks       []mark
+	ID, Name, About string
+	Marks           []mark
+	Lines           []chartLine
+	Dots            []label
+	// Area lies between the lowest and the highest figures. Limit is where the limit is, if there is one.
+	Area  string
+	Limit *float64
+}
+
+// chartLine has no name if the chart needs no key.
+type chartLine struct{ Name, Class, Path string }
+
+// addWriteCharts folds the chart of slow writes unless it tells something that the first one does not.
+func (v *pageView) addWriteCharts() {
+	if v.writes == nil { // a report that was read from JSON
+		return
+	}
+	if mean := v.meanWriteChart(); len(mean.Lines)+len(mean.Dots) > 0 {
+		v.Writes = append(v.Writes, mean)
+	}
+
+	switch slow := v.slowWriteChart(); {
+	case len(slow.Lines) == 0:
+	case len(v.Writes) == 0 || len(v.Answer.Leaders) > 0:
+		v.Writes = append(v.Writes, slow)
+	default:
+		v.FoldedWrites = append(v.FoldedWrites, slow)
+	}
+}
+
+func (v *pageView) addStrips() {
+	const nameHeight, gap = 12, 8
+	for _, h := range v.Report.Hosts {
+		y := float64(v.StripsHeight + nameHeight)
+		v.Strips = append(v.Strips, strip{h.Host, y, stripBlocks(h.strip, y)})
+		v.StripsHeight += nameHeight + stripHeight + gap
+	}
+}
+
+// addSeriesCharts shows the worst links and disks if they missed their limit, and folds the others.
+func (v *pageView) addSeriesCharts() {
+	for i, s := range v.Series[:min(maxCharts, len(v.Series))] {
+		c := s.chart(fmt.Sprint("series", i))
+		if i < maxOpenCharts && s.OverSeconds > 0 {
+			v.Worst = append(v.Worst, c)
+		} else {
+			v.FoldedSeries = append(v.FoldedSeries, c)
+		}
+	}
+	v.Uncharted = max(0, len(v.Series)-maxCharts)
+}
+
+func (s Series) chart(id string) chart {
+	sc := scaleOf(s.low[:], s.high[:], []fitness.Figure{s.Limit})
+	area, top := band(s.low, s.high, sc)
+	about := fmt.Sprintf("Median: %s. Worst: %s. It missed the limit of %s for %s of %s.",
+		figure(s.Median), figure(s.Worst), s.Limit.Text("s"), text.Period(s.OverSeconds), text.Period(s.KnownSeconds))
+	return chart{ID: id, Name: s.Signal.Spec().Name + " " + s.of(), About: about, Marks: sc.marks(),
+		Lines: []chartLine{{Class: "top", Path: top}}, Area: area, Limit: new(sc.y(float64(s.Limit)))}
 }

@@ -50,7 +50,7 @@ func TestPage(t *testing.T) {
 		t.Errorf("the page has %d bytes: nobody mails that", n)
 	}
 	pictures := 0
-	for _, svg := range regexp.MustCompile(`(?s)<svg.*?</svg>`).FindAllString(page, -1) {
+	for _, svg := range regexp.MustCompile(`(?s)<figure>.*?</figure>`).FindAllString(page, -1) {
 		d := xml.NewDecoder(strings.NewReader(svg))
 		for {
 			if _, err := d.Token(); errors.Is(err, io.EOF) {

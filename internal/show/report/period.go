@@ -41,6 +41,7 @@ type Period struct {
 	shared                 spans[fitness.Signal]
 	trial                  trial
 	writes                 writeLines
+	moves                  moveLog
 }
 
 // New is an empty period. to is after from.
@@ -158,11 +159,12 @@ func (p *Period) count(m, next *membership.Moment, from, to time.Time) {
 	p.hosts.hold(p, m, from, to, after)
 	p.series.hold(p, m, next, from, to)
 	p.effect.hold(m, from, to, after)
-	p.destinations.hold(m.Outlook.Destination, from, to, after)
-	p.withBest.hold(m.Outlook.WithBest, from, to, after)
+	p.destinations.hold(m, m.Outlook.Destination, from, to, after)
+	p.withBest.hold(m, m.Outlook.WithBest, from, to, after)
 	p.shared.hold(m.Outlook.Shared, from, to, after)
 	p.trial.hold(m, from, to, after)
 	p.writes.hold(p, m, from, to)
+	p.moves.hold(p, m, from)
 }
 
 // moves is the plan that stood. In active mode a plan begins at once, and the operation

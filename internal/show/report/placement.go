@@ -56,7 +56,7 @@ type destinations struct {
 	way    map[string]membership.Destination
 }
 
-func (s *destinations) hold(d *membership.Destination, from, to time.Time, after bool) {
+func (s *destinations) hold(m *membership.Moment, d *membership.Destination, from, to time.Time, after bool) {
 	if d == nil {
 		s.voters.hold(nil, from, to, after)
 		return
@@ -66,7 +66,11 @@ func (s *destinations) hold(d *membership.Destination, from, to time.Time, after
 	}
 	key := strings.Join(d.Voters, " ")
 	s.voters.hold([]string{key}, from, to, after)
-	if s.voters.of[key] != nil && len(d.Swaps) >= len(s.way[key].Swaps) {
+
+	// During a swap the time "before" is that of the old and the new voters together.
+	known, isKnown := s.way[key]
+	isWholeWay := len(d.Swaps) >= len(known.Swaps) && m.Operation == ""
+	if s.voters.of[key] != nil && (!isKnown || isWholeWay) {
 		s.way[key] = *d
 	}
 }

@@ -72,6 +72,7 @@ type Report struct {
 
 	kinds  []kindColumn
 	writes *writeLines
+	moves  *moveLog
 }
 
 // Gap is a time of which nothing is known.
@@ -271,7 +272,7 @@ func (p *Period) Report() Report {
 		Left:  len(p.hosts.left) + len(p.series.left),
 		Hosts: []Host{}, Series: []Series{}, Effect: p.effectReport(), kinds: p.kinds[:],
 		Destinations: p.destinations.report(), WithBest: p.withBest.report()}
-	r.Answer, r.writes = p.trial.answer(), &p.writes
+	r.Answer, r.writes, r.moves = p.trial.answer(), &p.writes, &p.moves
 	r.Shared = longestFirst(&p.shared, cmp.Compare, func(k fitness.Signal, s Span) SharedSpan { return SharedSpan{k, s} })
 	r.Kinds = longestFirst(&p.spoken, cmp.Compare, func(k membership.Kind, s Span) KindSpan { return KindSpan{k, s} })
 	r.Modes = longestFirst(&p.modes, cmp.Compare, func(k string, s Span) ModeSpan { return ModeSpan{k, s} })

@@ -65,7 +65,7 @@ func (r Report) operationFinding() finding {
 	f.say("It ran %s: %s.", text.Count(len(others), "operation"),
 		list(others, func(o OperatedSpan) string { return Move{o.Out, o.In, o.Regrade, o.To}.String() }))
 	if id := r.Answer.openOperation; id != "" && !r.hasResult(id) {
-		f.say("When the records end, operation %s is still open. To see what it waits for, run:\n%s", id, advice.Sudo("suffrage status"))
+		f.say("When the records end, the last one is still open. To see what it waits for, run:\n%s", advice.Sudo("suffrage status"))
 	} else {
 		f.say("To see how they ended, and what writes gained, run:\n%s", listOperations)
 	}

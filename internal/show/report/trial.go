@@ -112,7 +112,7 @@ func (o *option) hold(m *membership.Moment, d *membership.Destination, from, to 
 		}
 	}
 	o.any.hold(holds, from, to, after)
-	o.ways.hold(d, from, to, after)
+	o.ways.hold(m, d, from, to, after)
 	o.refusals.hold(refusals, from, to, after)
 }
 

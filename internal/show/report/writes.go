@@ -40,6 +40,13 @@ func (l *line) means() (out [Columns]fitness.Figure) {
 }
 
 func (w *writeLines) hold(p *Period, m *membership.Moment, from, to time.Time) {
+	_, now, then := bestLeader(m)
+	w.slow.add(p, now, from, to)
+	w.led.add(p, then, from, to)
+
+	if m.Operation != "" { // the predictions would be about the old and the new voters together
+		return
+	}
 	var before fitness.Figure
 	for i, placement := range placements {
 		if d := destinationUnder(placement, m.Outlook); d != nil {
@@ -48,57 +55,73 @@ func (w *writeLines) hold(p *Period, m *membership.Moment, from, to time.Time) {
 		}
 	}
 	w.mean.add(p, before, from, to)
-	_, now, then := bestLeader(m)
-	w.slow.add(p, now, from, to)
-	w.led.add(p, then, from, to)
 }
 
-// writeChart is some lines on one scale.
-type writeChart struct {
-	Name, About string
-	Marks       []mark
-	Lines       []chartLine
+// namedLine is a line with its name in the key, and its CSS class.
+type namedLine struct {
+	name, class string
+	of          *line
 }
 
-type chartLine struct {
-	Name, Class, Path string
-	of                *line
-}
-
-// charts leaves out the lines and the charts without any figure.
-func (w *writeLines) charts() []writeChart {
-	if w == nil { // a report that was read from JSON
-		return nil
-	}
-	mean := []chartLine{{Name: "without the moves", Class: "was", of: &w.mean}}
+// meanWriteChart shows what the moves of votes would have gained, and what those that Suffrage made did gain.
+func (r Report) meanWriteChart() chart {
+	lines := []namedLine{{"with the actual voters", "was", &r.writes.mean}}
 	for i, class := range []string{"best", "limits", "set"} {
-		mean = append(mean, chartLine{Name: "with " + placementName(placements[i]), Class: class, of: &w.moved[i]})
+		lines = append(lines, namedLine{"predicted with " + placementName(placements[i]), class, &r.writes.moved[i]})
 	}
-	slow := []chartLine{{Name: "with the actual leader", Class: "was", of: &w.slow}}
-	leader := "No other leader would have been clearly faster"
-	if w.led != w.slow {
-		leader = "If only the leader had moved"
-		slow = append(slow, chartLine{Name: "with the best leader", Class: "limits", of: &w.led})
+
+	results := slices.DeleteFunc(slices.Clone(r.Results), func(result Result) bool {
+		return result.WriteTimes.Since == 0 || result.stored.Failed()
+	})
+	var since []fitness.Figure
+	for _, result := range results {
+		since = append(since, result.WriteTimes.Since)
 	}
-	return slices.DeleteFunc([]writeChart{
-		draw("If the votes had moved", "The mean time of a write. It is blank while there were no better voters, or no records.", mean),
-		draw(leader, "The time of a slow write (p99). It is on the upper edge where pings were lost, and blank where a voter was not measured.", slow),
-	}, func(c writeChart) bool { return len(c.Lines) == 0 })
+
+	c, sc := drawLines(lines, since)
+	c.ID, c.Name = "mean", "An average write"
+	c.About = "The lines show the times in which other voters would have been better."
+	for _, result := range results {
+		took := result.WriteTimes.Since
+		dot, _, _ := labelAt(r.place(result.Ended), sc.y(float64(took)), figure(took)+" after the move")
+		c.Dots = append(c.Dots, dot)
+	}
+	for i := range len(c.Dots) - 1 { // more texts would cover each other
+		c.Dots[i].Text = ""
+	}
+	return c
 }
 
-func draw(name, about string, lines []chartLine) writeChart {
-	var all []fitness.Figure
+// slowWriteChart shows what a move of the leader alone would have gained.
+func (r Report) slowWriteChart() chart {
+	lines := []namedLine{{"with the actual leader", "was", &r.writes.slow}}
+	if r.hadBetterLeader() {
+		lines = append(lines, namedLine{"with the best leader", "limits", &r.writes.led})
+	}
+
+	c, _ := drawLines(lines, nil)
+	c.ID, c.Name = "slow", "A slow write at the leader"
+	c.About = "99 of 100 writes are faster. The line is on the upper edge where pings were lost, and missing where a voter was not measured."
+	return c
+}
+
+func (r Report) hadBetterLeader() bool { return r.writes.led != r.writes.slow }
+
+// drawLines leaves out the lines without any figure. The scale also has room for the other figures.
+func drawLines(lines []namedLine, others []fitness.Figure) (chart, scale) {
+	all := slices.Clone(others)
 	for _, l := range lines {
 		means := l.of.means()
 		all = append(all, means[:]...)
 	}
+
 	sc := scaleOf(all)
-	c := writeChart{Name: name, About: about, Marks: sc.marks()}
+	c := chart{Marks: sc.marks()}
 	for _, l := range lines {
 		means := l.of.means()
-		if _, l.Path = band(&means, &means, sc); l.Path != "" {
-			c.Lines = append(c.Lines, l)
+		if _, path := band(&means, &means, sc); path != "" {
+			c.Lines = append(c.Lines, chartLine{l.name, l.class, path})
 		}
 	}
-	return c
+	return c, sc
 }
