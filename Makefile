@@ -67,7 +67,7 @@ GOTEST := $(RACE_ENV) go test $(RACE)
 # These tests only read the source and the docs. make lint runs them, and the other targets leave them out.
 LINT_TESTS := OneWayForEachJob EveryConfirmedChangeIsAnAction ImportsPointDown Pure \
               CommandsStayOutOfProse NoLogicReadsOurProse AdvisedCommandsParse WrongAdviceIsFound ReleasedProgramHasNoScript \
-              FactsOfEtcdAreCited DocsAreLinked DocsTablesSayItOnce DocsCommandsAreRun DocsShowCommandsThatParse
+              FactsOfEtcdAreCited DocsAreLinked InstallPageNeedsNoOther DocsTablesSayItOnce DocsCommandsAreRun DocsShowCommandsThatParse
 space      := $() $()
 LINTED     := '^Test($(subst $(space),|,$(LINT_TESTS)))$$'
 # The longest packages start first, so that none runs alone at the end.

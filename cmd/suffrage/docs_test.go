@@ -47,6 +47,18 @@ func TestDocsAreLinked(t *testing.T) {
 	}
 }
 
+// The way from the package to mode active is the most read. So its steps send the reader to no other page.
+func TestInstallPageNeedsNoOther(t *testing.T) {
+	const page = "docs/2-install/k3s.md"
+	steps, _, found := strings.Cut(pages.Read(t, page), "\n## Afterwards\n")
+	if !found || !strings.Contains(steps, "\nsudo suffrage mode active") {
+		t.Fatalf("%s does not reach mode active before its section Afterwards", page)
+	}
+	for _, link := range regexp.MustCompile(`\]\([^#)][^)]*\)`).FindAllString(steps, -1) {
+		t.Errorf("%s sends its reader away: %s", page, link)
+	}
+}
+
 // anchors are the names by which links reach the headings of a page. The marks are
 // those of the headings that are meant, as a regular expression.
 func anchors(page, marks string) (out []string) {

@@ -57,6 +57,10 @@ func TestK3sPages(t *testing.T) {
 	if r.messages.Load() == 0 {
 		t.Error("no message has arrived")
 	}
+	if mode := says[struct{ Mode string }](r.hosts["h1"], "suffrage", "mode").Mode; mode != "active" {
+		t.Errorf("the install page ends in mode %s", mode)
+	}
+	r.enter("h1", "sudo suffrage mode dry-run") // the other pages expect that no vote moves
 	for _, page := range []string{"3-activate/status", "3-activate/marks", "3-activate/mode", "2-install/uninstall"} {
 		r.follow("docs/" + page + ".md")
 	}

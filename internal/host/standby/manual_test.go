@@ -17,8 +17,9 @@ func TestInstallPageListsAllFiles(t *testing.T) {
 		t.Skip("SKIPPED: what K3s has is root's")
 	}
 
-	const page = "docs/2-install/k3s.md"
+	const page = "docs/reference/files.md"
 	_, section, _ := strings.Cut(pages.Read(t, page), "## What it puts on a host")
+	section, _, _ = strings.Cut(section, "\n## ")
 
 	var patterns []string
 	for _, match := range regexp.MustCompile("(?m)(?:^\\| |, )`(/[^`]+)`").FindAllStringSubmatch(section, -1) {
