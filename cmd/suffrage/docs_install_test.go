@@ -49,7 +49,8 @@ var installed = map[string]string{
 // Nobody logs in as root, and what is under these belongs to the user suffrage, with no
 // right for others: pages that are typed by a person with a home and sudo say so.
 func TestDocsSayWhoMay(t *testing.T) {
-	for _, page := range []string{"docs/6-other/install.md", "docs/6-other/by-hand.md", "docs/3-activate/report.md", "docs/5-trouble/recovery.md"} {
+	for _, page := range []string{"docs/6-other/install.md", "docs/6-other/by-hand.md", "docs/3-activate/report.md",
+		"docs/5-trouble/recovery.md", "docs/6-other/by-hand-recovery.md"} {
 		for _, b := range pages.Blocks(pages.Read(t, page)) {
 			for _, command := range b.Commands() {
 				where := fmt.Sprintf("%s:%d shows %q", page, b.Line, command)

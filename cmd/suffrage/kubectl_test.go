@@ -63,7 +63,7 @@ func (s *shell) must(script string) string {
 	return out
 }
 
-// TestKubernetesPage runs every command of docs/4-operate/kubernetes.md, as it stands there,
+// TestKubernetesPage runs every command of docs/6-other/kubernetes-setup.md and docs/4-operate/kubernetes.md,
 // against a real API server; and the kubeconfig that comes of it works.
 func TestKubernetesPage(t *testing.T) {
 	s := kubetest.New(t)
@@ -72,7 +72,7 @@ func TestKubernetesPage(t *testing.T) {
 	for _, h := range []string{"h1", "h3", "h4"} {
 		s.Create(t, "/api/v1/nodes", fmt.Sprintf(`{"apiVersion":"v1","kind":"Node","metadata":{"name":"%s"}}`, h))
 	}
-	page := contentOf(t, "../../docs/4-operate/kubernetes.md")
+	page := contentOf(t, "../../docs/6-other/kubernetes-setup.md") + contentOf(t, "../../docs/4-operate/kubernetes.md")
 	made := filepath.Join(t.TempDir(), "kubeconfig")
 	var nodes *kube.Nodes
 	ran := 0

@@ -139,7 +139,7 @@ func (f *ownersFleet) settings(host string) settings.Settings {
 	return s
 }
 
-// leaseIn moves the Lease as docs/4-operate/kubernetes.md says. The agents restart too, because they check
+// leaseIn moves the Lease as docs/6-other/kubernetes-setup.md says. The agents restart too, because they check
 // each order against the Lease.
 func (f *ownersFleet) leaseIn(kubeconfig string) {
 	f.t.Helper()

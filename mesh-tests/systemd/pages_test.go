@@ -108,10 +108,10 @@ func (f *fleet) installed() {
 	}
 }
 
-// upgraded types on h1 what docs/4-operate/upgrade.md has for another version of the program, which
+// upgraded types on h1 what docs/6-other/own-etcd.md has for another version of the program, which
 // here is the same one.
 func (f *fleet) upgraded() {
-	for _, command := range f.of("docs/4-operate/upgrade.md") {
+	for _, command := range f.of("docs/6-other/own-etcd.md") {
 		f.typed("h1", source, command)
 	}
 	f.votes(f.voters...)
@@ -227,7 +227,7 @@ func (f *fleet) curl() {
 // h2 their votes again. h4, of which nobody has said anything, gets none.
 func (f *fleet) recovery() {
 	id, newest := "", ""
-	for _, command := range f.of("docs/5-trouble/recovery.md") {
+	for _, command := range f.of("docs/6-other/by-hand-recovery.md") {
 		hosts := []string{"h3"}
 		switch {
 		case strings.HasPrefix(command, "sudo systemctl disable"):
@@ -255,7 +255,7 @@ func (f *fleet) recovery() {
 	f.votes("h1", "h2", "h3")
 }
 
-// reset types the command of docs/5-trouble/recovery.md twice, as the page does: without a
+// reset types the command of docs/6-other/by-hand-recovery.md twice, as the page does: without a
 // confirmation it only tells.
 func (f *fleet) reset(command string) (cluster string) {
 	f.t.Helper()

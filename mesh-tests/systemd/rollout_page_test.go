@@ -44,7 +44,11 @@ func TestPackageRollouts(t *testing.T) {
 	}
 	started := func(m *machine) string { return m.show(memberUnit, "ActiveEnterTimestampMonotonic") }
 	etcd := started(h1)
-	for _, c := range append(pages.Of(t, pages.Rollouts, "docs/4-operate/upgrade.md"), pages.Of(t, pages.Rollouts, "docs/4-operate/reboot.md")...) {
+	var commands []pages.Command
+	for _, page := range []string{"docs/4-operate/upgrade.md", "docs/6-other/own-etcd.md", "docs/4-operate/reboot.md"} {
+		commands = append(commands, pages.Of(t, pages.Rollouts, page)...)
+	}
+	for _, c := range commands {
 		c.Text, _, _ = strings.Cut(c.Text, " --to ") // no K3s runs here
 		if strings.HasPrefix(c.Text, "sudo suffrage rollout r") {
 			c.Text += " --soak 1s --yes"

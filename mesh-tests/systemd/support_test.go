@@ -36,7 +36,7 @@ func (f *fleet) collectFromAllHosts() {
 			h1.run("tar", "-tzf", archive.File, "suffrage-support/"+part)
 		}
 	}
-	h3.putFromPage("docs/3-activate/report.md", "/etc/systemd/system/suffrage-agent.service.d/journal.conf")
+	h3.putFromPage("docs/6-other/own-etcd.md", "/etc/systemd/system/suffrage-agent.service.d/journal.conf")
 	h3.enter("systemctl daemon-reload; systemctl restart suffrage-agent")
 	eventually(t, "the agent of h3 listens", func() bool { return h1.connectTo(h3, 7400) == nil })
 	collect(nil, "logs/agent.log", "hosts/h2/status.json", "hosts/h3/logs/agent.log", "hosts/h4/settings-check.txt")
