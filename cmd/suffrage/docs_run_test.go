@@ -45,7 +45,8 @@ func TestDocsRun(t *testing.T) {
 				return
 			}
 			observed := f.observed(t)
-			for _, page := range []string{operate + "/reboot.md", operate + "/upgrade.md", "docs/5-trouble/restore.md", operate + "/votes.md"} {
+			for _, page := range []string{operate + "/reboot.md", operate + "/upgrade.md", "docs/5-trouble/restore.md",
+				"docs/reference/backups.md", operate + "/votes.md"} {
 				f.follow(t, page)
 			}
 			f.others(t)

@@ -171,7 +171,7 @@ or a URL in a bucket.
 FILE may also be a bare database file or etcd's data directory. These have no
 checksum, so only their pages and keys are checked. Each may be in a folder, in
 a zip or tar archive, or compressed. If it has several databases, name one as
-FILE#ENTRY. docs/4-operate/snapshots.md lists all kinds.
+FILE#ENTRY. docs/reference/backups.md lists all kinds.
 
 A backup is unpacked and decrypted into TMPDIR. The key is not stored. On a host
 of its fleet, a decrypted bundle ends the reminder in status.

@@ -37,6 +37,7 @@ var byPage = map[string]string{
 	"docs/4-operate/upgrade.md":        Run,
 	"docs/4-operate/votes.md":          Run,
 	"docs/5-trouble/restore.md":        Run,
+	"docs/reference/backups.md":        Run,
 	"docs/reference/inputs.md":         Run,
 	"docs/3-activate/report.md":        Run,
 	"docs/4-operate/snapshots.md":      Run,
@@ -165,10 +166,8 @@ var byCommand = map[string]string{
 	"sudo suffrage cluster release":                        "TestPodsAdopted",
 	"sudo suffrage cluster readdress":                      "TestNewAddresses",
 	"sudo suffrage snapshot backup":                        "TestBackupsLeaveTheHost",
-	"sudo suffrage snapshot key --new":                     "TestAllHostsLost",
 	"sudo suffrage snapshot save --bundle fleet.age":       "TestAllHostsLost",
 	"sudo suffrage init --from fleet.age --key backup.key": "TestAllHostsLost",
-	"sudo suffrage snapshot verify fleet.age":              "TestAllHostsLost",
 
 	// Rollouts, and what they need.
 	"sudo suffrage rollout run upgrade-k3s --to v1.36.4+k3s1":                                           Rollouts,
