@@ -130,9 +130,9 @@ var byCommand = map[string]string{
 	"sudo suffrage observe --k3s":   "TestObserveAnswers",
 
 	// The fleet that the tutorial's commands are given to.
-	"./suffrage demo --dir /tmp/fleet --until stopped --period 200ms --mode dry-run": "newOwnersFleet",
-	`suffrage() { ./suffrage "$@" --config /tmp/fleet/h1/suffrage.yaml; }`:           "typed",
-	`sudo suffrage target 5 --any-mode --reason "room for two failures"`:             "TestGrowth",
+	"./suffrage demo --dir /tmp/fleet --until stopped --mode dry-run":      "newOwnersFleet",
+	`suffrage() { ./suffrage "$@" --config /tmp/fleet/h1/suffrage.yaml; }`: "typed",
+	`sudo suffrage target 5 --any-mode --reason "room for two failures"`:   "TestGrowth",
 	"suffrage remove-dead h3":            "TestFleetLosesAHost",
 	"sudo suffrage qualify h4 --for 24h": "TestFleetInTrouble",
 
