@@ -53,7 +53,7 @@ func (p properties) hasPathAssertion(path string, mustExist bool) bool {
 }
 
 // stopScript matches the script with which a unit stops itself. Its groups are the negation and the path of its test.
-var stopScript = regexp.MustCompile(`^test (! )?-e "([^"]+)" \|\| exec systemctl stop \S+$`)
+var stopScript = regexp.MustCompile(`^test (! )?-e "([^"]+)" \|\| exec timeout 3 systemctl stop \S+$`)
 
 // hasPathCondition reports whether the unit refuses each start, and ends its restarts, unless the path exists, or is
 // absent, as mustExist says. One ExecCondition= does both. K3s's units stop themselves instead, and test in ExecStartPre=.

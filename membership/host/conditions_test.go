@@ -17,7 +17,7 @@ func TestConditionsReadAsInAUnitFile(t *testing.T) {
 func TestAUnitThatStopsItselfHasToTestToo(t *testing.T) {
 	const fence = "/data/fence.json"
 	stop := func(test string) []execCommand {
-		return []execCommand{{Args: []string{"/bin/sh", "-c", test + " || exec systemctl stop k3s.service"}, IgnoreFailure: true}}
+		return []execCommand{{Args: []string{"/bin/sh", "-c", test + " || exec timeout 3 systemctl stop k3s.service"}, IgnoreFailure: true}}
 	}
 	absent, present := stop(`test ! -e "/data//fence.json"`), stop(`test -e "/data/fence.json"`)
 	test := func(mustExist, isIgnored bool) []execCommand {

@@ -100,7 +100,7 @@ func (m *Machine) Start(unit string, variables ...string) (starts bool, journal 
 	for _, other := range RoleUnits {
 		answers = append(answers, "systemctl -q is-active "+other, strconv.FormatBool(m.Units.Running[other]))
 	}
-	withoutSystemd := strings.NewReplacer(append(answers, "systemctl cat", "false", "exec systemctl stop", "exec false")...)
+	withoutSystemd := strings.NewReplacer(append(answers, "systemctl cat", "false", "exec timeout 3 systemctl stop", "exec false")...)
 
 	for _, line := range append(m.UnitLines(unit, "ExecCondition="), m.UnitLines(unit, "ExecStartPre=/bin/sh")...) {
 		line = strings.NewReplacer("$$", "$", "%%", "%", "%n", unit, "%H", m.Listed.Name, localProgram, "/not/installed").Replace(line)

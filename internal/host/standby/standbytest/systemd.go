@@ -84,7 +84,7 @@ func (f *Systemd) File(_ context.Context, u host.Systemd) (out host.UnitFile, er
 		}
 		switch lines.Text() {
 		case "AssertPathExists=" + assert + fence, "ExecCondition=test " + test + "-e " + fence,
-			"ExecCondition=-/bin/sh -c 'test " + test + `-e "` + fence + `" || exec systemctl stop %n'`:
+			"ExecCondition=-/bin/sh -c 'test " + test + `-e "` + fence + `" || exec timeout 3 systemctl stop %n'`:
 			honours++
 		}
 	}
