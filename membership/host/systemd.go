@@ -246,6 +246,10 @@ func (u Systemd) checkObeysFence(p properties) error {
 	case !p.hasPathAssertion(fence, u.Behind):
 		return advice.Errorf("%s: it needs the line AssertPathExists=%s%s in its section [Unit], as in %s, and then: %s",
 			why, not, fence, example, advice.Sudo("systemctl daemon-reload"))
+	case !p.hasPathCondition(fence, u.Behind) && (u.Behind || u.K3s):
+		return advice.Errorf("%s when Restart= starts it: it needs the lines ExecCondition= and ExecStartPre= that test %s, as in %s. "+
+			"A drop-in that clears one of those keys needs a name that sorts before suffrage. Then run: %s",
+			why, fence, example, advice.Sudo("systemctl daemon-reload"))
 	case !p.hasPathCondition(fence, u.Behind):
 		return advice.Errorf("%s when Restart= starts it: it needs the line ExecCondition=%s in its section [Service], as in %s, and then: %s",
 			why, strings.Join(pathTestCommand(fence, u.Behind), " "), example, advice.Sudo("systemctl daemon-reload"))
