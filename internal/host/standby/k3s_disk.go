@@ -12,6 +12,7 @@ import (
 	systemdunit "github.com/coreos/go-systemd/v22/unit"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -64,6 +65,23 @@ func (h Host) findMisplacedData(ctx context.Context) *fitness.K3sProblem {
 			Next: "on " + name + ", mount that disk; K3s then starts by itself"}
 	}
 	return nil
+}
+
+// findUnmarkedData returns the problem of a twin that waits although K3s has data, or nil. Only the owner knows whether
+// those are the right data. A marker among old files would start K3s on them, at each boot.
+func (h Host) findUnmarkedData(ctx context.Context) *fitness.K3sProblem {
+	if h.K3s == nil || !h.lacksMarker(h.presentUnit()) {
+		return nil
+	}
+	if s, err := h.ReadK3sState(ctx); err != nil || !s.HasData || !h.MayLackDisk(s) {
+		return nil
+	}
+
+	name := h.Entry.Name
+	return &fitness.K3sProblem{Code: distro.MarkerMissing, FailsStart: true,
+		Text: fmt.Sprintf("K3s on %s waits, because its data lack the file %s", name, h.MarkerFile()),
+		Next: advice.Textf("if K3s's disk is not mounted, mount it; if you have deleted that file, %s; K3s then starts by itself",
+			advice.Sudo("touch %s", h.MarkerFile()).On(name)).String()}
 }
 
 // hasOutdatedServerTwin reports whether Prepare would write another command line into the server's unit. What the present

@@ -43,6 +43,9 @@ func (h Host) FindTwinProblem(ctx context.Context) *fitness.K3sProblem {
 	if !h.lacksMarker(twin) {
 		return h.findLateUnitFolder(twin)
 	}
+	if problem := h.findUnmarkedData(ctx); problem != nil {
+		return problem
+	}
 
 	text := fmt.Sprintf("%s would not start on %s, because %s is missing", twin, name, h.MarkerFile())
 	next := advice.From(prepareCommand.On(name))
@@ -50,7 +53,7 @@ func (h Host) FindTwinProblem(ctx context.Context) *fitness.K3sProblem {
 		return &fitness.K3sProblem{Code: distro.UnitCondition, Text: text, Next: next.String()}
 	}
 	if !(services.Units{Manager: h.Systemd}).IsActive(ctx, twin) {
-		next = advice.Textf("if K3s's disk is not mounted, mount it; otherwise %s; then %s", next, advice.Sudo("systemctl start %s", twin).On(name))
+		next = advice.Textf("%s; then %s", next, advice.Sudo("systemctl start %s", twin).On(name))
 	}
 	return &fitness.K3sProblem{Code: distro.MarkerMissing, FailsStart: true, Text: text, Next: next.String()}
 }

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -59,7 +60,7 @@ func (h Host) FindUninstall(ctx context.Context) (*fitness.K3sProblem, error) {
 		return &fitness.K3sProblem{Code: distro.K3sMissing, FailsStart: true, Text: "K3s is not installed on " + name,
 			Next: advice.Textf("install K3s again, then run %s", prepareCommand.On(name)).String()}, nil
 	}
-	if problem := h.findMisplacedData(ctx); problem != nil {
+	if problem := cmp.Or(h.findMisplacedData(ctx), h.findUnmarkedData(ctx)); problem != nil {
 		return problem, nil
 	}
 	return &fitness.K3sProblem{Code: distro.K3sUnprepared, FailsStart: true,
@@ -109,6 +110,10 @@ type repairPlan struct {
 // planRepair plans to bring a host back after K3s was installed again. It refuses while K3s is missing. It never starts
 // K3s's server: the owner's installer does that.
 func (h Host) planRepair(ctx context.Context, uid, gid int) (p repairPlan, err error) {
+	if problem := h.findUnmarkedData(ctx); problem != nil {
+		return p, advice.Errorf("nothing was changed: %s\n  → %s", problem.Text, problem.Next)
+	}
+
 	problem, err := h.FindUninstall(ctx)
 	if err != nil || problem == nil {
 		return p, err

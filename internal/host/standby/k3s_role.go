@@ -124,10 +124,11 @@ func (h Host) NewK3sRole(isServer bool) K3sRole {
 // IsInstalled reports whether the owner has a unit of this name.
 func (h Host) IsInstalled(unit string) bool { return unit != "" && h.findInstalledUnit(unit) != "" }
 
-// MayLackDisk reports whether K3s has no data, but still has the settings that Suffrage added for a new role. K3s's
-// uninstall script would have deleted both.
+// MayLackDisk reports whether K3s lacks its data, but still has the settings that Suffrage added for a new role. K3s's
+// uninstall script would have deleted both. Data without the twin's marker may be old files below a mount point.
 func (h Host) MayLackDisk(s K3sState) bool {
-	return s.IsNew() && s.Role != "" && h.exists(h.AdditionsFolder())
+	mayBeOld := h.lacksMarker(h.presentUnit()) && !s.ServerRuns && !s.AgentRuns
+	return (s.IsNew() || mayBeOld) && s.Role != "" && h.exists(h.AdditionsFolder())
 }
 
 // checkRoleIsUnchanged refuses to take K3s's units again if K3s has got another role since ReleaseK3s. The fence would

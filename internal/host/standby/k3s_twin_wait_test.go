@@ -135,7 +135,9 @@ func TestAgentNamesAK3sThatIsOff(t *testing.T) {
 		{"agent", "server", func(r *rig) { r.Units.Waiting[serverUnit] = true }, "", ""},
 		{"agent", "server", func(*rig) {}, distro.K3sOff, "on h4: sudo systemctl start k3s.service"},
 		{"server", "agent", func(*rig) {}, distro.K3sOff, "on h4: sudo systemctl start k3s-agent.service"},
-		{"agent", "server", loseMarker, distro.MarkerMissing, "sudo suffrage standby prepare; then on h4: sudo systemctl start k3s.service"},
+		{"agent", "server", loseMarker, distro.MarkerMissing, "mount it; if you have deleted that file, on h4: sudo touch /var/lib"},
+		{"server", "agent", loseMarker, distro.MarkerMissing, "mount it; if you have deleted that file, on h4: sudo touch /var/lib"},
+		{"agent", "server", func(r *rig) { loseMarker(r); r.Units.Running[serverUnit] = true }, distro.MarkerMissing, "standby prepare"},
 		{"server", "server", loseMarker, distro.UnitCondition, "k3s-agent.service would not start on h4"},
 		{"agent", "server", func(r *rig) { r.unmount("/mnt/ssd") }, distro.DiskMissing, "/mnt/ssd, which is missing"},
 		{"server", "server", mountUnit, distro.DiskMissing, "/var/lib/rancher is not mounted"},
@@ -154,7 +156,8 @@ func TestAgentNamesAK3sThatIsOff(t *testing.T) {
 		if got.Code != tt.code || !strings.Contains(got.Text+"; "+got.Next, tt.says) {
 			t.Errorf("%s as %s: got %+v, want %s with %q", tt.installed, tt.present, got, tt.code, tt.says)
 		}
-		if _, err := r.Prepare(t.Context(), true); (err != nil) != (lost != nil) {
+		mayLackDisk := lost != nil || strings.Contains(got.Next, "mount it")
+		if _, err := r.Prepare(t.Context(), true); (err != nil) != mayLackDisk {
 			t.Errorf("%s: prepare says %v", tt.code, err)
 		}
 	}
