@@ -135,7 +135,8 @@ func (h Host) renderTwin(name, role string) (string, error) {
 	at := strings.LastIndex(text, start)
 	head, tail := execStart.ReplaceAllString(text[:at], ""), text[at+len(start):]
 	body, checks := deferRequiredFiles(head + "ExecStart=" + strings.Join(command, " ") + tail)
-	out := h.renderTwinDependencies(name) + body + h.renderMarkerChecks(name, programOf(command)) + checks
+	program := programOf(command)
+	out := h.renderTwinDependencies(name) + body + h.renderUninstallCheck(body, name, program) + h.renderMarkerChecks(name, program) + checks
 	return twinHeader + name + ".\n" + strings.ReplaceAll(out, "%N", unit), nil
 }
 

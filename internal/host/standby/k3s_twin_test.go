@@ -32,7 +32,8 @@ func TestK3sTwin(t *testing.T) {
 			"[Unit]\nAfter=var-lib-rancher-k3s.mount var-lib-rancher.mount var-lib.mount var.mount\n" +
 			"StartLimitIntervalSec=0\nWants=stop-k3s.service stop-k3s.path\n\n" +
 			strings.Replace(standbytest.RenderK3sUnit(tt.there, ""), "k3s \\\n    ", tt.starts, 1) +
-			r.renderMarkerChecks(dropInDir+"/"+tt.there, "/usr/local/bin/k3s")
+			"\n[Unit]\n# K3s's uninstall script deletes both.\nConditionPathExists=|" + dropInDir + "/" + tt.there +
+			"\nConditionPathExists=|/usr/local/bin/k3s-killall.sh\n" + r.renderMarkerChecks(dropInDir+"/"+tt.there, "/usr/local/bin/k3s")
 		want = strings.ReplaceAll(want, "%N", strings.TrimSuffix(tt.there, ".service"))
 		if diff := cmp.Diff(strings.TrimSpace(want), strings.TrimSpace(got.Content)); diff != "" {
 			t.Error(diff)

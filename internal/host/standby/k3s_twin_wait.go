@@ -39,6 +39,19 @@ func (h Host) renderMarkerChecks(original, program string) string {
 		"@PROGRAM@", program, "@PROGRAM_DIR@", path.Dir(program))
 }
 
+// alternativeCondition matches a condition of which a unit needs only one.
+var alternativeCondition = regexp.MustCompile(`(?m)^Condition\w+=\|`)
+
+// renderUninstallCheck returns a section that ends the twin once K3s's uninstall script has run. That script may have
+// deleted a folder without which systemd runs none of the twin's commands. unit is the text that the twin copies.
+func (h Host) renderUninstallCheck(unit, original, program string) string {
+	if alternativeCondition.MatchString(unit) { // ours would outvote the owner's
+		return ""
+	}
+	killall := path.Join(path.Dir(h.resolveProgram(unquote(program))), "k3s-killall.sh")
+	return "\n[Unit]\n# K3s's uninstall script deletes both.\nConditionPathExists=|" + original + "\nConditionPathExists=|" + killall + "\n"
+}
+
 // environmentFile matches a required file without wildcards, and the empty value that ends the earlier ones.
 var environmentFile = regexp.MustCompile(`(?m)^EnvironmentFile=(/[^\s*?\[]*|)$`)
 

@@ -66,6 +66,10 @@ func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
 		"the owner has tidied a unit": {steps{remove(ownersUnit)}, "starts"},
 		"the marker outlasts a link":  {steps{remove(ownersUnit, program+"-killall.sh")}, "ends"},
 		"installed, and never run":    {steps{(*rig).UninstallK3s, func(r *rig) { r.InstallK3s("agent") }}, "ends"},
+		"an unmet condition of the owner": {steps{func(r *rig) {
+			r.Put(DropInPath(k3sAgentUnit, "ssd.conf"), "[Unit]\nConditionPathExists=|/etc/ssd\n")
+			r.Put(r.K3sTwin().Path, r.K3sTwin().Content)
+		}}, "ends"},
 		"another data directory": {steps{func(r *rig) {
 			r.unmount("")
 			r.Put(r.K3s.ConfigDir+"/10-disk.yaml", "data-dir: \""+r.Path("/var/lib/disk")+"\" # the SSD\n")
