@@ -148,6 +148,13 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		compare("in the fleet", trouble)
 	}
 
+	// Two of the unit's lines stop it in one restart: there is a fence, and no program. Neither may wait for the other.
+	ours.run("systemctl", "stop", "suffrage-agent*")
+	ours.run("sh", "-ec", "systemctl start k3s; touch /var/lib/suffrage/fence.json; mv /usr/local/bin/k3s /srv/program; "+
+		"systemctl kill -s KILL k3s")
+	eventually(t, "our unit ends", func() bool { return ours.show("k3s", "ActiveState") == "inactive" })
+	ours.run("sh", "-ec", "rm /var/lib/suffrage/fence.json; mv /srv/program /usr/local/bin/k3s")
+
 	// A mount that is under way covers an old copy of the data, with the marker. Only our unit waits for it.
 	ours.run("sh", "-ec", `cp -a `+k3sData+` /srv/disk; touch /srv/disk/new
 		printf '[Service]\nType=oneshot\nExecStart=sleep 5\n' >/etc/systemd/system/disk.service
