@@ -167,14 +167,14 @@ leave an extra voter. To go back instead, use suffrage operations undo.
 
 The controller cancels a removal request of the operation and unfences its voter.
 If the agent there does not answer, the fence stays and suffrage status warns of
-it. The mode must be active.
+it. The stop waits for mode active, unless you add --any-mode.
 
 Exit codes: 0 the controller will stop it in its next round; 1 not done, with the
 reason; 2 wrong arguments or settings, or no operation with this ID is open.`,
 		Example: "  suffrage operations stop 20260301t000000-1 --reason \"restored from a snapshot\"",
 		Args:    exactArgs("ID"),
 		RunE: withActor(func(c *cobra.Command, f *fleet.Client, actor action.Actor, args []string) error {
-			r, err := perform(c, f, action.StopOperation{Actor: actor, ID: args[0]})
+			r, err := perform(c, f, action.StopOperation{Actor: actor, ID: args[0], Permitted: wantsAnyMode(c)})
 			if err != nil {
 				return err
 			}
@@ -183,7 +183,7 @@ reason; 2 wrong arguments or settings, or no operation with this ID is open.`,
 
 		ValidArgsFunction: completeOperations,
 	}
-	actorFlags(c)
+	requestFlags(c)
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return c
 }

@@ -146,10 +146,9 @@ func policyLogEntries(old, next Policy) (out []Word) {
 		}
 		out = append(out, Word{p.At, p.By, what, p.Reason})
 	}
-	if s := next.Stop; s != nil && s != old.Stop {
+	if s := next.Stop; s != nil && s != old.Stop { // an undo that comes with it only permits it
 		out = append(out, Word{s.At, s.By, "operations stop " + s.Operation, s.Reason})
-	}
-	if u := next.Undo; u != nil && u != old.Undo {
+	} else if u := next.Undo; u != nil && u != old.Undo {
 		out = append(out, Word{u.At, u.By, "operations undo " + u.Value, u.Reason})
 	}
 	if t := next.Target; t != nil && t != old.Target {

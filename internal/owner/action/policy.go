@@ -151,6 +151,8 @@ func (a SetPause) Apply(ctx context.Context, f *fleet.Client) (membership.Say, e
 type StopOperation struct {
 	Actor
 	ID string
+	// Permitted lets the controller stop it in every mode.
+	Permitted bool
 }
 
 // StopResult is the stored stop. Notes are lines about what happens next.
@@ -160,7 +162,7 @@ type StopResult struct {
 }
 
 // Prepare checks that the operation is open.
-func (a StopOperation) Prepare(ctx context.Context, f *fleet.Client, _ StateFunc) (p Preview, _ Commit[StopResult], err error) {
+func (a StopOperation) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[StopResult], err error) {
 	open, err := f.OpenOperation(ctx)
 	if err != nil {
 		return p, nil, err
@@ -168,7 +170,11 @@ func (a StopOperation) Prepare(ctx context.Context, f *fleet.Client, _ StateFunc
 	if open == nil || open.ID != a.ID {
 		return p, nil, config.Invalid(advice.Errorf("no operation %q is open: %s shows them", a.ID, advice.Run("suffrage operations list")))
 	}
-	p.Report = view.Wrap(fmt.Sprintf("A stop can leave an extra voter. To go back to the earlier voters instead: %s", advice.Run("suffrage operations undo")), "") + "\n"
+	warning := "A stop can leave an extra voter."
+	if state, err := read(ctx); err == nil && new(Undo).check(state.Inputs) == nil { // a stop itself needs no state
+		warning += fmt.Sprintf(" To go back to the earlier voters instead: %s", advice.Run("suffrage operations undo"))
+	}
+	p.Report = view.Wrap(warning, "") + "\n"
 	p.Question = fmt.Sprintf("Operation %s (%s) will end where it is. Members stay as they are. A fenced voter is unfenced if its agent answers.", open.ID, open.Title())
 	p.Digest = Digest(open.ID)
 	return p, func() (StopResult, error) { return a.storeStop(ctx, f) }, nil
@@ -177,7 +183,12 @@ func (a StopOperation) Prepare(ctx context.Context, f *fleet.Client, _ StateFunc
 // storeStop tells the controller to stop the operation in its next round.
 func (a StopOperation) storeStop(ctx context.Context, f *fleet.Client) (StopResult, error) {
 	r := StopResult{Stop: membership.Stop{Operation: a.ID, By: a.By, At: a.stamp(true).At, Reason: a.Reason}}
-	policy, err := updatePolicy(ctx, f, func(p *etcd.Policy) { p.Stop = &r.Stop })
+	policy, err := updatePolicy(ctx, f, func(p *etcd.Policy) {
+		p.Stop = &r.Stop
+		if a.Permitted { // a request to undo permits an operation in every mode, and the controller prefers the stop to the undo
+			p.Undo = &etcd.Said[string]{Value: a.ID, By: a.By, At: r.Stop.At, Reason: a.Reason}
+		}
+	})
 	if err != nil {
 		return r, err
 	}
@@ -187,8 +198,10 @@ func (a StopOperation) storeStop(ctx context.Context, f *fleet.Client) (StopResu
 		r.Notes = fmt.Sprintf("the next operation starts after the cooldown, for this request: %s; %s\n", q, pendingRequestHint(*q))
 	}
 	open, _, _ := f.Lease.Open(ctx) // only for the note
-	if policy.Mode != nil && policy.Mode.Value != membership.Active && (open == nil || !open.Permitted()) {
-		r.Notes += fmt.Sprintf("the mode is %s: the controller does this after %s\n", policy.Mode.Value, advice.Run("suffrage mode active"))
+	isPermitted := open != nil && open.Permitted() || policy.Undo != nil && policy.Undo.Value == a.ID
+	if mode := view.NewMode(f, policy).Mode; mode != membership.Active && !isPermitted {
+		r.Notes += fmt.Sprintf("the mode is %s, so the stop waits\n  → to stop it now: %s\n",
+			mode, advice.Run("suffrage operations stop %s --any-mode", a.ID))
 	}
 	return r, nil
 }
