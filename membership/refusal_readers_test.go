@@ -13,6 +13,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/rules/event"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 )
 
@@ -118,7 +119,7 @@ func follow(in membership.Inputs, text string, seen map[string]int) error {
 
 // run changes the inputs as a command would, or says why the command fails.
 func run(in *membership.Inputs, args []string) error {
-	q := membership.Request{By: "anna", At: in.Now, Permitted: slices.Contains(args, "--"+event.AnyMode)}
+	q := membership.Request{By: "anna", At: in.Now, Permitted: slices.Contains(args, "--"+nextstep.AnyMode)}
 	switch strings.Join(args[:min(2, len(args))], " ") {
 	case "resume":
 		in.Policy.Paused = nil

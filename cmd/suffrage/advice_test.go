@@ -15,7 +15,7 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/internal/rules/event"
+	"suffrage/internal/rules/nextstep"
 )
 
 // rootOnly matches the commands that fail without root on every host.
@@ -54,7 +54,7 @@ func TestAdvisedCommandsParse(t *testing.T) {
 		t.Errorf("only %d commands found", found)
 	}
 	for _, request := range openCommands["suffrage %s"] {
-		if err := parses(words(request+" --"+event.AnyMode), false); err != nil {
+		if err := parses(words(request+" --"+nextstep.AnyMode), false); err != nil {
 			t.Errorf("%s: %v", request, err)
 		}
 	}

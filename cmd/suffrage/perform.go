@@ -20,7 +20,7 @@ import (
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
-	"suffrage/internal/rules/event"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -84,11 +84,11 @@ func newRequest(c *cobra.Command, q membership.Request) (membership.Request, err
 // requestFlags adds the flags of a command that requests a change from the controller.
 func requestFlags(c *cobra.Command) {
 	actorFlags(c)
-	c.Flags().Bool(event.AnyMode, false, "make this change also in dry-run or lead; the mode stays")
+	c.Flags().Bool(nextstep.AnyMode, false, "make this change also in dry-run or lead; the mode stays")
 }
 
 func wantsAnyMode(c *cobra.Command) bool {
-	wanted, _ := c.Flags().GetBool(event.AnyMode) // requestFlags has added it
+	wanted, _ := c.Flags().GetBool(nextstep.AnyMode) // requestFlags has added it
 	return wanted
 }
 
@@ -169,7 +169,8 @@ func onAnyHost(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-func useFleet(c *cobra.Command, use func(*fleet.Client) error) error {
+// useFleet opens the fleet for the time of a call. It is a variable, so that a test can give all commands a model fleet.
+var useFleet = func(c *cobra.Command, use func(*fleet.Client) error) error {
 	if err := hostcheck.CheckOwnCluster(configPath(c)); err != nil {
 		return err
 	}

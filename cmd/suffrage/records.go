@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
@@ -33,7 +34,7 @@ the controller made from it.`,
 			if err != nil {
 				return err
 			}
-			return printDecision(c, membership.Decide(in))
+			return printDecision(c, nextstep.FitDecision(in, membership.Decide(in)))
 		},
 	}
 	c.Flags().StringVarP(&file, "file", "f", "", `the inputs file, or "-" for standard input`)

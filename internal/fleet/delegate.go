@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/rules/address"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -196,7 +197,7 @@ func (f *Client) delegatedState(ctx context.Context) (State, error) {
 	l := State{Inputs: s.Inputs, Decision: membership.Decide(s.Inputs), Controller: s.Controller, ControllerNote: s.ControllerNote,
 		Rollout: s.Rollout, Address: s.Address, OtherCluster: s.OtherCluster, Repaired: s.Repaired}
 	l.adviseRemedies()
-	l.permitRequests()
+	l.Decision = nextstep.FitDecision(l.Inputs, l.Decision)
 	f.adviseReplaceIfSigned(&l)
 	return l, nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/event"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 )
 
@@ -109,7 +110,7 @@ func (l State) Quorum() membership.Service {
 		return s
 	}
 
-	s.SetNext(event.PermitRequests(l.Inputs.Policy.Mode, s.NextStep()))
+	s.SetNext(nextstep.Fit(l.Inputs, s.NextStep()))
 	if l.CanReplace {
 		s.SetNext(event.PreferReplace(l.Inputs.View, s.NextStep()))
 	}
@@ -143,13 +144,5 @@ func (l *State) adviseRemedies() {
 		if r.Code == membership.VoterDown && slices.ContainsFunc(l.Inputs.View.Members, isSilent) {
 			l.Decision.Refusals[i].SetNext(diagnosis.PutRemediesFirst(l.Inputs, r.NextStep(), r.Subject))
 		}
-	}
-}
-
-// permitRequests makes the commands in the decision's next steps work in the present mode.
-func (l *State) permitRequests() {
-	l.Decision.Refusals = slices.Clone(l.Decision.Refusals) // the controller's round shares them
-	for i, r := range l.Decision.Refusals {
-		l.Decision.Refusals[i].SetNext(event.PermitRequests(l.Inputs.Policy.Mode, r.NextStep()))
 	}
 }

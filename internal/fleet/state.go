@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/host/container"
 	"suffrage/internal/rules/address"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/service/incidentlog"
 	"suffrage/lease"
 	"suffrage/membership"
@@ -158,7 +159,7 @@ func (f *Client) addRecords(ctx context.Context, l *State) {
 	l.OtherCluster = f.otherCluster(ctx, l.Inputs.View)
 	l.protectOtherCluster()
 	l.adviseRemedies()
-	l.permitRequests()
+	l.Decision = nextstep.FitDecision(l.Inputs, l.Decision)
 	f.adviseReplaceIfSigned(l)
 	if l.Inputs.View.Error != "" {
 		return

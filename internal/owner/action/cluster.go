@@ -25,7 +25,7 @@ func MoveLeader(ctx context.Context, f *fleet.Client, actor Actor, host string) 
 		}
 		var refusals []membership.Refusal
 		if m, refusals = membership.LeadTo(state.Inputs, host, actor.By); len(refusals) > 0 {
-			return Refuse(refusals, state.Inputs.Now, "the leader was not moved to %s", host)
+			return Refuse(refusals, state.Inputs, "the leader was not moved to %s", host)
 		}
 		m.Why, m.At = cmp.Or(actor.Reason, m.Why), time.Now().UTC()
 		return nil

@@ -52,7 +52,7 @@ func (a *Defragment) Prepare(ctx context.Context, f *fleet.Client, read StateFun
 		r = last.Continue(r)
 	}
 	if held := r.CanDefragment(in); len(held) > 0 {
-		return p, nil, Refuse(held, in.Now, "nothing was begun: etcd cannot be defragmented now")
+		return p, nil, Refuse(held, in, "nothing was begun: etcd cannot be defragmented now")
 	}
 	p.Digest = Digest(r.Work, slices.Sorted(slices.Values(r.Left())), isPaused(in))
 	p.Report = view.DefragPreview(in.View, r.Left(), agents) + PauseNote(in.Policy.Paused)

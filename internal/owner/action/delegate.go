@@ -50,7 +50,7 @@ const (
 func delegate(ctx context.Context, f *fleet.Client, verb, host string, d Delegated) (r DelegatedResult, err error) {
 	d.User = readLoginName()
 	if err = f.Delegate(ctx, verb, host, d, &r); err != nil && len(r.Refusals) > 0 {
-		err = Refuse(r.Refusals, r.At, "%w", err)
+		err = &RefusedError{err, membership.Decision{Refusals: r.Refusals, At: r.At}}
 	}
 	return r, err
 }

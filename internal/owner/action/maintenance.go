@@ -103,7 +103,7 @@ func (a Maintenance) takeDown(ctx context.Context, f *fleet.Client, task string,
 	case ctx.Err() != nil:
 		return d, advice.Errorf("stopped: leave %s on; it is not marked as down", host)
 	case isNeeded:
-		return d, Refuse(needed.Refusals, needed.At, "leave %s on: the fleet cannot do without it now", host)
+		return d, Refuse(needed.Refusals, l.Inputs, "leave %s on: the fleet cannot do without it now", host)
 	case errors.As(err, new(AgentError)):
 		return d, err
 	case errors.As(err, new(*kube.DrainError)):

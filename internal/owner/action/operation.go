@@ -15,7 +15,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/version"
 	"suffrage/internal/fleet"
-	"suffrage/internal/rules/event"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -53,10 +53,10 @@ func (a *Operation) Prepare(ctx context.Context, f *fleet.Client, read StateFunc
 	in.Request = q
 	d := f.NewGatherer(nil).Decide(ctx, &in)
 	if d.Kind != membership.Planned {
-		return p, nil, refuseRequest(*q, d)
+		return p, nil, refuseRequest(*q, d, state.Inputs)
 	}
 	if p.Plan = d.Plan; !d.MayAct() {
-		return p, nil, &RefusedError{modeError(d, *q), d}
+		return p, nil, refuseByMode(*q, d, state.Inputs)
 	}
 	p.Digest = Digest(describeRequest(*q), sortedSteps(d.Plan), sortedVoters(in.View), describeOpenRequest(state.Inputs))
 	var w strings.Builder
@@ -119,8 +119,9 @@ func findDeadMember(v membership.View, q *membership.Request) error {
 	return nil
 }
 
-func refuseRequest(q membership.Request, d membership.Decision) error {
-	return &RefusedError{fmt.Errorf("nothing was requested: %s would be refused", describeRequest(q)), d}
+// refuseRequest returns the error for a request that the guards refuse. before is the state without that request.
+func refuseRequest(q membership.Request, d membership.Decision, before membership.Inputs) error {
+	return &RefusedError{fmt.Errorf("nothing was requested: %s would be refused", describeRequest(q)), nextstep.FitDecision(before, d)}
 }
 
 // checkNotBusy fails if an operation or another request comes first.
@@ -153,13 +154,14 @@ func pendingRequestHint(q membership.Request) string {
 	return "the controller takes it up first"
 }
 
-// modeError advises no other mode, because mode active would let Suffrage make other changes too.
-func modeError(d membership.Decision, q membership.Request) error {
+// refuseByMode returns the error for a request that only the mode refuses. It advises no other mode, because mode active
+// would let Suffrage make other changes too.
+func refuseByMode(q membership.Request, d membership.Decision, before membership.Inputs) error {
+	why := advice.Textf("the mode is %s; to make this one change, run: %s", d.Mode, q.CommandLine())
 	if d.Mode == membership.UnknownMode {
-		return advice.Errorf("nothing was requested: etcd cannot be read; run: %s", advice.Run("suffrage status"))
+		why = advice.Textf("etcd cannot be read; run: %s", advice.Run("suffrage status"))
 	}
-	return advice.Errorf("nothing was requested: the mode is %s; to make this one change, run: %s",
-		d.Mode, q.CommandLine().With("--"+event.AnyMode))
+	return &RefusedError{advice.Errorf("nothing was requested: %s", nextstep.Fit(before, why)), nextstep.FitDecision(before, d)}
 }
 
 // describeRequest describes a request without its actor.
@@ -273,8 +275,7 @@ func (w *follower) reportWait(ctx context.Context) error {
 func (w *follower) reportStartDelay(ctx context.Context) {
 	why := describeStartDelay(ctx, w.f)
 	if why != "" && w.request.Permitted && time.Since(w.request.At) > quietWait && mayOlderControllerLead(ctx, w.f) {
-		why += fmt.Sprintf("; an older controller starts this only in mode active: upgrade it (%s), or run: %s",
-			advice.Run("suffrage versions"), advice.Run("suffrage mode active"))
+		why += fmt.Sprintf("; an older controller starts this only in mode active: upgrade it (%s)", advice.Run("suffrage versions"))
 	}
 	w.report(why)
 }
@@ -317,13 +318,13 @@ func (w *follower) refusalError(ctx context.Context) error {
 		return err
 	}
 	var refusals []membership.Refusal
-	if l.Inputs.Open == nil {
-		l.Inputs.Request = &w.request
-		refusals = membership.Decide(l.Inputs).Refusals
+	if requested := l.Inputs; requested.Open == nil {
+		requested.Request = &w.request
+		refusals = membership.Decide(requested).Refusals
 	} else {
 		w.report("operation " + l.Inputs.Open.ID + " is open, and there is one at a time")
 	}
-	return Refuse(refusals, l.Inputs.Now, "%s was refused, and nothing was changed; the log of the leading controller has the reason", describeRequest(w.request))
+	return Refuse(refusals, l.Inputs, "%s was refused, and nothing was changed; the log of the leading controller has the reason", describeRequest(w.request))
 }
 
 // interruptedError says what continues after Ctrl-C.

@@ -108,7 +108,7 @@ func explainRunning(err error) error {
 func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r membership.Rollout) error {
 	if r.To != nil {
 		if held := membership.CanUpgrade(in, *r.To); len(held) > 0 {
-			return Refuse(held, in.Now, "nothing was begun: the fleet cannot go to %s now", r.To)
+			return Refuse(held, in, "nothing was begun: the fleet cannot go to %s now", r.To)
 		}
 	}
 	var lacks []string
@@ -124,7 +124,7 @@ func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r 
 				return f.Code != membership.NoTolerance && !losesServer
 			})
 			if len(held) > 0 { // waiting does not help
-				return Refuse(held, in.Now, "nothing was begun: the fleet cannot do without %s", host)
+				return Refuse(held, in, "nothing was begun: the fleet cannot do without %s", host)
 			}
 		}
 		if unable := r.Work.ExplainUnable(there).Or(r.Unable(in, there)).String(); unable != "" && votes {

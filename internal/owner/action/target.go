@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/diagnosis"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -80,7 +81,7 @@ func reachTarget(ctx context.Context, f *fleet.Client, q membership.Request, bef
 // planTarget shows what is next for a number of voters, or what it waits for,
 // or ends with why it is refused. changes is false if the fleet has this number.
 func planTarget(w io.Writer, in membership.Inputs, q membership.Request) (changes bool, err error) {
-	open := in.Open
+	before, open := in, in.Open
 	switch {
 	case in.View.Error != "":
 		return false, advice.Errorf("nothing was requested: %s: %s", in.View.Error, advice.Run("suffrage status"))
@@ -93,11 +94,11 @@ func planTarget(w io.Writer, in membership.Inputs, q membership.Request) (change
 	rejected.Refusals = slices.DeleteFunc(slices.Clone(d.Refusals), func(r membership.Refusal) bool { return r.Kind != membership.Reject })
 	switch {
 	case len(rejected.Refusals) > 0:
-		return false, refuseRequest(q, rejected)
+		return false, refuseRequest(q, rejected, before)
 	case open == nil && d.Voters == q.Target:
 		return false, nil
 	case !d.MayAct():
-		return false, &RefusedError{modeError(d, q), d}
+		return false, refuseByMode(q, d, before)
 	}
 	switch {
 	case open != nil:
@@ -106,7 +107,7 @@ func planTarget(w io.Writer, in membership.Inputs, q membership.Request) (change
 		view.PrintSteps(w, d.Plan)
 	default:
 		fmt.Fprintln(w, "not now; it would wait for this:")
-		view.PrintRefusals(w, d.Refusals, d.At)
+		view.PrintRefusals(w, nextstep.FitRefusals(before, d.Refusals), d.At)
 		fmt.Fprintln(w)
 	}
 	return true, nil
@@ -208,7 +209,7 @@ func (w *targetFollower) reportWait(ctx context.Context) error {
 	d := membership.Decide(in)
 	if key := mode + d.Key(); key != w.waits {
 		w.waits = key
-		w.report(describeWait(d))
+		w.report(describeWait(in, d))
 	} else if d.Plan != nil && d.MayAct() {
 		w.reportStartDelay(ctx)
 	}
@@ -229,7 +230,7 @@ func (w *targetFollower) checkReached(ctx context.Context) (over bool, err error
 	}
 	in.Request = &w.request
 	d := membership.Decide(in)
-	return false, Refuse(d.Refusals, d.At, "%s were refused or cancelled, and there are %d; the log of the leading controller has the reason", describeRequest(w.request), d.Voters)
+	return false, Refuse(d.Refusals, in, "%s were refused or cancelled, and there are %d; the log of the leading controller has the reason", describeRequest(w.request), d.Voters)
 }
 
 // interruptedError says what continues after Ctrl-C.
@@ -239,10 +240,10 @@ func (w *targetFollower) interruptedError() error {
 }
 
 // describeWait is what a number of voters that is not reached yet waits for.
-func describeWait(d membership.Decision) string {
+func describeWait(in membership.Inputs, d membership.Decision) string {
 	switch {
 	case !d.MayAct() && d.Mode != membership.UnknownMode:
-		return fmt.Sprintf("waiting, because the mode is %s; run: %s", d.Mode, advice.Run("suffrage mode %s", membership.Active))
+		return fmt.Sprintf("waiting, because the mode is %s; to make this one change, run: %s", d.Mode, nextstep.Permit(in, in.Request.CommandLine()))
 	case d.Plan != nil:
 		return "next: " + d.Plan.String() + "; a controller starts it in its next round"
 	case len(d.Refusals) == 0:
@@ -250,7 +251,7 @@ func describeWait(d membership.Decision) string {
 	}
 	causes := diagnosis.WithoutConsequences(d.Refusals)
 	r := causes[0]
-	text := fmt.Sprintf("waits: %s → %s", r, r.NextStep())
+	text := fmt.Sprintf("waits: %s → %s", r, nextstep.Fit(in, r.NextStep()))
 	if more := len(causes) - 1; more > 0 {
 		text += fmt.Sprintf(" (and %d more: %s)", more, advice.Run("suffrage plan"))
 	}

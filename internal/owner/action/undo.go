@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -58,7 +59,7 @@ func (a *Undo) check(in membership.Inputs) error {
 		return advice.Errorf("nothing was requested: no operation is open; to hold a rollout and start nothing new: %s", advice.Run("suffrage pause"))
 	}
 	if why := membership.WhyNotUndo(in); why != nil {
-		return advice.Errorf("nothing was requested: operation %s (%s): %s", in.Open.ID, in.Open.Title(), why)
+		return advice.Errorf("nothing was requested: operation %s (%s): %s", in.Open.ID, in.Open.Title(), nextstep.Fit(in, why))
 	}
 	return nil
 }
@@ -86,8 +87,9 @@ func (a *Undo) describe(in membership.Inputs) []string {
 	if paused {
 		lines = append(lines, "Suffrage is paused, but that does not delay an undo.")
 	}
-	in.Policy.Undo = &membership.Stop{Operation: op.ID, By: a.By, At: in.Now}
-	for _, r := range membership.Decide(in).Refusals {
+	requested := in
+	requested.Policy.Undo = &membership.Stop{Operation: op.ID, By: a.By, At: in.Now}
+	for _, r := range nextstep.FitRefusals(in, membership.Decide(requested).Refusals) {
 		lines = append(lines, fmt.Sprintf("The undo has to wait: %s → %s", r, r.NextStep()))
 	}
 	switch q := in.Request; {

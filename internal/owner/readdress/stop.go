@@ -142,7 +142,7 @@ func (r *run) previewGuards(ctx context.Context, f *fleet.Client) error {
 		return err
 	}
 	if refusals := membership.CanGoDown(in, r.s.Host, r.actor().By); len(refusals) > 0 {
-		return action.Refuse(refusals, in.Now, neededFormat, r.s.Host)
+		return action.Refuse(refusals, in, neededFormat, r.s.Host)
 	}
 	return nil
 }
@@ -193,7 +193,10 @@ func (r *run) stopInMaintenance(ctx context.Context, m *control.Maintainer) erro
 		return nil
 	})
 	if needed, ok := errors.AsType[*control.NeededError](err); ok {
-		return procedure.Refuse(action.Refuse(needed.Refusals, needed.At, neededFormat, r.s.Host))
+		if in, lookErr := m.Look(ctx); lookErr == nil { // the next steps depend on the state
+			err = action.Refuse(needed.Refusals, in, neededFormat, r.s.Host)
+		}
+		return procedure.Refuse(err)
 	}
 	return cmp.Or(err, stopErr)
 }

@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -175,12 +176,12 @@ func (a *replacer) checkRemoval(in membership.Inputs) error {
 	}
 	if in.Open != nil {
 		return advice.Errorf("nothing was changed: operation %s is open\n  → If it waits for %s: %s",
-			in.Open.ID, a.Host, advice.Sudo("suffrage operations stop %s", in.Open.ID))
+			in.Open.ID, a.Host, nextstep.Permit(in, advice.Sudo("suffrage operations stop %s", in.Open.ID)))
 	}
 	in.Request = new(a.removalRequest())
 	in.Request.Member = a.memberID
 	if d := membership.Decide(in); d.Kind != membership.Planned {
-		return action.Refuse(d.Refusals, d.At, "nothing was changed: the member of %s cannot be removed now", a.Host)
+		return action.Refuse(d.Refusals, in, "nothing was changed: the member of %s cannot be removed now", a.Host)
 	}
 	return nil
 }

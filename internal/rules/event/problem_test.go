@@ -14,13 +14,13 @@ import (
 
 func healthyRound() Round {
 	r := roundAt(0)
-	r.BackupSent = new(minute(-60))
+	r.BackupSent, r.Inputs.View.At = new(minute(-60)), r.Inputs.Now
 	for i := range r.Inputs.View.Members {
 		m := &r.Inputs.View.Members[i]
-		m.Name, m.Responding = m.Host, true
+		m.Name, m.Responding, m.Leader = m.Host, true, r.Inputs.View.Members[0].ID
 	}
 	for i := range r.Inputs.View.Hosts {
-		r.Inputs.View.Hosts[i].Reachable = true
+		r.Inputs.View.Hosts[i].Reachable, r.Inputs.View.Hosts[i].Facts.Server = true, &fitness.ServerFacts{}
 	}
 	r.Inputs.View.Hosts[3].Facts.Backup = backupAt("h2")
 	return r
@@ -86,7 +86,7 @@ func TestFindings(t *testing.T) {
 			v.Members[2].Responding, r.Inputs.Downtime = false, &membership.Downtime{Host: "h3", Until: minute(10)}
 		}, nil},
 		"the API server is away": {func(_ *Round, v *view) { v.Error, v.Members[2].Responding = "refused", false },
-			[]string{"StateUnreadable||suffrage status", "VoterGone|h3|remove-dead"}},
+			[]string{"StateUnreadable||suffrage status", "VoterGone|h3|the removal is not possible now"}},
 		"refusals": {func(r *Round, _ *view) {
 			refuse(r, membership.NotHeld, membership.Hold, "h3")
 			refuse(r, membership.NotQualified, membership.Owner, "h4")

@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/diagnosis"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 )
 
@@ -270,8 +271,9 @@ func Summary(d membership.Decision) string {
 // PrintActivePreview decides as mode active would, and lists the hosts that are not ready for it. laterPods are
 // the lines of fleet.Client.StayingPods for the swaps that follow the plan.
 func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.Placement, laterPods ...string) {
+	present := in
 	in.Policy.Mode, in.Policy.Placement = membership.Active, cmp.Or(placement, in.Policy.Placement, membership.PlaceByLimits)
-	d := membership.Decide(in)
+	d := nextstep.FitDecision(present, membership.Decide(in))
 	fmt.Fprintf(w, "In mode active, with placement %s:\n", in.Policy.Placement)
 	printHeadline(w, d, in.Now, false)
 	printOtherPlacement(w, in, d)
