@@ -10,7 +10,7 @@ RUN ?= $(if $(TESTS),^($(subst $(space),|,$(strip $(TESTS))))$$,.)
 only = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
 # The tests outside the gate, in parts. .ci/check explains MINUTES, PART and K3S_BIN.
-check: ## run parts outside the gate (MINUTES=40 or PART=NAME)
+check: ## run parts (MINUTES=, PART=), or list those due (SINCE=)
 	@.ci/check
 
 # The gate and all parts on one commit. It takes hours. A second run leaves out the parts that have passed on that commit.

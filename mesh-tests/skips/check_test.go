@@ -13,7 +13,14 @@ import (
 // standIns replace the programs that .ci/check calls. The part that FAILING names fails, and the one that SKIPPING
 // names has an unexpected skip.
 const standIns = `
-git() { [ "$1" = status ] || echo "$COMMIT"; }
+git() {
+  case "$*" in
+    status*) ;;
+    *--verify*) [[ $4 = c[0-9]* ]] ;;
+    merge-base*) [[ $4 = c[0-9] && ! $3 > $4 ]] ;; # c1 is older than c2
+    *) echo "$COMMIT" ;;
+  esac
+}
 require_root() { :; }
 install_tools() { :; }
 check_skips() { [ "$1" != "$logs/$SKIPPING.log" ]; }
@@ -51,35 +58,67 @@ removed passed c1 1 2020-01-01T00:00:00Z
 		{"no program", "K3S_BIN=/", "", "", 2},
 	} {
 		t.Run(tt.why, func(t *testing.T) {
-			home := t.TempDir()
-			if err := os.CopyFS(home, fstest.MapFS{
-				".cache/suffrage/results": {Data: []byte(results)},
-				"clone/.ci/parts":         {Data: []byte(parts)},
-				"clone/.ci/check":         {Data: []byte(readFile(root + "/.ci/check"))},
-				"clone/.ci/stages.sh":     {Data: []byte(readFile(root+"/.ci/stages.sh") + standIns)},
-			}); err != nil {
-				t.Fatal(err)
-			}
-			cmd := exec.Command("bash", filepath.Join(home, "clone/.ci/check"))
-			cmd.Env = append(strings.Fields("COMMIT=c2 FAILING= SKIPPING= "+tt.env), "PATH="+os.Getenv("PATH"), "HOME="+home)
-			out, _ := cmd.CombinedOutput()
+			out, table, code := runCheck(t, parts, results, tt.env)
 			// Only a part that asks for K3s may see it. The others would test it in place of the stand-in.
-			ran := joinMatches(`(?m)^ran (\w+) K3S_BIN=$`, string(out))
-			if code := cmd.ProcessState.ExitCode(); code != tt.code || ran != tt.ran {
+			ran := joinMatches(`(?m)^ran (\w+) K3S_BIN=$`, out)
+			if code != tt.code || ran != tt.ran {
 				t.Errorf("exit code %d after %q, want %d after %q:\n%s", code, ran, tt.code, tt.ran, out)
 			}
-			table := readFile(filepath.Join(home, ".cache/suffrage/results"))
 			if rows := joinMatches(`\n(\S+) +(\S+) +(\S+)`, table); tt.rows != "" && rows != tt.rows || tt.rows == "" && table != results {
 				t.Errorf("want the rows %q:\n%s", tt.rows, table)
 			}
 			if strings.Contains(table, "it needs four cores") == strings.Contains(ran, "broken") {
 				t.Errorf("a row keeps its reason until its part runs again, and %q ran:\n%s", ran, table)
 			}
-			if strings.Contains(tt.rows, "no-k3s") && !strings.Contains(string(out), "for lack of a real K3s: real") {
+			if strings.Contains(tt.rows, "no-k3s") && !strings.Contains(out, "for lack of a real K3s: real") {
 				t.Errorf("it does not name the part that lacks K3s:\n%s", out)
 			}
 		})
 	}
+}
+
+func TestCheckSince(t *testing.T) {
+	const parts = "new part new\nold part old\nrecent part recent\nchanged part changed\nbroken part broken\nforeign part foreign\n"
+	const results = `part result commit minutes date
+old passed c1 5 2020-01-02T00:00:00Z
+recent passed c2 5 2020-01-03T00:00:00Z
+changed passed c3+ 5 2020-01-04T00:00:00Z
+broken failed c3 1 2020-01-04T00:00:00Z
+foreign passed f0 1 2020-01-05T00:00:00Z
+`
+	for _, tt := range []struct {
+		parts, env, want string
+		code             int
+	}{
+		{parts, "SINCE=c2", "4 of 6 parts have not passed since c2. To run them:\nmake check PART='new old broken foreign'\n", 1},
+		{parts, "SINCE=c3", "make check PART='new old recent broken foreign'\n", 1},
+		{"old part old\nrecent part recent\n", "SINCE=c1", "All 2 parts have passed since c1.\n", 0},
+		{parts, "SINCE=yesterday", "is no commit", 2},
+		{parts, "SINCE=c1 PART=old", "one of the two", 2},
+	} {
+		out, table, code := runCheck(t, tt.parts, results, tt.env)
+		if code != tt.code || !strings.Contains(out, tt.want) || strings.Contains(out, "ran ") || table != results {
+			t.Errorf("%s: exit code %d, want %d and %q, and no run:\n%s", tt.env, code, tt.code, tt.want, out)
+		}
+	}
+}
+
+// runCheck runs .ci/check with the stand-ins. It returns the output, the table of results afterwards, and the exit code.
+func runCheck(t *testing.T, parts, results, env string) (output, table string, code int) {
+	home := t.TempDir()
+	if err := os.CopyFS(home, fstest.MapFS{
+		".cache/suffrage/results": {Data: []byte(results)},
+		"clone/.ci/parts":         {Data: []byte(parts)},
+		"clone/.ci/check":         {Data: []byte(readFile(root + "/.ci/check"))},
+		"clone/.ci/stages.sh":     {Data: []byte(readFile(root+"/.ci/stages.sh") + standIns)},
+	}); err != nil {
+		t.Fatal(err)
+	}
+
+	cmd := exec.Command("bash", filepath.Join(home, "clone/.ci/check"))
+	cmd.Env = append(strings.Fields("COMMIT=c2 FAILING= SKIPPING= "+env), "PATH="+os.Getenv("PATH"), "HOME="+home)
+	out, _ := cmd.CombinedOutput() //nolint:errcheck // the exit code tells
+	return string(out), readFile(filepath.Join(home, ".cache/suffrage/results")), cmd.ProcessState.ExitCode()
 }
 
 // joinMatches joins the groups of a match with colons, and the matches with spaces.
