@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 	"suffrage/internal/owner/hostconfig"
 	"suffrage/internal/rules/distro"
 	"suffrage/internal/show/view"
+	"suffrage/membership"
 )
 
 func newConfigShowCmd() *cobra.Command {
@@ -24,27 +26,34 @@ func newConfigShowCmd() *cobra.Command {
 		Use:   "show",
 		Short: "Show the fleet's shared settings, and where hosts differ",
 		Long: `Lists every setting that the fleet can share, with its value and its bounds. Then
-it names the hosts that differ or need a restart. If etcd does not answer, it
-shows this host's copy. It changes nothing.`,
+it names the hosts that differ or need a restart. If etcd does not answer, the
+fleet's values are unknown. It then shows those with which this host would start.
+It changes nothing.`,
 		Example: "  suffrage config show\n  suffrage config show -o json | jq .settings",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return useState(c, func(f *fleet.Client, l fleet.State) error {
-				var values *map[string]string
-				if l.Inputs.View.Error == "" {
-					stored, err := f.SharedSettings(c.Context())
-					if err != nil {
-						return err
-					}
-					if !stored.Unreadable {
-						values = &stored.Values
-					}
-				}
-				s := view.NewSharedSettings(f.Settings, values, l.Inputs.View)
+				s := view.NewSharedSettings(f.Settings, readSharedValues(c.Context(), f, l), l.Inputs.View)
 				return printResult(c, s, s.Print)
 			})
 		},
 	})
+}
+
+// readSharedValues returns the values in etcd, or nil if they cannot be read. They need no API server, unlike the state.
+func readSharedValues(ctx context.Context, f *fleet.Client, l fleet.State) *map[string]string {
+	if v := l.Inputs.View; v.Error != "" && (v.QuorumState() != membership.QuorumServing || len(v.Clusters) > 1) {
+		return nil
+	}
+
+	stored, err := f.SharedSettings(ctx)
+	if err != nil {
+		f.Progress.Printf("warning: %v", err)
+	}
+	if err != nil || stored.Unreadable {
+		return nil
+	}
+	return &stored.Values
 }
 
 func newConfigSetCmd() *cobra.Command {

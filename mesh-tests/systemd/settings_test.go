@@ -114,7 +114,7 @@ func TestSettingsAreKeptOnce(t *testing.T) {
 	shows(h3, "suffrage status", "a shared setting is not used: member.quota")
 	f.each(f.voters, func(m *machine) error { _, err := m.try("systemctl", "stop", memberUnit); return err })
 	h3.reboot()
-	shows(h3, "suffrage config show", "1GiB", "this host's copy")
+	shows(h3, "suffrage config show", "1GiB", "values are unknown")
 	h1.run("systemctl", "start", memberUnit)
 	f.hasQuota(h3, 1<<30)
 	h3.run("test", "!", "-e", rebootRule)

@@ -18,7 +18,8 @@ import (
 type SharedSettings struct {
 	// Settings are all keys that the fleet can share.
 	Settings []SharedSetting `json:"settings"`
-	// Copy: the values in etcd cannot be read, so these are from this host's copy.
+	// Copy: the values in etcd cannot be read, so these are the ones with which this host would start. They are from
+	// its own file, its copy of the shared settings, or the defaults.
 	Copy  bool           `json:"copy,omitempty"`
 	Hosts []HostSettings `json:"hosts"`
 	// Warnings are differences between hosts and pending restarts.
@@ -33,21 +34,33 @@ type SharedSetting struct {
 	Set bool `json:"set"`
 	// Allowed are the bounds of a number.
 	Allowed string `json:"allowed,omitempty"`
+
+	from string // the column FROM
 }
 
-// NewSharedSettings shows the stored values. If stored is nil, it shows this host's copy.
+// NewSharedSettings shows the stored values. If stored is nil, it shows this host's own values, and claims nothing
+// about the fleet's: the host's copy may be old, incomplete or missing.
 func NewSharedSettings(cfg settings.Settings, stored *map[string]string, v membership.View) SharedSettings {
 	s := SharedSettings{Copy: stored == nil, Hosts: hostSettingsOf(cfg, v), Warnings: SettingsWarnings(cfg, v)}
-	if s.Copy {
-		stored = &cfg.Facts(cfg).Fleet
-	}
 	defaults := settings.Defaults(cfg.Distro())
+
+	var own, shared map[string]string
+	sharedName := "fleet"
+	if s.Copy {
+		facts := cfg.Facts(cfg)
+		own, shared, sharedName = facts.Own, facts.Fleet, "copy"
+	} else {
+		shared = *stored
+	}
+
 	for _, key := range settings.SharedKeys() {
-		value, set := (*stored)[key]
-		if !set {
-			value = defaults[key]
+		k := SharedSetting{Key: key, Value: defaults[key], Allowed: settings.SharedRange(key), from: "default"}
+		if value, set := own[key]; set {
+			k.Value, k.Set, k.from = value, true, "own file"
+		} else if value, set := shared[key]; set {
+			k.Value, k.Set, k.from = value, true, sharedName
 		}
-		s.Settings = append(s.Settings, SharedSetting{key, value, set, settings.SharedRange(key)})
+		s.Settings = append(s.Settings, k)
 	}
 	return s
 }
@@ -55,14 +68,17 @@ func NewSharedSettings(cfg settings.Settings, stored *map[string]string, v membe
 // Print writes a table and the warnings.
 func (s SharedSettings) Print(w io.Writer) {
 	rows := [][]string{{"KEY", "VALUE", "FROM", "ALLOWED"}}
+	if s.Copy {
+		rows[0][1] = "VALUE HERE"
+		fmt.Fprintf(w, "%s\n\n", Wrap("The fleet's values are unknown, because they cannot be read from etcd. "+
+			"This host would start with these, from its own file, its copy of the shared settings, or the defaults. "+
+			"That copy may be old or missing.", ""))
+	}
 	for _, k := range s.Settings {
-		from := "default"
-		if k.Set {
-			from = "fleet"
-		}
-		rows = append(rows, []string{k.Key, cmp.Or(text.Clip(text.Line(k.Value), 200), "-"), from, k.Allowed})
+		rows = append(rows, []string{k.Key, cmp.Or(text.Clip(text.Line(k.Value), 200), "-"), k.from, k.Allowed})
 	}
 	Table(w, rows)
+
 	own := hostGroups{}
 	for _, h := range s.Hosts {
 		if h.Settings != nil && len(h.Settings.Own) > 0 {
@@ -71,9 +87,6 @@ func (s SharedSettings) Print(w io.Writer) {
 	}
 	for _, line := range own.lines("The own file of %s sets %s.") {
 		fmt.Fprintf(w, "\n%s\n", Wrap(line, ""))
-	}
-	if s.Copy {
-		fmt.Fprintln(w, "\nwarning: the values in etcd cannot be read, so this is this host's copy")
 	}
 	printWarnings(w, membership.Decision{Warnings: s.Warnings})
 }
