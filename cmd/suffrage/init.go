@@ -27,9 +27,8 @@ func newInitCmd() *cobra.Command {
 	var from string
 	var o install.Options
 	c := &cobra.Command{
-		Use:        "init",
-		SuggestFor: []string{"install"},
-		Short:      "Make this host the first one of a new fleet",
+		Use:   "init",
+		Short: "Make this host the first one of a new fleet",
 		Long: `Sets up this host in one step, and prints the line to type on the next one. It makes
 the host's key, the fleet's certificate authority (CA), the list of hosts, the
 certificate and the settings. Then it installs the services and starts them. The mode is
@@ -136,9 +135,8 @@ func commandName(c *cobra.Command) advice.Command {
 
 func newLeaveCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use:        "leave",
-		SuggestFor: []string{"uninstall"},
-		Short:      "Take this host out of its fleet, and restore what was there before",
+		Use:   "leave",
+		Short: "Take this host out of its fleet, and restore what was there before",
 		Long: `Undoes 'suffrage init' or 'suffrage join' on this host. It takes the host off the fleet's
 list, stops Suffrage's services, and restores the files and boot settings from before.
 The data directory is renamed to DATA.removed-TIME. Files that you changed later are
@@ -183,9 +181,8 @@ func newJoinCmd() *cobra.Command {
 	var aside bool
 	var o install.Options
 	c := &cobra.Command{
-		Use:        "join [ADDRESS [CODE]]",
-		SuggestFor: []string{"install"},
-		Short:      "Bring this host into a fleet",
+		Use:   "join [ADDRESS [CODE]]",
+		Short: "Bring this host into a fleet",
 		Long: `Sets up this host in one step. 'suffrage init' and 'suffrage host invite' print the
 whole line. A code works for one host and 15 minutes. If the command is interrupted,
 type the same line again within a day.

@@ -148,6 +148,9 @@ file that you wrote is wrong.`,
 	}
 	root.PersistentFlags().String("config", settings.DefaultPath, "the settings file of this host")
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		if word := unknownWord(c); word != "" { // the flag may be right for the command that was meant
+			return config.Invalid(unknownCommand(c, word))
+		}
 		return config.Invalid(fmt.Errorf("%w; see: %s --help", err, c.CommandPath()))
 	})
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
@@ -186,6 +189,9 @@ file that you wrote is wrong.`,
 			fullHelp(c, args)
 		} else {
 			printOverview(c)
+		}
+		if word := unknownWord(c); word != "" { // last, where it stays on the screen
+			fmt.Fprintf(c.ErrOrStderr(), "\n%v\n", unknownCommand(c, word))
 		}
 	})
 	for _, c := range visibleCommands(root) {
@@ -242,7 +248,7 @@ func rejectUnknownArgs(c *cobra.Command) {
 			if len(args) == 0 {
 				return nil
 			}
-			return advice.Errorf("unknown command %q for %q; %s", args[0], c.CommandPath(), hintFor(c, args[0]))
+			return unknownCommand(c, args[0])
 		}
 		c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
 	}
@@ -258,43 +264,6 @@ func rejectUnknownArgs(c *cobra.Command) {
 	for _, sub := range c.Commands() {
 		rejectUnknownArgs(sub)
 	}
-}
-
-// hintFor says what somebody may have meant by a word that is no command below c.
-func hintFor(c *cobra.Command, word string) advice.Text {
-	switch {
-	case !c.HasParent() && word == "restore": // the wrong one of the ways loses data
-		return advice.Textf("docs/5-trouble/restore.md says which way fits.\n  → To restore a backup on a fresh host: %s",
-			advice.Sudo("suffrage init --from FILE --key KEY"))
-	case !c.HasParent() && word == "web":
-		return advice.Textf("each controller serves the web UI, by default at\nhttp://127.0.0.1:7403/ (docs/4-operate/web-ui.md)")
-	}
-
-	near := commandsMeaning(c, word) // a meaning counts before a similar spelling
-	if similar := c.SuggestionsFor(word); len(near) == 0 && len(similar) > 0 {
-		near = similar[:1]
-	}
-	if len(near) == 0 {
-		return advice.Textf("see: %s --help", c.CommandPath())
-	}
-	return advice.Textf(`did you mean "%s"?`, strings.Join(near, `" or "`))
-}
-
-// commandsMeaning returns the commands below c that have this name or stand for this word, the shortest paths first.
-func commandsMeaning(c *cobra.Command, word string) (paths []string) {
-	var deeper []string
-	for _, sub := range c.Commands() {
-		if sub.Hidden {
-			continue
-		}
-		if sub.Name() == word || slices.Contains(sub.SuggestFor, word) {
-			paths = append(paths, sub.Name())
-		}
-		for _, path := range commandsMeaning(sub, word) {
-			deeper = append(deeper, sub.Name()+" "+path)
-		}
-	}
-	return append(paths, deeper...)
 }
 
 // configPath returns the value of --config.

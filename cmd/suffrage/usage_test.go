@@ -23,10 +23,13 @@ func TestWrongWordsEndWithTwo(t *testing.T) {
 		{"backup", `did you mean "snapshot backup"`},
 		{"restore", "sudo suffrage init --from FILE"},
 		{"cluster restore", `did you mean "reset"?`},
-		{"install", `did you mean "init" or "join"`},
-		{"uninstall", `did you mean "leave"?`},
-		{"move", `did you mean "lead" or "swap"?`},
+		{"install", "To start a fleet on this host: sudo suffrage init"},
+		{"install --k3s", "sudo suffrage init"},
+		{"uninstall", "To take Suffrage off this host: sudo suffrage leave"},
+		{"move", "To move a vote to a standby: suffrage swap OUT IN\n  → To move etcd's leader to another voter: suffrage lead HOST"},
+		{"host move", "suffrage swap OUT IN"}, // not remove
 		{"web", "http://127.0.0.1:7403/"},
+		{"ui", "http://127.0.0.1:7403/"}, // not db
 		{"mode on", `got "on"`},
 		{"regrad", `did you mean "regrade"`},
 		{"host", ""}, // asks for nothing: help, no mistake

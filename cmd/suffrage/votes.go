@@ -21,9 +21,8 @@ import (
 
 func newSwapCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use:        "swap OUT IN",
-		SuggestFor: []string{"move"},
-		Short:      "Move the vote of host OUT to host IN",
+		Use:   "swap OUT IN",
+		Short: "Move the vote of host OUT to host IN",
 		Long: `Use this to take a vote from a host, even if nothing is wrong with it. The mode
 must be active, unless you add --any-mode.
 
@@ -144,9 +143,8 @@ confirmed.`,
 func newLeadCmd() *cobra.Command {
 	var away bool
 	c := &cobra.Command{
-		Use:        "lead HOST",
-		SuggestFor: []string{"move"},
-		Short:      "Move etcd's leader to another voter",
+		Use:   "lead HOST",
+		Short: "Move etcd's leader to another voter",
 		Long: `Makes the voter on HOST etcd's leader. No vote moves. It works in every mode,
 unless Suffrage is paused, and without a controller. All voters must answer, HOST
 must be fit or marginal, and no operation may be open.
