@@ -132,7 +132,7 @@ func verifyData(ctx context.Context, s settings.Settings, dataDir string, log *s
 		return later("the other voters have more of the history")
 	case hash != own.HashKV:
 		return FencedError{advice.Errorf("%s: the data of this member are damaged: at revision %d it has hash %08x, but most voters have %08x; on another host run: %s (docs/reference/refusals.md#data-differs)",
-			membership.DataDiffers, own.Revision, own.HashKV, hash, advice.Run("suffrage remove-dead %s", s.Host).There())}
+			membership.DataDiffers, own.Revision, own.HashKV, hash, advice.Run("suffrage remove-dead %s --any-mode", s.Host).There())}
 	}
 	log.Info("data are the same as those of a majority of the voters", "revision", own.Revision, "took", time.Since(began).Round(time.Millisecond))
 	return nil

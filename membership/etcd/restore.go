@@ -121,7 +121,7 @@ func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (not
 		}
 		if q, err := decodeRequest(values[1]); err == nil {
 			writes = append(writes, clientv3.OpDelete(requestKey))
-			notes = append(notes, "cancelled a request; to repeat it: "+q.CommandLine().String())
+			notes = append(notes, "cancelled a request; to repeat it: "+q.CommandLine().With("--any-mode").String())
 		}
 		if values[3] != nil { // of an earlier restore
 			writes = append(writes, clientv3.OpDelete(regrowKey))

@@ -8,6 +8,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -132,7 +133,7 @@ func (a *Retry) newRequest(first membership.Operation, in membership.Inputs) (me
 			first.Out, advice.Run("suffrage plan"))
 	default:
 		return q, advice.Errorf("nothing was requested: that was one step to a number of voters; to continue, run: %s",
-			advice.Run("suffrage target %d", in.Policy.Target))
+			nextstep.Permit(in, advice.Run("suffrage target %d", in.Policy.Target)))
 	}
 	if err := q.Validate(); err != nil {
 		return q, config.Invalid(advice.Errorf("%s: %w", advice.Run("suffrage operations retry"), err))

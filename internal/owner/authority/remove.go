@@ -242,7 +242,8 @@ func checkRemovable(ctx context.Context, progress fleet.Progress, s settings.Set
 	case role == "voter" && s.Distro().Embedded && hasSilentAgent(ctx, s, name): // a swap would refuse
 		return false, RefuseAgentlessVoter(s, name)
 	case role != "":
-		return false, advice.Errorf("%s is a %s: move its vote away first: %s", name, role, advice.Run("suffrage swap %s OTHER", name))
+		return false, advice.Errorf("%s is a %s: move its vote away first: %s",
+			name, role, advice.Sudo("suffrage swap %s OTHER --any-mode", name))
 	}
 	return true, nil
 }

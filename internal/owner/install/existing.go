@@ -153,11 +153,12 @@ func (e *Installer) checkSameOptions(list *identity.List) error {
 	if e.Restoring || e.Voters == 0 || list.Voters == 0 || e.Voters == list.Voters {
 		return nil
 	}
-	next := []string{fmt.Sprintf("To change the number of a running fleet: %s", advice.Sudo("suffrage target %d", e.Voters))}
+	target := advice.Sudo("suffrage target %d --any-mode", e.Voters)
+	next := []string{fmt.Sprintf("To change the number of a running fleet: %s", target)}
 	if len(list.Hosts) == 1 {
 		next = []string{fmt.Sprintf("To start again: %s && %s", advice.Sudo("suffrage leave"), advice.Sudo("suffrage init --voters %d", e.Voters))}
 		if list.Voters == 1 {
-			next = append(next, fmt.Sprintf("To keep etcd's data, add hosts, then run: %s", advice.Sudo("suffrage target %d", e.Voters)))
+			next = append(next, fmt.Sprintf("To keep etcd's data, add hosts, then run: %s", target))
 		}
 	}
 	return refuse(fmt.Sprintf("%s is in a fleet that was made with --voters %d", e.Settings.Host, list.Voters), next...)

@@ -79,8 +79,8 @@ func describeMode(p membership.Policy) string {
 	case membership.DryRun:
 		said = fmt.Sprintf("The mode is dry-run: Suffrage measures and reports.\nTo see what it would do: %s", advice.Sudo("suffrage plan"))
 	case membership.LeadOnly:
-		said = fmt.Sprintf("The mode is lead: Suffrage moves etcd's leader by itself.\nTo let it move votes too: %s",
-			advice.Sudo("suffrage mode active"))
+		said = fmt.Sprintf("The mode is lead: Suffrage moves etcd's leader by itself.\nTo see which votes it would move: %s",
+			advice.Sudo("suffrage plan"))
 	case membership.Active:
 		said = fmt.Sprintf("The mode is ACTIVE: Suffrage moves votes and etcd's leader by itself.\nTo stop that: %s",
 			advice.Sudo("suffrage mode dry-run"))

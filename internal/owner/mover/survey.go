@@ -135,7 +135,7 @@ func (m *mover) surveyServer(ctx context.Context, v *survey) error {
 	v.Unit, v.Program = u.Name, command[0]
 	for _, flag := range []string{"disable-etcd", "disable-apiserver"} {
 		if on, _ := v.given.On(flag); on && host.SteppedDown(v.K3s.ConfigDir) {
-			return advice.Errorf("%s has no API server\n  → %s", m.s.Host, advice.Sudo("suffrage regrade %s full", m.s.Host))
+			return advice.Errorf("%s has no API server\n  → %s", m.s.Host, advice.Sudo("suffrage regrade %s full --any-mode", m.s.Host))
 		} else if on {
 			return fmt.Errorf("K3s on %s has %s, and only full servers can move\n  → Take it out of %s, and restart K3s", m.s.Host, flag, v.given.Last(flag).From)
 		}

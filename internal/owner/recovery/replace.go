@@ -161,9 +161,10 @@ func (a *replacer) refuseAnsweringHost(v membership.View) error {
 	switch m, hasMember := memberOf(v, a.Host); {
 	case hasMember && !m.Responding:
 		return advice.Errorf("nothing was changed: the agent of %s answers, so only its etcd is gone\n  → To remove that member: %s",
-			a.Host, advice.Sudo("suffrage remove-dead %s", a.Host))
+			a.Host, advice.Sudo("suffrage remove-dead %s --any-mode", a.Host))
 	case hasMember:
-		return advice.Errorf("nothing was changed: %s answers\n  → To move its vote: %s", a.Host, advice.Sudo("suffrage swap %s OTHER", a.Host))
+		return advice.Errorf("nothing was changed: %s answers\n  → To move its vote: %s",
+			a.Host, advice.Sudo("suffrage swap %s OTHER --any-mode", a.Host))
 	default:
 		return advice.Errorf("nothing was changed: %s answers\n  → To take it out: %s", a.Host, advice.Sudo("suffrage host remove %s", a.Host))
 	}

@@ -8,6 +8,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -157,7 +158,11 @@ func (s Target) Print(w io.Writer) {
 	if q := s.Request; q != nil {
 		fmt.Fprintf(w, "request: %s, %s", q, Ago(q.At, time.Now()))
 		if n := cancellingTarget(s.Voters, q.Target); q.Change() == membership.Resize && n != q.Target {
-			fmt.Fprintf(w, "; to take it back: %s", advice.Run("suffrage target %d", n))
+			back := advice.Run("suffrage target %d", n)
+			if n != s.Voters { // a vote has to move
+				back = back.With("--" + nextstep.AnyMode)
+			}
+			fmt.Fprintf(w, "; to take it back: %s", back)
 		}
 		fmt.Fprintln(w)
 	}

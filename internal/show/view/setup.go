@@ -99,7 +99,7 @@ func PrintReset(w io.Writer, p founding.Plan) {
 			advice.Run("suffrage cluster accept %s", p.Cluster)),
 		fmt.Sprintf("on every other host: move the old datastore aside, and enable its member: %s",
 			advice.Sudo("systemctl enable suffrage-member").There()),
-		fmt.Sprintf("then, in mode active, give them votes: %s", advice.Run("suffrage target 3")),
+		fmt.Sprintf("then give them votes: %s", advice.Run("suffrage target 3 --any-mode")),
 	}
 	fmt.Fprintln(w, "\nnext:")
 	for i, s := range steps {
