@@ -30,6 +30,8 @@ type release struct {
 	// tells is true where Status has the quota and an open downgrade; both came
 	// with 3.6 (api/etcdserverpb/rpc.proto, etcd_version_field of StatusResponse).
 	tells bool
+	// previous is the only series to which it can be downgraded.
+	previous string
 
 	program string
 	version string
@@ -38,8 +40,8 @@ type release struct {
 var releases = []release{
 	{series: "3.4", variable: "SUFFRAGE_ETCD_34"},
 	{series: "3.5", variable: "SUFFRAGE_ETCD_35"},
-	{series: "3.6", variable: "SUFFRAGE_ETCD_36", tells: true},
-	{series: "3.7", variable: "SUFFRAGE_ETCD_37", tells: true},
+	{series: "3.6", variable: "SUFFRAGE_ETCD_36", tells: true, previous: "3.5"},
+	{series: "3.7", variable: "SUFFRAGE_ETCD_37", tells: true, previous: "3.6"},
 }
 
 // each runs f for every series that there is a program of.

@@ -152,7 +152,7 @@ func (r release) testDowngrade(t *testing.T, c *membertest.Cluster) {
 	do := func(a clientv3.DowngradeAction) {
 		t.Helper()
 		for { // not until the members agreed on the cluster's version
-			_, err := cl.Downgrade(ctx, a, "3.5.0")
+			_, err := cl.Downgrade(ctx, a, r.previous+".0")
 			if err == nil {
 				return
 			}
@@ -164,7 +164,7 @@ func (r release) testDowngrade(t *testing.T, c *membertest.Cluster) {
 	}
 	do(clientv3.DowngradeEnable)
 	got := until(t, c, "an open downgrade", func(o observe.Report) bool { return o.Downgrade != nil && *o.Downgrade != "" })
-	if !strings.HasPrefix(*got.Downgrade, "3.5") {
+	if !strings.HasPrefix(*got.Downgrade, r.previous) {
 		t.Errorf("downgrade to %q", *got.Downgrade)
 	}
 	r.expect(t, got, membership.DowngradeOpen)
