@@ -15,7 +15,7 @@ import (
 
 const (
 	// realK3sStart is how long three real servers may take to start on a busy machine.
-	realK3sStart = 6 * time.Minute
+	realK3sStart = 4 * time.Minute
 	// stall is longer than the 10 s that Kubernetes's controllers wait by default. With the election that follows it, it is
 	// shorter than the 30 s of the manual.
 	stall = 14 * time.Second
@@ -55,10 +55,14 @@ func bootRealServers(t *testing.T, names ...string) *fleet {
 		f.hosts[name] = m
 		m.put("/usr/local/bin/k3s", strings.ReplaceAll(k3sStandIn, "DIR", dir))
 		m.run("chmod", "0755", "/usr/local/bin/k3s")
+		m.run("ln", "-s", dir+"/k3s", "/usr/local/bin/kubectl") // as K3s's installer does
 		m.put("/etc/rancher/k3s/config.yaml", "node-ip: "+m.address+"\n"+settings)
 		m.must(f.installK3s(name))
-		m.awaitCommand("k3s kubectl get --raw /readyz")
+		m.awaitCommand("kubectl get --raw /readyz")
 	}
+
+	// K3s starts its scheduler only once there is a Node.
+	f.hosts[names[0]].enter(`echo '{"apiVersion": "v1", "kind": "Node", "metadata": {"name": "worker"}}' | kubectl create -f -`)
 	return f
 }
 
@@ -66,8 +70,10 @@ func bootRealServers(t *testing.T, names ...string) *fleet {
 func (m *machine) awaitCommand(line string) (said string) {
 	m.t.Helper()
 	polltest.Every(m.t, 3*time.Second, realK3sStart, line+" on "+m.name, func() (err error) {
-		said, err = m.try("bash", "-c", words+"exec 2>&1; "+line)
-		return err
+		if said, err = m.try("bash", "-c", words+"exec 2>&1; "+line); err != nil {
+			return fmt.Errorf("%w\n%s", err, said)
+		}
+		return nil
 	})
 	m.t.Logf("%s: %s\n%s", m.name, line, said)
 	return said
@@ -77,7 +83,7 @@ func (m *machine) awaitCommand(line string) (said string) {
 func (f *fleet) awaitRealServers() {
 	f.t.Helper()
 	for _, name := range f.names {
-		f.hosts[name].awaitCommand("k3s kubectl get --raw /readyz")
+		f.hosts[name].awaitCommand("kubectl get --raw /readyz")
 	}
 	f.hosts["h1"].awaitCommand(`said=$(suffrage status); echo "$said"; [[ $said = "healthy: 3 of 3 voters answer"* ]]`)
 }
@@ -168,7 +174,7 @@ func (f *fleet) stallEtcd() (exited []string) {
 func (f *fleet) awaitRenewals() {
 	since := time.Now()
 	polltest.Every(f.t, 3*time.Second, realK3sStart, "all controllers renew their Leases", func() error {
-		times, err := f.hosts["h1"].try("k3s", "kubectl", "-n", "kube-system", "get", "lease", "kube-controller-manager", "kube-scheduler",
+		times, err := f.hosts["h1"].try("kubectl", "-n", "kube-system", "get", "lease", "kube-controller-manager", "kube-scheduler",
 			"k3s-cloud-controller-manager", "k3s", "k3s-etcd", "-o", "jsonpath={.items[*].spec.renewTime}")
 		for text := range strings.FieldsSeq(times) {
 			if renewed, unread := time.Parse(time.RFC3339, text); unread != nil || renewed.Before(since) {
@@ -192,7 +198,7 @@ func (f *fleet) switchOffAndOn() {
 		for _, name := range f.names {
 			m, began := f.hosts[name], time.Now()
 			if name == "h2" {
-				m.awaitCommand("k3s kubectl create configmap last-write")
+				m.awaitCommand("kubectl create configmap last-write")
 			}
 			m.enter(c.Text + " --no-block")
 			polltest.Until(f.t, realK3sStart, name+" is off", m.down)
@@ -207,7 +213,7 @@ func (f *fleet) switchOffAndOn() {
 		h1.enter("suffrage mode | grep 'the power is off'")
 	}
 
-	h1.enter("k3s kubectl get configmap last-write")
+	h1.enter("kubectl get configmap last-write")
 	if now := h1.k3sVoters(); fmt.Sprint(now) != fmt.Sprint(members) {
 		f.t.Errorf("the voters were %v, and are %v", members, now)
 	}
