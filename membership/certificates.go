@@ -13,15 +13,14 @@ const certificateMargin = 30 * 24 * time.Hour
 
 // warnCertificates warns of etcd certificates that expire soon, and of hosts that do not know the fleet's new
 // CA. A certificate that renews itself gets a warning only if that fails.
-func (a *assessment) warnCertificates() (out []advice.Text) {
+func (a *assessment) warnCertificates() (out []Caution) {
 	k3s := a.in.Policy.Distro().Embedded
 	for i := range a.in.View.Hosts {
 		h := &a.in.View.Hosts[i]
 		at, renewal := h.Facts.CertificateExpires, h.Facts.Renewal
 		if renewal != nil && renewal.UnknownCA && (k3s || !a.listed[h.Name]) { // join refuses a host with Suffrage's etcd
-			out = append(out, advice.Textf(
-				"%s does not know the fleet's new CA, and takes no host list; run this on a voter, and type its line on %s: %s",
-				h.Name, h.Name, advice.Sudo("suffrage host invite").There()))
+			out = append(out, newCaution("unknown-ca", h.Name, h.Name+" does not know the fleet's new CA, and takes no host list",
+				advice.Textf("run this on a voter, and type its line on %s: %s", h.Name, advice.Sudo("suffrage host invite").There())))
 		}
 		if at == 0 || at >= a.in.Now.Add(certificateMargin).UnixMicro() {
 			continue
@@ -40,10 +39,11 @@ func (a *assessment) warnCertificates() (out []advice.Text) {
 		case renewal != nil && h.Facts.Endpoint == nil:
 			continue
 		}
+		code := NoteCode("certificate-expires")
 		if a.in.describeExpiredCert(h) != "" {
-			next = a.in.renewAdvice(h.Name)
+			code, next = "certificate-expired", a.in.renewAdvice(h.Name)
 		}
-		out = append(out, advice.From(a.in.expiryWarning(at, what+" of "+h.Name, "nothing can connect to etcd with it", next)))
+		out = append(out, newCaution(code, h.Name, a.in.describeExpiry(at, what+" of "+h.Name, "nothing can connect to etcd with it"), next))
 	}
 	return out
 }
@@ -76,13 +76,13 @@ func (in Inputs) renewAdvice(hosts ...string) string {
 	return "renew the etcd certificate of " + joinNames(hosts) + " (docs/6-other/by-hand.md)"
 }
 
-// expiryWarning says when a certificate or a key expires or has expired, what follows from that, and what to
+// describeExpiry says when a certificate or a key expires or has expired, what follows from that, and what to
 // do.
-func (in Inputs) expiryWarning(at int64, what, follows, next string) string {
+func (in Inputs) describeExpiry(at int64, what, follows string) string {
 	end := time.UnixMicro(at)
 	day := end.UTC().Format("2 January 2006")
 	if end.After(in.Now) {
-		return fmt.Sprintf("%s expires on %s, and then %s: %s", what, day, follows, next)
+		return fmt.Sprintf("%s expires on %s, and then %s", what, day, follows)
 	}
-	return fmt.Sprintf("%s expired on %s, so %s: %s", what, day, follows, next)
+	return fmt.Sprintf("%s expired on %s, so %s", what, day, follows)
 }

@@ -29,19 +29,24 @@ const (
 func Filling(in Inputs) []string { return each(FillingAdvice(in), advice.Text.Plain) }
 
 // FillingAdvice is Filling as values.
-func FillingAdvice(in Inputs) []advice.Text { return assess(in).warnFilling() }
+func FillingAdvice(in Inputs) []advice.Text { return textsOf(assess(in).warnFilling()) }
 
 // warnFilling warns of voters whose database or disk is nearly full.
-func (a *assessment) warnFilling() []advice.Text {
-	out := a.in.View.SpaceAdvice()
+func (a *assessment) warnFilling() []Caution {
+	out := a.in.View.warnDatabaseSpace()
 	for _, v := range a.voters {
 		if h := a.hosts[v]; h.Reachable && h.Facts.Disk != "" && h.Facts.DiskFree < 2*logRoom {
-			next := advice.From("free some space there")
+			next := advice.From("free some space on " + v)
 			if a.in.Open == nil && a.in.View.voterAnswers(v) { // otherwise the swap would be refused
 				next = advice.Textf("%s%s", next, a.in.offerSwap(v, "STANDBY"))
 			}
-			out = append(out, advice.Textf("the disk of %s has %s free, and its etcd stops if its next log file of 64 MiB does not fit: %s",
-				v, formatBytes(h.Facts.DiskFree), next))
+			state := "nearly full"
+			if h.Facts.DiskFree < logRoom/2 {
+				state = "full"
+			}
+			summary := fmt.Sprintf("%s's disk is %s. It has %s free, and its etcd stops if its next log file of 64 MiB does not fit",
+				v, state, formatBytes(h.Facts.DiskFree))
+			out = append(out, newCaution(DiskFilling, v, summary, next))
 		}
 	}
 	return out
@@ -51,15 +56,16 @@ func (a *assessment) warnFilling() []advice.Text {
 const logSpace = 6 * 64 << 20
 
 // warnLittleSpace warns of voters whose disk may fill up in normal work. warnFilling takes over when it is nearly full.
-func (a *assessment) warnLittleSpace() (out []string) {
+func (a *assessment) warnLittleSpace() (out []Caution) {
 	need := logSpace + 2*a.largestDB
 	for _, v := range a.voters {
 		h := a.hosts[v]
 		hasReported := h.Reachable && h.Facts.Disk != ""
 		isTight := h.Facts.DiskFree >= 2*logRoom && h.Facts.DiskFree < need
 		if hasReported && isTight {
-			out = append(out, fmt.Sprintf("the disk of %s has only %s free, but etcd's log, a snapshot and a defragmentation can take %s: "+
-				"free some space there", v, formatBytes(h.Facts.DiskFree), formatBytes(need)))
+			summary := fmt.Sprintf("the disk of %s has only %s free, but etcd's log, a snapshot and a defragmentation can take %s",
+				v, formatBytes(h.Facts.DiskFree), formatBytes(need))
+			out = append(out, newCaution("little-space", v, summary, "free some space there"))
 		}
 	}
 	return out
@@ -67,11 +73,11 @@ func (a *assessment) warnLittleSpace() (out []string) {
 
 // warnDisks passes on the problems that agents report about the disks of voters and candidates. A voter whose disk the
 // probes miss gets no warning, because etcd's own histograms measure it.
-func (a *assessment) warnDisks() (out []string) {
+func (a *assessment) warnDisks() (out []Caution) {
 	for _, name := range slices.Concat(a.voters, a.candidates()) {
 		h := a.hosts[name]
 		if f := &h.Facts; h.Reachable && f.DiskProblem != "" && (f.DiskInMemory || f.DiskFree == 0 || !a.isVoter(name)) {
-			out = append(out, "on "+name+", "+f.DiskProblem)
+			out = append(out, newCaution(DiskProblem, name, "on "+name+", "+f.DiskProblem, ""))
 		}
 	}
 	return out
@@ -81,8 +87,10 @@ func (a *assessment) warnDisks() (out []string) {
 func (v View) SpaceWarnings() []string { return each(v.SpaceAdvice(), advice.Text.Plain) }
 
 // SpaceAdvice is SpaceWarnings as values.
-func (v View) SpaceAdvice() []advice.Text {
-	var out []advice.Text
+func (v View) SpaceAdvice() []advice.Text { return textsOf(v.warnDatabaseSpace()) }
+
+// warnDatabaseSpace warns of the voters whose database is nearly full, or soon will be.
+func (v View) warnDatabaseSpace() (out []Caution) {
 	for _, m := range respondingVoters(v) {
 		quota, assumed := m.LikelyQuota(), ""
 		g := v.Growth(m)
@@ -93,12 +101,15 @@ func (v View) SpaceAdvice() []advice.Text {
 		if m.Quota == 0 {
 			assumed = " (etcd's default)"
 		}
-		text := advice.Textf("the database of %s has reached %d %% of its quota, and at 100 %% every write fails: %s (docs/4-operate/database.md); it has %s of %s%s, and %s are in use",
-			m.Label(), 100*m.DBSize/quota, m.spaceAdvice(), formatBytes(m.DBSize), formatBytes(quota), assumed, formatBytes(m.DBInUse))
+		summary := fmt.Sprintf("the database of %s has reached %d %% of its quota, and at 100 %% every write fails",
+			m.Label(), 100*m.DBSize/quota)
+		sizes := fmt.Sprintf("; it has %s of %s%s, and %s are in use", formatBytes(m.DBSize), formatBytes(quota), assumed, formatBytes(m.DBInUse))
+		c := newCaution(DatabaseFilling, m.Label(), summary, advice.Textf("%s (docs/4-operate/database.md)", m.spaceAdvice()))
+		c.Text = advice.Textf("%s%s", c.Text, sizes)
 		if g != nil {
-			text = advice.Textf("%s; %s", text, g.String())
+			c.Summary, c.Text = c.Summary+"; "+g.String(), advice.Textf("%s; %s", c.Text, g.String())
 		}
-		out = append(out, advice.From(text))
+		out = append(out, c)
 	}
 	return out
 }
@@ -183,7 +194,7 @@ func guardDatabaseRoom(in Inputs) []Refusal {
 				fmt.Sprintf("%s's database has %d KiB left of %s, but an operation's records need %s",
 					m.Label(), left>>10, formatBytes(m.Quota), formatBytes(operationRoom)),
 				advice.Textf("%s (docs/reference/refusals.md#database-full)", m.spaceAdvice())).
-				withFigure("database_free", left, operationRoom, "B"))
+				withFigure("database_free", left, operationRoom, "B").about("quota"))
 		}
 	}
 	return out

@@ -40,7 +40,7 @@ func TestFullDiskAdvisesASwapOnlyWhileEtcdRuns(t *testing.T) {
 		f.host("h3").Facts.Disk, f.host("h3").Facts.DiskFree = "sda", 1<<20
 		f.member("h3").Responding = runs
 		got := strings.Join(Filling(f.inputs()), "\n")
-		if !strings.Contains(got, "free some space there") || strings.Contains(got, "suffrage swap h3") != runs {
+		if !strings.Contains(got, "free some space on h3") || strings.Contains(got, "suffrage swap h3") != runs {
 			t.Errorf("etcd runs: %t: %s", runs, got)
 		}
 	}

@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
@@ -109,7 +110,9 @@ func (a *assessment) decideChange(d *Decision) []Refusal {
 	if a.in.Request == nil {
 		refusals = append(refusals, againstAutomatic...)
 	} else if d.Plan != nil {
-		d.Warnings = append(d.Warnings, each(againstAutomatic, Refusal.String)...)
+		for _, r := range againstAutomatic {
+			d.addCautions("", Caution{Summary: "Suffrage would not make this change by itself: " + r.Summary, Text: advice.From(r.String())})
+		}
 	}
 
 	if d.Plan != nil && len(refusals) == 0 {
@@ -123,6 +126,7 @@ func (a *assessment) completePlan(p *Plan) {
 	sideEffects := a.blindSpotsClause(p) + a.zoneRiskClause(p) + a.in.failedStartClause(p) + a.unknownFlagsClause(p) +
 		a.in.podsClause(p.LosesAPIServer())
 	p.because(advice.Textf("%s%s", p.Reason(), sideEffects))
+	p.SideEffects = strings.TrimPrefix(sideEffects, reasonSeparator)
 	p.Notes = a.in.workloadNotes(*p)
 	a.orderSteps(p)
 }

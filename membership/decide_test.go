@@ -193,7 +193,7 @@ func TestDecisionRoundTrips(t *testing.T) {
 		if err := json.Unmarshal(data, &got); err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(want, got, cmp.Transformer("unit", time.Time.UTC)); diff != "" {
+		if diff := cmp.Diff(want, got, cmp.Transformer("unit", time.Time.UTC), cmp.FilterPath(isOnlyForViews, cmp.Ignore())); diff != "" {
 			t.Errorf("after a round trip (-before +after):\n%s", diff)
 		}
 		if got.String() != want.String() || got.Key() != want.Key() {
@@ -296,4 +296,10 @@ func TestTolerance(t *testing.T) {
 			t.Errorf("%d voters: %s", n, d)
 		}
 	}
+}
+
+// isOnlyForViews reports whether a path ends at a field that JSON leaves out.
+func isOnlyForViews(path cmp.Path) bool {
+	field, isField := path.Last().(cmp.StructField)
+	return isField && path.Index(-2).Type().Field(field.Index()).Tag.Get("json") == "-"
 }

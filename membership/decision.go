@@ -67,6 +67,12 @@ type Decision struct {
 	Shared []fitness.Signal `json:"shared,omitempty"`
 	// Consequences are those Warnings that only follow from a voter that is off. Views leave them out.
 	Consequences []string `json:"consequences,omitempty"`
+
+	// Cautions are those Warnings that views tell in parts.
+	Cautions []Caution `json:"-"`
+	// OutOfReach are voters that would be clearly faster, but lack marks, records or something else. It is nil if there
+	// are none.
+	OutOfReach *Destination `json:"-"`
 }
 
 // MayAct reports whether the controller may carry out the decision's plan or step.

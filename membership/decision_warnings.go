@@ -41,6 +41,42 @@ type Note struct {
 	Advice advice.Text `json:"advice"`
 }
 
+// Caution is one of a decision's Warnings in parts, so that a view can order and group it.
+type Caution struct {
+	// Code is the kind of the warning. Those of one Code and Topic say the same about different subjects. Subject is a
+	// host, two hosts, a signal, or empty.
+	Code           NoteCode
+	Topic, Subject string
+	// Summary says what is so, and Next what to do. Next may be empty.
+	Summary string
+	Next    advice.Text
+	// Text is the whole warning.
+	Text advice.Text
+}
+
+// The codes of Cautions that no Note has, and that views tell apart.
+const (
+	// DiskFilling and DatabaseFilling: a voter's disk or database is nearly full.
+	DiskFilling     NoteCode = "disk-filling"
+	DatabaseFilling NoteCode = "database-filling"
+	// DiskProblem: the agent's probes have a problem with the disk.
+	DiskProblem NoteCode = "disk-problem"
+)
+
+// newCaution returns a warning whose text is its summary, and then the next step after a colon.
+func newCaution[S advice.Step](code NoteCode, subject, summary string, step S) Caution {
+	c := Caution{Code: code, Subject: subject, Summary: summary, Next: advice.From(step), Text: advice.From(summary)}
+	if len(c.Next) > 0 {
+		c.Text = advice.Textf("%s: %s", summary, c.Next)
+	}
+	return c
+}
+
+// textsOf returns the whole warnings.
+func textsOf(cautions []Caution) []advice.Text {
+	return each(cautions, func(c Caution) advice.Text { return c.Text })
+}
+
 // keyMargin is how long before its expiry a host's key for the overlay network gets a warning.
 const keyMargin = 7 * 24 * time.Hour
 
@@ -63,7 +99,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 	}
 	var out []string
 	for w, f := range worst {
-		out = append(out, fmt.Sprintf(w.signal.Warning, w.who, f.Text(w.signal.Unit)))
+		d.addCautions("", newCaution(NoteCode(w.signal.Signal), w.who, fmt.Sprintf(w.signal.Warning, w.who, f.Text(w.signal.Unit)), ""))
 	}
 	// In active mode an open operation lifts its own fences. An operation that was stopped while
 	// the agent was silent could not. A fence beside a requested removal is still needed.
@@ -80,23 +116,21 @@ func (a *assessment) collectWarnings(d *Decision) {
 			out = append(out, v+fenced+"remove its fence.json (docs/reference/protocol.md#the-fence)")
 		}
 	}
-	out = append(out, a.warnDisks()...)
-	out = append(out, a.warnLittleSpace()...)
+	d.addCautions("", slices.Concat(a.warnFilling(), a.warnLittleSpace(), a.warnDisks())...)
 	if w := a.zoneWarning(a.voters); w != "" {
 		out = append(out, w)
 	}
-	d.addWarnings(LimitShared, a.sharedWarnings()...)
+	d.addCautions(LimitShared, a.sharedWarnings()...)
 	a.adviseKeepingAwake(d)
-	d.addWarnings(MemoryAccepted, each(a.acceptedShortfallNotes(), advice.From)...)
-	d.addWarnings("", a.warnFilling()...)
+	d.addCautions(MemoryAccepted, a.acceptedShortfallNotes()...)
 	for _, h := range a.in.View.Hosts {
 		if at := h.Facts.OverlayExpires; at != 0 && at < a.in.Now.Add(keyMargin).UnixMicro() {
-			out = append(out, a.in.expiryWarning(at, "the Tailscale key of "+h.Name,
-				"the host has no network", "log in there again, or disable key expiry"))
+			summary := a.in.describeExpiry(at, "the Tailscale key of "+h.Name, "the host has no network")
+			d.addCautions("", newCaution("key-expires", h.Name, summary, "log in there again, or disable key expiry"))
 		}
 	}
-	d.addWarnings("", a.warnCertificates()...)
-	d.addWarnings("", a.in.warnReboots()...)
+	d.addCautions("", a.warnCertificates()...)
+	d.addCautions("", a.in.warnReboots()...)
 	out = append(out, a.in.leaseWarnings()...)
 	d.addWarnings("", a.warnHighTarget()...)
 	d.addWarnings("", warnRegrow(a.in)...)
@@ -108,6 +142,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 	d.Warnings = append(d.Warnings, out...)
 	slices.Sort(d.Warnings)
 	slices.SortFunc(d.Notes, func(x, y Note) int { return strings.Compare(x.Advice.Plain(), y.Advice.Plain()) })
+	slices.SortFunc(d.Cautions, func(x, y Caution) int { return strings.Compare(x.Summary, y.Summary) })
 }
 
 // addWarnings adds warnings, and a Note for each that has a code or a command.
@@ -118,6 +153,12 @@ func (d *Decision) addWarnings(code NoteCode, warnings ...advice.Text) {
 			d.Notes = append(d.Notes, Note{code, w})
 		}
 	}
+}
+
+// addCautions adds warnings whose parts are known.
+func (d *Decision) addCautions(code NoteCode, cautions ...Caution) {
+	d.addWarnings(code, textsOf(cautions)...)
+	d.Cautions = append(d.Cautions, cautions...)
 }
 
 // hasNote reports whether one of the Notes has a code.

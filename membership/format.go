@@ -13,8 +13,8 @@ import (
 // formatVoters returns "1 voter" or "3 voters".
 func formatVoters(n int) string { return text.Count(n, "voter") }
 
-// formatTime writes a time in UTC, as in RFC 3339.
-func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+// formatTime writes a time for a reader in any zone: "3 Mar 14:05 UTC".
+func formatTime(t time.Time) string { return t.UTC().Format("2 Jan 15:04 UTC") }
 
 // formatBytes writes a size with its unit, such as MiB.
 func formatBytes(n int64) string { return fitness.Figure(n).Text("B") }
@@ -37,4 +37,36 @@ func joinAtMost(texts []string, most int) string {
 		return strings.Join(texts[:most], "; ") + fmt.Sprintf("; and %d more", more)
 	}
 	return strings.Join(texts, "; ")
+}
+
+// subjectOf returns what a signal measures, as the owner would call it.
+func subjectOf(s fitness.Signal) string {
+	switch {
+	case s == fitness.RTT:
+		return "link"
+	case s.Spec().Disk:
+		return "disk"
+	case s == fitness.Stability:
+		return "uptime"
+	}
+	return strings.ToLower(s.Spec().Name)
+}
+
+// describeMiss continues a sentence about a host with the main reason of its verdict: "has a slow disk".
+func describeMiss(v fitness.Verdict) string {
+	if len(v.Reasons) == 0 {
+		return "is " + v.Status.String()
+	}
+	switch r := v.Reasons[0]; {
+	case r.Band == fitness.Unknown:
+		return "is not fully measured"
+	case r.Signal == fitness.Memory:
+		return "has too little memory"
+	case r.Signal == fitness.Stability:
+		return "has not run without a break"
+	case r.Signal == fitness.RTT && r.Figure == fitness.Inf:
+		return "has a link that loses packets"
+	default:
+		return "has a slow " + subjectOf(r.Signal)
+	}
 }

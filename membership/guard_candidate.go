@@ -94,7 +94,7 @@ func needAgent(_ *assessment, h *Host, _ vacancy) *Refusal {
 	if h.Reachable {
 		return nil
 	}
-	return new(hold(NoCandidate, "", "its agent does not answer: "+h.Error, agentStatus.On(h.Name)))
+	return new(hold(NoCandidate, "", "Suffrage's agent there does not answer: "+h.Error, agentStatus.On(h.Name)).about(agentProgram))
 }
 
 // needNoShutdown requires that the host is not about to shut down, reboot or sleep.
@@ -194,7 +194,8 @@ func (a *assessment) checkControlsServer(host, consequence string) *Refusal {
 		return new(hold(NotQualified, host,
 			host+"'s agent cannot read the state of its etcd server, so "+consequence+": "+why, agentLog.On(host)))
 	}
-	return new(owner(NotQualified, host, host+"'s agent controls no etcd server, so "+consequence, a.in.Policy.setUnitAdvice(host)))
+	return new(owner(NotQualified, host, host+"'s agent controls no etcd server, so "+consequence, a.in.Policy.setUnitAdvice(host)).
+		about(consequence))
 }
 
 // needCertificate requires that the host's etcd certificate has not expired.
@@ -225,7 +226,7 @@ func needSpace(a *assessment, h *Host, _ vacancy) *Refusal {
 	return new(owner(DiskSpace, "",
 		fmt.Sprintf("its disk has %s free, but the database and its log need %s", free.Text("B"), fitness.Figure(need).Text("B")),
 		advice.Textf("free some disk space on %s; then: %s", h.Name, advice.Run("suffrage qualify %s", h.Name))).
-		withFigure("disk_free", h.Facts.DiskFree, need, "B"))
+		withFigure("disk_free", h.Facts.DiskFree, need, "B").about("candidate"))
 }
 
 // needNode requires that the host's Node has been Ready for a window, because a Node that has
@@ -330,12 +331,13 @@ func needFit(a *assessment, h *Host, place vacancy) *Refusal {
 	}
 	switch v := fitness.Judge(h.Name, evidence); {
 	case v.Status == fitness.StatusUnknown:
-		return new(hold(SamplesMissing, "", "it is not fully measured: ", waitForSamples).
+		return new(hold(SamplesMissing, "", "it is not fully measured", waitForSamples).
 			withReadings(only(evidence, missesCandidateLimit), 3))
 	case v.Status != fitness.Fit:
 		return new(a.unfitCandidateRefusal(h, only(evidence, missesCandidateLimit), place))
 	case !v.Whole:
-		return new(notHeldRefusal("", "it has been fit for only "+a.in.Policy.formatSampleTime(v.Held), v, a.waitUntilFitAdvice(h.Name)))
+		next := fmt.Sprintf("wait until %s has been fit for %s more", h.Name, a.in.Policy.timeUntilHeld(v))
+		return new(notHeldRefusal("", "it has not been fit for long enough", v, next))
 	}
 	return nil
 }
@@ -346,8 +348,9 @@ func (a *assessment) unfitCandidateRefusal(h *Host, missed []fitness.Reading, pl
 	if mayMissLimit {
 		missed = withMemoryLimit(missed, a.safeMemory(h.Name))
 	}
-	r := hold(NoCandidate, "", "it is "+fitness.Judge(h.Name, missed).String(),
-		waitOrImproveAdvice(h.Name, missed, a.waitUntilFitAdvice(h.Name)))
+	v := fitness.Judge(h.Name, missed)
+	r := hold(NoCandidate, "", "it "+describeMiss(v), waitOrImproveAdvice(h.Name, missed, a.waitUntilFitAdvice(h.Name))).
+		withDetail(" (" + v.String() + ")")
 	r.Figures = figuresOf(missed)
 	switch isSmall := fitness.Figure(h.Facts.MemoryTotal) <= a.memory(h.Name).Limit.Candidate; {
 	case isSmall && mayMissLimit: // a lower limit would change nothing

@@ -168,9 +168,8 @@ func guardRemovals(in Inputs) []Refusal {
 	for _, r := range in.View.Removals {
 		if in.Open == nil || r.Operation != in.Open.ID {
 			out = append(out, owner(StaleRemoval, r.Host,
-				fmt.Sprintf("operation %s left a request to remove %s's member %s, made at %s",
-					r.Operation, r.Host, r.Member, formatTime(r.At)),
-				advice.Run("suffrage operations withdraw %s", r.Host)))
+				fmt.Sprintf("an earlier operation left a request to remove %s's member %s, made at %s", r.Host, r.Member, formatTime(r.At)),
+				advice.Run("suffrage operations withdraw %s", r.Host)).withDetail(" ("+r.Operation+")"))
 		}
 	}
 	return out
@@ -183,14 +182,13 @@ func guardLearners(in Inputs) []Refusal {
 		if !m.Learner {
 			continue
 		}
-		r := hold(LearnerPresent, m.Label(), "somebody is adding the learner "+m.Label()+", and etcd allows only one",
+		r := hold(LearnerPresent, m.Label(), "etcd already has the learner "+m.Label()+", and allows only one",
 			"wait until it is promoted or removed")
 		left := slices.IndexFunc(in.Operations, func(o Operation) bool { return o.Outcome == Stopped && o.InMember == m.ID })
 		if left >= 0 && !in.Policy.Distro().JoinsItself { // K3s would promote it by itself
 			r = owner(LearnerPresent, m.Label(),
-				fmt.Sprintf("operation %s added the learner %s and was stopped, so nobody will promote it",
-					in.Operations[left].ID, m.Label()),
-				advice.Run("etcdctl member remove %s", m.ID))
+				"an operation added the learner "+m.Label()+" and was stopped, so nobody will promote it",
+				advice.Run("etcdctl member remove %s", m.ID)).withDetail(" (" + in.Operations[left].ID + ")")
 		}
 		out = append(out, r)
 	}

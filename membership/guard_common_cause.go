@@ -22,7 +22,8 @@ func guardCommonCause(a *assessment, _ change) []Refusal {
 	if n := len(a.blame.Links); n > tolerance && a.route == nil && !slices.Contains(a.shared, fitness.RTT) {
 		r := a.manyUnfitRefusal(a.blame.MaybeLinks, n, tolerance, fitness.RTT, Owner, a.in.repairSharedAdvice(a.blame.MaybeLinks[0]))
 		if a.ruledOutByZones != nil {
-			r.Detail += "; " + strings.Join(a.ruledOutByZones, " ") + " would be faster, but would survive the loss of fewer zones"
+			zones := "; " + strings.Join(a.ruledOutByZones, " ") + " would be faster, but would survive the loss of fewer zones"
+			r.Summary, r.Detail = r.Summary+zones, r.Detail+zones
 			r.SetNext(advice.Textf("add a host in another zone, or correct agent.zone; a host without one counts as a zone of its own; to see the zones: %s",
 				advice.Run("suffrage status")))
 		}
@@ -48,10 +49,10 @@ func (a *assessment) manyUnfitRefusal(hosts []string, n, tolerance int, s fitnes
 	if n < len(hosts) {
 		number = "at least " + number
 	}
-	r := Refusal{Code: ManyUnfit, Kind: k, Subject: strings.Join(hosts, ","), Figures: figuresOf(all),
-		Detail: fmt.Sprintf("%s of these voters are unfit, but only %d may fail, and no swap helps within the limits: %s%s",
-			number, tolerance, strings.Join(described, ", "), a.commonFactsClause(hosts))}
-	r.SetNext(next)
+	summary := fmt.Sprintf("%s of these voters are unfit, but only %d may fail, and no swap helps within the limits", number, tolerance)
+	shared := a.commonFactsClause(hosts)
+	r := newRefusal(k, ManyUnfit, strings.Join(hosts, ","), summary, next).withDetail(": " + strings.Join(described, ", ") + shared)
+	r.Summary, r.Figures = r.Summary+shared, figuresOf(all)
 	return r.withFigure("to_blame", int64(n), int64(tolerance), "1")
 }
 

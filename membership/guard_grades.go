@@ -59,10 +59,11 @@ func (a *assessment) checkTwoFullServers(c change) (out []Refusal) {
 	for _, v := range others {
 		if h := a.hosts[v]; h.Grade() == fitness.EtcdOnly && !h.isSteppedDown() {
 			detail := "K3s's own settings make " + v + " etcd-only, and a swap of " + c.leaves.Host + " needs two full servers"
+			r := owner(GradeNotFull, v, detail, advice.Run("suffrage regrade %s full", c.leaves.Host))
 			if bad := a.violations(c.leaves.Host); len(bad) > 0 {
-				detail += "; " + c.leaves.Host + " is unfit: " + describeReadings(bad, 3)
+				r.Detail += "; " + c.leaves.Host + " is unfit: " + describeReadings(bad, 3)
 			}
-			out = append(out, owner(GradeNotFull, v, detail, advice.Run("suffrage regrade %s full", c.leaves.Host)))
+			out = append(out, r)
 		}
 	}
 	return out
@@ -82,7 +83,8 @@ func guardRestart(a *assessment, c change) []Refusal {
 	for _, other := range without(a.voters, []string{host}) {
 		if v := a.verdict(other); v.Status == fitness.Unfit {
 			r := hold(NoTolerance, other,
-				fmt.Sprintf("%s must serve while %s restarts, but it is %s", other, host, v), "wait until "+other+" is fit")
+				fmt.Sprintf("%s must serve while %s restarts, but it %s", other, host, describeMiss(v)), "wait until "+other+" is fit").
+				withDetail(" (" + v.String() + ")")
 			if slices.Contains(a.blame.Certain, other) || slices.ContainsFunc(a.readingsOf(other).own[:], lasts) {
 				// Waiting does not end its own trouble.
 				r.leaveToOwner(improveAdvice(other, a.violations(other), a.in.offerSwap(other, "IN")))
@@ -132,7 +134,8 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	}
 	switch {
 	case op == nil && a.failedAfterStepDown(host) != "":
-		return owner(GradeNotFull, host, host+" was to lose its vote, and operation "+a.failedAfterStepDown(host)+" left it etcd-only", up)
+		return owner(GradeNotFull, host, host+" was to lose its vote, and a failed operation left it etcd-only", up).
+			withDetail(" (" + a.failedAfterStepDown(host) + ")")
 	case op == nil:
 		return owner(GradeNotFull, host, host+" is etcd-only, but no recorded operation made it so", up)
 	case op.By != ByController:

@@ -83,7 +83,7 @@ func guardRepeatedFailures(a *assessment, _ change) []Refusal {
 	if ago := a.in.Now.Sub(last.Ended); ago < a.in.Policy.Cooldown() || ago >= rest {
 		return nil
 	}
-	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("the last %d operations could not change anything: %s", n, last.TurnedBack),
-		advice.Textf("fix that%s; automatic swaps resume at %s",
-			a.in.swapClause(", then", "OUT", "IN"), formatTime(last.Ended.Add(rest))))}
+	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("the last %d operations could not change anything", n),
+		advice.Textf("see why: %s; fix that%s; automatic swaps resume at %s", advice.Run("suffrage operations show %s", last.ID),
+			a.in.swapClause(", then", "OUT", "IN"), formatTime(last.Ended.Add(rest)))).withDetail(": " + last.TurnedBack)}
 }

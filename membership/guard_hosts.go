@@ -46,7 +46,7 @@ func guardAgents(in Inputs) []Refusal {
 	var out []Refusal
 	for _, m := range respondingVoters(in.View) {
 		if h, known := in.View.HostNamed(m.Host); known && !h.Reachable {
-			out = append(out, silentVoterRefusal(in, m.Host, "agent", h.Error, h.Since,
+			out = append(out, silentVoterRefusal(in, m.Host, agentProgram, h.Error, h.Since,
 				advice.Textf("%s (docs/reference/refusals.md#voter-down)", agentStatus.On(m.Host))))
 		}
 	}
@@ -78,7 +78,7 @@ func (h *Host) checkShutdown() *Refusal {
 	if h == nil || !h.Reachable || !h.Facts.ShuttingDown {
 		return nil
 	}
-	return new(hold(VoterNotResponding, h.Name, h.Name+" is shutting down", "wait until "+h.Name+" is back"))
+	return new(hold(VoterNotResponding, h.Name, h.Name+" is shutting down", "wait until "+h.Name+" is back").about("shutdown"))
 }
 
 // guardPairs requires that all voters reach each other. It leaves out voters that do not answer,

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // checkMayLead says why a voter must not become the leader, or returns nil. It ignores the readings that
@@ -47,8 +48,8 @@ func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) 
 		}
 		return new(hold(GradeNotFull, host, host+" is etcd-only, and K3s works best if the leader runs an API server", next))
 	case a.in.View.Trips == nil && v.Status != fitness.Fit && v.Status != fitness.Marginal:
-		return new(hold(NoCandidate, host, host+" cannot lead, because it is "+v.String(),
-			waitOrImproveAdvice(host, evidence, "wait until "+host+" is fit")))
+		return new(hold(NoCandidate, host, host+" cannot lead, because it "+describeMiss(v),
+			waitOrImproveAdvice(host, evidence, "wait until "+host+" is fit")).withDetail(" (" + v.String() + ")"))
 	}
 	return nil
 }
@@ -79,9 +80,9 @@ func guardLeaderMoves(a *assessment, c change) []Refusal {
 	stayedUp := m != nil && m.Responding && !m.Since.After(last.At)
 	if last.Error == "" && last.From == a.leader && stayedUp {
 		return []Refusal{owner(LeaderMovedBack, last.From,
-			fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, and somebody or an election moved it back; Suffrage leaves it alone for a day",
+			fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, but %[1]s leads again, so Suffrage leaves it there for a day",
 				last.From, last.To, formatTime(last.At)),
-			advice.Textf("see etcd's log for what moved it; to move it again: %s", advice.Run("suffrage lead %s", last.To)))}
+			advice.Textf("see etcd's log for why the leader changed; to move it again: %s", advice.Run("suffrage lead %s", last.To)))}
 	}
 	if len(moves) >= maxLeaderMoves {
 		return []Refusal{hold(LeaderRests, a.leader,
@@ -92,7 +93,7 @@ func guardLeaderMoves(a *assessment, c change) []Refusal {
 	need := 2 * a.in.Policy.Window() << (len(moves) - 1)
 	r := hold(LeaderRests, a.leader,
 		fmt.Sprintf("the leader moved at %s, so %s hands over only if %s stays faster for %s",
-			formatTime(last.At), a.leader, c.newLeader, need),
+			formatTime(last.At), a.leader, c.newLeader, text.EstimateInWords(need)),
 		advice.Textf("wait, or: %s", advice.Run("suffrage lead %s", c.newLeader)))
 	if since := refusalStartTimes(a.in)(r); a.in.Now.Sub(since) >= need {
 		return nil

@@ -17,6 +17,11 @@ func notHeldRefusal(subject, detail string, v fitness.Verdict, next string) Refu
 	return r
 }
 
+// timeUntilHeld says how much longer a verdict has to last until it counts.
+func (p Policy) timeUntilHeld(v fitness.Verdict) string {
+	return p.formatSampleTime(fitness.Whole - v.Held)
+}
+
 // guardSamples says what is not yet known about the voters. It leaves out voters that do not
 // answer: guardVoters and guardAgents name them. Halfway between one voter and three nobody waits for
 // new samples.
@@ -43,13 +48,15 @@ func (a *assessment) checkVoterSamples(v fitness.Verdict, shared bool) *Refusal 
 	failing := only(slices.Clone(missing), fitness.Reading.HasBrokenProbe)
 	switch {
 	case len(failing) > 0:
-		return new(owner(ProbeFailing, v.Host, v.Host+" cannot be measured: ", explainAdvice(v.Host)).withReadings(failing, 3))
+		r := owner(ProbeFailing, v.Host, v.Host+" cannot be measured", explainAdvice(v.Host)).withReadings(failing, 3)
+		r.Summary += ", because a " + failing[0].Note
+		return new(r.about(failing[0].Note))
 	case len(missing) > 0:
-		return new(hold(SamplesMissing, v.Host, v.Host+" is not fully measured: ", waitForSamples).withReadings(missing, 3))
+		return new(hold(SamplesMissing, v.Host, v.Host+" is not fully measured", waitForSamples).withReadings(missing, 3).about("voter"))
 	case v.Status == fitness.Unfit && !v.Whole && !shared:
-		detail := fmt.Sprintf("%s is %s (for %s so far)", v.Host, v, a.in.Policy.formatSampleTime(v.Held))
-		return new(notHeldRefusal(v.Host, detail, v,
-			fmt.Sprintf("wait until %s is fit again or has been unfit for %s", v.Host, a.in.Policy.holdTime())))
+		next := fmt.Sprintf("wait until %s is fit again, or for %s more", v.Host, a.in.Policy.timeUntilHeld(v))
+		detail := fmt.Sprintf("%s has been unfit for only %s", v.Host, a.in.Policy.formatSampleTime(v.Held))
+		return new(notHeldRefusal(v.Host, detail, v, next).withDetail(": " + v.Why()).about("voter"))
 	}
 	return nil
 }

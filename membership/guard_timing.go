@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // guardCooldown waits after every change of membership and every operation, whatever its outcome.
@@ -32,15 +33,15 @@ func guardCooldown(a *assessment, c change) []Refusal {
 		return nil
 	}
 	return []Refusal{hold(CooldownRunning, "",
-		fmt.Sprintf("%s at %s, and the cooldown is %s%s", what, formatTime(last), cooldown, c.planClause),
-		"wait until "+formatTime(until))}
+		"after the last change Suffrage waits for "+text.EstimateInWords(until.Sub(a.in.Now))+" more", "wait until "+formatTime(until)).
+		withDetail(fmt.Sprintf(": %s at %s, and the cooldown is %s%s", what, formatTime(last), cooldown, c.planClause))}
 }
 
 // guardPaused refuses while the owner has paused Suffrage. Exception: a removed server that comes back is fenced,
 // because its K3s would otherwise join again.
 func guardPaused(a *assessment, c change) []Refusal {
 	if p := a.in.Policy.Paused; p != nil && p.Value && !c.onlyCleansUp {
-		return []Refusal{hold(Paused, "", fmt.Sprintf("Suffrage is paused by %s%s", p.By, c.planClause), advice.Run("suffrage resume"))}
+		return []Refusal{hold(Paused, "", "Suffrage is paused by "+p.By, advice.Run("suffrage resume")).withDetail(c.planClause)}
 	}
 	return nil
 }
@@ -58,15 +59,16 @@ func guardScheduledSnapshots(a *assessment, c change) []Refusal {
 			continue
 		}
 		next := time.UnixMicro(s.Next).Round(time.Second)
-		due := fmt.Sprintf("%s's scheduled snapshot is due at %s, and no change starts in the %s before it", v, formatTime(next), margin)
+		due := fmt.Sprintf("%s's scheduled snapshot is due at %s, and no change starts in the %s before it",
+			v, formatTime(next), text.EstimateInWords(margin.Std()))
 		switch {
 		case s.Running:
 			due = fmt.Sprintf("%s has been saving its scheduled snapshot since %s", v, formatTime(next))
 		case next.Sub(a.in.Now) > margin.Std(), a.isResizeUrgent():
 			continue
 		}
-		refusals = append(refusals, hold(SnapshotDue, v, due+c.planClause,
-			"wait until "+v+" has saved it; snapshots.at there sets the time"))
+		refusals = append(refusals, hold(SnapshotDue, v, due,
+			"wait until "+v+" has saved it; snapshots.at there sets the time").withDetail(c.planClause).about("schedule"))
 	}
 	return refusals
 }
@@ -77,6 +79,7 @@ func guardCAReplacement(a *assessment, c change) []Refusal {
 	if n := len(a.in.View.Voters()); !a.in.ReplacingCA || n < 3 || n%2 == 0 {
 		return nil
 	}
-	return []Refusal{hold(ReplacingCA, "", "the fleet's CA is being replaced"+c.planClause,
-		advice.Textf("wait until that has ended; if it was interrupted: %s", advice.Sudo("suffrage authority replace")))}
+	return []Refusal{hold(ReplacingCA, "", "the fleet's CA is being replaced",
+		advice.Textf("wait until that has ended; if it was interrupted: %s", advice.Sudo("suffrage authority replace"))).
+		withDetail(c.planClause)}
 }

@@ -32,7 +32,7 @@ func guardVersions(a *assessment, c change) []Refusal {
 			}
 			out = append(out, owner(UnsafeVersion, m.Label(),
 				fmt.Sprintf("etcd %s runs on %s: %s", cmp.Or(m.Version, "of an unknown version"), m.Label(), why),
-				advice.Textf("%s%s", next, whatRuns)))
+				advice.Textf("%s%s", next, whatRuns)).about(m.Version))
 		}
 		if first := voters[0].Version; m.Version != first && m.Version != "" && !a.toleratesSkew(c, first, m.Version) {
 			out = append(out, hold(VersionSkew, m.Label(),

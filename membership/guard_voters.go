@@ -79,10 +79,15 @@ func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, n
 	if why := in.describeExpiredCert(in.View.host(host)); why != "" && program == etcdProgram {
 		err, next, wait = why, advice.Textf("%s%s", in.renewAdvice(host), thenCheckAdvice(host)), advice.From(in.renewAdvice(host))
 	}
-	if !since.IsZero() && in.Now.Sub(since) > in.Policy.Window() {
-		return owner(VoterDown, host, fmt.Sprintf("%s's %s has not answered since %s: %s", host, program, formatTime(since), err), next)
+
+	who := host + "'s " + program
+	if program == agentProgram {
+		who = "Suffrage's agent on " + host
 	}
-	return hold(VoterNotResponding, host, host+"'s "+program+" does not answer: "+err, wait)
+	if !since.IsZero() && in.Now.Sub(since) > in.Policy.Window() {
+		return owner(VoterDown, host, fmt.Sprintf("%s has not answered since %s: %s", who, formatTime(since), err), next).about(program)
+	}
+	return hold(VoterNotResponding, host, who+" does not answer: "+err, wait).about(program)
 }
 
 // goneVoterAdvice tells the owner how to remove a voter that will not come back. It stops an open operation
@@ -192,7 +197,7 @@ func (a *assessment) checkMayLoseVote(out string) *Refusal {
 			advice.Textf("if its vote may go: %s", advice.Run("suffrage host unpin %s", out))))
 	case !mark.IsManaged():
 		return new(owner(UnmanagedVoter, out, out+" has no mark, so it could not get its vote back",
-			advice.Run("suffrage host eligible %s", out)))
+			advice.Run("suffrage host eligible %s", out)).about("mark"))
 	case unarmed != nil:
 		return unarmed
 	case a.runsOutsideUnit(out):

@@ -77,7 +77,8 @@ func (h *Host) checkNodeReady() *Refusal {
 	if h == nil || h.Node == nil || h.Node.Ready == nil || h.Node.Ready.Is() {
 		return nil
 	}
-	return new(hold(HostNotReady, h.Name, fmt.Sprintf("%s's Node is not Ready: %s", h.Name, h.Node.Ready), describeNodeAdvice(h.Name)))
+	return new(hold(HostNotReady, h.Name, fmt.Sprintf("%s's Node is not Ready: %s", h.Name, h.Node.Ready), describeNodeAdvice(h.Name)).
+		about("node"))
 }
 
 // whyNotBackAsAgent says why a former K3s server runs no pods yet, or returns "". Its Node's condition alone cannot tell,

@@ -174,7 +174,7 @@ func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
 	}
 	if in.Open != nil {
 		refusals = append(refusals, hold(LeaderRests, a.leader,
-			fmt.Sprintf("%s stays the leader while operation %s is open, unless the operation moves it", a.leader, in.Open.ID),
+			fmt.Sprintf("%s stays the leader while an operation is open, unless that operation moves it", a.leader),
 			advice.Textf("wait until it has ended: %s", advice.Run("suffrage operations list"))))
 	}
 	return *m, finalizeRefusals(refusals, in)

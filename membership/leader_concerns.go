@@ -92,5 +92,6 @@ func (a *assessment) noteLeaderPauses(d *Decision) {
 	if move != nil {
 		next = advice.Textf("to move the leader: %s", advice.Run("suffrage lead %s", move.To))
 	}
-	d.addWarnings(leaderPauses, advice.Textf("%s leads, but %s, and every write waits for it; %s", a.leader, leader.describePauses(), next))
+	summary := a.leader + " leads, but " + leader.describePauses() + ", and every write waits for it"
+	d.addCautions(leaderPauses, Caution{Subject: a.leader, Summary: summary, Next: next, Text: advice.Textf("%s; %s", summary, next)})
 }

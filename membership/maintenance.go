@@ -184,7 +184,7 @@ func guardOtherAPIServer(a *assessment, c change) []Refusal {
 			return nil
 		default:
 			r := *h.checkNodeReady()
-			r.Detail = fmt.Sprintf("another API server must serve while %s is down, but %s", host, r.Detail)
+			r = r.withPrefix("another API server must serve while " + host + " is down, but ")
 			refusals = append(refusals, r)
 		}
 	}
@@ -243,8 +243,8 @@ func CanGoDown(in Inputs, host, by string) []Refusal {
 		})
 	}
 	if in.Open != nil {
-		refusals = append(refusals, hold(OperationOpen, "", fmt.Sprintf("operation %s is open: %s", in.Open.ID, in.Open.Title()),
-			advice.Textf("wait until it has ended: %s", advice.Run("suffrage operations list"))))
+		refusals = append(refusals, hold(OperationOpen, "", "an operation is open: "+in.Open.Title(),
+			advice.Textf("wait until it has ended: %s", advice.Run("suffrage operations list"))).withDetail(" ("+in.Open.ID+")"))
 	}
 	return finalizeRefusals(refusals, in)
 }

@@ -237,7 +237,7 @@ func (a *assessment) acceptedShortfallFigures(p Plan) (out []Datum) {
 }
 
 // acceptedShortfallNotes say once that voters miss the memory limit, and what would end that.
-func (a *assessment) acceptedShortfallNotes() []string {
+func (a *assessment) acceptedShortfallNotes() []Caution {
 	if len(a.shortfalls) == 0 {
 		return nil
 	}
@@ -246,5 +246,5 @@ func (a *assessment) acceptedShortfallNotes() []string {
 	if a.in.Open == nil && (a.route == nil || !a.endsShortfall(a.route.swaps[0])) {
 		note += ", which is no reason to move a vote"
 	}
-	return []string{note + "; for a wider margin, add memory or run less there"}
+	return []Caution{newCaution(MemoryAccepted, "", note+"; for a wider margin, add memory or run less there", "")}
 }

@@ -97,7 +97,7 @@ func (a *assessment) hasOnlySharedTrouble(voter string) bool {
 
 // sharedWarnings say once for each shared signal that the hosts miss its limit. They add that no move would help only if
 // that is so with both placements, for the votes and for the leader.
-func (a *assessment) sharedWarnings() (out []advice.Text) {
+func (a *assessment) sharedWarnings() (out []Caution) {
 	if len(a.shared) == 0 {
 		return nil
 	}
@@ -106,38 +106,51 @@ func (a *assessment) sharedWarnings() (out []advice.Text) {
 	mayHelp := isLeaderTold || faster != "" || a.in.Open != nil || a.route != nil || a.bestRoute() != nil
 
 	for i, s := range a.shared {
+		if s == fitness.BackendCommit && slices.Contains(a.shared, fitness.WALFsync) { // it is the same disk
+			continue
+		}
 		miss, others := a.describeSharedMiss(s)
+		c := Caution{Code: LimitShared, Subject: string(s), Summary: miss}
 		switch {
 		case i == 0 && faster != "" && !isLeaderTold && a.in.Open == nil:
-			out = append(out, advice.Textf("%s, but %s", miss, a.adviseFasterLeader(faster)))
+			c.Summary += ", but " + a.describeFasterLeader(faster)
+			c.Next = advice.Textf("to move the leader: %s", advice.Run("suffrage lead %s", faster))
 		case mayHelp:
-			out = append(out, advice.From(miss))
 		case len(others) > 0:
-			out = append(out, advice.From(miss+", and no move would help with that"))
+			c.Summary += ", and no move would help with that"
 		default:
-			out = append(out, advice.From(miss+", so no move would help with that"))
+			c.Summary += ", so no move would help with that"
 		}
+		if c.Text = advice.From(c.Summary); c.Next != nil {
+			c.Text = advice.Textf("%s; %s", c.Summary, c.Next)
+		}
+		out = append(out, c)
 	}
 	return out
 }
 
 // describeSharedMiss says which hosts miss the limit of a shared signal. It also returns the others.
 func (a *assessment) describeSharedMiss(s fitness.Signal) (miss string, others []string) {
-	limit := a.in.Policy.Limits.For(s, 0).Voter
 	if s != fitness.RTT {
 		trouble := a.voterReadingsOverLimit(s)[0]
-		limit, others = trouble.Limit.Voter, only(slices.Clone(a.names), func(h string) bool { return !a.sharesTrouble(h, trouble) })
+		others = only(slices.Clone(a.names), func(h string) bool { return !a.sharesTrouble(h, trouble) })
 	}
-	who := "all hosts"
+
+	who, trouble := "all hosts", "a slow "+subjectOf(s)
+	switch s {
+	case fitness.Memory:
+		trouble = "too little memory for a voter"
+	case fitness.Stability:
+		trouble = "restarts or absences"
+	}
 	if len(others) > 0 {
 		who += " except " + joinWithAnd(others)
 	}
-	return fmt.Sprintf("%s miss the limit for %s (%s) as voters", who, s, limit.Text(s.Unit())), others
+	return who + " have " + trouble, others
 }
 
-// adviseFasterLeader says what a leader would gain that Suffrage does not choose by itself, and how to get that.
-func (a *assessment) adviseFasterLeader(leader string) advice.Text {
+// describeFasterLeader says what a leader would gain that Suffrage does not choose by itself.
+func (a *assessment) describeFasterLeader(leader string) string {
 	saved := 1 - a.usualWriteTime(leader)/a.usualWriteTime(a.leader) // a share, because views have a write time of their own
-	return advice.Textf("%s would lead faster, and writes would take %s less time; to move the leader: %s",
-		leader, saved.Text("ratio"), advice.Run("suffrage lead %s", leader))
+	return fmt.Sprintf("%s would lead faster, and writes would take %s less time", leader, saved.Text("ratio"))
 }

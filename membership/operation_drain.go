@@ -180,7 +180,7 @@ func (a *assessment) checkFailedDrains(host string) *Refusal {
 	if !a.in.Now.Before(retry) {
 		return nil
 	}
-	return new(owner(DrainFailed, host, "Suffrage could not move "+host+"'s pods: "+last.TurnedBack,
+	return new(owner(DrainFailed, host, "Suffrage could not move "+host+"'s pods: "+last.describeDrainFailure(),
 		advice.Textf("fix what blocked the drain, then: %s; otherwise Suffrage tries again at %s",
 			advice.Run("suffrage clear-quarantine %s", host), formatTime(retry))))
 }

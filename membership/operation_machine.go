@@ -75,14 +75,26 @@ func (m *stateMachine) finishStopped(why string) (*Act, []Refusal) {
 	return act, refusals
 }
 
+// orderPurposes has the acts that a host's agent carries out, and what each is for.
+var orderPurposes = map[Verb]string{
+	StartMember: "start its etcd",
+	Fence:       "keep its etcd from starting again",
+	Unfence:     "allow its etcd to start again",
+	Retire:      "stop its etcd and move its datastore aside",
+	Regrade:     "restart its K3s server",
+}
+
 // checkFailedOrder returns a refusal if the act repeats an order that a host's agent has just failed to carry
 // out. The order is still repeated, so the decision has both the act and this refusal.
 func (m *stateMachine) checkFailedOrder(a *Act) *Refusal {
-	agentOrders := []Verb{StartMember, Fence, Unfence, Retire, Regrade}
-	if a == nil || !m.lastActFailed(a.Verb, a.Host) || !slices.Contains(agentOrders, a.Verb) {
+	if a == nil || !m.lastActFailed(a.Verb, a.Host) {
 		return nil
 	}
-	r := hold(OrderFailing, a.Host, fmt.Sprintf("%s's agent failed to carry out %q: %s", a.Host, a.Verb, m.inputs.Failed.Error),
+	purpose, isOrder := orderPurposes[a.Verb]
+	if !isOrder {
+		return nil
+	}
+	r := hold(OrderFailing, a.Host, fmt.Sprintf("Suffrage's agent on %s failed to %s: %s", a.Host, purpose, m.inputs.Failed.Error),
 		advice.Textf("%s; the order is repeated until it succeeds", agentLog.On(a.Host)))
 	if m.refusedFor(OrderFailing, a.Host) > m.inputs.Policy.Window() {
 		r.Kind = Owner
@@ -269,7 +281,7 @@ func (m *stateMachine) checkForeignChanges() []Refusal {
 	v := m.inputs.View
 	if v.ClusterID != m.op.ClusterID {
 		return []Refusal{owner(ClusterReplaced, "",
-			fmt.Sprintf("operation %s belongs to cluster %s, but this is %s", m.op.ID, m.op.ClusterID, v.ClusterID),
+			fmt.Sprintf("the open operation belongs to cluster %s, but this is %s", m.op.ClusterID, v.ClusterID),
 			advice.Textf("check the members, then: %s", advice.Run("suffrage operations stop %s", m.op.ID)))}
 	}
 	var changes []string
@@ -291,7 +303,7 @@ func (m *stateMachine) checkForeignChanges() []Refusal {
 	}
 	slices.Sort(changes)
 	return []Refusal{owner(MembershipChanged, "",
-		fmt.Sprintf("somebody else changed the members during operation %s: %s", m.op.ID, strings.Join(changes, ", ")),
+		"the members changed during the operation, and not by its orders: "+strings.Join(changes, ", "),
 		advice.Textf("check the members, then: %s", advice.Run("suffrage operations stop %s", m.op.ID)))}
 }
 

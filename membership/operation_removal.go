@@ -149,7 +149,7 @@ func (m *stateMachine) whyServerUnknown(host string) string {
 // refuseUnproven returns the refusal for a host whose agent does not report its fence or its grade. After a
 // window the owner must act.
 func (m *stateMachine) refuseUnproven(c Code, host, consequence string) []Refusal {
-	r := hold(c, host, "the operation waits for "+host+": "+m.whyServerUnknown(host)+", so "+consequence, agentStatus.On(host))
+	r := hold(c, host, "Suffrage cannot check "+host+": "+m.whyServerUnknown(host)+", so "+consequence, agentStatus.On(host))
 	if max(m.silentFor(host), m.refusedFor(c, host)) > m.inputs.Policy.Window() {
 		r.leaveToOwner(advice.Textf("bring %s or its agent back; %s", host, m.inputs.goneVoterAdvice(host)))
 		noVote := host != m.op.Regrade && !slices.Contains(m.voters, host)

@@ -141,14 +141,15 @@ func (m *stateMachine) checkNewVoter() []Refusal {
 		return refusals
 	}
 	if v := m.fleet.verdictDuring(m.op.In, *m.op); v.Status == fitness.Unfit {
-		return []Refusal{hold(NewVoterUnfit, m.op.In, "the new voter "+m.op.In+" is "+v.String(),
-			fmt.Sprintf("wait until %s is fit; if it stays unfit for %s, the operation is undone", m.op.In, m.inputs.Policy.holdTime()))}
+		return []Refusal{hold(NewVoterUnfit, m.op.In, "the new voter "+m.op.In+" "+describeMiss(v),
+			fmt.Sprintf("wait until %s is fit; if it stays unfit for %s, the operation is undone", m.op.In, m.inputs.Policy.holdTime())).
+			withDetail(" (" + v.String() + ")")}
 	}
 	// Samples from before its vote do not count, and the soak is shorter than a window.
 	for _, r := range m.fleet.ownReadings(m.op.In) {
 		if r.Doomed() && !m.fleet.isTolerable(r, m.op.goal().Tolerated) {
-			detail := fmt.Sprintf("since %s got its vote, %d of %d samples of %s have missed the limit of %s",
-				m.op.In, r.Over, r.Count, r.Signal, r.Limit.Voter.Text(r.Signal.Unit()))
+			detail := fmt.Sprintf("since %s got its vote, %d of %d samples of its %s have missed the limit of %s",
+				m.op.In, r.Over, r.Count, subjectOf(r.Signal), r.Limit.Voter.Text(r.Signal.Unit()))
 			if r.Signal == fitness.Memory && slices.Contains(m.op.goal().Tolerated, r.Signal) { // the limit did not decide
 				detail = fmt.Sprintf("since %s got its vote, it has had as little as %s of memory available, which is not safe",
 					m.op.In, cmp.Or(r.Least, r.Figure).Text("B"))
@@ -183,7 +184,7 @@ func (m *stateMachine) checkStillQualified() []Refusal {
 	if len(silent) == 0 {
 		return nil
 	}
-	return []Refusal{hold(NewVoterUnfit, m.op.In, "the new voter "+m.op.In+" is not fully measured: ",
+	return []Refusal{hold(NewVoterUnfit, m.op.In, "the new voter "+m.op.In+" is not fully measured",
 		m.waitForNewcomerAdvice("is measured again")).withReadings(silent, 3)}
 }
 

@@ -117,3 +117,17 @@ func (o Operation) StoppedBy() string {
 	}
 	return ""
 }
+
+// describeDrainFailure says why the operation's pods did not leave, without the name of the act.
+func (o Operation) describeDrainFailure() string {
+	if why, byPods := o.drainDelay(); byPods {
+		return why
+	}
+	return o.undoReason()
+}
+
+// undoReason returns why the operation is undone, without the refusal or the error that the stored reason may quote.
+func (o Operation) undoReason() string {
+	reason, _, _ := strings.Cut(FirstReason(o.TurnedBack), ": ")
+	return reason
+}

@@ -71,10 +71,9 @@ func (a *assessment) judgeCandidate(host string, place vacancy) (standing, *Refu
 	return a.standingFor(host, place), nil
 }
 
-// cannotGetVote makes a sentence of what a candidate lacks.
+// cannotGetVote makes a sentence of what a candidate lacks. Candidates that lack the same share a topic.
 func cannotGetVote(host string, r Refusal) Refusal {
-	r.Detail = host + " cannot get a vote: " + r.Detail
-	return r
+	return r.about(cmp.Or(r.Topic, r.Summary)).withPrefix(host + " cannot get a vote: ")
 }
 
 // checkCandidate says why a host is not good enough for a place on a route, or returns nil.
@@ -86,16 +85,17 @@ func (s *search) checkCandidate(to *route, in string, place vacancy) *Refusal {
 		}
 		switch {
 		case r.Signal.Spec().Recorded() && recordOf(&r).Windows == 0:
-			return new(hold(SamplesMissing, in, "its "+string(r.Signal)+" is not measured yet", waitForSamples))
+			return new(hold(SamplesMissing, in, "its "+subjectOf(r.Signal)+" is not measured yet", waitForSamples))
 		case r.Peer != "" && expectedTime(&r) > s.electionTimeout()/2:
 			return refuse("its round trip to " + r.Peer + " takes over half the election timeout")
 		case limitsLikelyMissed(&r) == 0, s.isTolerable(r, place.tolerated), s.best && r.Signal == fitness.Memory, s.wasPeerToBlame(&r):
 		case s.missesOnlyLargeQuota(&r):
 		case s.best && !to.isGain && r.Signal != fitness.Stability:
-			return refuse(fmt.Sprintf("it misses the limit for %s, and is no clear gain: the expected cost would be %s instead of %s",
-				r.Signal, to.afterWithMargin().Text("s"), to.before.Text("s")))
+			noGain := refuse(fmt.Sprintf("its %s misses the limit, and writes would not get clearly faster", subjectOf(r.Signal)))
+			return new(noGain.withDetail(fmt.Sprintf(": the expected cost would be %s instead of %s",
+				to.afterWithMargin().Text("s"), to.before.Text("s"))))
 		default:
-			return refuse("its " + string(r.Signal) + " misses the limit again and again")
+			return refuse("its " + subjectOf(r.Signal) + " misses the limit again and again")
 		}
 	}
 	// The server that it will run takes memory. That may be too much for the limit, but not for safety.

@@ -56,9 +56,11 @@ func (a *assessment) noteBestBlocked(d *Decision) {
 	}
 	sortRefusals(refusals)
 	if r := refusals[0]; d.hasRefusal(r) {
-		d.addWarnings(BestBlocked, advice.Textf("--placement best would be refused too, until %s is lifted", r.Code))
+		d.addCautions(BestBlocked, Caution{Code: BestBlocked, Summary: "that would be refused too",
+			Text: advice.Textf("--placement best would be refused too, until %s is lifted", r.Code)})
 	} else {
-		d.addWarnings(BestBlocked, advice.Textf("--placement best would be refused: %s → %s", r.Detail, r.NextStep()))
+		d.addCautions(BestBlocked, Caution{Code: BestBlocked, Subject: r.Subject, Summary: r.Summary, Next: r.NextStep(),
+			Text: advice.Textf("--placement best would be refused: %s → %s", r.Detail, r.NextStep())})
 	}
 }
 

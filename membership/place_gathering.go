@@ -110,12 +110,18 @@ func (d Destination) GatheringWarning() advice.Text {
 	if len(d.Gathered) == 0 {
 		return nil
 	}
+	return d.warnGathering("").Text
+}
+
+// warnGathering is the warning for a destination whose votes gather. The condition begins its text.
+func (d Destination) warnGathering(condition string) Caution {
 	votes := "all votes"
 	if len(d.Gathered) < len(d.Voters) {
 		votes = "most votes (" + strings.Join(d.Gathered, " ") + ")"
 	}
-	return advice.Textf("%s would be in one place, and could fail together; to prevent that, set zones: %s",
-		votes, advice.Sudo("suffrage config set --local agent.zone NAME").There())
+	summary := votes + " would be in one place, and could fail together"
+	next := advice.Textf("to prevent that, set zones: %s", advice.Sudo("suffrage config set --local agent.zone NAME").There())
+	return Caution{Code: VotesGather, Summary: summary, Next: next, Text: advice.Textf("%s%s; %s", condition, summary, next)}
 }
 
 // noteGathering warns once if the plan, the destination or the placement "best" would gather the votes.
@@ -128,8 +134,8 @@ func (a *assessment) noteGathering(d *Decision) {
 
 	switch {
 	case to.Gathered != nil:
-		d.addWarnings(VotesGather, to.GatheringWarning())
+		d.addCautions(VotesGather, to.warnGathering(""))
 	case d.WithBest != nil && d.WithBest.Gathered != nil:
-		d.addWarnings(VotesGather, advice.Textf("with --placement best, %s", d.WithBest.GatheringWarning()))
+		d.addCautions(VotesGather, d.WithBest.warnGathering("with --placement best, "))
 	}
 }

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -38,7 +39,7 @@ func (a *assessment) noteMissedGain(d *Decision) {
 	if g := a.findMissedGain(reachable.mean()); g != nil {
 		a.describeMissedGain(d, *g)
 	} else if d.Kind == Steady && d.WithBest == nil && isMuchFaster(2*localTrip, reachable.mean()) {
-		d.addWarnings(RecordsShort, a.unmeasuredStandbyNotes()...)
+		d.addCautions(RecordsShort, a.unmeasuredStandbyNotes()...)
 	}
 }
 
@@ -131,14 +132,16 @@ func (a *assessment) describeMissedGain(d *Decision, g missedGain) {
 	}
 	marks := advice.Run("suffrage host eligible %s", g.unmarked)
 	if lacksOnlyMarks := g.lacks == nil && g.unmarked != nil; lacksOnlyMarks && to.Gathered != nil && !d.hasNote(VotesGather) {
-		d.addWarnings(VotesGather, advice.Textf("%s, %s", withMarks, to.GatheringWarning()))
+		d.addCautions(VotesGather, to.warnGathering(withMarks+", "))
 	}
+	d.OutOfReach = to
 	switch {
 	case g.lacks != nil:
 		d.addWarnings(GainBlocked, faster)
 		for _, lack := range g.lacks {
 			if !d.hasRefusal(lack) {
-				d.addWarnings(GainBlocked, advice.Textf("%s → %s", lack.Detail, lack.NextStep()))
+				d.addCautions(GainBlocked, Caution{Code: GainBlocked, Topic: lack.Topic, Subject: lack.Subject, Summary: lack.Summary,
+					Next: lack.NextStep(), Text: advice.Textf("%s → %s", lack.Detail, lack.NextStep())})
 			}
 		}
 		if g.unmarked != nil {
@@ -152,8 +155,8 @@ func (a *assessment) describeMissedGain(d *Decision, g missedGain) {
 		d.addWarnings(RecordsShort, faster)
 	}
 	if !g.isGain {
-		d.addWarnings(RecordsShort,
-			advice.Textf("the records are too short to rely on that gain; they need about %s more", text.EstimateInWords(wait)))
+		summary := "the records are too short to rely on that gain; they need about " + text.EstimateInWords(wait) + " more"
+		d.addCautions(RecordsShort, newCaution(RecordsShort, "", summary, ""))
 	}
 }
 
@@ -171,7 +174,7 @@ func (a *assessment) timeUntilProven(r *route) time.Duration {
 }
 
 // unmeasuredStandbyNotes say which standbys have not filled their first window, so that nobody knows what they would gain.
-func (a *assessment) unmeasuredStandbyNotes() []advice.Text {
+func (a *assessment) unmeasuredStandbyNotes() []Caution {
 	fewest := fitness.WindowSize
 	unmeasured := only(a.possibleCandidates(), func(h string) bool {
 		r := a.reading(h, fitness.WALFsync)
@@ -188,6 +191,7 @@ func (a *assessment) unmeasuredStandbyNotes() []advice.Text {
 	if len(unmeasured) <= fitness.MaxVoters {
 		who = joinWithAnd(unmeasured)
 	}
-	return []advice.Text{advice.Textf("the records are too short to tell whether %s would make writes faster; they need about %s more",
-		who, a.in.Policy.formatSampleTime(fitness.FewWindows*fitness.WindowSize-fewest))}
+	summary := fmt.Sprintf("the records are too short to tell whether %s would make writes faster; they need about %s more",
+		who, a.in.Policy.formatSampleTime(fitness.FewWindows*fitness.WindowSize-fewest))
+	return []Caution{newCaution(RecordsShort, "", summary, "")}
 }

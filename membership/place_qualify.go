@@ -76,8 +76,8 @@ func (a *assessment) checkVoterQualifies(v fitness.Verdict, refusals []Refusal) 
 		return missing
 	}
 	if v.Status == fitness.Unfit {
-		return new(hold(NoCandidate, v.Host, v.Host+" is "+v.String(),
-			waitOrImproveAdvice(v.Host, a.troubles[v.Host], "wait until "+v.Host+" is fit again")))
+		return new(hold(NoCandidate, v.Host, v.Host+" "+describeMiss(v),
+			waitOrImproveAdvice(v.Host, a.troubles[v.Host], "wait until "+v.Host+" is fit again")).withDetail(" (" + v.String() + ")"))
 	}
 	return nil
 }

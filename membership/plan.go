@@ -38,6 +38,9 @@ type Plan struct {
 	Ranked []string `json:"ranked"`
 	// Goal is what a swap towards a destination is for.
 	Goal *Goal `json:"goal,omitempty"`
+
+	// SideEffects are the clauses at the end of Why that warn of what else the plan does. It is empty if there are none.
+	SideEffects string `json:"-"`
 }
 
 // Reason returns Why as a value, which a view renders for its reader.

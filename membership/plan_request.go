@@ -158,7 +158,7 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	if !a.isVoter(q.Out) {
 		reject(NotAVoter, q.Out, q.Out+" has no vote", whoVotes)
 	} else if r := a.checkMayLoseVote(q.Out); r != nil {
-		reject(r.Code, q.Out, r.Detail, r.NextStep())
+		reject(r.Code, q.Out, r.Summary, r.NextStep())
 	}
 	var standing standing
 	var goal *Goal

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -30,7 +29,7 @@ func (a *assessment) planNextSwap() (*Plan, []Refusal) {
 			return t.Whole() && !slices.Contains(a.shared, t.Signal)
 		})
 		if stays := a.checkMayLoseVote(s.Host); due && stays != nil {
-			stays.Detail += "; " + s.Host + " is unfit: "
+			stays.Detail += "; " + s.Host + " is unfit"
 			if stays.Code == Pinned {
 				stays.SetNext(advice.Textf("%s; or, %s", a.describeVoterRepair(s.Host), stays.NextStep()))
 			}
@@ -167,9 +166,9 @@ func (s *search) explainNoCandidate(out string) []Refusal {
 	}
 	if len(s.candidates()) == 0 {
 		next := advice.Textf("%s; or %s", s.describeVoterRepair(out), s.moreCandidatesAdvice(place, 1))
-		return []Refusal{owner(NoCandidate, "",
-			fmt.Sprintf("%s to replace %s; %[2]s is unfit: ", s.describeLackOfCandidates(), out), next).
-			withReadings(s.violations(out), 3)}
+		r := owner(NoCandidate, "", s.describeLackOfCandidates()+" to replace "+out, next).withDetail("; " + out + " is unfit")
+		r.WaitingVoter = out
+		return []Refusal{r.withReadings(s.violations(out), 3)}
 	}
 	fit, lacks := s.rankCandidates(place)
 	if futile := s.checkSetbacks(out, s.candidates(), fit); futile != nil { // it speaks for all candidates that look alike

@@ -60,6 +60,8 @@ type Silence struct {
 	Error string    `json:"error,omitempty"`
 	// OnPurpose: its owner took it down.
 	OnPurpose bool `json:"on_purpose,omitempty"`
+	// Planned: the open operation explains it, and it is not overdue.
+	Planned bool `json:"planned,omitempty"`
 }
 
 // ServiceOf says whether etcd serves, and how many voters it can lose. It looks only at what etcd answers, not
@@ -244,11 +246,10 @@ func (s *Service) describeWithoutMembers(in Inputs) {
 // addSilentVoter lists a voter that does not answer. Maintenance or an expired certificate explains that better
 // than the error, and replaces it.
 func (s *Service) addSilentVoter(in Inputs, voter string, since time.Time, why string) {
-	if in.isBeingRestarted(voter) {
-		why = "Suffrage restarts its K3s for operation " + in.Open.ID
-	}
+	planned := in.explainPlannedSilence(voter)
+	why = cmp.Or(planned, why)
 	if known := in.describeExpiredCert(in.View.host(voter)); known != "" {
-		why = known
+		why, planned = known, ""
 		s.expired = append(s.expired, voter)
 	}
 	onPurpose := in.isInMaintenance(voter)
@@ -259,7 +260,29 @@ func (s *Service) addSilentVoter(in Inputs, voter string, since time.Time, why s
 			why = in.maintenanceRefusal(voter).Detail
 		}
 	}
-	s.Silent = append(s.Silent, Silence{voter, silentSince(in, voter, since), why, onPurpose})
+	s.Silent = append(s.Silent, Silence{voter, silentSince(in, voter, since), why, onPurpose, planned != ""})
+}
+
+// explainPlannedSilence says why the open operation keeps a voter from answering, or returns "".
+func (in Inputs) explainPlannedSilence(voter string) string {
+	switch {
+	case in.isBeingRestarted(voter):
+		return "Suffrage restarts its K3s"
+	case in.isNewcomerStarting(voter):
+		return "it has just got its vote, and is still starting"
+	}
+	return ""
+}
+
+// isNewcomerStarting reports whether the open operation has just started a host's server. K3s gives itself the vote before
+// its etcd serves clients. That explains a silent voter only while its agent answers, and sees the server run.
+func (in Inputs) isNewcomerStarting(host string) bool {
+	op, h := in.Open, in.View.host(host)
+	if op == nil || host != op.In || op.TurnedBack != "" || h.server() == nil || !h.server().Running {
+		return false
+	}
+	began := slices.MaxFunc([]time.Time{op.stepBegan("join"), op.stepBegan("promote")}, time.Time.Compare)
+	return in.Now.Sub(began) < longestK3sStart && h.findK3sProblem(func(p fitness.K3sProblem) bool { return p.FailsStart }) == nil
 }
 
 // isBeingRestarted reports whether the open operation has just restarted a host's K3s with another grade. That explains a
@@ -332,8 +355,8 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 	if next := in.adviseOnFullServers(s, in.bringBackAdvice); next != nil {
 		return next
 	}
-	if len(s.Silent) == 1 && in.isBeingRestarted(s.Silent[0].Voter) {
-		return advice.From("wait until " + s.Silent[0].Voter + " is back, and stop no other voter meanwhile")
+	if len(s.Silent) == 1 && s.Silent[0].Planned {
+		return advice.From("wait until " + s.Silent[0].Voter + " answers, and stop no other voter meanwhile")
 	}
 	look := in.lookAtSilentAdvice(s)
 	if !in.Policy.Distro().MovesVotes {
@@ -343,7 +366,7 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 		return advice.Textf("%s; if a majority is gone for good, run %s (docs/5-trouble/recovery.md)",
 			look, advice.Sudo("suffrage cluster reset").On("a surviving voter"))
 	}
-	if lost := find(s.Silent, func(x Silence) bool { return !x.OnPurpose }); lost != nil {
+	if lost := find(s.Silent, func(x Silence) bool { return !x.OnPurpose && !x.Planned }); lost != nil {
 		return advice.Textf("%s; %s", look, in.goneVoterAdvice(lost.Voter))
 	}
 	return look

@@ -68,7 +68,7 @@ func TestService(t *testing.T) {
 		{"five, one silent", Inputs{View: view("aaaas", "")}, ServiceSafe, 1, "4 of 5 voters answer, can lose 1. Not answering: h5."},
 		{"a learner counts for nothing", Inputs{View: view("aal", "")}, ServiceEdge, 0,
 			"2 of 2 voters answer, and losing one stops all writes."},
-		{"one is silent", Inputs{View: view("aas", ""), Previous: seen}, ServiceEdge, 0, "Not answering: h3 (since 2026-03-02T11:00:00Z)."},
+		{"one is silent", Inputs{View: view("aas", ""), Previous: seen}, ServiceEdge, 0, "Not answering: h3 (since 2 Mar 11:00 UTC)."},
 		{"one runs and is cut off", Inputs{View: view("aar", "")}, ServiceEdge, 0, "Not answering: h3."},
 		{"two are silent", Inputs{View: view("rss", "no quorum")}, ServiceUnknown, 0,
 			"Cannot tell from this host whether etcd works: 1 of 3 voters answers, and 2 must."},
@@ -239,7 +239,7 @@ func TestServiceKnowsExpiredCertificates(t *testing.T) {
 		t.Fatalf("got %+v", s)
 	}
 	for _, x := range s.Silent {
-		if !strings.Contains(x.Error, "2026-01-25") || strings.Contains(x.Error, "refused") {
+		if !strings.Contains(x.Error, "25 Jan") || strings.Contains(x.Error, "refused") {
 			t.Errorf("%s: %s", x.Voter, x.Error)
 		}
 	}
@@ -249,8 +249,12 @@ func TestServiceKnowsExpiredCertificates(t *testing.T) {
 }
 
 func TestAdviceFitsTheSilentVoter(t *testing.T) {
-	const wait, remove = "wait until h3 is back, and stop no other voter meanwhile", "suffrage remove-dead h3"
+	const wait, remove = "wait until h3 answers, and stop no other voter meanwhile", "suffrage remove-dead h3"
 	now := time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)
+	startNewcomer := func(in *Inputs) {
+		in.Open = &Operation{ID: "op1", Out: "h2", In: "h3", Steps: []StepRecord{{Name: "join", Begun: now}}}
+		in.View.Hosts[2].Facts.Server.Running = true
+	}
 	for name, c := range map[string]struct {
 		change func(*Inputs)
 		want   string
@@ -264,6 +268,9 @@ func TestAdviceFitsTheSilentVoter(t *testing.T) {
 		"it keeps crashing": {func(in *Inputs) {
 			in.View.Hosts[2].Facts.K3sProblems = []fitness.K3sProblem{{FailsStart: true}}
 		}, remove},
+		"it is the new voter, and starts": {func(in *Inputs) { startNewcomer(in) }, wait},
+		"the new voter takes too long":    {func(in *Inputs) { startNewcomer(in); in.Now = now.Add(6 * time.Minute) }, remove},
+		"the new voter has ended":         {func(in *Inputs) { startNewcomer(in); in.View.Hosts[2].Facts.Server.Running = false }, remove},
 		"it is not in the host list": {func(in *Inputs) {
 			in.Open, in.View.Hosts, in.View.Members[2].Host = nil, in.View.Hosts[:2], ""
 		}, "gone for good: etcdctl member remove 3 "},
@@ -276,7 +283,7 @@ func TestAdviceFitsTheSilentVoter(t *testing.T) {
 		}
 		c.change(&in)
 		s := ServiceOf(in)
-		isExplained := s.Silent[0].Error == "Suffrage restarts its K3s for operation op1"
+		isExplained := s.Silent[0].Planned
 		if s.State != ServiceEdge || !strings.Contains(s.Next, c.want) || isExplained != (c.want == wait) {
 			t.Errorf("%s: %s, %q → %s; want %q", name, s.State, s.Silent[0].Error, s.Next, c.want)
 		}

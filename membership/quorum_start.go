@@ -42,19 +42,20 @@ func (in Inputs) adviseStarts(hosts []string) (steps advice.Text, others []strin
 		return advice.From(reset.Next), nil
 	}
 
+	condition := "" // each start has it, because views give each a line of its own
+	if in.View.QuorumState() != QuorumServing {
+		condition = unlessReset
+	}
+
 	for _, name := range hosts {
 		switch step := in.findStartStep(in.View.host(name)); {
 		case step == nil:
 			others = append(others, name)
 		case steps == nil:
-			steps = step
+			steps = advice.Textf("%s%s", condition, step)
 		default:
-			steps = advice.Textf("%s; %s", steps, step)
+			steps = advice.Textf("%s; %s%s", steps, condition, step)
 		}
-	}
-
-	if steps != nil && in.View.QuorumState() != QuorumServing {
-		steps = advice.Textf("%s%s", unlessReset, steps)
 	}
 	return steps, others
 }

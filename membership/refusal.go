@@ -45,6 +45,13 @@ type Refusal struct {
 	Advice advice.Text `json:"advice,omitempty"`
 	// WaitingVoter is the voter that keeps its vote because this refusal holds for a candidate; absent for other refusals.
 	WaitingVoter string `json:"waiting_voter,omitempty"`
+
+	// Summary is the plain sentence with which Detail begins. Detail adds the readings, and who waits. A view that has
+	// told those shows only the Summary.
+	Summary string `json:"-"`
+	// Topic is the same for refusals of one code that say the same about different hosts. Views tell those once. It
+	// is empty for a refusal that stands alone.
+	Topic string `json:"-"`
 }
 
 // NextStep returns Next as a value, which a view renders for its reader.
@@ -60,7 +67,7 @@ func (r *Refusal) leaveToOwner(next advice.Text) {
 }
 
 func newRefusal(kind RefusalKind, c Code, subject, detail string, next advice.Text) Refusal {
-	r := Refusal{Code: c, Kind: kind, Subject: subject, Detail: detail}
+	r := Refusal{Code: c, Kind: kind, Subject: subject, Detail: detail, Summary: detail}
 	r.SetNext(next)
 	return r
 }
@@ -101,10 +108,31 @@ func rejected[S advice.Step](c Code, subject, detail string, next S) Refusal {
 	return newRefusal(Reject, c, subject, detail, advice.From(next))
 }
 
+// about sets the refusal's topic, which it shares with other hosts.
+func (r Refusal) about(topic string) Refusal {
+	r.Topic = topic
+	return r
+}
+
+// withDetail continues the Detail with what the first screen leaves out.
+func (r Refusal) withDetail(more string) Refusal {
+	r.Detail += more
+	return r
+}
+
+// withPrefix puts words before the refusal's sentence.
+func (r Refusal) withPrefix(words string) Refusal {
+	r.Detail, r.Summary = words+r.Detail, words+r.Summary
+	return r
+}
+
 // silentAgentRefusal says that a host's agent does not answer.
 func silentAgentRefusal(c Code, h *Host) Refusal {
-	return hold(c, h.Name, h.Name+"'s agent does not answer: "+h.Error, agentStatus.On(h.Name))
+	return hold(c, h.Name, "Suffrage's agent on "+h.Name+" does not answer: "+h.Error, agentStatus.On(h.Name)).about(agentProgram)
 }
+
+// agentProgram is what a voter's refusal is about if its etcd answers.
+const agentProgram = "agent"
 
 // withFigure adds the one count that a refusal is about, with its limit.
 func (r Refusal) withFigure(name string, value, limit int64, unit string) Refusal {
@@ -115,7 +143,7 @@ func (r Refusal) withFigure(name string, value, limit int64, unit string) Refusa
 
 // withReadings adds the readings behind a refusal: in words, and as figures.
 func (r Refusal) withReadings(readings []fitness.Reading, most int) Refusal {
-	r.Detail += describeReadings(readings, most)
+	r.Detail += ": " + describeReadings(readings, most)
 	r.Figures = append(r.Figures, figuresOf(readings)...)
 	return r
 }

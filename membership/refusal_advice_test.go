@@ -239,9 +239,9 @@ var actions = []action{
 		f.wait(2 * f.in.Policy.Window()) // only its samples recover, and its record stays
 		f.resample(func(k reading) bool { return k.host == named[0] || k.peer == named[0] }, "300")
 	}},
-	{regexp.MustCompile(`(?:wait until|until|resume at|tries again at) (\d{4}-\S+Z)`), func(f *fleet, named []string) {
-		until, _ := time.Parse(time.RFC3339, named[0]) // a zero time lifts nothing
-		f.wait(until.Sub(f.in.Now))
+	{regexp.MustCompile(`(?:wait until|until|resume at|tries again at) (\d+ \w+ \d\d:\d\d) UTC`), func(f *fleet, named []string) {
+		until, _ := time.Parse("2 Jan 15:04", named[0]) // a zero time lifts nothing
+		f.wait(until.AddDate(f.in.Now.Year(), 0, 0).Add(time.Minute).Sub(f.in.Now))
 	}},
 	{regexp.MustCompile(`wait: after (\S+) the operation is undone`), func(f *fleet, named []string) {
 		length, _ := time.ParseDuration(named[0])

@@ -58,6 +58,9 @@ func codes(t *testing.T) []string {
 	return out
 }
 
+// AllCodes lets the tests outside this package go through the codes.
+var AllCodes = codes
+
 // scripts is the text of all scripts, with their answers.
 func scripts(t *testing.T) string {
 	t.Helper()

@@ -243,7 +243,7 @@ func warnDefrag(in Inputs) []advice.Text {
 		return nil
 	}
 	if f := find(newAutomaticDefrag(in).CanDefragment(in), blocksDefrag); f != nil {
-		return []advice.Text{advice.Textf("%s, but Suffrage cannot defragment it: %s; %s", why, f, f.NextStep())}
+		return []advice.Text{advice.Textf("%s, but Suffrage cannot defragment it: %s; %s", why, f.Summary, f.NextStep())}
 	}
 	if in.Policy.Mode != Active {
 		return []advice.Text{advice.Textf("%s, so mode active would defragment etcd; to do it now: %s",

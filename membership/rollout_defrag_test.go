@@ -153,7 +153,7 @@ func TestAutomaticDefrag(t *testing.T) {
 		{"mode lead", func(f *fleet) { f.in.Policy.Mode = LeadOnly }, nil, false, "mode active would defragment"},
 		{"paused", func(f *fleet) { f.in.Policy.Paused = &Say{Value: true} }, nil, false, ""},
 		{"restored", func(f *fleet) { f.in.View.ClusterID = "c2" }, nil, false, ""},
-		{"a faulty etcd", func(f *fleet) { f.member("h3").Version = "3.5.22" }, nil, false, "cannot defragment it: unsafe-version(h3)"},
+		{"a faulty etcd", func(f *fleet) { f.member("h3").Version = "3.5.22" }, nil, false, "cannot defragment it: on h3, etcd 3.5.22"},
 		{"nothing prunes", func(f *fleet) { f.host("h2").Facts.ScheduledSnapshot = nil }, nil, false, "no snapshot schedule"},
 		{"done today", same, ended(Defragment, RolloutDone, 23*time.Hour), false, ""},
 		{"failed today", same, ended(Defragment, RolloutStopped, 23*time.Hour), false, ""},

@@ -10,25 +10,25 @@ import (
 )
 
 // warnReboots warns about hosts that need a reboot, and about those that would reboot without asking.
-func (in Inputs) warnReboots() (out []advice.Text) {
+func (in Inputs) warnReboots() (out []Caution) {
 	for _, h := range in.View.Hosts {
 		if !h.Reachable {
 			continue
 		}
 		if why := h.Facts.System.NeedsReboot; why != "" && !in.isInMaintenance(h.Name) {
-			text := advice.Textf("%s needs a reboot for %s: %s", h.Name, why, advice.Run("suffrage host reboot %s", h.Name))
+			next := advice.From(advice.Run("suffrage host reboot %s", h.Name))
 			switch {
 			case in.Policy.Maintenance != "" && in.knownMode() == DryRun:
-				text = advice.Textf("%s; in another mode the window %s would reboot it", text, in.Policy.Maintenance)
+				next = advice.Textf("%s; in another mode the window %s would reboot it", next, in.Policy.Maintenance)
 			case in.Policy.Maintenance != "":
-				text = advice.Textf("%s; or wait for the window %s", text, in.Policy.Maintenance)
+				next = advice.Textf("%s; or wait for the window %s", next, in.Policy.Maintenance)
 			}
-			out = append(out, text)
+			out = append(out, newCaution("needs-reboot", h.Name, h.Name+" needs a reboot for "+why, next))
 		}
 		if by := h.Facts.System.RebootsBy; by != "" {
-			out = append(out, advice.Textf(
-				"%s reboots by itself (%s) and asks nobody, so two hosts may be down at once (docs/4-operate/reboot.md)",
-				h.Name, by))
+			summary := fmt.Sprintf("%s reboots by itself (%s) and asks nobody, so two hosts may be down at once (docs/4-operate/reboot.md)",
+				h.Name, by)
+			out = append(out, newCaution("reboots-itself", h.Name, summary, ""))
 		}
 	}
 	return out

@@ -198,7 +198,7 @@ func runDemo(c *cobra.Command, o demo.Options) error {
 	case o.Until == demo.UntilLed:
 		return printLed(c, r)
 	}
-	return printDecision(c, r.Decision)
+	return printResult(c, r.Decision, func(w io.Writer) { view.PrintDecision(w, r.Decision, r.Decision.At) })
 }
 
 // DemoSwap is what `suffrage demo --until swap -o json` prints: the operation's

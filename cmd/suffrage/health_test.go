@@ -149,13 +149,14 @@ func TestAllViewsShowAPause(t *testing.T) {
 			l.Decision = membership.Decide(l.Inputs)
 			v := showEverywhere(t, l)
 			var decision, mode strings.Builder
-			view.PrintPlanPage(&decision, l, now)
+			view.PrintPlan(&decision, l, now)
 			view.NewMode(&fleet.Client{Settings: settings.Default()}, etcd.Policy{Paused: &c.pause}).Print(&mode)
 			texts := map[string]string{"status": v.status, "top": v.top, "top's decision": decision.String(), "mode": mode.String()}
 			for _, path := range []string{"/", "/hosts/h1", "/operations", "/events"} {
 				texts[path] = htmlTag.ReplaceAllString(serveState(t, l, path), "")
 			}
 			for name, text := range texts {
+				text = strings.Join(strings.Fields(text), " ")
 				if pauseEffect.MatchString(text) != c.pause.Value || !strings.Contains(text, c.want) {
 					t.Errorf("%s: want %q in\n%s", name, c.want, text)
 				}
@@ -171,8 +172,8 @@ func TestAllViewsShowAPause(t *testing.T) {
 }
 
 func TestAllViewsAdviseOneCommandForADeadHost(t *testing.T) {
-	const replace, remove = "sudo suffrage host replace h3", "suffrage remove-dead h3"
-	commands := regexp.MustCompile(`(sudo )?suffrage (host replace|remove-dead|authority) \w+`)
+	const replace, remove = "suffrage host replace h3", "suffrage remove-dead h3"
+	commands := regexp.MustCompile(`suffrage (host replace|remove-dead|authority) \w+`)
 	for name, c := range map[string]struct {
 		fleet pagetest.Fleet
 		want  string
@@ -183,7 +184,7 @@ func TestAllViewsAdviseOneCommandForADeadHost(t *testing.T) {
 	} {
 		l := c.fleet.Look(time.Now())
 		var plan strings.Builder
-		view.PrintDecision(&plan, l.Decision, l.Inputs.Now)
+		view.PrintPlan(&plan, l, l.Inputs.Now)
 		texts := showEverywhere(t, l).byName()
 		texts["plan"] = plan.String()
 		for where, text := range texts {
@@ -195,7 +196,8 @@ func TestAllViewsAdviseOneCommandForADeadHost(t *testing.T) {
 }
 
 func TestEachScreenShowsOneWriteTime(t *testing.T) {
-	times := regexp.MustCompile(`[Aa] write (?:takes|would take|falls from) ([\d.]+ m?s(?: \(.*?\))?(?: instead of [\d.]+ m?s)?)` +
+	// Each match has the time that a write takes now.
+	times := regexp.MustCompile(`[Aa] write (?:takes|falls from|would take [\d.]+ m?s(?: \(.*?\))? instead of) ([\d.]+ m?s)` +
 		`|(, [\d.]+ m?s with h\d)`)
 	states, best := maps.Clone(pagetest.States), pagetest.Laptops
 	best.Best = true
@@ -203,7 +205,7 @@ func TestEachScreenShowsOneWriteTime(t *testing.T) {
 	for name, f := range states {
 		l := f.Look(time.Now())
 		var plan, preview strings.Builder
-		view.PrintDecision(&plan, l.Decision, l.Inputs.Now)
+		view.PrintPlan(&plan, l, l.Inputs.Now)
 		view.PrintActivePreview(&preview, l.Inputs, membership.PlaceBest)
 		v := showEverywhere(t, l)
 		for where, text := range map[string]string{"status": v.status, "top": v.top, "plan": plan.String(), "the preview": preview.String(),
@@ -225,7 +227,7 @@ func TestPlanInModeActiveIsNoMereProposal(t *testing.T) {
 	l.Decision.Mode = membership.Active
 	v := showEverywhere(t, l)
 	for where, text := range map[string]string{"status": v.status, "top": v.top, "the web UI": v.webUI} {
-		if text = strings.ToLower(text); !strings.Contains(text, "about to swap h3 → h4") || strings.Contains(text, "would swap") {
+		if text = strings.ToLower(text); !strings.Contains(text, "about to ") || regexp.MustCompile(`would (swap|move)`).MatchString(text) {
 			t.Errorf("%s:\n%s", where, text)
 		}
 	}
@@ -264,8 +266,8 @@ func showEverywhere(t *testing.T, l fleet.State) fleetViews {
 		t.Fatal(err)
 	}
 	unwrap := func(text string) string { return strings.Join(strings.Fields(text), " ") }
-	s.PrintOverview(&top, l.Inputs.Now) // top prints its table between these two parts
-	s.PrintFindings(&top, l.Inputs.Now)
+	s.Answer().Print(&top) // top prints its table between these two parts
+	s.Answer().PrintMode(&top)
 	return fleetViews{unwrap(text.String()), asJSON.String(), unwrap(top.String()), html.UnescapeString(serveState(t, l, "/")), serveState(t, l, "/v1/fleet")}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/fleet"
 	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
@@ -34,7 +35,7 @@ the controller made from it.`,
 			if err != nil {
 				return err
 			}
-			return printDecision(c, nextstep.FitDecision(in, membership.Decide(in)))
+			return printPlan(c, fleet.State{Inputs: in, Decision: nextstep.FitDecision(in, membership.Decide(in))})
 		},
 	}
 	c.Flags().StringVarP(&file, "file", "f", "", `the inputs file, or "-" for standard input`)

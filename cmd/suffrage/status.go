@@ -22,17 +22,16 @@ import (
 	"suffrage/internal/service/incidentlog"
 	"suffrage/internal/show/view"
 	"suffrage/internal/show/view/tui"
-	"suffrage/membership"
 )
 
 func newStatusCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show whether etcd works, and how fit each host is",
-		Long: `Shows whether etcd works and how many more voters it can lose, then what Suffrage
-would do now, and the verdict on each host. It changes nothing in the fleet. It
-queries etcd and the agents directly, so it works even when the controller is down.
-A K3s agent asks the agent of a server instead.
+		Long: `Shows whether etcd works, what is wrong, what Suffrage does about it, and what to
+type. Then it lists the hosts. It changes nothing in the fleet. It queries etcd
+and Suffrage's agents directly, so it works even when the controller is down. On
+a K3s agent it asks a server instead.
 
 It names the commands that were interrupted on this host. It forgets a join or a
 host replace once the fleet shows its result. If Suffrage refuses to start a
@@ -132,7 +131,7 @@ such as a full disk, a lost quorum or an exit of K3s. That needs only the host's
 agent, and no etcd.
 
 The host's record follows: how long each signal was over its limit in the last
-two days, and when the host was absent. Agents up to d22dfe0 keep no record.
+two days, and when the host was absent. Agents of early versions keep no record.
 
 It changes nothing.`,
 		Example:           "  suffrage explain h3\n  suffrage explain h3 -o json",
@@ -164,24 +163,21 @@ func newPlanCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "plan",
 		Short: "Show the next operation, or why there is none",
-		Long: `Decides from new measurements and prints the planned steps, or each refusal with
-what would resolve it. It changes nothing.`,
+		Long: `Begins as status does. Then it prints the planned steps, or each refusal with its
+code, its figures and what would resolve it. It changes nothing.`,
 		Example: "  suffrage plan\n  suffrage plan -o json | jq -r '.refusals[].code'",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return useState(c, func(_ *fleet.Client, l fleet.State) error {
 				l.Decision.Warnings = append(l.Decision.Warnings, l.PlanWarnings()...)
-				return printResult(c, l.Decision, func(w io.Writer) {
-					view.PrintPause(w, l.Inputs.Policy.Paused, l.Decision.At)
-					view.PrintDecision(w, l.Decision, l.Decision.At)
-				})
+				return printPlan(c, l)
 			})
 		},
 	}
 }
 
-func printDecision(c *cobra.Command, d membership.Decision) error {
-	return printResult(c, d, func(w io.Writer) { view.PrintDecision(w, d, d.At) })
+func printPlan(c *cobra.Command, l fleet.State) error {
+	return printResult(c, l.Decision, func(w io.Writer) { view.PrintPlan(w, l, l.Decision.At) })
 }
 
 // The shortest and the longest time between two looks of top.

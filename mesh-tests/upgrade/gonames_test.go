@@ -27,6 +27,18 @@ var newGoNames = map[string]string{
 	"membership.Destination.GatheringWarning": "the report has the same sentence as the decision",
 	"membership.K3sUntested":                  "the code of a note: views tell it from a trouble",
 	"membership.VotesGather":                  "the code of a note: views print it before the plan",
+
+	"membership.Refusal.Summary":     "views show the plain sentence without the readings",
+	"membership.Refusal.Topic":       "views group refusals by it",
+	"membership.Plan.SideEffects":    "views warn of them without the rest of the reason",
+	"membership.Silence.Planned":     "a key of the quorum: views stay calm about a restart that Suffrage has ordered",
+	"membership.Decision.OutOfReach": "views tell that gain from values",
+	"membership.Decision.Cautions":   "views order and group warnings by their parts",
+	"membership.Caution":             "the type of those",
+	"membership.DiskFilling":         "a code of those: views put it first",
+	"membership.DatabaseFilling":     "a code of those: views put it first",
+	"membership.DiskProblem":         "a code of those: views leave it out beside a full disk",
+	"membership.DescribeProgress":    "views say which step an operation takes",
 }
 
 // Programs that import the released packages still compile. Keyed literals are included. No exported name is

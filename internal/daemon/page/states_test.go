@@ -116,10 +116,13 @@ func TestProblem(t *testing.T) {
 func TestWhatHostsShareStandsOnce(t *testing.T) {
 	now := time.Now()
 	l := pagetest.Laptops.Look(now)
-	l.Decision.Warnings = []string{"h1 needs a reboot", "h2 needs a reboot", "h3 needs a reboot"}
+	for i := range 3 {
+		l.Inputs.View.Hosts[i].Facts.System.NeedsReboot = "libc6"
+	}
+	l.Decision = membership.Decide(l.Inputs)
 	h := page.New(page.Options{Source: fixedSource{&l}, History: &page.History{}, Host: "h1", Log: slog.New(slog.DiscardHandler)})
 	body := get(h, "GET", "localhost", "/").Body.String()
-	for _, text := range []string{"needs a reboot", "The same holds for h2, h3.", "(limit 250 ms for a new voter)", "h1, h2 and h3 are marginal"} {
+	for _, text := range []string{"needs a reboot", "The same holds for h2 and h3.", "(limit 250 ms for a new voter)", "h1, h2 and h3 are marginal"} {
 		if n := strings.Count(body, text); n != 1 {
 			t.Errorf("%q is there %d times", text, n)
 		}

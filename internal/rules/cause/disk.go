@@ -191,9 +191,9 @@ func (w writes) describeMedian() string {
 func (w writes) describeTail() string {
 	excess := formatExcess(w.p99, w.limit, w.guidance)
 	if w.hasOnlyP99 {
-		return fmt.Sprintf("etcd's own p99 of its %ss is over %s, %s.", w.name, w.p99, excess)
+		return fmt.Sprintf("By etcd's own count, more than one in 100 %ss takes over %s, %s.", w.name, w.p99, excess)
 	}
-	return fmt.Sprintf("The p99 of its %ss is over %s, %s. Most of them are faster.", w.name, w.p99, excess)
+	return fmt.Sprintf("More than one in 100 %ss takes over %s, %s. Most of them are faster.", w.name, w.p99, excess)
 }
 
 // describeFolder tells the owner which disk is meant, and who else writes there. The fast one that they have bought may be mounted

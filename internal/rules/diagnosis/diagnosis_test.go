@@ -177,9 +177,9 @@ func TestFindingsQuoteWhatWasMeasured(t *testing.T) {
 
 	for want, changes := range map[string][]change{
 		"150 fsyncs took over 2 s.": {stalls(150)},
-		"The p99 of its fsyncs is over 3 s, at least 300 times etcd's guidance of 10 ms. Most of them are faster.": {
+		"More than one in 100 fsyncs takes over 3 s, at least 300 times etcd's guidance of 10 ms. Most of them are faster.": {
 			reads(fitness.WALFsync, 0.002, 3)},
-		"etcd's own p99 of its fsyncs is over 512 ms, at least 51 times etcd's guidance of 10 ms.": {
+		"By etcd's own count, more than one in 100 fsyncs takes over 512 ms, at least 51 times etcd's guidance of 10 ms.": {
 			reads(fitness.WALFsync, 0.002, 0.512), overruled},
 		"Processes waited for a processor 100% of the time. etcd stood still for 83% of the time.": {longPauses},
 	} {

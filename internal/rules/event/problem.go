@@ -2,6 +2,7 @@ package event
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"suffrage/internal/base/advice"
@@ -190,8 +191,13 @@ func (f *Findings) addWaits(r Round, service membership.Service) {
 	if r.Open() == nil { // an open operation hides the other refusals
 		f.known = append(f.known, OwnerNeeded)
 	}
+
+	// Most rounds have nothing to tell.
+	explain := sync.OnceValue(func() diagnosis.Explanation {
+		return diagnosis.Explain(diagnosis.Facts{Inputs: r.Inputs, Decision: r.Decision, Quorum: service, Rollout: r.Rollout})
+	})
 	if d := r.Decision; d.Plan != nil && !d.MayAct() {
-		addProblem(f, OwnerNeeded, "plan", "a plan waits for you", advice.Textf("%s: %s", Summary(d), d.Plan.Reason()),
+		addProblem(f, OwnerNeeded, "plan", "a plan waits for you", explain().Find(func(i diagnosis.Item) bool { return i.HasPlan }).Text(),
 			advice.Textf("read it: %s; then allow it: %s", advice.Run("suffrage plan"), advice.Run("suffrage mode active")))
 	}
 	said := []membership.Code{membership.AlarmRaised, membership.DatabaseFull} // as WritesFail and SpaceLow
@@ -206,9 +212,9 @@ func (f *Findings) addWaits(r Round, service membership.Service) {
 		if !next.Has("suffrage") {
 			next = advice.Textf("%s; then: %s", next, advice.Run("suffrage plan"))
 		}
-		text := refusal.String()
-		if shared.Others != "" {
-			text += ". " + shared.Others
+		text := explain().Find(func(i diagnosis.Item) bool { return slices.Contains(i.Codes, refusal.Code) }).Text()
+		if len(text) == 0 { // the line about the quorum says it
+			text = advice.From(refusal.Detail)
 		}
 		addProblem(f, OwnerNeeded, string(refusal.Code), "a refusal waits for you: "+string(refusal.Code), text, next)
 		if repeatsK3sProblem(refusal.Code) {

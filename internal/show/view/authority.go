@@ -15,73 +15,86 @@ import (
 	"suffrage/membership"
 )
 
+// leaveAdvice is the next step on a host that the fleet has removed.
+var leaveAdvice = advice.Textf("the fleet has removed this host, and works without it; to clean up here: %s", advice.Sudo("suffrage leave"))
+
 // SetAuthority adds the CA and its warnings. a is nil in a fleet without a signed list.
 func (s *Status) SetAuthority(a *fleet.Authority) {
-	if s.Authority = a; a == nil {
-		return
+	s.Authority, s.state.Authority = a, a
+	s.Quorum = quorumOf(s.state)
+	for _, c := range authorityCautions(s.state, s.Quorum) {
+		s.Decision.Warnings = append(slices.Clip(s.Decision.Warnings), c.Text.String())
 	}
-	if a.Outdated {
-		s.Quorum.SetNext(advice.Textf("the fleet has removed this host, and works without it; to clean up here: %s", advice.Sudo("suffrage leave")))
-		return
-	}
-	inMaintenance := func(host string) bool { return s.maintenance().DowntimeOf(host) != nil }
-	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, s.handoverWarnings(*a), authorityWarnings(*a, s.Quorum, inMaintenance))
 }
 
-// handoverWarnings tell of a CA that should have followed the votes, and has not yet.
-func (s *Status) handoverWarnings(a fleet.Authority) []string {
-	if a.Successor != "" && a.Successor != a.Host {
-		return []string{fmt.Sprintf("the CA is moving from %s to %s; if that takes more than some minutes, run %s",
-			a.Host, a.Successor, advice.Sudo("suffrage authority take").On(a.Successor))}
-	}
-	var able []string
-	standby := false
-	for _, h := range s.Hosts {
-		standby = standby || h.Host == a.Host && h.Role == "standby"
-		if (h.Role == "voter" || h.Role == "leader") && slices.Contains(a.Holders, h.Host) && a.Missing[h.Host] == "" {
-			able = append(able, h.Host)
-		}
-	}
-	if !standby || a.Chosen || s.Voters < 3 || len(able) == 0 {
+// authorityCautions say what is wrong with the CA and its copies.
+func authorityCautions(l fleet.State, quorum membership.Service) []membership.Caution {
+	a := l.Authority
+	if a == nil || a.Outdated {
 		return nil
 	}
-	return []string{fmt.Sprintf("the CA is on %s, which has no vote; to move it now, run %s",
-		a.Host, advice.Sudo("suffrage authority take").On(strings.Join(able, " or ")))}
+	inMaintenance := func(host string) bool { return l.Inputs.DowntimeOf(host) != nil }
+	return slices.Concat(handoverCautions(*a, l.Inputs.View), copyCautions(*a, quorum, inMaintenance))
 }
 
-func authorityWarnings(a fleet.Authority, quorum membership.Service, inMaintenance func(host string) bool) (out []string) {
+func newCaution(summary string, next advice.Text) membership.Caution {
+	return membership.Caution{Summary: summary, Next: next, Text: advice.Textf("%s; %s", summary, next)}
+}
+
+// handoverCautions tell of a CA that should have followed the votes, and has not yet.
+func handoverCautions(a fleet.Authority, v membership.View) []membership.Caution {
+	take := advice.Sudo("suffrage authority take")
+	if a.Successor != "" && a.Successor != a.Host {
+		return []membership.Caution{newCaution(fmt.Sprintf("the CA is moving from %s to %s", a.Host, a.Successor),
+			advice.Textf("if that takes more than some minutes, run %s", take.On(a.Successor)))}
+	}
+
+	able := slices.DeleteFunc(slices.Clone(a.Holders), func(h string) bool {
+		votes := v.Role(h) == "voter" || v.Role(h) == "leader"
+		return !votes || a.Missing[h] != ""
+	})
+	_, isListed := v.HostNamed(a.Host)
+	if !isListed || v.Role(a.Host) != "standby" || a.Chosen || len(v.Voters()) < 3 || len(able) == 0 {
+		return nil
+	}
+	return []membership.Caution{newCaution("the CA is on "+a.Host+", which has no vote",
+		advice.Textf("to move it now, run %s", take.On(strings.Join(able, " or "))))}
+}
+
+func copyCautions(a fleet.Authority, quorum membership.Service, inMaintenance func(host string) bool) (out []membership.Caution) {
 	if a.Replaced {
 		return nil
 	}
-	warn := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
+	warn := func(summary string, next advice.Text) { out = append(out, newCaution(summary, next)) }
+	copies, replace := advice.Sudo("suffrage authority copies").On(a.Host), advice.Sudo("suffrage authority replace")
+
 	usable := slices.DeleteFunc(slices.Clone(a.Holders), func(h string) bool { return a.Missing[h] != "" })
 	switch {
 	case inMaintenance(a.Host):
 	case !a.Alive && len(usable) > 0:
-		warn("the CA's host %s does not answer; if it is gone for good, run %s",
-			a.Host, advice.Sudo("suffrage host replace %s", a.Host).On(strings.Join(usable, " or ")))
+		warn("the CA's host "+a.Host+" does not answer",
+			advice.Textf("if it is gone for good, run %s", advice.Sudo("suffrage host replace %s", a.Host).On(strings.Join(usable, " or "))))
 	case !a.Alive:
-		warn("the CA's host %s does not answer, and no copy is at hand; if the CA is lost: %s",
-			a.Host, advice.Sudo("suffrage authority reset"))
+		warn("the CA's host "+a.Host+" does not answer, and no copy is at hand",
+			advice.Textf("if the CA is lost: %s", advice.Sudo("suffrage authority reset")))
 	case !a.Answers && !(a.Chosen && a.Want == 0): // without copies it may be offline by choice
-		warn("the CA does not run; run %s", advice.Sudo("suffrage authority take").On(a.Host))
+		warn("the CA does not run", advice.Textf("run %s", advice.Sudo("suffrage authority take").On(a.Host)))
 	case len(a.Holders) < a.Want && !a.Retiring:
-		warn("%d of %d other hosts have a copy of the CA; run %s",
-			len(a.Holders), a.Want, advice.Sudo("suffrage authority copies").On(a.Host))
+		warn(fmt.Sprintf("%d of %d other hosts have a copy of the CA", len(a.Holders), a.Want), advice.Textf("run %s", copies))
 	}
+
 	for _, h := range a.Holders {
 		down := slices.ContainsFunc(quorum.Silent, func(x membership.Silence) bool { return x.Voter == h }) // it has a next step already
 		if why := a.Missing[h]; why != "" && !inMaintenance(h) && !down {
-			warn("the CA's copy on %s is missing: %s; to choose other hosts, run %s",
-				h, why, advice.Sudo("suffrage authority copies").On(a.Host))
+			warn("the CA's copy on "+h+" is missing: "+why, advice.Textf("to choose other hosts, run %s", copies))
 		}
 	}
+
 	switch {
 	case len(a.Exposed) > 0:
-		warn("the removed %s can use old credentials until the CA is replaced: %s",
-			strings.Join(a.Exposed, ", "), advice.Sudo("suffrage authority replace"))
+		warn("the removed "+strings.Join(a.Exposed, ", ")+" can use old credentials until the CA is replaced", advice.Textf("run: %s", replace))
 	case a.Retiring:
-		warn("the replacement of the CA is not complete: %s", advice.Sudo("suffrage authority replace"))
+		warn("the replacement of the CA is not complete", advice.Textf("run: %s", replace))
 	}
 	return out
 }
@@ -89,8 +102,8 @@ func authorityWarnings(a fleet.Authority, quorum membership.Service, inMaintenan
 // AuthorityNotices say where the CA and its copies are, and what is wrong with them.
 func AuthorityNotices(a fleet.Authority, quorum membership.Service, inMaintenance func(host string) bool) []Notice {
 	out := []Notice{{Text: DescribeAuthority(a.Host, a.Holders)}}
-	for _, warning := range authorityWarnings(a, quorum, inMaintenance) {
-		out = append(out, Notice{warning, true})
+	for _, c := range copyCautions(a, quorum, inMaintenance) {
+		out = append(out, Notice{c.Text.String(), true})
 	}
 	return out
 }

@@ -26,7 +26,11 @@ func TestAuthorityWarnings(t *testing.T) {
 	} {
 		a := fleet.Authority{Host: "h1", Answers: true, Alive: true, Holders: []string{"h2", "h3"}, Want: 2}
 		c.change(&a)
-		if got := strings.Join(authorityWarnings(a, membership.Service{}, func(host string) bool { return host == "h2" }), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		got := ""
+		for _, warning := range copyCautions(a, membership.Service{}, func(host string) bool { return host == "h2" }) {
+			got += warning.Text.String() + "\n"
+		}
+		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
@@ -107,44 +108,83 @@ type Notice struct {
 
 // BackupNotices describe the fleet's newest backup, its newest proof, and what is wrong.
 func BackupNotices(backups []Backup, now time.Time) (out []Notice) {
-	warn := func(format string, args ...any) { out = append(out, Notice{fmt.Sprintf(format, args...), true}) }
-	var newest, proven Backup
+	if line := DescribeNewestBackup(backups, now); line != "" {
+		out = append(out, Notice{Text: line})
+	}
+	for _, item := range backupItems(backups, now) {
+		out = append(out, Notice{item.Problem.String(), true})
+		for _, step := range item.Steps {
+			out = append(out, Notice{"→ " + step.String(), true})
+		}
+	}
+	return out
+}
+
+// newestOf returns the fleet's newest backup, with the time of its newest proof.
+func newestOf(backups []Backup) (newest Backup) {
+	var proven time.Time
 	for _, b := range backups {
 		if b.Sent.After(newest.Sent) {
 			newest = b
 		}
-		if b.Proven.After(proven.Proven) {
-			proven = b
+		if b.Proven.After(proven) {
+			proven = b.Proven
 		}
 	}
-	if newest.Proven = proven.Proven; !newest.Sent.IsZero() {
-		out = append(out, Notice{Text: newest.describe(now)})
+	newest.Proven = proven
+	return newest
+}
+
+// DescribeNewestBackup says how old the fleet's newest backup is, and where. It is empty if there is none.
+func DescribeNewestBackup(backups []Backup, now time.Time) string {
+	if newest := newestOf(backups); !newest.Sent.IsZero() {
+		return newest.describe(now)
 	}
-	failed := false
-	for _, b := range backups {
-		if b.Failed != "" {
-			failed = true
-			warn("BACKUP FAILED on %s: %s", b.Host, b.Failed)
-			warn("→ To try again, run %s", advice.Sudo("suffrage snapshot backup").On(b.Host))
+	return ""
+}
+
+// backupItems say what is wrong with the backups. Hosts with the same error share an item.
+func backupItems(backups []Backup, now time.Time) (items []diagnosis.Item) {
+	newest, backUp := newestOf(backups), advice.Sudo("suffrage snapshot backup")
+	age := "No backup is on another host."
+	if !newest.Sent.IsZero() {
+		age = "The newest backup is " + text.Age(now.Sub(newest.Sent)) + " old."
+	}
+
+	failed := slices.DeleteFunc(slices.Clone(backups), func(b Backup) bool { return b.Failed == "" })
+	for _, group := range groupBy(failed, func(b Backup) string { return b.Failed }) {
+		var hosts []string
+		for _, b := range group {
+			hosts = append(hosts, b.Host)
 		}
+		problem := fmt.Sprintf("BACKUP FAILED on %s: %s. %s", ListHosts(hosts), strings.TrimSuffix(group[0].Failed, "."), age)
+		item := newItem(diagnosis.Danger, strings.TrimSpace(problem), advice.Textf("repair that, and try again %s", backUp.On(hosts[0])))
+		item.Hosts, age = hosts, ""
+		items = append(items, item)
 	}
-	switch backUp := advice.Sudo("suffrage snapshot backup").On("a voter"); {
-	case failed:
+
+	switch {
+	case len(failed) > 0:
 	case newest.Sent.IsZero():
 		if slices.ContainsFunc(backups, func(b Backup) bool { return b.expected }) {
-			warn("NO BACKUP on another host: run %s", backUp)
+			items = append(items, newItem(diagnosis.Danger, "NO BACKUP is on another host.", backUp.On("a voter")))
 		}
-	case now.Sub(newest.Sent) > fitness.BackupOverdue || !newest.Proven.IsZero() && now.Sub(newest.Proven) > provenOverdue:
-		warn("BACKUP OVERDUE: run %s", backUp)
+	case now.Sub(newest.Sent) > fitness.BackupOverdue:
+		items = append(items, newItem(diagnosis.Danger, "BACKUP OVERDUE. "+age, backUp.On("a voter")))
+	case !newest.Proven.IsZero() && now.Sub(newest.Proven) > provenOverdue:
+		problem := "BACKUP OVERDUE. No backup was tested for " + text.Age(now.Sub(newest.Proven)) + "."
+		items = append(items, newItem(diagnosis.Danger, problem, backUp.On("a voter")))
 	}
+
 	if shortage := describeShortage(backups...); shortage != "" {
-		warn("%s", shortage)
+		items = append(items, newItem(diagnosis.Warning, shortage+".", ""))
 	}
 	if same, others := splitByKeys(backups); others != nil {
-		warn("the backup keys on %s differ from those on %s. To compare them, run on each: %s",
-			strings.Join(others, ", "), strings.Join(same, ", "), advice.Sudo("suffrage snapshot key").There())
+		problem := fmt.Sprintf("The backup keys on %s differ from those on %s.", strings.Join(others, ", "), strings.Join(same, ", "))
+		next := advice.Textf("to compare them, run on each: %s", advice.Sudo("suffrage snapshot key").There())
+		items = append(items, newItem(diagnosis.Warning, problem, next))
 	}
-	return out
+	return items
 }
 
 // splitByKeys returns the hosts that have the same public keys as the first one, and the others. Those may still use a
@@ -163,14 +203,16 @@ func splitByKeys(backups []Backup) (same, others []string) {
 	return same, others
 }
 
-func (s Status) printBackups(w io.Writer, now time.Time) {
-	for _, n := range BackupNotices(s.Backups, now) {
-		fmt.Fprintln(w, wrapOn(w, n.Text, ""))
+func (s Status) printNewestBackup(w io.Writer) {
+	if line := DescribeNewestBackup(s.Backups, s.At); line != "" {
+		fmt.Fprintln(w, wrapOn(w, line, ""))
 	}
-	if s.hasLostKey() {
-		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("backups are not sent, because no host reports a key. Run %s", addBackupKey.On("each voter")), ""))
-	}
-	if !s.needsFirstKey() && !s.omitsReminder { // the key comes first
+}
+
+// printBackupReminder always says that there is no backup, unless its key has to come first. The reminder to test one needs room.
+func (s Status) printBackupReminder(w io.Writer, hasRoom bool) {
+	hasBackup := s.Backup != nil && !s.Backup.At.IsZero()
+	if !s.needsFirstKey() && (hasRoom || !hasBackup) {
 		printBackupReminder(w, s.Backup)
 	}
 }

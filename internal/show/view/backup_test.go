@@ -1,17 +1,35 @@
 package view
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math"
 	"strings"
 	"testing"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/daemon/page/pagetest"
+	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
+
+// printBackups writes all that status says of some backups.
+func printBackups(w io.Writer, backups []Backup, now time.Time) {
+	Status{Backups: backups, At: now}.printNewestBackup(w)
+	printItems(w, backupItems(backups, now))
+}
+
+func TestStatusSaysThatTheKeyIsGone(t *testing.T) {
+	s := NewStatus(settings.Settings{}, pagetest.Fleet{}.Look(time.Now()))
+	s.Backup = &etcd.Bundle{Decrypted: true}
+	var out bytes.Buffer
+	s.Print(&out)
+	wantTexts(t, "status", &out, "backups are not sent, because no host reports a key. → on each voter: sudo suffrage snapshot key --add age1…")
+}
 
 func TestBackupLines(t *testing.T) {
 	now := time.Unix(1e9, 0)
@@ -19,19 +37,21 @@ func TestBackupLines(t *testing.T) {
 	sent := func(host string, sent, proven time.Duration) Backup {
 		return Backup{Host: host, Sent: ago(sent), Proven: ago(proven), Places: []string{"h3"}}
 	}
+	const again = " → on a voter: sudo suffrage snapshot backup"
 	for want, backups := range map[string][]Backup{
-		"backup: 3 h old, proven 4 d ago; h2 sent it to h3":                                                                {sent("h1", 90, 100), sent("h2", 3, 150)},
-		"backup: 3 d old, proven 3 d ago; h1 sent it to h3 BACKUP OVERDUE: run on a voter: sudo suffrage snapshot backup":  {sent("h1", 72, 72)},
-		"backup: 1 h old, proven 10 d ago; h1 sent it to h3 BACKUP OVERDUE: run on a voter: sudo suffrage snapshot backup": {sent("h1", 1, 240)},
-		"BACKUP FAILED on h1: no [2Jroom → To try again, run on h1: sudo suffrage snapshot backup":                         {NewBackup("h1", fitness.BackupFacts{Failed: "no\x1b[2Jroom", Sent: math.MaxInt64})},
-		"backups are not sent, because no host reports a key. Run on each voter: sudo suffrage snapshot key --add age1…":   nil,
+		"backup: 3 h old, proven 4 d ago; h2 sent it to h3":                                                         {sent("h1", 90, 100), sent("h2", 3, 150)},
+		"backup: 3 d old, proven 3 d ago; h1 sent it to h3 BACKUP OVERDUE. The newest backup is 3 d old." + again:   {sent("h1", 72, 72)},
+		"backup: 1 h old, proven 10 d ago; h1 sent it to h3 BACKUP OVERDUE. No backup was tested for 10 d." + again: {sent("h1", 1, 240)},
+		"BACKUP FAILED on h1: no [2Jroom. No backup is on another host. → repair that, and try again on h1: sudo suffrage snapshot backup": {
+			NewBackup("h1", fitness.BackupFacts{Failed: "no\x1b[2Jroom", Sent: math.MaxInt64}),
+		},
 		"": {{Host: "h1"}},
-		"FEWER BACKUPS are kept on h1, h2 for lack of space: free some there, or lower snapshots.keep": {
+		"FEWER BACKUPS are kept on h1, h2 for lack of space: free some there, or lower snapshots.keep.": {
 			NewBackup("h1", fitness.BackupFacts{ShortOfSpace: []string{"h2", "h1"}}), {Host: "h2", ShortOfSpace: []string{"h2"}},
 		},
 	} {
 		var b strings.Builder
-		Status{Backups: backups, Backup: &etcd.Bundle{Decrypted: true}}.printBackups(&b, now)
+		printBackups(&b, backups, now)
 		if got := strings.Join(strings.Fields(b.String()), " "); got != want {
 			t.Errorf("got  %q\nwant %q", got, want)
 		}
@@ -47,7 +67,7 @@ func TestStatusNamesNoHolderThatLeft(t *testing.T) {
 		return fitness.Facts{Backup: &fitness.BackupFacts{HasKey: true, Sent: now.Add(-hours * time.Hour).UnixMicro(), Places: places}}
 	}
 	key := &fitness.BackupFacts{HasKey: true}
-	const none = "NO BACKUP on another host: run on a voter: sudo suffrage snapshot backup"
+	const none = "NO BACKUP is on another host.\n  → on a voter: sudo suffrage snapshot backup"
 	for _, c := range []struct {
 		why    string
 		h1, h2 fitness.Facts
@@ -61,7 +81,7 @@ func TestStatusNamesNoHolderThatLeft(t *testing.T) {
 	} {
 		var b strings.Builder
 		hosts := []membership.Host{{Name: "h1", Reachable: true, Facts: c.h1}, {Name: "h2", Reachable: true, Facts: c.h2}}
-		Status{Backups: BackupsOf(hosts)}.printBackups(&b, now)
+		printBackups(&b, BackupsOf(hosts), now)
 		if got := strings.TrimSpace(b.String()); got != c.want {
 			t.Errorf("%s:\ngot  %q\nwant %q", c.why, got, c.want)
 		}
@@ -70,8 +90,8 @@ func TestStatusNamesNoHolderThatLeft(t *testing.T) {
 
 func TestStatusNamesHostsWithOtherKeys(t *testing.T) {
 	for keys, want := range map[string]string{
-		"new,old,old,": "the backup keys on h2, h3 differ from those on h1. To compare them, run on each: sudo suffrage snapshot key",
-		",new,old,new": "the backup keys on h3 differ from those on h2, h4. To compare them, run on each: sudo suffrage snapshot key",
+		"new,old,old,": "The backup keys on h2, h3 differ from those on h1. → to compare them, run on each: sudo suffrage snapshot key",
+		",new,old,new": "The backup keys on h3 differ from those on h2, h4. → to compare them, run on each: sudo suffrage snapshot key",
 		"new,,new,new": "", // the agent of h2 is older
 	} {
 		var hosts []membership.Host
@@ -80,7 +100,7 @@ func TestStatusNamesHostsWithOtherKeys(t *testing.T) {
 			hosts = append(hosts, membership.Host{Name: fmt.Sprint("h", i+1), Reachable: true, Facts: facts})
 		}
 		var b strings.Builder
-		Status{Backups: BackupsOf(hosts)}.printBackups(&b, time.Now())
+		printBackups(&b, BackupsOf(hosts), time.Now())
 		if got := strings.Join(strings.Fields(b.String()), " "); got != want {
 			t.Errorf("%s:\ngot  %q\nwant %q", keys, got, want)
 		}

@@ -10,6 +10,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 )
 
@@ -115,11 +116,21 @@ func hasStep(steps []SetupStep, step string) bool {
 	return slices.ContainsFunc(steps, func(s SetupStep) bool { return s.Step == step })
 }
 
-// printSetup leaves out a step if the decision or the line about backups has shown its command.
-func (s Status) printSetup(w io.Writer) {
+// printSetup leaves out a step if the answer has shown its command.
+func (s Status) printSetup(w io.Writer, a Answer) {
+	isShown := func(args ...string) bool {
+		return slices.ContainsFunc(a.Items, func(item diagnosis.Item) bool {
+			return slices.ContainsFunc(item.Steps, func(step advice.Text) bool { return step.Has(args...) })
+		})
+	}
 	printChecklist(w, "To finish the set-up:", slices.DeleteFunc(slices.Clone(s.Setup), func(step SetupStep) bool {
-		return step.Step == stepPlacement && s.Decision.WithBest != nil || step.Step == stepMarks && s.Decision.NeedsMarks() ||
-			step.Step == stepBackupKey && s.hasLostKey()
+		switch step.Step {
+		case stepPlacement:
+			return s.Decision.WithBest != nil
+		case stepMarks:
+			return isShown("suffrage", "host", "eligible")
+		}
+		return step.Step == stepBackupKey && s.hasLostKey()
 	}))
 }
 

@@ -88,7 +88,13 @@ func (s SharedSettings) Print(w io.Writer) {
 	for _, line := range own.lines("The own file of %s sets %s.") {
 		fmt.Fprintf(w, "\n%s\n", Wrap(line, ""))
 	}
-	printWarnings(w, membership.Decision{Warnings: s.Warnings})
+	printWarnings(w, s.Warnings)
+}
+
+func printWarnings(w io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintf(w, "\n%s\n", text.Fold(widthOf(w), "warning: "+warning))
+	}
 }
 
 // SettingsChanged is what `suffrage config set` and `unset` print with -o json.
@@ -110,7 +116,7 @@ func (c SettingsChanged) PrintLocal(w io.Writer) {
 	for _, line := range c.Did {
 		fmt.Fprintln(w, line)
 	}
-	printWarnings(w, membership.Decision{Warnings: c.Warnings})
+	printWarnings(w, c.Warnings)
 }
 
 // Print writes a change of the shared settings, and what to do next.

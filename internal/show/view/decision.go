@@ -10,27 +10,25 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/fleet"
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 )
 
-// PrintDecision writes a decision with its steps, candidates and warnings.
-func PrintDecision(w io.Writer, d membership.Decision, now time.Time) {
-	PrintHeadline(w, d, now)
-	printLeaderMove(w, d, now, d.Mode != membership.DryRun)
-	if d.Plan != nil {
-		printPlan(w, d)
-	}
-	printK3sProblems(w, d.K3sProblems)
-	printWarnings(w, d)
+// PrintPlan writes the answer, and below it the decision with its codes and steps.
+func PrintPlan(w io.Writer, l fleet.State, now time.Time) {
+	NewAnswer(l).Print(w)
+	fmt.Fprintln(w, "In detail:")
+	PrintDecision(w, l.Decision, now)
 }
 
-func printK3sProblems(w io.Writer, problems []membership.HostProblem) {
-	for _, shared := range diagnosis.ShareK3sProblems(problems) {
-		p := shared.First
-		fmt.Fprintf(w, "%s\n%s\n", wrapOn(w, text.Line(p.Text), ""), wrapOn(w, "→ "+text.Line(p.NextStep().String()), "  "))
-		printOthers(w, shared.Others, "  ")
+// PrintDecision writes a decision with its codes, figures, steps and candidates. It leaves the warnings to the answer.
+func PrintDecision(w io.Writer, d membership.Decision, now time.Time) {
+	PrintHeadline(w, d, now)
+	printLeaderMove(w, d, now)
+	if d.Plan != nil {
+		printPlan(w, d)
 	}
 }
 
@@ -64,21 +62,12 @@ func printPlan(w io.Writer, d membership.Decision) {
 
 // PrintHeadline writes the decision and its refusals.
 func PrintHeadline(w io.Writer, d membership.Decision, now time.Time) {
-	printHeadline(w, d, now, d.MayAct())
-}
-
-func printHeadline(w io.Writer, d membership.Decision, now time.Time, acts bool) {
-	printOutcome(w, d, diagnosis.WithoutConsequences(d.Refusals), now, acts)
-}
-
-// printOutcome writes the decision with those of its refusals that the reader needs.
-func printOutcome(w io.Writer, d membership.Decision, refusals []membership.Refusal, now time.Time, acts bool) {
-	printNotes(w, d, leadingNotes(d))
+	refusals := diagnosis.WithoutConsequences(d.Refusals)
 	switch d.Kind {
 	case membership.Steady:
 		fmt.Fprintf(w, "steady%s: %s\n", sinceIfKnown(" ", d.Since, now, ""), d.SteadyText())
 	case membership.Planned:
-		fmt.Fprintf(w, "%s %s%s, because\n%s\n", tense(acts), d.Plan, sinceIfKnown(" (", d.Since, now, ")"), wrapOn(w, d.Plan.Reason().String(), "  "))
+		fmt.Fprintf(w, "%s %s%s, because\n%s\n", tense(d.MayAct()), d.Plan, sinceIfKnown(" (", d.Since, now, ")"), wrapOn(w, d.Plan.Reason().String(), "  "))
 	case membership.StepNext:
 		op := d.Operation
 		what := OperationProgress(d)
@@ -91,9 +80,6 @@ func printOutcome(w io.Writer, d membership.Decision, refusals []membership.Refu
 				fmt.Fprintln(w, wrapOn(w, "last obstacle: "+s.Note, "  "))
 			}
 		}
-		if !d.MayAct() {
-			fmt.Fprintf(w, "  → to undo it: %s\n", advice.Run("suffrage operations undo"))
-		}
 	default:
 		what := "waiting"
 		if slices.ContainsFunc(refusals, func(r membership.Refusal) bool { return r.Kind == membership.Owner }) {
@@ -102,14 +88,7 @@ func printOutcome(w io.Writer, d membership.Decision, refusals []membership.Refu
 		fmt.Fprintf(w, "%s%s:\n", what, sinceIfKnown(" (", d.Since, now, ")"))
 	}
 	PrintRefusals(w, refusals, now)
-	printWaitingSwaps(w, d)
 	printPlacement(w, d)
-}
-
-func printWaitingSwaps(w io.Writer, d membership.Decision) {
-	for _, line := range WaitingSwaps(d) {
-		fmt.Fprintln(w, wrapOn(w, line, ""))
-	}
 }
 
 // WaitingSwaps has a line for each unfit voter whose swap waits for a voter that is off.
@@ -135,18 +114,15 @@ func OperationProgress(d membership.Decision) string {
 }
 
 // printLeaderMove says whether another voter should lead, and why it does not yet.
-func printLeaderMove(w io.Writer, d membership.Decision, now time.Time, acts bool) {
+func printLeaderMove(w io.Writer, d membership.Decision, now time.Time) {
 	switch l := d.Leadership; {
 	case l == nil:
 	case l.Move != nil:
-		line := fmt.Sprintf("%s move the leader from %s to %s", tense(acts), l.Move.From, l.Move.To)
+		line := fmt.Sprintf("%s move the leader from %s to %s", tense(d.Mode != membership.DryRun), l.Move.From, l.Move.To)
 		if !showsGain(d) { // the reason has write times of another kind
 			line += ", because " + l.Move.Why
 		}
 		fmt.Fprintln(w, wrapOn(w, line, ""))
-		if d.Mode == membership.DryRun {
-			fmt.Fprintf(w, "  → %s\n", advice.Run("suffrage mode lead"))
-		}
 	case len(l.Refusals) > 0:
 		printLeaderRefusals(w, d, now)
 	}
@@ -184,33 +160,12 @@ func tense(acts bool) string {
 	return "would"
 }
 
-func printWarnings(w io.Writer, d membership.Decision) {
-	for _, shared := range ShareWarnings(d, d.OtherWarnings()) {
-		fmt.Fprintf(w, "\n%s\n", text.Fold(widthOf(w), "warning: "+shared.First.String()))
-		printOthers(w, shared.Others, "  ")
-	}
-}
-
-// printNotes writes some of a decision's warnings without the word "warning".
-func printNotes(w io.Writer, d membership.Decision, warnings []string) {
-	for _, shared := range ShareWarnings(d, warnings) {
-		fmt.Fprintln(w, wrapOn(w, shared.First.String(), ""))
-		printOthers(w, shared.Others, "  ")
-	}
-}
-
 // ShareWarnings returns some of a decision's warnings. Hosts with the same problem share one.
-func ShareWarnings(d membership.Decision, warnings []string) []diagnosis.Shared[advice.Text] {
-	var hosts []string
-	for _, v := range d.Verdicts {
-		hosts = append(hosts, v.Host)
+func ShareWarnings(d membership.Decision, warnings []string) (out []diagnosis.Shared[advice.Text]) {
+	for _, shared := range diagnosis.ShareWarnings(d, warnings) {
+		out = append(out, diagnosis.Shared[advice.Text]{First: shared.First.Text, Others: shared.Others})
 	}
-
-	var texts []advice.Text
-	for _, warning := range warnings {
-		texts = append(texts, d.NoteOf(warning).Advice)
-	}
-	return diagnosis.ShareWarnings(texts, hosts)
+	return out
 }
 
 // sinceIfKnown says since when something is so, where that is known: a command that
@@ -274,12 +229,9 @@ func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.
 	present := in
 	in.Policy.Mode, in.Policy.Placement = membership.Active, cmp.Or(placement, in.Policy.Placement, membership.PlaceByLimits)
 	d := nextstep.FitDecision(present, membership.Decide(in))
-	fmt.Fprintf(w, "In mode active, with placement %s:\n", in.Policy.Placement)
-	printHeadline(w, d, in.Now, false)
+	fmt.Fprintf(w, "In mode active, with placement %s:\n\n", in.Policy.Placement)
+	printPreviewItems(w, present, in, d)
 	printOtherPlacement(w, in, d)
-	printLeaderMove(w, d, in.Now, false)
-	printWarnings(w, d)
-	fmt.Fprintln(w)
 	if in.Policy.Drain && in.Policy.Distro().Embedded {
 		fmt.Fprintf(w, "Suffrage evicts a server's pods before it loses its vote or steps down.\nTo leave them running: %s\n\n",
 			advice.Run("suffrage mode active --drain=false"))
@@ -298,6 +250,18 @@ func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.
 		fmt.Fprintln(w, "These hosts cannot be changed yet:")
 		PrintRefusals(w, missing, in.Now)
 		fmt.Fprintln(w)
+	}
+}
+
+// printPreviewItems writes the parts of the answer that follow from a decision which is not in force yet.
+func printPreviewItems(w io.Writer, present, in membership.Inputs, d membership.Decision) {
+	quorum := fleet.State{Inputs: present}.Quorum() // its commands have to work before the mode changes
+	x := diagnosis.Explain(diagnosis.Facts{Inputs: in, Decision: d, Quorum: quorum, IsPreview: true})
+	if x.Outage != nil {
+		x.Items = slices.Insert(x.Items, 0, *x.Outage)
+	}
+	if printItems(w, asRoot(x.Items)); len(x.Items) == 0 {
+		fmt.Fprint(w, "Nothing needs doing, so no vote would move now.\n\n")
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"suffrage/internal/fleet"
+	"suffrage/membership"
 )
 
 func TestStatusFollowsTheHandover(t *testing.T) {
@@ -20,8 +21,13 @@ func TestStatusFollowsTheHandover(t *testing.T) {
 		{fleet.Authority{Host: "w1", Holders: []string{"w2", "w3"}, Former: []string{"l1", "l2"}},
 			"CA on w1, with a copy on w2, w3; former holders: l1, l2\n"},
 	} {
-		s := Status{Voters: 3, Hosts: []HostStatus{{Host: "w1", Role: "leader"}, {Host: "w2", Role: "voter"}, {Host: "w3", Role: "voter"},
-			{Host: "l1", Role: "standby"}, {Host: "l2", Role: "standby"}}}
+		var s Status
+		for _, host := range []string{"w1", "w2", "w3", "l1", "l2"} {
+			v := &s.state.Inputs.View
+			if v.Hosts = append(v.Hosts, membership.Host{Name: host}); host[0] == 'w' {
+				v.Members = append(v.Members, membership.Member{ID: host, Name: host, Host: host, Responding: true})
+			}
+		}
 		c.a.Alive, c.a.Answers = true, true
 		s.SetAuthority(&c.a)
 		var out strings.Builder

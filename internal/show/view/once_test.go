@@ -30,28 +30,26 @@ func TestVoterThatIsOffIsToldOnce(t *testing.T) {
 	}
 	l := fleet.State{Inputs: in, Decision: membership.Decide(in)}
 
-	var plan, status, top, notices, asJSON bytes.Buffer
-	PrintDecision(&plan, l.Decision, in.Now)
+	var plan, status, notices, asJSON bytes.Buffer
+	PrintPlan(&plan, l, in.Now)
 	s := NewStatus(settings.Settings{}, l)
 	s.Print(&status)
-	s.PrintOverview(&top, in.Now)
-	s.PrintFindings(&top, in.Now)
 	for _, p := range (event.Round{Inputs: in, Decision: l.Decision}).Findings().Problems {
 		fmt.Fprintln(&notices, Wrap(fmt.Sprint(p.Title, " ", p.Text, " ", p.Next), ""))
 	}
 
-	for name, out := range map[string]*bytes.Buffer{"plan": &plan, "status": &status, "top": &top, "notifications": &notices} {
+	for name, out := range map[string]*bytes.Buffer{"plan": &plan, "status": &status, "notifications": &notices} {
 		checkFits(t, out.String(), 30)
 		for _, consequence := range []string{"firewalls", "awake", "host-not-ready", "pings"} {
 			if strings.Contains(out.String(), consequence) {
 				t.Errorf("%s speaks of %s:\n%s", name, consequence, out)
 			}
 		}
-		if n := strings.Count(out.String(), "h2 is unfit"); n != 1 && out != &notices {
+		if n := strings.Count(out.String(), "h2's disk is slow"); n != 1 && out != &notices {
 			t.Errorf("%s tells %d times of h2's disk:\n%s", name, n, out)
 		}
 	}
-	wantTexts(t, "plan", &plan, "voter-down(h3)", "the swap of h2 waits for h3")
+	wantTexts(t, "plan", &plan, "voter-down(h3)", "h2's vote can move only when h3 is back")
 
 	if err := WriteJSON(&asJSON, s); err != nil {
 		t.Fatal(err)
@@ -64,12 +62,13 @@ func TestOutdatedStandbysShareARefusal(t *testing.T) {
 	for i := range 37 {
 		host := fmt.Sprint("h", i+4)
 		refusals = append(refusals, membership.Refusal{Code: membership.VersionSkew, Kind: membership.Owner, Subject: host,
-			Detail: fmt.Sprintf("%s runs K3s v1.35.%d+k3s1, but voter h1 runs v1.36.3+k3s1", host, i%2), Next: "install it on " + host})
+			Topic: fmt.Sprint(i % 2), Detail: fmt.Sprintf("%s runs K3s v1.35.%d+k3s1, but voter h1 runs v1.36.3+k3s1", host, i%2),
+			Next: "install it on " + host})
 	}
 
 	var out bytes.Buffer
 	PrintRefusals(&out, refusals, time.Time{})
 
-	checkFits(t, out.String(), 7)
-	wantTexts(t, "refusals", &out, "install it on h4", "h39 (v1.35.1+k3s1); h6,", "h40 (v1.35.0+k3s1).")
+	checkFits(t, out.String(), 10)
+	wantTexts(t, "refusals", &out, "install it on h4 The same holds for h6, h8,", "h38 and h40.", "install it on h5 The same holds for h7,")
 }

@@ -8,35 +8,18 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 )
 
-// printPlacement shows the limits that no move would meet, and where the swaps lead. If the
-// placement "best" would gain more, it shows the outcome of both placements.
+// printPlacement shows where the swaps lead. If the placement "best" would gain more, it shows that too.
 func printPlacement(w io.Writer, d membership.Decision) {
-	printNotes(w, d, slices.DeleteFunc(d.SharedNotes(), func(n string) bool { return slices.Contains(leadingNotes(d), n) }))
-	switch {
-	case d.WithBest != nil:
-		printOutcomes(w, d)
-	case d.Destination != nil:
+	if d.Destination != nil {
 		printDestination(w, "", d.Destination)
 	}
-}
-
-// leadingNotes are those that the owner has to read before the plan. Without a plan they come before the destination.
-func leadingNotes(d membership.Decision) []string {
-	return slices.DeleteFunc(d.SharedNotes(), func(n string) bool { return d.Plan == nil || d.NoteOf(n).Code != membership.VotesGather })
-}
-
-// withoutRepeatedDestination leaves out a destination whose voters and gain the reason of the plan has too. Beside a leader
-// move it stays, or that move would show a second write time.
-func withoutRepeatedDestination(d membership.Decision) membership.Decision {
-	isForGain := d.Plan != nil && d.Plan.Goal != nil && d.Plan.Goal.Gain
-	movesLeader := d.Leadership != nil && d.Leadership.Move != nil
-	if isForGain && !movesLeader && d.WithBest == nil {
-		d.Destination = nil
+	if d.WithBest != nil {
+		printDestination(w, "with --placement best, ", d.WithBest)
 	}
-	return d
 }
 
 // showsGain reports whether printPlacement gives a time for a write.
@@ -64,25 +47,6 @@ func PresentWrite(d membership.Decision, quorum membership.Service, leader strin
 	return nil
 }
 
-// printOutcomes shows both placements, and the command for "best" unless it would be refused. The decision must have WithBest.
-func printOutcomes(w io.Writer, d membership.Decision) {
-	printLimitsOutcome(w, d)
-	printDestination(w, "with --placement best, ", d.WithBest)
-	if !IsBestBlocked(d) {
-		fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", membership.BestAdvice(d.Mode)), "  "))
-	}
-}
-
-// printLimitsOutcome shows where the placement "limits" leads. The decision must have WithBest.
-func printLimitsOutcome(w io.Writer, d membership.Decision) {
-	const prefix = "with --placement limits, "
-	if d.Destination != nil {
-		printDestination(w, prefix, d.Destination)
-		return
-	}
-	fmt.Fprintln(w, prefix+"votes stay")
-}
-
 func printDestination(w io.Writer, prefix string, to *membership.Destination) {
 	clauses := to.Clauses()
 	if n := len(clauses); len(to.Swaps) > 0 { // the number of swaps and the next one share a line
@@ -102,8 +66,12 @@ func printOtherPlacement(w io.Writer, in membership.Inputs, d membership.Decisio
 	case in.Policy.Placement == membership.PlaceBest:
 		in.Policy.Placement = membership.PlaceByLimits
 		if other := membership.Decide(in); other.WithBest != nil {
-			printLimitsOutcome(w, other)
-			fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", advice.Run("suffrage mode active --placement limits")), "  "))
+			outcome := "With the placement limits, the votes would stay where they are."
+			if other.Destination != nil {
+				outcome = "With the placement limits, the voters would be " + ListHosts(other.Destination.Voters) + "."
+			}
+			next := advice.Textf("to choose that placement: %s", advice.Sudo("suffrage mode active --placement limits"))
+			printItems(w, []diagnosis.Item{newItem(diagnosis.Notice, outcome, next)})
 		}
 	case lacksSamples && d.WithBest == nil:
 		printPlacementChoice(w, in.Policy.Limits)
@@ -117,4 +85,5 @@ func printPlacementChoice(w io.Writer, limits fitness.Limits) {
 		"%s shows what best would gain.",
 		limits.For(fitness.RTT, 0).Voter.Text("s"), advice.Run("suffrage status")), ""))
 	fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("→ %s", membership.BestAdvice(membership.Active)), "  "))
+	fmt.Fprintln(w)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/internal/daemon/page/pagetest"
+	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
 )
@@ -20,21 +21,24 @@ func wantTexts(t *testing.T, what string, out *bytes.Buffer, texts ...string) {
 	}
 }
 
+// planOf returns what `suffrage plan` prints for some inputs.
+func planOf(in membership.Inputs) *bytes.Buffer {
+	var out bytes.Buffer
+	PrintPlan(&out, fleet.State{Inputs: in, Decision: membership.Decide(in)}, in.Now)
+	return &out
+}
+
 // The voters are slow, but within the limits.
 func TestOwnerMeetsBothPlacements(t *testing.T) {
 	in := pagetest.Fleet{Hosts: 6, Laptops: 0.01}.Look(time.Now()).Inputs
 	d := membership.Decide(in)
-	limits := "with --placement limits, votes stay"
-	best := "a write would take " + d.WithBest.After.Write.Text("s") + " instead of " + d.WithBest.Before.Write.Text("s")
-
-	var status bytes.Buffer
-	PrintHeadline(&status, d, in.Now)
-	wantTexts(t, "status", &status, "steady: no vote moves, but --placement best would make writes faster", limits, best)
+	now, then := "A write takes "+d.WithBest.Before.Write.Text("s"), "A write would then take "+d.WithBest.After.Write.Text("s")
+	wantTexts(t, "plan", planOf(in), now, "moves no vote while the voters are within the limits", "With the placement best, h4, h5 and h6", then)
 
 	for chosen, other := range map[membership.Placement]string{"limits": "best", "best": "limits"} {
 		var out bytes.Buffer
 		PrintActivePreview(&out, in, chosen)
-		wantTexts(t, "mode active with "+string(chosen), &out, limits, best, "→ suffrage mode active --placement "+other)
+		wantTexts(t, "mode active with "+string(chosen), &out, now, then, "to choose that placement: sudo suffrage mode active --placement "+other)
 	}
 }
 
@@ -47,15 +51,15 @@ func TestPlacementsAreExplainedBeforeTheyAreMeasured(t *testing.T) {
 }
 
 func TestSlowVotersWithoutMarks(t *testing.T) {
-	const gain = ", a write would take 8.60 ms instead of 481 ms: suffrage host eligible "
+	const gain = "h4, h5 and h6 could take the votes of h1, h2 and h3. A write would then take 8.60 ms. But you have not allowed "
 	for _, c := range []struct {
 		fleet    pagetest.Fleet
 		best     bool
 		unmarked int // the first so many hosts
 		want     string
 	}{
-		{pagetest.Laptops, true, 3, "no vote moves, because hosts have no mark with marks" + gain + "h1 h2 h3"},
-		{pagetest.Laptops, false, 6, "with marks and --placement best" + gain + "h1 h2 h3 h4 h5 h6"},
+		{pagetest.Laptops, true, 3, "on average. " + gain + "Suffrage to change the role of h1, h2 and h3. → sudo suffrage host eligible h1 h2 h3"},
+		{pagetest.Laptops, false, 6, "With the placement best, " + gain},
 		{pagetest.Fleet{Hosts: 6}, true, 6, "nothing needs doing"},
 	} {
 		c.fleet.Best = c.best
@@ -63,10 +67,8 @@ func TestSlowVotersWithoutMarks(t *testing.T) {
 		for i := range c.unmarked {
 			in.View.Hosts[i].Mark = membership.Mark{}
 		}
-		var out bytes.Buffer
 		d := membership.Decide(in)
-		PrintHeadline(&out, d, in.Now)
-		wantTexts(t, "status", &out, c.want)
+		wantTexts(t, "plan", planOf(in), c.want)
 		if d.Kind != membership.Steady || d.Destination != nil || in.View.Hosts[0].Mark.IsManaged() {
 			t.Errorf("the assumed marks have changed the decision or its inputs: %s", d)
 		}
@@ -78,9 +80,7 @@ func TestUnfitVotersWithoutMarks(t *testing.T) {
 	for i := range in.View.Hosts {
 		in.View.Hosts[i].Mark = membership.Mark{}
 	}
-	var out bytes.Buffer
-	PrintHeadline(&out, membership.Decide(in), in.Now)
-	wantTexts(t, "status", &out, "many-unfit", "with marks", "suffrage host eligible h1 h2 h3 h4 h5 h6")
+	wantTexts(t, "plan", planOf(in), "many-unfit", "But you have not allowed", "→ sudo suffrage host eligible h1 h2 h3 h4 h5 h6")
 }
 
 func TestBlockedStandbysAreNamedOnce(t *testing.T) {
@@ -88,22 +88,19 @@ func TestBlockedStandbysAreNamedOnce(t *testing.T) {
 	for i := 3; i < 6; i++ {
 		in.View.Hosts[i].Facts.DiskFree = 1 << 20
 	}
-	var out bytes.Buffer
-	PrintDecision(&out, membership.Decide(in), in.Now)
-	checkFits(t, out.String(), 12)
-	wantTexts(t, "plan", &out, "steady: no vote moves, because the way to faster voters is blocked",
-		"with --placement best, h4 h5 h6 would be faster voters: a write would take 8.60 ms instead of 481 ms",
-		"h4 cannot get a vote: its disk has 1 MiB free", "suffrage qualify h4 The same holds for h5, h6.")
+	out := planOf(in)
+	checkFits(t, out.String(), 16)
+	wantTexts(t, "plan", out, "With the placement best, h4, h5 and h6 could take the votes", "A write would then take 8.60 ms.",
+		"But h4 cannot get a vote: its disk has 1 MiB free", "The same holds for h5 and h6.", "suffrage qualify h4")
 }
 
 func TestBestIsNotOfferedIfItWouldBeRefused(t *testing.T) {
 	in := pagetest.Laptops.Look(time.Now()).Inputs
 	in.View.Members[1].Version = "3.7.99"
-	var out bytes.Buffer
-	PrintDecision(&out, membership.Decide(in), in.Now)
-	wantTexts(t, "plan", &out, "version-skew", "--placement best would be refused too", "with --placement best, best voters")
+	out := planOf(in)
+	wantTexts(t, "plan", out, "version-skew", "But that would be refused too", "with --placement best, best voters")
 	if strings.Contains(out.String(), membership.BestCommand(in.Policy.Mode)) {
-		t.Errorf("it offers the placement:\n%s", &out)
+		t.Errorf("it offers the placement:\n%s", out)
 	}
 }
 
@@ -111,8 +108,8 @@ func TestDecisionShowsItsWarnings(t *testing.T) {
 	for _, d := range []membership.Decision{{Kind: membership.Steady}, {Kind: membership.Planned, Plan: &membership.Plan{Out: "h3", In: "h4"}}} {
 		d.Warnings = []string{"losing zone attic would lose the quorum"}
 		var out bytes.Buffer
-		PrintDecision(&out, d, time.Now())
-		wantTexts(t, string(d.Kind), &out, "warning: "+d.Warnings[0])
+		PrintPlan(&out, fleet.State{Inputs: pagetest.Fleet{}.Look(time.Now()).Inputs, Decision: d}, time.Now())
+		wantTexts(t, string(d.Kind), &out, "Losing zone attic would lose the quorum")
 	}
 }
 
@@ -128,14 +125,13 @@ func TestLongWarningIsWrappedAroundItsCommand(t *testing.T) {
 	}
 }
 
-func TestGatheringComesBeforeThePlanAndTheOffer(t *testing.T) {
-	for isBest, later := range map[bool]string{true: "would swap h3", false: "best voters:"} {
-		l := pagetest.Fleet{Hosts: 5, Slow: "h3", K3s: true, Best: isBest}.Look(time.Now())
-		var out strings.Builder
-		PrintDecision(&out, l.Decision, l.Inputs.Now)
-		before, _, found := strings.Cut(out.String(), later)
-		if !found || !strings.Contains(before, "in one place") || strings.Count(out.String(), "in one place") != 1 {
-			t.Errorf("want one warning before %q, got:\n%s", later, &out)
+func TestGatheringComesBeforeTheCommandThatCausesIt(t *testing.T) {
+	for isBest, later := range map[bool]string{true: "suffrage mode active", false: "--placement best"} {
+		out := planOf(pagetest.Fleet{Hosts: 5, Slow: "h3", K3s: true, Best: isBest}.Look(time.Now()).Inputs)
+		said := strings.Join(strings.Fields(out.String()), " ")
+		before, _, found := strings.Cut(said, later)
+		if !found || !strings.Contains(before, "in one place") || strings.Count(said, "in one place") != 1 {
+			t.Errorf("want one warning before %q, got:\n%s", later, out)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -84,14 +85,7 @@ func PrintPause(w io.Writer, p *membership.Say, now time.Time) {
 	if p == nil || !p.Value {
 		return
 	}
-	line := "paused: no new operation starts; set by " + p.By
-	if !p.At.IsZero() {
-		line += " " + text.Age(now.Sub(p.At)) + " ago"
-	}
-	if p.Reason != "" {
-		line += ": " + p.Reason
-	}
-	fmt.Fprintf(w, "%s\n  → if Suffrage should act again: %s\n", wrapOn(w, line, ""), advice.Run("suffrage resume"))
+	printItem(w, diagnosis.DescribePause(*p, now))
 }
 
 // PrintOpenInMode warns that an operation is open in a mode that is not active.

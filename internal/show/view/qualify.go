@@ -217,3 +217,15 @@ func describeQualification(q membership.Qualification) string {
 	}
 	return fmt.Sprintf("%s does not qualify: %s", q.Host, q.Refusal)
 }
+
+// withoutZones leaves the last column out where no host has a zone.
+func withoutZones(rows [][]string) [][]string {
+	last := len(rows[0]) - 1
+	if slices.ContainsFunc(rows[1:], func(r []string) bool { return r[last] != "-" }) {
+		return rows
+	}
+	for i := range rows {
+		rows[i] = rows[i][:last]
+	}
+	return rows
+}

@@ -50,7 +50,7 @@ func TestStatusNamesTheSlowestIfAllDisksMissTheLimit(t *testing.T) {
 	l.Decision = membership.Decide(l.Inputs)
 	var out strings.Builder
 	NewStatus(settings.Settings{}, l).Print(&out)
-	if want := "h2 is slowest: its disk syncs take up to 90.0 ms"; !strings.Contains(out.String(), want) {
+	if want := "h2 is by far the slowest."; !strings.Contains(out.String(), want) {
 		t.Errorf("no %q in\n%s", want, &out)
 	}
 }

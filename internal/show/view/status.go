@@ -65,14 +65,9 @@ type Status struct {
 	Authority *fleet.Authority    `json:"authority,omitempty"`
 	Decision  membership.Decision `json:"decision"`
 
-	filling   []string // those warnings that come first
-	outdated  []string // those of them that an alarm has made true
-	unjudged  bool     // no host runs an agent
-	measuring string   // how far the first samples are, empty once there are enough
-	slowest   Slowest
-	view      membership.View
-
-	omitsReminder bool // the screen has no room for the reminder to test a backup
+	state       fleet.State
+	interrupted []string         // root commands of this host
+	local       []diagnosis.Item // what this host's settings show
 }
 
 // HostStatus is one host.
@@ -137,22 +132,21 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 		Target: l.Inputs.Policy.Target, FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Health: l.Health(), Quorum: l.Quorum(),
 		Controller: l.Controller, ControllerNote: l.ControllerNote, OtherCluster: l.OtherCluster, Request: l.Inputs.Request,
 		Downtime: l.Inputs.Downtime, StandbysDown: l.Inputs.StandbysDown, Address: l.Address, Decision: l.Decision,
-		Paused: l.Inputs.Policy.Paused, filling: membership.Filling(l.Inputs), unjudged: v.Trips != nil, measuring: samplingProgress(l)}
-	s.filling = append(s.filling, membership.RegrowWarnings(l.Inputs)...)
-	if len(v.Alarms) > 0 {
-		s.outdated = v.SpaceWarnings()
-	}
+		Paused: l.Inputs.Policy.Paused, state: l}
+
+	var local []string
 	// With agent.listen a K3s host may be reached at an address that none of its interfaces has.
 	if d := cfg.Distro(); (d.OwnMember || d.Embedded && cfg.Agent.Listen == "") && cfg.AddressLost() {
-		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings),
-			fmt.Sprintf("%s has lost its address: restore it, or run here: %s", cfg.Host, advice.Sudo("suffrage cluster readdress")))
+		local = append(local, fmt.Sprintf("%s has lost its address: restore it, or run here: %s", cfg.Host, advice.Sudo("suffrage cluster readdress")))
 	}
+	local = append(local, SettingsWarnings(cfg, v)...)
+	s.local = warningItems(v, local)
+
 	if r := l.Rollout; r != nil && r.Unfinished(l.Inputs.Now) {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
 	}
-	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, SettingsWarnings(cfg, v), peerCertificateWarnings(v), endpointWarnings(v))
-	s.Findings, s.view = diagnosis.Find(l.Inputs), v
-	s.Backups, s.slowest = BackupsOf(v.Hosts), FindSlowest(l.Inputs, l.Decision)
+	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, local, peerCertificateWarnings(v), endpointWarnings(v))
+	s.Findings, s.Backups = diagnosis.Find(l.Inputs), BackupsOf(v.Hosts)
 	for _, h := range v.Hosts {
 		hs := NewHostStatus(l, s.Quorum, h)
 		if hs.Role == "leader" {
@@ -172,7 +166,7 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 // WarnFirst adds warnings that come before all others.
 func (s *Status) WarnFirst(warnings []string) {
 	if len(warnings) > 0 { // an empty list must not become null in JSON
-		s.filling = slices.Concat(warnings, s.filling)
+		s.interrupted = slices.Concat(warnings, s.interrupted)
 		s.Decision.Warnings = slices.Concat(warnings, s.Decision.Warnings)
 	}
 }

@@ -20,12 +20,9 @@ import (
 )
 
 func TestStatusSaysWhatIsNotKnown(t *testing.T) {
-	at := time.Date(2026, 8, 6, 12, 0, 0, 0, time.UTC)
-	s := Status{At: at, Voters: 3, Target: 3, Hosts: []HostStatus{{
-		Host: "h3", Role: "voter", Error: "connection refused at 192.0.2.3:7400",
-		Verdict: fitness.Verdict{Host: "h3", Status: fitness.Unfit, Since: at, Reasons: []fitness.Reason{
-			{Signal: fitness.RTT, Peer: "h1", Band: fitness.Over, Figure: fitness.Inf, Limit: 0.1, Count: 100}}},
-	}}}
+	l := pagetest.Fleet{Silent: "h4"}.Look(time.Now())
+	l.Inputs.View.Hosts[3].Mark = membership.Mark{}
+	s := NewStatus(settings.Settings{}, l)
 	print := func() string {
 		var b bytes.Buffer
 		s.Print(&b)
@@ -46,7 +43,7 @@ func TestStatusSaysWhatIsNotKnown(t *testing.T) {
 		t.Errorf("h3, which is in no member list, is %s", got)
 	}
 	// Its lost pings have the same cause as its silence, so only that is said.
-	if !strings.Contains(got, "the agent of h3 does not answer: connection refused at 192.0.2.3:7400 → on h3: systemctl") || strings.Contains(got, "rtt to h1") {
+	if !strings.Contains(got, "agent on h4 does not answer: timeout at 100.64.0.4:7400. → on h4: systemctl") || strings.Contains(got, "pings") {
 		t.Errorf("it prints:\n%s", got)
 	}
 }
@@ -83,7 +80,6 @@ func TestStatusSaysWhatIsUnderWay(t *testing.T) {
 		{"active", "h5 did not catch up", "because h5 did not catch up"},
 		{"active", "", "last obstacle: start-member h5: read-only file system"},
 		{"dry-run", "", "is held by mode dry-run"},
-		{"dry-run", "", "to undo it: suffrage operations undo"},
 	} {
 		d.Mode, d.Operation.TurnedBack = test.mode, test.turned
 		var b bytes.Buffer
@@ -178,7 +174,7 @@ func TestPreviewUsesThePlacementThatWillApply(t *testing.T) {
 		in.Policy.Placement = c.stored
 		PrintActivePreview(&out, in, c.flag)
 		has := func(s string) bool { return strings.Contains(out.String(), s) }
-		if has("would swap") != c.swaps || has("suffrage mode active --placement best") == c.swaps || !has("best voters: h4 h5 h6") {
+		if has("Suffrage would move") != c.swaps || has("suffrage mode active --placement best") == c.swaps || !has("8.60 ms") {
 			t.Errorf("%+v: it prints\n%s", c, &out)
 		}
 	}
@@ -214,10 +210,10 @@ func TestStatusNamesASwapThatWaits(t *testing.T) {
 	now := time.Now()
 	op := &membership.Operation{ID: "o1", Out: "h3", In: "h5", Begun: now.Add(-2 * time.Minute)}
 	var b bytes.Buffer
-	Status{At: now, Decision: membership.Decision{Kind: membership.Refused, Operation: op}}.Print(&b)
-	if want := "swap h3 → h5 (operation o1, begun 2 min ago) is open, and waits"; !strings.Contains(b.String(), want) {
-		t.Errorf("no %q in\n%s", want, &b)
-	}
+	l := pagetest.Fleet{}.Look(now)
+	l.Decision = membership.Decision{Kind: membership.Refused, Mode: membership.DryRun, Operation: op}
+	NewStatus(settings.Settings{}, l).Print(&b)
+	wantTexts(t, "status", &b, "begun to move h3's vote to h5, but mode dry-run holds that halfway. → to undo it: sudo suffrage operations undo")
 }
 
 func TestPlanInModeActiveTakesItsSteps(t *testing.T) {

@@ -57,14 +57,14 @@ func (s *screen) applyUpdate(l update) {
 	}
 	s.state, s.at = l.state, l.at
 	s.status = view.NewStatus(s.settings, l.state)
+	s.answer = s.status.Answer()
 	s.keepChoice(s.hosts(), &s.host)
 	s.keepChoice(s.operationIDs(), &s.operation)
 }
 
 func (s *screen) printFleet(w *view.SizedBuffer, now time.Time) {
 	st := s.status
-	st.PrintOverview(w, now)
-	fmt.Fprintln(w)
+	s.answer.Print(w)
 	rows := [][]string{{"  HOST", "ROLE", "MARK", "VERDICT", "SINCE"}}
 	own := map[fitness.Signal]map[string]view.OwnFigure{}
 	for _, c := range figureColumns {
@@ -74,7 +74,7 @@ func (s *screen) printFleet(w *view.SizedBuffer, now time.Time) {
 	}
 	blamed := map[int]bool{}
 	for _, h := range st.Hosts {
-		row := st.HostRow(h, now)
+		row := append(st.HostRow(h, s.answer), st.Since(h, now))
 		row[0] = withCursor(h.Host == s.host, h.Host)
 		for _, c := range figureColumns {
 			figure := figureCell(own[c][h.Host])
@@ -91,7 +91,7 @@ func (s *screen) printFleet(w *view.SizedBuffer, now time.Time) {
 	}
 	s.table(w, rows, spare...)
 	fmt.Fprintln(w)
-	st.PrintFindings(w, now)
+	s.answer.PrintMode(w)
 }
 
 // printOperations is what `suffrage operations list` shows.

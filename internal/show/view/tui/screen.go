@@ -9,8 +9,8 @@ import (
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/show/view"
-	"suffrage/membership"
 )
 
 // picture is which of its pictures a screen shows.
@@ -42,6 +42,7 @@ type screen struct {
 
 	state  fleet.State
 	status view.Status
+	answer view.Answer
 	at     time.Time // of the look; zero before the first
 	err    error     // of the newest try, which may be younger than the look
 }
@@ -203,7 +204,7 @@ func (s *screen) body(width int, now time.Time) []string {
 	case s.page == pageHost:
 		view.Explain(s.state, s.host).Print(b)
 	case s.page == pageDecision:
-		view.PrintPlanPage(b, s.state, now)
+		view.PrintPlan(b, s.state, now)
 	case s.page == pageOperations:
 		s.printOperations(b, now)
 	case s.page == pageOperation:
@@ -222,15 +223,16 @@ const (
 	plain  = "\x1b[0m"
 )
 
-// row paints a line of a table by the word that one of its columns has anyway.
+// row paints a host's row by the severity of its verdict, and a reading's row by the word that one of its columns has anyway.
 func (s *screen) row(line string) string {
 	column := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(line, "  "+w+"  ") })
 	}
-	switch {
-	case column("unfit", membership.Down, fleet.Crashing, fleet.NoK3s, "over"):
+	host, _, _ := strings.Cut(strings.TrimLeft(strings.TrimPrefix(line, cursor), " "), "  ")
+	switch verdict := s.answer.Verdicts[host]; {
+	case verdict.Severity == diagnosis.Danger, column("over"):
 		return s.paint(red, line)
-	case column("marginal", "unknown", "between"):
+	case verdict.Severity == diagnosis.Warning, verdict.Word == "" && column("unknown", "between"):
 		return s.paint(yellow, line)
 	case strings.HasPrefix(line, cursor):
 		return s.paint(bold, line)

@@ -9,8 +9,10 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
@@ -54,7 +56,9 @@ var testTime = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
 func topScreen(hosts ...string) *screen {
 	s := &screen{help: strings.Repeat("a line of the help\n", 20), at: testTime, host: hosts[0], status: view.Status{At: testTime, Voters: 3, Target: 3, FitVoters: 2, Mode: membership.DryRun,
 		ControllerNote: "none leads", Decision: membership.Decision{Kind: membership.Steady, At: testTime, Since: testTime}}}
+	s.answer = view.Answer{Headline: "healthy", Mode: "The mode is dry-run.", Verdicts: map[string]view.HostVerdict{}}
 	for _, h := range hosts {
+		s.answer.Verdicts[h] = view.HostVerdict{Word: "fit"}
 		s.status.Hosts = append(s.status.Hosts, view.HostStatus{Host: h, Role: "voter", Agent: true, State: "fit", Verdict: fitness.Verdict{Host: h, Status: fitness.Fit}})
 	}
 	return s
@@ -97,7 +101,7 @@ func TestTopChoosesAndScrolls(t *testing.T) {
 		s.press(keyDown)
 		picture()
 	}
-	if got := picture(); s.host != "h9" || !strings.Contains(got, "steady: nothing needs doing") || strings.Contains(got, "more lines") {
+	if got := picture(); s.host != "h9" || !strings.Contains(got, "The mode is dry-run.") || strings.Contains(got, "more lines") {
 		t.Errorf("beyond the last host the rest comes into sight:\n%s", got)
 	}
 	for s.scroll > 0 {
@@ -137,13 +141,13 @@ func TestTopSaysHowOldItIs(t *testing.T) {
 
 func TestTopWithoutColours(t *testing.T) {
 	s := topScreen("h1", "h2")
-	s.status.Hosts[1].State = "unfit"
+	s.answer.Verdicts["h2"] = view.HostVerdict{Word: "unfit", Severity: diagnosis.Warning}
 	if got := strings.Join(s.lines(100, 20, testTime), "\n"); strings.Contains(got, "\x1b") || !strings.Contains(got, "unfit") {
 		t.Errorf("it has to say unfit, and without a colour:\n%s", got)
 	}
 	s.colours = true
-	if got := strings.Join(s.lines(100, 20, testTime), "\n"); !strings.Contains(got, red+"  h2") {
-		t.Errorf("the row of h2 is not red:\n%s", got)
+	if got := strings.Join(s.lines(100, 20, testTime), "\n"); !strings.Contains(got, yellow+"  h2") {
+		t.Errorf("the row of h2 is not yellow:\n%s", got)
 	}
 }
 
@@ -193,10 +197,9 @@ func TestTopShowsWhatMatters(t *testing.T) {
 	s.state.Inputs.View.Hosts = []membership.Host{{Name: "h1"}, {Name: "h2"}, {Name: "h3"}, {Name: "h4"}, {Name: "h5"}}
 	bad.Verdict.Host = "h3"
 	s.state.Decision.Verdicts = []fitness.Verdict{bad.Verdict}
-	s.status.Request = &membership.Request{Out: "h3", In: "h4", By: "anna@laptop", At: testTime.Add(-time.Minute)}
-	s.status.Decision.Warnings = []string{"the disk of h5 is nearly full"}
+	s.answer.Items = []diagnosis.Item{{Problem: advice.From("h5's disk is nearly full.")}, {Response: "Suffrage would move h3's vote to h4."}}
 	picture := strings.Join(s.lines(80, 24, testTime), "\n")
-	for _, want := range []string{fitness.Figure(0.1e9).Text("B") + "!", "7!", "RESTARTS", "request: swap h3 → h4", "warning: the disk of h5", "steady", "q quit", "no room for SINCE"} {
+	for _, want := range []string{fitness.Figure(0.1e9).Text("B") + "!", "7!", "RESTARTS", "h3's vote", "h5's disk", "q quit", "no room for SINCE"} {
 		if !strings.Contains(picture, want) {
 			t.Errorf("on 80 by 24 there is no %q:\n%s", want, picture)
 		}
@@ -209,7 +212,7 @@ func TestTopShowsWhatMatters(t *testing.T) {
 		t.Errorf("on 120 columns:\n%s", picture)
 	}
 	// What cannot be shorter goes on in the next line.
-	s.status.Decision.Warnings = []string{strings.Repeat("word ", 30) + "end"}
+	s.answer.Items = []diagnosis.Item{{Response: strings.Repeat("word ", 30) + "end"}}
 	for _, width := range []int{40, 80} {
 		if picture := strings.Join(s.lines(width, 80, testTime), "\n"); !strings.Contains(picture, "end") {
 			t.Errorf("on %d columns the warning has no end:\n%s", width, picture)
@@ -221,7 +224,7 @@ func TestTopShowsWhatMatters(t *testing.T) {
 func TestTopUsesItsWidth(t *testing.T) {
 	s := topScreen("h1")
 	why := strings.TrimSpace(strings.Repeat("word ", 25))
-	s.status.Decision = membership.Decision{Kind: membership.Planned, At: testTime, Since: testTime, Plan: &membership.Plan{Out: "h1", In: "h2", Why: why}}
+	s.answer.Items = []diagnosis.Item{{Response: why}}
 	if picture := strings.Join(s.lines(200, 24, testTime), "\n"); !strings.Contains(picture, why) {
 		t.Errorf("on 200 columns it is wrapped:\n%s", picture)
 	}
@@ -298,7 +301,7 @@ func fleetScreen(state fleet.State) string {
 
 func TestTopShowsMaintenance(t *testing.T) {
 	got := fleetScreen(pagetest.Fleet{Down: "h3", Silent: "h3", OnPurpose: "h3"}.Look(testTime))
-	for _, want := range []string{"by anna@laptop: new SSD", "suffrage host up h3", "no vote moves until h3 is back"} {
+	for _, want := range []string{"by anna@laptop: new SSD", "suffrage host up h3", "No vote moves until h3 is back"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)
 		}

@@ -10,42 +10,27 @@ import (
 )
 
 func TestShareWarnings(t *testing.T) {
-	hosts := []string{"h1", "h2", "h3", "h10", "pi.lan", "1st", "2nd"}
-	words := func(warnings ...string) (texts []advice.Text) {
-		for _, w := range warnings {
-			texts = append(texts, advice.From(w))
-		}
-		return texts
-	}
-	reboot := func(host string) advice.Text {
-		return advice.Textf("%s needs a reboot: %s", host, advice.Run("suffrage host reboot %s", host))
-	}
-	remove := func(host, id string) advice.Text {
-		return advice.Textf("%s is gone: %s", host, advice.Run("etcdctl member remove %s", id))
-	}
-
 	for _, c := range []struct {
 		why      string
-		warnings []advice.Text
+		warnings []string // each is "TOPIC:SUBJECT"
 		want     []string // the Others of each group
 	}{
-		{"equal words", []advice.Text{reboot("h1"), reboot("h10"), reboot("pi.lan")}, []string{"The same holds for h10, pi.lan."}},
-		{"other figures", words("h1 waits 61 % of it", "h2 waits 92 % of it", "h3 waits 70 % of it", "h10 waits 92 % of it"),
-			[]string{"The same holds for h2, h10 (92 %); h3 (70 %)."}},
-		{"other units", words("h1 takes 840 ms, limit 10.0 ms", "h2 takes 1.60 s, limit 10.0 ms"),
-			[]string{"The same holds for h2 (1.60 s)."}},
-		{"versions", words("h1 runs v1.35.0+k3s1", "h2 runs v1.34.2+k3s1"), []string{"The same holds for h2 (v1.34.2+k3s1)."}},
-		{"addresses", words("h1: dial 10.0.0.1:7946: refused", "h2: dial 10.0.0.2:7946: refused"), []string{"The same holds for h2."}},
-		{"many figures", words("h1 has 1, 2, 3", "h2 has 4, 5, 6"), []string{"The same holds for h2, with other figures."}},
-		{"dates", words("h1 expires on 5 March 2026", "h2 expires on 1 April 2026"), []string{"The same holds for h2 (1 April 2026)."}},
-		{"pairs", words("h1 and h2 differ by 2 s", "h2 and h3 differ by 2 s"), []string{"The same holds for h2 and h3."}},
-		{"other trouble", words("h1 is slow", "h2 is full", "no host", "no host"), []string{"", "", "", ""}},
-		{"one host twice", words("h1 lacks port 2379", "h1 lacks port 2380"), []string{"", ""}},
-		{"names are no figures", words("h1 cannot reach 1st", "h2 cannot reach 2nd"), []string{"", ""}},
-		{"other commands", []advice.Text{remove("h1", "1a"), remove("h2", "2b")}, []string{"", ""}},
+		{"one topic", []string{"reboot:h1", "reboot:h10", "reboot:pi.lan"}, []string{"The same holds for h10 and pi.lan."}},
+		{"other topics", []string{"slow:h1", "full:h2", "slow:h3"}, []string{"The same holds for h3.", ""}},
+		{"no topic", []string{":h1", ":h2"}, []string{"", ""}},
+		{"no subject", []string{"slow:", "slow:"}, []string{"", ""}},
+		{"one host twice", []string{"port:h1", "port:h1"}, []string{"", ""}},
 	} {
+		var d membership.Decision
+		for i, w := range c.warnings {
+			topic, subject, _ := strings.Cut(w, ":")
+			text := advice.Textf("warning %d", i)
+			d.Warnings = append(d.Warnings, text.Plain())
+			d.Cautions = append(d.Cautions, membership.Caution{Code: membership.NoteCode(topic), Subject: subject, Text: text})
+		}
+
 		var got []string
-		for _, s := range ShareWarnings(c.warnings, hosts) {
+		for _, s := range ShareWarnings(d, d.Warnings) {
 			got = append(got, s.Others)
 		}
 		if !slices.Equal(got, c.want) {

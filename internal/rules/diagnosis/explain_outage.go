@@ -1,0 +1,267 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
+	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/distro"
+	"suffrage/membership"
+)
+
+// This file tells of voters that do not answer, and of hosts that are down by plan.
+
+// tellOutage says which voters do not answer, and why. The steps for known causes come before those for the quorum, which
+// may end with a removal or a reset.
+func (e *explainer) tellOutage() Item {
+	item := Item{Severity: Danger}
+	var unplanned []membership.Silence
+	for _, s := range e.Quorum.Silent {
+		item.Hosts = append(item.Hosts, s.Voter)
+		if !s.OnPurpose && !s.Planned {
+			unplanned = append(unplanned, s)
+		}
+	}
+	item.addCodes(e.takeRefusalsOfQuorum(item.Hosts))
+
+	isPlanned := len(item.Hosts) > 0 && len(unplanned) == 0 && e.serves() && !slices.ContainsFunc(item.Hosts, e.isOverdue)
+	if isPlanned {
+		item.Severity = Notice
+		item.tell("This is planned.")
+	}
+
+	for _, group := range groupBy(unplanned, func(s membership.Silence) string { return fmt.Sprint(s.Error, e.hasAgent(s.Voter)) }) {
+		item.tell(e.describeSilence(group))
+		for _, s := range group {
+			e.tellCauseOfSilence(&item, s.Voter)
+		}
+	}
+	for _, s := range e.Quorum.Silent {
+		if s.OnPurpose {
+			e.describeDowntime(&item, *e.Inputs.DowntimeOf(s.Voter))
+		} else if s.Planned {
+			item.tell(e.sentencef("%s does not answer: %s", s.Voter, s.Error))
+		}
+	}
+
+	item.respond(e.describeWaitForQuorum(isPlanned))
+	if !isPlanned || !e.isRollingOut() {
+		item.AddSteps(e.adviseQuorum(unplanned))
+	}
+	return item
+}
+
+// takeRefusalsOfQuorum takes what the line about the quorum, or the item about these silent voters, says better.
+func (e *explainer) takeRefusalsOfQuorum(silent []string) []membership.Refusal {
+	if !e.serves() { // nothing is decided then
+		return take(&e.refusals, func(membership.Refusal) bool { return true })
+	}
+
+	taken := e.takeRefusals(silent, membership.VoterDown, membership.VoterNotResponding, membership.NewVoterNotResponding)
+	if e.Quorum.State == membership.ServiceReadOnly {
+		e.takeCautions(membership.DatabaseFilling)
+		taken = append(taken, take(&e.refusals, func(r membership.Refusal) bool {
+			return r.Code == membership.DatabaseFull || r.Code == membership.AlarmRaised && r.Subject == "NOSPACE"
+		})...)
+	}
+	return taken
+}
+
+func (e *explainer) serves() bool {
+	return e.Quorum.State != membership.ServiceLost && e.Quorum.State != membership.ServiceUnknown
+}
+
+func (e *explainer) hasAgent(host string) bool {
+	h, _ := e.Inputs.View.HostNamed(host)
+	return h.Reachable
+}
+
+func (e *explainer) isSilent(host string) bool {
+	return slices.ContainsFunc(e.Quorum.Silent, func(s membership.Silence) bool { return s.Voter == host })
+}
+
+// isOff reports whether a host is a silent voter, or in maintenance.
+func (e *explainer) isOff(host string) bool {
+	return e.isSilent(host) || e.Inputs.DowntimeOf(host) != nil
+}
+
+func (e *explainer) isOverdue(host string) bool {
+	d := e.Inputs.DowntimeOf(host)
+	return d != nil && d.Overdue(e.Inputs.Now)
+}
+
+// describeSilence tells of voters with the same error.
+func (e *explainer) describeSilence(group []membership.Silence) string {
+	var hosts subject
+	since := group[0].Since
+	for _, s := range group {
+		if hosts = append(hosts, s.Voter); s.Since.After(since) {
+			since = s.Since
+		}
+	}
+
+	silence := hosts.String() + hosts.choose(" does", " do") + " not answer"
+	if !since.IsZero() && since.Before(e.Inputs.Now) {
+		silence += " (for " + e.age(since) + ")"
+	}
+	if group[0].Error != "" {
+		silence += ": " + group[0].Error
+	}
+	silence = e.sentence(silence)
+
+	_, isListed := e.Inputs.View.HostNamed(hosts[0])
+	switch {
+	case !isListed || e.Inputs.View.Trips != nil:
+		return silence
+	case e.hasAgent(hosts[0]):
+		return silence + hosts.choose(" The host itself is up.", " The hosts themselves are up.")
+	}
+	return silence + " Suffrage's agent there is silent too, so " + hosts.choose("the host", "the hosts") + " may be off or cut off."
+}
+
+// tellCauseOfSilence adds what a silent voter's agent knows: a full disk, a problem of its K3s, or a finding.
+func (e *explainer) tellCauseOfSilence(item *Item, voter string) {
+	isFull := func(c membership.Caution) bool { return c.Code == membership.DiskFilling && c.Subject == voter }
+	for _, c := range take(&e.cautions, isFull) {
+		item.tell(e.sentence(c.Summary))
+		item.AddSteps(c.Next)
+		e.takeSymptomsOfFullDisk(item, []string{voter})
+	}
+
+	var found *cause.Finding
+	if f := FindOutage(e.Inputs.View, e.findings, voter); f != nil {
+		found = new(*f)
+		item.tell(f.Summary, f.Evidence)
+		take(&e.findings, func(f cause.Finding) bool { return f.Host == voter && f.Cause == found.Cause })
+	}
+
+	for _, p := range take(&e.problems, func(p membership.HostProblem) bool { return p.Host == voter }) {
+		item.tell(e.sentence(text.Line(p.Text)))
+		isInQuorumStep := p.Code == distro.K3sCrashing && found == nil && e.Quorum.Next != "" // see remedy
+		if !isInQuorumStep {
+			item.AddSteps(printable(p.NextStep()))
+		}
+	}
+}
+
+// describeWaitForQuorum says what Suffrage does while etcd is in trouble, or returns "".
+func (e *explainer) describeWaitForQuorum(isPlanned bool) string {
+	switch {
+	case e.Quorum.State == membership.ServiceReadOnly:
+		return "No vote moves until etcd takes writes again."
+	case len(e.Quorum.Silent) == 0, e.Decision.Operation != nil, e.Decision.Plan != nil, !e.Inputs.Policy.Distro().MovesVotes:
+		return ""
+	case !e.serves():
+		return "Suffrage can change nothing without a quorum, and never resets a cluster by itself."
+	case isPlanned && e.isRollingOut():
+		return e.describeRollout()
+	case isPlanned:
+		return "No vote moves until " + e.Quorum.Silent[0].Voter + " is back."
+	}
+	return "Suffrage never replaces a silent voter by itself, and no vote moves until all voters answer."
+}
+
+// adviseQuorum returns the next step for the quorum. While that is safe, the step is in the refusal about a silent voter.
+func (e *explainer) adviseQuorum(unplanned []membership.Silence) advice.Text {
+	op := e.Decision.Operation
+	isRemoving := op != nil && op.Dead && e.Decision.MayAct() && len(e.Decision.Refusals) == 0
+	if isRemoving && e.serves() && len(unplanned) == 1 && unplanned[0].Voter == op.Out {
+		return nil
+	}
+
+	if e.Quorum.State != membership.ServiceSafe {
+		return e.Quorum.NextStep()
+	}
+	var next advice.Text
+	for _, r := range e.Decision.Refusals {
+		isUnplanned := slices.ContainsFunc(unplanned, func(s membership.Silence) bool { return s.Voter == r.Subject })
+		if isAboutSilence(r) && isUnplanned {
+			next = joinSteps(next, r.NextStep())
+		}
+	}
+	return joinSteps(e.Quorum.NextStep(), next)
+}
+
+// describeDowntime adds a host's maintenance and its step to an item.
+func (e *explainer) describeDowntime(item *Item, d membership.Downtime) {
+	refusals := e.takeRefusals([]string{d.Host}, membership.DownOnPurpose)
+	item.addCodes(refusals)
+
+	why := "That was asked for by " + d.By
+	if d.Reason != "" {
+		why += ": " + d.Reason
+	}
+	next := advice.Textf("when it runs again: %s", d.UpCommand())
+
+	switch left := d.Until.Sub(e.Inputs.Now); {
+	case d.Overdue(e.Inputs.Now):
+		item.Severity = max(item.Severity, Warning)
+		item.tell(e.sentencef("%s is overdue: it should have been back from maintenance %s ago", d.Host, e.age(d.Until)), e.sentence(why))
+		if len(refusals) > 0 {
+			next = refusals[0].NextStep()
+		}
+	case e.isRollingOut() && e.Rollout.Current() != nil && e.Rollout.Current().Host == d.Host:
+		item.tell(e.sentencef("%s is down for a rollout, and should be back within %s", d.Host, text.EstimateInWords(left)))
+		return // the rollout ends that maintenance
+	default:
+		item.tell(e.sentencef("%s is in maintenance for up to %s more", d.Host, text.EstimateInWords(left)), e.sentence(why))
+	}
+	item.AddSteps(next)
+}
+
+// tellMaintenance tells of the rollout, and of the hosts in maintenance that are no silent voters.
+func (e *explainer) tellMaintenance() {
+	isRolloutTold := len(e.Quorum.Silent) > 0 && e.isRollingOut() &&
+		!slices.ContainsFunc(e.Quorum.Silent, func(s membership.Silence) bool { return !s.OnPurpose || e.isOverdue(s.Voter) })
+
+	for _, d := range e.Inputs.Downtimes() {
+		if e.isSilent(d.Host) {
+			continue
+		}
+		item := Item{Severity: Notice, Hosts: []string{d.Host}}
+		e.describeDowntime(&item, d)
+		switch {
+		case e.isRollingOut() && !isRolloutTold:
+			item.respond(e.describeRollout())
+			isRolloutTold = true
+		case e.isVoter(d.Host):
+			item.respond("No vote moves until " + d.Host + " is back.")
+		}
+		e.items = append(e.items, item)
+	}
+
+	if r := e.Rollout; r != nil && r.Unfinished(e.Inputs.Now) && !isRolloutTold {
+		item := Item{Severity: Notice, Response: e.describeRollout()}
+		if !e.isRollingOut() {
+			item.Severity = Warning
+		}
+		if r.Why != "" {
+			item.addStep(advice.Textf("to see what it waits for: %s", advice.Run("suffrage rollout status")))
+		}
+		e.items = append(e.items, item)
+	}
+}
+
+func (e *explainer) isRollingOut() bool {
+	return e.Rollout != nil && e.Rollout.State == membership.RolloutRuns
+}
+
+// rolloutWork says what a rollout does to the hosts.
+var rolloutWork = map[membership.Work]string{
+	membership.RebootHost:  "reboots",
+	membership.RestartEtcd: "restarts",
+	membership.Defragment:  "defragments",
+}
+
+func (e *explainer) describeRollout() string {
+	r := e.Rollout
+	work := cmp.Or(rolloutWork[r.Work], "runs "+r.Program+" on")
+	progress := fmt.Sprintf("%d of %d are done.", len(r.Hosts)-len(r.Left()), len(r.Hosts))
+	if !e.isRollingOut() {
+		return fmt.Sprintf("A rollout that %s the hosts has stopped. %s", work, progress)
+	}
+	return fmt.Sprintf("Suffrage %s the hosts one at a time. %s", work, progress)
+}

@@ -1,0 +1,463 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
+	"suffrage/membership"
+)
+
+// This file says what Suffrage does about the voters' troubles, and what is in its way.
+
+// moveCodes are the refusals that mean nothing without a change that they delay.
+var moveCodes = []membership.Code{
+	membership.Pinned, membership.UnmanagedVoter, membership.NoCandidate, membership.NotQualified, membership.NotHeld,
+	membership.ManyUnfit, membership.Futile, membership.CooldownRunning, membership.SnapshotDue, membership.Quarantine,
+	membership.OnlyController, membership.DrainFailed, membership.DiskSpace, membership.DatastorePresent, membership.ReplacingCA,
+	membership.DataUncompared, membership.NoTolerance, membership.NoRemovalActor,
+}
+
+// moveNotes are the warnings about the choice of the voters.
+var moveNotes = []membership.NoteCode{
+	membership.LimitShared, membership.MarksMissing, membership.GainBlocked, membership.BestBlocked, membership.RecordsShort,
+	membership.VotesGather,
+}
+
+func delaysMove(r membership.Refusal) bool {
+	return r.WaitingVoter != "" || r.Kind == membership.Reject || slices.Contains(moveCodes, r.Code)
+}
+
+// tellVotes makes an item of each trouble of the voters. A change joins the item of the voter that it helps.
+func (e *explainer) tellVotes() {
+	groups := groupBy(e.findTroubles(), trouble.key)
+	var items []*Item
+	for _, group := range groups {
+		items = append(items, new(e.describeTroubles(group)))
+	}
+	for _, f := range e.findings {
+		if !IsSlowness(f) { // it names no voter that runs
+			item := &Item{Severity: Warning}
+			item.tell(f.Summary, f.Evidence)
+			item.AddSteps(f.Next)
+			items = append(items, item)
+		}
+	}
+
+	itemOf := func(hosts ...string) *Item {
+		for _, item := range items {
+			if slices.ContainsFunc(item.Hosts, func(h string) bool { return slices.Contains(hosts, h) }) {
+				return item
+			}
+		}
+		items = append(items, &Item{Severity: Notice})
+		return items[len(items)-1]
+	}
+	if len(groups) > 0 && groups[0][0].excess() > 0 && e.Decision.Operation == nil {
+		e.tellWrite(items[0])
+	}
+
+	e.tellChange(itemOf)
+	for i, group := range groups {
+		e.tellWhyVotesStay(items[i], group[0])
+	}
+	e.tellLeader(itemOf)
+	e.tellOtherGains(itemOf)
+
+	for i, item := range items {
+		isLeftToOwner := i < len(groups) && groups[i][0].isUnfit && len(item.Steps) == 0 && !slices.ContainsFunc(item.Hosts, e.losesVote)
+		if isLeftToOwner {
+			item.addStep(adviseRepair(item.Hosts, groups[i][0].worst[0]))
+			if hasNoSpare := len(e.Inputs.View.Hosts) == e.Decision.Voters; hasNoSpare && e.Inputs.Policy.Distro().Embedded {
+				item.addStep(advice.From("for what else helps without a spare host, see docs/4-operate/no-spare.md"))
+			}
+		}
+		for _, next := range item.after {
+			item.AddSteps(next)
+		}
+		if len(item.Problem) > 0 || item.Response != "" {
+			e.items = append(e.items, *item)
+		}
+	}
+}
+
+// itemFinder returns the item about the trouble of one of these hosts, or else a new one.
+type itemFinder func(hosts ...string) *Item
+
+// losesVote reports whether the operation, the plan or the swaps after it deal with a voter.
+func (e *explainer) losesVote(host string) bool {
+	d := e.Decision
+	inOperation := d.Operation != nil && slices.Contains(d.Operation.About(), host)
+	inPlan := d.Plan != nil && (d.Plan.Out == host || d.Plan.Regrade == host)
+	return inOperation || inPlan || d.Destination != nil && !slices.Contains(d.Destination.Voters, host)
+}
+
+// tellChange tells of the one change that is under way, planned, asked for, or wanted.
+func (e *explainer) tellChange(itemOf itemFinder) {
+	d := e.Decision
+	switch {
+	case d.Operation != nil:
+		e.tellOperation(itemOf(d.Operation.Out, d.Operation.Regrade))
+	case d.Plan != nil:
+		e.tellPlan(itemOf(d.Plan.Out, d.Plan.Regrade))
+	case e.Inputs.Request != nil:
+		item := itemOf(e.Inputs.Request.Out)
+		e.tellRequest(item)
+		e.tellObstacles(item, take(&e.refusals, delaysMove))
+	case d.Destination != nil:
+		outs, _ := e.exchangesOf(d.Destination)
+		item := itemOf(outs...)
+		e.tellOffer(item, d.Destination, "")
+		e.tellObstacles(item, take(&e.refusals, func(r membership.Refusal) bool {
+			keepsOtherVoter := e.isVoter(r.Subject) && !slices.Contains(outs, r.Subject) && r.Code != membership.SnapshotDue
+			return delaysMove(r) && !keepsOtherVoter
+		}))
+	case d.OutOfReach != nil && d.WithBest == nil:
+		e.tellOutOfReach(itemOf)
+	}
+}
+
+// describeChange says what a change does, after "Suffrage would" and after "Suffrage is".
+func describeChange(p membership.Plan) (would, is string) {
+	verbs, object := [2]string{"move", "moving"}, p.Out+"'s vote to "+p.In
+	switch p.Change() {
+	case membership.Grow:
+		verbs, object = [2]string{"give", "giving"}, p.In+" a vote"
+	case membership.Shrink:
+		verbs, object = [2]string{"take", "taking"}, p.Out+"'s vote away"
+	case membership.RemoveDead:
+		verbs, object = [2]string{"remove", "removing"}, "the dead voter "+p.Out
+		if p.OutMember == "" {
+			verbs, object = [2]string{"clean", "cleaning"}, "up "+p.Out+", which came back after its removal"
+		}
+	case membership.StepDown:
+		verbs, object = [2]string{"stop", "stopping"}, "the API server on "+p.Regrade+", which keeps its vote"
+	case membership.StepUp:
+		verbs, object = [2]string{"start", "starting"}, "the API server on "+p.Regrade+" again"
+	}
+	return verbs[0] + " " + object, verbs[1] + " " + object
+}
+
+// willSoon begins a sentence about a change that the mode allows.
+func (e *explainer) willSoon() string {
+	if e.IsPreview {
+		return "Suffrage would "
+	}
+	return "Suffrage is about to "
+}
+
+func (e *explainer) tellRequest(item *Item) {
+	if q := e.Inputs.Request; q != nil {
+		item.tell(fmt.Sprintf("There is a request by %s from %s ago: %s.", q.By, e.age(q.At), q.Title()))
+	}
+}
+
+func (e *explainer) tellPlan(item *Item) {
+	d := e.Decision
+	item.HasPlan = true
+	e.tellRequest(item)
+	if d.Destination != nil {
+		e.tellGainIfNoTrouble(item, d.Destination)
+	}
+	if len(item.Problem) == 0 && !d.Plan.Dead {
+		item.tell(e.sentence(membership.FirstReason(d.Plan.Why)))
+	}
+
+	would, _ := describeChange(*d.Plan)
+	if d.MayAct() {
+		item.respond(e.willSoon() + would + ".")
+	} else {
+		item.respond("In mode active, Suffrage would " + would + ".")
+		item.addStep(advice.Textf("if Suffrage should move votes: %s", advice.Run("suffrage mode active")))
+	}
+
+	if to := d.Destination; to != nil {
+		item.respond(e.describeLaterSwaps(to, d.Plan.Out, d.Plan.In), describeGain(to))
+		e.tellGathering(item, to)
+	}
+	item.respond(e.sentence(d.Plan.SideEffects))
+	take(&e.cautions, func(c membership.Caution) bool { return c.Text.Plain() == d.Plan.Why })
+}
+
+// describeLaterSwaps names the swaps that follow one, or returns "".
+func (e *explainer) describeLaterSwaps(to *membership.Destination, out, in string) string {
+	var outs, ins subject
+	for _, x := range to.Swaps {
+		if x.Out != out && x.In != in {
+			outs, ins = append(outs, x.Out), append(ins, x.In)
+		}
+	}
+	if len(outs) == 0 {
+		return ""
+	}
+	slices.Sort(outs)
+	slices.Sort(ins)
+	return e.sentencef("after that, %s %s to %s; all that takes about %s",
+		outs.possessive("vote"), outs.choose("goes", "go"), ins, text.EstimateInWords(to.Takes.Std()))
+}
+
+// tellOperation says what the open operation does, and what it waits for.
+func (e *explainer) tellOperation(item *Item) {
+	d := e.Decision
+	op := *d.Operation
+	if len(item.Problem) == 0 {
+		item.tell(e.describeReasonOf(op))
+	}
+	e.tellWrite(item)
+
+	would, is := describeChange(membership.Plan{Out: op.Out, In: op.In, Dead: op.Dead, OutMember: op.OutMember, Regrade: op.Regrade, To: op.To})
+	progress := membership.DescribeProgress(e.Inputs, d)
+	switch {
+	case !d.MayAct() && d.Mode != membership.UnknownMode:
+		item.Severity = max(item.Severity, Warning)
+		item.respond(fmt.Sprintf("Suffrage has begun to %s, but mode %s holds that halfway.", would, d.Mode))
+		item.addStep(advice.Textf("to undo it: %s", advice.Run("suffrage operations undo")))
+	case op.TurnedBack != "":
+		item.Severity = max(item.Severity, Warning)
+		item.respond("Suffrage has tried to "+would+".", progress)
+		item.addStep(advice.Textf("to see why: %s", advice.Run("suffrage operations show %s", op.ID)))
+	default:
+		item.respond("Suffrage is "+is+".", progress, e.describeDuration(op))
+		if d.Destination != nil {
+			item.respond(e.describeLaterSwaps(d.Destination, op.Out, op.In))
+		}
+	}
+
+	// The operation has timeouts for the start of its own hosts, so those need nothing from the owner.
+	waits := take(&e.refusals, func(r membership.Refusal) bool { return r.Kind == membership.Hold && severityOf(r) != Danger })
+	item.addCodes(waits)
+	for _, shared := range shareRefusals(waits) {
+		r := shared.First
+		item.respond(e.sentence("it waits, because "+summaryOf(r)), shared.Others)
+		if r.Code == membership.OrderFailing || !slices.Contains(op.About(), r.Subject) {
+			item.Severity = max(item.Severity, severityOf(r))
+			item.AddSteps(r.NextStep())
+		}
+	}
+}
+
+// describeReasonOf says why an operation began. The windows begin anew when the members change, so no verdict shows that.
+func (e *explainer) describeReasonOf(op membership.Operation) string {
+	if op.By != membership.ByController && op.By != "" {
+		return "This change was asked for by " + op.By + "."
+	}
+	for _, figure := range op.Reasons() {
+		if signal := fitness.Signal(figure.Name); signal.Gates() && op.Change() != membership.StepUp {
+			why := aspectOf(fitness.Reason{Signal: signal, Figure: figure.Value})
+			return fmt.Sprintf("%s was unfit (%s).", cmp.Or(op.Out, op.Regrade), why)
+		}
+	}
+	return ""
+}
+
+func (e *explainer) describeDuration(op membership.Operation) string {
+	began := "It began " + e.age(op.Begun) + " ago"
+	switch predicted := op.PredictedTime(); {
+	case predicted == 0:
+		return began + "."
+	case e.Inputs.Now.Sub(op.Begun) > predicted:
+		return began + ", and was expected to take only " + text.EstimateInWords(predicted) + "."
+	default:
+		return began + ", and takes about " + text.EstimateInWords(predicted) + "."
+	}
+}
+
+// exchangesOf returns the voters that a destination lacks, and its new ones.
+func (e *explainer) exchangesOf(to *membership.Destination) (outs, ins subject) {
+	for _, m := range e.Inputs.View.Voters() {
+		if !slices.Contains(to.Voters, m.Host) {
+			outs = append(outs, m.Host)
+		}
+	}
+	slices.Sort(outs)
+	return outs, slices.DeleteFunc(slices.Clone(to.Voters), e.isVoter)
+}
+
+// tellOffer says which hosts could take which votes, and what that would gain. The condition begins the sentence.
+func (e *explainer) tellOffer(item *Item, to *membership.Destination, condition string) {
+	outs, ins := e.exchangesOf(to)
+	e.tellGainIfNoTrouble(item, to)
+	item.respond(e.sentencef("%s%s could take %s", condition, ins, outs.possessive("vote")), describeGain(to))
+	e.tellGathering(item, to)
+}
+
+// tellGainIfNoTrouble gives a reason to an item that has no trouble to tell.
+func (e *explainer) tellGainIfNoTrouble(item *Item, to *membership.Destination) {
+	if len(item.Problem) == 0 && to.Gain() != "" {
+		item.tell("Other voters would make writes faster.")
+	}
+	if to.Gain() != "" {
+		e.tellWrite(item)
+	}
+}
+
+func (e *explainer) tellGathering(item *Item, to *membership.Destination) {
+	if to.Gathered == nil {
+		return
+	}
+	for _, c := range e.takeCautions(membership.VotesGather) {
+		item.respond(e.sentence(c.Summary))
+		item.after = append(item.after, c.Next)
+	}
+}
+
+// tellObstacles continues a response with the refusals that are in its way.
+func (e *explainer) tellObstacles(item *Item, refusals []membership.Refusal) {
+	item.addCodes(refusals)
+	for i, shared := range shareRefusals(refusals) {
+		r, lead := shared.First, ""
+		switch {
+		case i > 0:
+		case item.Response == "":
+			lead = "Suffrage moves no vote now, because "
+		default:
+			lead = "But "
+		}
+		item.respond(e.sentence(lead+summaryOf(r)), shared.Others)
+		item.Severity = max(item.Severity, severityOf(r))
+
+		// The summary of these says all that there is to wait for.
+		onlyWaits := !r.NextStep().Has() && (r.Code == membership.CooldownRunning || r.Code == membership.SamplesMissing)
+		if !onlyWaits {
+			item.AddSteps(r.NextStep())
+		}
+	}
+}
+
+// tellOutOfReach tells of faster voters that lack marks, records or something else.
+func (e *explainer) tellOutOfReach(itemOf itemFinder) {
+	to := e.Decision.OutOfReach
+	outs, ins := e.exchangesOf(to)
+	item, condition := itemOf(outs...), ""
+	isFit := func(host string) bool { return e.verdictOf(host).Status != fitness.Unfit }
+	if e.Inputs.Policy.Placement != membership.PlaceBest && slices.ContainsFunc(outs, isFit) {
+		condition = "with the placement best, "
+	}
+	e.tellOffer(item, to, condition)
+
+	var unmarked subject
+	for _, h := range e.Inputs.View.Hosts {
+		if !h.Mark.IsManaged() && slices.Contains(slices.Concat(outs, ins), h.Name) {
+			unmarked = append(unmarked, h.Name)
+		}
+	}
+	slices.Sort(unmarked)
+
+	lead := "But "
+	if len(unmarked) > 0 {
+		item.addCodes(take(&e.refusals, func(r membership.Refusal) bool {
+			lacksCandidate := r.Code == membership.NoCandidate && !slices.Contains(ins, r.Subject) && slices.Contains(outs, r.WaitingVoter)
+			isUnmarked := r.Code == membership.UnmanagedVoter && slices.Contains(unmarked, r.Subject)
+			return lacksCandidate || isUnmarked || r.Code == membership.ManyUnfit && !e.hasGainBlocked()
+		}))
+		item.respond(lead + e.describeLackOfMarks(unmarked))
+		item.addStep(advice.From(advice.Run("suffrage host eligible %s", []string(unmarked))))
+		lead = ""
+	}
+	e.tellLacks(item, lead, membership.MarksMissing, membership.GainBlocked, membership.RecordsShort)
+}
+
+func (e *explainer) hasGainBlocked() bool {
+	return slices.ContainsFunc(e.cautions, func(c membership.Caution) bool { return c.Code == membership.GainBlocked })
+}
+
+func (e *explainer) describeLackOfMarks(unmarked subject) string {
+	if slices.ContainsFunc(unmarked, e.isVoter) {
+		return fmt.Sprintf("you have not allowed Suffrage to change the role of %s.", unmarked)
+	}
+	return fmt.Sprintf("you have not allowed %s to vote.", unmarked)
+}
+
+// tellLacks adds the warnings with these codes to a response. Those without parts only repeat the gain.
+func (e *explainer) tellLacks(item *Item, lead string, codes ...membership.NoteCode) {
+	for _, shared := range shareCautions(e.takeCautions(codes...)) {
+		if c := shared.First; c.Summary != "" {
+			item.respond(e.sentence(lead+c.Summary), shared.Others)
+			item.AddSteps(c.Next)
+			lead = ""
+		}
+	}
+}
+
+// tellWhyVotesStay adds to the item of some voters what keeps their votes there.
+func (e *explainer) tellWhyVotesStay(item *Item, t trouble) {
+	e.tellObstacles(item, take(&e.refusals, func(r membership.Refusal) bool {
+		about := append(strings.Split(r.Subject, ","), r.WaitingVoter)
+		isGeneral := r.Code == membership.Futile
+		return delaysMove(r) && (isGeneral || slices.ContainsFunc(about, func(h string) bool { return slices.Contains(item.Hosts, h) }))
+	}))
+
+	for _, c := range take(&e.cautions, func(c membership.Caution) bool {
+		isAlike := func(r fitness.Reason) bool {
+			return aspectOfSignal(r.Signal) == aspectOfSignal(fitness.Signal(c.Subject))
+		}
+		return c.Code == membership.LimitShared && slices.ContainsFunc(t.worst, isAlike)
+	}) {
+		item.respond(e.sentence(c.Summary))
+		item.AddSteps(c.Next)
+	}
+
+	waits := slices.ContainsFunc(WaitingVoters(e.Decision.Refusals), func(h string) bool { return slices.Contains(item.Hosts, h) })
+	if off := subject(OffVoters(e.Decision.Refusals)); waits {
+		item.respond(e.sentencef("%s can move only when %s %s back", subject(item.Hosts).possessive("vote"), off, off.choose("is", "are")))
+	}
+}
+
+// tellLeader says whether another voter should lead, and why it does not yet.
+func (e *explainer) tellLeader(itemOf itemFinder) {
+	d := e.Decision
+	own := slices.DeleteFunc(d.OfLeader(), func(r membership.Refusal) bool {
+		return r.Code == membership.Paused || e.isOff(r.Subject) || followsFrom(r, OffVoters(d.Refusals))
+	})
+	if d.Leadership == nil || d.Leadership.Move == nil && (len(own) == 0 || d.Plan != nil) {
+		return
+	}
+
+	leader := leaderOf(e.Inputs.View)
+	item := itemOf(leader)
+	if len(item.Problem) == 0 {
+		item.tell("Another voter would be a better leader than " + leader + ".")
+		e.tellWrite(item)
+	}
+
+	switch move := d.Leadership.Move; {
+	case move == nil:
+		item.respond("Suffrage would like to move the leader.")
+		e.tellObstacles(item, own)
+	case d.Mode == membership.DryRun:
+		item.respond(fmt.Sprintf("In mode lead, Suffrage would move the leader from %s to %s.", move.From, move.To), e.write.describeMove(move))
+		item.addStep(advice.Textf("to let it move the leader, but no vote: %s", advice.Run("suffrage mode lead")))
+	default:
+		item.respond(e.willSoon()+"move the leader from "+move.From+" to "+move.To+".", e.write.describeMove(move))
+	}
+}
+
+// tellOtherGains tells what the placement "best" would gain, and of faster voters than those that are within reach.
+func (e *explainer) tellOtherGains(itemOf itemFinder) {
+	d := e.Decision
+	if to := d.WithBest; to != nil {
+		outs, _ := e.exchangesOf(to)
+		item := itemOf(outs...)
+		if item.Response == "" && item.Severity == Notice {
+			item.respond("Suffrage moves no vote while the voters are within the limits.")
+		}
+		e.tellOffer(item, to, "with the placement best, ")
+
+		if slices.ContainsFunc(e.cautions, func(c membership.Caution) bool { return c.Code == membership.BestBlocked }) {
+			e.tellLacks(item, "But ", membership.BestBlocked)
+		} else {
+			item.addStep(advice.Textf("to choose that placement: %s", membership.BestAdvice(d.Mode)))
+		}
+	}
+
+	isTold := !slices.ContainsFunc(e.cautions, func(c membership.Caution) bool {
+		return c.Code == membership.MarksMissing || c.Code == membership.GainBlocked || c.Code == membership.RecordsShort
+	})
+	if d.OutOfReach != nil && !isTold {
+		e.tellOutOfReach(func(...string) *Item { return itemOf() })
+	}
+}

@@ -1,0 +1,102 @@
+package diagnosis
+
+import (
+	"slices"
+	"strings"
+
+	"suffrage/internal/rules/cause"
+	"suffrage/membership"
+)
+
+// This file lets hosts with the same problem share one message. The first message stays whole, so its commands can be pasted.
+
+// Shared is the first of several messages that say the same about different hosts.
+type Shared[T any] struct {
+	First T
+	// Others is a sentence that names the other hosts. It is empty if there is none.
+	Others string
+
+	hosts []string
+}
+
+// ShareRefusals leaves out the consequences of a voter that is off, and groups the other refusals.
+func ShareRefusals(refusals []membership.Refusal) []Shared[membership.Refusal] {
+	return shareRefusals(WithoutConsequences(refusals))
+}
+
+func shareRefusals(refusals []membership.Refusal) []Shared[membership.Refusal] {
+	return share(refusals, func(r membership.Refusal) (topic, subject string) {
+		if r.Topic != "" {
+			topic = strings.Join([]string{string(r.Code), string(r.Kind), r.WaitingVoter, r.Topic}, " ")
+		}
+		return topic, strings.ReplaceAll(r.Subject, ",", " with ")
+	})
+}
+
+// ShareK3sProblems groups the problems of K3s.
+func ShareK3sProblems(problems []membership.HostProblem) []Shared[membership.HostProblem] {
+	return share(problems, func(p membership.HostProblem) (topic, subject string) {
+		if slices.Contains(problemsWithOwnStep, p.Code) {
+			return "", p.Host
+		}
+		return p.Code, p.Host
+	})
+}
+
+// ShareWarnings returns some of a decision's warnings in parts, and groups them.
+func ShareWarnings(d membership.Decision, warnings []string) []Shared[membership.Caution] {
+	return shareCautions(cautionsOf(d, warnings))
+}
+
+func shareCautions(cautions []membership.Caution) []Shared[membership.Caution] {
+	return share(cautions, func(c membership.Caution) (topic, subject string) {
+		if slices.Contains(moveNotes, c.Code) && c.Topic == "" { // those differ in more than the host
+			return "", c.Subject
+		}
+		return string(c.Code) + c.Topic, c.Subject
+	})
+}
+
+// cautionsOf returns some of a decision's warnings in parts. Of some warnings only the whole text is known.
+func cautionsOf(d membership.Decision, warnings []string) (all []membership.Caution) {
+	parts := map[string]membership.Caution{}
+	for _, c := range d.Cautions {
+		parts[c.Text.Plain()] = c
+	}
+
+	for _, w := range warnings {
+		c, isKnown := parts[w]
+		if !isKnown {
+			note := d.NoteOf(w)
+			c = membership.Caution{Code: note.Code, Text: note.Advice}
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// share groups the messages that have one topic and different subjects, and keeps their order. A message without a topic
+// or a subject stands alone.
+func share[T any](messages []T, about func(T) (topic, subject string)) (groups []Shared[T]) {
+	place := map[string]int{}
+	for _, m := range messages {
+		topic, subject := about(m)
+		i, isKnown := place[topic]
+		if isKnown && subject != "" && !slices.Contains(groups[i].hosts, subject) {
+			groups[i].hosts = append(groups[i].hosts, subject)
+			continue
+		}
+
+		if topic != "" && subject != "" && !isKnown {
+			place[topic] = len(groups)
+		}
+		groups = append(groups, Shared[T]{First: m, hosts: []string{subject}})
+	}
+
+	for i, g := range groups {
+		if len(g.hosts) > 1 {
+			groups[i].Others = "The same holds for " + cause.JoinNames(g.hosts[1:]) + "."
+		}
+	}
+	return groups
+}
