@@ -70,8 +70,8 @@ func TestKeptPlansParse(t *testing.T) {
 	if len(files) == 0 {
 		t.Fatal("there are no kept plans")
 	}
-	withRealK3s, _ := filepath.Glob("plans/*/*.life")
-	for _, file := range append(files, withRealK3s...) {
+	inFolders, _ := filepath.Glob("plans/*/*.life")
+	for _, file := range append(files, inFolders...) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

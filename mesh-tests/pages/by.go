@@ -105,7 +105,7 @@ var byCommand = map[string]string{
 	"K3S_BIN=/usr/local/bin/k3s make k3s-test":    no + "there is no K3s here",
 	"make bench-swap":                             Stage,
 	"make bench-writes":                           Stage,
-	"make life CLOCK= PLAN=mesh-tests/life/plans/slow-voter.life":                         "TestLife",
+	"make life CLOCK= PLAN=mesh-tests/life/plans/gate/slow-voter.life":                    "TestLife",
 	"make life SEED=42 LIVES=2 STEPS=8":                                                   "TestLife",
 	"make bench-limits":                                                                   Stage,
 	"go test ./mesh-tests/record -run TestJudge -v -args DIRECTORY":                       Go,
