@@ -316,7 +316,7 @@ func TestTopShowsARollout(t *testing.T) {
 	state.Rollout = &membership.Rollout{Work: membership.RebootHost, State: membership.RolloutRuns, Hosts: []membership.RolloutHost{
 		{Host: "h3", State: membership.HostDone}, {Host: "h1", State: membership.HostWorks}, {Host: "h2", State: membership.HostWaits},
 	}}
-	const want = "rollout reboot: 1 of 3 hosts done; h1 is under way: suffrage rollout status"
+	const want = "Suffrage reboots the hosts one at a time. 1 of 3 are done."
 	if got := fleetScreen(state); !strings.Contains(got, want) {
 		t.Errorf("no %q in:\n%s", want, got)
 	}
