@@ -156,7 +156,7 @@ func (r Report) planFinding() finding {
 		f.say("Suffrage planned to %s for %s", p.Move, r.Answer.howLong(p.Seconds, p.Span))
 	}
 	if r.Answer.plansSwap() && len(r.Answer.Outcomes) == 0 { // an outcome has a write time already
-		f.say("%s", slowWrite(r.Effect.Commit.Led))
+		f.say("%s", slowWrite("A slow write through the slowest voter", r.Effect.Commit.Led))
 	}
 	return f
 }
@@ -172,21 +172,21 @@ func (a Answer) leaderFinding() finding {
 		l := a.Leaders[0]
 		f.say("%s would have led better than %s for %s", l.To, l.From, a.howLong(l.Seconds, l.Span))
 		if !a.plansSwap() && len(a.Outcomes) == 0 { // one write time is enough
-			f.say("%s", slowWrite(a.Writes))
+			f.say("%s", slowWrite("A slow write", a.Writes))
 		}
 	}
 	return f
 }
 
 // slowWrite compares two medians of the p99.
-func slowWrite(c Compared) string {
+func slowWrite(which string, c Compared) string {
 	switch before, after := c.Before.Median, c.After.Median; {
 	case after == 0 || after == fitness.Inf:
 		return "What writes would gain is not known."
 	case before == fitness.Inf:
-		return "A slow write would take " + figure(after) + " instead of waiting for lost packets."
+		return which + " would take " + figure(after) + " instead of waiting for lost packets."
 	default:
-		return "A slow write would take " + figure(after) + " instead of " + figure(before) + "."
+		return which + " would take " + figure(after) + " instead of " + figure(before) + "."
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html/template"
 	"io"
+	"slices"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/text"
@@ -114,11 +115,16 @@ func (v *pageView) addWriteCharts() {
 }
 
 func (v *pageView) addStrips() {
-	const nameHeight, gap = 12, 8
+	const lettersInMargin, nameHeight, gap = 6, 16, 10
+	hasLongName := slices.ContainsFunc(v.Report.Hosts, func(h Host) bool { return len(h.Host) > lettersInMargin })
 	for _, h := range v.Report.Hosts {
-		y := float64(v.StripsHeight + nameHeight)
-		v.Strips = append(v.Strips, strip{h.Host, y, stripBlocks(h.strip, y)})
-		v.StripsHeight += nameHeight + stripHeight + gap
+		name := v.StripsHeight + stripHeight // beside the strip
+		if hasLongName {
+			v.StripsHeight += nameHeight
+			name = v.StripsHeight
+		}
+		v.Strips = append(v.Strips, strip{h.Host, float64(name), stripBlocks(h.strip, float64(v.StripsHeight))})
+		v.StripsHeight += stripHeight + gap
 	}
 }
 
