@@ -206,7 +206,6 @@ func closingOf(a Answer, d membership.Decision) string {
 // judgeHost keeps calm words for what is planned, and for what passes by itself.
 func judgeHost(l fleet.State, quorum membership.Service, h membership.Host) HostVerdict {
 	row, now := NewHostStatus(l, quorum, h), l.Inputs.Now
-	votes := row.Role == "leader" || row.Role == "voter"
 	silence := membership.Silence{}
 	if i := slices.IndexFunc(quorum.Silent, func(s membership.Silence) bool { return s.Voter == h.Name }); i >= 0 {
 		silence = quorum.Silent[i]
@@ -238,9 +237,10 @@ func judgeHost(l fleet.State, quorum membership.Service, h membership.Host) Host
 		return HostVerdict{row.State, diagnosis.Fine, ""}
 	}
 
-	verdict := HostVerdict{row.State, diagnosis.Notice, diagnosis.Brief(row.Verdict)}
-	if row.Verdict.Status == fitness.Unfit && votes {
-		verdict.Severity = diagnosis.Warning
+	// Marginal is yellow and unfit is red in each role, as in the report and the dashboards.
+	verdict := HostVerdict{row.State, diagnosis.Warning, diagnosis.Brief(row.Verdict)}
+	if row.Verdict.Status == fitness.Unfit {
+		verdict.Severity = diagnosis.Danger
 	}
 	if since := row.Verdict.Since; row.Verdict.Status == fitness.Unfit && !since.IsZero() && since.Before(now) {
 		over := ""
