@@ -96,7 +96,8 @@ func TestFleet(t *testing.T) {
 	b := open(t, base, "/")
 	js[bool](b, "window.since = 1; true")
 	b.eventually("the voters are listed", func() error {
-		if got := strings.Fields(strings.NewReplacer("(leader)", "").Replace(b.text("#voters"))); !slices.Equal(got, []string{"h1", "h2", "h3"}) {
+		got := js[[]string](b, `[...document.querySelectorAll(".node.voter .label, .node.leader .label")].map((e) => e.textContent)`)
+		if !slices.Equal(got, []string{"h1", "h2", "h3"}) {
 			return fmt.Errorf("they are %q", got)
 		}
 		return nil
@@ -109,18 +110,14 @@ func TestFleet(t *testing.T) {
 		b.until(fmt.Sprintf(`tr[data-key="h-%s"]`, h), want)
 	}
 	b.until(`tr[data-key="h-h3"]`, "✕ unfit")
-	b.until(`tr[data-key="r-h3"]`, "limit 100 ms")
-	b.until("#h-why", "W") // what holds it back, or what would be done
+	b.until("#answer", "the limit is 100 ms")
+	b.until("#why", "in detail") // what holds it back, or what would be done
 	b.eventually("the reason is the controller's", func() error {
 		m, err := model(base)
 		if err != nil {
 			return err
 		}
-		want := pages.Headline(m.Decision)
-		if got := b.text("#decision"); got != want {
-			return fmt.Errorf("the page says %q, the controller %q", got, want)
-		}
-		section := b.text("section[aria-labelledby=h-why]")
+		section := js[string](b, `document.getElementById("why")?.textContent ?? ""`)
 		for _, r := range m.Decision.Refusals {
 			if !strings.Contains(section, string(r.Code)) || !strings.Contains(section, strings.ReplaceAll(r.Next, "`", "")) {
 				return fmt.Errorf("%s is not in %q", r, section)
@@ -174,7 +171,7 @@ func TestFleet(t *testing.T) {
 	end()
 	b.until("#lost", "Connection lost at ")
 	b.until("#live-word", "not live: ")
-	b.until("#voters", "h1") // from before, and said to be
+	b.until(".cards", "h1") // from before, and said to be
 }
 
 func waitForPage(t *testing.T, base string) {

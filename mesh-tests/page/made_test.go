@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -38,19 +39,18 @@ func TestAnswersAtAGlance(t *testing.T) {
 	_, server := made(t, pagetest.Fleet{Slow: "h3", Reason: "has the UPS"})
 	b := open(t, server.URL, "/")
 	for selector, want := range map[string]string{
-		"#quorum":                        "Healthy",
-		"#voters":                        "h1 h2 (leader) h3",
-		"#problem":                       "h3 is slowest",
-		"#decision":                      "Would swap h3 → h4",
-		"#now":                           "No operation",
-		"#live-word":                     "live",
-		`tr[data-key="h-h3"]`:            "unfit",
-		`tr[data-key="h-h4"]`:            "standby",
-		`text[data-key="p-h1-h3"]`:       "",
-		"section[aria-labelledby=h-why]": "h4 is fit: wired, direct",
+		"#quorum":             "▲ Healthy: 3 of 3 voters answer, can lose 1; h2 leads",
+		"#answer .item":       "Suffrage would move h3's vote to h4",
+		"#answer .next code":  "sudo suffrage mode active",
+		"#mode":               "The mode is dry-run",
+		"#live-word":          "live",
+		`tr[data-key="h-h3"]`: "unfit slow link",
+		`tr[data-key="h-h4"]`: "standby",
 	} {
 		b.until(selector, want)
 	}
+	b.do(chromedp.Click(chromedp.CSS("#why summary")))
+	b.until("#why", "h4 is fit: wired, direct")
 	if got := js[string](b, `document.querySelector('text[data-key="p-h1-h3"]').textContent`); !strings.Contains(got, "✕ 2") {
 		t.Errorf("the link of h1 and h3 is labelled %q", got)
 	}
@@ -69,10 +69,10 @@ func TestAnswersAtAGlance(t *testing.T) {
 func TestShowsTheWholeWay(t *testing.T) {
 	s, server := made(t, pagetest.Fleet{SlowDisks: true})
 	b := open(t, server.URL, "/")
-	b.until("#decision", "No vote moves")
+	b.until("#answer", "disks")
 	b.picture("shared")
 	s.Set(pagetest.Fleet{Hosts: 6, Laptops: 0.08})
-	b.until("#destination", "The best voters are h4, h5 and h6. A write would take")
+	b.until("#answer", "A write would then take")
 	b.picture("destination")
 	b.load(chromedp.Click(chromedp.CSS(`tr[data-key="h-h3"] a`)))
 	b.until("#record", "288 of 288")
@@ -86,32 +86,26 @@ func TestShowsTheLaptopsOnK3s(t *testing.T) {
 	_, server := made(t, f)
 	b := open(t, server.URL, "/", chromedp.EmulateViewport(1200, 600))
 	b.live()
-	b.until("#decision", "Would swap h3 → h4")
-	b.until("#destination", "The best voters are h4, h5 and h6")
+	b.until("#answer", "Suffrage would move h3's vote to h4")
 	// The picture ends below the hosts. A rule hides the rest, because each update would put removed elements back.
 	js[bool](b, `document.styleSheets[0].insertRule("footer, .two ~ * { display: none !important; }"); document.body.offsetHeight > 0`)
 	b.picture("web-ui")
 }
 
-// In each state a phone's first screen has the three answers and the first host.
+// In each state the whole answer is on a phone's first screen.
 func TestFirstScreen(t *testing.T) {
 	source, server := made(t, pagetest.Fleet{})
 	b := open(t, server.URL, "/")
-	laptops := pagetest.Laptops
-	laptops.Best = true
-	for name, f := range map[string]pagetest.Fleet{
-		"healthy": pagetest.States["healthy"], "slow-host": pagetest.States["slow-host"], "laptops": laptops,
-		"no-quorum": pagetest.States["no-quorum"], "second-cluster": {OldCluster: "h5"}, "swap": pagetest.States["swap"],
-	} {
+	states := map[string]pagetest.Fleet{"k3s-laptops": pagetest.Laptops, "second-cluster": {OldCluster: "h5"}}
+	maps.Copy(states, pagetest.States)
+	for name, f := range states {
 		source.Set(f)
-		b.do(chromedp.EmulateViewport(1200, 600), chromedp.Navigate(server.URL+"/"))
+		b.do(chromedp.EmulateViewport(phoneWidth, phoneHeight), chromedp.Navigate(server.URL+"/"))
 		b.live()
-		b.picture(name + "-desk")
-		b.do(phone())
-		if below := js[float64](b, `document.querySelector(".cards tbody th").getBoundingClientRect().bottom - innerHeight`); below > 0 {
-			t.Errorf("%s: the first host is %.0f pixels below the screen", name, below)
+		if below := js[float64](b, `document.getElementById("answer").getBoundingClientRect().bottom - innerHeight`); below > 0 {
+			t.Errorf("%s: the answer ends %.0f pixels below the screen", name, below)
 		}
-		b.picture(name + "-phone")
+		b.picture(name)
 	}
 }
 
@@ -124,16 +118,15 @@ func TestLive(t *testing.T) {
 	js[bool](b, `window.since = 1; document.querySelector("details").open = true; document.querySelector('tr[data-key="h-h3"] a').focus(); true`)
 	s.Set(pagetest.Fleet{Slow: "h3", Open: true})
 	b.until(`tr[data-key="h-h3"]`, "✕ unfit")
-	b.until("#now", "swap h3 → h4")
+	b.until("#answer", "Suffrage is moving h3's vote to h4")
 	b.until(".timeline", "join")
 	if !js[bool](b, `window.since === 1 && document.querySelector("details").open && document.activeElement === document.querySelector('tr[data-key="h-h3"] a')`) {
 		t.Error("the page was loaded anew, or lost its focus or an opened detail")
 	}
 	b.picture("under-way")
 	s.Set(pagetest.Fleet{})
-	b.until("#now", "No operation")
-	b.until("#decision", "Nothing needs doing")
-	if js[bool](b, `Boolean(document.querySelector(".timeline, .reasons"))`) {
+	b.until("#closing", "Nothing needs doing")
+	if js[bool](b, `Boolean(document.querySelector(".timeline, .item"))`) {
 		t.Error("what is over is still there")
 	}
 }
@@ -153,7 +146,7 @@ func TestSaysHowOldItIs(t *testing.T) {
 	b.live()
 	s.Fail(errors.New("etcd did not answer in time at any of https://100.64.0.1:2379"))
 	b.until("#lost", "etcd did not answer in time")
-	b.until("#voters", "h1 h2 (leader)") // from before
+	b.until("#quorum", "h2 leads") // from before
 
 	address := server.Listener.Addr().String()
 	server.CloseClientConnections()

@@ -17,7 +17,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"go.yaml.in/yaml/v3"
 
-	pages "suffrage/internal/daemon/page"
+	"suffrage/internal/rules/event"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -34,7 +34,7 @@ func TestFleetOwner(t *testing.T) {
 	w.tab.eventually("all are fit", func() error {
 		m, err := model(base)
 		if err == nil && (m.Quorum.Fit != 3 || m.Decision.Kind != membership.Steady) {
-			err = fmt.Errorf("%d voters are fit, %s", m.Quorum.Fit, pages.Headline(m.Decision))
+			err = fmt.Errorf("%d voters are fit, %s", m.Quorum.Fit, event.Summary(m.Decision))
 		}
 		return err
 	})
@@ -55,7 +55,7 @@ func TestFleetOwner(t *testing.T) {
 	w.marked("h5", "eligible")
 
 	w.say("/", "pause", "", "paused by anna")
-	w.tab.until("main", "Paused by anna, through the page on h1")
+	w.tab.until("main", "The pause was set by anna, through the page on h1")
 	w.paused(true)
 	w.refused("h3", "h5", "paused")
 	w.say("/", "resume", "", "resumed by anna")
@@ -244,10 +244,10 @@ func (w *words) follow(out, in string) (problem string) {
 			return nil
 		}
 		if m.Request == nil && m.Decision.Kind == membership.Refused {
-			refused = "refused: " + pages.Headline(m.Decision)
+			refused = "refused: " + event.Summary(m.Decision)
 			return nil
 		}
-		return fmt.Errorf("request %v, %s", m.Request, pages.Headline(m.Decision))
+		return fmt.Errorf("request %v, %s", m.Request, event.Summary(m.Decision))
 	})
 	if id == "" {
 		return refused

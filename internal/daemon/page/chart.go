@@ -21,6 +21,8 @@ type Chart struct {
 	Good, Bad, Lost, Failed string
 	// LimitY is where the limit is, FigureY where the figure that is judged is.
 	LimitY, FigureY float64
+	// ChangeX is where etcd's members last changed. It is 0 if that was before the first sample.
+	ChangeX int
 	// Top is the figure at the top of the scale.
 	Top string
 	// Say is the picture in words, for people who do not see it.
@@ -38,6 +40,9 @@ func chartOf(w Window) Chart {
 	c := Chart{LimitY: y(w.Limit), FigureY: y(w.Reading.Figure), Top: fitness.Figure(top).Text(w.Unit)}
 	var good, bad, lost, failed strings.Builder
 	first := fitness.WindowSize - len(w.Samples)
+	if w.beforeChange > 0 {
+		c.ChangeX = 3 * (first + w.beforeChange)
+	}
 	n := struct{ bad, lost, failed int }{}
 	for i, s := range w.Samples {
 		x := float64(3*(first+i)) + 1.5

@@ -5,8 +5,8 @@
 // /v1/fleet, are the same Model. A HostModel is that of one host with its windows,
 // at /v1/hosts/NAME. docs/4-operate/web-ui.md describes both; keys are added, never renamed.
 //
-// The page asks four things in the order in which somebody who is on call does: is
-// quorum safe, who votes, why is nothing moved (or what would be), what is going on.
+// The first page begins with view.Answer, in the words of status, and adds no judgement of its own. The hosts, their
+// links, the decision's codes and the history follow.
 //
 // What it holds to:
 //

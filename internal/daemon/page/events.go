@@ -56,6 +56,18 @@ func eventsOf(l fleet.State, seen []event.Event) []Event {
 	return out[:min(len(out), maxShown)]
 }
 
+// maxRecent is how many events the first page has.
+const maxRecent = 8
+
+// RecentEvents are those for the first page. It leaves out earlier decisions, whose figures would contradict the answer, and
+// the steps of operations.
+func (m Model) RecentEvents() []Event {
+	recent := slices.DeleteFunc(slices.Clone(m.Events), func(e Event) bool {
+		return e.Kind == "decision" || e.Kind == "destination" || e.Kind == "step"
+	})
+	return recent[:min(len(recent), maxRecent)]
+}
+
 // maxRequests is small, because a browser asks every two seconds.
 const maxRequests = 20
 

@@ -35,12 +35,12 @@ func TestShowsMaintenanceAndRollout(t *testing.T) {
 		}
 	}
 	l.Inputs.Downtime = &membership.Downtime{Host: "h2", By: "anna", Since: now, Until: now.Add(time.Hour)}
-	showsOnce("The maintenance of h2 began", "<b>h2</b> in maintenance until")
+	showsOnce("h2 is in maintenance for up to", "<b>h2</b> in maintenance until")
 
 	l = pagetest.Fleet{}.Look(now.Add(time.Minute))
 	r := membership.NewRollout(l.Inputs, membership.Rollout{Work: membership.RebootHost, By: "anna"})
 	l.Rollout = new(r.Done(membership.RolloutStep{Do: membership.MoveBegin, Host: "h4"}, l.Inputs.Now, "", true))
-	showsOnce("<b>h2</b> in maintenance until", "<b>h2</b> maintenance ended", ">rollout reboot begun, by anna", "is running at h4: 0 of 5 hosts done")
+	showsOnce("<b>h2</b> in maintenance until", "<b>h2</b> maintenance ended", ">rollout reboot begun, by anna", "0 of 5 are done.")
 }
 
 func TestShowsIncidents(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/event"
 )
 
@@ -44,9 +45,9 @@ func (h *History) Take(r event.Round) {
 			e.Text = fmt.Sprintf("was %s, is %s", e.Verdict.Was, short(e.Verdict.Verdict))
 			h.merge(e)
 		case kind == "decision" && d.Key() != h.key:
-			h.key, e.Text = d.Key(), Headline(d)
+			h.key, e.Text = d.Key(), describeDecision(r)
 			h.merge(e)
-		case kind == "destination" && d.Destination != nil:
+		case kind == "destination" && d.Destination != nil && d.Operation == nil: // during a swap its figures mix old and new voters
 			h.merge(e)
 		case kind == "maintenance", kind == "rollout": // etcd keeps only the newest
 			h.events = append(h.events, change{Event: e})
@@ -55,12 +56,21 @@ func (h *History) Take(r event.Round) {
 	h.events = slices.Delete(h.events, 0, max(0, len(h.events)-maxSeen))
 }
 
-// short is a verdict with its first reason.
-func short(v fitness.Verdict) string {
-	if n := len(v.Reasons); n > 1 {
-		return fmt.Sprintf("%s: %s; and %d more", v.Status, v.Reasons[0], n-1)
+// describeDecision is the paragraph of the answer in which Suffrage responds to something.
+func describeDecision(r event.Round) string {
+	x := diagnosis.Explain(diagnosis.Facts{Inputs: r.Inputs, Decision: r.Decision, Quorum: diagnosis.Quorum(r.Inputs), Rollout: r.Rollout})
+	if item := x.Find(func(i diagnosis.Item) bool { return i.Response != "" }); item.Response != "" {
+		return item.Text().String()
 	}
-	return v.String()
+	return "No vote moves."
+}
+
+// short is a verdict with the reason that the table of hosts has.
+func short(v fitness.Verdict) string {
+	if why := diagnosis.Brief(v); why != "" && v.Status != fitness.StatusUnknown {
+		return fmt.Sprintf("%s: %s", v.Status, why)
+	}
+	return v.Status.String()
 }
 
 // flapping is the time in which the third and every later change of one thing shares a line,

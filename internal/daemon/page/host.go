@@ -55,7 +55,13 @@ type Window struct {
 	Samples []*fitness.Figure `json:"samples"`
 	// Since is when the oldest of them was taken.
 	Since time.Time `json:"since,omitzero"`
+
+	excuse       string
+	beforeChange int // how many of the samples are older than the present members
 }
+
+// Excuse says why a window that is past its limit does not make the host unfit. It is empty for other windows.
+func (w Window) Excuse() string { return w.excuse }
 
 var errNoHost = errors.New("page: the host list has no host of that name")
 
@@ -82,11 +88,16 @@ func HostOf(l fleet.State, name string, now time.Time) (HostModel, error) {
 		if r.Host != name {
 			continue
 		}
-		w := Window{Reading: r, Unit: r.Signal.Unit(), Gates: r.Signal.Gates(), Limit: r.Limit.Voter}
+		w := Window{Reading: r, Unit: r.Signal.Unit(), Gates: r.Signal.Gates(), Limit: r.Limit.Voter, excuse: excuseOf(l.Decision, r)}
 		all := series[key{r.Signal, r.Peer}]
 		all = all[max(0, len(all)-fitness.WindowSize):]
 		if w.Samples = samplesOf(r.Signal, all); len(all) > 0 {
 			w.Since = time.UnixMicro(all[0].At).UTC()
+		}
+		for _, s := range all {
+			if s.At < l.Inputs.View.MembershipSince.UnixMicro() {
+				w.beforeChange++
+			}
 		}
 		if m.Role == "standby" {
 			w.Limit = r.Limit.Candidate
@@ -100,6 +111,22 @@ func HostOf(l fleet.State, name string, now time.Time) (HostModel, error) {
 		return cmp.Or(cmp.Compare(place(a), place(b)), cmp.Compare(a.Reading.Signal, b.Reading.Signal), cmp.Compare(a.Reading.Peer, b.Reading.Peer))
 	})
 	return m, nil
+}
+
+// excuseOf mostly names the other end of a slow link, because a slow host slows the links of all others.
+func excuseOf(d membership.Decision, r fitness.Reading) string {
+	isBlamed := func(host string) bool {
+		return slices.ContainsFunc(view.VerdictOf(d, host).Reasons, func(why fitness.Reason) bool {
+			return why.Signal == r.Signal && why.Band == fitness.Over
+		})
+	}
+	switch {
+	case r.Band != fitness.Over, isBlamed(r.Host):
+		return ""
+	case r.Peer != "" && isBlamed(r.Peer):
+		return "slow because of " + r.Peer
+	}
+	return "past limit, but not counted against " + r.Host
 }
 
 func samplesOf(sig fitness.Signal, all []fitness.Sample) []*fitness.Figure {

@@ -8,8 +8,6 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/address"
-	"suffrage/internal/rules/cause"
-	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/event"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
@@ -67,8 +65,7 @@ type Model struct {
 	Events []Event `json:"events"`
 
 	now          time.Time // of the serving, for ages
-	slowest      view.Slowest
-	findings     []cause.Finding
+	answer       view.Answer
 	standbyLinks []Link // the pairs of which neither votes
 	former       fleet.FormerServers
 }
@@ -101,8 +98,18 @@ type Host struct {
 	// Worst are the worst full windows, one for each signal that can make the host unfit.
 	Worst []Worst `json:"worst"`
 
-	own []view.OwnFigure
+	own   []view.OwnFigure
+	shown view.HostVerdict
 }
+
+// Word is the host's verdict as status words it.
+func (h Host) Word() string { return h.shown.Word }
+
+// Severity selects the colour and the glyph of that verdict.
+func (h Host) Severity() string { return h.shown.Severity.String() }
+
+// Why is what status says beside that verdict.
+func (h Host) Why() string { return h.shown.Why }
 
 // Figures are those in the table of hosts. Unlike Worst, they leave out the links to slower hosts.
 func (h Host) Figures() []view.OwnFigure { return h.own }
@@ -134,8 +141,8 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 		Controller: leader.Host, ControllerSince: leader.Since, ControllerNote: l.ControllerNote, ClusterID: v.ClusterID, Mode: d.Mode,
 		Paused: l.Inputs.Policy.Paused, Health: l.Health(), Quorum: quorumOf(l), OtherCluster: l.OtherCluster, Decision: d,
 		Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, now: now, former: l.FormerServers}
-	m.findings = diagnosis.Find(l.Inputs)
-	m.Hosts, m.Operations, m.slowest = hostsOf(l, m.Quorum.Service), operationsOf(l), view.FindSlowest(l.Inputs, d)
+	m.answer = view.NewAnswer(l)
+	m.Hosts, m.Operations = hostsOf(l, m.Quorum.Service, m.answer), operationsOf(l)
 	m.Links, m.standbyLinks = linksOf(l)
 	m.Events, m.Backups, m.Authority = eventsOf(l, seen), append([]view.Backup{}, view.BackupsOf(v.Hosts)...), l.Authority
 	if l.Rollout != nil && l.Rollout.Unfinished(l.Inputs.Now) {
@@ -143,6 +150,9 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 	}
 	return m
 }
+
+// Answer is what status says first.
+func (m Model) Answer() view.Answer { return m.answer }
 
 // AllLinks are the links of the voters, and then those between the standbys.
 func (m Model) AllLinks() []Link { return slices.Concat(m.Links, m.standbyLinks) }
@@ -172,12 +182,12 @@ func (m Model) Safeguards() []view.Notice {
 	return lines
 }
 
-func hostsOf(l fleet.State, service membership.Service) []Host {
+func hostsOf(l fleet.State, service membership.Service, answer view.Answer) []Host {
 	out := []Host{}
 	for _, h := range l.Inputs.View.Hosts {
 		row := view.NewHostStatus(l, service, h)
 		s := Host{Name: row.Host, Address: h.Address, Zone: row.Zone, Role: row.Role, Grade: row.Grade, Mark: markOf(l, h),
-			Agent: row.Agent, Error: row.Error, Verdict: row.Verdict, State: row.State}
+			Agent: row.Agent, Error: row.Error, Verdict: row.Verdict, State: row.State, shown: answer.Verdicts[h.Name]}
 		s.OnPurpose = l.Inputs.DowntimeOf(h.Name) != nil
 		for _, m := range l.Inputs.View.Members {
 			if m.Host == h.Name {
@@ -238,42 +248,4 @@ func operationsOf(l fleet.State) []membership.Operation {
 	ended := slices.Clone(l.Inputs.Operations)
 	slices.SortStableFunc(ended, func(a, b membership.Operation) int { return b.Begun.Compare(a.Begun) })
 	return append(out, ended...)
-}
-
-// Swaps are what the form for a swap offers.
-type Swaps struct {
-	Out, In []string
-	// None says why no swap is possible now.
-	None string
-}
-
-// Swaps leaves out what would be refused because of the owner's marks or of a host's verdict.
-// What else may hold back a swap is said when one is asked for.
-func (m Model) Swaps() Swaps {
-	var s Swaps
-	down := ""
-	for _, h := range m.Hosts {
-		switch {
-		case h.OnPurpose && h.Votes():
-			down = h.Name
-		case h.OnPurpose:
-		case h.Votes() && h.Mark != "pinned" && h.Mark != "unmanaged":
-			s.Out = append(s.Out, h.Name)
-		case h.Role == "standby" && h.Mark == "eligible" && h.State == "fit":
-			s.In = append(s.In, h.Name)
-		}
-	}
-	switch {
-	case m.Paused != nil && m.Paused.Value:
-		s.None = "Suffrage is paused"
-	case down != "":
-		s.None = down + " is in maintenance"
-	case m.Decision.Operation != nil:
-		s.None = "an operation is under way"
-	case len(s.Out) == 0:
-		s.None = "every voter is pinned, or has no mark"
-	case len(s.In) == 0:
-		s.None = "no standby is eligible and fit"
-	}
-	return s
 }

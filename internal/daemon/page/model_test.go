@@ -2,8 +2,6 @@ package page_test
 
 import (
 	"math"
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -37,33 +35,6 @@ func TestQuorum(t *testing.T) {
 		q := model(c.fleet).Quorum
 		if q.State != c.state || !strings.Contains(q.Text, c.says) {
 			t.Errorf("%s: %+v, want %s, %q", c.name, q, c.state, c.says)
-		}
-	}
-}
-
-func TestHeadlineIsASentence(t *testing.T) {
-	headline := func(r ...membership.Refusal) string {
-		return page.Headline(membership.Decision{Kind: membership.Refused, Refusals: r})
-	}
-	young := membership.Refusal{Code: membership.NotHeld, Kind: membership.Hold, Subject: "h3"}
-	down := membership.Refusal{Code: membership.VoterDown, Kind: membership.Owner, Subject: "h2"}
-	for want, got := range map[string]string{
-		"Waiting: the verdict on h3 is too new":      headline(young),
-		"Action needed: h2 is down (1 of 2 reasons)": headline(down, young),
-		"Request refused: its detail":                headline(membership.Refusal{Code: "new", Kind: membership.Reject, Detail: "its detail"}),
-	} {
-		if got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
-	}
-	manual, err := os.ReadFile("../../../docs/reference/refusals.md")
-	codes := regexp.MustCompile(`(?m)^### (\S+)$`).FindAllSubmatch(manual, -1)
-	if len(codes) == 0 {
-		t.Fatal("the manual has no codes:", err)
-	}
-	for _, code := range codes {
-		if headline(membership.Refusal{Code: membership.Code(code[1])}) == "" {
-			t.Errorf("%s has no sentence in headline.go", code[1])
 		}
 	}
 }
@@ -121,7 +92,7 @@ func TestHistory(t *testing.T) {
 	for _, e := range h.Seen() {
 		got = append(got, string(e.Kind)+" "+e.Host+" "+e.Text)
 	}
-	want := "DecisionChanged  No vote moves|VerdictChanged h3 was unknown, is fit|DecisionChanged  Nothing needs doing|VerdictChanged h3 was fit, is unfit"
+	want := "DecisionChanged  No vote moves.|VerdictChanged h3 was unknown, is fit|DecisionChanged  No vote moves.|VerdictChanged h3 was fit, is unfit"
 	if strings.Join(got, "|") != want {
 		t.Errorf("%q", got)
 	}

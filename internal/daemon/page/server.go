@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 
@@ -58,27 +59,21 @@ var words = template.FuncMap{
 	"ago":              ago,
 	"seconds":          func(s float64) string { return text.Age(time.Duration(s * float64(time.Second))) },
 	"sentence":         sentence,
-	"hosts":            view.ListHosts,
-	"hostsAre":         view.HostsAre,
-	"count":            text.Count,
-	"about":            func(d fitness.Duration) string { return text.EstimateInWords(d.Std()) },
+	"capitalize":       capitalize,
+	"tone":             tone,
+	"pause":            diagnosis.DescribePause,
 	"warnings":         view.ShareWarnings,
 	"refusals":         diagnosis.ShareRefusals,
-	"k3sProblems":      diagnosis.ShareK3sProblems,
 	"waitingSwaps":     view.WaitingSwaps,
 	"glyph":            glyph,
 	"step":             view.StepName,
 	"lasting":          lasting,
 	"stood":            stood,
-	"quoted":           quoted,
 	"band":             band,
 	"figure":           func(f fitness.Figure, unit string) string { return f.Text(unit) },
 	"known":            figure,
-	"headline":         Headline,
-	"best":             membership.BestAdvice,
-	"isBestBlocked":    view.IsBestBlocked,
 	"stored":           membership.StoredAdvice,
-	"command":          advice.Run,
+	"command":          advice.Sudo,
 	"signals":          fitness.Signals,
 	"path":             url.PathEscape,
 	"stamp":            func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
@@ -91,6 +86,7 @@ var words = template.FuncMap{
 	"worst":            view.WorstChange,
 	"gain":             view.Gain,
 	"writeChange":      view.WriteChange,
+	"writeTrend":       view.WriteTrend,
 	"writeVerdict":     view.WriteVerdict,
 	"writeTimesSource": func() string { return view.WriteTimesSource },
 	"outcome":          view.Outcome,
@@ -98,11 +94,6 @@ var words = template.FuncMap{
 	"kind":             kind,
 	"list":             func(v ...any) []any { return v },
 	"add":              func(a, b float64) float64 { return a + b },
-	"healthClass":      healthClass,
-	"startControllers": func() advice.Command { return fleet.StartControllers },
-	"first": func(n int, list []Event) []Event {
-		return list[:min(n, len(list))]
-	},
 }
 
 // New makes the handler of the page.
@@ -149,6 +140,16 @@ type shown struct {
 
 // Now is when this was served.
 func (s shown) Now() time.Time { return s.now }
+
+// Row is the host of this page, as the table of hosts has it.
+func (s shown) Row() Host {
+	return s.Hosts[slices.IndexFunc(s.Hosts, func(h Host) bool { return h.Name == s.One.Host.Name })]
+}
+
+// OwnItems are the parts of the answer that are about the host of this page.
+func (s shown) OwnItems() []diagnosis.Item {
+	return slices.DeleteFunc(slices.Clone(s.answer.Items), func(i diagnosis.Item) bool { return !slices.Contains(i.Hosts, s.One.Host.Name) })
+}
 
 // Current reports whether it is this page.
 func (s shown) Current(page string) bool { return s.Page == page }

@@ -54,7 +54,7 @@ func TestAnswers(t *testing.T) {
 		code               int
 		says               string
 	}{
-		{"GET", "127.0.0.1:7403", "/", 200, "Would swap h3 → h4"},
+		{"GET", "127.0.0.1:7403", "/", 200, "Suffrage would move h3&#39;s vote to h4"},
 		{"HEAD", "127.0.0.1:7403", "/", 200, ""},
 		{"GET", "localhost:9000", "/", 200, ""},         // through ssh -L, at another port
 		{"GET", "[::1]:7403", "/operations", 200, ""},   // brackets
@@ -101,7 +101,10 @@ func TestAnswers(t *testing.T) {
 func TestSilentVoter(t *testing.T) {
 	h, _ := handler(pagetest.Fleet{Down: "h3"})
 	body := get(h, "GET", "localhost", "/").Body.String()
-	for _, want := range []string{"2 of 3 voters answer, and losing one stops all writes. Not answering: h3", "<b>Its etcd does not answer:</b> no answer within 2s", "its etcd does not answer", "<code>"} {
+	for _, want := range []string{
+		"2 of 3 voters answer, and losing one stops all writes", "h3 does not answer (for 30 d): no answer within 2s",
+		"its etcd does not answer", "<code>sudo suffrage remove-dead h3 --any-mode</code>",
+	} {
 		if !strings.Contains(body, want) {
 			t.Errorf("%q is not there:\n%s", want, body)
 		}
@@ -111,12 +114,12 @@ func TestSilentVoter(t *testing.T) {
 func TestDownOnPurpose(t *testing.T) {
 	h, _ := handler(pagetest.Fleet{Down: "h3", Silent: "h3", OnPurpose: "h3"})
 	body := get(h, "GET", "localhost", "/").Body.String()
-	for _, want := range []string{"Not answering: h3 (in maintenance)", "<b>h3</b> is in maintenance until", "<code>suffrage host up h3</code>", `<td data-label="Verdict">in maintenance</td>`} {
+	for _, want := range []string{"h3 is in maintenance for", "<code>sudo suffrage host up h3</code>", "</span> in maintenance</span></td>"} {
 		if !strings.Contains(body, want) {
 			t.Errorf("%q is not there:\n%s", want, body)
 		}
 	}
-	if strings.Contains(body, "Its agent does not answer") {
+	if strings.Contains(body, "agent on h3 does not answer") {
 		t.Error("it complains about a host that is in maintenance")
 	}
 }
@@ -124,8 +127,8 @@ func TestDownOnPurpose(t *testing.T) {
 func TestSharedAddress(t *testing.T) {
 	ip := []netip.Addr{netip.MustParseAddr("192.168.50.10")}
 	for want, a := range map[string]*address.Shown{
-		`id="address">virtual IP 192.168.50.10: on h2, taken `:             {IP: ip, Host: "h2", Since: time.Now()},
-		`<p class="problem" id="address">no host has the virtual IP 192.1`: {IP: ip},
+		`id="address">virtual IP 192.168.50.10: on h2, taken `: {IP: ip, Host: "h2", Since: time.Now()},
+		`<p>No host has the virtual IP 192.168.50.10.</p>`:     {IP: ip},
 	} {
 		h, _ := handler(pagetest.Fleet{Address: a})
 		if body := get(h, "GET", "localhost", "/").Body.String(); !strings.Contains(body, want) {
@@ -141,15 +144,15 @@ func TestPlacement(t *testing.T) {
 		path, text string
 		times      int
 	}{
-		{laptops, "/", "The best voters are <b>h4, h5 and h6</b>", 1},
-		{laptops, "/", "3 swaps and about", 1},
+		{laptops, "/", "the votes of h1 and h2 go to h5 and h6", 1},
+		{laptops, "/", "all that takes about", 1},
 		{laptops, "/hosts/h1", ">288 of 288<", 5},
 		{laptops, "/hosts/h1", "Absences (1)", 1},
 		{pagetest.Fleet{}, "/hosts/h1", "has recorded no window", 1},
 		{pagetest.Fleet{Hosts: 6, Laptops: 0.01}, "/", "suffrage mode dry-run --placement best", 1},
-		{disks, "/", "no move would help", 1},
+		{disks, "/", "<p>All hosts have a slow disk, so no move would help", 1},
 		{disks, "/", "Nothing needs doing", 0},
-		{disks, "/", `class="reasons"`, 0},
+		{disks, "/", "are slow. They take up to", 1},
 	} {
 		h, _ := handler(c.fleet)
 		if n := strings.Count(get(h, "GET", "localhost", c.path).Body.String(), c.text); n != c.times {

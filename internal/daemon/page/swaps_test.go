@@ -41,3 +41,33 @@ func TestSwaps(t *testing.T) {
 		}
 	}
 }
+
+func TestSwapFormPreselects(t *testing.T) {
+	fleet := func(d membership.Decision, unfit ...int) Model {
+		m := Model{Decision: d}
+		for i, role := range []string{"voter", "leader", "voter", "standby", "standby"} {
+			m.Hosts = append(m.Hosts, Host{Name: fmt.Sprint("h", i+1), Role: role, Mark: "eligible", State: "fit"})
+		}
+		for _, n := range unfit {
+			m.Hosts[n-1].State, m.Hosts[n-1].shown.Word = "unfit", "unfit"
+		}
+		return m
+	}
+	way := &membership.Destination{Swaps: []membership.Exchange{{Out: "h2", In: "h5"}, {Out: "h1", In: "h4"}}}
+	for name, c := range map[string]struct {
+		m    Model
+		want [2]string
+	}{
+		"the plan":                    {fleet(membership.Decision{Plan: &membership.Plan{Out: "h3", In: "h5"}}), [2]string{"h3", "h5"}},
+		"a swap that waits":           {fleet(membership.Decision{Destination: way}), [2]string{"h2", "h5"}},
+		"the first swap with best":    {fleet(membership.Decision{WithBest: way}), [2]string{"h2", "h5"}},
+		"the unfit voter":             {fleet(membership.Decision{}, 3), [2]string{"h3", ""}},
+		"two unfit voters":            {fleet(membership.Decision{}, 1, 3), [2]string{"", ""}},
+		"no voter after a swap":       {fleet(membership.Decision{}, 4), [2]string{"", "h5"}},
+		"no host that is not offered": {fleet(membership.Decision{Destination: way}, 5), [2]string{"h2", "h4"}},
+	} {
+		if s := c.m.Swaps(); [2]string{s.FirstOut, s.FirstIn} != c.want {
+			t.Errorf("%s: %+v, want %q", name, s, c.want)
+		}
+	}
+}

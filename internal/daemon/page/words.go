@@ -6,7 +6,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/text"
-	"suffrage/internal/fleet"
 	"suffrage/internal/show/view"
 )
 
@@ -34,22 +33,6 @@ func sentence(clause string) string { return capitalize(strings.TrimSuffix(claus
 
 // figure is a p99 as a person reads it, "?" where it is not known.
 func figure(f *fitness.Figure) string { return view.Seconds(f, "?") }
-
-// span is a piece of a text.
-type span struct {
-	Text string
-	Code bool // it stood between backticks
-}
-
-// quoted takes a text apart at its backticks.
-func quoted(text string) (out []span) {
-	for i, t := range strings.Split(text, "`") {
-		if t != "" {
-			out = append(out, span{t, i%2 == 1})
-		}
-	}
-	return out
-}
 
 // brief is a name as far as there is room for it in the picture. What goes is its middle:
 // the names of a fleet mostly differ at the end.
@@ -93,29 +76,27 @@ func band(b fitness.Band) string {
 	return "unknown"
 }
 
-// healthClass is the CSS class of a verdict on the fleet. It also selects the glyph.
-func healthClass(h fleet.Health) string {
-	switch h.State {
-	case fleet.HealthOK:
-		return "safe"
-	case fleet.HealthDegraded, fleet.HealthNoController, fleet.HealthAtRisk:
-		return "edge"
-	case fleet.HealthUnknown:
-		return "unknown"
+// tone is the CSS class of a severity, a band or an outcome. It selects the colour and the glyph, so that one word
+// looks the same everywhere. A figure within its limit is not green: an unfit host has such figures too.
+func tone(word string) string {
+	switch word {
+	case "fine", "completed":
+		return "good"
+	case "warning", "between", "undone":
+		return "warn"
+	case "danger", "over", "stopped":
+		return "bad"
 	}
-	return "lost"
+	return "calm"
 }
 
-// glyph is the shape that goes with a state's word, for eyes that do not tell
-// colours apart.
+// glyph is the shape that goes with a word, for eyes that do not tell colours apart.
 func glyph(word string) string {
 	switch word {
-	case "fit", "safe", "under", "completed", "steady":
+	case "under":
 		return "✓"
-	case "marginal", "edge", "between", "undone":
-		return "▲"
-	case "unfit", "down", fleet.Crashing, fleet.NoK3s, "lost", "over", "stopped":
-		return "✕"
+	case "unknown":
+		return "?"
 	}
-	return "?"
+	return map[string]string{"good": "✓", "warn": "▲", "bad": "✕", "calm": "•"}[tone(word)]
 }

@@ -3,42 +3,16 @@ package view
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"suffrage/fitness"
 )
 
-// Trouble is why some hosts are not fit. They have the same reasons, apart from peers and figures.
-type Trouble struct {
-	Hosts  []string
-	Status fitness.Status
-	// Causes has one clause for each kind of reason, the worst first.
-	Causes []string
-}
-
-// Troubles groups the verdicts that have reasons, and keeps their order.
-func Troubles(verdicts ...fitness.Verdict) (out []Trouble) {
-	verdicts = slices.DeleteFunc(slices.Clone(verdicts), func(v fitness.Verdict) bool { return len(v.Reasons) == 0 })
-	kinds := func(v fitness.Verdict) string {
-		var all []string
-		for _, r := range v.Reasons {
-			all = append(all, reasonKind(r))
-		}
-		slices.Sort(all)
-		return fmt.Sprint(v.Status, slices.Compact(all))
+// describeCauses says why a host is not fit. It has one clause for each kind of reason, the worst first.
+func describeCauses(v fitness.Verdict) (causes []string) {
+	for _, alike := range groupBy(v.Reasons, reasonKind) {
+		causes = append(causes, describeCause(alike))
 	}
-	for _, group := range groupBy(verdicts, kinds) {
-		t := Trouble{Status: group[0].Status}
-		var reasons []fitness.Reason
-		for _, v := range group {
-			t.Hosts, reasons = append(t.Hosts, v.Host), append(reasons, v.Reasons...)
-		}
-		for _, alike := range groupBy(reasons, reasonKind) {
-			t.Causes = append(t.Causes, describeCause(alike, len(group) == 1))
-		}
-		out = append(out, t)
-	}
-	return out
+	return causes
 }
 
 // reasonKind is the same for reasons that one clause can describe.
@@ -53,13 +27,13 @@ func reasonKind(r fitness.Reason) string {
 }
 
 // describeCause puts reasons of one kind into a clause, with the worst figure.
-func describeCause(alike []fitness.Reason, namesPeers bool) string {
+func describeCause(alike []fitness.Reason) string {
 	var signals, peers []string
 	r := alike[0]
 	least, most := r.Figure, r.Figure
 	for _, r := range alike {
 		signals, least, most = append(signals, string(r.Signal)), min(least, r.Figure), max(most, r.Figure)
-		if r.Peer != "" && namesPeers {
+		if r.Peer != "" {
 			peers = append(peers, r.Peer)
 		}
 	}
@@ -99,6 +73,3 @@ func groupBy[T any](items []T, key func(T) string) (groups [][]T) {
 	}
 	return groups
 }
-
-// Cause joins the causes.
-func (t Trouble) Cause() string { return strings.Join(t.Causes, "; ") }

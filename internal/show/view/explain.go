@@ -93,10 +93,8 @@ func (e Explanation) Print(w io.Writer) {
 	if !e.Host.Reachable {
 		fmt.Fprintln(w, wrapOn(w, "its agent does not answer: "+e.Host.Error, "  "))
 	}
-	for _, t := range Troubles(e.Verdict) {
-		for _, cause := range t.Causes {
-			fmt.Fprintln(w, wrapOn(w, cause, "  "))
-		}
+	for _, cause := range describeCauses(e.Verdict) {
+		fmt.Fprintln(w, wrapOn(w, cause, "  "))
 	}
 	for _, f := range e.Findings {
 		printFinding(w, f)

@@ -38,34 +38,37 @@ const (
 	leastWriteChange = 0.001 // seconds
 )
 
-// WriteVerdict says in sentences whether an operation was worth it. It is empty if that is not known.
-func WriteVerdict(op membership.Operation) string {
+// WriteTrend says without figures whether an operation made writes faster. It is empty if that is not known.
+func WriteTrend(op membership.Operation) string {
 	w := op.WriteTimes()
 	isLonger := func(x, than fitness.Figure) bool { return x > leastWriteFactor*than && x > than+leastWriteChange }
 
 	// The time since comes from medians, which can be half of the same hosts' means. Alone, it proves no gain.
 	promisedNoGain := w.Promised > 0 && !isLonger(w.Before, w.Promised)
 
-	var sentences []string
 	switch {
 	case w.Before == 0 || w.Since == 0:
+		return ""
 	case isLonger(w.Before, w.Since) && promisedNoGain:
-		sentences = append(sentences, "No gain was promised. The time since may be shorter only because it comes from medians.")
+		return "No gain was promised. The time since may be shorter only because it comes from medians."
 	case isLonger(w.Before, w.Since) && w.Promised > 0 && isLonger(w.Since, w.Promised):
-		sentences = append(sentences, "Writes became faster, but less so than promised.")
+		return "Writes became faster, but less so than promised."
 	case isLonger(w.Before, w.Since):
-		sentences = append(sentences, "Writes became faster.")
+		return "Writes became faster."
 	case isLonger(w.Since, w.Before):
-		sentences = append(sentences, "Writes became slower.")
-	default:
-		sentences = append(sentences, "Writes stayed about as fast.")
+		return "Writes became slower."
 	}
+	return "Writes stayed about as fast."
+}
 
-	if w.AtDestination > 0 && !op.Failed() {
-		sentences = append(sentences, "This swap was a step towards the voters "+strings.Join(op.Destination(), ", ")+
-			", for which the plan promised "+w.AtDestination.Text("s")+".")
+// WriteVerdict says in sentences whether an operation was worth it. It is empty if that is not known.
+func WriteVerdict(op membership.Operation) string {
+	verdict := WriteTrend(op)
+	if promised := op.WriteTimes().AtDestination; promised > 0 && !op.Failed() {
+		verdict += " This swap was a step towards the voters " + strings.Join(op.Destination(), ", ") +
+			", for which the plan promised " + promised.Text("s") + "."
 	}
-	return strings.Join(sentences, " ")
+	return strings.TrimSpace(verdict)
 }
 
 // Gain says in one line what an operation has gained. Without write times it gives the worst p99, which older controllers

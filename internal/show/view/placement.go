@@ -31,22 +31,6 @@ func hasNote(d membership.Decision, code membership.NoteCode) bool {
 	return slices.ContainsFunc(d.Notes, func(n membership.Note) bool { return n.Code == code })
 }
 
-// IsBestBlocked reports whether the placement "best" would be refused too. Then no view advises it.
-func IsBestBlocked(d membership.Decision) bool { return hasNote(d, membership.BestBlocked) }
-
-// PresentWrite returns how long a write takes with the present leader. It returns nil if that is unknown, or if
-// writes fail. A screen has room for one write time, so it also returns nil if the decision has a gain to show.
-func PresentWrite(d membership.Decision, quorum membership.Service, leader string) *membership.Leadership {
-	if l := d.Leadership; l != nil && quorum.State != membership.ServiceReadOnly && !showsGain(d) {
-		for _, t := range l.Writes {
-			if t.Leader == leader && t.Most < fitness.Inf {
-				return &membership.Leadership{Writes: []membership.WriteTime{t}, Source: l.Source}
-			}
-		}
-	}
-	return nil
-}
-
 func printDestination(w io.Writer, prefix string, to *membership.Destination) {
 	clauses := to.Clauses()
 	if n := len(clauses); len(to.Swaps) > 0 { // the number of swaps and the next one share a line

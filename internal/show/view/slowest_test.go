@@ -63,7 +63,7 @@ func TestTroublesReadAsClauses(t *testing.T) {
 		"only 1.0 GiB of memory is available (needs 2.0 GiB)":                {Signal: fitness.Memory, Band: fitness.Over, Figure: 1 << 30, Limit: 2 << 30},
 		"there is no figure for wal_fsync (probe fails: disk full)":          {Signal: fitness.WALFsync, Band: fitness.Unknown, Note: "probe fails: disk full"},
 	} {
-		if got := Troubles(fitness.Verdict{Host: "h3", Reasons: []fitness.Reason{r}})[0].Cause(); got != want {
+		if got := describeCauses(fitness.Verdict{Host: "h3", Reasons: []fitness.Reason{r}})[0]; got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
