@@ -93,7 +93,7 @@ func TestAllViewsShowOneVerdict(t *testing.T) {
 	}
 }
 
-var webVerdict = regexp.MustCompile(`<strong id="quorum"><span[^>]*>(.)</span>([^<]*)</strong>`)
+var webVerdict = regexp.MustCompile(`<h2 id="quorum"[^>]*><span[^>]*>(.)</span> ([^<:]*): `)
 
 func checkVerdict(t *testing.T, l fleet.State, state, own fleet.HealthState, title string, code int) {
 	t.Helper()
@@ -107,7 +107,9 @@ func checkVerdict(t *testing.T, l fleet.State, state, own fleet.HealthState, tit
 			t.Errorf("%s does not begin with %q:\n%s", name, label, text)
 		}
 	}
-	if found := webVerdict.FindStringSubmatch(v.webUI); found == nil || found[2] != title || (found[1] == "✓") != (state == "healthy") {
+	// Trouble below the headline takes the tick from a healthy fleet too.
+	found := webVerdict.FindStringSubmatch(v.webUI)
+	if found == nil || !strings.EqualFold(found[2], title) || found[1] == "✓" && state != "healthy" {
 		t.Errorf("the web UI says %q, want %q", found, title)
 	}
 	for name, text := range map[string]string{"status -o json": v.statusJSON, "the API": v.api} {
@@ -246,7 +248,7 @@ func TestNoViewAdvisesToReplaceAHostWithANewerCA(t *testing.T) {
 
 var (
 	htmlTag     = regexp.MustCompile(`<[^>]*>`)
-	pauseEffect = regexp.MustCompile(`(no new operation starts|nothing new is started).*new switch`)
+	pauseEffect = regexp.MustCompile(`no new operation starts.*new switch`)
 )
 
 // fleetViews are what each view shows of one state. status and top are on one line each.
