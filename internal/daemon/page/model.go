@@ -168,16 +168,16 @@ func (m Model) WriteTimesSource() string {
 // FormerServers are those that still run pods.
 func (m Model) FormerServers() fleet.FormerServers { return m.former }
 
-// Safeguards are the lines that status has about the backups and the CA.
-func (m Model) Safeguards() []view.Notice {
-	lines := view.BackupNotices(m.Backups, m.now)
+// Safeguards say where the backups and the CA are. The answer has what is wrong with them.
+func (m Model) Safeguards() (lines []string) {
+	if line := view.DescribeNewestBackup(m.Backups, m.now); line != "" {
+		lines = append(lines, line)
+	}
 	if a := m.Authority; a != nil && !a.Outdated {
 		if len(m.Backups) == 0 {
-			lines = append(lines, view.Notice{Text: "no host sends backups"})
+			lines = append(lines, "no host sends backups")
 		}
-		lines = append(lines, view.AuthorityNotices(*a, m.Quorum.Service, func(host string) bool {
-			return slices.ContainsFunc(m.Hosts, func(h Host) bool { return h.Name == host && h.OnPurpose })
-		})...)
+		lines = append(lines, view.DescribeAuthority(a.Host, a.Holders))
 	}
 	return lines
 }

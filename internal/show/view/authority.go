@@ -99,15 +99,6 @@ func copyCautions(a fleet.Authority, quorum membership.Service, inMaintenance fu
 	return out
 }
 
-// AuthorityNotices say where the CA and its copies are, and what is wrong with them.
-func AuthorityNotices(a fleet.Authority, quorum membership.Service, inMaintenance func(host string) bool) []Notice {
-	out := []Notice{{Text: DescribeAuthority(a.Host, a.Holders)}}
-	for _, c := range copyCautions(a, quorum, inMaintenance) {
-		out = append(out, Notice{c.Text.String(), true})
-	}
-	return out
-}
-
 func (s Status) printAuthority(w io.Writer) {
 	if a := s.Authority; a != nil && !a.Outdated {
 		line := DescribeAuthority(a.Host, a.Holders)

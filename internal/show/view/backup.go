@@ -100,26 +100,6 @@ func (b Backup) describe(now time.Time) string {
 	return fmt.Sprintf("backup: %s old, %s; %s sent it to %s", text.Age(now.Sub(b.Sent)), proof, b.Host, strings.Join(b.Places, " and "))
 }
 
-// Notice is a line that status and the web UI both show.
-type Notice struct {
-	Text    string
-	Problem bool
-}
-
-// BackupNotices describe the fleet's newest backup, its newest proof, and what is wrong.
-func BackupNotices(backups []Backup, now time.Time) (out []Notice) {
-	if line := DescribeNewestBackup(backups, now); line != "" {
-		out = append(out, Notice{Text: line})
-	}
-	for _, item := range backupItems(backups, now) {
-		out = append(out, Notice{item.Problem.String(), true})
-		for _, step := range item.Steps {
-			out = append(out, Notice{"→ " + step.String(), true})
-		}
-	}
-	return out
-}
-
 // newestOf returns the fleet's newest backup, with the time of its newest proof.
 func newestOf(backups []Backup) (newest Backup) {
 	var proven time.Time
