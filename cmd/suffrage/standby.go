@@ -79,7 +79,7 @@ arguments or settings.`,
 func newStandbyAgentSettingsCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:    "agent-settings",
-		Short:  "Write the settings file of K3s's agent",
+		Short:  "Write the settings file of the K3s agent",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {

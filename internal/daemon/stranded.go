@@ -54,14 +54,14 @@ func (w *strandedWatcher) Run(ctx context.Context) {
 			checks = 0
 			w.problems.Store(nil)
 		case checks%strandedRetry == 2:
-			w.log.Warn("Suffrage restarts K3s's agent, because it knows no server that answers", "answering", server)
+			w.log.Warn("Suffrage restarts the K3s agent, because it knows no server that answers", "answering", server)
 			if err := w.agent.restart(ctx); err != nil {
-				w.log.Error("K3s's agent did not restart", "err", err)
+				w.log.Error("the K3s agent did not restart", "err", err)
 			}
 		case checks > 2:
 			w.problems.Store(&[]fitness.K3sProblem{{Code: distro.ServerGone, FailsStart: true,
-				Text: "K3s's agent on " + w.host + " knows no server that answers",
-				Next: advice.Textf("on %s, set the server %s for K3s's agent, and restart it", w.host, server).String()}})
+				Text: "the K3s agent on " + w.host + " knows no server that answers",
+				Next: advice.Textf("on %s, set the server %s for the K3s agent, and restart it", w.host, server).String()}})
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (u K3sUnit) AgentSettings(dir string, has func(variable string) bool, progr
 	}
 	text, err := yaml.Marshal(out)
 	if err != nil {
-		return nil, fmt.Errorf("host: settings of K3s's agent: %w", err)
+		return nil, fmt.Errorf("host: settings of the K3s agent: %w", err)
 	}
 	return append([]byte("# Written by Suffrage whenever K3s's agent starts, from the settings of K3s's server.\n"), text...), nil
 }

@@ -185,7 +185,7 @@ func (a k3sAnsible) restartCutOffAgent() {
 	})
 	h5.run("ip", "rule", "del", "dport", "6443", "prohibit")
 	a.awaitRoles()
-	h5.run("journalctl", "-u", agentUnit, "--grep", "restarts K3s's agent")
+	h5.run("journalctl", "-u", agentUnit, "--grep", "restarts the K3s agent")
 }
 
 func (a k3sAnsible) runWithFormerEndpoint() {

@@ -176,7 +176,7 @@ func (e entryPoint) handOverLeader(ctx context.Context) {
 
 func (e entryPoint) writeAgentSettings(ctx context.Context) error {
 	if err := e.hook(ctx, "standby", "agent-settings"); err != nil {
-		e.Log.Warn("K3s's agent starts with its previous settings", "err", err)
+		e.Log.Warn("the K3s agent starts with its previous settings", "err", err)
 	}
 	return nil
 }

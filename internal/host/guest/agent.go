@@ -144,7 +144,7 @@ func (k K3s) WriteAgentFile(ctx context.Context) error {
 		err = durable.WriteFile(k.path(k.agentFile()), append([]byte(agentHeader), text...), 0o600)
 	}
 	if err != nil {
-		return fmt.Errorf("write the settings of K3s's agent on %s: %w", k.Name, err)
+		return fmt.Errorf("write the settings of the K3s agent on %s: %w", k.Name, err)
 	}
 	return nil
 }

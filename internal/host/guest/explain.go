@@ -36,7 +36,7 @@ func (k K3s) List(ctx context.Context, f Facts) (map[string][]string, []fitness.
 	if k.Agent.Name == "" {
 		return lines, problems, nil
 	}
-	lines[k.Agent.Name] = []string{"it reads a copy of your settings in " + k.agentFile() + ": K3s's agent rejects a server's keys"}
+	lines[k.Agent.Name] = []string{"it reads a copy of your settings in " + k.agentFile() + ": the K3s agent rejects a server's keys"}
 	owner, ours, err := k.computeAgent(ctx)
 	for _, a := range ours {
 		lines[k.Agent.Name] = append(lines[k.Agent.Name], describe(a, owner, "that copy"))
@@ -147,7 +147,7 @@ func (k K3s) checkAgentsCA(ctx context.Context, f Facts) []fitness.K3sProblem {
 		return nil
 	}
 	return []fitness.K3sProblem{{Code: distro.TokenWrong, FailsStart: true,
-		Text: "K3s's agent on " + k.Name + " would not start again: its token is for the cluster's earlier CA",
+		Text: "the K3s agent on " + k.Name + " would not start again: its token is for the cluster's earlier CA",
 		Next: k.adviseChange("the token from a server's "+k.ownTokenFile(), additions.Value{From: k.configFile()})}}
 }
 

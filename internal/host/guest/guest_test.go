@@ -456,7 +456,7 @@ cluster-init=false in config.yaml.d/99-suffrage.yaml: this host must never found
 node-ip=10.0.0.4 in config.yaml.d/99-suffrage.yaml: you have set none, and etcd needs this host's address in the fleet
 token-file=` + ownToken + ` in config.yaml.d/suffrage-carried.yaml: the token that you have set is not the servers' token
 etcd-s3-secret-key in config.yaml.d/suffrage-carried.yaml, which overrides config.yaml: it came from the other servers with the vote
-it reads a copy of your settings in /var/lib/suffrage/k3s-agent.yaml: K3s's agent rejects a server's keys
+it reads a copy of your settings in /var/lib/suffrage/k3s-agent.yaml: the K3s agent rejects a server's keys
 server=https://10.0.0.2:6443 in that copy: Suffrage chose it when this host's role or the fleet changed
 node-ip=10.0.0.4 in that copy: you have set none, and etcd needs this host's address in the fleet`
 	if got != want {

@@ -114,7 +114,7 @@ func (k K3s) predictAgent(ctx context.Context, today host.Settings) (host.Settin
 		}
 	}
 	if !k.hasLeft() {
-		return next, "give K3s's agent and its server each a settings file of its own, with --config in their units", nil
+		return next, "give the K3s agent and its server each a settings file of its own, with --config in their units", nil
 	}
 	for _, flag := range []string{"server", "token-file", "node-ip"} { // the leave has written them
 		next[flag] = today[flag]

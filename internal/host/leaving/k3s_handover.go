@@ -65,7 +65,7 @@ func (h Host) planAgentHandover(ctx context.Context, r standby.K3sRole) ([]manif
 	needsFile := len(own) > 0 || r.Moved || guest.HasLeft(h.Root, unit)
 	switch ownFile, added := k.FindAgentsOwnFile(ctx); {
 	case len(added) > 0:
-		return []manifest.Action{manifest.Note("leave " + ownFile + " as it is; before K3s's agent restarts, set there: " +
+		return []manifest.Action{manifest.Note("leave " + ownFile + " as it is; before the K3s agent restarts, set there: " +
 			"" + strings.Join(added, ", "))}, nil
 	case ownFile != "", !needsFile:
 		return nil, nil
@@ -76,7 +76,7 @@ func (h Host) planAgentHandover(ctx context.Context, r standby.K3sRole) ([]manif
 		return nil, err
 	}
 	if was, err := manifest.ReadFileState(h.underRoot(file)); err != nil || was != nil && !bytes.HasPrefix(was.Content, []byte(leftHeader)) {
-		return nil, fmt.Errorf("K3s's agent needs settings of its own in %s, and that name is taken: move the file away", file)
+		return nil, fmt.Errorf("the K3s agent needs settings of its own in %s, and that name is taken: move the file away", file)
 	}
 
 	// The drop-in outlasts K3s's uninstall script, so it only names a file that does not.
@@ -98,7 +98,7 @@ func (h Host) noteServerSecrets(r standby.K3sRole) []manifest.Action {
 		return nil
 	}
 	return []manifest.Action{manifest.Note(fmt.Sprintf("leave %s, which has the cluster's CA keys, its token and old datastores: "+
-		"K3s's agent needs at most the token, so delete tls, cred and db/etcd.* there", dir))}
+		"the K3s agent needs at most the token, so delete tls, cred and db/etcd.* there", dir))}
 }
 
 // planDataFenceHandover leaves the fence in K3s's data directory, with today's steps for lifting it. A new K3s server
@@ -140,7 +140,7 @@ func (h Host) planK3sCleanup(ctx context.Context, d Departure) (out []manifest.A
 	}
 	if kept := h.findAgentsServer(ctx, d.Role); kept != "" {
 		files = slices.DeleteFunc(files, func(file string) bool { return file == h.underRoot(kept) })
-		out = append(out, manifest.Note("leave "+kept+": it names a server for K3s's agent; delete it once "+h.K3sConfigFile()+" "+
+		out = append(out, manifest.Note("leave "+kept+": it names a server for the K3s agent; delete it once "+h.K3sConfigFile()+" "+
 			"names a running server"))
 	}
 	for _, file := range files {

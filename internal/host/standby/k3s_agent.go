@@ -32,7 +32,9 @@ func (h Host) checkK3sAgent(ctx context.Context) []Check {
 	case at.Value == filepath.Join(h.Data, agentFile):
 		return nil
 	default:
-		return []Check{wrong(name, fmt.Sprintf("%s in %s has K3s's agent read %s, and not the settings that Suffrage writes for it", at.Variable, at.From, at.Value), "take it out of "+at.From)}
+		found := fmt.Sprintf("%s in %s has the K3s agent read %s, and not the settings that Suffrage writes for it",
+			at.Variable, at.From, at.Value)
+		return []Check{wrong(name, found, "take it out of "+at.From)}
 	}
 	if conflicts := u.Conflicts(s); len(conflicts) > 0 {
 		return []Check{wrong(name, h.StripRoot(conflicts[0].Found), h.StripRoot(conflicts[0].Help))}
@@ -44,6 +46,8 @@ func (h Host) checkK3sAgent(ctx context.Context) []Check {
 	if len(own) == 0 {
 		return nil
 	}
-	return []Check{wrong(name, fmt.Sprintf("K3s's agent does not know %s, which K3s's files have: %s would not start while this host has no vote", strings.Join(own, ", "), h.K3s.AgentUnit),
+	found := fmt.Sprintf("the K3s agent does not know %s, which K3s's files have: %s would not start while this host has no vote",
+		strings.Join(own, ", "), h.K3s.AgentUnit)
+	return []Check{wrong(name, found,
 		fmt.Sprintf("%s gives it settings of its own; K3s need not be restarted", prepareCommand))}
 }

@@ -137,7 +137,7 @@ func (h Host) ExplainFencedUnit(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	refused, allowed, runs, role := h.ServerUnitName(), h.K3s.AgentUnit, s.AgentRuns, "a standby, which runs K3s's agent"
+	refused, allowed, runs, role := h.ServerUnitName(), h.K3s.AgentUnit, s.AgentRuns, "a standby, which runs the K3s agent"
 	if s.Fence == "" {
 		refused, allowed, runs, role = allowed, refused, s.ServerRuns, "a voter, which runs K3s's server"
 	}

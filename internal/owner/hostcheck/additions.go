@@ -47,9 +47,9 @@ func SeedServerCache(ctx context.Context, k guest.K3s, log io.Writer) {
 	defer cancel()
 	server, err := k.SeedServerCache(ctx, guest.Facts{FetchCA: guest.FetchCA, CheckAPI: guest.CheckAPI})
 	if err != nil {
-		fmt.Fprintf(log, "warning: K3s's agent on %s starts with the servers that it knows: %v\n", k.Name, err)
+		fmt.Fprintf(log, "warning: the K3s agent on %s starts with the servers that it knows: %v\n", k.Name, err)
 	} else if server != "" {
-		fmt.Fprintf(log, "K3s's agent on %s knows no server that answers, so it also tries %s\n", k.Name, server)
+		fmt.Fprintf(log, "the K3s agent on %s knows no server that answers, so it also tries %s\n", k.Name, server)
 	}
 }
 

@@ -99,7 +99,7 @@ func (a *Rejoin) newProcedure(m *localHost, first netip.Addr, leaves bool, resul
 	if m.s.Distro().Embedded && !m.runsK3sAgent() {
 		add("k3s", "start K3s", m.startK3s)
 	} else if m.s.Distro().Embedded {
-		add("k3s-agent", "wait for K3s's agent", m.waitForK3sAgent)
+		add("k3s-agent", "wait for the K3s agent", m.waitForK3sAgent)
 	}
 	add("join", "join the new fleet", func(ctx context.Context) (err error) {
 		result.Result, result.Summary, err = install.Join(ctx, a.Options, a.Authority, a.Code)
@@ -239,6 +239,6 @@ func (m *localHost) waitForK3sAgent(ctx context.Context) error {
 				return ""
 			}
 		}
-		return fmt.Sprintf("K3s's agent does not run on %s yet (%s says more)", m.s.Host, advice.Run("journalctl -u %s", unit))
+		return fmt.Sprintf("the K3s agent does not run on %s yet (%s says more)", m.s.Host, advice.Run("journalctl -u %s", unit))
 	})
 }

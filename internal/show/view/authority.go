@@ -211,7 +211,7 @@ func (r HostReplaced) Print(w io.Writer) {
 	}
 	fmt.Fprintf(w, "%s is off the host list. No eligible standby can take its vote.\n", r.Host)
 	if r.K3s {
-		fmt.Fprintf(w, "Run '%s', and install K3s's agent on the new host.\n", advice.Run("kubectl delete node %s", r.Host))
+		fmt.Fprintf(w, "Run '%s', and install the K3s agent on the new host.\n", advice.Run("kubectl delete node %s", r.Host))
 	}
 	fmt.Fprintf(w, "Type this on the new host within %d minutes:\n\n  %s\n\n", int(admission.InvitationTime.Minutes()), r.Next)
 	if len(r.Unmarked) > 0 {
