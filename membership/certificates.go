@@ -69,9 +69,9 @@ func (in Inputs) renewAdvice(hosts ...string) string {
 	case in.Policy.Distro().Embedded:
 		return "restart K3s on " + joinNames(hosts) + " to renew its certificates"
 	case h != nil && h.Facts.Renewal != nil && h.Facts.Renewal.Failed != "":
-		return "the agent of " + h.Name + " should renew it, but " + h.Facts.Renewal.Failed
+		return "Suffrage's agent on " + h.Name + " should renew it, but " + h.Facts.Renewal.Failed
 	case h != nil && h.Facts.Renewal != nil:
-		return "start the authority and the agent of " + joinNames(hosts) + ", which renews it (docs/7-background/authority.md)"
+		return "start the authority and Suffrage's agent on " + joinNames(hosts) + ", which renews it (docs/7-background/authority.md)"
 	}
 	return "renew the etcd certificate of " + joinNames(hosts) + " (docs/6-other/by-hand.md)"
 }

@@ -50,6 +50,8 @@ type Caution struct {
 	// Summary says what is so, and Next what to do. Next may be empty.
 	Summary string
 	Next    advice.Text
+	// IsPassing is set if it ends with the open operation.
+	IsPassing bool
 	// Text is the whole warning.
 	Text advice.Text
 }
@@ -118,7 +120,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 	}
 	d.addCautions("", slices.Concat(a.warnFilling(), a.warnLittleSpace(), a.warnDisks())...)
 	if w := a.zoneWarning(a.voters); w != "" {
-		out = append(out, w)
+		d.addCautions("", a.warnZone(w))
 	}
 	d.addCautions(LimitShared, a.sharedWarnings()...)
 	a.adviseKeepingAwake(d)
@@ -143,6 +145,17 @@ func (a *assessment) collectWarnings(d *Decision) {
 	slices.Sort(d.Warnings)
 	slices.SortFunc(d.Notes, func(x, y Note) int { return strings.Compare(x.Advice.Plain(), y.Advice.Plain()) })
 	slices.SortFunc(d.Cautions, func(x, y Caution) int { return strings.Compare(x.Summary, y.Summary) })
+}
+
+// warnZone says so if only the extra voter of an open swap lets one zone hold the quorum.
+func (a *assessment) warnZone(warning string) Caution {
+	c := newCaution("", "", warning, "")
+	if op := a.in.Open; op != nil && op.Change() == Swap && a.isVoter(op.In) && a.isVoter(op.Out) {
+		if c.IsPassing = a.zoneWarning(without(a.voters, []string{op.Out})) == ""; c.IsPassing {
+			c.Summary = "until this swap ends, " + warning
+		}
+	}
+	return c
 }
 
 // addWarnings adds warnings, and a Note for each that has a code or a command.

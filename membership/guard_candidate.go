@@ -120,7 +120,7 @@ func needEvidence(_ *assessment, h *Host, _ vacancy) *Refusal {
 	if len(missing) == 0 {
 		return nil
 	}
-	return new(owner(NotQualified, "", "its agent has not measured "+joinWithAnd(missing), explainAdvice(h.Name)))
+	return new(owner(NotQualified, "", "Suffrage's agent there has not measured "+joinWithAnd(missing), explainAdvice(h.Name)))
 }
 
 // needDurableDisk keeps an automatic vote from a host whose datastore a power cut would erase. Its fsync looks
@@ -192,10 +192,10 @@ func (a *assessment) checkControlsServer(host, consequence string) *Refusal {
 	}
 	if why := h.Facts.ServerError; why != "" {
 		return new(hold(NotQualified, host,
-			host+"'s agent cannot read the state of its etcd server, so "+consequence+": "+why, agentLog.On(host)))
+			"Suffrage's agent on "+host+" cannot read the state of its etcd server, so "+consequence+": "+why, agentLog.On(host)))
 	}
-	return new(owner(NotQualified, host, host+"'s agent controls no etcd server, so "+consequence, a.in.Policy.setUnitAdvice(host)).
-		about(consequence))
+	detail := "Suffrage's agent on " + host + " controls no etcd server, so " + consequence
+	return new(owner(NotQualified, host, detail, a.in.Policy.setUnitAdvice(host)).about(consequence))
 }
 
 // needCertificate requires that the host's etcd certificate has not expired.

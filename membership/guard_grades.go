@@ -96,7 +96,8 @@ func guardRestart(a *assessment, c change) []Refusal {
 			full++
 		case "":
 			out = append(out, hold(NoRemovalActor, other,
-				fmt.Sprintf("%s's agent does not report whether it runs an API server, and K3s needs one while %s runs none", other, host),
+				fmt.Sprintf("Suffrage's agent on %s does not report whether an API server runs there, and K3s needs one while %s runs none",
+					other, host),
 				advice.Textf("%s; its Suffrage may be too old", agentLog.On(other))))
 		}
 	}

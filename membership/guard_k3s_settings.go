@@ -62,9 +62,9 @@ func needSettings(a *assessment, h *Host, place vacancy) *Refusal {
 	case own == nil && servers == nil: // no K3s, or only older agents
 		return nil
 	case own == nil:
-		return new(hold(NotQualified, "", "its agent does not report its K3s settings", agentLog.On(h.Name)))
+		return new(hold(NotQualified, "", "Suffrage's agent there does not report its K3s settings", agentLog.On(h.Name)))
 	case servers == nil:
-		return new(hold(NotQualified, "", "no voter's agent reports its K3s settings", agentLog.On("a voter")))
+		return new(hold(NotQualified, "", "no voter reports its K3s settings", agentLog.On("a voter")))
 	}
 	keys := DifferingSettings(own, servers)
 	if len(keys) == 0 {

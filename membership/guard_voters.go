@@ -147,9 +147,8 @@ func guardMemberLists(in Inputs) []Refusal {
 		}
 		if !slices.Equal(said, list) {
 			out = append(out, hold(MembershipDisagrees, m.Label(),
-				fmt.Sprintf("%s lists the members [%s], but the quorum lists [%s]",
-					m.Label(), strings.Join(said, " "), strings.Join(list, " ")),
-				"wait until "+m.Label()+" has applied the last change"))
+				m.Label()+" lists other members than the quorum does", "wait until "+m.Label()+" has applied the last change").
+				withDetail(fmt.Sprintf(": [%s] instead of [%s]", strings.Join(said, " "), strings.Join(list, " "))).about("list"))
 		}
 	}
 	return out
@@ -201,7 +200,7 @@ func (a *assessment) checkMayLoseVote(out string) *Refusal {
 	case unarmed != nil:
 		return unarmed
 	case a.runsOutsideUnit(out):
-		return new(owner(NotQualified, out, out+"'s etcd runs outside the service that its agent controls, so it cannot be fenced",
+		return new(owner(NotQualified, out, out+"'s etcd runs outside the service that Suffrage controls, so it cannot be fenced",
 			advice.Textf("stop that etcd, and start the service that agent.unit names; if Suffrage should only watch it, %s",
 				advice.Sudo("suffrage config unset --local agent.unit").On(out))))
 	case slices.Equal(a.in.Controllers, []string{out}):

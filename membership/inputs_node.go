@@ -88,7 +88,7 @@ func (h *Host) whyNotBackAsAgent() string {
 	case h == nil || !h.Reachable || h.Node == nil || h.Node.K3sCommand == "":
 		return ""
 	case h.Node.K3sCommand == "server":
-		return "K3s's agent on " + h.Name + " has not reached a server"
+		return "the K3s agent on " + h.Name + " has not reached a server"
 	case h.checkNodeReady() != nil:
 		return h.Name + "'s Node is not Ready again"
 	}

@@ -71,7 +71,7 @@ func (m *stateMachine) reasonToUndoRegrade() string {
 	problem := in.View.restartProblem(host)
 	switch p := in.Policy.Paused; {
 	case m.op.Change() == StepDown && in.View.host(host).hasUncheckedKubelet():
-		return host + " runs a kubelet, and its agent is too old to check that it starts again"
+		return host + " runs a kubelet, and its Suffrage is too old to check that it starts again"
 	case !m.op.Called.IsZero():
 		s := m.serverOf(host)
 		if s != nil && s.Checks != nil {

@@ -137,13 +137,13 @@ func (m *stateMachine) removalReason() string {
 func (m *stateMachine) whyServerUnknown(host string) string {
 	switch h := m.inputs.View.host(host); {
 	case slices.Contains(m.op.Unable, host):
-		return "its agent fails to carry out orders"
+		return "Suffrage's agent there fails to carry out orders"
 	case h != nil && h.Reachable && h.Facts.ServerError != "":
-		return "its agent cannot read the state of its etcd server: " + h.Facts.ServerError
+		return "Suffrage's agent there cannot read the state of its etcd server: " + h.Facts.ServerError
 	case h != nil && h.Reachable:
-		return "its agent controls no etcd server"
+		return "Suffrage's agent there controls no etcd server"
 	}
-	return "its agent does not answer"
+	return "Suffrage's agent there does not answer"
 }
 
 // refuseUnproven returns the refusal for a host whose agent does not report its fence or its grade. After a
@@ -151,10 +151,10 @@ func (m *stateMachine) whyServerUnknown(host string) string {
 func (m *stateMachine) refuseUnproven(c Code, host, consequence string) []Refusal {
 	r := hold(c, host, "Suffrage cannot check "+host+": "+m.whyServerUnknown(host)+", so "+consequence, agentStatus.On(host))
 	if max(m.silentFor(host), m.refusedFor(c, host)) > m.inputs.Policy.Window() {
-		r.leaveToOwner(advice.Textf("bring %s or its agent back; %s", host, m.inputs.goneVoterAdvice(host)))
+		r.leaveToOwner(advice.Textf("bring %s or Suffrage's agent there back; %s", host, m.inputs.goneVoterAdvice(host)))
 		noVote := host != m.op.Regrade && !slices.Contains(m.voters, host)
 		if noVote || m.inputs.View.voterAnswers(host) { // remove-dead would refuse
-			r.SetNext(advice.Textf("bring %s or its agent back; if it is gone for good: %s",
+			r.SetNext(advice.Textf("bring %s or Suffrage's agent there back; if it is gone for good: %s",
 				host, advice.Run("suffrage operations stop %s", m.op.ID)))
 		}
 	}

@@ -56,7 +56,7 @@ func (m *stateMachine) reasonToUndo() string {
 	}
 	switch {
 	case m.outgoing != nil && m.outgoing.Responding && m.refusedFor(OrderFailing, m.op.Out) > in.Policy.StallTime.Std():
-		return fmt.Sprintf("the agent of %s has failed to carry out orders for %s: %s", m.op.Out, in.Policy.StallTime, m.op.lastDelay())
+		return fmt.Sprintf("Suffrage's agent on %s has failed to carry out orders for %s: %s", m.op.Out, in.Policy.StallTime, m.op.lastDelay())
 	case m.givesVote() && m.hasLastingStatus(m.op.In, fitness.Unfit):
 		return fmt.Sprintf("%s has been unfit for %s", m.op.In, m.inputs.Policy.holdTime())
 	case m.op.By == ByController && m.op.Change().Takes() && !m.op.goal().Gain && m.hasLastingStatus(m.op.Out, fitness.Fit):
@@ -103,7 +103,7 @@ func (m *stateMachine) reasonToDropLearner() string {
 	case joined > stall.Std():
 		return fmt.Sprintf("%s did not catch up within %s (controller.stall_time): %s", m.op.In, stall, m.joinHint(s))
 	case s == nil && joined > startTime && m.silentFor(m.op.In) > startTime:
-		return fmt.Sprintf("the agent of %s has not answered for %s", m.op.In, startTime)
+		return fmt.Sprintf("Suffrage's agent on %s has not answered for %s", m.op.In, startTime)
 	}
 	away := func(x Member) bool { return x.ID != m.op.OutMember && !x.Responding && m.since(x.Since) > startTime }
 	if x := find(m.inputs.View.Voters(), away); x != nil {

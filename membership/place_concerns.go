@@ -276,7 +276,7 @@ func (h *Host) describeDiskConcern() string {
 	case f.Symptoms != nil && len(f.Symptoms.Stalls) > 0:
 		return "its disk has stalled"
 	case f.DiskProblem != "":
-		return "its agent warns about its disk"
+		return "Suffrage's agent warns about its disk"
 	case f.SnapshotRoom != nil && *f.SnapshotRoom <= 0:
 		return "its disk is nearly full"
 	}

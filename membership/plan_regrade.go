@@ -185,12 +185,12 @@ func (a *assessment) planRequestedRegrade(q Request) wantedChange {
 	}
 	switch {
 	case s == nil || s.Grade == "":
-		return refuse(hold(GradeNotProven, q.Regrade, q.Regrade+"'s agent does not report the grade of its K3s server",
+		return refuse(hold(GradeNotProven, q.Regrade, "Suffrage's agent on "+q.Regrade+" does not report the grade of its K3s server",
 			agentLog.On(q.Regrade)))
 	case s.Grade == q.To:
 		return w
 	case q.To == fitness.EtcdOnly && a.hosts[q.Regrade].hasUncheckedKubelet():
-		return reject(NoGrades, q.Regrade+" runs a kubelet, and its agent is too old to check that it starts again",
+		return reject(NoGrades, q.Regrade+" runs a kubelet, and its Suffrage is too old to check that it starts again",
 			advice.Textf("upgrade Suffrage on %s%s", q.Regrade, a.in.offerSwap(q.Regrade, "IN")))
 	case s.Barred():
 		return refuse(owner(GradeNotProven, q.Regrade, q.Regrade+" is fenced, so it would not start again",

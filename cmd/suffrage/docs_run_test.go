@@ -87,7 +87,7 @@ func (f *ownersFleet) follow(t *testing.T, page string) {
 }
 
 // busyMachine matches a warning that is true of the machine that runs the test.
-var busyMachine = regexp.MustCompile(`warning: \S+ has too little processor time[^)]*\)(\n +The same holds for [^.]*\.)?`)
+var busyMachine = regexp.MustCompile(`\S+ has too little processor time[^)]*\)\.(\s+The\s+same\s+holds\s+for[^.]*\.)?`)
 
 // typed runs one command in a shell until it does what the page shows. What a
 // loaded machine refuses for now (a candidate that is slow for a moment) is asked

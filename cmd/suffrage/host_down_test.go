@@ -111,7 +111,7 @@ func TestHostDownOnPlainEtcd(t *testing.T) {
 	if _, err := off.Wait(); err != nil {
 		t.Error(err)
 	}
-	is(exitOK, "in maintenance until", "status")
+	is(exitOK, "is in maintenance for up to", "status")
 	is(exitOK, "", "host", "down", leads, "--for", "1h") // it needs more time
 
 	// Ctrl-C while waiting changes nothing.

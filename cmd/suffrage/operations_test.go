@@ -109,7 +109,7 @@ func TestOwnersCommands(t *testing.T) {
 
 	o.says("dry-run (from controller.mode", "mode")
 	o.fails(exitUsage, "add --yes", "mode", "active")
-	o.fails(exitUsage, "not-qualified(h1): h1's agent does not answer", "mode", "active")
+	o.fails(exitUsage, "not-qualified(h1): Suffrage's agent on h1 does not answer", "mode", "active")
 	o.fails(exitUsage, "No controller leads", "mode", "active")
 	o.fails(exitUsage, "mode is one of dry-run, lead, active", "mode", "ACTIVE")
 	o.says("active (set by anna ", "mode", "active", "--yes", "--by", "anna", "--reason", "weeks of dry-run")
@@ -123,7 +123,7 @@ func TestOwnersCommands(t *testing.T) {
 	for _, command := range []string{"mode", "status", "plan"} {
 		var out strings.Builder
 		run(t.Context(), []string{command, "--config", o.settings}, &out, &out)
-		if !strings.Contains(out.String(), "paused: no new operation starts; set by ben") {
+		if !strings.Contains(out.String(), "paused: no new operation starts. The pause was set by ben") {
 			t.Errorf("%s does not show the pause:\n%s", command, &out)
 		}
 	}

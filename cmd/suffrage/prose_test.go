@@ -43,6 +43,18 @@ func TestCommandsStayOutOfProse(t *testing.T) {
 	})
 }
 
+// "h3's agent" is always Suffrage's. So the other one is "the K3s agent". Comments in stored files keep their words.
+func TestMessagesTellTheAgentsApart(t *testing.T) {
+	inspectProduct(t, func(at token.Position, node ast.Node) bool {
+		text := unquoteLiteral(node)
+		isStored := strings.HasPrefix(text, "# ") || strings.HasPrefix(at.Filename, "internal/base/datafence/")
+		if strings.Contains(text, "K3s's agent") && !isStored {
+			t.Errorf("%s: %q: write \"the K3s agent\"", at, text)
+		}
+		return true
+	})
+}
+
 // nameOfUse returns the function that a node calls, the type that it makes, or the field that it sets.
 func nameOfUse(node ast.Node) string {
 	switch n := node.(type) {

@@ -12,7 +12,7 @@ import (
 
 func TestPlanNamesAgentsThatTakeNoOrders(t *testing.T) {
 	for unarmed, want := range map[string]string{
-		"h3": "mode active would not carry out this plan. h3's agent controls no etcd server",
+		"h3": "mode active would not carry out this plan. Suffrage's agent on h3 controls no etcd server",
 		"h1": "", // another voter saves the snapshot
 	} {
 		l := pagetest.States["slow-host"].Look(time.Now())

@@ -151,7 +151,7 @@ func TestLeaderWithoutAgents(t *testing.T) {
 			return missing(strings.Contains(out, `"from": "h3"`), out)
 		})
 		out, _ := says("status")
-		for _, want := range []string{"3 of 3 voters answer, can lose 1; h3 leads", "by etcd's own round trips", "no host runs an agent"} {
+		for _, want := range []string{"3 of 3 voters answer, can lose 1; h3 leads", "by etcd's own round trips", "No host runs an agent"} {
 			if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 				t.Errorf("status does not say %q:\n%s", want, out)
 			}

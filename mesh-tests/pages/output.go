@@ -31,7 +31,10 @@ var clauseEnd = regexp.MustCompile(`[,;]?\n|[,;] `)
 var age = regexp.MustCompile(` \(for [^)]*\)|, for \d[\w .]*(])`)
 
 // slowServer follows the time of a write. Whether a command prints it depends on who leads, and on the machine's load.
-var slowServer = regexp.MustCompile(`\s+\([^()]*'s\s+clients\)`)
+var slowServer = regexp.MustCompile(`\s+\([^()]*'s\s+clients\)|,\s+and\s+[\d.]+\s+m?s\s+through\s+\w+`)
+
+// writeTime is the form that the sentence about a write has only with a slow server.
+var writeTime = regexp.MustCompile(`Most\s+writes\s+take[^,]*,\s+but\s+those\s+through\s+\w+\s+take\s+[\d.]+\s+m?s\.`)
 
 // Lacks returns the first clause of a page's example that a command did not print, or "". The
 // clauses must come in the page's order. Figures, times, IDs, host names and line breaks may differ,
@@ -43,6 +46,7 @@ func Lacks(said, shown string) string {
 	}
 	varies := regexp.MustCompile(strings.Join(kinds, "|"))
 	said, shown = slowServer.ReplaceAllString(said, ""), slowServer.ReplaceAllString(shown, "")
+	said, shown = writeTime.ReplaceAllString(said, "A write takes 1 ms."), writeTime.ReplaceAllString(shown, "A write takes 1 ms.")
 	said, shown = age.ReplaceAllString(strings.Join(strings.Fields(said), " "), "$1"), age.ReplaceAllString(shown, "$1")
 	for _, clause := range clauseEnd.Split(shown, -1) {
 		clause = strings.Join(strings.Fields(clause), " ")

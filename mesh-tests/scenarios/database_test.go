@@ -54,7 +54,7 @@ func TestFullDatabase(t *testing.T) {
 	for ; n%5 != 0 || sizes().Members[0].Size < 41<<20; n++ {
 		f.do(write(n))
 	}
-	f.wait("status warns", func() bool { return says("h2", "see what fills it: suffrage db status", "status") })
+	f.wait("status warns", func() bool { return says("h2", "see what fills it: sudo suffrage db status", "status") })
 	f.wait("db status names the remedy", func() bool { return says("h2", "suffrage db repair", "db", "status") })
 
 	holder := f.serving()

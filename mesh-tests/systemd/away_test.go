@@ -72,7 +72,7 @@ func TestOwnerWhoIsAway(t *testing.T) {
 	h1.enter(hint(t, h4.enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine)), `sudo suffrage host eligible h4`))
 	said := h1.enter("echo " + monitor.url + " | sudo suffrage config set --local heartbeat_url -")
 	h1.enter("sudo suffrage snapshot key --new > /root/backup.key")
-	h2.statusHint("NO BACKUP on another host.* add the backup key: on h2, h3: ")
+	h2.statusHint("NO BACKUP is on another host.* add the backup key: on h2, h3: ")
 
 	h2.run("suffrage", "host", "eligible", "h1")
 	h2.run("suffrage", "mode", "active", "--yes")
@@ -137,7 +137,7 @@ func TestOwnerWhoIsAway(t *testing.T) {
 	})
 	h2.statusHint(`backup: .* h4 sent it to h2`)
 	h2.enter("sudo suffrage snapshot key --new")
-	h3.statusHint("the backup keys on h2 differ from those on h1, h4")
+	h3.statusHint("The backup keys on h2 differ from those on h1, h4")
 
 	h4.run("suffrage", "report", "--all-hosts", "--support", "/tmp/support.tar.gz")
 	said += h4.run("tar", "-xzOf", "/tmp/support.tar.gz")

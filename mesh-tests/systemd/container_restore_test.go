@@ -119,7 +119,7 @@ func (p project) waitVoters(n int) {
 	answer := map[int]string{1: "the only voter answers", 2: "2 of 2 voters answer"}[n]
 	polltest.Every(p.d.t, time.Second, 2*lasting, p.name+" says that "+answer, func() error {
 		said, err := p.try(inSuffrage + "suffrage status")
-		if !strings.Contains(said, answer) || !strings.Contains(said, "controller on") || strings.Contains(said, "cluster-replaced") {
+		if !strings.Contains(said, answer) || !strings.Contains(said, "The controller runs on") || strings.Contains(said, "cluster accept") {
 			return errors.Join(err, errors.New(said))
 		}
 		return nil

@@ -54,7 +54,7 @@ func TestK3sReaddress(t *testing.T) {
 	cluster := hasWrites(t, h3.etcdClient(k3sTLS...), 1)
 	checkFleet := func() {
 		t.Helper()
-		if status := h1.waitHealthy(3); strings.Contains(status, "member-unmapped") || strings.Contains(status, "host up") {
+		if status := h1.waitHealthy(3); strings.Contains(status, "cluster readdress") || strings.Contains(status, "host up") {
 			t.Fatalf("after the move: %s", status)
 		}
 		for _, m := range []*machine{h1, h2, h3} {

@@ -17,12 +17,12 @@ func (m *machine) waitRegrown(voters int) {
 // waitAtRest waits until no operation is open and no request is left. It returns the status.
 func (m *machine) waitAtRest() string {
 	m.t.Helper()
-	m.statusHint(`mode dry-run \(no votes are moved\); controller on`)
+	m.statusHint(`The mode is dry-run, so no vote moves\. The controller runs on`)
 	status := m.statusText()
 	m.t.Log(status)
-	for _, code := range []string{"below-target", "below-minimum", "extra-voter", "quarantine"} {
-		if strings.Contains(status, code) {
-			m.t.Errorf("status says %s", code)
+	for _, trouble := range []string{"but the target is", "with fewer than 3", "quarantine"} {
+		if strings.Contains(status, trouble) {
+			m.t.Errorf("status says %q", trouble)
 		}
 	}
 	return status

@@ -79,7 +79,7 @@ func TestRemovalWithANewCA(t *testing.T) {
 		t.Errorf("an interrupted removal ends with: %v", err)
 	}
 	hint(t, h2.enter(hint(t, printed, `sudo suffrage host remove h\d`)), "The old h5 is shut out. The CA is new")
-	if status := h2.statusText(); strings.Contains(status, "the host restarted") {
+	if status := h2.statusText(); strings.Contains(status, "restarted") {
 		t.Errorf("the ordered restarts count against the voters: %s", status)
 	}
 	// Its controller may have led, and each new leader of etcd has renewed that session.

@@ -63,7 +63,7 @@ func TestPreviewOfActiveNamesObstacles(t *testing.T) {
 		"attic1", "attic2", "attic3", "Suffrage lacks the permission to change Nodes and to evict pods")
 
 	l.Inputs.View.Hosts[3].Facts.Server = nil
-	wantPreview("These hosts cannot be changed yet:", "h4's agent controls no etcd server")
+	wantPreview("These hosts cannot be changed yet:", "Suffrage's agent on h4 controls no etcd server")
 }
 
 // The gatherer finds ForeseeDrain by its name, so the compiler does not check this way.

@@ -279,7 +279,7 @@ func (e *explainer) describeReason(hosts subject, r fitness.Reason) []string {
 		evidence = "Several pings were lost, or took over " + limit
 	case slowDisk:
 		what = hosts.possessive("disk") + " " + are + " slow"
-		evidence = they + hosts.choose(" takes", " take") + " up to " + figure + " to store a write" + against
+		evidence = they + hosts.choose(" takes", " take") + " up to " + figure + " to save data" + against
 		if r.Figure == fitness.Inf {
 			evidence = "Some writes do not end in time" + against
 		}

@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -76,8 +75,9 @@ func (e *explainer) tellVotes() {
 				item.addStep(advice.From("for what else helps without a spare host, see docs/4-operate/no-spare.md"))
 			}
 		}
-		for _, next := range item.after {
-			item.AddSteps(next)
+		for _, c := range item.caveats {
+			item.respond("After such a move, " + c.Summary + ".")
+			item.AddSteps(c.Next)
 		}
 		if len(item.Problem) > 0 || item.Response != "" {
 			e.items = append(e.items, *item)
@@ -109,15 +109,37 @@ func (e *explainer) tellChange(itemOf itemFinder) {
 		e.tellRequest(item)
 		e.tellObstacles(item, take(&e.refusals, delaysMove))
 	case d.Destination != nil:
-		outs, _ := e.exchangesOf(d.Destination)
-		item := itemOf(outs...)
-		e.tellOffer(item, d.Destination, "")
-		e.tellObstacles(item, take(&e.refusals, func(r membership.Refusal) bool {
-			keepsOtherVoter := e.isVoter(r.Subject) && !slices.Contains(outs, r.Subject) && r.Code != membership.SnapshotDue
-			return delaysMove(r) && !keepsOtherVoter
-		}))
+		e.tellDelayedSwap(itemOf)
 	case d.OutOfReach != nil && d.WithBest == nil:
 		e.tellOutOfReach(itemOf)
+	}
+}
+
+// tellDelayedSwap tells of a destination whose next swap is refused.
+func (e *explainer) tellDelayedSwap(itemOf itemFinder) {
+	d := e.Decision
+	outs, _ := e.exchangesOf(d.Destination)
+	item := itemOf(outs...)
+	e.tellOffer(item, d.Destination, "")
+
+	obstacles := take(&e.refusals, func(r membership.Refusal) bool {
+		keepsOtherVoter := e.isVoter(r.Subject) && !slices.Contains(outs, r.Subject) && r.Code != membership.SnapshotDue
+		return delaysMove(r) && !keepsOtherVoter
+	})
+	e.tellObstacles(item, obstacles)
+
+	// Other items tell of the remaining refusals.
+	others := WithoutConsequences(d.Refusals)
+	switch {
+	case len(obstacles) > 0 || len(others) == 0 || len(WaitingVoters(d.Refusals)) > 0:
+	case others[0].Code == membership.Paused:
+		item.respond("But Suffrage is paused.")
+	case others[0].Code == membership.SamplesMissing:
+		item.respond("But Suffrage has to measure the voters first.")
+	case e.isVoter(others[0].Subject):
+		item.respond("But the trouble of " + others[0].Subject + " has to end first.")
+	default:
+		item.respond("But the other trouble has to end first.")
 	}
 }
 
@@ -167,6 +189,9 @@ func (e *explainer) tellPlan(item *Item) {
 		item.tell(e.sentence(membership.FirstReason(d.Plan.Why)))
 	}
 
+	if g := d.Plan.Goal; g != nil && g.Best && g.Gain && d.Destination != nil && d.Destination.Gain() != "" {
+		item.respond("With the placement best, faster writes are reason enough to move a vote.")
+	}
 	would, _ := describeChange(*d.Plan)
 	if d.MayAct() {
 		item.respond(e.willSoon() + would + ".")
@@ -200,72 +225,6 @@ func (e *explainer) describeLaterSwaps(to *membership.Destination, out, in strin
 		outs.possessive("vote"), outs.choose("goes", "go"), ins, text.EstimateInWords(to.Takes.Std()))
 }
 
-// tellOperation says what the open operation does, and what it waits for.
-func (e *explainer) tellOperation(item *Item) {
-	d := e.Decision
-	op := *d.Operation
-	if len(item.Problem) == 0 {
-		item.tell(e.describeReasonOf(op))
-	}
-	e.tellWrite(item)
-
-	would, is := describeChange(membership.Plan{Out: op.Out, In: op.In, Dead: op.Dead, OutMember: op.OutMember, Regrade: op.Regrade, To: op.To})
-	progress := membership.DescribeProgress(e.Inputs, d)
-	switch {
-	case !d.MayAct() && d.Mode != membership.UnknownMode:
-		item.Severity = max(item.Severity, Warning)
-		item.respond(fmt.Sprintf("Suffrage has begun to %s, but mode %s holds that halfway.", would, d.Mode))
-		item.addStep(advice.Textf("to undo it: %s", advice.Run("suffrage operations undo")))
-	case op.TurnedBack != "":
-		item.Severity = max(item.Severity, Warning)
-		item.respond("Suffrage has tried to "+would+".", progress)
-		item.addStep(advice.Textf("to see why: %s", advice.Run("suffrage operations show %s", op.ID)))
-	default:
-		item.respond("Suffrage is "+is+".", progress, e.describeDuration(op))
-		if d.Destination != nil {
-			item.respond(e.describeLaterSwaps(d.Destination, op.Out, op.In))
-		}
-	}
-
-	// The operation has timeouts for the start of its own hosts, so those need nothing from the owner.
-	waits := take(&e.refusals, func(r membership.Refusal) bool { return r.Kind == membership.Hold && severityOf(r) != Danger })
-	item.addCodes(waits)
-	for _, shared := range shareRefusals(waits) {
-		r := shared.First
-		item.respond(e.sentence("it waits, because "+summaryOf(r)), shared.Others)
-		if r.Code == membership.OrderFailing || !slices.Contains(op.About(), r.Subject) {
-			item.Severity = max(item.Severity, severityOf(r))
-			item.AddSteps(r.NextStep())
-		}
-	}
-}
-
-// describeReasonOf says why an operation began. The windows begin anew when the members change, so no verdict shows that.
-func (e *explainer) describeReasonOf(op membership.Operation) string {
-	if op.By != membership.ByController && op.By != "" {
-		return "This change was asked for by " + op.By + "."
-	}
-	for _, figure := range op.Reasons() {
-		if signal := fitness.Signal(figure.Name); signal.Gates() && op.Change() != membership.StepUp {
-			why := aspectOf(fitness.Reason{Signal: signal, Figure: figure.Value})
-			return fmt.Sprintf("%s was unfit (%s).", cmp.Or(op.Out, op.Regrade), why)
-		}
-	}
-	return ""
-}
-
-func (e *explainer) describeDuration(op membership.Operation) string {
-	began := "It began " + e.age(op.Begun) + " ago"
-	switch predicted := op.PredictedTime(); {
-	case predicted == 0:
-		return began + "."
-	case e.Inputs.Now.Sub(op.Begun) > predicted:
-		return began + ", and was expected to take only " + text.EstimateInWords(predicted) + "."
-	default:
-		return began + ", and takes about " + text.EstimateInWords(predicted) + "."
-	}
-}
-
 // exchangesOf returns the voters that a destination lacks, and its new ones.
 func (e *explainer) exchangesOf(to *membership.Destination) (outs, ins subject) {
 	for _, m := range e.Inputs.View.Voters() {
@@ -296,12 +255,8 @@ func (e *explainer) tellGainIfNoTrouble(item *Item, to *membership.Destination) 
 }
 
 func (e *explainer) tellGathering(item *Item, to *membership.Destination) {
-	if to.Gathered == nil {
-		return
-	}
-	for _, c := range e.takeCautions(membership.VotesGather) {
-		item.respond(e.sentence(c.Summary))
-		item.after = append(item.after, c.Next)
+	if to.Gathered != nil {
+		item.caveats = append(item.caveats, e.takeCautions(membership.VotesGather)...)
 	}
 }
 

@@ -56,9 +56,13 @@ func findWrite(f Facts) Write {
 		now.Most = move.Before
 	}
 	w := Write{Time: now.Most.Text("s"), recent: now.Most}
-	w.Sentence = "A write takes " + w.Time + describeSlowest(now.Slowest) + "."
-	if source := d.Leadership.Source; source != "" {
+	switch source, slow := d.Leadership.Source, now.Slowest; {
+	case source != "":
 		w.Sentence = fmt.Sprintf("Without disks, and by %s, a write takes up to %s.", source, w.Time)
+	case slow.Host != "":
+		w.Sentence = fmt.Sprintf("Most writes take %s, but those through %s take %s.", w.Time, slow.Host, slow.Write.Text("s"))
+	default:
+		w.Sentence = "A write takes " + w.Time + "."
 	}
 	return w
 }

@@ -45,8 +45,8 @@ type Item struct {
 	// HasPlan is set if it tells of the decision's plan.
 	HasPlan bool
 
-	// after are steps that come after all others.
-	after []advice.Text
+	// caveats are told after all else.
+	caveats []membership.Caution
 }
 
 // Text is the problem and the response as one paragraph.

@@ -307,6 +307,6 @@ func printItem(w io.Writer, item diagnosis.Item) {
 		fmt.Fprintln(w, wrapOn(w, item.Response, ""))
 	}
 	for _, step := range item.Steps {
-		fmt.Fprintln(w, "  "+strings.TrimLeft(wrapOn(w, "→ "+step.String(), "    "), " "))
+		fmt.Fprintln(w, text.Fold(widthOf(w), "  → "+text.Line(step.String())))
 	}
 }

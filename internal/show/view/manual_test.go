@@ -41,6 +41,7 @@ func manualScreens() map[string]func(io.Writer) {
 			in.View.Hosts[i].Facts.Zone = zone
 		}
 	}
+	justDown := func(in *membership.Inputs) { in.View.Members[2].Since = now.Add(-20 * time.Minute) }
 	hung := func(in *membership.Inputs) {
 		in.View.Members[2].Since = now.Add(-45 * time.Second)
 		in.View.Hosts[2].Facts.Symptoms = &fitness.Symptoms{Hung: fitness.Duration(45 * time.Second)}
@@ -49,7 +50,7 @@ func manualScreens() map[string]func(io.Writer) {
 	best.Best = true
 	return map[string]func(io.Writer){
 		"healthy":    status(look(pagetest.Fleet{Hosts: 4, Backups: true}, unpinned)),
-		"voter-down": status(look(pagetest.Fleet{Hosts: 4, Down: "h3", Silent: "h3", Backups: true}, unpinned)),
+		"voter-down": status(look(pagetest.Fleet{Hosts: 4, Down: "h3", Silent: "h3", Backups: true}, unpinned, justDown)),
 		"hang":       status(look(pagetest.Fleet{Hosts: 3, Down: "h3"}, unpinned, hung)),
 		"slow-disks": status(look(pagetest.Fleet{Hosts: 3, SlowDisks: true})),
 		"zones":      status(look(pagetest.Fleet{Hosts: 4}, zones)),

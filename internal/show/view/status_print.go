@@ -28,8 +28,8 @@ func (s Status) Answer() Answer {
 	return newAnswer(l, warningItems(v, s.interrupted), local)
 }
 
-// Print writes the answer, the hosts, and how the fleet is set up. If that makes it fit a terminal, it leaves out the blank
-// lines, and then the lines that report nothing wrong.
+// Print writes the answer, the hosts, and how the fleet is set up. If that makes it fit a terminal, it leaves out the time
+// of a write and the hints below the table, or the blank lines, or both.
 func (s Status) Print(w io.Writer) {
 	a := s.Answer()
 	var whole, brief strings.Builder
@@ -37,7 +37,10 @@ func (s Status) Print(w io.Writer) {
 	s.printParagraphs(&brief, a, false)
 
 	tighten := strings.NewReplacer("\n\n", "\n").Replace
-	layouts := []string{whole.String(), brief.String(), tighten(whole.String()), tighten(brief.String())}
+	layouts := []string{whole.String(), brief.String()}
+	if len(a.Items) <= 2 { // more paragraphs need their blank lines
+		layouts = append(layouts, tighten(whole.String()), tighten(brief.String()))
+	}
 	fitting := slices.IndexFunc(layouts, func(text string) bool { return countRows(text) <= screenHeight })
 	fmt.Fprint(w, layouts[max(fitting, 0)])
 }
@@ -49,11 +52,9 @@ func (s Status) printParagraphs(w io.Writer, a Answer, hasRoom bool) {
 
 	a.Write.IsTold = a.Write.IsTold || !hasRoom
 	a.PrintMode(w)
-	if hasRoom {
-		s.printAuthority(w)
-		s.printNewestBackup(w)
-	}
+	s.printAuthority(w)
 	s.printAddress(w)
+	s.printNewestBackup(w)
 	s.printBackupReminder(w, hasRoom)
 	if hasRoom && a.Severity > diagnosis.Fine && s.Mode != membership.UnknownMode {
 		fmt.Fprintf(w, "Details: %s\n", advice.Sudo("suffrage plan"))

@@ -1,0 +1,78 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
+	"suffrage/membership"
+)
+
+// tellOperation says what the open operation does, and what it waits for.
+func (e *explainer) tellOperation(item *Item) {
+	d := e.Decision
+	op := *d.Operation
+	if len(item.Problem) == 0 {
+		item.tell(e.describeReasonOf(op))
+	}
+	e.tellWrite(item)
+
+	would, is := describeChange(membership.Plan{Out: op.Out, In: op.In, Dead: op.Dead, OutMember: op.OutMember, Regrade: op.Regrade, To: op.To})
+	progress := membership.DescribeProgress(e.Inputs, d)
+	switch {
+	case !d.MayAct() && d.Mode != membership.UnknownMode:
+		item.Severity = max(item.Severity, Warning)
+		item.respond(fmt.Sprintf("Suffrage has begun to %s, but mode %s holds that halfway.", would, d.Mode))
+		item.addStep(advice.Textf("to undo it: %s", advice.Run("suffrage operations undo")))
+	case op.TurnedBack != "":
+		item.Severity = max(item.Severity, Warning)
+		item.respond("Suffrage has tried to "+would+".", progress)
+		item.addStep(advice.Textf("to see why: %s", advice.Run("suffrage operations show %s", op.ID)))
+	default:
+		item.respond("Suffrage is "+is+".", progress, e.describeDuration(op))
+		if d.Destination != nil {
+			item.respond(e.describeLaterSwaps(d.Destination, op.Out, op.In))
+		}
+	}
+
+	// The operation has timeouts for the start of its own hosts, so those need nothing from the owner.
+	waits := take(&e.refusals, func(r membership.Refusal) bool { return r.Kind == membership.Hold && severityOf(r) != Danger })
+	item.addCodes(waits)
+	for _, shared := range shareRefusals(waits) {
+		r := shared.First
+		item.respond(e.sentence("it waits, because "+summaryOf(r)), shared.Others)
+		if r.Code == membership.OrderFailing || !slices.Contains(op.About(), r.Subject) && r.NextStep().Has() {
+			item.Severity = max(item.Severity, severityOf(r))
+			item.AddSteps(r.NextStep())
+		}
+	}
+}
+
+// describeReasonOf says why an operation began. The windows begin anew when the members change, so no verdict shows that.
+func (e *explainer) describeReasonOf(op membership.Operation) string {
+	if op.By != membership.ByController && op.By != "" {
+		return "This change was asked for by " + op.By + "."
+	}
+	for _, figure := range op.Reasons() {
+		if signal := fitness.Signal(figure.Name); signal.Gates() && op.Change() != membership.StepUp {
+			why := aspectOf(fitness.Reason{Signal: signal, Figure: figure.Value})
+			return fmt.Sprintf("%s was unfit (%s).", cmp.Or(op.Out, op.Regrade), why)
+		}
+	}
+	return ""
+}
+
+func (e *explainer) describeDuration(op membership.Operation) string {
+	began := "It began " + e.age(op.Begun) + " ago"
+	switch predicted := op.PredictedTime(); {
+	case predicted == 0:
+		return began + "."
+	case e.Inputs.Now.Sub(op.Begun) > predicted:
+		return began + ", and was expected to take only " + text.EstimateInWords(predicted) + "."
+	default:
+		return began + ", and takes about " + text.EstimateInWords(predicted) + "."
+	}
+}
