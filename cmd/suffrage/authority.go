@@ -104,7 +104,7 @@ func newAuthorityCopiesCmd() *cobra.Command {
 can open the copy. Without HOST the CA chooses two hosts, voters first, and fills
 the place of one that is removed. Run this on the CA's host.
 
-In a fleet from version d22dfe0, it also lets root on every voter invite and
+In a fleet from an early version, it also lets root on every voter invite and
 remove hosts. With --none no host keeps a copy, so the CA's folder can go offline.
 
 Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings.`,

@@ -128,9 +128,10 @@ It revokes the host's certificates and its Kubernetes token, and tests that each
 voter refuses them. Nothing restarts for that.
 
 A revocation is not enough if the host ever had the certificate authority (CA) or
-a copy, if it joined with a version up to 5d503ab, or if a member runs one. The
-command then replaces the CA. With Suffrage's etcd, each voter restarts twice for
-that, one at a time, so at a terminal it asks first. If a host is down, or fewer
+a copy, if it joined with a version that knew no revocations, or if a member
+runs one. The command then replaces the CA. With Suffrage's etcd, each voter
+restarts twice for that, one at a time, so at a terminal it asks first.
+If a host is down, or fewer
 than three vote, it leaves the CA to 'sudo suffrage authority replace', and
 status reminds you.
 
