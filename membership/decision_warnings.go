@@ -138,7 +138,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 	d.addWarnings("", warnRegrow(a.in)...)
 	out = append(out, warnUncompared(a.in)...)
 	out = append(out, warnNotReadyForEtcd36(a.in)...)
-	d.addWarnings(K3sUntested, noteUntestedK3s(a.in)...)
+	d.addCautions(K3sUntested, noteUntestedK3s(a.in)...)
 	d.addWarnings("", warnDefrag(a.in)...)
 	out = append(out, a.warnNoAgents()...)
 	d.Warnings = append(d.Warnings, out...)

@@ -129,7 +129,7 @@ func warnNotReadyForEtcd36(in Inputs) []string {
 const newestTestedK3s = "v1.36.3"
 
 // noteUntestedK3s says once for the whole fleet that its newest K3s is of a later minor version than any that was tested.
-func noteUntestedK3s(in Inputs) []advice.Text {
+func noteUntestedK3s(in Inputs) []Caution {
 	newest := 0
 	for _, h := range in.View.Hosts {
 		newest = max(newest, minorOf(h.k3sVersion()))
@@ -139,8 +139,9 @@ func noteUntestedK3s(in Inputs) []advice.Text {
 	if !in.Policy.Distro().Embedded || newest <= tested {
 		return nil
 	}
-	return []advice.Text{advice.Textf("K3s %s is newer than %s, the newest that Suffrage was tested with; Suffrage carries on as usual",
-		minorText(newest), minorText(tested))}
+	summary := fmt.Sprintf("K3s %s is newer than %s, the newest that Suffrage was tested with; Suffrage carries on as usual",
+		minorText(newest), minorText(tested))
+	return []Caution{newCaution(K3sUntested, "", summary, "")}
 }
 
 // safeK3s are the first releases of K3s, by minor version, with a safe etcd. Later minor versions

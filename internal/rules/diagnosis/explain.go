@@ -311,7 +311,7 @@ func DescribeCaution(v membership.View, c membership.Caution) Item {
 	switch {
 	case c.Code == membership.DatabaseFilling:
 		item.Severity = Danger
-	case c.IsPassing, c.Code == membership.MemoryAccepted, slices.Contains(moveNotes, c.Code):
+	case c.IsPassing, c.Code == membership.MemoryAccepted, c.Code == membership.K3sUntested, slices.Contains(moveNotes, c.Code):
 		item.Severity = Notice
 	}
 
