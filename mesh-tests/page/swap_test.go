@@ -63,7 +63,7 @@ func TestFleetThroughASwap(t *testing.T) {
 }
 
 var (
-	writeTimes = regexp.MustCompile(`(?i)write (takes|took|would take|time:) [0-9.]+ .?s`)
+	writeTimes = regexp.MustCompile(`(?i)writes? (takes?|took|would take|time:) [0-9.]+ .?s`)
 	figures    = regexp.MustCompile(`[0-9.]+ (µs|ms|s|%)`)
 )
 

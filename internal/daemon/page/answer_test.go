@@ -140,7 +140,7 @@ func TestAHostHasOneColour(t *testing.T) {
 	})
 }
 
-var writeTime = regexp.MustCompile(`(?i)write (takes|took|time:) [0-9.]+ .?s|instead of [0-9.]+ .?s`)
+var writeTime = regexp.MustCompile(`(?i)writes? (takes?|took|time:) [0-9.]+ .?s|instead of [0-9.]+ .?s`)
 
 // The operations in these states have write times of their own.
 func TestFirstPageHasOneTimeForAWrite(t *testing.T) {

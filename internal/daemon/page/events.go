@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"suffrage/internal/fleet"
@@ -20,6 +21,14 @@ type Event struct {
 	Kind string `json:"kind"`
 	Host string `json:"host,omitempty"`
 	Text string `json:"text"`
+}
+
+// Subject is the host, unless the text begins with it.
+func (e Event) Subject() string {
+	if strings.HasPrefix(e.Text, e.Host+" ") || strings.HasPrefix(e.Text, e.Host+"'") {
+		return ""
+	}
+	return e.Host
 }
 
 // maxShown is how many events a Model has.

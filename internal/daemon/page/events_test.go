@@ -48,12 +48,14 @@ func TestShowsIncidents(t *testing.T) {
 	l := pagetest.Fleet{}.Look(now)
 	exits := &incidentlog.Exits{Program: "K3s", Count: 1, First: now, Last: now, Error: "<b>no space</b>"}
 	l.Incidents = map[string]incidentlog.Record{"h1": {}, "h2": {List: []incidentlog.Incident{
+		{From: now.Add(-2 * time.Hour), To: now, Cause: "slow-link", Summary: "h2's link is slow."},
 		{From: now.Add(-time.Hour), To: now, Cause: "disk-full", Summary: "The disk is full.", Evidence: "Nothing is free.", Exits: exits},
 	}}}
 	handler := page.New(page.Options{Source: fixedSource{&l}, History: &page.History{}, Host: "h1", Log: slog.New(slog.DiscardHandler)})
 
 	for path, want := range map[string]string{
 		"/":            "<b>h2</b> The disk is full.",
+		"/?again":      "<span>h2&#39;s link is slow.", // the host is named once
 		"/events":      "&lt;b&gt;no space",
 		"/hosts/h1":    "No incident in the last two days.",
 		"/hosts/h2":    "&lt;b&gt;no space",
