@@ -42,8 +42,8 @@ func newOperationsListCmd() *cobra.Command {
 		Use:   "list",
 		Short: "List the open operation and past ones, newest first",
 		Long: `Below each change of voters stand three write times: the one before, the one that
-the plan promised, and the one since. They are computed from measured round trips
-and fsyncs. The last comes one window after the change.
+the plan promised, and the one just after. They are computed from measured round
+trips and fsyncs. The last comes one window after the change.
 
 An operation without write times shows the worst p99 instead: the slowest round
 trip between two voters, or the slowest fsync if it replaced a slow disk.

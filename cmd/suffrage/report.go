@@ -30,7 +30,7 @@ func newReportCmd() *cobra.Command {
 		Long: `Says whether mode active is worth it, and with which placement: what would have
 moved, and what writes would have gained. Tables of the hosts, the measurements
 and the refusals follow. Read it after a week or more of dry-run. After a move it
-gives the write time before, the promised one, and the one since.
+gives the write time before, the promised one, and the one just after.
 
 Each controller records a timeline only while it leads. The command collects them
 from the agents of all hosts, and names the hosts that it could not read. It needs

@@ -290,7 +290,7 @@ var method = []string{
 		"A write goes to the leader, and is done when the leader, a majority and the client's own server have it on disk. " +
 		"Clients are taken to be at all voters alike. A standby's disk was measured without etcd's own load.",
 	"The mean write time comes from each host's record of the two days before. A slow write (p99) adds up the p99 of each part over the newest 100 samples, so most writes are faster. Medians are rounded up by at most 5 %.",
-	"An operation's write times before and promised are such means. The one since uses the medians of one window after the change.",
+	"An operation's write times before and promised are such means. The one just after uses the medians of one window after the change.",
 	advice.Textf("The report cannot say how many swaps would have followed the first ones, or whether a write would have failed. To see the reasons for one decision, run %s.",
 		advice.Run("suffrage replay")).String(),
 }

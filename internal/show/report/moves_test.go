@@ -88,7 +88,7 @@ func TestReportHasOneTimeBeforeASwap(t *testing.T) {
 		Figures: []membership.Datum{{Name: "goal_write_before", Value: 0.05}, {Name: "goal_write_since", Value: 0.0021}}}})
 
 	page := htmlOf(t, r)
-	for _, want := range []string{"50.0 ms before, 2.10 ms since", "<td>50.0 ms</td>", ">2.10 ms after the move</text>"} {
+	for _, want := range []string{"50.0 ms before, 2.10 ms just after", "<td>50.0 ms</td>", ">2.10 ms after the move</text>"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q", want)
 		}

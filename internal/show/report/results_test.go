@@ -43,7 +43,7 @@ func TestReportTellsACompletedSwapInThePastTense(t *testing.T) {
 	}
 	r.AddResults([]membership.Operation{op, older, undone, outside})
 
-	check(r, "it moved the vote of h3 to h4. The write time: 200 ms before, 2.00 ms promised, 2.10 ms since. Writes became faster.",
+	check(r, "it moved the vote of h3 to h4. The write time: 200 ms before, 2.00 ms promised, 2.10 ms just after. Writes became faster.",
 		"computed from measured", "It recorded no write times.", "its attempt to swap h3 → h4 was undone.")
 	if len(r.Results) != 3 {
 		t.Errorf("results: %+v", r.Results)

@@ -95,17 +95,15 @@ func (r Report) meanWriteChart() chart {
 // slowWriteChart shows what a move of the leader alone would have gained.
 func (r Report) slowWriteChart() chart {
 	lines := []namedLine{{"with the actual leader", "was", &r.writes.slow}}
-	if r.hadBetterLeader() {
+	if hadBetterLeader := r.writes.led != r.writes.slow; hadBetterLeader {
 		lines = append(lines, namedLine{"with the best leader", "limits", &r.writes.led})
 	}
 
 	c, _ := drawLines(lines, nil)
 	c.ID, c.Name = "slow", "A slow write at the leader"
-	c.About = "99 of 100 writes are faster. The line is on the upper edge where pings were lost, and missing where a voter was not measured."
+	c.About = "Most writes are faster. The line is on the upper edge where pings were lost, and missing where a voter was not measured."
 	return c
 }
-
-func (r Report) hadBetterLeader() bool { return r.writes.led != r.writes.slow }
 
 // drawLines leaves out the lines without any figure. The scale also has room for the other figures.
 func drawLines(lines []namedLine, others []fitness.Figure) (chart, scale) {

@@ -13,7 +13,7 @@ const WriteTimesSource = "Write times are computed from measured round trips and
 // HasWriteTimes reports whether an operation has recorded any write time. Older controllers record none.
 func HasWriteTimes(op membership.Operation) bool { return op.WriteTimes() != membership.WriteTimes{} }
 
-// WriteChange is "200 ms before, 1.77 ms promised, 1.90 ms since". It is empty if the operation has no write times.
+// WriteChange is "200 ms before, 1.77 ms promised, 1.90 ms just after". It is empty without write times.
 func WriteChange(op membership.Operation) string {
 	w := op.WriteTimes()
 	var parts []string
@@ -24,7 +24,7 @@ func WriteChange(op membership.Operation) string {
 	}
 	add(w.Before, "before")
 	add(w.Promised, "promised")
-	add(w.Since, "since")
+	add(w.Since, "just after") // it is recorded once, so status may have another time now
 
 	if len(parts) > 0 && w.Since == 0 && op.Outcome == membership.Completed {
 		parts = append(parts, "not measured since")
@@ -50,7 +50,7 @@ func WriteTrend(op membership.Operation) string {
 	case w.Before == 0 || w.Since == 0:
 		return ""
 	case isLonger(w.Before, w.Since) && promisedNoGain:
-		return "No gain was promised. The time since may be shorter only because it comes from medians."
+		return "No gain was promised. The time just after may be shorter only because it comes from medians."
 	case isLonger(w.Before, w.Since) && w.Promised > 0 && isLonger(w.Since, w.Promised):
 		return "Writes became faster, but less so than promised."
 	case isLonger(w.Before, w.Since):

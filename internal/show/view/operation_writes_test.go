@@ -16,15 +16,15 @@ func TestOperationsSayWhetherTheyWereWorthIt(t *testing.T) {
 		before, promised, since fitness.Figure
 		list, show              string
 	}{
-		{membership.Completed, 0.2, 0.002, 0.0021, "200 ms before, 2.00 ms promised, 2.10 ms since", "Writes became faster. Write times"},
+		{membership.Completed, 0.2, 0.002, 0.0021, "200 ms before, 2.00 ms promised, 2.10 ms just after", "Writes became faster. Write times"},
 		{membership.Completed, 0.2, 0.002, 0.05, source, "faster, but less so than promised"},
-		{membership.Completed, 0.002, 0.002, 0.05, "50.0 ms since", "Writes became slower."},
-		{membership.Completed, 0.002, 0.002, 0.0025, "2.50 ms since", "Writes stayed about as fast."},
-		{membership.Completed, 0.00254, 0.00255, 0.00109, "1.09 ms since", "No gain was promised."},
+		{membership.Completed, 0.002, 0.002, 0.05, "50.0 ms just after", "Writes became slower."},
+		{membership.Completed, 0.002, 0.002, 0.0025, "2.50 ms just after", "Writes stayed about as fast."},
+		{membership.Completed, 0.00254, 0.00255, 0.00109, "1.09 ms just after", "No gain was promised."},
 		{membership.Completed, 0.2, 0.002, 0, "2.00 ms promised, not measured since", source},
 		{membership.Undone, 0.2, 0.002, 0, "undone", "2.00 ms promised worst p99"},
 		// An older controller began it, or ran all of it.
-		{membership.Completed, 0, 0, 0.002, "write time: 2.00 ms since", "write time 2.00 ms since"},
+		{membership.Completed, 0, 0, 0.002, "write time: 2.00 ms just after", "write time 2.00 ms just after"},
 		{membership.Completed, 0, 0, 0, "worst p99: 62.0 ms before", "write time not recorded"},
 	} {
 		op := membership.Operation{ID: "20260301t000000-1", Out: "h3", In: "h4", By: membership.ByController, Outcome: c.outcome,
