@@ -84,7 +84,7 @@ func TestKubernetesSwap(t *testing.T) {
 	if !server.Create(t, leases, foreign) {
 		server.Patch(t, leases+"/fleet-regrade", `{"spec":{"holderIdentity":"playbook","leaseDurationSeconds":null}}`)
 	}
-	for _, command := range [][]string{{"status"}, {"host", "down", "h5"}} {
+	for _, command := range [][]string{{"plan"}, {"host", "down", "h5"}} {
 		if said, _ := f.run("h1", command...); !strings.Contains(said, "lease-held") || !strings.Contains(said, `"playbook"`) {
 			t.Errorf("%v does not name the holder of the Lease:\n%s", command, said)
 		}

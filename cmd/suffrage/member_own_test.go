@@ -43,7 +43,7 @@ func TestCopiedDatastore(t *testing.T) {
 	}
 	f.eventually("the controller refuses", func() bool {
 		out, _, _ := f.suffrage("h1", "status")
-		return strings.Contains(out, "identity-mismatch(h1,h4)")
+		return strings.Contains(strings.Join(strings.Fields(out), " "), "its datastore is on h1 and h4")
 	})
 	if a, b := f.facts("h1"), f.facts("h4"); a.Member == "" || a.Member != b.Member {
 		t.Errorf("the agents tell of the members %q and %q", a.Member, b.Member)
@@ -57,7 +57,7 @@ func TestCopiedDatastore(t *testing.T) {
 		t.Fatalf("%s: %v\n%s", move[1], err, out)
 	}
 	f.eventually("the refusal is gone", func() bool {
-		out, _, code := f.suffrage("h1", "status")
+		out, _, code := f.suffrage("h1", "plan")
 		return code == exitOK && !strings.Contains(out, "identity-mismatch")
 	})
 }

@@ -39,15 +39,14 @@ func TestStatusWithoutQuorum(t *testing.T) {
 	is := func(state string, code int, first ...string) {
 		t.Helper()
 		out, got := status("--exit-code")
-		paragraph, _, _ := strings.Cut(out, "\n\n")
-		paragraph, _, _ = strings.Cut(paragraph, "\nHOST") // a long status has no blank lines
+		paragraph, _, _ := strings.Cut(out, "\nHOST")
 		paragraph = strings.Join(strings.Fields(paragraph), " ")
 		for _, want := range first {
 			if !strings.Contains(paragraph, want) {
 				t.Errorf("%s: it begins without %q:\n%s", state, want, out)
 			}
 		}
-		if got != code || strings.Count(strings.Join(strings.Fields(out), " "), "suffrage status") != strings.Count(paragraph, "on another host: suffrage status") {
+		if got != code || strings.Count(strings.Join(strings.Fields(out), " "), "suffrage status") != strings.Count(paragraph, "on another host: sudo suffrage status") {
 			t.Errorf("%s: exit %d, want %d, and never a pointer to itself:\n%s", state, got, code, out)
 		}
 		if _, got := status(); got != exitOK {
@@ -58,7 +57,7 @@ func TestStatusWithoutQuorum(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &s); err != nil || s.Quorum.State != state {
 			t.Errorf("want %s: %v\n%s", state, err, text)
 		}
-		if unread := state == membership.ServiceUnknown; unread && (s.Mode != membership.UnknownMode || !strings.Contains(out, "mode unknown;")) {
+		if unread := state == membership.ServiceUnknown; unread && (s.Mode != membership.UnknownMode || !strings.Contains(out, "The mode cannot be read.")) {
 			t.Errorf("without a quorum the mode is %q:\n%s", s.Mode, out)
 		}
 		for _, h := range s.Hosts {
@@ -77,7 +76,7 @@ func TestStatusWithoutQuorum(t *testing.T) {
 	c.Members[2].Signal(syscall.SIGSTOP)
 	// No agent says what became of the silent ones, so they may serve behind a broken network.
 	const unknown = "UNKNOWN: cannot tell from this host whether etcd works: "
-	is(membership.ServiceUnknown, exitFailed, unknown+"1 of 3 voters answers, and 2 must", "h3 does not answer", "if this host is cut off", "docs/5-trouble/recovery.md")
+	is(membership.ServiceUnknown, exitFailed, unknown+"1 of 3 voters answers, and 2 must", "not answer", "if this host is cut off", "docs/5-trouble/recovery.md")
 	c.Members[0].Signal(syscall.SIGKILL)
 	if _, err := c.Members[0].Wait(); err == nil {
 		t.Error("killed, it ended well")

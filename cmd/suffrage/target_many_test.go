@@ -28,7 +28,7 @@ func TestNineVotersStillOpen(t *testing.T) {
 		code := run(t.Context(), append(args, "--config", o.settings), &out, &said)
 		return strings.Join(strings.Fields(out.String()+said.String()), " "), code
 	}
-	const warning = "the target is 9 voters, and more than 7 make every write slower"
+	const warning = "The target is 9 voters, and more than 7 make every write slower"
 	if out, code := try("controller: {target: 9, maximum: 10}\n", "status"); code != exitOK || !strings.Contains(out, warning) {
 		t.Errorf("settings with 9: exit %d, %s", code, out)
 	}

@@ -145,7 +145,7 @@ func TestTopOnATerminal(t *testing.T) {
 	c := membertest.New(t, membertest.Options{Size: 1})
 	o := newOwner(t, c.Members[0])
 	x := onTerminal(t, 100, 30, []string{"NO_COLOR=1"}, "top", "--config", o.settings, "--every", "1s")
-	x.shows("suffrage top: fleet", "the only voter answers", "target: 3", "h1 leads", "> h1", "unknown", "below-minimum", "q quit")
+	x.shows("suffrage top: fleet", "the only voter answers", "target: 3", "h1 leads", "> h1", "unknown", "only 1 voter", "q quit")
 	x.press("\r")
 	x.shows("suffrage top: host h1", "its agent does not answer")
 	x.press("d")

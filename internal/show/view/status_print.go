@@ -17,7 +17,7 @@ import (
 
 // Answer is NewAnswer, with what only this host knows.
 func (s Status) Answer() Answer {
-	l, v := s.state, s.state.Inputs.View
+	l := s.state
 	l.Address, l.Authority = s.Address, s.Authority
 
 	local := s.local
@@ -25,7 +25,12 @@ func (s Status) Answer() Answer {
 		lost := newItem(diagnosis.Danger, "The backups are not sent, because no host reports a key.", addBackupKey.On("each voter"))
 		local = append(slices.Clone(local), lost)
 	}
-	return newAnswer(l, warningItems(v, s.interrupted), local)
+
+	var interrupted []diagnosis.Item
+	for _, line := range s.interrupted { // each begins with the name of a command
+		interrupted = append(interrupted, newItem(diagnosis.Warning, line, ""))
+	}
+	return newAnswer(l, interrupted, local)
 }
 
 // Print writes the answer, the hosts, and how the fleet is set up. If that makes it fit a terminal, it leaves out the time
