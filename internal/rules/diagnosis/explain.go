@@ -142,7 +142,7 @@ func (i *Item) addCodes(refusals []membership.Refusal) {
 var problemsWithOwnStep = []string{distro.K3sOff, distro.K3sReset, distro.MarkerMissing, "member-missing"}
 
 func (e *explainer) tellK3sProblems() {
-	for _, shared := range ShareK3sProblems(e.problems) {
+	for _, shared := range shareK3sProblems(e.problems) {
 		p := shared.First
 		item := Item{Severity: Warning, Hosts: shared.hosts}
 		if p.Degrades && slices.ContainsFunc(shared.hosts, e.isVoter) { // one restart would cost a vote

@@ -154,7 +154,7 @@ func describeChange(p membership.Plan) (would, is string) {
 	case membership.RemoveDead:
 		verbs, object = [2]string{"remove", "removing"}, "the dead voter "+p.Out
 		if p.OutMember == "" {
-			verbs, object = [2]string{"clean", "cleaning"}, "up "+p.Out+", which came back after its removal"
+			verbs, object = [2]string{"clean", "cleaning"}, "up "+p.Out+", so that it is a standby again"
 		}
 	case membership.StepDown:
 		verbs, object = [2]string{"stop", "stopping"}, "the API server on "+p.Regrade+", which keeps its vote"
@@ -185,8 +185,11 @@ func (e *explainer) tellPlan(item *Item) {
 	if d.Destination != nil {
 		e.tellGainIfNoTrouble(item, d.Destination)
 	}
-	if len(item.Problem) == 0 && !d.Plan.Dead {
+	if isCleanUp := d.Plan.Dead && d.Plan.OutMember == ""; isCleanUp || len(item.Problem) == 0 {
 		item.tell(e.sentence(membership.FirstReason(d.Plan.Why)))
+	}
+	if d.Plan.Dead {
+		item.Severity = Warning
 	}
 
 	if g := d.Plan.Goal; g != nil && g.Best && g.Gain && d.Destination != nil && d.Destination.Gain() != "" {
@@ -205,7 +208,6 @@ func (e *explainer) tellPlan(item *Item) {
 		e.tellGathering(item, to)
 	}
 	item.respond(e.sentence(d.Plan.SideEffects))
-	take(&e.cautions, func(c membership.Caution) bool { return c.Text.Plain() == d.Plan.Why })
 }
 
 // describeLaterSwaps names the swaps that follow one, or returns "".
@@ -241,6 +243,7 @@ func (e *explainer) tellOffer(item *Item, to *membership.Destination, condition 
 	outs, ins := e.exchangesOf(to)
 	e.tellGainIfNoTrouble(item, to)
 	item.respond(e.sentencef("%s%s could take %s", condition, ins, outs.possessive("vote")), describeGain(to))
+	item.hasObstacle = false
 	e.tellGathering(item, to)
 }
 
@@ -260,80 +263,32 @@ func (e *explainer) tellGathering(item *Item, to *membership.Destination) {
 	}
 }
 
+// object continues a response with what is in its way. Only the first obstacle of an offer needs a conjunction.
+func (e *explainer) object(item *Item, clause string) {
+	switch {
+	case item.hasObstacle:
+	case item.Response == "":
+		clause = "Suffrage moves no vote now, because " + clause
+	default:
+		clause = "But " + clause
+	}
+	item.respond(e.sentence(clause))
+	item.hasObstacle = true
+}
+
 // tellObstacles continues a response with the refusals that are in its way.
 func (e *explainer) tellObstacles(item *Item, refusals []membership.Refusal) {
 	item.addCodes(refusals)
-	for i, shared := range shareRefusals(refusals) {
-		r, lead := shared.First, ""
-		switch {
-		case i > 0:
-		case item.Response == "":
-			lead = "Suffrage moves no vote now, because "
-		default:
-			lead = "But "
-		}
-		item.respond(e.sentence(lead+summaryOf(r)), shared.Others)
+	for _, shared := range shareRefusals(refusals) {
+		r := shared.First
+		e.object(item, summaryOf(r))
+		item.respond(shared.Others)
 		item.Severity = max(item.Severity, severityOf(r))
 
 		// The summary of these says all that there is to wait for.
 		onlyWaits := !r.NextStep().Has() && (r.Code == membership.CooldownRunning || r.Code == membership.SamplesMissing)
 		if !onlyWaits {
 			item.AddSteps(r.NextStep())
-		}
-	}
-}
-
-// tellOutOfReach tells of faster voters that lack marks, records or something else.
-func (e *explainer) tellOutOfReach(itemOf itemFinder) {
-	to := e.Decision.OutOfReach
-	outs, ins := e.exchangesOf(to)
-	item, condition := itemOf(outs...), ""
-	isFit := func(host string) bool { return e.verdictOf(host).Status != fitness.Unfit }
-	if e.Inputs.Policy.Placement != membership.PlaceBest && slices.ContainsFunc(outs, isFit) {
-		condition = "with the placement best, "
-	}
-	e.tellOffer(item, to, condition)
-
-	var unmarked subject
-	for _, h := range e.Inputs.View.Hosts {
-		if !h.Mark.IsManaged() && slices.Contains(slices.Concat(outs, ins), h.Name) {
-			unmarked = append(unmarked, h.Name)
-		}
-	}
-	slices.Sort(unmarked)
-
-	lead := "But "
-	if len(unmarked) > 0 {
-		item.addCodes(take(&e.refusals, func(r membership.Refusal) bool {
-			lacksCandidate := r.Code == membership.NoCandidate && !slices.Contains(ins, r.Subject) && slices.Contains(outs, r.WaitingVoter)
-			isUnmarked := r.Code == membership.UnmanagedVoter && slices.Contains(unmarked, r.Subject)
-			return lacksCandidate || isUnmarked || r.Code == membership.ManyUnfit && !e.hasGainBlocked()
-		}))
-		item.respond(lead + e.describeLackOfMarks(unmarked))
-		item.addStep(advice.From(advice.Run("suffrage host eligible %s", []string(unmarked))))
-		lead = ""
-	}
-	e.tellLacks(item, lead, membership.MarksMissing, membership.GainBlocked, membership.RecordsShort)
-}
-
-func (e *explainer) hasGainBlocked() bool {
-	return slices.ContainsFunc(e.cautions, func(c membership.Caution) bool { return c.Code == membership.GainBlocked })
-}
-
-func (e *explainer) describeLackOfMarks(unmarked subject) string {
-	if slices.ContainsFunc(unmarked, e.isVoter) {
-		return fmt.Sprintf("you have not allowed Suffrage to change the role of %s.", unmarked)
-	}
-	return fmt.Sprintf("you have not allowed %s to vote.", unmarked)
-}
-
-// tellLacks adds the warnings with these codes to a response. Those without parts only repeat the gain.
-func (e *explainer) tellLacks(item *Item, lead string, codes ...membership.NoteCode) {
-	for _, shared := range shareCautions(e.takeCautions(codes...)) {
-		if c := shared.First; c.Summary != "" {
-			item.respond(e.sentence(lead+c.Summary), shared.Others)
-			item.AddSteps(c.Next)
-			lead = ""
 		}
 	}
 }
@@ -359,60 +314,5 @@ func (e *explainer) tellWhyVotesStay(item *Item, t trouble) {
 	waits := slices.ContainsFunc(WaitingVoters(e.Decision.Refusals), func(h string) bool { return slices.Contains(item.Hosts, h) })
 	if off := subject(OffVoters(e.Decision.Refusals)); waits {
 		item.respond(e.sentencef("%s can move only when %s %s back", subject(item.Hosts).possessive("vote"), off, off.choose("is", "are")))
-	}
-}
-
-// tellLeader says whether another voter should lead, and why it does not yet.
-func (e *explainer) tellLeader(itemOf itemFinder) {
-	d := e.Decision
-	own := slices.DeleteFunc(d.OfLeader(), func(r membership.Refusal) bool {
-		return r.Code == membership.Paused || e.isOff(r.Subject) || followsFrom(r, OffVoters(d.Refusals))
-	})
-	if d.Leadership == nil || d.Leadership.Move == nil && (len(own) == 0 || d.Plan != nil) {
-		return
-	}
-
-	leader := leaderOf(e.Inputs.View)
-	item := itemOf(leader)
-	if len(item.Problem) == 0 {
-		item.tell("Another voter would be a better leader than " + leader + ".")
-		e.tellWrite(item)
-	}
-
-	switch move := d.Leadership.Move; {
-	case move == nil:
-		item.respond("Suffrage would like to move the leader.")
-		e.tellObstacles(item, own)
-	case d.Mode == membership.DryRun:
-		item.respond(fmt.Sprintf("In mode lead, Suffrage would move the leader from %s to %s.", move.From, move.To), e.write.describeMove(move))
-		item.addStep(advice.Textf("to let it move the leader, but no vote: %s", advice.Run("suffrage mode lead")))
-	default:
-		item.respond(e.willSoon()+"move the leader from "+move.From+" to "+move.To+".", e.write.describeMove(move))
-	}
-}
-
-// tellOtherGains tells what the placement "best" would gain, and of faster voters than those that are within reach.
-func (e *explainer) tellOtherGains(itemOf itemFinder) {
-	d := e.Decision
-	if to := d.WithBest; to != nil {
-		outs, _ := e.exchangesOf(to)
-		item := itemOf(outs...)
-		if item.Response == "" && item.Severity == Notice {
-			item.respond("Suffrage moves no vote while the voters are within the limits.")
-		}
-		e.tellOffer(item, to, "with the placement best, ")
-
-		if slices.ContainsFunc(e.cautions, func(c membership.Caution) bool { return c.Code == membership.BestBlocked }) {
-			e.tellLacks(item, "But ", membership.BestBlocked)
-		} else {
-			item.addStep(advice.Textf("to choose that placement: %s", membership.BestAdvice(d.Mode)))
-		}
-	}
-
-	isTold := !slices.ContainsFunc(e.cautions, func(c membership.Caution) bool {
-		return c.Code == membership.MarksMissing || c.Code == membership.GainBlocked || c.Code == membership.RecordsShort
-	})
-	if d.OutOfReach != nil && !isTold {
-		e.tellOutOfReach(func(...string) *Item { return itemOf() })
 	}
 }

@@ -45,6 +45,8 @@ type Item struct {
 	// HasPlan is set if it tells of the decision's plan.
 	HasPlan bool
 
+	// hasObstacle is set once the response has named an obstacle to its last offer.
+	hasObstacle bool
 	// caveats are told after all else.
 	caveats []membership.Caution
 }

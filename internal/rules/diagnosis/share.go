@@ -33,8 +33,8 @@ func shareRefusals(refusals []membership.Refusal) []Shared[membership.Refusal] {
 	})
 }
 
-// ShareK3sProblems groups the problems of K3s.
-func ShareK3sProblems(problems []membership.HostProblem) []Shared[membership.HostProblem] {
+// shareK3sProblems groups the problems of K3s.
+func shareK3sProblems(problems []membership.HostProblem) []Shared[membership.HostProblem] {
 	return share(problems, func(p membership.HostProblem) (topic, subject string) {
 		if slices.Contains(problemsWithOwnStep, p.Code) {
 			return "", p.Host
