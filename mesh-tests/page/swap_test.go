@@ -114,7 +114,8 @@ const chartFlaws = `((move) => [...document.querySelectorAll("svg.plot")].flatMa
   for (const [text, r] of texts) {
     if (r.left < 0 || r.right > innerWidth) out.push(name + ": " + text + " is off the screen");
     for (const [other, q] of texts)
-      if (q !== r && r.left < q.right && q.left < r.right && r.top + 2 < q.bottom && q.top + 2 < r.bottom) out.push(name + ": " + text + " covers " + other);
+      if (q !== r && r.left < q.right && q.left < r.right && r.top + 2 < q.bottom && q.top + 2 < r.bottom)
+        out.push(name + ": " + text + " covers " + other);
   }
   return out;
 }))`

@@ -92,7 +92,8 @@ func TestHistory(t *testing.T) {
 	for _, e := range h.Seen() {
 		got = append(got, string(e.Kind)+" "+e.Host+" "+e.Text)
 	}
-	want := "DecisionChanged  No vote moves.|VerdictChanged h3 was unknown, is fit|DecisionChanged  No vote moves.|VerdictChanged h3 was fit, is unfit"
+	want := "DecisionChanged  No vote moves.|VerdictChanged h3 was unknown, is fit|" +
+		"DecisionChanged  No vote moves.|VerdictChanged h3 was fit, is unfit"
 	if strings.Join(got, "|") != want {
 		t.Errorf("%q", got)
 	}

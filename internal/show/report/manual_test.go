@@ -94,7 +94,9 @@ func TestReportInTheManual(t *testing.T) {
 		t.Fatal(err)
 	}
 	rest = html.String()
-	for _, want := range []string{"Yes, with placement best.", "with the actual voters</li>", "with placement best</li>", "trouble over time", "<table>"} {
+	for _, want := range []string{
+		"Yes, with placement best.", "with the actual voters</li>", "with placement best</li>", "trouble over time", "<table>",
+	} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, want); !found {
 			t.Fatalf("the page lacks %q, or has it too early", want)
