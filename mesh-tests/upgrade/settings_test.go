@@ -33,7 +33,8 @@ func TestNewSpellingsBesideTheRelease(t *testing.T) {
 	f.wait("the released controller has decided with the standby's report", func() error { return f.findInRecords("k?che-") })
 	f.waitForZone(standby, "h4", "Küche")
 
-	_, err := standby.Suffrage(t.Context(), "config", "set", "controller.limits.storage_quota", "1.5Gi", "snapshots.at", "4:30", "--by", "anna")
+	_, err := standby.Suffrage(t.Context(), "config", "set", "--by", "anna",
+		"controller.limits.storage_quota", "1.5Gi", "snapshots.at", "4:30")
 	f.do(err)
 	f.wait("a released agent has accepted the shared settings", func() error {
 		const want = `{"values":{"controller.limits.storage_quota":"1536MiB","snapshots.at":"04:30"}}`
