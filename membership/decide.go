@@ -209,7 +209,9 @@ func (a *assessment) planAutomaticChange() wantedChange {
 func (a *assessment) changeForGuards(w wantedChange) change {
 	c := change{kind: w.kind}
 	if p := w.plan; p != nil {
-		c.planClause = "; this plan waits: " + p.String()
+		if q := a.in.Request; q == nil || q.Change() == Resize { // any other request ends with its refusal: see Request.Over
+			c.planClause = "; this plan waits: " + p.String()
+		}
 		c.leaves = a.in.View.member(cmp.Or(p.OutMember, p.Member))
 		c.onlyCleansUp = p.Dead && p.OutMember == ""
 	}

@@ -56,6 +56,11 @@ func (a *Operation) Prepare(ctx context.Context, f *fleet.Client, read StateFunc
 		return p, nil, refuseRequest(*q, d, state.Inputs)
 	}
 	if p.Plan = d.Plan; !d.MayAct() {
+		in.Request = new(*q)
+		in.Request.Permitted = true
+		if permitted := membership.Decide(in); permitted.Kind != membership.Planned { // more guards hold for a real change
+			return p, nil, refuseRequest(*q, permitted, state.Inputs)
+		}
 		return p, nil, refuseByMode(*q, d, state.Inputs)
 	}
 	p.Digest = Digest(describeRequest(*q), sortedSteps(d.Plan), sortedVoters(in.View), describeOpenRequest(state.Inputs))
@@ -121,7 +126,16 @@ func findDeadMember(v membership.View, q *membership.Request) error {
 
 // refuseRequest returns the error for a request that the guards refuse. before is the state without that request.
 func refuseRequest(q membership.Request, d membership.Decision, before membership.Inputs) error {
-	return &RefusedError{fmt.Errorf("nothing was requested: %s would be refused", describeRequest(q)), nextstep.FitDecision(before, d)}
+	err := fmt.Errorf("nothing was requested: %s would be refused%s", describeRequest(q), askAgainClause(d.Refusals))
+	return &RefusedError{err, nextstep.FitDecision(before, d)}
+}
+
+// askAgainClause is for refusals that end by themselves. They tell the owner to wait, but a request does not wait.
+func askAgainClause(refusals []membership.Refusal) string {
+	if slices.ContainsFunc(refusals, func(r membership.Refusal) bool { return r.Kind != membership.Hold }) {
+		return ""
+	}
+	return "\n  → A request does not wait. Run the same command again later."
 }
 
 // checkNotBusy fails if an operation or another request comes first.
@@ -157,11 +171,11 @@ func pendingRequestHint(q membership.Request) string {
 // refuseByMode returns the error for a request that only the mode refuses. It advises no other mode, because mode active
 // would let Suffrage make other changes too.
 func refuseByMode(q membership.Request, d membership.Decision, before membership.Inputs) error {
-	why := advice.Textf("the mode is %s; to make this one change, run: %s", d.Mode, q.CommandLine())
+	why := advice.Textf("the mode is %s; to make this one change, run: %s", d.Mode, nextstep.Permit(before, q.CommandLine()))
 	if d.Mode == membership.UnknownMode {
 		why = advice.Textf("etcd cannot be read; run: %s", advice.Run("suffrage status"))
 	}
-	return &RefusedError{advice.Errorf("nothing was requested: %s", nextstep.Fit(before, why)), nextstep.FitDecision(before, d)}
+	return &RefusedError{advice.Errorf("nothing was requested: %s", why), nextstep.FitDecision(before, d)}
 }
 
 // describeRequest describes a request without its actor.
@@ -324,7 +338,8 @@ func (w *follower) refusalError(ctx context.Context) error {
 	} else {
 		w.report("operation " + l.Inputs.Open.ID + " is open, and there is one at a time")
 	}
-	return Refuse(refusals, l.Inputs, "%s was refused, and nothing was changed; the log of the leading controller has the reason", describeRequest(w.request))
+	return Refuse(refusals, l.Inputs, "%s was refused, and nothing was changed; the log of the leading controller has the reason%s",
+		describeRequest(w.request), askAgainClause(refusals))
 }
 
 // interruptedError says what continues after Ctrl-C.
