@@ -318,15 +318,12 @@ func WhyNotUndo(in Inputs) advice.Text {
 		return advice.Textf("it has just ended: %s", advice.Run("suffrage operations show %s", op.ID))
 	case len(foreign) > 0:
 		return advice.Textf("%s; %s", foreign[0].Detail, foreign[0].NextStep())
-	case m.isOutgoingRemoved() && op.Change() == Swap:
-		why = advice.Textf("the member of %s is removed, and only the clean-up is left; to move the vote back afterwards: %s",
-			op.Out, advice.Run("suffrage swap %s %s", op.In, op.Out))
 	case m.isOutgoingRemoved():
 		why = advice.Textf("the member of %s is removed, and only the clean-up is left", op.Out)
 	case op.TurnedBack == "" && newcomerVotes && lost != nil:
 		// An undo cannot be taken back. It would keep the extra voter for as long as that voter is away.
-		why = advice.Textf("%s does not answer, so the quorum may need the vote of %s; if %s comes back first, run again: %s",
-			lost.Label(), op.In, lost.Label(), undoCommand)
+		why = advice.Textf("%s does not answer, so the quorum may need the vote of %s; if %s comes back first, try again",
+			lost.Label(), op.In, lost.Label())
 	default:
 		return nil
 	}

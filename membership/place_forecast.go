@@ -84,7 +84,7 @@ func (a *assessment) adviseKeepingAwake(d *Decision) {
 	to, withBest := a.describeDestinations()
 	var setBest advice.Text
 	if to == nil {
-		to, setBest = withBest, advice.Textf("run %s, and ", BestAdvice(Active))
+		to, setBest = withBest, advice.Textf("run %s, and ", BestAdvice(a.in.Policy.Mode))
 	}
 	if to == nil {
 		return

@@ -59,7 +59,7 @@ func (r Rollout) CanDefragment(in Inputs) []Refusal {
 	if h := in.View.host(Saver(in)); r.Automatic && h != nil && h.Facts.ScheduledSnapshot == nil {
 		refusals = append(refusals, owner(DiskSpace, h.Name,
 			h.Name+" has no snapshot schedule, so nothing would delete the daily snapshots",
-			advice.Textf("set snapshots.at, or run: %s", advice.Run("suffrage db defrag"))))
+			advice.Textf("set snapshots.at; or defragment it yourself: %s", advice.Run("suffrage db defrag"))))
 	}
 	for _, host := range r.Left() {
 		refusals = append(refusals, in.checkDefragNeeds(host)...)

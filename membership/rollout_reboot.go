@@ -44,8 +44,7 @@ func RebootsWanted(in Inputs) bool {
 func OnlyByHand(in Inputs) string {
 	switch p := in.Policy; {
 	case in.View.isClusterReplaced():
-		return advice.Textf("no host reboots by itself after a restore: %s",
-			advice.Run("suffrage cluster accept %s", in.View.ClusterID)).Plain()
+		return "no host reboots by itself after a restore"
 	case in.knownMode() == UnknownMode:
 		return "no host reboots by itself while etcd cannot be read"
 	case p.Mode == DryRun:

@@ -8,6 +8,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 )
 
@@ -26,7 +27,7 @@ func (e *explainer) tellOperation(item *Item) {
 	case !d.MayAct() && d.Mode != membership.UnknownMode:
 		item.Severity = max(item.Severity, Warning)
 		item.respond(fmt.Sprintf("Suffrage has begun to %s, but mode %s holds that halfway.", would, d.Mode))
-		item.addStep(advice.Textf("to undo it: %s", advice.Run("suffrage operations undo")))
+		item.addStep(adviseOnHeld(e.Inputs, op))
 	case op.TurnedBack != "":
 		item.Severity = max(item.Severity, Warning)
 		item.respond("Suffrage has tried to "+would+".", progress)
@@ -49,6 +50,15 @@ func (e *explainer) tellOperation(item *Item) {
 			item.AddSteps(r.NextStep())
 		}
 	}
+}
+
+// adviseOnHeld is the next step for an operation that the mode holds.
+func adviseOnHeld(in membership.Inputs, op membership.Operation) advice.Text {
+	in.Open = &op
+	if why := membership.WhyNotUndo(in); why != nil {
+		return nextstep.Fit(in, why)
+	}
+	return advice.Textf("to undo it: %s", advice.Run("suffrage operations undo"))
 }
 
 // describeReasonOf says why an operation began. The windows begin anew when the members change, so no verdict shows that.

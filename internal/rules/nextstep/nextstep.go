@@ -32,6 +32,11 @@ func FitDecision(in membership.Inputs, d membership.Decision) membership.Decisio
 		d.K3sProblems[i].Next, d.K3sProblems[i].Advice = next.Plain(), next.OmitIfWords()
 	}
 
+	d.Cautions = slices.Clone(d.Cautions)
+	for i, c := range d.Cautions {
+		d.Cautions[i].Next, d.Cautions[i].Text = Fit(in, c.Next), Fit(in, c.Text)
+	}
+
 	// A warning is the plain form of its note.
 	d.Notes, d.Warnings, d.Consequences = slices.Clone(d.Notes), slices.Clone(d.Warnings), slices.Clone(d.Consequences)
 	for i, note := range d.Notes {
@@ -95,7 +100,7 @@ func Fit(in membership.Inputs, next advice.Text) advice.Text {
 func fitCommand(in *membership.Inputs, c advice.Command, before advice.Text) advice.Text {
 	first, obstacle := prepare(in, c)
 	if obstacle != nil {
-		return advice.Textf("%s is not possible now, because %s", obstacle.change, obstacle.reason)
+		return obstacle.words
 	}
 	if n := len(before) - len(first); n >= 0 && before[n:].Plain() == first.Plain() { // an earlier call has added them
 		first = nil
@@ -129,6 +134,10 @@ func prepare(in *membership.Inputs, c advice.Command) (steps advice.Text, _ *obs
 	if paused := later.Policy.Paused; paused != nil && paused.Value && (isRequest(c) || c.Is("suffrage", "lead")) {
 		first(advice.From(advice.Run("suffrage resume")))
 		later.Policy.Paused = nil
+	}
+
+	if h, _ := later.View.HostNamed(c.Args[len(c.Args)-1]); c.Is("suffrage", "host", "reboot") && h.Facts.System.NoReboot {
+		first(advice.From(membership.AllowRebootsCommand.On(h.Name)))
 	}
 
 	found := findObstacle(later, c)

@@ -11,10 +11,15 @@ import (
 
 // obstacle is why a command would be refused.
 type obstacle struct {
-	// change names what the command does, such as "the swap".
-	change, reason string
+	// words take the place of the command.
+	words advice.Text
 	// onlyCooldown is set if the command only has to wait for the end of the cooldown.
 	onlyCooldown bool
+}
+
+// newObstacle returns the obstacle to a change, such as "the swap".
+func newObstacle(change, reason string) *obstacle {
+	return &obstacle{words: advice.Textf("%s is not possible now, because %s", change, reason)}
 }
 
 // theOwner makes the requests that are tried.
@@ -29,6 +34,14 @@ func findObstacle(in membership.Inputs, c advice.Command) *obstacle {
 	case c.Is("suffrage", "lead") && len(c.Args) == 3:
 		_, refusals := membership.LeadTo(in, c.Args[2], theOwner)
 		return obstacleOf("the leader move", refusals)
+
+	case c.Is("suffrage", "host", "reboot") && len(c.Args) == 4:
+		return obstacleOf("a safe reboot", membership.CanGoDown(in, c.Args[3], theOwner))
+
+	case c.Is("suffrage", "operations", "undo") && in.Open != nil:
+		if why := membership.WhyNotUndo(in); why != nil {
+			return &obstacle{words: advice.Textf("the operation cannot be undone now: %s", Fit(in, why))}
+		}
 
 	case c.Is("suffrage", "db", "defrag"):
 		r := membership.Rollout{Work: membership.Defragment, NoDrain: true, AllowPause: slices.Contains(c.Args, "--allow-pause")}
@@ -70,9 +83,9 @@ func findRequestObstacle(in membership.Inputs, verb string, args []string) *obst
 
 	switch {
 	case in.Open != nil:
-		return &obstacle{change: change, reason: "the operation " + in.Open.Title() + " is open"}
+		return newObstacle(change, "the operation "+in.Open.Title()+" is open")
 	case in.Request != nil && !q.Displaces(*in.Request):
-		return &obstacle{change: change, reason: "the request for " + in.Request.Title() + " comes first"}
+		return newObstacle(change, "the request for "+in.Request.Title()+" comes first")
 	}
 
 	in.Request = &q
@@ -92,7 +105,7 @@ func findRestartObstacle(in membership.Inputs) *obstacle {
 
 	for _, m := range in.View.Voters() {
 		if h, listed := in.View.HostNamed(m.Host); listed && membership.RestartEtcd.ExplainUnable(h) != nil {
-			return &obstacle{change: change, reason: "agent.unit is not set in the settings of " + h.Name}
+			return newObstacle(change, "agent.unit is not set in the settings of "+h.Name)
 		}
 
 		lasting := slices.DeleteFunc(membership.CanGoDown(in, m.Host, theOwner), func(r membership.Refusal) bool {
@@ -112,5 +125,7 @@ func obstacleOf(change string, refusals []membership.Refusal) *obstacle {
 	}
 
 	i := slices.IndexFunc(refusals, func(r membership.Refusal) bool { return r.Code != membership.CooldownRunning })
-	return &obstacle{change: change, reason: refusals[max(i, 0)].Detail, onlyCooldown: i < 0}
+	found := newObstacle(change, refusals[max(i, 0)].Summary)
+	found.onlyCooldown = i < 0
+	return found
 }
