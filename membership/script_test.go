@@ -1,7 +1,10 @@
 package membership
 
 import (
+	"encoding/json"
+	"flag"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -25,10 +28,12 @@ import (
 // to=VERSION whether the fleet can go to that version.
 // RUNS are samples, three seconds apart. The last one is taken now: "297x20ms 3xlost".
 func TestDecide(t *testing.T) {
+	export := situationWriter(t)
 	datadriven.Walk(t, "testdata/decide", func(t *testing.T, path string) {
 		var s scriptState
 		datadriven.RunTest(t, path, func(t *testing.T, c *datadriven.TestData) string {
 			f, d := s.run(t, c)
+			export(t, c, f)
 			if c.HasArg("qualify") {
 				return qualifying(f.inputs())
 			}
@@ -57,6 +62,40 @@ func TestDecide(t *testing.T) {
 			return show(d, c)
 		})
 	})
+}
+
+var situationsFile = flag.String("situations", "", "TestDecide writes the inputs of all scripts to this file")
+
+// situationWriter returns a function that adds a line of JSON to the file of -situations, if there is one.
+// TestPrintedCommandsWork in cmd/suffrage reads it, because no other package can import the fleet of the scripts.
+func situationWriter(t *testing.T) func(*testing.T, *datadriven.TestData, *fleet) {
+	if *situationsFile == "" {
+		return func(*testing.T, *datadriven.TestData, *fleet) {}
+	}
+
+	file, err := os.Create(*situationsFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := file.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+
+	return func(t *testing.T, c *datadriven.TestData, f *fleet) {
+		situation := struct {
+			Where, Off, Up, To string
+			Inputs             Inputs
+		}{Where: c.Pos, Inputs: f.inputs()}
+		c.MaybeScanArgs(t, "off", &situation.Off)
+		c.MaybeScanArgs(t, "up", &situation.Up)
+		c.MaybeScanArgs(t, "to", &situation.To)
+
+		if err := json.NewEncoder(file).Encode(situation); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // scriptState is the state between two commands of a script.

@@ -71,6 +71,11 @@ func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Wr
 func runCommand(ctx context.Context, name string, args []string, answer, errs *safeWriter) error {
 	root := newRoot()
 	setDisplayName(root, name)
+	return execute(ctx, root, args, answer, errs)
+}
+
+// execute runs a command line in a tree of commands, and explains a refusal.
+func execute(ctx context.Context, root *cobra.Command, args []string, answer, errs *safeWriter) error {
 	root.SetArgs(args)
 	root.SetOut(answer)
 	root.SetErr(errs)

@@ -26,6 +26,7 @@ import (
 	"suffrage/internal/rules/address"
 	"suffrage/internal/service/agent"
 	"suffrage/lease/kubernetes"
+	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/kube"
 )
@@ -46,6 +47,8 @@ type Client struct {
 	Progress Progress
 	// Pool has open connections to etcd for State. It is usually nil.
 	Pool *etcd.Pool
+	// Model replaces the look at etcd's members and the agents. Only tests set it.
+	Model *membership.Inputs
 
 	sharedLease     *kubernetes.Store // nil unless the Lease is in Kubernetes
 	closeKubernetes func()

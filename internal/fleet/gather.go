@@ -67,6 +67,10 @@ func (b watchedStore) Read(ctx context.Context) (control.Entries, error) {
 // Gather collects inputs for display. Without a quorum it finds out which hosts have a datastore, and
 // since when voters are silent.
 func (f *Client) Gather(ctx context.Context, g *control.Gatherer) (membership.Inputs, error) {
+	if f.Model != nil {
+		return *f.Model, nil
+	}
+
 	ctx, stop := f.Preload(ctx)
 	defer stop()
 	began := time.Now()

@@ -129,6 +129,9 @@ func (b store) removals(ctx context.Context) ([]membership.Removal, error) {
 
 // ControlPlanePods is control.PodBook's.
 func (b store) ControlPlanePods(ctx context.Context, host string) (string, error) {
+	if b.nodes == nil {
+		return "", nil
+	}
 	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	return b.nodes.ControlPlanePods(ctx, host)
@@ -142,6 +145,9 @@ func (b store) PinnedPods(ctx context.Context, host string) (string, error) {
 
 // ForeseeDrain is PinnedPods, and also reports whether a disruption budget holds one of them. The gatherer calls it.
 func (b store) ForeseeDrain(ctx context.Context, host string) (pinned string, isHeld bool, err error) {
+	if b.nodes == nil {
+		return "", false, nil
+	}
 	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	return b.drainer.ForeseeDrain(ctx, host)
