@@ -126,8 +126,12 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	if slices.Equal(a.in.Controllers, []string{host}) { // it would refuse the regrade
 		up = advice.Textf("the only controller runs on %s, so %s; then: %s", host, secondController, up)
 	}
-	if grow := advice.Textf("%s; then: ", advice.Run("suffrage target 3")); len(a.voters) < 3 {
-		up, wait = advice.Textf("%s%s", grow, up), "it waits for a third voter: "
+	if len(a.voters) < 3 {
+		grow := advice.From(advice.Run("suffrage target 3"))
+		if len(a.hosts) < 3 {
+			grow = a.in.threeVotersAdvice()
+		}
+		up, wait = advice.Textf("%s; then: %s", grow, up), "it waits for a third voter: "
 	}
 	if p := a.in.View.restartProblem(host); p != nil {
 		return owner(GradeNotFull, host, host+" stays etcd-only, because its next start would fail: "+p.Text,

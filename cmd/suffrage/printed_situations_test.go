@@ -269,12 +269,12 @@ var conditions = []struct {
 	}},
 }
 
-// when returns the state that the words before a command name.
-func (s situation) when(before string, c *cobra.Command) situation {
+// when returns the state that the words before a command name. They speak of this host.
+func (s situation) when(before, host string) situation {
 	s = s.clone()
 	for _, condition := range conditions {
 		if condition.words.MatchString(before) {
-			condition.change(&s.Inputs, c.Flags().Arg(0))
+			condition.change(&s.Inputs, host)
 		}
 	}
 	return s
@@ -293,6 +293,10 @@ func (s situation) after(c *cobra.Command) situation {
 		in.Open, in.View.Removals = nil, nil
 	case "host unpin":
 		changeHost(in, arg, func(h *membership.Host) { h.Mark.Pinned = nil })
+	case "host invite":
+		joined := membership.Host{Name: "h99", Reachable: true, Software: in.View.Hosts[0].Software}
+		joined.Mark.Eligible = &membership.Say{Value: true}
+		in.View.Hosts = append(in.View.Hosts, joined)
 	case "config set":
 		if arg == "agent.reboot" {
 			for i := range in.View.Hosts {

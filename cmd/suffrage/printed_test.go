@@ -69,6 +69,15 @@ func (w printedWay) String() (text string) {
 	return text
 }
 
+// host returns the first host that the way's last command names, or "".
+func (w printedWay) host() string {
+	args := w[len(w)-1].args
+	if i := slices.IndexFunc(args, hostName.MatchString); i >= 0 {
+		return args[i]
+	}
+	return ""
+}
+
 var (
 	// A command ends with its clause or its line. A command that a screen breaks cannot be pasted, and fails here too.
 	printedCommand = regexp.MustCompile(`(?m)(?:^|[ '])suffrage ([a-z]{2}.*?)(?:$|[,;:.]\s|[,;:.]$|' | \(| (?:and|or|on|shows|says|prints) )`)
@@ -131,7 +140,7 @@ func (m *modelFleet) follow(from screen, way printedWay, reach *adviceReach) err
 			return err
 		}
 
-		s = s.when(step.before, c)
+		s = s.when(step.before, way.host())
 		output, err := m.prepare(s, c, step.args)
 		reach.read(output)
 		if err != nil {

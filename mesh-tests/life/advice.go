@@ -28,7 +28,7 @@ var (
 	hostPattern    = regexp.MustCompile(`\bh\d\b`)
 	// The open steps of the set-up lead out of no trouble.
 	setupSteps     = regexp.MustCompile(`.*finish the set-up:(\n  .*)+`)
-	conditionWords = regexp.MustCompile(`(?i)\b(if|or|to (take it back|cancel|choose))\b`)
+	conditionWords = regexp.MustCompile(`(?i)\b(if|or|anyway|to (take it back|cancel|choose))\b`)
 )
 
 // findAdvice returns the commands in a text that can be typed as they are.

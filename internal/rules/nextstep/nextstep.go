@@ -78,17 +78,21 @@ func Fit(in membership.Inputs, next advice.Text) advice.Text {
 		in.Request = nil
 	}
 
-	next = next.MapOptional(func(clause advice.Text) advice.Text { return choose(in, clause) })
+	// An optional clause is another way, so it does not build on the steps around it.
+	next = next.MapOptional(func(clause advice.Text) advice.Text { return fitSteps(in, choose(in, clause), true) })
+	return fitSteps(in, next, false)
+}
 
-	var fitted advice.Text
-	for _, part := range next {
-		if part.Command == nil {
+// fitSteps fits either the optional commands of a text, or the others. Each meets the state that the earlier ones leave.
+func fitSteps(in membership.Inputs, steps advice.Text, optional bool) (fitted advice.Text) {
+	for _, part := range steps {
+		if part.Command == nil || part.Optional != optional {
 			fitted = append(fitted, part)
 			continue
 		}
 
 		for _, step := range fitCommand(&in, *part.Command, fitted) {
-			step.Optional = part.Optional
+			step.Optional = optional
 			fitted = append(fitted, step)
 		}
 	}

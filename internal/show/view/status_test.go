@@ -211,6 +211,10 @@ func TestStatusNamesASwapThatWaits(t *testing.T) {
 	op := &membership.Operation{ID: "o1", Out: "h3", In: "h5", Begun: now.Add(-2 * time.Minute)}
 	var b bytes.Buffer
 	l := pagetest.Fleet{}.Look(now)
+	op.ClusterID = l.Inputs.View.ClusterID
+	for _, m := range l.Inputs.View.Members {
+		op.MembersBefore, op.OutMember = append(op.MembersBefore, m.ID), m.ID // the last one is h3's
+	}
 	l.Decision = membership.Decision{Kind: membership.Refused, Mode: membership.DryRun, Operation: op}
 	NewStatus(settings.Settings{}, l).Print(&b)
 	wantTexts(t, "status", &b, "begun to move h3's vote to h5, but mode dry-run holds that halfway. → to undo it: sudo suffrage operations undo")
