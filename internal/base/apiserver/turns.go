@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,6 +17,9 @@ import (
 
 // readyTime is how long servers have to say that they are ready, on a LAN. Each reads from etcd for that.
 const readyTime = 3 * time.Second
+
+// headStart is how long only one server at a time is asked whether it is ready.
+const headStart = 300 * time.Millisecond
 
 // readyPause lies between two checks of one server.
 const readyPause = 500 * time.Millisecond
@@ -117,25 +121,46 @@ func (t *turns) keep(was, is string) {
 	}
 }
 
-// ready asks all servers at once, and gives the first that can serve. One that refuses the
-// token can: it says what is wrong.
+// ready gives the first server that can serve. One that refuses the token can: it says what is wrong.
+//
+// An API server logs an error for each check that is cancelled. So on a LAN the others are asked only if the first one
+// fails or is late.
 func (t *turns) ready(req *http.Request) string {
-	servers := t.servers()
+	servers := slices.Clone(t.servers())
+	if i := slices.Index(servers, t.local); i > 0 {
+		servers[0], servers[i] = servers[i], servers[0]
+	}
 	ctx, cancel := rtt.WithTimeout(req.Context(), readyTime, rtt.Connect+rtt.Quorum)
 	defer cancel()
-	found := make(chan string, len(servers))
-	for _, s := range servers {
-		go func() {
-			at := net.JoinHostPort(s, req.URL.Port())
-			if !t.isReady(ctx, at, req.Header.Get("Authorization")) {
-				at = ""
-			}
-			found <- at
-		}()
+
+	found, asked := make(chan string, len(servers)), 0
+	askUpTo := func(count int) {
+		for ; asked < min(count, len(servers)); asked++ {
+			at := net.JoinHostPort(servers[asked], req.URL.Port())
+			go func() {
+				if !t.isReady(ctx, at, req.Header.Get("Authorization")) {
+					at = ""
+				}
+				found <- at
+			}()
+		}
 	}
-	for range servers {
-		if at := <-found; at != "" {
-			return at
+	askUpTo(1)
+	if rtt.Slowest() > 0 {
+		askUpTo(len(servers))
+	}
+
+	late := time.After(headStart)
+	for failed := 0; failed < len(servers); {
+		select {
+		case <-late:
+			askUpTo(len(servers))
+		case at := <-found:
+			if at != "" {
+				return at
+			}
+			failed++
+			askUpTo(asked + 1)
 		}
 	}
 	return ""

@@ -141,3 +141,50 @@ func TestFailedReadyCheckIsRepeatedOnSlowLinks(t *testing.T) {
 		})
 	}
 }
+
+// silentServers answer as servers do, but those without a code hang. They note who was checked.
+type silentServers struct {
+	servers
+	checked sync.Map
+}
+
+func (s *silentServers) RoundTrip(req *http.Request) (*http.Response, error) {
+	s.checked.Store(req.URL.Hostname(), true)
+	if _, answers := s.codes.Load(req.URL.Hostname()); !answers {
+		<-req.Context().Done()
+	}
+	return s.servers.RoundTrip(req)
+}
+
+// K3s logs an error for each check that is cancelled.
+func TestSearchAsksNoMoreServersThanItNeeds(t *testing.T) {
+	for _, tt := range []struct {
+		local   string
+		codes   map[string]int
+		want    string
+		checked int
+	}{
+		{"", map[string]int{"h1": 200, "h2": 200, "h3": 200}, "h1", 1},
+		{"h3", map[string]int{"h1": 200, "h2": 200, "h3": 200}, "h3", 1},
+		{"", map[string]int{"h1": 0, "h2": 200, "h3": 200}, "h2", 2},
+		{"", map[string]int{"h3": 200}, "h3", 3},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &silentServers{}
+			for host, code := range tt.codes {
+				s.codes.Store(host, code)
+			}
+			rt := &turns{RoundTripper: s, local: tt.local, servers: func() []string { return []string{"h1", "h2", "h3"} }}
+			got := rt.ready(httptest.NewRequest(http.MethodGet, "https://h9:6443/x", nil))
+
+			synctest.Wait()
+			checked := 0
+			for range s.checked.Range {
+				checked++
+			}
+			if got != tt.want+":6443" || checked != tt.checked {
+				t.Errorf("%+v: it finds %q, and has checked %d", tt, got, checked)
+			}
+		})
+	}
+}
