@@ -27,7 +27,11 @@ func moreSituations() (all []situation) {
 	}
 	needReboot := func(in *inputs) { in.View.Hosts[1].Facts.System.NeedsReboot = "linux-image" }
 	forbidReboot := func(in *inputs) { needReboot(in); in.View.Hosts[1].Facts.System.NoReboot = true }
+	regrow := func(in *inputs) { in.Policy.Regrow = 3 }
+
+	reboots := &membership.Rollout{Work: membership.RebootHost}
 	window := &membership.Rollout{Work: membership.RebootHost, Until: now.Add(time.Hour)}
+	defrag := &membership.Rollout{Work: membership.Defragment, Automatic: true}
 
 	for _, more := range []struct {
 		situation
@@ -37,8 +41,8 @@ func moreSituations() (all []situation) {
 		{situation{Where: "no etcd yet"}, pagetest.Fleet{}, func(in *inputs) {
 			in.View.Members, in.View.Unanswered, in.View.Error, in.View.Hosts[0].Datastore = nil, true, "refused", new(false)
 		}},
-		{situation{Where: "a paused fleet after a restore"}, pagetest.Fleet{Voters: 1, Paused: true}, func(in *inputs) { in.Policy.Regrow = 3 }},
-		{situation{Where: "a fleet after a restore"}, pagetest.Fleet{Voters: 1, Hosts: 2}, func(in *inputs) { in.Policy.Regrow = 3 }},
+		{situation{Where: "a paused fleet after a restore"}, pagetest.Fleet{Voters: 1, Paused: true}, regrow},
+		{situation{Where: "a fleet after a restore"}, pagetest.Fleet{Voters: 1, Hosts: 2}, regrow},
 
 		{situation{Where: "the operation has just ended"}, pagetest.Fleet{Open: true}, func(in *inputs) {
 			in.Operations = append(in.Operations, membership.End(*in, *in.Open, membership.Undone))
@@ -66,11 +70,11 @@ func moreSituations() (all []situation) {
 			in.View.Hosts[2].Facts.DiskFree = 10 << 20
 		}},
 		{situation{Where: "one fragmented voter", Typed: "db defrag"}, pagetest.Fleet{Voters: 1}, fragment},
-		{situation{Where: "defrag is off", Rollout: &membership.Rollout{Work: membership.Defragment, Automatic: true}}, pagetest.Fleet{}, nil},
+		{situation{Where: "defrag is off", Rollout: defrag}, pagetest.Fleet{}, nil},
 
 		{situation{Where: "a reboot is not allowed", Typed: "rollout reboot"}, pagetest.Fleet{}, forbidReboot},
 		{situation{Where: "a reboot while a voter is down"}, pagetest.Fleet{Down: "h3"}, needReboot},
-		{situation{Where: "a paused rollout", Rollout: &membership.Rollout{Work: membership.RebootHost}}, pagetest.Fleet{Paused: true}, nil},
+		{situation{Where: "a paused rollout", Rollout: reboots}, pagetest.Fleet{Paused: true}, nil},
 		{situation{Where: "a paused window", Rollout: window}, pagetest.Fleet{Paused: true}, nil},
 	} {
 		s := more.situation

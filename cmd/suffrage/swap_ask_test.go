@@ -36,8 +36,9 @@ func TestSwapDecided(t *testing.T) {
 		refused string // the error, empty where the swap may be asked for
 	}{
 		{"armed", armed, "text", "", ""},
-		{"dry-run", func(*membership.Inputs) {}, "text", " 3  start etcd on h5", "h5 --any-mode"},
-		{"dry-run in JSON", func(*membership.Inputs) {}, "json", `"kind": "plan"`, "h5 --any-mode"},
+		{"dry-run", arm, "text", " 3  start etcd on h5", "h5 --any-mode"},
+		{"dry-run in JSON", arm, "json", `"kind": "plan"`, "h5 --any-mode"},
+		{"dry-run, and no agent takes orders", func(*membership.Inputs) {}, "json", `"kind": "plan"`, "it would be refused too"},
 		{"paused", func(in *membership.Inputs) {
 			armed(in)
 			in.Policy.Paused = &membership.Say{Value: true, By: "ben"}

@@ -276,7 +276,8 @@ func showTarget(c *cobra.Command, f *fleet.Client, l fleet.State) error {
 		fmt.Fprintf(w, "operation %s (%s) is open, %s: %s\n",
 			l.Inputs.Open.ID, l.Inputs.Open.Title(), view.OperationStep(*l.Inputs.Open), advice.Run("suffrage operations show %s", l.Inputs.Open.ID))
 	case s.Request != nil && !l.Decision.MayAct() && l.Decision.Mode != membership.UnknownMode:
-		fmt.Fprintf(w, "the mode is %s; to make this one change, run: %s\n", l.Decision.Mode, nextstep.Permit(l.Inputs, s.Request.CommandLine()))
+		fmt.Fprintf(w, "the mode is %s; to make this one change, run: %s\n",
+			l.Decision.Mode, nextstep.Permit(l.Inputs, s.Request.CommandLine()))
 	case s.Request != nil:
 		view.PrintHeadline(w, l.Decision, l.Decision.At)
 	}

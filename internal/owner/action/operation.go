@@ -56,11 +56,6 @@ func (a *Operation) Prepare(ctx context.Context, f *fleet.Client, read StateFunc
 		return p, nil, refuseRequest(*q, d, state.Inputs)
 	}
 	if p.Plan = d.Plan; !d.MayAct() {
-		in.Request = new(*q)
-		in.Request.Permitted = true
-		if permitted := membership.Decide(in); permitted.Kind != membership.Planned { // more guards hold for a real change
-			return p, nil, refuseRequest(*q, permitted, state.Inputs)
-		}
 		return p, nil, refuseByMode(*q, d, state.Inputs)
 	}
 	p.Digest = Digest(describeRequest(*q), sortedSteps(d.Plan), sortedVoters(in.View), describeOpenRequest(state.Inputs))
@@ -168,12 +163,21 @@ func pendingRequestHint(q membership.Request) string {
 	return "the controller takes it up first"
 }
 
-// refuseByMode returns the error for a request that only the mode refuses. It advises no other mode, because mode active
+// refuseByMode returns the error for a request that the mode refuses. It advises no other mode, because mode active
 // would let Suffrage make other changes too.
 func refuseByMode(q membership.Request, d membership.Decision, before membership.Inputs) error {
 	why := advice.Textf("the mode is %s; to make this one change, run: %s", d.Mode, nextstep.Permit(before, q.CommandLine()))
-	if d.Mode == membership.UnknownMode {
+
+	permitted := before
+	q.Permitted, permitted.Request = true, &q
+	switch {
+	case d.Mode == membership.UnknownMode:
 		why = advice.Textf("etcd cannot be read; run: %s", advice.Run("suffrage status"))
+	case q.Change() != membership.Resize: // more guards hold for a real change, and only a number of voters waits for them
+		if refusals := nextstep.FitRefusals(before, membership.Decide(permitted).Refusals); len(refusals) > 0 {
+			why = advice.Textf("the mode is %s, and with --%s it would be refused too: %s\n  → %s",
+				d.Mode, nextstep.AnyMode, refusals[0].Summary, refusals[0].NextStep())
+		}
 	}
 	return &RefusedError{advice.Errorf("nothing was requested: %s", why), nextstep.FitDecision(before, d)}
 }

@@ -243,7 +243,8 @@ func (w *targetFollower) interruptedError() error {
 func describeWait(in membership.Inputs, d membership.Decision) string {
 	switch {
 	case !d.MayAct() && d.Mode != membership.UnknownMode:
-		return fmt.Sprintf("waiting, because the mode is %s; to make this one change, run: %s", d.Mode, nextstep.Permit(in, in.Request.CommandLine()))
+		return fmt.Sprintf("waiting, because the mode is %s; to make this one change, run: %s",
+			d.Mode, nextstep.Permit(in, in.Request.CommandLine()))
 	case d.Plan != nil:
 		return "next: " + d.Plan.String() + "; a controller starts it in its next round"
 	case len(d.Refusals) == 0:

@@ -69,7 +69,7 @@ func FitRefusals(in membership.Inputs, refusals []membership.Refusal) []membersh
 //   - It makes the choices that a command leaves open, such as the standby of a swap.
 //   - It adds --any-mode where the mode would hold a change.
 //   - It puts a short step before a command that needs it, such as the end of a pause.
-//   - It replaces any other command that would be refused by the reason. An optional clause is left out instead.
+//   - If a command would still be refused, it gives the reason in its place. It leaves out an optional swap instead.
 func Fit(in membership.Inputs, next advice.Text) advice.Text {
 	if !next.Has("suffrage") {
 		return next
@@ -140,8 +140,10 @@ func prepare(in *membership.Inputs, c advice.Command) (steps advice.Text, _ *obs
 		later.Policy.Paused = nil
 	}
 
-	if h, _ := later.View.HostNamed(c.Args[len(c.Args)-1]); c.Is("suffrage", "host", "reboot") && h.Facts.System.NoReboot {
-		first(advice.From(membership.AllowRebootsCommand.On(h.Name)))
+	for _, h := range later.View.Hosts {
+		if h.Facts.System.NoReboot && c.Is("suffrage", "host", "reboot", h.Name) {
+			first(advice.From(membership.AllowRebootsCommand.On(h.Name)))
+		}
 	}
 
 	found := findObstacle(later, c)
