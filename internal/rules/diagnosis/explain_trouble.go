@@ -112,10 +112,10 @@ type trouble struct {
 
 // key is the same for voters that can share their sentences.
 func (t trouble) key() string {
-	if len(t.findings) > 0 {
-		return t.host
-	}
 	key := fmt.Sprint(t.isUnfit)
+	for _, f := range t.findings {
+		key += " " + string(f.Cause)
+	}
 	for _, r := range t.worst {
 		key += fmt.Sprint(" ", aspectOf(r), r.Repeated)
 	}
@@ -238,9 +238,12 @@ func (e *explainer) describeTroubles(group []trouble) Item {
 		explained = append(explained, aspectsOfCauses[f.Cause]...)
 		if f.Cause == cause.Processor {
 			take(&e.cautions, func(c membership.Caution) bool {
-				return c.Code == membership.NoteCode(fitness.CPUPressure) && c.Subject == f.Host
+				return c.Code == membership.NoteCode(fitness.CPUPressure) && slices.Contains(item.Hosts, c.Subject)
 			})
 		}
+	}
+	if others := slices.DeleteFunc(slices.Clone(item.Hosts), func(h string) bool { return h == first.host }); len(first.findings) > 0 {
+		item.tell(describeOthers(others))
 	}
 
 	for i, r := range first.worst {

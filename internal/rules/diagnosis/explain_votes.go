@@ -281,13 +281,17 @@ func (e *explainer) tellObstacles(item *Item, refusals []membership.Refusal) {
 	item.addCodes(refusals)
 	for _, shared := range shareRefusals(refusals) {
 		r := shared.First
+		isNewTrouble := r.Code == membership.NotHeld && e.isVoter(r.Subject)
+		if isNewTrouble && item.hasObstacle { // waiting would not end the other obstacle
+			continue
+		}
 		e.object(item, summaryOf(r))
 		item.respond(shared.Others)
 		item.Severity = max(item.Severity, severityOf(r))
 
 		// The summary of these says all that there is to wait for.
 		onlyWaits := !r.NextStep().Has() && (r.Code == membership.CooldownRunning || r.Code == membership.SamplesMissing)
-		if !onlyWaits {
+		if hasRemedy := isNewTrouble && len(item.Steps) > 0; !onlyWaits && !hasRemedy {
 			item.AddSteps(r.NextStep())
 		}
 	}

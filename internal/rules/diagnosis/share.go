@@ -94,9 +94,15 @@ func share[T any](messages []T, about func(T) (topic, subject string)) (groups [
 	}
 
 	for i, g := range groups {
-		if len(g.hosts) > 1 {
-			groups[i].Others = "The same holds for " + cause.JoinNames(g.hosts[1:]) + "."
-		}
+		groups[i].Others = describeOthers(g.hosts[1:])
 	}
 	return groups
+}
+
+// describeOthers is empty if there are none.
+func describeOthers(hosts []string) string {
+	if len(hosts) == 0 {
+		return ""
+	}
+	return "The same holds for " + cause.JoinNames(hosts) + "."
 }

@@ -64,6 +64,12 @@ func startNewVoter(l *fleet.State) {
 	v.Hosts[3].Facts.Server = &fitness.ServerFacts{Role: "voter", Running: true}
 }
 
+func pressMemory(l *fleet.State) {
+	for _, i := range []int{0, 2} {
+		l.Inputs.View.Hosts[i].Facts.Symptoms = &fitness.Symptoms{Load: fitness.Load{Memory: 0.6, SwapIns: 3000}}
+	}
+}
+
 func failBackups(l *fleet.State) {
 	b := l.Inputs.View.Hosts[0].Facts.Backup
 	b.Sent, b.Failed = answerTime.Add(-75*time.Hour).UnixMicro(), "not sent to https://s3.example.net/backups: 403 InvalidAccessKeyId"
@@ -99,6 +105,8 @@ func TestAnswers(t *testing.T) {
 		"new-voter-starts": {pagetest.Fleet{Hosts: 4, Open: true, Young: true}, startNewVoter, diagnosis.Warning,
 			[]string{"AT RISK", "This is planned.", "Before this change a write took 137 ms", "Step 5 of"},
 			[]string{"remove-dead", "gone for good", "A write takes"}},
+		"one-cause-twice": {pagetest.Fleet{Hosts: 3}, pressMemory, diagnosis.Warning,
+			[]string{"h1 has too little memory.", "The same holds for h3.", "→ Move pods"}, []string{"h3 has too little"}},
 		"failing-backups": {pagetest.Fleet{Hosts: 4, Backups: true}, failBackups, diagnosis.Danger,
 			[]string{"leads BACKUP FAILED on h1", "is 3 d old", "sudo suffrage snapshot backup"}, []string{"Nothing needs doing"}},
 		"k3s-is-off": {pagetest.Fleet{Hosts: 4, Error: "no quorum"}, switchK3sOff, diagnosis.Danger,
