@@ -54,7 +54,7 @@ func newModelFleet(t *testing.T) *modelFleet {
 	if m.client, err = fleet.New(s, nil, nil, nil); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { m.client.Close() })
+	t.Cleanup(func() { m.client.Close() }) //nolint:errcheck // the test has ended
 	m.client.Agents = agent.NewClient(nil, func() *identity.Roster { return nil }) // it knows no host, so it calls none
 	m.leadAsController()
 
@@ -101,7 +101,7 @@ func (m *modelFleet) become(in membership.Inputs) {
 			hosts = append(hosts, identity.RosterHost{Name: h.Name, Address: loopback, Fingerprint: identity.Fingerprint{1, byte(i), byte(i >> 8)}})
 		}
 	}
-	roster, _ := identity.NewRoster(hosts) //nolint:errcheck // one script has no hosts, and a nil roster is empty
+	roster, _ := identity.NewRoster(hosts) // one script has no hosts, and a nil roster is empty
 	f.Roster = func() *identity.Roster { return roster }
 
 	var journal any
@@ -170,7 +170,7 @@ func (m *modelFleet) screens(s situation) (screens []screen) {
 		add(idle, true, "operations stop "+op.ID)
 	}
 	if command, refusals := s.ownRefusals(); len(refusals) > 0 {
-		text, _ := refusalOutput(s.Inputs, refusals) //nolint:errcheck // it only says that there are refusals
+		text, _ := refusalOutput(s.Inputs, refusals) // it only says that there are refusals
 		screens = append(screens, screen{command, text, true, idle})
 	}
 	if c, err := m.parse(words(s.Typed), s.Inputs.View); s.Typed != "" && err == nil {

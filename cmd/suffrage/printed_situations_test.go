@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -46,13 +47,12 @@ func loadSituations(t *testing.T) (all []situation) {
 		t.Fatalf("%v: %s", err, out)
 	}
 
-	file, err := os.Open(path)
+	data, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer file.Close()
 
-	for lines := json.NewDecoder(file); lines.More(); {
+	for lines := json.NewDecoder(bytes.NewReader(data)); lines.More(); {
 		var s situation
 		if err := lines.Decode(&s); err != nil {
 			t.Fatal(err)
@@ -304,7 +304,7 @@ func (s situation) after(c *cobra.Command) situation {
 			}
 		}
 	case "target":
-		in.Policy.Target, _ = strconv.Atoi(arg) //nolint:errcheck // the command has accepted it
+		in.Policy.Target, _ = strconv.Atoi(arg) // the command has accepted it
 		in.Request = nil
 		if len(in.View.Voters()) < in.Policy.Target {
 			addVoter(in)

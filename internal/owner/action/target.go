@@ -230,7 +230,9 @@ func (w *targetFollower) checkReached(ctx context.Context) (over bool, err error
 	}
 	in.Request = &w.request
 	d := membership.Decide(in)
-	return false, Refuse(d.Refusals, in, "%s were refused or cancelled, and there are %d; the log of the leading controller has the reason", describeRequest(w.request), d.Voters)
+	return false, Refuse(d.Refusals, in,
+		"%s were refused or cancelled, and there are %d; the log of the leading controller has the reason",
+		describeRequest(w.request), d.Voters)
 }
 
 // interruptedError says what continues after Ctrl-C.

@@ -76,7 +76,7 @@ func findRequestObstacle(in membership.Inputs, verb string, args []string) *obst
 		}
 
 	case "target": // it replaces an earlier number, and waits for all that does not reject it
-		q.Target, _ = strconv.Atoi(args[0]) //nolint:errcheck // a target of 0 is rejected
+		q.Target, _ = strconv.Atoi(args[0]) // a target of 0 is rejected
 		change, counts = "a target of "+args[0], func(r membership.Refusal) bool { return r.Kind == membership.Reject }
 		in.Policy.Target, in.Open, in.Request = q.Target, nil, nil
 	}
