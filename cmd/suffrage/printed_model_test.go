@@ -54,7 +54,7 @@ func newModelFleet(t *testing.T) *modelFleet {
 	if m.client, err = fleet.New(s, nil, nil, nil); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { m.client.Close() }) //nolint:errcheck // the test has ended
+	t.Cleanup(func() { m.client.Close() })                                         //nolint:errcheck // the test has ended
 	m.client.Agents = agent.NewClient(nil, func() *identity.Roster { return nil }) // it knows no host, so it calls none
 	m.leadAsController()
 
