@@ -145,7 +145,7 @@ func TestHostDownOnPlainEtcd(t *testing.T) {
 	}
 	ask(200, "/v1/pre-reboot", "")
 	ask(200, "/v1/pre-reboot", "")
-	is(exitOK, "asked for by fleetlock:", "status")
+	is(exitOK, "has asked for this maintenance", "status")
 	waited := make(chan bool, 1)
 	notes := overheard{want: "Waiting until the fleet can do without h2", now: make(chan bool, 1)}
 	go func() {

@@ -40,7 +40,7 @@ func TestShowsMaintenanceAndRollout(t *testing.T) {
 	l = pagetest.Fleet{}.Look(now.Add(time.Minute))
 	r := membership.NewRollout(l.Inputs, membership.Rollout{Work: membership.RebootHost, By: "anna"})
 	l.Rollout = new(r.Done(membership.RolloutStep{Do: membership.MoveBegin, Host: "h4"}, l.Inputs.Now, "", true))
-	showsOnce("<b>h2</b> in maintenance until", "<b>h2</b> maintenance ended", ">rollout reboot begun, by anna", "0 of 5 are done.")
+	showsOnce("<b>h2</b> in maintenance until", "<b>h2</b> maintenance ended", ">rollout reboot begun, by anna", "It has finished 0 of 5.")
 }
 
 func TestShowsIncidents(t *testing.T) {

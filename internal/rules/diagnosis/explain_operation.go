@@ -50,6 +50,7 @@ func (e *explainer) tellOperation(item *Item) {
 			item.AddSteps(r.NextStep())
 		}
 	}
+	item.isUnderWay = len(item.Steps) == 0
 }
 
 // adviseOnHeld is the next step for an operation that the mode holds.
@@ -64,7 +65,7 @@ func adviseOnHeld(in membership.Inputs, op membership.Operation) advice.Text {
 // describeReasonOf says why an operation began. The windows begin anew when the members change, so no verdict shows that.
 func (e *explainer) describeReasonOf(op membership.Operation) string {
 	if op.By != membership.ByController && op.By != "" {
-		return "This change was asked for by " + op.By + "."
+		return op.By + " has asked for this change."
 	}
 	for _, figure := range op.Reasons() {
 		if signal := fitness.Signal(figure.Name); signal.Gates() && op.Change() != membership.StepUp {

@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -190,7 +189,7 @@ func (e *explainer) describeDowntime(item *Item, d membership.Downtime) {
 	refusals := e.takeRefusals([]string{d.Host}, membership.DownOnPurpose)
 	item.addCodes(refusals)
 
-	why := "That was asked for by " + d.By
+	why := d.By + " has asked for this maintenance"
 	if d.Reason != "" {
 		why += ": " + d.Reason
 	}
@@ -234,12 +233,12 @@ func (e *explainer) tellMaintenance() {
 	}
 
 	if r := e.Rollout; r != nil && r.Unfinished(e.Inputs.Now) && !isRolloutTold {
-		item := Item{Severity: Notice, Response: e.describeRollout()}
+		item := Item{Severity: Notice, Response: e.describeRollout(), isUnderWay: e.isRollingOut()}
 		if !e.isRollingOut() {
 			item.Severity = Warning
 		}
 		if r.Why != "" {
-			item.addStep(advice.Textf("to see what it waits for: %s", advice.Run("suffrage rollout status")))
+			item.addStep(advice.Textf("if it seems stuck, see what it waits for: %s", advice.Run("suffrage rollout status")))
 		}
 		e.items = append(e.items, item)
 	}
@@ -249,19 +248,28 @@ func (e *explainer) isRollingOut() bool {
 	return e.Rollout != nil && e.Rollout.State == membership.RolloutRuns
 }
 
-// rolloutWork says what a rollout does to the hosts.
-var rolloutWork = map[membership.Work]string{
-	membership.RebootHost:  "reboots",
-	membership.RestartEtcd: "restarts",
-	membership.Defragment:  "defragments",
-}
-
 func (e *explainer) describeRollout() string {
 	r := e.Rollout
-	work := cmp.Or(rolloutWork[r.Work], "runs "+r.Program+" on")
-	progress := fmt.Sprintf("%d of %d are done.", len(r.Hosts)-len(r.Left()), len(r.Hosts))
-	if !e.isRollingOut() {
-		return fmt.Sprintf("A rollout that %s the hosts has stopped. %s", work, progress)
+	server := "etcd"
+	if e.Inputs.Policy.Distro().Embedded {
+		server = "K3s"
 	}
-	return fmt.Sprintf("Suffrage %s the hosts one at a time. %s", work, progress)
+	work := "runs " + r.Program + " on"
+	switch r.Work {
+	case membership.RebootHost:
+		work = "reboots"
+	case membership.RestartEtcd:
+		work = "restarts " + server + " on"
+	case membership.Defragment:
+		work = "defragments etcd on"
+	}
+
+	progress := fmt.Sprintf("It has finished %d of %d.", len(r.Hosts)-len(r.Left()), len(r.Hosts))
+	switch {
+	case !e.isRollingOut():
+		return fmt.Sprintf("A rollout that %s the hosts has stopped. %s", work, progress)
+	case r.Automatic || r.By == "":
+		return fmt.Sprintf("Suffrage %s one host at a time. %s", work, progress)
+	}
+	return fmt.Sprintf("Suffrage %s one host at a time, as %s has asked. %s", work, r.By, progress)
 }

@@ -35,13 +35,27 @@ func findWrite(f Facts) Write {
 		return writeBefore(*d.Operation)
 	}
 
+	recent := findRecentWrite(f)
 	for _, to := range []*membership.Destination{d.Destination, d.WithBest, d.OutOfReach} {
 		if to != nil && to.Gain() != "" && to.Before.Write > 0 {
-			took := to.Before.Write.Text("s")
-			return Write{Time: took, Sentence: "A write takes " + took + " on average" + describeSlowest(to.Before.Slowest) + "."}
+			return describeMeanWrite(to.Before, recent)
 		}
 	}
+	return recent
+}
 
+// describeMeanWrite speaks of the past if writes are much faster now, because the mean comes from the hosts' records.
+func describeMeanWrite(mean membership.WriteCost, now Write) Write {
+	took := mean.Write.Text("s")
+	if isOver := now.recent > 0 && mean.Slowest.Host == "" && mean.Write > 2*now.recent; isOver {
+		return Write{Time: took, Sentence: "Writes are faster at the moment, but on average they have taken " + took + "."}
+	}
+	return Write{Time: took, Sentence: "A write takes " + took + " on average" + describeSlowest(mean.Slowest) + "."}
+}
+
+// findRecentWrite returns the median of the last minute.
+func findRecentWrite(f Facts) Write {
+	d := f.Decision
 	if d.Leadership == nil {
 		return Write{}
 	}

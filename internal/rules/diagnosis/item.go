@@ -47,12 +47,22 @@ type Item struct {
 
 	// hasObstacle is set once the response has named an obstacle to its last offer.
 	hasObstacle bool
+	// isUnderWay is set if it tells of work that goes on without the owner.
+	isUnderWay bool
 	// caveats are told after all else.
 	caveats []membership.Caution
 }
 
 // Text is the problem and the response as one paragraph.
 func (i Item) Text() advice.Text { return joinSentences(i.Problem, advice.From(i.Response)) }
+
+// Reassured says that work under way needs no command. A view uses it if it cannot say so of all items.
+func (i Item) Reassured() Item {
+	if i.isUnderWay {
+		i.respond("This needs nothing from you.")
+	}
+	return i
+}
 
 // AddSteps adds a next step. Each clause that follows a semicolon between two parts becomes a step of its own.
 func (i *Item) AddSteps(next advice.Text) {

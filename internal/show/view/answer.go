@@ -85,7 +85,18 @@ func newAnswer(l fleet.State, urgent, local []diagnosis.Item) Answer {
 	for _, h := range l.Inputs.View.Hosts {
 		a.Verdicts[h.Name] = judgeHost(l, quorum, h)
 	}
-	a.Closing = closingOf(a, l.Decision)
+	for _, c := range l.Decision.Cautions { // no verdict looks at free space
+		if verdict, isHost := a.Verdicts[c.Subject]; isHost && c.Code == membership.DiskFilling && verdict.Severity < diagnosis.Danger {
+			verdict.Why = "its disk lacks space"
+			a.Verdicts[c.Subject] = verdict
+		}
+	}
+
+	if a.Closing = closingOf(a, l.Decision); a.Closing == "" {
+		for i, item := range a.Items {
+			a.Items[i] = item.Reassured()
+		}
+	}
 	return a
 }
 

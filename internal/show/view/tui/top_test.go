@@ -301,7 +301,7 @@ func fleetScreen(state fleet.State) string {
 
 func TestTopShowsMaintenance(t *testing.T) {
 	got := fleetScreen(pagetest.Fleet{Down: "h3", Silent: "h3", OnPurpose: "h3"}.Look(testTime))
-	for _, want := range []string{"by anna@laptop: new SSD", "suffrage host up h3", "No vote moves until h3 is back"} {
+	for _, want := range []string{"anna@laptop has asked for this maintenance: new SSD", "suffrage host up h3", "No vote moves until h3 is back"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)
 		}
@@ -316,7 +316,7 @@ func TestTopShowsARollout(t *testing.T) {
 	state.Rollout = &membership.Rollout{Work: membership.RebootHost, State: membership.RolloutRuns, Hosts: []membership.RolloutHost{
 		{Host: "h3", State: membership.HostDone}, {Host: "h1", State: membership.HostWorks}, {Host: "h2", State: membership.HostWaits},
 	}}
-	const want = "Suffrage reboots the hosts one at a time. 1 of 3 are done."
+	const want = "Suffrage reboots one host at a time. It has finished 1 of 3."
 	if got := fleetScreen(state); !strings.Contains(got, want) {
 		t.Errorf("no %q in:\n%s", want, got)
 	}
