@@ -161,7 +161,7 @@ func TestHostDownOnPlainEtcd(t *testing.T) {
 	is(exitOK, "", "host", "up", "h2")
 	is(exitOK, "", "host", "down", "h1", "--by", "anna")
 	ask(200, "/v1/steady-state", "") // the place is anna's
-	is(exitOK, "by anna", "status")
+	is(exitOK, "anna has asked for this maintenance", "status")
 
 	// The versions are there without agents, and without a quorum.
 	for _, m := range c.Members[1:] {
