@@ -257,7 +257,7 @@ var actions = []action{
 		}
 		f.resample(func(k reading) bool { return !known[k] }, named[0])
 	}},
-	{regexp.MustCompile(`(?:wait until|bring) (h\d+) (?:answers|is back|back|or Suffrage's agent there back)`), func(f *fleet, named []string) {
+	{regexp.MustCompile(`(?:wait until|bring) (h\d+) (?:answers|is back|back|or Suffrage's agent)`), func(f *fleet, named []string) {
 		f.revive(named[0])
 	}},
 	{regexp.MustCompile(`wait until another voter answers`), func(f *fleet, _ []string) {

@@ -46,7 +46,8 @@ func TestStatusWithoutQuorum(t *testing.T) {
 				t.Errorf("%s: it begins without %q:\n%s", state, want, out)
 			}
 		}
-		if got != code || strings.Count(strings.Join(strings.Fields(out), " "), "suffrage status") != strings.Count(paragraph, "on another host: sudo suffrage status") {
+		pointers := strings.Count(strings.Join(strings.Fields(out), " "), "suffrage status")
+		if got != code || pointers != strings.Count(paragraph, "on another host: sudo suffrage status") {
 			t.Errorf("%s: exit %d, want %d, and never a pointer to itself:\n%s", state, got, code, out)
 		}
 		if _, got := status(); got != exitOK {
@@ -57,7 +58,8 @@ func TestStatusWithoutQuorum(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), &s); err != nil || s.Quorum.State != state {
 			t.Errorf("want %s: %v\n%s", state, err, text)
 		}
-		if unread := state == membership.ServiceUnknown; unread && (s.Mode != membership.UnknownMode || !strings.Contains(out, "The mode cannot be read.")) {
+		unread := state == membership.ServiceUnknown
+		if unread && (s.Mode != membership.UnknownMode || !strings.Contains(out, "The mode cannot be read.")) {
 			t.Errorf("without a quorum the mode is %q:\n%s", s.Mode, out)
 		}
 		for _, h := range s.Hosts {
@@ -76,7 +78,8 @@ func TestStatusWithoutQuorum(t *testing.T) {
 	c.Members[2].Signal(syscall.SIGSTOP)
 	// No agent says what became of the silent ones, so they may serve behind a broken network.
 	const unknown = "UNKNOWN: cannot tell from this host whether etcd works: "
-	is(membership.ServiceUnknown, exitFailed, unknown+"1 of 3 voters answers, and 2 must", "not answer", "if this host is cut off", "docs/5-trouble/recovery.md")
+	is(membership.ServiceUnknown, exitFailed, unknown+"1 of 3 voters answers, and 2 must",
+		"not answer", "if this host is cut off", "docs/5-trouble/recovery.md")
 	c.Members[0].Signal(syscall.SIGKILL)
 	if _, err := c.Members[0].Wait(); err == nil {
 		t.Error("killed, it ended well")

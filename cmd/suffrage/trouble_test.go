@@ -42,7 +42,8 @@ func TestFleetInTrouble(t *testing.T) {
 		t.Errorf("explain h3 has no round trip over its limit: %+v", e.Readings)
 	}
 	// Whoever looks for a while sees the same, and the standbys that are good.
-	if out, code := f.run("h2", "qualify", "h3", "h4", "--for", "3s"); code != exitFailed || !strings.Contains(out, "h3: no-candidate(h3): h3 has a slow link (unfit: rtt to h") ||
+	if out, code := f.run("h2", "qualify", "h3", "h4", "--for", "3s"); code != exitFailed ||
+		!strings.Contains(out, "h3: no-candidate(h3): h3 has a slow link (unfit: rtt to h") ||
 		!strings.Contains(out, "LONGEST NOT") || !strings.Contains(out, "of 2 qualify") {
 		t.Errorf("qualify: exit %d\n%s", code, out)
 	}

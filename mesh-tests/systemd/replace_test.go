@@ -123,7 +123,8 @@ func (m *machine) checkWhole() {
 	m.t.Helper()
 	m.waitHealthy(3)
 	status := m.statusText()
-	if !strings.Contains(status, "The mode is dry-run") || strings.Contains(status, "suffrage authority") || !regexp.MustCompile(`CA on h\d, with a copy on h\d, h\d`).MatchString(status) {
+	if !strings.Contains(status, "The mode is dry-run") || strings.Contains(status, "suffrage authority") ||
+		!regexp.MustCompile(`CA on h\d, with a copy on h\d, h\d`).MatchString(status) {
 		m.t.Errorf("%s: %s", m.name, status)
 	}
 	if history := m.run("suffrage", "history"); strings.Contains(history, "mode active") {

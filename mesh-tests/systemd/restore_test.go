@@ -149,7 +149,8 @@ func (m *machine) waitHealthy(voters int) (status string) {
 	eventually(m.t, "the fleet of "+m.name+" is healthy", func() bool {
 		status, _ = m.try("suffrage", "status")
 		answer := map[int]string{1: "the only voter answers", 2: "2 of 2 voters answer", 3: "healthy: 3 of 3 voters answer"}[voters]
-		return strings.Contains(status, answer) && strings.Contains(status, "The controller runs on") && !strings.Contains(status, "cluster accept")
+		return strings.Contains(status, answer) && strings.Contains(status, "The controller runs on") &&
+			!strings.Contains(status, "cluster accept")
 	})
 	return status
 }

@@ -21,7 +21,8 @@ func (e *explainer) tellOperation(item *Item) {
 	}
 	e.tellWrite(item)
 
-	would, is := describeChange(membership.Plan{Out: op.Out, In: op.In, Dead: op.Dead, OutMember: op.OutMember, Regrade: op.Regrade, To: op.To})
+	plan := membership.Plan{Out: op.Out, In: op.In, Dead: op.Dead, OutMember: op.OutMember, Regrade: op.Regrade, To: op.To}
+	would, is := describeChange(plan)
 	progress := membership.DescribeProgress(e.Inputs, d)
 	switch {
 	case !d.MayAct() && d.Mode != membership.UnknownMode:

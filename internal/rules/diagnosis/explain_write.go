@@ -133,7 +133,8 @@ func describeGain(to *membership.Destination) string {
 	case to.Gain() == "":
 		return ""
 	case to.Before.Write <= leastGain*to.After.Write:
-		return fmt.Sprintf("While a voter is down, writes would then need %s instead of %s.", to.After.Degraded.Text("s"), to.Before.Degraded.Text("s"))
+		return fmt.Sprintf("While a voter is down, writes would then need %s instead of %s.",
+			to.After.Degraded.Text("s"), to.Before.Degraded.Text("s"))
 	}
 
 	gain := "A write would then take " + to.After.Write.Text("s") + describeSlowest(to.After.Slowest) + "."

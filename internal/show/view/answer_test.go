@@ -55,7 +55,8 @@ func rollOut(l *fleet.State) {
 func startNewVoter(l *fleet.State) {
 	v, op := &l.Inputs.View, l.Inputs.Open
 	op.InMember, op.Snapshot = "4", &membership.SnapshotRef{Host: "h1"}
-	op.Figures = []membership.Datum{{Name: "rtt", Value: 0.9}, {Name: "goal_write_before", Value: 0.137}, {Name: "goal_write_promised", Value: 0.005}}
+	op.Figures = []membership.Datum{{Name: "rtt", Value: 0.9},
+		{Name: "goal_write_before", Value: 0.137}, {Name: "goal_write_promised", Value: 0.005}}
 	v.Members = append(v.Members, membership.Member{ID: "4", Name: "h4", Host: "h4", PeerURLs: []string{op.InPeer},
 		ClientURLs: []string{"https://100.64.0.4:2379"}, Since: answerTime, Error: "connection refused"})
 	for i := range 3 {
@@ -78,7 +79,8 @@ func failBackups(l *fleet.State) {
 func switchK3sOff(l *fleet.State) {
 	for i, host := range []string{"h2", "h3"} {
 		l.Inputs.View.Hosts[i+1].Facts.K3sProblems = []fitness.K3sProblem{
-			{Code: distro.K3sOff, Text: "K3s is off on " + host + ": k3s.service is stopped", Next: "on " + host + ": sudo systemctl start k3s.service"},
+			{Code: distro.K3sOff, Text: "K3s is off on " + host + ": k3s.service is stopped",
+				Next: "on " + host + ": sudo systemctl start k3s.service"},
 		}
 	}
 }

@@ -28,7 +28,8 @@ func TestStatusSaysThatTheKeyIsGone(t *testing.T) {
 	s.Backup = &etcd.Bundle{Decrypted: true}
 	var out bytes.Buffer
 	s.Print(&out)
-	wantTexts(t, "status", &out, "backups are not sent, because no host reports a key. → on each voter: sudo suffrage snapshot key --add age1…")
+	wantTexts(t, "status", &out,
+		"backups are not sent, because no host reports a key. → on each voter: sudo suffrage snapshot key --add age1…")
 }
 
 func TestBackupLines(t *testing.T) {
@@ -39,7 +40,8 @@ func TestBackupLines(t *testing.T) {
 	}
 	const again = " → on a voter: sudo suffrage snapshot backup"
 	for want, backups := range map[string][]Backup{
-		"backup: 3 h old, proven 4 d ago; h2 sent it to h3":                                                         {sent("h1", 90, 100), sent("h2", 3, 150)},
+		"backup: 3 h old, proven 4 d ago; h2 sent it to h3": {sent("h1", 90, 100), sent("h2", 3, 150)},
+
 		"backup: 3 d old, proven 3 d ago; h1 sent it to h3 BACKUP OVERDUE. The newest backup is 3 d old." + again:   {sent("h1", 72, 72)},
 		"backup: 1 h old, proven 10 d ago; h1 sent it to h3 BACKUP OVERDUE. No backup was tested for 10 d." + again: {sent("h1", 1, 240)},
 		"BACKUP FAILED on h1: no [2Jroom. No backup is on another host. → repair that, and try again on h1: sudo suffrage snapshot backup": {

@@ -67,7 +67,8 @@ func PrintHeadline(w io.Writer, d membership.Decision, now time.Time) {
 	case membership.Steady:
 		fmt.Fprintf(w, "steady%s: %s\n", sinceIfKnown(" ", d.Since, now, ""), d.SteadyText())
 	case membership.Planned:
-		fmt.Fprintf(w, "%s %s%s, because\n%s\n", tense(d.MayAct()), d.Plan, sinceIfKnown(" (", d.Since, now, ")"), wrapOn(w, d.Plan.Reason().String(), "  "))
+		fmt.Fprintf(w, "%s %s%s, because\n%s\n", tense(d.MayAct()), d.Plan, sinceIfKnown(" (", d.Since, now, ")"),
+			wrapOn(w, d.Plan.Reason().String(), "  "))
 	case membership.StepNext:
 		op := d.Operation
 		what := OperationProgress(d)

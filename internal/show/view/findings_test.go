@@ -19,7 +19,8 @@ func TestStatusAndExplainNameACauseOnce(t *testing.T) {
 		for _, shown := range []interface{ Print(io.Writer) }{NewStatus(settings.Settings{}, l), Explain(l, "h3")} {
 			var screen strings.Builder
 			shown.Print(&screen)
-			if said := strings.Join(strings.Fields(screen.String()), " "); strings.Count(said, "h3 has too little memory.") != 1 || strings.Count(said, "→ Move pods") != 1 {
+			said := strings.Join(strings.Fields(screen.String()), " ")
+			if strings.Count(said, "h3 has too little memory.") != 1 || strings.Count(said, "→ Move pods") != 1 {
 				t.Errorf("want the cause and its remedy once:\n%s", said)
 			}
 			if data, err := json.Marshal(shown); err != nil || !strings.Contains(string(data), `"findings":[{"host":"h3","cause":"memory"`) {

@@ -33,12 +33,14 @@ func TestOwnerMeetsBothPlacements(t *testing.T) {
 	in := pagetest.Fleet{Hosts: 6, Laptops: 0.01}.Look(time.Now()).Inputs
 	d := membership.Decide(in)
 	now, then := "A write takes "+d.WithBest.Before.Write.Text("s"), "A write would then take "+d.WithBest.After.Write.Text("s")
-	wantTexts(t, "plan", planOf(in), now, "moves no vote while the voters are within the limits", "With the placement best, h4, h5 and h6", then)
+	wantTexts(t, "plan", planOf(in), now, "moves no vote while the voters are within the limits",
+		"With the placement best, h4, h5 and h6", then)
 
 	for chosen, other := range map[membership.Placement]string{"limits": "best", "best": "limits"} {
 		var out bytes.Buffer
 		PrintActivePreview(&out, in, chosen)
-		wantTexts(t, "mode active with "+string(chosen), &out, now, then, "to choose that placement: sudo suffrage mode active --placement "+other)
+		wantTexts(t, "mode active with "+string(chosen), &out, now, then,
+			"to choose that placement: sudo suffrage mode active --placement "+other)
 	}
 }
 
@@ -58,7 +60,8 @@ func TestSlowVotersWithoutMarks(t *testing.T) {
 		unmarked int // the first so many hosts
 		want     string
 	}{
-		{pagetest.Laptops, true, 3, "on average. " + gain + "Suffrage to change the role of h1, h2 and h3. → sudo suffrage host eligible h1 h2 h3"},
+		{pagetest.Laptops, true, 3,
+			"on average. " + gain + "Suffrage to change the role of h1, h2 and h3. → sudo suffrage host eligible h1 h2 h3"},
 		{pagetest.Laptops, false, 6, "With the placement best, " + gain},
 		{pagetest.Fleet{Hosts: 6}, true, 6, "nothing needs doing"},
 	} {

@@ -49,7 +49,8 @@ func TestQualifying(t *testing.T) {
 		t.Errorf("h4: %+v", h4)
 	}
 	lines := strings.Split(strings.TrimSpace(told.String()), "\n")
-	if len(lines) != 2 || !strings.Contains(lines[0], "h4 does not qualify: no-candidate(h4): h4 cannot get a vote: Suffrage's agent there does not answer") || !strings.HasSuffix(lines[1], "h4 qualifies") {
+	const silent = "h4 does not qualify: no-candidate(h4): h4 cannot get a vote: Suffrage's agent there does not answer"
+	if len(lines) != 2 || !strings.Contains(lines[0], silent) || !strings.HasSuffix(lines[1], "h4 qualifies") {
 		t.Errorf("told %q", lines)
 	}
 	var out strings.Builder

@@ -137,7 +137,8 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	var local []string
 	// With agent.listen a K3s host may be reached at an address that none of its interfaces has.
 	if d := cfg.Distro(); (d.OwnMember || d.Embedded && cfg.Agent.Listen == "") && cfg.AddressLost() {
-		local = append(local, fmt.Sprintf("%s has lost its address: restore it, or run here: %s", cfg.Host, advice.Sudo("suffrage cluster readdress")))
+		local = append(local, fmt.Sprintf("%s has lost its address: restore it, or run here: %s",
+			cfg.Host, advice.Sudo("suffrage cluster readdress")))
 	}
 	local = append(local, SettingsWarnings(cfg, v)...)
 	s.local = warningItems(v, local)

@@ -43,7 +43,8 @@ func TestStatusSaysWhatIsNotKnown(t *testing.T) {
 		t.Errorf("h3, which is in no member list, is %s", got)
 	}
 	// Its lost pings have the same cause as its silence, so only that is said.
-	if !strings.Contains(got, "agent on h4 does not answer: timeout at 100.64.0.4:7400. → on h4: systemctl") || strings.Contains(got, "pings") {
+	if !strings.Contains(got, "agent on h4 does not answer: timeout at 100.64.0.4:7400. → on h4: systemctl") ||
+		strings.Contains(got, "pings") {
 		t.Errorf("it prints:\n%s", got)
 	}
 }
@@ -217,7 +218,8 @@ func TestStatusNamesASwapThatWaits(t *testing.T) {
 	}
 	l.Decision = membership.Decision{Kind: membership.Refused, Mode: membership.DryRun, Operation: op}
 	NewStatus(settings.Settings{}, l).Print(&b)
-	wantTexts(t, "status", &b, "begun to move h3's vote to h5, but mode dry-run holds that halfway. → to undo it: sudo suffrage operations undo")
+	wantTexts(t, "status", &b,
+		"begun to move h3's vote to h5, but mode dry-run holds that halfway. → to undo it: sudo suffrage operations undo")
 }
 
 func TestPlanInModeActiveTakesItsSteps(t *testing.T) {

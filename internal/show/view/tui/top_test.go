@@ -199,7 +199,8 @@ func TestTopShowsWhatMatters(t *testing.T) {
 	s.state.Decision.Verdicts = []fitness.Verdict{bad.Verdict}
 	s.answer.Items = []diagnosis.Item{{Problem: advice.From("h5's disk is nearly full.")}, {Response: "Suffrage would move h3's vote to h4."}}
 	picture := strings.Join(s.lines(80, 24, testTime), "\n")
-	for _, want := range []string{fitness.Figure(0.1e9).Text("B") + "!", "7!", "RESTARTS", "h3's vote", "h5's disk", "q quit", "no room for SINCE"} {
+	for _, want := range []string{fitness.Figure(0.1e9).Text("B") + "!", "7!", "RESTARTS",
+		"h3's vote", "h5's disk", "q quit", "no room for SINCE"} {
 		if !strings.Contains(picture, want) {
 			t.Errorf("on 80 by 24 there is no %q:\n%s", want, picture)
 		}
