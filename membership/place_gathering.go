@@ -120,7 +120,8 @@ func (d Destination) warnGathering(condition string) Caution {
 		votes = "most votes (" + strings.Join(d.Gathered, " ") + ")"
 	}
 	summary := votes + " would be in one place, and could fail together"
-	next := advice.Textf("only if you want them apart, name each host's room or site there: %s", advice.Sudo("suffrage config set --local agent.zone NAME").There())
+	next := advice.Textf("only if you want them apart, name each host's room or site there: %s",
+		advice.Sudo("suffrage config set --local agent.zone NAME").There())
 	return Caution{Code: VotesGather, Summary: summary, Next: next, Text: advice.Textf("%s%s; %s", condition, summary, next)}
 }
 
