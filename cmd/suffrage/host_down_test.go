@@ -70,7 +70,8 @@ func (p plainEtcd) is(code int, want string, args ...string) string {
 	p.Helper()
 	var notes strings.Builder
 	out, got := p.run(p.Context(), &notes, args...)
-	if got != code || !strings.Contains(out+notes.String(), want) {
+	unwrap := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	if got != code || !strings.Contains(unwrap(out+notes.String()), unwrap(want)) {
 		p.Fatalf("suffrage %s: exit %d, want %d and %q:\n%s%s", strings.Join(args, " "), got, code, want, out, notes.String())
 	}
 	return out
