@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
@@ -193,12 +194,13 @@ func (e *explainer) describeDowntime(item *Item, d membership.Downtime) {
 	if d.Reason != "" {
 		why += ": " + d.Reason
 	}
+	why = strings.TrimSuffix(why, ".") + "." // it begins with a person's name, which stays as it was typed
 	next := advice.Textf("when it runs again: %s", d.UpCommand())
 
 	switch left := d.Until.Sub(e.Inputs.Now); {
 	case d.Overdue(e.Inputs.Now):
 		item.Severity = max(item.Severity, Warning)
-		item.tell(e.sentencef("%s is overdue: it should have been back from maintenance %s ago", d.Host, e.age(d.Until)), e.sentence(why))
+		item.tell(e.sentencef("%s is overdue: it should have been back from maintenance %s ago", d.Host, e.age(d.Until)), why)
 		if len(refusals) > 0 {
 			next = refusals[0].NextStep()
 		}
@@ -206,7 +208,7 @@ func (e *explainer) describeDowntime(item *Item, d membership.Downtime) {
 		item.tell(e.sentencef("%s is down for a rollout, and should be back within %s", d.Host, text.EstimateInWords(left)))
 		return // the rollout ends that maintenance
 	default:
-		item.tell(e.sentencef("%s is in maintenance for up to %s more", d.Host, text.EstimateInWords(left)), e.sentence(why))
+		item.tell(e.sentencef("%s is in maintenance for up to %s more", d.Host, text.EstimateInWords(left)), why)
 	}
 	item.AddSteps(next)
 }
