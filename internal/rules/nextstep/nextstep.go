@@ -47,11 +47,6 @@ func FitDecision(in membership.Inputs, d membership.Decision) membership.Decisio
 			}
 		}
 	}
-
-	d.Cautions = slices.Clone(d.Cautions)
-	for i, c := range d.Cautions {
-		d.Cautions[i].Text, d.Cautions[i].Next = Fit(in, c.Text), Fit(in, c.Next)
-	}
 	return d
 }
 
