@@ -29,7 +29,7 @@ func TestState(t *testing.T) {
 		{"no conditions", `{"conditions":[]}`, "", ""},
 		{"others say nothing of Ready", `{"conditions":[{"type":"DiskPressure","status":"True"}]}`, "", ""},
 		{"as a kubelet writes it", `{"conditions":[{"type":"Ready","status":"True","reason":"KubeletReady","lastTransitionTime":"2026-07-01T14:00:00+02:00"}]}`,
-			"True (KubeletReady) since 2026-07-01T12:00:00Z", ""},
+			"True (KubeletReady) since 1 Jul 12:00 UTC", ""},
 		{"without a time", `{"conditions":[{"type":"Ready","status":"False","reason":"KubeletNotReady","lastTransitionTime":null}]}`, "False (KubeletNotReady)", ""},
 		{"nobody has heard of it", `{"conditions":[{"type":"Ready","status":"Unknown"}]}`, "Unknown", ""},
 		{"another word is no yes", `{"conditions":[{"type":"Ready","status":"true"}]}`, "Unknown", ""},

@@ -147,9 +147,9 @@ func TestSilentAndReplaced(t *testing.T) {
 	}
 }
 
-// Every code has its place in docs/5-trouble/recovery.md.
+// Every code has its place in docs/6-other/by-hand-recovery.md.
 func TestRecoveryPage(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/5-trouble/recovery.md")
+	page, err := os.ReadFile("../../../docs/6-other/by-hand-recovery.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func TestRecoveryPage(t *testing.T) {
 	}
 	for _, c := range append(found, []string{"", string(membership.DatastorePresent)}, []string{"", string(host.ServerRuns)}) {
 		if !strings.Contains(string(page), "| `"+c[1]+"` |") {
-			t.Errorf("docs/5-trouble/recovery.md does not have %s", c[1])
+			t.Errorf("docs/6-other/by-hand-recovery.md does not have %s", c[1])
 		}
 	}
 }

@@ -14,7 +14,7 @@ func TestDescribeMode(t *testing.T) {
 		says, next string
 	}{
 		{membership.Policy{Mode: membership.DryRun}, "is dry-run", "plan"},
-		{membership.Policy{Mode: membership.LeadOnly}, "is lead", "mode active"},
+		{membership.Policy{Mode: membership.LeadOnly}, "is lead", "plan"},
 		{membership.Policy{Mode: membership.Active}, "moves votes and etcd's leader by itself", "mode dry-run"},
 		{membership.Policy{Mode: membership.Active, Paused: paused}, "paused by anna", "resume"},
 		{membership.Policy{Mode: membership.Active, Paused: &membership.Say{By: "anna"}}, "is ACTIVE", "mode dry-run"},
