@@ -146,7 +146,7 @@ func TestHostDownOnPlainEtcd(t *testing.T) {
 	}
 	ask(200, "/v1/pre-reboot", "")
 	ask(200, "/v1/pre-reboot", "")
-	is(exitOK, "has asked for this maintenance", "status")
+	is(exitOK, "from fleetlock:", "status")
 	waited := make(chan bool, 1)
 	notes := overheard{want: "Waiting until the fleet can do without h2", now: make(chan bool, 1)}
 	go func() {
@@ -162,7 +162,7 @@ func TestHostDownOnPlainEtcd(t *testing.T) {
 	is(exitOK, "", "host", "up", "h2")
 	is(exitOK, "", "host", "down", "h1", "--by", "anna")
 	ask(200, "/v1/steady-state", "") // the place is anna's
-	is(exitOK, "anna has asked for this maintenance", "status")
+	is(exitOK, "from anna", "status")
 
 	// The versions are there without agents, and without a quorum.
 	for _, m := range c.Members[1:] {

@@ -190,7 +190,7 @@ func (e *explainer) describeDowntime(item *Item, d membership.Downtime) {
 	refusals := e.takeRefusals([]string{d.Host}, membership.DownOnPurpose)
 	item.addCodes(refusals)
 
-	why := d.By + " has asked for this maintenance"
+	why := "The request came from " + d.By
 	if d.Reason != "" {
 		why += ": " + d.Reason
 	}

@@ -302,7 +302,7 @@ func fleetScreen(state fleet.State) string {
 
 func TestTopShowsMaintenance(t *testing.T) {
 	got := fleetScreen(pagetest.Fleet{Down: "h3", Silent: "h3", OnPurpose: "h3"}.Look(testTime))
-	for _, want := range []string{"has asked for this maintenance: new SSD", "suffrage host up h3", "No vote moves until h3 is back"} {
+	for _, want := range []string{"from anna@laptop: new SSD", "suffrage host up h3", "No vote moves until h3 is back"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)
 		}
