@@ -128,7 +128,8 @@ func (h Host) IsInstalled(unit string) bool { return unit != "" && h.findInstall
 // uninstall script would have deleted both. Data without the twin's marker may be old files below a mount point.
 func (h Host) MayLackDisk(s K3sState) bool {
 	mayBeOld := h.lacksMarker(h.presentUnit()) && !s.ServerRuns && !s.AgentRuns
-	return (s.IsNew() || mayBeOld) && s.Role != "" && h.exists(h.AdditionsFolder())
+	wasNotUninstalled := s.Role != "" && h.exists(h.AdditionsFolder())
+	return wasNotUninstalled && (s.IsNew() || mayBeOld)
 }
 
 // checkRoleIsUnchanged refuses to take K3s's units again if K3s has got another role since ReleaseK3s. The fence would

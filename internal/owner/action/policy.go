@@ -198,7 +198,8 @@ func (a StopOperation) storeStop(ctx context.Context, f *fleet.Client) (StopResu
 		r.Notes = fmt.Sprintf("the next operation starts after the cooldown, for this request: %s; %s\n", q, pendingRequestHint(*q))
 	}
 	open, _, _ := f.Lease.Open(ctx) // only for the note
-	isPermitted := open != nil && open.Permitted() || policy.Undo != nil && policy.Undo.Value == a.ID
+	hasUndo := policy.Undo != nil && policy.Undo.Value == a.ID
+	isPermitted := hasUndo || open != nil && open.Permitted()
 	if mode := view.NewMode(f, policy).Mode; mode != membership.Active && !isPermitted {
 		r.Notes += fmt.Sprintf("the mode is %s, so the stop waits\n  → to stop it now: %s\n",
 			mode, advice.Run("suffrage operations stop %s --any-mode", a.ID))

@@ -230,7 +230,8 @@ func (e *explainer) tellMeasuring() {
 		return r.Code == membership.SamplesMissing && r.Kind == membership.Hold && e.isVoter(r.Subject)
 	})
 	hasRestarted := slices.ContainsFunc(e.Decision.Verdicts, func(v fitness.Verdict) bool { return e.isVoter(v.Host) && HasRestarted(v) })
-	if len(waits) == 0 || hasRestarted || e.Decision.Operation != nil || e.isRollingOut() {
+	isExplained := hasRestarted || e.Decision.Operation != nil || e.isRollingOut()
+	if len(waits) == 0 || isExplained {
 		return
 	}
 
@@ -318,7 +319,8 @@ func DescribeCaution(v membership.View, c membership.Caution) Item {
 	if c.Summary != "" {
 		item.tell(Sentence(v, c.Summary))
 		item.AddSteps(c.Next)
-	} else if item.Problem = slices.Clone(c.Text); len(c.Text) > 0 { // it may end with a command, so it gets no full stop
+	} else if len(c.Text) > 0 { // it may end with a command, so it gets no full stop
+		item.Problem = slices.Clone(c.Text)
 		item.Problem[0].Words = Capitalize(v, c.Text[0].Words)
 	}
 	return item

@@ -17,7 +17,8 @@ func (e *explainer) tellLeader(itemOf itemFinder) {
 	own := slices.DeleteFunc(d.OfLeader(), func(r membership.Refusal) bool {
 		return r.Code == membership.Paused || e.isOff(r.Subject) || followsFrom(r, OffVoters(d.Refusals))
 	})
-	if d.Leadership == nil || d.Leadership.Move == nil && (len(own) == 0 || d.Plan != nil || d.Destination != nil) {
+	onlyLeaderWaits := len(own) > 0 && d.Plan == nil && d.Destination == nil
+	if d.Leadership == nil || d.Leadership.Move == nil && !onlyLeaderWaits {
 		return
 	}
 

@@ -98,7 +98,8 @@ func (e *explainer) describeSilence(group []membership.Silence) string {
 	var hosts subject
 	since := group[0].Since
 	for _, s := range group {
-		if hosts = append(hosts, s.Voter); s.Since.After(since) {
+		hosts = append(hosts, s.Voter)
+		if s.Since.After(since) {
 			since = s.Since
 		}
 	}

@@ -144,7 +144,8 @@ func (e *explainer) findTroubles() (all []trouble) {
 		if e.hasAgent(v.Host) && !HasRestarted(v) {
 			t.worst = e.findWorstReasons(v)
 		}
-		if t.isUnfit = len(t.worst) > 0; t.isUnfit || len(t.findings) > 0 {
+		t.isUnfit = len(t.worst) > 0
+		if t.isUnfit || len(t.findings) > 0 {
 			all = append(all, t)
 		}
 	}
