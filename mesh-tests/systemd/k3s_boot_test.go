@@ -27,7 +27,10 @@ type bootTrouble struct {
 	begin, end, undo string
 }
 
-const k3sData = "/var/lib/rancher/k3s"
+const (
+	k3sData       = "/var/lib/rancher/k3s"
+	k3sProgramDir = "/usr/local/bin"
+)
 
 // lateMount is an entry of fstab whose disk does not come at the boot.
 func lateMount(at string) (begin, end, undo string) {
@@ -63,9 +66,21 @@ func listBootTroubles() (all []bootTrouble) {
 			"mkdir /srv/late", "rm -r /srv/late " + dropIn})
 	}
 
+	const hideProgram = "mv " + k3sProgramDir + " /srv/disk; mkdir " + k3sProgramDir + "; "
+	const showProgram = "rmdir " + k3sProgramDir + "; mv /srv/disk " + k3sProgramDir
+	begin, end, undo = lateMount(k3sProgramDir)
+	all = append(all,
+		bootTrouble{"a program on a late disk", hideProgram + begin, end, undo + showProgram},
+		bootTrouble{"a program on a disk that a script mounts", hideProgram, "mount --bind /srv/disk " + k3sProgramDir,
+			unmount(k3sProgramDir) + showProgram})
+
+	// K3s's installer enables its unit, and removes our alias.
+	const coverData = "mv " + k3sData + " /srv/disk; mkdir -p " + k3sData + "/server/tls; "
+	const reinstall = "systemctl disable $(basename $unit); systemctl enable $unit"
+	end, undo = "mount --bind /srv/disk "+k3sData, unmount(k3sData)+"rm -r "+k3sData+"; mv /srv/disk "+k3sData
 	return append(all,
-		bootTrouble{"a disk that a script mounts over old files", "mv " + k3sData + " /srv/disk; mkdir -p " + k3sData + "/server/tls",
-			"mount --bind /srv/disk " + k3sData, unmount(k3sData) + "rm -r " + k3sData + "; mv /srv/disk " + k3sData},
+		bootTrouble{"a disk that a script mounts over old files", coverData, end, undo},
+		bootTrouble{"K3s's installer while that disk is missing", coverData + reinstall, end, undo},
 		bootTrouble{"a missing environment file", "mv $unit.env /srv/env", "mv /srv/env $unit.env", "true"},
 		bootTrouble{name: lateNetwork})
 }
@@ -113,10 +128,7 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		eventually(t, "our unit "+what, func() bool { return is(ours) })
 	}
 	runs := func(h *machine) bool { return h.show("k3s", "ActiveState") == "active" }
-	retries := func(h *machine) bool {
-		count, err := strconv.Atoi(h.show("k3s", "NRestarts"))
-		return err == nil && count >= 3 && !runs(h)
-	}
+	retries := func(h *machine) bool { return countRestarts(h, "k3s") >= 3 && !runs(h) }
 	changeAddresses := func(verb string) {
 		for h := range units {
 			h.outside("ip", "-n", name(h.name), "address", verb, h.address+"/24", "dev", "eth0")
@@ -148,12 +160,31 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		compare("in the fleet", trouble)
 	}
 
-	// Two of the unit's lines stop it in one restart: there is a fence, and no program. Neither may wait for the other.
+	// The fence is on a disk whose mount has failed. Each try of K3s asks for that mount again.
+	begin, _, undo := lateMount("/var/lib/suffrage")
+	ours.run("sh", "-ec", "systemctl stop 'suffrage-*'; mv /var/lib/suffrage /srv/disk; "+begin)
+	ours.reboot()
+	eventually(t, "our unit waits for the disk of the fence", func() bool { return retries(ours) })
+	ours.run("touch", "/run/disk")
+	eventually(t, "our unit starts with that disk", func() bool { return runs(ours) })
+	ours.run("sh", "-ec", "systemctl stop k3s; "+undo+"rmdir /var/lib/suffrage; mv /srv/disk /var/lib/suffrage; systemctl daemon-reload")
+
+	// A line after ours creates a folder of the unit's sandbox.
+	startInSandbox := func(unit string) {
+		t.Helper()
+		dropIn := "/etc/systemd/system/" + unit + ".service.d/z.conf"
+		ours.put(dropIn, "[Service]\nExecStartPre=+mkdir /run/own\nReadWritePaths=/run/own\n")
+		ours.run("sh", "-ec", "systemctl daemon-reload; systemctl start "+unit+"; systemctl is-active "+unit+"; systemctl stop "+unit+
+			"; rm -r /run/own "+dropIn+"; systemctl daemon-reload")
+	}
+	startInSandbox("k3s")
+
+	// Two of the unit's lines stop it in one restart: there is a fence, and K3s is being uninstalled. Neither may wait for the other.
 	ours.run("systemctl", "stop", "suffrage-agent*")
-	ours.run("sh", "-ec", "systemctl start k3s; touch /var/lib/suffrage/fence.json; mv /usr/local/bin/k3s /srv/program; "+
-		"systemctl kill -s KILL k3s")
+	ours.run("sh", "-ec", "systemctl start k3s; touch /var/lib/suffrage/fence.json; "+
+		"mv /etc/systemd/system/k3s-agent.service /srv/unit; systemctl kill -s KILL k3s")
 	eventually(t, "our unit ends", func() bool { return ours.show("k3s", "ActiveState") == "inactive" })
-	ours.run("sh", "-ec", "rm /var/lib/suffrage/fence.json; mv /srv/program /usr/local/bin/k3s")
+	ours.run("sh", "-ec", "rm /var/lib/suffrage/fence.json; mv /srv/unit /etc/systemd/system/k3s-agent.service")
 
 	// A mount that is under way covers an old copy of the data, with the marker. Only our unit waits for it.
 	ours.run("sh", "-ec", `cp -a `+k3sData+` /srv/disk; touch /srv/disk/new
@@ -178,6 +209,8 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		compare("without Suffrage", trouble)
 	}
 
+	startInSandbox("k3s")
+
 	onBoth("mv " + k3sData + " /srv/k3s; echo 'data-dir: /srv/k3s' >>/etc/rancher/k3s/config.yaml; systemctl start --no-block k3s")
 	awaitBoth("follows a data directory that has moved", runs)
 
@@ -194,4 +227,31 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 	if state, process := ours.show("k3s", "ActiveState"), ours.show("k3s", "ExecMainPID"); state != "inactive" || process != "0" {
 		t.Errorf("after the uninstall our unit is %s, and has run the process %s", state, process)
 	}
+
+	// Our drop-in must not keep a later K3s off.
+	ours.run("rm", k3sData)
+	ours.put("/etc/rancher/k3s/config.yaml", "node-ip: "+ours.address+"\n")
+	ours.must(ours.installK3s("agent", environment))
+	if ours.show("k3s-agent", "NeedDaemonReload") != "no" {
+		t.Error("systemd warns that the later K3s's unit has changed")
+	}
+	ours.run("systemctl", "stop", "k3s-agent")
+	startInSandbox("k3s-agent")
+
+	begin, end, _ := lateMount(k3sData)
+	ours.run("sh", "-ec", "mkdir "+k3sData+"/logs; mv "+k3sData+" /srv/disk; "+begin)
+	ours.put("/etc/systemd/system/k3s-agent.service.d/log.conf", "[Service]\nStandardOutput=append:"+k3sData+"/logs/k3s.log\n")
+	ours.reboot()
+	eventually(t, "the later K3s keeps trying without its log file", func() bool { return countRestarts(ours, "k3s-agent") >= 3 })
+	ours.run("sh", "-ec", end)
+	eventually(t, "the later K3s starts, and our unit ends", func() bool {
+		return ours.show("k3s-agent", "ActiveState") == "active" && ours.show("k3s", "ActiveState") == "inactive"
+	})
+}
+
+func countRestarts(h *machine, unit string) int {
+	h.t.Helper()
+	count, err := strconv.Atoi(h.show(unit, "NRestarts"))
+	h.must(err)
+	return count
 }

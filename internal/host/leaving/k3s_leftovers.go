@@ -1,6 +1,7 @@
 package leaving
 
 import (
+	"bytes"
 	"context"
 	"path"
 	"path/filepath"
@@ -64,15 +65,21 @@ func (h Host) listStayingFiles(ctx context.Context, m *manifest.Manifest, r stan
 
 // renderOtherRoleGuard returns the drop-in that keeps K3s from starting in the role that it does not have.
 func (h Host) renderOtherRoleGuard(r standby.K3sRole) standby.ShippedFile {
-	// K3s's agent does not start with a server's settings.
-	first := "first remove the etcd member of this host while the others keep a quorum, and give the agent a present server"
-	file := filepath.Join(h.K3s.ConfigDir, "*suffrage*.yaml")
-	if r.Other == h.ServerUnitName() {
-		first = "first set server: and token: in " + h.K3sConfigFile() + ", so that K3s joins the cluster"
-		file = "$$data/server/db/etcd/member"
+	keepsRole := `test -e "$$data/suffrage-role"`
+	first := "first set server: and token: in " + h.K3sConfigFile() + ", so that K3s joins the cluster"
+	file := "$$data/server/db/etcd/member"
+
+	if r.Unit == h.ServerUnitName() {
+		// The server's settings count too, because a disk that a script mounts late hides the marker.
+		keepsRole += ` || test -e "` + filepath.Join(h.K3s.ConfigDir, "99-suffrage.yaml") + `"`
+		first = "first remove the etcd member of this host while the others keep a quorum, and give the agent a present server"
+		file = filepath.Join(h.K3s.ConfigDir, "*suffrage*.yaml") // K3s's agent does not start with a server's settings
 	}
-	guard := h.FillK3sTemplate("left-other.conf", "@PRESENT@", r.Unit, "@FIRST@", first, "@FILES@", "$$data/suffrage-role "+file)
-	return standby.ShippedFile{Path: standby.DropInPath(r.Other, standby.RoleDropIn), Content: h.FillK3sTemplate("left-marker.conf") + guard}
+
+	dropIn := standby.DropInPath(r.Other, standby.RoleDropIn)
+	guard := h.FillK3sTemplate("left-other.conf", "@PRESENT@", r.Unit, "@FIRST@", first, "@FILES@", "$$data/suffrage-role "+file,
+		"@KEEPS_ROLE@", keepsRole, "@DROP_IN@", dropIn)
+	return standby.ShippedFile{Path: dropIn, Content: h.FillK3sTemplate("left-marker.conf") + guard}
 }
 
 // renderFoundingGuard returns the lines that do the work of BeforeStart without Suffrage's program.
@@ -153,6 +160,9 @@ func (h Host) planDisableRole(ctx context.Context, m *manifest.Manifest, unit st
 func (h Host) isEdited(m *manifest.Manifest, file string) bool {
 	i := m.FindChange(manifest.WroteFile, file)
 	text, err := manifest.ReadSmallFile(h.underRoot(file))
+	if path.Base(file) == standby.RoleDropIn { // left-other.conf makes this change itself
+		text = bytes.Replace(text, []byte("\nExecCondition=-+"), []byte("\nExecCondition=+"), 1)
+	}
 	return i >= 0 && err == nil && m.Changes[i].IsEditedSince(text)
 }
 

@@ -354,3 +354,43 @@ func TestGuardsFollowAMovedDataDirectory(t *testing.T) {
 	r.Must(os.RemoveAll(r.Path("/var/lib/disk/server/db")))
 	r.WantBoot("", "without a datastore and a token")
 }
+
+// K3s's installer has enabled the agent again. A script mounts the server's disk only after the boot has tried both units.
+func TestLateDiskStartsNoAgentOnALeftServer(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	r.leave()
+	r.InstallK3s("agent")
+	r.Must(os.Rename(r.Path(r.K3s.DataDir), r.Path("/disk")))
+	r.WantBoot("", "without its disk")
+
+	r.Must(os.Rename(r.Path("/disk"), r.Path(r.K3s.DataDir)))
+	r.WantBoot("server", "with its disk")
+}
+
+// systemd never repeats a start that a condition has skipped, even if it could not run that condition.
+func TestLaterK3sHasNoConditionThatCanSkipIt(t *testing.T) {
+	for installed, unit := range standbytest.RoleUnits {
+		r := swappedRig(t, installed, standbytest.OtherRole(installed))
+		departures["purge"](r)
+		r.UninstallK3s()
+		r.InstallK3s(installed)
+		r.WantBoot(installed, "with a new "+installed)
+		for _, line := range r.UnitLines(unit, "ExecCondition=") {
+			if !strings.HasPrefix(line, "-") {
+				t.Errorf("%s still has ExecCondition=%s", unit, line)
+			}
+		}
+
+		r.RunK3s(installed)
+		r.Put(r.MarkerFile(), "")
+		if starts, _ := r.Start(unit); starts {
+			t.Errorf("%s starts on the old disk", unit)
+		}
+
+		r.Must(os.Remove(r.Path(r.MarkerFile())))
+		r.leave()
+		if file := standby.DropInPath(unit, standby.RoleDropIn); r.Has(file) {
+			t.Errorf("%s is left", file)
+		}
+	}
+}

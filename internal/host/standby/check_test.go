@@ -234,7 +234,9 @@ func TestFenceIsMounted(t *testing.T) {
 			for unit, text := range units {
 				if strings.Contains(text, "="+data+"/fence.json\n") || strings.Contains(text, "=!"+data+"/fence.json\n") {
 					fenced++
-					if !strings.Contains(text, "\nRequiresMountsFor="+data+"\n") {
+					mounts := joinMountUnits(data)
+					retries := hasAll(text, "\nWants="+mounts+"\n", "\nAfter="+mounts+"\n", `dir="`+data+`"`)
+					if !retries && !strings.Contains(text, "\nRequiresMountsFor="+data+"\n") {
 						t.Errorf("%s does not wait for %s", unit, data)
 					}
 				}

@@ -50,6 +50,9 @@ func listMountUnits(dir string) (units []string) {
 	return units
 }
 
+// joinMountUnits returns those names as a value for a unit file.
+func joinMountUnits(dir string) string { return strings.Join(listMountUnits(dir), " ") }
+
 // findMisplacedData returns the problem of a K3s whose data are not lost, but elsewhere than Suffrage looks. It returns
 // nil if nothing shows that.
 func (h Host) findMisplacedData(ctx context.Context) *fitness.K3sProblem {

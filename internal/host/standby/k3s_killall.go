@@ -16,7 +16,6 @@ import (
 // unit either, because the installer would then restart a voter. So a third unit passes the stop on.
 const (
 	killallPattern = dropInDir + "/k3s*.service"
-	killallAlias   = dropInDir + "/k3s-suffrage.service"
 	// KillallUnit is that unit. Its name does not begin with suffrage, or stopping 'suffrage-*' would stop K3s.
 	KillallUnit   = "stop-k3s.service"
 	KillallDropIn = "suffrage-killall.conf"

@@ -51,12 +51,17 @@ const (
 	// hasRunScript fails after K3s's uninstall script, until a K3s runs again. A playbook may delete the second file, and
 	// a server without a kubelet lacks the first.
 	hasRunScript = `test -e /var/lib/kubelet || test -L /var/lib/kubelet || test -e "@CONFIG@.d/99-suffrage.yaml"`
+	// lacksDiskScript defines a function. It succeeds if systemd knows a mount at a folder or above it that is not active.
+	lacksDiskScript = `lacks_disk() { test -n "$$1" && { \
+    systemctl show -p LoadState "$$1" | grep -qx LoadState=loaded && ! systemctl -q is-active "$$1" || lacks_disk "$${1%%/*}"; }; }`
 )
 
 // FillK3sTemplate returns a file of deploy/systemd/k3s for this host. more are further placeholders, each with its value.
 func (h Host) FillK3sTemplate(name string, more ...string) string {
-	text := strings.NewReplacer("@FIND_DATA@", findDataScript, "@HAS_RUN@", hasRunScript).Replace(readEmbedded("k3s/" + name))
-	return strings.NewReplacer(append(more, "@DATA@", h.K3s.DataDir, "@CONFIG@", h.K3sConfigFile())...).Replace(text)
+	scripts := strings.NewReplacer("@FIND_DATA@", findDataScript, "@HAS_RUN@", hasRunScript, "@LACKS_DISK@", lacksDiskScript)
+	values := strings.NewReplacer(append(more,
+		"@DATA@", h.K3s.DataDir, "@MOUNTS@", joinMountUnits(h.K3s.DataDir), "@CONFIG@", h.K3sConfigFile())...)
+	return values.Replace(scripts.Replace(readEmbedded("k3s/" + name)))
 }
 
 // insertMarker adds the marker to the actions that write Prepare's files. It precedes the twin, which needs it. It

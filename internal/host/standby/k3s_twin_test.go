@@ -60,7 +60,7 @@ func TestTwinStartsK3s(t *testing.T) {
 		r.Put(dropInDir+"/k3s.service", "[Service]\nExecStart="+start+"\n")
 		_, err := r.Prepare(t.Context(), true)
 		if want != "" {
-			if got := r.K3sTwin().Content; err != nil || !hasAll(got, `lacks "/usr/local/bin/k3s"`, "\nExecStart="+want+"\n") {
+			if got := r.K3sTwin().Content; err != nil || !hasAll(got, `lacks "/usr/local/bin/k3s-killall.sh"`, "\nExecStart="+want+"\n") {
 				t.Errorf("%s: %v\n%s", start, err, got)
 			}
 			continue

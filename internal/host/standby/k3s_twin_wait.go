@@ -12,7 +12,7 @@ import (
 // renderTwinDependencies returns the twin's first section. original is the file of the owner's unit.
 func (h Host) renderTwinDependencies(original string) string {
 	// A mount that is under way may cover an old copy of the data. An order alone cannot fail the start.
-	text := "[Unit]\nAfter=" + strings.Join(listMountUnits(h.K3s.DataDir), " ") + "\n"
+	text := "[Unit]\nAfter=" + joinMountUnits(h.K3s.DataDir) + "\n"
 
 	// The twin fails sooner than K3s would, so it could reach systemd's limit on starts where the owner's unit does not.
 	text += "StartLimitIntervalSec=0\n"
@@ -26,17 +26,13 @@ func (h Host) renderTwinDependencies(original string) string {
 // renderMarkerChecks returns the twin's last section. With it the twin waits for K3s's data, and ends with the K3s that it
 // was made for.
 func (h Host) renderMarkerChecks(original, program string) string {
-	program = h.resolveProgram(unquote(program))
+	return h.FillK3sTemplate("twin.conf", "@OWNERS_UNIT@", original, "@OWNERS_NAME@", path.Base(original),
+		"@KILLALL@", h.findKillallScript(program))
+}
 
-	// K3s's uninstall script deletes the alias, and its installer does not create it. While it exists, data without the marker
-	// may be old files below a disk that a script mounts. A package has no such script.
-	sameK3s := original
-	if isByInstaller(original) {
-		sameK3s = killallAlias
-	}
-
-	return h.FillK3sTemplate("twin.conf", "@OWNERS_UNIT@", original, "@OWNERS_NAME@", path.Base(original), "@SAME_K3S@", sameK3s,
-		"@PROGRAM@", program, "@PROGRAM_DIR@", path.Dir(program))
+// findKillallScript returns the path at which K3s's installer puts k3s-killall.sh.
+func (h Host) findKillallScript(program string) string {
+	return path.Join(path.Dir(h.resolveProgram(unquote(program))), "k3s-killall.sh")
 }
 
 // alternativeCondition matches a condition of which a unit needs only one.
@@ -48,7 +44,7 @@ func (h Host) renderUninstallCheck(unit, original, program string) string {
 	if alternativeCondition.MatchString(unit) { // ours would outvote the owner's
 		return ""
 	}
-	killall := path.Join(path.Dir(h.resolveProgram(unquote(program))), "k3s-killall.sh")
+	killall := h.findKillallScript(program)
 	return "\n[Unit]\n# K3s's uninstall script deletes both.\nConditionPathExists=|" + original + "\nConditionPathExists=|" + killall + "\n"
 }
 

@@ -45,7 +45,6 @@ func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
 	}
 	unlink := func(r *rig) { r.unmount("/mnt/ssd") }
 	loseMarker := remove(standbytest.K3sDataDir + "/" + MarkerName)
-	keepAlias := func(r *rig) { r.Put(killallAlias, "") }
 	runAgent := func(r *rig) { r.Units.Running[k3sAgentUnit] = true }
 	type steps = []func(*rig)
 
@@ -57,11 +56,10 @@ func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
 		"a link that leads nowhere":   {steps{unlink}, "waits"},
 		"no folder":                   {steps{remove(standbytest.K3sDataDir)}, "waits"},
 		"no folder, and no settings":  {steps{remove(standbytest.K3sDataDir, "/etc/rancher")}, "waits"},
-		"data of a later K3s":         {steps{loseMarker}, "ends"},
-		"old data below a late disk":  {steps{loseMarker, keepAlias}, "waits"},
-		"a later K3s that runs":       {steps{loseMarker, keepAlias, runAgent}, "ends"},
-		"no program":                  {steps{remove(program)}, "ends"},
-		"no program, and no data":     {steps{unlink, remove(program)}, "ends"},
+		"old data below a late disk":  {steps{loseMarker}, "waits"},
+		"a later K3s that runs":       {steps{loseMarker, runAgent}, "ends"},
+		"a program on a late disk":    {steps{remove(program, program+"-killall.sh")}, "starts"},
+		"no program, and no data":     {steps{unlink, remove(program)}, "waits"},
 		"no unit, and no data":        {steps{unlink, remove(ownersUnit)}, "ends"},
 		"the owner has tidied a unit": {steps{remove(ownersUnit)}, "starts"},
 		"the marker outlasts a link":  {steps{remove(ownersUnit, program+"-killall.sh")}, "ends"},

@@ -138,6 +138,7 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile)
 	forThisHost := strings.NewReplacer(
 		byHand.program, program,
 		shippedData, h.Data,
+		joinMountUnits(shippedData), joinMountUnits(h.Data),
 		usualK3sDataDir, h.K3s.DataDir,
 		"/etc/rancher/k3s/config.yaml.d", h.K3s.ConfigDir,
 		"WantedBy=k3s.service", "WantedBy="+server,

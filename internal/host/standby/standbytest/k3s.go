@@ -100,11 +100,12 @@ func (m *Machine) Start(unit string, variables ...string) (starts bool, journal 
 	for _, other := range RoleUnits {
 		answers = append(answers, "systemctl -q is-active "+other, strconv.FormatBool(m.Units.Running[other]))
 	}
-	withoutSystemd := strings.NewReplacer(append(answers, "systemctl cat", "false", "exec timeout 3 systemctl stop", "exec false")...)
+	withoutSystemd := strings.NewReplacer(append(answers, "systemctl show", "false", "systemctl daemon-reload", "true",
+		"exec timeout 3 systemctl stop", "exec false")...)
 
-	for _, line := range append(m.UnitLines(unit, "ExecCondition="), m.UnitLines(unit, "ExecStartPre=/bin/sh")...) {
+	for _, line := range append(m.UnitLines(unit, "ExecCondition="), m.UnitLines(unit, "ExecStartPre=+/bin/sh")...) {
 		line = strings.NewReplacer("$$", "$", "%%", "%", "%n", unit, "%H", m.Listed.Name, localProgram, "/not/installed").Replace(line)
-		line = strings.TrimPrefix(line, "-")
+		line = strings.TrimLeft(line, "-+")
 		if strings.HasPrefix(line, " -c") {
 			line = "/bin/sh" + line
 		}
