@@ -29,7 +29,7 @@ func TestDeployedUnits(t *testing.T) {
 	}
 	s := settings.Default()
 	for unit, lines := range map[string][]string{
-		"k3s": {"AssertPathExists=!", "ExecStartPre=+test ! -e "}, "k3s-agent": {"AssertPathExists=", "ExecStartPre=+test -e "},
+		"k3s": {"AssertPathExists=!", "ExecStartPre=test ! -e "}, "k3s-agent": {"AssertPathExists=", "ExecStartPre=test -e "},
 	} {
 		text := contentOf(t, dir+"k3s/"+unit+".service.d/suffrage.conf")
 		for _, line := range lines {

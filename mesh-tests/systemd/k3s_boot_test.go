@@ -162,22 +162,18 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 
 	// The fence is on a disk whose mount has failed. Each try of K3s asks for that mount again.
 	begin, _, undo := lateMount("/var/lib/suffrage")
+	ours.put("/etc/systemd/system/k3s.service.d/suffrage-t.conf", "[Service]\nExecStartPre=touch /run/checked\n") // after our checks
 	ours.run("sh", "-ec", "systemctl stop 'suffrage-*'; mv /var/lib/suffrage /srv/disk; "+begin)
 	ours.reboot()
 	eventually(t, "our unit waits for the disk of the fence", func() bool { return retries(ours) })
+	ours.run("test", "!", "-e", "/run/checked")
 	ours.run("touch", "/run/disk")
 	eventually(t, "our unit starts with that disk", func() bool { return runs(ours) })
 	ours.run("sh", "-ec", "systemctl stop k3s; "+undo+"rmdir /var/lib/suffrage; mv /srv/disk /var/lib/suffrage; systemctl daemon-reload")
 
-	// A line after ours creates a folder of the unit's sandbox.
-	startInSandbox := func(unit string) {
-		t.Helper()
-		dropIn := "/etc/systemd/system/" + unit + ".service.d/z.conf"
-		ours.put(dropIn, "[Service]\nExecStartPre=+mkdir /run/own\nReadWritePaths=/run/own\n")
-		ours.run("sh", "-ec", "systemctl daemon-reload; systemctl start "+unit+"; systemctl is-active "+unit+"; systemctl stop "+unit+
-			"; rm -r /run/own "+dropIn+"; systemctl daemon-reload")
-	}
-	startInSandbox("k3s")
+	// A mount that somebody has made by hand, and ended, is no disk to wait for.
+	ours.run("sh", "-ec", "mount --bind /var/lib/suffrage /var/lib/suffrage; systemctl is-active /var/lib/suffrage; "+
+		"umount /var/lib/suffrage; systemctl start k3s; systemctl stop k3s")
 
 	// Two of the unit's lines stop it in one restart: there is a fence, and K3s is being uninstalled. Neither may wait for the other.
 	ours.run("systemctl", "stop", "suffrage-agent*")
@@ -209,8 +205,6 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		compare("without Suffrage", trouble)
 	}
 
-	startInSandbox("k3s")
-
 	onBoth("mv " + k3sData + " /srv/k3s; echo 'data-dir: /srv/k3s' >>/etc/rancher/k3s/config.yaml; systemctl start --no-block k3s")
 	awaitBoth("follows a data directory that has moved", runs)
 
@@ -228,18 +222,18 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		t.Errorf("after the uninstall our unit is %s, and has run the process %s", state, process)
 	}
 
-	// Our drop-in must not keep a later K3s off.
+	// Our drop-in must not keep a later K3s off. Its first start needs a disk that nothing else mounts.
 	ours.run("rm", k3sData)
 	ours.put("/etc/rancher/k3s/config.yaml", "node-ip: "+ours.address+"\n")
+	ours.run("sh", "-ec", "mkdir /srv/disk; echo '/srv/disk "+k3sData+" none bind,noauto 0 0' >/etc/fstab")
 	ours.must(ours.installK3s("agent", environment))
 	if ours.show("k3s-agent", "NeedDaemonReload") != "no" {
 		t.Error("systemd warns that the later K3s's unit has changed")
 	}
 	ours.run("systemctl", "stop", "k3s-agent")
-	startInSandbox("k3s-agent")
 
 	begin, end, _ := lateMount(k3sData)
-	ours.run("sh", "-ec", "mkdir "+k3sData+"/logs; mv "+k3sData+" /srv/disk; "+begin)
+	ours.run("sh", "-ec", "mkdir /srv/disk/logs; "+begin)
 	ours.put("/etc/systemd/system/k3s-agent.service.d/log.conf", "[Service]\nStandardOutput=append:"+k3sData+"/logs/k3s.log\n")
 	ours.reboot()
 	eventually(t, "the later K3s keeps trying without its log file", func() bool { return countRestarts(ours, "k3s-agent") >= 3 })

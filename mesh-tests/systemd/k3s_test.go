@@ -160,7 +160,7 @@ func TestK3sUnitsThatAreNotSafe(t *testing.T) {
 		{"an agent beside the server", "k3s-agent.service", "AssertPathExists=" + h.data, "AssertPathExists=!" + h.data, "could start beside the server"},
 		{"a server without the fence", "k3s.service", "AssertPathExists=!", "ConditionPathExists=!", "ignores the fence"},
 		{"an agent that Restart= starts beside it", "k3s-agent.service", "\nExecCondition=", "\nExecStartPre=", "when Restart= starts it"},
-		{"a server that only tries to stop itself", "k3s.service", "\nExecStartPre=+test", "\nExecStartPre=-+test", "when Restart= starts it"},
+		{"a server that only tries to stop itself", "k3s.service", "\nExecStartPre=", "\nExecStartPre=-", "when Restart= starts it"},
 		{"a server that Restart= starts behind the fence", "k3s.service", "\nExecCondition=", "\nExecStartPre=", "when Restart= starts it"},
 	} {
 		was := map[string]string{}

@@ -6,6 +6,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
@@ -70,10 +71,14 @@ func (h Host) renderOtherRoleGuard(r standby.K3sRole) standby.ShippedFile {
 	file := "$$data/server/db/etcd/member"
 
 	if r.Unit == h.ServerUnitName() {
-		// The server's settings count too, because a disk that a script mounts late hides the marker.
-		keepsRole += ` || test -e "` + filepath.Join(h.K3s.ConfigDir, "99-suffrage.yaml") + `"`
 		first = "first remove the etcd member of this host while the others keep a quorum, and give the agent a present server"
 		file = filepath.Join(h.K3s.ConfigDir, "*suffrage*.yaml") // K3s's agent does not start with a server's settings
+	}
+
+	// The server's settings count too, because a disk that a script mounts late hides the marker.
+	uninstallDeletesSettings := strings.HasPrefix(h.K3s.ConfigDir, "/etc/rancher/k3s/")
+	if r.Unit == h.ServerUnitName() && uninstallDeletesSettings {
+		keepsRole += ` || test -e "` + filepath.Join(h.K3s.ConfigDir, "99-suffrage.yaml") + `"`
 	}
 
 	dropIn := standby.DropInPath(r.Other, standby.RoleDropIn)
@@ -156,13 +161,14 @@ func (h Host) planDisableRole(ctx context.Context, m *manifest.Manifest, unit st
 	return []manifest.Action{h.planDisable(unit, ", though it was enabled before: without the fence a boot would start K3s in both roles")}
 }
 
+// skipComment ends the comment before the line of left-other.conf that a later K3s marks with "-". That is no edit of the owner.
+const skipComment = "K3s's installer still succeeds.\n"
+
 // isEdited reports whether the owner has changed a file since Prepare wrote it.
 func (h Host) isEdited(m *manifest.Manifest, file string) bool {
 	i := m.FindChange(manifest.WroteFile, file)
 	text, err := manifest.ReadSmallFile(h.underRoot(file))
-	if path.Base(file) == standby.RoleDropIn { // left-other.conf makes this change itself
-		text = bytes.Replace(text, []byte("\nExecCondition=-+"), []byte("\nExecCondition=+"), 1)
-	}
+	text = bytes.Replace(text, []byte(skipComment+"ExecCondition=-"), []byte(skipComment+"ExecCondition="), 1)
 	return i >= 0 && err == nil && m.Changes[i].IsEditedSince(text)
 }
 

@@ -367,6 +367,16 @@ func TestLateDiskStartsNoAgentOnALeftServer(t *testing.T) {
 	r.WantBoot("server", "with its disk")
 }
 
+// K3s's uninstall script deletes no settings in other folders, so these must not keep a later K3s off.
+func TestGuardIgnoresSettingsThatOutlastK3s(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	r.K3s.ConfigDir = "/etc/k3s/config.yaml.d"
+	guard := r.renderOtherRoleGuard(standby.K3sRole{Unit: serverUnit, Other: k3sAgentUnit}).Content
+	if _, ours, _ := strings.Cut(guard, skipComment); ours == "" || strings.Contains(ours, "99-suffrage.yaml") {
+		t.Errorf("the guard is:\n%s", guard)
+	}
+}
+
 // systemd never repeats a start that a condition has skipped, even if it could not run that condition.
 func TestLaterK3sHasNoConditionThatCanSkipIt(t *testing.T) {
 	for installed, unit := range standbytest.RoleUnits {

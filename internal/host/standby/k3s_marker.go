@@ -51,9 +51,9 @@ const (
 	// hasRunScript fails after K3s's uninstall script, until a K3s runs again. A playbook may delete the second file, and
 	// a server without a kubelet lacks the first.
 	hasRunScript = `test -e /var/lib/kubelet || test -L /var/lib/kubelet || test -e "@CONFIG@.d/99-suffrage.yaml"`
-	// lacksDiskScript defines a function. It succeeds if systemd knows a mount at a folder or above it that is not active.
+	// lacksDiskScript defines a function. It succeeds if a mount at a folder, or above it, is configured and not active.
 	lacksDiskScript = `lacks_disk() { test -n "$$1" && { \
-    systemctl show -p LoadState "$$1" | grep -qx LoadState=loaded && ! systemctl -q is-active "$$1" || lacks_disk "$${1%%/*}"; }; }`
+    systemctl show -p UnitFileState "$$1" | grep -Eqv "=$$|masked" && ! systemctl -q is-active "$$1" || lacks_disk "$${1%%/*}"; }; }`
 )
 
 // FillK3sTemplate returns a file of deploy/systemd/k3s for this host. more are further placeholders, each with its value.

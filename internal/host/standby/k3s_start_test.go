@@ -31,7 +31,7 @@ func TestStartDropIn(t *testing.T) {
 		r.Must(os.Chmod(r.underRoot("/suffrage"), 0o755))
 		script := "true"
 		for line := range strings.Lines(readEmbedded("k3s/start.conf")) {
-			if command, ok := strings.CutPrefix(line, "ExecStartPre=+/bin/sh -c "); ok {
+			if command, ok := strings.CutPrefix(line, "ExecStartPre=/bin/sh -c "); ok {
 				script += " && (" + strings.Trim(command, "'\n") + ")"
 			}
 		}

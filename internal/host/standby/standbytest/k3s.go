@@ -100,15 +100,13 @@ func (m *Machine) Start(unit string, variables ...string) (starts bool, journal 
 	for _, other := range RoleUnits {
 		answers = append(answers, "systemctl -q is-active "+other, strconv.FormatBool(m.Units.Running[other]))
 	}
-	withoutSystemd := strings.NewReplacer(append(answers, "systemctl show", "false", "systemctl daemon-reload", "true",
+	withoutSystemd := strings.NewReplacer(append(answers, "systemctl show -p UnitFileState", "printf %.0sUnitFileState=",
 		"exec timeout 3 systemctl stop", "exec false")...)
 
-	for _, line := range append(m.UnitLines(unit, "ExecCondition="), m.UnitLines(unit, "ExecStartPre=+/bin/sh")...) {
+	scripts := slices.DeleteFunc(m.UnitLines(unit, "ExecStartPre="), func(line string) bool { return !strings.Contains(line, "/bin/sh ") })
+	for _, line := range append(m.UnitLines(unit, "ExecCondition="), scripts...) {
 		line = strings.NewReplacer("$$", "$", "%%", "%", "%n", unit, "%H", m.Listed.Name, localProgram, "/not/installed").Replace(line)
 		line = strings.TrimLeft(line, "-+")
-		if strings.HasPrefix(line, " -c") {
-			line = "/bin/sh" + line
-		}
 		command := exec.CommandContext(m.T.Context(), "sh", "-c", m.moveBelowTop(withoutSystemd.Replace(line)))
 		command.Env = append([]string{"PATH=/usr/bin:/bin"}, variables...)
 		if out, err := command.CombinedOutput(); err != nil {
