@@ -145,15 +145,16 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 			h.reboot()
 		}
 		awaitBoth("keeps trying with "+trouble.name, retries)
-		if state := ours.show("k3s-agent", "ActiveState"); state != "inactive" {
-			t.Errorf("%s, with %s, K3s's agent is %s", when, trouble.name, state)
-		}
 
 		if trouble.name == lateNetwork {
 			changeAddresses("add")
 		}
 		onBoth(trouble.end)
 		awaitBoth("starts after "+trouble.name, runs)
+		eventually(t, "K3s's agent has ended its tries", func() bool { return ours.show("k3s-agent", "ActiveState") == "inactive" })
+		if ours.show("k3s-agent", "ExecMainPID") != "0" {
+			t.Errorf("%s, with %s, K3s's agent has run", when, trouble.name)
+		}
 		onBoth("systemctl stop k3s; " + trouble.undo)
 	}
 	for _, trouble := range listBootTroubles() {
@@ -199,6 +200,7 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 	ours.run("suffrage", "standby", "remove", "--for-package")
 	ours.run("systemctl", "disable", "--now", "suffrage-agent", "suffrage-controller")
 	ours.run("rm", "/usr/local/bin/suffrage")
+	ours.run("systemctl", "enable", "k3s-agent") // as K3s's installer does
 	for _, trouble := range append(listBootTroubles(), bootTrouble{"a disk that the unit mounts",
 		"mv " + k3sData + " /srv/disk; ln -s /mnt/ssd " + k3sData, "echo 'mount --bind /srv/disk /mnt/ssd' >/srv/mount",
 		"rm /srv/mount " + k3sData + "; umount /mnt/ssd; mv /srv/disk " + k3sData}) {
