@@ -222,9 +222,9 @@ bench-writes: ## compare predicted write times with real etcd
 	SUFFRAGE_BENCH_WRITES=$$etcd go test -count=1 -v -run TestWriteModel ./mesh-tests/writes
 
 # What clients see while MB megabytes are defragmented, beside etcdctl: a quarter of an hour.
-# With K3S_BIN it also measures K3s, which needs root.
+# With K3S_BIN it measures K3s in place of Suffrage's own etcd, and needs root.
 MB ?= 1000
 bench-defrag: build ## measure what clients see of a defragmentation
 	@set -e; etcd=$$(mesh-tests/conda.sh etcd etcdctl etcd); \
 	SUFFRAGE_ETCDCTL=$$etcd/etcdctl SUFFRAGE_BENCH_DEFRAG=$(MB) SUFFRAGE_BIN=$(CURDIR)/$(BIN) \
-	  go test -count=1 -p 1 -timeout 60m -v -run TestDefragCost ./cmd/suffrage $(if $(K3S_BIN),./mesh-tests/k3s)
+	  go test -count=1 -p 1 -timeout 60m -v -run TestDefragCost $(if $(K3S_BIN),./mesh-tests/k3s,./cmd/suffrage)
