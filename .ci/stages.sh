@@ -1,7 +1,7 @@
 # What .ci/run and .ci/check share: how a stage is run, timed and logged.
 
 # What a stage proves must not depend on the caller's variables, or on those of a make that has called us.
-unset MAKEFLAGS MAKELEVEL MFLAGS RUN TESTS K3S_BIN
+unset MAKEFLAGS MAKELEVEL MFLAGS RUN TESTS EXCEPT K3S_BIN
 logs=bin/logs
 mkdir -p "$logs"
 

@@ -6,7 +6,9 @@
 .PHONY: kernel-test
 
 # These select tests: TESTS='TestA TestB' by whole names, RUN as go test -run.
-RUN ?= $(if $(TESTS),^($(subst $(space),|,$(strip $(TESTS))))$$,.)
+# EXCEPT='TestA TestB' leaves tests out of make fleet, and out of make k3s-test on the double.
+whole_names = ^($(subst $(space),|,$(strip $(1))))$$
+RUN ?= $(if $(TESTS),$(call whole_names,$(TESTS)),.)
 only = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
 # The tests outside the gate, in parts. .ci/check explains MINUTES, PART and K3S_BIN.
@@ -47,7 +49,8 @@ kills: ## kill root commands at every step
 fleet: lab ## test fleets on loopback, and the commands of the docs
 	@set -e; ansible=$(call extra,mesh-tests/conda.sh ansible ansible-playbook ansible-core); \
 	SUFFRAGE_ANSIBLE=$${ansible:+$$ansible/ansible-playbook} SUFFRAGE_FLEET=1 SUFFRAGE_LAB_BIN=$(LAB) \
-	  go test -count=1 -timeout 60m $(BESIDE) -v -skip $(LINTED) -run $(call only,TestFleet|TestSwap|TestDocs) ./cmd/suffrage
+	  go test -count=1 -timeout 60m $(BESIDE) -v -skip '$(call whole_names,$(LINT_TESTS:%=Test%) $(EXCEPT))' \
+	  -run $(call only,TestFleet|TestSwap|TestDocs) ./cmd/suffrage
 	@set -e; s3=$(call extra,mesh-tests/conda.sh seaweedfs weed seaweedfs); \
 	SUFFRAGE_WEED=$${s3:+$$s3/weed} go test -count=1 -v -run $(call only,TestS3Server) ./internal/service/backup
 
@@ -189,7 +192,8 @@ ifneq ($(K3S_BIN),)
 	@K3S_BIN='$(K3S_BIN)' mesh-tests/real-k3s.sh '$(RUN)'
 else
 	@set -e; kubernetes=$$(mesh-tests/kube.sh); \
-	SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 30m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/k3s/...
+	SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_LAB_BIN=$(LAB) \
+	  go test -count=1 -timeout 30m $(BESIDE) -v $(if $(EXCEPT),-skip '$(call whole_names,$(EXCEPT))') -run '$(RUN)' ./mesh-tests/k3s/...
 endif
 
 # What was released keeps working: mesh-tests/README.md. Each release is built from git

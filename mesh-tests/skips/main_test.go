@@ -48,7 +48,7 @@ func TestSkipIsExcusedOnlyIfAPartRunsThatTest(t *testing.T) {
 	const output = `{"Package":"a","Test":"TestA","Output":"--- SKIP: TestA (0.00s)\n"}
 {"Package":"a","Test":"TestLost","Output":"--- SKIP: TestLost (0.00s)\n"}
 `
-	part := []selection{{"a", []*regexp.Regexp{regexp.MustCompile("TestA")}}}
+	part := []selection{{pkg: "a", patterns: []*regexp.Regexp{regexp.MustCompile("TestA")}}}
 	var got strings.Builder
 	if n := report(&got, "", part, "slow", output); n != 1 || got.String() != "slow: UNEXPECTED SKIP: \n    TestLost\n" {
 		t.Errorf("%d unexpected, want TestLost:\n%s", n, &got)

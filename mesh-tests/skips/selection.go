@@ -15,6 +15,8 @@ type selection struct {
 	pkg string
 	// A test has to match all patterns.
 	patterns []*regexp.Regexp
+	// skip is the pattern of go test -skip, or nil.
+	skip *regexp.Regexp
 }
 
 func (s selection) hasPackage(pkg string) bool {
@@ -25,6 +27,9 @@ func (s selection) hasPackage(pkg string) bool {
 // selects reports whether it runs a test, or the top-level test of a subtest.
 func (s selection) selects(t test) bool {
 	name, _, _ := strings.Cut(t.Test, "/")
+	if s.skip != nil && s.skip.MatchString(name) {
+		return false
+	}
 	for _, pattern := range s.patterns {
 		if !pattern.MatchString(name) {
 			return false
@@ -40,6 +45,7 @@ func isSelected(selections []selection, t test) bool {
 var (
 	makeCall    = regexp.MustCompile(`(?m)^[^#\n]* make (.*)`)
 	goTestCall  = regexp.MustCompile(`go test [^;\n]*-run (?:'([^']*)'|(\S+))([^;\n]*)`)
+	skipArg     = regexp.MustCompile(` -skip '([^']*)'`)
 	packageArg  = regexp.MustCompile(` \./(\S+)`)
 	realK3sCall = regexp.MustCompile(`real-k3s\.sh '([^']*)'`)
 	realK3sList = regexp.MustCompile(`go test -list '([^']*)'`)
@@ -60,14 +66,17 @@ func readMakeCalls(root string) (calls []string) {
 // selectionsOf asks make which tests a call of it would select. It leaves out runs of all packages, as in make slow,
 // because the tests of the labs skip there.
 func selectionsOf(root, call string) (all []selection, err error) {
-	cmd := exec.Command("bash", "-c", "unset MAKEFLAGS RUN TESTS K3S_BIN; seed=1 k3s=k3s; make -n "+call)
+	cmd := exec.Command("bash", "-c", "unset MAKEFLAGS RUN TESTS EXCEPT K3S_BIN; seed=1 k3s=k3s; make -n "+call)
 	cmd.Dir = root
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("make -n %s: %w: %s", call, err, out)
 	}
-	add := func(folder string, patterns ...string) {
+	add := func(command, folder string, patterns ...string) {
 		s := selection{pkg: "suffrage/" + folder}
+		if skip := skipArg.FindStringSubmatch(command); skip != nil {
+			s.skip = regexp.MustCompile(skip[1])
+		}
 		for _, pattern := range patterns {
 			s.patterns = append(s.patterns, regexp.MustCompile(pattern))
 		}
@@ -76,14 +85,14 @@ func selectionsOf(root, call string) (all []selection, err error) {
 	recipes := joinLines(string(out))
 	for _, m := range goTestCall.FindAllStringSubmatch(recipes, -1) {
 		for _, folder := range packageArg.FindAllStringSubmatch(m[3], -1) {
-			add(folder[1], m[1]+m[2])
+			add(m[0], folder[1], m[1]+m[2])
 		}
 	}
 	if m := realK3sCall.FindStringSubmatch(recipes); m != nil {
 		booted := realK3sList.FindStringSubmatch(readFile(filepath.Join(root, "mesh-tests/real-k3s.sh")))
-		add("membership/host", m[1])
-		add("mesh-tests/k3s", m[1])
-		add("mesh-tests/systemd", m[1], booted[1])
+		add(m[0], "membership/host", m[1])
+		add(m[0], "mesh-tests/k3s", m[1])
+		add(m[0], "mesh-tests/systemd", m[1], booted[1])
 	}
 	return all, nil
 }

@@ -23,7 +23,8 @@ func TestEveryTestIsInTheGateOrInAPart(t *testing.T) {
 			labs = append(labs, selections...)
 		}
 		tests := testsBeside(t, selections)
-		for _, name := range regexp.MustCompile(`\bTest\w+`).FindAllString(call, -1) {
+		selecting, _, _ := strings.Cut(call, " EXCEPT=")
+		for _, name := range regexp.MustCompile(`\bTest\w+`).FindAllString(selecting, -1) {
 			if !slices.ContainsFunc(tests, func(test test) bool { return test.Test == name && isSelected(selections, test) }) {
 				t.Errorf("make %s: this target has no %s", strings.Join(strings.Fields(call), " "), name)
 			}
@@ -73,6 +74,9 @@ func TestSelectionsOf(t *testing.T) {
 		{"systemd TESTS=TestSwap", "mesh-tests/k3s", "TestSwap", false},
 		{"fleet", "cmd/suffrage", "TestFleetLeads", true},
 		{"fleet", "cmd/suffrage", "TestMisnamed", false},
+		{"fleet EXCEPT=TestSwap", "cmd/suffrage", "TestSwap", false},
+		{"fleet EXCEPT=TestSwap", "cmd/suffrage", "TestSwapFaults", true},
+		{"k3s-test EXCEPT=TestMission", "mesh-tests/k3s", "TestMission", false},
 		{"k3s-test", "mesh-tests/k3s/double", "TestToken", true},
 		{"k3s-test K3S_BIN=$k3s TESTS='TestPods TestSwap'", "mesh-tests/systemd", "TestPods", true},
 		{"k3s-test K3S_BIN=$k3s TESTS='TestPods TestSwap'", "mesh-tests/systemd", "TestSwap", false},
