@@ -142,13 +142,26 @@ func (m *manager) startDaemon(unit string) (stop func(), err error) {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
+	start := func() *exec.Cmd {
+		cmd := exec.CommandContext(ctx, testProgram, s.Path, s.AuthorityDir())
+		cmd.Args[0], cmd.Stderr = unit, log
+		if err := cmd.Start(); err != nil {
+			fmt.Fprintln(log, err)
+		}
+		return cmd
+	}
+
+	// Until a child runs its program, it holds this process's sockets. So the job waits for that, or a killed command's port stays in use.
+	cmd := start()
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer log.Close()
-		for again := true; again; again = poll.Sleep(ctx, time.Second) {
-			cmd := exec.CommandContext(ctx, testProgram, s.Path, s.AuthorityDir())
-			cmd.Args[0], cmd.Stderr = unit, log
-			_ = cmd.Run() // its log has the reason
+		for {
+			_ = cmd.Wait() // its log has the reason
+			if !poll.Sleep(ctx, time.Second) {
+				return
+			}
+			cmd = start()
 		}
 	})
 	return func() { cancel(); running.Wait() }, nil
