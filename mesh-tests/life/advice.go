@@ -22,7 +22,8 @@ const eachVoter, aVoter = "each voter", "a voter"
 
 var (
 	// A command begins a line, or follows a colon, an arrow or a quote. It ends with its clause.
-	commandPattern = regexp.MustCompile(`(?:^ *|: |→ |'|&& )((?:sudo )?(?:suffrage|systemctl) [a-z](?:"[^"]*"|[^;,'()"&.:]|[.:]\S)*)`)
+	commandPattern = regexp.MustCompile(`(?:^ *|: |→ |'|&& )` +
+		`((?:sudo )?(?:(?:suffrage|systemctl) [a-z]|touch /)(?:"[^"]*"|[^;,'()"&.:]|[.:]\S)*)`)
 	placeholder    = regexp.MustCompile(`\b(HOST|OTHER|IN|OUT|FILE|NAME|ID|N|KEY|DIR|PREFIX)\b|…`)
 	wherePattern   = regexp.MustCompile(`\b[Oo]n (?:(h\d)\b[^:;]*|(each|a|another) (?:surviving )?(?:voter|host that votes)):`)
 	hostPattern    = regexp.MustCompile(`\bh\d\b`)

@@ -26,6 +26,8 @@ func TestFindAdvice(t *testing.T) {
 		{"  → Run on h2 or h3: sudo suffrage authority take\nnext line", []advice{{line: "sudo suffrage authority take", where: "h2"}}},
 		{"Next: on each voter: sudo systemctl enable --now suffrage-controller",
 			[]advice{{line: "sudo systemctl enable --now suffrage-controller", where: eachVoter}}},
+		{"mount it; if you have deleted that file, on h1: sudo touch /srv/suffrage-role; K3s then starts",
+			[]advice{{line: "sudo touch /srv/suffrage-role", where: "h1", conditional: true}}},
 		{"the agent of h4 may not: run there: sudo suffrage standby prepare. Then wait.",
 			[]advice{{line: "sudo suffrage standby prepare", where: "h4"}}},
 		{"→ sudo suffrage resume\n\nTo finish the set-up:\n  get notifications:     sudo suffrage config set --local notify -\n", []advice{{line: "sudo suffrage resume"}}},

@@ -70,7 +70,7 @@ func (h Host) findMisplacedData(ctx context.Context) *fitness.K3sProblem {
 	return nil
 }
 
-// findUnmarkedData returns the problem of a twin that waits although K3s has data, or nil. Only the owner knows whether
+// findUnmarkedData returns the problem of a twin that does not start although K3s has data, or nil. Only the owner knows whether
 // those are the right data. A marker among old files would start K3s on them, at each boot.
 func (h Host) findUnmarkedData(ctx context.Context) *fitness.K3sProblem {
 	if h.K3s == nil || !h.lacksMarker(h.presentUnit()) {
@@ -80,11 +80,15 @@ func (h Host) findUnmarkedData(ctx context.Context) *fitness.K3sProblem {
 		return nil
 	}
 
-	name := h.Entry.Name
+	name, unit := h.Entry.Name, h.presentUnit()
+	state, then := "waits", advice.Textf("K3s then starts by itself")
+	if !h.IsWaiting(ctx, unit) {
+		state, then = "is off", advice.Textf("then %s", advice.Sudo("systemctl start %s", unit).On(name))
+	}
 	return &fitness.K3sProblem{Code: distro.MarkerMissing, FailsStart: true,
-		Text: fmt.Sprintf("K3s on %s waits, because its data lack the file %s", name, h.MarkerFile()),
-		Next: advice.Textf("if K3s's disk is not mounted, mount it; if you have deleted that file, %s; K3s then starts by itself",
-			advice.Sudo("touch %s", h.MarkerFile()).On(name)).String()}
+		Text: fmt.Sprintf("K3s on %s %s, because its data lack the file %s", name, state, h.MarkerFile()),
+		Next: advice.Textf("if K3s's disk is not mounted, mount it; if you have deleted that file, %s; %s",
+			advice.Sudo("touch %s", h.MarkerFile()).On(name), then).String()}
 }
 
 // hasOutdatedServerTwin reports whether Prepare would write another command line into the server's unit. What the present
