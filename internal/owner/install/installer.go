@@ -333,7 +333,11 @@ func (e *Installer) reportK3sProblems(ctx context.Context) {
 	h.Report = nil // its agent has just begun to measure
 	for _, k := range slices.Concat(h.Check(ctx), h.CheckK3sRemarks(ctx), hostcheck.UnitConditions{Host: h}.Checks(ctx)) {
 		if k.State != standby.OK && (k.Name == "k3s" || k.Name == "program") {
-			e.Progress.Printf("%s\n%s", view.Wrap("For you to decide: "+k.Found, ""), view.Wrap("→ "+k.Help, "  "))
+			remark := view.Wrap("For you to decide: "+k.Found, "")
+			if k.Help != "" {
+				remark += "\n" + view.Wrap("→ "+k.Help, "  ")
+			}
+			e.Progress.Printf("%s", remark)
 		}
 	}
 }
