@@ -70,8 +70,8 @@ func (h Host) findMisplacedData(ctx context.Context) *fitness.K3sProblem {
 	return nil
 }
 
-// findUnmarkedData returns the problem of a twin that does not start although K3s has data, or nil. Only the owner knows whether
-// those are the right data. A marker among old files would start K3s on them, at each boot.
+// findUnmarkedData returns the problem of a twin that does not start although K3s has data, or nil. Only the owner
+// knows whether those are the right data. A marker among old files would start K3s on them, at each boot.
 func (h Host) findUnmarkedData(ctx context.Context) *fitness.K3sProblem {
 	if h.K3s == nil || !h.lacksMarker(h.presentUnit()) {
 		return nil
