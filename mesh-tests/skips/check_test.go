@@ -117,7 +117,7 @@ func runCheck(t *testing.T, parts, results, env string) (output, table string, c
 
 	cmd := exec.Command("bash", filepath.Join(home, "clone/.ci/check"))
 	cmd.Env = append(strings.Fields("COMMIT=c2 FAILING= SKIPPING= "+env), "PATH="+os.Getenv("PATH"), "HOME="+home)
-	out, _ := cmd.CombinedOutput() //nolint:errcheck // the exit code tells
+	out, _ := cmd.CombinedOutput() // the exit code tells
 	return string(out), readFile(filepath.Join(home, ".cache/suffrage/results")), cmd.ProcessState.ExitCode()
 }
 
