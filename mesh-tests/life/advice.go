@@ -24,9 +24,9 @@ var (
 	// A command begins a line, or follows a colon, an arrow or a quote. It ends with its clause.
 	commandPattern = regexp.MustCompile(`(?:^ *|: |→ |'|&& )` +
 		`((?:sudo )?(?:(?:suffrage|systemctl) [a-z]|touch /)(?:"[^"]*"|[^;,'()"&.:]|[.:]\S)*)`)
-	placeholder    = regexp.MustCompile(`\b(HOST|OTHER|IN|OUT|FILE|NAME|ID|N|KEY|DIR|PREFIX)\b|…`)
-	wherePattern   = regexp.MustCompile(`\b[Oo]n (?:(h\d)\b[^:;]*|(each|a|another) (?:surviving )?(?:voter|host that votes)):`)
-	hostPattern    = regexp.MustCompile(`\bh\d\b`)
+	placeholder  = regexp.MustCompile(`\b(HOST|OTHER|IN|OUT|FILE|NAME|ID|N|KEY|DIR|PREFIX)\b|…`)
+	wherePattern = regexp.MustCompile(`\b[Oo]n (?:(h\d)\b[^:;]*|(each|a|another) (?:surviving )?(?:voter|host that votes)):`)
+	hostPattern  = regexp.MustCompile(`\bh\d\b`)
 	// The open steps of the set-up lead out of no trouble.
 	setupSteps     = regexp.MustCompile(`.*finish the set-up:(\n  .*)+`)
 	conditionWords = regexp.MustCompile(`(?i)\b(if|or|anyway|to (take it back|cancel|choose))\b`)
