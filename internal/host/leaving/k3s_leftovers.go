@@ -1,10 +1,10 @@
 package leaving
 
 import (
-	"bytes"
 	"context"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -161,15 +161,20 @@ func (h Host) planDisableRole(ctx context.Context, m *manifest.Manifest, unit st
 	return []manifest.Action{h.planDisable(unit, ", though it was enabled before: without the fence a boot would start K3s in both roles")}
 }
 
-// skipComment ends the comment before the line of left-other.conf that a later K3s marks with "-". That is no edit of the owner.
-const skipComment = "K3s's installer still succeeds.\n"
+// markedCondition matches the last condition of a drop-in, if it has the prefix "-".
+var markedCondition = regexp.MustCompile(`(?s)^(.*\nExecCondition=)-`)
 
 // isEdited reports whether the owner has changed a file since Prepare wrote it.
 func (h Host) isEdited(m *manifest.Manifest, file string) bool {
 	i := m.FindChange(manifest.WroteFile, file)
 	text, err := manifest.ReadSmallFile(h.underRoot(file))
-	text = bytes.Replace(text, []byte(skipComment+"ExecCondition=-"), []byte(skipComment+"ExecCondition="), 1)
-	return i >= 0 && err == nil && m.Changes[i].IsEditedSince(text)
+	if i < 0 || err != nil {
+		return false
+	}
+
+	// left-other.conf marks its own condition for a later K3s. That is no edit of the owner.
+	isOnlyMarked := path.Base(file) == standby.RoleDropIn && !m.Changes[i].IsEditedSince(markedCondition.ReplaceAll(text, []byte("$1")))
+	return m.Changes[i].IsEditedSince(text) && !isOnlyMarked
 }
 
 // isLeftover reports whether planLeftovers deals with a change, so that the manifest must not undo it.

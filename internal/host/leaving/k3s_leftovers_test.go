@@ -372,7 +372,7 @@ func TestGuardIgnoresSettingsThatOutlastK3s(t *testing.T) {
 	r := swappedRig(t, "agent", "server")
 	r.K3s.ConfigDir = "/etc/k3s/config.yaml.d"
 	guard := r.renderOtherRoleGuard(standby.K3sRole{Unit: serverUnit, Other: k3sAgentUnit}).Content
-	if _, ours, _ := strings.Cut(guard, skipComment); ours == "" || strings.Contains(ours, "99-suffrage.yaml") {
+	if _, ours, _ := strings.Cut(guard, "[Unit]"); ours == "" || strings.Contains(ours, "99-suffrage.yaml") {
 		t.Errorf("the guard is:\n%s", guard)
 	}
 }

@@ -264,6 +264,8 @@ func TestEveryFileIsShipped(t *testing.T) {
 		laid[s.Content] = true
 	}
 	laid[readEmbedded("k3s/twin.conf")] = strings.Contains(r.K3sTwin().Content, MarkerName)
+	part := readEmbedded("k3s/lacks-disk.part")
+	laid[part] = strings.Contains(r.K3sTwin().Content, strings.TrimSpace(part)+"; \\\n")
 	// A leave fills these in. TestRoleOutlastsPlaybooksAndRestores and TestLeftServerFoundsNoCluster run them.
 	for _, name := range []string{"other", "server", "marker"} {
 		laid[readEmbedded("k3s/left-"+name+".conf")] = true

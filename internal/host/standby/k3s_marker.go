@@ -51,13 +51,13 @@ const (
 	// hasRunScript fails after K3s's uninstall script, until a K3s runs again. A playbook may delete the second file, and
 	// a server without a kubelet lacks the first.
 	hasRunScript = `test -e /var/lib/kubelet || test -L /var/lib/kubelet || test -e "@CONFIG@.d/99-suffrage.yaml"`
-	// lacksDiskScript defines a function. It succeeds if a mount at a folder, or above it, is configured and not active.
-	lacksDiskScript = `lacks_disk() { test -n "$$1" && { \
-    systemctl show -p UnitFileState "$$1" | grep -Eqv "=$$|masked" && ! systemctl -q is-active "$$1" || lacks_disk "$${1%%/*}"; }; }`
 )
 
 // FillK3sTemplate returns a file of deploy/systemd/k3s for this host. more are further placeholders, each with its value.
 func (h Host) FillK3sTemplate(name string, more ...string) string {
+	// This shell function succeeds if a mount at a folder, or above it, is configured and not active.
+	lacksDiskScript := strings.TrimSpace(readEmbedded("k3s/lacks-disk.part"))
+
 	scripts := strings.NewReplacer("@FIND_DATA@", findDataScript, "@HAS_RUN@", hasRunScript, "@LACKS_DISK@", lacksDiskScript)
 	values := strings.NewReplacer(append(more,
 		"@DATA@", h.K3s.DataDir, "@MOUNTS@", joinMountUnits(h.K3s.DataDir), "@CONFIG@", h.K3sConfigFile())...)
