@@ -3,9 +3,11 @@ package formats
 import (
 	"encoding/json"
 	"io/fs"
+	"maps"
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -63,8 +65,8 @@ func loadKeys(t *testing.T) clientv3.KV {
 	var keys map[string]string
 	must(t, json.Unmarshal(readFile(t, "etcd.json"), &keys))
 	kv := startEtcd(t, t.TempDir())
-	for key, value := range keys {
-		_, err := kv.Put(t.Context(), key, value)
+	for _, key := range slices.Sorted(maps.Keys(keys)) { // the history has the order of the writes, and an ID begins with its time
+		_, err := kv.Put(t.Context(), key, keys[key])
 		must(t, err)
 	}
 	return kv
