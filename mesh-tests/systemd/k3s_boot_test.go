@@ -81,11 +81,11 @@ func listBootTroubles() (all []bootTrouble) {
 	return append(all,
 		bootTrouble{"a disk that a script mounts over old files", coverData, end, undo},
 		bootTrouble{"K3s's installer while that disk is missing", coverData + reinstall, end, undo},
-		bootTrouble{"a missing environment file", "mv $unit.env /srv/env", "mv /srv/env $unit.env", "true"},
+		bootTrouble{missingFile, "mv $unit.env /srv/env", "mv /srv/env $unit.env", "true"},
 		bootTrouble{name: lateNetwork})
 }
 
-const lateNetwork = "a late network"
+const lateNetwork, missingFile = "a late network", "a missing environment file"
 
 // h1 is an agent that Suffrage has made a server, and h2 a server that K3s's installer has set up. Both get the same
 // trouble at a boot. Neither boot may hang, and both must start by themselves once it is over.
@@ -145,6 +145,12 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 			h.reboot()
 		}
 		awaitBoth("keeps trying with "+trouble.name, retries)
+
+		// Without Suffrage the agent's unit is enabled and requires that file too, so it retries before any guard can run.
+		agentRetriesToo := when == "without Suffrage" && trouble.name == missingFile
+		if state := ours.show("k3s-agent", "ActiveState"); state != "inactive" && !agentRetriesToo {
+			t.Errorf("%s, with %s, K3s's agent is %s", when, trouble.name, state)
+		}
 
 		if trouble.name == lateNetwork {
 			changeAddresses("add")
