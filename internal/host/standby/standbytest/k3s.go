@@ -103,12 +103,21 @@ func (m *Machine) Start(unit string, variables ...string) (starts bool, journal 
 	withoutSystemd := strings.NewReplacer(append(answers, "systemctl show -p UnitFileState", "printf %.0sUnitFileState=",
 		"exec timeout 3 systemctl stop", "exec false")...)
 
+	var environment []string
+	for _, assignment := range m.UnitLines(unit, "Environment=") {
+		if assignment == "" {
+			environment = nil
+		} else if strings.HasPrefix(assignment, "SUFFRAGE_") {
+			environment = append(environment, assignment)
+		}
+	}
+
 	scripts := slices.DeleteFunc(m.UnitLines(unit, "ExecStartPre="), func(line string) bool { return !strings.Contains(line, "/bin/sh ") })
 	for _, line := range append(m.UnitLines(unit, "ExecCondition="), scripts...) {
 		line = strings.NewReplacer("$$", "$", "%%", "%", "%n", unit, "%H", m.Listed.Name, localProgram, "/not/installed").Replace(line)
 		line = strings.TrimLeft(line, "-+")
 		command := exec.CommandContext(m.T.Context(), "sh", "-c", m.moveBelowTop(withoutSystemd.Replace(line)))
-		command.Env = append([]string{"PATH=/usr/bin:/bin"}, variables...)
+		command.Env = slices.Concat([]string{"PATH=/usr/bin:/bin"}, environment, variables)
 		if out, err := command.CombinedOutput(); err != nil {
 			return false, strings.ReplaceAll(string(out), m.Path("/")+"/", "/")
 		}

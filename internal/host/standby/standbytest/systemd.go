@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +40,9 @@ func (f *Systemd) Text(name string) (text, fragment string, dropIns []string) {
 		}
 	}
 	found, _ := filepath.Glob(filepath.Join(f.root, dropInDir, name+".d", "*.conf"))
+	local, _ := filepath.Glob(filepath.Join(f.root, localUnitDir, name+".d", "*.conf"))
+	found = append(found, local...)
+	slices.SortFunc(found, func(a, b string) int { return strings.Compare(filepath.Base(a), filepath.Base(b)) })
 	for _, d := range found {
 		b, _ := os.ReadFile(d)
 		text += "\n" + string(b)
