@@ -86,7 +86,11 @@ func newStandbyAgentSettingsCmd() *cobra.Command {
 			if h.K3s == nil {
 				return config.Invalid(errors.New("flavour is not k3s, so no agent of K3s runs here"))
 			}
-			hostcheck.UpdateAdditions(c.Context(), h, c.ErrOrStderr())
+			// Without its disk, a try must end at once, and must write nothing below the mount point.
+			hasDisk := !h.WaitsForMarker(h.K3s.AgentUnit)
+			if hasDisk {
+				hostcheck.UpdateAdditions(c.Context(), h, c.ErrOrStderr())
+			}
 			ctx, cancel := rtt.WithTimeout(c.Context(), 20*time.Second, 2*(rtt.Connect+rtt.Quorum))
 			defer cancel()
 			k, err := h.Guest(ctx)
@@ -96,7 +100,9 @@ func newStandbyAgentSettingsCmd() *cobra.Command {
 			if err := k.WriteAgentFile(ctx); err != nil {
 				return err
 			}
-			hostcheck.SeedServerCache(c.Context(), k, c.ErrOrStderr())
+			if hasDisk {
+				hostcheck.SeedServerCache(c.Context(), k, c.ErrOrStderr())
+			}
 			return nil
 		}),
 	}

@@ -74,6 +74,15 @@ func listBootTroubles() (all []bootTrouble) {
 		bootTrouble{"a program on a disk that a script mounts", hideProgram, "mount --bind /srv/disk " + k3sProgramDir,
 			unmount(k3sProgramDir) + showProgram})
 
+	// systemd runs the drop-ins in the order of their names. Ours are named suffrage and zzzz-suffrage.
+	for _, name := range []string{"override.conf", "zfs.conf"} {
+		file := "/etc/systemd/system/k3s.service.d/" + name
+		all = append(all, bootTrouble{"a disk that " + name + " mounts",
+			"mv " + k3sData + " /srv/disk; mkdir " + k3sData + "; printf '[Service]\\nExecStartPre=/bin/sh /srv/mount-data\\n' >" + file,
+			"echo 'mount --bind /srv/disk " + k3sData + "' >/srv/mount-data",
+			unmount(k3sData) + "rm -r /srv/mount-data " + file + " " + k3sData + "; mv /srv/disk " + k3sData})
+	}
+
 	// K3s's installer enables its unit, and removes our alias.
 	const coverData = "mv " + k3sData + " /srv/disk; mkdir -p " + k3sData + "/server/tls; "
 	const reinstall = "systemctl disable $(basename $unit); systemctl enable $unit"
@@ -167,16 +176,33 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		compare("in the fleet", trouble)
 	}
 
-	// The fence is on a disk whose mount has failed. Each try of K3s asks for that mount again.
+	// The fence is on a disk whose mount has failed. Each try of K3s asks for that mount again, also if its PATH lacks systemctl.
 	begin, _, undo := lateMount("/var/lib/suffrage")
-	ours.put("/etc/systemd/system/k3s.service.d/suffrage-t.conf", "[Service]\nExecStartPre=touch /run/checked\n") // after our checks
-	ours.run("sh", "-ec", "systemctl stop 'suffrage-*'; mv /var/lib/suffrage /srv/disk; "+begin)
-	ours.reboot()
-	eventually(t, "our unit waits for the disk of the fence", func() bool { return retries(ours) })
-	ours.run("test", "!", "-e", "/run/checked")
-	ours.run("touch", "/run/disk")
+	const probe = "/etc/systemd/system/k3s.service.d/suffrage-t.conf" // it follows our wait, and precedes the test of the fence
+	ours.put(probe, "[Service]\nEnvironment=PATH=/opt/bin\nExecStartPre=touch /run/checked\n")
+	ours.run("sh", "-ec", "systemctl stop 'suffrage-*'; mv /var/lib/suffrage /srv/disk; echo {} >/srv/disk/fence.json; "+begin)
+	awaitDisk := func() {
+		ours.reboot()
+		eventually(t, "our unit waits for the disk of the fence", func() bool { return retries(ours) })
+		ours.run("test", "!", "-e", "/run/checked")
+		ours.run("sh", "-ec", "sed -i /PATH=/d "+probe+"; systemctl daemon-reload; touch /run/disk")
+	}
+	awaitDisk()
+	eventually(t, "our unit ends at the fence", func() bool { return ours.show("k3s", "ActiveState") == "inactive" })
+	if ours.show("k3s", "ExecMainPID") != "0" {
+		t.Error("the fenced server has run")
+	}
+	ours.run("rm", "/srv/disk/fence.json")
+	awaitDisk()
 	eventually(t, "our unit starts with that disk", func() bool { return runs(ours) })
 	ours.run("sh", "-ec", "systemctl stop k3s; "+undo+"rmdir /var/lib/suffrage; mv /srv/disk /var/lib/suffrage; systemctl daemon-reload")
+
+	// A fence goes up after the first test of it.
+	const lateFence = "/etc/systemd/system/k3s.service.d/zfs.conf"
+	ours.put(lateFence, "[Service]\nExecStartPre=touch /var/lib/suffrage/fence.json\n")
+	ours.run("sh", "-ec", "systemctl stop 'suffrage-*'; systemctl daemon-reload; ! systemctl start k3s")
+	eventually(t, "our unit ends at a late fence", func() bool { return ours.show("k3s", "ActiveState") == "inactive" })
+	ours.run("sh", "-ec", "rm /var/lib/suffrage/fence.json "+lateFence+"; systemctl daemon-reload")
 
 	// A mount that somebody has made by hand, and ended, is no disk to wait for.
 	ours.run("sh", "-ec", "mount --bind /var/lib/suffrage /var/lib/suffrage; systemctl is-active /var/lib/suffrage; "+
@@ -249,6 +275,35 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 	eventually(t, "the later K3s starts, and our unit ends", func() bool {
 		return ours.show("k3s-agent", "ActiveState") == "active" && ours.show("k3s", "ActiveState") == "inactive"
 	})
+}
+
+// h1 is a server that K3s's installer has set up. It has no other server to join, so a check without its disk refuses.
+func TestDropInMountsTheDiskOfEitherRole(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	f := bootFleet(t, []string{"h1"}, nil)
+	h := f.hosts["h1"]
+	h.put("/usr/local/bin/k3s", needyK3s)
+	h.run("chmod", "0755", "/usr/local/bin/k3s")
+	h.put("/etc/rancher/k3s/config.yaml", "node-ip: "+h.address+"\n")
+	h.put(k3sData+"/server/db/etcd/member/wal/0.wal", "")
+	h.must(h.installK3s("server", "K3S_TOKEN='secret'\n"))
+	f.k3sInstalled()
+
+	const mount = "[Service]\nExecStartPre=mount --bind /srv/disk " + k3sData + "\n"
+	h.put("/etc/systemd/system/k3s.service.d/zfs.conf", mount)
+	h.run("sh", "-ec", "systemctl stop k3s 'suffrage-*'; mv "+k3sData+" /srv/disk; mkdir "+k3sData+"; "+
+		"systemctl daemon-reload; systemctl start k3s")
+
+	// The host loses its vote. The agent's unit is ours.
+	h.put("/var/lib/suffrage/fence.json", "{}")
+	h.run("sh", "-ec", "systemctl stop k3s; "+unmount(k3sData)+"systemctl start --no-block k3s-agent")
+	eventually(t, "the agent waits for its disk", func() bool { return countRestarts(h, "k3s-agent") >= 3 })
+
+	h.put("/etc/systemd/system/k3s-agent.service.d/override.conf", mount)
+	h.run("systemctl", "daemon-reload")
+	eventually(t, "the agent starts", func() bool { return h.show("k3s-agent", "ActiveState") == "active" })
 }
 
 func countRestarts(h *machine, unit string) int {

@@ -13,7 +13,7 @@ import (
 )
 
 // embeddedEtcdFiles tie K3s's two units to the fence, and let Suffrage's services run as root.
-var embeddedEtcdFiles = []string{standby.FenceDropIn, "suffrage-order.conf", standby.StartDropIn}
+var embeddedEtcdFiles = []string{standby.FenceDropIn, "suffrage-order.conf", standby.StartDropIn, standby.LastStartDropIn}
 
 // ForgetK3s undoes what Prepare did for K3s's embedded etcd, before the host gets Suffrage's own. K3s
 // stays a server or an agent, as after Remove. The rest of the host stays prepared.

@@ -182,7 +182,10 @@ func (h Host) noteStepDown() []manifest.Action {
 func (h Host) planKeepOwnersLines(file string, now manifest.FileState) []manifest.Action {
 	var kept []byte
 	for line := range bytes.Lines(now.Content) {
-		if !bytes.Contains(line, []byte("suffrage")) && !bytes.Contains(line, []byte(h.Data)) {
+		isOurs := slices.ContainsFunc([]string{"suffrage", "SUFFRAGE_", h.Data}, func(word string) bool {
+			return bytes.Contains(line, []byte(word))
+		})
+		if !isOurs {
 			kept = append(kept, line...)
 		}
 	}

@@ -27,7 +27,8 @@ func (h Host) listLeftovers() []string {
 	files := []string{h.MarkerFile(), path.Join(standby.LocalUnitDir, standby.KillallUnit),
 		path.Join(standby.LocalUnitDir, standby.KillallWatcher)}
 	for _, unit := range h.K3sUnitNames() {
-		files = append(files, standby.DropInPath(unit, standby.KillallDropIn), standby.DropInPath(unit, standby.RoleDropIn))
+		files = append(files, standby.DropInPath(unit, standby.KillallDropIn), standby.DropInPath(unit, standby.RoleDropIn),
+			h.LastMarkerCheck(unit).Path, standby.LastRoleGuardPath(unit))
 		if h.ReadTwin(unit) != "" {
 			files = append(files, path.Join(standby.LocalUnitDir, unit))
 		}
@@ -42,7 +43,7 @@ func (h Host) listStayingFiles(ctx context.Context, m *manifest.Manifest, r stan
 	if !needsGuard || !h.IsInstalled(r.Other) {
 		return nil, nil
 	}
-	files := []standby.ShippedFile{{Path: h.MarkerFile(), Content: standby.MarkerText}, h.renderOtherRoleGuard(r)}
+	files := append([]standby.ShippedFile{{Path: h.MarkerFile(), Content: standby.MarkerText}}, h.renderOtherRoleGuards(r)...)
 	if !r.IsTwin {
 		return files, nil
 	}
@@ -51,21 +52,22 @@ func (h Host) listStayingFiles(ctx context.Context, m *manifest.Manifest, r stan
 	if current := h.K3sTwin(); current.Unit == r.Unit && !h.isEdited(m, twin.Path) {
 		twin = current // an older release may have written it
 	}
-	files = slices.Concat(files, h.KillallFiles(), []standby.ShippedFile{twin})
+	files = slices.Concat(files, h.KillallFiles(), []standby.ShippedFile{h.LastMarkerCheck(r.Unit), twin})
 
-	guard := h.FillK3sTemplate("left-marker.conf")
+	// An older release has left this guard in the next file, so it has to be written first.
 	if r.Unit == h.ServerUnitName() && hasEtcd {
 		founding, err := h.renderFoundingGuard(ctx)
 		if err != nil {
 			return nil, err
 		}
-		guard += founding
+		files = append(files, standby.ShippedFile{Path: standby.LastRoleGuardPath(r.Unit), Content: founding})
 	}
+	guard := h.FillK3sTemplate("left-marker.conf")
 	return append(files, standby.ShippedFile{Path: standby.DropInPath(r.Unit, standby.RoleDropIn), Content: guard}), nil
 }
 
-// renderOtherRoleGuard returns the drop-in that keeps K3s from starting in the role that it does not have.
-func (h Host) renderOtherRoleGuard(r standby.K3sRole) standby.ShippedFile {
+// renderOtherRoleGuards returns the drop-ins that keep K3s from starting in the role that it does not have.
+func (h Host) renderOtherRoleGuards(r standby.K3sRole) []standby.ShippedFile {
 	keepsRole := `test -e "$$data/suffrage-role"`
 	first := "first set server: and token: in " + h.K3sConfigFile() + ", so that K3s joins the cluster"
 	file := "$$data/server/db/etcd/member"
@@ -82,9 +84,13 @@ func (h Host) renderOtherRoleGuard(r standby.K3sRole) standby.ShippedFile {
 	}
 
 	dropIn := standby.DropInPath(r.Other, standby.RoleDropIn)
-	guard := h.FillK3sTemplate("left-other.conf", "@PRESENT@", r.Unit, "@FIRST@", first, "@FILES@", "$$data/suffrage-role "+file,
-		"@KEEPS_ROLE@", keepsRole, "@DROP_IN@", dropIn)
-	return standby.ShippedFile{Path: dropIn, Content: h.FillK3sTemplate("left-marker.conf") + guard}
+	condition := h.FillK3sTemplate("left-marker.conf") + h.FillK3sTemplate("left-other.conf",
+		"@PRESENT@", r.Unit, "@FIRST@", first, "@FILES@", "$$data/suffrage-role "+file, "@KEEPS_ROLE@", keepsRole)
+	last := h.FillK3sTemplate("left-other-last.conf", "@KEEPS_ROLE@", keepsRole, "@DROP_IN@", dropIn)
+	if !h.TakesLastDropIns() {
+		return []standby.ShippedFile{{Path: dropIn, Content: condition + last}}
+	}
+	return []standby.ShippedFile{{Path: standby.LastRoleGuardPath(r.Other), Content: last}, {Path: dropIn, Content: condition}}
 }
 
 // renderFoundingGuard returns the lines that do the work of BeforeStart without Suffrage's program.
@@ -172,7 +178,7 @@ func (h Host) isEdited(m *manifest.Manifest, file string) bool {
 		return false
 	}
 
-	// left-other.conf marks its own condition for a later K3s. That is no edit of the owner.
+	// left-other-last.conf marks that condition for a later K3s. That is no edit of the owner.
 	isOnlyMarked := path.Base(file) == standby.RoleDropIn && !m.Changes[i].IsEditedSince(markedCondition.ReplaceAll(text, []byte("$1")))
 	return m.Changes[i].IsEditedSince(text) && !isOnlyMarked
 }

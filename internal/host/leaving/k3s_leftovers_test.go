@@ -2,6 +2,7 @@ package leaving
 
 import (
 	"context"
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -371,7 +372,8 @@ func TestLateDiskStartsNoAgentOnALeftServer(t *testing.T) {
 func TestGuardIgnoresSettingsThatOutlastK3s(t *testing.T) {
 	r := swappedRig(t, "agent", "server")
 	r.K3s.ConfigDir = "/etc/k3s/config.yaml.d"
-	guard := r.renderOtherRoleGuard(standby.K3sRole{Unit: serverUnit, Other: k3sAgentUnit}).Content
+	guards := r.renderOtherRoleGuards(standby.K3sRole{Unit: serverUnit, Other: k3sAgentUnit})
+	guard := guards[1].Content + guards[0].Content // in systemd's order
 	if _, ours, _ := strings.Cut(guard, "[Unit]"); ours == "" || strings.Contains(ours, "99-suffrage.yaml") {
 		t.Errorf("the guard is:\n%s", guard)
 	}
@@ -401,6 +403,51 @@ func TestLaterK3sHasNoConditionThatCanSkipIt(t *testing.T) {
 		r.leave()
 		if file := standby.DropInPath(unit, standby.RoleDropIn); r.Has(file) {
 			t.Errorf("%s is left", file)
+		}
+	}
+}
+
+// A drop-in of the owner mounts the disk with the marker. Its name sorts after those of Suffrage's first drop-ins.
+func TestGuardsFollowTheOwnersMount(t *testing.T) {
+	const mount = "[Service]\nExecStartPre=/bin/sh -c 'mv /var/lib/disk " + standbytest.K3sDataDir + "'\n"
+	startsWithMount := func(r *rig, unit string) bool {
+		r.Must(os.Rename(r.Path(r.K3s.DataDir), r.Path("/var/lib/disk")))
+		r.Put(standby.DropInPath(unit, "zfs.conf"), mount)
+		starts, journal := r.Start(unit)
+		if r.Has("/var/lib/disk") {
+			t.Fatalf("%s has not mounted the disk: %s", unit, journal)
+		}
+		return starts
+	}
+
+	r := swappedRig(t, "server", "agent")
+	r.leave()
+	if startsWithMount(r, serverUnit) || !startsWithMount(r, k3sAgentUnit) {
+		t.Error("a former server does not stay an agent")
+	}
+
+	r = swappedRig(t, "agent", "server")
+	r.leave()
+	if !startsWithMount(r, serverUnit) {
+		t.Error("a former agent's server stays off")
+	}
+	r.Must(errors.Join(os.RemoveAll(r.Path(r.K3s.ConfigDir)), os.RemoveAll(r.Path(r.Datastore))))
+	if startsWithMount(r, serverUnit) {
+		t.Error("a server without a datastore founds a cluster")
+	}
+}
+
+func TestEditedLastChecksKeepOnlyTheOwnersLines(t *testing.T) {
+	r := swappedRig(t, "server", "server")
+	file := standby.LocalUnitDir + "/" + serverUnit + ".d/" + standby.LastStartDropIn
+	text, err := os.ReadFile(r.Path(file))
+	r.Must(err)
+	r.Put(file, string(text)+"Nice=-5\n")
+
+	r.leave()
+	for key, want := range map[string]int{"Nice=": 1, "Environment=": 0, "ExecStartPre=": 0} {
+		if got := r.UnitLines(serverUnit, key); len(got) != want {
+			t.Errorf("the unit has %s%q", key, got)
 		}
 	}
 }

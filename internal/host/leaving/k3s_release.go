@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"suffrage/internal/host/manifest"
-	"suffrage/internal/host/standby"
 )
 
 // ReleaseK3s gives K3s's units back as a leave does, before Suffrage's package is removed. The fence's drop-ins would
@@ -50,5 +49,5 @@ func (h Host) ReleaseK3s(ctx context.Context, dry bool) (did []string, err error
 // isK3sDropIn reports whether a file is a drop-in of one of K3s's units.
 func (h Host) isK3sDropIn(file string) bool {
 	return h.K3s != nil && slices.ContainsFunc(h.K3sUnitNames(),
-		func(unit string) bool { return file == standby.DropInPath(unit, path.Base(file)) })
+		func(unit string) bool { return path.Base(path.Dir(file)) == unit+".d" })
 }

@@ -264,10 +264,13 @@ func TestEveryFileIsShipped(t *testing.T) {
 		laid[s.Content] = true
 	}
 	laid[readEmbedded("k3s/twin.conf")] = strings.Contains(r.K3sTwin().Content, MarkerName)
-	part := readEmbedded("k3s/lacks-disk.part")
-	laid[part] = strings.Contains(r.K3sTwin().Content, strings.TrimSpace(part)+"; \\\n")
+	laid[readEmbedded("k3s/marker-last.conf")] = laid[r.FillK3sTemplate("marker-last.conf")]
+	for _, name := range []string{"lacks-disk", "require-marker"} {
+		part := readEmbedded("k3s/" + name + ".part")
+		laid[part] = strings.Contains(r.K3sTwin().Content, strings.TrimSpace(part))
+	}
 	// A leave fills these in. TestRoleOutlastsPlaybooksAndRestores and TestLeftServerFoundsNoCluster run them.
-	for _, name := range []string{"other", "server", "marker"} {
+	for _, name := range []string{"other", "other-last", "server", "marker"} {
 		laid[readEmbedded("k3s/left-"+name+".conf")] = true
 	}
 	files := 0

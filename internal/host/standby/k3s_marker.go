@@ -58,7 +58,11 @@ func (h Host) FillK3sTemplate(name string, more ...string) string {
 	// This shell function succeeds if a mount at a folder, or above it, is configured and not active.
 	lacksDiskScript := strings.TrimSpace(readEmbedded("k3s/lacks-disk.part"))
 
-	scripts := strings.NewReplacer("@FIND_DATA@", findDataScript, "@HAS_RUN@", hasRunScript, "@LACKS_DISK@", lacksDiskScript)
+	// This script ends with a failure unless $data has the marker.
+	requireMarkerScript := strings.TrimSpace(readEmbedded("k3s/require-marker.part"))
+
+	scripts := strings.NewReplacer("@FIND_DATA@", findDataScript, "@HAS_RUN@", hasRunScript, "@LACKS_DISK@", lacksDiskScript,
+		"@REQUIRE_MARKER@", requireMarkerScript)
 	values := strings.NewReplacer(append(more,
 		"@DATA@", h.K3s.DataDir, "@MOUNTS@", joinMountUnits(h.K3s.DataDir), "@CONFIG@", h.K3sConfigFile())...)
 	return values.Replace(scripts.Replace(readEmbedded("k3s/" + name)))
@@ -129,6 +133,7 @@ func (h Host) planEndLeftGuards() (out []manifest.Action) {
 	}
 	for _, unit := range h.K3sUnitNames() {
 		out = append(out, h.Files().PlanDelete(DropInPath(unit, RoleDropIn))...)
+		out = append(out, h.Files().PlanDelete(LastRoleGuardPath(unit))...)
 	}
 	// The file itself stays, because it shows that the agent's settings come from the server's.
 	if guest.HasLeft(h.Root, h.K3s.AgentUnit) && h.exists(h.AgentVariablesFile()) {

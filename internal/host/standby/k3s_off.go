@@ -58,10 +58,10 @@ func (h Host) FindTwinProblem(ctx context.Context) *fitness.K3sProblem {
 	return &fitness.K3sProblem{Code: distro.MarkerMissing, FailsStart: true, Text: text, Next: next.String()}
 }
 
-// findLateUnitFolder names a twin that no boot finds. systemd reads the units before it mounts any filesystem but / and /usr.
-func (h Host) findLateUnitFolder(twin string) *fitness.K3sProblem {
+// isUnitFolderLate reports whether a boot misses LocalUnitDir. systemd reads the units before it mounts any filesystem but / and /usr.
+func (h Host) isUnitFolderLate() bool {
 	fstab, _ := manifest.ReadSmallFile(h.underRoot("/etc/fstab")) // a host need not have one
-	isLate := slices.ContainsFunc(strings.Split(string(fstab), "\n"), func(line string) bool {
+	return slices.ContainsFunc(strings.Split(string(fstab), "\n"), func(line string) bool {
 		f := strings.Fields(line)
 		isEntry := len(f) >= 4 && !strings.HasPrefix(f[0], "#")
 		if !isEntry || strings.Contains(f[3], "x-initrd.mount") {
@@ -69,7 +69,11 @@ func (h Host) findLateUnitFolder(twin string) *fitness.K3sProblem {
 		}
 		return strings.HasPrefix(f[1], "/usr/local") && strings.HasPrefix(LocalUnitDir+"/", path.Clean(f[1])+"/")
 	})
-	if !isLate {
+}
+
+// findLateUnitFolder names a twin that no boot finds.
+func (h Host) findLateUnitFolder(twin string) *fitness.K3sProblem {
+	if !h.isUnitFolderLate() {
 		return nil
 	}
 

@@ -3,6 +3,8 @@ package standby
 import (
 	"os"
 	"os/exec"
+	"path"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -29,15 +31,18 @@ func TestStartDropIn(t *testing.T) {
 		}
 		r.Put("/suffrage", "#!/bin/sh\n"+tt.suffrage+"\n")
 		r.Must(os.Chmod(r.underRoot("/suffrage"), 0o755))
-		script := "true"
-		for line := range strings.Lines(readEmbedded("k3s/start.conf")) {
-			if command, ok := strings.CutPrefix(line, "ExecStartPre=/bin/sh -c "); ok {
-				script += " && (" + strings.Trim(command, "'\n") + ")"
+		for _, dropIn := range []string{"k3s/start.conf", "k3s/start-last.conf"} {
+			script := "true"
+			for line := range strings.Lines(readEmbedded(dropIn)) {
+				if command, ok := strings.CutPrefix(line, "ExecStartPre=/bin/sh -c "); ok {
+					script += " && (" + strings.Trim(command, "'\n") + ")"
+				}
 			}
-		}
-		script = strings.NewReplacer("$$", "$", r.Datastore, r.underRoot(r.Datastore), byHand.program, r.underRoot("/suffrage")).Replace(script)
-		if out, err := exec.Command("sh", "-c", script).CombinedOutput(); (err == nil) != tt.starts {
-			t.Errorf("%+v: %v %s", tt, err, out)
+			script = strings.NewReplacer(dropInDir+"/%n.d/"+StartDropIn, "/", r.Data, r.underRoot(r.Data), "$$", "$",
+				r.Datastore, r.underRoot(r.Datastore), byHand.program, r.underRoot("/suffrage")).Replace(script)
+			if out, err := exec.Command("sh", "-c", script).CombinedOutput(); (err == nil) != tt.starts {
+				t.Errorf("%s, %+v: %v %s", dropIn, tt, err, out)
+			}
 		}
 	}
 }
@@ -55,5 +60,30 @@ func TestBeforeStartWithoutDatastore(t *testing.T) {
 		if err := r.BeforeStart(t.Context()); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", config, err, want)
 		}
+	}
+}
+
+// After each boot systemd would find a drop-in that it has not loaded, and Suffrage starts no such unit.
+func TestNoLastDropInOnALateDisk(t *testing.T) {
+	for options, want := range map[string]bool{"defaults": false, "x-initrd.mount": true} {
+		r := k3sRig(t)
+		r.Put("/etc/fstab", "UUID=1 /usr/local ext4 "+options+"\n")
+		has := slices.ContainsFunc(r.shippedFiles(), func(s ShippedFile) bool { return path.Base(s.Path) == LastStartDropIn })
+		if has != want {
+			t.Errorf("with %s, Prepare writes %s: %t", options, LastStartDropIn, has)
+		}
+	}
+}
+
+// An older release removes only the drop-ins in /etc.
+func TestLastChecksEndWithTheFirst(t *testing.T) {
+	r := swappedRig(t, "server", "agent")
+	r.Must(os.Remove(r.Path(DropInPath(serverUnit, FenceDropIn))))
+	if starts, _ := r.Start(serverUnit); starts {
+		t.Error("the last checks ignore the fence")
+	}
+	r.Must(os.Remove(r.Path(DropInPath(serverUnit, StartDropIn))))
+	if starts, journal := r.Start(serverUnit); !starts {
+		t.Errorf("the last checks still refuse: %s", journal)
 	}
 }

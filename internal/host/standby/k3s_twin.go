@@ -97,7 +97,7 @@ func (h Host) isUnusedPackageUnit(file string) bool {
 // ownersDropIns are the owner's drop-ins of the unit in this file, in systemd's order.
 func (h Host) ownersDropIns(file string) []string {
 	all, _ := filepath.Glob(h.underRoot(path.Join(dropInDir, path.Base(file)+".d", "*.conf")))
-	return slices.DeleteFunc(all, func(d string) bool { return strings.HasPrefix(path.Base(d), "suffrage") })
+	return slices.DeleteFunc(all, isOurDropIn)
 }
 
 // renderTwin turns one of K3s's units into the text of a unit for the other role, with the same program,

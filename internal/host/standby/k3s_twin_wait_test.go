@@ -46,6 +46,12 @@ func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
 	unlink := func(r *rig) { r.unmount("/mnt/ssd") }
 	loseMarker := remove(standbytest.K3sDataDir + "/" + MarkerName)
 	runAgent := func(r *rig) { r.Units.Running[k3sAgentUnit] = true }
+	addDropIn := func(name, line string) func(*rig) {
+		return func(r *rig) { r.Put(DropInPath(serverUnit, name), "[Service]\n"+line+"\n") }
+	}
+	const mount = "ExecStartPre=/bin/sh -c 'mv /var/lib/disk " + standbytest.K3sDataDir + "'"
+	hideData := func(r *rig) { r.unmount("") }
+	loseLastCheck := func(r *rig) { r.Must(os.Remove(r.Path(r.LastMarkerCheck(serverUnit).Path))) }
 	type steps = []func(*rig)
 
 	for why, tt := range map[string]struct {
@@ -64,6 +70,11 @@ func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
 		"the owner has tidied a unit": {steps{remove(ownersUnit)}, "starts"},
 		"the marker outlasts a link":  {steps{remove(ownersUnit, program+"-killall.sh")}, "ends"},
 		"installed, and never run":    {steps{(*rig).UninstallK3s, func(r *rig) { r.InstallK3s("agent") }}, "ends"},
+		"a drop-in mounts the disk":   {steps{hideData, addDropIn("override.conf", mount)}, "starts"},
+		"a late drop-in mounts it":    {steps{hideData, addDropIn("zzz-disk.conf", mount)}, "starts"},
+		"no data, and no last check":  {steps{hideData, loseLastCheck}, "waits"},
+		"no data, and no variables":   {steps{hideData, addDropIn("override.conf", "Environment=")}, "waits"},
+		"a later K3s of that name":    {steps{(*rig).UninstallK3s, func(r *rig) { r.InstallK3s("server") }}, "starts"},
 		"an unmet condition of the owner": {steps{func(r *rig) {
 			r.Put(DropInPath(k3sAgentUnit, "ssd.conf"), "[Unit]\nConditionPathExists=|/etc/ssd\n")
 			r.Put(r.K3sTwin().Path, r.K3sTwin().Content)

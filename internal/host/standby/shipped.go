@@ -44,7 +44,7 @@ var hiddenFromMember = []string{"agent", decisionsFolder, "snapshots"}
 // layout is where the program, its units and polkit's rule lie on a host.
 type layout struct{ program, unitDir, rules string }
 
-// Drop-ins lie in /etc in both layouts. Units never do, because systemctl cannot mask a
+// Drop-ins lie in /etc in both layouts, except those of k3s_last.go. Units never do, because systemctl cannot mask a
 // unit that lies in /etc.
 var (
 	byHand   = layout{"/usr/local/bin/suffrage", LocalUnitDir, "/etc/polkit-1/rules.d/50-suffrage.rules"}
@@ -173,8 +173,14 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile)
 			addRequired(unit, homeDropIn, text)
 		}
 	}
-	if twin := h.K3sTwin(); twin.Unit != "" { // last, because it must not start without its drop-ins
-		out = slices.Concat(out, h.KillallFiles(), []ShippedFile{twin})
+
+	twin := h.K3sTwin()
+	if h.TakesLastDropIns() || twin.Unit == server { // they have to follow the check of the marker
+		checks := forThisHost.Replace(readEmbedded("k3s/start-last.conf"))
+		out = append(out, ShippedFile{Path: lastDropInPath(server, LastStartDropIn), Content: checks})
+	}
+	if twin.Unit != "" { // last, because it must not start without its drop-ins
+		out = slices.Concat(out, h.KillallFiles(), []ShippedFile{h.LastMarkerCheck(twin.Unit), twin})
 	}
 	return out
 }

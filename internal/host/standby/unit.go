@@ -128,7 +128,7 @@ func (h Host) checkUnit(ctx context.Context, u unit, compareFiles bool) Check {
 func (h Host) describeOwnersDropIns(f host.UnitFile) []string {
 	var theirs []string
 	for _, d := range f.DropIns {
-		if !strings.HasPrefix(path.Base(d), "suffrage") {
+		if !isOurDropIn(d) {
 			theirs = append(theirs, path.Base(d))
 		}
 	}
