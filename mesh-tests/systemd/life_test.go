@@ -70,6 +70,9 @@ func prepareSetups(t *testing.T, plans []life.Plan, packages string) (settings [
 	if anyFleet(life.Fleet.NeedsKubernetes) {
 		settings = append(settings, kubetest.Variable+"="+filepath.Join(runLabScript(t, "kube.sh"), "kube-apiserver"))
 	}
+	if os.Getenv(k3s.Variable) != "" && anyFleet(life.Fleet.TakesRealK3s) {
+		runLabScript(t, "coredns.sh") // a life finds it in the cache, and has no network to fetch it
+	}
 	if anyFleet(life.Fleet.NeedsDocker) {
 		settings = append(settings, "SUFFRAGE_DOCKER_ROOT="+runLabScript(t, "docker.sh"))
 	}
