@@ -36,6 +36,8 @@ type modelFleet struct {
 	withAgents, withoutAgents string
 	// parsed has the commands by their line, because a new tree takes longer than a decision.
 	parsed map[string]*cobra.Command
+	// lease is the client's store. It stays the same, because a read can outlast a command that did not need its result.
+	lease leasetest.Memory
 }
 
 func newModelFleet(t *testing.T) *modelFleet {
@@ -56,6 +58,7 @@ func newModelFleet(t *testing.T) *modelFleet {
 	}
 	t.Cleanup(func() { m.client.Close() })                                         //nolint:errcheck // the test has ended
 	m.client.Agents = agent.NewClient(nil, func() *identity.Roster { return nil }) // it knows no host, so it calls none
+	m.client.Lease.Store = m.lease.Client(nil)
 	m.leadAsController()
 
 	useRealFleet := useFleet
@@ -108,7 +111,7 @@ func (m *modelFleet) become(in membership.Inputs) {
 	if in.Open != nil {
 		journal = in.Open
 	}
-	f.Lease.Store = new(leasetest.Memory).Client(nil)
+	m.lease.Delete()
 	if err := leasetest.Hold(m.t.Context(), f.Lease.Store, "h1", max(in.Term, 1), journal); err != nil {
 		m.t.Fatal(err)
 	}
