@@ -86,8 +86,12 @@ func (r *revoking) connect(host string, port uint16) (ask func(method, path stri
 	from := r.Members[0].Address.As4()
 	from[3] = host[1] - '0'
 	dialer := &net.Dialer{LocalAddr: &net.TCPAddr{IP: from[:]}}
-	conn, err := tls.DialWithDialer(dialer, "tcp", netip.AddrPortFrom(r.Members[0].Address, port).String(), r.tlsOf(host))
-	r.must(err) // etcd checks the list only after the handshake
+	plain, err := dialer.DialContext(r.t.Context(), "tcp", netip.AddrPortFrom(r.Members[0].Address, port).String())
+	r.must(err)
+
+	// After a removal, the member may close a stranger's connection during the handshake. Each request then has that error.
+	conn := tls.Client(plain, r.tlsOf(host))
+	_ = conn.HandshakeContext(r.t.Context())
 	r.t.Cleanup(func() { conn.Close() })
 	answers := bufio.NewReader(conn)
 	return func(method, path string) (int, error) {
