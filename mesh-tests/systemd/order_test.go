@@ -38,6 +38,10 @@ func TestOrders(t *testing.T) {
 	})
 	h4.reboot()
 	f.becomes("h4", "a voter comes back with its host", func(s fitness.ServerFacts) bool { return s.Role == host.Voter && s.Running })
+	// A process that has not read the fence yet would obey it, and end.
+	eventually(t, "its member serves", func() bool {
+		return strings.Contains(h4.run("journalctl", "-b", "-u", memberUnit), "member serves")
+	})
 
 	about := func(v membership.Verb, term uint64) host.Order {
 		return host.Order{Verb: v, Term: term, Operation: "op2", Member: join.Member}
