@@ -37,16 +37,23 @@ func TestSetupEndsComplete(t *testing.T) {
 		t.Errorf("the list stays: %s", said)
 	}
 
-	polltest.Every(t, time.Second, lasting, "h2 collects the timeline of h1", func() error {
+	collects := func(h *machine, other int) error {
 		var r report.Report
-		out, err := h2.try("suffrage", "report", "-o", "json")
+		out, err := h.try("suffrage", "report", "-o", "json")
 		if err == nil {
 			err = json.Unmarshal([]byte(out), &r)
 		}
-		if err == nil && (len(r.Sources) != 2 || r.Sources[0].Files == 0 || r.Sources[0].Error != "") {
-			err = fmt.Errorf("the sources are %+v", r.Sources)
+		if err == nil && (len(r.Sources) != 2 || r.Sources[other].Files == 0 || r.Sources[other].Error != "") {
+			err = fmt.Errorf("the sources on %s are %+v", h.name, r.Sources)
 		}
 		return err
+	}
+	// Only the leading controller writes the timeline, and either may lead.
+	polltest.Every(t, time.Second, lasting, "a host collects the timeline of the other", func() error {
+		if err := collects(h2, 0); err == nil {
+			return nil
+		}
+		return collects(h1, 1)
 	})
 	hint(t, h2.enter("sudo suffrage report"), "Is it worth switching to active")
 }
