@@ -66,7 +66,8 @@ func TestDiskFillsUp(t *testing.T) {
 	}
 	t.Parallel()
 	m := membertest.New(t, membertest.Options{Size: 1}).Another()
-	dir := small(t, 140<<10)
+	// etcd takes 138 MiB at once. The rest has room for all values, because a fast machine replays many at the restart.
+	dir := small(t, 256<<10)
 	m.Config.DataDir = filepath.Join(dir, "etcd")
 	m.Config.InitialCluster = map[string]string{m.Name: m.Config.AdvertisePeer}
 	m.Start(true, false)
