@@ -284,11 +284,7 @@ func TestDropInMountsTheDiskOfEitherRole(t *testing.T) {
 	}
 	f := bootFleet(t, []string{"h1"}, nil)
 	h := f.hosts["h1"]
-	h.put("/usr/local/bin/k3s", needyK3s)
-	h.run("chmod", "0755", "/usr/local/bin/k3s")
-	h.put("/etc/rancher/k3s/config.yaml", "node-ip: "+h.address+"\n")
-	h.put(k3sData+"/server/db/etcd/member/wal/0.wal", "")
-	h.must(h.installK3s("server", "K3S_TOKEN='secret'\n"))
+	h.installServerWithData("")
 	f.k3sInstalled()
 
 	const mount = "[Service]\nExecStartPre=mount --bind /srv/disk " + k3sData + "\n"
