@@ -235,6 +235,33 @@ func TestPackageReturns(t *testing.T) {
 	})
 }
 
+// The owner removes the package, installs K3s anew, and installs the package again in order to leave.
+func TestLeaveCallsNoGuardOfOursEdited(t *testing.T) {
+	for later := range standbytest.RoleUnits {
+		t.Run("new "+later, func(t *testing.T) {
+			forEachHost(t, func(r *rig, _, present string) {
+				departures["purge"](r)
+				r.UninstallK3s()
+				r.InstallK3s(later)
+				r.WantBoot(later, "with a new "+later)
+				r.RunK3s(later)
+				if _, err := r.Prepare(r.T.Context(), false); (err == nil) != (later == present) {
+					r.T.Errorf("the package's script says %v", err)
+				}
+
+				if did := r.leave(); strings.Contains(did, "changed since") {
+					r.T.Errorf("leave says:\n%s", did)
+				}
+				for _, file := range r.listLeftovers() {
+					if r.Has(file) {
+						r.T.Errorf("%s is left", file)
+					}
+				}
+			})
+		})
+	}
+}
+
 // Nobody confirms the package's scripts, so they never take a missing disk for a new K3s.
 func TestPackageWhileTheDiskIsNotMounted(t *testing.T) {
 	r := swappedRig(t, "agent", "server")

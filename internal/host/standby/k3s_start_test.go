@@ -75,6 +75,20 @@ func TestNoLastDropInOnALateDisk(t *testing.T) {
 	}
 }
 
+// The twin is on that disk too. Its checks of the datastore must still follow the check of the marker.
+func TestTwinKeepsItsLastChecksOnALateDisk(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	r.Put("/etc/fstab", "UUID=1 /usr/local ext4 defaults\n")
+	r.Must(os.Remove(r.Path(lastDropInPath(serverUnit, LastStartDropIn))))
+	r.prepare()
+
+	lines := r.UnitLines(serverUnit, "ExecStartPre=")
+	marker := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, `"$$SUFFRAGE_NEEDS_MARKER" || exit 0`) })
+	if marker < 0 || !strings.Contains(strings.Join(lines[marker:], "\n"), "standby before-start") {
+		t.Errorf("the unit runs:\n%s", strings.Join(lines, "\n"))
+	}
+}
+
 // An older release removes only the drop-ins in /etc.
 func TestLastChecksEndWithTheFirst(t *testing.T) {
 	r := swappedRig(t, "server", "agent")
