@@ -29,7 +29,7 @@ const (
 func (l *life) stageInstaller(h *host, role, url string) {
 	h.StageK3s()
 	l.put(h, kubeletReportsFile, kubeletReports, 0o644)
-	variables, flags := "INSTALL_K3S_SKIP_DOWNLOAD=true K3S_TOKEN="+h.k3sToken, " --cluster-init"
+	variables, flags := "INSTALL_K3S_SKIP_DOWNLOAD=true"+when(h.k3sToken != "", " K3S_TOKEN="+h.k3sToken), " --cluster-init"
 	if url != "" {
 		variables, flags = variables+" K3S_URL="+url, ""
 	}

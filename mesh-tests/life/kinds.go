@@ -124,6 +124,7 @@ func init() {
 		{usage: "leave-under-playbook VOTER leave|remove", traits: neverDrawn | keepsRoles, only: installer, run: (*life).leaveUnderPlaybook},
 		{usage: "leave-all", commands: "leave", traits: neverDrawn, only: installer, run: (*life).leaveAll},
 		{usage: "purge-all", traits: neverDrawn, only: installer, run: (*life).purgeAll},
+		{usage: "k3s-remove-first-server HOST", traits: neverDrawn | keepsRoles, only: installer, run: (*life).removeFirstServer},
 		{usage: "init", commands: "init, join", traits: neverDrawn, only: installer, run: (*life).initAgain},
 
 		{usage: "reboot HOST", traits: fault | beside, run: (*life).reboot},

@@ -127,6 +127,28 @@ func (l *life) leaveUnderPlaybook(a args) {
 	}
 }
 
+// removeFirstServer deletes the Node of a running server that has left, and to which the owner has given no server and no
+// token. K3s must refuse to start there until it has both.
+func (l *life) removeFirstServer(a args) {
+	h := a.hosts[0]
+	other := l.otherServer(h)
+	l.restartK3sServers(h) // it now has the settings that leave has left
+	l.removeNode(other, h)
+
+	for range 2 { // the first start may only write the tombstone
+		l.typeK3s(h, "systemctl restart --no-block k3s")
+		time.Sleep(maxGap)
+	}
+	if h.Listens(etcdPort) {
+		l.giveUp(oneCluster, "etcd has removed the member of %s, and runs there again:\n%s", h.Name(), h.k3sLog())
+	}
+
+	l.typeK3s(h, "systemctl stop k3s")
+	l.setK3sVariable(h, "K3S_URL", k3sURL(other))
+	l.setK3sToken(h, other.serverToken())
+	l.restartK3sServers(h)
+}
+
 // checkOtherClusterIsNamed is for a host of the old fleet whose K3s is in a new cluster.
 func (l *life) checkOtherClusterIsNamed(h *host) {
 	printed := l.printStatus(h).printed

@@ -47,6 +47,7 @@ var setups = []setup{
 	{name: "docker", features: embedded, containers: 2},
 	{name: "adopted", features: embedded | native | realK3s, firstStep: "adopt"},
 	{name: "installer", features: embedded | native | realK3s | installer},
+	{name: "quickstart-installer", features: embedded | native | realK3s | installer, quickStart: true},
 	{name: "released-installer", features: embedded | native | realK3s | installer, released: true, firstStep: "upgrade"},
 }
 
