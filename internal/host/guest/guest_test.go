@@ -372,12 +372,15 @@ func TestRewrittenValuesAreNoChange(t *testing.T) {
 }
 
 func TestReleasedServerKeepsWhatItNeeds(t *testing.T) {
-	for own, token := range map[string]string{"token: agent\nserver: " + h1: "first", "": ""} {
+	for own, want := range map[string]map[string]string{
+		"token: agent\nserver: " + h1: {"token": "first", "server": h2, "cluster-init": "false"},
+		// With a server and no token, K3s would found a cluster once its member is removed.
+		"": {"token": "", "server": "", "cluster-init": "false"},
+	} {
 		r := newRig(t)
 		r.put(config, own)
 		r.promote()
 		r.must(r.Release(t.Context(), Leave{IsServer: true, KeepsServer: true}))
-		want := map[string]string{"token": token, "server": h2, "cluster-init": "false"}
 		if got := r.valuesOf(want); !maps.Equal(got, want) || r.exists(r.Paths.ConfigDir, additions.Folder) {
 			t.Errorf("with %q K3s gets %v", own, got)
 		}

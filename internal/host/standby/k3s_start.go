@@ -22,7 +22,7 @@ const StartDropIn = "suffrage-start.conf"
 // this host's vote, it also refuses one with which the server would join again.
 //
 // It moves the datastore of a removed member aside. K3s would do that too, but only after it has
-// tried to reach its server. If that one does not answer, K3s then starts a new cluster (Register and
+// tried to validate its token. If that has failed, K3s then starts a new cluster (Register and
 // Start in pkg/etcd).
 func (h Host) BeforeStart(ctx context.Context) error {
 	if d, s := h.findMovedDatastore(ctx); d != nil {

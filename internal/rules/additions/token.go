@@ -69,11 +69,15 @@ func (c *computation) weighTokens() (t tokenChoice) {
 	}
 
 	owners := digest(t.Owner.Password)
-	t.isGap = c.Owner.Last("token").Text == "" && c.Owner.Last("token-file").Text == ""
+	t.isGap = c.Owner.lacksToken()
 	t.isChanged = t.wereRead && c.Record.Token != "" && c.Record.Token != owners
 	t.wasTried = t.Tried && !t.MayBeBehind || c.Record.Rejected == owners
 	t.file, t.ours = c.chooseTokenFile(t.Tokens)
 	return t
+}
+
+func (s Settings) lacksToken() bool {
+	return s.Last("token").Text == "" && s.Last("token-file").Text == ""
 }
 
 // chooseTokenFile prefers K3s's own copy to a carried token, because only that follows a rotation.
