@@ -114,6 +114,7 @@ func (h Host) addServerEvidence(ctx context.Context, e *nextstart.Evidence, s st
 	needsSettings := e.Datastore == nextstart.Missing || e.IsLosingVote
 	if needsSettings && !r.IsTwin { // the twin refuses such a start by itself
 		e.WouldFound, err = h.wouldFoundCluster(ctx, r)
+		e.WouldFound = e.WouldFound && !h.runsOnSQLite(s)
 	}
 	e.WouldFound = e.WouldFound || startErr != nil
 	return err
@@ -136,8 +137,14 @@ func (h Host) wouldFoundCluster(ctx context.Context, r standby.K3sRole) (bool, e
 		s["server"] = all["server"]
 	}
 
-	hasOtherStore := s.Last("datastore-endpoint").Value != "" || h.exists(filepath.Join(h.K3s.DataDir, "server", "db", "state.db"))
+	hasOtherStore := s.Last("datastore-endpoint").Value != ""
 	return !hasOtherStore && len(h.CheckK3sCanJoin(s)) > 0, nil
+}
+
+// runsOnSQLite reports whether K3s's server has made a cluster of its own already. The database alone proves nothing,
+// because K3s's restore into etcd leaves an old one behind.
+func (h Host) runsOnSQLite(s standby.K3sState) bool {
+	return s.ServerRuns && !s.Datastore && h.exists(filepath.Join(h.K3s.DataDir, "server", "db", "state.db"))
 }
 
 // checkDeparture plans the departure for a command that is about to take the guards away. It refuses one that lacks the

@@ -24,6 +24,7 @@ func TestPlanDeparture(t *testing.T) {
 		}
 	}
 	deleteDatastore := func(r *rig) { r.Must(os.RemoveAll(r.Path(r.Datastore))) }
+	onlySQLite := func(r *rig) { deleteDatastore(r); r.Put(r.K3s.DataDir+"/server/db/state.db", "") }
 	unmount := func(r *rig) { r.Must(os.RemoveAll(r.Path(r.K3s.DataDir))) }
 	fence := func(r *rig) { r.Put(r.Data+"/fence.json", `{"operation": "op"}`) }
 	const joins = "server: https://100.64.0.2:6443\ntoken: new\n"
@@ -38,6 +39,9 @@ func TestPlanDeparture(t *testing.T) {
 		{"no K3s", "agent", "server", (*rig).UninstallK3s, outcome{IsNew: true}},
 		{"a first server without its datastore", "server", "server", deleteDatastore,
 			outcome{Unit: serverUnit, IsServer: true, FoundsCluster: true}},
+		{"the same beside an old SQLite", "server", "server", onlySQLite, outcome{Unit: serverUnit, IsServer: true, FoundsCluster: true}},
+		{"a server that runs on SQLite", "server", "server", func(r *rig) { onlySQLite(r); r.Units.Running[serverUnit] = true },
+			outcome{Unit: serverUnit, IsServer: true, Runs: true}},
 		{"a promoted host without its datastore", "agent", "server", deleteDatastore, outcome{Unit: serverUnit, IsServer: true}},
 		{"a new first server", "server", "agent", reinstall("server", "cluster-init: true\n"),
 			outcome{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true}},
