@@ -243,8 +243,9 @@ func TestReleaseSavesSettingsThatDiffer(t *testing.T) {
 	r := newPromoted(t)
 	r.put(config, agentsFile+"cluster-cidr: 10.2.0.0/16\nkube-apiserver-arg: [audit-policy-file=/other]\n")
 	r.update()
-	shown, hidden, err := r.ListCarriedKeys(t.Context())
+	released, err := r.PlanRelease(t.Context())
 	r.must(err)
+	shown, hidden := released.Carried, released.Hidden
 	if !slices.Contains(shown, "secrets-encryption") || !slices.Equal(hidden, []string{"cluster-cidr", "kube-apiserver-arg"}) {
 		t.Errorf("it names %q as shown, and %q as hidden", shown, hidden)
 	}

@@ -11,7 +11,7 @@ import (
 // Leave says how K3s goes on without Suffrage.
 type Leave struct {
 	IsServer bool
-	// KeepsServer leaves a server the URL at which Suffrage lets it join.
+	// KeepsServer leaves a server the URL at which Suffrage lets it join, if it has a token.
 	KeepsServer bool
 	// JoinsAgain also leaves it a token. Server is then the URL to join, if one is known.
 	JoinsAgain bool
@@ -45,15 +45,30 @@ func (k K3s) completeLeave(ctx context.Context, in *additions.Inputs, l Leave) e
 	return k.complete(ctx, in, Facts{})
 }
 
-// ListCarriedKeys returns the keys of the carried settings that a server gets after Release, and of those that only
-// additions.HiddenFile has. It changes nothing.
-func (k K3s) ListCarriedKeys(ctx context.Context) (shown, hidden []string, err error) {
+// Released is what Release leaves a server that does not keep Suffrage's URL to join at.
+type Released struct {
+	// Added, Carried and Hidden are the keys in additions.DropIn, additions.Carried and additions.HiddenFile.
+	Added, Carried, Hidden []string
+	// GoneServer is the owner's URL to join at, if that names no server of the cluster any more.
+	GoneServer additions.Value
+}
+
+// PlanRelease changes nothing.
+func (k K3s) PlanRelease(ctx context.Context) (out Released, err error) {
 	in, err := k.Server.ReadAdditions(k.Paths.ConfigDir)
-	if err == nil {
-		err = k.completeLeave(ctx, &in, Leave{IsServer: true})
-	}
 	if err != nil {
-		return nil, nil, err
+		return out, err
+	}
+
+	owners := in.Owner.Last("server")
+	_, ours := in.Present.Find("server")
+	isOverridden := ours != "" && ours != owners.Text
+	if isOverridden || slices.Contains(in.Record.Former, additions.HostOf(owners.Text)) {
+		out.GoneServer = owners
+	}
+
+	if err := k.completeLeave(ctx, &in, Leave{IsServer: true}); err != nil {
+		return out, err
 	}
 
 	keys := func(l additions.List) (all []string) {
@@ -64,5 +79,6 @@ func (k K3s) ListCarriedKeys(ctx context.Context) (shown, hidden []string, err e
 		return slices.Compact(all)
 	}
 	r := additions.Compute(in)
-	return keys(r.Additions.In(additions.Carried)), keys(r.Hidden), nil
+	out.Added, out.Carried, out.Hidden = keys(r.Additions.In(additions.DropIn)), keys(r.Additions.In(additions.Carried)), keys(r.Hidden)
+	return out, nil
 }

@@ -108,7 +108,7 @@ func (h Host) addServerEvidence(ctx context.Context, e *nextstart.Evidence, s st
 		e.Fleet = h.Fleet.AskAboutDatastore(ctx)
 	}
 	if !r.IsNew {
-		_, e.HiddenSettings = h.listCarriedKeys(ctx)
+		e.HiddenSettings = h.planRelease(ctx).Hidden
 	}
 
 	needsSettings := e.Datastore == nextstart.Missing || e.IsLosingVote

@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/rules/additions"
 	"suffrage/membership/host"
 )
 
@@ -138,11 +139,12 @@ func (h Host) planK3sCleanup(ctx context.Context, d Departure) (out []manifest.A
 		ours, _ := filepath.Glob(h.underRoot(filepath.Join(h.K3s.ConfigDir, "99-suffrage*.yaml")))
 		files = append(ours, h.underRoot(filepath.Join(h.K3s.DataDir, "suffrage")))
 	}
-	if kept := h.findAgentsServer(ctx, d.Role); kept != "" {
+	if kept, why := h.findNeededDropIn(ctx, d); kept != "" {
 		files = slices.DeleteFunc(files, func(file string) bool { return file == h.underRoot(kept) })
-		out = append(out, manifest.Note("leave "+kept+": it names a server for the K3s agent; delete it once "+h.K3sConfigFile()+" "+
-			"names a running server"))
+		out = append(out, manifest.Note("leave "+kept+": "+why))
 	}
+	out = append(out, h.noteGoneServer(ctx, d)...)
+
 	for _, file := range files {
 		if _, err := os.Lstat(file); err == nil {
 			out = append(out, manifest.Action{Description: "remove " + h.StripRoot(file), Apply: func(context.Context) error {
@@ -151,6 +153,21 @@ func (h Host) planK3sCleanup(ctx context.Context, d Departure) (out []manifest.A
 		}
 	}
 	return out
+}
+
+// findNeededDropIn returns Suffrage's drop-in if K3s needs that although the host does not keep all added settings.
+func (h Host) findNeededDropIn(ctx context.Context, d Departure) (file, why string) {
+	if !h.staysServer(d) {
+		return h.findAgentsServer(ctx, d.Role),
+			"it names a server for the K3s agent; delete it once " + h.K3sConfigFile() + " names a running server"
+	}
+
+	// After cluster readdress, etcd would have another address without its node-ip.
+	keys := h.planRelease(ctx).Added
+	if h.keepsAddedSettings(d) || len(keys) == 0 {
+		return "", ""
+	}
+	return filepath.Join(h.K3s.ConfigDir, string(additions.DropIn)), "K3s's server needs it for " + strings.Join(keys, ", ")
 }
 
 // findAgentsServer returns Suffrage's drop-in if that points K3s's agent to a different server than the owner's settings.

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"suffrage/internal/host/standby/standbytest"
+	"suffrage/internal/rules/additions"
 	"suffrage/membership/host"
 )
 
@@ -128,6 +129,51 @@ func TestServerThatNeverMovedLosesSuffragesServer(t *testing.T) {
 	r.leave()
 	if left, _ := os.ReadDir(r.Path(r.K3s.ConfigDir)); len(left) > 0 {
 		t.Errorf("%v are left", left)
+	}
+}
+
+func TestServerThatNeverMovedKeepsItsAddress(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: what K3s has is root's")
+	}
+	r := k3sRig(t)
+	r.Put(r.Datastore+"/member/wal/0.wal", "votes")
+	r.Put(r.K3sConfigFile(), "token: secret\n")
+	r.prepare()
+	file := r.K3s.ConfigDir + "/99-suffrage.yaml"
+	r.Put(file, "server: https://100.64.0.1:6443\nnode-ip: 100.64.0.4\n")
+
+	said := r.leave()
+	s, err := r.K3sServerSettings(t.Context())
+	if err != nil || s.Last("node-ip").Value != "100.64.0.4" || s.Last("server").Value != "" {
+		t.Errorf("K3s starts with %v, %v", s, err)
+	}
+	if !strings.Contains(said, "leave "+file+": K3s's server needs it for node-ip\n") {
+		t.Errorf("it says:\n%s", said)
+	}
+}
+
+func TestLeaveNamesAServerThatIsGone(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("SKIPPED: what K3s has is root's")
+	}
+	const owners = "https://100.64.0.1:6443"
+	for _, tt := range []struct {
+		why, file, text string
+		isGone          bool
+	}{
+		{"Suffrage overrides it", "99-suffrage.yaml", "server: https://100.64.0.2:6443\n", true},
+		{"it has lost its vote", additions.RecordFile, `{"former": ["100.64.0.1"]}`, true},
+		{"it votes", additions.RecordFile, `{"voters": ["100.64.0.1"], "former": ["100.64.0.3"]}`, false},
+	} {
+		r := k3sRig(t)
+		r.Put(r.Datastore+"/member/wal/0.wal", "votes")
+		r.Put(r.K3sConfigFile(), "token: secret\nserver: "+owners+"\n")
+		r.prepare()
+		r.Put(r.K3s.ConfigDir+"/"+tt.file, tt.text)
+		if said := r.leave(); strings.Contains(said, "leave "+owners+" in "+r.K3sConfigFile()) != tt.isGone {
+			t.Errorf("%s, and leave says:\n%s", tt.why, said)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 
+	"suffrage/internal/base/text"
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/rules/additions"
@@ -44,7 +45,8 @@ func (h Host) planCarriedHandover(ctx context.Context, d Departure) []manifest.A
 
 // noteCarried names the keys of the carried settings, and no value.
 func (h Host) noteCarried(ctx context.Context, paths string) []manifest.Action {
-	shown, hidden := h.listCarriedKeys(ctx)
+	released := h.planRelease(ctx)
+	shown, hidden := released.Carried, released.Hidden
 	kept := "leave " + paths + ", which came from the other servers"
 	if len(shown) > 0 {
 		kept += fmt.Sprintf(": K3s's server needs them for %s, and they override %s", strings.Join(shown, ", "), h.K3sConfigFile())
@@ -59,11 +61,23 @@ func (h Host) noteCarried(ctx context.Context, paths string) []manifest.Action {
 	return out
 }
 
-// listCarriedKeys is guest.K3s.ListCarriedKeys. Settings that cannot be read have no keys, and stop the handover later.
-func (h Host) listCarriedKeys(ctx context.Context) (shown, hidden []string) {
-	k, err := h.Guest(ctx)
-	if err == nil {
-		shown, hidden, _ = k.ListCarriedKeys(ctx)
+// noteGoneServer is for a server that loses Suffrage's URL to join at. In a drop-in, that would prevent K3s's own reset.
+func (h Host) noteGoneServer(ctx context.Context, d Departure) []manifest.Action {
+	if !h.staysServer(d) || h.keepsAddedSettings(d) {
+		return nil
 	}
-	return shown, hidden
+	gone := h.planRelease(ctx).GoneServer
+	if gone.Text == "" {
+		return nil
+	}
+	return []manifest.Action{manifest.Note(fmt.Sprintf("leave %s in %s, although that is no server of this cluster any more: "+
+		"name a present server there, or K3s cannot join again after a restore", text.Line(gone.Text), gone.From))}
+}
+
+// planRelease is guest.K3s.PlanRelease. Settings that cannot be read have no keys, and stop the handover later.
+func (h Host) planRelease(ctx context.Context) (r guest.Released) {
+	if k, err := h.Guest(ctx); err == nil {
+		r, _ = k.PlanRelease(ctx)
+	}
+	return r
 }

@@ -9,6 +9,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/host/manifest"
+	"suffrage/internal/rules/additions"
 	"suffrage/membership/host"
 )
 
@@ -124,12 +125,18 @@ func (h Host) NewK3sRole(isServer bool) K3sRole {
 // IsInstalled reports whether the owner has a unit of this name.
 func (h Host) IsInstalled(unit string) bool { return unit != "" && h.findInstalledUnit(unit) != "" }
 
-// MayLackDisk reports whether K3s lacks its data, but still has the settings that Suffrage added for a new role. K3s's
-// uninstall script would have deleted both. Data without the twin's marker may be old files below a mount point.
+// MayLackDisk reports whether K3s lacks its data, but still has the settings that Suffrage added for a new role or address.
+// K3s's uninstall script would have deleted both. Data without the twin's marker may be old files below a mount point.
 func (h Host) MayLackDisk(s K3sState) bool {
 	mayBeOld := h.lacksMarker(h.presentUnit()) && !s.ServerRuns && !s.AgentRuns
-	wasNotUninstalled := s.Role != "" && h.exists(h.AdditionsFolder())
+	wasNotUninstalled := s.Role != "" && h.exists(h.AdditionsFolder()) || h.hasAddedAddress()
 	return wasNotUninstalled && (s.IsNew() || mayBeOld)
+}
+
+// hasAddedAddress reports whether K3s gets its node-ip from Suffrage.
+func (h Host) hasAddedAddress() bool {
+	s, _ := host.ReadSettings(h.underRoot(h.K3s.ConfigDir)) // K3s does not start with unreadable settings
+	return filepath.Base(s.Last("node-ip").From) == string(additions.DropIn)
 }
 
 // checkRoleIsUnchanged refuses to take K3s's units again if K3s has got another role since ReleaseK3s. The fence would
