@@ -50,6 +50,10 @@ const (
 	promoted     = "promoted agent"
 	formerServer = "former server"
 	plainAgent   = "agent"
+	// returnedServer has lost its vote and got it back. The owner has set no token there.
+	returnedServer = "returned first server"
+	// readdressed has its node-ip from cluster readdress.
+	readdressed = "readdressed server"
 )
 
 // The states of a host's datastore. K3s does not run in any.
@@ -61,6 +65,8 @@ const (
 	stateReplaced = "replaced"
 	stateRestored = "restored by K3s"
 	stateMissing  = "missing"
+	// stateOnlySQLite lacks it too, and has the database of K3s's time before etcd.
+	stateOnlySQLite = "missing beside SQLite"
 	// stateUnmounted is an empty mount point. stateUnlinked is a link that leads nowhere, with a replaced datastore behind it.
 	stateUnmounted = "not mounted"
 	stateUnlinked  = "replaced and not mounted"
@@ -85,15 +91,17 @@ func (c hostCase) String() string {
 
 func (c hostCase) isServer() bool { return c.kind != formerServer && c.kind != plainAgent }
 
+func (c hostCase) isMissing() bool { return c.state == stateMissing || c.state == stateOnlySQLite }
+
 func (c hostCase) isOld() bool {
 	return slices.Contains([]string{stateRemoved, stateReplaced, stateRestored, stateUnlinked}, c.state)
 }
 
 func listHostCases() (all []hostCase) {
-	for _, kind := range []string{firstServer, secondServer, promoted, formerServer, plainAgent} {
+	for _, kind := range []string{firstServer, secondServer, promoted, formerServer, plainAgent, returnedServer, readdressed} {
 		states := []string{stateMember, stateReplaced, stateUnmounted, stateUnlinked}
 		if (hostCase{kind: kind}).isServer() { // only they have a datastore to lose
-			states = append(states, stateRemoved, stateRestored, stateMissing)
+			states = append(states, stateRemoved, stateRestored, stateMissing, stateOnlySQLite)
 		}
 		carried := []string{settingsShown}
 		if kind == promoted {
@@ -117,7 +125,8 @@ const (
 	// unmountedDisk has K3s's data while their disk is missing.
 	unmountedDisk = "/var/lib/disk"
 
-	agentsConfig  = "node-name: h4\nnode-ip: 127.0.0.4\n"
+	nodeIP        = "node-ip: 127.0.0.4\n"
+	agentsConfig  = "node-name: h4\n" + nodeIP
 	serversConfig = agentsConfig + "cluster-cidr: 10.1.0.0/16\netcd-s3-secret-key: " + carriedSecret + "\ndisable: [traefik, servicelb]\n"
 	othersConfig  = agentsConfig + "cluster-cidr: 10.2.0.0/16\netcd-s3-secret-key: other\ndisable: [metrics-server]\n"
 )
@@ -229,9 +238,9 @@ func (h *departingHost) installK3s() {
 	unit, command, config := standbytest.AgentUnit, "agent", agentsConfig
 	variables := "K3S_URL=https://127.0.0.3:6443\nK3S_TOKEN=token\n"
 	switch h.kind {
-	case firstServer, formerServer:
+	case firstServer, formerServer, returnedServer:
 		unit, command, config, variables = standbytest.ServerUnit, "server --cluster-init", serversConfig, ""
-	case secondServer:
+	case secondServer, readdressed:
 		unit, command, config = standbytest.ServerUnit, "server", serversConfig
 	}
 
@@ -285,7 +294,7 @@ func (h *departingHost) prepare() error {
 	return err
 }
 
-// changeRole writes what a swap leaves.
+// changeRole writes what a swap or a new address leaves.
 func (h *departingHost) changeRole() {
 	switch h.kind {
 	case promoted:
@@ -300,6 +309,12 @@ func (h *departingHost) changeRole() {
 		h.Put(k3sDropIns+"/99-suffrage.yaml", "server: https://"+presentAddress+":6443\n")
 		h.Must(os.RemoveAll(standbytest.K3sDatastore))
 		h.Must(datafence.Set(standbytest.K3sDatastore))
+	case returnedServer:
+		h.Put(standbytest.Data+"/role.json", `{"role": "voter"}`)
+		h.Put(k3sDropIns+"/99-suffrage.yaml", "server: https://"+presentAddress+":6443\ncluster-init: false\n")
+	case readdressed:
+		h.Put(standbytest.K3sConfig, strings.Replace(serversConfig, nodeIP, "", 1))
+		h.Put(k3sDropIns+"/99-suffrage.yaml", nodeIP)
 	}
 }
 
@@ -343,6 +358,9 @@ func (h *departingHost) damage(signer *identity.Key) {
 	switch h.state {
 	case stateMissing:
 		h.Must(os.RemoveAll(filepath.Dir(standbytest.K3sDatastore)))
+	case stateOnlySQLite:
+		h.Must(os.RemoveAll(standbytest.K3sDatastore))
+		h.Put(standbytest.K3sDataDir+"/server/db/state.db", "")
 	case stateUnmounted:
 		h.Must(errors.Join(os.Rename(standbytest.K3sDataDir, unmountedDisk), os.Mkdir(standbytest.K3sDataDir, 0o755)))
 	case stateUnlinked:

@@ -50,6 +50,17 @@ func (h *departingHost) judge(printed string) {
 	h.checkDatastoreIsKept()
 	h.checkSettings()
 	h.checkWayOn(printed)
+	h.checkLaterRemoval()
+}
+
+// checkLaterRemoval deletes the Node of a server that has its datastore. K3s then writes a tombstone, and restarts.
+func (h *departingHost) checkLaterRemoval() {
+	if !h.Has(standbytest.K3sDatastore + "/member/wal") {
+		return
+	}
+	if h.Put(standbytest.K3sDatastore+"/tombstone", ""); h.startServer() == foundsCluster {
+		h.fail("K3s founds a second cluster once its member is removed")
+	}
 }
 
 func (h *departingHost) hasTyped(phrase string) bool { return strings.Contains(h.typed, phrase) }
@@ -84,10 +95,13 @@ func (h *departingHost) startServer() k3sDeed {
 	_, dataErr := os.Stat(standbytest.K3sDataDir)
 	_, logErr := os.Stat(standbytest.K3sDatastore + "/member/wal")
 	token, _ := os.ReadFile(settings["token-file"]) // then there is no token
+	isRemoved := h.Has(standbytest.K3sDatastore + "/tombstone")
 	switch {
-	case logErr == nil:
+	case isRemoved && settings["server"] == "":
+		return staysOff
+	case logErr == nil && !isRemoved:
 		return runsDatastore
-	case !errors.Is(logErr, fs.ErrNotExist), dataErr != nil && h.Has(standbytest.K3sDataDir):
+	case logErr != nil && !errors.Is(logErr, fs.ErrNotExist), dataErr != nil && h.Has(standbytest.K3sDataDir):
 		return staysOff
 	case settings["server"] != "" && settings["token"]+string(token) != "":
 		return joinsCluster
@@ -151,7 +165,7 @@ func (h *departingHost) readYAML(file string) map[string][]string {
 
 // checkDatastoreIsKept wants a member's datastore in its place. An old one moves only after a typed phrase.
 func (h *departingHost) checkDatastoreIsKept() {
-	if !h.isServer() || h.state == stateMissing || h.Has(standbytest.K3sDatastore+"/member/snap/db") {
+	if !h.isServer() || h.isMissing() || h.Has(standbytest.K3sDatastore+"/member/snap/db") {
 		return
 	}
 	aside, err := filepath.Glob(standbytest.K3sDatastore + ".*/member/snap/db")
@@ -174,6 +188,10 @@ func (h *departingHost) checkSettings() {
 		if hasEdits && h.Has(h.Units.Link(unit)) && !slices.Contains(h.UnitLines(unit, "Environment="), ownersVariable) {
 			h.fail("%s has lost the owner's variable", unit)
 		}
+	}
+
+	if got, _ := h.readK3sSettings(standbytest.ServerUnit); h.kind == readdressed && got["node-ip"] != "127.0.0.4" {
+		h.fail("K3s starts with the node-ip %q, which is not its member's", got["node-ip"])
 	}
 
 	isInFleet := h.Has(k3sDropIns + "/suffrage-added") // it brings hidden settings back by itself
