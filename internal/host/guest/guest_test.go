@@ -375,7 +375,8 @@ func TestReleasedServerKeepsWhatItNeeds(t *testing.T) {
 	for own, want := range map[string]map[string]string{
 		"token: agent\nserver: " + h1: {"token": "first", "server": h2, "cluster-init": "false"},
 		// With a server and no token, K3s would found a cluster once its member is removed.
-		"": {"token": "", "server": "", "cluster-init": "false"},
+		"":              {"token": "", "server": "", "cluster-init": "false"},
+		"server: " + h3: {"token": "first", "server": h3, "cluster-init": "false"},
 	} {
 		r := newRig(t)
 		r.put(config, own)

@@ -115,9 +115,8 @@ func (c *computation) overridesServer(isChanged bool) bool {
 	owner := c.Owner.Last("server")
 	state := c.Fleet.Servers[owner.Text]
 	resets, _ := strconv.ParseBool(c.Owner.Last("cluster-reset").Text)
-	leavesWithoutToken := c.Request.Leave && !c.Request.JoinsAgain && c.Owner.lacksToken()
 	switch {
-	case leavesWithoutToken: // K3s refuses a removed member only without a server. With one and no token it founds a cluster
+	case c.leavesWithoutToken():
 		return false
 	case c.Role != Agent && (resets || owner.Source >= LateFile): // K3s refuses a reset while it has a server
 		return false

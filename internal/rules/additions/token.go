@@ -137,11 +137,21 @@ func (c *computation) overridesToken(t tokenChoice) bool {
 	return c.Role == Voter || !isUntried
 }
 
+// leavesWithoutToken reports whether a server that leaves has no token afterwards. K3s reads its own copy, and ours would
+// override a token that the owner sets later.
+//
+// Such a host must not have a server. K3s refuses to start a removed member only without one, and would otherwise
+// found a cluster. So a host that Suffrage has made a server keeps a token if the owner names a server.
+func (c *computation) leavesWithoutToken() bool {
+	_, clusterInit := c.Present.Find("cluster-init")
+	joinsOwnersServer := clusterInit != "" && c.Owner.Last("server").Text != ""
+	return c.Request.Leave && c.Owner.lacksToken() && !c.Request.JoinsAgain && !joinsOwnersServer
+}
+
 // fillsTokenGap reports whether Suffrage names a token although the owner has set none.
 func (c *computation) fillsTokenGap(isOverriding bool) bool {
-	// K3s reads its own copy, and ours would override a token that the owner sets later.
 	if c.Request.Leave {
-		return c.Request.JoinsAgain
+		return !c.leavesWithoutToken()
 	}
 
 	// A voter starts without one, so it gets none in a file that it did not need before.
