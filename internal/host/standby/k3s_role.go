@@ -129,7 +129,8 @@ func (h Host) IsInstalled(unit string) bool { return unit != "" && h.findInstall
 // K3s's uninstall script would have deleted both. Data without the twin's marker may be old files below a mount point.
 func (h Host) MayLackDisk(s K3sState) bool {
 	mayBeOld := h.lacksMarker(h.presentUnit()) && !s.ServerRuns && !s.AgentRuns
-	wasNotUninstalled := s.Role != "" && h.exists(h.AdditionsFolder()) || h.hasAddedAddress()
+	hasLastingSettings := s.Role != "" || h.hasAddedAddress()
+	wasNotUninstalled := hasLastingSettings && h.exists(h.AdditionsFolder()) // the owner deletes it to give the data up
 	return wasNotUninstalled && (s.IsNew() || mayBeOld)
 }
 

@@ -119,6 +119,16 @@ func (h *departingHost) checkWayOut(name string, refusal error) {
 	if name == "leave" || !namesStep {
 		h.fail("there is no way out: %v", refusal)
 	}
+
+	const additions = k3sDropIns + "/suffrage-added"
+	advisesDeletion := func(err error) bool { return err != nil && strings.Contains(err.Error(), "rm -rf "+additions) }
+	if advisesDeletion(refusal) && h.state == stateUnmounted {
+		defer h.restore(h.save())
+		h.Must(os.RemoveAll(additions))
+		if _, again := departureCommands[name](h); advisesDeletion(again) {
+			h.fail("its advice leads to the same refusal: %v", again)
+		}
+	}
 }
 
 func TestNoDepartureStartsAClusterOrLosesASetting(t *testing.T) {
