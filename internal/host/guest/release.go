@@ -63,7 +63,8 @@ func (k K3s) PlanRelease(ctx context.Context) (out Released, err error) {
 	owners := in.Owner.Last("server")
 	_, ours := in.Present.Find("server")
 	isOverridden := ours != "" && ours != owners.Text
-	if isOverridden || slices.Contains(in.Record.Former, additions.HostOf(owners.Text)) {
+	address := additions.HostOf(owners.Text)
+	if isOverridden && !slices.Contains(in.Record.Voters, address) || slices.Contains(in.Record.Former, address) {
 		out.GoneServer = owners
 	}
 

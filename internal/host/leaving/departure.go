@@ -142,9 +142,9 @@ func (h Host) wouldFoundCluster(ctx context.Context, r standby.K3sRole) (bool, e
 }
 
 // runsOnSQLite reports whether K3s's server has made a cluster of its own already. The database alone proves nothing,
-// because K3s's restore into etcd leaves an old one behind.
+// because K3s's restore into etcd leaves an old one behind. A server that is joining has etcd's folder.
 func (h Host) runsOnSQLite(s standby.K3sState) bool {
-	return s.ServerRuns && !s.Datastore && h.exists(filepath.Join(h.K3s.DataDir, "server", "db", "state.db"))
+	return s.ServerRuns && !h.exists(h.Datastore) && h.exists(filepath.Join(h.K3s.DataDir, "server", "db", "state.db"))
 }
 
 // checkDeparture plans the departure for a command that is about to take the guards away. It refuses one that lacks the

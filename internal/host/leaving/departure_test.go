@@ -42,6 +42,11 @@ func TestPlanDeparture(t *testing.T) {
 		{"the same beside an old SQLite", "server", "server", onlySQLite, outcome{Unit: serverUnit, IsServer: true, FoundsCluster: true}},
 		{"a server that runs on SQLite", "server", "server", func(r *rig) { onlySQLite(r); r.Units.Running[serverUnit] = true },
 			outcome{Unit: serverUnit, IsServer: true, Runs: true}},
+		{"one that joins beside an old SQLite", "server", "server", func(r *rig) {
+			onlySQLite(r)
+			r.Put(r.Datastore+"/name", "h4")
+			r.Units.Running[serverUnit] = true
+		}, outcome{Unit: serverUnit, IsServer: true, Runs: true, FoundsCluster: true}},
 		{"a promoted host without its datastore", "agent", "server", deleteDatastore, outcome{Unit: serverUnit, IsServer: true}},
 		{"a new first server", "server", "agent", reinstall("server", "cluster-init: true\n"),
 			outcome{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true}},

@@ -157,20 +157,22 @@ func TestLeaveNamesAServerThatIsGone(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: what K3s has is root's")
 	}
-	const owners = "https://100.64.0.1:6443"
+	const owners, override = "https://100.64.0.1:6443", "server: https://100.64.0.2:6443\n"
 	for _, tt := range []struct {
-		why, file, text string
-		isGone          bool
+		why, dropIn, record string
+		isGone              bool
 	}{
-		{"Suffrage overrides it", "99-suffrage.yaml", "server: https://100.64.0.2:6443\n", true},
-		{"it has lost its vote", additions.RecordFile, `{"former": ["100.64.0.1"]}`, true},
-		{"it votes", additions.RecordFile, `{"voters": ["100.64.0.1"], "former": ["100.64.0.3"]}`, false},
+		{"Suffrage overrides it", override, `{}`, true},
+		{"it has lost its vote", "", `{"former": ["100.64.0.1"]}`, true},
+		{"it votes", "", `{"voters": ["100.64.0.1"], "former": ["100.64.0.3"]}`, false},
+		{"it votes, and was overridden while it was down", override, `{"voters": ["100.64.0.1"]}`, false},
 	} {
 		r := k3sRig(t)
 		r.Put(r.Datastore+"/member/wal/0.wal", "votes")
 		r.Put(r.K3sConfigFile(), "token: secret\nserver: "+owners+"\n")
 		r.prepare()
-		r.Put(r.K3s.ConfigDir+"/"+tt.file, tt.text)
+		r.Put(r.K3s.ConfigDir+"/99-suffrage.yaml", tt.dropIn)
+		r.Put(r.K3s.ConfigDir+"/"+additions.RecordFile, tt.record)
 		if said := r.leave(); strings.Contains(said, "leave "+owners+" in "+r.K3sConfigFile()) != tt.isGone {
 			t.Errorf("%s, and leave says:\n%s", tt.why, said)
 		}

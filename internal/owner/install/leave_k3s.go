@@ -120,7 +120,7 @@ func (l *uninstaller) describeOpenOperation() []string {
 
 	afterwards := "it joins again as a further voter"
 	if l.k3s.Outcome == nextstart.Founds {
-		afterwards = "it makes a new, empty cluster, because it lacks a server or a token to join with"
+		afterwards = "it may make a new, empty cluster, because it lacks a server or a token to join with"
 	}
 	return []string{
 		fmt.Sprintf("An operation is taking the vote of %s. If the host leaves now, K3s stays a server there. "+
