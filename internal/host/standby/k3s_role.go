@@ -33,6 +33,8 @@ type K3sState struct {
 	hasLeftAsAgent bool
 	// HasData is false after K3s's uninstall script, and while K3s's disk is not mounted.
 	HasData bool
+	// hasOnlyOurAddress says that K3s has no data, but still a node-ip from Suffrage.
+	hasOnlyOurAddress bool
 }
 
 // ReadK3sState reads the fence, the datastore and both units.
@@ -58,6 +60,11 @@ func (h Host) ReadK3sState(ctx context.Context) (s K3sState, err error) {
 	guard, _ := manifest.ReadSmallFile(h.underRoot(DropInPath(server, RoleDropIn))) // it names the unit that goes on
 	s.hasLeftAsAgent = bytes.Contains(guard, []byte(h.K3s.AgentUnit)) && h.K3s.AgentUnit != "" && h.exists(h.MarkerFile())
 	s.HasData = s.Datastore || hasCertificates
+
+	if !s.HasData {
+		settings, _ := h.K3sServerSettings(ctx) // K3s may be uninstalled
+		s.hasOnlyOurAddress = filepath.Base(settings.Last("node-ip").From) == string(additions.DropIn)
+	}
 	return s, nil
 }
 
@@ -129,15 +136,9 @@ func (h Host) IsInstalled(unit string) bool { return unit != "" && h.findInstall
 // K3s's uninstall script would have deleted both. Data without the twin's marker may be old files below a mount point.
 func (h Host) MayLackDisk(s K3sState) bool {
 	mayBeOld := h.lacksMarker(h.presentUnit()) && !s.ServerRuns && !s.AgentRuns
-	hasLastingSettings := s.Role != "" || h.hasAddedAddress()
+	hasLastingSettings := s.Role != "" || s.hasOnlyOurAddress
 	wasNotUninstalled := hasLastingSettings && h.exists(h.AdditionsFolder()) // the owner deletes it to give the data up
 	return wasNotUninstalled && (s.IsNew() || mayBeOld)
-}
-
-// hasAddedAddress reports whether K3s gets its node-ip from Suffrage.
-func (h Host) hasAddedAddress() bool {
-	s, _ := host.ReadSettings(h.underRoot(h.K3s.ConfigDir)) // K3s does not start with unreadable settings
-	return filepath.Base(s.Last("node-ip").From) == string(additions.DropIn)
 }
 
 // checkRoleIsUnchanged refuses to take K3s's units again if K3s has got another role since ReleaseK3s. The fence would
