@@ -114,7 +114,9 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 	}
 	owners.put(k3sData+"/server/db/etcd/member/wal/0.wal", "")
 	// The lab's units retry every second, which exceeds systemd's limit on starts. The installer's wait five.
-	owners.put("/etc/systemd/system/k3s.service.d/limit.conf", "[Unit]\nStartLimitIntervalSec=0\n")
+	const noLimit = "[Unit]\nStartLimitIntervalSec=0\n"
+	owners.put("/etc/systemd/system/k3s.service.d/limit.conf", noLimit)
+	ours.put("/etc/systemd/system/k3s-agent.service.d/suffrage-limit.conf", noLimit) // our unit copies no drop-in of this name
 	owners.must(owners.installK3s("server", environment))
 
 	ours.must(ours.installK3s("agent", environment))
