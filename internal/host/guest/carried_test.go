@@ -243,7 +243,7 @@ func TestReleaseSavesSettingsThatDiffer(t *testing.T) {
 	r := newPromoted(t)
 	r.put(config, agentsFile+"cluster-cidr: 10.2.0.0/16\nkube-apiserver-arg: [audit-policy-file=/other]\n")
 	r.update()
-	released, err := r.PlanRelease(t.Context())
+	released, err := r.PlanRelease(t.Context(), Leave{IsServer: true})
 	r.must(err)
 	shown, hidden := released.Carried, released.Hidden
 	if !slices.Contains(shown, "secrets-encryption") || !slices.Equal(hidden, []string{"cluster-cidr", "kube-apiserver-arg"}) {

@@ -45,16 +45,18 @@ func (k K3s) completeLeave(ctx context.Context, in *additions.Inputs, l Leave) e
 	return k.complete(ctx, in, Facts{})
 }
 
-// Released is what Release leaves a server that does not keep Suffrage's URL to join at.
+// Released is what Release leaves a server.
 type Released struct {
 	// Added, Carried and Hidden are the keys in additions.DropIn, additions.Carried and additions.HiddenFile.
 	Added, Carried, Hidden []string
+	// TokenPlace is the drop-in that keeps Suffrage's token-file, or "".
+	TokenPlace additions.Place
 	// GoneServer is the owner's URL to join at, if that names no server of the cluster any more.
 	GoneServer additions.Value
 }
 
 // PlanRelease changes nothing.
-func (k K3s) PlanRelease(ctx context.Context) (out Released, err error) {
+func (k K3s) PlanRelease(ctx context.Context, l Leave) (out Released, err error) {
 	in, err := k.Server.ReadAdditions(k.Paths.ConfigDir)
 	if err != nil {
 		return out, err
@@ -68,7 +70,7 @@ func (k K3s) PlanRelease(ctx context.Context) (out Released, err error) {
 		out.GoneServer = owners
 	}
 
-	if err := k.completeLeave(ctx, &in, Leave{IsServer: true}); err != nil {
+	if err := k.completeLeave(ctx, &in, l); err != nil {
 		return out, err
 	}
 
@@ -81,5 +83,7 @@ func (k K3s) PlanRelease(ctx context.Context) (out Released, err error) {
 	}
 	r := additions.Compute(in)
 	out.Added, out.Carried, out.Hidden = keys(r.Additions.In(additions.DropIn)), keys(r.Additions.In(additions.Carried)), keys(r.Hidden)
+	token, _ := r.Additions.Find("token-file")
+	out.TokenPlace = token.Place
 	return out, nil
 }

@@ -108,7 +108,7 @@ func (h Host) addServerEvidence(ctx context.Context, e *nextstart.Evidence, s st
 		e.Fleet = h.Fleet.AskAboutDatastore(ctx)
 	}
 	if !r.IsNew {
-		e.HiddenSettings = h.planRelease(ctx).Hidden
+		e.HiddenSettings = h.planRelease(ctx, Departure{Role: r}).Hidden
 	}
 
 	needsSettings := e.Datastore == nextstart.Missing || e.IsLosingVote

@@ -143,7 +143,7 @@ func (h Host) planK3sCleanup(ctx context.Context, d Departure) (out []manifest.A
 		files = slices.DeleteFunc(files, func(file string) bool { return file == h.underRoot(kept) })
 		out = append(out, manifest.Note("leave "+kept+": "+why))
 	}
-	out = append(out, h.noteGoneServer(ctx, d)...)
+	out = slices.Concat(out, h.noteGoneServer(ctx, d), h.noteKeptToken(ctx, d))
 
 	for _, file := range files {
 		if _, err := os.Lstat(file); err == nil {
@@ -163,7 +163,7 @@ func (h Host) findNeededDropIn(ctx context.Context, d Departure) (file, why stri
 	}
 
 	// After cluster readdress, etcd would have another address without its node-ip.
-	keys := h.planRelease(ctx).Added
+	keys := h.planRelease(ctx, d).Added
 	if h.keepsAddedSettings(d) || len(keys) == 0 {
 		return "", ""
 	}

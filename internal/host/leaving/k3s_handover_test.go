@@ -179,6 +179,32 @@ func TestLeaveNamesAServerThatIsGone(t *testing.T) {
 	}
 }
 
+// addServersToken gives a promoted host these settings of its owner, and Suffrage's additions with the servers' token.
+func addServersToken(r *rig, owners string) {
+	r.Put(r.K3sConfigFile(), owners)
+	r.Put(r.K3s.DataDir+"/server/token", "servers\n")
+	r.Put(r.K3s.ConfigDir+"/99-suffrage.yaml",
+		"server: https://100.64.0.1:6443\ncluster-init: false\ntoken-file: "+r.K3s.DataDir+"/server/token\n")
+}
+
+// K3s prefers token-file to token. After a rotation that file has the old token, and the server would not start.
+func TestLeaveNamesATokenFileThatStays(t *testing.T) {
+	const server = "server: https://100.64.0.1:6443\n"
+	for owners, stays := range map[string]bool{server: true, server + "token: agents\n": true, server + "token: servers\n": false, "": false} {
+		r := swappedRig(t, "agent", "server")
+		addServersToken(r, owners)
+		said := r.leave()
+		s, err := r.K3sServerSettings(t.Context())
+		r.Must(err)
+
+		kept := s.Last("token-file")
+		isNamed := strings.Contains(said, "leave token-file in "+r.StripRoot(kept.From))
+		if (kept.Value != "") != stays || isNamed != stays {
+			t.Errorf("the owner has %q, K3s gets %+v, and leave says:\n%s", owners, kept, said)
+		}
+	}
+}
+
 func TestLeaveSaysHowToEndAStepDown(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: what K3s has is root's")

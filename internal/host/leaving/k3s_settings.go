@@ -20,12 +20,16 @@ func (h Host) planAdditionsHandover(d Departure) []manifest.Action {
 		return nil
 	}
 	return []manifest.Action{h.GuestAction("remove "+h.AdditionsFolder(), func(k guest.K3s, ctx context.Context) error {
-		l := guest.Leave{IsServer: h.staysServer(d), KeepsServer: h.keepsAddedSettings(d)}
-		if d.MustStayOff() {
-			l.JoinsAgain, l.Server = true, h.joinURL(ctx, d.Witness)
+		l := h.chooseLeave(d)
+		if l.JoinsAgain {
+			l.Server = h.joinURL(ctx, d.Witness)
 		}
 		return k.Release(ctx, l)
 	})}
+}
+
+func (h Host) chooseLeave(d Departure) guest.Leave {
+	return guest.Leave{IsServer: h.staysServer(d), KeepsServer: h.keepsAddedSettings(d), JoinsAgain: d.MustStayOff()}
 }
 
 // planCarriedHandover leaves the carried settings to a server. Any other host loses them, because they have
@@ -37,15 +41,15 @@ func (h Host) planCarriedHandover(ctx context.Context, d Departure) []manifest.A
 	case paths == "":
 		return nil
 	case h.staysServer(d):
-		return h.noteCarried(ctx, paths)
+		return h.noteCarried(ctx, d, paths)
 	}
 	remove := func(context.Context) error { return k.RemoveCarried() }
 	return []manifest.Action{{Description: "remove " + paths + ", and the carried manifests", Apply: remove}}
 }
 
 // noteCarried names the keys of the carried settings, and no value.
-func (h Host) noteCarried(ctx context.Context, paths string) []manifest.Action {
-	released := h.planRelease(ctx)
+func (h Host) noteCarried(ctx context.Context, d Departure, paths string) []manifest.Action {
+	released := h.planRelease(ctx, d)
 	shown, hidden := released.Carried, released.Hidden
 	kept := "leave " + paths + ", which came from the other servers"
 	if len(shown) > 0 {
@@ -66,7 +70,7 @@ func (h Host) noteGoneServer(ctx context.Context, d Departure) []manifest.Action
 	if !h.staysServer(d) || h.keepsAddedSettings(d) {
 		return nil
 	}
-	gone := h.planRelease(ctx).GoneServer
+	gone := h.planRelease(ctx, d).GoneServer
 	if gone.Text == "" {
 		return nil
 	}
@@ -74,10 +78,24 @@ func (h Host) noteGoneServer(ctx context.Context, d Departure) []manifest.Action
 		"name a present server there, or K3s cannot join again after a restore", text.Line(gone.Text), gone.From))}
 }
 
+// noteKeptToken warns of a token-file that stays. K3s's rotation rewrites that file on only one server.
+func (h Host) noteKeptToken(ctx context.Context, d Departure) []manifest.Action {
+	if !h.staysServer(d) {
+		return nil
+	}
+	place := h.planRelease(ctx, d).TokenPlace
+	if place == "" {
+		return nil
+	}
+	return []manifest.Action{manifest.Note(fmt.Sprintf("leave token-file in %s, which overrides any token that you set: "+
+		"when you rotate K3s's token, set the new one and delete that key, or K3s does not start",
+		path.Join(h.K3s.ConfigDir, string(place))))}
+}
+
 // planRelease is guest.K3s.PlanRelease. Settings that cannot be read have no keys, and stop the handover later.
-func (h Host) planRelease(ctx context.Context) (r guest.Released) {
+func (h Host) planRelease(ctx context.Context, d Departure) (r guest.Released) {
 	if k, err := h.Guest(ctx); err == nil {
-		r, _ = k.PlanRelease(ctx)
+		r, _ = k.PlanRelease(ctx, h.chooseLeave(d))
 	}
 	return r
 }
