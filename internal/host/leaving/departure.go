@@ -136,6 +136,9 @@ func (h Host) wouldFoundCluster(ctx context.Context, r standby.K3sRole) (bool, e
 	if r.Moved { // it keeps Suffrage's server
 		s["server"] = all["server"]
 	}
+	if h.planRelease(ctx, Departure{Role: r}).TokenPlace != "" {
+		s["token-file"] = all["token-file"]
+	}
 
 	hasOtherStore := s.Last("datastore-endpoint").Value != ""
 	return !hasOtherStore && len(h.CheckK3sCanJoin(s)) > 0, nil

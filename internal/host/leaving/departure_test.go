@@ -48,6 +48,16 @@ func TestPlanDeparture(t *testing.T) {
 			r.Units.Running[serverUnit] = true
 		}, outcome{Unit: serverUnit, IsServer: true, Runs: true, FoundsCluster: true}},
 		{"a promoted host without its datastore", "agent", "server", deleteDatastore, outcome{Unit: serverUnit, IsServer: true}},
+		{"the same with a server unit of the owner, who has set no token", "agent", "server", func(r *rig) {
+			r.InstallK3s("server")
+			addServersToken(r, "server: https://100.64.0.1:6443\n")
+			deleteDatastore(r)
+		}, outcome{Unit: serverUnit, IsServer: true}},
+		{"the same if the owner has set no server either", "agent", "server", func(r *rig) {
+			r.InstallK3s("server")
+			addServersToken(r, "")
+			deleteDatastore(r)
+		}, outcome{Unit: serverUnit, IsServer: true, FoundsCluster: true}},
 		{"a new first server", "server", "agent", reinstall("server", "cluster-init: true\n"),
 			outcome{Unit: serverUnit, IsServer: true, IsNew: true, ChangesRole: true, FoundsCluster: true}},
 		{"a new server that joins", "server", "server", reinstall("server", joins), outcome{Unit: serverUnit, IsServer: true, IsNew: true}},
