@@ -9,6 +9,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"net"
@@ -315,6 +316,13 @@ func (h *departingHost) changeRole() {
 	case readdressed:
 		h.Put(standbytest.K3sConfig, strings.Replace(serversConfig, nodeIP, "", 1))
 		h.Put(k3sDropIns+"/99-suffrage.yaml", nodeIP)
+	}
+}
+
+// retryStart does what a unit of K3s does every few seconds while its start is refused.
+func (h *departingHost) retryStart() {
+	if here, err := hostcheck.LoadStandby(settings.DefaultPath); err == nil { // a host that has left has no such unit
+		hostcheck.UpdateAdditions(h.T.Context(), here, io.Discard)
 	}
 }
 

@@ -125,6 +125,9 @@ func (h *departingHost) checkWayOut(name string, refusal error) {
 	if advisesDeletion(refusal) && h.state == stateUnmounted {
 		defer h.restore(h.save())
 		h.Must(os.RemoveAll(additions))
+		if !strings.Contains(refusal.Error(), "systemctl stop k3s") {
+			h.retryStart()
+		}
 		if _, again := departureCommands[name](h); advisesDeletion(again) {
 			h.fail("its advice leads to the same refusal: %v", again)
 		}

@@ -1,12 +1,14 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/hostcheck"
@@ -56,9 +58,7 @@ func (m *localHost) mustMoveK3sAside(ctx context.Context, first netip.Addr, isIn
 	isUnproven := d.Outcome == nextstart.Serves && d.Sign == nextstart.NoSign && !d.IsInUse()
 	switch {
 	case d.LacksDisk:
-		return false, advice.Errorf("%s\n  → Mount that disk, then run the same command again\n"+
-			"  → If the data are gone for good, first remove a link or mount that leads to them, and run: %s",
-			h.DescribeDanger(ctx, d), advice.Sudo("rm -rf %s", h.AdditionsFolder()))
+		return false, explainLackingDisk(ctx, h, d)
 	case d.IsServed && hasTwoClusters:
 		return false, m.explainQuorum()
 	case d.IsServed && isInOtherFleet:
@@ -76,6 +76,14 @@ func (m *localHost) mustMoveK3sAside(ctx context.Context, first netip.Addr, isIn
 			"  → If it is of a cluster with other certificates: install K3s anew, and leave --aside out", m.s.Host, first)
 	}
 	return d.NeedsOwner() && !d.IsInOperation || d.Outcome == nextstart.Exits, nil
+}
+
+// explainLackingDisk advises to stop K3s before the deletion, because each retry of its unit makes that folder again.
+func explainLackingDisk(ctx context.Context, h leaving.Host, d leaving.Departure) error {
+	stop := advice.Sudo("systemctl stop %s", cmp.Or(d.Role.Unit, h.ServerUnitName()))
+	return advice.Errorf("%s\n  → Mount that disk, then run the same command again\n"+
+		"  → If the data are gone for good, first remove a link or mount that leads to them, and run: %s; then: %s",
+		h.DescribeDanger(ctx, d), stop, advice.Sudo("rm -rf %s", h.AdditionsFolder()))
 }
 
 // hasK3sToken reports whether K3s's server can join once the rejoin has named a server. It may use its own copy.
