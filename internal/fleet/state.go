@@ -117,17 +117,24 @@ func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, err
 	d := g.Decide(ctx, &in)
 	l := State{Inputs: in, Decision: d, Series: g.Series}
 	f.addRecords(ctx, &l)
+	f.addController(ctx, &l)
+	return l, nil
+}
+
+// addController reads which controller leads, or notes why that is unknown.
+func (f *Client) addController(ctx context.Context, l *State) {
 	patience := f.requestTimeout()
-	if in.View.Error != "" {
+	if l.Inputs.View.Error != "" {
 		// Where it is only the API server that is away, etcd answers at once.
 		l.ControllerNote, patience = "not known without etcd", f.Settings.Etcd.Timeout.Std()
-		if len(in.View.Clusters) > 1 {
+		if len(l.Inputs.View.Clusters) > 1 {
 			l.ControllerNote = "not known, because each cluster has its own"
 		}
-		if s := membership.ServiceOf(in).State; s == membership.ServiceLost || s == membership.ServiceUnknown {
-			return l, nil
+		if s := membership.ServiceOf(l.Inputs).State; s == membership.ServiceLost || s == membership.ServiceUnknown {
+			return
 		}
 	}
+
 	ctx, cancel := rtt.WithTimeout(ctx, patience, rtt.Quorum)
 	defer cancel()
 	switch leader, err := etcd.Leader(ctx, f.KV); {
@@ -138,7 +145,6 @@ func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, err
 	case l.ControllerNote == "":
 		l.ControllerNote = err.Error()
 	}
-	return l, nil
 }
 
 // StateOfRound is State for the leading controller, which has gathered and decided already. It waits
