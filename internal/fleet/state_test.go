@@ -21,7 +21,7 @@ func TestStateOfASplitClusterHasNoDataRace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close()
+	t.Cleanup(func() { _ = f.Close() })
 
 	in, err := f.Gather(t.Context(), f.NewGatherer(nil))
 	if err != nil {
