@@ -2,7 +2,7 @@
 // builds each released commit, and the tests compare this tree with it:
 //
 //   - interface_test.go: commands, flags, exit codes, JSON, routes, codes and metrics.
-//   - gonames_test.go: exported names outside internal stay, and each new one has a reason.
+//   - gonames_test.go: the exported names of the promised packages stay, and each new one has a reason.
 //   - decisions_test.go: recorded inputs are decided as before. Where the released answer
 //     was wrong, the table mended says so.
 //   - address_test.go: hosts of both versions share the virtual IP.

@@ -15,37 +15,16 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// newGoNames has the exported names outside internal that the last release lacks. The next release promises them, so
-// each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
-// of a new package or type covers all that is in it.
-var newGoNames = map[string]string{
-	"fitness.K3sCarry.Unknown": "a key of the agents' reports: a plan names the flags of K3s that a new server does not get",
-	"fitness.Facts.K3sJoinsAt": "a key of the agents' reports: the steps for a rejoin change a --server that names no voter",
+// newGoNames has the exported names of the promised packages that the last release lacks. The next release promises them,
+// so each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
+// of a new type covers all that is in it.
+var newGoNames = map[string]string{}
 
-	"membership.Destination.AfterLeaderMove":  "a key of decisions: views and the report tell the leader's gain from that of the swaps",
-	"membership.Destination.Gathered":         "a key of decisions and outlooks: the report warns of votes that gather",
-	"membership.Destination.GatheringWarning": "the report has the same sentence as the decision",
-	"membership.K3sUntested":                  "the code of a note: views tell it from a trouble",
-	"membership.VotesGather":                  "the code of a note: views print it before the plan",
-
-	"membership.Refusal.Summary":     "views show the plain sentence without the readings",
-	"membership.Refusal.Topic":       "views group refusals by it",
-	"membership.Plan.SideEffects":    "views warn of them without the rest of the reason",
-	"membership.Silence.Planned":     "a key of the quorum: views stay calm about a restart that Suffrage has ordered",
-	"membership.Decision.OutOfReach": "views tell that gain from values",
-	"membership.Decision.Cautions":   "views order and group warnings by their parts",
-	"membership.Caution":             "the type of those",
-	"membership.DiskFilling":         "a code of those: views put it first",
-	"membership.DatabaseFilling":     "a code of those: views put it first",
-	"membership.DiskProblem":         "a code of those: views leave it out beside a full disk",
-	"membership.DescribeProgress":    "views say which step an operation takes",
-}
-
-// Programs that import the released packages still compile. Keyed literals are included. No exported name is
+// Programs that import the promised packages still compile. Keyed literals are included. No exported name in them is
 // newer than the last release, unless newGoNames has it.
 func TestGoNamesAreKept(t *testing.T) {
 	dir := released(t)
-	broken, added := compareGoNames(t, filepath.Join(dir, "apidiff"), dir, here)
+	broken, added := compareGoNames(t, filepath.Join(dir, "apidiff"), dir, here, promisedPackages())
 	for _, change := range broken {
 		t.Error(change)
 	}
@@ -56,18 +35,22 @@ func TestGoNamesAreKept(t *testing.T) {
 	}
 }
 
-// compareGoNames compares a tree with the packages that released.sh has described in dir. It returns the
-// incompatible changes, and the new names and packages.
-func compareGoNames(t *testing.T, apidiff, dir, tree string) (broken, added []string) {
+// compareGoNames compares the promised packages of a tree with those that released.sh has described in dir. It returns the
+// incompatible changes, and the new names.
+func compareGoNames(t *testing.T, apidiff, dir, tree string, promised []string) (broken, added []string) {
 	t.Helper()
 	list, err := os.ReadFile(filepath.Join(dir, "packages"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	was, now := strings.Fields(string(list)), promisedPackages(t, tree)
+	was := slices.DeleteFunc(strings.Fields(string(list)), func(name string) bool { return !slices.Contains(promised, name) })
+	if len(was) == 0 {
+		t.Fatalf("the release has none of the promised packages %q", promised)
+	}
+	now := strings.Fields(runIn(t, tree, "go", "list", "-find", "-buildvcs=false", "./..."))
 	t.Logf("packages: %v", was)
 	for _, name := range was {
-		if !slices.Contains(now, name) {
+		if !slices.Contains(now, "suffrage/"+name) {
 			broken = append(broken, "package "+name+": removed")
 			continue
 		}
@@ -82,30 +65,16 @@ func compareGoNames(t *testing.T, apidiff, dir, tree string) (broken, added []st
 			added = append(added, name+"."+m[1])
 		}
 	}
-	for _, name := range now {
-		if !slices.Contains(was, name) {
-			added = append(added, "package "+name)
-		}
-	}
 	return broken, added
 }
 
-var (
-	addedLine = regexp.MustCompile(`(?m)^- (.+): added$`)
-	// notPromised matches the same packages as the pattern in released.sh.
-	notPromised = regexp.MustCompile(`^mesh-tests/|(^|/)internal(/|$)`)
-)
+var addedLine = regexp.MustCompile(`(?m)^- (.+): added$`)
 
-// promisedPackages returns the packages of a tree that another module can import, except the labs.
-func promisedPackages(t *testing.T, tree string) (names []string) {
-	t.Helper()
-	const importable = `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`
-	for path := range strings.FieldsSeq(runIn(t, tree, "go", "list", "-find", "-buildvcs=false", "-f", importable, "./...")) {
-		if name := strings.TrimPrefix(path, "suffrage/"); !notPromised.MatchString(name) {
-			names = append(names, name)
-		}
-	}
-	return names
+// promisedPackages returns the packages in the last row of releases.txt.
+func promisedPackages() []string {
+	_, row, _ := strings.Cut(releaseList, "\n"+releases[len(releases)-1]+" ")
+	row, _, _ = strings.Cut(row, "\n")
+	return strings.Fields(row)[1:] // the first is the commit
 }
 
 // runIn runs a program in a folder, and returns its standard output.
@@ -162,13 +131,15 @@ func TestGoNamesCheckFindsChanges(t *testing.T) {
 		return dir
 	}
 	old := module(map[string]string{
-		"packages": "kept dropped",
+		"packages":     "kept dropped changed",
+		"changed/a.go": "package changed; func Removed() {}",
 		"kept/a.go": `package kept
 			type T struct{ base }
 			type base struct{}
 			func Removed() {}`,
 	})
 	runIn(t, old, apidiff, "-w", "kept.api", "suffrage/kept")
+	runIn(t, old, apidiff, "-w", "changed.api", "suffrage/changed")
 	now := module(map[string]string{
 		"kept/a.go": `package kept
 			type T struct{ base; Field, private int }
@@ -179,20 +150,16 @@ func TestGoNamesCheckFindsChanges(t *testing.T) {
 			const Const = 1
 			var Var, private int
 			func Func() {}`,
-		"kept/a_test.go":       "package kept; func ForTests() {}",
-		"kept/internal/a/a.go": "package a; func Func() {}",
-		"kept/fresh/a.go":      "package fresh; func Covered() {}",
-		"internal/a/a.go":      "package a; func Func() {}",
-		"mesh-tests/a/a.go":    "package a; func Func() {}",
-		"cmd/a/a.go":           "package main; func Func() {}",
-		"onlytests/a_test.go":  "package onlytests",
+		"kept/a_test.go":  "package kept; func ForTests() {}",
+		"kept/fresh/a.go": "package fresh; func NotPromised() {}",
+		"changed/a.go":    "package changed; func NotPromised() {}",
 	})
-	broken, added := compareGoNames(t, apidiff, old, now)
+	broken, added := compareGoNames(t, apidiff, old, now, []string{"kept", "dropped"})
 	if diff := cmp.Diff([]string{"kept.Removed: removed", "package dropped: removed"}, broken); diff != "" {
 		t.Errorf("incompatible changes (-want +got):\n%s", diff)
 	}
 	want := []string{"kept.(*T).Method", "kept.Const", "kept.Func", "kept.T.Field", "kept.T.PromotedField", "kept.Type", "kept.Var",
-		"kept.base.PromotedMethod", "package kept/fresh"}
+		"kept.base.PromotedMethod"}
 	if diff := cmp.Diff(want, added); diff != "" {
 		t.Errorf("new names (-want +got):\n%s", diff)
 	}

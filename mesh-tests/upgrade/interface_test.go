@@ -16,11 +16,7 @@ import (
 
 // gone has what was released and is given up on purpose, each with the reason. The key is
 // the name as the failing test prints it.
-var gone = map[string]string{
-	"internal/host/standby k3s/twin.conf":        "it names a template in the program, and no host has such a file",
-	"internal/host/standby k3s/left-other.conf":  "the same",
-	"internal/host/standby k3s/left-server.conf": "the same",
-}
+var gone = map[string]string{}
 
 // keeps fails the test for everything that is in old and not in now.
 func keeps(t *testing.T, what string, old, now map[string]bool) {

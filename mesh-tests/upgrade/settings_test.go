@@ -15,7 +15,7 @@ import (
 	"suffrage/mesh-tests/lab"
 )
 
-// The standby runs this version, with spellings in its settings that the last release refuses. The released controller
+// The standby runs this version, with spellings in its settings that a3dc12c9 refuses. The released controller
 // still takes its reports, and the released agents take the shared settings. Then the standby is downgraded, as
 // docs/4-operate/upgrade.md has it.
 func TestNewSpellingsBesideTheRelease(t *testing.T) {
