@@ -29,13 +29,13 @@ const format9 = "a3dc12c9"
 const k3sDropIns = standbytest.K3sConfig + ".d"
 
 // installOn puts this tree's package on a stored host, whose K3s has this role. The package's script has not run yet.
-func installOn(t *testing.T, folder, role string) (standby.Host, *standbytest.Machine) {
+func installOn(t *testing.T, release, folder, role string) (standby.Host, *standbytest.Machine) {
 	t.Helper()
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: what K3s has is root's")
 	}
 
-	enter(t, format9)
+	enter(t, release)
 	root, err := filepath.Abs(folder)
 	must(t, err)
 	m := standbytest.NewAt(t, root)
@@ -43,7 +43,7 @@ func installOn(t *testing.T, folder, role string) (standby.Host, *standbytest.Ma
 	m.Put("/proc/sys/kernel/hostname", "h4\n")
 	m.Put("/proc/sys/user/max_user_namespaces", "1000\n")
 	m.StageK3s("v1.36.3+k3s1")
-	m.InstallPackage()
+	m.InstallPackage("suffrage-authority.service")
 
 	m.Units.ShowsEnvironmentFiles = true
 	must(t, m.Units.Enable(t.Context(), standbytest.RoleUnits[role], true))
@@ -62,7 +62,7 @@ func installOn(t *testing.T, folder, role string) (standby.Host, *standbytest.Ma
 }
 
 func TestMarkerOfAPromotedAgent(t *testing.T) {
-	h, m := installOn(t, "promoted", "server")
+	h, m := installOn(t, format9, "promoted", "server")
 	wantEqual(t, m.Has(h.MarkerFile()), true)
 
 	_, err := h.Prepare(t.Context(), false)
@@ -80,7 +80,7 @@ func TestCarriedSettingsAndTheirSpareCopy(t *testing.T) {
 		"from the spare copy": k3sDropIns,
 	} {
 		t.Run(name, func(t *testing.T) {
-			h, m := installOn(t, "promoted", "server")
+			h, m := installOn(t, format9, "promoted", "server")
 			must(t, os.RemoveAll(m.Path(deleted)))
 			m.Put(standbytest.K3sConfig, "token: secret\ndisable: [coredns]\n")
 
@@ -108,7 +108,7 @@ func listValues(s host.Settings, flag string) (values []string) {
 
 // The package was removed on a former server, and is now installed again.
 func TestReleasedK3sIsTakenAgain(t *testing.T) {
-	h, m := installOn(t, "released", "agent")
+	h, m := installOn(t, format9, "released", "agent")
 	stored, err := h.Files().Read()
 	must(t, err)
 	wantEqual(t, stored.K3sReleased, true)

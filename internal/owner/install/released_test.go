@@ -12,6 +12,7 @@ func TestJournalOfARelease(t *testing.T) {
 	for release, want := range map[string]leaveState{
 		"375f8003": {Host: "h1", Signed: true, HasAuthority: true, Unlisted: true},
 		"a3dc12c9": {Host: "h1", Signed: true, HasAuthority: true, Remaining: []string{"h2", "h3"}, InOtherCluster: true},
+		"e338c087": {Host: "h1", Signed: true, HoldsK3s: true},
 	} {
 		var got leaveState
 		_, err := procedure.Journal("../../../mesh-tests/formats/testdata/stored/"+release+"/data-procedure").Load(leaveName, &got)

@@ -1,6 +1,10 @@
 package backup
 
 import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 )
@@ -14,5 +18,26 @@ func TestStateOfARelease(t *testing.T) {
 	}
 	if s.Secrets != "digest" || !slices.Equal(s.ShortOfSpace, []string{"h2"}) {
 		t.Errorf("read %+v", s)
+	}
+}
+
+// h1 has sent one bundle to h2 and to a bucket, and has proven it. The release took the times from the machine's clock.
+func TestReceiptsOfARelease(t *testing.T) {
+	const stored, name = "../../../mesh-tests/formats/testdata/stored/e338c087", "20260301T120000Z_h1_5.age"
+	s, err := loadState(stored + "/data/snapshots")
+	must(t, err)
+	held, err := os.ReadFile(filepath.Join(CopiesDir(stored+"/h2"), name))
+	must(t, err)
+
+	if s.Snapshot == nil || s.Snapshot.Path != "data/snapshots/20260301T120000Z_h1_5.db" || s.Proven.IsZero() {
+		t.Errorf("read %+v", s)
+	}
+	if places := s.placesOf(name); s.newest() != name || !slices.Equal(places, []string{"h2", "https://s3.example/backups"}) {
+		t.Errorf("the newest bundle is %q, and %s has intact copies at %q", s.newest(), name, places)
+	}
+	for _, r := range s.Copies {
+		if r.Size != int64(len(held)) || r.SHA256 != fmt.Sprintf("%x", sha256.Sum256(held)) || r.Read.IsZero() {
+			t.Errorf("the receipt %+v does not fit the copy on h2", r)
+		}
 	}
 }

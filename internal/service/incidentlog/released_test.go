@@ -29,3 +29,23 @@ func TestRecordOfARelease(t *testing.T) {
 		t.Errorf("-stored +read:\n%s", diff)
 	}
 }
+
+func TestQuoteAndCausesOfARelease(t *testing.T) {
+	f := file{path: "../../../mesh-tests/formats/testdata/stored/e338c087/data/agent/incidents.json"}
+	got, err := f.load()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	noon := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	later := noon.Add(time.Hour)
+	want := Record{Since: noon, List: []Incident{
+		{From: later, To: later, Cause: "not-a-member", Summary: "h1 is no member of its etcd cluster.",
+			Exits: &Exits{Program: "K3s", Count: 1, First: later, Last: later, Quote: "The log says that its member was removed."}},
+		{From: noon.Add(time.Minute), To: noon.Add(time.Minute), Cause: cause.NotReady, Summary: "K3s is not ready on h1."},
+		{From: noon, To: noon, Cause: cause.HostDown, Summary: "h1 keeps going down."},
+	}}
+	if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(Incident{})); diff != "" {
+		t.Errorf("-stored +read:\n%s", diff)
+	}
+}

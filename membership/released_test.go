@@ -1,0 +1,40 @@
+package membership
+
+import (
+	"encoding/json"
+	"os"
+	"testing"
+
+	"suffrage/fitness"
+)
+
+func TestLevelsOfARelease(t *testing.T) {
+	stored, err := os.ReadFile("../mesh-tests/formats/testdata/stored/e338c087/etcd.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var keys map[string]string
+	if err := json.Unmarshal(stored, &keys); err != nil {
+		t.Fatal(err)
+	}
+	var op Operation
+	if err := json.Unmarshal([]byte(keys["/suffrage/operations/20260301t120000-1"]), &op); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, tt := range []struct {
+		prefix string
+		signal fitness.Signal
+		want   level
+	}{
+		{incomingLevel, fitness.WALFsync, level{0.001, 0.002}},
+		{outgoingLevel, fitness.WALFsync, level{0.03, 0.04}},
+		{setbackLevel, fitness.WALFsync, level{0.05, 0.06}},
+		{undoneLevel, fitness.WALFsync, level{0.07, 0.08}},
+		{incomingLevel, fitness.Memory, level{badness(fitness.Memory, 2<<30), badness(fitness.Memory, 1<<30)}},
+	} {
+		if got, isStored := op.storedLevel(tt.prefix, tt.signal); !isStored || got != tt.want {
+			t.Errorf("%s%s: read %v, want %v", tt.prefix, tt.signal, got, tt.want)
+		}
+	}
+}
