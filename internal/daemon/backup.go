@@ -257,7 +257,7 @@ func (b backupHost) askFacts(ctx context.Context, name string) (fitness.Facts, e
 	return r.Facts, err
 }
 
-func (b backupHost) seal(ctx context.Context, saved snapshots.Saved, w io.Writer) error {
+func (b backupHost) seal(ctx context.Context, saved snapshots.Saved, w io.Writer) (snapshots.Doubt, error) {
 	return backupfile.WriteScheduledBundle(ctx, b.s, saved, w)
 }
 

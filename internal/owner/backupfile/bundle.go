@@ -186,16 +186,16 @@ func (b *BundleWriter) Save(ctx context.Context, saved snapshots.Saved) error {
 }
 
 // WriteScheduledBundle writes a bundle of what the agent can read. That is all that a restore needs.
-func WriteScheduledBundle(ctx context.Context, s settings.Settings, saved snapshots.Saved, w io.Writer) error {
+func WriteScheduledBundle(ctx context.Context, s settings.Settings, saved snapshots.Saved, w io.Writer) (snapshots.Doubt, error) {
 	to, err := bundle.LoadRecipients(recipientsFile(s))
 	if err != nil {
-		return err
+		return "", err
 	}
 	files, err := bundleFiles(s, true)
 	if err != nil {
-		return err
+		return "", err
 	}
-	return writeBundle(ctx, w, s, to, files, saved)
+	return saved.Doubt, writeBundle(ctx, w, s, to, files, saved)
 }
 
 func writeBundle(ctx context.Context, w io.Writer, s settings.Settings, to bundle.Recipients, files map[string][]byte, saved snapshots.Saved) error {

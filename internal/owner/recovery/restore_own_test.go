@@ -39,7 +39,8 @@ func TestRestoreWarnsOfABundleWithoutQuorum(t *testing.T) {
 	var file bytes.Buffer
 	_, keyErr := backupfile.ChangeRecipients(old, f.key.Recipients(), nil)
 	old.K3s.DataDir = t.TempDir()
-	must(t, err, keyErr, backupfile.WriteScheduledBundle(t.Context(), old, saved, &file))
+	_, sealErr := backupfile.WriteScheduledBundle(t.Context(), old, saved, &file)
+	must(t, err, keyErr, sealErr)
 	must(t, os.WriteFile(f.bundle, file.Bytes(), 0o600))
 
 	r := f.restorer(f.newHost(""), f.bundle)

@@ -128,7 +128,7 @@ func TestEverySealedBundleRestores(t *testing.T) {
 		_, err := backupfile.ChangeRecipients(s, f.key.Recipients(), nil)
 		must(t, err)
 		var file bytes.Buffer
-		if err := backupfile.WriteScheduledBundle(t.Context(), s, saved, &file); err != nil || tt.refusal != "" {
+		if _, err := backupfile.WriteScheduledBundle(t.Context(), s, saved, &file); err != nil || tt.refusal != "" {
 			if err == nil || tt.refusal == "" || !strings.Contains(err.Error(), tt.refusal) {
 				t.Errorf("%v: %v, want %q", tt.files, err, tt.refusal)
 			}

@@ -87,8 +87,8 @@ func streams(t *testing.T, p Place) {
 	must(t, err)
 	l := newLab(t)
 	l.Places = func() ([]Place, error) { return []Place{p}, nil }
-	l.Seal = func(_ context.Context, _ snapshots.Saved, w io.Writer) error {
-		return bundle.Write(w, bundle.Recipients{public}, bundle.Content{}, rand.Reader, size)
+	l.Seal = func(_ context.Context, _ snapshots.Saved, w io.Writer) (snapshots.Doubt, error) {
+		return "", bundle.Write(w, bundle.Recipients{public}, bundle.Content{}, rand.Reader, size)
 	}
 	live := func() int64 {
 		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}

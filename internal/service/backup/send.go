@@ -123,7 +123,7 @@ func (w *Worker) seal(ctx context.Context) (*os.File, receipt, error) {
 	}
 	sum := sha256.New()
 	if err = os.Remove(f.Name()); err == nil {
-		err = w.Seal(ctx, *w.state.Snapshot, io.MultiWriter(newGentleWriter(f), sum))
+		_, err = w.Seal(ctx, *w.state.Snapshot, io.MultiWriter(newGentleWriter(f), sum))
 	}
 	size, seekErr := f.Seek(0, io.SeekCurrent)
 	if err := errors.Join(err, seekErr); err != nil {

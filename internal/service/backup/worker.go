@@ -63,8 +63,8 @@ type Options struct {
 	// Secrets returns a digest that changes when K3s's token or CAs are rotated. It returns "" if it cannot tell, or if
 	// this host lacks the new token. It may be nil.
 	Secrets func(context.Context) string
-	// Seal writes the encrypted bundle. It fails if a restore would refuse that.
-	Seal func(context.Context, snapshots.Saved, io.Writer) error
+	// Seal writes the encrypted bundle, and returns why it is suspect: the snapshot's own doubt, or a missing token.
+	Seal func(context.Context, snapshots.Saved, io.Writer) (snapshots.Doubt, error)
 	// Places returns the other hosts in the order to try them, and the bucket. With an error it returns
 	// only the hosts.
 	Places func() ([]Place, error)

@@ -104,9 +104,9 @@ func newLab(t *testing.T) *lab {
 			l.saves++
 			return snapshots.Saved{Time: time.Now().Truncate(time.Second), Host: "h1", Path: l.Dir, Facts: snapshots.Facts{Size: l.size, Content: snapshots.Content{Revision: int64(l.saves)}}}, l.saveErr
 		},
-		Seal: func(_ context.Context, s snapshots.Saved, w io.Writer) error {
+		Seal: func(_ context.Context, s snapshots.Saved, w io.Writer) (snapshots.Doubt, error) {
 			_, err := fmt.Fprint(w, "bundle ", s.Revision)
-			return errors.Join(err, l.sealErr)
+			return s.Doubt, errors.Join(err, l.sealErr)
 		},
 		Places: func() ([]Place, error) {
 			all := []Place{{"h2", l.h2}, {"h3", l.h3}, {bucketURL, l.bucket}}
