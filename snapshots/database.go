@@ -10,11 +10,9 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
-	"google.golang.org/protobuf/proto"
 )
 
 // Content is what is in the database.
@@ -46,16 +44,18 @@ const every = 4096
 // readDatabase opens a database without writing to it, reads every key and
 // checks every page.
 func readDatabase(ctx context.Context, path string) (c Content, err error) {
+	// bbolt trusts its pages, and checks them in a goroutine of its own, where a page that makes no sense ends the
+	// process (bbolt 1.5.0, DB.freepages). So it gets only a tree that is sound.
+	head, err := checkTree(ctx, path)
+	if err != nil {
+		return c, err
+	}
 	var newer error
 	err = view(path, func(tx *bolt.Tx) error {
-		// In this order: bbolt checks in a goroutine of its own, where a page that
-		// makes no sense ends the process (bbolt 1.5.0, DB.freepages). Reading
-		// everything first meets such a page here, where it can be caught.
-		if err := readAll(ctx, tx); err != nil {
-			return err
-		}
-		if err := checkPages(tx); err != nil {
-			return err
+		if head.hasFreelist {
+			if err := checkFreelist(tx); err != nil {
+				return err
+			}
 		}
 
 		// The pages are sound. So if a newer etcd wrote them, its format is the likely reason for an error.
@@ -111,8 +111,9 @@ func value(tx *bolt.Tx, bucket backend.Bucket, key []byte) []byte {
 }
 
 // isOtherDatabase reports whether a database is intact, and not etcd's.
-func isOtherDatabase(path string) bool {
-	return checkTree(path) == nil && errors.Is(view(path, checkBuckets), errNotEtcds)
+func isOtherDatabase(ctx context.Context, path string) bool {
+	_, err := checkTree(ctx, path)
+	return err == nil && errors.Is(view(path, checkBuckets), errNotEtcds)
 }
 
 var errNotEtcds = errors.New("it is a database, but not etcd's: the buckets meta and key are missing")
@@ -136,21 +137,8 @@ func guarded(read func() error) (err error) {
 	return read()
 }
 
-// readAll visits every page that holds anything.
-func readAll(ctx context.Context, tx *bolt.Tx) error {
-	return tx.ForEach(func(name []byte, b *bolt.Bucket) error {
-		n := 0
-		return b.ForEach(func(_, _ []byte) error {
-			if n++; n%every == 0 && ctx.Err() != nil {
-				return context.Cause(ctx)
-			}
-			return nil
-		})
-	})
-}
-
-// checkPages looks at every page of the file; the channel must be drained.
-func checkPages(tx *bolt.Tx) error {
+// checkFreelist has bbolt prove that each page is either free or in use. The channel must be drained.
+func checkFreelist(tx *bolt.Tx) error {
 	n, first := 0, error(nil)
 	for e := range tx.Check() {
 		if n++; first == nil {
@@ -164,23 +152,15 @@ func checkPages(tx *bolt.Tx) error {
 }
 
 func readContent(ctx context.Context, tx *bolt.Tx, compact int64) (Content, error) {
-	c := Content{CompactRevision: compact, StorageVersion: readStorageVersion(tx)}
-	if err := checkBuckets(tx); err != nil {
-		return c, err
-	}
-	meta, keys := tx.Bucket(schema.Meta.Name()), tx.Bucket(schema.Key.Name())
-	for _, name := range [][]byte{schema.FinishedCompactKeyName, schema.ScheduledCompactKeyName} {
-		if v := meta.Get(name); v != nil {
-			c.CompactRevision = max(c.CompactRevision, mvcc.BytesToRev(v).Main)
-		}
-	}
-	live, newest, err := liveKeys(ctx, keys)
+	c, err := readRevisions(tx, compact)
 	if err != nil {
 		return c, err
 	}
-	// As etcd starts (mvcc.store.restore): compaction may have taken the newest
-	// entries, so the key bucket alone can be behind.
-	c.Revision, c.newest = max(1, newest, c.CompactRevision), newest
+	keys := tx.Bucket(schema.Key.Name())
+	live, err := liveKeys(ctx, keys)
+	if err != nil {
+		return c, err
+	}
 	c.Keys = int64(len(live))
 	if _, ok := live[""]; ok {
 		c.Keys-- // the mark of a raised revision; no client can see or make it
@@ -189,29 +169,38 @@ func readContent(ctx context.Context, tx *bolt.Tx, compact int64) (Content, erro
 	return c, err
 }
 
+// readRevisions returns the part of the content that needs no pass over the history.
+func readRevisions(tx *bolt.Tx, compact int64) (Content, error) {
+	c := Content{CompactRevision: compact, StorageVersion: readStorageVersion(tx)}
+	if err := checkBuckets(tx); err != nil {
+		return c, err
+	}
+	for _, name := range [][]byte{schema.FinishedCompactKeyName, schema.ScheduledCompactKeyName} {
+		if v := value(tx, schema.Meta, name); v != nil {
+			c.CompactRevision = max(c.CompactRevision, mvcc.BytesToRev(v).Main)
+		}
+	}
+	if last, _ := tx.Bucket(schema.Key.Name()).Cursor().Last(); last != nil {
+		c.newest = mvcc.BytesToRev(last).Main
+	}
+	// As etcd starts (mvcc.store.restore): compaction may have taken the newest
+	// entries, so the key bucket alone can be behind.
+	c.Revision = max(1, c.newest, c.CompactRevision)
+	return c, nil
+}
+
 // liveKeys gives each key that exists at the end of history with the revision
 // that holds its value.
-func liveKeys(ctx context.Context, keys *bolt.Bucket) (live map[string]mvcc.Revision, newest int64, err error) {
-	live = map[string]mvcc.Revision{}
-	n := 0
-	err = keys.ForEach(func(k, v []byte) error {
-		if n++; n%every == 0 && ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		rev := mvcc.BytesToRev(k)
-		var kv mvccpb.KeyValue
-		if err := proto.Unmarshal(v, &kv); err != nil {
-			return fmt.Errorf("the entry at revision %d.%d is no key and value: %w", rev.Main, rev.Sub, err)
-		}
-		newest = rev.Main
-		if mvcc.IsTombstone(k) {
-			delete(live, string(kv.Key))
+func liveKeys(ctx context.Context, keys *bolt.Bucket) (map[string]mvcc.Revision, error) {
+	live := map[string]mvcc.Revision{}
+	err := forEachWrite(ctx, keys, func(e historyEntry) {
+		if e.isDeleted {
+			delete(live, string(e.key))
 		} else {
-			live[string(kv.Key)] = rev
+			live[string(e.key)] = e.revision
 		}
-		return nil
 	})
-	return live, newest, err
+	return live, err
 }
 
 // hashKV is etcd's hash of the key bucket at its newest revision, written a

@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,7 +9,6 @@ import (
 
 	bolt "go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	"go.etcd.io/etcd/server/v3/storage/mvcc"
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"google.golang.org/protobuf/proto"
 )
@@ -38,22 +38,8 @@ type Member struct {
 // ReadOrigin reads a snapshot that was verified.
 func ReadOrigin(ctx context.Context, path string) (o Origin, err error) {
 	err = view(path, func(tx *bolt.Tx) error {
-		live, _, err := liveKeys(ctx, tx.Bucket(schema.Key.Name()))
-		if err != nil {
+		if err := o.readKeys(ctx, tx.Bucket(schema.Key.Name())); err != nil {
 			return err
-		}
-		_, o.K3s = live[K3sKey]
-		for key := range live {
-			if strings.HasPrefix(key, "/bootstrap/") {
-				o.Bootstrap = append(o.Bootstrap, key)
-			}
-		}
-		if rev, ok := live["/suffrage/settings"]; ok {
-			var kv mvccpb.KeyValue
-			if err := proto.Unmarshal(tx.Bucket(schema.Key.Name()).Get(mvcc.RevToBytes(rev, mvcc.NewRevBytes())), &kv); err != nil {
-				return err
-			}
-			o.Settings = kv.Value
 		}
 		members := tx.Bucket(schema.Members.Name())
 		if members == nil {
@@ -68,4 +54,33 @@ func ReadOrigin(ctx context.Context, path string) (o Origin, err error) {
 		return o, fmt.Errorf("snapshots: read the members in %s: %w", path, err)
 	}
 	return o, nil
+}
+
+// readKeys sets the fields that come from etcd's keys.
+func (o *Origin) readKeys(ctx context.Context, keys *bolt.Bucket) error {
+	const settingsKey, bootstrapPrefix = "/suffrage/settings", "/bootstrap/"
+	live := map[string][]byte{}
+	err := forEachWrite(ctx, keys, func(e historyEntry) {
+		isWanted := string(e.key) == K3sKey || string(e.key) == settingsKey || bytes.HasPrefix(e.key, []byte(bootstrapPrefix))
+		switch {
+		case isWanted && e.isDeleted:
+			delete(live, string(e.key))
+		case isWanted:
+			live[string(e.key)] = e.encoded
+		}
+	})
+	if err != nil {
+		return err
+	}
+
+	_, o.K3s = live[K3sKey]
+	for key := range live {
+		if strings.HasPrefix(key, bootstrapPrefix) {
+			o.Bootstrap = append(o.Bootstrap, key)
+		}
+	}
+	var settings mvccpb.KeyValue
+	err = proto.Unmarshal(live[settingsKey], &settings)
+	o.Settings = settings.Value
+	return err
 }

@@ -2,18 +2,20 @@ package snapshots
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/fnv"
+	"math"
 	"os"
 
 	"golang.org/x/sys/unix"
 )
 
 // This file reads bbolt's format without bbolt. bbolt trusts its pages: a loop among them takes all
-// memory, and other damage ends the process from a goroutine. No checksum keeps such pages away from it
-// in a bare database file.
+// memory, and other damage ends the process from a goroutine. A checksum does not keep such pages away from it:
+// a bare database file has none, and etcd computes that of a snapshot from whatever is on its disk.
 
 const (
 	pageHeader  = 16 // ID, flags, count of elements, further pages
@@ -27,7 +29,11 @@ const (
 var native = binary.NativeEndian
 
 // header is what one of the first two pages says about the whole database.
-type header struct{ pageSize, root, pages, transaction uint64 }
+type header struct {
+	pageSize, root, pages, transaction uint64
+	// hasFreelist is true if the file lists its free pages. Without a list, all pages outside of the tree are free.
+	hasFreelist bool
+}
 
 // size is how much of the file is in use.
 func (h header) size() int64 { return int64(h.pages * h.pageSize) }
@@ -55,41 +61,46 @@ func parseHeader(file []byte, offset uint64) (h header, intact bool) {
 	b, sum := file[offset+pageHeader:], fnv.New64a()
 	sum.Write(b[:56])
 	h = header{pageSize: uint64(native.Uint32(b[8:])), root: native.Uint64(b[16:]), pages: native.Uint64(b[40:]), transaction: native.Uint64(b[48:])}
+	h.hasFreelist = native.Uint64(b[32:]) != math.MaxUint64
 	return h, sum.Sum64() == native.Uint64(b[56:]) && h.pageSize >= 512 && h.pageSize <= 64<<10 && h.pages < 1<<40
 }
 
 // checkTree proves that the pages of a database are all there and form a tree with ordered keys.
-func checkTree(path string) error {
+func checkTree(ctx context.Context, path string) (h header, err error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return err
+		return h, err
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return err
+		return h, err
 	}
-	h, err := readHeader(readHead(f, headSize))
-	if err != nil {
-		return bad(path, "%v", err)
+	if h, err = readHeader(readHead(f, headSize)); err != nil {
+		return h, bad(path, "it does not open as a database: %v", err)
 	}
 	if info.Size() < h.size() {
-		return bad(path, "it is cut off: it has %d of %d bytes", info.Size(), h.size())
+		return h, bad(path, "it is cut off: it has %d of %d bytes", info.Size(), h.size())
 	}
 	file, err := unix.Mmap(int(f.Fd()), 0, int(h.size()), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
-		return fmt.Errorf("snapshots: map %s: %w", path, err)
+		return h, fmt.Errorf("snapshots: map %s: %w", path, err)
 	}
 	defer unix.Munmap(file)
-	t := tree{file: file, pageSize: h.pageSize, seen: make([]bool, h.pages)}
-	if err := guarded(func() error { return t.checkPage(h.root, nil, nil, 0) }); err != nil {
-		return bad(path, "it is damaged, or was copied while etcd wrote to it (%v)", err)
+	t := tree{ctx: ctx, file: file, pageSize: h.pageSize, seen: make([]bool, h.pages)}
+	err = guarded(func() error { return t.checkPage(h.root, nil, nil, 0) })
+	switch {
+	case ctx.Err() != nil:
+		return h, fmt.Errorf("snapshots: verify: read %s: %w", path, context.Cause(ctx))
+	case err != nil:
+		return h, bad(path, "it is damaged, or was copied while etcd wrote to it (%v)", err)
 	}
-	return nil
+	return h, nil
 }
 
 // tree walks a mapped database. A position outside of a page panics, and the caller catches that.
 type tree struct {
+	ctx      context.Context
 	file     []byte
 	pageSize uint64
 	seen     []bool
@@ -97,6 +108,9 @@ type tree struct {
 
 // checkPage checks a page whose keys must be at least low and, unless high is nil, less than high.
 func (t tree) checkPage(id uint64, low, high []byte, depth int) error {
+	if err := t.ctx.Err(); err != nil {
+		return err
+	}
 	if id < 2 || id >= uint64(len(t.seen)) || native.Uint64(t.file[id*t.pageSize:]) != id {
 		return fmt.Errorf("page %d is missing", id)
 	}

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	bolt "go.etcd.io/bbolt"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/etcdutl/v3/snapshot"
 	"go.uber.org/zap"
 
@@ -151,11 +153,11 @@ func (o RestoreOptions) restore(ctx context.Context, path string, out Restored) 
 	o.Bump += out.From.Revision - out.From.newest
 	db := filepath.Join(temp, "member", "snap", "db")
 	err := o.build(path, temp, zap.NewNop())
-	if err == nil {
+	if err == nil && out.From.Alarm != pb.AlarmType_NONE {
 		err = unblock(db, true)
 	}
 	if err == nil {
-		err = checkRestored(ctx, db, out.Revision)
+		err = checkRestored(db, out.Revision)
 	}
 	if err == nil {
 		err = durable.SyncTree(temp) // etcd synced the files, and not all of their names
@@ -193,11 +195,15 @@ func (o RestoreOptions) build(path, dir string, log *zap.Logger) (err error) {
 }
 
 // checkRestored looks at what was made, since etcdutl does not: whether its bump
-// had any effect cannot be told from its result.
-func checkRestored(ctx context.Context, db string, want int64) error {
-	c, err := readDatabase(ctx, db)
-	if err != nil {
+// had any effect cannot be told from its result. bbolt has checked the pages each time that etcdutl opened the file.
+func checkRestored(db string, want int64) error {
+	var c Content
+	err := view(db, func(tx *bolt.Tx) (err error) {
+		c, err = readRevisions(tx, 0)
 		return err
+	})
+	if err != nil {
+		return fmt.Errorf("read the new database: %w", err)
 	}
 	if c.Revision != want || c.CompactRevision != want {
 		return fmt.Errorf("the new database has revision %d, compacted up to %d; both should be %d", c.Revision, c.CompactRevision, want)

@@ -283,7 +283,7 @@ func (s *search) unpackDatabase(r io.Reader, head []byte, entry string) error {
 
 // add leaves out the databases of other programs in a folder or an archive. containerd uses bbolt too.
 func (s *search) add(d database) bool {
-	if d.entry != "" && isOtherDatabase(d.path) {
+	if d.entry != "" && isOtherDatabase(s.ctx, d.path) {
 		return false
 	}
 	s.found = append(s.found, d)

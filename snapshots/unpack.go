@@ -127,7 +127,7 @@ func (s *search) snapshotOf(d database) (snapshot string, facts Facts, err error
 			return "", facts, err
 		}
 	}
-	if err := checkTree(snapshot); err != nil {
+	if _, err := checkTree(s.ctx, snapshot); err != nil {
 		return "", facts, err
 	}
 	if facts, err = replayLog(s.ctx, snapshot, s.logOf(d)); err != nil {
@@ -177,15 +177,6 @@ func Unpack(ctx context.Context, path string, w io.Writer, dir string) (Facts, e
 		_, err = io.Copy(w, &ctxReader{ctx, f})
 		return facts, err
 	})
-}
-
-// Unzip is Unpack without the facts. It refuses a backup that has no checksum.
-func Unzip(ctx context.Context, path string, w io.Writer, dir string) error {
-	facts, err := Unpack(ctx, path, w, dir)
-	if err == nil && facts.NoChecksum {
-		return fmt.Errorf("%w: %s", ErrNoChecksum, path)
-	}
-	return err
 }
 
 const workPrefix = "suffrage-unpacked-"
