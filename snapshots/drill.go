@@ -62,7 +62,7 @@ func Drill(ctx context.Context, path string, command func() *exec.Cmd) (Drilled,
 // DrillIn is Drill with the temporary files in dir. TMPDIR may be in memory.
 func DrillIn(ctx context.Context, dir, path string, command func() *exec.Cmd) (Drilled, error) {
 	began := time.Now()
-	return withSnapshot(ctx, path, dir, func(snapshot string, facts Facts) (Drilled, error) {
+	return withSnapshot(ctx, path, dir, verify, func(snapshot string, facts Facts) (Drilled, error) {
 		if err := checkVersion(facts.StorageVersion); err != nil {
 			return Drilled{Snapshot: facts}, fmt.Errorf("snapshots: no etcd was started from %s: %w", filepath.Base(path), err)
 		}

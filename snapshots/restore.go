@@ -52,6 +52,9 @@ type RestoreOptions struct {
 	Bump int64
 	// Confirm is asked before a backup without a checksum is restored. If it is nil, such a backup is refused.
 	Confirm func(Facts) error
+	// Verified are the facts that PlanRestore or Verify has returned for the backup, if any. They only save time: a
+	// snapshot that still has their SHA-256 is not verified twice.
+	Verified Facts
 }
 
 // Restored is what was made.
@@ -76,7 +79,7 @@ func Restore(ctx context.Context, path string, o RestoreOptions) (Restored, erro
 	if err := o.check(); err != nil {
 		return Restored{}, fmt.Errorf("snapshots: restore: %w", err)
 	}
-	return withSnapshot(ctx, path, filepath.Dir(o.Dir), func(snapshot string, facts Facts) (Restored, error) {
+	return withSnapshot(ctx, path, filepath.Dir(o.Dir), o.verifyUnlessKnown, func(snapshot string, facts Facts) (Restored, error) {
 		return o.confirmAndRestore(ctx, path, snapshot, facts)
 	})
 }
@@ -87,7 +90,16 @@ func PlanRestore(ctx context.Context, path string, o RestoreOptions) (Facts, err
 	if err := o.check(); err != nil {
 		return Facts{}, fmt.Errorf("snapshots: restore: %w", err)
 	}
-	return withSnapshot(ctx, path, filepath.Dir(o.Dir), func(_ string, facts Facts) (Facts, error) { return facts, nil })
+	return withSnapshot(ctx, path, filepath.Dir(o.Dir), verify, func(_ string, facts Facts) (Facts, error) { return facts, nil })
+}
+
+// verifyUnlessKnown trusts the hash at the end of a verified snapshot. That is sound only in a restore: etcdutl compares
+// it with the hash of its own copy, before it opens that copy.
+func (o RestoreOptions) verifyUnlessKnown(ctx context.Context, snapshot string) (Facts, error) {
+	if o.Verified.describes(claimedHash(snapshot)) {
+		return o.Verified, nil
+	}
+	return verify(ctx, snapshot)
 }
 
 func (o RestoreOptions) confirmAndRestore(ctx context.Context, path, snapshot string, facts Facts) (Restored, error) {
@@ -103,7 +115,10 @@ func (o RestoreOptions) confirmAndRestore(ctx context.Context, path, snapshot st
 		o.Token = cmp.Or(o.Token, fmt.Sprintf("suffrage-%d-%08x", facts.Revision, facts.HashKV))
 	}
 	out := Restored{Dir: o.Dir, Member: o.Name, Cluster: o.Cluster, Token: o.Token, From: facts, Revision: facts.Revision + o.Bump}
-	if err := o.restore(ctx, snapshot, out); err != nil {
+	switch err := o.restore(ctx, snapshot, out); {
+	case errors.Is(err, ErrBad):
+		return Restored{}, err // withSnapshot names the backup in it
+	case err != nil:
 		return Restored{}, fmt.Errorf("snapshots: restore %s to %s: %w", path, o.Dir, err)
 	}
 	return out, nil
@@ -152,7 +167,7 @@ func (o RestoreOptions) restore(ctx context.Context, path string, out Restored) 
 	}
 	o.Bump += out.From.Revision - out.From.newest
 	db := filepath.Join(temp, "member", "snap", "db")
-	err := o.build(path, temp, zap.NewNop())
+	err := o.buildFromVerified(ctx, path, temp, out.From)
 	if err == nil && out.From.Alarm != pb.AlarmType_NONE {
 		err = unblock(db, true)
 	}
@@ -167,6 +182,20 @@ func (o RestoreOptions) restore(ctx context.Context, path string, out Restored) 
 	}
 	if err != nil {
 		return errors.Join(err, os.RemoveAll(temp))
+	}
+	return nil
+}
+
+// buildFromVerified is build, and fails if the file is not the snapshot that has these facts.
+func (o RestoreOptions) buildFromVerified(ctx context.Context, path, dir string, facts Facts) error {
+	if err := o.build(path, dir, zap.NewNop()); err != nil {
+		if _, _, damage := checkHash(ctx, path); errors.Is(damage, ErrBad) { // etcdutl's error does not blame the file
+			return damage
+		}
+		return err
+	}
+	if !facts.NoChecksum && claimedHash(path) != facts.SHA256 { // without a checksum, path is our own copy
+		return errors.New("the file was replaced during the restore: run the command again")
 	}
 	return nil
 }

@@ -29,8 +29,10 @@ func SplitEntry(name string) (backup, entry string) {
 }
 
 // withSnapshot calls use with a verified snapshot of a backup. If the backup is anything else than such a
-// snapshot, one is made below dir for that time.
-func withSnapshot[T any](ctx context.Context, name, dir string, use func(snapshot string, facts Facts) (T, error)) (result T, err error) {
+// snapshot, one is made below dir for that time. check verifies a database that has a checksum.
+func withSnapshot[T any](
+	ctx context.Context, name, dir string, check verifier, use func(snapshot string, facts Facts) (T, error),
+) (result T, err error) {
 	s := search{ctx: ctx, work: &workDir{parent: dir}, left: searchBudget, logs: map[string]string{}}
 	s.backup, s.only = SplitEntry(name)
 	defer s.work.remove()
@@ -38,7 +40,11 @@ func withSnapshot[T any](ctx context.Context, name, dir string, use func(snapsho
 	if err != nil {
 		return result, err
 	}
-	snapshot, facts, err := s.snapshotOf(d)
+	snapshot, facts, err := s.snapshotOf(d, check)
+	if err == nil {
+		facts.Entry = text.Line(d.entry)
+		result, err = use(snapshot, facts)
+	}
 	if damage, ok := errors.AsType[*badFile](err); ok {
 		if damage.path = s.backup; d.unpacked || d.entry != "" {
 			damage.why = unpackedAs(d.entry) + ": " + damage.why
@@ -47,11 +53,7 @@ func withSnapshot[T any](ctx context.Context, name, dir string, use func(snapsho
 			damage.also = errUnknownKind
 		}
 	}
-	if err != nil {
-		return result, err
-	}
-	facts.Entry = text.Line(d.entry)
-	return use(snapshot, facts)
+	return result, err
 }
 
 func unpackedAs(entry string) string {
@@ -113,13 +115,13 @@ func (s *search) ambiguous() error {
 }
 
 // snapshotOf verifies a database. It turns a bare one into a snapshot, with the writes in its log.
-func (s *search) snapshotOf(d database) (snapshot string, facts Facts, err error) {
+func (s *search) snapshotOf(d database, check verifier) (snapshot string, facts Facts, err error) {
 	info, err := os.Stat(d.path)
 	if err != nil {
 		return "", facts, err
 	}
 	if !isBare(info, KindOf(d.path)) {
-		facts, err = verify(s.ctx, d.path)
+		facts, err = check(s.ctx, d.path)
 		return d.path, facts, err
 	}
 	if snapshot = d.path; !d.unpacked {
@@ -165,7 +167,7 @@ func appendHash(ctx context.Context, path string) (int64, error) {
 // Unpack verifies a backup, and writes it to w as a snapshot that etcdutl and K3s restore. w has to be a
 // file in dir, which also gets the temporary files.
 func Unpack(ctx context.Context, path string, w io.Writer, dir string) (Facts, error) {
-	return withSnapshot(ctx, path, dir, func(snapshot string, facts Facts) (Facts, error) {
+	return withSnapshot(ctx, path, dir, verify, func(snapshot string, facts Facts) (Facts, error) {
 		if err := needFree(dir, facts.Size, "the unpacked snapshot"); err != nil {
 			return facts, err
 		}

@@ -57,24 +57,53 @@ func (f Facts) Warnings() (all []string) {
 // one of ours, tells the revision that it holds. An error wraps ErrBad when the
 // file is at fault, and names the file and what is wrong with it.
 // Any other backup than a plain snapshot is unpacked into TMPDIR, and the facts are those of its content.
-func Verify(ctx context.Context, path string) (Facts, error) {
-	return withSnapshot(ctx, path, os.TempDir(), func(_ string, facts Facts) (Facts, error) { return facts, nil })
+func Verify(ctx context.Context, path string) (Facts, error) { return Reverify(ctx, path, Facts{}) }
+
+// Reverify is Verify for a backup that had these facts earlier. It hashes the snapshot again, and reads its pages and
+// keys only if the hash has changed.
+func Reverify(ctx context.Context, path string, earlier Facts) (Facts, error) {
+	check := func(ctx context.Context, snapshot string) (Facts, error) { return reverify(ctx, snapshot, earlier) }
+	return withSnapshot(ctx, path, os.TempDir(), check, func(_ string, facts Facts) (Facts, error) { return facts, nil })
 }
 
+// verifier returns the facts of a plain snapshot with its checksum.
+type verifier func(ctx context.Context, snapshot string) (Facts, error)
+
 // verify accepts only a plain snapshot with its checksum.
-func verify(ctx context.Context, path string) (Facts, error) {
+func verify(ctx context.Context, path string) (Facts, error) { return reverify(ctx, path, Facts{}) }
+
+func reverify(ctx context.Context, path string, earlier Facts) (Facts, error) {
 	size, sum, err := checkHash(ctx, path)
 	if err != nil {
 		return Facts{}, err
 	}
-	c, err := readDatabase(ctx, path)
-	if err != nil {
-		return Facts{}, err
+	c := earlier.Content
+	if !earlier.describes(sum) {
+		if c, err = readDatabase(ctx, path); err != nil {
+			return Facts{}, err
+		}
 	}
 	if n, err := ParseName(filepath.Base(path)); err == nil && n.Revision != c.Revision {
 		return Facts{}, bad(path, "its name says revision %d, it holds %d: it was renamed", n.Revision, c.Revision)
 	}
 	return Facts{Size: size, SHA256: sum, Content: c}, nil
+}
+
+// describes reports whether these are all the facts of the database with this SHA-256. Facts that were stored as JSON are
+// not: they lack the alarm and the newest revision.
+func (f Facts) describes(sum string) bool { return sum != "" && f.SHA256 == sum && f.newest > 0 }
+
+// claimedHash returns the SHA-256 at the end of a snapshot without checking it, or "" if that cannot be read.
+func claimedHash(path string) string {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return ""
+	}
+	defer f.Close() //nolint:errcheck // it is read-only
+	if _, err := f.Seek(-sha256.Size, io.SeekEnd); err != nil {
+		return ""
+	}
+	return hex.EncodeToString(readHead(f, sha256.Size))
 }
 
 // badFile is an error that the file is to blame for.

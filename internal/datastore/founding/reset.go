@@ -36,6 +36,11 @@ type ResetOptions struct {
 // PlanReset surveys all hosts, and plans a reset on this one. It verifies the whole snapshot, and
 // changes nothing.
 func (f Founder) PlanReset(ctx context.Context, o ResetOptions) (Plan, error) {
+	return f.planReset(ctx, o, snapshots.Facts{})
+}
+
+// planReset is PlanReset. It only hashes a snapshot that still has the facts of an earlier plan.
+func (f Founder) planReset(ctx context.Context, o ResetOptions, earlier snapshots.Facts) (Plan, error) {
 	p, local, err := f.planResetWithoutSource(ctx, o)
 	if err != nil || len(p.Refusals) > 0 {
 		return p, err
@@ -44,7 +49,7 @@ func (f Founder) PlanReset(ctx context.Context, o ResetOptions) (Plan, error) {
 		p.From = local.Record.From // it is in place, and only has to be completed
 		return p, nil
 	}
-	return p, f.resolveSource(ctx, &p, o.From, local)
+	return p, f.resolveSource(ctx, &p, o.From, local, earlier)
 }
 
 // planResetWithoutSource surveys all hosts and plans a reset, but does not read the snapshot. It also
@@ -81,7 +86,7 @@ func (f Founder) planResetWithoutSource(ctx context.Context, o ResetOptions) (Pl
 
 // resolveSource writes into the plan which snapshot or datastore the reset starts from. It verifies a
 // snapshot, and checks that the disk has room.
-func (f Founder) resolveSource(ctx context.Context, p *Plan, from string, local host.Standing) error {
+func (f Founder) resolveSource(ctx context.Context, p *Plan, from string, local host.Standing, earlier snapshots.Facts) error {
 	switch from {
 	case Own:
 		if !local.Datastore {
@@ -100,7 +105,7 @@ func (f Founder) resolveSource(ctx context.Context, p *Plan, from string, local 
 	if p.From, err = filepath.Abs(from); err != nil {
 		return fmt.Errorf("founding: %w", err)
 	}
-	facts, err := snapshots.Verify(ctx, p.From)
+	facts, err := snapshots.Reverify(ctx, p.From, earlier)
 	if err != nil {
 		return err
 	}

@@ -62,7 +62,7 @@ func (r *resetter) steps() (steps []procedure.Step) {
 
 // checkPlan plans again. With ErrChanged it keeps the new plan, which has the refusals.
 func (r *resetter) checkPlan(ctx context.Context) error {
-	again, err := r.PlanReset(ctx, r.options)
+	again, err := r.planReset(ctx, r.options, r.verifiedFacts())
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,15 @@ func (r *resetter) lockAndSurvey(ctx context.Context) (err error) {
 	return nil
 }
 
-func (r *resetter) lacksChecksum() bool { return r.plan.Snapshot != nil && r.plan.Snapshot.NoChecksum }
+func (r *resetter) lacksChecksum() bool { return r.verifiedFacts().NoChecksum }
+
+// verifiedFacts are empty if the plan has read no snapshot.
+func (r *resetter) verifiedFacts() snapshots.Facts {
+	if r.plan.Snapshot == nil {
+		return snapshots.Facts{}
+	}
+	return *r.plan.Snapshot
+}
 
 func (r *resetter) moveDatastoreAside(context.Context) error {
 	r.progress("moving the datastore aside")
@@ -127,7 +135,7 @@ func (r *resetter) makeDatastore(ctx context.Context) error {
 	p := &r.plan
 	return r.making.Make(p.clusterRecord(), func(dir string) error {
 		r.progress("making the datastore of cluster " + p.Cluster + " from " + p.From)
-		options := snapshots.RestoreOptions{Dir: dir, Name: r.Host, Cluster: p.Members, Token: p.Token, Bump: p.bump}
+		options := snapshots.RestoreOptions{Dir: dir, Name: r.Host, Cluster: p.Members, Token: p.Token, Bump: p.bump, Verified: r.verifiedFacts()}
 		if r.lacksChecksum() {
 			options.Confirm = func(snapshots.Facts) error { return nil } // the plan's text was confirmed
 		}

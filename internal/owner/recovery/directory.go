@@ -28,6 +28,8 @@ func (a *RestoreDirectory) Prepare(ctx context.Context, _ *fleet.Client, _ actio
 	if err != nil {
 		return p, nil, b.Explain(err)
 	}
+	o.Verified = facts
+
 	var report strings.Builder
 	view.PrintWarnings(&report, facts)
 	if b.Bundle != nil && b.Bundle.NoQuorum {
