@@ -54,6 +54,12 @@ var unreadable = map[string]string{
 	"SQLite format 3\x00": "a database of SQLite, not of etcd: K3s reads it as server/db/state.db",
 }
 
+// zipEncrypted is the flag of a file with a password in a zip archive.
+const zipEncrypted = 1
+
+// databaseMagicEnd is how many bytes tell whether a file is a database.
+const databaseMagicEnd = pageHeader + 4
+
 const ageMagic = "age-encryption.org/"
 
 func hasAt(head []byte, offset int, magic string) bool {
@@ -78,7 +84,7 @@ func compressionOf(head []byte) *compression {
 func (c compression) wrote(head []byte) bool {
 	if c.magics == nil {
 		r, err := c.open(bytes.NewReader(head))
-		return err == nil && isDatabase(readHead(r, pageHeader+4))
+		return err == nil && isDatabase(readHead(r, databaseMagicEnd))
 	}
 	for _, magic := range c.magics {
 		if hasAt(head, 0, magic) {

@@ -4,8 +4,8 @@ import (
 	"archive/tar"
 	"archive/zip"
 	"bufio"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -43,6 +43,10 @@ type search struct {
 	found []database
 	// logs has the directory into which each entry "…/wal" was unpacked.
 	logs map[string]string
+	// logFiles counts the files of logs that were met in archives.
+	logFiles int
+	// damage is that of the first packing inside the backup that could not be read.
+	damage error
 	// hint names a file that may be a backup of another kind.
 	hint string
 	// sawEmptyBackup is true if the only file in a packing is empty, or one with the name of a snapshot.
@@ -52,10 +56,12 @@ type search struct {
 // database is one that was found.
 type database struct {
 	entry string
-	// path is empty if the search was ambiguous already, and did not unpack it.
+	// path is empty if it is damaged, or if the search was ambiguous already and did not unpack it.
 	path string
 	// unpacked is true if path is a temporary file.
 	unpacked bool
+	// damage is why it could not be unpacked, or nil.
+	damage error
 }
 
 var (
@@ -101,7 +107,7 @@ func (s *search) countFile() error {
 }
 
 func (s *search) tooMuch(what string) error {
-	return bad(s.backup, "it has too many %s for a backup: unpack it, and name the snapshot", what)
+	return &badFile{s.backup, "it has too many " + what + " for a backup: unpack it, and name the snapshot", errOverBudget}
 }
 
 // file searches a file of this host. It leaves a database where it is.
@@ -116,33 +122,36 @@ func (s *search) file(file, entry string) error {
 		s.add(database{entry: entry, path: file})
 		return nil
 	case KindZip:
-		return s.layer("zip archive", entry, func() error { return s.zip(f, entry) })
+		return s.layer("zip archive", entry, nil, func() error { return s.zip(f, entry) })
 	}
 	return s.stream(f, entry)
 }
 
 // stream searches the content of one entry.
 func (s *search) stream(from io.Reader, entry string) error {
-	r := bufio.NewReaderSize(metered{s, from}, headSize)
-	head, err := r.Peek(headSize)
-	if err != nil && err != io.EOF {
-		return err
-	}
+	r := bufio.NewReaderSize(&metered{s: s, r: from}, headSize)
+	head, err := r.Peek(headSize) // after an error, head still tells what was lost, and r returns that error again
 	switch c := compressionOf(head); {
 	case isDatabase(head):
 		return s.unpackDatabase(r, head, entry)
 	case isTar(head):
-		return s.layer("tar archive", entry, func() error { return s.tar(r, entry) })
+		return s.layer("tar archive", entry, r, func() error { return s.tar(r, entry) })
 	case isZip(head):
-		return s.layer("zip archive", entry, func() error { return s.innerZip(r, entry) })
+		return s.layer("zip archive", entry, r, func() error { return s.innerZip(r, entry) })
 	case c != nil:
-		return s.layer(c.name+" file", entry, func() error {
+		return s.layer(c.name+" file", entry, r, func() error {
 			plain, err := c.open(r)
 			if err != nil {
+				s.suspectByName(entry)
 				return err
 			}
 			return s.stream(plain, entry)
 		})
+	case err != nil && err != io.EOF:
+		if len(head) < databaseMagicEnd {
+			s.suspectByName(entry)
+		}
+		return err
 	}
 	if len(head) == 0 && (entry == "" || strings.HasSuffix(entry, suffix)) {
 		s.sawEmptyBackup = true
@@ -151,20 +160,6 @@ func (s *search) stream(from io.Reader, entry string) error {
 		s.hint = subject(entry) + " is " + why
 	}
 	return nil
-}
-
-// layer reads one packing, and blames it for every error that is not this host's.
-func (s *search) layer(what, entry string, read func() error) error {
-	s.left.layers--
-	defer func() { s.left.layers++ }()
-	if s.left.layers < 0 {
-		return s.tooMuch("packings inside each other")
-	}
-	err := read()
-	if _, disk := errors.AsType[*fs.PathError](err); err == nil || disk || errors.Is(err, ErrBad) || errors.Is(err, ErrDiskSpace) || s.ctx.Err() != nil {
-		return err
-	}
-	return bad(s.backup, "%s is a %s that is damaged or cut off (%s)", subject(entry), what, text.Clip(text.Line(err.Error()), 200))
 }
 
 // subject names an entry in a sentence about its backup.
@@ -183,7 +178,7 @@ func (s *search) tar(r io.Reader, entry string) error {
 			return err
 		}
 		if err == nil {
-			err = s.archived(entry, h.Name, h.FileInfo(), func() (io.ReadCloser, error) { return io.NopCloser(archive), nil })
+			err = s.archived(entry, h.Name, h.FileInfo().Mode(), func() (io.ReadCloser, error) { return io.NopCloser(archive), nil })
 		}
 		if err != nil {
 			return err
@@ -193,9 +188,9 @@ func (s *search) tar(r io.Reader, entry string) error {
 
 // innerZip writes the archive to the disk, because its list of files is at its end.
 func (s *search) innerZip(r io.Reader, entry string) error {
-	file, err := s.work.write(r)
-	if err != nil {
-		return err
+	file, cutOff := s.work.write(r) // a part of it still tells what was lost
+	if s.endsSearch(cutOff) {
+		return cutOff
 	}
 	defer os.Remove(file)
 	f, err := os.Open(file)
@@ -203,9 +198,10 @@ func (s *search) innerZip(r io.Reader, entry string) error {
 		return err
 	}
 	defer f.Close()
-	return s.zip(f, entry)
+	return cmp.Or(cutOff, s.zip(f, entry))
 }
 
+// zip goes on after a file that cannot be read, to learn whether the archive has a database.
 func (s *search) zip(f *os.File, entry string) error {
 	info, err := f.Stat()
 	if err != nil {
@@ -213,6 +209,9 @@ func (s *search) zip(f *os.File, entry string) error {
 	}
 	archive, err := zip.NewReader(f, info.Size())
 	if err != nil {
+		if other := s.searchFirstFile(io.NewSectionReader(f, 0, info.Size()), entry); s.endsSearch(other) {
+			return other
+		}
 		return err
 	}
 	for method, open := range zipMethods {
@@ -224,30 +223,40 @@ func (s *search) zip(f *os.File, entry string) error {
 			return io.NopCloser(plain)
 		})
 	}
+	var first error
 	for _, file := range archive.File {
-		if file.Flags&1 != 0 {
-			return bad(s.backup, "%s is a zip archive with a password: unpack it first", subject(entry))
+		err := s.archived(entry, file.Name, file.Mode(), func() (io.ReadCloser, error) {
+			if file.Flags&zipEncrypted != 0 {
+				return nil, bad(s.backup, "%s is a zip archive with a password: unpack it first", subject(entry))
+			}
+			return file.Open()
+		})
+		if s.endsSearch(err) {
+			return cmp.Or(err, context.Cause(s.ctx))
 		}
-		if err := s.archived(entry, file.Name, file.FileInfo(), file.Open); err != nil {
-			return err
-		}
+		first = cmp.Or(first, err)
 	}
-	return nil
+	return first
 }
 
 // archived searches one file of an archive.
-func (s *search) archived(archive, name string, info fs.FileInfo, open func() (io.ReadCloser, error)) error {
+func (s *search) archived(archive, name string, mode fs.FileMode, open func() (io.ReadCloser, error)) error {
 	entry := path.Join(archive, cleanEntry(name))
-	if err := s.countFile(); err != nil || !info.Mode().IsRegular() || !s.wants(entry) {
+	if err := s.countFile(); err != nil || !mode.IsRegular() || !s.wants(entry) {
 		return err
+	}
+	isLog := logName.MatchString(entry)
+	if isLog {
+		s.logFiles++
 	}
 	r, err := open()
 	if err != nil {
+		s.suspectByName(entry)
 		return err
 	}
 	defer r.Close()
-	if logName.MatchString(entry) {
-		return s.unpackLog(metered{s, r}, entry)
+	if isLog {
+		return s.unpackLog(&metered{s: s, r: r}, entry)
 	}
 	return s.stream(r, entry)
 }
@@ -255,30 +264,40 @@ func (s *search) archived(archive, name string, info fs.FileInfo, open func() (i
 func cleanEntry(name string) string { return path.Clean("/" + strings.ReplaceAll(name, `\`, "/"))[1:] }
 
 // unpackDatabase writes no more than the first pages announce, and what bbolt allocates ahead.
-func (s *search) unpackDatabase(r io.Reader, head []byte, entry string) error {
+func (s *search) unpackDatabase(r *bufio.Reader, head []byte, entry string) error {
 	if len(s.found) > 1 {
 		s.found = append(s.found, database{entry: entry})
 		return nil
 	}
 	h, err := readHeader(head)
 	if err != nil {
-		return bad(s.backup, "%s: %v", unpackedAs(entry), err)
+		s.found = append(s.found, database{entry: entry, damage: bad(s.backup, "%s: %v", unpackedAs(entry), err)})
+		_, err := r.Peek(headSize) // the head may be short because its packing is cut off
+		return ignoreEOF(err)
 	}
 	if err := Room(s.work.parent, h.size()); err != nil {
 		return err
 	}
+
 	limited := &io.LimitedReader{R: r, N: 2*h.size() + 64<<20}
-	file, err := s.work.write(limited)
-	if err != nil {
-		return err
+	d := database{entry: entry, unpacked: true}
+	if d.path, err = s.work.write(limited); s.endsSearch(err) {
+		return cmp.Or(err, context.Cause(s.ctx))
 	}
 	if limited.N == 0 {
-		return bad(s.backup, "%s: it is far larger than its database of %s", unpackedAs(entry), text.Size(h.size()))
+		d.damage = bad(s.backup, "%s: it is far larger than its database of %s", unpackedAs(entry), text.Size(h.size()))
 	}
-	if !s.add(database{entry, file, true}) {
-		return os.Remove(file)
+	if !s.add(d) {
+		return cmp.Or(err, os.Remove(d.path))
 	}
-	return nil
+	return err // its packing adds the damage
+}
+
+func ignoreEOF(err error) error {
+	if err == io.EOF {
+		return nil
+	}
+	return err
 }
 
 // add leaves out the databases of other programs in a folder or an archive. containerd uses bbolt too.
@@ -326,17 +345,21 @@ func (s *search) logOf(d database) string {
 	return filepath.Join(s.backup, log)
 }
 
-// metered ends when the search does, or when it has read too much.
+// metered ends when the search does, or when it has read too much. It repeats its first error, so that a packing inside
+// cannot hide the damage of the one around it.
 type metered struct {
-	s *search
-	r io.Reader
+	s   *search
+	r   io.Reader
+	err error
 }
 
-func (m metered) Read(p []byte) (int, error) {
-	if m.s.left.bytes < 0 {
-		return 0, m.s.tooMuch("bytes")
+func (m *metered) Read(p []byte) (n int, err error) {
+	if m.err == nil && m.s.left.bytes < 0 {
+		m.err = m.s.tooMuch("bytes")
 	}
-	n, err := (&ctxReader{m.s.ctx, m.r}).Read(p)
-	m.s.left.bytes -= int64(n)
-	return n, err
+	if m.err == nil {
+		n, m.err = (&ctxReader{m.s.ctx, m.r}).Read(p)
+		m.s.left.bytes -= int64(n)
+	}
+	return n, m.err
 }

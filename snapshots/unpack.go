@@ -78,12 +78,16 @@ func (s *search) choose() (database, error) {
 		return database{}, fmt.Errorf("snapshots: verify: read %s: %w", s.backup, context.Cause(s.ctx))
 	case err != nil:
 		return database{}, err
+	case len(s.found) > 0 && !slices.ContainsFunc(s.found, func(d database) bool { return d.damage == nil }):
+		return database{}, s.found[0].damage
 	case len(s.found) == 1:
 		return s.found[0], nil
 	case own >= 0: // the backup is a member's folder, and the others are a person's copies in it
 		return s.found[own], nil
 	case len(s.found) > 1:
 		return database{}, s.ambiguous()
+	case s.damage != nil:
+		return database{}, s.damage
 	case s.only != "":
 		return database{}, fmt.Errorf("%s has no database of etcd at %s: leave out the # and what follows it", s.backup, subject(s.only))
 	case s.hint != "":
@@ -107,6 +111,9 @@ func (s *search) ambiguous() error {
 			entry = member[1:]
 		}
 		fmt.Fprintf(&list, "\n  %s", text.ShellQuote(s.backup+"#"+subject(entry)))
+		if d.damage != nil {
+			list.WriteString(" (cannot be unpacked)")
+		}
 	}
 	if more := len(s.found) - shown; more > 0 {
 		fmt.Fprintf(&list, "\n  and %d more", more)
