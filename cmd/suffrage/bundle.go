@@ -38,10 +38,15 @@ suffrage status names the hosts whose keys differ.
 Store that outside the fleet: without it no bundle can be restored. To keep it
 off the hosts altogether, run age-keygen elsewhere and use --add.
 
+If the output is a file, that file gets the mode 0600 first. Suffrage cannot
+reach a file behind ssh, docker compose exec or a pipe, so use umask 077 there.
+
 Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings,
 or not root.`,
-		Example: "  sudo suffrage snapshot key --new\n  ssh h1 sudo suffrage snapshot key --new > backup.key\n  sudo suffrage snapshot key --add age1…",
-		Args:    cobra.NoArgs,
+		Example: `  sudo suffrage snapshot key --new > backup.key
+  (umask 077 && ssh h1 sudo suffrage snapshot key --new > backup.key)
+  sudo suffrage snapshot key --add age1…`,
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if (fresh || len(add)+len(remove) > 0) && os.Geteuid() != 0 {
 				return config.Invalid(errors.New("only root chooses who can read backups: put sudo before the command"))
@@ -90,6 +95,9 @@ func addNewKey(c *cobra.Command, s settings.Settings, add, remove []string) erro
 		return err
 	}
 
+	if err := makeAnswerPrivate(c); err != nil {
+		return fmt.Errorf("%s has no new key: %w; run umask 077, and send the output to a new file", s.Host, err)
+	}
 	err = printResultf(c, view.BundleKeys{Private: private, Public: all}, "# public key: %s\n%s\n", public, private)
 	if err == nil {
 		err = syncAnswer(c)

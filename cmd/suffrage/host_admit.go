@@ -23,6 +23,9 @@ voter, or on the CA's host.`,
 		Example: "  sudo suffrage host invite",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if err := makeAnswerPrivate(c); err != nil {
+				return fmt.Errorf("no invitation was created: %w; run umask 077, and send the output to a new file", err)
+			}
 			var i admission.Invited
 			if err := askAuthority(c, "invite", admission.OwnerRequest{}, &i); err != nil {
 				return err

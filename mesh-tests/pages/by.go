@@ -193,11 +193,11 @@ var byCommand = map[string]string{
 	"kubectl drain h1 h2 h3 --ignore-daemonsets --delete-emptydir-data --force --timeout=2m": "freeLaptops",
 
 	// A lost quorum in Docker.
-	"docker compose exec suffrage suffrage snapshot key --new > backup.key":  "TestContainerRestore",
-	"docker compose exec suffrage suffrage snapshot save --bundle fleet.age": "TestContainerRestore",
-	"docker compose exec suffrage suffrage cluster reset":                    "TestContainerRestore",
-	"docker compose exec suffrage suffrage container service stop k3s":       "TestContainerRestore",
-	"docker compose exec suffrage suffrage init --from fleet.age":            "TestContainerRestore",
+	"(umask 077 && docker compose exec suffrage suffrage snapshot key --new > backup.key)": "TestContainerRestore",
+	"docker compose exec suffrage suffrage snapshot save --bundle fleet.age":               "TestContainerRestore",
+	"docker compose exec suffrage suffrage cluster reset":                                  "TestContainerRestore",
+	"docker compose exec suffrage suffrage container service stop k3s":                     "TestContainerRestore",
+	"docker compose exec suffrage suffrage init --from fleet.age":                          "TestContainerRestore",
 
 	// What changes the host.
 	"sudo suffrage config set --local address.ip 192.168.50.10/24 address.serves 6443": "TestSettingsAreKeptOnce",

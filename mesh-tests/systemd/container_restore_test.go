@@ -30,7 +30,7 @@ func TestContainerRestore(t *testing.T) {
 	c2.addSuffrage()
 	t.Log(c2.sh(join))
 
-	c1.typeAsShown(inSuffrage + "suffrage snapshot key --new > backup.key")
+	c1.typeAsShown("(umask 077 && " + inSuffrage + "suffrage snapshot key --new > backup.key)")
 	hint(t, c1.refused(inSuffrage+"suffrage snapshot save --bundle /tmp/fleet.age"), "Save it in /backups")
 	c1.typeAsShown(inSuffrage + "suffrage snapshot save --bundle fleet.age")
 	c1.sh("docker compose up -d --no-deps --force-recreate install suffrage; test -s suffrage/backups/fleet.age")
