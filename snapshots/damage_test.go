@@ -72,7 +72,8 @@ func TestUnrelatedDamageIsIgnored(t *testing.T) {
 			}
 		})
 		inEachContainer(t, name+" alone", files{"a/x": damaged}, func(t *testing.T, backup string) {
-			if _, err := Verify(t.Context(), backup); !errors.Is(err, ErrBad) || errors.Is(err, ErrNoDatabase) || !strings.Contains(err.Error(), "a/x") {
+			_, err := Verify(t.Context(), backup)
+			if !errors.Is(err, ErrBad) || errors.Is(err, ErrNoDatabase) || !strings.Contains(err.Error(), "a/x") {
 				t.Errorf("the damage is not named: %v", err)
 			}
 		})
