@@ -1,11 +1,14 @@
 package snapshots
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"maps"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
@@ -208,10 +211,11 @@ func liveKeys(ctx context.Context, keys *bolt.Bucket) (map[string]mvcc.Revision,
 // History up to the compact revision counts only where it is the value of a
 // live key: when the rest is really removed is chance.
 func hashKV(ctx context.Context, keys *bolt.Bucket, compact int64, live map[string]mvcc.Revision) (uint32, error) {
-	keep := make(map[mvcc.Revision]bool, len(live))
-	for _, rev := range live {
-		keep[rev] = true
-	}
+	// The live revisions are sorted as the history is, so the next one is always the first.
+	keep := slices.AppendSeq(make([]mvcc.Revision, 0, len(live)), maps.Values(live))
+	slices.SortFunc(keep, compareRevisions)
+	hasLiveKeys := len(keep) > 0
+
 	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	h.Write(schema.Key.Name())
 	n := 0
@@ -220,7 +224,9 @@ func hashKV(ctx context.Context, keys *bolt.Bucket, compact int64, live map[stri
 			return context.Cause(ctx)
 		}
 		rev := mvcc.BytesToRev(k)
-		if rev.Main <= compact && len(keep) > 0 && !keep[rev] {
+		if len(keep) > 0 && keep[0] == rev {
+			keep = keep[1:]
+		} else if rev.Main <= compact && hasLiveKeys {
 			return nil
 		}
 		if rev.Main == compact && mvcc.IsTombstone(k) {
@@ -231,4 +237,8 @@ func hashKV(ctx context.Context, keys *bolt.Bucket, compact int64, live map[stri
 		return nil
 	})
 	return h.Sum32(), err
+}
+
+func compareRevisions(a, b mvcc.Revision) int {
+	return cmp.Or(cmp.Compare(a.Main, b.Main), cmp.Compare(a.Sub, b.Sub))
 }
