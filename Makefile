@@ -1,7 +1,7 @@
 # The first four targets are all that most changes need. make help lists the others.
 # The labs, which boot hosts or fetch other programs, are in mesh-tests/labs.mk.
 
-.PHONY: build demo test lint help slow test-race slow-race lint-new govulncheck fuzz sim mutants bench install release goflags clean
+.PHONY: build demo test lint help slow test-race slow-race lint-new govulncheck fuzz sim mutants bench bench-backups install release goflags clean
 
 build: ## compile bin/suffrage
 	@test -e $(BIN) || echo "Compiling. The first time takes about 2 minutes."
@@ -147,8 +147,12 @@ mutants: ## break the code on purpose, to test the tests
 	SUFFRAGE_MUTANTS=$(SHARE) go test -count=1 -timeout 60m -v -run TestMutants ./membership/memtest $(if $(REWRITE),-rewrite)
 
 # Figures for docs/7-background/performance.md.
-bench: ## run the benchmarks
+bench: bench-backups ## run the benchmarks
 	go test -run '^$$' -bench . -benchmem ./fitness ./membership ./membership/control ./internal/show/report ./internal/service/agent ./internal/service/endpoint ./internal/host/journal ./cmd/suffrage
+
+# It needs 2 GB in TMPDIR. SNAPSHOTS=DIR keeps the generated snapshots there for the next run.
+bench-backups: build ## compare a restore with etcdutl's, and measure a bundle
+	go test -run '^$$' -bench . -benchtime 9x ./mesh-tests/backupcost -program $(CURDIR)/$(BIN) -keep '$(abspath $(SNAPSHOTS))'
 
 ### Installing, releasing and cleaning up
 
