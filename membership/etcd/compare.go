@@ -82,8 +82,7 @@ func (c *Comparer) tryComparison(ctx context.Context, v membership.View) *member
 		return nil // the observation says so
 	}
 	// One after the other, the leader last: a majority goes on serving writes.
-	voters = slices.Clone(voters)
-	slices.SortStableFunc(voters, func(a, b membership.Member) int { return cmp.Compare(btoi(a.ID == leader), btoi(b.ID == leader)) })
+	voters = sortLeaderLast(voters, leader)
 	var hashes []*pb.HashKVResponse
 	if !slices.ContainsFunc(voters, func(m membership.Member) bool { return bytesInUse(m) > c.maxHashedSize }) {
 		if !c.isDue(v) {
@@ -145,6 +144,47 @@ func (c *Comparer) Majority(ctx context.Context, revision int64) (hash uint32, c
 		}
 	}
 	return 0, 0, errors.New("no majority of the voters agrees")
+}
+
+// CompareSnapshot compares a snapshot of one voter with the other voters of an observation, at the snapshot's revision. It needs no
+// quorum, and leaves out the voters that cannot be asked or have a big database. hashAt returns the hash that the snapshot has
+// after a compaction, and false if that cannot be known.
+func (c *Comparer) CompareSnapshot(ctx context.Context, ob Observation, member string, revision int64,
+	hashAt func(compact int64) (uint32, bool)) membership.Agreement {
+	v := membership.View{Members: ob.Members}
+	voters := v.Voters()
+	t, err := c.o.cfg.TLS()
+	if err != nil || len(voters) == 0 || len(ob.Clusters) > 1 {
+		return membership.NotCompared
+	}
+	same, other := 1, 0
+	for _, m := range sortLeaderLast(voters, v.Leader()) {
+		if same >= membership.Quorum(len(voters)) { // each voter that is asked pauses its writes
+			break
+		}
+		if m.ID == member || ob.Reached[m.ID] == "" || bytesInUse(m) > c.maxHashedSize {
+			continue
+		}
+		theirs, err := c.fetchHashes(ctx, t, []membership.Member{m}, revision, false)
+		if err != nil { // it is behind, or has compacted the revision
+			continue
+		}
+		switch own, known := hashAt(max(0, theirs[0].CompactRevision)); { // -1 is for no compaction
+		case !known:
+		case own == theirs[0].Hash:
+			same++
+		default:
+			other++
+		}
+	}
+	return membership.JudgeAgreement(same, other, len(voters))
+}
+
+// sortLeaderLast returns a sorted copy of the voters.
+func sortLeaderLast(voters []membership.Member, leader string) []membership.Member {
+	return slices.SortedStableFunc(slices.Values(voters), func(a, b membership.Member) int {
+		return cmp.Compare(btoi(a.ID == leader), btoi(b.ID == leader))
+	})
 }
 
 // isDue reports whether small databases need a new comparison: the last one is old, or a voter has joined or
