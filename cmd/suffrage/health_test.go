@@ -37,6 +37,14 @@ func TestAllViewsShowOneVerdict(t *testing.T) {
 		noMembers(l)
 		l.Inputs.View.Clusters = []membership.Cluster{{ID: "a", Hosts: []string{"h1", "h2"}}, {ID: "b", Hosts: []string{"h3"}}}
 	}
+	dataDiffer := func(l *fleet.State) {
+		v := &l.Inputs.View
+		v.Data = &membership.Data{At: l.Inputs.Now, Revision: 9}
+		for _, m := range v.Voters() {
+			v.Data.Hashes = append(v.Data.Hashes, membership.MemberHash{Member: m.ID, Hash: "a1b2c3d4"})
+		}
+		v.Data.Hashes[0].Hash = "00c0ffee"
+	}
 	cases := []struct {
 		model  string // in pagetest.States
 		name   string // of the change
@@ -56,6 +64,8 @@ func TestAllViewsShowOneVerdict(t *testing.T) {
 		{"silent-agent", "", nil, "healthy", "Healthy", 0},
 		{"healthy", "no API server", noAPIServer, "degraded", "Degraded", 0},
 		{"healthy", "no controller", noController, "no-controller", "No controller", 0},
+		{"healthy", "data differ", dataDiffer, "data-differ", "Data differ", 1},
+		{"dead-etcd", "data differ", dataDiffer, "at-risk", "At risk", 5},
 		{"sleeping-voter", "", nil, "at-risk", "At risk", 5},
 		{"dead-etcd", "", nil, "at-risk", "At risk", 5},
 		{"maintenance", "", nil, "at-risk", "At risk", 5},

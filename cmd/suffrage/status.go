@@ -41,10 +41,11 @@ After suffrage init, it ends with what is still to set up: marks, a placement, a
 backup key and notifications.
 
 Exit codes: 0 the status was shown; 1 it could not be read, or with --exit-code
-nobody knows whether etcd works, or there is a second cluster; 2 wrong arguments
-or settings; 4 with --exit-code, the quorum is lost; 5 with --exit-code, etcd
-works but cannot lose another voter; 6 with --exit-code, a quorum answers but
-writes fail. Beside a second cluster, 4, 5 and 6 stay as they are.`,
+nobody knows whether etcd works, the voters' data differ, or there is a second
+cluster; 2 wrong arguments or settings; 4 with --exit-code, the quorum is lost; 5
+with --exit-code, etcd works but cannot lose another voter; 6 with --exit-code, a
+quorum answers but writes fail. Beside a second cluster, 4, 5 and 6 stay as they
+are.`,
 		Example: "  suffrage status\n  suffrage status --exit-code >/dev/null || echo look at it\n  suffrage status -o json | jq .decision.kind",
 		Args:    cobra.NoArgs,
 	}

@@ -17,6 +17,7 @@ const (
 	HealthOK           HealthState = "healthy"
 	HealthDegraded     HealthState = "degraded"      // etcd works, but the marks or records cannot be read, or a K3s is broken
 	HealthNoController HealthState = "no-controller" // etcd works, but no controller leads
+	HealthDataDiffer   HealthState = "data-differ"   // etcd works, but the voters store different data
 	HealthAtRisk       HealthState = "at-risk"       // etcd cannot lose another voter
 	HealthWritesFail   HealthState = "writes-fail"
 	HealthQuorumLost   HealthState = "quorum-lost"
@@ -31,6 +32,7 @@ var healthTitles = map[HealthState]string{
 	HealthOK:             "Healthy",
 	HealthDegraded:       "Degraded",
 	HealthNoController:   "No controller",
+	HealthDataDiffer:     "Data differ",
 	HealthAtRisk:         "At risk",
 	HealthWritesFail:     "Writes fail",
 	HealthQuorumLost:     "Quorum lost",
@@ -67,6 +69,8 @@ func (l State) Health() Health {
 		h.Own = HealthAtRisk
 	case quorum != membership.ServiceSafe:
 		h.Own = HealthUnknown
+	case l.Inputs.View.HasDifferingData():
+		h.Own = HealthDataDiffer
 	case h.NoController:
 		h.Own = HealthNoController
 	case l.Decision.Mode == membership.UnknownMode: // for example, no API server runs

@@ -31,6 +31,8 @@ func checkStatus(printed string, code int, o observation) error {
 		want, wrong = 0, o.unhealthy(spare)
 	case "NO CONTROLLER", "DEGRADED":
 		want, wrong = 0, when(o.clusters == 0, "no write succeeds")
+	case "DATA DIFFER":
+		want, wrong = 1, when(o.clusters == 0, "no write succeeds")
 	case "AT RISK":
 		want, wrong = 5, when(o.clusters == 0, "no write succeeds")+when(o.serving == o.voters && spare && o.reaches, "all voters serve")
 	case "WRITES FAIL":

@@ -146,7 +146,7 @@ components:
           properties:
             state:
               type: string
-              enum: [healthy, degraded, no-controller, at-risk, writes-fail, quorum-lost, unknown, split, old-cluster-runs, replaced]
+              enum: [healthy, degraded, no-controller, data-differ, at-risk, writes-fail, quorum-lost, unknown, split, old-cluster-runs, replaced]
             own: {type: string, description: The verdict without the cluster on the other side of a restore.}
             no_controller: {type: boolean}
         quorum: {type: object}
