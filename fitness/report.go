@@ -125,13 +125,15 @@ type BackupFacts struct {
 	HasKey bool `json:"has_key"`
 	// Keys is a digest of all its public keys. Agents up to 375f800 do not say.
 	Keys string `json:"keys,omitempty"`
-	// Sent is when it saved the newest snapshot that has a copy elsewhere. Places are where.
+	// Sent is when it saved the newest snapshot that has a good copy elsewhere. Places are where.
 	Sent   int64    `json:"sent,omitempty"`
 	Places []string `json:"places,omitempty"`
-	// Proven is when etcd last started from its snapshot, and the copy was read back.
+	// Proven is when etcd last started from its snapshot, and the copy was checked. A suspect backup is never proven.
 	Proven int64 `json:"proven,omitempty"`
 	// Failed is why its newest snapshot, copy or proof failed.
 	Failed string `json:"failed,omitempty"`
+	// Doubt is set if Failed says that its newest backup is suspect: data-differ, no-token or no-quorum.
+	Doubt string `json:"doubt,omitempty"`
 	// ShortOfSpace are the hosts on which it has deleted older snapshots or copies to make room for the newest.
 	ShortOfSpace []string `json:"short_of_space,omitempty"`
 }

@@ -129,6 +129,9 @@ type Rollout struct {
 	Hosts    []RolloutHost `json:"hosts"`
 }
 
+// MayUpgrade reports whether the rollout can change a version. Suffrage does not know what the owner's program does.
+func (r Rollout) MayUpgrade() bool { return r.To != nil || r.Work == RunProgram }
+
 // HostState is how far a rollout is with a host.
 type HostState string
 

@@ -8,14 +8,16 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/retention"
 )
 
 // Copy saves and verifies a snapshot of a datastore that no process has open: for
-// a member that cannot serve any more. host is whose datastore it is.
+// a member that cannot serve any more. host is whose datastore it is. The snapshot counts as that of an operation.
 //
 // etcd writes its database some 100 ms after it acknowledged a write. A member
 // that was told to stop has all of it there; one that was killed may lack the
@@ -46,7 +48,7 @@ func Copy(ctx context.Context, dataDir, host, dir string) (Saved, error) {
 		return fail(err)
 	}
 	defer unlock()
-	if err := errors.Join(removePartial(dir), needFree(dir, info.Size(), "the copy")); err != nil {
+	if err := errors.Join(removeLeftovers(dir), needFree(dir, info.Size(), "the copy")); err != nil {
 		return fail(err)
 	}
 	at, err := freshSecond(ctx, dir, host)
@@ -54,14 +56,15 @@ func Copy(ctx context.Context, dataDir, host, dir string) (Saved, error) {
 		return fail(err)
 	}
 	out := Saved{Time: at, Host: host}
-	out.Path, out.Facts, err = written(ctx, dir, Name{Time: at, Host: host}, 0, func(w io.Writer) error {
+	fill := func(w io.Writer) error {
 		h := sha256.New()
 		if _, err := io.Copy(io.MultiWriter(w, h), &ctxReader{ctx, src}); err != nil {
 			return err
 		}
 		_, err := w.Write(h.Sum(nil)) // as etcd ends its stream
 		return err
-	})
+	}
+	err = written(ctx, dir, &out, 0, fill, func(string) error { return saveRecord{Kind: retention.Operation}.write(out.Path) })
 	if err != nil {
 		return fail(err)
 	}
@@ -71,7 +74,8 @@ func Copy(ctx context.Context, dataDir, host, dir string) (Saved, error) {
 
 // Latest is the newest snapshot in a directory by its name, which only a verified
 // one gets. Where that is dated after now, a clock was or is wrong, and which one has
-// the newest data only a person can tell. It changes nothing there.
+// the newest data only a person can tell. A person also has to choose between a suspect one and an older one.
+// It changes nothing there.
 func Latest(dir string) (File, error) {
 	files, err := list(dir)
 	if err != nil {
@@ -83,9 +87,21 @@ func Latest(dir string) (File, error) {
 		case f.Time.After(time.Now()):
 			return File{}, advice.Errorf("snapshots: %s is dated after now: a clock was ahead or this one is behind, so another may be newer: compare the revisions (%s), and name a file",
 				f.Path, advice.Run("suffrage snapshot list"))
+		case f.Doubt != "":
+			return File{}, explainSuspectLatest(f, files)
 		default:
 			return f, nil
 		}
 	}
 	return File{}, fmt.Errorf("snapshots: %s holds no snapshot: bring one there, or name a file", dir)
+}
+
+// explainSuspectLatest names the newest snapshot that is not suspect. files has the newest first.
+func explainSuspectLatest(latest File, files []File) error {
+	other := "This host has no good snapshot, but another voter may have one"
+	if i := slices.IndexFunc(files, func(f File) bool { return f.State == StateSaved && f.Doubt == "" }); i >= 0 {
+		other = "The newest good one is " + files[i].Path
+	}
+	return advice.Errorf("snapshots: the newest snapshot, %s, is not proven, because %s. %s. Name a file with --from; to see all: %s",
+		latest.Path, latest.Doubt.Reason(), other, advice.Run("suffrage snapshot list"))
 }

@@ -12,14 +12,25 @@ import (
 
 const bundleSuffix = ".age"
 
-// Destination keeps copies outside this host. Names have no directory.
+// Parcel is a bundle as a Destination gets it.
+type Parcel struct {
+	// Name has no directory.
+	Name  string
+	Size  int64
+	Doubt Doubt
+}
+
+// Destination keeps copies outside this host.
 type Destination interface {
-	// Put stores a copy. It gets its name only when it is complete.
-	Put(ctx context.Context, name string, r io.ReaderAt, size int64) error
+	// Put stores a copy and its doubt. The copy gets its name only when it is complete. Put returns the SHA-256 of what is
+	// stored, in hexadecimal, or "" if the destination cannot tell.
+	Put(ctx context.Context, p Parcel, r io.ReaderAt) (sha256 string, err error)
 	// Get reads a copy and tells its size. The error wraps fs.ErrNotExist if the destination says that it has none.
 	Get(ctx context.Context, name string) (io.ReadCloser, int64, error)
+	// Hash has the destination read a copy anew. Its result is that of Put, and its errors are those of Get.
+	Hash(ctx context.Context, name string) (sha256 string, err error)
 	// Remove succeeds if the copy is gone already.
-	Remove(ctx context.Context, name string) error
+	Remove(ctx context.Context, p Parcel) error
 	// List returns all copies. The path of each is its name.
 	List(ctx context.Context) ([]File, error)
 }

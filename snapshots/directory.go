@@ -20,8 +20,8 @@ import (
 	"suffrage/internal/base/text"
 )
 
-// ErrBusy means that another process saves or prunes in the same directory.
-var ErrBusy = errors.New("snapshots: another save or prune is under way")
+// ErrBusy means that another process saves in the same directory.
+var ErrBusy = errors.New("snapshots: another save is under way")
 
 // maxFiles bounds one directory.
 const maxFiles = 10_000
@@ -55,8 +55,12 @@ type File struct {
 	NotChecked string `json:"not_checked,omitempty"`
 	// NoChecksum is true if it was read now, and has no checksum to compare.
 	NoChecksum bool `json:"no_checksum,omitempty"`
+	// Doubt is why it is suspect, and so not proven. It is absent if nothing is known against it.
+	Doubt Doubt `json:"doubt,omitempty"`
 	// Place is the directory, host or bucket that has it; absent for this host's own snapshots.
 	Place string `json:"place,omitempty"`
+
+	record saveRecord
 }
 
 // Name is the file's name without the directory.
@@ -69,10 +73,10 @@ func List(dir string) ([]File, error) {
 	return list(dir)
 }
 
-// Tidy removes partial files that nobody writes any more, where that is possible.
+// Tidy removes partial files that nobody writes any more and the records of deleted snapshots, where that is possible.
 func Tidy(dir string) {
 	if unlock, err := lock(dir); err == nil {
-		_ = removePartial(dir) // a read-only directory may still be listed
+		removeLeftovers(dir) //nolint:errcheck // a read-only directory may still be listed
 		unlock()
 	}
 }
@@ -89,7 +93,9 @@ func list(dir string) ([]File, error) {
 		return nil, fmt.Errorf("snapshots: list: %s holds %d files; at most %d are expected: is it the right directory?", dir, len(entries), maxFiles)
 	}
 	var out []File
+	notes := DoubtNotes{}
 	for _, e := range entries {
+		notes.Add(e.Name())
 		if e.IsDir() || strings.HasSuffix(e.Name(), partial) {
 			continue
 		}
@@ -112,6 +118,7 @@ func list(dir string) ([]File, error) {
 		}
 		out = append(out, look(dir, info, kind))
 	}
+	notes.Mark(out)
 	slices.SortFunc(out, func(a, b File) int {
 		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Revision, a.Revision), cmp.Compare(a.Path, b.Path))
 	})
@@ -122,6 +129,8 @@ func look(dir string, info fs.FileInfo, kind Kind) File {
 	f := File{Path: filepath.Join(dir, info.Name()), Time: info.ModTime().UTC().Truncate(time.Second), Size: info.Size(), State: StateForeign}
 	if n, err := ParseName(info.Name()); err == nil && kind != KindBundle {
 		f.Time, f.Host, f.Revision, f.State = n.Time, n.Host, n.Revision, StateSaved
+		f.record = readRecord(f.Path)
+		f.Doubt = f.record.Doubt
 	}
 	needsChecksum := kind == KindDatabase && !isBare(info, kind) || kind == KindUnknown && strings.HasSuffix(info.Name(), suffix)
 	if !info.Mode().IsRegular() {
@@ -201,15 +210,15 @@ func lock(dir string) (unlock func(), err error) {
 	return func() { f.Close() }, nil
 }
 
-// removePartial removes what interrupted saves left, and nothing of anybody else's.
+// removeLeftovers removes what interrupted saves left and the records of deleted snapshots, but nothing of anybody else's.
 // The caller holds the lock, so nobody is writing them.
-func removePartial(dir string) error {
+func removeLeftovers(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return fmt.Errorf("snapshots: find partial files: %w", err)
 	}
 	for _, e := range entries {
-		if !e.Type().IsRegular() || !isPartial(e.Name()) {
+		if !e.Type().IsRegular() || !isPartial(e.Name()) && !isOrphanedRecord(dir, e.Name()) {
 			continue
 		}
 		if err := os.Remove(filepath.Join(dir, e.Name())); err != nil && !errors.Is(err, fs.ErrNotExist) {

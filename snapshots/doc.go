@@ -6,7 +6,8 @@
 //	Unpack    any backup as a plain snapshot
 //	Verify    read a file to its end: hash, size, revision, keys, as a database
 //	List      what is in a directory
-//	Prune     what Keep says may go
+//	Archive   a host's own directory: saves, and deletes what package retention says
+//	DoubtOf   why a snapshot is suspect
 //	Schedule  when: Next is a function of the time that is passed in
 //	Keeper    saves at those times
 //	Restore   a new data directory with a raised revision
@@ -23,16 +24,16 @@
 //     connection must give that member's ID, and no learner, or nothing is saved.
 //   - A file has a snapshot's name only after it was written, synced and
 //     verified. Until then it is NAME.partial; whatever kills the save, a
-//     partial file is all that it leaves. The next Save or List removes it, and
+//     partial file and a record are all that it leaves. The next Save or List removes them, and
 //     so does the agent when it starts.
-//   - One process saves or prunes in a directory at a time, by a lock on the
+//   - One process saves in a directory at a time, by a lock on the
 //     directory that the kernel drops with the process.
-//   - There is no file beside the snapshot. What verifying needs is in the file
-//     (etcd appends the SHA-256 to its stream; revision and keys are in the
-//     database), host and time are in its name, and a second file could be lost,
-//     or say something else. The member's and the cluster's ID, which are in
-//     neither, are in Saved: they belong into the record of the operation.
-//   - Files are 0600 and directories 0700: a snapshot holds every secret of the
+//   - A snapshot verifies and restores without any other file. etcd appends the SHA-256 to its stream, revision and
+//     keys are in the database, and host and time are in its name.
+//   - Its record, NAME.db.json, says why it was saved, in which order, and whether it is suspect. The record is on the disk before
+//     the snapshot has its name, and is removed after it. Outside an Archive, Save writes one only for a suspect snapshot.
+//   - Save compares each snapshot with the other voters' data. One that differs is saved with a Doubt.
+//   - Snapshots are 0600 and directories 0700: a snapshot holds every secret of the
 //     cluster, in clear text unless the API server encrypts them.
 //   - Nothing is overwritten, and Restore makes directories only.
 //

@@ -12,6 +12,8 @@ const (
 	DataDiffer Doubt = "data-differ"
 	// NoToken means that a bundle has K3s's data, but no token that opens them.
 	NoToken Doubt = "no-token"
+	// unreadableRecord means that nobody can tell whether a snapshot is good.
+	unreadableRecord Doubt = "unreadable-record"
 )
 
 // Reason continues the sentence "It is not proven, because …".
@@ -21,6 +23,17 @@ func (d Doubt) Reason() string {
 		return "its voter's data differed from those of the other voters"
 	case NoToken:
 		return "it lacks the K3s token that opens its data"
+	case unreadableRecord:
+		return "the record beside it cannot be read"
 	}
 	return "a later version of Suffrage has marked it as suspect"
+}
+
+// RetentionDoubt returns the doubt by which package retention counts a backup. One that was saved without a quorum may have old
+// data, so it displaces no good one either.
+func RetentionDoubt(d Doubt, noQuorum bool) string {
+	if noQuorum && d != DataDiffer {
+		return "no-quorum"
+	}
+	return string(d)
 }

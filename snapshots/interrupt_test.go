@@ -47,17 +47,16 @@ func TestInterrupted(t *testing.T) {
 	})
 	t.Run("second save at once", func(t *testing.T) {
 		dir := t.TempDir()
-		var second, prune error
+		var second error
 		var during []File
 		_, err := Save(t.Context(), src, dir, func(Progress) {
 			if second == nil {
 				_, second = Save(t.Context(), src, dir, nil)
-				_, prune = Prune(dir, "", 5, nil)
 				during, _ = List(dir)
 			}
 		})
-		if err != nil || !errors.Is(second, ErrBusy) || !errors.Is(prune, ErrBusy) || len(during) != 0 {
-			t.Errorf("first %v, second %v, prune %v, listed meanwhile %v", err, second, prune, during)
+		if err != nil || !errors.Is(second, ErrBusy) || len(during) != 0 {
+			t.Errorf("first %v, second %v, listed meanwhile %v", err, second, during)
 		}
 		if files, err := List(dir); err != nil || len(files) != 1 {
 			t.Errorf("listed after: %v %v", files, err)

@@ -1,78 +1,174 @@
 package snapshots
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"log/slog"
 	"os"
 	"slices"
-	"strings"
-	"time"
+
+	"suffrage/internal/base/durable"
+	"suffrage/internal/rules/retention"
 )
 
 // recordSuffix is of the file that membership/host puts beside a snapshot that was saved
 // for an operation.
 const recordSuffix = ".operation"
 
-// Keep says which files may be removed so that the newest n remain. Three kinds
-// are neither removed nor counted: those named in held (by file name or path:
-// the snapshot of an operation that is open or wants it kept), foreign ones,
-// and bad ones, which a person should see. files may be in any order.
-func Keep(files []File, n int, held []string) (remove []File) {
-	newest := slices.Clone(files)
-	slices.SortStableFunc(newest, func(a, b File) int { return b.Time.Compare(a.Time) })
-	for _, f := range newest {
-		switch {
-		case f.State == StateForeign || f.State == StateBad:
-		case slices.Contains(held, f.Path) || slices.Contains(held, f.Name()):
-		case n > 0:
-			n--
-		default:
-			remove = append(remove, f)
-		}
-	}
-	return remove
+// Archive is a host's own directory of snapshots. It notes why each one was saved, and deletes what package retention says.
+type Archive struct {
+	Dir string
+	// Keep is Config.Keep. With 0 no scheduled or extra snapshot is deleted for their number.
+	Keep int
+	// Held returns the paths of the snapshots that an open operation needs. If it is nil or fails, those of all operations stay.
+	Held func(context.Context) ([]string, error)
+	// Log may be nil.
+	Log *slog.Logger
 }
 
-// recorded names the snapshots that were saved for an operation, open or not.
-func recorded(dir string) (names []string, err error) {
-	entries, err := os.ReadDir(dir)
+// Save is the package's Save, and then deletes the snapshots that are no longer kept. One for the owner deletes nothing.
+func (a Archive) Save(ctx context.Context, src Source, kind retention.Kind, tell func(Progress)) (Saved, error) {
+	s, err := saver{stall: stall, tell: tell, kind: kind}.save(ctx, src, a.Dir)
 	if err != nil {
-		return nil, fmt.Errorf("snapshots: find those of operations: %w", err)
+		return s, err
 	}
-	for _, e := range entries {
-		if name, ok := strings.CutSuffix(e.Name(), recordSuffix); ok {
-			names = append(names, name)
-		}
+	a.log().Info("snapshot saved", "host", s.Host, "member", s.Member, "rev", s.Revision, "path", s.Path, "bytes", s.Size, "ms", s.Took,
+		"kind", kind)
+	if s.Doubt != "" {
+		a.log().Warn("the snapshot is suspect", "path", s.Path, "why", s.Doubt.Reason())
 	}
-	return names, nil
+	if kind == retention.Owner {
+		return s, nil
+	}
+	if err := a.prune(ctx); err != nil { // the next save tries again
+		a.log().Warn("snapshots not pruned", "host", s.Host, "err", err)
+	}
+	return s, nil
 }
 
-// Prune removes what Keep says, and gives what it removed. saved is the path of the
-// newest, which stays and is one of the n. Names may say otherwise, where a clock was
-// ahead: what they date in the future is no copy of newer data, and goes first.
-func Prune(dir, saved string, n int, held []string) (removed []File, err error) {
-	if n < 1 {
-		return nil, fmt.Errorf("snapshots: prune %s: keep %d: at least 1", dir, n)
+// prune deletes the snapshots beyond the counts. It needs no lock: a snapshot that is saved meanwhile only makes more of them
+// dispensable.
+func (a Archive) prune(ctx context.Context) error {
+	files, backups, err := a.takeInventory(ctx)
+	if err != nil {
+		return err
 	}
-	unlock, err := lock(dir)
+	for _, i := range retention.Decide(backups, a.limits(nil)).Delete {
+		if err := removeSnapshot(files[i].Path); err != nil {
+			return err
+		}
+		a.log().Info("snapshot pruned", "path", files[i].Path)
+	}
+	return nil
+}
+
+// MakeRoom deletes the least valuable snapshots, and returns their paths. It first has verify read the newest good one, which stays.
+// The snapshot at inUse stays too.
+func (a Archive) MakeRoom(ctx context.Context, short retention.Shortage, inUse string,
+	verify func(ctx context.Context, path string) error) (deleted []string, err error) {
+	files, backups, err := a.takeInventory(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer unlock()
-	files, err := list(dir)
+	if i := slices.IndexFunc(files, func(f File) bool { return f.Path == inUse }); i >= 0 {
+		backups[i].Held = true
+	}
+
+	// Verifying reads the whole file, so it comes after the decision.
+	d := retention.Decide(backups, a.limits(&short))
+	for len(d.Delete) > 0 && d.NewestGood >= 0 && verify(ctx, files[d.NewestGood].Path) != nil {
+		backups[d.NewestGood].Kind = "" // a person should see a bad one
+		d = retention.Decide(backups, a.limits(&short))
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+
+	for _, i := range d.Delete {
+		if err := removeSnapshot(files[i].Path); err != nil {
+			return deleted, err
+		}
+		deleted = append(deleted, files[i].Path)
+	}
+	return deleted, nil
+}
+
+// Count returns the lowest Keep that would delete none of the present snapshots.
+func (a Archive) Count() (int, error) {
+	files, err := list(a.Dir)
+	_, backups := inventory(files, nil)
+	good := map[retention.Kind]int{}
+	for _, b := range backups {
+		if b.Doubt == "" {
+			good[b.Kind]++
+		}
+	}
+	return max(good[retention.Scheduled], good[retention.Extra]), err
+}
+
+func (a Archive) limits(short *retention.Shortage) retention.Limits {
+	return retention.Limits{Keep: cmp.Or(a.Keep, maxFiles), Shortage: short}
+}
+
+func (a Archive) log() *slog.Logger { return cmp.Or(a.Log, slog.New(slog.DiscardHandler)) }
+
+// takeInventory lists the snapshots, and describes each for package retention.
+func (a Archive) takeInventory(ctx context.Context) ([]File, []retention.Backup, error) {
+	files, err := list(a.Dir)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	now := time.Now()
-	for i := range files {
-		if files[i].Time.After(now) {
-			files[i].Time = time.Time{}
+	files, backups := inventory(files, a.findHeld(ctx, files))
+	return files, backups, nil
+}
+
+// findHeld returns the paths of the snapshots that an operation may need.
+func (a Archive) findHeld(ctx context.Context, files []File) (held []string) {
+	if a.Held != nil {
+		open, err := a.Held(ctx)
+		if err == nil {
+			return open
+		}
+		a.log().Warn("snapshots of operations not pruned: which are open is not known", "err", err)
+	}
+	// The others can go: this may last for weeks, on all voters, until their disks are full.
+	for _, f := range files {
+		if _, err := os.Lstat(f.Path + recordSuffix); !errors.Is(err, fs.ErrNotExist) {
+			held = append(held, f.Path)
 		}
 	}
-	for _, f := range Keep(files, n-1, append(held, saved)) {
-		if err := os.Remove(f.Path); err != nil {
-			return removed, fmt.Errorf("snapshots: prune: %w", err)
-		}
-		removed = append(removed, f)
+	return held
+}
+
+// inventory returns the snapshots that this package has named and that are not bad, in the order of saving. The time in a name
+// may be wrong, so the stamps give the order. Files of an earlier release have none, and come first by their revisions.
+func inventory(listed []File, held []string) (files []File, backups []retention.Backup) {
+	files = slices.DeleteFunc(slices.Clone(listed), func(f File) bool { return f.State != StateSaved })
+	slices.SortFunc(files, compareSaving)
+	for _, f := range files {
+		r := f.record
+		backups = append(backups, retention.Backup{
+			Kind: r.Kind, Doubt: RetentionDoubt(r.Doubt, r.NoQuorum), Held: slices.Contains(held, f.Path), Elapsed: r.Elapsed, Size: f.Size,
+		})
 	}
-	return removed, nil
+	return files, backups
+}
+
+func compareSaving(a, b File) int {
+	return cmp.Or(cmp.Compare(a.record.Elapsed, b.record.Elapsed), cmp.Compare(a.Revision, b.Revision), a.Time.Compare(b.Time))
+}
+
+// removeSnapshot removes the record last, because a snapshot without one counts as scheduled and good.
+func removeSnapshot(path string) error {
+	err := durable.Remove(path)
+	if err == nil {
+		err = os.Remove(path + saveSuffix)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("snapshots: prune: %w", err)
+	}
+	return nil
 }

@@ -1,85 +1,134 @@
 package snapshots
 
 import (
-	"math/rand/v2"
+	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
+
+	"suffrage/internal/rules/retention"
 )
 
 var noon = time.Date(2026, 8, 6, 12, 0, 0, 0, time.UTC)
 
-func TestKeep(t *testing.T) {
-	file := func(hours int, state string) File {
-		n := Name{Time: noon.Add(time.Duration(hours) * time.Hour), Host: "h1", Revision: int64(100 + hours)}
-		return File{Path: "/s/" + n.String(), Time: n.Time, State: state}
+// saveFake writes a file with the size of a snapshot and its record, as a save does.
+func saveFake(t *testing.T, dir string, at time.Time, revision int64, r saveRecord) string {
+	t.Helper()
+	name := Name{at, "h1", revision}.String()
+	if err := r.write(filepath.Join(dir, name)); err != nil {
+		t.Fatal(err)
 	}
-	held := file(0, StateSaved)
-	all := []File{
-		file(5, StateSaved), file(4, StateVerified), file(3, StateBad), file(2, StateForeign),
-		file(1, StateSaved), held, file(-1, StateSaved), file(-2, StateSaved),
+	return write(t, dir, name, make([]byte, minSize))
+}
+
+func wantRevisions(t *testing.T, why, dir string, want ...int64) {
+	t.Helper()
+	files, err := List(dir)
+	var got []int64
+	for _, f := range files {
+		got = append(got, f.Revision)
 	}
-	for _, tt := range []struct {
-		name string
-		n    int
-		held []string
-		want []int // hours of those removed
-	}{
-		{"room for all", 8, nil, nil},
-		{"the oldest go", 4, nil, []int{-1, -2}},                                  // 5, 4, 1, 0 stay; bad and foreign do not count
-		{"held by name", 3, []string{held.Name()}, []int{-1, -2}},                 // and does not count
-		{"held by path", 1, []string{held.Path}, []int{4, 1, -1, -2}},             // the newest and the held one stay
-		{"held but gone", 1, []string{"x.db"}, []int{4, 1, 0, -1, -2}},            // says nothing of the others
-		{"nothing to keep", 0, []string{held.Path}, []int{5, 4, 1, -1, -2}},       // Prune does not allow it
-		{"held several", 1, []string{all[7].Path, all[6].Name()}, []int{4, 1, 0}}, // two operations
-	} {
-		for range 5 { // the order of the input is nothing
-			shuffled := append([]File(nil), all...)
-			rand.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
-			var got []int
-			for _, f := range Keep(shuffled, tt.n, tt.held) {
-				got = append(got, int(f.Time.Sub(noon).Hours()))
-			}
-			if !equal(got, tt.want) {
-				t.Errorf("%s: removed %v, want %v", tt.name, got, tt.want)
-			}
-		}
+	if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+		t.Errorf("%s: it has the revisions %v, want %v: %v", why, got, want, err)
 	}
 }
 
-func equal(a, b []int) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range a {
-		if a[i] != b[i] {
-			return false
-		}
-	}
-	return true
-}
+func nothingHeld(context.Context) ([]string, error) { return nil, nil }
 
-// Names from when a clock was ahead take no place of yesterday's snapshots, for as long
-// as their time is still to come.
-func TestPruneBesideNamesAhead(t *testing.T) {
-	dir, whole, now := t.TempDir(), make([]byte, minSize), time.Now()
-	for h := range 3 {
-		write(t, dir, Name{now.Add(time.Duration(1000+h) * time.Hour), "h1", int64(h + 1)}.String(), whole)
-	}
-	var saved []string
-	for day := range 4 {
-		saved = append(saved, Name{now.Add(time.Duration(day-4) * 24 * time.Hour), "h1", int64(100 + day)}.String())
-		write(t, dir, saved[day], whole)
-		if _, err := Prune(dir, saved[day], 3, nil); err != nil {
+func TestPruneGoesByTheOrderOfSaving(t *testing.T) {
+	a := Archive{Dir: t.TempDir(), Keep: 2}
+	// The clock jumps in both directions, and a restore takes the revision back.
+	for i, days := range []int{0, 4000, 1, -4000, 2} {
+		saveFake(t, a.Dir, noon.AddDate(0, 0, days), int64(9-i), saveRecord{Kind: retention.Scheduled})
+		if err := a.prune(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	left := slices.DeleteFunc(ls(t, dir), func(name string) bool { return !strings.HasSuffix(name, suffix) }) // the lock
-	if !slices.Equal(left, saved[1:]) {
-		t.Errorf("left are %v, want the newest three: %v", left, saved[1:])
+	wantRevisions(t, "the last two stay", a.Dir, 5, 6)
+	if left := ls(t, a.Dir); len(left) != 4 {
+		t.Errorf("want two snapshots with their records: %v", left)
+	}
+}
+
+func TestFilesOfAnEarlierRelease(t *testing.T) {
+	a := Archive{Dir: t.TempDir(), Keep: 2, Held: nothingHeld}
+	for revision, days := range map[int64]int{1: 0, 2: 4000, 3: 2, 4: 3} {
+		path := write(t, a.Dir, Name{noon.AddDate(0, 0, days), "h1", revision}.String(), make([]byte, minSize))
+		if revision == 1 {
+			write(t, a.Dir, filepath.Base(path)+recordSuffix, nil)
+		}
+	}
+	saveFake(t, a.Dir, noon, 5, saveRecord{Kind: retention.Scheduled})
+	if err := a.prune(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	wantRevisions(t, "they count as scheduled, but for that of an operation", a.Dir, 1, 4, 5)
+}
+
+func TestUnknownRecordKeepsItsSnapshot(t *testing.T) {
+	a := Archive{Dir: t.TempDir(), Keep: 1}
+	for i, content := range []string{"", "{", "{}", `{"kind":"of-a-later-version"}`, `{"kind":"scheduled","later":1}`} {
+		path := write(t, a.Dir, Name{noon, "h1", int64(i + 1)}.String(), make([]byte, minSize))
+		write(t, a.Dir, filepath.Base(path)+saveSuffix, []byte(content))
+		if unreadable := i < 2; (DoubtOf(path) != "") != unreadable {
+			t.Errorf("with the record %q the doubt is %q", content, DoubtOf(path))
+		}
+	}
+	saveFake(t, a.Dir, noon, 6, saveRecord{Kind: retention.Scheduled})
+	if err := a.prune(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	wantRevisions(t, "only a known kind is deleted", a.Dir, 1, 2, 3, 4, 6)
+}
+
+func TestRecordComesBeforeTheName(t *testing.T) {
+	defer syscall.Umask(syscall.Umask(0o077))
+	dir := t.TempDir()
+	path := filepath.Join(dir, Name{noon, "h1", 1}.String())
+	if err := (saveRecord{Kind: retention.Owner}).write(path); err != nil {
+		t.Fatal(err)
+	}
+	if info, err := os.Stat(path + saveSuffix); err != nil || info.Mode() != 0o644 {
+		t.Errorf("another user cannot read the record: %v, %v", info, err)
+	}
+	unlock, err := lock(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if files, err := List(dir); err != nil || len(files) > 0 || len(ls(t, dir)) != 1 {
+		t.Errorf("during the save it lists %+v of %v: %v", files, ls(t, dir), err)
+	}
+	unlock()
+	write(t, dir, "theirs.db.json", nil)
+	if Tidy(dir); !slices.Equal(ls(t, dir), []string{"theirs.db.json"}) {
+		t.Errorf("after a crash %v stay", ls(t, dir))
+	}
+}
+
+func TestSuspectSnapshotsAreNamed(t *testing.T) {
+	dir := t.TempDir()
+	good := saveFake(t, dir, noon, 1, saveRecord{Kind: retention.Scheduled})
+	suspect := saveFake(t, dir, noon.Add(time.Hour), 2, saveRecord{Kind: retention.Scheduled, Doubt: DataDiffer})
+	bundle := Parcel{Name: Name{noon, "h2", 3}.Bundle(), Doubt: NoToken}
+	write(t, dir, bundle.Name, []byte(ageMagic))
+	write(t, dir, bundle.NoteName(), []byte(bundle.NoteText()))
+
+	files, err := List(dir)
+	doubts := map[string]Doubt{}
+	for _, f := range files {
+		doubts[f.Path] = f.Doubt
+	}
+	want := map[string]Doubt{good: "", suspect: DataDiffer, filepath.Join(dir, bundle.Name): NoToken}
+	if err != nil || !maps.Equal(doubts, want) || DoubtOf(good) != "" || DoubtOf(suspect) != DataDiffer {
+		t.Errorf("listed %v, %v", doubts, err)
+	}
+	if f, err := Latest(dir); err == nil || !strings.Contains(err.Error(), "The newest good one is "+good) {
+		t.Errorf("the latest is %+v, %v", f, err)
 	}
 }
 
@@ -100,10 +149,11 @@ func TestPruneAndList(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "sub.db"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	removed, err := Prune(dir, names[7], 5, []string{names[0]})
-	if err != nil || len(removed) != 2 || removed[0].Name() != names[2] || removed[1].Name() != names[1] {
-		t.Errorf("removed %v, %v; want the two oldest that are not held", removed, err)
+	held := func(context.Context) ([]string, error) { return []string{filepath.Join(dir, names[0])}, nil }
+	if err := (Archive{Dir: dir, Keep: 5, Held: held}).prune(t.Context()); err != nil {
+		t.Fatal(err)
 	}
+	wantRevisions(t, "the two oldest go that are not held", dir, 0, 1, 4, 5, 6, 7, 8, 99)
 	files, err := List(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -120,9 +170,6 @@ func TestPruneAndList(t *testing.T) {
 	}
 	if left := strings.Join(ls(t, dir), " "); strings.Contains(left, "_.partial") || !strings.Contains(left, "somebody.partial") || !strings.Contains(left, "notes.txt") {
 		t.Errorf("left: %s; only our own partial files may go", left)
-	}
-	if _, err := Prune(dir, names[7], 0, nil); err == nil {
-		t.Error("pruned to nothing")
 	}
 	if files, err := List(filepath.Join(dir, "none")); err != nil || files != nil {
 		t.Errorf("no directory: %v %v", files, err)
@@ -143,7 +190,7 @@ func TestRemovePartial(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := removePartial(dir); err != nil {
+	if err := removeLeftovers(dir); err != nil {
 		t.Error(err)
 	}
 	if left := ls(t, dir); !slices.Equal(left, theirs) {

@@ -25,11 +25,13 @@ const (
 type Keeper struct {
 	Host     string // whose part of the jitter it has
 	Schedule Schedule
-	// Save takes one snapshot; usually Routine.Run.
+	// Save takes one snapshot.
 	Save func(context.Context) error
 	// Due reports whether a snapshot is needed before its time. It is asked once a minute, and may be nil.
 	Due func(context.Context) bool
-	Log *slog.Logger
+	// CatchUp takes the snapshot that Due has asked for.
+	CatchUp func(context.Context) error
+	Log     *slog.Logger
 
 	mu     sync.Mutex
 	next   time.Time
@@ -55,13 +57,14 @@ func (k *Keeper) tell(next time.Time, saving bool) {
 // what it left undone shows in the metrics. A host without a vote saves nothing.
 func (k *Keeper) Run(ctx context.Context) error {
 	var failingSince time.Time
+	save := k.Save // also for the retries
 	for next := k.Schedule.Next(k.Host, time.Now()); ; {
 		k.tell(next, false)
 		if err := sleepUntil(ctx, next); err != nil {
 			return err
 		}
 		if failingSince.IsZero() && k.Due != nil && time.Now().Before(next) && k.Due(ctx) {
-			next = time.Now()
+			next, save = time.Now(), k.CatchUp
 		}
 		// A clock that was set back makes an earlier time the next one.
 		if now := time.Now(); now.Before(next) {
@@ -71,13 +74,13 @@ func (k *Keeper) Run(ctx context.Context) error {
 			continue
 		}
 		k.tell(next, true)
-		err := k.Save(ctx)
+		err := save(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		next = k.Schedule.Next(k.Host, time.Now())
 		if err == nil || errors.Is(err, ErrNoVote) {
-			failingSince = time.Time{}
+			failingSince, save = time.Time{}, k.Save
 			continue
 		}
 		again := time.Now().Add(retryWait(err, failingSince.IsZero()))
@@ -87,7 +90,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		if time.Since(failingSince) < retryFor && again.Before(next) {
 			next = again
 		} else {
-			failingSince = time.Time{}
+			failingSince, save = time.Time{}, k.Save
 		}
 		k.Log.Error("snapshot not saved", "host", k.Host, "err", err, "next", next)
 	}
@@ -116,59 +119,4 @@ func sleepUntil(ctx context.Context, t time.Time) error {
 	case <-c:
 		return nil
 	}
-}
-
-// Routine is one scheduled snapshot of a voter: save, then prune.
-type Routine struct {
-	Dir  string
-	Keep int
-	// Source finds the voter of this host; ErrNoVote where it has none.
-	Source func(context.Context) (Source, error)
-	// Held names the snapshots that must stay. While it cannot tell, all that were
-	// saved for an operation do. Nil: none is held.
-	Held    func(context.Context) ([]string, error)
-	Metrics *Metrics // nil: none
-	Log     *slog.Logger
-}
-
-// Run saves and prunes once.
-func (r Routine) Run(ctx context.Context) error {
-	_, err := r.Save(ctx)
-	return err
-}
-
-// Save is Run, and returns the snapshot.
-func (r Routine) Save(ctx context.Context) (Saved, error) {
-	src, err := r.Source(ctx)
-	if errors.Is(err, ErrNoVote) {
-		return Saved{}, err
-	}
-	var s Saved
-	if err == nil {
-		s, err = Save(ctx, src, r.Dir, nil)
-	}
-	r.Metrics.saved(s, err)
-	if err != nil {
-		return Saved{}, err
-	}
-	r.Log.Info("snapshot saved", "host", s.Host, "member", s.Member, "rev", s.Revision, "path", s.Path, "bytes", s.Size, "ms", s.Took)
-	var held []string
-	if r.Held != nil {
-		if held, err = r.Held(ctx); err != nil {
-			r.Log.Warn("snapshots of operations not pruned: which are open is not known", "host", s.Host, "err", err)
-			// The others go: this may last for weeks, on all voters, until their disks are full.
-			held, err = recorded(r.Dir)
-		}
-	}
-	var removed []File
-	if err == nil {
-		removed, err = Prune(r.Dir, s.Path, r.Keep, held)
-	}
-	for _, f := range removed {
-		r.Log.Info("snapshot pruned", "host", s.Host, "path", f.Path)
-	}
-	if err != nil {
-		r.Log.Warn("snapshots not pruned", "host", s.Host, "err", err)
-	}
-	return s, nil
 }

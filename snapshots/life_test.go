@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/rules/retention"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 )
@@ -135,7 +136,7 @@ func TestLife(t *testing.T) {
 	routine(t, src)
 }
 
-// routine is what a keeper does at each time.
+// routine is what the agent does for an operation, and at each time of the schedule.
 func routine(t *testing.T, src Source) {
 	reg := prometheus.NewRegistry()
 	metrics, err := NewMetrics(reg)
@@ -143,43 +144,27 @@ func routine(t *testing.T, src Source) {
 		t.Fatal(err)
 	}
 	var held []string
-	var heldErr, sourceErr error
-	r := Routine{Dir: filepath.Join(t.TempDir(), "s"), Keep: 1, Metrics: metrics, Log: quiet,
-		Source: func(context.Context) (Source, error) { return src, sourceErr },
-		Held:   func(context.Context) ([]string, error) { return held, heldErr }}
-	run := func(want int) {
+	var heldErr error
+	a := Archive{Dir: filepath.Join(t.TempDir(), "s"), Keep: 1, Held: func(context.Context) ([]string, error) { return held, heldErr }}
+	run := func(kind retention.Kind, want int) Saved {
 		t.Helper()
-		if err := r.Run(t.Context()); err != nil {
-			t.Fatal(err)
+		s, err := a.Save(t.Context(), src, kind, nil)
+		metrics.Note(s, err)
+		if files, listErr := List(a.Dir); err != nil || listErr != nil || len(files) != want {
+			t.Errorf("%d files, want %d: %v, %v", len(files), want, err, listErr)
 		}
-		if files, err := List(r.Dir); err != nil || len(files) != want {
-			t.Errorf("%d files, want %d: %v", len(files), want, err)
-		}
+		return s
 	}
-	run(1)
-	held = ls(t, r.Dir)
-	run(2) // the held one and the newest
+	held = []string{run(retention.Scheduled, 1).Path}
+	run(retention.Scheduled, 2) // the held one and the newest
 	held, heldErr = nil, errors.New("etcd does not answer")
-	run(1) // no operation's: they can go whatever is held
-	record(t, ls(t, r.Dir)[0], r.Dir)
-	run(2) // it is not known whether that operation is open
-	run(2)
+	record(t, filepath.Base(run(retention.Scheduled, 1).Path), a.Dir) // no operation's: they can go whatever is held
+	run(retention.Scheduled, 2)                                       // it is not known whether that operation is open
 	heldErr = nil
-	run(1)
-	ahead := Name{time.Now().Add(time.Hour), "h1", 1}.String()
-	write(t, r.Dir, ahead, make([]byte, minSize))
-	run(1)
-	if left := ls(t, r.Dir); left[0] == ahead {
-		t.Error("the new snapshot was pruned for one with a later name")
-	}
-	sourceErr = ErrNoVote
-	if err := r.Run(t.Context()); !errors.Is(err, ErrNoVote) {
-		t.Errorf("without a vote: %v", err)
-	}
-	sourceErr = errors.New("no answer")
-	if err := r.Run(t.Context()); !errors.Is(err, sourceErr) {
-		t.Errorf("without etcd: %v", err)
-	}
+	run(retention.Owner, 3)
+	run(retention.Scheduled, 2)
+	metrics.Note(Saved{}, ErrNoVote)
+	metrics.Note(Saved{}, errors.New("no answer"))
 	families, err := reg.Gather()
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"errors"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -33,9 +34,10 @@ func NewMetrics(r prometheus.Registerer) (*Metrics, error) {
 	return m, nil
 }
 
-func (m *Metrics) saved(s Saved, err error) {
+// Note counts the outcome of a save. A host without a vote has not failed.
+func (m *Metrics) Note(s Saved, err error) {
 	switch {
-	case m == nil:
+	case m == nil, errors.Is(err, ErrNoVote):
 	case err != nil:
 		m.failures.Inc()
 	default:

@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/retention"
 	"suffrage/membership/etcd"
 )
 
@@ -70,6 +72,8 @@ type Saved struct {
 // missing. tell, if any, hears of progress about five times a second and once at
 // the end of the transfer. After an error there is no new snapshot, and no
 // partial file unless the process itself died.
+//
+// The directory is the owner's, so only a suspect snapshot gets a record. Use an Archive for the host's own directory.
 func Save(ctx context.Context, src Source, dir string, tell func(Progress)) (Saved, error) {
 	return saver{stall: stall, tell: tell}.save(ctx, src, dir)
 }
@@ -77,6 +81,7 @@ func Save(ctx context.Context, src Source, dir string, tell func(Progress)) (Sav
 type saver struct {
 	stall time.Duration
 	tell  func(Progress)
+	kind  retention.Kind // empty outside an Archive
 }
 
 func (s saver) save(ctx context.Context, src Source, dir string) (Saved, error) {
@@ -97,7 +102,7 @@ func (s saver) save(ctx context.Context, src Source, dir string) (Saved, error) 
 		return fail(err)
 	}
 	defer unlock()
-	if err := removePartial(dir); err != nil {
+	if err := removeLeftovers(dir); err != nil {
 		return fail(err)
 	}
 	v, err := openVoter(ctx, src)
@@ -113,7 +118,20 @@ func (s saver) save(ctx context.Context, src Source, dir string) (Saved, error) 
 		return fail(err)
 	}
 	out := Saved{Time: at, Host: src.Host, Member: src.Member, ClusterID: v.cluster, NoQuorum: v.leaderless}
-	out.Path, out.Facts, err = written(ctx, dir, Name{Time: at, Host: src.Host}, v.revision, func(w io.Writer) error { return s.fetch(ctx, v, w) })
+	fill := func(w io.Writer) error { return s.fetch(ctx, v, w) }
+	err = written(ctx, dir, &out, v.revision, fill, func(temp string) error {
+		earlier, err := listRecorded(dir)
+		if err != nil {
+			return err
+		}
+		if out.Doubt = findDoubt(ctx, src, out, temp, earlier); ctx.Err() != nil { // an interrupted comparison clears nobody
+			return context.Cause(ctx)
+		}
+		if s.kind == "" && out.Doubt == "" {
+			return nil
+		}
+		return saveRecord{Kind: cmp.Or(s.kind, retention.Owner), Member: out.Member, Doubt: out.Doubt, NoQuorum: out.NoQuorum}.write(out.Path)
+	})
 	if err != nil {
 		return fail(err)
 	}
@@ -144,13 +162,15 @@ func (n Name) prefix() string {
 	return s[:strings.LastIndexByte(s, '_')+1]
 }
 
-// written brings what fill writes into a verified file with its final name. least is the
-// revision that the voter had before.
-func written(ctx context.Context, dir string, name Name, least int64, fill func(io.Writer) error) (path string, facts Facts, err error) {
+// written brings what fill writes into a verified file with its final name, and completes out with its path and facts. least is
+// the revision that the voter had before. beforeNaming runs when out is complete, and gets the path that the file has until then.
+func written(ctx context.Context, dir string, out *Saved, least int64, fill func(io.Writer) error,
+	beforeNaming func(temp string) error) (err error) {
+	name := Name{Time: out.Time, Host: out.Host}
 	temp := filepath.Join(dir, name.prefix()+partial)
 	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return "", facts, err
+		return err
 	}
 	defer func() {
 		if err != nil {
@@ -162,17 +182,21 @@ func written(ctx context.Context, dir string, name Name, least int64, fill func(
 		err = f.Sync()
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
-		return "", facts, err
+		return err
 	}
-	if facts, err = verify(ctx, temp); err != nil {
-		return "", facts, err
+	if out.Facts, err = verify(ctx, temp); err != nil {
+		return err
 	}
-	if facts.Revision < least {
-		return "", facts, fmt.Errorf("it gave a snapshot of revision %d, and was at %d before: look at its log, its database goes backwards", facts.Revision, least)
+	if out.Revision < least {
+		return fmt.Errorf("it gave a snapshot of revision %d, and was at %d before: look at its log, its database goes backwards",
+			out.Revision, least)
 	}
-	name.Revision = facts.Revision
-	path = filepath.Join(dir, name.String())
-	return path, facts, place(temp, path)
+	name.Revision = out.Revision
+	out.Path = filepath.Join(dir, name.String())
+	if err := beforeNaming(temp); err != nil {
+		return err
+	}
+	return place(temp, out.Path)
 }
 
 // errStalled ends a transfer that does not move.
@@ -308,6 +332,8 @@ type Source struct {
 	Member string
 	// Etcd is how to reach it: with exactly one endpoint, the member's own.
 	Etcd etcd.Config
+	// Cluster has the voters with which the snapshot is compared.
+	Cluster etcd.Observation
 }
 
 // SourceOf finds the voter of a host in an observation. It does not ask for a
@@ -333,7 +359,7 @@ func SourceOf(ob etcd.Observation, cfg etcd.Config, host string) (Source, error)
 				m.ID, host, m.Error, strings.Join(voters, ", "))}
 		}
 		cfg.Endpoints = []string{ob.Reached[m.ID]}
-		return Source{Host: host, Member: m.ID, Etcd: cfg}, nil
+		return Source{Host: host, Member: m.ID, Etcd: cfg, Cluster: ob}, nil
 	}
 	return Source{}, fmt.Errorf("%w: %s; voters: %s", ErrNoVote, host, strings.Join(voters, ", "))
 }

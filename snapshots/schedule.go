@@ -26,8 +26,7 @@ type Config struct {
 	// the shortest time between two; each host has its own wait, so that voters
 	// do not all read their disks at once.
 	Jitter fitness.Duration `yaml:"jitter"`
-	// Keep is how many stay in Dir, 1 to 1000, besides those that an open
-	// operation holds.
+	// Keep is how many scheduled ones stay in Dir, 1 to 1000. As many extra ones stay beside them.
 	Keep int `yaml:"keep"`
 	// S3 is where bundles go besides another host: https://SERVER/BUCKET/FOLDER. Empty: nowhere.
 	S3 string `yaml:"s3"`
@@ -43,7 +42,7 @@ type Config struct {
 	S3Lookup string `yaml:"s3_lookup"`
 	// S3Timeout is the least time that a transfer or a list gets, up to 24h.
 	S3Timeout fitness.Duration `yaml:"s3_timeout"`
-	// S3Keep is how many of this host's bundles stay in the bucket, up to 1000. 0: Keep.
+	// S3Keep is how many of this host's scheduled bundles stay in the bucket, up to 1000. 0: Keep.
 	S3Keep int `yaml:"s3_keep"`
 }
 

@@ -62,6 +62,24 @@ func TestStartWithDamagedData(t *testing.T) {
 	f.stop("h1")
 	f.begin("h1")
 	f.writes("h1", "/more")
+
+	// Each command tells that the snapshot of the damaged voter is suspect.
+	want := func(words string, args ...string) {
+		t.Helper()
+		stdout, stderr, code := f.suffrage("h3", append([]string{"snapshot"}, args...)...)
+		if code != exitOK || !strings.Contains(strings.Join(strings.Fields(stdout+stderr), " "), words) {
+			t.Errorf("%v: exit %d, want %q\n%s%s", args, code, words, stdout, stderr)
+		}
+	}
+	const reason = "It is not proven, because its voter's data differed"
+	want(reason, "save")
+	files, err := snapshots.List(filepath.Join(f.settings["h3"].Data, "snapshots"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("h3 has the snapshots %v: %v", files, err)
+	}
+	want("SUSPECT "+files[0].Name()+" suspect: "+files[0].Name()+" "+reason, "list")
+	want(`"doubt": "data-differ"`, "list", "-o", "json")
+	want(reason, "verify", files[0].Name())
 }
 
 // TestSwapOfDamagedVoter: the leader's data are damaged. That is noticed, nothing else
@@ -101,6 +119,9 @@ func TestSwapOfDamagedVoter(t *testing.T) {
 	})
 	f.kill("controller", s.Controller.Host, syscall.SIGKILL) // the next one compares at once
 	f.until("the damage is noticed", "h1", refuses(membership.DataDiffers, bad))
+	if said, code := f.run("h1", "status", "--exit-code"); code != exitFailed || !strings.Contains(said, "DATA DIFFER: ") {
+		t.Errorf("status: exit %d\n%s", code, said)
+	}
 	voters := voting(f.until("a decision", "h1", func(s view.Status) bool { return len(voting(s)) == 3 }))
 	good := f.notLeading(voters)
 	if said, code := f.run("h1", "swap", good, f.standby(voters), "--yes"); code != exitFailed || !strings.Contains(said, "data-differs") {

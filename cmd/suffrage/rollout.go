@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
+	"suffrage/internal/rules/retention"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/snapshots"
@@ -137,8 +138,10 @@ func paceFlags(c *cobra.Command, work membership.Work, length, soak *time.Durati
 }
 
 // snapshotSaver saves a rollout's snapshot on this host.
-func snapshotSaver(c *cobra.Command, f *fleet.Client) func(from string) (snapshots.Saved, error) {
-	return func(from string) (snapshots.Saved, error) { return saveSnapshot(c, f, from, f.Settings.Snapshots.Dir) }
+func snapshotSaver(c *cobra.Command, f *fleet.Client) func(from string, kind retention.Kind) (snapshots.Saved, error) {
+	return func(from string, kind retention.Kind) (snapshots.Saved, error) {
+		return saveSnapshot(c, f, from, f.Settings.Snapshots.Dir, kind)
+	}
 }
 
 // soakTime is how long a host must be healthy before the next one.

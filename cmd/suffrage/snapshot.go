@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
 	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/rules/retention"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -52,11 +53,14 @@ free space for the whole database. If it is interrupted, there is no new snapsho
 It also works without a quorum, but then the latest writes may be missing; it says
 so.
 
-The copy loads the voter's disk, so prefer a voter that is not the leader.
+The copy loads the voter's disk, so prefer a voter that is not the leader. If its
+data differ from those of the other voters, the snapshot is marked as suspect.
+Suffrage never deletes this snapshot.
 
 --bundle also writes one encrypted file with the snapshot, the CA, the host list, the
 settings and K3s's token. 'sudo suffrage init --from FILE' makes a fleet from it. It
-needs root, and a key: see suffrage snapshot key.
+needs root, and a key: see suffrage snapshot key. Without --dir, the snapshot that it
+is made from counts as an extra one, and later extra ones replace it.
 
 Exit codes: 0 saved and verified; 1 not saved, with the reason; 2 wrong arguments
 or settings, or the host is not in the host list.`,
@@ -83,7 +87,12 @@ or settings, or the host is not in the host list.`,
 					return err
 				}
 			}
-			s, err := saveSnapshot(c, f, hosts[0], dir)
+			kind := retention.Owner
+			if bundle != nil && !c.Flags().Changed("dir") { // the owner wants the bundle, and a daily job must not fill this disk
+				kind = retention.Extra
+			}
+			s, err := saveSnapshot(c, f, hosts[0], dir, kind)
+			view.PrintDoubt(c.ErrOrStderr(), s.Doubt)
 			if err == nil && bundle != nil {
 				err = bundle.Save(c.Context(), s)
 			}
@@ -103,7 +112,7 @@ or settings, or the host is not in the host list.`,
 	return c
 }
 
-func saveSnapshot(c *cobra.Command, f *fleet.Client, from, dir string) (snapshots.Saved, error) {
+func saveSnapshot(c *cobra.Command, f *fleet.Client, from, dir string, kind retention.Kind) (snapshots.Saved, error) {
 	stop := noteSlow(c, "Waiting for a voter to answer")
 	ob := fleet.Observe(c.Context(), f.Settings.Etcd, f.Roster())
 	stop()
@@ -122,7 +131,12 @@ func saveSnapshot(c *cobra.Command, f *fleet.Client, from, dir string) (snapshot
 	}
 	w, terminal := terminalOf(c.ErrOrStderr())
 	p := &transfer{w: w, terminal: terminal}
-	s, err := snapshots.Save(c.Context(), src, dir, p.say)
+	var s snapshots.Saved
+	if own := f.Settings.Snapshots; isSameDir(dir, own.Dir) {
+		s, err = snapshots.Archive{Dir: dir, Keep: own.Keep}.Save(c.Context(), src, kind, p.say)
+	} else {
+		s, err = snapshots.Save(c.Context(), src, dir, p.say)
+	}
 	p.end()
 	if s.NoQuorum && ob.Error == "" {
 		fmt.Fprintln(c.ErrOrStderr(), view.Wrap("note: "+from+" has no leader, so its data may be old; to copy another voter, add --from HOST", ""))
@@ -132,6 +146,17 @@ func saveSnapshot(c *cobra.Command, f *fleet.Client, from, dir string) (snapshot
 		return s, fmt.Errorf("nothing was saved from %s (%s): %s; %s", from, call.Endpoint, what, next)
 	}
 	return s, err
+}
+
+// isSameDir reports whether two paths lead to one directory. If a does not exist yet, it judges by their parents.
+func isSameDir(a, b string) bool {
+	a, b = filepath.Clean(a), filepath.Clean(b)
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	if errors.Is(errA, fs.ErrNotExist) && a != b && filepath.Base(a) == filepath.Base(b) {
+		return isSameDir(filepath.Dir(a), filepath.Dir(b))
+	}
+	return a == b || errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
 // transfer shows how far a save is, once it takes long.
@@ -180,6 +205,9 @@ of its fleet, a decrypted bundle ends the reminder in status.
 that only you can reach, and compares keys, revision and hash. Then it removes
 everything. It needs free space for the file and 128 MiB more, and takes at most
 10 minutes.
+
+An intact snapshot gets a warning if it is suspect, because its voter's data
+differed from those of the other voters.
 
 Exit codes: 0 intact; 1 damaged or not readable, with the reason; 2 wrong
 arguments.`,
@@ -236,6 +264,9 @@ func verifyBackup(c *cobra.Command, from string, drill bool) (view.Verified, err
 	}
 	defer b.Close()
 	v, err := verifySnapshot(c, b.Path, drill)
+	if b.Bundle == nil {
+		v.Doubt = snapshots.DoubtOf(from)
+	}
 	if v.Path = from; err != nil || b.Bundle == nil {
 		return v, b.Explain(err)
 	}

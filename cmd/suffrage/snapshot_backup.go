@@ -14,12 +14,16 @@ func newSnapshotBackupCmd() *cobra.Command {
 		Short: "Send a backup off this host now, and prove it",
 		Long: `Has this host's agent do now what it does on schedule. It saves a snapshot, and sends
 it as an encrypted bundle to another host and to the bucket in snapshots.s3. Then it
-starts a temporary etcd from the snapshot, and reads every copy back.
+starts a temporary etcd from the snapshot, and checks every copy.
+
+It counts as an extra backup, so it does not replace a scheduled one. A backup is
+sent but not proven if the voter's data differ from those of the other voters, or
+if it lacks K3s's token.
 
 The host needs a key: see suffrage snapshot key.
 
-Exit codes: 0 sent and proven; 1 something failed, with the reason; 2 wrong
-arguments or settings.`,
+Exit codes: 0 sent and proven; 1 something failed or it is not proven, with the
+reason; 2 wrong arguments or settings.`,
 		Example: "  sudo suffrage snapshot backup",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

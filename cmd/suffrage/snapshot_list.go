@@ -36,6 +36,7 @@ The column CHECKED shows whether a file is intact:
   no checksum  --verify has read all of it, but it has no checksum to compare
   not checked  --verify did not read it; the reason is below the table
   no           Suffrage did not name this file, and did not read it now
+  SUSPECT      it may not restore the cluster; the reason is below the table
   BAD          it is damaged or incomplete; the reason is below the table
 
 --verify reads the backups on this host, and with --key also its bundles. With

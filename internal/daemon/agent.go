@@ -135,16 +135,34 @@ func openOperationAndMark(ctx context.Context, s settings.Settings) (open *membe
 	return open, look.Marks[open.In], marksErr
 }
 
-// heldSnapshots are those of the open operation: they are not pruned.
+// heldSnapshots are those of the open operation and of the running rollout: they are not pruned.
 func heldSnapshots(ctx context.Context, s settings.Settings) ([]string, error) {
 	open, err := openOperation(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	if open == nil {
-		return host.Held(s.Snapshots.Dir)
+	rollout, err := lastRollout(ctx, s)
+	if err != nil {
+		return nil, err
 	}
-	return host.Held(s.Snapshots.Dir, open.ID)
+	var ids []string
+	if open != nil {
+		ids = append(ids, open.ID)
+	}
+	if rollout != nil && rollout.State == membership.RolloutRuns {
+		ids = append(ids, rollout.ID)
+	}
+	return host.Held(s.Snapshots.Dir, ids...)
+}
+
+// lastRollout returns the newest rollout, or nil if there never was one.
+func lastRollout(ctx context.Context, s settings.Settings) (*membership.Rollout, error) {
+	f, err := fleet.New(s.Refreshed(), nil, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return f.Rollout(ctx)
 }
 
 // certificateRenewer renews this host's certificate if it is time.

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
@@ -25,6 +26,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/machine"
+	"suffrage/internal/rules/retention"
 	"suffrage/internal/service/agent"
 	"suffrage/internal/service/backup"
 	"suffrage/membership/etcd"
@@ -49,7 +51,7 @@ type backupHost struct {
 func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, reg prometheus.Registerer, log *slog.Logger) (backup.Server, *snapshots.Keeper, error) {
 	snapshots.Tidy(s.Snapshots.Dir)
 	disk := backup.NewDisk(s.Snapshots.Dir)
-	server := backup.Server{Host: s.Host, Store: backup.NewStore(disk)}
+	server := backup.Server{Host: s.Host, Store: backup.NewStore(disk), Rate: backupRate}
 	metrics, err := snapshots.NewMetrics(reg)
 	if err != nil {
 		return server, nil, fmt.Errorf("agent: metrics: %w", err)
@@ -68,8 +70,8 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 	b.agents = agent.NewClient(key, b.roster)
 	server.Worker = backup.NewWorker(backup.Options{
 		Host: s.Host, Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Disk: disk, Rate: backupRate, Log: log,
-		Save: b.save, Held: b.held, FormerVoters: b.formerVoters,
-		Keys: b.keys, Secrets: b.digestSecrets, Seal: b.seal, Places: b.places, Sent: b.noteSent,
+		Save: b.save, Held: hostArchive(s, log).Held, FormerVoters: b.formerVoters,
+		Keys: b.keys, Secrets: b.digestSecrets, Seal: b.seal, TokenAdvice: b.adviseToken(), Places: b.places, Sent: b.noteSent,
 		StaysOn: func(ctx context.Context, name string) bool {
 			return backup.Peer{Agents: b.agents, Host: name}.StaysOn(ctx)
 		},
@@ -96,34 +98,37 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 	due := func(ctx context.Context) bool {
 		return host.Fenced(s.Data) == nil && server.Worker.LacksSnapshot(ctx) && b.noOperation(ctx) && hasTurn(ctx)
 	}
-	return server, &snapshots.Keeper{Host: s.Host, Schedule: s.Snapshots.Schedule(), Save: server.Worker.Scheduled, Due: due, Log: log}, nil
+	return server, &snapshots.Keeper{
+		Host: s.Host, Schedule: s.Snapshots.Schedule(), Save: server.Worker.Scheduled, Due: due, CatchUp: server.Worker.CatchUp, Log: log,
+	}, nil
 }
 
 // save is backup.Options.Save.
-func (b backupHost) save(ctx context.Context, claim func(size int64) error) (snapshots.Saved, error) {
-	return snapshots.Routine{
-		Dir: b.s.Snapshots.Dir, Keep: b.s.Snapshots.Keep, Metrics: b.metrics, Log: b.log,
-		Held: func(ctx context.Context) ([]string, error) { return heldSnapshots(ctx, b.s) },
-		Source: func(ctx context.Context) (snapshots.Source, error) {
-			src, size, err := b.source(ctx)
-			if err != nil {
-				return src, err
-			}
-			return src, claim(size)
-		},
-	}.Save(ctx)
+func (b backupHost) save(ctx context.Context, to snapshots.Archive, kind retention.Kind,
+	claim func(size int64) error) (saved snapshots.Saved, err error) {
+	defer func() { b.metrics.Note(saved, err) }()
+	src, size, err := b.source(ctx)
+	if err != nil {
+		return saved, err
+	}
+	if err := claim(size); err != nil {
+		return saved, err
+	}
+	return to.Save(ctx, src, kind, nil)
 }
 
-// held returns the snapshot of the open operation. While the Lease cannot be read, it returns those of all operations.
-func (b backupHost) held(ctx context.Context) (paths []string, err error) {
-	if open, err := heldSnapshots(ctx, b.s); err == nil {
-		return open, nil
+// hostArchive returns this host's directory of snapshots.
+func hostArchive(s settings.Settings, log *slog.Logger) snapshots.Archive {
+	held := func(ctx context.Context) ([]string, error) { return heldSnapshots(ctx, s) }
+	return snapshots.Archive{Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Held: held, Log: log}
+}
+
+// adviseToken is backup.Options.TokenAdvice.
+func (b backupHost) adviseToken() string {
+	if b.s.Distro().Embedded {
+		return "set the current token in K3s's settings on " + b.s.Host
 	}
-	all, err := host.Snapshots(b.s.Snapshots.Dir)
-	for _, f := range all {
-		paths = append(paths, f.File)
-	}
-	return paths, err
+	return fmt.Sprintf("on a host that runs a K3s server, run %s", advice.Sudo("suffrage snapshot key --add KEY"))
 }
 
 // askEarlierVoters returns the facts of the voters whose names come before this host's, as far as they answer.

@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/rules/retention"
 	"suffrage/internal/service/agent"
 	"suffrage/snapshots"
 )
@@ -71,7 +72,7 @@ func TestStandbyBacksUpForVotersWithoutKey(t *testing.T) {
 		t.Errorf("with the only key: %+v of %d bytes, %v", src, size, err)
 	}
 	full := errors.New("no room")
-	if _, err := b.save(t.Context(), func(int64) error { return full }); !errors.Is(err, full) {
+	if _, err := b.save(t.Context(), snapshots.Archive{}, retention.Extra, func(int64) error { return full }); !errors.Is(err, full) {
 		t.Errorf("on a full disk: %v", err)
 	}
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"suffrage/fitness"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/ready"
@@ -20,7 +19,6 @@ import (
 	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/host"
-	"suffrage/snapshots"
 )
 
 // newServer is this host's etcd server for its agent, nil where the agent runs none.
@@ -46,7 +44,8 @@ func newServer(ctx context.Context, s settings.Settings, log *slog.Logger) (agen
 	return host.New(host.Options{
 		Host: s.Host, Data: s.Data, Datastore: m.DataDir, Snapshots: s.Snapshots.Dir, Peer: m.AdvertisePeer,
 		ChecksStarts: func(context.Context) bool { return true }, // a member of Suffrage joins only by an order
-		Fleet:        newLeaseReader(ctx, s), Unit: serverUnit{unit, stopper{s, log}}, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn, Renew: certificateRenewer(s, key),
+		Fleet:        newLeaseReader(ctx, s), Unit: serverUnit{unit, stopper{s, log}},
+		Save: operationSaver{s, log}.save, Member: memberIn, Renew: certificateRenewer(s, key),
 	})
 }
 
@@ -112,7 +111,8 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 	return host.New(host.Options{
 		Host: s.Host, Data: s.Data, Datastore: s.Member.DataDir, Snapshots: s.Snapshots.Dir, Peer: settings.PeerURL(roster, s.Host),
 		ChecksStarts: func(ctx context.Context) bool { return checksK3sStarts(ctx, s, k) },
-		Fleet:        newLeaseReader(ctx, s), Unit: serverUnit{unit, stopper{s, log}}, K3s: k, Save: func(ctx context.Context) (fitness.SnapshotFacts, error) { return saveOwnSnapshot(ctx, s) }, Member: memberIn,
+		Fleet:        newLeaseReader(ctx, s), Unit: serverUnit{unit, stopper{s, log}}, K3s: k,
+		Save: operationSaver{s, log}.save, Member: memberIn,
 	})
 }
 
@@ -145,30 +145,6 @@ func fetchK3sBundle(ctx context.Context, s settings.Settings, from, operation st
 func memberIn(datastore string) (string, error) {
 	id, err := member.IdentityOf(datastore)
 	return id.Member, err
-}
-
-// saveOwnSnapshot saves a snapshot of this host's own voter. The roster is read again:
-// the agent lives longer than it.
-func saveOwnSnapshot(ctx context.Context, s settings.Settings) (fitness.SnapshotFacts, error) {
-	var none fitness.SnapshotFacts
-	s = s.Refreshed()
-	if err := config.Under("etcd", s.Etcd.Validate()); err != nil {
-		return none, err
-	}
-	roster, err := s.HostList().Load()
-	if err != nil {
-		return none, err
-	}
-	ob := fleet.Observe(ctx, s.Etcd, roster)
-	src, err := snapshots.SourceOf(ob, s.Etcd, s.Host)
-	if err != nil {
-		return none, err
-	}
-	got, err := snapshots.Save(ctx, src, s.Snapshots.Dir, nil)
-	if err != nil {
-		return none, err
-	}
-	return fitness.SnapshotFacts{File: got.Path, Revision: got.Revision, Size: got.Size, Hash: got.SHA256}, nil
 }
 
 // rebooter is how the agent reboots this host, nil if the settings do not allow it.

@@ -102,7 +102,7 @@ func smallestQuota(members []membership.Member) (quota int64) {
 }
 
 func snapshotUsage(dir string) (count int, free int64, err error) {
-	files, err := snapshots.List(dir)
+	count, err = snapshots.Archive{Dir: dir}.Count()
 	if err != nil {
 		return 0, 0, err
 	}
@@ -110,5 +110,5 @@ func snapshotUsage(dir string) (count int, free int64, err error) {
 	for err = unix.Statfs(dir, &disk); errors.Is(err, fs.ErrNotExist); err = unix.Statfs(dir, &disk) {
 		dir = filepath.Dir(dir) // the first save makes it
 	}
-	return len(snapshots.Keep(files, 0, nil)), int64(disk.Bavail) * int64(disk.Bsize), err
+	return count, int64(disk.Bavail) * int64(disk.Bsize), err
 }

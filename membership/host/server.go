@@ -31,8 +31,9 @@ type Options struct {
 	Member func(datastore string) (string, error)
 	// K3s is set if K3s runs etcd, and nil if Suffrage does.
 	K3s *K3s
-	// Save saves and verifies a snapshot of this host's own voter in Snapshots. It need not set Operation.
-	Save func(context.Context) (fitness.SnapshotFacts, error)
+	// Save saves and verifies a snapshot of this host's own voter in Snapshots, for an operation or a rollout.
+	// It need not set Operation.
+	Save func(ctx context.Context, operation string) (fitness.SnapshotFacts, error)
 	// Renew renews the host's certificates before Restart. It is nil if another program renews them.
 	Renew func(context.Context) (bool, error)
 }

@@ -297,7 +297,7 @@ func TestOneOrderAtATime(t *testing.T) {
 	m := newMachine(t)
 	s := m.server()
 	begun, end := make(chan bool), make(chan bool)
-	s.options.Save = func(context.Context) (fitness.SnapshotFacts, error) {
+	s.options.Save = func(context.Context, string) (fitness.SnapshotFacts, error) {
 		close(begun)
 		<-end
 		return fitness.SnapshotFacts{}, errors.New("the disk is full")
@@ -318,7 +318,7 @@ func TestSnapshotsOfOperations(t *testing.T) {
 	m := newMachine(t)
 	s := m.server()
 	saves := 0
-	s.options.Save = func(context.Context) (fitness.SnapshotFacts, error) {
+	s.options.Save = func(context.Context, string) (fitness.SnapshotFacts, error) {
 		saves++
 		file := filepath.Join(s.options.Snapshots, []string{"", "20260101T000000Z_h4_7.db", "20260102T000000Z_h4_8.db"}[saves])
 		return fitness.SnapshotFacts{File: file, Revision: int64(6 + saves), Size: 3, Hash: "ab"}, errors.Join(os.MkdirAll(s.options.Snapshots, 0o700), os.WriteFile(file, []byte("abc"), 0o600))

@@ -32,7 +32,7 @@ func (s *Server) saveSnapshot(ctx context.Context, o Order) error {
 		return nil
 	}
 	s.files.markCrashPoint("save", "snapshot")
-	got, err := s.options.Save(ctx)
+	got, err := s.options.Save(ctx, o.Operation)
 	if err != nil {
 		return newFailure(membership.SnapshotFailed, "%w", err)
 	}
@@ -81,7 +81,7 @@ func Snapshots(dir string) ([]fitness.SnapshotFacts, error) {
 	return out, nil
 }
 
-// Held returns the paths of the snapshots that were saved for the open operations, for snapshots.Routine.Held.
+// Held returns the paths of the snapshots that were saved for the open operations, for snapshots.Archive.Held.
 // They must not be pruned.
 func Held(dir string, open ...string) ([]string, error) {
 	all, err := Snapshots(dir)

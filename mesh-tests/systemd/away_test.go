@@ -128,7 +128,7 @@ func TestOwnerWhoIsAway(t *testing.T) {
 	h3.run("systemctl", "start", memberUnit)
 	awaitCall("the calls return with the quorum", h4)
 
-	bundles := func() int { return strings.Count(h4.run("journalctl", "-u", agentUnit), "bundle sent and read back") }
+	bundles := func() int { return strings.Count(h4.run("journalctl", "-u", agentUnit), "bundle sent and checked") }
 	polltest.Every(t, 2*time.Second, 3*lasting, "the new voter sends its first backup", func() error {
 		if bundles() == 0 {
 			return fmt.Errorf("status says: %s", h2.statusText())

@@ -26,6 +26,8 @@ type Cluster struct {
 	// Progress gets lines for a person who waits.
 	Progress func(line string)
 
+	// observation is the one that View comes from.
+	observation etcd.Observation
 	// members are those that can be called: the followers, then the leader, then the learners.
 	members []member
 	// freePercent is the part of each quota that must be free before the alarm is cleared.
@@ -52,6 +54,7 @@ func Open(cfg etcd.Config, ob etcd.Observation, v membership.View, timeout time.
 		return nil, advice.Errorf("%s: see %s, or %s", ob.Error, advice.Run("suffrage status"), advice.Run("suffrage observe"))
 	}
 	c := &Cluster{View: v, Timeout: timeout, Progress: progress, freePercent: defaultFreePercent, guard: func(context.Context) error { return nil }}
+	c.observation = ob
 	for _, m := range v.Members {
 		url := ob.Reached[m.ID]
 		if url == "" {

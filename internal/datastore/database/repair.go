@@ -1,6 +1,7 @@
 package database
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/rules/retention"
 	"suffrage/membership"
 	"suffrage/snapshots"
 )
@@ -126,19 +128,26 @@ func (c *Cluster) runRepairSteps(ctx context.Context, r Repair, l *repairLock, d
 // ErrNoSnapshot is wrapped by the error of a snapshot that failed. Nothing was changed then.
 var ErrNoSnapshot = errors.New("no snapshot was saved")
 
-// saveSnapshot saves a snapshot of one voter in dir, of a follower if possible.
+// saveSnapshot saves a snapshot of one voter in dir, of a follower if possible. It passes over voters whose data differ.
 func (c *Cluster) saveSnapshot(ctx context.Context, dir string) (path string, err error) {
-	m := c.respondingVoters()[0]
-	c.reportProgress("Saving a snapshot of %s (%s)", m.Label(), formatBytes(m.DBSize))
-	src := snapshots.Source{Host: m.Host, Member: m.ID, Etcd: m.config}
-	if src.Host == "" {
-		src.Host = m.ID
+	voters := c.respondingVoters()
+	differs := func(m member) bool { return c.View.Data.AgreementOf(m.ID) == membership.Differs }
+	if sound := slices.DeleteFunc(slices.Clone(voters), differs); len(sound) > 0 {
+		voters = sound
 	}
-	saved, err := snapshots.Save(ctx, src, dir, func(snapshots.Progress) {})
-	if err != nil {
-		return "", fmt.Errorf("%w: %w", ErrNoSnapshot, err)
+	for _, m := range voters {
+		c.reportProgress("Saving a snapshot of %s (%s)", m.Label(), formatBytes(m.DBSize))
+		src := snapshots.Source{Host: cmp.Or(m.Host, m.ID), Member: m.ID, Etcd: m.config, Cluster: c.observation}
+		saved, err := snapshots.Archive{Dir: dir}.Save(ctx, src, retention.Operation, nil)
+		if err != nil {
+			return "", fmt.Errorf("%w: %w", ErrNoSnapshot, err)
+		}
+		if path = saved.Path; saved.Doubt == "" {
+			break
+		}
+		c.reportProgress("That snapshot is suspect, because %s", saved.Doubt.Reason())
 	}
-	return saved.Path, nil
+	return path, nil // a suspect one must not keep a full database from its repair
 }
 
 // compactHistory drops the history before a revision, and waits until every responding voter has done

@@ -238,7 +238,8 @@ snapshots:
   # Longest random delay, so that not all voters save at once. At most half the shortest
   # interval.
   jitter: 10m
-  # Number of snapshots to keep here, on other hosts and in S3, 1 to 1000.
+  # Scheduled snapshots to keep here, on other hosts and in S3, 1 to 1000.
+  # As many extra ones stay beside them.
   keep: 5
   # A bucket for the encrypted bundles: https://SERVER/BUCKET/FOLDER. It needs the secrets
   # s3_access_key and s3_secret_key, or s3_metadata. Empty: the bucket that this host has
@@ -261,7 +262,7 @@ snapshots:
   # Raises the timeouts for the bucket, up to 24h. A list has 10s. A transfer has 2m, and
   # 16s more for each MiB.
   s3_timeout: 0s
-  # Number of this host's bundles to keep in the bucket, up to 1000. 0: the same as keep.
+  # This host's scheduled bundles to keep in the bucket, up to 1000. 0: the same as keep.
   s3_keep: 0
 
 # Only on the host that has the certificate authority (CA), where you ran `suffrage init`.

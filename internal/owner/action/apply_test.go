@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/rules/retention"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -159,7 +160,7 @@ func TestDatabaseActionsNeedNoPlan(t *testing.T) {
 	}
 }
 
-func saveFirstSnapshot(from string) (saved snapshots.Saved, err error) {
+func saveFirstSnapshot(from string, _ retention.Kind) (saved snapshots.Saved, err error) {
 	if from == "" {
 		return saved, os.ErrInvalid
 	}

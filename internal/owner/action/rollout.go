@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/retention"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -22,7 +23,7 @@ type StartRollout struct {
 	Actor
 	Rollout membership.Rollout
 	// Save saves the first snapshot on this host. It is used for an external etcd, where no agent can.
-	Save func(from string) (snapshots.Saved, error)
+	Save func(from string, kind retention.Kind) (snapshots.Saved, error)
 }
 
 // Prepare lists the hosts, and refuses work that would stop at the first one. The commit stores the rollout, and
@@ -91,9 +92,17 @@ func (a *StartRollout) runByController(ctx context.Context, f *fleet.Client, in 
 
 // saveHere saves the first snapshot on this host.
 func (a *StartRollout) saveHere(in membership.Inputs, r *membership.Rollout) error {
-	saved, err := a.Save(membership.Saver(in))
+	kind := retention.Operation
+	if r.MayUpgrade() {
+		kind = retention.Upgrade
+	}
+	saved, err := a.Save(membership.Saver(in), kind)
 	if err != nil {
 		return fmt.Errorf("nothing was begun, because there is no snapshot: %w", err)
+	}
+	if saved.Doubt != "" {
+		return fmt.Errorf("nothing was begun: the snapshot of %s is suspect, because %s (docs/reference/refusals.md#data-differs)",
+			saved.Host, saved.Doubt.Reason())
 	}
 	r.Snapshot = saved.Path
 	return nil

@@ -26,6 +26,7 @@ import (
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
+	"suffrage/internal/rules/retention"
 	"suffrage/internal/service/admission"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -285,7 +286,7 @@ func (m *mover) saveFirstSnapshot(ctx context.Context, _ survey) error {
 	err := m.withFleet(func(f *fleet.Client) error {
 		src, err := snapshots.SourceOf(fleet.Observe(ctx, f.Settings.Etcd, f.Roster()), f.Settings.Etcd, m.s.Host)
 		if err == nil {
-			_, err = snapshots.Save(ctx, src, f.Settings.Snapshots.Dir, nil)
+			_, err = snapshots.Archive{Dir: f.Settings.Snapshots.Dir}.Save(ctx, src, retention.Extra, nil)
 		}
 		return err
 	})

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
@@ -35,15 +36,24 @@ func (a *Agent) serveBackups(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
+// BackupRequest is a request below BackupPath.
+type BackupRequest struct {
+	Method, Path string
+	Query        url.Values
+	// Body has Size bytes. It may be nil.
+	Body io.Reader
+	Size int64
+}
+
 // Backups sends a request below BackupPath to a host. The caller closes the answer. Its status is 2xx, 410 or 507:
 // every other one is an error.
-func (c *Client) Backups(ctx context.Context, name, method, path string, body io.Reader, size int64) (*http.Response, error) {
+func (c *Client) Backups(ctx context.Context, name string, r BackupRequest) (*http.Response, error) {
 	h, err := c.findHost(name)
 	if err != nil {
 		return nil, err
 	}
 	resp, err := c.send(ctx, h, request{
-		method: method, path: BackupPath + path, body: body, size: size, mayRepeat: true,
+		method: r.Method, path: BackupPath + r.Path, query: r.Query, body: r.Body, size: r.Size, mayRepeat: true,
 		accepts: func(status int) bool {
 			return status/100 == 2 || status == http.StatusGone || status == http.StatusInsufficientStorage
 		},

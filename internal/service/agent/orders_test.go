@@ -49,7 +49,7 @@ func newSlowServer(t *testing.T) (*slowServer, *idleUnit) {
 	u := &idleUnit{data: data}
 	var err error
 	s.Server, err = host.New(host.Options{Host: "h2", Data: data, Datastore: filepath.Join(data, "etcd"), Snapshots: data, Unit: u,
-		Save: func(ctx context.Context) (fitness.SnapshotFacts, error) {
+		Save: func(ctx context.Context, _ string) (fitness.SnapshotFacts, error) {
 			s.begun <- host.Order{}
 			select {
 			case <-s.end:

@@ -12,7 +12,7 @@ import (
 )
 
 // LacksSnapshot reports whether this host could send a backup, but has no snapshot for it: its key or its vote is new,
-// or K3s's token or CAs were rotated.
+// K3s's token or CAs were rotated, or the token that it lacked is there.
 // It says so only from the second call on, because an owner who has just made a key often saves a bundle by hand.
 // A failed save ends it too, because that has its own retries.
 func (w *Worker) LacksSnapshot(ctx context.Context) bool {
@@ -39,7 +39,7 @@ func (w *Worker) readSecrets(ctx context.Context) string {
 }
 
 // replaceLostCopy has Run send the last snapshot again if its holder has lost it. It saves no new one while that
-// exists, because each new one pushes an older backup out. The caller holds the lock.
+// exists, because each new one loads the disk, and pushes an older extra backup out. The caller holds the lock.
 func (w *Worker) replaceLostCopy(ctx context.Context) {
 	s := &w.state
 	if len(s.Copies) == 0 || !w.hasKey() {
@@ -49,10 +49,10 @@ func (w *Worker) replaceLostCopy(ctx context.Context) {
 	if len(places) == 0 { // it has to wait until a host joins
 		return
 	}
-	newest := s.newest()
-	copies, receipts := len(s.placesOf(newest)), len(s.Copies)
+	newest := s.newest(receipt.isIntact)
+	copies, receipts := len(s.placesOf(newest, receipt.isIntact)), len(s.Copies)
 	w.forgetLostCopies(ctx, places, err == nil)
-	if len(s.placesOf(newest)) < copies && s.Snapshot != nil {
+	if len(s.placesOf(newest, receipt.isIntact)) < copies && s.Snapshot != nil {
 		w.Log.Warn("a copy of the newest bundle is gone; sending another", "name", newest)
 		if _, err := os.Stat(s.Snapshot.Path); errors.Is(err, fs.ErrNotExist) {
 			s.Snapshot, s.Failed = nil, "the copy of its newest bundle is gone, and so is that snapshot" // see LacksSnapshot

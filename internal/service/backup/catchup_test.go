@@ -18,7 +18,8 @@ const soon = 3*holderInterval + time.Second
 func (l *lab) runWithKeeper(d time.Duration) {
 	ctx, cancel := context.WithTimeout(l.t.Context(), d)
 	defer cancel()
-	k := snapshots.Keeper{Schedule: snapshots.Config{At: []string{"23:00"}}.Schedule(), Save: l.Scheduled, Due: l.LacksSnapshot, Log: l.Log}
+	k := snapshots.Keeper{Schedule: snapshots.Config{At: []string{"23:00"}}.Schedule(), Save: l.Scheduled, Log: l.Log}
+	k.Due, k.CatchUp = l.LacksSnapshot, l.CatchUp
 	var keeping sync.WaitGroup
 	keeping.Go(func() { _ = k.Run(ctx) }) // it ends with the context
 	l.run(d)

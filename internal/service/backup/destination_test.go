@@ -41,7 +41,8 @@ func nameOf(host string, revision int64) string {
 }
 
 func put(t *testing.T, d snapshots.Destination, name, data string) error {
-	return d.Put(t.Context(), name, strings.NewReader(data), int64(len(data)))
+	_, err := d.Put(t.Context(), snapshots.Parcel{Name: name, Size: int64(len(data))}, strings.NewReader(data))
+	return err
 }
 
 // breaking fails in the middle of a file.
@@ -56,10 +57,11 @@ func (b breaking) ReadAt(p []byte, at int64) (int, error) {
 
 // conforms is what every Destination does for h1.
 func conforms(t *testing.T, d snapshots.Destination) {
+	keepsDoubts(t, d)
 	old, next := nameOf("h1", 1), nameOf("h1", 2)
 	must(t, put(t, d, old, "old"))
 	for _, name := range []string{next, old} {
-		if err := d.Put(t.Context(), name, breaking{17 << 20}, 18<<20); err == nil { // in S3's second part
+		if _, err := d.Put(t.Context(), snapshots.Parcel{Name: name, Size: 18 << 20}, breaking{17 << 20}); err == nil { // in S3's second part
 			t.Error("a broken upload succeeded")
 		}
 	}
@@ -74,9 +76,22 @@ func conforms(t *testing.T, d snapshots.Destination) {
 	if string(data) != "old" || size != 3 || err != nil || len(files) != 1 || files[0].Path != old || files[0].Size != 3 || files[0].Host != "h1" {
 		t.Errorf("read %q, listed %+v, %v", data, files, err)
 	}
-	must(t, d.Remove(t.Context(), old), d.Remove(t.Context(), old))
+	must(t, d.Remove(t.Context(), snapshots.Parcel{Name: old}), d.Remove(t.Context(), snapshots.Parcel{Name: old}))
 	if files, err := d.List(t.Context()); len(files) > 0 || err != nil {
 		t.Errorf("still there: %+v, %v", files, err)
+	}
+}
+
+// keepsDoubts checks that an empty Destination lists a copy with its doubt, and forgets the doubt with the copy.
+func keepsDoubts(t *testing.T, d snapshots.Destination) {
+	for _, doubt := range []snapshots.Doubt{snapshots.NoToken, "of-a-later-version", ""} {
+		p := snapshots.Parcel{Name: nameOf("h1", 3), Size: 1, Doubt: doubt}
+		_, putErr := d.Put(t.Context(), p, strings.NewReader("x"))
+		files, err := d.List(t.Context())
+		must(t, putErr, err, d.Remove(t.Context(), p))
+		if len(files) != 1 || files[0].Path != p.Name || files[0].Doubt != doubt {
+			t.Errorf("a copy with the doubt %q is listed as %+v", doubt, files)
+		}
 	}
 }
 
@@ -115,6 +130,11 @@ func streams(t *testing.T, p Place) {
 
 // startHost runs h2's agent, and returns its Store as h1, h2, h3 and h4 see it.
 func startHost(t *testing.T) (*Store, map[string]Peer) {
+	return startHostWith(t, func(s Server) agent.Backups { return s })
+}
+
+// startHostWith puts something between the agent and its Server.
+func startHostWith(t *testing.T, wrap func(Server) agent.Backups) (*Store, map[string]Peer) {
 	dir, keys, entries := t.TempDir(), map[string]*identity.Key{}, "hosts:\n"
 	for i := range 4 {
 		key, err := identity.GenerateKey()
@@ -135,7 +155,7 @@ func startHost(t *testing.T) (*Store, map[string]Peer) {
 	c, store := agent.DefaultConfig(), NewStore(newTestDisk(dir+"/snapshots", 1<<30))
 	c.Metrics, c.Dir, c.MemberMetrics, c.TailscaleSocket = "127.0.0.1:0", dir+"/probes", member.URL+"/metrics", dir+"/none"
 	a, err := agent.New(agent.Options{Config: c, Host: "h2", Key: keys["h2"], Roster: from, Log: slog.New(slog.DiscardHandler),
-		Registry: prometheus.NewRegistry(), Backups: Server{Host: "h2", Store: store}})
+		Registry: prometheus.NewRegistry(), Backups: wrap(Server{Host: "h2", Store: store})})
 	must(t, err)
 	var running sync.WaitGroup
 	running.Go(func() { _ = a.Run(t.Context()) })
@@ -177,7 +197,7 @@ func TestPeerLimits(t *testing.T) {
 		{put(t, as["h4"], nameOf("h4", 1), "x"), "no room for more copies"},
 		{put(t, as["h4"], nameOf("h4", 1), ""), "needs a size"},
 		{put(t, as["h3"], first, "x"), "h3 may change only its own copies"},
-		{as["h3"].Remove(t.Context(), first), "h3 may change only its own copies"},
+		{as["h3"].Remove(t.Context(), snapshots.Parcel{Name: first}), "h3 may change only its own copies"},
 		{put(t, as["h1"], "sub/"+first, "x"), "no name of a bundle"},
 		{noBundle, "no name of a bundle"},
 		{notItself, "only a host itself"},

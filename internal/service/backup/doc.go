@@ -10,13 +10,15 @@
 //
 //   - It runs in the agent, and needs no further privilege. So a scheduled bundle lacks the CA's key, which only
 //     root can read. A restore makes a new CA anyway.
-//   - A copy counts only after it was read back and had the SHA-256 of what was sent.
+//   - A copy counts only if it has the SHA-256 of what was sent. A holder hashes the file that it has synced. A bucket
+//     and an older holder cannot, so their copies are read back.
 //   - A host without a backup does not wait for the schedule. Each minute it checks that its copies are still on
 //     hosts of the fleet, and sends the newest one again if that is gone.
-//   - No bundle is made that a restore would refuse. A rotation of K3s's token or CAs brings a new one, and a new proof.
-//   - A copy is removed only when as many newer ones count as are to be kept. Hosts and the bucket count
+//   - A suspect backup is sent and kept, but never proven, and it does not count as current. It is reported as a
+//     failure, and is not tried again before the next snapshot.
+//   - A rotation of K3s's token or CAs brings a new one, and a new proof.
+//   - Package retention decides what is deleted, by count and when space is short. Hosts and the bucket count
 //     separately. The order is that of sending, so a wrong clock removes nothing.
-//     Exception: a disk that is short of space keeps fewer snapshots and copies, but always a good one.
 //   - The Worker removes only what it has a receipt for, and writes the receipt before it sends.
 //   - Everything streams, through a temporary file. Transfers are slowed down, because etcd shares the disk
 //     and the link.

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"math"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -31,12 +32,29 @@ type Peer struct {
 	Host   string
 }
 
-// Put stores a copy.
-func (p Peer) Put(ctx context.Context, name string, r io.ReaderAt, size int64) error {
+// Put stores a copy. A holder that runs e338c087 ignores the doubt, and answers null instead of a hash.
+func (p Peer) Put(ctx context.Context, parcel snapshots.Parcel, r io.ReaderAt) (string, error) {
 	if err := p.reach(ctx); err != nil {
-		return err
+		return "", err
 	}
-	return p.call(ctx, http.MethodPut, copiesPath+name, io.NewSectionReader(r, 0, size), size, new(any))
+	req := agent.BackupRequest{Method: http.MethodPut, Path: copiesPath + parcel.Name, Size: parcel.Size}
+	req.Body = io.NewSectionReader(r, 0, parcel.Size)
+	if parcel.Doubt != "" {
+		req.Query = url.Values{doubtParameter: {string(parcel.Doubt)}}
+	}
+	var stored storedCopy
+	err := p.call(ctx, req, &stored)
+	return stored.SHA256, err
+}
+
+// Hash has the holder read a copy. It returns "" if the holder refuses, as one that runs e338c087 does.
+func (p Peer) Hash(ctx context.Context, name string) (string, error) {
+	var stored storedCopy
+	err := p.call(ctx, agent.BackupRequest{Method: http.MethodGet, Path: hashesPath + name}, &stored)
+	if _, refused := errors.AsType[*agent.CallError](err); refused {
+		return "", nil
+	}
+	return stored.SHA256, err
 }
 
 // reachTime is how long a host on a LAN may take to answer at all.
@@ -86,13 +104,13 @@ func FindFormerVoters(ended []membership.Operation, now time.Time) (hosts []stri
 }
 
 // Remove deletes a copy of this host's.
-func (p Peer) Remove(ctx context.Context, name string) error {
-	return p.call(ctx, http.MethodDelete, copiesPath+name, nil, 0, new(any))
+func (p Peer) Remove(ctx context.Context, parcel snapshots.Parcel) error {
+	return p.call(ctx, agent.BackupRequest{Method: http.MethodDelete, Path: copiesPath + parcel.Name}, new(any))
 }
 
 // Get reads a copy.
 func (p Peer) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	resp, err := p.Agents.Backups(ctx, p.Host, http.MethodGet, copiesPath+name, nil, 0)
+	resp, err := p.Agents.Backups(ctx, p.Host, agent.BackupRequest{Method: http.MethodGet, Path: copiesPath + name})
 	switch {
 	case err != nil:
 		return nil, 0, err
@@ -109,14 +127,17 @@ func (p Peer) Get(ctx context.Context, name string) (io.ReadCloser, int64, error
 	return nil, 0, err
 }
 
-// List believes only the names and sizes. An agent from before backups has no copies.
+// List believes only the names, sizes and doubts. An agent from before backups has no copies.
 func (p Peer) List(ctx context.Context) (files []snapshots.File, err error) {
 	var listed []snapshots.File
-	if err := p.call(ctx, http.MethodGet, copiesPath, nil, 0, &listed); err != nil && !errors.Is(err, agent.ErrNoBackups) {
+	err = p.call(ctx, agent.BackupRequest{Method: http.MethodGet, Path: copiesPath}, &listed)
+	if err != nil && !errors.Is(err, agent.ErrNoBackups) {
 		return nil, err
 	}
-	for _, f := range listed {
-		if f = describeCopy(f.Path, f.Size, time.Time{}); f.Host != "" {
+	for _, told := range listed {
+		f := describeCopy(told.Path, told.Size, time.Time{})
+		if f.Host != "" && told.Doubt.IsValid() {
+			f.Doubt = told.Doubt
 			files = append(files, f)
 		}
 	}
@@ -125,18 +146,21 @@ func (p Peer) List(ctx context.Context) (files []snapshots.File, err error) {
 
 // BackUpNow has the host save, send and prove a backup. Only the host itself may ask.
 func (p Peer) BackUpNow(ctx context.Context) (f fitness.BackupFacts, err error) {
-	err = p.call(ctx, http.MethodPost, nowPath, nil, 0, &f)
+	err = p.call(ctx, agent.BackupRequest{Method: http.MethodPost, Path: nowPath}, &f)
 	return f, err
 }
 
-func (p Peer) call(ctx context.Context, method, path string, body io.Reader, size int64, result any) error {
-	resp, err := p.Agents.Backups(ctx, p.Host, method, path, body, size)
+func (p Peer) call(ctx context.Context, req agent.BackupRequest, result any) error {
+	resp, err := p.Agents.Backups(ctx, p.Host, req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusInsufficientStorage {
+	switch resp.StatusCode {
+	case http.StatusInsufficientStorage:
 		return errCrowded
+	case http.StatusGone:
+		return errNoCopy
 	}
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(result); err != nil {
 		return fmt.Errorf("read its answer: %w", err)

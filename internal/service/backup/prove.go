@@ -19,15 +19,23 @@ const proofInterval = 7*24*time.Hour - time.Hour
 
 func (w *Worker) scratchDir() string { return filepath.Join(w.Dir, "scratch") }
 
-// prove starts etcd from the newest snapshot once a week, and reads every copy back. A copy that it could not
-// reach is read at the next attempt. A lost copy is reported until there is a newer snapshot.
+// prove starts etcd from the newest snapshot once a week, and checks every copy. A copy that it could not
+// reach is checked at the next attempt. A lost copy is reported until there is a newer snapshot.
+//
+// A suspect backup is never proven. The copies are still checked each week, because the older ones are the last good ones.
 func (w *Worker) prove(ctx context.Context, places []Place, began time.Time, force bool) error {
 	s := &w.state
-	due := len(s.placesOf(w.bundleName())) > 0 && (force || began.Sub(s.Proven) >= proofInterval || s.Proven.After(began))
+	isSuspect := w.isSuspect()
+	due := !isSuspect && w.hasGoodCopy() && (force || began.Sub(s.Proven) >= proofInterval || s.Proven.After(began))
 	since := s.Proven
+	switch {
+	case due, isSuspect && force:
+		since = began
+	case isSuspect:
+		since = began.Add(-proofInterval)
+	}
 	var errs []error
 	if due {
-		since = began
 		if err := w.drill(ctx); err != nil {
 			due, errs = false, append(errs, fmt.Errorf("the snapshot was not proven: %w", err))
 		}
@@ -40,8 +48,8 @@ func (w *Worker) prove(ctx context.Context, places []Place, began time.Time, for
 			continue
 		}
 		if r.Intact && r.Read.Before(since) {
-			if _, err := w.readBack(ctx, *p, r); err != nil {
-				unreachable[r.Place], errs = true, append(errs, fmt.Errorf("the copies at %s were not read back: %w", r.Place, err))
+			if _, err := w.checkCopy(ctx, *p, r); err != nil {
+				unreachable[r.Place], errs = true, append(errs, fmt.Errorf("the copies at %s were not checked: %w", r.Place, err))
 			}
 		}
 		if !r.Intact && !r.Read.Before(s.Snapshot.Time) {
@@ -55,9 +63,9 @@ func (w *Worker) prove(ctx context.Context, places []Place, began time.Time, for
 	return errors.Join(errs...)
 }
 
-// readOld reads back the copies of a former voter once a week. Only damage is an error: the owner may
+// checkOld checks the copies of a former voter once a week. Only damage is an error: the owner may
 // have deleted them, and a standby may be away.
-func (w *Worker) readOld(ctx context.Context) error {
+func (w *Worker) checkOld(ctx context.Context) error {
 	due := func(r receipt) bool { return r.Intact && time.Since(r.Read).Abs() >= proofInterval }
 	if !slices.ContainsFunc(w.state.Copies, due) {
 		return nil
@@ -70,9 +78,9 @@ func (w *Worker) readOld(ctx context.Context) error {
 			if r.Place != p.Name || !due(*r) {
 				continue
 			}
-			found, err := w.readBack(ctx, p, r)
+			found, err := w.checkCopy(ctx, p, r)
 			if err != nil {
-				w.Log.Warn("old bundles not read back", "from", p.Name, "err", describe(err))
+				w.Log.Warn("old bundles not checked", "from", p.Name, "err", describe(err))
 				break
 			}
 			if found && !r.Intact {
@@ -85,7 +93,7 @@ func (w *Worker) readOld(ctx context.Context) error {
 
 // drill works beside the snapshots, because /tmp may be in memory.
 func (w *Worker) drill(ctx context.Context) error {
-	release, err := w.claimRoom(ctx, w.state.Snapshot.Size)
+	release, err := w.claimRoomForCopy(ctx)
 	if err != nil {
 		return err
 	}
@@ -97,19 +105,38 @@ func (w *Worker) drill(ctx context.Context) error {
 	return w.Drill(ctx, w.scratchDir(), w.state.Snapshot.Path)
 }
 
-// readBack compares a copy with its receipt, and notes the result there. After an error nothing is known.
-func (w *Worker) readBack(ctx context.Context, p Place, r *receipt) (found bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout(transferTime(r.Size)))
+// checkCopy compares a copy with its receipt, and notes the result there. After an error nothing is known.
+func (w *Worker) checkCopy(ctx context.Context, p Place, r *receipt) (found bool, err error) {
+	hashCtx, cancel := context.WithTimeout(ctx, p.Timeout(transferTime(r.Size)))
 	defer cancel()
-	sum := sha256.New()
-	body, _, err := p.Get(ctx, r.Name)
-	if err == nil {
-		defer body.Close()
-		_, err = io.Copy(io.MultiWriter(sum, w.newPace(ctx)), io.LimitReader(body, r.Size+1))
+	stored, err := p.Hash(hashCtx, r.Name)
+	if err == nil && stored == "" {
+		stored, err = w.readBack(ctx, p, *r)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
-	r.Read, r.Intact = time.Now(), hex.EncodeToString(sum.Sum(nil)) == r.SHA256
+	r.Read, r.Intact = time.Now(), err == nil && stored == r.SHA256
 	return err == nil, nil
+}
+
+// readBack downloads a copy from a place that cannot hash it, and returns its SHA-256.
+func (w *Worker) readBack(ctx context.Context, p Place, r receipt) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout(transferTime(r.Size)))
+	defer cancel()
+	body, _, err := p.Get(ctx, r.Name)
+	if err != nil {
+		return "", err
+	}
+	defer body.Close() //nolint:errcheck // it was only read
+	return hashAll(io.LimitReader(body, r.Size+1), newPace(ctx, w.Rate))
+}
+
+// hashAll returns the SHA-256 of all that r has, in hexadecimal.
+func hashAll(r io.Reader, p pace) (string, error) {
+	sum := sha256.New()
+	if _, err := io.Copy(io.MultiWriter(sum, p), r); err != nil {
+		return "", err
+	}
+	return hex.EncodeToString(sum.Sum(nil)), nil
 }

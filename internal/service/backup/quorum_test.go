@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"suffrage/internal/rules/retention"
 	"suffrage/snapshots"
 )
 
@@ -12,8 +13,8 @@ func TestBundleWithoutQuorumIsSentAndReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, noQuorum, counted := newLab(t), true, 0
 		save := l.Save
-		l.Save = func(ctx context.Context, claim func(int64) error) (snapshots.Saved, error) {
-			saved, err := save(ctx, claim)
+		l.Save = func(ctx context.Context, to snapshots.Archive, kind retention.Kind, claim func(int64) error) (snapshots.Saved, error) {
+			saved, err := save(ctx, to, kind, claim)
 			saved.NoQuorum = noQuorum
 			return saved, err
 		}

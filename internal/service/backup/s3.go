@@ -120,9 +120,23 @@ func (s *S3) key(name string) string { return path.Join(s.bucket.Folder, name) }
 // smallestPart is S3's limit. It allows 10,000 parts.
 const smallestPart = 5 << 20
 
-// Put streams one part after the other. A bucket with Object Lock demands a checksum before each part.
+// Put stores the note of a suspect copy first, so that no list shows the copy without it. A bucket tells no SHA-256.
+func (s *S3) Put(ctx context.Context, p snapshots.Parcel, r io.ReaderAt) (string, error) {
+	if p.Doubt != "" {
+		note := strings.NewReader(p.NoteText())
+		if err := s.putObject(ctx, p.NoteName(), note, note.Size()); err != nil {
+			return "", err
+		}
+	}
+	return "", s.putObject(ctx, p.Name, r, p.Size)
+}
+
+// Hash returns "", because only a download shows what a bucket has.
+func (s *S3) Hash(context.Context, string) (string, error) { return "", nil }
+
+// putObject streams one part after the other. A bucket with Object Lock demands a checksum before each part.
 // Only such a bucket gets it, because a part then leaves in one burst, however slowly r reads.
-func (s *S3) Put(ctx context.Context, name string, r io.ReaderAt, size int64) error {
+func (s *S3) putObject(ctx context.Context, name string, r io.ReaderAt, size int64) error {
 	_, err := s.client.PutObject(ctx, s.bucket.Name, s.key(name), io.NewSectionReader(r, 0, size), size, minio.PutObjectOptions{NumThreads: 1})
 	if strings.Contains(strings.ToLower(minio.ToErrorResponse(err).Message), "content-md5") {
 		_, err = s.client.PutObject(ctx, s.bucket.Name, s.key(name), io.NewSectionReader(r, 0, size), size, minio.PutObjectOptions{PartSize: smallestPart, SendContentMd5: true})
@@ -139,8 +153,16 @@ func (s *S3) Get(ctx context.Context, name string) (io.ReadCloser, int64, error)
 	return body, info.Size, s.explain(err)
 }
 
-// Remove also removes the parts of an interrupted upload.
-func (s *S3) Remove(ctx context.Context, name string) error {
+// Remove removes a copy, and then its note.
+func (s *S3) Remove(ctx context.Context, p snapshots.Parcel) error {
+	if err := s.removeObject(ctx, p.Name); err != nil || p.Doubt == "" {
+		return err
+	}
+	return s.removeObject(ctx, p.NoteName())
+}
+
+// removeObject also removes the parts of an interrupted upload.
+func (s *S3) removeObject(ctx context.Context, name string) error {
 	_ = s.client.RemoveIncompleteUpload(ctx, s.bucket.Name, s.key(name)) // the credentials need not allow it
 	if err := s.explain(s.client.RemoveObject(ctx, s.bucket.Name, s.key(name), minio.RemoveObjectOptions{})); !errors.Is(err, errNoCopy) {
 		return err
@@ -151,6 +173,7 @@ func (s *S3) Remove(ctx context.Context, name string) error {
 // List also returns what others have put into the folder, such as K3s's snapshots.
 func (s *S3) List(ctx context.Context) (files []snapshots.File, err error) {
 	prefix, seen := strings.TrimPrefix(s.bucket.Folder+"/", "/"), 0
+	notes := snapshots.DoubtNotes{}
 	for object := range s.client.ListObjectsIter(ctx, s.bucket.Name, minio.ListObjectsOptions{Prefix: prefix}) {
 		if object.Err != nil {
 			return nil, s.explain(object.Err)
@@ -158,10 +181,15 @@ func (s *S3) List(ctx context.Context) (files []snapshots.File, err error) {
 		if seen++; seen > maxObjects {
 			return nil, fmt.Errorf("it has more than %d objects: name a folder that has only backups", maxObjects)
 		}
-		if name := strings.TrimPrefix(object.Key, prefix); name != "" && !strings.Contains(name, "/") && name == text.Line(name) {
+		name := strings.TrimPrefix(object.Key, prefix)
+		if notes.Add(name) {
+			continue
+		}
+		if name != "" && !strings.Contains(name, "/") && name == text.Line(name) {
 			files = append(files, describeCopy(name, object.Size, object.LastModified))
 		}
 	}
+	notes.Mark(files)
 	return files, s.explain(ctx.Err())
 }
 

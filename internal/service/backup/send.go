@@ -1,12 +1,14 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"iter"
 	"os"
 	"slices"
@@ -27,12 +29,15 @@ func (w *Worker) bundleName() string {
 	return snapshots.Name{Time: s.Time, Host: w.Host, Revision: s.Revision}.Bundle()
 }
 
+func (w *Worker) hasGoodCopy() bool { return len(w.state.placesOf(w.bundleName(), receipt.isGood)) > 0 }
+
 // send gives the newest snapshot the copies that it lacks: one on a host, and one in the bucket.
 func (w *Worker) send(ctx context.Context, places []Place) error {
 	if len(places) == 0 {
 		return errors.New("there is nowhere to send it: add a host, or set snapshots.s3")
 	}
-	have := w.state.placesOf(w.bundleName())
+	have := w.state.placesOf(w.bundleName(), receipt.isIntact)
+	hadGoodCopy := w.hasGoodCopy()
 	var file *os.File
 	var sealed receipt
 	var failed []error
@@ -52,7 +57,7 @@ func (w *Worker) send(ctx context.Context, places []Place) error {
 		}
 		failed = append(failed, w.sendToOne(ctx, w.candidates(ctx, places, bucket), file, sealed))
 	}
-	if len(have) == 0 && len(w.state.placesOf(w.bundleName())) > 0 && !w.state.Snapshot.NoQuorum {
+	if !hadGoodCopy && w.hasGoodCopy() {
 		w.Sent(ctx, *w.state.Snapshot)
 	}
 	return errors.Join(append(failed, ctx.Err())...)
@@ -112,7 +117,7 @@ func (w *Worker) candidates(ctx context.Context, places []Place, bucket bool) it
 
 // seal writes the bundle to a file without a name, so a crash leaves nothing.
 func (w *Worker) seal(ctx context.Context) (*os.File, receipt, error) {
-	release, err := w.claimRoom(ctx, w.state.Snapshot.Size)
+	release, err := w.claimRoomForCopy(ctx)
 	if err != nil {
 		return nil, receipt{}, err
 	}
@@ -121,37 +126,53 @@ func (w *Worker) seal(ctx context.Context) (*os.File, receipt, error) {
 	if err != nil {
 		return nil, receipt{}, err
 	}
-	sum := sha256.New()
+	saved, sum := *w.state.Snapshot, sha256.New()
+	var doubt snapshots.Doubt
 	if err = os.Remove(f.Name()); err == nil {
-		_, err = w.Seal(ctx, *w.state.Snapshot, io.MultiWriter(newGentleWriter(f), sum))
+		doubt, err = w.Seal(ctx, saved, io.MultiWriter(newGentleWriter(f), sum))
 	}
 	size, seekErr := f.Seek(0, io.SeekCurrent)
 	if err := errors.Join(err, seekErr); err != nil {
 		f.Close()
 		return nil, receipt{}, err
 	}
-	return f, receipt{Name: w.bundleName(), Size: size, SHA256: hex.EncodeToString(sum.Sum(nil))}, nil
+	if doubt == snapshots.NoToken && w.readSecrets(ctx) == "" {
+		w.state.Secrets = "" // then LacksSnapshot also notices when the same token returns
+	}
+	return f, receipt{
+		Name: w.bundleName(), Size: size, SHA256: hex.EncodeToString(sum.Sum(nil)),
+		Kind: w.state.kind(), Doubt: cmp.Or(saved.Doubt, doubt), NoQuorum: saved.NoQuorum,
+	}, nil
 }
 
 func (w *Worker) sendTo(ctx context.Context, p Place, file *os.File, sealed receipt) error {
 	sealed.Place = p.Name
+	hasOtherDoubt := func(r receipt) bool { return r.Place == p.Name && r.Name == sealed.Name && r.Doubt != sealed.Doubt }
+	if i := slices.IndexFunc(w.state.Copies, hasOtherDoubt); i >= 0 { // its note must not stay beside the new copy
+		if err := w.removeCopy(ctx, p, w.state.Copies[i]); err != nil {
+			return fmt.Errorf("remove an earlier attempt: %w", err)
+		}
+	}
 	r := w.state.add(sealed)
 	if err := w.state.save(w.Dir); err != nil {
 		return fmt.Errorf("write its receipt: %w", err)
 	}
 	putCtx, cancel := context.WithTimeout(ctx, p.Timeout(transferTime(r.Size)))
 	defer cancel()
-	if err := p.Put(putCtx, r.Name, pacedFile{file, w.newPace(putCtx)}, r.Size); err != nil {
+	stored, err := p.Put(putCtx, r.parcel(), pacedFile{file, newPace(putCtx, w.Rate)})
+	if err != nil {
 		return err
 	}
-	if _, err := w.readBack(ctx, p, r); err != nil {
-		return fmt.Errorf("read it back: %w", err)
+	if stored == "" {
+		if stored, err = w.readBack(ctx, p, *r); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("read it back: %w", err)
+		}
 	}
-	if !r.Intact {
-		r.Read = time.Time{} // it never counted, so no copy was lost
-		return errors.New("what was read back differs from what was sent")
+	if stored != r.SHA256 {
+		return errors.New("what it has stored differs from what was sent")
 	}
-	w.Log.Info("bundle sent and read back", "to", p.Name, "name", r.Name, "bytes", r.Size)
+	r.Read, r.Intact = time.Now(), true
+	w.Log.Info("bundle sent and checked", "to", p.Name, "name", r.Name, "bytes", r.Size)
 	return nil
 }
 
@@ -174,7 +195,7 @@ func (w *Worker) prune(ctx context.Context, places []Place) {
 func (w *Worker) removeCopy(ctx context.Context, p Place, r receipt) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout(transferTime(0)))
 	defer cancel()
-	if err := p.Remove(ctx, r.Name); err != nil {
+	if err := p.Remove(ctx, r.parcel()); err != nil {
 		return err
 	}
 	w.state.Copies = slices.DeleteFunc(w.state.Copies, func(other receipt) bool { return other == r })
@@ -191,11 +212,12 @@ func find(places []Place, name string) *Place {
 // pace waits until n more bytes may pass.
 type pace func(n int) error
 
-func (w *Worker) newPace(ctx context.Context) pace {
+// newPace limits a transfer to so many bytes per second. 0 is no limit.
+func newPace(ctx context.Context, perSecond int) pace {
 	const burst = 256 << 10
 	limiter := rate.NewLimiter(rate.Inf, burst)
-	if w.Rate > 0 {
-		limiter.SetLimit(rate.Limit(w.Rate))
+	if perSecond > 0 {
+		limiter.SetLimit(rate.Limit(perSecond))
 	}
 	return func(n int) (err error) {
 		for ; n > 0 && err == nil; n -= burst {

@@ -4,22 +4,30 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"io/fs"
 	"net/http"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/service/agent"
+	"suffrage/snapshots"
 )
 
 // The paths below agent.BackupPath.
 const (
 	copiesPath = "copies/" // GET lists; with a name: GET, PUT and DELETE
+	hashesPath = "hashes/" // with a name: GET
 	nowPath    = "now"     // POST, from the host itself
 )
+
+// doubtParameter has the doubt of the copy in a PUT.
+const doubtParameter = "doubt"
+
+// storedCopy is a holder's answer to a PUT, and to a request for a hash.
+type storedCopy struct {
+	SHA256 string `json:"sha256"`
+}
 
 // stallTime ends a transfer that does not move.
 const stallTime = time.Minute
@@ -28,6 +36,8 @@ const stallTime = time.Minute
 type Server struct {
 	Host  string
 	Store *Store
+	// Rate limits how fast a copy is read for its hash, in bytes per second. 0 is no limit.
+	Rate int
 	// Worker is nil on a host that saves no snapshots.
 	Worker *Worker
 }
@@ -52,6 +62,7 @@ func (s Server) SnapshotRoom() *int64 {
 func (s Server) Serve(w http.ResponseWriter, req *http.Request, from string) {
 	path := strings.TrimPrefix(req.URL.Path, agent.BackupPath)
 	name, isCopy := strings.CutPrefix(path, copiesPath)
+	hashed, isHash := strings.CutPrefix(path, hashesPath)
 	moving := moving{http.NewResponseController(w), req.Body, w}
 	var result any
 	var err error
@@ -63,7 +74,11 @@ func (s Server) Serve(w http.ResponseWriter, req *http.Request, from string) {
 		result, err = s.Store.List()
 	case req.Method == http.MethodPut && isCopy:
 		_ = moving.SetWriteDeadline(time.Time{})
-		err = s.Store.put(from, name, moving, req.ContentLength)
+		parcel := snapshots.Parcel{Name: name, Size: req.ContentLength, Doubt: snapshots.Doubt(req.URL.Query().Get(doubtParameter))}
+		result, err = answerWithHash(s.Store.put(req.Context(), from, parcel, moving))
+	case req.Method == http.MethodGet && isHash:
+		moving.SetWriteDeadline(time.Time{}) //nolint:errcheck // then the caller notices a broken answer
+		result, err = answerWithHash(s.Store.hash(hashed, newPace(req.Context(), s.Rate)))
 	case req.Method == http.MethodDelete && isCopy:
 		err = s.Store.remove(from, name)
 	case req.Method == http.MethodGet && isCopy:
@@ -76,6 +91,8 @@ func (s Server) Serve(w http.ResponseWriter, req *http.Request, from string) {
 	}
 	_ = moving.SetWriteDeadline(time.Now().Add(stallTime))
 	switch {
+	case errors.Is(err, errNoCopy):
+		w.WriteHeader(http.StatusGone)
 	case errors.Is(err, errCrowded):
 		http.Error(w, err.Error(), http.StatusInsufficientStorage)
 	case err != nil:
@@ -84,6 +101,8 @@ func (s Server) Serve(w http.ResponseWriter, req *http.Request, from string) {
 		_ = json.NewEncoder(w).Encode(result) // the caller notices a broken answer
 	}
 }
+
+func answerWithHash(sum string, err error) (storedCopy, error) { return storedCopy{sum}, err }
 
 func (s Server) now(req *http.Request, from string) (*fitness.BackupFacts, error) {
 	switch {
@@ -97,15 +116,7 @@ func (s Server) now(req *http.Request, from string) (*fitness.BackupFacts, error
 
 // send returns an error only if it has written nothing.
 func (s Server) send(w http.ResponseWriter, body io.Writer, name string) error {
-	path, err := s.Store.path(name, "")
-	if err != nil {
-		return err
-	}
-	f, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		w.WriteHeader(http.StatusGone)
-		return nil
-	}
+	f, err := s.Store.open(name)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/retention"
 	"suffrage/snapshots"
 )
 
@@ -79,7 +80,9 @@ func TestWritesShareTheDisk(t *testing.T) {
 	release, err := d.claim(350, usage.spare)
 	must(t, err)
 	upload := func() error {
-		return NewStore(d).put("h1", nameOf("h1", 1), strings.NewReader(strings.Repeat("x", 60)), 60)
+		p := snapshots.Parcel{Name: nameOf("h1", 1), Size: 60}
+		_, err := NewStore(d).put(t.Context(), "h1", p, strings.NewReader(strings.Repeat("x", 60)))
+		return err
 	}
 	if err := upload(); err == nil || !strings.Contains(err.Error(), "has no room") {
 		t.Errorf("beside a running save: %v", err)
@@ -95,11 +98,11 @@ const snapshotSize = 1<<16 + 32
 func (l *lab) saveFiles() {
 	l.size = snapshotSize
 	save := l.Save
-	l.Save = func(ctx context.Context, claim func(int64) error) (snapshots.Saved, error) {
+	l.Save = func(ctx context.Context, to snapshots.Archive, kind retention.Kind, claim func(int64) error) (snapshots.Saved, error) {
 		if err := claim(l.size); err != nil {
 			return snapshots.Saved{}, err
 		}
-		s, err := save(ctx, claim)
+		s, err := save(ctx, to, kind, claim)
 		s.Path = filepath.Join(l.Dir, snapshots.Name{Time: s.Time, Host: s.Host, Revision: s.Revision}.String())
 		return s, errors.Join(err, os.WriteFile(s.Path, make([]byte, l.size), 0o600))
 	}
@@ -141,7 +144,7 @@ func TestFewerSnapshotsAreKept(t *testing.T) {
 			files, err := snapshots.List(l.Dir)
 			must(t, err)
 			var kept []int64
-			for _, f := range snapshots.Keep(files, 0, nil) {
+			for _, f := range files {
 				kept = append(kept, f.Revision)
 			}
 			told := slices.Equal(NewWorker(l.Options).Facts().ShortOfSpace, []string{"h1"})
@@ -235,7 +238,7 @@ func TestNewestSnapshotUsesTheReserve(t *testing.T) {
 			files, err := snapshots.List(l.Dir)
 			must(t, err)
 			var kept []int64
-			for _, f := range snapshots.Keep(files, 0, nil) {
+			for _, f := range files {
 				kept = append(kept, f.Revision)
 			}
 			if !slices.Equal(kept, c.want) {

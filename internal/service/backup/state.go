@@ -11,17 +11,20 @@ import (
 	"time"
 
 	"suffrage/internal/base/durable"
+	"suffrage/internal/rules/retention"
 	"suffrage/snapshots"
 )
 
-// maxReceipts bounds the state while destinations refuse to store or to remove. It is more than twice the
-// highest snapshots.keep.
-const maxReceipts = 3000
+// maxReceipts bounds the state while destinations refuse to store or to remove. It is more than the copies that
+// hosts and a bucket keep at the highest snapshots.keep.
+const maxReceipts = 5 * snapshots.MaxKeep
 
 // state is the Worker's memory, in backup.json beside the snapshots.
 type state struct {
-	// Snapshot is the newest scheduled one. It is nil if this host has nothing to send.
+	// Snapshot is the newest one that the Worker has saved. It is nil if this host has nothing to send.
 	Snapshot *snapshots.Saved `json:"snapshot,omitempty"`
+	// Kind is why it was saved. Stored data may lack it.
+	Kind retention.Kind `json:"kind,omitempty"`
 	// Secrets is what Options.Secrets returned before that snapshot.
 	Secrets string `json:"secrets,omitempty"`
 	// NotSaved is why the newest save failed. Failed is why sending or proving did.
@@ -41,12 +44,33 @@ type receipt struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
-	// Read is when the copy was last read back, and Intact what that found. Only an intact copy counts.
+	// Kind is that of its snapshot. A receipt without one counts as scheduled.
+	Kind retention.Kind `json:"kind,omitempty"`
+	// Doubt is that of the bundle, and NoQuorum that of its snapshot. Either makes the copy suspect.
+	Doubt    snapshots.Doubt `json:"doubt,omitempty"`
+	NoQuorum bool            `json:"no_quorum,omitempty"`
+	// Read is when the copy was last checked, and Intact what that found. Only an intact copy counts.
 	Read   time.Time `json:"read,omitzero"`
 	Intact bool      `json:"intact"`
 }
 
 func (r receipt) inBucket() bool { return IsURL(r.Place) }
+
+func (r receipt) isIntact() bool { return r.Intact }
+func (r receipt) isGood() bool   { return r.Intact && r.Doubt == "" && !r.NoQuorum }
+
+func (r receipt) parcel() snapshots.Parcel {
+	return snapshots.Parcel{Name: r.Name, Size: r.Size, Doubt: r.Doubt}
+}
+
+// backup describes the copy for package retention.
+func (r receipt) backup() retention.Backup {
+	return retention.Backup{
+		Kind: cmp.Or(r.Kind, retention.Scheduled), Doubt: snapshots.RetentionDoubt(r.Doubt, r.NoQuorum), Broken: !r.Intact, Size: r.Size,
+	}
+}
+
+func (s *state) kind() retention.Kind { return cmp.Or(s.Kind, retention.Scheduled) }
 
 func stateFile(dir string) string { return filepath.Join(dir, "backup.json") }
 
@@ -100,35 +124,48 @@ func (s *state) add(r receipt) *receipt {
 	return &s.Copies[len(s.Copies)-1]
 }
 
-// placesOf returns where a bundle has intact copies.
-func (s *state) placesOf(name string) (places []string) {
+// placesOf returns where a bundle has copies that count.
+func (s *state) placesOf(name string, counts func(receipt) bool) (places []string) {
 	for _, r := range s.Copies {
-		if r.Name == name && r.Intact {
+		if r.Name == name && counts(r) {
 			places = append(places, r.Place)
 		}
 	}
 	return places
 }
 
-// newest is the name of the newest bundle that has an intact copy, or "".
-func (s *state) newest() string {
+// newest is the name of the newest bundle that has a copy that counts, or "".
+func (s *state) newest(counts func(receipt) bool) string {
 	for _, r := range slices.Backward(s.Copies) {
-		if r.Intact {
+		if counts(r) {
 			return r.Name
 		}
 	}
 	return ""
 }
 
-// expired returns the copies that have as many newer intact ones of their kind as are to be kept.
-func (s *state) expired(onHosts, inBucket int) (old []receipt) {
-	newer, keep := map[bool]int{}, map[bool]int{false: onHosts, true: cmp.Or(inBucket, onHosts)}
-	for _, r := range slices.Backward(s.Copies) {
-		if newer[r.inBucket()] >= max(1, keep[r.inBucket()]) {
-			old = append(old, r)
-		} else if r.Intact {
-			newer[r.inBucket()]++
+// expired returns the copies that are no longer kept. The hosts together and the bucket count separately.
+func (s *state) expired(onHosts, inBucket int) []receipt {
+	fromHosts, _ := s.decide(func(r receipt) bool { return !r.inBucket() }, retention.Limits{Keep: onHosts})
+	fromBucket, _ := s.decide(receipt.inBucket, retention.Limits{Keep: cmp.Or(inBucket, onHosts)})
+	return append(fromHosts, fromBucket...)
+}
+
+// decide applies package retention to some of the copies. newestGood points into Copies, and is nil if none of them is good.
+func (s *state) decide(among func(receipt) bool, limits retention.Limits) (remove []receipt, newestGood *receipt) {
+	var copies []*receipt
+	var backups []retention.Backup
+	for i, r := range s.Copies {
+		if among(r) {
+			copies, backups = append(copies, &s.Copies[i]), append(backups, r.backup())
 		}
 	}
-	return old
+	d := retention.Decide(backups, limits)
+	for _, i := range d.Delete {
+		remove = append(remove, *copies[i])
+	}
+	if d.NewestGood >= 0 {
+		newestGood = copies[d.NewestGood]
+	}
+	return remove, newestGood
 }

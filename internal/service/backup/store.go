@@ -1,20 +1,22 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"suffrage/internal/base/durable"
 	"suffrage/snapshots"
 )
 
-// maxCopies is how many copies one host may store. It is above the highest snapshots.keep.
-const maxCopies = 1024
+// maxCopies is how many copies one host may store. It is above what the highest snapshots.keep retains.
+const maxCopies = 2*snapshots.MaxKeep + 48
 
 // errCrowded means that a host has room for a bundle only if its sender removes older ones.
 var errCrowded = errors.New("it has no room for more copies: free space there, or lower snapshots.keep")
@@ -50,13 +52,16 @@ func (s *Store) List() (files []snapshots.File, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+	notes := snapshots.DoubtNotes{}
 	for _, e := range entries {
+		notes.Add(e.Name())
 		if info, err := e.Info(); err == nil && info.Mode().IsRegular() {
 			if f := describeCopy(e.Name(), info.Size(), info.ModTime()); f.Host != "" {
 				files = append(files, f)
 			}
 		}
 	}
+	notes.Mark(files)
 	return files, err
 }
 
@@ -77,36 +82,84 @@ func (s *Store) remove(from, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return nil
+	return s.removeNotes(name)
 }
 
-// put never removes a copy to make room.
-func (s *Store) put(from, name string, r io.Reader, size int64) error {
-	path, err := s.path(name, from)
-	if err != nil {
-		return err
+// removeNotes removes the notes of a copy that is gone.
+func (s *Store) removeNotes(name string) error {
+	entries, err := os.ReadDir(s.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	release, err := s.reserve(from, size)
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), name+".") && (snapshots.DoubtNotes{}).Add(e.Name()) {
+			err = errors.Join(err, os.Remove(filepath.Join(s.dir, e.Name())))
+		}
+	}
+	return err
+}
+
+// put stores a copy, and returns the SHA-256 of the file that it has synced. It never removes a copy to make room.
+func (s *Store) put(ctx context.Context, from string, p snapshots.Parcel, r io.Reader) (sum string, err error) {
+	path, err := s.path(p.Name, from)
 	if err != nil {
-		return err
+		return "", err
+	}
+	if !p.Doubt.IsValid() {
+		return "", fmt.Errorf("%.80q is not a doubt", p.Doubt)
+	}
+	release, err := s.reserve(from, p.Size)
+	if err != nil {
+		return "", err
 	}
 	defer release()
 	f, err := os.OpenFile(filepath.Join(s.dir, from+".partial"), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer os.Remove(f.Name())
-	_, err = io.CopyN(newGentleWriter(f), r, size)
+	_, err = io.CopyN(newGentleWriter(f), r, p.Size)
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
+		return "", err
+	}
+	if p.Doubt != "" { // first, so that a crash leaves no suspect copy without its note
+		if err := durable.WriteFile(filepath.Join(s.dir, p.NoteName()), []byte(p.NoteText()), 0o600); err != nil {
+			return "", err
+		}
 	}
 	if err := os.Rename(f.Name(), path); err != nil {
-		return err
+		return "", err
 	}
-	return durable.Sync(s.dir)
+	if err := durable.Sync(s.dir); err != nil {
+		return "", err
+	}
+	return s.hash(p.Name, newPace(ctx, 0)) // it is still cached, so this does not load the disk
+}
+
+// hash reads a copy, and returns its SHA-256. The error is errNoCopy if there is none.
+func (s *Store) hash(name string, p pace) (string, error) {
+	f, err := s.open(name)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close() //nolint:errcheck // it was only read
+	return hashAll(f, p)
+}
+
+// open returns errNoCopy if there is no such copy.
+func (s *Store) open(name string) (*os.File, error) {
+	path, err := s.path(name, "")
+	if err != nil {
+		return nil, err
+	}
+	f, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errNoCopy
+	}
+	return f, err
 }
 
 func (s *Store) reserve(from string, size int64) (release func(), err error) {

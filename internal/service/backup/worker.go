@@ -16,6 +16,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/retention"
 	"suffrage/snapshots"
 )
 
@@ -29,7 +30,7 @@ const (
 	// holderInterval is the time between two checks that the other hosts still have their copies.
 	holderInterval = time.Minute
 	// reuseFor is how long Now repeats a failed backup with the same snapshot. A new one for each attempt
-	// would push the older ones out.
+	// would push the older extra ones out.
 	reuseFor = time.Hour
 	// maxFailure keeps the text within what a report may have.
 	maxFailure = 700
@@ -51,9 +52,9 @@ type Options struct {
 	Disk *Disk
 	// Rate limits each transfer, in bytes per second. 0 is no limit.
 	Rate int
-	// Save takes a verified snapshot. It first calls claim once with the database's size, and fails if that does.
+	// Save takes a verified snapshot into the archive. It first calls claim once with the database's size, and fails if that does.
 	// snapshots.ErrNoVote means that none is due from this host.
-	Save func(ctx context.Context, claim func(size int64) error) (snapshots.Saved, error)
+	Save func(ctx context.Context, to snapshots.Archive, kind retention.Kind, claim func(size int64) error) (snapshots.Saved, error)
 	// Held returns the paths of the snapshots that an operation may need.
 	Held func(context.Context) ([]string, error)
 	// Verify reads a snapshot to its end, and fails if it is damaged.
@@ -65,6 +66,8 @@ type Options struct {
 	Secrets func(context.Context) string
 	// Seal writes the encrypted bundle, and returns why it is suspect: the snapshot's own doubt, or a missing token.
 	Seal func(context.Context, snapshots.Saved, io.Writer) (snapshots.Doubt, error)
+	// TokenAdvice tells the owner what to do about a missing token.
+	TokenAdvice string
 	// Places returns the other hosts in the order to try them, and the bucket. With an error it returns
 	// only the hosts.
 	Places func() ([]Place, error)
@@ -72,7 +75,7 @@ type Options struct {
 	StaysOn func(ctx context.Context, host string) bool
 	// FormerVoters returns the hosts that have just lost their votes. They are tried after all others.
 	FormerVoters func(context.Context) []string
-	// Sent hears of a bundle that has got a copy, unless its voter had no quorum.
+	// Sent hears of a bundle that has got a copy, unless it is suspect.
 	Sent func(context.Context, snapshots.Saved)
 	// Drill starts etcd from a snapshot, with its datastore in dir.
 	Drill func(ctx context.Context, dir, path string) error
@@ -129,13 +132,21 @@ func (w *Worker) hasKey() bool {
 	return has
 }
 
+func (w *Worker) archive() snapshots.Archive {
+	return snapshots.Archive{Dir: w.Dir, Keep: w.Keep, Held: w.Held, Log: w.Log}
+}
+
 // save takes a snapshot if the disk can spare the space. The caller holds the lock.
-func (w *Worker) save(ctx context.Context) (snapshots.Saved, error) {
+func (w *Worker) save(ctx context.Context, kind retention.Kind) (snapshots.Saved, error) {
 	w.state.ShortOfSpace = nil
+	inUse := "" // the last one is sent again if this save fails, but a suspect one must not keep a good one out
+	if s := w.state.Snapshot; s != nil && s.Doubt == "" && !s.NoQuorum {
+		inUse = s.Path
+	}
 	release := func() {}
 	defer func() { release() }()
-	return w.Save(ctx, func(size int64) error {
-		claimed, err := w.claimRoom(ctx, size)
+	return w.Save(ctx, w.archive(), kind, func(size int64) error {
+		claimed, err := w.claimRoom(ctx, retention.Backup{Kind: kind, Size: size}, inUse)
 		if err == nil {
 			release = claimed
 		}
@@ -165,14 +176,17 @@ func (w *Worker) Facts() *fitness.BackupFacts {
 	return nil
 }
 
+// publish reports a suspect backup as a failure, and the newest good one as the backup that this host has.
 func (w *Worker) publish() {
 	s := &w.state
 	f := fitness.BackupFacts{Failed: cmp.Or(s.NotSaved, s.Failed), ShortOfSpace: slices.Clone(s.ShortOfSpace)}
-	if f.Failed == "" && s.Snapshot != nil && s.Snapshot.NoQuorum {
-		f.Failed = s.Snapshot.Host + " had no quorum, so the newest bundle may have old data"
+	if s.Snapshot != nil && w.isSuspect() {
+		f.Doubt = snapshots.RetentionDoubt(w.doubt(), s.Snapshot.NoQuorum)
+		f.Failed = text.Clip(strings.TrimSuffix(w.explainSuspicion()+"; "+f.Failed, "; "), maxFailure)
 	}
-	if name, err := snapshots.ParseBundleName(s.newest()); err == nil {
-		f.Sent, f.Places = name.Time.UnixMicro(), s.placesOf(s.newest())
+	newest := s.newest(receipt.isGood)
+	if name, err := snapshots.ParseBundleName(newest); err == nil {
+		f.Sent, f.Places = name.Time.UnixMicro(), s.placesOf(newest, receipt.isGood)
 	}
 	if !s.Proven.IsZero() {
 		f.Proven = s.Proven.UnixMicro()
@@ -181,17 +195,22 @@ func (w *Worker) publish() {
 }
 
 // Scheduled saves a snapshot after a running attempt has ended, and has Run send it.
-func (w *Worker) Scheduled(ctx context.Context) error {
+func (w *Worker) Scheduled(ctx context.Context) error { return w.saveForRun(ctx, retention.Scheduled) }
+
+// CatchUp is Scheduled for the snapshot that LacksSnapshot has asked for. That is an extra one.
+func (w *Worker) CatchUp(ctx context.Context) error { return w.saveForRun(ctx, retention.Extra) }
+
+func (w *Worker) saveForRun(ctx context.Context, kind retention.Kind) error {
 	if !w.lock(ctx) {
 		return ctx.Err()
 	}
 	defer w.unlock()
 	secrets := w.readSecrets(ctx)
-	saved, err := w.save(ctx)
+	saved, err := w.save(ctx, kind)
 	if ctx.Err() != nil {
 		return err
 	}
-	w.record(saved, secrets, err)
+	w.record(saved, kind, secrets, err)
 	w.retryIn(0)
 	return err
 }
@@ -203,7 +222,7 @@ func (w *Worker) retryIn(wait time.Duration) {
 }
 
 // record notes the outcome of a save.
-func (w *Worker) record(saved snapshots.Saved, secrets string, err error) {
+func (w *Worker) record(saved snapshots.Saved, kind retention.Kind, secrets string, err error) {
 	s := &w.state
 	switch s.NotSaved = ""; {
 	case errors.Is(err, snapshots.ErrNoVote), err == nil && !w.hasKey():
@@ -214,7 +233,7 @@ func (w *Worker) record(saved snapshots.Saved, secrets string, err error) {
 		if s.predates(secrets) {
 			s.Proven = time.Time{} // that proof was of a bundle with other secrets
 		}
-		s.Snapshot, s.Secrets = &saved, secrets
+		s.Snapshot, s.Kind, s.Secrets = &saved, kind, secrets
 	}
 	w.commit()
 }
@@ -276,13 +295,12 @@ func (w *Worker) Now(ctx context.Context) (*fitness.BackupFacts, error) {
 			w.Host, advice.Sudo("suffrage snapshot key"))
 	}
 	secrets := w.readSecrets(ctx)
-	if s.Failed == "" || s.NotSaved != "" || s.Snapshot == nil || s.Snapshot.NoQuorum || s.predates(secrets) ||
-		time.Since(s.Snapshot.Time).Abs() > reuseFor {
-		saved, err := w.save(ctx)
+	if !w.canRepeat(secrets) {
+		saved, err := w.save(ctx, retention.Extra)
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		if w.record(saved, secrets, err); errors.Is(err, snapshots.ErrNoVote) {
+		if w.record(saved, retention.Extra, secrets, err); errors.Is(err, snapshots.ErrNoVote) {
 			return nil, fmt.Errorf("%w: run this on a voter", err)
 		}
 	}
@@ -290,6 +308,15 @@ func (w *Worker) Now(ctx context.Context) (*fitness.BackupFacts, error) {
 		w.retryIn(firstRetry)
 	}
 	return cmp.Or(w.Facts(), &fitness.BackupFacts{}), nil
+}
+
+// canRepeat reports whether the last backup has failed, and its snapshot is still as good as a new one.
+func (w *Worker) canRepeat(secrets string) bool {
+	s := &w.state
+	if s.Failed == "" || s.NotSaved != "" || s.Snapshot == nil {
+		return false
+	}
+	return !w.isSuspect() && !s.predates(secrets) && time.Since(s.Snapshot.Time).Abs() <= reuseFor
 }
 
 // attempt does what is still to do for the newest snapshot, and reports whether nothing is left.
@@ -300,7 +327,7 @@ func (w *Worker) attempt(ctx context.Context, prove bool) (done bool) {
 		return true
 	}
 	if w.state.Snapshot == nil {
-		if err := w.readOld(ctx); err != nil { // it is reported until the next scheduled time
+		if err := w.checkOld(ctx); err != nil { // it is reported until the next scheduled time
 			w.state.Failed = describe(err)
 			w.Log.Error("backup failed", "err", w.state.Failed)
 		}

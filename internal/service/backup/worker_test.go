@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/retention"
 	"suffrage/snapshots"
 )
 
@@ -35,17 +36,19 @@ type shelf struct {
 	reads   int
 }
 
-func (s *shelf) Put(_ context.Context, name string, r io.ReaderAt, size int64) error {
-	data, err := io.ReadAll(io.NewSectionReader(r, 0, size))
+func (s *shelf) Put(_ context.Context, p snapshots.Parcel, r io.ReaderAt) (string, error) {
+	data, err := io.ReadAll(io.NewSectionReader(r, 0, p.Size))
 	if err := errors.Join(err, s.before("put")); err != nil {
-		return err
+		return "", err
 	}
 	if s.garbles {
 		data[0]++
 	}
-	s.files[name] = data
-	return s.before("put done")
+	s.files[p.Name] = data
+	return "", s.before("put done")
 }
+
+func (s *shelf) Hash(context.Context, string) (string, error) { return "", nil }
 
 func (s *shelf) Get(_ context.Context, name string) (io.ReadCloser, int64, error) {
 	if err := s.before("get"); err != nil {
@@ -57,11 +60,11 @@ func (s *shelf) Get(_ context.Context, name string) (io.ReadCloser, int64, error
 	return io.NopCloser(bytes.NewReader(s.files[name])), int64(len(s.files[name])), nil
 }
 
-func (s *shelf) Remove(_ context.Context, name string) error {
+func (s *shelf) Remove(_ context.Context, p snapshots.Parcel) error {
 	if err := s.before("remove"); err != nil {
 		return err
 	}
-	delete(s.files, name)
+	delete(s.files, p.Name)
 	return s.before("remove done")
 }
 
@@ -100,7 +103,7 @@ func newLab(t *testing.T) *lab {
 	l.Worker = NewWorker(Options{
 		Host: "h1", Dir: dir, Disk: empty, Keep: keep, Log: slog.New(slog.DiscardHandler),
 		Keys: func() (string, bool) { return "digest", !l.keyless },
-		Save: func(context.Context, func(int64) error) (snapshots.Saved, error) {
+		Save: func(context.Context, snapshots.Archive, retention.Kind, func(int64) error) (snapshots.Saved, error) {
 			l.saves++
 			return snapshots.Saved{Time: time.Now().Truncate(time.Second), Host: "h1", Path: l.Dir, Facts: snapshots.Facts{Size: l.size, Content: snapshots.Content{Revision: int64(l.saves)}}}, l.saveErr
 		},

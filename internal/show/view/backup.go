@@ -19,13 +19,15 @@ import (
 // Backup is the state of one host's scheduled backups. `suffrage snapshot backup -o json` prints it.
 type Backup struct {
 	Host string `json:"host"`
-	// Sent is when it saved the newest snapshot that has a copy elsewhere. Places are where.
+	// Sent is when it saved the newest snapshot that has a good copy elsewhere. Places are where.
 	Sent   time.Time `json:"sent,omitzero"`
 	Places []string  `json:"places,omitempty"`
-	// Proven is when etcd last started from its snapshot, and the copy was read back.
+	// Proven is when etcd last started from its snapshot, and the copy was checked. A suspect backup is never proven.
 	Proven time.Time `json:"proven,omitzero"`
 	// Failed is why its newest snapshot, copy or proof failed.
 	Failed string `json:"failed,omitempty"`
+	// Doubt is set if Failed says that its newest backup is suspect: data-differ, no-token or no-quorum.
+	Doubt string `json:"doubt,omitempty"`
 	// ShortOfSpace are the hosts on which it has deleted older snapshots or copies to make room for the newest.
 	ShortOfSpace []string `json:"short_of_space,omitempty"`
 	// Keys is a digest of its public keys. Agents up to 375f800 do not say.
@@ -46,6 +48,7 @@ func NewBackup(host string, f fitness.BackupFacts) Backup {
 		return t
 	}
 	b := Backup{Host: host, Sent: at(f.Sent), Proven: at(f.Proven), Failed: text.Line(f.Failed), Keys: text.Line(f.Keys)}
+	b.Doubt = text.Line(f.Doubt)
 	for _, place := range f.Places {
 		b.Places = append(b.Places, text.Line(place))
 	}
@@ -97,7 +100,11 @@ func (b Backup) describe(now time.Time) string {
 	if !b.Proven.IsZero() {
 		proof = "proven " + text.Age(now.Sub(b.Proven)) + " ago"
 	}
-	return fmt.Sprintf("backup: %s old, %s; %s sent it to %s", text.Age(now.Sub(b.Sent)), proof, b.Host, strings.Join(b.Places, " and "))
+	which := "backup"
+	if b.Doubt != "" {
+		which = "last good backup"
+	}
+	return fmt.Sprintf("%s: %s old, %s; %s sent it to %s", which, text.Age(now.Sub(b.Sent)), proof, b.Host, strings.Join(b.Places, " and "))
 }
 
 // newestOf returns the fleet's newest backup, with the time of its newest proof.
@@ -126,9 +133,13 @@ func DescribeNewestBackup(backups []Backup, now time.Time) string {
 // backupItems say what is wrong with the backups. Hosts with the same error share an item.
 func backupItems(backups []Backup, now time.Time) (items []diagnosis.Item) {
 	newest, backUp := newestOf(backups), advice.Sudo("suffrage snapshot backup")
-	age := "No backup is on another host."
+	which := "backup"
+	if slices.ContainsFunc(backups, func(b Backup) bool { return b.Doubt != "" }) {
+		which = "good backup"
+	}
+	age := "No " + which + " is on another host."
 	if !newest.Sent.IsZero() {
-		age = "The newest backup is " + text.Age(now.Sub(newest.Sent)) + " old."
+		age = "The newest " + which + " is " + text.Age(now.Sub(newest.Sent)) + " old."
 	}
 
 	failed := slices.DeleteFunc(slices.Clone(backups), func(b Backup) bool { return b.Failed == "" })

@@ -108,3 +108,16 @@ func TestStatusNamesHostsWithOtherKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestSuspectBackupDoesNotBorrowAProof(t *testing.T) {
+	now := time.Now()
+	good := now.Add(-30 * time.Hour).UnixMicro()
+	facts := fitness.BackupFacts{Sent: good, Proven: good, Places: []string{"h2"}, Failed: "it is not proven", Doubt: "no-token"}
+	backups := []Backup{NewBackup("h1", facts)}
+	if line := DescribeNewestBackup(backups, now); !strings.HasPrefix(line, "last good backup: ") {
+		t.Errorf("status says %q", line)
+	}
+	if items := backupItems(backups, now); len(items) != 1 || !strings.Contains(items[0].Problem.String(), "The newest good backup is ") {
+		t.Errorf("its problems are %+v", items)
+	}
+}

@@ -37,6 +37,8 @@ func PrintSnapshots(w io.Writer, dir string, files []snapshots.File) {
 // checked is the column CHECKED.
 func checked(f snapshots.File) string {
 	switch {
+	case f.Doubt != "" && f.State != snapshots.StateBad:
+		return "SUSPECT"
 	case f.NotChecked != "" && f.State != snapshots.StateBad:
 		return "not checked"
 	case f.NoChecksum:
@@ -58,20 +60,32 @@ func printPlace(w io.Writer, place string, files []snapshots.File) {
 	}
 	fmt.Fprintf(w, "%s:\n", place)
 	Table(w, rows)
-	unchecked := map[string][]string{} // the names, by the reason
+	suspect, unchecked := map[string][]string{}, map[string][]string{} // the names, by the reason
 	for _, f := range files {
+		if why := describeDoubt(f.Doubt); f.Doubt != "" {
+			suspect[why] = append(suspect[why], text.Line(f.Name()))
+		}
 		if f.Problem != "" {
 			fmt.Fprintf(w, "\n%s\n%s\n", text.Line(f.Name()), Wrap(f.Problem, "  "))
 		} else if f.NotChecked != "" {
 			unchecked[f.NotChecked] = append(unchecked[f.NotChecked], text.Line(f.Name()))
 		}
 	}
-	for _, why := range slices.Sorted(maps.Keys(unchecked)) {
-		which := unchecked[why][0]
-		if n := len(unchecked[why]); n > 1 {
+	printByReason(w, "suspect", suspect)
+	printByReason(w, "not checked", unchecked)
+}
+
+// describeDoubt says in a sentence why a backup is suspect.
+func describeDoubt(d snapshots.Doubt) string { return "It is not proven, because " + d.Reason() + "." }
+
+// printByReason writes each reason once, below the first of its names.
+func printByReason(w io.Writer, label string, names map[string][]string) {
+	for _, why := range slices.Sorted(maps.Keys(names)) {
+		which := names[why][0]
+		if n := len(names[why]); n > 1 {
 			which += fmt.Sprintf(" and %d more", n-1)
 		}
-		fmt.Fprintf(w, "\nnot checked: %s\n", which)
+		fmt.Fprintf(w, "\n%s: %s\n", label, which)
 		for line := range strings.SplitSeq(text.Lines(why), "\n") {
 			fmt.Fprintln(w, Wrap(line, "  "))
 		}
@@ -87,6 +101,8 @@ type Verified struct {
 	Facts   *snapshots.Facts `json:"facts"`
 	// Warnings are what to know before a restore.
 	Warnings []string `json:"warnings,omitempty"`
+	// Doubt is why a snapshot is suspect although it is intact. It is absent if nothing is known against it.
+	Doubt snapshots.Doubt `json:"doubt,omitempty"`
 	// Drill is null without --drill.
 	Drill *snapshots.Drilled `json:"drill"`
 	// Bundle is what a bundle has beside its snapshot.
@@ -127,6 +143,14 @@ func PrintVerified(w io.Writer, v Verified) {
 		fmt.Fprintf(w, "ok: etcd started from it in %.1f s and has the same keys, revision and hash; it was stopped and removed\n", float64(d.Serving)/1000)
 	}
 	PrintWarnings(w, *f)
+	PrintDoubt(w, v.Doubt)
+}
+
+// PrintDoubt warns of a suspect snapshot. It writes nothing for a good one.
+func PrintDoubt(w io.Writer, d snapshots.Doubt) {
+	if d != "" {
+		fmt.Fprintln(w, Wrap("warning: This snapshot is suspect. "+describeDoubt(d)+" Prefer a good one, for example another voter's.", ""))
+	}
 }
 
 // PrintWarnings writes what the owner has to know before a backup is restored.

@@ -94,7 +94,7 @@ func factsProblem(f *fitness.Facts, now int64) string {
 		if n := max(len(b.Places), len(b.ShortOfSpace)); n > MaxPeers {
 			return fmt.Sprintf("its backup is in %d places", n)
 		}
-		texts = slices.Concat(texts, []string{b.Failed, b.Keys}, b.Places, b.ShortOfSpace)
+		texts = slices.Concat(texts, []string{b.Failed, b.Doubt, b.Keys}, b.Places, b.ShortOfSpace)
 	}
 	if f.Renewal != nil {
 		texts = append(texts, f.Renewal.Failed)
