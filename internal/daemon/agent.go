@@ -161,7 +161,7 @@ func lastRollout(ctx context.Context, s settings.Settings) (*membership.Rollout,
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
+	defer f.Close() //nolint:errcheck // it has only read
 	return f.Rollout(ctx)
 }
 
