@@ -80,9 +80,9 @@ func (s Settings) LastError(log string) string {
 	return text.CutMiddle(redact.LogLine(findLastError(log), s.RedactSecrets), maxJoinError/4, maxJoinError)
 }
 
-// errorLine matches an error of K3s itself, which logs with logrus. The embedded etcd and Kubernetes
-// have other formats.
-var errorLine = regexp.MustCompile(`(?m)\blevel=(fatal|error) msg=("(?:[^"\\\n]|\\.)*"|\S+)`)
+// errorLine matches an error of K3s itself, which logs with logrus. Of the embedded Kubernetes it matches only the error that
+// ends the controller manager, and so K3s. A network that does not fit the Nodes leaves no other reason.
+var errorLine = regexp.MustCompile(`(?m)(\blevel=(?:fatal|error) msg|"Error building controllers" err)=("(?:[^"\\\n]|\\.)*"|\S+)`)
 
 // shutdownPrefix begins the error with which newer releases give up (K3s's pkg/signals). The errors after it only say
 // that something was canceled.
@@ -93,7 +93,8 @@ func findLastError(log string) string {
 	var exit, other string
 	for _, m := range errorLine.FindAllStringSubmatch(log, -1) {
 		message, shutsDown := strings.CutPrefix(unquote(m[2]), shutdownPrefix)
-		if message = unquote(message); shutsDown || m[1] == "fatal" && !strings.HasSuffix(message, context.Canceled.Error()) {
+		message = unquote(message)
+		if isFatal := m[1] != "level=error msg"; shutsDown || isFatal && !strings.HasSuffix(message, context.Canceled.Error()) {
 			exit = message
 		}
 		other = message

@@ -14,7 +14,11 @@ import (
 func TestLastError(t *testing.T) {
 	const at = `time="2026-01-02T03:04:05Z" `
 	const shutdown = at + `level=error msg="Shutdown request received: \"etcd cluster join failed: too many learners\""` + "\n"
+	const klog = "E0102 03:04:05.000000 7 controllermanager.go:278] "
 	for log, want := range map[string]string{
+		klog + `"Error building controllers" err="cidr is out of range"` + "\n" + at + "level=error msg=later": "cidr is out of range",
+		klog + `"Unhandled Error" err="passing"`: "",
+
 		at + `level=info msg="Starting k3s"`:                                          "",
 		`{"level":"error","msg":"of etcd"}`:                                           "",
 		at + "level=error msg=one\n" + at + `level=error msg="two \"quoted\"\nwords"`: `two "quoted" words`,
