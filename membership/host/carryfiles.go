@@ -140,17 +140,28 @@ func (k *K3s) removeCarried(f fileStore) error {
 	if k == nil {
 		return nil
 	}
+	if err := k.removeDropIn(f, QuotaDropIn); err != nil {
+		return err
+	}
+	return k.removeDelivery(f)
+}
+
+func (k *K3s) removeDropIn(f fileStore, name string) error {
+	if _, err := os.Lstat(filepath.Join(k.Config, name)); err != nil {
+		return nil
+	}
+	return fileStore{path: k.Config, crashHook: f.crashHook}.removeFile(name)
+}
+
+// removeDelivery removes the carried settings, files and manifests.
+func (k *K3s) removeDelivery(f fileStore) error {
 	if err := k.removeSpareCopy(f); err != nil {
 		return err
 	}
-	dir := k.carriedStore(f)
-	for _, name := range []string{carriedFile, QuotaDropIn} {
-		if _, err := os.Lstat(filepath.Join(k.Config, name)); err == nil {
-			if err := (fileStore{path: k.Config, crashHook: f.crashHook}).removeFile(name); err != nil {
-				return err
-			}
-		}
+	if err := k.removeDropIn(f, carriedFile); err != nil {
+		return err
 	}
+	dir := k.carriedStore(f)
 	if _, err := os.Lstat(dir.path); err != nil {
 		return nil
 	}
