@@ -16,13 +16,14 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/show/view"
 	"suffrage/snapshots"
 )
 
 func newSnapshotKeyCmd() *cobra.Command {
-	var fresh bool
+	var fresh, seal bool
 	var add, remove []string
 	c := &cobra.Command{
 		Use:   "key",
@@ -48,12 +49,18 @@ or not root.`,
   sudo suffrage snapshot key --add age1…`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if (fresh || len(add)+len(remove) > 0) && os.Geteuid() != 0 {
+			if (fresh || seal || len(add)+len(remove) > 0) && os.Geteuid() != 0 {
 				return config.Invalid(errors.New("only root chooses who can read backups: put sudo before the command"))
 			}
 			s, err := settings.Load(configPath(c))
 			if err != nil {
 				return err
+			}
+			if seal {
+				return backupfile.SealK3s(c.Context(), s)
+			}
+			if fresh || len(add)+len(remove) > 0 {
+				defer sealForNewKeys(c, s)
 			}
 			if fresh {
 				return addNewKey(c, s, add, remove)
@@ -79,7 +86,17 @@ or not root.`,
 	c.Flags().BoolVar(&fresh, "new", false, "make a key pair, and print the private key")
 	c.Flags().StringSliceVar(&add, "add", nil, "public key to add")
 	c.Flags().StringSliceVar(&remove, "remove", nil, "public key to remove")
+	c.Flags().BoolVar(&seal, "seal", false, "only encrypt K3s's token for the keys; "+standby.SealUnit+" runs this")
+	c.Flags().Lookup("seal").Hidden = true
 	return c
+}
+
+// sealForNewKeys gives the backups K3s's token at once. If that fails, the agent has it done later.
+func sealForNewKeys(c *cobra.Command, s settings.Settings) {
+	defer noteSlow(c, "Encrypting K3s's token for the backups")()
+	if err := backupfile.SealK3s(c.Context(), s); err != nil {
+		progressOf(c).Printf("%s", view.Wrap("note: Suffrage tries this again before the next backup: "+err.Error(), ""))
+	}
 }
 
 // addNewKey makes a key pair. It delivers the private key before it stores the public one. Otherwise a full disk or a

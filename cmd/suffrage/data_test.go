@@ -80,6 +80,7 @@ func TestStartWithDamagedData(t *testing.T) {
 	want("SUSPECT "+files[0].Name()+" suspect: "+files[0].Name()+" "+reason, "list")
 	want(`"doubt": "data-differ"`, "list", "-o", "json")
 	want(reason, "verify", files[0].Name())
+	want(reason, "restore", files[0].Name(), "--to", filepath.Join(t.TempDir(), "etcd"))
 }
 
 // TestSwapOfDamagedVoter: the leader's data are damaged. That is noticed, nothing else

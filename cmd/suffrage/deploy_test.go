@@ -109,6 +109,8 @@ func TestDeployedCapabilities(t *testing.T) {
 		switch filepath.Base(f) {
 		case "suffrage-address.service":
 			want = "CAP_NET_ADMIN CAP_NET_RAW"
+		case "suffrage-seal.service":
+			want = "CAP_DAC_READ_SEARCH"
 		case "suffrage-run@.service", "suffrage-handover.service": // root's own programs, and a command of root
 			continue
 		}

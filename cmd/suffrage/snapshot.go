@@ -92,13 +92,13 @@ or settings, or the host is not in the host list.`,
 				kind = retention.Extra
 			}
 			s, err := saveSnapshot(c, f, hosts[0], dir, kind)
-			view.PrintDoubt(c.ErrOrStderr(), s.Doubt)
 			if err == nil && bundle != nil {
-				err = bundle.Save(c.Context(), s)
+				s.Doubt, err = bundle.Save(c.Context(), s)
 			}
 			if err != nil {
 				return err
 			}
+			view.PrintDoubt(c.ErrOrStderr(), s.Doubt)
 			return printResultf(c, view.SavedSnapshot{Saved: s, Bundle: bundlePath}, "%s\nsaved from %s (member %s) and verified in %.1f s: revision %d, %d keys, %s\n",
 				cmp.Or(bundlePath, s.Path), s.Host, s.Member, float64(s.Took)/1000, s.Revision, s.Keys, view.Bytes(s.Size))
 		}),
@@ -206,8 +206,8 @@ that only you can reach, and compares keys, revision and hash. Then it removes
 everything. It needs free space for the file and 128 MiB more, and takes at most
 10 minutes.
 
-An intact snapshot gets a warning if it is suspect, because its voter's data
-differed from those of the other voters.
+An intact backup gets a warning if it is suspect: its voter's data differed from
+those of the other voters, or it is a bundle that lacks K3s's token.
 
 Exit codes: 0 intact; 1 damaged or not readable, with the reason; 2 wrong
 arguments.`,
@@ -264,14 +264,13 @@ func verifyBackup(c *cobra.Command, from string, drill bool) (view.Verified, err
 	}
 	defer b.Close()
 	v, err := verifySnapshot(c, b.Path, drill)
-	if b.Bundle == nil {
-		v.Doubt = snapshots.DoubtOf(from)
-	}
-	if v.Path = from; err != nil || b.Bundle == nil {
+	if v.Path = from; err != nil {
 		return v, b.Explain(err)
 	}
-	v.Bundle = view.NewBundleContent(*b.Bundle)
-	if err := b.CheckRestorable(c.Context()); err != nil {
+	if v.Doubt, err = b.CheckRestorable(c.Context()); b.Bundle == nil {
+		return v, err
+	}
+	if v.Bundle = view.NewBundleContent(*b.Bundle); err != nil {
 		return v, err
 	}
 	if err := backupfile.NoteDecrypted(c.Context(), configPath(c), b.Bundle.Manifest); err != nil {

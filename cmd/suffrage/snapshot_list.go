@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -100,7 +101,9 @@ func verifyListed(c *cobra.Command, files []snapshots.File, all bool) (passed bo
 		case remote && !hasKey && strings.HasSuffix(f.Path, ".age"): // a download would prove nothing
 			err = errLocked
 		default:
-			facts, err = verifyFile(c.Context(), opener, f.Path)
+			var doubt snapshots.Doubt
+			facts, doubt, err = verifyFile(c.Context(), opener, f.Path)
+			f.Doubt = cmp.Or(doubt, f.Doubt)
 			exempt = f.IsUnrelated(err) || errors.Is(err, errLocked) && !all
 		}
 		if c.Context().Err() != nil {
@@ -116,17 +119,17 @@ func verifyListed(c *cobra.Command, files []snapshots.File, all bool) (passed bo
 	return passed, nil
 }
 
-func verifyFile(ctx context.Context, opener backupfile.Opener, path string) (snapshots.Facts, error) {
+func verifyFile(ctx context.Context, opener backupfile.Opener, path string) (facts snapshots.Facts, doubt snapshots.Doubt, err error) {
 	b, err := opener.Open(ctx, path)
 	if err != nil {
-		return snapshots.Facts{}, err
+		return facts, "", err
 	}
 	defer b.Close()
-	facts, err := snapshots.Verify(ctx, b.Path)
-	if err != nil {
-		return facts, b.Explain(err)
+	if facts, err = snapshots.Verify(ctx, b.Path); err != nil {
+		return facts, "", b.Explain(err)
 	}
-	return facts, b.CheckRestorable(ctx)
+	doubt, err = b.CheckRestorable(ctx)
+	return facts, doubt, err
 }
 
 // listSnapshots lists one place, or all. It also returns the first one.

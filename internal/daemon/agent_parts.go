@@ -221,6 +221,7 @@ func (w *agentWiring) wireBackups(o *agent.Options) error {
 		return err
 	}
 	o.Backups = backups
+	w.addTask(func(ctx context.Context) { keepK3sSealed(ctx, w.s, w.log) })
 	if keeper != nil {
 		o.Snapshots = keeper.State
 		w.addService(keeper.Run)

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -21,7 +20,6 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
-	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/backupfile"
@@ -111,6 +109,7 @@ func (b backupHost) save(ctx context.Context, to snapshots.Archive, kind retenti
 	if err != nil {
 		return saved, err
 	}
+	sealK3s(ctx, b.s, b.log)
 	if err := claim(size); err != nil {
 		return saved, err
 	}
@@ -170,7 +169,7 @@ func (b backupHost) keys() (digest string, hasKey bool) {
 
 // digestSecrets is backup.Options.Secrets. It runs each minute, so it asks only this host's voter if there is one.
 func (b backupHost) digestSecrets(ctx context.Context) string {
-	if !b.s.Distro().Embedded || host.Fenced(b.s.Data) != nil {
+	if host.Fenced(b.s.Data) != nil {
 		return ""
 	}
 	cfg := b.s.Refreshed().Etcd
@@ -188,15 +187,7 @@ func (b backupHost) digestSecrets(ctx context.Context) string {
 	defer client.Close()
 	ctx, cancel := rtt.WithTimeout(ctx, cfg.Timeout.Std(), rtt.Connect+rtt.Request)
 	defer cancel()
-	records, err := bootstrap.Fetch(ctx, client)
-	if err != nil || len(records) == 0 {
-		return ""
-	}
-	token := backupfile.FindToken(ctx, b.s, records)
-	if token == "" {
-		return ""
-	}
-	return fmt.Sprintf("%x", sha256.Sum256(records[bootstrap.Key(token)]))
+	return backupfile.DigestSecrets(ctx, client, b.s)
 }
 
 // noOperation reports whether etcd says that none is open. A snapshot and its proof would disturb the soak.

@@ -69,7 +69,7 @@ func writeBundle(from, to, publicKey string) error {
 
 func readBundle(from, to, privateKey string) error {
 	return convert(from, to, func(w io.Writer, r io.Reader) error {
-		_, err := bundle.Read(r, must(bundle.ReadKey(strings.NewReader(privateKey))), w)
+		_, err := bundle.Read(r, must(bundle.ReadKey(strings.NewReader(privateKey))), w, func(int64) error { return nil })
 		return err
 	})
 }

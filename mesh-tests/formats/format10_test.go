@@ -115,7 +115,9 @@ func TestBundleOfK3sRestores(t *testing.T) {
 			bundle.HostList:       readFile(t, "data/fleet/hosts.signed"),
 			bundle.CACert:         readFile(t, "etc/ca.crt"),
 		}})
-	must(t, b.CheckRestorable(ctx))
+	doubt, err := b.CheckRestorable(ctx)
+	must(t, err)
+	wantEqual(t, doubt, "")
 
 	snapshot := filepath.Join(t.TempDir(), "snapshot.db")
 	_, err = b.SaveSnapshot(ctx, snapshot)

@@ -48,7 +48,7 @@ func TestBundle(t *testing.T) {
 	recipients, err := bundle.LoadRecipients(inherited.Recipients())
 	wantRead(t, recipients, err, key.Recipients())
 	var snapshot bytes.Buffer
-	content, err := bundle.Read(bytes.NewReader(readFile(t, "bundle.age")), key, &snapshot)
+	content, err := bundle.Read(bytes.NewReader(readFile(t, "bundle.age")), key, &snapshot, func(int64) error { return nil })
 	wantRead(t, content, err, bundle.Content{
 		Manifest: bundle.Manifest{Format: 1, Time: noon, Host: "h1", Flavour: "k3s", ClusterID: "c1", Keys: recipients.Digest()},
 		Files:    map[string][]byte{bundle.K3sToken: []byte("a token")},

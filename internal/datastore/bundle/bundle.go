@@ -1,8 +1,8 @@
 // Package bundle writes and reads the one file from which a fleet can be restored.
 //
-// A bundle is a tar archive, encrypted with age. The manifest comes first, then small files, and the
-// snapshot last. Both directions stream, and hold only the small files in memory. Without Suffrage,
-// "age -d -i KEY FILE | tar x" unpacks it.
+// A bundle is a tar archive, compressed with zstd and then encrypted with age. The manifest comes first, then the other
+// files, and the snapshot last. Both directions stream, and never hold the snapshot in memory. Without Suffrage,
+// "age -d -i KEY FILE | zstd -d | tar x" unpacks it. Stored bundles may lack the compression.
 //
 // A weakness: age does not say who wrote a file. Anybody with the public key can make a bundle.
 package bundle
@@ -20,6 +20,9 @@ import (
 	"time"
 
 	"filippo.io/age"
+	"github.com/klauspost/compress/zstd"
+
+	"suffrage/snapshots"
 )
 
 // Names of the files in a bundle. Readers keep those that they do not know.
@@ -31,6 +34,10 @@ const (
 	CACert         = "ca.crt"
 	CAKey          = "ca.key"
 	K3sToken       = "k3s-token"
+	// K3sSetup has K3s's version, and the settings that all its servers share.
+	K3sSetup = "k3s.json"
+	// SealedPrefix begins the name of a file that Seal wrote. It has K3sToken and K3sSetup.
+	SealedPrefix = "k3s-sealed-"
 
 	manifestName = "manifest.json"
 	snapshotName = "snapshot.db"
@@ -38,11 +45,16 @@ const (
 
 const (
 	// format is raised only by a change that older versions would read wrongly.
-	format   = 1
-	maxFile  = 1 << 20
-	maxFiles = 32
-	// maxHeader bounds what age may read before it has found a key.
-	maxHeader = 1 << 20
+	format = 1
+	// maxContent bounds all files but the snapshot together, unpacked. K3s's manifests take the most.
+	maxContent = 48 << 20
+	maxFiles   = 32
+	// maxHeader bounds what age may read before it has found a key, and maxTrailer what may follow the snapshot.
+	maxHeader, maxTrailer = 1 << 20, 1 << 20
+	// window is how far back the compression looks, and so its memory. maxWindow admits all usual levels of zstd.
+	window, maxWindow = 1 << 20, 8 << 20
+	// headSize holds the first block of zstd, which has at most 128 KiB.
+	headSize = 132 << 10
 )
 
 // Manifest says where a bundle comes from.
@@ -58,6 +70,8 @@ type Manifest struct {
 	Keys string `json:"keys"`
 	// NoQuorum is true if the voter had no quorum. The data may then be much older than Time.
 	NoQuorum bool `json:"no_quorum,omitempty"`
+	// Doubt is why its host did not count it as a good backup.
+	Doubt snapshots.Doubt `json:"doubt,omitempty"`
 }
 
 // Content is a bundle without its snapshot.
@@ -75,49 +89,68 @@ var (
 	ErrDamaged  = errors.New("the bundle is damaged or incomplete")
 )
 
-// Write encrypts c and a snapshot of this size for the public keys.
+// Write compresses c and a snapshot of this size, and encrypts them for the public keys.
 func Write(w io.Writer, to Recipients, c Content, snapshot io.Reader, size int64) error {
 	recipients, err := to.parse()
 	if err != nil {
 		return err
 	}
 	c.Format, c.Keys = format, to.Digest()
-	manifest, err := json.Marshal(c.Manifest)
-	if err != nil {
-		return err
-	}
 	encrypted, err := age.Encrypt(w, recipients...)
 	if err != nil {
 		return err
 	}
-	archive := tar.NewWriter(encrypted)
+	// One goroutine and the fastest level leave the CPU to etcd. age finds damage, so zstd needs no checksum.
+	compressed, err := zstd.NewWriter(encrypted, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		zstd.WithWindowSize(window), zstd.WithEncoderCRC(false))
+	if err != nil {
+		return err
+	}
+	if err := pack(compressed, c, snapshot, size); err != nil {
+		return err
+	}
+	return errors.Join(compressed.Close(), encrypted.Close())
+}
+
+func pack(w io.Writer, c Content, snapshot io.Reader, size int64) error {
+	manifest, err := json.Marshal(c.Manifest)
+	if err != nil {
+		return err
+	}
+	archive, left := tar.NewWriter(w), int64(maxContent)
 	add := func(name string, size int64, r io.Reader) error {
-		if name != snapshotName && size > maxFile {
-			return fmt.Errorf("%s is larger than %d KiB", name, maxFile>>10)
-		}
 		if err := archive.WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o600, ModTime: c.Time}); err != nil {
 			return err
 		}
 		_, err := io.CopyN(archive, r, size)
 		return err
 	}
-	if err := add(manifestName, int64(len(manifest)), bytes.NewReader(manifest)); err != nil {
+	addFile := func(name string, content []byte) error {
+		if left -= int64(len(content)); left < 0 {
+			return fmt.Errorf("with %s the files beside the snapshot are larger than %d MiB", name, maxContent>>20)
+		}
+		return add(name, int64(len(content)), bytes.NewReader(content))
+	}
+
+	if err := addFile(manifestName, manifest); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Files)) {
-		if err := add(name, int64(len(c.Files[name])), bytes.NewReader(c.Files[name])); err != nil {
+		if err := addFile(name, c.Files[name]); err != nil {
 			return err
 		}
 	}
 	if err := add(snapshotName, size, snapshot); err != nil {
 		return err
 	}
-	return errors.Join(archive.Close(), encrypted.Close())
+	return archive.Close()
 }
 
-// Read decrypts a bundle to its end, and copies the snapshot to a writer. After an error the copy
-// is worthless. Other backup jobs encrypt with age too. Of their files it copies all, and returns no content.
-func Read(r io.Reader, key Key, snapshot io.Writer) (Content, error) {
+// Read decrypts a bundle to its end, and copies the snapshot to a writer. It first gives the snapshot's unpacked size to
+// checkRoom, which may refuse it. After an error the copy is worthless.
+//
+// Other backup jobs encrypt with age too. Of their files it copies all, and returns no content.
+func Read(r io.Reader, key Key, snapshot io.Writer, checkRoom func(size int64) error) (Content, error) {
 	limited := &io.LimitedReader{R: r, N: maxHeader}
 	plain, err := age.Decrypt(bufio.NewReader(limited), key.identities...)
 	if _, is := errors.AsType[*age.NoIdentityMatchError](err); is {
@@ -127,53 +160,93 @@ func Read(r io.Reader, key Key, snapshot io.Writer) (Content, error) {
 		return Content{}, damaged(err)
 	}
 	limited.N = 1 << 62
-	buffered := bufio.NewReader(blamingReader{plain})
-	name, err := buffered.Peek(len(manifestName) + 1) // a tar archive begins with the name of its first file
+	buffered := bufio.NewReaderSize(blamingReader{plain}, headSize)
+	head, err := buffered.Peek(headSize)
 	if err != nil && err != io.EOF {
 		return Content{}, err
 	}
-	if string(name) != manifestName+"\x00" {
-		_, err := io.Copy(snapshot, buffered)
-		return Content{}, err
+
+	switch {
+	case beginsWithManifest(bytes.NewReader(head)):
+		return unpack(buffered, snapshot, checkRoom)
+	case beginsWithManifest(decompress(bytes.NewReader(head))):
+		return unpack(decompress(buffered), snapshot, checkRoom)
 	}
-	c, err := unpack(buffered, snapshot)
+	_, err = io.Copy(snapshot, buffered)
+	return Content{}, err
+}
+
+// beginsWithManifest relies on tar, which begins with the name of its first file.
+func beginsWithManifest(r io.Reader) bool {
+	name := make([]byte, len(manifestName)+1)
+	_, err := io.ReadFull(r, name)
+	return err == nil && string(name) == manifestName+"\x00"
+}
+
+// decompress starts no goroutine, so its result needs no Close.
+func decompress(r io.Reader) io.Reader {
+	//nolint:errcheck // only an option could be wrong
+	plain, _ := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+	return blamingReader{plain}
+}
+
+// unpack reads the archive to its end, because only age's last chunk proves that nothing was cut off.
+func unpack(r io.Reader, snapshot io.Writer, checkRoom func(size int64) error) (Content, error) {
+	archive := tar.NewReader(r)
+	c, size, err := readFiles(archive)
 	if err != nil {
 		return Content{}, err
 	}
-	// Only age's last chunk proves that nothing was cut off.
-	if _, err := io.Copy(io.Discard, buffered); err != nil {
+	if err := checkRoom(size); err != nil {
 		return Content{}, err
 	}
-	return c, nil
+	if _, err := io.Copy(snapshot, blamingReader{archive}); err != nil {
+		return Content{}, err
+	}
+	switch _, err := io.CopyN(io.Discard, r, maxTrailer); err {
+	case io.EOF:
+		return c, nil
+	case nil:
+		return Content{}, damaged(errors.New("it goes on after its snapshot"))
+	default:
+		return Content{}, err
+	}
 }
 
-func unpack(r io.Reader, snapshot io.Writer) (Content, error) {
-	c, archive := Content{Files: map[string][]byte{}}, tar.NewReader(r)
+// readFiles reads up to the snapshot, and returns the size of that.
+func readFiles(archive *tar.Reader) (c Content, snapshotSize int64, err error) {
+	c.Files = map[string][]byte{}
+	left := int64(maxContent)
 	for range maxFiles {
 		h, err := archive.Next()
 		switch {
 		case errors.Is(err, io.EOF):
-			return c, damaged(errors.New("it has no snapshot"))
+			return c, 0, damaged(errors.New("it has no snapshot"))
 		case err != nil:
-			return c, damaged(err)
+			return c, 0, damaged(err)
 		case h.Name == snapshotName:
-			if err := json.Unmarshal(c.Files[manifestName], &c.Manifest); err != nil {
-				return c, damaged(fmt.Errorf("its manifest: %w", err))
-			}
-			if c.Format != format {
-				return c, fmt.Errorf("the bundle has format %d, and this version reads %d: upgrade Suffrage", c.Format, format)
-			}
-			delete(c.Files, manifestName)
-			_, err := io.Copy(snapshot, blamingReader{archive})
-			return c, err
-		case h.Size > maxFile:
-			return c, damaged(fmt.Errorf("%.40q is too large", h.Name))
+			return c, h.Size, c.decodeManifest()
+		case h.Size > left:
+			return c, 0, damaged(fmt.Errorf("%.40q is too large", h.Name))
 		}
+		left -= h.Size
 		if c.Files[h.Name], err = io.ReadAll(archive); err != nil {
-			return c, damaged(err)
+			return c, 0, damaged(err)
 		}
 	}
-	return c, damaged(errors.New("it has too many files"))
+	return c, 0, damaged(errors.New("it has too many files"))
+}
+
+// decodeManifest moves the manifest from the files into its fields.
+func (c *Content) decodeManifest() error {
+	if err := json.Unmarshal(c.Files[manifestName], &c.Manifest); err != nil {
+		return damaged(fmt.Errorf("its manifest: %w", err))
+	}
+	if c.Format != format {
+		return fmt.Errorf("the bundle has format %d, and this version reads %d: upgrade Suffrage", c.Format, format)
+	}
+	delete(c.Files, manifestName)
+	return nil
 }
 
 func damaged(err error) error {

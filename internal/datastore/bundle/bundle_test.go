@@ -1,17 +1,21 @@
 package bundle
 
 import (
+	"archive/tar"
 	"bytes"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 	"github.com/google/go-cmp/cmp"
+	"github.com/klauspost/compress/zstd"
 )
 
 func newKey(t testing.TB) Key {
@@ -38,6 +42,120 @@ func written(t testing.TB, to Recipients, snapshot string) []byte {
 	return file.Bytes()
 }
 
+func anySize(int64) error { return nil }
+
+// randomText cannot be compressed.
+func randomText(size int) string {
+	text := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(text) //nolint:errcheck // it never fails
+	return string(text)
+}
+
+func encrypted(t *testing.T, key Key, plain []byte) io.Reader {
+	t.Helper()
+	var file bytes.Buffer
+	recipients, err1 := key.Recipients().parse()
+	w, err2 := age.Encrypt(&file, recipients...)
+	_, err3 := w.Write(plain)
+	if err := errors.Join(err1, err2, err3, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return &file
+}
+
+func compressed(t *testing.T, plain []byte) []byte {
+	t.Helper()
+	w, err := zstd.NewWriter(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return w.EncodeAll(plain, nil)
+}
+
+// The manual opens a bundle with age, zstd and tar.
+func TestBundleIsCompressedTar(t *testing.T) {
+	key, snapshot := newKey(t), strings.Repeat("a Lease of Kubernetes ", 50_000)
+	file := written(t, key.Recipients(), snapshot)
+	if len(file) > len(snapshot)/100 {
+		t.Errorf("%d bytes became %d", len(snapshot), len(file))
+	}
+	plain, err1 := age.Decrypt(bytes.NewReader(file), key.identities...)
+	unpacked, err2 := zstd.NewReader(plain)
+	if err := errors.Join(err1, err2); err != nil {
+		t.Fatal(err)
+	}
+	defer unpacked.Close()
+	var names []string
+	archive := tar.NewReader(unpacked)
+	for h, err := archive.Next(); err == nil; h, err = archive.Next() {
+		names = append(names, h.Name)
+	}
+	if want := []string{"manifest.json", "ca.key", "of-a-later-version", "snapshot.db"}; !cmp.Equal(names, want) {
+		t.Errorf("it has %v", names)
+	}
+}
+
+// Package snapshots unpacks those within its own limits.
+func TestCompressedFileOfAnotherProgramStaysPacked(t *testing.T) {
+	key, foreign := newKey(t), compressed(t, []byte(randomText(300<<10)))
+	var got bytes.Buffer
+	c, err := Read(encrypted(t, key, foreign), key, &got, anySize)
+	if err != nil || c.IsBundle() || !bytes.Equal(got.Bytes(), foreign) {
+		t.Errorf("it has read %d of %d bytes, and %+v: %v", got.Len(), len(foreign), c, err)
+	}
+}
+
+func TestLimitsApplyToTheUnpackedSize(t *testing.T) {
+	key, errFull := newKey(t), errors.New("the disk is full")
+	var copied strings.Builder
+	_, err := Read(bytes.NewReader(written(t, key.Recipients(), strings.Repeat("x", 8<<20))), key, &copied, func(size int64) error {
+		if size != 8<<20 {
+			t.Errorf("it asks for %d bytes", size)
+		}
+		return errFull
+	})
+	if !errors.Is(err, errFull) || copied.Len() > 0 {
+		t.Errorf("it has written %d bytes: %v", copied.Len(), err)
+	}
+
+	var small, large bytes.Buffer
+	archive := tar.NewWriter(&large)
+	err = errors.Join(pack(&small, Content{Manifest: Manifest{Format: format}}, strings.NewReader(""), 0),
+		archive.WriteHeader(&tar.Header{Name: manifestName, Size: maxContent + 1}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, plain := range map[string][]byte{
+		"goes on after its snapshot": append(small.Bytes(), make([]byte, 2*maxTrailer)...),
+		"is too large":               large.Bytes(),
+	} {
+		_, err := Read(encrypted(t, key, compressed(t, plain)), key, io.Discard, anySize)
+		if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v, want %q", err, want)
+		}
+	}
+}
+
+func TestUnsealTakesOnlyK3sFilesForItsKey(t *testing.T) {
+	ours, theirs := newKey(t), newKey(t)
+	seal := func(key Key, token string) []byte {
+		files := map[string][]byte{K3sToken: []byte(token), K3sSetup: []byte("{}"), Settings: []byte("planted")}
+		sealed, err := Seal(key.Recipients(), "h2", time.Time{}, files)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return sealed
+	}
+	c := Content{Files: map[string][]byte{
+		SealedPrefix + "1": []byte("damaged"), SealedPrefix + "2": seal(theirs, "theirs"),
+		SealedPrefix + "3": seal(ours, "newer"), SealedPrefix + "4": seal(ours, "older"),
+	}}
+	c.Unseal(ours)
+	if diff := cmp.Diff(map[string][]byte{K3sToken: []byte("newer"), K3sSetup: []byte("{}")}, c.Files); diff != "" {
+		t.Error(diff)
+	}
+}
+
 func TestEachRecipientAndNobodyElseReads(t *testing.T) {
 	a, b := newKey(t), newKey(t)
 	file := written(t, append(a.Recipients(), b.Recipients()...), "the data")
@@ -46,24 +164,24 @@ func TestEachRecipientAndNobodyElseReads(t *testing.T) {
 	}
 	for _, key := range []Key{a, b} {
 		var snapshot strings.Builder
-		c, err := Read(bytes.NewReader(file), key, &snapshot)
+		c, err := Read(bytes.NewReader(file), key, &snapshot, anySize)
 		if err != nil || snapshot.String() != "the data" || c.Host != "h1" || !cmp.Equal(c.Files, sample.Files) {
 			t.Errorf("read %+v and %q: %v", c, &snapshot, err)
 		}
 	}
-	if _, err := Read(bytes.NewReader(file), newKey(t), io.Discard); !errors.Is(err, ErrWrongKey) {
+	if _, err := Read(bytes.NewReader(file), newKey(t), io.Discard, anySize); !errors.Is(err, ErrWrongKey) {
 		t.Errorf("another key: %v", err)
 	}
 }
 
 func TestDamageIsFoundAnywhere(t *testing.T) {
 	key := newKey(t)
-	file := written(t, key.Recipients(), strings.Repeat("x", 128<<10-3072)) // age's last chunk has only tar's padding
+	file := written(t, key.Recipients(), randomText(200<<10)) // several chunks of age, and blocks of zstd
 	for at := len(file) - 1; at >= 0; at -= 1 + min(at, len(file)-at)/8 {
 		flipped := bytes.Clone(file)
 		flipped[at] ^= 1
 		for what, file := range map[string][]byte{"cut": file[:at], "flipped": flipped} {
-			if _, err := Read(bytes.NewReader(file), key, io.Discard); !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrWrongKey) {
+			if _, err := Read(bytes.NewReader(file), key, io.Discard, anySize); !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrWrongKey) {
 				t.Errorf("%s at byte %d: %v", what, at, err)
 			}
 		}
@@ -92,7 +210,7 @@ func TestMemoryDoesNotGrow(t *testing.T) {
 	key, heap := newKey(t), &heapWatcher{}
 	r, w := io.Pipe()
 	go func() { w.CloseWithError(Write(w, key.Recipients(), sample, zeros{}, size)) }()
-	if _, err := Read(r, key, heap); err != nil || heap.written != size || heap.most > size/8 {
+	if _, err := Read(r, key, heap, anySize); err != nil || heap.written != size || heap.most > size/8 {
 		t.Errorf("%d bytes took %d of memory: %v", heap.written, heap.most, err)
 	}
 }
@@ -126,10 +244,10 @@ func FuzzUnpack(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	seed, _ := io.ReadAll(plain)
+	seed, _ := io.ReadAll(decompress(plain))
 	f.Add(seed)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if c, err := unpack(bytes.NewReader(data), io.Discard); err == nil && (c.Format != format || len(c.Files) > maxFiles) {
+		if c, err := unpack(bytes.NewReader(data), io.Discard, anySize); err == nil && (c.Format != format || len(c.Files) > maxFiles) {
 			t.Errorf("it accepted %+v", c)
 		}
 	})

@@ -31,6 +31,9 @@ const (
 // HandoverUnit takes the CA over as root. The agent starts it.
 const HandoverUnit = "suffrage-handover.service"
 
+// SealUnit encrypts K3s's token as root, where K3s uses Suffrage's etcd. The agent starts it.
+const SealUnit = "suffrage-seal.service"
+
 // decisionsFolder is the controller's folder in the data directory.
 const decisionsFolder = "decisions"
 
@@ -126,6 +129,8 @@ func (h Host) shippedFiles() []ShippedFile {
 	handover := strings.ReplaceAll(readEmbedded(HandoverUnit), byHand.program, at.program)
 	out = append(out, ShippedFile{agentUnit, path.Join(at.unitDir, HandoverUnit), handover, at == packaged})
 	if h.K3s == nil {
+		seal := strings.ReplaceAll(readEmbedded(SealUnit), byHand.program, at.program)
+		out = append(out, ShippedFile{"", path.Join(at.unitDir, SealUnit), seal, at == packaged})
 		return append(out, ShippedFile{"", at.rules, readEmbedded("suffrage.rules"), at == packaged})
 	}
 	return append(out, h.shippedK3sFiles(at.program, ours)...)

@@ -166,26 +166,30 @@ func authorityKey(s settings.Settings) ([]byte, error) {
 	return key, err
 }
 
-// Save writes the bundle with a verified snapshot. The file gets its name when it is complete.
-func (b *BundleWriter) Save(ctx context.Context, saved snapshots.Saved) error {
+// Save writes the bundle with a verified snapshot, and returns its doubt. The file gets its name when it is complete.
+func (b *BundleWriter) Save(ctx context.Context, saved snapshots.Saved) (doubt snapshots.Doubt, err error) {
 	defer b.f.Progress.IfSlow("Encrypting the bundle")()
 	s := b.f.Settings
-	if err := writeAtomically(b.path, func(w io.Writer) error { return writeBundle(ctx, w, s, b.to, b.files, saved) }); err != nil {
-		return fmt.Errorf("write the bundle %s: %w", b.path, err)
+	err = writeAtomically(b.path, func(w io.Writer) (err error) {
+		doubt, err = writeBundle(ctx, w, s, b.to, b.files, saved)
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("write the bundle %s: %w", b.path, err)
 	}
-	if saved.NoQuorum { // status must not count it as a current backup
-		return nil
+	if saved.NoQuorum || doubt != "" { // status must not count it as a current backup
+		return doubt, nil
 	}
-	err := b.f.Call(ctx, func(ctx context.Context) error {
+	err = b.f.Call(ctx, func(ctx context.Context) error {
 		return etcd.NoteBundleSaved(ctx, b.f.KV, etcd.Bundle{At: saved.Time, Host: s.Host, Keys: b.to.Digest()})
 	})
 	if err != nil {
 		b.f.Progress.Printf("note: the bundle is complete, but status will not know of it: %v", err)
 	}
-	return nil
+	return "", nil
 }
 
-// WriteScheduledBundle writes a bundle of what the agent can read. That is all that a restore needs.
+// WriteScheduledBundle writes a bundle of what the agent can read, and returns its doubt.
 func WriteScheduledBundle(ctx context.Context, s settings.Settings, saved snapshots.Saved, w io.Writer) (snapshots.Doubt, error) {
 	to, err := bundle.LoadRecipients(recipientsFile(s))
 	if err != nil {
@@ -195,21 +199,24 @@ func WriteScheduledBundle(ctx context.Context, s settings.Settings, saved snapsh
 	if err != nil {
 		return "", err
 	}
-	return saved.Doubt, writeBundle(ctx, w, s, to, files, saved)
+	return writeBundle(ctx, w, s, to, files, saved)
 }
 
-func writeBundle(ctx context.Context, w io.Writer, s settings.Settings, to bundle.Recipients, files map[string][]byte, saved snapshots.Saved) error {
+func writeBundle(
+	ctx context.Context, w io.Writer, s settings.Settings, to bundle.Recipients, files map[string][]byte, saved snapshots.Saved,
+) (snapshots.Doubt, error) {
 	snapshot, err := os.Open(saved.Path)
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer snapshot.Close()
-	manifest := bundle.Manifest{Time: saved.Time, Host: s.Host, Flavour: s.Flavour, ClusterID: saved.ClusterID, NoQuorum: saved.NoQuorum}
-	c := bundle.Content{Files: files, Manifest: manifest}
-	if err := completeBundle(ctx, s, &c, saved.Path); err != nil {
-		return err
+	c := bundle.Content{Files: files, Manifest: bundle.Manifest{
+		Time: saved.Time, Host: s.Host, Flavour: s.Flavour, ClusterID: saved.ClusterID, NoQuorum: saved.NoQuorum, Doubt: saved.Doubt,
+	}}
+	if err := completeBundle(ctx, s, &c, to, saved.Path); err != nil {
+		return "", err
 	}
-	return bundle.Write(w, to, c, contextReader{ctx, snapshot}, saved.Size)
+	return c.Doubt, bundle.Write(w, to, c, contextReader{ctx, snapshot}, saved.Size)
 }
 
 // writeAtomically fills PATH.partial and renames it. It reuses what a killed run left.

@@ -4,15 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet/settings"
-	"suffrage/internal/host/services"
-	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/rules/distro"
 	"suffrage/snapshots"
 )
@@ -27,7 +25,7 @@ type Restorable struct {
 }
 
 // Inspect refuses a verified snapshot, or the bundle around it, if no host could restore it. c is nil for a bare
-// snapshot. Sealing, verifying and restoring all call it, and then Records.ChooseToken. So a new reason to refuse a
+// snapshot. Sealing, verifying and restoring all call it. So a new reason to refuse a
 // backup belongs here.
 func Inspect(ctx context.Context, c *bundle.Content, snapshot string) (r Restorable, err error) {
 	if r.Origin, err = snapshots.ReadOrigin(ctx, snapshot); err != nil {
@@ -57,45 +55,58 @@ func BundledToken(c *bundle.Content) string {
 	return string(bytes.TrimSpace(c.Files[bundle.K3sToken]))
 }
 
-// FindToken returns this host's token that opens K3s's records, or "". After a rotation on another server, K3s's own
-// file has the old one until K3s restarts.
-func FindToken(ctx context.Context, s settings.Settings, records bootstrap.Records) string {
-	if token := records.ChooseToken(bootstrap.ReadToken(localk3s.TokenFile(s))); token != "" || !s.Distro().Embedded {
-		return token
-	}
-	u, _ := services.ReadK3sUnit(ctx, services.LocalManager(), cmp.Or(s.Agent.Unit, s.Distro().ServerUnit)) // then only the files count
-	return records.ChooseToken(bootstrap.Tokens(u, s.K3s.ConfigDir, localk3s.TokenFile(s))...)
-}
-
-// completeBundle adds the token that opens the snapshot. It refuses a bundle that a restore would refuse. The token of
-// a K3s that is only a client of etcd is optional, because the services' user may not read it.
-func completeBundle(ctx context.Context, s settings.Settings, c *bundle.Content, snapshot string) error {
+// completeBundle adds K3s's token and set-up, and notes the bundle's doubt. It refuses a bundle that no restore would take.
+func completeBundle(ctx context.Context, s settings.Settings, c *bundle.Content, to bundle.Recipients, snapshot string) error {
 	r, err := Inspect(ctx, c, snapshot)
 	if err != nil {
 		return err
 	}
-	switch token := FindToken(ctx, s, r.Records); {
-	case token != "":
-		c.Files[bundle.K3sToken] = []byte(token + "\n")
-	case s.Distro().Embedded:
-		return fmt.Errorf("no K3s token on %s opens the snapshot: set the current token in K3s's settings there", s.Host)
+	k := readK3s(ctx, s, r.Records)
+	files, err := k.files()
+	if err != nil {
+		return err
 	}
-	return nil
-}
+	maps.Copy(c.Files, files)
 
-// CheckRestorable refuses a bundle that a fresh host could not restore. The error is bundle.ErrDamaged.
-// Verify its snapshot first.
-func (b *Backup) CheckRestorable(ctx context.Context) error {
-	if b.Bundle == nil {
-		return nil
+	hasToken := k.token != "" || !r.needsToken(c)
+	if !hasToken && !s.Distro().Embedded {
+		hasToken, err = addSealed(ctx, c.Files, snapshot, r.Records, to)
 	}
-	r, err := Inspect(ctx, b.Bundle, b.file)
-	if err == nil && b.Bundle.Flavour == distro.K3s.Name && r.Records.ChooseToken(BundledToken(b.Bundle)) == "" {
-		err = errors.New("its data are intact, but its K3s token does not open them: " +
-			"to restore it, set the token of that time in K3s's settings")
-	}
-	if err != nil && ctx.Err() == nil {
-		return renamedError{bundle.ErrDamaged, fmt.Sprintf("%s: %v", b.from, b.Explain(err))}
+	if !hasToken {
+		c.Doubt = cmp.Or(c.Doubt, snapshots.NoToken)
 	}
 	return err
+}
+
+// needsToken reports whether the data of a bundle are K3s's.
+func (r Restorable) needsToken(c *bundle.Content) bool {
+	return len(r.Records) > 0 || c.Flavour == distro.K3s.Name
+}
+
+// Doubt returns why a decrypted bundle may not restore its cluster by itself. It tries the token, because the manifest
+// knows nothing of the owner's key, and stored bundles may lack a doubt.
+func (r Restorable) Doubt(c *bundle.Content) snapshots.Doubt {
+	switch {
+	case c.Doubt != "" && c.Doubt != snapshots.NoToken:
+		return c.Doubt
+	case r.needsToken(c) && r.Records.ChooseToken(BundledToken(c)) == "":
+		return snapshots.NoToken
+	}
+	return ""
+}
+
+// CheckRestorable refuses a bundle that no host could restore, with bundle.ErrDamaged. Otherwise it returns the backup's
+// doubt. Verify its snapshot first.
+func (b *Backup) CheckRestorable(ctx context.Context) (snapshots.Doubt, error) {
+	if b.Bundle == nil {
+		return snapshots.DoubtOf(b.from), nil
+	}
+	r, err := Inspect(ctx, b.Bundle, b.file)
+	switch {
+	case err == nil:
+		return r.Doubt(b.Bundle), nil
+	case ctx.Err() == nil:
+		err = renamedError{bundle.ErrDamaged, fmt.Sprintf("%s: %v", b.from, b.Explain(err))}
+	}
+	return "", err
 }

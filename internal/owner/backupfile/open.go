@@ -104,8 +104,9 @@ func (o Opener) decrypt(ctx context.Context, b *Backup) error {
 	}
 	defer o.Progress.IfSlow("Decrypting the bundle")()
 	err = writeAtomically(b.file, func(w io.Writer) error {
-		content, err := bundle.Read(contextReader{ctx, f}, key, w)
+		content, err := bundle.Read(contextReader{ctx, f}, key, w, func(size int64) error { return snapshots.Room(o.Dir, size) })
 		if content.IsBundle() {
+			content.Unseal(key)
 			b.Bundle = &content
 		}
 		return err

@@ -2,6 +2,7 @@ package localk3s
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -108,11 +109,31 @@ func unitsFor(running, role string) (server, agent string) {
 	return running, agent
 }
 
+// ErrNoUnit ends the error for a unit of K3s that is not installed.
+var ErrNoUnit = errors.New("install K3s with INSTALL_K3S_SKIP_START=true, then run the same command again")
+
+// FindServer returns this host's K3s as a server. It need not run, or may run as an agent.
+func (f Finder) FindServer(ctx context.Context) (*Installation, error) {
+	running, err := f.Find(ctx)
+	if err != nil {
+		return nil, err
+	}
+	name := distro.K3s.ServerUnit
+	if running != nil {
+		name = running.ServerUnit
+	}
+	u, err := f.Unit(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return Read(u, host.K3sServer)
+}
+
 // Unit reads a unit of K3s, which need not run.
 func (f Finder) Unit(ctx context.Context, name string) (host.K3sUnit, error) {
 	file, err := f.Systemd.File(ctx, host.Systemd{Name: name})
 	if err == nil && file.Loaded != "loaded" {
-		err = fmt.Errorf("this host has no %s: install K3s with its old version and flags, and INSTALL_K3S_SKIP_START=true; then run the same command again", name)
+		err = fmt.Errorf("this host has no %s: %w", name, ErrNoUnit)
 	}
 	return host.K3sUnit{Name: name, UnitFile: file, Root: f.Root}, err
 }

@@ -2,9 +2,11 @@ package recovery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
+	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
@@ -29,12 +31,17 @@ func (a *RestoreDirectory) Prepare(ctx context.Context, _ *fleet.Client, _ actio
 		return p, nil, b.Explain(err)
 	}
 	o.Verified = facts
+	doubt, err := b.CheckRestorable(ctx)
+	if err != nil && !errors.Is(err, bundle.ErrDamaged) { // only a whole fleet needs the other files of a bundle
+		return p, nil, err
+	}
 
 	var report strings.Builder
 	view.PrintWarnings(&report, facts)
 	if b.Bundle != nil && b.Bundle.NoQuorum {
 		fmt.Fprintln(&report, view.Wrap(view.NoQuorumWarning, ""))
 	}
+	view.PrintDoubt(&report, doubt)
 	if facts.NoChecksum {
 		p.Phrase = founding.NoChecksum
 		o.Confirm = func(snapshots.Facts) error { return nil } // the caller has asked for the phrase

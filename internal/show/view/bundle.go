@@ -72,4 +72,6 @@ type RestoreResult struct {
 	InitResult
 	// Gone are the other members of the old cluster. They must stay off.
 	Gone []string `json:"gone,omitempty"`
+	// NotReady is why K3s did not stay up, or could not read its Secrets. The data are restored, and the exit code is 1.
+	NotReady string `json:"not_ready,omitempty"`
 }

@@ -101,7 +101,7 @@ type Verified struct {
 	Facts   *snapshots.Facts `json:"facts"`
 	// Warnings are what to know before a restore.
 	Warnings []string `json:"warnings,omitempty"`
-	// Doubt is why a snapshot is suspect although it is intact. It is absent if nothing is known against it.
+	// Doubt is why a backup is suspect although it is intact. It is absent if nothing is known against it.
 	Doubt snapshots.Doubt `json:"doubt,omitempty"`
 	// Drill is null without --drill.
 	Drill *snapshots.Drilled `json:"drill"`
@@ -146,10 +146,15 @@ func PrintVerified(w io.Writer, v Verified) {
 	PrintDoubt(w, v.Doubt)
 }
 
-// PrintDoubt warns of a suspect snapshot. It writes nothing for a good one.
+// WarnOfDoubt is for a suspect backup.
+func WarnOfDoubt(d snapshots.Doubt) string {
+	return "WARNING: this backup is suspect. " + describeDoubt(d) + " Prefer a good one, for example another host's."
+}
+
+// PrintDoubt warns of a suspect backup. It writes nothing for a good one.
 func PrintDoubt(w io.Writer, d snapshots.Doubt) {
 	if d != "" {
-		fmt.Fprintln(w, Wrap("warning: This snapshot is suspect. "+describeDoubt(d)+" Prefer a good one, for example another voter's.", ""))
+		fmt.Fprintln(w, Wrap(WarnOfDoubt(d), ""))
 	}
 }
 
