@@ -53,7 +53,9 @@ With --from the new fleet gets the data of a lost one: from a bundle, a snapshot
 host's "latest" snapshot, or its "own" datastore. It refuses while an old member
 answers, and you confirm that the silent ones are gone. It gets a new CA, and keeps the
 old fleet's mode. As hosts join, the controller gives it as many voters as before, or
---voters. If K3s ran etcd, install K3s first, and do not start it.
+--voters. If the data are K3s's, install K3s first, and do not start it. The command
+names the version. K3s gets the settings of a bundle that it lacks. The restore ends with
+exit code 1 if K3s does not stay up afterwards, or cannot read its Secrets.
 
 Run it again to continue after an interruption, or to get a new line for the next host.
 
@@ -100,7 +102,12 @@ func restoreFleet(c *cobra.Command, r recovery.RestoreOptions) error {
 	r.DryRun = wantsDryRun(c)
 	a := &recovery.Restore{RestoreOptions: r}
 	defer a.Close()
-	return performInstall(c, a)
+	return performSteps(c, nil, a, func(o recovery.Restored) error {
+		if err := printResultf(c, o.Result, "%s", o.Summary); err != nil || o.Result.NotReady == "" {
+			return err
+		}
+		return &exitError{code: exitFailed}
+	})
 }
 
 func installFlags(c *cobra.Command, o *install.Options) {

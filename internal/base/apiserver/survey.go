@@ -3,7 +3,10 @@ package apiserver
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -11,6 +14,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
+
+	"suffrage/internal/base/text"
 )
 
 // get reads one object into a struct that has the fields of interest.
@@ -56,7 +61,7 @@ func HasFleet(ctx context.Context, admin *rest.Config, namespace string) (bool, 
 	if apierrors.IsNotFound(err) { // leave deletes it at once, and the Secrets go later
 		return false, nil
 	} else if err == nil {
-		err = get(ctx, admin, path+"/secrets", ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1", &secrets)
+		err = get(ctx, admin, path+"/secrets", onlyMetadata, &secrets)
 	}
 	for _, s := range secrets.Items {
 		if strings.HasPrefix(s.Metadata.Name, secretOf("")) {
@@ -65,6 +70,30 @@ func HasFleet(ctx context.Context, admin *rest.Config, namespace string) (bool, 
 	}
 	return false, err
 }
+
+// ErrUnreadable means that the API server answers, but cannot read its Secrets.
+var ErrUnreadable = errors.New("K3s cannot read its Secrets")
+
+// ReadSecrets has the API server decrypt its first Secrets. Their values stay there.
+func ReadSecrets(ctx context.Context, admin *rest.Config) error {
+	c, err := raw(admin)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	list := c.Verb("GET").AbsPath("/api/v1/secrets").Param("limit", "20").SetHeader("Accept", "application/json"+onlyMetadata)
+	_, err = Body(list.Do(ctx))
+	if said, is := errors.AsType[*apierrors.StatusError](err); is && said.Status().Code == http.StatusInternalServerError {
+		return fmt.Errorf("%w: %s", ErrUnreadable, text.Clip(text.Line(said.Error()), 200))
+	}
+	if err != nil {
+		return c.Failed("list Secrets", err, "")
+	}
+	return nil
+}
+
+// onlyMetadata ends the media type of a list whose objects have only their metadata.
+const onlyMetadata = ";as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 
 // addressedNode is the part of a Node that has its addresses.
 type addressedNode struct {

@@ -239,6 +239,13 @@ func moreHosts(n int) string {
 
 // inviteHosts prints a line for each host that is missing among the first voters, or for the next host.
 func (e *Installer) inviteHosts(ctx context.Context) error {
+	isReady := true
+	if e.AwaitReady != nil {
+		var err error
+		if isReady, err = e.AwaitReady(ctx); err != nil {
+			return err
+		}
+	}
 	list := e.list
 	hosts, _ := list.Founders()
 	b := view.InitResult{Host: e.Settings.Host, Address: list.Authority.Addr().String(), Voters: list.Voters, Missing: max(0, list.Voters-len(hosts))}
@@ -262,7 +269,10 @@ func (e *Installer) inviteHosts(ctx context.Context) error {
 	}
 	e.reportK3sProblems(ctx)
 	w := &e.summary
-	fmt.Fprintf(w, "%s is ready.\n%s\n%s", b.Host, describeMode(policy), e.describeK3sInstall())
+	if isReady {
+		fmt.Fprintf(w, "%s is ready.\n", b.Host)
+	}
+	fmt.Fprintf(w, "%s\n%s", describeMode(policy), e.describeK3sInstall())
 	if !e.Restoring { // a restore lists what its backup lacks
 		etcdRuns := !list.Founding()
 		b.Setup = e.openSteps(ctx, list, policy, etcdRuns)

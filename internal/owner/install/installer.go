@@ -61,6 +61,8 @@ type Installer struct {
 	UID, GID  int // of the user that the services run as
 	Finder    localk3s.Finder
 	K3s       *localk3s.Installation // nil: K3s runs no etcd here, and no agent
+	// AwaitReady runs before the first invitation, and reports whether the host is ready. It may be nil.
+	AwaitReady func(context.Context) (bool, error)
 
 	// The steps leave these for the later ones.
 	key     *identity.Key

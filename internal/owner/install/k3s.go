@@ -212,7 +212,7 @@ func (e *Installer) checkNewK3s(ctx context.Context) error {
 
 // describeK3sInstall says how to go on after localk3s.ServeDatastore.
 func (e *Installer) describeK3sInstall() string {
-	if !e.ForK3s {
+	if !e.ForK3s || e.Restoring { // a restore has started K3s
 		return ""
 	}
 	return "When etcd runs, install K3s's server here. Give every server the same K3S_TOKEN.\n"

@@ -12,11 +12,11 @@ import (
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/service/admission"
 	"suffrage/membership"
 	"suffrage/membership/host"
-	"suffrage/snapshots"
 )
 
 // installedK3s is a systemd whose units are loaded.
@@ -37,7 +37,7 @@ func TestRecoveryRefusesAMovedLog(t *testing.T) {
 	_, resetErr := r.planRestore(t.Context())
 	for what, err := range map[string]error{
 		"a reset":      resetErr,
-		"a restore":    r.planK3s(t.Context(), snapshots.Origin{K3s: true}),
+		"a restore":    r.planK3s(t.Context(), backupfile.Restorable{}, ""),
 		"join --aside": r.checkRejoin(t.Context(), netip.AddrPort{}, admission.Code{}),
 	} {
 		if !strings.Contains(fmt.Sprint(err), "wal-dir=/nvme/wal") {

@@ -27,6 +27,7 @@ import (
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/show/view"
+	"suffrage/snapshots"
 )
 
 // RestoreOptions are the operator's choices for Restore.
@@ -52,6 +53,13 @@ type restorer struct {
 	result Restored
 	// noChecksum is true if the plan found a backup without a checksum.
 	noChecksum bool
+	// doubt is why the plan found the backup suspect.
+	doubt snapshots.Doubt
+	// k3s is what the plan found of K3s in the backup, and k3sNotes is what the preview says of that.
+	k3s      k3sOrigin
+	k3sNotes []string
+	// k3sTrouble is why K3s is not ready at the end.
+	k3sTrouble string
 	// newInstaller reads this host as init does.
 	newInstaller func(context.Context, install.Options) (*install.Installer, error)
 }
@@ -243,14 +251,26 @@ func (r *restorer) applyState(ctx context.Context) error {
 	if r.state.K3sUnit != "" {
 		return r.useK3sUnit(ctx, r.state.K3sUnit)
 	}
-	return nil
+	if r.state.K3sClient == "" {
+		return nil
+	}
+	k, err := r.finder.FindServer(ctx)
+	if err == nil {
+		r.s.K3s.DataDir = k.Dirs.DataDir
+	}
+	return err
 }
 
 // startFleet starts the fleet as init does, and notes the result.
 func (r *restorer) startFleet(ctx context.Context) error {
-	e, err := r.newInstaller(ctx, r.Options)
+	o := r.Options
+	o.ForK3s = r.state.K3sClient != ""
+	e, err := r.newInstaller(ctx, o)
 	if err != nil {
 		return err
+	}
+	if r.k3sUnit() != "" {
+		e.AwaitReady = r.awaitK3sReady
 	}
 	if err := r.publishReplacement(); err != nil {
 		return err
@@ -263,8 +283,20 @@ func (r *restorer) startFleet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.result = Restored{Result: &view.RestoreResult{InitResult: *result, Gone: r.state.Gone}, Summary: restored + summary}
+	r.result = Restored{Result: &view.RestoreResult{InitResult: *result, Gone: r.state.Gone, NotReady: r.k3sTrouble}}
+	r.result.Summary = restored + summary + r.describeTrouble()
 	return nil
+}
+
+// describeTrouble ends the result of a restore whose K3s is not ready.
+func (r *restorer) describeTrouble() string {
+	if r.k3sTrouble == "" {
+		return ""
+	}
+	trouble := view.Wrap(fmt.Sprintf("The data are restored, but K3s on %s is NOT READY: %s.", r.state.Host, r.k3sTrouble), "")
+	return fmt.Sprintf("\n%s\n%s\n  → Then run: %s\n", trouble,
+		view.Wrap("→ If it lacks a setting of the old servers, add that to "+r.k3sConfigFile()+". The other hosts can join meanwhile.", "  "),
+		advice.Sudo("systemctl restart %s", r.k3sUnit()))
 }
 
 // describeResult returns what the operator has to know beside the join lines. k3s is nil if Suffrage runs etcd.
@@ -280,10 +312,14 @@ func (r *restorer) describeResult(k3s *localk3s.Installation) string {
 			lines = append(lines, "KEEP OFF: "+gone+". Each that was a server still has K3s's certificates and data, and they would form the old cluster again. Reinstall them, or disable K3s there before they are on the network, and join them with --aside.")
 		}
 	}
+	if r.state.K3sClient != "" {
+		lines = append(lines, "A new K3s server first joins with its line. Then install K3s there with the token in "+localk3s.TokenFile(r.s)+".")
+	}
 	var w strings.Builder
 	for _, line := range lines {
 		fmt.Fprintf(&w, "%s\n\n", view.Wrap(line, ""))
 	}
+	r.describeK3sSettings(&w)
 	r.describeMissing(&w)
 	return w.String()
 }
@@ -297,7 +333,7 @@ func (r *restorer) describeMissing(w io.Writer) {
 	}
 	if b := r.state.Bundle; b != nil {
 		say("A bundle sets no virtual IP, reboots, bucket, ports or paths. Set those that you had with 'config set --local'. The old settings are in:", r.bundleSettingsFile())
-		if b.Files[bundle.K3sToken] != nil && r.state.K3sUnit == "" {
+		if b.Files[bundle.K3sToken] != nil && r.k3sUnit() == "" {
 			say("To read these data, K3s needs the token in:", r.bundleTokenFile())
 		}
 	}

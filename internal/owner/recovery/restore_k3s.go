@@ -15,6 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"k8s.io/client-go/rest"
+
 	"suffrage/deploy"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
@@ -26,11 +28,12 @@ import (
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/authority"
+	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/unfinished"
-	"suffrage/internal/rules/distro"
+	"suffrage/internal/rules/additions"
+	"suffrage/internal/show/view"
 	"suffrage/membership/host"
-	"suffrage/snapshots"
 )
 
 // k3sRestoreTimeout bounds K3s's restore, and its first start.
@@ -38,17 +41,14 @@ const k3sRestoreTimeout = 30 * time.Minute
 
 // useK3sServer finds the unit of K3s's server, which need not run, and calls useK3sUnit with it.
 func (m *localHost) useK3sServer(ctx context.Context) error {
-	if m.s.Distro().Embedded {
+	if m.s.Distro().Embedded || m.hasConfig {
 		return nil
 	}
-	k, err := m.finder.Find(ctx)
+	k, err := m.finder.FindServer(ctx)
 	if err != nil {
 		return err
 	}
-	if k != nil {
-		return m.useK3sUnit(ctx, k.ServerUnit)
-	}
-	return m.useK3sUnit(ctx, distro.K3s.ServerUnit)
+	return m.useK3sUnit(ctx, k.Unit)
 }
 
 // useK3sUnit takes K3s's paths and units from this unit, unless the host has a settings file.
@@ -85,8 +85,8 @@ func (m *localHost) checkK3sDatastore(ctx context.Context) error {
 	return standby.CheckK3sDatastore(u, given, m.s.K3s.DataDir)
 }
 
-// planK3s checks that this host's K3s can restore the snapshot, and start with it.
-func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
+// planK3s checks that this host's K3s can restore the snapshot, and start with it. storage is etcd's version in the data.
+func (r *restorer) planK3s(ctx context.Context, origin backupfile.Restorable, storage string) error {
 	if r.Voters != 0 || r.Address != "" {
 		return config.Invalid(errors.New("K3s restores these data, with its own settings: leave out --voters and --address"))
 	}
@@ -128,9 +128,25 @@ func (r *restorer) planK3s(ctx context.Context, origin snapshots.Origin) error {
 	if len(origin.Bootstrap) == 0 && r.state.Bundle == nil && r.From != founding.Own {
 		return errors.New("K3s runs etcd on this host, and that snapshot is not of K3s: name another file")
 	}
+	if err := r.k3s.checkVersion(r.readK3sVersion(ctx, u.Name), storage); err != nil {
+		return err
+	}
+	if r.From != founding.Own {
+		if err := r.planK3sSettings(ctx, u.Name, origin.Records); err != nil {
+			return err
+		}
+	}
+	if r.state.AddsK3sSettings { // they replace what was carried, also a token
+		if given, err = u.Settings(r.s.K3s.ConfigDir, string(additions.Carried)); err != nil {
+			return err
+		}
+	}
 	_, err = r.chooseK3sToken(ctx, u, given)
 	return err
 }
+
+// k3sUnit returns the unit of the K3s server that this restore starts, or "".
+func (r *restorer) k3sUnit() string { return cmp.Or(r.state.K3sUnit, r.state.K3sClient) }
 
 // restoreK3s runs K3s's own restore, with the command line and the variables of its unit.
 func (r *restorer) restoreK3s(ctx context.Context) error {
@@ -203,17 +219,16 @@ func (m *localHost) startK3s(ctx context.Context) error {
 	if err := services.Local().QueueStart(ctx, m.serverUnit()); err != nil {
 		return err
 	}
+	watch := m.watchK3s(ctx, m.serverUnit())
 	return procedure.Wait(ctx, m.progress, k3sRestoreTimeout, func(ctx context.Context) string {
 		if k, err := m.finder.Find(ctx); err != nil || k == nil || !k.RunsEtcd || k.ReadMembers(ctx) != nil {
-			return fmt.Sprintf("K3s's etcd has no vote here yet (%s says more)", advice.Run("journalctl -u %s", m.serverUnit()))
+			return watch.explain(ctx, "K3s's etcd has no vote here yet")
 		}
 		return ""
 	})
 }
 
-// renewKubernetesAccess ends the tokens of the old hosts, and makes new ones. It also deletes the Node
-// passwords of the lost hosts, so that new machines can take their names. This host may be such a machine,
-// so its Node gets its address.
+// renewKubernetesAccess ends the tokens of the old hosts, and makes new ones.
 func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 	e, err := r.quietInstaller(ctx)
 	if err != nil {
@@ -227,22 +242,17 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 		return err
 	}
 	old = slices.DeleteFunc(old, func(o map[string]any) bool { return o["kind"] != "ServiceAccount" })
-	for _, name := range slices.Concat([]string{r.state.Host}, r.state.Gone) {
-		if text.IsHostName(name) {
-			old = append(old, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]any{"namespace": "kube-system", "name": name + ".node-password.k3s"}})
-		}
-	}
-	_, self, _ := e.Settings.ListEntry()
-	err = procedure.Wait(ctx, r.Progress, 5*time.Minute, func(ctx context.Context) string {
+	watch := r.watchK3s(ctx, r.serverUnit())
+	err = procedure.Wait(ctx, r.Progress, apiTimeout, func(ctx context.Context) string {
 		admin, err := localk3s.AdminConfig(e.Settings.K3s)
-		if err == nil && self.Address.IsValid() {
-			err = apiserver.CorrectNodeIP(ctx, admin, r.state.Host, self.Address, func(a netip.Addr) bool { return !r.hasAddress(a) })
-		}
 		if err == nil {
 			err = apiserver.Delete(ctx, admin, old)
 		}
+		if err == nil {
+			err = r.welcomeNewMachines(ctx, admin)
+		}
 		if err != nil {
-			return fmt.Sprintf("the API server does not answer yet (%s says more)", advice.Run("journalctl -u %s", r.serverUnit()))
+			return watch.explain(ctx, "the API server does not answer yet")
 		}
 		return ""
 	})
@@ -250,4 +260,30 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 		return err
 	}
 	return authority.GrantKubernetesAccess(ctx, e.Settings, e.K3s)
+}
+
+// welcomeNewMachines deletes the Node passwords of the lost hosts, so that new machines can take their names. This host
+// may be such a machine, so its Node gets its address.
+func (r *restorer) welcomeNewMachines(ctx context.Context, admin *rest.Config) error {
+	if _, self, isListed := r.s.ListEntry(); isListed {
+		err := apiserver.CorrectNodeIP(ctx, admin, r.state.Host, self.Address, func(a netip.Addr) bool { return !r.hasAddress(a) })
+		if err != nil {
+			return err
+		}
+	}
+
+	var passwords []map[string]any
+	for _, name := range slices.Concat([]string{r.state.Host}, r.state.Gone) {
+		if text.IsHostName(name) {
+			metadata := map[string]any{"namespace": "kube-system", "name": name + ".node-password.k3s"}
+			passwords = append(passwords, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
+		}
+	}
+	err := apiserver.Delete(ctx, admin, passwords)
+	if err != nil && errors.Is(apiserver.ReadSecrets(ctx, admin), apiserver.ErrUnreadable) { // the end of the restore tells that
+		r.Progress.Printf("%s", view.Wrap("note: K3s keeps the passwords of the old Nodes. Before you reinstall a host, run: "+
+			advice.Run("kubectl delete node HOST").String(), ""))
+		return nil
+	}
+	return err
 }

@@ -21,6 +21,7 @@ import (
 	"suffrage/internal/datastore/offline"
 	"suffrage/internal/host/container"
 	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/distro"
@@ -60,7 +61,13 @@ func (r *restorer) planRestore(ctx context.Context) (preview string, err error) 
 	if b := r.state.Bundle; b != nil && b.Files[bundle.SharedSettings] != nil {
 		r.state.Shared = b.Files[bundle.SharedSettings] // those that its host had accepted
 	}
-	if err := r.chooseHost(ctx, origin.Origin); err != nil {
+	if r.state.Bundle != nil {
+		r.doubt = origin.Doubt(r.state.Bundle)
+	}
+	if err := r.stageK3sOrigin(ctx); err != nil {
+		return "", err
+	}
+	if err := r.chooseHost(ctx, origin, facts); err != nil {
 		return "", err
 	}
 	r.findOldHosts(origin)
@@ -109,6 +116,7 @@ func (r *restorer) stageSnapshot(ctx context.Context) (snapshots.Facts, error) {
 		from = newest.Path
 		r.Progress.Printf("The newest snapshot on this host is %s.", filepath.Base(from))
 	}
+	r.doubt = snapshots.DoubtOf(from)
 	if err := os.RemoveAll(r.snapshotFile()); err != nil {
 		return snapshots.Facts{}, err
 	}
@@ -175,7 +183,7 @@ func (r *restorer) snapshotOwnDatastore(ctx context.Context, save func(ctx conte
 }
 
 // chooseHost decides who runs etcd, and this host's name and address.
-func (r *restorer) chooseHost(ctx context.Context, origin snapshots.Origin) error {
+func (r *restorer) chooseHost(ctx context.Context, origin backupfile.Restorable, facts snapshots.Facts) error {
 	k3s := origin.K3s || r.s.Distro().Embedded
 	if b := r.state.Bundle; b != nil {
 		k3s = b.Flavour == distro.K3s.Name
@@ -184,7 +192,11 @@ func (r *restorer) chooseHost(ctx context.Context, origin snapshots.Origin) erro
 		return fmt.Errorf("%s has flavour: %s, and these data are of another flavour: move that file away, then run the same command again", r.Config, r.s.Flavour)
 	}
 	if k3s {
-		return r.planK3s(ctx, origin)
+		err := r.planK3s(ctx, origin, facts.StorageVersion)
+		if errors.Is(err, localk3s.ErrNoUnit) {
+			err = fmt.Errorf("these data are K3s's, and this host has no K3s server\n%s", r.k3s.adviseInstall())
+		}
+		return err
 	}
 	if container.Inside() {
 		return errors.New("these data are of an etcd that Suffrage ran, and a container cannot run that: restore them on a host with systemd")
@@ -207,8 +219,14 @@ func (r *restorer) chooseHost(ctx context.Context, origin snapshots.Origin) erro
 	if !r.hasAddress(at.Address) || !text.IsHostName(e.Settings.Host) {
 		return config.Invalid(fmt.Errorf("this host cannot be %.70q at %s: choose with --name and --address", e.Settings.Host, at.Address))
 	}
-	r.state.Host, r.state.Address, r.state.Voters = e.Settings.Host, at.Address.String(), cmp.Or(r.Voters, intendedVoters(origin))
-	return cmp.Or(r.checkEndpoints(at.Address), machine.CheckLinks(r.s), e.CheckEtcdPorts(at.Address))
+	r.state.Host, r.state.Address, r.state.Voters = e.Settings.Host, at.Address.String(), cmp.Or(r.Voters, intendedVoters(origin.Origin))
+	if err := cmp.Or(r.checkEndpoints(at.Address), machine.CheckLinks(r.s), e.CheckEtcdPorts(at.Address)); err != nil {
+		return err
+	}
+	if len(origin.Records) == 0 || r.From == founding.Own {
+		return nil
+	}
+	return r.planK3sClient(ctx, origin.Records)
 }
 
 // intendedVoters returns how many voters the old cluster was meant to have: 1, 3, 5 or 7. A cluster has an even
@@ -327,6 +345,9 @@ func (r *restorer) describePlan(ctx context.Context, facts snapshots.Facts) stri
 	if b := r.state.Bundle; b != nil && b.NoQuorum {
 		lines = append(lines, view.NoQuorumWarning)
 	}
+	if r.doubt != "" {
+		lines = append(lines, view.WarnOfDoubt(r.doubt))
+	}
 	lines = append(lines, facts.Warnings()...)
 	if facts.Auth && !r.keepsAuth() {
 		lines = append(lines, "etcd's authentication is turned off, because this host's settings have no etcd.user. Its users and roles stay. Every client needs a certificate of the new CA.")
@@ -342,14 +363,16 @@ func (r *restorer) describePlan(ctx context.Context, facts snapshots.Facts) stri
 	if signReplacement(r.s) != nil {
 		lines = append(lines, replacementWarning)
 	}
-	if len(r.state.Gone) > 0 {
-		lines = append(lines, "NOT ANSWERING: "+strings.Join(r.state.Gone, ", ")+". Check them yourself. If etcd runs there behind a broken network, there will be two clusters with different data.")
-	}
 	for i, line := range lines {
 		lines[i] = view.Wrap(line, "")
 	}
 	if r.From == founding.Own || r.From == founding.Latest { // an owner who names a backup may want an earlier state
 		lines = slices.Insert(lines, 2, r.describeNewerBackup(ctx, facts.Revision, lastWrite))
+	}
+	lines = append(lines, r.k3sNotes...)
+	if len(r.state.Gone) > 0 { // last, because the owner confirms it
+		lines = append(lines, view.Wrap("NOT ANSWERING: "+strings.Join(r.state.Gone, ", ")+". Check them yourself. "+
+			"If etcd runs there behind a broken network, there will be two clusters with different data.", ""))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -370,7 +393,8 @@ func (r *restorer) describeNewerBackup(ctx context.Context, revision int64, last
 	elsewhere, _ := backupfile.ListElsewhere(ctx, r.s)
 	files = slices.DeleteFunc(append(files, elsewhere...), func(f snapshots.File) bool {
 		// An older backup with a higher revision is of a cluster that was restored since.
-		return f.State == snapshots.StateBad || f.Revision <= revision || f.Time.Before(lastWrite.Truncate(time.Second))
+		return f.State == snapshots.StateBad || f.Doubt == snapshots.DataDiffer ||
+			f.Revision <= revision || f.Time.Before(lastWrite.Truncate(time.Second))
 	})
 	if len(files) == 0 {
 		return "No host or bucket that answers has a newer backup."

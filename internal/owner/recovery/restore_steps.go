@@ -51,7 +51,7 @@ func (r *restorer) listSteps() []procedure.Step {
 		steps = append(steps, procedure.Step{Name: name, Title: title, Details: []string{dryRun}, Do: do})
 	}
 	addIdentity := func() {
-		add("identity", "Making the new CA and this host's key", "make the new CA and this host's key", r.makeIdentity)
+		add("identity", "Making the new CA and this host's key", "make the new CA and this host's key", r.outlastK3sRestarts(r.makeIdentity))
 	}
 	moveAside := func(context.Context) error { return r.moveFleetAside(false) }
 
@@ -65,6 +65,12 @@ func (r *restorer) listSteps() []procedure.Step {
 	}
 	add("aside", "Moving the files of the old fleet aside", "move the files of the old fleet aside", moveAside)
 	add("settings", "Writing the settings", "write the settings", r.restoreSettings)
+	if r.state.K3sClient != "" {
+		add("k3s-token", "Giving K3s its token", "give K3s its token", r.prepareK3sClient)
+	}
+	if r.state.AddsK3sSettings {
+		add("k3s-settings", "Writing K3s's settings", "write K3s's settings", r.addK3sSettings)
+	}
 	if r.state.K3sUnit != "" {
 		add("datastore", "K3s restores the datastore", "have K3s restore the datastore", r.restoreK3s)
 		add("start", "Starting K3s", "start K3s", r.startK3s)
@@ -74,8 +80,10 @@ func (r *restorer) listSteps() []procedure.Step {
 		add("datastore", "Restoring the datastore", "restore the datastore", r.restoreDatastore)
 		add("start", "Starting etcd", "start etcd", r.startMember)
 	}
-	add("accept", "Cancelling the work of the old fleet", "cancel the work of the old fleet", r.acceptCluster)
-	return append(steps, procedure.Step{Name: "fleet", Details: []string{"start Suffrage's services"}, Do: r.startFleet, Always: true})
+	add("accept", "Cancelling the work of the old fleet", "cancel the work of the old fleet", r.outlastK3sRestarts(r.acceptCluster))
+	return append(steps, procedure.Step{
+		Name: "fleet", Details: []string{"start Suffrage's services"}, Do: r.outlastK3sRestarts(r.startFleet), Always: true,
+	})
 }
 
 // removeOldFile removes an older version's record of this restore. The journal has its content by then.
@@ -120,7 +128,7 @@ func (r *restorer) restoreSettings(context.Context) error {
 		if err := durable.WriteFile(r.bundleSettingsFile(), old, 0o600); err != nil {
 			return err
 		}
-		if token := b.Files[bundle.K3sToken]; token != nil && r.state.K3sUnit == "" {
+		if token := b.Files[bundle.K3sToken]; token != nil && r.k3sUnit() == "" {
 			if err := durable.WriteFile(r.bundleTokenFile(), token, 0o600); err != nil {
 				return err
 			}

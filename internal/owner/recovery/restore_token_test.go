@@ -49,11 +49,13 @@ func (f *lostFleet) k3sRestorer(files hostFiles) *restorer {
 }
 
 // checkBundle makes the checks of "snapshot verify".
-func (f *lostFleet) checkBundle() error {
+func (f *lostFleet) checkBundle() snapshots.Doubt {
 	b, err := backupfile.Opener{Dir: f.t.TempDir(), Key: func() (bundle.Key, error) { return f.key, nil }}.Open(f.t.Context(), f.bundle)
 	must(f.t, err)
 	defer b.Close()
-	return b.CheckRestorable(f.t.Context())
+	doubt, err := b.CheckRestorable(f.t.Context())
+	must(f.t, err)
+	return doubt
 }
 
 // promotedHost got its vote before the rotation.
@@ -89,8 +91,8 @@ func TestK3sTokenOfARestore(t *testing.T) {
 		c := bundle.Content{Manifest: bundle.Manifest{Flavour: "k3s"}, Files: map[string][]byte{bundle.K3sToken: []byte(tt.bundled + "\n")}}
 		must(t, bundle.Write(&file, f.key.Recipients(), c, bytes.NewReader(snapshot), int64(len(snapshot))))
 		must(t, os.WriteFile(f.bundle, file.Bytes(), 0o600))
-		if err := f.checkBundle(); (err == nil) != (tt.bundled == "second") {
-			t.Errorf("%s: verify says %v", tt.name, err)
+		if doubt := f.checkBundle(); (doubt == snapshots.NoToken) == (tt.bundled == "second") {
+			t.Errorf("%s: verify has the doubt %q", tt.name, doubt)
 		}
 		r := f.k3sRestorer(tt.files)
 		if _, err := r.planRestore(t.Context()); err != nil || tt.refusal != "" {
@@ -109,35 +111,54 @@ func TestK3sTokenOfARestore(t *testing.T) {
 	}
 }
 
-func TestEverySealedBundleRestores(t *testing.T) {
+func TestEverySealedBundleRestoresOrIsSuspect(t *testing.T) {
 	f := newLostFleet(t, "k3s")
 	must(t, f.h2.Close())
 	saved := f.snapshotAfterRotation()
 	for _, tt := range []struct {
 		files   hostFiles
+		doubt   snapshots.Doubt
 		refusal string
 	}{
-		{hostFiles{"k3s/server/token": "K10abc::server:second\n", "config.yaml": "token: first"}, ""},
-		{promotedHost("token: second"), ""},
-		{promotedHost("token: first"), "no K3s token on h1 opens the snapshot"},
-		{hostFiles{"k3s/server/token": "second", "data/fleet/hosts.signed": "damaged"}, "the host list in the bundle"},
+		{files: hostFiles{"k3s/server/token": "K10abc::server:second\n", "config.yaml": "token: first"}},
+		{files: promotedHost("token: second")},
+		{files: hostFiles{"k3s/server/token": "second", "config.yaml": "disable: [unreadable"}},
+		{files: promotedHost("token: first"), doubt: snapshots.NoToken},
+		{files: hostFiles{"k3s/server/token": "second", "data/fleet/hosts.signed": "damaged"}, refusal: "the host list in the bundle"},
 	} {
-		tt.files["etc/roster.yaml"] = "hosts: []"
-		s := f.k3sRestorer(tt.files).s
-		s.Agent.Unit = "none" // it must not read this machine's K3s
-		_, err := backupfile.ChangeRecipients(s, f.key.Recipients(), nil)
-		must(t, err)
-		var file bytes.Buffer
-		if _, err := backupfile.WriteScheduledBundle(t.Context(), s, saved, &file); err != nil || tt.refusal != "" {
+		doubt, err := f.sealBundle(tt.files, saved)
+		if err != nil || tt.refusal != "" {
 			if err == nil || tt.refusal == "" || !strings.Contains(err.Error(), tt.refusal) {
 				t.Errorf("%v: %v, want %q", tt.files, err, tt.refusal)
 			}
 			continue
 		}
-		must(t, os.WriteFile(f.bundle, file.Bytes(), 0o600), f.checkBundle())
-		_, err = f.k3sRestorer(nil).planRestore(t.Context())
-		must(t, err)
+		if verified := f.checkBundle(); doubt != tt.doubt || verified != tt.doubt {
+			t.Errorf("%v: its doubt is %q, and %q when it is verified", tt.files, doubt, verified)
+		}
+
+		var fresh hostFiles
+		if doubt != "" {
+			fresh = hostFiles{"config.yaml": "token: second"}
+		}
+		preview, err := f.k3sRestorer(fresh).planRestore(t.Context())
+		if must(t, err); strings.Contains(preview, "not proven") != (doubt != "") {
+			t.Errorf("%v:\n%s", tt.files, preview)
+		}
 	}
+}
+
+// sealBundle replaces the fleet's bundle by one that the agent of a K3s server with these files writes.
+func (f *lostFleet) sealBundle(files hostFiles, saved snapshots.Saved) (snapshots.Doubt, error) {
+	files["etc/roster.yaml"] = "hosts: []"
+	old := f.k3sRestorer(files)
+	machinetest.UseManager(f.t, old.finder.Systemd)
+	_, err := backupfile.ChangeRecipients(old.s, f.key.Recipients(), nil)
+	must(f.t, err)
+	var file bytes.Buffer
+	doubt, err := backupfile.WriteScheduledBundle(f.t.Context(), old.s, saved, &file)
+	must(f.t, os.WriteFile(f.bundle, file.Bytes(), 0o600))
+	return doubt, err
 }
 
 func TestWrongSettingsInABundleStopNoRestore(t *testing.T) {

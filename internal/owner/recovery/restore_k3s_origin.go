@@ -1,0 +1,143 @@
+package recovery
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strconv"
+
+	"golang.org/x/mod/semver"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"suffrage/internal/owner/backupfile"
+	"suffrage/membership/host"
+	"suffrage/snapshots"
+)
+
+// k3sOrigin is what a backup tells of the K3s that wrote its data.
+type k3sOrigin struct {
+	backupfile.K3sSetup
+	// shown are the settings that the data themselves show. It is nil if the backup has all settings.
+	shown *host.Bundle
+	// cipher encrypts the Secrets in the data. It is only read together with shown.
+	cipher string
+}
+
+var (
+	// k3sRelease admits only what is safe in a printed command.
+	k3sRelease = regexp.MustCompile(`^v1\.(\d{1,3})\.\d{1,3}(-rc\d{1,3})?\+k3s\d{1,3}$`)
+	// encryptedValue begins with the cipher and the name of the key. K3s names its keys after their cipher.
+	encryptedValue = regexp.MustCompile(`^k8s:enc:(\w{1,20}):v\d:(\w{0,20})`)
+)
+
+// readK3sOrigin completes a bundle's set-up from the data. Older bundles and K3s's own snapshots have only those.
+func readK3sOrigin(ctx context.Context, setup backupfile.K3sSetup, snapshot string) (k3sOrigin, error) {
+	o := k3sOrigin{K3sSetup: setup}
+	server, err := findServerNode(ctx, snapshot)
+	if o.Version = cmp.Or(o.Version, server.version); !k3sRelease.MatchString(o.Version) {
+		o.Version = ""
+	}
+	if err != nil || o.Shared != nil && !o.Shared.EtcdOnly {
+		return o, err
+	}
+
+	// A Node lacks the settings that came from variables, and a server need not have a Node.
+	err = snapshots.Scan(ctx, snapshot, "/registry/secrets/", func(e snapshots.Entry) bool {
+		m := encryptedValue.FindSubmatch(e.Value)
+		if m == nil {
+			return true
+		}
+		if o.cipher = string(m[1]); string(m[2]) == o.cipher+"key" {
+			server.args = append(server.args, "--secrets-encryption", "--secrets-encryption-provider", o.cipher)
+		}
+		return false
+	})
+	o.shown = new(host.BundleOfNode(server.args))
+	return o, err
+}
+
+// serverNode is what K3s has written into the Node of a server.
+type serverNode struct {
+	version string
+	args    []string
+}
+
+// findServerNode returns the full server whose Node was written last, or the zero serverNode.
+func findServerNode(ctx context.Context, snapshot string) (server serverNode, err error) {
+	err = snapshots.Scan(ctx, snapshot, "/registry/minions/", func(e snapshots.Entry) bool {
+		var object runtime.Unknown
+		var node corev1.Node
+		encoded, _ := bytes.CutPrefix(e.Value, []byte("k8s\x00"))
+		isNode := object.Unmarshal(encoded) == nil && node.Unmarshal(object.Raw) == nil
+		if !isNode || node.Labels["node-role.kubernetes.io/control-plane"] != "true" {
+			return true
+		}
+		server.version = node.Status.NodeInfo.KubeletVersion
+		return json.Unmarshal([]byte(node.Annotations["k3s.io/node-args"]), &server.args) != nil
+	})
+	return server, err
+}
+
+// installLine returns the line that installs this K3s, and does not start it. A start would make an empty cluster.
+func (o k3sOrigin) installLine() string {
+	return "curl -sfL https://get.k3s.io | INSTALL_K3S_VERSION=" + cmp.Or(o.Version, "VERSION") + " INSTALL_K3S_SKIP_START=true sh -"
+}
+
+// adviseInstall returns the next steps for a host that lacks a K3s for the data.
+func (o k3sOrigin) adviseInstall() string {
+	what := "K3s " + cmp.Or(o.Version, "of its old version")
+	return "  → Install " + what + ", and do not start it:\n    " + o.installLine() + "\n  → Then run the same command again"
+}
+
+// firstK3sWithEtcd36 is a minor version. K3s 1.36 still has etcd 3.6.
+const firstK3sWithEtcd36, lastK3sWithEtcd36 = 34, 36
+
+// checkVersion refuses a K3s whose etcd is too old for data with this storage version. etcd 3.5 writes none.
+func (o k3sOrigin) checkVersion(installed, storage string) error {
+	needed := 0
+	switch semver.Compare(semver.MajorMinor("v"+storage), "v3.6") {
+	case 0:
+		needed = firstK3sWithEtcd36
+	case 1:
+		needed = max(lastK3sWithEtcd36+1, minorOfK3s(o.Version))
+	}
+	if have := minorOfK3s(installed); have == 0 || have >= needed {
+		return nil
+	}
+	if minorOfK3s(o.Version) < needed {
+		o.Version = ""
+	}
+	return fmt.Errorf("K3s on this host is %s, and its etcd cannot open data of etcd %s. They need K3s 1.%d or newer\n%s",
+		installed, semver.MajorMinor("v" + storage)[1:], needed, o.adviseInstall())
+}
+
+// describeVersion returns a note if the installed K3s is not that of the data, or "".
+func (o k3sOrigin) describeVersion(installed string) string {
+	if o.Version == "" || installed == "" || installed == o.Version {
+		return ""
+	}
+	note := fmt.Sprintf("The data are from K3s %s, and this host has %s.", o.Version, installed)
+	switch step := minorOfK3s(installed) - minorOfK3s(o.Version); {
+	case step < 0:
+		note += " KUBERNETES SUPPORTS NO DOWNGRADE."
+	case step > 1:
+		note += " KUBERNETES SUPPORTS NO UPGRADE THAT SKIPS A MINOR VERSION."
+	default:
+		return note
+	}
+	return note + " To install the old version, cancel now, and run:\n  " + o.installLine()
+}
+
+// minorOfK3s returns 0 for an unknown version.
+func minorOfK3s(version string) int {
+	m := k3sRelease.FindStringSubmatch(version)
+	if m == nil {
+		return 0
+	}
+	minor, _ := strconv.Atoi(m[1]) //nolint:errcheck // digits, by the pattern
+	return minor
+}
