@@ -34,6 +34,15 @@ func (l *life) awaitBackupAfter(since time.Time) (newest backupFile, err error) 
 	return newest, fmt.Errorf("the newest backup is %+v (error: %v)", newest, err)
 }
 
+// readCopy returns a bundle that a host keeps for another.
+func (l *life) readCopy(f backupFile) string {
+	l.note("the newest backup is %s", f.Path)
+	name := strings.TrimPrefix(f.Path, f.Place+":")
+	bundle, err := l.host(f.Place).sh(`cat "$(find /var/lib/suffrage/ -name ` + name + ` -print -quit)"`)
+	l.must(err)
+	return bundle
+}
+
 // checkpoint says how many numbered keys were written when a step began.
 type checkpoint struct {
 	at      time.Time
@@ -46,10 +55,7 @@ func (l *life) restoreBackup(args) {
 	if err != nil {
 		l.giveUp(nothingUnasked, "the fleet has no backup: %v", err)
 	}
-	l.note("the newest backup is %s", newest.Path)
-	name := strings.TrimPrefix(newest.Path, newest.Place+":")
-	bundle, err := l.host(newest.Place).sh(`cat "$(find /var/lib/suffrage/ -name ` + name + ` -print -quit)"`)
-	l.must(err)
+	bundle := l.readCopy(newest)
 	var kept int64
 	for _, c := range l.checkpoints {
 		if c.at.Before(newest.Time) {

@@ -251,8 +251,12 @@ func (l *life) loseCluster(hosts []*host, kept int64) {
 // restored types a restore, and returns its lines for the other hosts.
 func (l *life) restored(h *host, line string) []string {
 	delete(l.intent, "target")
+	return l.noteRestored(h, l.need(l.complete(h, line)).printed)
+}
+
+// noteRestored takes what a restore has printed, and returns its lines for the other hosts.
+func (l *life) noteRestored(h *host, printed string) []string {
 	l.regrows = true
-	printed := l.need(l.complete(h, line)).printed
 	if !strings.Contains(printed, "snapshot key") {
 		l.checkBackupKey(h)
 	}

@@ -35,6 +35,9 @@ func (l *life) found() {
 		}
 		l.startWorkloads(l.hosts[0])
 	}
+	if l.encryptsSecrets {
+		l.typeK3s(l.hosts[0], createSecret)
+	}
 	l.initFleet(l.hosts[:f.Voters], l.hosts[f.Voters:f.Voters+f.Standbys])
 }
 

@@ -7,14 +7,17 @@ import (
 
 // K3s's encryption of Secrets. Its keys are in the datastore, and each server has a copy.
 
-const readSecret = "kubectl get secret life -o jsonpath={.data.key}"
+const (
+	createSecret = "kubectl create secret generic life --from-literal key=value"
+	readSecret   = "kubectl get secret life -o jsonpath={.data.key}"
+)
 
 // encryptSecrets turns the encryption on, unless it is on already, and rotates its key.
 func (l *life) encryptSecrets(a args) {
 	first := a.hosts[0]
 	servers := append([]*host{first}, l.otherVoters(first)...)
 	if !l.encryptsSecrets {
-		l.typeK3s(first, "kubectl create secret generic life --from-literal key=value")
+		l.typeK3s(first, createSecret)
 		l.typeK3s(first, "k3s secrets-encrypt enable")
 		l.encryptsSecrets = true
 		for _, h := range servers {

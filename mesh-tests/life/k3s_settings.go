@@ -19,6 +19,10 @@ func (l *life) writeK3sConfig(h *host, forServer bool) {
 		count := when(h.snapshotCount > defaultSnapshotCount, fmt.Sprint(", snapshot-count=", h.snapshotCount))
 		text += "etcd-arg: [quota-backend-bytes=33554432" + count + "]\n"
 		text += when(l.encryptsSecrets, "secrets-encryption: true\n")
+		if l.setup.has(custom) {
+			text += customSettings
+			l.put(h, auditPolicyFile, auditPolicy, 0o644)
+		}
 		// The packaged pods other than CoreDNS need images from the internet, and the stand-in has no kubelet.
 		text += when(l.lab.RealK3s, "disable: [servicelb, traefik, local-storage, metrics-server]\n")
 		text += when(!l.lab.RealK3s, "disable-agent: true\n")

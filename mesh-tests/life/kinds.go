@@ -95,6 +95,7 @@ func init() {
 		{usage: "restore", commands: "init, snapshot save, snapshot key", reports: 4, traits: major | alone | outage, run: (*life).restore, effect: keepThreeHosts},
 		{usage: "restore-backup", commands: "init", traits: major | outage | unreleased, only: embedded | native, run: (*life).restoreBackup,
 			effect: keepThreeHosts},
+		{usage: "restore-by-manual", commands: "init", traits: outage | neverDrawn, only: custom, run: (*life).restoreByManual},
 		{usage: "upgrade", commands: "rollout restart", reports: 4, traits: scheduled, run: (*life).upgrade},
 
 		{usage: "k3s-rotate-token VOTER", traits: major | unreleased, only: embedded | native, run: (*life).rotateToken},

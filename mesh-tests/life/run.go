@@ -71,6 +71,7 @@ func Run(t *testing.T, lab Lab, p Plan, tried *Plan) {
 	l := &life{t: t, lab: lab, plan: p, setup: findSetup(p.Fleet.Setup), intent: intent{"mode": {"dry-run"}}, growth: growth{}, tried: tried, began: time.Now()}
 	l.surveyed, l.judged, l.lastJudged = map[*host]result{}, map[string]bool{}, l.began
 	l.k3sPassword, l.snapshotCount = "secret", defaultSnapshotCount
+	l.encryptsSecrets = l.setup.has(custom)
 	if l.setup.quickStart {
 		l.snapshotCount++
 	}

@@ -33,6 +33,7 @@ const (
 	oneClock                      // the lab can move the clock of every program that checks certificates
 	realK3s                       // the stand-in will not do
 	installer                     // K3s's install.sh installs it, and writes its uninstall script
+	custom                        // K3s encrypts its Secrets from the start, and has customSettings
 )
 
 var setups = []setup{
@@ -48,6 +49,7 @@ var setups = []setup{
 	{name: "adopted", features: embedded | native | realK3s, firstStep: "adopt"},
 	{name: "installer", features: embedded | native | realK3s | installer},
 	{name: "quickstart-installer", features: embedded | native | realK3s | installer, quickStart: true},
+	{name: "custom-installer", features: embedded | native | realK3s | installer | custom},
 	{name: "released-installer", features: embedded | native | realK3s | installer, released: true, firstStep: "upgrade"},
 }
 

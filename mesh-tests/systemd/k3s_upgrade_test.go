@@ -28,7 +28,14 @@ systemd-notify --ready; exec sleep infinity
 // it is given now. It reports whether K3s came up.
 func (m *machine) installK3s(role, environment string, args ...string) error {
 	m.t.Helper()
-	unit := map[string]string{"server": "k3s", "agent": "k3s-agent"}[role] + ".service"
+	_, err := m.try("systemctl", "restart", m.enableK3s(role, environment, args...))
+	return err
+}
+
+// enableK3s is installK3s without the start.
+func (m *machine) enableK3s(role, environment string, args ...string) (unit string) {
+	m.t.Helper()
+	unit = map[string]string{"server": "k3s", "agent": "k3s-agent"}[role] + ".service"
 	const dir = "/etc/systemd/system/"
 	_, _ = m.try("systemctl", "disable", "-q", unit) // at first there is none
 	m.run("rm", "-f", dir+unit, dir+unit+".env")
@@ -57,8 +64,7 @@ ExecStart=/usr/local/bin/k3s \
 `, dir, unit, strings.Join(append([]string{role}, args...), " \\\n\t")))
 	m.run("systemctl", "enable", "-q", dir+unit)
 	m.run("systemctl", "daemon-reload")
-	_, err := m.try("systemctl", "restart", unit)
-	return err
+	return unit
 }
 
 // TestK3sUpgrade has K3s's installer run again between a swap that takes a host's vote and

@@ -5,6 +5,7 @@
 //	pod client   writes through the Service kubernetes and the virtual IP, and reads from the Service web
 //	pod write    only writes through the Service kubernetes, on one connection
 //	pod dns      looks up the Service kubernetes
+//	pod secret   prints the file /secret/key
 //	pod storage  keeps its disruption budget closed, except while its Node is cordoned
 //
 // The client repeats no request. A lookup has the resolver's usual two attempts. Both print a line for each request:
@@ -52,6 +53,12 @@ func main() {
 		go repeat("write", writer("write", os.Getenv("KUBERNETES_SERVICE_HOST"), true))
 	case "dns":
 		go repeat("dns", lookUp)
+	case "secret":
+		value, err := os.ReadFile("/secret/key")
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(string(value))
 	case "storage":
 		go followCordon()
 	}
