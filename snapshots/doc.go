@@ -5,6 +5,7 @@
 //	Copy      from a datastore that no process has open
 //	Unpack    any backup as a plain snapshot
 //	Verify    read a file to its end: hash, size, revision, keys, as a database
+//	Scan      visit the live keys with a prefix
 //	List      what is in a directory
 //	Archive   a host's own directory: saves, and deletes what package retention says
 //	DoubtOf   why a snapshot is suspect
@@ -40,10 +41,9 @@
 // Bounds: 1 h and twice the database's size (plus 64 MiB) for one save, 30 s
 // without a byte, 10,000 files in a directory, 10 min for a drill. What would leave
 // less than 128 MiB free is not written: etcd's log may need them. Verifying
-// reads the file three times and holds the names of all live keys in memory.
+// holds the names of all live keys in memory.
 // Unpacking streams, within searchBudget and maxWindow.
 //
-// Weakness: a database that was damaged in the member, before etcd took its
-// hash, may end the process that reads it (bbolt maps the file). The drill
-// therefore reads it in a process of its own.
+// etcd may end its process on a database that was damaged in the member. The drill
+// therefore runs it in a process of its own.
 package snapshots
