@@ -2,7 +2,6 @@ package systemd
 
 import (
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -119,23 +118,29 @@ func TestRestoreWithoutK3sSettingsEnds(t *testing.T) {
 	f.hosts["h3"].receive(snapshot, "snapshot")
 	old.switchOff()
 
-	for _, tt := range []struct{ host, has, lacks, trouble string }{
-		{"h2", "secrets-encryption: true", "cluster-cidr: 10.52.0.0/16", "K3s has exited 3 times. K3s says: failed to"},
-		{"h3", "cluster-cidr: 10.52.0.0/16", "secrets-encryption: true", "K3s cannot read its Secrets"},
-	} {
-		m := f.hosts[tt.host]
-		m.stageK3s(program, "token: old-token\n"+tt.has+"\n")
-		said := m.refused(m.confirmed("sudo suffrage init --from /root/snapshot"))
-		t.Log(said)
-		wantSaid(t, said, "restores the data itself", "encrypted with aescbc", tt.lacks, "NOT READY: "+tt.trouble, "sudo suffrage join ")
-		if regexp.MustCompile(`h\d is ready`).MatchString(said) {
-			t.Errorf("%s is called ready", tt.host)
-		}
-
-		// The advice repairs it.
-		m.run("sh", "-c", "echo '"+tt.lacks+"' >>"+k3sConfig)
-		m.enter(hint(t, said, `sudo systemctl restart \S+`))
-		m.run("k3s", "kubectl", "get", "secret", "old")
-		m.switchOff()
+	// The restore adds the encryption, which the Secrets prove. It only names the network.
+	const restore, network = "sudo suffrage init --from /root/snapshot", "cluster-cidr: 10.52.0.0/16"
+	m := f.hosts["h2"]
+	m.stageK3s(program, "token: old-token\n")
+	said := m.refused(m.confirmed(restore))
+	t.Log(said)
+	wantSaid(t, said, "restores the data itself", "gets these settings: secrets-encryption: true", "config.yaml: "+network,
+		"NOT READY: K3s has exited 3 times. K3s says: failed to mark cidr", "sudo suffrage join ")
+	if strings.Contains(said, "h2 is ready") {
+		t.Error("h2 is called ready")
 	}
+	m.put(k3sConfig, "node-ip: "+m.address+"\n"+customK3s+"token: old-token\n"+network+"\n")
+	m.enter(hint(t, said, `sudo systemctl restart \S+`))
+	m.run("k3s", "kubectl", "get", "secret", "old")
+	m.switchOff()
+
+	// The owner's value stays. No host could join such a K3s, so the restore stays open.
+	m = f.hosts["h3"]
+	m.stageK3s(program, "token: old-token\nsecrets-encryption: false\n"+network+"\n")
+	said = m.refused(m.confirmed(restore))
+	t.Log(said)
+	wantSaid(t, said, "YOUR OWN VALUES STAY", "K3s cannot read its Secrets", "To continue: "+restore)
+	m.run("sed", "-i", "s/encryption: false/encryption: true/", k3sConfig)
+	m.enter(hint(t, said, `sudo systemctl restart \S+`))
+	wantSaid(t, m.enter(restore), "h3 is ready.")
 }

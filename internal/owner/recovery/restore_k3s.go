@@ -32,7 +32,6 @@ import (
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/additions"
-	"suffrage/internal/show/view"
 	"suffrage/membership/host"
 )
 
@@ -243,8 +242,20 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 	}
 	old = slices.DeleteFunc(old, func(o map[string]any) bool { return o["kind"] != "ServiceAccount" })
 	watch := r.watchK3s(ctx, r.serverUnit())
+	var unreadable error
+	var firstUnreadable time.Time // a starting API server can fail so too, but only briefly
 	err = procedure.Wait(ctx, r.Progress, apiTimeout, func(ctx context.Context) string {
 		admin, err := localk3s.AdminConfig(e.Settings.K3s)
+		if err == nil {
+			err = apiserver.ReadSecrets(ctx, admin)
+		}
+		if errors.Is(err, apiserver.ErrUnreadable) {
+			if firstUnreadable = cmp.Or(firstUnreadable, time.Now()); time.Since(firstUnreadable) < steadyTime {
+				return err.Error()
+			}
+			unreadable = err
+			return ""
+		}
 		if err == nil {
 			err = apiserver.Delete(ctx, admin, old)
 		}
@@ -258,6 +269,10 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 	})
 	if err != nil {
 		return err
+	}
+	if unreadable != nil { // such an API server never becomes ready, so no host could join
+		return fmt.Errorf("%w\n  → Give K3s the encryption settings of the old servers in %s\n  → Then run: %s",
+			unreadable, r.k3sConfigFile(), advice.Sudo("systemctl restart %s", r.serverUnit()))
 	}
 	return authority.GrantKubernetesAccess(ctx, e.Settings, e.K3s)
 }
@@ -279,11 +294,5 @@ func (r *restorer) welcomeNewMachines(ctx context.Context, admin *rest.Config) e
 			passwords = append(passwords, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
 		}
 	}
-	err := apiserver.Delete(ctx, admin, passwords)
-	if err != nil && errors.Is(apiserver.ReadSecrets(ctx, admin), apiserver.ErrUnreadable) { // the end of the restore tells that
-		r.Progress.Printf("%s", view.Wrap("note: K3s keeps the passwords of the old Nodes. Before you reinstall a host, run: "+
-			advice.Run("kubectl delete node HOST").String(), ""))
-		return nil
-	}
-	return err
+	return apiserver.Delete(ctx, admin, passwords)
 }

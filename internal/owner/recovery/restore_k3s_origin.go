@@ -25,6 +25,8 @@ type k3sOrigin struct {
 	shown *host.Bundle
 	// cipher encrypts the Secrets in the data. It is only read together with shown.
 	cipher string
+	// lacksSettings is true if the backup has none. Shared then has at most the encryption of Secrets.
+	lacksSettings bool
 }
 
 var (
@@ -36,7 +38,7 @@ var (
 
 // readK3sOrigin completes a bundle's set-up from the data. Older bundles and K3s's own snapshots have only those.
 func readK3sOrigin(ctx context.Context, setup backupfile.K3sSetup, snapshot string) (k3sOrigin, error) {
-	o := k3sOrigin{K3sSetup: setup}
+	o := k3sOrigin{K3sSetup: setup, lacksSettings: setup.Shared == nil}
 	server, err := findServerNode(ctx, snapshot)
 	if o.Version = cmp.Or(o.Version, server.version); !k3sRelease.MatchString(o.Version) {
 		o.Version = ""
@@ -46,17 +48,23 @@ func readK3sOrigin(ctx context.Context, setup backupfile.K3sSetup, snapshot stri
 	}
 
 	// A Node lacks the settings that came from variables, and a server need not have a Node.
+	var encryption []string
 	err = snapshots.Scan(ctx, snapshot, "/registry/secrets/", func(e snapshots.Entry) bool {
 		m := encryptedValue.FindSubmatch(e.Value)
 		if m == nil {
 			return true
 		}
 		if o.cipher = string(m[1]); string(m[2]) == o.cipher+"key" {
-			server.args = append(server.args, "--secrets-encryption", "--secrets-encryption-provider", o.cipher)
+			encryption = []string{"--secrets-encryption", "--secrets-encryption-provider", o.cipher}
 		}
 		return false
 	})
-	o.shown = new(host.BundleOfNode(server.args))
+	o.shown = new(host.BundleOfNode(append(server.args, encryption...)))
+
+	// A Node may be out of date, but the Secrets are proof. Without this setting the API server never becomes ready.
+	if o.lacksSettings && encryption != nil {
+		o.Shared = new(host.BundleOfNode(encryption))
+	}
 	return o, err
 }
 

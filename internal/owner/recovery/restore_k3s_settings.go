@@ -3,6 +3,7 @@ package recovery
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -39,11 +40,13 @@ func (r *restorer) stageK3sOrigin(ctx context.Context) (err error) {
 		setup = b.Files[bundle.K3sSetup]
 		delete(b.Files, bundle.K3sSetup)
 	}
-	if err := durable.WriteFile(r.k3sSetupFile(), setup, 0o600); err != nil {
+	if r.k3s, err = readK3sOrigin(ctx, backupfile.DecodeK3sSetup(setup), r.snapshotFile()); err != nil {
 		return err
 	}
-	r.k3s, err = readK3sOrigin(ctx, backupfile.DecodeK3sSetup(setup), r.snapshotFile())
-	return err
+	if setup, err = json.Marshal(r.k3s.K3sSetup); err != nil {
+		return err
+	}
+	return durable.WriteFile(r.k3sSetupFile(), setup, 0o600)
 }
 
 // k3sServer returns this host's K3s server, which a unit runs.
@@ -89,8 +92,8 @@ func (r *restorer) planK3sSettings(ctx context.Context, unit string, records boo
 	isSurvivor := r.isSurvivor(records)
 	r.state.AddsK3sSettings = r.k3s.Shared != nil && !isSurvivor
 
-	var added []string
-	if r.k3s.Shared != nil {
+	var told []string
+	if r.k3s.Shared != nil && (!isSurvivor || !r.k3s.lacksSettings) {
 		c, err := r.k3sServer(unit).CompareSaved(ctx, *r.k3s.Shared, !isSurvivor)
 		if err != nil {
 			return err
@@ -99,8 +102,8 @@ func (r *restorer) planK3sSettings(ctx context.Context, unit string, records boo
 			r.noteSettings("K3s keeps its present settings. The backup has others:", slices.Concat(c.Lacking, c.Differing))
 			return nil
 		}
-		added, r.state.K3sLacksS3 = c.Lacking, c.LacksS3
-		r.noteSettings("K3s gets these settings from the backup:", c.Lacking)
+		told, r.state.K3sLacksS3 = slices.Concat(c.Lacking, c.Differing), c.LacksS3
+		r.noteSettings("K3s gets these settings:", c.Lacking)
 		r.noteSettings("YOUR OWN VALUES STAY, but K3s may fail with them. To get the backup's, cancel now, and remove yours:", c.Differing)
 		r.noteSettings("The backup could not save these. Set them yourself, with their files:", c.Unsaved)
 		r.noteOwnSettings(ctx, unit)
@@ -108,7 +111,7 @@ func (r *restorer) planK3sSettings(ctx context.Context, unit string, records boo
 	if r.k3s.shown == nil {
 		return nil
 	}
-	return r.noteShownSettings(ctx, unit, added, isSurvivor)
+	return r.noteShownSettings(ctx, unit, told, isSurvivor)
 }
 
 // noteOwnSettings names the settings that belonged to the old server's host, unless this host has them too.
@@ -125,20 +128,21 @@ func (r *restorer) noteOwnSettings(ctx context.Context, unit string) {
 	r.noteSettings("These settings belonged to the old host, so they are in no backup:", lacking)
 }
 
-// noteShownSettings tells what the data show of settings that the backup lacks. added are those that it has.
-func (r *restorer) noteShownSettings(ctx context.Context, unit string, added []string, isSurvivor bool) error {
+// noteShownSettings tells what the data show of settings that the backup lacks. The preview already has the lines in told.
+func (r *restorer) noteShownSettings(ctx context.Context, unit string, told []string, isSurvivor bool) error {
 	c, err := r.k3sServer(unit).CompareSaved(ctx, *r.k3s.shown, r.state.AddsK3sSettings)
 	if err != nil {
 		return err
 	}
-	lacking := slices.DeleteFunc(c.Lacking, func(line string) bool { return slices.Contains(added, line) })
+	isTold := func(line string) bool { return slices.Contains(told, line) }
+	lacking, differing := slices.DeleteFunc(c.Lacking, isTold), slices.DeleteFunc(c.Differing, isTold)
 	if isSurvivor {
-		r.noteSettings("K3s keeps its present settings. The data show others:", slices.Concat(lacking, c.Differing))
+		r.noteSettings("K3s keeps its present settings. The data show others:", slices.Concat(lacking, differing))
 		return nil
 	}
 
 	note := "This backup has no settings of K3s."
-	if r.k3s.Shared != nil {
+	if !r.k3s.lacksSettings {
 		note = "This backup is from a host without an API server, so it may lack settings of K3s."
 	}
 	if r.k3s.cipher != "" {
@@ -146,7 +150,7 @@ func (r *restorer) noteShownSettings(ctx context.Context, unit string, added []s
 	}
 	r.k3sNotes = append(r.k3sNotes, view.Wrap(note, ""))
 	r.noteSettings("K3S MAY FAIL WITHOUT THESE SETTINGS, which the data show. Cancel now, and add them to "+r.k3sConfigFile()+":", lacking)
-	r.noteSettings("The data show other values than this host has:", c.Differing)
+	r.noteSettings("The data show other values than this host has:", differing)
 	r.noteSettings("The old servers also had these, but the data lack their values:", c.Unsaved)
 	return nil
 }

@@ -28,6 +28,7 @@ import (
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/owner/unfinished"
+	"suffrage/internal/rules/additions"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
@@ -209,11 +210,13 @@ func TestSnapshotTellsWhatItsDataShow(t *testing.T) {
 	r := f.k3sRestorer(hostFiles{"config.yaml": "token: old\ndisable: [servicelb, traefik]\ncluster-domain: from.a.variable"})
 	r.From = f.k3sSnapshot().Path
 	preview, err := r.planRestore(t.Context())
-	if must(t, err); r.state.AddsK3sSettings {
-		t.Error("it adds what only the data show")
-	}
+	must(t, err, r.addK3sSettings(t.Context()))
+	carried, err := os.ReadFile(filepath.Join(r.s.K3s.ConfigDir, string(additions.Carried)))
+	must(t, err)
+	wantWords(t, string(carried), "secrets-encryption", "secretbox", "!cluster-cidr") // a Node is no proof
 	wantWords(t, preview, "has no settings of K3s", "encrypted with secretbox",
-		"config.yaml: cluster-cidr: 10.52.0.0/16 disable-network-policy: true secrets-encryption: true secrets-encryption-provider: secretbox",
+		"gets these settings: secrets-encryption: true secrets-encryption-provider: secretbox",
+		"config.yaml: cluster-cidr: 10.52.0.0/16 disable-network-policy: true The old servers",
 		"lack their values: kube-apiserver-arg=audit-policy-file", "!traefik", "!cluster-domain", "!***")
 }
 
