@@ -44,49 +44,6 @@ func (d *Data) majorityHash() string {
 	return ""
 }
 
-// Agreement is what a comparison says about one voter's data.
-type Agreement int
-
-const (
-	// NotCompared: too few voters were compared with it.
-	NotCompared Agreement = iota
-	// Agrees: a majority of the voters has the same data.
-	Agrees
-	// Differs: another voter has other data, and no majority has the same.
-	Differs
-)
-
-// AgreementOf judges a member's data. d may be nil.
-func (d *Data) AgreementOf(member string) Agreement {
-	if d == nil {
-		return NotCompared
-	}
-	i := slices.IndexFunc(d.Hashes, func(h MemberHash) bool { return h.Member == member })
-	if i < 0 {
-		return NotCompared
-	}
-	var same, other int
-	for _, h := range d.Hashes {
-		if h.Hash == d.Hashes[i].Hash {
-			same++
-		} else {
-			other++
-		}
-	}
-	return JudgeAgreement(same, other, len(d.Hashes))
-}
-
-// JudgeAgreement judges a voter by how many of all voters have the same hash, with itself, and how many have another.
-func JudgeAgreement(same, other, voters int) Agreement {
-	switch {
-	case same >= Quorum(voters):
-		return Agrees
-	case other > 0:
-		return Differs
-	}
-	return NotCompared
-}
-
 // Seen returns the data with what a later view adds: the voters that came back, and a database size every six
 // hours. If there is nothing new, it returns d itself.
 func (d *Data) Seen(v View) *Data {

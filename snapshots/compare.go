@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"suffrage/internal/base/rtt"
+	"suffrage/internal/rules/agreement"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -17,7 +18,7 @@ import (
 func findDoubt(ctx context.Context, src Source, s Saved, path string, earlier []File) Doubt {
 	now := compareNow(ctx, src, s, path)
 	var stored *membership.Data
-	if now == membership.NotCompared && !s.NoQuorum {
+	if now == agreement.NotCompared && !s.NoQuorum {
 		stored = loadComparison(ctx, src.Etcd)
 	}
 	return judgeData(s, now, stored, earlier)
@@ -25,12 +26,12 @@ func findDoubt(ctx context.Context, src Source, s Saved, path string, earlier []
 
 // judgeData trusts a comparison of the snapshot itself. Without one there is no doubt, unless etcd has raised its alarm or the
 // voter's last comparison has failed. That is the controller's, which may be nil, or the one of the voter's last snapshot.
-func judgeData(s Saved, now membership.Agreement, stored *membership.Data, earlier []File) Doubt {
-	if now == membership.Agrees {
+func judgeData(s Saved, now agreement.Verdict, stored *membership.Data, earlier []File) Doubt {
+	if now == agreement.Agrees {
 		return ""
 	}
-	last := stored.AgreementOf(s.Member)
-	if now == membership.Differs || last == membership.Differs || s.Alarm == pb.AlarmType_CORRUPT {
+	last := agreement.Of(stored, s.Member)
+	if now == agreement.Differs || last == agreement.Differs || s.Alarm == pb.AlarmType_CORRUPT {
 		return DataDiffer
 	}
 
@@ -39,7 +40,7 @@ func judgeData(s Saved, now membership.Agreement, stored *membership.Data, earli
 		return ""
 	}
 	previous := slices.MaxFunc(own, compareSaving)
-	hasAgreedSince := last == membership.Agrees && stored.Revision > previous.Revision
+	hasAgreedSince := last == agreement.Agrees && stored.Revision > previous.Revision
 	if previous.record.Doubt == DataDiffer && !hasAgreedSince {
 		return DataDiffer
 	}
@@ -47,7 +48,7 @@ func judgeData(s Saved, now membership.Agreement, stored *membership.Data, earli
 }
 
 // compareNow asks the other voters for their hashes at the snapshot's revision.
-func compareNow(ctx context.Context, src Source, s Saved, path string) membership.Agreement {
+func compareNow(ctx context.Context, src Source, s Saved, path string) agreement.Verdict {
 	cfg := src.Etcd
 	cfg.Endpoints = slices.Compact(slices.Sorted(maps.Values(src.Cluster.Reached)))
 	return etcd.NewComparer(cfg).CompareSnapshot(ctx, src.Cluster, s.Member, s.Revision, func(compact int64) (uint32, bool) {

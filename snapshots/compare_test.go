@@ -11,6 +11,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/datastore/member/membertest"
+	"suffrage/internal/rules/agreement"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -31,21 +32,21 @@ func TestJudgeData(t *testing.T) {
 	}
 	for _, c := range []struct {
 		why     string
-		now     membership.Agreement
+		now     agreement.Verdict
 		stored  *membership.Data
 		earlier []File
 		alarm   pb.AlarmType
 		want    Doubt
 	}{
 		{why: "nothing is known"},
-		{why: "it differs", now: membership.Differs, stored: stored(5, "x", "x", "x"), want: DataDiffer},
-		{why: "it agrees again", now: membership.Agrees, stored: stored(5, "y", "x", "x"), earlier: earlier("a", DataDiffer)},
+		{why: "it differs", now: agreement.Differs, stored: stored(5, "x", "x", "x"), want: DataDiffer},
+		{why: "it agrees again", now: agreement.Agrees, stored: stored(5, "y", "x", "x"), earlier: earlier("a", DataDiffer)},
 		{why: "the controller has outvoted it", stored: stored(5, "y", "x", "x"), want: DataDiffer},
 		{why: "the controller has outvoted another", stored: stored(5, "x", "y", "x")},
 		{why: "the controller has found no majority", stored: stored(5, "x", "y", "z"), want: DataDiffer},
 		{why: "the controller has not compared yet", stored: stored(0)},
 		{why: "the alarm is raised", alarm: pb.AlarmType_CORRUPT, stored: stored(5, "x", "x", "x"), want: DataDiffer},
-		{why: "the alarm is about another voter", alarm: pb.AlarmType_CORRUPT, now: membership.Agrees},
+		{why: "the alarm is about another voter", alarm: pb.AlarmType_CORRUPT, now: agreement.Agrees},
 		{why: "the database is full", alarm: pb.AlarmType_NOSPACE},
 		{why: "its last snapshot differed", earlier: earlier("a", "", DataDiffer), want: DataDiffer},
 		{why: "it agreed only before that", earlier: earlier("a", DataDiffer), stored: stored(10, "x", "x", "x"), want: DataDiffer},
@@ -99,7 +100,7 @@ func TestCompareWithRunningVoters(t *testing.T) {
 		check(err)
 		return src, s
 	}
-	want := func(why string, src Source, s Saved, want membership.Agreement) {
+	want := func(why string, src Source, s Saved, want agreement.Verdict) {
 		t.Helper()
 		if got := compareNow(ctx, src, s, s.Path); got != want || s.Doubt != "" {
 			t.Errorf("%s: got %d with the doubt %q, want %d", why, got, s.Doubt, want)
@@ -110,15 +111,15 @@ func TestCompareWithRunningVoters(t *testing.T) {
 	change()
 	src, s := save()
 	last := change()
-	want("they have written since", src, s, membership.Agrees)
+	want("they have written since", src, s, agreement.Agrees)
 	compact(middle)
-	want("they have compacted since", src, s, membership.Agrees)
+	want("they have compacted since", src, s, agreement.Agrees)
 	compact(last)
-	want("they have compacted its revision", src, s, membership.NotCompared)
+	want("they have compacted its revision", src, s, agreement.NotCompared)
 
 	fill(t, cl, etcd.SmallDatabase>>16+16)
 	src, s = save()
-	want("the database is big", src, s, membership.NotCompared)
+	want("the database is big", src, s, agreement.NotCompared)
 	outvoted := membership.Data{Revision: s.Revision, Hashes: []membership.MemberHash{
 		{Member: src.Member, Hash: "x"}, {Member: "b", Hash: "y"}, {Member: "c", Hash: "y"},
 	}}

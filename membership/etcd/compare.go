@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"suffrage/internal/base/rtt"
+	"suffrage/internal/rules/agreement"
 	"suffrage/membership"
 )
 
@@ -150,12 +151,12 @@ func (c *Comparer) Majority(ctx context.Context, revision int64) (hash uint32, c
 // quorum, and leaves out the voters that cannot be asked or have a big database. hashAt returns the hash that the snapshot has
 // after a compaction, and false if that cannot be known.
 func (c *Comparer) CompareSnapshot(ctx context.Context, ob Observation, member string, revision int64,
-	hashAt func(compact int64) (uint32, bool)) membership.Agreement {
+	hashAt func(compact int64) (uint32, bool)) agreement.Verdict {
 	v := membership.View{Members: ob.Members}
 	voters := v.Voters()
 	t, err := c.o.cfg.TLS()
 	if err != nil || len(voters) == 0 || len(ob.Clusters) > 1 {
-		return membership.NotCompared
+		return agreement.NotCompared
 	}
 	same, other := 1, 0
 	for _, m := range sortLeaderLast(voters, v.Leader()) {
@@ -177,7 +178,7 @@ func (c *Comparer) CompareSnapshot(ctx context.Context, ob Observation, member s
 			other++
 		}
 	}
-	return membership.JudgeAgreement(same, other, len(voters))
+	return agreement.Judge(same, other, len(voters))
 }
 
 // sortLeaderLast returns a sorted copy of the voters.

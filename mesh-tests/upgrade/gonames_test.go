@@ -18,7 +18,11 @@ import (
 // newGoNames has the exported names of the promised packages that the last release lacks. The next release promises them,
 // so each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new type covers all that is in it.
-var newGoNames = map[string]string{}
+var newGoNames = map[string]string{
+	"fitness.BackupFacts.Doubt":        "an agent's report says why its backup is suspect",
+	"membership.View.HasDifferingData": "a program that shows a fleet's health has to judge as the refusal does",
+	"membership.Rollout.MayUpgrade":    "a program that saves the snapshot of a rollout has to know how long it stays",
+}
 
 // Programs that import the promised packages still compile. Keyed literals are included. No exported name in them is
 // newer than the last release, unless newGoNames has it.

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/rules/agreement"
 	"suffrage/internal/rules/retention"
 	"suffrage/membership"
 	"suffrage/snapshots"
@@ -131,7 +132,7 @@ var ErrNoSnapshot = errors.New("no snapshot was saved")
 // saveSnapshot saves a snapshot of one voter in dir, of a follower if possible. It passes over voters whose data differ.
 func (c *Cluster) saveSnapshot(ctx context.Context, dir string) (path string, err error) {
 	voters := c.respondingVoters()
-	differs := func(m member) bool { return c.View.Data.AgreementOf(m.ID) == membership.Differs }
+	differs := func(m member) bool { return agreement.Of(c.View.Data, m.ID) == agreement.Differs }
 	if sound := slices.DeleteFunc(slices.Clone(voters), differs); len(sound) > 0 {
 		voters = sound
 	}
