@@ -32,7 +32,8 @@ type Decision struct {
 	Since time.Time `json:"since"`
 	// Mode is that of the Policy, or "unknown" while etcd cannot be read.
 	Mode string `json:"mode"`
-	// Permitted: the request or its operation is carried out in every mode, because the owner confirmed that.
+	// Permitted: the request or its operation is carried out although the mode may not be active. The owner has
+	// confirmed that, or has left mode active while the operation was open.
 	Permitted bool `json:"permitted,omitempty"`
 	// Plan is what would be done.
 	Plan *Plan `json:"plan,omitempty"`

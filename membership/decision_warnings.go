@@ -103,7 +103,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 	for w, f := range worst {
 		d.addCautions("", newCaution(NoteCode(w.signal.Signal), w.who, fmt.Sprintf(w.signal.Warning, w.who, f.Text(w.signal.Unit)), ""))
 	}
-	// In active mode an open operation lifts its own fences. An operation that was stopped while
+	// An operation that goes on lifts its own fences. An operation that was stopped while
 	// the agent was silent could not. A fence beside a requested removal is still needed.
 	liftsFences := a.in.Open != nil && a.in.MayAct()
 	for _, v := range a.voters {

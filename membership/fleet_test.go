@@ -393,6 +393,8 @@ func (f *fleet) apply(line string) error {
 		f.in.Operations = append(f.in.Operations, op)
 	case "mode":
 		f.in.Policy.Mode = arg(1)
+	case "older": // an older controller has begun the open operation
+		f.in.Open.Figures = slices.DeleteFunc(f.in.Open.Figures, func(d Datum) bool { return d.Name == ranActiveFigure })
 	case "paused":
 		f.in.Policy.Paused = &Say{Value: true, By: "owner", At: f.in.Now}
 	case "request": // request OUT IN AGO [REASON]

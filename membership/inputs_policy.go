@@ -31,11 +31,11 @@ func (in Inputs) knownMode() string {
 	return in.Policy.Mode
 }
 
-// isPermitted reports whether the open operation, or else the request, carries its own permission. While
+// isPermitted reports whether the open operation, or else the request, is carried out without mode active. While
 // there is a request nothing else is planned, so the permission covers nothing else.
 func (in Inputs) isPermitted() bool {
 	if in.Open != nil {
-		return in.Open.Permitted() || in.isUndoRequested()
+		return in.Open.Permitted() || in.isUndoRequested() || in.isWindingDown()
 	}
 	return in.Request != nil && in.Request.Permitted
 }

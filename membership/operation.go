@@ -142,6 +142,7 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 	if q := in.Request; q != nil && q.Permitted {
 		op.permit()
 	}
+	op.recordMode(in.knownMode())
 	if p.Change() == Swap {
 		takes := a.predictSwapTime(a.voters, Exchange{Out: p.Out, In: p.In})
 		op.Figures = append(slices.Clone(op.Figures), Datum{Name: predictedFigure, Value: fitness.Figure(takes.Seconds()), Unit: "s"})

@@ -25,6 +25,7 @@ func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
 		act, _ := m.finish(ended.Outcome, "it is already recorded")
 		return *ended, act, nil
 	}
+	m.op.recordMode(a.in.knownMode()) // an older controller may have begun it
 	m.restartWaitsInNewTerm()
 	m.findMembers()
 	m.recordFailure()

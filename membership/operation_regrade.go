@@ -69,7 +69,7 @@ func (m *stateMachine) reasonToUndoRegrade() string {
 	automatic := m.op.By == ByController
 	memory := find(m.fleet.ownReadings(host), func(memory fitness.Reading) bool { return memory.Signal == fitness.Memory })
 	problem := in.View.restartProblem(host)
-	switch p := in.Policy.Paused; {
+	switch halt := in.reasonNotToBegin(); {
 	case m.op.Change() == StepDown && in.View.host(host).hasUncheckedKubelet():
 		return host + " runs a kubelet, and its Suffrage is too old to check that it starts again"
 	case !m.op.Called.IsZero():
@@ -84,8 +84,8 @@ func (m *stateMachine) reasonToUndoRegrade() string {
 			}
 			return why
 		}
-	case p != nil && p.Value:
-		return fmt.Sprintf("paused by %s before anything was changed", p.By)
+	case halt != "":
+		return halt
 	case problem != nil:
 		return fmt.Sprintf("%s was not restarted, because its next start would fail: %s; %s", host, problem.Text, problem.Next)
 	case m.sinceStart() > stall:

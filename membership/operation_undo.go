@@ -19,7 +19,7 @@ func (m *stateMachine) reasonToUndo() string {
 		timeout += in.Policy.Soak // the first change comes after it
 	}
 	// What the owner changed counts at any time.
-	switch p := in.Policy.Paused; {
+	switch halt := in.reasonNotToBegin(); {
 	case m.inputs.View.host(m.op.Out) != nil && m.inputs.View.host(m.op.Out).Mark.IsPinned():
 		return fmt.Sprintf("%s was pinned", m.op.Out)
 	case m.inputs.View.host(m.op.In) != nil && !m.inputs.View.host(m.op.In).Mark.IsEligible():
@@ -32,8 +32,8 @@ func (m *stateMachine) reasonToUndo() string {
 		return fmt.Sprintf("the target is %d now", in.Policy.Target)
 	case m.incoming == nil && m.op.InMember != "":
 		return fmt.Sprintf("somebody removed %s after it was added", m.op.In)
-	case p != nil && p.Value && untouched && m.op.Asked.IsZero():
-		return fmt.Sprintf("paused by %s before anything was changed", p.By)
+	case halt != "" && untouched && m.op.Asked.IsZero():
+		return halt
 	}
 	switch {
 	case !m.op.Asked.IsZero():

@@ -10,10 +10,10 @@ func requestUndo(f *fleet) {
 	f.in.Policy.Undo = &Stop{Operation: f.in.Open.ID, By: "anna", At: f.in.Now, Reason: "wrong host"}
 }
 
-// The owner left mode active and paused while the old voter was fenced, and its removal was requested.
+// The owner left mode active and paused while an older controller had fenced the old voter, and requested its removal.
 func TestUndoLiftsTheFenceAfterTheWithdrawal(t *testing.T) {
 	f := script(t, "open h3 h4", "joined h4 voter 3m", "soaked 2m",
-		"step remove 5s", "server h3 fenced", "asked 5s", "mode dry-run", "paused")
+		"step remove 5s", "server h3 fenced", "asked 5s", "older", "mode dry-run", "paused")
 	f.in.View.Removals = []Removal{{Host: "h3", Member: "m-h3", Operation: f.in.Open.ID}}
 	d := Decide(f.inputs())
 	if warnings := strings.Join(d.Warnings, "\n"); d.MayAct() || !strings.Contains(warnings, "once it stops: suffrage operations undo") {
@@ -64,12 +64,12 @@ func TestWhyNotUndo(t *testing.T) {
 		"growing h4 5; joined h4 voter 3m; silent h2 1m":      "h2 does not answer",
 		"k3s; open h3 h4; joined h4 learner 5s; silent h3 1m": "h3 does not answer",
 
-		swap + "removed h3":               "only the clean-up is left",
-		swap + "removed h3; mode dry-run": "mode dry-run holds the operation; to let it finish: suffrage mode active",
-		swap + "removed h2":               "m-h2 was removed; check the members, then: suffrage operations stop",
-		swap + "error no quorum":          "no quorum: suffrage status",
-		"burying h3; removed h3":          "it has to finish, because the member of h3 is removed",
-		"clearing h5":                     "it has to finish, because the member of h5 is removed",
+		swap + "removed h3":                      "only the clean-up is left",
+		swap + "removed h3; older; mode dry-run": "mode dry-run holds the operation; to let it finish: suffrage mode active",
+		swap + "removed h2":                      "m-h2 was removed; check the members, then: suffrage operations stop",
+		swap + "error no quorum":                 "no quorum: suffrage status",
+		"burying h3; removed h3":                 "it has to finish, because the member of h3 is removed",
+		"clearing h5":                            "it has to finish, because the member of h5 is removed",
 	} {
 		f := script(t, strings.Split(lines, "; ")...)
 		why := WhyNotUndo(f.inputs())

@@ -45,10 +45,9 @@ down. That is on for new fleets. --drain=false leaves the pods running.
 --defrag lets mode active defragment etcd and repair a full database, each at most
 once a day. That is on for new fleets. With --defrag=false only suffrage db does it.
 
-dry-run and lead hold an open operation at once, perhaps with an extra voter or a
-fenced host. The command warns of that. The operation continues when the mode is
-active again. suffrage operations undo undoes it in every mode. To let it end
-first, run suffrage pause instead.
+If you leave mode active during an operation, Suffrage undoes it if it has changed
+nothing yet. Otherwise the operation continues to its end. The command says which.
+suffrage operations undo works in every mode.
 
 Exit codes: 0 shown or set; 1 not done, with the reason; 2 wrong arguments or
 settings, or not confirmed.`,
@@ -98,7 +97,7 @@ settings, or not confirmed.`,
 			m := view.NewMode(f, p)
 			err = printResult(c, m, m.Print)
 			if len(args) == 1 && m.Mode != membership.Active && f.Settings.Distro().MovesVotes {
-				warnOpenOperation(c, f, m.Mode)
+				printOpenOperation(c.Context(), c.ErrOrStderr(), f)
 			}
 			return err
 		}),
@@ -113,15 +112,23 @@ settings, or not confirmed.`,
 	return c
 }
 
-// warnOpenOperation says what a mode that is not active means for the open operation. Call it after the mode is
+// printOpenOperation says what a mode that is not active means for the open operation. Call it after the mode is
 // set, so that it delays nothing, and no operation can begin after it.
-func warnOpenOperation(c *cobra.Command, f *fleet.Client, mode string) {
-	w := c.ErrOrStderr()
-	switch open, err := f.OpenOperation(c.Context()); {
-	case err != nil:
+func printOpenOperation(ctx context.Context, w io.Writer, f *fleet.Client) {
+	open, err := f.OpenOperation(ctx)
+	if err != nil {
 		fmt.Fprintf(w, "warning: could not read whether an operation is open: %v\n", err)
-	case open != nil:
-		view.PrintOpenInMode(w, *open, mode)
+		return
+	}
+	if open == nil {
+		return
+	}
+
+	switch state, err := f.State(ctx); {
+	case err != nil || state.Inputs.View.Error != "":
+		fmt.Fprintf(w, "Operation %s (%s) is open.\n  → to see how it ends: %s\n", open.ID, open.Title(), advice.Run("suffrage status"))
+	case state.Inputs.Open != nil:
+		view.PrintOpenInMode(w, state.Inputs, state.Decision)
 	}
 }
 

@@ -167,7 +167,7 @@ leave an extra voter. To go back instead, use suffrage operations undo.
 
 The controller cancels a removal request of the operation and unfences its voter.
 If the agent there does not answer, the fence stays and suffrage status warns of
-it. The stop waits for mode active, unless you add --any-mode.
+it. If the mode holds an older version's operation, the stop needs --any-mode.
 
 Exit codes: 0 the controller will stop it in its next round; 1 not done, with the
 reason; 2 wrong arguments or settings, or no operation with this ID is open.`,

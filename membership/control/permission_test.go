@@ -59,6 +59,7 @@ func TestPermissionDoesNotCoverAnotherOperation(t *testing.T) {
 		if f.open == nil {
 			t.Fatal("mode active began no swap")
 		}
+		f.open.Figures = f.open.Reasons() // the mode holds only what an older controller began
 		f.taken.Store(0)
 		f.request = &membership.Request{Target: 5, By: "anna", At: time.Now(), Permitted: true}
 		if _ = f.run(t, membership.DryRun, "h1"); f.taken.Load() > 0 {

@@ -85,7 +85,7 @@ func (a *Actor) carryOutRemoval(r membership.Removal) {
 func (a *Actor) isSafeRemoval(m *Member, r membership.Removal) bool {
 	c := a.c
 	op := c.Lease.Open
-	if c.Policy.Mode != membership.Active || op == nil || op.ID != r.Operation || op.TurnedBack != "" || c.Leader == m.ID {
+	if op == nil || op.ID != r.Operation || op.TurnedBack != "" || c.Leader == m.ID {
 		return false
 	}
 	if op.Change() == membership.RemoveDead && c.k3s == nil && c.answers(m) { // K3s does not look

@@ -41,13 +41,14 @@ type checker struct {
 
 	removedServing bool            // an undo has removed a voter that still had clients
 	undoRequested  map[string]bool // the operations that the owner wants undone
+	mustEnd        map[string]bool // the operations that may go on outside mode active: see noteProgress
 }
 
 // reset records the present number of voters, and begins with no operations.
 func (k *checker) reset() {
 	k.voters = len(k.c.Voters())
 	k.ops, k.adds, k.taken = map[string]membership.Operation{}, map[string]string{}, map[string]time.Time{}
-	k.ledFrom, k.undoRequested = map[string]time.Time{}, map[string]bool{}
+	k.ledFrom, k.undoRequested, k.mustEnd = map[string]time.Time{}, map[string]bool{}, map[string]bool{}
 	k.opened, k.votes = map[string]time.Time{}, map[string]time.Time{}
 }
 
@@ -113,10 +114,23 @@ func (k *checker) checkSender(what string, p *Controller) {
 }
 
 // checkModeActive requires mode active, unless the mode changed after the caller's view. An operation that the
-// owner wants undone is exempt: checkUndoStep limits what it does.
+// owner wants undone is exempt: checkUndoStep limits what it does. So is one that would otherwise stay half done.
 func (k *checker) checkModeActive(what string, by *Caller) {
-	if k.c.Policy.Mode != membership.Active && !k.undoRequested[by.Op] && !k.modeAt.After(by.ViewAt) {
+	if k.c.Policy.Mode != membership.Active && !k.undoRequested[by.Op] && !k.mustEnd[by.Op] && !k.modeAt.After(by.ViewAt) {
 		k.fail("%s in dry-run", what)
+	}
+}
+
+// noteProgress notes an operation whose first change was decided in mode active, and one that is undone or stopped.
+func (k *checker) noteProgress(in membership.Inputs, d membership.Decision) {
+	op := d.Operation
+	if op == nil {
+		return
+	}
+	changes := d.Step != nil && d.Step.Changes() && d.Step.Verb != membership.SaveSnapshot
+	isStopped := in.Policy.Stop != nil && in.Policy.Stop.Operation == op.ID
+	if changes && d.Mode == membership.Active || op.TurnedBack != "" || isStopped {
+		k.mustEnd[op.ID] = true
 	}
 }
 
@@ -239,6 +253,7 @@ func (k *checker) checkOutcome(op membership.Operation, by *Caller) {
 // checkDecision requires a cause for each refusal that calls the owner. It forbids a plan beside an open
 // operation, and beside a silent voter unless it removes a dead one.
 func (k *checker) checkDecision(p *Controller, in membership.Inputs, d membership.Decision) {
+	k.noteProgress(in, d)
 	for _, m := range k.c.Voters() {
 		if d.Plan != nil && !k.c.answers(m) && d.Plan.Change() != membership.RemoveDead {
 			k.fail("%s is planned while %s does not answer", d.Plan, m.ID)

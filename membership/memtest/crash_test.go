@@ -12,7 +12,7 @@ import (
 )
 
 // fault is one thing that goes wrong: at a named point of the operator, or with
-// a call, counted over the whole run.
+// a call, counted over the whole run. It may also be one of the modeChanges.
 type fault struct {
 	what string // crash, freeze, fails, unanswered, late, stalled; trouble: a voter that stays is gone for a minute; actor: the removal controller's call is late
 	at   int    // the point, the call; seconds
@@ -124,7 +124,7 @@ func ran(t *testing.T, k cachedKind, turn string, faults ...fault) *Sim {
 		}
 	}()
 	stays, troubled, mended := s.Host("h2"), false, time.Time{}
-	turned, late := false, false
+	turned, late, leftActive := false, false, false
 	pass := func() {
 		s.runRound()
 		if len(s.History) > 0 {
@@ -168,6 +168,9 @@ func ran(t *testing.T, k cachedKind, turn string, faults ...fault) *Sim {
 			case f.what == "freeze":
 				s.Logf("frozen at point %d, %s", f.at, name)
 				freeze(12)
+			case modeChanges[f.what] != nil && s.Lease.Open != nil:
+				modeChanges[f.what](s)
+				leftActive = true
 			case f.what == "trouble":
 				s.noteFault(stays, "gone from the network")
 				stays.Gone, troubled, mended = true, true, s.Now.Add(time.Minute)
@@ -229,7 +232,7 @@ func ran(t *testing.T, k cachedKind, turn string, faults ...fault) *Sim {
 		want, s.Policy.Target = "map[undone:1]", k.voters
 	}
 	if got := fmt.Sprint(s.countOutcomes()); got != want {
-		if !troubled || got != "map[undone:1]" {
+		if !troubled && !leftActive || got != "map[undone:1]" {
 			failed("operations ended %v, want %v", got, want)
 		}
 		s.Policy.Target = k.voters

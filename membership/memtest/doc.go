@@ -38,7 +38,7 @@
 //	11  Lease and Term, at every call              checkSender, Order, checkHolder
 //	12  an unanswered call is checked first        checkAdd, checkOutcome, whyUnhealthy
 //	13  pins and eligibility                       checkAdd, checkPromotion, checkRemovalRequest
-//	14  dry-run changes nothing, and a requested   checkModeActive, checkUndoStep
+//	14  dry-run begins nothing, and a requested    checkModeActive, checkUndoStep
 //	    undo only goes back
 //	15  nothing is repaired by removing            checkDecision, checkMayChange, checkRemoval, whyUnfounded
 //	    or by cleaning up after others             checkOwnCleanUp

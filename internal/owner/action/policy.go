@@ -199,8 +199,8 @@ func (a StopOperation) storeStop(ctx context.Context, f *fleet.Client) (StopResu
 	}
 	open, _, _ := f.Lease.Open(ctx) // only for the note
 	hasUndo := policy.Undo != nil && policy.Undo.Value == a.ID
-	isPermitted := hasUndo || open != nil && open.Permitted()
-	if mode := view.NewMode(f, policy).Mode; mode != membership.Active && !isPermitted {
+	mode := view.NewMode(f, policy).Mode
+	if in := (membership.Inputs{Policy: membership.Policy{Mode: mode}, Open: open}); !in.MayAct() && !hasUndo {
 		r.Notes += fmt.Sprintf("the mode is %s, so the stop waits\n  → to stop it now: %s\n",
 			mode, advice.Run("suffrage operations stop %s --any-mode", a.ID))
 	}

@@ -60,7 +60,8 @@ func adviseOnHeld(in membership.Inputs, op membership.Operation) advice.Text {
 	if why := membership.WhyNotUndo(in); why != nil {
 		return nextstep.Fit(in, why)
 	}
-	return advice.Textf("to undo it: %s", advice.Run("suffrage operations undo"))
+	return advice.Textf("to undo it: %s; or to finish it: %s",
+		advice.Run("suffrage operations undo"), advice.Run("suffrage mode %s", membership.Active))
 }
 
 // describeReasonOf says why an operation began. The windows begin anew when the members change, so no verdict shows that.

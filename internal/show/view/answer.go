@@ -274,7 +274,11 @@ var modeEffects = map[string]string{
 func describeMode(l fleet.State) string {
 	d := l.Decision
 	mode := cmp.Or(modeEffects[d.Mode], "The mode is "+d.Mode+".")
-	if d.Permitted && d.Mode != membership.Active {
+	switch {
+	case !d.Permitted || d.Mode == membership.Active:
+	case d.Operation != nil && !d.Operation.Permitted():
+		mode = "The mode is " + d.Mode + ", so no vote moves once this change has ended."
+	default:
 		mode = "The mode is " + d.Mode + ", so only the change that you confirmed is made."
 	}
 

@@ -88,17 +88,25 @@ func PrintPause(w io.Writer, p *membership.Say, now time.Time) {
 	printItem(w, diagnosis.DescribePause(*p, now))
 }
 
-// PrintOpenInMode warns that an operation is open in a mode that is not active.
-func PrintOpenInMode(w io.Writer, op membership.Operation, mode string) {
-	effect := "Mode " + mode + " holds it halfway, perhaps with an extra voter, or with a fenced voter that cannot restart."
-	if op.Permitted() {
-		effect = "It goes on in every mode, because you asked for that."
+// PrintOpenInMode says whether the decision's operation is finished, undone or held, in a mode that is not active.
+func PrintOpenInMode(w io.Writer, in membership.Inputs, d membership.Decision) {
+	op := d.Operation
+	effect := "Suffrage finishes it, so that nothing stays half done."
+	switch {
+	case !d.MayAct():
+		effect = "An older version began it, so mode " + d.Mode + " holds it, perhaps with an extra voter or a fenced one."
+	case op.TurnedBack != "":
+		effect = "Suffrage undoes it: " + op.TurnedBack + "."
+	case op.Permitted():
+		effect = "Suffrage finishes it, because you have permitted it in every mode."
 	}
-	fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("warning: operation %s (%s) is open. %s", op.ID, op.Title(), effect), ""))
-	if op.TurnedBack == "" || !op.Permitted() {
+	fmt.Fprintln(w, wrapOn(w, fmt.Sprintf("Operation %s (%s) is open. %s", op.ID, op.Title(), effect), ""))
+
+	isBeingUndone := d.MayAct() && op.TurnedBack != ""
+	if !isBeingUndone && membership.WhyNotUndo(in) == nil {
 		fmt.Fprintf(w, "  → to undo it: %s\n", advice.Run("suffrage operations undo"))
 	}
-	if !op.Permitted() {
+	if !d.MayAct() {
 		fmt.Fprintf(w, "  → to let it go on: %s\n", advice.Run("suffrage mode active"))
 	}
 }

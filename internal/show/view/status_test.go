@@ -219,7 +219,8 @@ func TestStatusNamesASwapThatWaits(t *testing.T) {
 	l.Decision = membership.Decision{Kind: membership.Refused, Mode: membership.DryRun, Operation: op}
 	NewStatus(settings.Settings{}, l).Print(&b)
 	wantTexts(t, "status", &b,
-		"begun to move h3's vote to h5, but mode dry-run holds that halfway. → to undo it: sudo suffrage operations undo")
+		"begun to move h3's vote to h5, but mode dry-run holds that halfway. → to undo it: sudo suffrage operations undo",
+		"to finish it: sudo suffrage mode active")
 }
 
 func TestPlanInModeActiveTakesItsSteps(t *testing.T) {
@@ -227,5 +228,27 @@ func TestPlanInModeActiveTakesItsSteps(t *testing.T) {
 	PrintDecision(&b, membership.Decision{Kind: membership.Planned, Mode: membership.Active, Plan: &membership.Plan{Out: "h3", In: "h5"}}, time.Now())
 	if !strings.Contains(b.String(), "\nsteps:\n") {
 		t.Errorf("it prints\n%s", &b)
+	}
+}
+
+func TestLeavingModeActiveSaysHowTheOperationEnds(t *testing.T) {
+	in := pagetest.Fleet{}.Look(time.Now()).Inputs
+	op := membership.Operation{ID: "o1", Out: "h3", In: "h5", ClusterID: in.View.ClusterID}
+	for _, m := range in.View.Members {
+		op.MembersBefore, op.OutMember = append(op.MembersBefore, m.ID), m.ID // the last one is h3's
+	}
+	in.Open = &op
+	undone := op
+	undone.TurnedBack = "the mode became lead before anything was changed"
+
+	for want, d := range map[string]membership.Decision{
+		"Suffrage finishes it, so that nothing stays half done. → to undo it": {Permitted: true, Operation: &op},
+		"Suffrage undoes it: the mode became lead":                            {Permitted: true, Operation: &undone},
+		"→ to let it go on: suffrage mode active":                             {Operation: &op},
+	} {
+		var b bytes.Buffer
+		d.Mode = membership.LeadOnly
+		PrintOpenInMode(&b, in, d)
+		wantTexts(t, "mode", &b, want)
 	}
 }
