@@ -86,11 +86,12 @@ type Context struct {
 	Now time.Time
 	// Period is the time between two samples.
 	Period time.Duration
-	// NotBefore is the time up to which samples do not count: those from before a membership
-	// change, and those around a start of the member. Stability is the exception: it counts the
-	// starts, so callers leave out only the samples from before a membership change.
+	// NotBefore is the time up to which samples do not count, such as that of a membership change.
 	NotBefore time.Time
-	Limit     Limit
+	// WarmUp is the time right after the newest start of the member, or zero. Read says which samples it leaves out.
+	// Stability counts the starts, so it ignores WarmUp.
+	WarmUp Span
+	Limit  Limit
 }
 
 // staleAfter returns the age from which the newest sample is too old to judge by: three periods, and at
@@ -106,11 +107,43 @@ func (c Context) staleAfter() time.Duration { return max(3*c.Period, time.Second
 //   - all from before a silence, since nobody saw what happened meanwhile;
 //   - all from before the clock was set, since nobody knows how old they are.
 //
+// The window also starts again after WarmUp. There are two exceptions, which lose only the samples of WarmUp itself:
+//
+//   - A slow disk or link makes etcd exit. So the time over the limit carries over, once the probe has shown that
+//     the trouble goes on.
+//   - A link within the limit stays known, because a restart at one end must not leave the other end unmeasured.
+//
 // The order of the samples does not matter, nor do duplicates. Only the newest SeriesSize
 // samples are read.
 func Read(s Series, c Context) Reading {
+	s.Samples = newestSamples(s.Samples)
+	if s.Signal == Stability || !c.WarmUp.To.After(c.NotBefore) {
+		c.WarmUp = Span{}
+		return replaySeries(s, c)
+	}
+
+	afterStart := c
+	afterStart.NotBefore, afterStart.WarmUp = c.WarmUp.To, Span{}
+	fresh := replaySeries(s, afterStart)
+
+	goesOn := fresh.Band == Over || fresh.Doomed()
+	hasEarlierSamples := len(s.Samples) > 0 && s.Samples[0].At <= c.WarmUp.From.UnixMicro()
+	mayCarry := s.Signal == RTT || goesOn && s.Signal.Spec().Slows()
+	if !hasEarlierSamples || !mayCarry {
+		return fresh
+	}
+
+	carried := replaySeries(s, c)
+	if carried.Band == Unknown || (carried.Band == Over) != goesOn {
+		return fresh
+	}
+	return carried
+}
+
+// replaySeries reads a series whose samples are in order. It skips those of the warm-up, and keeps the earlier ones.
+func replaySeries(s Series, c Context) Reading {
 	p := newReplay(s, c)
-	for _, m := range newestSamples(s.Samples) {
+	for _, m := range s.Samples {
 		p.addSample(m)
 	}
 	return p.buildReading(s, c)

@@ -19,6 +19,8 @@ type replay struct {
 	windowSpan int64 // a longer time without a sample that counts is a silence too
 	now        int64
 
+	warmFrom, warmTo int64 // samples between these times are skipped; 0 if there is no warm-up
+
 	tally         tally
 	lastSeenAt    int64 // time of the newest sample, whether it counts or not; 0 if there is none
 	lastCountedAt int64 // time of the newest sample that counts; 0 if there is none
@@ -50,6 +52,9 @@ func newReplay(s Series, c Context) replay {
 	p.maxBoundAge = stale + BoundEvery*c.Period.Microseconds()
 	if !c.NotBefore.IsZero() {
 		p.notBefore = max(0, c.NotBefore.UnixMicro())
+	}
+	if !c.WarmUp.To.IsZero() {
+		p.warmFrom, p.warmTo = c.WarmUp.From.UnixMicro(), c.WarmUp.To.UnixMicro()
 	}
 	if p.signal.Disk {
 		// Of two bounds with the same time, the one with fewer observations counts. Their order
@@ -106,7 +111,7 @@ func (p *replay) addSample(m Sample) {
 		p.resetWindow()
 	}
 	p.lastSeenAt = m.At
-	if p.signal.isTooLate(m, p.limit) {
+	if isWarmingUp := p.warmFrom < m.At && m.At <= p.warmTo; isWarmingUp || p.signal.isTooLate(m, p.limit) {
 		return
 	}
 	if p.lastCountedAt != 0 && began-p.lastCountedAt > p.windowSpan {
@@ -184,13 +189,16 @@ func (p *replay) decideBand() (band Band, by string, supported bool) {
 }
 
 // currentBound returns the newest bound from etcd's histogram, if it describes the current window. It
-// returns nil if the next bound is overdue, or if this one covers time before NotBefore.
+// returns nil if the next bound is overdue, or if this one covers time before NotBefore or of the warm-up.
 func (p *replay) currentBound() *Bound {
 	if p.boundIndex < 0 {
 		return nil
 	}
 	b := &p.bounds[p.boundIndex]
 	if p.lastCountedAt-b.At > p.maxBoundAge || (p.notBefore != 0 && b.At-p.notBefore < p.windowSpan) {
+		return nil
+	}
+	if p.warmTo != 0 && b.At > p.warmFrom && b.At-p.warmTo < p.windowSpan {
 		return nil
 	}
 	return b

@@ -49,8 +49,11 @@ func guardPaused(a *assessment, c change) []Refusal {
 // guardScheduledSnapshots delays a change while a voter saves its scheduled snapshot, or will do so before
 // the new voter has caught up and soaked. Both load the voters' disks. Each voter has its own
 // schedule, and its agent reports it.
+//
+// Exception: the swap of an unfit voter waits only for a snapshot that has begun. It saves one of its own.
 func guardScheduledSnapshots(a *assessment, c change) []Refusal {
 	margin := a.in.Policy.StallTime + a.in.Policy.Soak
+	isRepair := c.kind == Swap && c.leaves != nil && a.isLastinglyUnfit(c.leaves.Host)
 	var refusals []Refusal
 	for _, v := range a.voters {
 		h := a.hosts[v]
@@ -64,7 +67,7 @@ func guardScheduledSnapshots(a *assessment, c change) []Refusal {
 		switch {
 		case s.Running:
 			due = fmt.Sprintf("%s has been saving its scheduled snapshot since %s", v, formatTime(next))
-		case next.Sub(a.in.Now) > margin.Std(), a.isResizeUrgent():
+		case next.Sub(a.in.Now) > margin.Std(), a.isResizeUrgent(), isRepair:
 			continue
 		}
 		refusals = append(refusals, hold(SnapshotDue, v, due,

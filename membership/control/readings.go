@@ -55,22 +55,27 @@ func limitsForReadings(in membership.Inputs) fitness.Limits {
 // replays its log, and its peers tell it nothing during the first elections.
 func warmUpTime(l fitness.Limits) time.Duration { return 5 * l.ElectionTimeout.Std() }
 
+// warmUpOf returns the warm-up after the newest start of a host's member. It is zero if the host reports no member.
+func (g *Gatherer) warmUpOf(host string, l fitness.Limits) fitness.Span {
+	cache := g.reports[host]
+	if cache == nil || cache.report.Facts.Member == nil {
+		return fitness.Span{}
+	}
+	started := time.UnixMicro(cache.report.Facts.Member.Started)
+	return fitness.Span{From: started, To: started.Add(warmUpTime(l))}
+}
+
 // maxPeriod is the longest period that an agent may report. With a period of hours, its samples
 // would never grow old.
 const maxPeriod = time.Minute
 
 // computeReadings turns each cached series into a reading, sorted by host, signal and peer. Samples
-// count only after the last change of members and after a member's warm-up. Summaries in the excused
+// count only after the last change of members, and not during a member's warm-up. Summaries in the excused
 // spans do not count.
 func (g *Gatherer) computeReadings(in membership.Inputs, hosts []Roster, excused map[string][]fitness.Span) []fitness.Reading {
-	notBefore := map[string]time.Time{}
+	warmUps := map[string]fitness.Span{} // of every host in the roster
 	for _, h := range hosts {
-		notBefore[h.Name] = in.View.MembershipSince
-		if cache := g.reports[h.Name]; cache != nil && cache.report.Facts.Member != nil {
-			if s := time.UnixMicro(cache.report.Facts.Member.Started).Add(warmUpTime(in.Policy.Limits)); s.After(notBefore[h.Name]) {
-				notBefore[h.Name] = s
-			}
-		}
+		warmUps[h.Name] = g.warmUpOf(h.Name, in.Policy.Limits)
 	}
 	limits := limitsForReadings(in)
 	var out []fitness.Reading
@@ -80,17 +85,13 @@ func (g *Gatherer) computeReadings(in membership.Inputs, hosts []Roster, excused
 			continue
 		}
 		for _, s := range cache.series {
-			if _, there := notBefore[s.Peer]; s.Peer != "" && !there {
+			if _, there := warmUps[s.Peer]; s.Peer != "" && !there {
 				continue // it was taken out of the roster
 			}
-			c := fitness.Context{Host: h.Name, Now: cache.received, Period: min(cache.report.Period.Std(), maxPeriod), NotBefore: notBefore[h.Name],
-				Limit: limits.For(s.Signal, cache.report.Facts.MemoryTotal)}
-			if p := notBefore[s.Peer]; s.Peer != "" && p.After(c.NotBefore) {
-				c.NotBefore = p
-			}
-			if s.Signal == fitness.Stability {
-				// Stability counts restarts, so the samples around a restart count for it.
-				c.NotBefore = in.View.MembershipSince
+			c := fitness.Context{Host: h.Name, Now: cache.received, Period: min(cache.report.Period.Std(), maxPeriod),
+				NotBefore: in.View.MembershipSince, WarmUp: warmUps[h.Name], Limit: limits.For(s.Signal, cache.report.Facts.MemoryTotal)}
+			if peer := warmUps[s.Peer]; peer.To.After(c.WarmUp.To) {
+				c.WarmUp = peer
 			}
 			if !cache.fresh {
 				c.Now = in.Now // its samples grow old while it does not answer

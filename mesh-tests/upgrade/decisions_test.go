@@ -80,7 +80,20 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{fifth, votesGather, "faster voters were offered without a word that they are in one place"},
 	{sixth, votesGather, "faster voters were offered without a word that they are in one place"},
 	{seventh, votesGather, "faster voters were offered without a word that they are in one place"},
+	{first, repairBeforeSnapshot, repairWaited},
+	{second, repairBeforeSnapshot, repairWaited},
+	{third, repairBeforeSnapshot, repairWaited},
+	{fourth, repairBeforeSnapshot, repairWaited},
+	{fifth, repairBeforeSnapshot, repairWaited},
+	{sixth, repairBeforeSnapshot, repairWaited},
+	{seventh, repairBeforeSnapshot, repairWaited},
+	{"e338c087", repairBeforeSnapshot, repairWaited},
 }
+
+const (
+	repairBeforeSnapshot = `/schedule\.txt:(3|14) → plan h3>h4`
+	repairWaited         = "the swap of an unfit voter waited for a scheduled snapshot that had not begun"
+)
 
 const votesGather = `/(missedgain\.txt:(121|175|214|228)|night\.txt:140|slow_stays\.txt:37) → .*\[votes-gather\]`
 
