@@ -16,6 +16,7 @@ const (
 	WritesFail      Kind = "WritesFail"
 	StateUnreadable Kind = "StateUnreadable"
 	VoterGone       Kind = "VoterGone"
+	VoterUnfit      Kind = "VoterUnfit"
 	ControllerGone  Kind = "ControllerGone"
 	TwoClusters     Kind = "TwoClusters"
 	SpaceLow        Kind = "SpaceLow"
@@ -125,7 +126,12 @@ func (r Round) find() Findings {
 	f.addHosts(in)
 	f.addMissingBackup(r)
 	if in.View.Error == "" {
-		f.addWaits(r, service)
+		// Most rounds have nothing to explain.
+		explain := sync.OnceValue(func() diagnosis.Explanation {
+			return diagnosis.Explain(diagnosis.Facts{Inputs: r.Inputs, Decision: r.Decision, Quorum: service, Rollout: r.Rollout})
+		})
+		f.addUnfitVoters(r, service, explain)
+		f.addWaits(r, service, explain)
 		f.addNews(r)
 		f.addFormerServers(r)
 		f.addSelfMarks(r)
@@ -187,15 +193,11 @@ func (f *Findings) addHosts(in membership.Inputs) {
 }
 
 // addWaits adds one problem for each refusal code that only the owner can lift, and one for a plan that the mode forbids.
-func (f *Findings) addWaits(r Round, service membership.Service) {
+func (f *Findings) addWaits(r Round, service membership.Service, explain func() diagnosis.Explanation) {
 	if r.Open() == nil { // an open operation hides the other refusals
 		f.known = append(f.known, OwnerNeeded)
 	}
 
-	// Most rounds have nothing to tell.
-	explain := sync.OnceValue(func() diagnosis.Explanation {
-		return diagnosis.Explain(diagnosis.Facts{Inputs: r.Inputs, Decision: r.Decision, Quorum: service, Rollout: r.Rollout})
-	})
 	if d := r.Decision; d.Plan != nil && !d.MayAct() {
 		addProblem(f, OwnerNeeded, "plan", "a plan waits for you", explain().Find(func(i diagnosis.Item) bool { return i.HasPlan }).Text(),
 			advice.Textf("read it: %s; then allow it: %s", advice.Run("suffrage plan"), advice.Run("suffrage mode active")))

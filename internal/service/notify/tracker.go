@@ -26,7 +26,8 @@ var timing = map[event.Kind]struct{ lasts, absent int }{
 	event.QuorumLost:      {1, 1}, // longer than an election, or a stall of Wi-Fi
 	event.WritesFail:      {1, 1},
 	event.TwoClusters:     {1, 1},
-	event.VoterGone:       {5, 1}, // longer than a reboot
+	event.VoterGone:       {5, 1},  // longer than a reboot
+	event.VoterUnfit:      {0, 10}, // it has lasted a whole window already
 	event.ControllerGone:  {5, 1},
 	event.StateUnreadable: {5, 1},
 	event.SpaceLow:        {5, 1},

@@ -1,0 +1,53 @@
+package event
+
+import (
+	"testing"
+
+	"suffrage/fitness"
+	"suffrage/membership"
+)
+
+func TestUnfitVoterIsAProblem(t *testing.T) {
+	slowLink := func(median fitness.Figure) func(*Round, *fitness.Verdict) {
+		return func(r *Round, v *fitness.Verdict) {
+			v.Reasons[0].Signal, v.Reasons[0].Peer = fitness.RTT, "h1"
+			r.Inputs.Readings = []fitness.Reading{{Signal: fitness.RTT, Host: "h1", Peer: "h3", P50: median, Limit: fitness.Limit{Voter: 0.1}}}
+		}
+	}
+	for name, c := range map[string]struct {
+		change          func(*Round, *fitness.Verdict)
+		shown, ruledOut bool
+	}{
+		"for a whole window": {func(*Round, *fitness.Verdict) {}, true, false},
+		"although its swap waits": {func(r *Round, _ *fitness.Verdict) {
+			r.Decision.Refusals = []membership.Refusal{{Code: membership.CooldownRunning, Kind: membership.Hold}}
+		}, true, false},
+		"its swap begins": {func(r *Round, _ *fitness.Verdict) {
+			r.Decision.Mode, r.Decision.Plan = membership.Active, &membership.Plan{Out: "h3", In: "h4"}
+			r.Decision.Destination = &membership.Destination{Swaps: []membership.Exchange{{Out: "h3", In: "h4"}}}
+		}, false, false},
+		"its swap hangs": {func(r *Round, _ *fitness.Verdict) {
+			op := &membership.Operation{ID: "op", Out: "h3", In: "h4", Begun: minute(-60)}
+			r.Decision.Mode, r.Decision.Operation, r.Inputs.Open = membership.Active, op, op
+		}, true, false},
+		"a disk near its limit": {func(_ *Round, v *fitness.Verdict) { v.Reasons[0].Figure = 0.011 }, false, false},
+		"a few slow pings":      {slowLink(0.01), false, false},
+		"a slow link":           {slowLink(0.2), true, false},
+		"a link that was down":  {slowLink(fitness.Inf), false, false},
+		"not yet for that long": {func(_ *Round, v *fitness.Verdict) { v.Whole = false }, false, false},
+		"unknown":               {func(_ *Round, v *fitness.Verdict) { *v = fitness.Verdict{Host: v.Host} }, false, false},
+		"silent":                {func(r *Round, _ *fitness.Verdict) { r.Inputs.View.Members[2].Responding = false }, false, false},
+		"fit again":             {func(_ *Round, v *fitness.Verdict) { v.Status, v.Reasons = fitness.Fit, nil }, false, true},
+		"a standby":             {func(_ *Round, v *fitness.Verdict) { v.Host = "h4" }, false, true},
+		"like all hosts":        {func(r *Round, _ *fitness.Verdict) { r.Decision.Shared = []fitness.Signal{fitness.WALFsync} }, false, true},
+	} {
+		r := healthyRound()
+		v := fitness.Verdict{Host: "h3", Status: fitness.Unfit, Whole: true, Held: fitness.Whole,
+			Reasons: []fitness.Reason{{Signal: fitness.WALFsync, Band: fitness.Over, Figure: 0.2, Limit: 0.01}}}
+		c.change(&r, &v)
+		r.Decision.Verdicts = []fitness.Verdict{v}
+		if f, id := r.Findings(), (ID{VoterUnfit, v.Host}); f.Shows(id) != c.shown || f.RulesOut(id) != c.ruledOut {
+			t.Errorf("%s: ruled out %t, problems %v", name, f.RulesOut(id), f.Problems)
+		}
+	}
+}
