@@ -116,9 +116,15 @@ func (a *assessment) wasPeerToBlame(link *fitness.Reading) bool {
 
 // checkNotSlowerThanOutgoing refuses a candidate that is slower than the voter it replaces, towards a voter
 // that it is not judged beside. Those round trips may miss the limit.
+//
+// Exception: a voter that leaves later does not bind a candidate whose link to it is about as good as the other voters'.
+// Two voters behind one slow uplink are fast only to each other.
 func (a *assessment) checkNotSlowerThanOutgoing(host string, place vacancy) *Refusal {
 	for _, v := range a.voters {
 		if v == place.out || slices.Contains(place.beside, v) || !a.isSlow(host, v, 0) {
+			continue
+		}
+		if a.leavesLater(v) && a.isAboutAsNearAsVoters(host, v) {
 			continue
 		}
 		if is, was := expectedTime(a.pairReading(host, v)), expectedTime(a.pairReading(place.out, v)); isSlower(is, was) {
@@ -128,6 +134,40 @@ func (a *assessment) checkNotSlowerThanOutgoing(host string, place vacancy) *Ref
 		}
 	}
 	return nil
+}
+
+// leavesLater reports whether a voter is unfit, and may lose its vote to the next candidate.
+func (a *assessment) leavesLater(voter string) bool {
+	return len(a.troubles[voter]) > 0 && a.checkMayLoseVote(voter) == nil
+}
+
+// isAboutAsNearAsVoters reports whether some other voter's link to a voter is not clearly faster than a host's.
+func (a *assessment) isAboutAsNearAsVoters(host, voter string) bool {
+	own := expectedTime(a.pairReading(host, voter))
+	return slices.ContainsFunc(a.voters, func(other string) bool {
+		theirs := expectedTime(a.pairReading(other, voter))
+		return other != voter && theirs < fitness.Inf && !isMuchFaster(theirs, own)
+	})
+}
+
+// slowsQuorum reports whether a set of voters has a slower quorum than the set before it, and misses the limit.
+func (a *assessment) slowsQuorum(before, after []string) bool {
+	trip := a.quorumTrip(after)
+	return trip > a.in.Policy.Limits.For(fitness.RTT, 0).Voter && isSlower(trip, a.quorumTrip(before))
+}
+
+// quorumTrip returns the round trip within which the best leader of these voters hears from a quorum.
+func (a *assessment) quorumTrip(voters []string) fitness.Figure {
+	best := fitness.Inf
+	for _, leader := range voters {
+		trips := []fitness.Figure{0} // the leader itself
+		for _, v := range without(voters, []string{leader}) {
+			trips = append(trips, a.expectedTrip(leader, v))
+		}
+		slices.Sort(trips)
+		best = min(best, trips[Quorum(len(voters))-1])
+	}
+	return best
 }
 
 // shortlist returns the best of the standbys that suit one of the leavers. It bounds the search to about 500

@@ -275,13 +275,17 @@ func (s *search) findWorthwhileSwaps(r *route, in string) (worthwhile []routeSwa
 
 // findSafeOrder returns swaps that lead from the given voters to the route's, or nil if there is no safe order.
 // Each set on the way must survive the loss of as many zones as the one before. Exception: a single
-// swap that replaces an unfit voter (see mayGiveUpZone). Its plan warns.
+// swap that replaces an unfit voter (see mayGiveUpZone). Its plan warns. No set on the way may slow the quorum
+// beyond the limit. The route's price judges the last set.
 func (s *search) findSafeOrder(r *route, from []string, swaps []routeSwap, tried map[string]bool) []routeSwap {
 	for _, m := range swaps {
 		next := slices.Sorted(slices.Values(append(without(from, []string{m.Out}), m.In)))
 		key, first, last := strings.Join(next, " "), slices.Equal(from, s.voters), slices.Equal(next, r.voters)
 		safe := s.zoneTolerance(next) >= s.zoneTolerance(from) || first && last && s.replacesUnfitVoter(m)
 		if tried[key] || !safe || first && !r.isGain && !m.endsLastingTrouble() {
+			continue
+		}
+		if !last && s.slowsQuorum(from, next) {
 			continue
 		}
 		if tried[key] = true; last {
