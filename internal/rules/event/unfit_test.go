@@ -11,7 +11,8 @@ func TestUnfitVoterIsAProblem(t *testing.T) {
 	slowLink := func(median fitness.Figure) func(*Round, *fitness.Verdict) {
 		return func(r *Round, v *fitness.Verdict) {
 			v.Reasons[0].Signal, v.Reasons[0].Peer = fitness.RTT, "h1"
-			r.Inputs.Readings = []fitness.Reading{{Signal: fitness.RTT, Host: "h1", Peer: "h3", P50: median, Limit: fitness.Limit{Voter: 0.1}}}
+			limit := fitness.Limit{Voter: 0.1}
+			r.Inputs.Readings = []fitness.Reading{{Signal: fitness.RTT, Host: "h1", Peer: "h3", P50: median, Limit: limit}}
 		}
 	}
 	for name, c := range map[string]struct {
@@ -39,7 +40,9 @@ func TestUnfitVoterIsAProblem(t *testing.T) {
 		"silent":                {func(r *Round, _ *fitness.Verdict) { r.Inputs.View.Members[2].Responding = false }, false, false},
 		"fit again":             {func(_ *Round, v *fitness.Verdict) { v.Status, v.Reasons = fitness.Fit, nil }, false, true},
 		"a standby":             {func(_ *Round, v *fitness.Verdict) { v.Host = "h4" }, false, true},
-		"like all hosts":        {func(r *Round, _ *fitness.Verdict) { r.Decision.Shared = []fitness.Signal{fitness.WALFsync} }, false, true},
+		"like all hosts": {func(r *Round, _ *fitness.Verdict) {
+			r.Decision.Shared = []fitness.Signal{fitness.WALFsync}
+		}, false, true},
 	} {
 		r := healthyRound()
 		v := fitness.Verdict{Host: "h3", Status: fitness.Unfit, Whole: true, Held: fitness.Whole,
