@@ -19,6 +19,8 @@ const (
 	retryAfter = 5 * time.Minute
 	// retrySoon is the wait if the voter may only be restarting.
 	retrySoon = 15 * time.Second
+	// maxPostponed is how long a scheduled snapshot waits for an operation.
+	maxPostponed = 30 * time.Minute
 )
 
 // Keeper saves at the times of a schedule.
@@ -31,7 +33,9 @@ type Keeper struct {
 	Due func(context.Context) bool
 	// CatchUp takes the snapshot that Due has asked for.
 	CatchUp func(context.Context) error
-	Log     *slog.Logger
+	// IsBusy reports whether an operation is open, whose soak a snapshot would disturb. It may be nil.
+	IsBusy func(context.Context) bool
+	Log    *slog.Logger
 
 	mu     sync.Mutex
 	next   time.Time
@@ -72,6 +76,11 @@ func (k *Keeper) Run(ctx context.Context) error {
 				next = t
 			}
 			continue
+		}
+		for failingSince.IsZero() && k.IsBusy != nil && time.Since(next) < maxPostponed && k.IsBusy(ctx) {
+			if err := sleepUntil(ctx, time.Now().Add(retrySoon)); err != nil {
+				return err
+			}
 		}
 		k.tell(next, true)
 		err := save(ctx)

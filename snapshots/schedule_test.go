@@ -176,3 +176,29 @@ func TestKeeper(t *testing.T) {
 		}
 	}
 }
+
+func TestScheduledSnapshotWaitsForAnOperation(t *testing.T) {
+	for openUntil, want := range map[time.Duration]string{
+		5 * time.Hour:                "[6h0m0s]",
+		6*time.Hour + 10*time.Minute: "[6h10m0s]",
+		9 * time.Hour:                "[6h30m0s]",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			var saves []time.Duration
+			k := Keeper{
+				Schedule: Config{At: []string{"06:00"}}.Schedule(),
+				IsBusy:   func(context.Context) bool { return time.Since(start) < openUntil },
+				Save: func(context.Context) error {
+					saves = append(saves, time.Since(start))
+					return nil
+				},
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 12*time.Hour)
+			defer cancel()
+			if err := k.Run(ctx); !errors.Is(err, context.DeadlineExceeded) || fmt.Sprint(saves) != want {
+				t.Errorf("an operation until %s: saved at %s, want %s: %v", openUntil, saves, want, err)
+			}
+		})
+	}
+}

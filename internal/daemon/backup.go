@@ -98,6 +98,10 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 	}
 	return server, &snapshots.Keeper{
 		Host: s.Host, Schedule: s.Snapshots.Schedule(), Save: server.Worker.Scheduled, Due: due, CatchUp: server.Worker.CatchUp, Log: log,
+		IsBusy: func(ctx context.Context) bool {
+			open, err := openOperation(ctx, s)
+			return err == nil && open != nil
+		},
 	}, nil
 }
 
