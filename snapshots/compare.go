@@ -66,7 +66,7 @@ func loadComparison(ctx context.Context, cfg etcd.Config) *membership.Data {
 	if err != nil {
 		return nil
 	}
-	defer client.Close() //nolint:errcheck // it has only read
+	defer client.Close() // it has only read
 	ctx, cancel := rtt.WithTimeout(ctx, cfg.Timeout.Std(), rtt.Connect+rtt.Quorum)
 	defer cancel()
 	stored, err := etcd.LoadData(ctx, client)

@@ -19,7 +19,8 @@ const (
 	customSettings = "cluster-cidr: " + customNetwork + "0.0/16\nkube-apiserver-arg: [audit-policy-file=" + auditPolicyFile + "]\n"
 
 	secretReader = `{"spec": {"volumes": [{"name": "old", "secret": {"secretName": "life"}}], "containers": [{"name": "reader",
-		"image": "lab.invalid/pod:1", "imagePullPolicy": "Never", "args": ["secret"], "volumeMounts": [{"name": "old", "mountPath": "/secret"}]}]}}`
+		"image": "lab.invalid/pod:1", "imagePullPolicy": "Never", "args": ["secret"],
+		"volumeMounts": [{"name": "old", "mountPath": "/secret"}]}]}}`
 )
 
 var (

@@ -185,7 +185,7 @@ func beginsWithManifest(r io.Reader) bool {
 
 // decompress starts no goroutine, so its result needs no Close.
 func decompress(r io.Reader) io.Reader {
-	//nolint:errcheck // only an option could be wrong
+	// only an option could be wrong
 	plain, _ := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
 	return blamingReader{plain}
 }

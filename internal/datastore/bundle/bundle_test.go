@@ -47,7 +47,7 @@ func anySize(int64) error { return nil }
 // randomText cannot be compressed.
 func randomText(size int) string {
 	text := make([]byte, size)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(text) //nolint:errcheck // it never fails
+	_, _ = rand.NewChaCha8([32]byte{}).Read(text) // it never fails
 	return string(text)
 }
 

@@ -36,7 +36,7 @@ func (c Content) Unseal(key Key) {
 		if c.Files[K3sToken] != nil {
 			continue
 		}
-		inner, _ := Read(bytes.NewReader(sealed), key, io.Discard, onlyEmpty) //nolint:errcheck // it has no files then
+		inner, _ := Read(bytes.NewReader(sealed), key, io.Discard, onlyEmpty) // it has no files then
 		for _, name := range []string{K3sToken, K3sSetup} {
 			if content := inner.Files[name]; content != nil {
 				c.Files[name] = content

@@ -57,7 +57,7 @@ func readK3s(ctx context.Context, s settings.Settings, records bootstrap.Records
 	}
 
 	h := machine.NewStandby(s, nil)
-	k.setup.Version, _ = h.K3sVersion()(ctx) //nolint:errcheck // a restore then takes the version of the Nodes
+	k.setup.Version, _ = h.K3sVersion()(ctx) // a restore then takes the version of the Nodes
 	if shared, err := h.K3sBundle(ctx); err == nil {
 		delete(shared.Items, membership.TokenKey) // it may be that from before a rotation
 		if isEmbedded && host.Fenced(s.Data) != nil {

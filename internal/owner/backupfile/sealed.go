@@ -167,7 +167,8 @@ func decodeSealed(value []byte) (e sealedEntry) {
 
 // addSealed adds the newest sealed files in a snapshot that give each of the keys a token for the records. It reports
 // whether each key has one.
-func addSealed(ctx context.Context, files map[string][]byte, snapshot string, records bootstrap.Records, to bundle.Recipients) (bool, error) {
+func addSealed(ctx context.Context, files map[string][]byte, snapshot string, records bootstrap.Records,
+	to bundle.Recipients) (bool, error) {
 	lacking, added := digestEach(to), 0
 	err := snapshots.Scan(ctx, snapshot, sealedPrefix, func(found snapshots.Entry) bool {
 		e := decodeSealed(found.Value)

@@ -146,6 +146,6 @@ func minorOfK3s(version string) int {
 	if m == nil {
 		return 0
 	}
-	minor, _ := strconv.Atoi(m[1]) //nolint:errcheck // digits, by the pattern
+	minor, _ := strconv.Atoi(m[1]) // digits, by the pattern
 	return minor
 }

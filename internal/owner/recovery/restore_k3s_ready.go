@@ -44,7 +44,7 @@ type k3sWatch struct {
 func (m *localHost) watchK3s(ctx context.Context, unit string) *k3sWatch {
 	w := &k3sWatch{unit: unit, quoted: time.Now()}
 	w.readProcess = func(ctx context.Context) time.Time {
-		u, _ := m.finder.Unit(ctx, unit) //nolint:errcheck // no process is known then
+		u, _ := m.finder.Unit(ctx, unit) // no process is known then
 		return u.Started
 	}
 	since := time.Now()

@@ -59,7 +59,7 @@ func (r *restorer) k3sServer(unit string) *host.K3s {
 // readK3sVersion returns the version that a unit would start, or "" if that cannot be found out.
 func (r *restorer) readK3sVersion(ctx context.Context, unit string) string {
 	h := standby.Host{Root: r.finder.Root, Systemd: r.finder.Systemd, Unit: unit, K3s: &standby.K3s{}}
-	version, _ := h.K3sVersion()(ctx) //nolint:errcheck // a K3s that does not run says so itself in the restore
+	version, _ := h.K3sVersion()(ctx) // a K3s that does not run says so itself in the restore
 	return version
 }
 

@@ -116,7 +116,8 @@ func nextStart(t *testing.T, r *restorer) map[string]string {
 func wantWords(t *testing.T, said string, all ...string) {
 	t.Helper()
 	for _, words := range all {
-		if unwanted, isUnwanted := strings.CutPrefix(words, "!"); strings.Contains(strings.Join(strings.Fields(said), " "), unwanted) == isUnwanted {
+		unwanted, isUnwanted := strings.CutPrefix(words, "!")
+		if strings.Contains(strings.Join(strings.Fields(said), " "), unwanted) == isUnwanted {
 			t.Errorf("want %q in:\n%s", words, said)
 		}
 	}
@@ -151,7 +152,7 @@ func TestFreshHostGetsK3sSettings(t *testing.T) {
 		r.s.K3s.DataDir + "/server/manifests/app.yaml":                                 "kind: Deployment",
 		r.s.K3s.DataDir + "/server/manifests/coredns.yaml":                             "",
 	} {
-		if got, _ := os.ReadFile(path); string(got) != want { //nolint:errcheck // a missing file is empty
+		if got, _ := os.ReadFile(path); string(got) != want { // a missing file is empty
 			t.Errorf("%s has %q", path, got)
 		}
 	}
@@ -297,7 +298,8 @@ func TestK3sOnOwnEtcdComesBack(t *testing.T) {
 	file, createErr := os.Create(f.bundle)
 	must(t, err, createErr, f.h2.Close())
 	sealed, err := bundle.Seal(f.key.Recipients(), "h2", saved.Time, map[string][]byte{
-		bundle.K3sToken: []byte("old"), bundle.K3sSetup: []byte(`{"shared": {"items": {"cluster-cidr": {"values": [{"text": "10.52.0.0/16"}]}}}}`),
+		bundle.K3sToken: []byte("old"),
+		bundle.K3sSetup: []byte(`{"shared": {"items": {"cluster-cidr": {"values": [{"text": "10.52.0.0/16"}]}}}}`),
 	})
 	c := bundle.Content{Manifest: bundle.Manifest{Flavour: "etcd"}, Files: map[string][]byte{bundle.SealedPrefix + "01.age": sealed}}
 	must(t, err, bundle.Write(file, f.key.Recipients(), c, snapshot, saved.Size), errors.Join(file.Close(), snapshot.Close()))
@@ -329,7 +331,8 @@ func TestK3sOnOwnEtcdComesBack(t *testing.T) {
 			}
 			continue
 		}
-		if token := bootstrap.ReadToken(dataDir + "/server/token"); token != "old" || enabled || nextStart(t, r)["cluster-cidr"] != "10.52.0.0/16" {
+		token := bootstrap.ReadToken(dataDir + "/server/token")
+		if token != "old" || enabled || nextStart(t, r)["cluster-cidr"] != "10.52.0.0/16" {
 			t.Errorf("K3s has the token %q and %v; it is enabled before it has a datastore: %t", token, nextStart(t, r), enabled)
 		}
 	}

@@ -128,7 +128,7 @@ func (w *Worker) readBack(ctx context.Context, p Place, r receipt) (string, erro
 	if err != nil {
 		return "", err
 	}
-	defer body.Close() //nolint:errcheck // it was only read
+	defer body.Close() // it was only read
 	return hashAll(io.LimitReader(body, r.Size+1), newPace(ctx, w.Rate))
 }
 

@@ -32,7 +32,8 @@ func TestReceiptsOfARelease(t *testing.T) {
 	if s.Snapshot == nil || s.Snapshot.Path != "data/snapshots/20260301T120000Z_h1_5.db" || s.Proven.IsZero() {
 		t.Errorf("read %+v", s)
 	}
-	if places := s.placesOf(name, receipt.isGood); s.newest(receipt.isGood) != name || !slices.Equal(places, []string{"h2", "https://s3.example/backups"}) {
+	places := s.placesOf(name, receipt.isGood)
+	if s.newest(receipt.isGood) != name || !slices.Equal(places, []string{"h2", "https://s3.example/backups"}) {
 		t.Errorf("the newest bundle is %q, and %s has intact copies at %q", s.newest(receipt.isGood), name, places)
 	}
 	for _, r := range s.Copies {
