@@ -15,12 +15,25 @@ import (
 // removals and what other programs have written there. It also syncs the changed directories above each path.
 //
 // Unlike syncfs(2) it leaves all other files alone. Writing what busy pods have left in memory would hold up etcd's fsyncs.
+//
+// Derive since from time.Now, so that its monotonic reading shows whether the clock has stepped back.
 func SyncChanged(since time.Time, paths ...string) error {
+	now := time.Now()
 	var errs []error
-	for _, path := range listChanged(since, paths) {
+	for _, path := range listChanged(earliestChangeTime(since, now, now.Sub(since)), paths) {
 		errs = append(errs, syncIfReadable(path))
 	}
 	return errors.Join(errs...)
+}
+
+// earliestChangeTime returns the lowest change time that a file can have got between since and now. elapsed is the time
+// that has really passed. If the clock has stepped back meanwhile, new changes look older than since.
+func earliestChangeTime(since, now time.Time, elapsed time.Duration) time.Time {
+	byPresentClock := now.Round(0).Add(-elapsed) // Round drops the monotonic reading, by which the two would be equal
+	if byPresentClock.Before(since) {
+		return byPresentClock
+	}
+	return since
 }
 
 // listChanged returns the files and directories to sync. It follows a path that is a link, but no link below a path. It

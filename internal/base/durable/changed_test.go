@@ -80,3 +80,22 @@ func TestOnlyOurChangesAreSynced(t *testing.T) {
 		})
 	}
 }
+
+func TestChangesAreFoundAfterAStepOfTheClock(t *testing.T) {
+	const elapsed = time.Minute
+	file := filepath.Join(resolve(t.TempDir()), "token")
+	before := nextTick(t)
+	if err := os.WriteFile(file, []byte("new"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, clock := range map[string]struct{ since, now time.Time }{
+		"no step":                  {before, before.Add(elapsed)},
+		"back before the change":   {before.Add(time.Hour), before.Add(elapsed)},
+		"back after the change":    {before, before.Add(-time.Hour)},
+		"forward after the change": {before, before.Add(time.Hour)},
+	} {
+		if got := listChanged(earliestChangeTime(clock.since, clock.now, elapsed), []string{file}); !slices.Contains(got, file) {
+			t.Errorf("%s: it syncs only %q", name, got)
+		}
+	}
+}
