@@ -8,13 +8,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/durable"
+	"suffrage/internal/base/etcdwal"
 )
 
 // hasDatastore reports whether etcd would find a datastore in its directory. It repeats member.HasDatastore, so
@@ -40,12 +40,10 @@ func hasDatastore(dir string) (bool, error) {
 	return true, nil
 }
 
-// hasWAL reports whether a datastore has a write-ahead log, or may have one. An interrupted first start leaves
-// none, and such a member has acknowledged nothing.
+// hasWAL reports whether a datastore has a write-ahead log, or may have one.
 func hasWAL(dir string) bool {
-	entries, err := os.ReadDir(filepath.Join(dir, "member", "wal"))
-	return err != nil && !errors.Is(err, fs.ErrNotExist) || // not known: leave it alone
-		slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), ".wal") })
+	exists, err := etcdwal.Exists(dir)
+	return exists || err != nil
 }
 
 // errInUse means that a process has the datastore open.

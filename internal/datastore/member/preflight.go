@@ -16,6 +16,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/etcdwal"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 )
@@ -36,19 +37,16 @@ func HasDatastore(dir string) (bool, error) {
 	return len(entries) > 0, nil
 }
 
-func hasWAL(dir string) bool {
-	names, _ := filepath.Glob(filepath.Join(dir, "member", "wal", "*.wal"))
-	return len(names) > 0
-}
-
 // checkDatastore makes sure that starting does what was asked.
 func checkDatastore(c Config, s Start) error {
 	has, err := HasDatastore(c.DataDir)
 	if err != nil {
 		return err
 	}
-	switch {
-	case has && !hasWAL(c.DataDir):
+	switch hasWAL, err := etcdwal.Exists(c.DataDir); {
+	case has && err != nil:
+		return fmt.Errorf("member: %w: check that directory's disk, owner and permissions", err)
+	case has && !hasWAL:
 		return fmt.Errorf("member: %s holds part of a datastore but no write-ahead log: its first start was interrupted, or files were lost: move %s aside and keep it",
 			c.DataDir, filepath.Join(c.DataDir, "member"))
 	case !has && !s.Join:
