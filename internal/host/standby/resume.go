@@ -1,7 +1,6 @@
 package standby
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +26,10 @@ func (h Host) planResume() (out []manifest.Action, err error) {
 	for _, unit := range []string{agentUnit, controllerUnit, authorityUnit, addressUnit} {
 		if slices.Contains(stopped, unit) {
 			out = append(out, manifest.Action{Description: "enable and start " + unit, Apply: func(ctx context.Context) error {
-				return cmp.Or(units.SetEnabled(ctx, true, unit), units.QueueStart(ctx, unit))
+				if err := units.SetEnabled(ctx, true, unit); err != nil {
+					return err
+				}
+				return units.QueueStart(ctx, unit)
 			}})
 		}
 	}
