@@ -74,10 +74,10 @@ func (f *variableFile) UnmarshalYAML(n *yaml.Node) error {
 	return n.Decode((*longForm)(f))
 }
 
-// assignment is a line of such a file that sets one of K3s's variables.
-var assignment = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+)?(K3S_\w+)[ \t]*[=:][ \t]*("[^"]*"|'[^']*'|\S*)`)
+// assignment is a line of such a file that sets a variable of K3s or Tailscale.
+var assignment = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+)?((?:K3S|TS)_\w+)[ \t]*[=:][ \t]*("[^"]*"|'[^']*'|\S*)`)
 
-// readEnvironment returns K3s's variables in a service. unread is the error for a file that may have more.
+// readEnvironment returns the variables of K3s and Tailscale in a service. unread is the error for a file that may have more.
 func (p *project) readEnvironment(s service) (env variables, unread error) {
 	env = variables{}
 	for _, f := range s.EnvFiles {

@@ -42,13 +42,14 @@ type override struct {
 	HostNetwork, SetsGracePeriod, MountsRancher, MountsTailscale bool
 }
 
-// planOverride refuses a service that would lose data with its container, or could start without the fence.
+// planOverride refuses a service that would lose data with its container, could start without the fence, or would
+// open the web UI to a tailnet.
 func (p *project) planOverride(name string, etc *etcArchive, entrypoint string) (o override, err error) {
 	s := p.services[name]
 	if s.Extends != nil {
 		return o, fmt.Errorf("the service %s uses extends, which this command does not follow: write the service out in one file", name)
 	}
-	if err := p.checkVolumes(name, etc); err != nil {
+	if err := cmp.Or(p.checkVolumes(name, etc), p.checkTailscale(name)); err != nil {
 		return o, err
 	}
 	o = override{Service: name, Profiles: slices.Compact(slices.Sorted(slices.Values(s.Profiles))), HostNetwork: s.NetworkMode == "host",
