@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 )
 
@@ -68,6 +69,14 @@ type Facts struct {
 	// Size is that of its databases, and Quota that of its member of the new etcd, in bytes.
 	Size  int64 `json:"size"`
 	Quota int64 `json:"quota"`
+	// ElectionCut is zero unless its member of the new etcd has a shorter election timeout than its present one.
+	ElectionCut ElectionCut `json:"election_cut,omitzero"`
+}
+
+// ElectionCut is a fall of etcd's election timeout.
+type ElectionCut struct {
+	From fitness.Duration `json:"from"`
+	To   fitness.Duration `json:"to"`
 }
 
 // Votes reports whether the host has a vote in the present etcd.
@@ -87,6 +96,8 @@ type Plan struct {
 	Peers map[string]string `json:"peers"`
 	// Size is that of the largest host's databases, in bytes.
 	Size int64 `json:"size"`
+	// ElectionCut is that of the host with the longest election timeout that falls.
+	ElectionCut ElectionCut `json:"election_cut,omitzero"`
 }
 
 // NewPlan returns the plan for all hosts of a fleet, or why they cannot move.
@@ -98,6 +109,9 @@ func NewPlan(d Direction, coordinator string, hosts []Facts) (*Plan, error) {
 	var addresses []string
 	for _, h := range hosts {
 		p.Hosts, p.Size = append(p.Hosts, h.Host), max(p.Size, h.Size)
+		if h.ElectionCut.From > p.ElectionCut.From {
+			p.ElectionCut = h.ElectionCut
+		}
 		if h.Store != "" {
 			if p.Servers = append(p.Servers, h.Host); first.Store == "" {
 				first = h

@@ -52,7 +52,7 @@ func (m *mover) gatherFacts(ctx context.Context) (f move.Facts, err error) {
 		if err != nil {
 			return f, err
 		}
-		f.Peer = c.AdvertisePeer
+		f.Peer, f.ElectionCut = c.AdvertisePeer, v.findElectionCut()
 	}
 	if v.k3s != nil {
 		if f.Cluster, err = v.k3s.ClusterID(); err != nil {

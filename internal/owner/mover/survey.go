@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/datastore/member"
@@ -202,6 +203,15 @@ func (m *mover) surveySettings(v *survey) (err error) {
 		return fmt.Errorf("the settings of %s would be wrong after the move: %w", m.s.Host, err)
 	}
 	return nil
+}
+
+// findElectionCut compares the election timeout of K3s's etcd with that of the etcd that adopts its data.
+func (v survey) findElectionCut() move.ElectionCut {
+	present := fitness.Duration(cmp.Or(v.given.ElectionTimeout(), distro.K3s.ElectionTimeout))
+	if v.Store != move.Embedded || v.next.Member.ElectionTimeout >= present {
+		return move.ElectionCut{}
+	}
+	return move.ElectionCut{From: present, To: v.next.Member.ElectionTimeout}
 }
 
 // changesFlavour reports whether the move changes who runs the fleet's etcd. Adopting SQLite does not.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/show/view"
 )
@@ -51,7 +52,18 @@ func MovePlan(p *move.Plan) string {
 	for _, note := range notes {
 		w.WriteString("\n" + view.Wrap(note, ""))
 	}
+	if p.ElectionCut != (move.ElectionCut{}) {
+		w.WriteString("\n" + describeElectionCut(p.ElectionCut))
+	}
 	return w.String()
+}
+
+// describeElectionCut warns of a shorter election timeout, and says how to keep the present one.
+func describeElectionCut(cut move.ElectionCut) string {
+	warning := fmt.Sprintf("etcd's election timeout falls from %s to %s, so slow links or disks can cause needless elections. "+
+		"To keep %[1]s, do not confirm. Run this, and then begin again:", cut.From, cut.To)
+	keep := advice.Sudo("suffrage config set member.election_timeout %s controller.limits.election_timeout %s", cut.From, cut.From)
+	return fmt.Sprintf("%s\n  → %s", view.Wrap(warning, ""), keep)
 }
 
 // MoveSummary says how a move ended on this host.
