@@ -66,7 +66,8 @@ func (f *Client) FormerServers(ctx context.Context, l State) (FormerServers, err
 }
 
 // DrainLosses says what the owner loses by the commands of FormerServers. Switching the hosts off loses the same.
-const DrainLosses = "Pods with no controller or no other host do not start again, and data in an emptyDir is lost."
+const DrainLosses = "Pods with no controller or no other host do not start again. " +
+	"Data in an emptyDir is lost, and data on these hosts stays there."
 
 // Hosts returns their names.
 func (all FormerServers) Hosts() (hosts []string) {

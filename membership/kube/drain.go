@@ -116,24 +116,37 @@ func (d Drainer) drainNode(ctx context.Context, host, downtime string, tell func
 		return err
 	}
 	if !d.HostStaysUp {
-		return d.evictAll(ctx, host, all, timeout, tell)
+		return d.drainForDowntime(ctx, host, all, timeout, tell)
 	}
 	stay, leave, err := d.splitStaying(ctx, []string{host}, all)
 	if err != nil {
 		return err
 	}
-	if names := stay.String(); names != "" {
-		tell(fmt.Sprintf("Leaving these pods on %s: %s", host, names))
-	}
+	stay.report(host, tell)
 	err = d.evictAll(ctx, host, leave, timeout, tell)
 	if _, late := errors.AsType[*drainTimeoutError](err); err != nil && !late {
 		return err
 	}
-	if len(stay[noOtherHost]) > 0 && downtime == membership.CordonEtcdOnly {
-		// This cordon would last for hours, and a pinned pod that is replaced could not start.
+	if len(stay[noOtherHost])+len(stay[dataOnHost]) > 0 && downtime == membership.CordonEtcdOnly {
+		// This cordon would last for hours, and a pinned pod that is replaced could not start, or would start without its data.
 		return d.Uncordon(ctx, host, downtime)
 	}
 	return nil
+}
+
+// drainForDowntime evicts the pods of a host that goes down. A pod that would start elsewhere without its data goes down
+// and comes back with the host.
+func (d Drainer) drainForDowntime(ctx context.Context, host string, all []core.Pod, timeout *time.Timer, tell func(string)) error {
+	replaced := slices.DeleteFunc(slices.Clone(all), func(p core.Pod) bool {
+		return drainIgnores(p) || p.DeletionTimestamp != nil || meta.GetControllerOfNoCopy(&p) == nil
+	})
+	to, err := d.readDestinations(ctx, []string{host}, replaced)
+	if err != nil {
+		return err
+	}
+	stay := stayingPods{dataOnHost: slices.DeleteFunc(replaced, func(p core.Pod) bool { return !to.wouldLeaveData(p) })}
+	stay.report(host, tell)
+	return d.evictAll(ctx, host, slices.DeleteFunc(all, stay.has), timeout, tell)
 }
 
 // evictAll evicts those of the pods that have to move, and waits until they have ended.

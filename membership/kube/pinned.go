@@ -12,65 +12,43 @@ import (
 	"suffrage/internal/base/rtt"
 )
 
-// splitPinned separates the running pods of some hosts that no other Node can take from the rest.
-func (n *Nodes) splitPinned(ctx context.Context, hosts []string, all []core.Pod) (pinned, rest []core.Pod, err error) {
-	isEvictable := func(p core.Pod) bool { return !drainIgnores(p) && p.DeletionTimestamp == nil }
-	if !slices.ContainsFunc(all, isEvictable) {
-		return nil, all, nil
+// destinations are the Nodes to which the pods of some hosts could move.
+type destinations struct {
+	others  []statusNode
+	volumes claimedVolumes
+}
+
+// readDestinations reads the other Nodes, and the volumes that these pods need. Without pods it reads nothing.
+func (n *Nodes) readDestinations(ctx context.Context, hosts []string, pods []core.Pod) (to destinations, err error) {
+	if len(pods) == 0 {
+		return to, nil
 	}
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
 	nodes, err := listAll[statusNode](ctx, n, fullNodes)
 	if err != nil {
-		return nil, nil, err
+		return to, err
 	}
-	others := slices.DeleteFunc(nodes, func(node statusNode) bool { return slices.Contains(hosts, node.Name) || !node.takesPods() })
-	var volumes volumeAffinities
-	if slices.ContainsFunc(all, func(p core.Pod) bool { return isEvictable(p) && len(claimsOf(p)) > 0 }) {
-		volumes = n.readVolumeAffinities(ctx)
+	to.others = slices.DeleteFunc(nodes, func(node statusNode) bool { return slices.Contains(hosts, node.Name) })
+	if slices.ContainsFunc(pods, hasClaim) {
+		to.volumes = n.readClaimedVolumes(ctx)
 	}
-	for _, p := range all {
-		canMove := slices.ContainsFunc(others, func(node statusNode) bool { return node.canRunPod(p, volumes) })
-		if isEvictable(p) && !canMove {
-			pinned = append(pinned, p)
-		} else {
-			rest = append(rest, p)
-		}
-	}
-	return pinned, rest, nil
+	return to, nil
 }
 
-// volumeAffinities has the Nodes that can mount each claim, by "namespace/name". Nil means all Nodes.
-type volumeAffinities map[string]*core.NodeSelector
-
-// readVolumeAffinities returns which Nodes can mount each claim. The result is empty if the volumes
-// cannot be read, as with the permissions that older versions installed. Then every pod with a claim
-// stays, which is safe on a host that stays up.
-func (n *Nodes) readVolumeAffinities(ctx context.Context) volumeAffinities {
-	volumes, _ := listAll[core.PersistentVolume](ctx, n, listQuery{kind: "PersistentVolumes", accept: fullObjects, size: pageSize})
-	byClaim := volumeAffinities{}
-	for _, v := range volumes {
-		// A released volume still names its former claim, and a new claim may have that name.
-		if v.Spec.ClaimRef == nil || v.Status.Phase == core.VolumeReleased || v.Status.Phase == core.VolumeFailed {
-			continue
-		}
-		var required *core.NodeSelector
-		if v.Spec.NodeAffinity != nil {
-			required = v.Spec.NodeAffinity.Required
-		}
-		byClaim[v.Spec.ClaimRef.Namespace+"/"+v.Spec.ClaimRef.Name] = required
-	}
-	return byClaim
+// wouldLeaveData reports whether a pod's replacement could start on another Node, without the data that the pod has on
+// its host. A Node that takes no pods now counts too, because the replacement would wait for it.
+func (to destinations) wouldLeaveData(p core.Pod) bool {
+	return to.volumes.keepsDataOnHost(p) && slices.ContainsFunc(to.others, func(node statusNode) bool {
+		return node.isSelectedBy(p) && to.volumes.allowNode(p, node)
+	})
 }
 
-// claimsOf returns the claims that a pod's replacement would mount too, as "namespace/name".
-func claimsOf(p core.Pod) (claims []string) {
-	for _, v := range p.Spec.Volumes {
-		if v.PersistentVolumeClaim != nil {
-			claims = append(claims, p.Namespace+"/"+v.PersistentVolumeClaim.ClaimName)
-		}
-	}
-	return claims
+// findAllowed returns the Nodes that take pods, and that the pod's node selector, node affinity, tolerations and volumes allow.
+func (to destinations) findAllowed(p core.Pod) []statusNode {
+	return slices.DeleteFunc(slices.Clone(to.others), func(node statusNode) bool {
+		return !node.takesPods() || !node.isSelectedBy(p) || node.repels(p) || !to.volumes.allowNode(p, node)
+	})
 }
 
 // takesPods reports whether the Node is neither cordoned nor known to be not Ready.
@@ -79,17 +57,14 @@ func (w statusNode) takesPods() bool {
 	return !w.Spec.Unschedulable && (ready == nil || ready.Is())
 }
 
-// canRunPod reports whether the pod's node selector, node affinity, tolerations and volumes allow this
-// Node. It does not look at free resources or at other pods.
-func (w statusNode) canRunPod(p core.Pod, volumes volumeAffinities) bool {
-	for _, claim := range claimsOf(p) {
-		if required, known := volumes[claim]; !known || !w.matchesSelector(required) {
-			return false
-		}
-	}
-	return labels.SelectorFromValidatedSet(p.Spec.NodeSelector).Matches(labels.Set(w.Labels)) &&
-		w.matchesSelector(requiredNodes(p.Spec)) &&
-		!slices.ContainsFunc(w.Spec.Taints, func(t core.Taint) bool { return repelsPod(t, p.Spec.Tolerations) })
+// isSelectedBy reports whether the Node matches a pod's node selector and required node affinity.
+func (w statusNode) isSelectedBy(p core.Pod) bool {
+	return labels.SelectorFromValidatedSet(p.Spec.NodeSelector).Matches(labels.Set(w.Labels)) && w.matchesSelector(requiredNodes(p.Spec))
+}
+
+// repels reports whether the Node has a taint that keeps a pod away.
+func (w statusNode) repels(p core.Pod) bool {
+	return slices.ContainsFunc(w.Spec.Taints, func(t core.Taint) bool { return repelsPod(t, p.Spec.Tolerations) })
 }
 
 // requiredNodes returns the required node affinity of a pod, or nil.

@@ -18,12 +18,14 @@ import (
 type stayReason string
 
 const (
-	noOtherHost  stayReason = "no other host"
-	usesEmptyDir stayReason = "emptyDir"
-	noController stayReason = "no controller"
-	runningJob   stayReason = "runs to completion"
-	closedBudget stayReason = "unless a disruption budget opens"
-	partOfK3s    stayReason = "part of K3s"
+	noOtherHost   stayReason = "no other host"
+	dataOnHost    stayReason = "data on this host"
+	usesEmptyDir  stayReason = "emptyDir"
+	usesEphemeral stayReason = "ephemeral volume"
+	noController  stayReason = "no controller"
+	runningJob    stayReason = "runs to completion"
+	closedBudget  stayReason = "unless a disruption budget opens"
+	partOfK3s     stayReason = "part of K3s"
 )
 
 // stayingPods are the pods that a drain leaves on a host.
@@ -32,12 +34,19 @@ type stayingPods map[stayReason][]core.Pod
 // String is "shop/db-0 (no other host); ops/prometheus-0, ops/grafana-0 (emptyDir)".
 func (s stayingPods) String() string {
 	var groups []string
-	for _, why := range []stayReason{noOtherHost, usesEmptyDir, noController, runningJob, closedBudget, partOfK3s} {
+	for _, why := range []stayReason{noOtherHost, dataOnHost, usesEmptyDir, usesEphemeral, noController, runningJob, closedBudget, partOfK3s} {
 		if pods := s[why]; len(pods) > 0 {
 			groups = append(groups, fmt.Sprintf("%s (%s)", joinFirstFew(podNames(pods)), why))
 		}
 	}
 	return strings.Join(groups, "; ")
+}
+
+// report tells which pods a drain leaves on a host, if any.
+func (s stayingPods) report(host string, tell func(string)) {
+	if names := s.String(); names != "" {
+		tell(fmt.Sprintf("Leaving these pods on %s: %s", host, names))
+	}
 }
 
 // has reports whether a pod stays, for any reason.
@@ -60,24 +69,40 @@ func (d Drainer) splitStaying(ctx context.Context, hosts []string, all []core.Po
 		case drainIgnores(p):
 		case belongsToK3s(p):
 			stay[partOfK3s] = append(stay[partOfK3s], p)
+		case p.DeletionTimestamp != nil: // somebody has decided already
+			leave = append(leave, p)
 		default:
 			owners = append(owners, p)
 		}
 	}
-	if stay[noOtherHost], owners, err = d.splitPinned(ctx, hosts, owners); err != nil {
+	to, err := d.readDestinations(ctx, hosts, owners)
+	if err != nil {
 		return nil, nil, err
 	}
 	for _, p := range owners {
-		switch why := d.evictionHarm(p); {
-		case why != noController && runsToCompletion(p):
-			stay[runningJob] = append(stay[runningJob], p)
-		case why != "":
+		if why := d.findStayReason(p, to); why != "" {
 			stay[why] = append(stay[why], p)
-		default:
+		} else {
 			leave = append(leave, p)
 		}
 	}
 	return stay, leave, nil
+}
+
+// findStayReason says why a running pod of the owner's stays on a host that stays up, or returns "".
+func (d Drainer) findStayReason(p core.Pod, to destinations) stayReason {
+	harm := d.evictionHarm(p)
+	switch {
+	case to.wouldLeaveData(p):
+		return dataOnHost
+	case len(to.findAllowed(p)) == 0:
+		return noOtherHost
+	case harm != noController && runsToCompletion(p):
+		return runningJob
+	case harm == "" && !d.DeleteEmptyDirData && hasEphemeralClaim(p):
+		return usesEphemeral
+	}
+	return harm
 }
 
 // runsToCompletion reports whether a pod ends by itself, so that an eviction would lose its work. The restart policy

@@ -18,8 +18,8 @@ former servers still run these pods:
   h1: kube-system/coredns-7c9 (part of K3s)
   h2: shop/db-0 (unless a disruption budget opens)
 Before you switch these hosts off, move the pods. Pods with no controller or no
-other host do not start again, and data in an emptyDir is lost. Run in this
-order:
+other host do not start again. Data in an emptyDir is lost, and data on these
+hosts stays there. Run in this order:
   kubectl cordon h1 h2 h3
   kubectl -n kube-system scale deploy coredns --replicas=2
   kubectl -n kube-system rollout status deploy coredns
