@@ -127,11 +127,14 @@ func (d Drainer) drainNode(ctx context.Context, host, downtime string, tell func
 	if _, late := errors.AsType[*drainTimeoutError](err); err != nil && !late {
 		return err
 	}
-	if len(stay[noOtherHost])+len(stay[dataOnHost]) > 0 && downtime == membership.CordonEtcdOnly {
+	if downtime != membership.CordonEtcdOnly {
+		return nil
+	}
+	if len(stay[noOtherHost])+len(stay[dataOnHost]) > 0 || d.hasStrandedReplacement(ctx, leave) {
 		// This cordon would last for hours, and a pinned pod that is replaced could not start, or would start without its data.
 		return d.Uncordon(ctx, host, downtime)
 	}
-	return nil
+	return ctx.Err()
 }
 
 // drainForDowntime evicts the pods of a host that goes down. A pod that would start elsewhere without its data goes down
@@ -210,7 +213,7 @@ func (d Drainer) describeAwaitedPods(ctx context.Context, host string) (string, 
 	ctx, cancel := rtt.WithTimeout(ctx, callTimeout, rtt.Connect+2*rtt.Quorum)
 	defer cancel()
 	q := hostPodsQuery(host, metadataOnly, pageSize)
-	q.fields, q.labels = q.fields+",status.phase!=Succeeded,status.phase!=Failed", d.WaitFor
+	q.fields, q.labels = q.fields+unfinishedOnly, d.WaitFor
 	running, err := listAll[core.Pod](ctx, d.Nodes, q)
 	if running = slices.DeleteFunc(running, func(p core.Pod) bool { return d.isStuck(p.ObjectMeta) }); len(running) == 0 {
 		return "", err

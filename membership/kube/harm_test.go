@@ -42,6 +42,13 @@ func (w workloads) run(host, name, container, volumes string) {
 	w.Patch(w, kubetest.Pods+"/"+name+"/status", `{"status":{"phase":"Running"}}`)
 }
 
+// strand makes a pod for which the scheduler has found no Node.
+func (w workloads) strand(name, owner string) {
+	w.Create(w, kubetest.Pods, fmt.Sprintf(`{"metadata":{"name":%q,%s},"spec":{"containers":[{"name":"c","image":"i"}]}}`, name, owner))
+	w.Patch(w, kubetest.Pods+"/"+name+"/status",
+		`{"status":{"conditions":[{"type":"PodScheduled","status":"False","reason":"Unschedulable"}]}}`)
+}
+
 // stepDown drains h2 as for a step down. It checks what the plan names, which pods remain, and whether the cordon stays.
 func (w workloads) stepDown(plan string, remain []string, cordoned bool) {
 	w.Helper()
@@ -77,4 +84,32 @@ func TestDrainLosesNoData(t *testing.T) {
 	w.run("h2", "socket", writes, `{"name":"v","hostPath":{"path":"/srv/api","type":"Socket"}}`)
 
 	w.stepDown("default/claims, default/writes (data on this host)", []string{"claims", "writes"}, false)
+}
+
+func TestStepDownStrandsNoPod(t *testing.T) {
+	t.Parallel()
+	w := startWorkloads(t)
+	needs := func(memory string) string { return `"resources":{"requests":{"memory":"` + memory + `"}}` }
+	w.run("h1", "resident", needs("512Mi"), "")
+	w.run("h2", "large", needs("6Gi"), "")
+	w.run("h2", "medium", needs("768Mi"), "")
+	w.run("h2", "small", needs("256Mi"), "")
+	w.stepDown("default/large, default/medium (no other host)", []string{"large", "medium", "resident"}, false)
+
+	// A pod that never ran on h2 does not end the cordon.
+	w.Delete(t, kubetest.Pods+"/large?gracePeriodSeconds=0")
+	w.Delete(t, kubetest.Pods+"/medium?gracePeriodSeconds=0")
+	w.strand("foreign", kubetest.ByNobody)
+	w.run("h2", "small", needs("256Mi"), "")
+	w.stepDown("", []string{"foreign", "resident"}, true)
+
+	// The scheduler has the last word.
+	w.strand("replacement", kubetest.ByReplicaSet)
+	w.run("h2", "small", needs("256Mi"), "")
+	w.stepDown("", []string{"foreign", "replacement", "resident"}, false)
+
+	// The owner's cordon stays.
+	w.Patch(t, nodes+"/h2", `{"spec":{"unschedulable":true}}`)
+	w.run("h2", "large", needs("6Gi"), "")
+	w.stepDown("default/large (no other host)", []string{"foreign", "large", "replacement", "resident"}, true)
 }

@@ -15,6 +15,7 @@ import (
 // destinations are the Nodes to which the pods of some hosts could move.
 type destinations struct {
 	others  []statusNode
+	drained []statusNode // those of the hosts
 	volumes claimedVolumes
 }
 
@@ -29,7 +30,13 @@ func (n *Nodes) readDestinations(ctx context.Context, hosts []string, pods []cor
 	if err != nil {
 		return to, err
 	}
-	to.others = slices.DeleteFunc(nodes, func(node statusNode) bool { return slices.Contains(hosts, node.Name) })
+	for _, node := range nodes {
+		if slices.Contains(hosts, node.Name) {
+			to.drained = append(to.drained, node)
+		} else {
+			to.others = append(to.others, node)
+		}
+	}
 	if slices.ContainsFunc(pods, hasClaim) {
 		to.volumes = n.readClaimedVolumes(ctx)
 	}

@@ -18,7 +18,7 @@ const (
 	conditionEtcdIsVoter = "EtcdIsVoter"
 )
 
-// statusNode is a Node's metadata, with its cordon, taints and conditions, its kubelet's version and its boot ID.
+// statusNode is a Node's metadata, with its cordon, taints, resources and conditions, its kubelet's version and its boot ID.
 type statusNode struct {
 	meta.PartialObjectMetadata
 	Spec struct {
@@ -26,8 +26,9 @@ type statusNode struct {
 		Taints        []core.Taint `json:"taints"`
 	} `json:"spec"`
 	Status struct {
-		Conditions []condition `json:"conditions"`
-		NodeInfo   struct {
+		Allocatable core.ResourceList `json:"allocatable"`
+		Conditions  []condition       `json:"conditions"`
+		NodeInfo    struct {
 			KubeletVersion string `json:"kubeletVersion"`
 			BootID         string `json:"bootID"`
 			OSImage        string `json:"osImage"`

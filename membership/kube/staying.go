@@ -79,14 +79,17 @@ func (d Drainer) splitStaying(ctx context.Context, hosts []string, all []core.Po
 	if err != nil {
 		return nil, nil, err
 	}
+	var movable []core.Pod
 	for _, p := range owners {
 		if why := d.findStayReason(p, to); why != "" {
 			stay[why] = append(stay[why], p)
 		} else {
-			leave = append(leave, p)
+			movable = append(movable, p)
 		}
 	}
-	return stay, leave, nil
+	fit, rest := d.splitByRoom(ctx, to, movable)
+	stay[noOtherHost] = append(stay[noOtherHost], rest...)
+	return stay, append(leave, fit...), nil
 }
 
 // findStayReason says why a running pod of the owner's stays on a host that stays up, or returns "".
@@ -175,8 +178,7 @@ func (n *Nodes) selectHeldByBudgets(ctx context.Context, pods []core.Pod) []core
 	budgets, _ := listAll[policy.PodDisruptionBudget](ctx, n, listQuery{api: "/apis/policy/v1", kind: "PodDisruptionBudgets", accept: fullObjects, size: pageSize})
 	return slices.DeleteFunc(slices.Clone(pods), func(p core.Pod) bool {
 		return p.DeletionTimestamp != nil || !slices.ContainsFunc(budgets, func(b policy.PodDisruptionBudget) bool {
-			selector, err := meta.LabelSelectorAsSelector(b.Spec.Selector)
-			return err == nil && b.Namespace == p.Namespace && b.Status.DisruptionsAllowed == 0 && selector.Matches(labels.Set(p.Labels))
+			return b.Namespace == p.Namespace && b.Status.DisruptionsAllowed == 0 && selectsPod(b.Spec.Selector, p)
 		})
 	})
 }
