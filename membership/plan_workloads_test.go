@@ -82,7 +82,7 @@ func TestEtcdOnlyCandidateIsRefusedBeforehand(t *testing.T) {
 	}
 }
 
-// A new server has to start, so its condition refuses the swap. That of an unfit voter must not keep its vote there.
+// K3s has to start in its new role on both hosts. Only the owner may take the risk for the outgoing one.
 func TestUnitConditionIsNamedForBothHosts(t *testing.T) {
 	decide := func(host, situation string) Decision {
 		f := newFleet(3, 1)
@@ -94,8 +94,11 @@ func TestUnitConditionIsNamedForBothHosts(t *testing.T) {
 	if d := decide("h4", slowDisk); d.Plan != nil || !strings.Contains(d.String(), "h4 cannot get a vote: it has a condition") {
 		t.Errorf("on the standby:\n%s", d)
 	}
-	if d := decide("h3", slowDisk); d.Plan == nil || !strings.Contains(d.Plan.Why, "it has a condition, so first remove it") {
+	if d := decide("h3", slowDisk); d.Plan != nil || !strings.Contains(d.String(), "remove it; or take its vote: suffrage swap h3") {
 		t.Errorf("on the outgoing voter:\n%s", d)
+	}
+	if d := decide("h3", slowDisk+"; request h3 h4 3s"); d.Plan == nil || !strings.Contains(d.Plan.Why, "a condition, so first remove it") {
+		t.Errorf("on the outgoing voter of the owner's swap:\n%s", d)
 	}
 	for mark, want := range map[string]int{"eligible": 1, "ineligible": 0} {
 		if d := decide("h4", "mark h4 "+mark); len(d.K3sProblems) != want {
