@@ -31,8 +31,32 @@ func K3s() ([]map[string]any, error) {
 	for _, name := range base.Resources {
 		files = append(files, "kubernetes/"+name)
 	}
+	out, err := readObjects(append(files, markPolicyFile, "kubernetes-k3s/authority.yaml")...)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range k3s.Patches {
+		for _, object := range out {
+			name, _ := object["metadata"].(map[string]any)["name"].(string)
+			if object["kind"] != p.Target.Kind || name != p.Target.Name {
+				continue
+			}
+			if err := change(object, p.Patch); err != nil {
+				return nil, fmt.Errorf("deploy: kubernetes-k3s/kustomization.yaml: %s %s: %w", p.Target.Kind, name, err)
+			}
+		}
+	}
+	return out, nil
+}
+
+const markPolicyFile = "kubernetes-k3s/marks.yaml"
+
+// MarkPolicy gives those objects of K3s that keep the hosts from changing the marks on Nodes.
+func MarkPolicy() ([]map[string]any, error) { return readObjects(markPolicyFile) }
+
+func readObjects(files ...string) ([]map[string]any, error) {
 	var out []map[string]any
-	for _, file := range append(files, "kubernetes-k3s/authority.yaml") {
+	for _, file := range files {
 		text, err := manifests.ReadFile(file)
 		if err != nil {
 			return nil, err
@@ -47,17 +71,6 @@ func K3s() ([]map[string]any, error) {
 				return nil, fmt.Errorf("deploy: %s: %w", file, err)
 			}
 			out = append(out, object)
-		}
-	}
-	for _, p := range k3s.Patches {
-		for _, object := range out {
-			name, _ := object["metadata"].(map[string]any)["name"].(string)
-			if object["kind"] != p.Target.Kind || name != p.Target.Name {
-				continue
-			}
-			if err := change(object, p.Patch); err != nil {
-				return nil, fmt.Errorf("deploy: kubernetes-k3s/kustomization.yaml: %s %s: %w", p.Target.Kind, name, err)
-			}
 		}
 	}
 	return out, nil

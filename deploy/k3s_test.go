@@ -14,7 +14,7 @@ func TestK3s(t *testing.T) {
 	for _, o := range all {
 		kind := o["kind"].(string)
 		kinds[kind]++
-		if kind != "ValidatingAdmissionPolicy" {
+		if kind != "ValidatingAdmissionPolicy" || o["metadata"].(map[string]any)["name"] != "suffrage-nodes" {
 			continue
 		}
 		variables := o["spec"].(map[string]any)["variables"].([]any)

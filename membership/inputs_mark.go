@@ -73,8 +73,9 @@ func (m Mark) Word() string {
 	return "unmanaged"
 }
 
-// A K3s agent may mark itself eligible, and with a vote it gets K3s's token. So the owner has to hear of such a
-// mark. Older versions reject a mark with a new field, so the server that stores it says so in By.
+// A server of an older version lets a K3s agent mark itself eligible, and with a vote that gets K3s's token. So the owner
+// has to hear of such a mark. Older versions reject a mark with a new field, so the
+// server that stores it says so in By.
 
 // selfMarkSuffix returns how the By of a mark ends if the marked host set it itself.
 func selfMarkSuffix(host string) string { return " on " + host + " itself" }

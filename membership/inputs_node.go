@@ -28,6 +28,8 @@ type Node struct {
 	InDocker bool `json:"in_docker,omitempty"`
 	// Cordoned: somebody other than Suffrage has cordoned it.
 	Cordoned bool `json:"cordoned,omitempty"`
+	// UntrustedMark: it is annotated as eligible, but that does not count, because a host may have set it.
+	UntrustedMark bool `json:"untrusted_mark,omitempty"`
 	// ControlPlane: Kubernetes' API server runs there.
 	ControlPlane bool `json:"control_plane,omitempty"`
 	// ControlPlanePods names its pods that select control-plane nodes. They are read only if a plan

@@ -101,11 +101,12 @@ func TestHostWithoutEtcdCertificates(t *testing.T) {
 	h4.is(exitOK, "h1", "explain", "h1")
 	h4.is(exitUsage, "run this on a server", "pause")
 
-	h4.is(exitOK, "h4 is eligible", "host", "eligible", "h4")
+	h4.is(exitFailed, "only mark itself ineligible", "host", "eligible", "h4")
+	h1.is(exitOK, "h4 is eligible", "host", "eligible", "h4")
 	h4.is(exitFailed, "only for itself", "host", "eligible", "h2")
-	h4.is(exitFailed, "only mark itself eligible or ineligible", "host", "pin", "h4")
-	h1.is(exitOK, "", "host", "ineligible", "h4")
-	h4.is(exitFailed, "cannot change that itself", "host", "eligible", "h4")
+	h4.is(exitFailed, "only mark itself ineligible", "host", "pin", "h4")
+	h4.is(exitOK, "h4 is ineligible", "host", "ineligible", "h4")
+	h4.is(exitFailed, "only mark itself ineligible", "host", "eligible", "h4")
 
 	h4.is(exitFailed, "only for itself", "host", "down", "h2")
 	h4.is(exitOK, "you may switch h4 off", "host", "down", "h4", "--by", "anna")

@@ -55,6 +55,7 @@ are.`,
 		ctx, cancel := f.Preload(c.Context())
 		defer cancel()
 		virtualIP := fleet.Begin(func() (*address.Shown, error) { return f.VirtualIP(ctx), nil })
+		lacksMarkPolicy := fleet.Begin(func() (bool, error) { return f.LacksMarkPolicy(ctx), nil })
 		authority := f.BeginAuthority(ctx)
 		stop := f.ReportSlowGather()
 		l, err := f.State(ctx) // the output itself warns of a split
@@ -66,6 +67,7 @@ are.`,
 			stop := noteSlow(c, "Waiting for the host with the virtual IP")
 			l.Address, _ = virtualIP()
 			stop()
+			l.LacksMarkPolicy, _ = lacksMarkPolicy() //nolint:errcheck // it returns none
 		}
 		s := view.NewStatus(f.Settings, l)
 		s.Backup = f.Bundle(ctx, l)

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/host/power"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/action"
+	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/service/agent"
@@ -112,6 +113,11 @@ func (w *agentWiring) wireEtcd(follower *settingsFollower) agent.EtcdOptions {
 
 func (w *agentWiring) wireK3s(datastore *disk.Datastore) agent.K3sOptions {
 	s := w.s
+	if s.Distro().Embedded {
+		w.addTask(func(ctx context.Context) {
+			installMarkPolicy(ctx, func(ctx context.Context) error { return authority.InstallMarkPolicy(ctx, s.Refreshed()) }, w.log)
+		})
+	}
 	if w.server == nil || !s.Distro().Embedded || !host.SystemdUnit.MatchString(s.Agent.Unit) {
 		return agent.K3sOptions{}
 	}

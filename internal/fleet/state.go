@@ -43,6 +43,8 @@ type State struct {
 	Repaired *membership.UnattendedRepair
 	// CanReplace is set if host replace is the way to remove a dead host. See AdviseReplace.
 	CanReplace bool
+	// LacksMarkPolicy is set if hosts can change the marks on Nodes. Only status sets it, because it takes further calls.
+	LacksMarkPolicy bool
 	// Leads is set if this is a round of the leading controller itself.
 	Leads bool
 	// Series returns copies of a host's samples, or nil.

@@ -3,7 +3,6 @@ package fleet
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"time"
 
@@ -27,6 +26,7 @@ type store struct {
 	drainer       kube.Drainer      // of an operation
 	sharedLease   *kubernetes.Store // nil: no other program can use the Lease
 	removesByNode bool              // removals are asked for on Nodes
+	embedded      bool              // K3s runs etcd
 	leader        *etcd.Leadership  // nil: read only
 	compare       *etcd.Comparer    // of the voters' data, for a leader
 	timeout       time.Duration     // of one call on a LAN
@@ -103,14 +103,14 @@ func (b store) read(ctx context.Context, cache *kube.Cache) (e control.Entries, 
 // listMarksAndRemovals reads all that may be on Nodes, from new lists.
 func (b store) listMarksAndRemovals(ctx context.Context) (kube.Look, []membership.Removal, error) {
 	readRemovals := Begin(func() ([]membership.Removal, error) { return b.removals(ctx) })
-	look, err := ReadMarks(ctx, b.kv, b.nodes)
+	look, err := b.listMarks(ctx)
 	removals, removalsErr := readRemovals()
 	return look, removals, cmp.Or(err, removalsErr)
 }
 
 // watchMarksAndRemovals is listMarksAndRemovals with the Nodes of a cache.
 func (b store) watchMarksAndRemovals(ctx context.Context, cache *kube.Cache) (look kube.Look, removals []membership.Removal, err error) {
-	look, err = addStoredMarks(ctx, b.kv, func() (onNodes kube.Look, err error) {
+	look, err = b.addStoredMarks(ctx, func() (onNodes kube.Look, err error) {
 		onNodes, removals, err = cache.Read(ctx)
 		return onNodes, err
 	})
@@ -256,35 +256,10 @@ func (b store) compareData(ctx context.Context, v *membership.View) error {
 const RecentOperations = 50
 
 func (f *Client) newStore(l *etcd.Leadership) store {
-	return store{kv: f.KV, nodes: f.Nodes, drainer: operationDrainer(f.Settings, f.Nodes), sharedLease: f.sharedLease, removesByNode: f.Settings.Distro().RemovesByNode, leader: l, compare: etcd.NewComparer(f.Settings.Etcd), timeout: f.requestTimeout(), observe: f.ViewEtcd, isStandby: f.ReadOnly}
-}
-
-// ReadMarks merges the marks in etcd with those on Nodes. After an error it returns those that it could
-// read.
-func ReadMarks(ctx context.Context, kv clientv3.KV, nodes *kube.Nodes) (kube.Look, error) {
-	if nodes == nil {
-		said, err := etcd.Marks(ctx, kv)
-		return kube.Look{Marks: said}, err
-	}
-	return addStoredMarks(ctx, kv, func() (kube.Look, error) { return nodes.Look(ctx) })
-}
-
-// addStoredMarks reads the marks in etcd beside the Nodes, and merges them.
-func addStoredMarks(ctx context.Context, kv clientv3.KV, readNodes func() (kube.Look, error)) (kube.Look, error) {
-	readStored := Begin(func() (map[string]membership.Mark, error) { return etcd.Marks(ctx, kv) })
-	look, onErr := readNodes()
-	said, err := readStored()
-	all := map[string]membership.Mark{}
-	for host, m := range look.Marks {
-		all[host] = said[host].And(m)
-	}
-	for host, m := range said {
-		if _, ok := look.Marks[host]; !ok {
-			all[host] = m
-		}
-	}
-	look.Marks = all
-	return look, errors.Join(err, onErr)
+	d := f.Settings.Distro()
+	return store{kv: f.KV, nodes: f.Nodes, drainer: operationDrainer(f.Settings, f.Nodes), sharedLease: f.sharedLease,
+		removesByNode: d.RemovesByNode, embedded: d.Embedded, leader: l, compare: etcd.NewComparer(f.Settings.Etcd),
+		timeout: f.requestTimeout(), observe: f.ViewEtcd, isStandby: f.ReadOnly}
 }
 
 // Upgrades is control.UpgradeBook's.

@@ -46,6 +46,8 @@ func (s *Server) keys(users []string) error {
 		group := ""
 		if u == Admin {
 			group = ",system:masters"
+		} else if strings.HasPrefix(u, "system:node:") {
+			group = ",system:nodes"
 		}
 		fmt.Fprintf(&tokens, "%s,%s,%[2]s%s\n", token(u), u, group)
 	}

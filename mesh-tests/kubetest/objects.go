@@ -134,3 +134,10 @@ func (s *Server) PatchAs(t testing.TB, user, path, patch string) (int, string) {
 	}
 	return code, string(text)
 }
+
+// CreateAs tries to create an object as a user, and returns the status and the answer.
+func (s *Server) CreateAs(t testing.TB, user, path, object string) (int, string) {
+	t.Helper()
+	code, text := s.as(user, http.MethodPost, path, "application/json", []byte(object))
+	return code, string(text)
+}

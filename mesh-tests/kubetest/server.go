@@ -32,7 +32,7 @@ import (
 const Variable = "SUFFRAGE_KUBE_APISERVER"
 
 // Admin is the user who may do everything; each other user of New may nothing
-// until a test grants it.
+// until a test grants it. A user system:node:NAME is that Node's kubelet.
 const Admin = "admin"
 
 // Patience is how long tests wait for what must happen: a server on a busy
@@ -108,7 +108,8 @@ func (s *Server) args() []string {
 		"--bind-address=" + s.address.Addr().String(), "--advertise-address=" + s.address.Addr().String(),
 		fmt.Sprintf("--secure-port=%d", s.address.Port()),
 		"--tls-cert-file=" + s.file("server.crt"), "--tls-private-key-file=" + s.file("server.key"),
-		"--token-auth-file=" + s.file("tokens.csv"), "--authorization-mode=RBAC",
+		"--token-auth-file=" + s.file("tokens.csv"),
+		"--authorization-mode=Node,RBAC", "--enable-admission-plugins=NodeRestriction", // as K3s has them
 		"--service-account-issuer=https://kubernetes.default.svc",
 		"--service-account-key-file=" + s.file("sa.pub"), "--service-account-signing-key-file=" + s.file("sa.key"),
 		"--service-cluster-ip-range=10.96.0.0/24",

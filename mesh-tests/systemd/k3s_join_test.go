@@ -236,9 +236,11 @@ func TestK3sOneLineAHost(t *testing.T) {
 
 	// h4 never was a server, so it has no certificate for etcd.
 	eventually(t, "h4 sees three voters", func() bool { return votes(h4) == 3 })
-	for _, command := range []string{"config check", "host eligible h4", "host down h4", "host up h4"} {
+	for _, command := range []string{"config check", "host ineligible h4", "host down h4", "host up h4"} {
 		t.Log(h4.run(strings.Fields("suffrage " + command)...))
 	}
+	hint(t, h4.refused("sudo suffrage host eligible h4"), `mark\s+itself\s+ineligible`)
+	h1.run("suffrage", "host", "eligible", "h4")
 
 	// A standby's token only reads. The CA moves by a compare-and-swap in Kubernetes, and a new CA ends all tokens.
 	old := h4.token()

@@ -90,13 +90,14 @@ func (d Delegated) Apply(ctx context.Context, f *fleet.Client, verb, host string
 	return r, err
 }
 
-// mark lets a host offer itself for a vote, or withdraw.
+// mark lets a host forbid its own vote. It cannot allow one, because a vote brings K3s's token.
 func (d Delegated) mark(ctx context.Context, f *fleet.Client, actor Actor, host string) (DelegatedResult, error) {
-	if d.Mark != "eligible" && d.Mark != "ineligible" {
-		return DelegatedResult{}, fmt.Errorf("nothing was changed: %s is no K3s server, so it can only mark itself eligible or ineligible: run this on a server", host)
+	if d.Mark != "ineligible" {
+		return DelegatedResult{}, fmt.Errorf("nothing was changed: %s is not a K3s server, so it can only mark itself ineligible: "+
+			"run this on a server", host)
 	}
 	actor.By = membership.ByHostItself(actor.By, host)
 	kind := MarkKinds[slices.IndexFunc(MarkKinds, func(k MarkKind) bool { return k.Verb == d.Mark })]
-	r, err := SetMark{Actor: actor, Host: host, Kind: kind, keepIneligible: d.Mark == "eligible"}.Apply(ctx, f)
+	r, err := SetMark{Actor: actor, Host: host, Kind: kind}.Apply(ctx, f)
 	return DelegatedResult{Mark: r.Mark, NodeNote: r.NodeNote}, err
 }

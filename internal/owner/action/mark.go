@@ -2,7 +2,6 @@ package action
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,8 +33,6 @@ type SetMark struct {
 	Actor
 	Host string
 	Kind MarkKind
-	// keepIneligible refuses if the host is marked ineligible: a host must not overrule its owner.
-	keepIneligible bool
 }
 
 // Prepare decides with and without the mark.
@@ -113,20 +110,13 @@ func (a SetMark) delegate(ctx context.Context, f *fleet.Client, hosts []string) 
 
 // store marks hosts in one transaction, and reads their Nodes meanwhile.
 func (a SetMark) store(ctx context.Context, f *fleet.Client, hosts []string) ([]MarkResult, error) {
-	kept := fmt.Errorf("nothing was changed: %s is marked ineligible, and cannot change that itself: run this on a K3s server", a.Host)
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	readNodes := fleet.Begin(func() (map[string]membership.Mark, error) { return nodeMarks(ctx, f) })
 	marks, err := etcd.UpdateMarks(ctx, f.KV, hosts, func(m membership.Mark) (membership.Mark, error) {
-		if a.keepIneligible && m.Eligible != nil && !m.Eligible.Value {
-			return m, kept
-		}
 		a.Kind.set(&m, a.stamp(false))
 		return m, nil
 	})
-	if errors.Is(err, kept) {
-		return nil, kept
-	}
 	if err != nil {
 		return nil, f.ExplainWrite(err)
 	}
@@ -187,11 +177,11 @@ func nodeMarks(ctx context.Context, f *fleet.Client) (map[string]membership.Mark
 	if f.Nodes == nil {
 		return nil, nil
 	}
-	on, err := f.Nodes.Look(ctx)
+	marks, err := f.ReadNodeMarks(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("what its Node says cannot be read: %w", f.Explain(err))
 	}
-	return on.Marks, nil
+	return marks, nil
 }
 
 // mergeNodeMark merges a stored mark with the annotations of the host's Node. note is set if they change it.

@@ -362,12 +362,11 @@ func (j *joiner) finishJoin(ctx context.Context) (err error) {
 		fmt.Fprintf(w, "Etcd starts when %s joined.\n", moreHosts(r.Missing))
 	case regrow > 0:
 		fmt.Fprintf(w, "It has no vote yet.\n%s\nTo follow that: %s\n", describeRegrow(regrow), advice.Sudo("suffrage status"))
+	case j.Settings.Distro().Embedded:
+		fmt.Fprintf(w, "It has no vote. A vote brings K3s's token, so allow one only if you trust its pods.\n"+
+			"To allow it, run on a server: %s\n", advice.Sudo("suffrage host eligible %s", r.Host))
 	default:
 		fmt.Fprintf(w, "It has no vote. To allow it one: %s\n", advice.Sudo("suffrage host eligible %s", r.Host))
-		if j.Settings.Distro().Embedded {
-			fmt.Fprintf(w, "Root here can do that too, and so get K3s's token. If it runs untrusted pods,\n"+
-				"such as CI jobs, forbid that: %s\n", advice.Sudo("suffrage host ineligible %s", r.Host))
-		}
 	}
 	w.WriteString(j.describeK3sInstall() + j.describeOldCredentials())
 	r.Offers = j.findOffers(ctx)

@@ -34,8 +34,8 @@ func (a *Agent) serveK3sBundle(w http.ResponseWriter, req *http.Request) {
 	switch {
 	case op == nil || op.In != caller || op.ID != req.URL.Query().Get("operation") || op.TurnedBack != "":
 		refusal = "the journal does not say that this operation gives " + caller + " a vote"
-	case mark.Eligible != nil && !mark.Eligible.Value: // any host can write a journal in Kubernetes, but not a mark in etcd
-		refusal = fmt.Sprintf("%s is marked ineligible: to allow it a vote, run %s",
+	case !mark.IsEligible(): // the journal alone does not prove that the owner allows the vote
+		refusal = fmt.Sprintf("%s is not marked eligible: to allow it a vote, run %s",
 			caller, advice.Sudo("suffrage host eligible %s", caller).On(a.o.Host))
 	}
 	if refusal != "" {

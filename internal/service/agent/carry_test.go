@@ -27,6 +27,7 @@ func TestK3sBundleGoesOnlyToTheIncomingHost(t *testing.T) {
 	}
 	var journal atomic.Pointer[membership.Operation]
 	unreadable, ineligible := &membership.Operation{ID: "op1", In: "h4"}, &membership.Operation{ID: "op1", In: "h4"}
+	unmarked := &membership.Operation{ID: "op1", In: "h4"}
 	f := newTestFleet(t, "h1", "h4", "h5")
 	o := f.options("h1")
 	o.K3s.Version = func(context.Context) (string, error) { return "v1.36.3+k3s1", nil }
@@ -40,6 +41,9 @@ func TestK3sBundleGoesOnlyToTheIncomingHost(t *testing.T) {
 			err = errors.New("etcd does not answer")
 		case ineligible:
 			mark.Eligible = &membership.Say{Value: false}
+		case unmarked:
+		default:
+			mark.Eligible = &membership.Say{Value: true}
 		}
 		return op, mark, err
 	}
@@ -56,7 +60,8 @@ func TestK3sBundleGoesOnlyToTheIncomingHost(t *testing.T) {
 		{"no operation", "h4", "op1", nil, "403"},
 		{"an operation that gives no vote", "h4", "op1", &membership.Operation{ID: "op1", Regrade: "h4"}, "403"},
 		{"an undo", "h4", "op1", &membership.Operation{ID: "op1", In: "h4", TurnedBack: "it is slow"}, "403"},
-		{"an ineligible host", "h4", "op1", ineligible, "403: h4 is marked ineligible"},
+		{"an ineligible host", "h4", "op1", ineligible, "403: h4 is not marked eligible"},
+		{"a host without a mark", "h4", "op1", unmarked, "403: h4 is not marked eligible"},
 		{"an unreadable journal", "h4", "op1", unreadable, "503"},
 	} {
 		journal.Store(tt.journal)

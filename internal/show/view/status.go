@@ -141,12 +141,16 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 			cfg.Host, advice.Sudo("suffrage cluster readdress")))
 	}
 	local = append(local, SettingsWarnings(cfg, v)...)
+	if l.LacksMarkPolicy {
+		local = append(local, markPolicyWarning())
+	}
 	s.local = warningItems(v, local)
 
 	if r := l.Rollout; r != nil && r.Unfinished(l.Inputs.Now) {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
 	}
-	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, local, peerCertificateWarnings(v), endpointWarnings(v))
+	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, local,
+		peerCertificateWarnings(v), endpointWarnings(v), untrustedMarkWarnings(v))
 	s.Findings, s.Backups = diagnosis.Find(l.Inputs), BackupsOf(v.Hosts)
 	for _, h := range v.Hosts {
 		hs := NewHostStatus(l, s.Quorum, h)
