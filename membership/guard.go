@@ -137,6 +137,7 @@ var gradeGuards = []guard{
 	{[]Code{NoTolerance, NoRemovalActor}, "the others can do without the server that restarts", guardRestart, when{stepDown: untilStart}},
 	{[]Code{StartWouldFail}, "the server that stops would start again", guardNextStart,
 		when{stepDown: untilStart, stepUp: untilStart, stop: stopping}},
+	{[]Code{NotQualified}, "a static load balancer keeps a server", guardLastBalancer, when{swap: automatic, stepDown: automatic}},
 }
 
 // fleetGuards look at the readings, the owner's settings and the past.

@@ -14,3 +14,17 @@ func (a *assessment) checkAutomaticHarm(voter string) *Refusal {
 	}
 	return nil
 }
+
+// guardLastBalancer requires that a static load balancer outlasts the API server that stops.
+func guardLastBalancer(a *assessment, c change) []Refusal {
+	if c.leaves == nil {
+		return nil
+	}
+	h := a.hosts[c.leaves.Host]
+	if h == nil || h.Node == nil || h.Node.LastBalancer == "" {
+		return nil
+	}
+	detail := h.Name + " keeps its API server, because it is the last server with the load balancer " + h.Node.LastBalancer
+	return []Refusal{owner(NotQualified, h.Name, detail,
+		advice.Textf("replace that static pod with a DaemonSet (docs/3-activate/neighbours.md#static-pods)%s", a.orSwapAdvice(h.Name)))}
+}

@@ -42,6 +42,9 @@ type Node struct {
 	PodsError string `json:"pods_error,omitempty"`
 	// ClosedBudget: a disruption budget holds one of those pods, so the drain may last until its timeout.
 	ClosedBudget bool `json:"closed_budget,omitempty"`
+	// LastBalancer is its static pod of a load balancer, such as kube-vip, if no other server would have that pod. It is read
+	// only if a plan takes its API server.
+	LastBalancer string `json:"last_balancer,omitempty"`
 	// StaleEtcdRole: it has K3s's role etcd, but names no member.
 	StaleEtcdRole bool `json:"stale_etcd_role,omitempty"`
 	// Upgrade is the unfinished pod of system-upgrade-controller there. It is read only before an operation

@@ -17,6 +17,16 @@ func (b store) Neighbours(ctx context.Context, v membership.View, leaving, joini
 	return b.nodes.Neighbours(ctx, v, leaving, joining)
 }
 
+// LastBalancer names the static load balancers that a host has, and the remaining servers lack. The gatherer calls it.
+func (b store) LastBalancer(ctx context.Context, host string, remaining []string) string {
+	if b.nodes == nil {
+		return ""
+	}
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
+	defer cancel()
+	return b.nodes.LastBalancer(ctx, host, remaining)
+}
+
 // Neighbours returns a line for each thing of the owner's that breaks if these hosts stop and begin to be K3s's servers.
 func (f *Client) Neighbours(ctx context.Context, in membership.Inputs, leaving, joining []string) []string {
 	if !in.Policy.Distro().Embedded || len(leaving)+len(joining) == 0 {

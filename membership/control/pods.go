@@ -38,7 +38,7 @@ const podsMaxAge = time.Minute
 // podList is the last answer of the Book about the pods of a host.
 type podList struct {
 	host, controlPlane, pinned, pinnedError string
-	obstacles                               string
+	obstacles, lastBalancer                 string
 	closedBudget                            bool
 	read                                    time.Time
 }
@@ -103,6 +103,7 @@ func (g *Gatherer) addPods(ctx context.Context, in *membership.Inputs, p *member
 			leaving = &in.View.Members[j]
 		}
 		g.pods = g.readPods(ctx, in.View.Hosts[i], leaving, in.Policy.Drain)
+		g.pods.lastBalancer = g.readLastBalancer(ctx, in.View, p)
 	}
 	if g.pods == (podList{host: host, read: g.pods.read}) {
 		return false
@@ -112,7 +113,7 @@ func (g *Gatherer) addPods(ctx context.Context, in *membership.Inputs, p *member
 	if h.Obstacles = g.pods.obstacles; h.Node != nil {
 		h.Node = new(*h.Node)
 		h.Node.ControlPlanePods, h.Node.PinnedPods, h.Node.PodsError = g.pods.controlPlane, g.pods.pinned, g.pods.pinnedError
-		h.Node.ClosedBudget = g.pods.closedBudget
+		h.Node.ClosedBudget, h.Node.LastBalancer = g.pods.closedBudget, g.pods.lastBalancer
 	}
 	return true
 }

@@ -113,3 +113,21 @@ func TestStepDownStrandsNoPod(t *testing.T) {
 	w.run("h2", "large", needs("6Gi"), "")
 	w.stepDown("default/large (no other host)", []string{"foreign", "large", "replacement", "resident"}, true)
 }
+
+func TestLastBalancer(t *testing.T) {
+	t.Parallel()
+	w := startWorkloads(t)
+	check := func(want string, remaining ...string) {
+		t.Helper()
+		if got := w.drainer.LastBalancer(patient(t), "h2", remaining); got != want {
+			t.Errorf("with the servers %q: %q, want %q", remaining, got, want)
+		}
+	}
+	w.Pod(t, "h2", "exporter-h2", static, "")
+	w.Pod(t, "h2", "kube-vip-ds-x7k2p", kubetest.ByDaemonSet, "")
+	check("", "h1")
+	w.Pod(t, "h2", "kube-vip-h2", static, "")
+	w.Pod(t, "h3", "kube-vip-h3", static, "") // a former server keeps its static pods
+	check("default/kube-vip", "h1")
+	check("", "h1", "h3")
+}

@@ -24,6 +24,7 @@ var newGoNames = map[string]string{
 	"membership.Rollout.MayUpgrade":    "a program that saves the snapshot of a rollout has to know how long it stays",
 	"fitness.Context.WarmUp":           "a program that calls Read needs it to judge a member that restarts, as the controller does",
 	"membership.Node.UntrustedMark":    "a program that reads recorded inputs sees why an annotation did not count",
+	"membership.Node.LastBalancer":     "a program that gathers its own inputs needs it for the guard of static load balancers",
 }
 
 // Programs that import the promised packages still compile. Keyed literals are included. No exported name in them is
