@@ -67,7 +67,7 @@ are.`,
 			stop := noteSlow(c, "Waiting for the host with the virtual IP")
 			l.Address, _ = virtualIP()
 			stop()
-			l.LacksMarkPolicy, _ = lacksMarkPolicy() //nolint:errcheck // it returns none
+			l.LacksMarkPolicy, _ = lacksMarkPolicy() // it returns none
 		}
 		s := view.NewStatus(f.Settings, l)
 		s.Backup = f.Bundle(ctx, l)

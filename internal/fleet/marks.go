@@ -113,6 +113,6 @@ func (b store) saveAnnotationTrust(ctx context.Context, stored, trust etcd.Annot
 	}
 	isSame := maps.Equal(stored, trust) && (stored == nil) == (trust == nil)
 	if b.leader != nil && !isSame {
-		_ = etcd.SaveAnnotationTrust(ctx, b.kv, *b.leader, trust) //nolint:errcheck // as with a full database: the next round tries again
+		_ = etcd.SaveAnnotationTrust(ctx, b.kv, *b.leader, trust) // as with a full database: the next round tries again
 	}
 }
