@@ -106,7 +106,7 @@ func TestSealedTokenReachesEveryBundle(t *testing.T) {
 	want("without K3s", "", "", a)
 	rotate("", "first")
 	want("before root has sealed it", "", snapshots.NoToken, a)
-	if seal("h2", "first", a) != seal("h2", "first", a) {
+	if first := seal("h2", "first", a); seal("h2", "first", a) != first {
 		t.Error("it writes what has not changed")
 	}
 	want("sealed", "first", "", a)
