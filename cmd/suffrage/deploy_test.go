@@ -19,7 +19,7 @@ func TestDeployedUnits(t *testing.T) {
 	const dir = "../../deploy/systemd/"
 	pages := contentOf(t, "../../docs/6-other/by-hand.md") + contentOf(t, "../../docs/reference/protocol.md") + contentOf(t, "../../docs/6-other/endpoint.md")
 	files, err := filepath.Glob(dir + "*.*")
-	if err != nil || len(files) != 12 {
+	if err != nil || len(files) != 13 {
 		t.Fatalf("%v %v", files, err)
 	}
 	for _, f := range []string{"sudo suffrage standby prepare", "sudo install -m 0644 suffrage-endpoint.socket "} {

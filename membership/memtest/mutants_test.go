@@ -80,7 +80,9 @@ var mutants = []struct {
 	{"20", "a sleeper that has woken is removed", "operation_removal.go", "removal.Held && m.outgoingMayHaveWoken():", "false:"},
 
 	{"21", "a regrade ignores the next start", "guard_start.go", "if c.leaves == nil {", "if c.leaves == nil || c.kind.Regrades() {"},
-	{"21", "a host goes down although it would not start", "guard.go", "stepUp: untilStart, stop: stopping}},\n}", "stepUp: untilStart}},\n}"},
+	{"21", "a host goes down although it would not start", "guard.go",
+		"guardNextStart,\n\t\twhen{stepDown: untilStart, stepUp: untilStart, stop: stopping}}",
+		"guardNextStart,\n\t\twhen{stepDown: untilStart, stepUp: untilStart}}"},
 	{"21", "a host that would not start gets a vote", "guard_candidate.go", "untilStart, needWorkingK3s}", "0, needWorkingK3s}"},
 	{"21", "only the plan asks whether the newcomer starts", "guard_candidate.go",
 		"untilStart, needWorkingK3s}", "planning, needWorkingK3s}"},

@@ -135,7 +135,7 @@ func TestPackageTakesOver(t *testing.T) {
 	r := newRig(t)
 	r.Put(standby.LocalUnitDir+"/"+controllerUnit, "[Unit]\nDescription=of last year\n")
 	r.prepare()
-	for _, unit := range []string{agentUnit, memberUnit, controllerUnit, "suffrage-run@.service", standby.HandoverUnit} {
+	for _, unit := range []string{agentUnit, memberUnit, controllerUnit, "suffrage-run@.service", standby.HandoverUnit, standby.SealUnit} {
 		r.Must(os.Remove(r.Path(standby.LocalUnitDir + "/" + unit)))
 	}
 	installPackage(r)
