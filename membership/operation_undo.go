@@ -319,7 +319,7 @@ func WhyNotUndo(in Inputs) advice.Text {
 	case len(foreign) > 0:
 		return advice.Textf("%s; %s", foreign[0].Detail, foreign[0].NextStep())
 	case m.isOutgoingRemoved():
-		why = advice.Textf("the member of %s is removed, and only the clean-up is left", op.Out)
+		why = advice.Textf("the member of %s is removed, and only the last steps are left", op.Out)
 	case op.TurnedBack == "" && newcomerVotes && lost != nil:
 		// An undo cannot be taken back. It would keep the extra voter for as long as that voter is away.
 		why = advice.Textf("%s does not answer, so the quorum may need the vote of %s; if %s comes back first, try again",

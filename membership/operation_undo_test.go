@@ -64,7 +64,7 @@ func TestWhyNotUndo(t *testing.T) {
 		"growing h4 5; joined h4 voter 3m; silent h2 1m":      "h2 does not answer",
 		"k3s; open h3 h4; joined h4 learner 5s; silent h3 1m": "h3 does not answer",
 
-		swap + "removed h3":                      "only the clean-up is left",
+		swap + "removed h3":                      "only the last steps are left",
 		swap + "removed h3; older; mode dry-run": "mode dry-run holds the operation; to let it finish: suffrage mode active",
 		swap + "removed h2":                      "m-h2 was removed; check the members, then: suffrage operations stop",
 		swap + "error no quorum":                 "no quorum: suffrage status",

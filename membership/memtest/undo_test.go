@@ -7,11 +7,11 @@ import (
 	"suffrage/membership"
 )
 
-// undoAfterDryRun is what a worried owner does: leave mode active, pause, and ask for the undo a minute later.
+// undoAfterDryRun is what a worried owner does: leave mode active, pause, and ask for the undo.
 func undoAfterDryRun(s *Sim) {
 	s.setMode(membership.DryRun)
 	s.pause()
-	s.late = append(s.late, lateCall{s.Now.Add(time.Minute), "the owner is back", s.requestUndo})
+	s.requestUndo()
 }
 
 // TestUndoAtEveryStep asks to undo each kind of operation at each of its steps. It must end undone, unless its
