@@ -310,7 +310,7 @@ func TestK3sRestore(t *testing.T) {
 	h2 := boot(t, "h2", mesh+"12", h1.binds...)
 	h2.installByHand()
 	h1.saveBundle(h2)
-	h2.refuses(restoreLine, "install K3s")
+	h2.refuses(restoreLine, "Install K3s v1.")
 	h2.put("/usr/local/bin/k3s", h1.run("cat", "/usr/local/bin/k3s"))
 	h2.put("/etc/systemd/system/k3s.service", h1.run("cat", "/etc/systemd/system/k3s.service"))
 	h2.put("/etc/rancher/k3s/config.yaml", strings.ReplaceAll(h1.run("cat", "/etc/rancher/k3s/config.yaml"), h1.address, h2.address))
