@@ -127,10 +127,10 @@ func (r *restorer) planK3s(ctx context.Context, origin backupfile.Restorable, st
 	if len(origin.Bootstrap) == 0 && r.state.Bundle == nil && r.From != founding.Own {
 		return errors.New("K3s runs etcd on this host, and that snapshot is not of K3s: name another file")
 	}
-	if err := r.k3s.checkVersion(r.readK3sVersion(ctx, u.Name), storage); err != nil {
-		return err
-	}
 	if r.From != founding.Own {
+		if err := r.k3s.checkVersion(r.readK3sVersion(ctx, u.Name), storage, origin.Members); err != nil {
+			return err
+		}
 		if err := r.planK3sSettings(ctx, u.Name, origin.Records); err != nil {
 			return err
 		}

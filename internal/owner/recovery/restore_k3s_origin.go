@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"golang.org/x/mod/semver"
@@ -32,6 +33,8 @@ type k3sOrigin struct {
 var (
 	// k3sRelease admits only what is safe in a printed command.
 	k3sRelease = regexp.MustCompile(`^v1\.(\d{1,3})\.\d{1,3}(-rc\d{1,3})?\+k3s\d{1,3}$`)
+	// k3sMemberName is how K3s names the members of its own etcd.
+	k3sMemberName = regexp.MustCompile(`-[0-9a-f]{8}$`)
 	// encryptedValue begins with the cipher and the name of the key. K3s names its keys after their cipher.
 	encryptedValue = regexp.MustCompile(`^k8s:enc:(\w{1,20}):v\d:(\w{0,20})`)
 )
@@ -105,13 +108,16 @@ func (o k3sOrigin) adviseInstall() string {
 const firstK3sWithEtcd36, lastK3sWithEtcd36 = 34, 36
 
 // checkVersion refuses a K3s whose etcd is too old for data with this storage version. etcd 3.5 writes none.
-func (o k3sOrigin) checkVersion(installed, storage string) error {
+func (o k3sOrigin) checkVersion(installed, storage string, members []snapshots.Member) error {
 	needed := 0
 	switch semver.Compare(semver.MajorMinor("v"+storage), "v3.6") {
 	case 0:
 		needed = firstK3sWithEtcd36
 	case 1:
-		needed = max(lastK3sWithEtcd36+1, minorOfK3s(o.Version))
+		needed = minorOfK3s(o.Version) // the K3s that ran this etcd can open its data
+		if !slices.ContainsFunc(members, func(m snapshots.Member) bool { return k3sMemberName.MatchString(m.Name) }) {
+			needed = max(needed, lastK3sWithEtcd36+1)
+		}
 	}
 	if have := minorOfK3s(installed); have == 0 || have >= needed {
 		return nil

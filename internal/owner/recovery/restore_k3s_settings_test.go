@@ -243,13 +243,19 @@ func TestK3sVersionOfARestore(t *testing.T) {
 	} {
 		o := k3sOrigin{K3sSetup: backupfile.K3sSetup{Version: tt.saved}}
 		got := o.describeVersion(tt.installed)
-		if err := o.checkVersion(tt.installed, tt.storage); err != nil {
+		if err := o.checkVersion(tt.installed, tt.storage, []snapshots.Member{{Name: "h1"}}); err != nil {
 			got = "refused: " + err.Error()
 		}
 		if !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
 			t.Errorf("%+v: %s", tt, got)
 		}
 	}
+}
+
+func TestK3sOpensWhatItsOwnEtcdHasWritten(t *testing.T) {
+	o, ofK3s := k3sOrigin{K3sSetup: backupfile.K3sSetup{Version: "v1.36.9+k3s1"}}, []snapshots.Member{{Name: "h1-0a1b2c3d"}}
+	must(t, o.checkVersion("v1.36.9+k3s1", "3.7.0", ofK3s))
+	wantWords(t, fmt.Sprint(o.checkVersion("v1.35.2+k3s1", "3.7.0", ofK3s)), "They need K3s 1.36 or newer")
 }
 
 func TestOldK3sIsRefusedBeforeAnyChange(t *testing.T) {
