@@ -51,7 +51,7 @@ func (m *manager) File(_ context.Context, u host.Systemd) (host.UnitFile, error)
 		f.Enabled = "enabled"
 	}
 	if m.stops[u.Name] != nil {
-		f.Running, f.PID = true, 1
+		f.Running, f.PID, f.Started = true, 1, time.Unix(1, 0)
 	}
 	return f, nil
 }
