@@ -49,7 +49,8 @@ or not root.`,
   sudo suffrage snapshot key --add age1…`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if (fresh || seal || len(add)+len(remove) > 0) && os.Geteuid() != 0 {
+			changesKeys := fresh || len(add)+len(remove) > 0
+			if (changesKeys || seal) && os.Geteuid() != 0 {
 				return config.Invalid(errors.New("only root chooses who can read backups: put sudo before the command"))
 			}
 			s, err := settings.Load(configPath(c))
@@ -59,7 +60,7 @@ or not root.`,
 			if seal {
 				return backupfile.SealK3s(c.Context(), s)
 			}
-			if fresh || len(add)+len(remove) > 0 {
+			if changesKeys {
 				defer sealForNewKeys(c, s)
 			}
 			if fresh {

@@ -264,13 +264,15 @@ func verifyBackup(c *cobra.Command, from string, drill bool) (view.Verified, err
 	}
 	defer b.Close()
 	v, err := verifySnapshot(c, b.Path, drill)
-	if v.Path = from; err != nil {
+	v.Path = from
+	if err != nil {
 		return v, b.Explain(err)
 	}
-	if v.Doubt, err = b.CheckRestorable(c.Context()); b.Bundle == nil {
-		return v, err
+	if b.Bundle != nil {
+		v.Bundle = view.NewBundleContent(*b.Bundle)
 	}
-	if v.Bundle = view.NewBundleContent(*b.Bundle); err != nil {
+	v.Doubt, err = b.CheckRestorable(c.Context())
+	if err != nil || b.Bundle == nil {
 		return v, err
 	}
 	if err := backupfile.NoteDecrypted(c.Context(), configPath(c), b.Bundle.Manifest); err != nil {
