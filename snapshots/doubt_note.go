@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Only the owner can decrypt a bundle. So the copy of a suspect one has a note beside it, whose name tells the doubt to
-// whoever lists that place: 20260806T120000Z_h3_48213.age.data-differ.txt.
+// Only the owner can decrypt a bundle. So the copy of a suspect one has a note beside it. The name of that note shows
+// the doubt in a listing: 20260806T120000Z_h3_48213.age.data-differ.txt.
 
 const noteSuffix = ".txt"
 

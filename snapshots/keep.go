@@ -29,7 +29,7 @@ type Archive struct {
 	Log *slog.Logger
 }
 
-// Save is the package's Save, and then deletes the snapshots that are no longer kept. One for the owner deletes nothing.
+// Save saves a snapshot, and then deletes those that retention chooses. A save for the owner deletes nothing.
 func (a Archive) Save(ctx context.Context, src Source, kind retention.Kind, tell func(Progress)) (Saved, error) {
 	s, err := saver{stall: stall, tell: tell, kind: kind}.save(ctx, src, a.Dir)
 	if err != nil {

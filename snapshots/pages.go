@@ -15,7 +15,7 @@ import (
 
 // This file reads bbolt's format without bbolt. bbolt trusts its pages: a loop among them takes all
 // memory, and other damage ends the process from a goroutine. A checksum does not keep such pages away from it:
-// a bare database file has none, and etcd computes that of a snapshot from whatever is on its disk.
+// a bare database file has none, and etcd computes a snapshot's checksum from the damaged file.
 
 const (
 	pageHeader  = 16 // ID, flags, count of elements, further pages

@@ -144,7 +144,7 @@ func (s *state) newest(counts func(receipt) bool) string {
 	return ""
 }
 
-// expired returns the copies that are no longer kept. The hosts together and the bucket count separately.
+// expired returns the copies to delete. All hosts share one count, and the bucket has its own.
 func (s *state) expired(onHosts, inBucket int) []receipt {
 	fromHosts, _ := s.decide(func(r receipt) bool { return !r.inBucket() }, retention.Limits{Keep: onHosts})
 	fromBucket, _ := s.decide(receipt.inBucket, retention.Limits{Keep: cmp.Or(inBucket, onHosts)})
