@@ -2,10 +2,14 @@ package snapshots
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"maps"
 	"slices"
+	"sync"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/rules/agreement"
@@ -13,15 +17,35 @@ import (
 	"suffrage/membership/etcd"
 )
 
-// findDoubt compares a verified snapshot with the other voters' data. path is where it is, and earlier are the snapshots
-// before it.
-func findDoubt(ctx context.Context, src Source, s Saved, path string, earlier []File) Doubt {
-	now := compareNow(ctx, src, s, path)
+// findDoubt compares a voter's data with those of the others. earlier are the snapshots before these data.
+func findDoubt(ctx context.Context, src Source, s Saved, data etcd.VoterData, earlier []File) Doubt {
+	now := compareNow(ctx, src, data)
 	var stored *membership.Data
 	if now == agreement.NotCompared && !s.NoQuorum {
 		stored = loadComparison(ctx, src.Etcd)
 	}
 	return judgeData(s, now, stored, earlier)
+}
+
+// PredictDoubt returns the RetentionDoubt that a snapshot would have if it were saved now. It compares the running voter, so
+// it needs no room on the disk.
+func (a Archive) PredictDoubt(ctx context.Context, src Source) (string, error) {
+	v, err := openVoter(ctx, src)
+	if err != nil {
+		return "", err
+	}
+	defer v.close()
+	earlier, err := listRecorded(a.Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", err
+	}
+	running := etcd.VoterData{Member: src.Member, Revision: v.revision, KeysHash: sync.OnceValues(func() (string, error) {
+		ctx, cancel := etcd.WithHashTimeout(ctx, v.size)
+		defer cancel()
+		return etcd.HashKeys(ctx, src.Etcd, v.revision)
+	})}
+	doubt := findDoubt(ctx, src, Saved{Member: src.Member, NoQuorum: v.leaderless}, running, earlier)
+	return RetentionDoubt(doubt, v.leaderless), context.Cause(ctx)
 }
 
 // judgeData trusts a comparison of the snapshot itself. Without one there is no doubt, unless etcd has raised its alarm or the
@@ -47,17 +71,38 @@ func judgeData(s Saved, now agreement.Verdict, stored *membership.Data, earlier 
 	return ""
 }
 
-// compareNow asks the other voters for their hashes at the snapshot's revision.
-func compareNow(ctx context.Context, src Source, s Saved, path string) agreement.Verdict {
+// compareNow asks the other voters for their hashes at the revision of the data.
+func compareNow(ctx context.Context, src Source, data etcd.VoterData) agreement.Verdict {
 	cfg := src.Etcd
 	cfg.Endpoints = slices.Compact(slices.Sorted(maps.Values(src.Cluster.Reached)))
-	return etcd.NewComparer(cfg).CompareSnapshot(ctx, src.Cluster, s.Member, s.Revision, func(compact int64) (uint32, bool) {
-		if compact <= s.CompactRevision {
-			return s.HashKV, compact == s.CompactRevision
+	return etcd.NewComparer(cfg).CompareVoter(ctx, src.Cluster, data, src.HashKeys)
+}
+
+// snapshotData returns the data of a verified snapshot, which is at path.
+func snapshotData(ctx context.Context, s Saved, path string) etcd.VoterData {
+	return etcd.VoterData{
+		Member: s.Member, Revision: s.Revision,
+		HashKV: func(compact int64) (uint32, bool) {
+			if compact <= s.CompactRevision {
+				return s.HashKV, compact == s.CompactRevision
+			}
+			c, err := ReadStopped(ctx, path, compact) // they have compacted meanwhile
+			return c.HashKV, err == nil
+		},
+		KeysHash: sync.OnceValues(func() (string, error) { return hashKeys(ctx, path) }),
+	}
+}
+
+// hashKeys returns the etcd.KeysHash of a verified snapshot.
+func hashKeys(ctx context.Context, path string) (string, error) {
+	var hash etcd.KeysHash
+	err := scanLive(ctx, path, "", func(kv *mvccpb.KeyValue) bool {
+		if len(kv.Key) > 0 { // no client sees the mark of a raised revision
+			hash.Add(kv)
 		}
-		c, err := ReadStopped(ctx, path, compact) // they have compacted meanwhile
-		return c.HashKV, err == nil
+		return true
 	})
+	return hash.String(), err
 }
 
 // loadComparison returns the controller's last comparison, or nil if there is none or it cannot be read.

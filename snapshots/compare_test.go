@@ -1,6 +1,7 @@
 package snapshots
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/fitness"
 	"suffrage/internal/datastore/member/membertest"
@@ -102,7 +104,7 @@ func TestCompareWithRunningVoters(t *testing.T) {
 	}
 	want := func(why string, src Source, s Saved, want agreement.Verdict) {
 		t.Helper()
-		if got := compareNow(ctx, src, s, s.Path); got != want || s.Doubt != "" {
+		if got := compareNow(ctx, src, snapshotData(ctx, s, s.Path)); got != want || s.Doubt != "" {
 			t.Errorf("%s: got %d with the doubt %q, want %d", why, got, s.Doubt, want)
 		}
 	}
@@ -117,9 +119,25 @@ func TestCompareWithRunningVoters(t *testing.T) {
 	compact(last)
 	want("they have compacted its revision", src, s, agreement.NotCompared)
 
-	fill(t, cl, etcd.SmallDatabase>>16+16)
+	fill(t, cl, etcd.SmallDatabase>>16+16) // more than one page may have
+	lease, err := cl.Grant(ctx, 600)
+	check(err)
+	_, err = cl.Put(ctx, "leased", "value", clientv3.WithLease(lease.ID))
+	check(err)
+	middle = change()
 	src, s = save()
-	want("the database is big", src, s, agreement.NotCompared)
+	change()
+	compact(middle)
+	want("the database is big, and no agent can be asked", src, s, agreement.NotCompared)
+	src.HashKeys = func(ctx context.Context, host string, revision int64) (string, error) {
+		other, err := SourceOf(src.Cluster, cfg, host)
+		check(err)
+		return etcd.HashKeys(ctx, other.Etcd, revision)
+	}
+	want("the database is big", src, s, agreement.Agrees)
+	compact(change())
+	want("the database is big, and they have compacted its revision", src, s, agreement.NotCompared)
+
 	outvoted := membership.Data{Revision: s.Revision, Hashes: []membership.MemberHash{
 		{Member: src.Member, Hash: "x"}, {Member: "b", Hash: "y"}, {Member: "c", Hash: "y"},
 	}}

@@ -124,7 +124,8 @@ func (s saver) save(ctx context.Context, src Source, dir string) (Saved, error) 
 		if err != nil {
 			return err
 		}
-		if out.Doubt = findDoubt(ctx, src, out, temp, earlier); ctx.Err() != nil { // an interrupted comparison clears nobody
+		out.Doubt = findDoubt(ctx, src, out, snapshotData(ctx, out, temp), earlier)
+		if ctx.Err() != nil { // an interrupted comparison clears nobody
 			return context.Cause(ctx)
 		}
 		if s.kind == "" && out.Doubt == "" {
@@ -334,6 +335,8 @@ type Source struct {
 	Etcd etcd.Config
 	// Cluster has the voters with which the snapshot is compared.
 	Cluster etcd.Observation
+	// HashKeys asks their agents. Without it a big database is not compared.
+	HashKeys etcd.KeysHasher
 }
 
 // SourceOf finds the voter of a host in an observation. It does not ask for a

@@ -20,6 +20,10 @@ type Entry struct {
 
 // Scan visits the keys with a prefix in a verified snapshot, the last written first, until visit returns false.
 func Scan(ctx context.Context, path, prefix string, visit func(Entry) bool) error {
+	return scanLive(ctx, path, prefix, func(kv *mvccpb.KeyValue) bool { return visit(Entry{string(kv.Key), kv.Value}) })
+}
+
+func scanLive(ctx context.Context, path, prefix string, visit func(*mvccpb.KeyValue) bool) error {
 	err := view(path, func(tx *bolt.Tx) error {
 		seen := map[string]bool{}
 		c := tx.Bucket(schema.Key.Name()).Cursor()
@@ -35,7 +39,7 @@ func Scan(ctx context.Context, path, prefix string, visit func(Entry) bool) erro
 				continue
 			}
 			var kv mvccpb.KeyValue
-			if err := proto.Unmarshal(entry, &kv); err != nil || !visit(Entry{string(key), kv.Value}) {
+			if err := proto.Unmarshal(entry, &kv); err != nil || !visit(&kv) {
 				return err
 			}
 		}

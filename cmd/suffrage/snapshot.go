@@ -116,7 +116,7 @@ func saveSnapshot(c *cobra.Command, f *fleet.Client, from, dir string, kind rete
 	stop := noteSlow(c, "Waiting for a voter to answer")
 	ob := fleet.Observe(c.Context(), f.Settings.Etcd, f.Roster())
 	stop()
-	src, err := snapshots.SourceOf(ob, f.Settings.Etcd, from)
+	src, err := f.SnapshotSource(ob, from)
 	if errors.Is(err, snapshots.ErrNoVote) {
 		return snapshots.Saved{}, fmt.Errorf("%w; name one of them: --from HOST", err)
 	}

@@ -68,7 +68,7 @@ func newBackups(s settings.Settings, key *identity.Key, first *identity.Roster, 
 	b.agents = agent.NewClient(key, b.roster)
 	server.Worker = backup.NewWorker(backup.Options{
 		Host: s.Host, Dir: s.Snapshots.Dir, Keep: s.Snapshots.Keep, Disk: disk, Rate: backupRate, Log: log,
-		Save: b.save, Held: hostArchive(s, log).Held, FormerVoters: b.formerVoters,
+		Save: b.save, PredictDoubt: b.predictDoubt, HashKeys: b.hashKeys, Held: hostArchive(s, log).Held, FormerVoters: b.formerVoters,
 		Keys: b.keys, Secrets: b.digestSecrets, Seal: b.seal, TokenAdvice: b.adviseToken(), Places: b.places, Sent: b.noteSent,
 		StaysOn: func(ctx context.Context, name string) bool {
 			return backup.Peer{Agents: b.agents, Host: name}.StaysOn(ctx)
@@ -118,6 +118,25 @@ func (b backupHost) save(ctx context.Context, to snapshots.Archive, kind retenti
 		return saved, err
 	}
 	return to.Save(ctx, src, kind, nil)
+}
+
+// predictDoubt is backup.Options.PredictDoubt.
+func (b backupHost) predictDoubt(ctx context.Context, in snapshots.Archive) (string, error) {
+	src, _, err := b.source(ctx)
+	if err != nil {
+		return "", err
+	}
+	return in.PredictDoubt(ctx, src)
+}
+
+// hashKeys is backup.Options.HashKeys.
+func (b backupHost) hashKeys(ctx context.Context, revision int64) (string, error) {
+	s := b.s.Refreshed()
+	own, err := snapshots.SourceOf(fleet.Observe(ctx, s.Etcd, b.roster()), s.Etcd, s.Host)
+	if err != nil {
+		return "", err
+	}
+	return etcd.HashKeys(ctx, own.Etcd, revision)
 }
 
 // hostArchive returns this host's directory of snapshots.
@@ -208,6 +227,7 @@ func (b backupHost) source(ctx context.Context) (src snapshots.Source, size int6
 	}
 	look := fleet.Observe(ctx, s.Etcd, b.roster())
 	src, err = b.chooseSource(ctx, s, look)
+	src.HashKeys = b.agents.HashKeys
 	for _, m := range look.Members {
 		if m.ID == src.Member {
 			size = m.DBSize

@@ -7,9 +7,11 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/rules/retention"
+	"suffrage/internal/service/agent"
 	"suffrage/snapshots"
 )
 
@@ -35,6 +37,14 @@ func (o operationSaver) save(ctx context.Context, operation string) (fitness.Sna
 	if err != nil {
 		return none, err
 	}
+	key, err := identity.LoadKey(s.KeyFile())
+	if err != nil {
+		return none, err
+	}
+	agents := agent.NewClient(key, func() *identity.Roster { return roster })
+	defer agents.Close()
+	src.HashKeys = agents.HashKeys
+
 	got, err := hostArchive(s, o.log).Save(ctx, src, o.findKind(ctx, operation), nil)
 	if err != nil {
 		return none, err

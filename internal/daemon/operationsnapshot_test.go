@@ -38,7 +38,7 @@ func TestSnapshotOfAnOperation(t *testing.T) {
 	config := fmt.Sprintf("host: h1\ndir: %s\ndata: %[1]s/data\netcd: {endpoints: [%q], timeout: 20s}\n", dir, m.Config.AdvertiseClient)
 	must(os.WriteFile(dir+"/roster.yaml", []byte("hosts:\n"+entry), 0o644), os.WriteFile(path, []byte(config), 0o644))
 	s, err := settings.Load(path)
-	must(err)
+	must(err, key.Save(s.KeyFile()))
 	client, err := s.Etcd.Client()
 	must(err)
 	defer func() { must(client.Close()) }()

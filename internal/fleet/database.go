@@ -7,6 +7,7 @@ import (
 	"suffrage/internal/datastore/database"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/snapshots"
 )
 
 // Database observes etcd and connects to each member. It needs neither the Lease nor an API server, because
@@ -23,9 +24,24 @@ func (f *Client) Database(ctx context.Context) (*database.Cluster, error) {
 	}
 	c, err := database.Open(f.Settings.Etcd, ob, v, f.CallTimeout(), f.Progress)
 	if err == nil {
-		c.Inputs = f.repairInputs
+		c.Inputs, c.HashKeys = f.repairInputs, f.keysHasher()
 	}
 	return c, err
+}
+
+// SnapshotSource returns a host's voter, with what it takes to compare its snapshot with the other voters.
+func (f *Client) SnapshotSource(ob etcd.Observation, host string) (snapshots.Source, error) {
+	src, err := snapshots.SourceOf(ob, f.Settings.Etcd, host)
+	src.HashKeys = f.keysHasher()
+	return src, err
+}
+
+// keysHasher returns nil if this client has no key for the agents.
+func (f *Client) keysHasher() etcd.KeysHasher {
+	if f.Key == nil {
+		return nil
+	}
+	return f.Agents.HashKeys
 }
 
 // repairInputs asks the agents, and reads from etcd itself which host is in maintenance. A gathering leaves

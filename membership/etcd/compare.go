@@ -14,7 +14,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"suffrage/internal/base/rtt"
-	"suffrage/internal/rules/agreement"
 	"suffrage/membership"
 )
 
@@ -145,40 +144,6 @@ func (c *Comparer) Majority(ctx context.Context, revision int64) (hash uint32, c
 		}
 	}
 	return 0, 0, errors.New("no majority of the voters agrees")
-}
-
-// CompareSnapshot compares a snapshot of one voter with the other voters of an observation, at the snapshot's revision. It needs no
-// quorum, and leaves out the voters that cannot be asked or have a big database. hashAt returns the hash that the snapshot has
-// after a compaction, and false if that cannot be known.
-func (c *Comparer) CompareSnapshot(ctx context.Context, ob Observation, member string, revision int64,
-	hashAt func(compact int64) (uint32, bool)) agreement.Verdict {
-	v := membership.View{Members: ob.Members}
-	voters := v.Voters()
-	t, err := c.o.cfg.TLS()
-	if err != nil || len(voters) == 0 || len(ob.Clusters) > 1 {
-		return agreement.NotCompared
-	}
-	same, other := 1, 0
-	for _, m := range sortLeaderLast(voters, v.Leader()) {
-		if same >= membership.Quorum(len(voters)) { // each voter that is asked pauses its writes
-			break
-		}
-		if m.ID == member || ob.Reached[m.ID] == "" || bytesInUse(m) > c.maxHashedSize {
-			continue
-		}
-		theirs, err := c.fetchHashes(ctx, t, []membership.Member{m}, revision, false)
-		if err != nil { // it is behind, or has compacted the revision
-			continue
-		}
-		switch own, known := hashAt(max(0, theirs[0].CompactRevision)); { // -1 is for no compaction
-		case !known:
-		case own == theirs[0].Hash:
-			same++
-		default:
-			other++
-		}
-	}
-	return agreement.Judge(same, other, len(voters))
 }
 
 // sortLeaderLast returns a sorted copy of the voters.

@@ -23,6 +23,8 @@ type Cluster struct {
 	Timeout time.Duration
 	// Inputs returns what the agents know now, and which host is in maintenance. It may be nil.
 	Inputs func(context.Context) (membership.Inputs, error)
+	// HashKeys is that of a snapshots.Source.
+	HashKeys etcd.KeysHasher
 	// Progress gets lines for a person who waits.
 	Progress func(line string)
 

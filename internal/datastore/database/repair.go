@@ -138,7 +138,7 @@ func (c *Cluster) saveSnapshot(ctx context.Context, dir string) (path string, er
 	}
 	for _, m := range voters {
 		c.reportProgress("Saving a snapshot of %s (%s)", m.Label(), formatBytes(m.DBSize))
-		src := snapshots.Source{Host: cmp.Or(m.Host, m.ID), Member: m.ID, Etcd: m.config, Cluster: c.observation}
+		src := snapshots.Source{Host: cmp.Or(m.Host, m.ID), Member: m.ID, Etcd: m.config, Cluster: c.observation, HashKeys: c.HashKeys}
 		saved, err := snapshots.Archive{Dir: dir}.Save(ctx, src, retention.Operation, nil)
 		if err != nil {
 			return "", fmt.Errorf("%w: %w", ErrNoSnapshot, err)

@@ -284,7 +284,7 @@ func (m *mover) saveFirstSnapshot(ctx context.Context, _ survey) error {
 		return nil
 	}
 	err := m.withFleet(func(f *fleet.Client) error {
-		src, err := snapshots.SourceOf(fleet.Observe(ctx, f.Settings.Etcd, f.Roster()), f.Settings.Etcd, m.s.Host)
+		src, err := f.SnapshotSource(fleet.Observe(ctx, f.Settings.Etcd, f.Roster()), m.s.Host)
 		if err == nil {
 			_, err = snapshots.Archive{Dir: f.Settings.Snapshots.Dir}.Save(ctx, src, retention.Extra, nil)
 		}

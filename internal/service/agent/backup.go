@@ -2,18 +2,27 @@ package agent
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/service/agent/reportcheck"
 )
 
 // BackupPath is the part of the API that Backups serves.
 const BackupPath = "/v1/backups/"
+
+// KeysHashPath is below BackupPath. A revision follows it.
+const KeysHashPath = "keys-hash/"
 
 // Backups is the agent's part in backups. Package backup has the protocol.
 type Backups interface {
@@ -68,6 +77,23 @@ func (c *Client) Backups(ctx context.Context, name string, r BackupRequest) (*ht
 	default:
 		return nil, &CallError{advice.From(status.text)}
 	}
+}
+
+// HashKeys is an etcd.KeysHasher.
+func (c *Client) HashKeys(ctx context.Context, host string, revision int64) (string, error) {
+	resp, err := c.Backups(ctx, host, BackupRequest{Method: http.MethodGet, Path: KeysHashPath + strconv.FormatInt(revision, 10)})
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close() // it was only read
+	var answer struct {
+		SHA256 string `json:"sha256"`
+	}
+	err = json.NewDecoder(io.LimitReader(resp.Body, reportcheck.MaxText)).Decode(&answer)
+	if err != nil || len(answer.SHA256) != hex.EncodedLen(sha256.Size) {
+		return "", fmt.Errorf("the agent of %s has answered with no hash", host)
+	}
+	return answer.SHA256, nil
 }
 
 // ErrNoBackups means that an agent is too old for backups.

@@ -13,13 +13,18 @@ import (
 // reserve is free again. If that is not enough, the newest backup uses the reserve. Nothing is deleted for a backup that
 // would not fit even then. The newest good one stays, and is read to its end before anything is deleted.
 
-// claimRoom claims space on this host's disk for a backup, and deletes snapshots other than inUse if it has to. The caller holds
-// the lock.
-func (w *Worker) claimRoom(ctx context.Context, backup retention.Backup, inUse string) (release func(), err error) {
-	release, err = w.Disk.claim(backup.Size, usage.spare)
+// claimRoom claims space on this host's disk for a backup, and deletes snapshots other than inUse if it has to. Only then does
+// it call appraise, which may take long. The caller holds the lock.
+func (w *Worker) claimRoom(ctx context.Context, size int64, inUse string,
+	appraise func() (retention.Backup, error)) (release func(), err error) {
+	release, err = w.Disk.claim(size, usage.spare)
 	short, isShort := errors.AsType[*shortage](err)
 	if !isShort {
 		return release, err
+	}
+	backup, err := appraise()
+	if err != nil {
+		return nil, err
 	}
 
 	lack := retention.Shortage{For: backup, Wanted: short.size - short.spare(), Needed: short.size - short.spareForNewest()}
@@ -32,14 +37,15 @@ func (w *Worker) claimRoom(ctx context.Context, backup retention.Backup, inUse s
 		w.Log.Warn("no further snapshot can be deleted", "err", err)
 	}
 
-	return w.Disk.claim(backup.Size, usage.spareForNewest)
+	return w.Disk.claim(size, usage.spareForNewest)
 }
 
 // claimRoomForCopy claims space for a temporary file that is made from the newest snapshot.
 func (w *Worker) claimRoomForCopy(ctx context.Context) (release func(), err error) {
 	s := w.state.Snapshot
-	backup := retention.Backup{Kind: w.state.kind(), Doubt: snapshots.RetentionDoubt(s.Doubt, s.NoQuorum), Size: s.Size}
-	return w.claimRoom(ctx, backup, s.Path)
+	return w.claimRoom(ctx, s.Size, s.Path, func() (retention.Backup, error) {
+		return retention.Backup{Kind: w.state.kind(), Doubt: snapshots.RetentionDoubt(s.Doubt, s.NoQuorum)}, nil
+	})
 }
 
 // sendInPlaceOfOlder removes this host's least valuable copies from a crowded host, until that takes the bundle.

@@ -63,6 +63,7 @@ func (s Server) Serve(w http.ResponseWriter, req *http.Request, from string) {
 	path := strings.TrimPrefix(req.URL.Path, agent.BackupPath)
 	name, isCopy := strings.CutPrefix(path, copiesPath)
 	hashed, isHash := strings.CutPrefix(path, hashesPath)
+	revision, isKeysHash := strings.CutPrefix(path, agent.KeysHashPath)
 	moving := moving{http.NewResponseController(w), req.Body, w}
 	var result any
 	var err error
@@ -79,6 +80,9 @@ func (s Server) Serve(w http.ResponseWriter, req *http.Request, from string) {
 	case req.Method == http.MethodGet && isHash:
 		moving.SetWriteDeadline(time.Time{}) //nolint:errcheck // then the caller notices a broken answer
 		result, err = answerWithHash(s.Store.hash(hashed, newPace(req.Context(), s.Rate)))
+	case req.Method == http.MethodGet && isKeysHash && s.Worker != nil:
+		_ = moving.SetWriteDeadline(time.Time{})
+		result, err = answerWithHash(s.Worker.hashOwnKeys(req.Context(), revision))
 	case req.Method == http.MethodDelete && isCopy:
 		err = s.Store.remove(from, name)
 	case req.Method == http.MethodGet && isCopy:

@@ -2,7 +2,9 @@ package backup
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"strconv"
 
 	"suffrage/snapshots"
 )
@@ -35,4 +37,18 @@ func (w *Worker) explainSuspicion() string {
 		next = w.TokenAdvice
 	}
 	return fmt.Sprintf("the newest backup is not proven, because %s: %s", doubt.Reason(), next)
+}
+
+// hashOwnKeys answers a host that compares its snapshot with this host's voter. The requests take turns, because each reads
+// the whole database.
+func (w *Worker) hashOwnKeys(ctx context.Context, revision string) (string, error) {
+	n, err := strconv.ParseInt(revision, 10, 64)
+	if err != nil || n < 1 {
+		return "", fmt.Errorf("%q is not a revision", revision)
+	}
+	if err := w.hashing.Acquire(ctx, 1); err != nil {
+		return "", err
+	}
+	defer w.hashing.Release(1)
+	return w.HashKeys(ctx, n)
 }

@@ -16,6 +16,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/rules/retention"
+	"suffrage/internal/service/agent"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
 )
@@ -38,8 +39,14 @@ func newVoterLab(t *testing.T, voters int) voterLab {
 	}
 	l := voterLab{newLab(t), membertest.New(t, membertest.Options{Size: voters}), etcd.DefaultConfig()}
 	l.config.Endpoints, l.config.Timeout = l.cluster.Endpoints(), fitness.Duration(10*time.Second)
-	l.Save = func(ctx context.Context, to snapshots.Archive, kind retention.Kind, _ func(int64) error) (snapshots.Saved, error) {
+	l.Save = func(ctx context.Context, to snapshots.Archive, kind retention.Kind, claim func(int64) error) (snapshots.Saved, error) {
+		if err := claim(l.size); err != nil {
+			return snapshots.Saved{}, err
+		}
 		return to.Save(ctx, l.source(0), kind, nil)
+	}
+	l.PredictDoubt = func(ctx context.Context, in snapshots.Archive) (string, error) {
+		return in.PredictDoubt(ctx, l.source(0))
 	}
 	return l
 }
@@ -49,6 +56,11 @@ func (l voterLab) source(member int) snapshots.Source {
 	ob := etcd.NewObserver(l.config, etcd.Options{HostOf: l.cluster.HostOf, ReadOnly: true}).Observe(l.t.Context())
 	src, err := snapshots.SourceOf(ob, l.config, l.cluster.Members[member].Name)
 	must(l.t, err)
+	src.HashKeys = func(ctx context.Context, host string, revision int64) (string, error) {
+		other, err := snapshots.SourceOf(ob, l.config, host)
+		must(l.t, err)
+		return etcd.HashKeys(ctx, other.Etcd, revision)
+	}
 	return src
 }
 
@@ -157,5 +169,66 @@ func TestDamagedVoterMakesNoProvenBackup(t *testing.T) {
 	alone.Cluster.Reached = nil
 	if saved, err := l.archive().Save(t.Context(), alone, retention.Extra, nil); err != nil || saved.Doubt != snapshots.DataDiffer {
 		t.Errorf("while no other voter can be asked: %+v, %v", saved, err)
+	}
+}
+
+// No controller runs here, so only the save itself can find the damage.
+func TestBigDamagedVoterDisplacesNothing(t *testing.T) {
+	l := newVoterLab(t, 3)
+	client, err := l.config.Client()
+	must(t, err)
+	defer func() { must(t, client.Close()) }()
+	_, err = client.Put(t.Context(), "account", "the balance is 100")
+	must(t, err)
+	for i := range etcd.SmallDatabase>>20 + 2 {
+		_, err := client.Put(t.Context(), fmt.Sprint("big", i), strings.Repeat("x", 1<<20))
+		must(t, err)
+	}
+	l.scheduled(keep)
+	good, earlier, roomy := *l.Facts(), l.backups(), l.Disk
+	if good.Failed != "" || good.Proven == 0 {
+		t.Fatalf("before the damage: %+v", good)
+	}
+	membertest.Damage(t, l.cluster.Members[0].Config.DataDir, "the balance is 100", "the balance is 900")
+
+	l.size = l.state.Snapshot.Size
+	l.Disk = newTestDisk(l.Dir, keep*l.size+l.size/2)
+	l.Verify = func(context.Context, string) error { return nil }
+	if err := l.Scheduled(t.Context()); err == nil || !strings.Contains(err.Error(), "has no room") {
+		t.Errorf("on a full disk: %v", err)
+	}
+	l.wantAlso(earlier, 0)
+
+	l.Disk = roomy
+	f, err := l.Now(t.Context())
+	must(t, err)
+	if f.Doubt != string(snapshots.DataDiffer) || f.Sent != good.Sent || f.Proven != good.Proven {
+		t.Errorf("the facts went from %+v to %+v", good, f)
+	}
+	l.wantAlso(earlier, 1)
+	if saved, err := snapshots.Save(t.Context(), l.source(1), t.TempDir(), nil); err != nil || saved.Doubt != "" {
+		t.Errorf("a sound voter: %+v, %v", saved, err)
+	}
+}
+
+func TestAgentHashesItsVoter(t *testing.T) {
+	l, hash := newLab(t), strings.Repeat("ab", 32)
+	l.HashKeys = func(_ context.Context, revision int64) (string, error) {
+		return map[int64]string{7: hash, 8: "no hash"}[revision], map[int64]error{9: errBroken}[revision]
+	}
+	_, as := startHostWith(t, func(s Server) agent.Backups {
+		s.Worker = l.Worker
+		return s
+	})
+	if !l.lock(t.Context()) { // its own backup must not hold the answer up
+		t.Fatal("no lock")
+	}
+	if got, err := as["h1"].Agents.HashKeys(t.Context(), "h2", 7); err != nil || got != hash {
+		t.Errorf("got %q, %v", got, err)
+	}
+	for revision, want := range map[int64]string{0: "is not a revision", 8: "no hash", 9: errBroken.Error()} {
+		if got, err := as["h1"].Agents.HashKeys(t.Context(), "h2", revision); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("revision %d: got %q, %v; want %q", revision, got, err, want)
+		}
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
@@ -55,6 +57,10 @@ type Options struct {
 	// Save takes a verified snapshot into the archive. It first calls claim once with the database's size, and fails if that does.
 	// snapshots.ErrNoVote means that none is due from this host.
 	Save func(ctx context.Context, to snapshots.Archive, kind retention.Kind, claim func(size int64) error) (snapshots.Saved, error)
+	// PredictDoubt is that of the archive, for the voter that Save would take.
+	PredictDoubt func(context.Context, snapshots.Archive) (string, error)
+	// HashKeys returns the etcd.KeysHash of this host's own voter.
+	HashKeys func(ctx context.Context, revision int64) (string, error)
 	// Held returns the paths of the snapshots that an operation may need.
 	Held func(context.Context) ([]string, error)
 	// Verify reads a snapshot to its end, and fails if it is damaged.
@@ -89,6 +95,8 @@ type Worker struct {
 	keys  atomic.Pointer[string] // their digest, or nil without a key
 	facts atomic.Pointer[fitness.BackupFacts]
 	room  atomic.Pointer[int64] // what snapshots may still take, or nil if that is unknown
+	// hashing is apart from busy, because two hosts that save at the same time ask each other.
+	hashing *semaphore.Weighted
 
 	busy   chan struct{} // a lock, held for a whole save or attempt
 	state  state
@@ -99,6 +107,7 @@ type Worker struct {
 // NewWorker loads the receipts, and removes what an interrupted proof left.
 func NewWorker(o Options) *Worker {
 	w := &Worker{Options: o, next: time.NewTimer(startDelay), busy: make(chan struct{}, 1), wait: firstRetry}
+	w.hashing = semaphore.NewWeighted(1)
 	var err error
 	if w.state, err = loadState(o.Dir); err != nil {
 		o.Log.Warn("backup receipts unreadable: earlier copies stay until you delete them", "file", stateFile(o.Dir), "err", err)
@@ -146,7 +155,10 @@ func (w *Worker) save(ctx context.Context, kind retention.Kind) (snapshots.Saved
 	release := func() {}
 	defer func() { release() }()
 	return w.Save(ctx, w.archive(), kind, func(size int64) error {
-		claimed, err := w.claimRoom(ctx, retention.Backup{Kind: kind, Size: size}, inUse)
+		claimed, err := w.claimRoom(ctx, size, inUse, func() (retention.Backup, error) {
+			doubt, err := w.PredictDoubt(ctx, w.archive())
+			return retention.Backup{Kind: kind, Doubt: doubt}, err
+		})
 		if err == nil {
 			release = claimed
 		}

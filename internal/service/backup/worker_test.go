@@ -107,6 +107,7 @@ func newLab(t *testing.T) *lab {
 			l.saves++
 			return snapshots.Saved{Time: time.Now().Truncate(time.Second), Host: "h1", Path: l.Dir, Facts: snapshots.Facts{Size: l.size, Content: snapshots.Content{Revision: int64(l.saves)}}}, l.saveErr
 		},
+		PredictDoubt: func(context.Context, snapshots.Archive) (string, error) { return "", nil },
 		Seal: func(_ context.Context, s snapshots.Saved, w io.Writer) (snapshots.Doubt, error) {
 			_, err := fmt.Fprint(w, "bundle ", s.Revision)
 			return s.Doubt, errors.Join(err, l.sealErr)
