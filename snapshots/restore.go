@@ -55,6 +55,8 @@ type RestoreOptions struct {
 	// Verified are the facts that PlanRestore or Verify has returned for the backup, if any. They only save time: a
 	// snapshot that still has their SHA-256 is not verified twice.
 	Verified Facts
+	// IsOwnCopy is true if this process has made the file, and nobody else can change it. Then it is hashed only once.
+	IsOwnCopy bool
 }
 
 // Restored is what was made.
@@ -94,7 +96,7 @@ func PlanRestore(ctx context.Context, path string, o RestoreOptions) (Facts, err
 }
 
 // verifyUnlessKnown trusts the hash at the end of a verified snapshot. That is sound only in a restore: etcdutl compares
-// it with the hash of its own copy, before it opens that copy.
+// it with the hash of its own copy before it opens that, unless the file cannot have changed.
 func (o RestoreOptions) verifyUnlessKnown(ctx context.Context, snapshot string) (Facts, error) {
 	if o.Verified.describes(claimedHash(snapshot)) {
 		return o.Verified, nil
@@ -220,6 +222,7 @@ func (o RestoreOptions) build(path, dir string, log *zap.Logger) (err error) {
 		InitialClusterToken: o.Token,
 		RevisionBump:        uint64(o.Bump),
 		MarkCompacted:       o.Bump > 0,
+		SkipHashCheck:       o.IsOwnCopy,
 	})
 }
 

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -40,7 +38,6 @@ var jobs = map[string]func(args []string) error{
 	"generate":     func(args []string) error { return writeSnapshot(args[0], must(strconv.ParseInt(args[1], 10, 64))) },
 	"etcdutl":      func(args []string) error { return restoreWithEtcdutl(args[0], args[1]) },
 	"write-bundle": func(args []string) error { return writeBundle(args[0], args[1], args[2]) },
-	"read-bundle":  func(args []string) error { return readBundle(args[0], args[1], args[2]) },
 }
 
 func TestMain(m *testing.M) {
@@ -62,21 +59,8 @@ func restoreWithEtcdutl(file, dir string) error {
 }
 
 func writeBundle(from, to, publicKey string) error {
-	return convert(from, to, func(w io.Writer, r io.Reader) error {
-		return bundle.Write(w, bundle.Recipients{publicKey}, bundle.Content{}, r, sizeOf(from))
-	})
-}
-
-func readBundle(from, to, privateKey string) error {
-	return convert(from, to, func(w io.Writer, r io.Reader) error {
-		_, err := bundle.Read(r, must(bundle.ReadKey(strings.NewReader(privateKey))), w, func(int64) error { return nil })
-		return err
-	})
-}
-
-func convert(from, to string, write func(io.Writer, io.Reader) error) error {
 	r, w := must(os.Open(from)), must(os.Create(to))
-	return errors.Join(write(w, r), r.Close(), w.Close())
+	return errors.Join(bundle.Write(w, bundle.Recipients{publicKey}, bundle.Content{}, r, sizeOf(from)), r.Close(), w.Close())
 }
 
 func sizeOf(file string) int64 { return must(os.Stat(file)).Size() }
@@ -117,8 +101,12 @@ func BenchmarkBackup(b *testing.B) {
 	for _, megabytes := range []int{50, 500} {
 		b.Run(fmt.Sprintf("%dMB", megabytes), func(b *testing.B) {
 			file := generate(b, megabytes)
-			b.Run("restore", func(b *testing.B) { measureRestore(b, file) })
-			b.Run("bundle", func(b *testing.B) { measureBundle(b, file) })
+			b.Run("restore", func(b *testing.B) { measureRestore(b, file, file) })
+			b.Run("bundle", func(b *testing.B) { measureSealing(b, file) })
+			b.Run("restore-bundle", func(b *testing.B) {
+				sealed, key := seal(b, file, new(cost))
+				measureRestore(b, file, sealed, "--key", key)
+			})
 		})
 	}
 }
@@ -135,14 +123,15 @@ func generate(b *testing.B, megabytes int) (file string) {
 	return file
 }
 
-// measureRestore lets the two take turns, so that other load on the machine meets both.
-func measureRestore(b *testing.B, file string) {
+// measureRestore lets the two take turns, so that other load on the machine meets both. etcdutl always gets the plain
+// snapshot. source is what Suffrage gets, with its flags.
+func measureRestore(b *testing.B, file string, source ...string) {
 	var ours, theirs cost
 	work := b.TempDir()
 	dir, noConfig := filepath.Join(work, "etcd"), filepath.Join(work, "none.yaml")
+	args := append([]string{"snapshot", "restore", "--to", dir, "--name", "h1", "--peer-url", peerURL, "--config", noConfig}, source...)
 	for b.Loop() {
-		ours.measure(b, exec.Command(*program, "snapshot", "restore", file, "--to", dir,
-			"--name", "h1", "--peer-url", peerURL, "--config", noConfig))
+		ours.measure(b, exec.Command(*program, args...))
 		remove(b, dir)
 		theirs.measure(b, jobCommand("etcdutl", file, dir))
 		remove(b, dir)
@@ -152,25 +141,26 @@ func measureRestore(b *testing.B, file string) {
 	b.ReportMetric(float64(ours.medianCPU())/float64(theirs.medianCPU()), "cpu-ratio")
 }
 
-func measureBundle(b *testing.B, file string) {
+// seal returns the bundle of a snapshot, and the file with its private key.
+func seal(b *testing.B, file string, writing *cost) (sealed, key string) {
+	dir := b.TempDir()
+	sealed, key = filepath.Join(dir, "backup.age"), filepath.Join(dir, "backup.key")
 	private, public, err := bundle.NewKey()
-	if err != nil {
+	if err := errors.Join(err, os.WriteFile(key, []byte(private), 0o600)); err != nil {
 		b.Fatal(err)
 	}
-	var writing, reading cost
-	sealed, opened := filepath.Join(b.TempDir(), "bundle"), filepath.Join(b.TempDir(), "snapshot")
+	writing.measure(b, jobCommand("write-bundle", file, sealed, public))
+	return sealed, key
+}
+
+func measureSealing(b *testing.B, file string) {
+	var writing cost
 	for b.Loop() {
-		writing.measure(b, jobCommand("write-bundle", file, sealed, public))
-		reading.measure(b, jobCommand("read-bundle", sealed, opened, private))
-		if sizeOf(opened) != sizeOf(file) {
-			b.Fatalf("%d of %d bytes came back", sizeOf(opened), sizeOf(file))
-		}
+		sealed, _ := seal(b, file, &writing)
 		b.ReportMetric(float64(sizeOf(sealed))/float64(sizeOf(file)), "size-ratio")
 		remove(b, sealed)
-		remove(b, opened)
 	}
 	writing.report(b, "write")
-	reading.report(b, "read")
 }
 
 func remove(b *testing.B, path string) {

@@ -1,6 +1,7 @@
 package backupfile
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet"
 	"suffrage/snapshots"
@@ -103,7 +105,7 @@ func (o Opener) decrypt(ctx context.Context, b *Backup) error {
 		return err
 	}
 	defer o.Progress.IfSlow("Decrypting the bundle")()
-	err = writeAtomically(b.file, func(w io.Writer) error {
+	err = writeTemporary(b.file, func(w io.Writer) error {
 		content, err := bundle.Read(contextReader{ctx, f}, key, w, func(size int64) error { return snapshots.Room(o.Dir, size) })
 		if content.IsBundle() {
 			content.Unseal(key)
@@ -120,6 +122,19 @@ func (o Opener) decrypt(ctx context.Context, b *Backup) error {
 		return fmt.Errorf("%s: %w: copy it again, or use an older one", b.from, err)
 	}
 	return err
+}
+
+// writeTemporary writes a file that need not survive a crash. Large writes cost the kernel less CPU time.
+func writeTemporary(path string, fill func(io.Writer) error) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	buffered := bufio.NewWriterSize(struct{ io.Writer }{f}, 512<<10) // the file's ReadFrom would bypass the buffer
+	if err = fill(buffered); err == nil {
+		err = buffered.Flush()
+	}
+	return errors.Join(err, f.Close())
 }
 
 // Close removes the temporary files.
@@ -149,7 +164,10 @@ func (b *Backup) SaveSnapshot(ctx context.Context, to string) (facts snapshots.F
 			return facts, b.Explain(err)
 		}
 		if !facts.NoChecksum {
-			return facts, os.Rename(b.file, to) // a second copy may not fit
+			if err := durable.Sync(b.file); err != nil {
+				return facts, err
+			}
+			return facts, durable.Rename(b.file, to) // a second copy may not fit
 		}
 	}
 	err = writeAtomically(to, func(w io.Writer) (err error) {

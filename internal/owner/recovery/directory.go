@@ -30,7 +30,7 @@ func (a *RestoreDirectory) Prepare(ctx context.Context, _ *fleet.Client, _ actio
 	if err != nil {
 		return p, nil, b.Explain(err)
 	}
-	o.Verified = facts
+	o.Verified, o.IsOwnCopy = facts, b.Bundle != nil
 	doubt, err := b.CheckRestorable(ctx)
 	if err != nil && !errors.Is(err, bundle.ErrDamaged) { // only a whole fleet needs the other files of a bundle
 		return p, nil, err
