@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
@@ -33,8 +34,6 @@ type k3sOrigin struct {
 var (
 	// k3sRelease admits only what is safe in a printed command.
 	k3sRelease = regexp.MustCompile(`^v1\.(\d{1,3})\.\d{1,3}(-rc\d{1,3})?\+k3s\d{1,3}$`)
-	// k3sMemberName is how K3s names the members of its own etcd.
-	k3sMemberName = regexp.MustCompile(`-[0-9a-f]{8}$`)
 	// encryptedValue begins with the cipher and the name of the key. K3s names its keys after their cipher.
 	encryptedValue = regexp.MustCompile(`^k8s:enc:(\w{1,20}):v\d:(\w{0,20})`)
 )
@@ -115,7 +114,7 @@ func (o k3sOrigin) checkVersion(installed, storage string, members []snapshots.M
 		needed = firstK3sWithEtcd36
 	case 1:
 		needed = minorOfK3s(o.Version) // the K3s that ran this etcd can open its data
-		if !slices.ContainsFunc(members, func(m snapshots.Member) bool { return k3sMemberName.MatchString(m.Name) }) {
+		if !slices.ContainsFunc(members, func(m snapshots.Member) bool { return distro.NodeOfMember(m.Name) != m.Name }) {
 			needed = max(needed, lastK3sWithEtcd36+1)
 		}
 	}

@@ -1,10 +1,10 @@
 package observe
 
 import (
-	"regexp"
 	"slices"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/rules/distro"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -80,20 +80,8 @@ func shared(endpoint string) etcd.Trouble {
 		Next: "name the members' own metrics pages with --metrics, or run this where their own addresses can be reached"}
 }
 
-// embedded is how K3s and RKE2 name a member: after its Node, with a hash.
-var embedded = regexp.MustCompile(`^(.+)-[0-9a-f]{8}$`)
-
-// NodeName is the name of the Node that a member of K3s's or RKE2's etcd is named after,
-// and the member's own name where it is none of these.
-func NodeName(member string) string {
-	if m := embedded.FindStringSubmatch(member); m != nil {
-		return m[1]
-	}
-	return member
-}
-
 // isEmbedded reports whether K3s or RKE2 named all members that have a name.
 func isEmbedded(members []membership.Member) bool {
 	named := slices.DeleteFunc(slices.Clone(members), func(m membership.Member) bool { return m.Name == "" })
-	return len(named) > 0 && !slices.ContainsFunc(named, func(m membership.Member) bool { return NodeName(m.Name) == m.Name })
+	return len(named) > 0 && !slices.ContainsFunc(named, func(m membership.Member) bool { return distro.NodeOfMember(m.Name) == m.Name })
 }

@@ -79,12 +79,7 @@ func TestUnstartedLearnerHasItsAddressAndOneStep(t *testing.T) {
 	}
 }
 
-func TestNodeName(t *testing.T) {
-	for member, want := range map[string]string{"k3s-server-01-2de3a935": "k3s-server-01", "etcd-1": "etcd-1", "-2de3a935": "-2de3a935", "": ""} {
-		if got := NodeName(member); got != want {
-			t.Errorf("%q is named after %q, want %q", member, got, want)
-		}
-	}
+func TestIsEmbedded(t *testing.T) {
 	a, b := membership.Member{Name: "a-2de3a935"}, membership.Member{Name: "b"}
 	if !isEmbedded([]membership.Member{a, a}) || isEmbedded([]membership.Member{a, b}) || isEmbedded(nil) {
 		t.Error("an etcd is K3s's where all members are named as K3s does")

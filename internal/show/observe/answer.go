@@ -7,6 +7,7 @@ import (
 
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/distro"
 	"suffrage/membership"
 )
 
@@ -134,8 +135,8 @@ func votersOf(r Report) (out []voter) {
 		if m.Role == "learner" {
 			continue
 		}
-		name := NodeName(m.Label())
-		if !r.k3s || slices.ContainsFunc(r.Members, func(o Member) bool { return o.ID != m.ID && NodeName(o.Label()) == name }) {
+		name := distro.NodeOfMember(m.Label())
+		if !r.k3s || slices.ContainsFunc(r.Members, func(o Member) bool { return o.ID != m.ID && distro.NodeOfMember(o.Label()) == name }) {
 			name = m.Label()
 		}
 		out = append(out, voter{m, text.Line(name)})

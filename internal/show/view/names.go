@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/text"
-	"suffrage/internal/show/observe"
+	"suffrage/internal/rules/distro"
 )
 
 // nameWidth is the room for a member's name in a table.
@@ -18,7 +18,7 @@ func ShortNames(names []string) []string {
 	for i, n := range names {
 		short[i] = strings.TrimSpace(text.Line(n))
 	}
-	for _, cut := range []func(string) string{observe.NodeName, withoutDomain} {
+	for _, cut := range []func(string) string{distro.NodeOfMember, withoutDomain} {
 		if next := cutLong(short, cut); countDistinct(next) == countDistinct(short) {
 			short = next
 		}
