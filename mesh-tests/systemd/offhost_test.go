@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/service/backup/s3test"
+	"suffrage/membership/etcd"
 	"suffrage/snapshots"
 )
 
@@ -82,6 +84,33 @@ func TestBackupsLeaveTheHost(t *testing.T) {
 	name := hint(t, h4.enter("sudo suffrage snapshot list --dir "+bucket), `\S+\.age`)
 	h4.enter(h4.confirmed("sudo suffrage init --voters 1 --key /root/backup.key --from " + bucket + "/" + name))
 	hasWrites(t, h4.etcdClient(ownTLS...), acknowledged.Load())
+}
+
+// The controller compares a big database only after two compactions, so the save itself has to ask the other agents.
+func TestBigDamagedVoterIsSuspect(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	f := unset(t, "h1", "h2", "h3")
+	h1, h2 := f.hosts["h1"], f.hosts["h2"]
+	threeVoters(f)
+	client := h1.etcdClient(ownTLS...)
+	_, err := client.Put(t.Context(), "account", "the balance is 100")
+	h1.must(err)
+	for i := range etcd.SmallDatabase>>20 + 2 {
+		_, err := client.Put(t.Context(), fmt.Sprint("big", i), strings.Repeat("x", 1<<20))
+		h1.must(err)
+	}
+	h1.enter("sudo suffrage snapshot key --new > /root/backup.key")
+	h1.enter("sudo suffrage snapshot backup")
+
+	membertest.Damage(t, h1.inside("/var/lib/suffrage/etcd"), "the balance is 100", "the balance is 900")
+	h1.refuses("sudo suffrage snapshot backup", "not proven")
+	for host, want := range map[string]snapshots.Doubt{"h1": snapshots.DataDiffer, "h2": ""} {
+		if got := says[snapshots.Saved](h2, "suffrage", "snapshot", "save", "--from", host).Doubt; got != want {
+			t.Errorf("the snapshot of %s has the doubt %q, want %q", host, got, want)
+		}
+	}
 }
 
 // backsUpBesideK3s checks that a server's agent can send a bundle with the token, and finds K3s's own snapshots.
