@@ -36,6 +36,8 @@ type Comparison struct {
 	// LacksS3 says that the old server saved snapshots to S3, and that the host does not. That is not among Lacking: K3s
 	// prunes the bucket for all servers, so a rehearsal would delete the snapshots of the real cluster.
 	LacksS3 bool
+	// LacksNodeIP says that the backup's pod networks are dual-stack, and that K3s would have to find both addresses itself.
+	LacksNodeIP bool
 
 	lackingKeys []string
 }
@@ -63,7 +65,10 @@ func (k *K3s) CompareSaved(ctx context.Context, saved Bundle, replacesCarried bo
 	if err := own.addManifests(); err != nil {
 		return Comparison{}, fmt.Errorf("host: read the manifests in %s: %w", k.manifestsDir(), err)
 	}
-	return own.compare(saved), nil
+	c := own.compare(saved)
+	networks := saved.Items["cluster-cidr"].Values
+	c.LacksNodeIP = len(networks) > 0 && given.needsTwoAddresses(networks[0].Text) && len(given["node-ip"]) == 0
+	return c, nil
 }
 
 func (c *collector) compare(saved Bundle) (out Comparison) {

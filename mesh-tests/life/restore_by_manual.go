@@ -24,7 +24,7 @@ const (
 )
 
 var (
-	advisedK3sVersion = regexp.MustCompile(`INSTALL_K3S_VERSION=(\S+) INSTALL_K3S_SKIP_START=true sh -`)
+	advisedK3sVersion = regexp.MustCompile(`INSTALL_K3S_VERSION=(\S+) INSTALL_K3S_SKIP_START=true sh - && (sudo .*)`)
 	advisedCopy       = regexp.MustCompile(`(?m)^ +(/etc/rancher/\S+\*)$`)
 )
 
@@ -52,6 +52,7 @@ func (l *life) restoreByManual(args) {
 	if installed := l.typeK3s(first, "k3s --version"); advised == nil || !strings.Contains(installed, " "+advised[1]+" ") {
 		l.giveUp(adviceWorks, "the restore does not say to install %s: %s", oneLine(installed), refusal)
 	}
+	l.need(l.do(first, strings.TrimSpace(advised[2])))
 	first.equipped = true
 	printed := l.need(l.complete(first, line)).printed
 	lines := l.noteRestored(first, printed)

@@ -19,6 +19,13 @@ const (
 		"labels": {"node-role.kubernetes.io/control-plane": "true"},
 		"annotations": {"k3s.io/node-args": "[\"server\",\"--cluster-cidr\",\"10.52.0.0/16\"]"}},
 		"spec": {"podCIDR": "10.52.0.0/24"}}`
+	// deadWebhook guards the deletion of Secrets, and has no pod.
+	deadWebhook = `{"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration", "metadata": {"name": "dead"},
+		"webhooks": [{"name": "dead.lab.invalid", "admissionReviewVersions": ["v1"], "sideEffects": "None", "timeoutSeconds": 1,
+		"clientConfig": {"service": {"namespace": "default", "name": "dead"}},
+		"rules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["DELETE"], "resources": ["secrets"]}]}]}`
+	// oldPassword keeps a reinstalled h1 from its Node.
+	oldPassword = `{"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": "kube-system", "name": "h1.node-password.k3s"}}`
 )
 
 func realK3s(t *testing.T) string {
@@ -87,15 +94,29 @@ func TestBundleRestoresK3sOnOwnEtcd(t *testing.T) {
 	wantSaid(t, fresh.enter(restore+" --dry-run"), "restores only etcd", "INSTALL_K3S_VERSION=v1.")
 	fresh.stageK3s(program, "")
 	wantSaid(t, fresh.enter(fresh.confirmed(restore)), "cluster-cidr: 10.52.0.0/16", "h3 is ready.", "--for-k3s")
-	for range 2 {
-		cluster{&fleet{t: t}}.await("K3s reads the old Secret", func() error {
-			_, err := fresh.try("sh", "-c", "k3s kubectl get secret old -o jsonpath={.data.key} | grep dmFsdWU=")
+	fresh.wantOldSecretAcrossABoot()
+
+	// Now h3 is a survivor, whose K3s has rotated its key after the backup.
+	fresh.enter("sudo suffrage snapshot save --bundle /root/fleet.age")
+	fresh.run("k3s", "secrets-encrypt", "rotate-keys")
+	fresh.enter("sudo systemctl disable --now suffrage-controller suffrage-member k3s")
+	wantSaid(t, fresh.enter(fresh.confirmed(restore)), "K3s starts on this host", "h3 is ready.")
+	fresh.wantOldSecretAcrossABoot()
+}
+
+func (m *machine) wantOldSecretAcrossABoot() {
+	m.t.Helper()
+	for _, boots := range []bool{false, true} {
+		if boots {
+			m.reboot()
+		}
+		cluster{&fleet{t: m.t}}.await("K3s reads the old Secret", func() error {
+			_, err := m.try("sh", "-c", "k3s kubectl get secret old -o jsonpath={.data.key} | grep dmFsdWU=")
 			return err
 		})
-		if deployed := fresh.run("k3s", "kubectl", "get", "addons", "-A"); strings.Contains(deployed, "coredns") {
-			t.Errorf("a disabled component is back:\n%s", deployed)
+		if deployed := m.run("k3s", "kubectl", "get", "addons", "-A"); strings.Contains(deployed, "coredns") {
+			m.t.Errorf("a disabled component is back:\n%s", deployed)
 		}
-		fresh.reboot()
 	}
 }
 
@@ -105,9 +126,12 @@ func TestRestoreWithoutK3sSettingsEnds(t *testing.T) {
 	program := realK3s(t)
 	f := unset(t, "h1", "h2", "h3")
 	old := f.hosts["h1"]
-	old.startCustomK3s(program, "--cluster-init")
-	_, err := old.feed(oldServerNode, "k3s", "kubectl", "create", "-f", "-")
-	old.must(err)
+	old.startCustomK3s(program, "--cluster-init", "--agent-token=for-agents")
+	old.run("k3s", "kubectl", "-n", "kube-system", "delete", "secret", "--ignore-not-found", "h1.node-password.k3s")
+	for _, object := range []string{oldServerNode, oldPassword, deadWebhook} {
+		_, err := old.feed(object, "k3s", "kubectl", "create", "-f", "-")
+		old.must(err)
+	}
 	cluster{&fleet{t: t}}.await("K3s has marked the data as those of its embedded etcd", func() error {
 		_, err := old.try("grep", "-q", snapshots.K3sKey, "/var/lib/rancher/k3s/server/db/etcd/member/snap/db")
 		return err
@@ -118,13 +142,13 @@ func TestRestoreWithoutK3sSettingsEnds(t *testing.T) {
 	f.hosts["h3"].receive(snapshot, "snapshot")
 	old.switchOff()
 
-	// The restore adds the encryption, which the Secrets prove. It only names the network.
+	// The restore adds the encryption and the agent token, which the data prove. It only names the network.
 	const restore, network = "sudo suffrage init --from /root/snapshot", "cluster-cidr: 10.52.0.0/16"
 	m := f.hosts["h2"]
 	m.stageK3s(program, "token: old-token\n")
 	said := m.refused(m.confirmed(restore))
 	t.Log(said)
-	wantSaid(t, said, "restores the data itself", "gets these settings: secrets-encryption: true", "config.yaml: "+network,
+	wantSaid(t, said, "restores the data itself", "gets these settings: agent-token (a file) secrets-encryption: true", "config.yaml: "+network,
 		"NOT READY: K3s has exited 3 times. K3s says: failed to mark cidr", "sudo suffrage join ")
 	if strings.Contains(said, "h2 is ready") {
 		t.Error("h2 is called ready")
@@ -132,14 +156,25 @@ func TestRestoreWithoutK3sSettingsEnds(t *testing.T) {
 	m.put(k3sConfig, "node-ip: "+m.address+"\n"+customK3s+"token: old-token\n"+network+"\n")
 	m.enter(hint(t, said, `sudo systemctl restart \S+`))
 	m.run("k3s", "kubectl", "get", "secret", "old")
+	m.run("k3s", "kubectl", "delete", "validatingwebhookconfiguration", "dead")
+	cluster{&fleet{t: t}}.await("the advised command deletes the old Node password", func() error {
+		_, err := m.try("sh", "-c", hint(t, said, `k3s kubectl -n kube-system delete .*`)+" | grep h1.node-password")
+		return err
+	})
 	m.switchOff()
 
 	// The owner's value stays. No host could join such a K3s, so the restore stays open.
 	m = f.hosts["h3"]
 	m.stageK3s(program, "token: old-token\nsecrets-encryption: false\n"+network+"\n")
-	said = m.refused(m.confirmed(restore))
+	const shortLife = "/etc/systemd/system/k3s.service.d/short.conf"
+	m.run("mkdir", "-p", "/etc/systemd/system/k3s.service.d")
+	m.put(shortLife, "[Service]\nTimeoutStartSec=1\n")
+	m.run("systemctl", "daemon-reload")
+	wantSaid(t, m.refused(m.confirmed(restore)), "YOUR OWN VALUES STAY", "K3s exits before its etcd runs", "To continue: "+restore)
+	m.run("sh", "-c", "rm "+shortLife+" && systemctl daemon-reload")
+	said = m.refused(restore)
 	t.Log(said)
-	wantSaid(t, said, "YOUR OWN VALUES STAY", "K3s cannot read its Secrets", "To continue: "+restore)
+	wantSaid(t, said, "K3s cannot read its Secrets", "To continue: "+restore)
 	m.run("sed", "-i", "s/encryption: false/encryption: true/", k3sConfig)
 	m.enter(hint(t, said, `sudo systemctl restart \S+`))
 	wantSaid(t, m.enter(restore), "h3 is ready.")

@@ -52,17 +52,22 @@ func CheckCanRestart(name, dataDir string, given host.Settings, get func(key str
 	if err != nil {
 		return fmt.Errorf("read K3s's bootstrap data on %s: %w", name, err)
 	}
-	var newer []string
+	if newer := FindNewerFiles(dataDir, record); len(newer) > 0 {
+		return fmt.Errorf("K3s on %s would not start again: these files are newer than the datastore's\n  %s\n  → Restore the earlier files, or move them away and restart K3s", name, strings.Join(newer, "\n  "))
+	}
+	return nil
+}
+
+// FindNewerFiles returns the files for which a K3s server exits at its start, because they differ from an older record.
+func FindNewerFiles(dataDir string, record map[string]bootstrap.File) (newer []string) {
 	for key, stored := range record {
-		path := filepath.Join(dir, bootstrapFiles[key]) // the folder itself for an unknown key
+		path := filepath.Join(dataDir, "server", bootstrapFiles[key]) // the folder itself for an unknown key
 		data, err1 := os.ReadFile(path)
 		info, err2 := os.Stat(path)
 		if cmp.Or(err1, err2) == nil && !bytes.Equal(data, stored.Content) && info.ModTime().Unix()-stored.Timestamp.Unix() >= bootstrapSkew {
 			newer = append(newer, path)
 		}
 	}
-	if slices.Sort(newer); len(newer) > 0 {
-		return fmt.Errorf("K3s on %s would not start again: these files are newer than the datastore's\n  %s\n  → Restore the earlier files, or move them away and restart K3s", name, strings.Join(newer, "\n  "))
-	}
-	return nil
+	slices.Sort(newer)
+	return newer
 }

@@ -1,6 +1,7 @@
 package localk3s
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,6 +58,12 @@ func ServeDatastore(ctx context.Context, path string) error {
 			return err
 		}
 	}
+	return WriteDatastoreDropIn(s)
+}
+
+// WriteDatastoreDropIn points K3s at the datastore endpoint, which need not listen yet.
+func WriteDatastoreDropIn(s settings.Settings) error {
+	s.Endpoint.Listen = cmp.Or(s.Endpoint.Listen, EndpointAddress)
 	if err := durable.MkdirPublic(s.K3s.ConfigDir); err != nil {
 		return err
 	}

@@ -60,6 +60,8 @@ type restorer struct {
 	k3sNotes []string
 	// k3sTrouble is why K3s is not ready at the end.
 	k3sTrouble string
+	// hasWelcomed is true once this run has deleted the Node passwords of the lost hosts.
+	hasWelcomed bool
 	// newInstaller reads this host as init does.
 	newInstaller func(context.Context, install.Options) (*install.Installer, error)
 }
@@ -284,7 +286,7 @@ func (r *restorer) startFleet(ctx context.Context) error {
 		return err
 	}
 	r.result = Restored{Result: &view.RestoreResult{InitResult: *result, Gone: r.state.Gone, NotReady: r.k3sTrouble}}
-	r.result.Summary = restored + summary + r.describeTrouble()
+	r.result.Summary = restored + summary + r.describeOldPasswords() + r.describeTrouble()
 	return nil
 }
 

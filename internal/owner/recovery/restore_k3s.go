@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,8 +13,6 @@ import (
 	"slices"
 	"syscall"
 	"time"
-
-	"k8s.io/client-go/rest"
 
 	"suffrage/deploy"
 	"suffrage/internal/base/advice"
@@ -131,7 +128,7 @@ func (r *restorer) planK3s(ctx context.Context, origin backupfile.Restorable, st
 		if err := r.k3s.checkVersion(r.readK3sVersion(ctx, u.Name), storage, origin.Members); err != nil {
 			return err
 		}
-		if err := r.planK3sSettings(ctx, u.Name, origin.Records); err != nil {
+		if err := r.planK3sSettings(ctx, u, origin.Records); err != nil {
 			return err
 		}
 	}
@@ -210,20 +207,26 @@ func explainK3sExit(err error, log string) error {
 	return fmt.Errorf("K3s ended with %w: %s (its log is %s)", err, text.Cut(text.Line(last), 400), log)
 }
 
-// startK3s starts the server, and waits until it has its vote.
+// startK3s starts the server, and waits until it has its vote. K3s may exit several times before its cluster lets it join.
 func (m *localHost) startK3s(ctx context.Context) error {
+	return m.startK3sUnless(ctx, func(*k3sWatch) bool { return false })
+}
+
+// startRestoredK3s gives up on a K3s that keeps exiting before its etcd runs, because that K3s needs no other host.
+func (r *restorer) startRestoredK3s(ctx context.Context) error {
+	return r.startK3sUnless(ctx, (*k3sWatch).keepsExiting)
+}
+
+func (m *localHost) startK3sUnless(ctx context.Context, givesUp func(*k3sWatch) bool) error {
 	if err := services.Local().SetEnabled(ctx, true, m.serverUnit()); err != nil {
 		return err
 	}
 	if err := services.Local().QueueStart(ctx, m.serverUnit()); err != nil {
 		return err
 	}
-	watch := m.watchK3s(ctx, m.serverUnit())
-	return procedure.Wait(ctx, m.progress, k3sRestoreTimeout, func(ctx context.Context) string {
-		if k, err := m.finder.Find(ctx); err != nil || k == nil || !k.RunsEtcd || k.ReadMembers(ctx) != nil {
-			return watch.explain(ctx, "K3s's etcd has no vote here yet")
-		}
-		return ""
+	return m.watchK3s(ctx, m.serverUnit()).awaitVote(ctx, m.progress, givesUp, func(ctx context.Context) bool {
+		k, err := m.finder.Find(ctx)
+		return err == nil && k != nil && k.RunsEtcd && k.ReadMembers(ctx) == nil
 	})
 }
 
@@ -256,14 +259,11 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 			unreadable = err
 			return ""
 		}
-		if err == nil {
-			err = apiserver.Delete(ctx, admin, old)
-		}
-		if err == nil {
-			err = r.welcomeNewMachines(ctx, admin)
-		}
 		if err != nil {
 			return watch.explain(ctx, "the API server does not answer yet")
+		}
+		if err := errors.Join(apiserver.Delete(ctx, admin, old), r.welcomeNewMachines(ctx, admin)); err != nil {
+			return watch.explain(ctx, "Kubernetes refuses a change: "+text.Line(err.Error()))
 		}
 		return ""
 	})
@@ -275,24 +275,4 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 			unreadable, r.k3sConfigFile(), advice.Sudo("systemctl restart %s", r.serverUnit()))
 	}
 	return authority.GrantKubernetesAccess(ctx, e.Settings, e.K3s)
-}
-
-// welcomeNewMachines deletes the Node passwords of the lost hosts, so that new machines can take their names. This host
-// may be such a machine, so its Node gets its address.
-func (r *restorer) welcomeNewMachines(ctx context.Context, admin *rest.Config) error {
-	if _, self, isListed := r.s.ListEntry(); isListed {
-		err := apiserver.CorrectNodeIP(ctx, admin, r.state.Host, self.Address, func(a netip.Addr) bool { return !r.hasAddress(a) })
-		if err != nil {
-			return err
-		}
-	}
-
-	var passwords []map[string]any
-	for _, name := range slices.Concat([]string{r.state.Host}, r.state.Gone) {
-		if text.IsHostName(name) {
-			metadata := map[string]any{"namespace": "kube-system", "name": name + ".node-password.k3s"}
-			passwords = append(passwords, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
-		}
-	}
-	return apiserver.Delete(ctx, admin, passwords)
 }

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -27,7 +28,7 @@ type k3sOrigin struct {
 	shown *host.Bundle
 	// cipher encrypts the Secrets in the data. It is only read together with shown.
 	cipher string
-	// lacksSettings is true if the backup has none. Shared then has at most the encryption of Secrets.
+	// lacksSettings is true if the backup has none. Shared then has at most the encryption of Secrets and the agent token.
 	lacksSettings bool
 }
 
@@ -70,6 +71,27 @@ func readK3sOrigin(ctx context.Context, setup backupfile.K3sSetup, snapshot stri
 	return o, err
 }
 
+// takeAgentToken puts the agent token of the data in place of the one in the settings, which a backup may lack.
+func (o *k3sOrigin) takeAgentToken(record map[string]bootstrap.File) {
+	const key = "agent-token"
+	token, isOwn := bootstrap.AgentToken(record)
+	if token == "" {
+		return
+	}
+	for _, settings := range []*host.Bundle{o.Shared, o.shown} {
+		if settings != nil {
+			delete(settings.Items, key)
+		}
+	}
+	if !isOwn {
+		return
+	}
+	if o.Shared == nil || o.Shared.Items == nil {
+		o.Shared = new(host.BundleOfNode(nil))
+	}
+	o.Shared.Items[key] = host.Item{Values: []host.Value{{File: []byte(token)}}}
+}
+
 // serverNode is what K3s has written into the Node of a server.
 type serverNode struct {
 	version string
@@ -92,9 +114,11 @@ func findServerNode(ctx context.Context, snapshot string) (server serverNode, er
 	return server, err
 }
 
-// installLine returns the line that installs this K3s, and does not start it. A start would make an empty cluster.
+// installLine returns the line that installs this K3s, and does not start it, even at a boot. A start would make an empty
+// cluster. INSTALL_K3S_SKIP_ENABLE would not reload systemd.
 func (o k3sOrigin) installLine() string {
-	return "curl -sfL https://get.k3s.io | INSTALL_K3S_VERSION=" + cmp.Or(o.Version, "VERSION") + " INSTALL_K3S_SKIP_START=true sh -"
+	return "curl -sfL https://get.k3s.io | INSTALL_K3S_VERSION=" + cmp.Or(o.Version, "VERSION") + " INSTALL_K3S_SKIP_START=true sh -" +
+		" && sudo systemctl disable k3s"
 }
 
 // adviseInstall returns the next steps for a host that lacks a K3s for the data.

@@ -36,13 +36,18 @@ type k3sWatch struct {
 	// readError returns K3s's last error without its secrets, or "".
 	readError func(context.Context) string
 
+	// process is the start of the last process that follow has found, and lastSeen is when one ran. exits counts those that
+	// have ended.
+	process, lastSeen time.Time
+	exits             int
+
 	quoted time.Time
 	quote  string
 }
 
 // watchK3s quotes only what K3s's present process and its successors log.
 func (m *localHost) watchK3s(ctx context.Context, unit string) *k3sWatch {
-	w := &k3sWatch{unit: unit, quoted: time.Now()}
+	w := &k3sWatch{unit: unit, quoted: time.Now(), lastSeen: time.Now()}
 	w.readProcess = func(ctx context.Context) time.Time {
 		u, _ := m.finder.Unit(ctx, unit) // no process is known then
 		return u.Started
@@ -78,15 +83,51 @@ func (w *k3sWatch) explain(ctx context.Context, why string) string {
 	return fmt.Sprintf("%s (%s says more)", why, advice.Run("journalctl -u %s", w.unit))
 }
 
+// follow looks at K3s's process, and reports whether that is the same as at the last look.
+func (w *k3sWatch) follow(ctx context.Context) (hasStayed bool) {
+	now := w.readProcess(ctx)
+	hasStayed = !now.IsZero() && now.Equal(w.process)
+	if !w.process.IsZero() && !hasStayed && ctx.Err() == nil {
+		w.exits++
+		w.quoted = time.Time{} // its last words are the reason
+	}
+	if !now.IsZero() {
+		w.lastSeen = time.Now()
+	}
+	w.process = now
+	return hasStayed
+}
+
+// keepsExiting is also true for a K3s that exits too quickly to be seen.
+func (w *k3sWatch) keepsExiting() bool {
+	return w.exits >= maxK3sExits || time.Since(w.lastSeen) >= apiTimeout
+}
+
+// awaitVote waits until K3s's etcd has its vote, or until givesUp says so.
+func (w *k3sWatch) awaitVote(ctx context.Context, progress func(string), givesUp func(*k3sWatch) bool,
+	hasVote func(context.Context) bool) (failure error) {
+	err := procedure.Wait(ctx, progress, k3sRestoreTimeout, func(ctx context.Context) string {
+		if hasVote(ctx) {
+			return ""
+		}
+		w.follow(ctx)
+		if givesUp(w) {
+			failure = fmt.Errorf("%s\n  → Correct that in K3s's settings", w.explain(ctx, "K3s exits before its etcd runs"))
+			return ""
+		}
+		return w.explain(ctx, "K3s's etcd has no vote here yet")
+	})
+	return cmp.Or(err, failure)
+}
+
 // awaitSteady waits until one process of K3s has passed check for steadyTime. It returns why that did not happen, or "".
 func (w *k3sWatch) awaitSteady(ctx context.Context, progress func(string), check func(context.Context) error) (trouble string) {
-	var process, workingSince time.Time
-	exits := 0
+	var workingSince time.Time
 	// The error only repeats the trouble.
 	_ = procedure.Wait(ctx, progress, apiTimeout, func(ctx context.Context) string {
 		err := errors.New("K3s does not run")
-		now := w.readProcess(ctx)
-		if !now.IsZero() {
+		hasStayed := w.follow(ctx)
+		if !w.process.IsZero() {
 			err = check(ctx)
 		}
 		if ctx.Err() != nil { // the timeout has cut the check off
@@ -94,26 +135,20 @@ func (w *k3sWatch) awaitSteady(ctx context.Context, progress func(string), check
 			return trouble
 		}
 
-		if !process.IsZero() && !now.Equal(process) {
-			exits++
-			w.quoted = time.Time{} // its last words are the reason
-		}
-		if err != nil || !now.Equal(process) {
+		if err != nil || !hasStayed {
 			workingSince = time.Now()
 		}
-		process = now
-
 		switch {
 		case time.Since(workingSince) >= steadyTime:
 			trouble = ""
-		case exits > 0:
-			trouble = w.explain(ctx, "K3s has exited "+text.Count(exits, "time"))
+		case w.exits > 0:
+			trouble = w.explain(ctx, "K3s has exited "+text.Count(w.exits, "time"))
 		case err != nil:
 			trouble = w.explain(ctx, err.Error())
 		default:
 			trouble = fmt.Sprintf("K3s works, and has to stay up for %s", steadyTime)
 		}
-		if exits == maxK3sExits {
+		if w.exits == maxK3sExits {
 			return ""
 		}
 		return trouble
@@ -124,8 +159,7 @@ func (w *k3sWatch) awaitSteady(ctx context.Context, progress func(string), check
 // awaitK3sReady reports whether K3s stays up, and reads its Secrets. A K3s that does not is no error: the data are
 // restored, and it may need the other hosts.
 func (r *restorer) awaitK3sReady(ctx context.Context) (isReady bool, err error) {
-	welcomed := r.state.K3sClient == "" // the step accept has done that
-	if !welcomed {
+	if r.state.K3sClient != "" {
 		if err := r.startK3sClient(ctx); err != nil {
 			return false, err
 		}
@@ -137,14 +171,13 @@ func (r *restorer) awaitK3sReady(ctx context.Context) (isReady bool, err error) 
 		if err == nil {
 			err = apiserver.ReadSecrets(ctx, admin)
 		}
-		if err == nil && !welcomed {
-			err = r.welcomeNewMachines(ctx, admin)
-			welcomed = err == nil
+		switch {
+		case err == nil:
+			return r.welcomeNewMachines(ctx, admin)
+		case errors.Is(err, apiserver.ErrUnreadable):
+			return err
 		}
-		if err != nil && !errors.Is(err, apiserver.ErrUnreadable) {
-			return errors.New("K3s's API server does not answer")
-		}
-		return err
+		return errors.New("K3s's API server does not answer")
 	})
 	if r.k3sTrouble == "" {
 		return true, nil
@@ -169,7 +202,7 @@ func (r *restorer) outlastK3sRestarts(step func(context.Context) error) func(con
 			if hasStayedUp := !before.IsZero() && w.readProcess(ctx).Equal(before); hasStayedUp || restarts == maxK3sExits {
 				return err
 			}
-			if err := r.startK3s(ctx); err != nil {
+			if err := r.startRestoredK3s(ctx); err != nil {
 				return err
 			}
 		}

@@ -58,3 +58,34 @@ func TestReadyMeansThatK3sStaysUp(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoreEndsIfK3sExitsBeforeItsEtcdRuns(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		// K3s lives for a while, every 10 s.
+		life, vote, ends time.Duration
+	}{
+		{"a slow start", time.Hour, 20 * time.Minute, 20 * time.Minute},
+		{"it exits", 5 * time.Second, time.Hour, 25 * time.Second},
+		{"it exits at once", 0, time.Hour, apiTimeout},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			w := &k3sWatch{unit: "k3s.service", lastSeen: began, readError: func(context.Context) string { return "its error" }}
+			w.readProcess = func(context.Context) time.Time {
+				start := began.Add(time.Since(began).Truncate(max(tt.life, 10*time.Second)))
+				if time.Since(start) >= tt.life {
+					return time.Time{}
+				}
+				return start
+			}
+			err := w.awaitVote(t.Context(), nil, (*k3sWatch).keepsExiting, func(context.Context) bool { return time.Since(began) >= tt.vote })
+			if (err == nil) != (tt.vote == tt.ends) || (time.Since(began)-tt.ends).Abs() > time.Second {
+				t.Errorf("%s: after %s: %v", tt.name, time.Since(began), err)
+			}
+			if err != nil {
+				wantWords(t, err.Error(), "K3s says: its error")
+			}
+		})
+	}
+}

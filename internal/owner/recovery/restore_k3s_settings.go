@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,7 +19,6 @@ import (
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/owner/backupfile"
-	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/additions"
 	"suffrage/internal/show/view"
@@ -43,7 +43,12 @@ func (r *restorer) stageK3sOrigin(ctx context.Context) (err error) {
 	if r.k3s, err = readK3sOrigin(ctx, backupfile.DecodeK3sSetup(setup), r.snapshotFile()); err != nil {
 		return err
 	}
-	if setup, err = json.Marshal(r.k3s.K3sSetup); err != nil {
+	return r.saveK3sSetup()
+}
+
+func (r *restorer) saveK3sSetup() error {
+	setup, err := json.Marshal(r.k3s.K3sSetup)
+	if err != nil {
 		return err
 	}
 	return durable.WriteFile(r.k3sSetupFile(), setup, 0o600)
@@ -65,7 +70,7 @@ func (r *restorer) readK3sVersion(ctx context.Context, unit string) string {
 
 // isSurvivor reports whether K3s on this host is a server of the backup's cluster. Its settings are newer than the
 // backup's. The CA still tells after a reset, and etcd's ID after a rotation of the CA.
-func (r *restorer) isSurvivor(records bootstrap.Records) bool {
+func (r *restorer) isSurvivor(record map[string]bootstrap.File) bool {
 	if r.s.Distro().Embedded {
 		here, err := r.s.Standing()
 		if err == nil && here.Fence != "" { // a standby has lost what came with its vote
@@ -76,21 +81,23 @@ func (r *restorer) isSurvivor(records bootstrap.Records) bool {
 		}
 	}
 	ca, err := os.ReadFile(filepath.Join(r.s.K3s.DataDir, "server", "tls", "server-ca.crt"))
-	if err != nil {
-		return false
-	}
-	token := records.ChooseToken(backupfile.BundledToken(r.state.Bundle), bootstrap.ReadToken(localk3s.TokenFile(r.s)))
-	files, err := bootstrap.Open(token, records[bootstrap.Key(token)])
-	return err == nil && bytes.Equal(files["ServerCA"].Content, ca)
+	return err == nil && record != nil && bytes.Equal(record["ServerCA"].Content, ca)
 }
 
-// planK3sSettings compares the K3s that a unit runs with that of the backup, and notes the result for the preview.
-func (r *restorer) planK3sSettings(ctx context.Context, unit string, records bootstrap.Records) error {
+// planK3sSettings decides whether the K3s that a unit runs gets the backup's settings, and notes them for the preview.
+func (r *restorer) planK3sSettings(ctx context.Context, u host.K3sUnit, records bootstrap.Records) error {
+	record := r.readRecord(u, records)
+	r.k3s.takeAgentToken(record)
+	isSurvivor := r.isSurvivor(record)
+	r.state.AddsK3sSettings = r.k3s.Shared != nil && !isSurvivor
+	return cmp.Or(r.checkAgentToken(u, record), r.saveK3sSetup(), r.compareK3sSettings(ctx, u.Name, isSurvivor))
+}
+
+// compareK3sSettings notes for the preview how the K3s that a unit runs differs from that of the backup.
+func (r *restorer) compareK3sSettings(ctx context.Context, unit string, isSurvivor bool) error {
 	if note := r.k3s.describeVersion(r.readK3sVersion(ctx, unit)); note != "" {
 		r.k3sNotes = append(r.k3sNotes, wrapFirstLine(note))
 	}
-	isSurvivor := r.isSurvivor(records)
-	r.state.AddsK3sSettings = r.k3s.Shared != nil && !isSurvivor
 
 	var told []string
 	if r.k3s.Shared != nil && (!isSurvivor || !r.k3s.lacksSettings) {
@@ -107,6 +114,10 @@ func (r *restorer) planK3sSettings(ctx context.Context, unit string, records boo
 		r.noteSettings("YOUR OWN VALUES STAY, but K3s may fail with them. To get the backup's, cancel now, and remove yours:", c.Differing)
 		r.noteSettings("The backup could not save these. Set them yourself, with their files:", c.Unsaved)
 		r.noteOwnSettings(ctx, unit)
+		if c.LacksNodeIP {
+			r.k3sNotes = append(r.k3sNotes, view.Wrap("The cluster is dual-stack, so K3s exits unless this host has default routes for "+
+				"IPv4 and IPv6. Otherwise cancel now, and set node-ip to both addresses in "+r.k3sConfigFile()+".", ""))
+		}
 	}
 	if r.k3s.shown == nil {
 		return nil

@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/datastore/bootstrap/bootstraptest"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/member"
+	"suffrage/internal/host/services"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
@@ -59,7 +60,10 @@ kubelet-arg: [max-pods=200]
 func (f *lostFleet) k3sSnapshot() snapshots.Saved {
 	dir := filepath.Join(f.t.TempDir(), "etcd")
 	must(f.t, member.Create(dir, "h1", f.members, "old"))
-	record, err := json.Marshal(map[string]bootstrap.File{"ServerCA": {Content: []byte(oldServerCA)}})
+	record, err := json.Marshal(map[string]bootstrap.File{
+		"ServerCA": {Content: []byte(oldServerCA)}, "EncryptionConfig": {Content: []byte("the old key")},
+		"PasswdFile": {Content: []byte("old,server,server,k3s:server\nfor-agents,node,node,k3s:agent\n")},
+	})
 	must(f.t, err)
 
 	be := backend.NewDefaultBackend(zap.NewNop(), filepath.Join(dir, "member", "snap", "db"))
@@ -68,7 +72,8 @@ func (f *lostFleet) k3sSnapshot() snapshots.Saved {
 	put(bootstrap.Key("old"), bootstraptest.Seal(f.t, "old", string(record)))
 	put("/registry/secrets/default/old", []byte("k8s:enc:secretbox:v1:secretboxkey:…"))
 	put("/registry/minions/h1", f.encodeNode("true", "server", "--cluster-cidr", "10.52.0.0/16", "--disable", "traefik",
-		"--disable", "servicelb", "--disable-network-policy", "--kube-apiserver-arg", "audit-policy-file=/audit.yaml", "--token", "********"))
+		"--disable", "servicelb", "--disable-network-policy", "--kube-apiserver-arg", "audit-policy-file=/audit.yaml", "--token", "********",
+		"--agent-token", "********"))
 	put("/registry/minions/gone", f.encodeNode("true", "server", "--cluster-cidr", "10.1.0.0/16"))
 	store.DeleteRange([]byte("/registry/minions/gone"), nil)
 	put("/registry/minions/agent", f.encodeNode("", "agent", "--cluster-cidr", "10.2.0.0/16"))
@@ -216,16 +221,56 @@ func TestSnapshotTellsWhatItsDataShow(t *testing.T) {
 	must(t, err)
 	wantWords(t, string(carried), "secrets-encryption", "secretbox", "!cluster-cidr") // a Node is no proof
 	wantWords(t, preview, "has no settings of K3s", "encrypted with secretbox",
-		"gets these settings: secrets-encryption: true secrets-encryption-provider: secretbox",
+		"gets these settings: agent-token (a file) secrets-encryption: true secrets-encryption-provider: secretbox",
 		"config.yaml: cluster-cidr: 10.52.0.0/16 disable-network-policy: true The old servers",
 		"lack their values: kube-apiserver-arg=audit-policy-file", "!traefik", "!cluster-domain", "!***")
+}
+
+func TestAgentTokenComesFromTheData(t *testing.T) {
+	f := newLostFleet(t, "k3s")
+	must(t, f.h2.Close())
+	snapshot := f.k3sSnapshot().Path
+	for _, tt := range []struct{ name, config, ca, refusal string }{
+		{name: "a fresh host"},
+		{name: "the same token", config: "agent-token: K10ab::node:for-agents"},
+		{name: "another token", config: "agent-token: hidden", refusal: "Take agent-token out of /"},
+		{name: "another file", config: "agent-token: for-agents\nagent-token-file: ROOT/other", refusal: "Take agent-token-file out of /"},
+		{name: "a survivor without it", ca: oldServerCA, refusal: "Set the agent token of that time"},
+	} {
+		r := f.k3sRestorer(hostFiles{"config.yaml": "token: old\n" + tt.config, "other": "hidden", "k3s/server/tls/server-ca.crt": tt.ca})
+		r.From = snapshot
+		preview, err := r.planRestore(t.Context())
+		if wantWords(t, fmt.Sprint(preview, err), tt.refusal, "!hidden", "!for-agents"); tt.refusal != "" {
+			continue
+		}
+		must(t, err, r.addK3sSettings(t.Context()))
+		u, err1 := r.finder.Unit(t.Context(), "k3s.service")
+		given, err2 := u.Settings(r.s.K3s.ConfigDir)
+		must(t, err1, err2)
+		if token, _ := bootstrap.ConfiguredAgentToken(given); host.K3sPassword(token) != "for-agents" {
+			t.Errorf("%s: K3s starts with the agent token %q", tt.name, token)
+		}
+	}
+}
+
+func TestDualStackIsNamed(t *testing.T) {
+	f, old := newLostFleet(t, "k3s"), oldServer()
+	old["config.yaml"] = strings.Replace(old["config.yaml"], "10.52.0.0/16", "10.52.0.0/16,fd00::/56", 1)
+	_, err := f.sealBundle(old, f.k3sSnapshot())
+	must(t, err, f.h2.Close())
+	for config, want := range map[string]string{"": "is dual-stack", "node-ip: 10.0.0.1,fd01::1": "!is dual-stack"} {
+		preview, err := f.k3sRestorer(hostFiles{"config.yaml": config}).planRestore(t.Context())
+		must(t, err)
+		wantWords(t, preview, want)
+	}
 }
 
 func TestRestoreNamesTheK3sToInstall(t *testing.T) {
 	r := newFleetWithSettings(t).k3sRestorer(nil)
 	r.finder.Systemd = machinetest.Services{}
 	_, err := r.planRestore(t.Context())
-	wantWords(t, fmt.Sprint(err), "this host has no K3s server", "| INSTALL_K3S_VERSION=v1.35.2+k3s1 INSTALL_K3S_SKIP_START=true sh -")
+	wantWords(t, fmt.Sprint(err), "this host has no K3s server", "| INSTALL_K3S_VERSION=v1.35.2+k3s1 INSTALL_K3S_SKIP_START=true sh -",
+		"sh - && sudo systemctl disable k3s")
 }
 
 func TestK3sVersionOfARestore(t *testing.T) {
@@ -297,6 +342,8 @@ func (s stoppedK3s) Enable(_ context.Context, _ string, on bool) error {
 	return nil
 }
 
+func (stoppedK3s) Do(context.Context, services.Job) error { return nil }
+
 func TestK3sOnOwnEtcdComesBack(t *testing.T) {
 	f := newLostFleet(t, "etcd")
 	saved := f.k3sSnapshot()
@@ -310,7 +357,9 @@ func TestK3sOnOwnEtcdComesBack(t *testing.T) {
 	c := bundle.Content{Manifest: bundle.Manifest{Flavour: "etcd"}, Files: map[string][]byte{bundle.SealedPrefix + "01.age": sealed}}
 	must(t, err, bundle.Write(file, f.key.Recipients(), c, snapshot, saved.Size), errors.Join(file.Close(), snapshot.Close()))
 
-	for name, want := range map[string]string{"new": "K3s starts on this host", "used": "stays as it is", "none": "INSTALL_K3S_VERSION="} {
+	for name, want := range map[string]string{
+		"new": "K3s starts on this host", "survivor": "K3s starts on this host", "used": "stays as it is", "none": "INSTALL_K3S_VERSION=",
+	} {
 		r, enabled := f.restorer(f.newHost("k3s: {config_dir: ROOT/config.yaml.d}"), f.bundle), true
 		dataDir, units := filepath.Join(t.TempDir(), "k3s"), map[string]string{}
 		if name != "none" {
@@ -319,6 +368,12 @@ func TestK3sOnOwnEtcdComesBack(t *testing.T) {
 		}
 		if name == "used" {
 			must(t, os.MkdirAll(dataDir+"/server/db", 0o700))
+		}
+		rotated := dataDir + "/server/cred/encryption-config.json"
+		if name == "survivor" {
+			must(t, localk3s.WriteDatastoreDropIn(r.s), os.MkdirAll(dataDir+"/server/tls", 0o700), os.Mkdir(filepath.Dir(rotated), 0o700),
+				os.WriteFile(dataDir+"/server/tls/server-ca.crt", []byte(oldServerCA), 0o600), os.WriteFile(rotated, []byte("a new key"), 0o600),
+				os.WriteFile(r.k3sConfigFile(), []byte("agent-token: for-agents\ncluster-cidr: 10.52.0.0/16"), 0o600))
 		}
 		r.finder = localk3s.Finder{Systemd: stoppedK3s{machinetest.Services{Commands: units}, &enabled}}
 		must(t, os.MkdirAll(unfinished.RestoreDir(r.s), 0o700))
@@ -331,11 +386,14 @@ func TestK3sOnOwnEtcdComesBack(t *testing.T) {
 			}
 		}
 
-		if name != "new" {
+		if r.state.K3sClient == "" {
 			if !machine.Exists(r.spareK3sDir(), "config.yaml.d/suffrage-carried.yaml") || machine.Exists(r.s.K3s.ConfigDir) || !enabled {
 				t.Errorf("%s: the settings are not in a folder of their own, or K3s was changed", name)
 			}
 			continue
+		}
+		if machine.Exists(rotated) || nextStart(t, r)["datastore-endpoint"] == "" {
+			t.Errorf("%s: K3s has a key that the data lack, or an early start would found a cluster", name)
 		}
 		token := bootstrap.ReadToken(dataDir + "/server/token")
 		if token != "old" || enabled || nextStart(t, r)["cluster-cidr"] != "10.52.0.0/16" {

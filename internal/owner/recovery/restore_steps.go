@@ -57,6 +57,9 @@ func (r *restorer) listSteps() []procedure.Step {
 
 	// Until the old datastore is aside, the owner may start its cluster again between two runs.
 	mayHaveRun := !slices.Contains(r.state.Done, "aside") && machine.Exists(r.s.Member.DataDir, "member")
+	if r.state.K3sClient != "" {
+		add("k3s-stop", "Stopping K3s", "stop K3s", r.stopK3sClient)
+	}
 	add("stop", "Stopping the services", "stop the services", r.stopOldServices)
 	steps[len(steps)-1].Always = mayHaveRun
 	if r.From == founding.Own {
@@ -73,7 +76,7 @@ func (r *restorer) listSteps() []procedure.Step {
 	}
 	if r.state.K3sUnit != "" {
 		add("datastore", "K3s restores the datastore", "have K3s restore the datastore", r.restoreK3s)
-		add("start", "Starting K3s", "start K3s", r.startK3s)
+		add("start", "Starting K3s", "start K3s", r.startRestoredK3s)
 		addIdentity()
 	} else {
 		addIdentity()

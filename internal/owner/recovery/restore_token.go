@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/localk3s"
+	"suffrage/internal/rules/additions"
 	"suffrage/membership/host"
 )
 
@@ -46,6 +47,36 @@ func (r *restorer) chooseK3sToken(ctx context.Context, u host.K3sUnit, given hos
 			r.state.Host, cmp.Or(given.Last(flag).Variable, flag), given.Last(flag).From)
 	}
 	return token, nil
+}
+
+// readRecord returns K3s's files in the backup, if a token in the bundle or on this host opens them.
+func (r *restorer) readRecord(u host.K3sUnit, records bootstrap.Records) map[string]bootstrap.File {
+	onHost := bootstrap.Tokens(u, r.s.K3s.ConfigDir, localk3s.TokenFile(r.s))
+	return records.Files(records.ChooseToken(slices.Insert(onHost, 0, backupfile.BundledToken(r.state.Bundle))...))
+}
+
+// checkAgentToken refuses if K3s would start with another agent token than its data have. It would not start a second time.
+func (r *restorer) checkAgentToken(u host.K3sUnit, record map[string]bootstrap.File) error {
+	var replaced []string
+	if r.state.AddsK3sSettings {
+		replaced = append(replaced, string(additions.Carried))
+	}
+	given, err := u.Settings(r.s.K3s.ConfigDir, replaced...)
+	if err != nil {
+		return err
+	}
+	saved, isOwn := bootstrap.AgentToken(record)
+	switch set, flag := bootstrap.ConfiguredAgentToken(given); {
+	case flag == "" && isOwn && !r.state.AddsK3sSettings:
+		return fmt.Errorf("these data have an agent token, and K3s on %s has none\n"+
+			"  → Set the agent token of that time as 'agent-token:' in %s\n  → Then run the same command again",
+			r.state.Host, r.k3sConfigFile())
+	case flag != "" && saved != "" && host.K3sPassword(set) != host.K3sPassword(saved):
+		return fmt.Errorf("K3s on %s has another agent token than these data, so it would start only once\n"+
+			"  → Take %s out of %s\n  → Then run the same command again",
+			r.state.Host, cmp.Or(given.Last(flag).Variable, flag), given.Last(flag).From)
+	}
+	return nil
 }
 
 // isCarried reports whether Suffrage wrote a file when this host got its vote.

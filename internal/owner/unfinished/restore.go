@@ -27,7 +27,7 @@ type Restore struct {
 	Revision int64 `json:"revision,omitempty"`
 	// K3sUnit runs K3s's server. It is empty if Suffrage runs etcd.
 	K3sUnit string `json:"k3s_unit,omitempty"`
-	// K3sClient is the unit of a new K3s server that will keep its data in the restored etcd of Suffrage.
+	// K3sClient is the unit of a K3s server that will keep its data in the restored etcd of Suffrage.
 	K3sClient string `json:"k3s_client,omitempty"`
 	// AddsK3sSettings is true if K3s gets settings from the bundle. K3sLacksS3 says that those leave etcd-s3 off.
 	AddsK3sSettings bool `json:"adds_k3s_settings,omitempty"`
