@@ -97,7 +97,7 @@ func TestBundleRestoresK3sOnOwnEtcd(t *testing.T) {
 	fresh.wantOldSecretAcrossABoot()
 
 	// Now h3 is a survivor, whose K3s has rotated its key after the backup.
-	fresh.enter("sudo suffrage snapshot save --bundle /root/fleet.age")
+	fresh.enter("rm /root/fleet.age && sudo suffrage snapshot save --bundle /root/fleet.age")
 	fresh.run("k3s", "secrets-encrypt", "rotate-keys")
 	fresh.enter("sudo systemctl disable --now suffrage-controller suffrage-member k3s")
 	wantSaid(t, fresh.enter(fresh.confirmed(restore)), "K3s starts on this host", "h3 is ready.")
