@@ -18,8 +18,14 @@ import (
 	"suffrage/internal/base/ready"
 )
 
-// every is the time between two looks at all servers, and dialTime the timeout of a connection to one.
-const every, dialTime = time.Second, 2 * time.Second
+const (
+	// quietPeriod is the time between two checks of a server that answers. Only that server is checked then.
+	quietPeriod = 2 * time.Second
+	// retryPeriod follows its first failures, and searchPeriod is the time between two checks of all servers after those.
+	retryPeriod, searchPeriod = 500 * time.Millisecond, time.Second
+	// dialTime is the timeout of a connection to a server.
+	dialTime = 2 * time.Second
+)
 
 // failures in a row make clients leave a server. One slow answer does not.
 const failures = 3
@@ -54,7 +60,7 @@ func (f *Forward) Run(ctx context.Context, l net.Listener) error {
 		}
 		if err != nil {
 			f.Log.Warn("cannot accept a client of the Kubernetes endpoint", "err", err)
-			time.Sleep(every / 10) // too many files are open
+			time.Sleep(100 * time.Millisecond) // too many files are open
 			continue
 		}
 		all.Go(func() { f.serve(ctx, client) })
@@ -63,10 +69,36 @@ func (f *Forward) Run(ctx context.Context, l net.Listener) error {
 
 // watch chooses again when the server that is used stops answering.
 func (f *Forward) watch(ctx context.Context) {
+	session := ready.Session{Client: f.Ready}
+	defer session.Close()
 	for ctx.Err() == nil {
-		f.choose(f.answering(ctx, f.Servers()))
-		poll.Sleep(ctx, every)
+		to, failed := f.current()
+		switch servers := f.Servers(); {
+		case to == "" || failed > 0 || !slices.Contains(servers, to):
+			f.choose(f.answering(ctx, servers))
+		case session.Ask(ctx, to) == nil:
+		default:
+			f.choose(nil)
+		}
+		poll.Sleep(ctx, periodAfter(f.current()))
 	}
+}
+
+// current returns the server that clients reach, and how many checks in a row it has failed.
+func (f *Forward) current() (to string, failed int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.to, f.failed
+}
+
+func periodAfter(to string, failed int) time.Duration {
+	switch {
+	case to == "" || failed >= failures:
+		return searchPeriod
+	case failed > 0:
+		return retryPeriod
+	}
+	return quietPeriod
 }
 
 // answering are the servers that answer, in the same order.
@@ -132,9 +164,7 @@ func (f *Forward) keep(c net.Conn, to string) bool {
 
 func (f *Forward) serve(ctx context.Context, client net.Conn) {
 	defer client.Close()
-	f.mu.Lock()
-	to := f.to
-	f.mu.Unlock()
+	to, _ := f.current()
 	if to == "" {
 		return
 	}

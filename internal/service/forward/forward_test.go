@@ -10,9 +10,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"suffrage/internal/base/poll/polltest"
 
 	"go.uber.org/goleak"
 )
@@ -21,11 +24,14 @@ import (
 type server struct {
 	*httptest.Server
 	ill atomic.Bool
+	// checks and connections count what it has got.
+	checks, connections atomic.Int64
 }
 
 func serve(t *testing.T, name string) *server {
 	s := &server{}
 	s.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		s.checks.Add(1)
 		if s.ill.Load() {
 			w.WriteHeader(http.StatusInternalServerError)
 			return
@@ -33,6 +39,11 @@ func serve(t *testing.T, name string) *server {
 		fmt.Fprint(w, name)
 	}))
 	s.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, 0)
+	s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			s.connections.Add(1)
+		}
+	}
 	s.StartTLS()
 	t.Cleanup(s.Close)
 	return s
@@ -82,6 +93,25 @@ func TestForward(t *testing.T) {
 	stop()
 	if err := <-ended; err != nil {
 		t.Error(err)
+	}
+}
+
+// After its first look at all servers it checks only the one in use, over one connection.
+func TestIdleForwardIsQuiet(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it takes long: make slow runs it")
+	}
+	a, b := serve(t, "a"), serve(t, "b")
+	servers := []string{a.Listener.Addr().String(), b.Listener.Addr().String()}
+	f := &Forward{Servers: func() []string { return servers }, Log: slog.New(slog.DiscardHandler)}
+	ctx, stop := context.WithCancel(t.Context())
+	var watching sync.WaitGroup
+	watching.Go(func() { f.watch(ctx) })
+	polltest.Until(t, time.Minute, "a is checked four times", func() bool { return a.checks.Load() >= 4 })
+	stop()
+	watching.Wait()
+	if a.connections.Load() != 2 || b.checks.Load() != 1 {
+		t.Errorf("a got %d connections, want 2; b got %d checks, want 1", a.connections.Load(), b.checks.Load())
 	}
 }
 
