@@ -115,7 +115,8 @@ func WriteInputs(w io.Writer, in Inputs) error {
 const (
 	minBytesPerObject = 24
 	maxOperations     = 2000
-	maxHosts          = 100_000
+	maxHosts          = 2000 // twice what a host list may have
+	maxMembers        = 100_000
 	maxReadings       = 300_000
 	maxTexts          = 5_000_000
 )
@@ -130,7 +131,7 @@ func ReadInputs(data []byte) (Inputs, error) {
 			n, len(data), minBytesPerObject)
 	}
 	err := strict.JSON(data, MaxInputs, &in, strict.AtMost[Operation](maxOperations), strict.AtMost[Host](maxHosts),
-		strict.AtMost[Member](maxHosts), strict.AtMost[fitness.Reading](maxReadings), strict.AtMost[string](maxTexts))
+		strict.AtMost[Member](maxMembers), strict.AtMost[fitness.Reading](maxReadings), strict.AtMost[string](maxTexts))
 	if err != nil || in.Version != InputsVersion {
 		return Inputs{}, decodeError("inputs", data, InputsVersion, err)
 	}
