@@ -79,7 +79,7 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 	group, ctx := errgroup.WithContext(parent)
 	history := &page.History{}
 	source := &pageSource{fleet: f, loop: loop, history: history}
-	webUI := page.Options{Source: source, History: history, Host: f.Settings.Host, Report: newReporter(ctx, f), Log: log}
+	webUI := page.Options{Source: source, History: history, Host: f.Settings.Host, Report: newReporter(f), Log: log}
 	if err := startWebUI(ctx, group, f, webUI); err != nil {
 		return errors.Join(err, listener.Close())
 	}
@@ -128,8 +128,8 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 }
 
 // newReporter collects the timelines for the web UI, which has half a minute for an answer.
-func newReporter(ctx context.Context, f *fleet.Client) page.Reporter {
-	return func(length time.Duration) (report.Report, error) {
+func newReporter(f *fleet.Client) page.Reporter {
+	return func(ctx context.Context, length time.Duration) (report.Report, error) {
 		from := report.Fleet{Host: f.Settings.Host, Dir: f.Settings.RecordsDir(), Timeout: 15 * time.Second}
 		if !f.Settings.Agentless() {
 			from.Agents, from.Hosts = f.Agents, f.Roster().Names()

@@ -2,6 +2,7 @@ package page
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
@@ -12,8 +13,8 @@ import (
 	"suffrage/internal/show/report"
 )
 
-// Reporter gives the report on a time that ends now.
-type Reporter func(length time.Duration) (report.Report, error)
+// Reporter gives the report on a time that ends now. It stops when the context ends.
+type Reporter func(ctx context.Context, length time.Duration) (report.Report, error)
 
 // periods are the reports that the page offers. A longer one takes seconds to read, which
 // would slow down the rounds of this process.
@@ -42,9 +43,11 @@ func (s *server) report(w http.ResponseWriter, r *http.Request) {
 		fail(http.StatusNotFound, "no such report", "There are reports on the last day and on the last week.")
 		return
 	}
-	s.reading.Lock() // one at a time: a large fleet's takes seconds
-	defer s.reading.Unlock()
-	told, err := s.Report(length)
+	if s.reading.Acquire(r.Context(), 1) != nil { // the client has gone
+		return
+	}
+	told, err := s.Report(r.Context(), length)
+	s.reading.Release(1)
 	if err != nil {
 		fail(http.StatusNotFound, "no report", err.Error())
 		return

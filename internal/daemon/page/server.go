@@ -12,8 +12,9 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
@@ -44,9 +45,10 @@ type Options struct {
 
 type server struct {
 	Options
-	pages   *template.Template
-	seal    seal
-	reading sync.Mutex
+	pages *template.Template
+	seal  seal
+	// reading admits one report at a time, because that of a large fleet takes seconds.
+	reading *semaphore.Weighted
 }
 
 //go:embed html/*.html
@@ -98,7 +100,7 @@ var words = template.FuncMap{
 
 // New makes the handler of the page.
 func New(o Options) http.Handler {
-	s := &server{Options: o, pages: template.Must(template.New("").Funcs(words).ParseFS(pages, "html/*.html")), seal: newSeal()}
+	s := &server{reading: semaphore.NewWeighted(1), Options: o, pages: template.Must(template.New("").Funcs(words).ParseFS(pages, "html/*.html")), seal: newSeal()}
 	mux := http.NewServeMux()
 	mux.Handle("GET /static/", http.FileServerFS(static))
 	mux.HandleFunc("GET /favicon.ico", func(w http.ResponseWriter, r *http.Request) { // of errors, which are no pages

@@ -1,6 +1,7 @@
 package page_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -31,7 +32,7 @@ func handler(f pagetest.Fleet) (http.Handler, *pagetest.Source) {
 }
 
 // reported is of a day in which nothing was recorded; for a week there is no timeline.
-func reported(length time.Duration) (report.Report, error) {
+func reported(_ context.Context, length time.Duration) (report.Report, error) {
 	if length > 24*time.Hour {
 		return report.Report{}, errors.New("no timeline <here>")
 	}
