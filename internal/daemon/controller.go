@@ -237,7 +237,7 @@ func controllerHandler(loop *control.Loop, reg *prometheus.Registry, round time.
 
 // serveHTTP answers plain HTTP until the context ends.
 func serveHTTP(ctx context.Context, l net.Listener, h http.Handler) error {
-	return serve.HTTP(ctx, "metrics", serve.NewServer(h, serve.Options{}), l)
+	return serve.HTTP(ctx, "metrics", serve.NewServer(h, serve.Options{}), serve.Limit(l))
 }
 
 // checkEndpointsUnchanged ends a controller whose hosts have changed. It begins anew with their addresses.

@@ -14,8 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/base/serve"
@@ -97,7 +95,7 @@ func (m *metricsServer) listen(at string) error {
 		return err
 	}
 	srv := serve.NewServer(m.handler, serve.Options{})
-	go srv.Serve(netutil.LimitListener(l, 32))
+	go srv.Serve(serve.Limit(l))
 	m.at, m.stop = at, func() { srv.Close(); l.Close() } // Serve may not have begun
 	m.log.Info("exposing metrics", "listen", at)
 	return nil

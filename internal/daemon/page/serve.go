@@ -9,15 +9,11 @@ import (
 	"net/http"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/serve"
 	"suffrage/internal/fleet/settings"
 )
-
-const maxConns = 32
 
 // Listen opens the page's address. If other machines can reach it, a client has to show a key
 // of the roster, as this host does.
@@ -29,7 +25,7 @@ func Listen(c settings.Page, key *identity.Key, roster func() *identity.Roster) 
 	if err != nil {
 		return nil, fmt.Errorf("page: controller.page.listen %s: %w; is another controller running here? Another address, or none for no page, goes there", c.Listen, err)
 	}
-	l = netutil.LimitListener(l, maxConns)
+	l = serve.Limit(l)
 	if c.Loopback() {
 		return l, nil
 	}

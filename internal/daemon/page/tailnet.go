@@ -11,11 +11,11 @@ import (
 	"strings"
 	"syscall"
 
-	"golang.org/x/net/netutil"
 	"golang.org/x/sys/unix"
 
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/serve"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/tailnet"
 	"suffrage/membership/etcd"
@@ -35,7 +35,7 @@ func ListenOnTailnet(ctx context.Context, c settings.Tailscale, hasAgent bool) (
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w; choose another port", key, err)
 	}
-	return netutil.LimitListener(l, maxConns), nil
+	return serve.Limit(l), nil
 }
 
 // allowAbsentAddress lets the controller start while Tailscale is down.

@@ -61,7 +61,7 @@ func (s Server) Serve(ctx context.Context, l net.Listener) error {
 		IdleTimeout:   time.Minute,
 		ErrorLog:      log.New(io.Discard, "", 0), // agents look for the CA at this port
 	})
-	return serve.HTTP(ctx, "move", srv, l)
+	return serve.HTTP(ctx, "move", srv, serve.Limit(l))
 }
 
 func (s Server) handle(do func(host string, w http.ResponseWriter, req *http.Request) error) http.HandlerFunc {

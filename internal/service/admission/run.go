@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/net/netutil"
 	"golang.org/x/sync/errgroup"
 
 	"suffrage/internal/base/identity"
@@ -22,9 +21,6 @@ import (
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/base/serve"
 )
-
-// maxConnections limits the open connections to the CA's public port.
-const maxConnections = 64
 
 // Run serves hosts at the CA's address in the list, and the owner's commands on the Socket, until the
 // context ends. It also does the CA's periodic work. It returns ErrTakenOver once another host has the CA.
@@ -51,7 +47,7 @@ func (s *Server) Run(ctx context.Context) error {
 	group.Go(func() error { s.runUpkeep(ctx); return nil })
 	group.Go(func() error { s.keepFollowingVotes(ctx); return nil })
 	group.Go(func() error {
-		return serve.HTTP(ctx, "admission", s.newPublicServer(), netutil.LimitListener(rtt.Listener{Listener: public}, maxConnections))
+		return serve.HTTP(ctx, "admission", s.newPublicServer(), serve.Limit(rtt.Listener{Listener: public}))
 	})
 	group.Go(func() error {
 		srv := serve.NewServer(s.Owner(), serve.Options{

@@ -8,13 +8,11 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/netip"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"golang.org/x/net/netutil"
 
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/serve"
@@ -65,7 +63,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 		},
 	}
 	a.admitNonRosterPeers(srv.TLSConfig)
-	return serve.HTTP(ctx, "agent", srv, &limitListener{Listener: a.api, roster: a.roster.Load, log: srv.ErrorLog, open: map[netip.Addr]int{}})
+	return serve.HTTP(ctx, "agent", srv, a.limitAPI(srv.ErrorLog))
 }
 
 // requireHost refuses a peer that is not in the roster. The connection may be older than the roster.
@@ -125,7 +123,7 @@ func (a *Agent) serveMetrics(ctx context.Context) error {
 		IdleTimeout: 5 * time.Minute,
 		ErrorLog:    slog.NewLogLogger(newThrottledHandler(a.log.Handler()), slog.LevelWarn),
 	})
-	return serve.HTTP(ctx, "agent", srv, netutil.LimitListener(a.metrics, 32))
+	return serve.HTTP(ctx, "agent", srv, serve.Limit(a.metrics))
 }
 
 // writeHealth answers a health check with "ok", or with 503 and the error.
