@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"suffrage/internal/base/version"
 	"suffrage/internal/service/agent"
 	"suffrage/internal/service/backup"
 	"suffrage/internal/service/endpoint"
@@ -39,6 +40,7 @@ func TestMetricsPage(t *testing.T) {
 			fmt.Fprintf(&b, "| `%s` | %s |\n", name, found.rows[name])
 		}
 	}
+	section("Agent, controller and virtual IP", func(r *names) error { return r.Register(version.Build{}.Metric()) })
 	section("Controller", func(r *names) error {
 		control.NewMetrics(r, &control.Loop{})
 		return nil

@@ -81,7 +81,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger, extra ...Agent
 	if err != nil {
 		return err
 	}
-	w.reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	w.reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), version.This().Metric())
 	agent.ReleaseCode()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return a.Run(ctx) })

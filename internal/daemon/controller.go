@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/serve"
+	"suffrage/internal/base/version"
 	"suffrage/internal/daemon/page"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -57,7 +58,7 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 		Log:      log,
 	}
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), version.This().Metric())
 	control.NewMetrics(reg, loop)
 
 	var roster *identity.Followed

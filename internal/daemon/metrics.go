@@ -57,6 +57,10 @@ func newMetricsServer(s settings.Settings, log *slog.Logger) *metricsServer {
 	mux.Handle("GET /metrics/controller", &metricsRelay{client: client, url: "http://" + s.Controller.Metrics + "/metrics"})
 	mux.Handle("GET /metrics/member", &metricsRelay{client: client, url: s.Agent.MemberMetrics, prefixes: memberPrefixes})
 	mux.Handle("GET /metrics/address", virtualIP)
+	mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "Each service has its own path: /metrics/agent, /metrics/controller, /metrics/member and /metrics/address.",
+			http.StatusNotFound)
+	})
 	return &metricsServer{handler: mux, log: log}
 }
 

@@ -27,6 +27,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/ready"
 	"suffrage/internal/base/rtt"
+	"suffrage/internal/base/version"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/power"
 	"suffrage/internal/host/services"
@@ -70,6 +71,7 @@ func RunVirtualIP(ctx context.Context, path, target string, log *slog.Logger) er
 // holdVirtualIP runs until the command is stopped, or this host leaves the fleet.
 func holdVirtualIP(ctx context.Context, s settings.Settings, client *clientv3.Client, key *identity.Key, unit string, log *slog.Logger) error {
 	reg := prometheus.NewRegistry()
+	reg.MustRegister(version.This().Metric())
 	metrics, err := hold.NewMetrics(reg)
 	if err != nil {
 		return fmt.Errorf("address: metrics: %w", err)
