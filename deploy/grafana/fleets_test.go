@@ -14,7 +14,7 @@ func fleets() Dashboard {
 					"If one server is much slower for its clients, it is that server's.",
 				Queries: []Query{
 					{quorum, "Quorum"},
-					{"max by (fleet) (suffrage_lasting_tolerance or suffrage_tolerance)", "Voters it can lose"},
+					{"max by (fleet) (suffrage_tolerance)", "Voters it can lose"},
 					{coded("suffrage_decision", "kind", "fleet", "", "steady", "plan", "step", "refused"), "Plan"},
 					{`max by (fleet) (suffrage_leader_write_seconds{bound="most"} and on (fleet, host) suffrage_host_role{role="leader"} == 1` +
 						` or suffrage_slow_server_write_seconds)`, "Write time"},

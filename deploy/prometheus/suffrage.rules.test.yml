@@ -62,8 +62,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "critical"}
             exp_annotations:
-              summary: "The fleet can lose no more voter: one more failure stops every write"
-              description: "Counted on voters that answer and have no lasting trouble of their own. Take nothing down."
+              summary: "The fleet cannot lose another voter: one more failure stops every write"
+              description: "Only a bare majority of the voters answers. Take nothing down, and bring the others back."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoTolerance.md
   - name: SuffrageVoterDown
     interval: 1m
@@ -77,7 +77,7 @@ tests:
       - eval_time: 14m
         alertname: SuffrageVoterDown
         exp_alerts:
-          - exp_labels: {severity: "critical", host: "h3"}
+          - exp_labels: {severity: "warning", host: "h3"}
             exp_annotations:
               summary: "The voter on h3 serves no request through a quorum"
               description: "It still counts for the quorum. Nothing is moved while a voter is away."
@@ -565,8 +565,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "critical", fleet: "cellar"}
             exp_annotations:
-              summary: "The fleet can lose no more voter: one more failure stops every write (fleet cellar)"
-              description: "Counted on voters that answer and have no lasting trouble of their own. Take nothing down."
+              summary: "The fleet cannot lose another voter: one more failure stops every write (fleet cellar)"
+              description: "Only a bare majority of the voters answers. Take nothing down, and bring the others back."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoTolerance.md
   # Nothing is scraped of any controller.
   - name: SuffrageNoLeader of nobody
@@ -607,7 +607,7 @@ tests:
       - eval_time: 23m
         alertname: SuffrageVoterDown
         exp_alerts:
-          - exp_labels: {severity: "critical", host: "h3"}
+          - exp_labels: {severity: "warning", host: "h3"}
             exp_annotations:
               summary: "The voter on h3 serves no request through a quorum"
               description: "It still counts for the quorum. Nothing is moved while a voter is away."
@@ -655,8 +655,6 @@ tests:
       - series: 'suffrage_voters'
         values: '3x300'
       - series: 'suffrage_tolerance'
-        values: '0x300'
-      - series: 'suffrage_lasting_tolerance'
         values: '1x288 0x11'
       - series: 'suffrage_verdict{host="h2",verdict="unfit"}'
         values: '1x300'

@@ -70,21 +70,22 @@ groups:
 
       - alert: SuffrageNoTolerance
         expr: >-
-          max by (fleet) (suffrage_lasting_tolerance or suffrage_tolerance) <= 0 and max by (fleet) (suffrage_voters) >= 3
+          max by (fleet) (suffrage_tolerance) <= 0 and max by (fleet) (suffrage_voters) >= 3
           unless on (fleet) max by (fleet) (suffrage_downtime_until_timestamp_seconds) > time()
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The fleet can lose no more voter: one more failure stops every write{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Counted on voters that answer and have no lasting trouble of their own. Take nothing down."
+          summary: "The fleet cannot lose another voter: one more failure stops every write{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "Only a bare majority of the voters answers. Take nothing down, and bring the others back."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoTolerance.md
 
+      # If the fleet cannot lose another one, SuffrageNoTolerance is the critical alert.
       - alert: SuffrageVoterDown
         expr: >-
           min by (fleet, host) (suffrage_voter_up) == 0
           unless on (fleet, host) max by (fleet, host) (suffrage_downtime_until_timestamp_seconds) > time()
         for: 2m
-        labels: {severity: critical}
+        labels: {severity: warning}
         annotations:
           summary: "The voter on {{ $labels.host }} serves no request through a quorum{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
           description: "It still counts for the quorum. Nothing is moved while a voter is away."

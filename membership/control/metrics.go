@@ -1,6 +1,7 @@
 package control
 
 import (
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -21,18 +22,13 @@ type Metrics struct {
 }
 
 var (
-	figureDesc     = newDesc("fitness_figure", "What a host is judged by: p99 in seconds, available memory in bytes, restarts. Compare it with suffrage_fitness_limit.", "host", "signal")
-	limitDesc      = newDesc("fitness_limit", "The voters' limit for that figure. It follows your settings and the host's memory.", "host", "signal")
-	rttDesc        = newDesc("rtt_p99_seconds", "p99 round trip between a voter and another host; +Inf if pings are lost. Above suffrage_rtt_limit_seconds a voter is unfit: check the path and both hosts.", "host", "peer")
-	rttLimitDesc   = newDesc("rtt_limit_seconds", "The voters' limit for suffrage_rtt_p99_seconds: a tenth of the election timeout.")
-	coverageDesc   = newDesc("window_samples", "Samples in the window of a signal, 0 to 100. Below 100 the host is unknown (not for cpu_pressure): check its agent's probes.", "host", "signal")
 	verdictDesc    = newDesc("verdict", "1 for the verdict on the host: fit, marginal, unfit or unknown; 0 for the others. Run suffrage explain HOST.", "host", "verdict")
 	agentDesc      = newDesc("agent_up", "1 if the host's agent answered in the last round. 0: check its log, its key and the path.", "host")
 	decisionDesc   = newDesc("decision", "1 for the kind of the last decision: steady, plan, step or refused; 0 for the others. If it is refused for long, run suffrage status.", "kind")
 	refusalAgeDesc = newDesc("refusal_age_seconds", "How long a refusal has held. If it is hours, it waits for you: run suffrage plan.", "code", "subject")
 	votersDesc     = newDesc("voters", "Voters in the member list.")
 	fitDesc        = newDesc("voters_fit", "Voters that answer and are not unfit. If they are fewer than suffrage_voters, run suffrage explain HOST.")
-	toleranceDesc  = newDesc("tolerance", "How many more voters can be lost, counted on fit ones. 0: switch nothing off.")
+	toleranceDesc  = newDesc("tolerance", "How many more voters can be lost, as in suffrage status. A slow voter that answers counts. 0: switch nothing off.")
 	downtimeDesc   = newDesc("downtime_until_timestamp_seconds", "When the host in maintenance should be back, Unix time; absent if none is. Until then no alert is raised about it.", "host")
 	lastRoundDesc  = newDesc("last_round_timestamp_seconds", "When the last round ended, Unix time. If it is old while the controller leads, restart the controller.")
 	leadingDesc    = newDesc("leading", "1 while this controller leads. Exactly one has to lead. If none does for minutes, run suffrage status and read etcd's log.")
@@ -62,9 +58,9 @@ func NewMetrics(r prometheus.Registerer, l *Loop) *Metrics {
 
 // Describe gives the descriptions of the gauges.
 func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
-	all := append(operationDescs(), figureDesc, limitDesc, rttDesc, rttLimitDesc, coverageDesc, verdictDesc, agentDesc, decisionDesc,
+	all := append(operationDescs(), verdictDesc, agentDesc, decisionDesc,
 		refusalAgeDesc, votersDesc, fitDesc, toleranceDesc, downtimeDesc, lastRoundDesc, leadingDesc, blockedDesc)
-	for _, d := range append(all, placementDescs()...) {
+	for _, d := range slices.Concat(all, fitnessDescs(), placementDescs()) {
 		ch <- d
 	}
 }
@@ -84,19 +80,8 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 		return
 	}
 	in, d := s.Inputs, s.Decision
-	for _, r := range in.VoterReadings() {
-		full := r.Count == fitness.WindowSize
-		switch {
-		case r.Signal == fitness.RTT && full:
-			gauge(rttDesc, float64(r.Figure), r.Host, r.Peer)
-		case !r.Signal.OfPair():
-			gauge(coverageDesc, float64(r.Count), r.Host, string(r.Signal))
-			gauge(limitDesc, float64(r.Limit.Voter), r.Host, string(r.Signal))
-			if full {
-				gauge(figureDesc, float64(r.Figure), r.Host, string(r.Signal))
-			}
-		}
-	}
+	collectReadings(gauge, in)
+	collectMarks(gauge, in, d)
 	for _, h := range in.View.Hosts {
 		gauge(agentDesc, oneIf(h.Reachable), h.Name)
 	}
@@ -118,7 +103,6 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	for k, age := range ages {
 		gauge(refusalAgeDesc, age, k[0], k[1])
 	}
-	gauge(rttLimitDesc, float64(in.Policy.Limits.For(fitness.RTT, 0).Voter))
 	collectMembers(gauge, in.View)
 	collectOperation(gauge, in, d)
 	collectPlacement(gauge, in, d)
@@ -126,7 +110,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	collectRollout(gauge, m.loop.Rollout.Load())
 	gauge(votersDesc, float64(d.Voters))
 	gauge(fitDesc, float64(d.FitVoters))
-	gauge(toleranceDesc, float64(d.Tolerance))
+	gauge(toleranceDesc, float64(membership.ServiceOf(in).CanLose))
 	for _, down := range in.Downtimes() {
 		gauge(downtimeDesc, unixSeconds(down.Until), down.Host)
 	}

@@ -26,13 +26,12 @@ var (
 	destinationWriteDesc = newDesc("destination_write_seconds", "Predicted time of a write; when is before or after those swaps. quorum is full, or bare while as many voters are down as may fail.", "placement", "when", "quorum")
 	sharedDesc           = newDesc("limit_missed_by_all", sharedHelp, "signal")
 	voterUnfitDesc       = newDesc("voter_unfit", "1 if the voter is unfit for a whole window or repeatedly, and not only by a limit that all hosts miss. Run suffrage explain HOST.", "host")
-	lastingToleranceDesc = newDesc("lasting_tolerance", "How many more voters can be lost, counted on those that answer and whose suffrage_voter_unfit is 0. 0: switch nothing off.")
 )
 
 // placementDescs returns the descriptions of the gauges about placement and lasting unfitness.
 func placementDescs() []*prometheus.Desc {
 	return []*prometheus.Desc{placementDesc, leaderWriteDesc, slowServerDesc, leaderMoveDesc, destinationVoterDesc, destinationSwapsDesc,
-		destinationTimeDesc, destinationWriteDesc, sharedDesc, voterUnfitDesc, lastingToleranceDesc}
+		destinationTimeDesc, destinationWriteDesc, sharedDesc, voterUnfitDesc}
 }
 
 // placementOf returns the placement of the policy. The default is limits.
@@ -94,23 +93,17 @@ func collectDestination(gauge gaugeFunc, placement string, d *membership.Destina
 	}
 }
 
-// collectLastingUnfitness emits which voters have lasting trouble, and how many more voters may fail.
-// Alerts use these gauges. They need no memory of earlier rounds, so they stay the same when another
-// controller leads.
+// collectLastingUnfitness emits which voters have lasting trouble, for an alert. That needs no memory of earlier rounds,
+// so it stays the same when another controller leads.
 func collectLastingUnfitness(gauge gaugeFunc, in membership.Inputs, d membership.Decision) {
-	answers := map[string]bool{} // by host: two voters on one host fail together
+	hosts := map[string]bool{} // two voters on one host are one series
 	for _, m := range in.View.Voters() {
-		answers[m.Label()] = answers[m.Label()] || m.Responding
+		hosts[m.Label()] = true
 	}
-	reliable := 0
-	for host, up := range answers {
+	for host := range hosts {
 		unfit := slices.ContainsFunc(d.Verdicts, func(v fitness.Verdict) bool { return v.Host == host && needsAttention(v, d.Shared, in.Readings) })
 		gauge(voterUnfitDesc, oneIf(unfit), host)
-		if up && !unfit && in.View.Error == "" {
-			reliable++
-		}
 	}
-	gauge(lastingToleranceDesc, float64(membership.Tolerance(d.Voters, reliable)))
 }
 
 // needsAttention reports whether a host has lasting trouble that the other hosts do not share.

@@ -76,7 +76,7 @@ func TestAlertMetricsIgnoreSharedAndShortTrouble(t *testing.T) {
 	}{
 		"nothing":     {tolerance: 1},
 		"a burst":     {slowFor: fitness.WindowSize, tolerance: 1},
-		"a slow link": {slowFor: fitness.Whole, unfit: 1},
+		"a slow link": {slowFor: fitness.Whole, unfit: 1, tolerance: 1},
 		"it dies":     {dead: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -91,7 +91,7 @@ func TestAlertMetricsIgnoreSharedAndShortTrouble(t *testing.T) {
 				in.View.Members = append(in.View.Members, membership.Member{ID: h, Host: h, Responding: h != "h3" || !c.dead})
 			}
 			wantSeries(t, values(t, page(in, d)), map[string]float64{`voter_unfit{host=h1}`: 0, `voter_unfit{host=h3}`: c.unfit,
-				`lasting_tolerance`: c.tolerance, `tolerance`: 0, `verdict{host=h1,verdict=unfit}`: 1, `limit_missed_by_all{signal=wal_fsync}`: 1})
+				`tolerance`: c.tolerance, `verdict{host=h1,verdict=unfit}`: 1, `limit_missed_by_all{signal=wal_fsync}`: 1})
 		})
 	}
 }
@@ -110,7 +110,7 @@ func TestSafeMemoryRaisesNoAlert(t *testing.T) {
 			in.Readings = append(in.Readings, r)
 			in.View.Hosts = append(in.View.Hosts, membership.Host{Name: h, Reachable: true, Facts: fitness.Facts{MemoryTotal: 4 << 30}})
 		}
-		wantSeries(t, values(t, page(in, membership.Decide(in))), map[string]float64{`voter_unfit{host=h1}`: unfit, `lasting_tolerance`: 1 - unfit})
+		wantSeries(t, values(t, page(in, membership.Decide(in))), map[string]float64{`voter_unfit{host=h1}`: unfit, `tolerance`: 1})
 	}
 }
 

@@ -38,9 +38,9 @@ suffrage_plan_age_seconds{in="h4",out="h3",regrade="",to=""} 27
 # HELP suffrage_rtt_limit_seconds The voters' limit for suffrage_rtt_p99_seconds: a tenth of the election timeout.
 # TYPE suffrage_rtt_limit_seconds gauge
 suffrage_rtt_limit_seconds 0.1
-# HELP suffrage_tolerance How many more voters can be lost, counted on fit ones. 0: switch nothing off.
+# HELP suffrage_tolerance How many more voters can be lost, as in suffrage status. A slow voter that answers counts. 0: switch nothing off.
 # TYPE suffrage_tolerance gauge
-suffrage_tolerance 0
+suffrage_tolerance 1
 # HELP suffrage_voters_fit Voters that answer and are not unfit. If they are fewer than suffrage_voters, run suffrage explain HOST.
 # TYPE suffrage_voters_fit gauge
 suffrage_voters_fit 2

@@ -51,7 +51,7 @@ func TestFleet(t *testing.T) {
 	began := time.Now()
 	restore := f.spoilSnapshots(t)
 	// A whole window of every host, as the leading controller sees it.
-	holds(t, s, "all that the panels ask for is measured", `count(suffrage_agent_up == 1) == 5`, `count(suffrage_fitness_figure{signal="memory"}) == 5`,
+	holds(t, s, "all that the panels ask for is measured", `count(suffrage_agent_up == 1) == 5`, `count(suffrage_memory_available_min_bytes) == 5`,
 		`count by (host) (suffrage_rtt_p99_seconds{host="h1"}) == 4`, `suffrage_agent_wal_fsync_p99_seconds{host="h1"}`,
 		`sum(increase(suffrage_decision_changes_total[1h])) > 0`)
 
@@ -67,6 +67,19 @@ func TestFleet(t *testing.T) {
 	checkReadable(t, pictures)
 }
 
+// guideQueries returns the queries of the guide. A threshold is left out, because the fleet's disks are sound.
+func guideQueries(t *testing.T) (queries []string) {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/3-activate/observability.md")
+	for _, m := range regexp.MustCompile("(?m)\\? \\| `(.*?)( > 1)?` \\|$").FindAllSubmatch(page, -1) {
+		queries = append(queries, string(m[1]))
+	}
+	if len(queries) != 5 {
+		t.Fatalf("the guide has the queries %q (%v)", queries, err)
+	}
+	return queries
+}
+
 // hostFaults are those of voters and agents, one after the other: each alert has to fire,
 // and say what it should. Those of agents come last, so that the voters are long well again
 // when a swap is to begin.
@@ -76,6 +89,8 @@ func hostFaults(t *testing.T, f *fleet, s *server, clock string) {
 	fires(t, s, "SuffragePlanWaits", "out", "h3")
 	holds(t, s, "the metrics show the whole way", `suffrage_destination_swaps{placement="limits"} == 1`,
 		`count(suffrage_destination_voter{placement="limits", host!="h3"}) == 3`, `count(suffrage_destination_write_seconds{placement="limits"}) == 4`)
+	holds(t, s, "the guide's queries answer", guideQueries(t)...)
+	holds(t, s, "a slow voter still counts", `suffrage_tolerance{fleet="`+attic+`"} == 1`, `absent(ALERTS{alertname="SuffrageNoTolerance"})`)
 	fires(t, s, "SuffrageAddressGone", "severity", "critical")
 	fires(t, s, "SuffrageAddressTaken", "severity", "warning")
 
