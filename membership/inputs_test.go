@@ -149,7 +149,7 @@ func TestReadInputsIsBounded(t *testing.T) {
 			"found 1000002 objects {...} in 3000031 bytes; allowed: one for each 24 bytes"},
 		{`{"version":1,"operations":[` + strings.Repeat(`{"id":"o","outcome":"undone"},`, maxOperations+1) + `{}]}`,
 			"operations[2000]: too many; at most 2000 are allowed"},
-		{`{"version":1,"hosts":[` + strings.Repeat(`{"name":"one-of-too-many-hosts"},`, maxHosts+1) + `{}]}`,
+		{`{"version":1,"view":{"hosts":[` + strings.Repeat(`{"name":"one-of-too-many-hosts"},`, maxHosts+1) + `{}]}}`,
 			"hosts[2000]: too many; at most 2000 are allowed"},
 	} {
 		if _, err := ReadInputs([]byte(tt.file)); err == nil || !strings.Contains(err.Error(), tt.want) {
