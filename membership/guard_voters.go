@@ -104,7 +104,7 @@ func (in Inputs) goneVoterAdvice(host string) advice.Text {
 			first, advice.Run("etcdctl member remove %s", m.ID))
 	}
 	if h := in.View.host(host); h != nil && h.Mark.IsPinned() {
-		first = advice.Textf("%s%s, then: ", first, advice.Run("suffrage host unpin %s", host))
+		first = advice.Textf("%s%s, then: ", first, h.unpinAdvice())
 	}
 	return advice.Textf("if it is gone for good: %s%s", first, advice.Run("suffrage remove-dead %s", host))
 }
@@ -193,7 +193,7 @@ func (a *assessment) checkMayLoseVote(out string) *Refusal {
 			reason = " (" + mark.Pinned.Reason + ")"
 		}
 		return new(hold(Pinned, out, fmt.Sprintf("%s is pinned by %s%s", out, mark.Pinned.By, reason),
-			advice.Textf("if its vote may go: %s", advice.Run("suffrage host unpin %s", out))))
+			advice.Textf("if its vote may go: %s", a.hosts[out].unpinAdvice())))
 	case !mark.IsManaged():
 		return new(owner(UnmanagedVoter, out, out+" has no mark, so it could not get its vote back",
 			advice.Run("suffrage host eligible %s", out)).about("mark"))

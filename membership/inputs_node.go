@@ -30,6 +30,12 @@ type Node struct {
 	Cordoned bool `json:"cordoned,omitempty"`
 	// UntrustedMark: it is annotated as eligible, but that does not count, because a host may have set it.
 	UntrustedMark bool `json:"untrusted_mark,omitempty"`
+	// Pinned: an annotation pins its host.
+	Pinned bool `json:"pinned,omitempty"`
+	// MarkMistake is the first label or annotation that is nearly a mark.
+	MarkMistake *MarkMistake `json:"mark_mistake,omitempty"`
+	// UnknownAnnotations names those below suffrage.io/ that this version does not know. They have no effect.
+	UnknownAnnotations string `json:"unknown_annotations,omitempty"`
 	// ControlPlane: Kubernetes' API server runs there.
 	ControlPlane bool `json:"control_plane,omitempty"`
 	// ControlPlanePods names its pods that select control-plane nodes. They are read only if a plan

@@ -41,7 +41,7 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 	}
 	if h := a.hosts[q.Dead]; h != nil && h.Mark.IsPinned() {
 		w.refusals = append(w.refusals,
-			rejected(Pinned, q.Dead, q.Dead+" is pinned by "+h.Mark.Pinned.By, advice.Run("suffrage host unpin %s", q.Dead)))
+			rejected(Pinned, q.Dead, q.Dead+" is pinned by "+h.Mark.Pinned.By, h.unpinAdvice()))
 	}
 	n, answering := len(a.in.View.Voters()), respondingVoters(a.in.View)
 	if len(answering) < Quorum(n) {

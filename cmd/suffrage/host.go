@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -76,7 +77,12 @@ func newMarkCmd(m action.MarkKind) *cobra.Command {
 		ValidArgsFunction: completeHosts,
 		RunE: markHosts(func(c *cobra.Command, f *fleet.Client, actor action.Actor, hosts []string, w io.Writer) (marks []membership.Mark, err error) {
 			results, err := action.SetMark{Actor: actor, Kind: m}.ApplyTo(c.Context(), f, hosts)
+			var overridden []error
 			for i, r := range results {
+				if r.Overridden != nil {
+					overridden = append(overridden, r.Overridden)
+					continue
+				}
 				fmt.Fprintf(w, "%s is %s, set by %s\n", hosts[i], r.Mark, actor.By)
 				if r.NodeErr != nil {
 					fmt.Fprintln(c.ErrOrStderr(), r.NodeErr)
@@ -84,6 +90,9 @@ func newMarkCmd(m action.MarkKind) *cobra.Command {
 					fmt.Fprintln(w, r.NodeNote)
 				}
 				marks = append(marks, r.Mark)
+			}
+			if len(overridden) > 0 {
+				return nil, errors.Join(append(overridden, err)...)
 			}
 			return marks, err
 		}),

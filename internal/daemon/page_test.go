@@ -94,7 +94,7 @@ func TestPageOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(f.Nodes.Close)
-	const onNode = "its Node has annotations too, and with them it is pinned: kubectl describe node h1"
+	const onNode = "an annotation on its Node pins it; to remove that: kubectl annotate node h1 suffrage.io/pinned-"
 	unpin := page.Order{Verb: "unpin", Host: "h1"}
 	q, err := p.Ask(t.Context(), unpin)
 	if lines := strings.Join(q.Lines, " "); err != nil || !strings.Contains(lines, onNode) {

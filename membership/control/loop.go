@@ -213,6 +213,8 @@ func (l *Loop) logEvents(in membership.Inputs, d membership.Decision) {
 			l.Log.Info("the gain of placement best changed", "with_best", e.Text)
 		case event.SharedChanged:
 			l.Log.Info("the limits that all hosts miss changed", "signals", d.Shared)
+		case event.MarkMistaken:
+			l.Log.Warn("a mark on a Node has a mistake", "subject", e.Hosts[0], "detail", e.Text)
 		case event.MaintenanceBegun, event.MaintenanceEnded:
 			l.Log.Info("maintenance changed", "subject", e.Host, "detail", e.Text)
 		case event.RolloutBegun, event.RolloutEnded:

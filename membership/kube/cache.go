@@ -56,8 +56,7 @@ func (c *Cache) Read(ctx context.Context) (Look, []membership.Removal, error) {
 		}
 	}
 
-	look, err := lookAt(nodes)
-	return look, removals, err
+	return lookAt(nodes), removals, nil
 }
 
 // Reset ends the watch, so the next Read lists. Call it after use too.

@@ -122,8 +122,8 @@ func TestCacheShowsEachEventInTheNextRound(t *testing.T) {
 		api.round("removals=0 lists=1 watches=1")
 
 		api.send("MODIFIED", nodeWith("h2", `"suffrage.io/pinned": "yes"`))
-		if _, _, err := api.cache.Read(t.Context()); err == nil || !strings.Contains(err.Error(), "Node h2") {
-			t.Errorf("a mark that cannot be read gives %v", err)
+		if look, _, err := api.cache.Read(t.Context()); err != nil || look.States["h2"].MarkMistake == nil {
+			t.Errorf("a wrong value gives %+v, %v", look, err)
 		}
 	})
 }

@@ -1,13 +1,11 @@
 package kube
 
 import (
-	"strconv"
 	"strings"
 	"time"
 
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
@@ -20,35 +18,34 @@ const (
 	reasonSuffix = "-reason"
 )
 
+// ByMistake stands for the author of the marks that hold a host's role after a membership.MarkMistake.
+const ByMistake = "a mistake on its Node"
+
 // maxReason bounds a reason, in bytes.
 const maxReason = 500
 
-// parseMark reads from a Node's annotations whether the owner has made the host eligible or pinned.
-func parseMark(node meta.PartialObjectMetadata) (m membership.Mark, err error) {
-	if m.Eligible, err = parseMarkAnnotation(node, Eligible); err != nil {
-		return membership.Mark{}, err
+// parseMark reads from a Node's annotations whether the owner has made the host eligible or pinned. After a mistake it
+// guesses nothing: the host is pinned and ineligible, so that its role stays.
+func parseMark(node meta.PartialObjectMetadata) membership.Mark {
+	if m := findMistake(node); m != nil {
+		hold := membership.Say{By: ByMistake, Reason: m.String()}
+		pin := hold
+		pin.Value = true
+		return membership.Mark{Eligible: &hold, Pinned: &pin}
 	}
-	m.Pinned, err = parseMarkAnnotation(node, Pinned)
-	if err != nil {
-		return membership.Mark{}, err
-	}
-	return m, nil
+	return membership.Mark{Eligible: parseMarkAnnotation(node, Eligible), Pinned: parseMarkAnnotation(node, Pinned)}
 }
 
-// parseMarkAnnotation reads one annotation that must be true or false, with its reason and its author.
+// parseMarkAnnotation reads one annotation that is true or false, with its reason and its author.
 // It returns nil if the Node does not have it.
-func parseMarkAnnotation(node meta.PartialObjectMetadata, name string) (*membership.Say, error) {
+func parseMarkAnnotation(node meta.PartialObjectMetadata, name string) *membership.Say {
 	value, ok := node.Annotations[name]
 	if !ok {
-		return nil, nil
-	}
-	if value != "true" && value != "false" {
-		return nil, advice.Errorf("kube: Node %s: annotation %s is %s; true or false: set it again with '%s', or remove it with '%s-'",
-			node.Name, name, strconv.Quote(text.Cut(value, 50)), advice.Run("kubectl annotate --overwrite node %s %s=…", node.Name, name), name)
+		return nil
 	}
 	s := &membership.Say{Value: value == "true", Reason: clipLine(node.Annotations[name+reasonSuffix])}
 	s.By, s.At = findAnnotationAuthor(node, name)
-	return s, nil
+	return s
 }
 
 // findAnnotationAuthor returns which program wrote an annotation and when, if the Node's managed fields

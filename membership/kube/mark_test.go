@@ -1,7 +1,6 @@
 package kube
 
 import (
-	"strings"
 	"testing"
 	"time"
 
@@ -27,26 +26,15 @@ func TestMarkOf(t *testing.T) {
 		node meta.PartialObjectMetadata
 		word string // of the mark
 		says string // who and why
-		err  string
 	}{
-		{"nothing said", node("k3s.io/hostname", "h4"), "unmanaged", "", ""},
-		{"may vote, with a reason", node(Eligible, "true", Eligible+"-reason", "wired, SSD"), "eligible", "kubectl-annotate on its Node: wired, SSD", ""},
-		{"may not vote", node(Eligible, "false"), "ineligible", "kubectl-annotate on its Node: ", ""},
-		{"a reason of many lines is one line", node(Eligible, "true", Eligible+"-reason", "a\nb\x1b[2J"), "eligible", "kubectl-annotate on its Node: a b [2J", ""},
-		{"a reason alone says nothing", node(Eligible+"-reason", "wired"), "unmanaged", "", ""},
-		{"pinned goes first, and who wrote it is not known", node(Eligible, "true", Pinned, "true"), "pinned", "", ""},
-		{"nonsense is not guessed around", node(Pinned, "yes\n"), "", "", `kube: Node h4: annotation suffrage.io/pinned is "yes\n"; true or false`},
-		{"nor is a word in other letters", node(Eligible, "True"), "", "", `"True"; true or false`},
-		{"nor nothing", node(Eligible, ""), "", "", `""; true or false`},
-		{"long nonsense is cut", node(Eligible, strings.Repeat("é", 1000)), "", "", `éé"; true or false`},
+		{"nothing said", node("k3s.io/hostname", "h4"), "unmanaged", ""},
+		{"may vote, with a reason", node(Eligible, "true", Eligible+"-reason", "wired, SSD"), "eligible", "kubectl-annotate on its Node: wired, SSD"},
+		{"may not vote", node(Eligible, "false"), "ineligible", "kubectl-annotate on its Node: "},
+		{"a reason of many lines is one line", node(Eligible, "true", Eligible+"-reason", "a\nb\x1b[2J"), "eligible", "kubectl-annotate on its Node: a b [2J"},
+		{"a reason alone says nothing", node(Eligible+"-reason", "wired"), "unmanaged", ""},
+		{"pinned goes first, and who wrote it is not known", node(Eligible, "true", Pinned, "true"), "pinned", ""},
 	} {
-		m, err := parseMark(c.node)
-		if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
-			t.Errorf("%s: got %v, want %q", c.why, err, c.err)
-		}
-		if err != nil {
-			continue
-		}
+		m := parseMark(c.node)
 		if m.Word() != c.word {
 			t.Errorf("%s: %s, want %s", c.why, m.Word(), c.word)
 		}

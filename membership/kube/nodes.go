@@ -2,15 +2,13 @@
 // package reads the owner's marks from annotations, drains Nodes, and asks K3s to remove members. It
 // also publishes the controller's reports as annotations and Events.
 //
-// Except for Cache, it uses the API server's quorum reads. It never guesses: if one mark does not follow
-// docs/4-operate/kubernetes.md, all marks count as unreadable, and the error names the Node and the
-// annotation. The reports are for people, and nothing waits for them: see Writer.
+// Except for Cache, it uses the API server's quorum reads. The reports are for people, and nothing waits for them: see
+// Writer.
 package kube
 
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -73,28 +71,23 @@ type Look struct {
 	Foreign []membership.Foreign
 }
 
-// Look reads all Nodes. The error names each mark that cannot be read. The other marks are still
-// returned, for display.
+// Look reads all Nodes.
 func (n *Nodes) Look(ctx context.Context) (l Look, err error) {
 	nodes, err := listAll[statusNode](ctx, n, fullNodes)
 	if err != nil {
 		return l, err
 	}
-	return lookAt(nodes)
+	return lookAt(nodes), nil
 }
 
 // fullNodes lists all Nodes with their specs and states.
 var fullNodes = listQuery{kind: "Nodes", accept: fullObjects, size: fullNodePageSize}
 
 // lookAt is Look for Nodes that have been read.
-func lookAt(nodes []statusNode) (l Look, err error) {
+func lookAt(nodes []statusNode) (l Look) {
 	l.Marks, l.States = map[string]membership.Mark{}, make(map[string]membership.Node, len(nodes))
-	var errs []error
 	for _, node := range nodes {
-		m, err := parseMark(node.PartialObjectMetadata)
-		if err != nil {
-			errs = append(errs, err)
-		} else if m != (membership.Mark{}) {
+		if m := parseMark(node.PartialObjectMetadata); m != (membership.Mark{}) {
 			l.Marks[node.Name] = m
 		}
 		l.States[node.Name] = node.toState()
@@ -102,7 +95,7 @@ func lookAt(nodes []statusNode) (l Look, err error) {
 			l.Foreign = append(l.Foreign, findForeignControllers(node.PartialObjectMetadata)...)
 		}
 	}
-	return l, errors.Join(errs...)
+	return l
 }
 
 // listMetadata lists all Nodes without their specs and states.

@@ -51,9 +51,12 @@ func TestNodes(t *testing.T) {
 	}
 
 	s.Patch(t, nodes+"/h70", `{"metadata":{"annotations":{"suffrage.io/pinned":"yes"}}}`)
-	if look, err := n.Look(patient(t)); err == nil || !strings.Contains(err.Error(), "Node h70: annotation suffrage.io/pinned") || look.Marks["h4"].Word() != "eligible" {
-		t.Errorf("nonsense gave %v (%v), want an error that names it, and the others", look.Marks, err)
+	s.Patch(t, nodes+"/h5", `{"metadata":{"labels":{"suffrage.io/pinned":"true"}}}`)
+	look, err = n.Look(patient(t))
+	if err != nil || look.Marks["h4"].Word() != "eligible" || !look.Marks["h70"].IsPinned() || !look.Marks["h5"].IsPinned() {
+		t.Errorf("two mistakes gave %v (%v), want only their hosts held", look.Marks, err)
 	}
+	s.Patch(t, nodes+"/h5", `{"metadata":{"labels":{"suffrage.io/pinned":null}}}`)
 	// Cluster API's at work, which a label of a worker's is not.
 	s.Patch(t, nodes+"/h2", `{"metadata":{"annotations":{"cluster.x-k8s.io/owner-kind":"KubeadmControlPlane"}}}`)
 	s.Patch(t, nodes+"/h3", `{"metadata":{"annotations":{"cluster.x-k8s.io/owner-kind":"MachineSet"}}}`)

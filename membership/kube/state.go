@@ -61,6 +61,8 @@ func (w statusNode) toState() (n membership.Node) {
 	n.Kubelet = text.Cut(text.Line(w.Status.NodeInfo.KubeletVersion), maxWord)
 	n.InDocker = strings.HasPrefix(w.Status.NodeInfo.OSImage, "K3s ") // K3s's package/Dockerfile
 	n.Cordoned = w.Spec.Unschedulable && w.Annotations[Cordoned] == ""
+	n.Pinned = w.Annotations[Pinned] == "true"
+	n.MarkMistake, n.UnknownAnnotations = findMistake(w.PartialObjectMetadata), findUnknownKeys(w.PartialObjectMetadata)
 	n.K3sCommand, _ = readK3sStart(w.Annotations)
 	n.K3sSettings = readRunningSettings(w.Annotations)
 	n.BootID = text.Cut(text.Line(w.Status.NodeInfo.BootID), maxWord)

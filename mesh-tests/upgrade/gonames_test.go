@@ -19,12 +19,16 @@ import (
 // so each needs a reason: which other program uses it? The key is the name as the failing test prints it. The entry
 // of a new type covers all that is in it.
 var newGoNames = map[string]string{
-	"fitness.BackupFacts.Doubt":        "an agent's report says why its backup is suspect",
-	"membership.View.HasDifferingData": "a program that shows a fleet's health has to judge as the refusal does",
-	"membership.Rollout.MayUpgrade":    "a program that saves the snapshot of a rollout has to know how long it stays",
-	"fitness.Context.WarmUp":           "a program that calls Read needs it to judge a member that restarts, as the controller does",
-	"membership.Node.UntrustedMark":    "a program that reads recorded inputs sees why an annotation did not count",
-	"membership.Node.LastBalancer":     "a program that gathers its own inputs needs it for the guard of static load balancers",
+	"fitness.BackupFacts.Doubt":          "an agent's report says why its backup is suspect",
+	"membership.View.HasDifferingData":   "a program that shows a fleet's health has to judge as the refusal does",
+	"membership.Rollout.MayUpgrade":      "a program that saves the snapshot of a rollout has to know how long it stays",
+	"fitness.Context.WarmUp":             "a program that calls Read needs it to judge a member that restarts, as the controller does",
+	"membership.Node.UntrustedMark":      "a program that reads recorded inputs sees why an annotation did not count",
+	"membership.MarkMistake":             "a program that shows a fleet has to say why a host keeps its role",
+	"membership.Node.MarkMistake":        "the same",
+	"membership.Node.Pinned":             "a program that gathers its own inputs needs it for the advice to remove a pin",
+	"membership.Node.UnknownAnnotations": "a program that reads recorded inputs sees which annotations had no effect",
+	"membership.Node.LastBalancer":       "a program that gathers its own inputs needs it for the guard of static load balancers",
 }
 
 // Programs that import the promised packages still compile. Keyed literals are included. No exported name in them is

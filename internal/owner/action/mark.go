@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/kube"
 )
 
 // MarkKind is one way to mark a host. Verb names its command.
@@ -26,6 +27,25 @@ var MarkKinds = []MarkKind{
 	{"witness", "Let the host vote, and lead only if nobody else can", func(m *membership.Mark, s membership.Say) { s.Value = true; m.Witness = &s }},
 	{"unwitness", "Allow the host to lead, and judge its speed", func(m *membership.Mark, s membership.Say) { m.Witness = &s }},
 	{"unpin", "Allow the host's vote to be taken", func(m *membership.Mark, s membership.Say) { m.Pinned = &s }},
+}
+
+// checkGoal returns an error if the marks on a host's Node keep this kind from having its effect.
+func (k MarkKind) checkGoal(host string, onNode membership.Mark) error {
+	var key string
+	switch {
+	case k.Verb == "unpin" && onNode.IsPinned():
+		key = kube.Pinned
+	case k.Verb == "eligible" && onNode.Eligible != nil && !onNode.IsEligible():
+		key = kube.Eligible
+	default:
+		return nil
+	}
+	if onNode.IsPinned() && onNode.Pinned.By == kube.ByMistake {
+		return advice.Errorf("%s keeps its present role, because on its Node %s\n  → To see the correction: %s",
+			host, onNode.Pinned.Reason, advice.Run("suffrage status"))
+	}
+	return advice.Errorf("%s stays as it is, because the annotation %s on its Node wins\n  → Remove that: %s",
+		host, key, advice.Run("kubectl annotate node %s %s-", host, key))
 }
 
 // SetMark changes one mark of a host.
@@ -75,6 +95,8 @@ type MarkResult struct {
 	Mark     membership.Mark
 	NodeNote string
 	NodeErr  error
+	// Overridden says how to remove the annotation that keeps the command from its goal. It is nil if there is none.
+	Overridden error
 }
 
 // Apply stores the mark without a preview, even if the API server does not answer.
@@ -124,7 +146,7 @@ func (a SetMark) store(ctx context.Context, f *fleet.Client, hosts []string) ([]
 	results := make([]MarkResult, len(hosts))
 	for i, host := range hosts {
 		_, note := mergeNodeMark(host, marks[host], onNodes)
-		results[i] = MarkResult{Mark: marks[host], NodeNote: note, NodeErr: nodeErr}
+		results[i] = MarkResult{Mark: marks[host], NodeNote: note, NodeErr: nodeErr, Overridden: a.Kind.checkGoal(host, onNodes[host])}
 	}
 	return results, nil
 }
@@ -190,8 +212,16 @@ func mergeNodeMark(host string, said membership.Mark, onNodes map[string]members
 	if !marked {
 		return said, ""
 	}
-	if both = said.And(onNode); both.Word() != said.Word() {
-		note = fmt.Sprintf("its Node has annotations too, and with them it is %s: %s", both.Word(), advice.Run("kubectl describe node %s", host))
+	both = said.And(onNode)
+	switch {
+	case both.Word() == said.Word():
+	case onNode.IsPinned() && onNode.Pinned.By == kube.ByMistake:
+		note = fmt.Sprintf("a mistake on its Node holds its role: %s", advice.Run("suffrage status"))
+	case both.IsPinned():
+		note = fmt.Sprintf("an annotation on its Node pins it; to remove that: %s", advice.Run("kubectl annotate node %s %s-", host, kube.Pinned))
+	default:
+		note = fmt.Sprintf("an annotation on its Node makes it %s; to remove that: %s", both.Word(),
+			advice.Run("kubectl annotate node %s %s-", host, kube.Eligible))
 	}
 	return both, note
 }

@@ -30,6 +30,7 @@ const (
 	StepBegun          Kind = "StepBegun"
 	OperationEnded     Kind = "OperationEnded"
 	MarkChanged        Kind = "MarkChanged"
+	MarkMistaken       Kind = "MarkMistaken"
 	PauseChanged       Kind = "PauseChanged"
 	VotersChanged      Kind = "VotersChanged"
 	MaintenanceBegun   Kind = "MaintenanceBegun"
@@ -117,7 +118,7 @@ func (s State) Next(r Round) State {
 	if s.changes = s.filter.take(r.Decision, r.Inputs.Policy.Window()); s.changes.Decision {
 		s.reported = SummaryKey(r.Decision)
 	}
-	s.recorded = append(r.Recorded(r.Inputs.Now.Add(-recent)), r.lastingRefusals()...)
+	s.recorded = slices.Concat(r.Recorded(r.Inputs.Now.Add(-recent)), r.lastingRefusals(), r.markMistakes())
 	for _, e := range s.recorded {
 		known[e.ID] = true
 	}

@@ -94,6 +94,9 @@ func (r Round) markEvents() (events []Event) {
 		events = append(events, e)
 	}
 	for _, h := range r.Inputs.View.Hosts {
+		if h.Node != nil && h.Node.MarkMistake != nil { // the owner has not set these marks
+			continue
+		}
 		add(MarkChanged, h.Name, h.Mark.Eligible, "eligible", "ineligible")
 		add(MarkChanged, h.Name, h.Mark.Pinned, "pinned", "unpinned")
 		add(MarkChanged, h.Name, h.Mark.Cleared, "quarantine cleared", "")
@@ -121,6 +124,21 @@ func (r Round) lastingRefusals() (events []Event) {
 		series := keyAt(string(refusal.Code)+refusal.Subject, refusal.Since)
 		e := newEvent(RefusalLasts, fmt.Sprint(series, int(age/repeatEvery)), r.Inputs.Now, fmt.Sprintf("%s → %s", refusal, refusal.Next), hosts...)
 		e.Series, e.Warning = series, refusal.Kind == membership.Owner
+		events = append(events, e)
+	}
+	return events
+}
+
+// markMistakes returns the mistakes on the hosts' Nodes. Each gets a new ID every half hour.
+func (r Round) markMistakes() (events []Event) {
+	for _, h := range r.Inputs.View.Hosts {
+		if h.Node == nil || h.Node.MarkMistake == nil {
+			continue
+		}
+		m, now := h.Node.MarkMistake, r.Inputs.Now
+		series := h.Name + m.String()
+		e := newEvent(MarkMistaken, keyAt(series, now.Truncate(repeatEvery)), now, m.Warning(h.Name).Plain(), h.Name)
+		e.Series, e.Warning = series, true
 		events = append(events, e)
 	}
 	return events

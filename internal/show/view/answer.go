@@ -168,7 +168,7 @@ func fleetItems(l fleet.State, quorum membership.Service) []diagnosis.Item {
 	for _, c := range authorityCautions(l, quorum) {
 		items = append(items, diagnosis.DescribeCaution(v, c))
 	}
-	return append(items, warningItems(v, slices.Concat(peerCertificateWarnings(v), endpointWarnings(v), untrustedMarkWarnings(v)))...)
+	return append(items, warningItems(v, slices.Concat(peerCertificateWarnings(v), endpointWarnings(v), annotationWarnings(v)))...)
 }
 
 // warningItems makes items of warnings that are known only as text.

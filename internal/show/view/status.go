@@ -150,7 +150,7 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
 	}
 	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, local,
-		peerCertificateWarnings(v), endpointWarnings(v), untrustedMarkWarnings(v))
+		peerCertificateWarnings(v), endpointWarnings(v), annotationWarnings(v))
 	s.Findings, s.Backups = diagnosis.Find(l.Inputs), BackupsOf(v.Hosts)
 	for _, h := range v.Hosts {
 		hs := NewHostStatus(l, s.Quorum, h)
