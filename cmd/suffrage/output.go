@@ -10,11 +10,14 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/coreos/go-systemd/v22/journal"
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/logging"
 	"suffrage/internal/base/text"
+	"suffrage/internal/fleet/settings"
 	"suffrage/internal/show/view"
 )
 
@@ -36,9 +39,14 @@ func completeForms(c *cobra.Command, _ []string, _ string) ([]string, cobra.Shel
 	return forms, cobra.ShellCompDirectiveNoFileComp
 }
 
-// newLog logs to stderr in text; daemons hand it to the journal.
+// newLog returns the logger of a service. It takes the defaults if the settings cannot be read, which the service reports.
 func newLog(c *cobra.Command) *slog.Logger {
-	return slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))
+	chosen := logging.DefaultConfig()
+	if s, err := settings.Read(configPath(c)); err == nil {
+		chosen = s.Log
+	}
+	isJournal, _ := journal.StderrIsJournalStream() // false after an error
+	return logging.New(c.ErrOrStderr(), chosen, isJournal)
 }
 
 // printResult prints v as JSON with -o json, and calls asText otherwise.

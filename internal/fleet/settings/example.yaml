@@ -280,3 +280,10 @@ maintenance:
   time_zone: ""
   # when-required, with a window.
   reboot: ""
+
+# The log of this host's services.
+log:
+  # The least that is logged: debug, info, warn or error.
+  level: info
+  # text or json.
+  format: text

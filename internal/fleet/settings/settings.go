@@ -15,6 +15,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/apiserver"
+	"suffrage/internal/base/logging"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/rules/distro"
 	"suffrage/internal/service/agent"
@@ -58,7 +59,8 @@ type Settings struct {
 	Address    hold.Config      `yaml:"address"`
 	Authority  Authority        `yaml:"authority"`
 	// Maintenance is when hosts may reboot by themselves.
-	Maintenance Maintenance `yaml:"maintenance"`
+	Maintenance Maintenance    `yaml:"maintenance"`
+	Log         logging.Config `yaml:"log"`
 
 	// Path is the file that these settings were read from.
 	Path string `yaml:"-"`
@@ -174,6 +176,7 @@ func Default() Settings {
 		Kubernetes: apiserver.DefaultConfig(),
 		Snapshots:  snapshots.DefaultConfig(),
 		Address:    hold.DefaultConfig(),
+		Log:        logging.DefaultConfig(),
 	}
 }
 

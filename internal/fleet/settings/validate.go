@@ -40,6 +40,7 @@ func (s Settings) Validate() error {
 		config.Under("address", s.Address.Validate()),
 		config.Under("kubernetes", s.Kubernetes.Validate()),
 		config.Under("maintenance", s.Maintenance.validate(s.Distro())),
+		config.Under("log", s.Log.Validate()),
 		config.Under("controller", s.Controller.validate(s.Agent.Period, s.Member.ElectionTimeout)))...)
 }
 
