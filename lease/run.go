@@ -39,7 +39,7 @@ func Run(ctx context.Context, cfg Config, store Store, holder Holder, purpose st
 	if err != nil {
 		return err
 	}
-	cfg.Log.Info("lease taken", "host", holder.Host, "term", h.Term(), "op", purpose)
+	cfg.Log.Info("lease taken", "holder", holder.Host, "term", h.Term(), "op", purpose)
 	return h.runAndRelease(ctx, lead)
 }
 
@@ -59,7 +59,7 @@ func (h *Held) runAndRelease(ctx context.Context, lead func(context.Context, *He
 		return errors.Join(lost, err)
 	}
 	if e := h.release(ctx); e != nil {
-		h.cfg.Log.Warn("lease not released, it runs out by itself", "host", h.me.Host, "term", h.term, "error", e)
+		h.cfg.Log.Warn("lease not released, it runs out by itself", "holder", h.me.Host, "term", h.term, "error", e)
 	}
 	return err
 }

@@ -84,7 +84,7 @@ func (c *contender) trackRecord(seen Seen, now Instant) {
 			c.cfg.Log.Info("waiting for the lease", "program", other)
 		}
 	} else if h := seen.Record.Holder; h != old.Record.Holder && h != (Holder{}) {
-		c.cfg.Log.Info("waiting for the lease", "host", h.Host, "term", seen.Record.Term, "op", seen.Record.Purpose)
+		c.cfg.Log.Info("waiting for the lease", "holder", h.Host, "term", seen.Record.Term, "op", seen.Record.Purpose)
 	}
 }
 

@@ -35,7 +35,7 @@ func (a Archive) Save(ctx context.Context, src Source, kind retention.Kind, tell
 	if err != nil {
 		return s, err
 	}
-	a.log().Info("snapshot saved", "host", s.Host, "member", s.Member, "rev", s.Revision, "path", s.Path, "bytes", s.Size, "ms", s.Took,
+	a.log().Info("snapshot saved", "voter", s.Host, "member", s.Member, "rev", s.Revision, "path", s.Path, "bytes", s.Size, "ms", s.Took,
 		"kind", kind)
 	if s.Doubt != "" {
 		a.log().Warn("the snapshot is suspect", "path", s.Path, "why", s.Doubt.Reason())
@@ -44,7 +44,7 @@ func (a Archive) Save(ctx context.Context, src Source, kind retention.Kind, tell
 		return s, nil
 	}
 	if err := a.prune(ctx); err != nil { // the next save tries again
-		a.log().Warn("snapshots not pruned", "host", s.Host, "err", err)
+		a.log().Warn("snapshots not pruned", "err", err)
 	}
 	return s, nil
 }

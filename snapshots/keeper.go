@@ -101,7 +101,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		} else {
 			failingSince, save = time.Time{}, k.Save
 		}
-		k.Log.Error("snapshot not saved", "host", k.Host, "err", err, "next", next)
+		k.Log.Error("snapshot not saved", "err", err, "next", next)
 	}
 }
 

@@ -245,7 +245,7 @@ func (c *Rollouts) saveInitialSnapshot(ctx context.Context, r membership.Rollout
 	if saver == "" {
 		return fmt.Sprintf("no voter's agent can save a snapshot: see the agents' logs: %s", advice.Run("journalctl -u suffrage-agent").Plain()), nil
 	}
-	c.Log.Info("a snapshot is saved before the first host", "host", saver)
+	c.Log.Info("a snapshot is saved before the first host", "subject", saver)
 	report := func(why string) error {
 		return c.updateIfRunning(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
 			r.Why = why

@@ -326,6 +326,6 @@ func (r *Remover) logIfChanged(host, what string, attrs ...any) {
 	}
 	r.lastLogged[host] = text
 	if what != "" {
-		r.Log.Info(what, append([]any{"host", host}, attrs...)...)
+		r.Log.Info(what, append([]any{"subject", host}, attrs...)...)
 	}
 }

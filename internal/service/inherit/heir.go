@@ -72,7 +72,7 @@ func (h *Heir) Give(ctx context.Context, to string) (v Values, err error) {
 		v.URLs = append(v.URLs, u.Reveal())
 	}
 	if v.Bucket, err = h.bucketToGive(); err != nil { // the other values are still of use
-		h.Log.Warn("a new voter does not get all settings for S3; set them there", "host", to, "err", err)
+		h.Log.Warn("a new voter does not get all settings for S3; set them there", "subject", to, "err", err)
 	}
 	return v, nil
 }
