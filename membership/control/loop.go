@@ -39,10 +39,12 @@ type Loop struct {
 	Rollout atomic.Pointer[membership.Rollout]
 
 	decisionKey string // of the previous decision
-	events      event.Stream
-	outageSince time.Time // since when the API server has not answered; zero while it answers
-	leads       atomic.Bool
-	last        atomic.Pointer[State]
+	// decisionLogged is when the log last had the decision.
+	decisionLogged time.Time
+	events         event.Stream
+	outageSince    time.Time // since when the API server has not answered; zero while it answers
+	leads          atomic.Bool
+	last           atomic.Pointer[State]
 
 	// The records that are written while the rounds go on.
 	ages            chan membership.Previous
@@ -193,62 +195,6 @@ func (l *Loop) gatherAndDecide(
 		l.moments.enqueue(func() error { return l.Timeline.Note(in, d) })
 	}
 	return in, d, l.checkAPIServerOutage(in)
-}
-
-// logEvents logs the events of a round. It does so before the round acts, so that the log has the
-// reason even if the process dies.
-func (l *Loop) logEvents(in membership.Inputs, d membership.Decision) {
-	for _, e := range l.events.Take(event.Round{Inputs: in, Decision: d, Rollout: l.Rollout.Load()}) {
-		switch e.Kind {
-		case event.VerdictChanged:
-			l.Log.Info("verdict changed", "subject", e.Host, "verdict", e.Verdict.String(), "was", e.Verdict.Was.String())
-		case event.DecisionChanged:
-			l.logDecision(in, d)
-			if d.Operation == nil { // the steps of three swaps would look like a decision that swings
-				l.Metrics.lastingChanges.Inc()
-			}
-		case event.DestinationChanged:
-			l.Log.Info("destination changed", "destination", e.Text, "mode", d.Mode)
-		case event.WithBestChanged:
-			l.Log.Info("the gain of placement best changed", "with_best", e.Text)
-		case event.SharedChanged:
-			l.Log.Info("the limits that all hosts miss changed", "signals", d.Shared)
-		case event.MarkMistaken:
-			l.Log.Warn("a mark on a Node has a mistake", "subject", e.Hosts[0], "detail", e.Text)
-		case event.MaintenanceBegun, event.MaintenanceEnded:
-			l.Log.Info("maintenance changed", "subject", e.Host, "detail", e.Text)
-		case event.RolloutBegun, event.RolloutEnded:
-			l.Log.Info("rollout changed", "detail", e.Text)
-		}
-	}
-}
-
-// logDecision logs a changed decision on one line, with its plan, step and refusals.
-func (l *Loop) logDecision(in membership.Inputs, d membership.Decision) {
-	attrs := []any{"kind", string(d.Kind), "mode", d.Mode, "voters", d.Voters, "fit_voters", d.FitVoters, "tolerance", d.Tolerance,
-		"placement", string(placementOf(in))}
-	if d.Plan != nil {
-		attrs = append(attrs, "plan", d.Plan.String(), "out", d.Plan.Out, "in", d.Plan.In, "why", d.Plan.Why)
-	}
-	if m := d.Leadership; m != nil && m.Move != nil {
-		attrs = append(attrs, "leader_move", m.Move.String(), "leader_why", m.Move.Why)
-	}
-	if m := d.Leadership; m != nil && len(m.Writes) > 0 {
-		attrs = append(attrs, "writes", m.String())
-	}
-	if down := in.Downtime; down != nil {
-		attrs = append(attrs, "maintenance", down.Host)
-	}
-	if d.Operation != nil {
-		attrs = append(attrs, "op", d.Operation.ID)
-	}
-	if d.Step != nil {
-		attrs = append(attrs, "step", d.Step.Step, "act", d.Step.String())
-	}
-	for _, r := range slices.Concat(d.Refusals, d.OfLeader()) {
-		attrs = append(attrs, slog.Group(string(r.Code), "subject", r.Subject, "detail", r.Detail))
-	}
-	l.Log.Info("decision changed", attrs...)
 }
 
 // maxAPIServerOutage is how long a leading controller's API server may be silent before the controller

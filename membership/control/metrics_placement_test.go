@@ -45,7 +45,7 @@ func TestDryRunIsInMetricsAndLog(t *testing.T) {
 		`rollout_hosts{state=waiting}`:                                      2,
 	})
 
-	want := []string{d.Destination.String(), d.WithBest.String(), d.Leadership.String(), "move the leader h3 → h1", "destination changed", "placement=limits"}
+	want := []string{d.Destination.String(), d.WithBest.String(), "from=h3 to=h1", "destination changed", "placement=limits"}
 	r.loop.logEvents(membership.Inputs{}, d)
 	d.Destination.Takes *= 2 // another figure is no news
 	r.loop.logEvents(membership.Inputs{}, d)
