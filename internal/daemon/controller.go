@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/serve"
+	"suffrage/internal/base/version"
 	"suffrage/internal/daemon/page"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -57,7 +58,7 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 		Log:      log,
 	}
 	reg := prometheus.NewRegistry()
-	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), version.This().Metric())
 	control.NewMetrics(reg, loop)
 
 	var roster *identity.Followed
@@ -79,7 +80,7 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 	group, ctx := errgroup.WithContext(parent)
 	history := &page.History{}
 	source := &pageSource{fleet: f, loop: loop, history: history}
-	webUI := page.Options{Source: source, History: history, Host: f.Settings.Host, Report: newReporter(ctx, f), Log: log}
+	webUI := page.Options{Source: source, History: history, Host: f.Settings.Host, Report: newReporter(f), Log: log}
 	if err := startWebUI(ctx, group, f, webUI); err != nil {
 		return errors.Join(err, listener.Close())
 	}
@@ -128,8 +129,8 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 }
 
 // newReporter collects the timelines for the web UI, which has half a minute for an answer.
-func newReporter(ctx context.Context, f *fleet.Client) page.Reporter {
-	return func(length time.Duration) (report.Report, error) {
+func newReporter(f *fleet.Client) page.Reporter {
+	return func(ctx context.Context, length time.Duration) (report.Report, error) {
 		from := report.Fleet{Host: f.Settings.Host, Dir: f.Settings.RecordsDir(), Timeout: 15 * time.Second}
 		if !f.Settings.Agentless() {
 			from.Agents, from.Hosts = f.Agents, f.Roster().Names()
@@ -237,7 +238,7 @@ func controllerHandler(loop *control.Loop, reg *prometheus.Registry, round time.
 
 // serveHTTP answers plain HTTP until the context ends.
 func serveHTTP(ctx context.Context, l net.Listener, h http.Handler) error {
-	return serve.HTTP(ctx, "metrics", serve.NewServer(h, serve.Options{}), l)
+	return serve.HTTP(ctx, "metrics", serve.NewServer(h, serve.Options{}), serve.Limit(l))
 }
 
 // checkEndpointsUnchanged ends a controller whose hosts have changed. It begins anew with their addresses.

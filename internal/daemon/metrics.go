@@ -14,8 +14,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/base/serve"
@@ -59,6 +57,10 @@ func newMetricsServer(s settings.Settings, log *slog.Logger) *metricsServer {
 	mux.Handle("GET /metrics/controller", &metricsRelay{client: client, url: "http://" + s.Controller.Metrics + "/metrics"})
 	mux.Handle("GET /metrics/member", &metricsRelay{client: client, url: s.Agent.MemberMetrics, prefixes: memberPrefixes})
 	mux.Handle("GET /metrics/address", virtualIP)
+	mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "Each service has its own path: /metrics/agent, /metrics/controller, /metrics/member and /metrics/address.",
+			http.StatusNotFound)
+	})
 	return &metricsServer{handler: mux, log: log}
 }
 
@@ -97,7 +99,7 @@ func (m *metricsServer) listen(at string) error {
 		return err
 	}
 	srv := serve.NewServer(m.handler, serve.Options{})
-	go srv.Serve(netutil.LimitListener(l, 32))
+	go srv.Serve(serve.Limit(l))
 	m.at, m.stop = at, func() { srv.Close(); l.Close() } // Serve may not have begun
 	m.log.Info("exposing metrics", "listen", at)
 	return nil
