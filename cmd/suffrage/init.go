@@ -147,7 +147,7 @@ func newLeaveCmd() *cobra.Command {
 		Long: `Undoes 'suffrage init' or 'suffrage join' on this host. It takes the host off the fleet's
 list, stops Suffrage's services, and restores the files and boot settings from before.
 The data directory is renamed to DATA.removed-TIME. Files that you changed later are
-kept, and the command lists them.
+kept. The command ends with its warnings. --dry-run and -o json list every change.
 
 Beside K3s's embedded etcd it always works, also without a quorum, the other hosts or
 K3s. K3s keeps running in its present role. A K3s that you have installed anew gets the
@@ -168,7 +168,13 @@ what to do; 2 wrong options or settings, or not root.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			a := &install.LeaveAction{Config: configPath(c), Progress: progressOf(c)}
-			err := performSteps(c, nil, a, func(done view.StandbyDone) error { return printDone(c, done, nil) })
+			err := performSteps(c, nil, a, func(done view.StandbyDone) error {
+				if wantsJSON(c) || len(done.Did) == 0 {
+					return printDone(c, done, nil)
+				}
+				_, err := fmt.Fprintln(c.OutOrStdout(), a.Summary())
+				return err
+			})
 			switch done := a.Changes(); {
 			case err != nil && len(done.Did) > 0:
 				return printDone(c, done, err)

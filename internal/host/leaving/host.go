@@ -14,10 +14,12 @@ package leaving
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 
+	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/rules/distro"
@@ -35,6 +37,26 @@ type Host struct {
 	Confirmed *Departure
 	// Fleet is nil if the other hosts cannot be asked.
 	Fleet Fleet
+	// Warn gets each line of Remove that the owner has to read, without WarningPrefix. It may be nil.
+	Warn func(warning string)
+}
+
+// WarningPrefix begins a warning in a list of changes.
+const WarningPrefix = "warning: "
+
+// planWarning returns an action that only warns.
+func (h Host) planWarning(format string, values ...any) manifest.Action {
+	warning := fmt.Sprintf(format, values...)
+	return manifest.Action{Description: WarningPrefix + warning, Apply: func(context.Context) error {
+		if h.Warn != nil {
+			h.Warn(warning)
+		}
+		return nil
+	}}
+}
+
+func (h Host) warnOfEdit(file string) manifest.Action {
+	return h.planWarning("%s stays, because it was changed since Suffrage wrote it.", file)
 }
 
 // Fleet asks the other hosts. One that does not answer says nothing.

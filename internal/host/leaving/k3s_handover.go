@@ -29,7 +29,7 @@ func (h Host) planK3sHandover(
 	if h.K3s == nil {
 		return nil, nil, nil
 	}
-	units, after, err := h.planLeftovers(ctx, m, d.Role, hasEtcd)
+	units, after, err := h.planLeftovers(ctx, m, d, hasEtcd)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -66,8 +66,7 @@ func (h Host) planAgentHandover(ctx context.Context, r standby.K3sRole) ([]manif
 	needsFile := len(own) > 0 || r.Moved || guest.HasLeft(h.Root, unit)
 	switch ownFile, added := k.FindAgentsOwnFile(ctx); {
 	case len(added) > 0:
-		return []manifest.Action{manifest.Note("leave " + ownFile + " as it is; before the K3s agent restarts, set there: " +
-			"" + strings.Join(added, ", "))}, nil
+		return []manifest.Action{h.planWarning("Before the K3s agent restarts, set %s in %s.", strings.Join(added, ", "), ownFile)}, nil
 	case ownFile != "", !needsFile:
 		return nil, nil
 	}
@@ -85,7 +84,7 @@ func (h Host) planAgentHandover(ctx context.Context, r standby.K3sRole) ([]manif
 		h.Files().PlanWriteWithMode(file, leftHeader+string(text), 0o600),
 		h.Files().PlanWrite(h.AgentVariablesFile(), leftHeader+"K3S_CONFIG_FILE="+file+"\n"),
 		h.Files().PlanWrite(dropIn, leftHeader+"[Service]\nEnvironmentFile=-"+h.AgentVariablesFile()+"\n"),
-		[]manifest.Action{manifest.Note(fmt.Sprintf("leave %s: %s reads it in place of %s from now on", file, unit, h.K3sConfigFile()))},
+		[]manifest.Action{h.planWarning("The K3s agent reads %s in place of %s. Change its settings there.", file, h.K3sConfigFile())},
 	), nil
 }
 
@@ -98,8 +97,7 @@ func (h Host) noteServerSecrets(r standby.K3sRole) []manifest.Action {
 	if _, err := os.Stat(h.underRoot(filepath.Join(dir, "tls"))); err != nil || r.Other != h.ServerUnitName() {
 		return nil
 	}
-	return []manifest.Action{manifest.Note(fmt.Sprintf("leave %s, which has the cluster's CA keys, its token and old datastores: "+
-		"the K3s agent needs at most the token, so delete tls, cred and db/etcd.* there", dir))}
+	return []manifest.Action{h.planWarning("%s has the cluster's CA keys and old datastores. Delete tls, cred and db/etcd.* there.", dir)}
 }
 
 // planDataFenceHandover leaves the fence in K3s's data directory, with today's steps for lifting it. A new K3s server
@@ -143,7 +141,7 @@ func (h Host) planK3sCleanup(ctx context.Context, d Departure) (out []manifest.A
 		files = slices.DeleteFunc(files, func(file string) bool { return file == h.underRoot(kept) })
 		out = append(out, manifest.Note("leave "+kept+": "+why))
 	}
-	out = slices.Concat(out, h.noteGoneServer(ctx, d), h.noteKeptToken(ctx, d))
+	out = append(out, h.noteGoneServer(ctx, d)...)
 
 	for _, file := range files {
 		if _, err := os.Lstat(file); err == nil {
@@ -188,10 +186,10 @@ func (h Host) noteStepDown() []manifest.Action {
 	if !host.SteppedDown(h.underRoot(h.K3s.ConfigDir)) {
 		return nil
 	}
-	return []manifest.Action{manifest.Note(fmt.Sprintf("leave K3s etcd-only. For a full server, delete %s if it is still there, "+
+	return []manifest.Action{h.planWarning("K3s stays etcd-only. For a full server, delete %s if it exists, "+
 		"and run: %s; if the Node is cordoned, run: %s",
 		filepath.Join(h.K3s.ConfigDir, "99-suffrage-grade.yaml"), advice.Sudo("systemctl restart %s", h.ServerUnitName()),
-		advice.Run("kubectl uncordon %s", h.Entry.Name)))}
+		advice.Run("kubectl uncordon %s", h.Entry.Name))}
 }
 
 // planKeepOwnersLines plans to take Suffrage's lines out of a drop-in of K3s that the owner has edited. They would keep K3s

@@ -173,7 +173,7 @@ func TestLeaveNamesAServerThatIsGone(t *testing.T) {
 		r.prepare()
 		r.Put(r.K3s.ConfigDir+"/99-suffrage.yaml", tt.dropIn)
 		r.Put(r.K3s.ConfigDir+"/"+additions.RecordFile, tt.record)
-		if said := r.leave(); strings.Contains(said, "leave "+owners+" in "+r.K3sConfigFile()) != tt.isGone {
+		if said := r.leave(); strings.Contains(said, WarningPrefix+owners+" in "+r.K3sConfigFile()) != tt.isGone {
 			t.Errorf("%s, and leave says:\n%s", tt.why, said)
 		}
 	}
@@ -185,24 +185,6 @@ func addServersToken(r *rig, owners string) {
 	r.Put(r.K3s.DataDir+"/server/token", "servers\n")
 	r.Put(r.K3s.ConfigDir+"/99-suffrage.yaml",
 		"server: https://100.64.0.1:6443\ncluster-init: false\ntoken-file: "+r.K3s.DataDir+"/server/token\n")
-}
-
-// K3s prefers token-file to token. After a rotation that file has the old token, and the server would not start.
-func TestLeaveNamesATokenFileThatStays(t *testing.T) {
-	const server = "server: https://100.64.0.1:6443\n"
-	for owners, stays := range map[string]bool{server: true, server + "token: agents\n": true, server + "token: servers\n": false, "": false} {
-		r := swappedRig(t, "agent", "server")
-		addServersToken(r, owners)
-		said := r.leave()
-		s, err := r.K3sServerSettings(t.Context())
-		r.Must(err)
-
-		kept := s.Last("token-file")
-		isNamed := strings.Contains(said, "leave token-file in "+r.StripRoot(kept.From))
-		if (kept.Value != "") != stays || isNamed != stays {
-			t.Errorf("the owner has %q, K3s gets %+v, and leave says:\n%s", owners, kept, said)
-		}
-	}
 }
 
 func TestLeaveSaysHowToEndAStepDown(t *testing.T) {

@@ -2,6 +2,7 @@ package leaving
 
 import (
 	"context"
+	"io/fs"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -18,6 +19,14 @@ import (
 //
 // The manifest does not decide what stays. An earlier fleet may have left these files, and they outlast the manifest.
 
+const (
+	// uninstalledDir is deleted by K3s's uninstall script, wherever K3s has its data and its settings.
+	uninstalledDir = "/etc/rancher/k3s"
+
+	witnessFile = uninstalledDir + "/" + standby.MarkerName
+	witnessText = "This file tells Suffrage's drop-ins for K3s that K3s was not uninstalled.\n"
+)
+
 // listLeftovers returns the files of K3s's units that may outlast Suffrage, whether they exist or not. The marker comes
 // first, because the others have no effect without it.
 func (h Host) listLeftovers() []string {
@@ -25,7 +34,8 @@ func (h Host) listLeftovers() []string {
 		return nil
 	}
 	files := []string{h.MarkerFile(), path.Join(standby.LocalUnitDir, standby.KillallUnit),
-		path.Join(standby.LocalUnitDir, standby.KillallWatcher)}
+		path.Join(standby.LocalUnitDir, standby.KillallWatcher), witnessFile, tokenScript}
+	files = append(files, listUninstallCheckFiles()...)
 	for _, unit := range h.K3sUnitNames() {
 		files = append(files, standby.DropInPath(unit, standby.KillallDropIn), standby.DropInPath(unit, standby.RoleDropIn),
 			h.LastMarkerCheck(unit).Path, standby.LastRoleGuardPath(unit))
@@ -38,36 +48,63 @@ func (h Host) listLeftovers() []string {
 
 // listStayingFiles returns the leftovers that K3s needs in its role, in the order in which to write them.
 // hasEtcd says that K3s's server keeps its embedded etcd.
-func (h Host) listStayingFiles(ctx context.Context, m *manifest.Manifest, r standby.K3sRole, hasEtcd bool) ([]standby.ShippedFile, error) {
-	needsGuard := r.IsTwin || r.Moved && hasEtcd
-	if !needsGuard || !h.IsInstalled(r.Other) {
-		return nil, nil
+func (h Host) listStayingFiles(ctx context.Context, m *manifest.Manifest, d Departure, hasEtcd bool) ([]standby.ShippedFile, error) {
+	files, err := h.renderTokenScript(ctx, d)
+	if err != nil {
+		return nil, err
 	}
-	files := append([]standby.ShippedFile{{Path: h.MarkerFile(), Content: standby.MarkerText}}, h.renderOtherRoleGuards(r)...)
-	if !r.IsTwin {
-		return files, nil
+	r, dropIn := d.Role, "" // of the unit that goes on
+	if len(files) > 0 {
+		dropIn = runsTokenScript
 	}
 
+	if needsGuard := r.IsTwin || r.Moved && hasEtcd; needsGuard && h.IsInstalled(r.Other) {
+		check, wants := h.renderUninstallCheck(ctx, r), ""
+		if len(check) > 0 {
+			wants = wantsUninstallCheck
+		}
+		markers := []standby.ShippedFile{{Path: h.MarkerFile(), Content: standby.MarkerText}, {Path: witnessFile, Content: witnessText}}
+		files, dropIn = slices.Concat(files, markers, check, h.renderOtherRoleGuards(r, wants)), dropIn+wants
+	}
+
+	if r.IsTwin {
+		twin, err := h.listTwinFiles(ctx, m, r, hasEtcd)
+		if err != nil {
+			return nil, err
+		}
+		files, dropIn = append(files, twin...), h.renderMarkerExpiry()+dropIn
+	}
+
+	if dropIn == "" {
+		return files, nil
+	}
+	return append(files, standby.ShippedFile{Path: standby.DropInPath(r.Unit, standby.RoleDropIn), Content: dropIn}), nil
+}
+
+// listTwinFiles returns the twin, and what it needs. An older release has left the last one's guard in RoleDropIn, so
+// write that drop-in afterwards.
+func (h Host) listTwinFiles(ctx context.Context, m *manifest.Manifest, r standby.K3sRole, hasEtcd bool) ([]standby.ShippedFile, error) {
 	twin := standby.ShippedFile{Path: path.Join(standby.LocalUnitDir, r.Unit), Content: h.ReadTwin(r.Unit)}
 	if current := h.K3sTwin(); current.Unit == r.Unit && !h.isEdited(m, twin.Path) {
 		twin = current // an older release may have written it
 	}
-	files = slices.Concat(files, h.KillallFiles(), []standby.ShippedFile{h.LastMarkerCheck(r.Unit), twin})
-
-	// An older release has left this guard in the next file, so it has to be written first.
-	if r.Unit == h.ServerUnitName() && hasEtcd {
-		founding, err := h.renderFoundingGuard(ctx)
-		if err != nil {
-			return nil, err
-		}
-		files = append(files, standby.ShippedFile{Path: standby.LastRoleGuardPath(r.Unit), Content: founding})
+	files := append(h.KillallFiles(), h.LastMarkerCheck(r.Unit), twin)
+	if r.Unit != h.ServerUnitName() || !hasEtcd {
+		return files, nil
 	}
-	guard := h.FillK3sTemplate("left-marker.conf")
-	return append(files, standby.ShippedFile{Path: standby.DropInPath(r.Unit, standby.RoleDropIn), Content: guard}), nil
+
+	founding, err := h.renderFoundingGuard(ctx)
+	return append(files, standby.ShippedFile{Path: standby.LastRoleGuardPath(r.Unit), Content: founding}), err
 }
 
-// renderOtherRoleGuards returns the drop-ins that keep K3s from starting in the role that it does not have.
-func (h Host) renderOtherRoleGuards(r standby.K3sRole) []standby.ShippedFile {
+// renderMarkerExpiry returns the lines that delete a marker which has survived K3s's uninstall script.
+func (h Host) renderMarkerExpiry() string {
+	return h.FillK3sTemplate("left-marker.conf", "@WITNESS@", witnessFile)
+}
+
+// renderOtherRoleGuards returns the drop-ins that keep K3s from starting in the role that it does not have. more are
+// further lines for that unit.
+func (h Host) renderOtherRoleGuards(r standby.K3sRole, more string) []standby.ShippedFile {
 	keepsRole := `test -e "$$data/suffrage-role"`
 	first := "first set server: and token: in " + h.K3sConfigFile() + ", so that K3s joins the cluster"
 	file := "$$data/server/db/etcd/member"
@@ -78,13 +115,13 @@ func (h Host) renderOtherRoleGuards(r standby.K3sRole) []standby.ShippedFile {
 	}
 
 	// The server's settings count too, because a disk that a script mounts late hides the marker.
-	uninstallDeletesSettings := strings.HasPrefix(h.K3s.ConfigDir, "/etc/rancher/k3s/")
+	uninstallDeletesSettings := strings.HasPrefix(h.K3s.ConfigDir, uninstalledDir+"/")
 	if r.Unit == h.ServerUnitName() && uninstallDeletesSettings {
 		keepsRole += ` || test -e "` + filepath.Join(h.K3s.ConfigDir, "99-suffrage.yaml") + `"`
 	}
 
 	dropIn := standby.DropInPath(r.Other, standby.RoleDropIn)
-	condition := h.FillK3sTemplate("left-marker.conf") + h.FillK3sTemplate("left-other.conf",
+	condition := h.renderMarkerExpiry() + more + h.FillK3sTemplate("left-other.conf",
 		"@PRESENT@", r.Unit, "@FIRST@", first, "@FILES@", "$$data/suffrage-role "+file, "@KEEPS_ROLE@", keepsRole)
 	last := h.FillK3sTemplate("left-other-last.conf", "@KEEPS_ROLE@", keepsRole, "@DROP_IN@", dropIn)
 	if !h.TakesLastDropIns() {
@@ -106,9 +143,10 @@ func (h Host) renderFoundingGuard(ctx context.Context) (string, error) {
 // planLeftovers plans to write the files that stay, and to remove the other leftovers. The actions in before have to
 // precede the removal of the fence's drop-ins, and those in after have to follow systemd's reload.
 func (h Host) planLeftovers(
-	ctx context.Context, m *manifest.Manifest, r standby.K3sRole, hasEtcd bool,
+	ctx context.Context, m *manifest.Manifest, d Departure, hasEtcd bool,
 ) (before, after []manifest.Action, err error) {
-	staying, err := h.listStayingFiles(ctx, m, r, hasEtcd)
+	r := d.Role
+	staying, err := h.listStayingFiles(ctx, m, d, hasEtcd)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -119,7 +157,11 @@ func (h Host) planLeftovers(
 		}
 	}
 	for _, f := range staying {
-		before, stays[f.Path] = append(before, h.Files().PlanWrite(f.Path, f.Content)...), true
+		mode := fs.FileMode(0o644)
+		if f.Path == tokenScript { // a short token can be guessed from its digest
+			mode = 0o600
+		}
+		before, stays[f.Path] = append(before, h.Files().PlanWriteWithMode(f.Path, f.Content, mode)...), true
 	}
 	if r.IsTwin {
 		before = append(before, manifest.Note("leave "+path.Join(standby.LocalUnitDir, r.Unit)+", which runs K3s here"))
@@ -144,11 +186,17 @@ func (h Host) planLeftovers(
 		before = append(before, h.planEndKillall()...)
 	}
 
+	if slices.ContainsFunc(listUninstallCheckFiles(), func(file string) bool { return stays[file] }) {
+		after = append(after, h.planStartUninstallCheck())
+	} else {
+		before = append(before, h.planEndUninstallCheck(ctx)...)
+	}
+
 	for _, file := range h.listLeftovers() {
 		switch {
 		case stays[file], file == h.MarkerFile():
 		case h.isEdited(m, file):
-			before = append(before, manifest.Note("leave "+file+", which was changed since"))
+			before = append(before, h.warnOfEdit(file))
 		default:
 			before = append(before, h.Files().PlanDelete(file)...)
 		}

@@ -399,7 +399,7 @@ func TestLateDiskStartsNoAgentOnALeftServer(t *testing.T) {
 func TestGuardIgnoresSettingsThatOutlastK3s(t *testing.T) {
 	r := swappedRig(t, "agent", "server")
 	r.K3s.ConfigDir = "/etc/k3s/config.yaml.d"
-	guards := r.renderOtherRoleGuards(standby.K3sRole{Unit: serverUnit, Other: k3sAgentUnit})
+	guards := r.renderOtherRoleGuards(standby.K3sRole{Unit: serverUnit, Other: k3sAgentUnit}, "")
 	guard := guards[1].Content + guards[0].Content // in systemd's order
 	if _, ours, _ := strings.Cut(guard, "[Unit]"); ours == "" || strings.Contains(ours, "99-suffrage.yaml") {
 		t.Errorf("the guard is:\n%s", guard)

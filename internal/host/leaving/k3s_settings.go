@@ -2,8 +2,8 @@ package leaving
 
 import (
 	"context"
-	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"suffrage/internal/base/text"
@@ -51,16 +51,16 @@ func (h Host) planCarriedHandover(ctx context.Context, d Departure) []manifest.A
 func (h Host) noteCarried(ctx context.Context, d Departure, paths string) []manifest.Action {
 	released := h.planRelease(ctx, d)
 	shown, hidden := released.Carried, released.Hidden
-	kept := "leave " + paths + ", which came from the other servers"
-	if len(shown) > 0 {
-		kept += fmt.Sprintf(": K3s's server needs them for %s, and they override %s", strings.Join(shown, ", "), h.K3sConfigFile())
-	}
+	out := []manifest.Action{manifest.Note("leave " + paths + ", which came from the other servers")}
 
-	out := []manifest.Action{manifest.Note(kept)}
+	shown = slices.DeleteFunc(shown, func(key string) bool { return key == "token-file" }) // a new token of the owner wins
+	if len(shown) > 0 {
+		out = append(out, h.planWarning("K3s's server takes %s from %s. That file overrides %s.",
+			strings.Join(shown, ", "), path.Join(h.K3s.ConfigDir, string(additions.Carried)), h.K3sConfigFile()))
+	}
 	if len(hidden) > 0 {
-		out = append(out, manifest.Note(fmt.Sprintf("save the carried values of %s in %s: your own settings hide them, and K3s ignores "+
-			"that file. If you take those keys out of your settings, copy them from there",
-			strings.Join(hidden, ", "), path.Join(h.K3s.ConfigDir, additions.HiddenFile))))
+		out = append(out, h.planWarning("Your settings hide the other servers' values of %s. If you take those keys out, copy them from %s.",
+			strings.Join(hidden, ", "), path.Join(h.K3s.ConfigDir, additions.HiddenFile)))
 	}
 	return out
 }
@@ -74,22 +74,8 @@ func (h Host) noteGoneServer(ctx context.Context, d Departure) []manifest.Action
 	if gone.Text == "" {
 		return nil
 	}
-	return []manifest.Action{manifest.Note(fmt.Sprintf("leave %s in %s, although that is no server of this cluster any more: "+
-		"name a present server there, or K3s cannot join again after a restore", text.Line(gone.Text), gone.From))}
-}
-
-// noteKeptToken warns of a token-file that stays. K3s's rotation rewrites that file on only one server.
-func (h Host) noteKeptToken(ctx context.Context, d Departure) []manifest.Action {
-	if !h.staysServer(d) {
-		return nil
-	}
-	place := h.planRelease(ctx, d).TokenPlace
-	if place == "" {
-		return nil
-	}
-	return []manifest.Action{manifest.Note(fmt.Sprintf("leave token-file in %s, which overrides any token that you set: "+
-		"when you rotate K3s's token, set the new one and delete that key, or K3s does not start",
-		path.Join(h.K3s.ConfigDir, string(place))))}
+	return []manifest.Action{h.planWarning("%s in %s is not a server of this cluster any more. "+
+		"Name a present server there, or K3s cannot join again after a restore.", text.Line(gone.Text), gone.From)}
 }
 
 // planRelease is guest.K3s.PlanRelease. Settings that cannot be read have no keys, and stop the handover later.

@@ -234,7 +234,7 @@ func (h Host) planRestoreFile(c manifest.Change) []manifest.Action {
 	case now != nil && c.IsEditedSince(now.Content) && h.isK3sDropIn(c.Path):
 		return h.planKeepOwnersLines(c.Path, *now)
 	case err != nil, now != nil && c.IsEditedSince(now.Content):
-		return []manifest.Action{manifest.Note("leave " + c.Path + ", which was changed since")}
+		return []manifest.Action{h.warnOfEdit(c.Path)}
 	case c.Was == nil:
 		return []manifest.Action{{Description: "remove " + c.Path, Apply: func(context.Context) error {
 			if err := os.Remove(at); err != nil && !errors.Is(err, fs.ErrNotExist) {

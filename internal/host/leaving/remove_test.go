@@ -231,7 +231,7 @@ func TestRemoveLeavesWhatWasChanged(t *testing.T) {
 	r.Put(standby.LocalUnitDir+"/"+agentUnit, "mine")
 	did := r.remove()
 	if got, err := os.ReadFile(r.Path(standby.LocalUnitDir + "/" + agentUnit)); string(got) != "mine" ||
-		!slices.ContainsFunc(did, func(s string) bool { return strings.HasSuffix(s, "which was changed since") }) {
+		!slices.ContainsFunc(did, func(s string) bool { return strings.Contains(s, "was changed since") }) {
 		t.Errorf("%q %v %q", got, err, did)
 	}
 }

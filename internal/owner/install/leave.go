@@ -51,8 +51,10 @@ type uninstaller struct {
 	progress    fleet.Progress
 	// holds keep an old datastore from starting, and restores undo standby.Prepare. did are the changes that this run has made.
 	holds, restores, did []string
-	// warnings are printed last, because nobody finds them among twenty changes.
-	warnings []string
+	// The warnings about this host's files, and about what stays in the fleet, are among did too.
+	hostWarnings, fleetWarnings []string
+	// nextSteps say how a K3s that does not run goes on.
+	nextSteps []string
 	// k3s says what becomes of K3s. It is zero unless K3s runs the fleet's etcd.
 	k3s leaving.Departure
 }
@@ -84,6 +86,7 @@ func (a *LeaveAction) Prepare(ctx context.Context, _ *fleet.Client, _ action.Sta
 	if err := l.readHost(ctx, a.Config); err != nil {
 		return p, nil, err
 	}
+	l.h.Warn = func(warning string) { l.hostWarnings = append(l.hostWarnings, warning) }
 	if err := l.checkMayLeave(ctx); err != nil {
 		return p, nil, fmt.Errorf("nothing was changed: %w", err)
 	}
@@ -130,7 +133,7 @@ func (a *LeaveAction) Changes() view.StandbyDone {
 	if a.leaver == nil {
 		return view.StandbyDone{}
 	}
-	return view.StandbyDone{Host: a.leaver.s.Host, Did: slices.Concat(a.leaver.did, a.leaver.warnings)}
+	return view.StandbyDone{Host: a.leaver.s.Host, Did: slices.Concat(a.leaver.did, a.leaver.nextSteps)}
 }
 
 // readHost reads what this host is to its fleet. The journal tells what an interrupted run has already taken away.

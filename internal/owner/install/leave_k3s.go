@@ -161,7 +161,7 @@ func (l *uninstaller) noteStoppedK3s(ctx context.Context) {
 			if !said.Has() { // a command stays on its line
 				line = view.Wrap(line, "")
 			}
-			l.warnings = append(l.warnings, line)
+			l.nextSteps = append(l.nextSteps, line)
 		}
 		return
 	}
@@ -174,7 +174,7 @@ func (l *uninstaller) noteStoppedK3s(ctx context.Context) {
 	if d.Stop != "" {
 		start = advice.Textf("%s && %s", advice.Sudo("systemctl stop %s", d.Stop), start)
 	}
-	l.warnings = append(l.warnings, fmt.Sprintf("K3s does not run on %s. To start it, run: %s", l.s.Host, start))
+	l.nextSteps = append(l.nextSteps, fmt.Sprintf("K3s does not run on %s. To start it, run: %s", l.s.Host, start))
 }
 
 // isLastK3sHost reports whether nobody needs Suffrage's objects in Kubernetes after this host. A K3s that was installed

@@ -84,6 +84,34 @@ func TestCAsHostLeavesFirst(t *testing.T) {
 	}
 }
 
+// Its warnings once stood among 50 lines of changes.
+func TestLeaveEndsWithItsWarnings(t *testing.T) {
+	if apart.RanInSandbox(t) {
+		return
+	}
+	h := newSandboxHost(t)
+	h.startK3s()
+	must(t, initWith(Options{})(t.Context()))
+	const edited = "/etc/systemd/system/suffrage-agent.service.d/suffrage.conf"
+	h.write(edited, "[Service]\nNice=5\n")
+
+	a := &LeaveAction{Config: settings.DefaultPath}
+	must(t, planAndApply(t.Context(), a))
+	summary := a.Summary()
+	result, warnings, _ := strings.Cut(summary, "\n\n")
+	if !strings.HasPrefix(result, "h1 has left") || !strings.Contains(result, "/var/lib/suffrage.removed-") ||
+		!strings.HasPrefix(warnings, "warning: "+edited) {
+		t.Errorf("it says:\n%s", summary)
+	}
+	lines := strings.Split(summary, "\n")
+	if len(lines) > 6 || slices.ContainsFunc(lines, func(line string) bool { return len(line) > 80 }) {
+		t.Errorf("this is too long:\n%s", summary)
+	}
+	if did := strings.Join(a.Changes().Did, "\n"); strings.Count(did, edited) != 1 || !strings.Contains(did, "stop suffrage-agent") {
+		t.Errorf("a script gets:\n%s", did)
+	}
+}
+
 // A server that was reinstalled for a new cluster starts, because it has a server to join.
 func TestHostOfANewClusterLeavesTheOldFleet(t *testing.T) {
 	if apart.RanInSandbox(t) {

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet"
+	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/services"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/localk3s"
@@ -79,7 +80,8 @@ func (l *uninstaller) newStep(name, title string, planned []string, do func(cont
 
 // warn notes something that is left for the owner to do.
 func (l *uninstaller) warn(format string, values ...any) {
-	l.warnings = append(l.warnings, "warning: "+fmt.Sprintf(format, values...))
+	warning := fmt.Sprintf(format, values...)
+	l.fleetWarnings, l.did = append(l.fleetWarnings, warning), append(l.did, leaving.WarningPrefix+warning)
 }
 
 func (l *uninstaller) stopEndpoint(ctx context.Context) ([]string, error) {
