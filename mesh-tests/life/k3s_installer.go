@@ -29,11 +29,15 @@ const (
 func (l *life) stageInstaller(h *host, role, url string) {
 	h.StageK3s()
 	l.put(h, kubeletReportsFile, kubeletReports, 0o644)
+	h.installLine, h.followed = l.renderInstallLine(h, role, url), nil
+}
+
+func (l *life) renderInstallLine(h *host, role, url string) string {
 	variables, flags := "INSTALL_K3S_SKIP_DOWNLOAD=true"+when(h.k3sToken != "", " K3S_TOKEN="+h.k3sToken), " --cluster-init"
 	if url != "" {
 		variables, flags = variables+" K3S_URL="+url, ""
 	}
-	h.installLine, h.followed = fmt.Sprintf("%s sh %s %s%s", variables, l.lab.Installer, role, flags), nil
+	return fmt.Sprintf("%s sh %s %s%s", variables, l.lab.Installer, role, flags)
 }
 
 // rerunInstaller repeats a host's line for the installer, which is how K3s's documentation upgrades it. K3s has to restart
@@ -42,7 +46,12 @@ func (l *life) rerunInstaller(a args) {
 	h := a.hosts[0]
 	before := l.k3sInvocation(h)
 	h.followed = nil
-	l.tryStart(h, "INSTALL_K3S_FORCE_RESTART=true "+h.installLine) // as for a new version
+	line := "INSTALL_K3S_FORCE_RESTART=true " + h.installLine // as for a new version
+	if h.hasLeftMoved() {
+		l.failInstaller(h, line)
+	} else {
+		l.tryStart(h, line)
+	}
 	l.awaitK3s(h)
 
 	if l.k3sInvocation(h) == before {
@@ -168,9 +177,15 @@ const listK3sProcesses = `for process in /proc/[0-9]*; do
   case $(readlink $process/exe) in */k3s) tr '\0' ' ' <$process/cmdline; echo ;; esac
 done 2>/dev/null; true`
 
+// uninstallScripts has the script of each role.
+var uninstallScripts = map[string]string{"server": "/usr/local/bin/k3s-uninstall.sh", "agent": "/usr/local/bin/k3s-agent-uninstall.sh"}
+
 // uninstallK3s runs the scripts that K3s's installer has written. They have to stop K3s, and to delete its data.
 func (l *life) uninstallK3s(h *host) {
-	for _, script := range []string{"/usr/local/bin/k3s-uninstall.sh", "/usr/local/bin/k3s-agent-uninstall.sh"} {
+	if h.hasLeftMoved() && len(h.read(uninstallScripts["server"])) > 0 && len(h.read(uninstallScripts["agent"])) > 0 {
+		l.failUninstall(h)
+	}
+	for _, script := range []string{uninstallScripts["server"], uninstallScripts["agent"]} {
 		if len(h.read(script)) > 0 {
 			l.typeK3s(h, script)
 		}

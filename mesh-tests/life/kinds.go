@@ -123,6 +123,8 @@ func init() {
 		{usage: "leave-replaced VOTER", traits: outage | neverDrawn, only: installer, run: (*life).leaveReplaced},
 		{usage: "leave-after-k3s-reset VOTER", traits: outage | neverDrawn | keepsRoles, only: installer, run: (*life).leaveAfterK3sReset},
 		{usage: "leave-under-playbook VOTER leave|remove", traits: neverDrawn | keepsRoles, only: installer, run: (*life).leaveUnderPlaybook},
+		{usage: "k3s-install-both-roles HOST", traits: neverDrawn | keepsRoles, only: installer, run: (*life).installBothRoles},
+		{usage: "k3s-rotate-token-alone HOST", traits: neverDrawn | keepsRoles, only: installer, run: (*life).rotateTokenWithoutFleet},
 		{usage: "leave-all", commands: "leave", traits: neverDrawn, only: installer, run: (*life).leaveAll},
 		{usage: "purge-all", traits: neverDrawn, only: installer, run: (*life).purgeAll},
 		{usage: "k3s-remove-first-server HOST", traits: neverDrawn | keepsRoles, only: installer, run: (*life).removeFirstServer},

@@ -197,7 +197,9 @@ func TestK3sScripts(t *testing.T) {
 
 	// Without Suffrage the server goes on, and the installer still starts no agent beside it.
 	t.Log(h.run("suffrage", "standby", "remove", "--for-package"))
-	h.must(h.installK3s("agent", environment))
+	if h.installK3s("agent", environment) == nil {
+		t.Error("K3s's installer reports a restart")
+	}
 	said := h.run("journalctl", "-u", "k3s-agent")
 	if h.show("k3s-agent", "MainPID") != "0" || h.show("k3s", "MainPID") != process || !strings.Contains(said, "To keep that role") {
 		t.Errorf("the agent runs, or the server has restarted:\n%s", said)
@@ -210,7 +212,9 @@ func TestK3sScripts(t *testing.T) {
 		t.Error("it would found a cluster")
 	}
 	hint(t, h.run("journalctl", "-u", "k3s"), "It would start a second cluster")
-	h.must(h.installK3s("agent", environment))
+	if h.installK3s("agent", environment) == nil {
+		t.Error("K3s's installer started the agent in place of the server")
+	}
 	eventually(t, "K3s's server runs again", func() bool { return h.show("k3s", "ActiveState") == "active" })
 
 	eventually(t, "the alias that the installer removed is back", func() bool { return len(findUnits()) == 2 })
