@@ -72,6 +72,13 @@ func (h Host) findScriptDir(ctx context.Context, unit string) string {
 // planStartUninstallCheck plans to start both units beside a K3s that runs already.
 func (h Host) planStartUninstallCheck() manifest.Action {
 	return manifest.Action{Description: "start " + uninstallWatcher, Apply: func(ctx context.Context) error {
+		isMasked := func(unit string) bool {
+			f, err := h.Systemd.File(ctx, host.Systemd{Name: unit})
+			return err == nil && f.Loaded == "masked"
+		}
+		if isMasked(uninstallWatcher) || isMasked(uninstallCheck) { // the owner can always leave
+			return nil
+		}
 		return services.Units{Manager: h.Systemd}.QueueStart(ctx, uninstallWatcher, uninstallCheck)
 	}}
 }
