@@ -60,7 +60,7 @@ func (h Host) renderUninstallCheck(ctx context.Context, r standby.K3sRole) []sta
 
 // findScriptDir returns the directory with the scripts of K3s's installer, or "". They are beside K3s's binary.
 func (h Host) findScriptDir(ctx context.Context, unit string) string {
-	u, _ := h.ReadK3sUnit(ctx, host.Systemd{Name: unit}) //nolint:errcheck // the installer's defaults remain
+	u, _ := h.ReadK3sUnit(ctx, host.Systemd{Name: unit}) // after an error the installer's defaults remain
 	for _, word := range append(u.Program, "/usr/local/bin/k3s", "/opt/bin/k3s") {
 		if path.IsAbs(word) && h.exists(path.Join(path.Dir(word), "k3s-killall.sh")) {
 			return path.Dir(word)
