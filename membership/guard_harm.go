@@ -8,6 +8,10 @@ func (a *assessment) checkAutomaticHarm(voter string) *Refusal {
 	if a.in.Request != nil {
 		return nil
 	}
+	if p := a.in.View.agentProblem(voter); p != nil {
+		return new(owner(StartWouldFail, voter, voter+" keeps its vote, because it would not start as an agent: "+p.Text,
+			advice.Textf("%s%s", repairK3sAdvice(p), a.orSwapAdvice(voter))))
+	}
 	if c := a.hosts[voter].unitCondition(); c != nil {
 		return new(owner(StartWouldFail, voter, voter+" keeps its vote, because it might run no K3s afterwards: "+c.Text,
 			advice.Textf("%s%s", c.Next, a.orSwapAdvice(voter))))

@@ -74,20 +74,26 @@ func guardNextStart(a *assessment, c change) []Refusal {
 }
 
 // checkAutomaticSwapOut keeps the controller from stopping a server that would not start again, unless that voter is unfit.
-// If it could not even run pods as an agent, its etcd must be about to fail. The owner may always take its vote.
+// The owner may always take its vote.
 func (a *assessment) checkAutomaticSwapOut(voter string) *Refusal {
 	p := a.in.View.restartProblem(voter)
-	if p == nil || a.in.Request != nil || a.mayFail(voter) {
+	if p == nil || a.in.Request != nil {
+		return nil
+	}
+	if a.mayFail(voter) || a.isLastinglyUnfit(voter) {
 		return nil
 	}
 
-	detail := voter + " keeps its vote while it is fit, because its next start would fail: " + p.Text
-	if asAgent := a.hosts[voter].findK3sProblem(predictsFailedAgent); asAgent != nil {
-		p, detail = asAgent, voter+" keeps its vote, because it would not start as an agent: "+asAgent.Text
-	} else if a.isLastinglyUnfit(voter) {
+	return new(owner(StartWouldFail, voter, voter+" keeps its vote while it is fit, because its next start would fail: "+p.Text,
+		advice.Textf("%s%s", repairK3sAdvice(p), a.orSwapAdvice(voter))))
+}
+
+// agentProblem returns why a running server would not start as an agent, or nil.
+func (v View) agentProblem(host string) *fitness.K3sProblem {
+	if v.restartProblem(host) == nil {
 		return nil
 	}
-	return new(owner(StartWouldFail, voter, detail, advice.Textf("%s%s", repairK3sAdvice(p), a.orSwapAdvice(voter))))
+	return v.host(host).findK3sProblem(predictsFailedAgent)
 }
 
 // isLastinglyUnfit reports whether a voter has been unfit for a whole window. Memory that is safe does not count.
@@ -113,7 +119,7 @@ func (in Inputs) failedStartClause(p *Plan) string {
 	if problem == nil || p.Dead {
 		return ""
 	}
-	if asAgent := in.View.host(p.Out).findK3sProblem(predictsFailedAgent); asAgent != nil {
+	if asAgent := in.View.agentProblem(p.Out); asAgent != nil {
 		return "; " + p.Out + " does not step down first, and runs no K3s afterwards until you repair this: " + asAgent.Text
 	}
 	return "; " + p.Out + " does not step down first, so requests to its API server may hang until it stops: " + problem.Text

@@ -207,7 +207,7 @@ func (a *assessment) checkMayLoseVote(out string) *Refusal {
 		return new(owner(OnlyController, out,
 			"the only controller runs on "+out+", and a controller does not take its own host's vote", secondController))
 	}
-	return cmp.Or(a.checkFailedDrains(out), a.checkAutomaticSwapOut(out), a.checkAutomaticHarm(out))
+	return cmp.Or(a.checkFailedDrains(out), a.checkAutomaticHarm(out), a.checkAutomaticSwapOut(out))
 }
 
 // runsOutsideUnit reports whether the host's etcd runs outside the unit that its agent controls. A fence
