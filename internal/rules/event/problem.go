@@ -36,6 +36,8 @@ type Notice struct {
 	Text, Next advice.Text
 	// CoveredBy are the problems whose message tells of this one too. It needs no message while the owner knows of one that lasts.
 	CoveredBy []ID
+	// Mild is set for a problem that often ends by itself. It has to last longer for a message.
+	Mild bool
 }
 
 // Findings are what one round has to tell the owner.

@@ -24,16 +24,18 @@ func (f *Findings) addUnfitVoters(r Round, service membership.Service, explain f
 		isAway := isSilent || !host.Reachable || r.Inputs.DowntimeOf(v.Host) != nil
 		switch {
 		case v.Status == fitness.Fit, v.Status == fitness.Marginal:
-		case v.Status == fitness.Unfit && v.Whole && !isAway && r.hasClearTrouble(v) && !r.isBeingReplaced(v.Host):
-			f.Problems = append(f.Problems, newUnfitNotice(v, explain()))
+		case v.Status == fitness.Unfit && v.Whole && !isAway && !r.isBeingReplaced(v.Host):
+			n := newUnfitNotice(v, explain())
+			n.Mild = !r.hasClearTrouble(v)
+			f.Problems = append(f.Problems, n)
 		default: // the windows start again after a restart, and during a swap
 			f.undecided = append(f.undecided, ID{VoterUnfit, v.Host})
 		}
 	}
 }
 
-// hasClearTrouble reports whether an unfit voter is worth a message. A disk near its limit, and Wi-Fi with a few slow pings,
-// cross their limits every day. They count only if etcd restarts too.
+// hasClearTrouble reports whether an unfit voter is worth a message at once. A disk near its limit, and Wi-Fi with a few
+// slow pings, cross their limits every day, for some minutes.
 func (r Round) hasClearTrouble(v fitness.Verdict) bool {
 	return slices.ContainsFunc(v.Reasons, func(reason fitness.Reason) bool {
 		switch {

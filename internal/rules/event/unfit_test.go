@@ -1,6 +1,7 @@
 package event
 
 import (
+	"slices"
 	"testing"
 
 	"suffrage/fitness"
@@ -16,41 +17,51 @@ func TestUnfitVoterIsAProblem(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		change          func(*Round, *fitness.Verdict)
-		shown, ruledOut bool
+		change func(*Round, *fitness.Verdict)
+		want   string
 	}{
-		"for a whole window": {func(*Round, *fitness.Verdict) {}, true, false},
+		"for a whole window": {func(*Round, *fitness.Verdict) {}, "clear"},
 		"although its swap waits": {func(r *Round, _ *fitness.Verdict) {
 			r.Decision.Refusals = []membership.Refusal{{Code: membership.CooldownRunning, Kind: membership.Hold}}
-		}, true, false},
+		}, "clear"},
 		"its swap begins": {func(r *Round, _ *fitness.Verdict) {
 			r.Decision.Mode, r.Decision.Plan = membership.Active, &membership.Plan{Out: "h3", In: "h4"}
 			r.Decision.Destination = &membership.Destination{Swaps: []membership.Exchange{{Out: "h3", In: "h4"}}}
-		}, false, false},
+		}, "undecided"},
 		"its swap hangs": {func(r *Round, _ *fitness.Verdict) {
 			op := &membership.Operation{ID: "op", Out: "h3", In: "h4", Begun: minute(-60)}
 			r.Decision.Mode, r.Decision.Operation, r.Inputs.Open = membership.Active, op, op
-		}, true, false},
-		"a disk near its limit": {func(_ *Round, v *fitness.Verdict) { v.Reasons[0].Figure = 0.011 }, false, false},
-		"a few slow pings":      {slowLink(0.01), false, false},
-		"a slow link":           {slowLink(0.2), true, false},
-		"a link that was down":  {slowLink(fitness.Inf), false, false},
-		"not yet for that long": {func(_ *Round, v *fitness.Verdict) { v.Whole = false }, false, false},
-		"unknown":               {func(_ *Round, v *fitness.Verdict) { *v = fitness.Verdict{Host: v.Host} }, false, false},
-		"silent":                {func(r *Round, _ *fitness.Verdict) { r.Inputs.View.Members[2].Responding = false }, false, false},
-		"fit again":             {func(_ *Round, v *fitness.Verdict) { v.Status, v.Reasons = fitness.Fit, nil }, false, true},
-		"a standby":             {func(_ *Round, v *fitness.Verdict) { v.Host = "h4" }, false, true},
+		}, "clear"},
+		"a disk near its limit": {func(_ *Round, v *fitness.Verdict) { v.Reasons[0].Figure = 0.011 }, "mild"},
+		"a few slow pings":      {slowLink(0.01), "mild"},
+		"a slow link":           {slowLink(0.2), "clear"},
+		"a link that was down":  {slowLink(fitness.Inf), "mild"},
+		"not yet for that long": {func(_ *Round, v *fitness.Verdict) { v.Whole = false }, "undecided"},
+		"unknown":               {func(_ *Round, v *fitness.Verdict) { *v = fitness.Verdict{Host: v.Host} }, "undecided"},
+		"silent":                {func(r *Round, _ *fitness.Verdict) { r.Inputs.View.Members[2].Responding = false }, "undecided"},
+		"fit again":             {func(_ *Round, v *fitness.Verdict) { v.Status, v.Reasons = fitness.Fit, nil }, "ruled out"},
+		"a standby":             {func(_ *Round, v *fitness.Verdict) { v.Host = "h4" }, "ruled out"},
 		"like all hosts": {func(r *Round, _ *fitness.Verdict) {
 			r.Decision.Shared = []fitness.Signal{fitness.WALFsync}
-		}, false, true},
+		}, "ruled out"},
 	} {
 		r := healthyRound()
 		v := fitness.Verdict{Host: "h3", Status: fitness.Unfit, Whole: true, Held: fitness.Whole,
 			Reasons: []fitness.Reason{{Signal: fitness.WALFsync, Band: fitness.Over, Figure: 0.2, Limit: 0.01}}}
 		c.change(&r, &v)
 		r.Decision.Verdicts = []fitness.Verdict{v}
-		if f, id := r.Findings(), (ID{VoterUnfit, v.Host}); f.Shows(id) != c.shown || f.RulesOut(id) != c.ruledOut {
-			t.Errorf("%s: ruled out %t, problems %v", name, f.RulesOut(id), f.Problems)
+
+		f, id, got := r.Findings(), ID{VoterUnfit, v.Host}, "undecided"
+		switch {
+		case f.RulesOut(id):
+			got = "ruled out"
+		case slices.ContainsFunc(f.Problems, func(n Notice) bool { return n.ID == id && n.Mild }):
+			got = "mild"
+		case f.Shows(id):
+			got = "clear"
+		}
+		if got != c.want {
+			t.Errorf("%s: it is %s, want %s", name, got, c.want)
 		}
 	}
 }

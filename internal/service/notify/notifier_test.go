@@ -268,6 +268,33 @@ func TestQueueIsBounded(t *testing.T) {
 	}
 }
 
+func TestMildProblemHasToLast(t *testing.T) {
+	for name, c := range map[string]struct {
+		isMild func(minute int) bool
+		gap    int // the minute in which the problem is absent
+		want   int
+	}{
+		"clear":         {func(int) bool { return false }, -1, 0},
+		"mild":          {func(int) bool { return true }, -1, 30},
+		"interrupted":   {func(int) bool { return true }, 20, 51},
+		"getting worse": {func(minute int) bool { return minute < 7 }, -1, 7},
+	} {
+		var l Ledger
+		tracker, now, minute := Tracker{Step: Step(time.Minute)}, time.Now(), -1
+		for len(l) == 0 && minute < 100 {
+			minute++
+			var f event.Findings
+			if minute != c.gap {
+				f.Problems = []event.Notice{{ID: event.ID{Kind: event.VoterUnfit, Key: "h3"}, Mild: c.isMild(minute)}}
+			}
+			tracker.Take(&l, f, now.Add(time.Duration(minute)*time.Minute), false)
+		}
+		if minute != c.want {
+			t.Errorf("%s: the message comes after %d minutes, want %d", name, minute, c.want)
+		}
+	}
+}
+
 func TestOnlyEndedProblemsAreForgotten(t *testing.T) {
 	var l Ledger
 	tracker, now := Tracker{Step: Step(time.Minute)}, time.Now()

@@ -39,6 +39,17 @@ var timing = map[event.Kind]struct{ lasts, absent int }{
 	event.K3sWouldNotStart: {5, 5}, // longer than an edit of K3s's settings
 }
 
+// mildLasts is the steps for which a mild problem must last.
+const mildLasts = 30
+
+// delayFor is how long a problem must last before it is reported.
+func (s Step) delayFor(p event.Notice) time.Duration {
+	if p.Mild {
+		return s.times(mildLasts)
+	}
+	return s.times(timing[p.Kind].lasts)
+}
+
 // quietFor is how long a problem must be absent before it is over. That grows eightfold each time the problem comes
 // back, up to half a day. So a laptop that sleeps every hour stays one problem.
 func (s Step) quietFor(e Entry) time.Duration {
@@ -90,7 +101,7 @@ func (t *Tracker) open(l *Ledger, f event.Findings, now time.Time, alone bool) {
 
 		since := t.present[p.ID]
 		old := l.find(p.ID)
-		if now.Sub(since) < t.Step.times(timing[p.Kind].lasts) || old != nil && old.isOpen() || l.countOpen() >= maxEntries/2 {
+		if now.Sub(since) < t.Step.delayFor(p) || old != nil && old.isOpen() || l.countOpen() >= maxEntries/2 {
 			continue
 		}
 		e := newEntry(p)
