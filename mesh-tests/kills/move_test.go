@@ -8,9 +8,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"suffrage/internal/base/procedure/proceduretest"
 	"suffrage/internal/datastore/move"
+	"suffrage/internal/fleet"
+	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
@@ -52,6 +55,21 @@ func (h *testHost) checkK3sUses(store move.Store) {
 	}
 }
 
+// checkElectionTimeout fails unless etcd starts with this timeout, and a new host would get it too.
+func (h *testHost) checkElectionTimeout(want time.Duration) {
+	h.t.Helper()
+	if got := h.loadSettings().Member.ElectionTimeout.Std(); got != want {
+		h.t.Errorf("the election timeout is %s, want %s", got, want)
+	}
+	h.awaitFleet("the election timeout is shared", func(ctx context.Context, f *fleet.Client) error {
+		shared, err := f.SharedSettings(ctx)
+		if err == nil && shared.Values[settings.KeyElection] != want.String() {
+			err = fmt.Errorf("the shared settings are %v", shared.Values)
+		}
+		return err
+	})
+}
+
 var moves = []struct {
 	direction move.Direction
 	from, to  move.Store
@@ -77,6 +95,7 @@ func TestAdoptAndRelease(t *testing.T) {
 		if r.Undone || len(r.Kept) != 1 || h.checkMarker() == old {
 			t.Fatalf("%s ends with %+v", m.direction, r)
 		}
+		h.checkElectionTimeout(5 * time.Second)
 	}
 }
 

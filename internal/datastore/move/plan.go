@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 )
 
@@ -69,14 +68,8 @@ type Facts struct {
 	// Size is that of its databases, and Quota that of its member of the new etcd, in bytes.
 	Size  int64 `json:"size"`
 	Quota int64 `json:"quota"`
-	// ElectionCut is zero unless its member of the new etcd has a shorter election timeout than its present one.
-	ElectionCut ElectionCut `json:"election_cut,omitzero"`
-}
-
-// ElectionCut is a fall of etcd's election timeout.
-type ElectionCut struct {
-	From fitness.Duration `json:"from"`
-	To   fitness.Duration `json:"to"`
+	// KeepElectionTimeout: the settings would give its member of the new etcd a shorter election timeout than K3s's has.
+	KeepElectionTimeout bool `json:"keep_election_timeout,omitempty"`
 }
 
 // Votes reports whether the host has a vote in the present etcd.
@@ -96,8 +89,8 @@ type Plan struct {
 	Peers map[string]string `json:"peers"`
 	// Size is that of the largest host's databases, in bytes.
 	Size int64 `json:"size"`
-	// ElectionCut is that of the host with the longest election timeout that falls.
-	ElectionCut ElectionCut `json:"election_cut,omitzero"`
+	// KeepElectionTimeout: the move makes K3s's election timeout a shared setting.
+	KeepElectionTimeout bool `json:"keep_election_timeout,omitempty"`
 }
 
 // NewPlan returns the plan for all hosts of a fleet, or why they cannot move.
@@ -109,9 +102,7 @@ func NewPlan(d Direction, coordinator string, hosts []Facts) (*Plan, error) {
 	var addresses []string
 	for _, h := range hosts {
 		p.Hosts, p.Size = append(p.Hosts, h.Host), max(p.Size, h.Size)
-		if h.ElectionCut.From > p.ElectionCut.From {
-			p.ElectionCut = h.ElectionCut
-		}
+		p.KeepElectionTimeout = p.KeepElectionTimeout || h.KeepElectionTimeout
 		if h.Store != "" {
 			if p.Servers = append(p.Servers, h.Host); first.Store == "" {
 				first = h

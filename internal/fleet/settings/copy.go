@@ -107,6 +107,14 @@ func (s Settings) KeepShared(why error) error {
 	return s.writeCopy(sharedCopy{s.readCopy().Values, []string{why.Error()}})
 }
 
+// AddShared adds values to this host's copy, unless it has their keys. The caller has stored them in etcd.
+func (s Settings) AddShared(values map[string]string) error {
+	c := s.readCopy()
+	merged := maps.Clone(values)
+	maps.Copy(merged, c.Values)
+	return s.writeCopy(sharedCopy{merged, c.Problems})
+}
+
 func (s Settings) writeCopy(c sharedCopy) error {
 	data, err := json.Marshal(c)
 	if err != nil {

@@ -52,7 +52,7 @@ func (m *mover) gatherFacts(ctx context.Context) (f move.Facts, err error) {
 		if err != nil {
 			return f, err
 		}
-		f.Peer, f.ElectionCut = c.AdvertisePeer, v.findElectionCut()
+		f.Peer, f.KeepElectionTimeout = c.AdvertisePeer, v.lowersElectionTimeout()
 	}
 	if v.k3s != nil {
 		if f.Cluster, err = v.k3s.ClusterID(); err != nil {

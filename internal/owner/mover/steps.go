@@ -115,6 +115,11 @@ func (m *mover) saveSurvey(ctx context.Context) error {
 			return err
 		}
 	}
+	if v.Datastore != "" && m.plan().KeepElectionTimeout {
+		if err := m.shareElectionTimeout(ctx); err != nil {
+			return err
+		}
+	}
 	for _, unit := range v.unitsToFence() {
 		if services.Local().IsActive(ctx, unit) || unit == v.Unit {
 			v.Active = append(v.Active, unit)

@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/datastore/member"
@@ -99,6 +98,9 @@ func (m *mover) surveyHost(ctx context.Context) (v survey, err error) {
 	if v.Quota = cmp.Or(v.next.Member.Quota, machine.DefaultEtcdQuota); v.Store == move.Embedded && v.Quota < v.given.Quota() {
 		return v, advice.Errorf("etcd's quota on %s would fall from %s to %s\n  → %s\n  → If this host's own settings have that key, add --local",
 			s.Host, config.Size(v.given.Quota()), config.Size(v.Quota), advice.Sudo("suffrage config set member.quota %s", config.Size(v.given.Quota())))
+	}
+	if err := v.checkElectionTimeout(s.Host); err != nil {
+		return v, err
 	}
 	if k := v.next.Kubernetes; s.Distro().Embedded && s.Maintenance.Window != "" && k.Kubeconfig == "" && !k.NoDrain {
 		return v, advice.Errorf("%s would reboot in the maintenance window without a drain\n  → Give it a kubeconfig of its own: see docs/4-operate/kubernetes.md\n  → Or: %s",
@@ -203,15 +205,6 @@ func (m *mover) surveySettings(v *survey) (err error) {
 		return fmt.Errorf("the settings of %s would be wrong after the move: %w", m.s.Host, err)
 	}
 	return nil
-}
-
-// findElectionCut compares the election timeout of K3s's etcd with that of the etcd that adopts its data.
-func (v survey) findElectionCut() move.ElectionCut {
-	present := fitness.Duration(cmp.Or(v.given.ElectionTimeout(), distro.K3s.ElectionTimeout))
-	if v.Store != move.Embedded || v.next.Member.ElectionTimeout >= present {
-		return move.ElectionCut{}
-	}
-	return move.ElectionCut{From: present, To: v.next.Member.ElectionTimeout}
 }
 
 // changesFlavour reports whether the move changes who runs the fleet's etcd. Adopting SQLite does not.

@@ -67,6 +67,11 @@ func (m *mover) moveOldAside(_ context.Context, v survey) error {
 
 // switchHost gives this host the settings and units for the new datastore.
 func (m *mover) switchHost(ctx context.Context, v survey) error {
+	if m.plan().KeepElectionTimeout { // the agent may have stopped before it copied them
+		if err := m.s.AddShared(k3sElectionSettings()); err != nil {
+			return err
+		}
+	}
 	return m.applySettings(ctx, v, v.Before, v.After, m.plan().Direction == move.Adopt && v.Store != "", nil)
 }
 

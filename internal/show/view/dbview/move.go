@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"suffrage/internal/base/advice"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/show/view"
 )
@@ -37,6 +36,9 @@ func MovePlan(p *move.Plan) string {
 		notes = append(notes, "Other clients of K3s's etcd need new certificates. Each host keeps its present role in K3s.",
 			"Before a reboot Suffrage will drain a Node only if you have set kubernetes.kubeconfig: see docs/4-operate/kubernetes.md.")
 	}
+	if p.KeepElectionTimeout {
+		notes = append(notes, "The new etcd keeps K3s's election timeout of 5s, as the shared setting member.election_timeout.")
+	}
 	lines := []string{
 		fmt.Sprintf("1. Fence and stop K3s's server on %s. Pods keep running.", strings.Join(p.Servers, ", ")),
 		fmt.Sprintf("2. Copy the data (%s). The old datastore is kept.", view.Bytes(p.Size)),
@@ -52,18 +54,7 @@ func MovePlan(p *move.Plan) string {
 	for _, note := range notes {
 		w.WriteString("\n" + view.Wrap(note, ""))
 	}
-	if p.ElectionCut != (move.ElectionCut{}) {
-		w.WriteString("\n" + describeElectionCut(p.ElectionCut))
-	}
 	return w.String()
-}
-
-// describeElectionCut warns of a shorter election timeout, and says how to keep the present one.
-func describeElectionCut(cut move.ElectionCut) string {
-	warning := fmt.Sprintf("etcd's election timeout falls from %s to %s, so slow links or disks can cause needless elections. "+
-		"To keep %[1]s, do not confirm. Run this, and then begin again:", cut.From, cut.To)
-	keep := advice.Sudo("suffrage config set member.election_timeout %s controller.limits.election_timeout %s", cut.From, cut.From)
-	return fmt.Sprintf("%s\n  → %s", view.Wrap(warning, ""), keep)
 }
 
 // MoveSummary says how a move ended on this host.
