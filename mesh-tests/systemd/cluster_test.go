@@ -99,10 +99,19 @@ func bootCluster(t *testing.T) cluster {
 // bootK3s boots the hosts, and waits until K3s runs all pods.
 func (c cluster) bootK3s() {
 	c.t.Helper()
+	c.bootPreparedK3s(func(*machine) {})
+}
+
+// bootPreparedK3s is bootK3s, and calls prepare for each host while it is still off.
+func (c cluster) bootPreparedK3s(prepare func(*machine)) {
+	c.t.Helper()
 	program, image := findK3sForKubelets(c.t), makePodImage(c.t)
 	for i, name := range c.names {
-		m := bootNode(c.t, name, fmt.Sprintf("%s%d", podsMesh, i+11), image)
+		m := assemble(c.t, name, fmt.Sprintf("%s%d", podsMesh, i+11))
 		c.hosts[name] = m
+		m.prepareNode(image)
+		prepare(m)
+		m.power()
 		m.outside("install", program, filepath.Join(m.dir, "root/usr/local/bin/k3s"))
 		c.startK3s(m)
 	}

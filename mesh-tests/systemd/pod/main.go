@@ -6,6 +6,7 @@
 //	pod write    only writes through the Service kubernetes, on one connection
 //	pod dns      looks up the Service kubernetes
 //	pod secret   prints the file /secret/key
+//	pod diary    adds a line to /data/starts
 //	pod storage  keeps its disruption budget closed, except while its Node is cordoned
 //
 // The client repeats no request. A lookup has the resolver's usual two attempts. Both print a line for each request:
@@ -59,6 +60,11 @@ func main() {
 			log.Fatal(err)
 		}
 		fmt.Println(string(value))
+	case "diary":
+		earlier, _ := os.ReadFile("/data/starts") // there is none at the first start
+		if err := os.WriteFile("/data/starts", fmt.Appendln(earlier, os.Getenv("HOSTNAME")), 0o644); err != nil {
+			log.Fatal(err)
+		}
 	case "storage":
 		go followCordon()
 	}
