@@ -144,7 +144,7 @@ func TestFindings(t *testing.T) {
 			next, is := strings.CutPrefix(want, string(n.Kind)+"|"+n.Key+"|")
 			return is && strings.Contains(n.Next.String(), next) && !f.RulesOut(n.ID)
 		}) {
-			t.Errorf("%s:\ngot  %q\nwant %q", name, got, c.want)
+			t.Errorf("%s:\ngot  %v\nwant %v", name, got, c.want)
 		}
 	}
 }
