@@ -26,7 +26,7 @@ func TestAnnotationGuardsTheToken(t *testing.T) {
 	if _, err := client.Put(t.Context(), "/suffrage/lease/journal", `{"id": "op1", "in": "h4"}`); err != nil {
 		t.Fatal(err)
 	}
-	for annotation, want := range map[string]string{"true": "eligible", "false": "ineligible", "no": "an error"} {
+	for annotation, want := range map[string]string{"true": "eligible", "false": "ineligible", "no": "ineligible"} {
 		api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			if r.URL.Path == "/api/v1/nodes" {
@@ -42,11 +42,8 @@ func TestAnnotationGuardsTheToken(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, mark, err := openOperationAndMark(t.Context(), s)
-		got := mark.Word()
-		if err != nil {
-			got = "an error"
-		}
-		if got != want {
+		got := map[bool]string{true: "eligible", false: "ineligible"}[mark.IsEligible()]
+		if err != nil || got != want {
 			t.Errorf("eligible=%s gives %s (%v), want %s", annotation, got, err, want)
 		}
 	}
