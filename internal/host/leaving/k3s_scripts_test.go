@@ -65,7 +65,7 @@ func TestInstallerFailsForTheOtherRole(t *testing.T) {
 
 		stopsAfter := func(restarts string) bool {
 			_, ran := r.runLines(unit, "ExecStopPost=", "SHOWS="+restarts)
-			return strings.Contains(ran, "systemctl --no-block stop "+unit)
+			return strings.Contains(ran, "systemctl --no-block --job-mode=ignore-dependencies stop "+unit)
 		}
 		if first, retry := stopsAfter("0"), stopsAfter("1"); first || retry != isRefused {
 			r.T.Errorf("it stops itself at the first try: %t, and at the retry: %t", first, retry)
