@@ -10,10 +10,11 @@ import (
 
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/host/standby"
+	"suffrage/membership/host"
 )
 
 // A server keeps Suffrage's token-file if the owner's token would not start it. K3s prefers that key to any token, and a
-// rotation rewrites the file on only one server. So a script lets the owner's next token win.
+// rotation rewrites the file on only one server. So a script lets the owner's next token win, if that opens the datastore.
 const (
 	tokenScript = uninstalledDir + "/suffrage-token.sh"
 
@@ -51,13 +52,11 @@ func (h Host) renderTokenScript(ctx context.Context, d Departure) ([]standby.Shi
 		tokens = append(tokens, bootstrap.ReadToken(h.underRoot(v.Text)))
 	}
 
-	// What precedes the last colon changes with K3s's CA.
 	var digests []string
 	for _, token := range tokens {
-		secret := token[strings.LastIndex(token, ":")+1:]
-		digests = append(digests, fmt.Sprintf("%x", sha256.Sum256([]byte(secret))))
+		digests = append(digests, fmt.Sprintf("%x", sha256.Sum256([]byte(host.K3sPassword(token)))))
 	}
 	values := strings.NewReplacer("@CONFIG@", h.K3sConfigFile(), "@OURS@", path.Join(h.K3s.ConfigDir, string(place)),
-		"@EARLIER@", strings.Join(digests, " "))
+		"@DATABASE@", path.Join(h.K3s.DataDir, "server/db/etcd/member/snap/db"), "@EARLIER@", strings.Join(digests, " "))
 	return []standby.ShippedFile{{Path: tokenScript, Content: values.Replace(tokenScriptText)}}, nil
 }

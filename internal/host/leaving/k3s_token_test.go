@@ -2,9 +2,14 @@ package leaving
 
 import (
 	"os"
+	"regexp"
 	"strings"
 	"testing"
+
+	"suffrage/internal/datastore/bootstrap"
 )
+
+var tokenJournal = regexp.MustCompile(`^(Suffrage's script changes .*\n)?$`)
 
 // startWithToken runs the server's lines before a start, and reports whether K3s then gets Suffrage's token-file.
 func (r *rig) startWithToken(variables ...string) bool {
@@ -13,7 +18,7 @@ func (r *rig) startWithToken(variables ...string) bool {
 		r.Put(tokenScript, r.moveBelowTop(string(script)))
 		defer r.Put(tokenScript, string(script))
 	}
-	if _, journal := r.runLines(serverUnit, "ExecStartPre=-+", variables...); journal != "" {
+	if _, journal := r.runLines(serverUnit, "ExecStartPre=-+", variables...); !tokenJournal.MatchString(journal) {
 		r.T.Errorf("the journal has:\n%s", journal)
 	}
 
@@ -46,6 +51,8 @@ func TestRotatedTokenWinsAfterALeave(t *testing.T) {
 	r := swappedRig(t, "agent", "server")
 	addServersToken(r, ownersServer+earlier)
 	r.leave()
+	database := r.K3s.DataDir + "/server/db/etcd/member/snap/db"
+	r.Put(database, "\x00"+bootstrap.Key("agents")+"\x00"+bootstrap.Key("rotated"))
 	r.Put("/new-token", "rotated\n")
 	r.Put("/old-token", "agents\n")
 
@@ -61,8 +68,10 @@ func TestRotatedTokenWinsAfterALeave(t *testing.T) {
 		{config: earlier, variable: "K3S_TOKEN_FILE=" + r.Path("/new-token"), wins: true},
 		{config: earlier, variable: "SHOWS={ argv[]=k3s server --token rotated --debug ; }", wins: true},
 		{variable: "SHOWS={ argv[]=k3s server -t=rotated ; }", wins: true},
+		{variable: "SHOWS={ argv[]=k3s server --token ${SUFFRAGE_SECRET_3} ; }", wins: true},
 
 		{},
+		{config: "token: a-new-password-for-agents\n"},
 		{config: "token: 'agents' # as before\r\n"},
 		{config: "token: K10cd::server:agents\n"},
 		{config: "token: >-\n  agents\n"},
@@ -76,7 +85,7 @@ func TestRotatedTokenWinsAfterALeave(t *testing.T) {
 	} {
 		r.Put(r.K3sConfigFile(), ownersServer+tt.config)
 		r.Put(r.K3s.ConfigDir+"/10-own.yml", tt.dropIn)
-		if keepsOurs := r.startWithToken(tt.variable); keepsOurs == tt.wins {
+		if keepsOurs := r.startWithToken(tt.variable, "SUFFRAGE_SECRET_3=rotated"); keepsOurs == tt.wins {
 			t.Errorf("%+v: K3s gets Suffrage's token: %t", tt, keepsOurs)
 		}
 
@@ -85,5 +94,12 @@ func TestRotatedTokenWinsAfterALeave(t *testing.T) {
 		if !r.startWithToken() {
 			t.Errorf("%+v: a playbook has written the agents' token back, and K3s gets that", tt)
 		}
+	}
+
+	r.Put(r.K3sConfigFile(), ownersServer+"token: rotated\n")
+	r.startWithToken()
+	r.Must(os.Remove(r.Path(database)))
+	if r.startWithToken() {
+		t.Error("without its datastore K3s would join with the old token")
 	}
 }

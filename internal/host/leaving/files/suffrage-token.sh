@@ -1,8 +1,9 @@
 # Suffrage left this script, and the unit of K3s's server runs it before each start.
 #
 # K3s prefers the token-file in Suffrage's drop-in to any token of yours. This server needs that key while you have set
-# no token, or one for agents. Once you set another token, as after a rotation, this script makes that key a comment.
-unit=$1 config='@CONFIG@' ours='@OURS@'
+# no token, or one for agents. Once you set a token that opens the datastore, as after a rotation, this script makes
+# that key a comment.
+unit=$1 config='@CONFIG@' ours='@OURS@' database='@DATABASE@'
 # These are digests of the tokens that you had set when Suffrage left.
 earlier='@EARLIER@'
 
@@ -17,7 +18,11 @@ from_files() {
 }
 
 from_command_line() {
-	systemctl show -P ExecStart "$unit" | sed -nE 's/.* --?(t|token)[= ]([^ ]+).*/\2/p'
+	word=$(systemctl show -P ExecStart "$unit" | sed -nE 's/.* --?(t|token)[= ]([^ ]+).*/\2/p')
+	case $word in
+	\$*) printenv "$(printf %s "$word" | tr -d '${}')" ;;
+	*) printf %s "$word" ;;
+	esac
 }
 
 read_token() {
@@ -33,22 +38,20 @@ read_token() {
 	printf %s "${token:-$K3S_TOKEN}"
 }
 
-is_new_server_token() {
-	case $1 in
-	'' | [\>\|\&\*\!\$]* | *\\*) return 1 ;; # only K3s or systemd can read that
-	*::node:*) return 1 ;;
-	esac
-	secret=${1##*:}
-	printf '%s\n' "$secret" | grep -qxE '[a-z0-9]{6}\.[a-z0-9]{16}' && return 1 # from "k3s token create"
-
-	digest=$(printf %s "$secret" | sha256sum | cut -d ' ' -f 1)
-	case $earlier in *"$digest"*) return 1 ;; esac
-}
-
+# K3s names its record in the datastore after the token. An earlier record may still lie in a free page.
+digest=$(read_token | sed -E 's/^K10[0-9a-f]*::[^:]*://' | tr -d '\n' | sha256sum | cut -d ' ' -f 1)
 from='#token-file:' to='token-file:'
-if is_new_server_token "$(read_token)"; then
-	from='token-file:' to='#token-file:'
-fi
+case $earlier in
+*"$digest"*) ;;
+*)
+	test -e "$database" || exit 0 # it joins with the token that worked last
+	if grep -qaF "/bootstrap/$(printf %.12s "$digest")" "$database"; then
+		from='token-file:' to='#token-file:'
+	fi
+	;;
+esac
+
 if grep -qs "^$from" "$ours"; then
+	echo "Suffrage's script changes $from to $to in $ours, because your token for K3s has changed."
 	sed -i "s/^$from/$to/" "$ours" && sync "$ours"
 fi
