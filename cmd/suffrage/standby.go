@@ -182,7 +182,7 @@ func printChecks(c *cobra.Command, name string, checks []standby.Check) error {
 }
 
 func newStandbyPrepareCmd() *cobra.Command {
-	var dry bool
+	var dry, forPackage, forUnit bool
 	c := &cobra.Command{
 		Use:   "prepare",
 		Short: "Install the services and files that a standby needs",
@@ -207,6 +207,11 @@ reason; 2 wrong arguments or settings.`,
 			if err := unfinished.CheckNoMoveAt(configPath(c)); err != nil {
 				return err
 			}
+			if forUnit {
+				did, err := h.FollowOwnersUnit(c.Context())
+				return printDone(c, view.StandbyDone{Host: h.Entry.Name, Did: did}, err)
+			}
+			h.IsUpgrade = forPackage
 			defer noteSlow(c, "Installing, and checking what is missing")()
 			did, err := h.Prepare(c.Context(), dry)
 			for _, prepare := range []func(string, bool) ([]string, error){authority.PrepareRootKey, localk3s.PrepareEndpointTrust} {
@@ -236,6 +241,10 @@ reason; 2 wrong arguments or settings.`,
 		}),
 	}
 	c.Flags().BoolVar(&dry, "dry-run", false, "only show what would be done")
+	c.Flags().BoolVar(&forPackage, "for-package", false, "enable nothing that you have disabled; the package's script runs this")
+	c.Flags().BoolVar(&forUnit, "for-unit", false, "only update the unit for K3s's other role; suffrage-follow.service runs this")
+	c.Flags().Lookup("for-package").Hidden, c.Flags().Lookup("for-unit").Hidden = true, true
+	c.MarkFlagsMutuallyExclusive("dry-run", "for-unit")
 	return c
 }
 

@@ -16,7 +16,7 @@ if [ "$1" != make ]; then
 		mv -f $old.new $old # at once: a service may start it at any moment
 		echo "suffrage: $new replaces $old, which is now $old.replaced"
 	fi
-	for unit in address.service address.target agent.service authority.service controller.service handover.service member.service run@.service seal.service endpoint.socket; do
+	for unit in address.service address.target agent.service authority.service controller.service follow.service handover.service member.service run@.service seal.service endpoint.socket; do
 		old=/usr/local/lib/systemd/system/suffrage-$unit new=/usr/lib/systemd/system/suffrage-$unit
 		# The owner's socket may listen at another address.
 		if [ $unit = endpoint.socket ] && ! cmp -s "$old" "$new"; then continue; fi
@@ -66,7 +66,7 @@ systemctl daemon-reload
 manifest=/var/lib/suffrage-standby/manifest.json
 was_removed() { [ -e /var/lib/suffrage-standby/stopped-services ] || grep -q '"k3s_released"' $manifest; }
 if [ -e $manifest ] && { systemctl is-enabled --quiet suffrage-agent || was_removed; }; then
-	suffrage standby prepare >/dev/null || echo "suffrage: this host may lack something new. To see what, run: sudo suffrage standby check" >&2
+	suffrage standby prepare --for-package >/dev/null || echo "suffrage: this host may lack something new. To see what, run: sudo suffrage standby check" >&2
 fi
 invoke=systemctl
 [ "$1" != configure ] || invoke=deb-systemd-invoke # it obeys policy-rc.d

@@ -153,7 +153,10 @@ func (w *agentWiring) wireK3sChecks(here standby.Host) []agent.K3sCheck {
 	w.addTask(added.Run)
 	w.addTask(stranded.Run)
 	off := &offWatcher{units: here}
-	return append(newCrashChecks(s), off.Problems, added.Problems, stranded.Problems, hostcheck.UnitConditions{Host: here}.Problems)
+	follower := unitFollower{here: here, log: w.log}
+	w.addTask(follower.Run)
+	return append(newCrashChecks(s), off.Problems, added.Problems, stranded.Problems, follower.Problems,
+		hostcheck.UnitConditions{Host: here}.Problems)
 }
 
 func (w *agentWiring) wireMaintenance() agent.MaintenanceOptions {

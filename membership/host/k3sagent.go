@@ -1,13 +1,16 @@
 package host
 
 import (
+	"context"
 	"fmt"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
+	"golang.org/x/sys/unix"
 )
 
 // agentFlags are the flags of K3s's agent, by their long names (pkg/cli/cmds/agent.go and
@@ -62,7 +65,7 @@ func (u K3sUnit) AgentSettings(dir string, has func(variable string) bool, progr
 	own := Settings{}
 	own.Add(program)
 	out := map[string][]string{}
-	for _, flag := range agentFlags {
+	for _, flag := range slices.Concat(agentFlags, u.findNewerAgentFlags(s, program)) {
 		for _, v := range s[flag] {
 			if v.From == CommandLine && len(own[flag]) > 0 {
 				continue
@@ -83,4 +86,31 @@ func (u K3sUnit) AgentSettings(dir string, has func(variable string) bool, progr
 		return nil, fmt.Errorf("host: settings of the K3s agent: %w", err)
 	}
 	return append([]byte("# Written by Suffrage whenever K3s's agent starts, from the settings of K3s's server.\n"), text...), nil
+}
+
+// findNewerAgentFlags returns the keys among the settings that K3s 1.36 lacks, and that the agent in this command line has.
+// It asks that program. Without an answer a key stays out, because it could keep the agent from starting.
+func (u K3sUnit) findNewerAgentFlags(s Settings, command []string) (flags []string) {
+	program, _ := findRole(command)
+	if program < 0 || !isOwnProgram(u.underRoot(command[program])) {
+		return nil
+	}
+	for _, flag := range slices.Sorted(maps.Keys(s)) {
+		if KnownK3sFlag(flag) {
+			continue
+		}
+		if has, err := askForFlag(context.Background(), u.underRoot(command[program]), K3sAgent, flag); err == nil && has {
+			flags = append(flags, flag)
+		}
+	}
+	return flags
+}
+
+// isOwnProgram reports whether only root or this user can change a program.
+func isOwnProgram(file string) bool {
+	var info unix.Stat_t
+	if unix.Stat(file, &info) != nil {
+		return false
+	}
+	return info.Mode&0o022 == 0 && slices.Contains([]int{0, os.Geteuid()}, int(info.Uid))
 }

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"os"
 	"strings"
 	"testing"
 
@@ -42,5 +43,25 @@ func TestAgentSettings(t *testing.T) {
 	}
 	if diff := cmp.Diff([]string{"disable", "kube-controller-arg", "nobody-knows", "supervisor-port", "tls-san"}, own); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// A newer K3s has flags that 1.36 lacks. Its agent gets those that it knows, and would not start with the others.
+func TestAgentKeepsANewerKey(t *testing.T) {
+	const k3s = `#!/bin/sh
+case "$1 $4" in
+"agent --newer") echo "flag needs an argument: -newer" ;;
+*) echo "flag provided but not defined: -${4#--}" ;;
+esac
+`
+	u := unitWith(t, map[string]string{strings.TrimSuffix(configDir, ".d"): "newer: 1\nnewer-for-servers: 2\n", "/bin/k3s": k3s})
+	for mode, want := range map[os.FileMode]bool{0o755: true, 0o777: false} {
+		if err := os.Chmod(u.underRoot("/bin/k3s"), mode); err != nil {
+			t.Fatal(err)
+		}
+		got, err := u.AgentSettings(configDir, func(string) bool { return false }, []string{"/bin/k3s", K3sAgent})
+		if err != nil || strings.Contains(string(got), "newer:") != want || strings.Contains(string(got), "for-servers") {
+			t.Errorf("with a program of mode %v: %v\n%s", mode, err, got)
+		}
 	}
 }

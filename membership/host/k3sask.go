@@ -22,12 +22,17 @@ const askFlagTimeout = 5 * time.Second
 // K3sHasFlag asks a K3s program whether its server has a flag. K3s's help omits the hidden flags. So
 // this gives K3s a command line that it must reject for a flag of any type, and reads the reason.
 func K3sHasFlag(ctx context.Context, program, flag string) (bool, error) {
+	return askForFlag(ctx, program, K3sServer, flag)
+}
+
+// askForFlag is K3sHasFlag for either role.
+func askForFlag(ctx context.Context, program, role, flag string) (bool, error) {
 	if !reportableFlag.MatchString(flag) {
 		return false, fmt.Errorf("%.80q is no name of a flag", flag)
 	}
 	ctx, cancel := context.WithTimeout(ctx, askFlagTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, K3sServer, "--help", "--"+flag+"=x", "--"+flag)
+	cmd := exec.CommandContext(ctx, program, role, "--help", "--"+flag+"=x", "--"+flag)
 	cmd.Env, cmd.WaitDelay = []string{configVariable + "=" + os.DevNull, "PATH=" + K3sPath()}, time.Second
 	said, _ := cmd.CombinedOutput() // it always fails
 	switch {

@@ -54,6 +54,8 @@ type Systemd struct {
 	DataDir, Config string
 	// Behind says that the unit is K3s's agent, which starts only while the host is fenced.
 	Behind bool
+	// AllProperties lets File read UnitFile.Properties, which takes some milliseconds.
+	AllProperties bool
 }
 
 // Check says why the unit could not be run: there is no systemd, no such unit, no

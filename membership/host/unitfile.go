@@ -33,6 +33,8 @@ type UnitFile struct {
 	RequiredFiles []string
 	// Conditions are the lines that can prevent its start: ExecCondition=, Condition...= and Assert...=.
 	Conditions []string
+	// Properties is nil unless Systemd.AllProperties has asked for them.
+	Properties Properties
 	// Unsafe is why an agent would not start the unit: it is masked or stale, it ignores the fence, or it has a
 	// *CommandLineError. It is nil for a unit that is not loaded.
 	Unsafe error
@@ -50,6 +52,11 @@ func (u Systemd) File(ctx context.Context) (f UnitFile, err error) {
 		}
 		if f.Loaded != "loaded" && f.Loaded != "masked" {
 			return nil
+		}
+		if u.AllProperties {
+			if f.Properties, err = c.readAllProperties(ctx); err != nil {
+				return err
+			}
 		}
 		if !strings.HasSuffix(u.Name, ".service") { // a socket or a target has no process
 			f.Running = active == "active"

@@ -49,8 +49,9 @@ func (h Host) listStayingFiles(ctx context.Context, m *manifest.Manifest, r stan
 	}
 
 	twin := standby.ShippedFile{Path: path.Join(standby.LocalUnitDir, r.Unit), Content: h.ReadTwin(r.Unit)}
-	if current := h.K3sTwin(); current.Unit == r.Unit && !h.isEdited(m, twin.Path) {
-		twin = current // an older release may have written it
+	current, _ := h.RenderTwin(ctx) // after an error the twin stays as it is
+	if current.Unit == r.Unit && !h.KeepsTwin(ctx, current) && !h.isEdited(m, twin.Path) && h.HasTwinSecrets(current) {
+		twin = current.ShippedFile // an older release may have written it
 	}
 	files = slices.Concat(files, h.KillallFiles(), []standby.ShippedFile{h.LastMarkerCheck(r.Unit), twin})
 
@@ -144,6 +145,11 @@ func (h Host) planLeftovers(
 		before = append(before, h.planEndKillall()...)
 	}
 
+	for _, unit := range h.K3sUnitNames() {
+		if twin := path.Join(standby.LocalUnitDir, unit); !stays[twin] {
+			after = append(after, h.Files().PlanDelete(standby.TwinSecretsPath(unit))...)
+		}
+	}
 	for _, file := range h.listLeftovers() {
 		switch {
 		case stays[file], file == h.MarkerFile():

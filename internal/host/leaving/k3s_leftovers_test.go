@@ -341,7 +341,8 @@ func TestPackageStaysOnTheIncomingHost(t *testing.T) {
 // A host that an older release has prepared leaves with a unit that waits for its disk.
 func TestLeaveRenewsTheTwin(t *testing.T) {
 	r := swappedRig(t, "agent", "server")
-	twin := r.K3sTwin()
+	twin, err := r.RenderTwin(t.Context())
+	r.Must(err)
 	old := strings.Replace(twin.Content, "[Service]", "[Unit]\nRequiresMountsFor=/var/lib/rancher/k3s\n[Service]", 1)
 	m, err := r.Files().Read()
 	r.Must(err)

@@ -95,11 +95,7 @@ func (h Host) Check(ctx context.Context) []Check {
 	} else {
 		out = append(out, h.checkNotUninstalled(ctx)...)
 		out = append(append(out, h.checkK3sVersion(ctx)), h.checkK3sSettings(ctx)...)
-		if err := h.CheckTwin(); errors.Is(err, fs.ErrPermission) {
-			out = append(out, unknown("k3s", err))
-		} else if err != nil {
-			out = append(out, wrong("k3s", h.StripRoot(err.Error()), fmt.Sprintf("correct that, then run: %s", prepareCommand)))
-		}
+		out = append(out, h.checkTwin(ctx)...)
 	}
 	if !h.InContainer() {
 		out = append(out, h.checkUserNamespaces())

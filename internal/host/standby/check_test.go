@@ -263,11 +263,11 @@ func TestEveryFileIsShipped(t *testing.T) {
 	for _, s := range r.shippedFiles() {
 		laid[s.Content] = true
 	}
-	laid[readEmbedded("k3s/twin.conf")] = strings.Contains(r.K3sTwin().Content, MarkerName)
+	laid[readEmbedded("k3s/twin.conf")] = strings.Contains(r.twin().Content, MarkerName)
 	laid[readEmbedded("k3s/marker-last.conf")] = laid[r.FillK3sTemplate("marker-last.conf")]
 	for _, name := range []string{"lacks-disk", "require-marker"} {
 		part := readEmbedded("k3s/" + name + ".part")
-		laid[part] = strings.Contains(r.K3sTwin().Content, strings.TrimSpace(part))
+		laid[part] = strings.Contains(r.twin().Content, strings.TrimSpace(part))
 	}
 	// A leave fills these in. TestRoleOutlastsPlaybooksAndRestores and TestLeftServerFoundsNoCluster run them.
 	for _, name := range []string{"other", "other-last", "server", "marker"} {

@@ -57,6 +57,8 @@ type Host struct {
 	// External: somebody else runs etcd, so this host needs nothing that only a member of
 	// Suffrage needs. Alone: no host runs an agent either, only the controller.
 	External, Alone bool
+	// IsUpgrade says that the package's script runs Prepare. It then enables and starts nothing that the owner has disabled.
+	IsUpgrade bool
 	// Systemd controls this host's units.
 	Systemd services.Manager
 	// Socket tells whether the server runs where Unit is a socket.

@@ -153,7 +153,7 @@ func (h Host) findMovedDatastore(ctx context.Context) (*k3sDatastore, host.Setti
 // standby, and fence it. A host that is fenced or has no data passes, and Check keeps it from a vote.
 func (h Host) checkDatastoreNotMoved(ctx context.Context) error {
 	d, _ := h.findMovedDatastore(ctx)
-	if d == nil || host.Fenced(h.underRoot(h.Data)) != nil || h.hasOutdatedServerTwin() && h.hasMemberDir(h.Datastore) {
+	if d == nil || host.Fenced(h.underRoot(h.Data)) != nil || h.hasOutdatedServerTwin(ctx) && h.hasMemberDir(h.Datastore) {
 		return nil
 	}
 	if !h.hasMemberDir(d.etcdDir) && !h.hasMemberDir(h.Datastore) {

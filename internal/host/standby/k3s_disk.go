@@ -57,7 +57,7 @@ func joinMountUnits(dir string) string { return strings.Join(listMountUnits(dir)
 // nil if nothing shows that.
 func (h Host) findMisplacedData(ctx context.Context) *fitness.K3sProblem {
 	name := h.Entry.Name
-	if d, _ := h.findMovedDatastore(ctx); d != nil && !h.hasOutdatedServerTwin() {
+	if d, _ := h.findMovedDatastore(ctx); d != nil && !h.hasOutdatedServerTwin(ctx) {
 		return &fitness.K3sProblem{Code: distro.DataMoved, FailsStart: true,
 			Text: "Suffrage does not find K3s's data on " + name + ": " + h.StripRoot(d.moves[0].Found),
 			Next: "on " + name + ", " + d.moves[0].Help}
@@ -93,7 +93,7 @@ func (h Host) findUnmarkedData(ctx context.Context) *fitness.K3sProblem {
 
 // hasOutdatedServerTwin reports whether Prepare would write another command line into the server's unit. What the present
 // one says about K3s's data then does not count.
-func (h Host) hasOutdatedServerTwin() bool {
-	twin := h.K3sTwin()
-	return twin.Unit == h.ServerUnitName() && execStart.FindString(twin.Content) != execStart.FindString(h.ReadTwin(twin.Unit))
+func (h Host) hasOutdatedServerTwin(ctx context.Context) bool {
+	twin, _ := h.RenderTwin(ctx) // CheckTwin reports the error
+	return twin.Unit == h.ServerUnitName() && !h.KeepsTwin(ctx, twin) && !hasSameStart(twin.Content, h.ReadTwin(twin.Unit))
 }

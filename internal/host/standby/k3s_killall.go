@@ -32,23 +32,16 @@ func isByInstaller(file string) bool {
 // KillallFiles returns the files with which K3s's scripts stop the twin, if K3s's installer set up this
 // host. No check requires them, because a host can vote without them.
 func (h Host) KillallFiles() []ShippedFile {
-	twin := h.K3sTwin().Unit
-	if twin == "" || h.InContainer() {
-		return nil
-	}
-	original := h.ServerUnitName()
-	if twin == original {
-		original = h.K3s.AgentUnit
-	}
-	if !isByInstaller(h.findInstalledUnit(original)) {
+	p := h.findTwinPair()
+	if !isByInstaller(p.ownerFile) {
 		return nil
 	}
 	service := strings.ReplaceAll(readEmbedded("k3s/"+KillallUnit), usualK3sDataDir, h.K3s.DataDir)
 	return []ShippedFile{
 		{Path: path.Join(byHand.unitDir, KillallUnit), Content: service},
 		{Path: path.Join(byHand.unitDir, KillallWatcher), Content: readEmbedded("k3s/" + KillallWatcher)},
-		{Path: path.Join(dropInDir, twin+".d", KillallDropIn), Content: readEmbedded("k3s/killall.conf")},
-		{Path: path.Join(dropInDir, original+".d", KillallDropIn), Content: readEmbedded("k3s/uninstall.conf")},
+		{Path: path.Join(dropInDir, p.twin+".d", KillallDropIn), Content: readEmbedded("k3s/killall.conf")},
+		{Path: path.Join(dropInDir, p.owner+".d", KillallDropIn), Content: readEmbedded("k3s/uninstall.conf")},
 	}
 }
 
@@ -70,7 +63,7 @@ func (h Host) planKillallAlias(ctx context.Context) ([]manifest.Action, error) {
 // PlanStartWatcher plans to start KillallWatcher beside a twin that runs without it, as after an upgrade.
 func (h Host) PlanStartWatcher(ctx context.Context) []manifest.Action {
 	units := services.Units{Manager: h.Systemd}
-	if !units.IsActive(ctx, h.K3sTwin().Unit) || units.IsActive(ctx, KillallWatcher) {
+	if !units.IsActive(ctx, h.findTwinPair().twin) || units.IsActive(ctx, KillallWatcher) {
 		return nil
 	}
 	return []manifest.Action{{Description: "start " + KillallWatcher, Apply: func(ctx context.Context) error {

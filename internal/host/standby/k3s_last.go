@@ -30,7 +30,7 @@ func LastRoleGuardPath(unit string) string { return lastDropInPath(unit, lastRol
 // TakesLastDropIns reports whether Suffrage can write those drop-ins, and a boot would load them. Only a twin
 // requires that of a host.
 func (h Host) TakesLastDropIns() bool {
-	return h.findReadOnlyParent(LocalUnitDir) == "" && !h.isUnitFolderLate()
+	return h.findReadOnlyParent(LocalUnitDir) == "" && h.findUnitFolderMount() == ""
 }
 
 func lastDropInPath(unit, name string) string { return path.Join(LocalUnitDir, unit+".d", name) }

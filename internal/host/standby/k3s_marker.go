@@ -72,8 +72,8 @@ func (h Host) FillK3sTemplate(name string, more ...string) string {
 // follows the fence's drop-ins and the end of an earlier leave's guards, because it gives all leftovers their effect again.
 // fences says that Prepare fences the host.
 func (h Host) insertMarker(ctx context.Context, files []manifest.Action, fences bool) []manifest.Action {
-	marker, twin := h.planEndLeftGuards(), h.K3sTwin()
-	if twin.Unit == "" {
+	marker, twin := h.planEndLeftGuards(), h.findTwinPair().twin
+	if twin == "" {
 		return append(files, marker...)
 	}
 	present := h.presentUnit()
@@ -82,7 +82,7 @@ func (h Host) insertMarker(ctx context.Context, files []manifest.Action, fences 
 	}
 	marker = append(marker, h.planMarker(ctx, present)...)
 
-	at := slices.IndexFunc(files, func(a manifest.Action) bool { return a.Path == twin.Path })
+	at := slices.IndexFunc(files, func(a manifest.Action) bool { return a.Path == twinPath(twin) })
 	if at < 0 {
 		at = len(files)
 	}
@@ -118,7 +118,7 @@ func (h Host) lacksMarker(unit string) bool {
 
 // checkMarker names a twin that would not start.
 func (h Host) checkMarker() []Check {
-	twin := h.K3sTwin().Unit
+	twin := h.findTwinPair().twin
 	if !h.lacksMarker(twin) {
 		return nil
 	}

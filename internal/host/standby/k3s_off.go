@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
-	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -25,7 +23,7 @@ func (h Host) presentUnit() string {
 
 // WaitsForMarker reports whether a unit is the twin, and cannot run K3s. systemd's retries are then no crashes.
 func (h Host) WaitsForMarker(unit string) bool {
-	return h.lacksMarker(unit) && unit == h.K3sTwin().Unit
+	return h.lacksMarker(unit) && unit == h.findTwinPair().twin
 }
 
 // IsWaiting reports whether a unit has no process, and systemd is about to start it.
@@ -36,12 +34,9 @@ func (h Host) IsWaiting(ctx context.Context, unit string) bool {
 
 // FindTwinProblem returns the problem of a twin that would not start, or nil.
 func (h Host) FindTwinProblem(ctx context.Context) *fitness.K3sProblem {
-	twin, name := h.K3sTwin().Unit, h.Entry.Name
-	if twin == "" {
+	twin, name := h.findTwinPair().twin, h.Entry.Name
+	if twin == "" || !h.lacksMarker(twin) {
 		return nil
-	}
-	if !h.lacksMarker(twin) {
-		return h.findLateUnitFolder(twin)
 	}
 	if problem := h.findUnmarkedData(ctx); problem != nil {
 		return problem
@@ -56,31 +51,6 @@ func (h Host) FindTwinProblem(ctx context.Context) *fitness.K3sProblem {
 		next = advice.Textf("%s; then %s", next, advice.Sudo("systemctl start %s", twin).On(name))
 	}
 	return &fitness.K3sProblem{Code: distro.MarkerMissing, FailsStart: true, Text: text, Next: next.String()}
-}
-
-// isUnitFolderLate reports whether a boot misses LocalUnitDir. systemd reads the units before it mounts any filesystem but / and /usr.
-func (h Host) isUnitFolderLate() bool {
-	fstab, _ := manifest.ReadSmallFile(h.underRoot("/etc/fstab")) // a host need not have one
-	return slices.ContainsFunc(strings.Split(string(fstab), "\n"), func(line string) bool {
-		f := strings.Fields(line)
-		isEntry := len(f) >= 4 && !strings.HasPrefix(f[0], "#")
-		if !isEntry || strings.Contains(f[3], "x-initrd.mount") {
-			return false
-		}
-		return strings.HasPrefix(f[1], "/usr/local") && strings.HasPrefix(LocalUnitDir+"/", path.Clean(f[1])+"/")
-	})
-}
-
-// findLateUnitFolder names a twin that no boot finds.
-func (h Host) findLateUnitFolder(twin string) *fitness.K3sProblem {
-	if !h.isUnitFolderLate() {
-		return nil
-	}
-
-	name := h.Entry.Name
-	return &fitness.K3sProblem{Code: distro.UnitCondition,
-		Text: fmt.Sprintf("%s would not start at a boot of %s, because %s is on a filesystem that is mounted later", twin, name, LocalUnitDir),
-		Next: "on " + name + ", give that filesystem the option x-initrd.mount in /etc/fstab, and build the initrd again"}
 }
 
 // FindPendingReset returns the problem of a server that K3s's own reset has made the only member, and that has not started

@@ -65,12 +65,12 @@ func TestBeforeStartWithoutDatastore(t *testing.T) {
 
 // After each boot systemd would find a drop-in that it has not loaded, and Suffrage starts no such unit.
 func TestNoLastDropInOnALateDisk(t *testing.T) {
-	for options, want := range map[string]bool{"defaults": false, "x-initrd.mount": true} {
+	for mount, want := range map[string]bool{"/usr/local": false, "/usr": true} {
 		r := k3sRig(t)
-		r.Put("/etc/fstab", "UUID=1 /usr/local ext4 "+options+"\n")
+		r.Put("/proc/self/mountinfo", "2 1 8:2 / "+mount+" rw - ext4 /dev/b rw\n")
 		has := slices.ContainsFunc(r.shippedFiles(), func(s ShippedFile) bool { return path.Base(s.Path) == LastStartDropIn })
 		if has != want {
-			t.Errorf("with %s, Prepare writes %s: %t", options, LastStartDropIn, has)
+			t.Errorf("with %s, Prepare writes %s: %t", mount, LastStartDropIn, has)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func TestNoLastDropInOnALateDisk(t *testing.T) {
 // The twin is on that disk too. Its checks of the datastore must still follow the check of the marker.
 func TestTwinKeepsItsLastChecksOnALateDisk(t *testing.T) {
 	r := swappedRig(t, "agent", "server")
-	r.Put("/etc/fstab", "UUID=1 /usr/local ext4 defaults\n")
+	r.Put("/proc/self/mountinfo", "2 1 8:2 / /usr/local rw - ext4 /dev/b rw\n")
 	r.Must(os.Remove(r.Path(lastDropInPath(serverUnit, LastStartDropIn))))
 	r.prepare()
 

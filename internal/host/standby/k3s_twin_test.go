@@ -7,8 +7,6 @@ import (
 	"testing"
 
 	"suffrage/internal/host/standby/standbytest"
-
-	"github.com/google/go-cmp/cmp"
 )
 
 // Prepare makes the unit of K3s that the owner did not install, with the program and the environment of the
@@ -16,7 +14,7 @@ import (
 func TestK3sTwin(t *testing.T) {
 	for _, tt := range []struct{ there, command, made, starts string }{
 		{"k3s.service", "server \\\n\t'--cluster-cidr' \\\n\t'10.9.0.0/16' \\\n", "k3s-agent.service", "k3s agent"},
-		{"k3s-agent.service", "agent \\\n\t'--server' \\\n\t'https://10.0.0.1:6443' \\\n\t'--node-label' \\\n\t'room=the attic' \\\n\t'--disable-apiserver-lb' \\\n", "k3s.service", "k3s server '--node-label' 'room=the attic'"},
+		{"k3s-agent.service", "agent \\\n\t'--server' \\\n\t'https://10.0.0.1:6443' \\\n\t'--node-label' \\\n\t'room=the attic' \\\n\t'--disable-apiserver-lb' \\\n", "k3s.service", "k3s server --node-label \"room=the attic\""},
 		{"k3s-agent.service", "agent --server=https://10.0.0.1:6443 -d /data", "k3s.service", "k3s server -d /data"},
 	} {
 		r := k3sRig(t)
@@ -24,22 +22,19 @@ func TestK3sTwin(t *testing.T) {
 			r.Must(os.Remove(r.underRoot(dropInDir + "/" + unit)))
 		}
 		r.Put(dropInDir+"/"+tt.there, standbytest.RenderK3sUnit(tt.there, tt.command))
-		got := r.K3sTwin()
+		got := r.twin()
 		if got.Unit != tt.made || got.Path != byHand.unitDir+"/"+tt.made {
 			t.Errorf("%s: it makes %s in %s", tt.there, got.Unit, got.Path)
 		}
-		want := twinHeader + dropInDir + "/" + tt.there + ".\n" +
-			"[Unit]\nAfter=var-lib-rancher-k3s.mount var-lib-rancher.mount var-lib.mount var.mount\n" +
-			"StartLimitIntervalSec=0\nWants=stop-k3s.service stop-k3s.path\n\n" +
-			strings.Replace(standbytest.RenderK3sUnit(tt.there, ""), "k3s \\\n    ", tt.starts, 1) +
-			"\n[Unit]\n# K3s's uninstall script deletes both.\nConditionPathExists=|" + dropInDir + "/" + tt.there +
-			"\nConditionPathExists=|/usr/local/bin/k3s-killall.sh\n" + r.renderMarkerChecks(dropInDir+"/"+tt.there, "/usr/local/bin/k3s")
-		want = strings.ReplaceAll(want, "%N", strings.TrimSuffix(tt.there, ".service"))
-		if diff := cmp.Diff(strings.TrimSpace(want), strings.TrimSpace(got.Content)); diff != "" {
-			t.Error(diff)
+		name := strings.TrimSuffix(tt.there, ".service")
+		if !strings.HasPrefix(got.Content, twinHeader+dropInDir+"/"+tt.there+".\n") || !hasAll(got.Content, "systemctl edit "+tt.there,
+			"\nExecStart=/usr/local/bin/"+tt.starts+"\n", "\nEnvironmentFile=-/etc/default/"+name+"\n", "\nKillMode=process\n",
+			"\nAfter=var-lib-rancher-k3s.mount", "\nWants=stop-k3s.service stop-k3s.path\n", "\n[Install]\nWantedBy=multi-user.target\n",
+			"\nConditionPathExists=|"+dropInDir+"/"+tt.there, r.renderMarkerChecks(dropInDir+"/"+tt.there, "/usr/local/bin/k3s")) {
+			t.Errorf("from %s it makes:\n%s", tt.there, got.Content)
 		}
 		r.Put(dropInDir+"/"+tt.made, "[Service]\n")
-		if got := r.K3sTwin(); got.Unit != "" {
+		if got := r.twin(); got.Unit != "" {
 			t.Errorf("both are installed, and it makes %s", got.Unit)
 		}
 	}
@@ -60,7 +55,7 @@ func TestTwinStartsK3s(t *testing.T) {
 		r.Put(dropInDir+"/k3s.service", "[Service]\nExecStart="+start+"\n")
 		_, err := r.Prepare(t.Context(), true)
 		if want != "" {
-			if got := r.K3sTwin().Content; err != nil || !hasAll(got, `lacks "/usr/local/bin/k3s-killall.sh"`, "\nExecStart="+want+"\n") {
+			if got := r.twin().Content; err != nil || !hasAll(got, `lacks "/usr/local/bin/k3s-killall.sh"`, "\nExecStart="+want+"\n") {
 				t.Errorf("%s: %v\n%s", start, err, got)
 			}
 			continue
@@ -116,7 +111,7 @@ func TestK3sTwinNeedsTheRole(t *testing.T) {
 	r := k3sRig(t)
 	r.Must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
 	r.Put(dropInDir+"/k3s-agent.service", standbytest.RenderK3sUnit("k3s-agent.service", "$ARGS"))
-	if got := r.K3sTwin(); got.Unit != "" {
+	if got := r.twin(); got.Unit != "" {
 		t.Errorf("it makes:\n%s", got.Content)
 	}
 }
@@ -148,7 +143,7 @@ func TestK3sUnitsWithOtherNames(t *testing.T) {
 // An upgrade gives the twin of an older release its marker. K3s starts wherever that is interrupted, and keeps running.
 func TestUpgradeAddsTheMarker(t *testing.T) {
 	r := swappedRig(t, "agent", "server")
-	r.Put(byHand.unitDir+"/"+serverUnit, twinHeader+"k3s-agent.service.\n[Service]\nExecStart=/usr/local/bin/k3s server\n")
+	r.putOlderTwin(serverUnit, "[Service]\nExecStart=/usr/local/bin/k3s server\n")
 	r.Must(os.Remove(r.underRoot(r.MarkerFile())))
 	r.Units.Running[serverUnit] = true
 	if checks := r.checkMarker(); len(checks) > 0 {

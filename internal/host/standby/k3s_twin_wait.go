@@ -20,7 +20,7 @@ func (h Host) renderTwinDependencies(original string) string {
 	if isByInstaller(original) {
 		text += "Wants=" + KillallUnit + " " + KillallWatcher + "\n"
 	}
-	return text + "\n"
+	return text
 }
 
 // renderMarkerChecks returns the twin's last section. With it the twin waits for K3s's data, and ends with the K3s that it
@@ -32,7 +32,7 @@ func (h Host) renderMarkerChecks(original, program string) string {
 
 // findKillallScript returns the path at which K3s's installer puts k3s-killall.sh.
 func (h Host) findKillallScript(program string) string {
-	return path.Join(path.Dir(h.resolveProgram(unquote(program))), "k3s-killall.sh")
+	return path.Join(path.Dir(h.resolveProgram(program)), "k3s-killall.sh")
 }
 
 // alternativeCondition matches a condition of which a unit needs only one.
@@ -51,6 +51,9 @@ func (h Host) renderUninstallCheck(unit, original, program string) string {
 // environmentFile matches a required file without wildcards, and the empty value that ends the earlier ones.
 var environmentFile = regexp.MustCompile(`(?m)^EnvironmentFile=(/[^\s*?\[]*|)$`)
 
+// fileCheck is the command that requires a file. Unlike test, it names a missing one.
+const fileCheck = "stat --dereference --printf="
+
 // deferRequiredFiles makes a unit's environment files optional, and returns lines that require them later. Without such
 // a file systemd runs no condition, so the twin would keep retrying after K3s's uninstall script has deleted it.
 func deferRequiredFiles(unit string) (optional, checks string) {
@@ -60,7 +63,7 @@ func deferRequiredFiles(unit string) (optional, checks string) {
 			checks = ""
 			return line
 		}
-		checks += "ExecStartPre=stat --dereference --printf= " + file + "\n" // unlike test, it names a missing file
+		checks += "ExecStartPre=" + fileCheck + " " + file + "\n"
 		return "EnvironmentFile=-" + file
 	})
 	return optional, checks

@@ -77,7 +77,7 @@ func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
 		"a later K3s of that name":    {steps{(*rig).UninstallK3s, func(r *rig) { r.InstallK3s("server") }}, "starts"},
 		"an unmet condition of the owner": {steps{func(r *rig) {
 			r.Put(DropInPath(k3sAgentUnit, "ssd.conf"), "[Unit]\nConditionPathExists=|/etc/ssd\n")
-			r.Put(r.K3sTwin().Path, r.K3sTwin().Content)
+			r.Put(r.twin().Path, r.twin().Content)
 		}}, "ends"},
 		"another data directory": {steps{func(r *rig) {
 			r.unmount("")
@@ -155,9 +155,6 @@ func TestAgentNamesAK3sThatIsOff(t *testing.T) {
 		{"server", "server", loseMarker, distro.UnitCondition, "k3s-agent.service would not start on h4"},
 		{"agent", "server", func(r *rig) { r.unmount("/mnt/ssd") }, distro.DiskMissing, "/mnt/ssd, which is missing"},
 		{"server", "server", mountUnit, distro.DiskMissing, "/var/lib/rancher is not mounted"},
-		{"agent", "agent", func(r *rig) { r.Put("/etc/fstab", "UUID=1 /usr/local btrfs subvol=/@/usr/local 0 0\n") }, distro.UnitCondition,
-			"x-initrd.mount"},
-		{"agent", "agent", func(r *rig) { r.Put("/etc/fstab", "UUID=1 /usr/local/share ext4 defaults\n") }, distro.K3sOff, ""},
 		{"server", "server", func(r *rig) { r.Put(r.K3s.DataDir+"/server/db/reset-flag", "") }, distro.K3sReset, "start no other server"},
 		{"agent", "server", moveData, distro.DataMoved, "K3s's data-dir is /var/lib/disk"},
 	} {

@@ -21,7 +21,7 @@ func TestNodeIPHelpNamesThePlace(t *testing.T) {
 		fmt.Sprintf("set --node-ip 100.64.0.4 in k3s-agent.service, and in no file of K3s's, then run: %s", prepareCommand): func(r *rig) {
 			r.Must(os.Remove(r.underRoot(dropInDir + "/k3s.service")))
 			unit(r, "k3s-agent.service", "agent --node-ip 10.0.0.4")
-			r.Put(r.K3sTwin().Path, r.K3sTwin().Content)
+			r.Put(r.twin().Path, r.twin().Content)
 			r.Put(r.MarkerFile(), MarkerText)
 		},
 		"node-ip: 100.64.0.4 in " + config + ".d/local.yaml": func(r *rig) {

@@ -25,13 +25,16 @@ func (h Host) Prepare(ctx context.Context, dry bool) (did []string, err error) {
 			return nil, advice.Errorf("standby: only root can prepare a host: %s; --dry-run says what that would do",
 				advice.Sudo("suffrage standby prepare"))
 		}
+		if did, err = h.loadOwnersUnit(ctx); err != nil {
+			return nil, err
+		}
 	}
 	todo, err := h.PlanPrepare(ctx)
 	if err == nil {
 		err = h.checkWritable(todo)
 	}
 	if err != nil || len(todo) == 0 {
-		return nil, err
+		return did, err
 	}
 	if dry {
 		for _, a := range todo {
@@ -47,6 +50,34 @@ func (h Host) Prepare(ctx context.Context, dry bool) (did []string, err error) {
 	if todo, err = h.PlanPrepare(ctx); err != nil { // somebody else may just have done it
 		return nil, err
 	}
+	applied, err := h.applyRecorded(ctx, todo)
+	if err != nil {
+		return append(did, applied...), err
+	}
+	followed, err := h.applyFollow(ctx) // systemd may have found more of the owner's unit at its reload
+	return slices.Concat(did, applied, followed), err
+}
+
+// loadOwnersUnit reloads systemd if the owner has changed K3s's unit, because the twin is made from what systemd reports.
+func (h Host) loadOwnersUnit(ctx context.Context) (did []string, _ error) {
+	owner := h.findTwinPair().owner
+	if owner == "" {
+		return nil, nil
+	}
+	f, err := h.Systemd.File(ctx, host.Systemd{Name: owner})
+	if err != nil || !f.Stale {
+		return nil, err
+	}
+	return manifest.Apply(ctx, []manifest.Action{h.planReload()}, false)
+}
+
+// planReload plans to have systemd load the units again. That restarts nothing.
+func (h Host) planReload() manifest.Action {
+	return manifest.Action{Description: "have systemd read its files again", Apply: h.Systemd.Reload}
+}
+
+// applyRecorded records each action in the manifest, and applies it. The caller has the lock.
+func (h Host) applyRecorded(ctx context.Context, todo []manifest.Action) (did []string, _ error) {
 	m, err := h.Files().Read()
 	if err == nil && m == nil {
 		// suffrage join has just written the host list, and a host that leaves does not keep it.
@@ -91,7 +122,8 @@ func (h Host) PlanPrepare(ctx context.Context) ([]manifest.Action, error) {
 	if err := h.checkDatastoreNotMoved(ctx); err != nil {
 		return nil, err
 	}
-	if err := h.CheckTwin(); err != nil {
+	twin, err := h.planTwin(ctx)
+	if err != nil {
 		return nil, fmt.Errorf("standby: prepare: %w", err)
 	}
 	if err := h.checkRoleIsUnchanged(ctx); err != nil {
@@ -120,6 +152,7 @@ func (h Host) PlanPrepare(ctx context.Context) ([]manifest.Action, error) {
 	todo = append(todo, h.planCertificateLinks(uid, gid)...)
 	todo = append(todo, h.planK3sDirs()...)
 	files, err := h.planFiles()
+	files = append(files, twin...) // last, because it must not start without its drop-ins
 	if err == nil {
 		err = h.requireNodeIP(ctx, files)
 	}
@@ -302,11 +335,11 @@ func (h Host) planFiles() (out []manifest.Action, err error) {
 		if _, err := os.Stat(h.underRoot(dir)); dir == filepath.Dir(byHand.rules) && errors.Is(err, fs.ErrNotExist) {
 			continue // no polkit: the check says so
 		}
-		was, err := manifest.ReadFileState(h.underRoot(s.Path))
+		write, err := h.planFile(s)
 		if err != nil {
-			return nil, fmt.Errorf("standby: prepare: %w", err)
+			return nil, err
 		}
-		if was != nil && string(was.Content) == s.Content {
+		if len(write) == 0 {
 			continue
 		}
 		for _, a := range h.planDir(dir, manifest.FileState{Mode: 0o755, UID: os.Geteuid(), GID: os.Getegid()}) {
@@ -315,49 +348,25 @@ func (h Host) planFiles() (out []manifest.Action, err error) {
 				out = append(out, a)
 			}
 		}
-		out = append(out, manifest.Action{Change: manifest.Change{Kind: manifest.WroteFile, Path: s.Path, Was: was,
-			Wrote: manifest.Checksum([]byte(s.Content))}, Description: "write " + s.Path, Apply: func(context.Context) error {
-			return manifest.ReplaceFile(h.underRoot(s.Path), []byte(s.Content),
-				manifest.FileState{Mode: 0o644, UID: os.Geteuid(), GID: os.Getegid()})
-		}})
+		out = append(out, write...)
 	}
 	return out, nil
 }
 
-// planUnits plans to reload systemd if unit files change, and to enable the units that must start at boot. The
-// fence still decides whether a server starts.
-func (h Host) planUnits(ctx context.Context, written bool) (out []manifest.Action, err error) {
-	m, err := h.Files().Read()
+// planFile plans to write a file that the manifest records, unless it has its content.
+func (h Host) planFile(s ShippedFile) ([]manifest.Action, error) {
+	was, err := manifest.ReadFileState(h.underRoot(s.Path))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("standby: prepare: %w", err)
 	}
-	stale := written
-	var enables []manifest.Action
-	for _, u := range h.requiredUnits() {
-		f, err := h.Systemd.File(ctx, u.Systemd)
-		if err != nil {
-			return nil, fmt.Errorf("standby: prepare: %w", err)
-		}
-		stale = stale || f.Stale
-		_, ours := h.findShippedUnit(u.Name)
-		wanted := u.startsAtBoot && f.Enabled != "enabled" || u.startsWithServer && !m.HasChange(manifest.EnabledUnit, u.Name)
-		canEnable := f.Loaded == "loaded" || ours && f.Loaded != "masked"
-		if !wanted || !canEnable {
-			continue // Check reports a unit that is masked or missing
-		}
-		enables = append(enables, h.PlanEnable(u.Name))
+	if was != nil && string(was.Content) == s.Content {
+		return nil, nil
 	}
-	if stale {
-		out = append(out, manifest.Action{Description: "have systemd read its files again", Apply: h.Systemd.Reload})
-	}
-	alias, err := h.planKillallAlias(ctx)
-	return slices.Concat(out, alias, enables), err
-}
-
-// PlanEnable plans to enable a unit. The manifest records that, so that Remove disables it.
-func (h Host) PlanEnable(unit string) manifest.Action {
-	return manifest.Action{Change: manifest.Change{Kind: manifest.EnabledUnit, Path: unit}, Description: "enable " + unit,
-		Apply: func(ctx context.Context) error {
-			return h.Systemd.Enable(ctx, unit, true)
+	write := manifest.Action{Description: "write " + s.Path,
+		Change: manifest.Change{Kind: manifest.WroteFile, Path: s.Path, Was: was, Wrote: manifest.Checksum([]byte(s.Content))},
+		Apply: func(context.Context) error {
+			return manifest.ReplaceFile(h.underRoot(s.Path), []byte(s.Content),
+				manifest.FileState{Mode: 0o644, UID: os.Geteuid(), GID: os.Getegid()})
 		}}
+	return []manifest.Action{write}, nil
 }

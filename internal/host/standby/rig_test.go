@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/standby/standbytest"
 )
 
@@ -79,4 +80,20 @@ func clocks(off ...float64) func(context.Context) (fitness.Report, error) {
 		}
 		return r, nil
 	}
+}
+
+// twin returns the twin that Prepare would write. It is empty if Prepare would refuse.
+func (r *rig) twin() RenderedTwin {
+	twin, _ := r.RenderTwin(r.T.Context())
+	return twin
+}
+
+// putOlderTwin writes a twin as an older release does: its checksum is only in the manifest.
+func (r *rig) putOlderTwin(unit, body string) {
+	text := twinHeader + "k3s-agent.service.\n" + body
+	r.Put(twinPath(unit), text)
+	m, err := r.Files().Read()
+	r.Must(err)
+	m.RecordChange(manifest.Change{Kind: manifest.WroteFile, Path: twinPath(unit), Wrote: manifest.Checksum([]byte(text))})
+	r.Must(r.Files().Save(m))
 }

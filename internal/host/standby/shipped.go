@@ -90,7 +90,8 @@ type ShippedFile struct {
 	packaged bool
 }
 
-// shippedFiles returns all units, drop-ins and polkit rules that this host needs, with their contents.
+// shippedFiles returns all units, drop-ins and polkit rules that this host needs, with their contents. The twin is
+// not among them.
 func (h Host) shippedFiles() []ShippedFile {
 	if h.InContainer() {
 		return nil
@@ -179,19 +180,24 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile)
 		}
 	}
 
-	twin := h.K3sTwin()
-	if h.TakesLastDropIns() || twin.Unit == server { // they have to follow the check of the marker
+	twin := h.findTwinPair().twin
+	if h.TakesLastDropIns() || twin == server { // they have to follow the check of the marker
 		checks := forThisHost.Replace(readEmbedded("k3s/start-last.conf"))
 		out = append(out, ShippedFile{Path: lastDropInPath(server, LastStartDropIn), Content: checks})
 	}
-	if twin.Unit != "" { // last, because it must not start without its drop-ins
-		out = slices.Concat(out, h.KillallFiles(), []ShippedFile{h.LastMarkerCheck(twin.Unit), twin})
+	if twin != "" {
+		follow := strings.ReplaceAll(readEmbedded(FollowUnit), byHand.program, program)
+		out = slices.Concat(out, h.KillallFiles(), []ShippedFile{h.LastMarkerCheck(twin),
+			{Path: path.Join(h.detectLayout().unitDir, FollowUnit), Content: follow, packaged: h.IsPackaged()}})
 	}
 	return out
 }
 
 // findShippedUnit returns the path of a unit's main file, and whether Suffrage supplies it.
 func (h Host) findShippedUnit(unit string) (file string, ours bool) {
+	if unit == h.findTwinPair().twin {
+		return twinPath(unit), true
+	}
 	for _, s := range h.shippedFiles() {
 		if s.Unit == unit && path.Base(s.Path) == unit {
 			return s.Path, true

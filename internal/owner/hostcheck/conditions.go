@@ -29,6 +29,9 @@ func (c UnitConditions) Problems(ctx context.Context) (problems []fitness.K3sPro
 	if h.K3s == nil || h.K3s.AgentUnit == "" || !host.SystemdUnit.MatchString(h.Unit) {
 		return nil, nil
 	}
+	if h.TwinUnit() != "" { // Host.FindTwinDifference compares all of it
+		return nil, nil
+	}
 	units := [2]host.Systemd{{Name: h.Unit, Data: h.Data}, {Name: h.K3s.AgentUnit, Data: h.Data, Behind: true}}
 	var files [2]host.UnitFile
 	for i, u := range units {

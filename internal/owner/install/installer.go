@@ -113,7 +113,7 @@ func New(ctx context.Context, o Options) (*Installer, error) {
 			return nil, err
 		}
 	}
-	if err := cmp.Or(e.checkInstallable(), e.tryK3sStart(ctx)); err != nil {
+	if err := cmp.Or(e.checkInstallable(ctx), e.tryK3sStart(ctx)); err != nil {
 		return nil, err
 	}
 	e.Settings.Complete()
@@ -137,7 +137,7 @@ func New(ctx context.Context, o Options) (*Installer, error) {
 
 // checkInstallable refuses a new host with a read-only filesystem where Suffrage has to write, and a
 // K3s agent that cannot become a server.
-func (e *Installer) checkInstallable() error {
+func (e *Installer) checkInstallable(ctx context.Context) error {
 	s := e.Settings
 	if machine.Exists(s.HostList().List) {
 		return nil // it is in a fleet, and may need no change
@@ -146,7 +146,7 @@ func (e *Installer) checkInstallable() error {
 		s = e.K3s.ApplyTo(s)
 	}
 	h := machine.NewStandby(s, nil)
-	h.Root = e.Finder.Root
+	h.Root, h.Systemd = e.Finder.Root, e.Finder.Systemd
 	files := []string{"/etc/systemd/system"} // the links of enabled units
 	if !machine.Exists(s.HostList().Roster) {
 		files = append(files, s.KeyFile(), e.Config)
@@ -155,7 +155,7 @@ func (e *Installer) checkInstallable() error {
 		return err
 	}
 	if e.K3s != nil && e.K3s.Role == host.K3sAgent {
-		if err := h.CheckTwin(); err != nil {
+		if err := h.CheckTwin(ctx); err != nil {
 			return fmt.Errorf("nothing was changed on %s: %w; then run the same command again", s.Host, err)
 		}
 	}

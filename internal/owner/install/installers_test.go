@@ -207,7 +207,7 @@ func (l layout) check(t *testing.T, finder localk3s.Finder) (standby.Host, error
 	h.Root, h.Systemd, h.Entry.Address = finder.Root, finder.Systemd.(unitFiles), netip.MustParseAddr(cmp.Or(l.address, "10.0.0.1"))
 	h.K3s.Voters = k.OtherServers
 	e := &Installer{Finder: finder, Settings: s, K3s: k}
-	return h, cmp.Or(e.checkInstallable(), h.CheckTwin(), e.tryK3sStart(t.Context()))
+	return h, cmp.Or(e.checkInstallable(t.Context()), h.CheckTwin(t.Context()), e.tryK3sStart(t.Context()))
 }
 
 // unitFiles is a systemd that reads units and their drop-ins as installers write them.

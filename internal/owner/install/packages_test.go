@@ -70,7 +70,7 @@ func refusal(t *testing.T, finder localk3s.Finder) string {
 	e.Settings.Host = "h1"
 	var err error
 	if e.K3s, err = e.findK3s(t.Context()); err == nil {
-		err = e.checkInstallable()
+		err = e.checkInstallable(t.Context())
 	}
 	if err == nil || !strings.HasPrefix(err.Error(), "nothing was changed") {
 		t.Fatalf("got %v, want a refusal", err)

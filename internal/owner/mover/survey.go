@@ -94,7 +94,7 @@ func (m *mover) surveyHost(ctx context.Context) (v survey, err error) {
 			return v, advice.Errorf("etcd's quota on %s would fall from %s to %s\n  → Add to K3s's etcd-arg: quota-backend-bytes=%d\n    The last value counts, so also look in K3s's config.yaml.d.\n  → Or accept the lower quota: %s\n  → If this host's own settings have that key, add --local",
 				s.Host, config.Size(s.Member.Quota), config.Size(v.Quota), s.Member.Quota, advice.Sudo("suffrage config set member.quota %s", config.Size(v.Quota)))
 		}
-		return v, machine.NewStandby(v.next, m.roster).CheckTwin()
+		return v, machine.NewStandby(v.next, m.roster).CheckTwin(ctx)
 	}
 	if v.Quota = cmp.Or(v.next.Member.Quota, machine.DefaultEtcdQuota); v.Store == move.Embedded && v.Quota < v.given.Quota() {
 		return v, advice.Errorf("etcd's quota on %s would fall from %s to %s\n  → %s\n  → If this host's own settings have that key, add --local",

@@ -18,9 +18,11 @@ const (
 	DataMoved = "data-moved"
 	// MarkerMissing: K3s runs in the unit that Suffrage wrote, and that lacks its marker.
 	MarkerMissing = "marker-missing"
-	// UnitCondition: only one of K3s's two units has a condition of the owner's, or the other role's unit lacks its marker.
-	// So the role may be unable to change.
+	// UnitCondition: only one of K3s's two units has a condition of the owner's, or the other role's unit lacks its marker
+	// or differs from the owner's. So the role may be unable to change.
 	UnitCondition = "unit-condition"
+	// UnitDiffers: K3s runs in the unit that Suffrage wrote, and that differs from the owner's. It is only a warning.
+	UnitDiffers = "unit-differs"
 	// CarriedMissing: files with carried settings were deleted, and could not be restored.
 	CarriedMissing = "carried-missing"
 	// TokenWrong: the token of the server's next start does not open its datastore.

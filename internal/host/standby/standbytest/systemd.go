@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -72,12 +73,12 @@ func (f *Systemd) File(_ context.Context, u host.Systemd) (out host.UnitFile, er
 		out.Enabled = "enabled"
 	}
 	honours := 0 // of the two lines that a fence needs
-	for lines := bufio.NewScanner(strings.NewReader(text)); lines.Scan(); {
+	for lines := bufio.NewScanner(strings.NewReader(strings.ReplaceAll(text, "\\\n", " "))); lines.Scan(); {
 		if cmd, is := strings.CutPrefix(lines.Text(), "ExecStart="); is {
-			out.Program = strings.Fields(cmd)
+			out.Program = splitWords(cmd)
 		}
 		if v, is := strings.CutPrefix(lines.Text(), "Environment="); is {
-			out.Environment = append(out.Environment, v)
+			out.Environment = append(out.Environment, splitWords(v)...)
 		}
 		if file, is := strings.CutPrefix(lines.Text(), "EnvironmentFile=-"); is && f.ShowsEnvironmentFiles {
 			out.EnvironmentFiles = append(out.EnvironmentFiles, file)
@@ -101,6 +102,16 @@ func (f *Systemd) File(_ context.Context, u host.Systemd) (out host.UnitFile, er
 		}
 	}
 	return out, nil
+}
+
+var word = regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`)
+
+// splitWords returns the words of a value without their quotes.
+func splitWords(value string) (words []string) {
+	for _, w := range word.FindAllString(value, -1) {
+		words = append(words, strings.Trim(w, `'"`))
+	}
+	return words
 }
 
 // Link returns the path of the link that enables a unit.

@@ -1,0 +1,133 @@
+package standby
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"suffrage/internal/base/advice"
+	"suffrage/membership/host"
+)
+
+// commandInRole returns the command line of the owner's unit for K3s's other role. K3s's agent gets no flags, because it
+// reads its settings from a file that has the server's.
+func (h Host) commandInRole(owner host.K3sUnit, role string) ([]string, error) {
+	args, launcher := owner.Program, launcherOf(owner.Program)
+	if launcher == nil {
+		return nil, fmt.Errorf("%s hides K3s's flags: %s", owner.Name, directStartHelp(role))
+	}
+	command := append(launcher, role)
+	if role == host.K3sAgent {
+		return command, nil
+	}
+
+	if !slices.Contains(args, host.K3sAgent) {
+		var err error
+		if args, err = h.expandRole(owner); err != nil {
+			return nil, err
+		}
+	}
+	return append(command, serverFlags(args[1:])...), nil
+}
+
+// commandPrefixes are the characters before a program, by systemd's names for them.
+var commandPrefixes = map[string]string{"ignore-failure": "-", "privileged": "+", "no-setuid": "!", "ambient": "!!", "no-env-expand": ":"}
+
+// formatStart returns the value of ExecStart= for a command line, with the prefixes of the owner's.
+func formatStart(owner host.Properties, command []string) string {
+	var prefix string
+	if starts := owner["ExecStartEx"]; len(starts) > 0 {
+		flags, program, args := host.SplitCommand(starts[0])
+		for _, flag := range flags {
+			prefix += commandPrefixes[flag]
+		}
+		if len(args) > 0 && program != args[0] {
+			prefix, command = prefix+"@", append([]string{program}, command...)
+		}
+	}
+
+	var words []string
+	for i, word := range command {
+		if i == 0 {
+			word = prefix + word
+		}
+		words = append(words, quoteWord(word))
+	}
+	return strings.Join(words, " ")
+}
+
+// directStartHelp returns the advice to start K3s without a script, so that Prepare can make the unit for
+// twinRole.
+func directStartHelp(twinRole string) string {
+	role := host.K3sAgent
+	if twinRole == host.K3sAgent {
+		role = host.K3sServer
+	}
+	return fmt.Sprintf("let ExecStart= run 'k3s %s' without a shell or script, and run: %s", role, advice.Sudo("systemctl daemon-reload"))
+}
+
+// launcherOf returns the words of a command line that come before K3s's role: the program, what
+// wraps it, and its global flags. It returns nil if the line does not show them, as with a shell.
+func launcherOf(args []string) []string {
+	program := slices.IndexFunc(args, isK3s)
+	role := slices.IndexFunc(args, func(word string) bool { return word == host.K3sAgent || word == host.K3sServer })
+	variable := slices.IndexFunc(args, func(word string) bool { return strings.HasPrefix(word, "$") })
+	switch {
+	case role == 1, program >= 0 && role > program:
+		return slices.Clone(args[:role])
+	case role < 0 && program >= 0 && variable > program: // the variable has the role
+		return slices.Clone(args[:variable])
+	}
+	return nil
+}
+
+// programOf returns K3s's program in a command line, also behind a wrapper such as nice. If no word before the
+// role names K3s, it returns the first one.
+func programOf(args []string) string {
+	return args[max(0, slices.IndexFunc(launcherOf(args), isK3s))]
+}
+
+// isK3s reports whether a word of a command line names K3s's program.
+func isK3s(word string) bool { return host.K3sRole([]string{word, host.K3sAgent}) != "" }
+
+// expandRole replaces the variable that has the word agent by its words. Gentoo's unit runs "k3s $CMD_K3S_EXEC".
+// Everybody can read a unit, and perhaps not the file of that variable. So it refuses what may be a secret.
+func (h Host) expandRole(owner host.K3sUnit) ([]string, error) {
+	args := owner.Program
+	for i, arg := range args {
+		owner.Program = []string{arg}
+		words, err := owner.Command()
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(words, host.K3sAgent) {
+			continue
+		}
+		for _, word := range serverFlags(words) {
+			if secretFlag.MatchString(word) || !plainWord.MatchString(word) || strings.Contains(word, "$") {
+				return nil, fmt.Errorf("%s in %s has a secret or special characters, which Suffrage does not copy into the unit of "+
+					"K3s's server: leave only the word agent there, and move the flags to %s", arg, owner.Name, h.K3sConfigFile())
+			}
+		}
+		return slices.Concat(args[:i], words, args[i+1:]), nil
+	}
+	return nil, fmt.Errorf("%s hides K3s's flags: %s", owner.Name, directStartHelp(host.K3sServer))
+}
+
+// serverFlags returns the flags of K3s's agent that its server needs too. It drops --server, because Suffrage
+// sets that when it gives this host a vote.
+func serverFlags(args []string) (out []string) {
+	args = args[slices.Index(args, host.K3sAgent)+1:]
+	for i := 0; i < len(args); i++ {
+		switch flag, _, given := strings.Cut(args[i], "="); flag {
+		case "--server", "-s":
+			if !given {
+				i++
+			}
+		case "--disable-apiserver-lb":
+		default:
+			out = append(out, args[i])
+		}
+	}
+	return out
+}

@@ -1,0 +1,207 @@
+package standby
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"suffrage/membership/host"
+)
+
+// K3s has to run the same in either role. compareUnits takes every property that systemd reports, also those of a future
+// version. Only this file says what may differ.
+
+// unitState matches the properties that say which unit this is, and how it is doing.
+var unitState = regexp.MustCompile(`^(Id|Names|Following|Description|Documentation|FragmentPath|SourcePath|DropInPaths|LoadError|` +
+	`UnitFilePreset|NeedDaemonReload|Job|Markers|Refs|InvocationID|ActivationDetails|DebugInvocation|AccessSELinuxContext|` +
+	`UID|GID|MainPID|ControlPID|NRestarts|NFileDescriptorStore|RestartUSecNext|CPUUsageNSec|MemoryAvailable|ControlGroup(Id)?)$|` +
+	`^(Can[A-Z]|Effective|ExecMain|Status)|(State|Result|Timestamp|TimestampMonotonic|Current|Peak|Kills)$|` +
+	`^I[OP](Read|Write|Ingress|Egress)(Bytes|Packets|Operations)$`)
+
+// suffragesEntry matches the commands, conditions and files that Suffrage adds to either unit.
+var suffragesEntry = regexp.MustCompile(`(?i)suffrage|/fence\.json`)
+
+// suffragesVariable matches the variables that Suffrage adds to either unit.
+var suffragesVariable = regexp.MustCompile(`^SUFFRAGE_|^K3S_CONFIG_FILE=`)
+
+// unitDifference is a property in which the twin differs from the owner's unit.
+type unitDifference struct {
+	property string
+	// names are the units or the variables that differ. A value may be a secret, so it never has one.
+	names []string
+}
+
+// twinFacts is what compareUnits needs.
+type twinFacts struct {
+	twinPair
+	owners, ours host.Properties
+	// command is the owner's command line in the twin's role, and secrets is the twin's file of them.
+	command []string
+	secrets secrets
+}
+
+// compareUnits returns all differences between the two units that the role does not need, sorted by property.
+func compareUnits(f twinFacts) (all []unitDifference) {
+	owners, ours := f.normalize(f.ownersInRole()), f.normalize(f.oursWithSecrets())
+	f.allowRoleDifferences(owners, ours)
+
+	properties := slices.Concat(slices.Collect(maps.Keys(owners)), slices.Collect(maps.Keys(ours)))
+	slices.Sort(properties)
+	for _, property := range slices.Compact(properties) {
+		if slices.Equal(owners[property], ours[property]) {
+			continue
+		}
+		d := unitDifference{property: property}
+		if isTie(property) || property == "Environment" {
+			for _, entry := range slices.Concat(without(owners[property], ours[property]), without(ours[property], owners[property])) {
+				d.names = append(d.names, variableName(entry))
+			}
+			slices.Sort(d.names)
+			d.names = slices.Compact(d.names)
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+func isTie(property string) bool {
+	return slices.Contains(forwardTies, property) || backwardTies[property] != ""
+}
+
+// without returns the entries of a list that another one lacks.
+func without(list, other []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(entry string) bool { return slices.Contains(other, entry) })
+}
+
+// ownersInRole returns the owner's properties with the command line of the twin's role.
+func (f twinFacts) ownersInRole() host.Properties {
+	p := maps.Clone(f.owners)
+	if starts := p["ExecStartEx"]; len(starts) > 0 {
+		flags, program, _ := host.SplitCommand(starts[0])
+		p["ExecStartEx"] = append([]string{host.JoinCommand(flags, program, f.command...)}, starts[1:]...)
+	}
+	return p
+}
+
+// oursWithSecrets returns the twin's properties as if it had its secrets itself.
+func (f twinFacts) oursWithSecrets() host.Properties {
+	p := maps.Clone(f.ours)
+	if !slices.Contains(p["EnvironmentFiles"], "-"+TwinSecretsPath(f.twin)) {
+		return p
+	}
+	starts, variables := slices.Clone(p["ExecStartEx"]), slices.Clone(p["Environment"])
+	for name, value := range f.secrets {
+		variables = slices.DeleteFunc(variables, func(v string) bool { return variableName(v) == name })
+		variables = append(variables, name+"="+value)
+		if len(starts) > 0 && suffragesVariable.MatchString(name) {
+			starts[0] = strings.ReplaceAll(starts[0], "${"+name+"}", strings.ReplaceAll(value, "$", "$$"))
+		}
+	}
+	p["ExecStartEx"], p["Environment"] = starts, variables
+	return p
+}
+
+// normalize returns a unit's settings without its state and without Suffrage's lines. Lists whose order has no meaning are
+// sorted.
+func (f twinFacts) normalize(unit host.Properties) host.Properties {
+	unit = restoreRequirements(unit)
+	out := host.Properties{}
+	for name, entries := range unit {
+		entries = slices.Clone(entries)
+		_, hasExtendedForm := unit[name+"Ex"]
+		isOrdered := name == "EnvironmentFiles" || strings.HasPrefix(name, "Exec") && strings.HasSuffix(name, "Ex")
+		switch {
+		case unitState.MatchString(name), hasExtendedForm, name == "ConflictedBy":
+			continue
+		case isTie(name):
+			entries = f.listTies(unit, name)
+		case name == "ExecStartEx":
+			entries = replaceInAll(entries, "$$", "$") // a secret may have had either
+		case name == "Environment":
+			entries = slices.DeleteFunc(entries, suffragesVariable.MatchString)
+		case name == "RequiresMountsFor":
+			entries = without(entries, []string{f.data})
+		case name == "Conditions", name == "Asserts":
+			entries = slices.DeleteFunc(entries, func(c string) bool { return suffragesEntry.MatchString(c) || f.isUninstallCheck(c) })
+		case name == "EnvironmentFiles":
+			entries = slices.DeleteFunc(entries, suffragesEntry.MatchString)
+		case isOrdered: // a command may name the unit in which it runs
+			entries = replaceInAll(slices.DeleteFunc(entries, suffragesEntry.MatchString), f.twin, f.owner)
+		}
+		if !isOrdered {
+			slices.Sort(entries)
+		}
+		out[name] = entries
+	}
+	return out
+}
+
+func replaceInAll(entries []string, old, with string) (out []string) {
+	for _, entry := range entries {
+		out = append(out, strings.ReplaceAll(entry, old, with))
+	}
+	return out
+}
+
+// isUninstallCheck reports whether a condition is from renderUninstallCheck.
+func (p twinPair) isUninstallCheck(condition string) bool {
+	file, is := strings.CutPrefix(condition, "ConditionPathExists=|")
+	return is && (file == p.ownerFile || strings.HasSuffix(file, "/k3s-killall.sh"))
+}
+
+// restoreRequirements replaces the commands with which the twin waits for a file or a mount by the requirements that they
+// stand for.
+func restoreRequirements(unit host.Properties) host.Properties {
+	p := host.Properties{}
+	maps.Copy(p, unit)
+	p["ExecStartPreEx"], p["EnvironmentFiles"] = nil, slices.Clone(unit["EnvironmentFiles"])
+	for _, command := range unit["ExecStartPreEx"] {
+		_, _, args := host.SplitCommand(command)
+		switch {
+		case len(args) == 4 && strings.Join(args[:3], " ") == fileCheck:
+			for i, file := range p["EnvironmentFiles"] {
+				if file == "-"+args[3] {
+					p["EnvironmentFiles"][i] = args[3]
+				}
+			}
+		case len(args) == 4 && args[2] == mountCheck && slices.Contains(unit["Wants"], args[3]):
+			p["Requires"] = slices.Concat(p["Requires"], args[3:])
+		default:
+			p["ExecStartPreEx"] = append(p["ExecStartPreEx"], command)
+		}
+	}
+	return p
+}
+
+// allowRoleDifferences takes out of two normalized units what the twin may have in another way.
+func (f twinFacts) allowRoleDifferences(owners, ours host.Properties) {
+	ignore := func(property string, entries []string) {
+		owners[property], ours[property] = without(owners[property], entries), without(ours[property], entries)
+	}
+
+	// The twin waits for K3s's data by failing, so it has no limit on starts. It follows the mounts of those data.
+	if slices.Equal(ours["StartLimitIntervalUSec"], []string{"0"}) {
+		owners["StartLimitIntervalUSec"] = []string{"0"}
+	}
+	ignore("After", without(listMountUnits(f.k3sData), owners["After"]))
+
+	// It has three weaker ties to a mount that the owner's unit requires.
+	for _, unit := range owners["Requires"] {
+		if strings.HasSuffix(unit, ".mount") {
+			for _, kind := range []string{"Wants", "PartOf", "After"} {
+				ignore(kind, without([]string{unit}, owners[kind]))
+			}
+		}
+	}
+
+	// Another check names a unit that is not enabled.
+	isEnabled := func(unit host.Properties) bool { return slices.Equal(unit["UnitFileState"], []string{"enabled"}) }
+	if !isEnabled(f.owners) || !isEnabled(f.ours) {
+		for _, kind := range []string{"WantedBy", "RequiredBy"} {
+			targets := slices.DeleteFunc(slices.Concat(owners[kind], ours[kind]), func(u string) bool { return !strings.HasSuffix(u, ".target") })
+			ignore(kind, targets)
+			ignore("Before", targets)
+		}
+	}
+}
