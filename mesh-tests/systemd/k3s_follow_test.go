@@ -178,7 +178,8 @@ func changeUnitAtRandom(t *testing.T, role string, random *rand.Rand, rounds int
 // findLostWords returns the words that the owner's properties have gained, and that ours lack.
 func findLostWords(before, owners, ours map[string][]string) (lost []string) {
 	// Our unit has these in another form, or they are no settings.
-	exempt := regexp.MustCompile(`^(DropInPaths|Effective.*|.*Timestamp.*|Memory(Available|Peak|SwapPeak)|CPUUsageNSec|ConflictedBy|Can.*)$`)
+	exempt := regexp.MustCompile(`^(DropInPaths|Effective.*|.*Timestamp.*|Memory(Available|Peak|SwapPeak)|CPUUsageNSec|ConflictedBy|Can.*|` +
+		`WatchdogUSec)$`)
 	isRewritten := regexp.MustCompile(`hunter2|^\(ignore_errors=no\)$|^k3s(-agent)?\.service$`)
 	for name, words := range owners {
 		for _, word := range words {

@@ -344,6 +344,7 @@ func TestLeaveRenewsTheTwin(t *testing.T) {
 	twin, err := r.RenderTwin(t.Context())
 	r.Must(err)
 	old := strings.Replace(twin.Content, "[Service]", "[Unit]\nRequiresMountsFor=/var/lib/rancher/k3s\n[Service]", 1)
+	old = strings.Replace(old, "# Checksum:", "#", 1) // those releases have it only in the manifest
 	m, err := r.Files().Read()
 	r.Must(err)
 	m.RecordChange(manifest.Change{Kind: manifest.WroteFile, Path: twin.Path, Wrote: manifest.Checksum([]byte(old))})

@@ -12,7 +12,7 @@ import (
 )
 
 // A host runs K3s's server while it has a vote, and K3s's agent otherwise. K3s's installer lays down
-// one of the two units. Prepare makes the other one from it, where the installer neither looks nor
+// one of the two units. Prepare makes the other one like it, where the installer neither looks nor
 // writes. If the installer is run for the other role too, its unit goes before this one.
 // A package brings both units, but only the one in use has the host's token and flags. So Prepare's
 // unit hides the other one.

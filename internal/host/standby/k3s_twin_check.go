@@ -121,6 +121,9 @@ func (h Host) adviseOnDifference(ctx context.Context, p twinPair, ours host.Unit
 			h.K3sConfigFile(), advice.Sudo("mv %s %s.edited", wanted.Path, wanted.Path).On(name), prepareCommand)
 	case ours.Stale, err == nil && h.ReadTwin(p.twin) != wanted.Content:
 		return advice.From(prepareCommand.On(name))
+	case slices.Contains([]string{"RequiredBy", "RequisiteOf", "BoundBy"}, d.property): // the fence fails the start of one of them
+		return advice.Textf("replace %s= in %s by Wants= and After=, each with both of K3s's units; then %s", backwardTies[d.property],
+			d.names[0], reload)
 	case backwardTies[d.property] != "":
 		return advice.Textf("let %s= in %s name both of K3s's units, or neither; then %s", backwardTies[d.property], d.names[0], reload)
 	case dropIn >= 0:

@@ -12,12 +12,12 @@ import (
 // K3s has to run the same in either role. compareUnits takes every property that systemd reports, also those of a future
 // version. Only this file says what may differ.
 
-// unitState matches the properties that say which unit this is, and how it is doing.
+// unitState matches the properties that say which unit this is, and how it is doing. WatchdogUSec is that of the last start.
 var unitState = regexp.MustCompile(`^(Id|Names|Following|Description|Documentation|FragmentPath|SourcePath|DropInPaths|LoadError|` +
 	`UnitFilePreset|NeedDaemonReload|Job|Markers|Refs|InvocationID|ActivationDetails|DebugInvocation|AccessSELinuxContext|` +
 	`UID|GID|MainPID|ControlPID|NRestarts|NFileDescriptorStore|RestartUSecNext|CPUUsageNSec|MemoryAvailable|ControlGroup(Id)?)$|` +
 	`^(Can[A-Z]|Effective|ExecMain|Status)|(State|Result|Timestamp|TimestampMonotonic|Current|Peak|Kills)$|` +
-	`^I[OP](Read|Write|Ingress|Egress)(Bytes|Packets|Operations)$`)
+	`^I[OP](Read|Write|Ingress|Egress)(Bytes|Packets|Operations)$|^WatchdogUSec$`)
 
 // suffragesEntry matches the commands, conditions and files that Suffrage adds to either unit.
 var suffragesEntry = regexp.MustCompile(`(?i)suffrage|/fence\.json`)
