@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"suffrage/internal/host/standby"
 )
 
 // installersUnit has the lines of K3s's installer that the lab's unit lacks. k3s-ansible runs that installer too.
@@ -144,7 +146,7 @@ func changeUnitAtRandom(t *testing.T, role string, random *rand.Rand, rounds int
 		}
 		h.put(tied, "[Service]\nExecStart=true\n[Install]\nWantedBy=multi-user.target\n"+strings.ReplaceAll(tie, "UNIT", owners)+"\n")
 		h.run("sh", "-ec", "systemctl -q enable tied.service; systemctl daemon-reload")
-		if h.show(owners, "LoadState") != "loaded" { // the directives contradict each other
+		if h.show(owners, "LoadState") != "loaded" || h.show(owners, "NeedDaemonReload") == "yes" { // systemd rejects them
 			continue
 		}
 
@@ -153,8 +155,12 @@ func changeUnitAtRandom(t *testing.T, role string, random *rand.Rand, rounds int
 		if text := h.run("cat", "/usr/local/lib/systemd/system/"+ours); strings.Contains(text, "hunter2") {
 			t.Errorf("%sour unit has a secret:\n%s", what, text)
 		}
+		if state := h.show(ours, "LoadState"); state != "loaded" {
+			t.Errorf("%sour unit is %s", what, state)
+		}
 		difference := h.findUnitDifference()
-		canFollow := tiesOfOthers[tie] && !strings.Contains(drawn, "\nSetCredential=")
+		_, noRejection := h.try("test", "-e", standby.RejectedTwinPath(ours))
+		canFollow := tiesOfOthers[tie] && noRejection != nil && !strings.Contains(drawn, "\nSetCredential=")
 		switch {
 		case difference != "" && canFollow:
 			t.Errorf("%sit does not follow: %s", what, difference)

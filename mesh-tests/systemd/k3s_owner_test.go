@@ -228,6 +228,15 @@ func TestOwnersChangesReachOurUnit(t *testing.T) {
 	a.sh("sed -i 's/^PartOf=.*/& " + ourServer + "/' /etc/systemd/system/part.service; systemctl daemon-reload")
 	a.awaitProblem("", "")
 
+	t.Log("An invalid line costs the owner's unit only a drop-in. Ours stays as it was.")
+	const typo = "/etc/systemd/system/k3s-agent.service.d/typo.conf"
+	a.put(typo, "[Service]\nWorkingDirectory=srv\nNice=5\n")
+	a.sh("systemctl daemon-reload; systemctl start suffrage-follow.service")
+	if state := a.show(ourServer, "LoadState"); state != "loaded" {
+		t.Errorf("our unit is %s", state)
+	}
+	a.sh("rm " + typo + "; systemctl daemon-reload")
+
 	t.Log("An upgrade keeps an edit of our unit, in the form of either release.")
 	for _, version := range []string{releasedVersion, testedVersion} {
 		a.installPackage(version)

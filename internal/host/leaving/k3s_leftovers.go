@@ -50,7 +50,7 @@ func (h Host) listStayingFiles(ctx context.Context, m *manifest.Manifest, r stan
 
 	twin := standby.ShippedFile{Path: path.Join(standby.LocalUnitDir, r.Unit), Content: h.ReadTwin(r.Unit)}
 	current, _ := h.RenderTwin(ctx) // after an error the twin stays as it is
-	if current.Unit == r.Unit && !h.KeepsTwin(ctx, current) && !h.isEdited(m, twin.Path) && h.HasTwinSecrets(current) {
+	if current.Unit == r.Unit && !h.isEdited(m, twin.Path) && h.CanRenewTwin(ctx, current) {
 		twin = current.ShippedFile // an older release may have written it
 	}
 	files = slices.Concat(files, h.KillallFiles(), []standby.ShippedFile{h.LastMarkerCheck(r.Unit), twin})
@@ -146,6 +146,7 @@ func (h Host) planLeftovers(
 	}
 
 	for _, unit := range h.K3sUnitNames() {
+		after = append(after, h.Files().PlanDelete(standby.RejectedTwinPath(unit))...)
 		if twin := path.Join(standby.LocalUnitDir, unit); !stays[twin] {
 			after = append(after, h.Files().PlanDelete(standby.TwinSecretsPath(unit))...)
 		}

@@ -95,5 +95,5 @@ func (h Host) findUnmarkedData(ctx context.Context) *fitness.K3sProblem {
 // one says about K3s's data then does not count.
 func (h Host) hasOutdatedServerTwin(ctx context.Context) bool {
 	twin, _ := h.RenderTwin(ctx) // CheckTwin reports the error
-	return twin.Unit == h.ServerUnitName() && !h.KeepsTwin(ctx, twin) && !hasSameStart(twin.Content, h.ReadTwin(twin.Unit))
+	return twin.Unit == h.ServerUnitName() && !h.keepsTwin(ctx, twin) && !hasSameStart(twin.Content, h.ReadTwin(twin.Unit))
 }

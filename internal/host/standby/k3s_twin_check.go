@@ -116,9 +116,12 @@ func (h Host) adviseOnDifference(ctx context.Context, p twinPair, ours host.Unit
 	wanted, err := h.RenderTwin(ctx)
 	dropIn := slices.IndexFunc(ours.DropIns, func(file string) bool { return !isOurDropIn(file) && strings.Contains(file, "/"+p.twin+".d/") })
 	switch {
-	case err == nil && h.KeepsTwin(ctx, wanted):
+	case err == nil && h.keepsTwin(ctx, wanted):
 		return advice.Textf("that unit was edited, so it does not follow; move your edit to %s or %s; then %s, and %s", p.owner,
 			h.K3sConfigFile(), advice.Sudo("mv %s %s.edited", wanted.Path, wanted.Path).On(name), prepareCommand)
+	case err == nil && h.wasRejected(wanted):
+		return advice.Textf("systemd cannot load a line of %s into that unit; correct what this names: %s; then %s", p.owner,
+			advice.Sudo("systemd-analyze verify %s", p.owner).On(name), reload)
 	case ours.Stale, err == nil && h.ReadTwin(p.twin) != wanted.Content:
 		return advice.From(prepareCommand.On(name))
 	case slices.Contains([]string{"RequiredBy", "RequisiteOf", "BoundBy"}, d.property): // the fence fails the start of one of them

@@ -56,9 +56,15 @@ func hasSameStart(a, b string) bool {
 	return slices.Equal(words(a), words(b))
 }
 
-// KeepsTwin reports whether the twin stays as it is, because the owner has edited it for the K3s that is installed.
-func (h Host) KeepsTwin(ctx context.Context, wanted RenderedTwin) bool {
+// keepsTwin reports whether the twin stays as it is, because the owner has edited it for the K3s that is installed.
+func (h Host) keepsTwin(ctx context.Context, wanted RenderedTwin) bool {
 	return h.isTwinEdited(wanted) && (h.exists(h.MarkerFile()) || services.Units{Manager: h.Systemd}.IsActive(ctx, wanted.Unit))
+}
+
+// CanRenewTwin reports whether a caller may write this text for the twin, and nothing else.
+func (h Host) CanRenewTwin(ctx context.Context, wanted RenderedTwin) bool {
+	hasSecrets := wanted.Secrets == "" || len(h.Files().PlanWrite(TwinSecretsPath(wanted.Unit), wanted.Secrets)) == 0
+	return hasSecrets && !h.keepsTwin(ctx, wanted) && !h.wasRejected(wanted)
 }
 
 // planTwin plans to write the twin and its secrets, as far as they are missing or outdated. K3s can start after each action.
@@ -67,18 +73,55 @@ func (h Host) planTwin(ctx context.Context) (todo []manifest.Action, err error) 
 	if err != nil && h.isTwinInUse() {
 		return nil, nil // it stays as it is, and the check warns
 	}
-	if err != nil || wanted.Unit == "" || h.KeepsTwin(ctx, wanted) {
+	if err != nil || wanted.Unit == "" || h.keepsTwin(ctx, wanted) || h.wasRejected(wanted) {
 		return nil, err
 	}
 
 	if h.isTwinEdited(wanted) { // for a K3s that is gone
 		todo = h.Files().PlanWriteWithMode(wanted.Path+".edited", h.ReadTwin(wanted.Unit), 0o600)
 	}
-	write, err := h.planFile(wanted.ShippedFile)
-	if wanted.Secrets == "" {
-		return slices.Concat(todo, write, h.Files().PlanDelete(TwinSecretsPath(wanted.Unit))), err
+	write, err := h.planTwinFiles(wanted)
+	return slices.Concat(todo, write, h.Files().PlanDelete(RejectedTwinPath(wanted.Unit))), err
+}
+
+// planTwinFiles plans to give the twin and its secrets these texts.
+func (h Host) planTwinFiles(twin RenderedTwin) ([]manifest.Action, error) {
+	write, err := h.planFile(twin.ShippedFile)
+	if twin.Secrets == "" {
+		return append(write, h.Files().PlanDelete(TwinSecretsPath(twin.Unit))...), err
 	}
-	return slices.Concat(todo, h.Files().PlanWriteWithMode(TwinSecretsPath(wanted.Unit), wanted.Secrets, 0o600), write), err
+	return append(h.Files().PlanWriteWithMode(TwinSecretsPath(twin.Unit), twin.Secrets, 0o600), write...), err
+}
+
+// RejectedTwinPath has the last text for the twin that systemd could not load.
+func RejectedTwinPath(twin string) string { return lastDropInPath(twin, "suffrage-rejected.txt") }
+
+func (h Host) wasRejected(twin RenderedTwin) bool {
+	return len(h.Files().PlanWrite(RejectedTwinPath(twin.Unit), twin.Content)) == 0
+}
+
+// applyAndCheckTwin applies actions that may write the twin and reload systemd. If systemd then cannot load the twin, it
+// puts the earlier one back. An invalid line ends only its drop-in in the owner's unit, but would end the whole twin.
+func (h Host) applyAndCheckTwin(ctx context.Context, todo []manifest.Action) ([]string, error) {
+	twin := h.findTwinPair().twin
+	hidden, _ := manifest.ReadSmallFile(h.underRoot(TwinSecretsPath(twin))) // most twins have none
+	before := RenderedTwin{ShippedFile{Unit: twin, Path: twinPath(twin), Content: h.ReadTwin(twin)}, string(hidden)}
+	did, err := h.applyRecorded(ctx, todo)
+	if err != nil || before.Content == "" || before.Content == h.ReadTwin(twin) {
+		return did, err
+	}
+
+	f, err := h.Systemd.File(ctx, host.Systemd{Name: twin})
+	if err != nil || f.Loaded != "bad-setting" && f.Loaded != "error" {
+		return did, err
+	}
+	restore, err := h.planTwinFiles(before)
+	if err != nil {
+		return did, err
+	}
+	remember := h.Files().PlanWrite(RejectedTwinPath(twin), h.ReadTwin(twin))
+	undone, err := h.applyRecorded(ctx, slices.Concat(restore, []manifest.Action{h.planReload()}, remember))
+	return append(did, undone...), err
 }
 
 // planFollow plans to bring the twin up to date with the owner's unit. It creates no twin, and leaves one alone that was made
@@ -128,5 +171,5 @@ func (h Host) applyFollow(ctx context.Context) ([]string, error) {
 	if err != nil || len(todo) == 0 {
 		return nil, err
 	}
-	return h.applyRecorded(ctx, todo)
+	return h.applyAndCheckTwin(ctx, todo)
 }

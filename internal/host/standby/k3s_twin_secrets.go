@@ -92,8 +92,3 @@ func parseSecrets(text string) secrets {
 	}
 	return s
 }
-
-// HasTwinSecrets reports whether the file of secrets is the one that a twin needs.
-func (h Host) HasTwinSecrets(twin RenderedTwin) bool {
-	return twin.Secrets == "" || len(h.Files().PlanWrite(TwinSecretsPath(twin.Unit), twin.Secrets)) == 0
-}

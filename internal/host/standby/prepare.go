@@ -50,7 +50,7 @@ func (h Host) Prepare(ctx context.Context, dry bool) (did []string, err error) {
 	if todo, err = h.PlanPrepare(ctx); err != nil { // somebody else may just have done it
 		return nil, err
 	}
-	applied, err := h.applyRecorded(ctx, todo)
+	applied, err := h.applyAndCheckTwin(ctx, todo)
 	if err != nil {
 		return append(did, applied...), err
 	}
