@@ -41,7 +41,8 @@ var sampleValues = map[string][]string{
 }
 
 // otherValues are for all other types.
-var otherValues = []string{"yes", "7", "512M", "full", "tied.service", "/srv/other", "CAP_NET_ADMIN CAP_SYS_ADMIN", "~@mount", "AF_UNIX AF_INET"}
+var otherValues = []string{"yes", "7", "512M", "full", "tied.service", "/srv/other",
+	"CAP_NET_ADMIN CAP_SYS_ADMIN", "~@mount", "AF_UNIX AF_INET"}
 
 // tiesOfOthers are lines of another unit. The value says whether our unit can follow.
 var tiesOfOthers = map[string]bool{

@@ -110,7 +110,8 @@ func (a packagedAgent) installPackage(version string) {
 
 // promote gives the host a vote by the order of a swap.
 func (a packagedAgent) promote() {
-	order := host.Order{Verb: membership.StartMember, Term: 1, Operation: "op1", Peers: map[string]string{a.name: "https://" + a.address + ":2380"}}
+	order := host.Order{Verb: membership.StartMember, Term: 1, Operation: "op1",
+		Peers: map[string]string{a.name: "https://" + a.address + ":2380"}}
 	if a.server == nil {
 		order.Peers["h2-0a1b2c3d"] = "https://" + absentServer + ":2380"
 		a.fleet.orderWithoutCluster(order)

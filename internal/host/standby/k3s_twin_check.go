@@ -81,7 +81,8 @@ func (h Host) compareTwin(ctx context.Context, p twinPair) (*fitness.K3sProblem,
 		return nil, err
 	}
 	if err != nil {
-		return &fitness.K3sProblem{Text: fmt.Sprintf("%s on %s cannot follow %s", p.twin, h.Entry.Name, p.owner), Next: h.StripRoot(err.Error())}, nil
+		return &fitness.K3sProblem{Text: fmt.Sprintf("%s on %s cannot follow %s", p.twin, h.Entry.Name, p.owner),
+			Next: h.StripRoot(err.Error())}, nil
 	}
 	hidden, err := manifest.ReadSmallFile(h.underRoot(TwinSecretsPath(p.twin)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

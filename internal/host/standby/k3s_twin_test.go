@@ -14,7 +14,9 @@ import (
 func TestK3sTwin(t *testing.T) {
 	for _, tt := range []struct{ there, command, made, starts string }{
 		{"k3s.service", "server \\\n\t'--cluster-cidr' \\\n\t'10.9.0.0/16' \\\n", "k3s-agent.service", "k3s agent"},
-		{"k3s-agent.service", "agent \\\n\t'--server' \\\n\t'https://10.0.0.1:6443' \\\n\t'--node-label' \\\n\t'room=the attic' \\\n\t'--disable-apiserver-lb' \\\n", "k3s.service", "k3s server --node-label \"room=the attic\""},
+		{"k3s-agent.service", "agent \\\n\t'--server' \\\n\t'https://10.0.0.1:6443' \\\n" +
+			"\t'--node-label' \\\n\t'room=the attic' \\\n\t'--disable-apiserver-lb' \\\n",
+			"k3s.service", "k3s server --node-label \"room=the attic\""},
 		{"k3s-agent.service", "agent --server=https://10.0.0.1:6443 -d /data", "k3s.service", "k3s server -d /data"},
 	} {
 		r := k3sRig(t)
