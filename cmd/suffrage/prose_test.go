@@ -87,6 +87,7 @@ var textReaders = []string{
 	// markers in the keys and files that we store
 	"internal/datastore/database/lock.go", "internal/datastore/database/unattended.go", "internal/host/leaving/k3s_handover.go",
 	"internal/host/standby/k3s_twin.go", "internal/owner/hostcheck/conditions.go", "membership/host/conditions.go",
+	"internal/host/standby/k3s_twin_follow.go",
 	// ours, only to typeset help texts and to break lines
 	"cmd/suffrage/main.go", "cmd/suffrage/man.go", "cmd/suffrage/plugin.go", "internal/base/text/wrap.go",
 	// PEM

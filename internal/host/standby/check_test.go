@@ -14,6 +14,7 @@ import (
 	"suffrage/deploy"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/host/standby/standbytest"
+	"suffrage/membership/host"
 )
 
 // Before anything is laid down each thing that Prepare lays down is missing, and
@@ -263,6 +264,8 @@ func TestEveryFileIsShipped(t *testing.T) {
 	for _, s := range r.shippedFiles() {
 		laid[s.Content] = true
 	}
+	_, mountChecks := twinPair{}.addedTies(host.Properties{"Requires": {"srv.mount"}}, nil)
+	laid[readEmbedded("k3s/require-mount.part")] = len(mountChecks) == 1
 	laid[readEmbedded("k3s/twin.conf")] = strings.Contains(r.twin().Content, MarkerName)
 	laid[readEmbedded("k3s/marker-last.conf")] = laid[r.FillK3sTemplate("marker-last.conf")]
 	for _, name := range []string{"lacks-disk", "require-marker"} {

@@ -80,8 +80,7 @@ func (p twinPair) addedTies(owner host.Properties, own []directive) (ties, check
 
 // mountCheck stands in for Requires= on the mount in $0. The owner may take a mount out of fstab and reboot at once, or after
 // a leave. A twin that required it would then never start.
-const mountCheck = `PATH=$$PATH:/usr/bin:/bin; systemctl -q is-active "$$0" || systemctl show -p LoadState "$$0" | grep -q not-found || ` +
-	`{ echo "K3s waits for $$0."; exit 1; }`
+var mountCheck = strings.TrimSpace(readEmbedded("k3s/require-mount.part"))
 
 // dropRoleTies removes both of K3s's units from the owner's dependencies. The twin must never start the owner's unit.
 func (p twinPair) dropRoleTies(d directive) directive {
