@@ -85,8 +85,9 @@ func (h Host) listStayingFiles(ctx context.Context, m *manifest.Manifest, d Depa
 // write that drop-in afterwards.
 func (h Host) listTwinFiles(ctx context.Context, m *manifest.Manifest, r standby.K3sRole, hasEtcd bool) ([]standby.ShippedFile, error) {
 	twin := standby.ShippedFile{Path: path.Join(standby.LocalUnitDir, r.Unit), Content: h.ReadTwin(r.Unit)}
-	if current := h.K3sTwin(); current.Unit == r.Unit && !h.isEdited(m, twin.Path) {
-		twin = current // an older release may have written it
+	current, _ := h.RenderTwin(ctx) // after an error the twin stays as it is
+	if current.Unit == r.Unit && !h.isEdited(m, twin.Path) && h.CanRenewTwin(ctx, current) {
+		twin = current.ShippedFile // an older release may have written it
 	}
 	files := append(h.KillallFiles(), h.LastMarkerCheck(r.Unit), twin)
 	if r.Unit != h.ServerUnitName() || !hasEtcd {
@@ -192,6 +193,12 @@ func (h Host) planLeftovers(
 		before = append(before, h.planEndUninstallCheck(ctx)...)
 	}
 
+	for _, unit := range h.K3sUnitNames() {
+		after = append(after, h.Files().PlanDelete(standby.RejectedTwinPath(unit))...)
+		if twin := path.Join(standby.LocalUnitDir, unit); !stays[twin] {
+			after = append(after, h.Files().PlanDelete(standby.TwinSecretsPath(unit))...)
+		}
+	}
 	for _, file := range h.listLeftovers() {
 		switch {
 		case stays[file], file == h.MarkerFile():
