@@ -190,7 +190,8 @@ func findLostWords(before, owners, ours map[string][]string) (lost []string) {
 	isRewritten := regexp.MustCompile(`hunter2|^\(ignore_errors=no\)$|^k3s(-agent)?\.service$`)
 	for name, words := range owners {
 		for _, word := range words {
-			isKept := slices.Contains(before[name], word) || slices.Contains(ours[name], word)
+			isKept := slices.Contains(before[name], word) || slices.Contains(ours[name], word) ||
+				name == "Requires" && slices.Contains(ours["Wants"], word) // with a check before the start
 			if !isKept && !exempt.MatchString(name) && !isRewritten.MatchString(word) {
 				lost = append(lost, name+"="+word)
 			}

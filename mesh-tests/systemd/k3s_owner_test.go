@@ -229,6 +229,27 @@ func TestOwnersChangesReachOurUnit(t *testing.T) {
 	a.sh("sed -i 's/^PartOf=.*/& " + ourServer + "/' /etc/systemd/system/part.service; systemctl daemon-reload")
 	a.awaitProblem("", "")
 
+	t.Log("A stop of the idle unit does not reach the voter through a helper of both.")
+	a.put("/etc/systemd/system/helper.service", "[Unit]\nBefore="+ownersAgent+"\nPartOf="+ownersAgent+" "+ourServer+
+		"\n[Install]\nRequiredBy="+ownersAgent+"\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=true\n")
+	a.sh("systemctl enable --now helper.service; systemctl start suffrage-follow.service")
+	a.awaitProblem("", "")
+	process = a.show(ourServer, "MainPID")
+	a.sh("systemctl stop " + ownersAgent)
+	if now := a.show(ourServer, "MainPID"); now != process {
+		t.Errorf("K3s's server was process %s, and is %s", process, now)
+	}
+
+	t.Log("Our unit does not pull in a helper that would start the owner's.")
+	a.sh("sed -i 's/^PartOf=.*/Wants=" + ownersAgent + "/' /etc/systemd/system/helper.service; systemctl daemon-reload")
+	a.sh("systemctl start suffrage-follow.service")
+	if pulled := a.show(ourServer, "Wants") + a.show(ourServer, "Requires"); strings.Contains(pulled, "helper") {
+		t.Errorf("our unit pulls in %s", pulled)
+	}
+	a.awaitProblem("unit-differs", "helper.service")
+	a.sh("systemctl disable helper.service; rm /etc/systemd/system/helper.service; systemctl stop helper; systemctl daemon-reload")
+	a.awaitProblem("", "")
+
 	t.Log("An invalid line costs the owner's unit only a drop-in. Ours stays as it was.")
 	const typo = "/etc/systemd/system/k3s-agent.service.d/typo.conf"
 	a.put(typo, "[Service]\nWorkingDirectory=srv\nNice=5\n")
@@ -269,8 +290,8 @@ func TestOwnersChangesReachOurUnit(t *testing.T) {
 	a.awaitServer()
 	a.sh("systemctl is-active srv-data.mount; test -e /run/volumes; test ! -e /srv/too-early")
 
-	t.Log("A mount that has left fstab holds nothing up.")
-	a.sh("rm /etc/fstab")
+	t.Log("A mount that has left fstab holds nothing up, and neither does a service that is gone.")
+	a.sh("systemctl disable volumes.service; rm /etc/fstab /etc/systemd/system/volumes.service")
 	a.reboot()
 	a.awaitServer()
 }

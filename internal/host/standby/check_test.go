@@ -264,8 +264,8 @@ func TestEveryFileIsShipped(t *testing.T) {
 	for _, s := range r.shippedFiles() {
 		laid[s.Content] = true
 	}
-	_, mountChecks := twinPair{}.addedTies(host.Properties{"Requires": {"srv.mount"}}, nil)
-	laid[readEmbedded("k3s/require-mount.part")] = len(mountChecks) == 1
+	_, checks := twinPair{}.addedTies(host.Properties{"Requires": {"srv.mount", "a.service"}, "After": {"a.service"}}, nil)
+	laid[readEmbedded("k3s/require-mount.part")], laid[readEmbedded("k3s/require-unit.part")] = len(checks) == 2, len(checks) == 2
 	laid[readEmbedded("k3s/twin.conf")] = strings.Contains(r.twin().Content, MarkerName)
 	laid[readEmbedded("k3s/marker-last.conf")] = laid[r.FillK3sTemplate("marker-last.conf")]
 	for _, name := range []string{"lacks-disk", "require-marker"} {

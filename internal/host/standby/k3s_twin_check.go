@@ -97,7 +97,12 @@ func (h Host) compareTwin(ctx context.Context, p twinPair) (*fitness.K3sProblem,
 	for _, d := range differences {
 		names = append(names, d.String())
 	}
-	return &fitness.K3sProblem{Next: h.adviseOnDifference(ctx, p, ours, differences[0]).String(),
+	next := h.adviseOnDifference(ctx, p, ours, differences[0])
+	if loop := p.findLoop(owner.Properties); loop != "" {
+		next = advice.Textf("%s and %s start each other; replace Requires=, Wants= or BindsTo= for K3s in %s by PartOf= with both "+
+			"of K3s's units; then %s", p.owner, loop, loop, advice.Sudo("systemctl daemon-reload").On(h.Entry.Name))
+	}
+	return &fitness.K3sProblem{Next: next.String(),
 		Text: fmt.Sprintf("%s on %s differs from %s in %.200s", p.twin, h.Entry.Name, p.owner, text.Line(strings.Join(names, ", ")))}, nil
 }
 

@@ -150,7 +150,7 @@ func (p twinPair) isUninstallCheck(condition string) bool {
 	return is && (file == p.ownerFile || strings.HasSuffix(file, "/k3s-killall.sh"))
 }
 
-// restoreRequirements replaces the commands with which the twin waits for a file or a mount by the requirements that they
+// restoreRequirements replaces the commands with which the twin waits for a file or a unit by the requirements that they
 // stand for.
 func restoreRequirements(unit host.Properties) host.Properties {
 	p := host.Properties{}
@@ -165,7 +165,7 @@ func restoreRequirements(unit host.Properties) host.Properties {
 					p["EnvironmentFiles"][i] = args[3]
 				}
 			}
-		case len(args) == 4 && args[2] == mountCheck && slices.Contains(unit["Wants"], args[3]):
+		case len(args) == 4 && (args[2] == mountCheck || args[2] == unitCheck) && slices.Contains(unit["Wants"], args[3]):
 			p["Requires"] = slices.Concat(p["Requires"], args[3:])
 		default:
 			p["ExecStartPreEx"] = append(p["ExecStartPreEx"], command)
@@ -186,12 +186,19 @@ func (f twinFacts) allowRoleDifferences(owners, ours host.Properties) {
 	}
 	ignore("After", without(listMountUnits(f.k3sData), owners["After"]))
 
-	// It has three weaker ties to a mount that the owner's unit requires.
-	for _, unit := range owners["Requires"] {
-		if strings.HasSuffix(unit, ".mount") {
-			for _, kind := range []string{"Wants", "PartOf", "After"} {
-				ignore(kind, without([]string{unit}, owners[kind]))
-			}
+	// It has weaker ties to what the owner's unit requires: see softenRequirement.
+	for _, unit := range slices.Clone(owners["Requires"]) {
+		isMount := strings.HasSuffix(unit, ".mount")
+		isAwaited := slices.Contains(owners["After"], unit) || isMount && !slices.Contains(owners["Before"], unit)
+		if !isAwaited && slices.Contains(ours["Wants"], unit) {
+			ignore("Requires", []string{unit})
+		}
+		weaker := []string{"Wants", "PartOf"}
+		if isMount {
+			weaker = append(weaker, "After")
+		}
+		for _, kind := range weaker {
+			ignore(kind, without([]string{unit}, owners[kind]))
 		}
 	}
 

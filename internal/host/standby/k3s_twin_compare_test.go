@@ -61,6 +61,11 @@ func TestCompareUnits(t *testing.T) {
 		"a mount that ours waits for":   {owners: more{"Requires": {"srv.mount"}}, ours: waitsFor("srv.mount")},
 		"a mount that ours only wants": {owners: more{"Requires": {"srv.mount"}}, ours: more{"Wants": {"srv.mount"}},
 			want: "Requires (srv.mount)"},
+		"a service that ours waits for": {owners: more{"Requires": {"v.service"}, "After": {"v.service"}},
+			ours: more{"Wants": {"v.service"}, "After": {"v.service"}, "ExecStartPreEx": {command("/bin/sh", "-c", unitCheck, "v.service")}}},
+		"a service that ours only wants": {owners: more{"Requires": {"v.service"}, "After": {"v.service"}},
+			ours: more{"Wants": {"v.service"}, "After": {"v.service"}}, want: "Requires (v.service)"},
+		"a service that neither waits for": {owners: more{"Requires": {"v.service"}}, ours: more{"Wants": {"v.service"}, "PartOf": {"v.service"}}},
 		"a mount that is gone": {ours: waitsFor("srv.mount"),
 			want: "After (srv.mount) PartOf (srv.mount) Requires (srv.mount) Wants (srv.mount)"},
 		"the mount of K3s's data": {owners: more{"Requires": {"var-lib-rancher.mount"}}, want: "Requires (var-lib-rancher.mount)"},
@@ -90,6 +95,34 @@ func TestCompareUnits(t *testing.T) {
 		}
 		if got := strings.Trim(fmt.Sprint(compareUnits(f)), "[]"); got != tt.want {
 			t.Errorf("%s: it finds %q, want %q", why, got, tt.want)
+		}
+	}
+}
+
+func TestTwinTakesTiesSafely(t *testing.T) {
+	const x = "x.service"
+	for ties, want := range map[string]string{
+		"Wants":                     "Wants",
+		"Requires":                  "Wants PartOf",
+		"Requires After":            "Wants PartOf After ExecStartPre",
+		"Requires After ConsistsOf": "Wants After ExecStartPre",
+		"Wants RequiredBy Before":   "Before",
+		"Requires After BoundBy":    "After",
+		"Wants WantedBy":            "",
+	} {
+		p, owner := ordinaryFacts().twinPair, host.Properties{}
+		for kind := range strings.FieldsSeq(ties) {
+			owner[kind] = []string{x}
+		}
+		added, checks := p.addedTies(owner, nil)
+		var got []string
+		for _, d := range append(added, checks...) {
+			got = append(got, d.key)
+		}
+		isLoop := !strings.Contains(want, "Wants")
+		stated := p.dropRoleTies(owner, directive{"Unit", "Wants", x}).value
+		if strings.Join(got, " ") != want || (p.findLoop(owner) == x) != isLoop || (stated == "") != isLoop {
+			t.Errorf("for %s the twin gets %v, want %s; the loop is %q, and of Wants= it keeps %q", ties, got, want, p.findLoop(owner), stated)
 		}
 	}
 }

@@ -117,7 +117,7 @@ func (p twinPair) renderDirectives(owner host.Properties, own []directive, comma
 	var kept []directive
 	for _, d := range own {
 		d = d.expandName(p.owner)
-		changed := p.dropRoleTies(d)
+		changed := p.dropRoleTies(owner, d)
 		if d.key == "Environment" {
 			changed.value = hidden.hideInVariables(d.value)
 		}

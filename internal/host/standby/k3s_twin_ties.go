@@ -19,7 +19,7 @@ var backwardTies = map[string]string{"RequiredBy": "Requires", "RequisiteOf": "R
 	"ConsistsOf": "PartOf", "UpheldBy": "Upholds", "OnFailureOf": "OnFailure", "OnSuccessOf": "OnSuccess", "TriggeredBy": "Unit"}
 
 // ignoredTie matches Suffrage's own units, and those that follow from a unit's other properties.
-var ignoredTie = regexp.MustCompile(`^suffrage-|^stop-k3s\.|^k3s-suffrage\.service$|^-\.mount$|\.slice$|^run-credentials-`)
+var ignoredTie = regexp.MustCompile(`^suffrage-|^stop-k3s\.|^k3s-suffrage\.service$|^-\.mount$|\.slice$|^run-credentials-|^check-k3s-uninstall\.`)
 
 // twinPair names the owner's unit and the twin, and what Suffrage's own lines in them refer to.
 type twinPair struct {
@@ -63,30 +63,84 @@ func (p twinPair) addedTies(owner host.Properties, own []directive) (ties, check
 
 	for _, kind := range forwardTies {
 		for _, other := range p.listTies(owner, kind) {
-			name := strings.ReplaceAll(other, "%", "%%")
-			isEarlyMount := strings.HasSuffix(other, ".mount") && !slices.Contains(owner["Before"], other)
 			switch {
-			case slices.Contains(stated, kind+"="+other):
-			case kind == "Requires" && isEarlyMount:
-				ties = append(ties, directive{"Unit", "Wants", name}, directive{"Unit", "PartOf", name}, directive{"Unit", "After", name})
-				checks = append(checks, directive{"Service", "ExecStartPre", "/bin/sh -c " + quoteWord(mountCheck) + " " + quoteWord(other)})
+			case slices.Contains(stated, kind+"="+other), startsOwner(owner, kind, other):
+			case kind == "Requires":
+				soft, check := softenRequirement(owner, other)
+				ties, checks = append(ties, soft...), append(checks, check...)
 			default:
-				ties = append(ties, directive{"Unit", kind, name})
+				ties = append(ties, newTie(kind, other))
 			}
 		}
 	}
 	return ties, checks
 }
 
-// mountCheck stands in for Requires= on the mount in $0. The owner may take a mount out of fstab and reboot at once, or after
-// a leave. A twin that required it would then never start.
-var mountCheck = strings.TrimSpace(readEmbedded("k3s/require-mount.part"))
+func newTie(kind, other string) directive {
+	return directive{"Unit", kind, strings.ReplaceAll(other, "%", "%%")}
+}
 
-// dropRoleTies removes both of K3s's units from the owner's dependencies. The twin must never start the owner's unit.
-func (p twinPair) dropRoleTies(d directive) directive {
+// startingTies start the other unit, and startedBy are the same ties from its side.
+var (
+	startingTies = []string{"Requires", "Wants", "BindsTo", "Upholds"}
+	startedBy    = []string{"RequiredBy", "WantedBy", "BoundBy", "UpheldBy"}
+)
+
+// startsOwner reports whether a tie of the twin would start the owner's unit, through another one. systemd starts what a unit
+// pulls in before it checks that unit's fence. So even an idle twin would start a K3s that the owner has disabled.
+func startsOwner(owner host.Properties, kind, other string) bool {
+	return slices.Contains(startingTies, kind) &&
+		slices.ContainsFunc(startedBy, func(back string) bool { return slices.Contains(owner[back], other) })
+}
+
+// findLoop returns a unit that the owner's starts, and that starts the owner's, or "".
+func (p twinPair) findLoop(owner host.Properties) string {
+	for _, kind := range startingTies {
+		for _, other := range p.listTies(owner, kind) {
+			if startsOwner(owner, kind, other) {
+				return other
+			}
+		}
+	}
+	return ""
+}
+
+// mountCheck and unitCheck stand in for Requires= on the unit in $0. unitCheck also passes for a one-shot service that has
+// ended, and for one that its conditions have skipped.
+var (
+	mountCheck = strings.TrimSpace(readEmbedded("k3s/require-mount.part"))
+	unitCheck  = strings.TrimSpace(readEmbedded("k3s/require-unit.part"))
+)
+
+// softenRequirement returns what stands in for a Requires= that something else has added to the owner's unit. The owner may
+// remove that unit and reboot at once, or after a leave. A twin that required it would then never start.
+func softenRequirement(owner host.Properties, other string) (ties, checks []directive) {
+	ties = []directive{newTie("Wants", other)}
+
+	// Otherwise a stop of the owner's idle unit would reach the twin.
+	stopsWithOwner := slices.Contains(owner["ConsistsOf"], other) || slices.Contains(owner["PropagatesStopTo"], other)
+	if !stopsWithOwner {
+		ties = append(ties, newTie("PartOf", other))
+	}
+
+	var check string
+	switch {
+	case strings.HasSuffix(other, ".mount") && !slices.Contains(owner["Before"], other):
+		check, ties = mountCheck, append(ties, newTie("After", other))
+	case slices.Contains(owner["After"], other):
+		check = unitCheck
+	default: // systemd does not wait for it either
+		return ties, nil
+	}
+	return ties, []directive{{"Service", "ExecStartPre", "/bin/sh -c " + quoteWord(check) + " " + quoteWord(other)}}
+}
+
+// dropRoleTies removes from the owner's dependencies both of K3s's units, and what would start the owner's.
+func (p twinPair) dropRoleTies(owner host.Properties, d directive) directive {
 	if slices.Contains(forwardTies, d.key) {
-		others := slices.DeleteFunc(strings.Fields(d.value), func(unit string) bool { return unit == p.owner || unit == p.twin })
-		d.value = strings.Join(others, " ")
+		d.value = strings.Join(slices.DeleteFunc(strings.Fields(d.value), func(unit string) bool {
+			return unit == p.owner || unit == p.twin || startsOwner(owner, d.key, unit)
+		}), " ")
 	}
 	return d
 }
