@@ -96,9 +96,9 @@ func TestBundleRestoresK3sOnOwnEtcd(t *testing.T) {
 	wantSaid(t, fresh.enter(fresh.confirmed(restore)), "cluster-cidr: 10.52.0.0/16", "h3 is ready.", "--for-k3s")
 	fresh.wantOldSecretAcrossABoot()
 
-	// Now h3 is a survivor, whose K3s has rotated its key after the backup.
+	// Now h3 is a survivor, whose encryption settings are newer than the backup. Without a Node, K3s cannot rotate them itself.
 	fresh.enter("rm /root/fleet.age && sudo suffrage snapshot save --bundle /root/fleet.age")
-	fresh.run("k3s", "secrets-encrypt", "rotate-keys")
+	fresh.run("sed", "-i", `s/"name":"/&rotated-/`, "/var/lib/rancher/k3s/server/cred/encryption-config.json")
 	fresh.enter("sudo systemctl disable --now suffrage-controller suffrage-member k3s")
 	wantSaid(t, fresh.enter(fresh.confirmed(restore)), "K3s starts on this host", "h3 is ready.")
 	fresh.wantOldSecretAcrossABoot()
@@ -148,8 +148,8 @@ func TestRestoreWithoutK3sSettingsEnds(t *testing.T) {
 	m.stageK3s(program, "token: old-token\n")
 	said := m.refused(m.confirmed(restore))
 	t.Log(said)
-	wantSaid(t, said, "restores the data itself", "gets these settings: agent-token (a file) secrets-encryption: true", "config.yaml: "+network,
-		"NOT READY: K3s has exited 3 times. K3s says: failed to mark cidr", "sudo suffrage join ")
+	wantSaid(t, said, "restores the data itself", "gets these settings: agent-token (a file) secrets-encryption: true",
+		"config.yaml: "+network, "NOT READY: K3s has exited 3 times. K3s says: failed to mark cidr", "sudo suffrage join ")
 	if strings.Contains(said, "h2 is ready") {
 		t.Error("h2 is called ready")
 	}
