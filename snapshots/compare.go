@@ -34,7 +34,7 @@ func (a Archive) PredictDoubt(ctx context.Context, src Source) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer v.close()
+	defer v.close() //nolint:errcheck // it has only read
 	earlier, err := listRecorded(a.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return "", err

@@ -99,7 +99,7 @@ func (m *metricsServer) listen(at string) error {
 		return err
 	}
 	srv := serve.NewServer(m.handler, serve.Options{})
-	go srv.Serve(serve.Limit(l))
+	go srv.Serve(serve.Limit(l))                         //nolint:errcheck // it ends only with stop
 	m.at, m.stop = at, func() { srv.Close(); l.Close() } // Serve may not have begun
 	m.log.Info("exposing metrics", "listen", at)
 	return nil

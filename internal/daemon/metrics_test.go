@@ -36,7 +36,8 @@ func TestMetricsRelay(t *testing.T) {
 		{"only etcd's part of K3s", "/metrics/member", text(kubernetes + leader), 200, leader},
 		{"a standby is not down", "/metrics/member", nil, 200, ""},
 		{"no virtual IP", "/metrics/address", text("other 1\n"), 200, ""},
-		{"other routes stay on loopback", "/decision", text("{}"), 404, "Each service has its own path: /metrics/agent, /metrics/controller, /metrics/member and /metrics/address.\n"},
+		{"other routes stay on loopback", "/decision", text("{}"), 404,
+			"Each service has its own path: /metrics/agent, /metrics/controller, /metrics/member and /metrics/address.\n"},
 		{"a redirect", "/metrics/member", http.RedirectHandler("/decision", http.StatusFound), 502, "the service answers with status 302\n"},
 		{"too much", "/metrics/agent", text(strings.Repeat(strings.Repeat("a", 1023)+"\n", 4097)), 502, "the service has more than 4 MiB of metrics\n"},
 		{"half an answer", "/metrics/agent", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -35,7 +35,9 @@ func logOfADay() string {
 			d.Destination = &membership.Destination{Before: membership.WriteCost{Write: 0.4}, After: membership.WriteCost{Write: 0.002}}
 			d.Leadership = &membership.Leadership{Move: &membership.LeaderMove{From: "h3", To: "h1", Before: fitness.Inf, After: 0.1}}
 			d.Operation, d.Step = &membership.Operation{ID: "swap-1"}, &membership.Act{Verb: membership.Wait}
-			d.Refusals = []membership.Refusal{{Code: membership.NotHeld, Subject: "h1", Since: in.Now}, {Code: membership.NotHeld, Subject: "h2", Since: in.Now}}
+			d.Refusals = []membership.Refusal{
+				{Code: membership.NotHeld, Subject: "h1", Since: in.Now}, {Code: membership.NotHeld, Subject: "h2", Since: in.Now},
+			}
 		}
 		l.logEvents(in, d)
 	}

@@ -28,9 +28,11 @@ func TestMarkOf(t *testing.T) {
 		says string // who and why
 	}{
 		{"nothing said", node("k3s.io/hostname", "h4"), "unmanaged", ""},
-		{"may vote, with a reason", node(Eligible, "true", Eligible+"-reason", "wired, SSD"), "eligible", "kubectl-annotate on its Node: wired, SSD"},
+		{"may vote, with a reason", node(Eligible, "true", Eligible+"-reason", "wired, SSD"),
+			"eligible", "kubectl-annotate on its Node: wired, SSD"},
 		{"may not vote", node(Eligible, "false"), "ineligible", "kubectl-annotate on its Node: "},
-		{"a reason of many lines is one line", node(Eligible, "true", Eligible+"-reason", "a\nb\x1b[2J"), "eligible", "kubectl-annotate on its Node: a b [2J"},
+		{"a reason of many lines is one line", node(Eligible, "true", Eligible+"-reason", "a\nb\x1b[2J"),
+			"eligible", "kubectl-annotate on its Node: a b [2J"},
 		{"a reason alone says nothing", node(Eligible+"-reason", "wired"), "unmanaged", ""},
 		{"pinned goes first, and who wrote it is not known", node(Eligible, "true", Pinned, "true"), "pinned", ""},
 	} {

@@ -51,7 +51,8 @@ func TestFleet(t *testing.T) {
 	began := time.Now()
 	restore := f.spoilSnapshots(t)
 	// A whole window of every host, as the leading controller sees it.
-	holds(t, s, "all that the panels ask for is measured", `count(suffrage_agent_up == 1) == 5`, `count(suffrage_memory_available_min_bytes) == 5`,
+	holds(t, s, "all that the panels ask for is measured", `count(suffrage_agent_up == 1) == 5`,
+		`count(suffrage_memory_available_min_bytes) == 5`,
 		`count by (host) (suffrage_rtt_p99_seconds{host="h1"}) == 4`, `suffrage_agent_wal_fsync_p99_seconds{host="h1"}`,
 		`sum(increase(suffrage_decision_changes_total[1h])) > 0`)
 

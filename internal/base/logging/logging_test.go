@@ -28,7 +28,8 @@ func TestLines(t *testing.T) {
 			t.Errorf("%+v: got %q, want %q", c.config, got, c.want)
 		}
 	}
-	if err := (Config{"loud", "xml"}).Validate(); err == nil || !strings.Contains(err.Error(), "level") || !strings.Contains(err.Error(), "format") {
+	err := Config{"loud", "xml"}.Validate()
+	if err == nil || !strings.Contains(err.Error(), "level") || !strings.Contains(err.Error(), "format") {
 		t.Errorf("wrong settings give %v", err)
 	}
 }

@@ -100,7 +100,8 @@ var words = template.FuncMap{
 
 // New makes the handler of the page.
 func New(o Options) http.Handler {
-	s := &server{reading: semaphore.NewWeighted(1), Options: o, pages: template.Must(template.New("").Funcs(words).ParseFS(pages, "html/*.html")), seal: newSeal()}
+	s := &server{Options: o, seal: newSeal(), reading: semaphore.NewWeighted(1)}
+	s.pages = template.Must(template.New("").Funcs(words).ParseFS(pages, "html/*.html"))
 	mux := http.NewServeMux()
 	mux.Handle("GET /static/", http.FileServerFS(static))
 	mux.HandleFunc("GET /favicon.ico", func(w http.ResponseWriter, r *http.Request) { // of errors, which are no pages

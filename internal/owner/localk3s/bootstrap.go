@@ -53,7 +53,8 @@ func CheckCanRestart(name, dataDir string, given host.Settings, get func(key str
 		return fmt.Errorf("read K3s's bootstrap data on %s: %w", name, err)
 	}
 	if newer := FindNewerFiles(dataDir, record); len(newer) > 0 {
-		return fmt.Errorf("K3s on %s would not start again: these files are newer than the datastore's\n  %s\n  → Restore the earlier files, or move them away and restart K3s", name, strings.Join(newer, "\n  "))
+		return fmt.Errorf("K3s on %s would not start again: these files are newer than the datastore's\n  %s\n"+
+			"  → Restore the earlier files, or move them away and restart K3s", name, strings.Join(newer, "\n  "))
 	}
 	return nil
 }

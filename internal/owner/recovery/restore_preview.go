@@ -32,7 +32,8 @@ func (r *restorer) describePlan(ctx context.Context, facts snapshots.Facts) stri
 	if r.From == founding.Own {
 		source, lost = "its own datastore", "Writes that never reached this host are lost."
 	}
-	lines := []string{fmt.Sprintf("This makes a NEW fleet on %s from %s (revision %d, %d keys). %s", r.state.Host, source, facts.Revision, facts.Keys, lost)}
+	lines := []string{fmt.Sprintf("This makes a NEW fleet on %s from %s (revision %d, %d keys). %s",
+		r.state.Host, source, facts.Revision, facts.Keys, lost)}
 	lastWrite := offline.LastWrite(r.snapshotFile())
 	lines = append(lines, describeLastWrite(lastWrite))
 	if b := r.state.Bundle; b != nil && b.NoQuorum {
@@ -43,12 +44,14 @@ func (r *restorer) describePlan(ctx context.Context, facts snapshots.Facts) stri
 	}
 	lines = append(lines, facts.Warnings()...)
 	if facts.Auth && !r.keepsAuth() {
-		lines = append(lines, "etcd's authentication is turned off, because this host's settings have no etcd.user. Its users and roles stay. Every client needs a certificate of the new CA.")
+		lines = append(lines, "etcd's authentication is turned off, because this host's settings have no etcd.user. "+
+			"Its users and roles stay. Every client needs a certificate of the new CA.")
 	}
 	if r.state.K3sUnit != "" {
 		lines = append(lines, "K3s stops, restores the data itself, and starts as the only server.")
 	} else {
-		lines = append(lines, fmt.Sprintf("It gets a new CA, a new cluster ID and %s. This host is at %s.", text.Count(r.state.Voters, "voter"), r.state.Address))
+		lines = append(lines, fmt.Sprintf("It gets a new CA, a new cluster ID and %s. This host is at %s.",
+			text.Count(r.state.Voters, "voter"), r.state.Address))
 	}
 	if machine.Exists(r.s.Member.DataDir) || machine.Exists(r.s.HostList().List) {
 		lines = append(lines, "This host's old datastore and keys are moved aside, and kept.")
@@ -97,5 +100,6 @@ func (r *restorer) describeNewerBackup(ctx context.Context, revision int64, last
 	if filepath.Ext(newest.Path) == ".age" {
 		restore = restore.With("--key", "KEY-FILE")
 	}
-	return fmt.Sprintf("A NEWER BACKUP has revision %d, and was saved %s ago.\n  → To restore that instead: %s", newest.Revision, text.Age(time.Since(newest.Time)), restore)
+	return fmt.Sprintf("A NEWER BACKUP has revision %d, and was saved %s ago.\n  → To restore that instead: %s",
+		newest.Revision, text.Age(time.Since(newest.Time)), restore)
 }
