@@ -17,6 +17,8 @@ import (
 const (
 	ownersAgent, ourServer = "k3s-agent.service", "k3s.service"
 	ourServerFile          = "/usr/local/lib/systemd/system/" + ourServer
+	// serversSettings have to be equal on all servers of the real K3s.
+	serversSettings = "disable: [coredns, servicelb, traefik, local-storage, metrics-server]\ndisable-network-policy: true\n"
 )
 
 // packagedAgent is a K3s agent with the package of the last release. With K3S_BIN it is a real one, beside a real server.
@@ -76,8 +78,7 @@ func (a *packagedAgent) bootRealK3s(t *testing.T, program string) {
 		a.fleet.hosts[name] = m
 	}
 	a.server, a.machine = a.fleet.hosts["h1"], a.fleet.hosts["h2"]
-	a.server.put(k3sConfig, "node-ip: "+a.server.address+"\ndisable: [coredns, servicelb, traefik, local-storage, metrics-server]\n"+
-		"disable-network-policy: true\n")
+	a.server.put(k3sConfig, "node-ip: "+a.server.address+"\n"+serversSettings)
 	a.server.must(a.server.installK3s("server", "K3S_TOKEN='secret'\n", "--cluster-init"))
 	a.runInstaller()
 
@@ -117,6 +118,7 @@ func (a packagedAgent) promote() {
 		a.fleet.orderWithoutCluster(order)
 	} else {
 		order.Term, order.Peers["h1"] = 100, "https://"+a.server.address+":2380"
+		a.put(k3sConfig, "node-ip: "+a.address+"\n"+serversSettings) // this order carries none
 		a.orderUnderLease(a.fleet.as(a.server), "h1", a.server.leaseAt(a.server), order)
 	}
 	a.awaitServer()
