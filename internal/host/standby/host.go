@@ -59,6 +59,8 @@ type Host struct {
 	External, Alone bool
 	// IsUpgrade says that the package's script runs Prepare. It then enables and starts nothing that the owner has disabled.
 	IsUpgrade bool
+	// LeavesServerAlone is for a change of settings. Prepare then enables no server and no K3s that the owner has disabled.
+	LeavesServerAlone bool
 	// Systemd controls this host's units.
 	Systemd services.Manager
 	// Socket tells whether the server runs where Unit is a socket.

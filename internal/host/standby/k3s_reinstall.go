@@ -146,7 +146,7 @@ func (h Host) planRepair(ctx context.Context, uid, gid int) (p repairPlan, err e
 
 	units := services.Units{Manager: h.Systemd}
 	isStandby := becomesAgent || host.Fenced(h.underRoot(h.Data)) != nil
-	isDisabled := h.IsUpgrade && !units.IsEnabled(ctx, h.K3s.AgentUnit)
+	isDisabled := (h.IsUpgrade || h.LeavesServerAlone) && !units.IsEnabled(ctx, h.K3s.AgentUnit)
 	if isStandby && h.K3s.AgentUnit != "" && !isDisabled {
 		p.start = append(p.start, manifest.Action{Description: "start " + h.K3s.AgentUnit, Apply: func(ctx context.Context) error {
 			return units.QueueStart(ctx, h.K3s.AgentUnit)

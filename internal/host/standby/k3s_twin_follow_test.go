@@ -147,3 +147,17 @@ func TestUpgradeEnablesNothingThatTheOwnerHasDisabled(t *testing.T) {
 		}
 	}
 }
+
+func TestChangeOfSettingsEnablesNoK3s(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	for _, unit := range []string{serverUnit, k3sAgentUnit, agentUnit} {
+		r.Must(r.Units.Enable(t.Context(), unit, false))
+	}
+	r.LeavesServerAlone = true
+	r.prepare()
+	for unit, want := range map[string]bool{serverUnit: false, k3sAgentUnit: false, agentUnit: true} {
+		if _, err := os.Lstat(r.Units.Link(unit)); (err == nil) != want {
+			t.Errorf("%s is enabled: %t", unit, err == nil)
+		}
+	}
+}

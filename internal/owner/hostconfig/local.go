@@ -174,6 +174,7 @@ func (l *localChange) updatePermissions(ctx context.Context, s settings.Settings
 	if err != nil {
 		return err
 	}
+	h.LeavesServerAlone = !l.Touches("agent.unit")
 	did, err := h.Prepare(ctx, false)
 	l.result.Did = append(l.result.Did, did...)
 	return err
