@@ -39,9 +39,10 @@ func lateMount(at string) (begin, end, undo string) {
 	return begin, "touch /run/disk; systemctl start " + at, unmount(at) + "rm /etc/fstab; "
 }
 
-// unmount first stops Suffrage's agent, because its probes keep files open on K3s's disk. The next boot starts it.
+// unmount first stops Suffrage's services. The probes keep files open on K3s's disk, and the binary is beside K3s's. The next
+// boot starts them.
 func unmount(at string) string {
-	return "systemctl stop 'suffrage-agent*'; systemctl stop " + at + "; "
+	return "systemctl stop 'suffrage-agent*' 'suffrage-controller*' 'suffrage-follow*'; systemctl stop " + at + "; "
 }
 
 func listBootTroubles() (all []bootTrouble) {
