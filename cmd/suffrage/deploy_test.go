@@ -19,7 +19,7 @@ func TestDeployedUnits(t *testing.T) {
 	const dir = "../../deploy/systemd/"
 	pages := contentOf(t, "../../docs/6-other/by-hand.md") + contentOf(t, "../../docs/reference/protocol.md") + contentOf(t, "../../docs/6-other/endpoint.md")
 	files, err := filepath.Glob(dir + "*.*")
-	if err != nil || len(files) != 13 {
+	if err != nil || len(files) != 14 {
 		t.Fatalf("%v %v", files, err)
 	}
 	for _, f := range []string{"sudo suffrage standby prepare", "sudo install -m 0644 suffrage-endpoint.socket "} {
@@ -109,7 +109,7 @@ func TestDeployedCapabilities(t *testing.T) {
 		switch filepath.Base(f) {
 		case "suffrage-address.service":
 			want = "CAP_NET_ADMIN CAP_NET_RAW"
-		case "suffrage-seal.service":
+		case "suffrage-seal.service", "suffrage-follow.service":
 			want = "CAP_DAC_READ_SEARCH"
 		case "suffrage-run@.service", "suffrage-handover.service": // root's own programs, and a command of root
 			continue
