@@ -30,10 +30,14 @@ var (
 	fitDesc        = newDesc("voters_fit", "Voters that answer and are not unfit. If they are fewer than suffrage_voters, run suffrage explain HOST.")
 	toleranceDesc  = newDesc("tolerance", "How many more voters can be lost, as in suffrage status. "+
 		"A slow voter that answers counts. 0: switch nothing off.")
-	downtimeDesc  = newDesc("downtime_until_timestamp_seconds", "When the host in maintenance should be back, Unix time; absent if none is. Until then no alert is raised about it.", "host")
-	lastRoundDesc = newDesc("last_round_timestamp_seconds", "When the last round ended, Unix time. If it is old while the controller leads, restart the controller.")
-	leadingDesc   = newDesc("leading", "1 while this controller leads. Exactly one has to lead. If none does for minutes, run suffrage status and read etcd's log.")
-	blockedDesc   = newDesc("election_blocked", "1 while this controller cannot be elected. The reason is an alarm of etcd, NOSPACE or CORRUPT, or other: its log and /readyz say more.", "reason")
+	downtimeDesc = newDesc("downtime_until_timestamp_seconds", "When the host in maintenance should be back, Unix time; absent if none is. "+
+		"Until then no alert is raised about it.", "host")
+	lastRoundDesc = newDesc("last_round_timestamp_seconds", "When the last round ended, Unix time. "+
+		"If it is old while the controller leads, restart the controller.")
+	leadingDesc = newDesc("leading", "1 while this controller leads. Exactly one has to lead. "+
+		"If none does for minutes, run suffrage status and read etcd's log.")
+	blockedDesc = newDesc("election_blocked", "1 while this controller cannot be elected. "+
+		"The reason is an alarm of etcd, NOSPACE or CORRUPT, or other: its log and /readyz say more.", "reason")
 )
 
 // newDesc describes a metric whose name gets the prefix suffrage_.
