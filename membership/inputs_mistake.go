@@ -34,7 +34,7 @@ func (m MarkMistake) String() string {
 // Correction returns the commands that set what the owner has probably meant. The mark comes first, so that the host is
 // never without it.
 func (m MarkMistake) Correction(node string) advice.Text {
-	set := advice.Run("kubectl annotate --overwrite node %s %s=%t", node, m.MeantKey, m.MeantValue)
+	set := advice.Run("kubectl annotate --overwrite node %s %s=%s", node, m.MeantKey, strconv.FormatBool(m.MeantValue))
 	switch {
 	case m.IsLabel:
 		return advice.Textf("%s, then: %s", set, advice.Run("kubectl label node %s %s-", node, m.Key))

@@ -171,10 +171,13 @@ var singleWays = []singleWay{
 		instead:  "stop.Guarded",
 		patterns: map[string]string{`\w+\.Confirmed\(\)$`: `_ = stop.Confirmed()`},
 		allowed: map[string]string{
-			"internal/owner/authority/reset.go":   "a CA reset, if no voter can be spared",
-			"internal/owner/readdress/stop.go":    "it does not serve, or the owner confirms that",
-			"internal/owner/recovery/host.go":     "a restore or a rejoin, which replaces this host's fleet",
-			"internal/owner/mover/steps.go":       "adopt and release, which stop all voters together",
+			"internal/owner/authority/reset.go": "a CA reset, if no voter can be spared",
+			"internal/owner/readdress/stop.go":  "it does not serve, or the owner confirms that",
+			"internal/owner/recovery/host.go":   "a restore or a rejoin, which replaces this host's fleet",
+			"internal/owner/mover/steps.go":     "adopt and release, which stop all voters together",
+
+			"internal/owner/recovery/restore_k3s_client.go": "a restore, and that K3s runs no etcd",
+
 			"internal/host/leaving/hold.go":       "an old datastore that the owner sets aside, or suspects",
 			"internal/host/standby/k3s_marker.go": "a unit that has no process",
 			"internal/host/leaving/remove.go":     "uninstalling a host that has no vote, or the last host",

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/rules/distro"
@@ -118,7 +119,7 @@ func findServerNode(ctx context.Context, snapshot string) (server serverNode, er
 // cluster. INSTALL_K3S_SKIP_ENABLE would not reload systemd.
 func (o k3sOrigin) installLine() string {
 	return "curl -sfL https://get.k3s.io | INSTALL_K3S_VERSION=" + cmp.Or(o.Version, "VERSION") + " INSTALL_K3S_SKIP_START=true sh -" +
-		" && sudo systemctl disable k3s"
+		" && " + advice.Sudo("systemctl disable k3s").String()
 }
 
 // adviseInstall returns the next steps for a host that lacks a K3s for the data.
