@@ -88,6 +88,7 @@ var mended = [...]struct{ release, pattern, reason string }{
 	{sixth, repairBeforeSnapshot, repairWaited},
 	{seventh, repairBeforeSnapshot, repairWaited},
 	{"e338c087", repairBeforeSnapshot, repairWaited},
+	{"e338c087", `/nextstart\.txt:184 → refused start-would-fail`, "an automatic swap would have left a host without K3s"},
 }
 
 const (

@@ -16,7 +16,17 @@ import (
 
 // gone has what was released and is given up on purpose, each with the reason. The key is
 // the name as the failing test prints it.
-var gone = map[string]string{}
+var gone = map[string]string{
+	"suffrage_fitness_figure":        mixedUnits,
+	"suffrage_fitness_figure host":   mixedUnits,
+	"suffrage_fitness_figure signal": mixedUnits,
+	"suffrage_fitness_limit":         mixedUnits,
+	"suffrage_fitness_limit host":    mixedUnits,
+	"suffrage_fitness_limit signal":  mixedUnits,
+	"suffrage_lasting_tolerance":     "it counted a slow voter as lost, although that voter answers",
+}
+
+const mixedUnits = "it mixed seconds, bytes and counts; CHANGELOG.md maps its queries"
 
 // keeps fails the test for everything that is in old and not in now.
 func keeps(t *testing.T, what string, old, now map[string]bool) {
