@@ -158,10 +158,14 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		}
 		awaitBoth("keeps trying with "+trouble.name, retries)
 
-		// Without Suffrage the agent's unit is enabled and requires that file too, so it retries before any guard can run.
-		agentRetriesToo := when == "without Suffrage" && trouble.name == missingFile
-		if state := ours.show("k3s-agent", "ActiveState"); state != "inactive" && !agentRetriesToo {
-			t.Errorf("%s, with %s, K3s's agent is %s", when, trouble.name, state)
+		// Without Suffrage the agent's unit is enabled, and its guard fails the start so that K3s's installer notices.
+		isLeft := when == "without Suffrage"
+		agentHasEnded := func() bool {
+			state := ours.show("k3s-agent", "ActiveState")
+			return state == "inactive" || isLeft && state == "failed"
+		}
+		if !isLeft || trouble.name != missingFile { // the agent requires that file too, so it retries before its guard can run
+			eventually(t, "K3s's agent has ended its tries during the trouble", agentHasEnded)
 		}
 
 		if trouble.name == lateNetwork {
@@ -169,7 +173,7 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 		}
 		onBoth(trouble.end)
 		awaitBoth("starts after "+trouble.name, runs)
-		eventually(t, "K3s's agent has ended its tries", func() bool { return ours.show("k3s-agent", "ActiveState") == "inactive" })
+		eventually(t, "K3s's agent has ended its tries", agentHasEnded)
 		if ours.show("k3s-agent", "ExecMainPID") != "0" {
 			t.Errorf("%s, with %s, K3s's agent has run", when, trouble.name)
 		}
