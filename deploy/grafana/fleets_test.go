@@ -11,7 +11,7 @@ func fleets() Dashboard {
 		Panels: []Panel{
 			{Title: "Fleets", Kind: Table, Unit: Count, Width: 24, Height: 16,
 				Description: "Click on a fleet's name to open its dashboard. The write time is predicted from measurements. " +
-					"If one server is much slower for its clients, it is that server's.",
+					"If the clients of one server wait much longer, the table shows their time.",
 				Queries: []Query{
 					{quorum, "Quorum"},
 					{"max by (fleet) (suffrage_tolerance)", "Voters it can lose"},

@@ -82,7 +82,7 @@ func own(one bool) (panels []Panel) {
 		p := Panel{Title: s.Name, Description: s.Help, Kind: Series, Unit: units[s.Unit], Min: &zero,
 			Queries: []Query{{figure, legend}, {"min(" + limit + ")", "limit"}}}
 		if s.Judged == fitness.Lowest && !one { // each host has a limit of its own
-			p.Title, p.Unit = s.Name+", as a multiple of what must stay free", Count
+			p.Title, p.Unit = s.Name+" available, as a multiple of the limit", Count
 			p.Queries = []Query{{figure + " / max by (host) (" + limit + ")", legend}}
 		}
 		panels = append(panels, p)
@@ -102,7 +102,7 @@ var units = map[string]Unit{"s": Seconds, "B": Bytes, "1": Count, "ratio": Share
 // cost is what a process of ours takes on its host.
 func cost(who, matcher, legend string) []Panel {
 	return []Panel{
-		{Title: who + ": processor", Kind: Series, Unit: Share, Min: &zero, Description: "Share of one processor.",
+		{Title: who + ": CPU", Kind: Series, Unit: Share, Min: &zero, Description: "Share of one CPU core.",
 			Queries: []Query{{"rate(process_cpu_seconds_total{" + matcher + "}[$__rate_interval])", legend}}},
 		{Title: who + ": memory", Kind: Series, Unit: Bytes, Min: &zero, Description: "Resident memory.",
 			Queries: []Query{{"process_resident_memory_bytes{" + matcher + "}", legend}}},

@@ -15,8 +15,8 @@ spec:
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: "No member of the fleet's etcd has a leader: nothing can be written{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "Most voters are away, from each other or for good. Suffrage does nothing about it. Remove nobody and reset nothing before you know which."
+            summary: "No member of the fleet's etcd reports a leader: etcd has no quorum, or its metrics are out of reach{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "Without a quorum every write fails. Bring back the voters that are down or cut off. Do not remove or reset a member before you know the cause."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageNoQuorum.md
         - alert: SuffrageWritesFail
           expr: >-
@@ -25,15 +25,15 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: "The fleet's etcd refuses every write: it has raised the alarm {{ $labels.subject }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "NOSPACE: the database of a voter is full. CORRUPT: the data of the voters differ."
+            description: "NOSPACE means that a voter's database is full. CORRUPT means that the voters have different data."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageWritesFail.md
         - alert: SuffrageAddressGone
           expr: max by (fleet) (max_over_time(suffrage_address_held[6h])) >= 0 unless max by (fleet) (suffrage_address_held) == 1
           for: 1m
           labels: {severity: critical}
           annotations:
-            summary: "No host has the fleet's virtual IP: nobody reaches what it serves{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "No host can have it: its server does not answer, etcd has no quorum, or another machine has the address."
+            summary: "No host holds the fleet's virtual IP, so clients that use it cannot connect{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "A host takes the address only if its server answers, etcd has a quorum, and no other machine uses the address."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageAddressGone.md
         - alert: SuffrageAddressTaken
           expr: max by (fleet) (suffrage_address_others) == 1
@@ -41,7 +41,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "Another machine answers for the fleet's virtual IP{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "Clients reach that machine, all the time or now and then. Suffrage does not take the address while it answers."
+            description: "Clients may reach the wrong machine. Suffrage does not take the address while that machine answers."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageAddressTaken.md
         - alert: SuffrageDatabaseFills
           expr: max by (fleet, host) (etcd_mvcc_db_total_size_in_bytes{job="suffrage-member"} / etcd_server_quota_backend_bytes{job="suffrage-member"}) > 0.8
@@ -49,7 +49,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "The database of {{ $labels.host }} has reached {{ $value | humanizePercentage }} of its quota{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "At the quota every write of the fleet fails."
+            description: "When it reaches the quota, etcd refuses every write."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageDatabaseFills.md
         - alert: SuffrageNoTolerance
           expr: >-
@@ -59,7 +59,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: "The fleet cannot lose another voter: one more failure stops every write{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "Only a bare majority of the voters answers. Take nothing down, and bring the others back."
+            description: "Just enough voters answer for a quorum. Do not stop or restart any of them. Bring the others back."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageNoTolerance.md
         - alert: SuffrageVoterDown
           expr: >-
@@ -68,8 +68,8 @@ spec:
           for: 2m
           labels: {severity: warning}
           annotations:
-            summary: "The voter on {{ $labels.host }} serves no request through a quorum{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "It still counts for the quorum. Nothing is moved while a voter is away."
+            summary: "The voter on {{ $labels.host }} is down, or cut off from the other voters{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "etcd can lose one voter fewer until it is back. Suffrage starts no swap meanwhile."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageVoterDown.md
         - alert: SuffrageDataDiffers
           expr: max by (fleet, subject) (suffrage_refusal_age_seconds{code="data-differs"}) >= 0
@@ -82,12 +82,13 @@ spec:
           expr: >-
             max by (fleet, host) (suffrage_verdict{verdict="unfit"}) == 1 and on (fleet, host) max by (fleet, host) (suffrage_host_role{role=~"leader|voter"}) == 1
             unless on (fleet, host) max by (fleet, host) (suffrage_voter_unfit) == 0
+            unless on (fleet, host) min by (fleet, host) (suffrage_voter_up) == 0
             unless on (fleet, host) max by (fleet, host) (suffrage_downtime_until_timestamp_seconds) > time()
           for: 15m
           labels: {severity: warning}
           annotations:
             summary: "{{ $labels.host }} holds a vote and is unfit{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "etcd waits for a majority on every write: a slow voter slows all. suffrage explain {{ $labels.host }} has the figures."
+            description: "It misses a limit for its links, disk, memory or restarts. Writes are slow while it leads, or while the quorum needs it. For the figures, run suffrage explain {{ $labels.host }}"
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageVoterUnfit.md
         - alert: SuffrageHostUnknown
           expr: >-
@@ -96,8 +97,8 @@ spec:
           for: 30m
           labels: {severity: warning}
           annotations:
-            summary: "{{ $labels.host }} cannot be judged: a window of it is not full{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "Unknown is never fit: nothing is moved to or from it."
+            summary: "{{ $labels.host }} has no verdict, because recent measurements are missing{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "Until they arrive, the host gets no vote. If it is a voter, no vote moves."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageHostUnknown.md
         - alert: SuffrageRefusalWaits
           expr: >-
@@ -105,29 +106,29 @@ spec:
             unless on (fleet, subject) label_replace(max by (fleet, host) (suffrage_downtime_until_timestamp_seconds) > time(), "subject", "$1", "host", "(.*)")
           labels: {severity: info}
           annotations:
-            summary: "{{ $labels.code }}{{ with $labels.subject }} of {{ . }}{{ end }} has held for {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "It may wait for your word. suffrage plan has the next command."
+            summary: "The refusal {{ $labels.code }}{{ with $labels.subject }} for {{ . }}{{ end }} has blocked Suffrage for {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "Suffrage may be waiting for you. Run suffrage plan to see the next step."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageRefusalWaits.md
         - alert: SuffragePlanWaits
           expr: max by (fleet, out, in, regrade, to) (suffrage_plan_age_seconds) > 900
           labels: {severity: info}
           annotations:
             summary: "For {{ $value | humanizeDuration }} Suffrage would{{ with $labels.out }} take the vote of {{ . }}{{ end }}{{ if and $labels.out $labels.in }} and{{ end }}{{ with $labels.in }} give {{ . }} a vote{{ end }}{{ with $labels.regrade }} make {{ . }} {{ $labels.to }}{{ end }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "In mode dry-run it says so and does nothing; in mode active something keeps it from starting."
+            description: "Only mode active carries out a plan. If the mode is active, something blocks the start: read the controller's log."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffragePlanWaits.md
         - alert: SuffrageOperationStuck
           expr: max by (fleet, out, in, regrade, to) (suffrage_operation_age_seconds) > 1800
           labels: {severity: warning}
           annotations:
-            summary: "The operation{{ with $labels.out }} out {{ . }}{{ end }}{{ with $labels.in }} in {{ . }}{{ end }}{{ with $labels.regrade }} that makes {{ . }} {{ $labels.to }}{{ end }} has been open for {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "It waits where it is safe, with as many voters as before or one more. Nothing else is started."
+            summary: "The operation to{{ with $labels.out }} take the vote of {{ . }}{{ end }}{{ if and $labels.out $labels.in }} and{{ end }}{{ with $labels.in }} give {{ . }} a vote{{ end }}{{ with $labels.regrade }} make {{ . }} {{ $labels.to }}{{ end }} has been open for {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "It waits at a safe step, with as many voters as before or one more. No other operation starts meanwhile."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageOperationStuck.md
         - alert: SuffrageOperationFailed
           expr: time() - max by (fleet, outcome, out, in, regrade, to) (suffrage_operation_last_ended_timestamp_seconds{outcome=~"undone|stopped"}) < 3600
           labels: {severity: warning}
           annotations:
-            summary: "The operation{{ with $labels.out }} out {{ . }}{{ end }}{{ with $labels.in }} in {{ . }}{{ end }}{{ with $labels.regrade }} that makes {{ . }} {{ $labels.to }}{{ end }} ended {{ $labels.outcome }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "undone: the voters are those from before. stopped: they are as they were at that moment."
+            summary: "The operation to{{ with $labels.out }} take the vote of {{ . }}{{ end }}{{ if and $labels.out $labels.in }} and{{ end }}{{ with $labels.in }} give {{ . }} a vote{{ end }}{{ with $labels.regrade }} make {{ . }} {{ $labels.to }}{{ end }} was {{ $labels.outcome }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "After an undo, the voters are the same as before. After a stop, the members stay as they were at that moment, so check them."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageOperationFailed.md
     - name: suffrage-controller
       rules:
@@ -138,8 +139,8 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "No controller of the fleet leads: nobody decides{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "Either no controller runs, or etcd elects none: then it has no quorum, which is worse."
+            summary: "No controller leads the fleet, so Suffrage makes no decisions{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "Either no controller runs, or etcd has no quorum and cannot elect one. Check the quorum first."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageNoLeader.md
         - alert: SuffrageControllerHangs
           expr: time() - suffrage_last_round_timestamp_seconds > 300
@@ -147,7 +148,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "The controller {{ $labels.instance }} leads, and its last round is {{ $value | humanizeDuration }} old{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "What it shows is old. Another one leads once it is restarted."
+            description: "Its verdicts and metrics are out of date. Restart it, so that another controller can take over."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageControllerHangs.md
         - alert: SuffrageDecisionSwings
           expr: sum by (fleet) (increase(suffrage_lasting_changes_total[1h]) or increase(suffrage_decision_changes_total[1h])) > 30
@@ -160,8 +161,8 @@ spec:
           expr: increase(suffrage_record_failures_total[1h]) > 0
           labels: {severity: warning}
           annotations:
-            summary: "The controller {{ $labels.instance }} could not keep the inputs of a decision{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "The decision stands; why it was taken cannot be replayed."
+            summary: "The controller {{ $labels.instance }} could not save the inputs of a decision{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "The decision is still valid, but you cannot replay it. Check the controller's disk."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageRecordsLost.md
     - name: suffrage-host
       rules:
@@ -172,8 +173,8 @@ spec:
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "The agent on {{ $labels.host }} does not answer{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "Its host is unknown, or unfit by what its peers measure: it is given no vote."
+            summary: "Suffrage's agent on {{ $labels.host }} does not answer{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "The host cannot get a vote until its agent answers. If it is a voter, its etcd does not depend on the agent."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageAgentDown.md
         - alert: SuffrageProbeFails
           expr: min by (fleet, host, probe) (suffrage_agent_probe_success) == 0
@@ -181,15 +182,15 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "The probe {{ $labels.probe }} fails on {{ $labels.host }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "Its signal is unknown until the probe has worked for a whole window."
+            description: "The measurement is missing until the probe has worked for a whole window. The agent's log has the error."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageProbeFails.md
         - alert: SuffrageAgentLate
           expr: max by (fleet, host) (suffrage_agent_tick_late_max_seconds) > 1
           for: 15m
           labels: {severity: warning}
           annotations:
-            summary: "The agent on {{ $labels.host }} runs up to {{ $value | humanizeDuration }} late{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "The host has too little processor time. Late samples weigh nothing, so it may become unknown."
+            summary: "Suffrage's agent on {{ $labels.host }} runs up to {{ $value | humanizeDuration }} late{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "The host is probably short of CPU or memory. Late samples do not count, so its verdict may become unknown."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageAgentLate.md
         - alert: SuffrageClockOff
           expr: max by (fleet, host) (abs(suffrage_agent_clock_offset_p50_seconds)) > 0.5
@@ -197,7 +198,7 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "The clocks of {{ $labels.host }} and of one of its peers differ by {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "Nothing is decided by it, but certificates and logs are."
+            description: "This moves no vote, but it affects certificates and the times in logs. Check the time synchronisation."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageClockOff.md
         - alert: SuffrageExpiresSoon
           expr: >-
@@ -207,8 +208,8 @@ spec:
             ) - time() < 14 * 86400
           labels: {severity: warning}
           annotations:
-            summary: "The {{ $labels.what }} of {{ $labels.host }} {{ if gt $value 0.0 }}ends in {{ $value | humanizeDuration }}{{ else }}has ended{{ end }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "Without it the host reaches no etcd, or no other host. Those of the others may end on the same day, and quorum with them."
+            summary: "The {{ $labels.what }} of {{ $labels.host }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "Without it the host is cut off from etcd or from the other hosts. Theirs may expire on the same day, and then the quorum is lost."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageExpiresSoon.md
         - alert: SuffrageExpired
           expr: >-
@@ -216,16 +217,16 @@ spec:
             unless on (fleet, host) suffrage_host_role{role="standby"} == 1
           labels: {severity: critical}
           annotations:
-            summary: "The certificate of {{ $labels.host }} has ended: nothing new connects to its etcd{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "Connections that stand go on until they break. Once those of most voters have, every write fails."
+            summary: "The certificate of {{ $labels.host }} has expired, so its etcd gets no new connections{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "Open connections still work, so restart nothing before you renew it. If most voters lose their connections, every write fails."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageExpired.md
         - alert: SuffrageDiskFills
           expr: min by (fleet, host) (suffrage_agent_disk_free_bytes) < 2^30
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "The disk of {{ $labels.host }} that has etcd's datastore has {{ $value | humanize1024 }}B free{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "etcd ends when it cannot write its next log file of 64 MiB."
+            summary: "etcd's disk on {{ $labels.host }} has only {{ $value | humanize1024 }}B free{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "etcd stops when it cannot create its next write-ahead log file, which takes 64 MiB."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageDiskFills.md
         - alert: SuffrageTimeoutsDiffer
           expr: max by (fleet) (suffrage_member_election_timeout_seconds) != min by (fleet) (suffrage_member_election_timeout_seconds)
@@ -233,14 +234,14 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "The fleet's members run with different election timeouts, up to {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "The one with the shortest calls elections that nobody needs."
+            description: "The member with the shortest timeout starts needless elections."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageTimeoutsDiffer.md
         - alert: SuffrageSnapshotFailed
           expr: increase(suffrage_snapshot_failures_total[1d]) > 0
           labels: {severity: warning}
           annotations:
-            summary: "A scheduled snapshot on {{ $labels.host }} failed within the day{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "The snapshots from before are still there."
+            summary: "A scheduled snapshot on {{ $labels.host }} failed in the last 24 hours{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+            description: "Earlier snapshots are kept. The log of Suffrage's agent on that host has the error."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageSnapshotFailed.md
         - alert: SuffrageBackupUnproven
           expr: |
@@ -250,5 +251,5 @@ spec:
           labels: {severity: warning}
           annotations:
             summary: "The fleet's backup {{ if gt $value 1.0 }}was last proven {{ $value | humanizeDuration }} ago{{ else }}fails{{ end }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-            description: "The older copies are still there."
+            description: "Earlier backups are kept. Run suffrage status to see what fails."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageBackupUnproven.md

@@ -32,8 +32,8 @@ tests:
         exp_alerts: &lost
           - exp_labels: {severity: "critical"}
             exp_annotations:
-              summary: "No member of the fleet's etcd has a leader: nothing can be written"
-              description: "Most voters are away, from each other or for good. Suffrage does nothing about it. Remove nobody and reset nothing before you know which."
+              summary: "No member of the fleet's etcd reports a leader: etcd has no quorum, or its metrics are out of reach"
+              description: "Without a quorum every write fails. Bring back the voters that are down or cut off. Do not remove or reset a member before you know the cause."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoQuorum.md
       - {eval_time: 20m, alertname: SuffrageNoQuorum, exp_alerts: *lost}
   - name: SuffrageNoQuorum when the agents answer for members that have ended
@@ -63,7 +63,7 @@ tests:
           - exp_labels: {severity: "critical"}
             exp_annotations:
               summary: "The fleet cannot lose another voter: one more failure stops every write"
-              description: "Only a bare majority of the voters answers. Take nothing down, and bring the others back."
+              description: "Just enough voters answer for a quorum. Do not stop or restart any of them. Bring the others back."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoTolerance.md
   - name: SuffrageVoterDown
     interval: 1m
@@ -79,8 +79,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", host: "h3"}
             exp_annotations:
-              summary: "The voter on h3 serves no request through a quorum"
-              description: "It still counts for the quorum. Nothing is moved while a voter is away."
+              summary: "The voter on h3 is down, or cut off from the other voters"
+              description: "etcd can lose one voter fewer until it is back. Suffrage starts no swap meanwhile."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageVoterDown.md
   - name: SuffrageVoterUnfit
     interval: 1m
@@ -103,7 +103,7 @@ tests:
           - exp_labels: {severity: "warning", host: "h3"}
             exp_annotations:
               summary: "h3 holds a vote and is unfit"
-              description: "etcd waits for a majority on every write: a slow voter slows all. suffrage explain h3 has the figures."
+              description: "It misses a limit for its links, disk, memory or restarts. Writes are slow while it leads, or while the quorum needs it. For the figures, run suffrage explain h3"
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageVoterUnfit.md
   - name: SuffrageHostUnknown
     interval: 1m
@@ -119,8 +119,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", host: "h4"}
             exp_annotations:
-              summary: "h4 cannot be judged: a window of it is not full"
-              description: "Unknown is never fit: nothing is moved to or from it."
+              summary: "h4 has no verdict, because recent measurements are missing"
+              description: "Until they arrive, the host gets no vote. If it is a voter, no vote moves."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageHostUnknown.md
   - name: SuffrageRefusalWaits
     interval: 1m
@@ -134,8 +134,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "info", code: "no-candidate", subject: "h4"}
             exp_annotations:
-              summary: "no-candidate of h4 has held for 6h 2m 0s"
-              description: "It may wait for your word. suffrage plan has the next command."
+              summary: "The refusal no-candidate for h4 has blocked Suffrage for 6h 2m 0s"
+              description: "Suffrage may be waiting for you. Run suffrage plan to see the next step."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageRefusalWaits.md
   - name: SuffragePlanWaits
     interval: 1m
@@ -150,7 +150,7 @@ tests:
           - exp_labels: {severity: "info", out: "h3", in: "h4"}
             exp_annotations:
               summary: "For 16m 0s Suffrage would take the vote of h3 and give h4 a vote"
-              description: "In mode dry-run it says so and does nothing; in mode active something keeps it from starting."
+              description: "Only mode active carries out a plan. If the mode is active, something blocks the start: read the controller's log."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffragePlanWaits.md
   - name: SuffragePlanWaits, a regrading
     interval: 1m
@@ -164,7 +164,7 @@ tests:
           - exp_labels: {severity: "info", regrade: "h2", to: "etcd-only"}
             exp_annotations:
               summary: "For 16m 0s Suffrage would make h2 etcd-only"
-              description: "In mode dry-run it says so and does nothing; in mode active something keeps it from starting."
+              description: "Only mode active carries out a plan. If the mode is active, something blocks the start: read the controller's log."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffragePlanWaits.md
   - name: SuffrageOperationStuck, a regrading
     interval: 1m
@@ -177,8 +177,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", regrade: "h2", to: "full"}
             exp_annotations:
-              summary: "The operation that makes h2 full has been open for 31m 0s"
-              description: "It waits where it is safe, with as many voters as before or one more. Nothing else is started."
+              summary: "The operation to make h2 full has been open for 31m 0s"
+              description: "It waits at a safe step, with as many voters as before or one more. No other operation starts meanwhile."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageOperationStuck.md
   - name: SuffrageOperationStuck
     interval: 1m
@@ -192,8 +192,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", out: "h3", in: "h4"}
             exp_annotations:
-              summary: "The operation out h3 in h4 has been open for 31m 0s"
-              description: "It waits where it is safe, with as many voters as before or one more. Nothing else is started."
+              summary: "The operation to take the vote of h3 and give h4 a vote has been open for 31m 0s"
+              description: "It waits at a safe step, with as many voters as before or one more. No other operation starts meanwhile."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageOperationStuck.md
   - name: SuffrageOperationFailed
     interval: 1m
@@ -209,8 +209,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", outcome: "undone", out: "h3", in: "h4"}
             exp_annotations:
-              summary: "The operation out h3 in h4 ended undone"
-              description: "undone: the voters are those from before. stopped: they are as they were at that moment."
+              summary: "The operation to take the vote of h3 and give h4 a vote was undone"
+              description: "After an undo, the voters are the same as before. After a stop, the members stay as they were at that moment, so check them."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageOperationFailed.md
   - name: SuffrageNoLeader
     interval: 1m
@@ -226,8 +226,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning"}
             exp_annotations:
-              summary: "No controller of the fleet leads: nobody decides"
-              description: "Either no controller runs, or etcd elects none: then it has no quorum, which is worse."
+              summary: "No controller leads the fleet, so Suffrage makes no decisions"
+              description: "Either no controller runs, or etcd has no quorum and cannot elect one. Check the quorum first."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoLeader.md
   - name: SuffrageControllerHangs
     interval: 1m
@@ -242,7 +242,7 @@ tests:
           - exp_labels: {severity: "warning", instance: "h1:7402"}
             exp_annotations:
               summary: "The controller h1:7402 leads, and its last round is 7m 0s old"
-              description: "What it shows is old. Another one leads once it is restarted."
+              description: "Its verdicts and metrics are out of date. Restart it, so that another controller can take over."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageControllerHangs.md
   - name: SuffrageDecisionSwings
     interval: 1m
@@ -271,8 +271,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", instance: "h1:7402"}
             exp_annotations:
-              summary: "The controller h1:7402 could not keep the inputs of a decision"
-              description: "The decision stands; why it was taken cannot be replayed."
+              summary: "The controller h1:7402 could not save the inputs of a decision"
+              description: "The decision is still valid, but you cannot replay it. Check the controller's disk."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageRecordsLost.md
   - name: SuffrageAgentDown
     interval: 1m
@@ -288,8 +288,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", host: "h5"}
             exp_annotations:
-              summary: "The agent on h5 does not answer"
-              description: "Its host is unknown, or unfit by what its peers measure: it is given no vote."
+              summary: "Suffrage's agent on h5 does not answer"
+              description: "The host cannot get a vote until its agent answers. If it is a voter, its etcd does not depend on the agent."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageAgentDown.md
   - name: SuffrageProbeFails
     interval: 1m
@@ -304,7 +304,7 @@ tests:
           - exp_labels: {severity: "warning", host: "h4", probe: "wal_fsync"}
             exp_annotations:
               summary: "The probe wal_fsync fails on h4"
-              description: "Its signal is unknown until the probe has worked for a whole window."
+              description: "The measurement is missing until the probe has worked for a whole window. The agent's log has the error."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageProbeFails.md
   - name: SuffrageAgentLate
     interval: 1m
@@ -318,8 +318,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", host: "h4"}
             exp_annotations:
-              summary: "The agent on h4 runs up to 2.5s late"
-              description: "The host has too little processor time. Late samples weigh nothing, so it may become unknown."
+              summary: "Suffrage's agent on h4 runs up to 2.5s late"
+              description: "The host is probably short of CPU or memory. Late samples do not count, so its verdict may become unknown."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageAgentLate.md
   - name: SuffrageDataDiffers
     interval: 1m
@@ -353,7 +353,7 @@ tests:
           - exp_labels: {severity: "warning", host: "h4"}
             exp_annotations:
               summary: "The clocks of h4 and of one of its peers differ by 750ms"
-              description: "Nothing is decided by it, but certificates and logs are."
+              description: "This moves no vote, but it affects certificates and the times in logs. Check the time synchronisation."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageClockOff.md
   # 14 days are 1209600 s.
   - name: SuffrageExpiresSoon
@@ -372,18 +372,18 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", host: "h1", what: "certificate"}
             exp_annotations:
-              summary: "The certificate of h1 ends in 13d 23h 50m 0s"
-              description: "Without it the host reaches no etcd, or no other host. Those of the others may end on the same day, and quorum with them."
+              summary: "The certificate of h1 expires in 13d 23h 50m 0s"
+              description: "Without it the host is cut off from etcd or from the other hosts. Theirs may expire on the same day, and then the quorum is lost."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageExpiresSoon.md
           - exp_labels: {severity: "warning", host: "h1", what: "Tailscale key"}
             exp_annotations:
-              summary: "The Tailscale key of h1 ends in 13d 23h 50m 0s"
-              description: "Without it the host reaches no etcd, or no other host. Those of the others may end on the same day, and quorum with them."
+              summary: "The Tailscale key of h1 expires in 13d 23h 50m 0s"
+              description: "Without it the host is cut off from etcd or from the other hosts. Theirs may expire on the same day, and then the quorum is lost."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageExpiresSoon.md
           - exp_labels: {severity: "warning", host: "h2", what: "certificate"}
             exp_annotations:
-              summary: "The certificate of h2 has ended"
-              description: "Without it the host reaches no etcd, or no other host. Those of the others may end on the same day, and quorum with them."
+              summary: "The certificate of h2 has expired"
+              description: "Without it the host is cut off from etcd or from the other hosts. Theirs may expire on the same day, and then the quorum is lost."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageExpiresSoon.md
   - name: SuffrageTimeoutsDiffer
     interval: 1m
@@ -400,7 +400,7 @@ tests:
           - exp_labels: {severity: "warning"}
             exp_annotations:
               summary: "The fleet's members run with different election timeouts, up to 5s"
-              description: "The one with the shortest calls elections that nobody needs."
+              description: "The member with the shortest timeout starts needless elections."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageTimeoutsDiffer.md
   - name: SuffrageSnapshotFailed
     interval: 1m
@@ -414,8 +414,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", host: "h2", instance: "h2:7401", job: "suffrage-agent"}
             exp_annotations:
-              summary: "A scheduled snapshot on h2 failed within the day"
-              description: "The snapshots from before are still there."
+              summary: "A scheduled snapshot on h2 failed in the last 24 hours"
+              description: "Earlier snapshots are kept. The log of Suffrage's agent on that host has the error."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageSnapshotFailed.md
   # The proof of h1 is 9 days old at 6h. h1 fails from 2h to 5h, and then is gone. h2 has no key.
   - name: SuffrageBackupUnproven
@@ -435,7 +435,7 @@ tests:
           - exp_labels: {severity: "warning"}
             exp_annotations:
               summary: "The fleet's backup fails"
-              description: "The older copies are still there."
+              description: "Earlier backups are kept. Run suffrage status to see what fails."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageBackupUnproven.md
       - {eval_time: 6h, alertname: SuffrageBackupUnproven}
       - eval_time: 8h
@@ -444,7 +444,7 @@ tests:
           - exp_labels: {severity: "warning"}
             exp_annotations:
               summary: "The fleet's backup was last proven 9d 2h 0m 0s ago"
-              description: "The older copies are still there."
+              description: "Earlier backups are kept. Run suffrage status to see what fails."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageBackupUnproven.md
   # Nobody leads at first, and a candidate tells of the alarm; then one leads and tells of it.
   - name: SuffrageWritesFail
@@ -464,7 +464,7 @@ tests:
           - exp_labels: {severity: "critical", subject: "NOSPACE"}
             exp_annotations:
               summary: "The fleet's etcd refuses every write: it has raised the alarm NOSPACE"
-              description: "NOSPACE: the database of a voter is full. CORRUPT: the data of the voters differ."
+              description: "NOSPACE means that a voter's database is full. CORRUPT means that the voters have different data."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageWritesFail.md
       - {eval_time: 14m, alertname: SuffrageWritesFail, exp_alerts: *full}
   - name: SuffrageDatabaseFills
@@ -482,7 +482,7 @@ tests:
           - exp_labels: {severity: "warning", host: "h2"}
             exp_annotations:
               summary: "The database of h2 has reached 85% of its quota"
-              description: "At the quota every write of the fleet fails."
+              description: "When it reaches the quota, etcd refuses every write."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageDatabaseFills.md
   - name: SuffrageDiskFills
     interval: 1m
@@ -496,8 +496,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", host: "h2"}
             exp_annotations:
-              summary: "The disk of h2 that has etcd's datastore has 512MiB free"
-              description: "etcd ends when it cannot write its next log file of 64 MiB."
+              summary: "etcd's disk on h2 has only 512MiB free"
+              description: "etcd stops when it cannot create its next write-ahead log file, which takes 64 MiB."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageDiskFills.md
   # h1 votes; h5 does not, and needs no certificate.
   - name: SuffrageExpired
@@ -518,8 +518,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "critical", host: "h1"}
             exp_annotations:
-              summary: "The certificate of h1 has ended: nothing new connects to its etcd"
-              description: "Connections that stand go on until they break. Once those of most voters have, every write fails."
+              summary: "The certificate of h1 has expired, so its etcd gets no new connections"
+              description: "Open connections still work, so restart nothing before you renew it. If most voters lose their connections, every write fails."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageExpired.md
   # Two fleets: attic is lost, and barn is well.
   - name: SuffrageNoQuorum, SuffrageNoTolerance and SuffrageNoLeader of one of two fleets
@@ -549,16 +549,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "critical", fleet: "attic"}
             exp_annotations:
-              summary: "No member of the fleet's etcd has a leader: nothing can be written (fleet attic)"
-              description: "Most voters are away, from each other or for good. Suffrage does nothing about it. Remove nobody and reset nothing before you know which."
+              summary: "No member of the fleet's etcd reports a leader: etcd has no quorum, or its metrics are out of reach (fleet attic)"
+              description: "Without a quorum every write fails. Bring back the voters that are down or cut off. Do not remove or reset a member before you know the cause."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoQuorum.md
       - eval_time: 10m
         alertname: SuffrageNoLeader
         exp_alerts:
           - exp_labels: {severity: "warning", fleet: "attic"}
             exp_annotations:
-              summary: "No controller of the fleet leads: nobody decides (fleet attic)"
-              description: "Either no controller runs, or etcd elects none: then it has no quorum, which is worse."
+              summary: "No controller leads the fleet, so Suffrage makes no decisions (fleet attic)"
+              description: "Either no controller runs, or etcd has no quorum and cannot elect one. Check the quorum first."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoLeader.md
       - eval_time: 10m
         alertname: SuffrageNoTolerance
@@ -566,7 +566,7 @@ tests:
           - exp_labels: {severity: "critical", fleet: "cellar"}
             exp_annotations:
               summary: "The fleet cannot lose another voter: one more failure stops every write (fleet cellar)"
-              description: "Only a bare majority of the voters answers. Take nothing down, and bring the others back."
+              description: "Just enough voters answer for a quorum. Do not stop or restart any of them. Bring the others back."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoTolerance.md
   # Nothing is scraped of any controller.
   - name: SuffrageNoLeader of nobody
@@ -580,8 +580,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning"}
             exp_annotations:
-              summary: "No controller of the fleet leads: nobody decides"
-              description: "Either no controller runs, or etcd elects none: then it has no quorum, which is worse."
+              summary: "No controller leads the fleet, so Suffrage makes no decisions"
+              description: "Either no controller runs, or etcd has no quorum and cannot elect one. Check the quorum first."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoLeader.md
   # h3 is in maintenance for 20 minutes, and does not come back.
   - name: a host that is in maintenance
@@ -609,8 +609,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "warning", host: "h3"}
             exp_annotations:
-              summary: "The voter on h3 serves no request through a quorum"
-              description: "It still counts for the quorum. Nothing is moved while a voter is away."
+              summary: "The voter on h3 is down, or cut off from the other voters"
+              description: "etcd can lose one voter fewer until it is back. Suffrage starts no swap meanwhile."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageVoterDown.md
   # The host that has the address stops, and no other one takes it. Then nobody tells anything.
   - name: SuffrageAddressGone
@@ -627,8 +627,8 @@ tests:
         exp_alerts: &gone
           - exp_labels: {severity: "critical"}
             exp_annotations:
-              summary: "No host has the fleet's virtual IP: nobody reaches what it serves"
-              description: "No host can have it: its server does not answer, etcd has no quorum, or another machine has the address."
+              summary: "No host holds the fleet's virtual IP, so clients that use it cannot connect"
+              description: "A host takes the address only if its server answers, etcd has a quorum, and no other machine uses the address."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageAddressGone.md
       - {eval_time: 30m, alertname: SuffrageAddressGone, exp_alerts: *gone}
   - name: SuffrageAddressTaken
@@ -646,7 +646,7 @@ tests:
           - exp_labels: {severity: "warning"}
             exp_annotations:
               summary: "Another machine answers for the fleet's virtual IP"
-              description: "Clients reach that machine, all the time or now and then. Suffrage does not take the address while it answers."
+              description: "Clients may reach the wrong machine. Suffrage does not take the address while that machine answers."
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageAddressTaken.md
   # Equal disks miss their limit for a day. Then h3 dies, and h2 gets trouble of its own.
   - name: a limit that all hosts miss
@@ -678,3 +678,13 @@ tests:
           - {labels: '{alertname="SuffrageNoTolerance"}', value: 1}
           - {labels: '{alertname="SuffrageVoterDown"}', value: 1}
           - {labels: '{alertname="SuffrageVoterUnfit"}', value: 1}
+
+  - name: a voter that is down is not also called unfit
+    interval: 1m
+    input_series:
+      - {series: 'suffrage_verdict{host="h3",verdict="unfit"}', values: '1x30'}
+      - {series: 'suffrage_host_role{host="h3",role="voter"}', values: '1x30'}
+      - {series: 'suffrage_voter_unfit{host="h3"}', values: '1x30'}
+      - {series: 'suffrage_voter_up{host="h3"}', values: '0x30'}
+    alert_rule_test:
+      - {eval_time: 20m, alertname: SuffrageVoterUnfit, exp_alerts: []}

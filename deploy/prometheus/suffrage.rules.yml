@@ -4,7 +4,7 @@
 #   critical  every write has stopped, or one more loss may stop it, or nobody reaches the
 #             virtual IP: now
 #   warning   somebody has to look: today
-#   info      something waits for the owner's word
+#   info      something waits for the owner's decision
 # What the leading controller tells is taken over all controllers, so that a change
 # of leader starts no wait anew. One Prometheus may have several fleets: give the
 # targets of each a label fleet, and every alert is about one of them.
@@ -24,8 +24,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No member of the fleet's etcd has a leader: nothing can be written{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Most voters are away, from each other or for good. Suffrage does nothing about it. Remove nobody and reset nothing before you know which."
+          summary: "No member of the fleet's etcd reports a leader: etcd has no quorum, or its metrics are out of reach{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "Without a quorum every write fails. Bring back the voters that are down or cut off. Do not remove or reset a member before you know the cause."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoQuorum.md
 
       # A controller that leads reads the alarms. One that etcd lets take no part in the
@@ -37,7 +37,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The fleet's etcd refuses every write: it has raised the alarm {{ $labels.subject }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "NOSPACE: the database of a voter is full. CORRUPT: the data of the voters differ."
+          description: "NOSPACE means that a voter's database is full. CORRUPT means that the voters have different data."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageWritesFail.md
 
       # Also if no host that may have the address tells anything any more.
@@ -46,8 +46,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No host has the fleet's virtual IP: nobody reaches what it serves{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "No host can have it: its server does not answer, etcd has no quorum, or another machine has the address."
+          summary: "No host holds the fleet's virtual IP, so clients that use it cannot connect{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "A host takes the address only if its server answers, etcd has a quorum, and no other machine uses the address."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageAddressGone.md
 
       - alert: SuffrageAddressTaken
@@ -56,7 +56,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Another machine answers for the fleet's virtual IP{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Clients reach that machine, all the time or now and then. Suffrage does not take the address while it answers."
+          description: "Clients may reach the wrong machine. Suffrage does not take the address while that machine answers."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageAddressTaken.md
 
       - alert: SuffrageDatabaseFills
@@ -65,7 +65,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The database of {{ $labels.host }} has reached {{ $value | humanizePercentage }} of its quota{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "At the quota every write of the fleet fails."
+          description: "When it reaches the quota, etcd refuses every write."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageDatabaseFills.md
 
       - alert: SuffrageNoTolerance
@@ -76,7 +76,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The fleet cannot lose another voter: one more failure stops every write{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Only a bare majority of the voters answers. Take nothing down, and bring the others back."
+          description: "Just enough voters answer for a quorum. Do not stop or restart any of them. Bring the others back."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoTolerance.md
 
       # If the fleet cannot lose another one, SuffrageNoTolerance is the critical alert.
@@ -87,8 +87,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "The voter on {{ $labels.host }} serves no request through a quorum{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "It still counts for the quorum. Nothing is moved while a voter is away."
+          summary: "The voter on {{ $labels.host }} is down, or cut off from the other voters{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "etcd can lose one voter fewer until it is back. Suffrage starts no swap meanwhile."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageVoterDown.md
 
       - alert: SuffrageDataDiffers
@@ -99,16 +99,18 @@ groups:
           description: "Clients may read wrong values. suffrage plan has the command that replaces a damaged voter."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageDataDiffers.md
 
+      # The pings to a voter that is down are lost too, but SuffrageVoterDown tells of that.
       - alert: SuffrageVoterUnfit
         expr: >-
           max by (fleet, host) (suffrage_verdict{verdict="unfit"}) == 1 and on (fleet, host) max by (fleet, host) (suffrage_host_role{role=~"leader|voter"}) == 1
           unless on (fleet, host) max by (fleet, host) (suffrage_voter_unfit) == 0
+          unless on (fleet, host) min by (fleet, host) (suffrage_voter_up) == 0
           unless on (fleet, host) max by (fleet, host) (suffrage_downtime_until_timestamp_seconds) > time()
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.host }} holds a vote and is unfit{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "etcd waits for a majority on every write: a slow voter slows all. suffrage explain {{ $labels.host }} has the figures."
+          description: "It misses a limit for its links, disk, memory or restarts. Writes are slow while it leads, or while the quorum needs it. For the figures, run suffrage explain {{ $labels.host }}"
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageVoterUnfit.md
 
       - alert: SuffrageHostUnknown
@@ -118,8 +120,8 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.host }} cannot be judged: a window of it is not full{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Unknown is never fit: nothing is moved to or from it."
+          summary: "{{ $labels.host }} has no verdict, because recent measurements are missing{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "Until they arrive, the host gets no vote. If it is a voter, no vote moves."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageHostUnknown.md
 
       - alert: SuffrageRefusalWaits
@@ -128,8 +130,8 @@ groups:
           unless on (fleet, subject) label_replace(max by (fleet, host) (suffrage_downtime_until_timestamp_seconds) > time(), "subject", "$1", "host", "(.*)")
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.code }}{{ with $labels.subject }} of {{ . }}{{ end }} has held for {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "It may wait for your word. suffrage plan has the next command."
+          summary: "The refusal {{ $labels.code }}{{ with $labels.subject }} for {{ . }}{{ end }} has blocked Suffrage for {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "Suffrage may be waiting for you. Run suffrage plan to see the next step."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageRefusalWaits.md
 
       - alert: SuffragePlanWaits
@@ -137,23 +139,23 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "For {{ $value | humanizeDuration }} Suffrage would{{ with $labels.out }} take the vote of {{ . }}{{ end }}{{ if and $labels.out $labels.in }} and{{ end }}{{ with $labels.in }} give {{ . }} a vote{{ end }}{{ with $labels.regrade }} make {{ . }} {{ $labels.to }}{{ end }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "In mode dry-run it says so and does nothing; in mode active something keeps it from starting."
+          description: "Only mode active carries out a plan. If the mode is active, something blocks the start: read the controller's log."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffragePlanWaits.md
 
       - alert: SuffrageOperationStuck
         expr: max by (fleet, out, in, regrade, to) (suffrage_operation_age_seconds) > 1800
         labels: {severity: warning}
         annotations:
-          summary: "The operation{{ with $labels.out }} out {{ . }}{{ end }}{{ with $labels.in }} in {{ . }}{{ end }}{{ with $labels.regrade }} that makes {{ . }} {{ $labels.to }}{{ end }} has been open for {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "It waits where it is safe, with as many voters as before or one more. Nothing else is started."
+          summary: "The operation to{{ with $labels.out }} take the vote of {{ . }}{{ end }}{{ if and $labels.out $labels.in }} and{{ end }}{{ with $labels.in }} give {{ . }} a vote{{ end }}{{ with $labels.regrade }} make {{ . }} {{ $labels.to }}{{ end }} has been open for {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "It waits at a safe step, with as many voters as before or one more. No other operation starts meanwhile."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageOperationStuck.md
 
       - alert: SuffrageOperationFailed
         expr: time() - max by (fleet, outcome, out, in, regrade, to) (suffrage_operation_last_ended_timestamp_seconds{outcome=~"undone|stopped"}) < 3600
         labels: {severity: warning}
         annotations:
-          summary: "The operation{{ with $labels.out }} out {{ . }}{{ end }}{{ with $labels.in }} in {{ . }}{{ end }}{{ with $labels.regrade }} that makes {{ . }} {{ $labels.to }}{{ end }} ended {{ $labels.outcome }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "undone: the voters are those from before. stopped: they are as they were at that moment."
+          summary: "The operation to{{ with $labels.out }} take the vote of {{ . }}{{ end }}{{ if and $labels.out $labels.in }} and{{ end }}{{ with $labels.in }} give {{ . }} a vote{{ end }}{{ with $labels.regrade }} make {{ . }} {{ $labels.to }}{{ end }} was {{ $labels.outcome }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "After an undo, the voters are the same as before. After a stop, the members stay as they were at that moment, so check them."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageOperationFailed.md
 
   - name: suffrage-controller
@@ -167,8 +169,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "No controller of the fleet leads: nobody decides{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Either no controller runs, or etcd elects none: then it has no quorum, which is worse."
+          summary: "No controller leads the fleet, so Suffrage makes no decisions{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "Either no controller runs, or etcd has no quorum and cannot elect one. Check the quorum first."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageNoLeader.md
 
       - alert: SuffrageControllerHangs
@@ -177,7 +179,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The controller {{ $labels.instance }} leads, and its last round is {{ $value | humanizeDuration }} old{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "What it shows is old. Another one leads once it is restarted."
+          description: "Its verdicts and metrics are out of date. Restart it, so that another controller can take over."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageControllerHangs.md
 
       - alert: SuffrageDecisionSwings
@@ -192,8 +194,8 @@ groups:
         expr: increase(suffrage_record_failures_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "The controller {{ $labels.instance }} could not keep the inputs of a decision{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "The decision stands; why it was taken cannot be replayed."
+          summary: "The controller {{ $labels.instance }} could not save the inputs of a decision{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "The decision is still valid, but you cannot replay it. Check the controller's disk."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageRecordsLost.md
 
   - name: suffrage-host
@@ -205,8 +207,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The agent on {{ $labels.host }} does not answer{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Its host is unknown, or unfit by what its peers measure: it is given no vote."
+          summary: "Suffrage's agent on {{ $labels.host }} does not answer{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "The host cannot get a vote until its agent answers. If it is a voter, its etcd does not depend on the agent."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageAgentDown.md
 
       - alert: SuffrageProbeFails
@@ -215,7 +217,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The probe {{ $labels.probe }} fails on {{ $labels.host }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Its signal is unknown until the probe has worked for a whole window."
+          description: "The measurement is missing until the probe has worked for a whole window. The agent's log has the error."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageProbeFails.md
 
       - alert: SuffrageAgentLate
@@ -223,8 +225,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The agent on {{ $labels.host }} runs up to {{ $value | humanizeDuration }} late{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "The host has too little processor time. Late samples weigh nothing, so it may become unknown."
+          summary: "Suffrage's agent on {{ $labels.host }} runs up to {{ $value | humanizeDuration }} late{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "The host is probably short of CPU or memory. Late samples do not count, so its verdict may become unknown."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageAgentLate.md
 
       - alert: SuffrageClockOff
@@ -233,7 +235,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clocks of {{ $labels.host }} and of one of its peers differ by {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Nothing is decided by it, but certificates and logs are."
+          description: "This moves no vote, but it affects certificates and the times in logs. Check the time synchronisation."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageClockOff.md
 
       # Of a host's certificate and key each has an alert of its own.
@@ -245,8 +247,8 @@ groups:
           ) - time() < 14 * 86400
         labels: {severity: warning}
         annotations:
-          summary: "The {{ $labels.what }} of {{ $labels.host }} {{ if gt $value 0.0 }}ends in {{ $value | humanizeDuration }}{{ else }}has ended{{ end }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Without it the host reaches no etcd, or no other host. Those of the others may end on the same day, and quorum with them."
+          summary: "The {{ $labels.what }} of {{ $labels.host }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}{{ else }}has expired{{ end }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "Without it the host is cut off from etcd or from the other hosts. Theirs may expire on the same day, and then the quorum is lost."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageExpiresSoon.md
 
       # A standby may keep a certificate that it no longer needs.
@@ -256,8 +258,8 @@ groups:
           unless on (fleet, host) suffrage_host_role{role="standby"} == 1
         labels: {severity: critical}
         annotations:
-          summary: "The certificate of {{ $labels.host }} has ended: nothing new connects to its etcd{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "Connections that stand go on until they break. Once those of most voters have, every write fails."
+          summary: "The certificate of {{ $labels.host }} has expired, so its etcd gets no new connections{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "Open connections still work, so restart nothing before you renew it. If most voters lose their connections, every write fails."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageExpired.md
 
       - alert: SuffrageDiskFills
@@ -265,8 +267,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.host }} that has etcd's datastore has {{ $value | humanize1024 }}B free{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "etcd ends when it cannot write its next log file of 64 MiB."
+          summary: "etcd's disk on {{ $labels.host }} has only {{ $value | humanize1024 }}B free{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "etcd stops when it cannot create its next write-ahead log file, which takes 64 MiB."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageDiskFills.md
 
       - alert: SuffrageTimeoutsDiffer
@@ -275,15 +277,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The fleet's members run with different election timeouts, up to {{ $value | humanizeDuration }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "The one with the shortest calls elections that nobody needs."
+          description: "The member with the shortest timeout starts needless elections."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageTimeoutsDiffer.md
 
       - alert: SuffrageSnapshotFailed
         expr: increase(suffrage_snapshot_failures_total[1d]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "A scheduled snapshot on {{ $labels.host }} failed within the day{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "The snapshots from before are still there."
+          summary: "A scheduled snapshot on {{ $labels.host }} failed in the last 24 hours{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
+          description: "Earlier snapshots are kept. The log of Suffrage's agent on that host has the error."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageSnapshotFailed.md
 
       # The proof of a host that is gone counts, and ages.
@@ -295,5 +297,5 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The fleet's backup {{ if gt $value 1.0 }}was last proven {{ $value | humanizeDuration }} ago{{ else }}fails{{ end }}{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "The older copies are still there."
+          description: "Earlier backups are kept. Run suffrage status to see what fails."
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageBackupUnproven.md

@@ -32,16 +32,16 @@ func TestDashboardsThroughASwap(t *testing.T) {
 		{"fleet: Verdicts", "h3", []string{"fit", "unfit"}},
 		{"fleet: Roles", "h3", []string{"voter", "standby"}},
 		{"fleet: Decision", "decision", []string{"plan", "step"}},
-		{"fleet: Who answers", "agent on h2", []string{"up", "down"}},
-		{"fleet: Round trips by pair, as a share of the limit", "h1 → h2", []string{"10000%"}},
-		{"host: Round trips", "to h2", []string{"pings lost"}},
-		{"host: Round trips", "limit", []string{"100 ms"}},
-		{"host: Snapshot", "h1", []string{"none since the agent started"}},
+		{"fleet: Agents and voters: up or down", "agent on h2", []string{"up", "down"}},
+		{"fleet: Latency between hosts, as a share of the limit", "h1 → h2", []string{"10000%"}},
+		{"host: Latency to each peer", "to h2", []string{"pings lost"}},
+		{"host: Latency to each peer", "limit", []string{"100 ms"}},
+		{"host: Last snapshot", "h1", []string{"none since the agent started"}},
 		{"placement: Mode", "mode", []string{"dry-run", "active"}},
 		{"placement: Planned swap or regrade", "h3", []string{"stays", "loses its vote", "stays"}},
 		{"swaps: Steps of operations", "soak", []string{"·", "here", "·"}},
-		{"swaps: Worst round trip among the voters", "p99", []string{"pings lost"}},
-		{"swaps: Operations recorded", "completed", []string{"0", "1"}},
+		{"swaps: Worst latency between voters", "p99", []string{"pings lost"}},
+		{"swaps: Operations by outcome", "completed", []string{"0", "1"}},
 	} {
 		if got := story(pictures, want.panel, want.column); !hasInOrder(got, want.reads) {
 			t.Errorf("%s: %s reads %q, want %q among it", want.panel, want.column, got, want.reads)
