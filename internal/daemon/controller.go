@@ -74,7 +74,7 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 		return fmt.Errorf("controller.metrics %s: %w; is another controller running here?", f.Settings.Controller.Metrics, err)
 	}
 	for _, w := range f.Settings.Warnings() {
-		log.Warn("a setting is not used as it is", "setting", w)
+		log.Warn("a setting does not apply as written", "setting", w)
 	}
 	log.Info("controller started", "mode", f.Settings.Controller.Mode, "metrics", listener.Addr().String())
 	group, ctx := errgroup.WithContext(parent)
@@ -175,7 +175,7 @@ func runAsLeader(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *
 	var nodes *kube.Writer
 	if f.Nodes != nil {
 		nodes = kube.NewWriter(f.Nodes, f.Settings.Host, log)
-		nodes.Rollout = loop.Rollout.Load
+		nodes.Rollout, loop.PublishMark = loop.Rollout.Load, nodes.OfferEvent
 		group.Go(func() error { return nodes.Run(ctx) })
 	}
 	group.Go(func() error { watchOldFleet(ctx, f, l, loop, log); return nil })

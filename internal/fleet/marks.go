@@ -6,9 +6,12 @@ import (
 	"errors"
 	"maps"
 	"sync"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/rtt"
+	"suffrage/internal/rules/event"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/kube"
@@ -21,7 +24,14 @@ import (
 // ReadMarks merges the marks in etcd with those on Nodes. After an error it returns those that it could
 // read.
 func ReadMarks(ctx context.Context, kv clientv3.KV, nodes *kube.Nodes) (kube.Look, error) {
-	return store{kv: kv, nodes: nodes}.listMarks(ctx)
+	look, err := store{kv: kv, nodes: nodes}.listMarks(ctx)
+	return look.Look, err
+}
+
+// mergedLook has the merged marks in Look, and both sources beside it.
+type mergedLook struct {
+	kube.Look
+	byCommand, onNodes map[string]membership.Mark
 }
 
 // ReadNodeMarks returns only the marks on Nodes that count, by host.
@@ -42,16 +52,16 @@ func (f *Client) LacksMarkPolicy(ctx context.Context) bool {
 }
 
 // listMarks is ReadMarks.
-func (b store) listMarks(ctx context.Context) (kube.Look, error) {
+func (b store) listMarks(ctx context.Context) (mergedLook, error) {
 	if b.nodes == nil {
 		said, err := etcd.Marks(ctx, b.kv)
-		return kube.Look{Marks: said}, err
+		return mergedLook{Look: kube.Look{Marks: said}, byCommand: said}, err
 	}
 	return b.addStoredMarks(ctx, func() (kube.Look, error) { return b.nodes.Look(ctx) })
 }
 
 // addStoredMarks reads the marks in etcd beside the Nodes, and merges them.
-func (b store) addStoredMarks(ctx context.Context, readNodes func() (kube.Look, error)) (kube.Look, error) {
+func (b store) addStoredMarks(ctx context.Context, readNodes func() (kube.Look, error)) (mergedLook, error) {
 	readStored := Begin(func() (map[string]membership.Mark, error) { return etcd.Marks(ctx, b.kv) })
 	look, onErr := b.dropUntrustedMarks(ctx, readNodes)
 	said, err := readStored()
@@ -60,8 +70,26 @@ func (b store) addStoredMarks(ctx context.Context, readNodes func() (kube.Look, 
 	for host, m := range look.Marks {
 		all[host] = said[host].And(m)
 	}
-	look.Marks = all
-	return look, errors.Join(err, onErr)
+	merged := mergedLook{Look: look, byCommand: said, onNodes: look.Marks}
+	merged.Marks = all
+	return merged, errors.Join(err, onErr)
+}
+
+// SeenMarks returns the marks that a leading controller has reported last. The controller's loop calls it.
+func (b store) SeenMarks(ctx context.Context) (map[string]event.HostMarks, error) {
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
+	defer cancel()
+	return etcd.LoadSeenMarks(ctx, b.kv)
+}
+
+// SaveSeenMarks stores those of one host, if this is the leading controller.
+func (b store) SaveSeenMarks(ctx context.Context, host string, marks event.HostMarks, at time.Time) error {
+	if b.leader == nil {
+		return nil
+	}
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
+	defer cancel()
+	return etcd.SaveSeenMarks(ctx, b.kv, *b.leader, host, marks, at)
 }
 
 // dropUntrustedMarks reads the Nodes, and takes out each annotation "eligible" that a host may have set.

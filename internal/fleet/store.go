@@ -58,13 +58,14 @@ func (b store) read(ctx context.Context, cache *kube.Cache) (e control.Entries, 
 		return err
 	})
 	all.Go(func() (err error) {
-		var look kube.Look
+		var look mergedLook
 		if cache == nil {
 			look, e.Removals, err = b.listMarksAndRemovals(ctx)
 		} else {
 			look, e.Removals, err = b.watchMarksAndRemovals(ctx, cache)
 		}
 		e.Marks, e.Nodes, e.Foreign = look.Marks, look.States, look.Foreign
+		e.CommandMarks, e.NodeMarks = look.byCommand, look.onNodes
 		return err
 	})
 	all.Go(func() (err error) {
@@ -101,7 +102,7 @@ func (b store) read(ctx context.Context, cache *kube.Cache) (e control.Entries, 
 }
 
 // listMarksAndRemovals reads all that may be on Nodes, from new lists.
-func (b store) listMarksAndRemovals(ctx context.Context) (kube.Look, []membership.Removal, error) {
+func (b store) listMarksAndRemovals(ctx context.Context) (mergedLook, []membership.Removal, error) {
 	readRemovals := Begin(func() ([]membership.Removal, error) { return b.removals(ctx) })
 	look, err := b.listMarks(ctx)
 	removals, removalsErr := readRemovals()
@@ -109,7 +110,7 @@ func (b store) listMarksAndRemovals(ctx context.Context) (kube.Look, []membershi
 }
 
 // watchMarksAndRemovals is listMarksAndRemovals with the Nodes of a cache.
-func (b store) watchMarksAndRemovals(ctx context.Context, cache *kube.Cache) (look kube.Look, removals []membership.Removal, err error) {
+func (b store) watchMarksAndRemovals(ctx context.Context, cache *kube.Cache) (look mergedLook, removals []membership.Removal, err error) {
 	look, err = b.addStoredMarks(ctx, func() (onNodes kube.Look, err error) {
 		onNodes, removals, err = cache.Read(ctx)
 		return onNodes, err

@@ -30,6 +30,8 @@ type Cluster interface {
 // operations.
 type Entries struct {
 	Marks map[string]membership.Mark // by host
+	// CommandMarks and NodeMarks are the two sources of Marks.
+	CommandMarks, NodeMarks map[string]membership.Mark
 	// Nodes are what Kubernetes says about the hosts, by host. There are none if Kubernetes is
 	// not asked.
 	Nodes map[string]membership.Node
@@ -107,6 +109,8 @@ type Gatherer struct {
 	// agesUnsaved is set while the newest ages still have to be written.
 	agesUnsaved bool
 	bookErr     error // the error of the Book in the newest round
+	// newestMarks are those of the newest round. They are empty if it could not read them.
+	newestMarks roundMarks
 }
 
 // reachability is whether an agent answers, and since when that is so.
@@ -244,8 +248,10 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 	if q := entries.Request; q != nil && (in.Policy.Mode == membership.Active || q.Permitted) && view.Error == "" {
 		in.Request = entries.Request
 	}
+	g.newestMarks = roundMarks{}
 	if view.Error == "" {
 		g.spells.observeRound(in, g.open)
+		g.newestMarks = marksOf(in, entries)
 	}
 	excused := g.excusedSpans(in)
 	in.Readings = g.computeReadings(in, hosts, excused)

@@ -3,11 +3,11 @@ package control
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"slices"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/logging"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
@@ -40,7 +40,9 @@ func (l *Loop) logEvents(in membership.Inputs, d membership.Decision) {
 		case event.MaintenanceBegun, event.MaintenanceEnded:
 			l.Log.Info("maintenance changed", "subject", e.Host, "detail", e.Text)
 		case event.RolloutBegun, event.RolloutEnded:
-			l.Log.Info("rollout changed", "detail", e.Text)
+			l.Log.Log(context.Background(), logging.WarnIf(e.Warning), "rollout changed", "detail", e.Text)
+		case event.OperationEnded:
+			l.Log.Log(context.Background(), logging.WarnIf(e.Warning), "operation ended", "detail", e.Text)
 		}
 	}
 	if in.Now.Sub(l.decisionLogged).Abs() >= summaryEvery { // the clock may be set back
@@ -48,8 +50,13 @@ func (l *Loop) logEvents(in membership.Inputs, d membership.Decision) {
 	}
 }
 
+func (l *Loop) logMarkChange(c event.MarkChange) {
+	l.Log.Info("mark changed", "subject", c.Host, "mark", c.Mark, "value", c.Value, "source", string(c.Source),
+		"by", c.By, "reason", c.Reason, "result", c.Result)
+}
+
 func (l *Loop) logVerdict(v event.Verdict) {
-	l.Log.Log(context.Background(), warnIf(v.Status == fitness.Unfit), "verdict changed",
+	l.Log.Log(context.Background(), logging.WarnIf(v.Status == fitness.Unfit), "verdict changed",
 		"subject", v.Host, "verdict", v.Status.String(), "was", v.Was.String(), "reason", v.Why())
 }
 
@@ -72,16 +79,9 @@ func (l *Loop) logDecision(message string, in membership.Inputs, d membership.De
 		l.Log.Info("step", "op", d.Operation.ID, "step", d.Step.Step, "act", d.Step.String())
 	}
 	for _, r := range slices.Concat(d.Refusals, d.OfLeader()) {
-		l.Log.Log(context.Background(), warnIf(r.Kind == membership.Owner || in.View.Error != ""), "refusal",
+		l.Log.Log(context.Background(), logging.WarnIf(r.Kind == membership.Owner || in.View.Error != ""), "refusal",
 			"code", string(r.Code), "subject", r.Subject, "reason", r.Detail, "next", r.Next)
 	}
-}
-
-func warnIf(needsOwner bool) slog.Level {
-	if needsOwner {
-		return slog.LevelWarn
-	}
-	return slog.LevelInfo
 }
 
 // secondsOrNil returns nil for a time that is not known. JSON has no number for infinity.

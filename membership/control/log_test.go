@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
 
@@ -41,6 +42,7 @@ func logOfADay() string {
 		}
 		l.logEvents(in, d)
 	}
+	l.logMarkChange(event.MarkChange{Host: "h4", Mark: "pinned", Source: event.Annotation})
 	return log.String()
 }
 
@@ -70,6 +72,7 @@ func TestLogHasTheLinesOfTheReference(t *testing.T) {
 	}
 	want := map[string]int{
 		"verdict changed": 1, "decision changed": 2, "summary": 22, "plan": 23, "leader move": 23, "step": 23, "refusal": 46, "mark mistaken": 46,
+		"mark changed": 1,
 	}
 	if len(stable) != len(want) {
 		t.Errorf("the reference has %v", stable)

@@ -29,6 +29,8 @@ type Loop struct {
 	Log      *slog.Logger
 	// Publish gets every round; it may be nil. It must not block.
 	Publish func(membership.Inputs, membership.Decision)
+	// PublishMark gets each change of a mark, from another goroutine. It may be nil, and must not block.
+	PublishMark func(event.Event)
 
 	// Acting is nil for a loop that only reports.
 	Acting *Acting
@@ -49,6 +51,7 @@ type Loop struct {
 	// The records that are written while the rounds go on.
 	ages            chan membership.Previous
 	spells          chan []Spell
+	marks           chan roundMarks
 	inputs, moments *writeQueue
 }
 
@@ -120,10 +123,15 @@ func (l *Loop) Run(ctx context.Context) error {
 func (l *Loop) startRecordWriters(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	l.ages, l.spells = make(chan membership.Previous, 1), make(chan []Spell, 1)
+	l.marks = make(chan roundMarks, 1)
 	var saving sync.WaitGroup
-	saving.Go(func() { saveNewest(ctx, l, l.ages, l.Gatherer.Book.Remember, "ages of the decision not written down") })
+	saving.Go(func() { saveNewest(ctx, l, l.ages, l.Gatherer.Book.Remember, "cannot save the age of the decision in etcd; retrying") })
 	if b, ok := l.Gatherer.Book.(SpellBook); ok {
 		saving.Go(func() { saveNewest(ctx, l, l.spells, b.SaveSpells, "cannot save the hosts' spells in etcd; retrying") })
+	}
+	if b, ok := l.Gatherer.Book.(markBook); ok {
+		trail := &markTrail{loop: l, book: b}
+		saving.Go(func() { saveNewest(ctx, l, l.marks, trail.follow, "cannot record a changed mark in etcd; retrying") })
 	}
 	// A decision stands without its record. But the owner has to know that records are missing.
 	failed := func(what string) func(error) {
@@ -181,6 +189,9 @@ func (l *Loop) gatherAndDecide(
 	l.last.Store(&State{in, d, took, l.Gatherer.Series})
 	if l.Publish != nil {
 		l.Publish(in, d)
+	}
+	if marks := l.Gatherer.newestMarks; len(marks.byHost) > 0 {
+		replaceWaiting(l.marks, marks)
 	}
 	l.Metrics.countRound(d, took)
 	if k := d.Key() + d.LeaderKey(); k != l.decisionKey {

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/event"
 	"suffrage/membership"
 )
 
@@ -16,7 +17,7 @@ import (
 type Metrics struct {
 	changes, recordFailures prometheus.Counter
 	lastingChanges          prometheus.Counter
-	refused                 *prometheus.CounterVec
+	refused, markChanges    *prometheus.CounterVec
 	roundSeconds            prometheus.Histogram
 	loop                    *Loop
 }
@@ -56,7 +57,12 @@ func NewMetrics(r prometheus.Registerer, l *Loop) *Metrics {
 			Buckets: prometheus.ExponentialBuckets(0.005, 2, 12)}),
 		loop: l,
 	}
-	r.MustRegister(m.changes, m.lastingChanges, m.recordFailures, m.refused, m.roundSeconds, m)
+	m.markChanges = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "suffrage_mark_changes_total",
+		Help: "Marks that were set or removed, by command or by annotation. suffrage history says who did it."}, []string{"source"})
+	for _, source := range []event.MarkSource{event.Command, event.Annotation} {
+		m.markChanges.WithLabelValues(string(source)) // increase() would miss the first change of a new series
+	}
+	r.MustRegister(m.changes, m.lastingChanges, m.recordFailures, m.refused, m.markChanges, m.roundSeconds, m)
 	l.Metrics = m
 	return m
 }

@@ -14,7 +14,7 @@ var (
 	coverageDesc = newDesc("window_samples", "Samples in the window of a signal, 0 to 100. "+
 		"Below 100 the host is unknown (not for cpu_pressure): check its agent's probes.", "host", "signal")
 	markDesc = newDesc("host_mark", "1 for each mark that the host has, by annotation or command: eligible, ineligible, pinned or witness; "+
-		"0 for the others. Absent while the marks cannot be read.", "host", "mark")
+		"0 for the others. mistaken is 1 while a mistake on its Node holds its role. Absent while the marks cannot be read.", "host", "mark")
 
 	// signalDescs has the signals that a host has by itself.
 	signalDescs = map[fitness.Signal]signalGauges{
@@ -75,5 +75,6 @@ func collectMarks(gauge gaugeFunc, in membership.Inputs, d membership.Decision) 
 		gauge(markDesc, oneIf(m.Eligible != nil && !m.IsEligible()), h.Name, "ineligible")
 		gauge(markDesc, oneIf(m.IsPinned()), h.Name, "pinned")
 		gauge(markDesc, oneIf(m.IsWitness()), h.Name, "witness")
+		gauge(markDesc, oneIf(h.Node != nil && h.Node.MarkMistake != nil), h.Name, "mistaken")
 	}
 }

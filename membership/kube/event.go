@@ -28,6 +28,7 @@ const (
 	StepBegun         = "StepBegun"
 	OperationEnded    = "OperationEnded"
 	RefusalLasts      = "RefusalLasts"
+	MarkChanged       = "MarkChanged"
 	MarkMistaken      = "MarkMistaken"
 	MaintenanceBegun  = "MaintenanceBegun"
 	MaintenanceEnded  = "MaintenanceEnded"
@@ -40,7 +41,7 @@ const (
 var eventActions = map[string]string{
 	VerdictChanged: "Judge", DecisionChanged: "Decide", StepBegun: "Operate", OperationEnded: "Operate", RefusalLasts: "Refuse",
 	MaintenanceBegun: "Maintain", MaintenanceEnded: "Maintain", RolloutBegun: "RollOut", RolloutProgressed: "RollOut", RolloutEnded: "RollOut",
-	MarkMistaken: "Hold",
+	MarkChanged: "Mark", MarkMistaken: "Hold",
 }
 
 // Reasons returns all reasons of Events.

@@ -73,7 +73,7 @@ func TestWriterInTrouble(t *testing.T) {
 		t.Errorf("only %d writes, so no conflict", got)
 	}
 	until(t, func() error {
-		if got := log.String(); !strings.Contains(got, "not told in Kubernetes") || !strings.Contains(got, "told in Kubernetes again") {
+		if got := log.String(); !strings.Contains(got, "cannot report on the Nodes") || !strings.Contains(got, "Nodes works again") {
 			return fmt.Errorf("the log says %s", got)
 		}
 		return nil

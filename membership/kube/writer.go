@@ -90,29 +90,46 @@ func (w *Writer) Offer(in membership.Inputs, d membership.Decision) {
 	changed = changed || !maps.Equal(voters, w.voters)
 	w.now, w.desired, w.voters = in.Now, desired, voters
 	for _, e := range w.events.Take(round) {
-		if e.Minor || eventActions[string(e.Kind)] == "" {
-			continue
+		// A round shows only the marks that count, and shows them again after a restart. OfferEvent gets their changes.
+		if !e.Minor && e.Kind != event.MarkChanged && eventActions[string(e.Kind)] != "" {
+			w.enqueue(e)
+			changed = true
 		}
-		changed = true
-		for _, host := range e.Hosts {
-			if w.limits[host] == nil {
-				w.limits[host] = rate.NewLimiter(rate.Every(eventInterval), eventBurst)
-			}
-			if w.limits[host].AllowN(in.Now, 1) {
-				w.waiting = append(w.waiting, nodeEvent{e, host})
-			} else {
-				w.dropped++
-			}
+	}
+	if changed {
+		w.wakeUp()
+	}
+}
+
+// OfferEvent queues an Event that the rounds do not show. It does not call the API server.
+func (w *Writer) OfferEvent(e event.Event) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.enqueue(e)
+	w.wakeUp()
+}
+
+// enqueue adds an Event for each Node that it concerns, within the limits. The caller holds mu.
+func (w *Writer) enqueue(e event.Event) {
+	for _, host := range e.Hosts {
+		if w.limits[host] == nil {
+			w.limits[host] = rate.NewLimiter(rate.Every(eventInterval), eventBurst)
+		}
+		if w.limits[host].AllowN(w.now, 1) {
+			w.waiting = append(w.waiting, nodeEvent{e, host})
+		} else {
+			w.dropped++
 		}
 	}
 	if over := len(w.waiting) - maxQueuedEvents; over > 0 {
 		w.waiting, w.dropped = w.waiting[over:], w.dropped+over
 	}
-	if changed {
-		select {
-		case w.wake <- struct{}{}:
-		default: // Run knows already
-		}
+}
+
+func (w *Writer) wakeUp() {
+	select {
+	case w.wake <- struct{}{}:
+	default: // Run knows already
 	}
 }
 
@@ -134,10 +151,7 @@ func (w *Writer) Run(ctx context.Context) error {
 			pause = w.Pace
 		} else {
 			pause = min(2*pause, max(maxBackoff, w.Pace))
-			select { // retry even if nothing changes
-			case w.wake <- struct{}{}:
-			default:
-			}
+			w.wakeUp() // retry even if nothing changes
 		}
 		select {
 		case <-ctx.Done():
@@ -154,7 +168,7 @@ func (w *Writer) syncNodes(ctx context.Context) error {
 	w.dropped = 0
 	w.mu.Unlock()
 	if dropped > 0 {
-		w.Log.Warn("events left out: too many", "count", dropped)
+		w.Log.Warn("dropped Events for Nodes, because there are too many", "count", dropped)
 	}
 	if desired == nil {
 		return nil
@@ -231,7 +245,7 @@ func (w *Writer) flushEvents(ctx context.Context, nodes []meta.PartialObjectMeta
 		}
 		err = w.Nodes.events.Failed("kube: make an Event on Node "+node.Name, err, "")
 		if apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) {
-			w.Log.Error("event not told", "reason", string(e.Kind), "err", err) // a retry would fail too
+			w.Log.Error("Kubernetes rejects an Event", "reason", string(e.Kind), "err", err) // a retry would fail too
 			continue
 		}
 		w.mu.Lock()
@@ -256,9 +270,9 @@ func (w *Writer) logFailureOrRecovery(what string, err error) {
 	}
 	switch old := w.lastErrors[what]; {
 	case text != "" && old == "":
-		w.Log.Warn("not told in Kubernetes", "what", what, "err", err)
+		w.Log.Warn("cannot report on the Nodes", "what", what, "err", err)
 	case text == "" && old != "":
-		w.Log.Info("told in Kubernetes again", "what", what)
+		w.Log.Info("reporting on the Nodes works again", "what", what)
 	}
 	w.lastErrors[what] = text
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"strconv"
+	"strings"
 	"sync"
 
 	"suffrage/internal/base/config"
@@ -46,6 +47,25 @@ func New(w io.Writer, c Config, isJournal bool) *slog.Logger {
 	return slog.New(priorityHandler{c.newHandler(out), out})
 }
 
+// WarnIf returns the level of a line that tells of trouble only in some cases.
+func WarnIf(isTrouble bool) slog.Level {
+	if isTrouble {
+		return slog.LevelWarn
+	}
+	return slog.LevelInfo
+}
+
+// AsJournalError gives each line of a text the journal's priority of an error.
+func AsJournalError(text string) string {
+	var marked strings.Builder
+	for line := range strings.Lines(text) {
+		marked.WriteString(errorPrefix + line)
+	}
+	return marked.String()
+}
+
+const errorPrefix = "<3>"
+
 func (c Config) newHandler(w io.Writer) slog.Handler {
 	o := &slog.HandlerOptions{Level: levels[c.Level]}
 	if c.Format == "json" {
@@ -78,7 +98,7 @@ func (h priorityHandler) Handle(ctx context.Context, r slog.Record) error {
 	defer h.out.mu.Unlock()
 	switch {
 	case r.Level >= slog.LevelError:
-		h.out.prefix = "<3>"
+		h.out.prefix = errorPrefix
 	case r.Level >= slog.LevelWarn:
 		h.out.prefix = "<4>"
 	case r.Level >= slog.LevelInfo:

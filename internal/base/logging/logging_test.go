@@ -33,3 +33,9 @@ func TestLines(t *testing.T) {
 		t.Errorf("wrong settings give %v", err)
 	}
 }
+
+func TestEachLineOfAnErrorHasItsPriority(t *testing.T) {
+	if got := AsJournalError("no quorum\n  → wait\n"); got != "<3>no quorum\n<3>  → wait\n" {
+		t.Errorf("got %q", got)
+	}
+}
