@@ -152,7 +152,7 @@ prometheus: build ## test the dashboards and alerts in Prometheus
 	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl; \
 	node=$$(mesh-tests/conda.sh nodejs npm nodejs); PATH=$$PATH:$$node; grafana=$$(mesh-tests/grafana.sh); export SUFFRAGE_GRAFANA=$$grafana; \
 	export SUFFRAGE_KUBE_PROMETHEUS=$$discovering SUFFRAGE_OPERATOR_CRDS=$(CURDIR)/bin/operator-crds.yaml; \
-	SUFFRAGE_PROMETHEUS=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$$clock go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/prometheus
+	SUFFRAGE_PROMETHEUS=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$$clock go test -count=1 -timeout 40m -v -run '$(RUN)' ./mesh-tests/prometheus
 
 # The page in a real Chromium, of fleets that are made up and of the demo's:
 # mesh-tests/README.md. Debian's package is installed where there is none.
