@@ -59,7 +59,7 @@ func (h *Held) runAndRelease(ctx context.Context, lead func(context.Context, *He
 		return errors.Join(lost, err)
 	}
 	if e := h.release(ctx); e != nil {
-		h.cfg.Log.Warn("lease not released, it runs out by itself", "holder", h.me.Host, "term", h.term, "error", e)
+		h.cfg.Log.Warn("lease not released, it runs out by itself", "holder", h.me.Host, "term", h.term, "err", e)
 	}
 	return err
 }

@@ -132,7 +132,7 @@ func (c *contender) noteStoreError(ctx context.Context, op string, err error) {
 		return // the caller gave up, so this is no fault of the store
 	}
 	if c.storeErr == nil {
-		c.cfg.Log.Warn("cannot reach the lease, trying on", "op", op, "error", err)
+		c.cfg.Log.Warn("cannot reach the lease, trying on", "op", op, "err", err)
 	}
 	c.storeErr = err
 }

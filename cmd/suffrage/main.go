@@ -61,7 +61,7 @@ func runAs(ctx context.Context, name string, args []string, stdout, stderr io.Wr
 	advice.SetReader(reader) // a person reads the error, also with -o json
 	advice.FitHosts(true)
 	if err != nil && !errors.As(err, new(*exitError)) {
-		fmt.Fprintf(errs, "%s: %v\n", name, err)
+		printError(errs, name, err)
 	}
 	printNote(answer, errs)
 	return exitCode(err)

@@ -45,8 +45,22 @@ func newLog(c *cobra.Command) *slog.Logger {
 	if s, err := settings.Read(configPath(c)); err == nil {
 		chosen = s.Log
 	}
+	return logging.New(c.ErrOrStderr(), chosen, writesToJournal())
+}
+
+func writesToJournal() bool {
 	isJournal, _ := journal.StderrIsJournalStream() // false after an error
-	return logging.New(c.ErrOrStderr(), chosen, isJournal)
+	return isJournal
+}
+
+// printError prints why a command has failed. In the journal that is an error, so that journalctl -p finds why a service has
+// ended. A fence that keeps a standby's etcd from starting is no trouble.
+func printError(w io.Writer, program string, err error) {
+	message := fmt.Sprintf("%s: %v\n", program, err)
+	if writesToJournal() && exitCode(err) != exitFenced {
+		message = logging.AsJournalError(message)
+	}
+	fmt.Fprint(w, message)
 }
 
 // printResult prints v as JSON with -o json, and calls asText otherwise.

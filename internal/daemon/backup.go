@@ -313,6 +313,6 @@ func (b backupHost) noteSent(ctx context.Context, saved snapshots.Saved) {
 		err = etcd.NoteBundleSaved(ctx, client, record)
 	}
 	if err != nil {
-		b.log.Info("the bundle is sent, but etcd has no record of it", "err", err)
+		b.log.Warn("the bundle is sent, but etcd has no record of it", "err", err)
 	}
 }

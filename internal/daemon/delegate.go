@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"suffrage/internal/base/logging"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet"
@@ -30,7 +31,7 @@ func routeCalls(s settings.Settings, log *slog.Logger, warm *warmState) func(con
 		switch {
 		case c.Verb == bugreport.Verb:
 			files, err := reports.Serve(ctx, c)
-			log.Info("another host asked for a part of a bug report", "from", c.From, "err", err)
+			log.Log(ctx, logging.WarnIf(err != nil), "another host asked for a part of a bug report", "from", c.From, "err", err)
 			return files, err
 		case s.Distro().Embedded: // in other fleets every host has a certificate
 			return Delegate{s.Path, log, warm}.Serve(ctx, c)
@@ -61,7 +62,7 @@ func (d Delegate) Serve(ctx context.Context, c agent.Call) (any, error) {
 		return f.SharedSettings(ctx)
 	}
 	result, err := d.serve(ctx, f, c)
-	d.Log.Info("a call of another host", "verb", fmt.Sprintf("%.40s", c.Verb), "from", c.From, "err", err)
+	d.Log.Log(ctx, logging.WarnIf(err != nil), "a call of another host", "verb", fmt.Sprintf("%.40s", c.Verb), "from", c.From, "err", err)
 	return result, err
 }
 

@@ -40,7 +40,7 @@ func (f unitFollower) Run(ctx context.Context) {
 			continue
 		}
 		if err := (services.Units{Manager: f.here.Systemd}).Start(ctx, standby.FollowUnit); err != nil {
-			f.log.Warn("the unit for K3s's other role was not updated", "error", err)
+			f.log.Warn("the unit for K3s's other role was not updated", "err", err)
 			continue
 		}
 		f.log.Info("the unit for K3s's other role follows a change of yours", "unit", f.here.TwinUnit())

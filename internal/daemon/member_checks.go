@@ -104,7 +104,8 @@ func verifyData(ctx context.Context, s settings.Settings, dataDir string, log *s
 	}
 	began := time.Now()
 	later := func(why any) error {
-		log.Info("data are not compared before the start; the controller compares them later", "why", why, "took", time.Since(began).Round(time.Millisecond))
+		log.Info("data are not compared before the start; the controller compares them later", "why", why,
+			"ms", time.Since(began).Milliseconds())
 		return nil
 	}
 	if file.Size() > 4*etcd.SmallDatabase { // free pages count here
@@ -134,7 +135,7 @@ func verifyData(ctx context.Context, s settings.Settings, dataDir string, log *s
 		return FencedError{advice.Errorf("%s: the data of this member are damaged: at revision %d it has hash %08x, but most voters have %08x; on another host run: %s (docs/reference/refusals.md#data-differs)",
 			membership.DataDiffers, own.Revision, own.HashKV, hash, advice.Run("suffrage remove-dead %s --any-mode", s.Host).There())}
 	}
-	log.Info("data are the same as those of a majority of the voters", "revision", own.Revision, "took", time.Since(began).Round(time.Millisecond))
+	log.Info("data are the same as those of a majority of the voters", "revision", own.Revision, "ms", time.Since(began).Milliseconds())
 	return nil
 }
 

@@ -64,7 +64,7 @@ func repairOnce(ctx context.Context, path string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	log.Warn("the full database is repaired", "size_before", done.Before, "size", done.Size, "snapshot", done.Snapshot)
+	log.Warn("the full database is repaired", "bytes_before", done.Before, "bytes", done.Size, "snapshot", done.Snapshot)
 	// The notification to the owner comes from this record. K3s and all clients are coming back now, so a write may fail.
 	for try := 1; ; try++ {
 		err := f.Call(ctx, func(ctx context.Context) error { return etcd.SaveRepair(ctx, f.KV, done) })

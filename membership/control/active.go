@@ -174,7 +174,7 @@ func (l *Loop) runActiveRound(ctx context.Context, o *Operator, journal func() (
 		}
 		// The step was refused, or its outcome is unknown. The next round shows which.
 		if !isRepeatedDrainFailure(in.Failed, o.Failed) {
-			l.Log.Warn("act not done", "err", err)
+			l.Log.Warn("the step has failed, or its outcome is unknown", "err", err)
 		}
 		return "", nil
 	}

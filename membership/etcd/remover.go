@@ -11,6 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/logging"
 	"suffrage/internal/base/rtt"
 	"suffrage/lease"
 	"suffrage/membership"
@@ -67,7 +68,7 @@ func (r *Remover) Run(ctx context.Context) error {
 	}
 	return campaign(ctx, r.Client, removerPrefix, r.Who, r.TTL, func(ctx context.Context, l Leadership) error {
 		r.inFlightUntil, r.lastLogged = map[string]time.Time{}, map[string]string{}
-		r.Log.Info("acting on removals", "instance", l.Instance)
+		r.Log.Info("this controller carries out the requests to remove a member", "instance", l.Instance)
 		// The watch reports a new annotation at once. It may end or be cut off, so the
 		// timer starts a round too.
 		written := r.Client.Watch(ctx, hostsPrefix, clientv3.WithPrefix())
@@ -318,7 +319,7 @@ func (r *Remover) replaceAnnotation(ctx context.Context, l Leadership, a storedA
 }
 
 // logIfChanged logs a message about a host, unless it equals the previous one. An empty message only resets
-// that.
+// that. A message with an error is a warning.
 func (r *Remover) logIfChanged(host, what string, attrs ...any) {
 	text := fmt.Sprint(append([]any{what}, attrs...)...)
 	if r.lastLogged[host] == text {
@@ -326,6 +327,7 @@ func (r *Remover) logIfChanged(host, what string, attrs ...any) {
 	}
 	r.lastLogged[host] = text
 	if what != "" {
-		r.Log.Info(what, append([]any{"subject", host}, attrs...)...)
+		hasError := slices.Contains(attrs, any("err"))
+		r.Log.Log(context.Background(), logging.WarnIf(hasError), what, append([]any{"subject", host}, attrs...)...)
 	}
 }

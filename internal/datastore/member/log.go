@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync/atomic"
 
 	"go.uber.org/zap/zapcore"
@@ -19,6 +21,9 @@ type logCore struct {
 	stop   *stopReason
 	peers  *peerErrors
 }
+
+// ownKeys are in a line already. etcd's fields of the same names get a prefix.
+var ownKeys = []string{slog.TimeKey, slog.LevelKey, slog.MessageKey, "host", "next"}
 
 // stopReason keeps the first error that it is given.
 type stopReason struct{ first atomic.Pointer[error] }
@@ -63,8 +68,12 @@ func (c *logCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
 		c.peers.note(fmt.Sprint(enc.Fields["remote-peer-id"]), fmt.Sprint(enc.Fields["error"]))
 	}
 	attrs := make([]slog.Attr, 0, len(enc.Fields))
-	for k, v := range enc.Fields {
-		attrs = append(attrs, slog.Any(k, v))
+	for _, key := range slices.Sorted(maps.Keys(enc.Fields)) {
+		value := enc.Fields[key]
+		if slices.Contains(ownKeys, key) {
+			key = "etcd_" + key
+		}
+		attrs = append(attrs, slog.Any(key, value))
 	}
 	level := slog.LevelWarn
 	if e.Level >= zapcore.PanicLevel { // zap ends the process after this

@@ -127,7 +127,7 @@ func (s *Service) Run(ctx context.Context, startNow bool) {
 		select {
 		case <-ctx.Done():
 		case <-s.exited:
-			s.noteExit()
+			s.noteExit(slog.LevelWarn)
 			s.restarts.Add(1)
 			s.retry, logged = time.After(s.Restart), ""
 		case <-s.retry:
@@ -171,7 +171,7 @@ func (s *Service) start(ctx context.Context) error {
 	if err := s.checkAllowed(); err != nil || s.Status().PID != 0 {
 		return err
 	}
-	s.noteExit()
+	s.noteExit(slog.LevelWarn)
 	var err error
 	if s.BeforeStart != nil {
 		err = s.BeforeStart(ctx)
@@ -212,15 +212,15 @@ func (s *Service) stop(ctx context.Context) {
 		}
 		status.child.Stop()
 	}
-	s.noteExit()
+	s.noteExit(slog.LevelInfo)
 	s.retry = nil
 	s.restarts.Store(0)
 }
 
-// noteExit logs once that the newest child has ended.
-func (s *Service) noteExit() {
+// noteExit logs once that the newest child has ended. That is a warning unless it was stopped.
+func (s *Service) noteExit(level slog.Level) {
 	if s.exited != nil {
-		s.log.Info("exited", "unit", s.name, "status", s.Status().child.Wait().String())
+		s.log.Log(context.Background(), level, "exited", "unit", s.name, "status", s.Status().child.Wait().String())
 		s.exited = nil
 	}
 }

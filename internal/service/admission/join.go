@@ -114,14 +114,14 @@ func (s *Server) handleJoin(ctx context.Context, r Request, h identity.RosterHos
 		return nil, err
 	}
 	if replaced != nil {
-		s.log.Info("a reinstalled server has a new key", "host", h.Name, "old_key", replaced.Fingerprint)
+		s.log.Info("a reinstalled server has a new key", "subject", h.Name, "old_key", replaced.Fingerprint)
 		s.revokeToken(ctx, *replaced)
 	}
 	certificate, err := s.authority.Sign([]byte(r.Certificate), s.list.Roster(), s.validity)
 	if err != nil {
 		return nil, err
 	}
-	s.log.Info("a host has joined", "host", h.Name, "address", h.Address, "key", h.Fingerprint)
+	s.log.Info("a host has joined", "subject", h.Name, "address", h.Address, "key", h.Fingerprint)
 	return &Answer{List: string(s.list.Text()), Authority: string(s.ca), Certificate: string(certificate), Kubeconfig: kubeconfig}, nil
 }
 

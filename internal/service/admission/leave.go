@@ -46,7 +46,7 @@ func (s *Server) removeFromFleet(ctx context.Context, name string, founded bool)
 	if err != nil {
 		return err
 	}
-	s.log.Info("a host was removed from the fleet", "host", name)
+	s.log.Info("a host was removed from the fleet", "subject", name)
 	s.revokeToken(ctx, removed)
 	return nil
 }
@@ -66,7 +66,7 @@ func (s *Server) revokeToken(ctx context.Context, removed identity.RosterHost) {
 		return
 	}
 	if err := s.kubernetes.Revoke(ctx, TokenID(removed.Fingerprint)); err != nil {
-		s.log.Warn("the host's Kubernetes token is not revoked yet", "host", removed.Name, "err", err)
+		s.log.Warn("the host's Kubernetes token is not revoked yet", "subject", removed.Name, "err", err)
 	}
 }
 

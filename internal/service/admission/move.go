@@ -43,7 +43,7 @@ func (s *Server) handleMove(ctx context.Context, r Request, h identity.RosterHos
 	if err != nil {
 		return nil, err
 	}
-	s.log.Info("a host has moved", "host", h.Name, "address", h.Address)
+	s.log.Info("a host has moved", "subject", h.Name, "address", h.Address)
 	return &Answer{List: string(s.list.Text()), Authority: string(s.ca), Certificate: string(certificate)}, nil
 }
 

@@ -243,6 +243,6 @@ func (s *Server) handleRenew(ctx context.Context, r Request, h identity.RosterHo
 	if err != nil {
 		return nil, err
 	}
-	s.log.Info("signed a new certificate", "host", h.Name)
+	s.log.Info("signed a new certificate", "subject", h.Name)
 	return &Answer{Certificate: string(certificate), Kubeconfig: kubeconfig}, nil
 }

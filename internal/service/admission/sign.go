@@ -171,7 +171,7 @@ func (s *Server) adoptNewerList(l *identity.List) error {
 		return nil
 	}
 	if signer := l.Signer(); signer.Fingerprint != s.list.Signer().Fingerprint {
-		s.log.Warn("another host has taken the CA over", "host", signer.Name, "list", l.Number)
+		s.log.Warn("another host has taken the CA over", "subject", signer.Name, "list", l.Number)
 		err := deactivate(s.dir)
 		s.stop(ErrTakenOver)
 		return errors.Join(newRefused(Failed, "%s has taken the CA over: run the command there", signer.Name), err)
@@ -196,7 +196,7 @@ func (s *Server) fetchNewestList(ctx context.Context) *identity.List {
 		}
 		l, err := s.source.Parse(text)
 		if err != nil {
-			s.log.Warn("a host has a list that this authority did not sign", "host", host, "err", err)
+			s.log.Warn("a host has a list that this authority did not sign", "subject", host, "err", err)
 			return
 		}
 		mu.Lock()
@@ -214,7 +214,7 @@ func (s *Server) sendList(ctx context.Context, to *identity.List) {
 	text := s.list.Text()
 	forEachHost(ctx, to, func(ctx context.Context, host string) {
 		if err := s.agents.SendList(ctx, host, text); err != nil {
-			s.log.Info("cannot send the host list to a host; it will get the list from another host", "host", host, "err", err)
+			s.log.Info("cannot send the host list to a host; it will get the list from another host", "subject", host, "err", err)
 		}
 	})
 }
