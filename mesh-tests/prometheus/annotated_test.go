@@ -155,7 +155,7 @@ type sample struct {
 	Value  [2]any // a time, and a number as text
 }
 
-func (s *server) query(t *testing.T, expr string) []sample {
+func (s *server) instant(t *testing.T, expr string) []sample {
 	t.Helper()
 	var data struct{ Result []sample }
 	body, err := s.get("/api/v1/query", url.Values{"query": {expr}})
@@ -172,7 +172,7 @@ func (s *server) query(t *testing.T, expr string) []sample {
 func (s *server) list(t *testing.T, expr string, labels ...string) string {
 	t.Helper()
 	var all []string
-	for _, series := range s.query(t, expr) {
+	for _, series := range s.instant(t, expr) {
 		var values []string
 		for _, label := range labels {
 			if value := series.Metric[label]; value != "" {
@@ -188,7 +188,7 @@ func (s *server) list(t *testing.T, expr string, labels ...string) string {
 // number returns the value of a query with one series, or "none".
 func (s *server) number(t *testing.T, expr string) string {
 	t.Helper()
-	if all := s.query(t, expr); len(all) == 1 {
+	if all := s.instant(t, expr); len(all) == 1 {
 		return fmt.Sprint(all[0].Value[1])
 	}
 	return "none"
