@@ -37,14 +37,15 @@ func RunMember(ctx context.Context, path string, log *slog.Logger) error {
 	if err != nil {
 		return config.Invalid(err)
 	}
+	log = log.With("host", s.Host)
 	if m.Quota = s.StartQuota(); m.Quota != s.Member.Quota {
 		log.Warn(fmt.Sprintf("the database is larger than member.quota, so etcd gets more; raise it with %s", advice.Run("suffrage config set")),
-			"host", s.Host, "quota", m.Quota)
+			"quota_bytes", m.Quota)
 	}
 	if err := config.Under("member", m.Validate()); err != nil {
 		return config.Invalid(fmt.Errorf("%s: %w", path, err))
 	}
-	return startMember(ctx, s, m, log.With("host", s.Host))
+	return startMember(ctx, s, m, log)
 }
 
 // startMember counts the start, joins where an order says so, and runs etcd.
