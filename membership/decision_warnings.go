@@ -139,6 +139,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 	out = append(out, warnUncompared(a.in)...)
 	out = append(out, warnNotReadyForEtcd36(a.in)...)
 	d.addCautions(K3sUntested, noteUntestedK3s(a.in)...)
+	d.addCautions("", noteMixedSuffrage(a.in)...)
 	d.addWarnings("", warnDefrag(a.in)...)
 	out = append(out, a.warnNoAgents()...)
 	d.Warnings = append(d.Warnings, out...)
@@ -186,15 +187,3 @@ func (d Decision) NoteOf(warning string) Note {
 	}
 	return Note{Advice: advice.From(warning)}
 }
-
-// SharedNotes are the warnings about Shared signals, accepted memory, gains out of reach and votes that gather. They
-// concern the choice of the voters, so views show them beside the decision.
-func (d Decision) SharedNotes() []string { return only(slices.Clone(d.Warnings), d.isSharedNote) }
-
-// OtherWarnings are the warnings without the SharedNotes and the Consequences.
-func (d Decision) OtherWarnings() []string {
-	isLeftOut := func(w string) bool { return d.isSharedNote(w) || slices.Contains(d.Consequences, w) }
-	return slices.DeleteFunc(slices.Clone(d.Warnings), isLeftOut)
-}
-
-func (d Decision) isSharedNote(warning string) bool { return d.NoteOf(warning).Code != "" }

@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -142,6 +143,29 @@ func noteUntestedK3s(in Inputs) []Caution {
 	summary := fmt.Sprintf("K3s %s is newer than %s, the newest that Suffrage was tested with; Suffrage carries on as usual",
 		minorText(newest), minorText(tested))
 	return []Caution{newCaution(K3sUntested, "", summary, "")}
+}
+
+// noteMixedSuffrage says if the hosts that answer run different versions of Suffrage.
+func noteMixedSuffrage(in Inputs) []Caution {
+	hosts := map[string][]string{}
+	for _, h := range in.View.Hosts {
+		if h.Reachable && h.Software != "" {
+			hosts[h.Software] = append(hosts[h.Software], h.Name)
+		}
+	}
+	if len(hosts) < 2 {
+		return nil
+	}
+
+	versions := each(slices.Sorted(maps.Keys(hosts)), func(version string) string {
+		names := slices.Sorted(slices.Values(hosts[version]))
+		if len(names) > 4 {
+			names = append(names[:3], fmt.Sprintf("%d more", len(names)-3))
+		}
+		return version + " on " + joinWithAnd(names)
+	})
+	return []Caution{newCaution("versions-differ", "", "the hosts run different versions of Suffrage ("+strings.Join(versions, "; ")+")",
+		advice.Textf("finish the upgrade%s", whatRuns))}
 }
 
 // safeK3s are the first releases of K3s, by minor version, with a safe etcd. Later minor versions

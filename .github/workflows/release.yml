@@ -26,6 +26,12 @@ jobs:
       - run: make release
       - name: Check that the files have the tag's version
         run: test -f "bin/release/suffrage_${GITHUB_REF_NAME#v}_amd64.deb"
+      - name: Take the notes from the changelog
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          awk -v heading="## ${version%%-*}" '/^## / { wanted = $0 == heading; next } wanted' CHANGELOG.md |
+            sed "s|](docs/|]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/docs/|g" >bin/release/notes.md
+          test -s bin/release/notes.md
       - uses: actions/upload-artifact@v4
         with:
           name: release
@@ -43,7 +49,7 @@ jobs:
         with:
           name: release
       - run: sha256sum --check SHA256SUMS
-      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "Suffrage ${GITHUB_REF_NAME#v}" --notes "" ./*
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "Suffrage ${GITHUB_REF_NAME#v}" --notes-file notes.md suffrage_* SHA256SUMS
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}

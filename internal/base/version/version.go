@@ -13,7 +13,7 @@ import (
 
 // Next is the version that this source becomes. Raise it after each release; the release
 // program refuses to build a version that is already tagged.
-const Next = "0.2.0"
+const Next = "0.3.0"
 
 // Build is what Go recorded in a program.
 type Build struct {
@@ -57,7 +57,7 @@ func This() Build {
 // Released reports whether this is a tagged version.
 func (b Build) Released() bool { return b.Version != Next+"-dev" }
 
-// String is the tag, or "0.2.0-dev" and the short commit.
+// String is the tag, or Next with "-dev" and the short commit.
 func (b Build) String() string {
 	text := b.Version
 	if !b.Released() && b.Commit != "" {
