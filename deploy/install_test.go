@@ -30,7 +30,8 @@ func TestInstallWithAnyPrefix(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		for _, file := range []string{"bin/suffrage", "share/man/man1/suffrage.1.gz", "share/doc/suffrage/README.md"} {
+		for _, file := range []string{"bin/suffrage", "share/man/man1/suffrage.1.gz", "share/doc/suffrage/README.md",
+			"share/doc/suffrage/CHANGELOG.md"} {
 			if _, err := os.Stat(filepath.Join(destination, prefix, file)); err != nil {
 				t.Error(err)
 			}

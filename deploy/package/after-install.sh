@@ -35,7 +35,8 @@ if [ "$1" != make ]; then
 	if cmp -s "$rules" /usr/share/polkit-1/rules.d/50-suffrage.rules; then rm "$rules"; fi
 	rm -f /usr/local/lib/sysusers.d/suffrage.conf /usr/local/share/man/man1/suffrage*.1* /usr/local/share/man/man5/suffrage.yaml.5* \
 		/usr/local/share/bash-completion/completions/suffrage /usr/local/share/zsh/site-functions/_suffrage /usr/local/share/fish/vendor_completions.d/suffrage.fish
-	rm -rf /usr/local/share/doc/suffrage/README.md /usr/local/share/doc/suffrage/docs /usr/local/share/doc/suffrage/deploy # runbooks beside them are the owner's
+	rm -rf /usr/local/share/doc/suffrage/README.md /usr/local/share/doc/suffrage/CHANGELOG.md \
+		/usr/local/share/doc/suffrage/docs /usr/local/share/doc/suffrage/deploy # runbooks beside them are the owner's
 fi
 
 if ! getent passwd suffrage >/dev/null; then

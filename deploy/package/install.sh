@@ -25,6 +25,7 @@ if [ -z "$DESTDIR" ]; then
 		echo "install.sh: only root can install below $PREFIX, so this runs: sudo $0 $program" >&2
 		exec sudo PREFIX="$PREFIX" "$0" "$program"
 	fi
+	[ -z "$system" ] || "$here/before-install.sh"
 fi
 
 share=$DESTDIR$PREFIX/share units=$DESTDIR$PREFIX/lib/systemd/system rules=/usr/share/polkit-1/rules.d
@@ -62,10 +63,9 @@ gzip -n -9 "$share"/man/man1/suffrage*.1 "$share"/man/man5/suffrage.yaml.5
 pages=$here # as in the .tar.gz
 [ -d "$pages/docs" ] || pages=$here/../..
 rm -rf "$share/doc/suffrage/docs" "$share/doc/suffrage/deploy"
-(cd "$pages" && find README.md docs deploy/grafana deploy/kube-prometheus deploy/prometheus -type f ! -name '*.go' ! -name '*.test.yml') | while read -r page; do
+(cd "$pages" && find README.md CHANGELOG.md docs deploy/grafana deploy/kube-prometheus deploy/prometheus -type f ! -name '*.go' ! -name '*.test.yml') | while read -r page; do
 	install -D -m 0644 "$pages/$page" "$share/doc/suffrage/$page"
 done
-"$here/moved-pages.sh" "$share/doc/suffrage/docs"
 
 # completion SHELL FILE
 completion() {

@@ -23,7 +23,7 @@ leader and etcd's votes to the hosts that do the job best, and says why. By
 default it moves no vote.`
 )
 
-// pages is where install.sh puts README.md, docs, and the files for Prometheus and Grafana.
+// pages is where install.sh puts README.md, CHANGELOG.md, docs, and the files for Prometheus and Grafana.
 const pages = "/share/doc/suffrage/"
 
 // packages makes the .deb and the .rpm of what install.sh has put below root.
@@ -60,7 +60,8 @@ func (c commit) packages(arch, root, name string) error {
 			Section: "admin", Priority: "optional", Maintainer: "The Suffrage authors", Description: summary + "\n" + description, DisableGlobbing: true,
 			Overridables: nfpm.Overridables{
 				Recommends: []string{"polkitd (>= 0.106)"}, // an agent needs it to start and stop suffrage-member
-				Scripts:    nfpm.Scripts{PostInstall: script("after-install.sh"), PreRemove: script("before-remove.sh"), PostRemove: script("after-remove.sh")},
+				Scripts: nfpm.Scripts{PreInstall: script("before-install.sh"), PostInstall: script("after-install.sh"),
+					PreRemove: script("before-remove.sh"), PostRemove: script("after-remove.sh")},
 			},
 		}
 		for _, f := range contents {
@@ -103,10 +104,10 @@ func (c commit) archive(program, name string) error {
 	for _, f := range units {
 		content = append(content, [2]string{f, "systemd/" + filepath.Base(f)})
 	}
-	for _, f := range []string{"after-install.sh", "install.sh", "moved-pages.sh", "needrestart.conf", "suffrage.sysusers"} {
+	for _, f := range []string{"before-install.sh", "after-install.sh", "install.sh", "needrestart.conf", "suffrage.sysusers"} {
 		content = append(content, [2]string{filepath.Join(c.tree, "deploy/package", f), f})
 	}
-	for _, of := range []string{"README.md", "docs", "deploy/grafana", "deploy/kube-prometheus", "deploy/prometheus"} {
+	for _, of := range []string{"README.md", "CHANGELOG.md", "docs", "deploy/grafana", "deploy/kube-prometheus", "deploy/prometheus"} {
 		err := filepath.WalkDir(filepath.Join(c.tree, of), func(p string, d fs.DirEntry, err error) error {
 			if err == nil && !d.IsDir() && !strings.HasSuffix(p, ".go") && !strings.HasSuffix(p, ".test.yml") {
 				content = append(content, [2]string{p, strings.TrimPrefix(p, c.tree+"/")})

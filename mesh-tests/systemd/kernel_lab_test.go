@@ -92,7 +92,7 @@ func assembleVM(t *testing.T, host, address string, hardware kernel.Hardware) *v
 		systemd-machine-id-setup`)
 
 	m.outside("cp", "-r", filepath.Join(lab.dir, "release"), v.staged(source))
-	m.outside("cp", "-r", "../../README.md", "../../docs", v.staged(source))
+	m.outside("cp", "-r", "../../README.md", "../../CHANGELOG.md", "../../docs", v.staged(source))
 	m.outside("sh", "-c", "chmod +x "+v.staged(source)+"/deploy/package/*.sh")
 	return v
 }

@@ -128,7 +128,7 @@ func limits(t *testing.T, m *machine) {
 	}
 	// Why it is no root without capabilities: systemd asks only who it is.
 	if _, err := m.try("setpriv", "--bounding-set=-all", "--inh-caps=-all", "systemd-run", "-q", "--wait", "true"); err != nil {
-		t.Errorf("CONTRIBUTING.md says that root without capabilities may start anything: %v", err)
+		t.Errorf("deploy/embed.go says that root without capabilities may start anything: %v", err)
 	}
 	if _, err := user("systemd-run", "--no-ask-password", "true"); err == nil {
 		t.Error("user suffrage may start a unit of its own")

@@ -138,8 +138,8 @@ func (m *machine) typed(folder, command string) {
 }
 
 // TestPackageOverTheFirstRelease has a host that was set up by hand with the first release.
-// The package takes over its program and units, and its etcd goes on through that, through an
-// upgrade and through a removal, which is refused.
+// The package refuses, and its steps work. It then takes over the program and the units. etcd goes
+// on through that, through an upgrade and through a removal, which is refused.
 func TestPackageOverTheFirstRelease(t *testing.T) {
 	deb := pack(t, "deb")
 	released := os.Getenv("SUFFRAGE_RELEASED")
@@ -159,8 +159,16 @@ func TestPackageOverTheFirstRelease(t *testing.T) {
 
 	process := func(unit string) string { return h.show(unit, "MainPID") }
 	member, agent, controller := process(memberUnit), process(agentUnit), process(controllerUnit)
+	before := h.left()
+	refusal := h.refused("dpkg -i /root/suffrage.deb")
+	if diff := cmp.Diff(before, h.left()); diff != "" || process(controllerUnit) != controller {
+		t.Fatalf("the refused package has changed the controller, or files:\n%s", diff)
+	}
+	h.enter(hint(t, refusal, `sudo systemctl stop \S+`))
+
 	for _, what := range []string{"installed over it", "upgraded"} {
 		t.Log(h.run("dpkg", "-i", "/root/suffrage.deb"))
+		h.enter(hint(t, refusal, `sudo systemctl start \S+`))
 		if got := process(memberUnit); got != member || member == "0" {
 			t.Fatalf("%s: etcd was process %s and is %s", what, member, got)
 		}
