@@ -106,7 +106,7 @@ life: PARALLEL = $(shell n=$$(($$(nproc) / $(CORES_EACH))); echo $$((n < 1 ? 1 :
 life: lab ## run random lives of a fleet on booted hosts
 	@set -e; root=$$(mesh-tests/$(if $(K3S_BIN),pods,root).sh); $(if $(RELEASE),released=$$(mesh-tests/released.sh $(RELEASE));) \
 	SUFFRAGE_ROOT=$$root K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(LAB) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
-	  K3S_INSTALLER='$(abspath $(K3S_INSTALLER))' SUFFRAGE_LIFE_RELEASE='$(RELEASE)' SUFFRAGE_LIFE_LAST_RELEASE=$(lastword $(RELEASES)) \
+	  K3S_INSTALLER='$(abspath $(K3S_INSTALLER))' SUFFRAGE_LIFE_RELEASE='$(RELEASE)' SUFFRAGE_LIFE_LAST_RELEASE=$(LAST_RELEASE) \
 	  SUFFRAGE_LIFE_PROGRAM=$(if $(RELEASE),$$released/suffrage,$(LAB)) SUFFRAGE_LIFE_TREE=$(if $(RELEASE),$$released/tree,$(CURDIR)) \
 	  SUFFRAGE_LIFE_SEED='$(SEED)' SUFFRAGE_LIFE_LIVES='$(LIVES)' SUFFRAGE_LIFE_STEPS='$(STEPS)' SUFFRAGE_LIFE_SETUPS='$(SETUPS)' \
 	  SUFFRAGE_LIFE_CORES='$(CORES)' SUFFRAGE_LIFE_PLANS='$(abspath $(foreach plan,$(PLAN),$(or $(wildcard $(plan)),$(plan))))' \
@@ -196,16 +196,12 @@ else
 	  go test -count=1 -timeout 30m $(BESIDE) -v $(if $(EXCEPT),-skip '$(call whole_names,$(EXCEPT))') -run '$(RUN)' ./mesh-tests/k3s/...
 endif
 
-# What was released keeps working: mesh-tests/README.md. Each release is built from git
-# first, once. RELEASES=d22dfe0 compares with that one only.
+# What the last release promises still holds: mesh-tests/README.md. That release is built from git first, once.
 ALL_RELEASES = $(shell awk '/^[[:alnum:]]/ { print $$1 }' mesh-tests/upgrade/releases.txt)
 LAST_RELEASE = $(lastword $(ALL_RELEASES))
-RELEASES    ?= $(ALL_RELEASES)
-upgrade-test: build ## test that what was released keeps working
-	@set -e; for release in $(RELEASES); do \
-	  echo "== release $$release"; folder=$$(mesh-tests/released.sh $$release); \
-	  SUFFRAGE_RELEASE=$$release SUFFRAGE_RELEASED=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/upgrade; \
-	done
+upgrade-test: build ## test that what the last release promises still holds
+	@set -e; folder=$$(mesh-tests/released.sh $(LAST_RELEASE)); \
+	SUFFRAGE_RELEASED=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/upgrade
 
 # What an idle fleet and an agent cost, and the commands on their largest inputs. It needs 1 GB of disk, and for the
 # traffic root and nftables. With HOSTS=60 it measures the fleet again at that size.

@@ -26,9 +26,7 @@ const virtualIP = "192.168.50.100"
 func TestVirtualIPWithReleasedHosts(t *testing.T) {
 	lab.Need(t)
 	f := &fleet{t: t}
-	if f.old, f.new = programs(t); release == first {
-		return // it has no virtual IP
-	}
+	f.old, f.new = programs(t)
 	t.Setenv("HTTPS_PROXY", "")
 	dir, err := os.MkdirTemp("", "") // a short path, for its sockets
 	f.do(err)
@@ -40,19 +38,17 @@ func TestVirtualIPWithReleasedHosts(t *testing.T) {
 	defer f.watchVirtualIP()()
 	h1, h2, h3 := f.Node("h1"), f.Node("h2"), f.Node("h3")
 
-	needsWrites := release == second // its hosts take the address from a quiet holder
-
 	f.install(h1, f.new, "agent")
 	f.do(h1.Enable("address"))
 	f.waitHolder(h1)
 	f.do(h2.Enable("address"))
-	f.waitWrites(needsWrites)
+	f.waitQuiet()
 	f.alarm(h1)
 
 	f.install(h2, f.new, "agent", "address")
 	f.install(h3, f.new, "agent")
-	f.waitWrites(false)
-	h3.Install(f.old) // its agent does not show that
+	f.waitQuiet()
+	h3.Install(f.old)
 	f.do(h3.Enable("address"))
 	f.alarm(h1)
 
@@ -64,9 +60,9 @@ func TestVirtualIPWithReleasedHosts(t *testing.T) {
 	f.do(unix.Kill(pid, unix.SIGCONT))
 
 	f.install(h3, f.new, "address")
-	f.waitWrites(false)
+	f.waitQuiet()
 	f.install(h3, f.old, "agent")
-	f.waitWrites(needsWrites)
+	f.waitQuiet()
 }
 
 // install restarts services of a host with another program.
@@ -123,14 +119,14 @@ func (f *fleet) waitHolder(among ...*lab.Node) {
 	})
 }
 
-// waitWrites waits for three seconds in which the holder writes its record, or does not.
-func (f *fleet) waitWrites(want bool) {
+// waitQuiet waits for three seconds in which the holder does not write its record.
+func (f *fleet) waitQuiet() {
 	f.t.Helper()
-	f.wait(fmt.Sprintf("the holder writes: %t", want), func() error {
+	f.wait("the holder does not write", func() error {
 		before, _, err1 := etcd.Address{KV: f.Client}.Read(f.t.Context())
 		time.Sleep(3 * time.Second)
 		after, _, err2 := etcd.Address{KV: f.Client}.Read(f.t.Context())
-		if after.Record.Quiet() == want || (after.Revision != before.Revision) != want || !slices.ContainsFunc(f.Nodes, f.hasVirtualIP) {
+		if !after.Record.Quiet() || after.Revision != before.Revision || !slices.ContainsFunc(f.Nodes, f.hasVirtualIP) {
 			return fmt.Errorf("%+v, then %+v", before, after)
 		}
 		return errors.Join(err1, err2)

@@ -72,8 +72,7 @@ func (f *fleet) compareStored(old, now map[string]answer) {
 	}
 }
 
-// compare finds all that the released program answers in the answers of this tree's. The first
-// release's report had the fleet's swap also among the plans that would have begun.
+// compare finds all that the released program answers in the answers of this tree's.
 func (f *fleet) compare(old, now map[string]answer) {
 	f.t.Helper()
 	f.compareStored(old, now)
@@ -84,9 +83,7 @@ func (f *fleet) compare(old, now map[string]answer) {
 			was, is := map[string]bool{}, map[string]bool{}
 			keys(command+" ", old[command].values, was)
 			keys(command+" ", now[command].values, is)
-			maps.DeleteFunc(was, func(key string, _ bool) bool {
-				return is[key] || gone[key] != "" || release == first && strings.HasPrefix(key, "report RECORDS .plans.")
-			})
+			maps.DeleteFunc(was, func(key string, _ bool) bool { return is[key] || gone[key] != "" })
 			missing := slices.Sorted(maps.Keys(was))
 			if old[command].failed != now[command].failed {
 				missing = append(missing, command+" fails with one of them")
@@ -123,8 +120,7 @@ func (f *fleet) versions() map[string]program {
 	return out
 }
 
-// triesDryRun has this version decide in dry-run for once. It writes that down in a key that the
-// first release does not know.
+// triesDryRun has this version decide in dry-run for once.
 func (f *fleet) triesDryRun() {
 	f.t.Helper()
 	if v := f.versions(); !v["suffrage"].Untried || v["suffrage"].Since.IsZero() || v["linux"].Version == "" {

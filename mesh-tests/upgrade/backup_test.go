@@ -12,9 +12,6 @@ import (
 // During an upgrade, each version has to take the other's copies. A host sends to the next by name.
 func TestVersionsHoldEachOthersCopies(t *testing.T) {
 	lab.Need(t)
-	if released(t); release != releases[len(releases)-1] {
-		return // the promise is about the last release
-	}
 	t.Setenv("HTTPS_PROXY", "")
 	f := begin(t)
 	f.pin("h1", "h2", "h3")

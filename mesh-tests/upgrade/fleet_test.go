@@ -55,6 +55,10 @@ func TestFleetMovesToThisVersionAndBack(t *testing.T) {
 		_, err := f.Client.Put(t.Context(), fmt.Sprintf("/registry/%d", i), strings.Repeat(fmt.Sprint(i), 100))
 		f.do(err)
 	}
+	if *storeFile != "" {
+		f.store(*storeFile)
+		return
+	}
 
 	judge := f.watch()
 	kept, said := f.kept(), f.answers(f.old, stored)
@@ -76,9 +80,7 @@ func TestFleetMovesToThisVersionAndBack(t *testing.T) {
 	f.move(f.old)
 	f.holds(kept)
 	f.compare(f.answers(f.old, stored), said)
-	// Agents of the first release report neither their start time nor the kernel.
-	v, sparse := f.versions(), release == first
-	if v["suffrage"].Version == "" || v["suffrage"].Since.IsZero() != sparse || v["etcd"].Since.IsZero() || (v["linux"].Version == "") != sparse {
+	if v := f.versions(); v["suffrage"].Since.IsZero() || v["etcd"].Since.IsZero() || v["linux"].Version == "" {
 		f.t.Errorf("of hosts with the released version: %+v", v)
 	}
 	judge()

@@ -7,46 +7,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 )
 
 // here is the root of this tree.
 const here = "../.."
 
-//go:embed releases.txt
-var releaseList string
-
-// releases has the names of all releases, the oldest first.
-var releases = readReleases()
-
-// Some tests make exceptions for these releases.
-var (
-	first, second, third, fourth = releases[0], releases[1], releases[2], releases[3]
-	fifth, sixth, seventh        = releases[4], releases[5], releases[6]
-)
-
-func readReleases() (names []string) {
-	for line := range strings.Lines(releaseList) {
-		if fields := strings.Fields(line); len(fields) > 0 && !strings.HasPrefix(line, "#") {
-			names = append(names, fields[0])
-		}
-	}
-	return names
-}
-
-// release is the one that this run compares with. make upgrade-test runs once for each.
-var release = os.Getenv("SUFFRAGE_RELEASE")
-
-// released is the folder that released.sh made.
+// released is the folder that released.sh made of the last release.
 func released(t *testing.T) string {
 	t.Helper()
 	dir := os.Getenv("SUFFRAGE_RELEASED")
 	if dir == "" {
 		t.Skip("SKIPPED, nothing was proven: SUFFRAGE_RELEASED is not set: make upgrade-test")
-	}
-	if !slices.Contains(releases, release) {
-		t.Fatalf("SUFFRAGE_RELEASE=%q is not a release: run make upgrade-test", release)
 	}
 	return dir
 }

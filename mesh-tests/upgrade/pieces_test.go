@@ -15,13 +15,10 @@ import (
 	"testing"
 )
 
-// Stored files, keys in etcd and figures get their names from pieces, as in goalPrefix + "stored_by". Only the last
-// release is compared, because the packages of the others have been rearranged. It reads all that they have stored.
+// Stored files, keys in etcd and figures get their names from pieces, as in goalPrefix + "stored_by". The last
+// release reads all that the others have stored.
 func TestPiecesOfStoredNamesAreKept(t *testing.T) {
 	tree := filepath.Join(released(t), "tree")
-	if release != releases[len(releases)-1] {
-		return
-	}
 	old, now := listPieces(t, readSource(t, tree)), listPieces(t, readSource(t, here))
 	for _, p := range lostPieces(old, now) {
 		if name := p.folder + " " + p.text; gone[name] == "" {
