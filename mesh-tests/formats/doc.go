@@ -1,4 +1,4 @@
-// Package formats opens what released code has stored, and checks the contents. CONTRIBUTING.md lists the formats.
+// Package formats opens what released code has stored, and checks the contents. README.md lists the formats.
 //
 // testdata/stored has a folder for each release. Never edit it: write.sh makes it from the release. Its keys were made
 // for these tests, and protect nothing. No test compares its dates with today's.

@@ -46,6 +46,7 @@ func startEtcd(t *testing.T, dir string) clientv3.KV {
 	t.Helper()
 	c := embed.NewConfig()
 	c.Dir, c.ListenPeerUrls, c.ListenClientUrls = dir, nil, nil
+	c.ForceNewCluster = true // a voter of a stored fleet runs alone
 	c.TickMs, c.ElectionMs, c.UnsafeNoFsync = 20, 200, true
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
 	e, err := embed.StartEtcd(c)
