@@ -30,7 +30,7 @@ need
 
 suite=${SUITE:-trixie}
 packages=systemd,systemd-sysv,dbus,libnss-systemd
-# polkitd lets a user other than root start one unit (CONTRIBUTING.md). It cannot
+# polkitd lets a user other than root start one unit (deploy/embed.go). It cannot
 # be configured before the rest is.
 more=polkitd
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/suffrage

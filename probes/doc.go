@@ -20,4 +20,11 @@
 //	Ping       one frame there and back on a connection that is kept open
 //	Outcome    what became of one ping: a round trip, or lost
 //	Histogram  a cumulative snapshot of one of etcd's own histograms
+//
+// These choices may look like mistakes:
+//
+//   - A ping's arrival time comes from TCP_INFO. Packet timestamps are too early when packets arrive out of order, and would
+//     hide a slow link.
+//   - No probe checks the peer port, so only a learner finds it closed. Nothing listens there on a standby, and etcd logs a
+//     warning for every probe.
 package probes

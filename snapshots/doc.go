@@ -46,4 +46,9 @@
 //
 // etcd may end its process on a database that was damaged in the member. The drill
 // therefore runs it in a process of its own.
+//
+// These choices may look like mistakes:
+//
+//   - A snapshot has no second file for its checksum, because two files can be separated, or disagree.
+//   - The restore drill listens on a Unix socket, because every local user could read the secrets behind a port.
 package snapshots

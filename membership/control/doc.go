@@ -14,4 +14,13 @@
 // The times in an agent's report are by the clock of the agent's host. The controller corrects
 // them by the difference between the report's Now and its own clock. So the clocks of the hosts
 // need not agree.
+//
+// These choices may look like mistakes:
+//
+//   - The controller asks the agents. They do not store their health in etcd, because it must be readable while etcd is in
+//     trouble.
+//   - The controllers' election is always in etcd, and not in client-go's Lease. So a controller still reports when the API
+//     server is down.
+//   - Only rounds that change nothing take the Nodes from a watch. A change, an open operation and a rollout never rest on a
+//     cache.
 package control

@@ -27,7 +27,8 @@ func findTop() string {
 // All are the pages that people read, with paths from the top of the repository.
 func All(t testing.TB) []string {
 	t.Helper()
-	out := []string{"README.md", "CONTRIBUTING.md", "mesh-tests/README.md", "mesh-tests/life/README.md", "mesh-tests/traces/README.md",
+	out := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "mesh-tests/README.md", "mesh-tests/life/README.md",
+		"mesh-tests/traces/README.md", "mesh-tests/formats/README.md", "internal/README.md", "deploy/package/README.md",
 		"deploy/examples/three-plus-two/README.md"}
 	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
 		found, err := filepath.Glob(filepath.Join(top, pattern))

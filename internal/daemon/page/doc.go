@@ -37,4 +37,10 @@
 // Bounds: a request's headers 16 KiB, a form 4 KiB, 32 connections, an answer's time 30 s; History
 // keeps 300 events; of a fleet with more than five voters only the links that are
 // not well are labelled in the picture, and all are in its table.
+//
+// These choices may look like mistakes:
+//
+//   - The browser polls every two seconds, because a stream that broke behind ssh is noticed late.
+//   - The agent asks tailscaled who calls, and the controller does not. With Unix sockets the controller could reach systemd's
+//     bus.
 package page

@@ -24,4 +24,9 @@
 //	           which the IDs are derived, and the others fetch it from there
 //	Sight      the result of a survey of all hosts
 //	Founding   the making of a cluster's member on one host (package host)
+//
+// These choices may look like mistakes:
+//
+//   - A new cluster restores an empty snapshot, and no member bootstraps. So no start can make a second cluster.
+//   - A reset does not use etcd's --force-new-cluster. That keeps the member IDs, so old members could come back.
 package founding

@@ -18,4 +18,15 @@
 //	Shipped  a file that this program contains and Prepare writes
 //	Twin     the unit that Prepare writes for the role in which K3s was not installed
 //	Marker   the file in K3s's data directory without which the twin and all that outlasts Suffrage have no effect
+//
+// These choices may look like mistakes:
+//
+//   - The fence's two lines are always in the unit, and not in a drop-in while a host is fenced. Permission to write units
+//     makes a user root.
+//   - Units are not in /etc/systemd/system, because what is there cannot be masked.
+//   - The fence decides which of K3s's two units starts. Conflicts= would stop the agent whenever a fenced server is started.
+//   - K3s's two units are not PartOf= each other, because K3s's installer would then restart a voter. k3s-killall.sh reaches
+//     ours through a third unit.
+//   - K3s's units end their restarts by stopping themselves, and not by a failed ExecCondition=. systemd takes its own failure
+//     to run that command, as without a log file, for a failed condition.
 package standby

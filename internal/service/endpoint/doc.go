@@ -39,4 +39,6 @@
 //	Route   the voters that get the reads and the writes until the next check
 //	Retire  send a voter no new requests, and let those in flight finish (drain)
 //	Grant   the access of one client of the second port: its key, prefix and expiry
+//
+// It does not use etcd's grpcproxy, because that caches, merges watches and answers for the cluster.
 package endpoint
