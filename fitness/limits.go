@@ -47,7 +47,8 @@ func singleLimit(v float64) Limit { return Limit{Voter: Figure(v), Candidate: Fi
 // never makes a host unfit.
 const ClockWarning = 0.5
 
-// CPUPressureWarning is the CPU pressure above which a report warns.
+// CPUPressureWarning is the CPU pressure above which a report warns. It only warns and ranks, because on a busy machine
+// something waits nearly always, and most processes still run within 5 ms.
 const CPUPressureWarning = 0.5
 
 // Band is how a figure compares with its limit.

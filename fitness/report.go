@@ -61,7 +61,7 @@ type Facts struct {
 	DiskFree int64 `json:"disk_free"`
 	// Disk is the filesystem where the datastore is or would be, such as "ext4 on /dev/vda".
 	Disk string `json:"disk,omitempty"`
-	// DiskInMemory: a power cut would erase the datastore. Agents up to 375f800 do not say.
+	// DiskInMemory: a power cut would erase the datastore.
 	DiskInMemory bool `json:"disk_in_memory,omitempty"`
 	// DiskProblem is what the owner should know about that filesystem, with the next step. For example, it is
 	// in memory, or the probes measure another one.
@@ -73,7 +73,7 @@ type Facts struct {
 	// Member is the host's etcd.
 	Member *MemberFacts  `json:"member,omitempty"`
 	Probes []ProbeStatus `json:"probes"`
-	// Symptoms are absent if the agent sees no trouble. Agents up to 37b5dc2 do not say.
+	// Symptoms are absent if the agent sees no trouble.
 	Symptoms *Symptoms `json:"symptoms,omitempty"`
 	// CertificateErrors are those between the host's etcd and other members. Only Suffrage's own etcd reports them.
 	CertificateErrors []CertificateError `json:"certificate_errors,omitempty"`
@@ -93,29 +93,28 @@ type Facts struct {
 	// its value, or "set" if the value may be secret. They are absent if they are unknown.
 	K3sSettings map[string]string `json:"k3s_settings,omitzero"`
 	// K3sJoinsAt is the host and the port of a --server on its server's command line, which Suffrage cannot override.
-	// Agents up to a3dc12c do not say.
 	K3sJoinsAt string `json:"k3s_joins_at,omitempty"`
 	// K3sCarry is what its server would pass on to a new server. It is absent if the agent cannot carry settings.
 	K3sCarry *K3sCarry `json:"k3s_carry,omitempty"`
 	// K3sDatabase is the size and the quota of the embedded etcd's database, also while the server does not run. It is
 	// absent on a host without etcd's data.
 	K3sDatabase *K3sDatabase `json:"k3s_database,omitempty"`
-	// K3sProblems are what the owner has to repair in the host's K3s. Agents up to 37b5dc2 do not say.
+	// K3sProblems are what the owner has to repair in the host's K3s.
 	K3sProblems []K3sProblem `json:"k3s_problems,omitempty"`
 	// ScheduledSnapshot is the next one of the host's schedule.
 	ScheduledSnapshot *ScheduledSnapshot `json:"scheduled_snapshot,omitempty"`
 	// SnapshotRoom is how many bytes snapshots may still take before their disk comes near the kubelet's eviction
-	// limit. Agents up to 37b5dc2 do not say.
+	// limit.
 	SnapshotRoom *int64 `json:"snapshot_room,omitempty"`
 	// Backup is absent if the host has no key for bundles, and its scheduled snapshots have no problem.
 	Backup *BackupFacts `json:"backup,omitempty"`
-	// LacksNotifyURL: the host has no URL for notifications. Agents up to 5d503ab do not say.
+	// LacksNotifyURL: the host has no URL for notifications.
 	LacksNotifyURL bool `json:"lacks_notify_url,omitempty"`
 	// Endpoint is the state of the host's datastore endpoint.
 	Endpoint *EndpointFacts `json:"endpoint,omitempty"`
 	// ShuttingDown: the host is about to shut down, reboot or sleep.
 	ShuttingDown bool `json:"shutting_down,omitempty"`
-	// Settings are absent with agents up to d22dfe0, which have no shared settings.
+	// Settings say which shared settings the host has.
 	Settings *SettingsFacts `json:"settings,omitempty"`
 }
 
@@ -123,7 +122,7 @@ type Facts struct {
 type BackupFacts struct {
 	// HasKey: the host has a public key to encrypt bundles for.
 	HasKey bool `json:"has_key"`
-	// Keys is a digest of all its public keys. Agents up to 375f800 do not say.
+	// Keys is a digest of all its public keys.
 	Keys string `json:"keys,omitempty"`
 	// Sent is when it saved the newest snapshot that has a good copy elsewhere. Places are where.
 	Sent   int64    `json:"sent,omitempty"`

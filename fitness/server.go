@@ -16,17 +16,15 @@ type ServerFacts struct {
 	Datastore bool `json:"datastore"`
 	// Member is the ID of the datastore's member; absent if it cannot be read.
 	Member string `json:"member,omitempty"`
-	// DatastoreDir is the directory of a K3s server's datastore. Agents up to c4f9bec do not say.
+	// DatastoreDir is the directory of a K3s server's datastore.
 	DatastoreDir string `json:"datastore_dir,omitempty"`
 	// Term is the highest term of the lease that the host has seen.
 	Term uint64 `json:"term"`
-	// ChecksOrders: the agent checks each order against the Lease and its deadline. Agents up to 5d503ab do not.
+	// ChecksOrders: the agent checks each order against the Lease and its deadline.
 	ChecksOrders bool `json:"checks_orders,omitempty"`
-	// CanStoreSwap: once this voter has stored a swap, its server does not start as a new member. Agents up to 5d503ab
-	// cannot store one.
+	// CanStoreSwap: once this voter has stored a swap, its server does not start as a new member.
 	CanStoreSwap bool `json:"can_store_swap,omitempty"`
-	// LeavesGently: an undo can move this voter's clients away before it removes the member. Agents up to 37b5dc2 refuse
-	// the order to step down then.
+	// LeavesGently: an undo can move this voter's clients away before it removes the member.
 	LeavesGently bool `json:"leaves_gently,omitempty"`
 	// StoredSwap is the ID of the operation that it has stored.
 	StoredSwap string `json:"stored_swap,omitempty"`
@@ -42,7 +40,7 @@ type ServerFacts struct {
 	// JoinError is the last error in K3s's log since Suffrage started the server. It is absent once
 	// the server runs as a member.
 	JoinError string `json:"join_error,omitempty"`
-	// Checks is whether the K3s server's API server and kubelet work. Agents up to d22dfe0 do not report them.
+	// Checks is whether the K3s server's API server and kubelet work.
 	Checks *ServerChecks `json:"checks,omitempty"`
 }
 

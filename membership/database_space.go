@@ -24,11 +24,7 @@ const (
 	fileSlack    = 64 << 20
 )
 
-// Filling warns of voters whose database or disk is nearly full. The decision has the same
-// warnings, and `suffrage status` begins with them.
-func Filling(in Inputs) []string { return each(FillingAdvice(in), advice.Text.Plain) }
-
-// FillingAdvice is Filling as values.
+// FillingAdvice warns of voters whose database or disk is nearly full. The decision has the same warnings.
 func FillingAdvice(in Inputs) []advice.Text { return textsOf(assess(in).warnFilling()) }
 
 // warnFilling warns of voters whose database or disk is nearly full.

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"suffrage/internal/base/advice"
 )
 
 func TestSpaceWarnings(t *testing.T) {
@@ -39,7 +41,7 @@ func TestFullDiskAdvisesASwapOnlyWhileEtcdRuns(t *testing.T) {
 		f := newFleet(3, 1)
 		f.host("h3").Facts.Disk, f.host("h3").Facts.DiskFree = "sda", 1<<20
 		f.member("h3").Responding = runs
-		got := strings.Join(Filling(f.inputs()), "\n")
+		got := strings.Join(each(FillingAdvice(f.inputs()), advice.Text.Plain), "\n")
 		if !strings.Contains(got, "free some space on h3") || strings.Contains(got, "suffrage swap h3") != runs {
 			t.Errorf("etcd runs: %t: %s", runs, got)
 		}

@@ -84,10 +84,7 @@ func (d Downtime) ID() string {
 // Overdue reports whether the host should be back.
 func (d Downtime) Overdue(now time.Time) bool { return !now.Before(d.Until) }
 
-// BackUp returns the command that ends the maintenance.
-func (d Downtime) BackUp() string { return d.UpCommand().Plain() }
-
-// UpCommand is BackUp as a value.
+// UpCommand returns the command that ends the maintenance.
 func (d Downtime) UpCommand() advice.Command { return advice.Run("suffrage host up %s", d.Host) }
 
 // standbyLockTime is how long a host without a vote keeps the maintenance lock. A reboot ends sooner,

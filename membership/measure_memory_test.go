@@ -72,12 +72,8 @@ func TestAcceptedShortfall(t *testing.T) {
 
 func TestAcceptedShortfallIsToldOnce(t *testing.T) {
 	d := Decide(smallVoter(t).inputs())
-	if notes := d.SharedNotes(); len(notes) != 1 || !strings.Contains(notes[0], "safe on h4,") ||
-		len(d.OtherWarnings()) > 0 || d.FitVoters != 3 {
-		t.Errorf("notes %q in %s", notes, d)
-	}
-	if v := find(d.Verdicts, func(v fitness.Verdict) bool { return v.Host == "h4" }); v.Status != fitness.Fit {
-		t.Errorf("h4 is %s", v)
+	if len(d.Warnings) != 1 || !strings.Contains(d.Warnings[0], "safe on h4,") || !d.hasNote(MemoryAccepted) || d.FitVoters != 3 {
+		t.Errorf("warnings %q in %s", d.Warnings, d)
 	}
 }
 

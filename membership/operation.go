@@ -158,7 +158,7 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 	return op
 }
 
-// predictedFigure is among a swap's figures. Its value is the predicted time. Older versions ignore it.
+// predictedFigure is among a swap's figures. Its value is the predicted time.
 const predictedFigure = goalPrefix + "predicted_time"
 
 // PredictedTime returns how long a swap was expected to take when it began, or 0 if that was not recorded.

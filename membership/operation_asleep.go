@@ -10,7 +10,7 @@ import (
 // server that would join again or found a cluster, and it can be removed without a fence.
 
 // swapStoredFigure is among an operation's figures while its outgoing host has stored the swap. The journal has to
-// keep that, because a host that sleeps reports nothing. Older versions ignore it, and wait for the host.
+// keep that, because a host that sleeps reports nothing.
 const swapStoredFigure = goalPrefix + "stored_by"
 
 // asleepTime is how long the outgoing host must be silent before it is removed without a fence. After a short

@@ -3,7 +3,7 @@ package membership
 import "suffrage/fitness"
 
 // An operation stores the voters' worst fsync among its figures, because round trips do not show that a slow disk has
-// left. Older versions ignore these figures.
+// left.
 const (
 	fsyncBeforeFigure = goalPrefix + "fsync_before"
 	fsyncAfterFigure  = goalPrefix + "fsync_after"

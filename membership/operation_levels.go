@@ -6,8 +6,8 @@ import (
 	"suffrage/fitness"
 )
 
-// An operation stores levels among its figures, because a record forgets them after two days. Older versions ignore them.
-// A figure's name has one of these beginnings, then the signal, then "_usual" or "_tail".
+// An operation stores levels among its figures, because a record forgets them after two days. A figure's name has one of
+// these beginnings, then the signal, then "_usual" or "_tail".
 const (
 	incomingLevel = goalPrefix + "incoming_"
 	outgoingLevel = goalPrefix + "outgoing_"

@@ -312,7 +312,8 @@ func (m *stateMachine) checkForeignChanges() []Refusal {
 func (m *stateMachine) isOutgoingRemoved() bool { return m.op.Change().Takes() && m.outgoing == nil }
 
 // nextAct returns the next act of an operation that nobody has interrupted, or the refusals that delay it. It
-// also decides whether the operation goes on or is undone.
+// also decides whether the operation goes on or is undone. The act follows from what is observed, and not from the
+// journal. So a crash at any point needs no special case.
 func (m *stateMachine) nextAct() (*Act, []Refusal) {
 	m.acceptUndoRequest()
 	if m.op.TurnedBack == "" {

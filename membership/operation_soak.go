@@ -86,7 +86,7 @@ func (m *stateMachine) interruptSoak(refusals []Refusal, othersHealthy bool) (*A
 }
 
 // missedCheckFigure is among an operation's figures once an API server has missed a check during a soak. Its Since
-// is when. Older versions ignore it.
+// is when.
 const missedCheckFigure = goalPrefix + "missed_check"
 
 // maxMissedCheckTime covers one check that times out, and the time until the next one is reported.

@@ -6,7 +6,7 @@ import (
 	"suffrage/fitness"
 )
 
-// An operation stores its write times among its figures. Older versions ignore them.
+// An operation stores its write times among its figures.
 const (
 	writeBeforeFigure      = goalPrefix + "write_before"
 	writePromisedFigure    = goalPrefix + "write_promised"

@@ -24,10 +24,7 @@ const (
 // Placements are all placements.
 var Placements = []Placement{PlaceByLimits, PlaceBest}
 
-// BestCommand is the command that sets the placement "best" and keeps the mode.
-func BestCommand(mode string) string { return BestAdvice(mode).Plain() }
-
-// BestAdvice is BestCommand as a value.
+// BestAdvice is the command that sets the placement "best" and keeps the mode.
 func BestAdvice(mode string) advice.Command {
 	return advice.Run("suffrage mode %s --placement best", mode)
 }

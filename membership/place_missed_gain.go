@@ -15,7 +15,7 @@ import (
 // This file tells the owner about faster voters that the choice of a destination had to leave out. They may lack a
 // mark, be blocked, or have records that are too short. No refusal says so while no voter is unfit.
 
-// NeedsMarks reports whether writes would get faster if the owner marked more hosts. One of the SharedNotes names them.
+// NeedsMarks reports whether writes would get faster if the owner marked more hosts. One of the Notes names them.
 func (d Decision) NeedsMarks() bool { return d.hasNote(MarksMissing) }
 
 // missedGain is a route to clearly faster voters, and what is in its way.

@@ -86,10 +86,7 @@ func classifyJoinedHosts(in Inputs) (j joinedHosts) {
 	return j
 }
 
-// RegrowWarnings says that a restored fleet lacks voters, and what it waits for. The decision has the same
-// warning, and `suffrage status` begins with it.
-func RegrowWarnings(in Inputs) []string { return each(warnRegrow(in), advice.Text.Plain) }
-
+// warnRegrow says that a restored fleet lacks voters, and what it waits for.
 func warnRegrow(in Inputs) []advice.Text {
 	p, n := in.Policy, len(in.View.Voters())
 	if n >= p.Regrow || in.View.whyUnusable() != "" {

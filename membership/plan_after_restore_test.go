@@ -69,7 +69,7 @@ func TestNextRegrow(t *testing.T) {
 		if !strings.Contains(warnings, tt.warning) || tt.warning == "" && warnings != "" {
 			t.Errorf("%s: it warns %q, want %q", tt.name, warnings, tt.warning)
 		}
-		if in.Policy.Regrow = 0; fmt.Sprint(NextRegrow(in, in.Now)) != "{[] 0 false}" || RegrowWarnings(in) != nil {
+		if in.Policy.Regrow = 0; fmt.Sprint(NextRegrow(in, in.Now)) != "{[] 0 false}" || warnRegrow(in) != nil {
 			t.Errorf("%s: a fleet that was not restored grows", tt.name)
 		}
 	}

@@ -32,8 +32,7 @@ const (
 // In a ping T3 is zero. T2 is zero too, or 1 to ask for the peer's awake time in
 // place of T1 (see pause.go).
 //
-// T3 - T2 is how long the peer took. Agents of the first release put the time of
-// reading into T2, and use T2 and T3 for the offset of the clocks only.
+// T3 - T2 is how long the peer took.
 //
 // On the wire, big-endian: magic "SFPN" (4), version (1), kind (1), Padding (2),
 // Seq, T1, T2, T3 (8 each); then so many zeros.

@@ -34,7 +34,7 @@ type Outcome struct {
 	// half of what the way there seems longer than the way back.
 	Offset time.Duration
 	// Paused is how long this host's clocks stood still since the peer's previous answer, by the word of that peer. It
-	// counts only time in which the peer was awake. Peers up to c4f9bec do not tell.
+	// counts only time in which the peer was awake.
 	Paused time.Duration
 	// Late is what Send was given.
 	Late time.Duration

@@ -141,17 +141,16 @@ func lateAnswer(t *testing.T, busy time.Duration) Outcome {
 	})
 }
 
-// These bytes are what agents of the first release send and understand.
+// These bytes are the format on the wire. Hosts of two versions ping each other during an upgrade.
 const (
-	firstReleasePing = "5346504e" + "0201" + "0000" + "0000000000000007" + "17c0ffee00000001" + "0000000000000000" + "0000000000000000"
-	firstReleasePong = "5346504e" + "0202" + "0000" + "0000000000000001" // the times come after it
+	pingBytes = "5346504e" + "0201" + "0000" + "0000000000000007" + "17c0ffee00000001" + "0000000000000000" + "0000000000000000"
+	pongBytes = "5346504e" + "0202" + "0000" + "0000000000000001" // the times come after it
 )
 
-// An agent of the first release pings this one.
-func TestPingOfTheFirstRelease(t *testing.T) {
+func TestBytesOfAnAnswer(t *testing.T) {
 	near, far := connected(t)
 	go ServePings(far)
-	ask, _ := hex.DecodeString(firstReleasePing)
+	ask, _ := hex.DecodeString(pingBytes)
 	if _, err := near.Write(ask); err != nil {
 		t.Fatal(err)
 	}
@@ -159,7 +158,7 @@ func TestPingOfTheFirstRelease(t *testing.T) {
 	if _, err := io.ReadFull(near, b); err != nil {
 		t.Fatal(err)
 	}
-	if got := hex.EncodeToString(b[:24]); got != strings.Replace(firstReleasePing[:48], "0201", "0202", 1) {
+	if got := hex.EncodeToString(b[:24]); got != strings.Replace(pingBytes[:48], "0201", "0202", 1) {
 		t.Errorf("answer %s", got)
 	}
 	if t2, t3 := binary.BigEndian.Uint64(b[24:]), binary.BigEndian.Uint64(b[32:]); t2 == 0 || t2 > t3 {
@@ -167,27 +166,25 @@ func TestPingOfTheFirstRelease(t *testing.T) {
 	}
 }
 
-// This agent pings one of the first release.
-func TestAnswerOfTheFirstRelease(t *testing.T) {
+func TestBytesOfAPing(t *testing.T) {
 	near, far := connected(t)
-	o := pinged(t, near, func() { answerAsFirstRelease(t, far) })
+	o := pinged(t, near, func() { answerByHand(t, far) })
 	if o.Lost() || o.RTT <= 0 {
 		t.Errorf("%+v", o)
 	}
 }
 
-func answerAsFirstRelease(t *testing.T, far net.Conn) {
+func answerByHand(t *testing.T, far net.Conn) {
 	b := make([]byte, 40+MaxPadding) // the first ping is padded
 	if _, err := io.ReadFull(far, b); err != nil {
 		t.Fatal(err)
 	}
 
-	// That release overwrites T2 without reading it, so a ping may ask for the awake time there.
 	head, t2, rest := hex.EncodeToString(b[:16]), binary.BigEndian.Uint64(b[24:]), strings.Trim(string(b[32:]), "\x00")
 	if head != "5346504e"+"0201"+"1000"+"0000000000000001" || t2 != asksForAwakeTime || rest != "" {
 		t.Errorf("ping %x", b[:40])
 	}
-	answer, _ := hex.DecodeString(firstReleasePong)
+	answer, _ := hex.DecodeString(pongBytes)
 	answer = append(answer, b[16:24]...)
 	now := uint64(time.Now().UnixNano())
 	answer = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(answer, now), now)

@@ -99,6 +99,7 @@ host list, or not confirmed.`,
 	return c
 }
 
+// newRemoveDeadCmd has no --yes. A script has to name the member, so it cannot remove a newer one.
 func newRemoveDeadCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "remove-dead HOST",

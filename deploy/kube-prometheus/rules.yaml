@@ -151,7 +151,7 @@ spec:
             description: "Its verdicts and metrics are out of date. Restart it, so that another controller can take over."
             runbook_url: file:///usr/share/doc/suffrage/docs/runbooks/SuffrageControllerHangs.md
         - alert: SuffrageDecisionSwings
-          expr: sum by (fleet) (increase(suffrage_lasting_changes_total[1h]) or increase(suffrage_decision_changes_total[1h])) > 30
+          expr: sum by (fleet) (increase(suffrage_lasting_changes_total[1h])) > 30
           labels: {severity: warning}
           annotations:
             summary: "The fleet's decision changed {{ printf \"%.0f\" $value }} times within an hour{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"

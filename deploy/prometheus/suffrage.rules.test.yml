@@ -247,7 +247,7 @@ tests:
   - name: SuffrageDecisionSwings
     interval: 1m
     input_series:
-      - series: 'suffrage_decision_changes_total{instance="h1:7402"}'
+      - series: 'suffrage_lasting_changes_total{instance="h1:7402"}'
         values: '0x60 1+1x60'
     alert_rule_test:
       - {eval_time: 1h, alertname: SuffrageDecisionSwings}

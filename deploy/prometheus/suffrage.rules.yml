@@ -9,7 +9,6 @@
 # of leader starts no wait anew. One Prometheus may have several fleets: give the
 # targets of each a label fleet, and every alert is about one of them.
 # Nothing is said of a host that is in maintenance until it should be back.
-# Older controllers have no suffrage_lasting_* metrics; the rules then use the one after "or".
 groups:
   - name: suffrage-fleet
     rules:
@@ -183,7 +182,7 @@ groups:
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageControllerHangs.md
 
       - alert: SuffrageDecisionSwings
-        expr: sum by (fleet) (increase(suffrage_lasting_changes_total[1h]) or increase(suffrage_decision_changes_total[1h])) > 30
+        expr: sum by (fleet) (increase(suffrage_lasting_changes_total[1h])) > 30
         labels: {severity: warning}
         annotations:
           summary: "The fleet's decision changed {{ printf \"%.0f\" $value }} times within an hour{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"

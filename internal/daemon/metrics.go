@@ -21,7 +21,8 @@ import (
 )
 
 // With agent.expose_metrics the agent passes on the metrics that the services of its host serve on loopback. So
-// none of them has to restart, least of all etcd, and their other routes stay on loopback.
+// none of them has to restart, least of all etcd, and their other routes stay on loopback. If they listened themselves, every
+// standby's etcd would also be a target that is down.
 
 const (
 	// metricsTimeout is shorter than Prometheus's default of 10 s, so that Prometheus gets the error.

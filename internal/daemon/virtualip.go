@@ -26,13 +26,11 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/ready"
-	"suffrage/internal/base/rtt"
 	"suffrage/internal/base/version"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/power"
 	"suffrage/internal/host/services"
 	"suffrage/internal/rules/address"
-	"suffrage/internal/service/agent"
 	"suffrage/internal/service/virtualip/hold"
 	"suffrage/internal/service/virtualip/link"
 	"suffrage/lease"
@@ -120,16 +118,12 @@ func holdVirtualIP(ctx context.Context, s settings.Settings, client *clientv3.Cl
 		}
 		return checks.Err()
 	}
-	var quiet atomic.Bool
-	if key != nil { // without agents nobody knows which hosts there are
-		go followVersions(ctx, s, key, &quiet, log)
-	}
 	holder := hold.New(address.New(s.Host, rand.Text(), ips, address.TimingFor(s.Member.ElectionTimeout.Std())), hold.Options{
 		Store:   etcd.Address{KV: client, Lease: client, Host: s.Host, Heartbeat: new(atomic.Int64)},
 		Link:    on,
 		Freed:   etcd.AddressFreed(ctx, client),
 		Healthy: healthy,
-		Quiet:   quiet.Load,
+		Quiet:   key != nil,
 		Clock:   func() time.Duration { return lease.SystemClock().Boot },
 		Metrics: metrics,
 		Target:  target,
@@ -156,44 +150,6 @@ func followFleet(ctx context.Context, s settings.Settings, client *clientv3.Clie
 		if now := s.Refreshed().Etcd.Endpoints; !slices.Equal(now, client.Endpoints()) {
 			client.SetEndpoints(now...)
 		}
-	}
-}
-
-// versionsInterval is the time between two questions to each agent.
-const versionsInterval = 10 * time.Second
-
-// followVersions sets quiet while all listed hosts can challenge a quiet record. An older host cannot, so it
-// would be slow to take over. A host that does not answer counts as it last answered, and as older at first.
-func followVersions(ctx context.Context, s settings.Settings, key *identity.Key, quiet *atomic.Bool, log *slog.Logger) {
-	var roster atomic.Pointer[identity.Roster]
-	agents := agent.NewClient(key, roster.Load)
-	defer agents.Close()
-	knows, said := map[string]bool{}, []string(nil)
-	for again := true; again; again = poll.Sleep(ctx, versionsInterval) {
-		list, err := s.HostList().Load()
-		if err != nil {
-			continue
-		}
-		roster.Store(list)
-		var older []string
-		for _, h := range list.Hosts() {
-			if h.Name == s.Host {
-				continue
-			}
-			ask, cancel := rtt.WithTimeout(ctx, 3*time.Second, rtt.Connect+rtt.Request)
-			if is, err := agents.KnowsQuietAddress(ask, h); err == nil {
-				knows[h.Name] = is
-			}
-			cancel()
-			if !knows[h.Name] {
-				older = append(older, h.Name)
-			}
-		}
-		quiet.Store(len(older) == 0)
-		if len(older) > 0 && !slices.Equal(older, said) {
-			log.Info("the holder writes to etcd every second, because hosts run an older Suffrage or do not answer", "hosts", older)
-		}
-		said = older
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"suffrage/internal/rules/address"
 )
 
-// addressKey stores which host holds the virtual IP. Older controllers ignore this key.
+// addressKey stores which host holds the virtual IP.
 const addressKey = "/suffrage/address"
 
 // Address is the shared record of who holds the virtual IP, for one host.

@@ -95,7 +95,7 @@ func TestAddressWhileFull(t *testing.T) {
 				metrics, _ := hold.NewMetrics(prometheus.NewRegistry())
 				h := hold.New(address.New(host, "1", nil, timing), hold.Options{
 					Store: etcd.Address{KV: cl, Lease: cl, Host: host, Heartbeat: new(atomic.Int64)}, Link: kernel{k, host}, Metrics: metrics,
-					Healthy: func() error { return nil }, Quiet: func() bool { return quiet },
+					Healthy: func() error { return nil }, Quiet: quiet,
 					Clock: func() time.Duration { return time.Since(began) }, Log: slog.New(slog.NewTextHandler(t.Output(), nil)).With("host", host)})
 				all.Go(func() { _ = h.Run(ctx) })
 			}

@@ -27,7 +27,7 @@ const (
 type Caller struct {
 	// User is the proven user, or a tag of Tailscale.
 	User string `json:"user,omitempty"`
-	// Proof is "login", "tailscale" or "unproven". Services and versions up to 5d503ab store none.
+	// Proof is "login", "tailscale" or "unproven". Services store none, and stored data may lack it.
 	Proof string `json:"proof,omitempty"`
 }
 

@@ -18,7 +18,6 @@ import (
 	"suffrage/internal/base/advice"
 )
 
-// Older versions ignore these keys.
 const (
 	clientsPrefix         = "/suffrage/clients/"
 	clientNamesPrefix     = clientsPrefix + "names/"
@@ -46,7 +45,7 @@ type Client struct {
 type ClientEndpoint struct {
 	Host string `json:"host"`
 	URL  string `json:"url"`
-	// Certificate is what it shows to clients that do not offer Ed25519, in PEM. Version 5d503ab has none.
+	// Certificate is what it shows to clients that do not offer Ed25519, in PEM.
 	Certificate string `json:"certificate,omitempty"`
 }
 

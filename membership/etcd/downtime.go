@@ -15,11 +15,11 @@ import (
 	"suffrage/membership/control"
 )
 
-// downtimeKey is the maintenance lock. It lies among the hosts' keys, so
-// that datastore endpoints read it with the removals. Older controllers ignore this key.
+// downtimeKey is the maintenance lock. It lies among the hosts' keys, so that datastore endpoints read
+// it with the removals.
 const downtimeKey = hostsPrefix + "downtime"
 
-// standbysDownPrefix has the downtimes that have passed the lock on, by host. Older controllers ignore them.
+// standbysDownPrefix has the downtimes that have passed the lock on, by host.
 const standbysDownPrefix = "/suffrage/standbys-down/"
 
 // hostDown and hostUp begin the entries of a maintenance in the log of the owner's requests.

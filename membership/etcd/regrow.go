@@ -12,7 +12,7 @@ import (
 )
 
 // regrowKey has the number of voters to which a restored fleet grows. It counts only while the target has the same
-// author and time. So a target that the owner sets ends it, with any version. Older controllers ignore this key.
+// author and time. So a target that the owner sets ends it, with any version.
 const regrowKey = "/suffrage/regrow"
 
 // Regrows reports whether a restored fleet still grows by itself.

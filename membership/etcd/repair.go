@@ -13,7 +13,7 @@ import (
 	"suffrage/membership"
 )
 
-// repairedKey has the newest unattended repair. Older versions ignore it.
+// repairedKey has the newest unattended repair.
 const repairedKey = "/suffrage/repaired"
 
 // SaveRepair records an unattended repair, with its entry in the history.

@@ -18,20 +18,10 @@ const rolloutKey = "/suffrage/rollout"
 // maxRollout bounds the value, in bytes: 256 hosts take less than 64 KiB.
 const maxRollout = 1 << 20
 
-// storedRollout shows a finished defragmentation to older releases as a restart. They reject unknown work, and
-// could then begin no rollout.
+// storedRollout is a rollout as etcd has it. A finished defragmentation may be stored as a restart with Defrag.
 type storedRollout struct {
 	membership.Rollout
 	Defrag bool `json:"defrag,omitempty"`
-}
-
-// encodeRollout returns a rollout as JSON that older releases can read: see storedRollout.
-func encodeRollout(r membership.Rollout) ([]byte, error) {
-	s := storedRollout{Rollout: r}
-	if r.Work == membership.Defragment && r.State == membership.RolloutDone {
-		s.Work, s.Defrag = membership.RestartEtcd, true
-	}
-	return json.Marshal(s)
 }
 
 // decodeRollout parses and validates a stored rollout. It ignores unknown fields, because a newer version
@@ -79,7 +69,7 @@ func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*
 		if err != nil {
 			return nil, err
 		}
-		value, err = encodeRollout(*r)
+		value, err = json.Marshal(r)
 		if err != nil {
 			return nil, fmt.Errorf("etcd: write %s: %w", rolloutKey, err)
 		}

@@ -1,7 +1,6 @@
 package etcd_test
 
 import (
-	"bytes"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -60,11 +59,17 @@ func testRollout(t *testing.T, cl *clientv3.Client) {
 	if r, err := etcd.BeginRollout(ctx, cl, nil, ask(membership.RebootHost, "ben")); err != nil || r.Hosts[0].State != membership.HostWaits {
 		t.Errorf("after two days it begins anew: %+v, %v", r, err)
 	}
-	// Older releases know no defragmentation, and must be able to replace a finished one.
-	change(func(r *membership.Rollout) { r.Work, r.State = membership.Defragment, membership.RolloutDone })
+	// Version 0.2.0 stores a finished defragmentation as a restart.
+	change(func(r *membership.Rollout) { r.Work, r.State = membership.RestartEtcd, membership.RolloutDone })
 	stored, err := cl.Get(ctx, "/suffrage/rollout")
-	if r, _ := etcd.LoadRollout(ctx, cl); err != nil || r.Work != membership.Defragment || !bytes.Contains(stored.Kvs[0].Value, []byte(`"work":"restart"`)) {
-		t.Errorf("a finished defragmentation: %+v, stored as %v, %v", r, stored, err)
+	if err == nil {
+		_, err = cl.Put(ctx, "/suffrage/rollout", `{"defrag":true,`+string(stored.Kvs[0].Value[1:]))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r, err := etcd.LoadRollout(ctx, cl); err != nil || r.Work != membership.Defragment {
+		t.Errorf("a finished defragmentation: %+v, %v", r, err)
 	}
 	change(func(r *membership.Rollout) { r.Work, r.State = membership.RebootHost, membership.RolloutRuns })
 	change(func(r *membership.Rollout) { r.State, r.Ended = membership.RolloutStopped, now })

@@ -12,7 +12,7 @@ import (
 	"suffrage/internal/base/advice"
 )
 
-// settingsKey has the shared settings. Older versions ignore it.
+// settingsKey has the shared settings.
 const settingsKey = "/suffrage/settings"
 
 // maxSettings bounds the value, in bytes. All keys together take less than 2 KiB.

@@ -11,8 +11,7 @@ import (
 	"suffrage/membership/control"
 )
 
-// spellsKey holds the part of the hosts' records that only the controller sees. Older controllers
-// ignore it.
+// spellsKey holds the part of the hosts' records that only the controller sees.
 const spellsKey = "/suffrage/spells"
 
 // storedSpells has each spell twice: decoded, and as raw fields, because a newer version may have added

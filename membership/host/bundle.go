@@ -42,7 +42,7 @@ type Bundle struct {
 	// EtcdOnly says that the server runs no API server. It may lack settings then.
 	EtcdOnly bool `json:"etcd_only,omitempty"`
 	// Lasting has the items of each list that the server has on its command line or under "KEY+". A new list in
-	// config.yaml does not replace them. Older agents do not send it.
+	// config.yaml does not replace them.
 	Lasting map[string][]string `json:"lasting,omitempty"`
 
 	fixed, own, unknown, carried []string // see fitness.K3sCarry

@@ -4,6 +4,9 @@
 //
 // Except for Cache, it uses the API server's quorum reads. The reports are for people, and nothing waits for them: see
 // Writer.
+//
+// Reports on Nodes are annotations. Conditions would need permission to write the Node's whole status, and monitors take one
+// that is True for a fault.
 package kube
 
 import (

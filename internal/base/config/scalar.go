@@ -40,7 +40,7 @@ func isUnset(n *yaml.Node, v reflect.Value) bool {
 
 var switches = map[string]string{"true": "true", "yes": "true", "on": "true", "false": "false", "no": "false", "off": "false"}
 
-// respell turns text that means a number or a switch into YAML's own spelling, which older programs read too.
+// respell turns text that means a number or a switch into YAML's own spelling.
 func respell(n *yaml.Node, v reflect.Value) {
 	if n.Kind != yaml.ScalarNode || n.ShortTag() != "!!str" || !isTyped(v) {
 		return

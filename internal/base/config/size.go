@@ -38,8 +38,7 @@ func parseSize(text string) (bytes int64, ok bool) {
 	return int64(size), true
 }
 
-// Size writes a number of bytes exactly, in the largest unit that fits. The shared settings have this form. So it keeps to
-// what older programs read: these three units, and at most seven digits.
+// Size writes a number of bytes exactly, in the largest unit that fits. The shared settings have this form.
 func Size(n int64) string {
 	for _, name := range []string{"GiB", "MiB", "KiB"} {
 		if unit := sizeUnits[name]; n > 0 && n%unit == 0 && n/unit < 1e7 {

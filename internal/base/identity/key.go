@@ -24,6 +24,9 @@
 //
 // Weak points, admitted: only a signed list revokes certificates, and only servers check that. Otherwise a
 // certificate is good until it expires (see docs/7-background/authority.md for what to do when a key is lost).
+//
+// Hosts know each other by the keys in one host list, and not by certificates. So no CA has to be reachable, and a wrong clock
+// locks nobody out.
 package identity
 
 import (

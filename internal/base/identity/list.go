@@ -47,7 +47,7 @@ type List struct {
 	// Retiring are the CAs that must be replaced. An entry goes when no host and no etcd trusts its CA.
 	Retiring []Retiring `json:"retiring,omitempty"`
 	// Revocable are the keys of listed hosts that a removal can shut out without a new CA. They never had this CA or
-	// a copy, and all their certificates have the serial number SerialOf. An older CA drops this field, which is safe.
+	// a copy, and all their certificates have the serial number SerialOf.
 	Revocable []Fingerprint `json:"revocable,omitempty"`
 	// Revoked are the removed hosts that were revocable. Each is also in Retiring while some etcd may accept it.
 	Revoked []Revoked `json:"revoked,omitempty"`

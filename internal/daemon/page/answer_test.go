@@ -214,7 +214,7 @@ func TestPageAdvisesBestUnlessItWouldBeRefused(t *testing.T) {
 			l.Decision = membership.Decide(l.Inputs)
 		}
 		got := textOf(find(render(t, l, "/"), "id", "answer"))
-		if advises := strings.Contains(got, membership.BestCommand(l.Decision.Mode)); advises == hasSkew {
+		if advises := strings.Contains(got, membership.BestAdvice(l.Decision.Mode).Plain()); advises == hasSkew {
 			t.Errorf("version skew: %t; the web UI advises best: %t\n%s", hasSkew, advises, got)
 		}
 	}

@@ -80,7 +80,7 @@ func (c Change) ApplyShared(d distro.Distro, values map[string]string) error {
 	return checkShared(d, values, c.Keys())
 }
 
-// respell returns a value as older programs read it. Package config does the same for numbers, sizes and switches.
+// respell returns the one spelling in which a value is stored. Package config does the same for numbers, sizes and switches.
 func respell(key, value string) string {
 	if key == keyAt {
 		return padHours(value)

@@ -1,7 +1,7 @@
 # The settings of one host. The agent, the member and the controller read this file.
 # It shows every key with its default. Keep only the keys that you change: a key in this
 # file wins over the fleet's shared settings (`suffrage config show`).
-# A duration is a number with a unit: 250ms, 3s, 5m. Sizes are in bytes.
+# A duration is a number with a unit: 250ms, 3s, 5m. A size is in bytes, or has a unit: 500M, 4GiB.
 
 # This host's name in the host list (with K3s its node name). Required.
 host: h1

@@ -9,6 +9,16 @@
 //     without a confirmation.
 //   - No order can start a member while Remove runs.
 //   - The functions that plan change nothing.
+//
+// These choices may look like mistakes:
+//
+//   - What outlasts Suffrage depends on a marker in K3s's data directory. K3s's uninstall script deletes that, but no restore
+//     or playbook does.
+//   - The other role's unit fails, and does not restart the present one. A playbook restarts all its agents at once, and some
+//     of them may vote.
+//   - A unit edits K3s's uninstall scripts, and only makes them fail. They ignore the errors of all that they call, and the
+//     owner may want to remove just one unit.
+//   - The package's removal gives K3s's units back, and not only its purge. dpkg purges when the program is gone.
 package leaving
 
 import (

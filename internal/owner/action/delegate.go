@@ -19,7 +19,7 @@ import (
 type Delegated struct {
 	By     string `json:"by"`
 	Reason string `json:"reason,omitempty"`
-	// User is the login on the calling host. Older versions send none.
+	// User is the login on the calling host.
 	User string `json:"user,omitempty"`
 	// Mark is the verb of a MarkKind.
 	Mark string `json:"mark,omitempty"`

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/poll"
-	"suffrage/internal/base/version"
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/show/view"
@@ -284,18 +282,9 @@ func (w *follower) reportWait(ctx context.Context) error {
 		}
 		w.report("no controller started it, so the request was cancelled")
 	case waited > quietWait:
-		w.reportStartDelay(ctx)
+		w.report(describeStartDelay(ctx, w.f))
 	}
 	return nil
-}
-
-// reportStartDelay says why no controller has started the request, although it could.
-func (w *follower) reportStartDelay(ctx context.Context) {
-	why := describeStartDelay(ctx, w.f)
-	if why != "" && w.request.Permitted && time.Since(w.request.At) > quietWait && mayOlderControllerLead(ctx, w.f) {
-		why += fmt.Sprintf("; an older controller starts this only in mode active: upgrade it (%s)", advice.Run("suffrage versions"))
-	}
-	w.report(why)
 }
 
 // findOperation looks for the operation that the request became. The request is read
@@ -380,17 +369,4 @@ func describeStartDelay(ctx context.Context, f *fleet.Client) string {
 	}
 	return fmt.Sprintf("waiting for the controller on %s; if this lasts, see its log there: %s",
 		leader.Host, advice.Run("journalctl -u suffrage-controller").There())
-}
-
-// mayOlderControllerLead reports whether the leading controller's host has another version than this program. Only
-// agents tell theirs, and two builds between releases have no order.
-func mayOlderControllerLead(ctx context.Context, f *fleet.Client) bool {
-	ctx, cancel := f.Limit(ctx)
-	defer cancel()
-	leader, err := etcd.Leader(ctx, f.KV)
-	if err != nil || f.Key == nil {
-		return false
-	}
-	report, err := f.Agents.Pull(ctx, leader.Host, math.MaxInt64) // no samples
-	return err == nil && report.Software != version.This().String()
 }

@@ -211,7 +211,7 @@ func (w *targetFollower) reportWait(ctx context.Context) error {
 		w.waits = key
 		w.report(describeWait(in, d))
 	} else if d.Plan != nil && d.MayAct() {
-		w.reportStartDelay(ctx)
+		w.report(describeStartDelay(ctx, w.f))
 	}
 	return nil
 }

@@ -37,9 +37,6 @@ func (a *Undo) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p 
 	op := *in.Open
 	a.ID = op.ID
 	p.Effects = a.describe(in)
-	if warning := olderControllerWarning(ctx, f, op); warning != "" {
-		p.Effects = append(p.Effects, warning)
-	}
 	for _, line := range p.Effects {
 		p.Report += view.Wrap(line, "") + "\n"
 	}
@@ -101,22 +98,6 @@ func (a *Undo) describe(in membership.Inputs) []string {
 	return lines
 }
 
-// olderControllerWarning says how to undo the operation if the leading controller may not know the request.
-// Otherwise it returns "".
-func olderControllerWarning(ctx context.Context, f *fleet.Client, op membership.Operation) string {
-	if !mayOlderControllerLead(ctx, f) {
-		return ""
-	}
-	const warning = "The leading controller has another version. An older one ignores this request"
-	switch {
-	case op.Out != "":
-		return fmt.Sprintf("%s. In mode active it undoes the operation after: %s", warning, advice.Run("suffrage host pin %s", op.Out))
-	case op.In != "":
-		return fmt.Sprintf("%s. In mode active it undoes the operation after: %s", warning, advice.Run("suffrage host ineligible %s", op.In))
-	}
-	return fmt.Sprintf("%s, and finishes the regrade. To see the versions: %s", warning, advice.Run("suffrage versions"))
-}
-
 // store writes the request. It cancels an earlier stop of the same operation, which the mode may still hold back.
 // Otherwise the undo would permit that stop, and leave the members as they are.
 func (a *Undo) store(ctx context.Context, f *fleet.Client) error {
@@ -166,9 +147,6 @@ func describeUndoProgress(op membership.Operation) string {
 
 // describeUndoDelay says why the operation is not being undone yet.
 func describeUndoDelay(ctx context.Context, f *fleet.Client, op membership.Operation) string {
-	if warning := olderControllerWarning(ctx, f, op); warning != "" {
-		return warning
-	}
 	if op.Permitted() { // the removal may have come first
 		return describeUndoProgress(op)
 	}

@@ -8,6 +8,7 @@
 //   - A changed token wins only if it opens the datastore. A changed server wins unless it names a former voter.
 //   - A server keeps a token and another server to join. Without them it would found a cluster once its datastore
 //     is gone. Both go to the unit's environment, where "k3s server --cluster-reset" in a shell does not see them.
+//     K3s refuses that reset while a file names a server. So "server: []" hides the owner's key.
 //   - Compute returns the same additions when it gets its own result as input.
 //
 // Package host reads and writes the files. Package guest finds out the facts, and decides when to compute.

@@ -143,7 +143,7 @@ func (r Round) find() Findings {
 
 func (f *Findings) addSpace(r Round) {
 	f.known = append(f.known, SpaceLow)
-	if len(r.Decision.Warnings) == 0 { // they include those of Filling, which is costly
+	if len(r.Decision.Warnings) == 0 { // they include those of FillingAdvice, which is costly
 		return
 	}
 	if filling := membership.FillingAdvice(r.Inputs); len(filling) > 0 {

@@ -56,7 +56,7 @@ var ErrNoAnswer = errors.New("nobody answers there")
 // Join joins the fleet with a code. It sends the code only to the CA that made it. The error is a *Refused
 // if the CA refuses.
 func (n Newcomer) Join(ctx context.Context, c Code) (*Answer, error) {
-	return n.sendJoin(ctx, hex.EncodeToString(c.Secret[:]), c.MatchesFleet)
+	return n.sendRequest(ctx, "/v1/join", hex.EncodeToString(c.Secret[:]), c.MatchesFleet)
 }
 
 // Fleet returns the fingerprint of the CA at n.Authority. It only does a TLS handshake, and sends no
@@ -72,7 +72,7 @@ func (n Newcomer) Fleet(ctx context.Context) (fleet identity.Fingerprint, err er
 // Ask asks the fleet with this fingerprint to let this host in without a code. The error is a *Refused with
 // the reason Waits until the owner has confirmed it.
 func (n Newcomer) Ask(ctx context.Context, fleet identity.Fingerprint) (*Answer, error) {
-	return n.sendJoin(ctx, "", func(got identity.Fingerprint) bool { return got == fleet })
+	return n.sendRequest(ctx, "/v1/join", "", func(got identity.Fingerprint) bool { return got == fleet })
 }
 
 // dial opens a TLS connection to the CA with this host's key. It fails with an *OtherKeyError unless accept

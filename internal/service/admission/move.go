@@ -20,7 +20,7 @@ func (s *Server) Move(w http.ResponseWriter, req *http.Request) {
 	})
 }
 
-// tradeHeader carries Newcomer.Trade. An older CA would refuse it as a field of Request.
+// tradeHeader carries Newcomer.Trade. The CA refuses a Request with a field that it does not know.
 const tradeHeader = "Suffrage-Trade"
 
 // handleMove gives a listed host its new address, even without etcd. It returns the new list, and a

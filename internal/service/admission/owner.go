@@ -59,7 +59,7 @@ type OwnerRequest struct {
 	from string // the voter that sent it; empty on the CA's own host
 }
 
-// PeerKey is the key in OwnerRequest.Etcd for a host's peer address. An older CA ignores it, but would refuse a new field.
+// PeerKey is the key in OwnerRequest.Etcd for a host's peer address.
 func PeerKey(host string) string { return host + "/peer" }
 
 // runOwnerCommand decodes one command of the owner, and runs its handler with mu held. from is the voter

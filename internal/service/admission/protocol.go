@@ -40,7 +40,7 @@ type Request struct {
 	proof []byte         // from proofHeader
 }
 
-// rootHeader has the public half of a new host's root key. An older CA would refuse it as a field of Request.
+// rootHeader has the public half of a new host's root key. The CA refuses a Request with a field that it does not know.
 const rootHeader = "Suffrage-Root"
 
 // Answer is what the CA sends to a host that it accepts. After a renewal it has only the certificate and
@@ -80,11 +80,11 @@ const (
 type Refused struct {
 	Reason Reason `json:"reason"`
 	Text   string `json:"text"`
-	// Parts is Text with its commands as values. Older versions send none.
+	// Parts is Text with its commands as values.
 	Parts advice.Text `json:"advice,omitempty"`
-	// Successor tells a host that Waits where the CA is about to move. Older versions send none.
+	// Successor tells a host that Waits where the CA is about to move.
 	Successor netip.AddrPort `json:"successor,omitzero"`
-	// SawProof tells a host whose name or address is Taken that the CA has considered its Proof. Older versions ignore that.
+	// SawProof tells a host whose name or address is Taken that the CA has considered its Proof.
 	SawProof bool `json:"saw_proof,omitempty"`
 }
 

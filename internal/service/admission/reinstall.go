@@ -23,7 +23,7 @@ import (
 //     shows at the address. The CA cannot do that, because it has none of K3s's certificates.
 //  3. The host asks again. If the old key is silent, one signed list replaces it.
 
-// proofHeader carries Newcomer.Proof. An older CA would refuse it as a field of Request.
+// proofHeader carries Newcomer.Proof. The CA refuses a Request with a field that it does not know.
 const proofHeader = "Suffrage-Etcd-Proof"
 
 // maxProof is the size of a signature by an RSA key of 8,192 bits, in bytes.

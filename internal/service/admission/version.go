@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 	"net/http"
 	"time"
 
@@ -12,9 +11,6 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 )
-
-// strictEtcd is the etcd of the oldest releases of Suffrage. Their CA refuses a host that names any other.
-const strictEtcd = "3.7.3"
 
 // isSameMinor reports whether two versions of etcd differ at most in their patch release.
 func isSameMinor(a, b string) bool { return semver.MajorMinor("v"+a) == semver.MajorMinor("v"+b) }
@@ -53,32 +49,7 @@ func (s *Server) handleCheck(_ context.Context, r Request, h identity.RosterHost
 }
 
 // Check asks whether the fleet would accept this code, this program and this host's clock. The code stays unused.
-// An older CA cannot tell, and that is no error.
 func (n Newcomer) Check(ctx context.Context, c Code) error {
 	_, err := n.sendRequest(ctx, "/v1/check", hex.EncodeToString(c.Secret[:]), c.MatchesFleet)
-	if hasReason(err, Malformed) {
-		return nil
-	}
 	return err
-}
-
-// sendJoin sends a request to join. If an old CA refuses it only for etcd's patch release, it asks again with that CA's.
-func (n Newcomer) sendJoin(ctx context.Context, secret string, accept func(identity.Fingerprint) bool) (*Answer, error) {
-	answer, err := n.sendRequest(ctx, "/v1/join", secret, accept)
-	if !hasReason(err, OtherEtcd) || !isSameMinor(n.Etcd, strictEtcd) {
-		return answer, err
-	}
-
-	n.Etcd = strictEtcd
-	again, againErr := n.sendRequest(ctx, "/v1/join", secret, accept)
-	if hasReason(againErr, OtherEtcd) {
-		return nil, err // it names this host's real version
-	}
-	return again, againErr
-}
-
-// hasReason reports whether the CA has refused a request for this reason.
-func hasReason(err error, reason Reason) bool {
-	r, refused := errors.AsType[*Refused](err)
-	return refused && r.Reason == reason
 }

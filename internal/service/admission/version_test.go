@@ -1,11 +1,6 @@
 package admission
 
 import (
-	"encoding/json"
-	"net"
-	"net/http"
-	"net/netip"
-	"slices"
 	"testing"
 
 	"suffrage/internal/base/identity"
@@ -72,44 +67,5 @@ func TestCheckUsesNoCode(t *testing.T) {
 	}
 	if err := h2.Check(t.Context(), NewCode(r.Fingerprint())); refusalReason(err) != WrongCode {
 		t.Errorf("an unknown code: %v", err)
-	}
-}
-
-func TestNewHostJoinsACAThatComparesPatchReleases(t *testing.T) {
-	r := newRig(t)
-	named := make(chan string, 4)
-	mux := http.NewServeMux()
-	mux.HandleFunc("POST /v1/join", func(w http.ResponseWriter, req *http.Request) {
-		asked, _, err := readHostRequest(req)
-		named <- asked.Etcd
-		if err != nil || asked.Etcd != "3.7.3" {
-			writeRefusal(w, http.StatusForbidden, newRefused(OtherEtcd, "another etcd"))
-			return
-		}
-		if err := json.NewEncoder(w).Encode(Answer{}); err != nil {
-			t.Error(err)
-		}
-	})
-	old := r.newPublicServer()
-	old.Handler = mux
-	listener, err := net.Listen("tcp", "127.0.78.1:0")
-	r.must(err)
-	go old.ServeTLS(listener, "", "") //nolint:errcheck // it ends with Close
-	t.Cleanup(func() { r.must(old.Close()) })
-
-	h2, code := r.newcomer(2), NewCode(r.Fingerprint())
-	h2.Authority, h2.Etcd = netip.MustParseAddrPort(listener.Addr().String()), "3.7.5"
-	if err := h2.Check(t.Context(), code); err != nil {
-		t.Errorf("that CA has no check: %v", err)
-	}
-	if _, err := h2.Join(t.Context(), code); err != nil {
-		t.Fatalf("another patch release: %v", err)
-	}
-	h2.Etcd = "3.8.0"
-	if _, err := h2.Join(t.Context(), code); refusalReason(err) != OtherEtcd {
-		t.Fatalf("another minor release: %v", err)
-	}
-	if got := []string{<-named, <-named, <-named}; !slices.Equal(got, []string{"3.7.5", "3.7.3", "3.8.0"}) {
-		t.Errorf("the host named %v", got)
 	}
 }

@@ -70,7 +70,7 @@ func (c *Client) Pull(ctx context.Context, host string, after uint64) (fitness.R
 	return c.PullPeers(ctx, host, after, nil)
 }
 
-// PullPeers is Pull without the series of other peers than these. Nil means all. Older agents always send all.
+// PullPeers is Pull without the series of other peers than these. Nil means all.
 func (c *Client) PullPeers(ctx context.Context, host string, after uint64, peers []string) (fitness.Report, error) {
 	roster := c.roster()
 	h, err := c.findHost(host)

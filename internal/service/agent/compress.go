@@ -13,7 +13,7 @@ import (
 )
 
 // Most of a report repeats the one before. So a client names the last report that it got, and the agent uses
-// that as the dictionary of its compression. Every answer is still a whole report. Older agents ignore the name.
+// that as the dictionary of its compression. Every answer is still a whole report.
 const (
 	dictionaryKey      = "dict"
 	dictionaryEncoding = "zlib-dict"

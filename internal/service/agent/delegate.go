@@ -44,7 +44,7 @@ type callLine struct {
 	Done     bool            `json:"done,omitempty"`
 	Result   json.RawMessage `json:"result,omitempty"`
 	Error    string          `json:"error,omitempty"`
-	// Advice is Error with its commands as values. Older agents send none.
+	// Advice is Error with its commands as values.
 	Advice advice.Text `json:"advice,omitempty"`
 }
 

@@ -120,7 +120,7 @@ func (h incidentHost) AskPeers(ctx context.Context) (peers incidentlog.Peers) {
 
 	for i, peer := range hosts {
 		switch {
-		case errs[i] != nil && statusOf(errs[i]) == 0: // an older agent answers with a status
+		case errs[i] != nil && statusOf(errs[i]) == 0: // an agent that answers with an error is not silent
 			peers.Silent = append(peers.Silent, peer.Name)
 		case answers[i].HasLeader:
 			peers.WithLeader = append(peers.WithLeader, peer.Name)
@@ -159,11 +159,7 @@ func (a *Agent) serveIncidents(w http.ResponseWriter, _ *http.Request) {
 func (c *Client) Incidents(ctx context.Context, name string) incidentlog.Record {
 	var r incidentlog.Record
 	err := c.call(ctx, name, request{method: http.MethodGet, path: "/v1/incidents"}, decodeJSON(&r, maxIncidentsAnswer))
-
-	switch {
-	case statusOf(err) == http.StatusNotFound:
-		r = incidentlog.Record{Error: "its Suffrage is too old to record them. Upgrade it on " + name + "."}
-	case err != nil:
+	if err != nil {
 		r = incidentlog.Record{Error: err.Error()}
 	}
 	return r.Clean()

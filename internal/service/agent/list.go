@@ -186,13 +186,12 @@ func (a *Agent) pollLists(ctx context.Context) {
 }
 
 // List asks a host's agent for a signed list whose number is above after. The text is nil if
-// the agent has none. Agents of older versions have none.
+// the agent has none.
 func (c *Client) List(ctx context.Context, name string, after uint64) (text []byte, err error) {
 	return c.requestBytes(ctx, name, request{method: http.MethodGet, path: "/v1/list", query: url.Values{"after": {strconv.FormatUint(after, 10)}}})
 }
 
-// SendList sends a signed list to a host's agent. An agent of an older version does not take
-// it, which is no error.
+// SendList sends a signed list to a host's agent.
 func (c *Client) SendList(ctx context.Context, name string, text []byte) error {
 	_, err := c.requestBytes(ctx, name, request{method: http.MethodPost, path: "/v1/list", body: bytes.NewReader(text), mayRepeat: true})
 	return err

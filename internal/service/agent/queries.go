@@ -18,19 +18,9 @@ type addressSupport struct {
 	Quiet bool `json:"quiet"`
 }
 
-// serveAddress answers GET /v1/address with the features of the virtual IP's protocol that this version has.
+// serveAddress answers GET /v1/address. Without that answer, a holder of the virtual IP that runs 0.2.0 writes every second.
 func (a *Agent) serveAddress(w http.ResponseWriter, _ *http.Request) {
 	a.writeJSON(w, addressSupport{Quiet: true})
-}
-
-// KnowsQuietAddress reports whether a host's Suffrage can challenge a quiet record of the virtual IP.
-func (c *Client) KnowsQuietAddress(ctx context.Context, h identity.RosterHost) (bool, error) {
-	var s addressSupport
-	err := c.call(ctx, h.Name, request{method: http.MethodGet, path: "/v1/address"}, decodeJSON(&s, maxSmallAnswer))
-	if statusOf(err) == http.StatusNotFound {
-		return false, nil
-	}
-	return s.Quiet, err
 }
 
 // serveStanding answers GET /v1/standing with whether this host has data of a cluster. It reads the files

@@ -256,11 +256,6 @@ func TestRecordOutlastsTheAgent(t *testing.T) {
 		if r, err = f.client("h1").Pull(t.Context(), "h2", r.Last); err != nil || series(r, fitness.RTT, "h1").Summaries != nil {
 			t.Errorf("the next pull repeats summaries, or fails: %v", err)
 		}
-		for _, query := range []string{"", "?unknown=ignored"} {
-			if r := raw(t, f, "h1", "h2", query); r.Absences != nil || series(r, fitness.RTT, "h1").Summaries != nil {
-				t.Errorf("an older controller (%q) gets the record", query)
-			}
-		}
 		if err := a.stop(); err != nil {
 			t.Fatal(err)
 		}

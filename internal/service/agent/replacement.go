@@ -111,7 +111,7 @@ func (a *Agent) serveEtcdStart(w http.ResponseWriter, req *http.Request) {
 	a.writeJSON(w, a.o.Etcd.LastStart())
 }
 
-// EtcdStart reads how a host's etcd last started. It fails for an older agent.
+// EtcdStart reads how a host's etcd last started.
 func (c *Client) EtcdStart(ctx context.Context, name string, start any) error {
 	return c.call(ctx, name, request{method: http.MethodGet, path: etcdStartPath}, decodeJSON(start, maxSmallAnswer))
 }

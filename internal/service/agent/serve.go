@@ -77,8 +77,7 @@ func (a *Agent) requireHost(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// serveReport answers GET /v1/report?after=N&unknown=ignored&record=1 with the samples after N. It leaves
-// out what an older controller cannot read.
+// serveReport answers GET /v1/report?after=N with the samples after N.
 func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 	var after uint64
 	q := req.URL.Query()
@@ -90,15 +89,6 @@ func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 		}
 	}
 	r := a.Report(after)
-	if q.Get(unknownKey) != ignored {
-		dropNewerSignals(&r)
-	}
-	if q.Get(recordKey) != withRecord {
-		dropRecord(&r)
-	}
-	if q.Get(zoneKey) != anyLanguage {
-		r.Facts.Zone = asciiZone(r.Facts.Zone)
-	}
 	if q.Has(peerKey) {
 		dropOtherPeers(&r, q[peerKey])
 	}

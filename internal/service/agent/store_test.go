@@ -142,11 +142,6 @@ func TestLargestReportFits(t *testing.T) {
 	if err != nil || len(b) > maxReport/2+maxReport/4 {
 		t.Errorf("%d bytes, %v, want well below %d", len(b), err, maxReport)
 	}
-	old := r.report(0)
-	dropRecord(&old)
-	if b, err := json.Marshal(old); err != nil || len(b) > 6<<20 {
-		t.Errorf("%d bytes, %v, want well below the 8 MiB of older controllers", len(b), err)
-	}
 }
 
 // BenchmarkSample adds one sample to a full ring and its window, and reads the p99. The goal is

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,55 +11,6 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/poll/polltest"
 )
-
-// raw asks an agent for its report, with the query of some controller.
-func raw(t *testing.T, f *testFleet, from, host, query string) (r fitness.Report) {
-	t.Helper()
-	c := f.client(from)
-	h, _ := f.load().ByName(host)
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+connectionName(h)+"/v1/report"+query, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := c.transport.RoundTrip(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(resp.Body)
-	if err != nil || json.Unmarshal(b, &r) != nil {
-		t.Fatalf("%v: %.400s", err, b)
-	}
-	return r
-}
-
-// During an upgrade a controller of the first release reads new agents.
-func TestControllersOfTheFirstReleaseReadThisAgent(t *testing.T) {
-	f := newTestFleet(t, "h1", "h2")
-	a := f.start(f.options("h2"))
-	a.store.addRing("mood", "") // a signal of a later version
-	f.start(f.options("h1"))
-	polltest.Until(t, time.Minute, "h2 has measured", func() bool {
-		r := a.Report(0)
-		return len(series(r, fitness.RTT, "h1").Samples) > 2 && len(series(r, fitness.Memory, "").Samples) > 0
-	})
-
-	r := raw(t, f, "h1", "h2", "")
-	if err := firstValidate(&r, "h2", f.load(), 0); err != nil {
-		t.Errorf("the first release rejects what this agent tells: %v", err)
-	}
-	if len(series(r, fitness.RTT, "h1").Samples) == 0 || len(series(r, fitness.Memory, "").Samples) == 0 {
-		t.Errorf("the signals of the first release are not all there: %+v", r.Series)
-	}
-	// A controller that ignores unknown values gets everything.
-	r = raw(t, f, "h1", "h2", "?unknown=ignored")
-	if !slices.ContainsFunc(r.Series, func(s fitness.Series) bool { return s.Signal == "mood" }) {
-		t.Errorf("the new signal is missing: %+v", r.Series)
-	}
-	if err := firstValidate(&r, "h2", f.load(), 0); err == nil {
-		t.Error("the first release takes a new signal: then this test proves nothing")
-	}
-}
 
 // This controller can read agents of later versions.
 func TestWhatOnlyANewerAgentTellsIsIgnored(t *testing.T) {

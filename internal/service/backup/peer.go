@@ -32,7 +32,7 @@ type Peer struct {
 	Host   string
 }
 
-// Put stores a copy. A holder that runs e338c087 ignores the doubt, and answers null instead of a hash.
+// Put stores a copy. A holder that runs 0.2.0 ignores the doubt, and answers null instead of a hash.
 func (p Peer) Put(ctx context.Context, parcel snapshots.Parcel, r io.ReaderAt) (string, error) {
 	if err := p.reach(ctx); err != nil {
 		return "", err
@@ -47,7 +47,7 @@ func (p Peer) Put(ctx context.Context, parcel snapshots.Parcel, r io.ReaderAt) (
 	return stored.SHA256, err
 }
 
-// Hash has the holder read a copy. It returns "" if the holder refuses, as one that runs e338c087 does.
+// Hash has the holder read a copy. It returns "" if the holder refuses, as one that runs 0.2.0 does.
 func (p Peer) Hash(ctx context.Context, name string) (string, error) {
 	var stored storedCopy
 	err := p.call(ctx, agent.BackupRequest{Method: http.MethodGet, Path: hashesPath + name}, &stored)

@@ -132,7 +132,7 @@ func (c clientTLS) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo
 
 // certificateFor chooses the certificate for a client with a prefix. That is the host's, because the client
 // may trust only the CA. A client that cannot verify its Ed25519 key gets the self-signed ECDSA
-// certificate.
+// certificate. The CA signs only host keys, which are Ed25519.
 func (f TLS) certificateFor(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	pair, _, err := f.loadFiles()
 	if err == nil && pair.Leaf.PublicKeyAlgorithm == x509.Ed25519 && !slices.Contains(hello.SignatureSchemes, tls.Ed25519) {

@@ -23,7 +23,7 @@ type Entry struct {
 	Title string     `json:"title"`
 	Text  string     `json:"text,omitempty"`
 	Next  string     `json:"next,omitempty"`
-	// TextAdvice and NextAdvice have their commands as values, for the host that sends the message. Older versions drop them.
+	// TextAdvice and NextAdvice have their commands as values, for the host that sends the message.
 	TextAdvice advice.Text `json:"text_advice,omitempty"`
 	NextAdvice advice.Text `json:"next_advice,omitempty"`
 	// Began is zero for an event. Ended is zero while a problem lasts.

@@ -54,7 +54,7 @@ type Answer struct {
 	JudgedSeconds   float64 `json:"judged_seconds"`
 	// Outcomes has one for each placement that would have moved a vote.
 	Outcomes []Outcome `json:"outcomes,omitempty"`
-	// Plans are those that lead to no destination, such as a regrade, and the swaps of versions up to d22dfe0.
+	// Plans are those that lead to no destination, such as a regrade. Old records may have swaps here too.
 	Plans []MoveSpan `json:"plans,omitempty"`
 	// Leaders and Writes are as in the effect.
 	Leaders []LedSpan `json:"leaders,omitempty"`
@@ -70,7 +70,7 @@ type Answer struct {
 
 // Outcome is what one placement would have done. Its span is the time in which it had better voters.
 type Outcome struct {
-	// Placement is absent for what controllers up to 5d503ab have recorded.
+	// Placement is absent if the record does not say.
 	Placement membership.Placement `json:"placement,omitempty"`
 	Span
 	// Destination is the one that lasted longest. Its write times are the medians over the whole span.

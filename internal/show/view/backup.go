@@ -30,7 +30,7 @@ type Backup struct {
 	Doubt string `json:"doubt,omitempty"`
 	// ShortOfSpace are the hosts on which it has deleted older snapshots or copies to make room for the newest.
 	ShortOfSpace []string `json:"short_of_space,omitempty"`
-	// Keys is a digest of its public keys. Agents up to 375f800 do not say.
+	// Keys is a digest of its public keys.
 	Keys string `json:"keys,omitempty"`
 
 	expected bool // the owner relies on it

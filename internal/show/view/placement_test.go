@@ -102,7 +102,7 @@ func TestBestIsNotOfferedIfItWouldBeRefused(t *testing.T) {
 	in.View.Members[1].Version = "3.7.99"
 	out := planOf(in)
 	wantTexts(t, "plan", out, "version-skew", "But that would be refused too", "with --placement best, best voters")
-	if strings.Contains(out.String(), membership.BestCommand(in.Policy.Mode)) {
+	if strings.Contains(out.String(), membership.BestAdvice(in.Policy.Mode).Plain()) {
 		t.Errorf("it offers the placement:\n%s", out)
 	}
 }

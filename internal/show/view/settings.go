@@ -20,7 +20,7 @@ import (
 // HostSettings are the settings of one host.
 type HostSettings struct {
 	Host string `json:"host"`
-	// Settings are null after an error, and with versions up to d22dfe0, which have no shared settings.
+	// Settings are null after an error.
 	Settings *fitness.SettingsFacts `json:"settings"`
 	// Error is why they are unknown.
 	Error string `json:"error,omitempty"`

@@ -51,9 +51,8 @@ type Options struct {
 	Freed <-chan struct{}
 	// Healthy returns nil if this host can serve the clients of the address, and otherwise the reason.
 	Healthy func() error
-	// Quiet reports whether all hosts are new enough to challenge a quiet record, which its holder renews
-	// without writing. If it is nil, they are not.
-	Quiet func() bool
+	// Quiet lets the holder renew its record by reading it. Hosts without agents renew by writing.
+	Quiet bool
 	// Clock reads the boot clock, which goes on while the host is suspended.
 	Clock   func() time.Duration
 	Metrics *Metrics
@@ -204,7 +203,7 @@ func (h *Holder) syncTarget(ctx context.Context, unable error) error {
 // runStep asks the state for the next step, such as read, take, renew or give away, and carries it out. It
 // returns how long to wait before the next one. unable is why this host must not have the address, or nil.
 func (h *Holder) runStep(ctx context.Context, unable error) time.Duration {
-	h.state.AllowQuiet(h.allowsQuietRecord())
+	h.state.AllowQuiet(h.o.Quiet)
 	next, record := h.state.Next(h.o.Clock(), unable == nil, time.Now().UTC().Truncate(time.Second))
 	h.requests.cancelOutdated(next, h.state.Seen().Revision)
 	switch next {
@@ -236,7 +235,7 @@ func (h *Holder) runStep(ctx context.Context, unable error) time.Duration {
 	}
 	switch {
 	case renewed:
-		if h.allowsQuietRecord() || h.state.Seen().Record.Quiet() {
+		if h.o.Quiet || h.state.Seen().Record.Quiet() {
 			go h.sendHeartbeat(ctx) // it waits for etcd's leader, and must not delay a renewal
 		}
 		return h.requests.untilNextTry()

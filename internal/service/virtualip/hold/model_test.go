@@ -34,7 +34,7 @@ var (
 // processes freeze, crash, stop and start again, and become unhealthy. Requests to etcd and its
 // answers are lost, also one way only and for long, and a write may arrive long after its sender gave
 // up. Somebody deletes the record. The database fills up and is repaired. Heartbeats are misjudged. In every
-// second run a process may be of an older release, and the others may not know that. In every third run
+// second run the holder renews by writing. In every third run
 // slow links are part of the trouble. The kernels remove the address up to a second late, and the hosts'
 // clocks differ and run at different speeds.
 //
@@ -50,7 +50,7 @@ func TestModel(t *testing.T) {
 	var turns int
 	for seed := first; seed <= last; seed++ {
 		synctest.Test(t, func(t *testing.T) {
-			w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), mixed: seed%2 == 0}
+			w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), writes: seed%2 == 0}
 			if seed%3 == 0 {
 				w.roundTrip = slowLink
 			}
@@ -150,8 +150,8 @@ const (
 type world struct {
 	t    *testing.T
 	seed uint64
-	// mixed: some processes are of an older release.
-	mixed bool
+	// writes: the holder renews its record by writing.
+	writes bool
 	// roundTrip is the distance between all voters. With lossy, 1 % of the packets are lost.
 	roundTrip time.Duration
 	lossy     bool
@@ -194,7 +194,6 @@ func (w *world) run() {
 	var all sync.WaitGroup
 	for i := range 3 {
 		m := &machine{w: w, name: fmt.Sprintf("h%d", i+1), ahead: w.randomMillis(1e9), fast: 1 + float64(w.randomInt(21)-10)/1000, refused: map[string]bool{}}
-		m.older = m.mayBeOlder()
 		w.hosts = append(w.hosts, m)
 		all.Go(func() { m.run(ctx) })
 		all.Go(m.injectFaults)
@@ -215,8 +214,8 @@ func (w *world) run() {
 	}
 	revision := w.revision()
 	time.Sleep(steady)
-	if writes := w.revision() != revision; writes != w.mixed {
-		w.t.Errorf("seed %d: the holder writes: %t; older hosts: %t", w.seed, writes, w.mixed)
+	if writes := w.revision() != revision; writes != w.writes {
+		w.t.Errorf("seed %d: the holder writes: %t, want %t", w.seed, writes, w.writes)
 	}
 	if now := w.currentHolders(); !slices.Equal(held, now) {
 		w.t.Errorf("seed %d: without a reason the address moved from %v to %v", w.seed, held, now)
@@ -267,7 +266,6 @@ type machine struct {
 	frozen      time.Time // until then
 	late        time.Time // when the process last called the kernel
 	dead, ill   bool
-	older       bool      // its next process is of an older release
 	deaf, mute  time.Time // until then no answers arrive, and no requests leave
 	stop        context.CancelFunc
 	generations int
@@ -282,7 +280,7 @@ func (m *machine) run(ctx context.Context) {
 		m.mu.Lock()
 		m.generations++
 		m.dead, m.stop = false, stop
-		process, older := fmt.Sprint(m.generations), m.older
+		process := fmt.Sprint(m.generations)
 		m.mu.Unlock()
 		metrics, err := NewMetrics(prometheus.NewRegistry())
 		if err != nil {
@@ -290,16 +288,13 @@ func (m *machine) run(ctx context.Context) {
 		}
 		checks := NewChecks(m.check, nil, ready.Client{}, time.Second)
 		go checks.Run(alive)
+		log := slog.New(slog.NewTextHandler(&m.log, &slog.HandlerOptions{ReplaceAttr: dropTimeAttr}))
 		h := New(address.New(m.name, process, nil, address.TimingFor(time.Second)),
-			Options{Store: m, Link: m, Healthy: checks.Err, Quiet: m.w.allowsQuiet, Clock: m.clock, Metrics: metrics, Log: slog.New(slog.NewTextHandler(&m.log, &slog.HandlerOptions{ReplaceAttr: dropTimeAttr}))})
+			Options{Store: m, Link: m, Healthy: checks.Err, Quiet: !m.w.writes, Clock: m.clock, Metrics: metrics, Log: log})
 		ended := make(chan struct{})
 		go func() {
 			defer close(ended) // also if the process crashes: see gate
-			if older {
-				m.runReleased(alive, process, checks.Err)
-			} else {
-				_ = h.Run(alive)
-			}
+			h.Run(alive)       //nolint:errcheck // the model judges who has the address
 		}()
 		<-ended
 		stop()
@@ -313,7 +308,7 @@ func (m *machine) injectFaults() {
 	for {
 		time.Sleep(w.randomMillis(15_000))
 		for_ := time.Now().Add(w.randomMillis(20_000))
-		what, host, older := w.randomInt(11), w.hosts[w.randomInt(3)].name, m.mayBeOlder()
+		what, host := w.randomInt(11), w.hosts[w.randomInt(3)].name
 		w.mu.Lock()
 		if w.calm {
 			w.mu.Unlock()
@@ -346,7 +341,6 @@ func (m *machine) injectFaults() {
 			m.ill = !m.ill
 		}
 		stop := m.stop
-		m.older = older
 		m.mu.Unlock()
 		if what == 2 && stop != nil {
 			stop()

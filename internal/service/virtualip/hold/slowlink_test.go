@@ -45,7 +45,8 @@ func TestSlowLinks(t *testing.T) {
 	} {
 		for seed := range uint64(10) {
 			synctest.Test(t, func(t *testing.T) {
-				w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), calm: true, mixed: tc.writes, roundTrip: slowLink, lossy: tc.lossy}
+				w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), calm: true,
+					writes: tc.writes, roundTrip: slowLink, lossy: tc.lossy}
 				ctx, cancel := context.WithCancel(t.Context())
 				var all sync.WaitGroup
 				for _, name := range []string{"h1", "h2", "h3"} {

@@ -67,10 +67,6 @@ func (h *Holder) sendStep(ctx context.Context, step address.Step, record address
 	}
 }
 
-// allowsQuietRecord reports whether the holder may renew its record by reading it. All hosts must be able
-// to challenge such a record.
-func (h *Holder) allowsQuietRecord() bool { return h.o.Quiet != nil && h.o.Quiet() }
-
 // sendHeartbeat tells other hosts that the holder of a quiet record is alive. A failure does little harm:
 // another host challenges the record, and the holder writes it again.
 func (h *Holder) sendHeartbeat(ctx context.Context) {

@@ -17,11 +17,11 @@ import (
 func TestFullDatabase(t *testing.T) {
 	for seed := range uint64(20) {
 		synctest.Test(t, func(t *testing.T) {
-			w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), calm: true, mixed: seed%2 == 0}
+			w := &world{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), calm: true, writes: seed%2 == 0}
 			ctx, cancel := context.WithCancel(t.Context())
 			var all sync.WaitGroup
-			for i, name := range []string{"h1", "h2", "h3"} {
-				m := &machine{w: w, name: name, fast: 1, refused: map[string]bool{}, older: w.mixed && i > 0}
+			for _, name := range []string{"h1", "h2", "h3"} {
+				m := &machine{w: w, name: name, fast: 1, refused: map[string]bool{}}
 				w.hosts = append(w.hosts, m)
 				all.Go(func() { m.run(ctx) })
 				time.Sleep(rest)
@@ -39,8 +39,8 @@ func TestFullDatabase(t *testing.T) {
 			cancel()
 			all.Wait()
 			time.Sleep(time.Second) // what is still on its way
-			// Only beside older hosts does the holder write, and so notice it.
-			if log := w.hosts[0].log.String(); w.mixed && !strings.Contains(log, `another host: run suffrage db repair"`) {
+			// Only a holder that writes notices it.
+			if log := w.hosts[0].log.String(); w.writes && !strings.Contains(log, `another host: run suffrage db repair"`) {
 				t.Errorf("seed %d: the holder does not advise the repair:\n%s", seed, log)
 			}
 		})
@@ -73,9 +73,6 @@ func TestLongDefragmentation(t *testing.T) {
 		time.Sleep(time.Second) // what is still on its way
 	})
 }
-
-// allowsQuiet is right only once the trouble has ended.
-func (w *world) allowsQuiet() bool { return !w.mixed || !w.troubleIsOver() && w.chance(80) }
 
 func (w *world) revision() int64 {
 	w.mu.Lock()

@@ -23,7 +23,7 @@ type ClientAdded struct {
 	CAFile    string                `json:"ca_file"`
 	CertFile  string                `json:"certificate_file"`
 	KeyFile   string                `json:"key_file"`
-	// Ed25519 is set if the client has kept such a key, which version 5d503ab made.
+	// Ed25519 is set if the client has kept such a key. New keys are ECDSA.
 	Ed25519 bool `json:"ed25519,omitempty"`
 }
 
@@ -56,13 +56,6 @@ func (a ClientAdded) PrintNotes(w io.Writer) {
 	if a.Ed25519 {
 		fmt.Fprintf(w, "note: it keeps its Ed25519 key, which gRPC for Python, C++ and Java may refuse\n  → for a new key: %s, delete the key, and add it again\n",
 			advice.Run("suffrage client remove %s", a.Client.Name))
-		return
-	}
-	for _, e := range a.Endpoints {
-		if e.Certificate == "" {
-			fmt.Fprintln(w, text.Wrap(view.Width, "warning: "+e.Host+" runs an older Suffrage, so clients without Ed25519 cannot connect there", ""))
-			fmt.Fprintln(w, "  → upgrade it, and run this command again")
-		}
 	}
 }
 
