@@ -11,6 +11,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet"
@@ -56,7 +57,7 @@ func startMember(ctx context.Context, s settings.Settings, m member.Config, log 
 		return err
 	}
 	if join != nil {
-		has, err := member.HasDatastore(m.DataDir)
+		has, err := datafence.HasDatastore(m.DataDir)
 		if err != nil {
 			return err
 		}

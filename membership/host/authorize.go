@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/rules/additions"
 	"suffrage/lease"
 	"suffrage/membership"
@@ -141,7 +142,7 @@ func (s *Server) isVoterFencedBy(operation string) bool {
 
 // hasOwnData reports whether the server would start as the member that it was.
 func (s *Server) hasOwnData() bool {
-	return hasWAL(s.options.Datastore) && !hasTombstone(s.options.Datastore)
+	return mayHaveWAL(s.options.Datastore) && !datafence.HasTombstone(s.options.Datastore)
 }
 
 // filterListedPeers returns the order's peers that are at addresses on the host list. So no order can send a server,

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/datafence"
 	"suffrage/membership"
 )
 
@@ -222,7 +223,7 @@ func (c *collector) addFlag(flag string) {
 
 // hasDatastore reports whether K3s has etcd's data on this host.
 func (c *collector) hasDatastore() bool {
-	has, _ := hasDatastore(c.unit.underRoot(filepath.Join(c.serverDir, "db", "etcd"))) // a standby may keep the empty folder
+	has, _ := datafence.HasDatastore(c.unit.underRoot(filepath.Join(c.serverDir, "db", "etcd"))) // a standby may keep the empty folder
 	return has
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/durable"
 )
 
@@ -95,7 +96,7 @@ func (f *Founding) Make(c Cluster, build func(dir string) error) error {
 	if err := f.files.writeJSON(clusterFile, c); err != nil {
 		return err
 	}
-	has, err := hasDatastore(f.datastore)
+	has, err := datafence.HasDatastore(f.datastore)
 	if err != nil {
 		return err
 	}

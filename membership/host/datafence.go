@@ -62,7 +62,7 @@ func (s *Server) restoreDataFence(ctx context.Context) error {
 func (s *Server) lacksDataFence() bool {
 	var r roleRecord
 	_, roleErr := s.files.readJSON(roleFile, &r)
-	hasData, dataErr := hasDatastore(s.options.Datastore)
+	hasData, dataErr := datafence.HasDatastore(s.options.Datastore)
 	isRetired := roleErr == nil && r.Role == Standby && Fenced(s.options.Data) != nil
 	return isRetired && dataErr == nil && !hasData && !datafence.IsSet(s.options.Datastore)
 }

@@ -3,7 +3,6 @@ package host
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -14,35 +13,11 @@ import (
 
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/durable"
-	"suffrage/internal/base/etcdwal"
 )
 
-// hasDatastore reports whether etcd would find a datastore in its directory. It repeats member.HasDatastore, so
-// that this package need not import etcd's server.
-func hasDatastore(dir string) (bool, error) {
-	if datafence.IsSet(dir) {
-		return false, nil
-	}
-	f, err := os.Open(filepath.Join(dir, "member"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("host: look for a datastore: %w", err)
-	}
-	defer f.Close()
-	switch _, err := f.Readdirnames(1); {
-	case errors.Is(err, io.EOF):
-		return false, nil
-	case err != nil:
-		return false, fmt.Errorf("host: look for a datastore: %w", err)
-	}
-	return true, nil
-}
-
-// hasWAL reports whether a datastore has a write-ahead log, or may have one.
-func hasWAL(dir string) bool {
-	exists, err := etcdwal.Exists(dir)
+// mayHaveWAL is also true if the datastore cannot be read.
+func mayHaveWAL(dir string) bool {
+	exists, err := datafence.HasWAL(dir)
 	return exists || err != nil
 }
 
@@ -77,23 +52,17 @@ func (s *Server) moveRemovedDatastore(member string) error {
 	return err
 }
 
-// hasTombstone reports whether K3s has marked a datastore as that of a removed member.
-func hasTombstone(dir string) bool {
-	_, err := os.Lstat(filepath.Join(dir, "tombstone"))
-	return err == nil
-}
-
 // moveDatastoreAside renames a datastore that no process uses, and returns its new path, or "" if there is none.
 // The new name has the reason, the time and the member's ID.
 func moveDatastoreAside(d fileStore, dir, why, member string) (string, error) {
 	if member == "" {
 		member = "unknown"
 	}
-	has, err := hasDatastore(dir)
+	has, err := datafence.HasDatastore(dir)
 	if err != nil {
 		return "", err
 	}
-	if !has && !hasTombstone(dir) || datafence.IsSet(dir) {
+	if !has && !datafence.HasTombstone(dir) || datafence.IsSet(dir) {
 		// The process that moved it may have died before that was on the disk.
 		return "", durable.SyncExisting(dir, filepath.Dir(dir))
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/datafence"
 )
 
 // Facts reports the state of this host's server: its role, process, fence, datastore, grade and snapshots. After
@@ -36,7 +37,7 @@ func (s *Server) Facts(ctx context.Context) (fitness.ServerFacts, error) {
 		out.Fenced, out.Unproven = !fence.Proven.IsZero(), fence.Proven.IsZero()
 		out.Starts = fence.countLaterStarts(starts, unit)
 	}
-	if out.Datastore, err = hasDatastore(s.options.Datastore); err != nil {
+	if out.Datastore, err = datafence.HasDatastore(s.options.Datastore); err != nil {
 		return out, err
 	}
 	if out.Datastore && s.options.Member != nil {

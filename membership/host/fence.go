@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"suffrage/internal/base/datafence"
 	"suffrage/membership"
 )
 
@@ -237,7 +238,7 @@ func FenceUnused(ctx context.Context, data, datastore string) error {
 	defer unlock()
 	var n startCount
 	ordered, roleErr := d.readJSON(roleFile, new(roleRecord))
-	has, datastoreErr := hasDatastore(datastore)
+	has, datastoreErr := datafence.HasDatastore(datastore)
 	_, startsErr := d.readJSON(startsFile, &n)
 	if err := errors.Join(roleErr, datastoreErr, startsErr); err != nil {
 		return err

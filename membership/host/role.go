@@ -1,6 +1,10 @@
 package host
 
-import "time"
+import (
+	"time"
+
+	"suffrage/internal/base/datafence"
+)
 
 const roleFile = "role.json"
 
@@ -27,7 +31,7 @@ func (s *Server) readRole() (roleRecord, error) {
 	if err != nil || there {
 		return r, err
 	}
-	has, err := hasDatastore(s.options.Datastore)
+	has, err := datafence.HasDatastore(s.options.Datastore)
 	r.Role = Standby
 	if has {
 		r.Role = Voter

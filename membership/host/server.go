@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/datafence"
 	"suffrage/membership"
 )
 
@@ -132,7 +133,7 @@ func (s *Server) startMember(ctx context.Context, o Order) error {
 	}
 	// K3s's orders name no member, so only the operation shows that an order is repeated.
 	isRetry := role.Role == Voter && role.Member == o.Member && (s.options.K3s == nil || role.Operation == o.Operation)
-	hasData, err := hasDatastore(s.options.Datastore)
+	hasData, err := datafence.HasDatastore(s.options.Datastore)
 	switch peer := o.Peers[s.options.Host]; {
 	case err != nil:
 		return err
@@ -178,8 +179,8 @@ func (s *Server) startMember(ctx context.Context, o Order) error {
 			return err
 		}
 	}
-	firstStartFailed := hasData && !hasWAL(s.options.Datastore)
-	onlyTombstone := !hasData && hasTombstone(s.options.Datastore)
+	firstStartFailed := hasData && !mayHaveWAL(s.options.Datastore)
+	onlyTombstone := !hasData && datafence.HasTombstone(s.options.Datastore)
 	if firstStartFailed || onlyTombstone {
 		if err := s.moveRemovedDatastore(o.Member); err != nil {
 			return err

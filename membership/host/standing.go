@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"suffrage/internal/base/datafence"
 )
 
 // Standing is what a host has of any cluster, read at the moment it is asked
@@ -75,7 +77,7 @@ func StandingOf(data, datastore string, identity func(dataDir string) (cluster, 
 	if join != nil {
 		s.Join = join.Operation
 	}
-	if s.Datastore, err = hasDatastore(datastore); err != nil {
+	if s.Datastore, err = datafence.HasDatastore(datastore); err != nil {
 		return s, err
 	}
 	if s.Datastore {

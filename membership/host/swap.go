@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/datafence"
 	"suffrage/membership"
 )
 
@@ -64,7 +65,7 @@ func (s *Server) isStartGuarded(ctx context.Context, maxAge time.Duration) bool 
 	if s.options.ChecksStarts != nil && time.Since(c.at) >= maxAge {
 		c.checks, c.at = s.options.ChecksStarts(ctx), time.Now()
 	}
-	return c.checks && (s.options.K3s == nil || hasWAL(s.options.Datastore))
+	return c.checks && (s.options.K3s == nil || mayHaveWAL(s.options.Datastore))
 }
 
 // FinishSwap completes a stored swap that has ended without this host. If its member was removed, the host retires
@@ -125,7 +126,7 @@ func (s *Server) hasOperationEnded(ctx context.Context, operation string) (bool,
 // K3s's server without a datastore counts as that member, because it has yet to be retired. Suffrage's etcd
 // without one has retired itself, or is joining anew.
 func (s *Server) isStillMember(member string) (bool, error) {
-	has, err := hasDatastore(s.options.Datastore)
+	has, err := datafence.HasDatastore(s.options.Datastore)
 	if err != nil || !has || s.options.Member == nil {
 		return !has && s.options.K3s != nil, err
 	}

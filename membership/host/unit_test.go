@@ -113,7 +113,7 @@ func (m *machine) Start(ctx context.Context) error {
 	if err := Begin(ctx, m.data); err != nil {
 		return nil // the process was started, and ended by itself
 	}
-	has, err := hasDatastore(m.datastore)
+	has, err := datafence.HasDatastore(m.datastore)
 	if err != nil {
 		return err
 	}

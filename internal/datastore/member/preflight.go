@@ -16,7 +16,6 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
-	"suffrage/internal/base/etcdwal"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 )
@@ -25,25 +24,13 @@ import (
 // member what to join.
 var ErrNoDatastore = errors.New("member: there is no datastore")
 
-// HasDatastore reports whether an etcd datastore is in the data directory.
-func HasDatastore(dir string) (bool, error) {
-	entries, err := os.ReadDir(filepath.Join(dir, "member"))
-	if errors.Is(err, fs.ErrNotExist) || datafence.IsSet(dir) {
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("member: look for a datastore: %w", err)
-	}
-	return len(entries) > 0, nil
-}
-
 // checkDatastore makes sure that starting does what was asked.
 func checkDatastore(c Config, s Start) error {
-	has, err := HasDatastore(c.DataDir)
+	has, err := datafence.HasDatastore(c.DataDir)
 	if err != nil {
 		return err
 	}
-	switch hasWAL, err := etcdwal.Exists(c.DataDir); {
+	switch hasWAL, err := datafence.HasWAL(c.DataDir); {
 	case has && err != nil:
 		return fmt.Errorf("member: %w: check that directory's disk, owner and permissions", err)
 	case has && !hasWAL:

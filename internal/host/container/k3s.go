@@ -21,6 +21,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/rules/additions"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -162,7 +163,7 @@ func (e entryPoint) hasDatastore() bool {
 	u, paths := host.K3sUnit{UnitFile: unitFile(e.command, os.Environ())}, distro.K3s.Paths
 	s, _ := u.Settings(paths.ConfigDir) // the hook reports the error
 	paths.DataDir = cmp.Or(s.Last("data-dir").Value, paths.DataDir)
-	return exists(paths.Datastore(), "member", "wal") && !exists(paths.Datastore(), "tombstone")
+	return datafence.IsUsableByK3s(paths.Datastore())
 }
 
 func (e entryPoint) handOverLeader(ctx context.Context) {

@@ -17,6 +17,7 @@ import (
 	"sync"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/rules/additions"
 	"suffrage/internal/rules/distro"
@@ -153,7 +154,7 @@ func (k K3s) Role() additions.Role {
 		return additions.Undecided
 	case s.Fence != "":
 		return additions.Agent
-	case k.exists(datastore, "member", "wal") && !k.exists(datastore, "tombstone"):
+	case datafence.IsUsableByK3s(k.path(datastore)):
 		return additions.Voter
 	}
 	return additions.Joining

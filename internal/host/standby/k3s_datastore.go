@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -59,7 +60,7 @@ func locateK3sDatastore(u host.K3sUnit, s host.Settings, dataDir string) (d k3sD
 	}
 	d.dir = distro.Paths{DataDir: given.Value}.Datastore()
 	d.etcdDir = cmp.Or(followArgument("data-dir", d.dir), d.dir)
-	d.walDir = cmp.Or(followArgument("wal-dir", usualWALDir(d.dir)), usualWALDir(d.etcdDir))
+	d.walDir = cmp.Or(followArgument("wal-dir", datafence.WALDir(d.dir)), datafence.WALDir(d.etcdDir))
 	return d
 }
 
@@ -68,8 +69,6 @@ func K3sEtcdDirs(s host.Settings, dataDir string) (etcdDir, walDir string) {
 	d := locateK3sDatastore(host.K3sUnit{}, s, dataDir)
 	return d.etcdDir, d.walDir
 }
-
-func usualWALDir(datastore string) string { return filepath.Join(datastore, "member", "wal") }
 
 // findK3sDataDir returns K3s's data directory as an absolute path, or fallback if that is not certain. A wrapper
 // may name one that Suffrage cannot see. For a path that depends on the unit it assumes that K3s runs as root, in /,
@@ -170,17 +169,11 @@ func (h Host) isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
-// hasTombstone reports whether K3s has marked a datastore as that of a removed member.
-func (h Host) hasTombstone(datastore string) bool {
-	_, err := os.Lstat(h.underRoot(filepath.Join(datastore, "tombstone")))
-	return err == nil
-}
-
 // isIntact reports whether etcd would start as the member that it was.
 func (h Host) isIntact(d *k3sDatastore) bool {
 	entries, _ := os.ReadDir(h.underRoot(d.walDir)) // etcd could not read it either
 	hasLog := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasSuffix(e.Name(), ".wal") })
-	return hasLog && h.hasMemberDir(d.etcdDir) && !h.hasTombstone(d.dir)
+	return hasLog && h.hasMemberDir(d.etcdDir) && !datafence.HasTombstone(h.underRoot(d.dir))
 }
 
 // checkMovedStart lets K3s start on a moved datastore if that is intact, and K3s would use it.
@@ -195,7 +188,7 @@ func (h Host) checkMovedStart(d *k3sDatastore, s host.Settings) error {
 		return refuse("would not find a usable datastore, and could start a second cluster")
 	case s.Last("token-file").Value == h.K3s.tokenFile() && len(h.checkK3sToken(s)) > 0: // Prepare has set that
 		return refuse("would wait for its token in " + h.K3s.tokenFile())
-	case h.isDir(usualWALDir(d.dir)): // K3s sees its datastore
+	case h.isDir(datafence.WALDir(d.dir)): // K3s sees its datastore
 		return nil
 	case !clusterInit && !joins, s.Last("datastore-endpoint").Value != "":
 		return refuse("would not start etcd, and would run a second cluster on another datastore")

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"suffrage/internal/base/datafence"
 	"suffrage/membership/host"
 )
 
@@ -28,8 +29,8 @@ func (h Host) BeforeStart(ctx context.Context) error {
 	if d, s := h.findMovedDatastore(ctx); d != nil {
 		return h.checkMovedStart(d, s)
 	}
-	removed := h.hasTombstone(h.Datastore)
-	if h.isDir(usualWALDir(h.Datastore)) && !removed {
+	removed := datafence.HasTombstone(h.underRoot(h.Datastore))
+	if h.isDir(datafence.WALDir(h.Datastore)) && !removed {
 		return nil
 	}
 	if err := host.CheckStoredSwap(h.underRoot(h.Data)); err != nil {
@@ -62,7 +63,7 @@ func (h Host) HasUsableDatastore(ctx context.Context) bool {
 	if d, _ := h.findMovedDatastore(ctx); d != nil {
 		return h.isIntact(d)
 	}
-	return h.isDir(usualWALDir(h.Datastore)) && !h.hasTombstone(h.Datastore)
+	return datafence.IsUsableByK3s(h.underRoot(h.Datastore))
 }
 
 // CheckMovedDatastore refuses a start with which a setting would lead K3s away from its datastore. The drop-in
@@ -84,7 +85,7 @@ func (h Host) TryStart(ctx context.Context) error {
 	if host.Fenced(h.underRoot(h.Data)) != nil {
 		return fmt.Errorf("%s is left from an earlier fleet, and would keep K3s's server from starting: move that file away", filepath.Join(h.Data, "fence.json"))
 	}
-	if wal := usualWALDir(h.Datastore); !h.isDir(wal) {
+	if wal := datafence.WALDir(h.Datastore); !h.isDir(wal) {
 		return fmt.Errorf("K3s runs etcd, but its log is not in %s: look for wal-dir and data-dir in K3s's etcd-arg, and for member.data_dir in Suffrage's settings (%s)", wal, datastorePage)
 	}
 	return nil

@@ -9,8 +9,8 @@ import (
 	"os"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/identity"
-	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/service/admission"
 )
@@ -38,7 +38,7 @@ func (e *Installer) checkMayJoin(ctx context.Context, at netip.AddrPort, code ad
 		return refusal
 	}
 	if e.Settings.Distro().OwnMember { // its etcd would need a restart, and the others may not trust the new CA yet
-		if has, err := member.HasDatastore(e.Settings.Member.DataDir); err != nil {
+		if has, err := datafence.HasDatastore(e.Settings.Member.DataDir); err != nil {
 			return err
 		} else if has {
 			return advice.Errorf("nothing was changed: %s has an etcd member, and does not know the fleet's new CA\n"+

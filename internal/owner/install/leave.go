@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet"
@@ -226,7 +227,7 @@ func isOnlyMember(listed []membership.Member, dataDir string) bool {
 	if len(listed) > 0 {
 		return len(listed) == 1
 	}
-	if has, err := member.HasDatastore(dataDir); err == nil && !has {
+	if has, err := datafence.HasDatastore(dataDir); err == nil && !has {
 		return true
 	}
 	_, others, err := member.ListedIn(dataDir)

@@ -12,7 +12,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
-	"suffrage/internal/datastore/member"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/datastore/offline"
 	"suffrage/internal/fleet/settings"
@@ -220,7 +220,7 @@ func (m *mover) parseSettings(text []byte) (settings.Settings, error) {
 
 // surveyDatastores finds the old files, and checks that they can be renamed.
 func (m *mover) surveyDatastores(v *survey) error {
-	votes, err := member.HasDatastore(m.s.Member.DataDir)
+	votes, err := datafence.HasDatastore(m.s.Member.DataDir)
 	if err != nil {
 		return err
 	}

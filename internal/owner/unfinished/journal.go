@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/founding"
-	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
 	"suffrage/membership/host"
@@ -102,7 +102,7 @@ func findResetSource(s settings.Settings) string {
 		return record.From
 	}
 	s.Complete()
-	if has, err := member.HasDatastore(s.Member.DataDir); has || err != nil { // Standing would lock it for a moment
+	if has, err := datafence.HasDatastore(s.Member.DataDir); has || err != nil { // Standing would lock it for a moment
 		return ""
 	}
 	if here, err := s.Standing(); err == nil && isAsideWithoutRecord(here) {

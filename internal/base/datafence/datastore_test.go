@@ -1,4 +1,4 @@
-package etcdwal
+package datafence
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestExists(t *testing.T) {
+func TestHasWAL(t *testing.T) {
 	for _, tt := range []struct {
 		file        string
 		want, fails bool
@@ -22,7 +22,7 @@ func TestExists(t *testing.T) {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := Exists(dir); got != tt.want || (err != nil) != tt.fails {
+		if got, err := HasWAL(dir); got != tt.want || (err != nil) != tt.fails {
 			t.Errorf("with %s: %t, %v", tt.file, got, err)
 		}
 	}
