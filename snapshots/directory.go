@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/shirou/gopsutil/v3/disk"
-	"golang.org/x/sys/unix"
 
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/text"
@@ -195,19 +194,14 @@ func badSize(n int64) string {
 // lock takes the directory, or gives ErrBusy. The kernel ends the lock with the
 // process, so a killed save locks nobody out.
 func lock(dir string) (unlock func(), err error) {
-	f, err := os.Open(dir)
-	if err != nil {
-		return nil, fmt.Errorf("snapshots: lock: %w", err)
+	unlock, err = durable.TryLock(dir)
+	if errors.Is(err, durable.ErrLocked) {
+		return nil, fmt.Errorf("%w in %s: wait for it to end", ErrBusy, dir)
 	}
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	if err != nil {
-		f.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("%w in %s: wait for it to end", ErrBusy, dir)
-		}
-		return nil, fmt.Errorf("snapshots: lock %s: %w", dir, err)
+		return nil, fmt.Errorf("snapshots: %w", err)
 	}
-	return func() { f.Close() }, nil
+	return unlock, nil
 }
 
 // removeLeftovers removes what interrupted saves left and the records of deleted snapshots, but nothing of anybody else's.

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/url"
 	"os"
@@ -21,6 +20,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/base/text"
 )
@@ -138,12 +138,9 @@ func readPEM(path string) ([]byte, error) {
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
-	data, err := io.ReadAll(io.LimitReader(f, maxPEM+1))
+	data, err := durable.ReadAll(f, maxPEM)
 	if err != nil {
-		return nil, err
-	}
-	if len(data) > maxPEM {
-		return nil, fmt.Errorf("%s is larger than %d KiB", path, maxPEM>>10)
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return text.PEM(data), nil
 }

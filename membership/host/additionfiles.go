@@ -14,12 +14,17 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 )
 
 // addedDropIns are Suffrage's drop-ins in the order in which they are written. The carried settings come last, because
 // that file completes a delivery.
 var addedDropIns = []additions.Place{additions.DropIn, additions.Grade, additions.Carried}
+
+// publicMode is for a drop-in without secrets. K3s's kubectl reads the drop-ins as its user, and warns three times about one
+// that it cannot read.
+const publicMode = 0o644
 
 const (
 	additionsHeader = "# Suffrage writes this file, and overwrites your edits. Change your own settings instead.\n"
@@ -75,7 +80,7 @@ func newAddition(place additions.Place, key string, values []string) additions.A
 
 // writeAdditionFiles rewrites the files that have changed. A variable is written before the drop-ins, and removed after
 // them. So after a crash K3s has the old or the new value, and never none. delivers says that carriedFile has to exist.
-func writeAdditionFiles(f fileStore, present additions.List, r additions.Result, delivers bool) error {
+func writeAdditionFiles(f durable.Folder, present additions.List, r additions.Result, delivers bool) error {
 	if err := saveHidden(f, r.Hidden); err != nil { // first, because the record that has them goes
 		return err
 	}
@@ -101,22 +106,22 @@ func writeAdditionFiles(f fileStore, present additions.List, r additions.Result,
 	return writeRecord(f, additionsRecord, r.Record)
 }
 
-func writeAdditionFile(f fileStore, place additions.Place, old, next additions.List, always bool) error {
+func writeAdditionFile(f durable.Folder, place additions.Place, old, next additions.List, always bool) error {
 	oldText, oldErr := renderAdditions(place, old)
 	text, err := renderAdditions(place, next)
 	switch err := cmp.Or(oldErr, err); {
 	case err != nil, bytes.Equal(oldText, text) && !always:
 		return err
 	case len(next) == 0 && (place == additions.DropIn || place == additions.Grade):
-		return f.removeFile(string(place))
+		return f.Remove(string(place))
 	}
 	// A token is in a file of its own, but K3s has no such file for other secrets.
 	for _, a := range next {
 		if a.Flag == "token" || slices.ContainsFunc(a.Values, func(value string) bool { return mayBeSecret(a.Flag, value) }) {
-			return f.writePrivate(string(place), text)
+			return f.WritePrivate(string(place), text)
 		}
 	}
-	return f.writeWithMode(string(place), text, publicMode)
+	return f.Write(string(place), text, publicMode)
 }
 
 // renderAdditions returns the text of one of Suffrage's files.
@@ -162,8 +167,8 @@ func appendEntries(text []byte, list additions.List) ([]byte, error) {
 }
 
 // writeRecord stores a record if it has changed. It keeps the fields of later releases.
-func writeRecord(f fileStore, name string, r any) error {
-	old, _ := os.ReadFile(f.pathOf(name)) // ReadAdditions has checked it
+func writeRecord(f durable.Folder, name string, r any) error {
+	old, _ := os.ReadFile(f.PathOf(name)) // ReadAdditions has checked it
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(old, &fields) // a damaged record is replaced
 	known, err := json.Marshal(r)
@@ -174,7 +179,7 @@ func writeRecord(f fileStore, name string, r any) error {
 	if err := cmp.Or(err, marshalErr); err != nil || bytes.Equal(old, text) {
 		return err
 	}
-	return f.writePrivate(name, text)
+	return f.WritePrivate(name, text)
 }
 
 const hiddenHeader = `# These settings came from the other servers with this host's vote. Your own settings hid them when Suffrage left.
@@ -182,18 +187,18 @@ const hiddenHeader = `# These settings came from the other servers with this hos
 `
 
 // saveHidden adds to additions.HiddenFile, because an earlier leave may have written it.
-func saveHidden(f fileStore, hidden additions.List) error {
+func saveHidden(f durable.Folder, hidden additions.List) error {
 	entries, err := appendEntries(nil, hidden)
 	if err != nil || len(hidden) == 0 {
 		return err
 	}
-	text, err := os.ReadFile(f.pathOf(additions.HiddenFile))
+	text, err := os.ReadFile(f.PathOf(additions.HiddenFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		text, err = []byte(hiddenHeader), os.MkdirAll(f.pathOf(carriedDir), 0o700)
+		text, err = []byte(hiddenHeader), os.MkdirAll(f.PathOf(carriedDir), 0o700)
 	}
 	if err != nil || bytes.HasSuffix(text, entries) {
 		return err
 	}
-	folder := fileStore{path: f.pathOf(carriedDir), crashHook: f.crashHook}
-	return folder.writePrivate(filepath.Base(additions.HiddenFile), append(text, entries...))
+	folder := f.At(f.PathOf(carriedDir))
+	return folder.WritePrivate(filepath.Base(additions.HiddenFile), append(text, entries...))
 }

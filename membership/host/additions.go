@@ -75,13 +75,13 @@ func (u K3sUnit) ReadAdditions(dir string) (in additions.Inputs, err error) {
 // UpdateAdditions computes Suffrage's additions anew, and writes those that have changed. complete adds the role and
 // the facts to the result of ReadAdditions. Nobody else changes the additions meanwhile. It is for Suffrage's own use.
 func (u K3sUnit) UpdateAdditions(ctx context.Context, dir string, complete func(*additions.Inputs) error) (additions.Result, error) {
-	return u.updateAdditions(ctx, fileStore{}, dir, complete)
+	return u.updateAdditions(ctx, durable.Folder{}, dir, complete)
 }
 
 func (u K3sUnit) updateAdditions(
-	ctx context.Context, f fileStore, dir string, complete func(*additions.Inputs) error,
+	ctx context.Context, f durable.Folder, dir string, complete func(*additions.Inputs) error,
 ) (r additions.Result, err error) {
-	f.path = u.underRoot(dir)
+	f.Path = u.underRoot(dir)
 	unlock, err := lockAdditions(ctx, f)
 	if err != nil {
 		return r, err
@@ -100,22 +100,22 @@ func (u K3sUnit) updateAdditions(
 }
 
 // lockAdditions keeps the agent, a root command and a start of K3s from writing at the same time.
-func lockAdditions(ctx context.Context, f fileStore) (unlock func(), err error) {
-	if _, err := os.Stat(f.pathOf(additions.Folder)); err != nil {
+func lockAdditions(ctx context.Context, f durable.Folder) (unlock func(), err error) {
+	if _, err := os.Stat(f.PathOf(additions.Folder)); err != nil {
 		// Other users' checks read the variables.
-		if err := durable.MkdirPublic(f.pathOf(additions.Folder)); err != nil {
+		if err := durable.MkdirPublic(f.PathOf(additions.Folder)); err != nil {
 			return nil, fmt.Errorf("host: make K3s's directory of settings: %w", err)
 		}
 	}
-	lock, err := os.OpenFile(f.pathOf(additionsLock), os.O_RDONLY|os.O_CREATE, 0o600)
+	lock, err := os.OpenFile(f.PathOf(additionsLock), os.O_RDONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("host: lock: %w", err)
 	}
-	return acquireLock(ctx, lock)
+	return durable.Lock(ctx, lock)
 }
 
 // request changes the additions as an order or a command says.
-func (u K3sUnit) request(ctx context.Context, f fileStore, dir string, role additions.Role, r additions.Request) error {
+func (u K3sUnit) request(ctx context.Context, f durable.Folder, dir string, role additions.Role, r additions.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
 	defer cancel()
 	_, err := u.updateAdditions(ctx, f, dir, func(in *additions.Inputs) error {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 )
 
@@ -20,7 +21,7 @@ func TestAdditionsMoveWithoutAGap(t *testing.T) {
 		}, "k3s", "server", "--token", "agent")
 		u.EnvironmentFiles = []string{filepath.Join(configDir, additions.EnvironmentFile)}
 		steps := 0
-		f := fileStore{crashHook: func(what string) {
+		f := durable.Folder{Before: func(what string) {
 			if steps++; steps > crashAt {
 				panic(what)
 			}

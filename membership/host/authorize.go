@@ -135,7 +135,7 @@ func (s *Server) isMemberRemoved(ctx context.Context) bool {
 // would join again there.
 func (s *Server) isVoterFencedBy(operation string) bool {
 	var f fenceRecord
-	_, fenceErr := s.files.readJSON(fenceFile, &f)
+	_, fenceErr := s.files.ReadJSON(fenceFile, &f)
 	r, roleErr := s.readRole()
 	return errors.Join(fenceErr, roleErr) == nil && f.Operation == operation && r.Role == Voter && s.hasOwnData()
 }
@@ -235,7 +235,7 @@ func (e *LowerTermError) Error() string {
 // but only if the Lease has confirmed it.
 func (s *Server) acceptTerm(got uint64, confirmed bool) error {
 	var t termRecord
-	if _, err := s.files.readJSON(termFile, &t); err != nil {
+	if _, err := s.files.ReadJSON(termFile, &t); err != nil {
 		return err
 	}
 	switch {
@@ -244,5 +244,5 @@ func (s *Server) acceptTerm(got uint64, confirmed bool) error {
 	case got == t.Term, !confirmed:
 		return nil
 	}
-	return s.files.writeJSON(termFile, termRecord{got})
+	return s.files.WriteJSON(termFile, termRecord{got})
 }

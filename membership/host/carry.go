@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 	"suffrage/membership"
 )
@@ -32,7 +33,7 @@ type delivery struct {
 
 // fetchSettings gets the servers' settings for an order to start. It returns nil if there is nothing
 // to write. It changes nothing, except that it removes what an interrupted order left.
-func (k *K3s) fetchSettings(ctx context.Context, f fileStore, self string, o Order) (*delivery, error) {
+func (k *K3s) fetchSettings(ctx context.Context, f durable.Folder, self string, o Order) (*delivery, error) {
 	if len(o.SettingsFrom) == 0 {
 		return nil, nil
 	}

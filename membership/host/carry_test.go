@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 	"suffrage/membership"
 )
@@ -308,7 +309,7 @@ func TestOnlyDropInsWithSecretsArePrivate(t *testing.T) {
 		server.put("config.yaml", strings.ReplaceAll(config, "USERS", server.path("users.csv")))
 		in := newIncoming(t, server.bundle())
 		give(t, in.server(), in.start())
-		in.must(in.server().options.K3s.setGrade(t.Context(), fileStore{}, fitness.EtcdOnly))
+		in.must(in.server().options.K3s.setGrade(t.Context(), durable.Folder{}, fitness.EtcdOnly))
 		for name, want := range map[string]fs.FileMode{carriedFile: want, joinDropIn: 0o644, gradeDropIn: 0o644} {
 			info, err := os.Stat(in.path("config.yaml.d/" + name))
 			in.must(err)

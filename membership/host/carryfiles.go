@@ -36,8 +36,8 @@ type receipt struct {
 }
 
 // carriedStore returns the store for the folder with the files that came from other servers.
-func (k *K3s) carriedStore(f fileStore) fileStore {
-	return fileStore{path: filepath.Join(k.Config, carriedDir), crashHook: f.crashHook}
+func (k *K3s) carriedStore(f durable.Folder) durable.Folder {
+	return f.At(filepath.Join(k.Config, carriedDir))
 }
 
 // manifestsDir returns the folder whose manifests K3s applies.
@@ -49,30 +49,30 @@ func checksum(content []byte) string { return fmt.Sprintf("%x", sha256.Sum256(co
 // isDelivered reports whether all carried settings for this operation are on the disk.
 func (k *K3s) isDelivered(operation string) bool {
 	var r receipt
-	_, unread := k.carriedStore(fileStore{}).readJSON(receiptFile, &r)
+	_, unread := k.carriedStore(durable.Folder{}).ReadJSON(receiptFile, &r)
 	_, err := os.Stat(filepath.Join(k.Config, carriedFile))
 	return unread == nil && err == nil && r.Operation == operation
 }
 
 // writeCarriedFiles writes a delivery's receipt, files and manifests. K3s's agent reads none of them, so it may
 // still run.
-func (k *K3s) writeCarriedFiles(f fileStore, d *delivery) error {
+func (k *K3s) writeCarriedFiles(f durable.Folder, d *delivery) error {
 	if d == nil {
 		return nil
 	}
 	dir := k.carriedStore(f)
-	if err := errors.Join(durable.MkdirPublic(k.Config), os.Mkdir(dir.path, 0o700), durable.Sync(k.Config)); err != nil {
+	if err := errors.Join(durable.MkdirPublic(k.Config), os.Mkdir(dir.Path, 0o700), durable.Sync(k.Config)); err != nil {
 		return fmt.Errorf("host: make the folder for carried files: %w", err)
 	}
 	r := receipt{d.operation, map[string]string{}}
 	for name, content := range d.manifests {
 		r.Manifests[name] = checksum(content)
 	}
-	if err := dir.writeJSON(receiptFile, r); err != nil {
+	if err := dir.WriteJSON(receiptFile, r); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.files)) {
-		if err := dir.writePrivate(name, d.files[name]); err != nil {
+		if err := dir.WritePrivate(name, d.files[name]); err != nil {
 			return err
 		}
 	}
@@ -84,7 +84,7 @@ func (k *K3s) writeCarriedFiles(f fileStore, d *delivery) error {
 
 // writeManifests adds the carried manifests to K3s's folder. It replaces no file, and follows no link out of the
 // folder.
-func (k *K3s) writeManifests(f fileStore, manifests map[string][]byte) error {
+func (k *K3s) writeManifests(f durable.Folder, manifests map[string][]byte) error {
 	if len(manifests) == 0 {
 		return nil
 	}
@@ -96,15 +96,15 @@ func (k *K3s) writeManifests(f fileStore, manifests map[string][]byte) error {
 		return err
 	}
 	defer root.Close()
-	partial := fileStore{path: k.manifestsDir(), crashHook: f.crashHook}
+	partial := f.At(k.manifestsDir())
 	for _, name := range slices.Sorted(maps.Keys(manifests)) {
 		if err := root.MkdirAll(path.Dir(name), 0o700); err != nil {
 			return err
 		}
-		if err := partial.writePrivate(partialManifest, manifests[name]); err != nil {
+		if err := partial.WritePrivate(partialManifest, manifests[name]); err != nil {
 			return err
 		}
-		f.markCrashPoint("link", name)
+		f.MarkCrashPoint("link", name)
 		if err := errors.Join(root.Link(partialManifest, name), root.Remove(partialManifest), syncParents(root, name)); err != nil {
 			return err
 		}
@@ -133,10 +133,10 @@ func (k *K3s) CarriedPaths() (paths []string) {
 
 // RemoveCarried removes the carried settings, files and manifests that an unfinished operation left on a host
 // that is no server.
-func (k *K3s) RemoveCarried() error { return k.removeCarried(fileStore{}) }
+func (k *K3s) RemoveCarried() error { return k.removeCarried(durable.Folder{}) }
 
 // removeCarried removes all that was carried to this host, and QuotaDropIn. It keeps manifests that the owner has changed.
-func (k *K3s) removeCarried(f fileStore) error {
+func (k *K3s) removeCarried(f durable.Folder) error {
 	if k == nil {
 		return nil
 	}
@@ -146,15 +146,15 @@ func (k *K3s) removeCarried(f fileStore) error {
 	return k.removeDelivery(f)
 }
 
-func (k *K3s) removeDropIn(f fileStore, name string) error {
+func (k *K3s) removeDropIn(f durable.Folder, name string) error {
 	if _, err := os.Lstat(filepath.Join(k.Config, name)); err != nil {
 		return nil
 	}
-	return fileStore{path: k.Config, crashHook: f.crashHook}.removeFile(name)
+	return f.At(k.Config).Remove(name)
 }
 
 // removeDelivery removes the carried settings, files and manifests.
-func (k *K3s) removeDelivery(f fileStore) error {
+func (k *K3s) removeDelivery(f durable.Folder) error {
 	if err := k.removeSpareCopy(f); err != nil {
 		return err
 	}
@@ -162,34 +162,34 @@ func (k *K3s) removeDelivery(f fileStore) error {
 		return err
 	}
 	dir := k.carriedStore(f)
-	if _, err := os.Lstat(dir.path); err != nil {
+	if _, err := os.Lstat(dir.Path); err != nil {
 		return nil
 	}
 	var r receipt
-	if _, err := dir.readJSON(receiptFile, &r); err != nil {
+	if _, err := dir.ReadJSON(receiptFile, &r); err != nil {
 		return err
 	}
 	if err := k.removeManifests(f, r.Manifests); err != nil {
 		return fmt.Errorf("host: remove the carried manifests from %s: %w", k.manifestsDir(), err)
 	}
-	f.markCrashPoint("remove", carriedDir)
-	if err := errors.Join(os.RemoveAll(dir.path), removePartialFiles(k.Config), durable.Sync(k.Config)); err != nil {
+	f.MarkCrashPoint("remove", carriedDir)
+	if err := errors.Join(os.RemoveAll(dir.Path), removePartialFiles(k.Config), durable.Sync(k.Config)); err != nil {
 		return fmt.Errorf("host: remove the carried files: %w", err)
 	}
 	return nil
 }
 
 // removeSpareCopy has to come first, because the other files would be restored from that copy.
-func (k *K3s) removeSpareCopy(f fileStore) error {
+func (k *K3s) removeSpareCopy(f durable.Folder) error {
 	spare := filepath.Join(k.DataDir, additions.SpareCopy)
 	if _, err := os.Lstat(spare); err != nil || k.DataDir == "" {
 		return nil
 	}
-	return fileStore{path: filepath.Dir(spare), crashHook: f.crashHook}.removeFile(filepath.Base(spare))
+	return f.At(filepath.Dir(spare)).Remove(filepath.Base(spare))
 }
 
 // removeManifests removes the carried manifests that still have these checksums, so the owner's edits stay.
-func (k *K3s) removeManifests(f fileStore, checksums map[string]string) error {
+func (k *K3s) removeManifests(f durable.Folder, checksums map[string]string) error {
 	root, err := os.OpenRoot(k.manifestsDir())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -203,7 +203,7 @@ func (k *K3s) removeManifests(f fileStore, checksums map[string]string) error {
 		if content, err := c.readManifest(root, name); err != nil || checksum(content) != checksums[name] {
 			continue
 		}
-		f.markCrashPoint("remove", name)
+		f.MarkCrashPoint("remove", name)
 		if err := errors.Join(root.Remove(name), syncParents(root, name)); err != nil {
 			return err
 		}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 	"suffrage/membership"
 )
@@ -40,21 +41,21 @@ func lacksCarriedFile(dir string) bool {
 
 // beginCarriedRecord writes the record and its files before carriedFile is replaced. The record has the digests of both
 // the old and the new file then, so a crash does not look like an edit of the owner.
-func beginCarriedRecord(f fileStore, r additions.Result) error {
+func beginCarriedRecord(f durable.Folder, r additions.Result) error {
 	if r.Carried == nil {
 		return nil
 	}
 
-	_, err := os.Lstat(f.pathOf(carriedDir))
+	_, err := os.Lstat(f.PathOf(carriedDir))
 	if err != nil {
-		err = errors.Join(os.Mkdir(f.pathOf(carriedDir), 0o700), f.syncDir())
+		err = errors.Join(os.Mkdir(f.PathOf(carriedDir), 0o700), f.Sync())
 	}
 	if err != nil {
 		return fmt.Errorf("host: make the folder for carried files: %w", err)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(r.Files)) {
-		if err := f.writePrivate(filepath.Join(carriedDir, name), r.Files[name]); err != nil {
+		if err := f.WritePrivate(filepath.Join(carriedDir, name), r.Files[name]); err != nil {
 			return err
 		}
 	}
@@ -62,16 +63,16 @@ func beginCarriedRecord(f fileStore, r additions.Result) error {
 }
 
 // finishCarriedRecord follows the new carriedFile. It removes a record that has ended.
-func finishCarriedRecord(f fileStore, record *additions.CarriedRecord) error {
+func finishCarriedRecord(f durable.Folder, record *additions.CarriedRecord) error {
 	if record != nil {
 		newest := record.Written[len(record.Written)-1:]
 		return writeRecord(f, additions.CarriedRecordFile, additions.CarriedRecord{Settings: record.Settings, Written: newest})
 	}
 
-	if _, err := os.Lstat(f.pathOf(additions.CarriedRecordFile)); err != nil {
+	if _, err := os.Lstat(f.PathOf(additions.CarriedRecordFile)); err != nil {
 		return nil
 	}
-	return fileStore{path: f.pathOf(carriedDir), crashHook: f.crashHook}.removeFile(filepath.Base(additions.CarriedRecordFile))
+	return f.At(f.PathOf(carriedDir)).Remove(filepath.Base(additions.CarriedRecordFile))
 }
 
 // packSetting returns one setting as another server would send it. ok is false if it cannot travel, or if the servers'

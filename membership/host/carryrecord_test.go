@@ -3,6 +3,7 @@ package host
 import (
 	"testing"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 )
 
@@ -21,7 +22,7 @@ func TestListCombinesAsOnTheServers(t *testing.T) {
 		sent = in.bundle()
 
 		in.put("config.yaml", newer)
-		in.must(in.unit().request(t.Context(), fileStore{}, in.path("config.yaml.d"), additions.Voter, additions.Request{}))
+		in.must(in.unit().request(t.Context(), durable.Folder{}, in.path("config.yaml.d"), additions.Voter, additions.Request{}))
 		in.hasSettingsOf(want)
 	}
 }
@@ -29,14 +30,14 @@ func TestListCombinesAsOnTheServers(t *testing.T) {
 func TestCrashWhileHidingDropsNothing(t *testing.T) {
 	for crashAt, crashed := 0, true; crashed; crashAt++ {
 		h := newK3sFiles(t, "config.yaml.d/"+carriedFile, "cluster-domain: carried\nsecrets-encryption: true")
-		update := func(f fileStore, own string) {
+		update := func(f durable.Folder, own string) {
 			h.put("config.yaml", own)
 			h.must(h.unit().request(t.Context(), f, h.path("config.yaml.d"), additions.Voter, additions.Request{}))
 		}
-		update(fileStore{}, "")
+		update(durable.Folder{}, "")
 
 		steps := 0
-		crashing := fileStore{crashHook: func(what string) {
+		crashing := durable.Folder{Before: func(what string) {
 			if steps++; steps > crashAt {
 				panic(what)
 			}
@@ -46,7 +47,7 @@ func TestCrashWhileHidingDropsNothing(t *testing.T) {
 			update(crashing, "cluster-domain: newer")
 		}()
 
-		update(fileStore{}, "")
+		update(durable.Folder{}, "")
 		if got := h.keys(); got != "cluster-domain secrets-encryption" {
 			t.Fatalf("after %d steps K3s gets only %s", crashAt, got)
 		}

@@ -47,7 +47,7 @@ var ErrUnfinished = errors.New("host: the creation of a cluster on this host is 
 // ClusterRecord reads the record of the cluster that was created on this host. It returns nil if there is none.
 func ClusterRecord(data string) (*Cluster, error) {
 	var c Cluster
-	there, err := fileStore{path: data}.readJSON(clusterFile, &c)
+	there, err := durable.Folder{Path: data}.ReadJSON(clusterFile, &c)
 	if err != nil || !there {
 		return nil, err
 	}
@@ -56,8 +56,8 @@ func ClusterRecord(data string) (*Cluster, error) {
 
 // checkFoundingComplete returns ErrUnfinished if the creation of a cluster has begun on this host and is not
 // complete.
-func (d fileStore) checkFoundingComplete() error {
-	c, err := ClusterRecord(d.path)
+func checkFoundingComplete(d durable.Folder) error {
+	c, err := ClusterRecord(d.Path)
 	if err != nil || c == nil || c.Made {
 		return err
 	}
@@ -67,7 +67,7 @@ func (d fileStore) checkFoundingComplete() error {
 // Founding creates this host's member of a new cluster. While it is open, no member starts here and no order
 // sets a fence.
 type Founding struct {
-	files     fileStore
+	files     durable.Folder
 	datastore string
 	unlock    func()
 }
@@ -77,9 +77,9 @@ func Found(ctx context.Context, data, datastore string) (*Founding, error) {
 	if err := os.MkdirAll(data, 0o700); err != nil {
 		return nil, fmt.Errorf("host: make the data directory: %w", err)
 	}
-	f := &Founding{files: fileStore{path: data}, datastore: datastore}
+	f := &Founding{files: durable.Folder{Path: data}, datastore: datastore}
 	var err error
-	f.unlock, err = f.files.lockStarts(ctx)
+	f.unlock, err = lockStarts(ctx, f.files)
 	return f, err
 }
 
@@ -93,7 +93,7 @@ func (f *Founding) Close() { f.unlock() }
 // build gets a directory that does not exist, and leaves member/ in it.
 func (f *Founding) Make(c Cluster, build func(dir string) error) error {
 	c.Made = false
-	if err := f.files.writeJSON(clusterFile, c); err != nil {
+	if err := f.files.WriteJSON(clusterFile, c); err != nil {
 		return err
 	}
 	has, err := datafence.HasDatastore(f.datastore)
@@ -108,14 +108,14 @@ func (f *Founding) Make(c Cluster, build func(dir string) error) error {
 			return err
 		}
 	}
-	if err := f.files.removeFile(joinFile); err != nil {
+	if err := f.files.Remove(joinFile); err != nil {
 		return err
 	}
-	if err := f.files.writeJSON(roleFile, roleRecord{Voter, c.Member, "cluster-" + c.By, c.At}); err != nil {
+	if err := f.files.WriteJSON(roleFile, roleRecord{Voter, c.Member, "cluster-" + c.By, c.At}); err != nil {
 		return err
 	}
 	c.Made = true
-	return f.files.writeJSON(clusterFile, c)
+	return f.files.WriteJSON(clusterFile, c)
 }
 
 // buildDir returns the temporary directory in which the datastore is built.
@@ -124,7 +124,7 @@ func (f *Founding) buildDir() string { return filepath.Join(f.datastore, "foundi
 // removePartialBuild removes what an interrupted run has built. The cluster's record is written first, and shows
 // that these files are Suffrage's.
 func (f *Founding) removePartialBuild() error {
-	f.files.markCrashPoint("clear", "datastore")
+	f.files.MarkCrashPoint("clear", "datastore")
 	for _, suffix := range []string{"", ".partial", ".empty"} { // the packages snapshots and member add these
 		if err := os.RemoveAll(f.buildDir() + suffix); err != nil {
 			return fmt.Errorf("host: remove what an interrupted run left: %w", err)
@@ -140,19 +140,19 @@ func (f *Founding) buildDatastore(build func(dir string) error) error {
 		return fmt.Errorf("host: make the datastore's directory: %w", err)
 	}
 	buildDir := f.buildDir()
-	f.files.markCrashPoint("build", "datastore")
+	f.files.MarkCrashPoint("build", "datastore")
 	if err := build(buildDir); err != nil {
 		return err
 	}
-	f.files.markCrashPoint("sync", "datastore")
+	f.files.MarkCrashPoint("sync", "datastore")
 	if err := durable.SyncTree(buildDir); err != nil {
 		return err
 	}
-	f.files.markCrashPoint("place", "datastore")
+	f.files.MarkCrashPoint("place", "datastore")
 	if err := durable.Rename(filepath.Join(buildDir, "member"), filepath.Join(f.datastore, "member")); err != nil {
 		return fmt.Errorf("host: put the datastore in place: %w", err)
 	}
-	f.files.markCrashPoint("sync", "datastore")
+	f.files.MarkCrashPoint("sync", "datastore")
 	if err := errors.Join(os.RemoveAll(buildDir), durable.SyncExisting(f.datastore, filepath.Dir(f.datastore))); err != nil {
 		return fmt.Errorf("host: put the datastore in place: %w", err)
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"suffrage/internal/base/durable"
 )
 
 func record(by, id string) Cluster {
@@ -51,7 +53,7 @@ func foundUntil(t *testing.T, m *machine, c Cluster, n int) (at string, done boo
 		t.Fatal(err)
 	}
 	defer f.Close() // as the kernel does for a process that died
-	f.files.crashHook = func(what string) {
+	f.files.Before = func(what string) {
 		if n--; n < 0 {
 			panic(crash{what})
 		}
@@ -74,7 +76,7 @@ func foundUntil(t *testing.T, m *machine, c Cluster, n int) (at string, done boo
 			t.Fatal(err)
 		}
 	}
-	if err := f.Make(c, builder(c.ID, f.files.crashHook)); err != nil {
+	if err := f.Make(c, builder(c.ID, f.files.Before)); err != nil {
 		t.Fatal(err)
 	}
 	return "", true
@@ -150,7 +152,7 @@ func TestFoundingOrder(t *testing.T) {
 	}
 	defer f.Close()
 	var calls []string
-	f.files.crashHook = func(what string) { calls = append(calls, what) }
+	f.files.Before = func(what string) { calls = append(calls, what) }
 	if err := f.Make(record(ByCreate, "new"), builder("new", func(string) {})); err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +193,7 @@ func TestStanding(t *testing.T) {
 	if s := look(); !s.Clean() || len(s.Aside) != 1 || s.Aside[0].Cluster != "c1" {
 		t.Errorf("one that was moved aside is history: %+v", s)
 	}
-	if err := (fileStore{path: m.data}).writeJSON(fenceFile, fenceRecord{Operation: "op"}); err != nil {
+	if err := (durable.Folder{Path: m.data}).WriteJSON(fenceFile, fenceRecord{Operation: "op"}); err != nil {
 		t.Fatal(err)
 	}
 	if s := look(); s.Clean() || s.Fence == "" {

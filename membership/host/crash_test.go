@@ -17,7 +17,7 @@ type crash struct{ at string }
 // changes something; done says that it came to its end before.
 func orderUntil(t *testing.T, s *Server, o Order, n int) (at string, done bool) {
 	t.Helper()
-	s.files.crashHook = func(what string) {
+	s.files.Before = func(what string) {
 		if n--; n < 0 {
 			panic(crash{what})
 		}
@@ -148,7 +148,7 @@ func TestOnTheDiskFirst(t *testing.T) {
 	give(t, m.server(), order(membership.StartMember, 1, "op", "aa"))
 	s := m.server()
 	var calls []string
-	s.files.crashHook = func(what string) { calls = append(calls, what) }
+	s.files.Before = func(what string) { calls = append(calls, what) }
 	give(t, s, order(membership.Retire, 2, "op2", "aa"))
 	file := func(n string) []string {
 		return []string{"create " + n, "fill " + n, "sync " + n, "rename " + n, "sync directory"}

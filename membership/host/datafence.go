@@ -20,7 +20,7 @@ func (s *Server) retireDatastore(member string) error {
 	if err := checkDatastoreUnused(s.options.Datastore); err != nil {
 		return err
 	}
-	r := datafence.Replacer{Before: func(step string) { s.files.markCrashPoint(step, "datastore") }}
+	r := datafence.Replacer{Before: func(step string) { s.files.MarkCrashPoint(step, "datastore") }}
 	if err := r.Replace(s.options.Datastore, durable.AsideMark("removed", time.Now())+"-"+cmp.Or(member, "unknown")); err != nil {
 		return fmt.Errorf("host: move the datastore aside: %w", err)
 	}
@@ -32,7 +32,7 @@ func (s *Server) liftDataFence() error {
 	if s.options.K3s == nil {
 		return nil
 	}
-	s.files.markCrashPoint("lift", "datastore")
+	s.files.MarkCrashPoint("lift", "datastore")
 	if err := datafence.Lift(s.options.Datastore); err != nil {
 		return fmt.Errorf("host: lift the fence in K3s's data directory: %w", err)
 	}
@@ -61,7 +61,7 @@ func (s *Server) restoreDataFence(ctx context.Context) error {
 // lacksDataFence reports whether this host was retired, and has neither a datastore nor the fence in its place.
 func (s *Server) lacksDataFence() bool {
 	var r roleRecord
-	_, roleErr := s.files.readJSON(roleFile, &r)
+	_, roleErr := s.files.ReadJSON(roleFile, &r)
 	hasData, dataErr := datafence.HasDatastore(s.options.Datastore)
 	isRetired := roleErr == nil && r.Role == Standby && Fenced(s.options.Data) != nil
 	return isRetired && dataErr == nil && !hasData && !datafence.IsSet(s.options.Datastore)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 	"suffrage/membership"
 )
 
@@ -33,7 +34,7 @@ func TestDataFenceReturnsOnlyOnAProvenNonMember(t *testing.T) {
 		{"etcd lists it", memberList{peers: map[string]string{"a4": peer4}}, func(*machine) {}, false},
 		{"it has a datastore", others, func(m *machine) { m.withDatastore() }, false},
 		{"the owner has lifted the other fence", others, func(m *machine) { _ = os.Remove(m.data + "/" + fenceFile) }, false},
-		{"it is joining", others, func(m *machine) { _ = fileStore{path: m.data}.writeJSON(roleFile, roleRecord{Role: Voter}) }, false},
+		{"it is joining", others, func(m *machine) { _ = durable.Folder{Path: m.data}.WriteJSON(roleFile, roleRecord{Role: Voter}) }, false},
 	} {
 		m := newK3sVoter(t)
 		s := m.server()

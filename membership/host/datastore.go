@@ -27,20 +27,14 @@ var errInUse = errors.New("a process that the unit did not start has the datasto
 // checkDatastoreUnused returns errInUse while a process has the datastore open. It tries etcd's lock on the
 // database, which ends with the process.
 func checkDatastoreUnused(dir string) error {
-	f, err := os.Open(filepath.Join(dir, "member", "snap", "db"))
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
-		return nil
-	}
-	if err != nil {
+	db := filepath.Join(dir, "member", "snap", "db")
+	switch unlock, err := durable.TryLock(db); {
+	case err == nil:
+		unlock()
+	case errors.Is(err, durable.ErrLocked):
+		return newFailure(DatastoreInUse, "%w: %s: find the process with: fuser %s", errInUse, db, db)
+	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ENOTDIR):
 		return fmt.Errorf("host: %w", err)
-	}
-	defer f.Close()
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if errors.Is(err, unix.EWOULDBLOCK) {
-		return newFailure(DatastoreInUse, "%w: %s: find the process with: fuser %s", errInUse, f.Name(), f.Name())
-	}
-	if err != nil {
-		return fmt.Errorf("host: lock %s: %w", f.Name(), err)
 	}
 	return nil
 }
@@ -54,7 +48,7 @@ func (s *Server) moveRemovedDatastore(member string) error {
 
 // moveDatastoreAside renames a datastore that no process uses, and returns its new path, or "" if there is none.
 // The new name has the reason, the time and the member's ID.
-func moveDatastoreAside(d fileStore, dir, why, member string) (string, error) {
+func moveDatastoreAside(d durable.Folder, dir, why, member string) (string, error) {
 	if member == "" {
 		member = "unknown"
 	}
@@ -71,10 +65,10 @@ func moveDatastoreAside(d fileStore, dir, why, member string) (string, error) {
 	}
 	mark := durable.AsideMark(why, time.Now()) + "-" + member
 	mover := durable.Mover{
-		BeforeEntry: func(name string) { d.markCrashPoint("move", name) },
-		BeforeSync:  func() { d.markCrashPoint("sync", "datastore") },
+		BeforeEntry: func(name string) { d.MarkCrashPoint("move", name) },
+		BeforeSync:  func() { d.MarkCrashPoint("sync", "datastore") },
 	}
-	d.markCrashPoint("move", "datastore")
+	d.MarkCrashPoint("move", "datastore")
 	if info, err := os.Lstat(dir); err == nil && info.IsDir() {
 		to := dir + "." + mark
 		if err = mover.MoveAside(dir, to); err == nil {
@@ -98,5 +92,5 @@ func moveDatastoreAside(d fileStore, dir, why, member string) (string, error) {
 // PutAside moves a datastore aside without an order. It returns the new path, or "" if there is no datastore. It
 // deletes nothing.
 func PutAside(datastore string) (string, error) {
-	return moveDatastoreAside(fileStore{}, datastore, "removed", "")
+	return moveDatastoreAside(durable.Folder{}, datastore, "removed", "")
 }

@@ -32,7 +32,7 @@ func TestDeadlinePassesDuringAnOrder(t *testing.T) {
 			s := m.server()
 			// The term is the first thing that an order writes, so the order has begun in time.
 			passed := false
-			s.files.crashHook = func(string) { passed = true }
+			s.files.Before = func(string) { passed = true }
 			r := s.Order(WithEnvelope(t.Context(), Envelope{Expired: func() bool { return passed }}), tt.o)
 			if r.Code != LateOrder {
 				t.Errorf("the answer is %+v", r)

@@ -26,11 +26,11 @@ func (s *Server) Facts(ctx context.Context) (fitness.ServerFacts, error) {
 		return out, err
 	}
 	out.Running = unit.Running
-	fenced, err := s.files.readJSON(fenceFile, &fence)
+	fenced, err := s.files.ReadJSON(fenceFile, &fence)
 	if err != nil {
 		return out, err
 	}
-	if _, err := s.files.readJSON(startsFile, &starts); err != nil {
+	if _, err := s.files.ReadJSON(startsFile, &starts); err != nil {
 		return out, err
 	}
 	if fenced {
@@ -48,13 +48,13 @@ func (s *Server) Facts(ctx context.Context) (fitness.ServerFacts, error) {
 	if out.Datastore && s.options.K3s != nil {
 		out.DatastoreDir = s.options.Datastore
 	}
-	if _, err := s.files.readJSON(termFile, &term); err != nil {
+	if _, err := s.files.ReadJSON(termFile, &term); err != nil {
 		return out, err
 	}
 	out.Term, out.ChecksOrders = term.Term, s.options.Fleet != nil
 	if out.Role == Voter {
 		var swap storedSwap
-		if _, err := s.files.readJSON(swapFile, &swap); err != nil {
+		if _, err := s.files.ReadJSON(swapFile, &swap); err != nil {
 			return out, err
 		}
 		out.CanStoreSwap, out.StoredSwap = s.isStartGuarded(ctx, startCheckAge), swap.Operation

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 	"suffrage/membership"
 )
 
@@ -60,15 +61,15 @@ func (e *FencedError) Unwrap() error { return ErrFenced }
 // Fenced returns a *FencedError if the host with this data directory must not start its member, and otherwise
 // nil. A fence file that cannot be read counts as a fence.
 func Fenced(data string) error {
-	d := fileStore{path: data}
-	_, err := os.Lstat(d.pathOf(fenceFile))
+	d := durable.Folder{Path: data}
+	_, err := os.Lstat(d.PathOf(fenceFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	e := &FencedError{Path: d.pathOf(fenceFile)}
+	e := &FencedError{Path: d.PathOf(fenceFile)}
 	var f fenceRecord
 	if err == nil {
-		_, err = d.readJSON(fenceFile, &f)
+		_, err = d.ReadJSON(fenceFile, &f)
 	}
 	if err != nil {
 		e.Why = err.Error()
@@ -97,8 +98,8 @@ func Begin(ctx context.Context, data string) error {
 	if err := os.MkdirAll(data, 0o700); err != nil {
 		return fmt.Errorf("host: make the data directory: %w", err)
 	}
-	d := fileStore{path: data}
-	unlock, err := d.lockStarts(ctx)
+	d := durable.Folder{Path: data}
+	unlock, err := lockStarts(ctx, d)
 	if err != nil {
 		return err
 	}
@@ -106,21 +107,21 @@ func Begin(ctx context.Context, data string) error {
 	if err := Fenced(data); err != nil {
 		return err
 	}
-	if err := d.checkFoundingComplete(); err != nil {
+	if err := checkFoundingComplete(d); err != nil {
 		return err
 	}
 	var n startCount
-	if _, err := d.readJSON(startsFile, &n); err != nil {
+	if _, err := d.ReadJSON(startsFile, &n); err != nil {
 		return err
 	}
 	n.Count++
-	return d.writeJSON(startsFile, n)
+	return d.WriteJSON(startsFile, n)
 }
 
 // Started reports whether the member of this host was ever started.
 func Started(data string) (bool, error) {
 	var n startCount
-	return fileStore{path: data}.readJSON(startsFile, &n)
+	return durable.Folder{Path: data}.ReadJSON(startsFile, &n)
 }
 
 // fenceMember sets the fence, proves it by a start that must be refused, and records the proof.
@@ -141,7 +142,7 @@ func (s *Server) fenceMember(ctx context.Context, o Order) error {
 	}
 	f.UnitStarts, f.Invocation = unit.Starts, unit.Invocation
 	f.Proven = time.Now().UTC()
-	return s.files.writeJSON(fenceFile, f)
+	return s.files.WriteJSON(fenceFile, f)
 }
 
 // proveFence tries to start the unit, and fails unless the fence refuses that. If the member starts anyway, it
@@ -151,7 +152,7 @@ func (s *Server) proveFence(ctx context.Context) error {
 	if err != nil {
 		return newFailure(membership.FenceNotProven, "the fence is set, but systemd does not report what runs: %w", err)
 	}
-	s.files.markCrashPoint("start", "unit")
+	s.files.MarkCrashPoint("start", "unit")
 	switch err := s.options.Unit.Start(ctx); {
 	case err == nil && before.Running:
 		return newFailure(membership.FenceNotProven, "the fence is set, but the unit did not refuse a start")
@@ -167,19 +168,19 @@ func (s *Server) proveFence(ctx context.Context) error {
 // writeFence writes the fence file, unless a proven one exists. It rewrites an unproven one, because its writer
 // may have died before the file was on the disk.
 func (s *Server) writeFence(ctx context.Context, o Order) (fenceRecord, error) {
-	unlock, err := s.files.lockStarts(ctx)
+	unlock, err := lockStarts(ctx, s.files)
 	if err != nil {
 		return fenceRecord{}, err
 	}
 	defer unlock()
 	var f fenceRecord
-	exists, err := s.files.readJSON(fenceFile, &f)
+	exists, err := s.files.ReadJSON(fenceFile, &f)
 	if err != nil || exists && !f.Proven.IsZero() {
 		return f, err
 	}
 	if !exists || f.Operation == "" { // a fence that no order set may lack the count of starts
 		var starts startCount
-		if _, err := s.files.readJSON(startsFile, &starts); err != nil {
+		if _, err := s.files.ReadJSON(startsFile, &starts); err != nil {
 			return f, err
 		}
 		f = fenceRecord{Operation: o.Operation, Term: o.Term, Member: o.Member, At: time.Now().UTC(), Starts: starts.Count}
@@ -187,12 +188,12 @@ func (s *Server) writeFence(ctx context.Context, o Order) (fenceRecord, error) {
 	if err := checkDeadline(ctx, Refused); err != nil {
 		return f, err
 	}
-	return f, s.files.writeJSON(fenceFile, f)
+	return f, s.files.WriteJSON(fenceFile, f)
 }
 
 // liftFence removes the fence file, unless the order's deadline has passed.
 func (s *Server) liftFence(ctx context.Context) error {
-	unlock, err := s.files.lockStarts(ctx)
+	unlock, err := lockStarts(ctx, s.files)
 	if err != nil {
 		return err
 	}
@@ -200,7 +201,7 @@ func (s *Server) liftFence(ctx context.Context) error {
 	if err := checkDeadline(ctx, Failed); err != nil {
 		return err
 	}
-	return s.files.removeFile(fenceFile)
+	return s.files.Remove(fenceFile)
 }
 
 // unfenceMember lifts the fence. On a voter it also starts the server, which may have died while it was fenced.
@@ -220,7 +221,7 @@ func (s *Server) unfenceMember(ctx context.Context) error {
 	if err := s.liftFence(ctx); err != nil || r.Role != Voter {
 		return err
 	}
-	s.files.markCrashPoint("start", "unit")
+	s.files.MarkCrashPoint("start", "unit")
 	if err := s.options.Unit.Start(ctx); err != nil {
 		return fmt.Errorf("the fence is lifted, but the member does not start: %w", err)
 	}
@@ -230,16 +231,16 @@ func (s *Server) unfenceMember(ctx context.Context) error {
 // FenceUnused puts up a standby's fence on a host that has no datastore and never got an order. The caller must know
 // from a quorum that the host has no member. An order to start may come at any moment, and then lifts the fence.
 func FenceUnused(ctx context.Context, data, datastore string) error {
-	d := fileStore{path: data}
-	unlock, err := d.lockStarts(ctx)
+	d := durable.Folder{Path: data}
+	unlock, err := lockStarts(ctx, d)
 	if err != nil {
 		return err
 	}
 	defer unlock()
 	var n startCount
-	ordered, roleErr := d.readJSON(roleFile, new(roleRecord))
+	ordered, roleErr := d.ReadJSON(roleFile, new(roleRecord))
 	has, datastoreErr := datafence.HasDatastore(datastore)
-	_, startsErr := d.readJSON(startsFile, &n)
+	_, startsErr := d.ReadJSON(startsFile, &n)
 	if err := errors.Join(roleErr, datastoreErr, startsErr); err != nil {
 		return err
 	}
@@ -249,5 +250,16 @@ func FenceUnused(ctx context.Context, data, datastore string) error {
 	if Fenced(data) != nil {
 		return nil
 	}
-	return d.writeJSON(fenceFile, fenceRecord{At: time.Now().UTC(), Prepared: true, Starts: n.Count})
+	return d.WriteJSON(fenceFile, fenceRecord{At: time.Now().UTC(), Prepared: true, Starts: n.Count})
+}
+
+const lockFile = "server.lock"
+
+// lockStarts takes the lock that keeps a start and a fence apart: a start is either counted before the fence or refused by it.
+func lockStarts(ctx context.Context, d durable.Folder) (unlock func(), err error) {
+	f, err := os.OpenFile(d.PathOf(lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, fmt.Errorf("host: lock: %w", err)
+	}
+	return durable.Lock(ctx, f)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 	"suffrage/membership"
 )
@@ -63,7 +64,7 @@ func (s *Server) readGrade(u UnitState) (g gradeState, err error) {
 		g.configured, g.byOwner = fitness.EtcdOnly, fitness.EtcdOnly
 	}
 	var last regradeRecord
-	if _, err := s.files.readJSON(gradeFile, &last); err != nil {
+	if _, err := s.files.ReadJSON(gradeFile, &last); err != nil {
 		return g, err
 	}
 	g.operation = last.Operation
@@ -112,7 +113,7 @@ func (k *K3s) runsKubelet(u UnitState) bool {
 
 // setGrade writes or removes the drop-in that makes the server etcd-only. It fails if another file overrides the
 // result.
-func (k *K3s) setGrade(ctx context.Context, f fileStore, to fitness.Grade) error {
+func (k *K3s) setGrade(ctx context.Context, f durable.Folder, to fitness.Grade) error {
 	if err := k.request(ctx, f, additions.Request{EtcdOnly: new(to == fitness.EtcdOnly)}); err != nil {
 		return err
 	}
@@ -182,7 +183,7 @@ func (s *Server) regradeServer(ctx context.Context, o Order) error {
 	if err := checkDeadline(ctx, Refused); err != nil {
 		return err
 	}
-	if err := s.files.writeJSON(gradeFile, regradeRecord{g.running, u.Starts, u.Invocation, o.Operation, time.Now().UTC()}); err != nil {
+	if err := s.files.WriteJSON(gradeFile, regradeRecord{g.running, u.Starts, u.Invocation, o.Operation, time.Now().UTC()}); err != nil {
 		return err
 	}
 	if g.configured != o.To {
@@ -205,7 +206,7 @@ func (s *Server) regradeServer(ctx context.Context, o Order) error {
 	if err := checkDeadline(ctx, Failed); err != nil {
 		return err
 	}
-	s.files.markCrashPoint("restart", "unit")
+	s.files.MarkCrashPoint("restart", "unit")
 	if err := unit.StartAgain(ctx); err != nil {
 		return err
 	}

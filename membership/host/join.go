@@ -1,6 +1,10 @@
 package host
 
-import "fmt"
+import (
+	"fmt"
+
+	"suffrage/internal/base/durable"
+)
 
 const joinFile = "join.json"
 
@@ -15,15 +19,15 @@ type Join struct {
 // Joining returns the Join that an order stored for the member's next start, or nil.
 func Joining(data string) (*Join, error) {
 	var j Join
-	there, err := fileStore{path: data}.readJSON(joinFile, &j)
+	there, err := durable.Folder{Path: data}.ReadJSON(joinFile, &j)
 	if err != nil || !there {
 		return nil, err
 	}
 	if len(j.Peers) == 0 {
-		return nil, fmt.Errorf("host: %s names no members", fileStore{path: data}.pathOf(joinFile))
+		return nil, fmt.Errorf("host: %s names no members", durable.Folder{Path: data}.PathOf(joinFile))
 	}
 	return &j, nil
 }
 
 // Joined removes the stored Join, because the datastore knows the members from now on.
-func Joined(data string) error { return fileStore{path: data}.removeFile(joinFile) }
+func Joined(data string) error { return durable.Folder{Path: data}.Remove(joinFile) }

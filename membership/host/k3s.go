@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 	"suffrage/membership"
 )
@@ -108,7 +109,7 @@ func joinPort(s Settings, peers map[string]string) string {
 const K3sPort = "6443"
 
 // changeRole updates Suffrage's additions for a new role. If server is empty, K3s joins the one that it has.
-func (k *K3s) changeRole(ctx context.Context, f fileStore, role additions.Role, server string, carried *delivery) error {
+func (k *K3s) changeRole(ctx context.Context, f durable.Folder, role additions.Role, server string, carried *delivery) error {
 	u, err := k.readServerUnit(ctx)
 	if err != nil {
 		return err
@@ -128,7 +129,7 @@ func (k *K3s) changeRole(ctx context.Context, f fileStore, role additions.Role, 
 }
 
 // request changes some of Suffrage's additions, and keeps K3s's role.
-func (k *K3s) request(ctx context.Context, f fileStore, r additions.Request) error {
+func (k *K3s) request(ctx context.Context, f durable.Folder, r additions.Request) error {
 	u, err := k.readServerUnit(ctx)
 	if err != nil {
 		return err
@@ -155,7 +156,7 @@ func (k *K3s) checkStart(ctx context.Context, joins bool) error {
 // prepareServerStart stops K3s's agent, and writes the settings for K3s's server. The host is still fenced then,
 // so a boot cannot start both, which would run the same containers. It writes before it stops anything, so the
 // agent goes on if the disk is not writable.
-func (k *K3s) prepareServerStart(ctx context.Context, f fileStore, server string, carried *delivery) error {
+func (k *K3s) prepareServerStart(ctx context.Context, f durable.Folder, server string, carried *delivery) error {
 	if err := k.request(ctx, f, additions.Request{Server: server}); err != nil {
 		return err
 	}
@@ -169,17 +170,17 @@ func (k *K3s) prepareServerStart(ctx context.Context, f fileStore, server string
 }
 
 // stopAgent stops K3s's agent, if this host has a unit for it.
-func (k *K3s) stopAgent(ctx context.Context, f fileStore) error {
+func (k *K3s) stopAgent(ctx context.Context, f durable.Folder) error {
 	if k == nil || k.Agent == nil {
 		return nil
 	}
-	f.markCrashPoint("stop", "agent unit")
+	f.MarkCrashPoint("stop", "agent unit")
 	return k.Agent.Stop(ctx)
 }
 
 // startAgent takes the keys for servers out of Suffrage's drop-ins, and starts K3s's agent. If server is empty,
 // the agent joins the one that the settings name.
-func (k *K3s) startAgent(ctx context.Context, f fileStore, server string) error {
+func (k *K3s) startAgent(ctx context.Context, f durable.Folder, server string) error {
 	if k == nil {
 		return nil
 	}
@@ -189,6 +190,6 @@ func (k *K3s) startAgent(ctx context.Context, f fileStore, server string) error 
 	if k.Agent == nil {
 		return nil
 	}
-	f.markCrashPoint("start", "agent unit")
+	f.MarkCrashPoint("start", "agent unit")
 	return k.Agent.Start(ctx)
 }

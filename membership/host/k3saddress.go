@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"path/filepath"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 )
 
@@ -38,7 +39,7 @@ func (u K3sUnit) SetNodeIP(dir string, address netip.Addr, isServer bool) error 
 	if err != nil || !s.needsNodeIP(isServer) && len(servers["node-ip"]) == 0 {
 		return err
 	}
-	return u.request(context.Background(), fileStore{}, dir, additions.Undecided, additions.Request{NodeIP: address.String()})
+	return u.request(context.Background(), durable.Folder{}, dir, additions.Undecided, additions.Request{NodeIP: address.String()})
 }
 
 // needsNodeIP reports whether K3s needs this host's address as node-ip, or has one already. With dual-stack one
@@ -56,5 +57,5 @@ func (u K3sUnit) SetServer(dir, server string) error {
 	if _, by := s.Overriding(u.underRoot(dir)); by.From != "" {
 		return fmt.Errorf("%s overrides %s: change its server to %s", by.From, joinDropIn, server)
 	}
-	return u.request(context.Background(), fileStore{}, dir, additions.Undecided, additions.Request{Server: server})
+	return u.request(context.Background(), durable.Folder{}, dir, additions.Undecided, additions.Request{Server: server})
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/additions"
 )
 
@@ -20,7 +21,7 @@ func (u K3sUnit) Environ() (out []string, err error) {
 
 // UndoStepDown makes this host a full server at its next start.
 func (k *K3s) UndoStepDown() error {
-	return k.request(context.Background(), fileStore{}, additions.Request{EtcdOnly: new(false)})
+	return k.request(context.Background(), durable.Folder{}, additions.Request{EtcdOnly: new(false)})
 }
 
 // PointAt makes K3s join this server at its next start: as an agent, or as a full server.
@@ -29,5 +30,5 @@ func (k *K3s) PointAt(ctx context.Context, server string, agent bool) error {
 	if agent {
 		role = additions.Agent
 	}
-	return k.changeRole(ctx, fileStore{}, role, server, nil)
+	return k.changeRole(ctx, durable.Folder{}, role, server, nil)
 }

@@ -42,7 +42,7 @@ func Prepare(ctx context.Context, data string, uid, gid int) (*Preparing, error)
 		dir.Close()
 		return nil, fmt.Errorf("host: lock: %w", err)
 	}
-	if p.unlock, err = acquireLock(ctx, f); err != nil {
+	if p.unlock, err = durable.Lock(ctx, f); err != nil {
 		dir.Close()
 		return nil, err
 	}

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"suffrage/internal/base/durable"
 )
 
 // prepare puts up the fence of suffrage standby prepare.
@@ -41,7 +43,7 @@ func TestPreparing(t *testing.T) {
 		t.Errorf("and not after it: %v", err)
 	}
 
-	if err := (fileStore{path: data}).writeJSON(fenceFile, fenceRecord{Operation: "op", Term: 7}); err != nil {
+	if err := (durable.Folder{Path: data}).WriteJSON(fenceFile, fenceRecord{Operation: "op", Term: 7}); err != nil {
 		t.Fatal(err)
 	}
 	prepare(t, data)

@@ -48,7 +48,7 @@ func TestRemoved(t *testing.T) {
 // removedUntil dies before the n-th system call that changes something.
 func removedUntil(t *testing.T, s *Server, n int) (at string, done bool) {
 	t.Helper()
-	s.files.crashHook = func(what string) {
+	s.files.Before = func(what string) {
 		if n--; n < 0 {
 			panic(crash{what})
 		}

@@ -27,7 +27,7 @@ type roleRecord struct {
 // and any other host is a standby.
 func (s *Server) readRole() (roleRecord, error) {
 	var r roleRecord
-	there, err := s.files.readJSON(roleFile, &r)
+	there, err := s.files.ReadJSON(roleFile, &r)
 	if err != nil || there {
 		return r, err
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/additions"
 	"suffrage/membership"
@@ -155,7 +156,7 @@ func clipLine(s string) string { return text.Clip(text.Line(s), maxShownValue) }
 // AddSaved gives this host the settings, files and manifests of a backup that it lacks. They replace all that was carried
 // before. forGood is for a K3s without a vote, whose additions nobody computes again. A second call repeats the first.
 func (k *K3s) AddSaved(ctx context.Context, saved Bundle, forGood bool) error {
-	var f fileStore
+	var f durable.Folder
 	if err := k.removeDelivery(f); err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 	"suffrage/membership"
 )
 
@@ -42,7 +43,7 @@ type Options struct {
 // Server carries out orders, one at a time.
 type Server struct {
 	options Options
-	files   fileStore
+	files   durable.Folder
 
 	mu sync.Mutex // held while an order is carried out
 
@@ -56,9 +57,9 @@ func New(o Options) (*Server, error) {
 	if err := os.MkdirAll(o.Data, 0o700); err != nil {
 		return nil, fmt.Errorf("host: make the data directory: %w", err)
 	}
-	s := &Server{options: o, files: fileStore{path: o.Data}}
+	s := &Server{options: o, files: durable.Folder{Path: o.Data}}
 	// What an earlier process renamed may not be on the disk yet.
-	return s, s.files.syncDir()
+	return s, s.files.Sync()
 }
 
 // Order carries out one order and returns how it ended. It refuses while another order is under way.
@@ -169,13 +170,13 @@ func (s *Server) startMember(ctx context.Context, o Order) error {
 	if err != nil {
 		return err
 	}
-	if err := s.files.removeFile(swapFile); err != nil { // left by the swap that took its last vote
+	if err := s.files.Remove(swapFile); err != nil { // left by the swap that took its last vote
 		return err
 	}
 	// The role comes first. Once the peers are written, an unfenced host may start at any moment, and
 	// has to know its member ID.
 	if !isRetry {
-		if err := s.files.writeJSON(roleFile, roleRecord{Voter, o.Member, o.Operation, time.Now().UTC()}); err != nil {
+		if err := s.files.WriteJSON(roleFile, roleRecord{Voter, o.Member, o.Operation, time.Now().UTC()}); err != nil {
 			return err
 		}
 	}
@@ -196,14 +197,14 @@ func (s *Server) startMember(ctx context.Context, o Order) error {
 			return err
 		}
 	case !hasData:
-		if err := s.files.writeJSON(joinFile, Join{o.Operation, o.Member, o.Peers}); err != nil {
+		if err := s.files.WriteJSON(joinFile, Join{o.Operation, o.Member, o.Peers}); err != nil {
 			return err
 		}
 	}
 	if err := s.liftFence(ctx); err != nil {
 		return err
 	}
-	s.files.markCrashPoint("start", "unit")
+	s.files.MarkCrashPoint("start", "unit")
 	return s.options.Unit.Start(ctx)
 }
 
@@ -228,7 +229,7 @@ func (s *Server) restartMember(ctx context.Context) error {
 	if err := checkDeadline(ctx, Failed); err != nil {
 		return err
 	}
-	s.files.markCrashPoint("restart", "unit")
+	s.files.MarkCrashPoint("restart", "unit")
 	return unit.StartAgain(ctx)
 }
 
@@ -260,7 +261,7 @@ func (s *Server) retireMember(ctx context.Context, o Order) error {
 	if err := checkDeadline(ctx, Failed); err != nil {
 		return err
 	}
-	s.files.markCrashPoint("stop", "unit")
+	s.files.MarkCrashPoint("stop", "unit")
 	if err := s.options.Unit.Stop(ctx); err != nil {
 		return err
 	}
@@ -278,7 +279,7 @@ func (s *Server) retireMember(ctx context.Context, o Order) error {
 	if err := s.retireDatastore(member); err != nil {
 		return err
 	}
-	if err := s.files.removeFile(joinFile); err != nil {
+	if err := s.files.Remove(joinFile); err != nil {
 		return err
 	}
 	// The role is written last, so a host that reports itself as a standby is completely retired.
@@ -286,19 +287,19 @@ func (s *Server) retireMember(ctx context.Context, o Order) error {
 		return err
 	}
 	if role.Role != Standby || role.Member != "" || role.Operation != o.Operation {
-		if err := s.files.writeJSON(roleFile, roleRecord{Role: Standby, Operation: o.Operation, At: time.Now().UTC()}); err != nil {
+		if err := s.files.WriteJSON(roleFile, roleRecord{Role: Standby, Operation: o.Operation, At: time.Now().UTC()}); err != nil {
 			return err
 		}
 	}
 	// Until here FinishSwap needs it, to go on after a crash.
-	return s.files.removeFile(swapFile)
+	return s.files.Remove(swapFile)
 }
 
 // findRetiredMemberID returns the member ID for the name of a retired datastore. It takes it from the order, the
 // role file or the fence, and returns "" if none has it.
 func (s *Server) findRetiredMemberID(o Order, r roleRecord) (string, error) {
 	var f fenceRecord
-	if _, err := s.files.readJSON(fenceFile, &f); err != nil {
+	if _, err := s.files.ReadJSON(fenceFile, &f); err != nil {
 		return "", err
 	}
 	for _, m := range []string{o.Member, r.Member, f.Member} {
@@ -316,7 +317,7 @@ func (s *Server) findRetiredMemberID(o Order, r roleRecord) (string, error) {
 //
 // The fence stays unproven until an order proves it.
 func Removed(ctx context.Context, data, datastore, member string) error {
-	s := &Server{options: Options{Data: data, Datastore: datastore}, files: fileStore{path: data}}
+	s := &Server{options: Options{Data: data, Datastore: datastore}, files: durable.Folder{Path: data}}
 	return s.retireRemovedMember(ctx, member)
 }
 
@@ -329,7 +330,7 @@ func (s *Server) retireRemovedMember(ctx context.Context, member string) error {
 		return err
 	}
 	if r.Member != "" && r.Member != member {
-		return fmt.Errorf("host: member %s was removed, and %s says member %s: the datastore is left where it is", member, s.files.pathOf(roleFile), r.Member)
+		return fmt.Errorf("host: member %s was removed, and %s says member %s: the datastore is left where it is", member, s.files.PathOf(roleFile), r.Member)
 	}
 	if Fenced(s.options.Data) == nil { // keep an order's fence, which names its operation
 		if _, err := s.writeFence(ctx, Order{Member: member}); err != nil {
@@ -339,8 +340,8 @@ func (s *Server) retireRemovedMember(ctx context.Context, member string) error {
 	if err := s.moveRemovedDatastore(member); err != nil {
 		return err
 	}
-	if err := s.files.removeFile(joinFile); err != nil {
+	if err := s.files.Remove(joinFile); err != nil {
 		return err
 	}
-	return s.files.writeJSON(roleFile, roleRecord{Role: Standby, At: time.Now().UTC()})
+	return s.files.WriteJSON(roleFile, roleRecord{Role: Standby, At: time.Now().UTC()})
 }

@@ -2,17 +2,15 @@ package host
 
 import (
 	"fmt"
-	"io"
 	"math"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"suffrage/internal/base/durable"
 )
 
 // Settings has the values of K3s's flags by their long names, in the order in which K3s reads them. If a flag
@@ -26,19 +24,10 @@ type Setting struct{ Value, From, Variable, Alias string }
 // CommandLine is Setting.From for a flag on the command line.
 const CommandLine = "the command line"
 
-// readSmallFile reads a file, and fails if it is larger than maxFileSize.
-func readSmallFile(path string) ([]byte, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxFileSize+1))
-	if err == nil && len(data) > maxFileSize {
-		err = fmt.Errorf("larger than %d KiB", maxFileSize>>10)
-	}
-	return data, err
-}
+// maxFileSize limits the settings files that are read, in bytes.
+const maxFileSize = 64 << 10
+
+func readSmallFile(path string) ([]byte, error) { return durable.ReadFile(path, maxFileSize) }
 
 // Last returns a flag's last value, which is the one that counts, or a zero Setting.
 func (s Settings) Last(flag string) Setting {

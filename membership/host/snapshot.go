@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/durable"
 	"suffrage/membership"
 )
 
@@ -31,17 +32,17 @@ func (s *Server) saveSnapshot(ctx context.Context, o Order) error {
 	if slices.ContainsFunc(have, func(f fitness.SnapshotFacts) bool { return f.Operation == o.Operation }) {
 		return nil
 	}
-	s.files.markCrashPoint("save", "snapshot")
+	s.files.MarkCrashPoint("save", "snapshot")
 	got, err := s.options.Save(ctx, o.Operation)
 	if err != nil {
 		return newFailure(membership.SnapshotFailed, "%w", err)
 	}
 	got.Operation = o.Operation
-	d := fileStore{path: filepath.Dir(got.File), crashHook: s.files.crashHook}
-	if err := d.writeJSON(filepath.Base(got.File)+recordSuffix, got); err != nil {
+	d := durable.Folder{Path: filepath.Dir(got.File), Before: s.files.Before}
+	if err := d.WriteJSON(filepath.Base(got.File)+recordSuffix, got); err != nil {
 		return newFailure(membership.SnapshotFailed, "%w", err)
 	}
-	return removeOrphanedRecords(d.path)
+	return removeOrphanedRecords(d.Path)
 }
 
 // removeOrphanedRecords removes the records of snapshots that were pruned.
@@ -66,7 +67,7 @@ func Snapshots(dir string) ([]fitness.SnapshotFacts, error) {
 	var out []fitness.SnapshotFacts
 	for _, n := range names {
 		var f fitness.SnapshotFacts
-		if _, err := (fileStore{path: dir}).readJSON(n, &f); err != nil || f.Operation == "" {
+		if _, err := (durable.Folder{Path: dir}).ReadJSON(n, &f); err != nil || f.Operation == "" {
 			continue
 		}
 		file := filepath.Join(dir, strings.TrimSuffix(n, recordSuffix))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 )
 
 // Standing is what a host has of any cluster, read at the moment it is asked
@@ -55,12 +56,12 @@ func StandingOf(data, datastore string, identity func(dataDir string) (cluster, 
 	var (
 		s Standing
 		r roleRecord
-		d = fileStore{path: data}
+		d = durable.Folder{Path: data}
 	)
 	if f, ok := errors.AsType[*FencedError](Fenced(data)); ok {
 		s.Fence, s.Prepared = f.Why, f.Prepared
 	}
-	there, err := d.readJSON(roleFile, &r)
+	there, err := d.ReadJSON(roleFile, &r)
 	if err != nil {
 		return s, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 	"suffrage/membership"
 )
 
@@ -27,7 +28,7 @@ type storedSwap struct {
 // before a server starts without a datastore, or with that of a removed member. Such a server would join again,
 // or found a cluster.
 func CheckStoredSwap(data string) error {
-	path := fileStore{path: data}.pathOf(swapFile)
+	path := durable.Folder{Path: data}.PathOf(swapFile)
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -42,7 +43,7 @@ func (s *Server) storeSwap(ctx context.Context, o Order) error {
 		return newRefusal(membership.FenceNotProven, "a start of the server on %s does not check for a swap: run there: %s",
 			s.options.Host, advice.Sudo("suffrage standby prepare").There())
 	}
-	return s.files.writeJSON(swapFile, storedSwap{o.Operation, o.Member, time.Now().UTC()})
+	return s.files.WriteJSON(swapFile, storedSwap{o.Operation, o.Member, time.Now().UTC()})
 }
 
 // startCheckCache is the newest answer of Options.ChecksStarts.
@@ -73,7 +74,7 @@ func (s *Server) isStartGuarded(ctx context.Context, maxAge time.Duration) bool 
 // missing fence in K3s's data directory.
 func (s *Server) FinishSwap(ctx context.Context) (retired bool, err error) {
 	var swap storedSwap
-	if stored, err := s.files.readJSON(swapFile, &swap); err != nil || s.options.Fleet == nil {
+	if stored, err := s.files.ReadJSON(swapFile, &swap); err != nil || s.options.Fleet == nil {
 		return false, err
 	} else if !stored {
 		return false, s.restoreDataFence(ctx)
@@ -91,7 +92,7 @@ func (s *Server) FinishSwap(ctx context.Context) (retired bool, err error) {
 	}
 	defer s.mu.Unlock()
 	var now storedSwap
-	if _, err := s.files.readJSON(swapFile, &now); err != nil || now.Operation != swap.Operation {
+	if _, err := s.files.ReadJSON(swapFile, &now); err != nil || now.Operation != swap.Operation {
 		return false, err
 	}
 	isSame, err := s.isStillMember(swap.Member)
@@ -99,7 +100,7 @@ func (s *Server) FinishSwap(ctx context.Context) (retired bool, err error) {
 		return false, err
 	}
 	if _, listed := members[swap.Member]; listed || !isSame {
-		return false, s.files.removeFile(swapFile)
+		return false, s.files.Remove(swapFile)
 	}
 	o := Order{Verb: membership.Retire, Operation: swap.Operation, Member: swap.Member}
 	if s.options.K3s != nil { // K3s's agent needs a server

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -61,8 +62,8 @@ func (u *unit) State(context.Context) (UnitState, error) {
 func newK3s(t *testing.T) *machine {
 	m := newMachine(t)
 	m.k3s, m.agent = true, &unit{data: m.data, running: true}
-	d := fileStore{path: m.data}
-	if err := errors.Join(os.MkdirAll(m.data, 0o700), d.writeJSON(fenceFile, fenceRecord{Operation: "prepare"})); err != nil {
+	d := durable.Folder{Path: m.data}
+	if err := errors.Join(os.MkdirAll(m.data, 0o700), d.WriteJSON(fenceFile, fenceRecord{Operation: "prepare"})); err != nil {
 		t.Fatal(err)
 	}
 	return m

@@ -3,13 +3,15 @@ package host
 import (
 	"path/filepath"
 	"testing"
+
+	"suffrage/internal/base/durable"
 )
 
 func TestFenceUnused(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
 		data := t.TempDir()
 		if ordered {
-			if err := (fileStore{path: data}).writeJSON(roleFile, roleRecord{Role: Voter}); err != nil {
+			if err := (durable.Folder{Path: data}).WriteJSON(roleFile, roleRecord{Role: Voter}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -1,5 +1,5 @@
 // Package durable makes the names of files outlast a power cut. Syncing a file keeps its content; its
-// name is kept by syncing the directory that it is in.
+// name is kept by syncing the directory that it is in. The package also reads small files, and locks them.
 package durable
 
 import (

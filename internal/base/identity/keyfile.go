@@ -4,7 +4,6 @@ import (
 	"crypto"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"syscall"
@@ -69,7 +68,7 @@ func readKeyFile(path string) ([]byte, error) {
 		return nil, advice.Errorf("identity: read key %s: %w: mode %04o is wider than 0600; if nobody else can have read it, run: %s",
 			path, ErrKeyFile, mode, advice.Run("chmod 0600 %s", path))
 	}
-	data, err := readBounded(f, maxPEM)
+	data, err := durable.ReadAll(f, maxPEM)
 	if err != nil {
 		return nil, fmt.Errorf("identity: read key %s: %w: %w", path, ErrKeyFile, err)
 	}
@@ -79,17 +78,6 @@ func readKeyFile(path string) ([]byte, error) {
 // open does not wait for the writer of a named pipe.
 func open(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-}
-
-func readBounded(r io.Reader, most int) ([]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(r, int64(most)+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(data) > most {
-		return nil, fmt.Errorf("larger than %d KiB", most>>10)
-	}
-	return data, nil
 }
 
 // readPEMFile reads a public file of bounded size: a certificate or a request.
@@ -104,7 +92,7 @@ func readBoundedFile(path string, most int) ([]byte, error) {
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s: not a regular file", path)
 	}
-	data, err := readBounded(f, most)
+	data, err := durable.ReadAll(f, most)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
+	"suffrage/internal/base/durable"
 )
 
 // Dir belongs to root alone. Remove follows the manifest as root, so the services' user must not be able
@@ -144,15 +144,14 @@ func (r Root) Lock() (unlock func(), err error) {
 		return nil, fmt.Errorf("standby: %s has to be a directory of root's with mode 0700, and is %s of user %d: look at what made it",
 			Dir, info.Mode(), owner)
 	}
-	f, err := os.Open(dir)
+	unlock, err = durable.TryLock(dir)
+	if errors.Is(err, durable.ErrLocked) {
+		return nil, errors.New("standby: another suffrage standby is at work here: wait for its end")
+	}
 	if err != nil {
 		return nil, fmt.Errorf("standby: %w", err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close() //nolint:errcheck // it is open only for its lock
-		return nil, fmt.Errorf("standby: another suffrage standby is at work here (%w): wait for its end", err)
-	}
-	return func() { f.Close() }, nil //nolint:errcheck // it is open only for its lock
+	return unlock, nil
 }
 
 // IsEditedSince reports whether a file has neither the content that Prepare wrote nor its earlier one.

@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
@@ -47,18 +45,14 @@ func ReadNoFollow(path string) ([]byte, fs.FileInfo, error) {
 
 // LockDirectory keeps a second command from changing a directory. The kernel ends the lock with the process.
 func LockDirectory(dir string) (unlock func(), err error) {
-	f, err := os.Open(dir)
+	unlock, err = durable.TryLock(dir)
+	if errors.Is(err, durable.ErrLocked) {
+		return nil, fmt.Errorf("nothing was changed: another command is changing the files in %s: wait for its end", dir)
+	}
 	if err != nil {
 		return nil, config.Invalid(advice.Errorf("this host has no settings: %w: run %s, or join", err, advice.Sudo("suffrage init")))
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		return nil, fmt.Errorf("nothing was changed: another command is changing the files in %s (%w): wait for its end", dir, err)
-	}
-	return func() {
-		_ = unix.Flock(int(f.Fd()), unix.LOCK_UN) // a child that is just being spawned would keep the lock after Close
-		f.Close()
-	}, nil
+	return unlock, nil
 }
 
 // ReadJSON decodes a file. It leaves the value as it is if the file does not exist.

@@ -14,6 +14,7 @@ import (
 	"net/netip"
 	"time"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll"
@@ -161,7 +162,7 @@ func (n Newcomer) postJSON(ctx context.Context, route string, body []byte, accep
 		return err
 	}
 	defer resp.Body.Close()
-	answer, err := readAtMost(resp.Body, maxAnswer)
+	answer, err := durable.ReadAll(resp.Body, maxAnswer)
 	if err != nil {
 		return err
 	}

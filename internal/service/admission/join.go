@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/strict"
 )
@@ -136,7 +137,7 @@ func describeClockOffset(off time.Duration) string {
 // readHostRequest decodes a request, and returns the host that its certificate signing request describes.
 // It fails unless the connection was made with that host's key.
 func readHostRequest(req *http.Request) (r Request, h identity.RosterHost, err error) {
-	text, err := readAtMost(req.Body, maxRequest)
+	text, err := durable.ReadAll(req.Body, maxRequest)
 	if err != nil {
 		return r, h, err
 	}

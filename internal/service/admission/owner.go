@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/strict"
@@ -83,7 +84,7 @@ func (s *Server) runOwnerCommand(req *http.Request, from string) (any, error) {
 		return nil, fmt.Errorf("the CA takes no such command from here: run it on %s, with the same version of Suffrage", s.List().Signer().Name)
 	}
 	cmd := OwnerRequest{from: from}
-	text, err := readAtMost(req.Body, maxRequest)
+	text, err := durable.ReadAll(req.Body, maxRequest)
 	if err == nil && len(text) > 0 {
 		err = strict.JSON(text, maxRequest, &cmd)
 	}
@@ -254,7 +255,7 @@ func Command(ctx context.Context, dir, name string, cmd OwnerRequest, into any) 
 		return err
 	}
 	defer resp.Body.Close()
-	text, err := readAtMost(resp.Body, maxAnswer)
+	text, err := durable.ReadAll(resp.Body, maxAnswer)
 	if err != nil {
 		return err
 	}

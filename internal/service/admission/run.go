@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -195,13 +194,4 @@ func (l *rateLimiter) allow(from netip.Addr, now time.Time) bool {
 	}
 	l.requests[from]++
 	return true
-}
-
-// readAtMost reads r to its end. It fails if there are more than most bytes.
-func readAtMost(r io.Reader, most int64) ([]byte, error) {
-	text, err := io.ReadAll(io.LimitReader(r, most+1))
-	if err == nil && int64(len(text)) > most {
-		err = errors.New("too large")
-	}
-	return text, err
 }
