@@ -10,7 +10,7 @@ import (
 // layers lists the product's folders from the top down, as CONTRIBUTING.md draws them. A package imports only
 // its own layer and those below. The folders outside internal are one layer.
 var layers = []string{"cmd", "internal/demo", "internal/daemon", "internal/owner", "internal/show", "internal/fleet",
-	"internal/service", "internal/host", "internal/datastore", publicLayer, "internal/rules", "internal/base"}
+	"internal/service", "internal/host", "internal/datastore", publicLayer, "internal/rules", "internal/k3s", "internal/base"}
 
 const publicLayer = "public"
 
@@ -26,8 +26,12 @@ func layerOf(pkg string) int {
 	return level
 }
 
-// pureBase are the packages of internal/base that do no I/O.
-var pureBase = []string{"internal/base/advice", "internal/base/redact", "internal/base/text"}
+// isPure reports whether a package has to stay free of I/O.
+func isPure(pkg string) bool {
+	return strings.HasPrefix(pkg, "internal/rules/") || slices.Contains([]string{
+		"internal/k3s/additions", "internal/k3s/nextstart", "internal/base/advice", "internal/base/redact", "internal/base/text",
+	}, pkg)
+}
 
 func TestImportsPointDown(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, ".").Output()
@@ -50,11 +54,10 @@ func TestImportsPointDown(t *testing.T) {
 			switch {
 			case path == "github.com/spf13/cobra" && from != "cmd/suffrage":
 				t.Errorf("%s imports cobra: pass a context and options instead", from)
-			case strings.HasPrefix(from, "internal/rules/") && strings.HasPrefix(to, "internal/rules/"): // both are free of I/O
 			case !ours || slices.Contains(deciders, to):
 			case layerOf(to) < layerOf(from):
 				t.Errorf("%s imports %s, which is above it", from, to)
-			case strings.HasPrefix(from, "internal/rules/") && !slices.Contains(pureBase, to): // see TestPure
+			case isPure(from) && !isPure(to): // see TestPure
 				t.Errorf("%s imports %s, but must stay free of I/O", from, to)
 			}
 		}

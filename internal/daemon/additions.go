@@ -12,8 +12,8 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/guest"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/owner/machine"
-	"suffrage/internal/rules/additions"
 	"suffrage/membership"
 )
 

@@ -16,8 +16,8 @@ import (
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
-	"suffrage/internal/rules/additions"
-	"suffrage/internal/rules/nextstart"
+	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/nextstart"
 	"suffrage/internal/service/agent"
 	"suffrage/membership/etcd"
 )

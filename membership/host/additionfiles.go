@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 )
 
 // addedDropIns are Suffrage's drop-ins in the order in which they are written. The carried settings come last, because

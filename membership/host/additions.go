@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 )
 
 // Package additions decides what Suffrage adds to K3s's settings. This file reads its inputs, and additionfiles.go

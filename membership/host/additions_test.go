@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 )
 
 // The server and the token move to the unit's environment, and back for a leave. After a crash at any point K3s has both.

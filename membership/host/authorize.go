@@ -12,7 +12,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/lease"
 	"suffrage/membership"
 )

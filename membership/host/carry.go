@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership"
 )
 

@@ -12,7 +12,7 @@ import (
 	"slices"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 )
 
 const (

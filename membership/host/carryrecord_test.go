@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 )
 
 // The promoted host gets the same list as the server would from the same config.yaml. So does the next one.

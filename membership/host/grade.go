@@ -8,7 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership"
 )
 

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 )
 
 // OwnersSettings returns the unit's settings without the server and the node-ip that Suffrage has written.

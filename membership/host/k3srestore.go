@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 )
 
 // Environ returns the unit's variables as NAME=VALUE, to run K3s as systemd would. They may contain

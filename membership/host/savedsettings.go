@@ -11,7 +11,7 @@ import (
 
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/text"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership"
 )
 

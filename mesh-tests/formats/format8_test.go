@@ -11,7 +11,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/datafence"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/rules/event"
 	"suffrage/internal/service/notify"
 	"suffrage/internal/show/report"

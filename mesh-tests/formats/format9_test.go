@@ -15,7 +15,7 @@ import (
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/host/standby/standbytest"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/rules/event"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/service/notify"

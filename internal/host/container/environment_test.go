@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 )
 
 // K3s's settings outlast the volumes if they are a bind mount. A new first server must not try to join the old cluster.

@@ -22,7 +22,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/datafence"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 	"suffrage/probes"

@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )

@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )

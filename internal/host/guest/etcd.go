@@ -7,7 +7,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/datastore/bootstrap"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership/etcd"
 )
 

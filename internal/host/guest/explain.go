@@ -14,7 +14,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bootstrap"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/rules/distro"
 )
 

@@ -19,7 +19,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/datastore/bootstrap"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
 	"suffrage/membership/host"

@@ -20,7 +20,7 @@ import (
 
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/bootstrap/bootstraptest"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
 	"suffrage/membership/host"

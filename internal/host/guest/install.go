@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"suffrage/internal/datastore/bootstrap"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )

@@ -5,7 +5,7 @@ import (
 	"os"
 	"slices"
 
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 )
 
 // Leave says how K3s goes on without Suffrage.

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/httpclient"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership/host"
 )
 

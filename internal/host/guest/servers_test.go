@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 )
 
 // K3s's uninstall script deletes the agent's CA and Suffrage's record of the voters. h2 has left for a new cluster.

@@ -14,7 +14,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 )
 
 // A playbook may empty /etc/rancher/k3s, and nobody could compute again what came with the vote. So a host with carried

@@ -9,7 +9,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/host/standby"
-	"suffrage/internal/rules/nextstart"
+	"suffrage/internal/k3s/nextstart"
 	"suffrage/membership/host"
 )
 

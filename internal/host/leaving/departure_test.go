@@ -4,9 +4,9 @@ import (
 	"os"
 	"testing"
 
-	"suffrage/internal/rules/nextstart"
-
 	"github.com/google/go-cmp/cmp"
+
+	"suffrage/internal/k3s/nextstart"
 )
 
 // outcome is what TestPlanDeparture compares of a Departure.

@@ -13,8 +13,8 @@ import (
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/text"
-	"suffrage/internal/rules/additions"
-	"suffrage/internal/rules/nextstart"
+	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/nextstart"
 	"suffrage/membership/host"
 )
 

@@ -10,7 +10,7 @@ import (
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/stop"
-	"suffrage/internal/rules/nextstart"
+	"suffrage/internal/k3s/nextstart"
 )
 
 // Hold keeps K3s's server from starting an old datastore. Run it before any guard goes, and before the host list changes,

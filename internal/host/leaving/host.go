@@ -32,8 +32,8 @@ import (
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/nextstart"
 	"suffrage/internal/rules/distro"
-	"suffrage/internal/rules/nextstart"
 )
 
 // Host is a host that Suffrage leaves.

@@ -15,7 +15,7 @@ import (
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/standby"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership/host"
 )
 

@@ -13,7 +13,7 @@ import (
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/host/standby/standbytest"
-	"suffrage/internal/rules/nextstart"
+	"suffrage/internal/k3s/nextstart"
 )
 
 // departures are the ways in which Suffrage gives K3s back.

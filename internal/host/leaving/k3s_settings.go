@@ -9,7 +9,7 @@ import (
 	"suffrage/internal/base/text"
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/manifest"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership/host"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/manifest"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )

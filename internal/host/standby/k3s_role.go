@@ -9,7 +9,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/host/manifest"
-	"suffrage/internal/rules/additions"
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership/host"
 )
 

@@ -8,7 +8,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/standby"
-	"suffrage/internal/rules/nextstart"
+	"suffrage/internal/k3s/nextstart"
 )
 
 // NewLeaving returns a host for the commands that take Suffrage away. It asks the other hosts once, so that a command

@@ -7,8 +7,8 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/nextstart"
 	"suffrage/internal/owner/action"
-	"suffrage/internal/rules/nextstart"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/show/view"
 )

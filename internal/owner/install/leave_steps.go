@@ -20,11 +20,11 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/services"
+	"suffrage/internal/k3s/nextstart"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
-	"suffrage/internal/rules/nextstart"
 	"suffrage/internal/service/admission"
 	"suffrage/membership/kube"
 )

@@ -11,11 +11,11 @@ import (
 	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/nextstart"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
-	"suffrage/internal/rules/nextstart"
 	"suffrage/membership/host"
 )
 

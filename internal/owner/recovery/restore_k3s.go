@@ -24,11 +24,11 @@ import (
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/unfinished"
-	"suffrage/internal/rules/additions"
 	"suffrage/membership/host"
 )
 

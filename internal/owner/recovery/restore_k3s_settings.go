@@ -18,9 +18,9 @@ import (
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/unfinished"
-	"suffrage/internal/rules/additions"
 	"suffrage/internal/show/view"
 	"suffrage/membership/host"
 )

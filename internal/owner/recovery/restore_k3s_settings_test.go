@@ -24,12 +24,12 @@ import (
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/host/services"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/owner/unfinished"
-	"suffrage/internal/rules/additions"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
 )

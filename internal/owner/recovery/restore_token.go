@@ -11,9 +11,9 @@ import (
 
 	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bootstrap"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/localk3s"
-	"suffrage/internal/rules/additions"
 	"suffrage/membership/host"
 )
 
