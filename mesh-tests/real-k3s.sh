@@ -7,7 +7,7 @@ tests=${1%%/*}
 parts=${1#"$tests"}
 lab=$PWD/bin/suffrage-lab
 
-go test -count=1 -timeout 20m -v -run "$1" ./membership/host
+go test -count=1 -timeout 20m -v -run "$1" ./internal/k3s/k3sconfig
 SUFFRAGE_LAB_BIN=$lab go test -count=1 -timeout 40m -parallel 1 -v -run "$1" ./mesh-tests/k3s
 
 booted=$(go test -list 'TestPods|TestK3sVPNAuth|TestNewK3s|TestAdoptSQLite|TestK3sCrashes' ./mesh-tests/systemd | grep '^Test')

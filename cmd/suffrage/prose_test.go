@@ -103,8 +103,8 @@ var textReaders = []string{
 	"internal/show/support/filter.go", "membership/etcd/explain.go",
 	// K3s's
 	"internal/host/standby/k3s_marker.go", // placeholders in the scripts of K3s's units
-	"internal/base/ready/kubelet.go", "internal/host/standby/k3s_version.go", "membership/host/k3sask.go",
-	"membership/host/k3slog.go",
+	"internal/base/ready/kubelet.go", "internal/host/standby/k3s_version.go", "internal/k3s/k3sconfig/ask.go",
+	"internal/k3s/k3sconfig/log.go",
 	// those of the kernel, Prometheus and chat services
 	"internal/daemon/metrics.go", "internal/host/container/volume.go", "internal/service/notify/receipt.go",
 	"internal/service/agent/resident.go", "probes/etcdmetrics.go", "probes/kernel.go",

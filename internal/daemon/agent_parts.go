@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/host/disk"
 	"suffrage/internal/host/power"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/hostcheck"
@@ -128,7 +129,7 @@ func (w *agentWiring) wireK3s(datastore *disk.Datastore) agent.K3sOptions {
 	return agent.K3sOptions{
 		Version: here.K3sVersion(), Started: here.K3sStarted, Bundle: here.K3sBundle, DatabaseSize: s.DatabaseSize,
 		Problems: w.wireK3sChecks(here),
-		Settings: func(ctx context.Context) (host.Settings, error) {
+		Settings: func(ctx context.Context) (k3sconfig.Settings, error) {
 			given, err := here.K3sServerSettings(ctx)
 			if err == nil {
 				datastore.Follow(standby.K3sEtcdDirs(given, s.K3s.DataDir))

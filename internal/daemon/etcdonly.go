@@ -8,6 +8,7 @@ import (
 	utilversion "k8s.io/apimachinery/pkg/util/version"
 
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/machine"
 	"suffrage/membership"
 	"suffrage/membership/host"
@@ -52,7 +53,7 @@ func newServerCorrector(s settings.Settings, k *host.K3s) serverCorrector {
 
 // correct replaces a server that is gone. If it cannot, it refuses the step down. Exception: a server that loses its
 // vote next needs no etcd.
-func (c serverCorrector) correct(ctx context.Context, k3s host.Settings) error {
+func (c serverCorrector) correct(ctx context.Context, k3s k3sconfig.Settings) error {
 	old := k3s.Last("server")
 	if old.Value == "" {
 		return nil
@@ -62,7 +63,7 @@ func (c serverCorrector) correct(ctx context.Context, k3s host.Settings) error {
 		return nil
 	}
 	next := "take --server out of its unit"
-	if old.From != host.CommandLine {
+	if old.From != k3sconfig.CommandLine {
 		next = "wait until another API server is ready"
 		if ready := c.findReady(ctx); ready != "" {
 			err := c.setServer(ctx, "https://"+ready)

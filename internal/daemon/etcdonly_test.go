@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 func TestOlderK3sGetsAWorkingServerBeforeItStepsDown(t *testing.T) {
@@ -31,13 +31,13 @@ func TestOlderK3sGetsAWorkingServerBeforeItStepsDown(t *testing.T) {
 		{version: "v1.32.8+k3s1", server: gone, from: file, ready: ready, corrected: true},
 		{version: "v1.33.4+k3s1", server: gone, from: file, ready: ready, corrected: true},
 		{version: "v1.32.9+k3s1", server: gone, from: file, ready: ready},
-		{version: "v1.33.5+k3s1", server: gone, from: host.CommandLine},
-		{version: "v1.34.2+k3s1", server: gone, from: host.CommandLine},
-		{version: "v1.33.4+k3s1", server: works, from: host.CommandLine, ready: ready},
+		{version: "v1.33.5+k3s1", server: gone, from: k3sconfig.CommandLine},
+		{version: "v1.34.2+k3s1", server: gone, from: k3sconfig.CommandLine},
+		{version: "v1.33.4+k3s1", server: works, from: k3sconfig.CommandLine, ready: ready},
 		{version: "v1.33.4+k3s1", from: file, ready: ready},
 		{version: "v1.33.4+k3s1", server: gone, from: file, refusal: "wait until"},
-		{version: "v1.33.4+k3s1", server: gone, from: host.CommandLine, ready: ready, refusal: "take --server out"},
-		{version: "v1.33.4+k3s1", server: gone, from: host.CommandLine, ready: ready, losesVote: true},
+		{version: "v1.33.4+k3s1", server: gone, from: k3sconfig.CommandLine, ready: ready, refusal: "take --server out"},
+		{version: "v1.33.4+k3s1", server: gone, from: k3sconfig.CommandLine, ready: ready, losesVote: true},
 	} {
 		var written string
 		err := serverCorrector{
@@ -45,7 +45,7 @@ func TestOlderK3sGetsAWorkingServerBeforeItStepsDown(t *testing.T) {
 			findReady: func(context.Context) string { return tt.ready },
 			setServer: func(_ context.Context, url string) error { written = url; return nil },
 			losesVote: func(context.Context) bool { return tt.losesVote },
-		}.correct(t.Context(), host.Settings{"server": {{Value: tt.server, From: tt.from}}})
+		}.correct(t.Context(), k3sconfig.Settings{"server": {{Value: tt.server, From: tt.from}}})
 		if (written == "https://"+ready) != tt.corrected || (err != nil) != (tt.refusal != "") || err != nil && !strings.Contains(err.Error(), tt.refusal) {
 			t.Errorf("%+v: wrote %q, error %v", tt, written, err)
 		}

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/host"
@@ -76,7 +77,7 @@ func openUnit(ctx context.Context, s settings.Settings, u host.Systemd) (restart
 
 // k3sUnit is a unit that knows how it starts K3s, and what K3s has logged.
 type k3sUnit interface {
-	K3sUnit(ctx context.Context) (host.K3sUnit, error)
+	K3sUnit(ctx context.Context) (k3sconfig.Unit, error)
 	Log(ctx context.Context, since time.Time) (string, error)
 }
 
@@ -86,7 +87,7 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 	if err != nil {
 		return nil, config.Invalid(err)
 	}
-	k := &host.K3s{Config: s.K3s.ConfigDir, DataDir: s.K3s.DataDir, Probe: ready.Client{K3s: s.K3s.DataDir}}
+	k := &host.K3s{Home: k3sconfig.Home{Config: s.K3s.ConfigDir, DataDir: s.K3s.DataDir}, Probe: ready.Client{K3s: s.K3s.DataDir}}
 	if self, ok := roster.ByName(s.Host); ok {
 		k.Address = self.Address.String()
 	}
@@ -96,10 +97,10 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 	}
 	if u, is := unit.(k3sUnit); is {
 		k.Server, k.Log = u.K3sUnit, u.Log
-		k.BeforeStepDown = func(ctx context.Context, k3s host.Settings, _ uint64) error {
+		k.BeforeStepDown = func(ctx context.Context, k3s k3sconfig.Settings, _ uint64) error {
 			return newServerCorrector(s, k).correct(ctx, k3s)
 		}
-		k.Fetch = func(ctx context.Context, from, operation string) (host.Bundle, error) {
+		k.Fetch = func(ctx context.Context, from, operation string) (k3sconfig.Bundle, error) {
 			return fetchK3sBundle(ctx, s, from, operation)
 		}
 	}
@@ -131,10 +132,10 @@ func checksK3sStarts(ctx context.Context, s settings.Settings, k *host.K3s) bool
 }
 
 // fetchK3sBundle gets the settings of another K3s server.
-func fetchK3sBundle(ctx context.Context, s settings.Settings, from, operation string) (host.Bundle, error) {
+func fetchK3sBundle(ctx context.Context, s settings.Settings, from, operation string) (k3sconfig.Bundle, error) {
 	_, key, roster, err := settings.LoadHost(s.Path)
 	if err != nil {
-		return host.Bundle{}, err
+		return k3sconfig.Bundle{}, err
 	}
 	agents := agent.NewClient(key, func() *identity.Roster { return roster })
 	defer agents.Close()

@@ -30,6 +30,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/power"
 	"suffrage/internal/host/services"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/address"
 	"suffrage/internal/service/virtualip/hold"
 	"suffrage/internal/service/virtualip/link"
@@ -171,8 +172,8 @@ const k3sUnitTimeout = 5 * time.Second
 
 // losesAPIServer reports whether this host must give the virtual IP away, because that serves K3s's API and the host
 // steps down.
-func losesAPIServer(s settings.Settings, k3s host.Settings) bool {
-	apiPort := cmp.Or(k3s.Last("https-listen-port").Value, host.K3sPort)
+func losesAPIServer(s settings.Settings, k3s k3sconfig.Settings) bool {
+	apiPort := cmp.Or(k3s.Last("https-listen-port").Value, k3sconfig.DefaultPort)
 	servesAPI := slices.ContainsFunc(s.Address.Serves, func(port int) bool {
 		return strconv.Itoa(port) == apiPort || strconv.Itoa(port) == k3s.Port()
 	})
@@ -181,9 +182,9 @@ func losesAPIServer(s settings.Settings, k3s host.Settings) bool {
 
 // followK3sSettings returns a function that gives the settings of K3s's server as they were last read. It reads them
 // again in the background, because the holder of the virtual IP must not wait for systemd.
-func followK3sSettings(ctx context.Context, s settings.Settings) (last func() host.Settings) {
-	var newest atomic.Pointer[host.Settings]
-	newest.Store(&host.Settings{})
+func followK3sSettings(ctx context.Context, s settings.Settings) (last func() k3sconfig.Settings) {
+	var newest atomic.Pointer[k3sconfig.Settings]
+	newest.Store(&k3sconfig.Settings{})
 	read := func() {
 		ctx, cancel := context.WithTimeout(ctx, k3sUnitTimeout)
 		defer cancel()
@@ -203,5 +204,5 @@ func followK3sSettings(ctx context.Context, s settings.Settings) (last func() ho
 			}
 		}()
 	}
-	return func() host.Settings { return *newest.Load() }
+	return func() k3sconfig.Settings { return *newest.Load() }
 }

@@ -11,6 +11,8 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/lease"
 	"suffrage/membership"
 )
@@ -199,7 +201,7 @@ func TestServersJoinOnlyListedHosts(t *testing.T) {
 	o.Peers["h1"] = peer1
 	for _, o.Verb = range []membership.Verb{membership.StartMember, membership.Retire} {
 		r := send(t, s, "h1", o)
-		joins, err := os.ReadFile(filepath.Join(s.options.K3s.Config, joinDropIn))
+		joins, err := os.ReadFile(filepath.Join(s.options.K3s.Config, string(additions.DropIn)))
 		if r.Outcome != Done || err != nil || !strings.Contains(string(joins), "server: https://127.0.0.1:6443") {
 			t.Errorf("K3s, %s: %+v, %v: %s", o.Verb, r, err, joins)
 		}
@@ -209,9 +211,9 @@ func TestServersJoinOnlyListedHosts(t *testing.T) {
 func TestStartIsCheckedAgainAfterTheSettingsCame(t *testing.T) {
 	m, f := newK3s(t), heldByH1(h4Joins)
 	s := m.serverIn(f)
-	s.options.K3s.Fetch = func(context.Context, string, string) (Bundle, error) {
+	s.options.K3s.Fetch = func(context.Context, string, string) (k3sconfig.Bundle, error) {
 		f.record.Journal = nil // the owner stops the operation
-		return Bundle{}, nil
+		return k3sconfig.Bundle{}, nil
 	}
 	o := m.as(order(membership.StartMember, 5, "op", ""))
 	o.SettingsFrom = []string{"h1"}

@@ -10,6 +10,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
+	"suffrage/internal/k3s/k3stest"
 	"suffrage/membership"
 )
 
@@ -38,13 +41,13 @@ func newRing(t *testing.T) *ring {
 		h := newIncoming(t)
 		r.hosts, r.names[h] = append(r.hosts, h), name
 		if i == 0 {
-			h.put("config.yaml", "token: of-agents")
+			h.Put("config.yaml", "token: of-agents")
 			continue
 		}
 		r.join(h)
-		h.put("config.yaml", ringConfig+"tls-san: "+name+".lan", "audit.yaml", "rules")
+		h.Put("config.yaml", ringConfig+"tls-san: "+name+".lan", "audit.yaml", "rules")
 	}
-	r.hosts[1].put(manifests+"app.yaml", "first")
+	r.hosts[1].Put(k3stest.Manifests+"app.yaml", "first")
 	return r
 }
 
@@ -54,16 +57,16 @@ func (r *ring) join(h *incoming) {
 	o := h.start()
 	o.Operation = fmt.Sprint("op-", r.swaps)
 	give(r.t, h.server(), o)
-	h.put("k3s/server/tls/server-ca.key", "the cluster's key")
+	h.Put("k3s/server/tls/server-ca.key", "the cluster's key")
 }
 
 // plan is what the controller plans for the standby. It asks the outgoing server last.
 func (r *ring) plan() membership.CarryPlan {
 	var servers []membership.CarrySource
 	for _, h := range slices.Backward(r.hosts[1:]) {
-		servers = append(servers, membership.CarrySource{Host: r.names[h], Settings: h.bundle().Facts()})
+		servers = append(servers, membership.CarrySource{Host: r.names[h], Settings: h.Bundle().Facts()})
 	}
-	return membership.PlanCarry(r.hosts[0].bundle().Facts(), servers)
+	return membership.PlanCarry(r.hosts[0].Bundle().Facts(), servers)
 }
 
 // swap moves a vote, and checks that the new server has all that the servers had, and nothing twice.
@@ -74,19 +77,19 @@ func (r *ring) swap() {
 	if refusal := plan.Refusal(r.names[in]); refusal != nil {
 		r.t.Fatalf("swap %d: %s", r.swaps, refusal)
 	}
-	want := Bundle{Items: map[string]Item{}}
+	want := k3sconfig.Bundle{Items: map[string]k3sconfig.Item{}}
 	clear(in.sent)
 	for _, h := range r.hosts[1:] {
-		maps.Copy(want.Items, h.bundle().Items)
+		maps.Copy(want.Items, h.Bundle().Items)
 		if slices.Contains(plan.From, r.names[h]) {
-			in.sent[r.names[h]] = h.bundle()
+			in.sent[r.names[h]] = h.Bundle()
 		}
 	}
 	r.join(in)
 	in.hasSettingsOf(want)
-	s, err := in.unit().Settings(in.path("config.yaml.d"))
-	in.must(err)
-	for _, flag := range []string{"etcd-arg", "kube-apiserver-arg", sanFlag} {
+	s, err := in.Unit().Settings(in.Path("config.yaml.d"))
+	in.Must(err)
+	for _, flag := range []string{"etcd-arg", "kube-apiserver-arg", "tls-san"} {
 		seen := map[string]bool{}
 		for _, v := range s[flag] {
 			name, _, _ := strings.Cut(v.Value, "=")
@@ -96,7 +99,7 @@ func (r *ring) swap() {
 			seen[name] = true
 		}
 	}
-	out.must(os.RemoveAll(out.machine.datastore)) // two that are moved aside within a second would get one name
+	out.Must(os.RemoveAll(out.machine.datastore)) // two that are moved aside within a second would get one name
 	give(r.t, out.server(), out.retire())
 	if left := out.server().options.K3s.CarriedPaths(); len(left) > 0 {
 		r.t.Errorf("swap %d: %s keeps %v", r.swaps, r.names[out], left)
@@ -120,7 +123,7 @@ func TestCarryRoundARing(t *testing.T) {
 	}
 
 	// h1 is the standby. The owner adds to h4's config.yaml what h4 was given already.
-	h4.put("config.yaml", "token: of-agents\netcd-arg: [a=1, b=2]")
+	h4.Put("config.yaml", "token: of-agents\netcd-arg: [a=1, b=2]")
 	if refusal := r.plan().Refusal("h1"); refusal != nil {
 		t.Errorf("with a value in two files: %s", refusal)
 	}
@@ -128,28 +131,28 @@ func TestCarryRoundARing(t *testing.T) {
 	// The owner changes config.yaml on all servers. On h4 the carried settings override it.
 	changed := strings.NewReplacer("[traefik]", "[traefik, servicelb]", "a=1, b=2", "b=3", "etcd-snapshot-retention: 9", "").Replace(ringConfig)
 	for _, h := range r.hosts[1:] {
-		h.put("config.yaml", changed+"tls-san: "+r.names[h]+".lan", "audit.yaml", "new rules")
+		h.Put("config.yaml", changed+"tls-san: "+r.names[h]+".lan", "audit.yaml", "new rules")
 	}
 	r.refuses("disagree on: disable (h3 and h4)")
-	r.refuses(carriedFile)
-	h4.must(os.Remove(h4.path("config.yaml.d/" + carriedFile)))
+	r.refuses(string(additions.Carried))
+	h4.Must(os.Remove(h4.Path("config.yaml.d/" + string(additions.Carried))))
 
 	// The owner changes a manifest on one server, and then on all. h1 has the old one, which it must not apply.
-	h2.put(manifests+"app.yaml", "second")
+	h2.Put(k3stest.Manifests+"app.yaml", "second")
 	r.refuses("disagree on: manifests/app.yaml")
-	h3.put(manifests+"app.yaml", "second")
-	h4.put(manifests+"app.yaml", "second")
+	h3.Put(k3stest.Manifests+"app.yaml", "second")
+	h4.Put(k3stest.Manifests+"app.yaml", "second")
 	r.refuses("cannot override them: manifests/app.yaml")
-	h1.must(os.Remove(h1.path(manifests + "app.yaml")))
+	h1.Must(os.Remove(h1.Path(k3stest.Manifests + "app.yaml")))
 
 	// h1 gets its vote back. Its config.yaml has the old settings, and stays as it is.
-	h1.put("config.yaml", ringConfig)
+	h1.Put("config.yaml", ringConfig)
 	old := h1.tree()
 	for range 9 {
 		r.swap()
 	}
 	const keys = "disable etcd-arg=b kube-apiserver-arg=audit-policy-file manifests/app.yaml tls-san=h1.lan tls-san=h2.lan tls-san=h3.lan tls-san=h4.lan token"
-	if got := h1.keys(); got != keys || h1.tree()[manifests+"app.yaml"] != "second" {
+	if got := h1.Keys(); got != keys || h1.tree()[k3stest.Manifests+"app.yaml"] != "second" {
 		t.Errorf("h1 has %q, want %q and the second manifest", got, keys)
 	}
 	for r.hosts[0] != h1 {

@@ -3,53 +3,30 @@ package host
 import (
 	"testing"
 
-	"suffrage/internal/base/durable"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3stest"
 )
 
 // The promoted host gets the same list as the server would from the same config.yaml. So does the next one.
 func TestListCombinesAsOnTheServers(t *testing.T) {
 	const newer = "disable: [metrics-server]"
-	server := newK3sFiles(t, "config.yaml", "disable: [coredns]", "config.yaml.d/50.yaml", "disable+: [local-storage]")
-	server.flags = "--disable traefik --disable servicelb"
+	server := k3stest.NewFiles(t, "config.yaml", "disable: [coredns]", "config.yaml.d/50.yaml", "disable+: [local-storage]")
+	server.Flags = "--disable traefik --disable servicelb"
 
-	sent := server.bundle()
-	want := server.put("config.yaml", newer).bundle()
+	sent := server.Bundle()
+	want := server.Put("config.yaml", newer).Bundle()
 
 	for range 2 {
 		in := newIncoming(t, sent)
 		give(t, in.server(), in.start())
-		sent = in.bundle()
+		sent = in.Bundle()
 
-		in.put("config.yaml", newer)
-		in.must(in.unit().request(t.Context(), durable.Folder{}, in.path("config.yaml.d"), additions.Voter, additions.Request{}))
+		in.Put("config.yaml", newer)
+		_, err := in.Unit().UpdateAdditions(t.Context(), in.Path("config.yaml.d"), func(inputs *additions.Inputs) error {
+			inputs.Role = additions.Voter
+			return nil
+		})
+		in.Must(err)
 		in.hasSettingsOf(want)
-	}
-}
-
-func TestCrashWhileHidingDropsNothing(t *testing.T) {
-	for crashAt, crashed := 0, true; crashed; crashAt++ {
-		h := newK3sFiles(t, "config.yaml.d/"+carriedFile, "cluster-domain: carried\nsecrets-encryption: true")
-		update := func(f durable.Folder, own string) {
-			h.put("config.yaml", own)
-			h.must(h.unit().request(t.Context(), f, h.path("config.yaml.d"), additions.Voter, additions.Request{}))
-		}
-		update(durable.Folder{}, "")
-
-		steps := 0
-		crashing := durable.Folder{Before: func(what string) {
-			if steps++; steps > crashAt {
-				panic(what)
-			}
-		}}
-		func() {
-			defer func() { _, crashed = recover().(string) }()
-			update(crashing, "cluster-domain: newer")
-		}()
-
-		update(durable.Folder{}, "")
-		if got := h.keys(); got != "cluster-domain secrets-encryption" {
-			t.Fatalf("after %d steps K3s gets only %s", crashAt, got)
-		}
 	}
 }

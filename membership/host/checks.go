@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/base/ready"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/base/text"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // Prober asks the parts of this host's K3s server.
@@ -84,11 +85,11 @@ func (s *Server) checkComponents(ctx context.Context, unit UnitState) *fitness.S
 
 // checkAPI returns nil if this host's API server is ready at the address that the other hosts use.
 func (k *K3s) checkAPI(ctx context.Context) error {
-	s, err := k.readSettings(ctx)
+	s, err := k.Settings(ctx)
 	if err != nil {
 		return err
 	}
-	return k.Probe.Ask(ctx, net.JoinHostPort(cmp.Or(k.Address, "127.0.0.1"), cmp.Or(s.Port(), K3sPort)))
+	return k.Probe.Ask(ctx, net.JoinHostPort(cmp.Or(k.Address, "127.0.0.1"), cmp.Or(s.Port(), k3sconfig.DefaultPort)))
 }
 
 // checkKubelet returns nil if the kubelet of this process has renewed its Node's Lease lately. The

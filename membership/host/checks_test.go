@@ -11,6 +11,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/ready"
 	"suffrage/internal/base/rtt"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // parts are the API server and the kubelet of a machine.
@@ -140,7 +141,7 @@ func TestClientsLeaveBeforeTheRestart(t *testing.T) {
 	m, s, _ := newChecked(t)
 	m.config("06-nat.yaml", "node-external-ip: 203.0.113.4,2001:db8::4\n")
 	starts, calls, failure := m.starts, 0, errors.New("h2 does not answer")
-	s.options.K3s.BeforeStepDown = func(_ context.Context, settings Settings, term uint64) error {
+	s.options.K3s.BeforeStepDown = func(_ context.Context, settings k3sconfig.Settings, term uint64) error {
 		if term != 2 {
 			t.Errorf("it would check the Lease for term %d", term)
 		}

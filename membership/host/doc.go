@@ -38,8 +38,6 @@
 //
 //	Fence    the file that keeps this host's server from starting
 //	Grade    whether a K3s server is full or etcd-only
-//	Bundle   the cluster-wide K3s settings that a server sends to a new one
-//	Carried  what a host has got from such a bundle
 //	Order    one verb with Term and operation, for one host
 //	Unit     what starts and stops the member: systemd, or the demo
 //	Aside    the place of a datastore that is out of use

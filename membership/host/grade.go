@@ -9,16 +9,11 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership"
 )
 
-const (
-	gradeFile = "grade.json"
-	// disableAPI is the setting that tells the grades apart.
-	disableAPI = "disable-apiserver"
-	// disableAgent makes a server run without a kubelet.
-	disableAgent = "disable-agent"
-)
+const gradeFile = "grade.json"
 
 // Restarter is a Unit that can restart its process in one call, so that a crash of the caller cannot leave it
 // stopped. While the host is fenced it stops nothing and returns ErrFenced. If it returns an *OrderError, the order
@@ -54,10 +49,10 @@ type gradeState struct {
 // readGrade returns the server's grade (full or etcd-only) by its settings and by its running process. It can
 // tell the two apart only after Suffrage's own changes. It assumes that the process has all others.
 func (s *Server) readGrade(u UnitState) (g gradeState, err error) {
-	if g.configured, err = s.options.K3s.readConfiguredGrade(true); err != nil {
+	if g.configured, err = s.options.K3s.ReadGrade(true); err != nil {
 		return g, err
 	}
-	if g.byOwner, err = s.options.K3s.readConfiguredGrade(false); err != nil {
+	if g.byOwner, err = s.options.K3s.ReadGrade(false); err != nil {
 		return g, err
 	}
 	if u.EtcdOnly { // by its command line, which no file changes
@@ -85,42 +80,23 @@ func (g gradeState) settledGrade() fitness.Grade {
 	return g.configured
 }
 
-// readConfiguredGrade returns the grade that K3s's files set, with or without Suffrage's drop-in.
-func (k *K3s) readConfiguredGrade(withDropIn bool) (fitness.Grade, error) {
-	var without []string
-	if !withDropIn {
-		without = append(without, gradeDropIn)
-	}
-	s, err := ReadSettings(k.Config, without...)
-	if err != nil {
-		return "", err
-	}
-	switch off, err := s.On(disableAPI); {
-	case err != nil:
-		return "", err
-	case off:
-		return fitness.EtcdOnly, nil
-	}
-	return fitness.Full, nil
-}
-
 // runsKubelet reports whether the server runs a kubelet. Unreadable settings count as yes.
 func (k *K3s) runsKubelet(u UnitState) bool {
-	s, _ := ReadSettings(k.Config)
-	disabled, _ := s.On(disableAgent)
+	s, _ := k3sconfig.ReadSettings(k.Config)
+	disabled, _ := s.On(k3sconfig.DisableAgent)
 	return !disabled && !u.NoKubelet
 }
 
 // setGrade writes or removes the drop-in that makes the server etcd-only. It fails if another file overrides the
 // result.
 func (k *K3s) setGrade(ctx context.Context, f durable.Folder, to fitness.Grade) error {
-	if err := k.request(ctx, f, additions.Request{EtcdOnly: new(to == fitness.EtcdOnly)}); err != nil {
+	if err := k.at(f).Request(ctx, additions.Request{EtcdOnly: new(to == fitness.EtcdOnly)}); err != nil {
 		return err
 	}
-	is, err := k.readConfiguredGrade(true)
+	is, err := k.ReadGrade(true)
 	if err == nil && is != to {
 		return newFailure(membership.GradeNotProven, "%s was changed, but K3s's settings still say %s: another file sets %s",
-			filepath.Join(k.Config, gradeDropIn), is, disableAPI)
+			filepath.Join(k.Config, string(additions.Grade)), is, k3sconfig.DisableAPI)
 	}
 	return err
 }
@@ -128,10 +104,10 @@ func (k *K3s) setGrade(ctx context.Context, f durable.Folder, to fitness.Grade) 
 // SteppedDown reports whether Suffrage's settings in K3s's directory of drop-ins make the server
 // etcd-only. They do so shortly before its restart.
 func SteppedDown(config string) bool {
-	if _, err := os.Stat(filepath.Join(config, gradeDropIn)); err != nil {
+	if _, err := os.Stat(filepath.Join(config, string(additions.Grade))); err != nil {
 		return false
 	}
-	g, _ := (&K3s{Config: config}).readConfiguredGrade(true)
+	g, _ := k3sconfig.Home{Config: config}.ReadGrade(true)
 	return g == fitness.EtcdOnly
 }
 
@@ -175,7 +151,8 @@ func (s *Server) regradeServer(ctx context.Context, o Order) error {
 	case g.configured == o.To && runsAsOrdered:
 		return nil
 	case o.To == fitness.Full && g.byOwner != fitness.Full:
-		return newRefusal(membership.GradeNotFull, "K3s's own settings on %s have %s, and Suffrage cannot override them", s.options.Host, disableAPI)
+		return newRefusal(membership.GradeNotFull, "K3s's own settings on %s have %s, and Suffrage cannot override them", s.options.Host,
+			k3sconfig.DisableAPI)
 	case isNewStepDown && !o.WatchesKubelet && s.options.K3s.runsKubelet(u):
 		// Older controllers give this order. An operation may still undo its own step up.
 		return newRefusal(membership.NoGrades, "%s runs a kubelet, and this controller does not check that it starts again: upgrade Suffrage on all hosts", s.options.Host)
@@ -195,7 +172,7 @@ func (s *Server) regradeServer(ctx context.Context, o Order) error {
 		return nil // this undoes a regrade that had not restarted K3s yet
 	}
 	if prepare := s.options.K3s.BeforeStepDown; prepare != nil && g.running == fitness.Full {
-		settings, err := s.options.K3s.readSettings(ctx)
+		settings, err := s.options.K3s.Settings(ctx)
 		if err == nil {
 			err = prepare(ctx, settings, o.Term)
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"suffrage/fitness"
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership"
 )
 
@@ -190,7 +191,7 @@ func TestRegradeCrashes(t *testing.T) {
 						if err := m.keepUp(); err != nil {
 							t.Fatal(err)
 						}
-						_, err := os.Stat(filepath.Join(m.data, "..", "config.yaml.d", gradeDropIn))
+						_, err := os.Stat(filepath.Join(m.data, "..", "config.yaml.d", string(additions.Grade)))
 						if ran = fitness.Full; err == nil {
 							ran = fitness.EtcdOnly
 						}

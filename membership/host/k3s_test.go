@@ -9,13 +9,15 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership"
 )
 
 // settings is what K3s reads of ours, without the comment.
 func settings(t *testing.T, m *machine) string {
 	t.Helper()
-	b, err := os.ReadFile(filepath.Join(m.data, "..", "config.yaml.d", joinDropIn))
+	b, err := os.ReadFile(filepath.Join(m.data, "..", "config.yaml.d", string(additions.DropIn)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -143,8 +145,8 @@ func TestK3sPort(t *testing.T) {
 		m := newK3s(t)
 		m.config("10.yaml", tt.config)
 		s := m.server()
-		s.options.K3s.Server = func(context.Context) (K3sUnit, error) {
-			return K3sUnit{Name: "k3s.service", UnitFile: UnitFile{Program: strings.Fields("k3s server " + tt.command), EnvironmentFiles: []string{}}}, nil
+		s.options.K3s.Server = func(context.Context) (k3sconfig.Unit, error) {
+			return k3sconfig.Unit{Name: "k3s.service", Program: strings.Fields("k3s server " + tt.command), EnvironmentFiles: []string{}}, nil
 		}
 		give(t, s, m.as(order(membership.StartMember, 3, "op1", "")))
 		if got, want := settings(t, m), "server: https://127.0.0.1:"+tt.want+"\ncluster-init: false\n"; got != want {
@@ -172,8 +174,8 @@ func TestK3sJoinsAsItsUnitSays(t *testing.T) {
 	} {
 		m := newK3s(t)
 		s := m.server()
-		s.options.K3s.Server = func(context.Context) (K3sUnit, error) {
-			u := K3sUnit{Name: "k3s.service", UnitFile: UnitFile{Program: strings.Fields("k3s server " + tt.command), EnvironmentFiles: []string{}}}
+		s.options.K3s.Server = func(context.Context) (k3sconfig.Unit, error) {
+			u := k3sconfig.Unit{Name: "k3s.service", Program: strings.Fields("k3s server " + tt.command), EnvironmentFiles: []string{}}
 			if tt.environment != "" {
 				u.Environment = []string{tt.environment}
 			}

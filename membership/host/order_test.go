@@ -57,3 +57,12 @@ func FuzzOrder(f *testing.F) {
 		}
 	})
 }
+
+// K3s names a member after its Node, and adds a suffix.
+func TestOrderTakesNodeNames(t *testing.T) {
+	o := order(membership.StartMember, 1, "op", "")
+	o.Peers = map[string]string{"h4.home.example": peer4, strings.Repeat("a", 63) + "-5e1f0a2b": "https://10.0.0.2:2380"}
+	if err := o.Validate(); err != nil {
+		t.Error(err)
+	}
+}

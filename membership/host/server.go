@@ -190,7 +190,7 @@ func (s *Server) startMember(ctx context.Context, o Order) error {
 	}
 	switch {
 	case s.options.K3s != nil:
-		if err := s.options.K3s.prepareServerStart(ctx, s.files, carried.withJoinPort(joinURL), carried); err != nil {
+		if err := s.options.K3s.prepareServerStart(ctx, s.files, carried.WithJoinPort(joinURL), carried); err != nil {
 			return err
 		}
 		if err := s.liftDataFence(); err != nil {
@@ -330,7 +330,8 @@ func (s *Server) retireRemovedMember(ctx context.Context, member string) error {
 		return err
 	}
 	if r.Member != "" && r.Member != member {
-		return fmt.Errorf("host: member %s was removed, and %s says member %s: the datastore is left where it is", member, s.files.PathOf(roleFile), r.Member)
+		return fmt.Errorf("host: member %s was removed, and %s says member %s: the datastore is left where it is", member,
+			s.files.PathOf(roleFile), r.Member)
 	}
 	if Fenced(s.options.Data) == nil { // keep an order's fence, which names its operation
 		if _, err := s.writeFence(ctx, Order{Member: member}); err != nil {

@@ -186,7 +186,7 @@ func TestFenceThatIsNotHonouredIsNotProven(t *testing.T) {
 func TestAFenceThatCannotBeReadIsOne(t *testing.T) {
 	m := newMachine(t)
 	s := m.server()
-	for _, content := range []string{"", "{", `{"member":7}`, strings.Repeat("x", maxFileSize+1)} {
+	for _, content := range []string{"", "{", `{"member":7}`, strings.Repeat("x", 1<<20)} {
 		if err := os.WriteFile(filepath.Join(m.data, fenceFile), []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}

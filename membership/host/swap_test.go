@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/k3s/additions"
 	"suffrage/membership"
 )
 
@@ -75,7 +76,7 @@ func TestFinishSwap(t *testing.T) {
 		if retired != tt.retired || stored != tt.stored || facts.AtRest() != tt.retired || facts.Running == tt.retired {
 			t.Errorf("%s: retired %t (%v), stored %t: %+v", tt.why, retired, err, stored, facts)
 		}
-		joins, _ := os.ReadFile(filepath.Join(s.options.K3s.Config, joinDropIn))
+		joins, _ := os.ReadFile(filepath.Join(s.options.K3s.Config, string(additions.DropIn)))
 		if tt.retired && (!m.agent.running || !strings.Contains(string(joins), "server: https://127.0.0.1:6443")) {
 			t.Errorf("%s: K3s's agent runs: %t, with %s", tt.why, m.agent.running, joins)
 		}

@@ -3,7 +3,6 @@ package host
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // SystemdUnit matches the names that are valid in Systemd.Name.
@@ -163,7 +163,8 @@ func (u Systemd) State(ctx context.Context) (s UnitState, err error) {
 		if err == nil && u.K3s {
 			err = c.readCommandLine(ctx, &p)
 		}
-		s = UnitState{Running: p.isRunning(), Invocation: p.invocation, EtcdOnly: u.hasSwitch(p, disableAPI), NoKubelet: u.hasSwitch(p, disableAgent)}
+		s = UnitState{Running: p.isRunning(), Invocation: p.invocation, EtcdOnly: u.hasSwitch(p, k3sconfig.DisableAPI),
+			NoKubelet: u.hasSwitch(p, k3sconfig.DisableAgent)}
 		return err
 	})
 	return s, err
@@ -184,7 +185,7 @@ func (u Systemd) Restarts(ctx context.Context) (count int, active bool, err erro
 // expandCommand returns one ExecStart= of the unit with its variables replaced.
 func (u Systemd) expandCommand(p properties, s execCommand) ([]string, error) {
 	p.variables.Program = s.Args
-	return K3sUnit{Name: u.Name, UnitFile: p.variables}.Command()
+	return p.variables.K3sUnit(u.Name, "").Command()
 }
 
 // hasSwitch reports whether the command line turns on a switch of K3s. If its variables cannot be
@@ -195,7 +196,7 @@ func (u Systemd) hasSwitch(p properties, flag string) bool {
 		if err != nil {
 			args = e.Args
 		}
-		s := Settings{}
+		s := k3sconfig.Settings{}
 		s.Add(args)
 		on, err := s.On(flag)
 		return err == nil && on
@@ -282,48 +283,10 @@ func (u Systemd) withConnectionFor(ctx context.Context, timeout time.Duration, d
 	return advice.Errorf("host: %s %s: %w%s", do, u.Name, err, adviseOnBusError(err))
 }
 
-// CommandLineError is a flag on K3s's command line that would defeat an order to start, because it overrides all
-// files.
-type CommandLineError struct {
-	Found string
-	// Help tells the owner what to do.
-	Help string
-}
-
-func (e *CommandLineError) Error() string { return "its command line has " + e.Found + ": " + e.Help }
-
-// Takes checks a command line of K3s. It returns the first of its Faults, or nil.
+// Takes checks a command line of K3s. It returns its first *k3sconfig.CommandLineError, or nil.
 func (u Systemd) Takes(args []string) error {
-	if all := u.Faults(args); len(all) > 0 {
+	if all := k3sconfig.FindCommandLineErrors(args, u.Config, u.DataDir); len(all) > 0 {
 		return all[0]
 	}
 	return nil
-}
-
-// Faults returns the flags of a command line with which K3s would not join as Suffrage tells it to. No drop-in
-// can override a flag.
-func (u Systemd) Faults(args []string) (out []*CommandLineError) {
-	s := Settings{}
-	s.Add(args)
-	reload := fmt.Sprintf(", then run: %s", advice.Sudo("systemctl daemon-reload"))
-	if !advice.InDocker() {
-		reload += " (K3s need not restart)"
-	}
-	remove := "take it out of the unit or its variables" + reload
-	if on, err := s.On("disable-etcd"); on || err != nil {
-		out = append(out, &CommandLineError{"--disable-etcd, with which K3s keeps no vote", remove})
-	}
-	if _, err := s.On("cluster-init"); err != nil { // any legal value is harmless: the server to join counts more
-		out = append(out, &CommandLineError{"--cluster-init=" + s.Last("cluster-init").Value, remove})
-	}
-	if len(s["server"]) > 0 && s.Last("server").Value == "" {
-		out = append(out, &CommandLineError{"--server without an address, with which it would make a cluster of its own", remove})
-	}
-	for _, d := range []struct{ flag, want, setting string }{{"data-dir", u.DataDir, "k3s.data_dir"}, {"config", strings.TrimSuffix(u.Config, ".d"), "k3s.config_dir"}} {
-		if got := s.Last(d.flag).Value; len(s[d.flag]) > 0 && d.want != "" && filepath.Clean(got) != filepath.Clean(d.want) {
-			out = append(out, &CommandLineError{fmt.Sprintf("--%s %s, and by %s it is %s", d.flag, got, d.setting, d.want),
-				"correct " + d.setting + ", or take it out of the unit" + reload})
-		}
-	}
-	return out
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	godbus "github.com/godbus/dbus/v5"
+
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // What systemd itself does is proven on booted hosts, in mesh-tests/systemd.
@@ -113,5 +115,21 @@ func TestHelpNamesWhatLiftsIt(t *testing.T) {
 		if got := adviseOnBusError(godbus.Error{Name: name}).String(); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
+	}
+}
+
+// The unit's rules and its state use the expanded command line.
+func TestUnitSeesFlagsInVariables(t *testing.T) {
+	u := Systemd{Name: "k3s.service", K3s: true, DataDir: "/data"}
+	with := func(flags string) properties {
+		return properties{starts: []execCommand{{Args: []string{"k3s", "server", "--data-dir=${DIR}", "$FLAGS"}}},
+			variables: UnitFile{Environment: []string{"DIR=/data", "FLAGS=" + flags}, EnvironmentFiles: []string{}}}
+	}
+	if p := with("--disable-agent"); u.checkCommandLines(p) != nil || !u.hasSwitch(p, k3sconfig.DisableAgent) ||
+		u.hasSwitch(p, k3sconfig.DisableAPI) {
+		t.Errorf("--disable-agent: %v", u.checkCommandLines(p))
+	}
+	if err := u.checkCommandLines(with("--disable-etcd")); err == nil || !strings.Contains(err.Error(), "--disable-etcd") {
+		t.Errorf("--disable-etcd: %v", err)
 	}
 }

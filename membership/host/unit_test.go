@@ -13,6 +13,7 @@ import (
 
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/durable"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -166,7 +167,7 @@ func (m *machine) server() *Server {
 	m.t.Helper()
 	o := Options{Host: "h4", Data: m.data, Datastore: m.datastore, Snapshots: filepath.Join(m.data, "snapshots"), Peer: peer4, Unit: m}
 	if m.k3s {
-		o.K3s = &K3s{Config: filepath.Join(m.data, "..", "config.yaml.d"), Agent: m.agent}
+		o.K3s = &K3s{Home: k3sconfig.Home{Config: filepath.Join(m.data, "..", "config.yaml.d")}, Agent: m.agent}
 	}
 	s, err := New(o)
 	if err != nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 	"time"
+
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // UnitFile is a unit's configuration and state, as systemd has loaded it.
@@ -24,7 +26,7 @@ type UnitFile struct {
 	Started time.Time
 	// Refused is when an assertion refused the unit's latest start; zero if none did.
 	Refused time.Time
-	// Program is what it starts, as written. K3sUnit.Command expands its variables.
+	// Program is what it starts, as written. k3sconfig.Unit.Command expands its variables.
 	Program []string
 	// Environment are its own variables, as NAME=VALUE, and EnvironmentFiles the files that
 	// have more; nil where systemd does not say.
@@ -36,8 +38,23 @@ type UnitFile struct {
 	// Properties is nil unless Systemd.AllProperties has asked for them.
 	Properties Properties
 	// Unsafe is why an agent would not start the unit: it is masked or stale, it ignores the fence, or it has a
-	// *CommandLineError. It is nil for a unit that is not loaded.
+	// *k3sconfig.CommandLineError. It is nil for a unit that is not loaded.
 	Unsafe error
+}
+
+// K3sUnit returns the unit as one of K3s's. root stands for the host's /, and may be empty.
+func (f UnitFile) K3sUnit(name, root string) k3sconfig.Unit {
+	return k3sconfig.Unit{
+		Name: name, Root: root, Program: f.Program,
+		Environment: f.Environment, EnvironmentFiles: f.EnvironmentFiles, RequiredFiles: f.RequiredFiles,
+		Loaded: f.Loaded, Enabled: f.Enabled, DropIns: f.DropIns, Running: f.Running, PID: f.PID, Started: f.Started,
+	}
+}
+
+// K3sUnit reads one of K3s's units from systemd.
+func (u Systemd) K3sUnit(ctx context.Context) (k3sconfig.Unit, error) {
+	f, err := u.File(ctx)
+	return f.K3sUnit(u.Name, ""), err
 }
 
 // File returns the unit's configuration and state from systemd, and changes nothing. A missing unit is no error.

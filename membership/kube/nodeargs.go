@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // K3s writes its arguments and variables to its Node at each start, without secrets (pkg/nodeconfig). The arguments
@@ -57,7 +57,7 @@ func readRunningSettings(annotations map[string]string) string {
 	}
 
 	// Suffrage sets this when it makes a host a server. On the owner's own servers no setting depends on Suffrage.
-	settings := host.Settings{}
+	settings := k3sconfig.Settings{}
 	settings.Add(words)
 	if settings.Last("cluster-init").Value != "false" {
 		return ""

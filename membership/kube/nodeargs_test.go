@@ -4,14 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 func TestRunningSettingsHaveTheDigestsOfReports(t *testing.T) {
 	const args = `"--secrets-encryption","true","--disable","servicelb,traefik","--agent-token","********","--flannel-ipv6-masq","false",` +
 		`"--etcd-arg","--a=1","--embedded-registry","--disable","coredns"]`
 
-	next := host.Settings{}
+	next := k3sconfig.Settings{}
 	next.Add(strings.Fields("server --secrets-encryption --disable=traefik,coredns,servicelb"))
 	digests := next.ClusterWide()
 	on := digests["secrets-encryption"]

@@ -12,13 +12,13 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/event"
 	"suffrage/internal/service/notify"
 	"suffrage/internal/show/report"
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
-	"suffrage/membership/host"
 )
 
 const format8 = "c4f9becb"
@@ -29,8 +29,8 @@ func TestAdditionsToK3sSettings(t *testing.T) {
 	const dropIns = "/etc/rancher/k3s/config.yaml.d"
 	root, err := filepath.Abs("root")
 	must(t, err)
-	unit := host.K3sUnit{Name: "k3s.service", Root: root, UnitFile: host.UnitFile{
-		Program: []string{"k3s", "server"}, EnvironmentFiles: []string{dropIns + "/suffrage-added/server.env"}}}
+	unit := k3sconfig.Unit{Name: "k3s.service", Root: root,
+		Program: []string{"k3s", "server"}, EnvironmentFiles: []string{dropIns + "/suffrage-added/server.env"}}
 
 	stored, err := unit.ReadAdditions(dropIns)
 	wantRead(t, stored.Record.Voters, err, []string{"192.0.2.2", "192.0.2.3"})

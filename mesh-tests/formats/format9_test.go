@@ -16,12 +16,12 @@ import (
 	"suffrage/internal/host/standby"
 	"suffrage/internal/host/standby/standbytest"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/event"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/service/notify"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
-	"suffrage/membership/host"
 )
 
 const format9 = "a3dc12c9"
@@ -99,7 +99,7 @@ func TestCarriedSettingsAndTheirSpareCopy(t *testing.T) {
 	}
 }
 
-func listValues(s host.Settings, flag string) (values []string) {
+func listValues(s k3sconfig.Settings, flag string) (values []string) {
 	for _, v := range s[flag] {
 		values = append(values, v.Value)
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -38,7 +39,7 @@ func (a *Agent) Start(ctx context.Context) error {
 	if !a.server.fenced() {
 		return fmt.Errorf("k3s: the agent of %s does not start, because its server is not fenced", a.server.Name)
 	}
-	unit := host.K3sUnit{UnitFile: host.UnitFile{EnvironmentFiles: []string{}}} // it has no variables and no flags
+	unit := k3sconfig.Unit{EnvironmentFiles: []string{}} // it has no variables and no flags
 	settings, err := unit.AgentSettings(a.server.DropIns(), func(string) bool { return false }, nil)
 	if err != nil {
 		return err

@@ -90,7 +90,7 @@ func selectionsOf(root, call string) (all []selection, err error) {
 	}
 	if m := realK3sCall.FindStringSubmatch(recipes); m != nil {
 		booted := realK3sList.FindStringSubmatch(readFile(filepath.Join(root, "mesh-tests/real-k3s.sh")))
-		add(m[0], "membership/host", m[1])
+		add(m[0], "internal/k3s/k3sconfig", m[1])
 		add(m[0], "mesh-tests/k3s", m[1])
 		add(m[0], "mesh-tests/systemd", m[1], booted[1])
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -57,7 +58,7 @@ func (h *k3sHost) serveK3s() {
 	h.agent = host.Systemd{Name: "k3s-agent.service", Data: h.data, Bus: bus, Behind: true}
 	var err error
 	h.Server, err = host.New(host.Options{Host: "h1", Data: h.data, Datastore: filepath.Join(h.data, "etcd"), Snapshots: filepath.Join(h.data, "snapshots"),
-		Unit: h.unit, K3s: &host.K3s{Config: filepath.Join(h.data, "config.yaml.d"), Agent: h.agent}})
+		Unit: h.unit, K3s: &host.K3s{Home: k3sconfig.Home{Config: filepath.Join(h.data, "config.yaml.d")}, Agent: h.agent}})
 	h.must(err)
 	for _, u := range []host.Systemd{h.unit, h.agent} {
 		eventually(h.t, u.Name+" is as it should be", func() bool { return u.Check(h.t.Context()) == nil })

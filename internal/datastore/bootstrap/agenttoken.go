@@ -5,7 +5,7 @@ import (
 	"encoding/csv"
 	"path/filepath"
 
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // Files returns the files in the record that a token opens, by K3s's names for them. It returns nil if there is none.
@@ -39,7 +39,7 @@ func AgentToken(files map[string]File) (password string, isOwn bool) {
 }
 
 // ConfiguredAgentToken returns the agent token in K3s's settings, and the flag that gives it. The flag is empty if none does.
-func ConfiguredAgentToken(given host.Settings) (token, flag string) {
+func ConfiguredAgentToken(given k3sconfig.Settings) (token, flag string) {
 	if file := given.Last("agent-token-file").Value; file != "" {
 		return ReadToken(filepath.Join("/", file)), "agent-token-file"
 	}

@@ -18,7 +18,7 @@ import (
 	"fmt"
 	"time"
 
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // Prefix begins the key of each record.
@@ -26,7 +26,7 @@ const Prefix = "/bootstrap/"
 
 // Key returns the key of the record that a token opens.
 func Key(token string) string {
-	sum := sha256.Sum256([]byte(host.K3sPassword(token)))
+	sum := sha256.Sum256([]byte(k3sconfig.Password(token)))
 	return fmt.Sprintf("%s%x", Prefix, sum[:6])
 }
 
@@ -53,7 +53,7 @@ type File struct {
 func Open(token string, sealed []byte) (map[string]File, error) {
 	salt, text, _ := bytes.Cut(sealed, []byte(":"))
 	data, err1 := base64.StdEncoding.DecodeString(string(text))
-	key, err2 := pbkdf2.Key(sha1.New, host.K3sPassword(token), salt, 4096, 32)
+	key, err2 := pbkdf2.Key(sha1.New, k3sconfig.Password(token), salt, 4096, 32)
 	if err := errors.Join(err1, err2); err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // ReadToken returns the token in a file, or "" if the file cannot be read.
@@ -17,23 +17,23 @@ func ReadToken(path string) string {
 }
 
 // ConfiguredToken returns the token in K3s's settings. It is empty if K3s would read its own file.
-func ConfiguredToken(given host.Settings, ownFile string) host.Setting {
+func ConfiguredToken(given k3sconfig.Settings, ownFile string) k3sconfig.Setting {
 	switch file := given.Last("token-file").Value; file {
 	case "":
 		return given.Last("token")
 	case ownFile:
-		return host.Setting{}
+		return k3sconfig.Setting{}
 	default:
 		if !filepath.IsAbs(file) { // systemd starts K3s there
 			file = "/" + file
 		}
-		return host.Setting{Value: ReadToken(file), From: file}
+		return k3sconfig.Setting{Value: ReadToken(file), From: file}
 	}
 }
 
 // Tokens returns every token that a host has, also those that another setting overrides. During a rotation any of
 // them may be the new one. The first is the one with which K3s would start. It leaves out what it cannot read.
-func Tokens(u host.K3sUnit, configDir, ownFile string) []string {
+func Tokens(u k3sconfig.Unit, configDir, ownFile string) []string {
 	given, _ := u.Settings(configDir)
 	tokens := []string{ConfiguredToken(given, ownFile).Value, ReadToken(ownFile)}
 	owners, _ := u.Settings(configDir, "suffrage-carried.yaml")

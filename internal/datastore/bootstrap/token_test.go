@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 func TestTokensIncludeOverriddenVariables(t *testing.T) {
@@ -18,7 +18,7 @@ func TestTokensIncludeOverriddenVariables(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	u := host.K3sUnit{UnitFile: host.UnitFile{Program: []string{"k3s", "server"}, EnvironmentFiles: []string{dir + "/env"}}}
+	u := k3sconfig.Unit{Program: []string{"k3s", "server"}, EnvironmentFiles: []string{dir + "/env"}}
 	got := Tokens(u, dir+"/config.yaml.d", dir+"/token")
 	all := slices.Compact(slices.Sorted(slices.Values(got)))
 	if got[0] != "file" || !slices.Equal(all, []string{"file", "own", "setting", "variable"}) {

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"suffrage/internal/base/poll"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // SQLite is the datastore of a stopped K3s server.
@@ -47,7 +47,7 @@ func (s SQLite) List(ctx context.Context, dir string) (*pb.RangeResponse, error)
 	cmd := exec.CommandContext(ctx, s.Program, "server", "--config", filepath.Join(dir, "config.yaml"), "--data-dir", dir,
 		"--token-file", filepath.Join(s.DataDir, "server", "token"), "--write-kubeconfig", filepath.Join(dir, "kubeconfig"), "--node-ip", s.Address,
 		"--disable-agent", "--disable-apiserver", "--disable-controller-manager", "--disable-scheduler", "--disable-cloud-controller")
-	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"PATH=" + host.K3sPath(), "HOME=" + dir}, log, log
+	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"PATH=" + k3sconfig.SearchPath(), "HOME=" + dir}, log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	ended := make(chan struct{})
 	go func() {

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"suffrage/internal/base/durable"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
-	"suffrage/membership/host"
 )
 
 const (
@@ -76,8 +76,8 @@ func (etc *etcArchive) add(h *tar.Header, r io.Reader) (err error) {
 
 // k3sSettings returns what K3s's arguments say, and the files that they choose. Of the variables, which count last,
 // it reads those that move K3s's data.
-func (etc *etcArchive) k3sSettings(args []string, env variables) (host.Settings, error) {
-	unit := host.K3sUnit{UnitFile: host.UnitFile{Program: args, Environment: []string{configVariable + "=" + env[configVariable]}, EnvironmentFiles: []string{}}}
+func (etc *etcArchive) k3sSettings(args []string, env variables) (k3sconfig.Settings, error) {
+	unit := k3sconfig.Unit{Program: args, Environment: []string{configVariable + "=" + env[configVariable]}, EnvironmentFiles: []string{}}
 	dir, err := unit.ConfigDir(distro.K3s.Paths.ConfigDir)
 	if err != nil {
 		return nil, err
@@ -86,13 +86,13 @@ func (etc *etcArchive) k3sSettings(args []string, env variables) (host.Settings,
 	for _, e := range etc.rancher {
 		contents[e.path] = e.content
 	}
-	s, err := host.ParseSettings(dir, contents)
+	s, err := k3sconfig.ParseSettings(dir, contents)
 	if err != nil {
 		return nil, err
 	}
 	s.Add(args)
 	if dir := env[dataDirVariable]; dir != "" && len(s["data-dir"]) == 0 {
-		s["data-dir"] = []host.Setting{{Value: dir, From: dataDirVariable}}
+		s["data-dir"] = []k3sconfig.Setting{{Value: dir, From: dataDirVariable}}
 	}
 	return s, nil
 }

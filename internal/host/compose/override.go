@@ -10,8 +10,8 @@ import (
 	"text/template"
 
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
-	"suffrage/membership/host"
 )
 
 //go:embed override.yaml.tmpl
@@ -76,7 +76,7 @@ func (p *project) checkVolumes(name string, etc *etcArchive) error {
 	}
 	data := cmp.Or(given.Value, usual.DataDir)
 	// Before the new container replaces the old one, which may have the only copy of etcd's log.
-	if err := standby.CheckK3sDatastore(host.K3sUnit{}, flags, ""); err != nil {
+	if err := standby.CheckK3sDatastore(k3sconfig.Unit{}, flags, ""); err != nil {
 		return fmt.Errorf("the service %s: %w", name, err)
 	}
 	// K3s's image declares a volume for the usual folder, and Compose gives that to the new container.
@@ -112,7 +112,7 @@ func chooseEntrypoint(name string, s service, choice string) ([]string, error) {
 			"    Change the script's line that starts the server, and keep all its flags:\n"+
 			"    %s", name, ScriptLine)
 	}
-	if role := s.role(); role != host.K3sServer && !strings.HasPrefix(role, "$") {
+	if role := s.role(); role != k3sconfig.ServerRole && !strings.HasPrefix(role, "$") {
 		return nil, fmt.Errorf("the command of the service %s does not begin with \"server\", and a container has to begin as a K3s server", name)
 	}
 	return append(strings.Fields(entryPoint), k3s...), nil

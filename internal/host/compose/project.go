@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"suffrage/internal/base/advice"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 const (
@@ -174,7 +174,7 @@ func (p *project) findServer(given string) (string, error) {
 		if given != "" {
 			return name != given
 		}
-		return !strings.Contains(s.Image, "k3s") || s.role() != host.K3sServer
+		return !strings.Contains(s.Image, "k3s") || s.role() != k3sconfig.ServerRole
 	})
 	switch {
 	case len(found) > 1:

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -122,7 +123,7 @@ func TestFenceChoosesTheRole(t *testing.T) {
 	stop := r.startK3s()
 	r.wantCalls("suffrage standby not-replaced", "k3s server")
 	s, err := host.New(host.Options{Host: "h1", Data: r.dir, Datastore: filepath.Join(r.dir, "data/server/db/etcd"), Snapshots: filepath.Join(r.dir, "snapshots"),
-		Unit: r.server, K3s: &host.K3s{Config: filepath.Join(r.dir, "config.yaml.d"), Agent: r.agent}})
+		Unit: r.server, K3s: &host.K3s{Home: k3sconfig.Home{Config: filepath.Join(r.dir, "config.yaml.d")}, Agent: r.agent}})
 	r.must(err)
 	order := func(o host.Order) {
 		t.Helper()

@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 	"suffrage/probes"
@@ -46,7 +47,7 @@ type Options struct {
 // RunK3s runs K3s's server with this command line, or K3s's agent while the host is fenced. It returns
 // when the context has ended and K3s has stopped.
 func RunK3s(ctx context.Context, o Options, command []string) error {
-	if len(command) < 2 || command[1] != host.K3sServer {
+	if len(command) < 2 || command[1] != k3sconfig.ServerRole {
 		return config.Invalid(errors.New(`the container's command must begin with "server", also on a host without a vote: correct it in the Compose file`))
 	}
 	if os.Getpid() == 1 {
@@ -72,11 +73,11 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 	defer agentLog.close()
 	command, env := adaptCommand(command)
 	e := entryPoint{o, command}
-	agentEnv := append(slices.Clone(env), "K3S_CONFIG_FILE="+filepath.Join(o.Data, host.AgentFile))
-	agent := newService(distro.K3s.Paths.AgentUnit, []string{command[0], host.K3sAgent}, agentEnv, agentLog.input, o.Log)
+	agentEnv := append(slices.Clone(env), "K3S_CONFIG_FILE="+filepath.Join(o.Data, k3sconfig.AgentFile))
+	agent := newService(distro.K3s.Paths.AgentUnit, []string{command[0], k3sconfig.AgentRole}, agentEnv, agentLog.input, o.Log)
 	agent.Allowed, agent.BeforeStart = e.checkFenced, e.writeAgentSettings
 	server := newService(distro.K3s.ServerUnit, command, env, log.input, o.Log)
-	configDir, _ := host.K3sUnit{UnitFile: unitFile(command, env)}.ConfigDir(distro.K3s.Paths.ConfigDir) // it reads no file
+	configDir, _ := unitFile(command, env).K3sUnit("", "").ConfigDir(distro.K3s.Paths.ConfigDir) // it reads no file
 	server.envFiles = []string{filepath.Join(configDir, additions.EnvironmentFile)}
 	if !exists(o.Data, "fleet") && !e.hasDatastore() && !exists(configDir, string(additions.DropIn)) {
 		_ = os.Remove(server.envFiles[0]) // the owner has deleted the volumes to begin anew, and K3s's settings are a bind mount
@@ -109,7 +110,7 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 		return version.Load(), nil
 	})
 	m.route("GET /flag", func(r *http.Request) (any, error) {
-		return host.K3sHasFlag(r.Context(), command[0], r.FormValue("name"))
+		return k3sconfig.HasFlag(r.Context(), command[0], r.FormValue("name"))
 	})
 	m.route("GET /memory", func(*http.Request) (any, error) { return probes.ReadMemory("/") })
 	m.route("GET /link", func(r *http.Request) (any, error) { return probes.ReadLink("/", r.FormValue("device")) })
@@ -160,7 +161,7 @@ func (e entryPoint) checkJoins(ctx context.Context) error {
 
 // hasDatastore does not read Suffrage's settings, because a mistake there must not stop a voter.
 func (e entryPoint) hasDatastore() bool {
-	u, paths := host.K3sUnit{UnitFile: unitFile(e.command, os.Environ())}, distro.K3s.Paths
+	u, paths := unitFile(e.command, os.Environ()).K3sUnit("", ""), distro.K3s.Paths
 	s, _ := u.Settings(paths.ConfigDir) // the hook reports the error
 	paths.DataDir = cmp.Or(s.Last("data-dir").Value, paths.DataDir)
 	return datafence.IsUsableByK3s(paths.Datastore())

@@ -48,7 +48,7 @@ func newService(name string, command, env []string, output *os.File, log *slog.L
 
 // environ returns the variables for a start. Of two with the same name the later one counts.
 func (s *service) environ() []string {
-	more, _ := host.K3sUnit{UnitFile: unitFile(nil, nil, s.envFiles...)}.Environ() // systemd skips an unreadable file too
+	more, _ := unitFile(nil, nil, s.envFiles...).K3sUnit("", "").Environ() // systemd skips an unreadable file too
 	return slices.Concat(s.env, more)
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -40,7 +41,7 @@ func (u Unit) doIfSafe(ctx context.Context, job host.Job) error {
 // State is host.Unit's. It names starts, because a count would begin again with the container.
 func (u Unit) State(ctx context.Context) (host.UnitState, error) {
 	s, err := u.client.status(ctx, u.unit.Name)
-	flags := host.Settings{}
+	flags := k3sconfig.Settings{}
 	flags.Add(s.Command)
 	etcdOnly, _ := flags.On("disable-apiserver") // K3s does not start with an invalid value
 	noKubelet, _ := flags.On("disable-agent")
@@ -48,9 +49,9 @@ func (u Unit) State(ctx context.Context) (host.UnitState, error) {
 }
 
 // K3sUnit returns K3s's command line and environment.
-func (u Unit) K3sUnit(ctx context.Context) (host.K3sUnit, error) {
+func (u Unit) K3sUnit(ctx context.Context) (k3sconfig.Unit, error) {
 	f, err := u.client.File(ctx, host.Systemd{Name: u.unit.Name})
-	return host.K3sUnit{Name: u.unit.Name, UnitFile: f}, err
+	return f.K3sUnit(u.unit.Name, ""), err
 }
 
 // Restarts is like host.Systemd's. An older entry point counts none.

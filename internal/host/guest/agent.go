@@ -14,11 +14,11 @@ import (
 
 	"suffrage/internal/base/durable"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
-	"suffrage/membership/host"
 )
 
-// K3s's agent does not start with a key that only its server knows. So its unit reads host.AgentFile in place of the
+// K3s's agent does not start with a key that only its server knows. So its unit reads k3sconfig.AgentFile in place of the
 // owner's files, and each start makes that file anew.
 
 // LeftDropIn is the drop-in that gives K3s's agent settings of its own after a leave.
@@ -52,8 +52,8 @@ func (k K3s) findAgentSource() (s agentSource, err error) {
 	wasServer := standing.Role != "" || standing.Fence != "" && !standing.Prepared || k.hasLeft()
 	usual := k.Paths.ConfigDir
 	if k.Twin == "" && !k.hasLeft() { // only the server's unit may name another file
-		files, _ := host.ReadSettings(k.path(distro.K3s.Paths.ConfigDir)) // unreadable ones are not in use
-		if len(files) > 0 || server.Last("config").From == host.CommandLine && !wasServer {
+		files, _ := k3sconfig.ReadSettings(k.path(distro.K3s.Paths.ConfigDir)) // unreadable ones are not in use
+		if len(files) > 0 || server.Last("config").From == k3sconfig.CommandLine && !wasServer {
 			usual = distro.K3s.Paths.ConfigDir
 		}
 	}
@@ -161,7 +161,7 @@ func (k K3s) RenderAgentFile(ctx context.Context) ([]byte, error) {
 	if err := errors.Join(computeErr, commandErr, keysErr); err != nil {
 		return nil, err
 	}
-	flags := host.Settings{}
+	flags := k3sconfig.Settings{}
 	flags.Add(command)
 	for _, group := range joinFlags {
 		for _, flag := range group {
@@ -186,7 +186,7 @@ func (k K3s) RenderAgentFile(ctx context.Context) ([]byte, error) {
 func (k K3s) readAgentKeys(s agentSource, command []string) (map[string][]string, error) {
 	keys := map[string][]string{}
 	if s.hasOwnFiles {
-		flags := host.Settings{}
+		flags := k3sconfig.Settings{}
 		flags.Add(command)
 		for flag, values := range s.own {
 			for _, v := range values {
@@ -199,7 +199,7 @@ func (k K3s) readAgentKeys(s agentSource, command []string) (map[string][]string
 	}
 	from := k.Server
 	if !s.inherits {
-		from.UnitFile = host.UnitFile{EnvironmentFiles: []string{}}
+		from = k3sconfig.Unit{Name: from.Name, Root: from.Root, EnvironmentFiles: []string{}}
 	}
 	variables, err := k.Agent.Environ()
 	if err != nil {
@@ -214,5 +214,5 @@ func (k K3s) readAgentKeys(s agentSource, command []string) (map[string][]string
 	return keys, yaml.Unmarshal(text, &keys)
 }
 
-// agentFile is the path of host.AgentFile.
-func (k K3s) agentFile() string { return filepath.Join(k.Data, host.AgentFile) }
+// agentFile is the path of k3sconfig.AgentFile.
+func (k K3s) agentFile() string { return filepath.Join(k.Data, k3sconfig.AgentFile) }

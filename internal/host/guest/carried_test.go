@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership"
-	"suffrage/membership/host"
 )
 
 const (
@@ -119,7 +119,7 @@ func (r *rig) fetchSettings(context.Context) []membership.CarrySource { return r
 // newVoter returns what another server reports that has these flags, this config.yaml and this audit policy.
 func newVoter(t *testing.T, flags, settings, audit string) membership.CarrySource {
 	r := &rig{t: t}
-	r.Server = host.K3sUnit{Root: t.TempDir()}
+	r.Server = k3sconfig.Unit{Root: t.TempDir()}
 	r.Server.Program, r.Server.EnvironmentFiles = strings.Fields("k3s server "+flags), []string{}
 	r.put(clusterKey, "the cluster's key")
 	r.put(config, settings)
@@ -265,7 +265,7 @@ func TestReleaseSavesSettingsThatDiffer(t *testing.T) {
 func TestSpareCopyEndsWithTheVoteAndTheCluster(t *testing.T) {
 	for why, end := range map[string]func(r *rig){
 		"the host loses its vote": func(r *rig) {
-			r.must((&host.K3s{Config: r.path(r.Paths.ConfigDir), DataDir: r.path(r.Paths.DataDir)}).RemoveCarried())
+			r.must((k3sconfig.Home{Config: r.path(r.Paths.ConfigDir), DataDir: r.path(r.Paths.DataDir)}).RemoveCarried())
 		},
 		"an older release has made it an agent": func(r *rig) { r.wipe(); r.put(r.Data+"/fence.json", "{}") },
 		"it leaves as an agent":                 func(r *rig) { r.must(r.Release(t.Context(), Leave{})) },

@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
 	"suffrage/membership/host"
@@ -31,7 +32,7 @@ type K3s struct {
 	Name, Data string
 	Paths      distro.Paths
 	// Server and Agent are K3s's two units. Agent has no name if there is none.
-	Server, Agent host.K3sUnit
+	Server, Agent k3sconfig.Unit
 	// Twin names the unit that Suffrage makes from the other one, if there is one.
 	Twin string
 	// Address is this host's in the host list, and Others are those of the other hosts.
@@ -180,7 +181,7 @@ func (k K3s) ownTokenFile() string { return filepath.Join(k.Paths.DataDir, "serv
 // readTokens returns nil if a token file is hidden from this process, as a home folder is from the agent.
 func (k K3s) readTokens(ctx context.Context, in additions.Inputs, f Facts) *additions.Tokens {
 	t := &additions.Tokens{OwnFile: k.ownTokenFile()}
-	t.Owner.Password = host.K3sPassword(in.Owner.Last("token").Text)
+	t.Owner.Password = k3sconfig.Password(in.Owner.Last("token").Text)
 	_, present := in.Present.Find("token-file")
 	files := map[*additions.Token]string{&t.Owner: in.Owner.Last("token-file").Text, &t.Present: present, &t.Own: t.OwnFile}
 	for token, file := range files {
@@ -191,7 +192,7 @@ func (k K3s) readTokens(ctx context.Context, in additions.Inputs, f Facts) *addi
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil
 		}
-		token.Password = host.K3sPassword(strings.TrimSpace(string(text)))
+		token.Password = k3sconfig.Password(strings.TrimSpace(string(text)))
 	}
 	if in.Role != additions.Voter {
 		return t

@@ -21,9 +21,9 @@ import (
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/bootstrap/bootstraptest"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
-	"suffrage/membership/host"
 )
 
 const (
@@ -52,7 +52,7 @@ func newRig(t *testing.T) *rig {
 	for _, server := range []string{h1, h2, h3} {
 		r.Others = append(r.Others, netip.MustParseAddr(additions.HostOf(server)))
 	}
-	r.Server = host.K3sUnit{Name: "k3s.service", Root: t.TempDir()}
+	r.Server = k3sconfig.Unit{Name: "k3s.service", Root: t.TempDir()}
 	r.Server.Program = []string{"k3s", "server"}
 	r.Server.EnvironmentFiles = []string{variables, filepath.Join(r.Paths.ConfigDir, additions.EnvironmentFile)}
 	r.put(ownToken, "K10ab::server:first\n")
@@ -129,18 +129,18 @@ func (r *rig) update() string {
 }
 
 // start returns the settings with which the unit starts K3s, and the token among them.
-func (r *rig) start() (s host.Settings, token string) {
+func (r *rig) start() (s k3sconfig.Settings, token string) {
 	s, err := r.Server.Settings(r.Paths.ConfigDir)
 	r.must(err)
 	if file := s.Last("token-file").Value; file != "" {
-		return s, host.K3sPassword(bootstrap.ReadToken(r.path(file)))
+		return s, k3sconfig.Password(bootstrap.ReadToken(r.path(file)))
 	}
 	return s, s.Last("token").Value
 }
 
 // shell returns the settings that K3s has without its unit.
-func (r *rig) shell() host.Settings {
-	s, err := host.ReadSettings(r.path(r.Paths.ConfigDir))
+func (r *rig) shell() k3sconfig.Settings {
+	s, err := k3sconfig.ReadSettings(r.path(r.Paths.ConfigDir))
 	r.must(err)
 	return s
 }
@@ -421,7 +421,7 @@ func TestAgentWithItsOwnVariables(t *testing.T) {
 	r := newRig(t)
 	r.becomeAgent()
 	r.Twin, r.Agent.Environment = "", []string{"K3S_TOKEN=agent", "K3S_URL=" + h1}
-	r.must((&host.K3s{Config: r.path(r.Paths.ConfigDir)}).PointAt(t.Context(), h2, true))
+	r.must((k3sconfig.Home{Config: r.path(r.Paths.ConfigDir)}).PointAt(t.Context(), h2, true))
 	for _, server := range []string{h2, h1, h3} {
 		r.answering = []string{server}
 		problems := r.update()
@@ -437,7 +437,7 @@ func TestAgentDoesNotSearchAtALoadBalancersPort(t *testing.T) {
 	r := newRig(t)
 	r.put(variables, "K3S_TOKEN=first\nK3S_URL="+own)
 	r.becomeAgent()
-	r.must((&host.K3s{Config: r.path(r.Paths.ConfigDir)}).PointAt(t.Context(), h2, true))
+	r.must((k3sconfig.Home{Config: r.path(r.Paths.ConfigDir)}).PointAt(t.Context(), h2, true))
 	for _, server := range []string{own, h3} {
 		r.answering = []string{server}
 		if r.update(); r.shell().Last("server").Value != server {
@@ -448,7 +448,7 @@ func TestAgentDoesNotSearchAtALoadBalancersPort(t *testing.T) {
 
 func TestListHasReasonsAndNoSecrets(t *testing.T) {
 	r := newRig(t)
-	r.Agent, r.Twin = host.K3sUnit{Name: "k3s-agent.service", Root: r.Server.Root}, "k3s-agent.service"
+	r.Agent, r.Twin = k3sconfig.Unit{Name: "k3s-agent.service", Root: r.Server.Root}, "k3s-agent.service"
 	r.put(config, "etcd-s3-secret-key: hunter1\ntoken: hunter2\nserver: "+h1)
 	r.promote(additions.Addition{Flag: "etcd-s3-secret-key", Values: []string{"hunter3"}})
 	lines, _, err := r.List(t.Context(), r.facts())

@@ -11,8 +11,8 @@ import (
 
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
-	"suffrage/membership/host"
 )
 
 // JoinDropIn is the drop-in with which the server's unit reads Suffrage's variables.
@@ -80,13 +80,13 @@ func (k K3s) CheckInstall(ctx context.Context, isServer bool) error {
 }
 
 // predictServer returns the server's settings after an install, and the remedy for a difference.
-func (k K3s) predictServer(ctx context.Context, today host.Settings) (host.Settings, string, error) {
+func (k K3s) predictServer(ctx context.Context, today k3sconfig.Settings) (k3sconfig.Settings, string, error) {
 	k.Server.EnvironmentFiles = append(slices.Clone(k.Server.EnvironmentFiles), filepath.Join(k.Paths.ConfigDir, additions.EnvironmentFile))
 	_, r, err := k.compute(ctx, additions.Voter, Facts{})
 	next := maps.Clone(today)
 	for _, a := range r.Additions.Filter(func(a additions.Addition) bool { return slices.Contains(slices.Concat(joinFlags...), a.Flag) }) {
 		if _, value := r.Additions.Find(a.Flag); a.Flag == "server" || !k.haveSameToken(value, today.Last(a.Flag).Value) {
-			next[a.Flag] = []host.Setting{{Value: value}}
+			next[a.Flag] = []k3sconfig.Setting{{Value: value}}
 		}
 	}
 	return next, "remove " + filepath.Join(k.Paths.ConfigDir, additions.Folder) + ", which an earlier fleet has left", err
@@ -94,21 +94,21 @@ func (k K3s) predictServer(ctx context.Context, today host.Settings) (host.Setti
 
 // haveSameToken reports whether two files have the same token.
 func (k K3s) haveSameToken(a, b string) bool {
-	return host.K3sPassword(bootstrap.ReadToken(k.path(a))) == host.K3sPassword(bootstrap.ReadToken(k.path(b)))
+	return k3sconfig.Password(bootstrap.ReadToken(k.path(a))) == k3sconfig.Password(bootstrap.ReadToken(k.path(b)))
 }
 
 // predictAgent returns the agent's settings after an install, and the remedy for a difference.
-func (k K3s) predictAgent(ctx context.Context, today host.Settings) (host.Settings, string, error) {
+func (k K3s) predictAgent(ctx context.Context, today k3sconfig.Settings) (k3sconfig.Settings, string, error) {
 	text, renderErr := k.RenderAgentFile(ctx)
-	next, parseErr := host.ParseSettings(k.agentFile()+".d", map[string][]byte{k.agentFile(): text})
+	next, parseErr := k3sconfig.ParseSettings(k.agentFile()+".d", map[string][]byte{k.agentFile(): text})
 	command, commandErr := k.Agent.Command()
-	serversOwn, ownErr := host.ServersOwn(k.path(k.Paths.ConfigDir))
+	serversOwn, ownErr := k3sconfig.ServersOwn(k.path(k.Paths.ConfigDir))
 	if err := errors.Join(renderErr, parseErr, commandErr, ownErr); err != nil {
 		return nil, "", err
 	}
 	next.Add(command)
 	for flag, values := range today {
-		stopsAgent := slices.Contains(serversOwn, flag) && host.KnownK3sFlag(flag)
+		stopsAgent := slices.Contains(serversOwn, flag) && k3sconfig.IsKnownFlag(flag)
 		if len(next[flag]) == 0 && (today.Last(flag).Variable != "" || stopsAgent) {
 			next[flag] = values
 		}
@@ -123,7 +123,7 @@ func (k K3s) predictAgent(ctx context.Context, today host.Settings) (host.Settin
 }
 
 // findDifferences returns the sorted flags whose values differ, without the gaps that Suffrage may fill.
-func findDifferences(today, next host.Settings) (flags []string) {
+func findDifferences(today, next k3sconfig.Settings) (flags []string) {
 	all := maps.Clone(today)
 	maps.Copy(all, next)
 	delete(all, "config")
@@ -136,7 +136,7 @@ func findDifferences(today, next host.Settings) (flags []string) {
 		}
 	}
 	for flag := range all {
-		if !slices.EqualFunc(today[flag], next[flag], func(a, b host.Setting) bool { return a.Value == b.Value }) {
+		if !slices.EqualFunc(today[flag], next[flag], func(a, b k3sconfig.Setting) bool { return a.Value == b.Value }) {
 			flags = append(flags, flag)
 		}
 	}

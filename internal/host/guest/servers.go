@@ -18,7 +18,7 @@ import (
 
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/k3s/additions"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 const (
@@ -72,18 +72,18 @@ func (f Facts) checkAnswers(ctx context.Context, server string) error {
 
 // findPort returns the port at which the servers accept new nodes. All of them use the same one.
 func (k K3s) findPort(in additions.Inputs) string {
-	ports := host.Settings{}
+	ports := k3sconfig.Settings{}
 	for _, flag := range []string{"supervisor-port", "https-listen-port"} {
 		_, carried := in.Present.Find(flag)
-		ports[flag] = []host.Setting{{Value: cmp.Or(carried, in.Owner.Last(flag).Text)}}
+		ports[flag] = []k3sconfig.Setting{{Value: cmp.Or(carried, in.Owner.Last(flag).Text)}}
 	}
 	_, present := in.Present.Find("server")
 	// An agent has lost the carried port, so its server's URL tells. A load balancer may have a port of its own.
 	hosts := k.listOthers(slices.Concat(in.Record.Voters, in.Record.Former))
 	if u, err := url.Parse(present); err == nil && in.Role == additions.Agent && slices.Contains(hosts, u.Hostname()) {
-		return cmp.Or(u.Port(), ports.Port(), host.K3sPort)
+		return cmp.Or(u.Port(), ports.Port(), k3sconfig.DefaultPort)
 	}
-	return cmp.Or(ports.Port(), host.K3sPort)
+	return cmp.Or(ports.Port(), k3sconfig.DefaultPort)
 }
 
 // probeServers asks only the servers whose answer can change the additions.

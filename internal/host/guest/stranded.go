@@ -19,7 +19,7 @@ import (
 
 	"suffrage/internal/base/durable"
 	"suffrage/internal/k3s/additions"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // serverCache is where K3s's agent remembers the servers (pkg/agent/loadbalancer). It reads the file only at its start,
@@ -61,10 +61,10 @@ func (k K3s) readBalancedServer(ctx context.Context) (string, error) {
 	if err := cmp.Or(renderErr, computeErr, commandErr, yaml.Unmarshal(text, &file)); err != nil {
 		return "", err
 	}
-	s := host.Settings{}
+	s := k3sconfig.Settings{}
 	for _, flag := range []string{"server", switchedOff} {
 		for _, value := range file[flag] {
-			s[flag] = append(s[flag], host.Setting{Value: value})
+			s[flag] = append(s[flag], k3sconfig.Setting{Value: value})
 		}
 	}
 	s.Add(command)

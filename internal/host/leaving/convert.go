@@ -9,6 +9,7 @@ import (
 
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -41,7 +42,7 @@ func (h Host) ForgetK3s(ctx context.Context, server bool) error {
 	m.Changes = kept
 
 	// The settings of K3s's agent may have its token, and the data directory gets another owner.
-	if err := os.RemoveAll(h.underRoot(filepath.Join(h.Data, host.AgentFile))); err != nil {
+	if err := os.RemoveAll(h.underRoot(filepath.Join(h.Data, k3sconfig.AgentFile))); err != nil {
 		return err
 	}
 	return h.Files().Save(m)

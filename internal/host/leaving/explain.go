@@ -14,8 +14,8 @@ import (
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/text"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/k3s/nextstart"
-	"suffrage/membership/host"
 )
 
 // DescribeDanger says what K3s's next start would do that the owner has to know first. It is "" for a harmless start.
@@ -134,7 +134,7 @@ func (h Host) describeJoinSetting(ctx context.Context, witness nextstart.Answer)
 	}
 
 	from := h.StripRoot(server.From)
-	if server.From == host.CommandLine {
+	if server.From == k3sconfig.CommandLine {
 		from = "K3s's unit"
 	}
 	if witness.Address != "" && additions.HostOf(server.Value) != witness.Address {
@@ -149,7 +149,7 @@ func (h Host) joinURL(ctx context.Context, witness nextstart.Answer) string {
 		return ""
 	}
 	s, _ := h.K3sServerSettings(ctx) // without settings K3s has its usual port
-	return "https://" + net.JoinHostPort(witness.Address, cmp.Or(s.Port(), host.K3sPort))
+	return "https://" + net.JoinHostPort(witness.Address, cmp.Or(s.Port(), k3sconfig.DefaultPort))
 }
 
 // findNewestAside returns the folder of the datastore that the fence has replaced last, or "".

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -58,7 +59,7 @@ func (h Host) planAgentHandover(ctx context.Context, r standby.K3sRole) ([]manif
 		return nil, nil // an interrupted run has done this
 	}
 
-	own, ownErr := host.ServersOwn(h.underRoot(h.K3s.ConfigDir))
+	own, ownErr := k3sconfig.ServersOwn(h.underRoot(h.K3s.ConfigDir))
 	k, err := h.Guest(ctx)
 	if err := cmp.Or(ownErr, err); err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 
 	"suffrage/internal/host/standby/standbytest"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -61,7 +62,7 @@ func TestLeaveInPresentRole(t *testing.T) {
 				if role != tt.present {
 					continue
 				}
-				if text, _, _ := r.Units.Text(name); host.K3sRole(u.Program) != role || strings.Contains(text, "fence.json") {
+				if text, _, _ := r.Units.Text(name); k3sconfig.RoleOf(u.Program) != role || strings.Contains(text, "fence.json") {
 					t.Errorf("%s is:\n%s", name, text)
 				}
 				u.EnvironmentFiles = r.UnitLines(name, "EnvironmentFile=-")

@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -135,7 +136,7 @@ func (h Host) renderOtherRoleGuards(r standby.K3sRole, more string) []standby.Sh
 func (h Host) renderFoundingGuard(ctx context.Context) (string, error) {
 	s, err := h.K3sServerSettings(ctx)
 	token := "$$K3S_TOKEN$$K3S_TOKEN_FILE"
-	if s.Last("token").From == host.CommandLine || s.Last("token-file").From == host.CommandLine {
+	if s.Last("token").From == k3sconfig.CommandLine || s.Last("token-file").From == k3sconfig.CommandLine {
 		token = "on the command line"
 	}
 	return h.FillK3sTemplate("left-server.conf", "@TOKEN@", token), err

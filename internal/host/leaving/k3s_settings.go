@@ -10,7 +10,7 @@ import (
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/k3s/additions"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // planAdditionsHandover plans to leave K3s only the additions that it needs in its present role.
@@ -35,7 +35,7 @@ func (h Host) chooseLeave(d Departure) guest.Leave {
 // planCarriedHandover leaves the carried settings to a server. Any other host loses them, because they have
 // secrets, and K3s's agent does not start with them.
 func (h Host) planCarriedHandover(ctx context.Context, d Departure) []manifest.Action {
-	k := &host.K3s{Config: h.underRoot(h.K3s.ConfigDir), DataDir: h.underRoot(h.K3s.DataDir)}
+	k := k3sconfig.Home{Config: h.underRoot(h.K3s.ConfigDir), DataDir: h.underRoot(h.K3s.DataDir)}
 	paths := h.StripRoot(strings.Join(k.CarriedPaths(), " and "))
 	switch {
 	case paths == "":

@@ -10,7 +10,7 @@ import (
 
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/host/standby"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // A server keeps Suffrage's token-file if the owner's token would not start it. K3s prefers that key to any token, and a
@@ -54,7 +54,7 @@ func (h Host) renderTokenScript(ctx context.Context, d Departure) ([]standby.Shi
 
 	var digests []string
 	for _, token := range tokens {
-		digests = append(digests, fmt.Sprintf("%x", sha256.Sum256([]byte(host.K3sPassword(token)))))
+		digests = append(digests, fmt.Sprintf("%x", sha256.Sum256([]byte(k3sconfig.Password(token)))))
 	}
 	values := strings.NewReplacer("@CONFIG@", h.K3sConfigFile(), "@OURS@", path.Join(h.K3s.ConfigDir, string(place)),
 		"@DATABASE@", path.Join(h.K3s.DataDir, "server/db/etcd/member/snap/db"), "@EARLIER@", strings.Join(digests, " "))

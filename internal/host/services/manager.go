@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/base/durable"
 	"suffrage/internal/host/container"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -88,14 +89,14 @@ func hasSystemd() bool {
 
 // ReadK3sUnit reads a unit of K3s, whose method Settings tells what K3s would start with. After an error, and for a
 // name that is no service, the unit has no command line and no variables. Then only K3s's files count.
-func ReadK3sUnit(ctx context.Context, m Manager, name string) (host.K3sUnit, error) {
-	u := host.K3sUnit{Name: name, UnitFile: host.UnitFile{EnvironmentFiles: []string{}}}
+func ReadK3sUnit(ctx context.Context, m Manager, name string) (k3sconfig.Unit, error) {
+	u := k3sconfig.Unit{Name: name, EnvironmentFiles: []string{}}
 	if !host.SystemdUnit.MatchString(name) {
 		return u, nil
 	}
 	file, err := m.File(ctx, host.Systemd{Name: name})
-	if err == nil {
-		u.UnitFile = file
+	if err != nil {
+		return u, err
 	}
-	return u, err
+	return file.K3sUnit(name, ""), nil
 }

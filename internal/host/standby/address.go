@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/host/manifest"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -53,7 +54,7 @@ func Source(to netip.Addr) (netip.Addr, error) {
 
 // InstalledK3s reads the settings of K3s's server and of its agent, as far as they are installed. The one that runs
 // comes first. It also finds a K3s that uses Suffrage's etcd or an external one.
-func (h Host) InstalledK3s(ctx context.Context) (all []host.Settings, err error) {
+func (h Host) InstalledK3s(ctx context.Context) (all []k3sconfig.Settings, err error) {
 	server, agent, dir := distro.K3s.ServerUnit, distro.K3s.Paths.AgentUnit, distro.K3s.Paths.ConfigDir
 	if h.K3s != nil {
 		server, agent, dir = h.ServerUnitName(), h.K3s.AgentUnit, h.K3s.ConfigDir
@@ -113,7 +114,7 @@ func (h Host) NodeIPWarning(ctx context.Context) string {
 // nodeIPHelp names the node-ip that puts the mesh address first. A dual-stack K3s does not start without its address
 // of the other family, so that stays. It names the place that has node-ip now, because K3s would add a value in another
 // place to it, and then not start.
-func (h Host) nodeIPHelp(s host.Settings) string {
+func (h Host) nodeIPHelp(s k3sconfig.Settings) string {
 	all := []string{h.Entry.Address.String()}
 	for _, v := range s["node-ip"] {
 		for word := range strings.SplitSeq(v.Value, ",") {
@@ -124,7 +125,7 @@ func (h Host) nodeIPHelp(s host.Settings) string {
 	}
 	want, first, last := strings.Join(all, ","), s["node-ip"][0], s.Last("node-ip")
 	switch {
-	case last.From == host.CommandLine:
+	case last.From == k3sconfig.CommandLine:
 		unit, then := h.ServerUnitName(), advice.Sudo("systemctl daemon-reload").String()
 		if h.findTwinPair().twin == unit { // Prepare copies the flags from the agent's unit
 			unit, then = h.K3s.AgentUnit, prepareCommand.String()

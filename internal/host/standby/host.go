@@ -148,7 +148,7 @@ type Container interface {
 	services.Manager
 	// K3sVersion returns what K3s prints for --version.
 	K3sVersion(ctx context.Context) (string, error)
-	// K3sHasFlag is host.K3sHasFlag for that K3s.
+	// K3sHasFlag is k3sconfig.HasFlag for that K3s.
 	K3sHasFlag(ctx context.Context, flag string) (bool, error)
 }
 

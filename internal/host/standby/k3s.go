@@ -13,14 +13,15 @@ import (
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/tailnet"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
 
 // ReadK3sUnit reads the unit of K3s's server or agent from systemd.
-func (h Host) ReadK3sUnit(ctx context.Context, u host.Systemd) (host.K3sUnit, error) {
+func (h Host) ReadK3sUnit(ctx context.Context, u host.Systemd) (k3sconfig.Unit, error) {
 	f, err := h.Systemd.File(ctx, u)
-	return host.K3sUnit{Name: u.Name, UnitFile: f, Root: h.Root}, err
+	return f.K3sUnit(u.Name, h.Root), err
 }
 
 // checkK3sSettings checks that K3s would join correctly with its variables, files and command line. It returns
@@ -66,7 +67,7 @@ func (h Host) checkK3sSettings(ctx context.Context) []Check {
 }
 
 // K3sServerSettings reads the settings that K3s's server would start with.
-func (h Host) K3sServerSettings(ctx context.Context) (host.Settings, error) {
+func (h Host) K3sServerSettings(ctx context.Context) (k3sconfig.Settings, error) {
 	u, err := h.ReadK3sUnit(ctx, h.ServerUnit())
 	if err != nil {
 		return nil, err
@@ -75,17 +76,17 @@ func (h Host) K3sServerSettings(ctx context.Context) (host.Settings, error) {
 }
 
 // checkK3sRunsEtcd checks that K3s would run its embedded etcd, in the data directory that Suffrage expects.
-func (h Host) checkK3sRunsEtcd(s host.Settings) (out []Check) {
+func (h Host) checkK3sRunsEtcd(s k3sconfig.Settings) (out []Check) {
 	const name = "k3s"
-	if on, _ := s.On("disable-etcd"); on && s.Last("disable-etcd").From != host.CommandLine { // Obstacles has the other faults
+	if on, _ := s.On("disable-etcd"); on && s.Last("disable-etcd").From != k3sconfig.CommandLine { // Obstacles has the other faults
 		from := h.StripRoot(s.Last("disable-etcd").From)
 		out = append(out, wrong(name, "disable-etcd is set in "+from+", with which K3s keeps no vote", "take it out of "+from))
 	}
 	data := s.Last("data-dir")
 	if data.Value == "" {
-		data = host.Setting{Value: distro.K3s.Paths.DataDir, From: "K3s itself"}
+		data = k3sconfig.Setting{Value: distro.K3s.Paths.DataDir, From: "K3s itself"}
 	}
-	if data.From != host.CommandLine && filepath.Clean(data.Value) != filepath.Clean(h.K3s.DataDir) {
+	if data.From != k3sconfig.CommandLine && filepath.Clean(data.Value) != filepath.Clean(h.K3s.DataDir) {
 		out = append(out, wrong(name, fmt.Sprintf("its data directory is %s by %s, and k3s.data_dir is %s", data.Value,
 			h.StripRoot(data.From), h.K3s.DataDir),
 			"correct k3s.data_dir in "+h.Config+", or set data-dir in "+h.K3sConfigFile()))
@@ -97,7 +98,7 @@ func (h Host) checkK3sRunsEtcd(s host.Settings) (out []Check) {
 }
 
 // checkK3sNodeName checks that K3s's Node has this host's name. Suffrage finds the Node only by that name.
-func (h Host) checkK3sNodeName(u host.K3sUnit, s host.Settings) []Check {
+func (h Host) checkK3sNodeName(u k3sconfig.Unit, s k3sconfig.Settings) []Check {
 	const name = "k3s"
 	switch node, err := u.NodeName(s); {
 	case errors.Is(err, fs.ErrPermission):
@@ -114,7 +115,7 @@ func (h Host) checkK3sNodeName(u host.K3sUnit, s host.Settings) []Check {
 
 // CheckK3sNodeIP checks that K3s would give its etcd this host's mesh address as the peer URL. If the owner has
 // set no node-ip, Suffrage sets it when the host gets a vote.
-func (h Host) CheckK3sNodeIP(ctx context.Context, s host.Settings) []Check {
+func (h Host) CheckK3sNodeIP(ctx context.Context, s k3sconfig.Settings) []Check {
 	const name = "k3s"
 	address, ip := h.Entry.Address.String(), ""
 	if all := s["node-ip"]; len(all) > 0 {
@@ -136,7 +137,7 @@ func (h Host) CheckK3sNodeIP(ctx context.Context, s host.Settings) []Check {
 
 // checkK3sWouldJoin checks that K3s has the token and the server that it needs to join, instead of founding a
 // cluster.
-func (h Host) checkK3sWouldJoin(u host.K3sUnit, s host.Settings) []Check {
+func (h Host) checkK3sWouldJoin(u k3sconfig.Unit, s k3sconfig.Settings) []Check {
 	out := h.checkK3sToken(s)
 	// A first server has nobody to join, until Suffrage takes its vote in a swap.
 	if h.hasDatastoreDir() && s.Last("server").Value == "" && !ChecksStart(u) && !h.InContainer() {
@@ -147,12 +148,12 @@ func (h Host) checkK3sWouldJoin(u host.K3sUnit, s host.Settings) []Check {
 }
 
 // serverSettingHelp returns advice on the setting that tells K3s where to join.
-func (h Host) serverSettingHelp(s host.Settings) string {
-	return "server: https://ADDRESS:" + cmp.Or(s.Port(), host.K3sPort) + " of another server in " + h.K3sConfigFile()
+func (h Host) serverSettingHelp(s k3sconfig.Settings) string {
+	return "server: https://ADDRESS:" + cmp.Or(s.Port(), k3sconfig.DefaultPort) + " of another server in " + h.K3sConfigFile()
 }
 
 // checkK3sToken checks that K3s's settings have a token, because a server without one founds its own cluster.
-func (h Host) checkK3sToken(s host.Settings) (out []Check) {
+func (h Host) checkK3sToken(s k3sconfig.Settings) (out []Check) {
 	const name = "k3s"
 	// K3s reads its generated token in server/token too late. Without a token in its settings it founds a
 	// cluster (assignManagedDriver in pkg/cluster/managed.go).
@@ -175,7 +176,7 @@ func (h Host) checkK3sToken(s host.Settings) (out []Check) {
 }
 
 // checkK3sProxy checks that K3s's variables put no proxy between its etcd and the peers.
-func (h Host) checkK3sProxy(u host.K3sUnit) []Check {
+func (h Host) checkK3sProxy(u k3sconfig.Unit) []Check {
 	const name = "k3s"
 	for _, to := range h.Others {
 		proxy, err := u.Proxied(to)

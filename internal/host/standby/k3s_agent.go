@@ -6,11 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
 // agentFile has the settings of K3s's agent, in data. Its unit names it (deploy/systemd/k3s).
-const agentFile = host.AgentFile
+const agentFile = k3sconfig.AgentFile
 
 // checkK3sAgent checks that K3s's agent would start with its settings, because it runs whenever the host has no
 // vote.
@@ -39,7 +40,7 @@ func (h Host) checkK3sAgent(ctx context.Context) []Check {
 	if conflicts := u.Conflicts(s); len(conflicts) > 0 {
 		return []Check{wrong(name, h.StripRoot(conflicts[0].Found), h.StripRoot(conflicts[0].Help))}
 	}
-	own, err := host.ServersOwn(h.underRoot(h.K3s.ConfigDir))
+	own, err := k3sconfig.ServersOwn(h.underRoot(h.K3s.ConfigDir))
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}

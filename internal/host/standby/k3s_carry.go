@@ -11,15 +11,15 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership"
-	"suffrage/membership/host"
 )
 
 // K3sBundle reads the cluster-wide settings, files and manifests that K3s's server would start with.
-func (h Host) K3sBundle(ctx context.Context) (host.Bundle, error) {
+func (h Host) K3sBundle(ctx context.Context) (k3sconfig.Bundle, error) {
 	u, err := h.ReadK3sUnit(ctx, h.ServerUnit())
 	if err != nil {
-		return host.Bundle{}, err
+		return k3sconfig.Bundle{}, err
 	}
 	return u.Bundle(h.K3s.ConfigDir, h.K3s.DataDir)
 }
@@ -92,7 +92,7 @@ func (h Host) awaitServers(ctx context.Context) map[string]fitness.Facts {
 }
 
 // compareSettings compares this host's settings with those that the servers report.
-func (h Host) compareSettings(ctx context.Context, settings host.Settings, servers map[string]fitness.Facts) []Check {
+func (h Host) compareSettings(ctx context.Context, settings k3sconfig.Settings, servers map[string]fitness.Facts) []Check {
 	const name = "k3s"
 	var sources []membership.CarrySource
 	for _, server := range slices.Sorted(maps.Keys(servers)) {
@@ -135,7 +135,7 @@ func (h Host) warnLacking(ctx context.Context, keys []string, servers []membersh
 		}
 		on := strings.Join(hosts, ", ")
 		flag, _, _ := strings.Cut(key, "=")
-		has, err := host.KnownK3sFlag(flag), error(nil)
+		has, err := k3sconfig.IsKnownFlag(flag), error(nil)
 		if !has {
 			has, err = hasFlag(flag)
 		}
@@ -161,7 +161,7 @@ func (h Host) warnLacking(ctx context.Context, keys []string, servers []membersh
 
 // requireEqualSettings checks that this host has the servers' cluster-wide settings already. That is needed if
 // their agents are too old to send them.
-func (h Host) requireEqualSettings(own host.Settings, servers map[string]fitness.Facts) Check {
+func (h Host) requireEqualSettings(own k3sconfig.Settings, servers map[string]fitness.Facts) Check {
 	var theirs []map[string]string
 	for _, f := range servers {
 		theirs = append(theirs, f.K3sSettings)

@@ -11,6 +11,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -29,14 +30,14 @@ type k3sDatastore struct {
 	// etcdDir and walDir are the folders that etcd uses.
 	etcdDir, walDir string
 	// moves are the settings that put one of these elsewhere than Suffrage looks.
-	moves []host.Obstacle
+	moves []k3sconfig.Obstacle
 }
 
 // locateK3sDatastore finds the datastore by K3s's settings. dataDir is k3s.data_dir. If it is empty, K3s may have any.
-func locateK3sDatastore(u host.K3sUnit, s host.Settings, dataDir string) (d k3sDatastore) {
+func locateK3sDatastore(u k3sconfig.Unit, s k3sconfig.Settings, dataDir string) (d k3sDatastore) {
 	given := findK3sDataDir(u, s, cmp.Or(dataDir, distro.K3s.Paths.DataDir))
 	if dataDir != "" && !isSameDir(filepath.Join(u.Root, given.Value), filepath.Join(u.Root, dataDir)) {
-		d.moves = []host.Obstacle{{
+		d.moves = []k3sconfig.Obstacle{{
 			Found: fmt.Sprintf("K3s's data-dir is %s by %s, and k3s.data_dir is %s", given.Value, given.From, dataDir),
 			Help:  fmt.Sprintf("set both to the folder that has K3s's data, and run: %s", prepareCommand),
 		}}
@@ -51,7 +52,7 @@ func locateK3sDatastore(u host.K3sUnit, s host.Settings, dataDir string) (d k3sD
 			dir = filepath.Join(given.Value, "server", dir)
 		}
 		if dir != usual {
-			d.moves = append(d.moves, host.Obstacle{
+			d.moves = append(d.moves, k3sconfig.Obstacle{
 				Found: fmt.Sprintf("etcd-arg in %s has %s=%s, but K3s and Suffrage look only in %s", arg.From, name, arg.Value, usual),
 				Help:  fmt.Sprintf("take %s out; if etcd has used it, first stop K3s and move those files back (%s)", name, datastorePage),
 			})
@@ -65,25 +66,25 @@ func locateK3sDatastore(u host.K3sUnit, s host.Settings, dataDir string) (d k3sD
 }
 
 // K3sEtcdDirs returns the data directory and the log's directory that K3s's settings give its etcd.
-func K3sEtcdDirs(s host.Settings, dataDir string) (etcdDir, walDir string) {
-	d := locateK3sDatastore(host.K3sUnit{}, s, dataDir)
+func K3sEtcdDirs(s k3sconfig.Settings, dataDir string) (etcdDir, walDir string) {
+	d := locateK3sDatastore(k3sconfig.Unit{}, s, dataDir)
 	return d.etcdDir, d.walDir
 }
 
 // findK3sDataDir returns K3s's data directory as an absolute path, or fallback if that is not certain. A wrapper
 // may name one that Suffrage cannot see. For a path that depends on the unit it assumes that K3s runs as root, in /,
 // if that leads to a server's data.
-func findK3sDataDir(u host.K3sUnit, s host.Settings, fallback string) host.Setting {
+func findK3sDataDir(u k3sconfig.Unit, s k3sconfig.Settings, fallback string) k3sconfig.Setting {
 	given := s.Last("data-dir")
 	if given.Value == "" && len(u.Program) > 0 && filepath.Base(u.Program[0]) == "k3s" {
-		return host.Setting{Value: distro.K3s.Paths.DataDir, From: "default"}
+		return k3sconfig.Setting{Value: distro.K3s.Paths.DataDir, From: "default"}
 	}
 	dir := filepath.Join("/", homeMarks.Replace(given.Value))
 	isCertain := dir == filepath.Clean(given.Value)
 	if !isCertain && (given.Value == "" || !(Host{Root: u.Root}).isDir(filepath.Join(dir, "server", "db"))) {
 		dir = fallback
 	}
-	return host.Setting{Value: dir, From: given.From}
+	return k3sconfig.Setting{Value: dir, From: given.From}
 }
 
 // homeMarks are what K3s replaces in data-dir (pkg/util/home).
@@ -91,13 +92,13 @@ var homeMarks = strings.NewReplacer("${HOME}", "/root", "$HOME", "/root", "~", "
 
 // findEtcdArgument returns the value that etcd-arg gives one of etcd's settings. The last one counts, and
 // etcd ignores the case of its name. Some builds of K3s take a comma as the start of the next argument.
-func findEtcdArgument(s host.Settings, name string) (found host.Setting) {
+func findEtcdArgument(s k3sconfig.Settings, name string) (found k3sconfig.Setting) {
 	for _, arg := range s["etcd-arg"] {
 		matches := false
 		for part := range strings.SplitSeq(arg.Value, ",") {
 			if key, value, isArgument := strings.Cut(part, "="); isArgument {
 				if matches = strings.EqualFold(strings.TrimLeft(key, "-"), name); matches {
-					found = host.Setting{Value: value, From: arg.From}
+					found = k3sconfig.Setting{Value: value, From: arg.From}
 				}
 			} else if matches {
 				found.Value += "," + part
@@ -117,7 +118,7 @@ func isSameDir(a, b string) bool {
 // CheckK3sDatastore refuses settings with which K3s or its etcd keep the datastore elsewhere than at the usual place
 // in dataDir. If dataDir is empty, K3s may have any. Call it before anything that moves, copies or restores that
 // datastore.
-func CheckK3sDatastore(u host.K3sUnit, s host.Settings, dataDir string) error {
+func CheckK3sDatastore(u k3sconfig.Unit, s k3sconfig.Settings, dataDir string) error {
 	return locateK3sDatastore(u, s, dataDir).explainMove(u.Root)
 }
 
@@ -130,7 +131,7 @@ func (d k3sDatastore) explainMove(root string) error {
 }
 
 // findMovedDatastore returns K3s's datastore if a setting moves it. It returns nil if the settings cannot be read.
-func (h Host) findMovedDatastore(ctx context.Context) (*k3sDatastore, host.Settings) {
+func (h Host) findMovedDatastore(ctx context.Context) (*k3sDatastore, k3sconfig.Settings) {
 	if h.K3s == nil {
 		return nil, nil
 	}
@@ -177,7 +178,7 @@ func (h Host) isIntact(d *k3sDatastore) bool {
 }
 
 // checkMovedStart lets K3s start on a moved datastore if that is intact, and K3s would use it.
-func (h Host) checkMovedStart(d *k3sDatastore, s host.Settings) error {
+func (h Host) checkMovedStart(d *k3sDatastore, s k3sconfig.Settings) error {
 	refuse := func(why string) error {
 		return advice.Errorf("K3s on %s %s: %s\n  → %s", h.Entry.Name, why, h.StripRoot(d.moves[0].Found), d.moves[0].Help)
 	}

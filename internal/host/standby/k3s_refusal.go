@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/manifest"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -74,13 +75,13 @@ func (h Host) CheckOwnCluster() error {
 func (h Host) readFleetCluster() (ca []byte, port string) {
 	cfg, err := apiserver.Config{Kubeconfig: h.underRoot(filepath.Join(Kept(h.Data), "kubeconfig"))}.Server()
 	if err != nil {
-		return nil, host.K3sPort
+		return nil, k3sconfig.DefaultPort
 	}
 	server, err := url.Parse(cfg.Host)
 	if err != nil {
-		return cfg.CAData, host.K3sPort
+		return cfg.CAData, k3sconfig.DefaultPort
 	}
-	return cfg.CAData, cmp.Or(server.Port(), host.K3sPort)
+	return cfg.CAData, cmp.Or(server.Port(), k3sconfig.DefaultPort)
 }
 
 // NoClusterServer tells the owner what to check before a host gives up its cluster.

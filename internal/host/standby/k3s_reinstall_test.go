@@ -9,6 +9,7 @@ import (
 
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby/standbytest"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -25,7 +26,7 @@ func (j *jobRecorder) Do(_ context.Context, job services.Job) error {
 	return nil
 }
 
-var unitOfRole = map[string]string{host.K3sServer: "k3s.service", host.K3sAgent: "k3s-agent.service"}
+var unitOfRole = map[string]string{k3sconfig.ServerRole: "k3s.service", k3sconfig.AgentRole: "k3s-agent.service"}
 
 // runK3sInstaller lays down what K3s's installer does for a role.
 func (r *rig) runK3sInstaller(role string) {
@@ -73,7 +74,7 @@ func preparedK3sRig(t *testing.T, installed, moved string) (*rig, *jobRecorder) 
 	r.runK3sUninstaller()
 	r.runK3sInstaller(installed)
 	log := r.Datastore + "/member/wal/0.wal"
-	if installed == host.K3sServer {
+	if installed == k3sconfig.ServerRole {
 		r.Put(log, "")
 	}
 	r.wantUninstallProblem("")
@@ -95,7 +96,7 @@ func preparedK3sRig(t *testing.T, installed, moved string) (*rig, *jobRecorder) 
 }
 
 func TestPrepareRepairsAReinstalledK3s(t *testing.T) {
-	const server, agent = host.K3sServer, host.K3sAgent
+	const server, agent = k3sconfig.ServerRole, k3sconfig.AgentRole
 	for name, c := range map[string]struct {
 		first, moved, second string
 		wantStandby          bool
@@ -146,9 +147,9 @@ func TestPrepareRepairsAReinstalledK3s(t *testing.T) {
 
 // An older agent could fence such a host for remove-dead, but could not retire it.
 func TestPrepareFinishesARemovalThatHung(t *testing.T) {
-	r, jobs := preparedK3sRig(t, host.K3sAgent, host.Voter)
+	r, jobs := preparedK3sRig(t, k3sconfig.AgentRole, host.Voter)
 	r.runK3sUninstaller()
-	r.runK3sInstaller(host.K3sServer)
+	r.runK3sInstaller(k3sconfig.ServerRole)
 	r.Put(r.Data+"/fence.json", `{"operation": "op1"}`)
 	r.prepare()
 
@@ -160,7 +161,7 @@ func TestPrepareFinishesARemovalThatHung(t *testing.T) {
 
 // A package's upgrade runs Prepare too.
 func TestPrepareFencesNoVoterWhoseDiskIsNotMounted(t *testing.T) {
-	for installed, moved := range map[string]string{host.K3sServer: "", host.K3sAgent: host.Voter} {
+	for installed, moved := range map[string]string{k3sconfig.ServerRole: "", k3sconfig.AgentRole: host.Voter} {
 		r, _ := preparedK3sRig(t, installed, moved)
 		r.Must(os.RemoveAll(r.underRoot(r.K3s.DataDir)))
 		if _, err := r.Prepare(t.Context(), false); (err != nil) != (moved != "") { // only a promoted host needs the marker

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -51,7 +52,7 @@ func (h Host) BeforeStart(ctx context.Context) error {
 }
 
 // CheckK3sCanJoin returns what K3s's server lacks to join a cluster. Without a datastore it then founds one.
-func (h Host) CheckK3sCanJoin(s host.Settings) []Check {
+func (h Host) CheckK3sCanJoin(s k3sconfig.Settings) []Check {
 	if s.Last("server").Value == "" {
 		return []Check{{Found: "it names no server to join", Help: h.serverSettingHelp(s)}}
 	}
@@ -92,6 +93,6 @@ func (h Host) TryStart(ctx context.Context) error {
 }
 
 // ChecksStart reports whether systemd calls BeforeStart for this unit.
-func ChecksStart(u host.K3sUnit) bool {
+func ChecksStart(u k3sconfig.Unit) bool {
 	return slices.ContainsFunc(u.DropIns, func(file string) bool { return path.Base(file) == StartDropIn })
 }

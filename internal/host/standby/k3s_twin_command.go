@@ -6,22 +6,23 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
 // commandInRole returns the command line of the owner's unit for K3s's other role. K3s's agent gets no flags, because it
 // reads its settings from a file that has the server's.
-func (h Host) commandInRole(owner host.K3sUnit, role string) ([]string, error) {
+func (h Host) commandInRole(owner k3sconfig.Unit, role string) ([]string, error) {
 	args, launcher := owner.Program, launcherOf(owner.Program)
 	if launcher == nil {
 		return nil, fmt.Errorf("%s hides K3s's flags: %s", owner.Name, directStartHelp(role))
 	}
 	command := append(launcher, role)
-	if role == host.K3sAgent {
+	if role == k3sconfig.AgentRole {
 		return command, nil
 	}
 
-	if !slices.Contains(args, host.K3sAgent) {
+	if !slices.Contains(args, k3sconfig.AgentRole) {
 		var err error
 		if args, err = h.expandRole(owner); err != nil {
 			return nil, err
@@ -59,9 +60,9 @@ func formatStart(owner host.Properties, command []string) string {
 // directStartHelp returns the advice to start K3s without a script, so that Prepare can make the unit for
 // twinRole.
 func directStartHelp(twinRole string) string {
-	role := host.K3sAgent
-	if twinRole == host.K3sAgent {
-		role = host.K3sServer
+	role := k3sconfig.AgentRole
+	if twinRole == k3sconfig.AgentRole {
+		role = k3sconfig.ServerRole
 	}
 	return fmt.Sprintf("let ExecStart= run 'k3s %s' without a shell or script, and run: %s", role, advice.Sudo("systemctl daemon-reload"))
 }
@@ -70,7 +71,7 @@ func directStartHelp(twinRole string) string {
 // wraps it, and its global flags. It returns nil if the line does not show them, as with a shell.
 func launcherOf(args []string) []string {
 	program := slices.IndexFunc(args, isK3s)
-	role := slices.IndexFunc(args, func(word string) bool { return word == host.K3sAgent || word == host.K3sServer })
+	role := slices.IndexFunc(args, func(word string) bool { return word == k3sconfig.AgentRole || word == k3sconfig.ServerRole })
 	variable := slices.IndexFunc(args, func(word string) bool { return strings.HasPrefix(word, "$") })
 	switch {
 	case role == 1, program >= 0 && role > program:
@@ -88,11 +89,11 @@ func programOf(args []string) string {
 }
 
 // isK3s reports whether a word of a command line names K3s's program.
-func isK3s(word string) bool { return host.K3sRole([]string{word, host.K3sAgent}) != "" }
+func isK3s(word string) bool { return k3sconfig.RoleOf([]string{word, k3sconfig.AgentRole}) != "" }
 
 // expandRole replaces the variable that has the word agent by its words. Gentoo's unit runs "k3s $CMD_K3S_EXEC".
 // Everybody can read a unit, and perhaps not the file of that variable. So it refuses what may be a secret.
-func (h Host) expandRole(owner host.K3sUnit) ([]string, error) {
+func (h Host) expandRole(owner k3sconfig.Unit) ([]string, error) {
 	args := owner.Program
 	for i, arg := range args {
 		owner.Program = []string{arg}
@@ -100,7 +101,7 @@ func (h Host) expandRole(owner host.K3sUnit) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(words, host.K3sAgent) {
+		if !slices.Contains(words, k3sconfig.AgentRole) {
 			continue
 		}
 		for _, word := range serverFlags(words) {
@@ -111,13 +112,13 @@ func (h Host) expandRole(owner host.K3sUnit) ([]string, error) {
 		}
 		return slices.Concat(args[:i], words, args[i+1:]), nil
 	}
-	return nil, fmt.Errorf("%s hides K3s's flags: %s", owner.Name, directStartHelp(host.K3sServer))
+	return nil, fmt.Errorf("%s hides K3s's flags: %s", owner.Name, directStartHelp(k3sconfig.ServerRole))
 }
 
 // serverFlags returns the flags of K3s's agent that its server needs too. It drops --server, because Suffrage
 // sets that when it gives this host a vote.
 func serverFlags(args []string) (out []string) {
-	args = args[slices.Index(args, host.K3sAgent)+1:]
+	args = args[slices.Index(args, k3sconfig.AgentRole)+1:]
 	for i := 0; i < len(args); i++ {
 		switch flag, _, given := strings.Cut(args[i], "="); flag {
 		case "--server", "-s":

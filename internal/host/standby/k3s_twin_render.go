@@ -9,6 +9,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/host/manifest"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -63,25 +64,34 @@ func (h Host) RenderTwin(ctx context.Context) (RenderedTwin, error) {
 	return RenderedTwin{ShippedFile{Unit: p.twin, Path: twinPath(p.twin), Content: h.addTwinHeader(p, text)}, hidden.format()}, nil
 }
 
+// ownersUnit is the unit that the twin follows.
+type ownersUnit struct {
+	k3sconfig.Unit
+	Fragment   string
+	Properties host.Properties
+}
+
 // readOwnersUnit asks systemd for the owner's unit. It also returns its command line in the twin's role.
-func (h Host) readOwnersUnit(ctx context.Context, p twinPair) (owner host.K3sUnit, command []string, err error) {
-	if owner, err = h.ReadK3sUnit(ctx, host.Systemd{Name: p.owner, AllProperties: true}); err != nil {
+func (h Host) readOwnersUnit(ctx context.Context, p twinPair) (owner ownersUnit, command []string, err error) {
+	f, err := h.Systemd.File(ctx, host.Systemd{Name: p.owner, AllProperties: true})
+	owner = ownersUnit{f.K3sUnit(p.owner, h.Root), f.Fragment, f.Properties}
+	if err != nil {
 		return owner, nil, err
 	}
 	if len(owner.Program) == 0 {
 		return owner, nil, advice.Errorf("%s starts no K3s: %s", p.owner, advice.Run("systemctl status %s", p.owner))
 	}
-	role := host.K3sAgent
+	role := k3sconfig.AgentRole
 	if p.twin == h.ServerUnitName() {
-		role = host.K3sServer
+		role = k3sconfig.ServerRole
 	}
-	command, err = h.commandInRole(owner, role)
+	command, err = h.commandInRole(owner.Unit, role)
 	return owner, command, err
 }
 
 // listOwnersFiles returns the files of the owner's unit in systemd's order. It leaves out Suffrage's drop-ins, and those
 // that systemd gives to the twin anyway.
-func (p twinPair) listOwnersFiles(owner host.K3sUnit) []string {
+func (p twinPair) listOwnersFiles(owner ownersUnit) []string {
 	files := []string{p.ownerFile}
 	if owner.Fragment != "" {
 		files[0] = owner.Fragment

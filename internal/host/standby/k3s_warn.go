@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"suffrage/internal/base/advice"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // CheckK3sRemarks says what K3s would ignore of its settings here. Only a flag with which it would not
@@ -44,7 +44,7 @@ func (h Host) CheckK3sRemarks(ctx context.Context) (out []Check) {
 
 // unknownKeyHelp is the help for a key that may be misspelt.
 func unknownKeyHelp(key string) string {
-	if near := host.NearestK3sFlag(key); near != "" {
+	if near := k3sconfig.NearestFlag(key); near != "" {
 		return "if you meant " + near + ", correct it"
 	}
 	return fmt.Sprintf("look it up in: %s", advice.Sudo("k3s server --help"))
@@ -65,7 +65,7 @@ func (h Host) newFlagAsker(ctx context.Context) func(flag string) (bool, error) 
 		if c, is := h.Systemd.(Container); is {
 			has, failed = c.K3sHasFlag(ctx, flag)
 		} else {
-			has, failed = host.K3sHasFlag(ctx, h.underRoot(program), flag)
+			has, failed = k3sconfig.HasFlag(ctx, h.underRoot(program), flag)
 		}
 		return has, failed
 	}

@@ -14,7 +14,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/host/sockets"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // serverPort is an address that the server listens on, and what it is for.
@@ -61,7 +61,7 @@ func (h Host) listK3sPorts(ctx context.Context) (out []serverPort, err error) {
 	add("peers", loopback, 2380)
 	add("metrics", loopback, 2381)
 	add("clients by HTTP", loopback, 2382)
-	api, join := cmp.Or(s.Last("https-listen-port").Value, host.K3sPort), cmp.Or(s.Port(), host.K3sPort)
+	api, join := cmp.Or(s.Last("https-listen-port").Value, k3sconfig.DefaultPort), cmp.Or(s.Port(), k3sconfig.DefaultPort)
 	for _, port := range slices.Compact([]string{join, api}) {
 		n, err := strconv.ParseUint(port, 10, 16)
 		if err != nil {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -106,7 +107,7 @@ func (h Host) checkUnit(ctx context.Context, u unit, compareFiles bool) Check {
 					fmt.Sprintf("move that file away, then: %s", advice.Sudo("systemctl daemon-reload")))
 			}
 		}
-		line, hasBadFlag := errors.AsType[*host.CommandLineError](f.Unsafe)
+		line, hasBadFlag := errors.AsType[*k3sconfig.CommandLineError](f.Unsafe)
 		switch {
 		case f.Stale:
 			return wrong(name, "its files are newer than what systemd has loaded", advice.Sudo("systemctl daemon-reload").String())

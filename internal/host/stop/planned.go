@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/rtt"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -50,7 +51,7 @@ type Plan struct {
 	// VirtualIPs are those that the address service gives away for this stop.
 	VirtualIPs []netip.Prefix
 	// K3s has the settings of K3s's server. It is nil if no API server stops.
-	K3s host.Settings
+	K3s k3sconfig.Settings
 	// IsPending is set if the server stops some time after the call, as in a reboot. It reports whether that may
 	// still happen.
 	IsPending func(context.Context) bool

@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/stop"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/lease"
 	"suffrage/membership/host"
 )
@@ -43,12 +44,12 @@ func PlanStop(ctx context.Context, s settings.Settings, member string, term uint
 }
 
 // readK3sSettings returns the settings of K3s's server, as far as they can be read. The result is never nil.
-func readK3sSettings(ctx context.Context, s settings.Settings) host.Settings {
+func readK3sSettings(ctx context.Context, s settings.Settings) k3sconfig.Settings {
 	unit, _ := services.ReadK3sUnit(ctx, services.LocalManager(), s.Agent.Unit) // then only the files count
 	if k3s, _ := unit.Settings(s.K3s.ConfigDir); k3s != nil {
 		return k3s
 	}
-	return host.Settings{}
+	return k3sconfig.Settings{}
 }
 
 // StopInMaintenance runs a job that stops or restarts this host's server, once the host is in maintenance. It moves the

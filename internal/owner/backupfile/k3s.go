@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/membership"
@@ -22,7 +23,7 @@ type K3sSetup struct {
 	Version string `json:"version,omitempty"`
 	// Shared are the settings, files and manifests that all servers share. They may have secrets. Shared is nil if they
 	// could not be read.
-	Shared *host.Bundle `json:"shared,omitempty"`
+	Shared *k3sconfig.Bundle `json:"shared,omitempty"`
 	// Own names the settings that belong to the server's host. Their values stay out.
 	Own []string `json:"own,omitempty"`
 }

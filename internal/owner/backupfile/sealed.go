@@ -20,9 +20,9 @@ import (
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
-	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
 
@@ -125,9 +125,9 @@ func storeSealed(ctx context.Context, kv clientv3.KV, self string, k k3sSecrets,
 
 // seal leaves out the files of the settings, and then all settings, if etcd would not take them.
 func (k k3sSecrets) seal(to bundle.Recipients, name string) (e sealedEntry, err error) {
-	choices := []*host.Bundle{nil}
+	choices := []*k3sconfig.Bundle{nil}
 	if all := k.setup.Shared; all != nil {
-		choices = []*host.Bundle{all, new(all.WithoutFiles()), nil}
+		choices = []*k3sconfig.Bundle{all, new(all.WithoutFiles()), nil}
 	}
 	for _, k.setup.Shared = range choices {
 		files, err := k.files()

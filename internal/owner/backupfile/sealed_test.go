@@ -18,8 +18,8 @@ import (
 	"suffrage/internal/datastore/bootstrap/bootstraptest"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/machine/machinetest"
-	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
 
@@ -128,8 +128,9 @@ func TestLargeSettingsStopNoSeal(t *testing.T) {
 	large := make([]byte, 2*maxSealed)
 	_, err := rand.Read(large)
 	must(t, err)
-	key, small := newKey(t), host.Item{Values: []host.Value{{Text: "10.52.0.0/16"}}}
-	shared := &host.Bundle{Items: map[string]host.Item{"cluster-cidr": small, "manifests/large.yaml": {Values: []host.Value{{File: large}}}}}
+	key, small := newKey(t), k3sconfig.Item{Values: []k3sconfig.Value{{Text: "10.52.0.0/16"}}}
+	shared := &k3sconfig.Bundle{Items: map[string]k3sconfig.Item{"cluster-cidr": small,
+		"manifests/large.yaml": {Values: []k3sconfig.Value{{File: large}}}}}
 	entry, err := k3sSecrets{"first", K3sSetup{Shared: shared}}.seal(key.Recipients(), "h1")
 	must(t, err)
 

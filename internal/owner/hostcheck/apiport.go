@@ -9,9 +9,9 @@ import (
 
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
-	"suffrage/membership/host"
 )
 
 // APIServerPort finds the port of the fleet's API servers. An error means that K3s's settings could not be read. The
@@ -27,7 +27,7 @@ func APIServerPort(ctx context.Context, s settings.Settings, roster *identity.Ro
 
 // choosePort prefers K3s's own setting. A K3s agent lacks it, and knows only the URL of a server. That URL, or the
 // kubeconfig's, counts if it names a host of the fleet. A load balancer may have another port.
-func choosePort(k3s []host.Settings, kubeconfigServer string, roster *identity.Roster) uint16 {
+func choosePort(k3s []k3sconfig.Settings, kubeconfigServer string, roster *identity.Roster) uint16 {
 	var ports, servers []string
 	for _, s := range k3s {
 		ports, servers = append(ports, s.Port()), append(servers, s.Last("server").Value)

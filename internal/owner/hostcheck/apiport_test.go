@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"suffrage/internal/base/identity"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 func TestChoosePort(t *testing.T) {
@@ -28,9 +28,9 @@ func TestChoosePort(t *testing.T) {
 		{"an agent that joined at the forwarder", "--server https://127.0.0.1:16443", "https://10.0.0.1:7443", 7443},
 		{"no port", "--https-listen-port 70000", "::", 6443},
 	} {
-		var k3s []host.Settings
+		var k3s []k3sconfig.Settings
 		for flags := range strings.SplitSeq(tt.units, ";") {
-			s := host.Settings{}
+			s := k3sconfig.Settings{}
 			s.Add(strings.Fields(flags))
 			k3s = append(k3s, s)
 		}

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/localk3s"
-	"suffrage/membership/host"
 )
 
 func must(t *testing.T, errs ...error) {
@@ -74,10 +74,10 @@ func TestS3Import(t *testing.T) {
 		{usual + "etcd-s3-proxy=proxy:3128", "error: s3_proxy is no URL", ""},
 		{usual + "etcd-s3-folder=a b", "snapshots.s3: found another text", ""},
 	} {
-		given := host.Settings{}
+		given := k3sconfig.Settings{}
 		for pair := range strings.SplitSeq(tt.flags, ",") {
 			flag, value, _ := strings.Cut(pair, "=")
-			given[flag] = append(given[flag], host.Setting{Value: value})
+			given[flag] = append(given[flag], k3sconfig.Setting{Value: value})
 		}
 		options, err := k3sS3Of(given)
 		must(t, err)

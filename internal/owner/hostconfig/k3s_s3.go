@@ -20,9 +20,9 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/secret"
 	"suffrage/internal/host/services"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
-	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
 
@@ -38,7 +38,7 @@ const k3sS3Prefix = "etcd-s3-"
 var k3sS3Defaults = k3sS3{"endpoint": "s3.amazonaws.com", "region": "us-east-1"}
 
 // k3sS3Of returns the options for S3 in K3s's settings, or nil if K3s does not use S3.
-func k3sS3Of(given host.Settings) (k3sS3, error) {
+func k3sS3Of(given k3sconfig.Settings) (k3sS3, error) {
 	if on, err := given.On("etcd-s3"); !on {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
 
@@ -26,12 +27,12 @@ import (
 func nextStart(t *testing.T, h standby.Host, unit string) map[string]string {
 	t.Helper()
 	file, fileErr := h.Systemd.File(t.Context(), host.Systemd{Name: unit})
-	generated := filepath.Join(h.Data, host.AgentFile)
+	generated := filepath.Join(h.Data, k3sconfig.AgentFile)
 	if slices.Contains(file.Environment, "K3S_CONFIG_FILE="+generated) { // the reader skips a file of that name
-		_ = os.Symlink(host.AgentFile, filepath.Join(h.Root, generated+".link")) // it may exist
+		_ = os.Symlink(k3sconfig.AgentFile, filepath.Join(h.Root, generated+".link")) // it may exist
 		file.Environment = append(file.Environment, "K3S_CONFIG_FILE="+generated+".link")
 	}
-	s, err := host.K3sUnit{Name: unit, UnitFile: file, Root: h.Root}.Settings(k3sConfig + ".d")
+	s, err := file.K3sUnit(unit, h.Root).Settings(k3sConfig + ".d")
 	if err := errors.Join(fileErr, err); err != nil {
 		t.Fatal(err)
 	}
@@ -238,7 +239,7 @@ func TestUpgradeRepairsOlderAdditions(t *testing.T) {
 				t.Errorf("%s starts with %v, want %v", name, nextStart(t, h, h.Unit), want)
 			}
 		}
-		shell, readErr := host.ReadSettings(filepath.Join(h.Root, h.K3s.ConfigDir))
+		shell, readErr := k3sconfig.ReadSettings(filepath.Join(h.Root, h.K3s.ConfigDir))
 		if err := errors.Join(err, readErr); err != nil || len(shell["server"])+len(shell["token-file"]) > 0 {
 			t.Errorf("%s: a shell sees %v: %v", name, shell, err)
 		}

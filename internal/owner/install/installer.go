@@ -23,12 +23,12 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/show/view"
-	"suffrage/membership/host"
 )
 
 // Options are the operator's choices for Init and Join.
@@ -154,7 +154,7 @@ func (e *Installer) checkInstallable(ctx context.Context) error {
 	if err := h.CheckWritable(files...); err != nil {
 		return err
 	}
-	if e.K3s != nil && e.K3s.Role == host.K3sAgent {
+	if e.K3s != nil && e.K3s.Role == k3sconfig.AgentRole {
 		if err := h.CheckTwin(ctx); err != nil {
 			return fmt.Errorf("nothing was changed on %s: %w; then run the same command again", s.Host, err)
 		}

@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/membership/host"
@@ -120,10 +121,11 @@ func TestInstallers(t *testing.T) {
 					t.Errorf("%s (%s)", c, c.Help)
 				}
 			}
-			for role, unit := range map[string]string{host.K3sServer: h.Unit, host.K3sAgent: h.K3s.AgentUnit} {
+			for role, unit := range map[string]string{k3sconfig.ServerRole: h.Unit, k3sconfig.AgentRole: h.K3s.AgentUnit} {
 				file, _ := h.Systemd.File(t.Context(), host.Systemd{Name: unit})
-				command, err := host.K3sUnit{Name: unit, UnitFile: file, Root: h.Root}.Command()
-				if got := host.K3sRole(command); got != role || slices.Contains(command, host.K3sServer) && slices.Contains(command, host.K3sAgent) {
+				command, err := file.K3sUnit(unit, h.Root).Command()
+				if got := k3sconfig.RoleOf(command); got != role ||
+					slices.Contains(command, k3sconfig.ServerRole) && slices.Contains(command, k3sconfig.AgentRole) {
 					t.Errorf("%s runs %q, %v", unit, command, err)
 				}
 			}

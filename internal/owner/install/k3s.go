@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/sockets"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
@@ -36,9 +37,9 @@ func (e *Installer) findK3s(ctx context.Context) (*localk3s.Installation, error)
 	switch {
 	case k != nil && k.Fault != nil: // New reports it
 		return k, err
-	case err == nil && container.Inside() && (k == nil || k.Role == host.K3sServer && !k.RunsEtcd):
+	case err == nil && container.Inside() && (k == nil || k.Role == k3sconfig.ServerRole && !k.RunsEtcd):
 		return nil, errContainerWithoutEtcd
-	case err != nil, k == nil, k.Role == host.K3sServer && !k.RunsEtcd:
+	case err != nil, k == nil, k.Role == k3sconfig.ServerRole && !k.RunsEtcd:
 		return nil, err
 	case k.RunsEtcd:
 		return k, k.ReadMembers(ctx)
@@ -113,7 +114,7 @@ func (e *Installer) explainOwnEtcd(ctx context.Context) error {
 	k, _ := e.Finder.Find(ctx) // New has reported the error, unless there is a settings file
 	note := ""
 	switch {
-	case k != nil && (k.RunsEtcd || k.Role == host.K3sAgent):
+	case k != nil && (k.RunsEtcd || k.Role == k3sconfig.AgentRole):
 		note = fmt.Sprintf("K3s runs here as %s, but %s does not have flavour: k3s.%s To manage K3s's etcd, move that file away and run init on a K3s server.", k.Unit, e.Config, own)
 	case k != nil && k.SQLite:
 		note = fmt.Sprintf("K3s runs here as %s, and keeps its data in SQLite.%s To move K3s's data there afterwards, run: %s",
@@ -202,7 +203,7 @@ func (e *Installer) checkNewK3s(ctx context.Context) error {
 		return err
 	case other.Value != "":
 		return fmt.Errorf("nothing was changed: K3s on %s has another datastore\n  → Take datastore-endpoint out of %s, or leave %s out", e.Settings.Host, other.From, forK3sFlag)
-	case k != nil && k.Role == host.K3sAgent:
+	case k != nil && k.Role == k3sconfig.AgentRole:
 		return fmt.Errorf("nothing was changed: K3s runs on %s as an agent, which needs no datastore\n  → Leave %s out", e.Settings.Host, forK3sFlag)
 	case k != nil, e.Settings.Distro().Embedded, machine.Exists(root, dataDir, "server", "db"):
 		return fmt.Errorf("nothing was changed: K3s on %s has data already, and %s is for a new K3s\n  → Leave %[2]s out. To move its data afterwards, see docs/6-other/adopt.md", e.Settings.Host, forK3sFlag)

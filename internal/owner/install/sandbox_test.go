@@ -27,6 +27,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/disk"
 	"suffrage/internal/host/services"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
@@ -195,7 +196,7 @@ func (h *sandboxHost) startFirstHost() {
 		h.first = h.createOtherFleet("h0", firstAddress, nil)
 		h.startEtcd(h.first.Settings)
 	} else {
-		k3s := &localk3s.Installation{Dirs: distro.K3s.Paths, Address: netip.MustParseAddr(firstAddress), Port: host.K3sPort}
+		k3s := &localk3s.Installation{Dirs: distro.K3s.Paths, Address: netip.MustParseAddr(firstAddress), Port: k3sconfig.DefaultPort}
 		h.first = h.createOtherFleet("h0", firstAddress, k3s)
 		must(h.t, h.first.grantAccess(h.t.Context()))
 	}

@@ -11,7 +11,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/datastore/bootstrap"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // bootstrapFiles are the files in K3s's server folder, by their names in the record.
@@ -30,7 +30,7 @@ const bootstrapSkew = 3
 
 // CheckCanRestart refuses a K3s server that runs, but would exit at its next start. get returns nil
 // for a key that the datastore lacks.
-func CheckCanRestart(name, dataDir string, given host.Settings, get func(key string) ([]byte, error)) error {
+func CheckCanRestart(name, dataDir string, given k3sconfig.Settings, get func(key string) ([]byte, error)) error {
 	dir := filepath.Join(dataDir, "server")
 	ownFile := filepath.Join(dir, "token")
 	token := bootstrap.ConfiguredToken(given, ownFile)
@@ -39,7 +39,7 @@ func CheckCanRestart(name, dataDir string, given host.Settings, get func(key str
 			name, token.From, advice.Sudo("cp %s %s", ownFile, token.From))
 	}
 	if token.Value == "" {
-		token = host.Setting{Value: bootstrap.ReadToken(ownFile), From: ownFile}
+		token = k3sconfig.Setting{Value: bootstrap.ReadToken(ownFile), From: ownFile}
 	}
 	sealed, err := get(bootstrap.Key(token.Value))
 	if err != nil {

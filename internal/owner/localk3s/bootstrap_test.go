@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"suffrage/internal/datastore/bootstrap/bootstraptest"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 func TestK3sRestarts(t *testing.T) {
@@ -41,7 +41,7 @@ func TestK3sRestarts(t *testing.T) {
 		if filepath.IsAbs(tt.token) {
 			flag = "token-file"
 		}
-		err := CheckCanRestart("h1", dir, host.Settings{flag: {{Value: tt.token, From: "config.yaml"}}}, func(key string) ([]byte, error) {
+		err := CheckCanRestart("h1", dir, k3sconfig.Settings{flag: {{Value: tt.token, From: "config.yaml"}}}, func(key string) ([]byte, error) {
 			return map[string][]byte{"/bootstrap/f52fbd32b2b3": tt.sealed}[key], nil
 		})
 		if (err == nil) != (tt.want == "") || err != nil && (!strings.Contains(err.Error(), tt.want) || strings.Contains(err.Error(), "hunter")) {

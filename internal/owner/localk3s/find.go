@@ -9,6 +9,7 @@ import (
 
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -26,7 +27,7 @@ type Finder struct {
 func NewFinder() Finder { return Finder{Systemd: services.LocalManager()} }
 
 // usualRoles are the roles by unit name. They count where the command line cannot be read.
-var usualRoles = map[string]string{distro.K3s.ServerUnit: host.K3sServer, distro.K3s.Paths.AgentUnit: host.K3sAgent}
+var usualRoles = map[string]string{distro.K3s.ServerUnit: k3sconfig.ServerRole, distro.K3s.Paths.AgentUnit: k3sconfig.AgentRole}
 
 // Find returns the K3s that systemd runs, or nil. A server counts before an agent.
 func (f Finder) Find(ctx context.Context) (*Installation, error) {
@@ -43,7 +44,7 @@ func (f Finder) Find(ctx context.Context) (*Installation, error) {
 		return nil, nil // no systemd, and no K3s
 	}
 	slices.Sort(names)
-	var agent *host.K3sUnit
+	var agent *k3sconfig.Unit
 	for _, name := range names {
 		file, err := f.Systemd.File(ctx, host.Systemd{Name: name})
 		if err != nil && strings.Contains(name, "k3s") {
@@ -52,11 +53,11 @@ func (f Finder) Find(ctx context.Context) (*Installation, error) {
 		if err != nil || file.PID == 0 {
 			continue // any other service may end at any time
 		}
-		u := host.K3sUnit{Name: name, UnitFile: file, Root: f.Root}
+		u := file.K3sUnit(name, f.Root)
 		switch role := roleOf(u); {
-		case role == host.K3sServer:
+		case role == k3sconfig.ServerRole:
 			return Read(u, role)
-		case role == host.K3sAgent && agent == nil:
+		case role == k3sconfig.AgentRole && agent == nil:
 			agent = &u
 		}
 	}
@@ -68,8 +69,8 @@ func (f Finder) Find(ctx context.Context) (*Installation, error) {
 
 // readAgent describes a K3s agent. Suffrage's drop-ins are for the server, so if the owner has a unit for that too, its
 // settings file decides where they go.
-func (f Finder) readAgent(ctx context.Context, u host.K3sUnit) (*Installation, error) {
-	k, err := Read(u, host.K3sAgent)
+func (f Finder) readAgent(ctx context.Context, u k3sconfig.Unit) (*Installation, error) {
+	k, err := Read(u, k3sconfig.AgentRole)
 	if err != nil {
 		return nil, err
 	}
@@ -82,14 +83,14 @@ func (f Finder) readAgent(ctx context.Context, u host.K3sUnit) (*Installation, e
 }
 
 // roleOf returns the role in which a unit runs K3s, or "".
-func roleOf(u host.K3sUnit) string {
+func roleOf(u k3sconfig.Unit) string {
 	command := u.Program
 	if strings.Contains(strings.Join(command, " "), "k3s") { // leave the files of other services alone
 		if expanded, err := u.Command(); err == nil { // Read reports the error
 			command = expanded
 		}
 	}
-	if role := host.K3sRole(command); role != "" {
+	if role := k3sconfig.RoleOf(command); role != "" {
 		return role
 	}
 	return usualRoles[u.Name]
@@ -99,9 +100,9 @@ func roleOf(u host.K3sUnit) string {
 func unitsFor(running, role string) (server, agent string) {
 	server, agent = distro.K3s.ServerUnit, distro.K3s.Paths.AgentUnit
 	switch {
-	case role == host.K3sAgent && running == server:
+	case role == k3sconfig.AgentRole && running == server:
 		return "k3s-server.service", running
-	case role == host.K3sAgent:
+	case role == k3sconfig.AgentRole:
 		return server, running
 	case running == agent:
 		return running, "k3s-node.service"
@@ -126,14 +127,14 @@ func (f Finder) FindServer(ctx context.Context) (*Installation, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Read(u, host.K3sServer)
+	return Read(u, k3sconfig.ServerRole)
 }
 
 // Unit reads a unit of K3s, which need not run.
-func (f Finder) Unit(ctx context.Context, name string) (host.K3sUnit, error) {
+func (f Finder) Unit(ctx context.Context, name string) (k3sconfig.Unit, error) {
 	file, err := f.Systemd.File(ctx, host.Systemd{Name: name})
 	if err == nil && file.Loaded != "loaded" {
 		err = fmt.Errorf("this host has no %s: %w", name, ErrNoUnit)
 	}
-	return host.K3sUnit{Name: name, UnitFile: file, Root: f.Root}, err
+	return file.K3sUnit(name, f.Root), err
 }

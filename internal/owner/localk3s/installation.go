@@ -23,6 +23,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/etcd"
@@ -30,7 +31,7 @@ import (
 )
 
 // Read describes the K3s that a unit runs in this role, from its command line and its files.
-func Read(u host.K3sUnit, role string) (*Installation, error) {
+func Read(u k3sconfig.Unit, role string) (*Installation, error) {
 	dirs := distro.K3s.Paths
 	s, err := u.Settings(dirs.ConfigDir)
 	if err != nil {
@@ -42,17 +43,17 @@ func Read(u host.K3sUnit, role string) (*Installation, error) {
 		}
 	}
 	dirs.DataDir = filepath.Clean(cmp.Or(s.Last("data-dir").Value, dirs.DataDir))
-	k := &Installation{Role: role, Unit: u.Name, Dirs: dirs, Port: cmp.Or(s.Port(), host.K3sPort)}
+	k := &Installation{Role: role, Unit: u.Name, Dirs: dirs, Port: cmp.Or(s.Port(), k3sconfig.DefaultPort)}
 	k.ServerUnit, k.Dirs.AgentUnit = unitsFor(u.Name, role)
 	if k.Node, err = u.NodeName(s); err != nil {
 		return nil, err
 	}
 	clusterInit, _ := s.On("cluster-init") // standby check reports a wrong value
 	// A relative path may hide a server's etcd, so this check comes first.
-	if role != host.K3sServer || clusterInit || s.Last("server").Value != "" {
+	if role != k3sconfig.ServerRole || clusterInit || s.Last("server").Value != "" {
 		k.Fault = checkPaths(s)
 	}
-	if role != host.K3sServer {
+	if role != k3sconfig.ServerRole {
 		return k, nil
 	}
 	_, err = os.Stat(filepath.Join(u.Root, k.memberNameFile()))
@@ -70,7 +71,7 @@ func Read(u host.K3sUnit, role string) (*Installation, error) {
 	if err != nil {
 		return nil, err
 	}
-	if k.Fault = (host.Systemd{K3s: true}).Takes(command); !slices.Contains(command, host.K3sServer) {
+	if k.Fault = (host.Systemd{K3s: true}).Takes(command); !slices.Contains(command, k3sconfig.ServerRole) {
 		k.Fault = advice.Errorf("its command line hides K3s's flags: let ExecStart= run 'k3s server' without a shell or script, and run: %s",
 			advice.Sudo("systemctl daemon-reload"))
 	}
@@ -83,7 +84,7 @@ func Read(u host.K3sUnit, role string) (*Installation, error) {
 var homeMark = regexp.MustCompile(`~|\$\{?HOME`)
 
 // checkPaths refuses paths that depend on K3s's user or working directory, which Suffrage's services do not share.
-func checkPaths(s host.Settings) error {
+func checkPaths(s k3sconfig.Settings) error {
 	for _, flag := range []string{"data-dir", "config"} {
 		given := s.Last(flag)
 		inHome := flag == "data-dir" && homeMark.MatchString(given.Value)
@@ -101,7 +102,7 @@ func checkPaths(s host.Settings) error {
 type Installation struct {
 	RunsEtcd     bool   // it is a server, and runs etcd
 	SQLite       bool   // it is a server, and keeps its data in SQLite
-	Role         string // host.K3sServer or host.K3sAgent
+	Role         string // k3sconfig.ServerRole or k3sconfig.AgentRole
 	Unit         string // the one that runs
 	ServerUnit   string // runs K3s's server, now or once this host gets a vote
 	Dirs         distro.Paths

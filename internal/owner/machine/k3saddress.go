@@ -9,7 +9,7 @@ import (
 
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/fleet/settings"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // K3sAddress returns the address that K3s uses for this host, and where that is written. The address is invalid if it
@@ -17,7 +17,7 @@ import (
 //
 // Nothing on an interface tells keepalived's address from the host's own, and either may come first. K3s knows.
 func K3sAddress(ctx context.Context, s settings.Settings) AddressChoice {
-	var given host.Settings
+	var given k3sconfig.Settings
 	if all, err := NewStandby(s, nil).InstalledK3s(ctx); err == nil && len(all) > 0 { // standby check reports the error
 		given = all[0]
 	}
@@ -35,7 +35,7 @@ func K3sAddress(ctx context.Context, s settings.Settings) AddressChoice {
 
 // chooseK3sAddress follows K3s's order: node-ip, then flannel-iface (pkg/cli/agent). Without them K3s chose an address at
 // its start, and its Node has it. A VPN's address replaces both settings.
-func chooseK3sAddress(s settings.Settings, given host.Settings, all networks, readNodeIP func() string) AddressChoice {
+func chooseK3sAddress(s settings.Settings, given k3sconfig.Settings, all networks, readNodeIP func() string) AddressChoice {
 	var fixed []netip.Addr
 	for _, prefixes := range all {
 		fixed = append(fixed, fixedAddresses(s, prefixes)...)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"suffrage/internal/fleet/settings"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // crowdedHost has keepalived's address first, then its own, and then kube-vip's.
@@ -34,7 +34,7 @@ func TestK3sAddress(t *testing.T) {
 		{"--flannel-iface eth0", "192.168.1.21", "192.168.1.21"},
 		{"--vpn-auth-file /vpn --node-ip 192.168.1.21", "172.30.0.2", "172.30.0.2"},
 	} {
-		given := host.Settings{}
+		given := k3sconfig.Settings{}
 		given.Add(strings.Fields("k3s agent " + tt.flags))
 		if got := chooseK3sAddress(settings.Default(), given, crowdedHost(), func() string { return tt.node }); got.Address.String() != tt.want {
 			t.Errorf("%q, and a Node at %q: %v, want %s", tt.flags, tt.node, got, tt.want)

@@ -9,7 +9,7 @@ import (
 
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet/settings"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 func TestAdoptionLowersNoElectionTimeout(t *testing.T) {
@@ -35,7 +35,7 @@ func TestAdoptionLowersNoElectionTimeout(t *testing.T) {
 			}
 			return s
 		}
-		v := survey{Store: tt.store, given: host.Settings{"etcd-arg": {{Value: tt.etcdArg}}}, next: parse()}
+		v := survey{Store: tt.store, given: k3sconfig.Settings{"etcd-arg": {{Value: tt.etcdArg}}}, next: parse()}
 
 		err := v.checkElectionTimeout("h1")
 		if (err != nil) != (tt.refusal != "") || !strings.Contains(fmt.Sprint(err), tt.refusal) {

@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/datastore/offline"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
@@ -46,7 +47,7 @@ type survey struct {
 	Active  []string          `json:"active"`
 
 	k3s   *localk3s.Installation
-	given host.Settings // of K3s's server
+	given k3sconfig.Settings // of K3s's server
 	next  settings.Settings
 }
 
@@ -59,7 +60,7 @@ func (m *mover) surveyHost(ctx context.Context) (v survey, err error) {
 	if v.K3s = s.K3s; v.k3s != nil && !s.Distro().Embedded {
 		v.K3s = v.k3s.Dirs
 	}
-	if v.k3s != nil && v.k3s.Role == host.K3sServer {
+	if v.k3s != nil && v.k3s.Role == k3sconfig.ServerRole {
 		if err := m.surveyServer(ctx, &v); err != nil {
 			return v, err
 		}
@@ -125,7 +126,7 @@ func (m *mover) surveyServer(ctx context.Context, v *survey) error {
 	if err != nil {
 		return err
 	}
-	if host.K3sRole(command) != host.K3sServer {
+	if k3sconfig.RoleOf(command) != k3sconfig.ServerRole {
 		return advice.Errorf("%s does not run 'k3s server' directly\n  → Correct its ExecStart=, and run: %s",
 			u.Name, advice.Sudo("systemctl daemon-reload"))
 	}

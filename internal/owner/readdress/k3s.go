@@ -25,6 +25,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/tailnet"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
 	"suffrage/membership"
@@ -50,7 +51,7 @@ func isKubernetesAway(ctx context.Context, f *fleet.Client) bool {
 
 // readK3sUnits returns the units whose settings count, the one of K3s's present role first. K3s's agent also gets
 // the settings of its server.
-func (r *run) readK3sUnits(ctx context.Context) (units []host.K3sUnit, err error) {
+func (r *run) readK3sUnits(ctx context.Context) (units []k3sconfig.Unit, err error) {
 	names := []string{r.serverUnit()}
 	if r.runsK3sAgent() {
 		names = []string{r.s.K3s.AgentUnit, r.serverUnit()}
@@ -92,7 +93,7 @@ func (r *run) chooseK3sAddress(ctx context.Context) (to netip.Addr, err error) {
 }
 
 // preferNodeIP returns the first address of node-ip if this host has it, because K3s gives that one to etcd.
-func (r *run) preferNodeIP(given host.Settings) (netip.Addr, error) {
+func (r *run) preferNodeIP(given k3sconfig.Settings) (netip.Addr, error) {
 	if all := given["node-ip"]; len(all) > 0 && r.Address == "" && !given.UsesVPN() {
 		first, _, _ := strings.Cut(all[0].Value, ",")
 		if a, err := netip.ParseAddr(first); err == nil && r.isOwnAddress(a) {
@@ -110,7 +111,7 @@ func (r *run) preferNodeIP(given host.Settings) (netip.Addr, error) {
 var addressFlags = []string{"advertise-address", "bind-address", "node-external-ip"}
 
 // checkK3sSettings refuses settings that do not fit the new address. Suffrage never edits the owner's files.
-func (r *run) checkK3sSettings(ctx context.Context, given host.Settings, to netip.Addr) error {
+func (r *run) checkK3sSettings(ctx context.Context, given k3sconfig.Settings, to netip.Addr) error {
 	roster, err := r.s.HostList().Load()
 	if err != nil {
 		return err
@@ -193,7 +194,7 @@ func (r *run) writeK3sSettings(ctx context.Context) error {
 	switch {
 	case err != nil, server == "":
 		return err
-	case old.From != host.CommandLine:
+	case old.From != k3sconfig.CommandLine:
 		r.Progress.Printf("K3s joins at %s instead of %s, which %s names", server, old.Value, old.From)
 		return unit.SetServer(dir, server)
 	}
@@ -207,7 +208,7 @@ func (r *run) writeK3sSettings(ctx context.Context) error {
 }
 
 // onlyFiles reads K3s's settings without a unit, which Suffrage does not know after cluster adopt.
-var onlyFiles = host.K3sUnit{UnitFile: host.UnitFile{EnvironmentFiles: []string{}}}
+var onlyFiles = k3sconfig.Unit{EnvironmentFiles: []string{}}
 
 // hasAdoptedNodeIP reports whether K3s still has a node-ip that a swap wrote before cluster adopt.
 func (r *run) hasAdoptedNodeIP() bool {
@@ -225,7 +226,7 @@ func (r *run) writeAdoptedNodeIP(context.Context) error {
 }
 
 // findReplacement returns the URL of another server if K3s's settings name an address that is gone, or else "".
-func (r *run) findReplacement(ctx context.Context, given host.Settings) (string, error) {
+func (r *run) findReplacement(ctx context.Context, given k3sconfig.Settings) (string, error) {
 	old := parseURLAddress(given.Last("server").Value)
 	if !old.IsValid() || given.IsServerListening(ctx) { // the owner corrects a DNS name
 		return "", nil
@@ -242,7 +243,7 @@ func (r *run) findReplacement(ctx context.Context, given host.Settings) (string,
 	if len(voters) == 0 || slices.ContainsFunc(voters, func(v otherVoter) bool { return v.Address == old.Addr() }) {
 		return "", err
 	}
-	return "https://" + net.JoinHostPort(voters[0].Address.String(), cmp.Or(given.Port(), host.K3sPort)), nil
+	return "https://" + net.JoinHostPort(voters[0].Address.String(), cmp.Or(given.Port(), k3sconfig.DefaultPort)), nil
 }
 
 // waitForAPIServer returns the address and port of a listed host whose API server is ready.

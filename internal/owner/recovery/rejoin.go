@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
 	"suffrage/internal/host/services"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/install"
@@ -167,7 +168,7 @@ func (m *localHost) checkRejoin(ctx context.Context, at netip.AddrPort, code adm
 		if err != nil {
 			return err
 		}
-		if old := given.Last("server"); old.From == host.CommandLine && old.Value != server {
+		if old := given.Last("server"); old.From == k3sconfig.CommandLine && old.Value != server {
 			return advice.Errorf("%s joins at %.80s: change its --server to %s, and run: %s",
 				u.Name, old.Value, server, advice.Sudo("systemctl daemon-reload"))
 		}
@@ -176,7 +177,7 @@ func (m *localHost) checkRejoin(ctx context.Context, at netip.AddrPort, code adm
 }
 
 // k3sUnitAndJoinURL returns the unit of K3s's present role, and the URL of the server at an address.
-func (m *localHost) k3sUnitAndJoinURL(ctx context.Context, at netip.Addr) (u host.K3sUnit, server string, err error) {
+func (m *localHost) k3sUnitAndJoinURL(ctx context.Context, at netip.Addr) (u k3sconfig.Unit, server string, err error) {
 	name := m.serverUnit()
 	if m.runsK3sAgent() {
 		name = m.k3sAgentUnit()
@@ -184,7 +185,7 @@ func (m *localHost) k3sUnitAndJoinURL(ctx context.Context, at netip.Addr) (u hos
 	if u, err = m.finder.Unit(ctx, name); err != nil {
 		return u, "", err
 	}
-	k, err := localk3s.Read(u, host.K3sAgent)
+	k, err := localk3s.Read(u, k3sconfig.AgentRole)
 	if err != nil {
 		return u, "", err
 	}
@@ -206,7 +207,7 @@ func (m *localHost) leaveLostFleet(ctx context.Context, first netip.Addr) error 
 		return err
 	}
 	agent := u.Name != m.serverUnit()
-	k3s := host.K3s{Config: m.s.K3s.ConfigDir, Server: func(context.Context) (host.K3sUnit, error) { return u, nil }}
+	k3s := k3sconfig.Home{Config: m.s.K3s.ConfigDir, Server: func(context.Context) (k3sconfig.Unit, error) { return u, nil }}
 	given, err := u.Settings(m.s.K3s.ConfigDir)
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/k3s/nextstart"
 	"suffrage/internal/owner/hostcheck"
 	"suffrage/internal/owner/localk3s"
@@ -92,7 +93,7 @@ func (m *localHost) hasK3sToken(ctx context.Context, h standby.Host) bool {
 	if err != nil {
 		return false
 	}
-	given["server"] = []host.Setting{{Value: "https://the-new-fleet"}}
+	given["server"] = []k3sconfig.Setting{{Value: "https://the-new-fleet"}}
 	return len(h.CheckK3sCanJoin(given)) == 0 || machine.Exists(localk3s.TokenFile(m.s))
 }
 

@@ -25,6 +25,7 @@ import (
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/localk3s"
@@ -56,7 +57,7 @@ func (m *localHost) useK3sUnit(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	k, err := localk3s.Read(u, host.K3sServer)
+	k, err := localk3s.Read(u, k3sconfig.ServerRole)
 	if err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func (r *restorer) planK3s(ctx context.Context, origin backupfile.Restorable, st
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(command, host.K3sServer) {
+	if !slices.Contains(command, k3sconfig.ServerRole) {
 		return advice.Errorf("%s does not run 'k3s server' directly: correct its ExecStart=, and run: %s",
 			u.Name, advice.Sudo("systemctl daemon-reload"))
 	}
@@ -149,7 +150,7 @@ func (r *restorer) restoreK3s(ctx context.Context) error {
 	if err := r.checkOldHostsSilent(ctx); err != nil {
 		return err
 	}
-	if err := (&host.K3s{Config: r.s.K3s.ConfigDir}).UndoStepDown(); err != nil {
+	if err := (k3sconfig.Home{Config: r.s.K3s.ConfigDir}).UndoStepDown(); err != nil {
 		return err
 	}
 	u, err := r.finder.Unit(ctx, r.state.K3sUnit)
@@ -179,7 +180,7 @@ func (r *restorer) restoreK3s(ctx context.Context) error {
 		return explainK3sExit(container.Here.RestoreK3s(ctx, flags, token, log), log)
 	}
 	cmd := exec.CommandContext(ctx, command[0], append(command[1:], flags...)...)
-	cmd.Env = slices.Concat([]string{"PATH=" + host.K3sPath()}, env, []string{"K3S_TOKEN=" + token})
+	cmd.Env = slices.Concat([]string{"PATH=" + k3sconfig.SearchPath()}, env, []string{"K3S_TOKEN=" + token})
 	return runK3sWithLog(cmd, log)
 }
 

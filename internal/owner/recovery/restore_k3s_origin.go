@@ -16,9 +16,9 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/datastore/bootstrap"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/rules/distro"
-	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
 
@@ -26,7 +26,7 @@ import (
 type k3sOrigin struct {
 	backupfile.K3sSetup
 	// shown are the settings that the data themselves show. It is nil if the backup has all settings.
-	shown *host.Bundle
+	shown *k3sconfig.Bundle
 	// cipher encrypts the Secrets in the data. It is only read together with shown.
 	cipher string
 	// lacksSettings is true if the backup has none. Shared then has at most the encryption of Secrets and the agent token.
@@ -63,11 +63,11 @@ func readK3sOrigin(ctx context.Context, setup backupfile.K3sSetup, snapshot stri
 		}
 		return false
 	})
-	o.shown = new(host.BundleOfNode(append(server.args, encryption...)))
+	o.shown = new(k3sconfig.BundleOfNode(append(server.args, encryption...)))
 
 	// A Node may be out of date, but the Secrets are proof. Without this setting the API server never becomes ready.
 	if o.lacksSettings && encryption != nil {
-		o.Shared = new(host.BundleOfNode(encryption))
+		o.Shared = new(k3sconfig.BundleOfNode(encryption))
 	}
 	return o, err
 }
@@ -79,7 +79,7 @@ func (o *k3sOrigin) takeAgentToken(record map[string]bootstrap.File) {
 	if token == "" {
 		return
 	}
-	for _, settings := range []*host.Bundle{o.Shared, o.shown} {
+	for _, settings := range []*k3sconfig.Bundle{o.Shared, o.shown} {
 		if settings != nil {
 			delete(settings.Items, key)
 		}
@@ -88,9 +88,9 @@ func (o *k3sOrigin) takeAgentToken(record map[string]bootstrap.File) {
 		return
 	}
 	if o.Shared == nil || o.Shared.Items == nil {
-		o.Shared = new(host.BundleOfNode(nil))
+		o.Shared = new(k3sconfig.BundleOfNode(nil))
 	}
-	o.Shared.Items[key] = host.Item{Values: []host.Value{{File: []byte(token)}}}
+	o.Shared.Items[key] = k3sconfig.Item{Values: []k3sconfig.Value{{File: []byte(token)}}}
 }
 
 // serverNode is what K3s has written into the Node of a server.

@@ -19,10 +19,10 @@ import (
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/show/view"
-	"suffrage/membership/host"
 )
 
 // maxShownSettings limits each list in the preview. A cluster may have 200 manifests.
@@ -55,8 +55,8 @@ func (r *restorer) saveK3sSetup() error {
 }
 
 // k3sServer returns this host's K3s server, which a unit runs.
-func (r *restorer) k3sServer(unit string) *host.K3s {
-	return &host.K3s{Config: r.s.K3s.ConfigDir, DataDir: r.s.K3s.DataDir, Server: func(ctx context.Context) (host.K3sUnit, error) {
+func (r *restorer) k3sServer(unit string) k3sconfig.Home {
+	return k3sconfig.Home{Config: r.s.K3s.ConfigDir, DataDir: r.s.K3s.DataDir, Server: func(ctx context.Context) (k3sconfig.Unit, error) {
 		return r.finder.Unit(ctx, unit)
 	}}
 }
@@ -85,7 +85,7 @@ func (r *restorer) isSurvivor(record map[string]bootstrap.File) bool {
 }
 
 // planK3sSettings decides whether the K3s that a unit runs gets the backup's settings, and notes them for the preview.
-func (r *restorer) planK3sSettings(ctx context.Context, u host.K3sUnit, records bootstrap.Records) error {
+func (r *restorer) planK3sSettings(ctx context.Context, u k3sconfig.Unit, records bootstrap.Records) error {
 	record := r.readRecord(u, records)
 	r.k3s.takeAgentToken(record)
 	isSurvivor := r.isSurvivor(record)
@@ -199,7 +199,7 @@ func (r *restorer) addK3sSettings(ctx context.Context) error {
 	if shared == nil {
 		return advice.Errorf("%s is damaged: to start again, run: %s", r.k3sSetupFile(), advice.Sudo("rm -r %s", unfinished.RestoreDir(r.s)))
 	}
-	k := &host.K3s{Config: filepath.Join(r.spareK3sDir(), "config.yaml.d"), DataDir: r.spareK3sDir()}
+	k := k3sconfig.Home{Config: filepath.Join(r.spareK3sDir(), "config.yaml.d"), DataDir: r.spareK3sDir()}
 	if unit := r.k3sUnit(); unit != "" {
 		k = r.k3sServer(unit)
 	}

@@ -25,6 +25,7 @@ import (
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/host/services"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
@@ -171,9 +172,9 @@ func TestOwnersK3sSettingsAreNamedAndStay(t *testing.T) {
 	r := newFleetWithSettings(t).k3sRestorer(hostFiles{
 		"config.yaml": "cluster-cidr: 10.99.0.0/16\nsecrets-encryption: false\nflannel-backend: none\netcd-s3-secret-key: hidden-3\n" +
 			"kube-apiserver-arg: [profiling=false]\ndisable: [servicelb, traefik]\n",
-		"k3s/server/manifests/app.yaml":       "kind: StatefulSet",
-		"config.yaml.d/" + host.QuotaDropIn:   "etcd-arg+: [quota-backend-bytes=8589934592]",
-		"config.yaml.d/suffrage-carried.yaml": "cluster-domain: of.another.cluster",
+		"k3s/server/manifests/app.yaml":          "kind: StatefulSet",
+		"config.yaml.d/" + k3sconfig.QuotaDropIn: "etcd-arg+: [quota-backend-bytes=8589934592]",
+		"config.yaml.d/suffrage-carried.yaml":    "cluster-domain: of.another.cluster",
 	})
 	preview, err := r.planRestore(t.Context())
 	must(t, err, r.addK3sSettings(t.Context()))
@@ -247,7 +248,7 @@ func TestAgentTokenComesFromTheData(t *testing.T) {
 		u, err1 := r.finder.Unit(t.Context(), "k3s.service")
 		given, err2 := u.Settings(r.s.K3s.ConfigDir)
 		must(t, err1, err2)
-		if token, _ := bootstrap.ConfiguredAgentToken(given); host.K3sPassword(token) != "for-agents" {
+		if token, _ := bootstrap.ConfiguredAgentToken(given); k3sconfig.Password(token) != "for-agents" {
 			t.Errorf("%s: K3s starts with the agent token %q", tt.name, token)
 		}
 	}

@@ -12,14 +12,14 @@ import (
 	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/localk3s"
-	"suffrage/membership/host"
 )
 
 // chooseK3sToken returns the token that opens the staged snapshot: the bundle's, or one of this host. It refuses if the
 // owner's settings would start K3s with another one.
-func (r *restorer) chooseK3sToken(ctx context.Context, u host.K3sUnit, given host.Settings) (string, error) {
+func (r *restorer) chooseK3sToken(ctx context.Context, u k3sconfig.Unit, given k3sconfig.Settings) (string, error) {
 	records, err := bootstrap.Read(ctx, r.snapshotFile())
 	if err != nil {
 		return "", err
@@ -41,7 +41,7 @@ func (r *restorer) chooseK3sToken(ctx context.Context, u host.K3sUnit, given hos
 	case set.Value == "":
 		return token, nil
 	}
-	if host.K3sPassword(set.Value) != host.K3sPassword(token) {
+	if k3sconfig.Password(set.Value) != k3sconfig.Password(token) {
 		return "", fmt.Errorf("K3s on %s would start with a token that does not open these data\n"+
 			"  → Take %s out of %s\n  → Then run the same command again",
 			r.state.Host, cmp.Or(given.Last(flag).Variable, flag), given.Last(flag).From)
@@ -50,13 +50,13 @@ func (r *restorer) chooseK3sToken(ctx context.Context, u host.K3sUnit, given hos
 }
 
 // readRecord returns K3s's files in the backup, if a token in the bundle or on this host opens them.
-func (r *restorer) readRecord(u host.K3sUnit, records bootstrap.Records) map[string]bootstrap.File {
+func (r *restorer) readRecord(u k3sconfig.Unit, records bootstrap.Records) map[string]bootstrap.File {
 	onHost := bootstrap.Tokens(u, r.s.K3s.ConfigDir, localk3s.TokenFile(r.s))
 	return records.Files(records.ChooseToken(slices.Insert(onHost, 0, backupfile.BundledToken(r.state.Bundle))...))
 }
 
 // checkAgentToken refuses if K3s would start with another agent token than its data have. It would not start a second time.
-func (r *restorer) checkAgentToken(u host.K3sUnit, record map[string]bootstrap.File) error {
+func (r *restorer) checkAgentToken(u k3sconfig.Unit, record map[string]bootstrap.File) error {
 	var replaced []string
 	if r.state.AddsK3sSettings {
 		replaced = append(replaced, string(additions.Carried))
@@ -71,7 +71,7 @@ func (r *restorer) checkAgentToken(u host.K3sUnit, record map[string]bootstrap.F
 		return fmt.Errorf("these data have an agent token, and K3s on %s has none\n"+
 			"  → Set the agent token of that time as 'agent-token:' in %s\n  → Then run the same command again",
 			r.state.Host, r.k3sConfigFile())
-	case flag != "" && saved != "" && host.K3sPassword(set) != host.K3sPassword(saved):
+	case flag != "" && saved != "" && k3sconfig.Password(set) != k3sconfig.Password(saved):
 		return fmt.Errorf("K3s on %s has another agent token than these data, so it would start only once\n"+
 			"  → Take %s out of %s\n  → Then run the same command again",
 			r.state.Host, cmp.Or(given.Last(flag).Variable, flag), given.Last(flag).From)
@@ -86,9 +86,9 @@ func (r *restorer) isCarried(file string) bool {
 
 // installK3sToken writes the token where K3s will read it. If K3s has run with another one, the secrets of that time
 // go aside, and so does that token.
-func (r *restorer) installK3sToken(token string, given host.Settings) error {
+func (r *restorer) installK3sToken(token string, given k3sconfig.Settings) error {
 	replace := func(file string, secrets ...string) error {
-		if old := bootstrap.ReadToken(file); old != "" && host.K3sPassword(old) != host.K3sPassword(token) {
+		if old := bootstrap.ReadToken(file); old != "" && k3sconfig.Password(old) != k3sconfig.Password(token) {
 			if err := renameAside(append(secrets, file)...); err != nil {
 				return err
 			}

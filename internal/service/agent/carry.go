@@ -9,8 +9,8 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership"
-	"suffrage/membership/host"
 )
 
 // serveK3sBundle answers GET /v1/k3s-settings?operation=ID. The answer has secrets, so only the
@@ -54,14 +54,14 @@ func (a *Agent) serveK3sBundle(w http.ResponseWriter, req *http.Request) {
 
 // K3sBundle gets the settings of a K3s server for the operation that gives this host a vote. It ends
 // with the context.
-func (c *Client) K3sBundle(ctx context.Context, name, operation string) (b host.Bundle, err error) {
+func (c *Client) K3sBundle(ctx context.Context, name, operation string) (b k3sconfig.Bundle, err error) {
 	h, err := c.findHost(name)
 	if err != nil {
 		return b, fmt.Errorf("agent: get K3s's settings from %s: %w", name, err)
 	}
 	get := request{method: http.MethodGet, path: "/v1/k3s-settings", query: url.Values{"operation": {operation}}}
 	err = c.call(ctx, name, get, func(answer io.Reader) (err error) {
-		b, err = host.DecodeBundle(answer)
+		b, err = k3sconfig.DecodeBundle(answer)
 		return err
 	})
 	if err != nil {

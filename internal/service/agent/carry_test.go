@@ -14,8 +14,8 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/poll/polltest"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership"
-	"suffrage/membership/host"
 )
 
 // Only the incoming host of the journal gets the settings. No log, report or error has a secret.
@@ -32,8 +32,8 @@ func TestK3sBundleGoesOnlyToTheIncomingHost(t *testing.T) {
 	o := f.options("h1")
 	o.K3s.Version = func(context.Context) (string, error) { return "v1.36.3+k3s1", nil }
 	o.K3s.Started = func(context.Context) (time.Time, error) { return time.Time{}, nil }
-	o.K3s.Bundle = func(context.Context) (host.Bundle, error) {
-		return host.K3sUnit{UnitFile: host.UnitFile{EnvironmentFiles: []string{}}}.Bundle(filepath.Join(dir, "config.yaml.d"), dir)
+	o.K3s.Bundle = func(context.Context) (k3sconfig.Bundle, error) {
+		return k3sconfig.Unit{EnvironmentFiles: []string{}}.Bundle(filepath.Join(dir, "config.yaml.d"), dir)
 	}
 	o.K3s.OpenOperation = func(context.Context) (op *membership.Operation, mark membership.Mark, err error) {
 		switch op = journal.Load(); op {

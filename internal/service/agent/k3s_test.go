@@ -9,7 +9,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/poll/polltest"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/probes"
 )
 
@@ -27,7 +27,7 @@ func TestTellsK3s(t *testing.T) {
 	}
 	began := time.Now().Add(-time.Hour)
 	o.K3s.Started = func(context.Context) (time.Time, error) { return began, nil }
-	o.K3s.Settings = func(context.Context) (host.Settings, error) { return host.Settings{}, nil }
+	o.K3s.Settings = func(context.Context) (k3sconfig.Settings, error) { return k3sconfig.Settings{}, nil }
 	f.start(o)
 	f.start(f.options("h1"))
 	c := f.client("h1")
@@ -59,8 +59,8 @@ func TestTellsElectionTimeoutOfK3s(t *testing.T) {
 	a := &Agent{store: w.store, member: w.memberWatcher, o: Options{K3s: K3sOptions{
 		Version: func(context.Context) (string, error) { return "v1.36.3+k3s1", nil },
 		Started: func(context.Context) (time.Time, error) { return time.Time{}, nil },
-		Settings: func(context.Context) (host.Settings, error) {
-			return host.Settings{"etcd-arg": {{Value: "election-timeout=2500"}}}, nil
+		Settings: func(context.Context) (k3sconfig.Settings, error) {
+			return k3sconfig.Settings{"etcd-arg": {{Value: "election-timeout=2500"}}}, nil
 		},
 	}}}
 	if err := a.readK3s(t.Context(), 0); err != nil {
@@ -80,8 +80,8 @@ func TestTellsDatabaseOfStoppedK3s(t *testing.T) {
 		Version:      func(context.Context) (string, error) { return "v1.36.3+k3s1", nil },
 		Started:      func(context.Context) (time.Time, error) { return time.Time{}, nil },
 		DatabaseSize: func() int64 { return size },
-		Settings: func(context.Context) (host.Settings, error) {
-			return host.Settings{"etcd-arg": {{Value: "quota-backend-bytes=64"}, {Value: "quota-backend-bytes=-1"}}}, nil
+		Settings: func(context.Context) (k3sconfig.Settings, error) {
+			return k3sconfig.Settings{"etcd-arg": {{Value: "quota-backend-bytes=64"}, {Value: "quota-backend-bytes=-1"}}}, nil
 		},
 	}}}
 	told := func(onDisk int64) (d *fitness.K3sDatabase) {
@@ -110,14 +110,14 @@ func TestPullFromNameWithDomain(t *testing.T) {
 }
 
 func TestTellsOnlyAServerThatCannotBeOverridden(t *testing.T) {
-	for server, want := range map[host.Setting]string{
+	for server, want := range map[k3sconfig.Setting]string{
 		{}: "",
-		{Value: "https://10.0.0.1:6443", From: "/etc/rancher/k3s/config.yaml"}: "",
-		{Value: "https://10.0.0.1:6443", From: host.CommandLine}:               "10.0.0.1:6443",
-		{Value: "https://me:secret@[fd00::1]:6443/", From: host.CommandLine}:   "[fd00::1]:6443",
-		{Value: "://", From: host.CommandLine}:                                 "",
+		{Value: "https://10.0.0.1:6443", From: "/etc/rancher/k3s/config.yaml"}:    "",
+		{Value: "https://10.0.0.1:6443", From: k3sconfig.CommandLine}:             "10.0.0.1:6443",
+		{Value: "https://me:secret@[fd00::1]:6443/", From: k3sconfig.CommandLine}: "[fd00::1]:6443",
+		{Value: "://", From: k3sconfig.CommandLine}:                               "",
 	} {
-		if got := findServerFlag(host.Settings{"server": {server}}); got != want {
+		if got := findServerFlag(k3sconfig.Settings{"server": {server}}); got != want {
 			t.Errorf("%+v: got %q, want %q", server, got, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/host/disk"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/service/incidentlog"
 	"suffrage/membership"
 	"suffrage/membership/host"
@@ -90,14 +91,14 @@ type K3sOptions struct {
 	// Started returns when the running K3s started, or zero if none runs. It must be set if Version is.
 	Started func(context.Context) (time.Time, error)
 	// Settings reads the settings of the server. It may be nil. The agent reports only what is not secret.
-	Settings func(context.Context) (host.Settings, error)
+	Settings func(context.Context) (k3sconfig.Settings, error)
 	// Problems run as often as the other facts are read, one after the other.
 	Problems []K3sCheck
 	// DatabaseSize returns the size of etcd's database file, or 0 if there is none. It may be nil.
 	DatabaseSize func() int64
 	// Bundle reads what a new server gets from this one. OpenOperation reads the journal, and etcd's
 	// mark of its incoming host. If they are nil, this agent carries no settings.
-	Bundle        func(context.Context) (host.Bundle, error)
+	Bundle        func(context.Context) (k3sconfig.Bundle, error)
 	OpenOperation func(context.Context) (*membership.Operation, membership.Mark, error)
 }
 

@@ -10,9 +10,9 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/service/agent/reportcheck"
 	"suffrage/internal/service/symptoms"
-	"suffrage/membership/host"
 	"suffrage/probes"
 )
 
@@ -254,10 +254,10 @@ func (a *Agent) readK3s(ctx context.Context, _ time.Duration) error {
 }
 
 // findServerFlag returns the host and the port of a --server on K3s's command line. The rest of that URL may be secret.
-func findServerFlag(s host.Settings) string {
+func findServerFlag(s k3sconfig.Settings) string {
 	server := s.Last("server")
 	u, err := url.Parse(server.Value)
-	if err != nil || server.From != host.CommandLine {
+	if err != nil || server.From != k3sconfig.CommandLine {
 		return ""
 	}
 	return u.Host

@@ -12,9 +12,9 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/host/journal"
 	"suffrage/internal/host/restarts"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
 	"suffrage/internal/rules/incident"
-	"suffrage/membership/host"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 type Unit interface {
 	// Restarts counts the automatic restarts. The count may begin again at any time. A unit is active unless it is stopped.
 	Restarts(ctx context.Context) (count int, active bool, err error)
-	K3sUnit(ctx context.Context) (host.K3sUnit, error)
+	K3sUnit(ctx context.Context) (k3sconfig.Unit, error)
 	Log(ctx context.Context, since time.Time) (string, error)
 }
 
@@ -105,7 +105,7 @@ func (w *Watcher) readLastError(ctx context.Context) string {
 	return settings.LastError(log)
 }
 
-func (w *Watcher) readSettings(ctx context.Context) (host.Settings, error) {
+func (w *Watcher) readSettings(ctx context.Context) (k3sconfig.Settings, error) {
 	unit, err := w.Unit.K3sUnit(ctx)
 	if err != nil {
 		return nil, err

@@ -14,8 +14,8 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/host/journal"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/incident"
-	"suffrage/membership/host"
 )
 
 // scriptedUnit has a count such as "3", "3s" for a stopped unit, or "?" for one that cannot be read.
@@ -27,8 +27,8 @@ func (u *scriptedUnit) Restarts(context.Context) (int, bool, error) {
 	return n, !stopped, err
 }
 
-func (u *scriptedUnit) K3sUnit(context.Context) (host.K3sUnit, error) {
-	return host.K3sUnit{UnitFile: host.UnitFile{EnvironmentFiles: []string{}}}, nil
+func (u *scriptedUnit) K3sUnit(context.Context) (k3sconfig.Unit, error) {
+	return k3sconfig.Unit{EnvironmentFiles: []string{}}, nil
 }
 
 func (u *scriptedUnit) Log(context.Context, time.Time) (string, error) {

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/cause"
 	"suffrage/membership/host"
 )
@@ -43,9 +44,9 @@ func (u *scriptedUnit) Restarts(context.Context) (int, bool, error) {
 	return u.count, u.isRunning || u.restarts > 0, nil
 }
 
-func (u *scriptedUnit) K3sUnit(context.Context) (host.K3sUnit, error) {
+func (u *scriptedUnit) K3sUnit(context.Context) (k3sconfig.Unit, error) {
 	program := append([]string{"k3s", "server", "--config=/dev/null", "--agent-token=hunter2"}, u.flags...)
-	return host.K3sUnit{UnitFile: host.UnitFile{Program: program, EnvironmentFiles: []string{}}}, nil
+	return k3sconfig.Unit{Program: program, EnvironmentFiles: []string{}}, nil
 }
 
 // fakeServer has K3s's files. Nothing listens at its ports.

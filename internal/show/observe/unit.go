@@ -7,6 +7,7 @@ import (
 
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/restarts"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/distro"
 	"suffrage/internal/rules/incident"
@@ -20,7 +21,7 @@ const unitTimeout = 2 * time.Second
 type k3sUnit interface {
 	State(context.Context) (host.UnitState, error)
 	Restarts(context.Context) (count int, active bool, err error)
-	K3sUnit(context.Context) (host.K3sUnit, error)
+	K3sUnit(context.Context) (k3sconfig.Unit, error)
 	// Starting returns for how long its process has run without becoming ready, or 0.
 	Starting(context.Context) (time.Duration, error)
 }
@@ -74,12 +75,12 @@ func watchUnit(ctx context.Context, unit k3sUnit) func(context.Context) *cause.U
 }
 
 // readSettings returns nil if K3s's settings cannot be read.
-func readSettings(ctx context.Context, unit k3sUnit) host.Settings {
+func readSettings(ctx context.Context, unit k3sUnit) k3sconfig.Settings {
 	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
 	defer cancel()
 	file, err := unit.K3sUnit(ctx)
 	if err != nil { // only K3s's files count then
-		file = host.K3sUnit{UnitFile: host.UnitFile{EnvironmentFiles: []string{}}}
+		file = k3sconfig.Unit{EnvironmentFiles: []string{}}
 	}
 
 	settings, err := file.Settings(distro.K3s.Paths.ConfigDir)
@@ -90,18 +91,18 @@ func readSettings(ctx context.Context, unit k3sUnit) host.Settings {
 }
 
 // hideSecrets returns a function that removes the secrets of this host's K3s from a text.
-func hideSecrets(settings host.Settings, token string) func(string) string {
+func hideSecrets(settings k3sconfig.Settings, token string) func(string) string {
 	if settings == nil {
 		return func(string) string { return "[not shown, because K3s's settings cannot be read]" }
 	}
 
 	// K3s makes a token if its settings have none.
-	settings["token"] = append(settings["token"], host.Setting{Value: token})
+	settings["token"] = append(settings["token"], k3sconfig.Setting{Value: token})
 	return settings.RedactSecrets
 }
 
 // runsAPIServer reports false for an etcd-only server, and if the settings do not tell.
-func runsAPIServer(settings host.Settings) bool {
+func runsAPIServer(settings k3sconfig.Settings) bool {
 	isOff, err := settings.On("disable-apiserver")
 	return settings != nil && err == nil && !isOff
 }

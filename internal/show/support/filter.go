@@ -15,8 +15,8 @@ import (
 	"suffrage/internal/base/redact"
 	"suffrage/internal/host/secret"
 	"suffrage/internal/host/services"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/service/inherit"
-	"suffrage/membership/host"
 	"suffrage/snapshots"
 )
 
@@ -72,8 +72,8 @@ func (h Host) k3sSecrets(ctx context.Context) (values, files []string, err error
 	if h.K3s == nil {
 		return nil, nil, nil
 	}
-	s, err := host.ReadSettings(h.K3s.ConfigDir)
-	all := []host.Settings{s}
+	s, err := k3sconfig.ReadSettings(h.K3s.ConfigDir)
+	all := []k3sconfig.Settings{s}
 	for _, name := range h.K3sUnits {
 		if u, missing := services.ReadK3sUnit(ctx, services.LocalManager(), name); missing == nil { // a host may have only one of them
 			s, unitErr := u.Settings(h.K3s.ConfigDir)

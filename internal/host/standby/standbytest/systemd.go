@@ -97,7 +97,7 @@ func (f *Systemd) File(_ context.Context, u host.Systemd) (out host.UnitFile, er
 		out.Unsafe = errors.New("it ignores the fence")
 	} else if u.K3s {
 		var command []string
-		if command, out.Unsafe = (host.K3sUnit{Name: u.Name, UnitFile: out, Root: f.root}).Command(); out.Unsafe == nil {
+		if command, out.Unsafe = (out.K3sUnit(u.Name, f.root)).Command(); out.Unsafe == nil {
 			out.Unsafe = u.Takes(command)
 		}
 	}

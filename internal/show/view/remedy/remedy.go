@@ -8,7 +8,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet/settings"
-	"suffrage/membership/host"
+	"suffrage/internal/k3s/k3sconfig"
 )
 
 // Defragment says how to shrink a database that has free pages.
@@ -65,7 +65,7 @@ func RaiseQuota(cfg settings.Settings, sizes Sizes, full bool) string {
 		}
 		return fmt.Sprintf("on one server %s:\n    %s\n    echo 'etcd-arg+: [quota-backend-bytes=%d]' |\n      %s\n    %s\n"+
 			"  If K3s's command line sets a quota, change it there: it overrides this file.", pace,
-			advice.Sudo("mkdir -p %s", cfg.K3s.ConfigDir), next, advice.Sudo("tee %s/%s", cfg.K3s.ConfigDir, host.QuotaDropIn),
+			advice.Sudo("mkdir -p %s", cfg.K3s.ConfigDir), next, advice.Sudo("tee %s/%s", cfg.K3s.ConfigDir, k3sconfig.QuotaDropIn),
 			advice.Sudo("systemctl restart --no-block %s", d.ServerUnit).There())
 	}
 	return fmt.Sprintf("of one member %s. Restart its etcd with:\n    --quota-backend-bytes=%d", pace, next)

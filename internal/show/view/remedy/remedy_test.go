@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
-	"suffrage/membership/host"
 )
 
 const gib = 1 << 30
@@ -50,7 +50,7 @@ func TestRaisedQuotaOverridesOtherDropIns(t *testing.T) {
 			os.WriteFile(typed[2], []byte(typed[1]), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		if s, err := (host.K3sUnit{Name: "no-such-k3s.service"}).Settings(cfg.K3s.ConfigDir); s.Quota() != 2*gib {
+		if s, err := (k3sconfig.Unit{Name: "no-such-k3s.service"}).Settings(cfg.K3s.ConfigDir); s.Quota() != 2*gib {
 			t.Errorf("beside %s the quota is %d: %v", other, s.Quota(), err)
 		}
 	}
