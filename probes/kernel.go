@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 )
 
@@ -53,14 +54,15 @@ func pendingKernel(root string) string {
 
 // bootTime is zero if it is unknown. It is read each time: a host without a battery learns the time after its boot.
 func bootTime(root string) time.Time {
-	stat, _ := os.ReadFile(filepath.Join(root, "proc/stat"))
-	_, rest, _ := strings.Cut(string(stat), "\nbtime ")
-	line, _, _ := strings.Cut(rest, "\n")
-	seconds, err := strconv.ParseInt(line, 10, 64)
+	proc, err := procfs.NewFS(filepath.Join(root, "proc"))
 	if err != nil {
 		return time.Time{}
 	}
-	return time.Unix(seconds, 0)
+	stat, err := proc.Stat()
+	if err != nil || stat.BootTime == 0 {
+		return time.Time{}
+	}
+	return time.Unix(int64(stat.BootTime), 0)
 }
 
 // bootDir is /boot, on a host that booted at some time.

@@ -2,9 +2,10 @@ package container
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/prometheus/procfs"
 
 	"suffrage/internal/base/advice"
 )
@@ -17,7 +18,7 @@ func CheckKept(dir string) error {
 	if !Inside() {
 		return nil
 	}
-	mounts, err := os.ReadFile("/proc/self/mountinfo")
+	mounts, err := procfs.GetMounts()
 	if err != nil {
 		return fmt.Errorf("find the container's volumes: %w", err)
 	}
@@ -27,10 +28,10 @@ func CheckKept(dir string) error {
 	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
 		dir = resolved
 	}
-	return checkOnVolume(string(mounts), dir)
+	return checkOnVolume(mounts, dir)
 }
 
-func checkOnVolume(mounts, dir string) error {
+func checkOnVolume(mounts []*procfs.MountInfo, dir string) error {
 	if isOnVolume(mounts, dir) {
 		return nil
 	}
@@ -42,17 +43,13 @@ func checkOnVolume(mounts, dir string) error {
 		"  → Save it in %s. Then copy it to this host:\n    %s", dir, kept, advice.Run("docker compose cp suffrage:%s/FILE FILE", kept))
 }
 
-// isOnVolume looks for the innermost mount of a folder, in the text of /proc/self/mountinfo.
-func isOnVolume(mounts, dir string) (is bool) {
+// isOnVolume looks at the innermost mount of a folder.
+func isOnVolume(mounts []*procfs.MountInfo, dir string) (is bool) {
 	innermost := ""
-	for line := range strings.Lines(mounts) {
-		fields := strings.Fields(line)
-		if len(fields) < 5 {
-			continue
-		}
-		source, point := fields[3], strings.ReplaceAll(fields[4], `\040`, " ")
+	for _, m := range mounts {
+		point := strings.ReplaceAll(m.MountPoint, `\040`, " ")
 		if point != "/" && strings.HasPrefix(dir+"/", point+"/") && len(point) >= len(innermost) {
-			ownTmpfs := source == "/" && strings.Contains(line, " - tmpfs ")
+			ownTmpfs := m.Root == "/" && m.FSType == "tmpfs"
 			innermost, is = point, !ownTmpfs
 		}
 	}

@@ -1,18 +1,22 @@
 package container
 
 import (
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/prometheus/procfs"
 )
 
 func TestBackupsNeedAVolume(t *testing.T) {
-	const without = `1 0 0:50 / / rw - overlay overlay rw
-2 1 0:51 / /dev rw - tmpfs tmpfs rw
-3 1 8:1 /var/lib/docker/volumes/data/_data /var/lib/suffrage rw - ext4 /dev/sda1 rw
-4 3 0:52 / /var/lib/suffrage/tmp rw - tmpfs tmpfs rw
-5 1 8:17 / /mnt/usb\040disk rw - ext4 /dev/sdb1 rw
-`
-	const with = without + "6 1 8:1 /home/a/k3s/suffrage/backups /backups rw - ext4 /dev/sda1 rw\n"
+	without := []*procfs.MountInfo{
+		{Root: "/", MountPoint: "/", FSType: "overlay"},
+		{Root: "/", MountPoint: "/dev", FSType: "tmpfs"},
+		{Root: "/var/lib/docker/volumes/data/_data", MountPoint: "/var/lib/suffrage", FSType: "ext4"},
+		{Root: "/", MountPoint: "/var/lib/suffrage/tmp", FSType: "tmpfs"},
+		{Root: "/", MountPoint: `/mnt/usb\040disk`, FSType: "ext4"},
+	}
+	with := append(slices.Clone(without), &procfs.MountInfo{Root: "/home/a/k3s/suffrage/backups", MountPoint: "/backups", FSType: "ext4"})
 	for dir, kept := range map[string]bool{
 		"/backups": true, "/var/lib/suffrage/snapshots": true, "/mnt/usb disk": true,
 		"/": false, "/tmp": false, "/backups2": false, "/dev/shm": false, "/var/lib/suffrage/tmp": false,

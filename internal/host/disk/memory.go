@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"suffrage/probes"
@@ -65,22 +66,17 @@ func isReadOnly(root, dir string) bool {
 // (proc_pid_mountinfo(5), super options).
 func findMountOption(root, dir, name string) (value string, found bool) {
 	var info unix.Stat_t
-	table, err := os.ReadFile(filepath.Join(root, "proc/self/mountinfo"))
+	proc, err := procfs.NewFS(filepath.Join(root, "proc"))
 	if err != nil || unix.Stat(dir, &info) != nil {
 		return "", false
 	}
+	mounts, _ := proc.GetMounts() // no option is known then
 	number := fmt.Sprintf("%d:%d", unix.Major(uint64(info.Dev)), unix.Minor(uint64(info.Dev)))
 	f, _ := probes.ReadFilesystem(root, dir) // btrfs has other numbers in the table, so it is known by its device
-	for line := range strings.Lines(string(table)) {
-		before, after, _ := strings.Cut(line, " - ")
-		mount, super := strings.Fields(before), strings.Fields(after)
-		if len(mount) < 3 || len(super) < 3 || mount[2] != number && (f.Type != "btrfs" || super[1] != f.Device) {
-			continue
-		}
-		for option := range strings.SplitSeq(super[2], ",") {
-			if key, value, _ := strings.Cut(option, "="); key == name {
-				return strings.ReplaceAll(value, `\040`, " "), true
-			}
+	for _, m := range mounts {
+		isOurs := m.MajorMinorVer == number || f.Type == "btrfs" && m.Source == f.Device
+		if value, has := m.SuperOptions[name]; isOurs && has {
+			return strings.ReplaceAll(value, `\040`, " "), true
 		}
 	}
 	return "", false

@@ -2,13 +2,12 @@ package pressure
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/prometheus/procfs"
+	"github.com/prometheus/procfs/blockdevice"
 	"golang.org/x/sys/unix"
 
 	"suffrage/internal/rules/cause"
@@ -45,14 +44,17 @@ func FindDisk(root string, folder *cause.Folder) Disk {
 // diskStats are the totals of one device since the boot. The times are in milliseconds.
 type diskStats struct{ writes, writeTime, busyTime float64 }
 
-// readDiskStats reads the columns that Documentation/admin-guide/iostats.rst numbers 5, 8 and 10.
+// readDiskStats returns none in a container without /proc/diskstats.
 func readDiskStats(root string) map[Disk]diskStats {
-	text, _ := os.ReadFile(filepath.Join(root, "proc/diskstats")) // a container may have none
+	devices, err := blockdevice.NewFS(filepath.Join(root, "proc"), filepath.Join(root, "proc")) // it reads nothing of /sys
+	if err != nil {
+		return nil
+	}
+	lines, _ := devices.ProcDiskstats()
 	all := map[Disk]diskStats{}
-	for line := range strings.Lines(string(text)) {
-		if f := strings.Fields(line); len(f) > 12 {
-			all[Disk{f[0] + ":" + f[1], f[2]}] = diskStats{parseCount(f[7]), parseCount(f[10]), parseCount(f[12])}
-		}
+	for _, d := range lines {
+		disk := Disk{fmt.Sprintf("%d:%d", d.MajorNumber, d.MinorNumber), d.DeviceName}
+		all[disk] = diskStats{float64(d.WriteIOs), float64(d.WriteTicks), float64(d.IOsTotalTicks)}
 	}
 	return all
 }

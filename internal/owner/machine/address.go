@@ -9,8 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/prometheus/procfs"
 
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
@@ -39,8 +40,12 @@ func DetectAddress(s settings.Settings, given string) (AddressChoice, error) {
 		n.addresses = fixedAddresses(s, prefixesOf(i))
 		found = append(found, n)
 	}
-	routes, _ := os.ReadFile("/proc/net/route") // without IPv4 there is none
-	return pickAddress(found, defaultInterface(string(routes)))
+	proc, err := procfs.NewDefaultFS()
+	if err != nil {
+		return AddressChoice{}, err
+	}
+	routes, _ := proc.NetRoute() // without IPv4 there is none
+	return pickAddress(found, defaultInterface(routes))
 }
 
 // fixedAddresses leaves out the addresses of an interface that may move to another host: the virtual IP, and those of
@@ -64,17 +69,12 @@ func RejectVirtualIP(s settings.Settings, a netip.Addr) error {
 	return nil
 }
 
-// defaultInterface finds the interface of the default route with the lowest metric in /proc/net/route.
-func defaultInterface(routes string) (name string) {
-	best := 0
-	for line := range strings.Lines(routes) {
-		f := strings.Fields(line)
-		if len(f) < 8 || f[1] != "00000000" || f[7] != "00000000" {
-			continue
-		}
-		metric, err := strconv.Atoi(f[6])
-		if err == nil && (name == "" || metric < best) {
-			name, best = f[0], metric
+// defaultInterface returns the interface of the default route with the lowest metric.
+func defaultInterface(routes []procfs.NetRouteLine) (name string) {
+	var best uint32
+	for _, r := range routes {
+		if r.Destination == 0 && r.Mask == 0 && (name == "" || r.Metric < best) {
+			name, best = r.Iface, r.Metric
 		}
 	}
 	return name

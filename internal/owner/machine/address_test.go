@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/prometheus/procfs"
+
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet/settings"
 )
@@ -103,15 +105,13 @@ func TestChooseAddress(t *testing.T) {
 }
 
 func TestDefaultInterface(t *testing.T) {
-	const routes = `Iface	Destination	Gateway 	Flags	RefCnt	Use	Metric	Mask		MTU	Window	IRTT
-wlan0	00000000	0101A8C0	0003	0	0	600	00000000	0	0	0
-eth0	00000000	0101A8C0	0003	0	0	100	00000000	0	0	0
-eth0	0001A8C0	00000000	0001	0	0	100	00FFFFFF	0	0	0
-`
+	routes := []procfs.NetRouteLine{
+		{Iface: "wlan0", Metric: 600}, {Iface: "eth0", Metric: 100}, {Iface: "eth1", Destination: 0x0001A8C0, Mask: 0x00FFFFFF},
+	}
 	if got := defaultInterface(routes); got != "eth0" {
 		t.Errorf("%q, want the route with the lowest metric", got)
 	}
-	if got := defaultInterface(""); got != "" {
+	if got := defaultInterface(nil); got != "" {
 		t.Errorf("without routes: %q", got)
 	}
 }
