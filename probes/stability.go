@@ -69,11 +69,10 @@ func (s *Stability) Sample() (events uint64, err error) {
 // reboot compares the boot id with the one in the file, and writes it there.
 // No file means that this host was not watched before, not that it rebooted.
 func (s *Stability) reboot() (bool, error) {
-	b, err := os.ReadFile(filepath.Join(s.root, "proc/sys/kernel/random/boot_id"))
+	id, err := ReadBootID(s.root)
 	if err != nil {
 		return false, fmt.Errorf("probes: stability: %w", err)
 	}
-	id := strings.TrimSpace(string(b))
 	if id == "" || len(id) > 64 {
 		return false, fmt.Errorf("probes: stability: the kernel's boot id is %.40q", id)
 	}

@@ -36,11 +36,12 @@ func ReadSystem(ctx context.Context, root string) (System, error) {
 	kernel, kerr := host.KernelVersionWithContext(ctx)
 	guest, role, gerr := host.VirtualizationWithContext(ctx)
 	booted, berr := host.BootTimeWithContext(ctx)
-	id, ierr := os.ReadFile(filepath.Join(root, bootIDFile))
+	id, ierr := ReadBootID(root)
 	if err := errors.Join(err, kerr, gerr, berr, ierr); err != nil {
 		return System{}, fmt.Errorf("probes: system: %w", err)
 	}
-	s := System{OS: strings.TrimSpace(name + " " + version), Kernel: kernel, Booted: time.Unix(int64(booted), 0), BootID: strings.TrimSpace(string(id)) + containerBoot(root)}
+	s := System{OS: strings.TrimSpace(name + " " + version), Kernel: kernel, Booted: time.Unix(int64(booted), 0),
+		BootID: id + containerBoot(root)}
 	if role == "guest" {
 		s.Guest = cmp.Or(guest, "virtual")
 	}
@@ -60,6 +61,12 @@ func containerBoot(root string) string {
 }
 
 const bootIDFile = "proc/sys/kernel/random/boot_id"
+
+// ReadBootID returns the kernel's ID of the present boot. root stands for the host's /.
+func ReadBootID(root string) (string, error) {
+	id, err := os.ReadFile(filepath.Join(root, bootIDFile))
+	return strings.TrimSpace(string(id)), err
+}
 
 // Steal measures how much of its processors' time the machine below kept for others.
 //

@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"suffrage/internal/base/durable"
@@ -13,6 +12,7 @@ import (
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
 	"suffrage/lease"
+	"suffrage/probes"
 )
 
 // EtcdStart describes the last start of a host's etcd. Agents send it to each other.
@@ -95,6 +95,6 @@ func bootID() string {
 	if mark, err := os.Stat("/run/systemd/container"); err == nil {
 		return mark.ModTime().UTC().Format(time.RFC3339Nano)
 	}
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	return strings.TrimSpace(string(id))
+	id, _ := probes.ReadBootID("/")
+	return id
 }

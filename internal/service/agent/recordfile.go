@@ -15,13 +15,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/service/agent/reportcheck"
+	"suffrage/probes"
 )
 
 const (
@@ -69,8 +69,8 @@ type recordFile struct {
 // newRecordFile returns the file for a store's record, with the present boot ID. It does not read the record
 // yet.
 func newRecordFile(o Options, s *store) *recordFile {
-	id, _ := os.ReadFile(filepath.Join(o.Probes.Root, "proc/sys/kernel/random/boot_id")) // the stability probe reports the error
-	return &recordFile{filepath.Join(o.Config.Dir, recordName), strings.TrimSpace(string(id)), o.Config.Period.Std(), s, o.Log}
+	id, _ := probes.ReadBootID(o.Probes.Root) // the stability probe reports the error
+	return &recordFile{filepath.Join(o.Config.Dir, recordName), id, o.Config.Period.Std(), s, o.Log}
 }
 
 // currentHeader returns a file header with the boot ID and the present time by all three clocks.
