@@ -106,8 +106,8 @@ var textReaders = []string{
 	"internal/base/ready/kubelet.go", "internal/host/standby/k3s_version.go", "internal/k3s/k3sconfig/ask.go",
 	"internal/k3s/k3sconfig/log.go",
 	// those of the kernel, Prometheus and chat services
-	"internal/daemon/metrics.go", "internal/host/container/volume.go", "internal/service/notify/receipt.go",
-	"internal/service/agent/resident.go", "probes/etcdmetrics.go", "probes/kernel.go",
+	"internal/daemon/metrics.go", "internal/service/notify/receipt.go",
+	"internal/service/agent/resident.go", "probes/etcdmetrics.go",
 	// the journal
 	"internal/host/journal/journal.go", "internal/rules/incident/lines.go",
 	// how crypto/tls marks the alert of a peer
