@@ -152,7 +152,7 @@ func (a *assessment) newDestination(from, to []string, swaps []Exchange) *Destin
 }
 
 // On a LAN, a swap waits about serverStartTime for K3s to start and stop. The new API server also needs about
-// startRoundTrips to the quorum. docs/7-background/k3s.md#seen-with-a-real-k3s has the measurements.
+// startRoundTrips to the quorum. docs/7-background/performance.md#with-a-real-k3s has the measurements.
 const (
 	serverStartTime = time.Minute
 	startRoundTrips = 500

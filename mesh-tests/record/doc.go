@@ -2,7 +2,7 @@
 //
 //   - Run is one line on one run: which scenario, how it ended, what clients saw
 //     of it, how long the fleet took to be well again. Every run appends one, so
-//     that the figures of docs/7-background/reliability.md are counted and not remembered.
+//     that the figures of docs/7-background/performance.md are counted and not remembered.
 //   - Recording is what a run leaves when it fails: the clients' history, the
 //     member lists and decisions that were seen, the journal with what was under
 //     way, and what agents and controllers told Prometheus. Judge looks at it with

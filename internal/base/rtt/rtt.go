@@ -5,6 +5,13 @@
 // host, because even a call to a local server waits for a distant quorum. On a LAN it is 0, so
 // every timeout is its base.
 //
+// With the default settings and round trips of 600 ms, the timeouts grow like this:
+//
+//	a call to an agent                         from 2 s to 5 s
+//	a request to a member                      from 2 s to 7.4 s
+//	a call for the Lease, with K3s             from 5 s to 10 s, which is all that its duration can spare
+//	a command's reads and writes, with K3s     from 15 s to 31 s
+//
 // Do not use this package for a time that a safety argument relies on, such as the end of a Lease.
 package rtt
 

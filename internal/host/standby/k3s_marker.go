@@ -17,6 +17,16 @@ import (
 // K3s's uninstall script knows nothing of the units and drop-ins that Suffrage leaves, but it empties K3s's data
 // directory. So each of them depends on a file there, and has no effect on a later K3s. The marker is neither in
 // server/db, which a restore deletes, nor in /etc/rancher/k3s, which playbooks empty.
+//
+// What a start of the twin finds decides what it does:
+//
+//   - The marker: it starts K3s.
+//   - No data, no binary, or a disk on their path that is not mounted: it fails, and Restart= tries again. So a disk
+//     that mounts late only delays K3s. These tries do not count as crashes.
+//   - K3s's data without the marker: it tries again too, because a script may still mount a disk over them. Suffrage
+//     does not create the marker then, because it cannot tell old files from the right ones.
+//   - Such data, while K3s runs in the other role: it ends, because they belong to a reinstalled K3s.
+//   - That K3s was uninstalled, or has not run since it was installed again: it ends.
 
 const (
 	// MarkerName is the marker's name in K3s's data directory.
