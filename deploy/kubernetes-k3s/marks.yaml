@@ -1,5 +1,6 @@
 # A host must not mark itself, because a vote brings K3s's token. A kubelet may edit its own Node. Each K3s agent is
 # also system:k3s-controller, which may patch the status of any Node, and with it the annotations.
+# The policy allows labels, because K3s would not start if one from its node-label were denied. A label gains no vote.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
