@@ -209,7 +209,7 @@ func TestAPIActsOnce(t *testing.T) {
 	// The swap is undone and the pause is lifted, so their plans would be possible again.
 	request, err := etcd.LoadRequest(t.Context(), a.client.KV)
 	a.must(err)
-	a.must(etcd.ClearRequest(t.Context(), a.client.KV, nil, *request))
+	a.must(etcd.ClearRequest(t.Context(), a.client.KV, nil, *request, nil))
 	for _, body := range applied {
 		if answer := a.call(200, "/v1/apply", body); answer["repeated"] != true {
 			t.Errorf("a late %v: %v", body, answer)

@@ -9,6 +9,7 @@ import (
 
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/rules/request"
 	"suffrage/lease"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"
@@ -52,6 +53,11 @@ func (f *Client) Acting(log *slog.Logger) *control.Acting {
 		Host: f.Settings.Host,
 		Away: apiserver.Unusable,
 		Pace: pace,
+		Expire: func(ctx context.Context, r membership.Request, end *request.End) error {
+			ctx, cancel := f.Limit(ctx)
+			defer cancel()
+			return etcd.ClearRequest(ctx, f.KV, nil, r, end)
+		},
 		Peek: func(ctx context.Context) (*membership.Operation, error) {
 			ctx, cancel := f.Limit(ctx)
 			defer cancel()
@@ -75,14 +81,26 @@ func (f *Client) Acting(log *slog.Logger) *control.Acting {
 					Leaders:   etcd.NewLeaderHistory(f.KV, right),
 					Workloads: f.operationWorkloads(),
 					By:        membership.ByController,
-					ClearRequest: func(ctx context.Context, r membership.Request) error {
-						return etcd.ClearRequest(ctx, f.KV, right, r)
+					ClearRequest: func(ctx context.Context, r membership.Request, end *request.End) error {
+						return etcd.ClearRequest(ctx, f.KV, right, r, end)
 					},
 					Peer: f.PeerURL,
 				}, journal.Load)
 			})
 		},
 	}
+}
+
+// DescribeLeaseWait says why a controller that wants the Lease has to wait for it. It returns "" if the Lease is free.
+func (f *Client) DescribeLeaseWait(seen lease.Seen) string {
+	switch r := seen.Record; {
+	case seen.Version == "":
+		return fmt.Sprintf("waiting for the Lease: its first holder must wait %v", f.Settings.Controller.Lease.Duration)
+	case r.Holder.Host != "":
+		return fmt.Sprintf("waiting for the Lease: %s has it (%s); if that host is down, another controller takes it after %v",
+			r.Holder.Host, r.Purpose, r.Duration)
+	}
+	return ""
 }
 
 // errDone ends the hold of the Lease.

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/rules/request"
 	"suffrage/membership"
 )
 
@@ -19,6 +20,8 @@ type Acting struct {
 	Take func(ctx context.Context, purpose string, lead Lead) error
 	// Peek reads the open operation without taking the Lease. It gives nil if there is none.
 	Peek func(ctx context.Context) (*membership.Operation, error)
+	// Expire removes a request that is too old, and records its end. It needs no Lease, because nobody may start that.
+	Expire func(ctx context.Context, r membership.Request, end *request.End) error
 	// Host is the host of this controller. The controller never takes that host's vote and
 	// never restarts its server: another controller has to lead first.
 	Host string
@@ -86,6 +89,20 @@ func findMeasured(in membership.Inputs) (out []membership.Operation) {
 	return out
 }
 
+// expireHeldRequest ends a request that the mode has held for too long. No decision sees it, so none would refuse it,
+// and it would block all later requests.
+func (l *Loop) expireHeldRequest(ctx context.Context, now time.Time) {
+	held := l.Gatherer.heldRequest
+	if l.Acting == nil || held == nil {
+		return
+	}
+	if end := request.Expiry(*held, now); end != nil {
+		if err := l.Acting.Expire(ctx, *held, end); err != nil {
+			l.Log.Warn("the owner's request not cleared", "request", held.String(), "err", err)
+		}
+	}
+}
+
 // actUnderLease takes the Lease, and runs rounds until nothing is left to do.
 //
 // After a step the next round follows at once, because it shows the result. If the same step is due
@@ -96,7 +113,10 @@ func (l *Loop) actUnderLease(ctx context.Context, purpose string) error {
 	defer stop(nil)
 	waitTimeout := time.AfterFunc(leaseWaitTimeout, func() { stop(errNothingToDo) })
 	defer waitTimeout.Stop()
+	l.leaseWaitBegan.Store(new(time.Now()))
+	defer l.leaseWaitBegan.Store(nil)
 	err := l.Acting.Take(taking, purpose, func(ctx context.Context, o *Operator, open func() (*membership.Operation, error)) error {
+		l.leaseWaitBegan.Store(nil)
 		if !waitTimeout.Stop() {
 			return errNothingToDo
 		}
@@ -120,6 +140,12 @@ func (l *Loop) actUnderLease(ctx context.Context, purpose string) error {
 		return nil
 	}
 	return err
+}
+
+// WaitsForLease reports whether the loop has waited for the Lease for longer than a round. It runs no rounds meanwhile.
+func (l *Loop) WaitsForLease() bool {
+	began := l.leaseWaitBegan.Load()
+	return began != nil && time.Since(*began) > l.Round
 }
 
 // leaseWaitTimeout is how long the loop waits for the Lease before it runs another round. It is longer
@@ -151,7 +177,7 @@ func (l *Loop) runActiveRound(ctx context.Context, o *Operator, journal func() (
 	if in.Request != nil && in.Request.Over(d) {
 		// The request was started or refused, or there are as many voters as it asks for. It
 		// must not take effect later.
-		if err := o.ClearRequest(ctx, *in.Request); err != nil {
+		if err := o.ClearRequest(ctx, *in.Request, request.EndOf(in, d)); err != nil {
 			l.Log.Warn("the owner's request not cleared", "request", in.Request.String(), "err", err)
 		} else {
 			l.Log.Info("the owner's request cleared", "request", in.Request.String(), "decision", string(d.Kind))

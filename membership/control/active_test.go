@@ -17,6 +17,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/reuse"
+	"suffrage/internal/rules/request"
 	"suffrage/membership"
 )
 
@@ -28,9 +29,10 @@ type armed struct {
 	open    *membership.Operation
 	order   []Order
 	request *membership.Request
-	target  int  // the owner's target; 0: none
-	k3s     bool // K3s runs the servers, and all are full
-	checked bool // their agents report checks
+	end     *request.End // of the cleared request
+	target  int          // the owner's target; 0: none
+	k3s     bool         // K3s runs the servers, and all are full
+	checked bool         // their agents report checks
 	unread  error
 	waiting []string // controllers
 	deaf    bool     // the Lease's store does not answer
@@ -79,10 +81,10 @@ func (f *armed) Record(_ context.Context, _ uint64, op membership.Operation) err
 	return nil
 }
 
-func (f *armed) clear(_ context.Context, r membership.Request) error {
+func (f *armed) clear(_ context.Context, r membership.Request, end *request.End) error {
 	f.do(func() {
 		if f.request != nil && f.request.Same(r) {
-			f.request = nil
+			f.request, f.end = nil, end
 		}
 	})
 	return nil
@@ -159,7 +161,7 @@ func (f *armed) runFor(ctx context.Context, mode, on string) error {
 		g.Policy.Flavour = membership.K3s
 	}
 	l := &Loop{Gatherer: g, Round: period, Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Acting: &Acting{
-		Host: on, Pace: period,
+		Host: on, Pace: period, Expire: f.clear,
 		Away: func(err error) bool { return errors.Is(err, errRefused) },
 		Peek: func(context.Context) (*membership.Operation, error) { return f.open, nil },
 		Take: func(ctx context.Context, _ string, lead Lead) error {
@@ -264,12 +266,31 @@ func TestLoopTakesUpRequests(t *testing.T) {
 				if tc.begun && (f.open.Out != tc.out || f.open.In != tc.in || f.open.By != "anna") {
 					t.Errorf("%s → %s by %s", f.open.Out, f.open.In, f.open.By)
 				}
+				if isRefused := !tc.left && !tc.begun; (f.end != nil) != isRefused ||
+					isRefused && *f.end != (request.End{Outcome: request.Refused, Why: "h4 has no vote"}) {
+					t.Errorf("the request ended with %+v", f.end)
+				}
 				if tc.mode == membership.DryRun && f.taken.Load() > 0 {
 					t.Errorf("took the Lease %d times", f.taken.Load())
 				}
 			})
 		})
 	}
+}
+
+func TestRequestThatTheModeHoldsExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &armed{testFleet: newTestFleet(period, 3, 2)}
+		f.request = &membership.Request{Out: "h2", In: "h5", By: "anna", At: time.Now()}
+		ctx, cancel := context.WithTimeout(t.Context(), membership.RequestTime+3*period)
+		defer cancel()
+		if err := f.runFor(ctx, membership.DryRun, "h1"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("ended with %v", err)
+		}
+		if f.request != nil || f.end == nil || f.end.Outcome != request.Expired || f.taken.Load() > 0 {
+			t.Errorf("request %+v, end %+v, %d Leases", f.request, f.end, f.taken.Load())
+		}
+	})
 }
 
 // An order for a regrade has the new grade. A controller never gives it to its own host, whose

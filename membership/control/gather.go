@@ -111,6 +111,8 @@ type Gatherer struct {
 	bookErr     error // the error of the Book in the newest round
 	// newestMarks are those of the newest round. They are empty if it could not read them.
 	newestMarks roundMarks
+	// heldRequest is the request that the newest round has left out because of the mode, or nil.
+	heldRequest *membership.Request
 }
 
 // reachability is whether an agent answers, and since when that is so.
@@ -245,8 +247,13 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 	}
 	// In dry-run nobody would carry out a request without its own permission. And if the cluster
 	// cannot be seen for a moment, that is no reason to refuse it.
-	if q := entries.Request; q != nil && (in.Policy.Mode == membership.Active || q.Permitted) && view.Error == "" {
-		in.Request = entries.Request
+	g.heldRequest = nil
+	switch q := entries.Request; {
+	case q == nil || view.Error != "":
+	case in.Policy.Mode == membership.Active || q.Permitted:
+		in.Request = q
+	default:
+		g.heldRequest = q
 	}
 	g.newestMarks = roundMarks{}
 	if view.Error == "" {

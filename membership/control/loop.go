@@ -47,6 +47,7 @@ type Loop struct {
 	outageSince    time.Time // since when the API server has not answered; zero while it answers
 	leads          atomic.Bool
 	last           atomic.Pointer[State]
+	leaseWaitBegan atomic.Pointer[time.Time] // nil unless it waits for the Lease
 
 	// The records that are written while the rounds go on.
 	ages            chan membership.Previous
@@ -103,6 +104,7 @@ func (l *Loop) Run(ctx context.Context) error {
 			return err
 		}
 		reader.note(in.View)
+		l.expireHeldRequest(ctx, in.Now)
 
 		if purpose := l.leasePurpose(in, d); purpose != "" {
 			reader.reset() // no later round may see the Nodes as they were before the change
@@ -125,7 +127,9 @@ func (l *Loop) startRecordWriters(ctx context.Context) (stop func()) {
 	l.ages, l.spells = make(chan membership.Previous, 1), make(chan []Spell, 1)
 	l.marks = make(chan roundMarks, 1)
 	var saving sync.WaitGroup
-	saving.Go(func() { saveNewest(ctx, l, l.ages, l.Gatherer.Book.Remember, "cannot save the age of the decision in etcd; retrying") })
+	saving.Go(func() {
+		saveNewest(ctx, l, l.ages, l.Gatherer.Book.Remember, "cannot save the age of the decision in etcd; retrying")
+	})
 	if b, ok := l.Gatherer.Book.(SpellBook); ok {
 		saving.Go(func() { saveNewest(ctx, l, l.spells, b.SaveSpells, "cannot save the hosts' spells in etcd; retrying") })
 	}

@@ -11,6 +11,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/rtt"
+	"suffrage/internal/rules/request"
 	"suffrage/membership"
 )
 
@@ -106,9 +107,9 @@ type Operator struct {
 	Workloads Workloads
 	// By is who starts the operations of this operator, unless the owner requested them.
 	By string
-	// ClearRequest removes the owner's request. It writes only while the Lease is held. A
-	// request that is gone already is no error.
-	ClearRequest func(ctx context.Context, r membership.Request) error
+	// ClearRequest removes the owner's request, and records its end, which may be nil. It writes only while the
+	// Lease is held. A request that is gone already is no error.
+	ClearRequest func(ctx context.Context, r membership.Request, end *request.End) error
 	// Peer gives the peer URL that a host will have as a member.
 	Peer func(host string) string
 	// Failed describes the newest step if it failed. The next decision needs it.

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/request"
 	"suffrage/lease"
 	"suffrage/membership"
 )
@@ -202,19 +203,20 @@ func testRequest(t *testing.T, ctx context.Context, kv *clientv3.Client) {
 	if loaded := there(); loaded == nil || !loaded.Same(q) {
 		t.Errorf("%+v; want %+v", loaded, q)
 	}
-	if err := ClearRequest(ctx, kv, nil, second); err != nil || there() == nil {
+	if err := ClearRequest(ctx, kv, nil, second, nil); err != nil || there() == nil {
 		t.Errorf("another one was cleared: %v", err)
 	}
 	lost := errors.New("lost")
-	if err := ClearRequest(ctx, kv, func(context.Context) (clientv3.Cmp, error) { return clientv3.Cmp{}, lost }, q); !errors.Is(err, lost) {
+	lostRight := func(context.Context) (clientv3.Cmp, error) { return clientv3.Cmp{}, lost }
+	if err := ClearRequest(ctx, kv, lostRight, q, nil); !errors.Is(err, lost) {
 		t.Errorf("without the right: %v", err)
 	}
 	l := Leadership{key: "/gone", rev: 7}
-	if err := ClearRequest(ctx, kv, l.Right(), q); !errors.Is(err, ErrConflict) || there() == nil {
+	if err := ClearRequest(ctx, kv, l.Right(), q, nil); !errors.Is(err, ErrConflict) || there() == nil {
 		t.Errorf("by one that was deposed: %v", err)
 	}
 	for range 2 { // what is gone is gone
-		if err := ClearRequest(ctx, kv, nil, q); err != nil || there() != nil {
+		if err := ClearRequest(ctx, kv, nil, q, nil); err != nil || there() != nil {
 			t.Errorf("%+v is there, %v", there(), err)
 		}
 	}
@@ -275,7 +277,7 @@ func testTarget(t *testing.T, ctx context.Context, kv *clientv3.Client) {
 	if err := PutRequest(ctx, kv, dead); !errors.As(err, &requested) || !requested.There.Same(dead) {
 		t.Errorf("once: %v", err)
 	}
-	if err := ClearRequest(ctx, kv, nil, dead); err != nil {
+	if err := ClearRequest(ctx, kv, nil, dead, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := SetTarget(ctx, kv, wants(n), true); err != nil {
@@ -290,7 +292,7 @@ func testTarget(t *testing.T, ctx context.Context, kv *clientv3.Client) {
 		t.Errorf("a step up, for which it waits, takes its place: %v", err)
 	}
 	is(5, &regrade)
-	if err := ClearRequest(ctx, kv, nil, regrade); err != nil {
+	if err := ClearRequest(ctx, kv, nil, regrade, nil); err != nil {
 		t.Fatal(err)
 	}
 	if err := SetTarget(ctx, kv, wants(n), true); err != nil {
@@ -321,7 +323,7 @@ func testTarget(t *testing.T, ctx context.Context, kv *clientv3.Client) {
 		}
 	}
 	is(3, &swap)
-	if err := ClearRequest(ctx, kv, nil, swap); err != nil {
+	if err := ClearRequest(ctx, kv, nil, swap, nil); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := kv.Put(ctx, policyKey, `{"MODE":null}`); err != nil {
@@ -387,4 +389,38 @@ func FuzzOperation(f *testing.F) {
 
 func wants(n Said[int]) membership.Request {
 	return membership.Request{Target: n.Value, By: n.By, At: n.At, Reason: n.Reason}
+}
+
+func TestEachEndOfARequestIsInTheHistory(t *testing.T) {
+	t.Parallel()
+	ctx, kv := t.Context(), newRig(t, 1).client()
+	ahead := time.Now().Add(time.Hour).UTC() // the owner's clock
+	swap := membership.Request{Out: "h3", In: "h4", By: "anna", At: ahead}
+	refusal := &request.End{Outcome: request.Refused, Why: "h3 is pinned"}
+	err := errors.Join(
+		PutRequest(ctx, kv, swap), ClearRequest(ctx, kv, nil, swap, refusal), ClearRequest(ctx, kv, nil, swap, refusal),
+		SetTarget(ctx, kv, membership.Request{Target: 5, By: "anna", At: ahead}, true),
+		SetTarget(ctx, kv, membership.Request{Target: 7, By: "ben", At: ahead}, true),
+		PutRequest(ctx, kv, membership.Request{Dead: "h2", Member: "9a", By: "carl", At: ahead}))
+	_, restoreErr := CancelRestoredWork(ctx, kv, time.Now())
+	words, readErr := Words(ctx, kv, 20)
+	if err := errors.Join(err, restoreErr, readErr); err != nil {
+		t.Fatal(err)
+	}
+	got := ""
+	for _, w := range words {
+		got = fmt.Sprintf("%s|%s|%s\n", w.By, w.What, w.Reason) + got
+	}
+	const want = `anna|swap h3 h4|
+anna|swap h3 → h4: refused|h3 is pinned
+anna|target 5|
+anna|5 voters: replaced|ben asked for 7 voters
+ben|target 7|
+ben|7 voters: replaced|carl asked for remove dead h2 (member 9a)
+carl|remove-dead h2|
+carl|remove dead h2 (member 9a): cancelled|the cluster was restored or reset
+`
+	if got != want {
+		t.Errorf("the history is\n%swant\n%s", got, want)
+	}
 }

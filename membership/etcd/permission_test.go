@@ -35,13 +35,13 @@ func TestPermissionIsStoredApartFromItsRequest(t *testing.T) {
 	plain := membership.Request{Dead: "h3", Member: "a1", By: "anna", At: at}
 	must(etcd.PutRequest(ctx, cl, plain)) // it takes the place of the target, and not its permission
 	expect(false)
-	must(etcd.ClearRequest(ctx, cl, nil, plain))
+	must(etcd.ClearRequest(ctx, cl, nil, plain, nil))
 
 	permitted := plain
 	permitted.Permitted = true
 	must(etcd.PutRequest(ctx, cl, permitted))
 	expect(true)
-	must(etcd.ClearRequest(ctx, cl, nil, permitted))
+	must(etcd.ClearRequest(ctx, cl, nil, permitted, nil))
 	must(etcd.PutRequest(ctx, cl, plain))
 	expect(false)
 }

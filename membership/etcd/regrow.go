@@ -78,7 +78,7 @@ func RequestRegrow(ctx context.Context, kv clientv3.KV, right Right, voters int,
 		if !p.Regrows() || voters < p.Target.Value || voters > p.Regrow.Value {
 			return nil, nil
 		}
-		if err := requireNoOtherRequest(values[2]); err != nil {
+		if _, err := decodeResize(values[2]); err != nil {
 			return nil, err
 		}
 		r := *p.Regrow

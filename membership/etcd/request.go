@@ -3,10 +3,13 @@ package etcd
 import (
 	"context"
 	"fmt"
+	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/strict"
+	"suffrage/internal/rules/request"
 	"suffrage/membership"
 )
 
@@ -80,6 +83,7 @@ func PutRequest(ctx context.Context, kv clientv3.KV, r membership.Request) error
 		return fmt.Errorf("etcd: request: %w", err)
 	}
 	return guardedUpdate(ctx, kv, nil, requestKey, func(value []byte) ([]clientv3.Op, error) {
+		var entries []Word
 		if value != nil {
 			stored, err := decodeRequest(value)
 			switch {
@@ -88,18 +92,19 @@ func PutRequest(ctx context.Context, kv clientv3.KV, r membership.Request) error
 			case !r.Displaces(stored):
 				return nil, &RequestedError{stored}
 			}
+			entries = append(entries, replacedEntry(stored, r))
 		}
 		writes, err := requestWrites(r)
 		if err != nil {
 			return nil, err
 		}
-		return appendLogWrites(ctx, kv, writes, Word{r.At, r.By, r.Command(), r.Reason})
+		return appendLogWrites(ctx, kv, writes, append(entries, Word{r.At, r.By, r.Command(), r.Reason})...)
 	})
 }
 
-// ClearRequest deletes the request r after the controller has started or refused it. It does nothing if r is
-// gone, or if another request is stored.
-func ClearRequest(ctx context.Context, kv clientv3.KV, right Right, r membership.Request) error {
+// ClearRequest deletes the request r, and adds its end to the history in the same write. end is nil if r has started
+// an operation. It does nothing if r is gone, or if another request is stored.
+func ClearRequest(ctx context.Context, kv clientv3.KV, right Right, r membership.Request, end *request.End) error {
 	return guardedUpdate(ctx, kv, right, requestKey, func(value []byte) ([]clientv3.Op, error) {
 		if value == nil {
 			return nil, nil
@@ -111,6 +116,31 @@ func ClearRequest(ctx context.Context, kv clientv3.KV, right Right, r membership
 		if !stored.Same(r) {
 			return nil, nil
 		}
-		return requestDeletes(), nil
+		if end == nil {
+			return requestDeletes(), nil
+		}
+		return appendLogWrites(ctx, kv, requestDeletes(), endEntry(r, *end, time.Now().UTC()))
 	})
+}
+
+// endSeparator stands between a request's title and its outcome, as "suffrage history" has it for an operation.
+const endSeparator = ": "
+
+// endEntry returns the history's entry for the end of a request. It sorts after the request, also if the clocks differ.
+func endEntry(r membership.Request, end request.End, now time.Time) Word {
+	if now.Before(r.At) {
+		now = r.At
+	}
+	return Word{At: now, By: r.By, What: r.Title() + endSeparator + string(end.Outcome), Reason: end.Why}
+}
+
+// replacedEntry returns the entry for a request that gives way to another. It has that one's time, and so sorts before it.
+func replacedEntry(old, next membership.Request) Word {
+	old.At = next.At
+	return endEntry(old, request.End{Outcome: request.Replaced, Why: next.By + " asked for " + next.Title()}, next.At)
+}
+
+// EndsRequest returns the request's title if the entry says that a request has ended with this outcome.
+func (w Word) EndsRequest(outcome request.Outcome) (title string, ok bool) {
+	return strings.CutSuffix(w.What, endSeparator+string(outcome))
 }

@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/strict"
+	"suffrage/internal/rules/request"
 	"suffrage/lease"
 	"suffrage/membership"
 )
@@ -111,6 +112,7 @@ func CheckAccepted(ctx context.Context, kv clientv3.KV) error {
 func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (notes []string, err error) {
 	err = compareAndSwap(ctx, kv, nil, []string{rolloutKey, requestKey, downtimeKey, regrowKey}, func(values [][]byte) (writes []clientv3.Op, err error) {
 		notes = nil
+		var entries []Word
 		if r, err := decodeRollout(values[0]); err == nil && r.State == membership.RolloutRuns {
 			value, err := json.Marshal(r.Done(membership.StopRestored(), now, "", false))
 			if err != nil {
@@ -121,6 +123,7 @@ func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (not
 		}
 		if q, err := decodeRequest(values[1]); err == nil {
 			writes = append(writes, clientv3.OpDelete(requestKey))
+			entries = append(entries, endEntry(q, request.End{Outcome: request.Cancelled, Why: "the cluster was restored or reset"}, now))
 			notes = append(notes, "cancelled a request; to repeat it: "+q.CommandLine().With("--any-mode").String())
 		}
 		if values[3] != nil { // of an earlier restore
@@ -130,9 +133,12 @@ func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (not
 			d.Task = ""
 			notes = append(notes, fmt.Sprintf("%s is still in maintenance; to end that: %s", d.Host, d.UpCommand()))
 			write, err := jsonWrites(downtimeKey, downtimeKey, d)
-			return append(writes, write...), err
+			if err != nil {
+				return nil, err
+			}
+			writes = append(writes, write...)
 		}
-		return writes, nil
+		return appendLogWrites(ctx, kv, writes, entries...)
 	})
 	return notes, err
 }

@@ -28,31 +28,37 @@ func SetTarget(ctx context.Context, kv clientv3.KV, q membership.Request, ask bo
 		}
 	}
 	err := compareAndSwap(ctx, kv, nil, []string{policyKey, requestKey}, func(values [][]byte) ([]clientv3.Op, error) {
-		if err := requireNoOtherRequest(values[1]); err != nil {
+		replaced, err := decodeResize(values[1])
+		if err != nil {
 			return nil, err
 		}
 		policy, err := targetWrites(values[0], n)
 		if err != nil {
 			return nil, err
 		}
-		return appendLogWrites(ctx, kv, append(policy, request...), policyLogEntries(Policy{}, Policy{Target: &n})...)
+		var entries []Word
+		if replaced != nil {
+			entries = append(entries, replacedEntry(*replaced, q))
+		}
+		entries = append(entries, policyLogEntries(Policy{}, Policy{Target: &n})...)
+		return appendLogWrites(ctx, kv, append(policy, request...), entries...)
 	})
 	return addCheckAdvice(err, advice.Run("suffrage target"))
 }
 
-// requireNoOtherRequest returns an error if a request is stored for anything but a number of voters.
-func requireNoOtherRequest(request []byte) error {
+// decodeResize returns the stored request for a number of voters, or nil. Any other request is an error.
+func decodeResize(request []byte) (*membership.Request, error) {
 	if request == nil {
-		return nil
+		return nil, nil
 	}
 	stored, err := decodeRequest(request)
 	switch {
 	case err != nil:
-		return fmt.Errorf("etcd: there is a request at %s already, and it cannot be read: %w", requestKey, err)
+		return nil, fmt.Errorf("etcd: there is a request at %s already, and it cannot be read: %w", requestKey, err)
 	case stored.Change() != membership.Resize:
-		return &RequestedError{stored}
+		return nil, &RequestedError{stored}
 	}
-	return nil
+	return &stored, nil
 }
 
 // targetWrites returns the write of the stored policy with a new target. It refuses to overwrite an

@@ -1,7 +1,6 @@
 package action
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/nextstep"
+	"suffrage/internal/rules/request"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -275,13 +275,13 @@ const quietWait = 10 * time.Second
 
 // reportWait reports why a request has not started, and cancels it when it expires.
 func (w *follower) reportWait(ctx context.Context) error {
-	switch waited := time.Since(w.request.At); {
-	case waited > membership.RequestTime:
-		if err := etcd.ClearRequest(ctx, w.f.KV, nil, w.request); err != nil {
+	switch end := request.Expiry(w.request, time.Now()); {
+	case end != nil:
+		if err := etcd.ClearRequest(ctx, w.f.KV, nil, w.request, end); err != nil {
 			return w.f.ExplainWrite(err)
 		}
 		w.report("no controller started it, so the request was cancelled")
-	case waited > quietWait:
+	case time.Since(w.request.At) > quietWait:
 		w.report(describeStartDelay(ctx, w.f))
 	}
 	return nil
@@ -314,8 +314,7 @@ func (w *follower) findOperation(ctx context.Context) (gone bool, err error) {
 
 // isOurs reports whether the request started this operation. It compares IDs, because clocks differ.
 func (w *follower) isOurs(op membership.Operation) bool {
-	return op.Out == cmp.Or(w.request.Out, w.request.Dead) && op.In == w.request.In && op.Regrade == w.request.Regrade && op.To == w.request.To && op.Change() == w.request.Change() && op.By == w.request.By &&
-		!slices.ContainsFunc(w.ended, func(o membership.Operation) bool { return o.ID == op.ID })
+	return request.IsFor(op, w.request) && !slices.ContainsFunc(w.ended, func(o membership.Operation) bool { return o.ID == op.ID })
 }
 
 // refusalError explains why the controller dropped the request.
@@ -357,15 +356,13 @@ func describeStartDelay(ctx context.Context, f *fleet.Client) string {
 	defer cancel()
 	leader, leaderErr := etcd.Leader(ctx, f.KV)
 	seen, err := f.Lease.Get(ctx)
-	switch r := seen.Record; {
+	switch wait := f.DescribeLeaseWait(seen); {
 	case errors.Is(leaderErr, etcd.ErrNoLeader):
 		return fmt.Sprintf("waiting for a controller: none leads; run: %s", advice.Run("suffrage status"))
 	case err != nil || leaderErr != nil:
 		return ""
-	case seen.Version == "":
-		return fmt.Sprintf("waiting for the Lease: its first holder must wait %v", f.Settings.Controller.Lease.Duration)
-	case r.Holder.Host != "":
-		return fmt.Sprintf("waiting for the Lease: %s has it (%s); if that host is down, another controller takes it after %v", r.Holder.Host, r.Purpose, r.Duration)
+	case wait != "":
+		return wait
 	}
 	return fmt.Sprintf("waiting for the controller on %s; if this lasts, see its log there: %s",
 		leader.Host, advice.Run("journalctl -u suffrage-controller").There())
