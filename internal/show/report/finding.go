@@ -241,7 +241,7 @@ func (r Report) evidenceFinding() finding {
 		f.say("Left out: %s that could not be read.", text.Count(r.Unread, "line"))
 	}
 	if r.Disordered > 0 {
-		f.say("Left out: %s out of order, because a clock was set back.", text.Count(r.Disordered, "line"))
+		f.say("Left out: %s out of order, because a clock was wrong.", text.Count(r.Disordered, "line"))
 	}
 	if r.Left > 0 {
 		f.say("Left out: %d hosts and series. A report has room for %d and %d.", r.Left, maxHosts, maxSeries)

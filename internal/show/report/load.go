@@ -129,9 +129,10 @@ const maxReportedLines = 10
 func (q Query) read(ctx context.Context, timelines []timeline) (Report, error) {
 	var moments []iter.Seq2[*membership.Moment, error]
 	var sources []Source
+	disordered := 0
 	for _, t := range timelines {
 		t.Files = len(t.files)
-		moments, sources = append(moments, t.moments), append(sources, t.Source)
+		moments, sources = append(moments, inOrder(t.moments, func() { disordered++ })), append(sources, t.Source)
 	}
 	var period *Period
 	var first, last time.Time
@@ -171,6 +172,7 @@ func (q Query) read(ctx context.Context, timelines []timeline) (Report, error) {
 		return out, q.nothingRecorded(sources, fmt.Sprintf("The timeline reaches from %s to %s.", stamp(first), stamp(last)))
 	}
 	out.Unread, out.Sources = bad, sources
+	out.Disordered += disordered
 	return out, nil
 }
 

@@ -49,7 +49,7 @@ func New(from, to time.Time) *Period {
 	return &Period{from: from, to: to, known: from, series: newSeries(), hosts: hosts{of: map[string]*hostSum{}, left: map[string]bool{}}}
 }
 
-// Add takes in the next moment and keeps it for a while. One from before the last is left out and counted.
+// Add takes in the next moment and keeps it for a while. One from before the last is left out and counted: see inOrder.
 // Those from before the period and from behind it are needed too: what they say
 // reaches into it, or ends in it.
 func (p *Period) Add(m *membership.Moment) {

@@ -37,7 +37,7 @@ type Report struct {
 	UnknownSeconds  float64 `json:"unknown_seconds"`
 	// Moments are the lines that were read.
 	Moments int `json:"moments"`
-	// Unread are unreadable lines, Disordered those out of order because a clock was set back.
+	// Unread are unreadable lines, Disordered those out of order because a clock was wrong.
 	Unread     int `json:"unread,omitempty"`
 	Disordered int `json:"disordered,omitempty"`
 	// Changes are those of the decision.
