@@ -69,3 +69,12 @@ func TestShowsIncidents(t *testing.T) {
 		}
 	}
 }
+
+func TestEventsGoOnAfterTheClockWasAhead(t *testing.T) {
+	now, history := time.Now().UTC(), &page.History{}
+	history.Take(page.RoundOf(pagetest.Fleet{}.Look(now.Add(22 * time.Hour))))
+	history.Take(page.RoundOf(pagetest.Fleet{OnPurpose: "h4"}.Look(now)))
+	if seen := history.Seen(); !seen[len(seen)-1].At.Equal(now) {
+		t.Errorf("the newest event is from %v", seen[len(seen)-1].At)
+	}
+}

@@ -14,6 +14,9 @@ import (
 // maxSeen is how many events History keeps.
 const maxSeen = 300
 
+// maxOvertaking bounds how much later than a newer round an older one can arrive. Beyond that, the clock was set back.
+const maxOvertaking = 5 * time.Minute
+
 // History keeps the events that this process saw and etcd does not keep. It is safe for concurrent use.
 type History struct {
 	mu     sync.Mutex
@@ -35,7 +38,7 @@ func (h *History) Take(r event.Round) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	d := r.Decision
-	if !d.At.After(h.newest) {
+	if age := h.newest.Sub(d.At); age >= 0 && age < maxOvertaking {
 		return // a newer round came first
 	}
 	h.newest = d.At
@@ -80,7 +83,7 @@ const flapping = 10 * time.Minute
 func (h *History) merge(e event.Event) {
 	now, newest, n := change{e, e.At, 1}, -1, 0
 	for i, old := range h.events {
-		if old.Kind == e.Kind && old.Host == e.Host && e.At.Sub(old.At) < flapping {
+		if old.Kind == e.Kind && old.Host == e.Host && e.At.Sub(old.At).Abs() < flapping {
 			newest, n = i, n+old.times
 		}
 	}
