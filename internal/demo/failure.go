@@ -9,10 +9,14 @@ import (
 	"suffrage/internal/base/text"
 )
 
-// newFailure returns an error of three lines: what happened, why, and what to do.
+// failure is an error of three lines: what happened, why, and what to do.
+type failure struct{ what, why, next string }
+
 func newFailure(what, why, next string) error {
-	return fmt.Errorf("demo: %s\n%s\n%s", what, text.Clip(text.Line(why), columns-4), next)
+	return failure{what, text.Clip(text.Line(why), columns-4), next}
 }
+
+func (f failure) Error() string { return fmt.Sprintf("demo: %s\n%s\n%s", f.what, f.why, f.next) }
 
 // explainTimeout says why the demo has not reached its end. A host that is unfit by itself causes many refusals,
 // so it comes first.

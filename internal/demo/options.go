@@ -73,7 +73,11 @@ type Options struct {
 	Progress io.Writer
 	Width    func() int
 
-	slowdown int // see FitToMachine
+	// FitToMachine sets these. share is that of a core, or 0 if it was not measured.
+	slowdown int
+	share    float64
+	// measure is measureCore for a real fleet, and otherwise nil.
+	measure func() float64
 }
 
 const (

@@ -21,7 +21,8 @@ const (
 // FitToMachine lengthens the period if this machine cannot spare a core. The probes stay real, and the windows
 // take longer to fill.
 func (o *Options) FitToMachine() {
-	o.slowdown = slowdownFor(measureCore())
+	o.share = measureCore()
+	o.slowdown = slowdownFor(o.share)
 	o.Period = o.stretch(o.Period)
 }
 

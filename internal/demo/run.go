@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -50,6 +51,7 @@ func Run(ctx context.Context, o Options) (Result, error) {
 	tell := &narrator{start: time.Now(), w: o.Progress, width: o.Width}
 	d, err := o.run(ctx, tell)
 	tell.done()
+	err = o.blameMachine(err)
 	stopped := errors.Is(err, context.Canceled) // by Ctrl-C: nothing to look into
 	switch {
 	case !temporary || o.Keep || (err != nil && !stopped):
@@ -75,13 +77,18 @@ func (o Options) run(ctx context.Context, tell *narrator) (Result, error) {
 		return none, err
 	}
 	delays := &Delays{}
-	log := slog.New(slog.NewTextHandler(o.Progress, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	logFile, err := os.Create(filepath.Join(fleet.Dir, "demo.log"))
+	if err != nil {
+		return none, fmt.Errorf("demo: %w", err)
+	}
+	defer logFile.Close() //nolint:errcheck // the story does not depend on its log
+	log := slog.New(slog.NewTextHandler(logFile, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	relays, err := fleet.relays(delays, log)
 	if err != nil {
 		return none, err
 	}
 
-	s := &story{o: o, fleet: fleet, delays: delays, tell: tell, supervisor: NewSupervisor()}
+	s := &story{o: o, fleet: fleet, delays: delays, tell: tell, log: log, supervisor: NewSupervisor()}
 	sockets, err := s.listenUnits()
 	if err != nil {
 		for _, r := range relays {

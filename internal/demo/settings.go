@@ -35,6 +35,7 @@ const (
 func UseRealFleet(o *Options) {
 	o.Configure = func(f *Fleet, h Host) (any, error) { return HostSettings(f, h, *o) }
 	o.Mark, o.Ended = markAllEligible, lastOperation
+	o.measure = measureCore
 }
 
 // HostSettings is the settings file of one host, the same as on a real one but

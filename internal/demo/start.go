@@ -128,8 +128,9 @@ func (s *story) mark(ctx context.Context) error {
 }
 
 // retry calls try until it succeeds, a process dies or startLimit has passed.
-func (s *story) retry(ctx context.Context, failure string, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, startLimit, fmt.Errorf("%s within %v", failure, startLimit))
+func (s *story) retry(ctx context.Context, what string, try func(context.Context) error) error {
+	limit := s.o.Timing(startLimit)
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%s within %v", what, limit))
 	defer cancel()
 	for {
 		err := try(ctx)

@@ -3,7 +3,7 @@ package demo
 import (
 	"context"
 	"errors"
-	"fmt"
+	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -43,6 +43,7 @@ type story struct {
 	fleet      *Fleet
 	delays     *Delays
 	tell       *narrator
+	log        *slog.Logger // for what would mean nothing to somebody who watches
 	supervisor *Supervisor
 	units      map[string]*Unit // by host
 
@@ -65,16 +66,21 @@ type story struct {
 	led        *membership.LeaderMove
 	slowedAt   time.Time
 	ledAt      time.Time // when it was seen that the leader moves
-	trouble    error     // why there is no newer decision
-	told       string    // what was said of the decisions last
-	next       string    // what is to be said if it lasts
-	since      time.Time // when that began
+	isSilent   bool      // no controller has told a newer decision
+	lastTick   time.Time
+	disturbed  time.Duration // for how long in all the machine has held up the story
+	told       string        // what was said of the decisions last
+	next       string        // what is to be said if it lasts
+	since      time.Time     // when that began
 }
 
 // play starts everything and follows the decisions to the end.
 func (s *story) play(ctx context.Context) (Result, error) {
 	f := s.fleet
-	if s.o.slowdown > 1 {
+	switch {
+	case s.o.isStarved():
+		s.tell.say("this machine is very busy: %s. It takes %d times as long, and may fail", describeShare(s.o.share), s.o.slowdown)
+	case s.o.slowdown > 1:
 		s.tell.say("this machine has no core to spare, so the demo takes %d times as long", s.o.slowdown)
 	}
 	s.tell.say("%d hosts start on this machine; their files and logs are in %s", len(f.Hosts), f.Dir)
@@ -119,7 +125,10 @@ func (s *story) follow(ctx context.Context) error {
 		case <-tick.C:
 		}
 		d, err := ask.latest(ctx)
-		if s.trouble = err; err != nil {
+		if err := s.giveUpIfStarved(err != nil || s.describeDisturbance(d) != "", time.Now()); err != nil {
+			return err
+		}
+		if s.isSilent = err != nil; s.isSilent {
 			s.tell.status("waiting for the controller's first round")
 			continue
 		}
@@ -169,6 +178,9 @@ func (s *story) show(d membership.Decision) {
 	}
 	s.tell.status(progress(d))
 	said, why := headline(d)
+	if disturbance := s.describeDisturbance(d); disturbance != "" {
+		said, why = "no vote moves: "+disturbance, ""
+	}
 	if said != s.next {
 		s.next, s.since = said, time.Now()
 	}
@@ -268,14 +280,14 @@ func (s *story) lost(ctx context.Context, c *Child) error {
 	return nil
 }
 
-// last is the last decision in one line, and why there is none after it.
+// last is the last decision in one line.
 func (s *story) last() string {
 	said := "none"
 	if !s.decision.At.IsZero() {
 		said = line(s.decision)
 	}
-	if s.trouble != nil {
-		said += fmt.Sprintf(" (%v)", s.trouble)
+	if s.isSilent {
+		said += " (no controller answers now)"
 	}
 	return said
 }
@@ -305,7 +317,8 @@ func (s *story) leadSlow(ctx context.Context) {
 			continue
 		}
 		if err := makeLeader(ctx, s.fleet, h); err != nil {
-			s.tell.say("%s could not be made the leader: %v", name, err)
+			s.tell.say("%s could not be made the leader; the demo continues anyway", name)
+			s.log.Warn("the leader was not moved", "to", name, "err", err)
 			return
 		}
 		s.tell.say("%s leads etcd now, as it can after any election", name)

@@ -53,6 +53,9 @@ func (s *story) watch(ctx context.Context) error {
 	}
 	s.ended = op
 	s.tell.say("%s", ending(*op))
+	if slow := s.slowedByMachine(); op.Outcome == membership.Undone && len(slow) > 0 {
+		s.tell.say("%s. Try again when it is idle", describeSlowed(slow[0]))
+	}
 	if !s.swapsLeft || op.Outcome != membership.Completed {
 		s.stopWriting()
 	}
