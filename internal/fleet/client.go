@@ -180,7 +180,7 @@ func (f *Client) Explain(err error) error {
 	if _, ok := errors.AsType[*apiserver.Error](err); ok || err == nil || errors.Is(err, errReadOnly) {
 		return err // it says all
 	}
-	if errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded {
+	if isTimeout(err) {
 		if cause := f.Settings.ExplainTimeout(); cause != nil {
 			return UnavailableError{cause}
 		}
@@ -190,11 +190,42 @@ func (f *Client) Explain(err error) error {
 	}
 	what, next := etcd.Explain(err, f.Settings.Etcd.Endpoints[0])
 	explained := fmt.Errorf("%s; %s", what, next)
-	if e, _ := errors.AsType[rpctypes.EtcdError](err); e.Code() == codes.Unavailable || status.Code(err) == codes.Unavailable {
+	if isUnavailable(err) {
 		return UnavailableError{explained}
 	}
 	return explained
 }
+
+func isTimeout(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || status.Code(err) == codes.DeadlineExceeded
+}
+
+func isUnavailable(err error) bool {
+	e, _ := errors.AsType[rpctypes.EtcdError](err)
+	return e.Code() == codes.Unavailable || status.Code(err) == codes.Unavailable
+}
+
+// Reword puts a few plain words in place of gRPC's text for an outage, where a view has its own advice. It returns
+// other errors, and nil, as they are.
+func Reword(err error) error {
+	switch {
+	case errors.As(err, new(*apiserver.Error)):
+	case isTimeout(err):
+		return rewordedError{"no answer came in time", err}
+	case isUnavailable(err):
+		return rewordedError{"etcd cannot be reached, or has no leader", err}
+	}
+	return err
+}
+
+type rewordedError struct {
+	text  string
+	cause error
+}
+
+func (e rewordedError) Error() string { return e.text }
+
+func (e rewordedError) Unwrap() error { return e.cause }
 
 // CheckSplit warns if several clusters answer, because the client then uses any one of them.
 // A silent endpoint delays the command by at most the default timeout.

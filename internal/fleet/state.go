@@ -145,7 +145,7 @@ func (f *Client) addController(ctx context.Context, l *State) {
 	case errors.Is(err, etcd.ErrNoLeader):
 		l.ControllerNote = noneLeads
 	case l.ControllerNote == "":
-		l.ControllerNote = err.Error()
+		l.ControllerNote = Reword(err).Error()
 	}
 }
 

@@ -96,7 +96,7 @@ func (b store) read(ctx context.Context, cache *kube.Cache) (e control.Entries, 
 	})
 	if err := all.Wait(); err != nil {
 		// Without an API server one gives way to another, which has to be known.
-		return control.Entries{Controllers: e.Controllers}, err
+		return control.Entries{Controllers: e.Controllers}, Reword(err)
 	}
 	return e, nil
 }
@@ -166,6 +166,10 @@ func (b store) foreignLeases(ctx context.Context) (all []membership.ForeignLease
 }
 
 func (b store) Membership(ctx context.Context, v *membership.View) error {
+	return Reword(b.updateMembership(ctx, v))
+}
+
+func (b store) updateMembership(ctx context.Context, v *membership.View) error {
 	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
 	old, err := etcd.LoadCheckedRecord(ctx, b.kv, b.leader, *v, b.observe)

@@ -127,7 +127,8 @@ func certNames(c *x509.Certificate) []string {
 func explainNetwork(err error, host string) (what, next string) {
 	var dns *net.DNSError
 	var call *CallError
-	timeout := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ETIMEDOUT)
+	timeout := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ETIMEDOUT) ||
+		status.Code(err) == codes.DeadlineExceeded
 	switch {
 	case errors.As(err, &dns):
 		return "the name " + dns.Name + " does not resolve", "use the address, or correct the name"
@@ -136,7 +137,7 @@ func explainNetwork(err error, host string) (what, next string) {
 			"check the address and port (etcd's --listen-client-urls; K3s and kubeadm: 2379), and that etcd runs"
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
 		return "there is no route to " + host, "check the address, and that the mesh or VPN is up on both hosts"
-	case errors.Is(err, context.Canceled):
+	case errors.Is(err, context.Canceled), status.Code(err) == codes.Canceled:
 		return "the call was given up", "run it again"
 	case timeout && errors.As(err, &call) && call.Accepted:
 		return "the connection stands, but no answer came in time",
@@ -185,6 +186,8 @@ func explainEtcd(err error, host string) (what, next string) {
 	case status.Code(err) == codes.Unimplemented, strings.Contains(text, "unexpected HTTP status"),
 		strings.Contains(text, "unexpected content-type"), strings.Contains(text, "HTTP/1"):
 		return "something answers there, but it is not etcd's client port", "check the port: client 2379, peers 2380, metrics 2381"
+	case status.Code(err) == codes.Unavailable: // gRPC has turned the cause into text
+		return "the connection to etcd failed, or etcd cannot serve now", "check that etcd runs on the voters, and look at its log"
 	}
 	return "", ""
 }

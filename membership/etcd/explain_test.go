@@ -19,6 +19,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"suffrage/fitness"
 	"suffrage/internal/base/config"
 	"suffrage/internal/datastore/member/membertest"
@@ -90,6 +93,9 @@ func TestExplainWithoutConnection(t *testing.T) {
 		{x509.CertificateInvalidError{Reason: x509.Expired}, "expired"},
 		{context.Canceled, "given up"},
 		{context.DeadlineExceeded, "no connection in time"},
+		{status.Error(codes.DeadlineExceeded, "stream terminated by RST_STREAM"), "no connection in time"},
+		{status.Error(codes.Canceled, "grpc: the client connection is closing"), "given up"},
+		{status.Error(codes.Unavailable, "error reading from server: EOF"), "the connection to etcd failed"},
 		{mismatch, "does not match"},
 		{errors.New("a novelty"), "a novelty"}, // never swallowed
 	} {
