@@ -219,3 +219,12 @@ func TestPageAdvisesBestUnlessItWouldBeRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentHostHasNoMadeUpFacts(t *testing.T) {
+	l := pagetest.Fleet{Silent: "h3"}.Look(time.Now())
+	l.Inputs.View.Hosts[2].Facts, l.Inputs.View.Hosts[2].Software = fitness.Facts{}, ""
+	facts := textOf(find(render(t, l, "/hosts/h3"), "class", "facts"))
+	if strings.Contains(facts, "0 KiB") || strings.Count(facts, "not known") != 3 {
+		t.Error(facts)
+	}
+}
