@@ -149,12 +149,10 @@ func (w *words) asked(out, in string) (does, problem string) {
 	return b.text(".what"), b.text(".problem")
 }
 
-// refused asks for a swap that the form does not offer.
+// refused asks for a swap that the preview refuses.
 func (w *words) refused(out, in, why string) {
 	w.t.Helper()
-	w.tab.do(chromedp.Navigate(fmt.Sprintf("%s/owner?verb=swap&host=%s&in=%s", w.base, out, in)))
-	w.tab.until("h1", "swap "+out+" "+in+"?")
-	does, problem := w.tab.text(".what"), w.tab.text(".problem")
+	does, problem := w.asked(out, in)
 	if does != "" || !strings.Contains(problem, "would be refused") || !strings.Contains(problem, why) {
 		w.t.Errorf("swap %s %s would do %q, %q; want it refused: %s", out, in, does, problem, why)
 	}

@@ -1,54 +1,52 @@
 package page
 
-import "slices"
+import (
+	"slices"
+
+	"suffrage/membership"
+)
 
 // Swaps are what the form for a swap offers.
 type Swaps struct {
-	Out, In []string
+	Out, In []Host
 	// FirstOut and FirstIn are selected at first. They are empty if nothing speaks for one host, and the owner has to choose.
 	FirstOut, FirstIn string
 	// None says why no swap is possible now.
 	None string
 }
 
-// Swaps leaves out what would be refused because of the owner's marks or of a host's verdict.
-// What else may hold back a swap is said when one is asked for.
+// Swaps offers every voter and every standby. Only the preview judges a pair: a standby's verdict depends on the voters
+// that would stay.
 func (m Model) Swaps() Swaps {
 	var s Swaps
-	var unfit []string
-	down := ""
+	var unfit, fit []string
 	for _, h := range m.Hosts {
 		switch {
-		case h.OnPurpose && h.Votes():
-			down = h.Name
-		case h.OnPurpose:
-		case h.Votes() && h.Mark != "pinned" && h.Mark != "unmanaged":
-			s.Out = append(s.Out, h.Name)
-			if h.Word() == "unfit" {
+		case h.Votes():
+			s.Out = append(s.Out, h)
+			if h.Word() == "unfit" && h.Mark != "pinned" {
 				unfit = append(unfit, h.Name)
 			}
-		case h.Role == "standby" && h.Mark == "eligible" && h.State == "fit":
-			s.In = append(s.In, h.Name)
+		case h.Role == "standby":
+			s.In = append(s.In, h)
+			if h.State == "fit" && h.Mark == "eligible" && !h.OnPurpose {
+				fit = append(fit, h.Name)
+			}
 		}
 	}
 
 	out, in := m.wantedSwap()
-	if out == "" && len(unfit) == 1 {
-		out = unfit[0]
-	}
-	s.FirstOut, s.FirstIn = preselect(s.Out, out), preselect(s.In, in)
+	s.FirstOut, s.FirstIn = preselect(s.Out, out, unfit), preselect(s.In, in, fit)
 
 	switch {
-	case m.Paused != nil && m.Paused.Value:
-		s.None = "Suffrage is paused"
-	case down != "":
-		s.None = down + " is in maintenance"
+	case m.Mode == membership.UnknownMode:
+		s.None = "the state of the fleet cannot be read"
 	case m.Decision.Operation != nil:
 		s.None = "an operation is under way"
-	case len(s.Out) == 0:
-		s.None = "every voter is pinned, or has no mark"
+	case m.Request != nil:
+		s.None = "another request comes first"
 	case len(s.In) == 0:
-		s.None = "no standby is eligible and fit"
+		s.None = "no host is a standby"
 	}
 	return s
 }
@@ -66,13 +64,13 @@ func (m Model) wantedSwap() (out, in string) {
 	return "", ""
 }
 
-// preselect returns the wanted host if it is offered, or else the only offer.
-func preselect(offers []string, wanted string) string {
+// preselect returns the wanted host if it is offered, or else the only likely one.
+func preselect(offers []Host, wanted string, likely []string) string {
 	switch {
-	case slices.Contains(offers, wanted):
+	case slices.ContainsFunc(offers, func(h Host) bool { return h.Name == wanted }):
 		return wanted
-	case len(offers) == 1:
-		return offers[0]
+	case len(likely) == 1:
+		return likely[0]
 	}
 	return ""
 }

@@ -7,37 +7,28 @@ import (
 	"suffrage/membership"
 )
 
-func TestSwaps(t *testing.T) {
-	hosts := func(marks ...string) (out []Host) {
-		for i, m := range marks {
-			h := Host{Name: fmt.Sprintf("h%d", i+1), Role: "voter", Mark: m, State: "fit"}
-			if i > 2 {
-				h.Role = "standby"
-			}
-			out = append(out, h)
-		}
-		return out
+func TestSwapFormOffersEveryPair(t *testing.T) {
+	hosts := []Host{
+		{Name: "h1", Role: "leader", Mark: "pinned"}, {Name: "h2", Role: "voter", Mark: "unmanaged"}, {Name: "h3", Role: "learner"},
+		{Name: "h4", Role: "standby", Mark: "eligible", State: "unfit"}, {Name: "h5", Role: "standby", Mark: "ineligible"},
 	}
-	unfit := hosts("eligible", "eligible", "eligible", "eligible")
-	unfit[0].State, unfit[3].State = "unfit", "unfit" // an unfit voter may go, an unfit standby may not come
-	voterDown, standbyDown := hosts("eligible", "eligible", "eligible", "eligible"), hosts("eligible", "eligible", "eligible", "eligible", "eligible")
-	voterDown[1].OnPurpose, standbyDown[3].OnPurpose = true, true
+	open := membership.Decision{Operation: &membership.Operation{}}
 	for name, c := range map[string]struct {
 		m    Model
 		want string
 	}{
-		"all":               {Model{Hosts: hosts("eligible", "ineligible", "eligible", "eligible", "eligible")}, "[h1 h2 h3] [h4 h5] "},
-		"marks":             {Model{Hosts: hosts("pinned", "unmanaged", "eligible", "ineligible", "unmanaged", "eligible")}, "[h3] [h6] "},
-		"all are pinned":    {Model{Hosts: hosts("pinned", "pinned", "pinned", "eligible")}, "[] [h4] every voter is pinned, or has no mark"},
-		"no standby":        {Model{Hosts: hosts("eligible", "eligible", "eligible")}, "[h1 h2 h3] [] no standby is eligible and fit"},
-		"unfit":             {Model{Hosts: unfit}, "[h1 h2 h3] [] no standby is eligible and fit"},
-		"paused":            {Model{Hosts: hosts("eligible", "", "", "eligible"), Paused: &membership.Say{Value: true}}, "[h1 h2 h3] [h4] Suffrage is paused"},
-		"a voter is down":   {Model{Hosts: voterDown}, "[h1 h3] [h4] h2 is in maintenance"},
-		"a standby is down": {Model{Hosts: standbyDown}, "[h1 h2 h3] [h5] "},
-		"under way":         {Model{Hosts: hosts("eligible", "", "", "eligible"), Decision: membership.Decision{Operation: &membership.Operation{}}}, "[h1 h2 h3] [h4] an operation is under way"},
+		"any mark and verdict": {Model{Hosts: hosts}, "h1 h2 h4 h5 "},
+		"no standby":           {Model{Hosts: hosts[:2]}, "h1 h2 no host is a standby"},
+		"under way":            {Model{Hosts: hosts, Decision: open}, "h1 h2 h4 h5 an operation is under way"},
+		"a request":            {Model{Hosts: hosts, Request: &membership.Request{}}, "h1 h2 h4 h5 another request comes first"},
+		"an outage":            {Model{Mode: membership.UnknownMode}, "the state of the fleet cannot be read"},
 	} {
-		if s := c.m.Swaps(); fmt.Sprintf("%v %v %s", s.Out, s.In, s.None) != c.want {
-			t.Errorf("%s: %v, want %s", name, s, c.want)
+		s, got := c.m.Swaps(), ""
+		for _, h := range append(s.Out, s.In...) {
+			got += h.Name + " "
+		}
+		if got += s.None; got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 }
@@ -58,13 +49,13 @@ func TestSwapFormPreselects(t *testing.T) {
 		m    Model
 		want [2]string
 	}{
-		"the plan":                    {fleet(membership.Decision{Plan: &membership.Plan{Out: "h3", In: "h5"}}), [2]string{"h3", "h5"}},
-		"a swap that waits":           {fleet(membership.Decision{Destination: way}), [2]string{"h2", "h5"}},
-		"the first swap with best":    {fleet(membership.Decision{WithBest: way}), [2]string{"h2", "h5"}},
-		"the unfit voter":             {fleet(membership.Decision{}, 3), [2]string{"h3", ""}},
-		"two unfit voters":            {fleet(membership.Decision{}, 1, 3), [2]string{"", ""}},
-		"no voter after a swap":       {fleet(membership.Decision{}, 4), [2]string{"", "h5"}},
-		"no host that is not offered": {fleet(membership.Decision{Destination: way}, 5), [2]string{"h2", "h4"}},
+		"the plan":                 {fleet(membership.Decision{Plan: &membership.Plan{Out: "h3", In: "h5"}}), [2]string{"h3", "h5"}},
+		"a swap that waits":        {fleet(membership.Decision{Destination: way}), [2]string{"h2", "h5"}},
+		"the first swap with best": {fleet(membership.Decision{WithBest: way}), [2]string{"h2", "h5"}},
+		"the unfit voter":          {fleet(membership.Decision{}, 3), [2]string{"h3", ""}},
+		"two unfit voters":         {fleet(membership.Decision{}, 1, 3), [2]string{"", ""}},
+		"no voter after a swap":    {fleet(membership.Decision{}, 4), [2]string{"", "h5"}},
+		"fit beside other voters":  {fleet(membership.Decision{Destination: way}, 5), [2]string{"h2", "h5"}},
 	} {
 		if s := c.m.Swaps(); [2]string{s.FirstOut, s.FirstIn} != c.want {
 			t.Errorf("%s: %+v, want %q", name, s, c.want)
