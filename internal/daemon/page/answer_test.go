@@ -3,6 +3,7 @@ package page_test
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"regexp"
@@ -226,5 +227,24 @@ func TestSilentHostHasNoMadeUpFacts(t *testing.T) {
 	facts := textOf(find(render(t, l, "/hosts/h3"), "class", "facts"))
 	if strings.Contains(facts, "0 KiB") || strings.Count(facts, "not known") != 3 {
 		t.Error(facts)
+	}
+}
+
+func TestNoUndoIsOfferedAfterTheRemoval(t *testing.T) {
+	l := pagetest.States["swap"].Look(time.Now())
+	if brake := textOf(find(render(t, l, "/"), "id", "brake")); !strings.Contains(brake, "operations undo") {
+		t.Errorf("before the removal: %s", brake)
+	}
+	in := &l.Inputs
+	newcomer := &in.View.Members[2] // in place of h3
+	newcomer.ID, newcomer.Name, newcomer.Host, newcomer.PeerURLs = "4", "h4", "h4", []string{in.Open.InPeer}
+	in.Open.InMember = newcomer.ID
+	in.Open.Steps = append(in.Open.Steps, membership.StepRecord{Name: "remove", Begun: in.Now})
+	l.Decision = membership.Decide(*in)
+	if why := fmt.Sprint(membership.WhyNotUndo(*in)); !strings.Contains(why, "the member of h3 is removed") {
+		t.Fatalf("this is not the situation: %s", why)
+	}
+	if brake := textOf(find(render(t, l, "/"), "id", "brake")); strings.Contains(brake, "undo") {
+		t.Errorf("after the removal: %s", brake)
 	}
 }

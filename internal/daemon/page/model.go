@@ -68,6 +68,7 @@ type Model struct {
 	answer       view.Answer
 	standbyLinks []Link // the pairs of which neither votes
 	former       fleet.FormerServers
+	canUndo      bool
 }
 
 // Host is a host at a glance.
@@ -142,6 +143,7 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 		Paused: l.Inputs.Policy.Paused, Health: l.Health(), Quorum: quorumOf(l), OtherCluster: l.OtherCluster, Decision: d,
 		Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, now: now, former: l.FormerServers}
 	m.answer = view.NewAnswer(l)
+	m.canUndo = l.Inputs.Open != nil && membership.WhyNotUndo(l.Inputs) == nil
 	m.Hosts, m.Operations = hostsOf(l, m.Quorum.Service, m.answer), operationsOf(l)
 	m.Links, m.standbyLinks = linksOf(l)
 	m.Events, m.Backups, m.Authority = eventsOf(l, seen), append([]view.Backup{}, view.BackupsOf(v.Hosts)...), l.Authority
@@ -153,6 +155,9 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 
 // Answer is what status says first.
 func (m Model) Answer() view.Answer { return m.answer }
+
+// CanUndo reports whether the preview would accept an undo of the open operation.
+func (m Model) CanUndo() bool { return m.canUndo }
 
 // AllLinks are the links of the voters, and then those between the standbys.
 func (m Model) AllLinks() []Link { return slices.Concat(m.Links, m.standbyLinks) }
