@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/distro"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
@@ -133,6 +134,9 @@ func (a SetPause) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) 
 	state, err := read(ctx)
 	if err != nil {
 		return Preview{Effects: append(effects, "What that changes now is not known: "+err.Error())}, commit, nil
+	}
+	if p := state.Inputs.Policy.Paused; isPaused(state.Inputs) { // it may be somebody else's
+		effects = append([]string{"At present, " + diagnosis.DescribePause(*p, state.Inputs.Now).Problem.String()}, effects...)
 	}
 	after := state.Inputs
 	after.Policy.Paused = &membership.Say{Value: a.Paused, By: a.By, At: after.Now}
