@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.yaml.in/yaml/v3"
 
 	"suffrage/fitness"
@@ -62,8 +61,8 @@ func newAPIFleet(t *testing.T) *apiFleet {
 	a.client, err = fleet.New(s, nil, roster, nil)
 	a.must(err)
 	t.Cleanup(func() { _ = a.client.Close() })
-	actions := &page.Actions{Fleet: a.client, Source: a}
-	a.options = page.Options{Source: a, History: &page.History{}, Host: "h1", Owner: actions, API: actions, Log: slog.New(slog.DiscardHandler)}
+	actions := page.Actions{Fleet: a.client, Source: a}
+	a.options = page.Options{Source: a, History: &page.History{}, Host: "h1", Owner: actions, API: true, Log: slog.New(slog.DiscardHandler)}
 	a.must(yaml.Unmarshal(a.send("/v1/openapi.yaml", nil).Body.Bytes(), &a.openAPI))
 	a.openAPI = a.inlineReferences(a.openAPI).(object)
 	return a
@@ -229,29 +228,10 @@ func TestAPIUndoesOnce(t *testing.T) {
 	}
 }
 
-// lossyKV makes each write, and loses etcd's answer to it.
-type lossyKV struct{ clientv3.KV }
-
-func (kv lossyKV) Txn(ctx context.Context) clientv3.Txn { return lossyTxn{kv.KV.Txn(ctx)} }
-
-type lossyTxn struct{ clientv3.Txn }
-
-func (t lossyTxn) If(c ...clientv3.Cmp) clientv3.Txn    { return lossyTxn{t.Txn.If(c...)} }
-func (t lossyTxn) Then(ops ...clientv3.Op) clientv3.Txn { return lossyTxn{t.Txn.Then(ops...)} }
-func (t lossyTxn) Else(ops ...clientv3.Op) clientv3.Txn { return lossyTxn{t.Txn.Else(ops...)} }
-
-func (t lossyTxn) Commit() (*clientv3.TxnResponse, error) {
-	r, err := t.Txn.Commit()
-	if err == nil && r.Responses[0].GetResponsePut() != nil {
-		return nil, context.DeadlineExceeded
-	}
-	return r, err
-}
-
 func TestAPIRepeatsAnUnknownOutcome(t *testing.T) {
 	a := newAPIFleet(t)
 	pause := a.plan(object{"action": "pause"})
-	a.client.KV.KV = lossyKV{a.client.KV.KV}
+	a.client.KV.KV = pagetest.LossyKV{KV: a.client.KV.KV}
 	first, second := a.call(504, "/v1/apply", pause), a.call(200, "/v1/apply", pause)
 	if a.expectEntries(1); first["code"] != "outcome-unknown" || second["repeated"] != true {
 		t.Errorf("%v, and then %v", first, second)
@@ -294,7 +274,7 @@ func TestAPIRefuses(t *testing.T) {
 	owner := a.options.Owner
 	a.options.Owner = nil
 	a.call(405, "/v1/apply", resume)
-	a.options.Owner, a.options.API = owner, nil
+	a.options.Owner, a.options.API = owner, false
 	a.call(404, "/v1/apply", resume)
 	if a.expectEntries(1); settings.Default().Controller.Page.API {
 		t.Error("the API is on by default")

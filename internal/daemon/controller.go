@@ -249,8 +249,8 @@ func checkEndpointsUnchanged(s settings.Settings) error {
 	return nil
 }
 
-// pageSource is what the page shows: the newest round where this controller leads,
-// else a look of its own, at most one each round and only while somebody watches.
+// pageSource is what the web UI shows: the newest round if this controller leads. Otherwise, and while a wait for the
+// Lease stops the rounds, it queries the fleet: at most once a round, and only while somebody watches.
 type pageSource struct {
 	fleet   *fleet.Client
 	loop    *control.Loop
@@ -276,6 +276,7 @@ func (p *pageSource) Look(ctx context.Context) (fleet.State, error) {
 	if err == nil {
 		ctx, cancel := p.fleet.Settings.WithEtcdTimeout(ctx)
 		defer cancel()
+		l.LeaseWait = readLeaseWait(ctx, p.fleet, l, p.loop.WaitsForLease())
 		l.Address = p.fleet.VirtualIP(ctx)
 		v, lasting := l.Inputs.View, context.WithoutCancel(ctx) // a reader who leaves must not make the CA look silent
 		l.Authority = p.ca.get(ctx, func() *fleet.Authority { return p.fleet.Authority(lasting, v) })
@@ -292,7 +293,7 @@ func (p *pageSource) Look(ctx context.Context) (fleet.State, error) {
 func (p *pageSource) look(ctx context.Context) (fleet.State, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if round, leader := p.loop.Last(), p.leads.Load(); round != nil && leader != nil {
+	if round, leader := p.loop.Last(), p.leads.Load(); round != nil && leader != nil && !p.loop.WaitsForLease() {
 		if round != p.round { // other readers get this state too, so it must not end with this request
 			p.round, p.ofRound = round, p.fleet.StateOfRound(context.WithoutCancel(ctx), round, leader)
 		}
@@ -310,6 +311,7 @@ func (p *pageSource) look(ctx context.Context) (fleet.State, error) {
 	if err != nil {
 		return fleet.State{}, err
 	}
+	l.Leads = p.loop.WaitsForLease()
 	p.history.Take(page.RoundOf(l))
 	p.last, p.at = l, time.Now()
 	return p.last, nil

@@ -15,12 +15,11 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/daemon/page"
-	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/action"
-	"suffrage/internal/service/agent"
+	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
 	"suffrage/membership/kube"
@@ -45,6 +44,11 @@ func TestPageOwner(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = f.Close() })
 	p := page.Actions{Fleet: f, Source: &pageSource{fleet: f, loop: &control.Loop{}, history: &page.History{}}}
+	anna := page.Author{Name: "anna", Way: "the page", Host: "h1", Origin: "127.0.0.1:1"}
+	confirm := func(o page.Order, q page.Question) (string, error) {
+		r, err := p.Do(t.Context(), page.Confirmation{Order: o, Digest: q.Digest, By: anna, Reason: "to try"})
+		return r.Text, err
+	}
 
 	for _, c := range []struct {
 		order      page.Order
@@ -72,16 +76,13 @@ func TestPageOwner(t *testing.T) {
 		if err != nil || !strings.Contains(strings.Join(q.Lines, " "), c.asks) {
 			t.Errorf("%s: asks %v, %v; want %q", c.order, q, err, c.asks)
 		}
-		if said, err := p.Do(t.Context(), c.order, q.Key, "anna, through the page on h1 from 127.0.0.1:1", "to try"); err != nil || !strings.Contains(said, c.says) {
+		if said, err := confirm(c.order, q); err != nil || !strings.Contains(said, c.says) {
 			t.Errorf("%s: says %q, %v; want %q", c.order, said, err, c.says)
 		}
 	}
 	policy, err := etcd.LoadPolicy(t.Context(), f.KV)
 	if err != nil || policy.Paused == nil || policy.Paused.Value || !strings.HasPrefix(policy.Paused.By, "anna, through the page") || policy.Paused.Reason != "to try" {
 		t.Errorf("%+v, %v", policy.Paused, err)
-	}
-	if _, err := p.Do(t.Context(), page.Order{Verb: "pause"}, "", "two\nlines", ""); err == nil {
-		t.Error("two lines were taken")
 	}
 
 	// What a Node says stays, and whoever says otherwise here is told.
@@ -100,17 +101,20 @@ func TestPageOwner(t *testing.T) {
 	if lines := strings.Join(q.Lines, " "); err != nil || !strings.Contains(lines, onNode) {
 		t.Errorf("asked: %q, %v", lines, err)
 	}
-	if said, err := p.Do(t.Context(), unpin, q.Key, "anna", ""); err != nil || !strings.HasSuffix(said, "set by anna; "+onNode) {
+	if said, err := confirm(unpin, q); err != nil || !strings.HasPrefix(said, "the mark is stored, but h1 stays as it is") {
 		t.Errorf("said: %q, %v", said, err)
 	}
+	if q, err = p.Ask(t.Context(), unpin); err != nil {
+		t.Fatal(err)
+	}
 	api.Close()
-	if _, err := p.Do(t.Context(), unpin, q.Key, "anna", ""); !errors.Is(err, action.ErrPlanChanged) {
+	if _, err := confirm(unpin, q); !errors.Is(err, action.ErrPlanChanged) {
 		t.Errorf("the digest does not cover the Node's mark: %v", err)
 	}
 	if q, err = p.Ask(t.Context(), unpin); err != nil { // a mark needs no API server
 		t.Fatal(err)
 	}
-	if said, err := p.Do(t.Context(), unpin, q.Key, "anna", ""); err != nil || !strings.Contains(said, "set by anna; what its Node says cannot be read") {
+	if said, err := confirm(unpin, q); err != nil || !strings.Contains(said, "; what its Node says cannot be read") {
 		t.Errorf("said: %q, %v", said, err)
 	}
 	f.Nodes = nil
@@ -127,23 +131,9 @@ func TestPageOwner(t *testing.T) {
 
 // What a swap would do is shown in dry-run too, with why nobody is asked for it.
 func TestPageShowsASwapInDryRun(t *testing.T) {
-	var hosts []identity.RosterHost
-	for i := 1; i <= 5; i++ {
-		key, err := identity.GenerateKey()
-		if err != nil {
-			t.Fatal(err)
-		}
-		hosts = append(hosts, identity.RosterHost{Name: fmt.Sprintf("h%d", i), Address: netip.AddrFrom4([4]byte{100, 64, 0, byte(i)}), Port: 7400, Fingerprint: key.Fingerprint()})
-	}
-	roster, err := identity.NewRoster(hosts)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := &fleet.Client{Settings: settings.Default(), Roster: func() *identity.Roster { return roster }}
-	f.Agents = agent.NewClient(nil, func() *identity.Roster { return &identity.Roster{} }) // it knows no host, so it calls none
-	look := pagetest.Fleet{}.Look(time.Now())
-	p := page.Actions{Fleet: f, Source: &pageSource{fleet: f, loop: &control.Loop{}, history: &page.History{}, last: look, at: time.Now().Add(time.Hour)}}
-	q, err := p.Ask(t.Context(), page.Order{Verb: "swap", Host: "h3", In: "h4"})
+	a := newAPIFleet(t)
+	a.state.Inputs.Policy.Mode = membership.DryRun
+	q, err := a.options.Owner.Ask(t.Context(), page.Order{Verb: "swap", Host: "h3", In: "h4"})
 	lines := strings.Join(q.Lines, "\n")
 	if err != nil || q.Not == nil || !strings.Contains(q.Not.Error(), "the mode is dry-run; to make this one change, run: suffrage swap") {
 		t.Errorf("%v, %v", q.Not, err)

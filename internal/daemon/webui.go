@@ -26,14 +26,13 @@ func (p presentState) Look(ctx context.Context) (fleet.State, error) {
 
 // startWebUI serves the web UI on each address that the settings name.
 func startWebUI(ctx context.Context, group *errgroup.Group, f *fleet.Client, o page.Options) error {
-	c, actions := f.Settings.Controller.Page, &page.Actions{Fleet: f, Source: presentState{f}}
-	if o.Owner = actions; c.API {
-		o.API = actions
-	}
+	c := f.Settings.Controller.Page
+	o.Owner, o.API = page.Actions{Fleet: f, Source: presentState{f}}, c.API
 	o.Requests = func(ctx context.Context, limit int) ([]etcd.HistoryEntry, error) {
 		ctx, cancel := f.Settings.WithEtcdTimeout(ctx)
 		defer cancel()
-		return etcd.HistoryEntries(ctx, f.KV, limit)
+		entries, err := etcd.HistoryEntries(ctx, f.KV, limit)
+		return entries, fleet.Reword(err)
 	}
 	if c.Listen != "" {
 		listener, err := page.Listen(c, f.Key, f.Roster)
@@ -59,6 +58,21 @@ func startWebUI(ctx context.Context, group *errgroup.Group, f *fleet.Client, o p
 		group.Go(func() error { return page.Serve(ctx, onTailnet, handler, o.Log) })
 	}
 	return nil
+}
+
+// readLeaseWait says why the leading controller waits for the Lease, or returns "". Only that controller knows that it
+// waits. Another one can tell if no process on the leader's host has the Lease.
+func readLeaseWait(ctx context.Context, f *fleet.Client, l fleet.State, isKnownToWait bool) string {
+	d := l.Decision
+	hasWork := d.MayAct() && (d.Kind == membership.Planned || d.Operation != nil || l.Inputs.Request != nil && l.Inputs.Request.Over(d))
+	if l.Inputs.View.Error != "" || l.Controller == nil || !isKnownToWait && (l.Leads || !hasWork) {
+		return ""
+	}
+	seen, err := f.Lease.Get(ctx)
+	if err != nil || !isKnownToWait && seen.Record.Holder.Host == l.Controller.Host {
+		return "" // the answer tells of an outage
+	}
+	return f.DescribeLeaseWait(seen)
 }
 
 // readIncidents asks only the hosts that have answered in this round, so that the others delay nothing.

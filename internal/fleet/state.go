@@ -37,6 +37,8 @@ type State struct {
 	FormerServers FormerServers
 	// Incidents has the records of some hosts. Only explain and the web UI set it, because it takes a call to each.
 	Incidents map[string]incidentlog.Record
+	// LeaseWait says why the leading controller waits for the Lease, or is empty. Only the web UI sets it.
+	LeaseWait string
 	// OtherCluster is set if this cluster was replaced by a restore, or if the one that it replaced runs.
 	OtherCluster *OtherCluster
 	// Repaired is the newest unattended repair of a full database, or nil.

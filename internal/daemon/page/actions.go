@@ -21,8 +21,8 @@ type Actions struct {
 	Source Source
 }
 
-// Ask plans the action.
-func (a Actions) Ask(ctx context.Context, o Order) (q Question, err error) {
+// plan returns the preview of an order, with the action's own digest.
+func (a Actions) plan(ctx context.Context, o Order) (q Question, err error) {
 	if err := a.checkHosts(o); err != nil {
 		return q, err
 	}
@@ -32,14 +32,15 @@ func (a Actions) Ask(ctx context.Context, o Order) (q Question, err error) {
 	}
 	p, err := act.plan(ctx, a.Fleet, a.Source.Look)
 	if p.Plan != nil { // the steps are shown even if the mode forbids them
-		q = Question{Lines: []string{cmp.Or(p.Question, p.Plan.String()), "Because " + p.Plan.Reason().String() + "."}, Key: p.Digest, Not: err}
+		q = Question{Digest: p.Digest, Not: err}
+		q.Lines = []string{cmp.Or(p.Question, p.Plan.String()), "Because " + p.Plan.Reason().String() + "."}
 		for _, s := range p.Plan.Steps {
 			q.Lines = append(q.Lines, fmt.Sprintf("%d %s: %s", s.Number, s.Name, s.Text))
 		}
 		q.Lines = append(q.Lines, p.Plan.Notes...)
 		return q, nil
 	}
-	return Question{Lines: p.Effects, Key: p.Digest}, addRefusals(err)
+	return Question{Lines: p.Effects, Digest: p.Digest}, addRefusals(err)
 }
 
 // addRefusals adds the reasons and next steps of a RefusedError to its text.
@@ -65,19 +66,12 @@ func (a Actions) checkHosts(o Order) error {
 	return nil
 }
 
-// Do applies the action if its plan still has the digest.
-func (a Actions) Do(ctx context.Context, o Order, digest, by, reason string) (string, error) {
-	if err := a.checkHosts(o); err != nil {
+// apply applies the action if its plan still has the action's own digest.
+func (a Actions) apply(ctx context.Context, c Confirmation, digest string) (string, error) {
+	if err := a.checkHosts(c.Order); err != nil {
 		return "", err
 	}
-	by, err := action.CleanText(by)
-	if err != nil {
-		return "", fmt.Errorf("who: %w", err)
-	}
-	if reason, err = action.CleanText(reason); err != nil {
-		return "", fmt.Errorf("why: %w", err)
-	}
-	act, err := actionFor(o, action.Actor{By: by, Reason: reason})
+	act, err := actionFor(c.Order, action.Actor{By: c.By.String(), Reason: c.Reason})
 	if err != nil {
 		return "", err
 	}
@@ -106,6 +100,9 @@ func actionFor(o Order, actor action.Actor) (textAction, error) {
 		err = fmt.Errorf("%s: name a host", o.Verb)
 	}
 	return formatted[action.MarkResult]{action.SetMark{Actor: actor, Host: o.Host, Kind: kind}, func(r action.MarkResult) string {
+		if r.Overridden != nil {
+			return "the mark is stored, but " + r.Overridden.Error()
+		}
 		if r.NodeErr != nil {
 			r.NodeNote = r.NodeErr.Error()
 		}

@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"crypto/sha256"
 	_ "embed"
 	"encoding/json"
@@ -36,12 +37,6 @@ type apiPlan struct {
 	Digest  string   `json:"digest"`
 }
 
-type apiResult struct {
-	Result string `json:"result"`
-	// Repeated means that an earlier call has made this change.
-	Repeated bool `json:"repeated"`
-}
-
 type apiError struct {
 	Code  string `json:"code"`
 	Error string `json:"error"`
@@ -50,7 +45,7 @@ type apiError struct {
 // routeAPI adds the routes of the API. Its changes need an Owner too, so that it has the web UI's access rules.
 func (s *server) routeAPI(mux *http.ServeMux) {
 	route := func(pattern string, h http.HandlerFunc) {
-		if s.API == nil {
+		if !s.API {
 			h = func(w http.ResponseWriter, _ *http.Request) {
 				http.Error(w, "the API is off: set controller.page.api on "+s.Host, http.StatusNotFound)
 			}
@@ -59,8 +54,8 @@ func (s *server) routeAPI(mux *http.ServeMux) {
 	}
 	route("GET /v1/openapi.yaml", serveOpenAPI)
 	if s.Owner != nil {
-		route("POST /v1/plan", s.servePlan)
-		route("POST /v1/apply", s.serveApply)
+		route("POST /v1/plan", waitingForEtcd(s.servePlan))
+		route("POST /v1/apply", waitingForEtcd(s.serveApply))
 	}
 }
 
@@ -77,12 +72,12 @@ func (s *server) servePlan(w http.ResponseWriter, r *http.Request) {
 		s.writeError(w, status, err)
 		return
 	}
-	plan, err := s.API.planOnce(r.Context(), call.order())
-	if err != nil {
+	q, err := s.Owner.Ask(r.Context(), call.order())
+	if err := cmp.Or(err, q.Not); err != nil {
 		s.writeError(w, statusOf(err), err)
 		return
 	}
-	s.writeJSON(w, http.StatusOK, plan)
+	s.writeJSON(w, http.StatusOK, apiPlan{Effects: q.Lines, Digest: q.Digest})
 }
 
 func (s *server) serveApply(w http.ResponseWriter, r *http.Request) {
@@ -91,23 +86,18 @@ func (s *server) serveApply(w http.ResponseWriter, r *http.Request) {
 		s.writeError(w, status, err)
 		return
 	}
-	digest, err := parseDigest(call.Digest, call.order())
-	if err != nil {
-		s.writeError(w, http.StatusBadRequest, err)
-		return
-	}
-	by, err := s.authorOf(r, call.By, "the API")
-	if err != nil {
+	c := Confirmation{Order: call.order(), Digest: call.Digest, Reason: call.Reason}
+	if c.By, err = s.authorOf(r, call.By, "the API"); err != nil {
 		s.writeError(w, http.StatusBadRequest, fmt.Errorf("by: %w", err))
 		return
 	}
-	result, err := s.API.applyOnce(r.Context(), digest, by, call.Reason)
+	result, err := s.Owner.Do(r.Context(), c)
 	if err != nil {
-		s.Log.Warn("a request through the API failed", "order", call.order().String(), "by", by.String(), "err", err)
+		s.Log.Warn("a request through the API failed", "order", c.Order.String(), "by", c.By.String(), "err", err)
 		s.writeError(w, statusOf(err), err)
 		return
 	}
-	s.Log.Info("a request through the API", "order", call.order().String(), "by", by.String(), "reason", call.Reason, "repeated", result.Repeated)
+	s.Log.Info("a request through the API", "order", c.Order.String(), "by", c.By.String(), "reason", c.Reason, "repeated", result.Repeated)
 	s.writeJSON(w, http.StatusOK, result)
 }
 

@@ -10,11 +10,10 @@
 //
 // What it holds to:
 //
-//   - It changes nothing, and takes only GET and HEAD, where no Owner is given. Where
-//     one is, an order is shown first with what it would do. It is done only by a form
-//     that this process made for what would be done at that moment, at most ten minutes
-//     ago, that comes from a page of its own, and that says who it is; the record has
-//     that, and from where it came.
+//   - Without an Owner it changes nothing, and takes only GET and HEAD. With one, a change has
+//     a preview. Its form must come from this process and from a page of its own, be at most
+//     ten minutes old, and have a name. The history keeps that name, and the caller's address.
+//   - A confirmation acts once, whether it comes as a form or through the API: see once.go.
 //   - All text from the fleet (names, errors, reasons, notes) is escaped by
 //     html/template and never put together as HTML; the script makes no HTML either.
 //   - The policy is strict: no inline script or style, nothing from elsewhere, no
@@ -25,7 +24,7 @@
 //     keys, as with agents: Listen sees to it. The exception is the Tailscale address,
 //     where tailscaled names each caller: see NewForTailnet.
 //   - The API (openapi.yaml) has the same actions and access rules. It takes JSON with a
-//     digest instead of a form, and each digest works once.
+//     digest instead of a form.
 //   - The page works without its script: it is then loaded again every five seconds.
 //     With it, the page is fetched every two seconds and what differs is put in place,
 //     so focus, scroll and selection stay.
@@ -34,8 +33,8 @@
 //
 // Nothing is said by colour alone: every state has a word and a shape.
 //
-// Bounds: a request's headers 16 KiB, a form 4 KiB, 32 connections, an answer's time 30 s; History
-// keeps 300 events; of a fleet with more than five voters only the links that are
+// Bounds: a request's headers 16 KiB, a form 4 KiB, 32 connections, an answer's time 30 s, or 2 minutes for a
+// change; History keeps 300 events; of a fleet with more than five voters only the links that are
 // not well are labelled in the picture, and all are in its table.
 //
 // These choices may look like mistakes:

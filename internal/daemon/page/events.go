@@ -1,7 +1,6 @@
 package page
 
 import (
-	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -9,8 +8,6 @@ import (
 
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/event"
-	"suffrage/membership"
-	"suffrage/membership/etcd"
 )
 
 // Event is something that happened.
@@ -77,27 +74,11 @@ func (m Model) RecentEvents() []Event {
 	return recent[:min(len(recent), maxRecent)]
 }
 
-// maxRequests is small, because a browser asks every two seconds.
-const maxRequests = 20
-
-// requestList has the newest entries of the history. Err says why some or all are missing.
-type requestList struct {
-	Entries []etcd.HistoryEntry
-	Err     error
-}
+// HasMoreEvents reports whether older events may be left out.
+func (m Model) HasMoreEvents() bool { return len(m.Events) == maxShown }
 
 func (s *server) serveEvents(w http.ResponseWriter, r *http.Request) {
-	state, m, ok := s.look(w, r)
-	if !ok {
-		return
+	if state, m, ok := s.look(w, r); ok {
+		s.render(w, http.StatusOK, shown{Model: m, Page: "events", Title: "events", Requests: s.readRecentRequests(r.Context(), state)})
 	}
-	var list requestList
-	switch {
-	case s.Requests == nil:
-	case state.Inputs.View.QuorumState() != membership.QuorumServing: // the events must not wait for a timeout
-		list.Err = errors.New("etcd does not answer")
-	default:
-		list.Entries, list.Err = s.Requests(r.Context(), maxRequests)
-	}
-	s.render(w, http.StatusOK, shown{Model: m, Page: "events", Title: "events", Requests: list})
 }

@@ -68,6 +68,7 @@ type Model struct {
 	answer       view.Answer
 	standbyLinks []Link // the pairs of which neither votes
 	former       fleet.FormerServers
+	leaseWait    string
 	canUndo      bool
 }
 
@@ -142,7 +143,7 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 		Controller: leader.Host, ControllerSince: leader.Since, ControllerNote: l.ControllerNote, ClusterID: v.ClusterID, Mode: d.Mode,
 		Paused: l.Inputs.Policy.Paused, Health: l.Health(), Quorum: quorumOf(l), OtherCluster: l.OtherCluster, Decision: d,
 		Request: l.Inputs.Request, Downtime: l.Inputs.Downtime, Address: l.Address, now: now, former: l.FormerServers}
-	m.answer = view.NewAnswer(l)
+	m.answer, m.leaseWait = view.NewAnswer(l), l.LeaseWait
 	m.canUndo = l.Inputs.Open != nil && membership.WhyNotUndo(l.Inputs) == nil
 	m.Hosts, m.Operations = hostsOf(l, m.Quorum.Service, m.answer), operationsOf(l)
 	m.Links, m.standbyLinks = linksOf(l)
@@ -155,6 +156,9 @@ func Of(l fleet.State, host string, seen []event.Event, now time.Time) Model {
 
 // Answer is what status says first.
 func (m Model) Answer() view.Answer { return m.answer }
+
+// LeaseWait says why the leading controller waits for the Lease, or is empty.
+func (m Model) LeaseWait() string { return m.leaseWait }
 
 // CanUndo reports whether the preview would accept an undo of the open operation.
 func (m Model) CanUndo() bool { return m.canUndo }

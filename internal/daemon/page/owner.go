@@ -19,17 +19,31 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
-	"suffrage/membership/etcd"
 )
 
-// Owner carries out what the owner says through the page.
+// Owner makes changes, for the forms and for the API.
 type Owner interface {
-	// Ask gives what would be done, as the command of that name says it. An error says
-	// why nothing would be done.
+	// Ask returns what would be done, in the words of the command. An error says why nothing would be done.
 	Ask(ctx context.Context, o Order) (Question, error)
-	// Do does it, and gives what the command prints. by says who, and from where.
-	// digest is the Key of the confirmed question. With another plan, Do returns action.ErrPlanChanged.
-	Do(ctx context.Context, o Order, digest, by, reason string) (string, error)
+	// Do makes a change at most once. If the plan or the history has changed since Ask, it returns action.ErrPlanChanged.
+	Do(ctx context.Context, c Confirmation) (Result, error)
+	// Recall is Do without a change. Its result is Repeated if an earlier Do has made this one, and otherwise empty.
+	Recall(ctx context.Context, c Confirmation) (Result, error)
+}
+
+// Confirmation is somebody's yes to a Question. Reason has passed action.CleanText.
+type Confirmation struct {
+	Order  Order
+	Digest string
+	By     Author
+	Reason string
+}
+
+// Result says what was done.
+type Result struct {
+	Text string `json:"result"`
+	// Repeated means that an earlier call has made this change.
+	Repeated bool `json:"repeated"`
 }
 
 // Order is one thing that the owner may say.
@@ -42,9 +56,8 @@ type Order struct {
 // Question is what would be done.
 type Question struct {
 	Lines []string
-	// Key has to be the same when it is done: the acts, without figures that are others
-	// each round.
-	Key string
+	// Digest confirms this plan, once.
+	Digest string
 	// Not is why it cannot be done now although this is what it would do: it is shown,
 	// and nobody is asked to confirm it.
 	Not error
@@ -99,7 +112,23 @@ type asking struct {
 	By     string
 	Proven string // the name that Tailscale proves, which replaces By
 	Reason string
-	Done   string // what was done, once it was
+	Done   Result // what was done, once it was
+	// Newest has the end of the history if Done is repeated, because a later change may have reverted that one.
+	Newest requestList
+	// Unanswered is set if etcd did not answer, and the same form may be sent again. MayBeDone adds that it had the change.
+	Unanswered, MayBeDone bool
+}
+
+// changeTimeout replaces the server's timeout for an answer. A change makes several calls that each have their own
+// timeout, and the caller has to learn how they ended.
+const changeTimeout = 2 * time.Minute
+
+func waitingForEtcd(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		//nolint:errcheck // a writer without deadlines needs none
+		http.NewResponseController(w).SetWriteDeadline(time.Now().Add(changeTimeout))
+		next(w, r)
+	}
 }
 
 func orderOf(r *http.Request) (Order, error) {
@@ -125,7 +154,7 @@ func (s *server) ask(w http.ResponseWriter, r *http.Request) {
 	s.show(w, http.StatusOK, asking{Order: o, Proven: provenCallerOf(r).name}, q, nil)
 }
 
-// do does what was shown, and only that.
+// do makes the change that was shown, at most once.
 func (s *server) do(w http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil {
 		http.Error(w, "page: "+err.Error(), http.StatusBadRequest)
@@ -137,32 +166,60 @@ func (s *server) do(w http.ResponseWriter, r *http.Request) {
 		s.show(w, http.StatusBadRequest, a, Question{}, err)
 		return
 	}
-	digest, sealed := s.seal.open(r.PostForm.Get("seal"), o, time.Now())
-	author, authorErr := s.authorOf(r, a.By, "the page")
-	switch {
-	case !sealed:
-		s.askAgain(w, r, http.StatusConflict, a, errOtherQuestion)
-		return
-	case authorErr != nil:
-		s.askAgain(w, r, http.StatusBadRequest, a, authorErr)
-		return
-	}
-	by := author.String()
-	a.Done, err = s.Owner.Do(etcd.WithCaller(r.Context(), author.caller), o, digest, by, a.Reason)
-	if errors.Is(err, action.ErrPlanChanged) {
-		err = errOtherQuestion
-	}
+	sealed := r.PostForm.Get("seal")
+	digest, isValid := s.seal.open(sealed, o, time.Now())
+	c, err := s.confirmationOf(r, a, digest)
 	if err != nil {
-		s.Log.Warn("the owner's word through the page failed", "order", o.String(), "by", by, "err", err)
-		if code := statusOf(err); code == http.StatusConflict {
-			s.askAgain(w, r, code, a, err)
-		} else { // a new plan would wait for the same outage
-			s.show(w, code, a, Question{}, err)
-		}
+		s.askAgain(w, r, http.StatusBadRequest, a, err)
 		return
 	}
-	s.Log.Info("the owner's word through the page", "order", o.String(), "by", by, "reason", a.Reason)
-	s.show(w, http.StatusOK, a, Question{}, nil)
+
+	if isValid {
+		a.Done, err = s.Owner.Do(r.Context(), c)
+	} else {
+		a.Done, err = s.recallExpired(r.Context(), c)
+	}
+	if err == nil {
+		s.Log.Info("the owner's word through the page", "order", o.String(), "by", c.By.String(), "reason", c.Reason,
+			"repeated", a.Done.Repeated)
+		if a.Done.Repeated {
+			a.Newest = s.readRequests(r.Context(), maxNewestRequests)
+		}
+		s.show(w, http.StatusOK, a, Question{}, nil)
+		return
+	}
+
+	s.Log.Warn("the owner's word through the page failed", "order", o.String(), "by", c.By.String(), "err", err)
+	code := statusOf(err)
+	if code == http.StatusConflict {
+		s.askAgain(w, r, code, a, err)
+		return
+	}
+	// A new plan would wait for the same outage, and its digest could make the change a second time.
+	a.Seal, a.Unanswered, a.MayBeDone = sealed, true, code == http.StatusGatewayTimeout
+	s.show(w, code, a, Question{}, err)
+}
+
+// confirmationOf checks the name and the reason of a form.
+func (s *server) confirmationOf(r *http.Request, a asking, digest string) (c Confirmation, err error) {
+	c = Confirmation{Order: a.Order, Digest: digest}
+	if c.Reason, err = action.CleanText(a.Reason); err != nil {
+		return c, fmt.Errorf("nothing was done: your reason: %w", err)
+	}
+	c.By, err = s.authorOf(r, a.By, "the page")
+	return c, err
+}
+
+var errExpiredForm = errors.New("nothing was changed: this form is older than ten minutes, or the controller has restarted")
+
+// recallExpired answers a form that may change nothing. It may have made its change before: an outage that swallows
+// the answer often ends the controller too.
+func (s *server) recallExpired(ctx context.Context, c Confirmation) (Result, error) {
+	earlier, err := s.Owner.Recall(ctx, c)
+	if earlier.Repeated || err != nil && !errors.Is(err, errWrongDigest) {
+		return earlier, err
+	}
+	return Result{}, errExpiredForm
 }
 
 // askAgain shows why a form was refused, with the present plan. If the order is impossible now, it says
@@ -178,9 +235,11 @@ func (s *server) askAgain(w http.ResponseWriter, r *http.Request, code int, a as
 	}
 }
 
-// statusOf returns 504 if the change may have been made, 503 if a read got no answer, and otherwise 409.
+// statusOf returns 504 if the change may have been made, 503 if a read got no answer, and 409 for a refusal.
 func statusOf(err error) int {
 	switch {
+	case errors.Is(err, errWrongDigest):
+		return http.StatusBadRequest
 	case errors.As(err, new(fleet.OutcomeUnknownError)):
 		return http.StatusGatewayTimeout
 	case errors.As(err, new(fleet.UnavailableError)), apiserver.Away(err):
@@ -188,8 +247,6 @@ func statusOf(err error) int {
 	}
 	return http.StatusConflict
 }
-
-var errOtherQuestion = errors.New("nothing was done: what you saw was shown more than ten minutes ago, or by another process, or is not what would be done now; this is")
 
 // show is the page of one order: what would be done with a form to say yes, or what was.
 func (s *server) show(w http.ResponseWriter, code int, a asking, q Question, err error) {
@@ -199,7 +256,7 @@ func (s *server) show(w http.ResponseWriter, code int, a asking, q Question, err
 		a.Back = "/hosts/" + url.PathEscape(a.Host)
 	}
 	if a.Lines = q.Lines; len(q.Lines) > 0 && q.Not == nil {
-		a.Seal = s.seal.on(a.Order, q.Key, v.now)
+		a.Seal = s.seal.on(a.Order, q.Digest, v.now)
 	}
 	if q.Not != nil {
 		v.Error = q.Not.Error()

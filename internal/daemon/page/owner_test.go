@@ -31,18 +31,25 @@ type owner struct {
 }
 
 func (o *owner) Ask(_ context.Context, q page.Order) (page.Question, error) {
-	return page.Question{Lines: []string{q.String() + " does this"}, Key: o.key, Not: o.not}, o.err
+	return page.Question{Lines: []string{q.String() + " does this"}, Digest: o.key, Not: o.not}, o.err
 }
 
-func (o *owner) Do(_ context.Context, q page.Order, digest, by, reason string) (string, error) {
+func (o *owner) Do(_ context.Context, c page.Confirmation) (page.Result, error) {
 	if err := errors.Join(o.err, o.not); err != nil {
-		return "", err
+		return page.Result{}, err
 	}
-	if digest != o.key {
-		return "", action.ErrPlanChanged
+	if c.Digest != o.key {
+		return page.Result{}, action.ErrPlanChanged
 	}
-	o.done = append(o.done, q.String()+"|"+by+"|"+reason)
-	return "it is " + q.Verb, o.fails
+	o.done = append(o.done, c.Order.String()+"|"+c.By.String()+"|"+c.Reason)
+	if o.fails != nil {
+		return page.Result{}, o.fails
+	}
+	return page.Result{Text: "it is " + c.Order.Verb}, nil
+}
+
+func (o *owner) Recall(context.Context, page.Confirmation) (page.Result, error) {
+	return page.Result{}, o.err
 }
 
 func writing(o *owner) http.Handler {
@@ -166,6 +173,8 @@ func TestRefusesWhatWasNotShown(t *testing.T) {
 		{"a seal that is none", with("seal", "99999999999.x"), nil, 409},
 		{"nobody says it", with("by", ""), nil, 400},
 		{"a name without end", with("by", strings.Repeat("a", 101)), nil, 400},
+		{"a name of two lines", with("by", "two\nlines"), nil, 400},
+		{"a reason of two lines", with("reason", "two\nlines"), nil, 400},
 		{"a verb that nobody has", with("verb", "reset"), nil, 400},
 		{"a form without end", with("reason", strings.Repeat("a", 1<<20)), nil, 400},
 		{"another method", nil, func(r *http.Request) { r.Method = "PUT" }, 405},
@@ -183,7 +192,7 @@ func TestRefusesWhatWasNotShown(t *testing.T) {
 	v := shownFor(t, h, "verb=pin&host=h3")
 	o.key = "b"
 	w := send(h, v, nil)
-	if w.Code != 409 || len(o.done) > 0 || !strings.Contains(w.Body.String(), "not what would be done now") {
+	if w.Code != 409 || len(o.done) > 0 || !strings.Contains(w.Body.String(), "not the one that you confirmed") {
 		t.Errorf("%d, %q", w.Code, o.done)
 	}
 	v.Set("seal", sealed.FindStringSubmatch(w.Body.String())[1])
@@ -226,8 +235,8 @@ func TestStatusTellsAnOutageFromARefusal(t *testing.T) {
 		o := &owner{key: "a", fails: f.ExplainWrite(c.cause)}
 		h := writing(o)
 		form := shownFor(t, h, "verb=pin&host=h3")
-		if w := send(h, form, nil); w.Code != c.write {
-			t.Errorf("%v in the write: status %d, want %d", c.cause, w.Code, c.write)
+		if w := send(h, form, nil); w.Code != c.write || strings.Contains(w.Body.String(), "it may have been made") != (c.write == 504) {
+			t.Errorf("%v in the write: status %d, want %d\n%s", c.cause, w.Code, c.write, w.Body)
 		}
 		o.err = f.Explain(c.cause)
 		if w := get(h, "GET", "localhost", "/owner?verb=pin&host=h3"); w.Code != c.preview {

@@ -34,8 +34,8 @@ type Options struct {
 	Host string
 	// Owner carries out what is said through the page; nil: it changes nothing.
 	Owner Owner
-	// API plans and applies for programs; nil: the API is off.
-	API *Actions
+	// API turns on the routes for programs. They use the Owner too.
+	API bool
 	// Requests reads the newest entries of the history; nil: none are shown.
 	Requests func(ctx context.Context, limit int) ([]etcd.HistoryEntry, error)
 	// Report is of this host's timeline.
@@ -93,6 +93,7 @@ var words = template.FuncMap{
 	"writeTimesSource": func() string { return view.WriteTimesSource },
 	"outcome":          view.Outcome,
 	"whole":            func() int { return fitness.Whole },
+	"keptRequests":     func() int { return etcd.MaxWords },
 	"kind":             kind,
 	"list":             func(v ...any) []any { return v },
 	"add":              func(a, b float64) float64 { return a + b },
@@ -111,15 +112,16 @@ func New(o Options) http.Handler {
 	mux.HandleFunc("GET /operations", s.fleet("operations"))
 	mux.HandleFunc("GET /operations/{id}", s.operation)
 	mux.HandleFunc("GET /events", s.serveEvents)
+	mux.HandleFunc("GET /history", s.serveHistory)
 	mux.HandleFunc("GET /hosts/{host}", s.host)
 	mux.HandleFunc("GET /report/{period}", s.report)
 	mux.HandleFunc("GET /v1/fleet", s.fleetJSON)
 	mux.HandleFunc("GET /v1/hosts/{host}", s.hostJSON)
 	if o.Owner != nil {
-		mux.HandleFunc("GET /owner", s.ask)
+		mux.HandleFunc("GET /owner", waitingForEtcd(s.ask))
 		// Another site's page must not send the form; the seal is for browsers that do not
 		// say where a request comes from.
-		mux.Handle("POST /owner", http.NewCrossOriginProtection().Handler(http.HandlerFunc(s.do)))
+		mux.Handle("POST /owner", http.NewCrossOriginProtection().Handler(waitingForEtcd(s.do)))
 	}
 	s.routeAPI(mux)
 	return guarded(o.Host, o.Owner != nil, mux)
@@ -137,6 +139,8 @@ type shown struct {
 	Error string
 	// Requests are shown with the events.
 	Requests requestList
+	// Dropped is a recent request that has started nothing, or nil.
+	Dropped *droppedRequest
 	// Writes: what the owner says is taken.
 	Writes bool
 }
@@ -154,6 +158,9 @@ func (s shown) OwnItems() []diagnosis.Item {
 	return slices.DeleteFunc(slices.Clone(s.answer.Items), func(i diagnosis.Item) bool { return !slices.Contains(i.Hosts, s.One.Host.Name) })
 }
 
+// IsStill reports whether the page stays as it was loaded.
+func (s shown) IsStill() bool { return s.Page == "ask" || s.Page == "history" }
+
 // Current reports whether it is this page.
 func (s shown) Current(page string) bool { return s.Page == page }
 
@@ -168,8 +175,9 @@ func (s *server) look(w http.ResponseWriter, r *http.Request) (fleet.State, Mode
 
 func (s *server) fleet(page string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if _, m, ok := s.look(w, r); ok {
-			s.render(w, http.StatusOK, shown{Model: m, Page: page, Title: page})
+		if state, m, ok := s.look(w, r); ok {
+			dropped := findDropped(s.readRecentRequests(r.Context(), state).Entries, m)
+			s.render(w, http.StatusOK, shown{Model: m, Page: page, Title: page, Dropped: dropped})
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/base/serve"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/tailnet"
+	"suffrage/internal/owner/action"
 	"suffrage/membership/etcd"
 )
 
@@ -145,26 +146,32 @@ func provenCallerOf(r *http.Request) provenCaller {
 	return c
 }
 
-// author is who makes a change. way is "the page" or "the API".
-type author struct {
-	name, way, host, origin string
-	caller                  etcd.Caller
+// Author is who makes a change. Way is "the page" or "the API".
+type Author struct {
+	Name, Way, Host, Origin string
+	Caller                  etcd.Caller
 }
 
 // authorOf uses the claimed name only if no name is proven.
-func (s *server) authorOf(r *http.Request, claimed, way string) (author, error) {
+func (s *server) authorOf(r *http.Request, claimed, way string) (Author, error) {
 	if c := provenCallerOf(r); c.name != "" {
 		proven := etcd.Caller{User: c.name, Proof: etcd.ProofTailscale}
-		return author{c.name, way, s.Host, cmp.Or(c.device, r.RemoteAddr), proven}, nil
+		name, nameErr := action.CleanText(c.name)
+		origin, originErr := action.CleanText(cmp.Or(c.device, r.RemoteAddr))
+		return Author{name, way, s.Host, origin, proven}, cmp.Or(nameErr, originErr)
+	}
+	claimed, err := action.CleanText(claimed)
+	if err != nil {
+		return Author{}, fmt.Errorf("nothing was done: your name: %w", err)
 	}
 	if strings.TrimSpace(claimed) == "" || len(claimed) > maxName {
-		return author{}, fmt.Errorf("nothing was done: say who you are, in up to %d bytes, since the record has it", maxName)
+		return Author{}, fmt.Errorf("nothing was done: say who you are, in up to %d bytes, since the record has it", maxName)
 	}
-	return author{claimed, way, s.Host, from(r), etcd.Caller{Proof: etcd.Unproven}}, nil
+	return Author{claimed, way, s.Host, from(r), etcd.Caller{Proof: etcd.Unproven}}, nil
 }
 
 // String is the By of the change.
-func (a author) String() string { return a.prefix() + a.host + " from " + a.origin }
+func (a Author) String() string { return a.prefix() + a.Host + " from " + a.Origin }
 
 // prefix is the part of String that is the same on every connection to every controller.
-func (a author) prefix() string { return a.name + ", through " + a.way + " on " }
+func (a Author) prefix() string { return a.Name + ", through " + a.Way + " on " }

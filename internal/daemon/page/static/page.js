@@ -5,6 +5,12 @@
 (() => {
   const every = 2000, patience = 15000;
   const live = document.getElementById("live"), word = document.getElementById("live-word"), lost = document.getElementById("lost");
+  // In an outage the answer to a form takes some seconds. Back may restore the page as it was left.
+  const sending = document.getElementById("sending");
+  if (sending) {
+    addEventListener("submit", () => (sending.textContent = "Sent. Waiting for the answer…"));
+    addEventListener("pageshow", () => (sending.textContent = ""));
+  }
   if ("still" in document.getElementById("main").dataset) return; // a question stays as it was asked
   let told = Number(live.dataset.age); // seconds, when the page came
   let came = performance.now();
