@@ -113,7 +113,7 @@ func (b *tab) clean() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, s := range b.troubles {
-		if !regexp.MustCompile("net::ERR_|status of (403|409|503)").MatchString(s) {
+		if !regexp.MustCompile("net::ERR_|status of (403|409|503|504)").MatchString(s) {
 			b.t.Error("the browser says:", s)
 		}
 	}

@@ -363,12 +363,16 @@ func (o owner) Ask(_ context.Context, q page.Order) (page.Question, error) {
 	if q.Host == q.In {
 		return page.Question{}, errors.New("two different hosts are needed")
 	}
-	return page.Question{Lines: []string{"this is what " + q.String() + " does"}, Key: q.String()}, nil
+	return page.Question{Lines: []string{"this is what " + q.String() + " does"}, Digest: q.String()}, nil
 }
 
-func (o owner) Do(_ context.Context, q page.Order, _, by, reason string) (string, error) {
-	o <- q.String() + "|" + by + "|" + reason
-	return "it is done", nil
+func (o owner) Do(_ context.Context, c page.Confirmation) (page.Result, error) {
+	o <- c.Order.String() + "|" + c.By.String() + "|" + c.Reason
+	return page.Result{Text: "it is done"}, nil
+}
+
+func (o owner) Recall(context.Context, page.Confirmation) (page.Result, error) {
+	return page.Result{}, nil
 }
 
 // What the owner says: shown first, then confirmed, all by keys.
