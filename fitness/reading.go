@@ -92,6 +92,8 @@ type Context struct {
 	// Stability counts the starts, so it ignores WarmUp.
 	WarmUp Span
 	Limit  Limit
+	// Former are the limits from before the owner's changes.
+	Former []FormerLimit
 }
 
 // staleAfter returns the age from which the newest sample is too old to judge by: three periods, and at
@@ -113,10 +115,17 @@ func (c Context) staleAfter() time.Duration { return max(3*c.Period, time.Second
 //     the trouble goes on.
 //   - A link within the limit stays known, because a restart at one end must not leave the other end unmeasured.
 //
+// After a change of the limit, a band that the former limit did not give has held only since that change.
+//
 // The order of the samples does not matter, nor do duplicates. Only the newest SeriesSize
 // samples are read.
 func Read(s Series, c Context) Reading {
 	s.Samples = newestSamples(s.Samples)
+	return shortenHold(readByLimit(s, c), s, c)
+}
+
+// readByLimit is Read for samples that are in order, as if the limit had never changed.
+func readByLimit(s Series, c Context) Reading {
 	if s.Signal == Stability || !c.WarmUp.To.After(c.NotBefore) {
 		c.WarmUp = Span{}
 		return replaySeries(s, c)

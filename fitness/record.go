@@ -75,7 +75,7 @@ func ReadRecord(s Series, c Context, excused []Span) *Record {
 		if len(excused) > 0 && slices.ContainsFunc(excused, Span{end.Add(-window), end}.Overlaps) {
 			continue
 		}
-		r.addWindow(spec.bandOf(w.Figure, c.Limit) == Over)
+		r.addWindow(missedLimits(spec, w.Figure, end.Add(-window), c))
 		means = append(means, sign*w.Mean)
 		figures = append(figures, sign*w.Figure)
 	}

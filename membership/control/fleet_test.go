@@ -24,7 +24,9 @@ type testFleet struct {
 	reborn map[string]time.Time     // host → when its agent restarted
 	slow   map[string]time.Time     // host → its pairs are slow since
 	away   map[string]string        // host → "hang" or an error's text
-	book   testBook
+	// figures replace those of a healthy host, by host and signal.
+	figures map[string]map[fitness.Signal]float64
+	book    testBook
 	// recorded: the agents report a summary for each window since start, and these absences.
 	recorded bool
 	absences map[string][]fitness.Absence // by the agent's clock
@@ -105,6 +107,9 @@ func (f *testFleet) Pull(ctx context.Context, host string, after uint64) (fitnes
 	first := max(after, n-min(n, fitness.SeriesSize))
 	add := func(s fitness.Signal, peer string, value func(at time.Time) float64) {
 		series := fitness.Series{Signal: s, Peer: peer}
+		if figure, set := f.figures[host][s]; set {
+			value = func(time.Time) float64 { return figure }
+		}
 		for i := first + 1; i <= n; i++ {
 			at := born.Add(time.Duration(i) * f.period)
 			series.Samples = append(series.Samples, fitness.Sample{Seq: i, At: at.Add(f.skew[host]).UnixMicro(), Value: value(at)})

@@ -84,6 +84,8 @@ type Gatherer struct {
 	Book    Book
 	Hosts   func() []Roster
 	Policy  membership.Policy
+	// Limits returns the limits for a round, in place of those in Policy. It must not block, and may be nil.
+	Limits func() LimitHistory
 	// ReplacingCA reports whether the fleet's CA is being replaced. It may be nil.
 	ReplacingCA func() bool
 	// HostTimeout is the timeout for the report of one host on a LAN. On slow links it grows with
@@ -229,7 +231,7 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 	in := membership.Inputs{
 		Version:      membership.InputsVersion,
 		Now:          now.UTC(),
-		Policy:       g.effectivePolicy(view),
+		Policy:       g.Policy,
 		View:         view,
 		Operations:   entries.Operations,
 		LeaderMoves:  entries.LeaderMoves,
@@ -238,6 +240,8 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 		Controllers:  entries.Controllers,
 		Previous:     g.previous,
 	}
+	limits := g.limitHistory()
+	in.Policy.Limits = g.withReportedTimeout(limits.Present, view)
 	in.ReplacingCA = g.ReplacingCA != nil && g.ReplacingCA()
 	if entries.Say != nil {
 		entries.Say(&in.Policy)
@@ -261,7 +265,7 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 		g.newestMarks = marksOf(in, entries)
 	}
 	excused := g.excusedSpans(in)
-	in.Readings = g.computeReadings(in, hosts, excused)
+	in.Readings = g.computeReadings(in, hosts, g.limitsForReadings(limits, view), excused)
 	for i, h := range in.View.Hosts {
 		in.View.Hosts[i].Absences = g.unexcusedAbsences(in, h.Name, excused[h.Name])
 	}

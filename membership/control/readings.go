@@ -9,48 +9,6 @@ import (
 	"suffrage/membership"
 )
 
-// effectivePolicy returns the policy with the election timeout that the voters report. If they differ,
-// the shortest one counts, because it calls an election first.
-func (g *Gatherer) effectivePolicy(v membership.View) membership.Policy {
-	p := g.Policy
-	shortest := fitness.Duration(0)
-	for _, m := range v.Voters() {
-		cache := g.reports[m.Host]
-		if cache == nil || cache.report.Facts.Member == nil {
-			continue
-		}
-		e := cache.report.Facts.Member.ElectionTimeout
-		if e == 0 && p.Distro().Embedded { // K3s's voters report one only if etcd-arg sets it
-			e = g.Policy.Limits.ElectionTimeout
-		}
-		if e > 0 && (shortest == 0 || e < shortest) {
-			shortest = e
-		}
-	}
-	if shortest > 0 {
-		p.Limits.ElectionTimeout = shortest
-	}
-	return p
-}
-
-// limitsForReadings returns the policy's limits. Unless the owner has set a limit for memory, that follows the quota which
-// the voters report. The smallest one counts, because one full member stops all writes.
-//
-// The policy keeps the owner's value, because a decision has to know whether the owner has set one.
-func limitsForReadings(in membership.Inputs) fitness.Limits {
-	limits, quota := in.Policy.Limits, int64(0)
-	for _, m := range in.View.Voters() {
-		if m.Quota > 0 && (quota == 0 || m.Quota < quota) {
-			quota = m.Quota
-		}
-	}
-	usual := fitness.DefaultLimits()
-	if quota > 0 && limits.StorageQuota == usual.StorageQuota && limits.MemoryUsedMax == usual.MemoryUsedMax {
-		limits.StorageQuota = quota
-	}
-	return limits
-}
-
 // warmUpTime is how long after the start of a member its host's samples do not count. At first etcd
 // replays its log, and its peers tell it nothing during the first elections.
 func warmUpTime(l fitness.Limits) time.Duration { return 5 * l.ElectionTimeout.Std() }
@@ -72,12 +30,13 @@ const maxPeriod = time.Minute
 // computeReadings turns each cached series into a reading, sorted by host, signal and peer. Samples
 // count only after the last change of members, and not during a member's warm-up. Summaries in the excused
 // spans do not count.
-func (g *Gatherer) computeReadings(in membership.Inputs, hosts []Roster, excused map[string][]fitness.Span) []fitness.Reading {
+func (g *Gatherer) computeReadings(in membership.Inputs, hosts []Roster, limits LimitHistory,
+	excused map[string][]fitness.Span,
+) []fitness.Reading {
 	warmUps := map[string]fitness.Span{} // of every host in the roster
 	for _, h := range hosts {
 		warmUps[h.Name] = g.warmUpOf(h.Name, in.Policy.Limits)
 	}
-	limits := limitsForReadings(in)
 	var out []fitness.Reading
 	for _, h := range hosts {
 		cache := g.reports[h.Name]
@@ -89,7 +48,8 @@ func (g *Gatherer) computeReadings(in membership.Inputs, hosts []Roster, excused
 				continue // it was taken out of the roster
 			}
 			c := fitness.Context{Host: h.Name, Now: cache.received, Period: min(cache.report.Period.Std(), maxPeriod),
-				NotBefore: in.View.MembershipSince, WarmUp: warmUps[h.Name], Limit: limits.For(s.Signal, cache.report.Facts.MemoryTotal)}
+				NotBefore: in.View.MembershipSince, WarmUp: warmUps[h.Name]}
+			c.Limit, c.Former = limits.of(s.Signal, cache.report.Facts.MemoryTotal)
 			if peer := warmUps[s.Peer]; peer.To.After(c.WarmUp.To) {
 				c.WarmUp = peer
 			}

@@ -18,7 +18,7 @@ func TestElectionTimeoutOfK3s(t *testing.T) {
 			v.Members = append(v.Members, membership.Member{ID: host, Host: host})
 			g.reports[host] = &reportCache{report: fitness.Report{Facts: fitness.Facts{Member: &fitness.MemberFacts{ElectionTimeout: e}}}}
 		}
-		if got := g.effectivePolicy(v).Limits.ElectionTimeout; got != tt.want {
+		if got := g.withReportedTimeout(g.Policy.Limits, v).ElectionTimeout; got != tt.want {
 			t.Errorf("%+v: %v", tt, got)
 		}
 	}
@@ -42,7 +42,8 @@ func TestMemoryLimitFollowsTheQuota(t *testing.T) {
 		in.Policy.Limits.StorageQuota = c.set
 		g := &Gatherer{reports: map[string]*reportCache{"h1": {}}}
 		g.reports["h1"].series = map[seriesKey]*fitness.Series{{fitness.Memory, ""}: {Signal: fitness.Memory}}
-		if got := g.computeReadings(in, []Roster{{Name: "h1"}}, nil)[0].Limit.Voter; got != fitness.Figure(c.want) {
+		limits := g.limitsForReadings(LimitHistory{Present: in.Policy.Limits}, in.View)
+		if got := g.computeReadings(in, []Roster{{Name: "h1"}}, limits, nil)[0].Limit.Voter; got != fitness.Figure(c.want) {
 			t.Errorf("%s: the limit is %s, want %s", c.name, got.Text("B"), fitness.Figure(c.want).Text("B"))
 		}
 	}

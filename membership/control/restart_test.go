@@ -39,7 +39,8 @@ func TestAgentsRestartIsNoLossOfItsLink(t *testing.T) {
 			"h2": {report: fitness.Report{Facts: fitness.Facts{Started: at(tt.started).UnixMicro()}}},
 		}}
 		in := membership.Inputs{Now: at(199), Policy: membership.Policy{Limits: fitness.DefaultLimits()}}
-		if r := g.computeReadings(in, []Roster{{Name: "h1"}, {Name: "h2"}}, nil)[0]; (r.Band == fitness.Over) != tt.wantOver {
+		limits := LimitHistory{Present: in.Policy.Limits}
+		if r := g.computeReadings(in, []Roster{{Name: "h1"}, {Name: "h2"}}, limits, nil)[0]; (r.Band == fitness.Over) != tt.wantOver {
 			t.Errorf("%s: %+v", tt.name, r)
 		}
 	}
