@@ -10,6 +10,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/base/reuse"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/guest"
 	"suffrage/internal/k3s/additions"
@@ -47,6 +48,8 @@ func (k *additionsKeeper) Problems(context.Context) ([]fitness.K3sProblem, error
 
 // Run updates the additions until the context ends.
 func (k *additionsKeeper) Run(ctx context.Context) {
+	ctx, closeKept := reuse.Allow(ctx) // K3s's bootstrap data are large, and rarely change
+	defer closeKept()
 	for logged := ""; ; {
 		if err := k.update(ctx); err == nil {
 			logged = ""

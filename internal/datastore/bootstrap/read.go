@@ -14,19 +14,62 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/schema"
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
+
+	"suffrage/internal/base/reuse"
 )
 
-// Fetch returns the records of a running etcd. It needs no quorum.
+// Fetch returns the records of a running etcd. It needs no quorum. If ctx allows reuse, it reads their values only
+// after a change, and nobody may change the result.
 func Fetch(ctx context.Context, kv clientv3.KV) (Records, error) {
-	got, err := kv.Get(ctx, Prefix, clientv3.WithPrefix(), clientv3.WithSerializable())
+	read := func(more ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+		got, err := kv.Get(ctx, Prefix, append(more, clientv3.WithPrefix(), clientv3.WithSerializable())...)
+		if err != nil {
+			return nil, fmt.Errorf("read K3s's bootstrap data: %w", err)
+		}
+		return got, nil
+	}
+	if kept, ok := reuse.Take(ctx, keptKey{}).(keptRecords); ok {
+		keys, err := read(clientv3.WithKeysOnly())
+		if err != nil {
+			return nil, err
+		}
+		if versionOf(keys) == kept.version {
+			reuse.Keep(ctx, keptKey{}, kept)
+			return kept.records, nil
+		}
+	}
+
+	got, err := read()
 	if err != nil {
-		return nil, fmt.Errorf("read K3s's bootstrap data: %w", err)
+		return nil, err
 	}
 	records := Records{}
 	for _, entry := range got.Kvs {
 		records[string(entry.Key)] = entry.Value
 	}
+	reuse.Keep(ctx, keptKey{}, keptRecords{versionOf(got), records})
 	return records, nil
+}
+
+// keptRecords are the previous result of Fetch, under keptKey in package reuse.
+type (
+	keptKey     struct{}
+	keptRecords struct {
+		version string
+		records Records
+	}
+)
+
+// Close does nothing, because they have no connection.
+func (keptRecords) Close() error { return nil }
+
+// versionOf identifies the values of an answer. A restore can repeat revisions, so the cluster and its term belong to it.
+func versionOf(got *clientv3.GetResponse) string {
+	version := fmt.Sprint(got.Header.GetClusterId(), got.Header.GetRaftTerm())
+	for _, entry := range got.Kvs {
+		version += fmt.Sprintf(" %q %d", entry.Key, entry.ModRevision)
+	}
+	return version
 }
 
 // Read returns the records in a snapshot, or in member/snap/db of a stopped etcd. It fails while that etcd runs, and an
