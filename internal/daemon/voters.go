@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -49,7 +50,7 @@ func fetchVotersSettings(ctx context.Context, s settings.Settings, addresses []s
 			continue
 		}
 
-		r, err := agents.Pull(ctx, h.Name, 0)
+		r, err := agents.Pull(ctx, h.Name, math.MaxUint64) // no samples
 		if err != nil || r.Facts.K3sCarry == nil || r.Facts.Server == nil {
 			return nil
 		}

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"suffrage/internal/base/reuse"
 	"suffrage/internal/base/rtt"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"
@@ -172,6 +173,11 @@ func (b store) Membership(ctx context.Context, v *membership.View) error {
 func (b store) updateMembership(ctx context.Context, v *membership.View) error {
 	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
 	defer cancel()
+	if reuse.IsAllowed(ctx) { // one small read then shows that none of the keys has changed
+		var stop func()
+		ctx, stop = etcd.Preload(ctx, b.kv)
+		defer stop()
+	}
 	old, err := etcd.LoadCheckedRecord(ctx, b.kv, b.leader, *v, b.observe)
 	if err != nil {
 		return err
