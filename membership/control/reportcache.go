@@ -22,6 +22,14 @@ type reportCache struct {
 	series   map[seriesKey]*fitness.Series
 }
 
+// TakeOver continues with what the agents have reported to another Gatherer, which must not be used again. Otherwise
+// the first round would pull each host's samples and its whole record.
+func (g *Gatherer) TakeOver(from *Gatherer) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.reports, g.reachability, g.voters, g.paired = from.reports, from.reachability, from.voters, from.paired
+}
+
 // seriesKey identifies one of a host's series.
 type seriesKey struct {
 	signal fitness.Signal
