@@ -1,7 +1,6 @@
 package agent
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -27,15 +26,19 @@ const (
 
 func (a *Agent) newIncidentRecorder() *incidentlog.Recorder {
 	policy := a.o.Incidents.Policy
-	policy.Period, policy.Limits = a.o.Config.Period, cmp.Or(policy.Limits, fitness.DefaultLimits())
+	policy.Period = a.o.Config.Period
 	return incidentlog.New(incidentlog.Options{Name: a.o.Host, File: filepath.Join(a.o.Config.Dir, incidentsName),
-		Host: incidentHost{a, policy.Limits}, Policy: policy, Units: a.o.Incidents.Units, Log: a.log})
+		Host: incidentHost{a}, Policy: policy, Units: a.o.Incidents.Units, Log: a.log})
 }
 
 // incidentHost is incidentlog.Host. It only reads the agent's store.
-type incidentHost struct {
-	*Agent
-	limits fitness.Limits
+type incidentHost struct{ *Agent }
+
+func (h incidentHost) Limits() fitness.Limits {
+	if h.o.Incidents.Limits == nil {
+		return fitness.DefaultLimits()
+	}
+	return h.o.Incidents.Limits()
 }
 
 func (h incidentHost) Facts() fitness.Facts {
@@ -52,7 +55,7 @@ func (h incidentHost) Facts() fitness.Facts {
 }
 
 func (h incidentHost) Readings() (readings []fitness.Reading) {
-	c := fitness.Context{Host: h.o.Host, Period: h.o.Config.Period.Std()}
+	c, limits := fitness.Context{Host: h.o.Host, Period: h.o.Config.Period.Std()}, h.Limits()
 
 	s := h.store
 	s.mu.Lock()
@@ -65,13 +68,13 @@ func (h incidentHost) Readings() (readings []fitness.Reading) {
 		}
 	}
 	if m := s.facts.Member; m != nil { // its start strains the disk
-		c.NotBefore = time.UnixMicro(m.Started).Add(h.limits.ElectionTimeout.Std() * 5)
+		c.NotBefore = time.UnixMicro(m.Started).Add(limits.ElectionTimeout.Std() * 5)
 	}
 	c.Now = time.UnixMicro(s.now())
 	s.mu.Unlock()
 
 	for _, series := range all {
-		c.Limit = h.limits.For(series.Signal, 0)
+		c.Limit = limits.For(series.Signal, 0)
 		r := fitness.Read(series, c)
 		r.Record = fitness.ReadRecord(series, c, nil)
 		readings = append(readings, r)

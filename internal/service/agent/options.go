@@ -135,8 +135,9 @@ type NotifyOptions struct {
 
 // IncidentOptions serve the record of this host's incidents.
 type IncidentOptions struct {
-	// Policy has the limits. Zero means the defaults.
 	Policy membership.Policy
+	// Limits returns the current limits at once. Nil means the defaults.
+	Limits func() fitness.Limits
 	// Units run K3s or etcd on this host.
 	Units []incidentlog.Unit
 }

@@ -49,6 +49,7 @@ func (w *findingWatcher) look(context.Context) {
 	// A full disk stops pods too. The other causes matter only where etcd runs.
 	in := diagnosis.Own{Host: membership.Host{Name: w.o.Name, Reachable: true, Facts: facts}, Policy: w.o.Policy, Now: now(),
 		RunsEtcd: isRecent(last.listened, returnTime), HasExited: isRecent(last.exited, exitReach)}
+	in.Policy.Limits = w.o.Host.Limits()
 	if !in.RunsEtcd {
 		w.looks = 0
 	} else if w.looks++; w.looks%readingsEvery == 1 {

@@ -27,6 +27,8 @@ type Host interface {
 	Facts() fitness.Facts
 	// Readings judge the disk and the round trips. That takes some time.
 	Readings() []fitness.Reading
+	// Limits are those of the readings. They replace those in the policy.
+	Limits() fitness.Limits
 	Etcd() Etcd
 	// HasLeader asks this host's etcd.
 	HasLeader(context.Context) (bool, error)

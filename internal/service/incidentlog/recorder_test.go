@@ -80,6 +80,8 @@ func (s *server) Readings() []fitness.Reading {
 	return locked(s, func() []fitness.Reading { return s.readings })
 }
 
+func (*server) Limits() fitness.Limits { return fitness.DefaultLimits() }
+
 func (s *server) HasLeader(context.Context) (bool, error) {
 	return locked(s, func() bool { s.questions++; return s.hasLeader }), nil
 }
