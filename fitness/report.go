@@ -149,7 +149,7 @@ type SettingsFacts struct {
 	Own map[string]string `json:"own,omitempty"`
 	// Granted are the powers that its own file grants, such as reboots.
 	Granted map[string]string `json:"granted,omitempty"`
-	// Pending are the keys that have changed since its agent started.
+	// Pending are the changed keys that apply only when the owner restarts its agent or its etcd.
 	Pending []string `json:"pending,omitempty"`
 	// Problems are settings that it cannot use, with the reason.
 	Problems []string `json:"problems,omitempty"`

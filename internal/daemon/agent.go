@@ -55,7 +55,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger, extra ...Agent
 		return err
 	}
 	s = w.s
-	follower, datastore := newSettingsFollower(s, w.log), newDatastoreDisk(s)
+	follower, datastore := newSettingsFollower(s, roster.Names(), w.log), newDatastoreDisk(s)
 	w.addService(follower.Run)
 	o := agent.Options{
 		Config: s.Agent, Host: s.Host, Key: key, Roster: s.HostList(), RootKey: authority.PublicRootKey(s),
@@ -69,7 +69,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger, extra ...Agent
 		Certificates: w.wireCertificates(),
 		Notify:       w.wireNotify(),
 		Calls:        w.wireCalls(),
-		Incidents:    agent.IncidentOptions{Policy: s.Policy(), Units: listIncidentUnits(s)},
+		Incidents:    agent.IncidentOptions{Policy: s.Policy(), Limits: follower.Limits, Units: listIncidentUnits(s)},
 	}
 	w.wireAddress()
 	for _, wire := range append([]AgentPart{w.wireBackups, w.wireEndpoint}, extra...) {

@@ -61,6 +61,9 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), version.This().Metric())
 	control.NewMetrics(reg, loop)
 
+	follower := newControllerSettings(f.Settings, func() bool { return isUnderWay(loop) }, log)
+	f.Limits = follower.Limits
+
 	var roster *identity.Followed
 	if !f.Settings.Agentless() {
 		var err error
@@ -92,8 +95,9 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 	group.Go(func() error {
 		return serveHTTP(ctx, listener, controllerHandler(loop, reg, f.Settings.Controller.Round.Std(), f.ReadOnly))
 	})
-	group.Go(func() error { return followSettings(ctx, f, log) })
+	group.Go(func() error { return follower.Run(ctx) })
 	if f.Settings.Agentless() {
+		group.Go(func() error { keepOwnCopy(ctx, f, log); return nil })
 		group.Go(func() error { return newNotifier(f.Settings, nil, f.Settings.RecordsDir(), log).Run(ctx) })
 	}
 	who := etcd.Candidate{Host: f.Settings.Host, Instance: rand.Text()}
@@ -116,6 +120,7 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 			group, ctx := errgroup.WithContext(ctx)
 			group.Go(func() error { return runAsLeader(ctx, f, l, loop, history, log) })
 			if !f.Settings.Agentless() {
+				group.Go(func() error { refreshOwnAgent(ctx, f); return nil })
 				group.Go(func() error { return newRollouts(ctx, f, l, loop, log).Run(ctx) })
 			}
 			return group.Wait()

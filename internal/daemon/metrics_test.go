@@ -94,7 +94,7 @@ func TestMetricsFollowTheSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := newSettingsFollower(started, slog.New(slog.DiscardHandler))
+	f := newSettingsFollower(started, nil, slog.New(slog.DiscardHandler))
 	defer f.metrics.Close()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 

@@ -152,6 +152,7 @@ func awaitsFirstVoters(s settings.Settings) bool {
 }
 
 func (n *notifyFleet) state(ctx context.Context) (_ fleet.State, err error) {
+	previous := n.gatherer
 	if time.Since(n.opened) > reopenAfter {
 		n.Rest()
 	}
@@ -160,6 +161,13 @@ func (n *notifyFleet) state(ctx context.Context) (_ fleet.State, err error) {
 			return fleet.State{}, err
 		}
 		n.opened = time.Now()
+		started := n.client.Settings
+		n.client.Limits = func() control.LimitHistory {
+			if s, err := settings.Read(started.Path); err == nil { // the agent reports a bad file
+				return s.LimitHistory(time.Now())
+			}
+			return started.LimitHistory(time.Now())
+		}
 		if n.roster.Load() != nil { // Peers keeps it current, or a host that has just joined would look unknown
 			n.client.Roster = n.roster.Load
 		}
@@ -169,6 +177,12 @@ func (n *notifyFleet) state(ctx context.Context) (_ fleet.State, err error) {
 	}
 	if n.gatherer == nil {
 		n.gatherer, n.stopWatch = n.client.NewWatchingGatherer()
+		if n.agents != nil && n.roster.Load() != nil { // Peers has a connection to each agent already
+			n.gatherer.Agents = n.agents
+		}
+		if previous != nil {
+			n.gatherer.TakeOver(previous)
+		}
 	}
 	return n.client.StateFrom(ctx, n.gatherer)
 }

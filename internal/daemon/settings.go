@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,8 +24,9 @@ import (
 	"suffrage/membership/host"
 )
 
-// A service reads its settings when it starts. To apply new ones it ends, and systemd starts it again. A rollout
-// asks the agent for that. The controller has no socket on its host, so it follows a file that the agent writes.
+// Limits apply while the services run. A service reads its other settings when it starts. To apply new ones it ends,
+// and systemd starts it again. It does so by itself for shared settings, and for all others when a rollout asks the
+// agent. The controller has no socket on its host, so it follows a file that the agent writes.
 
 var errNewSettings = errors.New("the settings changed: this service ends, and starts again with the new ones")
 
@@ -36,28 +38,43 @@ const (
 	copyRetry = time.Minute
 	// reloadDelay lets the answer leave before the agent ends.
 	reloadDelay = 200 * time.Millisecond
+	// firstTurn is the shortest time until an agent restarts by itself. Further changes, or a rollout, may follow at once.
+	firstTurn = 15 * time.Second
+	// The agents restart in turns, because each may carry the connections of its host's K3s to etcd.
+	turnLength, turns = 5 * time.Second, 6
 )
 
 // settingsFollower keeps the host's copy of the shared settings, and reports what a restart would change. It
-// also applies agent.expose_metrics, which needs no restart.
+// also applies the limits and agent.expose_metrics, which need no restart.
 type settingsFollower struct {
 	started settings.Settings
 	log     *slog.Logger
+	// turn is how long the agent waits before it restarts by itself.
+	turn time.Duration
+	// isFleetBusy reports whether an operation or a rollout is under way.
+	isFleetBusy func(context.Context) bool
+
 	facts   atomic.Pointer[fitness.SettingsFacts]
+	limits  atomic.Pointer[fitness.Limits]
+	orders  atomic.Int32 // those that the host's server is carrying out
 	reload  chan struct{}
 	metrics *metricsServer
-	copying sync.Mutex // held from the read to the write, so that an older read never wins
+	copying sync.Mutex // held from the read of etcd to the write, so that an older read never wins
+	reading sync.Mutex // the same for a read of the files
 }
 
-func newSettingsFollower(s settings.Settings, log *slog.Logger) *settingsFollower {
-	f := &settingsFollower{started: s, log: log, reload: make(chan struct{}, 1), metrics: newMetricsServer(s, log)}
+func newSettingsFollower(s settings.Settings, hosts []string, log *slog.Logger) *settingsFollower {
+	f := &settingsFollower{started: s, log: log, reload: make(chan struct{}, 1), metrics: newMetricsServer(s, log),
+		turn:        firstTurn + turnLength*time.Duration(max(0, slices.Index(hosts, s.Host))%turns),
+		isFleetBusy: func(ctx context.Context) bool { return isFleetBusy(ctx, s) }}
 	f.facts.Store(clipFacts(s.Facts(s)))
+	f.limits.Store(&s.Controller.Limits)
 	return f
 }
 
-// Run returns errNewSettings after a Reload.
+// Run returns errNewSettings after a Reload, or when a shared setting that the agent reads has changed.
 func (f *settingsFollower) Run(ctx context.Context) error {
-	if err := writeApplied(f.started); err != nil {
+	if err := errors.Join(writeApplied(f.started), f.started.SaveLimitHistory(time.Now())); err != nil {
 		f.log.Warn("the controller will not follow changed settings", "err", err)
 	}
 	defer f.metrics.Close()
@@ -66,7 +83,12 @@ func (f *settingsFollower) Run(ctx context.Context) error {
 	defer copying.Wait()
 	defer cancel()
 	copying.Go(func() { keepCopy(ctx, copyInterval, f.log, f.Refresh) })
-	for {
+	return f.followFiles(ctx)
+}
+
+// followFiles reads the settings until the agent has to restart, or the context ends.
+func (f *settingsFollower) followFiles(ctx context.Context) error {
+	for waited := time.Duration(0); ; {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -74,9 +96,28 @@ func (f *settingsFollower) Run(ctx context.Context) error {
 			poll.Sleep(ctx, reloadDelay)
 			return errNewSettings
 		case <-time.After(pollInterval):
-			_, _ = f.read() // the facts have the error
+		}
+		switch s, err := f.read(); { // the facts have the error
+		case err != nil || !s.ChangesSince(f.started).IsDue(settings.RestartsAgent):
+			waited = 0
+		case waited < f.turn:
+			waited += pollInterval
+		case f.isFleetBusy(ctx) || f.orders.Load() > 0:
+			waited = 0 // otherwise all agents would restart together when that ends
+		default:
+			return errNewSettings
 		}
 	}
+}
+
+// isFleetBusy reports whether an operation or a rollout is known to be under way. Both need the voters' agents. A K3s
+// agent cannot read etcd, and waits only for its own orders.
+func isFleetBusy(ctx context.Context, s settings.Settings) bool {
+	if open, err := openOperation(ctx, s); err == nil && open != nil {
+		return true
+	}
+	rollout, err := lastRollout(ctx, s)
+	return err == nil && rollout != nil && rollout.State == membership.RolloutRuns
 }
 
 // keepCopy calls refresh until the context ends. It logs each new error.
@@ -97,8 +138,12 @@ func keepCopy(ctx context.Context, every time.Duration, log *slog.Logger, refres
 
 func (f *settingsFollower) Facts() *fitness.SettingsFacts { return f.facts.Load() }
 
-// read reads the settings as the next start would, and updates the facts and the metrics server.
+func (f *settingsFollower) Limits() fitness.Limits { return *f.limits.Load() }
+
+// read reads the settings as the next start would, and updates the facts, the limits and the metrics server.
 func (f *settingsFollower) read() (settings.Settings, error) {
+	f.reading.Lock()
+	defer f.reading.Unlock()
 	s, err := settings.Read(f.started.Path)
 	if err != nil {
 		facts := f.started.Facts(f.started)
@@ -108,6 +153,10 @@ func (f *settingsFollower) read() (settings.Settings, error) {
 		return s, err
 	}
 	facts := s.Facts(f.started)
+	f.limits.Store(&s.Controller.Limits)
+	if err := s.SaveLimitHistory(time.Now()); err != nil {
+		facts.Problems = append(facts.Problems, "it cannot record when its limits change, so no vote moves for a new one: "+err.Error())
+	}
 	if err := f.metrics.Apply(s); err != nil {
 		facts.Problems = append(facts.Problems, err.Error())
 	}
@@ -176,6 +225,8 @@ type refreshingServer struct {
 }
 
 func (s refreshingServer) Order(ctx context.Context, o host.Order) host.Result {
+	s.settings.orders.Add(1)
+	defer s.settings.orders.Add(-1)
 	if started := s.settings.started; started.Distro().OwnMember && (o.Verb == membership.StartMember || o.Verb == membership.Restart) {
 		refresh, cancel := started.WithEtcdTimeout(ctx)
 		_ = s.settings.Refresh(refresh) // the old copy serves
@@ -203,30 +254,6 @@ func writeApplied(s settings.Settings) error {
 		return err
 	}
 	return durable.WriteFile(path, []byte(digest), 0o644)
-}
-
-// followSettings returns errNewSettings when the controller has to restart.
-func followSettings(ctx context.Context, f *fleet.Client, log *slog.Logger) error {
-	if !f.Settings.Agentless() {
-		return followAgent(ctx, f.Settings, func(settings.Settings) bool { return true })
-	}
-	// Without agents there is no rollout. A controller that restarts disturbs no client of etcd.
-	ctx, restart := context.WithCancelCause(ctx)
-	defer restart(nil)
-	keepCopy(ctx, 2*pollInterval, log, func(ctx context.Context) error {
-		if err := f.CopySettings(ctx); err != nil {
-			return err
-		}
-		s, err := settings.Read(f.Settings.Path)
-		if err == nil && digestOf(s) != digestOf(f.Settings) {
-			restart(errNewSettings)
-		}
-		return err
-	})
-	if context.Cause(ctx) == errNewSettings {
-		return errNewSettings
-	}
-	return nil
 }
 
 // followAgent returns errNewSettings once the agent has other settings, a restart would give the same, and they

@@ -27,6 +27,7 @@ import (
 	"suffrage/internal/service/agent"
 	"suffrage/lease/kubernetes"
 	"suffrage/membership"
+	"suffrage/membership/control"
 	"suffrage/membership/etcd"
 	"suffrage/membership/kube"
 )
@@ -38,6 +39,8 @@ type Client struct {
 	Key *identity.Key
 	// Roster returns the current hosts. A controller replaces it to follow changes.
 	Roster func() *identity.Roster
+	// Limits returns the current limits. It is nil unless a service follows their changes.
+	Limits func() control.LimitHistory
 	KV     *clientv3.Client
 	Agents *agent.Client
 	Lease  etcd.Lease

@@ -27,12 +27,17 @@ func (f *Client) NewGatherer(l *etcd.Leadership) *control.Gatherer {
 	if f.Settings.Agentless() {
 		agents, look.trips = nil, &etcd.Trips{Config: f.Settings.Etcd, Window: f.Settings.Policy().Window()}
 	}
+	limits := f.Limits
+	if limits == nil {
+		limits = sync.OnceValue(func() control.LimitHistory { return f.Settings.LimitHistory(time.Now()) })
+	}
 	return &control.Gatherer{
 		Agents:      agents,
 		Cluster:     look,
 		Book:        f.newStore(l),
 		Hosts:       f.hosts,
 		Policy:      f.Settings.Policy(),
+		Limits:      limits,
 		ReplacingCA: f.isReplacingCA,
 		HostTimeout: f.Settings.Controller.HostTimeout.Std(),
 	}

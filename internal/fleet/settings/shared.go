@@ -254,13 +254,6 @@ func (s Settings) Values() map[string]string {
 	return s.source.values
 }
 
-// StartValues returns the Values that take effect only when a service starts.
-func (s Settings) StartValues() map[string]string {
-	values := maps.Clone(s.Values())
-	delete(values, keyExpose)
-	return values
-}
-
 // GrantKeys are the keys with which root grants a power over a host, and that a new host may want too. The
 // namespace is one, because the holder of its Lease may give orders.
 var GrantKeys = []string{"agent.reboot", "address.ip", "address.serves", "kubernetes.namespace"}
@@ -269,11 +262,8 @@ var GrantKeys = []string{"agent.reboot", "address.ip", "address.serves", "kubern
 func (s Settings) Facts(started Settings) *fitness.SettingsFacts {
 	values, defaults := s.Values(), Defaults(s.Distro())
 	f := &fitness.SettingsFacts{Fleet: s.source.fleet, Own: map[string]string{}, Granted: map[string]string{}, Problems: slices.Clone(s.source.problems)}
-	running := started.StartValues()
+	f.Pending = s.ChangesSince(started).Pending()
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if value, needsStart := running[key]; needsStart && value != values[key] {
-			f.Pending = append(f.Pending, key)
-		}
 		if _, shared := findShared(key); shared && s.overrides(key) {
 			f.Own[key] = values[key]
 		}
