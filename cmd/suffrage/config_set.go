@@ -61,8 +61,12 @@ func newConfigSetCmd() *cobra.Command {
 		Use:   "set KEY VALUE [KEY VALUE]...",
 		Short: "Change a setting for the whole fleet, or for this host",
 		Long: `Stores shared settings in etcd. Every host copies them, also one that joins later.
-'suffrage config show' lists the keys, and 'suffrage rollout restart' applies the
-change. A key in a host's own file wins.
+'suffrage config show' lists the keys. A key in a host's own file wins.
+
+The command says when the change applies. Usually that is within a minute, and
+neither etcd nor K3s restarts. Only the keys that Suffrage's own etcd reads need
+'suffrage rollout restart'. A changed limit moves no vote at once, because it
+counts only from its change.
 
 With --local, root changes a key in this host's own file. Comments stay. The
 command also installs the permissions that the setting needs, and restarts the agent
@@ -131,8 +135,8 @@ func newConfigUnsetCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "unset KEY...",
 		Short: "Remove a setting from the fleet, or from this host's file",
-		Long: `Removes shared settings, so that their defaults count. 'suffrage rollout restart'
-applies the change.
+		Long: `Removes shared settings, so that their defaults count. It says when the change
+applies, as 'suffrage config set' does.
 
 With --local, root removes keys or whole sections from this host's own file, so that
 the fleet's values count. The command also takes back the permissions that they

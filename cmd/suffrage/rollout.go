@@ -45,9 +45,9 @@ suffrage pause holds the rollout once its present host is back.`,
 have changed, also without a vote, it then restarts the agent and the controller. An
 etcd that somebody else runs does not restart.
 
-Use it after 'suffrage config set', and after an upgrade of Suffrage, whose package
-does not restart etcd. If you name hosts, only these restart. That is enough for a
-host that was off while the settings changed.`, "  suffrage rollout restart --to suffrage=0.3.0\n  suffrage rollout restart h3"),
+Use it for a setting that etcd or K3s reads, and after an upgrade of Suffrage, whose
+package does not restart etcd. Other shared settings apply without it. If you name
+hosts, only these restart.`, "  suffrage rollout restart --to suffrage=0.3.0\n  suffrage rollout restart h3"),
 		newRolloutWorkCmd(membership.RunProgram, "Run a program of yours on all hosts, one after the other", `The program is /etc/suffrage-run/NAME on each host. Only root may be able to write it.
 It runs as root and without arguments, in suffrage-run@NAME.service. It may restart
 Suffrage, K3s and the network, but it must not reboot the host.`, `  suffrage rollout run upgrade-packages --for 30m`),

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet/settings"
@@ -129,9 +130,8 @@ func (c SettingsChanged) Print(w io.Writer, cfg settings.Settings) {
 			fmt.Fprintf(w, "%s is not set for the fleet\n", key)
 		}
 	}
-	notes, pending := differences(c.Hosts, defaults), false
+	notes := append(differences(c.Hosts, defaults), c.lateHosts(cfg, change.Keys())...)
 	for _, h := range c.Hosts {
-		pending = pending || h.Settings != nil && len(h.Settings.Pending) > 0
 		if h.Error != "" {
 			notes = append(notes, h.Host+" gets it later: "+h.Error)
 		}
@@ -142,13 +142,68 @@ func (c SettingsChanged) Print(w io.Writer, cfg settings.Settings) {
 	if _, set := c.Set[settings.KeyWindow]; set {
 		fmt.Fprintln(w, "In this window, hosts that allow reboots get one when an update requires it.")
 	}
-	switch {
-	case len(c.Hosts) == 0 && c.Changed:
-		fmt.Fprintln(w, "The controllers apply it within a minute.")
-	case pending:
-		fmt.Fprintf(w, "To apply it: %s\n", advice.Run("suffrage rollout restart"))
-	}
+	c.printEffects(w, cfg, change.Keys())
 	for _, note := range notes {
 		fmt.Fprintf(w, "\nwarning: %s\n", wrapWarning(note))
 	}
+}
+
+// printEffects says when the keys apply. It names them if their times differ.
+func (c SettingsChanged) printEffects(w io.Writer, cfg settings.Settings, keys []string) {
+	groups := map[string][]string{}
+	for _, key := range keys {
+		isPending := func(h HostSettings) bool { return h.Settings != nil && slices.Contains(h.Settings.Pending, key) }
+		waitsForEtcd := settings.EffectOf(cfg.Distro(), key) == settings.NeedsEtcdRestart && slices.ContainsFunc(c.Hosts, isPending)
+		if when := describeEffect(cfg, key); when != "" && (c.Changed || waitsForEtcd) {
+			groups[when] = append(groups[when], key)
+		}
+	}
+
+	for _, when := range slices.Sorted(maps.Keys(groups)) {
+		subject := "The change"
+		if len(groups) > 1 {
+			subject += " of " + strings.Join(groups[when], ", ")
+		}
+		sentences, command, _ := strings.Cut(subject+" applies "+when, "\n")
+		fmt.Fprintln(w, strings.TrimSpace(Wrap(sentences, "")+"\n"+command))
+	}
+}
+
+// describeEffect completes "The change applies". It returns "" for a key that this version does not share.
+func describeEffect(cfg settings.Settings, key string) string {
+	const (
+		live    = "within a minute, and nothing restarts."
+		restart = "within a minute, or after a running operation or rollout. Only Suffrage's "
+	)
+	switch effect := settings.EffectOf(cfg.Distro(), key); {
+	case !slices.Contains(settings.SharedKeys(), key):
+		return ""
+	case effect == settings.NeedsEtcdRestart:
+		return fmt.Sprintf("when etcd restarts.\n  → %s", advice.Run("suffrage rollout restart"))
+	case settings.IsLimit(key) && cfg.Distro().MovesVotes:
+		return fmt.Sprintf("%s A changed limit moves no vote in its first %s.", live, text.EstimateInWords(fitness.Whole*cfg.Agent.Period.Std()))
+	case effect == settings.Live:
+		return live
+	case effect == settings.RestartsController || cfg.Agentless():
+		return restart + "controllers restart."
+	}
+	return restart + "agents and controllers restart, and measure the hosts again."
+}
+
+// lateHosts names the hosts that do not apply these keys by themselves. Their Suffrage is older, or their own file
+// has changes that wait for a restart.
+func (c SettingsChanged) lateHosts(cfg settings.Settings, keys []string) []string {
+	isLate := func(key string) bool {
+		return slices.Contains(keys, key) && settings.EffectOf(cfg.Distro(), key) != settings.NeedsEtcdRestart
+	}
+	var late []string
+	for _, h := range c.Hosts {
+		if h.Settings != nil && slices.ContainsFunc(h.Settings.Pending, isLate) {
+			late = append(late, h.Host)
+		}
+	}
+	if len(late) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("on %s it applies only when Suffrage's agent restarts\n  → %s", strings.Join(late, ", "), restartAgents(late))}
 }

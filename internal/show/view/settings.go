@@ -145,7 +145,7 @@ func difference(hosts []HostSettings, key string, defaults map[string]string) st
 // pendingRestarts names the hosts whose agent or etcd runs with other settings than it would start with.
 func pendingRestarts(cfg settings.Settings, v membership.View, defaults map[string]string) []string {
 	pending := hostGroups{}
-	var hosts, members []string
+	var hosts, members, agents []string // hosts have keys that etcd reads, and agents have only others
 	for _, h := range v.Hosts {
 		if !h.Reachable || h.Facts.Settings == nil {
 			continue
@@ -157,13 +157,35 @@ func pendingRestarts(cfg settings.Settings, v membership.View, defaults map[stri
 			}
 		}
 		if slices.Sort(keys); len(keys) > 0 {
-			pending.add(strings.Join(slices.Compact(keys), ", "), h.Name)
+			keys = slices.Compact(keys)
+			pending.add(strings.Join(keys, ", "), h.Name)
+		}
+		if slices.ContainsFunc(keys, func(key string) bool { return settings.EffectOf(cfg.Distro(), key) == settings.NeedsEtcdRestart }) {
 			hosts = append(hosts, h.Name)
+		} else if len(keys) > 0 {
+			agents = append(agents, h.Name)
 		}
 	}
 	if len(pending) == 0 {
 		return nil
 	}
+	warning := "restart pending " + strings.Join(pending.lines("on %s for %s"), "; ")
+	if len(hosts) > 0 {
+		warning += "\n  → " + restartMembers(v, hosts, members)
+	}
+	if len(agents) > 0 {
+		warning += "\n  → " + restartAgents(agents)
+	}
+	return []string{warning}
+}
+
+// restartAgents is the step that applies all settings which etcd does not read. The controllers follow their agents.
+func restartAgents(hosts []string) string {
+	return advice.Sudo("systemctl restart suffrage-agent").On(strings.Join(hosts, ", ")).String()
+}
+
+// restartMembers is the step that applies etcd's settings on these hosts. On members, etcd runs with other ones.
+func restartMembers(v membership.View, hosts, members []string) string {
 	next := advice.Run("suffrage rollout restart").String()
 	if slices.ContainsFunc(v.Voters(), func(m membership.Member) bool { return !slices.Contains(hosts, m.Host) }) {
 		next += " " + strings.Join(hosts, " ") // without names it would restart every voter
@@ -175,7 +197,7 @@ func pendingRestarts(cfg settings.Settings, v membership.View, defaults map[stri
 				strings.Join(members, ", "), advice.Sudo("systemctl restart suffrage-member"))
 		}
 	}
-	return []string{"restart pending " + strings.Join(pending.lines("on %s for %s"), "; ") + "\n  → " + next}
+	return next
 }
 
 // staleMemberKeys compares what a host's etcd reports with its settings.

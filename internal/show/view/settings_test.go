@@ -27,7 +27,7 @@ func TestSettingsWarnings(t *testing.T) {
 			"a host's own file wins\n  → on h3: sudo suffrage config unset --local controller.soak"},
 		{"files differ", nil, func(h *membership.Host, _ *membership.View) { h.Facts.Settings.Own = values{"agent.period": "2s"} }, "suffrage config set agent.period VALUE"},
 		{"an agent", nil, func(h *membership.Host, _ *membership.View) { h.Facts.Settings.Pending = []string{"agent.zone"} },
-			"restart pending on h3 for agent.zone\n  → suffrage rollout restart h3"},
+			"restart pending on h3 for agent.zone\n  → on h3: sudo systemctl restart suffrage-agent\n"},
 		{"a member", nil, func(_ *membership.Host, v *membership.View) { v.Members[2].Quota = 1 << 30 }, "restart pending on h3 for member.quota\n  → suffrage rollout restart h3"},
 		{"all voters", values{"member.quota": "1GiB"}, func(*membership.Host, *membership.View) {}, "h1, h2, h3 for member.quota\n  → suffrage rollout restart\n"},
 		{"one voter", nil, func(_ *membership.Host, v *membership.View) { v.Members = v.Members[2:]; v.Members[0].Quota = 1 << 30 }, "on h3, which stops etcd meanwhile: sudo systemctl restart suffrage-member"},

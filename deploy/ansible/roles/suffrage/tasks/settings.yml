@@ -14,8 +14,8 @@
   until: suffrage_set is succeeded  # etcd may be electing
   changed_when: suffrage_set.rc == 0 and (suffrage_set.stdout | from_json).changed
 
-- name: Say how to apply them  # noqa: run-once[task] no-handler
+- name: Say when they apply  # noqa: run-once[task] no-handler
   ansible.builtin.debug:
-    msg: "To apply the settings, run on a voter: sudo suffrage rollout restart"
+    msg: "Most settings apply within a minute. To see whether one needs a restart, run on a voter: sudo suffrage config show"
   run_once: true
   when: suffrage_set is changed
