@@ -105,6 +105,13 @@ func (c cluster) bootK3s() {
 // bootPreparedK3s is bootK3s, and calls prepare for each host while it is still off.
 func (c cluster) bootPreparedK3s(prepare func(*machine)) {
 	c.t.Helper()
+	c.bootHosts(prepare)
+	c.awaitPods()
+}
+
+// bootHosts is bootPreparedK3s, but waits for no pods.
+func (c cluster) bootHosts(prepare func(*machine)) {
+	c.t.Helper()
 	program, image := findK3sForKubelets(c.t), makePodImage(c.t)
 	for i, name := range c.names {
 		m := assemble(c.t, name, fmt.Sprintf("%s%d", podsMesh, i+11))
@@ -116,7 +123,6 @@ func (c cluster) bootPreparedK3s(prepare func(*machine)) {
 		c.startK3s(m)
 	}
 	c.hosts["h1"].run("cp", "/etc/rancher/k3s/k3s.yaml", adminConfig)
-	c.awaitPods()
 }
 
 func (c cluster) awaitPods() {
@@ -165,8 +171,8 @@ func (c cluster) awaitK3s(m *machine) {
 	})
 }
 
-// installSuffrage runs init and join, shortens the times, and makes all hosts eligible.
-func (c cluster) installSuffrage() {
+// joinAll runs init and join.
+func (c cluster) joinAll() {
 	c.t.Helper()
 	h1 := c.hosts["h1"]
 	for _, name := range c.names {
@@ -180,6 +186,12 @@ func (c cluster) installSuffrage() {
 		}
 		m.run(strings.Fields(line)...)
 	}
+}
+
+// installSuffrage runs init and join, shortens the times, and makes all hosts eligible.
+func (c cluster) installSuffrage() {
+	c.t.Helper()
+	c.joinAll()
 	c.configure(clusterSettings)
 	for _, name := range c.names {
 		c.hosts[name].run("suffrage", "standby", "prepare")

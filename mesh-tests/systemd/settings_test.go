@@ -70,7 +70,7 @@ func TestSettingsAreKeptOnce(t *testing.T) {
 	shows(h1, "suffrage status", "h4", "member.quota is 1GiB on h1, h3, h4; 768MiB on h2", "restart pending on h1, h2, h3 for member.quota\n", "h2, h3 cannot hold the virtual IP of h1")
 
 	typed(h1, "suffrage config set controller.limits.wal_fsync 50ms member.heartbeat 70ms")
-	pending := shows(h1, "suffrage status", "restart pending on h4 for controller.limits.wal_fsync,")
+	pending := shows(h1, "suffrage status", "restart pending on h4 for member.heartbeat;")
 	before := map[string]string{}
 	for name, m := range f.hosts {
 		before[name] = m.show(controllerUnit, "MainPID")
