@@ -128,7 +128,8 @@ func TestPendingKeys(t *testing.T) {
 	h := newSharingHost(t, "agent: {period: 2s}\naddress: 192.0.2.10/24")
 	started := h.starts()
 	f := h.copies("agent.period 1s controller.soak 1m member.quota 4GiB agent.expose_metrics true").Facts(started)
-	if got, want := fmt.Sprint(f.Pending, f.Own, f.Granted), "[member.quota] map[agent.period:2s] map[address.ip:192.0.2.10/24]"; got != want {
+	const want = "[member.quota] map[agent.period:2s] map[address.ip:192.0.2.10/24]"
+	if got := fmt.Sprint(f.Pending, f.Own, f.Granted); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	if err := started.KeepShared(errors.New("unreadable")); err != nil || h.starts().Values()["controller.soak"] != "1m0s" {

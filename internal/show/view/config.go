@@ -181,7 +181,8 @@ func describeEffect(cfg settings.Settings, key string) string {
 	case effect == settings.NeedsEtcdRestart:
 		return fmt.Sprintf("when etcd restarts.\n  → %s", advice.Run("suffrage rollout restart"))
 	case settings.IsLimit(key) && cfg.Distro().MovesVotes:
-		return fmt.Sprintf("%s A changed limit moves no vote in its first %s.", live, text.EstimateInWords(fitness.Whole*cfg.Agent.Period.Std()))
+		wait := text.EstimateInWords(fitness.Whole * cfg.Agent.Period.Std())
+		return fmt.Sprintf("%s A changed limit moves no vote in its first %s.", live, wait)
 	case effect == settings.Live:
 		return live
 	case effect == settings.RestartsController || cfg.Agentless():
@@ -205,5 +206,6 @@ func (c SettingsChanged) lateHosts(cfg settings.Settings, keys []string) []strin
 	if len(late) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("on %s it applies only when Suffrage's agent restarts\n  → %s", strings.Join(late, ", "), restartAgents(late))}
+	return []string{fmt.Sprintf("on %s it applies only when Suffrage's agent restarts\n  → %s",
+		strings.Join(late, ", "), restartAgents(late))}
 }

@@ -71,7 +71,8 @@ func TestChangeSaysWhenItApplies(t *testing.T) {
 		want      string
 	}{
 		{why: "a limit", in: distro.K3s, keys: "controller.limits.wal_fsync", want: "The change " + limit},
-		{why: "the metrics", in: distro.K3s, keys: "agent.expose_metrics", want: "The change applies within a minute, and nothing restarts."},
+		{why: "the metrics", in: distro.K3s, keys: "agent.expose_metrics",
+			want: "The change applies within a minute, and nothing restarts."},
 		{why: "the controller reads it", in: distro.K3s, keys: "controller.soak", want: "The change " + later + "controllers restart."},
 		{why: "the agent reads it", in: distro.K3s, keys: "snapshots.keep",
 			want: "The change " + later + "agents and controllers restart, and measure the hosts again."},
