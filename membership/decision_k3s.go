@@ -150,7 +150,7 @@ func (a *assessment) rejoinAdvice(h *Host) advice.Text {
 		db = strings.TrimSuffix(db, "/etcd")
 	}
 
-	steps := advice.Textf("if it should vote again, %s%s; then %s; then %s", a.serverFlagAdvice(h),
+	steps := advice.EmptiesDatastore.Stepf("if it should vote again, %s%s; then %s; then %s", a.serverFlagAdvice(h),
 		advice.Sudo("systemctl stop k3s").On(h.Name),
 		advice.Sudo("mv %s %s.removed-%s", db, db, s.Member).On(h.Name),
 		advice.Sudo("systemctl start k3s").On(h.Name))
@@ -159,7 +159,7 @@ func (a *assessment) rejoinAdvice(h *Host) advice.Text {
 	if len(a.voters) < target || !isValidTarget(target) {
 		return steps
 	}
-	return advice.Textf("%s; that makes one voter too many, so then: %s", steps, advice.Run("suffrage target %d", target))
+	return advice.EmptiesDatastore.Stepf("%s; that makes one voter too many, so then: %s", steps, advice.Run("suffrage target %d", target))
 }
 
 // serverFlagAdvice is the first step for a server whose --server names a host that does not vote. K3s could not join there.

@@ -276,7 +276,7 @@ func needNoDatastore(a *assessment, h *Host, _ vacancy) *Refusal {
 	}
 
 	return new(owner(DatastorePresent, "", "it has an old datastore, and its etcd would start with that",
-		advice.Textf("move that datastore aside; to see how, %s", advice.Sudo("suffrage standby check").On(h.Name))))
+		advice.EmptiesDatastore.Stepf("move that datastore aside; to see how, %s", advice.Sudo("suffrage standby check").On(h.Name))))
 }
 
 // needNoQuarantine refuses a host that is in quarantine after a failed swap, or after it lost its vote.

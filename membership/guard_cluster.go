@@ -49,7 +49,8 @@ func guardClusterID(in Inputs) []Refusal {
 func (v View) unusableRefusal(why string) Refusal {
 	if len(v.Clusters) > 1 {
 		return owner(ManyClusters, "", cmp.Or(v.Error, why),
-			advice.Textf("stop etcd on the hosts of the wrong cluster, and move its datastore aside%s (docs/reference/refusals.md#many-clusters)",
+			advice.EmptiesDatastore.Stepf(
+				"stop etcd on the hosts of the wrong cluster, and move its datastore aside%s (docs/reference/refusals.md#many-clusters)",
 				advice.Optionalf("; to see their hosts: %s", advice.Run("suffrage status"))))
 	}
 	return hold(MembershipUnknown, "", why, whoAnswers)
@@ -87,8 +88,8 @@ func guardMemberIdentity(in Inputs) []Refusal {
 		if hosts := slices.Compact(slices.Sorted(slices.Values(on[id]))); len(hosts) > 1 {
 			out = append(out, owner(IdentityMismatch, strings.Join(hosts, ","),
 				fmt.Sprintf("member %s belongs to more than one host: %s", id, strings.Join(why[id], ", ")),
-				advice.Textf("find the copy, stop etcd there, and move its datastore aside; to see the member's address: %s (docs/reference/refusals.md#identity-mismatch)",
-					advice.Run("etcdctl member list"))))
+				advice.EmptiesDatastore.Stepf("find the copy, stop etcd there, and move its datastore aside; "+
+					"to see the member's address: %s (docs/reference/refusals.md#identity-mismatch)", advice.Run("etcdctl member list"))))
 		}
 	}
 	return out
@@ -188,7 +189,7 @@ func guardLearners(in Inputs) []Refusal {
 		if left >= 0 && !in.Policy.Distro().JoinsItself { // K3s would promote it by itself
 			r = owner(LearnerPresent, m.Label(),
 				"an operation added the learner "+m.Label()+" and was stopped, so nobody will promote it",
-				advice.Run("etcdctl member remove %s", m.ID)).withDetail(" (" + in.Operations[left].ID + ")")
+				removeMemberAdvice(m.ID)).withDetail(" (" + in.Operations[left].ID + ")")
 		}
 		out = append(out, r)
 	}

@@ -87,7 +87,7 @@ func (v View) describeHashes() string {
 func (in Inputs) replaceDamagedAdvice(m Member) advice.Text {
 	const page = " (docs/reference/refusals.md#data-differs)"
 	if len(in.View.Hosts) == 0 {
-		return advice.Textf("move its data directory aside and add it again, after: %s%s",
+		return advice.EmptiesDatastore.Stepf("move its data directory aside and add it again, after: %s%s",
 			advice.Run("etcdctl member remove %s", m.ID), page)
 	}
 	standbys := in.View.eligibleStandbys()
@@ -97,7 +97,7 @@ func (in Inputs) replaceDamagedAdvice(m Member) advice.Text {
 	case len(standbys) > 0:
 		return advice.Textf("%s%s", in.Open.stopFirstAdvice(), in.swapCommand(m.Label(), standbys[0]))
 	}
-	return advice.Textf("%sstop %s's etcd, then: %s%s", in.Open.stopFirstAdvice(), m.Label(),
+	return advice.LosesHost.Stepf("%sstop %s's etcd, then: %s%s", in.Open.stopFirstAdvice(), m.Label(),
 		advice.Run("suffrage remove-dead %s", m.Label()), page)
 }
 

@@ -27,7 +27,8 @@ func guardVoters(in Inputs) []Refusal {
 		case !m.Started():
 			out = append(out, owner(UnstartedMember, m.ID,
 				"the voter "+m.ID+" at "+strings.Join(m.PeerURLs, ", ")+" has never started, but it counts for the quorum",
-				advice.Textf("start its etcd, or remove it: %s", advice.Run("etcdctl member remove %s", m.ID))))
+				advice.Textf("start its etcd; %s",
+					advice.LosesHost.Stepf("if it will never start: %s", advice.Run("etcdctl member remove %s", m.ID)))))
 		case !m.Responding && slices.Contains(in.View.StoppedByQuota(), m.Host):
 			out = append(out, silentVoterRefusal(in, m.Label(), etcdProgram, m.Error, m.Since, fullServersAdvice([]string{m.Host})))
 		case !m.Responding:
@@ -98,15 +99,20 @@ func (in Inputs) goneVoterAdvice(host string) advice.Text {
 	switch m := find(in.View.Members, func(m Member) bool { return m.Label() == host }); {
 	case m == nil:
 	case !m.Started(): // remove-dead refuses such a member
-		return advice.Textf("if it is gone for good: %s%s", first, advice.Run("etcdctl member remove %s", m.ID))
+		return advice.LosesHost.Stepf("if it is gone for good: %s%s", first, advice.Run("etcdctl member remove %s", m.ID))
 	case m.Host == "": // remove-dead takes only the hosts of the host list
-		return advice.Textf("if it is gone for good: %s%s (docs/reference/refusals.md#member-unmapped)",
+		return advice.LosesHost.Stepf("if it is gone for good: %s%s (docs/reference/refusals.md#member-unmapped)",
 			first, advice.Run("etcdctl member remove %s", m.ID))
 	}
 	if h := in.View.host(host); h != nil && h.Mark.IsPinned() {
 		first = advice.Textf("%s%s, then: ", first, h.unpinAdvice())
 	}
-	return advice.Textf("if it is gone for good: %s%s", first, advice.Run("suffrage remove-dead %s", host))
+	return advice.LosesHost.Stepf("if it is gone for good: %s%s", first, advice.Run("suffrage remove-dead %s", host))
+}
+
+// removeMemberAdvice is the step for a member that only etcdctl removes.
+func removeMemberAdvice(id string) advice.Text {
+	return advice.LosesHost.Stepf("%s", advice.Run("etcdctl member remove %s", id))
 }
 
 // stopFirstAdvice returns the beginning of an advice: the command that stops the open operation. It is nil if

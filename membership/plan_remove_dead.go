@@ -32,10 +32,10 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 	case x.Host != q.Dead:
 		return reject(MembershipChanged, fmt.Sprintf("member %s is on %s, not on %s", x.ID, x.Label(), q.Dead), whoVotes)
 	case x.Learner:
-		return reject(LearnerPresent, q.Dead+" is a learner and has no vote", advice.From(advice.Run("etcdctl member remove %s", x.ID)))
+		return reject(LearnerPresent, q.Dead+" is a learner and has no vote", removeMemberAdvice(x.ID))
 	case !x.Started():
 		return reject(UnstartedMember, q.Dead+"'s etcd has never started, so there is nothing to fence",
-			advice.From(advice.Run("etcdctl member remove %s", x.ID)))
+			removeMemberAdvice(x.ID))
 	case x.Responding:
 		return reject(NotDead, q.Dead+" is not dead: its etcd answers", advice.Textf("keep it as a voter%s", a.in.offerSwap(q.Dead, "IN")))
 	}
@@ -47,7 +47,8 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 	if len(answering) < Quorum(n) {
 		return reject(BelowMinimum,
 			fmt.Sprintf("%d of %d voters answer, but %d must agree on the removal of %s", len(answering), n, Quorum(n), q.Dead),
-			advice.Textf("bring %s back, or restore a snapshot: %s", q.Dead, advice.Run("suffrage snapshot list")))
+			advice.Textf("bring %s back; %s", q.Dead,
+				advice.LosesData.Stepf("if it is gone for good, restore a snapshot: %s", advice.Run("suffrage snapshot list"))))
 	}
 	if a.in.View.Leader() == x.ID {
 		w.refusals = append(w.refusals, deadLeaderRefusal(*x))

@@ -42,8 +42,8 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 		return look
 	}
 	if s.State != ServiceEdge && s.State != ServiceSafe {
-		return advice.Textf("%s; if a majority is gone for good, run %s (docs/5-trouble/recovery.md)",
-			look, advice.Sudo("suffrage cluster reset").On("a surviving voter"))
+		return advice.Textf("%s; %s", look, advice.LosesData.Stepf("if a majority is gone for good, run %s (docs/5-trouble/recovery.md)",
+			advice.Sudo("suffrage cluster reset").On("a surviving voter")))
 	}
 	if lost := find(s.Silent, func(x Silence) bool { return !x.OnPurpose && !x.Planned }); lost != nil {
 		return advice.Textf("%s; %s", look, in.goneVoterAdvice(lost.Voter))

@@ -96,8 +96,8 @@ func (r Refusal) lastingAdvice(in Inputs) advice.Text {
 			return advice.Textf("etcd works, so repair the read that fails; to try it again: %s (docs/reference/refusals.md#membership-unknown)",
 				advice.Run("suffrage status"))
 		}
-		next := advice.Textf("bring the voters back; if most are gone for good: %s (docs/5-trouble/recovery.md)",
-			advice.Sudo("suffrage cluster reset"))
+		next := advice.Textf("bring the voters back; %s",
+			advice.LosesData.Stepf("if most are gone for good: %s (docs/5-trouble/recovery.md)", advice.Sudo("suffrage cluster reset")))
 		if starts := in.adviseServerStarts(); starts != nil {
 			next = advice.Textf("%s; %s", starts, next)
 		}
@@ -130,7 +130,8 @@ func (r Refusal) lastingAdvice(in Inputs) advice.Text {
 		if m := find(in.View.Members, func(m Member) bool { return m.Label() == r.Subject }); m != nil {
 			id = m.ID
 		}
-		return advice.Textf("see the log of etcd on %s; if nobody will promote it: %s", hosts, advice.Run("etcdctl member remove %s", id))
+		return advice.Textf("see the log of etcd on %s; %s", hosts,
+			advice.LosesHost.Stepf("if nobody will promote it: %s", advice.Run("etcdctl member remove %s", id)))
 	case ManyUnfit:
 		return in.repairSharedAdvice(first)
 	case NoTolerance:

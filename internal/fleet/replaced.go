@@ -40,10 +40,11 @@ const oldHostsPage = "docs/5-trouble/recovery.md#when-old-voters-return"
 // newerCluster describes the cluster that has replaced this host's. A host of the roster has signed r.
 func newerCluster(s settings.Settings, roster *identity.Roster, r identity.Replacement) *OtherCluster {
 	by, _ := r.Signer(roster)
-	next := advice.Textf("to join the new cluster, run %s; then type its line here, with --aside; "+
-		"to keep the old one, withdraw the proof: run %s, and switch the new fleet off; then run %s (%s)",
-		advice.Sudo("suffrage host invite").On(by.Name), advice.Sudo("rm -f %s", s.HostList().FormerFleetsFile()).On(by.Name),
+	keep := advice.LosesData.Stepf("to keep the old one, withdraw the proof: run %s, and switch the new fleet off; then run %s (%s)",
+		advice.Sudo("rm -f %s", s.HostList().FormerFleetsFile()).On(by.Name),
 		advice.Sudo("rm -f %s", s.HostList().ReplacedFile()).On("each old host"), oldHostsPage)
+	next := advice.Textf("to join the new cluster, run %s; then type its line here, with --aside; %s",
+		advice.Sudo("suffrage host invite").On(by.Name), keep)
 	return &OtherCluster{Newer: true, Hosts: []string{by.Name},
 		Text: fmt.Sprintf("%s replaced this cluster with a new one at %s; what is written here does not reach it; "+
 			"once this cluster loses its quorum, %[1]s's proof keeps its voters from starting", by.Name, text.UTCMinute(r.At)),

@@ -17,6 +17,8 @@ type Part struct {
 	Command *Command `json:"command,omitempty"`
 	// Optional marks the parts of a clause without which the sentence is still complete.
 	Optional bool `json:"optional,omitempty"`
+	// Risk marks the parts of a drastic step: "loses-host", "loses-data" or "empties-datastore". Later versions may add values.
+	Risk Risk `json:"risk,omitempty"`
 }
 
 // Step is what a function can take as a next step. A string is words without a command.
@@ -137,9 +139,9 @@ func (t Text) Has(args ...string) bool {
 	return false
 }
 
-// OmitIfWords returns nil for a text without a command. Its plain form says all, so it need not be stored or sent.
+// OmitIfWords returns nil for a text without a command or a risk. Its plain form says all, so it need not be stored or sent.
 func (t Text) OmitIfWords() Text {
-	if !t.Has() {
+	if !t.Has() && t.Risk() == "" {
 		return nil
 	}
 	return t

@@ -98,8 +98,8 @@ func describeLostQuorum(v Voter, missing []Peer) *Finding {
 		peers = JoinNames(namesOfPeers(missing))
 	}
 	return newFinding(v.Name, NoQuorum, u.For, evidence...).
-		withRemedy(advice.Textf("Bring %s back, or repair the network between them and %s. It then goes on by itself, so leave it running. "+
-			"Reset the cluster only if they are gone for good.", peers, v.Name))
+		withRemedy(advice.Textf("Bring %s back, or repair the network between them and %s. It then goes on by itself, so leave it running. %s",
+			peers, v.Name, advice.LosesData.Stepf("Reset the cluster only if they are gone for good.")))
 }
 
 func (e Evidence) describeSlowStart(v Voter) *Finding {

@@ -87,7 +87,7 @@ func fitSteps(in membership.Inputs, steps advice.Text, optional bool) (fitted ad
 		}
 
 		for _, step := range fitCommand(&in, *part.Command, fitted) {
-			step.Optional = optional
+			step.Optional, step.Risk = optional, part.Risk
 			fitted = append(fitted, step)
 		}
 	}

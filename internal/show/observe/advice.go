@@ -17,7 +17,8 @@ func adviseWithoutSuffrage(r membership.Refusal, id string) advice.Text {
 	case membership.VoterNotResponding:
 		return advice.From("wait until it answers again")
 	case membership.VoterDown:
-		return advice.Textf("start etcd on %s; if that host is gone for good: %s", r.Subject, advice.Run("etcdctl member remove %s", id))
+		return advice.Textf("start etcd on %s; %s", r.Subject,
+			advice.LosesHost.Stepf("if that host is gone for good: %s", advice.Run("etcdctl member remove %s", id)))
 	case membership.BelowMinimum:
 		return advice.Textf("add voters until there are 3, as this cluster was set up (kubeadm join --control-plane, k3s server --server, %s)",
 			advice.Run("etcdctl member add"))
@@ -71,7 +72,7 @@ func adviseOnUnstarted(m membership.Member, all []membership.Member) advice.Text
 	if m.Learner && isEmbedded(all) {
 		return advice.From(check + ". K3s removes this learner by itself after 5 minutes")
 	}
-	return advice.Textf("%s. If it will not join: %s", check, advice.Run("etcdctl member remove %s", m.ID))
+	return advice.Textf("%s. %s", check, advice.LosesHost.Stepf("If it will not join: %s", advice.Run("etcdctl member remove %s", m.ID)))
 }
 
 // shared says what is not seen through a load balancer.

@@ -73,10 +73,11 @@ func copyCautions(a fleet.Authority, quorum membership.Service, inMaintenance fu
 	case inMaintenance(a.Host):
 	case !a.Alive && len(usable) > 0:
 		warn("the CA's host "+a.Host+" does not answer",
-			advice.Textf("if it is gone for good, run %s", advice.Sudo("suffrage host replace %s", a.Host).On(strings.Join(usable, " or "))))
+			advice.LosesHost.Stepf("if it is gone for good, run %s",
+				advice.Sudo("suffrage host replace %s", a.Host).On(strings.Join(usable, " or "))))
 	case !a.Alive:
 		warn("the CA's host "+a.Host+" does not answer, and no copy is at hand",
-			advice.Textf("if the CA is lost: %s", advice.Sudo("suffrage authority reset")))
+			advice.LosesData.Stepf("if the CA is lost: %s", advice.Sudo("suffrage authority reset")))
 	case !a.Answers && !(a.Chosen && a.Want == 0): // without copies it may be offline by choice
 		warn("the CA does not run", advice.Textf("run %s", advice.Sudo("suffrage authority take").On(a.Host)))
 	case len(a.Holders) < a.Want && !a.Retiring:
