@@ -64,12 +64,17 @@ func findWholeDisk(root string, disk Disk) string {
 	return strings.TrimSpace(string(number))
 }
 
-// readWrittenBytes reads a line such as "8:0 rbytes=1 wbytes=2". A group that has not used the disk has no line.
+// readWrittenBytes reads a line such as "8:0 rbytes=1 wbytes=2". A group that has not used the disk has no line. Some kernels
+// end no line after a device without counts, as in "7:1 8:0 rbytes=1 wbytes=2". The counts belong to the last device.
 func readWrittenBytes(dir, disk string) (bytes float64, isCounted bool) {
 	stat, err := os.ReadFile(filepath.Join(dir, "io.stat"))
-	for line := range strings.Lines(string(stat)) {
-		if f := strings.Fields(line); len(f) > 2 && f[0] == disk {
-			return parseCount(strings.TrimPrefix(f[2], "wbytes=")), true
+	var device string
+	for field := range strings.FieldsSeq(string(stat)) {
+		switch key, count, isCount := strings.Cut(field, "="); {
+		case !isCount:
+			device = field
+		case key == "wbytes" && device == disk:
+			return parseCount(count), true
 		}
 	}
 	return 0, err == nil

@@ -22,6 +22,7 @@ func TestTheOtherWriterIsNamed(t *testing.T) {
 	// Each format gets a group, and its bytes on the datastore's disk. Another disk comes first.
 	versions := []string{
 		`sys/fs/cgroup/%s/io.stat "8:16 rbytes=1 wbytes=9%[2]d0 rios=1\n8:0 rbytes=7 wbytes=%[2]d rios=1 wios=2\n"`,
+		`sys/fs/cgroup/%s/io.stat "7:7 8:16 rbytes=1 wbytes=9%[2]d0\n7:1 7:0 8:0 rbytes=7 wbytes=%[2]d rios=1\n"`,
 		`sys/fs/cgroup/blkio/%s/blkio.throttle.io_service_bytes_recursive "8:16 Write 9%[2]d0\n8:0 Read 7\n8:0 Write %[2]d\nTotal 9\n"`,
 	}
 
