@@ -2,10 +2,12 @@ package journal
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"io"
 	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"suffrage/internal/rules/incident"
 )
@@ -23,7 +25,11 @@ type entry struct {
 	Process   string  `json:"_PID"`
 	Message   message `json:"MESSAGE"`
 	Transport string  `json:"_TRANSPORT"`
+	Priority  string  `json:"PRIORITY"`
 }
+
+// isError reports whether the priority is one of 0 (emerg) to 3 (err).
+func (e entry) isError() bool { return len(e.Priority) == 1 && e.Priority <= "3" }
 
 // hasTime reports whether the entry has a time with a year of four digits, as JSON needs.
 func (e entry) hasTime() bool { return e.Micros > 0 && time.UnixMicro(e.Micros).Year() < 9999 }
@@ -43,16 +49,22 @@ func (e entry) source() incident.Source {
 // message is a string, or an array of bytes if it has control characters or is no UTF-8.
 type message string
 
-func (m *message) UnmarshalJSON(data []byte) error {
-	if data[0] != '[' {
-		return json.Unmarshal(data, (*string)(m))
+func (m *message) UnmarshalJSONFrom(d *jsontext.Decoder) error {
+	if d.PeekKind() != '[' {
+		return json.UnmarshalDecode(d, (*string)(m))
 	}
 
-	var raw []byte
-	err := json.Unmarshal(data, &raw)
+	var raw []numericByte
+	err := json.UnmarshalDecode(d, &raw)
 	*m = message(raw)
 	return err
 }
+
+// numericByte keeps the decoder from expecting base64.
+type numericByte byte
+
+// lenientJSON saves two checks, which take a good part of the time.
+var lenientJSON = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 
 // readEntries passes journalctl's output to take, until that returns false. It reports whether it has read all.
 func readEntries(output io.Reader, take func(entry) bool) (hasEnded bool) {
@@ -65,7 +77,7 @@ func readEntries(output io.Reader, take func(entry) bool) (hasEnded bool) {
 		}
 
 		var e entry
-		if json.Unmarshal(line, &e) == nil && e.hasTime() && !take(e) {
+		if json.Unmarshal(line, &e, lenientJSON) == nil && e.hasTime() && !take(e) {
 			return false
 		}
 	}

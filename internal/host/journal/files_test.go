@@ -14,7 +14,7 @@ import (
 
 // journalFiles writes real journal files, and lets the real journalctl read only those.
 type journalFiles struct {
-	*testing.T
+	testing.TB
 	dir, writer string
 	now         time.Time
 	files       int
@@ -27,8 +27,8 @@ type journalFiles struct {
 	offset     time.Duration
 }
 
-func newJournalFiles(t *testing.T) *journalFiles {
-	j := &journalFiles{T: t, now: time.Now().Truncate(time.Second)}
+func newJournalFiles(t testing.TB) *journalFiles {
+	j := &journalFiles{TB: t, now: time.Now().Truncate(time.Second)}
 	for _, name := range []string{"systemd-journal-remote", "/usr/lib/systemd/systemd-journal-remote", "/lib/systemd/systemd-journal-remote"} {
 		if path, err := exec.LookPath(name); err == nil {
 			j.writer = path
@@ -202,6 +202,20 @@ func TestASleepMovesNoLine(t *testing.T) {
 	j.endFile()
 
 	j.expect(Query{}, "exit evening×1 9h0m0s")
+}
+
+func TestTheKernelIsJudgedByPriorityAndUptime(t *testing.T) {
+	j := newJournalFiles(t)
+	j.bootIn1970(10 * time.Hour)
+	j.log("_TRANSPORT=kernel\nPRIORITY=3", "noise")
+	j.setClock()
+
+	j.goTo(5 * time.Hour)
+	j.log("_TRANSPORT=kernel\nPRIORITY=4", "warning")
+	j.log("_TRANSPORT=kernel\nPRIORITY=3", "error")
+	j.endFile()
+
+	j.expect(Query{}, "kernel-trouble error×1 5h0m0s")
 }
 
 func TestTheLogOfAUnitHasItsNewestLines(t *testing.T) {

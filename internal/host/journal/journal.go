@@ -39,6 +39,8 @@ type Query struct {
 	Unit string
 	// Since is the time of the oldest line of interest. Zero means incident.Period ago, and then each boot in the journal is searched.
 	Since time.Time
+	// TimeLimit gives the reading more time than usual.
+	TimeLimit time.Duration
 	// Device is the one below the datastore, if it is known.
 	Device string
 	// Hide removes this host's own secrets from a text. It may be nil.
@@ -47,7 +49,7 @@ type Query struct {
 
 // Read reads the journal newest first, until the context ends or it reaches a limit. If there is nothing to read, the result says why.
 func Read(ctx context.Context, q Query) incident.Past {
-	ctx, cancel := context.WithTimeout(ctx, timeLimit)
+	ctx, cancel := context.WithTimeout(ctx, max(q.TimeLimit, timeLimit))
 	defer cancel()
 
 	r := newReading(q, cmp.Or(q.Since, time.Now().Add(-incident.Period)))
@@ -60,10 +62,10 @@ func Read(ctx context.Context, q Query) incident.Past {
 	switch {
 	case r.hasUnit:
 		past := r.reader.Past()
-		past.Partial = past.Partial || err != nil
+		past.Partial, past.TimedOut = past.Partial || err != nil, errors.Is(err, context.DeadlineExceeded)
 		return past
 	case ctx.Err() != nil:
-		return incident.Past{Unread: "the journal did not answer in time"}
+		return incident.Past{Unread: "the journal did not answer in time", TimedOut: errors.Is(ctx.Err(), context.DeadlineExceeded)}
 	case err != nil:
 		return incident.Past{Unread: err.Error()}
 	}
@@ -111,7 +113,7 @@ func (r *reading) readOtherBoots(ctx context.Context, q Query) error {
 
 // run reads entries newest first. It reports whether journalctl had no more.
 func (r *reading) run(ctx context.Context, arguments []string) (hasEnded bool, err error) {
-	format := []string{"--reverse", "--all", "--output=json", "--output-fields=MESSAGE,_TRANSPORT,_PID"}
+	format := []string{"--reverse", "--all", "--output=json", "--output-fields=MESSAGE,_TRANSPORT,_PID,PRIORITY"}
 	err = runJournalctl(ctx, slices.Concat(format, arguments), func(output io.Reader) bool {
 		hasEnded = readEntries(output, r.take)
 		return hasEnded

@@ -18,7 +18,7 @@ import (
 )
 
 // fakeJournalctl puts a script first in the path, and returns its folder.
-func fakeJournalctl(t *testing.T, script string) string {
+func fakeJournalctl(t testing.TB, script string) string {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "journalctl"), []byte("#!/bin/sh\ncd "+dir+"\n"+script), 0o755); err != nil {
 		t.Fatal(err)
@@ -95,7 +95,18 @@ func TestAJournalThatHangsGivesWhatItHas(t *testing.T) {
 	})
 	cancel()
 
-	if p := <-result; !p.Partial || len(p.Incidents) != 1 {
+	if p := <-result; !p.Partial || p.TimedOut || len(p.Incidents) != 1 {
+		t.Errorf("%+v", p)
+	}
+}
+
+func TestItSaysThatTheTimeRanOut(t *testing.T) {
+	fakeJournalctl(t, "cat <<'END'\n"+formatEntry(0, "hello")+"END\nexec sleep 600")
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+
+	// On a busy machine it has not even read that line.
+	if p := Read(ctx, Query{Unit: "k3s"}); !p.TimedOut || !p.Partial && p.Unread == "" {
 		t.Errorf("%+v", p)
 	}
 }

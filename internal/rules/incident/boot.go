@@ -5,8 +5,14 @@ import (
 	"time"
 )
 
-// sameSign is the time within which warnings of one kind become one sign.
-const sameSign = 10 * time.Second
+const (
+	// sameSign is the time within which warnings of one kind become one sign.
+	sameSign = 10 * time.Second
+	// sameComplaint is that time for the kinds that can go on for days.
+	sameComplaint = time.Minute
+	// sameMoment is the time within which the API server's lines count once. One client that goes away causes many.
+	sameMoment = 5 * time.Second
+)
 
 // boot collects the signs of one boot of the host, newest first.
 type boot struct {
@@ -57,20 +63,29 @@ func (b *boot) add(s sign, said remark) bool {
 // joinFlood counts a sign as a repeat of the last one, if it is one.
 func (b *boot) joinFlood(s sign) bool {
 	i, seen := b.lastOf[s.kind]
-	if !seen || !comesInFloods(s.kind) || s.at.Sub(b.signs[i].at).Abs() >= sameSign {
+	if !seen || s.at.Sub(b.signs[i].at).Abs() >= floodTime(s.kind) {
 		return false
 	}
 
 	last := &b.signs[i]
-	last.count++
-	last.total += s.total
 	last.longest = max(last.longest, s.longest)
+	if !isAboutAPI(s.kind) || last.oldestAt.Sub(s.at) >= sameMoment {
+		last.oldestAt, last.oldestText = s.at, s.text
+		last.count++
+		last.total += s.total
+	}
 	return true
 }
 
-// comesInFloods reports whether a log can have many lines of that kind in a second.
-func comesInFloods(k Kind) bool {
-	return k == SlowAnswers || k != OutOfMemory && k.cause().row().HasErrors()
+// floodTime returns the time within which lines of a kind become one sign. It is 0 unless a log can have many of them in a second.
+func floodTime(k Kind) time.Duration {
+	switch {
+	case isAboutAPI(k), k == KernelTrouble:
+		return sameComplaint
+	case k == SlowAnswers, k != OutOfMemory && k.cause().row().HasErrors():
+		return sameSign
+	}
+	return 0
 }
 
 func isAboutLife(k Kind) bool {
@@ -80,7 +95,7 @@ func isAboutLife(k Kind) bool {
 // needsQuote reports whether a sign can end a trouble that has no known cause.
 func (b *boot) needsQuote(k Kind) bool {
 	hasOne := slices.ContainsFunc(b.quoters, func(q *quoter) bool { return q.kind == k })
-	return !hasOne && slices.Contains([]Kind{fatal, ended, restarting, ready, stopped, SlowAnswers, NoLeader, leaderFound}, k)
+	return !hasOne && slices.Contains([]Kind{fatal, ended, restarting, ready, stopped, SlowAnswers, Timeouts, NoLeader, leaderFound}, k)
 }
 
 // beginQuote returns a quote that stays empty until finishQuotes.
@@ -103,6 +118,9 @@ func (b *boot) finishQuotes(isComplete func(*quoter) bool) {
 // listSigns returns them oldest first. Lines with the same time keep the order in which they were written.
 func (b *boot) listSigns() []sign {
 	signs := slices.Clone(b.signs)
+	for i := range signs {
+		signs[i].oldestText = b.makeSafe(signs[i].oldestText)
+	}
 	slices.Reverse(signs)
 	slices.SortStableFunc(signs, func(a, b sign) int { return a.at.Compare(b.at) })
 	return signs

@@ -1,8 +1,9 @@
 // Package incident finds in the log of a K3s server or an etcd what has gone wrong, and when. It does no I/O.
 //
-// lines.go has the known lines, and turns each into a sign. reader.go and boot.go collect the signs within their limits, and quote.go
-// the words around them. timeline.go goes through the signs in their order and makes incidents. exit.go explains an exit, and life.go
-// follows the starts and the boots. words.go has the sentences.
+// lines.go has the known lines, and turns each into a sign. kernel.go and apiserver.go have those of the kernel and the API server,
+// and formats.go takes a line apart. reader.go and boot.go collect the signs within their limits, and quote.go the words around them.
+// timeline.go goes through the signs in their order and makes incidents. exit.go explains an exit, and life.go follows the starts and
+// the boots. words.go has the sentences.
 //
 // Most lines show only trouble. An incident has a cause only if a line shows that cause itself. Otherwise it quotes the log. No exit,
 // start or slow request depends on one known line. Stops by the owner, reboots and the warnings of a normal start are no incident.
@@ -38,6 +39,10 @@ const (
 	SlowAnswers  Kind = "slow-answers"
 	SlowStart    Kind = "slow-start"
 	HostDown     Kind = "host-down"
+	// Timeouts and SlowAPI are about requests to the API server.
+	Timeouts      Kind = "api-timeouts"
+	SlowAPI       Kind = "slow-api"
+	KernelTrouble Kind = "kernel-trouble"
 	// These two only explain an exit.
 	Sleep    Kind = "sleep"
 	SlowExit Kind = "slow-exit"
@@ -100,7 +105,7 @@ type Incident struct {
 	Peers int `json:"peers,omitempty"`
 	// Device is the device below the datastore, if the cause is its disk.
 	Device string `json:"device,omitempty"`
-	// Reason is what the log gives as the reason for an exit, in one line without secrets.
+	// Reason is what the log gives as the reason for an exit, or the kernel's first line. It is one line without secrets.
 	Reason string `json:"reason,omitempty"`
 	// Quote is what else the log says at its end. It may be absent if the cause is known.
 	Quote *Quote `json:"quote,omitempty"`
@@ -119,7 +124,7 @@ func (i Incident) MayComeFromPeer() bool {
 	if i.Kind == Exit && i.After == "" {
 		return followsFromSlowness.MatchString(i.Reason) && i.Reason != ""
 	}
-	return i.Cause == "" && i.After != SlowExit && i.Kind != SlowStart
+	return i.Cause == "" && i.After != SlowExit && i.Kind != SlowStart && i.Kind != KernelTrouble
 }
 
 // Past is what one host's log tells.
@@ -130,6 +135,8 @@ type Past struct {
 	Since time.Time `json:"since,omitzero"`
 	// Partial is true if a limit has ended the reading.
 	Partial bool `json:"partial,omitempty"`
+	// TimedOut is true if that limit was the time.
+	TimedOut bool `json:"timed_out,omitempty"`
 	// Unread is why the log could not be read.
 	Unread string `json:"unread,omitempty"`
 	// PowerCut is the time of the last line before the host went down, if it did so only once. That is no incident.

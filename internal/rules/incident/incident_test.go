@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"suffrage/internal/rules/drastic/drastictest"
 )
 
 var (
@@ -59,6 +61,22 @@ const (
 	kernel   = "kernel: "
 	booting  = kernel + "Linux version 6.1.0"
 	podFails = `E0103 03:12:00.000000 812 pod_workers.go:1] "Error syncing pod, skipping" err="back-off 5m0s restarting failed container"`
+	// kernelError marks one with the priority "err".
+	kernelError = kernel + "<3>"
+)
+
+func klog(level, message string) string {
+	return level + "0103 03:12:00.000000     812 a.go:1] " + message
+}
+
+// trace is the first line about a slow request to the API server.
+func trace(url, took string) string {
+	return klog("I", `Trace[1]: "Get" audit-id:a1,url:`+url+",verb:GET (03-Jan-2027 03:12:00.000) (total time: "+took+"):")
+}
+
+var (
+	handlerTimeout = klog("E", "http: Handler timeout")
+	leaseTimeout   = klog("E", `Put "https://127.0.0.1:6443/apis/a/v1/leases/h1?timeout=10s": context deadline exceeded`)
 )
 
 var (
@@ -96,20 +114,24 @@ func repeat(n int, step float64, lines func(at float64) []line) (all []line) {
 func read(o Options, lines []line) Past {
 	o.Unit, o.Device = "k3s", "/dev/sda2"
 	var log []Line
-	boot := 0
+	boot, booted := 0, -1e6
 	for _, l := range lines {
 		from := Process
 		switch {
 		case l.text == booting:
 			from = Kernel
-			boot++
+			boot, booted = boot+1, l.seconds-1
 		case strings.HasPrefix(l.text, kernel):
 			from = Kernel
 		case strings.Contains(l.text, "k3s.service"):
 			from = Systemd
 		}
 		at := night.Add(time.Duration(l.seconds * float64(time.Second)))
-		log = append(log, Line{Boot: fmt.Sprint(boot), At: at, From: from, Text: strings.TrimPrefix(l.text, kernel)})
+		text, isError := strings.CutPrefix(l.text, kernelError)
+		log = append(log, Line{
+			Boot: fmt.Sprint(boot), At: at, From: from, Text: strings.TrimPrefix(text, kernel),
+			Uptime: time.Duration(l.seconds-booted) * time.Second, IsError: isError,
+		})
 	}
 
 	r := NewReader(o)
@@ -323,6 +345,88 @@ var logs = map[string]struct {
 		`[] Requests to the datastore took up to 600 ms between 03:12 and 03:13. The log says: "etcd: request stats".`,
 	},
 
+	"the API server gives requests up": {
+		every(61, 0, 20, handlerTimeout),
+		`[] Requests to the API server timed out between 03:12 and 03:32. This error came 7 times: "http: Handler timeout".`,
+	},
+	"the kubelet gives its requests up": {
+		every(5, 0, 10, leaseTimeout),
+		"[] Requests to the API server timed out at 03:12. " +
+			`This error came 5 times: "Put 'https://127.0.0.1:6443/apis/a/v1/leases/h1?timeout=10s': context deadline exceeded".`,
+	},
+	"one fsync does not tell twenty minutes of timeouts": {
+		slices.Concat(every(30, 0, 20, handlerTimeout), []line{{590, fsync("1.1s")}}, every(31, 600, 20, handlerTimeout)),
+		`[] Requests to the API server timed out between 03:12 and 03:32. This error came 7 times: "http: Handler timeout". ` +
+			"[disk-stalls] An fsync on /dev/sda2 took 1.1 s at 03:21.",
+	},
+	"a stall tells its timeouts": {
+		append(every(6, 0, 6, handlerTimeout), line{40, fsync("40s")}),
+		"[disk-stalls] An fsync on /dev/sda2 took 40 s at 03:12.",
+	},
+	"the API server is slow": {
+		every(10, 0, 30, trace("/api/v1/pods", "7250ms")),
+		"[] Requests to the API server took up to 7.2 s between 03:12 and 03:16. " +
+			`The log says: "Trace[1]: 'Get' audit-id:a1,url:/api/v1/pods,verb:GET (03-Jan-2027 03:12:00.000)".`,
+	},
+	"the host hangs, and its owner pulls the plug": {
+		slices.Concat(start(-900), repeat(60, 120, func(at float64) []line {
+			return []line{
+				{at, kernel + "nfs: server nas not responding, still trying"}, {at + 1, kernelError + "INFO: task a:1 blocked for more than 122 seconds."},
+				{at + 1, kernelError + "      Not tainted 6.1.0 #1"},
+			}
+		}), []line{{9000, booting}}, start(9010)),
+		`[] The kernel reported trouble between 03:12 and 05:10. The log says: "nfs: server nas not responding, still trying". ` +
+			`Its last line: "INFO: task a:1 blocked for more than 122 seconds".`,
+	},
+	"an error of the kernel that no table has": {
+		[]line{{0, kernelError + "xhci_hcd 0000:01:00.0: HC died; cleaning up"}},
+		`[] The kernel reported trouble at 03:12. The log says: "xhci_hcd 0000:01:00.0: HC died; cleaning up".`,
+	},
+	"one with a low priority": {
+		[]line{{0, kernel + "nvme nvme0: I/O 5 QID 1 timeout, aborting"}},
+		`[] The kernel reported trouble at 03:12. The log says: "nvme nvme0: I/O 5 QID 1 timeout, aborting".`,
+	},
+	"too little power during a boot": {
+		[]line{{0, booting}, {9, kernel + "hwmon hwmon1: Undervoltage detected!"}},
+		`[] The kernel reported trouble at 03:12. The log says: "hwmon hwmon1: Undervoltage detected!".`,
+	},
+	"the kernel's other lines about a disk error": {
+		[]line{{0, kernelError + "I/O error, dev sda, sector 8"}, {1, kernelError + "Aborting journal on device sda2-8."}},
+		"[disk-fails] The disk had I/O errors on /dev/sda2 at 03:12.",
+	},
+
+	"the noise of a boot": {
+		lines: slices.Concat([]line{{0, booting}, {1, kernelError + "x86/cpu: SGX disabled by BIOS"}, {2, kernel + "mce: [Hardware Error]: CPU 0"}},
+			start(9), []line{{60, kernelError + "usb 1-1: device descriptor read/64, error -71"}}),
+	},
+	"the kernel's errors about pods": {
+		lines: []line{
+			{0, kernelError + "Memory cgroup out of memory: Killed process 99 (java)"}, {1, kernelError + "IPVS: rr: no destination available"},
+			{2, kernelError + "Buffer I/O error on dev sdb, logical block 0"}, {2, kernelError + "EXT4-fs (sdb): Remounting filesystem read-only"},
+			{3, kernel + "traps: app[9] general protection fault ip:1 sp:2"}, {4, kernel + "cni0: port 1(veth1) entered forwarding state"},
+		},
+	},
+	"clients that go away": {
+		lines: repeat(3, 70, func(at float64) []line { return every(40, at, 0.01, handlerTimeout) }),
+	},
+	"timeouts of a start": {
+		lines: append(start(0), every(25, 10, 5, leaseTimeout)...),
+	},
+	"timeouts while the leader's host reboots": {
+		lines: append([]line{{0, peerGone("b2")}, {6, leaderLost}, {11, leaderElected}}, every(6, 11, 5, leaseTimeout)...),
+	},
+	"timeouts of others, and a refused request": {
+		lines: repeat(99, 20, func(at float64) []line {
+			return []line{
+				{at, klog("E", `Get "https://registry.example/v2/": i/o timeout`)},
+				{at, klog("E", `failed calling webhook: Post "https://hook.a.svc:443/apis/x?timeout=10s": context deadline exceeded`)},
+				{at, klog("E", `Get "https://127.0.0.1:6443/api/v1/nodes?timeout=10s": connection refused`)},
+			}
+		}),
+	},
+	"somebody follows logs, and lists much": {
+		lines: append(every(20, 0, 30, trace("/api/v1/namespaces/a/pods/b/log", "90000ms")), every(20, 900, 30, trace("/api/v1/pods", "1200ms"))...),
+	},
 	"the owner stops it": {
 		lines: []line{{0, unitStopping}, {1, leaderLost}, {1, leaseLost}, {2, exited}, {2, failed}, {2, unitStopped}, {900, unitStarting}},
 	},
@@ -383,8 +487,10 @@ func TestIncidents(t *testing.T) {
 func TestEveryIncidentHasANextStep(t *testing.T) {
 	for name, c := range logs {
 		for _, i := range read(Options{}, c.lines).Incidents {
-			if readsLog := i.Remedy("h1", "k3s").Has("journalctl", "-e", "-u"); readsLog != (i.Cause == "") {
-				t.Errorf("%s: the cause %q has the remedy %s", name, i.Cause, i.Remedy("h1", "k3s"))
+			remedy := i.Remedy("h1", "k3s")
+			readsLog := remedy.Has("journalctl", "-e", "-u") || remedy.Has("journalctl", "-e", "_TRANSPORT=kernel")
+			if readsLog != (i.Cause == "") || drastictest.Find(remedy.Plain()) != "" {
+				t.Errorf("%s: the cause %q has the remedy %s", name, i.Cause, remedy)
 			}
 		}
 	}
@@ -397,10 +503,11 @@ func TestEveryIncidentHasANextStep(t *testing.T) {
 
 func TestLastError(t *testing.T) {
 	for want, lines := range map[string][]line{
-		"bad flag":     append(crash(0, k3s("fatal", "bad flag")), line{6, k3s("error", "not ready")}),
-		notAMember:     append(crash(0, leaseLost), line{9, k3s("info", notAMember)}),
-		"cannot reach": {{0, unitStarting}, {1, k3s("error", "cannot reach")}},
-		"":             append(crash(0, leaseLost), line{20, unitStarted}, line{30, k3s("error", "some pod")}),
+		"bad flag":                      append(crash(0, k3s("fatal", "bad flag")), line{6, k3s("error", "not ready")}),
+		notAMember:                      append(crash(0, leaseLost), line{9, k3s("info", notAMember)}),
+		"etcdserver: request timed out": {{0, unitStarting}, {1, k3s("error", "etcdserver: request timed out")}},
+		"cannot reach":                  {{0, unitStarting}, {1, k3s("error", "cannot reach")}},
+		"":                              append(crash(0, leaseLost), line{20, unitStarted}, line{30, k3s("error", "some pod")}),
 	} {
 		if got := read(Options{}, lines).LastError; got != want {
 			t.Errorf("got %q, want %q", got, want)

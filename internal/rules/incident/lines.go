@@ -2,11 +2,12 @@ package incident
 
 import (
 	"cmp"
-	"encoding/json"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 
 	"suffrage/internal/rules/catalog"
 )
@@ -43,6 +44,9 @@ type sign struct {
 	isEtcds bool
 	// text is a reason, or a peer's ID.
 	text string
+	// at and text are those of the newest line that it stands for, and these are those of the oldest one.
+	oldestAt   time.Time
+	oldestText string
 	// count is how many lines it stands for. longest and total are the times that they give.
 	count          int
 	longest, total time.Duration
@@ -137,26 +141,13 @@ var usualErrors = []knownLine{
 	{"Trace[", usual}, // the many lines about one request to the API server
 }
 
-// These match the start of the kernel's lines. A pod that is killed at its own limit has "Memory cgroup" and another name.
-var (
-	oomLine     = regexp.MustCompile(`^(?:Out of memory.*: Kill|Memory cgroup out of memory: Kill.* \((?:k3s|k3s-server|etcd)\))`)
-	ioErrorLine = regexp.MustCompile(`^(?:(?:\w+: )?(?:I/O|critical \w+) error, dev |EXT4-fs error \(device )(\w+)`)
-)
-
 // followsFromSlowness matches the reasons that a slow or silent datastore leads to. Any other reason is its own explanation.
 var followsFromSlowness = regexp.MustCompile(`(?i)^$|leaderelection lost|deadline exceeded|timed? ?out|no leader|leader changed`)
 
 // wasKilled matches systemd's status after a signal.
 var wasKilled = regexp.MustCompile(`^code=(killed|dumped)`)
 
-// wakeLine is the kernel's, after a suspend.
-var wakeLine = regexp.MustCompile(`^PM: suspend exit`)
-
 var (
-	// logrusLine is K3s's own format.
-	logrusLine = regexp.MustCompile(`^time="[^"]*" level=(\w+) msg=("(?:[^"\\]|\\.)*"|\S+)`)
-	// klogLine begins a line in the format of Kubernetes.
-	klogLine = regexp.MustCompile(`^[IWEF]\d{4} [\d:.]+ +\d+ \S+\] `)
 	// lostLease is the message with which a component of Kubernetes ends the process.
 	lostLease = regexp.MustCompile(`^"?(?i:leaderelection lost)`)
 	// passedCheck is in an answer of /readyz. A quote needs its room for the check that has failed.
@@ -168,7 +159,7 @@ var (
 // parse returns what a line shows, and what it says. The kind is empty for most lines.
 func (r *Reader) parse(l Line) (sign, remark) {
 	if l.From == Kernel {
-		return sign{kind: r.parseKernel(l.Text)}, remark{}
+		return r.parseKernel(l), remark{}
 	}
 
 	s, said := r.parseByFormat(l)
@@ -177,6 +168,8 @@ func (r *Reader) parse(l Line) (sign, remark) {
 		return sign{}, remark{}
 	case isAboutLife(s.kind), lookUp(usualErrors, said.text, strings.Contains) != "":
 		return s, remark{}
+	case (s.kind == "" || s.kind == otherError) && said.tone == failure && isAPITimeout(said.text):
+		s.kind = Timeouts
 	}
 	return s, said
 }
@@ -195,15 +188,15 @@ func (r *Reader) parseByFormat(l Line) (sign, remark) {
 		return parseUnit(strings.TrimPrefix(line, r.unitPrefix))
 	}
 
-	if head := klogLine.FindString(line); head != "" {
-		return parseKubernetes(head[0], line[len(head):])
+	if level, message, isValid := cutKlog(line); isValid {
+		return parseKubernetes(level, message)
 	}
 
 	said := remark{strings.TrimSpace(line), plain}
 	if l.From == Process {
 		return sign{}, said
 	}
-	return sign{kind: cmp.Or(r.parseKernel(line), lookUp(jobLines, line, strings.HasPrefix))}, said
+	return sign{kind: cmp.Or(r.findKernelCause(line), lookUp(jobLines, line, strings.HasPrefix))}, said
 }
 
 func lookUp(table []knownLine, message string, matches func(message, text string) bool) Kind {
@@ -233,9 +226,12 @@ type etcdEntry struct {
 	Removed  string `json:"removed-remote-peer-id"`
 }
 
+// lenientJSON accepts what etcd's logger writes.
+var lenientJSON = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+
 func (r *Reader) parseEtcd(at time.Time, line string) (sign, remark) {
 	var e etcdEntry
-	if json.Unmarshal([]byte(line), &e) != nil {
+	if json.Unmarshal([]byte(line), &e, lenientJSON) != nil {
 		return sign{}, remark{}
 	}
 
@@ -276,11 +272,13 @@ func (e etcdEntry) findTime() time.Duration {
 }
 
 func parseK3s(line string) (sign, remark) {
-	m := logrusLine.FindStringSubmatch(line)
-	if m == nil {
+	level, message, isValid := cutLogrus(line)
+	if !isValid {
 		return sign{}, remark{line, plain}
 	}
-	level, message := m[1], passedCheck.ReplaceAllLiteralString(unquote(m[2]), "")
+	if strings.Contains(message, "[+]") {
+		message = passedCheck.ReplaceAllLiteralString(message, "")
+	}
 
 	kind, inDatastore := lookUp(k3sLines, message, strings.HasPrefix), kindOf(catalog.MatchDatastoreError(message))
 	switch {
@@ -309,7 +307,7 @@ func parseSlowSQL(line string) sign {
 func parseKubernetes(level byte, message string) (sign, remark) {
 	switch {
 	case level == 'I', level == 'W':
-		return sign{}, remark{text: message}
+		return parseTrace(message), remark{text: message}
 	case lostLease.MatchString(message):
 		return newFatal("leaderelection lost"), remark{}
 	case level == 'F', lookUp(kubeletLines, message, strings.HasPrefix) == fatal:
@@ -326,35 +324,6 @@ func parseUnit(message string) (sign, remark) {
 	return s, remark{message, systemds}
 }
 
-func (r *Reader) parseKernel(line string) Kind {
-	if wakeLine.MatchString(line) {
-		return Sleep
-	}
-	if oomLine.MatchString(line) {
-		return OutOfMemory
-	}
-
-	// The volumes of pods have errors too, whenever their storage restarts.
-	if m := ioErrorLine.FindStringSubmatch(line); m != nil && isOnDisk(r.options.Device, m[1]) {
-		return DiskError
-	}
-	return ""
-}
-
-// isOnDisk reports whether a device, such as /dev/sda2, is the kernel's disk or one of its partitions.
-func isOnDisk(device, disk string) bool {
-	partition, isPrefix := strings.CutPrefix(device, "/dev/"+disk)
-	if !isPrefix || partition == "" {
-		return isPrefix
-	}
-
-	// A "p" stands between two numbers, as in nvme0n1p2.
-	if endsInDigit := strings.TrimRight(disk, "0123456789") != disk; endsInDigit {
-		return partition[0] == 'p'
-	}
-	return strings.Trim(partition, "0123456789") == ""
-}
-
 // parseDuration returns 0 for what is no plausible time.
 func parseDuration(s string) time.Duration {
 	d, err := time.ParseDuration(s)
@@ -362,13 +331,4 @@ func parseDuration(s string) time.Duration {
 		return 0
 	}
 	return max(d, 0)
-}
-
-// unquote removes Go's quotes from a text, if it has any.
-func unquote(s string) string {
-	unquoted, err := strconv.Unquote(s)
-	if err != nil {
-		return s
-	}
-	return unquoted
 }

@@ -2,7 +2,6 @@ package incident
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -135,17 +134,14 @@ func (q *quoter) countError(text string) {
 	}
 }
 
-// figures differ between two repeats of one error: ports, times and IDs.
-var figures = regexp.MustCompile(`[0-9a-f]*[0-9][0-9a-f]*`)
-
 func hasSameWords(a, b string) bool {
-	return a == b || figures.ReplaceAllString(a, "") == figures.ReplaceAllString(b, "")
+	return a == b || dropFigures(a) == dropFigures(b)
 }
 
 // findRoot returns the end of a chain of errors, without figures. The start differs between repeats, because it names the object.
 func findRoot(text string) string {
 	root := text[strings.LastIndex(text, ": ")+1:]
-	return figures.ReplaceAllString(root[:min(len(root), maxReason)], "")
+	return dropFigures(root[:min(len(root), maxReason)])
 }
 
 // finish fills the quote.

@@ -55,6 +55,9 @@ type Line struct {
 	At   time.Time
 	From Source
 	Text string
+	// Uptime is the time since the boot, if the log tells. IsError is true for the priority "err" and worse ones.
+	Uptime  time.Duration
+	IsError bool
 }
 
 // Reader collects what the lines of a log show. It takes the lines of each boot newest first, and the boots in any order.
@@ -109,8 +112,9 @@ func (r *Reader) Add(l Line) bool {
 	b.hasRun = b.hasRun || l.From == Process
 
 	s, said := r.parse(l)
-	s.at, s.count, s.total = l.At, 1, s.longest
-	if s.kind == otherError && s.at.After(r.newestError.at) {
+	s.at, s.oldestAt, s.count, s.total = l.At, l.At, 1, s.longest
+	isError := s.kind == otherError || s.kind == Timeouts && s.text != ""
+	if isError && s.at.After(r.newestError.at) {
 		r.newestError = s
 	}
 	if s.kind == otherError || s.kind == SlowAnswers && s.longest < lateAnswer {

@@ -23,6 +23,9 @@ const (
 	longAnswer = 3 * time.Second
 	// manyLateAnswers within ten seconds count as one slow answer.
 	manyLateAnswers = 5
+	// manyAPIDelays is more than clients cause that give up by themselves, or ask for much. A gap of apiCalm ends a row of them.
+	manyAPIDelays = 5
+	apiCalm       = 3 * time.Minute
 	// stopDelay is how soon "Stopped" follows the end of a process that the owner has stopped.
 	stopDelay = time.Second
 	// maxPeers is more than a cluster has.
@@ -148,6 +151,11 @@ func (t *timeline) noteTrouble(s sign) {
 	case leaderFound:
 		t.endLeaderless(s.at)
 		t.record(Incident{Kind: Elections, Time: s.at, Until: s.at, Count: 1, Quote: s.quote.orNil()})
+	case KernelTrouble:
+		first, last := cmp.Or(s.oldestText, s.text), &Quote{LastLines: []string{s.text}}
+		t.record(Incident{Kind: s.kind, Time: s.oldestAt, Until: s.at, Count: s.count, Reason: first, Quote: last})
+	case Timeouts, SlowAPI:
+		t.noteAPIDelay(s)
 	default:
 		t.troubles = append(t.troubles, s)
 		t.noteSlowness(s)
@@ -165,6 +173,19 @@ func (t *timeline) noteTrouble(s sign) {
 	}
 }
 
+// noteAPIDelay leaves out those that a start or a missing leader explains.
+func (t *timeline) noteAPIDelay(s sign) {
+	if s.oldestAt.Sub(t.startedAt) < startTime || t.leaderless != nil {
+		return
+	}
+
+	i := Incident{Kind: s.kind, Time: s.oldestAt, Until: s.at, Count: s.count, Seconds: s.longest.Seconds(), Quote: s.quote.orNil()}
+	if s.kind == SlowAPI {
+		i.Quote = &Quote{LastLines: []string{s.text}}
+	}
+	t.record(i)
+}
+
 func (t *timeline) noteSlowness(s sign) {
 	if s.kind != SlowAnswers || s.longest < slowAnswer || t.now.Sub(s.at) > Recent {
 		return
@@ -179,8 +200,9 @@ func (t *timeline) noteSlowness(s sign) {
 
 // excuseRestart begins the counts anew that each restart of a server adds to.
 func (t *timeline) excuseRestart() {
-	delete(t.lastOf, Elections)
-	delete(t.lastOf, SlowAnswers)
+	for _, k := range []Kind{Elections, SlowAnswers, Timeouts, SlowAPI} {
+		delete(t.lastOf, k)
+	}
 }
 
 // deviceOf returns the datastore's device if that kind of trouble is the disk's.
@@ -242,13 +264,16 @@ func (t *timeline) record(i Incident) {
 }
 
 func (i Incident) repeats(last Incident) bool {
-	if i.Kind == HostDown {
+	switch gap := i.Time.Sub(last.Until); {
+	case i.Kind == HostDown:
 		return true
-	}
-	if i.Time.Sub(last.Until) > sameIncident || i.After != last.After {
+	case isAboutAPI(i.Kind):
+		return gap <= apiCalm
+	case gap > sameIncident, i.After != last.After:
 		return false
-	}
-	if i.Cause != "" || last.Cause != "" {
+	case i.Kind == KernelTrouble:
+		return true
+	case i.Cause != "" || last.Cause != "":
 		return i.Cause == last.Cause
 	}
 	return hasSameWords(i.Reason, last.Reason)
@@ -257,11 +282,14 @@ func (i Incident) repeats(last Incident) bool {
 // newestIncidents returns those that are worth telling, newest first.
 func (t *timeline) newestIncidents() (told []Incident) {
 	slices.SortStableFunc(t.incidents, func(a, b Incident) int { return b.Until.Compare(a.Until) })
-	for _, i := range t.incidents {
+
+	// What is normal is not told, so it tells nothing else.
+	troubles := slices.DeleteFunc(slices.Clone(t.incidents), t.isNormal)
+	for _, i := range troubles {
 		if len(told) == maxIncidents {
 			break
 		}
-		if !t.isNormal(i) && !slices.ContainsFunc(t.incidents, i.isToldBy) {
+		if !slices.ContainsFunc(troubles, i.isToldBy) {
 			told = append(told, i)
 		}
 	}
@@ -275,6 +303,8 @@ func (t *timeline) isNormal(i Incident) bool {
 		return i.Count == 1
 	case Elections:
 		return i.Count < manyElections
+	case Timeouts, SlowAPI:
+		return i.Count < manyAPIDelays || i.Until.Sub(i.Time) < lastingSlowness && slices.ContainsFunc(t.upheavals, i.isNear)
 	case SlowAnswers:
 		isStall := i.Seconds >= longAnswer.Seconds() && !slices.ContainsFunc(t.upheavals, i.isNear)
 		return i.Until.Sub(i.Time) < lastingSlowness && !isStall
@@ -298,7 +328,13 @@ func (i Incident) isToldBy(other Incident) bool {
 		return true
 	}
 
-	// Trouble that has lasted for longer than the exits is news.
-	isWithin := other.Time.Sub(i.Time) <= sameIncident && i.Until.Sub(other.Until) <= sameIncident
-	return other.After == i.Kind && isWithin
+	// Trouble that has lasted for longer than the other incident is news.
+	excess := max(other.Time.Sub(i.Time), i.Until.Sub(other.Until))
+	switch i.Kind {
+	case Timeouts, SlowAPI:
+		return excess <= apiCalm && (other.Cause != "" || slices.Contains([]Kind{Exit, NoLeader, SlowStart, SlowAnswers, Timeouts}, other.Kind))
+	case KernelTrouble: // the kernel has several lines for each of these
+		return excess <= justBefore && (other.trouble() == OutOfMemory || other.trouble() == DiskError)
+	}
+	return excess <= sameIncident && other.After == i.Kind
 }

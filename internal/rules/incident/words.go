@@ -14,8 +14,11 @@ import (
 // Describe tells the incident in whole sentences. program is "K3s" or "etcd". Times are in the zone of now.
 func (i Incident) Describe(program string, now time.Time) string {
 	sentence := i.describeTrouble(program, now)
-	if i.isExplained() {
+	switch {
+	case i.isExplained():
 		return sentence
+	case i.Kind == KernelTrouble:
+		return strings.TrimSpace(sentence + " " + DescribeLog(i.Reason, nil) + " " + i.Quote.Without(i.Reason).Describe("Its last line"))
 	}
 	return strings.TrimSpace(sentence + " " + DescribeLog(i.Reason, i.Quote))
 }
@@ -94,6 +97,12 @@ func (i Incident) describeTrouble(program string, now time.Time) string {
 		return i.describeNoLeader(when)
 	case Elections:
 		return fmt.Sprintf("etcd elected a leader %d times %s.", i.Count, when)
+	case Timeouts:
+		return fmt.Sprintf("Requests to the API server timed out %s.", when)
+	case SlowAPI:
+		return fmt.Sprintf("Requests to the API server took up to %s %s.", i.formatSeconds(), when)
+	case KernelTrouble:
+		return fmt.Sprintf("The kernel reported trouble %s.", when)
 	case SlowAnswers:
 		return fmt.Sprintf("Requests to the datastore took up to %s %s.", i.formatSeconds(), when)
 	}
@@ -156,9 +165,13 @@ func (i Incident) Remedy(host, unit string) advice.Text {
 	if remedy := i.Cause.row().AdviseAfterwards(host); remedy != nil {
 		return remedy
 	}
+	if i.Kind == KernelTrouble {
+		return advice.Textf("To read the kernel's log, run %s", advice.Sudo("journalctl -e _TRANSPORT=kernel --until @%d", i.Until.Unix()+1))
+	}
+
 	unit = strings.TrimSuffix(unit, ".service")
 	until := i.Time
-	if i.Kind == SlowStart {
+	if i.Kind == SlowStart || isAboutAPI(i.Kind) {
 		until = i.Until
 	}
 	return advice.Textf("To read the log before it, run %s", advice.Sudo("journalctl -e -u %s --until @%d", unit, until.Unix()+1))
