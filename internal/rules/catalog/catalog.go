@@ -25,16 +25,18 @@ type Row struct {
 	// Because ends the sentence "K3s exited, because". A row with errors needs it.
 	Because string
 
-	// Risk says which data the remedy can lose.
-	Risk string
-	// Remedy says what to do. Afterwards replaces it once the trouble has ended, and may be nil.
+	// Remedy says what to do. Afterwards replaces it once the trouble has ended, and may be nil. Neither may lose data or a host.
 	Remedy, Afterwards func(host string) advice.Text
+	// Repairs are the steps that may. Only AdviseWithRepairs gives them.
+	Repairs []Repair
 }
 
 // Find returns the zero value for a name that has no row.
 func Find(name string) Row {
-	if i := slices.IndexFunc(Table, func(r Row) bool { return r.Name == name }); i >= 0 {
-		return Table[i]
+	for i := range Table {
+		if Table[i].Name == name {
+			return Table[i]
+		}
 	}
 	return Row{}
 }
@@ -42,20 +44,22 @@ func Find(name string) Row {
 // MatchError returns the name of the cause that an error shows, or "".
 func MatchError(message string) string {
 	// The limit of inotify gives "no space left on device" too.
-	if strings.Contains(message, "inotify") {
+	if message == "" || strings.Contains(message, "inotify") {
 		return ""
 	}
-	return match(func(r Row) bool { return containsAny(message, r.Errors) || containsAny(message, r.DatastoreErrors) })
+	return match(func(r *Row) bool { return containsAny(message, r.Errors) || containsAny(message, r.DatastoreErrors) })
 }
 
 // MatchDatastoreError is MatchError for an error that may concern anything.
 func MatchDatastoreError(message string) string {
-	return match(func(r Row) bool { return containsAny(message, r.DatastoreErrors) })
+	return match(func(r *Row) bool { return containsAny(message, r.DatastoreErrors) })
 }
 
-func match(matches func(Row) bool) string {
-	if i := slices.IndexFunc(Table, matches); i >= 0 {
-		return Table[i].Name
+func match(matches func(*Row) bool) string {
+	for i := range Table {
+		if matches(&Table[i]) {
+			return Table[i].Name
+		}
 	}
 	return ""
 }
@@ -67,15 +71,12 @@ func containsAny(message string, parts []string) bool {
 // HasErrors reports whether an error in a log can name the cause.
 func (r Row) HasErrors() bool { return len(r.Errors)+len(r.DatastoreErrors) > 0 }
 
-// Advise says what to do while the trouble lasts. It returns nil for a row without a remedy.
+// Advise returns the gentle steps for trouble that lasts. It returns nil for a row without a remedy.
 func (r Row) Advise(host string) advice.Text {
 	if r.Remedy == nil {
 		return nil
 	}
-	if r.Risk == "" {
-		return r.Remedy(host)
-	}
-	return advice.Textf("%s %s", r.Risk, r.Remedy(host))
+	return r.Remedy(host)
 }
 
 // AdviseAfterwards says what to do once the trouble has ended.

@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"suffrage/internal/rules/drastic"
 )
 
 func TestErrorsNameTheirCause(t *testing.T) {
@@ -21,6 +23,7 @@ func TestErrorsNameTheirCause(t *testing.T) {
 		{"walpb: crc mismatch", "damaged-data", false},
 		{"error while range on /registry/pods/: database disk image is malformed", "damaged-data", true},
 		{"Failed to test etcd connection: this server is not a member of the etcd cluster. Found [a], expect: b", "not-a-member", false},
+		{"Failed to test data store connection: this server is a not a member of the etcd cluster", "not-a-member", false},
 
 		{"inotify_add_watch: no space left on device", "", false},
 		{"timed out waiting for the condition", "", false},
@@ -60,14 +63,20 @@ func TestEveryRowIsComplete(t *testing.T) {
 	}
 }
 
-func TestARemedyThatCanLoseDataSaysSoFirst(t *testing.T) {
+func TestOnlyRepairsCanLoseData(t *testing.T) {
 	for _, r := range Table {
-		for _, remedy := range []string{r.Advise("h1").Plain(), r.AdviseAfterwards("h1").Plain()} {
-			first, _, _ := strings.Cut(remedy, ". ")
-			for _, danger := range []string{"restore", "reset", "empty datastore", "delete ", "wipe"} {
-				if strings.Contains(strings.ToLower(remedy), danger) && !strings.Contains(first, "lose data") {
-					t.Errorf("%s says %q, so it needs a Risk with the words \"lose data\": %s", r.Name, danger, remedy)
+		held := r.AdviseWithRepairs("h1", Etcd, drastic.Trouble{})
+		for _, remedy := range []string{r.Advise("h1").Plain(), r.AdviseAfterwards("h1").Plain(), held.Plain()} {
+			for _, danger := range []string{"restore", "reset", "empty", "delete ", "wipe", "aside"} {
+				if strings.Contains(strings.ToLower(remedy), danger) {
+					t.Errorf("%s says %q, so that step belongs into Repairs: %s", r.Name, danger, remedy)
 				}
+			}
+		}
+
+		for _, repair := range r.Repairs {
+			if repair.Risk == "" {
+				t.Errorf("%s has a repair without a risk", r.Name)
 			}
 		}
 	}

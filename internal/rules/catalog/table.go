@@ -46,16 +46,25 @@ var Table = []Row{
 		},
 		DatastoreErrors: []string{"database disk image is malformed"},
 		Because:         "its datastore is damaged",
-		Risk:            "The repair can lose data, so first stop K3s, and copy the folder server/db of its data directory.",
-		Remedy: say("If the other servers work, let HOST rejoin them with an empty datastore. " +
-			"If it is the only one, restore a snapshot of etcd, or a backup of SQLite's state.db."),
+		Remedy:          say("Look for disk errors in the kernel log of HOST."),
+		Afterwards: say("If that error has ended and K3s works, leave its datastore as it is. Check that disk, and make a backup. " +
+			"If the error returns, see " + repairPage + "."),
+		Repairs: []Repair{
+			{Etcd, advice.EmptiesDatastore, say("If the other servers work, let HOST rejoin them with an empty datastore.")},
+			{Etcd, advice.LosesData, say("If HOST is the only server, restore a snapshot of etcd.")},
+			{SQLite, advice.LosesData, say("Then restore a backup of state.db.")},
+		},
 	},
 	{
 		Name: "not-a-member", Rank: 0, Summary: "%s is no member of its etcd cluster.",
-		Errors:  []string{"this server is not a member of the etcd cluster"},
-		Because: "etcd's member list lacks its name or its address",
-		Remedy: say("If HOST has a new address, give it the old one back, or see \"New addresses\" in docs/5-trouble/recovery.md. " +
-			"If it has a new name or was removed, it has to join the other servers again."),
+		// Older releases write "is a not a member".
+		Errors:     []string{"server is not a member of the etcd cluster", "server is a not a member of the etcd cluster"},
+		Because:    "etcd's member list lacks its name or its address",
+		Remedy:     say("If HOST has a new address, give it the old one back, or see \"New addresses\" in docs/5-trouble/recovery.md."),
+		Afterwards: say("Give HOST a fixed address and name."),
+		Repairs: []Repair{
+			{Etcd, advice.EmptiesDatastore, say("If HOST has a new name or was removed, let it rejoin the others with an empty datastore.")},
+		},
 	},
 	{
 		Name: "host-down", Rank: 0, Summary: "%s keeps going down.",
@@ -71,6 +80,10 @@ var Table = []Row{
 		Name: "no-quorum", Rank: 1, Summary: "%s has no quorum.",
 		Remedy:     say("Start the peers of HOST, or repair the network between them."),
 		Afterwards: say("Find out whether the other servers were off then, or the network was down."),
+	},
+	{
+		Name: "never-started", Rank: 1, Summary: "The member %s has never started.",
+		Remedy: say("Start its etcd at that address, so that it joins the existing cluster."),
 	},
 	{Name: "restarts", Rank: 1, Summary: "%s's etcd has restarted.", Remedy: say("Read in the log on HOST why it ended.")},
 	{Name: "hangs", Rank: 1, Summary: "%s's etcd hangs.", Remedy: say("If that lasts, restart etcd on HOST.")},

@@ -40,6 +40,7 @@ const (
 	Clients        Cause = "clients"
 	NotReady       Cause = "not-ready"
 	HostDown       Cause = "host-down"
+	NeverStarted   Cause = "never-started"
 )
 
 // Finding is one cause of trouble on one host.
@@ -47,8 +48,8 @@ type Finding struct {
 	// Host is the voter. It is empty if the evidence points to no single one.
 	Host string `json:"host"`
 	// Cause is "slow-disk", "disk-stalls", "slow-link", "lossy-link", "cut-off", "processor", "memory", "hangs", "restarts", "down",
-	// "no-quorum", "disk-full", "disk-fails", "certificate", "large-database", "clients", "not-ready", "host-down" or "unknown". K3s's log
-	// can also show "database-full", "damaged-data" and "not-a-member". Later versions may add causes.
+	// "no-quorum", "disk-full", "disk-fails", "certificate", "large-database", "clients", "not-ready", "host-down", "never-started" or
+	// "unknown". K3s's log can also show "database-full", "damaged-data" and "not-a-member". Later versions may add causes.
 	Cause Cause `json:"cause"`
 	// Summary is one sentence with the host and the cause.
 	Summary string `json:"summary"`
@@ -76,7 +77,9 @@ func (c Cause) IsHardware() bool {
 }
 
 // IsOutage reports whether the cause takes a voter out of the quorum.
-func (c Cause) IsOutage() bool { return c == Restarts || c == Hangs || c == CutOff || c == Down }
+func (c Cause) IsOutage() bool {
+	return c == Restarts || c == Hangs || c == CutOff || c == Down || c == NeverStarted
+}
 
 // Summary is one sentence with the host and the cause.
 func (c Cause) Summary(host string) string { return fmt.Sprintf(c.row().Summary, host) }
@@ -109,6 +112,7 @@ func Find(e Evidence) []Finding {
 	}
 	found = slices.Concat(files, found, e.findUnexplained(found))
 	found = append(found, listFindings(e.judgeLastError(found))...)
+	found = e.gateRepairs(found)
 
 	slices.SortStableFunc(found, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(a.Cause.row().Rank, b.Cause.row().Rank), cmp.Compare(b.delay, a.delay))

@@ -78,7 +78,7 @@ func TestFind(t *testing.T) {
 
 		{"no leader", "h2 cut-off", func() { h2.Leaderless = 9000 }},
 		{"the MTU", "h3 cut-off", func() { to3.LargeLost, h3.Silent = 50, true }},
-		{"nobody in reach", "h1 cut-off @h2", func() {
+		{"nobody in reach", "h1 no-quorum", func() {
 			h1.FailedReads, h2.Silent, h2.Unreachable, h3.Silent, h3.Unreachable = 9, true, 60_000, true, 60_000
 		}},
 
@@ -116,6 +116,7 @@ func TestFind(t *testing.T) {
 		e = healthy()
 		h1, h2, h3, to2, to3 = &e.Voters[0], &e.Voters[1], &e.Voters[2], &e.Links[0], &e.Links[1]
 		test.change()
+		takeDrasticStepsThrough(t, test.why, e)
 		found := Find(e)
 		if got := brief(found); got != test.want {
 			t.Errorf("%s: got %q, want %q", test.why, got, test.want)

@@ -34,6 +34,8 @@ type Voter struct {
 	Name string `json:"name"`
 	// Silent is true if its etcd gave no answer at all at the end of the period.
 	Silent bool `json:"silent,omitempty"`
+	// AddedAt is the peer address of a member that was added, and has never started. Its name is its ID.
+	AddedAt string `json:"added_at,omitempty"`
 	// Refused is for how long its kernel refused connections to etcd. Unreachable is for how long not even its kernel answered.
 	Refused     Millis `json:"refused,omitempty"`
 	Unreachable Millis `json:"unreachable,omitempty"`

@@ -14,6 +14,10 @@ const (
 	// manyCrashes of the host, the last one within crashesLast, mean that the next one is likely.
 	manyCrashes = 3
 	crashesLast = 30 * time.Minute
+	// A complaint lasts if it has gone on for lastingComplaint, and has come again within complaintGap. The kernel repeats its line about
+	// a task that hangs every two minutes.
+	lastingComplaint = time.Minute
+	complaintGap     = 150 * time.Second
 )
 
 // showsCause reports whether K3s's last error names a cause that may last. An old one may have been repaired.
@@ -50,6 +54,30 @@ func (e Evidence) judgeCrashes() *Finding {
 	for _, i := range e.Past.Incidents {
 		if i.Kind == incident.HostDown && i.Count >= manyCrashes && s.Now.Sub(i.Until) <= crashesLast {
 			return newFinding(s.Name, HostDown, 0, i.Describe("K3s", s.Now)).telling(i.Kind)
+		}
+	}
+	return nil
+}
+
+// judgeComplaints finds trouble of which the API server or the kernel still complains. One complaint is only an incident.
+func (e Evidence) judgeComplaints(v Voter) *Finding {
+	s := e.serverOf(v)
+	if s == nil || e.Past == nil {
+		return nil
+	}
+
+	for _, i := range e.Past.Incidents {
+		if i.Until.Sub(i.Time) < lastingComplaint || s.Now.Sub(i.Until) > complaintGap+e.Period.Duration() {
+			continue
+		}
+
+		switch evidence := i.Describe("K3s", s.Now); i.Kind {
+		case incident.Timeouts, incident.SlowAPI:
+			return newUnknown(v.Name, "K3s's API server is slow on "+v.Name+".", 0, evidence).
+				withRemedy(e.adviseOnLog(v.Name, "To see which requests are slow, run")).telling(i.Kind)
+		case incident.KernelTrouble:
+			return newUnknown(v.Name, v.Name+"'s kernel keeps reporting trouble.", 0, evidence).
+				withRemedy(i.Remedy(v.Name, e.Unit)).telling(i.Kind)
 		}
 	}
 	return nil

@@ -15,6 +15,8 @@ func (e Evidence) judgeProcess(v Voter) *Finding {
 	}
 
 	switch {
+	case v.AddedAt != "":
+		return newFinding(v.Name, NeverStarted, 0, fmt.Sprintf("It was added with the address %s, and counts for the quorum.", v.AddedAt))
 	case v.Restarts > 0:
 		return e.describeRestarts(v)
 	case v.Unready != nil:
@@ -76,7 +78,8 @@ func (e Evidence) isSilenceExplained(v Voter) bool {
 	return e.isBehindHeavyLoss(v) && isMostlyReachable && len(e.judgeLinks()) > 0
 }
 
-// isAlone reports whether one voter answers, and reaches none of several others. One failure is likelier than many.
+// isAlone reports whether one voter answers, and reaches none of several others. Its host cannot tell whether they are off, or
+// its own network is down.
 func (e Evidence) isAlone() bool {
 	inReach := e.namesOf(func(v Voter) bool { return !v.Silent || v.Unreachable == 0 })
 	if len(e.Voters) < 3 || len(inReach) != 1 {
@@ -95,8 +98,9 @@ func (e Evidence) judgeContact(v Voter) *Finding {
 
 	if e.isAlone() {
 		others := e.namesOf(func(o Voter) bool { return o.Silent })
-		return newFinding(v.Name, CutOff, e.Period, fmt.Sprintf("It cannot reach %s at all. They may also be off.", JoinNames(others))).
-			withRemedy(advice.Textf("Check the network and the firewall of %s.", v.Name)).withLookAt(others[0])
+		return newFinding(v.Name, NoQuorum, e.Period, fmt.Sprintf("It cannot reach %s at all.", JoinNames(others))).
+			withRemedy(advice.Textf("Check whether %s are off, and switch them on. If they run, check the network and the firewall of %s.",
+				JoinNames(others), v.Name))
 	}
 
 	// A voter that stands still loses its leader too.

@@ -48,8 +48,12 @@ type Server struct {
 	// Writer is nil if the control groups count no other writer on that disk.
 	Writer *Writer `json:"writer,omitempty"`
 	// SQLite is nil unless that is the datastore.
-	SQLite       *SQLite       `json:"sqlite,omitempty"`
+	SQLite *SQLite `json:"sqlite,omitempty"`
+	// External names the database of K3s's datastore-endpoint, without secrets. It is empty if the datastore is on this host.
+	External     string        `json:"external,omitempty"`
 	Certificates []Certificate `json:"certificates,omitempty"`
+	// CanJoin is true if K3s would join other servers at a start without its datastore.
+	CanJoin bool `json:"can_join,omitempty"`
 }
 
 // Unit is the state of K3s's service at the end of the period.

@@ -24,6 +24,7 @@ func healthyServer() *Server {
 // checkFindings wants the findings in brief, and some words of theirs.
 func checkFindings(t *testing.T, why string, e Evidence, want, words string) {
 	t.Helper()
+	takeDrasticStepsThrough(t, why, e)
 	found := Find(e)
 
 	var said string
@@ -81,7 +82,7 @@ func TestServerWithoutAnswer(t *testing.T) {
 			s.Quote = &incident.Quote{LastLines: []string{"bye"}}
 		}},
 		{"a known cause has its remedy", "h1 database-full, h1 restarts", "sudo suffrage db repair --k3s", func() { fails("database-full", 0) }},
-		{"its risk comes first", "h1 damaged-data, h1 restarts", "08:00. The repair can lose data,", func() { fails("damaged-data", 0) }},
+		{"the gentle step comes first", "h1 damaged-data, h1 restarts", "kernel log of h1. If there are other servers", func() { fails("damaged-data", 0) }},
 		{"an old cause may be repaired", "h1 restarts", "To see why", func() { fails("database-full", time.Hour) }},
 		{"a cause is told once", "h1 disk-full, h1 restarts", "has 0 KiB", func() { fails(DiskFull, 0); s.Data.Free = 0 }},
 
@@ -101,6 +102,9 @@ func TestServerWithoutAnswer(t *testing.T) {
 			"Bring h2 and h3 back", func() { waits(OutOfReach, OutOfReach) }},
 		{"three of five", "h1 no-quorum", "Nothing listens at h3 (10.0.0.3:2380), or a firewall rejects it. TLS fails with h4",
 			func() { waits(Answers, Refuses, Rejects, OutOfReach) }},
+		{"peers that run", "h1 no-quorum", "without this server. Compare the clocks and etcd's CA certificates on h2 and h3",
+			func() { waits(Rejects, Rejects) }},
+		{"peers whose K3s is stopped", "h1 no-quorum", "Start K3s on h2 and h3", func() { waits(Refuses, Refuses) }},
 		{"half is no majority", "h1 no-quorum", "2 of 2", func() { waits(Refuses) }},
 		{"unknown peers", "h1 no-quorum", "Bring its peers back", func() { waits(); v.Unready.Voters = 0 }},
 		{"it exits while it waits", "h1 no-quorum, h1 restarts", "", func() { waits(Refuses, Refuses); s.Unit.Restarts = 1 }},
@@ -128,6 +132,10 @@ func TestServerWithoutAnswer(t *testing.T) {
 		{"a fast disk is busy", "h1 unknown", "datastore is slow", func() { slowSQL(0); s.Disk = card; s.Disk.WriteTime = 2 }},
 		{"swapping keeps the card busy", "h1 unknown", "datastore is slow", func() { slowSQL(0); s.Disk, v.Load.SwapIns = card, 3000 }},
 		{"a busy card without slow requests", "h1 unknown", "waits for its disks", func() { sqlite(1, 0); s.Disk = card }},
+		{"an external database", "h1 unknown", "Check the load of MySQL at db:3306,", func() {
+			slowSQL(0)
+			s.SQLite, s.External = nil, "MySQL at db:3306"
+		}},
 		{"slow requests have ended", "", "", func() { slowSQL(5 * time.Minute) }},
 	} {
 		s = healthyServer()
@@ -143,6 +151,10 @@ func TestServerThatAnswers(t *testing.T) {
 	exited := func(count int) {
 		e.Past = &incident.Past{Incidents: []incident.Incident{{Kind: incident.Exit, Count: count, Until: e.Server.Now.Add(-time.Minute)}}}
 		e.Server.LastError = "timed out"
+	}
+	complained := func(k incident.Kind, lasted, ago time.Duration) {
+		until := e.Server.Now.Add(-ago)
+		e.Past = &incident.Past{Incidents: []incident.Incident{{Kind: k, Count: 9, Time: until.Add(-lasted), Until: until, Reason: "a task hangs"}}}
 	}
 	wentDown := func(count int, ago time.Duration) {
 		at := e.Server.Now.Add(-ago)
@@ -172,6 +184,17 @@ func TestServerThatAnswers(t *testing.T) {
 		}},
 		{"its host keeps going down", "h1 host-down", "went down 18 times", func() { wentDown(18, time.Minute) }},
 		{"that has ended", "", "", func() { wentDown(18, 5*time.Hour) }},
+		{"requests time out", "h1 unknown", "API server is slow on h1.", func() { complained(incident.Timeouts, time.Hour, 0) }},
+		{"they did an hour ago", "", "", func() { complained(incident.Timeouts, time.Hour, time.Hour) }},
+		{"its kernel complains", "h1 unknown", `"a task hangs". To read the kernel's`, func() { complained(incident.KernelTrouble, time.Hour, 0) }},
+		{"it did so once", "", "", func() { complained(incident.KernelTrouble, 0, 0) }},
+		{"two servers are off", "h1 no-quorum", "Check whether h2 and h3 are off, and switch them on.", func() {
+			e.Voters[0].FailedReads, e.Links = 9, nil
+			e.Voters[1], e.Voters[2] = Voter{Name: "h2", Silent: true, Unreachable: 60_000}, Voter{Name: "h3", Silent: true, Unreachable: 60_000}
+		}},
+		{"a member was only added", "4a never-started", "added with the address https://h4:2380", func() {
+			e.Voters = append(e.Voters, Voter{Name: "4a", Silent: true, AddedAt: "https://h4:2380"})
+		}},
 
 		{"old restarts", "", "", func() {}},
 		{"K3s runs in another unit", "", "", func() { *e.Server.Unit = Unit{} }},

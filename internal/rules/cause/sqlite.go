@@ -80,7 +80,12 @@ func (e Evidence) judgeSQL(v Voter) *Finding {
 
 	slow := s.SlowSQL
 	lasts := s.Now.Sub(slow.Newest) <= time.Minute+e.Period.Duration()
-	if lasts && (slow.Count >= minSlowRequests || slow.Longest >= stalledRequest) {
+	isSlow := lasts && (slow.Count >= minSlowRequests || slow.Longest >= stalledRequest)
+	if isSlow && s.External != "" {
+		f := newUnknown(v.Name, "K3s's external database answers "+v.Name+" slowly.", MillisOf(slow.Longest), s.describeSlowSQL(), s.quoteLog())
+		return f.withRemedy(advice.Textf("Check the load of %s, and the network to it.", s.External)).telling(incident.SlowAnswers)
+	}
+	if isSlow {
 		f := newUnknown(v.Name, "K3s's datastore is slow on "+v.Name+".", MillisOf(slow.Longest), s.describeSlowSQL(), waits, s.quoteLog())
 		return f.withRemedy(e.adviseOnLog(v.Name, "To see which requests are slow, run")).telling(incident.SlowAnswers)
 	}

@@ -1,6 +1,7 @@
 package cause
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -58,7 +59,7 @@ func (e Evidence) judgeAnswers(v Voter) *Finding {
 	if e.holdsReads(v) {
 		return describeHeldReads(v)
 	}
-	return e.judgeSQL(v)
+	return cmp.Or(e.judgeSQL(v), e.judgeComplaints(v))
 }
 
 func (e Evidence) describePauses(v Voter) *Finding {

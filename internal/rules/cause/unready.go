@@ -17,6 +17,8 @@ type Unready struct {
 	// IsLoading is true if it does not even serve its metrics yet. IsLeaderless is what those say.
 	IsLoading    bool `json:"loading,omitempty"`
 	IsLeaderless bool `json:"leaderless,omitempty"`
+	// HasKeys is false for a member that has never stored anything.
+	HasKeys bool `json:"has_keys,omitempty"`
 	// Voters counts those in its member list, and Peers are the other ones. Both are empty if the list is unknown.
 	Voters int    `json:"voters,omitempty"`
 	Peers  []Peer `json:"peers,omitempty"`
@@ -40,14 +42,18 @@ const (
 	OutOfReach Contact = "out-of-reach"
 )
 
-// contactWords are in the order in which a finding lists them.
+// contactWords are in the order in which a finding lists them. Both formats get the peers, and the remedy also the voter.
 var contactWords = []struct {
-	contact Contact
-	format  string
+	contact          Contact
+	evidence, remedy string
 }{
-	{OutOfReach, "No answer comes from %s."},
-	{Refuses, "Nothing listens at %s, or a firewall rejects it."},
-	{Rejects, "TLS fails with %s, so check the certificates and the clocks."},
+	{OutOfReach, "No answer comes from %s.", "Bring %s back, or repair the network from %s to %[1]s."},
+	{Refuses, "Nothing listens at %s, or a firewall rejects it.", "Start K3s on %s, or open the peer port there for %s."},
+	{
+		Rejects, "TLS fails with %s, so the cluster may work without this server.",
+		"Compare the clocks and etcd's CA certificates on %s with those on %s. " +
+			"If %[2]s was reinstalled, it has to join with K3s's settings server and token.",
+	},
 }
 
 // judgeReadiness finds out what an etcd waits for. A restart would only make it wait again.
@@ -83,23 +89,44 @@ func describeLostQuorum(v Voter, missing []Peer) *Finding {
 		"Its etcd runs and waits for a leader, so it serves no client.",
 		sentenceIf(u.Voters > 0, "It needs %d of %d voters.", u.Voters/2+1, u.Voters),
 	}
+	var steps []string
 	for _, words := range contactWords {
-		var peers []string
+		var names, peers []string
 		for _, p := range missing {
 			if p.Contact == words.contact {
-				peers = append(peers, fmt.Sprintf("%s (%s)", p.Name, p.Address))
+				names, peers = append(names, p.Name), append(peers, fmt.Sprintf("%s (%s)", p.Name, p.Address))
 			}
 		}
-		evidence = append(evidence, sentenceIf(peers != nil, words.format, JoinNames(peers)))
+		if peers != nil {
+			evidence = append(evidence, fmt.Sprintf(words.evidence, JoinNames(peers)))
+			steps = append(steps, fmt.Sprintf(words.remedy, JoinNames(names), v.Name))
+		}
 	}
 
-	peers := "its peers"
-	if len(missing) > 0 {
-		peers = JoinNames(namesOfPeers(missing))
+	if steps == nil {
+		steps = []string{fmt.Sprintf("Bring its peers back, or repair the network between them and %s.", v.Name)}
 	}
-	return newFinding(v.Name, NoQuorum, u.For, evidence...).
-		withRemedy(advice.Textf("Bring %s back, or repair the network between them and %s. It then goes on by itself, so leave it running. %s",
-			peers, v.Name, advice.LosesData.Stepf("Reset the cluster only if they are gone for good.")))
+	if !u.isRejected() {
+		steps = append(steps, v.Name+" then goes on by itself, so leave it running.")
+	}
+
+	f := newFinding(v.Name, NoQuorum, u.For, evidence...)
+	return f.withRemedy(advice.Textf("%s %s", joinSentences(steps...),
+		advice.LosesData.Stepf("Reset the cluster only if they are gone for good, because that can lose the last writes.")))
+}
+
+// isRejected reports whether TLS fails with a peer. That peer runs, and may have a quorum without this voter.
+func (u *Unready) isRejected() bool {
+	return slices.ContainsFunc(u.Peers, func(p Peer) bool { return p.Contact == Rejects })
+}
+
+// mayBeLastSurvivor reports whether the evidence allows that a majority is gone, and that this voter has the data.
+func (u *Unready) mayBeLastSurvivor() bool {
+	if u == nil || !u.HasKeys || u.isRejected() {
+		return false
+	}
+	gone := slices.DeleteFunc(slices.Clone(u.Peers), func(p Peer) bool { return p.Contact != OutOfReach })
+	return len(gone) > 0 && 2*len(gone) >= u.Voters
 }
 
 func (e Evidence) describeSlowStart(v Voter) *Finding {
