@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -38,7 +39,7 @@ func (f *etcdFlags) add(c *cobra.Command) {
 	p.StringVar(&f.etcd.Key, "key", "", "file with the key of the client certificate")
 	p.StringVar(&f.user, "user", "", "log in to etcd as NAME or NAME:PASSWORD; without a password, you are asked for it")
 	p.BoolVar(&f.k3s, "k3s", false, "use the embedded etcd of the K3s server on this host")
-	p.StringVar(&f.k3sDataDir, "k3s-data-dir", distro.K3s.Paths.DataDir, "K3s's --data-dir")
+	p.StringVar(&f.k3sDataDir, "k3s-data-dir", "", "K3s's --data-dir (default: as in K3s's settings)")
 	p.DurationVar(&f.timeout, "timeout", 2*time.Second, "timeout for one request to a member, 100ms to 1m")
 }
 
@@ -48,12 +49,17 @@ func (f *etcdFlags) given() bool {
 }
 
 // config checks the flags and finds K3s.
-func (f *etcdFlags) config() (etcd.Config, error) { return f.configWith(observe.K3s) }
+func (f *etcdFlags) config(ctx context.Context) (etcd.Config, error) {
+	return f.configWith(ctx, observe.K3s)
+}
 
-func (f *etcdFlags) configWith(findK3s func(dataDir string) (etcd.Config, error)) (etcd.Config, error) {
+// configWith also fills in K3s's data directory.
+func (f *etcdFlags) configWith(ctx context.Context, reachK3s func(observe.K3sSetup) (etcd.Config, error)) (etcd.Config, error) {
 	e := etcd.DefaultConfig()
 	if f.k3s {
-		k, err := findK3s(f.k3sDataDir)
+		setup := observe.FindK3s(ctx, f.k3sDataDir)
+		f.k3sDataDir = setup.DataDir
+		k, err := reachK3s(setup)
 		if err != nil {
 			return e, errors.New(text.Wrap(view.Width-len("suffrage: "), err.Error(), ""))
 		}
@@ -87,7 +93,7 @@ func (f *etcdFlags) use(c *cobra.Command, use func(*fleet.Client) error) error {
 		s = settings.DefaultFor(distro.K3s)
 	}
 	var err error
-	if s.Etcd, err = f.config(); err != nil {
+	if s.Etcd, err = f.config(c.Context()); err != nil {
 		return err
 	}
 	if _, err := s.Etcd.TLS(); err != nil { // the fleet would point to its settings file

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -31,7 +32,7 @@ Then it shows the figures of each member, and whether a vote could be moved now.
 With --k3s it begins with this host, so it also answers while K3s is down, waits
 for its quorum, or uses SQLite. It reads the last two days of the journal too,
 and says when K3s exited and why. If it knows no cause, it quotes the log.
-With --for it measures for that long, and answers afterwards.
+With --for it measures for that long, and may read the journal for as long.
 Ctrl-C ends the measurement early and shows what it has.
 
 It needs no agent and no settings file. It sees the disk, processor and memory of
@@ -59,14 +60,14 @@ reason for each and what this host shows; 2 wrong flags.`,
 }
 
 // options checks the flags and finds K3s.
-func (f *observeFlags) options() (observe.Options, error) {
+func (f *observeFlags) options(ctx context.Context) (observe.Options, error) {
 	o := f.o
+	var err error
+	if o.Etcd, err = f.configWith(ctx, observe.K3sServer); err != nil {
+		return o, err
+	}
 	if f.k3s {
 		o.K3s, o.K3sDataDir = true, f.k3sDataDir
-	}
-	var err error
-	if o.Etcd, err = f.configWith(observe.K3sServer); err != nil {
-		return o, err
 	}
 	if o.For < time.Second || o.For > time.Hour {
 		return o, config.Invalid(fmt.Errorf("--for %v: allowed: 1s to 1h", o.For))
@@ -78,7 +79,7 @@ func (f *observeFlags) options() (observe.Options, error) {
 }
 
 func (f *observeFlags) run(c *cobra.Command) error {
-	o, err := f.options()
+	o, err := f.options(c.Context())
 	if err != nil {
 		return err
 	}

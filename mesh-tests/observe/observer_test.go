@@ -51,7 +51,7 @@ func runObserver(name, dir, measureFor string) (err error) {
 	if o.For == 0 {
 		o.For, o.Within = time.Minute, true
 	}
-	if o.Etcd, err = observe.K3s(dir); err != nil {
+	if o.Etcd, err = observe.K3s(observe.K3sSetup{DataDir: dir}); err != nil {
 		return err
 	}
 	var screen strings.Builder

@@ -71,6 +71,11 @@ func K3sEtcdDirs(s k3sconfig.Settings, dataDir string) (etcdDir, walDir string) 
 	return d.etcdDir, d.walDir
 }
 
+// K3sDataDir returns the data directory that K3s's settings name, or else the usual one.
+func K3sDataDir(u k3sconfig.Unit, s k3sconfig.Settings) string {
+	return findK3sDataDir(u, s, distro.K3s.Paths.DataDir).Value
+}
+
 // findK3sDataDir returns K3s's data directory as an absolute path, or fallback if that is not certain. A wrapper
 // may name one that Suffrage cannot see. For a path that depends on the unit it assumes that K3s runs as root, in /,
 // if that leads to a server's data.

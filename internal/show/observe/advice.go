@@ -4,7 +4,9 @@ import (
 	"slices"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/distro"
+	"suffrage/internal/rules/drastic"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -19,6 +21,9 @@ func adviseWithoutSuffrage(r membership.Refusal, id string) advice.Text {
 	case membership.VoterDown:
 		return advice.Textf("start etcd on %s; %s", r.Subject,
 			advice.LosesHost.Stepf("if that host is gone for good: %s", advice.Run("etcdctl member remove %s", id)))
+	case membership.ManyClusters:
+		return advice.Textf("stop etcd on the hosts of the wrong cluster (docs/reference/refusals.md#many-clusters); %s",
+			advice.EmptiesDatastore.Stepf("then move its datastore aside"))
 	case membership.BelowMinimum:
 		return advice.Textf("add voters until there are 3, as this cluster was set up (kubeadm join --control-plane, k3s server --server, %s)",
 			advice.Run("etcdctl member add"))
@@ -62,6 +67,48 @@ func advise(r membership.Refusal, ob etcd.Observation) membership.Refusal {
 		r.SetNext(advice.From(next))
 	}
 	return r
+}
+
+// gateRefusals returns the refusals with only those drastic steps that fit the findings.
+func (r Report) gateRefusals() []membership.Refusal {
+	refusals := append([]membership.Refusal{}, r.ungated...)
+	for i, refusal := range refusals {
+		if refusal.NextStep().Risk() == "" {
+			continue
+		}
+
+		next := drastic.Filter(refusal.NextStep(), r.describeTrouble(refusal))
+		if len(next) == 0 {
+			next = advice.From("see docs/reference/refusals.md#" + string(refusal.Code))
+		}
+		refusals[i].SetNext(next)
+	}
+	return refusals
+}
+
+// describeTrouble needs no window, because the guards have waited for theirs.
+func (r Report) describeTrouble(refusal membership.Refusal) drastic.Trouble {
+	var host string
+	for _, v := range votersOf(r) {
+		if v.Label() == refusal.Subject {
+			host = v.name
+		}
+	}
+
+	// A host whose kernel answers is not gone, and a removal needs a quorum. Two clusters have no common one.
+	isUp := slices.ContainsFunc(r.Evidence.Voters, func(v cause.Voter) bool {
+		return v.Name == host && v.Silent && v.AddedAt == "" && (v.Refused > 0 || v.Restarts > 0)
+	})
+	isExplained := slices.ContainsFunc(r.Findings, func(f cause.Finding) bool {
+		return f.Host == host && f.Cause != cause.NeverStarted && (f.Cause.CanStopServer() || f.Cause == cause.LossyLink)
+	})
+	lacksQuorum := r.Error != "" && refusal.Code != membership.ManyClusters
+
+	t := drastic.Trouble{Lasts: true, HasGentlerCause: isUp || isExplained || lacksQuorum}
+	if r.k3s {
+		t.EmptyStart = r.Evidence.PredictEmptyStart(host)
+	}
+	return t
 }
 
 // adviseOnUnstarted says what to do about a member that was added, and has not joined.

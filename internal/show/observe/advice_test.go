@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
+	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/drastic/drastictest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -56,10 +59,52 @@ func TestAdvice(t *testing.T) {
 			if strings.Contains(r.Next, "suffrage ") {
 				t.Errorf("%s: %s → %s: there is no installation", test.why, r, r.Next)
 			}
+			if words := drastictest.FindUnmarked(r.NextStep()); words != "" {
+				t.Errorf("%s: %q lacks its risk", test.why, words)
+			}
 			found = found || r.Code == test.code && strings.Contains(r.Next, test.want)
 		}
 		if !found {
 			t.Errorf("%s: no %s with %q", test.why, test.code, test.want)
+		}
+	}
+}
+
+func TestRefusalsPassTheGate(t *testing.T) {
+	damaged := membership.Refusal{Code: membership.DataDiffers, Subject: "h2-5e1f0a2b"}
+	damaged.SetNext(advice.EmptiesDatastore.Stepf("move its data directory aside"))
+	down := membership.Refusal{Code: membership.VoterDown, Subject: damaged.Subject}
+	split := membership.Refusal{Code: membership.ManyClusters}
+
+	var r Report
+	var h2 *cause.Voter
+	for _, test := range []struct {
+		why     string
+		refusal membership.Refusal
+		change  func()
+		isShown bool
+	}{
+		{"its host is off", down, func() { h2.Silent, h2.Unreachable = true, 60_000 }, true},
+		{"its host is up", down, func() { h2.Silent, h2.Refused = true, 60_000 }, false},
+		{"its etcd hangs", down, func() { h2.Silent, h2.Pauses = true, cause.Times{9000: 1} }, false},
+		{"no quorum could remove it", down, func() { h2.Silent, h2.Unreachable, r.Error = true, 60_000, "no quorum" }, false},
+
+		{"its settings are unknown", damaged, func() {}, false},
+		{"it would join", damaged, func() { r.Evidence.Server = &cause.Server{Name: "h2", CanJoin: true} }, true},
+		{"two clusters of K3s", split, func() { r.Error = "two clusters" }, false},
+		{"two of a plain etcd", split, func() { r.Error, r.k3s = "two clusters", false }, true},
+	} {
+		r = fastK3s(3).Report
+		r.ungated = []membership.Refusal{advise(test.refusal, etcd.Observation{Reached: map[string]string{}})}
+
+		// A run judges twice: without this host's server, and then with it.
+		r = r.withEvidence(cause.Evidence{Period: 60_000, Voters: []cause.Voter{{Name: "h1"}, {Name: "h2"}, {Name: "h3"}}})
+		h2 = &r.Evidence.Voters[1]
+		test.change()
+
+		next := r.withEvidence(r.Evidence).Refusals[0].NextStep()
+		if len(next) == 0 || (next.Risk() != "") != test.isShown || drastictest.FindUnmarked(next) != "" {
+			t.Errorf("%s: %q", test.why, next)
 		}
 	}
 }

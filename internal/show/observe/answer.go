@@ -22,13 +22,15 @@ type Answer struct {
 	Verdict string
 	// Effect is what follows for the cluster's writes. Remedy is what to do, and Move whether moving a vote would help.
 	Effect, Remedy, Move string
+	// Drastic has the steps that can lose data or a host. They come after all others.
+	Drastic string
 	// Gaps say what could not be measured, and how to measure it.
 	Gaps []string
 }
 
 // Lines returns all parts but the gaps, in the order in which the owner reads them.
 func (a Answer) Lines() []string {
-	all := strings.Join([]string{a.Past, a.Events, a.Verdict, a.Effect, a.Remedy, a.Move, a.Earlier, a.Reach}, "\n")
+	all := strings.Join([]string{a.Past, a.Events, a.Verdict, a.Effect, a.Remedy, a.Move, a.Earlier, a.Reach, a.Drastic}, "\n")
 	return strings.FieldsFunc(all, func(r rune) bool { return r == '\n' })
 }
 
@@ -76,7 +78,11 @@ func (r Report) answerForNow() Answer {
 	}
 	for _, f := range r.Findings {
 		a.Verdict += f.Summary + " " + f.Evidence + "\n"
-		a.Remedy += f.Next.String() + "\n"
+		gentle, drastic := f.Next.SplitDrastic()
+		a.Remedy += gentle.String() + "\n"
+		for _, step := range drastic {
+			a.Drastic += step.String() + "\n"
+		}
 	}
 	switch {
 	case r.hasNoEtcd:
@@ -87,8 +93,8 @@ func (r Report) answerForNow() Answer {
 	case len(d.slow) > 0:
 		a.Effect, a.Move = d.describeEffect(), d.describeMove()
 	case len(r.Findings) == 0:
-		a.Verdict = d.describeNothingSlow(r.hadTrouble() || len(r.Events) > 0)
-		isAllClear := len(d.listGaps()) == 0 && !r.hadTrouble()
+		a.Verdict = d.describeNothingSlow(r.mayHaveHadTrouble() || len(r.Events) > 0)
+		isAllClear := len(d.listGaps()) == 0 && !r.mayHaveHadTrouble()
 		if isAllClear && len(d.voters) > 1 {
 			a.Move = "Suffrage would gain little speed here."
 		}
@@ -114,7 +120,7 @@ func (r Report) addOtherDatastore(a Answer) Answer {
 	}
 
 	if len(r.Findings) == 0 {
-		a.Verdict = fmt.Sprintf("This run found nothing wrong with K3s's host or its files%s. %s.", sayNow(r.hadTrouble()), db)
+		a.Verdict = fmt.Sprintf("This run found nothing wrong with K3s's host or its files%s. %s.", sayNow(r.mayHaveHadTrouble()), db)
 	}
 	a.Gaps = []string{"This K3s keeps its data in SQLite, so there are no votes. Only its log tells of slow requests, from 1 s on."}
 	return a

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/rules/cause"
 	"suffrage/membership"
 	"suffrage/probes"
@@ -164,6 +165,9 @@ func TestAnswer(t *testing.T) {
 			want: "Nothing that this run could measure is slow. … " + unseen + " The link to h3 could not be measured."},
 		{why: "no quorum", changes: []change{noQuorum, down(2), down(3)}, want: "h2 does not answer. … h3 does not answer. …"},
 		{why: "no quorum, and a slow disk", changes: []change{noQuorum, down(1), down(2), fsyncs(1, slow)}, want: "… h1's disk is slow. …"},
+		{why: "a member that was only added", voters: 4, changes: []change{noQuorum, down(3), down(4), edit(4, func(m *Member) {
+			m.Name, m.Role, m.PeerURLs = "", "unstarted", []string{"https://h4:2380"}
+		})}, want: "The member 4 has never started. It was added with the address https://h4:2380, … h3 does not answer. …"},
 		{why: "a learner does not count", voters: 4, changes: []change{fsyncs(4, slow), edit(4, func(m *Member) { m.Role = "learner" })},
 			want: "Nothing that this run could measure is slow. … " + unseen},
 
@@ -188,6 +192,16 @@ func TestAnswer(t *testing.T) {
 				t.Errorf("got:  %s\nwant: %s", got, test.want)
 			}
 		})
+	}
+}
+
+func TestDrasticStepsComeLast(t *testing.T) {
+	r := Report{Error: "no quorum", Findings: []cause.Finding{
+		{Summary: "Damage.", Next: advice.Textf("Look. %s", advice.LosesData.Stepf("Restore."))},
+		{Summary: "Exit.", Next: advice.From("Read.")},
+	}}
+	if got := strings.Fields(strings.Join(r.Answer().Lines(), " ")); !slices.Equal(got, []string{"Damage.", "Exit.", "Look.", "Read.", "Restore."}) {
+		t.Error(got)
 	}
 }
 

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
 	"suffrage/probes"
 )
@@ -35,6 +37,9 @@ func gatherEvidence(r Report, run measurement) cause.Evidence {
 		out.Earlier = got.page.earlier(r.At.Add(-r.For.Std()))
 		if got.page.hasRestarted() {
 			out.Restarts = max(out.Restarts, 1)
+		}
+		if v.Role == "unstarted" {
+			out.AddedAt = text.Line(strings.Join(v.PeerURLs, ", "))
 		}
 		if isSilent(v) {
 			// A ping does not tell which member answers. Status does.

@@ -17,7 +17,7 @@ import (
 // report judges what was seen at the start, at the end and in between.
 func report(o Options, first, last etcd.Observation, run measurement, data *membership.Data) Report {
 	r := Report{Version: ReportVersion, At: last.At, For: fitness.Duration(o.For), ClusterID: last.ClusterID, Error: last.Error,
-		Members: []Member{}, Alarms: append([]membership.Alarm{}, last.Alarms...), Troubles: append([]etcd.Trouble{}, last.Troubles...), Refusals: []membership.Refusal{}}
+		Members: []Member{}, Alarms: append([]membership.Alarm{}, last.Alarms...), Troubles: append([]etcd.Trouble{}, last.Troubles...)}
 	if last.DowngradeTold {
 		r.Downgrade = &last.Downgrade
 	}
@@ -70,7 +70,7 @@ func report(o Options, first, last etcd.Observation, run measurement, data *memb
 		return cmp.Or(cmp.Compare(a.Label(), b.Label()), cmp.Compare(a.ID, b.ID))
 	})
 	for _, refusal := range guards(view, limits, o.flavour()) {
-		r.Refusals = append(r.Refusals, advise(refusal, last))
+		r.ungated = append(r.ungated, advise(refusal, last))
 	}
 	var evidence cause.Evidence
 	if len(last.Clusters) == 0 { // the members of two clusters are not each other's peers
@@ -82,6 +82,7 @@ func report(o Options, first, last etcd.Observation, run measurement, data *memb
 func (r Report) withEvidence(e cause.Evidence) Report {
 	r.Evidence, r.Events, r.Findings = e, e.Events(), append([]cause.Finding{}, cause.Find(e)...)
 	r.Past, r.Counted = e.Past, e.Counted()
+	r.Refusals = r.gateRefusals()
 	return r
 }
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
@@ -16,25 +17,22 @@ import (
 // k3sEndpoints are where K3s's etcd may listen. It takes one of them, by the cluster's addresses.
 var k3sEndpoints = []string{"https://127.0.0.1:2379", "https://[::1]:2379"}
 
-// sqliteFile is below the data directory.
-const sqliteFile = "server/db/state.db"
-
 // K3s is how to reach the embedded etcd that the K3s server on this host uses.
-func K3s(dataDir string) (etcd.Config, error) {
-	if err := hasEtcd(dataDir); err != nil {
+func K3s(k K3sSetup) (etcd.Config, error) {
+	if err := hasEtcd(k); err != nil {
 		return etcd.DefaultConfig(), err
 	}
-	return K3sServer(dataDir)
+	return K3sServer(k)
 }
 
 // K3sServer is like K3s, but accepts a server with any datastore. Run can still look at its host.
-func K3sServer(dataDir string) (etcd.Config, error) {
+func K3sServer(k K3sSetup) (etcd.Config, error) {
 	c := etcd.DefaultConfig()
-	if err := hasServer(dataDir); err != nil {
+	if err := hasServer(k.DataDir); err != nil {
 		return c, err
 	}
 
-	dir := filepath.Join(dataDir, "server", "tls", "etcd")
+	dir := filepath.Join(k.DataDir, "server", "tls", "etcd")
 	c.Endpoints = slices.Clone(k3sEndpoints)
 	c.CA, c.Cert, c.Key = filepath.Join(dir, "server-ca.crt"), filepath.Join(dir, "client.crt"), filepath.Join(dir, "client.key")
 	for _, f := range []string{c.CA, c.Cert, c.Key} {
@@ -68,25 +66,32 @@ func hasServer(dataDir string) error {
 
 // hasEtcd says which datastore K3s has here, where it is not the embedded etcd. The
 // certificates in server/tls/etcd tell nothing: K3s always makes them.
-func hasEtcd(dataDir string) error {
-	if err := hasServer(dataDir); err != nil {
+func hasEtcd(k K3sSetup) error {
+	if err := hasServer(k.DataDir); err != nil {
 		return err
 	}
 
+	// K3s prefers etcd's log to its settings (assignManagedDriver in its pkg/cluster). Any other file may be left from before.
+	below := func(file string) string { return filepath.Join(k.DataDir, "server", file) }
+	if found, err := there(below("db/etcd/member/wal")); found || err != nil {
+		return err
+	}
+	if external := k.describeExternal(); external != "" {
+		return explainExternal(external, strings.HasPrefix(k.endpoint(), "http"))
+	}
+
 	for _, is := range []struct {
-		file string // below the data directory
-		err  error  // nil where there is an etcd
+		file string
+		err  error // nil where there is an etcd
 	}{
-		{"server/db/etcd/member/wal", nil},
 		// A server with --disable-etcd has a way to the other servers' etcd at the same port.
-		{"server/etc/k3s-etcd-server-load-balancer.json", nil},
-		{sqliteFile, fmt.Errorf("this K3s keeps its data in SQLite (%s), not in etcd: there are no votes to look at",
-			filepath.Join(dataDir, sqliteFile))},
+		{below("etc/k3s-etcd-server-load-balancer.json"), nil},
+		{k.sqliteFile(), fmt.Errorf("this K3s keeps its data in SQLite (%s), not in etcd: there are no votes to look at", k.sqliteFile())},
 		// etcd-arg may move the log, or all of etcd's files. K3s writes config whenever it starts etcd.
-		{"server/db/etcd/member", nil},
-		{"server/db/etcd/config", nil},
+		{below("db/etcd/member"), nil},
+		{below("db/etcd/config"), nil},
 	} {
-		found, err := there(filepath.Join(dataDir, is.file))
+		found, err := there(is.file)
 		if err != nil {
 			return err
 		}
@@ -97,7 +102,17 @@ func hasEtcd(dataDir string) error {
 	return advice.Errorf("%s has no files of an embedded etcd. If K3s runs with another --data-dir, name it with --k3s-data-dir. "+
 		"If it has an external datastore that is an etcd, run: %s, "+
 		"with K3s's --datastore-endpoint, --datastore-cafile, --datastore-certfile and --datastore-keyfile. Other databases have no votes to look at",
-		dataDir, advice.Run("suffrage observe --endpoints URL --cacert FILE --cert FILE --key FILE"))
+		k.DataDir, observeElsewhere)
+}
+
+var observeElsewhere = advice.Run("suffrage observe --endpoints URL --cacert FILE --cert FILE --key FILE")
+
+func explainExternal(database string, isEtcd bool) error {
+	if !isEtcd {
+		return fmt.Errorf("K3s keeps its data in an external datastore (%s), so there are no votes to look at", database)
+	}
+	return advice.Errorf("K3s keeps its data in an external datastore (%s). To look at that, take the values of K3s's "+
+		"--datastore-endpoint, --datastore-cafile, --datastore-certfile and --datastore-keyfile, and run: %s", database, observeElsewhere)
 }
 
 func there(path string) (bool, error) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/drastic"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -39,7 +40,8 @@ func clarify(ob etcd.Observation) etcd.Observation {
 				t.What, t.Next = m.Error, localOnlyAdvice
 			}
 			if !m.Started() {
-				t.What, t.Next = m.Error, adviseOnUnstarted(*m, ob.Members).String()
+				trouble := drastic.Trouble{Lasts: true, HasGentlerCause: ob.Error != ""} // a removal needs a quorum
+				t.What, t.Next = m.Error, drastic.Filter(adviseOnUnstarted(*m, ob.Members), trouble).String()
 			}
 		}
 	}

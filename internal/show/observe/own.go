@@ -29,6 +29,7 @@ const (
 type ownServer struct {
 	o        Options
 	began    time.Time
+	setup    K3sSetup
 	files    serverFiles
 	readUnit func(context.Context) *cause.Unit
 	unit     k3sUnit
@@ -56,12 +57,12 @@ func (o Options) watchOwnServer(ctx context.Context) *ownServer {
 	}
 
 	s := &ownServer{o: o, began: time.Now(), unit: o.findK3sUnit()}
-	s.files, s.readUnit = readServerFiles(ctx, o.K3sDataDir), watchUnit(ctx, s.unit)
+	s.setup = readSetup(ctx, s.unit, o.K3sDataDir)
+	s.files, s.readUnit = readServerFiles(ctx, s.setup), watchUnit(ctx, s.unit)
 	s.disk, s.writers = pressure.ReadDisk("/", s.files.disk, time.Now()), pressure.ReadWriters("/", s.files.disk, time.Now())
 
-	settings := readSettings(ctx, s.unit)
-	s.hide = hideSecrets(settings, s.files.token)
-	if !runsAPIServer(settings) {
+	s.hide = hideSecrets(s.setup.settings, s.files.token)
+	if !runsAPIServer(s.setup.settings) {
 		s.files.apiServer = ""
 	}
 	s.endAPIChecks = watchAPIServer(ctx, o.K3sDataDir, s.files.apiServer)
@@ -206,7 +207,7 @@ func (s *ownServer) addEvidence(ctx context.Context, e cause.Evidence) cause.Evi
 // describe reads the files again, because they may have changed during the run.
 func (s *ownServer) describe(ctx context.Context, name string, past *incident.Past) *cause.Server {
 	ctx = context.WithoutCancel(ctx)
-	server := readServerFiles(ctx, s.o.K3sDataDir).Server
+	server := readServerFiles(ctx, s.setup).Server
 	if server.Data == nil {
 		server = s.files.Server
 	}

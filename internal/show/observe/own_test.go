@@ -64,7 +64,7 @@ func newFakeServer(t *testing.T) *fakeServer {
 	s.issueCertificates(time.Now().Add(time.Hour))
 
 	var err error
-	s.o.Etcd, err = K3sServer(s.o.K3sDataDir)
+	s.o.Etcd, err = K3sServer(K3sSetup{DataDir: s.o.K3sDataDir})
 	s.must(err)
 	s.o.Etcd.Endpoints, s.o.Etcd.Timeout = []string{"https://" + s.closedPort()}, fitness.Duration(200*time.Millisecond)
 	return s
@@ -228,7 +228,7 @@ func TestFoldersAreThoseOfEtcd(t *testing.T) {
 	data := filepath.Dir(s.write("elsewhere/db", ""))
 	s.write("db/etcd/config", "data-dir: elsewhere\nlisten-metrics-urls: http://192.0.2.1:2381\n")
 
-	files := inspectDataDir(s.o.K3sDataDir)
+	files := inspectDataDir(K3sSetup{DataDir: s.o.K3sDataDir})
 	if files.Data == nil || files.Data.Path != data || files.Data.Size == 0 || files.Log != files.Data {
 		t.Errorf("got %+v and %+v, want %s", files.Data, files.Log, data)
 	}

@@ -3,11 +3,13 @@ package observe
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/host/journal"
 	"suffrage/internal/rules/cause"
@@ -41,7 +43,10 @@ func (p pages) earlier(began time.Time) *cause.Earlier {
 	return e
 }
 
-func (r Report) hadTrouble() bool { return len(r.Counted) > 0 || len(r.rankIncidents()) > 0 }
+// mayHaveHadTrouble is also true if a part of the journal is unread.
+func (r Report) mayHaveHadTrouble() bool {
+	return len(r.Counted) > 0 || len(r.rankIncidents()) > 0 || r.Past != nil && (r.Past.Partial || r.Past.TimedOut)
+}
 
 // addPast adds what happened before the run. Trouble that lasts matters more, so it stays first.
 func (r Report) addPast(a Answer) Answer {
@@ -63,7 +68,27 @@ func (r Report) addPast(a Answer) Answer {
 	default:
 		a.Reach = describeReach(*p, now, len(r.Findings)+len(r.Counted) > 0)
 	}
+	if p := r.Past; p != nil && (p.Partial || p.TimedOut) {
+		a.Gaps = append(a.Gaps, r.adviseOnUnread(*p).String())
+	}
 	return a
+}
+
+// adviseOnUnread says how to read the rest of the journal. The reading gets as much time as --for names.
+func (r Report) adviseOnUnread(p incident.Past) advice.Text {
+	const longestRun = time.Hour
+	if p.TimedOut && r.For.Std() < longestRun {
+		// Half as much again allows for a busier night.
+		took, share := max(r.For.Std(), time.Minute), max(p.Covers, time.Hour).Hours()/incident.Period.Hours()
+		minutes := int(min(math.Ceil(1.5*took.Minutes()/share), longestRun.Minutes()))
+		return advice.Textf("The time ran out, so this run may have missed earlier trouble. To read the whole journal, add --for %dm.", minutes)
+	}
+
+	read := advice.Sudo("journalctl -e -u %s", strings.TrimSuffix(r.Evidence.Unit, ".service"))
+	if !p.Since.IsZero() {
+		read = read.With("--until", fmt.Sprintf("@%d", p.Since.Unix()))
+	}
+	return advice.Textf("This run may have missed earlier trouble. To read on, run %s", read)
 }
 
 // rankIncidents returns the exits and crashes, and then the other incidents, the newest of each first. It leaves out one that lasts,
@@ -97,10 +122,10 @@ func (r Report) rankIncidents() []incident.Incident {
 func (r Report) describeIncidents(all []incident.Incident, now time.Time) (lines []string) {
 	hasQuoted := r.Evidence.Server != nil && r.Evidence.Server.LastError != "" && len(r.Findings) > 0
 	for _, i := range all[:min(len(all), toldIncidents)] {
-		if hasQuoted {
+		if hasQuoted && i.Kind != incident.KernelTrouble {
 			i.Quote = nil
 		}
-		hasQuoted = hasQuoted || i.Quote != nil && i.Cause == ""
+		hasQuoted = hasQuoted || i.Quote != nil && i.Cause == "" && i.Kind != incident.KernelTrouble
 		lines = append(lines, i.Describe("K3s", now))
 	}
 
@@ -164,7 +189,7 @@ func describeReach(p incident.Past, now time.Time, hasOtherTrouble bool) string 
 	}
 
 	// The journal's silence is no all-clear beside other evidence.
-	if len(p.Incidents) == 0 && !hasOtherTrouble {
+	if len(p.Incidents) == 0 && !hasOtherTrouble && !p.Partial {
 		sentence += " It shows no incident."
 	}
 	if !p.PowerCut.IsZero() {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/rules/drastic/drastictest"
 	"suffrage/internal/rules/incident"
 )
 
@@ -41,7 +42,10 @@ func TestAnswerTellsThePast(t *testing.T) {
 	quoted := lostLease
 	quoted.Quote = &incident.Quote{Repeated: "no route", Repeats: 7}
 
+	damage := incident.Incident{Kind: incident.Exit, Time: night, Count: 1, After: incident.DamagedData, Cause: "damaged-data"}
+
 	const calm = "Nothing is slow. The disk of h1 meets etcd's guidance. "
+	const calmNow = "Nothing is slow now. The disk of h1 meets etcd's guidance. "
 	for name, c := range map[string]struct {
 		voters  int
 		changes []change
@@ -76,8 +80,15 @@ func TestAnswerTellsThePast(t *testing.T) {
 
 		"a short journal": {1, []change{past(incident.Past{Since: night, Covers: 5 * time.Hour})},
 			calm + "This host's journal goes back to 03:12. It shows no incident."},
-		"a large journal": {1, []change{past(incident.Past{Since: night, Partial: true})},
-			calm + "This host's journal was read only back to 03:12. It shows no incident."},
+		"a full reader": {1, []change{past(incident.Past{Since: night, Partial: true})},
+			calmNow + "This host's journal was read only back to 03:12. This run may have missed earlier trouble. " +
+				"To read on, run sudo journalctl -e -u k3s --until @…"},
+		"the time runs out": {1, []change{past(incident.Past{Since: night, Covers: 5 * time.Hour, Partial: true, TimedOut: true})},
+			calmNow + "This host's journal was read only back to 03:12. The time ran out, so this run may have missed earlier trouble. " +
+				"To read the whole journal, add --for 15m."},
+		"it does so before the first line": {1, []change{past(incident.Past{Unread: "the journal did not answer in time", TimedOut: true})},
+			calmNow + "This run cannot look back: … add --for 60m."},
+		"damage that has ended": {1, []change{twoDays(damage)}, "K3s exited … leave its datastore as it is. …"},
 		"no journal": {1, []change{past(incident.Past{Unread: "this host has no journalctl"}), counted(4*time.Minute, 0, 1)},
 			calm + "This run cannot look back: this host has no journalctl. h1's etcd started 4 min ago."},
 
@@ -98,6 +109,9 @@ func TestAnswerTellsThePast(t *testing.T) {
 			got := strings.Join(strings.Fields(strings.Join(slices.Concat(a.Lines(), a.Gaps), " ")), " ")
 			if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(c.want), "…", ".*") + "$").MatchString(got) {
 				t.Errorf("got:  %s\nwant: %s", got, c.want)
+			}
+			if words := drastictest.Find(got); words != "" {
+				t.Errorf("trouble that has ended gets %q", words)
 			}
 		})
 	}

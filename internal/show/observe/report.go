@@ -57,6 +57,9 @@ type Report struct {
 	// Evidence is what the events and the findings follow from.
 	Evidence cause.Evidence `json:"-"`
 
+	// ungated are the refusals with all their drastic steps. More evidence can allow one.
+	ungated []membership.Refusal
+
 	k3s bool
 	// hasNoEtcd is true for a K3s with another datastore.
 	hasNoEtcd bool

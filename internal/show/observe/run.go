@@ -58,6 +58,9 @@ func Run(outside context.Context, o Options) (Report, error) {
 	if server != nil {
 		query = server.query()
 	}
+	if !o.Within {
+		query.TimeLimit = o.For
+	}
 	past := lookBack(outside, query)
 
 	look := timedLook{o: o}
@@ -130,7 +133,7 @@ func (o Options) reportWithoutMembers(ctx context.Context, ob etcd.Observation, 
 
 	r := report(o, ob, ob, measurement{}, nil).withEvidence(e)
 	if !server.hasEtcd() {
-		r.hasNoEtcd, r.Refusals = true, []membership.Refusal{} // there is no vote to move
+		r.hasNoEtcd, r.Refusals, r.ungated = true, []membership.Refusal{}, nil // there is no vote to move
 	}
 	return r
 }

@@ -334,7 +334,7 @@ func TestK3s(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c, err := observe.K3s(dir)
+		c, err := observe.K3s(observe.K3sSetup{DataDir: dir})
 		switch {
 		case test.want == "" && (err != nil || !strings.HasSuffix(c.Key, "client.key") || c.Validate() != nil):
 			t.Errorf("%s: %+v, %v", test.why, c, err)

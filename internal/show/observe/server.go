@@ -57,9 +57,9 @@ type etcdSettings struct {
 }
 
 // readServerFiles returns what it has if the disk does not answer in time.
-func readServerFiles(ctx context.Context, dataDir string) serverFiles {
+func readServerFiles(ctx context.Context, k K3sSetup) serverFiles {
 	read := make(chan serverFiles, 1)
-	go func() { read <- inspectDataDir(dataDir) }()
+	go func() { read <- inspectDataDir(k) }()
 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), filesTimeout)
 	defer cancel()
@@ -71,9 +71,10 @@ func readServerFiles(ctx context.Context, dataDir string) serverFiles {
 	}
 }
 
-func inspectDataDir(dataDir string) serverFiles {
-	files := serverFiles{noEtcd: hasEtcd(dataDir), apiServer: readAPIAddress(dataDir)}
-	server := filepath.Join(dataDir, "server")
+func inspectDataDir(k K3sSetup) serverFiles {
+	files := serverFiles{noEtcd: hasEtcd(k), apiServer: readAPIAddress(k.DataDir)}
+	server := filepath.Join(k.DataDir, "server")
+	files.CanJoin = k.canJoin()
 	files.token = strings.TrimSpace(string(readSmallFile(filepath.Join(server, "token"))))
 	for _, name := range neededCertificates {
 		if c, isValid := readCertificate(filepath.Join(server, "tls", name)); isValid {
@@ -82,13 +83,15 @@ func inspectDataDir(dataDir string) serverFiles {
 	}
 
 	if files.noEtcd != nil {
-		files.Data, files.SQLite = readFolder(filepath.Join(server, "db")), readSQLite(dataDir)
-		files.disk = pressure.FindDisk("/", files.Data)
+		if files.External = k.describeExternal(); files.External == "" {
+			files.Data, files.SQLite = readFolder(filepath.Dir(k.sqliteFile())), readSQLite(k.sqliteFile())
+			files.disk = pressure.FindDisk("/", files.Data)
+		}
 		return files
 	}
 
 	var settings etcdSettings
-	datastore := distro.Paths{DataDir: dataDir}.Datastore()
+	datastore := distro.Paths{DataDir: k.DataDir}.Datastore()
 	yaml.Unmarshal(readSmallFile(filepath.Join(datastore, "config")), &settings) //nolint:errcheck // K3s's defaults then hold
 
 	// K3s's server works in its folder.
@@ -173,8 +176,7 @@ func readFolder(dir string) *cause.Folder {
 }
 
 // readSQLite looks only at the sizes. A query would add to the load of a database that is too large already.
-func readSQLite(dataDir string) *cause.SQLite {
-	file := filepath.Join(dataDir, sqliteFile)
+func readSQLite(file string) *cause.SQLite {
 	info, err := os.Stat(file)
 	if err != nil {
 		return nil

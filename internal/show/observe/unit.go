@@ -3,6 +3,8 @@ package observe
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"suffrage/internal/host/container"
@@ -74,22 +76,6 @@ func watchUnit(ctx context.Context, unit k3sUnit) func(context.Context) *cause.U
 	}
 }
 
-// readSettings returns nil if K3s's settings cannot be read.
-func readSettings(ctx context.Context, unit k3sUnit) k3sconfig.Settings {
-	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
-	defer cancel()
-	file, err := unit.K3sUnit(ctx)
-	if err != nil { // only K3s's files count then
-		file = k3sconfig.Unit{EnvironmentFiles: []string{}}
-	}
-
-	settings, err := file.Settings(distro.K3s.Paths.ConfigDir)
-	if err != nil {
-		return nil
-	}
-	return settings
-}
-
 // hideSecrets returns a function that removes the secrets of this host's K3s from a text.
 func hideSecrets(settings k3sconfig.Settings, token string) func(string) string {
 	if settings == nil {
@@ -97,7 +83,8 @@ func hideSecrets(settings k3sconfig.Settings, token string) func(string) string 
 	}
 
 	// K3s makes a token if its settings have none.
-	settings["token"] = append(settings["token"], k3sconfig.Setting{Value: token})
+	settings = maps.Clone(settings)
+	settings["token"] = append(slices.Clip(settings["token"]), k3sconfig.Setting{Value: token})
 	return settings.RedactSecrets
 }
 

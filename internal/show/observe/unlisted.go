@@ -190,6 +190,7 @@ func (s silence) voter(name string) cause.Voter {
 	if waitedLast || slices.Contains([]portState{loading, unready, leaderless}, s.last.state) {
 		state := s.alive.state
 		v.Unready = &cause.Unready{For: cause.MillisOf(s.aliveFor), IsLoading: state == loading, IsLeaderless: state == leaderless}
+		v.Unready.HasKeys = s.page.last.Clients.Keys > 0
 	}
 	return v
 }
