@@ -45,7 +45,7 @@ var Table = []Row{
 			"Was the raft log corrupted, truncated, or lost?", "failed to get all reachable pages", "invalid freelist page",
 		},
 		DatastoreErrors: []string{"database disk image is malformed"},
-		Because:         "its datastore is damaged",
+		Because:         "its datastore was damaged",
 		Remedy:          say("Look for disk errors in the kernel log of HOST."),
 		Afterwards: say("If that error has ended and K3s works, leave its datastore as it is. Check that disk, and make a backup. " +
 			"If the error returns, see " + repairPage + "."),
@@ -83,7 +83,7 @@ var Table = []Row{
 	},
 	{
 		Name: "never-started", Rank: 1, Summary: "The member %s has never started.",
-		Remedy: say("Start its etcd at that address, so that it joins the existing cluster."),
+		Remedy: say("Start the etcd of the member HOST at its address, and let it join the existing cluster."),
 	},
 	{Name: "restarts", Rank: 1, Summary: "%s's etcd has restarted.", Remedy: say("Read in the log on HOST why it ended.")},
 	{Name: "hangs", Rank: 1, Summary: "%s's etcd hangs.", Remedy: say("If that lasts, restart etcd on HOST.")},

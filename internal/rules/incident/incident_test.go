@@ -257,7 +257,7 @@ var logs = map[string]struct {
 	},
 	"damaged data": {
 		crash(0, "panic: freepages: failed to get all reachable pages"),
-		"[damaged-data] K3s exited at 03:12, because its datastore is damaged. " +
+		"[damaged-data] K3s exited at 03:12, because its datastore was damaged. " +
 			`The log says: "panic: freepages: failed to get all reachable pages".`,
 	},
 	"a laptop wakes up": {
@@ -312,7 +312,7 @@ var logs = map[string]struct {
 	},
 	"so does a known one": {
 		append(every(6, 0, 1, k3s("error", "range: database disk image is malformed")), crash(31, k3s("fatal", "timed out"))...),
-		`[damaged-data] K3s exited at 03:12, because its datastore is damaged. The log says: "timed out". ` +
+		`[damaged-data] K3s exited at 03:12, because its datastore was damaged. The log says: "timed out". ` +
 			`This error came 6 times: "range: database disk image is malformed".`,
 	},
 	"a quote has nothing of the previous process": {
