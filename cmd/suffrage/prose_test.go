@@ -109,7 +109,8 @@ var textReaders = []string{
 	"internal/daemon/metrics.go", "internal/service/notify/receipt.go",
 	"internal/service/agent/resident.go", "probes/etcdmetrics.go",
 	// the journal
-	"internal/host/journal/journal.go", "internal/rules/incident/lines.go",
+	"internal/host/journal/journal.go", "internal/rules/incident/apiserver.go", "internal/rules/incident/formats.go",
+	"internal/rules/incident/kernel.go", "internal/rules/incident/lines.go",
 	// how crypto/tls marks the alert of a peer
 	"internal/show/observe/peers.go",
 }

@@ -52,7 +52,8 @@ func loseQuorum(_ *Evidence, v *Voter) {
 func keepExiting(e *Evidence, c Cause, lasted time.Duration) {
 	s := e.Server
 	s.Unit, s.LastError, s.LastCause, s.LastErrorAt = &Unit{IsActive: true}, "bad page", c, s.Now
-	e.Past.Incidents = append(e.Past.Incidents, incident.Incident{Kind: incident.Exit, Cause: incident.Cause(c), Time: s.Now.Add(-lasted), Until: s.Now})
+	exits := incident.Incident{Kind: incident.Exit, Cause: incident.Cause(c), Time: s.Now.Add(-lasted), Until: s.Now}
+	e.Past.Incidents = append(e.Past.Incidents, exits)
 }
 
 // addTo returns a copy of a situation in which the measuring host has the trouble too.

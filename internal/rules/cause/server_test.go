@@ -82,7 +82,8 @@ func TestServerWithoutAnswer(t *testing.T) {
 			s.Quote = &incident.Quote{LastLines: []string{"bye"}}
 		}},
 		{"a known cause has its remedy", "h1 database-full, h1 restarts", "sudo suffrage db repair --k3s", func() { fails("database-full", 0) }},
-		{"the gentle step comes first", "h1 damaged-data, h1 restarts", "kernel log of h1. If there are other servers", func() { fails("damaged-data", 0) }},
+		{"the gentle step comes first", "h1 damaged-data, h1 restarts", "kernel log of h1. If there are other servers",
+			func() { fails("damaged-data", 0) }},
 		{"an old cause may be repaired", "h1 restarts", "To see why", func() { fails("database-full", time.Hour) }},
 		{"a cause is told once", "h1 disk-full, h1 restarts", "has 0 KiB", func() { fails(DiskFull, 0); s.Data.Free = 0 }},
 
@@ -154,7 +155,8 @@ func TestServerThatAnswers(t *testing.T) {
 	}
 	complained := func(k incident.Kind, lasted, ago time.Duration) {
 		until := e.Server.Now.Add(-ago)
-		e.Past = &incident.Past{Incidents: []incident.Incident{{Kind: k, Count: 9, Time: until.Add(-lasted), Until: until, Reason: "a task hangs"}}}
+		i := incident.Incident{Kind: k, Count: 9, Time: until.Add(-lasted), Until: until, Reason: "a task hangs"}
+		e.Past = &incident.Past{Incidents: []incident.Incident{i}}
 	}
 	wentDown := func(count int, ago time.Duration) {
 		at := e.Server.Now.Add(-ago)
@@ -186,7 +188,8 @@ func TestServerThatAnswers(t *testing.T) {
 		{"that has ended", "", "", func() { wentDown(18, 5*time.Hour) }},
 		{"requests time out", "h1 unknown", "API server is slow on h1.", func() { complained(incident.Timeouts, time.Hour, 0) }},
 		{"they did an hour ago", "", "", func() { complained(incident.Timeouts, time.Hour, time.Hour) }},
-		{"its kernel complains", "h1 unknown", `"a task hangs". To read the kernel's`, func() { complained(incident.KernelTrouble, time.Hour, 0) }},
+		{"its kernel complains", "h1 unknown", `"a task hangs". To read the kernel's`,
+			func() { complained(incident.KernelTrouble, time.Hour, 0) }},
 		{"it did so once", "", "", func() { complained(incident.KernelTrouble, 0, 0) }},
 		{"two servers are off", "h1 no-quorum", "Check whether h2 and h3 are off, and switch them on.", func() {
 			e.Voters[0].FailedReads, e.Links = 9, nil

@@ -371,7 +371,8 @@ var logs = map[string]struct {
 	"the host hangs, and its owner pulls the plug": {
 		slices.Concat(start(-900), repeat(60, 120, func(at float64) []line {
 			return []line{
-				{at, kernel + "nfs: server nas not responding, still trying"}, {at + 1, kernelError + "INFO: task a:1 blocked for more than 122 seconds."},
+				{at, kernel + "nfs: server nas not responding, still trying"},
+				{at + 1, kernelError + "INFO: task a:1 blocked for more than 122 seconds."},
 				{at + 1, kernelError + "      Not tainted 6.1.0 #1"},
 			}
 		}), []line{{9000, booting}}, start(9010)),
@@ -396,7 +397,8 @@ var logs = map[string]struct {
 	},
 
 	"the noise of a boot": {
-		lines: slices.Concat([]line{{0, booting}, {1, kernelError + "x86/cpu: SGX disabled by BIOS"}, {2, kernel + "mce: [Hardware Error]: CPU 0"}},
+		lines: slices.Concat(
+			[]line{{0, booting}, {1, kernelError + "x86/cpu: SGX disabled by BIOS"}, {2, kernel + "mce: [Hardware Error]: CPU 0"}},
 			start(9), []line{{60, kernelError + "usb 1-1: device descriptor read/64, error -71"}}),
 	},
 	"the kernel's errors about pods": {
@@ -425,7 +427,8 @@ var logs = map[string]struct {
 		}),
 	},
 	"somebody follows logs, and lists much": {
-		lines: append(every(20, 0, 30, trace("/api/v1/namespaces/a/pods/b/log", "90000ms")), every(20, 900, 30, trace("/api/v1/pods", "1200ms"))...),
+		lines: append(every(20, 0, 30, trace("/api/v1/namespaces/a/pods/b/log", "90000ms")),
+			every(20, 900, 30, trace("/api/v1/pods", "1200ms"))...),
 	},
 	"the owner stops it": {
 		lines: []line{{0, unitStopping}, {1, leaderLost}, {1, leaseLost}, {2, exited}, {2, failed}, {2, unitStopped}, {900, unitStarting}},

@@ -200,7 +200,8 @@ func TestDrasticStepsComeLast(t *testing.T) {
 		{Summary: "Damage.", Next: advice.Textf("Look. %s", advice.LosesData.Stepf("Restore."))},
 		{Summary: "Exit.", Next: advice.From("Read.")},
 	}}
-	if got := strings.Fields(strings.Join(r.Answer().Lines(), " ")); !slices.Equal(got, []string{"Damage.", "Exit.", "Look.", "Read.", "Restore."}) {
+	got := strings.Fields(strings.Join(r.Answer().Lines(), " "))
+	if !slices.Equal(got, []string{"Damage.", "Exit.", "Look.", "Read.", "Restore."}) {
 		t.Error(got)
 	}
 }
