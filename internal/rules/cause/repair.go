@@ -15,6 +15,8 @@ import (
 const (
 	// restartWindow is for the next starts of K3s, which often get over an error.
 	restartWindow = 30 * time.Second
+	// hopefulStart without the error may yet succeed, as after a repair.
+	hopefulStart = time.Minute
 	// quorumWindow is for peers that reboot, or that somebody switches on.
 	quorumWindow = 10 * time.Minute
 )
@@ -33,7 +35,6 @@ func (e Evidence) gateRepairs(found []Finding) []Finding {
 	return found
 }
 
-// describeTrouble is for a finding, and so for trouble that lasts.
 func (e Evidence) describeTrouble(f Finding, found []Finding) drastic.Trouble {
 	t := drastic.Trouble{Lasts: true, Age: e.findLoggedAge(f), Window: restartWindow, EmptyStart: e.PredictEmptyStart(f.Host)}
 	t.HasGentlerCause = e.hasRecentDiskError() || slices.ContainsFunc(found, func(other Finding) bool {
@@ -51,7 +52,10 @@ func (e Evidence) describeTrouble(f Finding, found []Finding) drastic.Trouble {
 		}
 	case f.Cause == NoQuorum:
 		t.HasGentlerCause = true
-	case s != nil && s.Unit != nil && s.Unit.Restarts > 1: // a container has no journal
+	case s == nil || s.Unit == nil:
+	case s.Unit.IsRunning && s.Now.Sub(s.LastErrorAt) > hopefulStart:
+		t.Lasts = false
+	case s.Unit.Restarts > 1: // a container has no journal
 		t.Age = max(t.Age, e.Period.Duration())
 	}
 	return t

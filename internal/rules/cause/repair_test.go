@@ -166,6 +166,11 @@ func TestADrasticStepNeedsItsEvidence(t *testing.T) {
 			damaged(0)
 			e.Server.Unit.IsRunning, e.Server.Starting, v.Silent, v.Unready = true, 90_000, true, &Unready{For: 50_000, IsLoading: true}
 		}},
+		{"a start gets further than those before", "", runAgain, func() {
+			damaged(time.Hour)
+			e.Server.Unit.IsRunning, e.Server.Now = true, e.Server.Now.Add(2*time.Minute)
+			v.Silent, v.Unready = true, &Unready{For: 50_000, IsLoading: true}
+		}},
 		{"a crash loop in a container", "The repair", "", func() { damaged(0); e.Past, e.Server.Unit.Restarts = nil, 6 }},
 		{"K3s has worked since", "", "", func() { damaged(time.Hour); e.Server.Unit.IsRunning, e.Server.LastCause = true, "" }},
 		{"the disk has errors", "", runAgain, func() {

@@ -418,7 +418,7 @@ var logs = map[string]struct {
 		lines: append([]line{{0, peerGone("b2")}, {6, leaderLost}, {11, leaderElected}}, every(6, 11, 5, leaseTimeout)...),
 	},
 	"timeouts of others, and a refused request": {
-		lines: repeat(99, 20, func(at float64) []line {
+		lines: repeat(9, 20, func(at float64) []line {
 			return []line{
 				{at, klog("E", `Get "https://registry.example/v2/": i/o timeout`)},
 				{at, klog("E", `failed calling webhook: Post "https://hook.a.svc:443/apis/x?timeout=10s": context deadline exceeded`)},
