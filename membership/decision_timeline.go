@@ -73,7 +73,7 @@ type MomentHost struct {
 	// Mark is the owner's mark, in one word.
 	Mark string `json:"mark"`
 	// Reasons are the signals that keep the host from being fit, with the peer of a pair: "rtt
-	// h2".
+	// h2". A signal without samples is a reason only for the status "unknown".
 	Reasons []string `json:"reasons,omitempty"`
 }
 
@@ -114,7 +114,10 @@ func MomentOf(in Inputs, d Decision) Moment {
 		if host, ok := in.View.HostNamed(v.Host); ok {
 			h.Mark = host.Mark.Word()
 		}
-		h.Reasons = each(v.Reasons, func(r fitness.Reason) string { return strings.TrimRight(string(r.Signal)+" "+r.Peer, " ") })
+		reasons := only(slices.Clone(v.Reasons), func(r fitness.Reason) bool {
+			return r.Band != fitness.Unknown || v.Status == fitness.StatusUnknown
+		})
+		h.Reasons = each(reasons, func(r fitness.Reason) string { return strings.TrimRight(string(r.Signal)+" "+r.Peer, " ") })
 		m.Hosts = append(m.Hosts, h)
 	}
 	for _, r := range in.VoterReadings() {

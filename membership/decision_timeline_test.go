@@ -91,3 +91,14 @@ func FuzzReadMoment(f *testing.F) {
 		}
 	})
 }
+
+func TestMomentBlamesNoSignalWithoutSamples(t *testing.T) {
+	reasons := []fitness.Reason{{Signal: fitness.WALFsync, Band: fitness.Over}, {Signal: fitness.Memory, Band: fitness.Unknown}}
+	m := MomentOf(Inputs{}, Decision{Verdicts: []fitness.Verdict{
+		{Host: "h1", Status: fitness.Unfit, Reasons: reasons},
+		{Host: "h2", Status: fitness.StatusUnknown, Reasons: reasons[1:]},
+	}})
+	if diff := cmp.Diff([][]string{{"wal_fsync"}, {"memory"}}, [][]string{m.Hosts[0].Reasons, m.Hosts[1].Reasons}); diff != "" {
+		t.Errorf("the reasons (-want +got):\n%s", diff)
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/membership"
 )
 
@@ -54,7 +55,7 @@ func (h *hosts) hold(p *Period, m *membership.Moment, from, to time.Time, after 
 		} else {
 			s.standby[at] += d
 		}
-		s.reasons.hold(mh.Reasons, from, to, after)
+		s.reasons.hold(reasonsOf(mh), from, to, after)
 		p.columns(from, to, func(c int, d time.Duration) {
 			s.strip[c].in[at] += float32(d.Seconds())
 			if votes {
@@ -62,6 +63,16 @@ func (h *hosts) hold(p *Period, m *membership.Moment, from, to time.Time, after 
 			}
 		})
 	}
+}
+
+// missingSamples is the reason of a host that was not measured. Its signals may all have been fine.
+var missingSamples = []string{"missing samples"}
+
+func reasonsOf(h *membership.MomentHost) []string {
+	if h.Status == fitness.StatusUnknown {
+		return missingSamples
+	}
+	return h.Reasons
 }
 
 // sorted are the hosts: those that voted longer first, then by name.
