@@ -86,12 +86,29 @@ func (s *Status) SetSetup(l fleet.State, own Secrets) {
 	hasURL, withoutURL := s.findSecret(l.Inputs.View, own.NotifyURL, func(f fitness.Facts) bool { return !f.LacksNotifyURL })
 	hasKey = hasKey || !s.Backup.At.IsZero() // the owner has made one, and must not make another
 	s.Setup = OpenSteps(l.Inputs.Policy, hosts, Secrets{BackupKey: hasKey, NotifyURL: hasURL})
+	if hasEnoughMarks(l.Inputs) {
+		s.Setup = slices.DeleteFunc(s.Setup, func(step SetupStep) bool { return step.Step == stepMarks })
+	}
 	if hasKey && len(withoutKey) > 0 && l.Inputs.Policy.Distro().MovesVotes {
 		s.Setup = append(s.Setup, SetupStep{stepBackupKey, addBackupKey.There().String(), withoutKey})
 	}
 	if hasURL && len(withoutURL) > 0 {
 		s.Setup = append(s.Setup, SetupStep{stepNotifications, setNotifyURL.There().String(), withoutURL})
 	}
+}
+
+// hasEnoughMarks reports whether all voters have a mark, and enough hosts for a fleet that can lose a voter. The owner may leave
+// other hosts without one. The answer names them when their votes would help.
+func hasEnoughMarks(in membership.Inputs) bool {
+	marked := 0
+	for _, h := range in.View.Hosts {
+		if h.Mark.IsManaged() {
+			marked++
+		} else if in.View.Role(h.Name) != "standby" {
+			return false
+		}
+	}
+	return marked >= max(3, in.Policy.Target)
 }
 
 // findSecret reports whether any host has a secret, and names the voters that lack it.

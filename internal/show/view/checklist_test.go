@@ -66,6 +66,10 @@ func TestOpenSteps(t *testing.T) {
 		{"while it still measures", pagetest.Fleet{Young: true}, func(*newFleet) {}, all},
 		{"a standby sleeps", pagetest.Fleet{Silent: "h4"}, func(*newFleet) {}, all},
 		{"pinned and ineligible are marks too", pagetest.Fleet{}, mark, "placement backup-key notifications"},
+		{"a standby may stay without a mark", pagetest.Fleet{}, func(f *newFleet) {
+			mark(f)
+			f.View.Hosts[4].Mark = membership.Mark{}
+		}, "placement backup-key notifications"},
 		{"limits is a choice too", pagetest.Fleet{}, func(f *newFleet) { f.Policy.Placement = membership.PlaceByLimits }, "marks backup-key notifications"},
 		{"one voter has both", pagetest.Fleet{}, func(f *newFleet) { f.equip(1) }, "marks placement backup-key[h1 h3] notifications[h1 h3]"},
 		{"only a standby has both", pagetest.Fleet{}, func(f *newFleet) { f.equip(3) }, "marks placement backup-key[h1 h2 h3] notifications[h1 h2 h3]"},
