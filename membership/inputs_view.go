@@ -169,6 +169,8 @@ type Host struct {
 	Datastore *bool `json:"datastore,omitempty"`
 	// EtcdRuns: a process has that datastore open. Agents are asked for this at the same time.
 	EtcdRuns *bool `json:"etcd_runs,omitempty"`
+	// OtherVoters are the hosts that its agent has last seen vote beside that datastore. It is asked for this at the same time.
+	OtherVoters []string `json:"other_voters,omitempty"`
 	// Node is what Kubernetes says about the host.
 	Node *Node `json:"node,omitempty"`
 	// Obstacles says what in Kubernetes would undo a change of this host. It is read only if a plan takes its

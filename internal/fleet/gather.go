@@ -100,7 +100,8 @@ func (f *Client) Gather(ctx context.Context, g *control.Gatherer) (membership.In
 	return in, ctx.Err()
 }
 
-// findDatastores asks the agents that answered whether an etcd could start on their hosts, and whether one runs.
+// findDatastores asks the agents that answered whether an etcd could start on their hosts, whether one runs, and who voted
+// beside it.
 func (f *Client) findDatastores(ctx context.Context, hosts []membership.Host) {
 	ctx, cancel := f.Settings.WithHostTimeout(ctx)
 	defer cancel()
@@ -111,6 +112,9 @@ func (f *Client) findDatastores(ctx context.Context, hosts []membership.Host) {
 				if s, err := f.Agents.Standing(ctx, h.Name); err == nil {
 					there := s.Datastore && s.Fence == ""
 					h.Datastore = &there
+					if there {
+						h.OtherVoters = namesOf(f.Roster(), s.OtherVoters)
+					}
 					if f.Settings.Distro().MovesVotes { // otherwise the agent may not know where etcd keeps its data
 						h.EtcdRuns = &s.Running
 					}
@@ -119,6 +123,16 @@ func (f *Client) findDatastores(ctx context.Context, hosts []membership.Host) {
 		}
 	}
 	asked.Wait()
+}
+
+// namesOf returns the listed hosts that have these addresses.
+func namesOf(roster *identity.Roster, addresses []string) (names []string) {
+	for _, address := range addresses {
+		if name := HostOf(roster)(address); name != "" {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func (f *Client) hosts() []control.Roster {

@@ -31,6 +31,8 @@ type Standing struct {
 	Join string `json:"join,omitempty"`
 	// Record is that of a cluster that was made here.
 	Record *Cluster `json:"record,omitempty"`
+	// OtherVoters are the addresses that a K3s server has last seen vote beside it. Agents up to e338c08 do not say.
+	OtherVoters []string `json:"other_voters,omitempty"`
 	// Aside are datastores out of use: history, which stands in nobody's way.
 	Aside []Aside `json:"aside,omitempty"`
 }

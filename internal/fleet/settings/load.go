@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/host/standby"
+	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/service/admission"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
@@ -302,5 +303,10 @@ func (s Settings) Agentless() bool {
 
 // Standing reads which datastore, fence and cluster record this host has.
 func (s Settings) Standing() (host.Standing, error) {
-	return host.StandingOf(s.Data, s.Member.DataDir, founding.Identity)
+	here, err := host.StandingOf(s.Data, s.Member.DataDir, founding.Identity)
+	if s.Distro().Embedded && here.Datastore {
+		record, _ := k3sconfig.ReadAdditionsRecord(s.K3s.ConfigDir) //nolint:errcheck // only root can read it, and the rest holds without it
+		here.OtherVoters = record.Voters
+	}
+	return here, err
 }

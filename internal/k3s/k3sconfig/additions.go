@@ -66,14 +66,21 @@ func (u Unit) ReadAdditions(dir string) (in additions.Inputs, err error) {
 	if in.Present, err = readAdditionFiles(u.underRoot(dir)); err != nil {
 		return in, err
 	}
-	record, err := readSmallFile(filepath.Join(u.underRoot(dir), additionsRecord))
+	in.Record, err = ReadAdditionsRecord(u.underRoot(dir))
+	return in, err
+}
+
+// ReadAdditionsRecord reads the record among K3s's drop-ins. A missing or damaged one is empty, so that the owner's present
+// values count as unchanged.
+func ReadAdditionsRecord(dir string) (r additions.Record, err error) {
+	data, err := readSmallFile(filepath.Join(dir, additionsRecord))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return in, fmt.Errorf("host: %w", err)
+		return r, fmt.Errorf("host: %w", err)
 	}
-	if json.Unmarshal(record, &in.Record) != nil { // without a record, the owner's present values count as unchanged
-		in.Record = additions.Record{}
+	if json.Unmarshal(data, &r) != nil {
+		return additions.Record{}, nil
 	}
-	return in, nil
+	return r, nil
 }
 
 // UpdateAdditions computes Suffrage's additions anew, and writes those that have changed. complete adds the role and
