@@ -127,6 +127,7 @@ func (a *assessment) completePlan(p *Plan) {
 		a.in.podsClause(p.LosesAPIServer())
 	p.because(advice.Textf("%s%s", p.Reason(), sideEffects))
 	p.SideEffects = strings.TrimPrefix(sideEffects, reasonSeparator)
+	p.Caveats = append(a.findZoneKeeper(p), a.in.warnEviction(*p)...)
 	p.Notes = a.in.workloadNotes(*p)
 	a.orderSteps(p)
 }

@@ -44,7 +44,7 @@ type Note struct {
 // Caution is one of a decision's Warnings in parts, so that a view can order and group it.
 type Caution struct {
 	// Code is the kind of the warning. Those of one Code and Topic say the same about different subjects. Subject is a
-	// host, two hosts, a signal, or empty.
+	// host, several hosts, a signal, or empty.
 	Code           NoteCode
 	Topic, Subject string
 	// Summary says what is so, and Next what to do. Next may be empty.

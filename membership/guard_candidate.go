@@ -157,12 +157,15 @@ func needVersion(a *assessment, h *Host, place vacancy) *Refusal {
 	return nil
 }
 
-// installK3sAdvice tells the owner to install a voter's K3s on the candidate. That is not enough if the voters
-// differ among themselves.
+// installK3sAdvice tells the owner how a candidate and the voters get one version of K3s. The older side upgrades, because
+// K3s does not support a downgrade.
 func (a *assessment) installK3sAdvice(candidate, version string, place vacancy) advice.Text {
 	differs := func(v string) bool { return a.hosts[v].Facts.K3s != "" && a.hosts[v].Facts.K3s != version }
 	if slices.ContainsFunc(without(a.voters, []string{place.out, candidate}), differs) {
 		return advice.Textf("install the same version of K3s on %s and all voters%s", candidate, whatRuns)
+	}
+	if newer := a.hosts[candidate].Facts.K3s; isOlder(version, newer) {
+		return advice.Textf("upgrade the servers to K3s %s (docs/4-operate/upgrade.md#upgrade-k3s)%s", newer, whatRuns)
 	}
 	return advice.Textf("install K3s %s on %s%s", version, candidate, whatRuns)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 )
 
 // The memory limit asks for room for a database as large as its quota. A host with 4 GB misses it as a K3s
@@ -236,15 +237,26 @@ func (a *assessment) acceptedShortfallFigures(p Plan) (out []Datum) {
 	return out
 }
 
+// raisedQuotaClause follows a memory limit in a sentence. It is empty unless etcd's quota has raised that limit.
+func (a *assessment) raisedQuotaClause(r fitness.Reading) string {
+	usual := a.in.Policy.Limits.For(fitness.Memory, a.hosts[r.Host].Facts.MemoryTotal).Voter
+	if a.hasOwnMemoryLimit() || r.Limit.Voter <= usual {
+		return ""
+	}
+	return " (that is etcd's raised quota)"
+}
+
 // acceptedShortfallNotes say once that voters miss the memory limit, and what would end that.
 func (a *assessment) acceptedShortfallNotes() []Caution {
 	if len(a.shortfalls) == 0 {
 		return nil
 	}
-	note := "memory is below the limit but safe on " +
-		strings.Join(each(a.shortfalls, func(r fitness.Reading) string { return r.Host }), ", ")
+	hosts := each(a.shortfalls, func(r fitness.Reading) string { return r.Host })
+	note := "memory is below the limit" + a.raisedQuotaClause(a.shortfalls[0]) + " but safe on " + strings.Join(hosts, ", ")
 	if a.in.Open == nil && (a.route == nil || !a.endsShortfall(a.route.swaps[0])) {
 		note += ", which is no reason to move a vote"
 	}
-	return []Caution{newCaution(MemoryAccepted, "", note+"; for a wider margin, add memory or run less there", "")}
+	c := newCaution(MemoryAccepted, strings.Join(hosts, ","), note, "")
+	c.Text = advice.From(note + "; for a wider margin, add memory or run less there")
+	return []Caution{c}
 }

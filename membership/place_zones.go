@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"suffrage/internal/base/advice"
 )
 
 // MergeZones gives each zone one name. People type it on several hosts, so letter case and spaces
@@ -87,4 +89,33 @@ func (a *assessment) zoneRiskClause(p *Plan) string {
 		return "; afterwards " + w
 	}
 	return ""
+}
+
+// findZoneKeeper names a standby with which a swap would not make the quorum depend on one zone, and says what that standby
+// lacks. It returns nil if the swap has no such risk, or no standby would avoid it.
+func (a *assessment) findZoneKeeper(p *Plan) []Caution {
+	if p.Change() != Swap || a.zoneRiskClause(p) == "" {
+		return nil
+	}
+
+	place := a.vacancyOf(p.Out)
+	for _, host := range a.possibleCandidates() {
+		if a.zoneWarning(append(slices.Clone(place.staying), host)) != "" {
+			continue
+		}
+
+		keeps := host + " would avoid that"
+		if zone := a.hosts[host].Facts.Zone; zone != "" {
+			keeps = host + " would keep a vote in zone " + zone
+		}
+		switch lack := a.checkNeeds(host, place, planning); {
+		case lack != nil && lack.Kind == Hold: // the swap does not wait for it
+			return []Caution{newCaution("", host, keeps+", but "+lack.Summary, "")}
+		case lack != nil:
+			return []Caution{newCaution("", host, keeps+", but "+lack.Summary, lack.NextStep())}
+		case !a.hosts[host].Mark.IsEligible():
+			return []Caution{newCaution("", host, keeps+", but you have not allowed it to vote", advice.Run("suffrage host eligible %s", host))}
+		}
+	}
+	return nil
 }

@@ -41,6 +41,8 @@ type Plan struct {
 
 	// SideEffects are the clauses at the end of Why that warn of what else the plan does. It is empty if there are none.
 	SideEffects string `json:"-"`
+	// Caveats are what else the owner should know before it begins. Each may have a step that avoids a side effect.
+	Caveats []Caution `json:"-"`
 }
 
 // Reason returns Why as a value, which a view renders for its reader.

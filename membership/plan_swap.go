@@ -55,8 +55,9 @@ func (a *assessment) planFirstSwap(r *route) *Plan {
 	var figures []Datum
 	switch {
 	case a.endsShortfall(m):
-		why = []advice.Text{advice.Textf("%s has %s of memory available, which is safe but below the limit of %s, and %s is no worse in links, disk and absences",
-			m.Out, m.cured.Figure.Text("B"), m.cured.Limit.Voter.Text("B"), m.In)}
+		why = []advice.Text{advice.Textf(
+			"%s has %s of memory available, which is safe but below the limit of %s%s, and %s is no worse in links, disk and absences",
+			m.Out, m.cured.Figure.Text("B"), m.cured.Limit.Voter.Text("B"), a.raisedQuotaClause(*m.cured), m.In)}
 		figures = figuresOf([]fitness.Reading{*m.cured})
 	case m.endsLastingTrouble():
 		bad := a.violations(m.Out)

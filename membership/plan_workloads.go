@@ -33,6 +33,15 @@ func (in Inputs) podsClause(host string) (clause string) {
 	return clause
 }
 
+// warnEviction says whose pods a plan evicts. It returns nil if it evicts none.
+func (in Inputs) warnEviction(p Plan) []Caution {
+	host := p.LosesAPIServer()
+	if host == "" || !in.shouldDrain(host) {
+		return nil
+	}
+	return []Caution{newCaution("", host, "the pods on "+host+" are evicted on the way", "")}
+}
+
 // workloadNotes say what pods and kubectl see of a plan. With an etcd outside Kubernetes they see nothing.
 func (in Inputs) workloadNotes(p Plan) (notes []string) {
 	if !in.Policy.Distro().Embedded || p.Dead {

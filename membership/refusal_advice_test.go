@@ -281,6 +281,11 @@ var actions = []action{
 			f.apply(fmt.Sprintf(line, host))
 		}
 	}},
+	{regexp.MustCompile(`upgrade the servers to K3s (v\S+)`), func(f *fleet, named []string) {
+		for _, m := range f.in.View.Voters() {
+			f.host(m.Host).Facts.K3s = named[0]
+		}
+	}},
 	{regexp.MustCompile(`stop (h\d+)'s etcd`), func(f *fleet, named []string) { f.member(named[0]).Responding = false }},
 	{regexp.MustCompile(`wait until (h\d+) has saved it`), func(f *fleet, named []string) {
 		f.host(named[0]).Facts.ScheduledSnapshot = &fitness.ScheduledSnapshot{Next: f.in.Now.Add(12 * time.Hour).UnixMicro()}

@@ -26,16 +26,18 @@ func FitDecision(in membership.Inputs, d membership.Decision) membership.Decisio
 		d.Leadership.Refusals = FitRefusals(in, d.Leadership.Refusals)
 	}
 
+	if d.Plan != nil {
+		d.Plan = new(*d.Plan)
+		d.Plan.Caveats = fitCautions(in, d.Plan.Caveats)
+	}
+
 	d.K3sProblems = slices.Clone(d.K3sProblems)
 	for i, p := range d.K3sProblems {
 		next := Fit(in, p.NextStep())
 		d.K3sProblems[i].Next, d.K3sProblems[i].Advice = next.Plain(), next.OmitIfWords()
 	}
 
-	d.Cautions = slices.Clone(d.Cautions)
-	for i, c := range d.Cautions {
-		d.Cautions[i].Next, d.Cautions[i].Text = Fit(in, c.Next), Fit(in, c.Text)
-	}
+	d.Cautions = fitCautions(in, d.Cautions)
 
 	// A warning is the plain form of its note.
 	d.Notes, d.Warnings, d.Consequences = slices.Clone(d.Notes), slices.Clone(d.Warnings), slices.Clone(d.Consequences)
@@ -48,6 +50,14 @@ func FitDecision(in membership.Inputs, d membership.Decision) membership.Decisio
 		}
 	}
 	return d
+}
+
+func fitCautions(in membership.Inputs, cautions []membership.Caution) []membership.Caution {
+	cautions = slices.Clone(cautions)
+	for i, c := range cautions {
+		cautions[i].Next, cautions[i].Text = Fit(in, c.Next), Fit(in, c.Text)
+	}
+	return cautions
 }
 
 // FitRefusals returns a copy of refusals whose next steps fit the state.
