@@ -91,6 +91,9 @@ func anyFleet(t *rapid.T) Inputs {
 	return in
 }
 
+// AnyFleet is anyFleet for tests outside this package.
+var AnyFleet = anyFleet
+
 // anyReadings makes a few hosts slow, and changes a few readings at random.
 func anyReadings(r *rand.Rand, f *fleet) []fitness.Reading {
 	slow := map[string]bool{}

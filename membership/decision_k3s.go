@@ -86,6 +86,9 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 
 // isBeingChanged reports whether the owner or the controller is at work on a host.
 func (a *assessment) isBeingChanged(host string, d Decision) bool {
+	if op := a.in.Open; op != nil && a.in.View.ClusterID != "" && op.ClusterID != a.in.View.ClusterID { // a restore has ended it
+		return a.in.isInMaintenance(host)
+	}
 	return a.in.isInMaintenance(host) || a.in.Open != nil && slices.Contains(a.in.Open.About(), host) || d.MayAct() && d.takesOut(host)
 }
 

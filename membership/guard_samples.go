@@ -54,9 +54,14 @@ func (a *assessment) checkVoterSamples(v fitness.Verdict, shared bool) *Refusal 
 	case len(missing) > 0:
 		return new(hold(SamplesMissing, v.Host, v.Host+" is not fully measured", waitForSamples).withReadings(missing, 3).about("voter"))
 	case v.Status == fitness.Unfit && !v.Whole && !shared:
-		next := fmt.Sprintf("wait until %s is fit again, or for %s more", v.Host, a.in.Policy.timeUntilHeld(v))
-		detail := fmt.Sprintf("%s has been unfit for only %s", v.Host, a.in.Policy.formatSampleTime(v.Held))
-		return new(notHeldRefusal(v.Host, detail, v, next).withDetail(": " + v.Why()).about("voter"))
+		return new(a.in.Policy.NewTroubleRefusal(v))
 	}
 	return nil
+}
+
+// NewTroubleRefusal says that a voter has been unfit for less than a whole window.
+func (p Policy) NewTroubleRefusal(v fitness.Verdict) Refusal {
+	next := fmt.Sprintf("wait until %s is fit again, or for %s more", v.Host, p.timeUntilHeld(v))
+	detail := fmt.Sprintf("%s has been unfit for only %s", v.Host, p.formatSampleTime(v.Held))
+	return notHeldRefusal(v.Host, detail, v, next).withDetail(": " + v.Why()).about("voter")
 }

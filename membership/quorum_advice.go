@@ -19,6 +19,10 @@ func (in Inputs) unknownQuorumAdvice(s *Service) advice.Text {
 	if next := in.adviseOnFullServers(s, in.unknownQuorumAdvice); next != nil {
 		return next
 	}
+	hasStep := func(name string) bool { return in.View.mayBeOff(name) || in.findStartStep(in.View.host(name)) != nil }
+	if in.Policy.Distro().MovesVotes && slices.ContainsFunc(in.listHostsToBringBack(s), hasStep) { // that step is right in both cases
+		return in.bringBackAdvice(s)
+	}
 	return advice.Textf("if this host is cut off, the others may still work, so first %s; if the voters are down, %s",
 		statusElsewhere, in.bringBackAdvice(s))
 }
@@ -51,24 +55,77 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 	return look
 }
 
-// lookAtSilentAdvice is the first step on the hosts of the silent voters. Where K3s is only off, that is its start.
+// listHostsToBringBack returns the silent voters. Without a member list it adds the hosts that may be voters too.
+func (in Inputs) listHostsToBringBack(s *Service) []string {
+	v, silent := in.View, each(s.Silent, func(x Silence) string { return x.Voter })
+	if len(v.Members) > 0 {
+		return silent
+	}
+
+	isRemembered := slices.ContainsFunc(v.Hosts, v.isRememberedVoter)
+	lacksVoters := !isRemembered && len(silent) < in.Policy.Target
+	return v.hostsThat(func(h Host) bool {
+		couldStart := in.findStartStep(&h) != nil && (h.server() == nil || !h.server().Barred())
+		return slices.Contains(silent, h.Name) || couldStart || lacksVoters && v.mayBeOff(h.Name)
+	})
+}
+
+// mayBeOff reports whether a host gives no sign of life, while this host's own network seems to work.
+func (v View) mayBeOff(host string) bool {
+	h, m := v.host(host), v.voterOn(host)
+	answers := m != nil && (m.Responding || m.RaftTerm > 0 || m.Connection != "")
+	return h != nil && !h.Reachable && !answers && !v.seemsCutOff()
+}
+
+// seemsCutOff reports whether no agent answers, or only one of more than three. One broken link is then the likelier cause.
+func (v View) seemsCutOff() bool {
+	answering := count(v.Hosts, func(h Host) bool { return h.Reachable })
+	return answering == 0 || answering == 1 && len(v.Hosts) > 3
+}
+
+// lookAtSilentAdvice has the gentle steps for the silent voters. Where K3s is only off, that is its start. Nobody can type a
+// command on a host that is off, so that has to be switched on first.
 func (in Inputs) lookAtSilentAdvice(s *Service) advice.Text {
-	starts, others := in.adviseStarts(each(s.Silent, func(x Silence) string { return x.Voter }))
-	if len(s.Silent) == 0 { // nobody can say who votes
-		starts, others = in.adviseServerStarts(), []string{"each host that votes"}
+	starts, others := in.adviseStarts(in.listHostsToBringBack(s))
+	others = only(others, func(name string) bool {
+		return !slices.ContainsFunc(s.Silent, func(x Silence) bool { return x.Voter == name && x.NeedsOthers })
+	})
+	if starts == nil && len(others) == 0 { // nobody can say who votes
+		others = []string{"each host that votes"}
 	}
 	if !in.Policy.Distro().MovesVotes {
 		return advice.From("start etcd on " + joinNames(others))
 	}
 
-	look := advice.From(advice.Run("systemctl status %s", in.Policy.etcdUnit()).On(joinNames(others)))
-	switch {
-	case starts == nil:
-		return look
-	case len(others) == 0:
-		return starts
+	look := func(hosts []string) advice.Command {
+		return advice.Run("systemctl status %s", in.Policy.etcdUnit()).On(joinNames(hosts))
 	}
-	return advice.Textf("%s; %s", starts, look)
+	off := only(slices.Clone(others), in.View.mayBeOff)
+	steps := []advice.Text{starts}
+	if len(off) > 0 {
+		steps = append(steps, advice.Textf("switch %s on, or repair the network", joinWithAnd(off)))
+	}
+	if up := without(others, off); len(up) > 0 {
+		steps = append(steps, advice.From(look(up)))
+	}
+	switch {
+	case len(off) > 0 && s.unseen:
+		steps = append(steps, advice.Textf("if this host is cut off, the others may still work, so %s", statusElsewhere))
+	case len(off) > 0:
+		steps = append(steps, advice.Textf("if that is not the cause, %s", look(off)))
+	}
+	return joinSteps(steps)
+}
+
+// joinSteps joins the steps that are not empty.
+func joinSteps(steps []advice.Text) (all advice.Text) {
+	for _, step := range steps {
+		if len(all) > 0 && len(step) > 0 {
+			all = advice.Textf("%s; ", all)
+		}
+		all = append(all, step...)
+	}
+	return all
 }
 
 // adviseOnFullServers is the next step if a full database has stopped K3s on some silent voters, or else nil.

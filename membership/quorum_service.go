@@ -40,6 +40,7 @@ type Service struct {
 	Answering []string  `json:"answering"`
 	Silent    []Silence `json:"silent"`
 
+	steps   advice.Text // Next in parts, also if it has no command
 	line    string
 	unseen  bool
 	expired []string // of the silent ones, those whose certificate expired
@@ -47,10 +48,17 @@ type Service struct {
 
 // NextStep returns what the owner should do about the state of the quorum. Its commands are values, so that a view can
 // write them for the host where they are read.
-func (s Service) NextStep() advice.Text { return s.Advice.Or(s.Next) }
+func (s Service) NextStep() advice.Text {
+	if s.Advice == nil {
+		return s.steps.Or(s.Next)
+	}
+	return s.Advice.Or(s.Next)
+}
 
 // SetNext replaces the next step.
-func (s *Service) SetNext(next advice.Text) { s.Next, s.Advice = next.Plain(), next.OmitIfWords() }
+func (s *Service) SetNext(next advice.Text) {
+	s.Next, s.Advice, s.steps = next.Plain(), next.OmitIfWords(), next
+}
 
 // Silence is a voter that does not answer.
 type Silence struct {
@@ -62,6 +70,8 @@ type Silence struct {
 	OnPurpose bool `json:"on_purpose,omitempty"`
 	// Planned: the open operation explains it, and it is not overdue.
 	Planned bool `json:"planned,omitempty"`
+	// NeedsOthers: nothing is known to be wrong with it, but too many other voters are off.
+	NeedsOthers bool `json:"-"`
 }
 
 // ServiceOf says whether etcd serves, and how many voters it can lose. It looks only at what etcd answers, not
@@ -216,12 +226,17 @@ func (s *Service) describeCount() string {
 }
 
 // describeWithoutMembers describes the service if no member said who votes. The agents know which hosts have
-// a datastore.
+// a datastore, and remember who voted beside them.
 func (s *Service) describeWithoutMembers(in Inputs) {
 	v := in.View
-	for _, name := range v.hostsThat(func(h Host) bool { return v.Unanswered && h.hasDatastore() }) {
-		s.addSilentVoter(in, name, time.Time{}, "no etcd answers there")
+	for _, name := range v.hostsThat(func(h Host) bool { return v.Unanswered && (h.hasDatastore() || v.isRememberedVoter(h)) }) {
+		why := "no etcd answers there"
+		if !v.host(name).Reachable { // that says more
+			why = ""
+		}
+		s.addSilentVoter(in, name, time.Time{}, why)
 	}
+	s.findThoseThatNeedOthers(in)
 	switch {
 	case len(v.Clusters) > 1:
 		r := v.unusableRefusal("")
@@ -243,6 +258,25 @@ func (s *Service) describeWithoutMembers(in Inputs) {
 	s.SetNext(s.Advice)
 }
 
+// isRememberedVoter reports whether an agent has last seen a host vote, and the host itself does not deny that.
+func (v View) isRememberedVoter(h Host) bool {
+	isFenced := h.server() != nil && h.server().Barred()
+	return !isFenced && slices.ContainsFunc(v.Hosts, func(other Host) bool { return slices.Contains(other.OtherVoters, h.Name) })
+}
+
+// findThoseThatNeedOthers marks the voters that are up, if they are too few for a quorum and a step would bring others back.
+// An etcd that starts without a quorum answers nobody.
+func (s *Service) findThoseThatNeedOthers(in Inputs) {
+	all := in.listHostsToBringBack(s)
+	up := only(slices.Clone(all), func(name string) bool {
+		return !in.View.mayBeOff(name) && in.findStartStep(in.View.host(name)) == nil
+	})
+	for i, x := range s.Silent {
+		isExplained := x.OnPurpose || slices.Contains(s.expired, x.Voter) || slices.Contains(in.View.StoppedByQuota(), x.Voter)
+		s.Silent[i].NeedsOthers = len(up) < Quorum(len(all)) && slices.Contains(up, x.Voter) && !isExplained
+	}
+}
+
 // addSilentVoter lists a voter that does not answer. Maintenance or an expired certificate explains that better
 // than the error, and replaces it.
 func (s *Service) addSilentVoter(in Inputs, voter string, since time.Time, why string) {
@@ -260,7 +294,8 @@ func (s *Service) addSilentVoter(in Inputs, voter string, since time.Time, why s
 			why = in.maintenanceRefusal(voter).Detail
 		}
 	}
-	s.Silent = append(s.Silent, Silence{voter, silentSince(in, voter, since), why, onPurpose, planned != ""})
+	s.Silent = append(s.Silent,
+		Silence{Voter: voter, Since: silentSince(in, voter, since), Error: why, OnPurpose: onPurpose, Planned: planned != ""})
 }
 
 // explainPlannedSilence says why the open operation keeps a voter from answering, or returns "".

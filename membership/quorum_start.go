@@ -47,6 +47,11 @@ func (in Inputs) adviseStarts(hosts []string) (steps advice.Text, others []strin
 		condition = unlessReset
 	}
 
+	if late := only(slices.Clone(hosts), in.View.waitsForDisk); len(late) > 0 && condition != "" { // those start without a command
+		steps = advice.Textf("wait for the missing disk on %s, or mount it; K3s then starts by itself", joinWithAnd(late))
+		hosts = without(hosts, late)
+	}
+
 	for _, name := range hosts {
 		switch step := in.findStartStep(in.View.host(name)); {
 		case step == nil:
@@ -58,6 +63,12 @@ func (in Inputs) adviseStarts(hosts []string) (steps advice.Text, others []strin
 		}
 	}
 	return steps, others
+}
+
+// waitsForDisk reports whether a host's K3s starts as soon as its disk is mounted.
+func (v View) waitsForDisk(host string) bool {
+	h := v.host(host)
+	return h != nil && h.Reachable && h.findK3sProblem(func(p fitness.K3sProblem) bool { return p.Code == diskMissingCode }) != nil
 }
 
 // unlessReset precedes a start while no member list shows that the server is still a member.

@@ -13,7 +13,6 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
-	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 )
@@ -35,7 +34,9 @@ the controller made from it.`,
 			if err != nil {
 				return err
 			}
-			return printPlan(c, fleet.State{Inputs: in, Decision: nextstep.FitDecision(in, membership.Decide(in))})
+			l := fleet.State{Inputs: in, Decision: membership.Decide(in)}
+			l.FitAdvice()
+			return printPlan(c, l)
 		},
 	}
 	c.Flags().StringVarP(&file, "file", "f", "", `the inputs file, or "-" for standard input`)

@@ -15,7 +15,6 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/rules/address"
-	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -196,8 +195,7 @@ func (f *Client) delegatedState(ctx context.Context) (State, error) {
 	recordHostsForAdvice(s.Inputs.View)
 	l := State{Inputs: s.Inputs, Decision: membership.Decide(s.Inputs), Controller: s.Controller, ControllerNote: s.ControllerNote,
 		Rollout: s.Rollout, Address: s.Address, OtherCluster: s.OtherCluster, Repaired: s.Repaired}
-	l.adviseRemedies()
-	l.Decision = nextstep.FitDecision(l.Inputs, l.Decision)
+	l.FitAdvice()
 	f.adviseReplaceIfSigned(&l)
 	return l, nil
 }

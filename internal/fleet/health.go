@@ -140,9 +140,13 @@ func (f *Client) adviseReplaceIfSigned(l *State) {
 	}
 }
 
-// adviseRemedies gives the refusal about a silent voter the remedy for its cause.
+// adviseRemedies gives the refusal about a silent voter the remedy for its cause, and holds back the drastic steps that are not due.
 func (l *State) adviseRemedies() {
-	l.Decision.Refusals = slices.Clone(l.Decision.Refusals) // the controller's round shares them
+	l.Decision.Refusals = diagnosis.GateRefusals(l.Inputs, l.Decision.Refusals) // a copy, because the controller's round shares them
+	if leader := l.Decision.Leadership; leader != nil {
+		l.Decision.Leadership = new(*leader)
+		l.Decision.Leadership.Refusals = diagnosis.GateRefusals(l.Inputs, leader.Refusals)
+	}
 	for i, r := range l.Decision.Refusals {
 		isSilent := func(m membership.Member) bool { return m.Label() == r.Subject && !m.Responding }
 		if r.Code == membership.VoterDown && slices.ContainsFunc(l.Inputs.View.Members, isSilent) {

@@ -168,8 +168,7 @@ func (f *Client) addRecords(ctx context.Context, l *State) {
 	recordHostsForAdvice(l.Inputs.View)
 	l.OtherCluster = f.otherCluster(ctx, l.Inputs.View)
 	l.protectOtherCluster()
-	l.adviseRemedies()
-	l.Decision = nextstep.FitDecision(l.Inputs, l.Decision)
+	l.FitAdvice()
 	f.adviseReplaceIfSigned(l)
 	if l.Inputs.View.Error != "" {
 		return
@@ -178,6 +177,12 @@ func (f *Client) addRecords(ctx context.Context, l *State) {
 	defer cancel()
 	l.Rollout, _ = etcd.LoadRollout(ctx, f.KV)
 	l.Repaired, _ = etcd.LoadRepair(ctx, f.KV)
+}
+
+// FitAdvice makes the advice of the decision safe, and lets its commands work as printed. All views rely on that.
+func (l *State) FitAdvice() {
+	l.adviseRemedies()
+	l.Decision = nextstep.FitDecision(l.Inputs, l.Decision)
 }
 
 // recordHostsForAdvice notes which hosts use Docker, so that a command fits the host that it names. A Node also tells

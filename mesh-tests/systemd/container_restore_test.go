@@ -49,15 +49,14 @@ func TestContainerRestore(t *testing.T) {
 	hint(t, c1.refused(inSuffrage+"suffrage cluster reset"), "nothing is lost")
 
 	c2.sh("docker compose kill")
-	var reset string
-	polltest.Every(t, time.Second, lasting, "status offers a reset", func() error {
+	polltest.Every(t, time.Second, lasting, "status names the page on recovery", func() error {
 		said, _ := c1.try(inSuffrage + "suffrage status")
-		if reset = inSuffrage + "suffrage cluster reset"; !strings.Contains(strings.Join(strings.Fields(said), " "), reset) {
+		if !strings.Contains(said, "docs/5-trouble/recovery.md") {
 			return errors.New(said)
 		}
 		return nil
 	})
-	said := c1.sh(c1.confirmed(reset))
+	said := c1.sh(c1.confirmed(inSuffrage + "suffrage cluster reset"))
 	t.Log(said)
 	c1.waitVoters(1)
 	wantPinned(true)

@@ -262,10 +262,14 @@ func TestOneSurvivor(t *testing.T) {
 	h3.refuses("sudo suffrage cluster reset", "nothing is lost")
 	f.hosts["h1"].switchOff()
 	h2.switchOff()
-	reset := hint(t, strings.Join(strings.Fields(h3.refused("sudo suffrage status --exit-code")), " "), `sudo suffrage cluster reset`)
+	// The hosts have only just gone, so the reset is only on the page that status names.
+	said := strings.Join(strings.Fields(h3.refused("sudo suffrage status --exit-code")), " ")
+	if hint(t, said, `docs/5-trouble/recovery\.md`); strings.Contains(said, "suffrage cluster reset") {
+		t.Errorf("status offers a reset at once: %s", said)
+	}
 	stop()
 
-	reset = h3.confirmed(reset)
+	reset := h3.confirmed("sudo suffrage cluster reset")
 	h3.killedAtEachStep(reset)
 	lines := joinLines.FindAllString(h3.enter(reset), -1)
 	if len(lines) != 2 {

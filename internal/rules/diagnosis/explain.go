@@ -77,7 +77,13 @@ func Explain(f Facts) Explanation {
 	e.tellVotes()
 	e.tellMeasuring()
 	e.tellRefusals()
+	e.tellFailingProbes()
 	e.tellWarnings()
+
+	e.complete(&outage)
+	for i := range e.items {
+		e.complete(&e.items[i])
+	}
 
 	slices.SortStableFunc(e.items, func(a, b Item) int { return cmp.Compare(b.Severity, a.Severity) })
 	x := Explanation{Items: e.items, Write: e.write}
@@ -88,6 +94,20 @@ func Explain(f Facts) Explanation {
 		x.Outage = &outage
 	}
 	return x
+}
+
+// complete applies the rules that hold for all items.
+func (e *explainer) complete(item *Item) {
+	e.tellWhatFollowsWait(item)
+
+	// A drastic step is held back, or comes last.
+	steps := item.Steps
+	item.Steps = nil
+	for _, step := range steps {
+		item.AddSteps(Gate(e.Inputs, step))
+	}
+	last := take(&item.Steps, func(step advice.Text) bool { return step.Risk() != "" })
+	item.Steps = append(item.Steps, last...)
 }
 
 func (e *explainer) sentence(clause string) string { return Sentence(e.Inputs.View, clause) }
@@ -139,7 +159,7 @@ func (i *Item) addCodes(refusals []membership.Refusal) {
 }
 
 // problemsWithOwnStep are the problems of K3s that are never grouped, because each host has a command of its own.
-var problemsWithOwnStep = []string{distro.K3sOff, distro.K3sReset, distro.MarkerMissing, "member-missing"}
+var problemsWithOwnStep = []string{distro.K3sOff, distro.K3sReset, distro.MarkerMissing}
 
 func (e *explainer) tellK3sProblems() {
 	for _, shared := range shareK3sProblems(e.problems) {
@@ -147,6 +167,9 @@ func (e *explainer) tellK3sProblems() {
 		item := Item{Severity: Warning, Hosts: shared.hosts}
 		if p.Degrades && slices.ContainsFunc(shared.hosts, e.isVoter) { // one restart would cost a vote
 			item.Severity = Danger
+		}
+		if p.DiscardsData() && shared.Others != "" { // each has commands of its own, and etcd takes one new member at a time
+			shared.Others = fmt.Sprintf("The same holds for %s, whose steps follow once %s has joined.", subject(shared.hosts[1:]), p.Host)
 		}
 		item.tell(e.sentence(text.Line(p.Text)), shared.Others)
 		item.AddSteps(printable(p.NextStep()))
@@ -173,12 +196,26 @@ func (e *explainer) isVoter(host string) bool {
 	return slices.ContainsFunc(e.Inputs.View.Voters(), func(m membership.Member) bool { return m.Host == host })
 }
 
-// tellSilentAgents names the silent agents of which nothing else tells.
-func (e *explainer) tellSilentAgents() {
-	var silent []membership.Host
+// listSilentAgents returns the hosts with a silent agent of which nothing else tells.
+func (e *explainer) listSilentAgents() (hosts []string) {
 	for _, h := range e.Inputs.View.Hosts {
 		hasRefusal := slices.ContainsFunc(e.refusals, func(r membership.Refusal) bool { return r.Subject == h.Name })
 		if !h.Reachable && !hasRefusal && !e.isOff(h.Name) && e.Inputs.View.Trips == nil {
+			hosts = append(hosts, h.Name)
+		}
+	}
+	return hosts
+}
+
+// tellSilentAgents makes items of those. Without a quorum they are part of the outage, and an operation tells of its own hosts.
+func (e *explainer) tellSilentAgents() {
+	if LacksQuorum(e.Quorum) {
+		return
+	}
+
+	var silent []membership.Host
+	for _, name := range e.listSilentAgents() {
+		if h, _ := e.Inputs.View.HostNamed(name); !e.isBusyWithOperation(name) {
 			silent = append(silent, h)
 		}
 	}
@@ -285,7 +322,62 @@ func (e *explainer) tellRefusals() {
 		if r.Code == membership.MembershipUnknown && r.NextStep().Has("suffrage", "status") { // the reader is there already
 			r.SetNext(advice.From("see docs/reference/refusals.md#membership-unknown"))
 		}
-		item.AddSteps(r.NextStep())
+		item.addStepsOf(r)
+		e.items = append(e.items, item)
+	}
+}
+
+// tellWhatFollowsWait ends the response of an item whose step is to wait.
+func (e *explainer) tellWhatFollowsWait(item *Item) {
+	needsOwner := func(r membership.Refusal) bool { return r.Kind == membership.Owner || r.Code == membership.Pinned }
+	switch {
+	case !item.waits:
+	case slices.ContainsFunc(WithoutConsequences(e.Decision.Refusals), needsOwner):
+		item.respond("Once that is over, the other trouble still has to be solved.")
+	case e.Decision.Operation != nil:
+		item.respond("Once that is over, the change goes on.")
+	default:
+		item.respond(cmp.Or(item.afterWait, "Once that is over, Suffrage goes on by itself."))
+	}
+}
+
+// FindFailingProbe returns a reading that a host cannot take, or nil. The pings to a silent agent do not count.
+func FindFailingProbe(in membership.Inputs, host string) *fitness.Reading {
+	for i, r := range in.Readings {
+		if r.Host != host || !r.Signal.Gates() || !r.HasBrokenProbe() {
+			continue
+		}
+		if peer, isListed := in.View.HostNamed(r.Peer); !isListed || peer.Reachable {
+			return &in.Readings[i]
+		}
+	}
+	return nil
+}
+
+// tellFailingProbes names the hosts whose failing probe no refusal has mentioned, because no change needs them now.
+func (e *explainer) tellFailingProbes() {
+	if !e.serves() {
+		return
+	}
+
+	var failing []fitness.Reading
+	for _, h := range e.Inputs.View.Hosts {
+		isTold := e.isOff(h.Name) || slices.ContainsFunc(e.items, func(item Item) bool {
+			return item.Severity >= Warning && slices.Contains(item.Hosts, h.Name)
+		})
+		isInOperation := e.Inputs.Open != nil && slices.Contains(e.Inputs.Open.About(), h.Name)
+		if r := FindFailingProbe(e.Inputs, h.Name); r != nil && h.Reachable && !isTold && !isInOperation {
+			failing = append(failing, *r)
+		}
+	}
+
+	for _, group := range groupBy(failing, func(r fitness.Reading) string { return r.Note }) {
+		item := Item{Severity: Warning}
+		for _, r := range group {
+			item.Hosts = append(item.Hosts, r.Host)
+		}
+		item.tell(e.sentencef("%s cannot be measured, because a %s", subject(item.Hosts), text.Line(group[0].Note)))
+		item.addStep(advice.Textf("find the cause: %s", advice.Run("suffrage explain %s", item.Hosts[0])))
 		e.items = append(e.items, item)
 	}
 }
@@ -296,7 +388,7 @@ func (e *explainer) tellWarnings() {
 		c := shared.First
 		item := DescribeCaution(e.Inputs.View, c)
 		if c.Subject != "" {
-			item.Hosts = shared.hosts
+			item.Hosts = strings.Split(strings.Join(shared.hosts, ","), ",")
 		}
 		if isAgentless := e.Inputs.View.Trips != nil; isAgentless && c.Summary == "" { // the owner has chosen that
 			item.Severity = Notice

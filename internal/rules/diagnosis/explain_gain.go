@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -25,14 +26,14 @@ func (e *explainer) tellLeader(itemOf itemFinder) {
 	leader := leaderOf(e.Inputs.View)
 	item := itemOf(leader)
 	if len(item.Problem) == 0 {
-		item.tell("Another voter would be a better leader than " + leader + ".")
+		item.tell("Another voter would be a better leader than " + leader + ", because " + e.describeLeadersFault(leader) + ".")
 		e.tellWrite(item)
 	}
 
 	switch move := d.Leadership.Move; {
 	case move == nil:
 		item.respond("Suffrage would like to move the leader.")
-		item.hasObstacle = false
+		item.hasObstacle, item.afterWait = false, "Once that is over, Suffrage looks for the best leader again."
 		e.tellObstacles(item, own)
 	case d.Mode == membership.DryRun:
 		item.respond(fmt.Sprintf("In mode lead, Suffrage would move the leader from %s to %s.", move.From, move.To), e.write.describeMove(move))
@@ -40,6 +41,41 @@ func (e *explainer) tellLeader(itemOf itemFinder) {
 	default:
 		item.respond(e.willSoon()+"move the leader from "+move.From+" to "+move.To+".", e.write.describeMove(move))
 	}
+}
+
+// describeLeadersFault says what the leader does worse than the voter that should lead.
+func (e *explainer) describeLeadersFault(leader string) string {
+	if h, _ := e.Inputs.View.HostNamed(leader); h.Mark.IsWitness() {
+		return leader + " is a witness"
+	}
+
+	l, better := e.Decision.Leadership, ""
+	if l.Move != nil {
+		better = l.Move.To
+	} else if i := slices.IndexFunc(l.Writes, func(w membership.WriteTime) bool { return w.Leader != leader }); i >= 0 {
+		better = l.Writes[i].Leader
+	}
+
+	disk := e.findRecentTime(leader, fitness.WALFsync) - e.findRecentTime(better, fitness.WALFsync)
+	link := e.findRecentTime(leader, fitness.RTT) - e.findRecentTime(better, fitness.RTT)
+	switch {
+	case link > max(disk, 0):
+		return leader + " is farther from the other voters"
+	case disk > 0:
+		return leader + "'s disk is slower"
+	}
+	return "writes have been slower with " + leader
+}
+
+// findRecentTime returns the newest median of a host's fsyncs, or of its round trips to the nearest voter. It is 0 if unknown.
+func (e *explainer) findRecentTime(host string, signal fitness.Signal) (least fitness.Figure) {
+	for _, r := range e.Inputs.Readings {
+		took := cmp.Or(r.Lately[0], r.P50)
+		if r.Host == host && r.Signal == signal && (r.Peer == "" || e.isVoter(r.Peer)) && took > 0 && took < fitness.Inf {
+			least = min(cmp.Or(least, took), took)
+		}
+	}
+	return least
 }
 
 // tellOtherGains tells what the placement "best" would gain, and of faster voters than those that are within reach.

@@ -16,13 +16,20 @@ import (
 func (e *explainer) tellOperation(item *Item) {
 	d := e.Decision
 	op := *d.Operation
+	plan := membership.Plan{Out: op.Out, In: op.In, Dead: op.Dead, OutMember: op.OutMember, Regrade: op.Regrade, To: op.To}
+	would, is := describeChange(plan)
+	if IsOperationOver(e.Inputs) {
+		e.tellEndedOperation(would)
+		return
+	}
+
 	if len(item.Problem) == 0 {
 		item.tell(e.describeReasonOf(op))
 	}
 	e.tellWrite(item)
 
-	plan := membership.Plan{Out: op.Out, In: op.In, Dead: op.Dead, OutMember: op.OutMember, Regrade: op.Regrade, To: op.To}
-	would, is := describeChange(plan)
+	// Those that need the owner have items of their own.
+	isStuck := d.Step == nil && slices.ContainsFunc(d.Refusals, func(r membership.Refusal) bool { return r.Kind != membership.Hold })
 	progress := membership.DescribeProgress(e.Inputs, d)
 	switch {
 	case !d.MayAct() && d.Mode != membership.UnknownMode:
@@ -33,14 +40,25 @@ func (e *explainer) tellOperation(item *Item) {
 		item.Severity = max(item.Severity, Warning)
 		item.respond("Suffrage has tried to "+would+".", progress)
 		item.addStep(advice.Textf("to see why: %s", advice.Run("suffrage operations show %s", op.ID)))
+	case isStuck:
+		item.Severity = max(item.Severity, Warning)
+		item.respond("Suffrage has begun to "+would+", but the other trouble holds that halfway.", progress)
 	default:
 		item.respond("Suffrage is "+is+".", progress, e.describeDuration(op))
+		item.isBeingCured = true
+		if !isByOwner(op) {
+			e.tellReversal(item, op.Out, op.In)
+		}
 		if d.Destination != nil {
 			item.respond(e.describeLaterSwaps(d.Destination, op.Out, op.In))
 		}
 	}
 
-	// The operation has timeouts for the start of its own hosts, so those need nothing from the owner.
+	// The operation has timeouts for its own hosts, so those need nothing from the owner.
+	silent := e.listSilentAgents()
+	if busy := subject(take(&silent, e.isBusyWithOperation)); len(busy) > 0 && !LacksQuorum(e.Quorum) {
+		item.respond(e.sentencef("Suffrage's agent on %s did not answer this time, which does not end the change", busy))
+	}
 	waits := take(&e.refusals, func(r membership.Refusal) bool { return r.Kind == membership.Hold && severityOf(r) != Danger })
 	item.addCodes(waits)
 	for _, shared := range shareRefusals(waits) {
@@ -48,10 +66,32 @@ func (e *explainer) tellOperation(item *Item) {
 		item.respond(e.sentence("it waits, because "+summaryOf(r)), shared.Others)
 		if r.Code == membership.OrderFailing || !slices.Contains(op.About(), r.Subject) && r.NextStep().Has() {
 			item.Severity = max(item.Severity, severityOf(r))
-			item.AddSteps(r.NextStep())
+			item.addStepsOf(r)
 		}
 	}
-	item.isUnderWay = len(item.Steps) == 0
+	needsOwner := func(r membership.Refusal) bool { return r.Kind != membership.Hold || severityOf(r) == Danger }
+	item.isUnderWay = item.isBeingCured && !slices.ContainsFunc(d.Refusals, needsOwner)
+}
+
+// isBusyWithOperation reports whether a host is part of the open operation, and not known to have been silent for a window.
+func (e *explainer) isBusyWithOperation(host string) bool {
+	in := e.Inputs
+	isUnderWay := in.Open != nil && e.Decision.MayAct() && !IsOperationOver(in)
+	return isUnderWay && slices.Contains(in.Open.About(), host) && findSilenceTime(in, host) < in.Policy.Window()
+}
+
+// IsOperationOver reports whether the open operation is only a record that came with the data of another cluster.
+func IsOperationOver(in membership.Inputs) bool {
+	return in.Open != nil && in.View.Error == "" && in.Open.ClusterID != in.View.ClusterID
+}
+
+// tellEndedOperation tells of such a record. Nothing is at risk by it, so it comes after the steps that rebuild the cluster.
+func (e *explainer) tellEndedOperation(change string) {
+	item := Item{Severity: Warning}
+	item.tell("Suffrage had begun to "+change+", but a restore or reset has ended that.", "No vote moves until you close its record.")
+	item.addCodes(e.takeRefusals([]string{""}, membership.ClusterReplaced))
+	item.addStep(nextstep.Fit(e.Inputs, advice.From(advice.Run("suffrage operations stop %s", e.Inputs.Open.ID))))
+	e.items = append(e.items, item)
 }
 
 // adviseOnHeld is the next step for an operation that the mode holds.
@@ -66,7 +106,7 @@ func adviseOnHeld(in membership.Inputs, op membership.Operation) advice.Text {
 
 // describeReasonOf says why an operation began. The windows begin anew when the members change, so no verdict shows that.
 func (e *explainer) describeReasonOf(op membership.Operation) string {
-	if op.By != membership.ByController && op.By != "" {
+	if isByOwner(op) {
 		return op.By + " has asked for this change."
 	}
 	for _, figure := range op.Reasons() {

@@ -33,12 +33,7 @@ func (e *explainer) tellOutage() Item {
 		item.tell("This is planned.")
 	}
 
-	for _, group := range groupBy(unplanned, func(s membership.Silence) string { return fmt.Sprint(s.Error, e.hasAgent(s.Voter)) }) {
-		item.tell(e.describeSilence(group))
-		for _, s := range group {
-			e.tellCauseOfSilence(&item, s.Voter)
-		}
-	}
+	e.tellUnplannedSilence(&item, unplanned)
 	for _, s := range e.Quorum.Silent {
 		if s.OnPurpose {
 			e.describeDowntime(&item, *e.Inputs.DowntimeOf(s.Voter))
@@ -50,8 +45,62 @@ func (e *explainer) tellOutage() Item {
 	item.respond(e.describeWaitForQuorum(isPlanned))
 	if !isPlanned || !e.isRollingOut() {
 		item.AddSteps(e.adviseQuorum(unplanned))
+		item.waits = len(item.Steps) > 0 && slices.ContainsFunc(e.Quorum.Silent, e.isAwaited)
 	}
 	return item
+}
+
+// tellUnplannedSilence tells of the causes first, and then of the voters and agents that are silent only because of those.
+func (e *explainer) tellUnplannedSilence(item *Item, silent []membership.Silence) {
+	silent = slices.Clone(silent)
+	waiting := take(&silent, func(s membership.Silence) bool { return s.NeedsOthers })
+
+	if LacksQuorum(e.Quorum) { // the step for the quorum has all these disks
+		disks := take(&e.problems, func(p membership.HostProblem) bool { return p.Code == distro.DiskMissing })
+		for _, shared := range shareK3sProblems(disks) {
+			item.tell(e.sentence(text.Line(shared.First.Text)), shared.Others)
+			take(&silent, func(s membership.Silence) bool { return slices.Contains(shared.hosts, s.Voter) })
+		}
+	}
+
+	for _, group := range groupBy(silent, e.keyOfSilence) {
+		item.tell(e.describeSilence(group))
+		for _, s := range group {
+			e.tellCauseOfSilence(item, s.Voter)
+		}
+	}
+
+	if hosts := subject(e.listSilentAgents()); len(hosts) > 0 && LacksQuorum(e.Quorum) {
+		item.tell(e.sentencef("Suffrage's agent on %s does not answer", hosts))
+	}
+
+	var hosts subject
+	for _, s := range waiting {
+		hosts = append(hosts, s.Voter)
+		take(&e.problems, func(p membership.HostProblem) bool { return p.Host == s.Voter && p.Code == distro.K3sCrashing })
+	}
+	if len(hosts) > 0 {
+		item.tell(e.sentencef("%s %s up, but etcd cannot serve there without the other voters", hosts, hosts.choose("is", "are")))
+	}
+}
+
+// keyOfSilence is the same for silent voters that share a sentence. Hosts that are off do, however their calls have failed.
+func (e *explainer) keyOfSilence(s membership.Silence) string {
+	if _, isListed := e.Inputs.View.HostNamed(s.Voter); isListed && !e.hasAgent(s.Voter) {
+		return ""
+	}
+	return fmt.Sprint(s.Error, e.hasAgent(s.Voter))
+}
+
+// LacksQuorum reports whether an etcd exists, and does not serve this host. Most other troubles then only follow from that.
+func LacksQuorum(s membership.Service) bool { return s.State == membership.ServiceLost || s.Unseen() }
+
+// isAwaited reports whether the step for a silent voter is to wait.
+func (e *explainer) isAwaited(s membership.Silence) bool {
+	isNew := slices.ContainsFunc(e.Decision.Refusals, func(r membership.Refusal) bool {
+		return r.Subject == s.Voter && r.Kind == membership.Hold && isAboutSilence(r)
+	})
+	return s.Planned || !s.OnPurpose && isNew && e.Quorum.State == membership.ServiceSafe
 }
 
 // takeRefusalsOfQuorum takes what the line about the quorum, or the item about these silent voters, says better.
@@ -80,7 +129,7 @@ func (e *explainer) hasAgent(host string) bool {
 }
 
 func (e *explainer) isSilent(host string) bool {
-	return slices.ContainsFunc(e.Quorum.Silent, func(s membership.Silence) bool { return s.Voter == host })
+	return isSilent(e.Quorum, host)
 }
 
 // isOff reports whether a host is a silent voter, or in maintenance.
@@ -108,8 +157,8 @@ func (e *explainer) describeSilence(group []membership.Silence) string {
 	if !since.IsZero() && since.Before(e.Inputs.Now) {
 		silence += " (for " + e.age(since) + ")"
 	}
-	if group[0].Error != "" {
-		silence += ": " + group[0].Error
+	if why := group[0].Error; why != "" && !slices.ContainsFunc(group, func(s membership.Silence) bool { return s.Error != why }) {
+		silence += ": " + why
 	}
 	silence = e.sentence(silence)
 

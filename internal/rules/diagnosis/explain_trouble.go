@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
 	"suffrage/membership"
 )
@@ -23,6 +24,7 @@ const (
 	slowDisk     aspect = "slow disk"
 	littleMemory aspect = "little memory"
 	absences     aspect = "restarts or sleeps"
+	littleCPU    aspect = "short of CPU"
 )
 
 func aspectOf(r fitness.Reason) aspect {
@@ -49,12 +51,27 @@ var aspectsOfCauses = map[cause.Cause][]aspect{
 	cause.Restarts:   {absences, lostPings},
 }
 
+// aspectOn is aspectOf for a host's reason. A datastore in memory has no disk that could be slow, so its writes wait for the CPU.
+func aspectOn(in membership.Inputs, host string, r fitness.Reason) aspect {
+	h, _ := in.View.HostNamed(host)
+	isBusy := func(x fitness.Reading) bool {
+		return x.Host == host && x.Signal == fitness.CPUPressure && x.Band == fitness.Over
+	}
+	if aspectOf(r) == slowDisk && h.Facts.DiskInMemory && slices.ContainsFunc(in.Readings, isBusy) {
+		return littleCPU
+	}
+	return aspectOf(r)
+}
+
 // Brief says in a few words why a host is unfit or marginal, such as "slow link". It is empty for other verdicts.
-func Brief(v fitness.Verdict) string {
+func Brief(v fitness.Verdict) string { return BriefIn(membership.Inputs{}, v) }
+
+// BriefIn is Brief for a verdict whose inputs are at hand.
+func BriefIn(in membership.Inputs, v fitness.Verdict) string {
 	var all []string
 	for _, r := range v.Reasons {
 		decides := v.Status == fitness.Unfit && r.Band == fitness.Over || v.Status == fitness.Marginal
-		if word := string(aspectOf(r)); decides && !slices.Contains(all, word) {
+		if word := string(aspectOn(in, v.Host, r)); decides && !slices.Contains(all, word) {
 			all = append(all, word)
 		}
 	}
@@ -110,14 +127,14 @@ type trouble struct {
 	isUnfit  bool
 }
 
-// key is the same for voters that can share their sentences.
-func (t trouble) key() string {
+// keyOf is the same for voters that can share their sentences.
+func (e *explainer) keyOf(t trouble) string {
 	key := fmt.Sprint(t.isUnfit)
 	for _, f := range t.findings {
 		key += " " + string(f.Cause)
 	}
 	for _, r := range t.worst {
-		key += fmt.Sprint(" ", aspectOf(r), r.Repeated)
+		key += fmt.Sprint(" ", aspectOn(e.Inputs, t.host, r), r.Repeated)
 	}
 	return key
 }
@@ -237,6 +254,9 @@ func (e *explainer) describeTroubles(group []trouble) Item {
 		item.tell(f.Summary, f.Evidence)
 		item.AddSteps(f.Next)
 		explained = append(explained, aspectsOfCauses[f.Cause]...)
+		if f.Cause == cause.Memory {
+			e.takeNoteOfSafeMemory(item.Hosts...)
+		}
 		if f.Cause == cause.Processor {
 			take(&e.cautions, func(c membership.Caution) bool {
 				return c.Code == membership.NoteCode(fitness.CPUPressure) && slices.Contains(item.Hosts, c.Subject)
@@ -253,6 +273,12 @@ func (e *explainer) describeTroubles(group []trouble) Item {
 		}
 		if !slices.Contains(explained, aspectOf(r)) {
 			item.tell(e.describeReason(item.Hosts, r)...)
+		}
+		if r.Signal == fitness.RTT {
+			item.tell(e.describeRelay(item.Hosts))
+		}
+		if r.Signal == fitness.Memory {
+			e.takeNoteOfSafeMemory(item.Hosts...)
 		}
 	}
 	if len(group) > 1 && first.excess() > 3*group[1].excess() {
@@ -274,7 +300,9 @@ func (e *explainer) describeReason(hosts subject, r fitness.Reason) []string {
 	}
 
 	var what, evidence string
-	switch aspectOf(r) {
+	switch aspectOn(e.Inputs, hosts[0], r) {
+	case littleCPU:
+		what = hosts.String() + " " + are + " so short of CPU that saving data in memory takes up to " + figure + against
 	case slowLink:
 		what = hosts.possessive("link") + " " + are + " slow"
 		evidence = hosts.choose("Its", "Their") + " round trips take up to " + figure + against
@@ -299,10 +327,38 @@ func (e *explainer) describeReason(hosts subject, r fitness.Reason) []string {
 	return []string{e.sentence(what), e.sentence(evidence)}
 }
 
+// findRelayed returns those of the hosts that reach a voter only through a relay, and the name of one such relay.
+func (e *explainer) findRelayed(hosts []string) (relayed subject, relay string) {
+	for _, name := range hosts {
+		h, _ := e.Inputs.View.HostNamed(name)
+		if i := slices.IndexFunc(h.Facts.Paths, func(p fitness.Path) bool { return p.Kind == "relayed" && e.isVoter(p.Peer) }); i >= 0 {
+			relayed, relay = append(relayed, name), cmp.Or(relay, h.Facts.Paths[i].Via)
+		}
+	}
+	return relayed, relay
+}
+
+// describeRelay names the relay behind the slow links of some hosts, or returns "".
+func (e *explainer) describeRelay(hosts []string) string {
+	relayed, relay := e.findRelayed(hosts)
+	if len(relayed) == 0 {
+		return ""
+	}
+	if relay != "" {
+		relay = " (" + text.Line(relay) + ")"
+	}
+	return e.sentencef("the traffic of %s takes a detour through a relay%s", relayed, relay)
+}
+
 // adviseRepair returns the step for unfit voters whose vote stays where it is.
-func adviseRepair(hosts subject, r fitness.Reason) advice.Text {
-	switch aspectOf(r) {
+func (e *explainer) adviseRepair(hosts subject, r fitness.Reason) advice.Text {
+	switch aspectOn(e.Inputs, hosts[0], r) {
+	case littleCPU:
+		return advice.Textf("give %s more CPU, or run less there", hosts)
 	case slowLink, lostPings:
+		if relayed, _ := e.findRelayed(hosts); len(relayed) > 0 {
+			return advice.Textf("let %s connect without the relay; a firewall may block UDP", relayed)
+		}
 		return advice.Textf("give %s %s, or less other traffic", hosts, hosts.choose("a better link", "better links"))
 	case littleMemory:
 		return advice.Textf("free some memory on %s", hosts)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
@@ -33,7 +34,7 @@ func delaysMove(r membership.Refusal) bool {
 
 // tellVotes makes an item of each trouble of the voters. A change joins the item of the voter that it helps.
 func (e *explainer) tellVotes() {
-	groups := groupBy(e.findTroubles(), trouble.key)
+	groups := groupBy(e.findTroubles(), e.keyOf)
 	var items []*Item
 	for _, group := range groups {
 		items = append(items, new(e.describeTroubles(group)))
@@ -69,13 +70,22 @@ func (e *explainer) tellVotes() {
 
 	for i, item := range items {
 		isLeftToOwner := i < len(groups) && groups[i][0].isUnfit && len(item.Steps) == 0 && !slices.ContainsFunc(item.Hosts, e.losesVote)
-		if isLeftToOwner {
-			item.addStep(adviseRepair(item.Hosts, groups[i][0].worst[0]))
+		switch {
+		case !isLeftToOwner:
+		case e.isNewBesideChange(item.Hosts):
+			item.respond("That is too new to move a vote, and may pass.")
+		default:
+			item.addStep(e.adviseRepair(item.Hosts, groups[i][0].worst[0]))
 			if hasNoSpare := len(e.Inputs.View.Hosts) == e.Decision.Voters; hasNoSpare && e.Inputs.Policy.Distro().Embedded {
 				item.addStep(advice.From("for what else helps without a spare host, see docs/4-operate/no-spare.md"))
 			}
 		}
+		if item.laterOffer != "" {
+			item.respond(item.laterOffer)
+			item.waits = false // that says what follows
+		}
 		for _, c := range item.caveats {
+			item.hasLoss = true
 			item.respond("After such a move, " + c.Summary + ".")
 			item.AddSteps(c.Next)
 		}
@@ -83,6 +93,13 @@ func (e *explainer) tellVotes() {
 			e.items = append(e.items, *item)
 		}
 	}
+}
+
+// isNewBesideChange reports whether Suffrage deals with another voter, and these have been unfit for less than a whole window.
+// No refusal says that then.
+func (e *explainer) isNewBesideChange(hosts []string) bool {
+	hasLasted := slices.ContainsFunc(hosts, func(host string) bool { return e.verdictOf(host).Whole })
+	return !hasLasted && (e.Decision.Plan != nil || e.Decision.Operation != nil)
 }
 
 // itemFinder returns the item about the trouble of one of these hosts, or else a new one.
@@ -108,6 +125,10 @@ func (e *explainer) tellChange(itemOf itemFinder) {
 		item := itemOf(e.Inputs.Request.Out)
 		e.tellRequest(item)
 		e.tellObstacles(item, take(&e.refusals, delaysMove))
+		if slices.ContainsFunc(d.Refusals, func(r membership.Refusal) bool { return r.Kind == membership.Reject }) {
+			item.respond("The request ends here. Once that has changed, you can ask again.")
+			item.waits = false
+		}
 	case d.Destination != nil:
 		e.tellDelayedSwap(itemOf)
 	case d.OutOfReach != nil && d.WithBest == nil:
@@ -121,6 +142,9 @@ func (e *explainer) tellDelayedSwap(itemOf itemFinder) {
 	outs, _ := e.exchangesOf(d.Destination)
 	item := itemOf(outs...)
 	e.tellOffer(item, d.Destination, "")
+	if item.afterWait = "Once that is over, only the mode keeps the vote there."; d.MayAct() {
+		item.afterWait = "Once that is over, Suffrage moves the vote."
+	}
 
 	obstacles := take(&e.refusals, func(r membership.Refusal) bool {
 		keepsOtherVoter := e.isVoter(r.Subject) && !slices.Contains(outs, r.Subject) && r.Code != membership.SnapshotDue
@@ -133,13 +157,13 @@ func (e *explainer) tellDelayedSwap(itemOf itemFinder) {
 	switch {
 	case len(obstacles) > 0 || len(others) == 0 || len(WaitingVoters(d.Refusals)) > 0:
 	case others[0].Code == membership.Paused:
-		item.respond("But Suffrage is paused.")
+		e.object(item, "Suffrage is paused")
 	case others[0].Code == membership.SamplesMissing:
-		item.respond("But Suffrage has to measure the voters first.")
+		e.object(item, "Suffrage has to measure the voters first")
 	case e.isVoter(others[0].Subject):
-		item.respond("But the trouble of " + others[0].Subject + " has to end first.")
+		e.object(item, "the trouble of "+others[0].Subject+" has to end first")
 	default:
-		item.respond("But the other trouble has to end first.")
+		e.object(item, "the other trouble has to end first")
 	}
 }
 
@@ -198,6 +222,7 @@ func (e *explainer) tellPlan(item *Item) {
 	would, _ := describeChange(*d.Plan)
 	if d.MayAct() {
 		item.respond(e.willSoon() + would + ".")
+		item.isBeingCured = true
 	} else {
 		item.respond("In mode active, Suffrage would " + would + ".")
 		item.addStep(advice.Textf("if Suffrage should move votes: %s", advice.Run("suffrage mode active")))
@@ -207,7 +232,68 @@ func (e *explainer) tellPlan(item *Item) {
 		item.respond(e.describeLaterSwaps(to, d.Plan.Out, d.Plan.In), describeGain(to))
 		e.tellGathering(item, to)
 	}
+	e.tellReversal(item, d.Plan.Out, d.Plan.In)
+	if d.Destination != nil && len(item.Hosts) == 0 { // its reason has said that the memory is safe
+		e.takeNoteOfSafeMemory(d.Plan.Out)
+	}
+
 	item.respond(e.sentence(d.Plan.SideEffects))
+	item.hasLoss = item.hasLoss || d.Plan.SideEffects != "" || d.Plan.Change() == membership.StepDown
+	for _, c := range d.Plan.Caveats {
+		item.respond(e.sentence(c.Summary))
+		item.AddSteps(c.Next)
+	}
+}
+
+// reversalMemory is how long after the owner's swap a move in the other direction is a surprise.
+const reversalMemory = 7 * 24 * time.Hour
+
+// findReversedSwap returns the owner's swap that a move of Suffrage's own would reverse, or nil.
+func (e *explainer) findReversedSwap(out, in string) (last *membership.Operation) {
+	for i, op := range e.Inputs.Operations {
+		isOpposite := op.Out == in || op.In == out && e.verdictOf(out).Status != fitness.Unfit
+		if op.Outcome == membership.Completed && op.Change() == membership.Swap && isOpposite && (last == nil || op.Ended.After(last.Ended)) {
+			last = &e.Inputs.Operations[i]
+		}
+	}
+	if last == nil || e.Inputs.Request != nil || !isByOwner(*last) || e.Inputs.Now.Sub(last.Ended) > reversalMemory {
+		return nil
+	}
+	return last
+}
+
+func isByOwner(op membership.Operation) bool { return op.By != membership.ByController && op.By != "" }
+
+// tellReversal says so if a move reverses a swap that the owner has asked for, and how to keep that swap.
+func (e *explainer) tellReversal(item *Item, out, in string) {
+	op := e.findReversedSwap(out, in)
+	if op == nil {
+		return
+	}
+
+	item.hasLoss = true
+	item.respond(fmt.Sprintf("That reverses the swap from %s to %s, which %s asked for %s ago.", op.Out, op.In, op.By, e.age(op.Ended)))
+	if e.Decision.Operation != nil { // a mark does not stop that
+		return
+	}
+	if op.In == out && e.verdictOf(out).Status != fitness.Unfit {
+		item.addStep(advice.Textf("to keep the vote on %s: %s", out, advice.Run("suffrage host pin %s", out)))
+	}
+	if op.Out == in {
+		item.addStep(advice.Textf("to keep %s without a vote: %s", in, advice.Run("suffrage host ineligible %s", in)))
+	}
+}
+
+// takeNoteOfSafeMemory drops the note that some voters' memory is safe, if it names one of these hosts.
+func (e *explainer) takeNoteOfSafeMemory(hosts ...string) {
+	take(&e.cautions, func(c membership.Caution) bool {
+		return c.Code == membership.MemoryAccepted && namesAny(c.Subject, hosts)
+	})
+}
+
+// namesAny reports whether the subject of a refusal or a warning has one of these hosts.
+func namesAny(subject string, hosts []string) bool {
+	return slices.ContainsFunc(strings.Split(subject, ","), func(h string) bool { return slices.Contains(hosts, h) })
 }
 
 // describeLaterSwaps names the swaps that follow one, or returns "".
@@ -238,13 +324,31 @@ func (e *explainer) exchangesOf(to *membership.Destination) (outs, ins subject) 
 	return outs, slices.DeleteFunc(slices.Clone(to.Voters), e.isVoter)
 }
 
-// tellOffer says which hosts could take which votes, and what that would gain. The condition begins the sentence.
+// tellOffer says which hosts could take which votes, and what that would gain. The condition begins the sentence. If one of
+// those hosts is refused, the offer waits until the response has said why.
 func (e *explainer) tellOffer(item *Item, to *membership.Destination, condition string) {
 	outs, ins := e.exchangesOf(to)
 	e.tellGainIfNoTrouble(item, to)
-	item.respond(e.sentencef("%s%s could take %s", condition, ins, outs.possessive("vote")), describeGain(to))
-	item.hasObstacle = false
 	e.tellGathering(item, to)
+
+	offer := fmt.Sprintf("%s could take %s", ins, outs.possessive("vote"))
+	if item.hasObstacle = e.isRefused(ins); item.hasObstacle {
+		item.laterOffer = strings.TrimSpace(e.sentencef("once that has changed, %s%s", condition, offer) + " " + describeGain(to))
+		return
+	}
+	item.respond(e.sentence(condition+offer), describeGain(to))
+	for _, x := range to.Swaps {
+		e.tellReversal(item, x.Out, x.In)
+	}
+}
+
+// isRefused reports whether a refusal or a warning that is still to be told keeps a vote from one of these standbys.
+func (e *explainer) isRefused(standbys []string) bool {
+	isBlocked := func(c membership.Caution) bool {
+		return (c.Code == membership.GainBlocked || c.Code == membership.BestBlocked) && namesAny(c.Subject, standbys)
+	}
+	return slices.ContainsFunc(e.cautions, isBlocked) ||
+		slices.ContainsFunc(WithoutConsequences(e.Decision.Refusals), func(r membership.Refusal) bool { return namesAny(r.Subject, standbys) })
 }
 
 // tellGainIfNoTrouble gives a reason to an item that has no trouble to tell.
@@ -288,17 +392,53 @@ func (e *explainer) tellObstacles(item *Item, refusals []membership.Refusal) {
 		e.object(item, summaryOf(r))
 		item.respond(shared.Others)
 		item.Severity = max(item.Severity, severityOf(r))
+		isAboutLink := slices.ContainsFunc(r.Figures, func(f membership.Datum) bool { return f.Peer != "" })
+		if isAboutLink && r.Code == membership.NoCandidate {
+			item.respond(e.describeRelay([]string{r.Subject}))
+		}
 
 		// The summary of these says all that there is to wait for.
 		onlyWaits := !r.NextStep().Has() && (r.Code == membership.CooldownRunning || r.Code == membership.SamplesMissing)
 		if hasRemedy := isNewTrouble && len(item.Steps) > 0; !onlyWaits && !hasRemedy {
-			item.AddSteps(r.NextStep())
+			item.addStepsOf(r)
+		}
+		if isNewTrouble {
+			item.afterWait = e.describeLastingTrouble()
 		}
 	}
 }
 
+// describeLastingTrouble says what Suffrage does once a voter has been unfit for long enough.
+func (e *explainer) describeLastingTrouble() string {
+	isCandidate := func(h membership.Host) bool { return h.Mark.IsEligible() && e.Inputs.View.Role(h.Name) == "standby" }
+	switch {
+	case !slices.ContainsFunc(e.Inputs.View.Hosts, isCandidate):
+		return "If the trouble lasts, the vote still stays, because no standby is eligible."
+	case e.Decision.MayAct():
+		return "If the trouble lasts, Suffrage moves the vote to a standby that is better."
+	}
+	return "If the trouble lasts, Suffrage says which standby would be better."
+}
+
+// takeWaitsForSamples takes the refusals about the missing samples of voters that are unfit anyway. A crash empties some of a
+// voter's windows, but its swap waits only until the trouble has lasted. The result says that instead.
+func (e *explainer) takeWaitsForSamples(item *Item) (waits []membership.Refusal) {
+	missing := e.takeRefusals(item.Hosts, membership.SamplesMissing)
+	item.addCodes(missing)
+	for _, r := range missing {
+		if v := e.verdictOf(r.Subject); !v.Whole {
+			waits = append(waits, e.Inputs.Policy.NewTroubleRefusal(v))
+		}
+	}
+	return waits
+}
+
 // tellWhyVotesStay adds to the item of some voters what keeps their votes there.
 func (e *explainer) tellWhyVotesStay(item *Item, t trouble) {
+	if t.isUnfit {
+		waits := e.takeWaitsForSamples(item)
+		e.refusals = append(e.refusals, waits...)
+	}
 	e.tellObstacles(item, take(&e.refusals, func(r membership.Refusal) bool {
 		about := append(strings.Split(r.Subject, ","), r.WaitingVoter)
 		isGeneral := r.Code == membership.Futile
@@ -315,8 +455,8 @@ func (e *explainer) tellWhyVotesStay(item *Item, t trouble) {
 		item.AddSteps(c.Next)
 	}
 
-	waits := slices.ContainsFunc(WaitingVoters(e.Decision.Refusals), func(h string) bool { return slices.Contains(item.Hosts, h) })
-	if off := subject(OffVoters(e.Decision.Refusals)); waits {
+	needsOthers := slices.ContainsFunc(WaitingVoters(e.Decision.Refusals), func(h string) bool { return slices.Contains(item.Hosts, h) })
+	if off := subject(OffVoters(e.Decision.Refusals)); needsOthers {
 		item.respond(e.sentencef("%s can move only when %s %s back", subject(item.Hosts).possessive("vote"), off, off.choose("is", "are")))
 	}
 }

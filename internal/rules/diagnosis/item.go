@@ -49,8 +49,21 @@ type Item struct {
 	hasObstacle bool
 	// isUnderWay is set if it tells of work that goes on without the owner.
 	isUnderWay bool
+	// isBeingCured is set if Suffrage ends the trouble by itself. hasLoss is set if that costs the owner something.
+	isBeingCured, hasLoss bool
+	// waits is set if a step is for a refusal that ends by itself. afterWait says what Suffrage does then.
+	waits     bool
+	afterWait string
+	// laterOffer names hosts that could take a vote, but are refused now. It is told after their obstacles.
+	laterOffer string
 	// caveats are told after all else.
 	caveats []membership.Caution
+}
+
+// NeedsOwner reports whether the item has a step, a loss, or a trouble that Suffrage does not end by itself.
+func (i Item) NeedsOwner() bool {
+	isLeftToOwner := i.Severity == Danger || i.Severity == Warning && !i.isBeingCured
+	return isLeftToOwner || i.hasLoss || len(i.Steps) > 0 || i.Problem.Has()
 }
 
 // Text is the problem and the response as one paragraph.
@@ -58,14 +71,22 @@ func (i Item) Text() advice.Text { return joinSentences(i.Problem, advice.From(i
 
 // Reassured says that work under way needs no command. A view uses it if it cannot say so of all items.
 func (i Item) Reassured() Item {
-	if i.isUnderWay {
+	if i.isUnderWay && !i.NeedsOwner() {
 		i.respond("This needs nothing from you.")
 	}
 	return i
 }
 
-// AddSteps adds a next step. Each clause that follows a semicolon between two parts becomes a step of its own.
+// AddSteps adds a next step. Each clause that follows a semicolon between two parts becomes a step of its own. A drastic step
+// never shares its arrow with a gentle one.
 func (i *Item) AddSteps(next advice.Text) {
+	gentle, drastic := next.SplitDrastic()
+	for _, steps := range slices.Insert(drastic, 0, gentle) {
+		i.addClauses(steps)
+	}
+}
+
+func (i *Item) addClauses(next advice.Text) {
 	var step advice.Text
 	for _, part := range next {
 		if rest, beginsClause := strings.CutPrefix(part.Words, "; "); beginsClause {
@@ -77,6 +98,18 @@ func (i *Item) AddSteps(next advice.Text) {
 		}
 	}
 	i.addStep(step)
+}
+
+// addStepsOf adds the next step of a refusal.
+func (i *Item) addStepsOf(r membership.Refusal) {
+	i.AddSteps(r.NextStep())
+	i.waits = i.waits || r.Kind == membership.Hold && !slices.Contains(holdsWithoutWait, r.Code)
+}
+
+// holdsWithoutWait are the refusals that may end by themselves, but whose step is not to wait.
+var holdsWithoutWait = []membership.Code{
+	membership.Pinned, membership.Paused, membership.DownOnPurpose, membership.OrderFailing, membership.PairUnreachable,
+	membership.VoterUnhealthy,
 }
 
 func (i *Item) addStep(step advice.Text) {

@@ -15,7 +15,7 @@ import (
 // Quorum is membership.ServiceOf, with the cause and the remedy for each silent voter that runs.
 func Quorum(in membership.Inputs) membership.Service {
 	s := membership.ServiceOf(in)
-	if len(s.Silent) == 0 {
+	if s.SetNext(Gate(in, s.NextStep())); len(s.Silent) == 0 {
 		return s
 	}
 	found := Find(in)

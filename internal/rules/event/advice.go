@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 )
@@ -18,7 +19,7 @@ func (r Round) completeCommands(notices []Notice) {
 }
 
 func (r Round) complete(text advice.Text) advice.Text {
-	text = nextstep.Fit(r.Inputs, text).MapCommands(r.completeCommand)
+	text = nextstep.Fit(r.Inputs, diagnosis.Gate(r.Inputs, text)).MapCommands(r.completeCommand)
 	if r.CanReplace {
 		return PreferReplace(r.Inputs.View, text)
 	}

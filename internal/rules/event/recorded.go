@@ -122,7 +122,8 @@ func (r Round) lastingRefusals() (events []Event) {
 			hosts = r.voters()
 		}
 		series := keyAt(string(refusal.Code)+refusal.Subject, refusal.Since)
-		e := newEvent(RefusalLasts, fmt.Sprint(series, int(age/repeatEvery)), r.Inputs.Now, fmt.Sprintf("%s → %s", refusal, refusal.Next), hosts...)
+		text := fmt.Sprintf("%s → %s", refusal, diagnosis.Gate(r.Inputs, refusal.NextStep()).Plain())
+		e := newEvent(RefusalLasts, fmt.Sprint(series, int(age/repeatEvery)), r.Inputs.Now, text, hosts...)
 		e.Series, e.Warning = series, refusal.Kind == membership.Owner
 		events = append(events, e)
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -66,15 +67,17 @@ func newAnswer(l fleet.State, urgent, local []diagnosis.Item) Answer {
 	a.Headline = describeQuorum(l, quorum)
 	if o := l.OtherCluster; o != nil { // the line about this cluster follows as an item
 		other := diagnosis.Item{Severity: diagnosis.Danger}
-		other.AddSteps(o.NextStep())
+		other.AddSteps(diagnosis.Gate(l.Inputs, o.NextStep()))
 		a.Items = []diagnosis.Item{other, {Severity: severityOf(a.Health.Own), Problem: advice.From(a.Headline)}}
 		a.Headline = healthLabel(a.Health) + o.Text
 	}
-	if x.Outage != nil {
-		a.Items = append(a.Items, *x.Outage)
-	}
 
 	rest := slices.Concat(urgent, controllerItems(a.Health), x.Items, fleetItems(l, quorum), local)
+	if isReplaced := l.OtherCluster != nil && l.OtherCluster.Newer; isReplaced { // no repair helps before the owner has chosen a cluster
+		rest = slices.Concat(urgent, backupItems(BackupsOf(l.Inputs.View.Hosts), l.Inputs.Now))
+	} else if x.Outage != nil {
+		a.Items = append(a.Items, *x.Outage)
+	}
 	slices.SortStableFunc(rest, func(a, b diagnosis.Item) int { return cmp.Compare(b.Severity, a.Severity) })
 	a.Items = asRoot(append(a.Items, rest...))
 
@@ -196,13 +199,13 @@ func asRoot(items []diagnosis.Item) []diagnosis.Item {
 	return items
 }
 
+const probeFails = "a probe fails"
+
+// closingOf reassures the owner only if nothing on the screen needs a step, or tells of a loss.
 func closingOf(a Answer, d membership.Decision) string {
-	needsOwner := func(item diagnosis.Item) bool {
-		isHandled := item.Severity <= diagnosis.Notice || item.Severity == diagnosis.Warning && item.Response != ""
-		return !isHandled || len(item.Steps) > 0 || item.Problem.Has()
-	}
+	hasFailingProbe := slices.ContainsFunc(slices.Collect(maps.Values(a.Verdicts)), func(v HostVerdict) bool { return v.Why == probeFails })
 	switch {
-	case slices.ContainsFunc(a.Items, needsOwner):
+	case a.Severity == diagnosis.Danger, hasFailingProbe, slices.ContainsFunc(a.Items, diagnosis.Item.NeedsOwner):
 		return ""
 	case len(a.Items) > 0:
 		return "You need not do anything."
@@ -221,9 +224,7 @@ func judgeHost(l fleet.State, quorum membership.Service, h membership.Host) Host
 	if i := slices.IndexFunc(quorum.Silent, func(s membership.Silence) bool { return s.Voter == h.Name }); i >= 0 {
 		silence = quorum.Silent[i]
 	}
-	hasFailingProbe := slices.ContainsFunc(l.Inputs.Readings, func(r fitness.Reading) bool {
-		return r.Host == h.Name && r.Signal.Gates() && r.HasBrokenProbe()
-	})
+	hasFailingProbe := diagnosis.FindFailingProbe(l.Inputs, h.Name) != nil
 
 	switch v := row.Verdict; {
 	case l.Inputs.DowntimeOf(h.Name) != nil:
@@ -237,7 +238,7 @@ func judgeHost(l fleet.State, quorum membership.Service, h membership.Host) Host
 	case !h.Reachable:
 		return HostVerdict{fitness.StatusUnknown.String(), diagnosis.Warning, "Suffrage's agent is silent"}
 	case row.State == fitness.StatusUnknown.String() && hasFailingProbe:
-		return HostVerdict{row.State, diagnosis.Warning, "a probe fails"}
+		return HostVerdict{row.State, diagnosis.Warning, probeFails}
 	case row.State != v.Status.String(): // nobody can say who votes
 		return HostVerdict{row.State, diagnosis.Notice, ""}
 	case v.Status == fitness.StatusUnknown:
@@ -249,7 +250,7 @@ func judgeHost(l fleet.State, quorum membership.Service, h membership.Host) Host
 	}
 
 	// Marginal is yellow and unfit is red in each role, as in the report and the dashboards.
-	verdict := HostVerdict{row.State, diagnosis.Warning, diagnosis.Brief(row.Verdict)}
+	verdict := HostVerdict{row.State, diagnosis.Warning, diagnosis.BriefIn(l.Inputs, row.Verdict)}
 	if row.Verdict.Status == fitness.Unfit {
 		verdict.Severity = diagnosis.Danger
 	}
@@ -275,7 +276,7 @@ func describeMode(l fleet.State) string {
 	d := l.Decision
 	mode := cmp.Or(modeEffects[d.Mode], "The mode is "+d.Mode+".")
 	switch {
-	case !d.Permitted || d.Mode == membership.Active:
+	case !d.Permitted || d.Mode == membership.Active || diagnosis.IsOperationOver(l.Inputs):
 	case d.Operation != nil && !d.Operation.Permitted():
 		mode = "The mode is " + d.Mode + ", so no vote moves once this change has ended."
 	default:

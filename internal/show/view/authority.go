@@ -11,6 +11,8 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/diagnosis"
+	"suffrage/internal/rules/drastic"
 	"suffrage/internal/service/admission"
 	"suffrage/membership"
 )
@@ -33,8 +35,7 @@ func authorityCautions(l fleet.State, quorum membership.Service) []membership.Ca
 	if a == nil || a.Outdated {
 		return nil
 	}
-	inMaintenance := func(host string) bool { return l.Inputs.DowntimeOf(host) != nil }
-	return slices.Concat(handoverCautions(*a, l.Inputs.View), copyCautions(*a, quorum, inMaintenance))
+	return slices.Concat(handoverCautions(*a, l.Inputs.View), copyCautions(*a, quorum, l.Inputs))
 }
 
 func newCaution(summary string, next advice.Text) membership.Caution {
@@ -61,7 +62,8 @@ func handoverCautions(a fleet.Authority, v membership.View) []membership.Caution
 		advice.Textf("to move it now, run %s", take.On(strings.Join(able, " or "))))}
 }
 
-func copyCautions(a fleet.Authority, quorum membership.Service, inMaintenance func(host string) bool) (out []membership.Caution) {
+// copyCautions leave out what only follows from a silent host, because the answer tells of that host.
+func copyCautions(a fleet.Authority, quorum membership.Service, in membership.Inputs) (out []membership.Caution) {
 	if a.Replaced {
 		return nil
 	}
@@ -69,15 +71,21 @@ func copyCautions(a fleet.Authority, quorum membership.Service, inMaintenance fu
 	copies, replace := advice.Sudo("suffrage authority copies").On(a.Host), advice.Sudo("suffrage authority replace")
 
 	usable := slices.DeleteFunc(slices.Clone(a.Holders), func(h string) bool { return a.Missing[h] != "" })
+	inMaintenance := func(host string) bool { return in.DowntimeOf(host) != nil }
+	ifGone := func(step advice.Text) advice.Text { return drastic.Filter(step, diagnosis.JudgeSilence(in, a.Host)) }
 	switch {
-	case inMaintenance(a.Host):
+	case inMaintenance(a.Host), !a.Alive && diagnosis.LacksQuorum(quorum):
 	case !a.Alive && len(usable) > 0:
-		warn("the CA's host "+a.Host+" does not answer",
-			advice.LosesHost.Stepf("if it is gone for good, run %s",
-				advice.Sudo("suffrage host replace %s", a.Host).On(strings.Join(usable, " or "))))
+		replaceHost := advice.Sudo("suffrage host replace %s", a.Host).On(strings.Join(usable, " or "))
+		if next := ifGone(advice.LosesHost.Stepf("if it is gone for good, run %s", replaceHost)); len(next) > 0 {
+			warn("the CA's host "+a.Host+" does not answer", next)
+		}
 	case !a.Alive:
-		warn("the CA's host "+a.Host+" does not answer, and no copy is at hand",
-			advice.LosesData.Stepf("if the CA is lost: %s", advice.Sudo("suffrage authority reset")))
+		next := ifGone(advice.LosesData.Stepf("if the CA is lost: %s", advice.Sudo("suffrage authority reset")))
+		if len(next) == 0 {
+			next = advice.Textf("bring %s back, or see docs/5-trouble/recovery.md", a.Host)
+		}
+		warn("the CA's host "+a.Host+" does not answer, and no copy is at hand", next)
 	case !a.Answers && !(a.Chosen && a.Want == 0): // without copies it may be offline by choice
 		warn("the CA does not run", advice.Textf("run %s", advice.Sudo("suffrage authority take").On(a.Host)))
 	case len(a.Holders) < a.Want && !a.Retiring:
@@ -86,7 +94,9 @@ func copyCautions(a fleet.Authority, quorum membership.Service, inMaintenance fu
 
 	for _, h := range a.Holders {
 		down := slices.ContainsFunc(quorum.Silent, func(x membership.Silence) bool { return x.Voter == h }) // it has a next step already
-		if why := a.Missing[h]; why != "" && !inMaintenance(h) && !down {
+		holder, _ := in.View.HostNamed(h)
+		isNoTimeToChoose := !holder.Reachable && (diagnosis.LacksQuorum(quorum) || in.Open != nil)
+		if why := a.Missing[h]; why != "" && !inMaintenance(h) && !down && !isNoTimeToChoose {
 			warn("the CA's copy on "+h+" is missing: "+why, advice.Textf("to choose other hosts, run %s", copies))
 		}
 	}

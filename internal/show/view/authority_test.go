@@ -3,12 +3,18 @@ package view
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 )
 
 func TestAuthorityWarnings(t *testing.T) {
+	in := membership.Inputs{Now: answerTime, Downtime: &membership.Downtime{Host: "h2"}}
+	in.View.Hosts = []membership.Host{{Name: "h1", Since: answerTime.Add(-time.Hour)}}
+	in.Policy.Period = fitness.Duration(3 * time.Second)
+
 	for name, c := range map[string]struct {
 		change func(*fleet.Authority)
 		want   string
@@ -27,7 +33,7 @@ func TestAuthorityWarnings(t *testing.T) {
 		a := fleet.Authority{Host: "h1", Answers: true, Alive: true, Holders: []string{"h2", "h3"}, Want: 2}
 		c.change(&a)
 		got := ""
-		for _, warning := range copyCautions(a, membership.Service{}, func(host string) bool { return host == "h2" }) {
+		for _, warning := range copyCautions(a, membership.Service{}, in) {
 			got += warning.Text.String() + "\n"
 		}
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {

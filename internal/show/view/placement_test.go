@@ -93,8 +93,8 @@ func TestBlockedStandbysAreNamedOnce(t *testing.T) {
 	}
 	out := planOf(in)
 	checkFits(t, out.String(), 16)
-	wantTexts(t, "plan", out, "With the placement best, h4, h5 and h6 could take the votes", "A write would then take 8.60 ms.",
-		"But h4 cannot get a vote: its disk has 1 MiB free", "The same holds for h5 and h6.", "suffrage qualify h4")
+	wantTexts(t, "plan", out, "with the placement best, h4, h5 and h6 could take the votes", "A write would then take 8.60 ms.",
+		"h4 cannot get a vote: its disk has 1 MiB free", "The same holds for h5 and h6.", "suffrage qualify h4")
 }
 
 func TestBestIsNotOfferedIfItWouldBeRefused(t *testing.T) {

@@ -101,6 +101,10 @@ func NewHostStatus(l fleet.State, service membership.Service, h membership.Host)
 		Agent: h.Reachable, Error: h.Error, Endpoint: h.Facts.Endpoint, Paths: h.Facts.Paths,
 		Verdict: VerdictOf(l.Decision, h.Name), Figures: map[fitness.Signal]fitness.Figure{},
 	}
+	isRemembered := slices.ContainsFunc(service.Silent, func(s membership.Silence) bool { return s.Voter == h.Name })
+	if row.Role == membership.UnknownRole && isRemembered {
+		row.Role = "voter"
+	}
 	if row.State = service.Word(row.Verdict); row.State != membership.Down && l.KeepsCrashing(h.Name) {
 		row.State = fleet.Crashing
 	}

@@ -43,8 +43,7 @@ func (s Status) Print(w io.Writer) {
 
 	tighten := strings.NewReplacer("\n\n", "\n").Replace
 	layouts := []string{whole.String(), brief.String()}
-	isCutOff := len(a.Items) == 2 && s.etcdUnreadable()                // voters and standbys are silent
-	if hasOneTrouble := len(a.Items) <= 1 || isCutOff; hasOneTrouble { // several need their blank lines
+	if hasOneTrouble := len(a.Items) <= 1; hasOneTrouble { // several need their blank lines
 		layouts = append(layouts, tighten(whole.String()), tighten(brief.String()))
 	}
 	fitting := slices.IndexFunc(layouts, func(text string) bool { return countRows(text) <= screenHeight })

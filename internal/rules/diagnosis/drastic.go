@@ -1,0 +1,187 @@
+package diagnosis
+
+import (
+	"slices"
+	"time"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/advice"
+	"suffrage/internal/rules/cause"
+	"suffrage/internal/rules/distro"
+	"suffrage/internal/rules/drastic"
+	"suffrage/membership"
+)
+
+// This file gives package drastic the evidence of an installed fleet.
+
+// recoveryStep takes the place of a step that is held back, so that an owner who knows more is not left without a way.
+const recoveryStep = "if the trouble lasts, see docs/5-trouble/recovery.md"
+
+// Gate returns an advice without the drastic steps that may not be shown, and with the others last. A second call changes nothing.
+func Gate(in membership.Inputs, next advice.Text) advice.Text {
+	shown, steps := next.SplitDrastic()
+	if len(steps) == 0 {
+		return next
+	}
+
+	isHeld := func(step advice.Text) bool { return !judgeTroubleOf(in, step).Allows(step.Risk()) }
+	if held := take(&steps, isHeld); len(held) > 0 {
+		shown = joinSteps(shown, advice.From(recoveryStep))
+	}
+	for _, step := range steps {
+		shown = joinSteps(shown, step)
+	}
+	return shown
+}
+
+// GateRefusals returns a copy of refusals whose next steps have passed Gate.
+func GateRefusals(in membership.Inputs, refusals []membership.Refusal) []membership.Refusal {
+	refusals = slices.Clone(refusals)
+	for i, r := range refusals {
+		refusals[i].SetNext(Gate(in, r.NextStep()))
+	}
+	return refusals
+}
+
+// judgeTroubleOf finds out what a drastic step is for. Most are for a silence, which may have a gentler cause. The others are for
+// data that are known to be wrong or stale, and nothing gentler repairs those.
+func judgeTroubleOf(in membership.Inputs, step advice.Text) drastic.Trouble {
+	if step.Has("suffrage", "cluster", "reset") {
+		return judgeLostQuorum(in)
+	}
+	for _, h := range in.View.Hosts {
+		removes := step.Has("suffrage", "remove-dead", h.Name) || step.Has("suffrage", "host", "replace", h.Name)
+		if removes && !hasWrongData(in, h.Name) {
+			return JudgeSilence(in, h.Name)
+		}
+	}
+	for _, m := range in.View.Voters() {
+		if step.Has("etcdctl", "member", "remove", m.ID) && m.Started() && !m.Responding {
+			return JudgeSilence(in, m.Label())
+		}
+	}
+	return drastic.Trouble{Lasts: true}
+}
+
+// hasWrongData reports whether a voter answers while the voters' data differ. Only the repair of its data removes such a voter.
+func hasWrongData(in membership.Inputs, host string) bool {
+	return in.View.HasDifferingData() && findMember(in.View, host).Responding
+}
+
+// findMember returns the zero value if a host has none.
+func findMember(v membership.View, label string) membership.Member {
+	if i := slices.IndexFunc(v.Members, func(m membership.Member) bool { return m.Label() == label }); i >= 0 {
+		return v.Members[i]
+	}
+	return membership.Member{}
+}
+
+// JudgeSilence returns what is known about a host that somebody might give up.
+func JudgeSilence(in membership.Inputs, host string) drastic.Trouble {
+	return drastic.Trouble{Lasts: !findMember(in.View, host).Responding, HasGentlerCause: hasGentlerCause(in, host),
+		Age: findSilenceTime(in, host), Window: in.Policy.Window()}
+}
+
+// judgeLostQuorum counts from when so many voters were silent that the others could have no quorum.
+func judgeLostQuorum(in membership.Inputs) drastic.Trouble {
+	s := membership.ServiceOf(in)
+	var silent []string
+	for _, h := range in.View.Hosts { // without a member list, each silent host may be a voter
+		if !h.Reachable && len(in.View.Members) == 0 && !isSilent(s, h.Name) && !remembersVoters(in.View) {
+			silent = append(silent, h.Name)
+		}
+	}
+	for _, x := range s.Silent {
+		silent = append(silent, x.Voter)
+	}
+
+	t := drastic.Trouble{Lasts: in.View.QuorumState() != membership.QuorumServing, Window: in.Policy.Window()}
+	t.HasGentlerCause = slices.ContainsFunc(silent, func(host string) bool { return hasGentlerCause(in, host) }) ||
+		slices.ContainsFunc(in.View.Hosts, waitsForStart)
+
+	var ages []time.Duration
+	for _, host := range silent {
+		ages = append(ages, findSilenceTime(in, host))
+	}
+	slices.Sort(ages)
+	voters := len(s.Answering) + len(silent)
+	if tooMany := voters - membership.Quorum(voters) + 1; tooMany > 0 && tooMany <= len(ages) {
+		t.Age = ages[len(ages)-tooMany]
+	}
+	return t
+}
+
+func isSilent(s membership.Service, host string) bool {
+	return slices.ContainsFunc(s.Silent, func(x membership.Silence) bool { return x.Voter == host })
+}
+
+func remembersVoters(v membership.View) bool {
+	return slices.ContainsFunc(v.Hosts, func(h membership.Host) bool { return len(h.OtherVoters) > 0 })
+}
+
+// startProblems keep a K3s from starting although its data are sound. Without those data nobody knows whether it is a voter.
+var startProblems = []string{distro.DiskMissing, distro.DataMoved, distro.MarkerMissing, distro.K3sReset}
+
+func waitsForStart(h membership.Host) bool {
+	return h.Reachable && slices.ContainsFunc(h.Facts.K3sProblems, func(p fitness.K3sProblem) bool {
+		return slices.Contains(startProblems, p.Code)
+	})
+}
+
+// hasGentlerCause reports whether something explains a host's silence, and can be ended without a loss.
+func hasGentlerCause(in membership.Inputs, host string) bool {
+	h, _ := in.View.HostNamed(host)
+	isPlanned := slices.ContainsFunc(membership.ServiceOf(in).Silent, func(s membership.Silence) bool {
+		return s.Voter == host && (s.Planned || s.OnPurpose)
+	})
+	if f := FindOutage(in.View, Find(in), host); isPlanned || f != nil && f.Cause != cause.Restarts {
+		return true
+	}
+	if !h.Reachable {
+		return false
+	}
+
+	// A K3s that crashes, or was uninstalled, may have lost its data.
+	hasRepair := slices.ContainsFunc(h.Facts.K3sProblems, func(p fitness.K3sProblem) bool {
+		return p.Code == distro.K3sOff || p.FailsStart && p.Code != distro.K3sCrashing && p.Code != distro.K3sMissing
+	})
+	hasExpired := h.Facts.CertificateExpires != 0 && h.Facts.CertificateExpires <= in.Now.UnixMicro()
+	isFull := slices.Contains(in.View.StoppedByQuota(), host) || len(FindOwn(Own{Host: h})) > 0
+	return hasRepair || hasExpired || isFull || waitsForStart(h) || h.Facts.ShuttingDown
+}
+
+// findSilenceTime returns for how long a host's etcd, or else its agent, is known to have been silent. A command has seen nothing
+// itself, and without a quorum no controller records it. But the other agents go on pinging.
+func findSilenceTime(in membership.Inputs, host string) (longest time.Duration) {
+	count := func(since time.Time) {
+		if !since.IsZero() {
+			longest = max(longest, in.Now.Sub(since))
+		}
+	}
+
+	h, isListed := in.View.HostNamed(host)
+	m := findMember(in.View, host)
+	isEtcdSilent := m.ID != "" && !m.Responding
+	if in.Previous != nil {
+		for _, r := range in.Previous.Refusals {
+			if r.Subject == host && (r.Code == membership.VoterDown || r.Code == membership.VoterNotResponding) {
+				count(r.Since)
+			}
+		}
+	}
+	if isEtcdSilent {
+		count(m.Since)
+	} else if isListed && !h.Reachable {
+		count(h.Since)
+	}
+
+	// The agent of a host may have been silent for longer than its etcd. The pings count only if nobody has seen the etcd stop.
+	if isListed && !h.Reachable && (!isEtcdSilent || longest == 0) {
+		for _, r := range in.Readings {
+			if r.Signal == fitness.RTT && r.Peer == host {
+				longest = max(longest, time.Duration(r.LostNow)*in.Policy.Period.Std())
+			}
+		}
+	}
+	return longest
+}
