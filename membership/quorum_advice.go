@@ -3,6 +3,7 @@ package membership
 import (
 	"slices"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 )
 
@@ -74,7 +75,15 @@ func (in Inputs) listHostsToBringBack(s *Service) []string {
 func (v View) mayBeOff(host string) bool {
 	h, m := v.host(host), v.voterOn(host)
 	answers := m != nil && (m.Responding || m.RaftTerm > 0 || m.Connection != "")
-	return h != nil && !h.Reachable && !answers && !v.seemsCutOff()
+	return h != nil && !h.Reachable && !answers && !v.losesOnlyLargePings(host) && !v.seemsCutOff()
+}
+
+// losesOnlyLargePings reports whether an agent has seen that of a host. Its MTU is wrong then, and it is on.
+func (v View) losesOnlyLargePings(host string) bool {
+	return slices.ContainsFunc(v.Hosts, func(h Host) bool {
+		return h.Reachable && h.Facts.Symptoms != nil &&
+			slices.ContainsFunc(h.Facts.Symptoms.Losses, func(l fitness.PacketLoss) bool { return l.Peer == host && l.LargeLost > 0 })
+	})
 }
 
 // seemsCutOff reports whether no agent answers, or only one of more than three. One broken link is then the likelier cause.

@@ -147,7 +147,7 @@ func TestServiceNamesTheFullDatabaseOfK3s(t *testing.T) {
 		{"fff", false, "K3s cannot run on h1, h2, h3, because", "gone for good"},
 		{"rrf", false, "K3s cannot run on h1, h2, h3, because", "gone for good"},
 		{"ffx", false, "sudo suffrage db repair; also, on h3: systemctl status k3s", "h2, h3"},
-		{"foo", false, "sudo suffrage db repair; also, if this host is cut off", "h1, h2"},
+		{"foo", false, "sudo suffrage db repair; also, switch h2 and h3 on", "h1, h2"},
 		{"aaf", false, "K3s cannot run on h3, because", "gone for good"},
 		{"aaf", true, "sudo suffrage db repair", "also"},
 		{"ccc", false, "if this host is cut off", "quota"},

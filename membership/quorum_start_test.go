@@ -16,7 +16,7 @@ func TestStartComesBeforeAReset(t *testing.T) {
 	for want, facts := range map[string]fitness.Facts{
 		unlessReset + "on h2: sudo systemctl start k3s; on h3: systemctl status k3s; if": {Server: stopped},
 		"the step for k3s-off; on h3: systemctl status k3s; if":                          {Server: stopped, K3sProblems: problem(k3sOffCode)},
-		"the step for disk-missing; on h3: systemctl status k3s; if":                     {K3sProblems: problem(diskMissingCode)},
+		"or mount it; K3s then starts by itself; on h3: systemctl status k3s; if":        {K3sProblems: problem(diskMissingCode)},
 		"the step for k3s-reset; if":                                                     {Server: stopped, K3sProblems: problem(k3sResetCode)},
 		"on h2, h3: systemctl status k3s; if":                                            {Server: stopped, K3sProblems: problem(crashingCode)},
 	} {

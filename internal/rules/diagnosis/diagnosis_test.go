@@ -189,20 +189,25 @@ func TestFindingsQuoteWhatWasMeasured(t *testing.T) {
 	}
 }
 
+// Only a voter that keeps crashing may have lost its data. All others are repaired, and not removed.
 func TestRemedyComesBeforeRemoval(t *testing.T) {
 	for _, s := range situations {
 		in := fleetAfter(s.changes)
 		next := diagnosis.Quorum(in).Next
 		if s.remedy == "" {
-			if usual := membership.ServiceOf(in).Next; next != usual {
+			if usual := diagnosis.Gate(in, membership.ServiceOf(in).NextStep()).Plain(); next != usual {
 				t.Errorf("%s: got %q, want %q", s.name, next, usual)
 			}
 			continue
 		}
 		notices := event.Round{Inputs: in, Decision: membership.Decide(in)}.Findings().Problems
 		for _, said := range []string{next, fmt.Sprint(notices[0].Next)} {
-			if before, _, has := strings.Cut(said, "remove-dead"); !has || !strings.Contains(before, s.remedy) {
-				t.Errorf("%s: %q lacks %q before the removal", s.name, said, s.remedy)
+			before, _, removes := strings.Cut(said, "remove-dead")
+			if !strings.Contains(before, s.remedy) || strings.Contains(said, "switch h3 on") {
+				t.Errorf("%s: %q does not begin with %q", s.name, said, s.remedy)
+			}
+			if crashes := s.cause == "restarts" || strings.Contains(said, "keeps crashing"); removes != crashes {
+				t.Errorf("%s: it offers a removal: %t, in %q", s.name, removes, said)
 			}
 		}
 	}

@@ -14,8 +14,8 @@ import (
 
 // This file gives package drastic the evidence of an installed fleet.
 
-// recoveryStep takes the place of a step that is held back, so that an owner who knows more is not left without a way.
-const recoveryStep = "if the trouble lasts, see docs/5-trouble/recovery.md"
+// recoveryPage has the steps that are held back, so an owner who knows more is not left without a way.
+const recoveryPage = "docs/5-trouble/recovery.md"
 
 // Gate returns an advice without the drastic steps that may not be shown, and with the others last. A second call changes nothing.
 func Gate(in membership.Inputs, next advice.Text) advice.Text {
@@ -25,8 +25,12 @@ func Gate(in membership.Inputs, next advice.Text) advice.Text {
 	}
 
 	isHeld := func(step advice.Text) bool { return !judgeTroubleOf(in, step).Allows(step.Risk()) }
-	if held := take(&steps, isHeld); len(held) > 0 {
-		shown = joinSteps(shown, advice.From(recoveryStep))
+	switch held := take(&steps, isHeld); {
+	case len(held) == 0:
+	case len(shown) == 0:
+		shown = advice.From("if the trouble lasts, see " + recoveryPage)
+	default:
+		shown = joinSteps(shown, advice.From("if that does not help, see "+recoveryPage))
 	}
 	for _, step := range steps {
 		shown = joinSteps(shown, step)
@@ -65,7 +69,13 @@ func judgeTroubleOf(in membership.Inputs, step advice.Text) drastic.Trouble {
 
 // hasWrongData reports whether a voter answers while the voters' data differ. Only the repair of its data removes such a voter.
 func hasWrongData(in membership.Inputs, host string) bool {
-	return in.View.HasDifferingData() && findMember(in.View, host).Responding
+	return in.View.HasDifferingData() && isRunning(in.View, host)
+}
+
+// isRunning reports whether a host's etcd has answered at all, if only with its status.
+func isRunning(v membership.View, host string) bool {
+	m := findMember(v, host)
+	return m.Responding || m.RaftTerm > 0
 }
 
 // findMember returns the zero value if a host has none.
@@ -78,7 +88,7 @@ func findMember(v membership.View, label string) membership.Member {
 
 // JudgeSilence returns what is known about a host that somebody might give up.
 func JudgeSilence(in membership.Inputs, host string) drastic.Trouble {
-	return drastic.Trouble{Lasts: !findMember(in.View, host).Responding, HasGentlerCause: hasGentlerCause(in, host),
+	return drastic.Trouble{Lasts: !isRunning(in.View, host), HasGentlerCause: hasGentlerCause(in, host),
 		Age: findSilenceTime(in, host), Window: in.Policy.Window()}
 }
 
