@@ -59,6 +59,7 @@ var (
 	shortage    = regexp.MustCompile(`(h\d+) (?:has too little memory|is short of memory)`)
 	safeMemory  = regexp.MustCompile(`but safe on ((?:h\d+(?:, )?)+)`)
 	measuring   = regexp.MustCompile(`still measuring ((?:h\d+(?:, | and )?)+)`)
+	refusedSwap = regexp.MustCompile(`to swap (anyway|now): the swap is not possible`)
 )
 
 // hostsIn returns the hosts in the first group of each match.
@@ -86,6 +87,8 @@ func findContradictions(a view.Answer) (wrong []string) {
 		steps := advice.Text(slices.Concat(item.Steps...)).Plain()
 		check(waits && !afterWait.MatchString(item.Response+steps), "a wait does not say what follows")
 	}
+
+	check(refusedSwap.MatchString(said), "it offers a swap, and refuses it")
 
 	if reassurance.MatchString(said) {
 		check(len(stepsOf(a)) > 0, "it reassures beside a step")

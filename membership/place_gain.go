@@ -27,12 +27,11 @@ func isSlower(x, than fitness.Figure) bool { return x > 1.05*than && x > than+no
 
 // checkSwapWorthwhile says why a swap to a good enough candidate is not worthwhile, or returns nil.
 func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
-	swap := advice.Run("suffrage swap %s %s", m.Out, m.In)
 	next := func() advice.Text { // most swaps are worthwhile, and need no words
 		if s.isVoterSilent(m.Out) { // the swap would be refused
 			return advice.Textf("%s; %s", s.describeVoterRepair(m.Out), whoAnswers)
 		}
-		return advice.Textf("%s; or add a better host; to swap anyway: %s", s.describeVoterRepair(m.Out), swap)
+		return advice.Textf("%s; or add a better host%s", s.describeVoterRepair(m.Out), swapOffer("anyway", m))
 	}
 	if r := cmp.Or(s.checkSoundEnough(m), s.checkGainsDespiteSetbacks(m)); r != nil {
 		return r
@@ -51,7 +50,7 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 		return slow
 	case m.cured == nil && s.best && r.windows > 0 && r.windows < fitness.FewWindows:
 		return new(hold(NotHeld, m.In, "the records are too short to compare it with "+m.Out,
-			advice.Textf("wait for longer records; to swap now: %s", swap)))
+			advice.Textf("wait for longer records%s", swapOffer("now", m))))
 	case m.cured == nil:
 		return new(hold(NoCandidate, m.In, "by the records it is not clearly better than "+m.Out, next()))
 	case s.reading(m.In, fitness.WALFsync).Record == nil: // one window cannot tell what writes take
@@ -61,7 +60,7 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 	case m.cured.Signal != fitness.RTT && isSlower(r.afterWithMargin(), r.before):
 		day := text.EstimateInWords(fitness.DayWindows * s.in.Policy.Window())
 		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours",
-			advice.Textf("wait for longer records; to swap now: %s", swap)))
+			advice.Textf("wait for longer records%s", swapOffer("now", m))))
 	}
 	return nil
 }
@@ -73,8 +72,12 @@ func (s *search) checkSoundEnough(m routeSwap) *Refusal {
 		return nil
 	}
 	return new(hold(NoCandidate, m.In, s.concernsAbout(m.In).serious().text,
-		advice.Textf("to see its figures: %s; to swap anyway: %s",
-			advice.Run("suffrage explain %s", m.In), advice.Run("suffrage swap %s %s", m.Out, m.In))))
+		advice.Textf("to see its figures: %s%s", advice.Run("suffrage explain %s", m.In), swapOffer("anyway", m))))
+}
+
+// swapOffer ends an advice. It is left out where that swap would be refused.
+func swapOffer(when string, m routeSwap) advice.Text {
+	return advice.Optionalf("; to swap %s: %s", when, advice.Run("suffrage swap %s %s", m.Out, m.In))
 }
 
 // comesLast reports whether a serious concern counts against a candidate. None changes a destination that was begun.

@@ -258,7 +258,7 @@ func DescribePause(p membership.Say, now time.Time) Item {
 	return item
 }
 
-// tellMeasuring says that samples are missing, unless a restart or a change explains that.
+// tellMeasuring says that samples are missing, unless a restart, a silent voter or a change explains that.
 func (e *explainer) tellMeasuring() {
 	// No item has taken these, so another message explains why those voters look unfit.
 	take(&e.refusals, func(r membership.Refusal) bool { return r.Code == membership.NotHeld && e.isVoter(r.Subject) })
@@ -266,8 +266,10 @@ func (e *explainer) tellMeasuring() {
 	waits := take(&e.refusals, func(r membership.Refusal) bool {
 		return r.Code == membership.SamplesMissing && r.Kind == membership.Hold && e.isVoter(r.Subject)
 	})
-	hasRestarted := slices.ContainsFunc(e.Decision.Verdicts, func(v fitness.Verdict) bool { return e.isVoter(v.Host) && HasRestarted(v) })
-	isExplained := hasRestarted || e.Decision.Operation != nil || e.isRollingOut()
+	hasRestarted := slices.ContainsFunc(e.Decision.Verdicts, func(v fitness.Verdict) bool {
+		return e.isVoter(v.Host) && (HasRestarted(v) || e.findEarlierSlowDisk(v.Host) != nil)
+	})
+	isExplained := hasRestarted || len(e.Quorum.Silent) > 0 || e.Decision.Operation != nil || e.isRollingOut()
 	if len(waits) == 0 || isExplained {
 		return
 	}

@@ -100,7 +100,7 @@ func (e *explainer) tellRestarts() {
 		}
 		restarted = append(restarted, v.Host)
 		hasFinding := slices.ContainsFunc(e.findings, func(f cause.Finding) bool { return f.Host == v.Host && f.Cause == cause.Restarts })
-		if !hasFinding && !e.isOff(v.Host) {
+		if !hasFinding && !e.isOff(v.Host) && e.findEarlierSlowDisk(v.Host) == nil {
 			item.Hosts = append(item.Hosts, v.Host)
 		}
 	}
@@ -125,11 +125,32 @@ type trouble struct {
 	worst    []fitness.Reason
 	findings []cause.Finding
 	isUnfit  bool
+	// earlierDisk is the slow disk that a restart has hidden, or nil.
+	earlierDisk *fitness.Reading
+}
+
+// hasSlowDisk reports whether a slow disk is known, which also explains why etcd has exited.
+func (t trouble) hasSlowDisk() bool {
+	return t.earlierDisk != nil || slices.ContainsFunc(t.worst, func(r fitness.Reason) bool { return aspectOf(r) == slowDisk })
+}
+
+// findEarlierSlowDisk returns the reading of a voter's disk that was slow until a restart emptied its window, or nil.
+func (e *explainer) findEarlierSlowDisk(host string) *fitness.Reading {
+	h, _ := e.Inputs.View.HostNamed(host)
+	if !h.Reachable || !slices.ContainsFunc(h.Absences, func(a fitness.Absence) bool { return a.Cause == fitness.Restarted }) {
+		return nil
+	}
+	for i, r := range e.Inputs.Readings {
+		if r.Host == host && r.Signal == fitness.WALFsync && r.Band == fitness.Unknown && r.Record != nil && r.Record.Streak > 0 {
+			return &e.Inputs.Readings[i]
+		}
+	}
+	return nil
 }
 
 // keyOf is the same for voters that can share their sentences.
 func (e *explainer) keyOf(t trouble) string {
-	key := fmt.Sprint(t.isUnfit)
+	key := fmt.Sprint(t.isUnfit, t.earlierDisk != nil)
 	for _, f := range t.findings {
 		key += " " + string(f.Cause)
 	}
@@ -161,8 +182,10 @@ func (e *explainer) findTroubles() (all []trouble) {
 		if e.hasAgent(v.Host) && !HasRestarted(v) {
 			t.worst = e.findWorstReasons(v)
 		}
-		t.isUnfit = len(t.worst) > 0
-		if t.isUnfit || len(t.findings) > 0 {
+		if t.isUnfit = len(t.worst) > 0; !t.hasSlowDisk() {
+			t.earlierDisk = e.findEarlierSlowDisk(v.Host)
+		}
+		if t.isUnfit || len(t.findings) > 0 || t.earlierDisk != nil {
 			all = append(all, t)
 		}
 	}
@@ -241,7 +264,7 @@ func (e *explainer) findSlowLinksWithinLimit() (all []trouble) {
 func (e *explainer) describeTroubles(group []trouble) Item {
 	first := group[0]
 	item := Item{Severity: Notice}
-	if first.isUnfit || len(first.findings) > 0 {
+	if first.isUnfit || len(first.findings) > 0 || first.earlierDisk != nil {
 		item.Severity = Warning
 	}
 	for _, t := range group {
@@ -252,7 +275,9 @@ func (e *explainer) describeTroubles(group []trouble) Item {
 	var explained []aspect
 	for _, f := range first.findings {
 		item.tell(f.Summary, f.Evidence)
-		item.AddSteps(f.Next)
+		if f.Cause != cause.Restarts || !first.hasSlowDisk() { // that step only looks for the cause
+			item.AddSteps(f.Next)
+		}
 		explained = append(explained, aspectsOfCauses[f.Cause]...)
 		if f.Cause == cause.Memory {
 			e.takeNoteOfSafeMemory(item.Hosts...)
@@ -279,6 +304,13 @@ func (e *explainer) describeTroubles(group []trouble) Item {
 		}
 		if r.Signal == fitness.Memory {
 			e.takeNoteOfSafeMemory(item.Hosts...)
+		}
+	}
+	if r := first.earlierDisk; r != nil {
+		hosts := subject(item.Hosts)
+		item.tell(e.sentencef("%s %s slow until etcd restarted there", hosts.possessive("disk"), hosts.choose("was", "were")))
+		if took := r.Record.Recent; took > r.Limit.Voter && took < fitness.Inf { // it is the better one of two windows
+			item.tell(e.sentencef("saving data took up to %s, and the limit is %s", took.Text("s"), r.Limit.Voter.Text("s")))
 		}
 	}
 	if len(group) > 1 && first.excess() > 3*group[1].excess() {

@@ -438,6 +438,8 @@ func (e *explainer) tellWhyVotesStay(item *Item, t trouble) {
 	if t.isUnfit {
 		waits := e.takeWaitsForSamples(item)
 		e.refusals = append(e.refusals, waits...)
+	} else if t.earlierDisk != nil && item.Response == "" {
+		item.respond("Suffrage measures that again.", e.describeLastingTrouble())
 	}
 	e.tellObstacles(item, take(&e.refusals, func(r membership.Refusal) bool {
 		about := append(strings.Split(r.Subject, ","), r.WaitingVoter)

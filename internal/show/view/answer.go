@@ -74,7 +74,7 @@ func newAnswer(l fleet.State, urgent, local []diagnosis.Item) Answer {
 
 	rest := slices.Concat(urgent, controllerItems(a.Health), x.Items, fleetItems(l, quorum), local)
 	if isReplaced := l.OtherCluster != nil && l.OtherCluster.Newer; isReplaced { // no repair helps before the owner has chosen a cluster
-		rest = slices.Concat(urgent, backupItems(BackupsOf(l.Inputs.View.Hosts), l.Inputs.Now))
+		rest = slices.Concat(urgent, backupItemsOf(l.Inputs))
 	} else if x.Outage != nil {
 		a.Items = append(a.Items, *x.Outage)
 	}
@@ -160,10 +160,22 @@ func controllerItems(h fleet.Health) []diagnosis.Item {
 	return []diagnosis.Item{newItem(diagnosis.Warning, "No controller runs, so neither a vote nor the leader moves.", fleet.StartControllers)}
 }
 
+// backupItemsOf does not say that there is no backup while a voter's agent has only just fallen silent. Only the sender knows of one.
+func backupItemsOf(in membership.Inputs) []diagnosis.Item {
+	mayHaveSent := slices.ContainsFunc(in.View.Hosts, func(h membership.Host) bool {
+		return !h.Reachable && in.View.Role(h.Name) != "standby" && diagnosis.JudgeSilence(in, h.Name).Age < in.Policy.Window()
+	})
+	backups := BackupsOf(in.View.Hosts)
+	for i := range backups {
+		backups[i].expected = backups[i].expected && !mayHaveSent
+	}
+	return backupItems(backups, in.Now)
+}
+
 // fleetItems are about what no decision looks at.
 func fleetItems(l fleet.State, quorum membership.Service) []diagnosis.Item {
 	v := l.Inputs.View
-	items := backupItems(BackupsOf(v.Hosts), l.Inputs.Now)
+	items := backupItemsOf(l.Inputs)
 	if a := l.Address; a != nil && (a.Host == "" || a.Silent) {
 		items = append(items, newItem(diagnosis.Warning, diagnosis.Sentence(v, a.String()),
 			advice.Textf("on each host that may have it: %s", advice.Run("journalctl -u suffrage-address").There())))

@@ -46,6 +46,20 @@ func crashOnSlowDisk(held int) func(*fleet.State) {
 	}
 }
 
+// warmUpOnSlowDisk is the time right after such a crash. No sample of h3 counts, and only its record knows of the disk.
+func warmUpOnSlowDisk(l *fleet.State) {
+	l.Inputs.Policy.Mode = membership.Active
+	hostOf(l, "h3").Absences = []fitness.Absence{{From: answerTime.Add(-time.Minute), To: answerTime, Cause: fitness.Restarted}}
+	for i, r := range l.Inputs.Readings {
+		if (r.Host == "h3" || r.Peer == "h3") && r.Signal != fitness.Stability {
+			l.Inputs.Readings[i] = fitness.Reading{Host: r.Host, Peer: r.Peer, Signal: r.Signal, Limit: r.Limit}
+		}
+	}
+	changeReadings(l, "h3", fitness.WALFsync, func(r *fitness.Reading) {
+		r.Record = &fitness.Record{Windows: 3, Over: 2, Spells: 1, Longest: 2, Streak: 2, Typical: 0.03, Tail: 0.09, Recent: 0.09}
+	})
+}
+
 // silenceEtcd leaves no etcd that could list the members. The survivor's agent remembers the others.
 func silenceEtcd(l *fleet.State, survivor string, others ...string) {
 	v := &l.Inputs.View
@@ -176,6 +190,16 @@ func TestRootCauseAndDecidingFact(t *testing.T) {
 			slowDownDisk(l, "h2", 0.02, 100)
 			starveCPU(l)
 		}, "", []string{"h3's disk is slow", "about to move h3's vote", "h2 is so short of CPU"}, []string{"measuring"}},
+		"crashed-voter-warms-up": {plain, warmUpOnSlowDisk, "",
+			[]string{"h3's disk was slow until etcd restarted", "If the trouble lasts, Suffrage moves the vote"},
+			[]string{"still measuring", "moves no vote"}},
+		"sender-of-backup-is-silent": {swap, func(l *fleet.State) {
+			for _, host := range []string{"h1", "h2"} {
+				hostOf(l, host).Facts.Backup = &fitness.BackupFacts{HasKey: true}
+				hostOf(l, host).Facts.ScheduledSnapshot = &fitness.ScheduledSnapshot{Next: answerTime.Add(time.Hour).UnixMicro()}
+			}
+			timeOutInSwap(l)
+		}, "", nil, []string{"NO BACKUP"}},
 		"crashing-voter-waits": {plain, crashOnSlowDisk(120), "wait until h3 is fit again, or for 4 minutes more",
 			[]string{"If the trouble lasts, Suffrage moves the vote"}, []string{"measuring"}},
 		"disk-in-memory": {plain, func(l *fleet.State) {
