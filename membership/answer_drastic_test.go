@@ -23,6 +23,8 @@ type voterChange func(*membership.Inputs, *membership.Host, *membership.Member)
 
 func switchOff(_ *membership.Inputs, h *membership.Host, _ *membership.Member) { h.Reachable = false }
 
+func leaveHostUp(*membership.Inputs, *membership.Host, *membership.Member) {}
+
 // gentlerCauses explain the silence of a voter whose host is up.
 var gentlerCauses = map[string]voterChange{
 	"a disk that mounts late": withK3sProblem(distro.DiskMissing),
@@ -143,6 +145,7 @@ func TestNoDrasticStepStandsBesideAGentlerCause(t *testing.T) {
 		checkHeld(t, where, causes[turn%len(causes)], in, voters)
 		if turn%7 == 0 {
 			checkOrder(t, where+", with hosts that are off", silence(in, voters, switchOff))
+			checkOrder(t, where+", with an etcd that has ended", silence(in, voters, leaveHostUp))
 		}
 	})
 

@@ -31,7 +31,7 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 		if s.isVoterSilent(m.Out) { // the swap would be refused
 			return advice.Textf("%s; %s", s.describeVoterRepair(m.Out), whoAnswers)
 		}
-		return advice.Textf("%s; or add a better host%s", s.describeVoterRepair(m.Out), swapOffer("anyway", m))
+		return advice.Textf("%s; or add a better host%s", s.describeVoterRepair(m.Out), swapOffer("anyway", m.Out, m.In))
 	}
 	if r := cmp.Or(s.checkSoundEnough(m), s.checkGainsDespiteSetbacks(m)); r != nil {
 		return r
@@ -50,7 +50,7 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 		return slow
 	case m.cured == nil && s.best && r.windows > 0 && r.windows < fitness.FewWindows:
 		return new(hold(NotHeld, m.In, "the records are too short to compare it with "+m.Out,
-			advice.Textf("wait for longer records%s", swapOffer("now", m))))
+			advice.Textf("wait for longer records%s", swapOffer("now", m.Out, m.In))))
 	case m.cured == nil:
 		return new(hold(NoCandidate, m.In, "by the records it is not clearly better than "+m.Out, next()))
 	case s.reading(m.In, fitness.WALFsync).Record == nil: // one window cannot tell what writes take
@@ -60,7 +60,7 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 	case m.cured.Signal != fitness.RTT && isSlower(r.afterWithMargin(), r.before):
 		day := text.EstimateInWords(fitness.DayWindows * s.in.Policy.Window())
 		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours",
-			advice.Textf("wait for longer records%s", swapOffer("now", m))))
+			advice.Textf("wait for longer records%s", swapOffer("now", m.Out, m.In))))
 	}
 	return nil
 }
@@ -72,12 +72,12 @@ func (s *search) checkSoundEnough(m routeSwap) *Refusal {
 		return nil
 	}
 	return new(hold(NoCandidate, m.In, s.concernsAbout(m.In).serious().text,
-		advice.Textf("to see its figures: %s%s", advice.Run("suffrage explain %s", m.In), swapOffer("anyway", m))))
+		advice.Textf("to see its figures: %s%s", advice.Run("suffrage explain %s", m.In), swapOffer("anyway", m.Out, m.In))))
 }
 
 // swapOffer ends an advice. It is left out where that swap would be refused.
-func swapOffer(when string, m routeSwap) advice.Text {
-	return advice.Optionalf("; to swap %s: %s", when, advice.Run("suffrage swap %s %s", m.Out, m.In))
+func swapOffer(when, out, in string) advice.Text {
+	return advice.Optionalf("; to swap %s: %s", when, advice.Run("suffrage swap %s %s", out, in))
 }
 
 // comesLast reports whether a serious concern counts against a candidate. None changes a destination that was begun.

@@ -184,7 +184,7 @@ func (s *search) explainNoCandidate(out string) []Refusal {
 			"wait until that trouble has lasted for "+s.in.Policy.holdTime())
 		if slices.ContainsFunc(swaps, routeSwap.endsLastingTrouble) && !s.keepsZoneTolerance(to) {
 			later = hold(NotHeld, in.Host, "with it the voters would survive the loss of fewer zones",
-				advice.Textf("wait for a standby in another zone; to swap now: %s", advice.Run("suffrage swap %s %s", out, in.Host)))
+				advice.Textf("wait for a standby in another zone%s", swapOffer("now", out, in.Host)))
 		}
 		lacks = append(lacks, cannotGetVote(in.Host, *cmp.Or(r, &later)))
 	}
