@@ -41,7 +41,9 @@ func crashOnSlowDisk(held int) func(*fleet.State) {
 	return func(l *fleet.State) {
 		l.Inputs.Policy.Mode = membership.Active
 		restart(l, "h3")
-		changeReadings(l, "h3", fitness.RTT, func(r *fitness.Reading) { r.Band, r.Count, r.Held = fitness.Under, fitness.WindowSize, fitness.Whole })
+		changeReadings(l, "h3", fitness.RTT, func(r *fitness.Reading) {
+			r.Band, r.Count, r.Held = fitness.Under, fitness.WindowSize, fitness.Whole
+		})
 		slowDownDisk(l, "h3", 0.12, held)
 	}
 }
@@ -123,7 +125,8 @@ func replaceCluster(l *fleet.State) {
 	next := advice.Textf("to join the new cluster, run %s; then type its line here, with --aside; %s",
 		advice.Sudo("suffrage host invite").On("h1"), keep)
 	l.Authority.Replaced = true
-	l.OtherCluster = &fleet.OtherCluster{Newer: true, Hosts: []string{"h1"}, Text: "h1 replaced this cluster", Next: next.Plain(), Advice: next}
+	l.OtherCluster = &fleet.OtherCluster{Newer: true, Hosts: []string{"h1"}, Text: "h1 replaced this cluster",
+		Next: next.Plain(), Advice: next}
 }
 
 // keepOnlyVoter makes h1 a cluster of its own, as K3s's reset does. h2 still has its old datastore.
@@ -218,7 +221,8 @@ func TestRootCauseAndDecidingFact(t *testing.T) {
 			silenceAgent(l, "h4", "timeout at 100.64.0.4:7400")
 			silenceAgent(l, "h5", "timeout at 100.64.0.5:7400")
 		}, "if this host is cut off", nil, []string{"switch h", "cluster reset"}},
-		"replaced": {plain, replaceCluster, "to join the new cluster", []string{"--aside → to keep the old one"}, []string{"target 3", "another key"}},
+		"replaced": {plain, replaceCluster, "to join the new cluster",
+			[]string{"--aside → to keep the old one"}, []string{"target 3", "another key"}},
 		"restored-mid-swap": {swap, restoreMidSwap, "let h2 join again",
 			[]string{"has ended that", "operations stop"}, []string{"needs nothing", "is moving", "you confirmed"}},
 		"restored-two-old-servers": {swap, func(l *fleet.State) {
