@@ -124,7 +124,9 @@ func adviseOnUnstarted(m membership.Member, all []membership.Member) advice.Text
 
 // shared says what is not seen through a load balancer.
 func shared(endpoint string) etcd.Trouble {
-	return etcd.Trouble{Subject: endpoint, What: "it leads to several members, as a load balancer does: the round trips contain the way through it, and the disk figures cannot be read there",
+	return etcd.Trouble{Subject: endpoint,
+		What: "it leads to several members, as a load balancer does: " +
+			"the round trips contain the way through it, and the disk figures cannot be read there",
 		Next: "name the members' own metrics pages with --metrics, or run this where their own addresses can be reached"}
 }
 
