@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"testing"
 
@@ -27,13 +26,12 @@ type storedFleet struct {
 	Keys map[string]string
 }
 
-// TestStoppedFleetsOpen opens the files that a running fleet of each release had at a power cut. The owner had given h3's
+// TestStoppedFleetsOpen opens the files that a running fleet of a release had at a power cut. The owner had given h3's
 // vote to h4, pinned the voters, saved a snapshot, paused, and asked for five voters.
 func TestStoppedFleetsOpen(t *testing.T) {
-	releases := regexp.MustCompile(`(?m)^\w+`).FindAllString(string(readFile(t, "../upgrade/releases.txt")), -1)
-	for _, release := range releases {
-		t.Run(release, func(t *testing.T) {
-			fleet := enterFleet(t, release)
+	for _, archive := range findFiles(t, "testdata/fleets/*.tar.gz") {
+		t.Run(filepath.Base(archive), func(t *testing.T) {
+			fleet := enterFleet(t, archive)
 			for _, name := range []string{"h1", "h2", "h3", "h4"} {
 				s := loadStoredHost(t, fleet, name)
 				isVoter := name != "h3"
@@ -49,10 +47,10 @@ func TestStoppedFleetsOpen(t *testing.T) {
 }
 
 // enterFleet makes a copy of a release's fleet the working directory.
-func enterFleet(t *testing.T, release string) (fleet storedFleet) {
+func enterFleet(t *testing.T, archive string) (fleet storedFleet) {
 	t.Helper()
 	dir := t.TempDir()
-	must(t, exec.Command("tar", "--no-same-owner", "-C", dir, "-xzf", findFile(t, "testdata/fleets/"+release+".tar.gz")).Run())
+	must(t, exec.Command("tar", "--no-same-owner", "-C", dir, "-xzf", archive).Run())
 	t.Chdir(dir)
 	must(t, json.Unmarshal(readFile(t, "stored.json"), &fleet))
 	return fleet
