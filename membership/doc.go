@@ -37,7 +37,7 @@
 //	guard*      the conditions for a change, and for a new voter
 //	operation*  the next act of a change that has begun
 //	leader*     which voter should lead
-//	decision*   the result, its warnings, and its line in the timeline
+//	decision*   the result, and its warnings
 //	refusal*    the codes, ages and next steps of refusals
 //
 // Other questions about the same inputs have their own files: maintenance (may a host go down?),

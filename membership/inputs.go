@@ -3,7 +3,6 @@ package membership
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -133,27 +132,11 @@ func ReadInputs(data []byte) (Inputs, error) {
 	err := strict.JSON(data, MaxInputs, &in, strict.AtMost[Operation](maxOperations), strict.AtMost[Host](maxHosts),
 		strict.AtMost[Member](maxMembers), strict.AtMost[fitness.Reading](maxReadings), strict.AtMost[string](maxTexts))
 	if err != nil || in.Version != InputsVersion {
-		return Inputs{}, decodeError("inputs", data, InputsVersion, err)
+		return Inputs{}, fmt.Errorf("membership: inputs: %w", strict.ExplainVersion(data, InputsVersion, err))
 	}
 	if err := in.validate(data); err != nil {
 		return Inputs{}, fmt.Errorf("membership: inputs: %w", err)
 	}
 	in.View.MergeZones()
 	return in, nil
-}
-
-// decodeError says why a value could not be read. If it is of another version, that is the reason:
-// its keys may be unknown here.
-func decodeError(what string, data []byte, version int, err error) error {
-	var v struct {
-		Version *int `json:"version"`
-	}
-	switch {
-	case json.Unmarshal(data, &v) != nil: // err says why
-	case v.Version == nil:
-		err = errors.New(`this is something else: it has no "version"`)
-	case *v.Version != version:
-		err = fmt.Errorf("found version %d; this build reads version %d: use the build that wrote it", *v.Version, version)
-	}
-	return fmt.Errorf("membership: %s: %w", what, err)
 }

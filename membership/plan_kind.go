@@ -68,10 +68,6 @@ func (p Plan) Change() ChangeKind { return changeOf(p.Out, p.In, p.Dead, p.To) }
 // Change is the kind of the operation.
 func (o Operation) Change() ChangeKind { return changeOf(o.Out, o.In, o.Dead, o.To) }
 
-// Change is the kind of the plan or the open operation of that moment. In a timeline, the
-// removal of a dead voter looks like shrinking.
-func (m Moment) Change() ChangeKind { return changeOf(m.Out, m.In, false, m.To) }
-
 // Change is the kind of the request.
 func (r Request) Change() ChangeKind {
 	if r.Target != 0 {

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -116,6 +117,11 @@ var refused = map[string]string{
 }
 
 func TestPure(t *testing.T) {
+	allowed := maps.Clone(allowed)
+	for _, folder := range []string{"timeline"} { // these build on the core
+		allowed[folder] = maps.Clone(allowed["."])
+		allowed[folder]["suffrage/membership"] = "pure itself"
+	}
 	for folder, allowed := range allowed {
 		files, err := filepath.Glob(filepath.Join(folder, "*.go"))
 		if err != nil || len(files) == 0 {

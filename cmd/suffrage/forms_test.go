@@ -29,6 +29,7 @@ import (
 	"suffrage/internal/show/view/dbview"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/timeline"
 	"suffrage/snapshots"
 )
 
@@ -39,7 +40,7 @@ var answers = []struct {
 	value any
 }{
 	{"`DIR/*.inputs.json`", membership.Inputs{}},
-	{"`DIR/*.timeline.jsonl`, a line", membership.Moment{}},
+	{"`DIR/*.timeline.jsonl`, a line", timeline.Moment{}},
 	{"web UI: `/v1/fleet`", page.Model{}},
 	{"web UI: `/v1/hosts/NAME`", page.HostModel{}},
 	{"controller: `/decision`", membership.Decision{}},

@@ -21,6 +21,7 @@ import (
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership"
 	"suffrage/membership/control"
+	"suffrage/membership/timeline"
 )
 
 // TestLimits measures the commands that read files, each on as much as it takes or as a
@@ -74,7 +75,7 @@ func TestLimits(t *testing.T) {
 	}
 	run("decide", "1000 hosts, 7 voters", "-f", files[0])
 	run("replay", fmt.Sprintf("%d such files, 256 MB", len(files)), records)
-	run("report", "30 hosts, 256 MB", "--from", "52w", timeline(t, dir))
+	run("report", "30 hosts, 256 MB", "--from", "52w", writeTimeline(t, dir))
 	run("identity show", "a list of 1000 hosts", "--dir", dir, "--roster", manyKeys(t, dir))
 	run("snapshot verify", "1 GB", largeSnapshot(t))
 }
@@ -107,11 +108,11 @@ func manyHosts() membership.Inputs {
 	return in
 }
 
-// timeline writes as many moments as a controller keeps.
-func timeline(t *testing.T, dir string) string {
+// writeTimeline writes as many moments as a controller keeps.
+func writeTimeline(t *testing.T, dir string) string {
 	t.Helper()
 	in := pagetest.Fleet{Voters: 5, Hosts: 30}.Look(time.Now().UTC()).Inputs
-	m := membership.MomentOf(in, membership.Decide(in))
+	m := timeline.MomentOf(in, membership.Decide(in))
 	m.Next = fitness.Duration(2 * time.Minute)
 	line, err := m.Append(nil)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // TimelineSuffix ends the names of a timeline's files. There is one file for each day (UTC).
@@ -37,12 +38,12 @@ type Timeline struct {
 	Dir      string
 	MaxBytes int64
 
-	last    membership.Moment // the last one that was written
-	every   time.Duration     // the longest time to the next one
-	tried   time.Time         // when a write was last tried
+	last    timeline.Moment // the last one that was written
+	every   time.Duration   // the longest time to the next one
+	tried   time.Time       // when a write was last tried
 	key     string
 	changes int
-	worst   map[string]membership.Reach
+	worst   map[string]timeline.Reach
 }
 
 // Begin forgets the earlier moments, so the next round is written.
@@ -50,7 +51,7 @@ func (t *Timeline) Begin() { *t = Timeline{Dir: t.Dir, MaxBytes: t.MaxBytes} }
 
 // Note looks at one round, and writes its moment if one is due.
 func (t *Timeline) Note(in membership.Inputs, d membership.Decision) error {
-	m := membership.MomentOf(in, d)
+	m := timeline.MomentOf(in, d)
 	if k := d.Key(); k != t.key {
 		t.key = k
 		t.changes++
@@ -83,7 +84,7 @@ func (t *Timeline) Note(in membership.Inputs, d membership.Decision) error {
 // isDue reports whether the moment has to be written. It has to if nothing was written yet, if
 // the last write is too long ago, or if something changed and the last write is not just now.
 // It also has to if the clock was set back.
-func (t *Timeline) isDue(m membership.Moment, window time.Duration) bool {
+func (t *Timeline) isDue(m timeline.Moment, window time.Duration) bool {
 	age := m.At.Sub(t.tried)
 	switch {
 	case t.tried.IsZero() || age < 0 || age >= t.every:
@@ -102,7 +103,7 @@ func regularInterval(window time.Duration) time.Duration {
 // encodeMoment returns the moment as a line, and sets the interval to the next one so that the day's
 // budget lasts. The line says when the next one comes at the latest. That is twice the interval, because
 // a round may be late.
-func (t *Timeline) encodeMoment(m *membership.Moment, window time.Duration, outlookBytes int) ([]byte, error) {
+func (t *Timeline) encodeMoment(m *timeline.Moment, window time.Duration, outlookBytes int) ([]byte, error) {
 	m.Next = fitness.Duration(2 * max(regularInterval(window), t.every))
 	line, err := m.Append(nil)
 	if err != nil {

@@ -13,10 +13,11 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // moments reads the moments in a directory, the oldest first.
-func moments(t *testing.T, dir string) (out []membership.Moment) {
+func moments(t *testing.T, dir string) (out []timeline.Moment) {
 	t.Helper()
 	files, _ := filepath.Glob(filepath.Join(dir, "*"+TimelineSuffix))
 	slices.Sort(files)
@@ -26,7 +27,7 @@ func moments(t *testing.T, dir string) (out []membership.Moment) {
 			t.Fatal(err)
 		}
 		for line := range bytes.Lines(data) {
-			m, err := membership.ReadMoment(line)
+			m, err := timeline.ReadMoment(line)
 			if err != nil {
 				t.Fatalf("%s: %v", f, err)
 			}

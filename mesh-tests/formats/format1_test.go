@@ -20,6 +20,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
+	"suffrage/membership/timeline"
 	"suffrage/snapshots"
 )
 
@@ -146,7 +147,7 @@ func TestRecordings(t *testing.T) {
 	if d := membership.Decide(in); d.Plan == nil || d.Plan.Out != "h3" || d.Plan.In != "h4" {
 		t.Errorf("the release planned to swap h3 for h4, and this tree decides: %v", d)
 	}
-	m, err := membership.ReadMoment(readFile(t, "data/decisions/*.jsonl"))
+	m, err := timeline.ReadMoment(readFile(t, "data/decisions/*.jsonl"))
 	wantRead(t, m.Kind, err, membership.Planned)
 	wantEqual(t, []string{m.Out, m.In}, []string{"h3", "h4"})
 	wantEqual(t, m.Voters, []string{"h1", "h2", "h3"})

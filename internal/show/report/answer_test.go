@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // textOf is the report on one line.
@@ -16,15 +17,15 @@ func textOf(r Report) string {
 	return strings.Join(strings.Fields(b.String()), " ")
 }
 
-type change = func(*membership.Moment)
+type change = func(*timeline.Moment)
 
 // hours is a timeline with one moment every ten minutes. Each phase lasts the given number of hours.
 func hours(phases ...phase) Report {
-	var all []*membership.Moment
+	var all []*timeline.Moment
 	at := time.Duration(0)
 	for _, p := range phases {
 		for end := at + time.Duration(p.hours*float64(time.Hour)); at < end; at += 10 * minute {
-			all = append(all, moment(at, append(p.changes, func(m *membership.Moment) { m.Next = fitness.Duration(20 * minute) })...))
+			all = append(all, moment(at, append(p.changes, func(m *timeline.Moment) { m.Next = fitness.Duration(20 * minute) })...))
 		}
 	}
 	return reportOf(0, at, all...)
@@ -41,40 +42,40 @@ func TestAnswer(t *testing.T) {
 	way := &membership.Destination{Voters: []string{"h1", "h2", "h4"}, Swaps: []membership.Exchange{{Out: "h3", In: "h4"}}, Takes: fitness.Duration(minute),
 		Before: membership.WriteCost{Write: 0.1, Degraded: 0.2}, After: membership.WriteCost{Write: 0.002, Degraded: 0.003}}
 	under := func(p membership.Placement) change {
-		return func(m *membership.Moment) { m.Outlook.Placement, m.Outlook.Destination = p, way }
+		return func(m *timeline.Moment) { m.Outlook.Placement, m.Outlook.Destination = p, way }
 	}
 	costs := func(before, after membership.WriteCost) change {
 		d := *way
 		d.Before, d.After = before, after
-		return func(m *membership.Moment) { m.Outlook.Destination = &d }
+		return func(m *timeline.Moment) { m.Outlook.Destination = &d }
 	}
-	mode := func(name string) change { return func(m *membership.Moment) { m.Mode = name } }
+	mode := func(name string) change { return func(m *timeline.Moment) { m.Mode = name } }
 	unmark := func(hosts ...int) change {
-		return func(m *membership.Moment) {
+		return func(m *timeline.Moment) {
 			for _, i := range hosts {
 				m.Hosts[i-1].Mark = "unmanaged"
 			}
 		}
 	}
-	withBest := func(m *membership.Moment) { m.Outlook.WithBest = way }
-	slowLeader := func(m *membership.Moment) { slow(m); m.Leader = "h3" }
-	lostPings := func(m *membership.Moment) {
+	withBest := func(m *timeline.Moment) { m.Outlook.WithBest = way }
+	slowLeader := func(m *timeline.Moment) { slow(m); m.Leader = "h3" }
+	lostPings := func(m *timeline.Moment) {
 		m.Leader = "h3"
-		m.Figures["rtt h3 h1"], m.Figures["rtt h3 h2"] = membership.Reach{fitness.Inf, fitness.Inf}, membership.Reach{fitness.Inf, fitness.Inf}
+		m.Figures["rtt h3 h1"], m.Figures["rtt h3 h2"] = timeline.Reach{fitness.Inf, fitness.Inf}, timeline.Reach{fitness.Inf, fitness.Inf}
 	}
-	leaderApart := func(m *membership.Moment) {
-		m.Leader, m.Figures["rtt h3 h1"], m.Figures["rtt h3 h2"] = "h3", membership.Reach{0.009, 0.009}, membership.Reach{0.009, 0.009}
+	leaderApart := func(m *timeline.Moment) {
+		m.Leader, m.Figures["rtt h3 h1"], m.Figures["rtt h3 h2"] = "h3", timeline.Reach{0.009, 0.009}, timeline.Reach{0.009, 0.009}
 	}
 	slowDisk := func(host string) change {
-		return func(m *membership.Moment) { m.Figures["wal_fsync "+host] = membership.Reach{0.1, 0.1} }
+		return func(m *timeline.Moment) { m.Figures["wal_fsync "+host] = timeline.Reach{0.1, 0.1} }
 	}
 	withSlowServer := way.Before
 	withSlowServer.Slowest = membership.SlowServer{Host: "h3", Write: 0.296}
 	const lead = "sudo suffrage mode lead"
-	swapping := func(m *membership.Moment) { m.Kind, m.Operation, m.Out, m.In = membership.StepNext, "op", "h3", "h4" }
-	swapped := func(m *membership.Moment) { m.Voters = way.Voters }
-	asleep := func(m *membership.Moment) { m.Hosts[1].Status = fitness.StatusUnknown }
-	noQuorum := func(m *membership.Moment) { m.Mode, m.Voters = membership.UnknownMode, nil; unmark(1, 2, 3, 4, 5)(m) }
+	swapping := func(m *timeline.Moment) { m.Kind, m.Operation, m.Out, m.In = membership.StepNext, "op", "h3", "h4" }
+	swapped := func(m *timeline.Moment) { m.Voters = way.Voters }
+	asleep := func(m *timeline.Moment) { m.Hosts[1].Status = fitness.StatusUnknown }
+	noQuorum := func(m *timeline.Moment) { m.Mode, m.Voters = membership.UnknownMode, nil; unmark(1, 2, 3, 4, 5)(m) }
 	const active, gain = "sudo suffrage mode active", "a write would take 2.00 ms instead of 100 ms"
 	for _, c := range []struct {
 		why     string
@@ -101,7 +102,8 @@ func TestAnswer(t *testing.T) {
 		{"a voter is not marked", hours(during(30, unmark(3))), Unmarked, "sudo suffrage host eligible h3", "Not known"},
 		{"one standby of two is enough", hours(during(30, unmark(5))), No, "", "without a mark: h5."},
 		{"marked just now", hours(during(30, unmark(4, 5)), during(1)), TooEarly, "", "in 1 h of records"},
-		{"three hosts need no marks", hours(during(30, unmark(1, 2, 3), func(m *membership.Moment) { m.Hosts = m.Hosts[:3] })), No, "", "No vote can move"},
+		{"three hosts need no marks", hours(during(30, unmark(1, 2, 3), func(m *timeline.Moment) { m.Hosts = m.Hosts[:3] })),
+			No, "", "No vote can move"},
 		{"a slow leader", hours(during(24, slowLeader)), LeadHelps, lead, "A slow write would take 4.00 ms instead of 302 ms."},
 		{"its clients stay slow", hours(during(24, slowLeader)), LeadHelps, lead, "h3's clients would have waited 153 ms"},
 		{"a leader with a slow disk", hours(during(24, slowDisk("h1"))), LeadHelps, lead, "h1's clients would have waited 196 ms"},

@@ -7,6 +7,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // slowForAnyone is the time of a write, in seconds, that is slow even if all servers need it. etcd warns of such requests.
@@ -50,7 +51,7 @@ type slowServers struct {
 	writes serverWrites
 }
 
-func (s *slowServers) hold(m *membership.Moment, from, to time.Time, after bool) {
+func (s *slowServers) hold(m *timeline.Moment, from, to time.Time, after bool) {
 	var hosts []string
 	if leader, _, median := bestLeader(m); median > 0 {
 		fsync, trip := parts(m, new(bool))

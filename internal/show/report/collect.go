@@ -46,7 +46,7 @@ func (q Query) Collect(ctx context.Context, f Fleet) (Report, error) {
 	collecting, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
 	others := slices.DeleteFunc(slices.Clone(f.Hosts), func(h string) bool { return h == f.Host })
-	all, progress := make([]timeline, 1+len(others)), newProgress(q.Log)
+	all, progress := make([]recording, 1+len(others)), newProgress(q.Log)
 	var wg sync.WaitGroup
 	for i, host := range others {
 		wg.Go(func() { all[1+i] = q.download(collecting, f.Agents, host, progress) })
@@ -57,15 +57,15 @@ func (q Query) Collect(ctx context.Context, f Fleet) (Report, error) {
 	}
 	all[0] = own
 	wg.Wait()
-	slices.SortFunc(all, func(a, b timeline) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b recording) int { return strings.Compare(a.Name, b.Name) })
 	return q.read(ctx, all)
 }
 
 // download gets a host's files of the period, one at a time, because a voter's uplink may be slow. It begins with
 // the newest, and keeps what it got before an error.
-func (q Query) download(ctx context.Context, agents Agents, host string, progress *progress) timeline {
+func (q Query) download(ctx context.Context, agents Agents, host string, progress *progress) recording {
 	packed, size := map[string][]byte{}, 0
-	t := timeline{Source: Source{Name: host}, open: func(file string) (io.ReadCloser, error) { return unpack(file, packed[file]) }}
+	t := recording{Source: Source{Name: host}, open: func(file string) (io.ReadCloser, error) { return unpack(file, packed[file]) }}
 	names, err := agents.TimelineFiles(ctx, host)
 	names = slices.DeleteFunc(names, func(name string) bool { return !q.touches(name) })
 	// A day's outlooks sort before its moments. The moments count only with them, so they come first.

@@ -5,6 +5,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // commit is how long a write would take at the slowest voter: with the leader as it was, with the worst of all
@@ -14,7 +15,7 @@ type commit struct{ led, any, lost fitness.Figure }
 
 // commitOf asks it of some voters. Without a leader the worst one leads. ok is false where
 // a figure that it needs is not known.
-func commitOf(m *membership.Moment, voters []string, leader string) (c commit, ok bool) {
+func commitOf(m *timeline.Moment, voters []string, leader string) (c commit, ok bool) {
 	ok = len(voters) > 0
 	fsync, trip := parts(m, &ok)
 	write := func(leader string, lost int) fitness.Figure {
@@ -37,9 +38,9 @@ func commitOf(m *membership.Moment, voters []string, leader string) (c commit, o
 }
 
 // parts gives the p99 of a moment's fsyncs and round trips. Both clear ok where a figure is not known.
-func parts(m *membership.Moment, ok *bool) (func(voter string) fitness.Figure, func(a, b string) fitness.Figure) {
+func parts(m *timeline.Moment, ok *bool) (func(voter string) fitness.Figure, func(a, b string) fitness.Figure) {
 	look := func(s fitness.Signal, host, peer string) (fitness.Figure, bool) {
-		f, known := m.Figures[membership.FigureKey(s, host, peer)]
+		f, known := m.Figures[timeline.FigureKey(s, host, peer)]
 		return f[0], known
 	}
 	fsync := func(v string) fitness.Figure {
@@ -58,7 +59,7 @@ func parts(m *membership.Moment, ok *bool) (func(voter string) fitness.Figure, f
 
 // bestLeader is the voter with which writes would be clearly faster, or else the present leader. It also
 // returns what a write takes now and with that leader. Both are 0 if a figure is not known.
-func bestLeader(m *membership.Moment) (to string, now, then fitness.Figure) {
+func bestLeader(m *timeline.Moment) (to string, now, then fitness.Figure) {
 	ok := slices.Contains(m.Voters, m.Leader)
 	if !ok {
 		return m.Leader, 0, 0

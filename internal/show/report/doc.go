@@ -1,6 +1,6 @@
 // Package report answers whether mode active is worth it: what Suffrage would have moved, what writes would have
 // gained, what it refused, and how the hosts did against their limits. It reads the timelines that controllers
-// keep (membership.Moment), from files (load.go) or from all hosts (collect.go).
+// keep (timeline.Moment), from files (load.go) or from all hosts (collect.go).
 //
 // A Period keeps sums and never the moments themselves, so a year takes the memory of a day. The bounds are at
 // their constants.

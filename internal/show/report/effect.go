@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // effect is what acting would have changed, as far as moments can tell.
@@ -35,7 +36,7 @@ type leaders struct {
 	writes [2]weights // as it was, and with that leader
 }
 
-func (l *leaders) hold(m *membership.Moment, from, to time.Time, after bool) {
+func (l *leaders) hold(m *timeline.Moment, from, to time.Time, after bool) {
 	var led []Led
 	if better, now, then := bestLeader(m); better != m.Leader {
 		led = []Led{{m.Leader, better}}
@@ -50,7 +51,7 @@ func (l *leaders) longestFirst() []LedSpan {
 		func(l Led, s Span) LedSpan { return LedSpan{l, s} })
 }
 
-func (e *effect) hold(m *membership.Moment, from, to time.Time, after bool) {
+func (e *effect) hold(m *timeline.Moment, from, to time.Time, after bool) {
 	var unfit, stoodBy, planned []string
 	candidate := m.Outlook.Destination != nil // its hosts are judged among themselves, not against the present voters
 	for i := range m.Hosts {
@@ -92,7 +93,7 @@ func (e *effect) hold(m *membership.Moment, from, to time.Time, after bool) {
 }
 
 // compare asks what a write takes with the voters as they are, and with the plan's.
-func (e *effect) compare(m *membership.Moment, d time.Duration) {
+func (e *effect) compare(m *timeline.Moment, d time.Duration) {
 	before, ok := commitOf(m, m.Voters, m.Leader)
 	leader := m.Leader
 	if leader == m.Out {

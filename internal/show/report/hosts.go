@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // maxHosts bounds the hosts that are told apart; others are counted.
@@ -33,7 +33,7 @@ type stripColumn struct {
 	votes float32
 }
 
-func (h *hosts) hold(p *Period, m *membership.Moment, from, to time.Time, after bool) {
+func (h *hosts) hold(p *Period, m *timeline.Moment, from, to time.Time, after bool) {
 	d := to.Sub(from)
 	for i := range m.Hosts {
 		mh := &m.Hosts[i]
@@ -68,7 +68,7 @@ func (h *hosts) hold(p *Period, m *membership.Moment, from, to time.Time, after 
 // missingSamples is the reason of a host that was not measured. Its signals may all have been fine.
 var missingSamples = []string{"missing samples"}
 
-func reasonsOf(h *membership.MomentHost) []string {
+func reasonsOf(h *timeline.MomentHost) []string {
 	if h.Status == fitness.StatusUnknown {
 		return missingSamples
 	}

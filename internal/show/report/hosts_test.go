@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"suffrage/fitness"
-	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 func TestMissingSamplesBlameNoSignal(t *testing.T) {
-	r := reportOf(0, minute, moment(0, slow, func(m *membership.Moment) {
+	r := reportOf(0, minute, moment(0, slow, func(m *timeline.Moment) {
 		m.Hosts[1].Status, m.Hosts[1].Reasons = fitness.StatusUnknown, []string{"memory", "wal_fsync"}
 	}))
 

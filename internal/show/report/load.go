@@ -15,8 +15,8 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
-	"suffrage/membership"
 	"suffrage/membership/control"
+	"suffrage/membership/timeline"
 )
 
 // Query asks for the report on a period.
@@ -37,8 +37,8 @@ type Source struct {
 	Error string `json:"error,omitempty"`
 }
 
-// timeline is the files of one controller, the oldest first.
-type timeline struct {
+// recording is the files of one controller, the oldest first.
+type recording struct {
 	Source
 	files []string
 	open  func(file string) (io.ReadCloser, error)
@@ -48,9 +48,9 @@ func openFile(file string) (io.ReadCloser, error) { return os.Open(file) }
 
 // Load reads timelines from files and directories into a report.
 func (q Query) Load(ctx context.Context, paths []string) (Report, error) {
-	var all []timeline
+	var all []recording
 	for _, path := range paths {
-		t := timeline{Source{Name: path}, []string{path}, openFile}
+		t := recording{Source{Name: path}, []string{path}, openFile}
 		info, err := os.Stat(path)
 		if err == nil && info.IsDir() {
 			t, err = q.openDirectory(path)
@@ -64,8 +64,8 @@ func (q Query) Load(ctx context.Context, paths []string) (Report, error) {
 }
 
 // openDirectory finds the files of the period in a controller's directory.
-func (q Query) openDirectory(dir string) (timeline, error) {
-	t := timeline{Source: Source{Name: dir}, open: openFile}
+func (q Query) openDirectory(dir string) (recording, error) {
+	t := recording{Source: Source{Name: dir}, open: openFile}
 	entries, err := os.ReadDir(dir) // sorted by name, which is by day
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), control.TimelineSuffix) && q.touches(e.Name()) {
@@ -83,7 +83,7 @@ func (q Query) touches(name string) bool {
 }
 
 // outlooks reads the outlooks beside a file of moments. Many days have none.
-func (t timeline) outlooks(file string) (map[time.Time]membership.Outlook, error) {
+func (t recording) outlooks(file string) (map[time.Time]timeline.Outlook, error) {
 	file = strings.TrimSuffix(file, control.TimelineSuffix) + control.OutlookSuffix
 	f, err := t.open(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -97,7 +97,7 @@ func (t timeline) outlooks(file string) (map[time.Time]membership.Outlook, error
 }
 
 // moments reads the files one after the other.
-func (t timeline) moments(yield func(*membership.Moment, error) bool) {
+func (t recording) moments(yield func(*timeline.Moment, error) bool) {
 	for _, name := range t.files {
 		outlooks, err := t.outlooks(name)
 		if err != nil && !yield(nil, err) {
@@ -126,8 +126,8 @@ func (t timeline) moments(yield func(*membership.Moment, error) bool) {
 // maxReportedLines bounds the unreadable lines that are named one by one.
 const maxReportedLines = 10
 
-func (q Query) read(ctx context.Context, timelines []timeline) (Report, error) {
-	var moments []iter.Seq2[*membership.Moment, error]
+func (q Query) read(ctx context.Context, timelines []recording) (Report, error) {
+	var moments []iter.Seq2[*timeline.Moment, error]
 	var sources []Source
 	disordered := 0
 	for _, t := range timelines {

@@ -14,6 +14,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // played writes made-up days of five hosts, one moment every so many minutes, in which a
@@ -22,9 +23,9 @@ import (
 func played(w io.Writer, days, every int) (n int) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	var line []byte
-	spread := func(base float64) membership.Reach {
+	spread := func(base float64) timeline.Reach {
 		now := base * (0.8 + 0.4*rng.Float64())
-		return membership.Reach{fitness.Figure(float64(int(now*1e6)) / 1e6), fitness.Figure(float64(int(now*(1+rng.ExpFloat64()/4)*1e6)) / 1e6)}
+		return timeline.Reach{fitness.Figure(float64(int(now*1e6)) / 1e6), fitness.Figure(float64(int(now*(1+rng.ExpFloat64()/4)*1e6)) / 1e6)}
 	}
 	bad := 0
 	buf := bufio.NewWriter(w)
@@ -69,16 +70,16 @@ func played(w io.Writer, days, every int) (n int) {
 			m.Hosts[2].Status, m.Hosts[2].Reasons = fitness.Unfit, []string{"rtt h1", "rtt h2"}
 			m.Hosts[3].Mark, m.Hosts[4].Mark = "unmanaged", "unmanaged"
 			m.Kind, m.FitVoters, m.Tolerance = membership.Refused, 2, 0
-			m.Refusals = []membership.MomentRefusal{{Code: membership.NoCandidate, Kind: membership.Owner}}
+			m.Refusals = []timeline.MomentRefusal{{Code: membership.NoCandidate, Kind: membership.Owner}}
 		case bad > 0:
 			m.Hosts[2].Status, m.Hosts[2].Whole, m.Hosts[2].Reasons = fitness.Marginal, false, []string{"rtt h1"}
 			m.Kind = membership.Refused
-			m.Refusals = []membership.MomentRefusal{{Code: membership.NotHeld, Kind: membership.Hold, Subject: "h3"}}
+			m.Refusals = []timeline.MomentRefusal{{Code: membership.NotHeld, Kind: membership.Hold, Subject: "h3"}}
 		}
 		if day == 15 && hour >= 2 && hour < 9 {
-			m.Hosts[1] = membership.MomentHost{Host: "h2", Mark: "eligible", Reasons: []string{"memory", "wal_fsync"}}
+			m.Hosts[1] = timeline.MomentHost{Host: "h2", Mark: "eligible", Reasons: []string{"memory", "wal_fsync"}}
 			m.Kind, m.Out, m.In, m.Tolerance = membership.Refused, "", "", 0
-			m.Refusals = []membership.MomentRefusal{{Code: membership.VoterDown, Kind: membership.Owner, Subject: "h2"}}
+			m.Refusals = []timeline.MomentRefusal{{Code: membership.VoterDown, Kind: membership.Owner, Subject: "h2"}}
 			for k := range m.Figures {
 				if bytes.Contains([]byte(k), []byte("h2")) {
 					delete(m.Figures, k)

@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // maxMoves is how many moves of votes a period keeps, the newest.
@@ -30,7 +30,7 @@ type voteMove struct {
 	out, in []string
 }
 
-func (l *moveLog) hold(p *Period, m *membership.Moment, from time.Time) {
+func (l *moveLog) hold(p *Period, m *timeline.Moment, from time.Time) {
 	if m.Leader != "" {
 		if l.leader != "" && l.leader != m.Leader {
 			p.columns(from, from.Add(1), func(c int, _ time.Duration) { l.leaders[c] = true })

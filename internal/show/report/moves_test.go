@@ -9,13 +9,14 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
-func voting(voters ...string) func(*membership.Moment) {
-	return func(m *membership.Moment) { m.Voters = voters }
+func voting(voters ...string) func(*timeline.Moment) {
+	return func(m *timeline.Moment) { m.Voters = voters }
 }
 
-func operating(m *membership.Moment) {
+func operating(m *timeline.Moment) {
 	m.Kind, m.Operation, m.Out, m.In = membership.StepNext, "op", "h3", "h4"
 }
 
@@ -49,7 +50,7 @@ func TestMovesAreFound(t *testing.T) {
 
 func TestEachChartMarksEachMove(t *testing.T) {
 	swapped := voting("h1", "h2", "h4")
-	led := func(m *membership.Moment) { m.Leader = "h2" }
+	led := func(m *timeline.Moment) { m.Leader = "h2" }
 	page := htmlOf(t, hours(during(1, slow), during(2, swapped), during(1, swapped, led)))
 
 	figures := regexp.MustCompile(`(?s)<figure>.*?</figure>`).FindAllString(page, -1)
@@ -75,8 +76,8 @@ func TestLabelsOfMovesDoNotCoverEachOther(t *testing.T) {
 
 // During a swap the controller predicts writes for the old and the new voters together. That is no time "before".
 func TestReportHasOneTimeBeforeASwap(t *testing.T) {
-	predicting := func(before fitness.Figure) func(*membership.Moment) {
-		return func(m *membership.Moment) {
+	predicting := func(before fitness.Figure) func(*timeline.Moment) {
+		return func(m *timeline.Moment) {
 			m.Outlook.Placement = membership.PlaceByLimits
 			m.Outlook.Destination = &membership.Destination{Voters: []string{"h1", "h2", "h4"},
 				Swaps:  []membership.Exchange{{Out: "h3", In: "h4"}},

@@ -6,20 +6,20 @@ import (
 	"sort"
 	"time"
 
-	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // maxHeld bounds the hosts and figures in the moments that inOrder holds back. It is more than a day of any timeline,
 // because a larger fleet writes fewer moments.
 const maxHeld = 200_000
 
-func sizeOf(m *membership.Moment) int { return 10 + len(m.Hosts) + len(m.Figures) + len(m.Refusals) }
+func sizeOf(m *timeline.Moment) int { return 10 + len(m.Hosts) + len(m.Figures) + len(m.Refusals) }
 
 // inOrder leaves out the fewest moments of one timeline so that time never goes back, and calls drop for each. A clock
 // that was wrong for a while, ahead or behind, then costs only the lines of that while. Errors come as they are met.
-func inOrder(timeline iter.Seq2[*membership.Moment, error], drop func()) iter.Seq2[*membership.Moment, error] {
-	return func(yield func(*membership.Moment, error) bool) {
-		var held []*membership.Moment
+func inOrder(moments iter.Seq2[*timeline.Moment, error], drop func()) iter.Seq2[*timeline.Moment, error] {
+	return func(yield func(*timeline.Moment, error) bool) {
+		var held []*timeline.Moment
 		var passed time.Time
 		size := 0
 		// release decides on the n oldest moments. It returns false if the reader wants no more.
@@ -38,7 +38,7 @@ func inOrder(timeline iter.Seq2[*membership.Moment, error], drop func()) iter.Se
 			held = slices.Delete(held, 0, n)
 			return true
 		}
-		for m, err := range timeline {
+		for m, err := range moments {
 			if err != nil {
 				if !yield(nil, err) {
 					return
@@ -55,7 +55,7 @@ func inOrder(timeline iter.Seq2[*membership.Moment, error], drop func()) iter.Se
 }
 
 // longestRise marks the longest subsequence whose times never fall, and are not before from.
-func longestRise(moments []*membership.Moment, from time.Time) (keep []bool) {
+func longestRise(moments []*timeline.Moment, from time.Time) (keep []bool) {
 	// ends[n] is the earliest last moment of a subsequence of n+1. previous links each moment to the one before it there.
 	var ends []int
 	previous := make([]int, len(moments))

@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // minutes returns the numbers from one up to another, without that.
@@ -34,9 +34,9 @@ func TestWrongClockCostsOnlyItsOwnLines(t *testing.T) {
 		"beside another host":     {[][]int{slices.Concat([]int{0, ahead}, minutes(1, 600)), minutes(600, day+1)}, day, 1},
 	} {
 		var paths []string
-		for _, timeline := range c.timelines {
+		for _, times := range c.timelines {
 			var lines []byte
-			for _, at := range timeline {
+			for _, at := range times {
 				line, err := moment(time.Duration(at) * minute).Append(nil)
 				if err != nil {
 					t.Fatal(err)
@@ -58,23 +58,23 @@ func TestWrongClockCostsOnlyItsOwnLines(t *testing.T) {
 // The timeline is several times as long as what inOrder holds back.
 func TestInOrderKeepsTheGoodLines(t *testing.T) {
 	const lines = 3 * maxHeld / 50
-	hosts := make([]membership.MomentHost, 40)
+	hosts := make([]timeline.MomentHost, 40)
 	rapid.Check(t, func(t *rapid.T) {
 		from, wrong := rapid.IntRange(0, lines-2000).Draw(t, "from"), rapid.IntRange(0, 1000).Draw(t, "wrong")
 		offset := rapid.IntRange(-2*lines, 2*lines).Draw(t, "offset")
-		timeline := func(yield func(*membership.Moment, error) bool) {
+		moments := func(yield func(*timeline.Moment, error) bool) {
 			for n := range lines {
 				if n >= from && n < from+wrong {
 					n += offset
 				}
-				if !yield(&membership.Moment{At: noon.Add(time.Duration(n) * minute), Hosts: hosts}, nil) {
+				if !yield(&timeline.Moment{At: noon.Add(time.Duration(n) * minute), Hosts: hosts}, nil) {
 					return
 				}
 			}
 		}
 		var kept []time.Time
 		dropped := 0
-		for m := range inOrder(timeline, func() { dropped++ }) {
+		for m := range inOrder(moments, func() { dropped++ }) {
 			kept = append(kept, m.At)
 		}
 		if !slices.IsSortedFunc(kept, time.Time.Compare) || dropped > wrong || len(kept)+dropped != lines {

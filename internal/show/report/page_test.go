@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 var keep = flag.String("page", "", "also write the page of the made-up month to this file")
@@ -91,14 +91,14 @@ func TestPage(t *testing.T) {
 // Names come from files that other hosts wrote.
 func TestNothingOfATimelineIsMarkup(t *testing.T) {
 	const evil = `"><img src=x onerror=alert(1)>'&</title>`
-	bad := func(m *membership.Moment) {
+	bad := func(m *timeline.Moment) {
 		plan(m)
 		m.Out, m.In, m.Operation, m.Mode = evil, evil, evil, evil
 		m.Hosts[0].Host, m.Hosts[1].Mark, m.Hosts[2].Reasons = evil, evil, []string{evil}
-		m.Refusals = []membership.MomentRefusal{{Code: evil, Kind: evil, Subject: evil}}
+		m.Refusals = []timeline.MomentRefusal{{Code: evil, Kind: evil, Subject: evil}}
 		m.Voters, m.Leader = []string{evil}, evil
-		m.Figures["rtt a"+evil+" b"] = membership.Reach{1, 1}
-		m.Figures[`wal_fsync "><b>`] = membership.Reach{1, 1}
+		m.Figures["rtt a"+evil+" b"] = timeline.Reach{1, 1}
+		m.Figures[`wal_fsync "><b>`] = timeline.Reach{1, 1}
 	}
 	var b bytes.Buffer
 	if err := reportOf(0, 2*minute, moment(0, bad), moment(minute, bad), moment(2*minute)).HTML(&b); err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // Columns is how many parts a period has in charts.
@@ -15,10 +16,10 @@ const Columns = 240
 // to. It is for one goroutine.
 type Period struct {
 	from, to time.Time
-	last     *membership.Moment // the newest one up to the end, nil before the first
-	known    time.Time          // up to here all is counted, known or not
-	joined   bool               // what is known reaches up to known without a gap
-	late     *membership.Moment // the next one after this came too late, behind the period
+	last     *timeline.Moment // the newest one up to the end, nil before the first
+	known    time.Time        // up to here all is counted, known or not
+	joined   bool             // what is known reaches up to known without a gap
+	late     *timeline.Moment // the next one after this came too late, behind the period
 
 	moments, disordered, changes int
 	recorded, unknown            time.Duration
@@ -52,7 +53,7 @@ func New(from, to time.Time) *Period {
 // Add takes in the next moment and keeps it for a while. One from before the last is left out and counted: see inOrder.
 // Those from before the period and from behind it are needed too: what they say
 // reaches into it, or ends in it.
-func (p *Period) Add(m *membership.Moment) {
+func (p *Period) Add(m *timeline.Moment) {
 	if p.last != nil && m.At.Before(p.last.At) {
 		p.disordered++
 		return
@@ -79,7 +80,7 @@ func (p *Period) Add(m *membership.Moment) {
 
 // between counts the time from one moment to the next: as the first one said, or
 // as unknown where the next one came too late.
-func (p *Period) between(m, next *membership.Moment) {
+func (p *Period) between(m, next *timeline.Moment) {
 	from, to := p.clip(m.At), p.clip(next.At)
 	p.gap(from)
 	if p.known.After(from) {
@@ -133,7 +134,7 @@ func (p *Period) gap(to time.Time) {
 }
 
 // count takes what a moment said as so from one time to another.
-func (p *Period) count(m, next *membership.Moment, from, to time.Time) {
+func (p *Period) count(m, next *timeline.Moment, from, to time.Time) {
 	if !to.After(from) {
 		return
 	}
@@ -169,14 +170,14 @@ func (p *Period) count(m, next *membership.Moment, from, to time.Time) {
 
 // moves is the plan that stood. In active mode a plan begins at once, and the operation
 // tells the rest.
-func moves(m *membership.Moment) []Move {
+func moves(m *timeline.Moment) []Move {
 	if m.Kind != membership.Planned || m.Mode == membership.Active {
 		return nil
 	}
 	return []Move{{m.Out, m.In, m.Regrade, m.To}}
 }
 
-func operated(m *membership.Moment) []Operated {
+func operated(m *timeline.Moment) []Operated {
 	if m.Operation == "" {
 		return nil
 	}
@@ -212,7 +213,7 @@ func (p *Period) close() {
 // kindColumn is how much of a column's time which kind of decision took.
 type kindColumn struct{ steady, plan, step, hold, owner, unknown time.Duration }
 
-func (k *kindColumn) add(m *membership.Moment, owner bool, d time.Duration) {
+func (k *kindColumn) add(m *timeline.Moment, owner bool, d time.Duration) {
 	switch {
 	case m.Kind == membership.Steady:
 		k.steady += d

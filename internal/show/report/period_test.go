@@ -15,21 +15,23 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 
 // moment is one of three voters, two standbys: steady and fit until a test says otherwise.
-func moment(at time.Duration, change ...func(*membership.Moment)) *membership.Moment {
-	m := &membership.Moment{Version: 1, At: noon.Add(at), Next: fitness.Duration(2 * time.Minute), Mode: "dry-run", Kind: membership.Steady,
-		Voters: []string{"h1", "h2", "h3"}, Leader: "h1", FitVoters: 3, Tolerance: 1, Limits: fitness.DefaultLimits(), Figures: map[string]membership.Reach{}}
+func moment(at time.Duration, change ...func(*timeline.Moment)) *timeline.Moment {
+	m := &timeline.Moment{Version: 1, At: noon.Add(at), Next: fitness.Duration(2 * time.Minute), Mode: "dry-run", Kind: membership.Steady,
+		Voters: []string{"h1", "h2", "h3"}, Leader: "h1", FitVoters: 3, Tolerance: 1, Limits: fitness.DefaultLimits(),
+		Figures: map[string]timeline.Reach{}}
 	for i := 1; i <= 5; i++ {
 		host := fmt.Sprint("h", i)
-		m.Hosts = append(m.Hosts, membership.MomentHost{Host: host, Status: fitness.Fit, Whole: true, Mark: "eligible"})
-		m.Figures["wal_fsync "+host] = membership.Reach{0.002, 0.002}
+		m.Hosts = append(m.Hosts, timeline.MomentHost{Host: host, Status: fitness.Fit, Whole: true, Mark: "eligible"})
+		m.Figures["wal_fsync "+host] = timeline.Reach{0.002, 0.002}
 		for j := 1; j <= 5; j++ {
 			if j != i && min(i, j) <= 3 {
-				m.Figures[fmt.Sprintf("rtt h%d h%d", i, j)] = membership.Reach{0.001, 0.001}
+				m.Figures[fmt.Sprintf("rtt h%d h%d", i, j)] = timeline.Reach{0.001, 0.001}
 			}
 		}
 	}
@@ -40,27 +42,27 @@ func moment(at time.Duration, change ...func(*membership.Moment)) *membership.Mo
 }
 
 // slow makes h3 unfit, with slow pairs.
-func slow(m *membership.Moment) {
+func slow(m *timeline.Moment) {
 	m.Hosts[2].Status, m.Hosts[2].Reasons = fitness.Unfit, []string{"rtt h1"}
 	for k, r := range m.Figures {
 		if strings.HasPrefix(k, "rtt") && strings.Contains(k, "h3") {
-			m.Figures[k] = membership.Reach{r[0] + 0.149, r[1] + 0.149}
+			m.Figures[k] = timeline.Reach{r[0] + 0.149, r[1] + 0.149}
 		}
 	}
 }
 
-func plan(m *membership.Moment) { slow(m); m.Kind, m.Out, m.In = membership.Planned, "h3", "h4" }
+func plan(m *timeline.Moment) { slow(m); m.Kind, m.Out, m.In = membership.Planned, "h3", "h4" }
 
-func refuse(kind membership.RefusalKind, codes ...membership.Code) func(*membership.Moment) {
-	return func(m *membership.Moment) {
+func refuse(kind membership.RefusalKind, codes ...membership.Code) func(*timeline.Moment) {
+	return func(m *timeline.Moment) {
 		m.Kind = membership.Refused
 		for _, c := range codes {
-			m.Refusals = append(m.Refusals, membership.MomentRefusal{Code: c, Kind: kind})
+			m.Refusals = append(m.Refusals, timeline.MomentRefusal{Code: c, Kind: kind})
 		}
 	}
 }
 
-func reportOf(from, to time.Duration, moments ...*membership.Moment) Report {
+func reportOf(from, to time.Duration, moments ...*timeline.Moment) Report {
 	p := New(noon.Add(from), noon.Add(to))
 	for _, m := range moments {
 		p.Add(m)
@@ -75,32 +77,34 @@ func TestDurations(t *testing.T) {
 	for _, test := range []struct {
 		why      string
 		from, to time.Duration
-		moments  []*membership.Moment
+		moments  []*timeline.Moment
 		want     string // kinds with seconds and times; known, unknown, gaps
 	}{
 		{"what a moment says holds to the next", 0, 4 * minute,
-			[]*membership.Moment{moment(0), moment(minute, plan), moment(3 * minute)}, "plan 120 1, steady 120 2; known 240 unknown 0 in 0"},
+			[]*timeline.Moment{moment(0), moment(minute, plan), moment(3 * minute)}, "plan 120 1, steady 120 2; known 240 unknown 0 in 0"},
 		{"a silence longer than announced is not known, from its first second", 0, 20 * minute,
-			[]*membership.Moment{moment(0), moment(minute, plan), moment(19*minute, plan)}, "plan 60 1, steady 60 1; known 120 unknown 1080 in 1"},
+			[]*timeline.Moment{moment(0), moment(minute, plan), moment(19*minute, plan)}, "plan 60 1, steady 60 1; known 120 unknown 1080 in 1"},
 		{"a plan on both sides of a gap began once", 0, 20 * minute,
-			[]*membership.Moment{moment(0, plan), moment(minute, plan), moment(18*minute, plan), moment(20*minute, plan)}, "plan 180 1; known 180 unknown 1020 in 1"},
+			[]*timeline.Moment{moment(0, plan), moment(minute, plan), moment(18*minute, plan), moment(20*minute, plan)},
+			"plan 180 1; known 180 unknown 1020 in 1"},
 		{"before the first and after the last announced one nothing is known", 0, 20 * minute,
-			[]*membership.Moment{moment(5 * minute), moment(6 * minute)}, "steady 60 1; known 60 unknown 1140 in 2"},
+			[]*timeline.Moment{moment(5 * minute), moment(6 * minute)}, "steady 60 1; known 60 unknown 1140 in 2"},
 		{"a moment from before the period reaches into it", 0, 2 * minute,
-			[]*membership.Moment{moment(-minute, plan), moment(minute)}, "plan 60 1, steady 60 1; known 120 unknown 0 in 0"},
+			[]*timeline.Moment{moment(-minute, plan), moment(minute)}, "plan 60 1, steady 60 1; known 120 unknown 0 in 0"},
 		{"one from behind it ends what was", 0, 2 * minute,
-			[]*membership.Moment{moment(0), moment(minute), moment(3*minute, plan)}, "steady 120 1; known 120 unknown 0 in 0"},
+			[]*timeline.Moment{moment(0), moment(minute), moment(3*minute, plan)}, "steady 120 1; known 120 unknown 0 in 0"},
 		{"one from behind it that came too late ends nothing", 0, 2 * minute,
-			[]*membership.Moment{moment(0), moment(minute), moment(30*minute, plan)}, "steady 60 1; known 60 unknown 60 in 1"},
+			[]*timeline.Moment{moment(0), moment(minute), moment(30*minute, plan)}, "steady 60 1; known 60 unknown 60 in 1"},
 		{"a clock that was wrong for a moment costs that moment", 0, 4 * minute,
-			[]*membership.Moment{moment(0), moment(90 * time.Hour), moment(minute), moment(2 * minute), moment(4 * minute)}, "steady 240 1; known 240 unknown 0 in 0"},
+			[]*timeline.Moment{moment(0), moment(90 * time.Hour), moment(minute), moment(2 * minute), moment(4 * minute)},
+			"steady 240 1; known 240 unknown 0 in 0"},
 		{"a moment from before the last is left out", 0, 3 * minute,
-			[]*membership.Moment{moment(0), moment(2 * minute), moment(minute, plan), moment(3 * minute)}, "steady 180 1; known 180 unknown 0 in 0"},
+			[]*timeline.Moment{moment(0), moment(2 * minute), moment(minute, plan), moment(3 * minute)}, "steady 180 1; known 180 unknown 0 in 0"},
 		{"the same moment twice adds nothing", 0, 2 * minute,
-			[]*membership.Moment{moment(0), moment(0), moment(minute), moment(minute), moment(2 * minute)}, "steady 120 1; known 120 unknown 0 in 0"},
-		{"nothing in the period: all of it is unknown", 0, 2 * minute, []*membership.Moment{moment(-time.Hour)}, "; known 0 unknown 120 in 1"},
+			[]*timeline.Moment{moment(0), moment(0), moment(minute), moment(minute), moment(2 * minute)}, "steady 120 1; known 120 unknown 0 in 0"},
+		{"nothing in the period: all of it is unknown", 0, 2 * minute, []*timeline.Moment{moment(-time.Hour)}, "; known 0 unknown 120 in 1"},
 		{"two gaps with nothing known between are one", 0, time.Hour,
-			[]*membership.Moment{moment(0), moment(20 * minute), moment(40 * minute)}, "; known 0 unknown 3600 in 1"},
+			[]*timeline.Moment{moment(0), moment(20 * minute), moment(40 * minute)}, "; known 0 unknown 3600 in 1"},
 	} {
 		r := reportOf(test.from, test.to, test.moments...)
 		var kinds []string
@@ -131,12 +135,12 @@ func TestRefusalsAreCountedAsTheyBegin(t *testing.T) {
 }
 
 func TestEffect(t *testing.T) {
-	noStandby := func(m *membership.Moment) { m.Hosts[3].Mark, m.Hosts[4].Status = "ineligible", fitness.Marginal }
+	noStandby := func(m *timeline.Moment) { m.Hosts[3].Mark, m.Hosts[4].Status = "ineligible", fitness.Marginal }
 	r := reportOf(0, 10*minute,
 		moment(0, slow, noStandby, refuse(membership.Owner, "no-candidate")), // nobody stands by
 		moment(2*minute, slow, refuse(membership.Hold, "cooldown")),          // somebody does, and it is held back
 		moment(4*minute, plan), moment(6*minute, plan),
-		moment(8*minute, plan, func(m *membership.Moment) { delete(m.Figures, "wal_fsync h4") }), // cannot be reckoned
+		moment(8*minute, plan, func(m *timeline.Moment) { delete(m.Figures, "wal_fsync h4") }), // cannot be reckoned
 		moment(10*minute))
 	e := r.Effect
 	if len(e.Voters) != 1 || e.Voters[0].Host != "h3" || e.Voters[0].Unfit.Seconds != 600 || e.Voters[0].StoodBySeconds != 480 || e.Voters[0].PlannedSeconds != 360 {
@@ -163,8 +167,8 @@ func TestEffect(t *testing.T) {
 // and enough others have the entry, after the way that half of the voters' clients have.
 // A slow voter that leads makes writes slow; one that does not lead slows none.
 func TestBetterLeader(t *testing.T) {
-	led := func(m *membership.Moment) { slow(m); m.Leader = "h3" }
-	unknown := func(m *membership.Moment) { led(m); delete(m.Figures, "wal_fsync h2") }
+	led := func(m *timeline.Moment) { slow(m); m.Leader = "h3" }
+	unknown := func(m *timeline.Moment) { led(m); delete(m.Figures, "wal_fsync h2") }
 	r := reportOf(0, 6*minute, moment(0), moment(minute, slow), moment(2*minute, led), moment(4*minute, unknown), moment(5*minute))
 	if got := r.Effect.Leaders; len(got) != 1 || got[0].Led != (Led{"h3", "h1"}) || got[0].Seconds != 120 || got[0].Times != 1 {
 		t.Errorf("%+v, want h3 → h1 once, for 120 s", got)
@@ -184,14 +188,14 @@ func near(got, want fitness.Figure) bool { return got >= want*0.999 && got <= wa
 func TestCommitIsAMajoritysTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.SampledFrom([]int{1, 3, 5, 7}).Draw(t, "voters")
-		m := &membership.Moment{Figures: map[string]membership.Reach{}}
+		m := &timeline.Moment{Figures: map[string]timeline.Reach{}}
 		var voters []string
 		f := rapid.Float64Range(0, 1)
 		for i := range n {
 			voters = append(voters, fmt.Sprint("v", i))
-			m.Figures[fmt.Sprint("wal_fsync v", i)] = membership.Reach{fitness.Figure(f.Draw(t, "disk")), 1}
+			m.Figures[fmt.Sprint("wal_fsync v", i)] = timeline.Reach{fitness.Figure(f.Draw(t, "disk")), 1}
 			for j := range i {
-				m.Figures[fmt.Sprintf("rtt v%d v%d", i, j)] = membership.Reach{fitness.Figure(f.Draw(t, "trip")), 1}
+				m.Figures[fmt.Sprintf("rtt v%d v%d", i, j)] = timeline.Reach{fitness.Figure(f.Draw(t, "trip")), 1}
 			}
 		}
 		got, ok := commitOf(m, voters, "v0")
@@ -257,11 +261,12 @@ func TestCommitIsAMajoritysTime(t *testing.T) {
 // Whatever the moments: all time is counted once, and it makes no difference in
 // which timelines they lie.
 func TestTimeAddsUp(t *testing.T) {
-	changes := []func(*membership.Moment){func(*membership.Moment) {}, slow, plan, refuse(membership.Hold, "cooldown", "alarm"), refuse(membership.Owner, "alarm"),
-		func(m *membership.Moment) { m.Kind, m.Operation, m.Out, m.In = membership.StepNext, "op", "h3", "h4" },
-		func(m *membership.Moment) { m.Voters, m.Leader = []string{}, "" }, func(m *membership.Moment) { clear(m.Figures) }}
+	changes := []func(*timeline.Moment){func(*timeline.Moment) {}, slow, plan, refuse(membership.Hold, "cooldown", "alarm"),
+		refuse(membership.Owner, "alarm"),
+		func(m *timeline.Moment) { m.Kind, m.Operation, m.Out, m.In = membership.StepNext, "op", "h3", "h4" },
+		func(m *timeline.Moment) { m.Voters, m.Leader = []string{}, "" }, func(m *timeline.Moment) { clear(m.Figures) }}
 	rapid.Check(t, func(t *rapid.T) {
-		var all []*membership.Moment
+		var all []*timeline.Moment
 		at := time.Duration(rapid.IntRange(-600, 600).Draw(t, "begin")) * time.Second
 		for range rapid.IntRange(0, 20).Draw(t, "moments") {
 			all = append(all, moment(at, rapid.SampledFrom(changes).Draw(t, "change")))
@@ -325,8 +330,8 @@ func must(b []byte, err error) []byte {
 }
 
 func TestSeries(t *testing.T) {
-	burst := func(m *membership.Moment) { m.Figures["rtt h1 h2"] = membership.Reach{0.001, 0.4} }
-	lost := func(m *membership.Moment) { m.Figures["rtt h2 h1"] = membership.Reach{fitness.Inf, fitness.Inf} }
+	burst := func(m *timeline.Moment) { m.Figures["rtt h1 h2"] = timeline.Reach{0.001, 0.4} }
+	lost := func(m *timeline.Moment) { m.Figures["rtt h2 h1"] = timeline.Reach{fitness.Inf, fitness.Inf} }
 	r := reportOf(0, 10*minute, moment(0), moment(2*minute, burst), moment(4*minute), moment(6*minute, lost), moment(8*minute), moment(10*minute))
 	s := r.Series[0]
 	if s.Host != "h1" || s.Peer != "h2" || s.KnownSeconds != 600 || s.OverSeconds != 120 || s.Worst != fitness.Inf {
@@ -344,11 +349,11 @@ func TestSeries(t *testing.T) {
 }
 
 func TestBounds(t *testing.T) {
-	many := func(m *membership.Moment) {
+	many := func(m *timeline.Moment) {
 		for i := range 1000 {
-			m.Refusals = append(m.Refusals, membership.MomentRefusal{Code: "alarm", Kind: membership.Owner, Subject: fmt.Sprint(i)})
-			m.Hosts = append(m.Hosts, membership.MomentHost{Host: fmt.Sprint("x", i)})
-			m.Figures[fmt.Sprint("rtt h1 x", i)] = membership.Reach{1, 1}
+			m.Refusals = append(m.Refusals, timeline.MomentRefusal{Code: "alarm", Kind: membership.Owner, Subject: fmt.Sprint(i)})
+			m.Hosts = append(m.Hosts, timeline.MomentHost{Host: fmt.Sprint("x", i)})
+			m.Figures[fmt.Sprint("rtt h1 x", i)] = timeline.Reach{1, 1}
 		}
 	}
 	r := reportOf(0, 2*minute, moment(0, many), moment(minute, many), moment(2*minute, many))
@@ -359,8 +364,8 @@ func TestBounds(t *testing.T) {
 
 // Plans that are no swap count as plans, and not as swaps that would have mended.
 func TestPlansOfEveryKind(t *testing.T) {
-	planned := func(out, in, regrade string) func(*membership.Moment) {
-		return func(m *membership.Moment) {
+	planned := func(out, in, regrade string) func(*timeline.Moment) {
+		return func(m *timeline.Moment) {
 			m.Kind, m.Out, m.In, m.Regrade = membership.Planned, out, in, regrade
 			if regrade != "" {
 				m.To = fitness.EtcdOnly

@@ -11,15 +11,16 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // ReadOutlooks reads a day's outlooks, by the time of their moments in UTC. It skips unreadable
 // lines, and the error names the first one. It ignores unknown fields.
-func ReadOutlooks(file string, r io.Reader) (map[time.Time]membership.Outlook, error) {
-	out, in := map[time.Time]membership.Outlook{}, bufio.NewReader(r)
+func ReadOutlooks(file string, r io.Reader) (map[time.Time]timeline.Outlook, error) {
+	out, in := map[time.Time]timeline.Outlook{}, bufio.NewReader(r)
 	var bad error
 	for n := 1; ; n++ {
-		var o membership.Outlook
+		var o timeline.Outlook
 		line, err := next(in, nil)
 		switch {
 		case err == io.EOF:
@@ -56,7 +57,7 @@ type destinations struct {
 	way    map[string]membership.Destination
 }
 
-func (s *destinations) hold(m *membership.Moment, d *membership.Destination, from, to time.Time, after bool) {
+func (s *destinations) hold(m *timeline.Moment, d *membership.Destination, from, to time.Time, after bool) {
 	if d == nil {
 		s.voters.hold(nil, from, to, after)
 		return

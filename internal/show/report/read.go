@@ -8,7 +8,7 @@ import (
 	"io"
 	"iter"
 
-	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // BadLine is a line of a timeline that could not be read.
@@ -23,13 +23,13 @@ func (e *BadLine) Error() string { return fmt.Sprintf("%s:%d: %v", e.File, e.Lin
 func (e *BadLine) Unwrap() error { return e.Err }
 
 // ErrTooLong is a line that no controller writes.
-var ErrTooLong = fmt.Errorf("report: a line of more than %d bytes", membership.MaxMoment)
+var ErrTooLong = fmt.Errorf("report: a line of more than %d bytes", timeline.MaxMoment)
 
 // Lines reads the moments of one file. A line that cannot be read is an error in
 // its place, and the next one is read; after an error of the reader nothing is.
 // A last line without its end is being written just now, and is left out.
-func Lines(file string, r io.Reader) iter.Seq2[*membership.Moment, error] {
-	return func(yield func(*membership.Moment, error) bool) {
+func Lines(file string, r io.Reader) iter.Seq2[*timeline.Moment, error] {
+	return func(yield func(*timeline.Moment, error) bool) {
 		in := bufio.NewReaderSize(r, 64<<10)
 		var line []byte
 		for n := 1; ; n++ {
@@ -42,12 +42,12 @@ func Lines(file string, r io.Reader) iter.Seq2[*membership.Moment, error] {
 				yield(nil, &BadLine{file, n, err})
 				return
 			}
-			var m membership.Moment
+			var m timeline.Moment
 			if err == nil {
 				if len(bytes.TrimSpace(line)) == 0 {
 					continue
 				}
-				m, err = membership.ReadMoment(line)
+				m, err = timeline.ReadMoment(line)
 			}
 			if err != nil {
 				if !yield(nil, &BadLine{file, n, err}) {
@@ -67,7 +67,7 @@ func next(in *bufio.Reader, line []byte) ([]byte, error) {
 	long := false
 	for {
 		part, err := in.ReadSlice('\n')
-		if long = long || len(line)+len(part) > membership.MaxMoment; !long {
+		if long = long || len(line)+len(part) > timeline.MaxMoment; !long {
 			line = append(line, part...)
 		}
 		switch {
@@ -85,14 +85,14 @@ func next(in *bufio.Reader, line []byte) ([]byte, error) {
 // Merge puts the moments of several timelines in the order of their times: the
 // controllers of a fleet lead in turn, each with a timeline on its own host.
 // Errors come as they are met.
-func Merge(timelines ...iter.Seq2[*membership.Moment, error]) iter.Seq2[*membership.Moment, error] {
+func Merge(timelines ...iter.Seq2[*timeline.Moment, error]) iter.Seq2[*timeline.Moment, error] {
 	if len(timelines) == 1 {
 		return timelines[0]
 	}
-	return func(yield func(*membership.Moment, error) bool) {
+	return func(yield func(*timeline.Moment, error) bool) {
 		type source struct {
-			next func() (*membership.Moment, error, bool)
-			head *membership.Moment
+			next func() (*timeline.Moment, error, bool)
+			head *timeline.Moment
 		}
 		var open []*source
 		// advance gives false where the reader wants no more.

@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 func TestLines(t *testing.T) {
 	one, _ := moment(0).Append(nil)
-	long := bytes.Repeat([]byte{'x'}, membership.MaxMoment+1)
+	long := bytes.Repeat([]byte{'x'}, timeline.MaxMoment+1)
 	for _, test := range []struct {
 		why, text, want string
 		moments         int

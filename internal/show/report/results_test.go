@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 func TestReportTellsACompletedSwapInThePastTense(t *testing.T) {
 	way := &membership.Destination{Voters: []string{"h1", "h2", "h4"}, Swaps: []membership.Exchange{{Out: "h3", In: "h4"}}}
-	active := func(m *membership.Moment) { m.Mode = membership.Active }
-	swapped := func(m *membership.Moment) { m.Voters = way.Voters }
-	swapping := func(m *membership.Moment) {
+	active := func(m *timeline.Moment) { m.Mode = membership.Active }
+	swapped := func(m *timeline.Moment) { m.Voters = way.Voters }
+	swapping := func(m *timeline.Moment) {
 		m.Kind, m.Operation, m.Out, m.In = membership.StepNext, "op", "h3", "h4"
 		m.Outlook.Placement, m.Outlook.Destination = membership.PlaceByLimits, way
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // maxSeries bounds the pairs and disks that are told apart; others are counted.
@@ -29,8 +29,8 @@ type series struct {
 	keys map[string]seriesKey // by a moment's key
 	left map[seriesKey]bool   // without a place, up to as many again
 	// newest are the figures of one moment, folded once for both times that it bounds.
-	newest   map[seriesKey]membership.Reach
-	newestOf *membership.Moment
+	newest   map[seriesKey]timeline.Reach
+	newestOf *timeline.Moment
 }
 
 type seriesSum struct {
@@ -47,8 +47,8 @@ func newSeries() series {
 
 // folded are a moment's figures, both directions of a pair as the worse one:
 // pairs are judged by that.
-func (s *series) folded(m *membership.Moment) map[seriesKey]membership.Reach {
-	out := make(map[seriesKey]membership.Reach, len(m.Figures))
+func (s *series) folded(m *timeline.Moment) map[seriesKey]timeline.Reach {
+	out := make(map[seriesKey]timeline.Reach, len(m.Figures))
 	for name, r := range m.Figures {
 		k, ok := s.keys[name]
 		if !ok {
@@ -64,14 +64,14 @@ func (s *series) folded(m *membership.Moment) map[seriesKey]membership.Reach {
 			}
 		}
 		was := out[k]
-		out[k] = membership.Reach{max(was[0], r[0]), max(was[1], r[1])}
+		out[k] = timeline.Reach{max(was[0], r[0]), max(was[1], r[1])}
 	}
 	return out
 }
 
 // hold counts that the figures of m were so up to the next moment, which knows
 // the worst of the time between.
-func (s *series) hold(p *Period, m, next *membership.Moment, from, to time.Time) {
+func (s *series) hold(p *Period, m, next *timeline.Moment, from, to time.Time) {
 	now := s.newest
 	if m != s.newestOf {
 		now = s.folded(m)

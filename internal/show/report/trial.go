@@ -7,13 +7,14 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // trial sums up what mode active would have done with the present voters. It begins anew when the voters
 // change, because a move that would have helped earlier voters is no reason to switch.
 type trial struct {
-	last             *membership.Moment // the newest one with a mode and voters
-	changed          time.Time          // when the voters last changed, or zero
+	last             *timeline.Moment // the newest one with a mode and voters
+	changed          time.Time        // when the voters last changed, or zero
 	recorded, judged time.Duration
 	triedLimits      bool // that placement is known to have been set
 	options          map[membership.Placement]*option
@@ -36,7 +37,7 @@ type option struct {
 var placements = []membership.Placement{membership.PlaceBest, membership.PlaceByLimits, ""}
 
 // placementSet is empty if the outlook does not tell.
-func placementSet(o membership.Outlook) membership.Placement {
+func placementSet(o timeline.Outlook) membership.Placement {
 	if o.WithBest != nil {
 		return membership.PlaceByLimits
 	}
@@ -45,7 +46,7 @@ func placementSet(o membership.Outlook) membership.Placement {
 
 // destinationUnder is where a placement would have led at that moment, or nil. Under "best" it is also nil
 // if "limits" was set and led as far.
-func destinationUnder(p membership.Placement, o membership.Outlook) *membership.Destination {
+func destinationUnder(p membership.Placement, o timeline.Outlook) *membership.Destination {
 	switch p {
 	case placementSet(o):
 		return o.Destination
@@ -55,7 +56,7 @@ func destinationUnder(p membership.Placement, o membership.Outlook) *membership.
 	return nil
 }
 
-func (t *trial) hold(m *membership.Moment, from, to time.Time, after bool) {
+func (t *trial) hold(m *timeline.Moment, from, to time.Time, after bool) {
 	if len(m.Voters) == 0 || !slices.Contains(membership.Modes, m.Mode) { // etcd could not be read
 		return
 	}
@@ -87,7 +88,7 @@ func (t *trial) hold(m *membership.Moment, from, to time.Time, after bool) {
 	t.slow.hold(m, from, to, after)
 }
 
-func (o *option) hold(m *membership.Moment, d *membership.Destination, from, to time.Time, after bool) {
+func (o *option) hold(m *timeline.Moment, d *membership.Destination, from, to time.Time, after bool) {
 	// A swap that cleans up still names its destination, although those voters vote.
 	if d != nil && slices.Equal(d.Voters, m.Voters) {
 		d = nil
@@ -117,14 +118,14 @@ func (o *option) hold(m *membership.Moment, d *membership.Destination, from, to 
 }
 
 // isMeasured reports whether every voter has a verdict.
-func isMeasured(m *membership.Moment) bool {
+func isMeasured(m *timeline.Moment) bool {
 	return !slices.ContainsFunc(m.Voters, func(voter string) bool {
-		return !slices.ContainsFunc(m.Hosts, func(h membership.MomentHost) bool { return h.Host == voter && h.Status != fitness.StatusUnknown })
+		return !slices.ContainsFunc(m.Hosts, func(h timeline.MomentHost) bool { return h.Host == voter && h.Status != fitness.StatusUnknown })
 	})
 }
 
 // unmarked are the hosts that nobody has marked. It is empty without a standby, because then no mark lets a vote move.
-func unmarked(m *membership.Moment) (hosts []string) {
+func unmarked(m *timeline.Moment) (hosts []string) {
 	for _, h := range m.Hosts {
 		if h.Mark == (membership.Mark{}).Word() && len(m.Hosts) > len(m.Voters) {
 			hosts = append(hosts, h.Host)
@@ -134,7 +135,7 @@ func unmarked(m *membership.Moment) (hosts []string) {
 }
 
 // lacksMarks reports whether a voter is unmarked, or all standbys are. Then a steady decision proves little.
-func lacksMarks(m *membership.Moment) bool {
+func lacksMarks(m *timeline.Moment) bool {
 	hosts := unmarked(m)
 	return slices.ContainsFunc(hosts, func(h string) bool { return slices.Contains(m.Voters, h) }) || len(hosts) > 0 && len(hosts) == len(m.Hosts)-len(m.Voters)
 }

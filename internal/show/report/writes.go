@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/membership"
+	"suffrage/membership/timeline"
 )
 
 // writeLines are the write times of each column, with and without the moves.
@@ -39,7 +39,7 @@ func (l *line) means() (out [Columns]fitness.Figure) {
 	return out
 }
 
-func (w *writeLines) hold(p *Period, m *membership.Moment, from, to time.Time) {
+func (w *writeLines) hold(p *Period, m *timeline.Moment, from, to time.Time) {
 	_, now, then := bestLeader(m)
 	w.slow.add(p, now, from, to)
 	w.led.add(p, then, from, to)

@@ -1,4 +1,4 @@
-package membership
+package timeline
 
 import (
 	"bytes"
@@ -11,11 +11,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"suffrage/fitness"
+	"suffrage/membership"
 )
 
 // Any moment can be written and read again without a change.
 func TestMomentOfInputs(t *testing.T) {
-	files, _ := filepath.Glob("testdata/inputs/*.inputs.json")
+	files, _ := filepath.Glob("../testdata/inputs/*.inputs.json")
 	if len(files) == 0 {
 		t.Fatal("no inputs")
 	}
@@ -24,11 +25,11 @@ func TestMomentOfInputs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		in, err := ReadInputs(data)
+		in, err := membership.ReadInputs(data)
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := Decide(in)
+		d := membership.Decide(in)
 		m := MomentOf(in, d)
 		m.Next = fitness.Duration(time.Minute)
 		if m.Kind != d.Kind || len(m.Refusals) != len(d.Refusals) || len(m.Hosts) != len(d.Verdicts) {
@@ -94,7 +95,7 @@ func FuzzReadMoment(f *testing.F) {
 
 func TestMomentBlamesNoSignalWithoutSamples(t *testing.T) {
 	reasons := []fitness.Reason{{Signal: fitness.WALFsync, Band: fitness.Over}, {Signal: fitness.Memory, Band: fitness.Unknown}}
-	m := MomentOf(Inputs{}, Decision{Verdicts: []fitness.Verdict{
+	m := MomentOf(membership.Inputs{}, membership.Decision{Verdicts: []fitness.Verdict{
 		{Host: "h1", Status: fitness.Unfit, Reasons: reasons},
 		{Host: "h2", Status: fitness.StatusUnknown, Reasons: reasons[1:]},
 	}})

@@ -1,4 +1,5 @@
-package membership
+// Package timeline has the short form of a decision that the controller records, and that the report reads. It is pure.
+package timeline
 
 import (
 	"cmp"
@@ -14,6 +15,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/strict"
+	"suffrage/membership"
 )
 
 // MomentVersion is the version of the JSON form of a Moment. People keep these files for
@@ -32,9 +34,9 @@ type Moment struct {
 	// Next is the longest time to the next moment. A longer silence means that nobody looked.
 	Next fitness.Duration `json:"next"`
 	// Changes is how often the decision has changed since the previous moment.
-	Changes int    `json:"changes,omitempty"`
-	Mode    string `json:"mode"`
-	Kind    Kind   `json:"kind"`
+	Changes int             `json:"changes,omitempty"`
+	Mode    string          `json:"mode"`
+	Kind    membership.Kind `json:"kind"`
 	// Out and In are those of the plan, or of the open operation.
 	Out       string `json:"out,omitempty"`
 	In        string `json:"in,omitempty"`
@@ -60,9 +62,9 @@ type Moment struct {
 
 // MomentRefusal is a refusal without its texts.
 type MomentRefusal struct {
-	Code    Code        `json:"code"`
-	Kind    RefusalKind `json:"kind"`
-	Subject string      `json:"subject,omitempty"`
+	Code    membership.Code        `json:"code"`
+	Kind    membership.RefusalKind `json:"kind"`
+	Subject string                 `json:"subject,omitempty"`
 }
 
 // MomentHost is a host with its verdict.
@@ -89,18 +91,20 @@ func FigureKey(s fitness.Signal, host, peer string) string {
 var timedSignals = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommit}
 
 // MomentOf summarizes one round as a line of the timeline. The worst figure is the present one.
-func MomentOf(in Inputs, d Decision) Moment {
+func MomentOf(in membership.Inputs, d membership.Decision) Moment {
 	m := Moment{Version: MomentVersion, At: in.Now, Mode: d.Mode, Kind: d.Kind, FitVoters: d.FitVoters, Tolerance: d.Tolerance,
 		Voters: []string{}, Hosts: []MomentHost{}, Limits: in.Policy.Limits, Figures: map[string]Reach{}}
 	m.Outlook = Outlook{At: m.At, Destination: d.Destination, WithBest: d.WithBest,
-		Shared: d.Shared, Placement: cmp.Or(in.Policy.Placement, PlaceByLimits)}
+		Shared: d.Shared, Placement: cmp.Or(in.Policy.Placement, membership.PlaceByLimits)}
 	if p := d.Plan; p != nil {
 		m.Out, m.In, m.Regrade, m.To = p.Out, p.In, p.Regrade, p.To
 	}
 	if o := d.Operation; o != nil {
 		m.Out, m.In, m.Operation, m.Regrade, m.To = o.Out, o.In, o.ID, o.Regrade, o.To
 	}
-	m.Refusals = each(d.Refusals, func(r Refusal) MomentRefusal { return MomentRefusal{r.Code, r.Kind, r.Subject} })
+	for _, r := range d.Refusals {
+		m.Refusals = append(m.Refusals, MomentRefusal{r.Code, r.Kind, r.Subject})
+	}
 	leader := in.View.Leader()
 	for _, v := range in.View.Voters() {
 		m.Voters = append(m.Voters, v.Label())
@@ -114,10 +118,11 @@ func MomentOf(in Inputs, d Decision) Moment {
 		if host, ok := in.View.HostNamed(v.Host); ok {
 			h.Mark = host.Mark.Word()
 		}
-		reasons := only(slices.Clone(v.Reasons), func(r fitness.Reason) bool {
-			return r.Band != fitness.Unknown || v.Status == fitness.StatusUnknown
-		})
-		h.Reasons = each(reasons, func(r fitness.Reason) string { return strings.TrimRight(string(r.Signal)+" "+r.Peer, " ") })
+		for _, r := range v.Reasons {
+			if r.Band != fitness.Unknown || v.Status == fitness.StatusUnknown {
+				h.Reasons = append(h.Reasons, strings.TrimRight(string(r.Signal)+" "+r.Peer, " "))
+			}
+		}
 		m.Hosts = append(m.Hosts, h)
 	}
 	for _, r := range in.VoterReadings() {
@@ -170,7 +175,7 @@ func (m Moment) Append(b []byte) ([]byte, error) {
 func ReadMoment(line []byte) (Moment, error) {
 	var m Moment
 	if err := strict.JSON(line, MaxMoment, &m); err != nil || m.Version != MomentVersion {
-		return Moment{}, decodeError("moment", line, MomentVersion, err)
+		return Moment{}, fmt.Errorf("membership: moment: %w", strict.ExplainVersion(line, MomentVersion, err))
 	}
 	switch {
 	case m.At.IsZero():
@@ -186,31 +191,8 @@ func ReadMoment(line []byte) (Moment, error) {
 	return m, nil
 }
 
-// Outlook is what a moment says about placement, with the fields of a Decision. Older versions
-// reject a moment with unknown fields, so a timeline keeps its outlooks in files of their own.
-type Outlook struct {
-	// At is the time of the moment.
-	At          time.Time        `json:"at"`
-	Destination *Destination     `json:"destination,omitempty"`
-	WithBest    *Destination     `json:"with_best,omitempty"`
-	Shared      []fitness.Signal `json:"shared,omitempty"`
-	// Placement is the one that was set. Older controllers leave it out.
-	Placement Placement `json:"placement,omitempty"`
-}
-
-// Line returns the outlook as one line, or nil if it has neither a destination nor a shared signal.
-func (o Outlook) Line() ([]byte, error) {
-	if o.same(Outlook{}) {
-		return nil, nil
-	}
-	line, err := json.Marshal(o)
-	return append(line, '\n'), err
-}
-
-// same reports whether two outlooks name the same voters and signals.
-func (o Outlook) same(other Outlook) bool {
-	sameVoters := func(a, b *Destination) bool {
-		return a == b || a != nil && b != nil && slices.Equal(a.Voters, b.Voters)
-	}
-	return sameVoters(o.Destination, other.Destination) && sameVoters(o.WithBest, other.WithBest) && slices.Equal(o.Shared, other.Shared)
+// Change is the kind of the plan or the open operation of that moment. In a timeline, the
+// removal of a dead voter looks like shrinking.
+func (m Moment) Change() membership.ChangeKind {
+	return membership.Plan{Out: m.Out, In: m.In, To: m.To}.Change()
 }
