@@ -3,6 +3,8 @@ package membership
 import (
 	"slices"
 	"time"
+
+	"suffrage/internal/base/lists"
 )
 
 // CanRepair says why a member of a full database must not be defragmented now: another voter is about to
@@ -11,7 +13,7 @@ import (
 // It asks the guards for stopping a voter. But nothing else can be done while etcd refuses writes, so only
 // the refusals count that end by themselves. A dead voter, for one, can be removed only after the repair.
 func CanRepair(in Inputs, m Member) []Refusal {
-	if why := in.View.whyUnusable(); why != "" {
+	if why := in.View.WhyUnusable(); why != "" {
 		return []Refusal{in.View.unusableRefusal(why)}
 	}
 	if d := in.Downtime; d != nil && (d.Host == m.Host || in.View.isMaintenanceOver(*d)) {
@@ -21,7 +23,7 @@ func CanRepair(in Inputs, m Member) []Refusal {
 	return finalizeRefusals(only(refusals, func(r Refusal) bool {
 		switch r.Code {
 		case DownOnPurpose:
-			return r.Kind == Hold && in.View.voterOn(r.Subject) != nil
+			return r.Kind == Hold && in.View.VoterOn(r.Subject) != nil
 		case PairUnreachable:
 			return true
 		case VoterNotResponding: // the owner has confirmed a plan that names the silent members
@@ -35,7 +37,7 @@ func CanRepair(in Inputs, m Member) []Refusal {
 func (v View) isMaintenanceOver(d Downtime) bool {
 	h := v.host(d.Host)
 	rebooted := h != nil && h.Reachable && d.Boot != "" && h.Facts.System.BootID != d.Boot
-	return v.voterAnswers(d.Host) && (rebooted || d.Task == string(Defragment))
+	return v.voterAnswers(d.Host) && (rebooted || d.Task == DefragTask)
 }
 
 // UnattendedRepair is the record of a full database that an agent has repaired by itself.
@@ -65,22 +67,22 @@ func (r UnattendedRepair) String() string {
 func WhyNoUnattendedRepair(in Inputs, host string) string {
 	v := in.View
 	switch {
-	case v.whyUnusable() != "":
-		return v.whyUnusable()
+	case v.WhyUnusable() != "":
+		return v.WhyUnusable()
 	case slices.ContainsFunc(v.Alarms, func(a Alarm) bool { return a.Kind != "NOSPACE" }):
 		why, _ := v.WriteFailure()
 		return why
 	case len(v.Alarms) == 0:
 		return "etcd raises no alarm"
-	case v.isClusterReplaced():
+	case v.IsClusterReplaced():
 		return "the cluster was restored, and is not accepted yet"
-	case !in.mayDefragAutomatically():
+	case !in.MayDefragAutomatically():
 		return "that needs mode active with automatic defragmentation, and no pause"
-	case v.voterOn(host) == nil:
+	case v.VoterOn(host) == nil:
 		return host + " has no vote"
 	}
 	refusals := only(assess(in).checkGuards(change{kind: GoDown}, stopping), func(r Refusal) bool {
-		return r.Code != AlarmRaised && (r.Code != DownOnPurpose || v.voterOn(r.Subject) != nil)
+		return r.Code != AlarmRaised && (r.Code != DownOnPurpose || v.VoterOn(r.Subject) != nil)
 	})
 	refusals = slices.Concat(refusals, guardAgents(in), guardLearners(in))
 	for _, m := range v.Voters() {
@@ -89,7 +91,7 @@ func WhyNoUnattendedRepair(in Inputs, host string) string {
 	if refusals = finalizeRefusals(refusals, in); len(refusals) > 0 {
 		return refusals[0].String()
 	}
-	if m := find(v.Voters(), func(m Member) bool { return m.Quota == 0 }); m != nil {
+	if m := lists.Find(v.Voters(), func(m Member) bool { return m.Quota == 0 }); m != nil {
 		return "the etcd of " + m.Label() + " does not report its quota"
 	}
 	return ""

@@ -160,7 +160,7 @@ func (v View) StoppedByQuota() []string {
 	return v.hostsThat(func(h Host) bool {
 		size, quota := h.DatabaseOnDisk()
 		isFenced := h.server() != nil && h.server().Barred()
-		mayVote := len(v.Members) == 0 && !isFenced || v.voterOn(h.Name) != nil
+		mayVote := len(v.Members) == 0 && !isFenced || v.VoterOn(h.Name) != nil
 		keepsRunning := h.Facts.K3sStarted != 0 && v.At.Sub(time.UnixMicro(h.Facts.K3sStarted)) > longestK3sStart
 		return quota > 0 && size >= quota-largestWrite && mayVote && !keepsRunning && !v.voterAnswers(h.Name)
 	})
@@ -234,4 +234,24 @@ func (g Growth) String() string {
 		phrase += ", and at that rate it is full in " + text.HoursOrDays(g.FullIn.Std())
 	}
 	return phrase
+}
+
+// Saver is a voter of which a snapshot can be saved, if possible one with room, and not the leader; "" if there is
+// none. Its agent saves it, except where somebody else runs etcd.
+func Saver(in Inputs) (host string) {
+	for _, m := range in.View.Voters() {
+		h := in.View.host(m.Host)
+		agent := !in.Policy.Distro().MovesVotes || h != nil && h.Reachable && h.Facts.Server != nil
+		if !m.Responding || !agent || in.View.isDamaged(m.Host) {
+			continue
+		}
+		hasRoom := in.View.hasSnapshotRoom(m.Host)
+		if host == "" || hasRoom {
+			host = m.Host
+		}
+		if hasRoom && m.ID != in.View.Leader() {
+			return host
+		}
+	}
+	return host
 }

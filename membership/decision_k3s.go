@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // HostProblem is something that the owner has to repair in a host's K3s. It moves no vote, and delays nothing.
@@ -65,7 +66,7 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 			all = append(all, HostProblem{Host: name, Code: p.Code, Degrades: p.FailsStart, Text: p.Text, Next: p.Next})
 			failsStart = failsStart || p.FailsStart
 		}
-		if !a.in.Policy.Distro().Embedded || a.in.View.whyUnusable() != "" || a.isBeingChanged(name, d) {
+		if !a.in.Policy.Distro().Embedded || a.in.View.WhyUnusable() != "" || a.isBeingChanged(name, d) {
 			continue
 		}
 		add := func(code, text string, next advice.Text) {
@@ -95,7 +96,7 @@ func (a *assessment) isBeingChanged(host string, d Decision) bool {
 // needsNoStart reports whether it would be wrong to advise a start of a host's K3s. A server without a member would run
 // the old cluster.
 func (a *assessment) needsNoStart(h *Host, d Decision) bool {
-	isRemoved := a.in.View.whyUnusable() == "" && a.in.View.isServerWithoutMember(h)
+	isRemoved := a.in.View.WhyUnusable() == "" && a.in.View.isServerWithoutMember(h)
 	if h.isK3sServer() && a.in.View.findPendingReset() != nil {
 		isRemoved = true
 	}
@@ -175,10 +176,10 @@ func (a *assessment) serverFlagAdvice(h *Host) advice.Text {
 	address, port := strings.Trim(h.Facts.K3sJoinsAt[:colon], "[]"), h.Facts.K3sJoinsAt[colon+1:]
 
 	v := a.in.View
-	named := find(v.Hosts, func(other Host) bool {
+	named := lists.Find(v.Hosts, func(other Host) bool {
 		return other.Address == address || strings.HasPrefix(address+".", other.Name+".")
 	})
-	voter := find(v.Hosts, func(other Host) bool { return v.voterAnswers(other.Name) })
+	voter := lists.Find(v.Hosts, func(other Host) bool { return v.voterAnswers(other.Name) })
 	if named == nil || voter == nil || v.voterAnswers(named.Name) {
 		return nil
 	}
@@ -206,7 +207,7 @@ func (in Inputs) rejoinOrGrowAdvice(target int) advice.Text {
 	}
 
 	grow := advice.From(advice.Run("suffrage target %d", target))
-	if in.Policy.isPaused() { // the page on K3s's procedures advises a pause
+	if in.Policy.IsPaused() { // the page on K3s's procedures advises a pause
 		grow = advice.Textf("%s; then: %s", advice.Run("suffrage resume"), grow)
 	}
 	return advice.Textf("let %s join again (%s); or give other hosts a vote: %s", joinNames(hosts), rejoinPage, grow)
@@ -227,5 +228,5 @@ func (h *Host) unitCondition() *fitness.K3sProblem {
 	if h == nil {
 		return nil
 	}
-	return find(h.Facts.K3sProblems, func(p fitness.K3sProblem) bool { return p.Code == unitConditionCode })
+	return lists.Find(h.Facts.K3sProblems, func(p fitness.K3sProblem) bool { return p.Code == unitConditionCode })
 }

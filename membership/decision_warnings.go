@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // NoteCode names a kind of warning that views show beside the decision.
@@ -182,7 +183,7 @@ func (d Decision) hasNote(code NoteCode) bool {
 
 // NoteOf returns one of the Warnings as a value.
 func (d Decision) NoteOf(warning string) Note {
-	if n := find(d.Notes, func(n Note) bool { return n.Advice.Plain() == warning }); n != nil {
+	if n := lists.Find(d.Notes, func(n Note) bool { return n.Advice.Plain() == warning }); n != nil {
 		return *n
 	}
 	return Note{Advice: advice.From(warning)}

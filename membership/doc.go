@@ -40,8 +40,8 @@
 //	decision*   the result, and its warnings
 //	refusal*    the codes, ages and next steps of refusals
 //
-// Other questions about the same inputs have their own files: maintenance (may a host go down?),
-// rollout* (work on one host after the other), quorum* (does etcd serve?), database* (space and
+// Other questions about the same inputs have their own files: maintenance* (may a host go down?),
+// quorum* (does etcd serve?), database* (space and
 // repair) and certificates (expiry). format and lists have small helpers.
 //
 // These rules hold for all inputs, and decide_test.go checks them over generated ones:

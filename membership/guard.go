@@ -1,8 +1,6 @@
 package membership
 
-import (
-	"slices"
-)
+import "slices"
 
 // guard is one condition for a change: a row of the tables below.
 type guard struct {
@@ -250,7 +248,7 @@ func (a *assessment) checkGuardTable(table []guard, c change, at phase) []Refusa
 // The guards do not rely on etcd's own checks. Its strict reconfiguration check counts a silent
 // peer as connected for up to 2 min 45 s, and newer versions accept what older ones refused.
 func Guards(in Inputs) []Refusal {
-	if why := in.View.whyUnusable(); why != "" {
+	if why := in.View.WhyUnusable(); why != "" {
 		return []Refusal{in.View.unusableRefusal(why)}
 	}
 	out := assess(in).checkGuardTable(clusterGuards, change{}, planning)

@@ -21,8 +21,8 @@ const maxViewAge = time.Minute
 func checkView(in Inputs) []Refusal {
 	next := advice.Textf("see the controller's log: %s", advice.Run("journalctl -u suffrage-controller"))
 	switch age := in.Now.Sub(in.View.At); {
-	case in.View.whyUnusable() != "":
-		return []Refusal{in.View.unusableRefusal(in.View.whyUnusable())}
+	case in.View.WhyUnusable() != "":
+		return []Refusal{in.View.unusableRefusal(in.View.WhyUnusable())}
 	case age > maxViewAge:
 		return []Refusal{hold(MembershipUnknown, "",
 			fmt.Sprintf("the cluster was last read at %s, %s ago; the limit is %s",
@@ -36,7 +36,7 @@ func checkView(in Inputs) []Refusal {
 // guardClusterID refuses if a restore or a reset has made a new cluster that the owner has not accepted.
 func guardClusterID(in Inputs) []Refusal {
 	v := in.View
-	if !v.isClusterReplaced() {
+	if !v.IsClusterReplaced() {
 		return nil
 	}
 	return []Refusal{owner(ClusterReplaced, "",

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 )
 
@@ -81,7 +82,7 @@ func (a *assessment) checkSetbacks(out string, standbys []string, ready []standi
 	detail := fmt.Sprintf("%s; as a standby %s looked as good as %s", b, b.op.In, who)
 
 	in := "IN"
-	if first := find(ready, func(s standing) bool { return isFutile(s.Host) }); first != nil {
+	if first := lists.Find(ready, func(s standing) bool { return isFutile(s.Host) }); first != nil {
 		in = first.Host
 	}
 	r := owner(Futile, "", detail, advice.Textf("%s; or add a better host: %s%s",

@@ -14,7 +14,7 @@ import (
 // checkMayLead says why a voter must not become the leader, or returns nil. It ignores the readings that
 // are acceptable.
 func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) bool) *Refusal {
-	h, m := a.hosts[host], a.in.View.voterOn(host)
+	h, m := a.hosts[host], a.in.View.VoterOn(host)
 	top := uint64(0)
 	for _, v := range a.in.View.Voters() {
 		top = max(top, v.AppliedIndex)
@@ -76,7 +76,7 @@ func guardLeaderMoves(a *assessment, c change) []Refusal {
 	}
 	slices.SortFunc(moves, func(x, y LeaderMove) int { return cmp.Or(x.At.Compare(y.At), cmp.Compare(x.To, y.To)) })
 	last := moves[len(moves)-1]
-	m := a.in.View.voterOn(last.To)
+	m := a.in.View.VoterOn(last.To)
 	stayedUp := m != nil && m.Responding && !m.Since.After(last.At)
 	if last.Error == "" && last.From == a.leader && stayedUp {
 		return []Refusal{owner(LeaderMovedBack, last.From,

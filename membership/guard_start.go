@@ -5,6 +5,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // A K3s server can run for months with settings that fail its next start. A restart would then cost a voter. So
@@ -32,7 +33,7 @@ func (h *Host) findK3sProblem(matches func(fitness.K3sProblem) bool) *fitness.K3
 	if h == nil || !h.Reachable {
 		return nil
 	}
-	return find(h.Facts.K3sProblems, matches)
+	return lists.Find(h.Facts.K3sProblems, matches)
 }
 
 // restartProblem returns why a running server would not start again, or nil. A server that is down has nothing to lose.

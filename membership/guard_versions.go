@@ -11,6 +11,7 @@ import (
 	"golang.org/x/mod/semver"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // guardVersions requires the same safe version of etcd on all voters. A skew names the voters that
@@ -214,7 +215,7 @@ func guardStaleRoles(in Inputs) (out []Refusal) {
 		crashes := func(s Host) bool {
 			return in.isK3sServer(s) && nextFixedRelease(survivesStaleRole, s.k3sVersion()) != ""
 		}
-		if old := find(in.View.Hosts, crashes); old != nil {
+		if old := lists.Find(in.View.Hosts, crashes); old != nil {
 			out = append(out, owner(UnsafeVersion, h.Name,
 				fmt.Sprintf("%s's Node has the role etcd but no member, so K3s %s on %s can crash when a server joins (k3s-io/k3s@499e1b564)",
 					h.Name, old.k3sVersion(), old.Name),

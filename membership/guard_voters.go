@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // maxLag is how many entries a voter may be behind. Beyond it etcd sends the voter a whole snapshot
@@ -96,7 +97,7 @@ func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, n
 // removal too.
 func (in Inputs) goneVoterAdvice(host string) advice.Text {
 	first := in.Open.stopFirstAdvice()
-	switch m := find(in.View.Members, func(m Member) bool { return m.Label() == host }); {
+	switch m := lists.Find(in.View.Members, func(m Member) bool { return m.Label() == host }); {
 	case m == nil:
 	case !m.Started(): // remove-dead refuses such a member
 		return advice.LosesHost.Stepf("if it is gone for good: %s%s", first, advice.Run("etcdctl member remove %s", m.ID))

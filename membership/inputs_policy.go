@@ -97,8 +97,8 @@ type Policy struct {
 	Limits fitness.Limits `json:"limits"`
 }
 
-// isPaused reports whether the owner has paused Suffrage.
-func (p Policy) isPaused() bool { return p.Paused != nil && p.Paused.Value }
+// IsPaused reports whether the owner has paused Suffrage.
+func (p Policy) IsPaused() bool { return p.Paused != nil && p.Paused.Value }
 
 // Window is the time that one window of samples takes.
 func (p Policy) Window() time.Duration { return fitness.WindowSize * p.Period.Std() }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // View is one observation of the cluster and its hosts. Lists are sorted: members by ID, hosts
@@ -225,7 +226,7 @@ func (v View) voterAnswers(host string) bool {
 
 // member is the member with the ID, or nil.
 func (v View) member(id string) *Member {
-	return find(v.Members, func(m Member) bool { return m.ID == id })
+	return lists.Find(v.Members, func(m Member) bool { return m.ID == id })
 }
 
 // memberIDs are the IDs of all members, sorted.
@@ -233,14 +234,14 @@ func (v View) memberIDs() []string {
 	return slices.Sorted(slices.Values(each(v.Members, func(m Member) string { return m.ID })))
 }
 
-// voterOn returns the voting member on a host, or nil.
-func (v View) voterOn(host string) *Member {
-	return find(v.Members, func(m Member) bool { return m.Host == host && !m.Learner })
+// VoterOn returns the voting member on a host, or nil.
+func (v View) VoterOn(host string) *Member {
+	return lists.Find(v.Members, func(m Member) bool { return m.Host == host && !m.Learner })
 }
 
-// whyUnusable says why nothing may be decided from the view, or returns "". Either the members
+// WhyUnusable says why nothing may be decided from the view, or returns "". Either the members
 // could not be read, or the view contradicts itself.
-func (v View) whyUnusable() string {
+func (v View) WhyUnusable() string {
 	if v.Error != "" {
 		return "the membership could not be read: " + v.Error
 	}
@@ -256,8 +257,8 @@ func (v View) whyUnusable() string {
 	return ""
 }
 
-// isClusterReplaced reports whether a restore or a reset made a cluster that the owner has not accepted.
-func (v View) isClusterReplaced() bool {
+// IsClusterReplaced reports whether a restore or a reset made a cluster that the owner has not accepted.
+func (v View) IsClusterReplaced() bool {
 	return v.RecordedClusterID != "" && v.RecordedClusterID != v.ClusterID
 }
 
@@ -281,7 +282,7 @@ func (v View) HostNamed(name string) (h Host, ok bool) {
 
 // host is the host with the name, or nil.
 func (v View) host(name string) *Host {
-	return find(v.Hosts, func(h Host) bool { return h.Name == name })
+	return lists.Find(v.Hosts, func(h Host) bool { return h.Name == name })
 }
 
 // hostsThat are the names of the hosts that match, sorted.
@@ -291,9 +292,9 @@ func (v View) hostsThat(match func(Host) bool) []string {
 	return names
 }
 
-// isSilent reports whether a host's agent, or its voter, does not answer.
-func (v View) isSilent(host string) bool {
-	h, m := v.host(host), v.voterOn(host)
+// IsSilent reports whether a host's agent, or its voter, does not answer.
+func (v View) IsSilent(host string) bool {
+	h, m := v.host(host), v.VoterOn(host)
 	return h != nil && !h.Reachable || m != nil && !m.Responding
 }
 
@@ -303,7 +304,7 @@ const UnknownRole = "unknown"
 
 // Role is what a host is to etcd: leader, voter, learner, standby or unknown.
 func (v View) Role(host string) string {
-	switch m := find(v.Members, func(m Member) bool { return m.Host == host }); {
+	switch m := lists.Find(v.Members, func(m Member) bool { return m.Host == host }); {
 	case m == nil && v.Error != "":
 		return UnknownRole
 	case m == nil:

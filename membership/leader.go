@@ -159,7 +159,7 @@ func (a *assessment) checkLeaderMove() []Refusal {
 // LeadTo is the leader move that the owner asks for, with the guards' refusals. How long writes
 // take, and how often the leader moves, is the owner's decision.
 func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
-	if why := in.View.whyUnusable(); why != "" {
+	if why := in.View.WhyUnusable(); why != "" {
 		return LeaderMove{}, []Refusal{in.View.unusableRefusal(why)}
 	}
 	a := assess(in)
@@ -185,7 +185,7 @@ func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
 // may lead.
 func LeaveTo(in Inputs, host string) *LeaderMove {
 	a := assess(in)
-	if in.Policy.Mode == DryRun || in.View.whyUnusable() != "" || a.leader != host {
+	if in.Policy.Mode == DryRun || in.View.WhyUnusable() != "" || a.leader != host {
 		return nil
 	}
 	return a.planMoveToFastest(func(v string) bool {

@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // leaderPauses is the code of the note about a leader whose etcd keeps standing still.
@@ -17,13 +18,13 @@ func (a *assessment) pickLeader(options []WriteTime) WriteTime {
 	options = a.sortLeaders(options)
 
 	best := options[0]
-	if sound := find(options, func(w WriteTime) bool { return !a.hasSeriousConcern(w.Leader) }); sound != nil {
+	if sound := lists.Find(options, func(w WriteTime) bool { return !a.hasSeriousConcern(w.Leader) }); sound != nil {
 		if !ClearlyFaster(sound.Most, best.Most) {
 			best = *sound
 		}
 	}
 
-	flawless := find(options, func(w WriteTime) bool { return len(a.concernsAbout(w.Leader)) == 0 })
+	flawless := lists.Find(options, func(w WriteTime) bool { return len(a.concernsAbout(w.Leader)) == 0 })
 	if flawless != nil && !isSlower(flawless.Most, best.Most) {
 		return *flawless
 	}

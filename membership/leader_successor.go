@@ -18,7 +18,7 @@ func (m *stateMachine) moveLeaderFrom(step, from string) (*Act, []Refusal) {
 		return nil, []Refusal{hold(LeaderNotMoved, from,
 			from+" must hand over leadership, but no other voter answers", "wait until another voter answers")}
 	}
-	return m.beginAct(MoveLeader, step, to, m.inputs.View.voterOn(to).ID, "a handover is faster than an election"), nil
+	return m.beginAct(MoveLeader, step, to, m.inputs.View.VoterOn(to).ID, "a handover is faster than an election"), nil
 }
 
 // moveLeaderOffDamaged moves leadership away from a voter with damaged data before a new member joins,

@@ -222,10 +222,10 @@ func TestLeaveTo(t *testing.T) {
 		{"dry-run", "h1", func(in *Inputs) { in.Policy.Mode = DryRun }, ""},
 		{"the next best is about to lose its vote", "h1", func(in *Inputs) { in.Open = &Operation{ID: "x", Out: "h2", In: "h4"} }, "h3"},
 		{"the next best shuts down too", "h1", func(in *Inputs) { in.View.host("h2").Facts.ShuttingDown = true }, "h3"},
-		{"the next best does not answer", "h1", func(in *Inputs) { in.View.voterOn("h2").Responding = false }, "h3"},
+		{"the next best does not answer", "h1", func(in *Inputs) { in.View.VoterOn("h2").Responding = false }, "h3"},
 		{"the next best is behind", "h1", func(in *Inputs) {
-			in.View.voterOn("h1").AppliedIndex += 2 * maxLagVoting
-			in.View.voterOn("h3").AppliedIndex += 2 * maxLagVoting
+			in.View.VoterOn("h1").AppliedIndex += 2 * maxLagVoting
+			in.View.VoterOn("h3").AppliedIndex += 2 * maxLagVoting
 		}, "h3"},
 		{"nobody else may lead", "h1", func(in *Inputs) {
 			for i := range in.View.Hosts {

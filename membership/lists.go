@@ -5,14 +5,6 @@ import (
 	"time"
 )
 
-// find returns the first item that matches, as it stands in the list, or nil.
-func find[T any](list []T, matches func(T) bool) *T {
-	if i := slices.IndexFunc(list, matches); i >= 0 {
-		return &list[i]
-	}
-	return nil
-}
-
 // only removes the items that do not match. It changes the list itself: clone one that
 // others read.
 func only[T any](list []T, matches func(T) bool) []T {

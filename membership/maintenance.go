@@ -11,6 +11,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // Downtime is a host that is in maintenance, for a reboot or a new disk. It holds the fleet's
@@ -38,7 +39,7 @@ type Downtime struct {
 // ID.
 func (d Downtime) Begin(in Inputs, length time.Duration) Downtime {
 	d.Since, d.Until = in.Now, in.Now.Add(length)
-	if m := in.View.voterOn(d.Host); m != nil {
+	if m := in.View.VoterOn(d.Host); m != nil {
 		d.Member = m.ID
 	}
 	if h := in.View.host(d.Host); h != nil && h.Reachable {
@@ -107,7 +108,7 @@ func (in Inputs) Downtimes() []Downtime {
 
 // DowntimeOf returns a host's downtime, or nil.
 func (in Inputs) DowntimeOf(host string) *Downtime {
-	return find(in.Downtimes(), func(d Downtime) bool { return d.Host == host })
+	return lists.Find(in.Downtimes(), func(d Downtime) bool { return d.Host == host })
 }
 
 // isInMaintenance reports whether a host is in maintenance, or about to be.
@@ -115,7 +116,7 @@ func (in Inputs) isInMaintenance(host string) bool { return in.DowntimeOf(host) 
 
 // canTakeOverLock reports whether the host with the maintenance lock would pass it on.
 func (in Inputs) canTakeOverLock() bool {
-	return in.Downtime != nil && in.Downtime.Yields(in.Now) && in.View.voterOn(in.Downtime.Host) == nil
+	return in.Downtime != nil && in.Downtime.Yields(in.Now) && in.View.VoterOn(in.Downtime.Host) == nil
 }
 
 // maintenanceRefusal returns the refusal for a host that is in maintenance. Once the host is overdue, the owner
@@ -136,7 +137,7 @@ func (in Inputs) maintenanceRefusal(host string) Refusal {
 func guardDowntime(a *assessment, c change) (refusals []Refusal) {
 	for _, d := range a.in.Downtimes() {
 		locks := a.in.Downtime != nil && a.in.Downtime.Host == d.Host
-		if a.in.View.voterOn(d.Host) != nil || c.kind == NoChange || c.kind == GoDown && locks {
+		if a.in.View.VoterOn(d.Host) != nil || c.kind == NoChange || c.kind == GoDown && locks {
 			refusals = append(refusals, a.in.maintenanceRefusal(d.Host))
 		}
 	}
@@ -221,7 +222,7 @@ func StillDown(in Inputs) string {
 // who asks. A host without a vote needs only the maintenance lock, an accepted cluster, and that no operation
 // is open.
 func CanGoDown(in Inputs, host, by string) []Refusal {
-	if why := in.View.whyUnusable(); why != "" {
+	if why := in.View.WhyUnusable(); why != "" {
 		return []Refusal{in.View.unusableRefusal(why)}
 	}
 	switch own := in.DowntimeOf(host); {
@@ -232,7 +233,7 @@ func CanGoDown(in Inputs, host, by string) []Refusal {
 	case in.canTakeOverLock():
 		in.Downtime, in.StandbysDown = nil, in.Downtimes()
 	}
-	voter := in.View.voterOn(host)
+	voter := in.View.VoterOn(host)
 	refusals := assess(in).checkGuards(change{kind: GoDown, leaves: voter}, planning|stopping)
 	if voter == nil {
 		refusals = only(refusals, func(r Refusal) bool {
@@ -251,7 +252,7 @@ func CanGoDown(in Inputs, host, by string) []Refusal {
 // etcd would hand over to any of them.
 func LeadAway(in Inputs, host, by string) *LeaderMove {
 	a := assess(in)
-	if in.View.whyUnusable() != "" || a.leader != host {
+	if in.View.WhyUnusable() != "" || a.leader != host {
 		return nil
 	}
 	m := a.planMoveToFastest(func(v string) bool { return a.checkMayLead(v, a.mayLeadNow) == nil })
@@ -272,14 +273,14 @@ func ClientsOf(in Inputs) []string {
 		return nil
 	}
 	return in.View.hostsThat(func(h Host) bool {
-		return (h.Name != d.Host || d.Task == string(Defragment)) && h.Reachable && h.sendsClientsTo(d.Member)
+		return (h.Name != d.Host || d.Task == DefragTask) && h.Reachable && h.sendsClientsTo(d.Member)
 	})
 }
 
 // Returning returns what a host still lacks after its maintenance: the refusals about it that would keep the
 // next host from going down. Without any, it is back, healthy, and has caught up.
 func Returning(in Inputs, host string) []Refusal {
-	if why := in.View.whyUnusable(); why != "" {
+	if why := in.View.WhyUnusable(); why != "" {
 		return []Refusal{in.View.unusableRefusal(why)}
 	}
 	d := in.DowntimeOf(host)
@@ -300,4 +301,10 @@ func Returning(in Inputs, host string) []Refusal {
 		}
 	}
 	return finalizeRefusals(refusals, in)
+}
+
+// CheckHostIsBack says why a host is not back yet. The next host waits until the data were compared (CanGoDown),
+// because that can take longer than a host may be away.
+func CheckHostIsBack(in Inputs, host string) []Refusal {
+	return only(Returning(in, host), func(r Refusal) bool { return r.Code != DataUncompared })
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // assessment is an index of the Inputs: who votes, and which readings belong to whom. It is built once for each
@@ -248,7 +249,7 @@ func correctSuspects(whole, now []fitness.Suspect) []fitness.Suspect {
 
 // blameOf returns the evidence that a voter is to blame. Its By is "order" if there is none.
 func (a *assessment) blameOf(voter string) fitness.Suspect {
-	suspect := find(a.blame.Suspects, func(s fitness.Suspect) bool { return s.Host == voter })
+	suspect := lists.Find(a.blame.Suspects, func(s fitness.Suspect) bool { return s.Host == voter })
 	return *cmp.Or(suspect, &fitness.Suspect{Host: voter, By: "order"})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 )
 
@@ -206,7 +207,7 @@ func (a *assessment) judgeAbsences(h *Host) *fitness.Reading {
 // nil. Like a restart, it counts once the host is back, and never lasts for a whole window. A power cut
 // excuses only the record, so it counts here.
 func (a *assessment) judgeRecentNotReady(host string) *fitness.Reading {
-	x := find(a.hosts[host].Absences, func(x fitness.Absence) bool {
+	x := lists.Find(a.hosts[host].Absences, func(x fitness.Absence) bool {
 		return x.Cause == fitness.NotReady && a.in.Now.Sub(x.To) < a.in.Policy.Window() && !a.sharesAbsence(a.outages, x)
 	})
 	if x == nil || a.hosts[host].checkNodeReady() != nil || isOverFor(a.reading(host, fitness.Stability), 0) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // Many disks are fast while idle, and slow under etcd. A server may also take more memory than Suffrage expects. The
@@ -180,7 +181,7 @@ func (a *assessment) isAsBadAs(voter string, b setback) bool {
 
 // findRepeatedSetback returns the setback that a swap would repeat in a signal, or nil.
 func (a *assessment) findRepeatedSetback(x Exchange, s fitness.Signal) *setback {
-	return find(a.setbacks, func(b setback) bool {
+	return lists.Find(a.setbacks, func(b setback) bool {
 		return b.signal == loadSignalOf(s) && a.looksLike(x.In, b) && a.isAsBadAs(x.Out, b)
 	})
 }

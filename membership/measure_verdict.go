@@ -75,7 +75,7 @@ func (a *assessment) isExcused(host string) bool { return slices.Contains(a.excu
 func (a *assessment) findExcused() []string {
 	var out []string
 	for _, d := range a.in.Downtimes() {
-		if a.in.View.isSilent(d.Host) {
+		if a.in.View.IsSilent(d.Host) {
 			out = append(out, d.Host)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // Outcome is how an operation ended.
@@ -163,7 +164,7 @@ const predictedFigure = goalPrefix + "predicted_time"
 
 // PredictedTime returns how long a swap was expected to take when it began, or 0 if that was not recorded.
 func (o Operation) PredictedTime() time.Duration {
-	if d := find(o.Figures, func(d Datum) bool { return d.Name == predictedFigure }); d != nil {
+	if d := lists.Find(o.Figures, func(d Datum) bool { return d.Name == predictedFigure }); d != nil {
 		return time.Duration(float64(d.Value) * float64(time.Second))
 	}
 	return 0
@@ -187,7 +188,7 @@ func End(in Inputs, op Operation, o Outcome) Operation {
 // window.
 func Measured(in Inputs, op Operation) (measured Operation, ok bool) {
 	waits := op.Outcome == Completed && !op.Change().Regrades() && op.WorstAfter == nil
-	if !waits || in.View.whyUnusable() != "" || in.View.ClusterID != op.ClusterID {
+	if !waits || in.View.WhyUnusable() != "" || in.View.ClusterID != op.ClusterID {
 		return op, false
 	}
 	if !slices.Equal(in.View.memberIDs(), op.MembersAfter) {
@@ -234,7 +235,7 @@ func (o *Operation) enterStep(name string, now time.Time) *StepRecord {
 	if !slices.ContainsFunc(o.Steps, named) {
 		o.Steps = append(o.Steps, StepRecord{Name: name, Begun: now})
 	}
-	r := find(o.Steps, named)
+	r := lists.Find(o.Steps, named)
 	r.Ended = time.Time{}
 	return r
 }

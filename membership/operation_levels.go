@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // An operation stores levels among its figures, because a record forgets them after two days. A figure's name has one of
@@ -44,7 +45,7 @@ func (a *assessment) levelFigures(op Operation) (out []Datum) {
 			out = slices.Concat(out, lowestLevel(in).figures(incomingLevel, s), highestLevel(old).figures(outgoingLevel, s))
 		}
 		gaveItsVote := func(b setback) bool { return b.op.In == op.Out && b.op.Outcome == Completed && b.signal == s }
-		if b := find(a.setbacks, gaveItsVote); b != nil {
+		if b := lists.Find(a.setbacks, gaveItsVote); b != nil {
 			out = append(out, b.loaded.figures(setbackLevel, s)...)
 		}
 	}
@@ -80,7 +81,7 @@ func (a *assessment) expectedMissFigures(op Operation) []Datum {
 func (o Operation) storedLevel(prefix string, s fitness.Signal) (l level, isStored bool) {
 	figure := func(suffix string) *Datum {
 		name := prefix + string(s) + suffix
-		return find(o.Figures, func(d Datum) bool { return d.Name == name })
+		return lists.Find(o.Figures, func(d Datum) bool { return d.Name == name })
 	}
 	usual, tail := figure("_usual"), figure("_tail")
 	if usual == nil || tail == nil {

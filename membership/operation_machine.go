@@ -9,6 +9,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // callTime is longer than any call needs to take effect. etcd's own request timeout is 5 s + 2·E,
@@ -21,7 +22,7 @@ const callTime = 30 * time.Second
 func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
 	m := &stateMachine{fleet: a, inputs: &a.in, voters: a.voters, leader: a.leader, op: a.in.Open.clone()}
 	// It is recorded, but still in the journal: only finishing it is left.
-	if ended := find(a.in.Operations, func(o Operation) bool { return o.ID == m.op.ID }); ended != nil {
+	if ended := lists.Find(a.in.Operations, func(o Operation) bool { return o.ID == m.op.ID }); ended != nil {
 		act, _ := m.finish(ended.Outcome, "it is already recorded")
 		return *ended, act, nil
 	}
@@ -426,5 +427,5 @@ func (m *stateMachine) checkVotersExcept(id string) []Refusal {
 
 // requestedRemoval returns the removal that this operation requested on a host, or nil.
 func (m *stateMachine) requestedRemoval(host string) *Removal {
-	return find(m.inputs.View.Removals, func(r Removal) bool { return r.Host == host && r.Operation == m.op.ID })
+	return lists.Find(m.inputs.View.Removals, func(r Removal) bool { return r.Host == host && r.Operation == m.op.ID })
 }

@@ -33,7 +33,7 @@ func (in Inputs) isWindingDown() bool {
 // reasonNotToBegin says why the open operation must not make its first change, or returns "".
 func (in Inputs) reasonNotToBegin() string {
 	switch {
-	case in.Policy.isPaused():
+	case in.Policy.IsPaused():
 		return "paused by " + in.Policy.Paused.By + " before anything was changed"
 	case in.isWindingDown():
 		return "the mode became " + in.Policy.Mode + " before anything was changed"

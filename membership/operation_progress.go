@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // DescribeProgress says in plain sentences how far a decision's open operation is: "Step 2 of 9: h1 saves a snapshot."
@@ -37,7 +38,7 @@ func (o Operation) presentStep(next *Act) string {
 	if next != nil {
 		return next.Step
 	}
-	if open := find(o.Steps, func(s StepRecord) bool { return s.Ended.IsZero() }); open != nil {
+	if open := lists.Find(o.Steps, func(s StepRecord) bool { return s.Ended.IsZero() }); open != nil {
 		return open.Name
 	}
 	return "lease"

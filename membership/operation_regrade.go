@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // nextRegradeAct returns the next act of an operation that changes a grade. The member stays. The
@@ -67,7 +68,7 @@ func (m *stateMachine) reasonToUndoRegrade() string {
 	in, host := m.inputs, m.op.Regrade
 	stall := in.Policy.StallTime.Std()
 	automatic := m.op.By == ByController
-	memory := find(m.fleet.ownReadings(host), func(memory fitness.Reading) bool { return memory.Signal == fitness.Memory })
+	memory := lists.Find(m.fleet.ownReadings(host), func(memory fitness.Reading) bool { return memory.Signal == fitness.Memory })
 	problem := in.View.restartProblem(host)
 	switch halt := in.reasonNotToBegin(); {
 	case m.op.Change() == StepDown && in.View.host(host).hasUncheckedKubelet():

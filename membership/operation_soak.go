@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // maxLagVoting is how many entries a new voter may be behind the leader before the old one may
@@ -96,7 +97,7 @@ const maxMissedCheckTime = 10 * time.Second
 // check, because its answer waits for the quorum. The refusals still hold the operation meanwhile.
 func (m *stateMachine) resetSoak(refusals []Refusal) {
 	isMiss := func(d Datum) bool { return d.Name == missedCheckFigure }
-	earlier := find(m.op.Figures, isMiss)
+	earlier := lists.Find(m.op.Figures, isMiss)
 	switch {
 	case m.op.SoakedSince.IsZero(), !m.op.Asked.IsZero(), count(refusals, m.isMissedAPICheck) < len(refusals):
 		m.op.SoakedSince = time.Time{}

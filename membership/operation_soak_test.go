@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"suffrage/internal/base/lists"
 )
 
 func TestSoakToleratesOneMissedCheck(t *testing.T) {
@@ -86,7 +88,7 @@ func (s soakRun) round(lines string) Decision {
 	if !op.SoakedSince.IsZero() {
 		op.SoakedSince = op.SoakedSince.Add(-3 * time.Second)
 	}
-	if miss := find(op.Figures, func(d Datum) bool { return d.Name == missedCheckFigure }); miss != nil {
+	if miss := lists.Find(op.Figures, func(d Datum) bool { return d.Name == missedCheckFigure }); miss != nil {
 		miss.Since = miss.Since.Add(-3 * time.Second)
 	}
 	s.fleet.in.Open = op

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // reasonToUndo says why the operation should be undone, or returns "". That is possible as long as the outgoing
@@ -106,7 +107,7 @@ func (m *stateMachine) reasonToDropLearner() string {
 		return fmt.Sprintf("Suffrage's agent on %s has not answered for %s", m.op.In, startTime)
 	}
 	away := func(x Member) bool { return x.ID != m.op.OutMember && !x.Responding && m.since(x.Since) > startTime }
-	if x := find(m.inputs.View.Voters(), away); x != nil {
+	if x := lists.Find(m.inputs.View.Voters(), away); x != nil {
 		return x.Label() + " does not answer"
 	}
 	return ""
@@ -304,14 +305,14 @@ func (m *stateMachine) acceptUndoRequest() {
 // WhyNotUndo says why the owner cannot have the open operation undone now, and what to do instead. It returns nil
 // if that is possible. in.Open must not be nil.
 func WhyNotUndo(in Inputs) advice.Text {
-	if why := in.View.whyUnusable(); why != "" {
+	if why := in.View.WhyUnusable(); why != "" {
 		return advice.Textf("%s: %s", why, advice.Run("suffrage status"))
 	}
 	m := &stateMachine{inputs: &in, op: in.Open.clone()}
 	m.findMembers()
 	op, foreign := m.op, m.checkForeignChanges()
 	newcomerVotes := m.incoming != nil && (!m.incoming.Learner || m.joinsItself()) // K3s promotes it during the undo
-	lost := find(in.View.Voters(), func(x Member) bool { return x.ID != op.InMember && !x.Responding && !m.isDownBehindFence(x) })
+	lost := lists.Find(in.View.Voters(), func(x Member) bool { return x.ID != op.InMember && !x.Responding && !m.isDownBehindFence(x) })
 	var why advice.Text
 	switch {
 	case slices.ContainsFunc(in.Operations, func(o Operation) bool { return o.ID == op.ID }):

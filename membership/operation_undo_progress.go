@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // The journal has one step for a whole undo. Its stages are among the operation's figures, where older controllers
@@ -18,7 +19,7 @@ const (
 
 // findUndoStage returns the figure of a stage, or nil if that has not begun.
 func (o Operation) findUndoStage(stage, host string) *Datum {
-	return find(o.Figures, func(d Datum) bool { return d.Name == undoStagePrefix+stage && d.Peer == host })
+	return lists.Find(o.Figures, func(d Datum) bool { return d.Name == undoStagePrefix+stage && d.Peer == host })
 }
 
 // noteUndoStage records that a stage has begun.

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // candidates returns the eligible hosts that have no member, sorted.
@@ -205,7 +206,7 @@ func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (
 		if len(s.troubles[out]) == 0 || slices.ContainsFunc(pool, keepsZones) {
 			continue
 		}
-		if c := find(ranked, func(c standing) bool { return keepsZones(c.Host) }); c != nil {
+		if c := lists.Find(ranked, func(c standing) bool { return keepsZones(c.Host) }); c != nil {
 			pool = append(pool, c.Host)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/rules/shortage"
 )
 
@@ -24,7 +25,9 @@ type concern struct {
 type concerns []concern
 
 // serious returns the first serious concern, or nil.
-func (c concerns) serious() *concern { return find(c, func(x concern) bool { return x.isSerious }) }
+func (c concerns) serious() *concern {
+	return lists.Find(c, func(x concern) bool { return x.isSerious })
+}
 
 func (c concerns) String() string {
 	return strings.Join(each(c, func(x concern) string { return x.text }), ", ")

@@ -45,7 +45,7 @@ func (a *assessment) bestRoute() *route {
 // vain. It leaves out refusals that end by waiting, and silent voters: adviseKeepingAwake covers these.
 func (a *assessment) noteBestBlocked(d *Decision) {
 	m := a.routeWithBest.swaps[0]
-	refusals := only(a.checkGuards(change{kind: Swap, leaves: a.in.View.voterOn(m.Out)}, planning), func(r Refusal) bool {
+	refusals := only(a.checkGuards(change{kind: Swap, leaves: a.in.View.VoterOn(m.Out)}, planning), func(r Refusal) bool {
 		return r.Kind == Owner && r.Code != VoterDown || r.Code == VersionSkew
 	})
 	if r := a.routeWithBest.unmetNeed; r != nil && !r.Code.AboutWindows() {

@@ -9,6 +9,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 )
 
@@ -119,7 +120,7 @@ func (s *search) findObstacles(r *route) missedGain {
 
 // describeMissedGain adds a gain and its obstacles to a decision. It leaves out those that a refusal names.
 func (a *assessment) describeMissedGain(d *Decision, g missedGain) {
-	manyUnfit := find(d.Refusals, func(r Refusal) bool { return r.Code == ManyUnfit })
+	manyUnfit := lists.Find(d.Refusals, func(r Refusal) bool { return r.Code == ManyUnfit })
 	to := a.newDestination(a.voters, g.voters, nil)
 	gain, wait := to.Gain(), a.timeUntilProven(g.route)
 	// While a voter's trouble is new, short records exaggerate it.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // Qualification says whether a host could get a vote now. For a voter it says whether the host
@@ -34,7 +35,7 @@ func Qualify(in Inputs) []Qualification {
 	a := assess(in)
 	a.findDestination()
 	out := make([]Qualification, 0, len(a.names))
-	unread, voters := in.View.whyUnusable(), guardVoters(in)
+	unread, voters := in.View.WhyUnusable(), guardVoters(in)
 	for _, name := range a.names {
 		h, v := a.hosts[name], a.verdict(name)
 		q := Qualification{Host: name, Role: in.View.Role(name), Zone: h.Facts.Zone, Mark: h.Mark.Word(), Status: v.Status}
@@ -66,7 +67,7 @@ func Qualify(in Inputs) []Qualification {
 
 // checkVoterQualifies says why a voter is not good enough for its vote, or returns nil.
 func (a *assessment) checkVoterQualifies(v fitness.Verdict, refusals []Refusal) *Refusal {
-	if r := find(refusals, func(r Refusal) bool { return r.Subject == v.Host }); r != nil {
+	if r := lists.Find(refusals, func(r Refusal) bool { return r.Subject == v.Host }); r != nil {
 		return r
 	}
 	if h := a.hosts[v.Host]; !h.Reachable {

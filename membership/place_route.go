@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // This file chooses the destination: the hosts that should vote.
@@ -264,7 +265,7 @@ func (s *search) findWorthwhileSwaps(r *route, in string) (worthwhile []routeSwa
 	}
 	for _, out := range r.outs {
 		place.out = out
-		cured := find(s.troubles[out], func(t fitness.Reading) bool { return s.wouldCure(&t, in, place.beside) })
+		cured := lists.Find(s.troubles[out], func(t fitness.Reading) bool { return s.wouldCure(&t, in, place.beside) })
 		m := routeSwap{Exchange{out, in}, place, standing, cured}
 		if refusal = s.checkSwapWorthwhile(r, m); refusal == nil {
 			worthwhile = append(worthwhile, m)

@@ -31,7 +31,7 @@ type RegrowStep struct {
 // hosts allow.
 func NextRegrow(in Inputs, restored time.Time) RegrowStep {
 	p := in.Policy
-	if p.Regrow == 0 || p.isPaused() || in.View.whyUnusable() != "" || guardClusterID(in) != nil {
+	if p.Regrow == 0 || p.IsPaused() || in.View.WhyUnusable() != "" || guardClusterID(in) != nil {
 		return RegrowStep{}
 	}
 	n, q := len(in.View.Voters()), in.Request
@@ -89,7 +89,7 @@ func classifyJoinedHosts(in Inputs) (j joinedHosts) {
 // warnRegrow says that a restored fleet lacks voters, and what it waits for.
 func warnRegrow(in Inputs) []advice.Text {
 	p, n := in.Policy, len(in.View.Voters())
-	if n >= p.Regrow || in.View.whyUnusable() != "" {
+	if n >= p.Regrow || in.View.WhyUnusable() != "" {
 		return nil
 	}
 	j := classifyJoinedHosts(in)
@@ -103,7 +103,7 @@ func warnRegrow(in Inputs) []advice.Text {
 	switch {
 	case next >= p.Maximum:
 		return []advice.Text{advice.Textf("%s; to let it grow, raise controller.maximum to %d%s", has, p.Regrow+1, stay)}
-	case p.isPaused():
+	case p.IsPaused():
 		return []advice.Text{advice.Textf("%s, and does not grow while Suffrage is paused: %s%s", has, advice.Run("suffrage resume"), stay)}
 	case missing <= 0:
 		return []advice.Text{advice.From(has + ", and the controller adds the next one")}

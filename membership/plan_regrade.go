@@ -27,7 +27,7 @@ func (a *assessment) delayedRepair(host string) string {
 		return ""
 	}
 	m := a.route.swaps[0]
-	if !a.replacesUnfitVoter(m) || m.Out == host && a.checkTwoFullServers(change{kind: Swap, leaves: a.in.View.voterOn(host)}) == nil {
+	if !a.replacesUnfitVoter(m) || m.Out == host && a.checkTwoFullServers(change{kind: Swap, leaves: a.in.View.VoterOn(host)}) == nil {
 		return ""
 	}
 	return fmt.Sprintf("the swap %s waits until %s is full, and %s is unfit: %s",

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // Request is what the owner asks for: a swap (Out and In), a number of voters (Target), the
@@ -165,7 +166,7 @@ func (a *assessment) planRequestedSwap(q Request) wantedChange {
 	place := a.vacancyOf(q.Out)
 	// A swap towards the destination is judged against that, whoever asks for it.
 	if r := a.route; r != nil && !slices.Contains(r.voters, q.Out) {
-		if m := find(r.swaps, func(m routeSwap) bool { return m.In == q.In }); m != nil {
+		if m := lists.Find(r.swaps, func(m routeSwap) bool { return m.In == q.In }); m != nil {
 			place.beside, place.tolerated, goal = m.place.beside, m.place.tolerated, a.goalOf(r, *m)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // MaxTarget is the highest target. etcd recommends at most 7 voters: more make every write slower,
@@ -142,7 +143,7 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 	}
 	// The candidate of the previous plan keeps its place while it is fit.
 	stays := func(s standing) bool { return a.wasPlanned("", s.Host) && !ranked[0].isClearlyNearer(s) }
-	best := *cmp.Or(find(ranked, stays), &ranked[0])
+	best := *cmp.Or(lists.Find(ranked, stays), &ranked[0])
 	if !a.lacksMemory(best.Host) { // describeNewcomer names memory whenever it is tolerated
 		place.tolerated = only(place.tolerated, func(s fitness.Signal) bool { return s != fitness.Memory })
 	}

@@ -30,6 +30,7 @@ var allowed = map[string]map[string]string{
 		"strings":                       "texts",
 		"regexp":                        "operation_stored_text.go reads stored texts",
 		"suffrage/internal/base/advice": "next steps; TestDecisionsAreTheSameForEveryReader shows that only its plain form is used",
+		"suffrage/internal/base/lists":  "functions on slices; pure itself",
 		"suffrage/fitness":              "what the numbers mean; pure itself",
 		"suffrage/internal/base/strict": "reads the JSON form of inputs from bytes; pure itself",
 		"suffrage/internal/base/text":   "numbers with their nouns; pure itself",
@@ -37,6 +38,9 @@ var allowed = map[string]map[string]string{
 		"unicode":                       "which texts can be printed",
 
 		"suffrage/internal/rules/shortage": "what a host is short of, as the diagnosis defines it; pure itself",
+	},
+	"../internal/base/lists": {
+		"slices": "what it builds on",
 	},
 	"../internal/rules/shortage": {
 		"suffrage/fitness": "the type of a host's load",
@@ -118,7 +122,7 @@ var refused = map[string]string{
 
 func TestPure(t *testing.T) {
 	allowed := maps.Clone(allowed)
-	for _, folder := range []string{"timeline"} { // these build on the core
+	for _, folder := range []string{"rollout", "timeline"} { // these build on the core
 		allowed[folder] = maps.Clone(allowed["."])
 		allowed[folder]["suffrage/membership"] = "pure itself"
 	}

@@ -5,6 +5,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // What the owner should do about voters that do not answer.
@@ -50,7 +51,7 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 		return advice.Textf("%s; %s", look, advice.LosesData.Stepf("if a majority is gone for good, run %s (docs/5-trouble/recovery.md)",
 			advice.Sudo("suffrage cluster reset").On("a surviving voter")))
 	}
-	if lost := find(s.Silent, func(x Silence) bool { return !x.OnPurpose && !x.Planned }); lost != nil {
+	if lost := lists.Find(s.Silent, func(x Silence) bool { return !x.OnPurpose && !x.Planned }); lost != nil {
 		return advice.Textf("%s; %s", look, in.goneVoterAdvice(lost.Voter))
 	}
 	return look
@@ -73,7 +74,7 @@ func (in Inputs) listHostsToBringBack(s *Service) []string {
 
 // mayBeOff reports whether a host gives no sign of life, while this host's own network seems to work.
 func (v View) mayBeOff(host string) bool {
-	h, m := v.host(host), v.voterOn(host)
+	h, m := v.host(host), v.VoterOn(host)
 	answers := m != nil && (m.Responding || m.RaftTerm > 0 || m.Connection != "")
 	return h != nil && !h.Reachable && !answers && !v.losesOnlyLargePings(host) && !v.seemsCutOff()
 }

@@ -9,6 +9,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // The states of a Service. They never change.
@@ -161,14 +162,14 @@ func (v View) WriteFailure() (why, next string) {
 
 // ExplainWriteFailure is WriteFailure with the next step as a value.
 func (v View) ExplainWriteFailure() (why string, next advice.Text) {
-	if a := find(v.Alarms, func(a Alarm) bool { return a.Kind != "NOSPACE" }); a != nil {
+	if a := lists.Find(v.Alarms, func(a Alarm) bool { return a.Kind != "NOSPACE" }); a != nil {
 		return "etcd raised the alarm " + a.Kind, compareHashes
 	}
 	if len(v.Alarms) > 0 {
 		return "the database reached its quota (alarm NOSPACE)", repairAdvice
 	}
 	// One full member is enough: the next write raises the alarm for all.
-	if m := find(v.Members, func(m Member) bool { return m.Responding && m.Quota > 0 && m.DBSize >= m.Quota-writeOverhead }); m != nil {
+	if m := lists.Find(v.Members, func(m Member) bool { return m.Responding && m.Quota > 0 && m.DBSize >= m.Quota-writeOverhead }); m != nil {
 		return "the database of " + m.Label() + " reached its quota", repairAdvice
 	}
 	overloaded := func(m Member) bool { return m.AppliedIndex > 0 && m.RaftIndex > m.AppliedIndex+maxUnapplied }

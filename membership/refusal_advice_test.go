@@ -15,6 +15,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // beyondTheModel has the codes for which the fleet of the scripts can take no advised step, and why.
@@ -378,7 +379,7 @@ var commands = map[string]func(f *fleet, args []string, on string){
 	},
 	"suffrage config set --local controller.maximum": func(f *fleet, args []string, _ string) { f.apply("maximum " + args[0]) },
 	"suffrage config set --local agent.unit": func(f *fleet, _ []string, on string) {
-		if f.server(on, nil); f.in.View.voterOn(on) != nil {
+		if f.server(on, nil); f.in.View.VoterOn(on) != nil {
 			f.server(on, []string{"voter", "running", "datastore", "full"})
 		}
 	},
@@ -493,7 +494,7 @@ func (f *fleet) revive(host string) {
 	if h.Facts.ServerError != "" {
 		f.server(host, []string{"voter", "running", "datastore"})
 	}
-	if m := find(f.in.View.Members, func(m Member) bool { return m.Host == host }); m != nil {
+	if m := lists.Find(f.in.View.Members, func(m Member) bool { return m.Host == host }); m != nil {
 		m.Responding = true
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // finalizeRefusals sorts refusals, drops repeats of a code for one subject, and dates them. Those that have
@@ -127,7 +128,7 @@ func (r Refusal) lastingAdvice(in Inputs) advice.Text {
 		return advice.Textf("finish the replacement: %s", advice.Sudo("suffrage authority replace"))
 	case LearnerPresent:
 		id := "ID"
-		if m := find(in.View.Members, func(m Member) bool { return m.Label() == r.Subject }); m != nil {
+		if m := lists.Find(in.View.Members, func(m Member) bool { return m.Label() == r.Subject }); m != nil {
 			id = m.ID
 		}
 		return advice.Textf("see the log of etcd on %s; %s", hosts,

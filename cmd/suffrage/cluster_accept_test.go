@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 // The datastore is restored twice in the way of K3s. The first restore changes the cluster ID, and
@@ -71,8 +72,8 @@ func TestRestoreStartsNoWork(t *testing.T) {
 		if !accepted(old, nil) {
 			t.Fatal("an old view counts as a restore")
 		}
-		_, err := etcd.BeginRollout(ctx, f.KV, nil, membership.Rollout{ID: "r", Work: membership.RunProgram, Program: "upgrade", By: "anna",
-			Begun: now, For: fitness.Duration(time.Hour), State: membership.RolloutRuns, Hosts: []membership.RolloutHost{{Host: "h1"}}})
+		_, err := etcd.BeginRollout(ctx, f.KV, nil, rollout.Rollout{ID: "r", Work: rollout.RunProgram, Program: "upgrade", By: "anna",
+			Begun: now, For: fitness.Duration(time.Hour), State: rollout.Running, Hosts: []rollout.Host{{Host: "h1"}}})
 		down := membership.Downtime{Host: "h1", By: "r", Task: "run upgrade", Since: now, Until: now.Add(time.Hour)}
 		check(errors.Join(err, etcd.TakeDown(ctx, f.KV, nil, down), etcd.PutRequest(ctx, f.KV, membership.Request{Target: 3, By: "anna", At: now})))
 		if task, err := fleet.DowntimeTask(ctx, f.Settings, down.ID()); err != nil || task != down.Task {
@@ -97,7 +98,7 @@ func TestRestoreStartsNoWork(t *testing.T) {
 		check(err)
 		task, err := fleet.DowntimeTask(ctx, f.Settings, down.ID())
 		check(err)
-		if r.State != membership.RolloutStopped || q != nil || task != "" || !accepted(observe(ctx), nil) {
+		if r.State != rollout.Stopped || q != nil || task != "" || !accepted(observe(ctx), nil) {
 			t.Errorf("after accept: rollout %s, request %v, task %q", r.State, q, task)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/action"
 	"suffrage/internal/show/view/dbview"
-	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 func newDBCmd() *cobra.Command {
@@ -164,7 +164,7 @@ arguments or settings, or not confirmed.`,
 	}
 	c.Flags().BoolVar(&a.WhenRequired, "when-required", false, "only if a file has 100 MiB, and 45 % of it is unused")
 	c.Flags().BoolVar(&a.Rollout.AllowPause, "allow-pause", false, "also if all clients must wait, as with one voter")
-	paceFlags(c, membership.Defragment, &length, &soak)
+	paceFlags(c, rollout.Defragment, &length, &soak)
 	actorFlags(c)
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return c

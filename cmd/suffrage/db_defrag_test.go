@@ -11,7 +11,7 @@ import (
 
 	"suffrage/internal/demo"
 	"suffrage/internal/show/view"
-	"suffrage/membership"
+	"suffrage/membership/rollout"
 	"suffrage/mesh-tests/defrag"
 )
 
@@ -26,7 +26,7 @@ func TestFleetDefragmentsItself(t *testing.T) {
 	f.owner.until("dry-run reports it", "h1", func(s view.Status) bool {
 		return strings.Contains(fmt.Sprint(s.Decision.Warnings), "mode active would defragment")
 	})
-	if r := run1[*membership.Rollout](f.owner, "h1", "rollout", "status"); r != nil {
+	if r := run1[*rollout.Rollout](f.owner, "h1", "rollout", "status"); r != nil {
 		t.Fatalf("in dry-run: %+v", r)
 	}
 	run1[view.Mode](f.owner, "h1", "mode", "active", "--yes")
@@ -41,8 +41,8 @@ func TestFleetDefragmentsItself(t *testing.T) {
 		}
 		return code == exitOK && strings.Contains(said, "soaking")
 	})
-	r := run1[membership.Rollout](f.owner, "h1", "rollout", "status")
-	shrunk := func(h membership.RolloutHost) bool { return h.SizeAfter > 0 && h.SizeAfter < h.SizeBefore/4 }
+	r := run1[rollout.Rollout](f.owner, "h1", "rollout", "status")
+	shrunk := func(h rollout.Host) bool { return h.SizeAfter > 0 && h.SizeAfter < h.SizeBefore/4 }
 	if !r.Automatic || r.Snapshot == "" || len(r.Hosts) != 3 || !slices.ContainsFunc(r.Hosts, shrunk) {
 		t.Errorf("%+v", r)
 	}

@@ -29,6 +29,7 @@ import (
 	"suffrage/internal/show/view/dbview"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 	"suffrage/membership/timeline"
 	"suffrage/snapshots"
 )
@@ -59,7 +60,7 @@ var answers = []struct {
 	{"`container install`", "`path`"},
 	{"`container service`", "`services`"},
 	{"`container setup`", compose.Result{}},
-	{"`db defrag`, `rollout`", membership.Rollout{}},
+	{"`db defrag`, `rollout`", rollout.Rollout{}},
 	{"`db repair`", dbview.Repair{}},
 	{"`db status`", dbview.Database{}},
 	{"`demo --until led`", DemoLed{}},

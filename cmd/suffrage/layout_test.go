@@ -15,7 +15,7 @@ var layers = []string{"cmd", "internal/demo", "internal/daemon", "internal/owner
 const publicLayer = "public"
 
 // deciders are below all layers: they are pure, and any package may use their types.
-var deciders = []string{"fitness", "membership", "membership/timeline"}
+var deciders = []string{"fitness", "membership", "membership/rollout", "membership/timeline"}
 
 // layerOf returns the place of a package in layers, or -1 for a folder of internal that is not listed.
 func layerOf(pkg string) int {
@@ -29,7 +29,8 @@ func layerOf(pkg string) int {
 // isPure reports whether a package has to stay free of I/O.
 func isPure(pkg string) bool {
 	return strings.HasPrefix(pkg, "internal/rules/") || slices.Contains([]string{
-		"internal/k3s/additions", "internal/k3s/nextstart", "internal/base/advice", "internal/base/redact", "internal/base/text",
+		"internal/k3s/additions", "internal/k3s/nextstart",
+		"internal/base/advice", "internal/base/lists", "internal/base/redact", "internal/base/text",
 	}, pkg)
 }
 

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 func newModeCmd() *cobra.Command {
@@ -183,7 +184,7 @@ func pauseCmd(pause bool, c *cobra.Command) *cobra.Command {
 				fmt.Fprintf(w, "operation %s is open: %s\n", open.ID, advice.Run("suffrage operations show %s", open.ID))
 				fmt.Fprintf(w, "  → to undo it instead: %s\n", advice.Run("suffrage operations undo"))
 			}
-			if r, err := f.Rollout(c.Context()); err == nil && r != nil && r.State == membership.RolloutRuns {
+			if r, err := f.Rollout(c.Context()); err == nil && r != nil && r.State == rollout.Running {
 				fmt.Fprintf(w, "%s begins no further host: %s\n", r, advice.Run("suffrage rollout status"))
 			}
 		})

@@ -24,6 +24,7 @@ import (
 	"suffrage/lease/leasetest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 // modelFleet runs the real commands against made-up inputs. A real etcd serves their other reads, and takes their writes.
@@ -181,9 +182,9 @@ func (m *modelFleet) screens(s situation) (screens []screen) {
 		screens = append(screens, screen{s.Typed, fmt.Sprintf("%s\n\n%v\n", text, err), true, idle})
 	}
 	if s.Rollout != nil { // the controller stores these words
-		r := membership.NewRollout(s.Inputs, *s.Rollout)
+		r := rollout.New(s.Inputs, *s.Rollout)
 		r.DuringPause = time.Time{}
-		screens = append(screens, screen{"rollout status", r.Next(s.Inputs, membership.Ran{}).Why, false, idle})
+		screens = append(screens, screen{"rollout status", r.Next(s.Inputs, rollout.Ran{}).Why, false, idle})
 	}
 	return screens
 }

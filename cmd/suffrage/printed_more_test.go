@@ -8,6 +8,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // moreSituations are those of the views' tests, and those that the scripts of package membership cannot describe.
@@ -29,9 +30,9 @@ func moreSituations() (all []situation) {
 	forbidReboot := func(in *inputs) { needReboot(in); in.View.Hosts[1].Facts.System.NoReboot = true }
 	regrow := func(in *inputs) { in.Policy.Regrow = 3 }
 
-	reboots := &membership.Rollout{Work: membership.RebootHost}
-	window := &membership.Rollout{Work: membership.RebootHost, Until: now.Add(time.Hour)}
-	defrag := &membership.Rollout{Work: membership.Defragment, Automatic: true}
+	reboots := &rollout.Rollout{Work: rollout.RebootHost}
+	window := &rollout.Rollout{Work: rollout.RebootHost, Until: now.Add(time.Hour)}
+	defrag := &rollout.Rollout{Work: rollout.Defragment, Automatic: true}
 
 	for _, more := range []struct {
 		situation

@@ -20,6 +20,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // situation is one state of a fleet.
@@ -30,7 +31,7 @@ type situation struct {
 	Off, Up, To string
 	// Typed is a command whose answer belongs to the situation. Rollout is one that has just begun.
 	Typed   string
-	Rollout *membership.Rollout
+	Rollout *rollout.Rollout
 
 	Inputs membership.Inputs
 }

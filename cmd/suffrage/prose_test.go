@@ -17,7 +17,7 @@ var notAdvice = []string{
 	"suffrage client endpoint", "suffrage notify 1", // labels of keys and certificates
 	"suffrage member", "suffrage top: ", // names of processes
 	"by suffrage standby prepare at ", "Collected by ", "standby: read the manifest ", "standby: another suffrage standby ", // who did it
-	"sudo suffrage config set --local agent.reboot true", // the exported constant membership.AllowReboots
+	"sudo suffrage config set --local agent.reboot true", // the exported constant rollout.AllowReboots
 }
 
 // describing matches the fields and functions whose texts describe a command or a metric. These are the same on all hosts.

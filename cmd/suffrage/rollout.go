@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/rules/retention"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 	"suffrage/snapshots"
 )
 
@@ -39,23 +40,25 @@ suffrage pause holds the rollout once its present host is back.`,
   suffrage rollout status`,
 	}
 	c.AddCommand(
-		newRolloutWorkCmd(membership.RebootHost, "Reboot all hosts, one after the other", `Each host's root must allow it once, there:
-  `+membership.AllowReboots, `  suffrage rollout reboot --when-required --reason "new kernel"`),
-		newRolloutWorkCmd(membership.RestartEtcd, "Restart etcd and apply changed settings, host by host", `Restarts etcd on each voter, or with K3s the K3s server. On each host whose settings
+		newRolloutWorkCmd(rollout.RebootHost, "Reboot all hosts, one after the other", `Each host's root must allow it once, there:
+  `+rollout.AllowReboots, `  suffrage rollout reboot --when-required --reason "new kernel"`),
+		newRolloutWorkCmd(rollout.RestartEtcd, "Restart etcd and apply changed settings, host by host",
+			`Restarts etcd on each voter, or with K3s the K3s server. On each host whose settings
 have changed, also without a vote, it then restarts the agent and the controller. An
 etcd that somebody else runs does not restart.
 
 Use it for a setting that etcd or K3s reads, and after an upgrade of Suffrage, whose
 package does not restart etcd. Other shared settings apply without it. If you name
 hosts, only these restart.`, "  suffrage rollout restart --to suffrage=0.3.0\n  suffrage rollout restart h3"),
-		newRolloutWorkCmd(membership.RunProgram, "Run a program of yours on all hosts, one after the other", `The program is /etc/suffrage-run/NAME on each host. Only root may be able to write it.
+		newRolloutWorkCmd(rollout.RunProgram, "Run a program of yours on all hosts, one after the other",
+			`The program is /etc/suffrage-run/NAME on each host. Only root may be able to write it.
 It runs as root and without arguments, in suffrage-run@NAME.service. It may restart
 Suffrage, K3s and the network, but it must not reboot the host.`, `  suffrage rollout run upgrade-packages --for 30m`),
 		newRolloutStatusCmd(), newRolloutStopCmd())
 	return c
 }
 
-func newRolloutWorkCmd(work membership.Work, short, long, example string) *cobra.Command {
+func newRolloutWorkCmd(work rollout.Work, short, long, example string) *cobra.Command {
 	var length, soak time.Duration
 	var to string
 	c := &cobra.Command{
@@ -73,8 +76,8 @@ settings, or not confirmed.`,
 		Example: example,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, args []string) error {
-			r := membership.Rollout{Work: work, For: fitness.Duration(length), Soak: fitness.Duration(soak)}
-			if work == membership.RunProgram {
+			r := rollout.Rollout{Work: work, For: fitness.Duration(length), Soak: fitness.Duration(soak)}
+			if work == rollout.RunProgram {
 				r.Program = args[0]
 			} else {
 				r.Only = sortedHosts(args)
@@ -89,7 +92,7 @@ settings, or not confirmed.`,
 			}
 			return useFleetAs(c, r.Only, func(f *fleet.Client, s action.Actor) error {
 				pods := drainOptions(c, f.Settings, 0)
-				r.NoDrain, r.DeleteEmptyDirData = pods.Disabled || work == membership.RestartEtcd, pods.DeleteEmptyDirData
+				r.NoDrain, r.DeleteEmptyDirData = pods.Disabled || work == rollout.RestartEtcd, pods.DeleteEmptyDirData
 				ended, err := perform(c, f, &action.StartRollout{Actor: s, Rollout: r, Save: snapshotSaver(c, f)})
 				if err != nil {
 					return err
@@ -98,23 +101,23 @@ settings, or not confirmed.`,
 			})
 		},
 	}
-	if work == membership.RunProgram {
+	if work == rollout.RunProgram {
 		c.Use, c.Args = "run NAME", exactArgs("NAME")
 	}
-	if work == membership.RestartEtcd {
+	if work == rollout.RestartEtcd {
 		c.Use, c.Args, c.ValidArgsFunction = "restart [HOST...]", cobra.ArbitraryArgs, completeHosts
 	}
-	if work == membership.RebootHost {
+	if work == rollout.RebootHost {
 		c.Flags().Bool("when-required", false, "pass over hosts that need no reboot")
 	} else {
 		text := "version that the fleet gets, such as v1.36.4+k3s1 or suffrage=0.3.0:\nunsafe steps are refused"
-		if work == membership.RunProgram {
+		if work == rollout.RunProgram {
 			text += ", and hosts that have it are left out"
 		}
 		c.Flags().StringVar(&to, "to", "", text)
 	}
 	paceFlags(c, work, &length, &soak)
-	if work != membership.RestartEtcd { // pods survive that
+	if work != rollout.RestartEtcd { // pods survive that
 		drainFlags(c)
 	}
 	actorFlags(c)
@@ -132,7 +135,7 @@ func sortedHosts(args []string) (hosts []string) {
 }
 
 // paceFlags adds --for and --soak.
-func paceFlags(c *cobra.Command, work membership.Work, length, soak *time.Duration) {
+func paceFlags(c *cobra.Command, work rollout.Work, length, soak *time.Duration) {
 	c.Flags().DurationVar(length, "for", workTime(work), "how long one host may take, 1m to 24h")
 	c.Flags().DurationVar(soak, "soak", soakTime, "how long a host must be healthy before the next one, 0 to 24h")
 }
@@ -148,8 +151,8 @@ func snapshotSaver(c *cobra.Command, f *fleet.Client) func(from string, kind ret
 const soakTime = time.Minute
 
 // workTime is how long one host may take.
-func workTime(work membership.Work) time.Duration {
-	if work == membership.RunProgram {
+func workTime(work rollout.Work) time.Duration {
+	if work == rollout.RunProgram {
 		return time.Hour
 	}
 	return 15 * time.Minute
@@ -196,7 +199,7 @@ command that began the rollout.`,
 }
 
 // printRollout shows a rollout. If it stopped, that is an error.
-func printRollout(c *cobra.Command, r *membership.Rollout) error {
+func printRollout(c *cobra.Command, r *rollout.Rollout) error {
 	switch {
 	case wantsJSON(c):
 		if err := view.WriteJSON(c.OutOrStdout(), r); err != nil {
@@ -207,7 +210,7 @@ func printRollout(c *cobra.Command, r *membership.Rollout) error {
 	default:
 		view.PrintRollout(c.OutOrStdout(), *r)
 	}
-	if r == nil || r.State != membership.RolloutStopped {
+	if r == nil || r.State != rollout.Stopped {
 		return nil
 	}
 	if !r.GoesOn(time.Now()) {
@@ -217,7 +220,7 @@ func printRollout(c *cobra.Command, r *membership.Rollout) error {
 }
 
 // continueCommand is the command that continues a rollout.
-func continueCommand(r membership.Rollout) string {
+func continueCommand(r rollout.Rollout) string {
 	text := "suffrage " + r.String()
 	add := func(is bool, flag string) {
 		if is {
@@ -231,7 +234,7 @@ func continueCommand(r membership.Rollout) string {
 	}
 	add(r.For.Std() != workTime(r.Work), "--for "+r.For.String())
 	add(r.Soak.Std() != soakTime, "--soak "+r.Soak.String())
-	drains := r.Work != membership.RestartEtcd && r.Work != membership.Defragment
+	drains := r.Work != rollout.RestartEtcd && r.Work != rollout.Defragment
 	add(r.NoDrain && drains, "--no-drain")
 	add(r.DeleteEmptyDirData && drains, "--delete-emptydir-data")
 	add(r.AllowPause, "--allow-pause")

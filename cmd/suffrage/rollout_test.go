@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // The command to continue does the same as the one that began the rollout.
@@ -17,14 +18,18 @@ func TestRolloutToContinue(t *testing.T) {
 	minutes := func(n int) fitness.Duration { return fitness.Duration(time.Duration(n) * time.Minute) }
 	for _, tt := range []struct {
 		want string
-		r    membership.Rollout
+		r    rollout.Rollout
 	}{
-		{"suffrage rollout reboot --when-required", membership.Rollout{Work: membership.RebootHost, WhenRequired: true, For: minutes(15), Soak: minutes(1)}},
-		{"suffrage db defrag --allow-pause", membership.Rollout{Work: membership.Defragment, NoDrain: true, AllowPause: true, For: minutes(15), Soak: minutes(1)}},
-		{"suffrage rollout restart", membership.Rollout{Work: membership.RestartEtcd, NoDrain: true, For: minutes(15), Soak: minutes(1)}},
-		{"suffrage rollout restart h2 h3", membership.Rollout{Work: membership.RestartEtcd, Only: []string{"h2", "h3"}, For: minutes(15), Soak: minutes(1)}},
+		{"suffrage rollout reboot --when-required", rollout.Rollout{Work: rollout.RebootHost, WhenRequired: true,
+			For: minutes(15), Soak: minutes(1)}},
+		{"suffrage db defrag --allow-pause", rollout.Rollout{Work: rollout.Defragment, NoDrain: true,
+			AllowPause: true, For: minutes(15), Soak: minutes(1)}},
+		{"suffrage rollout restart", rollout.Rollout{Work: rollout.RestartEtcd, NoDrain: true, For: minutes(15), Soak: minutes(1)}},
+		{"suffrage rollout restart h2 h3", rollout.Rollout{Work: rollout.RestartEtcd, Only: []string{"h2", "h3"},
+			For: minutes(15), Soak: minutes(1)}},
 		{"suffrage rollout run upgrade-k3s --to k3s=v1.36.4+k3s1 --for 30m0s --soak 2m0s --delete-emptydir-data",
-			membership.Rollout{Work: membership.RunProgram, Program: "upgrade-k3s", To: &upgrade, For: minutes(30), Soak: minutes(2), DeleteEmptyDirData: true}},
+			rollout.Rollout{Work: rollout.RunProgram, Program: "upgrade-k3s", To: &upgrade, For: minutes(30),
+				Soak: minutes(2), DeleteEmptyDirData: true}},
 	} {
 		if got := continueCommand(tt.r); got != tt.want {
 			t.Errorf("%s, want %s", got, tt.want)

@@ -28,6 +28,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/host"
 	"suffrage/membership/kube"
+	"suffrage/membership/rollout"
 )
 
 // AgentPart adds one job to the options of an agent.
@@ -141,7 +142,7 @@ func heldSnapshots(ctx context.Context, s settings.Settings) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	rollout, err := lastRollout(ctx, s)
+	last, err := lastRollout(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -149,14 +150,14 @@ func heldSnapshots(ctx context.Context, s settings.Settings) ([]string, error) {
 	if open != nil {
 		ids = append(ids, open.ID)
 	}
-	if rollout != nil && rollout.State == membership.RolloutRuns {
-		ids = append(ids, rollout.ID)
+	if last != nil && last.State == rollout.Running {
+		ids = append(ids, last.ID)
 	}
 	return host.Held(s.Snapshots.Dir, ids...)
 }
 
 // lastRollout returns the newest rollout, or nil if there never was one.
-func lastRollout(ctx context.Context, s settings.Settings) (*membership.Rollout, error) {
+func lastRollout(ctx context.Context, s settings.Settings) (*rollout.Rollout, error) {
 	f, err := fleet.New(s.Refreshed(), nil, nil, nil)
 	if err != nil {
 		return nil, err

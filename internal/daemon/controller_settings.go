@@ -11,8 +11,8 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
-	"suffrage/membership"
 	"suffrage/membership/control"
+	"suffrage/membership/rollout"
 )
 
 const (
@@ -73,8 +73,8 @@ func hasAgentApplied(s settings.Settings) bool {
 
 // isUnderWay reports whether a loop leads an operation or a rollout.
 func isUnderWay(loop *control.Loop) bool {
-	round, rollout := loop.Last(), loop.Rollout.Load()
-	return round != nil && round.Inputs.Open != nil || rollout != nil && rollout.State == membership.RolloutRuns
+	round, last := loop.Last(), loop.Rollout.Load()
+	return round != nil && round.Inputs.Open != nil || last != nil && last.State == rollout.Running
 }
 
 // keepOwnCopy does the agent's part in a fleet without agents.

@@ -22,6 +22,7 @@ import (
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
+	"suffrage/membership/rollout"
 )
 
 // askEvery is the time between two looks of a controller that does not stand for
@@ -203,7 +204,7 @@ func newRollouts(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *
 	maintainer := f.Maintainer(func(text string) { log.Info("rollout", "step", text) })
 	return &control.Rollouts{
 		Maintainer: maintainer,
-		Workloads: func(r membership.Rollout) control.Workloads {
+		Workloads: func(r rollout.Rollout) control.Workloads {
 			return f.Workloads(fleet.DrainOptions{Disabled: r.NoDrain, DeleteEmptyDirData: r.DeleteEmptyDirData, Timeout: max(f.Settings.Kubernetes.DrainTimeout.Std(), r.For.Std()/2)})
 		},
 		Store: etcd.Rollouts{KV: f.KV, Leads: l},
@@ -215,12 +216,12 @@ func newRollouts(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *
 		},
 		Defragment: f.Defragment,
 		Publish:    loop.Rollout.Store,
-		Due: func(last *membership.Rollout) *membership.Rollout {
+		Due: func(last *rollout.Rollout) *rollout.Rollout {
 			s := loop.Last()
 			if s == nil {
 				return nil
 			}
-			due := func(in membership.Inputs) *membership.Rollout {
+			due := func(in membership.Inputs) *rollout.Rollout {
 				return cmp.Or(dueRollout(f.Settings.Maintenance, in, last, fleet.DefaultDrain(f.Settings)), dueDefrag(in, last))
 			}
 			if f.Nodes == nil {
@@ -235,9 +236,9 @@ func newRollouts(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *
 }
 
 // confirmDue returns a rollout only if it is also due in a new look at the fleet, because a round takes its Nodes from a watch.
-func confirmDue(ctx context.Context, due func(membership.Inputs) *membership.Rollout, round membership.Inputs,
+func confirmDue(ctx context.Context, due func(membership.Inputs) *rollout.Rollout, round membership.Inputs,
 	look func(context.Context) (membership.Inputs, error),
-) *membership.Rollout {
+) *rollout.Rollout {
 	if due(round) == nil {
 		return nil
 	}
@@ -249,16 +250,16 @@ func confirmDue(ctx context.Context, due func(membership.Inputs) *membership.Rol
 	return due(fresh)
 }
 
-// watchFragmentation returns membership.DueDefrag. In the other modes it logs what mode active would do, at most
+// watchFragmentation returns rollout.DueDefrag. In the other modes it logs what mode active would do, at most
 // once a day.
-func watchFragmentation(log *slog.Logger) func(membership.Inputs, *membership.Rollout) *membership.Rollout {
+func watchFragmentation(log *slog.Logger) func(membership.Inputs, *rollout.Rollout) *rollout.Rollout {
 	var said time.Time
-	return func(in membership.Inputs, last *membership.Rollout) *membership.Rollout {
+	return func(in membership.Inputs, last *rollout.Rollout) *rollout.Rollout {
 		if in.Policy.Mode == membership.Active {
-			return membership.DueDefrag(in, last)
+			return rollout.DueDefrag(in, last)
 		}
 		in.Policy.Mode = membership.Active
-		if r := membership.DueDefrag(in, last); r != nil && in.Now.Sub(said) >= 24*time.Hour {
+		if r := rollout.DueDefrag(in, last); r != nil && in.Now.Sub(said) >= 24*time.Hour {
 			log.Info("mode active would defragment etcd", "why", r.Reason)
 			said = in.Now
 		}
@@ -269,15 +270,15 @@ func watchFragmentation(log *slog.Logger) func(membership.Inputs, *membership.Ro
 // dueRollout is the rollout that the window begins, or nil. Each window begins one. A host may say that it needs a
 // reboot also after it, and must not reboot all the time. The owner may still want to continue another rollout.
 // A defragmentation does not count, because it could fail every day.
-func dueRollout(m settings.Maintenance, in membership.Inputs, last *membership.Rollout, pods fleet.DrainOptions) *membership.Rollout {
+func dueRollout(m settings.Maintenance, in membership.Inputs, last *rollout.Rollout, pods fleet.DrainOptions) *rollout.Rollout {
 	until, open := m.Open(in.Now)
 	if !open || membership.OnlyByHand(in) != "" || !membership.RebootsWanted(in) ||
-		last != nil && (last.Until.Equal(until) || last.GoesOn(in.Now) && last.Work != membership.Defragment) {
+		last != nil && (last.Until.Equal(until) || last.GoesOn(in.Now) && last.Work != rollout.Defragment) {
 		return nil
 	}
-	r := membership.NewRollout(in, membership.Rollout{
+	r := rollout.New(in, rollout.Rollout{
 		NoDrain: pods.Disabled, DeleteEmptyDirData: pods.DeleteEmptyDirData,
-		Work: membership.RebootHost, WhenRequired: true, By: "maintenance.window", Until: until,
+		Work: rollout.RebootHost, WhenRequired: true, By: "maintenance.window", Until: until,
 		For: fitness.Duration(15 * time.Minute), Soak: fitness.Duration(time.Minute),
 	})
 	return &r

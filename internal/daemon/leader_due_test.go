@@ -6,14 +6,15 @@ import (
 	"testing"
 
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 func TestRolloutBeginsOnlyAfterANewLook(t *testing.T) {
-	due := func(in membership.Inputs) *membership.Rollout {
+	due := func(in membership.Inputs) *rollout.Rollout {
 		if len(in.View.Foreign) > 0 {
 			return nil
 		}
-		return &membership.Rollout{ID: in.View.ClusterID}
+		return &rollout.Rollout{ID: in.View.ClusterID}
 	}
 	blocked := membership.View{Foreign: []membership.Foreign{{Host: "h1"}}}
 

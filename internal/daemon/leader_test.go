@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 // A controller that its API server does not answer waits outside the election while
@@ -113,18 +114,22 @@ func TestMaintenanceWindow(t *testing.T) {
 		now   time.Time
 		mode  string
 		needs string
-		last  *membership.Rollout
+		last  *rollout.Rollout
 		due   bool
 	}{
 		{"a host needs a reboot", sunday, membership.LeadOnly, "linux-image", nil, true},
 		{"none does", sunday, membership.LeadOnly, "", nil, false},
 		{"dry-run changes nothing", sunday, membership.DryRun, "linux-image", nil, false},
 		{"the window is over", until, membership.Active, "linux-image", nil, false},
-		{"the last window's stopped", sunday, membership.Active, "linux-image", &membership.Rollout{State: membership.RolloutStopped, Until: until.AddDate(0, 0, -7)}, true},
-		{"this window's is done, and a host still asks", sunday, membership.Active, "linux-image", &membership.Rollout{State: membership.RolloutDone, Until: until}, false},
-		{"the owner's stopped an hour ago", sunday, membership.Active, "linux-image", &membership.Rollout{State: membership.RolloutStopped, Ended: sunday.Add(-time.Hour)}, false},
-		{"the owner's stopped days ago", sunday, membership.Active, "linux-image", &membership.Rollout{State: membership.RolloutStopped, Ended: sunday.AddDate(0, 0, -2)}, true},
-		{"this window's stopped", sunday, membership.Active, "linux-image", &membership.Rollout{State: membership.RolloutStopped, Until: until}, false},
+		{"the last window's stopped", sunday, membership.Active, "linux-image",
+			&rollout.Rollout{State: rollout.Stopped, Until: until.AddDate(0, 0, -7)}, true},
+		{"this window's is done, and a host still asks", sunday, membership.Active, "linux-image",
+			&rollout.Rollout{State: rollout.Done, Until: until}, false},
+		{"the owner's stopped an hour ago", sunday, membership.Active, "linux-image",
+			&rollout.Rollout{State: rollout.Stopped, Ended: sunday.Add(-time.Hour)}, false},
+		{"the owner's stopped days ago", sunday, membership.Active, "linux-image",
+			&rollout.Rollout{State: rollout.Stopped, Ended: sunday.AddDate(0, 0, -2)}, true},
+		{"this window's stopped", sunday, membership.Active, "linux-image", &rollout.Rollout{State: rollout.Stopped, Until: until}, false},
 	} {
 		h := membership.Host{Name: "h1", Reachable: true, Facts: fitness.Facts{System: fitness.System{NeedsReboot: tt.needs}}}
 		in := membership.Inputs{Now: tt.now, Policy: membership.Policy{Mode: tt.mode}, View: membership.View{Hosts: []membership.Host{h}}}

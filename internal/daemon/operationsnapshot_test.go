@@ -15,8 +15,8 @@ import (
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/rules/retention"
-	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 	"suffrage/snapshots"
 )
 
@@ -44,9 +44,9 @@ func TestSnapshotOfAnOperation(t *testing.T) {
 	defer func() { must(client.Close()) }()
 	saver := operationSaver{s, slog.New(slog.DiscardHandler)}
 
-	_, err = etcd.BeginRollout(t.Context(), client, nil, membership.Rollout{
-		ID: "rollout-1", By: "anna", Reason: "a sound value", Begun: time.Now(), State: membership.RolloutRuns,
-		Work: membership.RunProgram, Program: "upgrade-k3s", For: fitness.Duration(time.Hour), Hosts: []membership.RolloutHost{{Host: "h1"}},
+	_, err = etcd.BeginRollout(t.Context(), client, nil, rollout.Rollout{
+		ID: "rollout-1", By: "anna", Reason: "a sound value", Begun: time.Now(), State: rollout.Running,
+		Work: rollout.RunProgram, Program: "upgrade-k3s", For: fitness.Duration(time.Hour), Hosts: []rollout.Host{{Host: "h1"}},
 	})
 	must(err)
 	for id, want := range map[string]retention.Kind{"rollout-1": retention.Upgrade, "swap-1": retention.Operation} {

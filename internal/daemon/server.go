@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/membership/rollout"
 )
 
 // newServer is this host's etcd server for its agent, nil where the agent runs none.
@@ -173,7 +174,7 @@ func (st stopper) runProgram(ctx context.Context, downtime string) error {
 	if err != nil {
 		return err
 	}
-	name, runs := strings.CutPrefix(task, string(membership.RunProgram)+" ")
+	name, runs := strings.CutPrefix(task, string(rollout.RunProgram)+" ")
 	if !runs {
 		return fmt.Errorf("etcd does not say that %s is to run a program: it is in maintenance for something else", s.Host)
 	}
@@ -184,6 +185,6 @@ func (st stopper) runProgram(ctx context.Context, downtime string) error {
 	})
 }
 
-func programRan(ctx context.Context, program string) (membership.Ran, error) {
+func programRan(ctx context.Context, program string) (rollout.Ran, error) {
 	return host.Program{Name: program}.Ran(ctx)
 }

@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/membership/rollout"
 )
 
 // Limits apply while the services run. A service reads its other settings when it starts. To apply new ones it ends,
@@ -116,8 +117,8 @@ func isFleetBusy(ctx context.Context, s settings.Settings) bool {
 	if open, err := openOperation(ctx, s); err == nil && open != nil {
 		return true
 	}
-	rollout, err := lastRollout(ctx, s)
-	return err == nil && rollout != nil && rollout.State == membership.RolloutRuns
+	last, err := lastRollout(ctx, s)
+	return err == nil && last != nil && last.State == rollout.Running
 }
 
 // keepCopy calls refresh until the context ends. It logs each new error.
@@ -197,7 +198,7 @@ func (f *settingsFollower) Refresh(ctx context.Context) error {
 
 func (f *settingsFollower) Reload(ctx context.Context, downtime string) error {
 	task, err := fleet.DowntimeTask(ctx, f.started, downtime)
-	if err == nil && task != string(membership.RestartEtcd) {
+	if err == nil && task != string(rollout.RestartEtcd) {
 		err = fmt.Errorf("etcd does not say that %s is to restart: it is in maintenance for something else", f.started.Host)
 	}
 	if err != nil {

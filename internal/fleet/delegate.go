@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 // A K3s agent that never was a server has no certificate for etcd, and must get none: etcd holds all
@@ -41,7 +42,7 @@ type SharedState struct {
 	Inputs         membership.Inputs            `json:"inputs"`
 	Controller     *etcd.Leadership             `json:"controller,omitempty"`
 	ControllerNote string                       `json:"controller_note,omitempty"`
-	Rollout        *membership.Rollout          `json:"rollout,omitempty"`
+	Rollout        *rollout.Rollout             `json:"rollout,omitempty"`
 	Address        *address.Shown               `json:"address,omitempty"`
 	OtherCluster   *OtherCluster                `json:"other_cluster,omitempty"`
 	Repaired       *membership.UnattendedRepair `json:"repaired,omitempty"`

@@ -18,6 +18,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 // State is the fleet at one moment. The status, top and the web UI are projections of it.
@@ -28,7 +29,7 @@ type State struct {
 	Controller     *etcd.Leadership
 	ControllerNote string
 	// Rollout is the newest rollout, or nil.
-	Rollout *membership.Rollout
+	Rollout *rollout.Rollout
 	// Address is the holder of the virtual IP. Client.VirtualIP reads it separately, because that takes a second.
 	Address *address.Shown
 	// Authority is where the CA is. Only the web UI sets it, because it takes a call to each holder of a copy.
@@ -207,7 +208,7 @@ func (f *Client) Preload(ctx context.Context) (context.Context, context.CancelFu
 }
 
 // Rollout reads the newest rollout. It returns nil if there was none.
-func (f *Client) Rollout(ctx context.Context) (r *membership.Rollout, err error) {
+func (f *Client) Rollout(ctx context.Context) (r *rollout.Rollout, err error) {
 	err = f.Call(ctx, func(ctx context.Context) error {
 		r, err = etcd.LoadRollout(ctx, f.KV)
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // defragged is a fleet whose members are silent for 40 s while they defragment.
@@ -64,7 +65,7 @@ func (f *defragged) defragment(ctx context.Context, m membership.Member) error {
 
 func newDefragged(t *testing.T) *defragged {
 	f := &defragged{rolled: newRolled(t), t: t, shrunk: map[string]bool{}}
-	f.stored.Work = membership.Defragment
+	f.stored.Work = rollout.Defragment
 	return f
 }
 
@@ -75,7 +76,7 @@ func (f *defragged) lead() {
 	c, g := f.rollouts(), f.gatherer()
 	g.Agents, g.Cluster, g.Book = f, f, f
 	f.kill, c.Maintainer.Look, c.Defragment = kill, g.Gather, f.defragment
-	for ctx.Err() == nil && f.stored.State == membership.RolloutRuns {
+	for ctx.Err() == nil && f.stored.State == rollout.Running {
 		pause, _, _ := c.Step(ctx) // the tests judge the stored rollout
 		time.Sleep(pause)
 	}
@@ -101,7 +102,7 @@ func TestDefragIsContinued(t *testing.T) {
 			if strings.Contains(f.stored.Why, "no controller saw its end") {
 				want = want[:3-len(f.stored.Left())]
 				stops++
-			} else if h := f.stored.Hosts[0]; f.stored.State != membership.RolloutDone || h.SizeBefore != 900 || h.SizeAfter != 100 {
+			} else if h := f.stored.Hosts[0]; f.stored.State != rollout.Done || h.SizeBefore != 900 || h.SizeAfter != 100 {
 				t.Errorf("killed at call %d: %+v", killAt, f.stored)
 			}
 			if !slices.Equal(f.requested, want) || f.down != nil {
@@ -126,7 +127,7 @@ func TestDefragThatCrashesIsNotRepeated(t *testing.T) {
 		again := *f.stored
 		again.Begun = time.Now()
 		f.crashes, f.stored = false, new(f.stored.Continue(again))
-		if f.lead(); f.stored.State != membership.RolloutDone || !slices.Equal(f.requested, []string{"h2", "h2", "h3", "h1"}) {
+		if f.lead(); f.stored.State != rollout.Done || !slices.Equal(f.requested, []string{"h2", "h2", "h3", "h1"}) {
 			t.Errorf("continued: requests %v, %+v", f.requested, f.stored)
 		}
 	})

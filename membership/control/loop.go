@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/reuse"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // Loop decides once a round while its controller leads. It logs the lasting changes, and keeps
@@ -38,7 +39,7 @@ type Loop struct {
 	// Blocked is why this controller cannot take part in the election, or nil.
 	Blocked atomic.Pointer[Blocked]
 	// Rollout is the newest rollout, for metrics and events, or nil.
-	Rollout atomic.Pointer[membership.Rollout]
+	Rollout atomic.Pointer[rollout.Rollout]
 
 	decisionKey string // of the previous decision
 	// decisionLogged is when the log last had the decision.

@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // changeLabels are the labels that say what a plan or an operation does to which host. Prometheus
@@ -131,13 +132,13 @@ func collectEndedOperations(gauge gaugeFunc, ended []membership.Operation) {
 }
 
 // collectRollout emits the progress of the newest rollout. Without one, all its gauges are 0.
-func collectRollout(gauge gaugeFunc, r *membership.Rollout) {
-	r = cmp.Or(r, &membership.Rollout{})
-	for _, state := range []membership.RolloutState{membership.RolloutRuns, membership.RolloutStopped, membership.RolloutDone} {
+func collectRollout(gauge gaugeFunc, r *rollout.Rollout) {
+	r = cmp.Or(r, &rollout.Rollout{})
+	for _, state := range []rollout.State{rollout.Running, rollout.Stopped, rollout.Done} {
 		gauge(rolloutDesc, oneIf(r.State == state), string(state))
 	}
-	hosts := map[membership.HostState]float64{membership.HostWaits: 0, membership.HostWorks: 0, membership.HostSoaks: 0,
-		membership.HostDone: 0, membership.HostSkipped: 0, membership.HostPassed: 0}
+	hosts := map[rollout.HostState]float64{rollout.HostWaits: 0, rollout.HostWorks: 0, rollout.HostSoaks: 0,
+		rollout.HostDone: 0, rollout.HostSkipped: 0, rollout.HostPassed: 0}
 	for _, h := range r.Hosts {
 		hosts[h.State]++
 	}

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 func wantSeries(t *testing.T, got, want map[string]float64) {
@@ -28,8 +29,8 @@ func TestDryRunIsInMetricsAndLog(t *testing.T) {
 	}
 	r := prepare(t, newTestFleet(period, 3, 2))
 	r.loop.last.Store(&State{Decision: d})
-	r.loop.Rollout.Store(&membership.Rollout{State: membership.RolloutStopped,
-		Hosts: []membership.RolloutHost{{State: membership.HostDone}, {State: membership.HostWaits}, {State: membership.HostWaits}}})
+	r.loop.Rollout.Store(&rollout.Rollout{State: rollout.Stopped,
+		Hosts: []rollout.Host{{State: rollout.HostDone}, {State: rollout.HostWaits}, {State: rollout.HostWaits}}})
 	wantSeries(t, values(t, r.reg), map[string]float64{
 		`placement{placement=limits}`:                                       1,
 		`leader_move_planned{host=h1}`:                                      1,

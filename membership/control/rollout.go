@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // Rollouts carries out the stored rollout. The elected controller runs it. Each step is stored, so
@@ -17,18 +18,18 @@ import (
 type Rollouts struct {
 	Maintainer *Maintainer
 	// Workloads moves pods away as this rollout wants it. It gives nil if they stay.
-	Workloads func(membership.Rollout) Workloads
+	Workloads func(rollout.Rollout) Workloads
 	Store     RolloutStore
 	// Ran asks a host how the newest run of a program went.
-	Ran func(ctx context.Context, host, program string) (membership.Ran, error)
+	Ran func(ctx context.Context, host, program string) (rollout.Ran, error)
 	// Reload has the agent and the controller of a host in maintenance restart, if their settings have changed.
 	Reload func(ctx context.Context, host, downtime string) error
 	// Defragment defragments one member, and returns when that is done.
 	Defragment func(context.Context, membership.Member) error
 	// Due gives a rollout that begins by itself, or nil. last is the stored one, or nil.
-	Due func(last *membership.Rollout) *membership.Rollout
+	Due func(last *rollout.Rollout) *rollout.Rollout
 	// Publish gets the stored rollout in every round; it may be nil.
-	Publish func(*membership.Rollout)
+	Publish func(*rollout.Rollout)
 	// Round is the time between two steps, Idle the time between two looks while no rollout runs.
 	Round, Idle time.Duration
 	Log         *slog.Logger
@@ -37,12 +38,12 @@ type Rollouts struct {
 
 // RolloutStore keeps the newest rollout.
 type RolloutStore interface {
-	Load(context.Context) (*membership.Rollout, error)
+	Load(context.Context) (*rollout.Rollout, error)
 	// Change replaces the rollout with what next makes of it. It writes only while this controller
 	// leads. If the rollout is another one by now, it changes nothing.
-	Change(ctx context.Context, id string, next func(membership.Rollout) membership.Rollout) error
+	Change(ctx context.Context, id string, next func(rollout.Rollout) rollout.Rollout) error
 	// Begin stores a new rollout, unless one is running.
-	Begin(context.Context, membership.Rollout) error
+	Begin(context.Context, rollout.Rollout) error
 }
 
 // Run carries out rollouts until the context ends.
@@ -75,7 +76,7 @@ func (c *Rollouts) Step(ctx context.Context) (time.Duration, string, error) {
 	if c.Publish != nil {
 		c.Publish(r)
 	}
-	if r == nil || r.State != membership.RolloutRuns {
+	if r == nil || r.State != rollout.Running {
 		return c.Idle, "", c.beginDueRollout(ctx, r)
 	}
 	in, err := c.Maintainer.Look(ctx)
@@ -86,10 +87,10 @@ func (c *Rollouts) Step(ctx context.Context) (time.Duration, string, error) {
 		resumed := *r
 		resumed.Moved, r = p.At, &resumed // the time of a pause does not count towards the next host's timeout
 	}
-	var ran membership.Ran
-	if h := r.Current(); h != nil && r.Work == membership.RunProgram {
+	var ran rollout.Ran
+	if h := r.Current(); h != nil && r.Work == rollout.RunProgram {
 		if ran, err = c.Ran(ctx, h.Host, r.Program); err != nil {
-			ran = membership.Ran{Runs: true} // nobody knows: its agent may be restarting
+			ran = rollout.Ran{Runs: true} // nobody knows: its agent may be restarting
 		}
 	}
 	s := r.Next(in, ran)
@@ -98,7 +99,7 @@ func (c *Rollouts) Step(ctx context.Context) (time.Duration, string, error) {
 }
 
 // beginDueRollout stores a new rollout if one is due without a request of the owner.
-func (c *Rollouts) beginDueRollout(ctx context.Context, last *membership.Rollout) error {
+func (c *Rollouts) beginDueRollout(ctx context.Context, last *rollout.Rollout) error {
 	r := c.Due(last)
 	if r == nil {
 		return nil
@@ -109,10 +110,10 @@ func (c *Rollouts) beginDueRollout(ctx context.Context, last *membership.Rollout
 
 // updateIfRunning changes the stored rollout if it still runs. `cluster accept` may have stopped it since this
 // round loaded it. The error then keeps the round from giving an order.
-func (c *Rollouts) updateIfRunning(ctx context.Context, id string, next func(membership.Rollout) membership.Rollout) error {
+func (c *Rollouts) updateIfRunning(ctx context.Context, id string, next func(rollout.Rollout) rollout.Rollout) error {
 	runs := false
-	err := c.Store.Change(ctx, id, func(r membership.Rollout) membership.Rollout {
-		if runs = r.State == membership.RolloutRuns; runs {
+	err := c.Store.Change(ctx, id, func(r rollout.Rollout) rollout.Rollout {
+		if runs = r.State == rollout.Running; runs {
 			return next(r)
 		}
 		return r
@@ -125,24 +126,24 @@ func (c *Rollouts) updateIfRunning(ctx context.Context, id string, next func(mem
 
 // executeStep carries out one step of a rollout, and stores the result. A refusal makes the rollout
 // wait, and a failed order stops it.
-func (c *Rollouts) executeStep(ctx context.Context, r membership.Rollout, in membership.Inputs, s membership.RolloutStep) error {
+func (c *Rollouts) executeStep(ctx context.Context, r rollout.Rollout, in membership.Inputs, s rollout.Step) error {
 	marker, delivered := "", false
 	saveStep := func() error {
-		if s == (membership.RolloutStep{Do: membership.MoveWait, Host: s.Host, Why: r.Why}) {
+		if s == (rollout.Step{Do: rollout.MoveWait, Host: s.Host, Why: r.Why}) {
 			return nil // this wait is stored already
 		}
-		return c.updateIfRunning(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
+		return c.updateIfRunning(ctx, r.ID, func(r rollout.Rollout) rollout.Rollout {
 			return r.Done(s, time.Now().UTC(), marker, delivered)
 		})
 	}
 	switch {
-	case s.Do == membership.MoveBegin || s.Do == membership.MoveOrder:
+	case s.Do == rollout.MoveBegin || s.Do == rollout.MoveOrder:
 		if r.Snapshot == "" {
 			obstacle, err := c.saveInitialSnapshot(ctx, r, in)
 			if err != nil || obstacle == "" { // that may have taken long, so the next round looks again
 				return err
 			}
-			s = membership.RolloutStep{Do: membership.MoveStop, Host: s.Host, Why: obstacle} // trying again and again would load the voter's disk
+			s = rollout.Step{Do: rollout.MoveStop, Host: s.Host, Why: obstacle} // trying again and again would load the voter's disk
 			return saveStep()
 		}
 		var err error
@@ -153,7 +154,7 @@ func (c *Rollouts) executeStep(ctx context.Context, r membership.Rollout, in mem
 		if err := saveStep(); err != nil { // first, or the next controller could not tell what was done
 			return err
 		}
-		isFirstOrder := s.Do == membership.MoveBegin // otherwise the host may have done its work
+		isFirstOrder := s.Do == rollout.MoveBegin // otherwise the host may have done its work
 		delivered, err = c.startWorkOnHost(ctx, r, s.Host)
 		switch {
 		case ctx.Err() != nil:
@@ -162,18 +163,19 @@ func (c *Rollouts) executeStep(ctx context.Context, r membership.Rollout, in mem
 			s = r.Hindered(in.Now, s.Host, err.Error())
 			s.Again = isFirstOrder
 		case err != nil:
-			s = membership.RolloutStep{Do: membership.MoveStop, Host: s.Host, Why: err.Error(), Again: true}
+			s = rollout.Step{Do: rollout.MoveStop, Host: s.Host, Why: err.Error(), Again: true}
 		}
-	case s.Do == membership.MoveReload:
+	case s.Do == rollout.MoveReload:
 		if d := in.DowntimeOf(s.Host); d == nil {
-			s = membership.RolloutStep{Do: membership.MoveStop, Host: s.Host, Why: "somebody ended the maintenance of " + s.Host + " before its agent restarted", Again: true}
+			s = rollout.Step{Do: rollout.MoveStop, Host: s.Host,
+				Why: "somebody ended the maintenance of " + s.Host + " before its agent restarted", Again: true}
 		} else if err := c.Reload(ctx, s.Host, d.ID()); err != nil { // the next round tries again
 			s.Why = err.Error()
 		}
-	case s.Do == membership.MoveBack || s.Do == membership.MoveSkip || s.Do == membership.MovePass:
+	case s.Do == rollout.MoveBack || s.Do == rollout.MoveSkip || s.Do == rollout.MovePass:
 		if d := in.DowntimeOf(s.Host); d != nil && d.By == r.ID {
 			m := *c.Maintainer
-			m.Workloads = c.Workloads(membership.Rollout{}) // also if pods stay on the next host
+			m.Workloads = c.Workloads(rollout.Rollout{}) // also if pods stay on the next host
 			if err := m.End(ctx, *d, r.ID, ""); err != nil {
 				return err
 			}
@@ -184,24 +186,24 @@ func (c *Rollouts) executeStep(ctx context.Context, r membership.Rollout, in mem
 
 // startWorkOnHost puts a host into maintenance, and orders the rollout's work there. delivered is false
 // if it is unknown whether the host got the order.
-func (c *Rollouts) startWorkOnHost(ctx context.Context, r membership.Rollout, host string) (delivered bool, err error) {
+func (c *Rollouts) startWorkOnHost(ctx context.Context, r rollout.Rollout, host string) (delivered bool, err error) {
 	want := membership.Downtime{Host: host, By: r.ID, Task: r.Task(), Reason: r.String() + " by " + r.By}
 	if r.Reason != "" {
 		want.Reason += ": " + r.Reason
 	}
 	m := *c.Maintainer
 	m.Workloads, m.Refusals = c.Workloads(r), r.Refusals
-	if r.Work == membership.Defragment {
+	if r.Work == rollout.Defragment {
 		return c.defragmentVoter(ctx, &m, r, want)
 	}
 	_, err = m.Down(ctx, want, r.For.Std(), func(ctx context.Context, o *Operator, in membership.Inputs, d membership.Downtime) error {
 		var err error
 		switch r.Work {
-		case membership.RestartEtcd:
+		case rollout.RestartEtcd:
 			if r.RestartsEtcd(in, host) {
 				err = o.Restart(ctx, host, d.Member, d.ID())
 			}
-		case membership.RunProgram:
+		case rollout.RunProgram:
 			err = o.Hosts.Order(ctx, host, Order{Verb: membership.Run, Term: o.Journal.Term(), Operation: d.ID()})
 		default:
 			err = o.Hosts.Order(ctx, host, Order{Verb: membership.Reboot, Term: o.Journal.Term(), Operation: d.ID()})
@@ -217,15 +219,15 @@ func (c *Rollouts) startWorkOnHost(ctx context.Context, r membership.Rollout, ho
 
 // readWorkMarker returns the host's boot ID, or the ID of the program's newest run there. The work
 // changes that ID, so a later round can tell that it was done. Other kinds of work have no marker.
-func (c *Rollouts) readWorkMarker(ctx context.Context, r membership.Rollout, in membership.Inputs, host string) (string, error) {
+func (c *Rollouts) readWorkMarker(ctx context.Context, r rollout.Rollout, in membership.Inputs, host string) (string, error) {
 	h, _ := in.View.HostNamed(host)
 	switch r.Work {
-	case membership.RebootHost:
+	case rollout.RebootHost:
 		if h.Facts.System.BootID == "" {
 			return "", fmt.Errorf("nobody could tell when %s has rebooted: its agent does not say when it booted", host)
 		}
 		return h.Facts.System.BootID, nil
-	case membership.RunProgram:
+	case rollout.RunProgram:
 		ran, err := c.Ran(ctx, host, r.Program)
 		if err == nil && ran.Lacks != "" {
 			err = fmt.Errorf("%s on %s: %s", r.Program, host, ran.Lacks)
@@ -240,14 +242,14 @@ const snapshotTimeout = time.Hour
 
 // saveInitialSnapshot orders a voter's agent to save and verify a snapshot, before the rollout touches
 // its first host. obstacle says why there can be no snapshot. After an error, call it again.
-func (c *Rollouts) saveInitialSnapshot(ctx context.Context, r membership.Rollout, in membership.Inputs) (obstacle string, err error) {
+func (c *Rollouts) saveInitialSnapshot(ctx context.Context, r rollout.Rollout, in membership.Inputs) (obstacle string, err error) {
 	saver := membership.Saver(in)
 	if saver == "" {
 		return fmt.Sprintf("no voter's agent can save a snapshot: see the agents' logs: %s", advice.Run("journalctl -u suffrage-agent").Plain()), nil
 	}
 	c.Log.Info("a snapshot is saved before the first host", "subject", saver)
 	report := func(why string) error {
-		return c.updateIfRunning(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
+		return c.updateIfRunning(ctx, r.ID, func(r rollout.Rollout) rollout.Rollout {
 			r.Why = why
 			return r
 		})
@@ -272,7 +274,7 @@ func (c *Rollouts) saveInitialSnapshot(ctx context.Context, r membership.Rollout
 	case err != nil:
 		return fmt.Sprintf("no snapshot from %s: %v", saver, err), nil
 	}
-	return "", c.updateIfRunning(ctx, r.ID, func(r membership.Rollout) membership.Rollout {
+	return "", c.updateIfRunning(ctx, r.ID, func(r rollout.Rollout) rollout.Rollout {
 		r.Snapshot, r.Moved = saver, time.Now().UTC()
 		return r
 	})

@@ -15,6 +15,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // rolled is a fleet whose hosts reboot when they are ordered to. Its controller can be killed before or
@@ -24,12 +25,12 @@ type rolled struct {
 	leader string
 	boots  map[string]int
 	down   *membership.Downtime
-	stored *membership.Rollout
+	stored *rollout.Rollout
 	saved  int
 	whys   []string  // of all changes
 	full   error     // of a snapshot
 	saves  time.Time // until then it is not complete
-	pods   func(membership.Rollout) Workloads
+	pods   func(rollout.Rollout) Workloads
 	held   []string // what the Lease was taken for
 	stopBy string   // who stops the rollout then
 	barred bool     // the settings allow no reboot
@@ -136,23 +137,23 @@ func (f *rolled) MoveLeader(ctx context.Context, to string) error {
 	return f.call(ctx, func() error { f.do(func() { f.leader = strings.TrimPrefix(to, "id-") }); return nil })
 }
 
-func (f *rolled) Load(ctx context.Context) (r *membership.Rollout, err error) {
+func (f *rolled) Load(ctx context.Context) (r *rollout.Rollout, err error) {
 	return f.stored, f.call(ctx, func() error { return nil })
 }
 
-func (f *rolled) Change(ctx context.Context, id string, next func(membership.Rollout) membership.Rollout) error {
+func (f *rolled) Change(ctx context.Context, id string, next func(rollout.Rollout) rollout.Rollout) error {
 	return f.call(ctx, func() error {
 		if f.stored.ID == id {
 			r := next(*f.stored)
 			f.stored = &r
 			f.whys = append(f.whys, r.Why)
-			f.ended.Store(r.State != membership.RolloutRuns)
+			f.ended.Store(r.State != rollout.Running)
 		}
 		return nil
 	})
 }
 
-func (f *rolled) Begin(_ context.Context, r membership.Rollout) error { f.stored = &r; return nil }
+func (f *rolled) Begin(_ context.Context, r rollout.Rollout) error { f.stored = &r; return nil }
 
 // rolledMembers moves the leader, and rolledMoves has no history.
 type rolledMembers struct {
@@ -182,7 +183,7 @@ func (f *rolled) rollouts() *Rollouts {
 			Place: f, Tell: func(string) {},
 		},
 		Workloads: f.pods,
-		Store:     f, Due: func(*membership.Rollout) *membership.Rollout { return nil },
+		Store:     f, Due: func(*rollout.Rollout) *rollout.Rollout { return nil },
 		Round: 5 * period, Idle: 5 * period, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	}
 }
@@ -208,7 +209,8 @@ func (f *rolled) lead(t *testing.T) {
 
 // newRolled has a rollout of reboots that has just begun.
 func newRolled(t *testing.T) *rolled {
-	f := &rolled{testFleet: newTestFleet(period, 3, 0), leader: "h1", boots: map[string]int{}, pods: func(membership.Rollout) Workloads { return nil }}
+	f := &rolled{testFleet: newTestFleet(period, 3, 0), leader: "h1", boots: map[string]int{},
+		pods: func(rollout.Rollout) Workloads { return nil }}
 	time.Sleep(2 * whole)
 	g := f.gatherer()
 	g.Agents, g.Cluster, g.Book = f, f, f
@@ -216,7 +218,8 @@ func newRolled(t *testing.T) *rolled {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := membership.NewRollout(in, membership.Rollout{Work: membership.RebootHost, By: "anna", For: fitness.Duration(time.Hour), Soak: fitness.Duration(time.Minute)})
+	r := rollout.New(in, rollout.Rollout{Work: rollout.RebootHost, By: "anna", For: fitness.Duration(time.Hour),
+		Soak: fitness.Duration(time.Minute)})
 	f.stored = &r
 	return f
 }
@@ -228,7 +231,7 @@ func TestNoOrderWithoutTheLease(t *testing.T) {
 		f.lease.unchecked = 1 // h2 does not lead, so the first check is the one before its order
 		f.lead(t)
 		refused := slices.ContainsFunc(f.whys, func(why string) bool { return strings.Contains(why, errLeaseUnconfirmed.Error()) })
-		if !refused || f.stored.State != membership.RolloutDone || !slices.Equal([]int{f.boots["h1"], f.boots["h2"], f.boots["h3"]}, []int{1, 1, 1}) {
+		if !refused || f.stored.State != rollout.Done || !slices.Equal([]int{f.boots["h1"], f.boots["h2"], f.boots["h3"]}, []int{1, 1, 1}) {
 			t.Errorf("%q; %+v; boots %v", f.whys, f.stored, f.boots)
 		}
 	})
@@ -267,14 +270,14 @@ func (c cordons) Uncordon(_ context.Context, host, _ string) error { delete(c, h
 func TestRolloutUncordons(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, nodes := newRolled(t), cordons{}
-		f.pods = func(r membership.Rollout) Workloads {
+		f.pods = func(r rollout.Rollout) Workloads {
 			if r.NoDrain {
 				return nil
 			}
 			return nodes
 		}
 		f.lead(t)
-		if f.stored.State != membership.RolloutDone || len(f.boots) != 3 || len(nodes) > 0 {
+		if f.stored.State != rollout.Done || len(f.boots) != 3 || len(nodes) > 0 {
 			t.Errorf("%+v; still cordoned: %v", f.stored, nodes)
 		}
 	})
@@ -359,7 +362,8 @@ func TestNoRolloutWithoutASnapshot(t *testing.T) {
 		f := newRolled(t)
 		f.full = errors.New("the disk is full")
 		f.lead(t)
-		if f.saved != 1 || len(f.boots) != 0 || f.down != nil || f.stored.State != membership.RolloutStopped || !strings.Contains(f.stored.Why, "the disk is full") {
+		if f.saved != 1 || len(f.boots) != 0 || f.down != nil || f.stored.State != rollout.Stopped ||
+			!strings.Contains(f.stored.Why, "the disk is full") {
 			t.Errorf("%+v; boots %v, down %v", f.stored, f.boots, f.down)
 		}
 	})
@@ -371,7 +375,8 @@ func TestRolloutWaitsForItsSnapshot(t *testing.T) {
 		f := newRolled(t)
 		f.saves = time.Now().Add(20 * time.Minute)
 		f.lead(t)
-		if f.whys[0] != "the controller waits for the Lease" || f.whys[1] != "h2 saves a snapshot" || f.stored.State != membership.RolloutDone || len(f.boots) != 3 || f.saved < 20 {
+		if f.whys[0] != "the controller waits for the Lease" || f.whys[1] != "h2 saves a snapshot" ||
+			f.stored.State != rollout.Done || len(f.boots) != 3 || f.saved < 20 {
 			t.Errorf("%q; %+v; boots %v, %d orders", f.whys, f.stored, f.boots, f.saved)
 		}
 	})
@@ -384,7 +389,7 @@ func TestRolloutStopsDuringItsSnapshot(t *testing.T) {
 		f.saves = time.Now().Add(20 * time.Minute)
 		f.stopBy = "ben"
 		f.lead(t)
-		if f.stored.State != membership.RolloutStopped || f.stored.Why != "stopped by ben" || len(f.boots) != 0 || f.down != nil {
+		if f.stored.State != rollout.Stopped || f.stored.Why != "stopped by ben" || len(f.boots) != 0 || f.down != nil {
 			t.Errorf("%+v; boots %v, down %v", f.stored, f.boots, f.down)
 		}
 	})
@@ -396,7 +401,8 @@ func TestNoRolloutWhereSettingsForbidIt(t *testing.T) {
 		f := newRolled(t)
 		f.barred = true
 		f.lead(t)
-		if len(f.boots) != 0 || f.down != nil || f.leader != "h1" || f.stored.State != membership.RolloutStopped || !strings.Contains(f.stored.Why, "agent.reboot is not true in the settings of h2") {
+		if len(f.boots) != 0 || f.down != nil || f.leader != "h1" || f.stored.State != rollout.Stopped ||
+			!strings.Contains(f.stored.Why, "agent.reboot is not true in the settings of h2") {
 			t.Errorf("%+v; boots %v, down %v, %s leads", f.stored, f.boots, f.down, f.leader)
 		}
 	})
@@ -421,7 +427,7 @@ func TestRolloutsAreContinued(t *testing.T) {
 					t.Errorf("%d snapshots, %v", f.saved, f.boots)
 				}
 			}
-			if f.stored.State != membership.RolloutDone || len(f.boots) != 3 || f.saved == 0 || f.down != nil {
+			if f.stored.State != rollout.Done || len(f.boots) != 3 || f.saved == 0 || f.down != nil {
 				t.Errorf("killed at call %d of %d: %+v; boots %v, down %v", killAt, last, f.stored, f.boots, f.down)
 			}
 		})
@@ -433,7 +439,7 @@ func TestRestoredRolloutStops(t *testing.T) {
 		f := newRolled(t)
 		f.book.clusterID = "before the restore"
 		f.lead(t)
-		if f.stored.State != membership.RolloutStopped || f.stored.Why != membership.StopRestored().Why || f.saved > 0 || len(f.boots) > 0 {
+		if f.stored.State != rollout.Stopped || f.stored.Why != rollout.StopRestored().Why || f.saved > 0 || len(f.boots) > 0 {
 			t.Errorf("%+v after %d snapshots and the boots %v", f.stored, f.saved, f.boots)
 		}
 	})
@@ -444,13 +450,13 @@ func TestRolloutStoppedDuringARound(t *testing.T) {
 	for _, snapshot := range []string{"", "h1"} {
 		synctest.Test(t, func(t *testing.T) {
 			f := newRolled(t)
-			f.stored.Snapshot, f.stored.Work = snapshot, membership.RestartEtcd
+			f.stored.Snapshot, f.stored.Work = snapshot, rollout.RestartEtcd
 			loaded := *f.stored
-			f.stored = new(loaded.Done(membership.StopRestored(), time.Now(), "", false))
+			f.stored = new(loaded.Done(rollout.StopRestored(), time.Now(), "", false))
 			c := Rollouts{Store: f, Log: slog.New(slog.DiscardHandler)} // without a Maintainer, any order panics
 			in := membership.Inputs{View: f.Observe(t.Context()), Policy: membership.Policy{Flavour: membership.External}}
-			err := c.executeStep(t.Context(), loaded, in, membership.RolloutStep{Do: membership.MoveBegin, Host: "h2"})
-			if err == nil || f.stored.Current() != nil || f.stored.Why != membership.StopRestored().Why {
+			err := c.executeStep(t.Context(), loaded, in, rollout.Step{Do: rollout.MoveBegin, Host: "h2"})
+			if err == nil || f.stored.Current() != nil || f.stored.Why != rollout.StopRestored().Why {
 				t.Errorf("error %v, stored %+v", err, f.stored)
 			}
 		})

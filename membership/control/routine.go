@@ -5,6 +5,7 @@ import (
 	"log/slog"
 
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // readBook reads the Entries of one round.
@@ -35,8 +36,8 @@ func newRoutineReader(book Book, log *slog.Logger) *routineReader {
 }
 
 // choose returns the watched read only while nothing is under way.
-func (r *routineReader) choose(open *membership.Operation, rollout *membership.Rollout) readBook {
-	isRollingOut := rollout != nil && rollout.State == membership.RolloutRuns
+func (r *routineReader) choose(open *membership.Operation, last *rollout.Rollout) readBook {
+	isRollingOut := last != nil && last.State == rollout.Running
 	if open == nil && !isRollingOut && !r.hasFailed {
 		return r.watched
 	}

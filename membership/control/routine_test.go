@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // staleWatch is a Book whose watch misses a pin of h3, also after a reset.
@@ -80,9 +81,9 @@ func TestWhichRoundsList(t *testing.T) {
 		loop *Loop
 	}
 	rollout := func(w world, isOn bool) {
-		w.loop.Rollout.Store(&membership.Rollout{})
+		w.loop.Rollout.Store(&rollout.Rollout{})
 		if isOn {
-			w.loop.Rollout.Store(&membership.Rollout{State: membership.RolloutRuns})
+			w.loop.Rollout.Store(&rollout.Rollout{State: rollout.Running})
 		}
 	}
 	for _, tt := range []struct {

@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/rules/request"
 	"suffrage/lease"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // A restore does not always change the cluster ID. etcd derives the ID from the peer URLs and a
@@ -113,8 +114,8 @@ func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (not
 	err = compareAndSwap(ctx, kv, nil, []string{rolloutKey, requestKey, downtimeKey, regrowKey}, func(values [][]byte) (writes []clientv3.Op, err error) {
 		notes = nil
 		var entries []Word
-		if r, err := decodeRollout(values[0]); err == nil && r.State == membership.RolloutRuns {
-			value, err := json.Marshal(r.Done(membership.StopRestored(), now, "", false))
+		if r, err := decodeRollout(values[0]); err == nil && r.State == rollout.Running {
+			value, err := json.Marshal(r.Done(rollout.StopRestored(), now, "", false))
 			if err != nil {
 				return nil, err
 			}

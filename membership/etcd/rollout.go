@@ -9,7 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/advice"
-	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // rolloutKey has the newest rollout. There is one at a time.
@@ -20,13 +20,13 @@ const maxRollout = 1 << 20
 
 // storedRollout is a rollout as etcd has it. A finished defragmentation may be stored as a restart with Defrag.
 type storedRollout struct {
-	membership.Rollout
+	rollout.Rollout
 	Defrag bool `json:"defrag,omitempty"`
 }
 
 // decodeRollout parses and validates a stored rollout. It ignores unknown fields, because a newer version
 // must not stop an older one.
-func decodeRollout(data []byte) (*membership.Rollout, error) {
+func decodeRollout(data []byte) (*rollout.Rollout, error) {
 	if len(data) > maxRollout {
 		return nil, fmt.Errorf("%d bytes; at most %d", len(data), maxRollout)
 	}
@@ -35,13 +35,13 @@ func decodeRollout(data []byte) (*membership.Rollout, error) {
 		return nil, err
 	}
 	if s.Defrag {
-		s.Work = membership.Defragment
+		s.Work = rollout.Defragment
 	}
 	return &s.Rollout, s.Validate()
 }
 
 // LoadRollout returns the newest rollout, or nil if there never was one.
-func LoadRollout(ctx context.Context, kv clientv3.KV) (*membership.Rollout, error) {
+func LoadRollout(ctx context.Context, kv clientv3.KV) (*rollout.Rollout, error) {
 	return loadValue(ctx, kv, rolloutKey, badValueAdvice, decodeRollout)
 }
 
@@ -50,9 +50,10 @@ var ErrNoChange = errors.New("etcd: nothing to change")
 
 // ChangeRollout changes the stored rollout by compare-and-swap. next gets it, or nil, and returns the new
 // one. It writes only while right holds, which may be nil. words go into the log of the owner's requests.
-func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*membership.Rollout) (*membership.Rollout, error), words ...Word) error {
+func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*rollout.Rollout) (*rollout.Rollout, error),
+	words ...Word) error {
 	err := guardedUpdate(ctx, kv, right, rolloutKey, func(value []byte) ([]clientv3.Op, error) {
-		var stored *membership.Rollout
+		var stored *rollout.Rollout
 		if value != nil {
 			var err error
 			if stored, err = decodeRollout(value); err != nil {
@@ -79,7 +80,7 @@ func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*
 }
 
 // RolloutRunsError is why a rollout cannot begin: another one is running.
-type RolloutRunsError struct{ There membership.Rollout }
+type RolloutRunsError struct{ There rollout.Rollout }
 
 func (e *RolloutRunsError) Error() string {
 	return fmt.Sprintf("%s by %s is running: %s", e.There, e.There.By, e.There.Progress())
@@ -87,12 +88,12 @@ func (e *RolloutRunsError) Error() string {
 
 // BeginRollout stores a new rollout, or continues the stored one if that does the same and stopped lately.
 // It returns what is stored now.
-func BeginRollout(ctx context.Context, kv clientv3.KV, right Right, r membership.Rollout, words ...Word) (result membership.Rollout, err error) {
-	err = ChangeRollout(ctx, kv, right, func(stored *membership.Rollout) (*membership.Rollout, error) {
+func BeginRollout(ctx context.Context, kv clientv3.KV, right Right, r rollout.Rollout, words ...Word) (result rollout.Rollout, err error) {
+	err = ChangeRollout(ctx, kv, right, func(stored *rollout.Rollout) (*rollout.Rollout, error) {
 		result = r
 		switch {
-		case stored == nil || stored.State == membership.RolloutDone:
-		case stored.State == membership.RolloutRuns:
+		case stored == nil || stored.State == rollout.Done:
+		case stored.State == rollout.Running:
 			return nil, &RolloutRunsError{*stored}
 		case r.Continues(*stored):
 			result = stored.Continue(r)
@@ -109,13 +110,13 @@ type Rollouts struct {
 }
 
 // Load returns the newest rollout, or nil if there never was one.
-func (s Rollouts) Load(ctx context.Context) (*membership.Rollout, error) {
+func (s Rollouts) Load(ctx context.Context) (*rollout.Rollout, error) {
 	return LoadRollout(ctx, s.KV)
 }
 
 // Change replaces the stored rollout with the result of next, but only if it has this ID.
-func (s Rollouts) Change(ctx context.Context, id string, next func(membership.Rollout) membership.Rollout) error {
-	return ChangeRollout(ctx, s.KV, s.Leads.Right(), func(stored *membership.Rollout) (*membership.Rollout, error) {
+func (s Rollouts) Change(ctx context.Context, id string, next func(rollout.Rollout) rollout.Rollout) error {
+	return ChangeRollout(ctx, s.KV, s.Leads.Right(), func(stored *rollout.Rollout) (*rollout.Rollout, error) {
 		if stored == nil || stored.ID != id {
 			return nil, ErrNoChange
 		}
@@ -125,7 +126,7 @@ func (s Rollouts) Change(ctx context.Context, id string, next func(membership.Ro
 }
 
 // Begin stores a new rollout, unless one is running.
-func (s Rollouts) Begin(ctx context.Context, r membership.Rollout) error {
+func (s Rollouts) Begin(ctx context.Context, r rollout.Rollout) error {
 	_, err := BeginRollout(ctx, s.KV, s.Leads.Right(), r)
 	return err
 }

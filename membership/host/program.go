@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"suffrage/internal/base/advice"
-	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // programDir is where the owner puts programs for `suffrage rollout run`. It is not in /etc/suffrage,
@@ -28,7 +28,7 @@ type Program struct {
 // explainUnrunnable says why the program cannot run, or returns "". Only root may be able to change what root
 // runs.
 func (p Program) explainUnrunnable() string {
-	if !membership.IsProgram(p.Name) {
+	if !rollout.IsProgram(p.Name) {
 		return fmt.Sprintf("%.60q is no name of a program", p.Name)
 	}
 	for _, path := range []string{programDir, filepath.Join(programDir, p.Name)} {
@@ -79,7 +79,7 @@ func (p Program) Run(ctx context.Context) error {
 }
 
 // Ran tells how the newest run went, and whether the program could run now.
-func (p Program) Ran(ctx context.Context) (r membership.Ran, err error) {
+func (p Program) Ran(ctx context.Context) (r rollout.Ran, err error) {
 	if r.Lacks = p.explainUnrunnable(); r.Lacks != "" {
 		return r, nil
 	}

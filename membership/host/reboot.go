@@ -9,7 +9,7 @@ import (
 	godbus "github.com/godbus/dbus/v5"
 
 	"suffrage/internal/base/advice"
-	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 const logindManager = "org.freedesktop.login1.Manager"
@@ -37,7 +37,7 @@ func rebootOverBus(ctx context.Context, address string) error {
 		return err
 	}
 	if err := logind.CallWithContext(ctx, logindManager+".Reboot", 0, false).Err; err != nil {
-		return advice.Errorf("host: reboot: logind: %w (if the permission is missing, run there: %s)", err, membership.AllowRebootsCommand.There())
+		return advice.Errorf("host: reboot: logind: %w (if the permission is missing, run there: %s)", err, rollout.AllowRebootsCommand.There())
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 const (
@@ -50,7 +51,7 @@ type Writer struct {
 	Pace  time.Duration // the least pause between two passes
 	Log   *slog.Logger
 	// Rollout returns the newest rollout, or nil. It may be nil, and must not block.
-	Rollout func() *membership.Rollout
+	Rollout func() *rollout.Rollout
 
 	mu      sync.Mutex // guards what Offer hands to Run
 	events  event.Stream

@@ -17,6 +17,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/membership/kube"
+	"suffrage/membership/rollout"
 	"suffrage/mesh-tests/kubetest"
 )
 
@@ -297,12 +298,12 @@ func TestMaintenanceAndRolloutEvents(t *testing.T) {
 	w, _, _ := teller(t, n, 20*time.Millisecond)
 	now := time.Now().UTC()
 	in, d := fleetOf(now)
-	rollout := membership.NewRollout(in, membership.Rollout{Work: membership.RebootHost, By: "anna"})
-	w.Rollout = func() *membership.Rollout { return new(rollout) }
-	in.Downtime = &membership.Downtime{Host: "h2", By: rollout.ID, Since: now.Add(time.Second), Until: now.Add(time.Hour)}
+	reboots := rollout.New(in, rollout.Rollout{Work: rollout.RebootHost, By: "anna"})
+	w.Rollout = func() *rollout.Rollout { return new(reboots) }
+	in.Downtime = &membership.Downtime{Host: "h2", By: reboots.ID, Since: now.Add(time.Second), Until: now.Add(time.Hour)}
 	w.Offer(in, d)
-	rollout = rollout.Done(membership.RolloutStep{Do: membership.MoveBack, Host: "h2"}, now.Add(2*time.Second), "", true)
-	rollout = rollout.Done(membership.RolloutStep{Do: membership.MoveEnd}, now.Add(3*time.Second), "", true)
+	reboots = reboots.Done(rollout.Step{Do: rollout.MoveBack, Host: "h2"}, now.Add(2*time.Second), "", true)
+	reboots = reboots.Done(rollout.Step{Do: rollout.MoveEnd}, now.Add(3*time.Second), "", true)
 	w.Offer(fleetOf(now.Add(4 * time.Second)))
 	want := []string{kube.RolloutBegun, kube.MaintenanceBegun, kube.RolloutProgressed, kube.RolloutEnded, kube.MaintenanceEnded}
 	until(t, func() error {

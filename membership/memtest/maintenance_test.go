@@ -13,6 +13,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/membership/control"
+	"suffrage/membership/rollout"
 )
 
 // Rollouts and two persons take hosts down, beside swaps, slow shutdowns, restores and crashes.
@@ -54,9 +55,9 @@ func TestMaintenanceSeedsRepeat(t *testing.T) {
 type maintenanceRun struct {
 	*Sim
 	processes sync.WaitGroup
-	rollout   *membership.Rollout       // the stored one
-	programs  map[string]membership.Ran // by host
-	worked    map[string]bool           // hosts that did their work since the owner's command
+	rollout   *rollout.Rollout       // the stored one
+	programs  map[string]rollout.Ran // by host
+	worked    map[string]bool        // hosts that did their work since the owner's command
 	snapshot  *snapshot
 	restored  bool // the rollout came from a snapshot
 	stepped   bool // a step of it was stored since
@@ -67,13 +68,13 @@ type maintenanceRun struct {
 
 // snapshot is what a restore brings back. The model leaves out how the voters join again.
 type snapshot struct {
-	rollout  *membership.Rollout
+	rollout  *rollout.Rollout
 	downtime *membership.Downtime
 }
 
 func simulateMaintenance(t *testing.T, seed int64) *maintenanceRun {
 	m := &maintenanceRun{Sim: newSim(seed, []int{3, 3, 5}[seed%3], 2),
-		programs: map[string]membership.Ran{}, worked: map[string]bool{}, counts: map[string]int{}}
+		programs: map[string]rollout.Ran{}, worked: map[string]bool{}, counts: map[string]int{}}
 	if seed%2 == 1 {
 		m.useK3s()
 	}
@@ -166,7 +167,7 @@ func (m *maintenanceRun) actAsOwner() {
 		// The command stops the rollout too. Here it does so only if the controller had no chance,
 		// or it would hide a fault of the controller.
 		if m.rolloutRuns() && !m.stepped {
-			m.rollout = new(m.rollout.Done(membership.StopRestored(), m.Now, "", false))
+			m.rollout = new(m.rollout.Done(rollout.StopRestored(), m.Now, "", false))
 		}
 	}
 	if d := m.Downtime; d != nil && d.Task != "" && !(m.rolloutRuns() && d.By == m.rollout.ID) && m.allUp() && m.oneIn(6) {
@@ -176,7 +177,7 @@ func (m *maintenanceRun) actAsOwner() {
 }
 
 func (m *maintenanceRun) rolloutRuns() bool {
-	return m.rollout != nil && m.rollout.State == membership.RolloutRuns
+	return m.rollout != nil && m.rollout.State == rollout.Running
 }
 
 // unavailable reports whether a host is down, or will be soon.
@@ -258,10 +259,10 @@ func (m *maintenanceRun) carryOut(h *Host, o control.Order, by *Caller) {
 	case membership.Restart:
 		h.Running, h.brokeAt = false, m.justAfterNow()
 	case membership.Run:
-		m.programs[h.Name] = membership.Ran{Run: o.Operation, Runs: true}
+		m.programs[h.Name] = rollout.Ran{Run: o.Operation, Runs: true}
 		m.after(40, "the program on "+h.Name+" ends", func() {
 			if m.programs[h.Name].Runs {
-				m.programs[h.Name] = membership.Ran{Run: o.Operation}
+				m.programs[h.Name] = rollout.Ran{Run: o.Operation}
 			}
 		})
 	}
@@ -269,21 +270,21 @@ func (m *maintenanceRun) carryOut(h *Host, o control.Order, by *Caller) {
 
 // runRollouts is the part of the elected controller that carries out rollouts.
 func (p *process) runRollouts(ctx context.Context) {
-	c := control.Rollouts{Maintainer: p.maintainer(), Workloads: func(membership.Rollout) control.Workloads { return p },
+	c := control.Rollouts{Maintainer: p.maintainer(), Workloads: func(rollout.Rollout) control.Workloads { return p },
 		Store: p, Ran: p.ran, Due: p.drawRollout, Round: roundTime, Idle: roundTime, Log: slog.New(slog.DiscardHandler)}
 	p.c.check.fail("the rollouts ended: %v", c.Run(ctx))
 }
 
-func (p *process) drawRollout(*membership.Rollout) *membership.Rollout {
+func (p *process) drawRollout(*rollout.Rollout) *rollout.Rollout {
 	if m := p.run; !m.peopleActive || m.ID != m.recordedID || !m.oneIn(15) {
 		return nil
 	}
-	r := membership.Rollout{Work: membership.Work(p.run.pickRandom("reboot", "restart", "run")), By: "owner",
+	r := rollout.Rollout{Work: rollout.Work(p.run.pickRandom("reboot", "restart", "run")), By: "owner",
 		For: fitness.Duration(5 * time.Minute), Soak: fitness.Duration(20 * time.Second)}
-	if r.Work == membership.RunProgram {
+	if r.Work == rollout.RunProgram {
 		r.Program = "upgrade"
 	}
-	return new(membership.NewRollout(p.gatherInputs(), r))
+	return new(rollout.New(p.gatherInputs(), r))
 }
 
 // maintainHost is one command of a person: host up, or sometimes host down and a reboot.

@@ -64,12 +64,13 @@ var mutants = []struct {
 	{"18", "a vote moves while a host goes down", "guard.go", "guardDowntime,\n\t\twhen{idle: planning, swap: untilStart, grow: untilStart, shrink: untilStart,\n", "guardDowntime, when{idle: planning, stop: stopping}}, //"},
 	{"18", "a host goes down beside an operation", "maintenance.go", "if in.Open != nil {", "if false {"},
 	{"18", "two persons take the same host down", "maintenance.go", "case own != nil && own.By != by:", "case false:"},
-	{"18", "two hosts go down at once", "maintenance.go", "if a.in.View.voterOn(d.Host) != nil || c.kind == NoChange || c.kind == GoDown && locks {",
-		"if c.kind != GoDown && (a.in.View.voterOn(d.Host) != nil || c.kind == NoChange && locks) {"},
+	{"18", "two hosts go down at once", "maintenance.go",
+		"if a.in.View.VoterOn(d.Host) != nil || c.kind == NoChange || c.kind == GoDown && locks {",
+		"if c.kind != GoDown && (a.in.View.VoterOn(d.Host) != nil || c.kind == NoChange && locks) {"},
 
 	{"19", "a voter goes down while another one's agent is silent", "guard_hosts.go", "return guardAgents(a.in)", "return nil"},
 	{"19", "a voter goes down while another one shuts down", "guard_hosts.go", "checkShutdown(); r != nil {", "checkShutdown(); false {"},
-	{"19", "a restored rollout goes on", "rollout_step.go", "if in.View.isClusterReplaced() {", "if false {"},
+	{"19", "a restored rollout goes on", "rollout/step.go", "if in.View.IsClusterReplaced() {", "if false {"},
 	{"19", "a standby goes down in a restored cluster", "maintenance.go", " || r.Code == ClusterReplaced", ""},
 	{"19", "the guards are not checked again after the drain", "control/maintain.go", "if err = m.checkMayGoDown(in, host, by); err == nil {", "if err == nil {"},
 

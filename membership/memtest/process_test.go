@@ -7,6 +7,7 @@ import (
 
 	"suffrage/membership"
 	"suffrage/membership/control"
+	"suffrage/membership/rollout"
 )
 
 // process runs the product's Maintainer, for a person or for rollouts. It implements the
@@ -143,31 +144,31 @@ func (p *process) Order(_ context.Context, host string, o control.Order) error {
 	})
 }
 
-func (p *process) ran(_ context.Context, host, _ string) (membership.Ran, error) {
+func (p *process) ran(_ context.Context, host, _ string) (rollout.Ran, error) {
 	if !p.c.Host(host).Reachable() {
-		return membership.Ran{}, errors.New("its agent does not answer")
+		return rollout.Ran{}, errors.New("its agent does not answer")
 	}
 	return p.run.programs[host], nil
 }
 
-func (p *process) Load(context.Context) (r *membership.Rollout, err error) {
+func (p *process) Load(context.Context) (r *rollout.Rollout, err error) {
 	err = p.apply(func() { r = p.run.rollout })
 	return r, err
 }
 
-func (p *process) Change(_ context.Context, id string, next func(membership.Rollout) membership.Rollout) error {
+func (p *process) Change(_ context.Context, id string, next func(rollout.Rollout) rollout.Rollout) error {
 	return p.apply(func() {
 		if m := p.run; m.rollout.ID == id {
 			m.rollout, m.stepped = new(next(*m.rollout)), true
 			m.Logf("%s is %s, left %v: %s", id, m.rollout.State, m.rollout.Left(), m.rollout.Why)
-			if m.rollout.State == membership.RolloutDone {
+			if m.rollout.State == rollout.Done {
 				m.counts[string(m.rollout.Work)+" rollouts"]++
 			}
 		}
 	})
 }
 
-func (p *process) Begin(_ context.Context, r membership.Rollout) error {
+func (p *process) Begin(_ context.Context, r rollout.Rollout) error {
 	return p.apply(func() {
 		m := p.run
 		if m.rollout != nil && r.Continues(*m.rollout) {

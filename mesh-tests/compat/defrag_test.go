@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 	"suffrage/mesh-tests/defrag"
 )
 
@@ -58,12 +59,12 @@ func TestDefragWithoutAgents(t *testing.T) {
 			}
 			return
 		}
-		var done membership.Rollout
+		var done rollout.Rollout
 		if err != nil || json.Unmarshal(out, &done) != nil || len(done.Hosts) != 3 {
 			t.Fatalf("%v: %s", err, out)
 		}
 		for _, h := range done.Hosts {
-			if h.State != membership.HostDone || h.SizeAfter > h.SizeBefore/2 {
+			if h.State != rollout.HostDone || h.SizeAfter > h.SizeBefore/2 {
 				t.Errorf("%+v", h)
 			}
 		}

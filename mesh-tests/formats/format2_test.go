@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/service/admission"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 const format2 = "d22dfe0"
@@ -39,14 +40,14 @@ func TestInvitation(t *testing.T) {
 func TestRolloutAndMaintenance(t *testing.T) {
 	enter(t, format2)
 	ctx, kv := t.Context(), loadKeys(t)
-	rollout, err := etcd.LoadRollout(ctx, kv)
-	wantRead(t, rollout, err, &membership.Rollout{ID: "r-1", Work: membership.RunProgram, Program: "upgrade-k3s",
+	stored, err := etcd.LoadRollout(ctx, kv)
+	wantRead(t, stored, err, &rollout.Rollout{ID: "r-1", Work: rollout.RunProgram, Program: "upgrade-k3s",
 		To: &membership.Upgrade{What: "k3s", Version: "v1.36.4+k3s1"}, NoDrain: true, DeleteEmptyDirData: true,
 		By: "anna", Reason: "patch",
 		For: fitness.Duration(time.Hour), Soak: fitness.Duration(time.Minute), Begun: noon, Moved: later,
-		State: membership.RolloutRuns, Snapshot: "one.db", Hosts: []membership.RolloutHost{
-			{Host: "h1", State: membership.HostDone, Before: "run-1", Begun: noon, Given: true, Back: later},
-			{Host: "h2", State: membership.HostWaits},
+		State: rollout.Running, Snapshot: "one.db", Hosts: []rollout.Host{
+			{Host: "h1", State: rollout.HostDone, Before: "run-1", Begun: noon, Given: true, Back: later},
+			{Host: "h2", State: rollout.HostWaits},
 		}})
 	down, err := etcd.LoadDowntime(ctx, kv)
 	wantRead(t, down, err, &membership.Downtime{Host: "h2", Member: "a2", By: "anna", Reason: "new fan", Since: noon, Until: later})

@@ -8,8 +8,8 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/host/secret"
-	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 const format7 = "37b5dc20"
@@ -19,10 +19,10 @@ func TestUndoAndRolloutDuringAPause(t *testing.T) {
 	ctx, kv := t.Context(), loadKeys(t)
 	policy, err := etcd.LoadPolicy(ctx, kv)
 	wantRead(t, policy.Undo, err, &etcd.Said[string]{Value: "op-1", By: "anna", At: noon, Reason: "wrong host"})
-	rollout, err := etcd.LoadRollout(ctx, kv)
-	wantRead(t, rollout, err, &membership.Rollout{ID: "r-2", Work: membership.RebootHost, By: "anna", Only: []string{"h1"},
-		WhenRequired: true, For: fitness.Duration(time.Hour), DuringPause: noon, Begun: later, Moved: later, State: membership.RolloutRuns,
-		Hosts: []membership.RolloutHost{{Host: "h1", State: membership.HostWorks, BootID: "boot-1"}}})
+	stored, err := etcd.LoadRollout(ctx, kv)
+	wantRead(t, stored, err, &rollout.Rollout{ID: "r-2", Work: rollout.RebootHost, By: "anna", Only: []string{"h1"},
+		WhenRequired: true, For: fitness.Duration(time.Hour), DuringPause: noon, Begun: later, Moved: later, State: rollout.Running,
+		Hosts: []rollout.Host{{Host: "h1", State: rollout.HostWorks, BootID: "boot-1"}}})
 }
 
 func TestPredictedTime(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // The steps in which a worried owner stops Suffrage.
@@ -60,20 +60,20 @@ func (l *life) pauseRollout(args) {
 		l.skip("no rollout is running")
 		return
 	}
-	_, _ = awaitRollout(desk, func(r membership.Rollout) bool { return r.Current() != nil }) // the next wait judges it
+	_, _ = awaitRollout(desk, func(r rollout.Rollout) bool { return r.Current() != nil }) // the next wait judges it
 	order("pause")
-	held, err := awaitRollout(desk, func(r membership.Rollout) bool { return strings.HasPrefix(r.Why, "paused by") })
+	held, err := awaitRollout(desk, func(r rollout.Rollout) bool { return strings.HasPrefix(r.Why, "paused by") })
 	if err != nil {
 		l.violate(mission, "a pause does not hold the rollout: %v", err)
 	}
 	l.note("the rollout has to wait: %s", held.Progress())
 	time.Sleep(hold)
-	later, err := ask[membership.Rollout](desk, "rollout status")
+	later, err := ask[rollout.Rollout](desk, "rollout status")
 	if err != nil || later.Current() != nil || !slices.Equal(later.Left(), held.Left()) {
 		l.violate(mission, "the rollout has gone on during a pause: %+v, %v", later, err)
 	}
 	order("resume")
-	if _, err := awaitRollout(desk, func(r membership.Rollout) bool { return r.State == membership.RolloutDone }); err != nil {
+	if _, err := awaitRollout(desk, func(r rollout.Rollout) bool { return r.State == rollout.Done }); err != nil {
 		l.violate(adviceWorks, "the rollout does not end after the pause: %v", err)
 		return
 	}
@@ -85,10 +85,10 @@ func (l *life) pauseRollout(args) {
 }
 
 // awaitRollout reads the rollout until done accepts it, or it has ended.
-func awaitRollout(h *host, done func(membership.Rollout) bool) (membership.Rollout, error) {
+func awaitRollout(h *host, done func(rollout.Rollout) bool) (rollout.Rollout, error) {
 	for began := time.Now(); ; time.Sleep(time.Second) {
-		r, err := ask[membership.Rollout](h, "rollout status")
-		ended := err == nil && r.State != membership.RolloutRuns
+		r, err := ask[rollout.Rollout](h, "rollout status")
+		ended := err == nil && r.State != rollout.Running
 		if err == nil {
 			err = failIf(!done(r), "it is %s, with %s: %s", r.State, r.Progress(), r.Why)
 		}

@@ -7,6 +7,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 const (
@@ -137,7 +138,7 @@ func TestAnsibleRefuses(t *testing.T) {
 			r.status.Health.State, r.status.Mode = fleet.HealthDegraded, membership.UnknownMode
 		},
 		"A rollout is running": func(r *rig) {
-			r.putJSON("rollout.json", membership.Rollout{State: membership.RolloutRuns})
+			r.putJSON("rollout.json", rollout.Rollout{State: rollout.Running})
 		},
 		"at api_endpoint 127.0.0.2": func(r *rig) { r.serve("127.0.0.2", "/v2/") }, // an agent's registry
 	} {

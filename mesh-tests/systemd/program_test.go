@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"suffrage/deploy"
-	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/membership/rollout"
 )
 
 // TestProgramResults ends a rollout's program in different ways under a real systemd.
@@ -35,12 +35,12 @@ func TestProgramResults(t *testing.T) {
 		m.put(file, "#!/bin/sh\nuntil [ -e $0.go ]; do sleep 0.1; done\n"+tt.script+"\n")
 		m.run("chmod", "755", "/etc/suffrage-run", file)
 		p := host.Program{Name: tt.name, Root: m.inside("/"), Bus: "unix:path=" + m.inside("/run/dbus/system_bus_socket")}
-		if ran, err := p.Ran(t.Context()); err != nil || ran != (membership.Ran{}) {
+		if ran, err := p.Ran(t.Context()); err != nil || ran != (rollout.Ran{}) {
 			t.Errorf("%s before its first run: %+v, %v", tt.name, ran, err)
 		}
 		m.must(p.Run(t.Context()))
 		m.put(file+".go", "")
-		var ran membership.Ran
+		var ran rollout.Ran
 		eventually(t, tt.name+" ends", func() bool {
 			ran, err = p.Ran(t.Context())
 			m.must(err)

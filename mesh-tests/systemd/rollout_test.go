@@ -12,6 +12,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
+	"suffrage/membership/rollout"
 )
 
 // upgrade stands for the owner's program. It restarts Suffrage, as an upgrade does, and must outlive that.
@@ -86,12 +87,12 @@ func (f *fleet) rollOut(m *machine, args ...string) {
 	}
 	for deadline := time.Now().Add(10 * time.Minute); ; time.Sleep(time.Second) {
 		r, err := etcd.LoadRollout(f.t.Context(), f.etcd)
-		if err == nil && r != nil && r.State == membership.RolloutDone {
+		if err == nil && r != nil && r.State == rollout.Done {
 			text, _ := json.Marshal(r)
 			f.t.Logf("%s", text)
 			return
 		}
-		if err == nil && (r == nil || r.State == membership.RolloutStopped) || time.Now().After(deadline) {
+		if err == nil && (r == nil || r.State == rollout.Stopped) || time.Now().After(deadline) {
 			f.t.Fatalf("%v: %+v", args, r)
 		}
 	}

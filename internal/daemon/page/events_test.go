@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/service/incidentlog"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 type fixedSource struct{ look *fleet.State }
@@ -38,8 +39,8 @@ func TestShowsMaintenanceAndRollout(t *testing.T) {
 	showsOnce("h2 is in maintenance for up to", "<b>h2</b> in maintenance until")
 
 	l = pagetest.Fleet{}.Look(now.Add(time.Minute))
-	r := membership.NewRollout(l.Inputs, membership.Rollout{Work: membership.RebootHost, By: "anna"})
-	l.Rollout = new(r.Done(membership.RolloutStep{Do: membership.MoveBegin, Host: "h4"}, l.Inputs.Now, "", true))
+	r := rollout.New(l.Inputs, rollout.Rollout{Work: rollout.RebootHost, By: "anna"})
+	l.Rollout = new(r.Done(rollout.Step{Do: rollout.MoveBegin, Host: "h4"}, l.Inputs.Now, "", true))
 	showsOnce("<b>h2</b> in maintenance until", "<b>h2</b> maintenance ended", ">rollout reboot begun, by anna", "It has finished 0 of 5.")
 }
 

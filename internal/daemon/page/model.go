@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 // ModelVersion is the version of the JSON schema.
@@ -52,7 +53,7 @@ type Model struct {
 	// Downtime is the host that is in maintenance.
 	Downtime *membership.Downtime `json:"downtime,omitempty"`
 	// Rollout is the rollout that runs, or that stopped by itself in the last day.
-	Rollout *membership.Rollout `json:"rollout,omitempty"`
+	Rollout *rollout.Rollout `json:"rollout,omitempty"`
 	// Address is who has the virtual IP, if the fleet has one.
 	Address *address.Shown `json:"address,omitempty"`
 	// Backups are those of each host that answers and has a key, or a failure.

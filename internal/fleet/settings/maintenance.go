@@ -11,7 +11,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/rules/distro"
-	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // Maintenance lets Suffrage reboot hosts by itself. It is off by default.
@@ -30,7 +30,7 @@ const RebootWhenRequired = "when-required"
 
 // Open reports whether the window is open, and until when.
 func (m Maintenance) Open(now time.Time) (until time.Time, open bool) {
-	w, err := membership.ParseWindow(m.Window)
+	w, err := rollout.ParseWindow(m.Window)
 	zone := m.zone()
 	if err != nil || zone == nil {
 		return time.Time{}, false
@@ -55,7 +55,7 @@ func (m Maintenance) validate(d distro.Distro) error {
 		errs = append(errs, config.Problem{Key: "window", Found: strconv.Quote(m.Window), Allowed: fmt.Sprintf("nothing with flavour external; use %s",
 			advice.Run("suffrage rollout reboot"))})
 	}
-	if _, err := membership.ParseWindow(m.Window); m.Window != "" && err != nil {
+	if _, err := rollout.ParseWindow(m.Window); m.Window != "" && err != nil {
 		errs = append(errs, config.Problem{Key: "window", Found: strconv.Quote(m.Window), Allowed: `a time of the week, such as "Sun 03:00-05:00" or "Mon-Fri 22:00-02:00"`})
 	}
 	if m.zone() == nil || m.TimeZone != "" && m.Window == "" {

@@ -19,6 +19,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 // People type reasons as they type everything else.
@@ -76,7 +77,7 @@ func TestRolloutIsRefusedAtOnce(t *testing.T) {
 				in.View.Members = append(in.View.Members, membership.Member{ID: "m-" + name, Name: name, Host: name, Responding: true, Leader: "m-h1"})
 			}
 		}
-		err := checkRollout(t.Context(), &fleet.Client{}, in, membership.NewRollout(in, membership.Rollout{Work: membership.RebootHost}))
+		err := checkRollout(t.Context(), &fleet.Client{}, in, rollout.New(in, rollout.Rollout{Work: rollout.RebootHost}))
 		if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v", tt.why, err)
 		}
@@ -89,7 +90,7 @@ func TestRolloutIsRefusedAtOnce(t *testing.T) {
 		if err := os.WriteFile(external.Settings.KeyFile(), nil, 0o600); err != nil { // so it has agents
 			t.Fatal(err)
 		}
-		restart := StartRollout{Rollout: membership.Rollout{Work: membership.RestartEtcd}}
+		restart := StartRollout{Rollout: rollout.Rollout{Work: rollout.RestartEtcd}}
 		if _, err := Plan(t.Context(), external, &restart, func(context.Context) (fleet.State, error) { return fleet.State{Inputs: in}, nil }); err == nil || !strings.Contains(err.Error(), "suffrage rollout run NAME") {
 			t.Errorf("somebody else runs etcd: %v", err)
 		}

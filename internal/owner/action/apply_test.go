@@ -20,6 +20,7 @@ import (
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 	"suffrage/snapshots"
 )
 
@@ -68,7 +69,7 @@ func TestApplyNeedsNoPlan(t *testing.T) {
 			t.Errorf("got %v and the entry %q, want the error %q", err, stored, want)
 		}
 	}
-	rollout := StartRollout{Actor: anna, Rollout: membership.Rollout{Work: membership.RebootHost, For: fitness.Duration(time.Hour)}}
+	rollout := StartRollout{Actor: anna, Rollout: rollout.Rollout{Work: rollout.RebootHost, For: fitness.Duration(time.Hour)}}
 	refuses("would be refused", errorOf(Apply(ctx, f, &Operation{Request: membership.Request{Out: "h1", In: "h2", By: "anna"}})))
 	refuses(ErrPlanChanged.Error(), errorOf(Apply(ctx, f, &Operation{Request: membership.Request{Dead: "h1", Member: "abc", By: "anna"}})))
 	refuses("there is no operation", errorOf(Apply(ctx, f, &Retry{Actor: anna, ID: "op-1"})))
@@ -113,9 +114,9 @@ func TestPlanWithAPhraseNeedsItsDigest(t *testing.T) {
 func TestAnotherValueAppliesAConfirmedRollout(t *testing.T) {
 	f, read := newClient(t), fixedState(activeState(pagetest.Fleet{}, time.Now()))
 	f.Settings.Flavour = membership.External
-	rollout := StartRollout{Actor: Actor{By: "anna"}, Rollout: membership.Rollout{For: fitness.Duration(time.Hour)}}
-	rollout.Save = saveFirstSnapshot
-	shown, err := Plan(t.Context(), f, &Defragment{StartRollout: rollout}, read)
+	start := StartRollout{Actor: Actor{By: "anna"}, Rollout: rollout.Rollout{For: fitness.Duration(time.Hour)}}
+	start.Save = saveFirstSnapshot
+	shown, err := Plan(t.Context(), f, &Defragment{StartRollout: start}, read)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,9 +127,9 @@ func TestAnotherValueAppliesAConfirmedRollout(t *testing.T) {
 			cancel() // no controller would end the rollout
 		}
 	}
-	_, applyErr := ApplyConfirmed(ctx, f, &Defragment{StartRollout: rollout}, read, shown.Digest)
+	_, applyErr := ApplyConfirmed(ctx, f, &Defragment{StartRollout: start}, read, shown.Digest)
 	r, err := f.Rollout(t.Context())
-	if r == nil || r.Work != membership.Defragment || len(r.Hosts) != 3 || r.By != "anna" || r.Snapshot != "first.db" {
+	if r == nil || r.Work != rollout.Defragment || len(r.Hosts) != 3 || r.By != "anna" || r.Snapshot != "first.db" {
 		t.Errorf("stored %+v: %v", r, errors.Join(applyErr, err))
 	}
 }
@@ -154,8 +155,8 @@ func TestDatabaseActionsNeedNoPlan(t *testing.T) {
 		t.Fatal(err)
 	}
 	defrag := &Defragment{StartRollout: StartRollout{Actor: anna, Save: saveFirstSnapshot}}
-	defrag.Rollout = membership.Rollout{For: fitness.Duration(time.Minute), AllowPause: true}
-	if r, err := Apply(t.Context(), f, defrag); err != nil || r.State != membership.RolloutDone {
+	defrag.Rollout = rollout.Rollout{For: fitness.Duration(time.Minute), AllowPause: true}
+	if r, err := Apply(t.Context(), f, defrag); err != nil || r.State != rollout.Done {
 		t.Errorf("the defragmentation: %+v, %#v", r, err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 // newClient returns the client of a real etcd, in a fleet with agents.
@@ -67,7 +68,7 @@ func planOf[R any](a Action[R]) planFunc {
 
 func TestDigestCoversTheChangeAndNoFigures(t *testing.T) {
 	f, now, anna := newClient(t), time.Now(), Actor{By: "anna"}
-	rollout := membership.Rollout{Work: membership.RebootHost, For: fitness.Duration(time.Hour)}
+	rollout := rollout.Rollout{Work: rollout.RebootHost, For: fitness.Duration(time.Hour)}
 	for name, tt := range map[string]struct {
 		plan   planFunc
 		change func(*membership.Inputs)

@@ -15,6 +15,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 // Defragment begins or continues the rollout that defragments all voters.
@@ -26,14 +27,14 @@ type Defragment struct {
 
 // Prepare shows the size of each database, and refuses what would stop the rollout. The commit returns the rollout
 // once it is done or has stopped.
-func (a *Defragment) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[*membership.Rollout], err error) {
+func (a *Defragment) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[*rollout.Rollout], err error) {
 	state, err := read(ctx)
 	if err != nil {
 		return p, nil, err
 	}
 	in, agents := state.Inputs, !f.Settings.Agentless()
 	wanted := a.Rollout
-	wanted.Work, wanted.NoDrain = membership.Defragment, true
+	wanted.Work, wanted.NoDrain = rollout.Defragment, true
 	wanted = a.newRollout(in, wanted)
 	if in.View.Error == "" {
 		if err := wanted.Validate(); err != nil {
@@ -46,7 +47,7 @@ func (a *Defragment) Prepare(ctx context.Context, f *fleet.Client, read StateFun
 	r := wanted
 	switch last := state.Rollout; {
 	case last == nil || !agents:
-	case last.State == membership.RolloutRuns:
+	case last.State == rollout.Running:
 		return p, nil, explainRunning(&etcd.RolloutRunsError{There: *last})
 	case r.Continues(*last):
 		r = last.Continue(r)
@@ -60,11 +61,12 @@ func (a *Defragment) Prepare(ctx context.Context, f *fleet.Client, read StateFun
 		p.Report += controllerWarning(state)
 	}
 	p.Question = view.Wrap(fmt.Sprintf("Suffrage saves a snapshot, and then defragments %s, one at a time. A member serves no request while it defragments.", strings.Join(r.Left(), ", ")), "")
-	return p, func() (*membership.Rollout, error) { return a.runRollout(ctx, f, in, wanted) }, nil
+	return p, func() (*rollout.Rollout, error) { return a.runRollout(ctx, f, in, wanted) }, nil
 }
 
 // runRollout carries the rollout out. Without agents no controller does that, so this process does.
-func (a *Defragment) runRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, wanted membership.Rollout) (*membership.Rollout, error) {
+func (a *Defragment) runRollout(ctx context.Context, f *fleet.Client, in membership.Inputs,
+	wanted rollout.Rollout) (*rollout.Rollout, error) {
 	if !f.Settings.Agentless() {
 		return a.runByController(ctx, f, in, wanted)
 	}
@@ -75,10 +77,10 @@ func (a *Defragment) runRollout(ctx context.Context, f *fleet.Client, in members
 	store.ID += "-" + strings.ToLower(rand.Text()[:6]) // it owns the lock, and another command may have begun in the same second
 	c := control.Rollouts{
 		Maintainer: f.Maintainer(f.Progress), Store: store, Defragment: f.Defragment,
-		Workloads: func(membership.Rollout) control.Workloads { return nil },
+		Workloads: func(rollout.Rollout) control.Workloads { return nil },
 		Round:     followInterval,
 	}
-	for store.State == membership.RolloutRuns {
+	for store.State == rollout.Running {
 		pause, _, err := c.Step(ctx)
 		if err != nil && ctx.Err() == nil {
 			store.report(f.Explain(err).Error())
@@ -86,7 +88,7 @@ func (a *Defragment) runRollout(ctx context.Context, f *fleet.Client, in members
 		if poll.Sleep(ctx, pause) {
 			continue
 		}
-		if h := store.Current(); h != nil && h.State == membership.HostWorks {
+		if h := store.Current(); h != nil && h.State == rollout.HostWorks {
 			return nil, advice.Errorf("stopped: %s may still defragment and be in maintenance; to end that: %s",
 				h.Host, advice.Run("suffrage host up %s", h.Host))
 		}
@@ -97,24 +99,24 @@ func (a *Defragment) runRollout(ctx context.Context, f *fleet.Client, in members
 
 // localRollout is a control.RolloutStore in memory. It reports each change.
 type localRollout struct {
-	membership.Rollout
+	rollout.Rollout
 	follower
 }
 
-func (s *localRollout) Load(context.Context) (*membership.Rollout, error) {
+func (s *localRollout) Load(context.Context) (*rollout.Rollout, error) {
 	return new(s.Rollout), nil
 }
 
-func (s *localRollout) Begin(_ context.Context, r membership.Rollout) error {
+func (s *localRollout) Begin(_ context.Context, r rollout.Rollout) error {
 	s.Rollout = r
 	return nil
 }
 
-func (s *localRollout) Change(ctx context.Context, _ string, next func(membership.Rollout) membership.Rollout) error {
+func (s *localRollout) Change(ctx context.Context, _ string, next func(rollout.Rollout) rollout.Rollout) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if s.Rollout = next(s.Rollout); s.State == membership.RolloutRuns {
+	if s.Rollout = next(s.Rollout); s.State == rollout.Running {
 		s.report(view.RolloutSummary(s.Rollout))
 	}
 	return nil

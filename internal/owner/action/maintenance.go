@@ -17,6 +17,7 @@ import (
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
 	"suffrage/membership/kube"
+	"suffrage/membership/rollout"
 )
 
 // Maintenance describes how a host goes down.
@@ -76,7 +77,7 @@ func (a Maintenance) takeDown(ctx context.Context, f *fleet.Client, task string,
 		return membership.Downtime{}, err
 	}
 	h, _ := l.Inputs.View.HostNamed(host)
-	if lacks := membership.Work(want.Task).ExplainUnable(h).String(); lacks != "" {
+	if lacks := rollout.Work(want.Task).ExplainUnable(h).String(); lacks != "" {
 		return membership.Downtime{}, fmt.Errorf("nothing was done: %s", lacks)
 	}
 	if note := PauseNote(l.Inputs.Policy.Paused); note != "" {
@@ -192,7 +193,7 @@ func endDowntime(ctx context.Context, f *fleet.Client, actor Actor, d membership
 // checkNotInRollout refuses a host that a rollout is working on.
 func checkNotInRollout(ctx context.Context, f *fleet.Client, host string) error {
 	r, err := f.Rollout(ctx)
-	if err != nil || r == nil || r.State != membership.RolloutRuns || r.Current() == nil || r.Current().Host != host {
+	if err != nil || r == nil || r.State != rollout.Running || r.Current() == nil || r.Current().Host != host {
 		return err
 	}
 	return advice.Errorf("%s is working on %s, and ends its downtime itself: %s", r, host, advice.Run("suffrage rollout status"))
@@ -245,7 +246,7 @@ func firstHealthProblem(in membership.Inputs, host string, d *membership.Downtim
 
 // isProgramRunning reports whether the host runs the program that it was taken down for.
 func isProgramRunning(ctx context.Context, f *fleet.Client, d membership.Downtime) bool {
-	program, is := strings.CutPrefix(d.Task, string(membership.RunProgram)+" ")
+	program, is := strings.CutPrefix(d.Task, string(rollout.RunProgram)+" ")
 	if !is {
 		return false
 	}

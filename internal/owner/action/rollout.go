@@ -15,20 +15,21 @@ import (
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 	"suffrage/snapshots"
 )
 
 // StartRollout begins or continues a rollout.
 type StartRollout struct {
 	Actor
-	Rollout membership.Rollout
+	Rollout rollout.Rollout
 	// Save saves the first snapshot on this host. It is used for an external etcd, where no agent can.
 	Save func(from string, kind retention.Kind) (snapshots.Saved, error)
 }
 
 // Prepare lists the hosts, and refuses work that would stop at the first one. The commit stores the rollout, and
 // returns it once it is done or has stopped.
-func (a *StartRollout) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[*membership.Rollout], err error) {
+func (a *StartRollout) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[*rollout.Rollout], err error) {
 	if f.Settings.Agentless() {
 		return p, nil, advice.Errorf("a rollout needs Suffrage's agents on the hosts; without them, take each host down yourself: %s",
 			advice.Run("suffrage host down HOST"))
@@ -38,7 +39,7 @@ func (a *StartRollout) Prepare(ctx context.Context, f *fleet.Client, read StateF
 		return p, nil, err
 	}
 	r := a.newRollout(state.Inputs, a.Rollout)
-	if len(r.Hosts) == 0 && r.Work == membership.RestartEtcd && !f.Settings.Distro().MovesVotes {
+	if len(r.Hosts) == 0 && r.Work == rollout.RestartEtcd && !f.Settings.Distro().MovesVotes {
 		return p, nil, advice.Errorf("nothing was begun: no agent has to restart, and Suffrage does not run etcd here (flavour: external); restart etcd with a program of yours: %s",
 			advice.Run("suffrage rollout run NAME"))
 	}
@@ -62,17 +63,18 @@ func (a *StartRollout) Prepare(ctx context.Context, f *fleet.Client, read StateF
 		return p, nil, err
 	}
 	p.Report = PauseNote(state.Inputs.Policy.Paused) + controllerWarning(state)
-	return p, func() (*membership.Rollout, error) { return a.runByController(ctx, f, state.Inputs, wanted) }, nil
+	return p, func() (*rollout.Rollout, error) { return a.runByController(ctx, f, state.Inputs, wanted) }, nil
 }
 
 // newRollout returns the rollout as it would begin now.
-func (a *StartRollout) newRollout(in membership.Inputs, r membership.Rollout) membership.Rollout {
+func (a *StartRollout) newRollout(in membership.Inputs, r rollout.Rollout) rollout.Rollout {
 	r.By, r.Reason = a.By, a.Reason
-	return membership.NewRollout(in, r)
+	return rollout.New(in, r)
 }
 
 // runByController stores the rollout, and follows it.
-func (a *StartRollout) runByController(ctx context.Context, f *fleet.Client, in membership.Inputs, wanted membership.Rollout) (*membership.Rollout, error) {
+func (a *StartRollout) runByController(ctx context.Context, f *fleet.Client, in membership.Inputs,
+	wanted rollout.Rollout) (*rollout.Rollout, error) {
 	if !f.Settings.Distro().MovesVotes {
 		if err := a.saveHere(in, &wanted); err != nil {
 			return nil, err
@@ -91,7 +93,7 @@ func (a *StartRollout) runByController(ctx context.Context, f *fleet.Client, in 
 }
 
 // saveHere saves the first snapshot on this host.
-func (a *StartRollout) saveHere(in membership.Inputs, r *membership.Rollout) error {
+func (a *StartRollout) saveHere(in membership.Inputs, r *rollout.Rollout) error {
 	kind := retention.Operation
 	if r.MayUpgrade() {
 		kind = retention.Upgrade
@@ -114,7 +116,7 @@ func explainRunning(err error) error {
 }
 
 // checkRollout refuses what would stop at the first host anyway.
-func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r membership.Rollout) error {
+func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r rollout.Rollout) error {
 	if r.To != nil {
 		if held := membership.CanUpgrade(in, *r.To); len(held) > 0 {
 			return Refuse(held, in, "nothing was begun: the fleet cannot go to %s now", r.To)
@@ -129,7 +131,7 @@ func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r 
 		}
 		if votes {
 			held := slices.DeleteFunc(membership.CanGoDown(in, host, r.ID), func(f membership.Refusal) bool {
-				losesServer := f.Code == membership.StartWouldFail && r.Work != membership.Defragment
+				losesServer := f.Code == membership.StartWouldFail && r.Work != rollout.Defragment
 				return f.Code != membership.NoTolerance && !losesServer
 			})
 			if len(held) > 0 { // waiting does not help
@@ -139,7 +141,7 @@ func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r 
 		if unable := r.Work.ExplainUnable(there).Or(r.Unable(in, there)).String(); unable != "" && votes {
 			lacks = append(lacks, unable)
 		}
-		if r.Work != membership.RunProgram {
+		if r.Work != rollout.RunProgram {
 			continue
 		}
 		ran, err := f.Agents.Ran(ctx, host, r.Program)
@@ -156,7 +158,7 @@ func checkRollout(ctx context.Context, f *fleet.Client, in membership.Inputs, r 
 }
 
 // followRollout reports until the rollout has ended.
-func followRollout(ctx context.Context, f *fleet.Client, id string) (*membership.Rollout, error) {
+func followRollout(ctx context.Context, f *fleet.Client, id string) (*rollout.Rollout, error) {
 	w := follower{f: f}
 	for {
 		r, err := f.Rollout(ctx)
@@ -167,7 +169,7 @@ func followRollout(ctx context.Context, f *fleet.Client, id string) (*membership
 			w.report("etcd cannot be read now: " + err.Error())
 		case r == nil || r.ID != id:
 			return nil, advice.Errorf("another rollout has taken the place of this one: %s", advice.Run("suffrage rollout status"))
-		case r.State != membership.RolloutRuns:
+		case r.State != rollout.Running:
 			return r, nil
 		default:
 			w.report(view.RolloutSummary(*r))
@@ -179,12 +181,12 @@ func followRollout(ctx context.Context, f *fleet.Client, id string) (*membership
 var errNoRollout = advice.Errorf("no rollout is running: %s", advice.Run("suffrage rollout status"))
 
 // StopRollout lets the running rollout begin no further host.
-func StopRollout(ctx context.Context, f *fleet.Client, actor Actor) (membership.Rollout, error) {
+func StopRollout(ctx context.Context, f *fleet.Client, actor Actor) (rollout.Rollout, error) {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	var now membership.Rollout
-	err := etcd.ChangeRollout(ctx, f.KV, nil, func(there *membership.Rollout) (*membership.Rollout, error) {
-		if there == nil || there.State != membership.RolloutRuns {
+	var now rollout.Rollout
+	err := etcd.ChangeRollout(ctx, f.KV, nil, func(there *rollout.Rollout) (*rollout.Rollout, error) {
+		if there == nil || there.State != rollout.Running {
 			return nil, errNoRollout
 		}
 		now = *there

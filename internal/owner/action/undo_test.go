@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/rollout"
 )
 
 func TestUndoReplacesAStopOfItsOperation(t *testing.T) {
@@ -40,8 +41,8 @@ func TestUndoReplacesAStopOfItsOperation(t *testing.T) {
 
 func TestRolloutsMentionAPause(t *testing.T) {
 	f, state := newClient(t), activeState(pagetest.Fleet{Paused: true}, time.Now())
-	reboot := StartRollout{Actor: Actor{By: "ben"}, Rollout: membership.Rollout{Work: membership.RebootHost, For: fitness.Duration(time.Hour)}}
-	for _, a := range []Action[*membership.Rollout]{&reboot, &Defragment{StartRollout: reboot}} {
+	reboot := StartRollout{Actor: Actor{By: "ben"}, Rollout: rollout.Rollout{Work: rollout.RebootHost, For: fitness.Duration(time.Hour)}}
+	for _, a := range []Action[*rollout.Rollout]{&reboot, &Defragment{StartRollout: reboot}} {
 		if p, err := Plan(t.Context(), f, a, fixedState(state)); err != nil || !strings.Contains(p.Report, "Suffrage is paused by anna@laptop") {
 			t.Errorf("%T: %q, %v", a, p.Report, err)
 		}

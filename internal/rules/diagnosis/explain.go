@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // Facts are what Explain needs to know.
@@ -21,7 +22,7 @@ type Facts struct {
 	Decision membership.Decision
 	Quorum   membership.Service
 	// Rollout is the newest one, or nil.
-	Rollout *membership.Rollout
+	Rollout *rollout.Rollout
 	// IsPreview is set if the decision is that of a mode which the owner has not chosen yet.
 	IsPreview bool
 }

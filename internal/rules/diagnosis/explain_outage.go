@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // This file tells of voters that do not answer, and of hosts that are down by plan.
@@ -297,7 +298,7 @@ func (e *explainer) tellMaintenance() {
 }
 
 func (e *explainer) isRollingOut() bool {
-	return e.Rollout != nil && e.Rollout.State == membership.RolloutRuns
+	return e.Rollout != nil && e.Rollout.State == rollout.Running
 }
 
 func (e *explainer) describeRollout() string {
@@ -308,11 +309,11 @@ func (e *explainer) describeRollout() string {
 	}
 	work := "runs " + r.Program + " on"
 	switch r.Work {
-	case membership.RebootHost:
+	case rollout.RebootHost:
 		work = "reboots"
-	case membership.RestartEtcd:
+	case rollout.RestartEtcd:
 		work = "restarts " + server + " on"
-	case membership.Defragment:
+	case rollout.Defragment:
 		work = "defragments etcd on"
 	}
 

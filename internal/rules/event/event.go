@@ -13,6 +13,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // Kind is the kind of an event. The values are stable: many are the reasons of Events on Nodes.
@@ -72,7 +73,7 @@ type Round struct {
 	Inputs   membership.Inputs
 	Decision membership.Decision
 	// Rollout is the newest rollout. It is nil if there is none, or if it could not be read.
-	Rollout *membership.Rollout
+	Rollout *rollout.Rollout
 	// Repaired is the newest unattended repair of a full database, or nil.
 	Repaired *membership.UnattendedRepair
 	// BackupSent is the time of the fleet's newest scheduled bundle. It is zero if there is none, and nil if that
@@ -188,7 +189,7 @@ func transitions(before, after Round) (events []Event) {
 		}
 		events = append(events, hostEvent(MaintenanceEnded, was.Host+was.ID(), after.Inputs.Now, was.Host, "maintenance ended"))
 	}
-	if was, is := before.Rollout, after.Rollout; was != nil && was.ID == is.ID && was.State == membership.RolloutStopped && is.State == membership.RolloutRuns {
+	if was, is := before.Rollout, after.Rollout; was != nil && was.ID == is.ID && was.State == rollout.Stopped && is.State == rollout.Running {
 		events = append(events, newEvent(RolloutBegun, keyAt(is.ID, was.Ended), is.Moved, is.String()+" continued"+byWhom(is.By, is.Reason), after.voters()...))
 	}
 	return events

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 func minute(n int) time.Time { return midnight.Add(time.Duration(n) * time.Minute) }
@@ -57,9 +58,9 @@ func TestMaintenance(t *testing.T) {
 
 func TestRollout(t *testing.T) {
 	var s Stream
-	request := membership.Rollout{Work: membership.RebootHost, By: "anna"}
-	ro := membership.NewRollout(roundAt(0).Inputs, request)
-	take := func(n int, steps ...membership.RolloutStep) []Event {
+	request := rollout.Rollout{Work: rollout.RebootHost, By: "anna"}
+	ro := rollout.New(roundAt(0).Inputs, request)
+	take := func(n int, steps ...rollout.Step) []Event {
 		for _, step := range steps {
 			ro = ro.Done(step, minute(n), "", true)
 		}
@@ -67,15 +68,16 @@ func TestRollout(t *testing.T) {
 		r.Rollout = new(ro)
 		return s.Take(r)
 	}
-	type step = membership.RolloutStep
+	type step = rollout.Step
 	expect(t, take(0), "RolloutBegun [h1 h2 h3] rollout reboot begun, by anna")
 	expect(t, s.Take(roundAt(1))) // the rollout could not be read
-	expect(t, take(2, step{Do: membership.MoveBegin, Host: "h4"}, step{Do: membership.MoveStop, Host: "h4", Why: "h4 is not back"}),
+	expect(t, take(2, step{Do: rollout.MoveBegin, Host: "h4"}, step{Do: rollout.MoveStop, Host: "h4", Why: "h4 is not back"}),
 		"RolloutEnded [h1 h2 h3 h4] rollout reboot stopped: 0 of 4 hosts done; h4 is not back !")
-	ro = ro.Continue(membership.NewRollout(roundAt(3).Inputs, request))
+	ro = ro.Continue(rollout.New(roundAt(3).Inputs, request))
 	expect(t, take(3), "RolloutBegun [h1 h2 h3] rollout reboot continued, by anna")
-	expect(t, take(4, step{Do: membership.MoveBack, Host: "h4"}, step{Do: membership.MoveDone, Host: "h4"}), "RolloutProgressed [h4] healthy after rollout reboot")
-	expect(t, take(5, step{Do: membership.MoveEnd}), "RolloutEnded [h1 h2 h3] rollout reboot done: 1 of 4 hosts done")
+	expect(t, take(4, step{Do: rollout.MoveBack, Host: "h4"}, step{Do: rollout.MoveDone, Host: "h4"}),
+		"RolloutProgressed [h4] healthy after rollout reboot")
+	expect(t, take(5, step{Do: rollout.MoveEnd}), "RolloutEnded [h1 h2 h3] rollout reboot done: 1 of 4 hosts done")
 	s = Stream{}
 	expect(t, take(20)) // too old for a new controller
 }

@@ -10,6 +10,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 func healthyRound() Round {
@@ -134,7 +135,7 @@ func TestFindings(t *testing.T) {
 			[]string{"DatabaseRepaired|" + keyAt("", minute(-1)) + "|sudo suffrage db status"}},
 		"an old repair": {func(r *Round, _ *view) { r.Repaired = &membership.UnattendedRepair{At: minute(-70)} }, nil},
 		"a stopped rollout": {func(r *Round, _ *view) {
-			r.Rollout = &membership.Rollout{State: membership.RolloutStopped, Ended: minute(0)}
+			r.Rollout = &rollout.Rollout{State: rollout.Stopped, Ended: minute(0)}
 		}, []string{"RolloutEnded|" + keyAt("", minute(0)) + "|suffrage rollout status"}},
 	} {
 		r := healthyRound()

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // Recorded returns the events after since that the round's stored records show. So it finds a step
@@ -67,11 +68,11 @@ func (r Round) rolloutEvents() []Event {
 			events = append(events, hostEvent(RolloutProgressed, keyAt(ro.ID+h.Host, h.Back), h.Back, h.Host, "healthy after "+ro.String()))
 		}
 	}
-	if ro.State == membership.RolloutRuns {
+	if ro.State == rollout.Running {
 		return events
 	}
 	e := newEvent(RolloutEnded, keyAt(ro.ID, ro.Ended), ro.Ended, fmt.Sprintf("%s %s: %s", ro, ro.State, ro.Progress()), r.voters()...)
-	if e.Warning = ro.State == membership.RolloutStopped; e.Warning {
+	if e.Warning = ro.State == rollout.Stopped; e.Warning {
 		e.Text += "; " + ro.Why
 	}
 	if h := ro.Current(); h != nil {

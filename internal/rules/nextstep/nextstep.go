@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // AnyMode is the flag with which a request is carried out although the mode is not active.
@@ -147,7 +148,7 @@ func prepare(in *membership.Inputs, c advice.Command) (steps advice.Text, _ *obs
 
 	for _, h := range later.View.Hosts {
 		if h.Facts.System.NoReboot && c.Is("suffrage", "host", "reboot", h.Name) {
-			first(advice.From(membership.AllowRebootsCommand.On(h.Name)))
+			first(advice.From(rollout.AllowRebootsCommand.On(h.Name)))
 		}
 	}
 

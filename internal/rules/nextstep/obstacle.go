@@ -7,6 +7,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // obstacle is why a command would be refused.
@@ -44,8 +45,8 @@ func findObstacle(in membership.Inputs, c advice.Command) *obstacle {
 		}
 
 	case c.Is("suffrage", "db", "defrag"):
-		r := membership.Rollout{Work: membership.Defragment, NoDrain: true, AllowPause: slices.Contains(c.Args, "--allow-pause")}
-		return obstacleOf("the defragmentation", membership.NewRollout(in, r).CanDefragment(in))
+		r := rollout.Rollout{Work: rollout.Defragment, NoDrain: true, AllowPause: slices.Contains(c.Args, "--allow-pause")}
+		return obstacleOf("the defragmentation", rollout.New(in, r).CanDefragment(in))
 
 	case c.Is("suffrage", "rollout", "restart"):
 		return findRestartObstacle(in)
@@ -104,7 +105,7 @@ func findRestartObstacle(in membership.Inputs) *obstacle {
 	}
 
 	for _, m := range in.View.Voters() {
-		if h, listed := in.View.HostNamed(m.Host); listed && membership.RestartEtcd.ExplainUnable(h) != nil {
+		if h, listed := in.View.HostNamed(m.Host); listed && rollout.RestartEtcd.ExplainUnable(h) != nil {
 			return newObstacle(change, "agent.unit is not set in the settings of "+h.Name)
 		}
 

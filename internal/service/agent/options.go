@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/service/incidentlog"
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/membership/rollout"
 	"suffrage/probes"
 )
 
@@ -109,7 +110,7 @@ type MaintenanceOptions struct {
 	// Run starts the program that the downtime with that ID names. Ran tells how a program's newest run
 	// went. Nil: the owner has no programs here.
 	Run func(ctx context.Context, downtime string) error
-	Ran func(ctx context.Context, program string) (membership.Ran, error)
+	Ran func(ctx context.Context, program string) (rollout.Ran, error)
 	// ShuttingDown tells whether this host is about to shut down. Nil: nobody knows.
 	ShuttingDown func() bool
 }

@@ -21,6 +21,7 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/membership/rollout"
 )
 
 // Server is this host's etcd server, as far as the agent needs it.
@@ -136,7 +137,7 @@ func (s *orderRunner) startOrder(o host.Order, e envelope) (*job, host.Result) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if o.Verb == membership.Reboot && s.reboot == nil {
-		return nil, host.Refuse(host.NoReboot, "the settings of this host do not allow it: run there: %s", membership.AllowRebootsCommand)
+		return nil, host.Refuse(host.NoReboot, "the settings of this host do not allow it: run there: %s", rollout.AllowRebootsCommand)
 	}
 	if o.Verb == membership.Run && s.program == nil {
 		return nil, host.Refuse(host.NoRun, "the agent of this host runs no programs of its owner")

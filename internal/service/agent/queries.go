@@ -9,8 +9,8 @@ import (
 
 	"suffrage/internal/base/identity"
 	"suffrage/internal/host/tailnet"
-	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/membership/rollout"
 )
 
 // addressSupport is what a host's Suffrage knows of the virtual IP's protocol.
@@ -61,8 +61,8 @@ func (a *Agent) serveRan(w http.ResponseWriter, req *http.Request) {
 
 // Ran asks the agent of a host how the newest run of the owner's program went there. It ends with the
 // context.
-func (c *Client) Ran(ctx context.Context, name, program string) (membership.Ran, error) {
-	var r membership.Ran
+func (c *Client) Ran(ctx context.Context, name, program string) (rollout.Ran, error) {
+	var r rollout.Ran
 	get := request{method: http.MethodGet, path: "/v1/ran", query: url.Values{"program": {program}}, about: program + " on"}
 	err := c.call(ctx, name, get, decodeJSON(&r, maxSmallAnswer))
 	return r, err

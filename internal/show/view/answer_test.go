@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/rules/distro"
 	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 var answerTime = time.Date(2026, 3, 3, 12, 0, 0, 0, time.UTC)
@@ -46,8 +47,8 @@ func restart(l *fleet.State, host string) {
 
 func rollOut(l *fleet.State) {
 	restart(l, "h1")
-	l.Rollout = &membership.Rollout{Work: membership.RestartEtcd, State: membership.RolloutRuns, Hosts: []membership.RolloutHost{
-		{Host: "h1", State: membership.HostDone}, {Host: "h3", State: membership.HostWorks}, {Host: "h2", State: membership.HostWaits},
+	l.Rollout = &rollout.Rollout{Work: rollout.RestartEtcd, State: rollout.Running, Hosts: []rollout.Host{
+		{Host: "h1", State: rollout.HostDone}, {Host: "h3", State: rollout.HostWorks}, {Host: "h2", State: rollout.HostWaits},
 	}}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/base/text"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 // OperationRecord is an operation with the times of its steps.
@@ -230,20 +231,20 @@ func OperationStep(op membership.Operation) string {
 }
 
 // PrintRollout writes the state of a rollout, host by host.
-func PrintRollout(w io.Writer, r membership.Rollout) {
+func PrintRollout(w io.Writer, r rollout.Rollout) {
 	fmt.Fprintln(w, Wrap(RolloutSummary(r), ""))
 	fmt.Fprintf(w, "begun %s by %s\n\n", Timestamp(r.Begun), r.By)
 	rows := [][]string{{"HOST", "STATE", "SINCE"}}
-	if r.Work == membership.Defragment {
+	if r.Work == rollout.Defragment {
 		rows[0] = append(rows[0], "BEFORE", "AFTER")
 	}
 	for _, h := range r.Hosts {
 		at := ""
-		if since := cmp.Or(h.Back, h.Begun); !since.IsZero() && h.State != membership.HostWaits {
+		if since := cmp.Or(h.Back, h.Begun); !since.IsZero() && h.State != rollout.HostWaits {
 			at = Ago(since, time.Now())
 		}
 		row := []string{h.Host, string(h.State), at}
-		if r.Work == membership.Defragment {
+		if r.Work == rollout.Defragment {
 			row = append(row, knownSize(h.SizeBefore), knownSize(h.SizeAfter))
 		}
 		rows = append(rows, row)
@@ -252,14 +253,14 @@ func PrintRollout(w io.Writer, r membership.Rollout) {
 }
 
 // RolloutSummary is the first line about a rollout.
-func RolloutSummary(r membership.Rollout) string {
+func RolloutSummary(r rollout.Rollout) string {
 	text := r.String() + ": " + r.Progress()
 	switch h := r.Current(); {
-	case r.State == membership.RolloutStopped:
+	case r.State == rollout.Stopped:
 		return r.String() + " stopped: " + renderStored(r.Why) + "; " + r.Progress()
-	case r.State == membership.RolloutDone:
+	case r.State == rollout.Done:
 		return r.String() + " is done: " + r.Progress()
-	case h != nil && h.State == membership.HostWorks:
+	case h != nil && h.State == rollout.HostWorks:
 		text += "; " + h.Host + " is under way"
 	}
 	if r.Why != "" {

@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
+	"suffrage/membership/rollout"
 )
 
 func TestParseKeys(t *testing.T) {
@@ -314,14 +315,14 @@ func TestTopShowsMaintenance(t *testing.T) {
 
 func TestTopShowsARollout(t *testing.T) {
 	state := pagetest.Fleet{}.Look(testTime)
-	state.Rollout = &membership.Rollout{Work: membership.RebootHost, State: membership.RolloutRuns, Hosts: []membership.RolloutHost{
-		{Host: "h3", State: membership.HostDone}, {Host: "h1", State: membership.HostWorks}, {Host: "h2", State: membership.HostWaits},
+	state.Rollout = &rollout.Rollout{Work: rollout.RebootHost, State: rollout.Running, Hosts: []rollout.Host{
+		{Host: "h3", State: rollout.HostDone}, {Host: "h1", State: rollout.HostWorks}, {Host: "h2", State: rollout.HostWaits},
 	}}
 	const want = "Suffrage reboots one host at a time. It has finished 1 of 3."
 	if got := fleetScreen(state); !strings.Contains(got, want) {
 		t.Errorf("no %q in:\n%s", want, got)
 	}
-	state.Rollout.State = membership.RolloutDone
+	state.Rollout.State = rollout.Done
 	if got := fleetScreen(state); strings.Contains(got, "rollout") {
 		t.Errorf("a finished rollout is still shown:\n%s", got)
 	}

@@ -3,10 +3,9 @@ package membership
 import (
 	"fmt"
 	"slices"
-	"time"
 
-	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // A member that defragments keeps its vote, but serves no request until it has copied its database.
@@ -46,26 +45,36 @@ func DefragUnsafe(etcdVersion string) (reason string) {
 	return ""
 }
 
-// defragInterval is the shortest time between two automatic defragmentations. A database can be
-// fragmented again after each compaction, and then more of them gain nothing.
-const defragInterval = 24 * time.Hour
+// DefragTask is the task of a host that is in maintenance to defragment.
+const DefragTask = "defrag"
 
-// CanDefragment says why a defragmentation cannot begin or continue now.
-func (r Rollout) CanDefragment(in Inputs) []Refusal {
-	if why := in.View.whyUnusable(); why != "" {
+// Defrag is a defragmentation of one voter after the other, as its guards see it.
+type Defrag struct {
+	// By is the name under which its hosts are in maintenance.
+	By                    string
+	Automatic, AllowPause bool
+	// Left are the hosts that have yet to defragment, and Done those that have.
+	Left, Done []string
+	// Next is the host that would begin now. It is empty while one is under way.
+	Next string
+}
+
+// Refusals say why the defragmentation cannot begin or continue now.
+func (d Defrag) Refusals(in Inputs) []Refusal {
+	if why := in.View.WhyUnusable(); why != "" {
 		return []Refusal{in.View.unusableRefusal(why)}
 	}
 	refusals := in.checkDefragSupport()
-	if h := in.View.host(Saver(in)); r.Automatic && h != nil && h.Facts.ScheduledSnapshot == nil {
+	if h := in.View.host(Saver(in)); d.Automatic && h != nil && h.Facts.ScheduledSnapshot == nil {
 		refusals = append(refusals, owner(DiskSpace, h.Name,
 			h.Name+" has no snapshot schedule, so nothing would delete the daily snapshots",
 			advice.Textf("set snapshots.at; or defragment it yourself: %s", advice.Run("suffrage db defrag"))))
 	}
-	for _, host := range r.Left() {
+	for _, host := range d.Left {
 		refusals = append(refusals, in.checkDefragNeeds(host)...)
 	}
-	if next := r.nextHost(in); len(refusals) == 0 && next != nil && r.Current() == nil {
-		return r.Refusals(in, next.Host)
+	if len(refusals) == 0 && d.Next != "" {
+		return d.HostRefusals(in, d.Next)
 	}
 	return finalizeRefusals(refusals, in)
 }
@@ -90,7 +99,7 @@ func (in Inputs) checkDefragSupport() (refusals []Refusal) {
 // checkDefragNeeds requires that a voter's etcd can defragment safely, and that its disk has room for a copy of
 // the database. Without agents nobody sees the disk.
 func (in Inputs) checkDefragNeeds(host string) (refusals []Refusal) {
-	m, h := in.View.voterOn(host), in.View.host(host)
+	m, h := in.View.VoterOn(host), in.View.host(host)
 	if m == nil || h == nil || !m.Responding {
 		return nil // the guards report it
 	}
@@ -115,11 +124,10 @@ func (in Inputs) checkDefragNeeds(host string) (refusals []Refusal) {
 	return refusals
 }
 
-// Refusals say why the rollout cannot take a host down now. For a defragmentation the host itself must
-// be healthy too.
-func (r Rollout) Refusals(in Inputs, host string) []Refusal {
-	refusals := CanGoDown(in, host, r.ID)
-	if r.Work != Defragment || in.View.whyUnusable() != "" {
+// HostRefusals say why a host cannot defragment now. It must be able to go down, and be healthy itself.
+func (d Defrag) HostRefusals(in Inputs, host string) []Refusal {
+	refusals := CanGoDown(in, host, d.By)
+	if in.View.WhyUnusable() != "" {
 		return refusals
 	}
 	refusals = only(refusals, func(f Refusal) bool {
@@ -128,8 +136,8 @@ func (r Rollout) Refusals(in Inputs, host string) []Refusal {
 		}
 		// A member that was silent only because it defragmented has not restarted. To wait for the
 		// comparison of a big database would cost a quarter of an hour for each.
-		defragmented := slices.ContainsFunc(r.Hosts, func(h RolloutHost) bool { return h.Host == f.Subject && h.State == HostDone })
-		return !(f.Code == DataUncompared && defragmented) && !(f.Code == NoTolerance && r.AllowPause)
+		defragmented := slices.Contains(d.Done, f.Subject)
+		return !(f.Code == DataUncompared && defragmented) && !(f.Code == NoTolerance && d.AllowPause)
 	})
 	for i := range refusals {
 		if refusals[i].Code == NoTolerance {
@@ -138,7 +146,7 @@ func (r Rollout) Refusals(in Inputs, host string) []Refusal {
 		}
 	}
 	if len(refusals) == 0 {
-		refusals = checkHostIsBack(in, host)
+		refusals = CheckHostIsBack(in, host)
 	}
 	// etcd would wait for the end of the snapshot, and serve nothing meanwhile.
 	if h := in.View.host(host); h != nil && h.Reachable && h.Facts.ScheduledSnapshot != nil && h.Facts.ScheduledSnapshot.Running {
@@ -147,102 +155,41 @@ func (r Rollout) Refusals(in Inputs, host string) []Refusal {
 	return finalizeRefusals(append(refusals, in.checkDefragNeeds(host)...), in)
 }
 
-// blocksDefrag reports whether a refusal is about defragmentation, and waiting does not lift it.
-func blocksDefrag(f Refusal) bool {
+// BlocksDefrag reports whether a refusal is about defragmentation, and waiting does not lift it.
+func BlocksDefrag(f Refusal) bool {
 	return f.Kind == Owner && slices.Contains([]Code{NoTolerance, UnsafeVersion, VersionSkew, DiskSpace}, f.Code)
 }
 
-// beginDefrag decides whether a host defragments now.
-func (r Rollout) beginDefrag(in Inputs, host string) RolloutStep {
-	m := in.View.voterOn(host)
-	switch {
-	case m == nil:
-		return RolloutStep{Do: MoveSkip, Host: host, Why: "it has lost its vote"}
-	case r.Automatic && !in.mayDefragAutomatically():
-		return RolloutStep{Do: MoveStop, Host: host, Why: advice.Textf("it began by itself, but that is off or paused now: %s",
-			advice.Run("suffrage mode")).Plain()}
-	}
-	refusals := r.Refusals(in, host)
-	if never := find(refusals, blocksDefrag); never != nil {
-		return RolloutStep{Do: MoveStop, Host: host, Why: never.String() + "; " + never.Next}
-	}
-	if len(refusals) > 0 {
-		return r.Hindered(in.Now, host, describeWait(refusals[0]))
-	}
-	return RolloutStep{Do: MoveBegin, Host: host, Size: m.DBSize}
-}
-
-// Defragmenting returns the rollout as it is stored right before a member gets the request to defragment. From
-// then on no controller sends it again, because it may be what crashed the member.
-func (r Rollout) Defragmenting(host string) Rollout {
-	r = r.Defragmented(host, "no controller saw its end")
-	r.Why = host + " defragments"
-	return r
-}
-
-// Defragmented returns the rollout with the member's answer to the request to defragment. failed is "" for a
-// success.
-func (r Rollout) Defragmented(host, failed string) Rollout {
-	r.Hosts = slices.Clone(r.Hosts)
-	h := find(r.Hosts, func(h RolloutHost) bool { return h.Host == host })
-	h.Given, h.Failed = true, failed
-	return r
-}
-
-// hasDefragFailed reports whether a host that is back has not defragmented. Without an answer, a smaller
-// file proves that it has.
-func (h RolloutHost) hasDefragFailed() bool { return h.Failed != "" && h.SizeAfter >= h.SizeBefore }
-
-// mayDefragAutomatically reports whether the controller may begin a defragmentation.
-func (in Inputs) mayDefragAutomatically() bool {
+// MayDefragAutomatically reports whether the controller may begin a defragmentation.
+func (in Inputs) MayDefragAutomatically() bool {
 	return in.Policy.Defrag && in.Policy.Mode == Active && OnlyByHand(in) == ""
 }
 
 // Fragmentation describes the first voter that is worth defragmenting, or returns "".
 func Fragmentation(v View) string {
-	m := find(respondingVoters(v), func(m Member) bool { return Fragmented(m.DBSize, m.DBInUse) })
+	m := lists.Find(respondingVoters(v), func(m Member) bool { return Fragmented(m.DBSize, m.DBInUse) })
 	if m == nil {
 		return ""
 	}
 	return fmt.Sprintf("the database of %s uses %s of its %s", m.Label(), formatBytes(m.DBInUse), formatBytes(m.DBSize))
 }
 
-// newAutomaticDefrag returns a rollout that defragments all voters, because their files are about equal.
-// Otherwise one that is just below the limit would wait for a day.
-func newAutomaticDefrag(in Inputs) Rollout {
-	return NewRollout(in, Rollout{
-		Work: Defragment, Automatic: true, NoDrain: true, By: ByController, Reason: Fragmentation(in.View),
-		For: fitness.Duration(15 * time.Minute), Soak: fitness.Duration(time.Minute),
-	})
-}
-
-// DueDefrag is the defragmentation that the controller begins by itself now, or nil. last is the stored
-// rollout, or nil.
-func DueDefrag(in Inputs, last *Rollout) *Rollout {
-	if !in.mayDefragAutomatically() || in.Request != nil || Fragmentation(in.View) == "" {
-		return nil
+// defragOfAllVoters is the defragmentation that the controller would begin.
+func defragOfAllVoters(v View) Defrag {
+	d := Defrag{By: ByController, Automatic: true, Left: v.hostsThat(func(h Host) bool { return v.VoterOn(h.Name) != nil })}
+	if len(d.Left) > 0 { // what blocks one voter for good blocks them all
+		d.Next = d.Left[0]
 	}
-	// The stored rollout must stay while the owner can continue it, and while its window is open.
-	if last != nil && (last.GoesOn(in.Now) || in.Now.Before(last.Until)) {
-		return nil
-	}
-	if last != nil && last.Work == Defragment && in.Now.Sub(last.Ended) < defragInterval {
-		return nil
-	}
-	r := newAutomaticDefrag(in)
-	if len(r.CanDefragment(in)) > 0 {
-		return nil
-	}
-	return &r
+	return d
 }
 
 // warnDefrag says that mode active would defragment, or what the owner must do before it can.
 func warnDefrag(in Inputs) []advice.Text {
 	why := Fragmentation(in.View)
-	if !in.Policy.Defrag || why == "" || in.View.whyUnusable() != "" {
+	if !in.Policy.Defrag || why == "" || in.View.WhyUnusable() != "" {
 		return nil
 	}
-	if f := find(newAutomaticDefrag(in).CanDefragment(in), blocksDefrag); f != nil {
+	if f := lists.Find(defragOfAllVoters(in.View).Refusals(in), BlocksDefrag); f != nil {
 		return []advice.Text{advice.Textf("%s, but Suffrage cannot defragment it: %s; %s", why, f.Summary, f.NextStep())}
 	}
 	if in.Policy.Mode != Active {

@@ -1,4 +1,4 @@
-package membership
+package rollout
 
 import (
 	"cmp"
@@ -8,27 +8,9 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
+	"suffrage/membership"
 )
-
-// Saver is a voter of which a snapshot can be saved, if possible one with room, and not the leader; "" if there is
-// none. Its agent saves it, except where somebody else runs etcd.
-func Saver(in Inputs) (host string) {
-	for _, m := range in.View.Voters() {
-		h := in.View.host(m.Host)
-		agent := !in.Policy.Distro().MovesVotes || h != nil && h.Reachable && h.Facts.Server != nil
-		if !m.Responding || !agent || in.View.isDamaged(m.Host) {
-			continue
-		}
-		hasRoom := in.View.hasSnapshotRoom(m.Host)
-		if host == "" || hasRoom {
-			host = m.Host
-		}
-		if hasRoom && m.ID != in.View.Leader() {
-			return host
-		}
-	}
-	return host
-}
 
 // Move is the next thing that a rollout does.
 type Move string
@@ -47,8 +29,8 @@ const (
 	MoveEnd    Move = "end"    // all hosts are done
 )
 
-// RolloutStep is a Move, the host that it concerns, and the reason.
-type RolloutStep struct {
+// Step is a Move, the host that it concerns, and the reason.
+type Step struct {
 	Do   Move
 	Host string
 	Why  string
@@ -70,21 +52,21 @@ const (
 
 // StopRestored is the step for a rollout that came back with a snapshot. The hosts may have done
 // its work since, and that work may be the reason for the restore.
-func StopRestored() RolloutStep {
-	return RolloutStep{Do: MoveStop, Why: "the cluster was restored or reset, so hosts may have done this work already"}
+func StopRestored() Step {
+	return Step{Do: MoveStop, Why: "the cluster was restored or reset, so hosts may have done this work already"}
 }
 
 // Next decides the next step. ran is what the host under way knows of the program, for run.
-func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
-	if in.View.isClusterReplaced() {
+func (r Rollout) Next(in membership.Inputs, ran Ran) Step {
+	if in.View.IsClusterReplaced() {
 		return StopRestored()
 	}
 	h := r.Current()
 	if h == nil {
 		return r.beginNextHost(in)
 	}
-	step := func(do Move, why string) RolloutStep { return RolloutStep{Do: do, Host: h.Host, Why: why} }
-	if in.View.whyUnusable() == "" && in.View.host(h.Host) == nil {
+	step := func(do Move, why string) Step { return Step{Do: do, Host: h.Host, Why: why} }
+	if in.View.WhyUnusable() == "" && hostOf(in, h.Host) == nil {
 		return step(MoveSkip, "it has left the fleet")
 	}
 	back := !h.Back.IsZero()
@@ -105,15 +87,15 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 		}
 		lacks = r.remainingWork(in, *h, ran)
 		mayLackOrder := lacks != "" && !h.Given && !ran.Runs && isSameBoot
-		if mayLackOrder && !timedOut && !in.View.isSilent(h.Host) && in.Now.Sub(r.Moved) > reportTimeout {
-			return RolloutStep{Do: MoveOrder, Host: h.Host, Why: "nobody knows whether it has the order", bootID: bootID}
+		if mayLackOrder && !timedOut && !in.View.IsSilent(h.Host) && in.Now.Sub(r.Moved) > reportTimeout {
+			return Step{Do: MoveOrder, Host: h.Host, Why: "nobody knows whether it has the order", bootID: bootID}
 		}
 	}
-	refusals := checkHostIsBack(in, h.Host)
+	refusals := membership.CheckHostIsBack(in, h.Host)
 	if lacks == "" && len(refusals) > 0 {
 		lacks, figures = describeWait(refusals[0]), refusals[0].String()
 	}
-	if lacks == "" && h.State == HostWorks && r.Work == RestartEtcd && in.View.host(h.Host).hasOldSettings() {
+	if lacks == "" && h.State == HostWorks && r.Work == RestartEtcd && hasOldSettings(*hostOf(in, h.Host)) {
 		lacks = "its agent still has its old settings"
 		if !timedOut {
 			return step(MoveReload, lacks)
@@ -128,12 +110,12 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 		return step(MoveWait, lacks)
 	case !back:
 		s := step(MoveBack, "it is healthy")
-		if m := in.View.voterOn(h.Host); m != nil && r.Work == Defragment {
+		if m := in.View.VoterOn(h.Host); m != nil && r.Work == Defragment {
 			s.Size = m.DBSize
 		}
 		return s
 	case h.hasDefragFailed():
-		return RolloutStep{Do: MoveStop, Host: h.Host, Why: h.Host + " is healthy, but did not defragment: " + h.Failed, Again: true}
+		return Step{Do: MoveStop, Host: h.Host, Why: h.Host + " is healthy, but did not defragment: " + h.Failed, Again: true}
 	case in.Now.Sub(h.Back) < r.Soak.Std():
 		return step(MoveWait, fmt.Sprintf("%s is healthy, and must stay so for %s", h.Host, r.Soak))
 	case r.To != nil:
@@ -143,25 +125,19 @@ func (r Rollout) Next(in Inputs, ran Ran) RolloutStep {
 }
 
 // bootIDOf returns the boot of a host that runs a program, or "" for other work. An agent that has just started reports none.
-func (r Rollout) bootIDOf(in Inputs, host string) string {
-	if h := in.View.host(host); h != nil && r.Work == RunProgram {
+func (r Rollout) bootIDOf(in membership.Inputs, host string) string {
+	if h := hostOf(in, host); h != nil && r.Work == RunProgram {
 		return h.Facts.System.BootID
 	}
 	return ""
 }
 
-// checkHostIsBack says why a host is not back yet. The next host waits until the data were compared (CanGoDown),
-// because that can take longer than a host may be away.
-func checkHostIsBack(in Inputs, host string) []Refusal {
-	return only(Returning(in, host), func(r Refusal) bool { return r.Code != DataUncompared })
-}
-
 // verifyUpgrade stops the rollout if a host does not run the new version after its work, or the upgrade cannot
 // go on. It waits a minute first, because agents and Nodes report a new version late.
-func (r Rollout) verifyUpgrade(in Inputs, h RolloutHost) RolloutStep {
-	s := RolloutStep{Do: MoveDone, Host: h.Host}
+func (r Rollout) verifyUpgrade(in membership.Inputs, h Host) Step {
+	s := Step{Do: MoveDone, Host: h.Host}
 	runs := r.To.On(in.View, h.Host) // a host without a vote runs no etcd
-	refusals := CanUpgrade(in, *r.To)
+	refusals := membership.CanUpgrade(in, *r.To)
 	switch {
 	case runs != "" && !r.To.Reached(in.View, h.Host):
 		s.Do, s.Why, s.Again = MoveStop, fmt.Sprintf("%s has done its work, but it runs %s and not %s", h.Host, runs, r.To), true
@@ -169,14 +145,14 @@ func (r Rollout) verifyUpgrade(in Inputs, h RolloutHost) RolloutStep {
 		s.Do, s.Why = MoveStop, refusals[0].String()
 	}
 	if s.Do == MoveStop && in.Now.Sub(h.Back) < r.Soak.Std()+reportTimeout {
-		return RolloutStep{Do: MoveWait, Host: h.Host, Why: s.Why}
+		return Step{Do: MoveWait, Host: h.Host, Why: s.Why}
 	}
 	return s
 }
 
 // remainingWork says what is left of a host's work, or returns "" if it is done.
-func (r Rollout) remainingWork(in Inputs, h RolloutHost, ran Ran) string {
-	there := in.View.host(h.Host)
+func (r Rollout) remainingWork(in membership.Inputs, h Host, ran Ran) string {
+	there := hostOf(in, h.Host)
 	switch {
 	case r.Work == Defragment && !h.Given:
 		return "it has not defragmented yet"
@@ -195,26 +171,26 @@ func (r Rollout) remainingWork(in Inputs, h RolloutHost, ran Ran) string {
 
 // beginNextHost decides the step while no host is under way: the next host begins, waits or is left out, or the
 // rollout ends.
-func (r Rollout) beginNextHost(in Inputs) RolloutStep {
-	if in.View.whyUnusable() != "" {
-		return RolloutStep{Do: MoveWait, Why: in.View.whyUnusable()}
+func (r Rollout) beginNextHost(in membership.Inputs) Step {
+	if in.View.WhyUnusable() != "" {
+		return Step{Do: MoveWait, Why: in.View.WhyUnusable()}
 	}
 	next := r.nextHost(in)
 	switch {
 	case next == nil:
-		return RolloutStep{Do: MoveEnd}
+		return Step{Do: MoveEnd}
 	case r.StopBy != "":
-		return RolloutStep{Do: MoveStop, Why: "stopped by " + r.StopBy}
+		return Step{Do: MoveStop, Why: "stopped by " + r.StopBy}
 	}
-	step := func(do Move, why string) RolloutStep { return RolloutStep{Do: do, Host: next.Host, Why: why} }
-	skip := func(why string) RolloutStep {
-		if refusals := checkHostIsBack(in, next.Host); r.tookDown(in, next.Host) && len(refusals) > 0 {
+	step := func(do Move, why string) Step { return Step{Do: do, Host: next.Host, Why: why} }
+	skip := func(why string) Step {
+		if refusals := membership.CheckHostIsBack(in, next.Host); r.tookDown(in, next.Host) && len(refusals) > 0 {
 			// Its work failed, and it may be broken.
 			return r.Hindered(in.Now, next.Host, describeWait(refusals[0]))
 		}
 		return step(MoveSkip, why)
 	}
-	h := in.View.host(next.Host)
+	h := hostOf(in, next.Host)
 	switch {
 	case h == nil:
 		return step(MoveSkip, "it has left the fleet")
@@ -227,15 +203,15 @@ func (r Rollout) beginNextHost(in Inputs) RolloutStep {
 		return skip("it needs no reboot")
 	case !r.Until.IsZero() && in.Now.After(r.Until):
 		return step(MoveStop, "the maintenance window is over")
-	case !r.Until.IsZero() && OnlyByHand(in) != "":
-		return step(MoveWait, OnlyByHand(in))
+	case !r.Until.IsZero() && membership.OnlyByHand(in) != "":
+		return step(MoveWait, membership.OnlyByHand(in))
 	}
 	if r.To != nil {
 		// A restart is for what was installed before: the agent runs it already.
 		if r.Work != RestartEtcd && r.To.Reached(in.View, next.Host) {
 			return skip("it runs " + r.To.String() + " already")
 		}
-		if refusals := CanUpgrade(in, *r.To); len(refusals) > 0 {
+		if refusals := membership.CanUpgrade(in, *r.To); len(refusals) > 0 {
 			return step(MoveStop, refusals[0].String())
 		}
 	}
@@ -243,60 +219,70 @@ func (r Rollout) beginNextHost(in Inputs) RolloutStep {
 	if !h.Reachable {
 		lacks = "its agent does not answer"
 	}
-	switch votes := in.View.voterOn(next.Host) != nil; {
+	switch votes := in.View.VoterOn(next.Host) != nil; {
 	case lacks != "" && (votes || !h.Reachable && in.Now.Sub(r.Moved) < reportTimeout):
 		return r.Hindered(in.Now, next.Host, lacks)
 	case lacks != "":
 		return step(MovePass, lacks)
 	}
-	refusals := CanGoDown(in, next.Host, r.ID)
-	needsOwner := func(r Refusal) bool { return r.Code == NoTolerance || r.Code == StartWouldFail }
-	if never := find(refusals, needsOwner); never != nil {
+	refusals := membership.CanGoDown(in, next.Host, r.ID)
+	needsOwner := func(r membership.Refusal) bool {
+		return r.Code == membership.NoTolerance || r.Code == membership.StartWouldFail
+	}
+	if never := lists.Find(refusals, needsOwner); never != nil {
 		return step(MoveStop, never.String()+"; "+never.Next)
 	}
 	if len(refusals) > 0 {
 		return r.Hindered(in.Now, next.Host, describeWait(refusals[0]))
 	}
-	return RolloutStep{Do: MoveBegin, Host: next.Host, bootID: r.bootIDOf(in, next.Host)}
+	return Step{Do: MoveBegin, Host: next.Host, bootID: r.bootIDOf(in, next.Host)}
+}
+
+// Refusals say why the rollout cannot take a host down now.
+func (r Rollout) Refusals(in membership.Inputs, host string) []membership.Refusal {
+	if r.Work == Defragment {
+		return r.asDefrag(in).HostRefusals(in, host)
+	}
+	return membership.CanGoDown(in, host, r.ID)
 }
 
 // isHeldByPause reports whether a pause came after the owner began the rollout. It compares no clocks, because the
 // two commands may run on different hosts. A rollout that began by itself follows OnlyByHand instead.
-func (r Rollout) isHeldByPause(in Inputs) bool {
+func (r Rollout) isHeldByPause(in membership.Inputs) bool {
 	byOwner := !r.Automatic && r.Until.IsZero()
-	return byOwner && in.Policy.isPaused() && (r.DuringPause.IsZero() || !r.DuringPause.Equal(in.Policy.Paused.At))
+	return byOwner && in.Policy.IsPaused() && (r.DuringPause.IsZero() || !r.DuringPause.Equal(in.Policy.Paused.At))
 }
 
 // describeWait puts a refusal into words by its advice. It leaves out the detail, whose figures change all the
 // time.
-func describeWait(r Refusal) string {
+func describeWait(r membership.Refusal) string {
 	r.Detail = r.Next
 	return r.String()
 }
 
 // Hindered is the step if the next host cannot begin: wait, and stop after an hour.
-func (r Rollout) Hindered(now time.Time, host, why string) RolloutStep {
+func (r Rollout) Hindered(now time.Time, host, why string) Step {
 	if now.Sub(r.Moved) > nextHostTimeout {
-		return RolloutStep{Do: MoveStop, Host: host, Why: fmt.Sprintf("%s could not begin for %s: %s", host, nextHostTimeout, why)}
+		return Step{Do: MoveStop, Host: host, Why: fmt.Sprintf("%s could not begin for %s: %s", host, nextHostTimeout, why)}
 	}
-	return RolloutStep{Do: MoveWait, Host: host, Why: why}
+	return Step{Do: MoveWait, Host: host, Why: why}
 }
 
 // tookDown reports whether a host is in maintenance for this rollout.
-func (r Rollout) tookDown(in Inputs, host string) bool {
-	return in.isInMaintenance(host) && in.DowntimeOf(host).By == r.ID
+func (r Rollout) tookDown(in membership.Inputs, host string) bool {
+	return in.DowntimeOf(host) != nil && in.DowntimeOf(host).By == r.ID
 }
 
 // nextHost returns the host whose turn it is: hosts without a vote come first and the leader last. For an upgrade
 // of Kubernetes the servers come first, because no kubelet may be newer than its API server. A host on which
 // the work failed is still in maintenance, so it comes before all.
-func (r Rollout) nextHost(in Inputs) *RolloutHost {
-	rank := func(h RolloutHost) int {
-		m := in.View.voterOn(h.Host)
+func (r Rollout) nextHost(in membership.Inputs) *Host {
+	rank := func(h Host) int {
+		m := in.View.VoterOn(h.Host)
 		switch {
 		case r.tookDown(in, h.Host):
 			return -1
-		case m == nil && r.To != nil && r.To.What == K3s:
+		case m == nil && r.To != nil && r.To.What == membership.K3s:
 			return 3
 		case m == nil:
 			return 0
@@ -305,7 +291,7 @@ func (r Rollout) nextHost(in Inputs) *RolloutHost {
 		}
 		return 1
 	}
-	var best *RolloutHost
+	var best *Host
 	for i := range r.Hosts {
 		h := &r.Hosts[i]
 		if h.State != HostWaits {
@@ -319,9 +305,9 @@ func (r Rollout) nextHost(in Inputs) *RolloutHost {
 }
 
 // Done is the rollout after a step was carried out. given tells that the host has its order.
-func (r Rollout) Done(s RolloutStep, now time.Time, before string, given bool) Rollout {
+func (r Rollout) Done(s Step, now time.Time, before string, given bool) Rollout {
 	r.Hosts, r.Why = slices.Clone(r.Hosts), s.Why
-	h := find(r.Hosts, func(h RolloutHost) bool { return h.Host == s.Host })
+	h := lists.Find(r.Hosts, func(h Host) bool { return h.Host == s.Host })
 	if s.Again {
 		h.State = HostWaits
 	}
@@ -348,9 +334,17 @@ func (r Rollout) Done(s RolloutStep, now time.Time, before string, given bool) R
 	case MoveDone:
 		h.State, r.Moved = HostDone, now
 	case MoveStop:
-		r.State, r.Ended = RolloutStopped, now
+		r.State, r.Ended = Stopped, now
 	case MoveEnd:
-		r.State, r.Ended = RolloutDone, now
+		r.State, r.Ended = Done, now
 	}
 	return r
+}
+
+// hostOf returns the host with that name, or nil.
+func hostOf(in membership.Inputs, name string) *membership.Host {
+	if h, known := in.View.HostNamed(name); known {
+		return &h
+	}
+	return nil
 }

@@ -1,4 +1,6 @@
-package membership
+// Package rollout is the state machine that does the same work on one host after the other: a reboot, a restart, the
+// owner's program or a defragmentation. It is pure. Package membership has the guards that it asks.
+package rollout
 
 import (
 	"errors"
@@ -9,6 +11,8 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
+	"suffrage/membership"
 )
 
 // Work is what a rollout does on each host.
@@ -23,14 +27,14 @@ const (
 	// RunProgram runs a program that the host's owner has put there.
 	RunProgram Work = "run"
 	// Defragment shrinks the database file of the host's voter.
-	Defragment Work = "defrag"
+	Defragment Work = membership.DefragTask
 )
 
 // Unable says what a host's settings lack for the work. If they lack nothing, or nobody knows, it is "".
-func (w Work) Unable(h Host) string { return w.ExplainUnable(h).Plain() }
+func (w Work) Unable(h membership.Host) string { return w.ExplainUnable(h).Plain() }
 
 // ExplainUnable is Unable as a value.
-func (w Work) ExplainUnable(h Host) advice.Text {
+func (w Work) ExplainUnable(h membership.Host) advice.Text {
 	switch {
 	case !h.Reachable:
 	case w == RebootHost && h.Facts.System.NoReboot:
@@ -49,13 +53,13 @@ const AllowReboots = "sudo suffrage config set --local agent.reboot true"
 var AllowRebootsCommand = advice.Sudo("suffrage config set --local agent.reboot true")
 
 // RestartsEtcd reports whether the rollout restarts an etcd on the host.
-func (r Rollout) RestartsEtcd(in Inputs, host string) bool {
-	return r.Work == RestartEtcd && in.Policy.Distro().MovesVotes && in.View.voterOn(host) != nil
+func (r Rollout) RestartsEtcd(in membership.Inputs, host string) bool {
+	return r.Work == RestartEtcd && in.Policy.Distro().MovesVotes && in.View.VoterOn(host) != nil
 }
 
 // Unable says what a host's settings lack for this rollout, or returns "". An agent needs no permission to
 // restart only itself.
-func (r Rollout) Unable(in Inputs, h Host) string {
+func (r Rollout) Unable(in membership.Inputs, h membership.Host) string {
 	if r.Work == RestartEtcd && !r.RestartsEtcd(in, h.Name) {
 		return ""
 	}
@@ -63,26 +67,17 @@ func (r Rollout) Unable(in Inputs, h Host) string {
 }
 
 // hasOldSettings reports whether the host's settings have changed since its agent started.
-func (h Host) hasOldSettings() bool {
+func hasOldSettings(h membership.Host) bool {
 	return h.Facts.Settings != nil && len(h.Facts.Settings.Pending) > 0
 }
 
-// hasOldController reports whether a controller may lead that can restart only etcd. It would stop
-// at a host without one.
-func (in Inputs) hasOldController() bool {
-	return slices.ContainsFunc(in.Controllers, func(name string) bool {
-		h := in.View.host(name)
-		return h != nil && h.Reachable && h.Facts.Settings == nil
-	})
-}
-
-// RolloutState is how far a rollout is.
-type RolloutState string
+// State is how far a rollout is.
+type State string
 
 const (
-	RolloutRuns    RolloutState = "running"
-	RolloutStopped RolloutState = "stopped"
-	RolloutDone    RolloutState = "done"
+	Running State = "running"
+	Stopped State = "stopped"
+	Done    State = "done"
 )
 
 // Rollout is the same work on every host, one after the other. It is stored, so it goes on when the
@@ -93,7 +88,7 @@ type Rollout struct {
 	// Program is the name of the program, for run.
 	Program string `json:"program,omitempty"`
 	// To is the version that the fleet gets, if the owner named one.
-	To *Upgrade `json:"to,omitempty"`
+	To *membership.Upgrade `json:"to,omitempty"`
 	// Only has the hosts that the owner named for a restart, sorted. It is empty for the whole fleet.
 	Only []string `json:"only,omitempty"`
 	// WhenRequired: hosts that need no reboot are passed over.
@@ -118,15 +113,15 @@ type Rollout struct {
 	Begun       time.Time `json:"begun"`
 	Ended       time.Time `json:"ended,omitzero"`
 	// Moved is when a host was last begun or done, or the rollout was continued.
-	Moved time.Time    `json:"moved"`
-	State RolloutState `json:"state"`
+	Moved time.Time `json:"moved"`
+	State State     `json:"state"`
 	// Why is the reason that it waits or stopped.
 	Why string `json:"why,omitempty"`
 	// StopBy is who asked to stop it. The host that is under way is still brought to its end.
 	StopBy string `json:"stop_by,omitempty"`
 	// Snapshot is the host that saved a snapshot before the first host.
-	Snapshot string        `json:"snapshot,omitempty"`
-	Hosts    []RolloutHost `json:"hosts"`
+	Snapshot string `json:"snapshot,omitempty"`
+	Hosts    []Host `json:"hosts"`
 }
 
 // MayUpgrade reports whether the rollout can change a version. Suffrage does not know what the owner's program does.
@@ -144,8 +139,8 @@ const (
 	HostPassed  HostState = "passed-over"
 )
 
-// RolloutHost is one host of a rollout.
-type RolloutHost struct {
+// Host is one host of a rollout.
+type Host struct {
 	Host  string    `json:"host"`
 	State HostState `json:"state"`
 	// Why is the reason that it was passed over.
@@ -211,31 +206,31 @@ func (r Rollout) Validate() error {
 	return nil
 }
 
-// NewRollout returns the rollout as it begins now, with an ID and all hosts on which it has something to do.
-func NewRollout(in Inputs, r Rollout) Rollout {
+// New returns the rollout as it begins now, with an ID and all hosts on which it has something to do.
+func New(in membership.Inputs, r Rollout) Rollout {
 	r.ID = "rollout-" + strings.ToLower(in.Now.UTC().Format("20060102t150405"))
-	r.Begun, r.Moved, r.State = in.Now, in.Now, RolloutRuns
-	if in.Policy.isPaused() {
+	r.Begun, r.Moved, r.State = in.Now, in.Now, Running
+	if in.Policy.IsPaused() {
 		r.DuringPause = in.Policy.Paused.At
 	}
 	for _, h := range in.View.Hosts {
 		if r.hasWorkOn(in, h) {
-			r.Hosts = append(r.Hosts, RolloutHost{Host: h.Name, State: HostWaits})
+			r.Hosts = append(r.Hosts, Host{Host: h.Name, State: HostWaits})
 		}
 	}
 	return r
 }
 
 // hasWorkOn reports whether the rollout has something to do on a host.
-func (r Rollout) hasWorkOn(in Inputs, h Host) bool {
+func (r Rollout) hasWorkOn(in membership.Inputs, h membership.Host) bool {
 	if len(r.Only) > 0 && !slices.Contains(r.Only, h.Name) {
 		return false
 	}
 	switch r.Work {
 	case RestartEtcd:
-		return r.RestartsEtcd(in, h.Name) || h.hasOldSettings() && !in.hasOldController()
+		return r.RestartsEtcd(in, h.Name) || hasOldSettings(h)
 	case Defragment:
-		return in.View.voterOn(h.Name) != nil
+		return in.View.VoterOn(h.Name) != nil
 	}
 	return true
 }
@@ -243,14 +238,14 @@ func (r Rollout) hasWorkOn(in Inputs, h Host) bool {
 // GoesOn reports whether the command that began the rollout can continue it: it stopped in the last day. A
 // maintenance window begins a new one each time.
 func (r Rollout) GoesOn(now time.Time) bool {
-	return r.State == RolloutStopped && r.Until.IsZero() && now.Sub(r.Ended) < 24*time.Hour
+	return r.State == Stopped && r.Until.IsZero() && now.Sub(r.Ended) < 24*time.Hour
 }
 
 // Continues reports whether this new rollout does the same as an earlier one that can go on.
 func (r Rollout) Continues(other Rollout) bool {
-	to := func(u *Upgrade) Upgrade {
+	to := func(u *membership.Upgrade) membership.Upgrade {
 		if u == nil {
-			return Upgrade{}
+			return membership.Upgrade{}
 		}
 		return *u
 	}
@@ -265,7 +260,7 @@ func (r Rollout) Continues(other Rollout) bool {
 // Continue goes on with the hosts that are not done, as the newer rollout says. Hosts that joined take part.
 func (r Rollout) Continue(newer Rollout) Rollout {
 	now := newer.Begun
-	r.State, r.Why, r.StopBy, r.Ended, r.Moved = RolloutRuns, "", "", time.Time{}, now
+	r.State, r.Why, r.StopBy, r.Ended, r.Moved = Running, "", "", time.Time{}, now
 	r.By, r.Reason, r.For, r.Soak, r.Until = newer.By, newer.Reason, newer.For, newer.Soak, newer.Until
 	r.NoDrain, r.DeleteEmptyDirData = newer.NoDrain, newer.DeleteEmptyDirData
 	r.Automatic, r.AllowPause, r.Only, r.DuringPause = newer.Automatic, newer.AllowPause, newer.Only, newer.DuringPause
@@ -284,7 +279,7 @@ func (r Rollout) Continue(newer Rollout) Rollout {
 		}
 	}
 	for _, h := range newer.Hosts {
-		if find(r.Hosts, func(there RolloutHost) bool { return there.Host == h.Host }) == nil {
+		if lists.Find(r.Hosts, func(there Host) bool { return there.Host == h.Host }) == nil {
 			r.Hosts = append(r.Hosts, h)
 		}
 	}
@@ -301,15 +296,15 @@ func (r Rollout) String() string {
 
 // Unfinished reports whether the owner should know of it: it runs, or it stopped by itself in the last day.
 func (r Rollout) Unfinished(now time.Time) bool {
-	return r.State == RolloutRuns || r.StopBy == "" && r.GoesOn(now)
+	return r.State == Running || r.StopBy == "" && r.GoesOn(now)
 }
 
 // Task names the work in a host's downtime, such as "run NAME". The host's agent compares it with its order.
 func (r Rollout) Task() string { return strings.TrimSpace(string(r.Work) + " " + r.Program) }
 
 // Current is the host that is under way, or nil.
-func (r Rollout) Current() *RolloutHost {
-	return find(r.Hosts, func(h RolloutHost) bool { return h.State == HostWorks || h.State == HostSoaks })
+func (r Rollout) Current() *Host {
+	return lists.Find(r.Hosts, func(h Host) bool { return h.State == HostWorks || h.State == HostSoaks })
 }
 
 // Left are the hosts that are not done.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // Upgrade is the version to which the fleet goes, host by host.
@@ -52,7 +53,7 @@ func (u Upgrade) programName() string {
 
 // On is the version that runs on a host, or "" if nobody reports it.
 func (u Upgrade) On(v View, host string) string {
-	if m := find(v.Members, func(m Member) bool { return m.Host == host }); u.What == etcdProgram && m != nil {
+	if m := lists.Find(v.Members, func(m Member) bool { return m.Host == host }); u.What == etcdProgram && m != nil {
 		return m.Version
 	}
 	h := v.host(host)
@@ -82,7 +83,7 @@ func (u Upgrade) Reached(v View, host string) bool {
 // The name of a K3s, or of a Suffrage that runs etcd, does not tell which etcd it brings. So that
 // etcd is judged once the first host reports it.
 func CanUpgrade(in Inputs, to Upgrade) []Refusal {
-	if why := in.View.whyUnusable(); why != "" {
+	if why := in.View.WhyUnusable(); why != "" {
 		return []Refusal{in.View.unusableRefusal(why)}
 	}
 	var refusals []Refusal
