@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // certificateMargin is how long before its expiry a certificate gets a warning. Certificates that a person
@@ -58,7 +59,7 @@ func (in Inputs) describeExpiredCert(h *Host) string {
 	if h.Facts.Endpoint != nil { // the agent tells the earlier of the two
 		what = "its host.crt or datastore.crt"
 	}
-	return what + " expired on " + formatTime(time.UnixMicro(h.Facts.CertificateExpires))
+	return what + " expired on " + text.ShortUTC(time.UnixMicro(h.Facts.CertificateExpires))
 }
 
 // renewAdvice tells the owner how to renew the expired certificates of hosts. All hosts of a fleet renew theirs

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
-	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/text"
@@ -12,9 +11,6 @@ import (
 
 // formatVoters returns "1 voter" or "3 voters".
 func formatVoters(n int) string { return text.Count(n, "voter") }
-
-// formatTime writes a time for a reader in any zone: "3 Mar 14:05 UTC".
-func formatTime(t time.Time) string { return t.UTC().Format("2 Jan 15:04 UTC") }
 
 // formatBytes writes a size with its unit, such as MiB.
 func formatBytes(n int64) string { return fitness.Figure(n).Text("B") }

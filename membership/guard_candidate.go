@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // need is one condition for a host that gets a vote: a row of the table below.
@@ -242,7 +243,8 @@ func needNode(a *assessment, h *Host, _ vacancy) *Refusal {
 	if since.IsZero() || a.in.Now.Sub(since) >= window {
 		return nil
 	}
-	return new(hold(HostNotReady, "", "its Node has been Ready only since "+formatTime(since), "wait until "+formatTime(since.Add(window))))
+	return new(hold(HostNotReady, "", "its Node has been Ready only since "+text.ShortUTC(since),
+		"wait until "+text.ShortUTC(since.Add(window))))
 }
 
 // needNoCordon keeps an automatic vote from a cordoned host, because its owner may be about to switch it off.
@@ -289,7 +291,7 @@ func needNoQuarantine(a *assessment, h *Host, _ vacancy) *Refusal {
 		return nil
 	}
 	return new(hold(Quarantine, "", why+", so it is in quarantine",
-		advice.Textf("wait until %s, or end it now: %s", formatTime(until), advice.Run("suffrage clear-quarantine %s", h.Name))))
+		advice.Textf("wait until %s, or end it now: %s", text.ShortUTC(until), advice.Run("suffrage clear-quarantine %s", h.Name))))
 }
 
 // needPaths requires that the host reaches the leader, through which it joins, and every voter

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // maxViewAge is the age from which nothing is decided on a view. The controller takes a new
@@ -26,7 +27,7 @@ func checkView(in Inputs) []Refusal {
 	case age > maxViewAge:
 		return []Refusal{hold(MembershipUnknown, "",
 			fmt.Sprintf("the cluster was last read at %s, %s ago; the limit is %s",
-				formatTime(in.View.At), age.Round(time.Second), maxViewAge), next)}
+				text.ShortUTC(in.View.At), age.Round(time.Second), maxViewAge), next)}
 	case len(in.View.Hosts) == 0:
 		return []Refusal{hold(MembershipUnknown, "", "no hosts are known", next)}
 	}
@@ -169,7 +170,7 @@ func guardRemovals(in Inputs) []Refusal {
 	for _, r := range in.View.Removals {
 		if in.Open == nil || r.Operation != in.Open.ID {
 			out = append(out, owner(StaleRemoval, r.Host,
-				fmt.Sprintf("an earlier operation left a request to remove %s's member %s, made at %s", r.Host, r.Member, formatTime(r.At)),
+				fmt.Sprintf("an earlier operation left a request to remove %s's member %s, made at %s", r.Host, r.Member, text.ShortUTC(r.At)),
 				advice.Run("suffrage operations withdraw %s", r.Host)).withDetail(" ("+r.Operation+")"))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // guardData requires that all voters store the same data. A new member copies the leader's data,
@@ -57,8 +58,8 @@ func guardCompared(in Inputs) []Refusal {
 		}
 		if wait := comparisonTimeout - in.Now.Sub(since); wait > 0 {
 			refusals = append(refusals, hold(DataUncompared, m.Label(),
-				m.Label()+"'s data have not been compared with the other voters' since "+formatTime(since),
-				"wait for the next comparison, until "+formatTime(since.Add(comparisonTimeout))+
+				m.Label()+"'s data have not been compared with the other voters' since "+text.ShortUTC(since),
+				"wait for the next comparison, until "+text.ShortUTC(since.Add(comparisonTimeout))+
 					" at the latest (docs/7-background/swap.md#damaged-data)"))
 		}
 	}
@@ -113,5 +114,5 @@ func warnUncompared(in Inputs) []string {
 	}
 	return []string{fmt.Sprintf(
 		"the voters' data have not been compared since %s, so damage would go unnoticed (docs/7-background/swap.md#damaged-data)",
-		formatTime(d.At))}
+		text.ShortUTC(d.At))}
 }

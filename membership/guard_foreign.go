@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // guardForeign refuses if another controller adds and removes members too. Each would undo the
@@ -53,7 +54,7 @@ func guardLeases(in Inputs) []Refusal {
 		}
 		until := "until it releases it"
 		if !l.Until.IsZero() {
-			until = "until " + formatTime(l.Until)
+			until = "until " + text.ShortUTC(l.Until)
 		}
 		out = append(out, hold(LeaseHeld, "", fmt.Sprintf("another program, %q, holds the Lease %s %s", l.Holder, l.name(), until),
 			advice.Textf("let that program finish; if it is gone, release the Lease: %s",
@@ -76,7 +77,7 @@ func (in Inputs) leaseWarnings() []string {
 		case !l.isHeld(in.Now):
 			out = append(out, fmt.Sprintf(
 				"%q did not release the Lease %s, which expired at %s: Suffrage can take it once it has seen no renewal for the Lease's duration",
-				l.Holder, l.name(), formatTime(l.Until)))
+				l.Holder, l.name(), text.ShortUTC(l.Until)))
 		}
 	}
 	return out

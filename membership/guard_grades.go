@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // failedAfterStepDown returns the ID of the host's newest operation if that failed after the host's step down.
@@ -144,24 +145,24 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	case op == nil:
 		return owner(GradeNotFull, host, host+" is etcd-only, but no recorded operation made it so", up)
 	case op.By != ByController:
-		return owner(GradeNotFull, host, fmt.Sprintf("%s made %s etcd-only at %s", op.By, host, formatTime(op.Ended)), up)
+		return owner(GradeNotFull, host, fmt.Sprintf("%s made %s etcd-only at %s", op.By, host, text.ShortUTC(op.Ended)), up)
 	case a.in.Policy.RegradeHeadroom <= 0:
 		return owner(GradeNotFull, host,
 			fmt.Sprintf("the controller made %s etcd-only at %s, but automatic regrades are switched off now",
-				host, formatTime(op.Ended)), up)
+				host, text.ShortUTC(op.Ended)), up)
 	}
 	r, need := a.memory(host), a.memoryForStepUp(host)
 	now := "an unknown amount is"
 	if r.Band != fitness.Unknown {
 		now = r.Figure.Text("B") + " are"
 	}
-	after, urgent := " after "+formatTime(op.Ended.Add(minEtcdOnlyTime))+",", a.delayedRepair(host) != ""
+	after, urgent := " after "+text.ShortUTC(op.Ended.Add(minEtcdOnlyTime))+",", a.delayedRepair(host) != ""
 	if urgent {
 		after = ""
 	}
 	refusal := hold(GradeNotFull, host,
 		fmt.Sprintf("%s has been etcd-only since %s, because memory was short; it becomes full again%s when %s have been available for %s; %s available now",
-			host, formatTime(op.Ended), after, need.Text("B"), a.in.Policy.holdTime(), now),
+			host, text.ShortUTC(op.Ended), after, need.Text("B"), a.in.Policy.holdTime(), now),
 		advice.Textf("%s%s%s", wait, up, a.orSwapAdvice(host)))
 	refusal.Figures = []Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}
 	switch { // waiting does not help
@@ -169,7 +170,7 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 		refusal.leaveToOwner(advice.Textf("free some memory on %s, or: %s%s", host, up, a.orSwapAdvice(host)))
 	case urgent && a.isExemptFromRegrade(host):
 		return owner(GradeNotFull, host,
-			host+" has been etcd-only since "+formatTime(op.Ended)+", and Suffrage cannot make it full by itself now", up)
+			host+" has been etcd-only since "+text.ShortUTC(op.Ended)+", and Suffrage cannot make it full by itself now", up)
 	}
 	return refusal
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // firstQuarantine is the quarantine of a candidate after one failed swap. Each further failure in a
@@ -85,5 +86,5 @@ func guardRepeatedFailures(a *assessment, _ change) []Refusal {
 	}
 	return []Refusal{hold(CooldownRunning, "", fmt.Sprintf("the last %d operations could not change anything", n),
 		advice.Textf("see why: %s; fix that%s; automatic swaps resume at %s", advice.Run("suffrage operations show %s", last.ID),
-			a.in.swapClause(", then", "OUT", "IN"), formatTime(last.Ended.Add(rest)))).withDetail(": " + last.TurnedBack)}
+			a.in.swapClause(", then", "OUT", "IN"), text.ShortUTC(last.Ended.Add(rest)))).withDetail(": " + last.TurnedBack)}
 }

@@ -81,19 +81,19 @@ func guardLeaderMoves(a *assessment, c change) []Refusal {
 	if last.Error == "" && last.From == a.leader && stayedUp {
 		return []Refusal{owner(LeaderMovedBack, last.From,
 			fmt.Sprintf("Suffrage moved the leader from %s to %s at %s, but %[1]s leads again, so Suffrage leaves it there for a day",
-				last.From, last.To, formatTime(last.At)),
+				last.From, last.To, text.ShortUTC(last.At)),
 			advice.Textf("see etcd's log for why the leader changed; to move it again: %s", advice.Run("suffrage lead %s", last.To)))}
 	}
 	if len(moves) >= maxLeaderMoves {
 		return []Refusal{hold(LeaderRests, a.leader,
 			fmt.Sprintf("%s stays the leader, because the leader has moved %d times within a day", a.leader, len(moves)),
 			advice.Textf("it does not move before %s; to move it now: %s",
-				formatTime(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay)), advice.Run("suffrage lead %s", c.newLeader)))}
+				text.ShortUTC(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay)), advice.Run("suffrage lead %s", c.newLeader)))}
 	}
 	need := 2 * a.in.Policy.Window() << (len(moves) - 1)
 	r := hold(LeaderRests, a.leader,
 		fmt.Sprintf("the leader moved at %s, so %s hands over only if %s stays faster for %s",
-			formatTime(last.At), a.leader, c.newLeader, text.EstimateInWords(need)),
+			text.ShortUTC(last.At), a.leader, c.newLeader, text.EstimateInWords(need)),
 		advice.Textf("wait, or: %s", advice.Run("suffrage lead %s", c.newLeader)))
 	if since := refusalStartTimes(a.in)(r); a.in.Now.Sub(since) >= need {
 		return nil

@@ -33,8 +33,8 @@ func guardCooldown(a *assessment, c change) []Refusal {
 		return nil
 	}
 	return []Refusal{hold(CooldownRunning, "",
-		"after the last change Suffrage waits for "+text.EstimateInWords(until.Sub(a.in.Now))+" more", "wait until "+formatTime(until)).
-		withDetail(fmt.Sprintf(": %s at %s, and the cooldown is %s%s", what, formatTime(last), cooldown, c.planClause))}
+		"after the last change Suffrage waits for "+text.EstimateInWords(until.Sub(a.in.Now))+" more", "wait until "+text.ShortUTC(until)).
+		withDetail(fmt.Sprintf(": %s at %s, and the cooldown is %s%s", what, text.ShortUTC(last), cooldown, c.planClause))}
 }
 
 // guardPaused refuses while the owner has paused Suffrage. Exception: a removed server that comes back is fenced,
@@ -63,10 +63,10 @@ func guardScheduledSnapshots(a *assessment, c change) []Refusal {
 		}
 		next := time.UnixMicro(s.Next).Round(time.Second)
 		due := fmt.Sprintf("%s's scheduled snapshot is due at %s, and no change starts in the %s before it",
-			v, formatTime(next), text.EstimateInWords(margin.Std()))
+			v, text.ShortUTC(next), text.EstimateInWords(margin.Std()))
 		switch {
 		case s.Running:
-			due = fmt.Sprintf("%s has been saving its scheduled snapshot since %s", v, formatTime(next))
+			due = fmt.Sprintf("%s has been saving its scheduled snapshot since %s", v, text.ShortUTC(next))
 		case next.Sub(a.in.Now) > margin.Std(), a.isResizeUrgent(), isRepair:
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
+	"suffrage/internal/base/text"
 )
 
 // maxLag is how many entries a voter may be behind. Beyond it etcd sends the voter a whole snapshot
@@ -87,7 +88,7 @@ func silentVoterRefusal(in Inputs, host, program, err string, since time.Time, n
 		who = "Suffrage's agent on " + host
 	}
 	if !since.IsZero() && in.Now.Sub(since) > in.Policy.Window() {
-		return owner(VoterDown, host, fmt.Sprintf("%s has not answered since %s: %s", who, formatTime(since), err), next).about(program)
+		return owner(VoterDown, host, fmt.Sprintf("%s has not answered since %s: %s", who, text.ShortUTC(since), err), next).about(program)
 	}
 	return hold(VoterNotResponding, host, who+" does not answer: "+err, wait).about(program)
 }

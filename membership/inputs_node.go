@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // Node is what Kubernetes says of a host.
@@ -72,14 +73,14 @@ func (c Condition) Is() bool { return c.Status == "True" }
 
 // String is "False (KubeletNotReady) since 2026-07-01T12:00:00Z".
 func (c Condition) String() string {
-	text := c.Status
+	s := c.Status
 	if c.Reason != "" {
-		text += " (" + c.Reason + ")"
+		s += " (" + c.Reason + ")"
 	}
 	if !c.Since.IsZero() {
-		text += " since " + formatTime(c.Since)
+		s += " since " + text.ShortUTC(c.Since)
 	}
-	return text
+	return s
 }
 
 // checkNodeReady says that a host's Node is not Ready, or returns nil. A candidate is refused then. A

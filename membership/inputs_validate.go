@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/strict"
+	"suffrage/internal/base/text"
 )
 
 // problem is a value that inputs cannot have. The zero value means that all is well.
@@ -177,7 +178,7 @@ func absenceProblem(key string, a fitness.Absence) problem {
 	case a.From.IsZero():
 		return problem{key + "/from", "", "a time such as 2026-01-31T12:00:00Z"}
 	case a.To.Before(a.From):
-		return problem{key + "/to", "found " + formatTime(a.To), formatTime(a.From) + " or later"}
+		return problem{key + "/to", "found " + text.ShortUTC(a.To), text.ShortUTC(a.From) + " or later"}
 	}
 	return checkOneOf(key+"/cause", a.Cause, fitness.Stalled, fitness.Restarted, fitness.NotReady)
 }

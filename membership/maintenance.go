@@ -12,6 +12,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
+	"suffrage/internal/base/text"
 )
 
 // Downtime is a host that is in maintenance, for a reboot or a new disk. It holds the fleet's
@@ -70,7 +71,7 @@ func (d Downtime) Validate() error {
 
 // String is "in maintenance until 2026-03-01T14:00:00Z, by anna: new SSD".
 func (d Downtime) String() string {
-	text := "in maintenance until " + formatTime(d.Until) + ", by " + d.By
+	text := "in maintenance until " + text.ShortUTC(d.Until) + ", by " + d.By
 	if d.Reason != "" {
 		text += ": " + d.Reason
 	}

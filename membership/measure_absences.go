@@ -152,7 +152,7 @@ func (a *assessment) describePowerCuts(hosts []string) []advice.Text {
 	if len(hit) > fitness.MaxVoters {
 		hit = []string{text.Count(len(hit), "host")}
 	}
-	what := fmt.Sprintf("the shared outage of %s at %s", joinWithAnd(hit), formatTime(last.From))
+	what := fmt.Sprintf("the shared outage of %s at %s", joinWithAnd(hit), text.ShortUTC(last.From))
 	if len(cuts) == 1 {
 		return []advice.Text{advice.From(what + " counts against no host")}
 	}
@@ -195,10 +195,10 @@ func (a *assessment) judgeAbsences(h *Host) *fitness.Reading {
 		r.Since = earlier(r.Since, x.From)
 	}
 	r.Note = fmt.Sprintf("absent %d times since %s, for %s in all",
-		len(own), formatTime(r.Since), text.EstimateInWords(sum(own, absenceLength)))
+		len(own), text.ShortUTC(r.Since), text.EstimateInWords(sum(own, absenceLength)))
 	if len(own) == 1 {
 		r.Note = fmt.Sprintf("it slept or hung for %s from %s on, while a standby stayed up",
-			text.EstimateInWords(absenceLength(own[0])), formatTime(r.Since))
+			text.EstimateInWords(absenceLength(own[0])), text.ShortUTC(r.Since))
 	}
 	return r
 }

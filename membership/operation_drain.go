@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // drainStep is the step in which pods leave a host. In a swap it comes after the soak, so a new voter that
@@ -182,5 +183,5 @@ func (a *assessment) checkFailedDrains(host string) *Refusal {
 	}
 	return new(owner(DrainFailed, host, "Suffrage could not move "+host+"'s pods: "+last.describeDrainFailure(),
 		advice.Textf("fix what blocked the drain, then: %s; otherwise Suffrage tries again at %s",
-			advice.Run("suffrage clear-quarantine %s", host), formatTime(retry))))
+			advice.Run("suffrage clear-quarantine %s", host), text.ShortUTC(retry))))
 }

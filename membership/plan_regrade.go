@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // minEtcdOnlyTime is how long a server stays stepped down. Each step restarts a voter, and this limits
@@ -68,7 +69,7 @@ func (a *assessment) dueRegrades() []*Plan {
 		case mayStepUp && (!a.in.Now.Before(op.Ended.Add(minEtcdOnlyTime)) || a.delayedRepair(v) != ""):
 			need := a.memoryForStepUp(v)
 			why := fmt.Sprintf("%s is etcd-only since %s, and now has enough memory to be full: %s available, needs %s",
-				v, formatTime(op.Ended), r.Figure.Text("B"), need.Text("B"))
+				v, text.ShortUTC(op.Ended), r.Figure.Text("B"), need.Text("B"))
 			if repair := a.delayedRepair(v); repair != "" {
 				why += "; " + repair
 			}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // planRemoveDead plans the removal of a dead voter that the owner requested, or says what is against it.
@@ -56,7 +57,7 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 	stay := slices.Sorted(slices.Values(each(answering, Member.Label)))
 	why := q.describeReason(fmt.Sprintf("says that %s is gone for good", q.Dead))
 	if !x.Since.IsZero() {
-		why += fmt.Sprintf("; its member %s has not answered since %s", x.ID, formatTime(x.Since))
+		why += fmt.Sprintf("; its member %s has not answered since %s", x.ID, text.ShortUTC(x.Since))
 	}
 	why += fmt.Sprintf("; %s answer, and %d of the remaining %d are a quorum", strings.Join(stay, ", "), Quorum(n-1), n-1)
 	w.plan = &Plan{Out: q.Dead, Dead: true, OutMember: x.ID, Why: why,

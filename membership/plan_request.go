@@ -11,6 +11,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
+	"suffrage/internal/base/text"
 )
 
 // Request is what the owner asks for: a swap (Out and In), a number of voters (Target), the
@@ -202,7 +203,7 @@ func (a *assessment) checkRequestAge(q Request) []Refusal {
 		return nil
 	}
 	return []Refusal{rejected(RequestOld, "",
-		fmt.Sprintf("%s at %s, was not started within %s", q, formatTime(q.At), RequestTime),
+		fmt.Sprintf("%s at %s, was not started within %s", q, text.ShortUTC(q.At), RequestTime),
 		advice.Textf("ask again: %s", q.CommandLine()))}
 }
 

@@ -8,6 +8,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
+	"suffrage/internal/base/text"
 )
 
 // MaxTarget is the highest target. etcd recommends at most 7 voters: more make every write slower,
@@ -75,7 +76,7 @@ func (a *assessment) checkRequestedTarget(q Request) []Refusal {
 	}
 	if p.Target != n {
 		reject(RequestOld, p.Target, advice.Textf("ask again: %s", q.CommandLine()),
-			"%d voters were requested at %s, but the target is %d now", n, formatTime(q.At), p.Target)
+			"%d voters were requested at %s, but the target is %d now", n, text.ShortUTC(q.At), p.Target)
 	}
 	return out
 }

@@ -122,7 +122,7 @@ var refused = map[string]string{
 
 func TestPure(t *testing.T) {
 	allowed := maps.Clone(allowed)
-	for _, folder := range []string{"rollout", "timeline"} { // these build on the core
+	for _, folder := range []string{"quorum", "rollout", "timeline"} { // these build on the core
 		allowed[folder] = maps.Clone(allowed["."])
 		allowed[folder]["suffrage/membership"] = "pure itself"
 	}

@@ -14,8 +14,8 @@ var statusElsewhere = advice.Textf("run %s", advice.Run("suffrage status").On("a
 
 // unknownQuorumAdvice tells the owner what to do if too little of etcd answers: either this host is cut off, or
 // the voters are down.
-func (in Inputs) unknownQuorumAdvice(s *Service) advice.Text {
-	if len(s.expired) > 0 {
+func (in Inputs) unknownQuorumAdvice(s *Standing) advice.Text {
+	if len(s.expired()) > 0 {
 		return in.bringBackAdvice(s)
 	}
 	if next := in.adviseOnFullServers(s, in.unknownQuorumAdvice); next != nil {
@@ -30,12 +30,12 @@ func (in Inputs) unknownQuorumAdvice(s *Service) advice.Text {
 }
 
 // bringBackAdvice tells the owner what to do about the voters that do not answer.
-func (in Inputs) bringBackAdvice(s *Service) advice.Text {
+func (in Inputs) bringBackAdvice(s *Standing) advice.Text {
 	if len(s.Silent) == 1 && s.Silent[0].OnPurpose {
 		return in.maintenanceRefusal(s.Silent[0].Voter).NextStep()
 	}
-	if len(s.expired) > 0 {
-		return advice.From(in.renewAdvice(slices.Sorted(slices.Values(s.expired))...))
+	if len(s.expired()) > 0 {
+		return advice.From(in.renewAdvice(slices.Sorted(slices.Values(s.expired()))...))
 	}
 	if next := in.adviseOnFullServers(s, in.bringBackAdvice); next != nil {
 		return next
@@ -58,7 +58,7 @@ func (in Inputs) bringBackAdvice(s *Service) advice.Text {
 }
 
 // listHostsToBringBack returns the silent voters. Without a member list it adds the hosts that may be voters too.
-func (in Inputs) listHostsToBringBack(s *Service) []string {
+func (in Inputs) listHostsToBringBack(s *Standing) []string {
 	v, silent := in.View, each(s.Silent, func(x Silence) string { return x.Voter })
 	if len(v.Members) > 0 {
 		return silent
@@ -95,7 +95,7 @@ func (v View) seemsCutOff() bool {
 
 // lookAtSilentAdvice has the gentle steps for the silent voters. Where K3s is only off, that is its start. Nobody can type a
 // command on a host that is off, so that has to be switched on first.
-func (in Inputs) lookAtSilentAdvice(s *Service) advice.Text {
+func (in Inputs) lookAtSilentAdvice(s *Standing) advice.Text {
 	starts, others := in.adviseStarts(in.listHostsToBringBack(s))
 	others = only(others, func(name string) bool {
 		return !slices.ContainsFunc(s.Silent, func(x Silence) bool { return x.Voter == name && x.NeedsOthers })
@@ -119,7 +119,7 @@ func (in Inputs) lookAtSilentAdvice(s *Service) advice.Text {
 		steps = append(steps, advice.From(look(up)))
 	}
 	switch {
-	case len(off) > 0 && s.unseen:
+	case len(off) > 0 && s.Unseen:
 		steps = append(steps, advice.Textf("if this host is cut off, the others may still work, so %s", statusElsewhere))
 	case len(off) > 0:
 		steps = append(steps, advice.Textf("if that is not the cause, %s", look(off)))
@@ -140,7 +140,7 @@ func joinSteps(steps []advice.Text) (all advice.Text) {
 
 // adviseOnFullServers is the next step if a full database has stopped K3s on some silent voters, or else nil.
 // forOthers gives the step for the other silent voters.
-func (in Inputs) adviseOnFullServers(s *Service, forOthers func(*Service) advice.Text) advice.Text {
+func (in Inputs) adviseOnFullServers(s *Standing, forOthers func(*Standing) advice.Text) advice.Text {
 	switch full, rest := s.splitOffFull(in.View); {
 	case len(full) == 0:
 		return nil
@@ -152,7 +152,7 @@ func (in Inputs) adviseOnFullServers(s *Service, forOthers func(*Service) advice
 }
 
 // splitOffFull returns the silent voters that a full database explains, and the service without them.
-func (s Service) splitOffFull(v View) (full []string, rest *Service) {
+func (s Standing) splitOffFull(v View) (full []string, rest *Standing) {
 	stopped, silent := v.StoppedByQuota(), s.Silent
 	if len(silent) == 0 { // nobody has said who votes
 		return stopped, &s
@@ -169,12 +169,8 @@ func (s Service) splitOffFull(v View) (full []string, rest *Service) {
 }
 
 // BringBackAdvice is the next step for one voter that does not answer, while etcd serves.
-func (s Service) BringBackAdvice(in Inputs, voter string) advice.Text {
-	if len(s.Answering) < s.Needed { // the others reach that voter, but this host does not
-		return s.NextStep()
-	}
+func (s Standing) BringBackAdvice(in Inputs, voter string) advice.Text {
 	s.State = ServiceEdge
 	s.Silent = only(slices.Clone(s.Silent), func(x Silence) bool { return x.Voter == voter })
-	s.expired = only(slices.Clone(s.expired), func(host string) bool { return host == voter })
 	return in.bringBackAdvice(&s)
 }

@@ -23,9 +23,9 @@ func TestStartComesBeforeAReset(t *testing.T) {
 		in := Inputs{Policy: Policy{Flavour: K3s}, View: View{Error: "no quorum",
 			Members: []Member{{ID: "1", Host: "h1", RaftTerm: 7}, {ID: "2", Host: "h2"}, {ID: "3", Host: "h3"}},
 			Hosts:   []Host{{Name: "h2", Reachable: true, Facts: facts}}}}
-		before, _, offersReset := strings.Cut(ServiceOf(in).Next, "cluster reset")
+		before, _, offersReset := strings.Cut(StandingOf(in).Next.Plain(), "cluster reset")
 		if !offersReset || !strings.Contains(before, want) {
-			t.Errorf("got %q, want %q before the reset", ServiceOf(in).Next, want)
+			t.Errorf("got %q, want %q before the reset", StandingOf(in).Next.Plain(), want)
 		}
 	}
 }

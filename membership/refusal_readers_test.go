@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/rules/event"
 	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 var (
@@ -76,7 +77,7 @@ func armed(in membership.Inputs) membership.Inputs {
 
 func variants(in membership.Inputs) []membership.Inputs {
 	d := membership.Decide(in)
-	if len(d.Refusals)+len(d.Warnings) == 0 && len(membership.ServiceOf(in).Silent) == 0 { // no advice depends on the mode
+	if len(d.Refusals)+len(d.Warnings) == 0 && len(quorum.ServiceOf(in).Silent) == 0 { // no advice depends on the mode
 		return []membership.Inputs{in}
 	}
 	in.Previous = d.Remember()
@@ -180,7 +181,7 @@ func TestDecisionsAreTheSameForEveryReader(t *testing.T) {
 		advice.SetReader(&advice.Docker{})
 		defer advice.SetReader(nil)
 		d := membership.Decide(in)
-		sent, err := json.Marshal([]any{d, membership.ServiceOf(in)})
+		sent, err := json.Marshal([]any{d, quorum.ServiceOf(in)})
 		if err != nil || strings.Contains(string(sent), "docker compose") {
 			t.Errorf("%s: %s: %v", where, sent, err)
 		}

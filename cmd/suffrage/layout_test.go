@@ -15,7 +15,7 @@ var layers = []string{"cmd", "internal/demo", "internal/daemon", "internal/owner
 const publicLayer = "public"
 
 // deciders are below all layers: they are pure, and any package may use their types.
-var deciders = []string{"fitness", "membership", "membership/rollout", "membership/timeline"}
+var deciders = []string{"fitness", "membership", "membership/quorum", "membership/rollout", "membership/timeline"}
 
 // layerOf returns the place of a package in layers, or -1 for a folder of internal that is not listed.
 func layerOf(pkg string) int {

@@ -20,6 +20,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 	"suffrage/membership/rollout"
 )
 
@@ -110,7 +111,7 @@ func (s situation) kindsOfAdvice() (kinds []string) {
 	for _, p := range d.K3sProblems {
 		add(p.Code, p.NextStep())
 	}
-	add("quorum", membership.ServiceOf(in).NextStep())
+	add("quorum", quorum.ServiceOf(in).NextStep())
 
 	if d.Plan != nil {
 		add(fmt.Sprint("plan ", d.Plan.Change()), d.Plan.Reason())

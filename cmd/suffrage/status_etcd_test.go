@@ -16,6 +16,7 @@ import (
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/quorum"
 )
 
 // Three voters, of which more and more are gone: what the command says first, and what
@@ -64,7 +65,7 @@ func TestStatusWithoutQuorum(t *testing.T) {
 		}
 		for _, h := range s.Hosts {
 			silent := slices.ContainsFunc(s.Quorum.Silent, func(x membership.Silence) bool { return x.Voter == h.Host })
-			if silent != (h.State == membership.Down) || h.State == "fit" {
+			if silent != (h.State == quorum.Down) || h.State == "fit" {
 				t.Errorf("%s: %s is shown as %s", state, h.Host, h.State)
 			}
 		}

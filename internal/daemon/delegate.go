@@ -22,6 +22,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
+	"suffrage/membership/quorum"
 )
 
 // routeCalls returns what answers the calls of other hosts.
@@ -113,7 +114,7 @@ func shareState(ctx context.Context, f *fleet.Client) (*fleet.SharedState, error
 	if err != nil {
 		return nil, err
 	}
-	if q := membership.ServiceOf(l.Inputs).State; q != membership.ServiceLost && q != membership.ServiceUnknown {
+	if q := quorum.ServiceOf(l.Inputs).State; q != membership.ServiceLost && q != membership.ServiceUnknown {
 		l.Address, _ = virtualIP()
 	}
 	return &fleet.SharedState{Inputs: l.Inputs, Controller: l.Controller, ControllerNote: l.ControllerNote, Rollout: l.Rollout, Address: l.Address,

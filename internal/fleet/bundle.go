@@ -5,6 +5,7 @@ import (
 
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/quorum"
 )
 
 // Bundle reads the record of the newest backup bundle. It returns nil if that cannot be read, and in a
@@ -24,6 +25,6 @@ func (f *Client) Bundle(ctx context.Context, l State) *etcd.Bundle {
 
 // CanRead reports whether this host can read etcd's keys by itself now.
 func (f *Client) CanRead(l State) bool {
-	q := membership.ServiceOf(l.Inputs).State
+	q := quorum.ServiceOf(l.Inputs).State
 	return q != membership.ServiceLost && q != membership.ServiceUnknown && !f.Delegates()
 }

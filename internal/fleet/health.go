@@ -7,6 +7,7 @@ import (
 	"suffrage/internal/rules/event"
 	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // HealthState is the fleet's health in a word. The values are stable.
@@ -56,7 +57,7 @@ type Health struct {
 
 // Health judges the fleet. Views show the result, and add no judgement of their own.
 func (l State) Health() Health {
-	quorum := membership.ServiceOf(l.Inputs).State
+	quorum := quorum.ServiceOf(l.Inputs).State
 	h := Health{NoController: l.LacksController() && quorum != membership.ServiceReadOnly} // an election needs writes
 	switch {
 	case len(l.Inputs.View.Clusters) > 1:
@@ -107,7 +108,7 @@ func (h Health) WithoutOtherCluster() Health {
 
 // Quorum says who answers, and what to do about it. A replaced cluster gets no next step: nobody should repair
 // or reset it before choosing between the two.
-func (l State) Quorum() membership.Service {
+func (l State) Quorum() quorum.Service {
 	s := diagnosis.Quorum(l.Inputs)
 	if l.OtherCluster != nil && l.OtherCluster.Newer {
 		s.SetNext(nil)

@@ -18,6 +18,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/etcd"
+	"suffrage/membership/quorum"
 	"suffrage/membership/rollout"
 )
 
@@ -135,7 +136,7 @@ func (f *Client) addController(ctx context.Context, l *State) {
 		if len(l.Inputs.View.Clusters) > 1 {
 			l.ControllerNote = "not known, because each cluster has its own"
 		}
-		if s := membership.ServiceOf(l.Inputs).State; s == membership.ServiceLost || s == membership.ServiceUnknown {
+		if s := quorum.ServiceOf(l.Inputs).State; s == membership.ServiceLost || s == membership.ServiceUnknown {
 			return
 		}
 	}

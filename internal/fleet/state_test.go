@@ -9,6 +9,7 @@ import (
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // If two clusters answer, State does not wait for its read of the Lease. The race detector
@@ -34,7 +35,7 @@ func TestStateOfASplitClusterHasNoDataRace(t *testing.T) {
 	for range 20 {
 		l, err := f.State(t.Context())
 		if err != nil || !l.LacksController() {
-			t.Fatalf("%v; service: %s; controller: %s", err, membership.ServiceOf(in).State, l.ControllerNote)
+			t.Fatalf("%v; service: %s; controller: %s", err, quorum.ServiceOf(in).State, l.ControllerNote)
 		}
 	}
 }

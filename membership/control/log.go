@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/base/logging"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // Each line tells one thing, and always has the same keys. docs/reference/log.md lists those that stay stable.
@@ -64,7 +65,7 @@ func (l *Loop) logVerdict(v event.Verdict) {
 func (l *Loop) logDecision(message string, in membership.Inputs, d membership.Decision) {
 	l.decisionLogged = in.Now
 	l.Log.Info(message, "kind", string(d.Kind), "mode", d.Mode, "placement", string(placementOf(in)),
-		"voters", d.Voters, "fit_voters", d.FitVoters, "can_lose", membership.ServiceOf(in).CanLose)
+		"voters", d.Voters, "fit_voters", d.FitVoters, "can_lose", quorum.ServiceOf(in).CanLose)
 	if p := d.Plan; p != nil {
 		way := cmp.Or(d.Destination, &membership.Destination{})
 		l.Log.Info("plan", "mode", d.Mode, "out", p.Out, "in", p.In, "regrade", p.Regrade, "to", string(p.To),

@@ -9,6 +9,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // Metrics are those of the controller. docs/reference/metrics.md says what to do when one
@@ -121,7 +122,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	collectRollout(gauge, m.loop.Rollout.Load())
 	gauge(votersDesc, float64(d.Voters))
 	gauge(fitDesc, float64(d.FitVoters))
-	gauge(toleranceDesc, float64(membership.ServiceOf(in).CanLose))
+	gauge(toleranceDesc, float64(quorum.ServiceOf(in).CanLose))
 	for _, down := range in.Downtimes() {
 		gauge(downtimeDesc, unixSeconds(down.Until), down.Host)
 	}

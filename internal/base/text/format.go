@@ -108,3 +108,6 @@ func HoursOrDays(d time.Duration) string {
 	}
 	return Count(int(d/day), "day")
 }
+
+// ShortUTC writes a recent time for a reader in any zone: "3 Mar 14:05 UTC".
+func ShortUTC(t time.Time) string { return t.UTC().Format("2 Jan 15:04 UTC") }

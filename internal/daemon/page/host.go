@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/service/incidentlog"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // HostModel is one host with its windows.
@@ -71,7 +72,7 @@ func HostOf(l fleet.State, name string, now time.Time) (HostModel, error) {
 	if !ok {
 		return HostModel{}, errNoHost
 	}
-	row := view.NewHostStatus(l, membership.ServiceOf(l.Inputs), h)
+	row := view.NewHostStatus(l, quorum.ServiceOf(l.Inputs), h)
 	m := HostModel{Version: ModelVersion, At: l.Inputs.Now, AgeSeconds: max(0, now.Sub(l.Inputs.Now).Seconds()), Host: h,
 		Role: row.Role, Mark: markOf(l, h), Verdict: row.Verdict, State: row.State, Incidents: l.IncidentsOf(name), Windows: []Window{}}
 	type key struct {

@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/quorum"
 	"suffrage/membership/rollout"
 )
 
@@ -192,7 +193,7 @@ func (m Model) Safeguards() (lines []string) {
 	return lines
 }
 
-func hostsOf(l fleet.State, service membership.Service, answer view.Answer) []Host {
+func hostsOf(l fleet.State, service quorum.Service, answer view.Answer) []Host {
 	out := []Host{}
 	for _, h := range l.Inputs.View.Hosts {
 		row := view.NewHostStatus(l, service, h)

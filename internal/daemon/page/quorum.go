@@ -2,12 +2,12 @@ package page
 
 import (
 	"suffrage/internal/fleet"
-	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // Quorum is whether etcd works, how many voters it can lose, and how many are fit.
 type Quorum struct {
-	membership.Service
+	quorum.Service
 	// Voters is how many there are, Target how many there should be.
 	Voters int `json:"voters"`
 	Target int `json:"target"`

@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/rules/distro"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 const second = fitness.Duration(time.Second)
@@ -195,7 +196,7 @@ func TestRemedyComesBeforeRemoval(t *testing.T) {
 		in := fleetAfter(s.changes)
 		next := diagnosis.Quorum(in).Next
 		if s.remedy == "" {
-			if usual := diagnosis.Gate(in, membership.ServiceOf(in).NextStep()).Plain(); next != usual {
+			if usual := diagnosis.Gate(in, quorum.ServiceOf(in).NextStep()).Plain(); next != usual {
 				t.Errorf("%s: got %q, want %q", s.name, next, usual)
 			}
 			continue

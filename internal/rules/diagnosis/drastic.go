@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/rules/distro"
 	"suffrage/internal/rules/drastic"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // This file gives package drastic the evidence of an installed fleet.
@@ -94,7 +95,7 @@ func JudgeSilence(in membership.Inputs, host string) drastic.Trouble {
 
 // judgeLostQuorum counts from when so many voters were silent that the others could have no quorum.
 func judgeLostQuorum(in membership.Inputs) drastic.Trouble {
-	s := membership.ServiceOf(in)
+	s := quorum.ServiceOf(in)
 	var silent []string
 	for _, h := range in.View.Hosts { // without a member list, each silent host may be a voter
 		if !h.Reachable && len(in.View.Members) == 0 && !isSilent(s, h.Name) && !remembersVoters(in.View) {
@@ -121,7 +122,7 @@ func judgeLostQuorum(in membership.Inputs) drastic.Trouble {
 	return t
 }
 
-func isSilent(s membership.Service, host string) bool {
+func isSilent(s quorum.Service, host string) bool {
 	return slices.ContainsFunc(s.Silent, func(x membership.Silence) bool { return x.Voter == host })
 }
 
@@ -141,7 +142,7 @@ func waitsForStart(h membership.Host) bool {
 // hasGentlerCause reports whether something explains a host's silence, and can be ended without a loss.
 func hasGentlerCause(in membership.Inputs, host string) bool {
 	h, _ := in.View.HostNamed(host)
-	isPlanned := slices.ContainsFunc(membership.ServiceOf(in).Silent, func(s membership.Silence) bool {
+	isPlanned := slices.ContainsFunc(quorum.ServiceOf(in).Silent, func(s membership.Silence) bool {
 		return s.Voter == host && (s.Planned || s.OnPurpose)
 	})
 	if f := FindOutage(in.View, Find(in), host); isPlanned || f != nil && f.Cause != cause.Restarts {

@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 	"suffrage/membership/rollout"
 )
 
@@ -20,7 +21,7 @@ import (
 type Facts struct {
 	Inputs   membership.Inputs
 	Decision membership.Decision
-	Quorum   membership.Service
+	Quorum   quorum.Service
 	// Rollout is the newest one, or nil.
 	Rollout *rollout.Rollout
 	// IsPreview is set if the decision is that of a mode which the owner has not chosen yet.

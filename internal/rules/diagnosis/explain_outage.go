@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 	"suffrage/membership/rollout"
 )
 
@@ -94,7 +95,7 @@ func (e *explainer) keyOfSilence(s membership.Silence) string {
 }
 
 // LacksQuorum reports whether an etcd exists, and does not serve this host. Most other troubles then only follow from that.
-func LacksQuorum(s membership.Service) bool { return s.State == membership.ServiceLost || s.Unseen() }
+func LacksQuorum(s quorum.Service) bool { return s.State == membership.ServiceLost || s.Unseen() }
 
 // isAwaited reports whether the step for a silent voter is to wait.
 func (e *explainer) isAwaited(s membership.Silence) bool {

@@ -10,11 +10,12 @@ import (
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
-// Quorum is membership.ServiceOf, with the cause and the remedy for each silent voter that runs.
-func Quorum(in membership.Inputs) membership.Service {
-	s := membership.ServiceOf(in)
+// Quorum is quorum.ServiceOf, with the cause and the remedy for each silent voter that runs.
+func Quorum(in membership.Inputs) quorum.Service {
+	s := quorum.ServiceOf(in)
 	if s.SetNext(Gate(in, s.NextStep())); len(s.Silent) == 0 {
 		return s
 	}

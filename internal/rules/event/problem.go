@@ -8,6 +8,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // The kinds of problems. Unlike an event, a problem lasts. Hosts store and exchange these values.
@@ -161,10 +162,10 @@ func (f *Findings) addController(r Round) {
 	}
 }
 
-func (f *Findings) addVoters(r Round, service membership.Service) {
+func (f *Findings) addVoters(r Round, service quorum.Service) {
 	for _, s := range service.Silent {
 		if !s.OnPurpose {
-			next := diagnosis.PutRemediesFirst(r.Inputs, membership.ServiceOf(r.Inputs).BringBackAdvice(r.Inputs, s.Voter), s.Voter)
+			next := diagnosis.PutRemediesFirst(r.Inputs, quorum.ServiceOf(r.Inputs).BringBackAdvice(r.Inputs, s.Voter), s.Voter)
 			addProblem(f, VoterGone, s.Voter, "voter "+s.Voter+" does not answer", service.Text, next)
 		}
 	}
@@ -195,7 +196,7 @@ func (f *Findings) addHosts(in membership.Inputs) {
 }
 
 // addWaits adds one problem for each refusal code that only the owner can lift, and one for a plan that the mode forbids.
-func (f *Findings) addWaits(r Round, service membership.Service, explain func() diagnosis.Explanation) {
+func (f *Findings) addWaits(r Round, service quorum.Service, explain func() diagnosis.Explanation) {
 	if r.Open() == nil { // an open operation hides the other refusals
 		f.known = append(f.known, OwnerNeeded)
 	}

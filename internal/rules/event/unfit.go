@@ -7,11 +7,12 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // addUnfitVoters adds a problem for each voter that has been unfit for a whole window, even if no swap can begin.
 // A limit that all hosts miss is no such problem. A swap that is under way has its own message, which names the trouble.
-func (f *Findings) addUnfitVoters(r Round, service membership.Service, explain func() diagnosis.Explanation) {
+func (f *Findings) addUnfitVoters(r Round, service quorum.Service, explain func() diagnosis.Explanation) {
 	f.known = append(f.known, VoterUnfit)
 	for _, v := range r.Decision.Verdicts {
 		if r.Inputs.View.Role(v.Host) == "standby" || r.Decision.OnlyShared(v) {

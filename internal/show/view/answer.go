@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // Answer is what the owner reads first. All views show it, and add no judgement of their own.
@@ -104,7 +105,7 @@ func newAnswer(l fleet.State, urgent, local []diagnosis.Item) Answer {
 }
 
 // quorumOf is the state of the quorum, with the next step for this host.
-func quorumOf(l fleet.State) membership.Service {
+func quorumOf(l fleet.State) quorum.Service {
 	quorum := l.Quorum()
 	if l.Authority != nil && l.Authority.Outdated {
 		quorum.SetNext(leaveAdvice)
@@ -123,7 +124,7 @@ func severityOf(state fleet.HealthState) diagnosis.Severity {
 }
 
 // describeQuorum returns the line that scripts read. Its words never change.
-func describeQuorum(l fleet.State, quorum membership.Service) string {
+func describeQuorum(l fleet.State, quorum quorum.Service) string {
 	v, d := l.Inputs.View, l.Decision
 	line := healthLabel(l.Health().WithoutOtherCluster()) + quorum.Line()
 	for _, h := range v.Hosts {
@@ -173,7 +174,7 @@ func backupItemsOf(in membership.Inputs) []diagnosis.Item {
 }
 
 // fleetItems are about what no decision looks at.
-func fleetItems(l fleet.State, quorum membership.Service) []diagnosis.Item {
+func fleetItems(l fleet.State, quorum quorum.Service) []diagnosis.Item {
 	v := l.Inputs.View
 	items := backupItemsOf(l.Inputs)
 	if a := l.Address; a != nil && (a.Host == "" || a.Silent) {
@@ -230,11 +231,11 @@ func closingOf(a Answer, d membership.Decision) string {
 }
 
 // judgeHost keeps calm words for what is planned, and for what passes by itself.
-func judgeHost(l fleet.State, quorum membership.Service, h membership.Host) HostVerdict {
-	row, now := NewHostStatus(l, quorum, h), l.Inputs.Now
+func judgeHost(l fleet.State, service quorum.Service, h membership.Host) HostVerdict {
+	row, now := NewHostStatus(l, service, h), l.Inputs.Now
 	silence := membership.Silence{}
-	if i := slices.IndexFunc(quorum.Silent, func(s membership.Silence) bool { return s.Voter == h.Name }); i >= 0 {
-		silence = quorum.Silent[i]
+	if i := slices.IndexFunc(service.Silent, func(s membership.Silence) bool { return s.Voter == h.Name }); i >= 0 {
+		silence = service.Silent[i]
 	}
 	hasFailingProbe := diagnosis.FindFailingProbe(l.Inputs, h.Name) != nil
 
@@ -243,7 +244,7 @@ func judgeHost(l fleet.State, quorum membership.Service, h membership.Host) Host
 		return HostVerdict{"in maintenance", diagnosis.Notice, ""}
 	case silence.Planned:
 		return HostVerdict{"starting", diagnosis.Notice, ""}
-	case row.State == membership.Down, row.State == fleet.Crashing, row.State == fleet.NoK3s:
+	case row.State == quorum.Down, row.State == fleet.Crashing, row.State == fleet.NoK3s:
 		return HostVerdict{row.State, diagnosis.Danger, ""}
 	case l.Inputs.View.Trips != nil:
 		return HostVerdict{row.State, diagnosis.Notice, ""}

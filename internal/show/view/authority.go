@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/rules/drastic"
 	"suffrage/internal/service/admission"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // leaveAdvice is the next step on a host that the fleet has removed.
@@ -30,7 +31,7 @@ func (s *Status) SetAuthority(a *fleet.Authority) {
 }
 
 // authorityCautions say what is wrong with the CA and its copies.
-func authorityCautions(l fleet.State, quorum membership.Service) []membership.Caution {
+func authorityCautions(l fleet.State, quorum quorum.Service) []membership.Caution {
 	a := l.Authority
 	if a == nil || a.Outdated {
 		return nil
@@ -63,7 +64,7 @@ func handoverCautions(a fleet.Authority, v membership.View) []membership.Caution
 }
 
 // copyCautions leave out what only follows from a silent host, because the answer tells of that host.
-func copyCautions(a fleet.Authority, quorum membership.Service, in membership.Inputs) (out []membership.Caution) {
+func copyCautions(a fleet.Authority, quorum quorum.Service, in membership.Inputs) (out []membership.Caution) {
 	if a.Replaced {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/fleet"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 func TestAuthorityWarnings(t *testing.T) {
@@ -33,7 +34,7 @@ func TestAuthorityWarnings(t *testing.T) {
 		a := fleet.Authority{Host: "h1", Answers: true, Alive: true, Holders: []string{"h2", "h3"}, Want: 2}
 		c.change(&a)
 		got := ""
-		for _, warning := range copyCautions(a, membership.Service{}, in) {
+		for _, warning := range copyCautions(a, quorum.Service{}, in) {
 			got += warning.Text.String() + "\n"
 		}
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {

@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/service/incidentlog"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // Explanation is what `suffrage explain HOST -o json` prints.
@@ -55,7 +56,7 @@ func Explain(l fleet.State, host string) Explanation {
 	e.Incidents = l.IncidentsOf(host)
 	e.markUnknown = l.Inputs.View.Error != ""
 	e.leads = endpointRoute(e.Host.Facts.Endpoint, l.Inputs.View)
-	row := NewHostStatus(l, membership.ServiceOf(l.Inputs), e.Host)
+	row := NewHostStatus(l, quorum.ServiceOf(l.Inputs), e.Host)
 	e.Verdict, e.State = row.Verdict, row.State
 	e.slowest, e.leadership = FindSlowest(l.Inputs, l.Decision), l.Decision.Leadership
 	for _, r := range l.Inputs.Readings {
@@ -76,7 +77,7 @@ func (e Explanation) Print(w io.Writer) {
 		mark = "mark unknown"
 	}
 	fmt.Fprintf(w, "%s (%s, %s): %s", e.Host.Name, roleWithGrade(e.Role, e.Host.Grade()), mark, e.State)
-	if e.State == membership.Down {
+	if e.State == quorum.Down {
 		fmt.Fprintf(w, ": its etcd does not answer; measured: %s", e.Verdict.Status)
 	} else if e.State == fleet.Crashing {
 		fmt.Fprintf(w, ": its K3s keeps exiting; measured: %s", e.Verdict.Status)

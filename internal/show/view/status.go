@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/quorum"
 )
 
 // Status is what `suffrage status -o json` prints.
@@ -36,8 +37,8 @@ type Status struct {
 	// Health is the verdict on the fleet.
 	Health fleet.Health `json:"health"`
 	// Quorum is whether etcd works, who answers, and how many more voters can be lost.
-	Quorum membership.Service `json:"quorum"`
-	Hosts  []HostStatus       `json:"hosts"`
+	Quorum quorum.Service `json:"quorum"`
+	Hosts  []HostStatus   `json:"hosts"`
 	// Findings are the causes of the voters' trouble, the most important first. They move no vote.
 	Findings []cause.Finding `json:"findings,omitempty"`
 	// Controller is the one that leads, or null. Then ControllerNote is why.
@@ -95,7 +96,7 @@ type HostStatus struct {
 }
 
 // NewHostStatus makes a host's row. status, top, explain and the web UI all show this one.
-func NewHostStatus(l fleet.State, service membership.Service, h membership.Host) HostStatus {
+func NewHostStatus(l fleet.State, service quorum.Service, h membership.Host) HostStatus {
 	row := HostStatus{
 		Host: h.Name, Role: l.Inputs.View.Role(h.Name), Zone: h.Facts.Zone, Grade: h.Grade(), Mark: h.Mark,
 		Agent: h.Reachable, Error: h.Error, Endpoint: h.Facts.Endpoint, Paths: h.Facts.Paths,
@@ -105,10 +106,10 @@ func NewHostStatus(l fleet.State, service membership.Service, h membership.Host)
 	if row.Role == membership.UnknownRole && isRemembered {
 		row.Role = "voter"
 	}
-	if row.State = service.Word(row.Verdict); row.State != membership.Down && l.KeepsCrashing(h.Name) {
+	if row.State = service.Word(row.Verdict); row.State != quorum.Down && l.KeepsCrashing(h.Name) {
 		row.State = fleet.Crashing
 	}
-	if row.State != membership.Down && l.LacksK3s(h.Name) {
+	if row.State != quorum.Down && l.LacksK3s(h.Name) {
 		row.State = fleet.NoK3s
 	}
 	for _, r := range l.Inputs.Readings {

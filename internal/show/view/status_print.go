@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
+	"suffrage/membership/quorum"
 )
 
 // Answer is NewAnswer, with what only this host knows.
@@ -107,7 +108,7 @@ func (s Status) Since(h HostStatus, now time.Time) string {
 	if d := s.state.Inputs.DowntimeOf(h.Host); d != nil {
 		return Ago(d.Since, now)
 	}
-	if !slices.Contains([]string{membership.Down, fleet.Crashing, fleet.NoK3s}, h.State) {
+	if !slices.Contains([]string{quorum.Down, fleet.Crashing, fleet.NoK3s}, h.State) {
 		return cmp.Or(verdictAge(h.Verdict, now), "-")
 	}
 	for _, x := range s.Quorum.Silent {
