@@ -30,7 +30,7 @@ func TestFetchReadsValuesOnlyAfterAChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer client.Close() //nolint:errcheck // the test has ended
+	defer client.Close()
 
 	ctx, closeKept := reuse.Allow(t.Context())
 	defer closeKept()

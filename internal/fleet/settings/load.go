@@ -305,7 +305,7 @@ func (s Settings) Agentless() bool {
 func (s Settings) Standing() (host.Standing, error) {
 	here, err := host.StandingOf(s.Data, s.Member.DataDir, founding.Identity)
 	if s.Distro().Embedded && here.Datastore {
-		record, _ := k3sconfig.ReadAdditionsRecord(s.K3s.ConfigDir) //nolint:errcheck // only root can read it, and the rest holds without it
+		record, _ := k3sconfig.ReadAdditionsRecord(s.K3s.ConfigDir) // only root can read it, and the rest holds without it
 		here.OtherVoters = record.Voters
 	}
 	return here, err
