@@ -3,9 +3,9 @@ package etcd_test
 import (
 	"context"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -170,7 +170,9 @@ func TestJoiningMemberIsNotAwaited(t *testing.T) {
 	cfg := configOf(c)
 	cfg.Endpoints, cfg.Timeout = append(cfg.Endpoints, joining.Config.AdvertiseClient), fitness.Duration(time.Hour)
 	ob := etcd.NewObserver(cfg, etcd.Options{}).Observe(ctx)
-	if ob.Error != "" || len(ob.Members) != 2 || len(ob.Unmatched) != 1 || !strings.Contains(strings.ToLower(ob.Unmatched[0].What), "cancel") || ctx.Err() != nil {
+	// The words depend on whether the connection stood when the request ended.
+	isCanceled := len(ob.Unmatched) == 1 && regexp.MustCompile(`(?i)cancel|given up`).MatchString(ob.Unmatched[0].What)
+	if ob.Error != "" || len(ob.Members) != 2 || !isCanceled || ctx.Err() != nil {
 		t.Errorf("the request to the joining member must be canceled: %+v, %v", ob, ctx.Err())
 	}
 }
