@@ -394,7 +394,7 @@ func (f *fleet) apply(line string) error {
 	case "mode":
 		f.in.Policy.Mode = arg(1)
 	case "older": // an older controller has begun the open operation
-		f.in.Open.Figures = slices.DeleteFunc(f.in.Open.Figures, func(d Datum) bool { return d.Name == ranActiveFigure })
+		f.in.Open.updateFacts(func(op *facts) { op.ranActive = false })
 	case "paused":
 		f.in.Policy.Paused = &Say{Value: true, By: "owner", At: f.in.Now}
 	case "request": // request OUT IN AGO [REASON]
@@ -452,7 +452,7 @@ func (f *fleet) apply(line string) error {
 	case "failed": // failed VERB HOST ERROR: the newest act failed
 		f.in.Failed = &Failure{Operation: f.in.Open.ID, Verb: Verb(arg(1)), Host: arg(2), Error: rest(3)}
 	case "swap-stored": // the journal says that the outgoing host has stored the swap
-		f.in.Open.Figures = append(f.in.Open.Figures, Datum{Name: swapStoredFigure, Value: 1, Unit: "1", Peer: f.in.Open.Out})
+		f.in.Open.updateFacts(func(op *facts) { op.storedBy = f.in.Open.Out })
 	case "unanswered": // unanswered VERB HOST: the newest act ended without an answer
 		f.in.Failed = &Failure{Operation: f.in.Open.ID, Verb: Verb(arg(1)), Host: arg(2), Error: "no answer", Unknown: true}
 	case "drains": // drains HOST: drains are on, and the host runs a kubelet

@@ -137,7 +137,7 @@ func (a *assessment) wasShortfallAccepted(voter string) bool {
 		switch {
 		case op.In == voter && op.Outcome != Undone:
 			return tolerates(op)
-		case slices.Contains(op.Figures, goalDatum(goalAccepted, voter)):
+		case slices.Contains(op.facts().acceptedMemory, voter):
 			return true
 		}
 	}
@@ -221,20 +221,17 @@ func (a *assessment) isCandidateNoWorse(m routeSwap) bool {
 		a.recordLength(m.In) >= min(day, a.recordLength(m.Out)/10*9)
 }
 
-// acceptedShortfallFigures returns what an operation stores about missing memory. It accepts that of its new
-// voter, also if the owner chose that host. It repeats those of the other voters, because only the newest
-// operations are read.
-func (a *assessment) acceptedShortfallFigures(p Plan) (out []Datum) {
+// toleratedShortfall returns the signal memory if a plan's new voter has less than the limit, but enough. That also
+// holds if the owner chose that host.
+func (a *assessment) toleratedShortfall(p Plan) []fitness.Signal {
 	planned := p.Goal != nil && slices.Contains(p.Goal.Tolerated, fitness.Memory)
-	if a.hosts[p.In] != nil && !planned {
-		if has := a.memoryAsVoter(p.In); has >= a.leastMemory(p.In) && has < a.memory(p.In).Limit.Voter {
-			out = append(out, goalDatum(goalTolerates+string(fitness.Memory), ""))
-		}
+	if a.hosts[p.In] == nil || planned {
+		return nil
 	}
-	for _, v := range only(slices.Clone(a.voters), a.wasShortfallAccepted) {
-		out = append(out, goalDatum(goalAccepted, v))
+	if has := a.memoryAsVoter(p.In); has >= a.leastMemory(p.In) && has < a.memory(p.In).Limit.Voter {
+		return []fitness.Signal{fitness.Memory}
 	}
-	return out
+	return nil
 }
 
 // raisedQuotaClause follows a memory limit in a sentence. It is empty unless etcd's quota has raised that limit.

@@ -55,7 +55,7 @@ type Operation struct {
 	// By is "controller", or the person who asked.
 	By string `json:"by,omitempty"`
 	// Why is the reason. Figures are the figures behind it. Those whose name begins with "goal_"
-	// store the goal of its plan, and its write times.
+	// store other facts, such as the goal of its plan and its write times.
 	Why     string  `json:"why,omitempty"`
 	Figures []Datum `json:"figures,omitempty"`
 	// ClusterID is the ID of the cluster. MembersBefore and MembersAfter are the IDs of its
@@ -136,38 +136,40 @@ func Begin(in Inputs, p Plan, term uint64, by, inPeer string) Operation {
 		By: by, Why: p.Why, Figures: p.Figures,
 		ClusterID: in.View.ClusterID, MembersBefore: in.View.memberIDs(), Begun: in.Now, Term: term,
 	}
-	if p.Goal != nil {
-		op.Figures = slices.Concat(p.Figures, p.Goal.figures())
-	}
-	op.Figures = append(slices.Clip(op.Figures), append(a.acceptedShortfallFigures(p), a.regrowFigures(p)...)...)
-	if q := in.Request; q != nil && q.Permitted {
-		op.permit()
-	}
-	op.recordMode(in.knownMode())
-	if p.Change() == Swap {
-		takes := a.predictSwapTime(a.voters, Exchange{Out: p.Out, In: p.In})
-		op.Figures = append(slices.Clone(op.Figures), Datum{Name: predictedFigure, Value: fitness.Figure(takes.Seconds()), Unit: "s"})
-	}
 	if !p.Change().Gives() {
 		op.InPeer = ""
 	}
 	if !p.Change().Regrades() {
 		op.WorstBefore = a.worstRoundTrip()
-		op.Figures = slices.Concat(op.Figures, a.worstFsyncFigures(fsyncBeforeFigure), a.promisedWriteFigures(p),
-			a.levelFigures(op), a.expectedMissFigures(op))
 	}
+	op.updateFacts(func(f *facts) { *f = a.firstFacts(op, p) })
 	return op
 }
 
-// predictedFigure is among a swap's figures. Its value is the predicted time.
-const predictedFigure = goalPrefix + "predicted_time"
+// firstFacts returns the facts of an operation that begins.
+func (a *assessment) firstFacts(op Operation, p Plan) (f facts) {
+	if p.Goal != nil {
+		f.goal = *p.Goal
+	}
+	f.goal.Tolerated = slices.Concat(f.goal.Tolerated, a.toleratedShortfall(p), a.toleratedToRegrow(p))
+	f.acceptedMemory = only(slices.Clone(a.voters), a.wasShortfallAccepted)
+	f.permitted = a.in.Request != nil && a.in.Request.Permitted
+	f.ranActive = a.in.knownMode() == Active
+	if p.Change() == Swap {
+		f.predicted = fitness.Figure(a.predictSwapTime(a.voters, Exchange{Out: p.Out, In: p.In}).Seconds())
+	}
+	if p.Change() == Swap && !slices.Contains(f.goal.Tolerated, fitness.WALFsync) && a.expectsSlowDisk(p.In) {
+		f.goal.Tolerated = append(f.goal.Tolerated, fitness.WALFsync, fitness.BackendCommit)
+	}
+	if !p.Change().Regrades() {
+		f.fsyncBefore, f.writes, f.levels = a.worstFsync(), a.promisedWrites(p), a.levelsToKeep(op)
+	}
+	return f
+}
 
 // PredictedTime returns how long a swap was expected to take when it began, or 0 if that was not recorded.
 func (o Operation) PredictedTime() time.Duration {
-	if d := lists.Find(o.Figures, func(d Datum) bool { return d.Name == predictedFigure }); d != nil {
-		return time.Duration(float64(d.Value) * float64(time.Second))
-	}
-	return 0
+	return time.Duration(float64(o.facts().predicted) * float64(time.Second))
 }
 
 // End returns the operation as the history stores it, with its outcome and the members at its end. An operation
@@ -196,7 +198,7 @@ func Measured(in Inputs, op Operation) (measured Operation, ok bool) {
 	}
 	a := assess(in)
 	if op.WorstAfter = a.worstRoundTrip(); op.WorstAfter != nil {
-		op.Figures = slices.Concat(op.Figures, a.worstFsyncFigures(fsyncAfterFigure), a.measuredWriteFigures())
+		op.updateFacts(func(f *facts) { f.fsyncAfter, f.writes.Since = a.worstFsync(), a.measuredWrite() })
 	}
 	return op, op.WorstAfter != nil
 }
@@ -274,19 +276,11 @@ func (o Operation) stepRecord(name string) StepRecord {
 	return o.Steps[i]
 }
 
-// permittedFigure marks an operation that a permitted request began, or that the owner wants undone. It is stored
-// like a goal, because older controllers reject an operation with a new field.
-const permittedFigure = goalPrefix + "permitted"
-
 // Permitted reports whether the operation continues in every mode. Its request was permitted, or the owner has
 // asked to undo it.
-func (o Operation) Permitted() bool {
-	return slices.ContainsFunc(o.Figures, func(d Datum) bool { return d.Name == permittedFigure })
-}
+func (o Operation) Permitted() bool { return o.facts().permitted }
 
 // permit lets the operation continue in every mode.
 func (o *Operation) permit() {
-	if !o.Permitted() {
-		o.Figures = append(slices.Clone(o.Figures), Datum{Name: permittedFigure, Value: 1, Unit: "1"})
-	}
+	o.updateFacts(func(f *facts) { f.permitted = true })
 }

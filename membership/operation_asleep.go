@@ -1,27 +1,17 @@
 package membership
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // A laptop may fall asleep in the middle of its swap. Nobody can fence it then, and while it is a fourth voter the
 // cluster can lose no other one. So the outgoing host stores the swap before the join. From then on it starts no
 // server that would join again or found a cluster, and it can be removed without a fence.
 
-// swapStoredFigure is among an operation's figures while its outgoing host has stored the swap. The journal has to
-// keep that, because a host that sleeps reports nothing.
-const swapStoredFigure = goalPrefix + "stored_by"
-
 // asleepTime is how long the outgoing host must be silent before it is removed without a fence. After a short
 // gap it is better to wait: a host that answers can stop its API server first.
 const asleepTime = 30 * time.Second
 
-// isSwapStoredFigure reports whether a figure records that the outgoing host has stored the swap.
-func isSwapStoredFigure(d Datum) bool { return d.Name == swapStoredFigure }
-
 // isSwapStored reports whether the outgoing host had stored the swap when it last answered.
-func (o Operation) isSwapStored() bool { return slices.ContainsFunc(o.Figures, isSwapStoredFigure) }
+func (o Operation) isSwapStored() bool { return o.facts().storedBy != "" }
 
 // recordStoredSwap copies what the outgoing host reports into the journal.
 func (m *stateMachine) recordStoredSwap() {
@@ -29,14 +19,11 @@ func (m *stateMachine) recordStoredSwap() {
 	if s == nil || m.isOutgoingRemoved() {
 		return
 	}
-	stored := s.CanStoreSwap && s.StoredSwap == m.op.ID
-	if stored == m.op.isSwapStored() {
-		return
+	storedBy := ""
+	if s.CanStoreSwap && s.StoredSwap == m.op.ID {
+		storedBy = m.op.Out
 	}
-	m.op.Figures = slices.DeleteFunc(slices.Clone(m.op.Figures), isSwapStoredFigure)
-	if stored {
-		m.op.Figures = append(m.op.Figures, Datum{Name: swapStoredFigure, Value: 1, Unit: "1", Peer: m.op.Out})
-	}
+	m.op.updateFacts(func(f *facts) { f.storedBy = storedBy })
 }
 
 // storeSwap returns the order to store the swap, or nil if none is due. A host that keeps failing at it must not

@@ -2,29 +2,15 @@ package membership
 
 import "suffrage/fitness"
 
-// An operation stores the voters' worst fsync among its figures, because round trips do not show that a slow disk has
-// left.
-const (
-	fsyncBeforeFigure = goalPrefix + "fsync_before"
-	fsyncAfterFigure  = goalPrefix + "fsync_after"
-)
-
 // WorstFsync returns the worst p99 of the voters' fsyncs before and after the operation, in seconds. Each is nil if it
 // was not recorded.
 func (o Operation) WorstFsync() (before, after *fitness.Figure) {
-	for _, d := range o.Figures {
-		switch d.Name {
-		case fsyncBeforeFigure:
-			before = &d.Value
-		case fsyncAfterFigure:
-			after = &d.Value
-		}
-	}
-	return before, after
+	f := o.facts()
+	return f.fsyncBefore, f.fsyncAfter
 }
 
-// worstFsyncFigures returns the worst p99 of the voters' fsyncs under a name, or nothing if a disk was not measured.
-func (a *assessment) worstFsyncFigures(name string) []Datum {
+// worstFsync returns the worst p99 of the voters' fsyncs, or nil if a disk was not measured.
+func (a *assessment) worstFsync() *fitness.Figure {
 	var worst fitness.Figure
 	for _, v := range a.voters {
 		switch r := a.reading(v, fitness.WALFsync); {
@@ -36,5 +22,5 @@ func (a *assessment) worstFsyncFigures(name string) []Datum {
 			return nil
 		}
 	}
-	return []Datum{{Name: name, Value: worst, Unit: "s"}}
+	return &worst
 }

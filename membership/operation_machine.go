@@ -56,7 +56,7 @@ func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
 		act, refusals = m.finishStopped(formatStop(*stop))
 	}
 	if beginsUndo := a.in.Open.TurnedBack == "" && m.op.TurnedBack != ""; beginsUndo {
-		m.op.Figures = slices.Concat(m.op.Figures, a.undoneLevelFigures(*m.op))
+		m.op.updateFacts(func(f *facts) { f.levels = append(f.levels, a.undoneLevels(*m.op)...) })
 	}
 	if act != nil && act.Step == undoStep && act.Changes() {
 		m.noteUndoStage(string(act.Verb), act.Host)

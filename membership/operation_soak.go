@@ -8,7 +8,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
-	"suffrage/internal/base/lists"
 )
 
 // maxLagVoting is how many entries a new voter may be behind the leader before the old one may
@@ -86,25 +85,19 @@ func (m *stateMachine) interruptSoak(refusals []Refusal, othersHealthy bool) (*A
 	return nil, refusals
 }
 
-// missedCheckFigure is among an operation's figures once an API server has missed a check during a soak. Its Since
-// is when.
-const missedCheckFigure = goalPrefix + "missed_check"
-
 // maxMissedCheckTime covers one check that times out, and the time until the next one is reported.
 const maxMissedCheckTime = 10 * time.Second
 
 // resetSoak makes the soak start again because of refusals. Exception: in each soak, an API server may miss one
 // check, because its answer waits for the quorum. The refusals still hold the operation meanwhile.
 func (m *stateMachine) resetSoak(refusals []Refusal) {
-	isMiss := func(d Datum) bool { return d.Name == missedCheckFigure }
-	earlier := lists.Find(m.op.Figures, isMiss)
+	earlier := m.op.facts().missedCheck
 	switch {
 	case m.op.SoakedSince.IsZero(), !m.op.Asked.IsZero(), count(refusals, m.isMissedAPICheck) < len(refusals):
 		m.op.SoakedSince = time.Time{}
-	case earlier == nil || earlier.Since.Before(m.op.SoakedSince):
-		m.op.Figures = append(slices.DeleteFunc(slices.Clone(m.op.Figures), isMiss),
-			Datum{Name: missedCheckFigure, Value: 1, Unit: "1", Peer: refusals[0].Subject, Since: m.inputs.Now})
-	case m.since(earlier.Since) > min(maxMissedCheckTime, m.inputs.Policy.Soak.Std()/3):
+	case earlier == nil || earlier.at.Before(m.op.SoakedSince):
+		m.op.updateFacts(func(f *facts) { f.missedCheck = &hostEvent{refusals[0].Subject, m.inputs.Now} })
+	case m.since(earlier.at) > min(maxMissedCheckTime, m.inputs.Policy.Soak.Std()/3):
 		m.op.SoakedSince = time.Time{}
 	}
 }

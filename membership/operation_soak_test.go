@@ -4,8 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"suffrage/internal/base/lists"
 )
 
 func TestSoakToleratesOneMissedCheck(t *testing.T) {
@@ -88,9 +86,11 @@ func (s soakRun) round(lines string) Decision {
 	if !op.SoakedSince.IsZero() {
 		op.SoakedSince = op.SoakedSince.Add(-3 * time.Second)
 	}
-	if miss := lists.Find(op.Figures, func(d Datum) bool { return d.Name == missedCheckFigure }); miss != nil {
-		miss.Since = miss.Since.Add(-3 * time.Second)
-	}
+	op.updateFacts(func(f *facts) {
+		if miss := f.missedCheck; miss != nil {
+			miss.at = miss.at.Add(-3 * time.Second)
+		}
+	})
 	s.fleet.in.Open = op
 	return d
 }

@@ -335,22 +335,18 @@ func WhyNotUndo(in Inputs) advice.Text {
 	return advice.Textf("it has to finish, because %s", why)
 }
 
-// failedBeforeFenceFigure is among an operation's figures if the outgoing voter had failed when it was last fenced.
-const failedBeforeFenceFigure = goalPrefix + "failed_before_fence"
-
-func isFailedBeforeFenceFigure(d Datum) bool { return d.Name == failedBeforeFenceFigure }
-
 // recordStateBeforeFence notes whether the outgoing voter has failed. One that is restarting for its step down has not.
 func (m *stateMachine) recordStateBeforeFence(s *fitness.ServerFacts) {
-	m.op.Figures = slices.DeleteFunc(slices.Clone(m.op.Figures), isFailedBeforeFenceFigure)
+	failed := ""
 	if restarts := s.Running && m.op.wasStepDownOrdered(); m.givesVote() && !m.outgoing.Responding && !restarts {
-		m.op.Figures = append(m.op.Figures, Datum{Name: failedBeforeFenceFigure, Value: 1, Unit: "1", Peer: m.op.Out})
+		failed = m.op.Out
 	}
+	m.op.updateFacts(func(f *facts) { f.failedBeforeFence = failed })
 }
 
 // isDownBehindFence reports whether only this operation's fence keeps a voter from starting.
 func (m *stateMachine) isDownBehindFence(x Member) bool {
 	s := m.serverOf(x.Host)
 	return x.ID == m.op.OutMember && s != nil && s.Barred() && !s.Running && s.Datastore &&
-		!slices.ContainsFunc(m.op.Figures, isFailedBeforeFenceFigure)
+		m.op.facts().failedBeforeFence == ""
 }

@@ -20,7 +20,7 @@ func (m *stateMachine) moveClientsOffNewcomer() *Act {
 	s := m.serverOf(m.op.In)
 	// A new controller does not begin this time again. If its clock differs, the clients may get less.
 	began := m.op.findUndoStage(movingClients, m.op.In)
-	if s == nil || !s.LeavesGently || began != nil && m.inputs.Now.Sub(began.Since).Abs() > moveClientsTime {
+	if s == nil || !s.LeavesGently || began != nil && m.inputs.Now.Sub(began.at).Abs() > moveClientsTime {
 		return nil
 	}
 	var act *Act

@@ -2,42 +2,29 @@ package membership
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/lists"
 )
 
-// The journal has one step for a whole undo. Its stages are among the operation's figures, where older controllers
-// ignore them. Each has its host as Peer, and is listed once, with the time when it began.
-const (
-	// undoStagePrefix is followed by the verb of an act, or by movingClients.
-	undoStagePrefix = goalPrefix + "undo_"
-	movingClients   = "move-clients"
-)
+// movingClients is the one stage of an undo that is not an act.
+const movingClients = "move-clients"
 
-// findUndoStage returns the figure of a stage, or nil if that has not begun.
-func (o Operation) findUndoStage(stage, host string) *Datum {
-	return lists.Find(o.Figures, func(d Datum) bool { return d.Name == undoStagePrefix+stage && d.Peer == host })
+// findUndoStage returns a stage, or nil if that has not begun.
+func (o Operation) findUndoStage(name, host string) *undoStage {
+	return lists.Find(o.facts().undo, func(s undoStage) bool { return s.name == name && s.host == host })
 }
 
-// noteUndoStage records that a stage has begun.
-func (m *stateMachine) noteUndoStage(stage, host string) {
-	if m.op.findUndoStage(stage, host) == nil {
-		m.op.Figures = append(slices.Clip(m.op.Figures),
-			Datum{Name: undoStagePrefix + stage, Value: 1, Unit: "1", Peer: host, Since: m.inputs.Now})
+// noteUndoStage records that a stage has begun. Each is listed once.
+func (m *stateMachine) noteUndoStage(name, host string) {
+	if m.op.findUndoStage(name, host) == nil {
+		m.op.updateFacts(func(f *facts) { f.undo = append(f.undo, undoStage{name, hostEvent{host, m.inputs.Now}}) })
 	}
 }
 
-// UndoProgress describes each stage that the operation's undo has begun, in order. Older controllers record none.
-func (o Operation) UndoProgress() (lines []string) {
-	for _, d := range o.Figures {
-		if stage, isStage := strings.CutPrefix(d.Name, undoStagePrefix); isStage {
-			lines = append(lines, o.describeUndoStage(stage, d.Peer))
-		}
-	}
-	return lines
+// UndoProgress describes each stage that the operation's undo has begun, in order. Stored operations may lack them.
+func (o Operation) UndoProgress() []string {
+	return each(o.facts().undo, func(s undoStage) string { return o.describeUndoStage(s.name, s.host) })
 }
 
 // describeUndoStage also names the wait that follows a stage.

@@ -6,14 +6,6 @@ import (
 	"suffrage/fitness"
 )
 
-// An operation stores its write times among its figures.
-const (
-	writeBeforeFigure      = goalPrefix + "write_before"
-	writePromisedFigure    = goalPrefix + "write_promised"
-	writeDestinationFigure = goalPrefix + "write_destination"
-	writeSinceFigure       = goalPrefix + "write_since"
-)
-
 // WriteTimes say whether an operation was worth it. Each is the mean time of a write over the clients of all voters, in
 // seconds. It is computed from measured round trips and fsyncs, and is absent if it was not recorded.
 type WriteTimes struct {
@@ -28,47 +20,33 @@ type WriteTimes struct {
 }
 
 // WriteTimes returns the write times that the operation has recorded.
-func (o Operation) WriteTimes() (w WriteTimes) {
-	for _, d := range o.Figures {
-		switch d.Name {
-		case writeBeforeFigure:
-			w.Before = d.Value
-		case writePromisedFigure:
-			w.Promised = d.Value
-		case writeDestinationFigure:
-			w.AtDestination = d.Value
-		case writeSinceFigure:
-			w.Since = d.Value
-		}
-	}
-	return w
-}
+func (o Operation) WriteTimes() WriteTimes { return o.facts().writes }
 
-// promisedWriteFigures returns the write times before and after a plan, as the decision shows them.
-func (a *assessment) promisedWriteFigures(p Plan) []Datum {
+// promisedWrites returns the write times before and after a plan, as the decision shows them.
+func (a *assessment) promisedWrites(p Plan) WriteTimes {
 	after := without(a.voters, []string{p.Out})
 	if p.In != "" {
 		after = append(slices.Clone(after), p.In)
 	}
 	if p.Dead || !a.knowsHosts(slices.Concat(a.voters, after)) {
-		return nil
+		return WriteTimes{}
 	}
 
 	writes := a.compareWrites(a.voters, after)
-	figures := slices.Concat(writeFigure(writeBeforeFigure, writes.Before.Write), writeFigure(writePromisedFigure, writes.After.Write))
+	times := WriteTimes{Before: writes.Before.Write, Promised: writes.After.Write}
 
 	needsMoreSwaps := p.Goal != nil && len(without(p.Goal.Voters, after)) > 0
 	if needsMoreSwaps && a.knowsHosts(p.Goal.Voters) {
-		figures = append(figures, writeFigure(writeDestinationFigure, a.compareWrites(a.voters, p.Goal.Voters).After.Write)...)
+		times.AtDestination = a.compareWrites(a.voters, p.Goal.Voters).After.Write
 	}
-	return figures
+	return times
 }
 
-// measuredWriteFigures returns the write time by the present windows. It avoids the records: they are mostly older than the
+// measuredWrite returns the write time by the present windows. It avoids the records: they are mostly older than the
 // change, and would only repeat the promise.
-func (a *assessment) measuredWriteFigures() []Datum {
+func (a *assessment) measuredWrite() fitness.Figure {
 	if !a.isVoter(a.leader) || !a.knowsHosts(a.voters) {
-		return nil
+		return 0
 	}
 
 	fsync := func(host string) fitness.Figure {
@@ -85,18 +63,10 @@ func (a *assessment) measuredWriteFigures() []Datum {
 		}
 		return r.P50
 	}
-	return writeFigure(writeSinceFigure, fitness.MeanWrite(a.voters, a.leader, 0, fsync, trip))
+	return fitness.MeanWrite(a.voters, a.leader, 0, fsync, trip)
 }
 
 // knowsHosts reports whether there are names, and all are in the host list.
 func (a *assessment) knowsHosts(names []string) bool {
 	return len(names) > 0 && every(names, func(name string) bool { return a.hosts[name] != nil })
-}
-
-// writeFigure returns a write time under a name, or nothing if the time is unknown.
-func writeFigure(name string, took fitness.Figure) []Datum {
-	if took <= 0 || took == fitness.Inf {
-		return nil
-	}
-	return []Datum{{Name: name, Value: took, Unit: "s"}}
 }

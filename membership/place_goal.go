@@ -2,7 +2,6 @@ package membership
 
 import (
 	"slices"
-	"strings"
 
 	"suffrage/fitness"
 )
@@ -24,74 +23,11 @@ type Goal struct {
 	Best bool `json:"best,omitempty"`
 }
 
-// An operation stores its goal among its figures, under these names. Older versions reject an operation
-// with a new field, and they have to be able to finish it.
-const (
-	goalPrefix    = "goal_"
-	goalVoter     = goalPrefix + "voter"
-	goalBeside    = goalPrefix + "beside"
-	goalGain      = goalPrefix + "gain"
-	goalPartial   = goalPrefix + "partial"
-	goalBest      = goalPrefix + "best"
-	goalTolerates = goalPrefix + "tolerates_"
-	goalAccepted  = goalPrefix + "accepted_memory" // see acceptedShortfallFigures
-)
-
-// goalDatum is one stored fact of a goal. The host may be empty.
-func goalDatum(name, host string) Datum { return Datum{Name: name, Value: 1, Unit: "1", Peer: host} }
-
-// figures returns the goal as an operation stores it.
-func (g Goal) figures() (out []Datum) {
-	add := func(name, host string) { out = append(out, goalDatum(name, host)) }
-	for _, host := range g.Voters {
-		add(goalVoter, host)
-	}
-	for _, host := range g.Beside {
-		add(goalBeside, host)
-	}
-	for _, s := range g.Tolerated {
-		add(goalTolerates+string(s), "")
-	}
-	if g.Gain {
-		add(goalGain, "")
-	}
-	if g.Partial {
-		add(goalPartial, "")
-	}
-	if g.Best {
-		add(goalBest, "")
-	}
-	return out
-}
-
 // goal returns the operation's goal. It is the zero value if the operation has none.
-func (o Operation) goal() (g Goal) {
-	for _, d := range o.Figures {
-		switch s, tolerated := strings.CutPrefix(d.Name, goalTolerates); {
-		case tolerated:
-			g.Tolerated = append(g.Tolerated, fitness.Signal(s))
-		case d.Name == goalVoter:
-			g.Voters = append(g.Voters, d.Peer)
-		case d.Name == goalBeside:
-			g.Beside = append(g.Beside, d.Peer)
-		case d.Name == goalGain:
-			g.Gain = true
-		case d.Name == goalPartial:
-			g.Partial = true
-		case d.Name == goalBest:
-			g.Best = true
-		}
-	}
-	return g
-}
+func (o Operation) goal() Goal { return o.facts().goal }
 
 // Destination returns the voters that the operation leads towards, or nil if it recorded none.
 func (o Operation) Destination() []string { return o.goal().Voters }
-
-// Reasons returns the operation's measured figures, without those that store its goal.
-func (o Operation) Reasons() []Datum {
-	return only(slices.Clone(o.Figures), func(d Datum) bool { return !strings.HasPrefix(d.Name, goalPrefix) })
-}
 
 // unfinishedGoal returns the goal of the controller's last swap if it has not been reached, or the zero value.
 // A goal ends after a day, and when somebody else changes the voters.

@@ -108,7 +108,7 @@ func (f *fleet) applyPlacement(w []string) error {
 		f.host(w[1]).Mark.Cleared = &Say{Value: true, By: "anna", At: f.in.Now}
 	case "unstored": // the operations have no levels
 		isLevel := func(d Datum) bool {
-			return strings.HasPrefix(d.Name, incomingLevel) || strings.HasPrefix(d.Name, outgoingLevel)
+			return strings.HasPrefix(d.Name, "goal_incoming_") || strings.HasPrefix(d.Name, "goal_outgoing_")
 		}
 		for i := range f.in.Operations {
 			f.in.Operations[i].Figures = slices.DeleteFunc(f.in.Operations[i].Figures, isLevel)

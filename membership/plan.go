@@ -109,7 +109,7 @@ func (a *assessment) orderSteps(p *Plan) {
 	index := func(name string) int { return slices.IndexFunc(p.Steps, func(s Step) bool { return s.Name == name }) }
 	op := Operation{Out: p.Out, In: p.In}
 	if p.Goal != nil {
-		op.Figures = p.Goal.figures()
+		op.updateFacts(func(f *facts) { f.goal = *p.Goal })
 	}
 	if host := p.LosesAPIServer(); a.in.shouldDrain(host) {
 		text := fmt.Sprintf("cordon %s and evict its pods, within %s", host, a.in.Policy.DrainTimeout)

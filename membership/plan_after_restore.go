@@ -145,15 +145,15 @@ func (a *assessment) lacksMemory(host string) bool {
 	return r.Over > 0 || r.Band != fitness.Unknown && a.memoryAsVoter(host) < r.Limit.Voter
 }
 
-// regrowFigures store in the operation which limits its new voter may miss. Memory is among them only if the host
+// toleratedToRegrow returns the limits that a plan's new voter may miss. Memory is among them only if the host
 // lacks some, because that stays accepted after the operation.
-func (a *assessment) regrowFigures(p Plan) []Datum {
+func (a *assessment) toleratedToRegrow(p Plan) []fitness.Signal {
 	if !a.isRegrowing() || p.Change() != Grow {
 		return nil
 	}
-	g := Goal{Tolerated: slices.Clone(latencySignals)}
+	tolerated := slices.Clone(latencySignals)
 	if a.lacksMemory(p.In) {
-		g.Tolerated = append(g.Tolerated, fitness.Memory)
+		tolerated = append(tolerated, fitness.Memory)
 	}
-	return g.figures()
+	return tolerated
 }

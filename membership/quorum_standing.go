@@ -82,7 +82,8 @@ func StandingOf(in Inputs) Standing {
 	case quorum == QuorumLost:
 		s.State, s.Next = ServiceLost, in.bringBackAdvice(&s)
 		if len(s.Answering) >= s.Needed {
-			s.Next = advice.From("wait a few seconds for an election; if there is none, the voters do not reach each other at port 2380: docs/runbooks/SuffrageNoQuorum.md")
+			s.Next = advice.From("wait a few seconds for an election; if there is none, " +
+				"the voters do not reach each other at port 2380: docs/runbooks/SuffrageNoQuorum.md")
 		}
 	case serving < s.Needed && v.reachesQuorumOfHosts(): // a voter has stopped while this host was asking
 		s.State, s.Next = ServiceEdge, advice.Textf("%s; etcd may just have lost its quorum, so look again: %s",

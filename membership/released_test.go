@@ -23,7 +23,7 @@ func TestLevelsOfARelease(t *testing.T) {
 	}
 
 	for _, tt := range []struct {
-		prefix string
+		role   levelRole
 		signal fitness.Signal
 		want   level
 	}{
@@ -33,8 +33,8 @@ func TestLevelsOfARelease(t *testing.T) {
 		{undoneLevel, fitness.WALFsync, level{0.07, 0.08}},
 		{incomingLevel, fitness.Memory, level{badness(fitness.Memory, 2<<30), badness(fitness.Memory, 1<<30)}},
 	} {
-		if got, isStored := op.storedLevel(tt.prefix, tt.signal); !isStored || got != tt.want {
-			t.Errorf("%s%s: read %v, want %v", tt.prefix, tt.signal, got, tt.want)
+		if got, isStored := op.storedLevel(tt.role, tt.signal); !isStored || got != tt.want {
+			t.Errorf("%s%s: read %v, want %v", tt.role, tt.signal, got, tt.want)
 		}
 	}
 }
