@@ -155,8 +155,9 @@ func (a *assessment) completeDecision(d *Decision, refusals []Refusal) {
 	}
 
 	if p := a.planReturnedCleanUp(); p != nil && !d.takesOut(p.Out) {
-		d.Warnings = append(d.Warnings, p.Why)
+		d.addCautions("", wholeCaution("", p.Why))
 	}
+	d.SetCautions(d.Cautions)
 }
 
 // wantedChange is a change that the owner or the readings call for, with its own refusals. The guards add

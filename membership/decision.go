@@ -69,7 +69,7 @@ type Decision struct {
 	// Consequences are those Warnings that only follow from a voter that is off. Views leave them out.
 	Consequences []string `json:"consequences,omitempty"`
 
-	// Cautions are those Warnings that views tell in parts.
+	// Cautions are the Warnings in parts.
 	Cautions []Caution `json:"-"`
 	// OutOfReach are voters that would be clearly faster, but lack marks, records or something else. It is nil if there
 	// are none.

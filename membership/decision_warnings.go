@@ -42,7 +42,8 @@ type Note struct {
 	Advice advice.Text `json:"advice"`
 }
 
-// Caution is one of a decision's Warnings in parts, so that a view can order and group it.
+// Caution is a warning in parts, so that a view can order and group it. A decision's Warnings, Notes and Consequences are
+// derived from its Cautions.
 type Caution struct {
 	// Code is the kind of the warning. Those of one Code and Topic say the same about different subjects. Subject is a
 	// host, several hosts, a signal, or empty.
@@ -53,8 +54,11 @@ type Caution struct {
 	Next    advice.Text
 	// IsPassing is set if it ends with the open operation.
 	IsPassing bool
-	// Text is the whole warning.
+	// Text is the whole warning. Some have no other part.
 	Text advice.Text
+
+	note          NoteCode // the code of its Note
+	isConsequence bool     // it only follows from a voter that is off
 }
 
 // The codes of Cautions that no Note has, and that views tell apart.
@@ -73,6 +77,11 @@ func newCaution[S advice.Step](code NoteCode, subject, summary string, step S) C
 		c.Text = advice.Textf("%s: %s", summary, c.Next)
 	}
 	return c
+}
+
+// wholeCaution returns a warning that has only its text.
+func wholeCaution[S advice.Step](code NoteCode, text S) Caution {
+	return Caution{Code: code, Text: advice.From(text)}
 }
 
 // textsOf returns the whole warnings.
@@ -100,7 +109,6 @@ func (a *assessment) collectWarnings(d *Decision) {
 			worst[about{s, who}] = max(worst[about{s, who}], r.Figure)
 		}
 	}
-	var out []string
 	for w, f := range worst {
 		d.addCautions("", newCaution(NoteCode(w.signal.Signal), w.who, fmt.Sprintf(w.signal.Warning, w.who, f.Text(w.signal.Unit)), ""))
 	}
@@ -114,9 +122,9 @@ func (a *assessment) collectWarnings(d *Decision) {
 		switch {
 		case s == nil || !s.Barred() || liftsFences:
 		case a.in.Open != nil && slices.Contains(a.in.Open.About(), v): // the mode holds the operation
-			d.addWarnings("", advice.Textf("%s%s%s", v, fenced, undoCommand))
+			d.addCautions("", wholeCaution("", advice.Textf("%s%s%s", v, fenced, undoCommand)))
 		case !leaving:
-			out = append(out, v+fenced+"remove its fence.json (docs/reference/protocol.md#the-fence)")
+			d.addCautions("", wholeCaution("", v+fenced+"remove its fence.json (docs/reference/protocol.md#the-fence)"))
 		}
 	}
 	d.addCautions("", slices.Concat(a.warnFilling(), a.warnLittleSpace(), a.warnDisks())...)
@@ -132,21 +140,11 @@ func (a *assessment) collectWarnings(d *Decision) {
 			d.addCautions("", newCaution("key-expires", h.Name, summary, "log in there again, or disable key expiry"))
 		}
 	}
-	d.addCautions("", a.warnCertificates()...)
-	d.addCautions("", a.in.warnReboots()...)
-	out = append(out, a.in.leaseWarnings()...)
-	d.addWarnings("", a.warnHighTarget()...)
-	d.addWarnings("", warnRegrow(a.in)...)
-	out = append(out, warnUncompared(a.in)...)
-	out = append(out, warnNotReadyForEtcd36(a.in)...)
+	d.addCautions("", slices.Concat(a.warnCertificates(), a.in.warnReboots(), a.in.leaseWarnings(), a.warnHighTarget(), warnRegrow(a.in),
+		warnUncompared(a.in), warnNotReadyForEtcd36(a.in), noteMixedSuffrage(a.in), warnDefrag(a.in), a.warnNoAgents())...)
 	d.addCautions(K3sUntested, noteUntestedK3s(a.in)...)
-	d.addCautions("", noteMixedSuffrage(a.in)...)
-	d.addWarnings("", warnDefrag(a.in)...)
-	out = append(out, a.warnNoAgents()...)
-	d.Warnings = append(d.Warnings, out...)
-	slices.Sort(d.Warnings)
-	slices.SortFunc(d.Notes, func(x, y Note) int { return strings.Compare(x.Advice.Plain(), y.Advice.Plain()) })
-	slices.SortFunc(d.Cautions, func(x, y Caution) int { return strings.Compare(x.Summary, y.Summary) })
+
+	slices.SortStableFunc(d.Cautions, func(x, y Caution) int { return strings.Compare(x.Text.Plain(), y.Text.Plain()) })
 }
 
 // warnZone says so if only the extra voter of an open swap lets one zone hold the quorum.
@@ -160,31 +158,52 @@ func (a *assessment) warnZone(warning string) Caution {
 	return c
 }
 
-// addWarnings adds warnings, and a Note for each that has a code or a command.
-func (d *Decision) addWarnings(code NoteCode, warnings ...advice.Text) {
-	for _, w := range warnings {
-		d.Warnings = append(d.Warnings, w.Plain())
-		if code != "" || w.Has() {
-			d.Notes = append(d.Notes, Note{code, w})
+// addCautions adds warnings. With a code, each gets a Note. The lists for JSON are completed by SetCautions.
+func (d *Decision) addCautions(note NoteCode, cautions ...Caution) {
+	for _, c := range cautions {
+		c.note = note
+		d.Cautions = append(d.Cautions, c)
+	}
+}
+
+// SetCautions replaces the warnings, and derives the lists that JSON has of them.
+func (d *Decision) SetCautions(cautions []Caution) {
+	d.Cautions, d.Warnings, d.Notes, d.Consequences = cautions, nil, nil, nil
+	for _, c := range cautions {
+		plain := c.Text.Plain()
+		d.Warnings = append(d.Warnings, plain)
+		if c.note != "" || c.Text.Has() {
+			d.Notes = append(d.Notes, Note{c.note, c.Text})
+		}
+		if c.isConsequence {
+			d.Consequences = append(d.Consequences, plain)
 		}
 	}
 }
 
-// addCautions adds warnings whose parts are known.
-func (d *Decision) addCautions(code NoteCode, cautions ...Caution) {
-	d.addWarnings(code, textsOf(cautions)...)
-	d.Cautions = append(d.Cautions, cautions...)
+// Warn adds warnings that have only a text.
+func (d *Decision) Warn(warnings ...string) {
+	d.SetCautions(slices.Concat(d.Cautions, each(warnings, func(w string) Caution { return wholeCaution("", w) })))
+}
+
+// RestoreCautions gives a decision that was read from JSON its Cautions. They have only their code and their text.
+func (d *Decision) RestoreCautions() {
+	d.Cautions = each(d.Warnings, func(warning string) Caution {
+		c := wholeCaution("", warning)
+		if n := lists.Find(d.Notes, func(n Note) bool { return n.Advice.Plain() == warning }); n != nil {
+			c.Code, c.note, c.Text = n.Code, n.Code, n.Advice
+		}
+		c.isConsequence = slices.Contains(d.Consequences, warning)
+		return c
+	})
+}
+
+// OwnCautions returns the warnings without those that only follow from a voter that is off.
+func (d Decision) OwnCautions() []Caution {
+	return only(slices.Clone(d.Cautions), func(c Caution) bool { return !c.isConsequence })
 }
 
 // hasNote reports whether one of the Notes has a code.
 func (d Decision) hasNote(code NoteCode) bool {
-	return slices.ContainsFunc(d.Notes, func(n Note) bool { return n.Code == code })
-}
-
-// NoteOf returns one of the Warnings as a value.
-func (d Decision) NoteOf(warning string) Note {
-	if n := lists.Find(d.Notes, func(n Note) bool { return n.Advice.Plain() == warning }); n != nil {
-		return *n
-	}
-	return Note{Advice: advice.From(warning)}
+	return slices.ContainsFunc(d.Cautions, func(c Caution) bool { return c.note == code })
 }

@@ -107,12 +107,12 @@ func (in Inputs) replaceDamagedAdvice(m Member) advice.Text {
 const maxUncomparedTime = 24 * time.Hour
 
 // warnUncompared warns if the voters' data have not been compared for a day, because damage would go unnoticed.
-func warnUncompared(in Inputs) []string {
+func warnUncompared(in Inputs) []Caution {
 	d := in.View.Data
 	if d == nil || in.Now.Sub(d.At) < maxUncomparedTime {
 		return nil
 	}
-	return []string{fmt.Sprintf(
+	return []Caution{wholeCaution("", fmt.Sprintf(
 		"the voters' data have not been compared since %s, so damage would go unnoticed (docs/7-background/swap.md#damaged-data)",
-		text.ShortUTC(d.At))}
+		text.ShortUTC(d.At)))}
 }

@@ -184,17 +184,17 @@ func defragOfAllVoters(v View) Defrag {
 }
 
 // warnDefrag says that mode active would defragment, or what the owner must do before it can.
-func warnDefrag(in Inputs) []advice.Text {
+func warnDefrag(in Inputs) []Caution {
 	why := Fragmentation(in.View)
 	if !in.Policy.Defrag || why == "" || in.View.WhyUnusable() != "" {
 		return nil
 	}
 	if f := lists.Find(defragOfAllVoters(in.View).Refusals(in), BlocksDefrag); f != nil {
-		return []advice.Text{advice.Textf("%s, but Suffrage cannot defragment it: %s; %s", why, f.Summary, f.NextStep())}
+		return []Caution{wholeCaution("", advice.Textf("%s, but Suffrage cannot defragment it: %s; %s", why, f.Summary, f.NextStep()))}
 	}
 	if in.Policy.Mode != Active {
-		return []advice.Text{advice.Textf("%s, so mode active would defragment etcd; to do it now: %s",
-			why, advice.Run("suffrage db defrag"))}
+		return []Caution{wholeCaution("", advice.Textf("%s, so mode active would defragment etcd; to do it now: %s",
+			why, advice.Run("suffrage db defrag")))}
 	}
 	return nil
 }

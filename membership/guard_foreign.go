@@ -65,19 +65,19 @@ func guardLeases(in Inputs) []Refusal {
 
 // leaseWarnings warns of another program's Lease that is in another namespace, or that expired without being
 // released.
-func (in Inputs) leaseWarnings() []string {
+func (in Inputs) leaseWarnings() []Caution {
 	out := in.View.warnSplitLease()
 	for _, l := range in.View.Leases {
 		switch {
 		case l.Elsewhere:
-			out = append(out, fmt.Sprintf(
+			out = append(out, wholeCaution("", fmt.Sprintf(
 				"another program uses the Lease %s, so it does not wait for Suffrage: "+
 					"let both use one Lease (docs/4-operate/shared-lease.md)",
-				l.name()))
+				l.name())))
 		case !l.isHeld(in.Now):
-			out = append(out, fmt.Sprintf(
+			out = append(out, wholeCaution("", fmt.Sprintf(
 				"%q did not release the Lease %s, which expired at %s: Suffrage can take it once it has seen no renewal for the Lease's duration",
-				l.Holder, l.name(), text.ShortUTC(l.Until)))
+				l.Holder, l.name(), text.ShortUTC(l.Until))))
 		}
 	}
 	return out
@@ -95,7 +95,7 @@ const defaultLeaseNamespace = "suffrage"
 
 // warnSplitLease names the hosts that have not followed a move of the Lease to another namespace. It compares only hosts
 // with the same Suffrage, because older agents do not report the namespace.
-func (v View) warnSplitLease() []string {
+func (v View) warnSplitLease() []Caution {
 	var moved *Host
 	for i := range v.Hosts {
 		h := &v.Hosts[i]
@@ -116,6 +116,7 @@ func (v View) warnSplitLease() []string {
 		return nil
 	}
 	slices.Sort(others)
-	return []string{fmt.Sprintf("there are two Leases, so a swap would fail: kubernetes.namespace is %q on %s, but not on %s; "+
-		"make it the same on all hosts (docs/4-operate/shared-lease.md)", moved.leaseNamespace(), moved.Name, joinNames(others))}
+	return []Caution{wholeCaution("", fmt.Sprintf(
+		"there are two Leases, so a swap would fail: kubernetes.namespace is %q on %s, but not on %s; "+
+			"make it the same on all hosts (docs/4-operate/shared-lease.md)", moved.leaseNamespace(), moved.Name, joinNames(others)))}
 }

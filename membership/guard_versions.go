@@ -108,7 +108,7 @@ const (
 )
 
 // warnNotReadyForEtcd36 names the voters whose etcd can move votes, but must not go straight to 3.6.
-func warnNotReadyForEtcd36(in Inputs) []string {
+func warnNotReadyForEtcd36(in Inputs) []Caution {
 	var hosts []string
 	for _, m := range respondingVoters(in.View) {
 		if isOlder(m.Version, etcdBefore36) && whyEtcdUnsafe(m.Version) == "" {
@@ -122,9 +122,9 @@ func warnNotReadyForEtcd36(in Inputs) []string {
 	if in.Policy.Distro().Embedded {
 		first, then = "K3s "+k3sBeforeEtcd36, minorText(minorOf(k3sBeforeEtcd36)+1)
 	}
-	return []string{fmt.Sprintf(
+	return []Caution{wholeCaution("", fmt.Sprintf(
 		"etcd on %s is older than %s: upgrade to %s before %s, or removed members can come back (etcd-io/etcd#20995)",
-		joinNames(hosts), etcdBefore36, first, then)}
+		joinNames(hosts), etcdBefore36, first, then))}
 }
 
 // newestTestedK3s is the newest K3s that the labs have run. Later patch releases of it get no note.

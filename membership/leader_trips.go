@@ -86,10 +86,10 @@ func guardTrips(a *assessment, _ change) []Refusal {
 }
 
 // warnNoAgents warns the owner of a fleet without agents.
-func (a *assessment) warnNoAgents() []string {
+func (a *assessment) warnNoAgents() []Caution {
 	if a.in.View.Trips == nil {
 		return nil
 	}
-	return append(each(a.in.View.Trips.Errors, func(e string) string { return "etcd's own round trips could not be read: " + e }),
-		"no host runs an agent, so Suffrage looks only at who leads etcd (docs/6-other/your-etcd.md)")
+	unread := each(a.in.View.Trips.Errors, func(e string) Caution { return wholeCaution("", "etcd's own round trips could not be read: "+e) })
+	return append(unread, wholeCaution("", "no host runs an agent, so Suffrage looks only at who leads etcd (docs/6-other/your-etcd.md)"))
 }

@@ -93,16 +93,13 @@ func (a *assessment) adviseKeepingAwake(d *Decision) {
 	takes := to.Takes.Std() + fitness.FewWindows*a.in.Policy.Window() // the windows fill again first
 	warning := advice.Textf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
 		joinWithAnd(away), strings.Join(to.Voters, " "), setBest, joinWithAnd(awake), text.EstimateInWords(takes))
-	d.addWarnings("", warning)
 
 	// The advice is for laptops that hand their votes over. A single server that is off only has to come back.
 	leaving := without(a.voters, to.Voters)
 	sleeps := func(v string) bool {
 		return slices.Contains(leaving, v) && (len(leaving) > 1 || len(a.hosts[v].Absences) > 1)
 	}
-	if !slices.ContainsFunc(away, sleeps) {
-		d.Consequences = append(d.Consequences, warning.Plain())
-	}
+	d.addCautions("", Caution{Text: warning, isConsequence: !slices.ContainsFunc(away, sleeps)})
 }
 
 // destinationOfOpenSwap returns where an open swap and those after it lead, or nil.

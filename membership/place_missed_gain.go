@@ -138,7 +138,7 @@ func (a *assessment) describeMissedGain(d *Decision, g missedGain) {
 	d.OutOfReach = to
 	switch {
 	case g.lacks != nil:
-		d.addWarnings(GainBlocked, faster)
+		d.addCautions(GainBlocked, wholeCaution(GainBlocked, faster))
 		for _, lack := range g.lacks {
 			if !d.hasRefusal(lack) {
 				d.addCautions(GainBlocked, Caution{Code: GainBlocked, Topic: lack.Topic, Subject: lack.Subject, Summary: lack.Summary,
@@ -146,14 +146,14 @@ func (a *assessment) describeMissedGain(d *Decision, g missedGain) {
 			}
 		}
 		if g.unmarked != nil {
-			d.addWarnings(MarksMissing, advice.Textf("that gain also needs marks → %s", marks))
+			d.addCautions(MarksMissing, wholeCaution(MarksMissing, advice.Textf("that gain also needs marks → %s", marks)))
 		}
 	case g.unmarked != nil && manyUnfit != nil: // its own advice is to repair the network
 		manyUnfit.SetNext(advice.Textf("%s, %s: %s", withMarks, gain, marks))
 	case g.unmarked != nil:
-		d.addWarnings(MarksMissing, advice.Textf("%s, %s: %s", withMarks, gain, marks))
+		d.addCautions(MarksMissing, wholeCaution(MarksMissing, advice.Textf("%s, %s: %s", withMarks, gain, marks)))
 	case !g.isGain:
-		d.addWarnings(RecordsShort, faster)
+		d.addCautions(RecordsShort, wholeCaution(RecordsShort, faster))
 	}
 	if !g.isGain {
 		summary := "the records are too short to rely on that gain; they need about " + text.EstimateInWords(wait) + " more"

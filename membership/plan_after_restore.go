@@ -87,7 +87,7 @@ func classifyJoinedHosts(in Inputs) (j joinedHosts) {
 }
 
 // warnRegrow says that a restored fleet lacks voters, and what it waits for.
-func warnRegrow(in Inputs) []advice.Text {
+func warnRegrow(in Inputs) []Caution {
 	p, n := in.Policy, len(in.View.Voters())
 	if n >= p.Regrow || in.View.WhyUnusable() != "" {
 		return nil
@@ -102,11 +102,12 @@ func warnRegrow(in Inputs) []advice.Text {
 	missing := next - j.eligible - len(j.unmarked)
 	switch {
 	case next >= p.Maximum:
-		return []advice.Text{advice.Textf("%s; to let it grow, raise controller.maximum to %d%s", has, p.Regrow+1, stay)}
+		return []Caution{wholeCaution("", advice.Textf("%s; to let it grow, raise controller.maximum to %d%s", has, p.Regrow+1, stay))}
 	case p.IsPaused():
-		return []advice.Text{advice.Textf("%s, and does not grow while Suffrage is paused: %s%s", has, advice.Run("suffrage resume"), stay)}
+		return []Caution{wholeCaution("", advice.Textf("%s, and does not grow while Suffrage is paused: %s%s",
+			has, advice.Run("suffrage resume"), stay))}
 	case missing <= 0:
-		return []advice.Text{advice.From(has + ", and the controller adds the next one")}
+		return []Caution{wholeCaution("", advice.From(has+", and the controller adds the next one"))}
 	}
 	hosts := fmt.Sprintf("%d more hosts have", missing)
 	if missing == 1 {
@@ -116,8 +117,8 @@ func warnRegrow(in Inputs) []advice.Text {
 	if len(j.excluded) > 0 {
 		why = " (" + joinAtMost(j.excluded, 3) + ")"
 	}
-	return []advice.Text{advice.Textf("%s, and grows to %d when %s joined%s: %s%s",
-		has, next, hosts, why, advice.Sudo("suffrage host invite"), stay)}
+	return []Caution{wholeCaution("", advice.Textf("%s, and grows to %d when %s joined%s: %s%s",
+		has, next, hosts, why, advice.Sudo("suffrage host invite"), stay))}
 }
 
 // isRegrowing reports whether the open request is the one by which a restored fleet gets its voters back.

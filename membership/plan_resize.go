@@ -42,10 +42,10 @@ func (a *assessment) isResizeUrgent() bool {
 }
 
 // warnHighTarget warns of a target that is too high.
-func (a *assessment) warnHighTarget() []advice.Text {
+func (a *assessment) warnHighTarget() []Caution {
 	if t := a.in.Policy.Target; t > MaxTarget && KeepsTarget(t) && a.in.Request == nil {
-		return []advice.Text{advice.Textf("the target is %d voters, and more than %d make every write slower: %s",
-			t, MaxTarget, advice.Run("suffrage target %d", MaxTarget))}
+		return []Caution{wholeCaution("", advice.Textf("the target is %d voters, and more than %d make every write slower: %s",
+			t, MaxTarget, advice.Run("suffrage target %d", MaxTarget)))}
 	}
 	return nil
 }

@@ -79,6 +79,7 @@ func (d *decisions) ask(ctx context.Context, url string) (membership.Decision, e
 	if err := json.Unmarshal(body, &out); err != nil {
 		return out, fmt.Errorf("%s: %w", url, err)
 	}
+	out.RestoreCautions()
 	return out, nil
 }
 

@@ -263,9 +263,9 @@ func diffDecisions(before, after membership.Decision) (lines []string, key strin
 	for _, r := range subtractRefusals(before.Refusals, after.Refusals) {
 		say(fmt.Sprintf("Refusal that ends: %s.", refusalKey(r)))
 	}
-	for _, w := range after.Warnings {
-		if !slices.Contains(before.Warnings, w) {
-			lines = append(lines, "Warning: "+after.NoteOf(w).Advice.String()+".")
+	for _, c := range after.Cautions {
+		if !slices.Contains(before.Warnings, c.Text.Plain()) {
+			lines = append(lines, "Warning: "+c.Text.String()+".")
 		}
 	}
 	if len(lines) == 0 {

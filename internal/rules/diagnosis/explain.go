@@ -65,8 +65,7 @@ type explainer struct {
 // Explain says what is wrong, what Suffrage does about it, and what the owner can do. It tells each trouble once.
 func Explain(f Facts) Explanation {
 	d := f.Decision
-	warnings := slices.DeleteFunc(slices.Clone(d.Warnings), func(w string) bool { return slices.Contains(d.Consequences, w) })
-	e := &explainer{Facts: f, refusals: WithoutConsequences(d.Refusals), cautions: cautionsOf(d, warnings),
+	e := &explainer{Facts: f, refusals: WithoutConsequences(d.Refusals), cautions: d.OwnCautions(),
 		problems: slices.Clone(d.K3sProblems), findings: Find(f.Inputs), write: findWrite(f)}
 
 	outage := e.tellOutage()
@@ -133,7 +132,7 @@ func (e *explainer) takeCautions(codes ...membership.NoteCode) []membership.Caut
 
 // tellFullDisks makes an item of each nearly full disk. The probes fail on such a disk, which needs no words of its own.
 func (e *explainer) tellFullDisks() {
-	for _, shared := range shareCautions(e.takeCautions(membership.DiskFilling)) {
+	for _, shared := range ShareCautions(e.takeCautions(membership.DiskFilling)) {
 		item := Item{Severity: Danger, Hosts: shared.hosts}
 		item.tell(e.sentence(shared.First.Summary), shared.Others)
 		if e.Decision.Plan == nil && e.Decision.Operation == nil {
@@ -388,7 +387,7 @@ func (e *explainer) tellFailingProbes() {
 
 // tellWarnings makes an item of each warning that is left.
 func (e *explainer) tellWarnings() {
-	for _, shared := range shareCautions(e.cautions) {
+	for _, shared := range ShareCautions(e.cautions) {
 		c := shared.First
 		item := DescribeCaution(e.Inputs.View, c)
 		if c.Subject != "" {

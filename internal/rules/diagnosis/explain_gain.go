@@ -148,7 +148,7 @@ func (e *explainer) describeLackOfMarks(unmarked subject) string {
 
 // tellLacks adds the warnings with these codes to a response. Those without parts only repeat the gain.
 func (e *explainer) tellLacks(item *Item, codes ...membership.NoteCode) {
-	for _, shared := range shareCautions(e.takeCautions(codes...)) {
+	for _, shared := range ShareCautions(e.takeCautions(codes...)) {
 		if c := shared.First; c.Summary != "" {
 			e.object(item, c.Summary)
 			item.respond(shared.Others)

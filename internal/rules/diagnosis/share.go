@@ -43,36 +43,14 @@ func shareK3sProblems(problems []membership.HostProblem) []Shared[membership.Hos
 	})
 }
 
-// ShareWarnings returns some of a decision's warnings in parts, and groups them.
-func ShareWarnings(d membership.Decision, warnings []string) []Shared[membership.Caution] {
-	return shareCautions(cautionsOf(d, warnings))
-}
-
-func shareCautions(cautions []membership.Caution) []Shared[membership.Caution] {
+// ShareCautions groups warnings.
+func ShareCautions(cautions []membership.Caution) []Shared[membership.Caution] {
 	return share(cautions, func(c membership.Caution) (topic, subject string) {
 		if slices.Contains(moveNotes, c.Code) && c.Topic == "" { // those differ in more than the host
 			return "", c.Subject
 		}
 		return string(c.Code) + c.Topic, c.Subject
 	})
-}
-
-// cautionsOf returns some of a decision's warnings in parts. Of some warnings only the whole text is known.
-func cautionsOf(d membership.Decision, warnings []string) (all []membership.Caution) {
-	parts := map[string]membership.Caution{}
-	for _, c := range d.Cautions {
-		parts[c.Text.Plain()] = c
-	}
-
-	for _, w := range warnings {
-		c, isKnown := parts[w]
-		if !isKnown {
-			note := d.NoteOf(w)
-			c = membership.Caution{Code: note.Code, Text: note.Advice}
-		}
-		all = append(all, c)
-	}
-	return all
 }
 
 // share groups the messages that have one topic and different subjects, and keeps their order. A message without a topic

@@ -25,12 +25,11 @@ func TestShareWarnings(t *testing.T) {
 		for i, w := range c.warnings {
 			topic, subject, _ := strings.Cut(w, ":")
 			text := advice.Textf("warning %d", i)
-			d.Warnings = append(d.Warnings, text.Plain())
 			d.Cautions = append(d.Cautions, membership.Caution{Code: membership.NoteCode(topic), Subject: subject, Text: text})
 		}
 
 		var got []string
-		for _, s := range ShareWarnings(d, d.Warnings) {
+		for _, s := range ShareCautions(d.Cautions) {
 			got = append(got, s.Others)
 		}
 		if !slices.Equal(got, c.want) {

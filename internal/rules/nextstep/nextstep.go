@@ -38,18 +38,7 @@ func FitDecision(in membership.Inputs, d membership.Decision) membership.Decisio
 		d.K3sProblems[i].Next, d.K3sProblems[i].Advice = next.Plain(), next.OmitIfWords()
 	}
 
-	d.Cautions = fitCautions(in, d.Cautions)
-
-	// A warning is the plain form of its note.
-	d.Notes, d.Warnings, d.Consequences = slices.Clone(d.Notes), slices.Clone(d.Warnings), slices.Clone(d.Consequences)
-	for i, note := range d.Notes {
-		d.Notes[i].Advice = Fit(in, note.Advice)
-		for _, warnings := range [][]string{d.Warnings, d.Consequences} {
-			if at := slices.Index(warnings, note.Advice.Plain()); at >= 0 {
-				warnings[at] = d.Notes[i].Advice.Plain()
-			}
-		}
-	}
+	d.SetCautions(fitCautions(in, d.Cautions))
 	return d
 }
 

@@ -26,7 +26,7 @@ func (s *Status) SetAuthority(a *fleet.Authority) {
 	s.Authority, s.state.Authority = a, a
 	s.Quorum = quorumOf(s.state)
 	for _, c := range authorityCautions(s.state, s.Quorum) {
-		s.Decision.Warnings = append(slices.Clip(s.Decision.Warnings), c.Text.String())
+		s.Decision.Warn(c.Text.String())
 	}
 }
 

@@ -161,9 +161,9 @@ func tense(acts bool) string {
 	return "would"
 }
 
-// ShareWarnings returns some of a decision's warnings. Hosts with the same problem share one.
-func ShareWarnings(d membership.Decision, warnings []string) (out []diagnosis.Shared[advice.Text]) {
-	for _, shared := range diagnosis.ShareWarnings(d, warnings) {
+// ShareWarnings returns a decision's warnings. Hosts with the same problem share one.
+func ShareWarnings(d membership.Decision) (out []diagnosis.Shared[advice.Text]) {
+	for _, shared := range diagnosis.ShareCautions(d.Cautions) {
 		out = append(out, diagnosis.Shared[advice.Text]{First: shared.First.Text, Others: shared.Others})
 	}
 	return out

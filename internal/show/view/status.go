@@ -152,10 +152,9 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	s.local = warningItems(v, local)
 
 	if r := l.Rollout; r != nil && r.Unfinished(l.Inputs.Now) {
-		s.Decision.Warnings = append(slices.Clone(s.Decision.Warnings), fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
+		s.Decision.Warn(fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
 	}
-	s.Decision.Warnings = slices.Concat(s.Decision.Warnings, local,
-		peerCertificateWarnings(v), endpointWarnings(v), annotationWarnings(v))
+	s.Decision.Warn(slices.Concat(local, peerCertificateWarnings(v), endpointWarnings(v), annotationWarnings(v))...)
 	s.Findings, s.Backups = diagnosis.Find(l.Inputs), BackupsOf(v.Hosts)
 	for _, h := range v.Hosts {
 		hs := NewHostStatus(l, s.Quorum, h)
@@ -177,6 +176,9 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 func (s *Status) WarnFirst(warnings []string) {
 	if len(warnings) > 0 { // an empty list must not become null in JSON
 		s.interrupted = slices.Concat(warnings, s.interrupted)
-		s.Decision.Warnings = slices.Concat(warnings, s.Decision.Warnings)
+		later := s.Decision.Cautions
+		s.Decision.Cautions = nil
+		s.Decision.Warn(warnings...)
+		s.Decision.SetCautions(append(s.Decision.Cautions, later...))
 	}
 }
