@@ -242,7 +242,7 @@ func (d *Decision) conclude(refusals []Refusal, in Inputs) {
 // countFitVoters counts the voters that answer and may keep their vote. Two voters on one host count
 // as one.
 func (a *assessment) countFitVoters(verdicts []fitness.Verdict) int {
-	if a.in.View.Trips != nil { // there are no agents, so nobody measures them
+	if !a.in.View.HasAgents() { // there are no agents, so nobody measures them
 		return len(respondingVoters(a.in.View))
 	}
 	return count(verdicts, func(v fitness.Verdict) bool {

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // TestPlanNeedsEverything lists the situations in which nothing may be planned.
@@ -106,8 +107,8 @@ func checkIn(t *rapid.T, in Inputs, d Decision) {
 	}
 	// Towards a voter that stays, the new one is slow only if that voter is slow with others too.
 	voters, to := hostsOf(in.View), d.Destination.Voters
-	for _, v := range without(to, []string{h.Name}) {
-		others := count(without(slices.Concat(voters, to), []string{v, h.Name}), func(o string) bool { return pairWavers(in, o, v) })
+	for _, v := range lists.Without(to, []string{h.Name}) {
+		others := count(lists.Without(slices.Concat(voters, to), []string{v, h.Name}), func(o string) bool { return pairWavers(in, o, v) })
 		if pairSlow(in, h.Name, v, 0) && (!slices.Contains(voters, v) || others == 0) {
 			t.Errorf("%s is slow with %s, which is slow with nobody else", h.Name, v)
 		}
@@ -127,7 +128,7 @@ func checkWay(t *rapid.T, in Inputs, d Decision) {
 		})
 	}
 	for _, s := range swaps {
-		next := append(without(voters, []string{s.Out}), s.In)
+		next := append(lists.Without(voters, []string{s.Out}), s.In)
 		out := in.View.host(s.Out).Mark
 		if out.IsPinned() || !out.IsManaged() || !in.View.host(s.In).Mark.IsEligible() ||
 			len(swaps) > 1 && survives(voters) && !survives(next) {

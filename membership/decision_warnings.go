@@ -151,7 +151,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 func (a *assessment) warnZone(warning string) Caution {
 	c := newCaution("", "", warning, "")
 	if op := a.in.Open; op != nil && op.Change() == Swap && a.isVoter(op.In) && a.isVoter(op.Out) {
-		if c.IsPassing = a.zoneWarning(without(a.voters, []string{op.Out})) == ""; c.IsPassing {
+		if c.IsPassing = a.zoneWarning(lists.Without(a.voters, []string{op.Out})) == ""; c.IsPassing {
 			c.Summary = "until this swap ends, " + warning
 		}
 	}

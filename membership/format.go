@@ -18,15 +18,6 @@ func formatBytes(n int64) string { return fitness.Figure(n).Text("B") }
 // joinNames lists hosts with commas, or returns "none".
 func joinNames(hosts []string) string { return cmp.Or(strings.Join(hosts, ", "), "none") }
 
-// joinWithAnd returns "h1, h2 and h3". It needs at least one host.
-func joinWithAnd(hosts []string) string {
-	last := len(hosts) - 1
-	if last == 0 {
-		return hosts[0]
-	}
-	return strings.Join(hosts[:last], ", ") + " and " + hosts[last]
-}
-
 // joinAtMost joins the first texts, and says how many more there are.
 func joinAtMost(texts []string, most int) string {
 	if more := len(texts) - most; more > 0 {

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 )
 
@@ -121,7 +122,7 @@ func needEvidence(_ *assessment, h *Host, _ vacancy) *Refusal {
 	if len(missing) == 0 {
 		return nil
 	}
-	return new(owner(NotQualified, "", "Suffrage's agent there has not measured "+joinWithAnd(missing), explainAdvice(h.Name)))
+	return new(owner(NotQualified, "", "Suffrage's agent there has not measured "+text.JoinNames(missing), explainAdvice(h.Name)))
 }
 
 // needDurableDisk keeps an automatic vote from a host whose datastore a power cut would erase. Its fsync looks
@@ -162,7 +163,7 @@ func needVersion(a *assessment, h *Host, place vacancy) *Refusal {
 // K3s does not support a downgrade.
 func (a *assessment) installK3sAdvice(candidate, version string, place vacancy) advice.Text {
 	differs := func(v string) bool { return a.hosts[v].Facts.K3s != "" && a.hosts[v].Facts.K3s != version }
-	if slices.ContainsFunc(without(a.voters, []string{place.out, candidate}), differs) {
+	if slices.ContainsFunc(lists.Without(a.voters, []string{place.out, candidate}), differs) {
 		return advice.Textf("install the same version of K3s on %s and all voters%s", candidate, whatRuns)
 	}
 	if newer := a.hosts[candidate].Facts.K3s; isOlder(version, newer) {

@@ -84,7 +84,7 @@ func (d Defrag) Refusals(in Inputs) []Refusal {
 func (in Inputs) checkDefragSupport() (refusals []Refusal) {
 	for _, h := range in.View.Hosts {
 		switch {
-		case in.View.Trips != nil:
+		case !in.View.HasAgents():
 		case h.Reachable && !h.Facts.Defrag:
 			refusals = append(refusals, owner(VersionSkew, h.Name, h.Name+"'s Suffrage is too old to defragment",
 				advice.Textf("upgrade Suffrage there%s", whatRuns)))

@@ -77,7 +77,7 @@ func (a *assessment) checkSetbacks(out string, standbys []string, ready []standi
 	b := a.findFutileRepair(Exchange{out, alike[0]})
 	who := text.Count(len(alike), "standby")
 	if len(alike) <= fitness.MaxVoters {
-		who = joinWithAnd(alike)
+		who = text.JoinNames(alike)
 	}
 	detail := fmt.Sprintf("%s; as a standby %s looked as good as %s", b, b.op.In, who)
 

@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 )
 
@@ -53,7 +54,7 @@ func (a *assessment) checkTwoFullServers(c change) (out []Refusal) {
 	if c.kind != Swap || c.leaves == nil || !a.hosts[c.leaves.Host].isSteppedDown() {
 		return nil
 	}
-	others := without(a.voters, []string{c.leaves.Host})
+	others := lists.Without(a.voters, []string{c.leaves.Host})
 	if count(others, func(v string) bool { return a.hosts[v].Grade() != fitness.EtcdOnly }) >= 2 {
 		return nil
 	}
@@ -81,7 +82,7 @@ func guardRestart(a *assessment, c change) []Refusal {
 	var out []Refusal
 	full := 0
 	lasts := func(r *fitness.Reading) bool { return isOverFor(r, fitness.Whole) }
-	for _, other := range without(a.voters, []string{host}) {
+	for _, other := range lists.Without(a.voters, []string{host}) {
 		if v := a.verdict(other); v.Status == fitness.Unfit {
 			r := hold(NoTolerance, other,
 				fmt.Sprintf("%s must serve while %s restarts, but it %s", other, host, describeMiss(v)), "wait until "+other+" is fit").

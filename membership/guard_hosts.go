@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // guardHosts requires that every voter is on a host of its own in the host list. Nobody measures a
@@ -56,7 +57,7 @@ func guardAgents(in Inputs) []Refusal {
 // guardOtherAgents keeps a voter up while the agent of another voter is silent. That host may be
 // shutting down: its etcd still answers, but nobody can report that it is about to stop.
 func guardOtherAgents(a *assessment, c change) []Refusal {
-	if agentless := a.in.View.Trips != nil; agentless || c.leaves == nil {
+	if agentless := !a.in.View.HasAgents(); agentless || c.leaves == nil {
 		return nil
 	}
 	return guardAgents(a.in)
@@ -147,7 +148,7 @@ func Unarmed(in Inputs) []Refusal {
 func guardSnapshotSaver(a *assessment, c change) []Refusal {
 	stay := a.voters
 	if c.leaves != nil {
-		stay = without(stay, []string{c.leaves.Host})
+		stay = lists.Without(stay, []string{c.leaves.Host})
 	}
 	maySave := func(v string) bool {
 		h := a.hosts[v]

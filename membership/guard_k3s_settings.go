@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // AnyValue marks a setting in fitness.Facts.K3sSettings whose value is not compared.
@@ -87,7 +88,7 @@ func (a *assessment) unknownFlagsClause(p *Plan) string {
 	var flags []string
 	for _, voter := range a.voters {
 		if carry := a.hosts[voter].Facts.K3sCarry; carry != nil {
-			flags = append(flags, without(carry.Unknown, incoming.Facts.K3sCarry.Unknown)...)
+			flags = append(flags, lists.Without(carry.Unknown, incoming.Facts.K3sCarry.Unknown)...)
 		}
 	}
 	if len(flags) == 0 {

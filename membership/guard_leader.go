@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 )
 
@@ -20,7 +21,7 @@ func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) 
 		top = max(top, v.AppliedIndex)
 	}
 	// Its pair with the present leader does not count: the move takes that out of the way.
-	evidence := a.withoutExcusedReadings(host, a.evidence(host, without(a.referencePeers(host), []string{a.leader})))
+	evidence := a.withoutExcusedReadings(host, a.evidence(host, lists.Without(a.referencePeers(host), []string{a.leader})))
 	evidence = slices.DeleteFunc(evidence, acceptable)
 	switch v := a.judge(host, evidence); {
 	case m == nil || !m.Responding:
@@ -47,7 +48,7 @@ func (a *assessment) checkMayLead(host string, acceptable func(fitness.Reading) 
 			next = enableAPIServerAdvice(host)
 		}
 		return new(hold(GradeNotFull, host, host+" is etcd-only, and K3s works best if the leader runs an API server", next))
-	case a.in.View.Trips == nil && v.Status != fitness.Fit && v.Status != fitness.Marginal:
+	case a.in.View.HasAgents() && v.Status != fitness.Fit && v.Status != fitness.Marginal:
 		return new(hold(NoCandidate, host, host+" cannot lead, because it "+describeMiss(v),
 			waitOrImproveAdvice(host, evidence, "wait until "+host+" is fit")).withDetail(" (" + v.String() + ")"))
 	}

@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
+	"suffrage/internal/base/text"
 )
 
 // guardVersions requires the same safe version of etcd on all voters. A skew names the voters that
@@ -163,7 +164,7 @@ func noteMixedSuffrage(in Inputs) []Caution {
 		if len(names) > 4 {
 			names = append(names[:3], fmt.Sprintf("%d more", len(names)-3))
 		}
-		return version + " on " + joinWithAnd(names)
+		return version + " on " + text.JoinNames(names)
 	})
 	return []Caution{newCaution("versions-differ", "", "the hosts run different versions of Suffrage ("+strings.Join(versions, "; ")+")",
 		advice.Textf("finish the upgrade%s", whatRuns))}

@@ -272,6 +272,9 @@ func (v View) Leader() string {
 	return voters[0].Leader
 }
 
+// HasAgents reports whether the hosts run Suffrage's agents. Without them only etcd's own round trips are known.
+func (v View) HasAgents() bool { return v.Trips == nil }
+
 // HostNamed finds a host by its name.
 func (v View) HostNamed(name string) (h Host, ok bool) {
 	if h := v.host(name); h != nil {

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // Leadership is what a decision says about etcd's leader. A leader move changes no votes and
@@ -92,7 +93,7 @@ func ClearlyFaster(now, then fitness.Figure) bool {
 // nothing is known about that.
 func (a *assessment) decideLeadership() *Leadership {
 	l := &Leadership{}
-	if a.in.View.Trips != nil {
+	if !a.in.View.HasAgents() {
 		l.Source = ByTrips
 	}
 	for _, v := range a.voters {
@@ -196,7 +197,7 @@ func LeaveTo(in Inputs, host string) *LeaderMove {
 // planMoveToFastest plans a leader move to the voter with which writes are fastest, among those that may lead.
 // Concerns decide among equals. It returns nil if none may.
 func (a *assessment) planMoveToFastest(may func(voter string) bool) *LeaderMove {
-	possible := only(without(a.voters, []string{a.leader}), may)
+	possible := only(lists.Without(a.voters, []string{a.leader}), may)
 	if len(possible) == 0 {
 		return nil
 	}
@@ -210,7 +211,7 @@ func (a *assessment) newLeaderMove(now, next WriteTime, reason string) *LeaderMo
 		Before: now.Least, After: next.Most, By: ByController, At: a.in.Now}
 	m.Why = fmt.Sprintf("a write takes %s with %s as the leader, %s with %s", now.Least.Text("s"), m.From, next.Most.Text("s"), m.To) +
 		next.Slowest.Suffix()
-	if a.in.View.Trips != nil {
+	if !a.in.View.HasAgents() {
 		m.Why = "by " + ByTrips + ", " + m.Why
 	}
 	if a.isWitness(m.From) {
@@ -263,7 +264,7 @@ func (a *assessment) findFasterLeader(voters []string) string {
 	if !slices.Contains(voters, a.leader) {
 		return ""
 	}
-	others := only(without(voters, []string{a.leader}), func(v string) bool {
+	others := only(lists.Without(voters, []string{a.leader}), func(v string) bool {
 		return a.checkMayLead(v, a.mayLeadNow) == nil && a.checkKeepsRunning(v) == nil
 	})
 	cost, leader := a.writeCostAndLeader(voters, others)
@@ -324,7 +325,7 @@ func (a *assessment) usualWriteTime(leader string) fitness.Figure {
 // recentWriteTime returns how long a write takes while a voter leads, by the newest samples. An unknown part is
 // 0 in Least and infinite in Most.
 func (a *assessment) recentWriteTime(leader string) WriteTime {
-	if a.in.View.Trips != nil {
+	if !a.in.View.HasAgents() {
 		return a.writeTimeByTrips(leader)
 	}
 	fsync, trip := a.recentParts(fitness.Inf, func(a, b fitness.Figure) fitness.Figure { return max(a, b) })

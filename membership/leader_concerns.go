@@ -61,7 +61,7 @@ func withoutNoise(options []WriteTime, time func(WriteTime) fitness.Figure) func
 // recentMeanWrite returns the mean time of a write while a voter leads, by the newest samples. It is infinite if a part is
 // unknown.
 func (a *assessment) recentMeanWrite(leader string) fitness.Figure {
-	if a.in.View.Trips != nil {
+	if !a.in.View.HasAgents() {
 		return fitness.MeanWrite(a.voters, leader, 0, noFsync, a.longestTrip)
 	}
 	fsync, trip := a.recentParts(fitness.Inf, func(x, y fitness.Figure) fitness.Figure { return max(x, y) })

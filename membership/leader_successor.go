@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // An operation moves etcd's leader away from a voter that leaves or restarts. On slow links each move makes
@@ -86,9 +87,9 @@ func (a *assessment) leaderOrder(hosts []string, from string, op Operation) func
 // writeTimeAfter returns how long a write takes with a leader after an operation, in which the host from hands over. It is
 // infinite if that is unknown.
 func (a *assessment) writeTimeAfter(op Operation, from, leader string) fitness.Figure {
-	after := without(a.voters, []string{op.Out, op.In})
+	after := lists.Without(a.voters, []string{op.Out, op.In})
 	if from == op.In { // the operation is undone
-		after = without(a.voters, []string{op.In})
+		after = lists.Without(a.voters, []string{op.In})
 	} else if a.hosts[op.In] != nil {
 		after = append(after, op.In)
 	}

@@ -70,7 +70,7 @@ func (a *assessment) writeTimeByTrips(leader string) WriteTime {
 
 // isWorthMoving reports whether a write with another leader is worth a leader move.
 func (a *assessment) isWorthMoving(now, next WriteTime) bool {
-	return ClearlyFaster(now.Least, next.Most) && (a.in.View.Trips == nil || now.Least >= tripFactor*next.Most)
+	return ClearlyFaster(now.Least, next.Most) && (a.in.View.HasAgents() || now.Least >= tripFactor*next.Most)
 }
 
 // guardTrips waits until etcd's own round trips have been watched for a whole window.
@@ -87,7 +87,7 @@ func guardTrips(a *assessment, _ change) []Refusal {
 
 // warnNoAgents warns the owner of a fleet without agents.
 func (a *assessment) warnNoAgents() []Caution {
-	if a.in.View.Trips == nil {
+	if a.in.View.HasAgents() {
 		return nil
 	}
 	unread := each(a.in.View.Trips.Errors, func(e string) Caution { return wholeCaution("", "etcd's own round trips could not be read: "+e) })

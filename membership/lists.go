@@ -57,11 +57,6 @@ func subsets[T any](list []T, n int) (out [][]T) {
 	return out
 }
 
-// without returns a copy of a list of hosts without the given ones.
-func without(hosts []string, not []string) []string {
-	return slices.DeleteFunc(slices.Clone(hosts), func(h string) bool { return slices.Contains(not, h) })
-}
-
 // trueFirst compares two conditions for sorting: true comes before false.
 func trueFirst(a, b bool) int {
 	switch {

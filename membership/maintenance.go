@@ -173,7 +173,7 @@ func guardOtherAPIServer(a *assessment, c change) []Refusal {
 	}
 	host, next := c.leaves.Host, secondAPIServer
 	var refusals []Refusal
-	for _, other := range without(a.names, []string{host}) {
+	for _, other := range lists.Without(a.names, []string{host}) {
 		switch h := a.hosts[other]; {
 		case !a.isVoter(other) && (h.Node == nil || !h.Node.ControlPlane || a.in.isInMaintenance(other)): // a server may run without etcd
 		case h.Grade() == fitness.EtcdOnly && h.server().Stepped:
@@ -294,7 +294,7 @@ func Returning(in Inputs, host string) []Refusal {
 		if r := h.checkShutdown(); r != nil {
 			refusals = append(refusals, *r)
 		}
-		if !h.Reachable && in.View.Trips == nil {
+		if !h.Reachable && in.View.HasAgents() {
 			refusals = append(refusals, silentAgentRefusal(NoCandidate, h))
 		}
 		if r := cmp.Or(h.checkNodeReady(), h.checkStaleNode(d), a.checkVoterServes(h)); r != nil {

@@ -142,9 +142,9 @@ func assess(in Inputs) *assessment {
 	a.setbacks = a.findSetbacks()
 	a.excused = a.findExcused()
 	a.blame, a.blameNow = a.findBlame(fitness.Whole), a.findBlame(0)
-	a.blameRecent = fitness.Find(fitness.Fleet{Voters: without(a.voters, a.excused), Slow: a.isUnsteady, Fast: a.isFast})
+	a.blameRecent = fitness.Find(fitness.Fleet{Voters: lists.Without(a.voters, a.excused), Slow: a.isUnsteady, Fast: a.isFast})
 	a.blame.Suspects = correctSuspects(a.blame.Suspects, a.blameNow.Suspects)
-	a.soundVoters = only(without(a.voters, slices.Concat(a.blameNow.Certain, a.excused)), func(v string) bool {
+	a.soundVoters = only(lists.Without(a.voters, slices.Concat(a.blameNow.Certain, a.excused)), func(v string) bool {
 		return a.hosts[v].Reachable
 	})
 	return a

@@ -89,7 +89,7 @@ func (a *assessment) recentGroups() (groups [][]string) {
 		voters = only(slices.Clone(a.names), func(h string) bool { return h == op.Out || h != op.In && slices.Contains(voters, h) })
 	}
 	addGroups := func() {
-		others := without(a.names, voters)
+		others := lists.Without(a.names, voters)
 		groups = append(groups, voters, only(slices.Clone(others), func(h string) bool { return a.hosts[h].Mark.IsEligible() }),
 			only(others, a.mayBecomeEligible))
 	}
@@ -152,7 +152,7 @@ func (a *assessment) describePowerCuts(hosts []string) []advice.Text {
 	if len(hit) > fitness.MaxVoters {
 		hit = []string{text.Count(len(hit), "host")}
 	}
-	what := fmt.Sprintf("the shared outage of %s at %s", joinWithAnd(hit), text.ShortUTC(last.From))
+	what := fmt.Sprintf("the shared outage of %s at %s", text.JoinNames(hit), text.ShortUTC(last.From))
 	if len(cuts) == 1 {
 		return []advice.Text{advice.From(what + " counts against no host")}
 	}

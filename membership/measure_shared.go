@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // findSharedSignals returns the signals of disk and memory whose limit a voter misses while all other hosts are
@@ -144,7 +145,7 @@ func (a *assessment) describeSharedMiss(s fitness.Signal) (miss string, others [
 		trouble = "restarts or absences"
 	}
 	if len(others) > 0 {
-		who += " except " + joinWithAnd(others)
+		who += " except " + text.JoinNames(others)
 	}
 	return who + " have " + trouble, others
 }

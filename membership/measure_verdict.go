@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // verdict judges a host by its own readings and its pairs with the voters. It leaves out voters
@@ -24,10 +25,10 @@ func (a *assessment) judge(host string, readings []fitness.Reading) fitness.Verd
 func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
 	beside := a.referencePeers(host)
 	if op.Change() == Grow && host == op.In {
-		beside = without(beside, a.votersSlowToOthers())
+		beside = lists.Without(beside, a.votersSlowToOthers())
 	}
 	if host != op.Out {
-		beside = without(beside, []string{op.Out})
+		beside = lists.Without(beside, []string{op.Out})
 	}
 	g := op.goal()
 	if host != op.In {

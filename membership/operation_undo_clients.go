@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // An undo moves the clients away from the new voter as a swap does from the old one. A K3s server steps down to
@@ -39,7 +40,7 @@ func (m *stateMachine) moveClientsOffNewcomer() *Act {
 // stepDownNewcomer returns the next act that makes the new server etcd-only, or nil.
 func (m *stateMachine) stepDownNewcomer(s *fitness.ServerFacts) *Act {
 	in, ordered := m.op.In, m.op.wasNewcomerSteppedDown()
-	others := without(m.voters, []string{in})
+	others := lists.Without(m.voters, []string{in})
 	isSteppedDown := func(v string) bool { return m.inputs.View.host(v).isSteppedDown() }
 	switch {
 	case s.Grade == fitness.EtcdOnly, !ordered && !m.inputs.mayStepDown(in, len(m.voters)):

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // WriteTimes say whether an operation was worth it. Each is the mean time of a write over the clients of all voters, in
@@ -24,7 +25,7 @@ func (o Operation) WriteTimes() WriteTimes { return o.facts().writes }
 
 // promisedWrites returns the write times before and after a plan, as the decision shows them.
 func (a *assessment) promisedWrites(p Plan) WriteTimes {
-	after := without(a.voters, []string{p.Out})
+	after := lists.Without(a.voters, []string{p.Out})
 	if p.In != "" {
 		after = append(slices.Clone(after), p.In)
 	}
@@ -35,7 +36,7 @@ func (a *assessment) promisedWrites(p Plan) WriteTimes {
 	writes := a.compareWrites(a.voters, after)
 	times := WriteTimes{Before: writes.Before.Write, Promised: writes.After.Write}
 
-	needsMoreSwaps := p.Goal != nil && len(without(p.Goal.Voters, after)) > 0
+	needsMoreSwaps := p.Goal != nil && len(lists.Without(p.Goal.Voters, after)) > 0
 	if needsMoreSwaps && a.knowsHosts(p.Goal.Voters) {
 		times.AtDestination = a.compareWrites(a.voters, p.Goal.Voters).After.Write
 	}

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 )
 
@@ -125,7 +126,7 @@ func (a *assessment) findDestination() {
 		g = Goal{Voters: a.route.voters, Beside: a.route.core}
 	}
 	a.shared = a.findSharedSignals()
-	if g.Voters != nil && len(without(a.voters, g.Voters)) > 1 {
+	if g.Voters != nil && len(lists.Without(a.voters, g.Voters)) > 1 {
 		a.core = only(slices.Clone(g.Beside), func(h string) bool { return a.hosts[h] != nil })
 	}
 }

@@ -39,8 +39,8 @@ var latencySignals = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.Bac
 
 // vacancyOf returns the place that a voter would leave, or an additional place if out is "".
 func (a *assessment) vacancyOf(out string) vacancy {
-	staying := without(a.voters, []string{out})
-	return vacancy{out: out, staying: staying, beside: without(staying, slices.Concat(a.knownSlowVoters(), a.votersSlowToOthers()))}
+	staying := lists.Without(a.voters, []string{out})
+	return vacancy{out: out, staying: staying, beside: lists.Without(staying, slices.Concat(a.knownSlowVoters(), a.votersSlowToOthers()))}
 }
 
 // knownSlowVoters returns the voters that are excused, or certainly were slow within the window.
@@ -162,7 +162,7 @@ func (a *assessment) quorumTrip(voters []string) fitness.Figure {
 	best := fitness.Inf
 	for _, leader := range voters {
 		trips := []fitness.Figure{0} // the leader itself
-		for _, v := range without(voters, []string{leader}) {
+		for _, v := range lists.Without(voters, []string{leader}) {
 			trips = append(trips, a.expectedTrip(leader, v))
 		}
 		slices.Sort(trips)
@@ -183,7 +183,7 @@ func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (
 	for pair := range s.standbyPairs { // only these can be part of a destination with several new voters
 		paired[pair[0]] = len(s.blame.Hosts) > 1
 	}
-	for _, host := range without(standbys, begun) {
+	for _, host := range lists.Without(standbys, begun) {
 		if !slices.ContainsFunc(s.leavers, func(out string) bool { return s.wasPlanned(out, host) }) {
 			missed := func(r fitness.Reading) bool { return recordOf(&r).Windows == 0 || limitsLikelyMissed(&r) > 0 }
 			misses[host] = 1 + count(s.evidence(host, place.beside), missed) + s.countLongAbsences(host)
@@ -201,7 +201,7 @@ func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (
 	}
 	for _, out := range s.leavers {
 		keepsZones := func(in string) bool {
-			return s.zoneTolerance(append(without(s.voters, []string{out}), in)) >= s.zoneTolerance(s.voters) && suits(in, out)
+			return s.zoneTolerance(append(lists.Without(s.voters, []string{out}), in)) >= s.zoneTolerance(s.voters) && suits(in, out)
 		}
 		if len(s.troubles[out]) == 0 || slices.ContainsFunc(pool, keepsZones) {
 			continue

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 )
 
@@ -92,10 +93,10 @@ func (a *assessment) adviseKeepingAwake(d *Decision) {
 	awake := only(slices.Clone(a.voters), func(v string) bool { return a.isVoterSilent(v) || !slices.Contains(to.Voters, v) })
 	takes := to.Takes.Std() + fitness.FewWindows*a.in.Policy.Window() // the windows fill again first
 	warning := advice.Textf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
-		joinWithAnd(away), strings.Join(to.Voters, " "), setBest, joinWithAnd(awake), text.EstimateInWords(takes))
+		text.JoinNames(away), strings.Join(to.Voters, " "), setBest, text.JoinNames(awake), text.EstimateInWords(takes))
 
 	// The advice is for laptops that hand their votes over. A single server that is off only has to come back.
-	leaving := without(a.voters, to.Voters)
+	leaving := lists.Without(a.voters, to.Voters)
 	sleeps := func(v string) bool {
 		return slices.Contains(leaving, v) && (len(leaving) > 1 || len(a.hosts[v].Absences) > 1)
 	}
@@ -104,8 +105,8 @@ func (a *assessment) adviseKeepingAwake(d *Decision) {
 
 // destinationOfOpenSwap returns where an open swap and those after it lead, or nil.
 func (a *assessment) destinationOfOpenSwap(op Operation) *Destination {
-	to, from := op.Destination(), append(without(a.voters, op.About()), op.Out)
-	outs, ins := without(from, append(op.About(), to...)), without(to, append(op.About(), from...))
+	to, from := op.Destination(), append(lists.Without(a.voters, op.About()), op.Out)
+	outs, ins := lists.Without(from, append(op.About(), to...)), lists.Without(to, append(op.About(), from...))
 	if to == nil || op.TurnedBack != "" || len(outs) != len(ins) {
 		return nil
 	}
@@ -137,7 +138,7 @@ func (a *assessment) newDestination(from, to []string, swaps []Exchange) *Destin
 	takes := time.Duration(len(swaps)-1) * pause
 	for _, x := range swaps {
 		takes += a.predictSwapTime(voters, x)
-		voters = append(without(voters, []string{x.Out}), x.In)
+		voters = append(lists.Without(voters, []string{x.Out}), x.In)
 	}
 	if changed := a.in.View.MembershipChanged; a.in.Open == nil && !changed.IsZero() {
 		takes += min(pause, max(0, changed.Add(pause).Sub(a.in.Now)))

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // The nearer the voters are to each other, the faster writes get. Without zones, nothing keeps them from gathering where
@@ -129,7 +130,7 @@ func (d Destination) warnGathering(condition string) Caution {
 func (a *assessment) noteGathering(d *Decision) {
 	to := cmp.Or(d.Destination, &Destination{})
 	if p := d.Plan; p != nil && p.Goal == nil && !p.Dead && p.Out != "" { // the owner's request
-		to = &Destination{Voters: without(append(slices.Clone(a.voters), p.In), []string{p.Out, ""})}
+		to = &Destination{Voters: lists.Without(append(slices.Clone(a.voters), p.In), []string{p.Out, ""})}
 		to.Gathered = a.findGathered(a.voters, to.Voters)
 	}
 

@@ -190,7 +190,7 @@ func (a *assessment) unmeasuredStandbyNotes() []Caution {
 	}
 	who := text.Count(len(unmeasured), "standby")
 	if len(unmeasured) <= fitness.MaxVoters {
-		who = joinWithAnd(unmeasured)
+		who = text.JoinNames(unmeasured)
 	}
 	summary := fmt.Sprintf("the records are too short to tell whether %s would make writes faster; they need about %s more",
 		who, a.in.Policy.formatSampleTime(fitness.FewWindows*fitness.WindowSize-fewest))

@@ -207,7 +207,7 @@ func (s *search) replacesSlowerVoters(r, than *route) bool {
 // A slow voter that stays, such as a pinned one, is not part of the core: no candidate is fast to it.
 // But the voters that are slow to a quorum must be a minority, or the set is no destination.
 func (s *search) outlineRoute(outs, ins []string) *route {
-	staying := without(s.voters, outs)
+	staying := lists.Without(s.voters, outs)
 	r := &route{outs: outs, ins: ins, voters: slices.Sorted(slices.Values(slices.Concat(staying, ins)))}
 	n := len(r.voters)
 	distant := only(staying, func(v string) bool {
@@ -216,9 +216,9 @@ func (s *search) outlineRoute(outs, ins []string) *route {
 	if len(distant) > Tolerance(n, n) {
 		distant = nil
 	}
-	r.finalVoters, r.core, r.price = r.voters, without(r.voters, slices.Concat(distant, s.knownSlowVoters())), s.priceRoute(r)
+	r.finalVoters, r.core, r.price = r.voters, lists.Without(r.voters, slices.Concat(distant, s.knownSlowVoters())), s.priceRoute(r)
 	savesEnough := r.isClearGain()
-	if len(without(ins, s.begun)) == 0 && len(without(outs, s.begun)) == len(outs) {
+	if len(lists.Without(ins, s.begun)) == 0 && len(lists.Without(outs, s.begun)) == len(outs) {
 		// A destination that was begun is finished as long as it saves anything.
 		r.finalVoters, savesEnough = s.begun, savesEnough || isSlower(r.before, r.afterWithMargin())
 	}
@@ -252,7 +252,7 @@ func (s *search) findSwaps(r *route) bool {
 // findWorthwhileSwaps returns the worthwhile swaps in which a candidate replaces one of the route's outs. If
 // there is none, it says why.
 func (s *search) findWorthwhileSwaps(r *route, in string) (worthwhile []routeSwap, refusal *Refusal) {
-	place := vacancy{staying: without(r.voters, []string{in}), beside: without(r.core, []string{in})}
+	place := vacancy{staying: lists.Without(r.voters, []string{in}), beside: lists.Without(r.core, []string{in})}
 	if s.best && r.isGain {
 		place.tolerated = slices.Clone(latencySignals)
 	}
@@ -280,7 +280,7 @@ func (s *search) findWorthwhileSwaps(r *route, in string) (worthwhile []routeSwa
 // beyond the limit. The route's price judges the last set.
 func (s *search) findSafeOrder(r *route, from []string, swaps []routeSwap, tried map[string]bool) []routeSwap {
 	for _, m := range swaps {
-		next := slices.Sorted(slices.Values(append(without(from, []string{m.Out}), m.In)))
+		next := slices.Sorted(slices.Values(append(lists.Without(from, []string{m.Out}), m.In)))
 		key, first, last := strings.Join(next, " "), slices.Equal(from, s.voters), slices.Equal(next, r.voters)
 		safe := s.zoneTolerance(next) >= s.zoneTolerance(from) || first && last && s.replacesUnfitVoter(m)
 		if tried[key] || !safe || first && !r.isGain && !m.endsLastingTrouble() {
@@ -323,7 +323,7 @@ func (s *search) compareOutgoing(x, y string) int {
 		return slices.ContainsFunc(s.pool, func(in string) bool { return s.wasPlanned(v, in) })
 	}
 	costWithout := func(v string, voters []string) fitness.Figure {
-		rest := without(voters, []string{v})
+		rest := lists.Without(voters, []string{v})
 		return s.writeCost(rest, rest).mean() + sum(rest, s.riskCost)
 	}
 	withoutX, withoutY := costWithout(x, s.voters), costWithout(y, s.voters)

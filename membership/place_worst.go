@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // This file compares the troubles of unfit voters, so that the worst one goes first, and is named first.
@@ -57,5 +58,5 @@ func (a *assessment) nameWorstFirst(refusals []Refusal) {
 
 // keepsWorseVoter reports whether a route keeps a voter that may go, and is much worse than the first one that it replaces.
 func (s *search) keepsWorseVoter(r *route) bool {
-	return slices.ContainsFunc(without(s.leavers, r.outs), func(v string) bool { return s.isMuchWorseVoter(v, r.swaps[0].Out) })
+	return slices.ContainsFunc(lists.Without(s.leavers, r.outs), func(v string) bool { return s.isMuchWorseVoter(v, r.swaps[0].Out) })
 }

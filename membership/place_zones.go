@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 )
 
 // MergeZones gives each zone one name. People type it on several hosts, so letter case and spaces
@@ -81,7 +82,7 @@ func (a *assessment) zoneWarning(voters []string) string {
 // zoneRiskClause continues a plan's reason with a warning if the plan makes the quorum depend on one zone.
 // Otherwise it returns "".
 func (a *assessment) zoneRiskClause(p *Plan) string {
-	after := without(a.voters, []string{p.Out})
+	after := lists.Without(a.voters, []string{p.Out})
 	if p.Change().Gives() {
 		after = append(after, p.In)
 	}

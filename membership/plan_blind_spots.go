@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
+	"suffrage/internal/base/text"
 )
 
 // The expected cost covers the writes among the voters. This file tells the owner what that leaves out.
@@ -19,7 +21,7 @@ func (a *assessment) blindSpotsClause(p *Plan) string {
 	ins, outs := []string{p.In}, []string{p.Out}
 	switch {
 	case p.Goal != nil:
-		ins, outs = without(p.Goal.Voters, a.voters), without(a.voters, p.Goal.Voters)
+		ins, outs = lists.Without(p.Goal.Voters, a.voters), lists.Without(a.voters, p.Goal.Voters)
 	case p.Out == "": // the fleet grows
 		outs = a.voters
 	}
@@ -57,7 +59,7 @@ func (a *assessment) distanceClause(ins, outs []string) string {
 	slices.SortFunc(farther, func(x, y distance) int { return cmp.Or(cmp.Compare(x.after, y.after), cmp.Compare(x.before, y.before)) })
 	median := farther[len(farther)/2]
 	return fmt.Sprintf("; %d of %d other hosts are much farther from %s than from %s: a round trip takes %s instead of %s, "+
-		"and the time of a write does not include that", len(farther), measured, joinWithAnd(ins), joinWithAnd(outs),
+		"and the time of a write does not include that", len(farther), measured, text.JoinNames(ins), text.JoinNames(outs),
 		median.after.Text("s"), median.before.Text("s"))
 }
 

@@ -6,6 +6,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
+	"suffrage/internal/base/text"
 )
 
 // What the owner should do about voters that do not answer.
@@ -113,9 +114,9 @@ func (in Inputs) lookAtSilentAdvice(s *Standing) advice.Text {
 	off := only(slices.Clone(others), in.View.mayBeOff)
 	steps := []advice.Text{starts}
 	if len(off) > 0 {
-		steps = append(steps, advice.Textf("switch %s on, or repair the network", joinWithAnd(off)))
+		steps = append(steps, advice.Textf("switch %s on, or repair the network", text.JoinNames(off)))
 	}
-	if up := without(others, off); len(up) > 0 {
+	if up := lists.Without(others, off); len(up) > 0 {
 		steps = append(steps, advice.From(look(up)))
 	}
 	switch {

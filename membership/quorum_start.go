@@ -5,6 +5,8 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
+	"suffrage/internal/base/text"
 )
 
 // These are distro.K3sOff, distro.K3sReset, distro.MarkerMissing and distro.DiskMissing. That package imports this one.
@@ -48,8 +50,8 @@ func (in Inputs) adviseStarts(hosts []string) (steps advice.Text, others []strin
 	}
 
 	if late := only(slices.Clone(hosts), in.View.waitsForDisk); len(late) > 0 && condition != "" { // those start without a command
-		steps = advice.Textf("wait for the missing disk on %s, or mount it; K3s then starts by itself", joinWithAnd(late))
-		hosts = without(hosts, late)
+		steps = advice.Textf("wait for the missing disk on %s, or mount it; K3s then starts by itself", text.JoinNames(late))
+		hosts = lists.Without(hosts, late)
 	}
 
 	for _, name := range hosts {

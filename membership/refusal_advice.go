@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // This file has the next steps that depend on the fleet. Waiting is advised only if it can help, and another host
@@ -107,7 +108,7 @@ func (a *assessment) allowAdvice(standbys []string, place vacancy, most int) adv
 	if hosts = hosts[:min(len(hosts), most)]; len(hosts) == 0 {
 		return nil
 	}
-	return advice.Textf("allow %s to vote: %s", joinWithAnd(hosts), advice.Run("suffrage host eligible %s", hosts))
+	return advice.Textf("allow %s to vote: %s", text.JoinNames(hosts), advice.Run("suffrage host eligible %s", hosts))
 }
 
 // offerSwap returns the clause that offers to take a voter's vote instead of a repair, or nil.

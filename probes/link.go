@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/procfs"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/durable"
 )
 
 // DeviceOf finds the network device that holds a host's mesh address. An
@@ -95,7 +96,7 @@ func findCarrier(root, device string, depth int) (carrier, error) {
 	class, err := classOf(root, device)
 	own := carrier{class, []string{device}}
 	dir := filepath.Join(root, "sys/class/net", device)
-	if err != nil || depth == 0 || exists(dir, "device") {
+	if err != nil || depth == 0 || durable.Exists(dir, "device") {
 		return own, err
 	}
 
@@ -184,11 +185,11 @@ func classOf(root, device string) (fitness.LinkClass, error) {
 	}
 	uevent := devtype(dir)
 	switch {
-	case exists(dir, "phy80211"), exists(dir, "wireless"), uevent == "wlan":
+	case durable.Exists(dir, "phy80211"), durable.Exists(dir, "wireless"), uevent == "wlan":
 		return fitness.Wifi, nil
 	case uevent == "wwan":
 		return fitness.Cellular, nil
-	case !exists(dir, "device"), isOfHypervisor(root, dir):
+	case !durable.Exists(dir, "device"), isOfHypervisor(root, dir):
 		return fitness.Virtual, nil
 	}
 	return fitness.Wired, nil
@@ -209,11 +210,6 @@ func isOfHypervisor(root, dir string) bool {
 		slices.ContainsFunc(hypervisorVendors, func(name string) bool { return strings.HasPrefix(string(vendor), name) })
 }
 
-func exists(dir, name string) bool {
-	_, err := os.Lstat(filepath.Join(dir, name))
-	return err == nil
-}
-
 // devtype is DEVTYPE from the device's uevent, empty for plain Ethernet.
 func devtype(dir string) string {
 	b, err := os.ReadFile(filepath.Join(dir, "uevent"))
@@ -232,7 +228,7 @@ func devtype(dir string) string {
 // is a tun, WireGuard's says so.
 func isOverlay(root, device string) bool {
 	dir := filepath.Join(root, "sys/class/net", device)
-	return exists(dir, "tun_flags") || devtype(dir) == "wireguard"
+	return durable.Exists(dir, "tun_flags") || devtype(dir) == "wireguard"
 }
 
 // defaultRoute is the device of the default route with the lowest metric. It leaves out overlays, because their own

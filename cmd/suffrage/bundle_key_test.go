@@ -10,9 +10,9 @@ import (
 	"syscall"
 	"testing"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet/settings"
-	"suffrage/internal/owner/machine"
 )
 
 func TestKeyRemovalPointsToOtherHosts(t *testing.T) {
@@ -62,7 +62,7 @@ func TestNewKeyIsOnTheDiskBeforeItIsUsed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := settings.Default()
 			s.Dir, s.Data = t.TempDir(), t.TempDir()
-			isUsed := func() bool { return machine.Exists(filepath.Join(s.Dir, "backup-recipients")) }
+			isUsed := func() bool { return durable.Exists(filepath.Join(s.Dir, "backup-recipients")) }
 			file, err := os.OpenFile(filepath.Join(t.TempDir(), "backup.key"), c.flag|os.O_CREATE, 0o600)
 			if err != nil {
 				t.Fatal(err)

@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/fleet/settings"
-	"suffrage/internal/owner/machine"
 )
 
 // watchedFile is a file that the shell has opened. chmod stands for its filesystem.
@@ -70,7 +70,7 @@ func TestNewKeyGoesOnlyToAPrivateFile(t *testing.T) {
 			}
 
 			err = addNewKey(root, s, nil, nil)
-			isUsed := machine.Exists(filepath.Join(s.Dir, "backup-recipients"))
+			isUsed := durable.Exists(filepath.Join(s.Dir, "backup-recipients"))
 			if out.modeAtWrite != tt.want || isUsed != (tt.want != 0) || isUsed != (err == nil) {
 				t.Errorf("written with mode %o, want %o; the key is used: %t; %v", out.modeAtWrite, tt.want, isUsed, err)
 			}

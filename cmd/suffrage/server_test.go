@@ -25,7 +25,6 @@ import (
 	"suffrage/internal/service/agent"
 	"suffrage/lease/leasetest"
 	"suffrage/membership"
-	"suffrage/membership/control"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 )
@@ -185,7 +184,7 @@ func (f *ordered) facts(name string) *fitness.ServerFacts {
 }
 
 // give holds the Lease as h1, writes an operation about the host, and sends the order.
-func (f *ordered) give(name string, o control.Order) error {
+func (f *ordered) give(name string, o membership.Order) error {
 	client, err := f.settings["h1"].Etcd.Client()
 	if err != nil {
 		return err
@@ -200,13 +199,13 @@ func (f *ordered) give(name string, o control.Order) error {
 }
 
 // send sends an order with h1's key, and writes nothing.
-func (f *ordered) send(name string, o control.Order) error {
+func (f *ordered) send(name string, o membership.Order) error {
 	ctx, cancel := context.WithTimeout(f.ctx, time.Minute)
 	defer cancel()
 	return fleet.Orders{Agents: f.client}.Order(ctx, name, o)
 }
 
-func (f *ordered) must(name string, o control.Order) {
+func (f *ordered) must(name string, o membership.Order) {
 	f.t.Helper()
 	if err := f.give(name, o); err != nil {
 		f.t.Fatal(err)
@@ -223,7 +222,7 @@ func (f *ordered) eventually(what string, ok func() bool) {
 }
 
 // learner has etcd list h4, and gives the order to start it.
-func (f *ordered) learner(op string, term uint64) control.Order {
+func (f *ordered) learner(op string, term uint64) membership.Order {
 	f.t.Helper()
 	client, err := f.settings["h1"].Etcd.Client()
 	if err != nil {
@@ -231,7 +230,7 @@ func (f *ordered) learner(op string, term uint64) control.Order {
 	}
 	defer client.Close()
 	peers := map[string]string{"h1": f.settings["h1"].Member.AdvertisePeer, "h4": f.settings["h4"].Member.AdvertisePeer}
-	o := control.Order{Verb: membership.StartMember, Term: term, Operation: op, Peers: peers}
+	o := membership.Order{Verb: membership.StartMember, Term: term, Operation: op, Peers: peers}
 	f.eventually("etcd lists the learner", func() bool {
 		ctx, cancel := context.WithTimeout(f.ctx, 10*time.Second)
 		defer cancel()
@@ -300,18 +299,18 @@ func TestOrdersOnRealProcesses(t *testing.T) {
 
 	// A snapshot, of the host's own voter only.
 	f.eventually("h1 saves a snapshot", func() bool {
-		return f.give("h1", control.Order{Verb: membership.SaveSnapshot, Term: 1, Operation: "op1"}) == nil
+		return f.give("h1", membership.Order{Verb: membership.SaveSnapshot, Term: 1, Operation: "op1"}) == nil
 	})
 	if s := f.facts("h1").Snapshots; len(s) != 1 || s[0].Operation != "op1" || s[0].Revision < 1 || s[0].Hash == "" || s[0].Size < 16<<10 {
 		t.Errorf("snapshots %+v", s)
 	}
-	err := f.give("h4", control.Order{Verb: membership.SaveSnapshot, Term: 1, Operation: "op1"})
+	err := f.give("h4", membership.Order{Verb: membership.SaveSnapshot, Term: 1, Operation: "op1"})
 	if e, ok := errors.AsType[*host.OrderError](err); !ok || e.Result.Code != membership.SnapshotFailed || !strings.Contains(err.Error(), "no vote") {
 		t.Errorf("a snapshot of a standby: %v", err)
 	}
 
 	// A host's key alone retires no voter, and a made-up term blocks no later order.
-	err = f.send("h1", control.Order{Verb: membership.Retire, Term: 1 << 60, Operation: "op1"})
+	err = f.send("h1", membership.Order{Verb: membership.Retire, Term: 1 << 60, Operation: "op1"})
 	if e, ok := errors.AsType[*host.OrderError](err); !ok || e.Result.Code != host.NotAuthorized {
 		t.Errorf("an order without the Lease: %v", err)
 	}
@@ -335,7 +334,7 @@ func TestOrdersOnRealProcesses(t *testing.T) {
 
 	// The fence: what runs goes on, and nothing starts.
 	before := f.member("h4")
-	f.must("h4", control.Order{Verb: membership.Fence, Term: 2, Operation: "op1", Member: join.Member})
+	f.must("h4", membership.Order{Verb: membership.Fence, Term: 2, Operation: "op1", Member: join.Member})
 	if s := f.facts("h4"); !s.Fenced || !s.Running || s.Starts != 0 || f.member("h4") != before {
 		t.Errorf("fenced: %+v", s)
 	}
@@ -354,7 +353,7 @@ func TestOrdersOnRealProcesses(t *testing.T) {
 	f.agents["h4"].Stop()
 	f.startAgent("h4")
 	f.eventually("the agent is back", func() bool { return f.facts("h4") != nil })
-	err = f.give("h4", control.Order{Verb: membership.Unfence, Term: 1, Operation: "op1"})
+	err = f.give("h4", membership.Order{Verb: membership.Unfence, Term: 1, Operation: "op1"})
 	if e, ok := errors.AsType[*host.LowerTermError](err); !ok || e.Seen != 2 || e.Got != 1 {
 		t.Errorf("a lower term: %v", err)
 	}
@@ -375,7 +374,7 @@ func TestOrdersOnRealProcesses(t *testing.T) {
 
 	// It loses its place, and is at rest.
 	f.forget(join.Member)
-	f.must("h4", control.Order{Verb: membership.Retire, Term: 2, Operation: "op1"})
+	f.must("h4", membership.Order{Verb: membership.Retire, Term: 2, Operation: "op1"})
 	if s := f.facts("h4"); s.Role != host.Standby || !s.Fenced || s.Running || s.Datastore {
 		t.Errorf("retired: %+v", s)
 	}

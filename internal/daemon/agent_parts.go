@@ -10,6 +10,7 @@ import (
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
@@ -69,7 +70,7 @@ func (w *agentWiring) wireServer(ctx context.Context) (err error) {
 
 	w.log.Warn("this agent takes no orders: "+problem.Text, "next", problem.Next)
 	w.server = uninstalledServer{*problem}
-	if !machine.Exists(w.s.Agent.Dir) { // it is usually among K3s's data
+	if !durable.Exists(w.s.Agent.Dir) { // it is usually among K3s's data
 		w.s.Agent.Dir = filepath.Join(w.s.Data, "agent")
 	}
 	return nil

@@ -21,7 +21,7 @@ const minOrderTime = 20 * time.Second
 type Orders struct{ Agents *agent.Client }
 
 // Order sends one order. The error wraps control.ErrUnknown if the agent may still carry it out.
-func (o Orders) Order(ctx context.Context, name string, order control.Order) error {
+func (o Orders) Order(ctx context.Context, name string, order membership.Order) error {
 	return sendOrder(ctx, host.Order(order), func(order host.Order) error { return o.Agents.Order(ctx, name, order) })
 }
 

@@ -27,7 +27,7 @@ type armed struct {
 	*testFleet
 	taken   atomic.Int32
 	open    *membership.Operation
-	order   []Order
+	order   []membership.Order
 	request *membership.Request
 	end     *request.End // of the cleared request
 	target  int          // the owner's target; 0: none
@@ -101,7 +101,7 @@ func (f *armed) Check(context.Context) error {
 	return nil
 }
 
-func (f *armed) Order(_ context.Context, _ string, o Order) error {
+func (f *armed) Order(_ context.Context, _ string, o membership.Order) error {
 	f.order = append(f.order, o)
 	return nil // the order succeeds, but has no effect
 }
@@ -314,7 +314,7 @@ func TestLoopRegrades(t *testing.T) {
 			if f.open == nil || f.open.Regrade != "h2" || f.open.To != fitness.EtcdOnly || f.open.Member == "" || f.open.InPeer != "" {
 				t.Fatalf("%v, operation %+v", err, f.open)
 			}
-			want := Order{Verb: membership.Regrade, Term: 7, Operation: f.open.ID, Member: f.open.Member, To: fitness.EtcdOnly}
+			want := membership.Order{Verb: membership.Regrade, Term: 7, Operation: f.open.ID, Member: f.open.Member, To: fitness.EtcdOnly}
 			if len(f.order) > 0 && !f.order[0].Deadline.IsZero() {
 				want.Deadline = f.order[0].Deadline
 			} else {
@@ -365,7 +365,8 @@ func TestLoopRestartsNobodyOnAnOldLook(t *testing.T) {
 			})
 		})
 		err := f.run(t, membership.Active, "h1")
-		if f.open == nil || f.open.Regrade != "h2" || slices.ContainsFunc(f.order, func(o Order) bool { return o.Verb == membership.Regrade }) {
+		if f.open == nil || f.open.Regrade != "h2" ||
+			slices.ContainsFunc(f.order, func(o membership.Order) bool { return o.Verb == membership.Regrade }) {
 			t.Errorf("%v, operation %+v, orders %+v", err, f.open, f.order)
 		}
 	})

@@ -43,31 +43,7 @@ type Members interface {
 // Hosts gives an order to the agent on a host. The agent refuses a Term that is lower than one
 // it has seen. Orders can be repeated.
 type Hosts interface {
-	Order(ctx context.Context, host string, o Order) error
-}
-
-// Order is an order to an agent. Its verb is SaveSnapshot, StoreSwap, StartMember, Fence, Unfence,
-// Retire, Regrade or Restart.
-type Order struct {
-	Verb      membership.Verb `json:"verb"`
-	Term      uint64          `json:"term"`
-	Operation string          `json:"operation"`
-	// Member is the ID with which StartMember joins. It is empty if the server adds itself.
-	// Peers are the names and peer URLs of all members, with the new one.
-	//
-	// With K3s, Peers are the servers at which the host may join. It uses any of them. Retire
-	// needs them only there.
-	Member string            `json:"member,omitempty"`
-	Peers  map[string]string `json:"peers,omitempty"`
-	// To is the grade of Regrade.
-	To fitness.Grade `json:"to,omitempty"`
-	// WatchesKubelet: the sender of Regrade repeats it if the kubelet is misrouted afterwards. Older
-	// agents refuse the key, so only those that report checks get it.
-	WatchesKubelet bool `json:"watches_kubelet,omitempty"`
-	// SettingsFrom are the hosts whose K3s settings StartMember fetches first.
-	SettingsFrom []string `json:"settings_from,omitempty"`
-	// Deadline is when the order expires, by the controller's clock. If it is zero, the agent allows 30 seconds.
-	Deadline time.Time `json:"-"`
+	Order(ctx context.Context, host string, o membership.Order) error
 }
 
 // Removals keeps the annotations that request removals. It writes a request only while the
@@ -262,7 +238,7 @@ func (o *Operator) recordInHistory(ctx context.Context, ended membership.Operati
 // journal and checked the Lease.
 func (o *Operator) executeStep(ctx context.Context, in membership.Inputs, d membership.Decision) error {
 	op, a := *d.Operation, *d.Step
-	order := Order{Verb: a.Verb, Term: o.Journal.Term(), Operation: op.ID, Member: a.Member}
+	order := membership.Order{Verb: a.Verb, Term: o.Journal.Term(), Operation: op.ID, Member: a.Member}
 	order.Deadline = in.OrderDeadline(a.Verb)
 	switch a.Verb {
 	case membership.Drain:
@@ -324,7 +300,7 @@ func (o *Operator) Restart(ctx context.Context, host, member, why string) error 
 	if err := o.Members.Spare(ctx, member); err != nil {
 		return err
 	}
-	order := Order{Verb: membership.Restart, Term: o.Journal.Term(), Operation: why, Member: member}
+	order := membership.Order{Verb: membership.Restart, Term: o.Journal.Term(), Operation: why, Member: member}
 	// An agent answers after 45 seconds although a slow restart still goes on. If it gets the same order again, it
 	// answers when that ends.
 	for end := time.Now().Add(restartTimeout); ; {

@@ -204,9 +204,9 @@ func (c *Rollouts) startWorkOnHost(ctx context.Context, r rollout.Rollout, host 
 				err = o.Restart(ctx, host, d.Member, d.ID())
 			}
 		case rollout.RunProgram:
-			err = o.Hosts.Order(ctx, host, Order{Verb: membership.Run, Term: o.Journal.Term(), Operation: d.ID()})
+			err = o.Hosts.Order(ctx, host, membership.Order{Verb: membership.Run, Term: o.Journal.Term(), Operation: d.ID()})
 		default:
-			err = o.Hosts.Order(ctx, host, Order{Verb: membership.Reboot, Term: o.Journal.Term(), Operation: d.ID()})
+			err = o.Hosts.Order(ctx, host, membership.Order{Verb: membership.Reboot, Term: o.Journal.Term(), Operation: d.ID()})
 		}
 		delivered = err == nil
 		if errors.Is(err, ErrUnknown) { // a later round sees whether the host did it
@@ -264,7 +264,7 @@ func (c *Rollouts) saveInitialSnapshot(ctx context.Context, r rollout.Rollout, i
 			return fmt.Errorf("%w: %w", ErrUnknown, err) // the next round tries again
 		}
 		c.saving = r.ID
-		return o.Hosts.Order(ctx, saver, Order{Verb: membership.SaveSnapshot, Term: o.Journal.Term(), Operation: r.ID})
+		return o.Hosts.Order(ctx, saver, membership.Order{Verb: membership.SaveSnapshot, Term: o.Journal.Term(), Operation: r.ID})
 	})
 	switch {
 	case ctx.Err() != nil:

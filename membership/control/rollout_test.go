@@ -107,7 +107,7 @@ func (f *rolled) EndDowntime(ctx context.Context, d membership.Downtime, _, _ st
 	})
 }
 
-func (f *rolled) Order(ctx context.Context, host string, o Order) error {
+func (f *rolled) Order(ctx context.Context, host string, o membership.Order) error {
 	return f.call(ctx, func() error {
 		if o.Verb == membership.SaveSnapshot {
 			f.saved++
@@ -339,7 +339,7 @@ type slowly struct {
 	orders int
 }
 
-func (s *slowly) Order(context.Context, string, Order) error {
+func (s *slowly) Order(context.Context, string, membership.Order) error {
 	s.orders++
 	s.unspared = errors.New("h3 does not answer")
 	return fmt.Errorf("%w: it goes on", ErrUnknown)

@@ -61,9 +61,9 @@ func TestServers(t *testing.T) {
 	}
 }
 
-type lastOrder struct{ given Order }
+type lastOrder struct{ given membership.Order }
 
-func (l *lastOrder) Order(_ context.Context, _ string, o Order) error {
+func (l *lastOrder) Order(_ context.Context, _ string, o membership.Order) error {
 	l.given = o
 	return nil
 }

@@ -8,7 +8,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
-	"suffrage/membership/control"
 )
 
 // Violation is a broken invariant.
@@ -321,7 +320,7 @@ func (k *checker) checkInputsReadable(in membership.Inputs) {
 
 // checkOrder requires that an order goes to a host of its operation, and retires no voter. It also notes who
 // gave it.
-func (k *checker) checkOrder(h *Host, o control.Order, by *Caller) {
+func (k *checker) checkOrder(h *Host, o membership.Order, by *Caller) {
 	k.checkModeActive(string(o.Verb), by)
 	k.giver = by
 	if o.Term < h.Seen {

@@ -6,7 +6,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
-	"suffrage/membership/control"
 )
 
 // checkEtcdOnlyCount requires that at most one voter is etcd-only, besides one that is losing its vote.
@@ -30,7 +29,7 @@ func isUndoneNewcomer(op membership.Operation, h *Host) bool {
 
 // checkRestart requires that an operation restarts only its own voter. That voter must not lead, and all others
 // must be healthy.
-func (k *checker) checkRestart(h *Host, o control.Order) {
+func (k *checker) checkRestart(h *Host, o membership.Order) {
 	c, by, op := k.c, k.giver, k.ops[o.Operation]
 	k.checkMayChange("restart of "+h.Name, by)
 	k.checkWouldStart(h, by)

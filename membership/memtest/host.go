@@ -178,7 +178,7 @@ func (c *Cluster) finishSwap(h *Host) {
 		return
 	}
 	c.Logf("%s retires itself", h.Name)
-	_ = c.carryOutOrder(h, control.Order{Verb: membership.Retire, Term: h.Seen, Operation: h.swap}) // it tries again
+	_ = c.carryOutOrder(h, membership.Order{Verb: membership.Retire, Term: h.Seen, Operation: h.swap}) // it tries again
 }
 
 // startServer starts a host's server unless a fence or a stored swap forbids that. On the data of a removed
@@ -216,7 +216,7 @@ func (c *Cluster) startServer(h *Host) {
 
 // carryOutOrder does what an agent does for an order, one durable write at a time. It refuses a Term below the
 // highest one that it has seen, and stores the Term first.
-func (c *Cluster) carryOutOrder(h *Host, o control.Order) error {
+func (c *Cluster) carryOutOrder(h *Host, o membership.Order) error {
 	if !h.Reachable() {
 		return fmt.Errorf("agent on %s does not answer", h.Name)
 	}
@@ -320,7 +320,7 @@ func (c *Cluster) carryOutOrder(h *Host, o control.Order) error {
 }
 
 // restartServer stops and starts a host's server, which then takes a while to answer.
-func (c *Cluster) restartServer(h *Host, o control.Order) {
+func (c *Cluster) restartServer(h *Host, o membership.Order) {
 	c.check.checkRestart(h, o)
 	if h.problem == distro.K3sCrashing {
 		c.setProblem(h, "")

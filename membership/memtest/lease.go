@@ -183,7 +183,7 @@ func (p *Controller) Spare(_ context.Context, id string) error {
 }
 
 // Order sends an order to a host's agent, and remembers the host if that fails.
-func (p *Controller) Order(ctx context.Context, host string, o control.Order) error {
+func (p *Controller) Order(ctx context.Context, host string, o membership.Order) error {
 	err := p.sendOrder(ctx, host, o)
 	if p.failing = ""; err != nil {
 		p.failing = host
@@ -193,7 +193,7 @@ func (p *Controller) Order(ctx context.Context, host string, o control.Order) er
 
 // sendOrder delivers an order, perhaps late. The agent refuses it after its deadline, or if a newer one has
 // overtaken it.
-func (p *Controller) sendOrder(_ context.Context, host string, o control.Order) error {
+func (p *Controller) sendOrder(_ context.Context, host string, o membership.Order) error {
 	h, by := p.c.Host(host), p.caller()
 	if o.Term != p.term {
 		p.c.check.fail("%s on %s carries term %d, its giver's is %d", o.Verb, host, o.Term, p.term)

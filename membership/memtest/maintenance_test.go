@@ -239,7 +239,7 @@ func (m *maintenanceRun) checkMayGoDown(h *Host, downtime string, by *Caller) {
 }
 
 // carryOut is an agent that trusts the orders of a rollout, so it hides no fault of the controller.
-func (m *maintenanceRun) carryOut(h *Host, o control.Order, by *Caller) {
+func (m *maintenanceRun) carryOut(h *Host, o membership.Order, by *Caller) {
 	switch {
 	case m.restored:
 		m.check.fail("a restored rollout orders %s on %s", o.Verb, h.Name)

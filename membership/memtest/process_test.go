@@ -133,7 +133,7 @@ func (p *process) Drain(context.Context, string, string, func(string)) error {
 
 func (p *process) Uncordon(context.Context, string, string) error { return p.apply(func() {}) }
 
-func (p *process) Order(_ context.Context, host string, o control.Order) error {
+func (p *process) Order(_ context.Context, host string, o membership.Order) error {
 	return p.send(func() error {
 		h := p.c.Host(host)
 		err := p.c.carryOutOrder(h, o)

@@ -30,12 +30,12 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	"go.etcd.io/etcd/server/v3/embed"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet"
 	"suffrage/internal/owner/localk3s"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
@@ -130,12 +130,12 @@ func sealEmptyBootstrap(t *testing.T) string {
 func (k *fakeK3s) start() (stop func(), err error) {
 	stopEtcd := func() {}
 	switch {
-	case machine.Exists(k3sPaths.Datastore(), "member"): // K3s then ignores every endpoint
+	case durable.Exists(k3sPaths.Datastore(), "member"): // K3s then ignores every endpoint
 		k.store = move.Embedded
 		if stopEtcd, err = startK3sEtcd(); err != nil {
 			return nil, err
 		}
-	case machine.Exists(k3sPaths.ConfigDir, localk3s.DatastoreDropIn):
+	case durable.Exists(k3sPaths.ConfigDir, localk3s.DatastoreDropIn):
 		k.store = move.Endpoint
 	default:
 		return nil, errors.New("K3s would start with an empty datastore")

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/procedure/proceduretest"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet"
@@ -147,7 +148,7 @@ func TestDryRunOfAMoveStopsNothing(t *testing.T) {
 	a := &mover.Move{Options: mover.Options{Config: h.config, Direction: move.Adopt, DryRun: true}}
 	p, err := action.Plan(t.Context(), nil, a, nil)
 	must(t, err, a.Close())
-	if !slices.Contains(p.Steps.Lines, "start K3s on the new datastore") || machine.Exists(unfinished.MoveDir(h.loadSettings())) {
+	if !slices.Contains(p.Steps.Lines, "start K3s on the new datastore") || durable.Exists(unfinished.MoveDir(h.loadSettings())) {
 		t.Errorf("it lists %q, or has left files", p.Steps.Lines)
 	}
 }

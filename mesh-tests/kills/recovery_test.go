@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/base/procedure/proceduretest"
 	"suffrage/internal/datastore/founding"
@@ -35,7 +36,7 @@ func (h *testHost) restoreWithKills(from string) {
 	if h.checkMarker() == old || slices.ContainsFunc(h.trustedCAs(), oldCA.Equal) || len(done.Result.Next) == 0 {
 		h.t.Errorf("the cluster or the CA is the old one, or no host can join:\n%s", done.Summary)
 	}
-	if machine.Exists(unfinished.RestoreDir(h.loadSettings())) {
+	if durable.Exists(unfinished.RestoreDir(h.loadSettings())) {
 		h.t.Error("the copy of the data is left")
 	}
 }

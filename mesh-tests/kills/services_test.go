@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
@@ -107,7 +108,7 @@ func (m *manager) switchOff() {
 }
 
 func isFencedByMove(unit string) bool {
-	return machine.Exists("/etc/systemd/system", unit+".d", "suffrage-move.fence")
+	return durable.Exists("/etc/systemd/system", unit+".d", "suffrage-move.fence")
 }
 
 func (m *manager) startUnit(unit string) (err error) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -25,4 +26,10 @@ func ReadAll(r io.Reader, limit int) ([]byte, error) {
 		return nil, fmt.Errorf("larger than %d KiB", limit>>10)
 	}
 	return data, err
+}
+
+// Exists reports whether something has the path that elem make up. A broken link exists.
+func Exists(elem ...string) bool {
+	_, err := os.Lstat(filepath.Join(elem...))
+	return err == nil
 }

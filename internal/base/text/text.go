@@ -100,3 +100,20 @@ func CutMiddle(s string, head, most int) string {
 	start := Cut(s, head)
 	return start + gap + strings.ToValidUTF8(s[len(s)-(most-len(start)-len(gap)):], "")
 }
+
+// JoinNames returns "h1, h2 and h3".
+func JoinNames(names []string) string {
+	last := len(names) - 1
+	if last <= 0 {
+		return strings.Join(names, "")
+	}
+	return strings.Join(names[:last], ", ") + " and " + names[last]
+}
+
+// ByNumber returns the word for one thing, or that for another number of them.
+func ByNumber(n int, one, several string) string {
+	if n == 1 {
+		return one
+	}
+	return several
+}

@@ -17,6 +17,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
@@ -214,7 +215,8 @@ func (c Client) File(ctx context.Context, u host.Systemd) (host.UnitFile, error)
 	}
 	f := unitFile(s.Command, s.Environment, s.EnvironmentFiles...)
 	f.Running, f.PID, f.Started = s.PID != 0, uint32(s.PID), s.Started
-	if ownUnits[u.Name] != "" && !exists(enabledFile(c.data, u.Name)) || u.Name == distro.K3s.ServerUnit && exists(disabledFile(c.data)) {
+	if ownUnits[u.Name] != "" && !durable.Exists(enabledFile(c.data, u.Name)) || u.Name == distro.K3s.ServerUnit &&
+		durable.Exists(disabledFile(c.data)) {
 		f.Enabled = "disabled"
 	}
 	if u.K3s {

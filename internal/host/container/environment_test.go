@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/k3s/additions"
 )
 
@@ -35,7 +36,7 @@ func TestOnlyAFreshStartRemovesTheServersVariables(t *testing.T) {
 			}
 			r.startK3s("--cluster-init")
 			r.wantCalls(append(c.hooks, "k3s server K3S_URL="+c.server)...)
-			if got, want := exists(r.dir, file), c.server != ""; got != want {
+			if got, want := durable.Exists(r.dir, file), c.server != ""; got != want {
 				t.Errorf("%s exists: %t, want %t", file, got, want)
 			}
 		})

@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/k3s/additions"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
@@ -79,7 +80,7 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 	server := newService(distro.K3s.ServerUnit, command, env, log.input, o.Log)
 	configDir, _ := unitFile(command, env).K3sUnit("", "").ConfigDir(distro.K3s.Paths.ConfigDir) // it reads no file
 	server.envFiles = []string{filepath.Join(configDir, additions.EnvironmentFile)}
-	if !exists(o.Data, "fleet") && !e.hasDatastore() && !exists(configDir, string(additions.DropIn)) {
+	if !durable.Exists(o.Data, "fleet") && !e.hasDatastore() && !durable.Exists(configDir, string(additions.DropIn)) {
 		_ = os.Remove(server.envFiles[0]) // the owner has deleted the volumes to begin anew, and K3s's settings are a bind mount
 	}
 	server.Allowed = func() error { return host.Fenced(o.Data) }
@@ -91,7 +92,7 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 	if err := host.Fenced(o.Data); err != nil {
 		o.Log.Info("this host has no vote, so K3s runs as an agent", "err", err)
 		first = agent
-	} else if exists(disabledFile(o.Data)) {
+	} else if durable.Exists(disabledFile(o.Data)) {
 		o.Log.Warn("K3s does not start, because a restore has disabled it: run that command again",
 			"to_cancel", advice.Sudo("systemctl start k3s").For(&advice.Docker{}))
 		first = nil
@@ -140,7 +141,7 @@ func (e entryPoint) checkFenced() error {
 }
 
 // inFleet is false until init or join has run. Until then K3s starts as its owner says.
-func inFleet(data string) bool { return exists(data, "fleet", "hosts.signed") }
+func inFleet(data string) bool { return durable.Exists(data, "fleet", "hosts.signed") }
 
 // checkJoins keeps a server from starting a second cluster: a new one, or one that a restore has replaced.
 func (e entryPoint) checkJoins(ctx context.Context) error {
@@ -197,11 +198,6 @@ func (e entryPoint) hook(ctx context.Context, args ...string) error {
 	return nil
 }
 
-func exists(path ...string) bool {
-	_, err := os.Lstat(filepath.Join(path...))
-	return err == nil
-}
-
 // nodeNameVariable has the hostname of the container in which the Node began. A later container has another one.
 const nodeNameVariable = "SUFFRAGE_NODE_NAME"
 
@@ -245,7 +241,7 @@ func cutServerFlag(command []string) (rest []string, server string) {
 // only as process 1 (EvacuateCgroup2 in pkg/cli/cmds).
 func nestCgroups(root string) error {
 	top := filepath.Join(root, "sys/fs/cgroup")
-	if !exists(top, "cgroup.type") {
+	if !durable.Exists(top, "cgroup.type") {
 		return nil // version 1, or the machine's own root cgroup
 	}
 	if err := os.Mkdir(filepath.Join(top, "init"), 0o755); err != nil && !errors.Is(err, fs.ErrExist) {

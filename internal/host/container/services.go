@@ -37,7 +37,8 @@ func RunServices(ctx context.Context, o Options) error {
 			return nil
 		}
 	}
-	m := &manager{socket: stateFile(o.Data, servicesSocket), log: o.Log, startsNow: func(s *service) bool { return exists(enabledFile(o.Data, s.Name())) }}
+	m := &manager{socket: stateFile(o.Data, servicesSocket), log: o.Log,
+		startsNow: func(s *service) bool { return durable.Exists(enabledFile(o.Data, s.Name())) }}
 	for name, command := range ownUnits {
 		m.services = append(m.services, newService(name, []string{o.Program, command}, os.Environ(), o.Output, o.Log))
 	}

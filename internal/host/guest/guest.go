@@ -18,6 +18,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/k3s/additions"
 	"suffrage/internal/k3s/k3sconfig"
@@ -170,10 +171,7 @@ func (k K3s) path(parts ...string) string {
 	return filepath.Join("/", k.Server.Root, filepath.Join(parts...))
 }
 
-func (k K3s) exists(parts ...string) bool {
-	_, err := os.Lstat(k.path(parts...))
-	return err == nil
-}
+func (k K3s) exists(parts ...string) bool { return durable.Exists(k.path(parts...)) }
 
 // ownTokenFile is where K3s's server keeps its own copy of the token.
 func (k K3s) ownTokenFile() string { return filepath.Join(k.Paths.DataDir, "server", "token") }

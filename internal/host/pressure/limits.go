@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/cause"
 )
 
@@ -56,14 +57,14 @@ func readMemoryGroups(root string, etcd Scope) memoryGroups {
 // listTopGroups returns the root in a container. The real root has no events, so on a host it returns the groups below it.
 func listTopGroups(root string) (dirs []string) {
 	mount := filepath.Join(root, cgroupMount)
-	if exists(filepath.Join(mount, "memory.events")) {
+	if durable.Exists(filepath.Join(mount, "memory.events")) {
 		return []string{mount}
 	}
 
 	entries, _ := os.ReadDir(mount) // a kernel may have no control groups
 	for _, e := range entries {
 		dir := filepath.Join(mount, e.Name())
-		if e.IsDir() && exists(filepath.Join(dir, "memory.events")) {
+		if e.IsDir() && durable.Exists(filepath.Join(dir, "memory.events")) {
 			dirs = append(dirs, dir)
 		}
 	}
@@ -154,9 +155,4 @@ func readGroupPressure(dir string) float64 {
 	_, total, _ := strings.Cut(some, "total=")
 	microseconds, _ := strconv.ParseUint(total, 10, 64)
 	return float64(microseconds) / 1e6
-}
-
-func exists(file string) bool {
-	_, err := os.Stat(file)
-	return err == nil
 }

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/rules/cause"
 )
 
@@ -16,7 +17,7 @@ const minReclaims = 16
 
 // hasVersion1 reports whether that version limits memory on this host.
 func hasVersion1(root string) bool {
-	return exists(filepath.Join(root, cgroupMount, "memory/memory.stat"))
+	return durable.Exists(filepath.Join(root, cgroupMount, "memory/memory.stat"))
 }
 
 // hasVersion1Limit reports whether one of etcd's groups has a limit.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
 )
@@ -56,7 +57,7 @@ func isPodOrUnit(group string) bool {
 // findWholeDisk returns the number of the disk that a partition is on. Control groups count only whole disks.
 func findWholeDisk(root string, disk Disk) string {
 	dir, err := filepath.EvalSymlinks(filepath.Join(root, "sys/dev/block", disk.Number))
-	if err != nil || !exists(filepath.Join(dir, "partition")) {
+	if err != nil || !durable.Exists(filepath.Join(dir, "partition")) {
 		return disk.Number
 	}
 

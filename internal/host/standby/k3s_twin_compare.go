@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/lists"
 	"suffrage/membership/host"
 )
 
@@ -54,7 +55,7 @@ func compareUnits(f twinFacts) (all []unitDifference) {
 		}
 		d := unitDifference{property: property}
 		if isTie(property) || property == "Environment" {
-			for _, entry := range slices.Concat(without(owners[property], ours[property]), without(ours[property], owners[property])) {
+			for _, entry := range slices.Concat(lists.Without(owners[property], ours[property]), lists.Without(ours[property], owners[property])) {
 				d.names = append(d.names, variableName(entry))
 			}
 			slices.Sort(d.names)
@@ -67,11 +68,6 @@ func compareUnits(f twinFacts) (all []unitDifference) {
 
 func isTie(property string) bool {
 	return slices.Contains(forwardTies, property) || backwardTies[property] != ""
-}
-
-// without returns the entries of a list that another one lacks.
-func without(list, other []string) []string {
-	return slices.DeleteFunc(slices.Clone(list), func(entry string) bool { return slices.Contains(other, entry) })
 }
 
 // ownersInRole returns the owner's properties with the command line of the twin's role.
@@ -121,7 +117,7 @@ func (f twinFacts) normalize(unit host.Properties) host.Properties {
 		case name == "Environment":
 			entries = slices.DeleteFunc(entries, suffragesVariable.MatchString)
 		case name == "RequiresMountsFor":
-			entries = without(entries, []string{f.data})
+			entries = lists.Without(entries, []string{f.data})
 		case name == "Conditions", name == "Asserts":
 			entries = slices.DeleteFunc(entries, func(c string) bool { return suffragesEntry.MatchString(c) || f.isUninstallCheck(c) })
 		case name == "EnvironmentFiles":
@@ -177,14 +173,14 @@ func restoreRequirements(unit host.Properties) host.Properties {
 // allowRoleDifferences takes out of two normalized units what the twin may have in another way.
 func (f twinFacts) allowRoleDifferences(owners, ours host.Properties) {
 	ignore := func(property string, entries []string) {
-		owners[property], ours[property] = without(owners[property], entries), without(ours[property], entries)
+		owners[property], ours[property] = lists.Without(owners[property], entries), lists.Without(ours[property], entries)
 	}
 
 	// The twin waits for K3s's data by failing, so it has no limit on starts. It follows the mounts of those data.
 	if slices.Equal(ours["StartLimitIntervalUSec"], []string{"0"}) {
 		owners["StartLimitIntervalUSec"] = []string{"0"}
 	}
-	ignore("After", without(listMountUnits(f.k3sData), owners["After"]))
+	ignore("After", lists.Without(listMountUnits(f.k3sData), owners["After"]))
 
 	// It has weaker ties to what the owner's unit requires: see softenRequirement.
 	for _, unit := range slices.Clone(owners["Requires"]) {
@@ -198,7 +194,7 @@ func (f twinFacts) allowRoleDifferences(owners, ours host.Properties) {
 			weaker = append(weaker, "After")
 		}
 		for _, kind := range weaker {
-			ignore(kind, without([]string{unit}, owners[kind]))
+			ignore(kind, lists.Without([]string{unit}, owners[kind]))
 		}
 	}
 

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"suffrage/internal/base/lists"
 )
 
 // The CarriedRecord has the settings that came with the vote, and the Place Carried has those that K3s needs now. So a
@@ -89,7 +91,7 @@ func (c *computation) followVoters(s CarriedSetting) CarriedSetting {
 		s.Flags = newer.Flags
 		if c.isList(s) {
 			added := SplitItems(texts(slices.Concat(appended, later))...)
-			s.Lasting = intersect(union(s.Lasting, added), SplitItems(s.values()...))
+			s.Lasting = intersect(lists.Union(s.Lasting, added), SplitItems(s.values()...))
 		}
 
 		if c.out.Files == nil {
@@ -106,7 +108,7 @@ func (c *computation) listOwnersForms(s CarriedSetting) []Flags {
 	forms := []Flags{c.ownerFlags(s.Key)}
 	if c.isList(s) { // the others may combine it with their command line
 		_, _, later := splitLayers(c.ownerValues(s.Key))
-		forms = append(forms, Flags{s.Key: union(c.combineList(s), SplitItems(texts(later)...))})
+		forms = append(forms, Flags{s.Key: lists.Union(c.combineList(s), SplitItems(texts(later)...))})
 	}
 	return forms
 }
@@ -154,9 +156,9 @@ func (c *computation) combineList(s CarriedSetting) []string {
 
 	switch {
 	case isNewer(plain, s.Overrides):
-		items = union(SplitItems(texts(slices.Concat(plain, appended))...), s.Lasting)
+		items = lists.Union(SplitItems(texts(slices.Concat(plain, appended))...), s.Lasting)
 	case isNewer(appended, s.OverridesAppended):
-		items = union(items, SplitItems(texts(appended)...))
+		items = lists.Union(items, SplitItems(texts(appended)...))
 	}
 
 	// K3s adds these by itself, and rejects a network that it gets twice.

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"suffrage/internal/base/lists"
 )
 
 // CarriedRecord has all carried settings, also the hidden ones. It is stored as JSON, and may have secrets.
@@ -100,8 +102,8 @@ func (c *computation) applyEdit(s CarriedSetting, edit Flags, appends bool) Carr
 	// The file showed only what the owner's list lacks. The other items are hidden, and stay.
 	owners := SplitItems(texts(c.ownerValues(s.Key))...)
 	shown := subtract(s.Lasting, owners)
-	s.Flags = Flags{s.Key: union(subtract(SplitItems(s.values()...), shown), items)}
-	s.Lasting = union(subtract(s.Lasting, shown), items)
+	s.Flags = Flags{s.Key: lists.Union(subtract(SplitItems(s.values()...), shown), items)}
+	s.Lasting = lists.Union(subtract(s.Lasting, shown), items)
 	return s
 }
 

@@ -3,6 +3,8 @@ package additions
 import (
 	"slices"
 	"strings"
+
+	"suffrage/internal/base/lists"
 )
 
 // K3s builds a list in three layers. A plain key in a file replaces all earlier files' items, "KEY+" adds to them, and
@@ -28,7 +30,7 @@ func (v Value) precedesCarried() bool { return v.Source != Variable && !v.Follow
 
 // SplitItems returns the items of a list's values, each once. One value may have several, with commas between them.
 func SplitItems(values ...string) []string {
-	return union(nil, strings.Fields(strings.ReplaceAll(strings.Join(values, " "), ",", " ")))
+	return lists.Union(nil, strings.Fields(strings.ReplaceAll(strings.Join(values, " "), ",", " ")))
 }
 
 func texts(values []Value) (all []string) {
@@ -44,16 +46,6 @@ func digestValues(values []Value) string {
 		return ""
 	}
 	return digest(texts(values)...)
-}
-
-// union, intersect and subtract keep the order of the items, because the first network is the primary one.
-func union(a, b []string) (all []string) {
-	for _, item := range slices.Concat(a, b) {
-		if !slices.Contains(all, item) {
-			all = append(all, item)
-		}
-	}
-	return all
 }
 
 func intersect(a, b []string) []string { return subtract(a, subtract(a, b)) }

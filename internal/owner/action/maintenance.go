@@ -59,7 +59,7 @@ func orderReboot(ctx context.Context, o *control.Operator, _ membership.Inputs, 
 		return advice.Errorf("nobody could tell when %s has rebooted: its agent does not answer, or is older than this program: %s",
 			d.Host, advice.Run("suffrage explain %s", d.Host))
 	}
-	err := o.Hosts.Order(ctx, d.Host, control.Order{Verb: membership.Reboot, Term: o.Journal.Term(), Operation: d.ID()})
+	err := o.Hosts.Order(ctx, d.Host, membership.Order{Verb: membership.Reboot, Term: o.Journal.Term(), Operation: d.ID()})
 	if err == nil || errors.Is(err, control.ErrUnknown) { // it may have been quick
 		return nil
 	}

@@ -11,7 +11,6 @@ import (
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
-	"suffrage/internal/owner/machine"
 )
 
 // RootDir has the host's root key. Unlike the host's other folders, it never belongs to the services' user.
@@ -54,7 +53,7 @@ func EnsureRootKey(s settings.Settings) (identity.Root, error) {
 // PrepareRootKey creates the root key of a host that joined with an older version, and says what it did.
 func PrepareRootKey(path string, dry bool) (did []string, err error) {
 	s, err := settings.Load(path)
-	if err != nil || !machine.Exists(s.HostList().List) || machine.Exists(RootKeyFile(s)) && machine.Exists(PublicRootKey(s)) {
+	if err != nil || !durable.Exists(s.HostList().List) || durable.Exists(RootKeyFile(s)) && durable.Exists(PublicRootKey(s)) {
 		return nil, err
 	}
 	if !dry {

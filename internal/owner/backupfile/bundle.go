@@ -81,7 +81,7 @@ func NewBundleWriter(ctx context.Context, f *fleet.Client, path string) (*Bundle
 	if err := container.CheckKept(filepath.Dir(path)); err != nil {
 		return nil, config.Invalid(err)
 	}
-	if machine.Exists(path) {
+	if durable.Exists(path) {
 		return nil, fmt.Errorf("%s exists, and a bundle replaces no file: choose another name", path)
 	}
 	files, err := bundleFiles(s, false)
@@ -246,7 +246,7 @@ func writeAtomically(path string, fill func(io.Writer) error) error {
 // NoteDecrypted records in etcd that the owner could decrypt a bundle, which ends the reminder in status. It does
 // nothing on a machine that is in no fleet.
 func NoteDecrypted(ctx context.Context, path string, m bundle.Manifest) error {
-	if !machine.Exists(path) {
+	if !durable.Exists(path) {
 		return nil
 	}
 	f, err := fleet.Open(path, nil)

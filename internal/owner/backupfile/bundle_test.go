@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/machine"
@@ -25,13 +26,13 @@ func TestBundleAppearsWholeOrNotAtAll(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "fleet.age")
 	write := func(text string, err error) error {
 		return writeAtomically(path, func(w io.Writer) error {
-			if _, failed := io.WriteString(w, text); failed != nil || machine.Exists(path) && text != "second" {
+			if _, failed := io.WriteString(w, text); failed != nil || durable.Exists(path) && text != "second" {
 				t.Errorf("it has its name before it is complete: %v", failed)
 			}
 			return err
 		})
 	}
-	if write("half", io.ErrShortWrite) == nil || machine.Exists(path) || machine.Exists(path+".partial") {
+	if write("half", io.ErrShortWrite) == nil || durable.Exists(path) || durable.Exists(path+".partial") {
 		t.Error("a failed write left a file")
 	}
 	must(t, os.WriteFile(path+".partial", []byte("what a killed run left"), 0o600), write("whole", nil))
@@ -46,7 +47,7 @@ func TestForeignEtcdGetsNoBackupKey(t *testing.T) {
 	_, public, _ := bundle.NewKey()
 	_, keyErr := ChangeRecipients(s, []string{public}, nil)
 	_, backupErr := BackUpNow(t.Context(), s)
-	if want := s.Distro().ErrNoMember; !errors.Is(keyErr, want) || !errors.Is(backupErr, want) || machine.Exists(recipientsFile(s)) {
+	if want := s.Distro().ErrNoMember; !errors.Is(keyErr, want) || !errors.Is(backupErr, want) || durable.Exists(recipientsFile(s)) {
 		t.Errorf("a new key: %v; a backup: %v", keyErr, backupErr)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet/settings"
@@ -37,7 +38,7 @@ const (
 // IsRemote reports whether a name means a copy outside this host. A file with that name wins.
 func IsRemote(from string) bool {
 	host, name, ok := strings.Cut(from, ":")
-	return backup.IsURL(from) || ok && text.IsHostName(host) && !strings.Contains(name, "/") && !machine.Exists(from)
+	return backup.IsURL(from) || ok && text.IsHostName(host) && !strings.Contains(name, "/") && !durable.Exists(from)
 }
 
 // localSnapshotDirs are the directories of this host that have snapshots: its own first.
@@ -142,7 +143,7 @@ func openAgents(config string) (*agent.Client, *identity.Roster, error) {
 }
 
 func openBucket(config, url string) (backup.Place, error) {
-	if !machine.Exists(config) {
+	if !durable.Exists(config) {
 		return backup.OpenS3WithoutSettings(url, filepath.Dir(config))
 	}
 	s, err := settings.Read(config)

@@ -16,6 +16,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/bundle"
@@ -58,13 +59,13 @@ func digestEach(keys bundle.Recipients) (digests []string) {
 // MaySeal reports whether SealK3s may have something to do on this host. It needs no root.
 func MaySeal(s settings.Settings) bool {
 	_, noK3s := os.Stat(filepath.Dir(s.K3s.ConfigDir))
-	return s.Distro().OwnMember && !errors.Is(noK3s, fs.ErrNotExist) && machine.Exists(machine.InheritFiles(s).OwnRecipients())
+	return s.Distro().OwnMember && !errors.Is(noK3s, fs.ErrNotExist) && durable.Exists(machine.InheritFiles(s).OwnRecipients())
 }
 
 // SealK3s stores the token and the settings of this host's K3s server in etcd, encrypted. It needs root. It writes only
 // what has changed, and does nothing on a host without that token or without a key.
 func SealK3s(ctx context.Context, s settings.Settings) error {
-	if !MaySeal(s) || !machine.Exists(localk3s.TokenFile(describeK3sClient(ctx, s))) { // etcd may not run yet either
+	if !MaySeal(s) || !durable.Exists(localk3s.TokenFile(describeK3sClient(ctx, s))) { // etcd may not run yet either
 		return nil
 	}
 	to, err := bundle.LoadRecipients(machine.InheritFiles(s).OwnRecipients())

@@ -20,6 +20,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/member"
@@ -71,7 +72,7 @@ func Config(ctx context.Context, path string) (settings.Settings, view.ConfigChe
 			if err := s.Etcd.Validate(); err != nil {
 				found(config.Under("etcd", err))
 			} else if _, err := s.Etcd.TLS(); err != nil &&
-				(!s.LacksEtcdCertificates() || machine.Exists(s.Member.DataDir) && !datafence.IsSet(s.Member.DataDir)) {
+				(!s.LacksEtcdCertificates() || durable.Exists(s.Member.DataDir) && !datafence.IsSet(s.Member.DataDir)) {
 				found(err)
 			} else if err != nil {
 				check.NotChecked = append(check.NotChecked, "the certificates for etcd, because only K3s's servers have them")
@@ -299,7 +300,7 @@ func PeerURL(m member.Config) error {
 func CheckListedAddress(ctx context.Context, h standby.Host) []standby.Check {
 	listed := h.Entry.Address
 	others := machine.AddressesBeside(listed)
-	if h.K3s == nil || len(others) == 0 || machine.Exists(h.Datastore, "member") && !datafence.IsSet(h.Datastore) {
+	if h.K3s == nil || len(others) == 0 || durable.Exists(h.Datastore, "member") && !datafence.IsSet(h.Datastore) {
 		return nil
 	}
 	s, err := settings.Read(h.Config)

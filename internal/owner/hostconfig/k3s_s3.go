@@ -17,11 +17,11 @@ import (
 
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/secret"
 	"suffrage/internal/host/services"
 	"suffrage/internal/k3s/k3sconfig"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
 	"suffrage/snapshots"
 )
@@ -53,7 +53,7 @@ func k3sS3Of(given k3sconfig.Settings) (k3sS3, error) {
 
 // findK3sS3 reads the options of this host's K3s server, also if K3s is only a client of Suffrage's etcd.
 func findK3sS3(ctx context.Context, s settings.Settings) (k3sS3, error) {
-	if !s.Distro().Embedded && !machine.Exists(s.K3s.DataDir) {
+	if !s.Distro().Embedded && !durable.Exists(s.K3s.DataDir) {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, k3sReadTimeout)

@@ -137,7 +137,7 @@ func (l *localChange) checkSettings(ctx context.Context, old []byte, s settings.
 		}
 	}
 	needsRule := l.Set["agent.reboot"] != "" && s.Agent.Reboot || strings.HasSuffix(l.Set["agent.unit"], ".service")
-	if needsRule && !s.Distro().Embedded && !machine.Exists(l.rules) { // beside K3s the agent is root
+	if needsRule && !s.Distro().Embedded && !durable.Exists(l.rules) { // beside K3s the agent is root
 		errs = append(errs, advice.Errorf("the permission needs polkit: %s, then run the same command again", standby.InstallPolkitCommand))
 	}
 	if l.Touches("member") {

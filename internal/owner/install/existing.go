@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/localk3s"
@@ -45,19 +46,19 @@ func (e *Installer) checkNewFleet() error {
 		switch {
 		case errors.Is(err, fs.ErrPermission) && e.DryRun:
 		case errors.Is(err, fs.ErrNotExist):
-			if (key == nil || dir != e.Settings.AuthorityDir()) && (machine.Exists(dir, "ca.crt") || machine.Exists(dir, "ca.key")) {
+			if (key == nil || dir != e.Settings.AuthorityDir()) && (durable.Exists(dir, "ca.crt") || durable.Exists(dir, "ca.key")) {
 				return e.refuseExistingFleet(dir + " has a certificate authority that was not made on this host")
 			}
 		case err != nil:
 			return e.refuseExistingFleet(fmt.Sprintf("The host list in %s is unreadable (%v)", dir, err))
 		case key == nil || list.Number > 1 || len(list.Hosts) != 1 || list.Hosts[0].Fingerprint != key.Fingerprint(),
-			machine.Exists(dir, admission.InvitationsFile): // hosts may have joined after this copy was made
+			durable.Exists(dir, admission.InvitationsFile): // hosts may have joined after this copy was made
 			return e.refuseExistingFleet(describeList(dir, list))
 		default:
 			resumes = true
 		}
 	}
-	if !resumes && machine.Exists(e.Settings.Dir, "host.crt") {
+	if !resumes && durable.Exists(e.Settings.Dir, "host.crt") {
 		return e.refuseExistingFleet(e.Settings.Dir + " has this host's certificate from that fleet")
 	}
 	return nil
@@ -111,7 +112,7 @@ func (e *Installer) checkAdoption() error {
 func (e *Installer) refuseExistingFleet(evidence string) error {
 	var aside []string
 	for _, dir := range append(authority.Dirs(e.Settings), e.Settings.Dir) {
-		if machine.Exists(dir) {
+		if durable.Exists(dir) {
 			aside = append(aside, dir)
 		}
 	}

@@ -139,7 +139,7 @@ func New(ctx context.Context, o Options) (*Installer, error) {
 // K3s agent that cannot become a server.
 func (e *Installer) checkInstallable(ctx context.Context) error {
 	s := e.Settings
-	if machine.Exists(s.HostList().List) {
+	if durable.Exists(s.HostList().List) {
 		return nil // it is in a fleet, and may need no change
 	}
 	if e.K3s != nil && !e.HasConfig {
@@ -148,7 +148,7 @@ func (e *Installer) checkInstallable(ctx context.Context) error {
 	h := machine.NewStandby(s, nil)
 	h.Root, h.Systemd = e.Finder.Root, e.Finder.Systemd
 	files := []string{"/etc/systemd/system"} // the links of enabled units
-	if !machine.Exists(s.HostList().Roster) {
+	if !durable.Exists(s.HostList().Roster) {
 		files = append(files, s.KeyFile(), e.Config)
 	}
 	if err := h.CheckWritable(files...); err != nil {

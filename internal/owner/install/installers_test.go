@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
@@ -134,18 +135,19 @@ func TestInstallers(t *testing.T) {
 					t.Errorf("%s was changed", path)
 				}
 			}
-			if err := h.BeforeStart(t.Context()); err != nil && machine.Exists(h.Root, h.Datastore) {
+			if err := h.BeforeStart(t.Context()); err != nil && durable.Exists(h.Root, h.Datastore) {
 				t.Errorf("a start with its datastore: %v", err)
 			}
 			// Its member was removed while it was away.
-			if !machine.Exists(h.Root, h.Datastore) {
+			if !durable.Exists(h.Root, h.Datastore) {
 				return
 			}
 			if err := os.WriteFile(filepath.Join(h.Root, h.Datastore, "tombstone"), nil, 0o600); err != nil {
 				t.Fatal(err)
 			}
 			err := h.BeforeStart(t.Context())
-			if kept := machine.Exists(h.Root, h.Datastore); l.alone != (err != nil) || l.alone != kept || l.alone && !strings.Contains(err.Error(), "second cluster") {
+			if kept := durable.Exists(h.Root, h.Datastore); l.alone != (err != nil) || l.alone != kept ||
+				l.alone && !strings.Contains(err.Error(), "second cluster") {
 				t.Errorf("a start after its removal: %v; the datastore is in place: %t", err, kept)
 			}
 		})
@@ -223,14 +225,14 @@ var unitWord = regexp.MustCompile(`'[^']*'|\S+`)
 func (u unitFiles) File(_ context.Context, unit host.Systemd) (host.UnitFile, error) {
 	f := host.UnitFile{Loaded: "not-found", Enabled: "disabled", EnvironmentFiles: []string{}}
 	for _, dir := range []string{"/usr/lib", "/usr/local/lib", "/etc"} {
-		if file := filepath.Join(dir, "systemd/system", unit.Name); machine.Exists(u.root, file) {
+		if file := filepath.Join(dir, "systemd/system", unit.Name); durable.Exists(u.root, file) {
 			f.Loaded, f.Fragment = "loaded", file
 		}
 	}
 	if f.Fragment == "" {
 		return f, nil
 	}
-	if machine.Exists(u.link(unit.Name)) {
+	if durable.Exists(u.link(unit.Name)) {
 		f.Enabled = "enabled"
 	}
 	if f.Running = unit.Name == u.running; f.Running {

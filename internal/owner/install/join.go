@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
@@ -172,7 +173,7 @@ func (j *joiner) describeRequest() string {
 	switch {
 	case j.code == nil:
 		said += fmt.Sprintf("The fleet at %s has the key %s\n", j.newcomer.Authority.Addr(), j.fleetKey)
-	case machine.Exists(j.Settings.HostList().List):
+	case durable.Exists(j.Settings.HostList().List):
 		said += "It has joined before. If this line is for another host, type it there.\n"
 	}
 	return said
@@ -266,7 +267,7 @@ func (e *Installer) planNewcomer(at netip.AddrPort) (admission.Newcomer, error) 
 
 // saveAnswer keeps what the fleet gave. A kubeconfig shows that K3s runs the fleet's etcd.
 func (j *joiner) saveAnswer(ctx context.Context) (err error) {
-	a, isNew := j.answer, !machine.Exists(j.Settings.HostList().List)
+	a, isNew := j.answer, !durable.Exists(j.Settings.HostList().List)
 	if j.list, err = identity.ParseListBy([]byte(a.List), []byte(a.Authority)); err != nil {
 		return err
 	}

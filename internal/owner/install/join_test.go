@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll/polltest"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/service/admission"
 )
 
@@ -46,7 +46,7 @@ func serveNewCA(t *testing.T, hosts ...identity.RosterHost) (netip.AddrPort, adm
 	var running sync.WaitGroup
 	running.Go(func() { _ = server.Run(t.Context()) })
 	t.Cleanup(running.Wait)
-	polltest.Until(t, time.Minute, "the CA listens", func() bool { return machine.Exists(admission.Socket(dir)) })
+	polltest.Until(t, time.Minute, "the CA listens", func() bool { return durable.Exists(admission.Socket(dir)) })
 	return at, admission.NewCode(ca.Key().Fingerprint())
 }
 

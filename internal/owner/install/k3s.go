@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/host/container"
 	"suffrage/internal/host/guest"
@@ -50,7 +51,7 @@ func (e *Installer) findK3s(ctx context.Context) (*localk3s.Installation, error)
 // tryK3sStart refuses a new host whose K3s would not start again with Suffrage's drop-ins, or would get other settings.
 func (e *Installer) tryK3sStart(ctx context.Context) error {
 	s := e.Settings
-	if e.K3s == nil || machine.Exists(s.HostList().List) { // in a fleet, a fence may be in order
+	if e.K3s == nil || durable.Exists(s.HostList().List) { // in a fleet, a fence may be in order
 		return nil
 	}
 	if !e.HasConfig {
@@ -121,11 +122,11 @@ func (e *Installer) explainOwnEtcd(ctx context.Context) error {
 			k.Unit, own, advice.Sudo("suffrage cluster adopt").There())
 	case k != nil:
 		note = fmt.Sprintf("K3s runs here as %s, without an etcd of its own.%s To let K3s use it, see docs/6-other/endpoint.md.", k.Unit, own)
-	case !e.HasConfig && machine.Exists(root, usual.Datastore(), "name"):
+	case !e.HasConfig && durable.Exists(root, usual.Datastore(), "name"):
 		return fmt.Errorf("nothing was changed: K3s has an etcd on %s, but no systemd service runs 'k3s server'\n%s\n%s", e.Settings.Host,
 			view.Wrap("→ Start K3s with systemd, without a shell or script in ExecStart=. Then run the same command again.", "  "),
 			view.Wrap("→ If that cluster is gone for good, move "+usual.Datastore()+" aside.", "  "))
-	case machine.Exists(root, usual.DataDir), machine.Exists(root, filepath.Dir(usual.ConfigDir)):
+	case durable.Exists(root, usual.DataDir), durable.Exists(root, filepath.Dir(usual.ConfigDir)):
 		note = "This host has files of K3s, but no systemd service runs 'k3s server' or 'k3s agent'." + own + " To manage K3s's etcd, start K3s first."
 	default:
 		return nil
@@ -183,7 +184,7 @@ const forK3sFlag = "--for-k3s"
 // If it has an etcd, it would ignore the drop-in without a word.
 func (e *Installer) checkNewK3s(ctx context.Context) error {
 	root := e.Finder.Root
-	if machine.Exists(root, localk3s.DatastoreDropInFile(e.Settings)) {
+	if durable.Exists(root, localk3s.DatastoreDropInFile(e.Settings)) {
 		return nil
 	}
 	// K3s may be installed but stopped. Find reports it if systemd does not answer.
@@ -205,7 +206,7 @@ func (e *Installer) checkNewK3s(ctx context.Context) error {
 		return fmt.Errorf("nothing was changed: K3s on %s has another datastore\n  → Take datastore-endpoint out of %s, or leave %s out", e.Settings.Host, other.From, forK3sFlag)
 	case k != nil && k.Role == k3sconfig.AgentRole:
 		return fmt.Errorf("nothing was changed: K3s runs on %s as an agent, which needs no datastore\n  → Leave %s out", e.Settings.Host, forK3sFlag)
-	case k != nil, e.Settings.Distro().Embedded, machine.Exists(root, dataDir, "server", "db"):
+	case k != nil, e.Settings.Distro().Embedded, durable.Exists(root, dataDir, "server", "db"):
 		return fmt.Errorf("nothing was changed: K3s on %s has data already, and %s is for a new K3s\n  → Leave %[2]s out. To move its data afterwards, see docs/6-other/adopt.md", e.Settings.Host, forK3sFlag)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet"
@@ -143,7 +144,7 @@ func (l *uninstaller) readHost(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	if interrupted != nil && slices.Contains(interrupted.Done, restoreStep) && !machine.Exists(path) {
+	if interrupted != nil && slices.Contains(interrupted.Done, restoreStep) && !durable.Exists(path) {
 		l.s = settings.Default() // leave removes only settings with the usual paths
 		l.s.Path, l.s.Host = path, l.Host
 		l.s.Complete()
@@ -153,12 +154,12 @@ func (l *uninstaller) readHost(ctx context.Context, path string) error {
 	if l.h, l.s, err = loadLeaving(path); err != nil {
 		return err
 	}
-	if l.listIsAside = l.Signed && !machine.Exists(l.s.HostList().List); l.listIsAside {
+	if l.listIsAside = l.Signed && !durable.Exists(l.s.HostList().List); l.listIsAside {
 		return nil
 	}
 	if l.list, err = l.s.HostList().LoadList(); err != nil {
 		l.list = nil
-		if machine.Exists(l.s.HostList().List) {
+		if durable.Exists(l.s.HostList().List) {
 			l.listErr = err
 		}
 	}
@@ -250,10 +251,11 @@ func (l *uninstaller) checkMayLeave(ctx context.Context) error {
 
 // checkDatastoreUnused refuses to take the endpoint away from a K3s that has run with it.
 func checkDatastoreUnused(ctx context.Context, s settings.Settings) error {
-	if !machine.Exists(localk3s.DatastoreDropInFile(s)) {
+	if !durable.Exists(localk3s.DatastoreDropInFile(s)) {
 		return nil
 	}
-	if k, err := (localk3s.Finder{Systemd: services.LocalManager()}).Find(ctx); err != nil || k == nil && !machine.Exists(localk3s.TokenFile(s)) {
+	if k, err := (localk3s.Finder{Systemd: services.LocalManager()}).Find(ctx); err != nil || k == nil &&
+		!durable.Exists(localk3s.TokenFile(s)) {
 		return err
 	}
 	return advice.Errorf("K3s on %s keeps its data in the fleet's etcd, and would lose them\n  → To give K3s its data back: %s\n  → Or first uninstall K3s here: %s",

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/action"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
 	"suffrage/mesh-tests/apart"
 )
@@ -77,7 +77,7 @@ func TestCAsHostLeavesFirst(t *testing.T) {
 				}
 			}
 			h.expect("wants/k3s.service", "suffrage.conf")
-			if machine.Exists(settings.DefaultPath) || !slices.Equal(h.api.paths(), objects) {
+			if durable.Exists(settings.DefaultPath) || !slices.Equal(h.api.paths(), objects) {
 				t.Errorf("its settings stay, or h2 has lost its permissions in Kubernetes: %q", h.api.paths())
 			}
 		})

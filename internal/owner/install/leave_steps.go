@@ -38,10 +38,10 @@ func (l *uninstaller) newProcedure() procedure.Procedure {
 	if l.mustLeaveList() {
 		unlist = []string{"take " + l.s.Host + " off the fleet's list"}
 	}
-	if l.HasAuthority && machine.Exists(l.s.AuthorityDir()) {
+	if l.HasAuthority && durable.Exists(l.s.AuthorityDir()) {
 		stopCA = []string{"stop the fleet's authority, and move " + l.s.AuthorityDir() + " aside"}
 	}
-	if file := localk3s.DatastoreDropInFile(l.s); machine.Exists(file) {
+	if file := localk3s.DatastoreDropInFile(l.s); durable.Exists(file) {
 		endpoint = []string{"remove " + file + ", and K3s's certificate for the endpoint"}
 	}
 	if l.isLastK3sHost() {
@@ -144,7 +144,7 @@ func (l *uninstaller) leaveList(ctx context.Context) ([]string, error) {
 func (l *uninstaller) warnOfUnreadList() {
 	l.warn("%s is still on the fleet's list, because it cannot read its own copy. If that fleet goes on, run %s",
 		l.s.Host, advice.Sudo("suffrage host remove %s", l.s.Host).On("a voter"))
-	if machine.Exists(l.s.AuthorityDir()) {
+	if durable.Exists(l.s.AuthorityDir()) {
 		l.warn("the fleet's CA keeps running on %s. To stop it, run: %s", l.s.Host, advice.Sudo("systemctl disable --now suffrage-authority"))
 	}
 }
@@ -163,7 +163,7 @@ func (l *uninstaller) endMaintenance(ctx context.Context) {
 // writtenFiles are the files in dir that suffrage init and join write. In a fleet that was set up by hand they are
 // the owner's.
 func (l *uninstaller) writtenFiles() (out []string) {
-	if machine.Exists(authority.RootDir(l.s)) {
+	if durable.Exists(authority.RootDir(l.s)) {
 		out = []string{authority.RootKeyFile(l.s), authority.PublicRootKey(l.s), authority.RootDir(l.s)}
 	}
 	if _, err := os.Stat(l.s.HostList().Roster); err == nil || !l.Signed {
@@ -200,7 +200,7 @@ func (l *uninstaller) removeFiles(context.Context) (did []string, err error) {
 func (l *uninstaller) stopAuthority(ctx context.Context) ([]string, error) {
 	dir := l.s.AuthorityDir()
 	real, err := filepath.EvalSymlinks(dir) // systemd keeps it where only root can enter
-	if l.list == nil || !l.HasAuthority && !machine.Exists(dir) {
+	if l.list == nil || !l.HasAuthority && !durable.Exists(dir) {
 		return nil, nil
 	}
 	if errors.Is(err, fs.ErrNotExist) { // an interrupted run has moved it

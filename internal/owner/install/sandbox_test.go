@@ -21,6 +21,7 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/wal"
 	"golang.org/x/sys/unix"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/datastore/member"
@@ -63,7 +64,7 @@ type sandboxHost struct {
 // newSandboxHost hides the machine's files behind empty directories until the test ends.
 func newSandboxHost(t *testing.T) *sandboxHost {
 	for _, dir := range append([]string{"/run", "/usr/lib/systemd"}, hostDirs...) {
-		if machine.Exists(dir) {
+		if durable.Exists(dir) {
 			must(t, unix.Mount(disk.LabMount, dir, "tmpfs", 0, "mode=755"))
 			t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 		}

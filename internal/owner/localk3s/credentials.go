@@ -9,8 +9,8 @@ import (
 	"k8s.io/client-go/rest"
 
 	"suffrage/internal/base/apiserver"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/fleet/settings"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -30,7 +30,7 @@ func NodeConfig(s settings.Settings) (*rest.Config, error) {
 		return s.Kubernetes.AsAdmin(AdminKubeconfig(s))
 	}
 	file := filepath.Join(s.K3s.DataDir, "agent", "client-kubelet")
-	if !machine.Exists(file + ".crt") {
+	if !durable.Exists(file + ".crt") {
 		return nil, nil
 	}
 	cert, certErr := os.ReadFile(file + ".crt")
@@ -51,5 +51,5 @@ func TokenFile(s settings.Settings) string { return filepath.Join(s.K3s.DataDir,
 
 // IsServer reports whether K3s runs here as a server, or is about to.
 func IsServer(s settings.Settings) bool {
-	return s.Distro().Embedded && host.Fenced(s.Data) == nil && machine.Exists(AdminKubeconfig(s))
+	return s.Distro().Embedded && host.Fenced(s.Data) == nil && durable.Exists(AdminKubeconfig(s))
 }

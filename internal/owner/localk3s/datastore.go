@@ -42,7 +42,7 @@ func ServeDatastore(ctx context.Context, path string) error {
 			return err
 		}
 	}
-	if !machine.Exists(s.Dir, settings.DatastoreCert) {
+	if !durable.Exists(s.Dir, settings.DatastoreCert) {
 		if _, err := IssueDatastoreCert(s.Dir, standby.Kept(s.Data), s.Host, identity.DefaultValidity, false); err != nil {
 			return err
 		}
@@ -88,13 +88,13 @@ func StopServingDatastore(ctx context.Context, s settings.Settings) (did []strin
 		}
 		did = append(did, "stop and disable "+EndpointSocket)
 	}
-	if !machine.Exists(DatastoreDropInFile(s)) {
+	if !durable.Exists(DatastoreDropInFile(s)) {
 		return did, nil
 	}
 	files := []string{filepath.Join(machine.UnitDir, EndpointSocket), filepath.Join(s.Dir, settings.DatastoreCert), filepath.Join(s.Dir, settings.DatastoreKey),
 		filepath.Join(s.Dir, identity.EndpointTrustFile), DatastoreDropInFile(s)}
 	for _, file := range files {
-		if !machine.Exists(file) {
+		if !durable.Exists(file) {
 			continue
 		}
 		if err := errors.Join(os.Remove(file), durable.Sync(filepath.Dir(file))); err != nil {

@@ -60,7 +60,7 @@ func ensureEndpointTrust(s settings.Settings) error {
 		return s.CheckHost(roster, s.Host)
 	}
 	kept := ""
-	if machine.Exists(s.HostList().List) {
+	if durable.Exists(s.HostList().List) {
 		kept = standby.Kept(s.Data)
 	}
 	return IssueEndpointTrust(s.Dir, kept, key, self)
@@ -70,10 +70,10 @@ func ensureEndpointTrust(s settings.Settings) error {
 // It restarts nothing: K3s reads the changed drop-in at its next start.
 func PrepareEndpointTrust(path string, dry bool) (did []string, err error) {
 	s, err := settings.Load(path)
-	if err != nil || !machine.Exists(s.Dir, settings.DatastoreCert) {
+	if err != nil || !durable.Exists(s.Dir, settings.DatastoreCert) {
 		return nil, err
 	}
-	if !machine.Exists(s.Dir, identity.EndpointTrustFile) {
+	if !durable.Exists(s.Dir, identity.EndpointTrustFile) {
 		if !dry {
 			if err := ensureEndpointTrust(s); err != nil {
 				return nil, err

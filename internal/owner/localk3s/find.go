@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/k3s/k3sconfig"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -34,10 +34,11 @@ func (f Finder) Find(ctx context.Context) (*Installation, error) {
 	names, err := f.Systemd.ActiveServices(ctx)
 	if err != nil {
 		for name := range usualRoles {
-			if machine.Exists(f.Root, "/etc/systemd/system", name) {
+			if durable.Exists(f.Root, "/etc/systemd/system", name) {
 				return nil, err
 			}
-			if script := "/etc/init.d/" + strings.TrimSuffix(name, ".service"); machine.Exists(f.Root, script) && !machine.Exists(f.Root, "/run/systemd/system") {
+			if script := "/etc/init.d/" + strings.TrimSuffix(name, ".service"); durable.Exists(f.Root, script) &&
+				!durable.Exists(f.Root, "/run/systemd/system") {
 				return nil, fmt.Errorf("nothing was changed: %s starts K3s on this host, and Suffrage needs systemd: use a host with systemd", script)
 			}
 		}

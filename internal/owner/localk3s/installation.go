@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/guest"
@@ -62,8 +63,8 @@ func Read(u k3sconfig.Unit, role string) (*Installation, error) {
 	}
 	// Some releases write the name on every server (k3s-io/k3s#13728).
 	endpoint := s.Last("datastore-endpoint").Value
-	hasOtherStore := endpoint != "" || machine.Exists(u.Root, dirs.DataDir, "server", "db", "state.db")
-	if k.RunsEtcd = err == nil && (!hasOtherStore || machine.Exists(u.Root, dirs.Datastore(), "member")); !k.RunsEtcd {
+	hasOtherStore := endpoint != "" || durable.Exists(u.Root, dirs.DataDir, "server", "db", "state.db")
+	if k.RunsEtcd = err == nil && (!hasOtherStore || durable.Exists(u.Root, dirs.Datastore(), "member")); !k.RunsEtcd {
 		k.SQLite = endpoint+s.Last("server").Value == ""
 		return k, nil
 	}

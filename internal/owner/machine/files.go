@@ -18,13 +18,6 @@ import (
 	"suffrage/internal/host/standby"
 )
 
-// Exists reports whether the joined path exists. A broken link counts, and a path that this user cannot reach does
-// not.
-func Exists(elem ...string) bool {
-	_, err := os.Lstat(filepath.Join(elem...))
-	return err == nil
-}
-
 // ReadNoFollow reads a small file. It refuses a link, because the services' user may own the directory.
 func ReadNoFollow(path string) ([]byte, fs.FileInfo, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)

@@ -43,7 +43,7 @@ func LoadListAsRoot(path string, command advice.Command) (settings.Settings, *id
 	if err != nil {
 		return s, nil, err
 	}
-	if !Exists(s.HostList().List) {
+	if !durable.Exists(s.HostList().List) {
 		return s, nil, errors.New("nothing was changed: this fleet was set up by hand, so it has no signed host list: see docs/6-other/by-hand.md")
 	}
 	l, err := s.HostList().LoadList()

@@ -13,6 +13,7 @@ import (
 	"suffrage/deploy"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/rtt"
@@ -307,7 +308,7 @@ func (m *mover) fetchToken(ctx context.Context, s settings.Settings) error {
 	what := fmt.Sprintf("the command on %s has not finished yet", m.run.Coordinator)
 	return m.retryUntilReady(ctx, what, func(ctx context.Context) error {
 		_, err := r.Renew(ctx, time.Now())
-		if err == nil && !machine.Exists(authority.HostKubeconfig(s)) {
+		if err == nil && !durable.Exists(authority.HostKubeconfig(s)) {
 			err = errors.New("the CA gave no token for Kubernetes")
 		}
 		return err

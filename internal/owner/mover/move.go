@@ -187,7 +187,8 @@ func (a *Move) lockMoveDir(dir string) error {
 func (m *mover) proposePlan(ctx context.Context, o Options) (*move.Plan, error) {
 	last := m.run.State
 	beginsAnew := last.Decision == move.Undo && !o.Undo
-	if last.Finished && last.Plan.Direction == o.Direction && !beginsAnew && machine.Exists(unfinished.Journal(m.s).File(unfinished.MoveName)) {
+	if last.Finished && last.Plan.Direction == o.Direction && !beginsAnew &&
+		durable.Exists(unfinished.Journal(m.s).File(unfinished.MoveName)) {
 		return nil, errMoved // the last run was interrupted before it could say so
 	}
 	return m.run.Propose(ctx, o.Undo)

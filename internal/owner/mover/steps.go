@@ -284,7 +284,7 @@ func (m *mover) uploadData(ctx context.Context, v survey) error {
 // convertData makes the new etcd's snapshot, on the coordinator.
 func (m *mover) convertData(ctx context.Context, _ survey) error {
 	from, to := m.workFile(move.EtcdFile), m.workFile(move.NewFile)
-	if m.run.Board == nil || machine.Exists(to) {
+	if m.run.Board == nil || durable.Exists(to) {
 		return nil
 	}
 	if m.plan().From != move.SQLite {
@@ -357,7 +357,7 @@ func (m *mover) makeDatastore(ctx context.Context, v survey) error {
 	for voter, url := range p.Peers {
 		members[voter+"-"+p.ID] = url
 	}
-	if !machine.Exists(v.New) {
+	if !durable.Exists(v.New) {
 		if err := errors.Join(os.RemoveAll(v.New+".partial"), restore(v.New, name+"-"+p.ID, members)); err != nil {
 			return err
 		}

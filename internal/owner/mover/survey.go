@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/datastore/offline"
 	"suffrage/internal/fleet/settings"
@@ -110,7 +111,7 @@ func (m *mover) surveyHost(ctx context.Context) (v survey, err error) {
 	if _, err := user.Lookup("suffrage"); err != nil {
 		return v, advice.Errorf("the new etcd runs as the user suffrage, and there is none\n  → %s", standby.AddUserCommand("/var/lib/suffrage"))
 	}
-	if s.Distro().Embedded && !machine.Exists("/etc/polkit-1/rules.d") {
+	if s.Distro().Embedded && !durable.Exists("/etc/polkit-1/rules.d") {
 		return v, advice.Errorf("the agent needs polkit to start and stop Suffrage's etcd\n  → %s", standby.InstallPolkitCommand)
 	}
 	return v, nil
@@ -235,8 +236,8 @@ func (m *mover) surveyDatastores(v *survey) error {
 	}
 	v.New = datastoreOf(v.next)
 	switch releases := m.run.Direction == move.Release; {
-	case !m.changesFlavour() || !machine.Exists(v.New) || releases && v.Store == "":
-	case releases && !machine.Exists(v.New, "member"): // K3s has left only a name
+	case !m.changesFlavour() || !durable.Exists(v.New) || releases && v.Store == "":
+	case releases && !durable.Exists(v.New, "member"): // K3s has left only a name
 		v.Old = append(v.Old, v.New)
 	default:
 		return advice.Errorf("%s has an unused datastore where the new one belongs\n  → %s", m.s.Host, advice.Sudo("mv %s %s.old", v.New, v.New))

@@ -35,7 +35,7 @@ func (m *mover) keptFiles() (kept []string) {
 	var v survey
 	_ = machine.ReadJSON(m.workFile(surveyFile), &v) // the move is complete without it
 	for _, path := range v.Old {
-		if machine.Exists(m.keptName(path)) {
+		if durable.Exists(m.keptName(path)) {
 			kept = append(kept, m.keptName(path))
 		}
 	}
@@ -77,7 +77,7 @@ func (m *mover) switchHost(ctx context.Context, v survey) error {
 
 // switchBack undoes moveOldAside and all later steps, however far they came.
 func (m *mover) switchBack(ctx context.Context, v survey) error {
-	if !machine.Exists(m.workFile(switchedFile)) {
+	if !durable.Exists(m.workFile(switchedFile)) {
 		return nil
 	}
 	if err := errors.Join(m.fenceUnits(ctx, v), m.stopSuffrage(ctx)); err != nil {
@@ -105,7 +105,7 @@ func (m *mover) switchBack(ctx context.Context, v survey) error {
 // restoreOldDatastore gives the old datastore its name again. The new one is kept too.
 func (m *mover) restoreOldDatastore(v survey) error {
 	// After SQLite both etcds use the same directory. It has the new one only if the old one is aside.
-	isNew := m.plan().Peers[m.s.Host] != "" && (!slices.Contains(v.Old, v.New) || machine.Exists(m.keptName(v.New)))
+	isNew := m.plan().Peers[m.s.Host] != "" && (!slices.Contains(v.Old, v.New) || durable.Exists(m.keptName(v.New)))
 	if isNew {
 		if err := durable.MoveAside(v.New, v.New+".undone-"+m.plan().ID); err != nil {
 			return err
@@ -184,7 +184,7 @@ func chownToServices(s settings.Settings) (err error) {
 		}
 		uid, _ = strconv.Atoi(u.Uid) // on Linux they are numbers
 		gid, _ = strconv.Atoi(u.Gid)
-		if machine.Exists(s.Member.DataDir) {
+		if durable.Exists(s.Member.DataDir) {
 			if err := machine.ChownTree(s.Member.DataDir, uid, gid); err != nil {
 				return err
 			}

@@ -23,7 +23,15 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	etcdversion "go.etcd.io/etcd/api/v3/version"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"golang.org/x/sys/unix"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
@@ -32,16 +40,8 @@ import (
 	"suffrage/internal/host/standby"
 	"suffrage/internal/host/standby/standbytest"
 	"suffrage/internal/owner/hostcheck"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/rules/distro"
-
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
-	etcdversion "go.etcd.io/etcd/api/v3/version"
-	"go.etcd.io/etcd/server/v3/storage/wal"
-	"golang.org/x/sys/unix"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 )
 
 // The kinds of hosts. K3s has founded the cluster on the first server.
@@ -151,7 +151,7 @@ func (o *otherHosts) MemberList(context.Context, *etcdserverpb.MemberListRequest
 
 func startOtherHosts(t *testing.T) *otherHosts {
 	for _, dir := range []string{"/run", "/usr/lib/systemd", "/etc", "/usr/local", "/var/lib"} {
-		if machine.Exists(dir) {
+		if durable.Exists(dir) {
 			must(t, unix.Mount(disk.LabMount, dir, "tmpfs", 0, "mode=755"))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
@@ -128,7 +129,7 @@ func (m *localHost) mustMoveAside(ctx context.Context, first netip.Addr, code ad
 // isInOtherFleet reports whether this host has the host list of another fleet than the one that made the code.
 func (m *localHost) isInOtherFleet(code admission.Code) bool {
 	from := m.s.HostList()
-	if !machine.Exists(from.Path()) {
+	if !durable.Exists(from.Path()) {
 		return false
 	}
 	ca, err := identity.LoadCertificate(from.Authority)

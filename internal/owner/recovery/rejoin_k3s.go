@@ -8,6 +8,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/host/leaving"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby"
@@ -38,7 +39,7 @@ func (m *localHost) findLeftK3s(ctx context.Context) error {
 	if err := withK3s.useK3sServer(ctx); err != nil {
 		return err
 	}
-	if machine.Exists(datafence.Path(withK3s.s.K3s.Datastore())) {
+	if durable.Exists(datafence.Path(withK3s.s.K3s.Datastore())) {
 		*m = withK3s
 	}
 	return nil
@@ -94,7 +95,7 @@ func (m *localHost) hasK3sToken(ctx context.Context, h standby.Host) bool {
 		return false
 	}
 	given["server"] = []k3sconfig.Setting{{Value: "https://the-new-fleet"}}
-	return len(h.CheckK3sCanJoin(given)) == 0 || machine.Exists(localk3s.TokenFile(m.s))
+	return len(h.CheckK3sCanJoin(given)) == 0 || durable.Exists(localk3s.TokenFile(m.s))
 }
 
 // runsK3sAgent reports whether K3s is an agent here, and stays one.

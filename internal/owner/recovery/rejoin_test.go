@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/install"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/service/agent"
@@ -40,7 +40,7 @@ func TestMoveAsideContinues(t *testing.T) {
 		}
 		must(t, m.leaveLostFleet(t.Context(), netip.Addr{}))
 		e := install.Installer{Options: install.Options{DryRun: true, Address: "127.0.0.1"}, Settings: m.s, HasConfig: true}
-		if _, err := e.CreateFleet(t.Context(), 1); err != nil || machine.Exists(m.s.HostList().List) || machine.Exists(m.s.HostList().Roster) {
+		if _, err := e.CreateFleet(t.Context(), 1); err != nil || durable.Exists(m.s.HostList().List) || durable.Exists(m.s.HostList().Roster) {
 			t.Errorf("killed after %q, the host is not fresh: %v", moved, err)
 		}
 		if now := len(digests(t, path)); now != files {

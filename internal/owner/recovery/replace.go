@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
@@ -98,7 +99,7 @@ func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read ac
 	// An earlier run has begun if the host is exposed or revoked, or if it is off the list and work is left.
 	exposed := slices.Contains(l.Exposed(), a.Host)
 	revoked := l.IsRevoked(a.Host) && (!listed || lacksVoter)
-	inJournal := machine.Exists(unfinished.Journal(s).File(a.entryName()))
+	inJournal := durable.Exists(unfinished.Journal(s).File(a.entryName()))
 	workLeft := !listed && (lacksVoter || a.formerMode(mode) != "" || inJournal)
 	begun := exposed || revoked || workLeft
 	a.dead = listed && !h.Reachable && !m.Responding && a.Host != s.Host

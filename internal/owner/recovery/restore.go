@@ -242,7 +242,7 @@ func (o RestoreOptions) asksFor(s *unfinished.Restore) bool {
 // fleet or a restore is open.
 func CanRestore(path string) bool {
 	s, err := settings.Read(path)
-	return err == nil && os.Geteuid() == 0 && (machine.Exists(s.HostList().List) || unfinished.IsRestoreOpen(s))
+	return err == nil && os.Geteuid() == 0 && (durable.Exists(s.HostList().List) || unfinished.IsRestoreOpen(s))
 }
 
 // applyState copies the planned name, address, voters and K3s unit into the options and settings. So a second run

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/stop"
 	"suffrage/internal/owner/localk3s"
-	"suffrage/internal/owner/machine"
 )
 
 // These functions are for a K3s that kept its data in Suffrage's etcd. It may run on other hosts, so the restore of that
@@ -35,9 +35,9 @@ func (r *restorer) planK3sClient(ctx context.Context, records bootstrap.Records)
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	hasData := u.Running || given.Last("datastore-endpoint").Value != "" || machine.Exists(r.finder.Root, k.Dirs.DataDir, "server", "db")
-	if machine.Exists(r.finder.Root, localk3s.DatastoreDropInFile(r.s)) { // a cancelled restore leaves it too
-		hasRun := machine.Exists(r.finder.Root, k.Dirs.DataDir, "server", "tls", "server-ca.crt")
+	hasData := u.Running || given.Last("datastore-endpoint").Value != "" || durable.Exists(r.finder.Root, k.Dirs.DataDir, "server", "db")
+	if durable.Exists(r.finder.Root, localk3s.DatastoreDropInFile(r.s)) { // a cancelled restore leaves it too
+		hasRun := durable.Exists(r.finder.Root, k.Dirs.DataDir, "server", "tls", "server-ca.crt")
 		hasData = hasRun && !r.isSurvivor(r.readRecord(u, records))
 	}
 	if hasData || hasOtherFiles {

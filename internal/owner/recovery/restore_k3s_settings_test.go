@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/bootstrap/bootstraptest"
 	"suffrage/internal/datastore/bundle"
@@ -28,7 +29,6 @@ import (
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/localk3s"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/membership/host"
@@ -388,12 +388,12 @@ func TestK3sOnOwnEtcdComesBack(t *testing.T) {
 		}
 
 		if r.state.K3sClient == "" {
-			if !machine.Exists(r.spareK3sDir(), "config.yaml.d/suffrage-carried.yaml") || machine.Exists(r.s.K3s.ConfigDir) || !enabled {
+			if !durable.Exists(r.spareK3sDir(), "config.yaml.d/suffrage-carried.yaml") || durable.Exists(r.s.K3s.ConfigDir) || !enabled {
 				t.Errorf("%s: the settings are not in a folder of their own, or K3s was changed", name)
 			}
 			continue
 		}
-		if machine.Exists(rotated) || nextStart(t, r)["datastore-endpoint"] == "" {
+		if durable.Exists(rotated) || nextStart(t, r)["datastore-endpoint"] == "" {
 			t.Errorf("%s: K3s has a key that the data lack, or an early start would found a cluster", name)
 		}
 		token := bootstrap.ReadToken(dataDir + "/server/token")

@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/founding"
@@ -34,7 +35,7 @@ import (
 // It writes only in the working directory.
 func (r *restorer) planRestore(ctx context.Context) (preview string, err error) {
 	r.state = unfinished.Restore{From: r.From, Bump: r.Bump}
-	if from := r.s.HostList(); machine.Exists(from.Roster) && !machine.Exists(from.List) {
+	if from := r.s.HostList(); durable.Exists(from.Roster) && !durable.Exists(from.List) {
 		return "", fmt.Errorf("%s is in a fleet that was set up by hand: see docs/5-trouble/recovery.md#a-fleet-that-was-set-up-by-hand", r.s.Host)
 	}
 	if r.From == founding.Own && !r.hasConfig {

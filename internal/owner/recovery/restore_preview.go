@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/founding"
 	"suffrage/internal/datastore/offline"
 	"suffrage/internal/owner/backupfile"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/show/view"
 	"suffrage/snapshots"
@@ -53,7 +53,7 @@ func (r *restorer) describePlan(ctx context.Context, facts snapshots.Facts) stri
 		lines = append(lines, fmt.Sprintf("It gets a new CA, a new cluster ID and %s. This host is at %s.",
 			text.Count(r.state.Voters, "voter"), r.state.Address))
 	}
-	if machine.Exists(r.s.Member.DataDir) || machine.Exists(r.s.HostList().List) {
+	if durable.Exists(r.s.Member.DataDir) || durable.Exists(r.s.HostList().List) {
 		lines = append(lines, "This host's old datastore and keys are moved aside, and kept.")
 	}
 	if signReplacement(r.s) != nil {

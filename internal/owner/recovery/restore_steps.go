@@ -56,7 +56,7 @@ func (r *restorer) listSteps() []procedure.Step {
 	moveAside := func(context.Context) error { return r.moveFleetAside(false) }
 
 	// Until the old datastore is aside, the owner may start its cluster again between two runs.
-	mayHaveRun := !slices.Contains(r.state.Done, "aside") && machine.Exists(r.s.Member.DataDir, "member")
+	mayHaveRun := !slices.Contains(r.state.Done, "aside") && durable.Exists(r.s.Member.DataDir, "member")
 	if r.state.K3sClient != "" {
 		add("k3s-stop", "Stopping K3s", "stop K3s", r.stopK3sClient)
 	}
@@ -120,7 +120,7 @@ func (r *restorer) restoreSettings(context.Context) error {
 	if err := durable.MkdirPublic(r.s.Dir); err != nil {
 		return err
 	}
-	if path := r.s.SharedFile(); r.state.Shared != nil && !machine.Exists(path) { // reading it checks each value
+	if path := r.s.SharedFile(); r.state.Shared != nil && !durable.Exists(path) { // reading it checks each value
 		if err := errors.Join(durable.MkdirPublic(filepath.Dir(path)), durable.WriteFile(path, r.state.Shared, 0o644)); err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ func (r *restorer) restoreSettings(context.Context) error {
 			return err
 		}
 	}
-	if machine.Exists(r.Config) {
+	if durable.Exists(r.Config) {
 		return nil
 	}
 	fresh := install.FirstSettings(advice.Command{Args: []string{"suffrage", "init", "--from"}}, r.s, r.Progress)
@@ -197,7 +197,7 @@ func (r *restorer) quietInstaller(ctx context.Context) (*install.Installer, erro
 
 // makeIdentity makes the files of a new fleet, as init does.
 func (r *restorer) makeIdentity(ctx context.Context) error {
-	if machine.Exists(r.s.HostList().List) {
+	if durable.Exists(r.s.HostList().List) {
 		return nil
 	}
 	e, err := r.quietInstaller(ctx)

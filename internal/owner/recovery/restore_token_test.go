@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/bootstrap/bootstraptest"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/localk3s"
-	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/machine/machinetest"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/snapshots"
@@ -165,7 +165,7 @@ func TestWrongSettingsInABundleStopNoRestore(t *testing.T) {
 	r := (&lostFleet{t: t}).k3sRestorer(nil)
 	r.state.Bundle = &bundle.Content{Files: map[string][]byte{bundle.Settings: []byte("agent: {period: often}")}}
 	must(t, os.Remove(r.Config), r.restoreSettings(t.Context()))
-	if got, _ := os.ReadFile(r.Config); !machine.Exists(r.bundleSettingsFile()) || len(got) == 0 || bytes.Contains(got, []byte("often")) {
+	if got, _ := os.ReadFile(r.Config); !durable.Exists(r.bundleSettingsFile()) || len(got) == 0 || bytes.Contains(got, []byte("often")) {
 		t.Errorf("the settings are %q", got)
 	}
 }

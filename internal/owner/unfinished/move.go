@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/durable"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/datastore/move"
 	"suffrage/internal/fleet/settings"
@@ -56,7 +57,7 @@ func applyMoveState(s settings.Settings, entries []procedure.Entry) []procedure.
 	if machine.ReadJSON(MoveFile(s), &state) != nil || state.Plan == nil {
 		return entries
 	}
-	if state.Open() && !machine.Exists(Journal(s).File(MoveName)) {
+	if state.Open() && !durable.Exists(Journal(s).File(MoveName)) {
 		entries = append(entries, procedure.Entry{Name: MoveName, Resume: WithConfig(state.Plan.Direction.Command(), s.Path)})
 	}
 	for i, entry := range entries {

@@ -30,11 +30,11 @@ func (e Evidence) Events() (out []string) {
 		longest = max(longest, v.QuorumReads.longest())
 	}
 	if hung := e.namesOf(func(v Voter) bool { return v.QuorumReads.longest() >= hungRead }); hung != nil {
-		out = append(out, fmt.Sprintf("Reads through %s waited for up to %s.", JoinNames(hung), longest))
+		out = append(out, fmt.Sprintf("Reads through %s waited for up to %s.", text.JoinNames(hung), longest))
 	}
 
 	if failed := e.namesOf(func(v Voter) bool { return v.FailedReads > 0 }); failed != nil {
-		out = append(out, fmt.Sprintf("Reads through %s failed.", JoinNames(failed)))
+		out = append(out, fmt.Sprintf("Reads through %s failed.", text.JoinNames(failed)))
 	}
 	return out
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // judgeProcess finds an etcd that has restarted, hangs or is down.
@@ -98,9 +99,9 @@ func (e Evidence) judgeContact(v Voter) *Finding {
 
 	if e.isAlone() {
 		others := e.namesOf(func(o Voter) bool { return o.Silent })
-		return newFinding(v.Name, NoQuorum, e.Period, fmt.Sprintf("It cannot reach %s at all.", JoinNames(others))).
+		return newFinding(v.Name, NoQuorum, e.Period, fmt.Sprintf("It cannot reach %s at all.", text.JoinNames(others))).
 			withRemedy(advice.Textf("Check whether %s are off, and switch them on. If they run, check the network and the firewall of %s.",
-				JoinNames(others), v.Name))
+				text.JoinNames(others), v.Name))
 	}
 
 	// A voter that stands still loses its leader too.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // slowQuorumRead is what the slower reads through the quorum may take beyond their round trips.
@@ -165,7 +166,7 @@ func (e Evidence) pointToLeaders(evidence string) *Finding {
 
 	unseen := e.namesOf(func(v Voter) bool { return v.Load == nil && slices.Contains(suspects, v.Name) })
 	if unseen != nil {
-		return newUnknown("", cannotBeSeen, 0, evidence, JoinNames(unseen)+" led at that time.").withLookAt(unseen...)
+		return newUnknown("", cannotBeSeen, 0, evidence, text.JoinNames(unseen)+" led at that time.").withLookAt(unseen...)
 	}
 
 	return newUnknown("", cannotBeSeen, 0, evidence).

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // electionTime is the longest that K3s's voters wait before an election.
@@ -98,8 +99,8 @@ func describeLostQuorum(v Voter, missing []Peer) *Finding {
 			}
 		}
 		if peers != nil {
-			evidence = append(evidence, fmt.Sprintf(words.evidence, JoinNames(peers)))
-			steps = append(steps, fmt.Sprintf(words.remedy, JoinNames(names), v.Name))
+			evidence = append(evidence, fmt.Sprintf(words.evidence, text.JoinNames(peers)))
+			steps = append(steps, fmt.Sprintf(words.remedy, text.JoinNames(names), v.Name))
 		}
 	}
 

@@ -7,15 +7,6 @@ import (
 	"strings"
 )
 
-// JoinNames returns "h1, h2 and h3".
-func JoinNames(names []string) string {
-	last := len(names) - 1
-	if last <= 0 {
-		return strings.Join(names, "")
-	}
-	return strings.Join(names[:last], ", ") + " and " + names[last]
-}
-
 // joinSentences leaves out the empty ones.
 func joinSentences(sentences ...string) string {
 	return strings.Join(slices.DeleteFunc(slices.Clone(sentences), func(s string) bool { return s == "" }), " ")

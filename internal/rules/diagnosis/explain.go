@@ -9,6 +9,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/distro"
@@ -201,7 +202,7 @@ func (e *explainer) isVoter(host string) bool {
 func (e *explainer) listSilentAgents() (hosts []string) {
 	for _, h := range e.Inputs.View.Hosts {
 		hasRefusal := slices.ContainsFunc(e.refusals, func(r membership.Refusal) bool { return r.Subject == h.Name })
-		if !h.Reachable && !hasRefusal && !e.isOff(h.Name) && e.Inputs.View.Trips == nil {
+		if !h.Reachable && !hasRefusal && !e.isOff(h.Name) && e.Inputs.View.HasAgents() {
 			hosts = append(hosts, h.Name)
 		}
 	}
@@ -221,7 +222,7 @@ func (e *explainer) tellSilentAgents() {
 		}
 	}
 
-	for _, group := range groupBy(silent, func(h membership.Host) string { return membership.WithoutAddress(h.Error) }) {
+	for _, group := range lists.GroupBy(silent, func(h membership.Host) string { return membership.WithoutAddress(h.Error) }) {
 		item, why := Item{Severity: Warning}, group[0].Error
 		for _, h := range group {
 			item.Hosts = append(item.Hosts, h.Name)
@@ -374,7 +375,7 @@ func (e *explainer) tellFailingProbes() {
 		}
 	}
 
-	for _, group := range groupBy(failing, func(r fitness.Reading) string { return r.Note }) {
+	for _, group := range lists.GroupBy(failing, func(r fitness.Reading) string { return r.Note }) {
 		item := Item{Severity: Warning}
 		for _, r := range group {
 			item.Hosts = append(item.Hosts, r.Host)
@@ -393,7 +394,7 @@ func (e *explainer) tellWarnings() {
 		if c.Subject != "" {
 			item.Hosts = strings.Split(strings.Join(shared.hosts, ","), ",")
 		}
-		if isAgentless := e.Inputs.View.Trips != nil; isAgentless && c.Summary == "" { // the owner has chosen that
+		if isAgentless := !e.Inputs.View.HasAgents(); isAgentless && c.Summary == "" { // the owner has chosen that
 			item.Severity = Notice
 		}
 		item.tell(shared.Others)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/distro"
@@ -65,7 +66,7 @@ func (e *explainer) tellUnplannedSilence(item *Item, silent []membership.Silence
 		}
 	}
 
-	for _, group := range groupBy(silent, e.keyOfSilence) {
+	for _, group := range lists.GroupBy(silent, e.keyOfSilence) {
 		item.tell(e.describeSilence(group))
 		for _, s := range group {
 			e.tellCauseOfSilence(item, s.Voter)
@@ -166,7 +167,7 @@ func (e *explainer) describeSilence(group []membership.Silence) string {
 
 	_, isListed := e.Inputs.View.HostNamed(hosts[0])
 	switch {
-	case !isListed || e.Inputs.View.Trips != nil:
+	case !isListed || !e.Inputs.View.HasAgents():
 		return silence
 	case e.hasAgent(hosts[0]):
 		return silence + hosts.choose(" The host itself is up.", " The hosts themselves are up.")

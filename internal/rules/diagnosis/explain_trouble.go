@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
 	"suffrage/membership"
@@ -173,7 +174,7 @@ func (t trouble) excess() (most fitness.Figure) {
 // findTroubles returns the troubles of the voters that run, the worst first.
 func (e *explainer) findTroubles() (all []trouble) {
 	for _, v := range e.Decision.Verdicts {
-		if !e.isVoter(v.Host) || e.isOff(v.Host) || e.Inputs.View.Trips != nil {
+		if !e.isVoter(v.Host) || e.isOff(v.Host) || !e.Inputs.View.HasAgents() {
 			continue
 		}
 
@@ -206,7 +207,7 @@ func (e *explainer) findWorstReasons(v fitness.Verdict) (worst []fitness.Reason)
 		return r.Band == fitness.Over && !isPeerAway && !e.isPairUnreachable(v.Host, r.Peer)
 	}
 	reasons := slices.Clone(v.Reasons)
-	for _, alike := range groupBy(take(&reasons, counts), func(r fitness.Reason) string { return string(aspectOfSignal(r.Signal)) }) {
+	for _, alike := range lists.GroupBy(take(&reasons, counts), func(r fitness.Reason) string { return string(aspectOfSignal(r.Signal)) }) {
 		worst = append(worst, slices.MaxFunc(alike, compareExcess))
 	}
 	return worst

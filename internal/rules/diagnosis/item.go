@@ -7,7 +7,7 @@ import (
 	"unicode/utf8"
 
 	"suffrage/internal/base/advice"
-	"suffrage/internal/rules/cause"
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 
@@ -171,14 +171,11 @@ func Capitalize(v membership.View, text string) string {
 // subject is one host or several, as a sentence names them.
 type subject []string
 
-func (s subject) String() string { return cause.JoinNames(s) }
+func (s subject) String() string { return text.JoinNames(s) }
 
 // choose returns the words for one host, or those for several.
 func (s subject) choose(one, several string) string {
-	if len(s) == 1 {
-		return one
-	}
-	return several
+	return text.ByNumber(len(s), one, several)
 }
 
 // possessive is "h3's link" or "the links of h1 and h2".
@@ -198,17 +195,4 @@ func take[T any](list *[]T, matches func(T) bool) (taken []T) {
 	}
 	*list = left
 	return taken
-}
-
-// groupBy collects the elements that have the same key, and keeps their order.
-func groupBy[T any](list []T, key func(T) string) (groups [][]T) {
-	place := map[string]int{}
-	for _, x := range list {
-		k := key(x)
-		if _, seen := place[k]; !seen {
-			place[k], groups = len(groups), append(groups, nil)
-		}
-		groups[place[k]] = append(groups[place[k]], x)
-	}
-	return groups
 }

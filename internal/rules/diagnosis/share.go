@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"suffrage/internal/rules/cause"
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 
@@ -82,5 +82,5 @@ func describeOthers(hosts []string) string {
 	if len(hosts) == 0 {
 		return ""
 	}
-	return "The same holds for " + cause.JoinNames(hosts) + "."
+	return "The same holds for " + text.JoinNames(hosts) + "."
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
 )
 
@@ -107,15 +108,15 @@ func (s *leaderlessSpell) describe(host string) Incident {
 	p := s.peers
 	if len(p.WithLeader) > 0 {
 		return Incident{Cause: cause.CutOff, Summary: cause.CutOff.Summary(host),
-			Evidence: "Its etcd had no leader, but " + cause.JoinNames(p.WithLeader) + " had one."}
+			Evidence: "Its etcd had no leader, but " + text.JoinNames(p.WithLeader) + " had one."}
 	}
 
 	evidence := "Its etcd had no leader."
 	if len(p.Stopped) > 0 {
-		evidence += " etcd did not run on " + cause.JoinNames(p.Stopped) + "."
+		evidence += " etcd did not run on " + text.JoinNames(p.Stopped) + "."
 	}
 	if len(p.Silent) > 0 {
-		evidence += " It did not reach " + cause.JoinNames(p.Silent) + "."
+		evidence += " It did not reach " + text.JoinNames(p.Silent) + "."
 	}
 	return Incident{Cause: cause.NoQuorum, Summary: cause.NoQuorum.Summary(host), Evidence: evidence,
 		severity: float64(len(p.Stopped) + len(p.Silent))}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/durable"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/host/secret"
@@ -162,7 +163,7 @@ func (h *Heir) inheritFrom(ctx context.Context, host string) error {
 
 // addRecipients saves the keys of all voters that have answered. Those of an earlier vote go.
 func (h *Heir) addRecipients(from string, keys []string) error {
-	all := union(h.vote.got.Recipients, keys)
+	all := lists.Union(h.vote.got.Recipients, keys)
 	if _, err := os.Lstat(h.OwnRecipients()); err == nil || len(all) == len(h.vote.got.Recipients) {
 		return nil
 	}
@@ -177,7 +178,7 @@ func (h *Heir) addRecipients(from string, keys []string) error {
 // addURLs is addRecipients for URLs. Its errors quote none.
 func (h *Heir) addURLs(from string, urls []string) error {
 	own, err := secret.Load(h.Dir)
-	all := union(h.vote.got.URLs, urls)
+	all := lists.Union(h.vote.got.URLs, urls)
 	all = all[:min(len(all), secret.MaxURLs)]
 	if err != nil || len(own.Notify) > 0 || len(all) == len(h.vote.got.URLs) {
 		return err
@@ -210,15 +211,4 @@ func (h *Heir) writeURLs(file string, urls ...string) error {
 		return errors.New("its URLs are too long, or have white space in them")
 	}
 	return durable.WriteFile(filepath.Join(h.Kept, file), []byte(text), 0o600)
-}
-
-// union keeps the order.
-func union(have, more []string) []string {
-	all := slices.Clone(have)
-	for _, v := range more {
-		if !slices.Contains(all, v) {
-			all = append(all, v)
-		}
-	}
-	return all
 }

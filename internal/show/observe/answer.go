@@ -171,7 +171,7 @@ func (d diagnosis) adviseWhereToRun() []string {
 	}
 
 	slices.Sort(hosts)
-	return []string{fmt.Sprintf("This host cannot tell more. Run this command on %s.", cause.JoinNames(slices.Compact(hosts)))}
+	return []string{fmt.Sprintf("This host cannot tell more. Run this command on %s.", text.JoinNames(slices.Compact(hosts)))}
 }
 
 func (d diagnosis) describeEffect() string {
@@ -186,10 +186,10 @@ func (d diagnosis) describeEffect() string {
 	case leader >= 0:
 		return d.slow[leader].name + " is etcd's leader, so every write waits for it."
 	case len(d.slow)+len(silent) > spare:
-		return fmt.Sprintf("Without %s, every write waits for %s.", names(silent), byNumber(d.slow, d.slow[0].name, "a slow voter"))
+		return fmt.Sprintf("Without %s, every write waits for %s.", names(silent), text.ByNumber(len(d.slow), d.slow[0].name, "a slow voter"))
 	}
 	return fmt.Sprintf("Clients of %s wait longer. All writes will wait if %s etcd's leader, or if too few fast voters are up.",
-		names(d.slow), byNumber(d.slow, "it becomes", "one of them becomes"))
+		names(d.slow), text.ByNumber(len(d.slow), "it becomes", "one of them becomes"))
 }
 
 // describeMove says whether another leader or other voters would help.
@@ -207,7 +207,7 @@ func (d diagnosis) describeMove() string {
 		return "A vote on a better host would avoid this, but Suffrage may not move it by itself."
 	case d.k3s && majorityIsFast:
 		return fmt.Sprintf("%s: it lets a fast voter lead, and can move %s to a better K3s agent.",
-			can, byNumber(d.slow, "this vote", "each slow vote"))
+			can, text.ByNumber(len(d.slow), "this vote", "each slow vote"))
 	case d.k3s:
 		return "Suffrage can help only if you have better K3s agents: it then moves votes there."
 	case majorityIsFast:
@@ -242,10 +242,12 @@ func (d diagnosis) describeNothingSlow(hadTrouble bool) string {
 		out = append(out, "Nothing is slow"+now+".")
 	}
 	if len(fine) > 0 {
-		out = append(out, fmt.Sprintf("The %s of %s %s etcd's guidance.", byNumber(fine, "disk", "disks"), names(fine), byNumber(fine, "meets", "meet")))
+		out = append(out, fmt.Sprintf("The %s of %s %s etcd's guidance.", text.ByNumber(len(fine), "disk", "disks"),
+			names(fine), text.ByNumber(len(fine), "meets", "meet")))
 	}
 	if len(d.links) > 0 {
-		out = append(out, fmt.Sprintf("The %s to %s %s fast.", byNumber(d.links, "link", "links"), names(d.links), byNumber(d.links, "is", "are")))
+		out = append(out, fmt.Sprintf("The %s to %s %s fast.", text.ByNumber(len(d.links), "link", "links"),
+			names(d.links), text.ByNumber(len(d.links), "is", "are")))
 	}
 	return strings.Join(out, " ")
 }
@@ -254,7 +256,7 @@ func (d diagnosis) listGaps() (out []string) {
 	// say adds a sentence about these voters, if there are any. The format gets their names, and the singular or plural.
 	say := func(voters []voter, format, one, many string) {
 		if len(voters) > 0 {
-			out = append(out, fmt.Sprintf(format, names(voters), byNumber(voters, one, many)))
+			out = append(out, fmt.Sprintf(format, names(voters), text.ByNumber(len(voters), one, many)))
 		}
 	}
 	troubled := d.withCause(func(cause.Cause) bool { return true })
@@ -291,13 +293,5 @@ func names(voters []voter) string {
 	for _, v := range voters {
 		all = append(all, v.name)
 	}
-	return cause.JoinNames(all)
-}
-
-// byNumber chooses the singular or the plural.
-func byNumber(voters []voter, one, many string) string {
-	if len(voters) == 1 {
-		return one
-	}
-	return many
+	return text.JoinNames(all)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/base/poll"
 	"suffrage/internal/host/pressure"
 	"suffrage/internal/host/sockets"
 	"suffrage/internal/rules/cause"
@@ -24,7 +25,7 @@ func (o Options) watchLoad(ctx context.Context, endpoint string) cause.Load {
 
 	older := pressure.Read("/", etcd, time.Now())
 	for last, running := older, true; running; { // the windows overlap, so that the last one is not just a moment
-		running = sleep(ctx, time.Minute/2)
+		running = poll.Sleep(ctx, time.Minute/2)
 		now := pressure.Read("/", etcd, time.Now())
 		worst = worseLoad(worst, now.Since(older))
 
@@ -68,7 +69,7 @@ func worseLoad(a, b cause.Load) cause.Load {
 // watchOwnPauses measures how late this process wakes up. Its requests take that much longer, even with fast voters.
 func (o Options) watchOwnPauses(ctx context.Context) (pauses cause.Times) {
 	for begun := time.Now(); ctx.Err() == nil; begun = time.Now() {
-		sleep(ctx, o.pingInterval())
+		poll.Sleep(ctx, o.pingInterval())
 		pauses.Add(time.Since(begun)-o.pingInterval(), 1)
 	}
 	return pauses

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"suffrage/internal/base/poll"
 	"suffrage/internal/base/text"
 	"suffrage/internal/host/journal"
 	"suffrage/internal/host/pressure"
@@ -112,7 +113,7 @@ func (s *ownServer) await(ctx context.Context, end time.Time, last etcd.Observat
 		s.silence.add(seen, time.Since(since))
 		last, since = observed, time.Now()
 
-		if !sleep(waiting, max(time.Second, s.o.For/maxAttempts)) {
+		if !poll.Sleep(waiting, max(time.Second, s.o.For/maxAttempts)) {
 			return last
 		}
 	}

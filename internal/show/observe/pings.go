@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"suffrage/internal/base/poll"
 	"suffrage/internal/rules/cause"
 )
 
@@ -82,11 +83,11 @@ func (p *pinger) connectAndPing(ctx context.Context) {
 	c, err := dialPing(ctx, p.endpoint.Host, smallSegment)
 	if err == nil {
 		if err := p.useConnection(ctx, c); err != nil {
-			sleep(ctx, redialInterval)
+			poll.Sleep(ctx, redialInterval)
 		}
 		return
 	}
-	sleep(ctx, redialInterval)
+	poll.Sleep(ctx, redialInterval)
 	_, isLookup := errors.AsType[*net.DNSError](err)
 	switch took := cause.MillisOf(time.Since(begun)); {
 	case errors.Is(err, syscall.ECONNREFUSED):
@@ -107,7 +108,7 @@ func (p *pinger) useConnection(ctx context.Context, c *pingConn) error {
 	x.inNetwork -= (greetingTrips - 1) * (p.fastest + delayedAck)
 	p.record(x, err)
 	greeted := c.info() // the greeting's packets can overtake each other, which looks like loss
-	for n := 0; err == nil && (n < minPingsPerConnection || time.Now().Before(end)) && sleep(ctx, p.interval); n++ {
+	for n := 0; err == nil && (n < minPingsPerConnection || time.Now().Before(end)) && poll.Sleep(ctx, p.interval); n++ {
 		resent := c.info().Resent - greeted.Resent
 		x, err = c.timeRequest(ctx, c.ping)
 		p.record(x, err)
@@ -161,18 +162,9 @@ func (p *pinger) sendLarge(ctx context.Context) {
 	}
 }
 
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
-}
-
 // repeat calls do at once, and again after each interval, until ctx ends.
 func repeat(ctx context.Context, interval time.Duration, do func()) {
-	for again := ctx.Err() == nil; again; again = sleep(ctx, interval) {
+	for again := ctx.Err() == nil; again; again = poll.Sleep(ctx, interval) {
 		do()
 	}
 }

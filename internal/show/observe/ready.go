@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/internal/base/poll"
 	"suffrage/internal/base/ready"
 	"suffrage/internal/base/text"
 )
@@ -49,7 +50,7 @@ func watchReadiness(ctx context.Context, check func(context.Context) error) (res
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		failure = check(ctx)
-		for previous := failure; sleep(watching, readyInterval); {
+		for previous := failure; poll.Sleep(watching, readyInterval); {
 			err := check(watching)
 			if watching.Err() != nil {
 				return

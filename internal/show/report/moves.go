@@ -7,6 +7,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"suffrage/internal/base/lists"
 	"suffrage/membership/timeline"
 )
 
@@ -49,22 +50,12 @@ func (l *moveLog) hold(p *Period, m *timeline.Moment, from time.Time) {
 	}
 
 	// A swap adds a voter before it removes one. Both are one move.
-	move := voteMove{l.changed, missingFrom(m.Voters, l.settled), missingFrom(l.settled, m.Voters)}
+	move := voteMove{l.changed, lists.Without(l.settled, m.Voters), lists.Without(m.Voters, l.settled)}
 	hasGrown := move.in != nil && m.Operation == ""
 	if move.out != nil || hasGrown {
 		l.votes = append(l.votes[max(0, len(l.votes)+1-maxMoves):], move)
 		l.settled = m.Voters
 	}
-}
-
-// missingFrom returns the hosts that the list lacks.
-func missingFrom(list, hosts []string) (missing []string) {
-	for _, h := range hosts {
-		if !slices.Contains(list, h) {
-			missing = append(missing, h)
-		}
-	}
-	return missing
 }
 
 // label is "h3 → h4", "+ h4" or "− h3".

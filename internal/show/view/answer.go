@@ -133,7 +133,7 @@ func describeQuorum(l fleet.State, quorum quorum.Service) string {
 		}
 	}
 
-	hasTarget := v.Trips == nil && d.Mode != membership.UnknownMode
+	hasTarget := v.HasAgents() && d.Mode != membership.UnknownMode
 	if target := l.Inputs.Policy.Target; hasTarget && d.Voters > 0 && d.Voters != target {
 		line += fmt.Sprintf("; target: %d voters", target)
 	}
@@ -246,7 +246,7 @@ func judgeHost(l fleet.State, service quorum.Service, h membership.Host) HostVer
 		return HostVerdict{"starting", diagnosis.Notice, ""}
 	case row.State == quorum.Down, row.State == fleet.Crashing, row.State == fleet.NoK3s:
 		return HostVerdict{row.State, diagnosis.Danger, ""}
-	case l.Inputs.View.Trips != nil:
+	case !l.Inputs.View.HasAgents():
 		return HostVerdict{row.State, diagnosis.Notice, ""}
 	case !h.Reachable:
 		return HostVerdict{fitness.StatusUnknown.String(), diagnosis.Warning, "Suffrage's agent is silent"}

@@ -10,6 +10,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/event"
@@ -143,7 +144,7 @@ func backupItems(backups []Backup, now time.Time) (items []diagnosis.Item) {
 	}
 
 	failed := slices.DeleteFunc(slices.Clone(backups), func(b Backup) bool { return b.Failed == "" })
-	for _, group := range groupBy(failed, func(b Backup) string { return b.Failed }) {
+	for _, group := range lists.GroupBy(failed, func(b Backup) string { return b.Failed }) {
 		var hosts []string
 		for _, b := range group {
 			hosts = append(hosts, b.Host)

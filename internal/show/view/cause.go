@@ -5,11 +5,12 @@ import (
 	"slices"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/lists"
 )
 
 // describeCauses says why a host is not fit. It has one clause for each kind of reason, the worst first.
 func describeCauses(v fitness.Verdict) (causes []string) {
-	for _, alike := range groupBy(v.Reasons, reasonKind) {
+	for _, alike := range lists.GroupBy(v.Reasons, reasonKind) {
 		causes = append(causes, describeCause(alike))
 	}
 	return causes
@@ -59,17 +60,4 @@ func describeCause(alike []fitness.Reason) string {
 		return fmt.Sprintf("%s%s take up to %s (%s)", things, to, most.Text("s"), limit)
 	}
 	return r.String()
-}
-
-// groupBy collects the items that have the same key, and keeps their order.
-func groupBy[T any](items []T, key func(T) string) (groups [][]T) {
-	place := map[string]int{}
-	for _, item := range items {
-		k := key(item)
-		if _, seen := place[k]; !seen {
-			place[k], groups = len(groups), append(groups, nil)
-		}
-		groups[place[k]] = append(groups[place[k]], item)
-	}
-	return groups
 }

@@ -11,6 +11,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/cause"
@@ -255,7 +256,7 @@ func (e Explanation) visibleReadings() []fitness.Reading {
 // printNotes writes the notes of the table's readings. Readings with the same note share it.
 func (e Explanation) printNotes(w io.Writer) {
 	noted := slices.DeleteFunc(slices.Clone(e.visibleReadings()), func(r fitness.Reading) bool { return r.Note == "" })
-	for _, alike := range groupBy(noted, func(r fitness.Reading) string { return r.Note }) {
+	for _, alike := range lists.GroupBy(noted, func(r fitness.Reading) string { return r.Note }) {
 		var names []string
 		for _, r := range alike {
 			names = append(names, strings.TrimSpace(fmt.Sprint(r.Signal, " ", e.peer(r))))

@@ -30,7 +30,7 @@ func (h HostSettings) old() bool { return h.Settings == nil && h.Error == "" }
 
 // hostSettingsOf returns what the agents report. Without agents only this host's settings are known.
 func hostSettingsOf(cfg settings.Settings, v membership.View) (hosts []HostSettings) {
-	if v.Trips != nil && cfg.Values() != nil {
+	if !v.HasAgents() && cfg.Values() != nil {
 		return []HostSettings{{Host: cfg.Host, Settings: cfg.Facts(cfg)}}
 	}
 	for _, h := range v.Hosts {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
-	"suffrage/internal/rules/cause"
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 
@@ -147,7 +147,7 @@ func (s Slowest) String() string { return HostsAre(s.Hosts, "slowest") + ": " + 
 var timedThings = map[fitness.Signal]string{fitness.RTT: "round trips", fitness.WALFsync: "disk syncs", fitness.BackendCommit: "disk commits"}
 
 // ListHosts is "h1, h2 and h3".
-func ListHosts(hosts []string) string { return cause.JoinNames(hosts) }
+func ListHosts(hosts []string) string { return text.JoinNames(hosts) }
 
 // HostsAre is "h3 is slow" or "h1 and h2 are slow".
 func HostsAre(hosts []string, what string) string {

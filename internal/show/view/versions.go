@@ -130,7 +130,7 @@ func versionsOf(in, recorded membership.Inputs) Versions {
 		v.Programs = append(v.Programs, p)
 	}
 	for _, h := range in.View.Hosts {
-		if in.View.Trips != nil { // no host runs an agent
+		if !in.View.HasAgents() {
 			break
 		}
 		now, reported := h, in.Now
