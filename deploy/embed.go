@@ -25,3 +25,12 @@ var Systemd embed.FS
 
 //go:embed kubernetes kubernetes-k3s
 var manifests embed.FS
+
+// SystemdFile returns the text of a file in Systemd. The name has to be a constant of the caller.
+func SystemdFile(name string) string {
+	b, err := Systemd.ReadFile("systemd/" + name)
+	if err != nil {
+		panic("deploy: " + err.Error())
+	}
+	return string(b)
+}

@@ -127,7 +127,7 @@ func (h Host) nodeIPHelp(s k3sconfig.Settings) string {
 	switch {
 	case last.From == k3sconfig.CommandLine:
 		unit, then := h.ServerUnitName(), advice.Sudo("systemctl daemon-reload").String()
-		if h.findTwinPair().twin == unit { // Prepare copies the flags from the agent's unit
+		if h.findTwinPair().Twin == unit { // Prepare copies the flags from the agent's unit
 			unit, then = h.K3s.AgentUnit, prepareCommand.String()
 		}
 		return fmt.Sprintf("set --node-ip %s in %s, and in no file of K3s's, then run: %s", want, unit, then)

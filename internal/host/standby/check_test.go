@@ -14,6 +14,7 @@ import (
 	"suffrage/deploy"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/host/standby/standbytest"
+	"suffrage/internal/host/twinunit"
 	"suffrage/membership/host"
 )
 
@@ -89,7 +90,7 @@ func TestCheck(t *testing.T) {
 			r.Must(r.Units.Reload(t.Context()))
 		}, "unit " + controllerUnit, Wrong, "another than this version ships", false},
 		{"a unit that goes before ours", func(r *rig) {
-			r.Put(dropInDir+"/"+agentUnit, readEmbedded(agentUnit))
+			r.Put(dropInDir+"/"+agentUnit, deploy.SystemdFile(agentUnit))
 			r.Must(r.Units.Reload(t.Context()))
 		}, "unit " + agentUnit, Wrong, "goes before", false},
 		{"not reloaded", func(r *rig) { r.Put(dropInDir+"/"+memberUnit+".d/mine.conf", "[Service]\n") }, "unit " + memberUnit, Wrong,
@@ -253,7 +254,7 @@ func TestFenceIsMounted(t *testing.T) {
 // but for two that are for some hosts only: the socket of the endpoint, and the authority, which suffrage
 // init lays down.
 func TestEveryFileIsShipped(t *testing.T) {
-	laid := map[string]bool{readEmbedded("suffrage-endpoint.socket"): true, readEmbedded("suffrage-authority.service"): true}
+	laid := map[string]bool{deploy.SystemdFile("suffrage-endpoint.socket"): true, deploy.SystemdFile("suffrage-authority.service"): true}
 	r := newRig(t)
 	r.Reboot, r.Address = true, true
 	for _, s := range r.shippedFiles() {
@@ -264,17 +265,20 @@ func TestEveryFileIsShipped(t *testing.T) {
 	for _, s := range r.shippedFiles() {
 		laid[s.Content] = true
 	}
-	_, checks := twinPair{}.addedTies(host.Properties{"Requires": {"srv.mount", "a.service"}, "After": {"a.service"}}, nil)
-	laid[readEmbedded("k3s/require-mount.part")], laid[readEmbedded("k3s/require-unit.part")] = len(checks) == 2, len(checks) == 2
-	laid[readEmbedded("k3s/twin.conf")] = strings.Contains(r.twin().Content, MarkerName)
-	laid[readEmbedded("k3s/marker-last.conf")] = laid[r.FillK3sTemplate("marker-last.conf")]
+	requires := host.Properties{"Requires": {"srv.mount", "a.service"}, "After": {"a.service"}}
+	body, _, _ := twinunit.Pair{}.Render(requires, nil, []string{"k3s", "agent"}, nil, nil)
+	for _, name := range []string{"k3s/require-mount.part", "k3s/require-unit.part"} {
+		laid[deploy.SystemdFile(name)] = strings.Count(body, "ExecStartPre=") == 2
+	}
+	laid[deploy.SystemdFile("k3s/twin.conf")] = strings.Contains(r.twin().Content, MarkerName)
+	laid[deploy.SystemdFile("k3s/marker-last.conf")] = laid[r.FillK3sTemplate("marker-last.conf")]
 	for _, name := range []string{"lacks-disk", "require-marker"} {
-		part := readEmbedded("k3s/" + name + ".part")
+		part := deploy.SystemdFile("k3s/" + name + ".part")
 		laid[part] = strings.Contains(r.twin().Content, strings.TrimSpace(part))
 	}
 	// A leave fills these in. TestRoleOutlastsPlaybooksAndRestores and TestLeftServerFoundsNoCluster run them.
 	for _, name := range []string{"other", "other-last", "server", "marker"} {
-		laid[readEmbedded("k3s/left-"+name+".conf")] = true
+		laid[deploy.SystemdFile("k3s/left-"+name+".conf")] = true
 	}
 	files := 0
 	r.Must(fs.WalkDir(deploy.Systemd, "systemd", func(path string, d fs.DirEntry, err error) error {
@@ -282,7 +286,7 @@ func TestEveryFileIsShipped(t *testing.T) {
 			return err
 		}
 		files++
-		if !laid[readEmbedded(strings.TrimPrefix(path, "systemd/"))] {
+		if !laid[deploy.SystemdFile(strings.TrimPrefix(path, "systemd/"))] {
 			t.Errorf("%s is laid down nowhere", path)
 		}
 		return nil

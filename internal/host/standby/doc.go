@@ -16,7 +16,7 @@
 //
 //	Check    one thing that a standby needs, and what was found
 //	Shipped  a file that this program contains and Prepare writes
-//	Twin     the unit that Prepare writes for the role in which K3s was not installed
+//	Twin     the unit that Prepare writes for the role in which K3s was not installed; package twinunit has its text
 //	Marker   the file in K3s's data directory without which the twin and all that outlasts Suffrage have no effect
 //
 // These choices may look like mistakes:

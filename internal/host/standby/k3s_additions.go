@@ -31,7 +31,7 @@ func (h Host) TwinUnit() string {
 	if h.InContainer() {
 		return h.K3s.AgentUnit
 	}
-	return h.findTwinPair().twin
+	return h.findTwinPair().Twin
 }
 
 // GuestAction returns an action that reads K3s's units when it runs, because earlier actions change them.

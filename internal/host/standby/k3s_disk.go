@@ -14,6 +14,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/internal/host/twinunit"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -34,7 +35,7 @@ func (h Host) FindMissingDisk(ctx context.Context) string {
 		}
 	}
 
-	for _, unit := range listMountUnits(h.resolveLinks(h.Datastore)) {
+	for _, unit := range twinunit.MountUnits(h.resolveLinks(h.Datastore)) {
 		if mount, err := h.Systemd.File(ctx, host.Systemd{Name: unit}); err == nil && mount.Loaded == "loaded" && !mount.Running {
 			return systemdunit.UnitNamePathUnescape(strings.TrimSuffix(unit, ".mount")) + " is not mounted"
 		}
@@ -42,16 +43,8 @@ func (h Host) FindMissingDisk(ctx context.Context) string {
 	return ""
 }
 
-// listMountUnits returns the names that systemd gives to mounts at a folder, and at those above it.
-func listMountUnits(dir string) (units []string) {
-	for dir = filepath.Join("/", dir); dir != "/"; dir = filepath.Dir(dir) {
-		units = append(units, systemdunit.UnitNamePathEscape(dir)+".mount")
-	}
-	return units
-}
-
 // joinMountUnits returns those names as a value for a unit file.
-func joinMountUnits(dir string) string { return strings.Join(listMountUnits(dir), " ") }
+func joinMountUnits(dir string) string { return strings.Join(twinunit.MountUnits(dir), " ") }
 
 // findMisplacedData returns the problem of a K3s whose data are not lost, but elsewhere than Suffrage looks. It returns
 // nil if nothing shows that.
@@ -95,5 +88,5 @@ func (h Host) findUnmarkedData(ctx context.Context) *fitness.K3sProblem {
 // one says about K3s's data then does not count.
 func (h Host) hasOutdatedServerTwin(ctx context.Context) bool {
 	twin, _ := h.RenderTwin(ctx) // CheckTwin reports the error
-	return twin.Unit == h.ServerUnitName() && !h.keepsTwin(ctx, twin) && !hasSameStart(twin.Content, h.ReadTwin(twin.Unit))
+	return twin.Unit == h.ServerUnitName() && !h.keepsTwin(ctx, twin) && !twinunit.HasSameStart(twin.Content, h.ReadTwin(twin.Unit))
 }

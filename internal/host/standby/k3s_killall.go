@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 
+	"suffrage/deploy"
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/membership/host"
@@ -33,15 +34,15 @@ func isByInstaller(file string) bool {
 // host. No check requires them, because a host can vote without them.
 func (h Host) KillallFiles() []ShippedFile {
 	p := h.findTwinPair()
-	if !isByInstaller(p.ownerFile) {
+	if !isByInstaller(p.OwnerFile) {
 		return nil
 	}
-	service := strings.ReplaceAll(readEmbedded("k3s/"+KillallUnit), usualK3sDataDir, h.K3s.DataDir)
+	service := strings.ReplaceAll(deploy.SystemdFile("k3s/"+KillallUnit), usualK3sDataDir, h.K3s.DataDir)
 	return []ShippedFile{
 		{Path: path.Join(byHand.unitDir, KillallUnit), Content: service},
-		{Path: path.Join(byHand.unitDir, KillallWatcher), Content: readEmbedded("k3s/" + KillallWatcher)},
-		{Path: path.Join(dropInDir, p.twin+".d", KillallDropIn), Content: readEmbedded("k3s/killall.conf")},
-		{Path: path.Join(dropInDir, p.owner+".d", KillallDropIn), Content: readEmbedded("k3s/uninstall.conf")},
+		{Path: path.Join(byHand.unitDir, KillallWatcher), Content: deploy.SystemdFile("k3s/" + KillallWatcher)},
+		{Path: path.Join(dropInDir, p.Twin+".d", KillallDropIn), Content: deploy.SystemdFile("k3s/killall.conf")},
+		{Path: path.Join(dropInDir, p.Owner+".d", KillallDropIn), Content: deploy.SystemdFile("k3s/uninstall.conf")},
 	}
 }
 
@@ -63,7 +64,7 @@ func (h Host) planKillallAlias(ctx context.Context) ([]manifest.Action, error) {
 // PlanStartWatcher plans to start KillallWatcher beside a twin that runs without it, as after an upgrade.
 func (h Host) PlanStartWatcher(ctx context.Context) []manifest.Action {
 	units := services.Units{Manager: h.Systemd}
-	if !units.IsActive(ctx, h.findTwinPair().twin) || units.IsActive(ctx, KillallWatcher) {
+	if !units.IsActive(ctx, h.findTwinPair().Twin) || units.IsActive(ctx, KillallWatcher) {
 		return nil
 	}
 	return []manifest.Action{{Description: "start " + KillallWatcher, Apply: func(ctx context.Context) error {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"suffrage/deploy"
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
@@ -66,23 +67,23 @@ const (
 // FillK3sTemplate returns a file of deploy/systemd/k3s for this host. more are further placeholders, each with its value.
 func (h Host) FillK3sTemplate(name string, more ...string) string {
 	// This shell function succeeds if a mount at a folder, or above it, is configured and not active.
-	lacksDiskScript := strings.TrimSpace(readEmbedded("k3s/lacks-disk.part"))
+	lacksDiskScript := strings.TrimSpace(deploy.SystemdFile("k3s/lacks-disk.part"))
 
 	// This script ends with a failure unless $data has the marker.
-	requireMarkerScript := strings.TrimSpace(readEmbedded("k3s/require-marker.part"))
+	requireMarkerScript := strings.TrimSpace(deploy.SystemdFile("k3s/require-marker.part"))
 
 	scripts := strings.NewReplacer("@FIND_DATA@", findDataScript, "@HAS_RUN@", hasRunScript, "@LACKS_DISK@", lacksDiskScript,
 		"@REQUIRE_MARKER@", requireMarkerScript)
 	values := strings.NewReplacer(append(more,
 		"@DATA@", h.K3s.DataDir, "@MOUNTS@", joinMountUnits(h.K3s.DataDir), "@CONFIG@", h.K3sConfigFile())...)
-	return values.Replace(scripts.Replace(readEmbedded("k3s/" + name)))
+	return values.Replace(scripts.Replace(deploy.SystemdFile("k3s/" + name)))
 }
 
 // insertMarker adds the marker to the actions that write Prepare's files. It precedes the twin, which needs it. It
 // follows the fence's drop-ins and the end of an earlier leave's guards, because it gives all leftovers their effect again.
 // fences says that Prepare fences the host.
 func (h Host) insertMarker(ctx context.Context, files []manifest.Action, fences bool) []manifest.Action {
-	marker, twin := h.planEndLeftGuards(), h.findTwinPair().twin
+	marker, twin := h.planEndLeftGuards(), h.findTwinPair().Twin
 	if twin == "" {
 		return append(files, marker...)
 	}
@@ -128,7 +129,7 @@ func (h Host) lacksMarker(unit string) bool {
 
 // checkMarker names a twin that would not start.
 func (h Host) checkMarker() []Check {
-	twin := h.findTwinPair().twin
+	twin := h.findTwinPair().Twin
 	if !h.lacksMarker(twin) {
 		return nil
 	}

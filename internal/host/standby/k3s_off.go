@@ -23,7 +23,7 @@ func (h Host) presentUnit() string {
 
 // WaitsForMarker reports whether a unit is the twin, and cannot run K3s. systemd's retries are then no crashes.
 func (h Host) WaitsForMarker(unit string) bool {
-	return h.lacksMarker(unit) && unit == h.findTwinPair().twin
+	return h.lacksMarker(unit) && unit == h.findTwinPair().Twin
 }
 
 // IsWaiting reports whether a unit has no process, and systemd is about to start it.
@@ -34,7 +34,7 @@ func (h Host) IsWaiting(ctx context.Context, unit string) bool {
 
 // FindTwinProblem returns the problem of a twin that would not start, or nil.
 func (h Host) FindTwinProblem(ctx context.Context) *fitness.K3sProblem {
-	twin, name := h.findTwinPair().twin, h.Entry.Name
+	twin, name := h.findTwinPair().Twin, h.Entry.Name
 	if twin == "" || !h.lacksMarker(twin) {
 		return nil
 	}

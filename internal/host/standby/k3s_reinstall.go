@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/host/disk"
 	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
+	"suffrage/internal/host/twinunit"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
@@ -75,7 +76,7 @@ func (h Host) hasK3sProgram(ctx context.Context) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		if len(f.Program) > 0 && !h.isMissing(h.resolveProgram(programOf(f.Program))) {
+		if len(f.Program) > 0 && !h.isMissing(h.resolveProgram(twinunit.ProgramOf(f.Program))) {
 			return true, nil
 		}
 	}

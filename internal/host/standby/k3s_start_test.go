@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"suffrage/deploy"
 )
 
 // The drop-in asks about a new cluster only if the datastore is gone or removed, and always about a replaced
@@ -33,7 +35,7 @@ func TestStartDropIn(t *testing.T) {
 		r.Must(os.Chmod(r.underRoot("/suffrage"), 0o755))
 		for _, dropIn := range []string{"k3s/start.conf", "k3s/start-last.conf"} {
 			script := "true"
-			for line := range strings.Lines(readEmbedded(dropIn)) {
+			for line := range strings.Lines(deploy.SystemdFile(dropIn)) {
 				if command, ok := strings.CutPrefix(line, "ExecStartPre=/bin/sh -c "); ok {
 					script += " && (" + strings.Trim(command, "'\n") + ")"
 				}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"suffrage/internal/host/manifest"
+	"suffrage/internal/host/twinunit"
 )
 
 // A host runs K3s's server while it has a vote, and K3s's agent otherwise. K3s's installer lays down
@@ -30,9 +31,9 @@ func (h Host) CheckTwin(ctx context.Context) error {
 }
 
 // findTwinPair finds out which of K3s's two units is missing. The result is empty if both are installed, or neither.
-func (h Host) findTwinPair() twinPair {
+func (h Host) findTwinPair() twinunit.Pair {
 	if h.K3s == nil || h.K3s.AgentUnit == "" || h.InContainer() {
-		return twinPair{}
+		return twinunit.Pair{}
 	}
 	server, agent := h.findInstalledUnit(h.ServerUnitName()), h.findInstalledUnit(h.K3s.AgentUnit)
 	switch {
@@ -44,11 +45,15 @@ func (h Host) findTwinPair() twinPair {
 	}
 	switch {
 	case server != "" && agent == "":
-		return twinPair{h.ServerUnitName(), h.K3s.AgentUnit, server, h.Data, h.K3s.DataDir}
+		return h.pair(h.ServerUnitName(), h.K3s.AgentUnit, server)
 	case server == "" && agent != "":
-		return twinPair{h.K3s.AgentUnit, h.ServerUnitName(), agent, h.Data, h.K3s.DataDir}
+		return h.pair(h.K3s.AgentUnit, h.ServerUnitName(), agent)
 	}
-	return twinPair{}
+	return twinunit.Pair{}
+}
+
+func (h Host) pair(owner, twin, ownerFile string) twinunit.Pair {
+	return twinunit.Pair{Owner: owner, Twin: twin, OwnerFile: ownerFile, Data: h.Data, K3sData: h.K3s.DataDir, Secrets: TwinSecretsPath(twin)}
 }
 
 // findInstalledUnit returns the path of a unit's file, or "" if there is none or Prepare wrote it as the twin.

@@ -17,13 +17,14 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/host/manifest"
+	"suffrage/internal/host/twinunit"
 	"suffrage/internal/rules/distro"
 	"suffrage/membership/host"
 )
 
 // isTwinInUse reports whether K3s's present role is that of the twin.
 func (h Host) isTwinInUse() bool {
-	twin := h.findTwinPair().twin
+	twin := h.findTwinPair().Twin
 	return twin != "" && twin == h.presentUnit() && h.ReadTwin(twin) != ""
 }
 
@@ -31,10 +32,10 @@ func (h Host) isTwinInUse() bool {
 // from the twin's role. On a host that has this role it is only a warning.
 func (h Host) FindTwinDifference(ctx context.Context) (*fitness.K3sProblem, error) {
 	p := h.findTwinPair()
-	if p.twin == "" || h.ReadTwin(p.twin) == "" {
+	if p.Twin == "" || h.ReadTwin(p.Twin) == "" {
 		return nil, nil
 	}
-	problem := h.findLateUnitFolder(ctx, p.twin)
+	problem := h.findLateUnitFolder(ctx, p.Twin)
 	if problem == nil {
 		var err error
 		if problem, err = h.compareTwin(ctx, p); problem == nil {
@@ -71,8 +72,8 @@ func (h Host) checkTwin(ctx context.Context) []Check {
 }
 
 // compareTwin asks systemd for both units, and returns their differences as a problem without a code.
-func (h Host) compareTwin(ctx context.Context, p twinPair) (*fitness.K3sProblem, error) {
-	ours, err := h.Systemd.File(ctx, host.Systemd{Name: p.twin, AllProperties: true})
+func (h Host) compareTwin(ctx context.Context, p twinunit.Pair) (*fitness.K3sProblem, error) {
+	ours, err := h.Systemd.File(ctx, host.Systemd{Name: p.Twin, AllProperties: true})
 	if err != nil || ours.Loaded != "loaded" { // checkUnit names that
 		return nil, err
 	}
@@ -81,15 +82,16 @@ func (h Host) compareTwin(ctx context.Context, p twinPair) (*fitness.K3sProblem,
 		return nil, err
 	}
 	if err != nil {
-		return &fitness.K3sProblem{Text: fmt.Sprintf("%s on %s cannot follow %s", p.twin, h.Entry.Name, p.owner),
+		return &fitness.K3sProblem{Text: fmt.Sprintf("%s on %s cannot follow %s", p.Twin, h.Entry.Name, p.Owner),
 			Next: h.StripRoot(err.Error())}, nil
 	}
-	hidden, err := manifest.ReadSmallFile(h.underRoot(TwinSecretsPath(p.twin)))
+	hidden, err := manifest.ReadSmallFile(h.underRoot(TwinSecretsPath(p.Twin)))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 
-	differences := compareUnits(twinFacts{p, owner.Properties, ours.Properties, command, parseSecrets(string(hidden))})
+	differences := twinunit.Compare(twinunit.Facts{Pair: p, Owners: owner.Properties, Ours: ours.Properties,
+		Command: command, Hidden: string(hidden)})
 	if len(differences) == 0 {
 		return nil, nil
 	}
@@ -98,45 +100,36 @@ func (h Host) compareTwin(ctx context.Context, p twinPair) (*fitness.K3sProblem,
 		names = append(names, d.String())
 	}
 	next := h.adviseOnDifference(ctx, p, ours, differences[0])
-	if loop := p.findLoop(owner.Properties); loop != "" {
+	if loop := p.FindLoop(owner.Properties); loop != "" {
 		next = advice.Textf("%s and %s start each other; replace Requires=, Wants= or BindsTo= for K3s in %s by PartOf= with both "+
-			"of K3s's units; then %s", p.owner, loop, loop, advice.Sudo("systemctl daemon-reload").On(h.Entry.Name))
+			"of K3s's units; then %s", p.Owner, loop, loop, advice.Sudo("systemctl daemon-reload").On(h.Entry.Name))
 	}
 	return &fitness.K3sProblem{Next: next.String(),
-		Text: fmt.Sprintf("%s on %s differs from %s in %.200s", p.twin, h.Entry.Name, p.owner, text.Line(strings.Join(names, ", ")))}, nil
-}
-
-// String names the property as a unit file does.
-func (d unitDifference) String() string {
-	name := strings.Replace(strings.TrimSuffix(d.property, "Ex"), "USec", "Sec", 1)
-	if len(d.names) == 0 {
-		return name
-	}
-	return name + " (" + strings.Join(d.names, " ") + ")"
+		Text: fmt.Sprintf("%s on %s differs from %s in %.200s", p.Twin, h.Entry.Name, p.Owner, text.Line(strings.Join(names, ", ")))}, nil
 }
 
 // adviseOnDifference returns the step that ends a difference.
-func (h Host) adviseOnDifference(ctx context.Context, p twinPair, ours host.UnitFile, d unitDifference) advice.Text {
+func (h Host) adviseOnDifference(ctx context.Context, p twinunit.Pair, ours host.UnitFile, d twinunit.Difference) advice.Text {
 	name := h.Entry.Name
 	reload := advice.Sudo("systemctl daemon-reload").On(name)
 	wanted, err := h.RenderTwin(ctx)
-	dropIn := slices.IndexFunc(ours.DropIns, func(file string) bool { return !isOurDropIn(file) && strings.Contains(file, "/"+p.twin+".d/") })
+	dropIn := slices.IndexFunc(ours.DropIns, func(file string) bool { return !isOurDropIn(file) && strings.Contains(file, "/"+p.Twin+".d/") })
 	switch {
 	case err == nil && h.keepsTwin(ctx, wanted):
-		return advice.Textf("that unit was edited, so it does not follow; move your edit to %s or %s; then %s, and %s", p.owner,
+		return advice.Textf("that unit was edited, so it does not follow; move your edit to %s or %s; then %s, and %s", p.Owner,
 			h.K3sConfigFile(), advice.Sudo("mv %s %s.edited", wanted.Path, wanted.Path).On(name), prepareCommand)
 	case err == nil && h.wasRejected(wanted):
-		return advice.Textf("systemd cannot load a line of %s into that unit; correct what this names: %s; then %s", p.owner,
-			advice.Sudo("systemd-analyze verify %s", p.owner).On(name), reload)
-	case ours.Stale, err == nil && h.ReadTwin(p.twin) != wanted.Content:
+		return advice.Textf("systemd cannot load a line of %s into that unit; correct what this names: %s; then %s", p.Owner,
+			advice.Sudo("systemd-analyze verify %s", p.Owner).On(name), reload)
+	case ours.Stale, err == nil && h.ReadTwin(p.Twin) != wanted.Content:
 		return advice.From(prepareCommand.On(name))
-	case slices.Contains([]string{"RequiredBy", "RequisiteOf", "BoundBy"}, d.property): // the fence fails the start of one of them
-		return advice.Textf("replace %s= in %s by Wants= and After=, each with both of K3s's units; then %s", backwardTies[d.property],
-			d.names[0], reload)
-	case backwardTies[d.property] != "":
-		return advice.Textf("let %s= in %s name both of K3s's units, or neither; then %s", backwardTies[d.property], d.names[0], reload)
+	case slices.Contains([]string{"RequiredBy", "RequisiteOf", "BoundBy"}, d.Property): // the fence fails the start of one of them
+		return advice.Textf("replace %s= in %s by Wants= and After=, each with both of K3s's units; then %s", d.OthersDirective(),
+			d.Names[0], reload)
+	case d.OthersDirective() != "":
+		return advice.Textf("let %s= in %s name both of K3s's units, or neither; then %s", d.OthersDirective(), d.Names[0], reload)
 	case dropIn >= 0:
-		return advice.Textf("move the lines of %s to a drop-in of %s, or K3s's flags to %s; then %s", ours.DropIns[dropIn], p.owner,
+		return advice.Textf("move the lines of %s to a drop-in of %s, or K3s's flags to %s; then %s", ours.DropIns[dropIn], p.Owner,
 			h.K3sConfigFile(), reload)
 	}
 	return advice.Textf("give both units the same, or take it out of both; then %s", reload)

@@ -4,18 +4,14 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/host/manifest"
+	"suffrage/internal/host/twinunit"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership/host"
 )
-
-// The twin has the command line and the dependencies that systemd reports of the owner's unit. Its other directives come from
-// the files that systemd has loaded, because no property has all of them: StandardOutput= lacks its path. compareUnits
-// judges the result.
 
 // RenderedTwin is the twin as Suffrage would write it now.
 type RenderedTwin struct {
@@ -28,40 +24,27 @@ type RenderedTwin struct {
 // installed, or neither.
 func (h Host) RenderTwin(ctx context.Context) (RenderedTwin, error) {
 	p := h.findTwinPair()
-	if p.twin == "" {
+	if p.Twin == "" {
 		return RenderedTwin{}, nil
 	}
 	owner, command, err := h.readOwnersUnit(ctx, p)
 	if err != nil {
 		return RenderedTwin{}, err
 	}
-	own, err := h.readDirectives(p.listOwnersFiles(owner))
+	own, err := h.readDirectives(listOwnersFiles(p, owner))
 	if err != nil {
 		return RenderedTwin{}, err
 	}
-	added, err := h.readDirectives(h.ownersDropIns(p.twin))
+	added, err := h.readDirectives(h.ownersDropIns(p.Twin))
 	if err != nil {
 		return RenderedTwin{}, err
 	}
 
-	hidden := findSecretVariables(owner.Environment)
-	directives := p.renderDirectives(owner.Properties, own, command, hidden)
-	for _, d := range added { // the file would override a variable that the owner has given to the twin
-		for _, word := range rawWord.FindAllString(d.value, -1) {
-			if d.key == "Environment" {
-				delete(hidden, variableName(word))
-			}
-		}
-	}
-	if len(hidden) > 0 {
-		directives = slices.Insert(directives, 0, directive{"Service", "EnvironmentFile", TwinSecretsPath(p.twin)})
-	}
-
-	body, checks := deferRequiredFiles(formatDirectives(directives))
-	program := programOf(command)
-	text := h.renderTwinDependencies(p.ownerFile) + body + h.renderUninstallCheck(body, p.ownerFile, program) +
-		h.renderMarkerChecks(p.ownerFile, program) + checks
-	return RenderedTwin{ShippedFile{Unit: p.twin, Path: twinPath(p.twin), Content: h.addTwinHeader(p, text)}, hidden.format()}, nil
+	body, checks, secrets := p.Render(owner.Properties, owner.Environment, command, own, added)
+	program := twinunit.ProgramOf(command)
+	text := h.renderTwinDependencies(p.OwnerFile) + body + h.renderUninstallCheck(body, p.OwnerFile, program) +
+		h.renderMarkerChecks(p.OwnerFile, program) + checks
+	return RenderedTwin{ShippedFile{Unit: p.Twin, Path: twinPath(p.Twin), Content: h.addTwinHeader(p, text)}, secrets}, nil
 }
 
 // ownersUnit is the unit that the twin follows.
@@ -72,34 +55,34 @@ type ownersUnit struct {
 }
 
 // readOwnersUnit asks systemd for the owner's unit. It also returns its command line in the twin's role.
-func (h Host) readOwnersUnit(ctx context.Context, p twinPair) (owner ownersUnit, command []string, err error) {
-	f, err := h.Systemd.File(ctx, host.Systemd{Name: p.owner, AllProperties: true})
-	owner = ownersUnit{f.K3sUnit(p.owner, h.Root), f.Fragment, f.Properties}
+func (h Host) readOwnersUnit(ctx context.Context, p twinunit.Pair) (owner ownersUnit, command []string, err error) {
+	f, err := h.Systemd.File(ctx, host.Systemd{Name: p.Owner, AllProperties: true})
+	owner = ownersUnit{f.K3sUnit(p.Owner, h.Root), f.Fragment, f.Properties}
 	if err != nil {
 		return owner, nil, err
 	}
 	if len(owner.Program) == 0 {
-		return owner, nil, advice.Errorf("%s starts no K3s: %s", p.owner, advice.Run("systemctl status %s", p.owner))
+		return owner, nil, advice.Errorf("%s starts no K3s: %s", p.Owner, advice.Run("systemctl status %s", p.Owner))
 	}
 	role := k3sconfig.AgentRole
-	if p.twin == h.ServerUnitName() {
+	if p.Twin == h.ServerUnitName() {
 		role = k3sconfig.ServerRole
 	}
-	command, err = h.commandInRole(owner.Unit, role)
+	command, err = twinunit.CommandInRole(owner.Unit, role, h.K3sConfigFile())
 	return owner, command, err
 }
 
 // listOwnersFiles returns the files of the owner's unit in systemd's order. It leaves out Suffrage's drop-ins, and those
 // that systemd gives to the twin anyway.
-func (p twinPair) listOwnersFiles(owner ownersUnit) []string {
-	files := []string{p.ownerFile}
+func listOwnersFiles(p twinunit.Pair, owner ownersUnit) []string {
+	files := []string{p.OwnerFile}
 	if owner.Fragment != "" {
 		files[0] = owner.Fragment
 	}
 	for _, file := range owner.DropIns {
 		folder := path.Base(path.Dir(file))
 		prefix, isForPrefix := strings.CutSuffix(folder, "-.service.d")
-		isShared := folder == "service.d" || isForPrefix && strings.HasPrefix(p.twin, prefix+"-")
+		isShared := folder == "service.d" || isForPrefix && strings.HasPrefix(p.Twin, prefix+"-")
 		if !isShared && !isOurDropIn(file) {
 			files = append(files, file)
 		}
@@ -108,7 +91,8 @@ func (p twinPair) listOwnersFiles(owner ownersUnit) []string {
 }
 
 // readDirectives returns the directives of some files of one unit.
-func (h Host) readDirectives(files []string) (all []directive, _ error) {
+func (h Host) readDirectives(files []string) ([]twinunit.Directive, error) {
+	var texts []string
 	for _, file := range files {
 		if h.resolveLinks(h.StripRoot(file)) == "/dev/null" { // a masked drop-in
 			continue
@@ -117,29 +101,10 @@ func (h Host) readDirectives(files []string) (all []directive, _ error) {
 		if err != nil {
 			return nil, fmt.Errorf("read K3s's unit: %w", err)
 		}
-		all = append(all, parseDirectives(string(text))...)
+		texts = append(texts, string(text))
 	}
-	return applyResets(all), nil
+	return twinunit.Parse(texts...), nil
 }
 
-// renderDirectives returns what the twin takes from the owner's unit. It adds the secrets of the command line to hidden.
-func (p twinPair) renderDirectives(owner host.Properties, own []directive, command []string, hidden secrets) []directive {
-	var kept []directive
-	for _, d := range own {
-		d = d.expandName(p.owner)
-		changed := p.dropRoleTies(owner, d)
-		if d.key == "Environment" {
-			changed.value = hidden.hideInVariables(d.value)
-		}
-
-		// An alias has one unit. A credential is a secret, so compareUnits names the lack of it.
-		isLeftOut := slices.Contains([]string{"ExecStart", "Alias", "SetCredential"}, d.key) || d.section == ""
-		if isEmptied := changed.value == "" && d.value != ""; !isLeftOut && !isEmptied {
-			kept = append(kept, changed)
-		}
-	}
-
-	ties, checks := p.addedTies(owner, kept)
-	start := directive{"Service", "ExecStart", formatStart(owner, hidden.hideInCommand(command))}
-	return slices.Concat(ties, checks, kept, []directive{start})
-}
+// TwinSecretsPath returns the file that has the secrets of the twin with this name. systemd takes it for no drop-in.
+func TwinSecretsPath(twin string) string { return lastDropInPath(twin, "suffrage-secrets.env") }

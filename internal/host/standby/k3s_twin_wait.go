@@ -3,7 +3,6 @@ package standby
 import (
 	"path"
 	"regexp"
-	"strings"
 )
 
 // The twin starts whenever the owner's unit would. So it requires no mount, because systemd never repeats a start whose
@@ -46,25 +45,4 @@ func (h Host) renderUninstallCheck(unit, original, program string) string {
 	}
 	killall := h.findKillallScript(program)
 	return "\n[Unit]\n# K3s's uninstall script deletes both.\nConditionPathExists=|" + original + "\nConditionPathExists=|" + killall + "\n"
-}
-
-// environmentFile matches a required file without wildcards, and the empty value that ends the earlier ones.
-var environmentFile = regexp.MustCompile(`(?m)^EnvironmentFile=(/[^\s*?\[]*|)$`)
-
-// fileCheck is the command that requires a file. Unlike test, it names a missing one.
-const fileCheck = "stat --dereference --printf="
-
-// deferRequiredFiles makes a unit's environment files optional, and returns lines that require them later. Without such
-// a file systemd runs no condition, so the twin would keep retrying after K3s's uninstall script has deleted it.
-func deferRequiredFiles(unit string) (optional, checks string) {
-	optional = environmentFile.ReplaceAllStringFunc(unit, func(line string) string {
-		file := strings.TrimPrefix(line, "EnvironmentFile=")
-		if file == "" {
-			checks = ""
-			return line
-		}
-		checks += "ExecStartPre=" + fileCheck + " " + file + "\n"
-		return "EnvironmentFile=-" + file
-	})
-	return optional, checks
 }

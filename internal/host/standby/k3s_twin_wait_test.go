@@ -98,17 +98,6 @@ func TestTwinWaitsOnlyWhileDataMayCome(t *testing.T) {
 	}
 }
 
-func TestRequiredEnvironmentFilesComeAfterTheConditions(t *testing.T) {
-	unit, checks := deferRequiredFiles("EnvironmentFile=/old\nEnvironmentFile=\n" +
-		"EnvironmentFile=-/a\nEnvironmentFile=/b\nEnvironmentFile=/c*\n")
-	if want := "EnvironmentFile=-/old\nEnvironmentFile=\nEnvironmentFile=-/a\nEnvironmentFile=-/b\nEnvironmentFile=/c*\n"; unit != want {
-		t.Errorf("the unit is:\n%s", unit)
-	}
-	if !strings.HasSuffix(checks, " /b\n") || strings.Count(checks, "\n") != 1 {
-		t.Errorf("it requires:\n%s", checks)
-	}
-}
-
 // The server of an earlier fleet waits for a marker. The next fleet has the host as an agent.
 func TestMarkerStartsNoWaitingUnit(t *testing.T) {
 	r := swappedRig(t, "agent", "agent")

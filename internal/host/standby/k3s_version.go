@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/host/twinunit"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -82,7 +83,7 @@ func (h Host) findK3sProgram(ctx context.Context) (path string, info fs.FileInfo
 	if err != nil {
 		return "", nil, err
 	}
-	path = h.resolveProgram(programOf(f.Program))
+	path = h.resolveProgram(twinunit.ProgramOf(f.Program))
 	if info, err = os.Stat(h.underRoot(path)); err != nil {
 		return path, nil, err
 	}

@@ -60,7 +60,7 @@ func (h Host) Prepare(ctx context.Context, dry bool) (did []string, err error) {
 
 // loadOwnersUnit reloads systemd if the owner has changed K3s's unit, because the twin is made from what systemd reports.
 func (h Host) loadOwnersUnit(ctx context.Context) (did []string, _ error) {
-	owner := h.findTwinPair().owner
+	owner := h.findTwinPair().Owner
 	if owner == "" {
 		return nil, nil
 	}

@@ -109,30 +109,30 @@ func (h Host) shippedFiles() []ShippedFile {
 	at := h.detectLayout()
 	var out []ShippedFile
 	for _, unit := range ours {
-		text := strings.ReplaceAll(readEmbedded(unit), byHand.program, at.program)
+		text := strings.ReplaceAll(deploy.SystemdFile(unit), byHand.program, at.program)
 		out = append(out, ShippedFile{unit, path.Join(at.unitDir, unit), text, at == packaged})
 		if text := h.renderDataDropIn(unit); text != "" {
 			out = append(out, ShippedFile{unit, path.Join(dropInDir, unit+".d", "suffrage-data.conf"), text, false})
 		}
 	}
 	if !h.Alone { // the agent starts it
-		out = append(out, ShippedFile{agentUnit, path.Join(at.unitDir, programUnit), readEmbedded(programUnit), at == packaged})
+		out = append(out, ShippedFile{agentUnit, path.Join(at.unitDir, programUnit), deploy.SystemdFile(programUnit), at == packaged})
 	}
 	if h.Reboot && h.K3s == nil { // beside K3s the agent runs as root
-		out = append(out, ShippedFile{"", rebootRules, readEmbedded("reboot.rules"), false})
+		out = append(out, ShippedFile{"", rebootRules, deploy.SystemdFile("reboot.rules"), false})
 	}
 	if h.Address && h.K3s == nil {
-		out = append(out, ShippedFile{"", addressRules, readEmbedded("address.rules"), false})
+		out = append(out, ShippedFile{"", addressRules, deploy.SystemdFile("address.rules"), false})
 	}
 	if h.External {
 		return out
 	}
-	handover := strings.ReplaceAll(readEmbedded(HandoverUnit), byHand.program, at.program)
+	handover := strings.ReplaceAll(deploy.SystemdFile(HandoverUnit), byHand.program, at.program)
 	out = append(out, ShippedFile{agentUnit, path.Join(at.unitDir, HandoverUnit), handover, at == packaged})
 	if h.K3s == nil {
-		seal := strings.ReplaceAll(readEmbedded(SealUnit), byHand.program, at.program)
+		seal := strings.ReplaceAll(deploy.SystemdFile(SealUnit), byHand.program, at.program)
 		out = append(out, ShippedFile{"", path.Join(at.unitDir, SealUnit), seal, at == packaged})
-		return append(out, ShippedFile{"", at.rules, readEmbedded("suffrage.rules"), at == packaged})
+		return append(out, ShippedFile{"", at.rules, deploy.SystemdFile("suffrage.rules"), at == packaged})
 	}
 	return append(out, h.shippedK3sFiles(at.program, ours)...)
 }
@@ -161,8 +161,8 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile)
 	if text := h.renderLinkDropIn(); text != "" {
 		addOptional(agentUnit, "suffrage-datastore.conf", text)
 	}
-	addOptional(server, guest.JoinDropIn, forThisHost.Replace(readEmbedded("k3s/join.conf")))
-	addRequired(server, StartDropIn, forThisHost.Replace(readEmbedded("k3s/start.conf")))
+	addOptional(server, guest.JoinDropIn, forThisHost.Replace(deploy.SystemdFile("k3s/join.conf")))
+	addRequired(server, StartDropIn, forThisHost.Replace(deploy.SystemdFile("k3s/start.conf")))
 	for _, d := range []struct{ unit, from string }{
 		{agentUnit, agentUnit},
 		{controllerUnit, controllerUnit},
@@ -171,7 +171,7 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile)
 		{addressUnit, addressUnit},
 	} {
 		if d.unit != "" && (d.unit != addressUnit || h.Address) {
-			addRequired(d.unit, FenceDropIn, forThisHost.Replace(readEmbedded("k3s/"+d.from+".d/suffrage.conf")))
+			addRequired(d.unit, FenceDropIn, forThisHost.Replace(deploy.SystemdFile("k3s/"+d.from+".d/suffrage.conf")))
 		}
 	}
 	for _, unit := range ours {
@@ -180,13 +180,13 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile)
 		}
 	}
 
-	twin := h.findTwinPair().twin
+	twin := h.findTwinPair().Twin
 	if h.TakesLastDropIns() || twin == server { // they have to follow the check of the marker
-		checks := forThisHost.Replace(readEmbedded("k3s/start-last.conf"))
+		checks := forThisHost.Replace(deploy.SystemdFile("k3s/start-last.conf"))
 		out = append(out, ShippedFile{Path: lastDropInPath(server, LastStartDropIn), Content: checks})
 	}
 	if twin != "" {
-		follow := strings.ReplaceAll(readEmbedded(FollowUnit), byHand.program, program)
+		follow := strings.ReplaceAll(deploy.SystemdFile(FollowUnit), byHand.program, program)
 		out = slices.Concat(out, h.KillallFiles(), []ShippedFile{h.LastMarkerCheck(twin),
 			{Path: path.Join(h.detectLayout().unitDir, FollowUnit), Content: follow, packaged: h.IsPackaged()}})
 	}
@@ -195,7 +195,7 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile)
 
 // findShippedUnit returns the path of a unit's main file, and whether Suffrage supplies it.
 func (h Host) findShippedUnit(unit string) (file string, ours bool) {
-	if unit == h.findTwinPair().twin {
+	if unit == h.findTwinPair().Twin {
 		return twinPath(unit), true
 	}
 	for _, s := range h.shippedFiles() {
@@ -235,13 +235,4 @@ func (h Host) renderDataDropIn(unit string) string {
 		text += strings.Repeat(" ", min(i, 1)) + "-" + path.Join(h.Data, name)
 	}
 	return text + "\nReadOnlyPaths=-" + path.Join(h.Data, fleetFolder) + "\n"
-}
-
-// readEmbedded returns a file of deploy/systemd, which is built into the program.
-func readEmbedded(name string) string {
-	b, err := deploy.Systemd.ReadFile("systemd/" + name)
-	if err != nil {
-		panic("standby: " + err.Error()) // all names are constants of this package
-	}
-	return string(b)
 }

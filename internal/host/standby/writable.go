@@ -14,7 +14,7 @@ import (
 // are files that the caller will write. It changes nothing.
 func (h Host) CheckWritable(more ...string) error {
 	files, _ := h.planFiles() // Prepare reports files that it cannot read
-	if twin := h.findTwinPair().twin; twin != "" && h.ReadTwin(twin) == "" {
+	if twin := h.findTwinPair().Twin; twin != "" && h.ReadTwin(twin) == "" {
 		more = append(more, twinPath(twin))
 	}
 	for _, path := range append(more, h.Data, manifest.Dir) {

@@ -1,4 +1,4 @@
-package standby
+package twinunit
 
 import (
 	"fmt"
@@ -12,10 +12,16 @@ import (
 	"suffrage/membership/host"
 )
 
+const (
+	serverUnit, k3sAgentUnit = "k3s.service", "k3s-agent.service"
+	agentUnit, killallUnit   = "suffrage-agent.service", "stop-k3s.service"
+	secretsFile              = "/etc/suffrage-secrets.env"
+)
+
 func command(words ...string) string { return host.JoinCommand(nil, words[0], words...) }
 
 // ordinaryFacts are an agent from K3s's installer and its twin, with Suffrage's lines in both.
-func ordinaryFacts() twinFacts {
+func ordinaryFacts() Facts {
 	const ownerFile, program = "/etc/systemd/system/k3s-agent.service", "/usr/local/bin/k3s"
 	owners := host.Properties{
 		"Id": {k3sAgentUnit}, "ActiveState": {"active"}, "MainPID": {"7"}, "MemoryCurrent": {"1"}, "UnitFileState": {"enabled"},
@@ -32,14 +38,14 @@ func ordinaryFacts() twinFacts {
 		"Id": {serverUnit}, "ActiveState": {"inactive"}, "MainPID": {"0"}, "MemoryCurrent": {"2"}, "StartLimitIntervalUSec": {"0"},
 		"ExecStart": {"with other times"}, "ExecStartEx": {command(program, "server", "--token", "${SUFFRAGE_SECRET_3}")},
 		"ExecStartPreEx": {command("modprobe", "overlay"), command(append(strings.Fields(fileCheck), "/b")...)},
-		"Environment":    {"SUFFRAGE_NEEDS_MARKER=1", "A=1"}, "EnvironmentFiles": {"-" + TwinSecretsPath(serverUnit), "-/a", "-/b"},
+		"Environment":    {"SUFFRAGE_NEEDS_MARKER=1", "A=1"}, "EnvironmentFiles": {"-" + secretsFile, "-/a", "-/b"},
 		"Requires": {"system.slice"}, "After": {"var-lib-rancher.mount", "network-online.target", agentUnit},
-		"Wants": {KillallUnit, "network-online.target"}, "PartOf": {KillallUnit}, "RequiresMountsFor": nil,
+		"Wants": {killallUnit, "network-online.target"}, "PartOf": {killallUnit}, "RequiresMountsFor": nil,
 		"Conditions": {"ConditionPathExists=|" + ownerFile, "ConditionPathExists=|" + program + "-killall.sh"},
 		"Asserts":    {"AssertPathExists=!/var/lib/suffrage/fence.json"},
 	})
-	return twinFacts{twinPair{k3sAgentUnit, serverUnit, ownerFile, "/var/lib/suffrage", "/var/lib/rancher/k3s"}, owners, ours,
-		[]string{program, "server", "--token", "a$$b"}, secrets{"K3S_TOKEN": "secret", "SUFFRAGE_SECRET_3": "a$b"}}
+	return Facts{Pair{k3sAgentUnit, serverUnit, ownerFile, "/var/lib/suffrage", "/var/lib/rancher/k3s", secretsFile}, owners, ours,
+		[]string{program, "server", "--token", "a$$b"}, secrets{"K3S_TOKEN": "secret", "SUFFRAGE_SECRET_3": "a$b"}.format()}
 }
 
 func TestCompareUnits(t *testing.T) {
@@ -49,7 +55,7 @@ func TestCompareUnits(t *testing.T) {
 	}
 	for why, tt := range map[string]struct {
 		owners, ours more
-		change       func(*twinFacts)
+		change       func(*Facts)
 		want         string
 	}{
 		"an ordinary host": {},
@@ -77,24 +83,24 @@ func TestCompareUnits(t *testing.T) {
 			ours: more{"ExecStopEx": {command("log", serverUnit)}}},
 		"commands in another order": {owners: more{"ExecStopEx": {command("a"), command("b")}},
 			ours: more{"ExecStopEx": {command("b"), command("a")}}, want: "ExecStop"},
-		"a flag":          {change: func(f *twinFacts) { f.command = append(f.command, "--debug") }, want: "ExecStart"},
-		"an older secret": {change: func(f *twinFacts) { f.secrets["SUFFRAGE_SECRET_3"] = "old" }, want: "ExecStart"},
-		"no secrets":      {change: func(f *twinFacts) { f.secrets = nil }, want: "Environment (K3S_TOKEN) ExecStart"},
-		"the owner's is disabled": {change: func(f *twinFacts) {
-			f.owners["UnitFileState"], f.owners["WantedBy"], f.owners["Before"] = []string{"disabled"}, nil, nil
+		"a flag":          {change: func(f *Facts) { f.Command = append(f.Command, "--debug") }, want: "ExecStart"},
+		"an older secret": {change: func(f *Facts) { f.Hidden = strings.Replace(f.Hidden, `a\$b`, "old", 1) }, want: "ExecStart"},
+		"no secrets":      {change: func(f *Facts) { f.Hidden = "" }, want: "Environment (K3S_TOKEN) ExecStart"},
+		"the owner's is disabled": {change: func(f *Facts) {
+			f.Owners["UnitFileState"], f.Owners["WantedBy"], f.Owners["Before"] = []string{"disabled"}, nil, nil
 		}},
 	} {
 		f := ordinaryFacts()
 		for name, entries := range tt.owners {
-			f.owners[name] = slices.Concat(f.owners[name], entries)
+			f.Owners[name] = slices.Concat(f.Owners[name], entries)
 		}
 		for name, entries := range tt.ours {
-			f.ours[name] = slices.Concat(f.ours[name], entries)
+			f.Ours[name] = slices.Concat(f.Ours[name], entries)
 		}
 		if tt.change != nil {
 			tt.change(&f)
 		}
-		if got := strings.Trim(fmt.Sprint(compareUnits(f)), "[]"); got != tt.want {
+		if got := strings.Trim(fmt.Sprint(Compare(f)), "[]"); got != tt.want {
 			t.Errorf("%s: it finds %q, want %q", why, got, tt.want)
 		}
 	}
@@ -111,7 +117,7 @@ func TestTwinTakesTiesSafely(t *testing.T) {
 		"Requires After BoundBy":    "After",
 		"Wants WantedBy":            "",
 	} {
-		p, owner := ordinaryFacts().twinPair, host.Properties{}
+		p, owner := ordinaryFacts().Pair, host.Properties{}
 		for kind := range strings.FieldsSeq(ties) {
 			owner[kind] = []string{x}
 		}
@@ -121,9 +127,9 @@ func TestTwinTakesTiesSafely(t *testing.T) {
 			got = append(got, d.key)
 		}
 		isLoop := !strings.Contains(want, "Wants")
-		stated := p.dropRoleTies(owner, directive{"Unit", "Wants", x}).value
-		if strings.Join(got, " ") != want || (p.findLoop(owner) == x) != isLoop || (stated == "") != isLoop {
-			t.Errorf("for %s the twin gets %v, want %s; the loop is %q, and of Wants= it keeps %q", ties, got, want, p.findLoop(owner), stated)
+		stated := p.dropRoleTies(owner, Directive{"Unit", "Wants", x}).value
+		if strings.Join(got, " ") != want || (p.FindLoop(owner) == x) != isLoop || (stated == "") != isLoop {
+			t.Errorf("for %s the twin gets %v, want %s; the loop is %q, and of Wants= it keeps %q", ties, got, want, p.FindLoop(owner), stated)
 		}
 	}
 }
@@ -133,14 +139,14 @@ func TestCompareUnitsTakesAnyProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f, name := ordinaryFacts(), rapid.StringMatching(`Future[a-z]{0,8}`).Draw(t, "name")
 		entries := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "suffrage"}), 0, 3)
-		f.owners[name], f.ours[name] = entries.Draw(t, "owner's"), entries.Draw(t, "ours")
+		f.Owners[name], f.Ours[name] = entries.Draw(t, "owner's"), entries.Draw(t, "ours")
 		before := fmt.Sprint(f)
 
 		want := "[" + name + "]"
-		if slices.Equal(slices.Sorted(slices.Values(f.owners[name])), slices.Sorted(slices.Values(f.ours[name]))) {
+		if slices.Equal(slices.Sorted(slices.Values(f.Owners[name])), slices.Sorted(slices.Values(f.Ours[name]))) {
 			want = "[]"
 		}
-		if got := fmt.Sprint(compareUnits(f)); got != want {
+		if got := fmt.Sprint(Compare(f)); got != want {
 			t.Errorf("it finds %s, want %s", got, want)
 		}
 		if fmt.Sprint(f) != before {
@@ -151,7 +157,7 @@ func TestCompareUnitsTakesAnyProperty(t *testing.T) {
 
 func TestParseDirectives(t *testing.T) {
 	const text = "# a \\\n[Service]\r\n ExecStart = k3s agent \\\n# why\n; why \\\n  --debug \\\n\nA=b\\\\\nB=\n[Unit]\nC=d \\"
-	want := []directive{{"Service", "ExecStart", "k3s agent    --debug"}, {"Service", "A", `b\\`}, {"Service", "B", ""}, {"Unit", "C", "d"}}
+	want := []Directive{{"Service", "ExecStart", "k3s agent    --debug"}, {"Service", "A", `b\\`}, {"Service", "B", ""}, {"Unit", "C", "d"}}
 	if got := parseDirectives(text); !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
@@ -164,4 +170,15 @@ func TestSecretsSurviveTheirFile(t *testing.T) {
 			t.Errorf("%q became %q", s, got)
 		}
 	})
+}
+
+func TestRequiredEnvironmentFilesComeAfterTheConditions(t *testing.T) {
+	unit, checks := deferRequiredFiles("EnvironmentFile=/old\nEnvironmentFile=\n" +
+		"EnvironmentFile=-/a\nEnvironmentFile=/b\nEnvironmentFile=/c*\n")
+	if want := "EnvironmentFile=-/old\nEnvironmentFile=\nEnvironmentFile=-/a\nEnvironmentFile=-/b\nEnvironmentFile=/c*\n"; unit != want {
+		t.Errorf("the unit is:\n%s", unit)
+	}
+	if !strings.HasSuffix(checks, " /b\n") || strings.Count(checks, "\n") != 1 {
+		t.Errorf("it requires:\n%s", checks)
+	}
 }

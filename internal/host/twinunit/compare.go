@@ -1,4 +1,4 @@
-package standby
+package twinunit
 
 import (
 	"maps"
@@ -10,7 +10,7 @@ import (
 	"suffrage/membership/host"
 )
 
-// K3s has to run the same in either role. compareUnits takes every property that systemd reports, also those of a future
+// K3s has to run the same in either role. Compare takes every property that systemd reports, also those of a future
 // version. Only this file says what may differ.
 
 // unitState matches the properties that say which unit this is, and how it is doing. WatchdogUSec is that of the last start.
@@ -26,24 +26,24 @@ var suffragesEntry = regexp.MustCompile(`(?i)suffrage|/fence\.json`)
 // suffragesVariable matches the variables that Suffrage adds to either unit.
 var suffragesVariable = regexp.MustCompile(`^SUFFRAGE_|^K3S_CONFIG_FILE=`)
 
-// unitDifference is a property in which the twin differs from the owner's unit.
-type unitDifference struct {
-	property string
-	// names are the units or the variables that differ. A value may be a secret, so it never has one.
-	names []string
+// Difference is a property in which the twin differs from the owner's unit.
+type Difference struct {
+	Property string
+	// Names are the units or the variables that differ. A value may be a secret, so it never has one.
+	Names []string
 }
 
-// twinFacts is what compareUnits needs.
-type twinFacts struct {
-	twinPair
-	owners, ours host.Properties
-	// command is the owner's command line in the twin's role, and secrets is the twin's file of them.
-	command []string
-	secrets secrets
+// Facts is what Compare needs.
+type Facts struct {
+	Pair
+	Owners, Ours host.Properties
+	// Command is the owner's command line in the twin's role, and Hidden is the text of the twin's file of secrets.
+	Command []string
+	Hidden  string
 }
 
-// compareUnits returns all differences between the two units that the role does not need, sorted by property.
-func compareUnits(f twinFacts) (all []unitDifference) {
+// Compare returns all differences between the two units that the role does not need, sorted by property.
+func Compare(f Facts) (all []Difference) {
 	owners, ours := f.normalize(f.ownersInRole()), f.normalize(f.oursWithSecrets())
 	f.allowRoleDifferences(owners, ours)
 
@@ -53,13 +53,13 @@ func compareUnits(f twinFacts) (all []unitDifference) {
 		if slices.Equal(owners[property], ours[property]) {
 			continue
 		}
-		d := unitDifference{property: property}
+		d := Difference{Property: property}
 		if isTie(property) || property == "Environment" {
 			for _, entry := range slices.Concat(lists.Without(owners[property], ours[property]), lists.Without(ours[property], owners[property])) {
-				d.names = append(d.names, variableName(entry))
+				d.Names = append(d.Names, variableName(entry))
 			}
-			slices.Sort(d.names)
-			d.names = slices.Compact(d.names)
+			slices.Sort(d.Names)
+			d.Names = slices.Compact(d.Names)
 		}
 		all = append(all, d)
 	}
@@ -71,23 +71,23 @@ func isTie(property string) bool {
 }
 
 // ownersInRole returns the owner's properties with the command line of the twin's role.
-func (f twinFacts) ownersInRole() host.Properties {
-	p := maps.Clone(f.owners)
+func (f Facts) ownersInRole() host.Properties {
+	p := maps.Clone(f.Owners)
 	if starts := p["ExecStartEx"]; len(starts) > 0 {
 		flags, program, _ := host.SplitCommand(starts[0])
-		p["ExecStartEx"] = append([]string{host.JoinCommand(flags, program, f.command...)}, starts[1:]...)
+		p["ExecStartEx"] = append([]string{host.JoinCommand(flags, program, f.Command...)}, starts[1:]...)
 	}
 	return p
 }
 
 // oursWithSecrets returns the twin's properties as if it had its secrets itself.
-func (f twinFacts) oursWithSecrets() host.Properties {
-	p := maps.Clone(f.ours)
-	if !slices.Contains(p["EnvironmentFiles"], "-"+TwinSecretsPath(f.twin)) {
+func (f Facts) oursWithSecrets() host.Properties {
+	p := maps.Clone(f.Ours)
+	if !slices.Contains(p["EnvironmentFiles"], "-"+f.Secrets) {
 		return p
 	}
 	starts, variables := slices.Clone(p["ExecStartEx"]), slices.Clone(p["Environment"])
-	for name, value := range f.secrets {
+	for name, value := range parseSecrets(f.Hidden) {
 		variables = slices.DeleteFunc(variables, func(v string) bool { return variableName(v) == name })
 		variables = append(variables, name+"="+value)
 		if len(starts) > 0 && suffragesVariable.MatchString(name) {
@@ -100,7 +100,7 @@ func (f twinFacts) oursWithSecrets() host.Properties {
 
 // normalize returns a unit's settings without its state and without Suffrage's lines. Lists whose order has no meaning are
 // sorted.
-func (f twinFacts) normalize(unit host.Properties) host.Properties {
+func (f Facts) normalize(unit host.Properties) host.Properties {
 	unit = restoreRequirements(unit)
 	out := host.Properties{}
 	for name, entries := range unit {
@@ -117,13 +117,13 @@ func (f twinFacts) normalize(unit host.Properties) host.Properties {
 		case name == "Environment":
 			entries = slices.DeleteFunc(entries, suffragesVariable.MatchString)
 		case name == "RequiresMountsFor":
-			entries = lists.Without(entries, []string{f.data})
+			entries = lists.Without(entries, []string{f.Data})
 		case name == "Conditions", name == "Asserts":
 			entries = slices.DeleteFunc(entries, func(c string) bool { return suffragesEntry.MatchString(c) || f.isUninstallCheck(c) })
 		case name == "EnvironmentFiles":
 			entries = slices.DeleteFunc(entries, suffragesEntry.MatchString)
 		case isOrdered: // a command may name the unit in which it runs
-			entries = replaceInAll(slices.DeleteFunc(entries, suffragesEntry.MatchString), f.twin, f.owner)
+			entries = replaceInAll(slices.DeleteFunc(entries, suffragesEntry.MatchString), f.Twin, f.Owner)
 		}
 		if !isOrdered {
 			slices.Sort(entries)
@@ -141,9 +141,9 @@ func replaceInAll(entries []string, old, with string) (out []string) {
 }
 
 // isUninstallCheck reports whether a condition is from renderUninstallCheck.
-func (p twinPair) isUninstallCheck(condition string) bool {
+func (p Pair) isUninstallCheck(condition string) bool {
 	file, is := strings.CutPrefix(condition, "ConditionPathExists=|")
-	return is && (file == p.ownerFile || strings.HasSuffix(file, "/k3s-killall.sh"))
+	return is && (file == p.OwnerFile || strings.HasSuffix(file, "/k3s-killall.sh"))
 }
 
 // restoreRequirements replaces the commands with which the twin waits for a file or a unit by the requirements that they
@@ -171,7 +171,7 @@ func restoreRequirements(unit host.Properties) host.Properties {
 }
 
 // allowRoleDifferences takes out of two normalized units what the twin may have in another way.
-func (f twinFacts) allowRoleDifferences(owners, ours host.Properties) {
+func (f Facts) allowRoleDifferences(owners, ours host.Properties) {
 	ignore := func(property string, entries []string) {
 		owners[property], ours[property] = lists.Without(owners[property], entries), lists.Without(ours[property], entries)
 	}
@@ -180,7 +180,7 @@ func (f twinFacts) allowRoleDifferences(owners, ours host.Properties) {
 	if slices.Equal(ours["StartLimitIntervalUSec"], []string{"0"}) {
 		owners["StartLimitIntervalUSec"] = []string{"0"}
 	}
-	ignore("After", lists.Without(listMountUnits(f.k3sData), owners["After"]))
+	ignore("After", lists.Without(MountUnits(f.K3sData), owners["After"]))
 
 	// It has weaker ties to what the owner's unit requires: see softenRequirement.
 	for _, unit := range slices.Clone(owners["Requires"]) {
@@ -200,7 +200,7 @@ func (f twinFacts) allowRoleDifferences(owners, ours host.Properties) {
 
 	// Another check names a unit that is not enabled.
 	isEnabled := func(unit host.Properties) bool { return slices.Equal(unit["UnitFileState"], []string{"enabled"}) }
-	if !isEnabled(f.owners) || !isEnabled(f.ours) {
+	if !isEnabled(f.Owners) || !isEnabled(f.Ours) {
 		for _, kind := range []string{"WantedBy", "RequiredBy"} {
 			targets := slices.DeleteFunc(slices.Concat(owners[kind], ours[kind]), func(u string) bool { return !strings.HasSuffix(u, ".target") })
 			ignore(kind, targets)
@@ -208,3 +208,15 @@ func (f twinFacts) allowRoleDifferences(owners, ours host.Properties) {
 		}
 	}
 }
+
+// String names the property as a unit file does.
+func (d Difference) String() string {
+	name := strings.Replace(strings.TrimSuffix(d.Property, "Ex"), "USec", "Sec", 1)
+	if len(d.Names) == 0 {
+		return name
+	}
+	return name + " (" + strings.Join(d.Names, " ") + ")"
+}
+
+// OthersDirective returns the directive with which another unit states this difference, or "" if none does.
+func (d Difference) OthersDirective() string { return backwardTies[d.Property] }

@@ -1,10 +1,14 @@
-package standby
+package twinunit
 
 import (
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
+	systemdunit "github.com/coreos/go-systemd/v22/unit"
+
+	"suffrage/deploy"
 	"suffrage/membership/host"
 )
 
@@ -22,15 +26,17 @@ var backwardTies = map[string]string{"RequiredBy": "Requires", "RequisiteOf": "R
 var ignoredTie = regexp.MustCompile(`^suffrage-|^stop-k3s\.|^k3s-suffrage\.service$|^check-k3s-uninstall\.|` +
 	`^-\.mount$|\.slice$|^run-credentials-`)
 
-// twinPair names the owner's unit and the twin, and what Suffrage's own lines in them refer to.
-type twinPair struct {
-	owner, twin string
-	// ownerFile is the file of the owner's unit. data is Suffrage's data directory, and k3sData is K3s's.
-	ownerFile, data, k3sData string
+// Pair names the owner's unit and the twin, and what Suffrage's own lines in them refer to.
+type Pair struct {
+	Owner, Twin string
+	// OwnerFile is the file of the owner's unit. Data is Suffrage's data directory, and K3sData is K3s's.
+	OwnerFile, Data, K3sData string
+	// Secrets is the file from which the twin gets the secrets of the owner's unit.
+	Secrets string
 }
 
 // listTies returns the sorted units of one kind of dependency that count for both roles.
-func (p twinPair) listTies(unit host.Properties, kind string) []string {
+func (p Pair) listTies(unit host.Properties, kind string) []string {
 	all := slices.Clone(unit[kind])
 	if kind == "Conflicts" { // it works in both directions
 		all = append(all, unit["ConflictedBy"]...)
@@ -39,8 +45,8 @@ func (p twinPair) listTies(unit host.Properties, kind string) []string {
 		// A target starts after what it pulls in. The owner's unit is disabled after a leave.
 		isPulledIn := slices.Contains(unit["WantedBy"], other) || slices.Contains(unit["RequiredBy"], other)
 		isOwnTarget := kind == "Before" && isPulledIn && strings.HasSuffix(other, ".target")
-		holdsFence := slices.Contains(listMountUnits(p.data), other) // each role waits for it in its own way
-		return isOwnTarget || holdsFence || other == p.owner || other == p.twin || ignoredTie.MatchString(other)
+		holdsFence := slices.Contains(MountUnits(p.Data), other) // each role waits for it in its own way
+		return isOwnTarget || holdsFence || other == p.Owner || other == p.Twin || ignoredTie.MatchString(other)
 	})
 	slices.Sort(all)
 	return slices.Compact(all)
@@ -51,7 +57,7 @@ var defaultTies = []string{"Requires=sysinit.target", "After=sysinit.target", "A
 	"Conflicts=shutdown.target", "Before=shutdown.target"}
 
 // addedTies returns the directives for the dependencies of the owner's unit that its own directives lack.
-func (p twinPair) addedTies(owner host.Properties, own []directive) (ties, checks []directive) {
+func (p Pair) addedTies(owner host.Properties, own []Directive) (ties, checks []Directive) {
 	var stated []string
 	if slices.Equal(owner["DefaultDependencies"], []string{"true"}) {
 		stated = slices.Clone(defaultTies)
@@ -77,8 +83,8 @@ func (p twinPair) addedTies(owner host.Properties, own []directive) (ties, check
 	return ties, checks
 }
 
-func newTie(kind, other string) directive {
-	return directive{"Unit", kind, strings.ReplaceAll(other, "%", "%%")}
+func newTie(kind, other string) Directive {
+	return Directive{"Unit", kind, strings.ReplaceAll(other, "%", "%%")}
 }
 
 // startingTies start the other unit, and startedBy are the same ties from its side.
@@ -94,8 +100,8 @@ func startsOwner(owner host.Properties, kind, other string) bool {
 		slices.ContainsFunc(startedBy, func(back string) bool { return slices.Contains(owner[back], other) })
 }
 
-// findLoop returns a unit that the owner's starts, and that starts the owner's, or "".
-func (p twinPair) findLoop(owner host.Properties) string {
+// FindLoop returns a unit that the owner's starts, and that starts the owner's, or "".
+func (p Pair) FindLoop(owner host.Properties) string {
 	for _, kind := range startingTies {
 		for _, other := range p.listTies(owner, kind) {
 			if startsOwner(owner, kind, other) {
@@ -109,14 +115,14 @@ func (p twinPair) findLoop(owner host.Properties) string {
 // mountCheck and unitCheck stand in for Requires= on the unit in $0. unitCheck also passes for a one-shot service that has
 // ended, and for one that its conditions have skipped.
 var (
-	mountCheck = strings.TrimSpace(readEmbedded("k3s/require-mount.part"))
-	unitCheck  = strings.TrimSpace(readEmbedded("k3s/require-unit.part"))
+	mountCheck = strings.TrimSpace(deploy.SystemdFile("k3s/require-mount.part"))
+	unitCheck  = strings.TrimSpace(deploy.SystemdFile("k3s/require-unit.part"))
 )
 
 // softenRequirement returns what stands in for a Requires= that something else has added to the owner's unit. The owner may
 // remove that unit and reboot at once, or after a leave. A twin that required it would then never start.
-func softenRequirement(owner host.Properties, other string) (ties, checks []directive) {
-	ties = []directive{newTie("Wants", other)}
+func softenRequirement(owner host.Properties, other string) (ties, checks []Directive) {
+	ties = []Directive{newTie("Wants", other)}
 
 	// Otherwise a stop of the owner's idle unit would reach the twin.
 	stopsWithOwner := slices.Contains(owner["ConsistsOf"], other) || slices.Contains(owner["PropagatesStopTo"], other)
@@ -133,15 +139,23 @@ func softenRequirement(owner host.Properties, other string) (ties, checks []dire
 	default: // systemd does not wait for it either
 		return ties, nil
 	}
-	return ties, []directive{{"Service", "ExecStartPre", "/bin/sh -c " + quoteWord(check) + " " + quoteWord(other)}}
+	return ties, []Directive{{"Service", "ExecStartPre", "/bin/sh -c " + quoteWord(check) + " " + quoteWord(other)}}
 }
 
 // dropRoleTies removes from the owner's dependencies both of K3s's units, and what would start the owner's.
-func (p twinPair) dropRoleTies(owner host.Properties, d directive) directive {
+func (p Pair) dropRoleTies(owner host.Properties, d Directive) Directive {
 	if slices.Contains(forwardTies, d.key) {
 		d.value = strings.Join(slices.DeleteFunc(strings.Fields(d.value), func(unit string) bool {
-			return unit == p.owner || unit == p.twin || startsOwner(owner, d.key, unit)
+			return unit == p.Owner || unit == p.Twin || startsOwner(owner, d.key, unit)
 		}), " ")
 	}
 	return d
+}
+
+// MountUnits returns the names that systemd gives to mounts at a folder, and at those above it.
+func MountUnits(dir string) (units []string) {
+	for dir = filepath.Join("/", dir); dir != "/"; dir = filepath.Dir(dir) {
+		units = append(units, systemdunit.UnitNamePathEscape(dir)+".mount")
+	}
+	return units
 }

@@ -1,4 +1,4 @@
-package standby
+package twinunit
 
 import (
 	"fmt"
@@ -9,9 +9,6 @@ import (
 )
 
 // Everybody can read a unit. So the twin gets the secrets of the owner's unit from a file that only root can read.
-
-// TwinSecretsPath returns that file for the twin of this name. systemd takes it for no drop-in.
-func TwinSecretsPath(twin string) string { return lastDropInPath(twin, "suffrage-secrets.env") }
 
 var (
 	// secretFlag is a flag of K3s's agent whose value is a secret.

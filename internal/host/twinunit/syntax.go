@@ -1,4 +1,4 @@
-package standby
+package twinunit
 
 import (
 	"fmt"
@@ -7,11 +7,20 @@ import (
 	"strings"
 )
 
-// directive is one assignment in a unit's files.
-type directive struct{ section, key, value string }
+// Directive is one assignment in a unit's files.
+type Directive struct{ section, key, value string }
+
+// Parse returns the directives that hold after the files of one unit, which are in systemd's order.
+func Parse(texts ...string) []Directive {
+	var all []Directive
+	for _, text := range texts {
+		all = append(all, parseDirectives(text)...)
+	}
+	return applyResets(all)
+}
 
 // parseDirectives reads one file of a unit by the rules of systemd.syntax(7). A comment does not end a continued line.
-func parseDirectives(text string) (all []directive) {
+func parseDirectives(text string) (all []Directive) {
 	var section, begun string
 	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff") + "\n\n") {
 		line = strings.TrimRight(line, "\r\n")
@@ -29,7 +38,7 @@ func parseDirectives(text string) (all []directive) {
 		case strings.HasPrefix(line, "["):
 			section = strings.Trim(line, "[]")
 		case isAssignment:
-			all = append(all, directive{section, strings.TrimSpace(key), strings.TrimSpace(value)})
+			all = append(all, Directive{section, strings.TrimSpace(key), strings.TrimSpace(value)})
 		}
 	}
 	return all
@@ -37,11 +46,11 @@ func parseDirectives(text string) (all []directive) {
 
 // applyResets removes the commands and variables that a later empty assignment ends. Those assignments go too, so they end
 // none of Suffrage's lines.
-func applyResets(all []directive) (kept []directive) {
+func applyResets(all []Directive) (kept []Directive) {
 	for _, d := range all {
 		isList := strings.HasPrefix(d.key, "Exec") || strings.HasPrefix(d.key, "Environment")
 		if isList && d.value == "" {
-			kept = slices.DeleteFunc(kept, func(earlier directive) bool { return earlier.section == d.section && earlier.key == d.key })
+			kept = slices.DeleteFunc(kept, func(earlier Directive) bool { return earlier.section == d.section && earlier.key == d.key })
 			continue
 		}
 		kept = append(kept, d)
@@ -50,7 +59,7 @@ func applyResets(all []directive) (kept []directive) {
 }
 
 // formatDirectives returns the text of a unit.
-func formatDirectives(all []directive) string {
+func formatDirectives(all []Directive) string {
 	var text strings.Builder
 	section := ""
 	for _, d := range all {
@@ -82,7 +91,7 @@ var specifier = regexp.MustCompile(`%[%nNpPjJ]`)
 
 // expandName replaces the specifiers of a unit's name, so that the twin uses the same files. A command keeps %n, because
 // it may ask systemd about the unit in which it runs.
-func (d directive) expandName(unit string) directive {
+func (d Directive) expandName(unit string) Directive {
 	prefix := strings.TrimSuffix(unit, ".service")
 	last := prefix[strings.LastIndex(prefix, "-")+1:]
 	values := map[string]string{"%%": "%%", "%n": unit, "%N": prefix, "%p": prefix, "%P": strings.ReplaceAll(prefix, "-", "/"),

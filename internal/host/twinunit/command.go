@@ -1,4 +1,4 @@
-package standby
+package twinunit
 
 import (
 	"fmt"
@@ -10,9 +10,9 @@ import (
 	"suffrage/membership/host"
 )
 
-// commandInRole returns the command line of the owner's unit for K3s's other role. K3s's agent gets no flags, because it
-// reads its settings from a file that has the server's.
-func (h Host) commandInRole(owner k3sconfig.Unit, role string) ([]string, error) {
+// CommandInRole returns the command line of the owner's unit for K3s's other role. K3s's agent gets no flags, because it
+// reads its settings from a file that has the server's. Errors name configFile as the place for K3s's flags.
+func CommandInRole(owner k3sconfig.Unit, role, configFile string) ([]string, error) {
 	args, launcher := owner.Program, launcherOf(owner.Program)
 	if launcher == nil {
 		return nil, fmt.Errorf("%s hides K3s's flags: %s", owner.Name, directStartHelp(role))
@@ -24,7 +24,7 @@ func (h Host) commandInRole(owner k3sconfig.Unit, role string) ([]string, error)
 
 	if !slices.Contains(args, k3sconfig.AgentRole) {
 		var err error
-		if args, err = h.expandRole(owner); err != nil {
+		if args, err = expandRole(owner, configFile); err != nil {
 			return nil, err
 		}
 	}
@@ -82,9 +82,9 @@ func launcherOf(args []string) []string {
 	return nil
 }
 
-// programOf returns K3s's program in a command line, also behind a wrapper such as nice. If no word before the
+// ProgramOf returns K3s's program in a command line, also behind a wrapper such as nice. If no word before the
 // role names K3s, it returns the first one.
-func programOf(args []string) string {
+func ProgramOf(args []string) string {
 	return args[max(0, slices.IndexFunc(launcherOf(args), isK3s))]
 }
 
@@ -93,7 +93,7 @@ func isK3s(word string) bool { return k3sconfig.RoleOf([]string{word, k3sconfig.
 
 // expandRole replaces the variable that has the word agent by its words. Gentoo's unit runs "k3s $CMD_K3S_EXEC".
 // Everybody can read a unit, and perhaps not the file of that variable. So it refuses what may be a secret.
-func (h Host) expandRole(owner k3sconfig.Unit) ([]string, error) {
+func expandRole(owner k3sconfig.Unit, configFile string) ([]string, error) {
 	args := owner.Program
 	for i, arg := range args {
 		owner.Program = []string{arg}
@@ -107,7 +107,7 @@ func (h Host) expandRole(owner k3sconfig.Unit) ([]string, error) {
 		for _, word := range serverFlags(words) {
 			if secretFlag.MatchString(word) || !plainWord.MatchString(word) || strings.Contains(word, "$") {
 				return nil, fmt.Errorf("%s in %s has a secret or special characters, which Suffrage does not copy into the unit of "+
-					"K3s's server: leave only the word agent there, and move the flags to %s", arg, owner.Name, h.K3sConfigFile())
+					"K3s's server: leave only the word agent there, and move the flags to %s", arg, owner.Name, configFile)
 			}
 		}
 		return slices.Concat(args[:i], words, args[i+1:]), nil
@@ -131,4 +131,18 @@ func serverFlags(args []string) (out []string) {
 		}
 	}
 	return out
+}
+
+// HasSameStart reports whether the texts of two units have the same command line, apart from its quotes and secrets.
+func HasSameStart(a, b string) bool {
+	words := func(text string) (all []string) {
+		for _, d := range Parse(text) {
+			if d.key == "ExecStart" {
+				all = rawWord.FindAllString(d.value, -1)
+			}
+		}
+		all = replaceInAll(replaceInAll(all, `"`, ""), "'", "")
+		return secrets{}.hideInCommand(all)
+	}
+	return slices.Equal(words(a), words(b))
 }
