@@ -51,7 +51,8 @@ func newCrashWatchers(s settings.Settings) (watchers []*crashloop.Watcher) {
 		}
 
 		unit := host.Systemd{Name: name}
-		w := &crashloop.Watcher{Unit: waitingUnit{unit, machine.NewStandby(s, nil)}, Journal: journal.Read, Host: s.Host, Name: name,
+		w := &crashloop.Watcher{Unit: waitingUnit{journal.Unit{Systemd: unit}, machine.NewStandby(s, nil)},
+			Journal: journal.Read, Host: s.Host, Name: name,
 			ConfigDir: s.K3s.ConfigDir}
 		if container.Inside() {
 			w.Unit, w.Journal = container.Here.Unit(unit), nil
@@ -63,12 +64,12 @@ func newCrashWatchers(s settings.Settings) (watchers []*crashloop.Watcher) {
 
 // waitingUnit is a unit of K3s whose retries do not count while it only waits for K3s's data.
 type waitingUnit struct {
-	host.Systemd
+	journal.Unit
 	here standby.Host
 }
 
 // Restarts reports a waiting unit as stopped.
 func (u waitingUnit) Restarts(ctx context.Context) (count int, active bool, err error) {
-	count, active, err = u.Systemd.Restarts(ctx)
+	count, active, err = u.Unit.Restarts(ctx)
 	return count, active && !u.here.WaitsForMarker(u.Name), err
 }

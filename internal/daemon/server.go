@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/journal"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/service/agent"
@@ -73,7 +74,7 @@ func openUnit(ctx context.Context, s settings.Settings, u host.Systemd) (restart
 	}
 	ctx, cancel := context.WithTimeout(ctx, unitTime)
 	defer cancel()
-	return u, u.Check(ctx)
+	return journal.Unit{Systemd: u}, u.Check(ctx)
 }
 
 // k3sUnit is a unit that knows how it starts K3s, and what K3s has logged.

@@ -2,10 +2,6 @@ package host
 
 import (
 	"context"
-	"fmt"
-	"os/exec"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 )
@@ -18,20 +14,6 @@ const (
 	// logTimeout keeps a slow journal from delaying the server's facts.
 	logTimeout = 2 * time.Second
 )
-
-// Log returns the newest lines that the unit has logged since a time, the oldest first.
-func (u Systemd) Log(ctx context.Context, since time.Time) (string, error) {
-	// Without --reverse, journalctl counts its lines forwards from --since.
-	out, err := exec.CommandContext(ctx, "journalctl", "--quiet", "--output=cat", "--reverse", "--lines=500",
-		"--unit="+u.Name, fmt.Sprintf("--since=@%d", since.Unix())).Output()
-	if err != nil {
-		return "", fmt.Errorf("host: read the log of %s: %w", u.Name, err)
-	}
-
-	lines := slices.Collect(strings.Lines(string(out)))
-	slices.Reverse(lines)
-	return strings.Join(lines, ""), nil
-}
 
 // joinErrorCache caches K3s's last error, because Facts runs several times a second.
 type joinErrorCache struct {

@@ -228,7 +228,7 @@ func TestTheLogOfAUnitHasItsNewestLines(t *testing.T) {
 	j.endFile()
 
 	for since, first := range map[time.Time]int{j.now.Add(-time.Hour): 101, j.at.Add(-9 * time.Second): 591} {
-		log, err := host.Systemd{Name: "k3s.service"}.Log(t.Context(), since)
+		log, err := Unit{host.Systemd{Name: "k3s.service"}}.Log(t.Context(), since)
 		if err != nil || !strings.HasPrefix(log, fmt.Sprintf("line %d\n", first)) || !strings.HasSuffix(log, "line 599\nline 600\n") {
 			t.Errorf("want the lines %d to 600, got %.30q … %q: %v", first, log, log[max(len(log)-30, 0):], err)
 		}

@@ -12,6 +12,7 @@ import (
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/base/text"
 	"suffrage/internal/host/container"
+	"suffrage/internal/host/journal"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/membership/host"
 )
@@ -56,7 +57,7 @@ func (m *localHost) watchK3s(ctx context.Context, unit string) *k3sWatch {
 	if started := w.readProcess(ctx); !started.IsZero() {
 		since = started
 	}
-	readLog := host.Systemd{Name: unit}.Log
+	readLog := journal.Unit{Systemd: host.Systemd{Name: unit}}.Log
 	if container.Inside() {
 		readLog = container.Here.Unit(host.Systemd{Name: unit}).Log
 	}
