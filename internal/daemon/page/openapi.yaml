@@ -125,7 +125,7 @@ components:
         repeated: {type: boolean, description: An earlier call has made this change.}
     Fleet:
       type: object
-      description: docs/reference/forms.md explains each key, also those of the nested objects.
+      description: docs/reference/schemas/definitions.json explains each key, also those of the nested objects.
       required: [version, at, age_seconds, host, leads, cluster_id, mode, health, quorum, hosts, links, decision, backups, operations, events]
       properties:
         version: {type: integer}
@@ -164,7 +164,7 @@ components:
         events: {type: array, items: {type: object}}
     Host:
       type: object
-      description: docs/reference/forms.md explains each key, also those of the nested objects.
+      description: docs/reference/schemas/definitions.json explains each key, also those of the nested objects.
       required: [version, at, age_seconds, host, role, mark, verdict, state, windows]
       properties:
         version: {type: integer}

@@ -1,5 +1,5 @@
 // Package view has the JSON types and the text output of the commands. Most are projections of
-// fleet.State. JSON keys are stable, and the comments of the fields become docs/reference/forms.md.
+// fleet.State. JSON keys are stable, and the comments of the fields go into docs/reference/schemas.
 package view
 
 import (
