@@ -6,7 +6,7 @@ import "slices"
 type guard struct {
 	// codes are the codes of its refusals. One function may serve several rows.
 	codes []Code
-	// condition says in words what the guard requires, for docs/reference/conditions.md.
+	// condition says in words what the guard requires, for internal/notes/conditions.md.
 	condition string
 	check     func(*assessment, change) []Refusal
 	when      when

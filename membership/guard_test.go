@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// TestGuardsPage compares docs/reference/conditions.md with the code. To rewrite the page:
+// TestGuardsPage compares internal/notes/conditions.md with the code. To rewrite the page:
 //
 //	go test ./membership -run TestGuardsPage -rewrite
 func TestGuardsPage(t *testing.T) {
@@ -26,13 +26,13 @@ func TestGuardsPage(t *testing.T) {
 	for _, n := range needs {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", n.condition, quoted(n.codes), letters(n.when))
 	}
-	if page(t, "reference/conditions.md") == b.String() {
+	if page(t, "../internal/notes/conditions.md") == b.String() {
 		return
 	}
 	if f := flag.Lookup("rewrite"); f == nil || f.Value.String() != "true" {
-		t.Fatalf("docs/reference/conditions.md is not what the code says; want\n%s", &b)
+		t.Fatalf("internal/notes/conditions.md is not what the code says; want\n%s", &b)
 	}
-	if err := os.WriteFile("../docs/reference/conditions.md", []byte(b.String()), 0o644); err != nil {
+	if err := os.WriteFile("../internal/notes/conditions.md", []byte(b.String()), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -64,7 +64,7 @@ no change is due.
 func quoted(codes []Code) string {
 	var out []string
 	for _, c := range codes {
-		out = append(out, fmt.Sprintf("[`%s`](refusals.md#%s)", c, c))
+		out = append(out, fmt.Sprintf("[`%s`](../../docs/reference/refusals.md#%s)", c, c))
 	}
 	return strings.Join(out, " ")
 }
