@@ -83,7 +83,7 @@ func needSameEtcd(a *assessment, h *Host, place vacancy) *Refusal {
 	return nil
 }
 
-// whyEtcdUnsafe says what is wrong with a version of etcd, or returns "". docs/reference/etcd.md#unsafe-versions
+// whyEtcdUnsafe says what is wrong with a version of etcd, or returns "". docs/2-install/requirements.md#unsafe-versions-of-etcd
 // lists the faults.
 func whyEtcdUnsafe(version string) string {
 	var major, minor, patch int

@@ -13,7 +13,7 @@ import (
 )
 
 // maxLag is how many entries a voter may be behind. Beyond it etcd sends the voter a whole snapshot
-// (docs/reference/etcd.md#snapshot-instead-of-log), and it does not back up the others.
+// (internal/notes/etcd.md#snapshot-instead-of-log), and it does not back up the others.
 const maxLag = 5000
 
 // guardVoters requires that every voter has started, answers, has caught up, and reports no error.

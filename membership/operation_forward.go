@@ -9,7 +9,7 @@ import (
 )
 
 // startTime is the timeout for the start of a new member's process. The host reports at once
-// whether it runs. Its etcd answers later (docs/reference/etcd.md#late-answers-of-a-new-member).
+// whether it runs. Its etcd answers later (internal/notes/etcd.md#late-answers-of-a-new-member).
 const startTime = 30 * time.Second
 
 // goForward returns the next act of an operation that goes on as planned.
@@ -157,7 +157,7 @@ func (m *stateMachine) promoteLearner() (*Act, []Refusal) {
 
 // checkCriticalLearner checks a learner whose vote the quorum will need, for instance beside one voter, or
 // beside three of which the outgoing one lags. It must meet the conditions for a voter before its
-// promotion. etcd promotes a frozen learner too (docs/reference/etcd.md#learner-readiness), and without its
+// promotion. etcd promotes a frozen learner too (internal/notes/etcd.md#learner-readiness), and without its
 // answer nothing could be undone.
 func (m *stateMachine) checkCriticalLearner() []Refusal {
 	all := len(m.inputs.View.Voters()) // the guards require that all of them answer

@@ -12,7 +12,7 @@ import (
 
 // maxLagVoting is how many entries a new voter may be behind the leader before the old one may
 // go. etcd itself promotes a learner that lacks up to a million entries
-// (docs/reference/etcd.md#learner-readiness).
+// (internal/notes/etcd.md#learner-readiness).
 const maxLagVoting = 1000
 
 // maxExtraVoterTime limits how long the cluster keeps its extra voter while the soak keeps

@@ -69,10 +69,10 @@ func anchors(page, marks string) (out []string) {
 	return out
 }
 
-// Each reference to docs/reference/etcd.md names one of its facts, and each fact is needed: a
+// Each reference to internal/notes/etcd.md names one of its facts, and each fact is needed: a
 // comment, a script or another page refers to it.
 func TestFactsOfEtcdAreCited(t *testing.T) {
-	facts, cited := anchors(contentOf(t, "../../docs/reference/etcd.md"), "###"), map[string]bool{}
+	facts, cited := anchors(contentOf(t, "../../internal/notes/etcd.md"), "###"), map[string]bool{}
 	citation := regexp.MustCompile(`(?:^|[^\w-])etcd\.md(?:#([\w-]+)| \d)`)
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		switch {
@@ -80,13 +80,13 @@ func TestFactsOfEtcdAreCited(t *testing.T) {
 			return err
 		case d.IsDir() && (strings.HasPrefix(d.Name(), ".") && d.Name() != ".." || path == "../../bin"):
 			return filepath.SkipDir
-		case !slices.Contains([]string{".go", ".md", ".txt"}, filepath.Ext(path)) || path == "../../docs/reference/etcd.md":
+		case !slices.Contains([]string{".go", ".md", ".txt"}, filepath.Ext(path)) || path == "../../internal/notes/etcd.md":
 			return nil
 		}
 		for _, m := range citation.FindAllStringSubmatch(contentOf(t, path), -1) {
 			cited[m[1]] = true
 			if !slices.Contains(facts, m[1]) {
-				t.Errorf("%s refers to %q, which is no fact of docs/reference/etcd.md", path, m[0])
+				t.Errorf("%s refers to %q, which is no fact of internal/notes/etcd.md", path, m[0])
 			}
 		}
 		return nil
@@ -96,7 +96,7 @@ func TestFactsOfEtcdAreCited(t *testing.T) {
 	}
 	for _, fact := range facts {
 		if !cited[fact] {
-			t.Errorf("nothing refers to docs/reference/etcd.md#%s", fact)
+			t.Errorf("nothing refers to internal/notes/etcd.md#%s", fact)
 		}
 	}
 }

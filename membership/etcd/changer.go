@@ -21,14 +21,14 @@ import (
 const minVoters = 3
 
 // replyMargin is the time that the last reply needs. It comes on top of etcd's own
-// timeout (docs/reference/etcd.md#request-timeout): a client that stops waiting earlier
+// timeout (internal/notes/etcd.md#request-timeout): a client that stops waiting earlier
 // reports failures of changes that are still made.
 const replyMargin = time.Second
 
 // Changer changes the membership. Before each change it observes the whole cluster on new connections. It
 // sends nothing if the change is already made, or if it rejects the change itself. It calls the leader on a
 // new connection: only the leader can hand over, and the member that gets the call judges whether a removal
-// is safe (docs/reference/etcd.md#who-judges-a-removal).
+// is safe (internal/notes/etcd.md#who-judges-a-removal).
 //
 // It never retries, and does not know the Lease. The caller checks the Lease right before each change.
 type Changer struct {
@@ -197,7 +197,7 @@ func findPeerURL(members []membership.Member, peerURL string) (isLearner, listed
 }
 
 // Promote gives a learner its vote. Every voter has to answer. The learner need not,
-// because a new member answers late (docs/reference/etcd.md#late-answers-of-a-new-member) and
+// because a new member answers late (internal/notes/etcd.md#late-answers-of-a-new-member) and
 // etcd knows how far it has come. So a learner that froze after it had caught up may
 // be promoted. Exception: a learner that becomes the second voter has to answer.
 // Without it nothing can be written any more, not even its removal.

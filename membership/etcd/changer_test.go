@@ -116,7 +116,7 @@ func testLostReplies(t *testing.T, r *rig, id string) {
 	if _, listed := findMember(r.now().Members, id); !listed {
 		t.Error("it was never asked for")
 	}
-	// etcd refuses this at first (docs/reference/etcd.md#new-connections), and the proxy would
+	// etcd refuses this at first (internal/notes/etcd.md#new-connections), and the proxy would
 	// lose that answer too.
 	time.Sleep(6 * time.Second)
 	done := make(chan struct{})
@@ -137,7 +137,7 @@ func testLostReplies(t *testing.T, r *rig, id string) {
 }
 
 // A newcomer that is added, removed and added again within a second gets the ID that
-// can never be used again (docs/reference/etcd.md#member-ids).
+// can never be used again (internal/notes/etcd.md#member-ids).
 func testSameSecond(t *testing.T, r *rig) {
 	r = r.in(t)
 	const peer = "http://127.0.0.1:3999"
@@ -157,7 +157,7 @@ func testSameSecond(t *testing.T, r *rig) {
 	r.calm("remove", func() error { return r.Remove(r.ctx, r.id(peer)) })
 }
 
-// etcd accepts a learner while a voter is frozen (docs/reference/etcd.md#silent-peers). Suffrage
+// etcd accepts a learner while a voter is frozen (internal/notes/etcd.md#silent-peers). Suffrage
 // does not.
 func testFrozenVoter(t *testing.T, r *rig) {
 	r = r.in(t)

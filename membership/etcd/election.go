@@ -30,7 +30,7 @@ const DefaultTTL = 20 * time.Second
 // is due when a third of the TTL is over. If it goes to the frozen voter, it takes
 // keepAlive and timeout until gRPC gives the connection up. If it goes to a follower
 // of a frozen leader, the follower holds it for etcd's request timeout, 5 s + 2·E
-// (docs/reference/etcd.md#request-timeout). After that the client tries again within a second.
+// (internal/notes/etcd.md#request-timeout). After that the client tries again within a second.
 func MinTTL(electionTimeout, timeout time.Duration) time.Duration {
 	silent := max(keepAlive+timeout, 5*time.Second+2*electionTimeout) + time.Second
 	return (silent*3/2 + time.Second - 1).Truncate(time.Second)

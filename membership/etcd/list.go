@@ -130,7 +130,7 @@ func (o *Observer) listMembers(ctx context.Context, open connections, ob *Observ
 
 // joiningTimeout is how much longer than the others a joining member's endpoint may take. Its
 // port accepts connections for seconds before it answers
-// (docs/reference/etcd.md#late-answers-of-a-new-member), so the full timeout would delay each step of a
+// (internal/notes/etcd.md#late-answers-of-a-new-member), so the full timeout would delay each step of a
 // swap. If that host runs another cluster instead, it never catches up and etcd refuses its promotion.
 const joiningTimeout = 100 * time.Millisecond
 

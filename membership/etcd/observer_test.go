@@ -107,7 +107,7 @@ func testFrozen(t *testing.T, c *membertest.Cluster, o *etcd.Observer) {
 	h3.Signal(syscall.SIGSTOP)
 	defer h3.Signal(syscall.SIGCONT)
 	see(t, o, "a recheck finds h3 silent", func(etcd.Observation) bool { return rechecks("h1", "h2") })
-	// Its kernel still accepts connections, so only an answer counts (docs/reference/etcd.md#silent-peers).
+	// Its kernel still accepts connections, so only an answer counts (internal/notes/etcd.md#silent-peers).
 	ob := see(t, o, "h3 alone silent", func(ob etcd.Observation) bool {
 		return respond(ob, "h1", "h2") && !named(ob, "h3").Responding
 	})
@@ -127,7 +127,7 @@ func testFrozen(t *testing.T, c *membertest.Cluster, o *etcd.Observer) {
 }
 
 // Two of three are gone. The third still names a leader for a while
-// (docs/reference/etcd.md#isolated-members), and nothing may be decided from that.
+// (internal/notes/etcd.md#isolated-members), and nothing may be decided from that.
 func testAlone(t *testing.T, c *membertest.Cluster) {
 	cfg := configOf(c)
 	cfg.Endpoints = cfg.Endpoints[:1]
@@ -149,7 +149,7 @@ func testLearner(t *testing.T, c *membertest.Cluster, o *etcd.Observer) {
 	see(t, o, "all back", func(ob etcd.Observation) bool { return respond(ob, "h1", "h2", "h3") })
 	cl, ctx := clientOf(t, c), patient(t)
 	h4 := c.Another()
-	for { // etcd refuses this at first (docs/reference/etcd.md#new-connections)
+	for { // etcd refuses this at first (internal/notes/etcd.md#new-connections)
 		_, err := cl.MemberAddAsLearner(ctx, []string{h4.Config.AdvertisePeer})
 		if err == nil {
 			break
@@ -178,12 +178,12 @@ func testLearner(t *testing.T, c *membertest.Cluster, o *etcd.Observer) {
 		t.Errorf("opinion %v, want %v", got, want)
 	}
 	if m := learner(ob); m.Opinion != nil || m.Error != "" {
-		t.Errorf("a learner does not serve the list (docs/reference/etcd.md#requests-to-a-learner), and that is no fault: %+v", m)
+		t.Errorf("a learner does not serve the list (internal/notes/etcd.md#requests-to-a-learner), and that is no fault: %+v", m)
 	}
 }
 
 // When the database is full, Status, reads and membership calls work and every write
-// fails (docs/reference/etcd.md#out-of-space). Both kinds of observation report the alarm.
+// fails (internal/notes/etcd.md#out-of-space). Both kinds of observation report the alarm.
 func TestNoSpace(t *testing.T) {
 	t.Parallel()
 	c := membertest.New(t, membertest.Options{Size: 1, Quota: 2 << 20})

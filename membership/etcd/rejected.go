@@ -19,10 +19,10 @@ var (
 	// Our own reasons, before anything was sent.
 
 	// ErrLeads: a leader that is removed stops without handing over, and the others
-	// have to elect a new one (docs/reference/etcd.md#removing-the-leader).
+	// have to elect a new one (internal/notes/etcd.md#removing-the-leader).
 	ErrLeads = errors.New("it leads etcd, so the leader must move first")
 	// ErrSilent: a voter that would remain did not answer on a new connection.
-	// etcd's own check notices a silent voter late or never (docs/reference/etcd.md#silent-peers).
+	// etcd's own check notices a silent voter late or never (internal/notes/etcd.md#silent-peers).
 	ErrSilent = errors.New("a voter that would remain does not answer")
 	// ErrTooFew: there would be fewer than three voters.
 	ErrTooFew = errors.New("fewer than 3 voters would be left")
@@ -35,7 +35,7 @@ var (
 	// ErrNotSent: no voter could be asked.
 	ErrNotSent = errors.New("it could not be sent")
 	// ErrSameSecond: the newcomer got the ID of a member that was removed within the
-	// same second, and that ID can never be used again (docs/reference/etcd.md#member-ids).
+	// same second, and that ID can never be used again (internal/notes/etcd.md#member-ids).
 	ErrSameSecond = errors.New("etcd gave the new member the same ID as the member that was just removed")
 )
 
@@ -79,7 +79,7 @@ var rejections = map[error]bool{
 	rpctypes.ErrMemberNotEnoughStarted: true,
 	rpctypes.ErrMemberLearnerNotReady:  true, // it catches up
 	rpctypes.ErrTooManyLearners:        false,
-	rpctypes.ErrUnhealthy:              true, // also right after another change (docs/reference/etcd.md#new-connections)
+	rpctypes.ErrUnhealthy:              true, // also right after another change (internal/notes/etcd.md#new-connections)
 	rpctypes.ErrNotLeader:              true, // leadership moved since we looked
 	rpctypes.ErrBadLeaderTransferee:    false,
 	errForLearners:                     false,

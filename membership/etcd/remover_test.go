@@ -171,7 +171,7 @@ func TestRemover(t *testing.T) {
 	refused("a clock that is ahead", with(func(a *Annotation) { a.At = a.At.Add(time.Hour) }), out.Name, "compare the clocks")
 	refused("it leads", with(func(a *Annotation) { a.Member, a.Name, a.Peer = leader.ID, leader.Name, peer(leader.Name) }), leader.Name, "it leads etcd")
 
-	// A voter that would remain is frozen (docs/reference/etcd.md#silent-peers).
+	// A voter that would remain is frozen (internal/notes/etcd.md#silent-peers).
 	r.member(other.Name).Signal(syscall.SIGSTOP)
 	refused("a frozen voter", with(func(*Annotation) {}), out.Name, "does not answer: "+other.Name)
 	r.member(other.Name).Signal(syscall.SIGCONT)

@@ -147,7 +147,7 @@ func countersWereReset(now, before map[string]probes.Histogram) bool {
 
 // lowerQuartile returns the bounds of the bucket with the median of the faster half. etcd measures that half
 // over an open connection, so it takes one round trip. The slower half uses a new connection each time, and
-// takes about three (docs/reference/etcd.md#round-trip-metric).
+// takes about three (internal/notes/etcd.md#round-trip-metric).
 func lowerQuartile(h probes.Histogram) (least, most fitness.Figure) {
 	for _, b := range h.Buckets {
 		if most = fitness.Figure(b.Le); b.Count >= (h.Count+3)/4 {

@@ -3,7 +3,7 @@
 // in virtual time, in one goroutine. maintenance_test.go adds control.Maintainer
 // and control.Rollouts.
 //
-// What the model takes from etcd (docs/reference/etcd.md): every change and every linearizable read needs a leader and a
+// What the model takes from etcd (internal/notes/etcd.md): every change and every linearizable read needs a leader and a
 // quorum; the strict check before a change is blind to a frozen or vanished
 // peer; a learner is promoted from 90 % of the leader's log on, frozen or not;
 // one learner at most; an ID depends on the second and is dead for ever once

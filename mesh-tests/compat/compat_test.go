@@ -73,7 +73,7 @@ func versionOf(t *testing.T, program string) string {
 	return string(m[1])
 }
 
-// unsafe reports whether docs/reference/etcd.md#unsafe-versions calls the version unsafe.
+// unsafe reports whether docs/2-install/requirements.md#unsafe-versions-of-etcd calls the version unsafe.
 func (r release) unsafe(t *testing.T) bool {
 	if r.series == "3.4" {
 		return true
@@ -105,7 +105,7 @@ func (r release) expect(t *testing.T, got observe.Report, want ...membership.Cod
 		}
 	}
 	if (unsafe > 0) != r.unsafe(t) {
-		t.Errorf("%s: %d refusals for an unsafe version; docs/reference/etcd.md#unsafe-versions says unsafe is %v", r.version, unsafe, r.unsafe(t))
+		t.Errorf("%s: %d refusals for an unsafe version; docs/2-install/requirements.md#unsafe-versions-of-etcd says unsafe is %v", r.version, unsafe, r.unsafe(t))
 	}
 	for _, c := range want {
 		if !rest[c] {

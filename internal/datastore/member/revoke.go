@@ -31,7 +31,7 @@ const revokeEvery = 500 * time.Millisecond
 var errRevoked = status.Error(codes.PermissionDenied, "this certificate is revoked, because its host was removed from the fleet")
 
 // revoker makes etcd refuse the hosts that the signed host list has removed. etcd checks its revocation list only
-// after a handshake (docs/reference/etcd.md#revoked-certificates), so the revoker also ends the connections that are open.
+// after a handshake (internal/notes/etcd.md#revoked-certificates), so the revoker also ends the connections that are open.
 type revoker struct {
 	hosts identity.Source
 	log   *slog.Logger

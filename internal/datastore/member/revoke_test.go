@@ -234,6 +234,6 @@ func TestEtcdConnectsToARevokedPeer(t *testing.T) {
 	select {
 	case <-asked:
 	case <-time.After(membertest.Patience):
-		t.Error("etcd checks the revocation list when it connects: docs/reference/etcd.md and requireNewCAIfAddressRevoked are outdated")
+		t.Error("etcd checks the revocation list when it connects: internal/notes/etcd.md and requireNewCAIfAddressRevoked are outdated")
 	}
 }

@@ -75,7 +75,7 @@ func TestStopsBeforeItEverJoined(t *testing.T) {
 }
 
 // The process of a removed member ends and says why. It ends again when it is
-// started on its old data (docs/reference/etcd.md#removed-members).
+// started on its old data (internal/notes/etcd.md#removed-members).
 func TestRemovedMemberSaysSo(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes long: make slow runs it")
@@ -97,7 +97,7 @@ func TestRemovedMemberSaysSo(t *testing.T) {
 	polltest.Until(t, membertest.Patience, "the removal", func() bool {
 		for _, m := range list.Members {
 			if m.Name == gone.Name {
-				// etcd refuses this at first (docs/reference/etcd.md#new-connections).
+				// etcd refuses this at first (internal/notes/etcd.md#new-connections).
 				_, err := cl.MemberRemove(ctx, m.ID)
 				// Not there: the answer before went with it.
 				return err == nil || errors.Is(err, rpctypes.ErrMemberNotFound)

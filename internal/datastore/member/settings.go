@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// etcdConfig are etcd's settings. docs/reference/etcd.md#settings-of-a-member says why each has its
+// etcdConfig are etcd's settings. internal/notes/etcd.md#settings-of-a-member says why each has its
 // value, and a test compares the two.
 func etcdConfig(c Config, core *logCore) (*embed.Config, error) {
 	e := embed.NewConfig()

@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/etcd/server/v3/features"
 )
 
-// TestSettingsPage compares the table of docs/reference/etcd.md with what etcd is started with.
+// TestSettingsPage compares the table of internal/notes/etcd.md with what etcd is started with.
 func TestSettingsPage(t *testing.T) {
 	c := DefaultConfig()
 	c.Name, c.DataDir = "h1", "/var/lib/suffrage/etcd"
@@ -24,7 +24,7 @@ func TestSettingsPage(t *testing.T) {
 	}
 	ours, etcds := settings(e), settings(embed.NewConfig())
 
-	text, err := os.ReadFile("../../../docs/reference/etcd.md")
+	text, err := os.ReadFile("../../../internal/notes/etcd.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func TestSettingsPage(t *testing.T) {
 			value = "[]"
 		}
 		if got, ok := ours[name]; !ok || got != value {
-			t.Errorf("docs/reference/etcd.md has %s %s, the code %q", name, value, got)
+			t.Errorf("internal/notes/etcd.md has %s %s, the code %q", name, value, got)
 		}
 	}
 	if len(documented) != strings.Count(table, "\n") {
@@ -46,7 +46,7 @@ func TestSettingsPage(t *testing.T) {
 	}
 	for name, value := range ours {
 		if value != etcds[name] && !documented[name] && name != "name" && name != "data-dir" && name != "initial-cluster" {
-			t.Errorf("docs/reference/etcd.md lacks %s: etcd has %s, the code %s", name, etcds[name], value)
+			t.Errorf("internal/notes/etcd.md lacks %s: etcd has %s, the code %s", name, etcds[name], value)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func noteNewHost(l *identity.List, h identity.RosterHost) {
 
 // requireNewCAIfAddressRevoked notes in the host list that the CA has to be replaced, if a host gets the address of a revoked
 // host. Nobody checks the revocation list when connecting to a server, so the old certificate could pose as the new host
-// (docs/reference/etcd.md#revoked-certificates).
+// (internal/notes/etcd.md#revoked-certificates).
 func requireNewCAIfAddressRevoked(l *identity.List, address netip.Addr) {
 	for _, r := range l.Revoked {
 		if r.Address == address {
