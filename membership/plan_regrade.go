@@ -195,7 +195,7 @@ func (a *assessment) planRequestedRegrade(q Request) wantedChange {
 			advice.Textf("upgrade Suffrage on %s%s", q.Regrade, a.in.offerSwap(q.Regrade, "IN")))
 	case s.Barred():
 		return refuse(owner(GradeNotProven, q.Regrade, q.Regrade+" is fenced, so it would not start again",
-			advice.Textf("%s (docs/reference/protocol.md#the-fence)", advice.Sudo("rm /var/lib/suffrage/fence.json").On(q.Regrade))))
+			advice.Textf("%s (docs/7-background/swap.md#the-fence)", advice.Sudo("rm /var/lib/suffrage/fence.json").On(q.Regrade))))
 	case s.Grade == fitness.EtcdOnly && !s.Stepped:
 		return reject(GradeNotFull, "K3s's own settings make "+q.Regrade+" etcd-only", advice.From(enableAPIServerAdvice(q.Regrade)))
 	case slices.Equal(a.in.Controllers, []string{q.Regrade}):

@@ -20,7 +20,7 @@ import (
 )
 
 // removeSuffix follows a host's name: /suffrage/hosts/<name>/remove. Keys and their fields are stable: see
-// docs/reference/protocol.md.
+// internal/notes/protocol.md.
 const removeSuffix = "/remove"
 
 // maxRefused bounds the reason in an annotation, in bytes.
