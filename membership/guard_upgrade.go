@@ -157,7 +157,8 @@ func (in Inputs) checkEtcdUpgrade(to Upgrade) (refusals []Refusal) {
 const etcdBefore36, k3sBeforeEtcd36 = "3.5.26", "v1.33.7+k3s3"
 
 // requiredPatches are the versions of etcd that have to run before the next minor version, oldest first. k3s brings
-// such an etcd, and the next minor version of K3s brings the next one of etcd. See docs/2-install/requirements.md#unsafe-versions-of-etcd.
+// such an etcd, and the next minor version of K3s brings the next one of etcd.
+// See docs/2-install/requirements.md#unsafe-versions-of-etcd.
 var requiredPatches = []struct{ etcd, k3s, why string }{
 	{etcdBefore36, k3sBeforeEtcd36, "if 3.6 follows, removed members can come back (etcd-io/etcd#20995)"},
 	{"3.6.11", "v1.36.2+k3s1", "etcd supports an upgrade to 3.7 only from 3.6.11 or later"},

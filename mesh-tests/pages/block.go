@@ -29,7 +29,7 @@ func All(t testing.TB) []string {
 	t.Helper()
 	out := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "mesh-tests/README.md", "mesh-tests/life/README.md",
 		"mesh-tests/traces/README.md", "mesh-tests/formats/README.md", "internal/README.md", "deploy/package/README.md",
-		"deploy/examples/three-plus-two/README.md"}
+		"deploy/examples/three-plus-two/README.md", "deploy/examples/playbook/README.md"}
 	for _, pattern := range []string{"docs/*.md", "docs/*/*.md", "internal/notes/*.md"} {
 		found, err := filepath.Glob(filepath.Join(top, pattern))
 		if err != nil || len(found) == 0 {

@@ -58,7 +58,6 @@ var byPage = map[string]string{
 	"docs/4-operate/shutdown.md":       "TestRealK3sRecipes",
 	"docs/4-operate/no-spare.md":       "TestRealK3sRecipes",
 	"docs/4-operate/notify.md":         "TestNotifyCommands",
-	"docs/2-install/playbook.md":       "TestPlaybookFleet",
 	"docs/2-install/k3s.md":            K3s,
 	"docs/2-install/uninstall.md":      K3s,
 	"docs/3-activate/status.md":        K3s,
@@ -69,6 +68,7 @@ var byPage = map[string]string{
 	"docs/2-install/docker.md":         "TestContainerVoter",
 	"docs/4-operate/settings.md":       "TestSettingsAreKeptOnce",
 
+	"deploy/examples/playbook/README.md":       "TestPlaybookFleet",
 	"deploy/examples/three-plus-two/README.md": Kubernetes,
 	"docs/reference/commands.md":               no + "it is the program's own --help, whose examples are parsed",
 }

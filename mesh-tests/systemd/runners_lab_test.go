@@ -13,7 +13,7 @@ import (
 	"suffrage/mesh-tests/pages"
 )
 
-const playbookPage = "docs/2-install/playbook.md"
+const playbookPage = "deploy/examples/playbook/README.md"
 
 // runners is the fleet that the playbook in testdata/runners manages: the servers l1 to l3 in Docker, and the native agent h1.
 type runners struct {

@@ -14,7 +14,7 @@ import (
 	"suffrage/mesh-tests/k3s"
 )
 
-// TestPlaybookFleet follows docs/2-install/playbook.md: it types each command, and applies each diff to the owner's playbook.
+// TestPlaybookFleet follows deploy/examples/playbook/README.md: it types each command, and applies each diff to the owner's playbook.
 // The playbook and Suffrage wait for each other's Lease, and a run after a swap keeps the roles.
 func TestPlaybookFleet(t *testing.T) {
 	if ranAlone(t) {

@@ -1,4 +1,4 @@
-# An owner's playbook that knows nothing of Suffrage. TestPlaybookFleet changes a copy as docs/2-install/playbook.md says.
+# An owner's playbook that knows nothing of Suffrage. TestPlaybookFleet changes a copy as deploy/examples/playbook/README.md says.
 - name: Begin
   hosts: h1
   gather_facts: false
