@@ -105,7 +105,8 @@ func (r release) expect(t *testing.T, got observe.Report, want ...membership.Cod
 		}
 	}
 	if (unsafe > 0) != r.unsafe(t) {
-		t.Errorf("%s: %d refusals for an unsafe version; docs/2-install/requirements.md#unsafe-versions-of-etcd says unsafe is %v", r.version, unsafe, r.unsafe(t))
+		t.Errorf("%s: %d refusals for an unsafe version; docs/2-install/requirements.md#unsafe-versions-of-etcd says unsafe is %v",
+			r.version, unsafe, r.unsafe(t))
 	}
 	for _, c := range want {
 		if !rest[c] {
