@@ -56,9 +56,10 @@ type Caution struct {
 	IsPassing bool
 	// Text is the whole warning. Some have no other part.
 	Text advice.Text
-
-	note          NoteCode // the code of its Note
-	isConsequence bool     // it only follows from a voter that is off
+	// NoteCode is the code of its Note, or empty.
+	NoteCode NoteCode
+	// IsConsequence is set if it only follows from a voter that is off.
+	IsConsequence bool
 }
 
 // The codes of Cautions that no Note has, and that views tell apart.
@@ -161,7 +162,7 @@ func (a *assessment) warnZone(warning string) Caution {
 // addCautions adds warnings. With a code, each gets a Note. The lists for JSON are completed by SetCautions.
 func (d *Decision) addCautions(note NoteCode, cautions ...Caution) {
 	for _, c := range cautions {
-		c.note = note
+		c.NoteCode = note
 		d.Cautions = append(d.Cautions, c)
 	}
 }
@@ -172,10 +173,10 @@ func (d *Decision) SetCautions(cautions []Caution) {
 	for _, c := range cautions {
 		plain := c.Text.Plain()
 		d.Warnings = append(d.Warnings, plain)
-		if c.note != "" || c.Text.Has() {
-			d.Notes = append(d.Notes, Note{c.note, c.Text})
+		if c.NoteCode != "" || c.Text.Has() {
+			d.Notes = append(d.Notes, Note{c.NoteCode, c.Text})
 		}
-		if c.isConsequence {
+		if c.IsConsequence {
 			d.Consequences = append(d.Consequences, plain)
 		}
 	}
@@ -191,19 +192,19 @@ func (d *Decision) RestoreCautions() {
 	d.Cautions = each(d.Warnings, func(warning string) Caution {
 		c := wholeCaution("", warning)
 		if n := lists.Find(d.Notes, func(n Note) bool { return n.Advice.Plain() == warning }); n != nil {
-			c.Code, c.note, c.Text = n.Code, n.Code, n.Advice
+			c.Code, c.NoteCode, c.Text = n.Code, n.Code, n.Advice
 		}
-		c.isConsequence = slices.Contains(d.Consequences, warning)
+		c.IsConsequence = slices.Contains(d.Consequences, warning)
 		return c
 	})
 }
 
 // OwnCautions returns the warnings without those that only follow from a voter that is off.
 func (d Decision) OwnCautions() []Caution {
-	return only(slices.Clone(d.Cautions), func(c Caution) bool { return !c.isConsequence })
+	return only(slices.Clone(d.Cautions), func(c Caution) bool { return !c.IsConsequence })
 }
 
 // hasNote reports whether one of the Notes has a code.
 func (d Decision) hasNote(code NoteCode) bool {
-	return slices.ContainsFunc(d.Cautions, func(c Caution) bool { return c.note == code })
+	return slices.ContainsFunc(d.Cautions, func(c Caution) bool { return c.NoteCode == code })
 }

@@ -100,7 +100,7 @@ func (a *assessment) adviseKeepingAwake(d *Decision) {
 	sleeps := func(v string) bool {
 		return slices.Contains(leaving, v) && (len(leaving) > 1 || len(a.hosts[v].Absences) > 1)
 	}
-	d.addCautions("", Caution{Text: warning, isConsequence: !slices.ContainsFunc(away, sleeps)})
+	d.addCautions("", Caution{Text: warning, IsConsequence: !slices.ContainsFunc(away, sleeps)})
 }
 
 // destinationOfOpenSwap returns where an open swap and those after it lead, or nil.

@@ -51,8 +51,8 @@ func (l *moveLog) hold(p *Period, m *timeline.Moment, from time.Time) {
 
 	// A swap adds a voter before it removes one. Both are one move.
 	move := voteMove{l.changed, lists.Without(l.settled, m.Voters), lists.Without(m.Voters, l.settled)}
-	hasGrown := move.in != nil && m.Operation == ""
-	if move.out != nil || hasGrown {
+	hasGrown := len(move.in) > 0 && m.Operation == ""
+	if len(move.out) > 0 || hasGrown {
 		l.votes = append(l.votes[max(0, len(l.votes)+1-maxMoves):], move)
 		l.settled = m.Voters
 	}
