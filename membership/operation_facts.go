@@ -50,16 +50,16 @@ type undoStage struct {
 	hostEvent
 }
 
-// levelRole says whose level an operation keeps.
+// levelRole says whose level an operation keeps. It begins the name of the figures.
 type levelRole string
 
 const (
-	incomingLevel levelRole = "incoming"
-	outgoingLevel levelRole = "outgoing"
+	incomingLevel levelRole = "incoming_"
+	outgoingLevel levelRole = "outgoing_"
 	// setbackLevel is that of an outgoing voter whose own swap was a setback.
-	setbackLevel levelRole = "setback"
+	setbackLevel levelRole = "setback_"
 	// undoneLevel is that of a new voter whose swap was undone while it had the trouble of the old one.
-	undoneLevel levelRole = "undone"
+	undoneLevel levelRole = "undone_"
 )
 
 // keptLevel is a level in its signal's own unit.
@@ -71,6 +71,30 @@ type keptLevel struct {
 
 // factPrefix begins the name of each figure that stores a fact.
 const factPrefix = "goal_"
+
+// The rest of those names. A signal follows factTolerates, and a stage follows factUndo.
+const (
+	factVoter             = "voter"
+	factBeside            = "beside"
+	factGain              = "gain"
+	factPartial           = "partial"
+	factBest              = "best"
+	factAcceptedMemory    = "accepted_memory"
+	factPermitted         = "permitted"
+	factRanActive         = "ran_active"
+	factPredictedTime     = "predicted_time"
+	factFsyncBefore       = "fsync_before"
+	factFsyncAfter        = "fsync_after"
+	factWriteBefore       = "write_before"
+	factWritePromised     = "write_promised"
+	factWriteDestination  = "write_destination"
+	factWriteSince        = "write_since"
+	factStoredBy          = "stored_by"
+	factFailedBeforeFence = "failed_before_fence"
+	factMissedCheck       = "missed_check"
+	factTolerates         = "tolerates_"
+	factUndo              = "undo_"
+)
 
 // facts returns the operation's facts.
 func (o Operation) facts() (f facts) {
@@ -116,48 +140,48 @@ func (f facts) figures() (out []Datum) {
 	}
 
 	for _, host := range f.goal.Voters {
-		mark("voter", host, time.Time{})
+		mark(factVoter, host, time.Time{})
 	}
 	for _, host := range f.goal.Beside {
-		mark("beside", host, time.Time{})
+		mark(factBeside, host, time.Time{})
 	}
 	for _, s := range f.goal.Tolerated {
-		mark("tolerates_"+string(s), "", time.Time{})
+		mark(factTolerates+string(s), "", time.Time{})
 	}
-	markIf(f.goal.Gain, "gain", "")
-	markIf(f.goal.Partial, "partial", "")
-	markIf(f.goal.Best, "best", "")
+	markIf(f.goal.Gain, factGain, "")
+	markIf(f.goal.Partial, factPartial, "")
+	markIf(f.goal.Best, factBest, "")
 	for _, host := range f.acceptedMemory {
-		mark("accepted_memory", host, time.Time{})
+		mark(factAcceptedMemory, host, time.Time{})
 	}
-	markIf(f.permitted, "permitted", "")
-	markIf(f.ranActive, "ran_active", "")
+	markIf(f.permitted, factPermitted, "")
+	markIf(f.ranActive, factRanActive, "")
 
-	seconds("predicted_time", f.predicted)
+	seconds(factPredictedTime, f.predicted)
 	if f.fsyncBefore != nil {
-		value("fsync_before", *f.fsyncBefore, "s")
+		value(factFsyncBefore, *f.fsyncBefore, "s")
 	}
-	seconds("write_before", f.writes.Before)
-	seconds("write_promised", f.writes.Promised)
-	seconds("write_destination", f.writes.AtDestination)
+	seconds(factWriteBefore, f.writes.Before)
+	seconds(factWritePromised, f.writes.Promised)
+	seconds(factWriteDestination, f.writes.AtDestination)
 	for _, l := range f.levels {
-		name := string(l.role) + "_" + string(l.signal)
+		name := string(l.role) + string(l.signal)
 		value(name+"_usual", l.usual, l.signal.Unit())
 		value(name+"_tail", l.tail, l.signal.Unit())
 	}
 
-	markIf(f.storedBy != "", "stored_by", f.storedBy)
-	markIf(f.failedBeforeFence != "", "failed_before_fence", f.failedBeforeFence)
+	markIf(f.storedBy != "", factStoredBy, f.storedBy)
+	markIf(f.failedBeforeFence != "", factFailedBeforeFence, f.failedBeforeFence)
 	if miss := f.missedCheck; miss != nil {
-		mark("missed_check", miss.host, miss.at)
+		mark(factMissedCheck, miss.host, miss.at)
 	}
 	for _, stage := range f.undo {
-		mark("undo_"+stage.name, stage.host, stage.at)
+		mark(factUndo+stage.name, stage.host, stage.at)
 	}
 	if f.fsyncAfter != nil {
-		value("fsync_after", *f.fsyncAfter, "s")
+		value(factFsyncAfter, *f.fsyncAfter, "s")
 	}
-	seconds("write_since", f.writes.Since)
+	seconds(factWriteSince, f.writes.Since)
 	return out
 }
 
@@ -168,41 +192,41 @@ func (f *facts) read(d Datum) bool {
 		return false
 	}
 	switch name {
-	case "voter":
+	case factVoter:
 		f.goal.Voters = append(f.goal.Voters, d.Peer)
-	case "beside":
+	case factBeside:
 		f.goal.Beside = append(f.goal.Beside, d.Peer)
-	case "gain":
+	case factGain:
 		f.goal.Gain = true
-	case "partial":
+	case factPartial:
 		f.goal.Partial = true
-	case "best":
+	case factBest:
 		f.goal.Best = true
-	case "accepted_memory":
+	case factAcceptedMemory:
 		f.acceptedMemory = append(f.acceptedMemory, d.Peer)
-	case "permitted":
+	case factPermitted:
 		f.permitted = true
-	case "ran_active":
+	case factRanActive:
 		f.ranActive = true
-	case "predicted_time":
+	case factPredictedTime:
 		f.predicted = d.Value
-	case "fsync_before":
+	case factFsyncBefore:
 		f.fsyncBefore = new(d.Value)
-	case "fsync_after":
+	case factFsyncAfter:
 		f.fsyncAfter = new(d.Value)
-	case "write_before":
+	case factWriteBefore:
 		f.writes.Before = d.Value
-	case "write_promised":
+	case factWritePromised:
 		f.writes.Promised = d.Value
-	case "write_destination":
+	case factWriteDestination:
 		f.writes.AtDestination = d.Value
-	case "write_since":
+	case factWriteSince:
 		f.writes.Since = d.Value
-	case "stored_by":
+	case factStoredBy:
 		f.storedBy = d.Peer
-	case "failed_before_fence":
+	case factFailedBeforeFence:
 		f.failedBeforeFence = d.Peer
-	case "missed_check":
+	case factMissedCheck:
 		f.missedCheck = &hostEvent{d.Peer, d.Since}
 	default:
 		return f.readCompound(name, d)
@@ -212,10 +236,11 @@ func (f *facts) read(d Datum) bool {
 
 // readCompound is read for the names that contain a signal or a stage.
 func (f *facts) readCompound(name string, d Datum) bool {
-	switch kind, rest, _ := strings.Cut(name, "_"); levelRole(kind) {
-	case "tolerates":
+	cut := strings.Index(name, "_") + 1
+	switch kind, rest := name[:cut], name[cut:]; levelRole(kind) {
+	case factTolerates:
 		f.goal.Tolerated = append(f.goal.Tolerated, fitness.Signal(rest))
-	case "undo":
+	case factUndo:
 		f.undo = append(f.undo, undoStage{rest, hostEvent{d.Peer, d.Since}})
 	case incomingLevel, outgoingLevel, setbackLevel, undoneLevel:
 		if signal, isUsual := strings.CutSuffix(rest, "_usual"); isUsual {
