@@ -12,12 +12,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/internal/daemon/page/pagetest"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/show/view"
+	"suffrage/membership/timeline"
 )
 
 // shippedSchemas compiles the schemas. Tests change the working directory, so it finds them at the start.
@@ -163,6 +167,31 @@ func TestSettingsFitTheirSchema(t *testing.T) {
 		}
 		if err := validateJSON(data, "suffrage.yaml"); (err == nil) != isValid {
 			t.Errorf("%.40s: want valid %v, got %v", file, isValid, err)
+		}
+	}
+}
+
+func TestModelFleetsFitTheirSchemas(t *testing.T) {
+	now := time.Date(2026, 3, 3, 12, 0, 0, 0, time.UTC)
+	for name, model := range pagetest.States {
+		l := model.Look(now)
+		outputs := map[string][]byte{
+			"api-fleet": []byte(serveState(t, l, "/v1/fleet")), "api-host": []byte(serveState(t, l, "/v1/hosts/h1")),
+		}
+		for schema, value := range map[string]any{
+			"inputs": l.Inputs, "plan": l.Decision, "timeline": timeline.MomentOf(l.Inputs, l.Decision),
+			"status": view.NewStatus(settings.Default(), l),
+		} {
+			data, err := json.Marshal(value)
+			if err != nil {
+				t.Fatal(err)
+			}
+			outputs[schema] = data
+		}
+		for schema, data := range outputs {
+			if err := validateJSON(data, schema); err != nil {
+				t.Errorf("%s, %s: %v", name, schema, err)
+			}
 		}
 	}
 }
