@@ -69,12 +69,13 @@ func TestSettingsAreKeptOnce(t *testing.T) {
 	h4.run("test", "!", "-e", rebootRule)
 	shows(h1, "suffrage status", "h4", "member.quota is 1GiB on h1, h3, h4; 768MiB on h2", "restart pending on h1, h2, h3 for member.quota\n", "h2, h3 cannot hold the virtual IP of h1")
 
-	typed(h1, "suffrage config set controller.limits.wal_fsync 50ms member.heartbeat 70ms")
-	pending := shows(h1, "suffrage status", "restart pending on h4 for member.heartbeat;")
+	// A controller that restarts for the new host may get the new settings before the rollout.
 	before := map[string]string{}
 	for name, m := range f.hosts {
 		before[name] = m.show(controllerUnit, "MainPID")
 	}
+	typed(h1, "suffrage config set controller.limits.wal_fsync 50ms member.heartbeat 70ms")
+	pending := shows(h1, "suffrage status", "restart pending on h4 for member.heartbeat;")
 	typed(h1, hint(t, pending, `suffrage rollout restart`)+" --soak 1s --for 2m --yes")
 	for name, m := range f.hosts {
 		eventually(t, "the controller of "+name+" has restarted", func() bool { return m.show(controllerUnit, "MainPID") != before[name] })
