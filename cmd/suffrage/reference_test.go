@@ -54,7 +54,7 @@ All commands have these flags:
 	}
 	for _, c := range all {
 		fmt.Fprintf(&b, "\n## %s\n\n%s", c.CommandPath(), fence(longHelp(c)))
-		if !c.HasSubCommands() {
+		if !c.HasAvailableSubCommands() {
 			fmt.Fprintf(&b, "\n%s", fence(c.UseLine()+"\n\n"+localFlagUsages(c)))
 		}
 		fmt.Fprintf(&b, "\nExample:\n\n%s", fence(unindent(c.Example)))
