@@ -15,12 +15,18 @@ import (
 var changeLabels = []string{"out", "in", "regrade", "to"}
 
 var (
-	roleDesc         = newDesc("host_role", "1 for the role of the host: leader (of etcd), voter, learner or standby; 0 for the others.", "host", "role")
-	voterUpDesc      = newDesc("voter_up", "1 if the voter answered a request that needs a quorum. 0: read its etcd's log, and check the path to it.", "host")
-	targetDesc       = newDesc("target", "The number of voters to keep. If it differs from suffrage_voters, run suffrage target.")
-	modeDesc         = newDesc("mode", "1 for the mode: dry-run, lead or active; 0 for the others. Absent while etcd cannot be read, like suffrage_target and suffrage_paused.", "mode")
-	pausedDesc       = newDesc("paused", "1 while Suffrage is paused and starts nothing new. suffrage resume ends that.")
-	planDesc         = newDesc("plan_age_seconds", "How long the plan has been the same; absent without a plan. out loses its vote, and in gets one. regrade is a host that would become etcd-only or full, and to says which. If it is old in mode active, run suffrage status.", changeLabels...)
+	roleDesc = newDesc("host_role",
+		"1 for the role of the host: leader (of etcd), voter, learner or standby; 0 for the others.", "host", "role")
+	voterUpDesc = newDesc("voter_up",
+		"1 if the voter answered a request that needs a quorum. 0: read its etcd's log, and check the path to it.", "host")
+	targetDesc = newDesc("target", "The number of voters to keep. If it differs from suffrage_voters, run suffrage target.")
+	modeDesc   = newDesc("mode", "1 for the mode: dry-run, lead or active; 0 for the others. "+
+		"Absent while etcd cannot be read, like suffrage_target and suffrage_paused.", "mode")
+	pausedDesc = newDesc("paused", "1 while Suffrage is paused and starts nothing new. suffrage resume ends that.")
+	planDesc   = newDesc("plan_age_seconds",
+		"How long the plan has been the same; absent without a plan. out loses its vote, and in gets one. "+
+			"regrade is a host that would become etcd-only or full, and to says which. "+
+			"If it is old in mode active, run suffrage status.", changeLabels...)
 	openDesc         = newDesc("operation_open", "1 while an operation is open.")
 	openAgeDesc      = newDesc("operation_age_seconds", "Age of the open operation; absent without one. Above controller.stall_time, run suffrage operations show.", changeLabels...)
 	stepDesc         = newDesc("operation_step", "1 for the step of the open operation, 0 for the others; turn-back while it is undone. If it is the same for long, run suffrage operations show.", "step")

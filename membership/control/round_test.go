@@ -32,7 +32,8 @@ suffrage_leading 1
 # HELP suffrage_operation_open 1 while an operation is open.
 # TYPE suffrage_operation_open gauge
 suffrage_operation_open 0
-# HELP suffrage_plan_age_seconds How long the plan has been the same; absent without a plan. out loses its vote, and in gets one. regrade is a host that would become etcd-only or full, and to says which. If it is old in mode active, run suffrage status.
+# HELP suffrage_plan_age_seconds How long the plan has been the same; absent without a plan. out loses its vote, and in gets one. ` +
+			`regrade is a host that would become etcd-only or full, and to says which. If it is old in mode active, run suffrage status.
 # TYPE suffrage_plan_age_seconds gauge
 suffrage_plan_age_seconds{in="h4",out="h3",regrade="",to=""} 27
 # HELP suffrage_rtt_limit_seconds The voters' limit for suffrage_rtt_p99_seconds: a tenth of the election timeout.
