@@ -45,12 +45,12 @@ type config struct {
 // six hours: promtool's tests look at the times, this one at whether what the rules ask
 // for is there and means what they say.
 var shorter = map[string]string{
-	`(?m)^( +for:) .*$`:                                "$1 1s",
-	`(suffrage_refusal_age_seconds\)) > 6 \* 3600`:     "$1 > 1",
-	`(suffrage_plan_age_seconds\)) > 900`:              "$1 > 1",
-	`(suffrage_operation_age_seconds\)) > 1800`:        "$1 > 1",
-	`(suffrage_lasting_changes_total\[1h\]\)\)) > 30`:  "$1 > 2",
-	`(suffrage_last_round_timestamp_seconds) > 300`:    "$1 > 5", // a round with an agent that does not answer takes two
+	`(?m)^( +for:) .*$`:                               "$1 1s",
+	`(suffrage_refusal_age_seconds\)) > 6 \* 3600`:    "$1 > 1",
+	`(suffrage_plan_age_seconds\)) > 900`:             "$1 > 1",
+	`(suffrage_operation_age_seconds\)) > 1800`:       "$1 > 1",
+	`(suffrage_lasting_changes_total\[1h\]\)\)) > 30`: "$1 > 2",
+	`(suffrage_last_round_timestamp_seconds) > 300`:   "$1 > 5", // a round with an agent that does not answer takes two
 }
 
 func deployedConfig(t *testing.T) (c config) {
