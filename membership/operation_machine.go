@@ -323,6 +323,9 @@ func (m *stateMachine) nextAct() (*Act, []Refusal) {
 	if m.op.Change().Regrades() {
 		return m.nextRegradeAct()
 	}
+	if isNewCleanUp := m.op.Dead && m.op.OutMember == "" && m.op.stepBegan("clean-up").IsZero(); isNewCleanUp && m.inputs.isWindingDown() {
+		return m.finishStopped(m.inputs.reasonNotToBegin()) // there is nothing to undo
+	}
 	if m.isOutgoingRemoved() {
 		m.op.TurnedBack = "" // it was being undone, but the removal happened
 		return m.cleanUp()

@@ -33,3 +33,12 @@ func TestPermittedOperationBeginsInDryRun(t *testing.T) {
 		t.Errorf("want it to go on:\n%s", d)
 	}
 }
+
+// Dry-run stops no K3s, also if the mode changes right after the clean-up of a returned server was stored.
+func TestCleanUpDoesNotBeginInDryRun(t *testing.T) {
+	for mode, want := range map[string]Verb{Active: Retire, DryRun: Finish} {
+		if d := Decide(script(t, "clearing h5", "returned h5", "mode "+mode).inputs()); d.Step == nil || d.Step.Verb != want {
+			t.Errorf("in mode %s, want %s:\n%s", mode, want, d)
+		}
+	}
+}
