@@ -90,12 +90,9 @@ type Scope struct {
 	Cores int
 }
 
-// firstRelease is the oldest release that a life can run. It lacks some commands, and cannot begin with five voters.
-const firstRelease = "5d503ab9"
-
 // allows reports whether the program under test can take a kind of step.
 func (s Scope) allows(k *kind) bool {
-	return !(k.is(labOnly|unreleased) && s.Release != "") && !(k.is(recent) && s.Release == firstRelease)
+	return s.Release == "" || !k.is(labOnly|unreleased)
 }
 
 // mostHosts returns the size of the largest fleet that fits the cores. Four hosts are the least that allow a swap.
@@ -142,7 +139,7 @@ func (d *drawing) fleet() Fleet {
 	f := Fleet{Voters: pick(d.rand, []int{3, 3, 3, 5}), Mode: pick(d.rand, []string{"dry-run", "active"})}
 	f.Setup = slices.MinFunc(names, func(a, b string) int { return d.tried.setups[a] - d.tried.setups[b] })
 	most := d.scope.mostHosts(f)
-	if f.Voters > most || d.scope.Release == firstRelease {
+	if f.Voters > most {
 		f.Voters = 3
 	}
 	f.Standbys = min(pick(d.rand, []int{0, 1, 1, 2}), most-f.Voters)

@@ -34,7 +34,6 @@ const (
 	switchesOff                   // its host stays off after it
 	scheduled                     // the drawing places it by a rule, and not at random
 	labOnly                       // it needs the lab program's clock or its scripted samples
-	recent                        // firstRelease lacks its command
 	unreleased                    // every release lacks what it tests
 	neverDrawn                    // it ends or founds a fleet, so only a written plan has it
 	keepsRoles                    // no vote may move in it
@@ -50,10 +49,10 @@ func init() {
 		{usage: "pause", commands: "pause, resume", traits: beside | whileAway, run: (*life).pause},
 		{usage: "mark eligible|ineligible|pin|unpin|witness|unwitness HOST", traits: beside | whileAway, run: (*life).mark,
 			commands: "host eligible, host ineligible, host pin, host unpin, host witness, host unwitness"},
-		{usage: "api eligible|ineligible|pin|unpin HOST", traits: whileAway | recent, only: native, run: (*life).markByAPI},
+		{usage: "api eligible|ineligible|pin|unpin HOST", traits: whileAway, only: native, run: (*life).markByAPI},
 		{usage: "lead VOTER", commands: "lead", traits: beside, run: (*life).lead},
 		{usage: "swap VOTER STANDBY", commands: "swap", reports: 6, traits: major, run: (*life).swap},
-		{usage: "retry VOTER STANDBY", commands: "operations retry", reports: 6, traits: major | recent, run: (*life).retry},
+		{usage: "retry VOTER STANDBY", commands: "operations retry", reports: 6, traits: major, run: (*life).retry},
 		{usage: "undo VOTER STANDBY dry-run|active", commands: "operations undo", traits: major | unreleased, run: (*life).undo},
 		{usage: "grow", commands: "target", reports: 6, traits: major, run: (*life).grow,
 			needs:  func(m model) bool { return m.voters == 3 && m.standbys >= 2 },
@@ -67,7 +66,7 @@ func init() {
 		{usage: "pause-rollout", commands: "pause, resume", traits: unreleased, run: (*life).pauseRollout},
 		{usage: "client", commands: "client add, client remove", only: ownEtcd, run: (*life).addAndRemoveClient},
 		{usage: "regrade VOTER", commands: "regrade", reports: 3, traits: major, only: embedded, run: (*life).regrade},
-		{usage: "import-s3 VOTER", commands: "snapshot import-s3", traits: recent, only: embedded, run: (*life).importS3},
+		{usage: "import-s3 VOTER", commands: "snapshot import-s3", only: embedded, run: (*life).importS3},
 		{usage: "adopt", commands: "cluster adopt, cluster release", traits: outage, only: realK3s, run: (*life).adoptAndRelease},
 		{usage: "readdress HOST", commands: "cluster readdress", reports: 2, traits: major | alone, only: native, run: (*life).readdress},
 		{usage: "defrag", commands: "db defrag", reports: 4, run: (*life).defrag},
@@ -84,7 +83,7 @@ func init() {
 		{usage: "copy-ca", commands: "authority copies", traits: beside, run: (*life).copyCA},
 		{usage: "remove-dead VOTER", commands: "remove-dead", reports: 3, traits: major | alone, run: (*life).removeDead},
 		{usage: "replace VOTER returns|reinstalled", commands: "host replace", reports: 5, traits: major | alone, run: (*life).replace},
-		{usage: "replace-holder", commands: "host replace", traits: major | alone | recent, run: (*life).replaceHolder},
+		{usage: "replace-holder", commands: "host replace", traits: major | alone, run: (*life).replaceHolder},
 		{usage: "reset-ca", commands: "authority reset", reports: 2, traits: major | alone | outage, run: (*life).resetCA},
 		{usage: "reset VOTER return|return-unseen|reinstalled", commands: "cluster reset", reports: 4, traits: major | alone | outage, run: (*life).reset,
 			effect: func(m *model, args []string) {
