@@ -82,7 +82,7 @@ const (
 var byCommand = map[string]string{
 	"make demo":         Stage,
 	"make test":         Stage,
-	"make bench":        Stage,
+	"make bench":        no + "it only prints figures",
 	"make package-test": Stage,
 	"make ansible-test": Stage,
 	"make release":      Packages,
@@ -103,7 +103,7 @@ var byCommand = map[string]string{
 	"make mesh RUN=TestSlowLink":                  "TestSlowLink",
 	"systemctl enable --now suffrage-address":     "TestSandbox",
 	"K3S_BIN=/usr/local/bin/k3s make k3s-test":    no + "there is no K3s here",
-	"make bench-swap":                             Stage,
+	"make bench-swap":                             no + "it only prints figures",
 	"make bench-writes":                           Stage,
 	"make life CLOCK= PLAN=mesh-tests/life/plans/gate/slow-voter.life":                    "TestLife",
 	"make life SEED=42 LIVES=2 STEPS=8":                                                   "TestLife",
