@@ -3,6 +3,7 @@ package prometheus
 import (
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -34,21 +35,13 @@ var controllers = []string{"h1", "h2"}
 func startAnnotatedFleet(t *testing.T, prepare func(*fleet)) *annotatedFleet {
 	t.Helper()
 	folder, _, lab := programs(t)
-	const account = "system:serviceaccount:suffrage:suffrage"
-	c := &cluster{Server: kubetest.New(t, account)}
-	c.admin = c.Kubeconfig(t, kubetest.Admin)
-	c.kubectl(t, "apply", "-k", "../../deploy/kubernetes")
-	for _, h := range hosts {
-		c.Create(t, "/api/v1/nodes", `{"metadata":{"name":"`+h+`"}}`)
-	}
-
 	dir := t.TempDir()
 	script, err := scripted.Create(dir, scripted.Script{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv(scripted.Variable, script.Path)
-	f := &annotatedFleet{fleet: &fleet{dir: filepath.Join(dir, "fleet"), program: lab}, cluster: c, script: script}
+	f := &annotatedFleet{fleet: &fleet{dir: filepath.Join(dir, "fleet"), program: lab}, script: script}
 	run(t, filepath.Join(dir, "log"), lab, "demo", "--until", "stopped", "--mode", "dry-run", "--slow", "h3=0s", "--period", "100ms",
 		"--dir", f.dir)
 	targets := f.targets(t)
@@ -58,6 +51,15 @@ func startAnnotatedFleet(t *testing.T, prepare func(*fleet)) *annotatedFleet {
 	targets["suffrage-address"] = []target{{madeUp(t, ""), "h1", attic}} // there is no virtual IP
 	f.prometheus = startServer(t, folder, targets)
 	holds(t, f.prometheus, "a controller leads", `suffrage_voters{fleet="`+attic+`"} == 3`)
+
+	const account = "system:serviceaccount:suffrage:suffrage"
+	c := &cluster{Server: f.startAPIServer(t, account)}
+	f.cluster = c
+	c.admin = c.Kubeconfig(t, kubetest.Admin)
+	c.kubectl(t, "apply", "-k", "../../deploy/kubernetes")
+	for _, h := range hosts {
+		c.Create(t, "/api/v1/nodes", `{"metadata":{"name":"`+h+`"}}`)
+	}
 
 	prepare(f.fleet)
 	kubeconfig := c.Kubeconfig(t, account)
@@ -69,6 +71,15 @@ func startAnnotatedFleet(t *testing.T, prepare func(*fleet)) *annotatedFleet {
 	}
 	f.restartControllers(t)
 	return f
+}
+
+// startAPIServer starts one on the fleet's own etcd, because the Lease has to be there. It uses h1, which keeps its vote.
+func (f *fleet) startAPIServer(t *testing.T, user string) *kubetest.Server {
+	t.Helper()
+	endpoint, dir := f.client(t).Endpoints()[0], filepath.Join(f.dir, "h1")
+	below := kubetest.Below{Endpoints: []string{endpoint},
+		CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, "host.crt"), Key: filepath.Join(dir, "host.key")}
+	return kubetest.Over(t, netip.MustParseAddrPort(strings.TrimPrefix(endpoint, "https://")).Addr(), below, user)
 }
 
 // restartControllers returns when a new process leads, and Prometheus has its first round.
