@@ -200,8 +200,12 @@ func (a *assessment) checkMayLoseVote(out string) *Refusal {
 		if mark.Pinned.Reason != "" {
 			reason = " (" + mark.Pinned.Reason + ")"
 		}
+		purpose := "if its vote may go: "
+		if node := a.hosts[out].Node; node != nil && node.MarkMistake != nil { // the correction may be a pin
+			purpose = "to correct that mark: "
+		}
 		return new(hold(Pinned, out, fmt.Sprintf("%s is pinned by %s%s", out, mark.Pinned.By, reason),
-			advice.Textf("if its vote may go: %s", a.hosts[out].unpinAdvice())))
+			advice.Textf("%s%s", purpose, a.hosts[out].unpinAdvice())))
 	case !mark.IsManaged():
 		return new(owner(UnmanagedVoter, out, out+" has no mark, so it could not get its vote back",
 			advice.Run("suffrage host eligible %s", out)).about("mark"))
