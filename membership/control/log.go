@@ -46,9 +46,23 @@ func (l *Loop) logEvents(in membership.Inputs, d membership.Decision) {
 			l.Log.Log(context.Background(), logging.WarnIf(e.Warning), "operation ended", "detail", e.Text)
 		}
 	}
+	if now := pinAdvice(d); now != "" && l.pinAdviceLogged != "" && now != l.pinAdviceLogged {
+		l.logDecision("decision changed", in, d)
+	}
 	if in.Now.Sub(l.decisionLogged).Abs() >= summaryEvery { // the clock may be set back
 		l.logDecision("summary", in, d)
 	}
+}
+
+// pinAdvice returns how to lift the pins that refuse a decision. That depends on how they were set, so it can change while
+// the decision stays the same.
+func pinAdvice(d membership.Decision) (all string) {
+	for _, r := range d.Refusals {
+		if r.Code == membership.Pinned {
+			all += r.Next + "\n"
+		}
+	}
+	return all
 }
 
 func (l *Loop) logMarkChange(c event.MarkChange) {
@@ -63,7 +77,7 @@ func (l *Loop) logVerdict(v event.Verdict) {
 
 // logDecision logs a decision, and then its plan, leader move, step and refusals, each on a line of its own.
 func (l *Loop) logDecision(message string, in membership.Inputs, d membership.Decision) {
-	l.decisionLogged = in.Now
+	l.decisionLogged, l.pinAdviceLogged = in.Now, pinAdvice(d)
 	l.Log.Info(message, "kind", string(d.Kind), "mode", d.Mode, "placement", string(placementOf(in)),
 		"voters", d.Voters, "fit_voters", d.FitVoters, "can_lose", quorum.ServiceOf(in).CanLose)
 	if p := d.Plan; p != nil {

@@ -102,3 +102,19 @@ func TestGuideFindsThePlansOfADay(t *testing.T) {
 		t.Errorf("%v:\n%s", err, out)
 	}
 }
+
+// The owner corrects a misspelt pin. The refusal stays, but its logged advice would set the pin again.
+func TestLogFollowsTheAdviceForAPin(t *testing.T) {
+	var log strings.Builder
+	l := &Loop{Log: slog.New(slog.NewTextHandler(&log, nil))}
+	NewMetrics(prometheus.NewRegistry(), l)
+	began := time.Date(2027, 1, 5, 0, 0, 0, 0, time.UTC)
+	for round, next := range []string{"correct-it", "correct-it", "remove-it", "remove-it"} {
+		in := membership.Inputs{Now: began.Add(time.Duration(round) * time.Second)}
+		l.logEvents(in, membership.Decision{At: in.Now, Kind: membership.Refused,
+			Refusals: []membership.Refusal{{Code: membership.Pinned, Subject: "h3", Next: next}}})
+	}
+	if strings.Count(log.String(), "correct-it") != 1 || strings.Count(log.String(), "remove-it") != 1 {
+		t.Errorf("want each advice once:\n%s", &log)
+	}
+}

@@ -44,11 +44,13 @@ type Loop struct {
 	decisionKey string // of the previous decision
 	// decisionLogged is when the log last had the decision.
 	decisionLogged time.Time
-	events         event.Stream
-	outageSince    time.Time // since when the API server has not answered; zero while it answers
-	leads          atomic.Bool
-	last           atomic.Pointer[State]
-	leaseWaitBegan atomic.Pointer[time.Time] // nil unless it waits for the Lease
+	// pinAdviceLogged is the pinAdvice of that decision.
+	pinAdviceLogged string
+	events          event.Stream
+	outageSince     time.Time // since when the API server has not answered; zero while it answers
+	leads           atomic.Bool
+	last            atomic.Pointer[State]
+	leaseWaitBegan  atomic.Pointer[time.Time] // nil unless it waits for the Lease
 
 	// The records that are written while the rounds go on.
 	ages            chan membership.Previous
