@@ -121,7 +121,10 @@ func hostFaults(t *testing.T, f *fleet, s *server, clock string) {
 
 	// A value in its database changes, and changes back. A voter that was away is compared at once.
 	const sound, wrong = "a sound value", "a wrong value"
-	f.command(t, "host", "eligible", "h5", "--reason", sound)
+	eventually(t, patience, "the value is written", func() error { // Suffrage would copy a damaged value of its own keys
+		_, err := client.Put(t.Context(), "/damaged", sound)
+		return err
+	})
 	for _, now := range [][2]string{{sound, wrong}, {wrong, sound}} {
 		holds(t, s, "h2 is back, so that its next absence shows", `count(suffrage_voter_up == 1) == 3`)
 		membertest.Damage(t, filepath.Join(f.dir, "h2", "data", "etcd"), now[0], now[1])
