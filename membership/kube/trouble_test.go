@@ -87,7 +87,7 @@ func TestWriterInTrouble(t *testing.T) {
 		{"an API server that is down", s.Stop, s.Start},
 		{"a frozen etcd", func() { s.Etcd.Members[0].Signal(syscall.SIGSTOP) }, func() { s.Etcd.Members[0].Signal(syscall.SIGCONT) }},
 	} {
-		before, begun := strings.Count(log.String(), "not told"), now.Add(time.Duration(1+i)*time.Hour)
+		before, begun := strings.Count(log.String(), "cannot report"), now.Add(time.Duration(1+i)*time.Hour)
 		trouble.begin()
 		for round := range 200 { // ten minutes of rounds, which take no time here
 			in, d = fleetOf(begun.Add(time.Duration(round) * 3 * time.Second))
@@ -99,7 +99,7 @@ func TestWriterInTrouble(t *testing.T) {
 			w.Offer(in, d)
 			if round == 0 {
 				until(t, func() error {
-					if strings.Count(log.String(), "not told") == before {
+					if strings.Count(log.String(), "cannot report") == before {
 						return fmt.Errorf("with %s the log says %s", trouble.why, log)
 					}
 					return nil
