@@ -1,12 +1,16 @@
 package standby
 
 import (
+	"context"
+	"errors"
 	"os"
 	"strings"
 	"testing"
 
+	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby/standbytest"
 	"suffrage/internal/rules/distro"
+	"suffrage/membership/host"
 )
 
 const ownersAgentFile = dropInDir + "/" + k3sAgentUnit
@@ -159,5 +163,24 @@ func TestChangeOfSettingsEnablesNoK3s(t *testing.T) {
 		if _, err := os.Lstat(r.Units.Link(unit)); (err == nil) != want {
 			t.Errorf("%s is enabled: %t", unit, err == nil)
 		}
+	}
+}
+
+// slowSystemd runs out of time in the middle of its answer about the owner's agent.
+type slowSystemd struct{ services.Manager }
+
+func (s slowSystemd) File(ctx context.Context, u host.Systemd) (host.UnitFile, error) {
+	f, err := s.Manager.File(ctx, u)
+	if u.Name == k3sAgentUnit {
+		err = context.DeadlineExceeded
+	}
+	return f, err
+}
+
+func TestSlowSystemdIsNoDifference(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	r.Systemd = slowSystemd{r.Systemd}
+	if problem, err := r.FindTwinDifference(t.Context()); problem != nil || !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %+v, %v", problem, err)
 	}
 }

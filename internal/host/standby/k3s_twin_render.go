@@ -57,10 +57,10 @@ type ownersUnit struct {
 // readOwnersUnit asks systemd for the owner's unit. It also returns its command line in the twin's role.
 func (h Host) readOwnersUnit(ctx context.Context, p twinunit.Pair) (owner ownersUnit, command []string, err error) {
 	f, err := h.Systemd.File(ctx, host.Systemd{Name: p.Owner, AllProperties: true})
-	owner = ownersUnit{f.K3sUnit(p.Owner, h.Root), f.Fragment, f.Properties}
-	if err != nil {
-		return owner, nil, err
+	if err != nil { // half an answer says nothing about the unit
+		return ownersUnit{}, nil, err
 	}
+	owner = ownersUnit{f.K3sUnit(p.Owner, h.Root), f.Fragment, f.Properties}
 	if len(owner.Program) == 0 {
 		return owner, nil, advice.Errorf("%s starts no K3s: %s", p.Owner, advice.Run("systemctl status %s", p.Owner))
 	}
