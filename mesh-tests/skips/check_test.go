@@ -103,6 +103,23 @@ foreign passed f0 1 2020-01-05T00:00:00Z
 	}
 }
 
+func TestCheckRunsNoTestTwiceWithARealK3s(t *testing.T) {
+	const parts = "hosts-laptops part double\nreal-k3s-laptops part real $k3s\n"
+	for env, want := range map[string]string{
+		"":                                   "double",
+		"K3S_BIN=/bin/sh":                    "real",
+		"K3S_BIN=/bin/sh PART=all":           "real",
+		"K3S_BIN=/bin/sh PART=hosts-laptops": "double",
+	} {
+		if out, _, _ := runCheck(t, parts, "", env); joinMatches(`(?m)^ran (\w+) `, out) != want {
+			t.Errorf("%s: want only %s:\n%s", env, want, out)
+		}
+	}
+	if out, _, code := runCheck(t, parts, "real-k3s-laptops passed c2 5 2020-01-03T00:00:00Z\n", "SINCE=c2"); code != 0 {
+		t.Errorf("the pass on a real K3s does not count for both:\n%s", out)
+	}
+}
+
 // runCheck runs .ci/check with the stand-ins. It returns the output, the table of results afterwards, and the exit code.
 func runCheck(t *testing.T, parts, results, env string) (output, table string, code int) {
 	home := t.TempDir()
