@@ -12,6 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/show/report"
 	"suffrage/membership"
@@ -37,6 +38,7 @@ func TestStoppedFleetsOpen(t *testing.T) {
 				isVoter := name != "h3"
 				wantEqual(t, errors.Is(host.Fenced(s.Data), host.ErrFenced), !isVoter)
 				if isVoter {
+					membertest.CommitLog(t, s.Member.DataDir)
 					wantStoredFleet(t, startEtcd(t, s.Member.DataDir), fleet)
 				}
 			}
