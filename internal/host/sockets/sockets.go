@@ -21,53 +21,6 @@ type Root string
 
 func (r Root) path(name string) string { return filepath.Join(string(r), name) }
 
-// Holds reports whether a process, or one that it has started, has this socket. With log, K3s runs
-// its server as a child.
-func (r Root) Holds(pid uint32, inode string) (bool, error) {
-	if pid == 0 {
-		return false, nil
-	}
-	if has, err := r.hasSocket(pid, inode); has || err != nil {
-		return has, err
-	}
-	return slices.ContainsFunc(r.listChildren(pid), func(child uint32) bool {
-		has, _ := r.hasSocket(child, inode) // it may have ended
-		return has
-	}), nil
-}
-
-// listChildren returns the IDs of a process's children. It searches all of /proc, because not every kernel lists
-// them.
-func (r Root) listChildren(parent uint32) (out []uint32) {
-	entries, _ := os.ReadDir(r.path("/proc"))
-	for _, e := range entries {
-		pid, err := strconv.ParseUint(e.Name(), 10, 32)
-		if err != nil {
-			continue
-		}
-		status, _ := os.ReadFile(r.path("/proc/" + e.Name() + "/status"))
-		if strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", parent)) {
-			out = append(out, uint32(pid))
-		}
-	}
-	return out
-}
-
-// hasSocket reports whether a process has the socket with this inode open.
-func (r Root) hasSocket(pid uint32, inode string) (bool, error) {
-	fds := r.path(fmt.Sprintf("/proc/%d/fd", pid))
-	entries, err := os.ReadDir(fds)
-	if err != nil {
-		return false, err
-	}
-	for _, e := range entries {
-		if to, err := os.Readlink(filepath.Join(fds, e.Name())); err == nil && to == "socket:["+inode+"]" {
-			return true, nil
-		}
-	}
-	return false, nil
-}
-
 // Listener is a TCP socket that listens.
 type Listener struct {
 	At    netip.AddrPort
@@ -88,7 +41,7 @@ func (r Root) Listens(at netip.AddrPort) bool {
 	return slices.ContainsFunc(all, func(l Listener) bool { return l.Occupies(at) })
 }
 
-// Listeners returns the listening TCP sockets of IPv4 and IPv6 from /proc.
+// Listeners returns the listening TCP sockets of IPv4 and IPv6 from /proc. The reader of package procfs is deprecated.
 func (r Root) Listeners() (out []Listener, err error) {
 	for _, name := range []string{"tcp", "tcp6"} {
 		f, err := os.Open(r.path("/proc/self/net/" + name))

@@ -52,7 +52,7 @@ func TestPortOfTheServersChild(t *testing.T) {
 	r := k3sRig(t)
 	at := netip.MustParseAddrPort("127.0.0.1:2379")
 	for pid, parent := range map[string]string{"70": "1", "71": "70", "72": "700"} {
-		r.Put("/proc/"+pid+"/status", "Name:\tk3s\nPPid:\t"+parent+"\n")
+		r.Put("/proc/"+pid+"/stat", pid+" (k3s) S "+parent+strings.Repeat(" 0", 48)+"\n")
 		r.Must(os.Mkdir(r.underRoot("/proc/"+pid+"/fd"), 0o700))
 		r.Must(os.Symlink("socket:["+pid+"]", r.underRoot("/proc/"+pid+"/fd/3")))
 	}
