@@ -2,28 +2,17 @@ package text
 
 import (
 	"bytes"
-	"encoding/binary"
 	"regexp"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // UTF8 gives text as editors and shells save it in UTF-8. Windows adds a byte order mark, and saves
 // some files as UTF-16. Without a mark the bytes stay as they are.
 func UTF8(b []byte) []byte {
-	var order binary.ByteOrder = binary.LittleEndian
-	switch {
-	case bytes.HasPrefix(b, []byte("\xef\xbb\xbf")):
-		return b[3:]
-	case bytes.HasPrefix(b, []byte("\xfe\xff")):
-		order = binary.BigEndian
-	case !bytes.HasPrefix(b, []byte("\xff\xfe")):
-		return b
-	}
-	units := make([]uint16, len(b)/2-1)
-	for i := range units {
-		units[i] = order.Uint16(b[2*i+2:])
-	}
-	return []byte(string(utf16.Decode(units)))
+	decoded, _, _ := transform.Bytes(unicode.BOMOverride(transform.Nop), b) // a bad character is replaced, and is no error
+	return decoded
 }
 
 var pemMark = regexp.MustCompile(`-----(BEGIN|END) [A-Z0-9 ]+-----`)

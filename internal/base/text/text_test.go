@@ -11,7 +11,7 @@ func TestText(t *testing.T) {
 		{"UTF-8 stays", string(UTF8([]byte("ü"))), "ü"},
 		{"a byte order mark", string(UTF8([]byte("\xef\xbb\xbfü"))), "ü"},
 		{"UTF-16 as Windows saves it", string(UTF8([]byte("\xff\xfea\x00\xfc\x00"))), "aü"},
-		{"UTF-16 the other way round, cut off", string(UTF8([]byte("\xfe\xff\x00a\x00"))), "a"},
+		{"UTF-16 the other way round, cut off", string(UTF8([]byte("\xfe\xff\x00a\x00"))), "a\uFFFD"},
 		{"nothing but a mark", string(UTF8([]byte("\xff\xfe"))), ""},
 		{"short enough", Cut("über", 5), "über"},
 		{"whole characters", Cut("über", 1), ""},
