@@ -73,7 +73,7 @@ var singleWays = []singleWay{
 			`[\w.]+\("%d/%d `:                             `progress.Printf("%d/%d %s", i, n, title)`,
 			`[\w.]+\.Done = append\(|machine\.WriteJSON$`: `state.Done = append(state.Done, name)`,
 			`\w+\.((Fcntl)?Flock|LockDirectory)$`:         `unix.Flock(fd, unix.LOCK_EX)`,
-			`durable\.(Try)?Lock$`:                        `durable.TryLock(dir)`,
+			`durable\.(Try)?Lock(File)?$`:                 `durable.TryLock(dir)`,
 		},
 		within: []string{"internal/base/procedure", "internal/owner", "internal/host/standby", "internal/host/leaving",
 			"internal/host/manifest", "internal/datastore"},

@@ -21,6 +21,11 @@ func TryLock(path string) (unlock func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	return TryLockFile(f)
+}
+
+// TryLockFile is TryLock for an open file. The file is closed by unlock, or after an error.
+func TryLockFile(f *os.File) (unlock func(), err error) {
 	ended, end := context.WithCancel(context.Background())
 	end()
 	return Lock(ended, f)

@@ -9,8 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
+
+	"suffrage/internal/base/durable"
 )
 
 // socket is a listener that may not be open yet. A full or read-only volume must not keep a voter down.
@@ -19,7 +20,7 @@ type socket struct {
 
 	mu       sync.Mutex
 	listener net.Listener
-	lock     *os.File
+	unlock   func()
 	closed   bool
 }
 
@@ -31,8 +32,8 @@ func listen(path string, log *slog.Logger) (*socket, error) {
 		return nil, fmt.Errorf("this container has no %s, where the fence is: mount the same volume there in both containers (docs/2-install/docker.md)", data)
 	}
 	switch _, err := s.open(); {
-	case errors.Is(err, syscall.EWOULDBLOCK):
-		return nil, fmt.Errorf("another container uses %s (%w): stop it, or give each host its own volumes", path, err)
+	case errors.Is(err, durable.ErrLocked):
+		return nil, fmt.Errorf("another container uses %s: stop it, or give each host its own volumes", path)
 	case err != nil:
 		log.Warn("Suffrage cannot reach this container until the volume can be written", "volume", data, "err", err)
 	}
@@ -56,15 +57,16 @@ func (s *socket) open() (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
-		_ = os.Remove(s.path) // Listen reports what is in the way
-		s.listener, err = net.Listen("unix", s.path)
-	}
+	unlock, err := durable.TryLockFile(lock)
 	if err != nil {
-		lock.Close()
 		return nil, err
 	}
-	s.lock = lock
+	_ = os.Remove(s.path) // Listen reports what is in the way
+	if s.listener, err = net.Listen("unix", s.path); err != nil {
+		unlock()
+		return nil, err
+	}
+	s.unlock = unlock
 	return s.listener, nil
 }
 
@@ -86,7 +88,8 @@ func (s *socket) Close() error {
 	if s.closed = true; !wasOpen {
 		return nil
 	}
-	return errors.Join(s.listener.Close(), s.lock.Close())
+	defer s.unlock()
+	return s.listener.Close()
 }
 
 func (s *socket) Addr() net.Addr { return &net.UnixAddr{Name: s.path, Net: "unix"} }

@@ -227,6 +227,7 @@ func writeAtomically(path string, fill func(io.Writer) error) error {
 		return err
 	}
 	defer f.Close()
+	// Unlike durable.TryLockFile, this goes on where a file system has no locks, as on some network shares.
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); errors.Is(err, syscall.EWOULDBLOCK) {
 		return errors.New("another command is writing it")
 	}
