@@ -1,11 +1,11 @@
 package journal
 
 import (
-	"os"
 	"strings"
 	"time"
 
 	"suffrage/internal/rules/incident"
+	"suffrage/probes"
 )
 
 // reading dates the entries of one or more runs of journalctl, and passes them to the reader.
@@ -32,8 +32,8 @@ func newReading(q Query, since time.Time) *reading {
 
 // readBootID returns the present boot as the journal names it, or "".
 func readBootID() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, the boot with the newest line counts
-	return strings.ReplaceAll(strings.TrimSpace(string(id)), "-", "")
+	id, _ := probes.ReadBootID("/") // without it, the boot with the newest line counts
+	return strings.ReplaceAll(id, "-", "")
 }
 
 // take returns false at a line that is too old, and if the reader is full.
