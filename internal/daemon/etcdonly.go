@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	utilversion "k8s.io/apimachinery/pkg/util/version"
+	"golang.org/x/mod/semver"
 
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/k3s/k3sconfig"
@@ -81,6 +81,9 @@ func (c serverCorrector) correct(ctx context.Context, k3s k3sconfig.Settings) er
 
 // waitsForServer reports whether a release lacks the fix, which came with 1.32.9 and 1.33.5.
 func waitsForServer(version string) bool {
-	v, err := utilversion.ParseGeneric(version)
-	return err == nil && (v.Minor() < 32 || v.Minor() == 32 && v.Patch() < 9 || v.Minor() == 33 && v.Patch() < 5)
+	fixed := "v1.32.9"
+	if semver.MajorMinor(version) == "v1.33" {
+		fixed = "v1.33.5"
+	}
+	return semver.IsValid(version) && semver.Compare(version, fixed) < 0
 }

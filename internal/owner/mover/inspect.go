@@ -11,7 +11,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	utilversion "k8s.io/apimachinery/pkg/util/version"
+	"golang.org/x/mod/semver"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
@@ -90,7 +90,7 @@ func (m *mover) inspectServer(ctx context.Context, v survey) (own, all []string,
 	if err != nil {
 		return nil, nil, advice.Errorf("the API server on %s does not answer: %w\n  → %s", m.s.Host, err, advice.Run("journalctl -u %s", v.Unit))
 	}
-	if has, err := utilversion.ParseGeneric(release); err != nil || has.LessThan(utilversion.MustParseGeneric(oldestMovableK3s)) {
+	if semver.Compare(semver.MajorMinor(release), "v"+oldestMovableK3s) < 0 {
 		return nil, nil, fmt.Errorf("%s has K3s %.40q, which could not take its data back\n  → Upgrade K3s to %s or newer", m.s.Host, release, oldestMovableK3s)
 	}
 	if m.run.Direction == move.Release { // K3s starts only if its etcd has its Node's address

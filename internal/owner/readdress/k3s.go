@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/mod/semver"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	utilversion "k8s.io/apimachinery/pkg/util/version"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
@@ -157,9 +157,8 @@ func (r *run) checkK3sMovesWithoutQuorum(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	has, err := utilversion.ParseGeneric(release)
-	if err != nil || has.AtLeast(utilversion.MustParseGeneric(oldestRewritableK3s)) || r.isOnlyK3sServer(ctx) {
-		return err
+	if semver.Compare(semver.MajorMinor(release), "v"+oldestRewritableK3s) >= 0 || r.isOnlyK3sServer(ctx) {
+		return nil
 	}
 	return advice.Errorf("nothing was changed: K3s %s can get a new address only while etcd has a quorum\n"+
 		"  → Restore the cluster from this host's data: %s", release, advice.Sudo("suffrage cluster reset"))
@@ -318,9 +317,8 @@ func (r *run) waitUntilK3sStaysUp(ctx context.Context, unit string) error {
 var netpolLoops = [][2]string{{"1.30.14", "1.31.0"}, {"1.31.10", "1.31.14"}, {"1.32.6", "1.32.10"}, {"1.33.2", "1.33.6"}, {"1.34.0", "1.34.2"}}
 
 func hasNetpolLoop(release string) bool {
-	has, err := utilversion.ParseGeneric(release)
-	return err == nil && slices.ContainsFunc(netpolLoops, func(span [2]string) bool {
-		return has.AtLeast(utilversion.MustParseGeneric(span[0])) && has.LessThan(utilversion.MustParseGeneric(span[1]))
+	return slices.ContainsFunc(netpolLoops, func(span [2]string) bool {
+		return semver.Compare(release, "v"+span[0]) >= 0 && semver.Compare(release, "v"+span[1]) < 0
 	})
 }
 
