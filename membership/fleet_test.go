@@ -189,7 +189,7 @@ func size(s string) int64 {
 	return int64(v * float64(factor))
 }
 
-// apply changes the fleet by one line of a script; script_test.go lists them.
+// apply changes the fleet by one line of a script. Its cases are the list of such lines.
 func (f *fleet) apply(line string) error {
 	w := strings.Fields(line)
 	arg := func(i int) string {
