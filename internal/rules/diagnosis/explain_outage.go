@@ -131,6 +131,11 @@ func (e *explainer) hasAgent(host string) bool {
 	return h.Reachable
 }
 
+func (e *explainer) refusesConnections(host string) bool {
+	m := e.Inputs.View.VoterOn(host)
+	return m != nil && m.Connection == membership.ConnectionRefused
+}
+
 func (e *explainer) isSilent(host string) bool {
 	return isSilent(e.Quorum, host)
 }
@@ -171,6 +176,9 @@ func (e *explainer) describeSilence(group []membership.Silence) string {
 		return silence
 	case e.hasAgent(hosts[0]):
 		return silence + hosts.choose(" The host itself is up.", " The hosts themselves are up.")
+	case !slices.ContainsFunc(hosts, func(host string) bool { return !e.refusesConnections(host) }):
+		return silence + " Suffrage's agent there is silent too. " + hosts.choose("The host refuses connections, so it is on.",
+			"The hosts refuse connections, so they are on.")
 	}
 	return silence + " Suffrage's agent there is silent too, so " + hosts.choose("the host", "the hosts") + " may be off or cut off."
 }

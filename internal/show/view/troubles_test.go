@@ -215,6 +215,18 @@ func TestRootCauseAndDecidingFact(t *testing.T) {
 			[]string{"settings K3s on h1 waits for its disk"}, []string{"reset (", "systemctl"}},
 		"two-voters-off": {plain, cutPower(20), "switch h2 and h3 on",
 			[]string{"h2 and h3 do not answer", "h2 voter"}, []string{"cluster reset", "systemctl", "CA's", "crashing on"}},
+		"two-voters-boot": {plain, func(l *fleet.State) {
+			members := l.Inputs.View.Members
+			cutPower(0)(l)
+			for i := range members {
+				m := &members[i]
+				m.Responding, m.Leader, m.Since = false, "", answerTime
+				if m.Label() != "h1" {
+					m.RaftTerm, m.Connection = 0, membership.ConnectionRefused
+				}
+			}
+			l.Inputs.View.Members, hostOf(l, "h1").Facts.K3sProblems = members, nil
+		}, "if this host is cut off", []string{"so they are on", "on h2, h3: systemctl status k3s"}, []string{"may be off", "switch", "cluster reset"}},
 		"two-voters-gone": {plain, cutPower(fitness.WindowSize), "switch h2 and h3 on", []string{"→ if a majority is gone for good"}, nil},
 		"cut-off": {plain, func(l *fleet.State) {
 			cutPower(20)(l)
