@@ -92,7 +92,7 @@ func (b Block) Typed() bool { return b.Language == "" || b.Language == "sh" }
 // Commands are what is typed in a block, without a prompt and what is said behind a #. In
 // a block with prompts the other lines are what was said.
 func (b Block) Commands() (out []string) {
-	text := strings.ReplaceAll(b.Text, "\\\n", " ")
+	text := strings.NewReplacer("\\\n", " ", "|\n", "| ").Replace(b.Text)
 	prompts := strings.HasPrefix(text, "$ ")
 	loop := ""
 	for line := range strings.Lines(text) {

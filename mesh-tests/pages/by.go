@@ -217,6 +217,10 @@ var byCommand = map[string]string{
 	"sudo suffrage config set --local controller.page.tailscale.viewers tag:wall":                  Tailnet,
 	"sudo suffrage config set --local controller.page.tailscale.operators anna@example.com,tag:ci": Tailnet,
 
+	// The booted hosts have no jq.
+	`sudo journalctl -u suffrage-controller --since -24h -o cat | jq -cR 'fromjson? | select(.msg == "plan") | ` +
+		`{time, out, in, write_now_seconds, write_then_seconds, reason}'`: "TestFirstWeekWithoutTheCommand",
+
 	// kube-prometheus-stack.
 	"sudo suffrage config set agent.expose_metrics true":                                                "TestKubePrometheus",
 	"sudo suffrage config unset agent.expose_metrics":                                                   "TestKubePrometheus",
