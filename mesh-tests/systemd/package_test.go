@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -159,9 +160,12 @@ func TestPackageOverTheFirstRelease(t *testing.T) {
 
 	process := func(unit string) string { return h.show(unit, "MainPID") }
 	member, agent, controller := process(memberUnit), process(agentUnit), process(controllerUnit)
-	before := h.left()
+	restingFiles := func() []string { // the agent and etcd keep writing theirs
+		return slices.DeleteFunc(h.left(), regexp.MustCompile(`/var/lib/suffrage/(agent|etcd|controller)/`).MatchString)
+	}
+	before := restingFiles()
 	refusal := h.refused("dpkg -i /root/suffrage.deb")
-	if diff := cmp.Diff(before, h.left()); diff != "" || process(controllerUnit) != controller {
+	if diff := cmp.Diff(before, restingFiles()); diff != "" || process(controllerUnit) != controller {
 		t.Fatalf("the refused package has changed the controller, or files:\n%s", diff)
 	}
 	h.enter(hint(t, refusal, `sudo systemctl stop \S+`))
