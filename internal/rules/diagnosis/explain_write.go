@@ -31,7 +31,7 @@ func findWrite(f Facts) Write {
 	if f.Quorum.State != membership.ServiceSafe && f.Quorum.State != membership.ServiceEdge {
 		return Write{}
 	}
-	if d.Operation != nil {
+	if d.Operation != nil && !IsOperationOver(f.Inputs) {
 		return writeBefore(*d.Operation)
 	}
 

@@ -139,6 +139,7 @@ func keepOnlyVoter(l *fleet.State) {
 
 func restoreMidSwap(l *fleet.State) {
 	keepOnlyVoter(l)
+	l.Inputs.Open.Figures = []membership.Datum{{Name: "goal_write_before", Value: 0.067}, {Name: "goal_write_promised", Value: 0.002}}
 	l.Inputs.Policy.Mode = membership.DryRun
 	hostOf(l, "h2").Facts.K3sJoinsAt = "100.64.0.3:6443"
 	l.Authority.Retiring, l.Authority.Exposed = true, []string{"h6"}
@@ -236,7 +237,7 @@ func TestRootCauseAndDecidingFact(t *testing.T) {
 		"replaced": {plain, replaceCluster, "to join the new cluster",
 			[]string{"--aside → to keep the old one"}, []string{"target 3", "another key"}},
 		"restored-mid-swap": {swap, restoreMidSwap, "let h2 join again",
-			[]string{"has ended that", "operations stop"}, []string{"needs nothing", "is moving", "you confirmed"}},
+			[]string{"has ended that", "operations stop"}, []string{"needs nothing", "is moving", "you confirmed", "it should take"}},
 		"restored-two-old-servers": {swap, func(l *fleet.State) {
 			old := *hostOf(l, "h3").Facts.Server
 			old.Member = l.Inputs.View.Members[2].ID
