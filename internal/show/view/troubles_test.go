@@ -227,7 +227,8 @@ func TestRootCauseAndDecidingFact(t *testing.T) {
 				}
 			}
 			l.Inputs.View.Members, hostOf(l, "h1").Facts.K3sProblems = members, nil
-		}, "if this host is cut off", []string{"so they are on", "on h2, h3: systemctl status k3s"}, []string{"may be off", "switch", "cluster reset"}},
+		}, "if this host is cut off", []string{"so they are on", "on h2, h3: systemctl status k3s"},
+			[]string{"may be off", "switch", "cluster reset"}},
 		"two-voters-gone": {plain, cutPower(fitness.WindowSize), "switch h2 and h3 on", []string{"→ if a majority is gone for good"}, nil},
 		"cut-off": {plain, func(l *fleet.State) {
 			cutPower(20)(l)
