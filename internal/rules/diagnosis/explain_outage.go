@@ -215,6 +215,8 @@ func (e *explainer) describeWaitForQuorum(isPlanned bool) string {
 		return "No vote moves until etcd takes writes again."
 	case len(e.Quorum.Silent) == 0, e.Decision.Operation != nil, e.Decision.Plan != nil, !e.Inputs.Policy.Distro().MovesVotes:
 		return ""
+	case !e.serves() && e.Inputs.Policy.Distro().Embedded:
+		return "Without a quorum kubectl fails, but pods keep running. Suffrage can change nothing then, and never resets a cluster by itself."
 	case !e.serves():
 		return "Suffrage can change nothing without a quorum, and never resets a cluster by itself."
 	case isPlanned && e.isRollingOut():

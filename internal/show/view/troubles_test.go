@@ -215,7 +215,7 @@ func TestRootCauseAndDecidingFact(t *testing.T) {
 		"late-disks": {plain, mountDisksLate, "wait for the missing disk on h1, h2 and h4, or mount it",
 			[]string{"settings K3s on h1 waits for its disk"}, []string{"reset (", "systemctl"}},
 		"two-voters-off": {plain, cutPower(20), "switch h2 and h3 on",
-			[]string{"h2 and h3 do not answer", "h2 voter"}, []string{"cluster reset", "systemctl", "CA's", "crashing on"}},
+			[]string{"h2 and h3 do not answer", "h2 voter", "kubectl fails"}, []string{"cluster reset", "systemctl", "CA's", "crashing on"}},
 		"two-voters-boot": {plain, func(l *fleet.State) {
 			members := l.Inputs.View.Members
 			cutPower(0)(l)
