@@ -30,7 +30,8 @@ func (h Host) planUnits(ctx context.Context, written bool) (out []manifest.Actio
 		if !wanted || !canEnable {
 			continue // Check reports a unit that is masked or missing
 		}
-		staysDisabled := h.IsUpgrade || h.LeavesServerAlone && u.obeysFence
+		// A unit that is enabled may still lack the link that starts it with the server.
+		staysDisabled := f.Enabled != "enabled" && (h.IsUpgrade || h.LeavesServerAlone && u.obeysFence)
 		if staysDisabled && !h.wasDisabledByRemoval(ctx, m, u.Name) {
 			leavesK3sOff = leavesK3sOff || u.obeysFence
 			continue
