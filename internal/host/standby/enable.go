@@ -30,9 +30,8 @@ func (h Host) planUnits(ctx context.Context, written bool) (out []manifest.Actio
 		if !wanted || !canEnable {
 			continue // Check reports a unit that is masked or missing
 		}
-		// A unit that is enabled may still lack the link that starts it with the server.
-		staysDisabled := f.Enabled != "enabled" && (h.IsUpgrade || h.LeavesServerAlone && u.obeysFence)
-		if staysDisabled && !h.wasDisabledByRemoval(ctx, m, u.Name) {
+		isDisabled := f.Enabled != "enabled" // an enabled unit may still lack the link that starts it with the server
+		if isDisabled && h.keepsDisabled(u) && !h.wasDisabledByRemoval(ctx, m, u.Name) {
 			leavesK3sOff = leavesK3sOff || u.obeysFence
 			continue
 		}
@@ -46,6 +45,11 @@ func (h Host) planUnits(ctx context.Context, written bool) (out []manifest.Actio
 	}
 	alias, err := h.planKillallAlias(ctx)
 	return slices.Concat(out, alias, enables), err
+}
+
+// keepsDisabled reports whether this run of Prepare leaves a unit disabled if the owner has disabled it.
+func (h Host) keepsDisabled(u unit) bool {
+	return h.IsUpgrade || h.LeavesServerAlone && u.obeysFence
 }
 
 // wasDisabledByRemoval reports whether a removal of the package has disabled a server's unit, and not the owner. Of K3s's

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
+	"suffrage/internal/host/manifest"
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/standby/standbytest"
 	"suffrage/internal/rules/distro"
@@ -149,6 +151,21 @@ func TestUpgradeEnablesNothingThatTheOwnerHasDisabled(t *testing.T) {
 				t.Errorf("%+v: %s is enabled: %t, and runs: %t", tt, unit, err == nil, r.Units.Running[unit])
 			}
 		}
+	}
+}
+
+// An owner has enabled the controller by hand, so the manifest does not know of it.
+func TestUpgradeCompletesAnEnabledController(t *testing.T) {
+	r := swappedRig(t, "agent", "server")
+	m, err := r.Files().Read()
+	r.Must(err)
+	i := m.FindChange(manifest.EnabledUnit, controllerUnit)
+	m.Changes = slices.Delete(m.Changes, i, i+1)
+	r.Must(r.Files().Save(m))
+
+	r.IsUpgrade = true
+	if did := r.prepare(); !slices.Contains(did, "enable "+controllerUnit) {
+		t.Errorf("the upgrade did only %q", did)
 	}
 }
 
