@@ -38,6 +38,9 @@ var needs = []need{
 	// The owner's request ends when the operation begins.
 	{[]Code{NotQualified}, "its datastore would not be in memory, unless the owner names it or the voters' are too",
 		planning, needDurableDisk},
+	// The owner's request ends when the operation begins.
+	{[]Code{NotQualified}, "its fsyncs are slow enough to reach a disk, unless the owner names it or most voters' are as fast",
+		planning, needRealFsync},
 	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", untilStart | removing, needVersion},
 	// Once it votes, guardVersions compares what runs.
 	{[]Code{VersionSkew}, "its Suffrage contains the voters' etcd, or its minor release if the fleet is short of a voter",
@@ -91,6 +94,11 @@ func (a *assessment) firstUnmetNeed(table []need, host string, place vacancy, at
 	return nil
 }
 
+// isRequested reports whether the owner has asked to give this host a vote.
+func (a *assessment) isRequested(host string) bool {
+	return a.in.Request != nil && a.in.Request.In == host
+}
+
 // needAgent requires that the host's agent answers.
 func needAgent(_ *assessment, h *Host, _ vacancy) *Refusal {
 	if h.Reachable {
@@ -123,20 +131,6 @@ func needEvidence(_ *assessment, h *Host, _ vacancy) *Refusal {
 		return nil
 	}
 	return new(owner(NotQualified, "", "Suffrage's agent there has not measured "+text.JoinNames(missing), explainAdvice(h.Name)))
-}
-
-// needDurableDisk keeps an automatic vote from a host whose datastore a power cut would erase. Its fsync looks
-// perfect. A fleet whose voters all keep their data in memory has nothing to lose by it.
-func needDurableDisk(a *assessment, h *Host, _ vacancy) *Refusal {
-	if !h.Facts.DiskInMemory || a.in.Request != nil && a.in.Request.In == h.Name {
-		return nil
-	}
-	known := only(slices.Clone(a.voters), func(v string) bool { return a.hosts[v].Facts.Disk != "" })
-	if len(known) > 0 && !slices.ContainsFunc(known, func(v string) bool { return !a.hosts[v].Facts.DiskInMemory }) {
-		return nil
-	}
-	return new(owner(NotQualified, "", "its datastore would be in memory, where a power cut erases it",
-		advice.Textf("put it on a disk; to see the folder: %s", advice.Run("suffrage explain %s", h.Name))))
 }
 
 // needVersion compares the candidate's versions with the voters'. K3s contains etcd, so a newer
@@ -250,7 +244,7 @@ func needNode(a *assessment, h *Host, _ vacancy) *Refusal {
 
 // needNoCordon keeps an automatic vote from a cordoned host, because its owner may be about to switch it off.
 func needNoCordon(a *assessment, h *Host, _ vacancy) *Refusal {
-	if h.Node == nil || !h.Node.Cordoned || a.in.Request != nil && a.in.Request.In == h.Name {
+	if h.Node == nil || !h.Node.Cordoned || a.isRequested(h.Name) {
 		return nil
 	}
 	return new(owner(NotQualified, "", "its Node is cordoned",

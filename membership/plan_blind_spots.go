@@ -81,18 +81,13 @@ func (a *assessment) meanTrip(host string, to []string) fitness.Figure {
 	return total / measured
 }
 
-// shortestRealFsync is in seconds. Only a few disks with a protected cache confirm a write sooner.
-const shortestRealFsync = 50e-6
-
 // fsyncClause warns if the fsyncs of new voters are too fast to have reached a disk. Otherwise it returns "".
+// needRealFsync says when such a host can get a vote.
 func (a *assessment) fsyncClause(ins []string) (clause string) {
 	for _, host := range ins {
-		if a.hosts[host] == nil {
-			continue
-		}
-		if took := a.expectedFsync(host); took > 0 && took < shortestRealFsync {
-			clause += fmt.Sprintf("; an fsync on %s takes %.0f µs, which is too fast to have reached most disks, "+
-				"so check that no cache there loses writes in a power cut", host, max(1, took*1e6))
+		if a.hosts[host] != nil && a.hasFsyncBelow(host, shortestRealFsync) {
+			clause += fmt.Sprintf("; an fsync on %s takes %s, which is too fast to have reached most disks, "+
+				"so check that no cache there loses writes in a power cut", host, a.describeFsync(host))
 		}
 	}
 	return clause

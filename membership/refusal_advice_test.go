@@ -227,6 +227,7 @@ func does(words string, lines ...string) action {
 
 var actions = []action{
 	does(`give (h\d+) a faster disk`, "wal_fsync $1 300x2ms", "backend_commit $1 300x4ms"),
+	does(`turn off the cache that ignores fsync on (h\d+)`, "wal_fsync $1 300x2ms"),
 	does(`give (h\d+) a faster link`, "rtt $1 * 300x1ms"),
 	does(`repair (h\d+)'s link`, "rtt $1 * 300x1ms"),
 	does(`(?:free some memory on|add memory to) (h\d+)`, "ram 8GiB 6GiB $1"),
