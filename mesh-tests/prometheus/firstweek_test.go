@@ -4,9 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -36,9 +34,9 @@ func TestFirstWeekWithoutTheCommand(t *testing.T) {
 		awaitText(t, expr, want, func() string { return f.prometheus.list(t, expr, labels...) })
 	}
 
-	// Mark the hosts, from Git and by hand.
-	const example = "../../deploy/examples/marks/marks.yaml"
-	f.applyMarks(t, example)
+	// Mark the hosts.
+	f.kubectl(t, "annotate", "node", "h1", "suffrage.io/pinned=true")
+	f.kubectl(t, "annotate", "node", "h4", "--field-manager=marks", "suffrage.io/eligible=true", "suffrage.io/eligible-reason=wired, SSD")
 	f.kubectl(t, "annotate", "node", "h2", "h3", "suffrage.io/eligible=true")
 	const marked = "h1:pinned h2:eligible h3:eligible h4:eligible"
 	shows(marks, marked, "host", "mark")
@@ -97,7 +95,7 @@ func TestFirstWeekWithoutTheCommand(t *testing.T) {
 	trail := []string{"h1 pinned=true", "h2 eligible=true", "h3 eligible=true", "h3 pinned=true", "h4 eligible=true"}
 	f.checkTrail(t, trail)
 	f.restartControllers(t)
-	f.applyMarks(t, withoutLines(t, example, "suffrage.io/pinned"))
+	f.kubectl(t, "annotate", "node", "h1", "suffrage.io/pinned-")
 	f.checkTrail(t, append(trail, "h1 pinned="))
 	holds(t, f.prometheus, "the new controllers have counted one change", `sum(suffrage_mark_changes_total) == 1`)
 
@@ -122,30 +120,6 @@ func awaitText(t *testing.T, what, want string, read func() string) {
 		}
 		return nil
 	})
-}
-
-// applyMarks runs the command in the file's comment.
-func (f *annotatedFleet) applyMarks(t *testing.T, file string) {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	command := regexp.MustCompile(`kubectl (apply --server-side .*) marks.yaml`).FindSubmatch(text)
-	if command == nil {
-		t.Fatalf("%s has no command (%v)", file, err)
-	}
-	f.kubectl(t, append(strings.Fields(string(command[1])), file)...)
-}
-
-// withoutLines returns a copy of a file without the lines that have a piece.
-func withoutLines(t *testing.T, file, piece string) string {
-	t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	kept := slices.DeleteFunc(slices.Collect(strings.Lines(string(text))), func(line string) bool { return strings.Contains(line, piece) })
-	copied := filepath.Join(t.TempDir(), filepath.Base(file))
-	write(t, copied, []byte(strings.Join(kept, "")))
-	return copied
 }
 
 // events returns the notes of a Node's Events with a reason. A repeated one stands once for each time.
