@@ -29,7 +29,7 @@ func newAuthorityCmd() *cobra.Command {
 suffrage-authority.service on one host, and two others keep a copy.
 
 New hosts connect to port 7404 and prove that they have a valid code. The CA signs
-their certificate and the new list of hosts, and sends the list to all hosts. Hosts
+their certificate and the new host list, and sends the list to all hosts. Hosts
 renew their certificates here when a third to a half of the time is left.
 
 You may stop it. Hosts that want to join or to renew their certificate then wait
@@ -38,10 +38,10 @@ until it runs again. 'suffrage status' says when that is urgent.
 With authority.announce in the settings it announces the fleet on the local network,
 where 'suffrage join' without an address lists it.
 
-It runs as a user of its own. No other service can read its folder.
+It runs as a user of its own. No other service can read its directory.
 
-Exit codes: 0 stopped normally; 1 it could not listen, or read its folder, with the
-reason; 2 wrong options.`,
+Exit codes: 0 stopped normally; 1 it could not listen, or read its directory, with
+the reason; 2 wrong options.`,
 		Example: "  suffrage authority",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -55,7 +55,7 @@ reason; 2 wrong options.`,
 	}
 	c.AddCommand(newAuthorityCopiesCmd(), newAuthorityTakeCmd(), newAuthorityReplaceCmd(), newAuthorityResetCmd())
 	c.Flags().DurationVar(&validity, "validity", identity.DefaultValidity, "how long the certificates that it signs are valid, 1h to 87600h")
-	c.Flags().StringVar(&dir, "dir", settings.Default().AuthorityDir(), "folder with the key, the signed list and the invitations")
+	c.Flags().StringVar(&dir, "dir", settings.Default().AuthorityDir(), "directory with the key, the signed list and the invitations")
 	return c
 }
 
@@ -66,7 +66,7 @@ func newAuthorityReplaceCmd() *cobra.Command {
 		Long: `Do this if somebody else may have the key of the certificate authority (CA), or the key of
 a host that you have removed. Run it on a voter, or on the CA's host.
 
-It makes a new CA and has all hosts trust both. All hosts renew their
+It creates a new CA, and all hosts trust both. They renew their
 certificates, and then the old CA is removed. K3s does not restart. Suffrage's etcd
 restarts twice on each voter, one voter at a time, and only while all voters are healthy.
 If an agent cannot restart etcd, the command tells you to do it, and waits.
@@ -104,8 +104,7 @@ func newAuthorityCopiesCmd() *cobra.Command {
 can open the copy. Without HOST the CA chooses two hosts, voters first, and fills
 the place of one that is removed. Run this on the CA's host.
 
-In a fleet from an early version, it also lets root on every voter invite and
-remove hosts. With --none no host keeps a copy, so the CA's folder can go offline.
+With --none no host keeps a copy, so the CA's directory can go offline.
 
 Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings.`,
 		Example:           "  sudo suffrage authority copies\n  sudo suffrage authority copies h2 h5",
@@ -161,8 +160,8 @@ Exit codes: 0 the CA runs here; 1 it does not, with the reason; 2 wrong settings
 func newAuthorityResetCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "reset [ADDRESS KEY]",
-		Short: "Make a new CA, if the old one and all its copies are lost",
-		Long: `Run this on one voter. After a typed confirmation it makes a new certificate
+		Short: "Create a new CA, if the old one and all its copies are lost",
+		Long: `Run this on one voter. After a typed confirmation it creates a new certificate
 authority (CA), and prints the line for each other host. No data are lost.
 
 With Suffrage's etcd it restarts this host's member. If the fleet cannot spare a

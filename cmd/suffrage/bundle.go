@@ -35,7 +35,7 @@ A host with a key sends each scheduled snapshot away as a bundle.
 --remove changes only this host, so run it on every host that has the key.
 suffrage status names the hosts whose keys differ.
 
---new makes a key pair, keeps the public key and prints the private one, once.
+--new creates a key pair, keeps the public key and prints the private one, once.
 Store that outside the fleet: without it no bundle can be restored. To keep it
 off the hosts altogether, run age-keygen elsewhere and use --add.
 
@@ -84,7 +84,7 @@ or not root.`,
 			})
 		},
 	}
-	c.Flags().BoolVar(&fresh, "new", false, "make a key pair, and print the private key")
+	c.Flags().BoolVar(&fresh, "new", false, "create a key pair, and print the private key")
 	c.Flags().StringSliceVar(&add, "add", nil, "public key to add")
 	c.Flags().StringSliceVar(&remove, "remove", nil, "public key to remove")
 	c.Flags().BoolVar(&seal, "seal", false, "only encrypt K3s's token for the keys; "+standby.SealUnit+" runs this")

@@ -16,7 +16,7 @@ import (
 func newClientCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "client",
-		Short: "Let etcdctl, Patroni and other programs use a key prefix",
+		Short: "Let etcdctl, Patroni and other clients use a key prefix",
 		Long: `A client connects to the hosts that have endpoint.client_port, over gRPC or JSON.
 It can use the keys under its prefix and its own leases. It cannot compact, save
 snapshots or change members. etcd's members do not accept its certificate.`,

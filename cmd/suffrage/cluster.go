@@ -38,7 +38,7 @@ func newClusterCmd() *cobra.Command {
 	c.AddCommand(&cobra.Command{
 		Use:   "accept CLUSTER-ID",
 		Short: "Accept the new cluster after a restore or reset",
-		Long: `A restore or a reset makes a new cluster with a new ID. Until you accept it,
+		Long: `A restore or a reset creates a new cluster with a new ID. Until you accept it,
 Suffrage refuses every operation (cluster-replaced). The refusal shows the ID. The
 command changes nothing if another cluster is running.
 
@@ -98,7 +98,7 @@ still answer, it tells them the new address instead: do one host after the other
 and data stay as they are.
 
 A voter that still serves is in maintenance meanwhile, as with 'suffrage host down'. The
-command refuses if the fleet cannot do without that voter. If this host cannot tell
+command refuses if the quorum needs that voter. If this host cannot tell
 whether etcd works, you confirm that the other voters are off or have moved too.
 
 The host must have the new address. If another host is listed there, you confirm that it
@@ -252,11 +252,11 @@ func newClusterResetCmd() *cobra.Command {
 		Use:        "reset [--from FILE|latest|own]",
 		SuggestFor: []string{"restore"},
 		Short:      "Replace a lost cluster by a new one on this host",
-		Long: `Use this if the quorum is lost for good or the data are damaged. It makes a NEW
+		Long: `Use this if the quorum is lost for good or the data are damaged. It creates a NEW
 cluster with this host as its only member. Everything written after the snapshot
 is lost. docs/5-trouble/recovery.md describes the whole recovery.
 
-In a fleet that 'suffrage init' made, run it with sudo on a surviving voter, also
+In a fleet that 'suffrage init' created, run it with sudo on a surviving voter, also
 with K3s. It then does the whole job like 'suffrage init --from own', and prints the
 lines for the other hosts. The rest of this text is for a fleet set up by hand.
 

@@ -21,7 +21,7 @@ func newConfigCmd() *cobra.Command {
 	}
 	c.AddCommand(newConfigShowCmd(), newConfigSetCmd(), newConfigUnsetCmd(), &cobra.Command{
 		Use:     "example",
-		Short:   "Print a settings file with every key, its default and meaning",
+		Short:   "Print a config file with every key, its default and meaning",
 		Example: "  suffrage config example | less",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -34,7 +34,7 @@ func newConfigCmd() *cobra.Command {
 	}, &cobra.Command{
 		Use:   "check",
 		Short: "Check this host's settings, key and host list",
-		Long: `Reports every mistake in the settings file, the host key and the host list, with
+		Long: `Reports every mistake in the config file, the host key and the host list, with
 file, line and key. It warns of mistakes in the secrets. If the settings have a
 virtual IP, it also says why this host could not have it. A line that begins
 with "not checked" names what it has no evidence for.

@@ -139,7 +139,7 @@ func newConfigUnsetCmd() *cobra.Command {
 applies, as 'suffrage config set' does.
 
 With --local, root removes keys or whole sections from this host's own file, so that
-the fleet's values count. The command also takes back the permissions that they
+the fleet's values count. The command also revokes the permissions that they
 needed, and restarts the agent and the controller, but not etcd.`,
 		Example:           "  suffrage config unset maintenance.window\n  sudo suffrage config unset --local address",
 		Args:              cobra.MinimumNArgs(1),

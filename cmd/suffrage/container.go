@@ -135,7 +135,7 @@ func controlServices(ctx context.Context, verb string, now bool, units []string)
 func newContainerInstallCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:     "install DIR",
-		Short:   "Copy this program to a volume of K3s's container",
+		Short:   "Copy this binary to a volume of K3s's container",
 		Example: "  suffrage container install /opt/suffrage",
 		Args:    cobra.ExactArgs(1),
 		RunE: withContainer(func(c *cobra.Command, o container.Options, args []string) error {

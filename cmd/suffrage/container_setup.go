@@ -19,7 +19,7 @@ func newContainerSetupCmd() *cobra.Command {
 		Use:   "setup",
 		Short: "Add Suffrage to a Compose project whose K3s server runs",
 		Long: `Writes an override file beside your Compose file, which stays as it is. Run it in
-the project's folder. SERVICE is your name for K3s's server:
+the project's directory. SERVICE is your name for K3s's server:
 
     ` + compose.Command("SERVICE") + `
 
@@ -46,7 +46,7 @@ writes compose.suffrage.yaml and adds it to COMPOSE_FILE in .env.`,
 			return printResult(c, r, func(w io.Writer) { printComposeSetup(w, r, o.Entrypoint) })
 		},
 	}
-	c.Flags().StringVar(&o.Dir, "dir", "/compose", "the project's folder")
+	c.Flags().StringVar(&o.Dir, "dir", "/compose", "the project's directory")
 	c.Flags().StringVar(&o.Service, "service", "", "the service that runs K3s's server (default: detected)")
 	c.Flags().StringVar(&o.Entrypoint, "entrypoint", "", `for an image or an entry point of your own: "keep" or "replace"`)
 	return c

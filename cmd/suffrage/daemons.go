@@ -81,7 +81,7 @@ func newMemberCmd() *cobra.Command {
   ca, cert, key               ca.crt, host.crt and host.key in dir
 
 It does not start etcd if the data directory is empty, for example because a disk
-is not mounted. To make a new cluster, use suffrage cluster create. When Suffrage
+is not mounted. To create a new cluster, use suffrage cluster create. When Suffrage
 gives this host a vote, etcd starts with an empty directory and joins the members
 in data/join.json.
 

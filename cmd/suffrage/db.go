@@ -40,7 +40,7 @@ func newDBStatusCmd() *cobra.Command {
 full, and the largest key prefixes. It reads all keys from one follower, in small
 pages. It prints no value and no whole key, and changes nothing.
 
-With --k3s or --endpoints it needs no settings file.`,
+With --k3s or --endpoints it needs no config file.`,
 		Example: "  suffrage db status\n  sudo suffrage db status --k3s\n  suffrage db status --top 0 -o json | jq .members",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -82,7 +82,7 @@ If the database is nearly full but still accepts writes, it only drops the histo
 It stops while another voter is in maintenance, shuts down or is cut off.
 
 It needs a quorum, but no controller. A second repair waits for the first. If it is
-interrupted, run it again. With --k3s or --endpoints it needs no settings file.
+interrupted, run it again. With --k3s or --endpoints it needs no config file.
 
 Exit codes: 0 etcd accepts writes; 1 it does not, with the reason; 2 wrong arguments
 or settings, or not confirmed.`,

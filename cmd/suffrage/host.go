@@ -27,11 +27,11 @@ Marks say which hosts may vote. They are stored in etcd with who set them, when
 and why. They move nothing by themselves:
   eligible    may be given a vote, and may lose it
   ineligible  may not be given one; if it votes, it may be moved
-  pinned      may never lose its vote automatically
+  pinned      keeps its vote, even if you ask for a swap
   witness     votes, leads etcd only if nobody else can, and may be slow
-A voter that was never marked is unmanaged: reported, never moved. With
-controller.lease_store: kubernetes annotations on Nodes count too, and the more
-careful mark wins: docs/4-operate/kubernetes.md.`,
+A voter that was never marked is unmanaged: reported, never moved. With K3s, the
+annotations suffrage.io/eligible and suffrage.io/pinned on a Node count too, and
+the more careful mark wins: docs/3-activate/marks.md.`,
 		Example: `  suffrage host list
   suffrage host eligible h4 --reason "wired, SSD"
   suffrage host pin h1
@@ -127,7 +127,7 @@ func completeHosts(c *cobra.Command, args []string, _ string) ([]string, cobra.S
 func newClearQuarantineCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "clear-quarantine HOST...",
-		Short: "Let a host be tried again and forgive its record",
+		Short: "End a host's quarantine, and forget its past trouble",
 		Long: `After a failed swap a host gets no vote for 30 minutes. Each further failure in a
 row doubles that time, up to 7 days. After a failed regrade, automatic regrades of
 the host wait as long. A host that lost its vote gets none for an hour.
@@ -135,7 +135,7 @@ the host wait as long. A host that lost its vote gets none for an hour.
 This command ends the wait. First fix what failed: suffrage operations list shows
 it.
 
-It also forgives the host's record, even if the host is not in quarantine. Its
+It also resets the host's record, even if the host is not in quarantine. Its
 absences and its time over the limits count only from now on. Use it after a
 repair. suffrage explain HOST shows the record.
 

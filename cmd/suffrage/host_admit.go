@@ -106,7 +106,7 @@ func admitHost(c *cobra.Command, a *authority.Admit) (h identity.RosterHost, err
 func newHostCancelCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:     "cancel INVITATION",
-		Short:   "Take an invitation back",
+		Short:   "Cancel an invitation",
 		Long:    "INVITATION is an ID from 'suffrage host pending'. To refuse a host that asks to join,\ngive its name instead. A host that has joined stays in the fleet.",
 		Example: "  sudo suffrage host cancel 4f0c1a",
 		Args:    exactArgs("INVITATION"),
@@ -130,13 +130,11 @@ with a vote is refused: move its vote away first.
 It revokes the host's certificates and its Kubernetes token, and tests that each
 voter refuses them. Nothing restarts for that.
 
-A revocation is not enough if the host ever had the certificate authority (CA) or
-a copy, if it joined with a version that knew no revocations, or if a member
-runs one. The command then replaces the CA. With Suffrage's etcd, each voter
-restarts twice for that, one at a time, so at a terminal it asks first.
-If a host is down, or fewer
-than three vote, it leaves the CA to 'sudo suffrage authority replace', and
-status reminds you.
+A revocation is not always enough, for example if the host ever had the
+certificate authority (CA) or a copy. The command then replaces the CA. With
+Suffrage's etcd, each voter restarts twice for that, one at a time, so at a
+terminal it asks first. If a host is down, or fewer than three vote, it leaves
+the CA to 'sudo suffrage authority replace', and status reminds you.
 
 Run this on a voter, or on the CA's host. On the removed host, 'sudo suffrage
 leave' restores what was there before.

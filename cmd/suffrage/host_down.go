@@ -38,15 +38,15 @@ func newHostDownCmd() *cobra.Command {
 	var length time.Duration
 	c := &cobra.Command{
 		Use:   "down HOST",
-		Short: "Take a host down for maintenance, if the fleet can do without it",
+		Short: "Take a host down for maintenance, if the quorum holds without it",
 		Long: `Run this before you reboot a host, switch it off or stop its etcd. It refuses if the
 others could not serve without it. Otherwise it moves etcd's leader and the clients
 of datastore endpoints to other hosts, and ends when you may switch the host off.
 
 Only one host may be down at a time. A host without a vote blocks others only for 15
-minutes. Until you run 'suffrage host up HOST', there are no alerts about this host,
-and if it votes, no vote moves. If it is not back in time, Suffrage tells you and
-removes nothing. To give it more time, run the command again.
+minutes. If it votes, no vote moves until you run 'suffrage host up HOST'. There are
+no alerts about it for the time of --for. If it is not back then, Suffrage tells you
+and removes nothing. To give it more time, run the command again.
 
 With Kubernetes it also cordons the host's Node and evicts its pods, as kubectl drain
 does. Disruption budgets are kept. Pods of DaemonSets and static pods stay. It refuses
@@ -55,11 +55,11 @@ lose data in an emptyDir volume, unless you say --delete-emptydir-data. Pods hav
 minutes to end, or the time of --wait if that is longer. The settings below
 'kubernetes' have defaults for both flags.
 
-With --wait it does not refuse at once, but waits until the fleet can do without the
-host. That is for scripts that take down one host after the other.
+With --wait it does not refuse at once, but waits until the host can go down
+safely. That is for scripts that take down one host after the other.
 
 It works in every mode, also for hosts without a vote, while Suffrage is paused, and
-without a controller. Ctrl-C takes everything back except the leader move.
+without a controller. Ctrl-C undoes everything except the leader move.
 
 Exit codes: 0 the host may be switched off; 1 it may not, with the reason; 2 wrong
 arguments or settings.`,
@@ -84,7 +84,7 @@ arguments or settings.`,
 }
 
 func waitFlag(c *cobra.Command) {
-	c.Flags().Duration("wait", 0, "how long to wait until the fleet can do without the host")
+	c.Flags().Duration("wait", 0, "how long to wait until the host can go down safely")
 }
 
 // printHealthy says that a host is back, and whether the next one may go down.
@@ -147,7 +147,7 @@ func newHostRebootCmd() *cobra.Command {
 	var length time.Duration
 	c := &cobra.Command{
 		Use:   "reboot HOST",
-		Short: "Reboot a host, if the fleet can do without it, and wait until it is healthy",
+		Short: "Reboot a host if the quorum holds without it, and wait until it is healthy",
 		Long: `Does what 'suffrage host down' does, reboots the host, and then does what
 'suffrage host up' does. The host's root must allow it once, there:
   sudo suffrage config set --local agent.reboot true

@@ -29,8 +29,8 @@ func newInitCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "init",
 		Short: "Make this host the first one of a new fleet",
-		Long: `Sets up this host in one step, and prints the line to type on the next one. It makes
-the host's key, the fleet's certificate authority (CA), the list of hosts, the
+		Long: `Sets up this host in one step, and prints the line to type on the next one. It creates
+the host's key, the fleet's certificate authority (CA), the host list, the
 certificate and the settings. Then it installs the services and starts them. The mode is
 dry-run: Suffrage measures and reports, and moves no vote.
 
@@ -45,8 +45,8 @@ With --for-k3s this host also gets the datastore endpoint, and a drop-in for K3s
 server that you install afterwards keeps its data in the fleet's etcd.
 
 If you set up the fleet by hand, with a roster.yaml, this command adopts it. From then
-on a signed host list replaces that file, and new hosts join with one line. Etcd
-does not restart. Copy the folder with the CA's ca.key and ca.crt to this host,
+on a signed host list replaces that file, and new hosts join with one line.
+etcd does not restart. Copy the directory with the CA's ca.key and ca.crt to this host,
 and name it with --authority.
 
 With --from the new fleet gets the data of a lost one: from a bundle, a snapshot, this
@@ -85,7 +85,7 @@ settings, not root, or not confirmed.`,
 	}
 	installFlags(c, &o)
 	c.Flags().IntVar(&voters, "voters", 1, "how many hosts vote from the start: 1, 3, 5 or 7")
-	c.Flags().StringVar(&o.AuthorityDir, "authority", "", "folder with ca.key and ca.crt, to adopt a fleet that was set up by hand (default: dir of the settings)")
+	c.Flags().StringVar(&o.AuthorityDir, "authority", "", "directory with ca.key and ca.crt, to adopt a fleet that was set up by hand (default: dir of the settings)")
 	c.Flags().StringVar(&from, "from", "", "restore a lost fleet from a bundle, a snapshot, latest or own")
 	keyFlag(c)
 	confirmFlag(c)
@@ -151,11 +151,11 @@ kept. The command ends with its warnings. --dry-run and -o json list every chang
 
 Beside K3s's embedded etcd it always works, also without a quorum, the other hosts or
 K3s. K3s keeps running in its present role. A K3s that you have installed anew gets the
-role that you installed. If its next start would make a new cluster, you have to type
+role that you installed. If its next start would create a new cluster, you have to type
 "start a new cluster on HOST". It also asks before the certificate authority (CA) leaves
 other hosts behind, and during a swap of this host.
 
-It starts nothing that Suffrage has held off. A server whose cluster was restored or reset
+It starts nothing that Suffrage has blocked. A server whose cluster was restored or reset
 elsewhere is disabled. If that is proven, its datastore moves aside after you have typed
 "set the datastore of HOST aside". The command then says how the server joins again.
 
@@ -200,8 +200,8 @@ func newJoinCmd() *cobra.Command {
 whole line. A code works for one host and 15 minutes. If the command is interrupted,
 type the same line again within a day.
 
-This host sends the code only to the fleet that made it. It gets its certificate and
-the signed list of hosts, installs the services and starts them. It gets a vote only if
+This host sends the code only to the fleet that issued it. It gets its certificate and
+the signed host list, installs the services and starts them. It gets a vote only if
 the fleet still waits for its first voters ('suffrage init --voters 3'), or was restored
 and still lacks voters.
 

@@ -131,11 +131,11 @@ says why. By default it moves no vote.
 Start here:
   suffrage observe --endpoints https://10.0.0.1:2379 …   look at any etcd
   suffrage demo                                          a fleet on this machine
-  sudo suffrage init                                     make a fleet of your hosts
+  sudo suffrage init                                     create a fleet of your hosts
   suffrage status                                        your fleet in one screen
 
 To stop it:
-  suffrage pause                                         start nothing new
+  suffrage pause                                         pause automatic changes
   suffrage operations undo                               undo the open operation
 
 Messages name pages such as docs/5-trouble/recovery.md. These are in
@@ -151,7 +151,7 @@ file that you wrote is wrong.`,
 	if err := root.RegisterFlagCompletionFunc("output", completeForms); err != nil {
 		panic(err) // the flag is the one above
 	}
-	root.PersistentFlags().String("config", settings.DefaultPath, "the settings file of this host")
+	root.PersistentFlags().String("config", settings.DefaultPath, "the config file of this host")
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if word := unknownWord(c); word != "" { // the flag may be right for the command that was meant
 			return config.Invalid(unknownCommand(c, word))
@@ -283,6 +283,6 @@ func printOverview(root *cobra.Command) {
 		c, _, _ := root.Find([]string{name})
 		fmt.Fprintf(w, "  %s %-9s %s\n", program, name, c.Short)
 	}
-	fmt.Fprintf(w, "\nStart nothing new, and hold a rollout:   %s pause\nUndo the open operation:                 %[1]s operations undo\n", program)
+	fmt.Fprintf(w, "\nPause all automatic changes:             %s pause\nUndo the open operation:                 %[1]s operations undo\n", program)
 	fmt.Fprintf(w, "All commands, services and global flags: %s help all\nOptions and examples of one command:     %[1]s help COMMAND\n", program)
 }

@@ -32,7 +32,7 @@ func newModeCmd() *cobra.Command {
   active    moves the leader and votes, one swap at a time.
 
 The mode applies to the whole fleet. It is stored in etcd and takes precedence
-over controller.mode in the settings files. You must confirm lead and active.
+over controller.mode in the config files. You must confirm lead and active.
 Before you confirm active, the command shows what Suffrage is about to do, how
 long the present versions have run in dry-run, and which hosts are not ready.
 
@@ -137,7 +137,7 @@ func newPauseCmd() *cobra.Command {
 	return pauseCmd(true, &cobra.Command{
 		Use:        "pause",
 		SuggestFor: []string{"stop"},
-		Short:      "Start nothing new, and hold a rollout, until resume",
+		Short:      "Pause all automatic changes and rollouts, until resume",
 		Long: action.PauseEffect + `
 
 The pause applies to the whole fleet until suffrage resume. It also refuses

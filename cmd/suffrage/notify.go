@@ -13,13 +13,13 @@ import (
 func newNotifyCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "notify",
-		Short:   "Test the messages that tell you about problems",
+		Short:   "Test the notifications that tell you about problems",
 		Example: "  sudo suffrage notify test",
 	}
 	c.AddCommand(&cobra.Command{
 		Use:   "test",
-		Short: "Send a test message to each URL of this host",
-		Long: `Sends one message to each URL that this host has, and names the other hosts
+		Short: "Send a test notification to each URL of this host",
+		Long: `Sends one notification to each URL that this host has, and names the other hosts
 with the same URL. It needs no quorum, and it never prints a URL.
 docs/4-operate/notify.md shows URLs for ntfy, e-mail, chat and webhooks.
 

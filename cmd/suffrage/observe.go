@@ -27,7 +27,7 @@ func newObserveCmd() *cobra.Command {
 		Short: "Find the slow host of any etcd, without installing anything",
 		Long: `Measures an etcd cluster (3.4 to 3.7), and answers within a minute. It first says
 what happened meanwhile, which voter is in trouble and why, and what would help.
-It tells apart disks, links, processors, memory, clients, hangs and restarts.
+It tells apart disks, links, CPUs, memory, clients, hangs and restarts.
 Then it shows the figures of each member, and whether a vote could be moved now.
 With --k3s it begins with this host, so it also answers while K3s is down, waits
 for its quorum, or uses SQLite. It reads the last two days of the journal too,
@@ -35,7 +35,7 @@ and says when K3s exited and why. If it knows no cause, it quotes the log.
 With --for it measures for that long, and may read the journal for as long.
 Ctrl-C ends the measurement early and shows what it has.
 
-It needs no agent and no settings file. It sees the disk, processor and memory of
+It needs no agent and no config file. It sees the disk, CPU and memory of
 its own host, so run it on each server. docs/6-other/observe.md explains the
 output.
 

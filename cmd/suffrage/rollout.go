@@ -50,8 +50,8 @@ etcd that somebody else runs does not restart.
 Use it for a setting that etcd or K3s reads, and after an upgrade of Suffrage, whose
 package does not restart etcd. Other shared settings apply without it. If you name
 hosts, only these restart.`, "  suffrage rollout restart --to suffrage=0.3.0\n  suffrage rollout restart h3"),
-		newRolloutWorkCmd(rollout.RunProgram, "Run a program of yours on all hosts, one after the other",
-			`The program is /etc/suffrage-run/NAME on each host. Only root may be able to write it.
+		newRolloutWorkCmd(rollout.RunProgram, "Run your own script on all hosts, one after the other",
+			`The script is /etc/suffrage-run/NAME on each host. It must be writable only by root.
 It runs as root and without arguments, in suffrage-run@NAME.service. It may restart
 Suffrage, K3s and the network, but it must not reboot the host.`, `  suffrage rollout run upgrade-packages --for 30m`),
 		newRolloutStatusCmd(), newRolloutStopCmd())
@@ -69,7 +69,7 @@ func newRolloutWorkCmd(work rollout.Work, short, long, example string) *cobra.Co
 The command reports until the rollout ends. Ctrl-C ends only the report.
 
 A host without a vote that does not answer, or whose settings do not allow the work, is
-passed over. The command names it at the end.
+skipped. The command names it at the end.
 
 Exit codes: 0 all other hosts are done; 1 not so, with the reason; 2 wrong arguments or
 settings, or not confirmed.`,
@@ -108,7 +108,7 @@ settings, or not confirmed.`,
 		c.Use, c.Args, c.ValidArgsFunction = "restart [HOST...]", cobra.ArbitraryArgs, completeHosts
 	}
 	if work == rollout.RebootHost {
-		c.Flags().Bool("when-required", false, "pass over hosts that need no reboot")
+		c.Flags().Bool("when-required", false, "skip hosts that need no reboot")
 	} else {
 		text := "version that the fleet gets, such as v1.36.4+k3s1 or suffrage=0.3.0:\nunsafe steps are refused"
 		if work == rollout.RunProgram {
@@ -181,7 +181,7 @@ not answer.`,
 func newRolloutStopCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "stop",
-		Short: "Begin no further host",
+		Short: "Stop the rollout after the present host",
 		Long: `The host that is down now is still brought back. To continue within a day, run the
 command that began the rollout.`,
 		Example: `  suffrage rollout stop --reason "wait until tonight"`,

@@ -58,7 +58,7 @@ data differ from those of the other voters, the snapshot is marked as suspect.
 Suffrage never deletes this snapshot.
 
 --bundle also writes one encrypted file with the snapshot, the CA, the host list, the
-settings and K3s's token. 'sudo suffrage init --from FILE' makes a fleet from it. It
+settings and K3s's token. 'sudo suffrage init --from FILE' restores the fleet from it. It
 needs root, and a key: see suffrage snapshot key. Without --dir, the snapshot that it
 is made from counts as an extra one, and later extra ones replace it.
 
@@ -194,7 +194,7 @@ revision in its name. FILE is a path, a name from suffrage snapshot list, HOST:N
 or a URL in a bucket.
 
 FILE may also be a bare database file or etcd's data directory. These have no
-checksum, so only their pages and keys are checked. Each may be in a folder, in
+checksum, so only their pages and keys are checked. Each may be in a directory, in
 a zip or tar archive, or compressed. If it has several databases, name one as
 FILE#ENTRY. docs/reference/backups.md lists all kinds.
 

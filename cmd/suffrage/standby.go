@@ -79,7 +79,7 @@ arguments or settings.`,
 func newStandbyAgentSettingsCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:    "agent-settings",
-		Short:  "Write the settings file of the K3s agent",
+		Short:  "Write the config file of the K3s agent",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: withStandby(func(c *cobra.Command, h standby.Host) error {
@@ -191,7 +191,7 @@ permits the agent to start and stop etcd. It also fences the host, so that etcd
 cannot start before the host gets a vote. Hosts that vote, or are in
 member.initial_cluster, are not fenced.
 
-It makes no keys or certificates. At the end it lists what is still missing. You
+It creates no keys or certificates. At the end it lists what is still missing. You
 can run it again at any time. suffrage standby remove undoes it, with the old
 files in /var/lib/suffrage-standby.
 

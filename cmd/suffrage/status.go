@@ -134,7 +134,7 @@ such as a full disk, a lost quorum or an exit of K3s. That needs only the host's
 agent, and no etcd.
 
 The host's record follows: how long each signal was over its limit in the last
-two days, and when the host was absent. Agents of early versions keep no record.
+two days, and when the host was absent.
 
 It changes nothing.`,
 		Example:           "  suffrage explain h3\n  suffrage explain h3 -o json",

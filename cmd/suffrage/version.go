@@ -17,7 +17,7 @@ type VersionOutput struct {
 func newVersionCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",
-		Short: "Print the version of this program",
+		Short: "Print Suffrage's version",
 		Long: `Prints the release, or "` + version.Next + `-dev" with the commit for a development build. All hosts of
 a fleet should run the same version. -o json also shows the full commit and the
 version of the built-in etcd.`,

@@ -207,7 +207,7 @@ cancel it, ask for the present number of voters. The command reports each step;
 Ctrl-C ends only the report.
 
 The number applies to the whole fleet and takes precedence over controller.target
-in the settings files.
+in the config files.
 
 Exit codes: 0 shown, or the number is reached; 1 refused, replaced, or not
 followed to the end, with the reason; 2 wrong arguments or settings, or not

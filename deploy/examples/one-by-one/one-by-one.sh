@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs a command on one host after the other, each time when the fleet can do without that host:
+# Runs a command on one host after the other, each time when that host can go down safely:
 #   ./one-by-one.sh "sudo apt-get -y dist-upgrade" h1 h2 h3
 # To reboot the hosts, use: suffrage rollout reboot
 # It stops at the first error. That host stays marked as down, so no other one goes down either.

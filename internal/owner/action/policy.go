@@ -22,10 +22,10 @@ import (
 const PauseEffect = `Suffrage starts no new operations, but continues to measure and report. An open
 operation is undone if it has changed nothing yet. Otherwise it continues to its
 end. A running rollout brings its present host back, and then waits. Fences,
-failover, restarts of a crashed K3s, backups, renewals and messages go on.`
+failover, restarts of a crashed K3s, backups, renewals and notifications go on.`
 
 // ResumeEffect is what lifting it does.
-const ResumeEffect = "Suffrage may start operations again, if the mode allows it.\nA rollout that the pause has held continues."
+const ResumeEffect = "Suffrage may start operations again, if the mode allows it.\nA paused rollout continues."
 
 // isPaused reports whether the owner has paused Suffrage.
 func isPaused(in membership.Inputs) bool { return in.Policy.Paused != nil && in.Policy.Paused.Value }
