@@ -140,7 +140,7 @@ func explainNetwork(err error, host string) (what, next string) {
 	case errors.Is(err, context.Canceled), status.Code(err) == codes.Canceled:
 		return "the call was given up", "run it again"
 	case timeout && errors.As(err, &call) && call.Accepted:
-		return "the connection stands, but no answer came in time",
+		return "the connection was accepted, but no answer came in time",
 			"its process is frozen or overloaded, its disk stalls, or it has no quorum: look at etcd's log there"
 	case timeout:
 		return "no connection in time", "check the address, and that no firewall drops packets to it"

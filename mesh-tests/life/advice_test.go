@@ -85,7 +85,7 @@ func TestFindQuotaCommands(t *testing.T) {
 func TestFindRest(t *testing.T) {
 	for text, want := range map[string]string{
 		"run: sudo suffrage status\n  → To finish: sudo suffrage authority replace\nK3s's own credentials on that host still work:\n": "sudo suffrage authority replace",
-		"To finish the set-up:\n  make a backup key:     sudo suffrage snapshot key --new\n":                                          "",
+		"To finish the set-up:\n  create a backup key:   sudo suffrage snapshot key --new\n":                                          "",
 	} {
 		if got := findRest(text); got != want {
 			t.Errorf("got %q, want %q from:\n%s", got, want, text)

@@ -27,7 +27,7 @@ func TestSetupEndsComplete(t *testing.T) {
 	}
 	h1.enter(step("allow hosts to vote"))
 	h1.enter(step("choose best or limits"))
-	h1.enter(step("make a backup key"))
+	h1.enter(step("create a backup key"))
 	h1.enter("echo 'generic+http://localhost:7401/livez?method=GET' | " + step("get notifications")) // the agent's own health check
 	left := "To finish the set-up: allow hosts to vote: sudo suffrage host eligible h2$"
 	h1.statusHint(left)

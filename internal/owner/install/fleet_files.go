@@ -60,8 +60,8 @@ func (e *Installer) planFleetFiles(ctx context.Context, voters int) ([]procedure
 	saveIdentity := func(context.Context) error { return e.certifyFirstHost(ca, at.Address) }
 	return []procedure.Step{
 		e.keyStep(),
-		{Name: "authority", Title: "make the fleet's authority, in " + e.Settings.AuthorityDir(), Do: makeCA},
-		{Name: "list", Title: "sign the list of hosts", Do: signList},
+		{Name: "authority", Title: "create the fleet's certificate authority (CA), in " + e.Settings.AuthorityDir(), Do: makeCA},
+		{Name: "list", Title: "sign the host list", Do: signList},
 		e.identityStep(saveIdentity),
 	}, nil
 }

@@ -155,7 +155,7 @@ func (e *Installer) firstHostSteps(ctx context.Context) []procedure.Step {
 		wait.Details = []string{"start etcd when " + moreHosts(e.Voters-1) + " joined"}
 	}
 	return slices.Concat(steps, e.serviceSteps(ctx), []procedure.Step{
-		{Name: "start-authority", Title: "start the authority", Do: authority.Start},
+		{Name: "start-authority", Title: "start the CA", Do: authority.Start},
 		wait,
 		{Name: "invite", Details: []string{"print a line for the next host"}, Do: e.inviteHosts},
 	})

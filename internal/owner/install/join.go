@@ -185,7 +185,7 @@ func (j *joiner) steps(ctx context.Context) []procedure.Step {
 	ask := func(ctx context.Context) error { return procedure.Refuse(j.askFleet(ctx)) }
 	steps := []procedure.Step{
 		j.keyStep(),
-		{Name: "admission", Title: "ask the fleet at " + j.newcomer.Authority.Addr().String() + " for the list of hosts and a certificate", Do: ask},
+		{Name: "admission", Title: "ask the fleet at " + j.newcomer.Authority.Addr().String() + " for the host list and a certificate", Do: ask},
 		j.supersedeStep(initName, leaveName),
 		j.identityStep(j.saveAnswer),
 		{Name: "shared-settings", Do: j.copySettingsIfEtcdRuns},

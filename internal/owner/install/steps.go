@@ -55,7 +55,7 @@ func (o Options) AddFlags(c advice.Command) advice.Command {
 }
 
 func (e *Installer) keyStep() procedure.Step {
-	return procedure.Step{Name: "key", Title: "make this host's key, " + e.Settings.KeyFile(), Do: func(context.Context) (err error) {
+	return procedure.Step{Name: "key", Title: "create this host's key, " + e.Settings.KeyFile(), Do: func(context.Context) (err error) {
 		e.key, err = e.ensureKey()
 		return err
 	}}

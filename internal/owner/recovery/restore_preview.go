@@ -32,7 +32,7 @@ func (r *restorer) describePlan(ctx context.Context, facts snapshots.Facts) stri
 	if r.From == founding.Own {
 		source, lost = "its own datastore", "Writes that never reached this host are lost."
 	}
-	lines := []string{fmt.Sprintf("This makes a NEW fleet on %s from %s (revision %d, %d keys). %s",
+	lines := []string{fmt.Sprintf("This creates a NEW fleet on %s from %s (revision %d, %d keys). %s",
 		r.state.Host, source, facts.Revision, facts.Keys, lost)}
 	lastWrite := offline.LastWrite(r.snapshotFile())
 	lines = append(lines, describeLastWrite(lastWrite))

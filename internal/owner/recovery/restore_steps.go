@@ -51,7 +51,7 @@ func (r *restorer) listSteps() []procedure.Step {
 		steps = append(steps, procedure.Step{Name: name, Title: title, Details: []string{dryRun}, Do: do})
 	}
 	addIdentity := func() {
-		add("identity", "Making the new CA and this host's key", "make the new CA and this host's key", r.outlastK3sRestarts(r.makeIdentity))
+		add("identity", "Creating the new CA and this host's key", "create the new CA and this host's key", r.outlastK3sRestarts(r.makeIdentity))
 	}
 	moveAside := func(context.Context) error { return r.moveFleetAside(false) }
 

@@ -35,7 +35,7 @@ const (
 var stepTitles = map[string]string{
 	stepMarks:         "allow hosts to vote",
 	stepPlacement:     "choose best or limits",
-	stepBackupKey:     "make a backup key",
+	stepBackupKey:     "create a backup key",
 	stepNotifications: "get notifications",
 }
 

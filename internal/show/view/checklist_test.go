@@ -110,7 +110,7 @@ func TestStatusEndsWithOpenSteps(t *testing.T) {
 To finish the set-up:
   allow hosts to vote:   sudo suffrage host eligible h1 h3 h4 h5
   choose best or limits: sudo suffrage mode dry-run --placement best
-  make a backup key:     sudo suffrage snapshot key --new
+  create a backup key:   sudo suffrage snapshot key --new
   get notifications:     sudo suffrage config set --local notify -
 `
 	if with != without+want {
