@@ -39,7 +39,7 @@ func TestObserveAnswers(t *testing.T) {
 		// page shows the answer on h3.
 		page string
 	}{
-		{name: "a slow disk", slowDisks: []int{3}, leader: 3, page: "README.md", want: map[int][]string{
+		{name: "a slow disk", slowDisks: []int{3}, leader: 3, page: "docs/6-other/observe.md", want: map[int][]string{
 			1: {"h3 answers slowly.", "It may wait for its disk", "Run this command on h3."},
 			3: {"h3's disk is slow.", "times etcd's guidance of 10 ms.", "every write waits for it", "Suffrage can help"},
 		}},

@@ -127,7 +127,6 @@ var byCommand = map[string]string{
 	"suffrage observe --endpoints http://127.0.0.1:2379 --for 10s":                                          Run,
 	"sudo suffrage observe --endpoints https://127.0.0.1:2379 --cacert /etc/kubernetes/pki/etcd/ca.crt --cert /etc/kubernetes/pki/etcd/healthcheck-client.crt --key /etc/kubernetes/pki/etcd/healthcheck-client.key": Run,
 	"sudo ./suffrage observe --k3s": "TestObserveAnswers",
-	"sudo suffrage observe --k3s":   "TestObserveAnswers",
 
 	// The fleet that the tutorial's commands are given to.
 	"./suffrage demo --dir /tmp/fleet --until stopped --mode dry-run":      "newOwnersFleet",

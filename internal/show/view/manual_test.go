@@ -46,20 +46,17 @@ func manualScreens() map[string]func(io.Writer) {
 		in.View.Members[2].Since = now.Add(-45 * time.Second)
 		in.View.Hosts[2].Facts.Symptoms = &fitness.Symptoms{Hung: fitness.Duration(45 * time.Second)}
 	}
-	laptops, best := pagetest.Laptops, pagetest.Laptops
-	best.Best = true
 	return map[string]func(io.Writer){
 		"healthy":    status(look(pagetest.Fleet{Hosts: 4, Backups: true}, unpinned)),
 		"voter-down": status(look(pagetest.Fleet{Hosts: 4, Down: "h3", Silent: "h3", Backups: true}, unpinned, justDown)),
 		"hang":       status(look(pagetest.Fleet{Hosts: 3, Down: "h3"}, unpinned, hung)),
 		"slow-disks": status(look(pagetest.Fleet{Hosts: 3, SlowDisks: true})),
 		"zones":      status(look(pagetest.Fleet{Hosts: 4}, zones)),
-		"laptops":    status(look(laptops)),
-		"best":       status(look(best)),
+		"laptops":    status(look(pagetest.Laptops)),
 		"refusal":    status(look(pagetest.Fleet{Hosts: 4, Slow: "h3", Delay: 0.6}, unmarkedStandby)),
 		"explain":    Explain(look(pagetest.Fleet{Hosts: 4}), "h4").Print,
 		"incidents":  func(w io.Writer) { printIncidents(w, lastNight()) },
-		"preview":    func(w io.Writer) { PrintActivePreview(w, look(laptops).Inputs, membership.PlaceBest) },
+		"preview":    func(w io.Writer) { PrintActivePreview(w, look(pagetest.Laptops).Inputs, membership.PlaceBest) },
 	}
 }
 
