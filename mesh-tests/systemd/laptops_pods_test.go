@@ -97,7 +97,7 @@ func (f *laptopFleet) checkDNS(since time.Time) {
 	}
 }
 
-// logWrites gives the figures of docs/7-background/k3s.md: what the pods on wired hosts saw before, during and after the swaps.
+// logWrites gives the figures of docs/7-background/performance.md: what the pods on wired hosts saw before, during and after the swaps.
 func (f *laptopFleet) logWrites(began, firstSwap, moved time.Time) {
 	var seen traffic
 	between := func(from, to time.Time) traffic {
