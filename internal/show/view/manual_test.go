@@ -46,6 +46,7 @@ func manualScreens() map[string]func(io.Writer) {
 		in.View.Members[2].Since = now.Add(-45 * time.Second)
 		in.View.Hosts[2].Facts.Symptoms = &fitness.Symptoms{Hung: fitness.Duration(45 * time.Second)}
 	}
+	slowLink := pagetest.Fleet{Hosts: 4, Slow: "h3", Delay: 0.4}
 	return map[string]func(io.Writer){
 		"healthy":    status(look(pagetest.Fleet{Hosts: 4, Backups: true}, unpinned)),
 		"voter-down": status(look(pagetest.Fleet{Hosts: 4, Down: "h3", Silent: "h3", Backups: true}, unpinned, justDown)),
@@ -56,7 +57,7 @@ func manualScreens() map[string]func(io.Writer) {
 		"refusal":    status(look(pagetest.Fleet{Hosts: 4, Slow: "h3", Delay: 0.6}, unmarkedStandby)),
 		"explain":    Explain(look(pagetest.Fleet{Hosts: 4}), "h4").Print,
 		"incidents":  func(w io.Writer) { printIncidents(w, lastNight()) },
-		"preview":    func(w io.Writer) { PrintActivePreview(w, look(pagetest.Laptops).Inputs, membership.PlaceBest) },
+		"preview":    func(w io.Writer) { PrintActivePreview(w, look(slowLink, unpinned).Inputs, membership.PlaceBest) },
 	}
 }
 
