@@ -39,7 +39,7 @@ var needs = []need{
 	{[]Code{NotQualified}, "its datastore would not be in memory, unless the owner names it or the voters' are too",
 		planning, needDurableDisk},
 	// The owner's request ends when the operation begins.
-	{[]Code{NotQualified}, "its fsyncs are slow enough to reach a disk, unless the owner names it or most voters' are as fast",
+	{[]Code{NotQualified}, "its fsyncs can have reached a disk, unless the owner asks for the change or most voters are as fast",
 		planning, needRealFsync},
 	{[]Code{VersionSkew}, "it runs the Suffrage, and the K3s, of the voters that stay", untilStart | removing, needVersion},
 	// Once it votes, guardVersions compares what runs.

@@ -29,11 +29,14 @@ func needDurableDisk(a *assessment, h *Host, _ vacancy) *Refusal {
 // shortestRealFsync is in seconds. Only a few disks with a protected cache confirm a write sooner.
 const shortestRealFsync = 50e-6
 
-// needRealFsync keeps an automatic vote from a host whose disk may ignore fsync. Only the owner knows whether its cache
-// is protected. If a quorum has such disks already, one more adds no risk. The voters get a margin, because etcd's load
-// makes the same disk slower.
+// needRealFsync keeps an automatic swap from choosing a host whose disk may ignore fsync. Only the owner knows whether
+// its cache is protected.
+//
+// A fleet grows only on the owner's request, which cannot name a host. A refusal could then leave it with two voters.
+// And if a quorum has such disks already, one more adds no risk. The voters get a margin, because etcd's load makes the
+// same disk slower.
 func needRealFsync(a *assessment, h *Host, place vacancy) *Refusal {
-	if !a.hasFsyncBelow(h.Name, shortestRealFsync) || a.isRequested(h.Name) {
+	if !a.hasFsyncBelow(h.Name, shortestRealFsync) || a.isRequested(h.Name) || len(a.voters) < a.in.Policy.Target {
 		return nil
 	}
 	if count(a.voters, func(v string) bool { return a.hasFsyncBelow(v, severalTimes*shortestRealFsync) }) >= Quorum(len(a.voters)) {
