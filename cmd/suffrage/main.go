@@ -135,7 +135,7 @@ Start here:
   suffrage status                                        your fleet in one screen
 
 To stop it:
-  suffrage pause                                         pause automatic changes
+  suffrage pause                                         pause new moves
   suffrage operations undo                               undo the open operation
 
 Messages name pages such as docs/5-trouble/recovery.md. These are in
@@ -283,6 +283,6 @@ func printOverview(root *cobra.Command) {
 		c, _, _ := root.Find([]string{name})
 		fmt.Fprintf(w, "  %s %-9s %s\n", program, name, c.Short)
 	}
-	fmt.Fprintf(w, "\nPause all automatic changes:             %s pause\nUndo the open operation:                 %[1]s operations undo\n", program)
+	fmt.Fprintf(w, "\nPause new moves and rollouts:            %s pause\nUndo the open operation:                 %[1]s operations undo\n", program)
 	fmt.Fprintf(w, "All commands, services and global flags: %s help all\nOptions and examples of one command:     %[1]s help COMMAND\n", program)
 }

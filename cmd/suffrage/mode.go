@@ -137,7 +137,7 @@ func newPauseCmd() *cobra.Command {
 	return pauseCmd(true, &cobra.Command{
 		Use:        "pause",
 		SuggestFor: []string{"stop"},
-		Short:      "Pause all automatic changes and rollouts, until resume",
+		Short:      "Pause new moves and rollouts, until resume",
 		Long: action.PauseEffect + `
 
 The pause applies to the whole fleet until suffrage resume. It also refuses

@@ -60,7 +60,7 @@ func (e *Installer) planFleetFiles(ctx context.Context, voters int) ([]procedure
 	saveIdentity := func(context.Context) error { return e.certifyFirstHost(ca, at.Address) }
 	return []procedure.Step{
 		e.keyStep(),
-		{Name: "authority", Title: "create the fleet's certificate authority (CA), in " + e.Settings.AuthorityDir(), Do: makeCA},
+		{Name: "authority", Title: "create the certificate authority (CA), in " + e.Settings.AuthorityDir(), Do: makeCA},
 		{Name: "list", Title: "sign the host list", Do: signList},
 		e.identityStep(saveIdentity),
 	}, nil
