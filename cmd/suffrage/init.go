@@ -85,7 +85,8 @@ settings, not root, or not confirmed.`,
 	}
 	installFlags(c, &o)
 	c.Flags().IntVar(&voters, "voters", 1, "how many hosts vote from the start: 1, 3, 5 or 7")
-	c.Flags().StringVar(&o.AuthorityDir, "authority", "", "directory with ca.key and ca.crt, to adopt a fleet that was set up by hand (default: dir of the settings)")
+	c.Flags().StringVar(&o.AuthorityDir, "authority", "",
+		"directory with ca.key and ca.crt, to adopt a fleet that was set up by hand (default: dir of the settings)")
 	c.Flags().StringVar(&from, "from", "", "restore a lost fleet from a bundle, a snapshot, latest or own")
 	keyFlag(c)
 	confirmFlag(c)

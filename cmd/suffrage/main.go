@@ -283,6 +283,7 @@ func printOverview(root *cobra.Command) {
 		c, _, _ := root.Find([]string{name})
 		fmt.Fprintf(w, "  %s %-9s %s\n", program, name, c.Short)
 	}
-	fmt.Fprintf(w, "\nPause new moves and rollouts:            %s pause\nUndo the open operation:                 %[1]s operations undo\n", program)
+	fmt.Fprintf(w, "\nPause new moves and rollouts:            %s pause\n", program)
+	fmt.Fprintf(w, "Undo the open operation:                 %s operations undo\n", program)
 	fmt.Fprintf(w, "All commands, services and global flags: %s help all\nOptions and examples of one command:     %[1]s help COMMAND\n", program)
 }

@@ -82,7 +82,8 @@ func (w *worker) runOnRequest(ctx context.Context, ended func(took time.Duration
 
 // describeHang returns the error text for a probe's run that has not ended.
 func describeHang(sofar time.Duration) string {
-	return fmt.Sprintf("the probe has been hanging for %v: see the kernel's log for the disk or daemon that does not answer", sofar.Round(100*time.Millisecond))
+	return fmt.Sprintf("the probe has been hanging for %v: see the kernel's log for the disk or daemon that does not answer",
+		sofar.Round(100*time.Millisecond))
 }
 
 // startWorkers starts every worker, and closes the channel when all have ended.

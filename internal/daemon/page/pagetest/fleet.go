@@ -186,7 +186,8 @@ func (f Fleet) view(now time.Time) membership.View {
 		list = append(list, id(i))
 	}
 	for i := 1; i <= f.Hosts; i++ {
-		h := membership.Host{Name: f.name(i), Address: fmt.Sprintf("100.64.0.%d", i), Reachable: f.name(i) != f.Silent && (i == 1 || !f.CutOff), Since: day, Software: "0.3.0",
+		h := membership.Host{Name: f.name(i), Address: fmt.Sprintf("100.64.0.%d", i),
+			Reachable: f.name(i) != f.Silent && (i == 1 || !f.CutOff), Since: day, Software: "0.3.0",
 			Mark: membership.Mark{Eligible: &membership.Say{Value: true, By: "anna@laptop", At: day, Reason: "wired, SSD"}},
 			Facts: fitness.Facts{Zone: "zone-" + string("abccab"[(i-1)%6]), Link: fitness.Link{Class: fitness.Wired, Device: "eth0"}, MemoryTotal: 8 << 30,
 				DiskFree: 60 << 30, Disk: "ext4 on /dev/nvme0n1p2", Probes: []fitness.ProbeStatus{},
