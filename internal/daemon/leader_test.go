@@ -149,7 +149,7 @@ func TestMaintenanceWindow(t *testing.T) {
 
 func TestDryRunTimerCountsOnlyWatchedTime(t *testing.T) {
 	in := pagetest.Fleet{}.Look(time.Date(2026, 3, 3, 12, 0, 0, 0, time.UTC)).Inputs
-	timer := dryRunTimer{own: "v1.0.0", maxGap: time.Minute}
+	timer := dryRunTimer{own: "0.3.0", maxGap: time.Minute}
 	saved, writes := map[string]time.Duration{}, 0
 	rounds := func(n int, gap time.Duration) {
 		for range n {
@@ -170,9 +170,9 @@ func TestDryRunTimerCountsOnlyWatchedTime(t *testing.T) {
 	rounds(30, time.Minute)
 	in.View.Error, in.Policy.Mode = "", membership.Active
 	rounds(30, time.Minute)
-	in.Policy.Mode, in.View.Members[2].Version, in.View.Hosts[4].Software = membership.DryRun, "3.7.4", "v1.1.0"
+	in.Policy.Mode, in.View.Members[2].Version, in.View.Hosts[4].Software = membership.DryRun, "3.7.4", "0.4.0"
 	rounds(1+15, time.Minute)
-	want := map[string]time.Duration{"suffrage v1.0.0": 70 * time.Minute, "etcd 3.7.3": 70 * time.Minute, "etcd 3.7.4": 15 * time.Minute}
+	want := map[string]time.Duration{"suffrage 0.3.0": 70 * time.Minute, "etcd 3.7.3": 70 * time.Minute, "etcd 3.7.4": 15 * time.Minute}
 	if !maps.Equal(saved, want) || writes != 7 {
 		t.Errorf("%d writes saved %v; want 7 and %v", writes, saved, want)
 	}
@@ -180,10 +180,10 @@ func TestDryRunTimerCountsOnlyWatchedTime(t *testing.T) {
 	var out bytes.Buffer
 	view.PrintDryRunTimes(&out, in.View, saved)
 	if !strings.HasSuffix(out.String(), `
-  suffrage v1.0.0  1 h 10 min
-  suffrage v1.1.0  none recorded
-  etcd 3.7.3       21 days
-  etcd 3.7.4       15 min
+  suffrage 0.3.0  1 h 10 min
+  suffrage 0.4.0  none recorded
+  etcd 3.7.3      21 days
+  etcd 3.7.4      15 min
 `) {
 		t.Errorf("it prints\n%s", &out)
 	}
