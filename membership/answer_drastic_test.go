@@ -139,6 +139,11 @@ func TestNoDrasticStepStandsBesideAGentlerCause(t *testing.T) {
 			return
 		}
 
+		// Few situations advise remove-dead, so that must not depend on their turn.
+		if !strings.Contains(shown, "remove-dead") {
+			checkOrder(t, where+", with one etcd that has ended", silence(in, voters[:1], leaveHostUp))
+		}
+
 		// The situations take turns with the causes, and with the loss of one voter and of a majority.
 		turn++
 		voters = voters[:[]int{1, membership.Quorum(len(voters))}[turn/len(causes)%2]]
