@@ -34,6 +34,11 @@ func TestFirstWeekWithoutTheCommand(t *testing.T) {
 		awaitText(t, expr, want, func() string { return f.prometheus.list(t, expr, labels...) })
 	}
 
+	// Kubernetes tracks who writes a Node only once some field has an owner. A kubelet's labels have one.
+	labelled := t.TempDir() + "/h4.yaml"
+	write(t, labelled, []byte("apiVersion: v1\nkind: Node\nmetadata: {name: h4, labels: {kubernetes.io/hostname: h4}}\n"))
+	f.kubectl(t, "apply", "--server-side", "--field-manager=kubelet", "-f", labelled)
+
 	// Mark the hosts.
 	f.kubectl(t, "annotate", "node", "h1", "suffrage.io/pinned=true")
 	f.kubectl(t, "annotate", "node", "h4", "--field-manager=marks", "suffrage.io/eligible=true", "suffrage.io/eligible-reason=wired, SSD")
