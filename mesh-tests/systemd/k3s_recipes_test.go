@@ -16,10 +16,9 @@ import (
 const (
 	// realK3sStart is how long three real servers may take to start on a busy machine.
 	realK3sStart = 4 * time.Minute
-	// stall is longer than the 10 s that Kubernetes's controllers wait by default. Writes stay away longer, because an
-	// election follows. It ends before TCP's retry after 12.6 s. The next one comes after 25 s, which leaves too little of
-	// the manual's 30 s.
-	stall = 12 * time.Second
+	// stall is longer than the 10 s that Kubernetes's controllers wait by default. With the election that follows it, it is
+	// shorter than the 30 s of the manual.
+	stall = 14 * time.Second
 )
 
 // TestRealK3sRecipes follows the manual's recipes on three real K3s servers without a spare host. The servers run all
