@@ -17,6 +17,7 @@ import (
 	"suffrage/internal/service/agent"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/membership/host"
 )
 
 // OtherCluster is the cluster on the other side of a restore. Both may take writes.
@@ -133,7 +134,7 @@ func CheckNotReplacedIn(ctx context.Context, path, datastore string) error {
 		r = askForReplacement(ctx, s, key, roster)
 	}
 	v, _ := observe()
-	if serves := clusterServes(v, here.Cluster); serves || r == nil {
+	if serves := clusterServes(v, here); serves || r == nil {
 		recordStart(s, roster, !serves)
 		return nil
 	}
@@ -141,10 +142,12 @@ func CheckNotReplacedIn(ctx context.Context, path, datastore string) error {
 	return advice.Errorf("%s: etcd on %s does not start, and keeps its data: %s\n  → %s", membership.ClusterReplaced, s.Host, other.Text, other.Advice)
 }
 
-// clusterServes compares IDs, because K3s's old servers can read the new cluster too.
-func clusterServes(v membership.View, id string) bool {
-	return v.ClusterID == id && v.QuorumState() == membership.QuorumServing ||
-		slices.ContainsFunc(v.Clusters, func(c membership.Cluster) bool { return c.ID == id })
+// clusterServes reports whether the cluster of this host's datastore has a quorum. K3s's old servers can read the new
+// cluster too. Its ID is not enough, because K3s gives the same one to every cluster that it restores at one address.
+func clusterServes(v membership.View, here host.Standing) bool {
+	hasID := v.ClusterID == here.Cluster || slices.ContainsFunc(v.Clusters, func(c membership.Cluster) bool { return c.ID == here.Cluster })
+	isListed := slices.ContainsFunc(v.Members, func(m membership.Member) bool { return m.ID == here.Member })
+	return hasID && isListed && v.QuorumState() == membership.QuorumServing
 }
 
 // askForReplacement asks all other hosts at once. It returns nil if none proves a replacement in time.
