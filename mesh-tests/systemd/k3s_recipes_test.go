@@ -16,8 +16,8 @@ import (
 const (
 	// realK3sStart is how long three real servers may take to start on a busy machine.
 	realK3sStart = 4 * time.Minute
-	// stall is longer than the 10 s that Kubernetes's controllers wait by default. With the election that follows it, it is
-	// shorter than the 30 s of the manual.
+	// stall is longer than the 10 s that Kubernetes's controllers wait by default. TCP sends again only after 26 s, and
+	// an election follows. So it also outlasts the 30 s of K3s's own controllers, but not the 60 s of the manual.
 	stall = 14 * time.Second
 )
 
@@ -134,6 +134,7 @@ func (f *fleet) lengthenTimeouts() {
 
 	for _, m := range f.hosts {
 		m.putFromPage(page, "/etc/rancher/k3s/config.yaml.d/50-timeouts.yaml")
+		m.putFromPage(page, "/etc/default/k3s")
 	}
 	for _, c := range pages.Commands(f.t, page) {
 		f.hosts["h1"].awaitCommand(c.Text + " --yes --soak 0s")
