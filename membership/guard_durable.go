@@ -32,19 +32,22 @@ const shortestRealFsync = 50e-6
 // needRealFsync keeps an automatic swap from choosing a host whose disk may ignore fsync. Only the owner knows whether
 // its cache is protected.
 //
-// A fleet grows only on the owner's request, which cannot name a host. A refusal could then leave it with two voters.
-// And if a quorum has such disks already, one more adds no risk. The voters get a margin, because etcd's load makes the
-// same disk slower.
+// A fleet grows only on the owner's request, which cannot name a host. A refusal could then leave it with two voters, so
+// the ranking puts such a host last instead.
 func needRealFsync(a *assessment, h *Host, place vacancy) *Refusal {
-	if !a.hasFsyncBelow(h.Name, shortestRealFsync) || a.isRequested(h.Name) || len(a.voters) < a.in.Policy.Target {
-		return nil
-	}
-	if count(a.voters, func(v string) bool { return a.hasFsyncBelow(v, severalTimes*shortestRealFsync) }) >= Quorum(len(a.voters)) {
+	if !a.risksWrites(h.Name) || a.isRequested(h.Name) || len(a.voters) < a.in.Policy.Target {
 		return nil
 	}
 	return new(owner(NotQualified, "", "its fsyncs take "+a.describeFsync(h.Name)+", so a cache may lose its writes in a power cut",
 		advice.Textf("turn off the cache that ignores fsync on %s (docs/7-background/fitness.md#a-disk-that-ignores-fsync)%s", h.Name,
 			a.in.swapClause("; or, if that cache survives a power cut", cmp.Or(place.out, "OUT"), h.Name))))
+}
+
+// risksWrites reports whether a host's disk may ignore fsync. If a quorum has such disks already, one more adds no risk. The
+// voters get a margin, because etcd's load makes the same disk slower.
+func (a *assessment) risksWrites(host string) bool {
+	isAsFast := func(voter string) bool { return a.hasFsyncBelow(voter, severalTimes*shortestRealFsync) }
+	return a.hasFsyncBelow(host, shortestRealFsync) && count(a.voters, isAsFast) < Quorum(len(a.voters))
 }
 
 // usualFsync returns the median of a host's fsyncs, because a few pauses of the CPU would raise a mean this short. While

@@ -16,7 +16,7 @@ type standing struct {
 	// farthest and nearest are the worst and the best recorded p99 of its round trips to the other voters. If one of
 	// those is far from all hosts, only nearest tells the hosts apart.
 	farthest, nearest fitness.Figure
-	// comesLast: a serious concern speaks against the host. Warnings has all concerns in words.
+	// comesLast: a serious concern speaks against the host, or its disk may ignore fsync. Warnings has all concerns in words.
 	comesLast bool
 }
 
@@ -38,7 +38,7 @@ func (a *assessment) standingFor(host string, place vacancy) standing {
 		}
 	}
 	against := a.concernsAbout(host)
-	s.Warnings, s.comesLast = against.String(), against.serious() != nil
+	s.Warnings, s.comesLast = against.String(), against.serious() != nil || a.risksWrites(host)
 	return s
 }
 
