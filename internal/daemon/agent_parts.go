@@ -92,6 +92,9 @@ func (w *agentWiring) wireEtcd(follower *settingsFollower) agent.EtcdOptions {
 		w.addTask(func(ctx context.Context) { repairWhenFull(ctx, s, self, w.log) })
 	}
 	o := agent.EtcdOptions{Standing: s.Standing}
+	o.ConfirmsReplacement = func(ctx context.Context, roster *identity.Roster, r identity.Replacement) bool {
+		return fleet.ConfirmsReplacement(ctx, s.Refreshed(), roster, r)
+	}
 	if w.server == nil {
 		return o
 	}

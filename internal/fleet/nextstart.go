@@ -47,10 +47,10 @@ func findReplacement(ctx context.Context, s settings.Settings, roster *identity.
 	if key, err := identity.LoadKey(s.KeyFile()); proof == nil && err == nil {
 		proof = askForReplacement(ctx, s, key, roster)
 	}
-	if proof == nil {
+	if proof == nil || !proof.IsCredible() {
 		return nil
 	}
-	by, _ := proof.Signer(roster)
+	by, _ := proof.Restorer(roster)
 	return &nextstart.Replacement{Host: by.Name, Address: by.Address.String(), Cluster: proof.Cluster}
 }
 

@@ -38,9 +38,9 @@ func (o OtherCluster) NextStep() advice.Text { return o.Advice.Or(o.Next) }
 
 const oldHostsPage = "docs/5-trouble/recovery.md#when-old-voters-return"
 
-// newerCluster describes the cluster that has replaced this host's. A host of the roster has signed r.
+// newerCluster describes the cluster that has replaced this host's. r comes from a host of the roster.
 func newerCluster(s settings.Settings, roster *identity.Roster, r identity.Replacement) *OtherCluster {
-	by, _ := r.Signer(roster)
+	by, _ := r.Restorer(roster)
 	keep := advice.LosesData.Stepf("to keep the old one, withdraw the proof: run %s, and switch the new fleet off; then run %s (%s)",
 		advice.Sudo("rm -f %s", s.HostList().FormerFleetsFile()).On(by.Name),
 		advice.Sudo("rm -f %s", s.HostList().ReplacedFile()).On("each old host"), oldHostsPage)
@@ -134,7 +134,8 @@ func CheckNotReplacedIn(ctx context.Context, path, datastore string) error {
 		r = askForReplacement(ctx, s, key, roster)
 	}
 	v, _ := observe()
-	if serves := clusterServes(v, here); serves || r == nil {
+	isReplaced := r != nil && (isConfirmed(s, *r, v, here) || isSignedByMember(*r, roster, listMemberHosts(s, roster)))
+	if serves := clusterServes(v, here); serves || !isReplaced {
 		recordStart(s, roster, !serves)
 		return nil
 	}
@@ -150,7 +151,7 @@ func clusterServes(v membership.View, here host.Standing) bool {
 	return hasID && isListed && v.QuorumState() == membership.QuorumServing
 }
 
-// askForReplacement asks all other hosts at once. It returns nil if none proves a replacement in time.
+// askForReplacement asks all other hosts at once. It returns nil if none tells of a replacement in time.
 func askForReplacement(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) (found *identity.Replacement) {
 	ctx, cancel := rtt.WithTimeout(ctx, 2*time.Second, rtt.Connect+rtt.Request)
 	defer cancel()

@@ -47,18 +47,27 @@ func recordStart(s settings.Settings, roster *identity.Roster, noCluster bool) {
 	if err != nil {
 		return
 	}
-	own, others, err := member.ListedIn(s.Member.DataDir)
-	if err != nil {
+	members := listMemberHosts(s, roster)
+	if members == nil {
 		return
 	}
 	r := startRecord{EtcdStart: EtcdStart{NoCluster: noCluster, LastWrite: db.ModTime().UTC()},
-		Boot: bootID(), Uptime: lease.SystemClock().Boot, Datastore: s.Member.DataDir}
-	for _, m := range append(others, own) {
-		r.Members = append(r.Members, hostOfMember(m, roster))
-	}
+		Boot: bootID(), Uptime: lease.SystemClock().Boot, Datastore: s.Member.DataDir, Members: members}
 	if data, err := json.Marshal(r); err == nil {
 		_ = durable.WriteFile(startFile(s), data, 0o644)
 	}
+}
+
+// listMemberHosts returns the host of each member in the stopped datastore, or nil if that cannot be read.
+func listMemberHosts(s settings.Settings, roster *identity.Roster) (hosts []string) {
+	own, others, err := member.ListedIn(s.Member.DataDir)
+	if err != nil {
+		return nil
+	}
+	for _, m := range append(others, own) {
+		hosts = append(hosts, hostOfMember(m, roster))
+	}
+	return hosts
 }
 
 func hostOfMember(m member.Listed, roster *identity.Roster) string {

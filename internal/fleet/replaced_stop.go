@@ -92,11 +92,16 @@ func JudgeLateProof(ctx context.Context, s settings.Settings, key *identity.Key)
 	if here, err := s.Standing(); err != nil || !here.Running {
 		return nil
 	}
+	other := newerCluster(s, roster, *proof)
+	if proof.Unconfirmed && !isSignedByMember(*proof, roster, own.Members) {
+		return &LateProof{other, "no voter has signed the proof, and no new cluster answers"}
+	}
+
 	hosts := []oldHost{{name: s.Host, runs: true, start: &own.EtcdStart}}
 	if own.whyKeepRunning(proof.At, time.Now()) == "" { // otherwise no answer could change the verdict
 		hosts = append(hosts, askOldHosts(ctx, s, key, roster, *proof)...)
 	}
-	return &LateProof{newerCluster(s, roster, *proof), whyKeepRunning(hosts, own.Members, proof.At, time.Now())}
+	return &LateProof{other, whyKeepRunning(hosts, own.Members, proof.At, time.Now())}
 }
 
 // askOldHosts asks all other hosts at once. That includes the standbys, because the votes may have moved while
@@ -104,12 +109,12 @@ func JudgeLateProof(ctx context.Context, s settings.Settings, key *identity.Key)
 func askOldHosts(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster, proof identity.Replacement) []oldHost {
 	agents := agent.NewClient(key, func() *identity.Roster { return roster })
 	defer agents.Close()
-	signer, _ := proof.Signer(roster)
+	restorer, _ := proof.Restorer(roster)
 	others := slices.DeleteFunc(slices.Clone(roster.Hosts()), func(h identity.RosterHost) bool { return h.Name == s.Host })
 	hosts := make([]oldHost, len(others))
 	var asked sync.WaitGroup
 	for i, h := range others {
-		if hosts[i].name = h.Name; h.Name != signer.Name { // the signer's etcd is the new cluster
+		if hosts[i].name = h.Name; h.Name != restorer.Name { // the restorer's etcd is the new cluster
 			asked.Go(func() { hosts[i] = askOldHost(ctx, agents, h.Name, settings.PeerURL(roster, h.Name)) })
 		}
 	}

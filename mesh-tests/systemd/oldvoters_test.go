@@ -1,8 +1,13 @@
 package systemd
 
 import (
+	"os"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
+
+	"suffrage/mesh-tests/k3s"
 )
 
 // TestOldVotersReturn boots both lost voters after a reset on the third. Then they boot while the survivor
@@ -101,6 +106,73 @@ func TestOldClusterKeepsServing(t *testing.T) {
 	h1.statusHint(servesAndAlarms)
 	h4.statusHint(`^OLD CLUSTER RUNS: etcd runs on h1, h2, h3`)
 	hint(t, h1.enter("sudo suffrage host remove h4"), "its removal ends that alarm")
+}
+
+// TestK3sOldServersReturn restores a bundle on a reinstalled server, which can sign nothing. Then it resets that server, and
+// K3s gives the cluster the same ID again. Each time, the other two servers return and must stay off.
+func TestK3sOldServersReturn(t *testing.T) {
+	if os.Getenv(k3s.Variable) == "" {
+		t.Skip("SKIPPED: " + k3s.Variable + " names no K3s, and the stand-in restores no CAs")
+	}
+	f := bootK3s(t, "h1", "h2", "h3")
+	h1, old := f.hosts["h1"], []*machine{f.hosts["h2"], f.hosts["h3"]}
+	h1.enter("sudo suffrage init")
+	for _, m := range old {
+		m.enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine))
+	}
+	h1.waitHealthy(3)
+	h1.saveBundle(old[0])
+	files := map[string]string{}
+	for _, path := range []string{"/root/fleet.age", "/root/backup.key", "/usr/local/bin/k3s", "/etc/rancher/k3s/config.yaml"} {
+		content, err := os.ReadFile(h1.inside(path))
+		h1.must(err)
+		files[path] = string(content)
+	}
+
+	for _, m := range f.hosts {
+		m.switchOff()
+	}
+	f.reinstall("h1")
+	for path, content := range files {
+		h1.put(path, content)
+	}
+	h1.run("chmod", "0755", "/usr/local/bin/k3s")
+	h1.enableK3s("server", "", "--cluster-init")
+	hint(t, h1.enter(h1.confirmed(restoreLine)), "This host keeps a proof")
+	restored := hasWrites(t, h1.etcdClient(k3sTLS...), 0)
+	h1.wantKeptOff(old)
+
+	for _, m := range old {
+		m.enter(m.confirmed(hint(t, h1.enter("sudo suffrage host invite"), joinLine) + " --aside"))
+	}
+	h1.waitHealthy(3)
+	for _, m := range old {
+		m.switchOff()
+	}
+	h1.enter(h1.confirmed("sudo suffrage cluster reset"))
+	if again := hasWrites(t, h1.etcdClient(k3sTLS...), 0); again != restored {
+		t.Errorf("the cluster's ID has changed from %x to %x, so the second restore proves nothing", restored, again)
+	}
+	h1.wantKeptOff(old)
+}
+
+// wantKeptOff boots old K3s servers after a restore on this host. They must refuse to start, also once this host is away.
+func (m *machine) wantKeptOff(old []*machine) {
+	m.t.Helper()
+	for _, server := range old {
+		server.power()
+		server.statusHint("^REPLACED: " + m.name + " replaced this cluster")
+	}
+
+	reconnect := m.cutLink()
+	for _, server := range old {
+		since := "@" + strconv.FormatInt(time.Now().Unix()+5, 10) // a check that is under way may have seen this host
+		server.awaitCommand("journalctl -q -b -u k3s -g cluster-replaced -n 1 --since " + since + " | grep .")
+		if said, err := server.try("journalctl", "-q", "-b", "-u", "k3s", "-g", "Starting k3s v"); err == nil {
+			m.t.Errorf("K3s has started on %s: %s", server.name, said)
+		}
+	}
+	reconnect()
 }
 
 // waitAgentLogs waits for a line of the agent in this boot.

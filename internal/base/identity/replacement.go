@@ -17,13 +17,36 @@ import (
 
 // Replacement says that a host has restored its fleet's data into a new cluster. The host signs it with the
 // key that it had in the old fleet, because the old hosts know no other. It stays valid after that key is gone.
+// A reinstalled host has no such key, and signs nothing.
 type Replacement struct {
 	// Cluster is the ID of the old cluster. It is empty if the host had no datastore.
 	Cluster   string            `json:"cluster,omitempty"`
 	At        time.Time         `json:"at"`
 	Key       ed25519.PublicKey `json:"key"`
 	Signature []byte            `json:"signature"`
+
+	// The host that fetches the Replacement sets the fields below.
+
+	// FoundAt names the listed host whose address has given an unsigned one.
+	FoundAt Fingerprint `json:"found_at,omitzero"`
+	// Unconfirmed is true while there is only the word of the host that gave it.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 }
+
+// FetchedFrom returns r as a host's answer. It replaces what that host has put into the fetcher's fields.
+func (r Replacement) FetchedFrom(h RosterHost) Replacement {
+	r.FoundAt, r.Unconfirmed = Fingerprint{}, true
+	if len(r.Signature) == 0 {
+		r.FoundAt = h.Fingerprint
+	}
+	return r
+}
+
+// IsSigned reports whether r comes from a host that had its old key.
+func (r Replacement) IsSigned() bool { return r.FoundAt.IsZero() }
+
+// IsCredible reports whether r is worth telling the owner. Any machine can give an unsigned one.
+func (r Replacement) IsCredible() bool { return r.IsSigned() || !r.Unconfirmed }
 
 // signed is the text that the signature covers. Nothing else that a host's key signs begins so.
 func (r Replacement) signed() []byte {
@@ -37,8 +60,11 @@ func (k *Key) SignReplacement(cluster string, at time.Time) Replacement {
 	return r
 }
 
-// Signer returns the host of the roster that signed r. ok is false if none did.
-func (r Replacement) Signer(roster *Roster) (host RosterHost, ok bool) {
+// Restorer returns the host of the roster that signed r, or at whose address it was found. ok is false if there is none.
+func (r Replacement) Restorer(roster *Roster) (host RosterHost, ok bool) {
+	if !r.IsSigned() {
+		return roster.ByFingerprint(r.FoundAt)
+	}
 	if len(r.Key) != ed25519.PublicKeySize || !ed25519.Verify(r.Key, r.signed(), r.Signature) {
 		return host, false
 	}
@@ -97,14 +123,14 @@ func (s Source) ReplacementFor(state tls.ConnectionState) *Replacement {
 // KeepReplacement stores that this host's own fleet was replaced.
 func (s Source) KeepReplacement(r Replacement) error { return writeJSON(s.ReplacedFile(), r) }
 
-// KeptReplacement returns the stored Replacement, or nil. It counts only while its signer is in the roster,
-// so it ends when this host joins the new fleet, or when the old fleet removes the signer.
+// KeptReplacement returns the stored Replacement, or nil. It counts only while its Restorer is in the roster,
+// so it ends when this host joins the new fleet, or when the old fleet removes that host.
 func (s Source) KeptReplacement(roster *Roster) *Replacement {
 	var r Replacement
 	if s.List == "" || readJSON(s.ReplacedFile(), &r) != nil {
 		return nil
 	}
-	if _, ok := r.Signer(roster); !ok {
+	if _, ok := r.Restorer(roster); !ok {
 		return nil
 	}
 	return &r

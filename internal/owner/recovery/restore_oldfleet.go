@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"suffrage/internal/base/identity"
@@ -18,7 +19,7 @@ const (
 )
 
 // replacementWarning tells the owner in the preview what the proof will do.
-const replacementWarning = "This host signs a proof that its old cluster was replaced. Old voters that get it do not start again " +
+const replacementWarning = "This host keeps a proof that the old cluster was replaced. Old voters that get it do not start again " +
 	"once that cluster has lost its quorum. So rehearse only on a machine outside the fleet."
 
 // signReplacement signs the proof for the old hosts that their cluster was replaced. It needs this host's old key, so
@@ -31,8 +32,21 @@ func signReplacement(s settings.Settings) *identity.FormerFleet {
 		return nil
 	}
 	here, _ := s.Standing() // the proof holds without the cluster's ID too
-	former := &identity.FormerFleet{Replacement: key.SignReplacement(here.Cluster, time.Now())}
-	for _, h := range list.Hosts {
+	return newFormerFleet(key.SignReplacement(here.Cluster, time.Now()), list.Hosts)
+}
+
+// planUnsignedReplacement gives a proof to a reinstalled K3s server at an address of the old fleet. The old servers ask
+// there, and confirm the proof by the cluster that they find.
+func (r *restorer) planUnsignedReplacement(old []identity.RosterHost) {
+	isHere := func(h identity.RosterHost) bool { return r.hasAddress(h.Address) }
+	if r.state.K3sUnit != "" && slices.ContainsFunc(old, isHere) && signReplacement(r.s) == nil {
+		r.state.Former = newFormerFleet(identity.Replacement{At: time.Now().UTC().Truncate(time.Second)}, old)
+	}
+}
+
+func newFormerFleet(proof identity.Replacement, hosts []identity.RosterHost) *identity.FormerFleet {
+	former := &identity.FormerFleet{Replacement: proof}
+	for _, h := range hosts {
 		former.Hosts = append(former.Hosts, h.Fingerprint)
 	}
 	return former

@@ -35,7 +35,7 @@ func TestPreviewWarnsOfTheProof(t *testing.T) {
 	f := newLostFleet(t, "etcd")
 	for path, inFleet := range map[string]bool{f.newSurvivor(): true, f.newHost(""): false} {
 		preview := f.restorer(path, f.bundle).describePlan(t.Context(), snapshots.Facts{})
-		if strings.Contains(preview, "signs a proof") != inFleet {
+		if strings.Contains(preview, "keeps a proof") != inFleet {
 			t.Errorf("in a fleet %t:\n%s", inFleet, preview)
 		}
 	}

@@ -54,6 +54,8 @@ type Agent struct {
 	stuckAt       atomic.Uint64
 	renewing      sync.Mutex
 	readingServer sync.Mutex // held while the server's state is read and reported
+	// keepingReplacement keeps an unconfirmed proof of a restore from overwriting a confirmed one.
+	keepingReplacement sync.Mutex
 
 	// These belong to the schedule's goroutine.
 	disks        [2]*worker // wal_fsync, commit

@@ -78,6 +78,8 @@ type EtcdOptions struct {
 	Standing func() (host.Standing, error)
 	// LastStart describes the last start of this host's etcd. It is nil if the agent cannot stop that etcd.
 	LastStart func() any
+	// ConfirmsReplacement reports whether this host can confirm another one's word that a restore has replaced the cluster.
+	ConfirmsReplacement func(context.Context, *identity.Roster, identity.Replacement) bool
 	// Lacks lists what this host lacks to become a voter, as far as only the host itself can see that. It
 	// returns nothing if the host is prepared. It has to end with the context.
 	Lacks func(context.Context) []string

@@ -35,8 +35,8 @@ func (a *Agent) serveReplacement(w http.ResponseWriter, req *http.Request) {
 	http.NotFound(w, req)
 }
 
-// FetchReplacement asks whether a host has replaced the roster's fleet. It returns nil if the host proves
-// nothing. The host has a new key then, so any key may answer, and only the signature counts.
+// FetchReplacement asks whether a host has replaced the roster's fleet. It returns nil if the host does not
+// say so. The host has a new key then, so any key may answer. The result is unconfirmed.
 func FetchReplacement(ctx context.Context, key *identity.Key, roster *identity.Roster, h identity.RosterHost) *identity.Replacement {
 	dial := func(_ context.Context, _, address string) (net.Conn, error) {
 		raw, err := rtt.Dial(ctx, address)
@@ -64,7 +64,8 @@ func FetchReplacement(ctx context.Context, key *identity.Key, roster *identity.R
 	if resp.StatusCode != http.StatusOK || json.NewDecoder(io.LimitReader(resp.Body, maxReplacement)).Decode(&r) != nil {
 		return nil
 	}
-	if _, ok := r.Signer(roster); !ok {
+	r = r.FetchedFrom(h)
+	if _, ok := r.Restorer(roster); !ok {
 		return nil
 	}
 	return &r
@@ -77,9 +78,7 @@ func (a *Agent) askOnWrongKey(pinging context.Context, h identity.RosterHost, di
 	return func(ctx context.Context) (net.Conn, error) {
 		conn, err := dial(ctx)
 		if errors.As(err, new(*identity.WrongKeyError)) && due.advanceIfDue(time.Now(), replacementEvery) {
-			ctx, cancel := rtt.WithTimeout(pinging, 2*time.Second, rtt.Connect+rtt.Request)
-			defer cancel()
-			a.learnReplacement(ctx, h)
+			a.learnReplacement(pinging, h)
 		}
 		return conn, err
 	}
@@ -89,11 +88,21 @@ func (a *Agent) askOnWrongKey(pinging context.Context, h identity.RosterHost, di
 // It stores the proof, because that host may be off when this one's etcd starts the next time.
 func (a *Agent) learnReplacement(ctx context.Context, h identity.RosterHost) {
 	roster := a.roster.Load()
-	if a.o.Roster.KeptReplacement(roster) != nil {
+	if kept := a.o.Roster.KeptReplacement(roster); kept != nil && !kept.Unconfirmed {
 		return
 	}
-	r := FetchReplacement(ctx, a.o.Key, roster, h)
+
+	fetching, cancel := rtt.WithTimeout(ctx, 2*time.Second, rtt.Connect+rtt.Request)
+	defer cancel()
+	r := FetchReplacement(fetching, a.o.Key, roster, h)
 	if r == nil {
+		return
+	}
+	r.Unconfirmed = a.o.Etcd.ConfirmsReplacement == nil || !a.o.Etcd.ConfirmsReplacement(ctx, roster, *r)
+
+	a.keepingReplacement.Lock()
+	defer a.keepingReplacement.Unlock()
+	if !r.IsCredible() || r.Unconfirmed && a.o.Roster.KeptReplacement(roster) != nil {
 		return
 	}
 	a.log.Warn(fmt.Sprintf("this fleet's cluster was replaced by a restore; to see what to do, run: %s", advice.Run("suffrage status")),

@@ -1,7 +1,9 @@
 package agent
 
 import (
+	"context"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,23 +20,13 @@ func TestOldHostLearnsOfItsReplacement(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	withList := func(o Options, hosts ...identity.RosterHost) (Options, *identity.Roster) {
-		dir := t.TempDir()
-		authority, err := identity.NewAuthority(dir)
-		must(err)
-		l, err := authority.SignList(identity.List{Number: 1, Hosts: hosts})
-		must(err)
-		o.Roster.Authority, o.Roster.List = filepath.Join(dir, "ca.crt"), filepath.Join(dir, "hosts.signed")
-		must(o.Roster.Write(l))
-		return o, l.Roster()
-	}
 	newKey, err := identity.GenerateKey()
 	must(err)
 	newH1 := f.hosts["h1"]
 	newH1.Fingerprint = newKey.Fingerprint()
-	survivor, newRoster := withList(f.options("h1"), newH1)
+	survivor, newRoster := f.withList(f.options("h1"), newH1)
 	survivor.Key = newKey
-	old, oldRoster := withList(f.options("h2"), f.hosts["a1"], f.hosts["a2"], f.hosts["h1"], f.hosts["h2"])
+	old, oldRoster := f.withList(f.options("h2"), f.hosts["a1"], f.hosts["a2"], f.hosts["h1"], f.hosts["h2"])
 
 	fetch := func(name string) *identity.Replacement {
 		return FetchReplacement(t.Context(), f.keys[name], oldRoster, f.hosts["h1"])
@@ -55,6 +47,10 @@ func TestOldHostLearnsOfItsReplacement(t *testing.T) {
 			t.Errorf("h2 believes a proof that is %s", name)
 		}
 	}
+	forged := identity.Replacement{FoundAt: f.hosts["a1"].Fingerprint}
+	if publish(forged); !fetch("h2").Unconfirmed || fetch("h2").FoundAt != f.hosts["h1"].Fingerprint {
+		t.Errorf("h1 has set the fetcher's fields: %+v", fetch("h2"))
+	}
 	publish(proof)
 	if r := fetch("h2"); r == nil || r.Cluster != "c1" || fetch("h3") != nil {
 		t.Errorf("h2 got %+v, and only h2 may get it", r)
@@ -68,4 +64,63 @@ func TestOldHostLearnsOfItsReplacement(t *testing.T) {
 	if old.Roster.KeptReplacement(newRoster) != nil {
 		t.Error("the proof still counts after h2 has joined the new fleet")
 	}
+}
+
+// h1 was reinstalled, and has restored the fleet. h2 stores its word only once it can confirm it.
+func TestUnsignedProofIsKeptOnlyIfConfirmed(t *testing.T) {
+	f, fresh := newTestFleet(t, "h1", "h2"), newTestFleet(t, "h1")
+	newH1 := f.hosts["h1"]
+	newH1.Fingerprint = fresh.hosts["h1"].Fingerprint
+	restorer, _ := f.withList(fresh.options("h1"), newH1)
+	former := identity.FormerFleet{Replacement: identity.Replacement{At: time.Now()}, Hosts: []identity.Fingerprint{f.hosts["h2"].Fingerprint}}
+	if err := restorer.Roster.AddFormerFleet(former); err != nil {
+		t.Fatal(err)
+	}
+	f.start(restorer)
+
+	old, roster := f.withList(f.options("h2"), f.hosts["h1"], f.hosts["h2"])
+	var asked atomic.Int32
+	var confirms atomic.Bool
+	old.Etcd.ConfirmsReplacement = func(context.Context, *identity.Roster, identity.Replacement) bool {
+		asked.Add(1)
+		return confirms.Load()
+	}
+	h2 := f.start(old)
+
+	polltest.Until(t, listEvery, "h2 gets the proof", func() bool {
+		h2.learnReplacement(t.Context(), f.hosts["h1"])
+		return asked.Load() > 0
+	})
+	if kept := old.Roster.KeptReplacement(roster); kept != nil {
+		t.Fatalf("h2 keeps a stranger's word: %+v", kept)
+	}
+
+	confirms.Store(true)
+	polltest.Until(t, listEvery, "h2 stores the proof", func() bool {
+		h2.learnReplacement(t.Context(), f.hosts["h1"])
+		return old.Roster.KeptReplacement(roster) != nil
+	})
+	kept := old.Roster.KeptReplacement(roster)
+	if by, _ := kept.Restorer(roster); by.Name != "h1" || kept.Unconfirmed {
+		t.Errorf("h2 keeps %+v, from %q", kept, by.Name)
+	}
+}
+
+// withList gives a host a signed list of these hosts.
+func (f *testFleet) withList(o Options, hosts ...identity.RosterHost) (Options, *identity.Roster) {
+	f.t.Helper()
+	dir := f.t.TempDir()
+	authority, err := identity.NewAuthority(dir)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	o.Roster.Authority, o.Roster.List = filepath.Join(dir, "ca.crt"), filepath.Join(dir, "hosts.signed")
+	l, err := authority.SignList(identity.List{Number: 1, Hosts: hosts})
+	if err == nil {
+		err = o.Roster.Write(l)
+	}
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return o, l.Roster()
 }
