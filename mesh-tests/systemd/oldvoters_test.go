@@ -132,7 +132,7 @@ func TestK3sOldServersReturn(t *testing.T) {
 	for _, m := range f.hosts {
 		m.switchOff()
 	}
-	f.reinstall("h1")
+	f.reinstall("h1").run("rm", "/etc/suffrage/suffrage.yaml") // the lab's settings are for Suffrage's own etcd
 	for path, content := range files {
 		h1.put(path, content)
 	}
