@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
@@ -45,9 +46,9 @@ func AskAboutDatastore(ctx context.Context, s settings.Settings, more ...netip.A
 func findReplacement(ctx context.Context, s settings.Settings, roster *identity.Roster) *nextstart.Replacement {
 	proof := s.HostList().KeptReplacement(roster)
 	if key, err := identity.LoadKey(s.KeyFile()); proof == nil && err == nil {
-		proof = askForReplacement(ctx, s, key, roster)
+		proof = lists.Find(collectReplacements(ctx, s, key, roster), identity.Replacement.IsCredible)
 	}
-	if proof == nil || !proof.IsCredible() {
+	if proof == nil {
 		return nil
 	}
 	by, _ := proof.Restorer(roster)

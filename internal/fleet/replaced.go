@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"suffrage/internal/base/advice"
@@ -125,48 +124,62 @@ func CheckNotReplacedIn(ctx context.Context, path, datastore string) error {
 	if _, _, listed := s.ListEntry(); err != nil || !listed || !here.Datastore {
 		return nil
 	}
-	observe := Begin(func() (v membership.View, _ error) {
-		Observe(ctx, s.Etcd, roster).Fill(&v)
-		return v, nil
-	})
-	r := s.HostList().KeptReplacement(roster)
-	if r == nil {
-		r = askForReplacement(ctx, s, key, roster)
+	observe := Begin(func() (etcd.Observation, error) { return Observe(ctx, s.Etcd, roster), nil })
+	proofs := collectReplacements(ctx, s, key, roster)
+	ob, _ := observe()
+
+	serves := clusterServes(ob, here)
+	var proof *identity.Replacement
+	if !serves {
+		proof = findBindingProof(s, roster, proofs, ob, here)
 	}
-	v, _ := observe()
-	isReplaced := r != nil && (isConfirmed(s, *r, v, here) || isSignedByMember(*r, roster, listMemberHosts(s, roster)))
-	if serves := clusterServes(v, here); serves || !isReplaced {
+	if proof == nil {
 		recordStart(s, roster, !serves)
 		return nil
 	}
-	other := newerCluster(s, roster, *r)
+
+	other := newerCluster(s, roster, *proof)
 	return advice.Errorf("%s: etcd on %s does not start, and keeps its data: %s\n  → %s", membership.ClusterReplaced, s.Host, other.Text, other.Advice)
 }
 
 // clusterServes reports whether the cluster of this host's datastore has a quorum. K3s's old servers can read the new
 // cluster too. Its ID is not enough, because K3s gives the same one to every cluster that it restores at one address.
-func clusterServes(v membership.View, here host.Standing) bool {
-	hasID := v.ClusterID == here.Cluster || slices.ContainsFunc(v.Clusters, func(c membership.Cluster) bool { return c.ID == here.Cluster })
-	isListed := slices.ContainsFunc(v.Members, func(m membership.Member) bool { return m.ID == here.Member })
-	return hasID && isListed && v.QuorumState() == membership.QuorumServing
+func clusterServes(ob etcd.Observation, here host.Standing) bool {
+	isOwn := func(c membership.Cluster) bool { return c.ID == here.Cluster }
+	hasID := ob.ClusterID == here.Cluster || slices.ContainsFunc(ob.Clusters, isOwn)
+	isListed := slices.ContainsFunc(ob.Members, func(m membership.Member) bool { return m.ID == here.Member })
+	return hasID && isListed && hasQuorum(ob)
 }
 
-// askForReplacement asks all other hosts at once. It returns nil if none tells of a replacement in time.
-func askForReplacement(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) (found *identity.Replacement) {
+// hasQuorum reports whether any cluster serves.
+func hasQuorum(ob etcd.Observation) bool {
+	var v membership.View
+	ob.Fill(&v)
+	return v.QuorumState() == membership.QuorumServing
+}
+
+// collectReplacements returns the stored proof. Unless that is confirmed, it adds those that the other hosts give in time.
+func collectReplacements(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) (all []identity.Replacement) {
+	if kept := s.HostList().KeptReplacement(roster); kept != nil {
+		if all = append(all, *kept); !kept.Unconfirmed {
+			return all
+		}
+	}
+
 	ctx, cancel := rtt.WithTimeout(ctx, 2*time.Second, rtt.Connect+rtt.Request)
 	defer cancel()
-	var first sync.Once
-	var asked sync.WaitGroup
+	var pending []func() (*identity.Replacement, error)
 	for _, h := range roster.Hosts() {
-		if h.Name == s.Host {
-			continue
+		if h.Name != s.Host {
+			fetch := func() (*identity.Replacement, error) { return agent.FetchReplacement(ctx, key, roster, h), nil }
+			pending = append(pending, Begin(fetch))
 		}
-		asked.Go(func() {
-			if r := agent.FetchReplacement(ctx, key, roster, h); r != nil {
-				first.Do(func() { found = r; cancel() })
-			}
-		})
 	}
-	asked.Wait()
-	return found
+
+	for _, wait := range pending {
+		if r, _ := wait(); r != nil {
+			all = append(all, *r)
+		}
+	}
+	return all
 }

@@ -7,6 +7,7 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 )
 
@@ -15,26 +16,54 @@ import (
 
 // ConfirmsReplacement reports whether this host can confirm a proof now.
 func ConfirmsReplacement(ctx context.Context, s settings.Settings, roster *identity.Roster, r identity.Replacement) bool {
-	var v membership.View
-	here, _ := s.Standing() // without it, no cluster counts as another one
-	if s.Distro().Embedded && here.Datastore {
-		Observe(ctx, s.Etcd, roster).Fill(&v)
+	if start := loadStart(s); start != nil {
+		s.Member.DataDir = start.Datastore
 	}
-	return isConfirmed(s, r, v, here)
+	here, _ := s.Standing() // without it, no cluster counts as another one
+
+	var ob etcd.Observation
+	if s.Distro().Embedded && here.Datastore {
+		ob = Observe(ctx, s.Etcd, roster)
+	}
+	return isConfirmed(s, roster, r, ob, here)
+}
+
+// findBindingProof returns a proof that keeps this host's stopped datastore from starting, or nil. It stores one that it has
+// just confirmed, because the new cluster may be away at the next attempt.
+func findBindingProof(s settings.Settings, roster *identity.Roster, proofs []identity.Replacement, ob etcd.Observation,
+	here host.Standing,
+) *identity.Replacement {
+	for _, r := range proofs {
+		switch {
+		case !r.Unconfirmed:
+			return &r
+		case isConfirmed(s, roster, r, ob, here):
+			r.Unconfirmed = false
+			_ = s.HostList().KeepReplacement(r) // the agent tries it too
+			return &r
+		case isSignedByMember(r, roster, listMemberHosts(s, roster)):
+			return &r
+		}
+	}
+	return nil
 }
 
 // isConfirmed judges a proof by what etcd shows. A restored K3s keeps its CAs, so the old servers can see the new cluster, and
 // nobody without those keys can fake it. With Suffrage's own etcd the CA is new, but every listed host has power over etcd.
-func isConfirmed(s settings.Settings, r identity.Replacement, v membership.View, here host.Standing) bool {
+func isConfirmed(s settings.Settings, roster *identity.Roster, r identity.Replacement, ob etcd.Observation, here host.Standing) bool {
 	switch {
-	case !r.Unconfirmed:
-		return true
 	case !s.Distro().Embedded:
 		return r.IsSigned()
-	case here.Member == "" || v.QuorumState() != membership.QuorumServing:
+	case here.Member == "" || !hasQuorum(ob):
 		return false
+	case len(ob.Clusters) > 1 || ob.ClusterID != here.Cluster:
+		return true
 	}
-	return len(v.Clusters) > 1 || !clusterServes(v, here)
+
+	// A cluster with the same ID may be this host's own, after it has removed this member.
+	by, _ := r.Restorer(roster)
+	isRestorer := func(m membership.Member) bool { return m.Host == by.Name && m.Responding }
+	return !clusterServes(ob, here) && slices.ContainsFunc(ob.Members, isRestorer)
 }
 
 // isSignedByMember reports whether a proof comes from one of these hosts. It then needs no confirmation, which would be

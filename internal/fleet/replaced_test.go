@@ -11,22 +11,23 @@ import (
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet/settings"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 )
 
 func TestOnlyItsOwnClusterLetsAReplacedVoterStart(t *testing.T) {
 	old, restored := []membership.Member{{ID: "a", Responding: true}, {ID: "me"}}, []membership.Member{{ID: "a", Responding: true}}
 	for name, c := range map[string]struct {
-		view membership.View
+		ob   etcd.Observation
 		want bool
 	}{
-		"the old one serves":          {membership.View{ClusterID: "old", Members: old}, true},
-		"both serve":                  {membership.View{Clusters: []membership.Cluster{{ID: "new"}, {ID: "old"}}, Members: old}, true},
-		"only the new one":            {membership.View{ClusterID: "new", Members: restored}, false},
-		"the new one has the same ID": {membership.View{ClusterID: "old", Members: restored}, false},
-		"one old voter is alone":      {membership.View{ClusterID: "old", Members: []membership.Member{{RaftTerm: 7}, {ID: "me"}, {}}}, false},
+		"the old one serves":          {etcd.Observation{ClusterID: "old", Members: old}, true},
+		"both serve":                  {etcd.Observation{Clusters: []membership.Cluster{{ID: "new"}, {ID: "old"}}, Members: old}, true},
+		"only the new one":            {etcd.Observation{ClusterID: "new", Members: restored}, false},
+		"the new one has the same ID": {etcd.Observation{ClusterID: "old", Members: restored}, false},
+		"one old voter is alone":      {etcd.Observation{ClusterID: "old", Members: []membership.Member{{RaftTerm: 7}, {ID: "me"}, {}}}, false},
 	} {
-		if got := clusterServes(c.view, host.Standing{Cluster: "old", Member: "me"}); got != c.want {
+		if got := clusterServes(c.ob, host.Standing{Cluster: "old", Member: "me"}); got != c.want {
 			t.Errorf("%s: %t, want %t", name, got, c.want)
 		}
 	}

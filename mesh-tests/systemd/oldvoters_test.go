@@ -156,6 +156,31 @@ func TestK3sOldServersReturn(t *testing.T) {
 	h1.wantKeptOff(old)
 }
 
+// TestK3sOldClusterKeepsServing resets a server that is only cut off. The other four then see both clusters, because those
+// have the same CAs. Their cluster may have writes that the new one lacks, so they can still restart.
+func TestK3sOldClusterKeepsServing(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	f := bootK3s(t, "h1", "h2", "h3", "h5", "h6")
+	h1, h2 := f.hosts["h1"], f.hosts["h2"]
+	h1.enter("sudo suffrage init")
+	for _, name := range f.names[1:] {
+		f.hosts[name].enter(hint(t, h1.enter("sudo suffrage host invite"), joinLine))
+	}
+
+	reconnect := h1.cutLink()
+	h1.statusHint(`^(UNKNOWN|QUORUM LOST)`)
+	h1.enter(h1.confirmed("sudo suffrage cluster reset"))
+	reconnect()
+	h2.statusHint(`^REPLACED: h1 replaced this cluster`)
+	h2.awaitCommand("grep -v unconfirmed /var/lib/suffrage/fleet/replaced.json")
+
+	h2.enter("sudo systemctl restart k3s")
+	_, stop := numberedWrites(t, h2.etcdClient(k3sTLS...))
+	stop()
+}
+
 // wantKeptOff boots old K3s servers after a restore on this host. They must refuse to start, also once this host is away.
 func (m *machine) wantKeptOff(old []*machine) {
 	m.t.Helper()

@@ -36,14 +36,20 @@ func (a *Agent) serveReplacement(w http.ResponseWriter, req *http.Request) {
 }
 
 // FetchReplacement asks whether a host has replaced the roster's fleet. It returns nil if the host does not
-// say so. The host has a new key then, so any key may answer. The result is unconfirmed.
+// say so. The host has a new key then, so any key but the listed one may answer. The result is unconfirmed.
 func FetchReplacement(ctx context.Context, key *identity.Key, roster *identity.Roster, h identity.RosterHost) *identity.Replacement {
+	isNewKey := func(got identity.Fingerprint) error {
+		if got == h.Fingerprint {
+			return errors.New("the host is still in this fleet")
+		}
+		return nil
+	}
 	dial := func(_ context.Context, _, address string) (net.Conn, error) {
 		raw, err := rtt.Dial(ctx, address)
 		if err != nil {
 			return nil, err
 		}
-		conn := tls.Client(raw, identity.JoinClientTLS(key, func(identity.Fingerprint) error { return nil }))
+		conn := tls.Client(raw, identity.JoinClientTLS(key, isNewKey))
 		if err := conn.HandshakeContext(ctx); err != nil {
 			return nil, errors.Join(err, raw.Close())
 		}

@@ -104,6 +104,11 @@ func TestUnsignedProofIsKeptOnlyIfConfirmed(t *testing.T) {
 	if by, _ := kept.Restorer(roster); by.Name != "h1" || kept.Unconfirmed {
 		t.Errorf("h2 keeps %+v, from %q", kept, by.Name)
 	}
+
+	_, rejoined := f.withList(f.options("h2"), newH1, f.hosts["h2"])
+	if r := FetchReplacement(t.Context(), f.keys["h2"], rejoined, newH1); r != nil {
+		t.Errorf("h1 has joined the old fleet again, and h2 still gets its proof: %+v", r)
+	}
 }
 
 // withList gives a host a signed list of these hosts.
