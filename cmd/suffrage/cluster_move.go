@@ -22,7 +22,7 @@ It fences and stops every K3s server before it copies the data. Pods keep runnin
 and the Kubernetes API is away for about a minute. The old datastore is kept.
 
 If it is interrupted, also by a reboot, run it again on that host. Until K3s starts
-on the new datastore, --undo on any host undoes the move on all.
+on the new datastore, --undo on any host undoes the move on all hosts.
 
 Exit codes: 0 done; 1 refused, not complete, or undone by another command, with what
 to do; 2 wrong settings, or not root.`

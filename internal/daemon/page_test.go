@@ -54,7 +54,7 @@ func TestPageOwner(t *testing.T) {
 		order      page.Order
 		asks, says string // what is asked contains asks; an empty says means that it is refused so
 	}{
-		{page.Order{Verb: "pin", Host: "h1"}, "h1 is unmanaged, and becomes pinned: Keep the vote on this host. ", "h1 is pinned, set by anna"},
+		{page.Order{Verb: "pin", Host: "h1"}, "h1 is unmanaged, and becomes pinned: Let the host keep its vote. ", "h1 is pinned, set by anna"},
 		{page.Order{Verb: "unpin", Host: "h1"}, "h1 is pinned, and becomes unmanaged: Allow the host's vote to be taken. ", "h1 is unmanaged"},
 		{page.Order{Verb: "eligible", Host: "h1"}, "h1 is unmanaged, and becomes eligible: Allow the host a vote. ", "h1 is eligible"},
 		{page.Order{Verb: "ineligible", Host: "h1"}, "h1 is eligible, and becomes ineligible: Do not allow", "h1 is ineligible"},

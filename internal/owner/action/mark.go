@@ -23,7 +23,7 @@ type MarkKind struct {
 var MarkKinds = []MarkKind{
 	{"eligible", "Allow the host a vote", func(m *membership.Mark, s membership.Say) { s.Value = true; m.Eligible = &s }},
 	{"ineligible", "Do not allow the host a vote", func(m *membership.Mark, s membership.Say) { m.Eligible = &s }},
-	{"pin", "Keep the vote on this host", func(m *membership.Mark, s membership.Say) { s.Value = true; m.Pinned = &s }},
+	{"pin", "Let the host keep its vote", func(m *membership.Mark, s membership.Say) { s.Value = true; m.Pinned = &s }},
 	{"witness", "Let the host vote, and lead only if nobody else can", func(m *membership.Mark, s membership.Say) { s.Value = true; m.Witness = &s }},
 	{"unwitness", "Allow the host to lead, and judge its speed", func(m *membership.Mark, s membership.Say) { m.Witness = &s }},
 	{"unpin", "Allow the host's vote to be taken", func(m *membership.Mark, s membership.Say) { m.Pinned = &s }},
