@@ -159,9 +159,11 @@ func hasQuorum(ob etcd.Observation) bool {
 }
 
 // collectReplacements returns the stored proof. Unless that is confirmed, it adds those that the other hosts give in time.
-func collectReplacements(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) (all []identity.Replacement) {
+func collectReplacements(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) []identity.Replacement {
+	var all []identity.Replacement
 	if kept := s.HostList().KeptReplacement(roster); kept != nil {
-		if all = append(all, *kept); !kept.Unconfirmed {
+		all = append(all, *kept)
+		if !kept.Unconfirmed {
 			return all
 		}
 	}
