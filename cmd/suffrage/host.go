@@ -31,8 +31,8 @@ and why. They move nothing by themselves:
   witness     votes, leads etcd only if nobody else can, and may be slow
 A voter that was never marked is unmanaged: reported, never moved. With K3s's
 embedded etcd, or with controller.lease_store: kubernetes, the annotations
-suffrage.io/eligible and suffrage.io/pinned on a Node count too. The more careful
-mark wins: docs/3-activate/marks.md.`,
+suffrage.io/eligible and suffrage.io/pinned on a Node count too. The more
+careful mark wins: docs/3-activate/marks.md.`,
 		Example: `  suffrage host list
   suffrage host eligible h4 --reason "wired, SSD"
   suffrage host pin h1
