@@ -25,8 +25,13 @@ func (in *Inputs) mayStepDown(out string, voters int) bool {
 	}
 
 	s := in.View.host(out).server()
-	return in.Policy.Distro().Regrades && s != nil && s.Checks != nil && s.Grade == fitness.Full &&
+	return in.Policy.Distro().Regrades && s != nil && s.Checks != nil && runsAsFullServer(s) &&
 		voters >= 3 && !slices.Equal(in.Controllers, []string{out})
+}
+
+// runsAsFullServer includes a server whose step down has changed its settings, and was stopped before the restart.
+func runsAsFullServer(s *fitness.ServerFacts) bool {
+	return s.Grade == fitness.Full || s.Grade == "" && s.Stepped
 }
 
 // wasStepDownOrdered reports whether the outgoing server was ordered to step down.

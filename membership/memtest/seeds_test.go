@@ -86,6 +86,7 @@ var failedOnceInK3s = map[int64]string{
 	140:  "nothing: a host is removed in its sleep there, and retires itself",
 
 	4575459851: "three of five voters were slow and silent, and a refusal blamed a fast one",
+	705518359:  "a stopped step down had left the API server running, and a shrink removed its member",
 }
 
 // simulate runs one seed and gives what it found, and how its operations ended.
