@@ -25,8 +25,12 @@ func (in *Inputs) mayStepDown(out string, voters int) bool {
 	}
 
 	s := in.View.host(out).server()
-	return in.Policy.Distro().Regrades && s != nil && s.Checks != nil && runsAsFullServer(s) &&
-		voters >= 3 && !slices.Equal(in.Controllers, []string{out})
+	if !in.Policy.Distro().Regrades || s == nil || s.Checks == nil {
+		return false
+	}
+
+	hasOnlyController := slices.Equal(in.Controllers, []string{out})
+	return runsAsFullServer(s) && voters >= 3 && !hasOnlyController
 }
 
 // runsAsFullServer includes a server whose step down has changed its settings, and was stopped before the restart.

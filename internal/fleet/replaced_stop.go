@@ -114,7 +114,8 @@ func askOldHosts(ctx context.Context, s settings.Settings, key *identity.Key, ro
 	hosts := make([]oldHost, len(others))
 	var asked sync.WaitGroup
 	for i, h := range others {
-		if hosts[i].name = h.Name; h.Name != restorer.Name { // the restorer's etcd is the new cluster
+		hosts[i].name = h.Name
+		if h.Name != restorer.Name { // the restorer's etcd is the new cluster
 			asked.Go(func() { hosts[i] = askOldHost(ctx, agents, h.Name, settings.PeerURL(roster, h.Name)) })
 		}
 	}
