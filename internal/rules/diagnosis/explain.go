@@ -262,8 +262,11 @@ func DescribePause(p membership.Say, now time.Time) Item {
 
 // tellMeasuring says that samples are missing, unless a restart, a silent voter or a change explains that.
 func (e *explainer) tellMeasuring() {
-	// No item has taken these, so another message explains why those voters look unfit.
-	take(&e.refusals, func(r membership.Refusal) bool { return r.Code == membership.NotHeld && e.isVoter(r.Subject) })
+	// No item has taken these, so another message explains why those voters look unfit. More samples would not end that trouble.
+	take(&e.refusals, func(r membership.Refusal) bool {
+		isUnfit := r.Code == membership.NotHeld || r.Code == membership.SamplesMissing && e.verdictOf(r.Subject).Status == fitness.Unfit
+		return isUnfit && e.isVoter(r.Subject)
+	})
 
 	waits := take(&e.refusals, func(r membership.Refusal) bool {
 		return r.Code == membership.SamplesMissing && r.Kind == membership.Hold && e.isVoter(r.Subject)
