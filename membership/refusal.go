@@ -52,6 +52,8 @@ type Refusal struct {
 	// Topic is the same for refusals of one code that say the same about different hosts. Views tell those once. It
 	// is empty for a refusal that stands alone.
 	Topic string `json:"-"`
+	// IsLongWait is true if the owner is asked only because a wait for a candidate lasts. The candidate may still get fit.
+	IsLongWait bool `json:"-"`
 }
 
 // NextStep returns Next as a value, which a view renders for its reader.

@@ -72,6 +72,9 @@ func (r *Refusal) escalateIfLasting(in Inputs) {
 		return
 	case r.Code == MembershipUnknown && in.View.Error == "":
 		return // the voters answered; its own next step is right
+	case slices.Contains([]Code{SamplesMissing, NoCandidate, HostNotReady, LeaseHeld}, r.Code) && r.NextStep().Has():
+		r.Kind, r.IsLongWait = Owner, r.Code == NoCandidate // its own step fits the case better than a general one
+		return
 	}
 	if next := r.lastingAdvice(in); next != nil {
 		r.leaveToOwner(next)
@@ -87,9 +90,6 @@ func (r Refusal) lastingAdvice(in Inputs) advice.Text {
 	var orSwap advice.Text
 	if in.Open == nil { // an open operation would refuse the swap
 		orSwap = in.offerSwap(first, "IN")
-	}
-	if slices.Contains([]Code{SamplesMissing, NoCandidate, HostNotReady, LeaseHeld}, r.Code) && r.NextStep().Has() {
-		return r.NextStep() // it fits the case better than the steps below
 	}
 	switch r.Code {
 	case MembershipUnknown:

@@ -336,7 +336,9 @@ func (e *explainer) tellRefusals() {
 
 // tellWhatFollowsWait ends the response of an item whose step is to wait.
 func (e *explainer) tellWhatFollowsWait(item *Item) {
-	needsOwner := func(r membership.Refusal) bool { return r.Kind == membership.Owner || r.Code == membership.Pinned }
+	needsOwner := func(r membership.Refusal) bool {
+		return r.Kind == membership.Owner && !r.IsLongWait || r.Code == membership.Pinned
+	}
 	switch {
 	case !item.waits:
 	case slices.ContainsFunc(WithoutConsequences(e.Decision.Refusals), needsOwner):
