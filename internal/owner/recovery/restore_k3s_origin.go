@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -12,9 +11,9 @@ import (
 
 	"golang.org/x/mod/semver"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/apiserver"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/backupfile"
@@ -102,11 +101,8 @@ type serverNode struct {
 // findServerNode returns the full server whose Node was written last, or the zero serverNode.
 func findServerNode(ctx context.Context, snapshot string) (server serverNode, err error) {
 	err = snapshots.Scan(ctx, snapshot, "/registry/minions/", func(e snapshots.Entry) bool {
-		var object runtime.Unknown
 		var node corev1.Node
-		encoded, _ := bytes.CutPrefix(e.Value, []byte("k8s\x00"))
-		isNode := object.Unmarshal(encoded) == nil && node.Unmarshal(object.Raw) == nil
-		if !isNode || node.Labels["node-role.kubernetes.io/control-plane"] != "true" {
+		if !apiserver.DecodeStored(e.Value, &node) || node.Labels["node-role.kubernetes.io/control-plane"] != "true" {
 			return true
 		}
 		server.version = node.Status.NodeInfo.KubeletVersion
