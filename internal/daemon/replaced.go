@@ -16,13 +16,13 @@ import (
 // lateProofInterval is the time between two looks for the proof that this host's cluster was replaced.
 const lateProofInterval = 3 * time.Second
 
-// stopWhenReplaced stops this host's etcd if it has just started without the proof that a restore has replaced its
+// stopWhenReplaced stops this host's etcd if it has started or woken without the proof that a restore has replaced its
 // cluster. It does so in every mode. It needs no fence, because the stored proof refuses the next start.
 func stopWhenReplaced(ctx context.Context, s settings.Settings, key *identity.Key, log *slog.Logger) {
 	logged := ""
 	for poll.Sleep(ctx, lateProofInterval) {
 		p := fleet.JudgeLateProof(ctx, s, key)
-		if p == nil || ctx.Err() != nil { // hosts seem silent after the end
+		if p == nil {
 			continue
 		}
 		why := p.Keep

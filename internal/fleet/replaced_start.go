@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/member"
@@ -39,8 +41,8 @@ type startRecord struct {
 
 func startFile(s settings.Settings) string { return filepath.Join(s.Data, "etcd-start.json") }
 
-// recordStart stores that etcd starts now. It never prevents the start: without a record, no late proof stops
-// this voter.
+// recordStart stores that etcd starts now. It never prevents the start: without a record, a late proof stops
+// this voter only if it is alone.
 func recordStart(s settings.Settings, roster *identity.Roster, noCluster bool) {
 	_ = os.Remove(startFile(s)) // it describes an earlier start
 	db, err := os.Stat(filepath.Join(s.Member.DataDir, "member", "snap", "db"))
@@ -56,6 +58,14 @@ func recordStart(s settings.Settings, roster *identity.Roster, noCluster bool) {
 	if data, err := json.Marshal(r); err == nil {
 		_ = durable.WriteFile(startFile(s), data, 0o644)
 	}
+}
+
+// isMadeAfter reports whether a datastore was created after a restore, as it is on a server that has joined the new cluster by K3s's
+// own steps. It is false if the filesystem does not say. Every start of etcd changes the directory's other times.
+func isMadeAfter(datastore string, restored time.Time) bool {
+	var dir unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, filepath.Join(datastore, "member"), 0, unix.STATX_BTIME, &dir)
+	return err == nil && dir.Mask&unix.STATX_BTIME != 0 && dir.Btime.Sec > restored.Unix()
 }
 
 // listMemberHosts returns the host of each member in the stopped datastore, or nil if that cannot be read.

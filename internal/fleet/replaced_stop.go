@@ -75,7 +75,7 @@ type LateProof struct {
 }
 
 // JudgeLateProof returns nil unless this host has the proof, and its etcd runs. Every voter judges for itself,
-// from the same facts.
+// from the same facts. It stores with the proof whether etcd keeps running.
 func JudgeLateProof(ctx context.Context, s settings.Settings, key *identity.Key) *LateProof {
 	if _, err := os.Stat(s.HostList().ReplacedFile()); err != nil { // the usual case has to be cheap
 		return nil
@@ -84,29 +84,59 @@ func JudgeLateProof(ctx context.Context, s settings.Settings, key *identity.Key)
 	if err != nil {
 		return nil
 	}
-	proof, own := s.HostList().KeptReplacement(roster), loadStart(s)
-	if proof == nil || own == nil {
+	proof := s.HostList().KeptReplacement(roster)
+	if proof == nil {
 		return nil
 	}
-	s.Member.DataDir = own.Datastore
-	if here, err := s.Standing(); err != nil || !here.Running {
+	hosts, members := []oldHost{{name: s.Host, runs: true}}, []string(nil)
+	if own := loadStart(s); own != nil {
+		hosts[0].start, members, s.Member.DataDir = &own.EtcdStart, own.Members, own.Datastore
+	}
+	here, err := s.Standing()
+	if err != nil || !here.Running {
 		return nil
 	}
 	other := newerCluster(s, roster, *proof)
-	if proof.Unconfirmed && !isSignedByMember(*proof, roster, own.Members) {
-		return &LateProof{other, "no voter has signed the proof, and no new cluster answers"}
+	if proof.Unconfirmed && !isSignedByMember(*proof, roster, members) {
+		return &LateProof{other, "no new cluster answers, and no known voter has signed the proof"}
 	}
 
-	hosts := []oldHost{{name: s.Host, runs: true, start: &own.EtcdStart}}
-	if own.whyKeepRunning(proof.At, time.Now()) == "" { // otherwise no answer could change the verdict
-		hosts = append(hosts, askOldHosts(ctx, s, key, roster, *proof)...)
+	if !proof.KeptRunning || hosts[0].start.whyKeepRunning(proof.At, time.Now()) == "" { // otherwise no answer could change the verdict
+		hosts = append(hosts, askOldHosts(ctx, s, key, roster, *proof, here.Cluster)...)
 	}
-	return &LateProof{other, whyKeepRunning(hosts, own.Members, proof.At, time.Now())}
+	keep := whyKeepRunning(hosts, members, proof.At, time.Now())
+
+	// A voter that wakes from a sleep passes no start guard. If it finds no quorum, it stops before the next one wakes.
+	isAlone := keep != "" && !proof.KeptRunning && !mayHaveQuorum(hosts, members) && !isMadeAfter(s.Member.DataDir, proof.At)
+	if isAlone && !clusterServes(Observe(ctx, s.Refreshed().Etcd, roster), here) {
+		keep = ""
+	}
+	if ctx.Err() != nil { // hosts seem silent after the end
+		return nil
+	}
+	noteKeptRunning(s, roster, keep != "")
+	return &LateProof{other, keep}
+}
+
+// mayHaveQuorum reports whether enough voters run to elect a leader soon. members is empty if they are not known.
+func mayHaveQuorum(hosts []oldHost, members []string) bool {
+	running := len(slices.DeleteFunc(slices.Clone(hosts), func(h oldHost) bool { return !h.runs }))
+	return running > max(1, len(members)/2)
+}
+
+// noteKeptRunning reads the proof again, because the owner may have withdrawn it meanwhile.
+func noteKeptRunning(s settings.Settings, roster *identity.Roster, keeps bool) {
+	if proof := s.HostList().KeptReplacement(roster); proof != nil && proof.KeptRunning != keeps {
+		proof.KeptRunning = keeps
+		_ = s.HostList().KeepReplacement(*proof) // the next verdict tries it again
+	}
 }
 
 // askOldHosts asks all other hosts at once. That includes the standbys, because the votes may have moved while
-// this host was off.
-func askOldHosts(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster, proof identity.Replacement) []oldHost {
+// this host was off. cluster is the ID of the old cluster, or "" if that is not known.
+func askOldHosts(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster, proof identity.Replacement,
+	cluster string,
+) []oldHost {
 	agents := agent.NewClient(key, func() *identity.Roster { return roster })
 	defer agents.Close()
 	restorer, _ := proof.Restorer(roster)
@@ -116,7 +146,7 @@ func askOldHosts(ctx context.Context, s settings.Settings, key *identity.Key, ro
 	for i, h := range others {
 		hosts[i].name = h.Name
 		if h.Name != restorer.Name { // the restorer's etcd is the new cluster
-			asked.Go(func() { hosts[i] = askOldHost(ctx, agents, h.Name, settings.PeerURL(roster, h.Name)) })
+			asked.Go(func() { hosts[i] = askOldHost(ctx, agents, h.Name, settings.PeerURL(roster, h.Name), cluster) })
 		}
 	}
 	asked.Wait()
@@ -126,12 +156,13 @@ func askOldHosts(ctx context.Context, s settings.Settings, key *identity.Key, ro
 // oldHostTimeout is generous, because a slow host must not pass for one that is off.
 const oldHostTimeout = 5 * time.Second
 
-func askOldHost(ctx context.Context, agents *agent.Client, name, peerURL string) oldHost {
+func askOldHost(ctx context.Context, agents *agent.Client, name, peerURL, cluster string) oldHost {
 	ctx, cancel := rtt.WithTimeout(ctx, oldHostTimeout, rtt.Connect+2*rtt.Request)
 	defer cancel()
 	listens := Begin(func() (bool, error) { return AcceptsPeers(ctx, peerURL), nil })
 	standing, err := agents.Standing(ctx, name)
-	if errors.As(err, new(*identity.WrongKeyError)) { // it has left the old fleet, and may vote in the new one
+	isInOtherCluster := cluster != "" && standing.Cluster != "" && standing.Cluster != cluster
+	if isInOtherCluster || errors.As(err, new(*identity.WrongKeyError)) { // it has left the old cluster, and may vote in the new one
 		return oldHost{name: name}
 	}
 	h := oldHost{name: name, silent: err != nil, runs: standing.Running}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -60,6 +61,18 @@ func TestWhyKeepRunning(t *testing.T) {
 	} {
 		if got := whyKeepRunning(c.hosts, strings.Fields(c.members), restored, now); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestMayHaveQuorum(t *testing.T) {
+	for _, c := range []struct {
+		running, members int
+		want             bool
+	}{{1, 3, false}, {2, 3, true}, {2, 5, false}, {3, 5, true}, {1, 0, false}, {2, 0, true}} {
+		hosts := append(slices.Repeat([]oldHost{{runs: true}}, c.running), oldHost{silent: true}, oldHost{})
+		if got := mayHaveQuorum(hosts, make([]string, c.members)); got != c.want {
+			t.Errorf("%d of %d run: %t, want %t", c.running, c.members, got, c.want)
 		}
 	}
 }

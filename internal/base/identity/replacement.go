@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,13 +18,15 @@ import (
 
 // Replacement says that a host has restored its fleet's data into a new cluster. The host signs it with the
 // key that it had in the old fleet, because the old hosts know no other. It stays valid after that key is gone.
-// A reinstalled host has no such key, and signs nothing.
+// A reinstalled host has no such key, and signs nothing. An old host that joins it signs in its place.
 type Replacement struct {
 	// Cluster is the ID of the old cluster. It is empty if the host had no datastore.
 	Cluster   string            `json:"cluster,omitempty"`
 	At        time.Time         `json:"at"`
 	Key       ed25519.PublicKey `json:"key"`
 	Signature []byte            `json:"signature"`
+	// Address is where a host that passes r on has joined the new fleet. It is zero in the restore's own Replacement.
+	Address netip.Addr `json:"address,omitzero"`
 
 	// The host that fetches the Replacement sets the fields below.
 
@@ -31,11 +34,14 @@ type Replacement struct {
 	FoundAt Fingerprint `json:"found_at,omitzero"`
 	// Unconfirmed is true while there is only the word of the host that gave it.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
+	// KeptRunning is true once the fetcher's etcd was left running beside this Replacement.
+	KeptRunning bool `json:"kept_running,omitempty"`
 }
 
 // FetchedFrom returns r as a host's answer. It replaces what that host has put into the fetcher's fields.
 func (r Replacement) FetchedFrom(h RosterHost) Replacement {
-	r.FoundAt, r.Unconfirmed = Fingerprint{}, true
+	r.FoundAt, r.Unconfirmed, r.KeptRunning = Fingerprint{}, true, false
+	r.Address = r.Address.WithZone("") // a zone can be any text
 	if len(r.Signature) == 0 {
 		r.FoundAt = h.Fingerprint
 	}
@@ -47,6 +53,9 @@ func (r Replacement) IsSigned() bool { return r.FoundAt.IsZero() }
 
 // IsCredible reports whether r is worth telling the owner. Any machine can give an unsigned one.
 func (r Replacement) IsCredible() bool { return r.IsSigned() || !r.Unconfirmed }
+
+// IsDoubtful reports whether r was only passed on, and has met a cluster that runs. The restore may have been a rehearsal.
+func (r Replacement) IsDoubtful() bool { return r.Address.IsValid() && r.KeptRunning }
 
 // signed is the text that the signature covers. Nothing else that a host's key signs begins so.
 func (r Replacement) signed() []byte {

@@ -108,9 +108,11 @@ func (a *Agent) learnReplacement(ctx context.Context, h identity.RosterHost) {
 
 	a.keepingReplacement.Lock()
 	defer a.keepingReplacement.Unlock()
-	if !r.IsCredible() || r.Unconfirmed && a.o.Roster.KeptReplacement(roster) != nil {
+	kept := a.o.Roster.KeptReplacement(roster)
+	if !r.IsCredible() || r.Unconfirmed && kept != nil {
 		return
 	}
+	r.KeptRunning = kept != nil && kept.KeptRunning
 	a.log.Warn(fmt.Sprintf("this fleet's cluster was replaced by a restore; to see what to do, run: %s", advice.Run("suffrage status")),
 		"by", h.Name, "at", r.At)
 	if err := a.o.Roster.KeepReplacement(*r); err != nil {
