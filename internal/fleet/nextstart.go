@@ -51,8 +51,8 @@ func findReplacement(ctx context.Context, s settings.Settings, roster *identity.
 	if proof == nil {
 		return nil
 	}
-	by, _ := proof.Restorer(roster)
-	return &nextstart.Replacement{Host: by.Name, Address: by.Address.String(), Cluster: proof.Cluster}
+	host, address := locateRestore(roster, *proof)
+	return &nextstart.Replacement{Host: host, Address: address, Cluster: proof.Cluster}
 }
 
 // IsUnlisted asks the other hosts whether they have taken this one off their list.
@@ -94,6 +94,9 @@ func listEtcdEndpoints(s settings.Settings, roster *identity.Roster, more []neti
 	for _, h := range roster.Hosts() {
 		addresses = append(addresses, h.Address.String())
 	}
+	if proof := s.HostList().KeptReplacement(roster); proof != nil && proof.Address.IsValid() {
+		addresses = append(addresses, proof.Address.String())
+	}
 	own, others, _ := member.ListedIn(s.Member.DataDir) // there may be none, or etcd has it open
 	for _, m := range append(others, own) {
 		for _, peer := range m.PeerURLs {
@@ -103,11 +106,13 @@ func listEtcdEndpoints(s settings.Settings, roster *identity.Roster, more []neti
 
 	endpoints := append(slices.Clone(s.Etcd.Endpoints), localK3sEtcd)
 	for _, address := range addresses {
-		endpoints = append(endpoints, "https://"+net.JoinHostPort(address, "2379"))
+		endpoints = append(endpoints, clientURL(address))
 	}
 	slices.Sort(endpoints)
 	return slices.Compact(endpoints)
 }
+
+func clientURL(address string) string { return "https://" + net.JoinHostPort(address, "2379") }
 
 // localK3sEtcd is where K3s's etcd listens for this host's own clients.
 const localK3sEtcd = "https://127.0.0.1:2379"

@@ -40,15 +40,26 @@ const oldHostsPage = "docs/5-trouble/recovery.md#when-old-voters-return"
 // newerCluster describes the cluster that has replaced this host's. r comes from a host of the roster.
 func newerCluster(s settings.Settings, roster *identity.Roster, r identity.Replacement) *OtherCluster {
 	by, _ := r.Restorer(roster)
+	restorer, _ := locateRestore(roster, r)
 	keep := advice.LosesData.Stepf("to keep the old one, withdraw the proof: run %s, and switch the new fleet off; then run %s (%s)",
-		advice.Sudo("rm -f %s", s.HostList().FormerFleetsFile()).On(by.Name),
+		advice.Sudo("rm -f %s", s.HostList().FormerFleetsFile()).On("each host of the new fleet"),
 		advice.Sudo("rm -f %s", s.HostList().ReplacedFile()).On("each old host"), oldHostsPage)
 	next := advice.Textf("to join the new cluster, run %s; then type its line here, with --aside; %s",
-		advice.Sudo("suffrage host invite").On(by.Name), keep)
-	return &OtherCluster{Newer: true, Hosts: []string{by.Name},
+		advice.Sudo("suffrage host invite").On(restorer), keep)
+	return &OtherCluster{Newer: true, Hosts: slices.Compact([]string{restorer, by.Name}),
 		Text: fmt.Sprintf("%s replaced this cluster with a new one at %s; what is written here does not reach it; "+
-			"once this cluster loses its quorum, %[1]s's proof keeps its voters from starting", by.Name, text.UTCMinute(r.At)),
+			"once this cluster loses its quorum, %s's proof can keep its voters off", restorer, text.UTCMinute(r.At), by.Name),
 		Next: next.Plain(), Advice: next}
+}
+
+// locateRestore returns the host of a restore, and its address. A host outside the roster has its address as its name.
+func locateRestore(roster *identity.Roster, r identity.Replacement) (name, address string) {
+	if r.Address.IsValid() {
+		address = r.Address.String()
+		return cmp.Or(HostOf(roster)(address), address), address
+	}
+	by, _ := r.Restorer(roster)
+	return by.Name, by.Address.String()
 }
 
 // CheckNotSurvivor refuses to treat a host as lost if its restore has replaced this fleet. Its proof counts only
@@ -58,10 +69,10 @@ func CheckNotSurvivor(s settings.Settings, roster *identity.Roster, host string)
 	if r == nil {
 		return nil
 	}
-	other := newerCluster(s, roster, *r)
-	if !slices.Contains(other.Hosts, host) {
+	if by, _ := r.Restorer(roster); by.Name != host {
 		return nil
 	}
+	other := newerCluster(s, roster, *r)
 	return advice.Errorf("%s\n  → %s", other.Text, other.Advice)
 }
 
@@ -128,6 +139,10 @@ func CheckNotReplacedIn(ctx context.Context, path, datastore string) error {
 	proofs := collectReplacements(ctx, s, key, roster)
 	ob, _ := observe()
 
+	if wider := addNewFleet(s, proofs...); len(wider.Endpoints) > len(s.Etcd.Endpoints) && !clusterServes(ob, here) {
+		ob = Observe(ctx, wider, roster)
+	}
+
 	serves := clusterServes(ob, here)
 	var proof *identity.Replacement
 	if !serves {
@@ -159,13 +174,14 @@ func hasQuorum(ob etcd.Observation) bool {
 }
 
 // collectReplacements returns the stored proof. Unless that is confirmed, it adds those that the other hosts give in time.
+// key may be nil.
 func collectReplacements(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) []identity.Replacement {
 	var all []identity.Replacement
 	if kept := s.HostList().KeptReplacement(roster); kept != nil {
 		all = append(all, *kept)
-		if !kept.Unconfirmed {
-			return all
-		}
+	}
+	if key == nil || len(all) > 0 && !all[0].Unconfirmed {
+		return all
 	}
 
 	ctx, cancel := rtt.WithTimeout(ctx, 2*time.Second, rtt.Connect+rtt.Request)

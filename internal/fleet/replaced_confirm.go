@@ -23,9 +23,22 @@ func ConfirmsReplacement(ctx context.Context, s settings.Settings, roster *ident
 
 	var ob etcd.Observation
 	if s.Distro().Embedded && here.Datastore {
-		ob = Observe(ctx, s.Etcd, roster)
+		ob = Observe(ctx, addNewFleet(s, r), roster)
 	}
 	return isConfirmed(s, roster, r, ob, here)
+}
+
+// addNewFleet returns etcd's settings with the addresses that these proofs name, because a restore may have had a new one.
+func addNewFleet(s settings.Settings, proofs ...identity.Replacement) etcd.Config {
+	cfg := s.Etcd
+	cfg.Endpoints = slices.Clone(cfg.Endpoints)
+	for _, r := range proofs {
+		endpoint := clientURL(r.Address.String())
+		if s.Distro().Embedded && r.Address.IsValid() && !slices.Contains(cfg.Endpoints, endpoint) {
+			cfg.Endpoints = append(cfg.Endpoints, endpoint)
+		}
+	}
+	return cfg
 }
 
 // findBindingProof returns a proof that keeps this host's stopped datastore from starting, or nil. It stores one that it has
@@ -33,7 +46,7 @@ func ConfirmsReplacement(ctx context.Context, s settings.Settings, roster *ident
 func findBindingProof(s settings.Settings, roster *identity.Roster, proofs []identity.Replacement, ob etcd.Observation,
 	here host.Standing,
 ) *identity.Replacement {
-	for _, r := range proofs {
+	for _, r := range selectRelevantProofs(s, proofs, here) {
 		switch {
 		case !r.Unconfirmed:
 			return &r
@@ -46,6 +59,16 @@ func findBindingProof(s settings.Settings, roster *identity.Roster, proofs []ide
 		}
 	}
 	return nil
+}
+
+// selectRelevantProofs leaves out those that say nothing about this host's datastore. It is of the new cluster, or its cluster has
+// run on through what may have been a rehearsal.
+func selectRelevantProofs(s settings.Settings, proofs []identity.Replacement, here host.Standing) []identity.Replacement {
+	hasDoubt := slices.ContainsFunc(proofs, identity.Replacement.IsDoubtful) // only the stored one can say so
+	return slices.DeleteFunc(slices.Clone(proofs), func(r identity.Replacement) bool {
+		hasRejoined := r.Cluster != here.Cluster && isMadeAfter(s.Member.DataDir, r.At)
+		return hasRejoined || hasDoubt && r.Address.IsValid()
+	})
 }
 
 // isConfirmed judges a proof by what etcd shows. A restored K3s keeps its CAs, so the old servers can see the new cluster, and

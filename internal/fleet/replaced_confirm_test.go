@@ -2,7 +2,10 @@ package fleet
 
 import (
 	"net/netip"
+	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -97,6 +100,58 @@ func TestAWeakProofHidesNoStrongOne(t *testing.T) {
 	}
 	if weak.Unconfirmed = false; find(weak) == nil {
 		t.Error("a proof that was confirmed earlier does not keep h2 off")
+	}
+}
+
+// h4 has joined a fleet at an address that no old host knows, and passes its proof on.
+func TestAPassedProofLeadsToTheNewFleet(t *testing.T) {
+	listed, key := newListedHost(t)
+	listed.Name = "h4"
+	roster := (&identity.List{Hosts: []identity.RosterHost{listed}}).Roster()
+	proof := key.SignReplacement("", time.Now())
+	proof.Address = netip.MustParseAddr("2001:db8::9%\x1b[2J")
+	proof = proof.FetchedFrom(listed)
+
+	other := newerCluster(settings.Default(), roster, proof)
+	if !strings.HasPrefix(other.Text, "2001:db8::9 replaced") || !slices.Equal(other.Hosts, []string{"2001:db8::9", "h4"}) {
+		t.Errorf("got %q on %q", other.Text, other.Hosts)
+	}
+	for flavour, want := range map[string][]string{"k3s": {"https://[2001:db8::9]:2379"}, "etcd": nil} {
+		if got := addNewFleet(settings.Settings{Flavour: flavour}, proof, proof).Endpoints; !slices.Equal(got, want) {
+			t.Errorf("%s: it asks %q, want %q", flavour, got, want)
+		}
+	}
+}
+
+func TestWhichProofsConcernADatastore(t *testing.T) {
+	var s settings.Settings
+	s.Member.DataDir = filepath.Join(t.TempDir(), "etcd")
+	if err := member.Create(s.Member.DataDir, "h2", map[string]string{"h2": "http://192.0.2.2:2380"}, "old"); err != nil {
+		t.Fatal(err)
+	}
+	before, after := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
+	if err := os.Chtimes(filepath.Join(s.Member.DataDir, "member"), after.Add(time.Hour), after.Add(time.Hour)); err != nil { // a later start
+		t.Fatal(err)
+	}
+	elsewhere := netip.MustParseAddr("192.0.2.9")
+	own, passed := identity.Replacement{At: after}, identity.Replacement{At: after, Address: elsewhere}
+	survived := func(r identity.Replacement) identity.Replacement { r.KeptRunning = true; return r }
+	type proofs = []identity.Replacement
+
+	for name, c := range map[string]struct {
+		proofs proofs
+		want   int
+	}{
+		"an old datastore":                    {proofs{own, passed}, 2},
+		"it has rejoined by K3s's steps":      {proofs{{At: before}, {At: before, Cluster: "earlier"}}, 0},
+		"a copy of the cluster that is named": {proofs{{At: before, Cluster: "mine"}}, 1},
+		"it ran on beside the restore's own":  {proofs{survived(own)}, 1},
+		"it ran on beside a passed one":       {proofs{survived(passed), passed}, 0},
+		"the restore's own still counts":      {proofs{survived(passed), own}, 1},
+	} {
+		if got := selectRelevantProofs(s, c.proofs, host.Standing{Cluster: "mine"}); len(got) != c.want {
+			t.Errorf("%s: got %+v, want %d", name, got, c.want)
+		}
 	}
 }
 

@@ -92,7 +92,7 @@ func TestProofIsWithdrawnAtItsSourceFirst(t *testing.T) {
 	s := settings.Default()
 	o := newerCluster(s, nil, identity.Replacement{})
 	_, then, _ := strings.Cut(o.Next, "rm -f "+s.HostList().FormerFleetsFile())
-	if !strings.Contains(then, "rm -f "+s.HostList().ReplacedFile()) || !strings.Contains(o.Text, "keeps its voters from starting") {
+	if !strings.Contains(then, "rm -f "+s.HostList().ReplacedFile()) || !strings.Contains(o.Text, "can keep its voters off") {
 		t.Errorf("%s\n%s", o.Text, o.Next)
 	}
 }

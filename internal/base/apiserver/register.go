@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
+	core "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
@@ -13,6 +14,18 @@ const (
 	listObject = "suffrage-authority"
 	listKey    = "hosts.signed"
 )
+
+// StoredListKey is the etcd key of that ConfigMap.
+var StoredListKey = "/registry/configmaps/" + DefaultConfig().Namespace + "/" + listObject
+
+// DecodeStoredList returns the signed list in the value of StoredListKey, or nil.
+func DecodeStoredList(value []byte) []byte {
+	var m core.ConfigMap
+	if !DecodeStored(value, &m) {
+		return nil
+	}
+	return []byte(m.Data[listKey])
+}
 
 type configMap struct {
 	APIVersion string `json:"apiVersion"`

@@ -193,6 +193,15 @@ func ParseList(text []byte, authorities []ed25519.PublicKey) (*List, error) {
 	return &b, nil
 }
 
+// ClaimedHosts returns the hosts of a list whose signature nobody can check, or nil. Give them no rights.
+func ClaimedHosts(text []byte) []RosterHost {
+	var l List
+	if _, body, _ := bytes.Cut(text, []byte("\n")); len(text) > MaxList || json.Unmarshal(body, &l) != nil {
+		return nil
+	}
+	return l.Hosts
+}
+
 // checkCA refuses what would leave a host without an authority.
 func checkCA(text string) error {
 	if text == "" {

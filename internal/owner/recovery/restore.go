@@ -60,6 +60,8 @@ type restorer struct {
 	k3sNotes []string
 	// k3sTrouble is why K3s is not ready at the end.
 	k3sTrouble string
+	// warnsOfProof is true if old voters would ask this host for its unsigned proof, so that the preview has to say so.
+	warnsOfProof bool
 	// hasWelcomed is true once this run has deleted the Node passwords of the lost hosts.
 	hasWelcomed bool
 	// newInstaller reads this host as init does.

@@ -5,10 +5,14 @@ import (
 	"slices"
 	"time"
 
+	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/authority"
+	"suffrage/internal/owner/backupfile"
 	"suffrage/membership/etcd"
+	"suffrage/snapshots"
 )
 
 const (
@@ -35,13 +39,41 @@ func signReplacement(s settings.Settings) *identity.FormerFleet {
 	return newFormerFleet(key.SignReplacement(here.Cluster, time.Now()), list.Hosts)
 }
 
-// planUnsignedReplacement gives a proof to a reinstalled K3s server at an address of the old fleet. The old servers ask
-// there, and confirm the proof by the cluster that they find.
+// planUnsignedReplacement gives a proof to a host that has no key of the old fleet. Old hosts sign it when they join. Old K3s
+// servers also find it if this host has an old address, and confirm it by the cluster there.
 func (r *restorer) planUnsignedReplacement(old []identity.RosterHost) {
-	isHere := func(h identity.RosterHost) bool { return r.hasAddress(h.Address) }
-	if r.state.K3sUnit != "" && slices.ContainsFunc(old, isHere) && signReplacement(r.s) == nil {
-		r.state.Former = newFormerFleet(identity.Replacement{At: time.Now().UTC().Truncate(time.Second)}, old)
+	if len(old) == 0 || signReplacement(r.s) != nil {
+		return
 	}
+	r.state.Former = newFormerFleet(identity.Replacement{At: time.Now().UTC().Truncate(time.Second)}, old)
+	r.warnsOfProof = r.state.K3sUnit != "" && slices.ContainsFunc(old, func(h identity.RosterHost) bool { return r.hasAddress(h.Address) })
+}
+
+// readOldHosts returns the hosts of the fleet that a backup is from. A plain snapshot has them where the CA keeps its list.
+func readOldHosts(ctx context.Context, origin backupfile.Restorable, snapshot string) (hosts []identity.RosterHost) {
+	if len(origin.Hosts) > 0 {
+		return origin.Hosts
+	}
+	key, decode := authority.RegisterKey, func(value []byte) []byte { return value }
+	if origin.K3s {
+		key, decode = apiserver.StoredListKey, apiserver.DecodeStoredList
+	}
+	_ = snapshots.Scan(ctx, snapshot, key, func(e snapshots.Entry) bool { // a restore also works without them
+		if e.Key == key {
+			hosts = identity.ClaimedHosts(decode(e.Value))
+		}
+		return e.Key != key
+	})
+	return hosts
+}
+
+// passProofOn lets this host's agent tell the old hosts. It comes before the old host list is moved aside.
+func (m *localHost) passProofOn() error {
+	list, _, isListed := m.s.ListEntry()
+	if m.proof == nil || !isListed {
+		return nil
+	}
+	return m.s.HostList().AddFormerFleet(*newFormerFleet(*m.proof, list.Hosts))
 }
 
 func newFormerFleet(proof identity.Replacement, hosts []identity.RosterHost) *identity.FormerFleet {

@@ -71,7 +71,7 @@ func (r *restorer) planRestore(ctx context.Context) (preview string, err error) 
 		return "", err
 	}
 	r.findOldHosts(origin)
-	r.planUnsignedReplacement(origin.Hosts)
+	r.planUnsignedReplacement(readOldHosts(ctx, origin, r.snapshotFile()))
 	if err := snapshots.Room(r.s.Member.DataDir, facts.Size); err != nil {
 		return "", err
 	}

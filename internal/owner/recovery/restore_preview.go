@@ -56,7 +56,7 @@ func (r *restorer) describePlan(ctx context.Context, facts snapshots.Facts) stri
 	if durable.Exists(r.s.Member.DataDir) || durable.Exists(r.s.HostList().List) {
 		lines = append(lines, "This host's old datastore and keys are moved aside, and kept.")
 	}
-	if r.state.Former != nil || signReplacement(r.s) != nil {
+	if r.warnsOfProof || signReplacement(r.s) != nil {
 		lines = append(lines, replacementWarning)
 	}
 	for i, line := range lines {

@@ -1,13 +1,11 @@
 package recovery
 
 import (
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"suffrage/internal/base/identity"
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/owner/unfinished"
 	"suffrage/snapshots"
@@ -39,26 +37,6 @@ func TestPreviewWarnsOfTheProof(t *testing.T) {
 		preview := f.restorer(path, f.bundle).describePlan(t.Context(), snapshots.Facts{})
 		if strings.Contains(preview, "keeps a proof") != inFleet {
 			t.Errorf("in a fleet %t:\n%s", inFleet, preview)
-		}
-	}
-}
-
-// The host of the restore has 127.0.0.1. A rehearsal on another machine must have no proof.
-func TestWhichFreshHostHasAnUnsignedProof(t *testing.T) {
-	for name, c := range map[string]struct {
-		k3sUnit, oldAddress string
-		want                bool
-	}{
-		"K3s, at an old address":      {"k3s.service", "127.0.0.1", true},
-		"K3s, at another address":     {"k3s.service", "127.0.0.2", false},
-		"own etcd, at an old address": {"", "127.0.0.1", false},
-	} {
-		f := &lostFleet{t: t}
-		r := f.restorer(f.newHost(""), "")
-		r.state.K3sUnit = c.k3sUnit
-		r.planUnsignedReplacement([]identity.RosterHost{{Name: "h1", Address: netip.MustParseAddr(c.oldAddress)}})
-		if got := r.state.Former != nil; got != c.want {
-			t.Errorf("%s: it has a proof: %t, want %t", name, got, c.want)
 		}
 	}
 }

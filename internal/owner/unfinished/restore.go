@@ -42,7 +42,7 @@ type Restore struct {
 	Recipients bundle.Recipients `json:"recipients,omitempty"`
 	// Shared is the copy of the shared settings with which etcd starts. It has the quota.
 	Shared []byte `json:"shared,omitempty"`
-	// Former lets the old hosts verify that their cluster was replaced. It is nil if they would not ask this host.
+	// Former lets the old hosts verify that their cluster was replaced. It is nil if this host does not know them.
 	Former *identity.FormerFleet `json:"former,omitempty"`
 	// Maintained are the hosts that were in maintenance, if the restore cannot uncordon their Nodes.
 	Maintained []string `json:"maintained,omitempty"`
