@@ -34,7 +34,7 @@ func AskAboutDatastore(ctx context.Context, s settings.Settings, more ...netip.A
 		f.HasUncheckedProof = err == nil && !errors.Is(rosterErr, fs.ErrNotExist)
 	} else {
 		isUnlisted := Begin(func() (bool, error) { return IsUnlisted(ctx, s), nil })
-		f.Replacement = findReplacement(ctx, s, roster)
+		f.Replacement, f.HasUncheckedProof = findReplacement(ctx, s, roster)
 		f.IsUnlisted, _ = isUnlisted()
 	}
 
@@ -42,17 +42,25 @@ func AskAboutDatastore(ctx context.Context, s settings.Settings, more ...netip.A
 	return f
 }
 
-// findReplacement returns nil if neither this host nor another one has the proof of a restore.
-func findReplacement(ctx context.Context, s settings.Settings, roster *identity.Roster) *nextstart.Replacement {
-	proof := s.HostList().KeptReplacement(roster)
-	if key, err := identity.LoadKey(s.KeyFile()); proof == nil && err == nil {
-		proof = lists.Find(collectReplacements(ctx, s, key, roster), identity.Replacement.IsCredible)
+// findReplacement returns the proof of a restore that this host or another one has. isClaimed is true if there is only one
+// that would not keep this host's server from starting.
+func findReplacement(ctx context.Context, s settings.Settings, roster *identity.Roster) (proven *nextstart.Replacement, isClaimed bool) {
+	key, _ := identity.LoadKey(s.KeyFile()) // without it, only the stored proof counts
+	proofs := collectReplacements(ctx, s, key, roster)
+	members := listMemberHosts(s, roster)
+	if start := loadStart(s); members == nil && start != nil { // etcd has the datastore open
+		members = start.Members
 	}
+
+	here, _ := s.Standing() // without it, no proof names this cluster
+	proof := lists.Find(selectRelevantProofs(s, proofs, here), func(r identity.Replacement) bool {
+		return !r.Unconfirmed || isSignedByMember(r, roster, members) || ConfirmsReplacement(ctx, s, roster, r)
+	})
 	if proof == nil {
-		return nil
+		return nil, slices.ContainsFunc(proofs, identity.Replacement.IsCredible)
 	}
 	host, address := locateRestore(roster, *proof)
-	return &nextstart.Replacement{Host: host, Address: address, Cluster: proof.Cluster}
+	return &nextstart.Replacement{Host: host, Address: address, Cluster: proof.Cluster}, false
 }
 
 // IsUnlisted asks the other hosts whether they have taken this one off their list.

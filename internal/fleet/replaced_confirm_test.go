@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -119,6 +120,39 @@ func TestAPassedProofLeadsToTheNewFleet(t *testing.T) {
 	for flavour, want := range map[string][]string{"k3s": {"https://[2001:db8::9]:2379"}, "etcd": nil} {
 		if got := addNewFleet(settings.Settings{Flavour: flavour}, proof, proof).Endpoints; !slices.Equal(got, want) {
 			t.Errorf("%s: it asks %q, want %q", flavour, got, want)
+		}
+	}
+}
+
+// leave moves a datastore aside only for a proof that would keep it from starting.
+func TestAClaimIsOnlyASuspicionForLeave(t *testing.T) {
+	voter, voterKey := newListedHost(t)
+	standby, standbyKey := newListedHost(t)
+	standby.Name, standby.Address = "h4", netip.MustParseAddr("192.0.2.4")
+	roster := (&identity.List{Hosts: []identity.RosterHost{voter, standby}}).Roster()
+
+	s := settings.Default() // without a key and without certificates, it asks no host
+	s.Flavour, s.Dir, s.Data = "k3s", t.TempDir(), t.TempDir()
+	s.Member.DataDir, s.Etcd.Cert = filepath.Join(s.Data, "etcd"), filepath.Join(s.Dir, "missing.crt")
+	members := map[string]string{"h1": "http://192.0.2.1:2380", "h2": "http://192.0.2.2:2380"}
+	err := errors.Join(member.Create(s.Member.DataDir, "h2", members, "old"), os.MkdirAll(filepath.Dir(s.HostList().List), 0o700))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	for name, c := range map[string]struct {
+		proof    identity.Replacement
+		isProven bool
+	}{
+		"the word of a K3s agent": {standbyKey.SignReplacement("old", time.Now()).FetchedFrom(standby), false},
+		"the same, confirmed":     {standbyKey.SignReplacement("old", time.Now()), true},
+		"the word of a voter":     {voterKey.SignReplacement("old", time.Now()).FetchedFrom(voter), true},
+	} {
+		if err := s.HostList().KeepReplacement(c.proof); err != nil {
+			t.Fatal(err)
+		}
+		if proven, isClaimed := findReplacement(t.Context(), s, roster); (proven != nil) != c.isProven || isClaimed == c.isProven {
+			t.Errorf("%s: proven by %+v, claimed %t", name, proven, isClaimed)
 		}
 	}
 }

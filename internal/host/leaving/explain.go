@@ -54,7 +54,7 @@ func (h Host) describeSign(d Departure) string {
 	case nextstart.OtherCluster:
 		return fmt.Sprintf("%s serves another cluster with the same certificates, as after a restore.", witness)
 	case nextstart.UncheckedProof:
-		return name + " has a notice of a restore, and cannot check it without its host list."
+		return name + " has a notice of a restore, and cannot confirm it."
 	}
 	return "The other hosts have taken " + name + " off their list."
 }

@@ -61,7 +61,7 @@ type Evidence struct {
 type Fleet struct {
 	// Replacement is nil unless a host has signed that its restore replaces this host's cluster.
 	Replacement *Replacement
-	// HasUncheckedProof says that this host keeps such a signature, and cannot read the host list that would check it.
+	// HasUncheckedProof says that there is such a signature, but no host list to check it, or nothing that confirms it.
 	HasUncheckedProof bool
 	// IsUnlisted says that the other hosts have taken this one off their list.
 	IsUnlisted bool
