@@ -125,13 +125,12 @@ func (h *lifeHost) Listens(port int) bool {
 	}
 }
 
-func (h *lifeHost) cgroup() string {
-	groups := cgroups()
-	return filepath.Join(groups[len(groups)-1], name(h.m.name))
-}
+func (h *lifeHost) Freeze() (end func()) { return h.m.freeze() }
 
-func (h *lifeHost) Freeze() (end func()) {
-	set := func(to string) { h.m.must(os.WriteFile(filepath.Join(h.cgroup(), "cgroup.freeze"), []byte(to), 0)) }
+func (m *machine) freeze() (end func()) {
+	groups := cgroups()
+	file := filepath.Join(groups[len(groups)-1], name(m.name), "cgroup.freeze")
+	set := func(to string) { m.must(os.WriteFile(file, []byte(to), 0)) }
 	set("1")
 	return func() { set("0") }
 }

@@ -95,6 +95,12 @@ func TestOldClusterKeepsServing(t *testing.T) {
 		m.waitAgentLogs("etcd keeps running")
 	}
 	h1.statusHint(servesAndAlarms)
+
+	reconnect = h1.cutLink() // a new agent finds h1 alone, as after a sleep
+	h1.run("systemctl", "restart", agentUnit)
+	h1.awaitCommand("journalctl -q -g 'etcd keeps running' _PID=" + h1.show(agentUnit, "MainPID") + " | grep .")
+	reconnect()
+	h1.statusHint(servesAndAlarms)
 	for _, m := range old {
 		m.reboot()
 		m.waitAgentLogs("found the cluster serving when it started")
