@@ -161,9 +161,10 @@ func newOperationsStopCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "stop ID",
 		Short: "End an operation where it is, without undoing it",
-		Long: `Use this if an operation can neither continue nor be undone, because somebody else
-changed the members. The members stay as they are, and you do the rest. That can
-leave an extra voter. To go back instead, use suffrage operations undo.
+		Long: `Use this if an operation can neither continue nor be undone: a host is gone for
+good, or somebody else has changed the members. The members stay as they are, and
+you do the rest. That can leave an extra voter. To go back instead, use suffrage
+operations undo.
 
 The controller cancels a removal request of the operation and unfences its voter.
 If the agent there does not answer, the fence stays and suffrage status warns of

@@ -203,8 +203,8 @@ of its fleet, a decrypted bundle ends the reminder in status.
 
 --drill also restores it to a temporary directory (TMPDIR), starts an etcd there
 that only you can reach, and compares keys, revision and hash. Then it removes
-everything. It needs free space for the file and 128 MiB more, and takes at most
-10 minutes.
+everything. It needs free space for another copy of the data and 128 MiB more,
+and takes at most 10 minutes.
 
 An intact backup gets a warning if it is suspect: its voter's data differed from
 those of the other voters, or it is a bundle that lacks K3s's token.
