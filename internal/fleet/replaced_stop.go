@@ -107,9 +107,11 @@ func JudgeLateProof(ctx context.Context, s settings.Settings, key *identity.Key)
 	keep := whyKeepRunning(hosts, members, proof.At, time.Now())
 
 	// A voter that wakes from a sleep passes no start guard. If it finds no quorum, it stops before the next one wakes.
-	isAlone := keep != "" && !proof.KeptRunning && !mayHaveQuorum(hosts, members) && !isMadeAfter(s.Member.DataDir, proof.At)
-	if isAlone && !clusterServes(Observe(ctx, s.Refreshed().Etcd, roster), here) {
-		keep = ""
+	isExempt := proof.KeptRunning || isMadeAfter(s.Member.DataDir, proof.At)
+	if keep != "" && !isExempt {
+		if !mayHaveQuorum(hosts, members) && !clusterServes(Observe(ctx, s.Refreshed().Etcd, roster), here) {
+			keep = ""
+		}
 	}
 	if ctx.Err() != nil { // hosts seem silent after the end
 		return nil

@@ -103,7 +103,11 @@ func (i *Item) addClauses(next advice.Text) {
 // addStepsOf adds the next step of a refusal.
 func (i *Item) addStepsOf(r membership.Refusal) {
 	i.AddSteps(r.NextStep())
-	i.waits = i.waits || r.Kind == membership.Hold && !slices.Contains(holdsWithoutWait, r.Code) || r.IsLongWait
+
+	endsByWaiting := r.Kind == membership.Hold && !slices.Contains(holdsWithoutWait, r.Code)
+	if endsByWaiting || r.IsLongWait {
+		i.waits = true
+	}
 }
 
 // holdsWithoutWait are the refusals that may end by themselves, but whose step is not to wait.
