@@ -2,22 +2,23 @@ package fleet
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
-	"slices"
 
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/service/agent"
 )
 
 // FindProofToPassOn returns the proof that this host hands to the other old hosts once it has joined the fleet at an address.
 // They ask only at the addresses that they know, and the host of the restore may be off, or elsewhere. It needs this host's
-// old key. It returns nil unless that fleet says that it has replaced this one.
-func FindProofToPassOn(ctx context.Context, s settings.Settings, newFleet netip.Addr) *identity.Replacement {
+// old key, and returns nil without that. The error says why there is no proof otherwise.
+func FindProofToPassOn(ctx context.Context, s settings.Settings, newFleet netip.Addr) (*identity.Replacement, error) {
 	list, there, isListed := s.ListEntry()
 	key, err := identity.LoadKey(s.KeyFile())
 	if err != nil || !isListed {
-		return nil
+		return nil, nil
 	}
 	roster := list.Roster()
 
@@ -26,16 +27,16 @@ func FindProofToPassOn(ctx context.Context, s settings.Settings, newFleet netip.
 	defer cancel()
 	proof := agent.FetchReplacement(asking, key, roster, there)
 	if proof == nil {
-		return nil
+		return nil, fmt.Errorf("Suffrage's agent at %s gives none", there.AddrPort())
 	}
 
 	if !proof.IsSigned() {
 		// While an old etcd runs, the restore may be a rehearsal. This host's signature would then alarm the real fleet.
-		if slices.ContainsFunc(askOldHosts(ctx, s, key, roster, *proof, ""), func(h oldHost) bool { return h.runs }) {
-			return nil
+		if running := lists.Find(askOldHosts(ctx, s, key, roster, *proof, ""), func(h oldHost) bool { return h.runs }); running != nil {
+			return nil, fmt.Errorf("etcd still runs on %s of the old fleet", running.name)
 		}
 		proof = new(key.SignReplacement(proof.Cluster, proof.At))
 	}
 	proof.Address, proof.Unconfirmed = newFleet, false
-	return proof
+	return proof, nil
 }

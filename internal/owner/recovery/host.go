@@ -15,7 +15,6 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/durable"
-	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
@@ -43,8 +42,6 @@ type localHost struct {
 	isLeftAgent bool
 	// oldAgentPID is the process of K3s's agent before leaveLostFleet restarted it, or 0.
 	oldAgentPID uint32
-	// proof is what this host passes on when it joins a restored fleet, or nil.
-	proof *identity.Replacement
 }
 
 func openLocalHost(o install.Options) (localHost, error) {

@@ -80,10 +80,7 @@ func (a *Rejoin) plan(ctx context.Context, result *Rejoined) (p action.Preview, 
 			return p, steps, fmt.Errorf("nothing was changed: %w", err)
 		}
 		p.Report = m.s.Host + " leaves its old fleet. Its datastore and keys are moved aside, and kept.\n"
-		if m.proof = fleet.FindProofToPassOn(ctx, m.s, at.Addr()); m.proof != nil {
-			p.Report += view.Wrap("It then gives the other old hosts the proof that their cluster was replaced, "+
-				"which keeps old voters off.", "") + "\n"
-		}
+		p.Report += "If the new fleet has replaced the old one, this host then keeps old voters off.\n"
 		p.Phrase = "the old fleet of " + m.s.Host + " is gone"
 	}
 	p.Steps.Host = m.s.Host
@@ -204,7 +201,7 @@ func (m *localHost) leaveLostFleet(ctx context.Context, first netip.Addr) error 
 	if err := m.stopServices(ctx); err != nil {
 		return err
 	}
-	if err := m.passProofOn(); err != nil {
+	if err := m.passProofOn(ctx, first); err != nil {
 		return err
 	}
 	if !m.s.Distro().Embedded {

@@ -2,6 +2,8 @@ package recovery
 
 import (
 	"context"
+	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/backupfile"
+	"suffrage/internal/show/view"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
 )
@@ -20,6 +23,8 @@ const (
 	oldFleetWatchTime = 90 * 24 * time.Hour
 	// maxWatchedHosts bounds these addresses. The members come first among them.
 	maxWatchedHosts = 64
+
+	oldVotersPage = "docs/5-trouble/recovery.md#when-old-voters-return"
 )
 
 // replacementWarning tells the owner in the preview what the proof will do.
@@ -67,13 +72,24 @@ func readOldHosts(ctx context.Context, origin backupfile.Restorable, snapshot st
 	return hosts
 }
 
-// passProofOn lets this host's agent tell the old hosts. It comes before the old host list is moved aside.
-func (m *localHost) passProofOn() error {
+// passProofOn lets this host's agent tell the old hosts. It comes before the old key and host list are moved aside. A join
+// also works without a proof.
+func (m *localHost) passProofOn(ctx context.Context, newFleet netip.Addr) error {
+	proof, err := fleet.FindProofToPassOn(ctx, m.s, newFleet)
+	if err != nil {
+		why := fmt.Sprintf("%s passes on no proof of a restore, because %v. If old voters may return, read %s", m.s.Host, err, oldVotersPage)
+		m.progress.Printf("%s", view.Wrap(why, ""))
+	}
 	list, _, isListed := m.s.ListEntry()
-	if m.proof == nil || !isListed {
+	if proof == nil || !isListed {
 		return nil
 	}
-	return m.s.HostList().AddFormerFleet(*newFormerFleet(*m.proof, list.Hosts))
+
+	if err := m.s.HostList().AddFormerFleet(*newFormerFleet(*proof, list.Hosts)); err != nil {
+		return err
+	}
+	m.progress.Printf("%s now gives the other old hosts the proof that their cluster was replaced.", m.s.Host)
+	return nil
 }
 
 func newFormerFleet(proof identity.Replacement, hosts []identity.RosterHost) *identity.FormerFleet {
