@@ -1,7 +1,6 @@
 package systemd
 
 import (
-	"strings"
 	"testing"
 	"time"
 )
@@ -62,6 +61,35 @@ func (m *machine) restoreWhileAsleep(unit string, old ...*machine) {
 	m.statusHint(`^AT RISK`)
 }
 
+// TestCutOffOldVoterStartsAgain gives the proof to a voter that cannot reach the other two. It cannot tell that from a sleep, so it
+// stops. Their cluster keeps serving, and takes it back.
+func TestCutOffOldVoterStartsAgain(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	f := unset(t, "h1", "h2", "h3", "h4")
+	h1, h2, h3, h4 := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"], f.hosts["h4"]
+	threeVoters(f)
+	h1.waitHealthy(3)
+	h1.saveBundle(h4)
+	h4.enter(joinLines.FindString(h1.enter("sudo suffrage host invite")))
+	reconnectH4 := h4.cutLink()
+	h4.enter(h4.confirmed(restoreLine))
+
+	reconnectH1 := h1.cutFrom(h2, h3)
+	reconnectH4()
+	h1.waitAgentLogs("etcd was stopped")
+	h2.statusHint(`^REPLACED: .* AT RISK: 2 of 3 voters answer`)
+	_, stop := numberedWrites(t, h2.etcdClient(ownTLS...))
+	stop()
+
+	reconnectH1()
+	t.Log(h1.statusText())
+	h1.enter("sudo systemctl start " + memberUnit)
+	h1.waitAgentLogs("etcd keeps running")
+	h1.statusHint(`^REPLACED: .* healthy: 3 of 3 voters answer`)
+}
+
 // TestOldVotersAskARejoinedHost restores a plain snapshot on a new machine. A standby joins it, and it goes off.
 func TestOldVotersAskARejoinedHost(t *testing.T) {
 	if ranBeside(t) {
@@ -103,19 +131,13 @@ func TestJoiningARehearsalKeepsNoVoterOff(t *testing.T) {
 	}
 	h1.saveBundle(h5)
 
-	changeRoutes := func(verb string) {
-		for _, voter := range voters {
-			h4.outside("ip", "-n", name("h4"), "route", verb, "blackhole", voter.address)
-			h5.outside("ip", "-n", name("h5"), "route", verb, "blackhole", voter.address)
-		}
-	}
-	changeRoutes("add")
+	reconnectH4, reconnectH5 := h4.cutFrom(voters...), h5.cutFrom(voters...)
 	h5.enter(h5.confirmed(restoreLine))
 	hint(t, h4.rejoin(h5), passesProofOn)
-	changeRoutes("delete")
-	if said := h6.rejoin(h5); strings.Contains(said, passesProofOn) {
-		t.Errorf("h6 sees that the real fleet runs, and says:\n%s", said)
-	}
+	reconnectH4()
+	reconnectH5()
+	wantSaid(t, h6.rejoin(h5), "h6 passes on no proof of a restore, because etcd still runs on h1")
+	h6.run("test", "!", "-e", "/var/lib/suffrage/fleet/former-fleets.json")
 
 	for _, m := range voters {
 		m.waitAgentLogs("etcd keeps running")
@@ -188,4 +210,15 @@ const passesProofOn = "gives the other old hosts the proof"
 func (m *machine) rejoin(restorer *machine) string {
 	m.t.Helper()
 	return m.enter(m.confirmed(hint(m.t, restorer.enter("sudo suffrage host invite"), joinLine) + " --aside"))
+}
+
+// cutFrom drops this host's packets to some others.
+func (m *machine) cutFrom(others ...*machine) (end func()) {
+	changeRoutes := func(verb string) {
+		for _, other := range others {
+			m.outside("ip", "-n", name(m.name), "route", verb, "blackhole", other.address)
+		}
+	}
+	changeRoutes("add")
+	return func() { changeRoutes("delete") }
 }
