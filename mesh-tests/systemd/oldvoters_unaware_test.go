@@ -84,7 +84,7 @@ func TestCutOffOldVoterStartsAgain(t *testing.T) {
 	stop()
 
 	reconnectH1()
-	t.Log(h1.statusText())
+	h1.statusHint(`^REPLACED: .* AT RISK: 2 of 3 voters answer`)
 	h1.enter("sudo systemctl start " + memberUnit)
 	h1.waitAgentLogs("etcd keeps running")
 	h1.statusHint(`^REPLACED: .* healthy: 3 of 3 voters answer`)
