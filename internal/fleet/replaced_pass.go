@@ -27,7 +27,7 @@ func FindProofToPassOn(ctx context.Context, s settings.Settings, newFleet netip.
 	defer cancel()
 	proof := agent.FetchReplacement(asking, key, roster, there)
 	if proof == nil {
-		return nil, fmt.Errorf("Suffrage's agent at %s gives none", there.AddrPort())
+		return nil, fmt.Errorf("the new fleet gives none at %s", there.AddrPort())
 	}
 
 	if !proof.IsSigned() {
