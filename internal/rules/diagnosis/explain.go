@@ -264,8 +264,11 @@ func DescribePause(p membership.Say, now time.Time) Item {
 func (e *explainer) tellMeasuring() {
 	// No item has taken these, so another message explains why those voters look unfit. More samples would not end that trouble.
 	take(&e.refusals, func(r membership.Refusal) bool {
-		isUnfit := r.Code == membership.NotHeld || r.Code == membership.SamplesMissing && e.verdictOf(r.Subject).Status == fitness.Unfit
-		return isUnfit && e.isVoter(r.Subject)
+		if !e.isVoter(r.Subject) {
+			return false
+		}
+		waitsForSamples := r.Code == membership.SamplesMissing && r.Kind == membership.Hold
+		return r.Code == membership.NotHeld || waitsForSamples && e.verdictOf(r.Subject).Status == fitness.Unfit
 	})
 
 	waits := take(&e.refusals, func(r membership.Refusal) bool {
