@@ -92,7 +92,7 @@ kernel-test: build lab ## test the probes in a VM with a kernel of its own
 	  SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 180m -v -run $(call only,^TestKernel) ./mesh-tests/systemd
 
 # Random lives of a fleet on booted hosts, judged after each step: mesh-tests/life/README.md.
-# PLAN=FILE runs stored plans instead. RELEASE=e338c087 runs the last release in place of this
+# PLAN=FILE runs stored plans instead. RELEASE=b39428a9 runs the last release in place of this
 # tree. SETUPS=etcd,k3s draws only these set-ups. The drawn fleets fit a machine with CORES
 # cores. It needs root. The test builds Docker's root or a release only if a plan needs it.
 SEED  ?= 1

@@ -8,11 +8,11 @@ systemctl is-active --quiet suffrage-controller.service || exit 0
 
 installed=$(PATH=/usr/local/bin:/usr/bin suffrage version 2>/dev/null) || installed= # the oldest build lacks this command
 case ${installed##* version } in
-"0.2.0-dev e338c08" | 0.2.0 | 0.[3-9].*) exit 0 ;;
+"0.3.0-dev b39428a" | 0.3.0 | 0.3.[1-9]* | 0.[4-9].* | 0.[1-9][0-9].* | [1-9]*) exit 0 ;;
 esac
 
 cat >&2 <<-END
-	suffrage: not installed, because the controller on $(uname -n) is older than 0.2.0.
+	suffrage: not installed, because the controller on $(uname -n) is older than 0.3.0.
 	  etcd and K3s keep running through these steps:
 	  1. Wait until this shows no open operation: sudo suffrage status
 	  2. On every host, run: sudo systemctl stop suffrage-controller

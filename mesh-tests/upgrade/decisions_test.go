@@ -20,12 +20,7 @@ import (
 // of them with "SITUATION → ANSWER": the situation of the released tree, as FILE:LINE or as
 // "simulated: WHAT WAS DECIDED", and what is decided now, with the codes of its notes in brackets. The pattern
 // must match that text. An entry that matches nothing fails the test, so delete it.
-var mended = [...]struct{ pattern, reason string }{
-	{`/schedule\.txt:(3|14) → plan h3>h4`, "the swap of an unfit voter waited for a scheduled snapshot that had not begun"},
-	{`/nextstart\.txt:184 → refused start-would-fail`, "an automatic swap would have left a host without K3s"},
-	{`/kinds\.txt:46 → refused version-skew`, "nothing said that the hosts run different versions of Suffrage"},
-	{`/blind_spots\.txt:\d+ → refused not-qualified`, "an automatic swap gave a vote to a host whose disk may ignore fsync"},
-}
+var mended = [...]struct{ pattern, reason string }{}
 
 // texts may be worded better at any time. Figures, reasons and the ranking only explain an answer.
 var texts = []string{"detail", "why", "text", "next", "advice", "ranked", "note", "warnings", "figures", "reasons", "turned_back"}

@@ -16,33 +16,7 @@ import (
 
 // gone has what was released and is given up on purpose, each with the reason. The key is
 // the name as the failing test prints it.
-var gone = map[string]string{
-	"suffrage_fitness_figure":        mixedUnits,
-	"suffrage_fitness_figure host":   mixedUnits,
-	"suffrage_fitness_figure signal": mixedUnits,
-	"suffrage_fitness_limit":         mixedUnits,
-	"suffrage_fitness_limit host":    mixedUnits,
-	"suffrage_fitness_limit signal":  mixedUnits,
-	"suffrage_lasting_tolerance":     "it counted a slow voter as lost, although that voter answers",
-
-	"internal/service/agent ignored":                                      inQuery,
-	"internal/service/agent record":                                       inQuery,
-	"internal/service/agent unicode":                                      inQuery,
-	"internal/service/agent unknown":                                      inQuery,
-	"internal/service/agent zone":                                         inQuery,
-	"internal/host/disk proc/self/mountinfo":                              notOurs,
-	"internal/host/pressure proc/diskstats":                               notOurs,
-	"internal/service/agent proc/sys/kernel/random/boot_id":               notOurs,
-	"internal/show/observe server/db/state.db":                            notOurs,
-	"internal/show/observe server/etc/k3s-etcd-server-load-balancer.json": notOurs,
-	"probes proc/stat":                                                    notOurs,
-}
-
-const (
-	mixedUnits = "it mixed seconds, bytes and counts; CHANGELOG.md maps its queries"
-	inQuery    = "it is a part of the query for a report, and nothing stores it"
-	notOurs    = "it is a file of the kernel or of K3s, and its path is put together elsewhere"
-)
+var gone = map[string]string{}
 
 // keeps fails the test for everything that is in old and not in now.
 func keeps(t *testing.T, what string, old, now map[string]bool) {

@@ -13,7 +13,7 @@ import (
 
 // Next is the version that this source becomes. Raise it after each release; the release
 // program refuses to build a version that is already tagged.
-const Next = "0.3.0"
+const Next = "0.4.0"
 
 // Build is what Go recorded in a program.
 type Build struct {
