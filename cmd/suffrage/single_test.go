@@ -49,6 +49,11 @@ var singleWays = []singleWay{
 		},
 	},
 	{
+		job:      "finds this host's etcd",
+		instead:  "localetcd.Endpoint, because K3s may listen at ::1",
+		patterns: map[string]string{`\[\]string\{"https://127\.0\.0\.1:2379"`: `_ = []string{"https://127.0.0.1:2379"}`},
+	},
+	{
 		job:      "asks the kernel about a connection",
 		instead:  "tcpinfo.Read",
 		patterns: map[string]string{`\w+\.GetsockoptTCPInfo$`: `unix.GetsockoptTCPInfo(fd, level, option)`},

@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"math"
-	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -19,9 +18,11 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/localetcd"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/k3s/additions"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/rules/retention"
@@ -198,8 +199,7 @@ func (b backupHost) digestSecrets(ctx context.Context) string {
 	cfg := b.s.Refreshed().Etcd
 	self, _ := b.roster().ByName(b.s.Host)
 	if i := slices.IndexFunc(cfg.Endpoints, func(endpoint string) bool {
-		u, err := url.Parse(endpoint)
-		return err == nil && (u.Hostname() == self.Address.String() || u.Hostname() == "127.0.0.1")
+		return additions.HostOf(endpoint) == self.Address.String() || slices.Contains(localetcd.Endpoints(), endpoint)
 	}); i >= 0 {
 		cfg.Endpoints = cfg.Endpoints[i : i+1]
 	}

@@ -16,6 +16,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/httpclient"
+	"suffrage/internal/base/localetcd"
 	"suffrage/internal/base/serve"
 	"suffrage/internal/fleet/settings"
 )
@@ -48,7 +49,10 @@ type metricsServer struct {
 }
 
 func newMetricsServer(s settings.Settings, log *slog.Logger) *metricsServer {
-	client := httpclient.New(metricsTimeout, httpclient.Options{SingleUse: true, NoCompression: true, MaxHeader: httpclient.SmallHeader})
+	options := httpclient.Options{SingleUse: true, NoCompression: true, MaxHeader: httpclient.SmallHeader}
+	client := httpclient.New(metricsTimeout, options)
+	options.Dial = localetcd.Dial
+	memberClient := httpclient.New(metricsTimeout, options)
 	virtualIP := &metricsRelay{client: client}
 	if len(s.Address.IP) > 0 {
 		virtualIP.url = "http://" + s.Address.Metrics + "/metrics"
@@ -56,7 +60,7 @@ func newMetricsServer(s settings.Settings, log *slog.Logger) *metricsServer {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics/agent", &metricsRelay{client: client, url: "http://" + s.Agent.Metrics + "/metrics"})
 	mux.Handle("GET /metrics/controller", &metricsRelay{client: client, url: "http://" + s.Controller.Metrics + "/metrics"})
-	mux.Handle("GET /metrics/member", &metricsRelay{client: client, url: s.Agent.MemberMetrics, prefixes: memberPrefixes})
+	mux.Handle("GET /metrics/member", &metricsRelay{client: memberClient, url: s.Agent.MemberMetrics, prefixes: memberPrefixes})
 	mux.Handle("GET /metrics/address", virtualIP)
 	mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "Each service has its own path: /metrics/agent, /metrics/controller, /metrics/member and /metrics/address.",

@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/lists"
+	"suffrage/internal/base/localetcd"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/member"
 	"suffrage/internal/fleet/settings"
@@ -112,7 +113,7 @@ func listEtcdEndpoints(s settings.Settings, roster *identity.Roster, more []neti
 		}
 	}
 
-	endpoints := append(slices.Clone(s.Etcd.Endpoints), localK3sEtcd)
+	endpoints := slices.Concat(s.Etcd.Endpoints, localetcd.Endpoints())
 	for _, address := range addresses {
 		endpoints = append(endpoints, clientURL(address))
 	}
@@ -121,9 +122,6 @@ func listEtcdEndpoints(s settings.Settings, roster *identity.Roster, more []neti
 }
 
 func clientURL(address string) string { return "https://" + net.JoinHostPort(address, "2379") }
-
-// localK3sEtcd is where K3s's etcd listens for this host's own clients.
-const localK3sEtcd = "https://127.0.0.1:2379"
 
 // memberListWait outlasts an election of K3s's etcd, so that one does not pass for a lost quorum.
 const memberListWait = 12 * time.Second

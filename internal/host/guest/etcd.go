@@ -6,6 +6,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/localetcd"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/k3s/additions"
 	"suffrage/membership/etcd"
@@ -20,7 +21,7 @@ func (k K3s) AskEtcd(ctx context.Context) (f Facts, err error) {
 		return f, nil
 	}
 	cfg := etcd.DefaultConfig()
-	cfg.Endpoints = []string{"https://127.0.0.1:2379"}
+	cfg.Endpoints = []string{localetcd.Endpoint(ctx)}
 	cfg.CA, cfg.Cert, cfg.Key = k.Paths.EtcdTLS()
 	client, err := cfg.Client()
 	if err != nil {

@@ -55,6 +55,10 @@ func (h Host) listK3sPorts(ctx context.Context) (out []serverPort, err error) {
 	add := func(use string, address netip.Addr, port uint16) {
 		out = append(out, serverPort{use, netip.AddrPortFrom(address, port)})
 	}
+	loopback := netip.AddrFrom4([4]byte{127, 0, 0, 1})
+	if h.Entry.Address.Is6() { // Kubernetes wants the Node's first address in the family of the first Service network
+		loopback = netip.IPv6Loopback()
+	}
 	add("clients", h.Entry.Address, 2379)
 	add("clients", loopback, 2379)
 	add("peers", h.Entry.Address, 2380)
@@ -75,8 +79,6 @@ func (h Host) listK3sPorts(ctx context.Context) (out []serverPort, err error) {
 	}
 	return out, nil
 }
-
-var loopback = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 
 // checkPorts checks that each of the server's ports is free, or held by the server. It binds none of them,
 // because that would be in the way of a starting server.

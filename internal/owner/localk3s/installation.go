@@ -21,6 +21,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/localetcd"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/standby"
@@ -131,7 +132,7 @@ func (k *Installation) ReadMembers(ctx context.Context) error {
 		return err
 	}
 	cfg := etcd.DefaultConfig()
-	cfg.Endpoints = []string{"https://127.0.0.1:2379"}
+	cfg.Endpoints = []string{localetcd.Endpoint(ctx)}
 	cfg.CA, cfg.Cert, cfg.Key = k.Dirs.EtcdTLS()
 	if err := settings.CheckCertificateDates(cfg.Cert, k.Unit); err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
 	"suffrage/internal/base/durable"
+	"suffrage/internal/base/localetcd"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/container"
@@ -74,7 +75,7 @@ func (m *localHost) checkNoQuorum(ctx context.Context) error {
 	}
 	defer m.progress.IfSlow("Checking whether this host's etcd has a quorum")()
 	cfg := m.s.Etcd
-	cfg.Endpoints = []string{"https://127.0.0.1:2379"}
+	cfg.Endpoints = []string{localetcd.Endpoint(ctx)}
 	if !m.s.Distro().Embedded {
 		member, err := m.s.MemberConfig()
 		if err != nil {

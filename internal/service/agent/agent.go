@@ -21,6 +21,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/httpclient"
 	"suffrage/internal/base/identity"
+	"suffrage/internal/base/localetcd"
 	"suffrage/internal/host/disk"
 	"suffrage/internal/service/incidentlog"
 	"suffrage/internal/service/symptoms"
@@ -240,5 +241,6 @@ func (a *Agent) Report(after uint64) fitness.Report {
 // newMetricsClient returns the client for the local member's metrics page. It uses no proxy and follows no
 // redirect.
 func newMetricsClient() *http.Client {
-	return httpclient.New(httpclient.NoTimeout, httpclient.Options{IdleTimeout: 2 * time.Minute, MaxHeader: httpclient.SmallHeader})
+	return httpclient.New(httpclient.NoTimeout,
+		httpclient.Options{Dial: localetcd.Dial, IdleTimeout: 2 * time.Minute, MaxHeader: httpclient.SmallHeader})
 }

@@ -42,7 +42,8 @@ type Config struct {
 	// and the probes then follow the datastore to another filesystem.
 	Dir string `yaml:"dir"`
 	// MemberMetrics is the metrics page of the etcd member on this host, if it has one. If
-	// nothing listens there, the host is a standby.
+	// nothing listens there, the host is a standby. In place of 127.0.0.1 the agent also
+	// tries ::1, where K3s listens if the cluster names IPv6 first.
 	MemberMetrics string `yaml:"member_metrics"`
 	// Zone is the failure domain: hosts of one zone fail together (a room, a
 	// power strip, a provider's zone). Empty means unknown.

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"suffrage/internal/base/localetcd"
 	"suffrage/internal/base/tcpinfo"
 )
 
@@ -58,7 +59,9 @@ func (p *etcdPing) check(ctx context.Context) (result pingResult) {
 	}
 	if result.state != answered {
 		p.close()
-		conn, err := (&net.Dialer{Timeout: localTimeout}).DialContext(ctx, "tcp", p.address)
+		dialing, cancel := context.WithTimeout(ctx, localTimeout)
+		defer cancel()
+		conn, err := localetcd.Dial(dialing, "tcp", p.address)
 		if errors.Is(err, syscall.ECONNREFUSED) {
 			return pingResult{state: refused}
 		} else if err != nil {

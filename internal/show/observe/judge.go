@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/localetcd"
 	"suffrage/internal/rules/cause"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -28,7 +29,7 @@ func report(o Options, first, last etcd.Observation, run measurement, data *memb
 	})
 	r.Troubles, r.Strays = append(r.Troubles, last.Unmatched...), last.Strays
 	if o.K3s && last.Error == "" && len(last.Strays) == 0 { // one answered, so the silence of the other is no trouble
-		r.Troubles = slices.DeleteFunc(r.Troubles, func(t etcd.Trouble) bool { return slices.Contains(k3sEndpoints, t.Subject) })
+		r.Troubles = slices.DeleteFunc(r.Troubles, func(t etcd.Trouble) bool { return slices.Contains(localetcd.Endpoints(), t.Subject) })
 	}
 	r.timing(o, run.members)
 	if before := term(first); before != 0 {

@@ -6,16 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/localetcd"
 	"suffrage/membership/etcd"
 )
-
-// k3sEndpoints are where K3s's etcd may listen. It takes one of them, by the cluster's addresses.
-var k3sEndpoints = []string{"https://127.0.0.1:2379", "https://[::1]:2379"}
 
 // K3s is how to reach the embedded etcd that the K3s server on this host uses.
 func K3s(k K3sSetup) (etcd.Config, error) {
@@ -33,7 +30,7 @@ func K3sServer(k K3sSetup) (etcd.Config, error) {
 	}
 
 	dir := filepath.Join(k.DataDir, "server", "tls", "etcd")
-	c.Endpoints = slices.Clone(k3sEndpoints)
+	c.Endpoints = localetcd.Endpoints()
 	c.CA, c.Cert, c.Key = filepath.Join(dir, "server-ca.crt"), filepath.Join(dir, "client.crt"), filepath.Join(dir, "client.key")
 	for _, f := range []string{c.CA, c.Cert, c.Key} {
 		if _, err := there(f); err != nil {
