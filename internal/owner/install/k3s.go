@@ -35,9 +35,12 @@ func (e *Installer) findK3s(ctx context.Context) (*localk3s.Installation, error)
 		}
 	}
 	k, err := e.Finder.Find(ctx)
+	isNew := !e.Restoring && !durable.Exists(e.Settings.HostList().List) // a restore and standby check have their own advice
 	switch {
 	case k != nil && k.Fault != nil: // New reports it
 		return k, err
+	case k != nil && k.EtcdDisabledIn != "" && isNew:
+		return nil, refuseWithoutEtcd(k)
 	case err == nil && container.Inside() && (k == nil || k.Role == k3sconfig.ServerRole && !k.RunsEtcd):
 		return nil, errContainerWithoutEtcd
 	case err != nil, k == nil, k.Role == k3sconfig.ServerRole && !k.RunsEtcd:
@@ -87,6 +90,9 @@ func (e *Installer) CheckK3sServer() error {
 			advice.Sudo("suffrage init").There())
 	case e.Voters != 0:
 		return config.Invalid(errors.New("K3s runs etcd here, and its votes stay as they are: leave --voters out"))
+	}
+	if e.K3s.APIDisabledIn != "" && !durable.Exists(e.Settings.HostList().List) {
+		return refuseWithoutAPIServer(e.K3s)
 	}
 	if _, err := os.Stat(e.Settings.HostList().Roster); err == nil {
 		return fmt.Errorf("%s is in a fleet that was set up by hand, and that fleet keeps working. To make one that hosts join with one line, move %s and %s away on every host, then run the same command again",
@@ -235,7 +241,7 @@ func (e *Installer) whyK3sIsNotReady(ctx context.Context) string {
 	if k == nil || k.ReadMembers(ctx) != nil {
 		return fmt.Sprintf("K3s's etcd does not answer yet (%s says more)", advice.Run("journalctl -u k3s"))
 	}
-	if !e.runsAPIServer(ctx, k) {
+	if k.APIDisabledIn != "" {
 		return ""
 	}
 	admin, err := localk3s.AdminConfig(k.Dirs)
@@ -246,14 +252,6 @@ func (e *Installer) whyK3sIsNotReady(ctx context.Context) string {
 		return fmt.Sprintf("K3s's API server does not answer yet (%s says more)", advice.Run("journalctl -u k3s"))
 	}
 	return ""
-}
-
-// runsAPIServer is false if K3s's settings cannot be read. Later steps report that.
-func (e *Installer) runsAPIServer(ctx context.Context, k *localk3s.Installation) bool {
-	unit, err1 := services.ReadK3sUnit(ctx, e.Finder.Systemd, k.Unit)
-	given, err2 := unit.Settings(k.Dirs.ConfigDir)
-	disabled, err3 := given.On("disable-apiserver")
-	return errors.Join(err1, err2, err3) == nil && !disabled
 }
 
 var (

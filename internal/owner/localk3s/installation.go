@@ -58,6 +58,7 @@ func Read(u k3sconfig.Unit, role string) (*Installation, error) {
 	if role != k3sconfig.ServerRole {
 		return k, nil
 	}
+	k.EtcdDisabledIn, k.APIDisabledIn = findSwitch(s, "disable-etcd"), findSwitch(s, k3sconfig.DisableAPI)
 	_, err = os.Stat(filepath.Join(u.Root, k.memberNameFile()))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("look at K3s's etcd: %w: run this with sudo", err)
@@ -80,6 +81,14 @@ func Read(u k3sconfig.Unit, role string) (*Installation, error) {
 	k.Fault = cmp.Or(k.Fault, checkPaths(s), standby.CheckK3sDatastore(u, s, ""))
 	k.ClusterInit = clusterInit
 	return k, nil
+}
+
+// findSwitch returns the place that turns a flag on, or "". standby check reports a wrong value.
+func findSwitch(s k3sconfig.Settings, flag string) string {
+	if on, err := s.On(flag); err != nil || !on {
+		return ""
+	}
+	return s.Last(flag).From
 }
 
 // homeMark matches what K3s replaces with its home folder, anywhere in data-dir.
@@ -113,6 +122,8 @@ type Installation struct {
 	OtherServers []string   // addresses of the other servers' etcd
 	Port         string     // of the API servers, at which other hosts join
 	ClusterInit  bool
+	// EtcdDisabledIn and APIDisabledIn name the place that takes this part from a server, or are empty.
+	EtcdDisabledIn, APIDisabledIn string
 	// Fault is a fault in its command line or its settings, which only the owner can change.
 	Fault error
 }
