@@ -32,7 +32,8 @@ func newModeCmd() *cobra.Command {
   active    moves the leader and votes, one swap at a time.
 
 The mode applies to the whole fleet. It is stored in etcd and takes precedence
-over controller.mode in the config files. You must confirm lead and active.
+over controller.mode in the config files. Only this command raises the mode of a
+running fleet, and you must confirm lead and active.
 Before you confirm active, the command shows what Suffrage is about to do, how
 long the present versions have run in dry-run, and which hosts are not ready.
 

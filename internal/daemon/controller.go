@@ -183,6 +183,7 @@ func runAsLeader(ctx context.Context, f *fleet.Client, l etcd.Leadership, loop *
 		nodes.Rollout, loop.PublishMark = loop.Rollout.Load, nodes.OfferEvent
 		group.Go(func() error { return nodes.Run(ctx) })
 	}
+	group.Go(func() error { limitMode(ctx, f, l, log); return nil })
 	group.Go(func() error { watchOldFleet(ctx, f, l, loop, log); return nil })
 	group.Go(func() error { runHeartbeat(ctx, f, loop, log); return nil })
 	if f.Settings.Distro().OwnMember {

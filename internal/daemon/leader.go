@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/version"
@@ -130,6 +131,31 @@ func reportCandidacy(ctx context.Context, f *fleet.Client, loop *control.Loop, l
 		old := loop.Blocked.Swap(&control.Blocked{Alarm: alarm, What: what})
 		if old == nil || old.What != what {
 			log.Warn("this controller cannot take part in the election, and tries again", "err", what, "next", next)
+		}
+	}
+}
+
+// limitMode keeps a later edit of a config file from raising the fleet's mode. It tries until that is stored, or the context ends.
+func limitMode(ctx context.Context, f *fleet.Client, l etcd.Leadership, log *slog.Logger) {
+	configured := f.Settings.Controller.Mode
+	for hasWarned := false; ; hasWarned = true {
+		call, cancel := f.Limit(ctx)
+		isIgnored, err := etcd.LimitMode(call, f.KV, l, configured, time.Now().UTC())
+		cancel()
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err == nil && isIgnored:
+			log.Warn("controller.mode is ignored, because a config file cannot raise a running fleet's mode",
+				"next", advice.Sudo("suffrage mode %s", configured).String())
+			return
+		case err == nil:
+			return
+		case !hasWarned:
+			log.Warn("the fleet's mode is not recorded yet", "err", err)
+		}
+		if !poll.Sleep(ctx, askEvery) {
+			return
 		}
 	}
 }

@@ -53,6 +53,8 @@ type Policy struct {
 	// Regrow is the number of voters that a restore asked for: see Regrows. It has its own key, and UpdatePolicy
 	// neither reads nor writes it.
 	Regrow *Said[int] `json:"-"`
+	// ModeLimit is the value of modeLimitKey, or "". UpdatePolicy neither reads nor writes it.
+	ModeLimit string `json:"-"`
 }
 
 // Validate returns an error if the mode, the placement or the target is not allowed.
@@ -71,9 +73,7 @@ func (p Policy) Validate() error {
 
 // Fill overwrites the values from the settings with those that the owner has set.
 func (p Policy) Fill(to *membership.Policy) {
-	if p.Mode != nil {
-		to.Mode = p.Mode.Value
-	}
+	to.Mode = p.ModeWith(to.Mode)
 	if p.Target != nil {
 		to.Target = p.Target.Value
 	}
@@ -95,7 +95,7 @@ func (p Policy) Fill(to *membership.Policy) {
 // are unknown, so change nothing.
 func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
 	read, err := readKeys(ctx, kv, clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey), clientv3.OpGet(placementKey),
-		clientv3.OpGet(drainKey), clientv3.OpGet(defragKey), clientv3.OpGet(regrowKey), clientv3.OpGet(undoKey))
+		clientv3.OpGet(drainKey), clientv3.OpGet(defragKey), clientv3.OpGet(regrowKey), clientv3.OpGet(undoKey), clientv3.OpGet(modeLimitKey))
 	if err != nil {
 		return Policy{}, fmt.Errorf("etcd: read %s: %w", policyKey, err)
 	}
@@ -123,6 +123,9 @@ func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
 	}
 	if undo := read.Responses[6].GetResponseRange().Kvs; len(undo) > 0 {
 		p.Undo = decodeSaid[string](undo[0].Value)
+	}
+	if limit := read.Responses[7].GetResponseRange().Kvs; len(limit) > 0 {
+		p.ModeLimit = decodeModeLimit(limit[0].Value)
 	}
 	return p, nil
 }

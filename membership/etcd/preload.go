@@ -23,7 +23,7 @@ var preloadedReads = []clientv3.Op{
 	clientv3.OpGet(bundleSavedKey), clientv3.OpGet(bundleSentKey),
 	clientv3.OpGet(requestKey), clientv3.OpGet(permissionKey), clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey),
 	clientv3.OpGet(placementKey), clientv3.OpGet(drainKey), clientv3.OpGet(defragKey), clientv3.OpGet(regrowKey),
-	clientv3.OpGet(recordKey), clientv3.OpGet(raftIndexKey), clientv3.OpGet(dataKey),
+	clientv3.OpGet(modeLimitKey), clientv3.OpGet(recordKey), clientv3.OpGet(raftIndexKey), clientv3.OpGet(dataKey),
 	clientv3.OpGet(downtimeKey), clientv3.OpGet(leaderMovesKey), clientv3.OpGet(rolloutKey),
 	clientv3.OpGet(previousKey), clientv3.OpGet(spellsKey), clientv3.OpGet(journalKey),
 	clientv3.OpGet(oldFleetRunningKey), clientv3.OpGet(repairedKey), clientv3.OpGet(undoKey), clientv3.OpGet(annotationsKey),

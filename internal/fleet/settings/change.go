@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/rules/distro"
+	"suffrage/membership"
 )
 
 // Change is what `suffrage config set` or `unset` asks for.
@@ -45,8 +46,30 @@ func (c Change) LocalCommand() advice.Command {
 	return advice.Sudo("suffrage config set --local %s", pairs)
 }
 
+// keyMode is the mode of a fleet whose owner has set none.
+const keyMode = "controller.mode"
+
+// CheckLocal refuses a mode in which Suffrage acts, because only `suffrage mode` has the preview and writes the history.
+func (c Change) CheckLocal() error {
+	if mode := c.Set[keyMode]; mode == membership.LeadOnly || mode == membership.Active {
+		return adviseModeCommand(mode)
+	}
+	return nil
+}
+
+func adviseModeCommand(mode string) error {
+	command := advice.Sudo("suffrage mode")
+	if slices.Contains(membership.Modes, mode) {
+		command = advice.Sudo("suffrage mode %s", mode)
+	}
+	return advice.Errorf("the fleet's mode has its own command. Run on a voter:\n  %s", command)
+}
+
 // ForFleet checks each value by itself, and returns the change in its stored spelling.
 func (c Change) ForFleet() (Change, error) {
+	if mode, set := c.Set[keyMode]; set {
+		return c, adviseModeCommand(mode)
+	}
 	parsed := Change{Set: map[string]string{}, Unset: c.Unset}
 	var errs []error
 	for _, key := range slices.Sorted(maps.Keys(c.Set)) {

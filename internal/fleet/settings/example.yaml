@@ -102,8 +102,8 @@ etcd:
   metrics: []
 
 controller:
-  # What Suffrage may move: dry-run (nothing), lead (etcd's leader) or active (leader
-  # and votes). `suffrage mode` overrides it for the whole fleet.
+  # What a new fleet may move: dry-run (nothing), lead (etcd's leader) or active (leader
+  # and votes). In a running fleet it can only lower the mode. `suffrage mode` overrides it.
   mode: dry-run
   # Address of /metrics, /livez, /readyz and /decision. Keep it on loopback: plain HTTP.
   metrics: 127.0.0.1:7402

@@ -72,8 +72,8 @@ type Settings struct {
 
 // Controller is the section "controller": timing and policy.
 type Controller struct {
-	// Mode is dry-run (it reports and moves nothing) or active (it acts), until
-	// the owner says otherwise: suffrage mode.
+	// Mode is that of a new fleet: dry-run, lead or active. Later it can only lower the
+	// mode, and only until the owner runs suffrage mode.
 	Mode string `yaml:"mode"`
 	// Metrics is where /metrics, /livez, /readyz and /decision are served.
 	Metrics string `yaml:"metrics"`

@@ -29,6 +29,9 @@ import (
 // ChangeLocal changes this host's own settings file, gives or takes the permissions that go with it, and restarts
 // Suffrage's services. It never restarts etcd. Every run does all steps, so a second run completes an interrupted one.
 func ChangeLocal(ctx context.Context, path string, change settings.Change, progress fleet.Progress) (view.SettingsChanged, error) {
+	if err := change.CheckLocal(); err != nil {
+		return view.SettingsChanged{}, config.Invalid(fmt.Errorf("nothing was changed: %w", err))
+	}
 	if os.Geteuid() != 0 {
 		return view.SettingsChanged{}, config.Invalid(advice.Errorf("only root can change this host's settings: %s", change.LocalCommand()))
 	}

@@ -34,11 +34,14 @@ type Mode struct {
 	Defrag *bool `json:"defrag,omitempty"`
 
 	pause *membership.Say
+	// ignored is the mode in this host's config file, if the fleet has run in a lower one.
+	ignored string
 }
 
 // NewMode returns the mode in effect. The stored policy overrides the settings.
 func NewMode(f *fleet.Client, p etcd.Policy) Mode {
-	m := Mode{Mode: f.Settings.Controller.Mode, From: "settings", Paused: p.Paused != nil && p.Paused.Value, Placement: membership.PlaceByLimits,
+	configured := f.Settings.Controller.Mode
+	m := Mode{Mode: p.ModeWith(configured), From: "settings", Paused: p.Paused != nil && p.Paused.Value, Placement: membership.PlaceByLimits,
 		pause: p.Paused}
 	if p.Placement != nil {
 		m.Placement = p.Placement.Value
@@ -50,14 +53,21 @@ func NewMode(f *fleet.Client, p etcd.Policy) Mode {
 		m.Defrag = new(p.Defrag != nil && p.Defrag.Value)
 	}
 	if p.Mode != nil {
-		m.Mode, m.From, m.By, m.At, m.Reason = p.Mode.Value, "owner", p.Mode.By, p.Mode.At, p.Mode.Reason
+		m.From, m.By, m.At, m.Reason = "owner", p.Mode.By, p.Mode.At, p.Mode.Reason
+	} else if m.Mode != configured {
+		m.ignored = configured
 	}
 	return m
 }
 
 // Print writes the value and who set it.
 func (m Mode) Print(w io.Writer) {
-	fmt.Fprintf(w, "%s (%s)\n", m.Mode, describeOrigin("controller.mode", m.From, m.By, m.At, m.Reason))
+	if m.ignored == "" {
+		fmt.Fprintf(w, "%s (%s)\n", m.Mode, describeOrigin("controller.mode", m.From, m.By, m.At, m.Reason))
+	} else {
+		fmt.Fprintf(w, "%s (the config file says %s, but cannot raise a running fleet's mode)\n", m.Mode, m.ignored)
+		fmt.Fprintf(w, "  → to raise it: %s\n", advice.Run("suffrage mode %s", m.ignored))
+	}
 	meaning := "only an unfit voter is replaced"
 	if m.Placement == membership.PlaceBest {
 		meaning = "a vote also moves for a clear and lasting gain"

@@ -1,0 +1,87 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"suffrage/internal/show/view"
+	"suffrage/membership"
+	"suffrage/mesh-tests/apart"
+	"suffrage/mesh-tests/scripted"
+)
+
+func TestConfigSetAdvisesTheModeCommand(t *testing.T) {
+	path, content := filepath.Join(t.TempDir(), "suffrage.yaml"), "host: h1\n"
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for args, want := range map[string]string{
+		"controller.mode active":                           "suffrage mode active",
+		"controller.mode active --dry-run":                 "suffrage mode active",
+		"controller.mode active --local":                   "suffrage mode active",
+		"controller.mode lead --local":                     "suffrage mode lead",
+		"controller.mode dry-run":                          "suffrage mode dry-run",
+		"controller.mode on":                               "suffrage mode",
+		"agent.reboot true controller.mode active":         "suffrage mode active",
+		"agent.reboot true controller.mode active --local": "suffrage mode active",
+	} {
+		var out strings.Builder
+		code := run(t.Context(), append(strings.Fields("config set "+args), "--config", path), &out, &out)
+		if code != exitUsage || !strings.HasSuffix(out.String(), "sudo "+want+"\n") || contentOf(t, path) != content {
+			t.Errorf("%s: exit %d, want the advice %q:\n%s", args, code, want, &out)
+		}
+	}
+}
+
+// The owner edits all config files of a fleet in dry-run, and restarts the controllers.
+func TestOnlyTheModeCommandActivatesAFleet(t *testing.T) {
+	if apart.RanScriptedAlone(t, scripted.Script{}) {
+		return
+	}
+	f := newOwnersFleet(t)
+	f.start("--until", "stopped", "--hosts", "3", "--mode", "dry-run")
+	hosts := []string{"h1", "h2", "h3"}
+	client := f.client()
+	f.wait("a controller has stored the mode", func() bool {
+		stored, err := client.Get(t.Context(), "/suffrage/mode-limit")
+		return err == nil && stored.Count == 1
+	})
+
+	for _, host := range hosts {
+		file := filepath.Join(f.dir, host, "suffrage.yaml")
+		edited := strings.Replace(contentOf(t, file), "mode: dry-run", "mode: active", 1)
+		if err := os.WriteFile(file, []byte(edited), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, host := range hosts {
+		if f.runs("controller", host) {
+			f.kill("controller", host, syscall.SIGTERM)
+		}
+	}
+	f.wait("a restarted controller leads, and says that it ignores its file", func() bool {
+		logs, err := filepath.Glob(filepath.Join(f.dir, "h*", "controller.log"))
+		var all strings.Builder
+		for _, log := range logs {
+			all.WriteString(contentOf(t, log))
+		}
+		return err == nil && strings.Contains(all.String(), "controller.mode is ignored")
+	})
+	known := func(s view.Status) bool { return s.Mode != membership.UnknownMode }
+	if s := f.until("the mode is known", "h1", known); s.Mode != membership.DryRun {
+		t.Errorf("the edit has made the mode %s", s.Mode)
+	}
+	if out, _ := f.run("h1", "mode"); !strings.HasPrefix(out, "dry-run (") || !strings.Contains(out, "suffrage mode active") {
+		t.Errorf("mode says:\n%s", out)
+	}
+
+	if m := run1[view.Mode](f, "h1", "mode", "active", "--yes", "--by", "anna"); m.Mode != membership.Active {
+		t.Errorf("after the command: %+v", m)
+	}
+	if out, _ := f.run("h1", "history"); strings.Count(out, "mode active") != 1 {
+		t.Errorf("the history is:\n%s", out)
+	}
+}
