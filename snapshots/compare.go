@@ -24,10 +24,10 @@ func findDoubt(ctx context.Context, src Source, s Saved, data etcd.VoterData, ea
 	if now == agreement.NotCompared && !s.NoQuorum {
 		stored = loadComparison(ctx, src.Etcd)
 	}
-	return judgeData(s, now, stored, earlier)
+	return judgeData(s, now, stored, earlier).OrNoQuorum(s.NoQuorum)
 }
 
-// PredictDoubt returns the RetentionDoubt that a snapshot would have if it were saved now. It compares the running voter, so
+// PredictDoubt returns the Doubt that a snapshot would have if it were saved now. It compares the running voter, so
 // it needs no room on the disk.
 func (a Archive) PredictDoubt(ctx context.Context, src Source) (string, error) {
 	v, err := openVoter(ctx, src)
@@ -45,7 +45,7 @@ func (a Archive) PredictDoubt(ctx context.Context, src Source) (string, error) {
 		return etcd.HashKeys(ctx, src.Etcd, v.revision)
 	})}
 	doubt := findDoubt(ctx, src, Saved{Member: src.Member, NoQuorum: v.leaderless}, running, earlier)
-	return RetentionDoubt(doubt, v.leaderless), context.Cause(ctx)
+	return string(doubt), context.Cause(ctx)
 }
 
 // judgeData trusts a comparison of the snapshot itself. Without one there is no doubt, unless etcd has raised its alarm or the

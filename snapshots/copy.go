@@ -75,6 +75,7 @@ func Copy(ctx context.Context, dataDir, host, dir string) (Saved, error) {
 // Latest is the newest snapshot in a directory by its name, which only a verified
 // one gets. Where that is dated after now, a clock was or is wrong, and which one has
 // the newest data only a person can tell. A person also has to choose between a suspect one and an older one.
+// Exception: after a lost quorum, a survivor's last snapshot has all that is left. It counts unless a good one has a higher revision.
 // It changes nothing there.
 func Latest(dir string) (File, error) {
 	files, err := list(dir)
@@ -82,11 +83,14 @@ func Latest(dir string) (File, error) {
 		return File{}, err
 	}
 	for _, f := range files { // the newest first
+		isAhead := func(other File) bool { return other.isGood() && other.Revision > f.Revision }
 		switch {
 		case f.State != StateSaved:
 		case f.Time.After(time.Now()):
 			return File{}, advice.Errorf("snapshots: %s is dated after now: a clock was ahead or this one is behind, so another may be newer: compare the revisions (%s), and name a file",
 				f.Path, advice.Run("suffrage snapshot list"))
+		case f.Doubt == NoQuorum && !slices.ContainsFunc(files, isAhead):
+			return f, nil
 		case f.Doubt != "":
 			return File{}, explainSuspectLatest(f, files)
 		default:
@@ -96,10 +100,12 @@ func Latest(dir string) (File, error) {
 	return File{}, fmt.Errorf("snapshots: %s holds no snapshot: bring one there, or name a file", dir)
 }
 
+func (f File) isGood() bool { return f.State == StateSaved && f.Doubt == "" }
+
 // explainSuspectLatest names the newest snapshot that is not suspect. files has the newest first.
 func explainSuspectLatest(latest File, files []File) error {
 	other := "This host has no good snapshot, but another voter may have one"
-	if i := slices.IndexFunc(files, func(f File) bool { return f.State == StateSaved && f.Doubt == "" }); i >= 0 {
+	if i := slices.IndexFunc(files, File.isGood); i >= 0 {
 		other = "The newest good one is " + files[i].Path
 	}
 	return advice.Errorf("snapshots: the newest snapshot, %s, is not proven, because %s. %s. Name a file with --from; to see all: %s",

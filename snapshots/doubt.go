@@ -10,6 +10,8 @@ type Doubt string
 const (
 	// DataDiffer means that the voter's data differed from those of the other voters.
 	DataDiffer Doubt = "data-differ"
+	// NoQuorum means that the voter was cut off, so it may have missed any number of writes.
+	NoQuorum Doubt = "no-quorum"
 	// NoToken means that a bundle has K3s's data, but no token that opens them.
 	NoToken Doubt = "no-token"
 	// unreadableRecord means that nobody can tell whether a snapshot is good.
@@ -21,6 +23,8 @@ func (d Doubt) Reason() string {
 	switch d {
 	case DataDiffer:
 		return "its voter's data differed from those of the other voters"
+	case NoQuorum:
+		return "its voter had no quorum, and may have missed writes"
 	case NoToken:
 		return "it lacks the K3s token that opens its data"
 	case unreadableRecord:
@@ -29,11 +33,10 @@ func (d Doubt) Reason() string {
 	return "a later version of Suffrage has marked it as suspect"
 }
 
-// RetentionDoubt returns the doubt by which package retention counts a backup. One that was saved without a quorum may have old
-// data, so it displaces no good one either.
-func RetentionDoubt(d Doubt, noQuorum bool) string {
-	if noQuorum && d != DataDiffer {
-		return "no-quorum"
+// OrNoQuorum returns the doubt of a backup whose voter may have had no quorum. Stored data may have that only as a flag of its own.
+func (d Doubt) OrNoQuorum(noQuorum bool) Doubt {
+	if noQuorum && (d == "" || d == NoToken) {
+		return NoQuorum
 	}
-	return string(d)
+	return d
 }

@@ -151,7 +151,7 @@ func inventory(listed []File, held []string) (files []File, backups []retention.
 	for _, f := range files {
 		r := f.record
 		backups = append(backups, retention.Backup{
-			Kind: r.Kind, Doubt: RetentionDoubt(r.Doubt, r.NoQuorum), Held: slices.Contains(held, f.Path), Elapsed: r.Elapsed, Size: f.Size,
+			Kind: r.Kind, Doubt: string(r.Doubt), Held: slices.Contains(held, f.Path), Elapsed: r.Elapsed, Size: f.Size,
 		})
 	}
 	return files, backups

@@ -34,7 +34,7 @@ type months struct {
 	damaged     bool
 }
 
-func isGood(f File) bool      { return f.record.Doubt == "" && !f.record.NoQuorum }
+func isGood(f File) bool      { return f.record.Doubt == "" }
 func isAutomatic(f File) bool { return f.State == StateSaved && f.record.Kind != retention.Owner }
 
 func (m *months) has(f File) bool { return slices.Contains(m.files, f) }
@@ -61,6 +61,7 @@ func (m *months) save(kind retention.Kind, state string) {
 	if m.damaged {
 		r.Doubt = DataDiffer
 	}
+	r.Doubt = r.Doubt.OrNoQuorum(r.NoQuorum)
 	f := File{Path: fmt.Sprint(kind, len(m.history)), Time: m.clock, Size: 1, State: state, record: r}
 	f.Revision = rapid.Int64Range(1, 9).Draw(m.t, "revision") // restores take it anywhere
 	m.files, m.history, m.savedAt[f.Path] = append(m.files, f), append(m.history, f), m.now

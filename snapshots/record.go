@@ -60,6 +60,7 @@ func readRecord(snapshot string) saveRecord {
 	if err != nil {
 		return saveRecord{Doubt: unreadableRecord}
 	}
+	r.Doubt = r.Doubt.OrNoQuorum(r.NoQuorum)
 	return r
 }
 

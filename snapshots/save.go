@@ -61,7 +61,7 @@ type Saved struct {
 	ClusterID string    `json:"cluster_id"`
 	// NoQuorum is true if the voter had no leader. Its data may then be much older than the time of the save.
 	NoQuorum bool `json:"no_quorum,omitempty"`
-	// Doubt is why these data may be wrong. It is absent for a good snapshot.
+	// Doubt is why these data may be wrong or old. It is absent for a good snapshot.
 	Doubt Doubt `json:"doubt,omitempty"`
 	Facts
 	// Took is the time from the first call to the new name, in milliseconds.

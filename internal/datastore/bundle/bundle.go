@@ -245,6 +245,7 @@ func (c *Content) decodeManifest() error {
 	if c.Format != format {
 		return fmt.Errorf("the bundle has format %d, and this version reads %d: upgrade Suffrage", c.Format, format)
 	}
+	c.Doubt = c.Doubt.OrNoQuorum(c.NoQuorum)
 	delete(c.Files, manifestName)
 	return nil
 }

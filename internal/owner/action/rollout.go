@@ -103,7 +103,7 @@ func (a *StartRollout) saveHere(in membership.Inputs, r *rollout.Rollout) error 
 		return fmt.Errorf("nothing was begun, because there is no snapshot: %w", err)
 	}
 	if saved.Doubt != "" {
-		return fmt.Errorf("nothing was begun: the snapshot of %s is suspect, because %s (docs/reference/refusals.md#data-differs)",
+		return fmt.Errorf("nothing was begun: the snapshot of %s is suspect, because %s (docs/reference/backups.md#suspect-backups)",
 			saved.Host, saved.Doubt.Reason())
 	}
 	r.Snapshot = saved.Path

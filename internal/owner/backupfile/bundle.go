@@ -177,7 +177,7 @@ func (b *BundleWriter) Save(ctx context.Context, saved snapshots.Saved) (doubt s
 	if err != nil {
 		return "", fmt.Errorf("write the bundle %s: %w", b.path, err)
 	}
-	if saved.NoQuorum || doubt != "" { // status must not count it as a current backup
+	if doubt != "" { // status must not count it as a current backup
 		return doubt, nil
 	}
 	err = b.f.Call(ctx, func(ctx context.Context) error {

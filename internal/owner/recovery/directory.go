@@ -3,7 +3,6 @@ package recovery
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"suffrage/internal/datastore/bundle"
@@ -38,9 +37,6 @@ func (a *RestoreDirectory) Prepare(ctx context.Context, _ *fleet.Client, _ actio
 
 	var report strings.Builder
 	view.PrintWarnings(&report, facts)
-	if b.Bundle != nil && b.Bundle.NoQuorum {
-		fmt.Fprintln(&report, view.Wrap(view.NoQuorumWarning, ""))
-	}
 	view.PrintDoubt(&report, doubt)
 	if facts.NoChecksum {
 		p.Phrase = founding.NoChecksum

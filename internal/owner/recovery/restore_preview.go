@@ -36,9 +36,6 @@ func (r *restorer) describePlan(ctx context.Context, facts snapshots.Facts) stri
 		r.state.Host, source, facts.Revision, facts.Keys, lost)}
 	lastWrite := offline.LastWrite(r.snapshotFile())
 	lines = append(lines, describeLastWrite(lastWrite))
-	if b := r.state.Bundle; b != nil && b.NoQuorum {
-		lines = append(lines, view.NoQuorumWarning)
-	}
 	if r.doubt != "" {
 		lines = append(lines, view.WarnOfDoubt(r.doubt))
 	}

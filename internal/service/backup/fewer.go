@@ -44,7 +44,7 @@ func (w *Worker) claimRoom(ctx context.Context, size int64, inUse string,
 func (w *Worker) claimRoomForCopy(ctx context.Context) (release func(), err error) {
 	s := w.state.Snapshot
 	return w.claimRoom(ctx, s.Size, s.Path, func() (retention.Backup, error) {
-		return retention.Backup{Kind: w.state.kind(), Doubt: snapshots.RetentionDoubt(s.Doubt, s.NoQuorum)}, nil
+		return retention.Backup{Kind: w.state.kind(), Doubt: string(s.Doubt)}, nil
 	})
 }
 

@@ -141,7 +141,7 @@ func (w *Worker) seal(ctx context.Context) (*os.File, receipt, error) {
 	}
 	return f, receipt{
 		Name: w.bundleName(), Size: size, SHA256: hex.EncodeToString(sum.Sum(nil)),
-		Kind: w.state.kind(), Doubt: cmp.Or(saved.Doubt, doubt), NoQuorum: saved.NoQuorum,
+		Kind: w.state.kind(), Doubt: cmp.Or(saved.Doubt, doubt),
 	}, nil
 }
 

@@ -46,9 +46,10 @@ type receipt struct {
 	SHA256 string `json:"sha256"`
 	// Kind is that of its snapshot. A receipt without one counts as scheduled.
 	Kind retention.Kind `json:"kind,omitempty"`
-	// Doubt is that of the bundle, and NoQuorum that of its snapshot. Either makes the copy suspect.
-	Doubt    snapshots.Doubt `json:"doubt,omitempty"`
-	NoQuorum bool            `json:"no_quorum,omitempty"`
+	// Doubt is that of the bundle.
+	Doubt snapshots.Doubt `json:"doubt,omitempty"`
+	// NoQuorum stands for that doubt in stored data.
+	NoQuorum bool `json:"no_quorum,omitempty"`
 	// Read is when the copy was last checked, and Intact what that found. Only an intact copy counts.
 	Read   time.Time `json:"read,omitzero"`
 	Intact bool      `json:"intact"`
@@ -57,7 +58,7 @@ type receipt struct {
 func (r receipt) inBucket() bool { return IsURL(r.Place) }
 
 func (r receipt) isIntact() bool { return r.Intact }
-func (r receipt) isGood() bool   { return r.Intact && r.Doubt == "" && !r.NoQuorum }
+func (r receipt) isGood() bool   { return r.Intact && r.Doubt == "" }
 
 func (r receipt) parcel() snapshots.Parcel {
 	return snapshots.Parcel{Name: r.Name, Size: r.Size, Doubt: r.Doubt}
@@ -66,7 +67,7 @@ func (r receipt) parcel() snapshots.Parcel {
 // backup describes the copy for package retention.
 func (r receipt) backup() retention.Backup {
 	return retention.Backup{
-		Kind: cmp.Or(r.Kind, retention.Scheduled), Doubt: snapshots.RetentionDoubt(r.Doubt, r.NoQuorum), Broken: !r.Intact, Size: r.Size,
+		Kind: cmp.Or(r.Kind, retention.Scheduled), Doubt: string(r.Doubt), Broken: !r.Intact, Size: r.Size,
 	}
 }
 
@@ -85,7 +86,18 @@ func loadState(dir string) (s state, err error) {
 	if err != nil {
 		return state{}, err
 	}
+	s.migrate()
 	return s, nil
+}
+
+// migrate fills in what stored data may lack.
+func (s *state) migrate() {
+	if s.Snapshot != nil {
+		s.Snapshot.Doubt = s.Snapshot.Doubt.OrNoQuorum(s.Snapshot.NoQuorum)
+	}
+	for i, r := range s.Copies {
+		s.Copies[i].Doubt = r.Doubt.OrNoQuorum(r.NoQuorum)
+	}
 }
 
 // save writes no file on a host that has nothing to remember.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"suffrage/internal/base/advice"
 	"suffrage/snapshots"
 )
 
@@ -23,16 +24,16 @@ func (w *Worker) doubt() snapshots.Doubt {
 	return doubt
 }
 
-// isSuspect reports whether the newest backup cannot be proven. There has to be a snapshot.
-func (w *Worker) isSuspect() bool { return w.doubt() != "" || w.state.Snapshot.NoQuorum }
+// isSuspect reports whether the newest backup cannot be proven.
+func (w *Worker) isSuspect() bool { return w.doubt() != "" }
 
 // explainSuspicion says why the newest backup is suspect, and what to do.
 func (w *Worker) explainSuspicion() string {
 	doubt, voter := w.doubt(), w.state.Snapshot.Host
 	next := "check the data of " + voter + " (docs/reference/refusals.md#data-differs)"
 	switch doubt {
-	case "":
-		return voter + " had no quorum, so the newest bundle may have old data"
+	case snapshots.NoQuorum:
+		next = fmt.Sprintf("when %s has a quorum again, run %s", voter, advice.Sudo("suffrage snapshot backup"))
 	case snapshots.NoToken:
 		next = w.TokenAdvice
 	}

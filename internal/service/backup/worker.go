@@ -149,7 +149,7 @@ func (w *Worker) archive() snapshots.Archive {
 func (w *Worker) save(ctx context.Context, kind retention.Kind) (snapshots.Saved, error) {
 	w.state.ShortOfSpace = nil
 	inUse := "" // the last one is sent again if this save fails, but a suspect one must not keep a good one out
-	if s := w.state.Snapshot; s != nil && s.Doubt == "" && !s.NoQuorum {
+	if s := w.state.Snapshot; s != nil && s.Doubt == "" {
 		inUse = s.Path
 	}
 	release := func() {}
@@ -193,7 +193,7 @@ func (w *Worker) publish() {
 	s := &w.state
 	f := fitness.BackupFacts{Failed: cmp.Or(s.NotSaved, s.Failed), ShortOfSpace: slices.Clone(s.ShortOfSpace)}
 	if s.Snapshot != nil && w.isSuspect() {
-		f.Doubt = snapshots.RetentionDoubt(w.doubt(), s.Snapshot.NoQuorum)
+		f.Doubt = string(w.doubt())
 		f.Failed = text.Clip(strings.TrimSuffix(w.explainSuspicion()+"; "+f.Failed, "; "), maxFailure)
 	}
 	newest := s.newest(receipt.isGood)

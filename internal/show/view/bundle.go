@@ -48,13 +48,7 @@ func NewBundleContent(c bundle.Content) *BundleContent {
 
 func (b BundleContent) print(w io.Writer) {
 	fmt.Fprintln(w, Wrap(text.Line(fmt.Sprintf("decrypted: saved on %s at %s, with %s", b.Host, Timestamp(b.Time), strings.Join(b.Files, ", "))), ""))
-	if b.NoQuorum {
-		fmt.Fprintln(w, Wrap(NoQuorumWarning, ""))
-	}
 }
-
-// NoQuorumWarning is for a bundle whose voter had no quorum.
-const NoQuorumWarning = "WARNING: its voter had no quorum, so the data may be much older than the bundle. Prefer a bundle with a higher revision, if there is one."
 
 // printBackupReminder writes one line until the owner has decrypted a bundle.
 func printBackupReminder(w io.Writer, b *etcd.Bundle) {
