@@ -25,7 +25,7 @@
 //     connection must give that member's ID, and no learner, or nothing is saved.
 //   - A file has a snapshot's name only after it was written, synced and
 //     verified. Until then it is NAME.partial; whatever kills the save, a
-//     partial file and a record are all that it leaves. The next Save or List removes them, and
+//     partial file, a record and a marker are all that it leaves. The next Save or List removes them, and
 //     so does the agent when it starts.
 //   - One process saves in a directory at a time, by a lock on the
 //     directory that the kernel drops with the process.
@@ -33,6 +33,8 @@
 //     keys are in the database, and host and time are in its name.
 //   - Its record, NAME.db.json, says why it was saved, in which order, and whether it is suspect. The record is on the disk before
 //     the snapshot has its name, and is removed after it. Outside an Archive, Save writes one only for a suspect snapshot.
+//   - An Archive deletes only what it has saved itself. A hidden marker beside each such snapshot tells it from one that the owner
+//     has brought, perhaps with its record.
 //   - Save compares each snapshot with the other voters' data. One that differs is saved with a Doubt.
 //   - Snapshots are 0600 and directories 0700: a snapshot holds every secret of the
 //     cluster, in clear text unless the API server encrypts them.

@@ -144,7 +144,7 @@ func (a Archive) findHeld(ctx context.Context, files []File) (held []string) {
 }
 
 // inventory returns the snapshots that this package has named and that are not bad, in the order of saving. The time in a name
-// may be wrong, so the stamps give the order. Files of an earlier release have none, and come first by their revisions.
+// may be wrong, so the stamps give the order. Files without one come first by their revisions.
 func inventory(listed []File, held []string) (files []File, backups []retention.Backup) {
 	files = slices.DeleteFunc(slices.Clone(listed), func(f File) bool { return f.State != StateSaved })
 	slices.SortFunc(files, compareSaving)
@@ -161,11 +161,13 @@ func compareSaving(a, b File) int {
 	return cmp.Or(cmp.Compare(a.record.Elapsed, b.record.Elapsed), cmp.Compare(a.Revision, b.Revision), a.Time.Compare(b.Time))
 }
 
-// removeSnapshot removes the record last, because a snapshot without one counts as scheduled and good.
+// removeSnapshot removes the record and the marker last, because a snapshot without them counts as the owner's, and as good.
 func removeSnapshot(path string) error {
 	err := durable.Remove(path)
-	if err == nil {
-		err = os.Remove(path + saveSuffix)
+	for _, companion := range []string{markerOf(path), path + saveSuffix} {
+		if err == nil || errors.Is(err, fs.ErrNotExist) {
+			err = os.Remove(companion)
+		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("snapshots: prune: %w", err)

@@ -50,24 +50,67 @@ func TestPruneGoesByTheOrderOfSaving(t *testing.T) {
 		}
 	}
 	wantRevisions(t, "the last two stay", a.Dir, 5, 6)
-	if left := ls(t, a.Dir); len(left) != 4 {
-		t.Errorf("want two snapshots with their records: %v", left)
+	if left := ls(t, a.Dir); len(left) != 6 {
+		t.Errorf("want two snapshots with their records and markers: %v", left)
 	}
 }
 
 func TestFilesOfAnEarlierRelease(t *testing.T) {
 	a := Archive{Dir: t.TempDir(), Keep: 2, Held: nothingHeld}
-	for revision, days := range map[int64]int{1: 0, 2: 4000, 3: 2, 4: 3} {
-		path := write(t, a.Dir, Name{noon.AddDate(0, 0, days), "h1", revision}.String(), make([]byte, minSize))
-		if revision == 1 {
-			write(t, a.Dir, filepath.Base(path)+recordSuffix, nil)
+	for revision := range int64(7) {
+		name := Name{noon, "h1", revision + 1}.String()
+		write(t, a.Dir, name, make([]byte, minSize))
+		if revision < 4 {
+			write(t, a.Dir, name+recordSuffix, nil)
+		} else {
+			write(t, a.Dir, name+saveSuffix, []byte(`{"kind":"scheduled"}`))
 		}
 	}
-	saveFake(t, a.Dir, noon, 5, saveRecord{Kind: retention.Scheduled})
+	saveFake(t, a.Dir, noon, 8, saveRecord{Kind: retention.Scheduled})
 	if err := a.prune(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	wantRevisions(t, "they count as scheduled, but for that of an operation", a.Dir, 1, 4, 5)
+	wantRevisions(t, "those of operations and those with a record count, without a marker", a.Dir, 2, 3, 4, 7, 8)
+}
+
+func TestWhatTheOwnerBringsStays(t *testing.T) {
+	a, elsewhere := Archive{Dir: t.TempDir(), Keep: 1}, t.TempDir()
+	bring := func(paths ...string) {
+		for _, path := range paths {
+			if err := os.Rename(path, filepath.Join(a.Dir, filepath.Base(path))); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	schedule := func(revisions ...int64) {
+		for _, revision := range revisions {
+			saveFake(t, a.Dir, noon, revision, saveRecord{Kind: retention.Scheduled})
+			if err := a.prune(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	scheduled := saveRecord{Kind: retention.Scheduled}
+
+	bring(saveFake(t, elsewhere, noon, 1, scheduled))
+	schedule(2, 3)
+	withRecord := saveFake(t, elsewhere, noon, 4, scheduled)
+	suspect := saveFake(t, elsewhere, noon, 5, saveRecord{Kind: retention.Scheduled, Doubt: DataDiffer})
+	pruned := saveFake(t, elsewhere, noon, 2, scheduled) // the owner had a copy of it
+	bring(withRecord, withRecord+saveSuffix, suspect, suspect+saveSuffix, pruned, pruned+saveSuffix)
+	schedule(6, 7)
+	wantRevisions(t, "after the schedule", a.Dir, 1, 2, 4, 5, 7)
+
+	lack := retention.Shortage{For: retention.Backup{Kind: retention.Scheduled}, Wanted: 1 << 30}
+	if deleted, err := a.MakeRoom(t.Context(), lack, "", func(context.Context, string) error { return nil }); err != nil || len(deleted) > 0 {
+		t.Errorf("on a full disk it deletes %v: %v", deleted, err)
+	}
+	if doubt := DoubtOf(filepath.Join(a.Dir, filepath.Base(suspect))); doubt != DataDiffer {
+		t.Errorf("the suspect one has the doubt %q", doubt)
+	}
+	if Tidy(elsewhere); len(ls(t, elsewhere)) > 0 {
+		t.Errorf("%v stay behind", ls(t, elsewhere))
+	}
 }
 
 func TestUnknownRecordKeepsItsSnapshot(t *testing.T) {
@@ -137,9 +180,8 @@ func TestPruneAndList(t *testing.T) {
 	whole := make([]byte, minSize)
 	var names []string
 	for h := range 8 {
-		n := Name{noon.Add(time.Duration(h) * time.Hour), "h1", int64(h + 1)}.String()
-		write(t, dir, n, whole)
-		names = append(names, n)
+		path := saveFake(t, dir, noon.Add(time.Duration(h)*time.Hour), int64(h+1), saveRecord{Kind: retention.Scheduled})
+		names = append(names, filepath.Base(path))
 	}
 	write(t, dir, "by-hand.db", whole)
 	write(t, dir, Name{noon.Add(99 * time.Hour), "h1", 99}.String(), whole[:100]) // newest, and cut off

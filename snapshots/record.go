@@ -21,6 +21,9 @@ import (
 const (
 	// saveSuffix ends the name of a snapshot's record, NAME.db.json.
 	saveSuffix = ".json"
+	// markerSuffix ends the name of a hidden, empty file, .NAME.db.here. It says that the snapshot was saved in this directory.
+	// The owner copies a snapshot with its record, and leaves the marker behind.
+	markerSuffix = ".here"
 	// maxRecord bounds a record, in bytes.
 	maxRecord = 64 << 10
 )
@@ -31,6 +34,8 @@ type saveRecord struct {
 	Member   string         `json:"member,omitempty"`
 	Doubt    Doubt          `json:"doubt,omitempty"`
 	NoQuorum bool           `json:"no_quorum,omitempty"`
+	// HasMarker is set if a marker was written with it. Stored records may have none.
+	HasMarker bool `json:"marker,omitempty"`
 	retention.Stamp
 }
 
@@ -43,8 +48,8 @@ func DoubtOf(path string) Doubt {
 	return readRecord(path).Doubt
 }
 
-// readRecord returns the record of a snapshot that this package has named. An earlier release wrote none, so that snapshot has no
-// stamp. If the record cannot be read, the snapshot has no kind and is never deleted.
+// readRecord returns the record of a snapshot that this package has named. A snapshot without a record, or without its marker, is
+// the owner's. If the record cannot be read, the snapshot has no kind. Neither is ever deleted.
 func readRecord(snapshot string) saveRecord {
 	var r saveRecord
 	f, err := os.OpenFile(snapshot+saveSuffix, os.O_RDONLY|syscall.O_NONBLOCK, 0)
@@ -52,7 +57,7 @@ func readRecord(snapshot string) saveRecord {
 		if _, err := os.Lstat(snapshot + recordSuffix); !errors.Is(err, fs.ErrNotExist) {
 			return saveRecord{Kind: retention.Operation}
 		}
-		return saveRecord{Kind: retention.Scheduled}
+		return saveRecord{Kind: retention.Owner}
 	}
 	if err == nil {
 		err = errors.Join(json.NewDecoder(io.LimitReader(f, maxRecord)).Decode(&r), f.Close())
@@ -61,7 +66,14 @@ func readRecord(snapshot string) saveRecord {
 		return saveRecord{Doubt: unreadableRecord}
 	}
 	r.Doubt = r.Doubt.OrNoQuorum(r.NoQuorum)
+	if _, err := os.Lstat(markerOf(snapshot)); r.HasMarker && err != nil {
+		r.Kind, r.Stamp = retention.Owner, retention.Stamp{} // the stamps of another directory mean nothing here
+	}
 	return r
+}
+
+func markerOf(snapshot string) string {
+	return filepath.Join(filepath.Dir(snapshot), "."+filepath.Base(snapshot)+markerSuffix)
 }
 
 // listRecorded returns the snapshots in a directory that have a record, with only their paths, revisions and records. Unlike
@@ -97,6 +109,11 @@ func (r saveRecord) write(snapshot string) error {
 		return fmt.Errorf("write its record: %w", err)
 	}
 	r.Stamp = nextStamp(earlier, time.Duration(uptime.Nano()))
+	if r.HasMarker = r.Kind != retention.Owner; r.HasMarker {
+		if err := durable.WriteFile(markerOf(snapshot), nil, 0o644); err != nil {
+			return err
+		}
+	}
 	data, err := json.Marshal(r)
 	if err != nil {
 		return err
@@ -104,9 +121,12 @@ func (r saveRecord) write(snapshot string) error {
 	return durable.WriteFile(snapshot+saveSuffix, append(data, '\n'), 0o644) // the agent reads what root has written
 }
 
-// isOrphanedRecord reports whether a file is the record of a snapshot that is gone, or that never got its name.
+// isOrphanedRecord reports whether a file is the record or marker of a snapshot that is gone, or that never got its name.
 func isOrphanedRecord(dir, name string) bool {
 	snapshot, isRecord := strings.CutSuffix(name, saveSuffix)
+	if hidden, isHidden := strings.CutPrefix(name, "."); isHidden {
+		snapshot, isRecord = strings.CutSuffix(hidden, markerSuffix)
+	}
 	if _, err := ParseName(snapshot); !isRecord || err != nil {
 		return false
 	}

@@ -104,7 +104,8 @@ func (l *lab) saveFiles() {
 		}
 		s, err := save(ctx, to, kind, claim)
 		s.Path = filepath.Join(l.Dir, snapshots.Name{Time: s.Time, Host: s.Host, Revision: s.Revision}.String())
-		return s, errors.Join(err, os.WriteFile(s.Path, make([]byte, l.size), 0o600))
+		record := os.WriteFile(s.Path+".json", []byte(`{"kind":"scheduled"}`), 0o600)
+		return s, errors.Join(err, record, os.WriteFile(s.Path, make([]byte, l.size), 0o600))
 	}
 }
 
