@@ -1,6 +1,7 @@
 // Package retention decides which backups are deleted: a voter's snapshots, their copies on other hosts, and those in a bucket.
 //
-// Only a good backup displaces a good one, and only one of its own kind. The newest good backup always stays.
+// Only a good backup displaces a good one, and only one of its own kind. The newest good backup stays, and so does the
+// last proven one: the newer ones may all fail their drills.
 // No date takes part, so a wrong clock deletes nothing.
 package retention
 
@@ -47,6 +48,8 @@ type Backup struct {
 	Held bool
 	// Broken is set for a copy that has not arrived, or was damaged afterwards. It displaces nothing.
 	Broken bool
+	// Proven is set if a test etcd has started from it.
+	Proven bool
 	// Elapsed is that of its Stamp. Only upgrades need it.
 	Elapsed time.Duration
 	Size    int64
@@ -66,13 +69,16 @@ type Shortage struct {
 	For Backup
 	// Needed bytes must be freed, or the new backup is skipped. Wanted bytes would also restore the disk's reserve.
 	Needed, Wanted int64
+	// IsCopy is set if the new backup is saved already, and only its copy needs the room. As a last resort, a good copy then takes
+	// the place of the newest good one, if a proven one stays. Otherwise a holder with room for two would never take another.
+	IsCopy bool
 }
 
 // Decision names backups by their indexes.
 type Decision struct {
 	// Delete has the least valuable first.
 	Delete []int
-	// NewestGood is the backup that the decision relies on, or -1. If that may have been damaged, verify it first.
+	// NewestGood is the newest good backup that stays, or -1. The decision relies on it: if it may have been damaged, verify it first.
 	NewestGood int
 }
 
@@ -81,14 +87,17 @@ type Decision struct {
 // Without a shortage it chooses those beyond the counts. With one it chooses what frees the space, and nothing if that would
 // not be enough.
 func Decide(backups []Backup, limits Limits) Decision {
-	d := Decision{NewestGood: -1}
+	d, lastProven := Decision{NewestGood: -1}, -1
 	for i, b := range backups {
 		if b.isAutomatic() && b.isGood() {
 			d.NewestGood = i
+			if b.Proven {
+				lastProven = i
+			}
 		}
 	}
 
-	values := appraise(backups, d.NewestGood, limits)
+	values := appraise(backups, d.NewestGood, lastProven, limits)
 	var spare []int
 	for i, v := range values {
 		if v != indispensable {
@@ -117,6 +126,9 @@ func Decide(backups []Backup, limits Limits) Decision {
 	if freed < s.Needed {
 		d.Delete = nil
 	}
+	if slices.Contains(d.Delete, d.NewestGood) {
+		d.NewestGood = lastProven
+	}
 	return d
 }
 
@@ -131,6 +143,7 @@ const (
 	operation
 	scheduled
 	upgrade
+	replaceable // see Shortage.IsCopy
 	indispensable
 )
 
@@ -169,10 +182,11 @@ func groupOf(b Backup, keep int) (group, int) {
 }
 
 // appraise returns the value of each backup.
-func appraise(backups []Backup, newestGood int, limits Limits) []value {
+func appraise(backups []Backup, newestGood, lastProven int, limits Limits) []value {
 	keep := max(1, limits.Keep)
 	// The newest suspect backup may have the only recent data. It makes way only for a good one, and only beside another.
 	suspectsStay := newestGood < 0 || limits.Shortage != nil && limits.Shortage.For.Doubt != ""
+	isNewestReplaceable := lastProven >= 0 && limits.Shortage != nil && limits.Shortage.IsCopy
 
 	values, newer, newerGood := make([]value, len(backups)), map[group]int{}, 0
 	for i, b := range slices.Backward(backups) {
@@ -183,7 +197,11 @@ func appraise(backups []Backup, newestGood int, limits Limits) []value {
 		g, count := groupOf(b, keep)
 		isNewestSuspect := b.value() == suspect && i > newestGood && newer[g] == 0
 		switch {
-		case b.Held, i == newestGood, isNewestSuspect && suspectsStay:
+		case b.Held, i == lastProven, isNewestSuspect && suspectsStay:
+			values[i] = indispensable
+		case i == newestGood && isNewestReplaceable:
+			values[i] = replaceable
+		case i == newestGood:
 			values[i] = indispensable
 		case newer[g] >= count, b.Broken && newerGood >= keep:
 			values[i] = surplus

@@ -19,6 +19,8 @@
 //   - A rotation of K3s's token or CAs brings a new one, and a new proof.
 //   - Package retention decides what is deleted, by count and when space is short. Hosts and the bucket count
 //     separately. The order is that of sending, so a wrong clock removes nothing.
+//   - The last proven copy on the hosts stays until another one there is proven. So does that in the bucket.
+//   - A backup with a good copy has not failed, whatever became of an older copy.
 //   - The Worker removes only what it has a receipt for, and writes the receipt before it sends.
 //   - Everything streams, through a temporary file. Transfers are slowed down, because etcd shares the disk
 //     and the link.

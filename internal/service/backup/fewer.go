@@ -6,12 +6,11 @@ import (
 	"os"
 
 	"suffrage/internal/rules/retention"
-	"suffrage/snapshots"
 )
 
 // A disk that is short of space keeps fewer backups, so that new ones still fit. The least valuable go first, until the
 // reserve is free again. If that is not enough, the newest backup uses the reserve. Nothing is deleted for a backup that
-// would not fit even then. The newest good one stays, and is read to its end before anything is deleted.
+// would not fit even then. A good one stays, and is read to its end before anything is deleted.
 
 // claimRoom claims space on this host's disk for a backup, and deletes snapshots other than inUse if it has to. Only then does
 // it call appraise, which may take long. The caller holds the lock.
@@ -51,7 +50,7 @@ func (w *Worker) claimRoomForCopy(ctx context.Context) (release func(), err erro
 // sendInPlaceOfOlder removes this host's least valuable copies from a crowded host, until that takes the bundle.
 func (w *Worker) sendInPlaceOfOlder(ctx context.Context, p Place, file *os.File, sealed receipt) error {
 	isOlder := func(r receipt) bool { return r.Place == p.Name && r.Name != sealed.Name }
-	oneMore := retention.Limits{Keep: w.Keep, Shortage: &retention.Shortage{For: sealed.backup(), Needed: 1}}
+	oneMore := retention.Limits{Keep: w.Keep, Shortage: &retention.Shortage{For: sealed.backup(), Needed: 1, IsCopy: true}}
 	checked := "" // the good copy that stays
 	for {
 		spare, newestGood := w.state.decide(isOlder, oneMore)

@@ -76,7 +76,9 @@ func TestHolderProvesItsCopies(t *testing.T) {
 			l.failed("")
 			must(t, os.Remove(gone), os.WriteFile(damaged, bytes.Repeat([]byte{1}, size), 0o600))
 			backUp()
-			l.failed(filepath.Base(gone) + " at h2 is gone or damaged; the copy " + filepath.Base(damaged) + " at h2 is gone or damaged")
+			l.failed("")
+			l.wantLost("h2", filepath.Base(gone))
+			l.wantLost("h2", filepath.Base(damaged))
 			if got := answered.Load(); got/size != c.readBack || got%size > 8<<10 {
 				t.Errorf("%d bytes came back, want %d bundles", got, c.readBack)
 			}

@@ -19,14 +19,13 @@ const proofInterval = 7*24*time.Hour - time.Hour
 
 func (w *Worker) scratchDir() string { return filepath.Join(w.Dir, "scratch") }
 
-// prove starts etcd from the newest snapshot once a week, and checks every copy. A copy that it could not
-// reach is checked at the next attempt. A lost copy is reported until there is a newer snapshot.
+// prove starts etcd from the newest snapshot if that is due, and then checks every copy.
 //
 // A suspect backup is never proven. The copies are still checked each week, because the older ones are the last good ones.
 func (w *Worker) prove(ctx context.Context, places []Place, began time.Time, force bool) error {
 	s := &w.state
 	isSuspect := w.isSuspect()
-	due := !isSuspect && w.hasGoodCopy() && (force || began.Sub(s.Proven) >= proofInterval || s.Proven.After(began))
+	due := !isSuspect && w.hasGoodCopy() && (force || w.isProofDue(began))
 	since := s.Proven
 	switch {
 	case due, isSuspect && force:
@@ -34,36 +33,67 @@ func (w *Worker) prove(ctx context.Context, places []Place, began time.Time, for
 	case isSuspect:
 		since = began.Add(-proofInterval)
 	}
-	var errs []error
+	var drillErr error
 	if due {
 		if err := w.drill(ctx); err != nil {
-			due, errs = false, append(errs, fmt.Errorf("the snapshot was not proven: %w", err))
+			due, drillErr = false, fmt.Errorf("the snapshot was not proven: %w", err)
 		}
 	}
+
+	checkErr := w.checkCopies(ctx, places, since)
+	if due && slices.ContainsFunc(s.Copies, func(r receipt) bool { return r.Name == w.bundleName() && r.Intact && !r.Read.Before(began) }) {
+		s.Proven = began
+		s.markProven(w.bundleName())
+		w.Log.Info("backup proven", "name", w.bundleName())
+	}
+	return errors.Join(drillErr, checkErr)
+}
+
+// isProofDue is true once a week, and whenever the hosts or the bucket have no proven copy. While a holder is short of space, each
+// backup is proven, so that the last proven one takes no extra room there.
+func (w *Worker) isProofDue(now time.Time) bool {
+	s, name := &w.state, w.bundleName()
+	isHolderShort := slices.ContainsFunc(s.ShortOfSpace, func(host string) bool { return host != w.Host })
+	if isHolderShort && len(s.placesOf(name, receipt.isProven)) == 0 {
+		return true
+	}
+	return now.Sub(s.Proven) >= proofInterval || s.Proven.After(now) || s.lacksProven(name)
+}
+
+// checkCopies checks the copies that were last read before a time. One that it cannot reach is checked at the next attempt.
+//
+// A backup with a good copy has not failed, so the trouble of an older copy is then only logged. Otherwise a lost copy is
+// reported until there is a newer snapshot.
+func (w *Worker) checkCopies(ctx context.Context, places []Place, since time.Time) error {
+	s, newest := &w.state, w.bundleName()
 	expired, unreachable := s.expired(w.Keep, keepInBucket(places)), map[string]bool{}
-	for i := range s.Copies {
+	var errs []error
+	for i := range slices.Backward(s.Copies) { // the newest comes first, because it decides what the others' troubles mean
 		r := &s.Copies[i]
 		p := find(places, r.Place)
 		if p == nil || unreachable[r.Place] || slices.Contains(expired, *r) {
 			continue
 		}
+
 		if r.Intact && r.Read.Before(since) {
-			if _, err := w.checkCopy(ctx, *p, r); err != nil {
+			switch _, err := w.checkCopy(ctx, *p, r); {
+			case err == nil && !r.Intact:
+				w.Log.Warn("a copy is gone or damaged", "from", r.Place, "name", r.Name)
+			case err != nil && r.Name != newest && s.standsIn(newest, *r):
+				unreachable[r.Place] = true
+				w.Log.Warn("old bundles not checked", "from", r.Place, "err", describe(err))
+			case err != nil:
 				unreachable[r.Place], errs = true, append(errs, fmt.Errorf("the copies at %s were not checked: %w", r.Place, err))
 			}
 		}
-		if !r.Intact && !r.Read.Before(s.Snapshot.Time) {
+		if !r.Intact && !r.Read.Before(s.Snapshot.Time) && !s.standsIn(newest, *r) {
 			errs = append(errs, fmt.Errorf("the copy %s at %s is gone or damaged", r.Name, r.Place))
 		}
-	}
-	if due && slices.ContainsFunc(s.Copies, func(r receipt) bool { return r.Name == w.bundleName() && r.Intact && !r.Read.Before(began) }) {
-		s.Proven = began
-		w.Log.Info("backup proven", "name", w.bundleName())
 	}
 	return errors.Join(errs...)
 }
 
-// checkOld checks the copies of a former voter once a week. Only damage is an error: the owner may
+// checkOld checks the copies of a former voter once a week. Only damage to its last good backup is an error: the owner may
 // have deleted them, and a standby may be away.
 func (w *Worker) checkOld(ctx context.Context) error {
 	due := func(r receipt) bool { return r.Intact && time.Since(r.Read).Abs() >= proofInterval }
@@ -71,6 +101,7 @@ func (w *Worker) checkOld(ctx context.Context) error {
 		return nil
 	}
 	places, _ := w.Places() // the others wait for the next attempt
+	last := w.state.newest(receipt.isGood)
 	var errs []error
 	for _, p := range places {
 		for i := range w.state.Copies {
@@ -83,7 +114,11 @@ func (w *Worker) checkOld(ctx context.Context) error {
 				w.Log.Warn("old bundles not checked", "from", p.Name, "err", describe(err))
 				break
 			}
-			if found && !r.Intact {
+			switch {
+			case !found || r.Intact:
+			case r.Name != last && w.state.standsIn(last, *r):
+				w.Log.Warn("a copy is gone or damaged", "from", r.Place, "name", r.Name)
+			default:
 				errs = append(errs, fmt.Errorf("the old copy %s at %s is damaged", r.Name, r.Place))
 			}
 		}

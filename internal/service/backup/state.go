@@ -53,12 +53,18 @@ type receipt struct {
 	// Read is when the copy was last checked, and Intact what that found. Only an intact copy counts.
 	Read   time.Time `json:"read,omitzero"`
 	Intact bool      `json:"intact"`
+	// Proven is set if its snapshot has passed the drill. Stored data may lack it.
+	Proven bool `json:"proven,omitempty"`
 }
 
 func (r receipt) inBucket() bool { return IsURL(r.Place) }
 
 func (r receipt) isIntact() bool { return r.Intact }
 func (r receipt) isGood() bool   { return r.Intact && r.Doubt == "" }
+func (r receipt) isProven() bool { return r.Intact && r.Proven }
+
+// countsWith reports whether two copies share a count: all hosts have one, and the bucket has its own.
+func (r receipt) countsWith(other receipt) bool { return r.inBucket() == other.inBucket() }
 
 func (r receipt) parcel() snapshots.Parcel {
 	return snapshots.Parcel{Name: r.Name, Size: r.Size, Doubt: r.Doubt}
@@ -67,7 +73,7 @@ func (r receipt) parcel() snapshots.Parcel {
 // backup describes the copy for package retention.
 func (r receipt) backup() retention.Backup {
 	return retention.Backup{
-		Kind: cmp.Or(r.Kind, retention.Scheduled), Doubt: string(r.Doubt), Broken: !r.Intact, Size: r.Size,
+		Kind: cmp.Or(r.Kind, retention.Scheduled), Doubt: string(r.Doubt), Broken: !r.Intact, Proven: r.Proven, Size: r.Size,
 	}
 }
 
@@ -98,6 +104,38 @@ func (s *state) migrate() {
 	for i, r := range s.Copies {
 		s.Copies[i].Doubt = r.Doubt.OrNoQuorum(r.NoQuorum)
 	}
+
+	// A proof is of the backup that was the newest then.
+	if !slices.ContainsFunc(s.Copies, func(r receipt) bool { return r.Proven }) {
+		s.markProven(s.newest(func(r receipt) bool {
+			name, err := snapshots.ParseBundleName(r.Name)
+			return err == nil && r.isGood() && !name.Time.After(s.Proven)
+		}))
+	}
+}
+
+// markProven notes a passed drill for the copies of a bundle.
+func (s *state) markProven(name string) {
+	for i, r := range s.Copies {
+		if r.Name == name && r.isGood() {
+			s.Copies[i].Proven = true
+		}
+	}
+}
+
+// lacksProven reports whether a bundle has a good copy on a host, or in the bucket, and no copy there is proven.
+func (s *state) lacksProven(name string) bool {
+	return slices.ContainsFunc(s.Copies, func(r receipt) bool {
+		isProvenBeside := func(other receipt) bool { return other.isProven() && other.countsWith(r) }
+		return r.Name == name && r.isGood() && !slices.ContainsFunc(s.Copies, isProvenBeside)
+	})
+}
+
+// standsIn reports whether a bundle has a good copy that makes up for the loss of another copy.
+func (s *state) standsIn(name string, lost receipt) bool {
+	return slices.ContainsFunc(s.Copies, func(r receipt) bool {
+		return r.Name == name && r.isGood() && (lost.Name != name || r.countsWith(lost))
+	})
 }
 
 // save writes no file on a host that has nothing to remember.

@@ -22,6 +22,7 @@ import (
 
 const (
 	keep      = 3
+	kept      = keep + 1 // with an older proven one
 	bucketURL = "https://s3.example.org/b"
 	week      = 7 * 24 * time.Hour
 )
@@ -159,7 +160,7 @@ func TestRetentionAndWeeklyProof(t *testing.T) {
 		if age := time.Since(time.UnixMicro(f.Proven)); l.drills != 2 || age != 12*time.Hour || f.Sent != f.Proven {
 			t.Errorf("%d drills, the last %v ago; want one at first and one after a week", l.drills, age)
 		}
-		if want := l.saves + keep - 1; l.h2.reads != want || l.bucket.reads != want {
+		if want := l.saves + keep; l.h2.reads != want || l.bucket.reads != want {
 			t.Errorf("%d and %d reads, want %d: each new copy, and the older ones for the proof", l.h2.reads, l.bucket.reads, want)
 		}
 		l.failed("")
@@ -199,7 +200,7 @@ func TestFailuresCostNoCopy(t *testing.T) {
 			}
 			l.pass(1.5)
 			l.failed("")
-			if len(l.h2.files) != keep || len(l.h3.files) != 0 || len(l.bucket.files) != keep || len(l.state.Copies) != 2*keep {
+			if len(l.h2.files) != kept || len(l.h3.files) != 0 || len(l.bucket.files) != kept || len(l.state.Copies) != 2*kept {
 				t.Errorf("%s: afterwards h2 has %v, h3 %v, the bucket %v", want, l.h2.names(), l.h3.names(), l.bucket.names())
 			}
 		})
@@ -215,8 +216,8 @@ func TestAnotherHostStandsIn(t *testing.T) {
 		l.failed("")
 		l.h2.before = works
 		l.pass(0.5)
-		if len(l.h3.files) != 2 || len(l.h2.files) != 1 {
-			t.Errorf("h2 has %v, h3 %v; want the newest %d between them", l.h2.names(), l.h3.names(), keep)
+		if len(l.h3.files) != 2 || len(l.h2.files) != 2 {
+			t.Errorf("h2 has %v, h3 %v; want the proven one, and the newest %d between them", l.h2.names(), l.h3.names(), keep)
 		}
 	})
 }
@@ -256,11 +257,13 @@ func TestProofFindsDamage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
 		l.pass(7)
-		names := l.h2.names()
+		names := l.h2.names()[1:] // after the proven one
 		l.h2.files[names[2]][0]++
 		delete(l.bucket.files, names[1])
 		l.pass(0.5)
-		l.failed(names[1] + " at " + bucketURL + " is gone or damaged; the copy " + names[2] + " at h2 is gone")
+		l.failed("")
+		l.wantLost(bucketURL, names[1])
+		l.wantLost("h2", names[2])
 		if l.h2.files[names[0]] == nil || l.bucket.files[names[0]] == nil {
 			t.Error("a lost copy was counted, and the oldest one removed")
 		}
@@ -290,10 +293,14 @@ func TestFormerVoterReadsItsCopiesBack(t *testing.T) {
 		l.saveErr, l.bucket.before, l.h2.reads, l.bucket.reads = snapshots.ErrNoVote, fails, 0, 0
 		delete(l.h2.files, names[0])
 		l.h2.files[names[1]][0]++
+		l.h2.files[names[2]][0]++
 		l.pass(6) // the oldest copy is due, and its owner has deleted it
 		l.failed("")
 		l.pass(0.5)
-		l.failed("the old copy " + names[1] + " at h2 is damaged")
+		l.failed("")
+		l.wantLost("h2", names[1])
+		l.pass(0.5)
+		l.failed("the old copy " + names[2] + " at h2 is damaged")
 		l.bucket.before = works
 		l.pass(0.5)
 		l.failed("")
@@ -338,7 +345,7 @@ func TestCrashAtEveryCall(t *testing.T) {
 			l.Worker = NewWorker(l.Options)
 			l.run(time.Hour)
 			l.failed("")
-			if names := l.h2.names(); len(names) != keep || !slices.Equal(names, l.bucket.names()) || names[keep-1] != l.bundleName() {
+			if names := l.h2.names(); len(names) != kept || !slices.Equal(names, l.bucket.names()) || names[kept-1] != l.bundleName() {
 				t.Errorf("after crash %d h2 has %v, the bucket %v", at, names, l.bucket.names())
 			}
 		})
