@@ -48,7 +48,7 @@ func TestRestoreWarnsOfABundleWithoutQuorum(t *testing.T) {
 	must(t, err)
 	defer unlock()
 	must(t, r.resumeOrPlan(t.Context()))
-	if !strings.Contains(r.report, "its voter had no quorum") {
+	if r.doubt != snapshots.NoQuorum || !strings.Contains(strings.ReplaceAll(r.report, "\n", " "), "its voter had no quorum") {
 		t.Errorf("the plan has no warning:\n%s", r.report)
 	}
 }
