@@ -125,7 +125,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 		case a.in.Open != nil && slices.Contains(a.in.Open.About(), v): // the mode holds the operation
 			d.addCautions("", wholeCaution("", advice.Textf("%s%s%s", v, fenced, undoCommand)))
 		case !leaving:
-			d.addCautions("", wholeCaution("", v+fenced+"remove its fence.json (docs/7-background/swap.md#the-fence)"))
+			d.addCautions("", wholeCaution("", v+fenced+"remove its fence.json ("+fencePage+")"))
 		}
 	}
 	d.addCautions("", slices.Concat(a.warnFilling(), a.warnLittleSpace(), a.warnDisks())...)

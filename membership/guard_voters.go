@@ -33,6 +33,12 @@ func guardVoters(in Inputs) []Refusal {
 					advice.LosesHost.Stepf("if it will never start: %s", advice.Run("etcdctl member remove %s", m.ID)))))
 		case !m.Responding && slices.Contains(in.View.StoppedByQuota(), m.Host):
 			out = append(out, silentVoterRefusal(in, m.Label(), etcdProgram, m.Error, m.Since, fullServersAdvice([]string{m.Host})))
+		case !m.Responding && in.View.isStoppedByFence(m.Host):
+			r := silentVoterRefusal(in, m.Label(), etcdProgram, "it is fenced", m.Since, nil)
+			if r.Code != DownOnPurpose {
+				r.SetNext(in.fencedVoterAdvice(m.Host))
+			}
+			out = append(out, r)
 		case !m.Responding:
 			otherwise := in.goneVoterAdvice(m.Label())
 			if len(respondingVoters(in.View)) < Quorum(len(in.View.Voters())) { // its removal would be refused

@@ -41,6 +41,9 @@ func (in Inputs) bringBackAdvice(s *Standing) advice.Text {
 	if next := in.adviseOnFullServers(s, in.bringBackAdvice); next != nil {
 		return next
 	}
+	if len(s.Silent) == 1 && s.Silent[0].isFenced && s.State != ServiceLost {
+		return in.fencedVoterAdvice(s.Silent[0].Voter)
+	}
 	if len(s.Silent) == 1 && s.Silent[0].Planned {
 		return advice.From("wait until " + s.Silent[0].Voter + " answers, and stop no other voter meanwhile")
 	}
@@ -49,13 +52,31 @@ func (in Inputs) bringBackAdvice(s *Standing) advice.Text {
 		return look
 	}
 	if s.State != ServiceEdge && s.State != ServiceSafe {
+		if fenced := lists.Find(s.Silent, func(x Silence) bool { return x.isFenced }); fenced != nil {
+			look = joinSteps([]advice.Text{look, advice.Textf("if the others cannot make a quorum, lift the fence on %s (%s)",
+				fenced.Voter, fencePage)})
+		}
 		return advice.Textf("%s; %s", look, advice.LosesData.Stepf("if a majority is gone for good, run %s (docs/5-trouble/recovery.md)",
 			advice.Sudo("suffrage cluster reset").On("a surviving voter")))
 	}
-	if lost := lists.Find(s.Silent, func(x Silence) bool { return !x.OnPurpose && !x.Planned }); lost != nil {
+	if lost := lists.Find(s.Silent, func(x Silence) bool { return !x.OnPurpose && !x.Planned && !x.isFenced }); lost != nil {
 		return advice.Textf("%s; %s", look, in.goneVoterAdvice(lost.Voter))
 	}
 	return look
+}
+
+// fencePage says how to lift a fence by hand.
+const fencePage = "docs/7-background/swap.md#the-fence"
+
+// fencedVoterAdvice is the next step for a voter that is off behind its fence, while etcd serves.
+func (in Inputs) fencedVoterAdvice(host string) advice.Text {
+	switch {
+	case in.isLeavingBehindFence(host):
+		return advice.From("stop no other voter until Suffrage has removed " + host + "'s member, or has started it again")
+	case in.Open != nil && slices.Contains(in.Open.About(), host):
+		return advice.Textf("stop no other voter until the open operation has ended: %s", advice.Run("suffrage operations show %s", in.Open.ID))
+	}
+	return advice.Textf("lift the fence on %s (%s)", host, fencePage)
 }
 
 // listHostsToBringBack returns the silent voters. Without a member list it adds the hosts that may be voters too.
@@ -99,7 +120,7 @@ func (v View) seemsCutOff() bool {
 func (in Inputs) lookAtSilentAdvice(s *Standing) advice.Text {
 	starts, others := in.adviseStarts(in.listHostsToBringBack(s))
 	others = only(others, func(name string) bool {
-		return !slices.ContainsFunc(s.Silent, func(x Silence) bool { return x.Voter == name && x.NeedsOthers })
+		return !slices.ContainsFunc(s.Silent, func(x Silence) bool { return x.Voter == name && (x.NeedsOthers || x.isFenced) })
 	})
 	if starts == nil && len(others) == 0 { // nobody can say who votes
 		others = []string{"each host that votes"}

@@ -49,6 +49,7 @@ type Silence struct {
 	NeedsOthers bool `json:"-"`
 
 	isExpired bool // its certificate has expired
+	isFenced  bool // its etcd is off, and cannot start
 }
 
 // StandingOf says whether etcd serves, and how many voters it can lose. It looks only at what etcd answers, not
@@ -171,7 +172,10 @@ func (s *Standing) findThoseThatNeedOthers(in Inputs) {
 // addSilentVoter lists a voter that does not answer. Maintenance or an expired certificate explains that better
 // than the error, and replaces it.
 func (s *Standing) addSilentVoter(in Inputs, voter string, since time.Time, why string) {
-	planned := in.explainPlannedSilence(voter)
+	planned, isFenced := in.explainPlannedSilence(voter), in.View.isStoppedByFence(voter)
+	if isFenced {
+		why = "an operation has fenced it, so its etcd cannot start"
+	}
 	why = cmp.Or(planned, why)
 	expiry := in.describeExpiredCert(in.View.host(voter))
 	if expiry != "" {
@@ -186,7 +190,7 @@ func (s *Standing) addSilentVoter(in Inputs, voter string, since time.Time, why 
 		}
 	}
 	s.Silent = append(s.Silent, Silence{Voter: voter, Since: silentSince(in, voter, since), Error: why,
-		OnPurpose: onPurpose, Planned: planned != "", isExpired: expiry != ""})
+		OnPurpose: onPurpose, Planned: planned != "", isExpired: expiry != "", isFenced: isFenced})
 }
 
 // expired returns the silent voters whose certificate has expired.
@@ -202,12 +206,28 @@ func (s *Standing) expired() (voters []string) {
 // explainPlannedSilence says why the open operation keeps a voter from answering, or returns "".
 func (in Inputs) explainPlannedSilence(voter string) string {
 	switch {
+	case in.View.isStoppedByFence(voter): // it was fenced after its restart
+		if in.isLeavingBehindFence(voter) {
+			return "Suffrage is taking its vote, and has fenced its etcd"
+		}
 	case in.isBeingRestarted(voter):
 		return "Suffrage restarts its K3s"
 	case in.isNewcomerStarting(voter):
 		return "it has just got its vote, and is still starting"
 	}
 	return ""
+}
+
+// isStoppedByFence reports whether a voter's etcd is off behind its fence, as after a power cut at the end of a swap. Nobody
+// should wait for it, or try to start it.
+func (v View) isStoppedByFence(host string) bool {
+	s := v.host(host).server()
+	return s != nil && s.Barred() && s.Datastore && !s.Running
+}
+
+// isLeavingBehindFence reports whether the open operation removes such a voter, or lifts its fence, without the owner.
+func (in Inputs) isLeavingBehindFence(host string) bool {
+	return in.View.isStoppedByFence(host) && in.Open != nil && in.Open.Out == host && in.MayAct()
 }
 
 // isNewcomerStarting reports whether the open operation has just started a host's server. K3s gives itself the vote before

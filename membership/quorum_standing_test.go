@@ -138,3 +138,40 @@ func TestAdviceFitsTheSilentVoter(t *testing.T) {
 		}
 	}
 }
+
+// A power cut has hit a swap after its fence, so h3 runs K3s's agent while it still votes.
+func TestNobodyWaitsForAFencedVoter(t *testing.T) {
+	now := time.Date(2026, 3, 2, 12, 0, 0, 0, time.UTC)
+	for name, c := range map[string]struct {
+		change func(*Inputs)
+		want   string
+	}{
+		"the swap goes on":    {func(*Inputs) {}, "stop no other voter until Suffrage has removed h3's member, or has started it again"},
+		"it is slow":          {func(in *Inputs) { in.Now = now.Add(time.Hour) }, "until Suffrage has removed h3's member"},
+		"dry-run ends it too": {func(in *Inputs) { in.Policy.Mode = DryRun }, "until Suffrage has removed h3's member"},
+		"it was stopped":      {func(in *Inputs) { in.Open = nil }, "lift the fence on h3"},
+		"the quorum is lost": {func(in *Inputs) {
+			in.Open, in.View.Error, in.View.Hosts[1].Reachable = nil, "no quorum", false
+			in.View.Members[0].RaftTerm, in.View.Members[3].RaftTerm = 7, 7
+			for i := range in.View.Members {
+				in.View.Members[i].Responding = false
+			}
+		}, "if that is not the cause, on h2: systemctl status k3s; if the others cannot make a quorum, lift the fence on h3"},
+	} {
+		in := Inputs{Now: now, Policy: Policy{Flavour: K3s, Mode: Active, Target: 3},
+			Open: &Operation{ID: "op1", Out: "h3", In: "h4", Steps: []StepRecord{{Name: regradeStep, Begun: now}}}}
+		in.Open.recordMode(Active)
+		for _, id := range []string{"1", "2", "3", "4"} {
+			server := &fitness.ServerFacts{Datastore: true, Running: id != "3", Fenced: id == "3"}
+			in.View.Members = append(in.View.Members, Member{ID: id, Name: "h" + id, Host: "h" + id, Responding: id != "3"})
+			in.View.Hosts = append(in.View.Hosts, Host{Name: "h" + id, Reachable: true, Facts: fitness.Facts{Server: server}})
+		}
+		c.change(&in)
+
+		s := StandingOf(in)
+		next, why := s.Next.Plain(), s.Silent[len(s.Silent)-1].Error
+		if !strings.Contains(next, c.want) || strings.Contains(next, "h3 answers") || !strings.Contains(why, "fenced") {
+			t.Errorf("%s: %q → %s; want %q", name, why, next, c.want)
+		}
+	}
+}
