@@ -22,12 +22,17 @@ const (
 	strandedInterval = time.Minute
 	// strandedRetry is the number of checks between two restarts.
 	strandedRetry = 15
+	// After a boot the checks come every bootInterval, until K3s's agent knows a server that answers, but for bootTime at most.
+	// It has no kubelet until then, so its restart costs nothing.
+	bootInterval = 5 * time.Second
+	bootTime     = 10 * time.Minute
 )
 
 // k3sAgent is the agent of K3s on this host.
 type k3sAgent interface {
-	// findMissedServer returns a server that answers if the agent runs and knows none, or "".
-	findMissedServer(context.Context) string
+	// findMissedServer returns a server that answers if the agent runs and knows none, or "". isSettled is true if the agent
+	// knows one, or if the host runs K3s's server.
+	findMissedServer(context.Context) (server string, isSettled bool)
 	restart(context.Context) error
 }
 
@@ -47,13 +52,19 @@ func (w *strandedWatcher) Problems(context.Context) ([]fitness.K3sProblem, error
 
 // Run checks the agent until the context ends.
 func (w *strandedWatcher) Run(ctx context.Context) {
-	for checks := 0; poll.Sleep(ctx, strandedInterval); {
-		server := w.agent.findMissedServer(ctx)
+	interval, began := bootInterval, time.Now()
+	for checks := 0; poll.Sleep(ctx, interval); {
+		server, isSettled := w.agent.findMissedServer(ctx)
+		if isSettled || time.Since(began) >= bootTime {
+			interval = strandedInterval
+		}
+
 		switch checks++; {
 		case server == "":
 			checks = 0
 			w.problems.Store(nil)
 		case checks%strandedRetry == 2:
+			interval = strandedInterval
 			w.log.Warn("Suffrage restarts the K3s agent, because it knows no server that answers", "answering", server)
 			if err := w.agent.restart(ctx); err != nil {
 				w.log.Error("the K3s agent did not restart", "err", err)
@@ -69,12 +80,12 @@ func (w *strandedWatcher) Run(ctx context.Context) {
 // localK3sAgent is the k3sAgent of a host with these settings.
 type localK3sAgent struct{ s settings.Settings }
 
-func (a localK3sAgent) findMissedServer(ctx context.Context) string {
+func (a localK3sAgent) findMissedServer(ctx context.Context) (server string, isSettled bool) {
 	ctx, cancel := context.WithTimeout(ctx, additionsTimeout)
 	defer cancel()
 	k3s, err := loadGuest(ctx, a.s) // the additionsKeeper logs the error
-	if err != nil || !k3s.Agent.Running {
-		return ""
+	if err != nil {
+		return "", false
 	}
 	return k3s.FindMissedServer(ctx, guest.Facts{FetchCA: guest.FetchCA, CheckAPI: guest.CheckAPI})
 }

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"go.yaml.in/yaml/v3"
 
@@ -75,54 +76,91 @@ func (k K3s) readBalancedServer(ctx context.Context) (string, error) {
 }
 
 // SeedServerCache gives K3s's agent a server that answers, if its next start would be stranded. That also works with a
-// server on its command line, which no setting overrides. It returns the URL that it has written, or "".
-func (k K3s) SeedServerCache(ctx context.Context, f Facts) (string, error) {
+// server on its command line, which no setting overrides. It returns the URLs that it has added.
+//
+// After a power cut no server answers yet, and a host that a swap has fenced has never learnt any. So that host gets all
+// the other voters then. K3s tries one after the other, until a connection succeeds.
+func (k K3s) SeedServerCache(ctx context.Context, f Facts) ([]string, error) {
 	server, err := k.readBalancedServer(ctx)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	u, err := url.Parse(server)
 	if err != nil || u.Scheme != "https" { // K3s reports a wrong one
-		return "", nil
+		return nil, nil
 	}
 	cache := k.readServerCache()
 	if server = "https://" + net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "443")); cache.ServerURL != server {
 		cache = serverCache{ServerURL: server}
 	}
-	found := k.findUnknownServer(ctx, cache, f)
-	if found == "" {
-		return "", nil
+
+	var added []string
+	switch s := k.searchServers(ctx, cache, f); {
+	case s.found != "":
+		added, cache.ServerAddresses = []string{s.found}, nil // K3s learns the others from that one
+	case len(s.silentVoters) > 0 && k.Role() == additions.Undecided: // a standby's record of the voters may be old
+		added = s.silentVoters
+	default:
+		return nil, nil
 	}
-	cache.ServerAddresses = []string{strings.TrimPrefix(found, "https://")} // K3s learns the others from that one
+	for _, server := range added {
+		cache.ServerAddresses = append(cache.ServerAddresses, strings.TrimPrefix(server, "https://"))
+	}
 	text, err := json.Marshal(cache)
 	if err := errors.Join(err, os.MkdirAll(filepath.Dir(k.serverCacheFile()), 0o700)); err != nil {
-		return "", err
+		return nil, err
 	}
-	return found, durable.WriteFile(k.serverCacheFile(), text, 0o644)
+	return added, durable.WriteFile(k.serverCacheFile(), text, 0o644)
 }
 
-// FindMissedServer returns the URL of a server that answers if the running agent of K3s is stranded, or "".
-func (k K3s) FindMissedServer(ctx context.Context, f Facts) string {
+// FindMissedServer returns the URL of a server that answers if the running agent of K3s is stranded, or "". isSettled is
+// false while that agent has yet to start, or knows no server that answers.
+func (k K3s) FindMissedServer(ctx context.Context, f Facts) (missed string, isSettled bool) {
+	if k.isServer() { // a fenced host runs the agent after a boot, even if it still votes
+		return "", true
+	}
 	cache := k.readServerCache()
-	if cache.ServerURL == "" || k.Role() != additions.Agent {
-		return ""
+	if cache.ServerURL == "" || !k.Agent.Running {
+		return "", false
 	}
-	server, _ := k.readBalancedServer(ctx)                              // its start logs the error
-	if server == "" || k.checkCluster(ctx, f, cache.urls()[0]) == nil { // the usual case costs one request
-		return ""
+	server, _ := k.readBalancedServer(ctx) // its start logs the error
+	hasLearnt := len(cache.ServerAddresses) > 0
+	if server == "" || hasLearnt && k.checkCluster(ctx, f, cache.urls()[0]) == nil { // the usual case costs one request
+		return "", true
 	}
-	return k.findUnknownServer(ctx, cache, f)
+	s := k.searchServers(ctx, cache, f)
+	return s.found, s.knowsServer
 }
 
-// findUnknownServer looks for a server of the agent's own cluster, unless one in the cache answers.
-func (k K3s) findUnknownServer(ctx context.Context, cache serverCache, f Facts) string {
+// serverSearch is the result of a search for a server of the agent's own cluster.
+type serverSearch struct {
+	// knowsServer says that one in the cache answers. Otherwise found is another one that does, or "".
+	knowsServer bool
+	found       string
+	// silentVoters are the last known voters that the cache lacks, if no server answers. None is seen to run another cluster.
+	silentVoters []string
+}
+
+// searchServers counts only a server with an API server, because a removed one still offers its CA.
+func (k K3s) searchServers(ctx context.Context, cache serverCache, f Facts) (s serverSearch) {
+	var foreign sync.Map
+	serves := func(checkCA func(context.Context, Facts, string) error) func(context.Context, string) error {
+		return func(ctx context.Context, server string) error {
+			if err := checkCA(ctx, f, server); err != nil {
+				foreign.Store(server, errors.Is(err, errOtherCluster))
+				return err
+			}
+			return f.CheckAPI(ctx, server)
+		}
+	}
+
 	known := cache.urls()
-	if findFirst(ctx, known, func(ctx context.Context, server string) error { return k.checkCluster(ctx, f, server) }) != "" {
-		return ""
+	if s.knowsServer = findFirst(ctx, known, serves(k.checkCluster)) != ""; s.knowsServer {
+		return s
 	}
 	in, err := k.Server.ReadAdditions(k.Paths.ConfigDir)
 	if err != nil { // Update reports that
-		return ""
+		return s
 	}
 	fleet := additions.Fleet{Port: k.findPort(in)}
 	others := k.listOthers(in.Record.Voters)
@@ -132,12 +170,15 @@ func (k K3s) findUnknownServer(ctx context.Context, cache serverCache, f Facts) 
 		fleet.Port = u.Port()
 	}
 	unknown := slices.DeleteFunc(listURLs(fleet, others), func(server string) bool { return slices.Contains(known, server) })
-	return findFirst(ctx, unknown, func(ctx context.Context, server string) error {
-		if err := k.checkFoundServer(ctx, f, server); err != nil {
-			return err
-		}
-		return f.CheckAPI(ctx, server)
+	if s.found = findFirst(ctx, unknown, serves(k.checkFoundServer)); s.found != "" {
+		return s
+	}
+
+	s.silentVoters = slices.DeleteFunc(listURLs(fleet, in.Record.Voters), func(server string) bool {
+		isForeign, _ := foreign.Load(server)
+		return isForeign == true || slices.Contains(known, server)
 	})
+	return s
 }
 
 var errOtherCluster = errors.New("serves another cluster")

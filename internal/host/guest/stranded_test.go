@@ -35,6 +35,8 @@ func TestNoAgentIsStranded(t *testing.T) {
 		{name: "a dead load balancer", flag: "https://10.0.0.99", answering: h3, want: h3 + " https://10.0.0.99:443"},
 		{name: "another port", flag: "https://10.0.0.1:7443", answering: "https://10.0.0.3:7443",
 			want: "https://10.0.0.3:7443 https://10.0.0.1:7443"},
+		{name: "its server was removed, and still offers its CA", flag: h1, cache: `{"ServerURL": "` + h1 + `"}`, answering: h1 + " " + h3,
+			etcdOnly: h1, missed: h3, want: h3 + " " + h1},
 
 		{name: "its own server answers", flag: h2, answering: h2 + " " + h3},
 		{name: "a cached one answers", flag: h1, cache: cache(h1, "10.0.0.2:6443"), answering: h2 + " " + h3, want: h2 + " " + h1},
@@ -48,6 +50,7 @@ func TestNoAgentIsStranded(t *testing.T) {
 			r := newRig(t)
 			r.Agent = r.Server
 			r.Agent.Name, r.Agent.Program, r.Agent.EnvironmentFiles = "k3s-agent.service", []string{"k3s", "agent"}, []string{variables}
+			r.Agent.Running = true
 			if r.Twin = r.Server.Name; tt.flag != "" {
 				r.Agent.Program = append(r.Agent.Program, "--server", tt.flag)
 			}
@@ -73,7 +76,7 @@ func TestNoAgentIsStranded(t *testing.T) {
 				}
 				return nil
 			}
-			if got := r.FindMissedServer(t.Context(), f); got != tt.missed {
+			if got, _ := r.FindMissedServer(t.Context(), f); got != tt.missed {
 				t.Errorf("the running agent misses %q, want %q", got, tt.missed)
 			}
 			r.update()
@@ -82,17 +85,54 @@ func TestNoAgentIsStranded(t *testing.T) {
 			if got := strings.Join(r.readServerCache().urls(), " "); got != tt.want {
 				t.Errorf("the cache has %q, want %q", got, tt.want)
 			}
-			if got := r.FindMissedServer(t.Context(), f); got != "" {
+			if got, _ := r.FindMissedServer(t.Context(), f); got != "" {
 				t.Errorf("after its restart it still misses %s", got)
 			}
 		})
 	}
 }
 
+// A swap has fenced h4, and the power fails before its removal. Its server h1 lost its vote long ago.
+func TestFencedVoterFindsAServerAfterAPowerCut(t *testing.T) {
+	for _, tt := range []struct {
+		name               string
+		answering, foreign []string
+		want               string
+	}{
+		{"the others are up", []string{h3}, nil, h3 + " " + h1},
+		{"they boot too", nil, nil, h2 + " " + h3 + " " + h1},
+		{"one runs another cluster", []string{h2}, []string{h2}, h3 + " " + h1},
+	} {
+		r := newRig(t)
+		r.Agent = r.Server
+		r.Agent.Name, r.Agent.Program, r.Agent.EnvironmentFiles = "k3s-agent.service", []string{"k3s", "agent", "--server", h1}, nil
+		r.update()
+		r.put(r.Data+"/fence.json", `{"operation": "op"}`)
+		r.Agent.Running = true
+		f := func() Facts {
+			f := r.facts()
+			f.CheckAPI = func(context.Context, string) error { return nil }
+			return f
+		}
+
+		r.put(cacheFile, `{"ServerURL": "`+h1+`"}`)
+		if got, isSettled := r.FindMissedServer(t.Context(), f()); got != h2 && got != h3 || isSettled {
+			t.Errorf("%s: an agent that knows only h1 misses %q", tt.name, got)
+		}
+
+		r.answering, r.foreign = tt.answering, tt.foreign
+		_, err := r.SeedServerCache(t.Context(), f())
+		r.must(err)
+		if got := strings.Join(r.readServerCache().urls(), " "); got != tt.want {
+			t.Errorf("%s: the cache has %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestServerIsNeverStranded(t *testing.T) {
 	r := newRig(t)
 	r.put(cacheFile, `{"ServerURL": "`+h1+`"}`)
-	if got := r.FindMissedServer(t.Context(), r.facts()); got != "" {
+	if got, _ := r.FindMissedServer(t.Context(), r.facts()); got != "" {
 		t.Errorf("a voter misses %s", got)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"suffrage/fitness"
@@ -45,11 +46,11 @@ func UpdateAdditions(ctx context.Context, h standby.Host, log io.Writer) {
 func SeedServerCache(ctx context.Context, k guest.K3s, log io.Writer) {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
-	server, err := k.SeedServerCache(ctx, guest.Facts{FetchCA: guest.FetchCA, CheckAPI: guest.CheckAPI})
+	servers, err := k.SeedServerCache(ctx, guest.Facts{FetchCA: guest.FetchCA, CheckAPI: guest.CheckAPI})
 	if err != nil {
 		fmt.Fprintf(log, "warning: the K3s agent on %s starts with the servers that it knows: %v\n", k.Name, err)
-	} else if server != "" {
-		fmt.Fprintf(log, "the K3s agent on %s knows no server that answers, so it also tries %s\n", k.Name, server)
+	} else if len(servers) > 0 {
+		fmt.Fprintf(log, "the K3s agent on %s knows no server that answers, so it also tries %s\n", k.Name, strings.Join(servers, ", "))
 	}
 }
 
