@@ -14,8 +14,8 @@ import (
 // HostProblem is something that the owner has to repair in a host's K3s. It moves no vote, and delays nothing.
 type HostProblem struct {
 	Host string `json:"host"`
-	// Code is "node-missing", "member-missing", "carried-differs", "settings-differ", "settings-pending", or a code from the
-	// report of the host's agent.
+	// Code is "node-missing", "member-missing", "carried-differs", "settings-differ", "settings-pending", "voter-returned", or
+	// a code from the report of the host's agent.
 	Code string `json:"code"`
 	// Degrades: K3s does not work there, or its next start would fail. The fleet is then not healthy.
 	Degrades bool `json:"degrades,omitempty"`
@@ -33,6 +33,8 @@ const (
 	carriedDiffers  = "carried-differs"
 	settingsDiffer  = "settings-differ"
 	settingsPending = "settings-pending"
+	// VoterReturned: a K3s server has joined by itself, and is one voter too many.
+	VoterReturned = "voter-returned"
 )
 
 // registerTime is how long after K3s's start its Node may still be missing.
@@ -81,6 +83,9 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 				a.rejoinAdvice(h))
 		}
 		all = append(all, findSettingsProblems(h, voters)...)
+	}
+	if a.in.View.WhyUnusable() == "" {
+		all = append(all, a.in.findReturnedProblems()...)
 	}
 	return all
 }

@@ -498,6 +498,19 @@ func (f *fleet) apply(line string) error {
 		f.in.Operations = append(f.in.Operations,
 			Operation{ID: "op-dead", Ended: ago("10m"), Out: arg(1), Dead: true, OutMember: "m-old", Outcome: Completed,
 				ClusterID: v.ClusterID, MembersBefore: []string{"m-h1", "m-h2", "m-old"}})
+	case "rejoined": // rejoined HOST listed|unlisted|unknown: its K3s has joined by itself, after Suffrage removed it unless it is unknown
+		m := f.addMember(arg(1))
+		m.Name += "-0a1b2c3d"
+		if arg(2) != "unknown" {
+			f.in.Operations = append(f.in.Operations, Operation{ID: "op-dead", Ended: ago("48h"), Out: arg(1), Dead: true,
+				OutMember: "m-old", Outcome: Completed, ClusterID: v.ClusterID, MembersAfter: []string{"m-h1", "m-h2"}})
+		}
+		if arg(2) != "listed" {
+			m.Host = ""
+		}
+	case "stopped": // stopped MEMBER: it does not answer
+		m := v.member(arg(1))
+		m.Responding, m.Error, m.Since = false, "connection refused", f.in.Now
 	case "dropped": // dropped HOST...: K3s or the owner has removed their members after an operation, and their servers are stopped
 		f.in.Operations = append(f.in.Operations, Operation{ID: "op-earlier", Ended: ago("48h"), Out: "h0", OutMember: "m-h0",
 			Outcome: Completed, ClusterID: v.ClusterID, MembersBefore: v.memberIDs(), MembersAfter: v.memberIDs()})

@@ -134,6 +134,9 @@ func guardCount(in Inputs) []Refusal {
 		if isValidTarget(n) && n < p.Maximum { // as with five servers that K3s had before Suffrage came
 			target = advice.Textf("%s; or to keep %s: %s", target, formatVoters(n), advice.Run("suffrage target %d", n))
 		}
+		if m := in.findUnlistedReturnedVoter(); m != nil { // a lower target could take only a listed host's vote
+			target = in.ReturnedVoterAdvice(*m)
+		}
 		refuse(ExtraVoter, p.Target, target, "the cluster has %s, but the target is %d", formatVoters(n), p.Target)
 	case n < p.Target:
 		if hosts := len(in.View.Hosts); hosts < p.Target && isValidTarget(n) { // as after a restore onto fewer hosts

@@ -25,6 +25,8 @@ func guardHosts(in Inputs) []Refusal {
 		_, known := in.View.HostNamed(m.Host)
 		first, twice := on[m.Host]
 		switch {
+		case m.Host == "" && in.findReturnedVoter(m.Label()) != nil:
+			unmapped(m, m.Label()+" is one voter too many, and no host in the host list has its address", in.ReturnedVoterAdvice(m))
 		case m.Host == "":
 			unmapped(m, "no host in the host list has "+m.Label()+"'s peer address "+strings.Join(m.PeerURLs, ", "),
 				advice.Textf("if its host has a new address, run there: %s; if it never joined: %s (docs/reference/refusals.md#member-unmapped)",

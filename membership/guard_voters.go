@@ -39,6 +39,9 @@ func guardVoters(in Inputs) []Refusal {
 				r.SetNext(in.fencedVoterAdvice(m.Host))
 			}
 			out = append(out, r)
+		case !m.Responding && m.Host == "" && in.findReturnedVoter(m.Label()) != nil:
+			out = append(out, owner(VoterDown, m.Label(), m.Label()+"'s etcd does not answer: "+m.Error,
+				in.ReturnedVoterAdvice(m)).about(etcdProgram))
 		case !m.Responding:
 			otherwise := in.goneVoterAdvice(m.Label())
 			if len(respondingVoters(in.View)) < Quorum(len(in.View.Voters())) { // its removal would be refused

@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -142,6 +143,17 @@ func (m Member) Started() bool { return m.Name != "" || len(m.ClientURLs) > 0 }
 
 // Label is how the member is called in texts: its host, else its name, else its ID.
 func (m Member) Label() string { return cmp.Or(m.Host, m.Name, m.ID) }
+
+// embeddedMember is how K3s and RKE2 name a member: after its Node, with a random suffix.
+var embeddedMember = regexp.MustCompile(`^(.+)-[0-9a-f]{8}$`)
+
+// NodeOfMember returns the Node after which K3s or RKE2 has named a member of its etcd. It returns any other name as it is.
+func NodeOfMember(name string) string {
+	if m := embeddedMember.FindStringSubmatch(name); m != nil {
+		return m[1]
+	}
+	return name
+}
 
 // Alarm is an alarm of etcd. For CORRUPT it may name the wrong member, so nothing is decided
 // by the name.

@@ -16,7 +16,7 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 	w := wantedChange{kind: RemoveDead, refusals: a.checkRequestAge(q)}
 	x, presentID := a.in.View.member(q.Member), ""
 	for _, m := range a.in.View.Members {
-		if m.Host == q.Dead {
+		if a.in.HostToRemove(m) == q.Dead {
 			presentID = m.ID
 		}
 	}
@@ -30,13 +30,15 @@ func (a *assessment) planRemoveDead(q Request) wantedChange {
 	case x == nil:
 		return reject(MembershipChanged, fmt.Sprintf("you confirmed member %s, but %s's member is %s now", q.Member, q.Dead, presentID),
 			advice.Textf("check it, then ask again: %s", q.CommandLine()))
-	case x.Host != q.Dead:
+	case a.in.HostToRemove(*x) != q.Dead:
 		return reject(MembershipChanged, fmt.Sprintf("member %s is on %s, not on %s", x.ID, x.Label(), q.Dead), whoVotes)
 	case x.Learner:
 		return reject(LearnerPresent, q.Dead+" is a learner and has no vote", removeMemberAdvice(x.ID))
 	case !x.Started():
 		return reject(UnstartedMember, q.Dead+"'s etcd has never started, so there is nothing to fence",
 			removeMemberAdvice(x.ID))
+	case x.Responding && x.Host == "":
+		return reject(NotDead, q.Dead+" is not dead: its etcd answers", a.in.ReturnedVoterAdvice(*x))
 	case x.Responding:
 		return reject(NotDead, q.Dead+" is not dead: its etcd answers", advice.Textf("keep it as a voter%s", a.in.offerSwap(q.Dead, "IN")))
 	}
@@ -72,8 +74,8 @@ func deadLeaderRefusal(x Member) Refusal {
 }
 
 // planReturnedCleanUp plans the clean-up of a host whose member Suffrage removed while it was away. K3s continues
-// there without etcd, and its next start would make it a member again. Suffrage's own etcd finds
-// out that it was removed, and ends.
+// there without etcd. Suffrage's agent there retires it too, but only once K3s has noticed the removal. Suffrage's own
+// etcd finds out that it was removed, and ends.
 //
 // The plan is the end of a removal: it is a RemoveDead without a member.
 func (a *assessment) planReturnedCleanUp() *Plan {
@@ -87,8 +89,7 @@ func (a *assessment) planReturnedCleanUp() *Plan {
 
 		s := a.hosts[name].server()
 		return &Plan{Out: name, Dead: true, Figures: figuresOf(nil), Ranked: []string{},
-			Why: fmt.Sprintf("%s came back after its member %s was removed, and its K3s would join again at its next start",
-				name, s.Member),
+			Why: fmt.Sprintf("%s came back after its member %s was removed, and is still a K3s server", name, s.Member),
 			Steps: []Step{
 				{1, "lease", takeLease},
 				{2, "clean-up",
@@ -112,45 +113,14 @@ func (a *assessment) owesCleanUp(h *Host) bool {
 		return false
 	}
 
-	return slices.ContainsFunc(a.in.Operations, func(o Operation) bool {
-		if o.ClusterID != a.in.View.ClusterID {
-			return false
-		}
-
-		// An interrupted operation has left its fence. Without the clean-up, the host would run K3s in neither role.
-		if s.Barred() && slices.Contains(o.MembersBefore, s.Member) {
-			return true
-		}
-
-		return o.hasRemoved(s.Member) && !a.gotNewMemberAfter(h.Name, o)
-	})
-}
-
-// hasRemoved reports whether an ended operation has removed this member. It reads only what every release records.
-func (o Operation) hasRemoved(id string) bool {
-	if o.OutMember != id {
-		return false
+	// An interrupted operation has left its fence. Without the clean-up, the host would run K3s in neither role.
+	hasLeftFence := func(o Operation) bool {
+		return o.ClusterID == a.in.View.ClusterID && slices.Contains(o.MembersBefore, s.Member)
 	}
-	if o.Outcome == Completed {
+	if s.Barred() && slices.ContainsFunc(a.in.Operations, hasLeftFence) {
 		return true
 	}
-
-	// An operation withdraws its request before it ends. So a later removal is somebody else's.
-	if slices.Contains(o.MembersAfter, id) {
-		return false
-	}
-
-	// An undo clears Asked. If the request takes effect anyway, the operation begins its clean-up.
-	return !o.Asked.IsZero() || !o.stepBegan("clean-up").IsZero()
-}
-
-// gotNewMemberAfter reports whether an operation has given the host a vote after a removal. That removal is then
-// finished, even if the host has the removed ID again: K3s's restore derives the ID from the host's address.
-func (a *assessment) gotNewMemberAfter(host string, removal Operation) bool {
-	return slices.ContainsFunc(a.in.Operations, func(o Operation) bool {
-		gotNewMember := o.In == host && o.Outcome == Completed && o.InMember != removal.OutMember
-		return gotNewMember && o.Ended.After(removal.Ended)
-	})
+	return FindRemoval(a.in.Operations, a.in.View.ClusterID, s.Member) != nil
 }
 
 // isCleanUpOnly reports whether the operation only cleans up a host whose member is already removed.

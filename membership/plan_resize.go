@@ -208,6 +208,10 @@ func (a *assessment) planShrink() (*Plan, []Refusal) {
 			advice.Textf("ask again: %s", q.CommandLine()))}
 	}
 	may, kept := a.rankLeavers(q.Keep)
+	holdsReturned := func(r Refusal) bool { return a.in.findReturnedVoter(r.Subject) != nil }
+	if r := lists.Find(kept, holdsReturned); r != nil { // otherwise its replacement would go
+		return nil, []Refusal{*r}
+	}
 	if last := n == 3 && q.Target == 1; len(may) == 0 || last && len(may) == 1 {
 		for i := range kept {
 			if last { // a forgotten request must not take effect when somebody unpins a host
@@ -223,6 +227,8 @@ func (a *assessment) planShrink() (*Plan, []Refusal) {
 		why = "the data of " + out + " differ from the majority's"
 	} else if bad := a.violations(out); goes.verdict.Status == fitness.Unfit && len(bad) > 0 {
 		why = fmt.Sprintf("%s is unfit: %s", out, describeReadings(bad, 3))
+	} else if a.in.findReturnedVoter(out) != nil {
+		why = out + " has joined again by itself after Suffrage had removed it"
 	} else if goes.verdict.Status != fitness.Fit {
 		why = fmt.Sprintf("%s is the least fit voter that may go: %s", out, goes.verdict)
 	}
@@ -238,6 +244,9 @@ func (a *assessment) planShrink() (*Plan, []Refusal) {
 func (a *assessment) newLeaver(v fitness.Verdict) leaver {
 	place := a.vacancyOf(v.Host)
 	bad := map[fitness.Status]int{fitness.Unfit: 3, fitness.StatusUnknown: 2, fitness.Marginal: 1}[v.Status]
+	if a.in.findReturnedVoter(v.Host) != nil {
+		bad = 3
+	}
 	if a.in.View.isDamaged(v.Host) {
 		bad = 4
 	}

@@ -47,6 +47,9 @@ func (in Inputs) bringBackAdvice(s *Standing) advice.Text {
 	if len(s.Silent) == 1 && s.Silent[0].Planned {
 		return advice.From("wait until " + s.Silent[0].Voter + " answers, and stop no other voter meanwhile")
 	}
+	if m := in.findUnlistedReturnedVoter(); m != nil && len(s.Silent) == 1 && s.Silent[0].Voter == m.Label() {
+		return in.ReturnedVoterAdvice(*m)
+	}
 	look := in.lookAtSilentAdvice(s)
 	if !in.Policy.Distro().MovesVotes {
 		return look

@@ -26,7 +26,6 @@ var beyondTheModel = map[Code]string{
 	OlderVersion:      "the owner has to choose another version",
 	ManyClusters:      "the owner has to judge which cluster has the right data",
 	IdentityMismatch:  "the owner has to find out which host is the copy",
-	MemberUnmapped:    "the model has no addresses and no invitations",
 	VoterUnhealthy:    "the owner has to find the cause in etcd's log",
 	OrderFailing:      "the owner has to find the cause in the agent's log",
 	NoRemovalActor:    "the owner has to choose a server, and edit K3s's settings there",
@@ -337,6 +336,7 @@ var commands = map[string]func(f *fleet, args []string, on string){
 	"suffrage cluster cancel-downgrade": func(f *fleet, _ []string, _ string) { f.in.View.Downgrade = "" },
 	"suffrage authority replace":        func(f *fleet, _ []string, _ string) { f.in.ReplacingCA = false },
 	"suffrage lead":                     func(f *fleet, args []string, _ string) { f.apply("leader " + args[0]) },
+	"systemctl disable --now k3s":       func(f *fleet, _ []string, on string) { f.in.View.member("m-" + on).Responding = false },
 	"kubectl uncordon":                  func(f *fleet, args []string, _ string) { f.host(args[0]).Node.Cordoned = false },
 	"kubectl label node":                func(f *fleet, args []string, _ string) { f.host(args[0]).Node.StaleEtcdRole = false },
 	"rm /var/lib/suffrage/fence.json":   func(f *fleet, _ []string, on string) { f.server(on, []string{"unfenced"}) },
@@ -421,7 +421,8 @@ func (f *fleet) carryOut(command string, args []string) error {
 	case "regrade":
 		q.Regrade, q.To = args[0], fitness.Grade(args[1])
 	case "remove-dead":
-		q.Dead, q.Member = args[0], f.member(args[0]).ID
+		q.Dead = args[0]
+		q.Member = lists.Find(f.in.View.Members, func(m Member) bool { return f.in.HostToRemove(m) == q.Dead }).ID
 	case "target":
 		q.Target, _ = strconv.Atoi(args[0])
 		f.in.Policy.Maximum = max(f.in.Policy.Maximum, f.in.Policy.Target+1, 4) // the settings allow no less
@@ -461,7 +462,10 @@ func (f *fleet) complete(p Plan) {
 		m := f.addMember(p.In)
 		m.Leader, m.Version = leader, version
 	}
-	if p.Out != "" {
+	if f.in.View.host(p.Out) == nil { // a K3s server outside the host list, or nobody
+		f.in.View.Members = only(f.in.View.Members, func(m Member) bool { return m.ID != p.OutMember })
+		f.agree()
+	} else {
 		led := f.in.View.Leader() == p.OutMember
 		if f.apply("removed " + p.Out); led {
 			f.apply("leader " + f.in.View.Members[0].Host)

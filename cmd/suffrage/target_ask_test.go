@@ -118,7 +118,8 @@ func TestRemoveDeadShows(t *testing.T) {
 	if _, err := planOn(c, in, &action.Operation{Request: q}); err != nil || !strings.Contains(said.String(), "replaces the open request: 5 voters") {
 		t.Errorf("a number of voters waits for the dead one: %v, %s", err, &said)
 	}
-	view.PrintAfterRemoval(&said, membership.Operation{Out: "h3", MembersAfter: []string{"a", "b"}}, membership.Policy{Target: 3})
+	view.PrintAfterRemoval(&said, membership.Operation{Out: "h3", MembersAfter: []string{"a", "b"}},
+		membership.Inputs{Policy: membership.Policy{Target: 3}, View: membership.View{Hosts: []membership.Host{{Name: "h3"}}}})
 	if !strings.Contains(said.String(), "suffrage target 3") {
 		t.Errorf("what next? %s", &said)
 	}

@@ -109,7 +109,8 @@ the quorum. Suffrage never does this by itself. Afterwards run suffrage target 3
 to give a host the vote.
 
 The host stays in the fleet. If the whole host is gone, run suffrage host replace
-instead, unless you set up the fleet by hand.
+instead, unless you set up the fleet by hand. For a K3s server that is not in the
+host list, HOST is the name of its Node.
 
 The dead member must not answer. A majority of the voters must answer and have a
 leader. The mode must be active, unless you add --any-mode.
@@ -133,7 +134,13 @@ confirmed.`,
 			}
 			q := membership.Request{Dead: strings.ToLower(args[0]), By: actor.By, At: time.Now().UTC(), Reason: actor.Reason}
 			q.Permitted = wantsAnyMode(c)
-			return runRequest(c, args, q)
+			return useFleet(c, func(f *fleet.Client) error {
+				// Only the member list knows a K3s server outside the host list.
+				if err := f.CheckHosts(args); err != nil && !f.Settings.Distro().JoinsItself {
+					return err
+				}
+				return performOperation(c, f, &action.Operation{Request: q})
+			})
 		},
 	}
 	requestFlags(c)

@@ -1,6 +1,7 @@
 package action
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ func (a *Operation) Prepare(ctx context.Context, f *fleet.Client, read StateFunc
 	in, q := state.Inputs, &a.Request
 	q.At = in.Now // the request must not expire while the operator reads the plan
 	if q.Dead != "" {
-		if err := findDeadMember(in.View, q); err != nil {
+		if err := findDeadMember(f, in, q); err != nil {
 			return p, nil, err
 		}
 	}
@@ -63,9 +64,6 @@ func (a *Operation) Prepare(ctx context.Context, f *fleet.Client, read StateFunc
 	switch {
 	case q.Dead != "":
 		view.PrintDeadVoter(&w, in, *q)
-		if f.Settings.Distro().JoinsItself {
-			fmt.Fprintf(&w, "If %s comes back, its K3s may join again. Keep the host off. In mode active Suffrage fences it and stops K3s there once its agent answers (docs/7-background/k3s.md).\n", q.Dead)
-		}
 		p.Phrase = fmt.Sprintf("remove %s %s", q.Dead, q.Member)
 	case q.Regrade != "":
 		p.Question = fmt.Sprintf("K3s on %s will restart as %s. The other voters must manage without it meanwhile.", q.Regrade, q.To)
@@ -89,13 +87,14 @@ func (a *Operation) storeRequest(ctx context.Context, f *fleet.Client, before me
 func (a *Operation) NextSteps(op membership.Operation) string {
 	var w strings.Builder
 	if a.Request.Dead != "" {
-		view.PrintAfterRemoval(&w, op, a.before.Policy)
+		view.PrintAfterRemoval(&w, op, a.before)
 	}
 	return w.String()
 }
 
 // findDeadMember fills in the member of the dead host. If the request names a member, it accepts no other.
-func findDeadMember(v membership.View, q *membership.Request) error {
+func findDeadMember(f *fleet.Client, in membership.Inputs, q *membership.Request) error {
+	v := in.View
 	if v.Error != "" {
 		why := v.Error
 		if v.QuorumState() != membership.QuorumServing {
@@ -103,9 +102,10 @@ func findDeadMember(v membership.View, q *membership.Request) error {
 		}
 		return fmt.Errorf("nothing was requested: %s: docs/reference/refusals.md#membership-unknown", why)
 	}
-	i := slices.IndexFunc(v.Members, func(m membership.Member) bool { return m.Host == q.Dead })
+	i := slices.IndexFunc(v.Members, func(m membership.Member) bool { return in.HostToRemove(m) == q.Dead })
 	if i < 0 {
-		return fmt.Errorf("nothing was requested: no member of %s is listed, so there is none to remove", q.Dead)
+		return cmp.Or(f.CheckHosts([]string{q.Dead}),
+			fmt.Errorf("nothing was requested: no member of %s is listed, so there is none to remove", q.Dead))
 	}
 	if q.Member != "" && q.Member != v.Members[i].ID {
 		return ErrPlanChanged

@@ -94,6 +94,9 @@ func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read ac
 	}
 	a.permitted = in.Policy.Mode != membership.Active
 	h, listed := in.View.HostNamed(a.Host)
+	if err := a.checkNotReturned(in); err != nil {
+		return p, err
+	}
 	m, hasMember := memberOf(in.View, a.Host)
 	lacksVoter := wantedVoters(in, a.Host) > len(in.View.Voters())
 	// An earlier run has begun if the host is exposed or revoked, or if it is off the list and work is left.
@@ -150,11 +153,19 @@ func (a *replacer) planReplacement(ctx context.Context, f *fleet.Client, read ac
 	if (hasMember || lacksVoter) && a.permitted {
 		p.Report += fmt.Sprintf("The mode stays %s. The controller makes only these changes.\n", in.Policy.Mode)
 	}
-	if s.Distro().JoinsItself && hasMember {
-		p.Report += fmt.Sprintf("Never start the old %s again: its K3s has the cluster's token, and would join.\n", a.Host)
-	}
 	p.Phrase = "replace " + a.Host
 	return p, nil
+}
+
+// checkNotReturned refuses a K3s server that is off the host list, but is one voter too many. Only its member is left to remove.
+func (a *replacer) checkNotReturned(in membership.Inputs) error {
+	for _, m := range in.View.Voters() {
+		if m.Host == "" && in.HostToRemove(m) == a.Host && len(in.View.Voters()) > in.Policy.Target {
+			return advice.Errorf("nothing was changed: %s is not in the host list, but its K3s votes\n  → %s",
+				a.Host, nextstep.Fit(in, in.ReturnedVoterAdvice(m)))
+		}
+	}
+	return nil
 }
 
 // refuseAnsweringHost names the right command for a host that is not dead.
@@ -200,14 +211,16 @@ func (a *replacer) isRemovalUnderWay(in membership.Inputs) bool {
 }
 
 // wantedVoters is the number of voters before the host's member was removed as dead. It is 0 if that was not
-// done, if the fleet has had that number again since, or if the owner has asked for another one.
+// done, if the fleet has had that number again since, if the owner has asked for another one, or if that member was one
+// too many.
 func wantedVoters(in membership.Inputs, host string) int {
 	most := 0
 	for _, op := range in.Operations { // the newest first
 		if op.Change() == membership.RemoveDead && op.Out == host && op.Outcome == membership.Completed {
 			want := (len(op.MembersAfter) + 1) | 1 // with the dead member, rounded up to an odd number
 			otherTarget := in.Request != nil && in.Request.Target != 0 && in.Request.Target != want
-			if most < want && !otherTarget {
+			wasExtra := len(op.MembersAfter) == in.Policy.Target
+			if most < want && !otherTarget && !wasExtra {
 				return want
 			}
 			return 0

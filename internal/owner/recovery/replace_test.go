@@ -29,6 +29,16 @@ func TestWantedVoters(t *testing.T) {
 	}
 }
 
+// Its removal must not make the fleet grow to five.
+func TestExtraVoterNeedsNoReplacement(t *testing.T) {
+	in := membership.Inputs{Policy: membership.Policy{Target: 3}, Operations: []membership.Operation{
+		{Out: "h1", Dead: true, Outcome: membership.Completed, MembersAfter: make([]string, 3)},
+	}}
+	if got := wantedVoters(in, "h1"); got != 0 {
+		t.Errorf("%d voters are wanted", got)
+	}
+}
+
 func TestFormerMode(t *testing.T) {
 	h1, h2 := &replacer{Host: "h1"}, &replacer{Host: "h2"}
 	for reason, want := range map[string]string{"for host replace h1; afterwards dry-run": "dry-run", h2.modeReasonPrefix() + "lead": "", h1.modeReasonPrefix() + "x": "", "my own": ""} {

@@ -72,6 +72,7 @@ func Explain(f Facts) Explanation {
 	outage := e.tellOutage()
 	e.tellFullDisks()
 	e.tellK3sProblems()
+	e.takeRefusalsOfReturnedVoters(&outage)
 	e.tellMaintenance()
 	e.tellSilentAgents()
 	e.tellPause()
@@ -161,13 +162,13 @@ func (i *Item) addCodes(refusals []membership.Refusal) {
 }
 
 // problemsWithOwnStep are the problems of K3s that are never grouped, because each host has a command of its own.
-var problemsWithOwnStep = []string{distro.K3sOff, distro.K3sReset, distro.MarkerMissing}
+var problemsWithOwnStep = []string{distro.K3sOff, distro.K3sReset, distro.MarkerMissing, membership.VoterReturned}
 
 func (e *explainer) tellK3sProblems() {
 	for _, shared := range shareK3sProblems(e.problems) {
 		p := shared.First
 		item := Item{Severity: Warning, Hosts: shared.hosts}
-		if p.Degrades && slices.ContainsFunc(shared.hosts, e.isVoter) { // one restart would cost a vote
+		if p.Degrades && p.Code != membership.VoterReturned && slices.ContainsFunc(shared.hosts, e.isVoter) { // one restart would cost a vote
 			item.Severity = Danger
 		}
 		if p.DiscardsData() && shared.Others != "" { // each has commands of its own, and etcd takes one new member at a time

@@ -1,14 +1,6 @@
 package distro
 
-import "regexp"
+import "suffrage/membership"
 
-// embeddedMember is how K3s and RKE2 name a member: after its Node, with a random suffix.
-var embeddedMember = regexp.MustCompile(`^(.+)-[0-9a-f]{8}$`)
-
-// NodeOfMember returns the Node after which K3s or RKE2 has named a member of its etcd. It returns any other name as it is.
-func NodeOfMember(name string) string {
-	if m := embeddedMember.FindStringSubmatch(name); m != nil {
-		return m[1]
-	}
-	return name
-}
+// NodeOfMember is membership.NodeOfMember.
+func NodeOfMember(name string) string { return membership.NodeOfMember(name) }

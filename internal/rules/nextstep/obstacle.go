@@ -71,7 +71,7 @@ func findRequestObstacle(in membership.Inputs, verb string, args []string) *obst
 		change, q.Dead = "the removal", args[0]
 		in.View.Members = slices.Clone(in.View.Members)
 		for i, m := range in.View.Members {
-			if m.Host == q.Dead {
+			if in.HostToRemove(m) == q.Dead {
 				q.Member, in.View.Members[i].Responding = m.ID, false
 			}
 		}

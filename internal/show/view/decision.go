@@ -320,7 +320,8 @@ func silentSince(in membership.Inputs, host string) (since time.Time) {
 }
 
 // PrintAfterRemoval writes the next steps after the removal of a dead voter.
-func PrintAfterRemoval(w io.Writer, op membership.Operation, p membership.Policy) {
+func PrintAfterRemoval(w io.Writer, op membership.Operation, in membership.Inputs) {
+	p := in.Policy
 	n, target := len(op.MembersAfter), p.Target
 	if n < target {
 		grow := advice.Run("suffrage target %d", max(target, 3)).String()
@@ -330,8 +331,10 @@ func PrintAfterRemoval(w io.Writer, op membership.Operation, p membership.Policy
 		fmt.Fprintf(w, "\n%d voters of %d are left. To give another host a vote:\n  %s\n", n, target, grow)
 	}
 	back := "If %s comes back, its etcd stops, because it was removed. To let the host vote again, move its datastore aside there (datastore-present)."
-	if p.Distro().JoinsItself {
-		back = "If %s comes back, Suffrage fences it, stops its K3s server and moves the datastore aside, once its agent answers. Then it can get a vote again."
+	if _, isListed := in.View.HostNamed(op.Out); !isListed {
+		back = "Suffrage cannot fence %s, because it is not in the host list. Uninstall K3s there, or it may join again."
+	} else if p.Distro().JoinsItself {
+		back = "If %s comes back, Suffrage makes it a K3s agent, and moves its datastore aside. Then it can get a vote again."
 	}
 	fmt.Fprintf(w, "\n%s\n", Wrap(fmt.Sprintf(back, op.Out), ""))
 }
