@@ -112,7 +112,7 @@ func newStandbyAgentSettingsCmd() *cobra.Command {
 func newStandbyBeforeStartCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:    "before-start",
-		Short:  "Refuse a start with which K3s would found a second cluster",
+		Short:  "Refuse a start with which K3s would found a second cluster, or undo a removal",
 		Hidden: true,
 		Args:   cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -122,6 +122,9 @@ func newStandbyBeforeStartCmd() *cobra.Command {
 			}
 			if h.K3s == nil {
 				return nil
+			}
+			if err := hostcheck.CheckMayJoin(c.Context(), h); err != nil {
+				return err
 			}
 			hostcheck.UpdateAdditions(c.Context(), h, c.ErrOrStderr())
 			ctx, cancel := rtt.WithTimeout(c.Context(), 20*time.Second, 2*(rtt.Connect+rtt.Quorum))

@@ -90,6 +90,8 @@ func newK3sServer(ctx context.Context, s settings.Settings, log *slog.Logger) (a
 		return nil, config.Invalid(err)
 	}
 	k := &host.K3s{Home: k3sconfig.Home{Config: s.K3s.ConfigDir, DataDir: s.K3s.DataDir}, Probe: ready.Client{K3s: s.K3s.DataDir}}
+	k.FindRemoval = func(ctx context.Context) (*membership.Operation, error) { return fleet.FindRemoval(ctx, s) }
+	k.ConfirmListed = func(ctx context.Context) error { return fleet.ConfirmListed(ctx, s) }
 	if self, ok := roster.ByName(s.Host); ok {
 		k.Address = self.Address.String()
 	}

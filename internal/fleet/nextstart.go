@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
+
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/lists"
 	"suffrage/internal/base/localetcd"
@@ -126,33 +128,42 @@ func clientURL(address string) string { return "https://" + net.JoinHostPort(add
 // memberListWait outlasts an election of K3s's etcd, so that one does not pass for a lost quorum.
 const memberListWait = 12 * time.Second
 
-// readMembers fails at once where nothing listens.
-func readMembers(ctx context.Context, cfg etcd.Config, endpoint string) (a nextstart.Answer, err error) {
+var errNothingListens = errors.New("nothing listens there")
+
+// callEtcdAt makes calls to one endpoint alone. It fails at once where nothing listens.
+func callEtcdAt(ctx context.Context, cfg etcd.Config, endpoint string, call func(context.Context, *clientv3.Client) error) error {
 	dialing, stopDialing := rtt.WithTimeout(ctx, time.Duration(cfg.Timeout), rtt.Connect)
 	defer stopDialing()
 	if !AcceptsPeers(dialing, endpoint) {
-		return a, errors.New("nothing listens at " + endpoint)
+		return errNothingListens
 	}
 
 	cfg.Endpoints = []string{endpoint}
 	client, err := cfg.Client()
 	if err != nil {
-		return a, err
+		return err
 	}
-	defer client.Close()
+	defer client.Close() //nolint:errcheck // it has only read
 
 	ctx, cancel := rtt.WithTimeout(ctx, memberListWait, callTrips)
 	defer cancel()
-	list, err := client.MemberList(ctx) // linearizable: a quorum has it
-	if err != nil {
-		return a, err
-	}
+	return call(ctx, client)
+}
 
-	a = nextstart.Answer{Address: additions.HostOf(endpoint), Cluster: strconv.FormatUint(list.Header.ClusterId, 16)}
-	for _, m := range list.Members {
-		a.Members = append(a.Members, strconv.FormatUint(m.ID, 16))
-	}
-	return a, nil
+func readMembers(ctx context.Context, cfg etcd.Config, endpoint string) (a nextstart.Answer, err error) {
+	err = callEtcdAt(ctx, cfg, endpoint, func(ctx context.Context, client *clientv3.Client) error {
+		list, err := client.MemberList(ctx) // linearizable: a quorum has it
+		if err != nil {
+			return err
+		}
+
+		a = nextstart.Answer{Address: additions.HostOf(endpoint), Cluster: strconv.FormatUint(list.Header.ClusterId, 16)}
+		for _, m := range list.Members {
+			a.Members = append(a.Members, strconv.FormatUint(m.ID, 16))
+		}
+		return nil
+	})
+	return a, err
 }
 
 // IsInOperation reports whether an open operation changes this host's role. It is false if that cannot be read.

@@ -71,8 +71,12 @@ func (h *History) Record(ctx context.Context, _ uint64, op membership.Operation)
 			return nil, err
 		}
 		// etcd takes 128 changes in one transaction; what is left goes next time.
-		for i := 0; i < min(len(kept.Kvs)+1-MaxOperations, 100); i++ {
-			ops = append(ops, clientv3.OpDelete(string(kept.Kvs[i].Key)))
+		for i := 0; i < min(len(kept.Kvs)+1-MaxOperations, 50); i++ {
+			drop, err := dropOperation(ctx, h.kv, string(kept.Kvs[i].Key))
+			if err != nil {
+				return nil, err
+			}
+			ops = append(ops, drop...)
 		}
 		return ops, nil
 	})

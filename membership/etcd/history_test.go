@@ -23,6 +23,7 @@ func TestKept(t *testing.T) {
 	r := newRig(t, 1)
 	kv := r.client()
 	t.Run("journal and history", func(t *testing.T) { testHistory(t, r.ctx, kv) })
+	t.Run("removals", func(t *testing.T) { testFindRemoval(t, r.ctx, kv) })
 	t.Run("policy", func(t *testing.T) { testPolicy(t, r.ctx, kv) })
 	t.Run("request", func(t *testing.T) { testRequest(t, r.ctx, kv) })
 	t.Run("target", func(t *testing.T) { testTarget(t, r.ctx, kv) })

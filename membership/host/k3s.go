@@ -18,8 +18,8 @@ import (
 // K3s has what a host needs if its etcd runs within a K3s server (K3s's pkg/etcd).
 //
 // A server without a datastore adds itself as a learner, so an order to start names no member. A removed server
-// moves its datastore aside and joins again at its next start, so only the fence keeps it out. A host that is no
-// server may run K3s's agent.
+// moves its datastore aside and joins again at its next start, so only the fence and the checks before that
+// start keep it out. A host that is no server may run K3s's agent.
 type K3s struct {
 	k3sconfig.Home
 	// Agent is the unit of K3s's agent, or nil. It starts only while the host is fenced:
@@ -34,6 +34,10 @@ type K3s struct {
 	BeforeStepDown func(ctx context.Context, k3s k3sconfig.Settings, term uint64) error
 	// Fetch gets the settings of another server for an operation. It may be nil.
 	Fetch k3sconfig.Fetch
+	// FindRemoval asks a voter for the operation that removes the datastore's member, or has done so. It may be nil.
+	FindRemoval func(context.Context) (*membership.Operation, error)
+	// ConfirmListed returns nil if the fleet still has this host. Only then it becomes a K3s agent without an order. It may be nil.
+	ConfirmListed func(context.Context) error
 }
 
 // at returns K3s's home with the crash points of an order's files.

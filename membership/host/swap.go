@@ -69,47 +69,90 @@ func (s *Server) isStartGuarded(ctx context.Context, maxAge time.Duration) bool 
 	return c.checks && (s.options.K3s == nil || mayHaveWAL(s.options.Datastore))
 }
 
-// FinishSwap completes a stored swap that has ended without this host. If its member was removed, the host retires
-// itself. If the member stays, the host forgets the swap. Without a stored swap it only puts back a
-// missing fence in K3s's data directory.
+// FinishSwap completes a removal that has ended without this host: a stored swap, or with K3s any that has left a
+// tombstone. If its member was removed, the host retires itself. If the member stays, the host forgets the swap.
+// Otherwise it only puts back a missing fence in K3s's data directory.
 func (s *Server) FinishSwap(ctx context.Context) (retired bool, err error) {
-	var swap storedSwap
-	if stored, err := s.files.ReadJSON(swapFile, &swap); err != nil || s.options.Fleet == nil {
+	var stored storedSwap
+	if _, err := s.files.ReadJSON(swapFile, &stored); err != nil || s.options.Fleet == nil {
 		return false, err
-	} else if !stored {
+	}
+	swap, err := s.findEndedRemoval(ctx, stored)
+	if err != nil {
+		return false, err
+	}
+	if swap == nil {
 		return false, s.restoreDataFence(ctx)
 	}
-	if ended, err := s.hasOperationEnded(ctx, swap.Operation); err != nil || !ended {
-		return false, err
-	}
+
 	// Only a list from after the end shows whether the member stays.
 	members, err := s.options.Fleet.Members(ctx)
 	if err != nil {
 		return false, err
 	}
+	_, isListed := members[swap.Member]
+	if k := s.options.K3s; !isListed && k != nil && k.ConfirmListed != nil {
+		if err := k.ConfirmListed(ctx); err != nil {
+			return false, err
+		}
+	}
+
 	if !s.mu.TryLock() {
 		return false, nil // an order comes first
 	}
 	defer s.mu.Unlock()
 	var now storedSwap
-	if _, err := s.files.ReadJSON(swapFile, &now); err != nil || now.Operation != swap.Operation {
+	if _, err := s.files.ReadJSON(swapFile, &now); err != nil || now.Operation != stored.Operation {
 		return false, err
+	}
+	isStored := swap.Operation == stored.Operation
+	if !isStored && !datafence.HasTombstone(s.options.Datastore) { // an order has retired the host meanwhile
+		return false, nil
 	}
 	isSame, err := s.isStillMember(swap.Member)
 	if err != nil {
 		return false, err
 	}
-	if _, listed := members[swap.Member]; listed || !isSame {
+	if isListed || !isSame {
 		return false, s.files.Remove(swapFile)
 	}
+	err = s.retireUnordered(ctx, *swap, members)
+	return err == nil, err
+}
+
+// findEndedRemoval returns the ended operation that was to take this host's vote, or nil. stored may be zero.
+func (s *Server) findEndedRemoval(ctx context.Context, stored storedSwap) (*storedSwap, error) {
+	if k := s.options.K3s; k != nil && k.FindRemoval != nil && datafence.HasTombstone(s.options.Datastore) {
+		switch op, err := k.FindRemoval(ctx); {
+		case err != nil && stored.Operation == "":
+			return nil, err
+		case op != nil && !op.Open():
+			return &storedSwap{op.ID, op.OutMember, time.Now().UTC()}, nil
+		}
+	}
+
+	if stored.Operation == "" {
+		return nil, nil
+	}
+	if ended, err := s.hasOperationEnded(ctx, stored.Operation); err != nil || !ended {
+		return nil, err
+	}
+	return &stored, nil
+}
+
+// retireUnordered retires the host after a removal. It stores that first, because the tombstone moves with the datastore, and
+// the rest has to go on after a crash.
+func (s *Server) retireUnordered(ctx context.Context, swap storedSwap, members map[string]string) (err error) {
 	o := Order{Verb: membership.Retire, Operation: swap.Operation, Member: swap.Member}
 	if s.options.K3s != nil { // K3s's agent needs a server
 		if o.Peers, err = s.filterListedPeers(Order{Peers: members}); err != nil {
-			return false, err
+			return err
 		}
 	}
-	err = s.retireMember(ctx, o)
-	return err == nil, err
+	if err := s.files.WriteJSON(swapFile, swap); err != nil {
+		return err
+	}
+	return s.retireMember(ctx, o)
 }
 
 // hasOperationEnded reports whether the journal is without this operation. A Lease without a record says nothing: another

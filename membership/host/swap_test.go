@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/base/datafence"
 	"suffrage/internal/k3s/additions"
 	"suffrage/membership"
 )
@@ -87,5 +88,50 @@ func TestRetiredHostCanGetAVoteAgain(t *testing.T) {
 	m, s, _ := withStoredSwap(t)
 	if r := send(t, s, "h1", m.as(order(membership.Retire, 5, "op", "aa"))); r.Outcome != Done || CheckStoredSwap(m.data) != nil {
 		t.Errorf("%+v; %v", r, CheckStoredSwap(m.data))
+	}
+}
+
+// The host was off during its removal, so it has stored nothing.
+func TestRemovedServerRetiresItself(t *testing.T) {
+	ended := &membership.Operation{ID: "op", OutMember: "aa", Outcome: membership.Completed}
+	for _, tt := range []struct {
+		why                           string
+		removal                       *membership.Operation
+		unanswered, unconfirmed       error
+		isIntact, isListed, isRetired bool
+	}{
+		{why: "Suffrage has removed it", removal: ended, isRetired: true},
+		{why: "the owner has removed it"},
+		{why: "the operation is open", removal: &membership.Operation{ID: "op", OutMember: "aa"}},
+		{why: "no voter answers", unanswered: errNoAnswer},
+		{why: "it is out of the fleet", removal: ended, unconfirmed: errNoAnswer},
+		{why: "K3s has not noticed it", removal: ended, isIntact: true},
+		{why: "a restore has given it that ID again", removal: ended, isListed: true},
+	} {
+		m, f := newK3sVoter(t), &testFleet{removed: !tt.isListed} // another program has replaced the Lease
+		s := m.serverIn(f)
+		s.options.K3s.FindRemoval = func(context.Context) (*membership.Operation, error) { return tt.removal, tt.unanswered }
+		s.options.K3s.ConfirmListed = func(context.Context) error { return tt.unconfirmed }
+		if !tt.isIntact {
+			m.leaveTombstone()
+		}
+
+		retired, err := s.FinishSwap(t.Context())
+		facts := factsOf(t, s)
+		if retired != tt.isRetired || facts.AtRest() != tt.isRetired || m.agent.running != tt.isRetired || CheckStoredSwap(m.data) != nil {
+			t.Errorf("%s: retired %t (%v): %+v", tt.why, retired, err, facts)
+		}
+		if has := datafence.HasTombstone(m.datastore); has != (!tt.isIntact && !tt.isRetired) {
+			t.Errorf("%s: it has a tombstone: %t", tt.why, has)
+		}
+	}
+}
+
+func TestHostOutOfTheFleetFinishesNoSwap(t *testing.T) {
+	m, s, f := withStoredSwap(t)
+	f.record.Journal, f.removed = nil, true
+	s.options.K3s.ConfirmListed = func(context.Context) error { return errNoAnswer }
+	if retired, err := s.FinishSwap(t.Context()); retired || err == nil || m.agent.running || CheckStoredSwap(m.data) == nil {
+		t.Errorf("retired %t (%v), and K3s's agent runs: %t", retired, err, m.agent.running)
 	}
 }

@@ -143,7 +143,8 @@ func (e entryPoint) checkFenced() error {
 // inFleet is false until init or join has run. Until then K3s starts as its owner says.
 func inFleet(data string) bool { return durable.Exists(data, "fleet", "hosts.signed") }
 
-// checkJoins keeps a server from starting a second cluster: a new one, or one that a restore has replaced.
+// checkJoins keeps a server from undoing its removal, and from starting a second cluster: a new one, or one that a restore
+// has replaced.
 func (e entryPoint) checkJoins(ctx context.Context) error {
 	if !inFleet(e.Data) {
 		return nil

@@ -23,9 +23,9 @@ const StartDropIn = "suffrage-start.conf"
 // BeforeStart refuses a start with which K3s's server would found a second cluster. While a swap takes
 // this host's vote, it also refuses one with which the server would join again.
 //
-// It moves the datastore of a removed member aside. K3s would do that too, but only after it has
-// tried to validate its token. If that has failed, K3s then starts a new cluster (Register and
-// Start in pkg/etcd).
+// It moves the datastore of a removed member aside, so the caller must know that Suffrage did not remove that member.
+// K3s would move it too, but only after it has tried to validate its token. If that has failed, K3s then starts a new
+// cluster (Register and Start in pkg/etcd).
 func (h Host) BeforeStart(ctx context.Context) error {
 	if d, s := h.findMovedDatastore(ctx); d != nil {
 		return h.checkMovedStart(d, s)

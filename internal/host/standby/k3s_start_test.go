@@ -12,7 +12,7 @@ import (
 )
 
 // The drop-in asks about a new cluster only if the datastore is gone or removed, and always about a replaced
-// one. Only a refusal stops the start.
+// one. Only a refusal stops the start, unless there is a tombstone.
 func TestStartDropIn(t *testing.T) {
 	for _, tt := range []struct {
 		files    []string
@@ -24,6 +24,9 @@ func TestStartDropIn(t *testing.T) {
 		{nil, "test $2 != before-start", false},
 		{[]string{"member/wal/0.wal"}, "test $2 != not-replaced", false},
 		{[]string{"member/wal/0.wal"}, "exit 127", true},
+		{[]string{"member/wal/0.wal", "tombstone"}, "exit 127", false},
+		{[]string{"member/wal/0.wal", "tombstone"}, "exit 2", false}, // it has crashed
+		{[]string{"member/wal/0.wal", "tombstone"}, "exit 0", true},
 		{nil, "exit 0", true},
 		{nil, "exit 2", true}, // an older Suffrage lacks the command
 	} {

@@ -308,8 +308,8 @@ func (a *Agent) refreshServerFacts(ctx context.Context) {
 // swapInterval is the time between two looks at a swap that this host has stored.
 const swapInterval = 10 * time.Second
 
-// finishSwaps retires this host if a swap has removed it while it slept. No controller gives that order, because the
-// swap has ended.
+// finishSwaps retires this host if Suffrage has removed its member while it was away. It does so in every mode, because it
+// only finishes that operation.
 func (s *orderRunner) finishSwaps(ctx context.Context) {
 	for logged := ""; poll.Sleep(ctx, swapInterval); {
 		work, cancel := context.WithTimeout(ctx, orderTimeout)
@@ -321,7 +321,7 @@ func (s *orderRunner) finishSwaps(ctx context.Context) {
 			s.afterOrder(ctx)
 		case err != nil && ctx.Err() == nil && err.Error() != logged:
 			logged = err.Error()
-			s.log.Warn("cannot finish the swap that this host has stored; trying again", "err", err)
+			s.log.Warn("this host may have lost its vote, and is no standby yet; trying again", "err", err)
 		}
 	}
 }

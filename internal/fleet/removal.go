@@ -1,0 +1,143 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/internal/base/advice"
+	"suffrage/internal/base/datafence"
+	"suffrage/internal/base/identity"
+	"suffrage/internal/fleet/settings"
+	"suffrage/internal/k3s/additions"
+	"suffrage/internal/service/agent"
+	"suffrage/membership"
+	"suffrage/membership/etcd"
+)
+
+// A K3s server that was off during its removal has no fence. It starts with its datastore, learns of the removal, and writes
+// a tombstone. At its next start K3s would move that datastore aside and join again (Register in K3s's pkg/etcd).
+
+const deadServersPage = "docs/7-background/k3s.md#dead-servers"
+
+// CheckMayJoin refuses the start of a K3s server without a usable datastore, if it would undo a removal. With a tombstone
+// it also refuses while that is unknown. K3s could not join then either. It changes no datastore.
+func CheckMayJoin(ctx context.Context, s settings.Settings) error {
+	refuse := func(why string, next advice.Text) error {
+		return advice.Errorf("K3s's server on %s stays off, because it would join etcd as a new member: %s\n  → %s", s.Host, why, next)
+	}
+	if isOutOfFleet(ctx, s) {
+		return refuse(s.Host+" was taken out of its fleet", advice.Textf("To clean it up, run: %s\n  → To bring it back, then run %s",
+			advice.Sudo("suffrage leave"), advice.Sudo("suffrage host invite").On("a voter")))
+	}
+	if !datafence.HasTombstone(s.Member.DataDir) {
+		return nil
+	}
+	if err := CheckNotReplaced(ctx, s.Path); err != nil { // it finds nothing once the datastore has moved
+		return err
+	}
+
+	switch op, err := FindRemoval(ctx, s); {
+	case err != nil:
+		return refuse("its member was removed, and no voter has confirmed that Suffrage did not remove it: "+err.Error(),
+			advice.Textf("K3s keeps asking. Bring the voters back, or repair the network. If neither helps, see "+deadServersPage))
+	case op == nil:
+		return nil
+	case op.Open():
+		return refuse("operation "+op.ID+" takes its vote",
+			advice.Textf("That operation makes %s a K3s agent. To follow it, run: %s", s.Host, advice.Sudo("suffrage operations list")))
+	default:
+		return refuse("Suffrage has removed its member in operation "+op.ID,
+			advice.Textf("Suffrage's agent makes %s a K3s agent. If that takes over a minute, run: %s",
+				s.Host, advice.Sudo("journalctl -u suffrage-agent")))
+	}
+}
+
+// FindRemoval returns the operation in which Suffrage has removed the member of K3s's datastore, or is removing it. It
+// returns nil if a voter confirms that there is none. It asks etcd itself with K3s's certificate, so it needs no agent
+// there, and no place on the host list.
+func FindRemoval(ctx context.Context, s settings.Settings) (*membership.Operation, error) {
+	here, err := s.Standing()
+	if err != nil {
+		return nil, err
+	}
+	if here.Member == "" {
+		return nil, fmt.Errorf("the member's ID in %s cannot be read", s.Member.DataDir)
+	}
+	roster, _ := s.HostList().Load() //nolint:errcheck // the datastore names its members too
+
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	endpoints := listEtcdEndpoints(s, roster, nil)
+	answers := make(chan removalAnswer, len(endpoints))
+	for _, endpoint := range endpoints {
+		go func() {
+			a := removalAnswer{endpoint: endpoint}
+			a.err = callEtcdAt(ctx, s.Etcd, endpoint, func(ctx context.Context, client *clientv3.Client) (err error) {
+				a.op, err = etcd.FindRemoval(ctx, client, here.Cluster, here.Member)
+				return err
+			})
+			answers <- a
+		}()
+	}
+
+	var failed []removalAnswer
+	for range endpoints {
+		a := <-answers
+		if a.err == nil {
+			return a.op, nil
+		}
+		failed = append(failed, a)
+	}
+	return nil, explainNoAnswer(failed)
+}
+
+// removalAnswer is what one endpoint of etcd says about a removal.
+type removalAnswer struct {
+	endpoint string
+	op       *membership.Operation
+	err      error
+}
+
+// explainNoAnswer returns the error of an etcd that listens, if there is one. Another cluster says most.
+func explainNoAnswer(failed []removalAnswer) error {
+	why := errors.New("no etcd answers")
+	for _, a := range failed {
+		if errors.Is(a.err, errNothingListens) {
+			continue
+		}
+		why = fmt.Errorf("etcd at %s: %w", additions.HostOf(a.endpoint), Reword(a.err))
+		if errors.As(a.err, new(*etcd.OtherClusterError)) {
+			break
+		}
+	}
+	return why
+}
+
+// isOutOfFleet also asks the other hosts, because a host cannot verify a list that a new CA has signed.
+func isOutOfFleet(ctx context.Context, s settings.Settings) bool {
+	key, err := identity.LoadKey(s.KeyFile())
+	return err == nil && (s.HostList().Listed(s.Host, key) != nil || IsUnlisted(ctx, s))
+}
+
+// ConfirmListed returns nil if the agent of a server takes this host for one of its fleet. This host's own list may be
+// older than its removal.
+func ConfirmListed(ctx context.Context, s settings.Settings) error {
+	if isOutOfFleet(ctx, s) {
+		return advice.Errorf("%w, so its K3s stays off: to clean up, run: %s", identity.ErrRemoved, advice.Sudo("suffrage leave"))
+	}
+	s, key, roster, err := settings.LoadHost(s.Path)
+	if err != nil {
+		return err
+	}
+
+	f := &Client{Settings: s, Roster: func() *identity.Roster { return roster }}
+	f.Agents = agent.NewClient(key, f.Roster)
+	defer f.Agents.Close()
+	for range f.answeringVoters(ctx) {
+		return nil
+	}
+	return errors.New("the agent of no server confirms that this host is still in the fleet")
+}
