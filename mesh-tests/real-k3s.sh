@@ -18,8 +18,10 @@ for test in $(grep -E -- "$tests" <<<"$booted"); do
   SUFFRAGE_DOCKER_ROOT=$(mesh-tests/docker.sh)
   SUFFRAGE_KUBE_APISERVER=$(mesh-tests/kube.sh)/kube-apiserver
   more=()
-  if [ "$test" = TestK3sVPNAuth ]; then # the others have real probes
+  if [ "$test" = TestK3sVPNAuth ]; then # tests without the lab program have real probes
     more=(SUFFRAGE_LAB_BIN="$lab" SUFFRAGE_TAILSCALE="$(mesh-tests/tailscale.sh)")
+  elif [ "$test" = TestPodsRemovedServersReturn ] || [ "$test" = TestPodsPowerCutInASwap ]; then
+    more=(SUFFRAGE_LAB_BIN="$lab")
   fi
   env "${more[@]}" go test -count=1 -timeout 120m -v -run "^$test\$$parts" ./mesh-tests/systemd || status=1
 done

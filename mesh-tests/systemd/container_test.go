@@ -204,3 +204,27 @@ func (f containerFleet) wantRole(after, role string, voters ...string) {
 		return f.checkVoters(voters...)
 	})
 }
+
+// TestContainerServerReturns removes a server in Docker while it is off, in dry-run. It comes back as a K3s agent.
+func TestContainerServerReturns(t *testing.T) {
+	if ranBeside(t) {
+		return
+	}
+	if os.Getenv(k3s.Variable) != "" {
+		t.Skip("SKIPPED: K3s's agent needs containerd; this test has the stand-in")
+	}
+	f := bootContainers(t)
+	f.enter()
+	f.suffrage("mode", "dry-run", "--yes")
+	f.c1.sh("docker compose stop")
+	f.removeDead("c1")
+
+	// Without Suffrage's container only the entry point keeps K3s off.
+	f.c1.sh("docker compose start server")
+	f.await("K3s's server stays off", func() error {
+		_, err := f.c1.try("docker compose logs server | grep 'Suffrage has removed its member' || { docker compose restart server; false; }")
+		return err
+	})
+	f.c1.sh("docker compose up -d")
+	f.wantRole("its return", "agent", "c2", "h1")
+}

@@ -140,6 +140,16 @@ func (m *machine) cutLink() (end func()) {
 // power switches the host on and waits until it has come up.
 func (m *machine) power() {
 	m.t.Helper()
+	m.powerWithoutWait()
+	eventually(m.t, m.name+" is up", func() bool {
+		state, _ := m.try("systemctl", "is-system-running", "--wait") //nolint:errcheck // it fails for a degraded host
+		return strings.HasPrefix(state, "running") || strings.HasPrefix(state, "degraded")
+	})
+}
+
+// powerWithoutWait returns once systemd answers. A K3s that never becomes ready keeps the boot from ending.
+func (m *machine) powerWithoutWait() {
+	m.t.Helper()
 	groups := cgroups()
 	// The shell is only to be in the groups before systemd-nspawn begins.
 	script := `for g in $1; do echo $$ >$g/cgroup.procs || exit 1; done; shift; exec "$@"`
@@ -180,7 +190,7 @@ func (m *machine) power() {
 	}(m.exited)
 	m.must(<-started)
 	m.leader = 0
-	eventually(m.t, m.name+" is up", func() bool {
+	eventually(m.t, "systemd runs on "+m.name, func() bool {
 		if m.down() {
 			m.t.Fatalf("%s did not boot: %s\n%s", m.name, cmd.ProcessState, said)
 		}
@@ -189,11 +199,8 @@ func (m *machine) power() {
 		if m.leader == 0 {
 			return false
 		}
-		if _, err := os.Stat(m.inside("/run/systemd/private")); err != nil {
-			return false
-		}
-		state, _ := m.try("systemctl", "is-system-running", "--wait")
-		return strings.HasPrefix(state, "running") || strings.HasPrefix(state, "degraded")
+		_, err := os.Stat(m.inside("/run/systemd/private"))
+		return err == nil
 	})
 }
 
