@@ -8,8 +8,10 @@ import (
 	"suffrage/fitness"
 )
 
-func TestLevelsOfARelease(t *testing.T) {
-	stored, err := os.ReadFile("../mesh-tests/formats/testdata/stored/e338c087/etcd.json")
+// readStoredSwap returns the swap that a release has stored.
+func readStoredSwap(t *testing.T, release string) (op Operation) {
+	t.Helper()
+	stored, err := os.ReadFile("../mesh-tests/formats/testdata/stored/" + release + "/etcd.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -17,11 +19,22 @@ func TestLevelsOfARelease(t *testing.T) {
 	if err := json.Unmarshal(stored, &keys); err != nil {
 		t.Fatal(err)
 	}
-	var op Operation
 	if err := json.Unmarshal([]byte(keys["/suffrage/operations/20260301t120000-1"]), &op); err != nil {
 		t.Fatal(err)
 	}
+	return op
+}
 
+func TestModeOfASwapOfARelease(t *testing.T) {
+	for release, want := range map[string]bool{"e338c087": false, "b39428a9": true} {
+		if op := readStoredSwap(t, release); op.facts().ranActive != want {
+			t.Errorf("%s: the swap has run in mode active: %t", release, !want)
+		}
+	}
+}
+
+func TestLevelsOfARelease(t *testing.T) {
+	op := readStoredSwap(t, "e338c087")
 	for _, tt := range []struct {
 		role   levelRole
 		signal fitness.Signal

@@ -39,7 +39,9 @@ func installOn(t *testing.T, release, folder, role string) (standby.Host, *stand
 	root, err := filepath.Abs(folder)
 	must(t, err)
 	m := standbytest.NewAt(t, root)
-	must(t, os.Chmod(m.Path(manifest.Dir), 0o700)) // git loses its mode
+	if m.Has(manifest.Dir) { // a host that has left has none
+		must(t, os.Chmod(m.Path(manifest.Dir), 0o700)) // git loses its mode
+	}
 	m.Put("/proc/sys/kernel/hostname", "h4\n")
 	m.Put("/proc/sys/user/max_user_namespaces", "1000\n")
 	m.StageK3s("v1.36.3+k3s1")

@@ -10,7 +10,7 @@ import (
 
 // A renamed step would run again, and could replace a datastore that clients have written to.
 func TestFinishedStepsOfARelease(t *testing.T) {
-	for _, release := range []string{"375f8003", "37b5dc20"} {
+	for _, release := range []string{"375f8003", "37b5dc20", "b39428a9"} {
 		var r restorer
 		journal := procedure.Journal("../../../mesh-tests/formats/testdata/stored/" + release + "/data-procedure")
 		entry, err := journal.Load(unfinished.RestoreName, &r.state)

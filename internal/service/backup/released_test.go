@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"suffrage/internal/rules/retention"
+	"suffrage/snapshots"
 )
 
 func TestStateOfARelease(t *testing.T) {
@@ -40,5 +43,30 @@ func TestReceiptsOfARelease(t *testing.T) {
 		if r.Size != int64(len(held)) || r.SHA256 != fmt.Sprintf("%x", sha256.Sum256(held)) || r.Read.IsZero() {
 			t.Errorf("the receipt %+v does not fit the copy on h2", r)
 		}
+	}
+}
+
+// h1 has sent four bundles to h2 and to a bucket, and has proven the first. The release noted only the time of that proof.
+func TestKindsAndDoubtsOfARelease(t *testing.T) {
+	s, err := loadState("../../../mesh-tests/formats/testdata/stored/b39428a9/data/snapshots")
+	must(t, err)
+
+	var got []retention.Backup
+	for _, r := range s.Copies {
+		b := r.backup()
+		b.Size = 0
+		got = append(got, b)
+	}
+	var want []retention.Backup
+	for _, b := range []retention.Backup{
+		{Kind: retention.Scheduled, Proven: true},
+		{Kind: retention.Extra},
+		{Kind: retention.Scheduled, Doubt: "no-quorum"},
+		{Kind: retention.Scheduled, Doubt: "data-differ"},
+	} {
+		want = append(want, b, b)
+	}
+	if !slices.Equal(got, want) || s.Kind != retention.Scheduled || s.Snapshot.Doubt != snapshots.DataDiffer {
+		t.Errorf("read %+v, and the snapshot %+v", got, s.Snapshot)
 	}
 }

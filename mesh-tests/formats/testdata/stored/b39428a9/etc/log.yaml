@@ -1,0 +1,4 @@
+host: h1
+log:
+  format: json
+  level: debug

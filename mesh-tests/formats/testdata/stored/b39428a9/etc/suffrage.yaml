@@ -1,0 +1,2 @@
+host: h1
+flavour: k3s
