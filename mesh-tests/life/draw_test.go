@@ -47,14 +47,11 @@ func TestDrawnPlans(t *testing.T) {
 }
 
 func TestAReleaseGetsOnlyStepsThatItHas(t *testing.T) {
-	const ofK3s = "restore-backup, k3s-rotate-token, k3s-rotate-ca, k3s-reset, k3s-delete-node, k3s-setting, " +
-		"k3s-cluster-reset, k3s-restore-anew, k3s-encrypt-secrets, k3s-split-roles, k3s-rerun-installer, " +
-		"k3s-bootstrap-token, k3s-reinstall, k3s-fresh-system, k3s-make-server"
 	all := NewCoverage()
 	for seed := range uint64(40) {
-		all.Add(Draw(seed, 20, Scope{Setups: setupNames(), Release: "e338c087", Cores: 4}, all))
+		all.Add(Draw(seed, 20, Scope{Setups: setupNames(), Release: "b39428a9", Cores: 4}, all))
 	}
-	if got := all.String(); !strings.Contains(got, "never tried: undo, pause-rollout, "+ofK3s+", slow-voter, clock, weeks\n") {
+	if got := all.String(); !strings.Contains(got, "never tried: slow-voter, clock, weeks\n") {
 		t.Error(got)
 	}
 }

@@ -34,7 +34,7 @@ const (
 	switchesOff                   // its host stays off after it
 	scheduled                     // the drawing places it by a rule, and not at random
 	labOnly                       // it needs the lab program's clock or its scripted samples
-	unreleased                    // every release lacks what it tests
+	unreleased                    // the last release lacks what it tests
 	neverDrawn                    // it ends or founds a fleet, so only a written plan has it
 	keepsRoles                    // no vote may move in it
 )
@@ -53,7 +53,7 @@ func init() {
 		{usage: "lead VOTER", commands: "lead", traits: beside, run: (*life).lead},
 		{usage: "swap VOTER STANDBY", commands: "swap", reports: 6, traits: major, run: (*life).swap},
 		{usage: "retry VOTER STANDBY", commands: "operations retry", reports: 6, traits: major, run: (*life).retry},
-		{usage: "undo VOTER STANDBY dry-run|active", commands: "operations undo", traits: major | unreleased, run: (*life).undo},
+		{usage: "undo VOTER STANDBY dry-run|active", commands: "operations undo", traits: major, run: (*life).undo},
 		{usage: "grow", commands: "target", reports: 6, traits: major, run: (*life).grow,
 			needs:  func(m model) bool { return m.voters == 3 && m.standbys >= 2 },
 			effect: func(m *model, _ []string) { m.voters, m.standbys = 5, m.standbys-2 }},
@@ -63,7 +63,7 @@ func init() {
 		{usage: "keep-snapshots 7|9|default", commands: "config set, config unset", reports: 4, run: (*life).keepSnapshots},
 		{usage: "rollout restart|reboot|run", commands: "rollout restart, rollout reboot, rollout run", reports: 4, only: native, run: (*life).rollout},
 		{usage: "stop-rollout", commands: "rollout stop", run: (*life).stopRollout},
-		{usage: "pause-rollout", commands: "pause, resume", traits: unreleased, run: (*life).pauseRollout},
+		{usage: "pause-rollout", commands: "pause, resume", run: (*life).pauseRollout},
 		{usage: "client", commands: "client add, client remove", only: ownEtcd, run: (*life).addAndRemoveClient},
 		{usage: "regrade VOTER", commands: "regrade", reports: 3, traits: major, only: embedded, run: (*life).regrade},
 		{usage: "import-s3 VOTER", commands: "snapshot import-s3", only: embedded, run: (*life).importS3},
@@ -92,31 +92,31 @@ func init() {
 				}
 			}},
 		{usage: "restore", commands: "init, snapshot save, snapshot key", reports: 4, traits: major | alone | outage, run: (*life).restore, effect: keepThreeHosts},
-		{usage: "restore-backup", commands: "init", traits: major | outage | unreleased, only: embedded | native, run: (*life).restoreBackup,
+		{usage: "restore-backup", commands: "init", traits: major | outage, only: embedded | native, run: (*life).restoreBackup,
 			effect: keepThreeHosts},
 		{usage: "restore-by-manual", commands: "init", traits: outage | neverDrawn, only: custom, run: (*life).restoreByManual},
 		{usage: "upgrade", commands: "rollout restart", reports: 4, traits: scheduled, run: (*life).upgrade},
 
-		{usage: "k3s-rotate-token VOTER", traits: major | unreleased, only: embedded | native, run: (*life).rotateToken},
-		{usage: "k3s-rotate-ca VOTER", traits: major | unreleased, only: embedded | native, run: (*life).rotateK3sCA},
+		{usage: "k3s-rotate-token VOTER", traits: major, only: embedded | native, run: (*life).rotateToken},
+		{usage: "k3s-rotate-ca VOTER", traits: major, only: embedded | native, run: (*life).rotateK3sCA},
 		{usage: "k3s-rotate-certificates VOTER", only: embedded | native, run: (*life).rotateK3sCertificates},
-		{usage: "k3s-reset VOTER same-url|new-url", traits: major | outage | unreleased, only: embedded | native, run: (*life).resetK3s},
-		{usage: "k3s-delete-node VOTER paused|unpaused", traits: major | unreleased | keepsRoles, only: embedded | native,
+		{usage: "k3s-reset VOTER same-url|new-url", traits: major | outage, only: embedded | native, run: (*life).resetK3s},
+		{usage: "k3s-delete-node VOTER paused|unpaused", traits: major | keepsRoles, only: embedded | native,
 			run: (*life).deleteNode},
-		{usage: "k3s-setting", traits: unreleased, only: embedded | native, run: (*life).changeK3sSetting},
-		{usage: "k3s-cluster-reset VOTER paused|unpaused", traits: major | outage | unreleased | keepsRoles, only: installer,
+		{usage: "k3s-setting", only: embedded | native, run: (*life).changeK3sSetting},
+		{usage: "k3s-cluster-reset VOTER paused|unpaused", traits: major | outage | keepsRoles, only: installer,
 			run: (*life).resetK3sMembers},
-		{usage: "k3s-restore-anew VOTER", traits: major | outage | unreleased | keepsRoles, only: installer, run: (*life).restoreAnew},
-		{usage: "k3s-encrypt-secrets VOTER", traits: major | unreleased | keepsRoles, only: installer, run: (*life).encryptSecrets},
-		{usage: "k3s-split-roles VOTER", traits: unreleased | keepsRoles, only: installer, run: (*life).splitRoles},
-		{usage: "k3s-rerun-installer HOST", traits: major | unreleased | keepsRoles, only: installer, run: (*life).rerunInstaller},
-		{usage: "k3s-bootstrap-token STANDBY", traits: unreleased | keepsRoles, only: installer, run: (*life).joinWithBootstrapToken},
-		{usage: "k3s-reinstall HOST first-line|present-role", traits: major | unreleased | keepsRoles, only: installer,
+		{usage: "k3s-restore-anew VOTER", traits: major | outage | keepsRoles, only: installer, run: (*life).restoreAnew},
+		{usage: "k3s-encrypt-secrets VOTER", traits: major | keepsRoles, only: installer, run: (*life).encryptSecrets},
+		{usage: "k3s-split-roles VOTER", traits: keepsRoles, only: installer, run: (*life).splitRoles},
+		{usage: "k3s-rerun-installer HOST", traits: major | keepsRoles, only: installer, run: (*life).rerunInstaller},
+		{usage: "k3s-bootstrap-token STANDBY", traits: keepsRoles, only: installer, run: (*life).joinWithBootstrapToken},
+		{usage: "k3s-reinstall HOST first-line|present-role", traits: major | keepsRoles, only: installer,
 			run: (*life).reinstallK3s},
-		{usage: "k3s-fresh-system HOST", commands: "host invite, join", traits: major | unreleased | keepsRoles, only: installer,
+		{usage: "k3s-fresh-system HOST", commands: "host invite, join", traits: major | keepsRoles, only: installer,
 			run: (*life).reinstallSystem},
 		{usage: "k3s-rebuild 1|3", traits: outage | neverDrawn, only: installer, run: (*life).rebuildK3s},
-		{usage: "k3s-make-server STANDBY", traits: unreleased | keepsRoles, only: installer, run: (*life).makeK3sServer},
+		{usage: "k3s-make-server STANDBY", traits: keepsRoles, only: installer, run: (*life).makeK3sServer},
 		{usage: "k3s-late-disks", traits: outage | neverDrawn | keepsRoles, only: installer, run: (*life).bootWithLateDisks},
 		{usage: "k3s-skip-start HOST plain|linked", traits: neverDrawn | keepsRoles, only: installer, run: (*life).installWithoutStart},
 		{usage: "leave-replaced VOTER", traits: outage | neverDrawn, only: installer, run: (*life).leaveReplaced},

@@ -184,7 +184,7 @@ func TestOwnersChangesReachOurUnit(t *testing.T) {
 	}
 	a := bootPackagedAgent(t)
 
-	t.Log("A unit mounts the volumes before K3s. The last release has missed that.")
+	t.Log("A unit mounts the volumes before K3s.")
 	a.put("/etc/systemd/system/volumes.service", "[Unit]\nBefore="+ownersAgent+"\n[Install]\nRequiredBy="+ownersAgent+
 		"\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=sleep 3\nExecStart=touch /run/volumes\n")
 	a.sh("systemctl enable --now volumes.service")

@@ -171,7 +171,7 @@ func buildDeb(t *testing.T, tree, program, dir, version string) {
 	const script = `from=$0/deploy/package root=$2/$3
 		DESTDIR=$root PREFIX=/usr "$from/install.sh" "$1"
 		install -D "$from/after-install.sh" "$root/DEBIAN/postinst"
-		[ ! -e "$from/before-install.sh" ] || install "$from/before-install.sh" "$root/DEBIAN/preinst" # 0.2.0 has none
+		install "$from/before-install.sh" "$root/DEBIAN/preinst"
 		install "$from/before-remove.sh" "$root/DEBIAN/prerm"
 		install "$from/after-remove.sh" "$root/DEBIAN/postrm"
 		printf 'Package: suffrage\nVersion: %s\nArchitecture: all\nMaintainer: lab\nDescription: lab\n' "$3" >"$root/DEBIAN/control"
