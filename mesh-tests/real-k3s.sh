@@ -10,7 +10,7 @@ lab=$PWD/bin/suffrage-lab
 go test -count=1 -timeout 20m -v -run "$1" ./internal/k3s/k3sconfig
 SUFFRAGE_LAB_BIN=$lab go test -count=1 -timeout 40m -parallel 1 -v -run "$1" ./mesh-tests/k3s
 
-booted=$(go test -list 'TestPods|TestK3sVPNAuth|TestNewK3s|TestAdoptSQLite|TestK3sCrashes' ./mesh-tests/systemd | grep '^Test')
+booted=$(go test -list 'TestPods|TestK3sVPNAuth|TestK3sIPv6First|TestNewK3s|TestAdoptSQLite|TestK3sCrashes' ./mesh-tests/systemd | grep '^Test')
 export SUFFRAGE_BIN=$PWD/bin/suffrage SUFFRAGE_ROOT SUFFRAGE_DOCKER_ROOT SUFFRAGE_KUBE_APISERVER
 status=0
 for test in $(grep -E -- "$tests" <<<"$booted"); do
@@ -18,11 +18,10 @@ for test in $(grep -E -- "$tests" <<<"$booted"); do
   SUFFRAGE_DOCKER_ROOT=$(mesh-tests/docker.sh)
   SUFFRAGE_KUBE_APISERVER=$(mesh-tests/kube.sh)/kube-apiserver
   more=()
-  if [ "$test" = TestK3sVPNAuth ]; then # tests without the lab program have real probes
-    more=(SUFFRAGE_LAB_BIN="$lab" SUFFRAGE_TAILSCALE="$(mesh-tests/tailscale.sh)")
-  elif [ "$test" = TestPodsRemovedServersReturn ] || [ "$test" = TestPodsPowerCutInASwap ]; then
-    more=(SUFFRAGE_LAB_BIN="$lab")
-  fi
+  case $test in # the others have real probes
+  TestK3sVPNAuth) more=(SUFFRAGE_LAB_BIN="$lab" SUFFRAGE_TAILSCALE="$(mesh-tests/tailscale.sh)") ;;
+  TestK3sIPv6First | TestPodsRemovedServersReturn | TestPodsPowerCutInASwap) more=(SUFFRAGE_LAB_BIN="$lab") ;;
+  esac
   env "${more[@]}" go test -count=1 -timeout 120m -v -run "^$test\$$parts" ./mesh-tests/systemd || status=1
 done
 exit $status
