@@ -39,7 +39,8 @@ type pingResult struct {
 // etcdPing asks whether the process of this host's etcd runs. It collects an answer only a period later, and the kernel tells when
 // it came. So a busy agent does not make etcd look slow.
 type etcdPing struct {
-	address  string
+	address  string // from the settings
+	found    string // where etcd has accepted the last connection
 	conn     net.Conn
 	sent     time.Time
 	received uint64 // bytes, before the open ping
@@ -67,7 +68,7 @@ func (p *etcdPing) check(ctx context.Context) (result pingResult) {
 		} else if err != nil {
 			return result
 		}
-		p.conn, p.received = conn, 0
+		p.conn, p.found, p.received = conn, conn.RemoteAddr().String(), 0
 	}
 	_ = p.conn.SetWriteDeadline(time.Now().Add(localTimeout))
 	if _, err := io.WriteString(p.conn, pingRequest); err != nil {

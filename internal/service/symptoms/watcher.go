@@ -86,7 +86,7 @@ func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
 		}
 		answer := ping.check(ctx)
 		both := pingResult{answer.state, max(answer.waited, now.Sub(due))}
-		load, crashes := meter.measure(ctx, both, ping.address), unit.countNew(ctx, now, answer)
+		load, crashes := meter.measure(ctx, both, ping.found), unit.countNew(ctx, now, answer)
 		if answer.state == answered && meter.isPauseShared() {
 			answer = both
 		}
