@@ -58,6 +58,8 @@ names the version. K3s gets the settings of a bundle that it lacks. The restore 
 exit code 1 if K3s does not stay up afterwards, or cannot read its Secrets.
 
 Run it again to continue after an interruption, or to get a new line for the next host.
+On any K3s server of a fleet it updates Suffrage's permissions in Kubernetes, as the
+last step of an upgrade.
 
 Exit codes: 0 done; 1 something failed, with what to do; 2 wrong options or
 settings, not root, or not confirmed.`,

@@ -120,26 +120,34 @@ func (e *Installer) planExistingFleet(ctx context.Context) ([]procedure.Step, er
 	if e.list.Signer().Name == e.Settings.Host && hasCA {
 		return e.firstHostSteps(ctx), nil
 	}
-	renew := procedure.Step{Name: "renew", Do: func(ctx context.Context) error { return procedure.Refuse(e.renewAndRefuse(ctx)) }}
+	renew := procedure.Step{Name: "renew", Do: func(ctx context.Context) error { return procedure.Refuse(e.renewWithoutCA(ctx)) }}
 	if localk3s.IsServer(e.Settings) {
 		renew.Details = []string{"renew Suffrage's permissions in Kubernetes"}
 	}
 	return []procedure.Step{renew}, nil
 }
 
-// renewAndRefuse is all that init does on a host without the CA. An upgraded K3s server needs the new permissions.
-func (e *Installer) renewAndRefuse(ctx context.Context) error {
-	if err := unfinished.Journal(e.Settings).Remove(initName); err != nil { // no init can end here any more
-		return err
-	}
+// renewWithoutCA is all that init does on a host without the CA. An upgraded K3s server needs the new permissions. It refuses
+// any other host, and one that should have the CA.
+func (e *Installer) renewWithoutCA(ctx context.Context) error {
 	if err := authority.RenewPermissions(ctx, e.Settings, ""); err != nil {
 		return err
 	}
+	name, signer := e.Settings.Host, e.list.Signer().Name
+	note := advice.Textf("%s is in a fleet already, whose authority is on %s: to invite a host, run: %s",
+		name, signer, advice.Sudo("suffrage host invite"))
 	if localk3s.IsServer(e.Settings) {
 		e.Progress.Printf("Suffrage's permissions in Kubernetes are up to date.")
+		if signer != name && !e.Restoring {
+			e.invited = &view.InitResult{Host: name, Address: e.list.Authority.Addr().String(), Voters: e.list.Voters, Next: []string{}}
+			fmt.Fprintln(&e.summary, note)
+			return nil
+		}
 	}
-	return advice.Errorf("%s is in a fleet already, whose authority is on %s: to invite a host, run: %s",
-		e.Settings.Host, e.list.Signer().Name, advice.Sudo("suffrage host invite"))
+	if err := unfinished.Journal(e.Settings).Remove(initName); err != nil { // no init can end here any more
+		return err
+	}
+	return advice.Errorf("%s", note)
 }
 
 // firstHostSteps returns the steps that follow once the fleet has its files.

@@ -2,10 +2,14 @@ package install
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/owner/action"
 	"suffrage/mesh-tests/apart"
 )
 
@@ -41,5 +45,28 @@ func TestInitKeepsK3sServers(t *testing.T) {
 				t.Errorf("the target is %d, want %d", got, want)
 			}
 		})
+	}
+}
+
+// The last step of an upgrade is init on any server. A script reads its exit code.
+func TestInitEndsAnUpgradeOnAServerWithoutTheCA(t *testing.T) {
+	if apart.RanInSandbox(t) {
+		return
+	}
+	h := newSandboxHost(t)
+	h.startK3s()
+	h.startFirstHost()
+	must(t, h.join(t.Context()))
+	h.api.mu.Lock()
+	maps.DeleteFunc(h.api.objects, func(path string, _ []byte) bool { return strings.Contains(path, "/clusterroles/") })
+	h.api.mu.Unlock()
+
+	done, err := action.Apply(t.Context(), nil, &InitAction{Options: onSandboxHost(Options{})})
+	must(t, err)
+	if done.Result == nil || done.Result.Host != "h1" || !strings.Contains(done.Summary, "sudo suffrage host invite") {
+		t.Errorf("got %+v", done)
+	}
+	if !slices.ContainsFunc(h.api.paths(), func(path string) bool { return strings.Contains(path, "/clusterroles/") }) {
+		t.Errorf("the permissions are not renewed: %q", h.api.paths())
 	}
 }
