@@ -174,7 +174,7 @@ type K3sCarry struct {
 type K3sProblem struct {
 	// Code is "k3s-crashing", "k3s-missing", "k3s-unprepared", "k3s-off", "k3s-reset", "disk-missing",
 	// "data-moved", "marker-missing", "unit-condition", "unit-differs", "token-wrong", "token-ignored", "server-ignored",
-	// "server-gone" or "carried-missing". Later versions may add codes.
+	// "server-gone", "carried-missing", "variables-ignored" or "restart-pending". Later versions may add codes.
 	Code string `json:"code"`
 	// FailsStart: K3s fails to start, or would at its next start.
 	FailsStart bool `json:"fails_start,omitempty"`

@@ -59,6 +59,9 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 			if p.Code == unitConditionCode && !h.Mark.IsEligible() { // its role does not change
 				continue
 			}
+			if p.Code == restartPendingCode && a.isBeingChanged(name, d) { // its restart is under way
+				continue
+			}
 			if p.Code == k3sOffCode && a.needsNoStart(h, d) {
 				continue
 			}
@@ -218,10 +221,11 @@ func (in Inputs) rejoinOrGrowAdvice(target int) advice.Text {
 	return advice.Textf("let %s join again (%s); or give other hosts a vote: %s", joinNames(hosts), rejoinPage, grow)
 }
 
-// These are distro.UnitCondition and distro.K3sMissing. That package imports this one.
+// These are distro.UnitCondition, distro.K3sMissing and distro.RestartPending. That package imports this one.
 const (
-	unitConditionCode = "unit-condition"
-	k3sMissingCode    = "k3s-missing"
+	unitConditionCode  = "unit-condition"
+	k3sMissingCode     = "k3s-missing"
+	restartPendingCode = "restart-pending"
 )
 
 func (h *Host) lacksK3s() bool {

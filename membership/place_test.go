@@ -67,8 +67,9 @@ func (f *fleet) applyPlacement(w []string) error {
 		}
 	case "k3s-problem": // k3s-problem HOST CODE|none
 		facts := &f.host(w[1]).Facts
-		facts.K3sProblems = append(facts.K3sProblems, fitness.K3sProblem{Code: w[2], FailsStart: w[2] != "token-ignored" && w[2] != k3sOffCode,
-			Text: "K3s on " + w[1] + " has the problem " + w[2], Next: "repair K3s on " + w[1]})
+		facts.K3sProblems = append(facts.K3sProblems, fitness.K3sProblem{Code: w[2],
+			FailsStart: !slices.Contains([]string{"token-ignored", k3sOffCode, restartPendingCode}, w[2]),
+			Text:       "K3s on " + w[1] + " has the problem " + w[2], Next: "repair K3s on " + w[1]})
 		if w[2] == "none" {
 			facts.K3sProblems = nil
 		}

@@ -68,7 +68,7 @@ arguments or settings.`,
 			stop := noteSlow(c, "Checking this host and waiting for the agents of the others")
 			checks := slices.Concat(h.Check(c.Context()), h.CheckK3sRemarks(c.Context()), h.CompareWithServers(c.Context()),
 				hostcheck.CheckAdditions(c.Context(), h), hostcheck.UnitConditions{Host: h}.Checks(c.Context()),
-				hostcheck.CheckListedAddress(c.Context(), h))
+				hostcheck.CheckListedAddress(c.Context(), h), h.CheckUnappliedChanges(c.Context()))
 			stop()
 			return printChecks(c, h.Entry.Name, checks)
 		}),

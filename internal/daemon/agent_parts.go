@@ -160,8 +160,11 @@ func (w *agentWiring) wireK3sChecks(here standby.Host) []agent.K3sCheck {
 	off := &offWatcher{units: here}
 	follower := unitFollower{here: here, log: w.log}
 	w.addTask(follower.Run)
-	return append(newCrashChecks(s), off.Problems, added.Problems, stranded.Problems, follower.Problems,
-		hostcheck.UnitConditions{Host: here}.Problems)
+	logged := func(check agent.K3sCheck) agent.K3sCheck {
+		return (&problemLogger{check: check, running: here.FindRunningUnit, write: writeToUnitJournal, log: w.log}).Problems
+	}
+	return append(newCrashChecks(s), off.Problems, added.Problems, stranded.Problems, logged(follower.Problems),
+		logged(here.FindUnappliedChanges), hostcheck.UnitConditions{Host: here}.Problems)
 }
 
 func (w *agentWiring) wireMaintenance() agent.MaintenanceOptions {

@@ -1,10 +1,12 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
@@ -19,6 +21,15 @@ func (h Host) presentUnit() string {
 		return h.K3s.AgentUnit
 	}
 	return h.ServerUnitName()
+}
+
+// FindRunningUnit returns the unit of K3s's role, and when its process started. The time is zero if that is not known.
+func (h Host) FindRunningUnit(ctx context.Context) (unit string, started time.Time) {
+	unit = cmp.Or(h.presentUnit(), h.ServerUnitName())
+	if f, err := h.Systemd.File(ctx, host.Systemd{Name: unit}); err == nil {
+		started = f.Started
+	}
+	return unit, started
 }
 
 // WaitsForMarker reports whether a unit is the twin, and cannot run K3s. systemd's retries are then no crashes.

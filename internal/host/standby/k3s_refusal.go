@@ -172,7 +172,7 @@ func (h Host) adviseKeepingRole(ctx context.Context, unit string, runs bool) (ad
 
 	next := advice.Textf("To start K3s in that role, run: %s", advice.Sudo("systemctl start %s", unit))
 	if runs {
-		next = h.adviseRestart(unit)
+		next = h.adviseRestart(ctx, unit)
 	}
 	if f.Enabled == "disabled" || h.lacksMarker(unit) {
 		next = advice.Textf("No boot would start K3s in that role. To repair that, run: %s\n  → %s", prepareCommand, next)
@@ -181,10 +181,13 @@ func (h Host) adviseKeepingRole(ctx context.Context, unit string, runs bool) (ad
 }
 
 // adviseRestart finishes an upgrade. systemctl checks no quorum, so a voter's owner has to.
-func (h Host) adviseRestart(unit string) advice.Text {
-	condition := "If you have upgraded it"
+func (h Host) adviseRestart(ctx context.Context, unit string) advice.Text {
+	condition, quorum := "If you have upgraded it", ", and all other voters answer"
+	if problem, err := h.findPendingRestart(ctx); err == nil && problem != nil {
+		condition, quorum = problem.Text+". To finish it", " while all other voters answer"
+	}
 	if unit == h.ServerUnitName() {
-		condition += ", and all other voters answer"
+		condition += quorum
 	}
 	return advice.Textf("K3s runs in that role. %s, run: %s", condition, advice.Sudo("systemctl restart %s", unit))
 }

@@ -28,23 +28,23 @@ func (h Host) isTwinInUse() bool {
 	return twin != "" && twin == h.presentUnit() && h.ReadTwin(twin) != ""
 }
 
-// FindTwinDifference returns the problem of a twin in which K3s would not run as in the owner's unit, or nil. It keeps a host
-// from the twin's role. On a host that has this role it is only a warning.
-func (h Host) FindTwinDifference(ctx context.Context) (*fitness.K3sProblem, error) {
+// FindTwinDifference returns the problem of a twin in which K3s would not run as in the owner's unit, or nil. The same goes
+// for a unit that has replaced the twin. It keeps a host from the twin's role. On a host that has this role it is only a warning.
+func (h Host) FindTwinDifference(ctx context.Context) (problem *fitness.K3sProblem, err error) {
 	p := h.findTwinPair()
-	if p.Twin == "" || h.ReadTwin(p.Twin) == "" {
-		return nil, nil
-	}
-	problem := h.findLateUnitFolder(ctx, p.Twin)
-	if problem == nil {
-		var err error
-		if problem, err = h.compareTwin(ctx, p); problem == nil {
-			return nil, err
+	if p.Twin != "" && h.ReadTwin(p.Twin) != "" {
+		if problem = h.findLateUnitFolder(ctx, p.Twin); problem == nil {
+			problem, err = h.compareTwin(ctx, p)
 		}
+	} else if p = h.findReplacedPair(); p.Twin != "" {
+		problem, err = h.compareReplacement(ctx, p)
+	}
+	if problem == nil {
+		return nil, err
 	}
 
 	problem.Code = distro.UnitCondition
-	if h.isTwinInUse() {
+	if p.Twin == h.presentUnit() {
 		problem.Code = distro.UnitDiffers
 	}
 	return problem, nil

@@ -162,7 +162,8 @@ func (i *Item) addCodes(refusals []membership.Refusal) {
 }
 
 // problemsWithOwnStep are the problems of K3s that are never grouped, because each host has a command of its own.
-var problemsWithOwnStep = []string{distro.K3sOff, distro.K3sReset, distro.MarkerMissing, membership.VoterReturned}
+var problemsWithOwnStep = []string{distro.K3sOff, distro.K3sReset, distro.MarkerMissing, membership.VoterReturned,
+	distro.UnitDiffers, distro.VariablesIgnored, distro.RestartPending}
 
 func (e *explainer) tellK3sProblems() {
 	for _, shared := range shareK3sProblems(e.problems) {

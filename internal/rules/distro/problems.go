@@ -21,8 +21,13 @@ const (
 	// UnitCondition: only one of K3s's two units has a condition of the owner's, or the other role's unit lacks its marker
 	// or differs from the owner's. So the role may be unable to change.
 	UnitCondition = "unit-condition"
-	// UnitDiffers: K3s runs in the unit that Suffrage wrote, and that differs from the owner's. It is only a warning.
+	// UnitDiffers: K3s runs in the unit that Suffrage wrote, or in one that has replaced it, and that differs from the
+	// owner's. It is only a warning.
 	UnitDiffers = "unit-differs"
+	// VariablesIgnored: a file of variables has the name of the unit that Suffrage wrote, and that unit does not read it.
+	VariablesIgnored = "variables-ignored"
+	// RestartPending: K3s's program is newer than the K3s that runs.
+	RestartPending = "restart-pending"
 	// CarriedMissing: files with carried settings were deleted, and could not be restored.
 	CarriedMissing = "carried-missing"
 	// TokenWrong: the token of the server's next start does not open its datastore.

@@ -2,6 +2,7 @@ package standbytest
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -23,6 +24,8 @@ type Systemd struct {
 	root    string
 	loaded  map[string]string
 	Running map[string]bool
+	// Started is when the running units have started. By default each has another time, long ago.
+	Started time.Time
 	// Waiting has the units that have no process, and that Restart= will start.
 	Waiting map[string]bool
 	// ShowsEnvironmentFiles lets File name them. Otherwise readers take those of K3s's installer.
@@ -66,7 +69,7 @@ func (f *Systemd) File(_ context.Context, u host.Systemd) (out host.UnitFile, er
 	}
 	out = host.UnitFile{Loaded: "loaded", Fragment: fragment, DropIns: dropIns, Enabled: "disabled", Running: f.Running[u.Name]}
 	if out.Running {
-		out.Started = time.Unix(int64(len(u.Name)), 0)
+		out.Started = cmp.Or(f.Started, time.Unix(int64(len(u.Name)), 0))
 	}
 	out.Stale = f.loaded[u.Name] != text
 	if _, err := os.Lstat(f.Link(u.Name)); err == nil {
