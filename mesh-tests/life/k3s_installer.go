@@ -186,9 +186,13 @@ func (l *life) uninstallK3s(h *host) {
 		l.failUninstall(h)
 	}
 	for _, script := range []string{uninstallScripts["server"], uninstallScripts["agent"]} {
-		if len(h.read(script)) > 0 {
-			l.typeK3s(h, script)
+		if len(h.read(script)) == 0 {
+			continue
 		}
+		if script == uninstallScripts["agent"] && h.hasGuardedDatastore() {
+			l.giveUpDatastore(h)
+		}
+		l.typeK3s(h, script)
 	}
 
 	err := within(hold, func() error {
@@ -203,6 +207,27 @@ func (l *life) uninstallK3s(h *host) {
 	}
 	h.EndPods()
 	h.image = ""
+}
+
+// hasGuardedDatastore reports whether a host of a fleet has a member's datastore, and no server's unit from the installer.
+func (h *host) hasGuardedDatastore() bool {
+	const etcd = k3sServerDir + "db/etcd/"
+	_, err := h.sh("test -d " + etcd + "member/wal && test ! -e " + etcd + "tombstone && test ! -e /etc/systemd/system/k3s.service && " +
+		"test -e /etc/systemd/system/k3s.service.d/suffrage-start.conf")
+	return err == nil
+}
+
+var deleteDatastore = regexp.MustCompile(`sudo (rm -r \S+)`)
+
+// giveUpDatastore runs the agent's uninstall script on a voter. It has to keep the datastore, and to say how to delete that.
+func (l *life) giveUpDatastore(h *host) {
+	r := l.tryK3s(h, uninstallScripts["agent"])
+	advised := deleteDatastore.FindStringSubmatch(r.printed)
+	if r.ok() || advised == nil || !h.hasGuardedDatastore() {
+		l.giveUp(k3sWorks, "the agent's uninstall script does not spare the voter %s: %s", h.Name(), lastLines(r.printed, 6))
+		return
+	}
+	l.typeK3s(h, advised[1])
 }
 
 // awaitK3s waits until K3s works in the role that the owner has chosen for the host.

@@ -36,7 +36,7 @@ func (h Host) listLeftovers() []string {
 	}
 	files := []string{h.MarkerFile(), path.Join(standby.LocalUnitDir, standby.KillallUnit),
 		path.Join(standby.LocalUnitDir, standby.KillallWatcher), witnessFile, tokenScript}
-	files = append(files, listUninstallCheckFiles()...)
+	files = slices.Concat(files, listUninstallCheckFiles(), h.ListUninstallGuardFiles())
 	for _, unit := range h.K3sUnitNames() {
 		files = append(files, standby.DropInPath(unit, standby.KillallDropIn), standby.DropInPath(unit, standby.RoleDropIn),
 			h.LastMarkerCheck(unit).Path, standby.LastRoleGuardPath(unit))
@@ -153,6 +153,7 @@ func (h Host) planLeftovers(
 		return nil, nil, err
 	}
 	stays := map[string]bool{}
+	before = h.PlanEndUninstallGuard(ctx)
 	for _, unit := range h.K3sUnitNames() {
 		if unit != r.Unit { // Restart= would start it once its guards are gone, or the marker is back
 			before = append(before, h.PlanEndWaiting(ctx, unit)...)

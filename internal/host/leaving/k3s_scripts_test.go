@@ -1,10 +1,12 @@
 package leaving
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -156,5 +158,30 @@ func TestOnlyAnUninstallEndsTheRole(t *testing.T) {
 		r.Must(os.RemoveAll(r.Path(deleted)))
 		r.WantBoot("agent", "without "+deleted)
 		r.WantBoot("agent", "at the next boot without "+deleted)
+	}
+}
+
+// Without a fleet, the agent's script is the owner's only way to uninstall K3s.
+func TestUninstallGuardEndsWithTheFleet(t *testing.T) {
+	for how, depart := range departures {
+		r := swappedRig(t, "agent", "server")
+		const original = "if command -v systemctl; then true; fi\n"
+		script, files := uninstallScripts["agent"], r.ListUninstallGuardFiles()
+		r.Put(script, "test ! -e "+files[0]+" || . "+files[0]+"\n"+original)
+		r.Must(os.Chmod(r.Path(script), 0o755))
+		if r.prepare(); !r.Has(files[0]) {
+			t.Fatalf("%s: there is no guard", how)
+		}
+
+		depart(r)
+		text, err := os.ReadFile(r.Path(script))
+		info, statErr := os.Stat(r.Path(script))
+		r.Must(errors.Join(err, statErr))
+		if string(text) != original || info.Mode() != 0o755 {
+			t.Errorf("%s: the script has the mode %v:\n%s", how, info.Mode(), text)
+		}
+		if slices.ContainsFunc(files, r.Has) || r.Units.Running[standby.UninstallGuardWatcher] {
+			t.Errorf("%s: one of %q is left, or the watcher runs", how, files)
+		}
 	}
 }

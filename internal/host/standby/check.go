@@ -96,6 +96,7 @@ func (h Host) Check(ctx context.Context) []Check {
 		out = append(out, h.checkNotUninstalled(ctx)...)
 		out = append(append(out, h.checkK3sVersion(ctx)), h.checkK3sSettings(ctx)...)
 		out = append(out, h.checkTwin(ctx)...)
+		out = append(out, h.checkUninstallGuard(ctx)...)
 	}
 	if !h.InContainer() {
 		out = append(out, h.checkUserNamespaces())

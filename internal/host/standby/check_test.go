@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -279,6 +280,13 @@ func TestEveryFileIsShipped(t *testing.T) {
 	// A leave fills these in. TestRoleOutlastsPlaybooksAndRestores and TestLeftServerFoundsNoCluster run them.
 	for _, name := range []string{"other", "other-last", "server", "marker"} {
 		laid[deploy.SystemdFile("k3s/left-"+name+".conf")] = true
+	}
+	// TestAgentsUninstallScriptSparesAVoter runs these.
+	for _, name := range []string{UninstallGuardUnit, UninstallGuardWatcher, "guard-uninstall.conf", "guard-uninstall.sh"} {
+		begin, _, _ := strings.Cut(deploy.SystemdFile("k3s/"+name), "@")
+		laid[deploy.SystemdFile("k3s/"+name)] = slices.ContainsFunc(r.renderUninstallGuard(""), func(f ShippedFile) bool {
+			return strings.HasPrefix(f.Content, begin)
+		})
 	}
 	files := 0
 	r.Must(fs.WalkDir(deploy.Systemd, "systemd", func(path string, d fs.DirEntry, err error) error {

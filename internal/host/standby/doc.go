@@ -27,6 +27,7 @@
 //   - The fence decides which of K3s's two units starts. Conflicts= would stop the agent whenever a fenced server is started.
 //   - K3s's two units are not PartOf= each other, because K3s's installer would then restart a voter. k3s-killall.sh reaches
 //     ours through a third unit.
+//   - Suffrage adds a line to the uninstall script of K3s's agent. k3s_uninstall.go has the reason.
 //   - K3s's units end their restarts by stopping themselves, and not by a failed ExecCondition=. systemd takes its own failure
 //     to run that command, as without a log file, for a failed condition.
 package standby

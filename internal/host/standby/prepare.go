@@ -151,7 +151,11 @@ func (h Host) PlanPrepare(ctx context.Context) ([]manifest.Action, error) {
 	todo = append(todo, h.planServiceFolders(uid, gid)...)
 	todo = append(todo, h.planCertificateLinks(uid, gid)...)
 	todo = append(todo, h.planK3sDirs()...)
-	files, err := h.planFiles()
+	guard, startGuard, err := h.planUninstallGuard(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("standby: prepare: %w", err)
+	}
+	files, err := h.planFiles(append(h.shippedFiles(), guard...))
 	files = append(files, twin...) // last, because it must not start without its drop-ins
 	if err == nil {
 		err = h.requireNodeIP(ctx, files)
@@ -163,7 +167,7 @@ func (h Host) PlanPrepare(ctx context.Context) ([]manifest.Action, error) {
 	units, unitsErr := h.planUnits(ctx, len(files) > 0)
 	before, after, err := h.planAdditions(ctx, files, len(fence)+len(repair.retire) > 0)
 	resume, resumeErr := h.planResume()
-	return slices.Concat(todo, fence, before, files, units, after, resume, repair.start), cmp.Or(unitsErr, err, resumeErr)
+	return slices.Concat(todo, fence, before, files, units, startGuard, after, resume, repair.start), cmp.Or(unitsErr, err, resumeErr)
 }
 
 // planDir plans to create a directory and its parents, as far as they are missing.
@@ -325,9 +329,9 @@ func (h Host) planFence(ctx context.Context, uid, gid int) ([]manifest.Action, e
 
 // planFiles plans to write the units, drop-ins and polkit rules that are missing or differ. It leaves a
 // package's files alone.
-func (h Host) planFiles() (out []manifest.Action, err error) {
+func (h Host) planFiles(files []ShippedFile) (out []manifest.Action, err error) {
 	made := map[string]bool{}
-	for _, s := range h.shippedFiles() {
+	for _, s := range files {
 		if s.packaged {
 			continue
 		}

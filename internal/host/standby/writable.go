@@ -13,7 +13,7 @@ import (
 // CheckWritable refuses a host on which Prepare would have to write to a read-only filesystem. more
 // are files that the caller will write. It changes nothing.
 func (h Host) CheckWritable(more ...string) error {
-	files, _ := h.planFiles() // Prepare reports files that it cannot read
+	files, _ := h.planFiles(h.shippedFiles()) // Prepare reports files that it cannot read
 	if twin := h.findTwinPair().Twin; twin != "" && h.ReadTwin(twin) == "" {
 		more = append(more, twinPath(twin))
 	}

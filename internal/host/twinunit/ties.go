@@ -23,7 +23,7 @@ var backwardTies = map[string]string{"RequiredBy": "Requires", "RequisiteOf": "R
 	"ConsistsOf": "PartOf", "UpheldBy": "Upholds", "OnFailureOf": "OnFailure", "OnSuccessOf": "OnSuccess", "TriggeredBy": "Unit"}
 
 // ignoredTie matches Suffrage's own units, and those that follow from a unit's other properties.
-var ignoredTie = regexp.MustCompile(`^suffrage-|^stop-k3s\.|^k3s-suffrage\.service$|^check-k3s-uninstall\.|` +
+var ignoredTie = regexp.MustCompile(`^suffrage-|^stop-k3s\.|^k3s-suffrage\.service$|^(check|guard)-k3s-uninstall\.|` +
 	`^-\.mount$|\.slice$|^run-credentials-`)
 
 // Pair names the owner's unit and the twin, and what Suffrage's own lines in them refer to.
