@@ -20,7 +20,7 @@ for test in $(grep -E -- "$tests" <<<"$booted"); do
   more=()
   case $test in # the others have real probes
   TestK3sVPNAuth) more=(SUFFRAGE_LAB_BIN="$lab" SUFFRAGE_TAILSCALE="$(mesh-tests/tailscale.sh)") ;;
-  TestK3sIPv6First | TestPodsRemovedServersReturn | TestPodsPowerCutInASwap) more=(SUFFRAGE_LAB_BIN="$lab") ;;
+  TestK3sIPv6First | TestPodsRemovedServersReturn | TestPodsPowerCutInASwap | TestPodsInstaller) more=(SUFFRAGE_LAB_BIN="$lab") ;;
   esac
   env "${more[@]}" go test -count=1 -timeout 120m -v -run "^$test\$$parts" ./mesh-tests/systemd || status=1
 done
