@@ -77,7 +77,7 @@ func (in Inputs) fencedVoterAdvice(host string) advice.Text {
 	case in.isLeavingBehindFence(host):
 		return advice.From("stop no other voter until Suffrage has removed " + host + "'s member, or has started it again")
 	case in.Open != nil && slices.Contains(in.Open.About(), host):
-		return advice.Textf("stop no other voter until the open operation has ended: %s", advice.Run("suffrage operations show %s", in.Open.ID))
+		return advice.From("stop no other voter until the open operation has ended")
 	}
 	return advice.Textf("lift the fence on %s (%s)", host, fencePage)
 }

@@ -256,7 +256,7 @@ var conditions = []struct {
 	words  *regexp.Regexp
 	change func(in *membership.Inputs, host string)
 }{
-	{regexp.MustCompile(`gone for good|stop h\d+'s etcd`), func(in *membership.Inputs, host string) {
+	{regexp.MustCompile(`gone for good|stop h\d+'s etcd|disable --now k3s`), func(in *membership.Inputs, host string) {
 		changeMember(in, host, func(m *membership.Member) { m.Responding = false })
 	}},
 	{regexp.MustCompile(`repair K3s on`), func(in *membership.Inputs, host string) {
@@ -342,7 +342,7 @@ func changeHost(in *membership.Inputs, name string, change func(*membership.Host
 
 func changeMember(in *membership.Inputs, host string, change func(*membership.Member)) {
 	for i := range in.View.Members {
-		if in.View.Members[i].Host == host {
+		if in.HostToRemove(in.View.Members[i]) == host {
 			change(&in.View.Members[i])
 		}
 	}

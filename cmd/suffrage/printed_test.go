@@ -176,7 +176,10 @@ func (m *modelFleet) parse(args []string, v membership.View) (*cobra.Command, er
 		if slices.Contains(openChoices, arg) {
 			return nil, fmt.Errorf("the owner has to fill in %s", arg)
 		}
-		if _, listed := v.HostNamed(arg); hostName.MatchString(arg) && !listed {
+		isUnlistedServer := subcommand(c) == "remove-dead" && slices.ContainsFunc(v.Members, func(m membership.Member) bool {
+			return m.Name != arg && membership.NodeOfMember(m.Name) == arg
+		})
+		if _, listed := v.HostNamed(arg); hostName.MatchString(arg) && !listed && !isUnlistedServer {
 			return nil, fmt.Errorf("%s is not in the host list", arg)
 		}
 	}

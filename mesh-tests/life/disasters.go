@@ -33,7 +33,7 @@ func (l *life) removeDead(a args) {
 func (l *life) replace(a args) {
 	h := a.hosts[0]
 	l.lose(h)
-	l.replaceLost(h, a.word == "returns" && !h.hasK3s) // the manual says to keep an old K3s server off
+	l.replaceLost(h, a.word == "returns" && !h.hasK3s) // TestPodsRemovedServersReturn brings a K3s server back
 }
 
 func (l *life) replaceLost(h *host, returns bool) {

@@ -74,6 +74,7 @@ func (c cluster) checkReplacedServerStaysOff() {
 func (c cluster) checkStrayVoterIsRemoved() {
 	h1, h2 := c.hosts["h1"], c.hosts["h2"]
 	h1.run("sh", "-ec", "systemctl stop k3s; rm /etc/systemd/system/k3s.service.d/suffrage-start.conf; systemctl daemon-reload")
+	h1.run("systemctl", "reset-failed")
 	h1.put(k3sConfig+".d/zz-join.yaml", "server: https://"+h2.address+":6443\n")
 	h1.run("systemctl", "start", "--no-block", "k3s")
 	c.awaitMembers("h1", "h2", "h3", "h4")
