@@ -120,7 +120,8 @@ func (a *assessment) owesCleanUp(h *Host) bool {
 	if s.Barred() && slices.ContainsFunc(a.in.Operations, hasLeftFence) {
 		return true
 	}
-	return FindRemoval(a.in.Operations, a.in.View.ClusterID, s.Member) != nil
+	removal := FindRemoval(a.in.Operations, a.in.View.ClusterID, s.Member)
+	return removal != nil && !gotNewMemberAfter(a.in.Operations, *removal)
 }
 
 // isCleanUpOnly reports whether the operation only cleans up a host whose member is already removed.

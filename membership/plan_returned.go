@@ -11,14 +11,15 @@ import (
 // before it starts (FindRemoval). One that runs an older Suffrage, or none, may vote again all the same (listReturnedVoters).
 
 // FindRemoval returns the operation in which Suffrage has removed a member of a cluster, or else an open one that may still
-// do so. It returns nil if somebody else has removed that member, or nobody has.
+// do so. It returns nil if somebody else has removed that member, or nobody has. A later vote for a host of that name changes
+// nothing, because that may be another machine.
 func FindRemoval(operations []Operation, cluster, member string) *Operation {
 	var open *Operation
 	for i, o := range operations {
 		hasEnded := func(other Operation) bool { return other.ID == o.ID && !other.Open() }
 		switch {
 		case member == "" || o.ClusterID != cluster || o.OutMember != member:
-		case o.HasRemovedMember() && !gotNewMemberAfter(operations, o):
+		case o.HasRemovedMember():
 			return &operations[i]
 		case !slices.ContainsFunc(operations, hasEnded):
 			open = &operations[i]

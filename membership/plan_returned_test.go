@@ -17,16 +17,16 @@ func TestFindRemoval(t *testing.T) {
 		operations []Operation
 		want       string
 	}{
-		"no history":                       {nil, ""},
-		"it was completed":                 {[]Operation{op("a", Undone, "aa"), op("b", Completed)}, "b"},
-		"it is open":                       {[]Operation{op("a", "")}, "a"},
-		"it was undone":                    {[]Operation{op("a", Undone, "aa")}, ""},
-		"the journal is not cleared yet":   {[]Operation{op("a", ""), op("a", Undone, "aa")}, ""},
-		"an ended one comes first":         {[]Operation{op("b", ""), op("a", Completed)}, "a"},
-		"its request was never withdrawn":  {[]Operation{requested}, "late"},
-		"the owner was quicker":            {[]Operation{op("a", Stopped)}, ""},
-		"it was in another cluster":        {[]Operation{elsewhere}, ""},
-		"a restore has given the ID again": {[]Operation{newVote, op("a", Completed)}, ""},
+		"no history":                      {nil, ""},
+		"it was completed":                {[]Operation{op("a", Undone, "aa"), op("b", Completed)}, "b"},
+		"it is open":                      {[]Operation{op("a", "")}, "a"},
+		"it was undone":                   {[]Operation{op("a", Undone, "aa")}, ""},
+		"the journal is not cleared yet":  {[]Operation{op("a", ""), op("a", Undone, "aa")}, ""},
+		"an ended one comes first":        {[]Operation{op("b", ""), op("a", Completed)}, "a"},
+		"its request was never withdrawn": {[]Operation{requested}, "late"},
+		"the owner was quicker":           {[]Operation{op("a", Stopped)}, ""},
+		"it was in another cluster":       {[]Operation{elsewhere}, ""},
+		"its successor has the same name": {[]Operation{newVote, op("a", Completed)}, "a"},
 	} {
 		got := ""
 		if found := FindRemoval(c.operations, "c1", "aa"); found != nil {
