@@ -124,8 +124,8 @@ func (k K3s) FindMissedServer(ctx context.Context, f Facts) (missed string, isSe
 		return "", false
 	}
 	server, _ := k.readBalancedServer(ctx) // its start logs the error
-	hasLearnt := len(cache.ServerAddresses) > 0
-	if server == "" || hasLearnt && k.checkCluster(ctx, f, cache.urls()[0]) == nil { // the usual case costs one request
+	first := cache.urls()[0]
+	if server == "" || k.checkCluster(ctx, f, first) == nil && f.CheckAPI(ctx, first) == nil { // the usual case asks one server
 		return "", true
 	}
 	s := k.searchServers(ctx, cache, f)

@@ -37,6 +37,8 @@ func TestNoAgentIsStranded(t *testing.T) {
 			want: "https://10.0.0.3:7443 https://10.0.0.1:7443"},
 		{name: "its server was removed, and still offers its CA", flag: h1, cache: `{"ServerURL": "` + h1 + `"}`, answering: h1 + " " + h3,
 			etcdOnly: h1, missed: h3, want: h3 + " " + h1},
+		{name: "so does the one in its cache", flag: h1, cache: cache(h1, "10.0.0.2:6443"), answering: h2 + " " + h3, etcdOnly: h2,
+			missed: h3, want: h3 + " " + h1},
 
 		{name: "its own server answers", flag: h2, answering: h2 + " " + h3},
 		{name: "a cached one answers", flag: h1, cache: cache(h1, "10.0.0.2:6443"), answering: h2 + " " + h3, want: h2 + " " + h1},
