@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -28,7 +29,7 @@ func CheckMayJoin(ctx context.Context, s settings.Settings) error {
 	refuse := func(why string, next advice.Text) error {
 		return advice.Errorf("K3s's server on %s stays off, because it would join etcd as a new member: %s\n  → %s", s.Host, why, next)
 	}
-	if isOutOfFleet(ctx, s) {
+	if askListing(ctx, s).isOut() {
 		return refuse(s.Host+" was taken out of its fleet", advice.Textf("To clean it up, run: %s\n  → To bring it back, then run %s",
 			advice.Sudo("suffrage leave"), advice.Sudo("suffrage host invite").On("a voter")))
 	}
@@ -116,28 +117,63 @@ func explainNoAnswer(failed []removalAnswer) error {
 	return why
 }
 
-// isOutOfFleet also asks the other hosts, because a host cannot verify a list that a new CA has signed.
-func isOutOfFleet(ctx context.Context, s settings.Settings) bool {
-	key, err := identity.LoadKey(s.KeyFile())
-	return err == nil && (s.HostList().Listed(s.Host, key) != nil || IsUnlisted(ctx, s))
+// listing says whether this host is still in its fleet. Its own list may be older than its removal, and it cannot verify one
+// that a new CA has signed.
+type listing struct {
+	isOffOwnList bool
+	// accepts and refusals count the agents that know this host's key as a listed one, and as a removed one.
+	accepts, refusals  int
+	isAcceptedByServer bool
 }
 
-// ConfirmListed returns nil if the agent of a server takes this host for one of its fleet. This host's own list may be
-// older than its removal.
-func ConfirmListed(ctx context.Context, s settings.Settings) error {
-	if isOutOfFleet(ctx, s) {
-		return advice.Errorf("%w, so its K3s stays off: to clean up, run: %s", identity.ErrRemoved, advice.Sudo("suffrage leave"))
+// isOut needs no majority of all hosts, because most may be off. One agent's word does not count against that of another.
+func (l listing) isOut() bool { return l.isOffOwnList || l.refusals > l.accepts }
+
+// askListing asks the agents of all other hosts. It returns the zero listing on a host without a key or a host list.
+func askListing(ctx context.Context, s settings.Settings) (l listing) {
+	key, keyErr := identity.LoadKey(s.KeyFile())
+	roster, rosterErr := s.HostList().Load()
+	if keyErr != nil || rosterErr != nil {
+		return l
 	}
-	s, key, roster, err := settings.LoadHost(s.Path)
-	if err != nil {
-		return err
+	if s.HostList().Listed(s.Host, key) != nil {
+		return listing{isOffOwnList: true}
 	}
 
-	f := &Client{Settings: s, Roster: func() *identity.Roster { return roster }}
-	f.Agents = agent.NewClient(key, f.Roster)
-	defer f.Agents.Close()
-	for range f.answeringVoters(ctx) {
-		return nil
+	ctx, cancel := s.WithHostTimeout(ctx)
+	defer cancel()
+	agents := agent.NewClient(key, func() *identity.Roster { return roster })
+	defer agents.Close()
+	var mu sync.Mutex
+	var asked sync.WaitGroup
+	for _, h := range roster.Hosts() {
+		if h.Name == s.Host {
+			continue
+		}
+		asked.Go(func() {
+			there, err := agents.Standing(ctx, h.Name)
+			refuses := err != nil && agents.HasRemoved(ctx, h.Name)
+			mu.Lock()
+			defer mu.Unlock()
+			if refuses {
+				l.refusals++
+			} else if err == nil {
+				l.accepts++
+				l.isAcceptedByServer = l.isAcceptedByServer || there.Datastore && there.Fence == ""
+			}
+		})
 	}
-	return errors.New("the agent of no server confirms that this host is still in the fleet")
+	asked.Wait()
+	return l
+}
+
+// ConfirmListed returns nil if the agent of a server takes this host for one of its fleet.
+func ConfirmListed(ctx context.Context, s settings.Settings) error {
+	switch l := askListing(ctx, s); {
+	case l.isOut():
+		return advice.Errorf("%w, so its K3s stays off: to clean up, run: %s", identity.ErrRemoved, advice.Sudo("suffrage leave"))
+	case !l.isAcceptedByServer:
+		return errors.New("the agent of no server confirms that this host is still in the fleet")
+	}
+	return nil
 }

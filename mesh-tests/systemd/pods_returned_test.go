@@ -67,14 +67,23 @@ func (c cluster) checkReplacedServerStaysOff() {
 		h1.awaitRefusedStart("h1 was taken out of its fleet")
 	}
 	h1.run("sh", "-c", "! systemctl is-active k3s-agent")
+
+	// It gets a new disk, and only one agent of three can tell it.
+	h1.run("sh", "-ec", "systemctl stop k3s; systemctl reset-failed; rm -r /var/lib/rancher/k3s/server/db")
+	for _, name := range []string{"h3", "h4"} {
+		c.hosts[name].run("systemctl", "stop", agentUnit)
+	}
+	h1.refuses("sudo suffrage standby before-start", "h1 was taken out of its fleet")
+	for _, name := range []string{"h3", "h4"} {
+		c.hosts[name].run("systemctl", "start", agentUnit)
+	}
 	c.wantMembers("h2", "h3", "h4")
 }
 
 // checkStrayVoterIsRemoved lets h1 join as it does without the checks, and types what status prints.
 func (c cluster) checkStrayVoterIsRemoved() {
 	h1, h2 := c.hosts["h1"], c.hosts["h2"]
-	h1.run("sh", "-ec", "systemctl stop k3s; rm /etc/systemd/system/k3s.service.d/suffrage-start.conf; systemctl daemon-reload")
-	h1.run("systemctl", "reset-failed")
+	h1.run("sh", "-ec", "rm /etc/systemd/system/k3s.service.d/suffrage-start.conf; systemctl daemon-reload")
 	h1.put(k3sConfig+".d/zz-join.yaml", "server: https://"+h2.address+":6443\n")
 	h1.run("systemctl", "start", "--no-block", "k3s")
 	c.awaitMembers("h1", "h2", "h3", "h4")
