@@ -11,9 +11,9 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// nodeIPAnnotations are where K3s and the kubelet list a Node's internal addresses. K3s's cloud controller copies
-// them into the Node's status.
-var nodeIPAnnotations = []string{"k3s.io/internal-ip", "alpha.kubernetes.io/provided-node-ip"}
+// In these annotations K3s and the kubelet list a Node's internal addresses. K3s's cloud controller copies them into the
+// Node's status.
+const k3sNodeIP, kubeletNodeIP = "k3s.io/internal-ip", "alpha.kubernetes.io/provided-node-ip"
 
 // CorrectNodeIP replaces those internal addresses of a Node that are outdated, and of the same IP version as the new
 // one. A missing Node is no error.
@@ -33,11 +33,9 @@ func CorrectNodeIP(ctx context.Context, cfg *rest.Config, name string, to netip.
 			} `json:"addresses"`
 		} `json:"status"`
 	}
-	path := "/api/v1/nodes/" + name
-	if err := get(ctx, cfg, path, "", &node); apierrors.IsNotFound(err) {
-		return nil
-	} else if err != nil {
-		return err
+	path := nodePath(name)
+	if err := get(ctx, cfg, path, "", &node); err != nil {
+		return ignoreNotFound(err)
 	}
 	changed := false
 	correct := func(address string) string {
@@ -52,7 +50,7 @@ func CorrectNodeIP(ctx context.Context, cfg *rest.Config, name string, to netip.
 			node.Status.Addresses[i].Address = correct(a.Address)
 		}
 	}
-	for _, key := range nodeIPAnnotations {
+	for _, key := range []string{k3sNodeIP, kubeletNodeIP} {
 		if value, ok := node.Metadata.Annotations[key]; ok {
 			addresses := strings.Split(value, ",")
 			for i, a := range addresses {
@@ -61,8 +59,25 @@ func CorrectNodeIP(ctx context.Context, cfg *rest.Config, name string, to netip.
 			node.Metadata.Annotations[key] = strings.Join(addresses, ",")
 		}
 	}
-	patch, err := json.Marshal(node)
-	if err != nil || !changed {
+	if !changed {
+		return nil
+	}
+	return mergePatch(ctx, cfg, path+"/status", &struct{}{}, node) // the status of a Node includes its metadata
+}
+
+func nodePath(name string) string { return "/api/v1/nodes/" + name }
+
+func ignoreNotFound(err error) error {
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+// mergePatch changes an object, and reads the result into changed.
+func mergePatch(ctx context.Context, cfg *rest.Config, path string, changed, patch any) error {
+	text, err := json.Marshal(patch)
+	if err != nil {
 		return err
 	}
 	c, err := raw(cfg)
@@ -70,10 +85,10 @@ func CorrectNodeIP(ctx context.Context, cfg *rest.Config, name string, to netip.
 		return err
 	}
 	defer c.Close()
-	// The status of a Node includes its metadata.
-	err = c.Verb("PATCH").AbsPath(path, "status").SetHeader("Content-Type", string(types.MergePatchType)).Body(patch).Do(ctx).Error()
+	request := c.Verb("PATCH").AbsPath(path).SetHeader("Accept", "application/json").SetHeader("Content-Type", string(types.MergePatchType))
+	body, err := Body(request.Body(text).Do(ctx))
 	if err != nil {
 		return c.Failed("write "+path, err, "")
 	}
-	return nil
+	return json.Unmarshal(body, changed)
 }

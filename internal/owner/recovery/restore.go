@@ -62,8 +62,8 @@ type restorer struct {
 	k3sTrouble string
 	// warnsOfProof is true if old voters would ask this host for its unsigned proof, so that the preview has to say so.
 	warnsOfProof bool
-	// hasWelcomed is true once this run has deleted the Node passwords of the lost hosts.
-	hasWelcomed bool
+	// names says whether new machines can take the names of the lost hosts.
+	names lostNames
 	// newInstaller reads this host as init does.
 	newInstaller func(context.Context, install.Options) (*install.Installer, error)
 }
@@ -288,7 +288,7 @@ func (r *restorer) startFleet(ctx context.Context) error {
 		return err
 	}
 	r.result = Restored{Result: &view.RestoreResult{InitResult: *result, Gone: r.state.Gone, NotReady: r.k3sTrouble}}
-	r.result.Summary = restored + summary + r.describeOldPasswords() + r.describeTrouble()
+	r.result.Summary = restored + summary + r.describeKeptNames() + r.describeTrouble()
 	return nil
 }
 

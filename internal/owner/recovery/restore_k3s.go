@@ -263,7 +263,7 @@ func (r *restorer) renewKubernetesAccess(ctx context.Context) error {
 		if err != nil {
 			return watch.explain(ctx, "the API server does not answer yet")
 		}
-		if err := errors.Join(apiserver.Delete(ctx, admin, old), r.welcomeNewMachines(ctx, admin)); err != nil {
+		if err := errors.Join(apiserver.Delete(ctx, admin, old), r.welcomeNewMachine(ctx, admin)); err != nil {
 			return watch.explain(ctx, "Kubernetes refuses a change: "+text.Line(err.Error()))
 		}
 		return ""

@@ -5,19 +5,35 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"time"
 
 	"k8s.io/client-go/rest"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
+	"suffrage/internal/base/poll"
 	"suffrage/internal/base/text"
+	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/show/view"
 )
 
-// welcomeNewMachines lets new machines take the names of the lost hosts. This host may be such a machine, so its Node gets
-// its address. The old Node passwords may stay, because a webhook for Secrets can have lost its pods with those hosts.
-func (r *restorer) welcomeNewMachines(ctx context.Context, admin *rest.Config) error {
-	if r.hasWelcomed {
+// releaseTimeout bounds the work on the Nodes of the lost hosts.
+const releaseTimeout = 2 * time.Minute
+
+// lostNames says how far the restore has freed the names of the lost hosts for new machines.
+type lostNames struct {
+	// silent are the Nodes of other hosts that have not reported since the restore.
+	silent []string
+	// hasWelcomed is true once the Node passwords of this host and the dead voters are deleted.
+	hasWelcomed bool
+	// hasNoAddresses and hasNoPasswords are about the silent Nodes.
+	hasNoAddresses, hasNoPasswords bool
+}
+
+// welcomeNewMachine lets this host take the name of a lost one, and deletes the passwords of the hosts that the owner has
+// called dead. Those may stay, because a webhook for Secrets can have lost its pods with those hosts.
+func (r *restorer) welcomeNewMachine(ctx context.Context, admin *rest.Config) error {
+	if r.names.hasWelcomed {
 		return nil
 	}
 	if _, self, isListed := r.s.ListEntry(); isListed {
@@ -26,19 +42,45 @@ func (r *restorer) welcomeNewMachines(ctx context.Context, admin *rest.Config) e
 			return err
 		}
 	}
-
-	var passwords []map[string]any
-	for _, name := range r.nodePasswords() {
-		metadata := map[string]any{"namespace": "kube-system", "name": name}
-		passwords = append(passwords, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
-	}
-	r.hasWelcomed = apiserver.Delete(ctx, admin, passwords) == nil
+	r.names.hasWelcomed = deletePasswords(ctx, admin, append([]string{r.state.Host}, r.state.Gone...)) == nil
 	return nil
 }
 
-// nodePasswords returns the names of the Secrets in which K3s keeps the passwords of the lost hosts.
-func (r *restorer) nodePasswords() (secrets []string) {
-	for _, name := range slices.Concat([]string{r.state.Host}, r.state.Gone) {
+// releaseLostNames lets new machines take the names of all lost hosts, at any address. It runs once K3s has been up for a
+// while, so the surviving hosts have reported. A failure does not stop the restore, whose result says what is left to do.
+func (r *restorer) releaseLostNames(ctx context.Context) {
+	admin, err := localk3s.AdminConfig(r.s.K3s)
+	if err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
+	defer cancel()
+
+	for range 3 { // Kubernetes marks these Nodes as unreachable at about this time, so a write can meet a conflict
+		silent, err := apiserver.ListSilentNodes(ctx, admin, r.state.Revision)
+		if err == nil {
+			r.names.silent = slices.DeleteFunc(silent, func(name string) bool { return name == r.state.Host })
+			err = apiserver.ForgetNodeAddresses(ctx, admin, r.names.silent)
+		}
+		if r.names.hasNoAddresses = err == nil; err == nil || !poll.Sleep(ctx, time.Second) {
+			break
+		}
+	}
+	r.names.hasNoPasswords = deletePasswords(ctx, admin, r.names.silent) == nil
+}
+
+func deletePasswords(ctx context.Context, admin *rest.Config, nodes []string) error {
+	var secrets []map[string]any
+	for _, name := range passwordSecrets(nodes) {
+		metadata := map[string]any{"namespace": "kube-system", "name": name}
+		secrets = append(secrets, map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
+	}
+	return apiserver.Delete(ctx, admin, secrets)
+}
+
+// passwordSecrets returns the names of the Secrets in which K3s keeps the passwords of these Nodes.
+func passwordSecrets(nodes []string) (secrets []string) {
+	for _, name := range nodes {
 		if text.IsHostName(name) {
 			secrets = append(secrets, name+".node-password.k3s")
 		}
@@ -46,13 +88,22 @@ func (r *restorer) nodePasswords() (secrets []string) {
 	return slices.Compact(slices.Sorted(slices.Values(secrets)))
 }
 
-// describeOldPasswords tells the owner how to delete the Node passwords that the restore has left, or returns "".
-func (r *restorer) describeOldPasswords() string {
-	if r.hasWelcomed || r.k3sUnit() == "" {
+// describeKeptNames tells the owner what the restore has left of the lost hosts, or returns "".
+func (r *restorer) describeKeptNames() (left string) {
+	if r.k3sUnit() == "" {
 		return ""
 	}
-	return fmt.Sprintf("\n%s\n  %s\n",
-		view.Wrap("The restore could not delete the old Node passwords, so K3s may refuse a reinstalled host. "+
-			"When K3s and your webhooks work, run:", ""),
-		advice.Sudo("k3s kubectl -n kube-system delete secret --ignore-not-found %s", r.nodePasswords()))
+	say := func(what string, command advice.Command) {
+		left += fmt.Sprintf("\n%s\n  %s\n", view.Wrap(what, ""), command)
+	}
+	if !r.names.hasNoAddresses {
+		say("The Nodes of the lost hosts may still have their old addresses, so K3s exits on a new machine with such a name. "+
+			"Before you install K3s there, run this with its name:", advice.Sudo("k3s kubectl delete node HOST"))
+	}
+	if !r.names.hasWelcomed || !r.names.hasNoPasswords {
+		secrets := passwordSecrets(slices.Concat([]string{r.state.Host}, r.state.Gone, r.names.silent))
+		say("The restore could not delete the old Node passwords, so K3s may refuse a reinstalled host. When K3s and your webhooks work, run:",
+			advice.Sudo("k3s kubectl -n kube-system delete secret --ignore-not-found %s", secrets))
+	}
+	return left
 }

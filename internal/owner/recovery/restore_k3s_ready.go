@@ -174,12 +174,13 @@ func (r *restorer) awaitK3sReady(ctx context.Context) (isReady bool, err error) 
 		}
 		switch {
 		case err == nil:
-			return r.welcomeNewMachines(ctx, admin)
+			return r.welcomeNewMachine(ctx, admin)
 		case errors.Is(err, apiserver.ErrUnreadable):
 			return err
 		}
 		return errors.New("K3s's API server does not answer")
 	})
+	r.releaseLostNames(ctx)
 	if r.k3sTrouble == "" {
 		return true, nil
 	}

@@ -21,6 +21,8 @@ const (
 	labelControlPlane = "node-role.kubernetes.io/control-plane"
 
 	annotationInternalIP = "k3s.io/internal-ip"
+	annotationProvidedIP = "alpha.kubernetes.io/provided-node-ip"
+	taintUninitialized   = "node.cloudprovider.kubernetes.io/uninitialized"
 
 	annotationName    = "etcd.k3s.cattle.io/node-name"
 	annotationAddress = "etcd.k3s.cattle.io/node-address"
@@ -88,6 +90,9 @@ func registerOnce(ctx context.Context, o Options, api *apiClient) error {
 	if err := api.annotate(ctx, o.NodeName, annotationInternalIP, o.NodeIP); err != nil {
 		return err
 	}
+	if err := api.annotate(ctx, o.NodeName, annotationProvidedIP, o.NodeIP); err != nil {
+		return err
+	}
 	has, err := api.internalIP(ctx, o.NodeName)
 	if err == nil && has == "" { // a kubelet leaves an address that is there to the cloud controller
 		err = api.setInternalIP(ctx, o.NodeName, o.NodeIP)
@@ -102,7 +107,8 @@ func registerOnce(ctx context.Context, o Options, api *apiClient) error {
 }
 
 // correctAddresses gives each Node the address of its annotation. K3s's cloud controller does that once a minute
-// (InstanceMetadata in pkg/cloudprovider). A server that keeps exiting never gets so far.
+// (InstanceMetadata in pkg/cloudprovider). It skips a Node whose kubelet names another address. A server that keeps exiting
+// never gets so far.
 func (s *server) correctAddresses(ctx context.Context) error {
 	api, err := s.kube.client()
 	if err != nil {
@@ -111,7 +117,15 @@ func (s *server) correctAddresses(ctx context.Context) error {
 	for poll.Sleep(ctx, 20*time.Second) {
 		nodes, _ := api.list(ctx, "") // the next round tries again
 		for _, n := range nodes {
-			if want := n.Annotations[annotationInternalIP]; want != "" && want != internalIPOf(&n) {
+			want := n.Annotations[annotationInternalIP]
+			if provided, isSet := n.Annotations[annotationProvidedIP]; want == "" || isSet && provided != want {
+				continue
+			}
+			if i := slices.IndexFunc(n.Spec.Taints, func(t core.Taint) bool { return t.Key == taintUninitialized }); i >= 0 {
+				n.Spec.Taints = slices.Delete(n.Spec.Taints, i, i+1)
+				s.log.Info("initializing the Node", "host", n.Name, "err", api.update(ctx, &n))
+			}
+			if want != internalIPOf(&n) {
 				s.log.Info("correcting the Node's address", "host", n.Name, "err", api.setInternalIP(ctx, n.Name, want))
 			}
 		}
