@@ -118,7 +118,7 @@ func shareState(ctx context.Context, f *fleet.Client) (*fleet.SharedState, error
 		l.Address, _ = virtualIP()
 	}
 	return &fleet.SharedState{Inputs: l.Inputs, Controller: l.Controller, ControllerNote: l.ControllerNote, Rollout: l.Rollout, Address: l.Address,
-		OtherCluster: l.OtherCluster, Repaired: l.Repaired}, nil
+		OtherCluster: l.OtherCluster, RestoreClaim: l.RestoreClaim, Repaired: l.Repaired}, nil
 }
 
 const (

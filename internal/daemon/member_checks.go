@@ -17,7 +17,6 @@ import (
 	"suffrage/internal/base/poll"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/member"
-	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/readdress"
 	"suffrage/internal/service/agent"
@@ -157,7 +156,7 @@ func checkNotReplaced(ctx context.Context, s settings.Settings, dataDir string, 
 		return nil // a member needs neither key nor roster
 	}
 	restored := make(chan error, 1) // a restore gives the host a new key, so it answers in another way
-	go func() { restored <- fleet.CheckNotReplaced(ctx, s.Path) }()
+	go func() { restored <- checkNotRestored(ctx, s, log) }()
 	agents := agent.NewClient(key, func() *identity.Roster { return roster })
 	defer agents.Close()
 	begun := map[string]string{} // by hosts that are at a reset of this cluster: what was said of it last
@@ -187,10 +186,10 @@ func checkNotReplaced(ctx context.Context, s settings.Settings, dataDir string, 
 			}
 		}
 		if len(begun) == 0 {
-			if err := <-restored; err != nil {
+			if err := <-restored; err != nil && ctx.Err() == nil {
 				return FencedError{err}
 			}
-			return nil
+			return ctx.Err()
 		}
 		if !poll.Sleep(ctx, resetPollInterval) {
 			return ctx.Err()

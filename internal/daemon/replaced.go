@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -37,6 +38,23 @@ func stopWhenReplaced(ctx context.Context, s settings.Settings, key *identity.Ke
 		if why != logged {
 			logged = why
 			log.Warn("etcd keeps running, although its cluster was replaced", "why", why, "next", p.Other.NextStep().String())
+		}
+	}
+}
+
+// checkNotRestored refuses the start of a member whose cluster a restore has replaced. If the proof has expired, it waits
+// until the new cluster is gone instead.
+func checkNotRestored(ctx context.Context, s settings.Settings, log *slog.Logger) error {
+	for isFirst := true; ; isFirst = false {
+		err := fleet.CheckNotReplaced(ctx, s.Path)
+		if !errors.Is(err, fleet.ErrNewClusterServes) {
+			return err
+		}
+		if isFirst {
+			log.Warn(err.Error())
+		}
+		if !poll.Sleep(ctx, lateProofInterval) {
+			return err
 		}
 	}
 }

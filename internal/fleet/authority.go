@@ -75,9 +75,10 @@ func (f *Client) authority(ctx context.Context, l *identity.List, v membership.V
 		h, known := v.HostNamed(host)
 		return h.Reachable || !known
 	}
+	proof, _ := findKeptProof(f.Settings, l.Roster(), v.Members)
 	a := &Authority{Host: l.Signer().Name, Holders: append([]string{}, l.Holders()...), Missing: map[string]string{},
 		Want: admission.DefaultCopies, Retiring: len(l.Retiring) > 0, Exposed: l.Exposed(),
-		Replaced: f.Settings.HostList().KeptReplacement(l.Roster()) != nil}
+		Replaced: proof != nil}
 	if l.Copies != nil {
 		a.Want, a.Chosen, a.Former, a.Successor = l.Copies.Want, l.Copies.Chosen, l.Copies.Former, l.Copies.Successor
 	}

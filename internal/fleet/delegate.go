@@ -45,6 +45,7 @@ type SharedState struct {
 	Rollout        *rollout.Rollout             `json:"rollout,omitempty"`
 	Address        *address.Shown               `json:"address,omitempty"`
 	OtherCluster   *OtherCluster                `json:"other_cluster,omitempty"`
+	RestoreClaim   *RestoreClaim                `json:"restore_claim,omitempty"`
 	Repaired       *membership.UnattendedRepair `json:"repaired,omitempty"`
 }
 
@@ -195,7 +196,7 @@ func (f *Client) delegatedState(ctx context.Context) (State, error) {
 	}
 	recordHostsForAdvice(s.Inputs.View)
 	l := State{Inputs: s.Inputs, Decision: membership.Decide(s.Inputs), Controller: s.Controller, ControllerNote: s.ControllerNote,
-		Rollout: s.Rollout, Address: s.Address, OtherCluster: s.OtherCluster, Repaired: s.Repaired}
+		Rollout: s.Rollout, Address: s.Address, OtherCluster: s.OtherCluster, RestoreClaim: s.RestoreClaim, Repaired: s.Repaired}
 	l.FitAdvice()
 	f.adviseReplaceIfSigned(&l)
 	return l, nil

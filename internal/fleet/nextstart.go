@@ -15,7 +15,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/identity"
-	"suffrage/internal/base/lists"
 	"suffrage/internal/base/localetcd"
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/datastore/member"
@@ -50,15 +49,11 @@ func AskAboutDatastore(ctx context.Context, s settings.Settings, more ...netip.A
 func findReplacement(ctx context.Context, s settings.Settings, roster *identity.Roster) (proven *nextstart.Replacement, isClaimed bool) {
 	key, _ := identity.LoadKey(s.KeyFile()) // without it, only the stored proof counts
 	proofs := collectReplacements(ctx, s, key, roster)
-	members := listMemberHosts(s, roster)
-	if start := loadStart(s); members == nil && start != nil { // etcd has the datastore open
-		members = start.Members
+	if len(proofs) == 0 {
+		return nil, false
 	}
-
-	here, _ := s.Standing() // without it, no proof names this cluster
-	proof := lists.Find(selectRelevantProofs(s, proofs, here), func(r identity.Replacement) bool {
-		return !r.Unconfirmed || isSignedByMember(r, roster, members) || ConfirmsReplacement(ctx, s, roster, r)
-	})
+	s, here, ob := observeForProofs(ctx, s, roster, proofs...)
+	proof := findBindingProof(ctx, s, roster, proofs, ob, here)
 	if proof == nil {
 		return nil, slices.ContainsFunc(proofs, identity.Replacement.IsCredible)
 	}

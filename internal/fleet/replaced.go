@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,10 +47,31 @@ func newerCluster(s settings.Settings, roster *identity.Roster, r identity.Repla
 		advice.Sudo("rm -f %s", s.HostList().ReplacedFile()).On("each old host"), oldHostsPage)
 	next := advice.Textf("to join the new cluster, run %s; then type its line here, with --aside; %s",
 		advice.Sudo("suffrage host invite").On(restorer), keep)
+	effect := "once this cluster loses its quorum, " + by.Name + "'s proof can keep its voters off"
+	if r.IsExpired() {
+		effect = "after an outage, " + by.Name + "'s proof can keep this cluster's voters off, but only while the new one serves"
+	}
 	return &OtherCluster{Newer: true, Hosts: slices.Compact([]string{restorer, by.Name}),
-		Text: fmt.Sprintf("%s replaced this cluster with a new one at %s; what is written here does not reach it; "+
-			"once this cluster loses its quorum, %s's proof can keep its voters off", restorer, text.UTCMinute(r.At), by.Name),
+		Text: fmt.Sprintf("%s replaced this cluster with a new one at %s; what is written here does not reach it; %s",
+			restorer, text.UTCMinute(r.At), effect),
 		Next: next.Plain(), Advice: next}
+}
+
+// RestoreClaim is a host's word that it has replaced this cluster. No voter has signed or confirmed it, so it blocks nothing.
+type RestoreClaim struct {
+	Host string    `json:"host"`
+	At   time.Time `json:"at"`
+}
+
+// findKeptProof returns the stored proof if a voter has signed or confirmed it. Otherwise it returns the claim, or nothing.
+// members are those that etcd lists now, for a host without a datastore that could confirm the proof.
+func findKeptProof(s settings.Settings, roster *identity.Roster, members []membership.Member) (*identity.Replacement, *RestoreClaim) {
+	r := s.HostList().KeptReplacement(roster)
+	if r == nil || !r.Unconfirmed || isSignedByMember(*r, roster, hostsOfMembers(members)) {
+		return r, nil
+	}
+	by, _ := r.Restorer(roster)
+	return nil, &RestoreClaim{Host: by.Name, At: r.At}
 }
 
 // locateRestore returns the host of a restore, and its address. A host outside the roster has its address as its name.
@@ -65,7 +87,7 @@ func locateRestore(roster *identity.Roster, r identity.Replacement) (name, addre
 // CheckNotSurvivor refuses to treat a host as lost if its restore has replaced this fleet. Its proof counts only
 // while it is on the host list, so its removal would end the alarm while both clusters take writes.
 func CheckNotSurvivor(s settings.Settings, roster *identity.Roster, host string) error {
-	r := s.HostList().KeptReplacement(roster)
+	r, _ := findKeptProof(s, roster, nil)
 	if r == nil {
 		return nil
 	}
@@ -92,7 +114,7 @@ func olderCluster(s settings.Settings, hosts []string) *OtherCluster {
 // otherCluster returns nil if none is known.
 func (f *Client) otherCluster(ctx context.Context, v membership.View) *OtherCluster {
 	roster := f.Roster()
-	if r := f.Settings.HostList().KeptReplacement(roster); r != nil {
+	if r, _ := findKeptProof(f.Settings, roster, v.Members); r != nil {
 		return newerCluster(f.Settings, roster, *r)
 	}
 	// The record is in etcd, so it needs no API server. With several clusters it could come from any of them.
@@ -146,16 +168,26 @@ func CheckNotReplacedIn(ctx context.Context, path, datastore string) error {
 	serves := clusterServes(ob, here)
 	var proof *identity.Replacement
 	if !serves {
-		proof = findBindingProof(s, roster, proofs, ob, here)
+		proof = findBindingProof(ctx, s, roster, proofs, ob, here)
 	}
 	if proof == nil {
 		recordStart(s, roster, !serves)
 		return nil
 	}
 
+	//nolint:errcheck // the agent tries it too
+	_, _ = s.HostList().LearnReplacement(roster, *proof) // the new cluster may be away at the next attempt
 	other := newerCluster(s, roster, *proof)
-	return advice.Errorf("%s: etcd on %s does not start, and keeps its data: %s\n  → %s", membership.ClusterReplaced, s.Host, other.Text, other.Advice)
+	err = advice.Errorf("%s: etcd on %s does not start, and keeps its data: %s\n  → %s",
+		membership.ClusterReplaced, s.Host, other.Text, other.Advice)
+	if proof.IsExpired() {
+		return fmt.Errorf("%w\n  → %w", err, ErrNewClusterServes)
+	}
+	return err
 }
+
+// ErrNewClusterServes is in the error of CheckNotReplaced if the refusal ends with the new cluster.
+var ErrNewClusterServes = errors.New("if that restore was a rehearsal, switch its hosts off: this etcd then starts by itself")
 
 // clusterServes reports whether the cluster of this host's datastore has a quorum. K3s's old servers can read the new
 // cluster too. Its ID is not enough, because K3s gives the same one to every cluster that it restores at one address.
@@ -173,14 +205,14 @@ func hasQuorum(ob etcd.Observation) bool {
 	return v.QuorumState() == membership.QuorumServing
 }
 
-// collectReplacements returns the stored proof. Unless that is confirmed, it adds those that the other hosts give in time.
+// collectReplacements returns the stored proof. Unless that is binding, it adds those that the other hosts give in time.
 // key may be nil.
 func collectReplacements(ctx context.Context, s settings.Settings, key *identity.Key, roster *identity.Roster) []identity.Replacement {
 	var all []identity.Replacement
 	if kept := s.HostList().KeptReplacement(roster); kept != nil {
 		all = append(all, *kept)
 	}
-	if key == nil || len(all) > 0 && !all[0].Unconfirmed {
+	if key == nil || len(all) > 0 && all[0].IsBinding() {
 		return all
 	}
 

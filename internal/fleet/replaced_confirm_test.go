@@ -90,7 +90,8 @@ func TestAWeakProofHidesNoStrongOne(t *testing.T) {
 		t.Fatal(err)
 	}
 	find := func(proofs ...identity.Replacement) *identity.Replacement {
-		return findBindingProof(s, roster, proofs, etcd.Observation{}, host.Standing{Datastore: true, Cluster: "old", Member: "me"})
+		here := host.Standing{Datastore: true, Cluster: "old", Member: "me"}
+		return findBindingProof(t.Context(), s, roster, proofs, etcd.Observation{}, here)
 	}
 
 	if got := find(weak); got != nil {
@@ -145,6 +146,7 @@ func TestAClaimIsOnlyASuspicionForLeave(t *testing.T) {
 		isProven bool
 	}{
 		"the word of a K3s agent": {standbyKey.SignReplacement("old", time.Now()).FetchedFrom(standby), false},
+		"the same, expired":       {standbyKey.SignReplacement("old", time.Now()).WithExpiry(true), false},
 		"the same, confirmed":     {standbyKey.SignReplacement("old", time.Now()), true},
 		"the word of a voter":     {voterKey.SignReplacement("old", time.Now()).FetchedFrom(voter), true},
 	} {
@@ -181,6 +183,8 @@ func TestWhichProofsConcernADatastore(t *testing.T) {
 		"a copy of the cluster that is named": {proofs{{At: before, Cluster: "mine"}}, 1},
 		"it ran on beside the restore's own":  {proofs{survived(own)}, 1},
 		"it ran on beside a passed one":       {proofs{survived(passed), passed}, 0},
+		"it has outlived a passed one":        {proofs{own.WithExpiry(true), passed}, 1},
+		"a later restore is passed on":        {proofs{survived(passed), {At: after.Add(time.Hour), Address: elsewhere}}, 1},
 		"the restore's own still counts":      {proofs{survived(passed), own}, 1},
 	} {
 		if got := selectRelevantProofs(s, c.proofs, host.Standing{Cluster: "mine"}); len(got) != c.want {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/url"
 	"os"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/service/agent"
+	"suffrage/membership/etcd"
 )
 
 // lateProofTime is how long after its start a proof can stop a voter. It bounds the writes that stay behind in
@@ -74,8 +76,8 @@ type LateProof struct {
 	Keep string
 }
 
-// JudgeLateProof returns nil unless this host has the proof, and its etcd runs. Every voter judges for itself,
-// from the same facts. It stores with the proof whether etcd keeps running.
+// JudgeLateProof returns nil unless this host has a confirmed proof, and its etcd runs. Every voter judges for itself,
+// from the same facts. It stores with the proof whether etcd keeps running, and whether the proof has expired.
 func JudgeLateProof(ctx context.Context, s settings.Settings, key *identity.Key) *LateProof {
 	if _, err := os.Stat(s.HostList().ReplacedFile()); err != nil { // the usual case has to be cheap
 		return nil
@@ -96,9 +98,16 @@ func JudgeLateProof(ctx context.Context, s settings.Settings, key *identity.Key)
 	if err != nil || !here.Running {
 		return nil
 	}
-	other := newerCluster(s, roster, *proof)
-	if proof.Unconfirmed && !isSignedByMember(*proof, roster, members) {
-		return &LateProof{other, "no new cluster answers, and no known voter has signed the proof"}
+	observe := sync.OnceValue(func() etcd.Observation { return Observe(ctx, s.Refreshed().Etcd, roster) })
+	serves := func() bool { return clusterServes(observe(), here) }
+	if proof.Unconfirmed {
+		if proof.IsExpired() { // the agent confirms it if it can
+			return nil
+		}
+		if !isVouchedFor(s, roster, *proof, observe(), here) {
+			noteVerdict(s, roster, *proof, proof.WithExpiry(serves()))
+			return nil
+		}
 	}
 
 	if !proof.KeptRunning || hosts[0].start.whyKeepRunning(proof.At, time.Now()) == "" { // otherwise no answer could change the verdict
@@ -109,15 +118,18 @@ func JudgeLateProof(ctx context.Context, s settings.Settings, key *identity.Key)
 	// A voter that wakes from a sleep passes no start guard. If it finds no quorum, it stops before the next one wakes.
 	isExempt := proof.KeptRunning || isMadeAfter(s.Member.DataDir, proof.At)
 	if keep != "" && !isExempt {
-		if !mayHaveQuorum(hosts, members) && !clusterServes(Observe(ctx, s.Refreshed().Etcd, roster), here) {
+		if !mayHaveQuorum(hosts, members) && !serves() {
 			keep = ""
 		}
 	}
+
+	judged := proof.WithExpiry(keep != "" && (proof.IsExpired() || serves()))
+	judged.KeptRunning, judged.Unconfirmed = keep != "", false
 	if ctx.Err() != nil { // hosts seem silent after the end
 		return nil
 	}
-	noteKeptRunning(s, roster, keep != "")
-	return &LateProof{other, keep}
+	noteVerdict(s, roster, *proof, judged)
+	return &LateProof{newerCluster(s, roster, judged), keep}
 }
 
 // mayHaveQuorum reports whether enough voters run to elect a leader soon. members is empty if they are not known.
@@ -126,11 +138,12 @@ func mayHaveQuorum(hosts []oldHost, members []string) bool {
 	return running > max(1, len(members)/2)
 }
 
-// noteKeptRunning reads the proof again, because the owner may have withdrawn it meanwhile.
-func noteKeptRunning(s settings.Settings, roster *identity.Roster, keeps bool) {
-	if proof := s.HostList().KeptReplacement(roster); proof != nil && proof.KeptRunning != keeps {
-		proof.KeptRunning = keeps
-		_ = s.HostList().KeepReplacement(*proof) // the next verdict tries it again
+// noteVerdict reads the proof again, because the owner may have withdrawn it meanwhile, or the agent may have stored another.
+func noteVerdict(s settings.Settings, roster *identity.Roster, was, judged identity.Replacement) {
+	state := func(r identity.Replacement) [3]bool { return [3]bool{r.Unconfirmed, r.KeptRunning, r.IsExpired()} }
+	kept := s.HostList().KeptReplacement(roster)
+	if kept != nil && reflect.DeepEqual(*kept, was) && state(was) != state(judged) {
+		_ = s.HostList().KeepReplacement(judged) //nolint:errcheck // the next verdict tries it again
 	}
 }
 

@@ -43,6 +43,8 @@ type State struct {
 	LeaseWait string
 	// OtherCluster is set if this cluster was replaced by a restore, or if the one that it replaced runs.
 	OtherCluster *OtherCluster
+	// RestoreClaim is set if a host says that it has replaced this cluster, and no voter confirms that.
+	RestoreClaim *RestoreClaim
 	// Repaired is the newest unattended repair of a full database, or nil.
 	Repaired *membership.UnattendedRepair
 	// CanReplace is set if host replace is the way to remove a dead host. See AdviseReplace.
@@ -169,6 +171,7 @@ func (f *Client) StateOfRound(ctx context.Context, round *control.State, leader 
 func (f *Client) addRecords(ctx context.Context, l *State) {
 	recordHostsForAdvice(l.Inputs.View)
 	l.OtherCluster = f.otherCluster(ctx, l.Inputs.View)
+	_, l.RestoreClaim = findKeptProof(f.Settings, f.Roster(), l.Inputs.View.Members)
 	l.protectOtherCluster()
 	l.FitAdvice()
 	f.adviseReplaceIfSigned(l)

@@ -32,15 +32,56 @@ type Replacement struct {
 
 	// FoundAt names the listed host whose address has given an unsigned one.
 	FoundAt Fingerprint `json:"found_at,omitzero"`
-	// Unconfirmed is true while there is only the word of the host that gave it.
+	// Unconfirmed is true while no voter has signed it, and the fetcher has not seen the new cluster. It is only a warning then.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// KeptRunning is true once the fetcher's etcd was left running beside this Replacement.
 	KeptRunning bool `json:"kept_running,omitempty"`
+	// Outlived has the times of the restores after whose Replacement the fetcher's cluster still had its quorum.
+	Outlived []time.Time `json:"outlived,omitempty"`
+}
+
+// maxOutlived bounds Replacement.Outlived.
+const maxOutlived = 16
+
+// HasOutlived reports whether the fetcher of r has kept its quorum after it learned of a restore. All Replacements of one
+// restore have the same time, whoever has signed them.
+func (r Replacement) HasOutlived(restore Replacement) bool {
+	return slices.ContainsFunc(r.Outlived, restore.At.Equal)
+}
+
+// IsExpired reports whether r keeps a server off only while the new cluster serves. The restore may have been a rehearsal.
+func (r Replacement) IsExpired() bool { return r.HasOutlived(r) }
+
+// WithExpiry returns r as expired, or as not expired.
+func (r Replacement) WithExpiry(isExpired bool) Replacement {
+	r.Outlived = slices.DeleteFunc(slices.Clone(r.Outlived), r.At.Equal)
+	if isExpired {
+		r.Outlived = append(r.Outlived[max(0, len(r.Outlived)+1-maxOutlived):], r.At)
+	}
+	return r
+}
+
+// IsBinding reports whether r by itself keeps a server off.
+func (r Replacement) IsBinding() bool { return !r.Unconfirmed && !r.IsExpired() && !r.IsDoubtful() }
+
+// Supersede returns what a host stores when it fetches r and has stored kept, which may be nil. ok is false if kept stays.
+// So an expired Replacement hides no later restore, and a mere claim ends no alarm.
+func (r Replacement) Supersede(kept *Replacement) (next Replacement, ok bool) {
+	if kept == nil {
+		return r, r.IsCredible()
+	}
+	r.Outlived = kept.Outlived
+	if r.At.Equal(kept.At) {
+		r.KeptRunning = kept.KeptRunning
+		isFromRestorer := kept.Address.IsValid() && !r.Address.IsValid()
+		return r, !r.Unconfirmed && (kept.Unconfirmed || isFromRestorer)
+	}
+	return r, !r.Unconfirmed && !kept.IsBinding() && (kept.Unconfirmed || !r.IsExpired())
 }
 
 // FetchedFrom returns r as a host's answer. It replaces what that host has put into the fetcher's fields.
 func (r Replacement) FetchedFrom(h RosterHost) Replacement {
-	r.FoundAt, r.Unconfirmed, r.KeptRunning = Fingerprint{}, true, false
+	r.FoundAt, r.Unconfirmed, r.KeptRunning, r.Outlived = Fingerprint{}, true, false, nil
 	r.Address = r.Address.WithZone("") // a zone can be any text
 	if len(r.Signature) == 0 {
 		r.FoundAt = h.Fingerprint
@@ -131,6 +172,14 @@ func (s Source) ReplacementFor(state tls.ConnectionState) *Replacement {
 
 // KeepReplacement stores that this host's own fleet was replaced.
 func (s Source) KeepReplacement(r Replacement) error { return writeJSON(s.ReplacedFile(), r) }
+
+// LearnReplacement stores a fetched Replacement if it supersedes the stored one, and reports whether it does.
+func (s Source) LearnReplacement(roster *Roster, r Replacement) (isNew bool, err error) {
+	if r, isNew = r.Supersede(s.KeptReplacement(roster)); isNew {
+		err = s.KeepReplacement(r)
+	}
+	return isNew, err
+}
 
 // KeptReplacement returns the stored Replacement, or nil. It counts only while its Restorer is in the roster,
 // so it ends when this host joins the new fleet, or when the old fleet removes that host.

@@ -28,8 +28,8 @@ const (
 )
 
 // replacementWarning tells the owner in the preview what the proof will do.
-const replacementWarning = "This host keeps a proof that the old cluster was replaced. Old voters that get it do not start again " +
-	"once that cluster has lost its quorum. So rehearse only on a machine outside the fleet."
+const replacementWarning = "This host keeps a proof that the old cluster was replaced. Old voters that get it can stay off " +
+	"after an outage. So rehearse only on a machine outside the fleet."
 
 // signReplacement signs the proof for the old hosts that their cluster was replaced. It needs this host's old key, so
 // it runs before that is moved aside. It returns nil on a host that was in no fleet, or whose files are damaged: a

@@ -94,7 +94,8 @@ func (a *Agent) askOnWrongKey(pinging context.Context, h identity.RosterHost, di
 // It stores the proof, because that host may be off when this one's etcd starts the next time.
 func (a *Agent) learnReplacement(ctx context.Context, h identity.RosterHost) {
 	roster := a.roster.Load()
-	if kept := a.o.Roster.KeptReplacement(roster); kept != nil && !kept.Unconfirmed {
+	kept := a.o.Roster.KeptReplacement(roster)
+	if kept != nil && kept.IsBinding() {
 		return
 	}
 
@@ -104,19 +105,24 @@ func (a *Agent) learnReplacement(ctx context.Context, h identity.RosterHost) {
 	if r == nil {
 		return
 	}
+	r.Unconfirmed = false
+	if _, wouldCount := r.Supersede(kept); !wouldCount { // this spares the questions to etcd
+		return
+	}
 	r.Unconfirmed = a.o.Etcd.ConfirmsReplacement == nil || !a.o.Etcd.ConfirmsReplacement(ctx, roster, *r)
 
 	a.keepingReplacement.Lock()
 	defer a.keepingReplacement.Unlock()
-	kept := a.o.Roster.KeptReplacement(roster)
-	if !r.IsCredible() || r.Unconfirmed && kept != nil {
-		return
-	}
-	r.KeptRunning = kept != nil && kept.KeptRunning
-	a.log.Warn(fmt.Sprintf("this fleet's cluster was replaced by a restore; to see what to do, run: %s", advice.Run("suffrage status")),
-		"by", h.Name, "at", r.At)
-	if err := a.o.Roster.KeepReplacement(*r); err != nil {
+	isNew, err := a.o.Roster.LearnReplacement(roster, *r)
+	if err != nil {
 		a.log.Warn("cannot store that the cluster was replaced", "err", err)
+	}
+	what := "this fleet's cluster was replaced by a restore"
+	if r.Unconfirmed {
+		what = "a host says that " + what + ", and no voter confirms that"
+	}
+	if isNew {
+		a.log.Warn(fmt.Sprintf("%s; to see what to do, run: %s", what, advice.Run("suffrage status")), "by", h.Name, "at", r.At)
 	}
 }
 

@@ -181,10 +181,22 @@ func fleetItems(l fleet.State, quorum quorum.Service) []diagnosis.Item {
 		items = append(items, newItem(diagnosis.Warning, diagnosis.Sentence(v, a.String()),
 			advice.Textf("on each host that may have it: %s", advice.Run("journalctl -u suffrage-address").There())))
 	}
-	for _, c := range authorityCautions(l, quorum) {
+	for _, c := range slices.Concat(restoreClaimCautions(l), authorityCautions(l, quorum)) {
 		items = append(items, diagnosis.DescribeCaution(v, c))
 	}
 	return append(items, warningItems(v, slices.Concat(peerCertificateWarnings(v), endpointWarnings(v), annotationWarnings(v)))...)
+}
+
+// restoreClaimCautions tell of a restore that no voter knows of.
+func restoreClaimCautions(l fleet.State) []membership.Caution {
+	claim := l.RestoreClaim
+	if claim == nil {
+		return nil
+	}
+	summary := fmt.Sprintf("%s says that it has replaced this cluster by a restore at %s, but no voter confirms that, so it blocks nothing",
+		claim.Host, text.UTCMinute(claim.At))
+	return []membership.Caution{newCaution(summary, advice.Textf("if that was a rehearsal, or nobody has restored a backup there: %s",
+		advice.Sudo("suffrage host remove %s", claim.Host)))}
 }
 
 // warningItems makes items of warnings that are known only as text.

@@ -155,6 +155,9 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 		s.Decision.Warn(fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
 	}
 	s.Decision.Warn(slices.Concat(local, peerCertificateWarnings(v), endpointWarnings(v), annotationWarnings(v))...)
+	for _, c := range restoreClaimCautions(l) {
+		s.Decision.Warn(c.Text.String())
+	}
 	s.Findings, s.Backups = diagnosis.Find(l.Inputs), BackupsOf(v.Hosts)
 	for _, h := range v.Hosts {
 		hs := NewHostStatus(l, s.Quorum, h)
