@@ -111,6 +111,16 @@ func TestOldClusterKeepsServing(t *testing.T) {
 	h1.refuses("sudo suffrage status --exit-code", "REPLACED")
 	h1.statusHint(servesAndAlarms)
 	h4.statusHint(`^OLD CLUSTER RUNS: etcd runs on h1, h2, h3`)
+
+	for _, m := range old { // the proof has expired, so it keeps them off only while h4 serves
+		m.switchOff()
+	}
+	for _, m := range old {
+		m.power()
+		m.awaitCommand("journalctl -q -b -u " + memberUnit + " -g 'starts by itself' | grep .")
+	}
+	h4.switchOff()
+	h1.statusHint(servesAndAlarms)
 	hint(t, h1.enter("sudo suffrage host remove h4"), "its removal ends that alarm")
 }
 
