@@ -7,6 +7,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
+	"suffrage/internal/rules/k3srelease"
 )
 
 // Upgrade is the version to which the fleet goes, host by host.
@@ -34,7 +35,7 @@ func ParseUpgrade(text string) (Upgrade, error) {
 		u.Version = "v" + u.Version
 	}
 	known := slices.Contains([]string{suffrageProgram, etcdProgram, K3s}, what)
-	if !known || toSemver(version) == "" || what == K3s && k3sBuildNumber(version) == 0 {
+	if !known || toSemver(version) == "" || what == K3s && k3srelease.BuildNumber(u.Version) == 0 {
 		return Upgrade{}, fmt.Errorf("%.60q is no version to go to: write v1.36.4+k3s1 for K3s, etcd=3.6.12 or suffrage=0.3.0", text)
 	}
 	return u, nil
@@ -80,8 +81,8 @@ func (u Upgrade) Reached(v View, host string) bool {
 //
 // The version may be one with which no vote can move: the way to a safe one may lead through it.
 //
-// The name of a K3s, or of a Suffrage that runs etcd, does not tell which etcd it brings. So that
-// etcd is judged once the first host reports it.
+// The etcd of a known K3s is judged before the first host. Every etcd is judged once a host reports it, also
+// that of a Suffrage that runs etcd.
 func CanUpgrade(in Inputs, to Upgrade) []Refusal {
 	if why := in.View.WhyUnusable(); why != "" {
 		return []Refusal{in.View.unusableRefusal(why)}
@@ -147,42 +148,85 @@ func (in Inputs) checkEtcdUpgrade(to Upgrade) (refusals []Refusal) {
 			refusals = append(refusals, to.unknownVersionRefusal(m.Label()))
 		}
 		refusals = append(refusals, to.checkJumpFrom(m.Label(), m.Version, serverMinors)...)
-		refusals = append(refusals, in.checkRequiredPatch(m, to)...)
+		if to.Version != "" {
+			refusals = append(refusals, in.checkRequiredPatch(m, etcdProgram, to.Version)...)
+		}
 	}
 	return refusals
 }
 
-// etcdBefore36 is the version of etcd that has to run before 3.6. k3sBeforeEtcd36 brings it, and the next minor
-// version of K3s brings 3.6.
-const etcdBefore36, k3sBeforeEtcd36 = "3.5.26", "v1.33.7+k3s3"
+// etcdBefore36 is the version of etcd that has to run before 3.6.
+const etcdBefore36 = "3.5.26"
 
-// requiredPatches are the versions of etcd that have to run before the next minor version, oldest first. k3s brings
-// such an etcd, and the next minor version of K3s brings the next one of etcd.
+// requiredPatches are the versions of etcd that have to run before the next minor version, oldest first.
 // See docs/2-install/requirements.md#unsafe-versions-of-etcd.
-var requiredPatches = []struct{ etcd, k3s, why string }{
-	{etcdBefore36, k3sBeforeEtcd36, "if 3.6 follows, removed members can come back (etcd-io/etcd#20995)"},
-	{"3.6.11", "v1.36.2+k3s1", "etcd supports an upgrade to 3.7 only from 3.6.11 or later"},
+var requiredPatches = []struct{ etcd, why string }{
+	{etcdBefore36, "if 3.6 follows, removed members can come back (etcd-io/etcd#20995)"},
+	{"3.6.11", "etcd supports an upgrade to 3.7 only from 3.6.11 or later"},
 }
 
-// checkRequiredPatch refuses an upgrade of etcd or K3s with which a member would skip one of requiredPatches.
-func (in Inputs) checkRequiredPatch(m Member, to Upgrade) []Refusal {
+// checkRequiredPatch refuses an upgrade with which a member would skip one of requiredPatches. etcd is the version that it
+// would get. An empty one is unknown, and may be of the next minor version.
+func (in Inputs) checkRequiredPatch(m Member, what, etcd string) []Refusal {
 	for _, patch := range requiredPatches {
-		first := Upgrade{etcdProgram, patch.etcd}
-		if to.What == K3s {
-			first = Upgrade{K3s, patch.k3s}
-		}
-		if minorOf(to.Version) <= minorOf(first.Version) || !isOlder(m.Version, patch.etcd) {
+		if etcd != "" && minorOf(etcd) <= minorOf(patch.etcd) || !isOlder(m.Version, patch.etcd) {
 			continue
+		}
+		first := Upgrade{etcdProgram, patch.etcd}
+		if what == K3s {
+			first = Upgrade{K3s, k3sWithEtcd(Upgrade{What: K3s}.On(in.View, m.Host), patch.etcd)}
 		}
 		who := "every host"
 		// A rollout to that version would be refused as a downgrade of such a member.
 		if slices.ContainsFunc(in.View.Members, func(o Member) bool { return isOlder(first.Version, first.On(in.View, o.Host)) }) {
 			who = m.Label() + " by hand"
 		}
-		return []Refusal{owner(UnsafeVersion, m.Label(), fmt.Sprintf("%s runs etcd %s, and %s", m.Label(), m.Version, patch.why),
-			advice.Textf("first upgrade %s to %s%s", who, first, whatRuns))}
+		detail := fmt.Sprintf("%s runs etcd %s, and %s", m.Label(), m.Version, patch.why)
+		if etcd == "" {
+			detail += "; Suffrage does not know which etcd the new K3s has"
+		}
+		return []Refusal{owner(UnsafeVersion, m.Label(), detail, advice.Textf("first upgrade %s to %s%s", who, first, whatRuns))}
 	}
 	return nil
+}
+
+// k3sWithEtcd returns the first release of K3s, from a version on, that has this etcd or a later patch release of it. For an
+// unknown version it chooses in the last minor version that has one, because any other might be a downgrade.
+func k3sWithEtcd(from, etcd string) string {
+	fits := func(r k3srelease.Release) bool { return r.HasEtcd(etcd) && minorOf(r.Etcd) == minorOf(etcd) }
+	if tag := k3srelease.First(from, fits); tag != "" && toSemver(from) != "" {
+		return tag
+	}
+	all := only(k3srelease.All(), fits)
+	return k3srelease.First("v"+minorText(minorOf(all[len(all)-1].Tag)), fits)
+}
+
+// checkEtcdOfK3s compares the etcd that a K3s brings with what the members run.
+func (in Inputs) checkEtcdOfK3s(to Upgrade) (refusals []Refusal) {
+	release, isKnown := k3srelease.Find(to.Version)
+	runsIt := func(h Host) bool { return in.isK3sServer(h) && h.Node != nil && h.Node.Kubelet == to.Version }
+	if !isKnown && slices.ContainsFunc(in.View.Hosts, runsIt) { // CanUpgrade judges the etcd that runs there
+		return nil
+	}
+
+	for _, m := range in.View.Members {
+		refusals = append(refusals, in.checkRequiredPatch(m, K3s, release.Etcd)...)
+
+		// A K3s that runs another etcd than its tag has is a build of the owner's. So the table may be wrong about the next one too.
+		now, _ := k3srelease.Find(to.On(in.View, m.Host))
+		if now.Etcd != m.Version || !isOlder(now.Tag, to.Version) || !isOlder(release.Etcd, m.Version) {
+			continue
+		}
+		next := "choose a newer version"
+		fits := func(r k3srelease.Release) bool { return r.HasEtcd(m.Version) && minorOf(r.Tag) == minorOf(now.Tag)+1 }
+		if tag := k3srelease.First(to.Version, fits); tag != "" {
+			next = "choose K3s " + tag + " or a later patch"
+		}
+		refusals = append(refusals, owner(OlderVersion, m.Label(),
+			fmt.Sprintf("%s runs etcd %s, and %s has the older %s", m.Label(), m.Version, to, release.Etcd),
+			advice.Textf("%s%s", next, whatRuns)))
+	}
+	return refusals
 }
 
 // checkK3sUpgrade compares a version of K3s with what the hosts run. API servers work together only with
@@ -191,9 +235,7 @@ func (in Inputs) checkRequiredPatch(m Member, to Upgrade) []Refusal {
 func (in Inputs) checkK3sUpgrade(to Upgrade) (refusals []Refusal) {
 	v := in.View
 	if in.Policy.Distro().Embedded { // else K3s uses an etcd that it does not bring
-		for _, m := range v.Members {
-			refusals = append(refusals, in.checkRequiredPatch(m, to)...)
-		}
+		refusals = in.checkEtcdOfK3s(to)
 	}
 	var servers, agents []Host
 	for _, h := range v.Hosts {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"golang.org/x/mod/semver"
@@ -13,6 +12,7 @@ import (
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
+	"suffrage/internal/rules/k3srelease"
 )
 
 // guardVersions requires the same safe version of etcd on all voters. A skew names the voters that
@@ -31,7 +31,7 @@ func guardVersions(a *assessment, c change) []Refusal {
 		if why != "" {
 			next := "upgrade etcd on " + m.Label()
 			if in.Policy.Distro().Embedded {
-				next = "upgrade K3s on " + m.Label() + " to " + in.View.safeK3sFor(m) + " (versions: docs/7-background/k3s.md)"
+				next = "upgrade K3s on " + m.Label() + " to " + in.View.safeK3sFor(m) + " (versions: docs/2-install/requirements.md#k3s)"
 			}
 			out = append(out, owner(UnsafeVersion, m.Label(),
 				fmt.Sprintf("etcd %s runs on %s: %s", cmp.Or(m.Version, "of an unknown version"), m.Label(), why),
@@ -111,9 +111,14 @@ const (
 // warnNotReadyForEtcd36 names the voters whose etcd can move votes, but must not go straight to 3.6.
 func warnNotReadyForEtcd36(in Inputs) []Caution {
 	var hosts []string
+	newest := "" // of their K3s
 	for _, m := range respondingVoters(in.View) {
-		if isOlder(m.Version, etcdBefore36) && whyEtcdUnsafe(m.Version) == "" {
-			hosts = append(hosts, m.Label())
+		if !isOlder(m.Version, etcdBefore36) || whyEtcdUnsafe(m.Version) != "" {
+			continue
+		}
+		hosts = append(hosts, m.Label())
+		if h, _ := in.View.HostNamed(m.Host); newest == "" || isOlder(newest, h.k3sVersion()) {
+			newest = h.k3sVersion()
 		}
 	}
 	if len(hosts) == 0 {
@@ -121,7 +126,7 @@ func warnNotReadyForEtcd36(in Inputs) []Caution {
 	}
 	first, then := "etcd "+etcdBefore36, "3.6"
 	if in.Policy.Distro().Embedded {
-		first, then = "K3s "+k3sBeforeEtcd36, minorText(minorOf(k3sBeforeEtcd36)+1)
+		first, then = "K3s "+k3sWithEtcd(newest, etcdBefore36), k3srelease.FirstWithEtcd("3.6")+" or any later one"
 	}
 	return []Caution{wholeCaution("", fmt.Sprintf(
 		"etcd on %s is older than %s: upgrade to %s before %s, or removed members can come back (etcd-io/etcd#20995)",
@@ -170,42 +175,39 @@ func noteMixedSuffrage(in Inputs) []Caution {
 		advice.Textf("finish the upgrade%s", whatRuns))}
 }
 
-// safeK3s are the first releases of K3s, by minor version, with a safe etcd. Later minor versions
-// have had one from the start. Source: the component versions in K3s's release notes.
-var safeK3s = []string{"v1.30.12", "v1.31.8", "v1.32.4", "v1.33.0", "v1.34.2"}
+func hasSafeEtcd(r k3srelease.Release) bool { return whyEtcdUnsafe(r.Etcd) == "" }
 
-// SafeK3s is the release of K3s from which on votes can be moved safely, or "" if this version is
-// safe.
-func SafeK3s(version string) string { return nextFixedRelease(safeK3s, version) }
+// SafeK3s is the next release of K3s with which votes can be moved safely. It is "" if this version is safe, or unknown. The
+// guards judge the etcd that runs in any case.
+func SafeK3s(version string) string {
+	if K3sFault(version) == "" {
+		return ""
+	}
+	return k3srelease.First(version, hasSafeEtcd)
+}
 
-// safeK3sFor names the release of K3s that a member with an unsafe etcd needs. If its K3s is unknown, it names all that
-// come into question.
+// safeK3sFor names the release of K3s that a member with an unsafe etcd needs. If its K3s is unknown, it names each that
+// has ended a fault in this or a later minor version of etcd.
 func (v View) safeK3sFor(m Member) string {
 	if h, _ := v.HostNamed(m.Host); SafeK3s(h.k3sVersion()) != "" {
 		return SafeK3s(h.k3sVersion()) + " or a later patch"
 	}
-	releases := safeK3s
-	if strings.HasPrefix(m.Version, "3.6.") {
-		releases = only(slices.Clone(safeK3s), func(r string) bool { return minorOf(r) > minorOf(k3sBeforeEtcd36) })
+	var fixes []string
+	for _, r := range k3srelease.All() {
+		if !hasSafeEtcd(r) && minorOf(r.Etcd) >= minorOf(m.Version) {
+			fixes = append(fixes, SafeK3s(r.Tag))
+		}
 	}
-	return strings.Join(releases, ", ") + " or a later patch"
+	return strings.Join(slices.Compact(fixes), ", ") + " or a later patch"
 }
 
-// K3sFault says what is wrong with the etcd of a K3s, or returns "" if this version is safe.
+// K3sFault says what is wrong with the etcd of a K3s. It returns "" if this version is safe, or unknown.
 func K3sFault(version string) string {
-	switch {
-	case SafeK3s(version) == "":
-		return ""
-	case minorOf(version) > minorOf(k3sBeforeEtcd36):
-		return corruptDefrag
+	if r, isKnown := k3srelease.Find(version); isKnown {
+		return whyEtcdUnsafe(r.Etcd)
 	}
-	return lostPromotion
+	return ""
 }
-
-// survivesStaleRole are the first releases of K3s, by minor version, with k3s-io/k3s@499e1b564. A
-// learner has no name and no client URL until it has started. Older releases match it to any Node
-// with the role etcd and without a member's name, and the leader panics at the missing URL.
-var survivesStaleRole = []string{"v1.32.12", "v1.33.8", "v1.34.4", "v1.35.1"}
 
 // guardStaleRoles refuses to add a member while that would crash a voter's K3s.
 func guardStaleRoles(in Inputs) (out []Refusal) {
@@ -214,7 +216,7 @@ func guardStaleRoles(in Inputs) (out []Refusal) {
 			continue
 		}
 		crashes := func(s Host) bool {
-			return in.isK3sServer(s) && nextFixedRelease(survivesStaleRole, s.k3sVersion()) != ""
+			return in.isK3sServer(s) && k3srelease.Has(s.k3sVersion(), k3srelease.CrashesAtStaleRole)
 		}
 		if old := lists.Find(in.View.Hosts, crashes); old != nil {
 			out = append(out, owner(UnsafeVersion, h.Name,
@@ -226,7 +228,7 @@ func guardStaleRoles(in Inputs) (out []Refusal) {
 	return out
 }
 
-// nextFixedRelease returns the first of these releases that a version has to go to, or "" if it has their fix.
+// nextFixedRelease returns the first of these releases of etcd that a version has to go to, or "" if it has their fix.
 // They are sorted, one for each minor version. Later minor versions have the fix from the start.
 func nextFixedRelease(releases []string, version string) string {
 	for _, first := range releases {
@@ -260,13 +262,7 @@ func isOlder(version, than string) bool {
 	if c := semver.Compare(a, b); c != 0 {
 		return c < 0
 	}
-	return k3sBuildNumber(a) < k3sBuildNumber(b)
-}
-
-// k3sBuildNumber returns K3s's own number behind Kubernetes' version: 3 in v1.33.7+k3s3.
-func k3sBuildNumber(version string) int {
-	n, _ := strconv.Atoi(strings.TrimPrefix(semver.Build(version), "+k3s")) // 0 without one
-	return n
+	return k3srelease.BuildNumber(a) < k3srelease.BuildNumber(b)
 }
 
 // minorOf numbers the minor versions: 1036 is 1.36. It is 0 if the version is unknown.

@@ -37,7 +37,15 @@ var allowed = map[string]map[string]string{
 		"time":                          "durations, and times that are arguments; the clock is refused below",
 		"unicode":                       "which texts can be printed",
 
-		"suffrage/internal/rules/shortage": "what a host is short of, as the diagnosis defines it; pure itself",
+		"suffrage/internal/rules/shortage":   "what a host is short of, as the diagnosis defines it; pure itself",
+		"suffrage/internal/rules/k3srelease": "the table of K3s's releases; pure itself",
+	},
+	"../internal/rules/k3srelease": {
+		"cmp":                     "order",
+		"golang.org/x/mod/semver": "the order of versions; it works on texts",
+		"slices":                  "the search in the table",
+		"strconv":                 "the number of a build",
+		"strings":                 "texts",
 	},
 	"../internal/base/lists": {
 		"slices": "what it builds on",

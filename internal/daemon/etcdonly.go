@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"golang.org/x/mod/semver"
-
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/machine"
+	"suffrage/internal/rules/k3srelease"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -58,8 +57,8 @@ func (c serverCorrector) correct(ctx context.Context, k3s k3sconfig.Settings) er
 	if old.Value == "" {
 		return nil
 	}
-	version, _ := c.version(ctx) // an unknown one counts as new
-	if !waitsForServer(version) || k3s.IsServerListening(ctx) {
+	version, _ := c.version(ctx) // an unknown one has no known fault
+	if !k3srelease.Has(version, k3srelease.WaitsAsEtcdOnly) || k3s.IsServerListening(ctx) {
 		return nil
 	}
 	next := "take --server out of its unit"
@@ -77,13 +76,4 @@ func (c serverCorrector) correct(ctx context.Context, k3s k3sconfig.Settings) er
 		return nil
 	}
 	return fmt.Errorf("as etcd-only, K3s %s would wait for %s, which does not answer: %s, or upgrade K3s", version, old.Value, next)
-}
-
-// waitsForServer reports whether a release lacks the fix, which came with 1.32.9 and 1.33.5.
-func waitsForServer(version string) bool {
-	fixed := "v1.32.9"
-	if semver.MajorMinor(version) == "v1.33" {
-		fixed = "v1.33.5"
-	}
-	return semver.IsValid(version) && semver.Compare(version, fixed) < 0
 }

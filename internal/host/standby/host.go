@@ -162,10 +162,10 @@ func (h Host) InContainer() bool {
 const containerK3s = "the K3s in the container"
 
 // askContainerRelease asks the K3s in the container for its version.
-func askContainerRelease(ctx context.Context, c Container) (release, error) {
+func askContainerRelease(ctx context.Context, c Container) (string, error) {
 	said, err := c.K3sVersion(ctx)
 	if err != nil {
-		return release{}, err
+		return "", err
 	}
 	return parseRelease(containerK3s, []byte(said))
 }

@@ -121,8 +121,17 @@ func (h Host) CheckK3sNodeIP(ctx context.Context, s k3sconfig.Settings) []Check 
 	if all := s["node-ip"]; len(all) > 0 {
 		ip, _, _ = strings.Cut(all[0].Value, ",") // etcd's peers use the first one
 	}
-	vpn := s.UsesVPN() && h.isEtcdInVPN(ctx) // K3s then replaces node-ip with the VPN's address
+	vpn, isKnown := false, true
+	if s.UsesVPN() {
+		vpn, isKnown = h.isEtcdInVPN(ctx) // K3s then replaces node-ip with the VPN's address
+	}
+	isRightEitherWay := tailnet.IsAddress(h.Entry.Address) && (ip == "" || ip == address)
 	switch {
+	case !isKnown && (isRightEitherWay || h.hasDatastoreDir()): // a member has its address already
+		return nil
+	case !isKnown:
+		return []Check{wrong(name, "vpn-auth is set, and Suffrage does not know whether this release of K3s gives its etcd the VPN's address",
+			"upgrade Suffrage; or use the VPN's address both as this host's address in the fleet and as K3s's node-ip")}
 	case vpn && !tailnet.IsAddress(h.Entry.Address):
 		return []Check{wrong(name, "vpn-auth is set: with it this K3s gives its etcd the VPN's address in place of node-ip "+address+" (k3s-io/k3s#14515)",
 			"let this host leave the fleet, and join with --address and its address in the VPN")}

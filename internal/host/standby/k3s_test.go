@@ -211,7 +211,7 @@ func TestK3sCheck(t *testing.T) {
 	}
 }
 
-// With vpn-auth K3s's etcd leaves node-ip for the VPN's address, from 1.34.8 and 1.35.5 on.
+// With vpn-auth K3s's etcd leaves node-ip for the VPN's address in some releases. An unknown one has to work either way.
 func TestK3sInVPN(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("SKIPPED: what K3s has is root's")
@@ -225,6 +225,11 @@ func TestK3sInVPN(t *testing.T) {
 		{"192.168.1.4", "v1.35.4+k3s1", "vpn-auth: name=tailscale", true},
 		{"192.168.1.4", "v1.34.8+k3s1", "vpn-auth: name=tailscale", false},
 		{"192.168.1.4", "v1.34.7+k3s1", "vpn-auth: name=tailscale", true},
+		{"192.168.1.4", "v1.33.11+k3s1", "vpn-auth: name=tailscale", true},
+		{"192.168.1.4", "v1.33.12+k3s1", "vpn-auth: name=tailscale", false},
+		{"192.168.1.4", "v1.36.0+k3s1", "vpn-auth: name=tailscale", true},
+		{"192.168.1.4", "v1.99.0+k3s1", "vpn-auth: name=tailscale", false},
+		{"100.64.0.4", "v1.99.0+k3s1", "vpn-auth: name=tailscale", true},
 		{"192.168.1.4", "v1.36.3+k3s1", "", true},
 		{"100.64.0.4", "v1.36.3+k3s1", "vpn-auth: name=tailscale", true},
 	} {

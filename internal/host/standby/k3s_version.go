@@ -8,24 +8,21 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
 	"suffrage/internal/host/twinunit"
+	"suffrage/internal/rules/k3srelease"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
 
-// newestKnownMinor is the newest minor version of K3s whose source Suffrage was checked against.
-const newestKnownMinor = 36
-
-var k3sVersion = regexp.MustCompile(`(?m)^k3s version v1\.([0-9]{1,3})\.(([0-9]{1,3})\S*)`)
+var k3sVersion = regexp.MustCompile(`(?m)^k3s version (v1\.[0-9]{1,3}\.[0-9]{1,3}\S*)`)
 
 // checkK3sVersion checks that K3s is installed, and that moving votes is safe with its version.
 func (h Host) checkK3sVersion(ctx context.Context) Check {
 	const name, same = "program", "install K3s of the version that the servers have"
-	path, m, err := h.readK3sRelease(ctx)
+	path, version, err := h.readK3sRelease(ctx)
 	switch {
 	case errors.Is(err, errNoUnit):
 		return missing(name, errNoUnit.Error(), fmt.Sprintf("install K3s, then run: %s", prepareCommand))
@@ -36,22 +33,22 @@ func (h Host) checkK3sVersion(ctx context.Context) Check {
 	case err != nil:
 		return unknown(name, err)
 	}
-	text, safe := path+" is "+m.String(), membership.SafeK3s(m.String())
-	switch {
-	case safe != "":
-		return wrong(name, text+", and moving votes is safe from "+safe+" on. Its etcd is too old: "+membership.K3sFault(m.String()),
-			"upgrade K3s on every host; docs/7-background/k3s.md has the versions")
-	case m.minor > newestKnownMinor:
-		text += fmt.Sprintf(", newer than what docs/7-background/k3s.md was written for (v1.%d)", newestKnownMinor)
+	text := path + " is " + version
+	if safe := membership.SafeK3s(version); safe != "" {
+		return wrong(name, text+", and moving votes is safe from "+safe+" on. Its etcd is too old: "+membership.K3sFault(version),
+			"upgrade K3s on every host; docs/2-install/requirements.md#k3s has the versions")
+	}
+	if _, isKnown := k3srelease.Find(version); !isKnown {
+		text += ", a release that this Suffrage does not know"
 	}
 	return ok(name, text)
 }
 
-// isEtcdInVPN reports whether this K3s gives its etcd the address of its VPN, as it does from 1.34.8 and
-// 1.35.5 on. An unknown version counts as yes.
-func (h Host) isEtcdInVPN(ctx context.Context) bool {
-	_, m, err := h.readK3sRelease(ctx)
-	return err != nil || !m.isOlderThan(35, 5) || m.minor == 34 && m.patch >= 8
+// isEtcdInVPN reports whether this K3s gives its etcd the address of its VPN.
+func (h Host) isEtcdInVPN(ctx context.Context) (is, isKnown bool) {
+	_, version, err := h.readK3sRelease(ctx)
+	r, isKnown := k3srelease.Find(version)
+	return r.Has(k3srelease.EtcdInVPN), isKnown && err == nil
 }
 
 var (
@@ -60,19 +57,6 @@ var (
 	errUnsafe = errors.New("install K3s again")
 	errNoK3s  = errors.New("no K3s 1.x")
 )
-
-// release is a version of K3s: v1.MINOR.REST, and REST begins with the patch.
-type release struct {
-	minor, patch int
-	rest         string
-}
-
-// isOlderThan reports whether the release precedes v1.minor.patch.
-func (r release) isOlderThan(minor, patch int) bool {
-	return r.minor < minor || r.minor == minor && r.patch < patch
-}
-
-func (r release) String() string { return fmt.Sprintf("v1.%d.%s", r.minor, r.rest) }
 
 // findK3sProgram returns the K3s that the server's unit starts. It fails if root cannot run that safely.
 func (h Host) findK3sProgram(ctx context.Context) (path string, info fs.FileInfo, err error) {
@@ -108,7 +92,7 @@ func (h Host) resolveProgram(name string) string {
 
 // readK3sRelease returns the path and the version of the server's K3s. It runs the program for that, as the unit
 // would do as root.
-func (h Host) readK3sRelease(ctx context.Context) (path string, r release, err error) {
+func (h Host) readK3sRelease(ctx context.Context) (path, r string, err error) {
 	if c, is := h.Systemd.(Container); is {
 		r, err = askContainerRelease(ctx, c)
 		return containerK3s, r, err
@@ -130,7 +114,7 @@ func (h Host) K3sVersion() func(context.Context) (string, error) {
 			if err != nil {
 				return "", fmt.Errorf("standby: version of K3s: %w", err)
 			}
-			return r.String(), nil
+			return r, nil
 		}
 	}
 	seen, version := "", ""
@@ -147,7 +131,7 @@ func (h Host) K3sVersion() func(context.Context) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("standby: version of K3s: %w", err)
 		}
-		seen, version = file, r.String()
+		seen, version = file, r
 		return version, nil
 	}
 }
@@ -168,7 +152,7 @@ func (h Host) K3sStarted(ctx context.Context) (time.Time, error) {
 }
 
 // askRelease runs a K3s program with --version, and parses the answer.
-func (h Host) askRelease(ctx context.Context, path string) (r release, err error) {
+func (h Host) askRelease(ctx context.Context, path string) (r string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, h.underRoot(path), "--version")
@@ -181,13 +165,10 @@ func (h Host) askRelease(ctx context.Context, path string) (r release, err error
 }
 
 // parseRelease parses the output of k3s --version. path is for the error.
-func parseRelease(path string, said []byte) (r release, err error) {
+func parseRelease(path string, said []byte) (r string, err error) {
 	m := k3sVersion.FindSubmatch(said)
 	if m == nil {
 		return r, fmt.Errorf("%s is %w: %.60q", path, errNoK3s, said)
 	}
-	r.minor, _ = strconv.Atoi(string(m[1])) // digits, by the pattern
-	r.patch, _ = strconv.Atoi(string(m[3]))
-	r.rest = string(m[2])
-	return r, nil
+	return string(m[1]), nil
 }

@@ -11,7 +11,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/mod/semver"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/apiserver"
@@ -22,12 +21,13 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/unfinished"
+	"suffrage/internal/rules/k3srelease"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
 )
 
-// oldestMovableK3s is the first K3s with etcd 3.6. Suffrage's etcd can be downgraded to no older one.
-const oldestMovableK3s = "1.34"
+// oldestMovableEtcd is what K3s needs to take its data back. Suffrage's etcd can be downgraded to no older one.
+const oldestMovableEtcd = "3.6"
 
 // inspectTimeout bounds the questions to K3s and etcd before a move.
 const inspectTimeout = time.Minute
@@ -90,8 +90,9 @@ func (m *mover) inspectServer(ctx context.Context, v survey) (own, all []string,
 	if err != nil {
 		return nil, nil, advice.Errorf("the API server on %s does not answer: %w\n  → %s", m.s.Host, err, advice.Run("journalctl -u %s", v.Unit))
 	}
-	if semver.Compare(semver.MajorMinor(release), "v"+oldestMovableK3s) < 0 {
-		return nil, nil, fmt.Errorf("%s has K3s %.40q, which could not take its data back\n  → Upgrade K3s to %s or newer", m.s.Host, release, oldestMovableK3s)
+	if !k3srelease.HasEtcdMinor(release, oldestMovableEtcd) {
+		return nil, nil, fmt.Errorf("%s has K3s %.40q, which could not take its data back\n  → Upgrade K3s to %s or newer",
+			m.s.Host, release, k3srelease.FirstWithEtcd(oldestMovableEtcd))
 	}
 	if m.run.Direction == move.Release { // K3s starts only if its etcd has its Node's address
 		ip := ""

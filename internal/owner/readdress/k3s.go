@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/mod/semver"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"suffrage/internal/base/advice"
@@ -28,6 +27,7 @@ import (
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
+	"suffrage/internal/rules/k3srelease"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )
@@ -147,9 +147,9 @@ func (r *run) connectsFromOldAddress(other netip.Addr) bool {
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap() == r.from
 }
 
-// oldestRewritableK3s is the first K3s with etcd 3.6. An older etcd reads its members from its log and its
-// snapshots, and ignores a rewritten database.
-const oldestRewritableK3s = "1.34"
+// oldestRewritableEtcd is the first etcd that heeds a rewritten database. An older one reads its members from its log and its
+// snapshots.
+const oldestRewritableEtcd = "3.6"
 
 // checkK3sMovesWithoutQuorum refuses a K3s whose voters would not find each other at their new addresses.
 func (r *run) checkK3sMovesWithoutQuorum(ctx context.Context) error {
@@ -157,7 +157,7 @@ func (r *run) checkK3sMovesWithoutQuorum(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if semver.Compare(semver.MajorMinor(release), "v"+oldestRewritableK3s) >= 0 || r.isOnlyK3sServer(ctx) {
+	if k3srelease.HasEtcdMinor(release, oldestRewritableEtcd) || r.isOnlyK3sServer(ctx) {
 		return nil
 	}
 	return advice.Errorf("nothing was changed: K3s %s can get a new address only while etcd has a quorum\n"+
@@ -312,18 +312,8 @@ func (r *run) waitUntilK3sStaysUp(ctx context.Context, unit string) error {
 	})
 }
 
-// netpolLoops are the releases of K3s, from the first up to the fix, that start their network policy controller
-// before the kubelet has corrected the Node. K3s exits then, again and again (k3s-io/k3s#12639).
-var netpolLoops = [][2]string{{"1.30.14", "1.31.0"}, {"1.31.10", "1.31.14"}, {"1.32.6", "1.32.10"}, {"1.33.2", "1.33.6"}, {"1.34.0", "1.34.2"}}
-
-func hasNetpolLoop(release string) bool {
-	return slices.ContainsFunc(netpolLoops, func(span [2]string) bool {
-		return semver.Compare(release, "v"+span[0]) >= 0 && semver.Compare(release, "v"+span[1]) < 0
-	})
-}
-
-// checkNodeCanBeCorrected refuses to move a server with such a K3s, unless another server works. Only that one's
-// API server stays up for correctNode.
+// checkNodeCanBeCorrected refuses to move a server whose K3s would loop there, unless another server works.
+// Only that one's API server stays up for correctNode.
 func (r *run) checkNodeCanBeCorrected(ctx context.Context, v membership.View) error {
 	isOtherServer := func(m membership.Member) bool { return m.Responding && m.ID != r.here.Member }
 	clusterWorks := r.voter == voterServes || r.voter == voterMissing
@@ -331,7 +321,7 @@ func (r *run) checkNodeCanBeCorrected(ctx context.Context, v membership.View) er
 		return nil
 	}
 	release, _ := machine.NewStandby(r.s, nil).K3sVersion()(ctx) // standby check reports an unknown one
-	if !hasNetpolLoop(release) {
+	if !k3srelease.Has(release, k3srelease.LoopsAtNewAddress) {
 		return nil
 	}
 	units, err := r.readK3sUnits(ctx)

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"golang.org/x/mod/semver"
 	corev1 "k8s.io/api/core/v1"
@@ -18,6 +19,7 @@ import (
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/backupfile"
 	"suffrage/internal/rules/distro"
+	"suffrage/internal/rules/k3srelease"
 	"suffrage/snapshots"
 )
 
@@ -124,29 +126,28 @@ func (o k3sOrigin) adviseInstall() string {
 	return "  → Install " + what + ", and do not start it:\n    " + o.installLine() + "\n  → Then run the same command again"
 }
 
-// firstK3sWithEtcd36 is a minor version. K3s 1.36 still has etcd 3.6.
-const firstK3sWithEtcd36, lastK3sWithEtcd36 = 34, 36
-
-// checkVersion refuses a K3s whose etcd is too old for data with this storage version. etcd 3.5 writes none.
+// checkVersion refuses a K3s whose etcd is known to be too old for data with this storage version. etcd 3.5 writes none. The
+// K3s that wrote the data can always restore them.
 func (o k3sOrigin) checkVersion(installed, storage string, members []snapshots.Member) error {
-	needed := 0
-	switch semver.Compare(semver.MajorMinor("v"+storage), "v3.6") {
-	case 0:
-		needed = firstK3sWithEtcd36
-	case 1:
-		needed = minorOfK3s(o.Version) // the K3s that ran this etcd can open its data
-		if !slices.ContainsFunc(members, func(m snapshots.Member) bool { return distro.NodeOfMember(m.Name) != m.Name }) {
-			needed = max(needed, lastK3sWithEtcd36+1)
-		}
+	etcd := strings.TrimPrefix(semver.MajorMinor("v"+storage), "v")
+	isFromK3s := slices.ContainsFunc(members, func(m snapshots.Member) bool { return distro.NodeOfMember(m.Name) != m.Name })
+	canOpen := func(version string) bool {
+		r, isKnown := k3srelease.Find(version)
+		wroteThem := isFromK3s && version == o.Version
+		return !isKnown || r.HasEtcd(etcd) || wroteThem
 	}
-	if have := minorOfK3s(installed); have == 0 || have >= needed {
+	if etcd == "" || canOpen(installed) {
 		return nil
 	}
-	if minorOfK3s(o.Version) < needed {
-		o.Version = ""
+
+	if o.Version == "" || !canOpen(o.Version) {
+		o.Version = k3srelease.FirstWithEtcd(etcd)
 	}
-	return fmt.Errorf("K3s on this host is %s, and its etcd cannot open data of etcd %s. They need K3s 1.%d or newer\n%s",
-		installed, semver.MajorMinor("v" + storage)[1:], needed, o.adviseInstall())
+	problem := fmt.Sprintf("K3s on this host is %s, and its etcd cannot open data of etcd %s", installed, etcd)
+	if o.Version == "" {
+		return fmt.Errorf("%s\n  → Install a K3s with that etcd, and do not start it. Then run the same command again", problem)
+	}
+	return fmt.Errorf("%s\n%s", problem, o.adviseInstall())
 }
 
 // describeVersion returns a note if the installed K3s is not that of the data, or "".

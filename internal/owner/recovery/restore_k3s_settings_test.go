@@ -281,8 +281,8 @@ func TestK3sVersionOfARestore(t *testing.T) {
 		{"", "", "v1.30.1+k3s1", ""},
 		{"v1.35.2+k3s1", "3.6.0", "v1.33.7+k3s3", "refused: K3s on this host is v1.33.7+k3s3, and its etcd cannot open data of etcd 3.6"},
 		{"v1.35.2+k3s1", "3.6.0", "v1.33.7+k3s3", "INSTALL_K3S_VERSION=v1.35.2+k3s1 "},
-		{"", "3.6.0", "v1.33.7+k3s3", "They need K3s 1.34 or newer"},
-		{"v1.36.3+k3s1", "3.7.0", "v1.36.3+k3s1", "They need K3s 1.37 or newer"},
+		{"", "3.6.0", "v1.33.7+k3s3", "INSTALL_K3S_VERSION=v1.33.11+k3s1 "},
+		{"v1.36.3+k3s1", "3.7.0", "v1.36.3+k3s1", "INSTALL_K3S_VERSION=v1.37.0+k3s1 "},
 		{"v1.35.2+k3s1", "3.6.0", "v1.34.2+k3s1", "NO DOWNGRADE"},
 		{"v1.33.7+k3s3", "", "v1.35.2+k3s1", "SKIPS A MINOR VERSION"},
 		{"v1.35.2+k3s1", "3.6.0", "v1.36.3+k3s1", "The data are from K3s v1.35.2+k3s1, and this host has v1.36.3+k3s1."},
@@ -301,7 +301,10 @@ func TestK3sVersionOfARestore(t *testing.T) {
 func TestK3sOpensWhatItsOwnEtcdHasWritten(t *testing.T) {
 	o, ofK3s := k3sOrigin{K3sSetup: backupfile.K3sSetup{Version: "v1.36.9+k3s1"}}, []snapshots.Member{{Name: "h1-0a1b2c3d"}}
 	must(t, o.checkVersion("v1.36.9+k3s1", "3.7.0", ofK3s))
-	wantWords(t, fmt.Sprint(o.checkVersion("v1.35.2+k3s1", "3.7.0", ofK3s)), "They need K3s 1.36 or newer")
+	wantWords(t, fmt.Sprint(o.checkVersion("v1.35.2+k3s1", "3.7.0", ofK3s)), "INSTALL_K3S_VERSION=v1.36.9+k3s1 ")
+
+	o.Version = "v1.36.3+k3s1" // the data count more than the table
+	must(t, o.checkVersion(o.Version, "3.7.0", ofK3s))
 }
 
 func TestOldK3sIsRefusedBeforeAnyChange(t *testing.T) {
