@@ -79,7 +79,7 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 	agent.Allowed, agent.BeforeStart = e.checkFenced, e.writeAgentSettings
 	server := newService(distro.K3s.ServerUnit, command, env, log.input, o.Log)
 	configDir, _ := unitFile(command, env).K3sUnit("", "").ConfigDir(distro.K3s.Paths.ConfigDir) // it reads no file
-	server.envFiles = []string{filepath.Join(configDir, additions.EnvironmentFile)}
+	server.envFiles = []string{filepath.Join(configDir, additions.EnvironmentFile), filepath.Join(configDir, additions.CarriedVariables)}
 	if !durable.Exists(o.Data, "fleet") && !e.hasDatastore() && !durable.Exists(configDir, string(additions.DropIn)) {
 		_ = os.Remove(server.envFiles[0]) // the owner has deleted the volumes to begin anew, and K3s's settings are a bind mount
 	}

@@ -18,6 +18,15 @@ import (
 // JoinDropIn is the drop-in with which the server's unit reads Suffrage's variables.
 const JoinDropIn = "suffrage-join.conf"
 
+// CarriedDropIn lets the server's unit read the carried variables without JoinDropIn: during a restore, and after a leave.
+const CarriedDropIn = "suffrage-carried.conf"
+
+// RenderCarriedDropIn only names a file. That file ends with K3s's uninstall script, and the drop-in does not.
+func RenderCarriedDropIn(configDir string) string {
+	return "# Written by Suffrage. K3s's server needs these variables to match the other servers.\n[Service]\nEnvironmentFile=-" +
+		filepath.Join(configDir, additions.CarriedVariables) + "\n"
+}
+
 // AdoptVariables takes over the variables that older releases have set in JoinDropIn itself. It has to run before that
 // file is replaced.
 func (k K3s) AdoptVariables(ctx context.Context, dropIn string) error {

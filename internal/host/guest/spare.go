@@ -184,7 +184,7 @@ func (k K3s) readOwnFiles() (map[string]spareFile, error) {
 			names = append(names, additions.CarriedFolder+"/"+entry.Name())
 		}
 	}
-	names = append(names, additions.EnvironmentFile, string(additions.DropIn), string(additions.Grade))
+	names = append(names, additions.EnvironmentFile, additions.CarriedVariables, string(additions.DropIn), string(additions.Grade))
 	names = append(names, additions.RecordFile, string(additions.Carried))
 
 	files := map[string]spareFile{}

@@ -43,7 +43,8 @@ func (h Host) planK3sDataHandover(ctx context.Context, d Departure) []manifest.A
 	if h.K3s == nil {
 		return nil
 	}
-	return slices.Concat(h.planCarriedHandover(ctx, d), h.noteServerSecrets(d.Role), h.planDataFenceHandover(d.Role))
+	return slices.Concat(h.planVariablesHandover(ctx, d), h.planCarriedHandover(ctx, d), h.noteServerSecrets(d.Role),
+		h.planDataFenceHandover(d.Role))
 }
 
 // planAgentHandover plans a lasting settings file for K3s's agent, for when Suffrage stops writing one. The

@@ -35,7 +35,8 @@ func TestLeaveInPresentRole(t *testing.T) {
 			r.prepare() // with a fence
 			r.Put(r.K3s.ConfigDir+"/99-suffrage.yaml", "server: https://100.64.0.1:6443\n")
 			carried := []string{r.K3s.ConfigDir + "/suffrage-carried.yaml", r.K3s.ConfigDir + "/suffrage-carried/agent-token.0",
-				r.K3s.DataDir + "/server/manifests/app.yaml"}
+				r.K3s.DataDir + "/server/manifests/app.yaml", r.K3s.ConfigDir + "/suffrage-carried.env"}
+			r.Put(carried[3], "K3S_FLANNEL_VXLAN_PORT=4789\n")
 			r.Put(carried[0], "agent-token-file: "+carried[1]+"\n")
 			r.Put(carried[1], "hunter2")
 			r.Put(carried[2], "hunter3")
@@ -61,6 +62,9 @@ func TestLeaveInPresentRole(t *testing.T) {
 				}
 				if role != tt.present {
 					continue
+				}
+				if text, _, _ := r.Units.Text(name); strings.Contains(text, "EnvironmentFile=-"+carried[3]) != (role == "server") {
+					t.Errorf("only a server reads the carried variables, and %s is:\n%s", name, text)
 				}
 				if text, _, _ := r.Units.Text(name); k3sconfig.RoleOf(u.Program) != role || strings.Contains(text, "fence.json") {
 					t.Errorf("%s is:\n%s", name, text)

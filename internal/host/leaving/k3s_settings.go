@@ -9,6 +9,7 @@ import (
 	"suffrage/internal/base/text"
 	"suffrage/internal/host/guest"
 	"suffrage/internal/host/manifest"
+	"suffrage/internal/host/standby"
 	"suffrage/internal/k3s/additions"
 	"suffrage/internal/k3s/k3sconfig"
 )
@@ -47,6 +48,20 @@ func (h Host) planCarriedHandover(ctx context.Context, d Departure) []manifest.A
 	return []manifest.Action{{Description: "remove " + paths + ", and the carried manifests", Apply: remove}}
 }
 
+// planVariablesHandover lets a server go on reading the carried variables. Without them it would give K3s's agents another network.
+func (h Host) planVariablesHandover(ctx context.Context, d Departure) []manifest.Action {
+	file, dropIn := path.Join(h.K3s.ConfigDir, additions.CarriedVariables), standby.DropInPath(h.ServerUnitName(), guest.CarriedDropIn)
+	isNeeded := h.staysServer(d) && (h.exists(file) || slices.ContainsFunc(h.planRelease(ctx, d).Carried, k3sconfig.IsSharedVariable))
+	switch {
+	case !isNeeded:
+		return h.Files().PlanDelete(dropIn)
+	case h.InContainer():
+		return []manifest.Action{h.planWarning("Before K3s restarts, give its container the variables in %s.", file)}
+	}
+	return append(h.Files().PlanWrite(dropIn, guest.RenderCarriedDropIn(h.K3s.ConfigDir)),
+		h.planWarning("K3s's server takes variables from %s. That file overrides its unit's own.", file))
+}
+
 // noteCarried names the keys of the carried settings, and no value.
 func (h Host) noteCarried(ctx context.Context, d Departure, paths string) []manifest.Action {
 	released := h.planRelease(ctx, d)
@@ -54,6 +69,7 @@ func (h Host) noteCarried(ctx context.Context, d Departure, paths string) []mani
 	out := []manifest.Action{manifest.Note("leave " + paths + ", which came from the other servers")}
 
 	shown = slices.DeleteFunc(shown, func(key string) bool { return key == "token-file" }) // a new token of the owner wins
+	shown = slices.DeleteFunc(shown, k3sconfig.IsSharedVariable)
 	if len(shown) > 0 {
 		out = append(out, h.planWarning("K3s's server takes %s from %s. That file overrides %s.",
 			strings.Join(shown, ", "), path.Join(h.K3s.ConfigDir, string(additions.Carried)), h.K3sConfigFile()))

@@ -30,6 +30,8 @@ const (
 	CarriedFolder     = "suffrage-carried"
 	CarriedRecordFile = CarriedFolder + "/settings.json"
 	ReceiptFile       = CarriedFolder + "/receipt.json"
+	// CarriedVariables has those additions of the Place Carried that K3s takes only from its environment.
+	CarriedVariables = "suffrage-carried.env"
 )
 
 // SpareCopy has a copy of Suffrage's files on a host with carried settings. The path begins in K3s's data directory.

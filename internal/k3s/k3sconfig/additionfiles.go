@@ -67,7 +67,8 @@ func readAdditionFiles(dir string) (out additions.List, err error) {
 			out = append(out, a)
 		}
 	}
-	return out, nil
+	carried, err := readCarriedVariables(dir)
+	return append(out, carried...), err
 }
 
 // newAddition takes a key as a drop-in spells it, such as "s" or "tls-san+".
@@ -90,6 +91,9 @@ func writeAdditionFiles(f durable.Folder, present additions.List, r additions.Re
 	old, variables := present.In(additions.Environment), r.Additions.In(additions.Environment)
 	both := slices.Concat(old, variables)
 	if err := writeAdditionFile(f, additions.Environment, old, both, false); err != nil {
+		return err
+	}
+	if err := writeCarriedVariables(f, present, r.Additions); err != nil {
 		return err
 	}
 	for _, place := range addedDropIns {
@@ -138,7 +142,7 @@ func renderAdditions(place additions.Place, list additions.List) ([]byte, error)
 	case additions.Grade:
 		text = []byte(gradeHeader)
 	case additions.Carried:
-		text = []byte(carriedHeader)
+		text, list = []byte(carriedHeader), slices.DeleteFunc(slices.Clone(list), isVariable)
 		list = slices.SortedStableFunc(slices.Values(list), func(a, b additions.Addition) int { return cmp.Compare(a.Flag, b.Flag) })
 	}
 	return appendEntries(text, list)

@@ -96,7 +96,7 @@ func (u Unit) findNewerAgentFlags(s Settings, command []string) (flags []string)
 		return nil
 	}
 	for _, flag := range slices.Sorted(maps.Keys(s)) {
-		if IsKnownFlag(flag) {
+		if IsKnownFlag(flag) || IsSharedVariable(flag) {
 			continue
 		}
 		if has, err := askForFlag(context.Background(), u.underRoot(command[program]), AgentRole, flag); err == nil && has {

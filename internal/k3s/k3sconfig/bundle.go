@@ -179,7 +179,8 @@ func (c *collector) addValue(key string, v Value, travels bool) {
 func (c *collector) listCarried() {
 	for flag, values := range c.settings {
 		for _, v := range values {
-			if _, isItem := c.Items[settingKey(flag, v.Value)]; isItem && filepath.Base(v.From) == carriedFile {
+			_, isItem := c.Items[settingKey(flag, v.Value)]
+			if isItem && (filepath.Base(v.From) == carriedFile || isCarriedVariablesFile(v.From)) {
 				c.carried = append(c.carried, settingKey(flag, v.Value))
 			}
 		}

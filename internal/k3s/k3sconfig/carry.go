@@ -107,6 +107,10 @@ func (k Home) PlanDelivery(ctx context.Context, self, operation string, senders 
 	if r := plan.Refusal(self); r != nil {
 		return nil, newRefusal(r.Code, "%s: %s", r.Detail, r.NextStep())
 	}
+	if slices.ContainsFunc(plan.Carry, IsSharedVariable) && !slices.ContainsFunc(u.EnvironmentFiles, isCarriedVariablesFile) {
+		return nil, newRefusal(membership.NotQualified, "%s on %s would not get the servers' variables for flannel: run %s",
+			u.Name, self, advice.Sudo("suffrage standby prepare").On(self))
+	}
 	d := newDelivery(filepath.Join(k.Config, carriedDir), append(plan.Carry, findStrayCredentials(wanted, settings)...), wanted, settings)
 	d.operation, d.lasting = operation, lasting
 	return d, nil
@@ -217,7 +221,7 @@ func newDelivery(dir string, keys []string, wanted map[string]Item, own Settings
 			d.flags[flag+"-file"] = values
 		case slices.Contains(secretFileFlags, flag):
 			d.flags[flag], d.flags[flag+"-file"] = []string{""}, []string{""}
-		case len(values) == 0 && flagVariables[flag] != "": // only a flag overrides a variable
+		case len(values) == 0 && (flagVariables[flag] != "" || IsSharedVariable(flag)): // only a value overrides a variable
 			fallback, _ := defaultOf(flag)
 			d.flags[flag] = []string{fallback}
 		default:

@@ -121,9 +121,9 @@ func syncParents(root *os.Root, name string) (err error) {
 	return err
 }
 
-// CarriedPaths returns the drop-in and the folder with carried settings, as far as they exist.
+// CarriedPaths returns the files and the folder with carried settings, as far as they exist.
 func (k Home) CarriedPaths() (paths []string) {
-	for _, name := range []string{carriedFile, carriedDir} {
+	for _, name := range []string{carriedFile, additions.CarriedVariables, carriedDir} {
 		if _, err := os.Lstat(filepath.Join(k.Config, name)); err == nil {
 			paths = append(paths, filepath.Join(k.Config, name))
 		}
@@ -152,6 +152,9 @@ func (k Home) removeDelivery() error {
 		return err
 	}
 	if err := k.removeDropIn(carriedFile); err != nil {
+		return err
+	}
+	if err := k.removeDropIn(additions.CarriedVariables); err != nil {
 		return err
 	}
 	dir := k.carriedStore()

@@ -71,6 +71,9 @@ func defaultOf(flag string) (value string, carried bool) {
 	if value, carried = equalFlags[flag]; !carried {
 		value, carried = carriedFlags[flag]
 	}
+	if !carried {
+		value, carried = sharedVariables[flag]
+	}
 	return value, carried
 }
 

@@ -42,7 +42,7 @@ func (s Settings) ownKeys() (keys []string) {
 // unknownFlags returns the sorted flags that Suffrage has not classified, for fitness.K3sCarry.Unknown.
 func (s Settings) unknownFlags() (flags []string) {
 	for flag, values := range s {
-		isClassified := IsKnownFlag(flag) || slices.Contains(newerFlags, flag)
+		isClassified := IsKnownFlag(flag) || slices.Contains(newerFlags, flag) || IsSharedVariable(flag)
 		if !isClassified && len(values) > 0 && reportableFlag.MatchString(flag) {
 			flags = append(flags, flag)
 		}

@@ -97,6 +97,9 @@ func (u Unit) Remarks(dir string) (Remarks, error) {
 // readAllSources reads K3s's files, command line and variables. The result has the settings, and what K3s would
 // ignore or reject.
 func (u Unit) readAllSources(dir string, without ...string) (*settingsReader, error) {
+	if slices.Contains(without, carriedFile) {
+		u = u.withoutCarriedVariables()
+	}
 	r := newSettingsReader(u)
 	e, err := u.readEnvironment()
 	if err != nil {
@@ -108,6 +111,7 @@ func (u Unit) readAllSources(dir string, without ...string) (*settingsReader, er
 	r.addCommandLine(e.expandWords(u.Program))
 	r.checkFlags()
 	r.addVariables(e)
+	r.addSharedVariables(e)
 	r.rejected = append(r.rejected, u.Conflicts(r.settings)...)
 	r.chooseConfig(e[configVariable], strings.TrimSuffix(dir, ".d"))
 	return r, nil

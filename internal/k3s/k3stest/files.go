@@ -55,7 +55,7 @@ func (h *Files) Must(err error) {
 // Unit returns the server's unit.
 func (h *Files) Unit() k3sconfig.Unit {
 	return k3sconfig.Unit{Name: "k3s.service", Program: strings.Fields("k3s server " + h.Flags),
-		Environment: h.Environment, EnvironmentFiles: []string{}}
+		Environment: h.Environment, EnvironmentFiles: []string{h.Path("config.yaml.d/suffrage-carried.env")}}
 }
 
 // Bundle returns what this server would send.

@@ -17,6 +17,8 @@ import (
 	"suffrage/internal/base/text"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/bundle"
+	"suffrage/internal/host/container"
+	"suffrage/internal/host/guest"
 	"suffrage/internal/host/standby"
 	"suffrage/internal/k3s/additions"
 	"suffrage/internal/k3s/k3sconfig"
@@ -203,7 +205,26 @@ func (r *restorer) addK3sSettings(ctx context.Context) error {
 	if unit := r.k3sUnit(); unit != "" {
 		k = r.k3sServer(unit)
 	}
-	return k.AddSaved(ctx, *shared, r.state.K3sUnit == "")
+	if err := k.AddSaved(ctx, *shared, r.state.K3sUnit == ""); err != nil {
+		return err
+	}
+	return r.passCarriedVariables(ctx)
+}
+
+// passCarriedVariables lets K3s's unit read the variables of the backup. K3s starts before Suffrage's other drop-ins exist. In
+// Docker the entry point reads them.
+func (r *restorer) passCarriedVariables(ctx context.Context) error {
+	if r.k3sUnit() == "" || container.Inside() || !durable.Exists(r.s.K3s.ConfigDir, additions.CarriedVariables) {
+		return nil
+	}
+	dropIn := filepath.Join("/", r.finder.Root, standby.DropInPath(r.k3sUnit(), guest.CarriedDropIn))
+	if err := durable.MkdirPublic(filepath.Dir(dropIn)); err != nil {
+		return err
+	}
+	if err := durable.WriteFile(dropIn, []byte(guest.RenderCarriedDropIn(r.s.K3s.ConfigDir)), 0o644); err != nil {
+		return err
+	}
+	return r.finder.Systemd.Reload(ctx)
 }
 
 // spareK3sDir gets K3s's settings on a host without K3s.
@@ -222,6 +243,11 @@ func (r *restorer) describeK3sSettings(w io.Writer) {
 	case len(r.k3sServer("").CarriedPaths()) > 0:
 		say("Each new server needs K3s's settings too. Before K3s starts there, copy these to the same place:",
 			strings.TrimSuffix(carried, ".yaml")+"*")
+	}
+	for _, dir := range []string{r.s.K3s.ConfigDir, filepath.Join(r.spareK3sDir(), "config.yaml.d")} {
+		if file := filepath.Join(dir, additions.CarriedVariables); durable.Exists(file) {
+			say("K3s refuses a new server without the variables in this file. Export them before you run K3s's installer there:", file)
+		}
 	}
 	if r.state.K3sLacksS3 && r.state.K3sUnit != "" {
 		say("K3s's own snapshots to S3 are off, because K3s would delete the older ones there. Unless this is a rehearsal, "+
