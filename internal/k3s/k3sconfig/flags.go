@@ -77,8 +77,13 @@ func defaultOf(flag string) (value string, carried bool) {
 	return value, carried
 }
 
-// newerFlags are classified, but K3s 1.36.3 lacks them. Only a host's K3s can tell whether it has one.
-var newerFlags = []string{restrictionsFlag}
+// newerFlags are classified, but K3s 1.36.3 lacks them. Only a host's K3s can tell whether it has one. With them, the flags of
+// v1.36.8+k3s1 and v1.37.4+k3s1 are complete.
+var newerFlags = []string{
+	restrictionsFlag,
+	"apiserver-lb-policy",   // a host's own, in both roles, from 1.35.12, 1.36.8 and 1.37.4 on
+	"write-kubeconfig-name", // from 1.37.0 on
+}
 
 // knownFlags are all flags of K3s 1.36.3, by their long names.
 var knownFlags = slices.DeleteFunc(

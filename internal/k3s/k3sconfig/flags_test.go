@@ -19,7 +19,7 @@ etcd-snapshot-dir etcd-snapshot-name etcd-snapshot-reconcile-interval etcd-snaps
 flannel-external-ip flannel-ipv6-masq helm-controller-arg helm-job-image https-listen-port kine-tls kube-apiserver-arg
 kube-cloud-controller-arg kube-cloud-controller-manager-arg kube-controller-arg kube-controller-manager-arg kube-scheduler-arg
 secrets-encryption secrets-encryption-provider service-cidr service-node-port-range servicelb-namespace supervisor-metrics supervisor-port
-system-default-registry tls-san tls-san-security write-kubeconfig write-kubeconfig-group write-kubeconfig-mode write-kubeconfig-name`
+system-default-registry tls-san tls-san-security write-kubeconfig write-kubeconfig-group write-kubeconfig-mode`
 
 func TestEveryServerFlagIsClassified(t *testing.T) {
 	for _, flag := range strings.Fields(serverFlags) {
