@@ -37,16 +37,10 @@ jobs:
           fetch-depth: 0 # the upgrade tests build the releases
           persist-credentials: false
       - uses: ./.github/actions/lab
-      - name: Download the latest K3s
-        if: startsWith(matrix.part, 'real-k3s')
-        env:
-          GH_TOKEN: ${{ github.token }}
-        run: |
-          gh release download --repo k3s-io/k3s --pattern k3s --dir "$RUNNER_TEMP"
-          chmod +x "$RUNNER_TEMP/k3s"
-          echo "K3S_BIN=$RUNNER_TEMP/k3s" >>"$GITHUB_ENV"
-          gh api -H 'Accept: application/vnd.github.raw' repos/k3s-io/k3s/contents/install.sh >"$RUNNER_TEMP/install.sh"
-          echo "K3S_INSTALLER=$RUNNER_TEMP/install.sh" >>"$GITHUB_ENV"
+      - if: startsWith(matrix.part, 'real-k3s')
+        uses: ./.github/actions/k3s
+        with:
+          release: v1.36.3+k3s1 # as newestTestedK3s in membership/guard_versions.go
       - run: sudo env "PATH=$PATH" make check PART="$PART" K3S_BIN="${K3S_BIN:-}" K3S_INSTALLER="${K3S_INSTALLER:-}"
       - name: Show the part's result
         if: ${{ !cancelled() }}
@@ -55,6 +49,28 @@ jobs:
         uses: ./.github/actions/logs
         with:
           name: ${{ matrix.part }}
+
+  # A new release of K3s appears without a commit. So it fails only this job, whose parts need no images of that release.
+  latest-k3s:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: ./.github/actions/lab
+      - uses: ./.github/actions/k3s
+      - run: |
+          status=0
+          for part in real-k3s-settings real-k3s-servers real-k3s-swaps real-k3s-hosts; do
+            sudo env "PATH=$PATH" make check PART="$part" K3S_BIN="$K3S_BIN" K3S_INSTALLER="$K3S_INSTALLER" || status=1
+          done
+          exit "$status"
+      - if: ${{ failure() || cancelled() }}
+        uses: ./.github/actions/logs
+        with:
+          name: latest-k3s
 
   # Vulnerabilities appear without a commit.
   govulncheck:
