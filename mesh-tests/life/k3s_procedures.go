@@ -217,6 +217,7 @@ func (l *life) resetK3sTo(first *host, others []*host) {
 	}
 	l.clients.allowLoss(kept)
 
+	l.typeK3s(first, "cp -a /var/lib/rancher/k3s/server/db /root/db-before-reset")
 	l.typeK3s(first, "k3s server --cluster-reset")
 	l.clients.record()
 	l.typeK3s(first, "systemctl start k3s")

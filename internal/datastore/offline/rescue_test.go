@@ -1,12 +1,16 @@
 package offline
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/version"
 	"go.etcd.io/etcd/server/v3/storage/backend"
 	"go.etcd.io/etcd/server/v3/storage/schema"
@@ -32,6 +36,53 @@ func TestRescueKeepsTheLogAndTheVersion(t *testing.T) {
 	if left := must(filepath.Glob(filepath.Join(out, "*.copy"))); len(left) > 0 {
 		t.Errorf("it left %v", left)
 	}
+}
+
+// etcd's --force-new-cluster can destroy such a member (etcd-io/etcd#22685). A reset starts no etcd on it.
+func TestRescueOfADatabaseAheadOfItsLog(t *testing.T) {
+	dir := killedMember(t)
+	db := filepath.Join(dir, "member", "snap", "db")
+	if err := os.WriteFile(db, readAppliedDatabase(t, dir), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	be := backend.NewDefaultBackend(newSilentLogger(), db)
+	tx := be.BatchTx()
+	tx.LockOutsideApply()
+	schema.UnsafeUpdateConsistentIndexForce(tx, 1000, 9)
+	tx.Unlock()
+	if err := be.Close(); err != nil {
+		t.Fatal(err)
+	}
+	readAll := func() (all []byte) {
+		for _, file := range append(must(filepath.Glob(filepath.Join(walDir(dir), "*.wal"))), db) {
+			all = fmt.Appendf(all, "%x", sha256.Sum256(must(os.ReadFile(file))))
+		}
+		return all
+	}
+	before := readAll()
+
+	saved := must(Rescue(t.Context(), dir, "h1", t.TempDir(), func(warning string) { t.Error(warning) }))
+	if got := read(t, saved.Path)["last"]; string(got.GetValue()) != "write" {
+		t.Errorf("the last write is %v", got)
+	}
+	if !bytes.Equal(before, readAll()) {
+		t.Error("the member's own files have changed")
+	}
+
+	// Merge restores the snapshot, and forces a new cluster on the result, as K3s's restore does.
+	restored := filepath.Join(t.TempDir(), "restored.db")
+	if err := Merge(t.Context(), saved.Path, &pb.RangeResponse{}, restored); err != nil {
+		t.Fatal(err)
+	}
+	if got := read(t, restored)["last"]; string(got.GetValue()) != "write" {
+		t.Errorf("after a restore the last write is %v", got)
+	}
+}
+
+// readAppliedDatabase returns a member's database with all that its log has.
+func readAppliedDatabase(t *testing.T, dir string) []byte {
+	snapshot := must(os.ReadFile(must(Rescue(t.Context(), dir, "h1", t.TempDir(), func(warning string) { t.Error(warning) })).Path))
+	return snapshot[:len(snapshot)-sha256.Size]
 }
 
 func TestRescueIgnoresCopiesOfTheDatabase(t *testing.T) {
