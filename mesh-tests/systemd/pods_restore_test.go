@@ -9,6 +9,9 @@ import (
 // smallServer are the settings of a server without workloads. Its network policy controller is on, as it is by default.
 const smallServer = "disable: [coredns, servicelb, traefik, local-storage, metrics-server]\n"
 
+// flannelPort is a cluster-wide setting without a flag.
+const flannelPort = "K3S_FLANNEL_VXLAN_PORT=4789"
+
 // bootSmallCluster boots the servers h1 and h2, and the K3s agent h4. They have kubelets, and Suffrage in dry-run.
 func bootSmallCluster(t *testing.T) cluster {
 	t.Helper()
@@ -31,7 +34,11 @@ func (c cluster) bootK3sNode(name string, number int, role, settings string) *ma
 	c.hosts[name] = m
 	m.outside("install", program, m.inside("/usr/local/bin/k3s"))
 	m.put(k3sConfig, "node-ip: "+m.address+"\n"+settings)
-	unit := m.enableK3s(role, "K3S_TOKEN='secret'\n")
+	variables := "K3S_TOKEN='secret'\n"
+	if role == "server" {
+		variables += flannelPort + "\n"
+	}
+	unit := m.enableK3s(role, variables)
 	m.run("systemctl", "start", "--no-block", unit)
 	m.awaitCommand("systemctl is-active " + unit)
 	return m
@@ -101,13 +108,14 @@ func TestPodsRehearsalExpires(t *testing.T) {
 	}
 	h1.saveBundle(h4)
 	reconnect := h4.cutLink()
-	h4.enter(h4.confirmed(restoreLine))
+	wantSaid(t, h4.enter(h4.confirmed(restoreLine)), "suffrage-carried.env")
+	h4.awaitCommand(`(exec -a kubectl k3s get node h4 -o yaml) | grep 'K3S_FLANNEL_VXLAN_PORT":"4789'`) // K3s lists its variables there
 
 	// Without its cluster, the notice is what a stolen K3s agent could say.
 	h4.run("systemctl", "stop", "k3s")
 	reconnect()
 	h1.statusHint(`^` + serves + `.* h4 says that it has replaced this cluster .* sudo suffrage host remove h4`)
-	wantSaid(t, h1.enter("sudo suffrage host replace h4 --dry-run"), "h4")
+	wantSaid(t, h1.enter("sudo suffrage host replace h4 --dry-run"), "h4 does not answer")
 	for _, m := range servers {
 		m.awaitCommand("grep outlived" + stored)
 	}
