@@ -92,10 +92,10 @@ func variants(in membership.Inputs) []membership.Inputs {
 
 // follow types the commands of a text, one after the other.
 func follow(in membership.Inputs, text string, seen map[string]int) error {
-	if strings.Contains(text, "'s etcd, then: ") {
+	if strings.Contains(text, "'s etcd, then: ") || strings.Contains(text, "disable --now k3s; then: ") {
 		in.View.Members = slices.Clone(in.View.Members)
 		for i, m := range in.View.Members {
-			in.View.Members[i].Responding = m.Responding && !strings.Contains(text, "remove-dead "+m.Host)
+			in.View.Members[i].Responding = m.Responding && !strings.Contains(text, "remove-dead "+in.HostToRemove(m))
 		}
 	}
 	for _, line := range command.FindAllString(text, -1) {
@@ -140,8 +140,8 @@ func run(in *membership.Inputs, args []string) error {
 		in.Policy.Target, in.Request = q.Target, nil
 	case "remove-dead":
 		for _, m := range in.View.Members {
-			if m.Host == args[1] {
-				q.Dead, q.Member = m.Host, m.ID
+			if in.HostToRemove(m) == args[1] {
+				q.Dead, q.Member = args[1], m.ID
 			}
 		}
 	default:
