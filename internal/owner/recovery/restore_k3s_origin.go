@@ -18,8 +18,8 @@ import (
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/backupfile"
-	"suffrage/internal/rules/distro"
 	"suffrage/internal/rules/k3srelease"
+	"suffrage/membership"
 	"suffrage/snapshots"
 )
 
@@ -130,7 +130,7 @@ func (o k3sOrigin) adviseInstall() string {
 // K3s that wrote the data can always restore them.
 func (o k3sOrigin) checkVersion(installed, storage string, members []snapshots.Member) error {
 	etcd := strings.TrimPrefix(semver.MajorMinor("v"+storage), "v")
-	isFromK3s := slices.ContainsFunc(members, func(m snapshots.Member) bool { return distro.NodeOfMember(m.Name) != m.Name })
+	isFromK3s := slices.ContainsFunc(members, func(m snapshots.Member) bool { return membership.NodeOfMember(m.Name) != m.Name })
 	canOpen := func(version string) bool {
 		r, isKnown := k3srelease.Find(version)
 		wroteThem := isFromK3s && version == o.Version

@@ -26,6 +26,7 @@ import (
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/rules/distro"
 	"suffrage/internal/show/view"
+	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 	"suffrage/snapshots"
@@ -260,7 +261,7 @@ func (r *restorer) findOldHosts(origin backupfile.Restorable) {
 	for _, m := range origin.Members {
 		p := founding.Place{Host: text.Cut(text.Line(m.Name), 80), Peer: cmp.Or(m.PeerURLs...), Client: cmp.Or(m.ClientURLs...)}
 		if r.state.K3sUnit != "" {
-			p.Host = distro.NodeOfMember(p.Host)
+			p.Host = membership.NodeOfMember(p.Host)
 		}
 		p.Host = cmp.Or(p.Host, addressOfURL(p.Peer).String())     // a member that never started has no name
 		if addIfElsewhere(p) && !(own && p.Host == r.state.Host) { // this host may have had another address

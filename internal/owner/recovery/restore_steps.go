@@ -347,7 +347,7 @@ func (r *restorer) demoteLostServers(ctx context.Context, f *fleet.Client, known
 		}
 		members := slices.Clone(known)
 		for _, m := range list.Members {
-			members = append(members, membership.Member{Name: m.Name, Host: distro.NodeOfMember(m.Name)})
+			members = append(members, membership.Member{Name: m.Name, Host: membership.NodeOfMember(m.Name)})
 		}
 		return members, nil
 	}

@@ -5,7 +5,6 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/rules/cause"
-	"suffrage/internal/rules/distro"
 	"suffrage/internal/rules/drastic"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -133,5 +132,6 @@ func shared(endpoint string) etcd.Trouble {
 // isEmbedded reports whether K3s or RKE2 named all members that have a name.
 func isEmbedded(members []membership.Member) bool {
 	named := slices.DeleteFunc(slices.Clone(members), func(m membership.Member) bool { return m.Name == "" })
-	return len(named) > 0 && !slices.ContainsFunc(named, func(m membership.Member) bool { return distro.NodeOfMember(m.Name) == m.Name })
+	hasOtherName := func(m membership.Member) bool { return membership.NodeOfMember(m.Name) == m.Name }
+	return len(named) > 0 && !slices.ContainsFunc(named, hasOtherName)
 }

@@ -7,7 +7,6 @@ import (
 
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
-	"suffrage/internal/rules/distro"
 	"suffrage/membership"
 )
 
@@ -141,8 +140,9 @@ func votersOf(r Report) (out []voter) {
 		if m.Role == "learner" {
 			continue
 		}
-		name := distro.NodeOfMember(m.Label())
-		if !r.k3s || slices.ContainsFunc(r.Members, func(o Member) bool { return o.ID != m.ID && distro.NodeOfMember(o.Label()) == name }) {
+		name := membership.NodeOfMember(m.Label())
+		sharesNode := func(o Member) bool { return o.ID != m.ID && membership.NodeOfMember(o.Label()) == name }
+		if !r.k3s || slices.ContainsFunc(r.Members, sharesNode) {
 			name = m.Label()
 		}
 		out = append(out, voter{m, text.Line(name)})

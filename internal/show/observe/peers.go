@@ -16,7 +16,7 @@ import (
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
-	"suffrage/internal/rules/distro"
+	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
 
@@ -62,7 +62,8 @@ func askPeers(ctx context.Context, dataDir, peerURL, ownID string) (voters int, 
 		wg.Go(func() {
 			_, err := fetchFromPeer(ctx, config, m.PeerURLs[0]+"/version")
 			address := addressOf(m.PeerURLs[0])
-			peers[i] = cause.Peer{Name: cmp.Or(text.Line(distro.NodeOfMember(m.Name)), "a new voter"), Address: address, Contact: contactOf(err)}
+			name := text.Line(membership.NodeOfMember(m.Name))
+			peers[i] = cause.Peer{Name: cmp.Or(name, "a new voter"), Address: address, Contact: contactOf(err)}
 		})
 	}
 	wg.Wait()

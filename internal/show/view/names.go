@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"suffrage/internal/base/text"
-	"suffrage/internal/rules/distro"
+	"suffrage/membership"
 )
 
 // nameWidth is the room for a member's name in a table.
@@ -18,7 +18,7 @@ func ShortNames(names []string) []string {
 	for i, n := range names {
 		short[i] = strings.TrimSpace(text.Line(n))
 	}
-	for _, cut := range []func(string) string{distro.NodeOfMember, withoutDomain} {
+	for _, cut := range []func(string) string{membership.NodeOfMember, withoutDomain} {
 		if next := cutLong(short, cut); countDistinct(next) == countDistinct(short) {
 			short = next
 		}
