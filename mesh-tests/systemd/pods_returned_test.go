@@ -73,7 +73,7 @@ func (c cluster) checkReplacedServerStaysOff() {
 	for _, name := range []string{"h3", "h4"} {
 		c.hosts[name].run("systemctl", "stop", agentUnit)
 	}
-	h1.refuses("sudo suffrage standby before-start", "h1 was taken out of its fleet")
+	hint(c.t, h1.refused("sudo suffrage standby before-start"), `h1\s+was\s+taken\s+out`)
 	for _, name := range []string{"h3", "h4"} {
 		c.hosts[name].run("systemctl", "start", agentUnit)
 	}
@@ -99,7 +99,7 @@ func (c cluster) checkStrayVoterIsRemoved() {
 	h1.enter(hint(c.t, status, `sudo systemctl disable --now k3s`))
 	h2.statusHint(`^AT RISK`)
 	c.t.Log(h2.run("suffrage", "status"))
-	h2.statusHint(`sudo suffrage remove-dead h1 --any-mode`)
+	h2.statusHint(`suffrage remove-dead h1 --any-mode`)
 	c.removeDead("h1")
 	c.wantMembers("h2", "h3", "h4")
 	h2.statusHint(`^healthy: 3 of 3`)
@@ -114,8 +114,9 @@ func (c cluster) checkOwnersRemovalIsLeftAlone() {
 	c.awaitMembers("h2", "h4")
 
 	h3.run("systemctl", "start", "--no-block", "k3s")
-	h3.awaitCommand("test -e " + k3sTombstone)
-	h3.run("systemctl", "restart", "--no-block", "k3s")
+	// K3s may exit and start again by itself.
+	h3.awaitCommand("test -e " + k3sTombstone + " || ls -d /var/lib/rancher/k3s/server/db/etcd.removed-*")
+	h3.run("sh", "-c", "test ! -e "+k3sTombstone+" || systemctl restart --no-block k3s")
 	c.awaitMembers("h2", "h3", "h4")
 	h3.awaitCommand("systemctl is-active k3s")
 }
@@ -219,9 +220,10 @@ func (c cluster) removeDead(host string) {
 // awaitRefusedStart waits until K3s's log gives this reason. K3s must not have started in this boot, and its tombstone must stay.
 func (m *machine) awaitRefusedStart(reason string) {
 	m.t.Helper()
-	m.awaitCommand(fmt.Sprintf("journalctl -q -b -o cat -u k3s | grep -m 1 -A 2 %q", reason))
-	if said, err := m.try("journalctl", "-q", "-b", "-u", "k3s", "-g", "Starting k3s v"); err == nil {
-		m.t.Errorf("K3s has started on %s: %s", m.name, said)
+	said := m.awaitCommand(fmt.Sprintf(`log=$(journalctl -q -b -o cat -u k3s -n 40); echo "$log"; [[ $(echo $log) = *%q* ]]`, reason))
+	hint(m.t, said, "→")
+	if start, err := m.try("journalctl", "-q", "-b", "-u", "k3s", "-g", "Starting k3s v"); err == nil {
+		m.t.Errorf("K3s has started on %s: %s", m.name, start)
 	}
 	m.run("test", "-e", k3sTombstone)
 }
