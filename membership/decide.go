@@ -151,6 +151,7 @@ func (a *assessment) completeDecision(d *Decision, refusals []Refusal) {
 			a.noteBestBlocked(d)
 		}
 		a.noteMissedGain(d)
+		a.noteLostZone(d)
 		a.noteLeaderPauses(d)
 	}
 

@@ -17,6 +17,11 @@ const manyAbsences = 3
 // scaledHour returns an hour with the default period of the probes, and less with a shorter period.
 func (a *assessment) scaledHour() time.Duration { return fitness.HourWindows * a.in.Policy.Window() }
 
+// scaledDay is scaledHour for a day.
+func (a *assessment) scaledDay() time.Duration { return fitness.DayWindows * a.in.Policy.Window() }
+
+func (a *assessment) dayInWords() string { return text.EstimateInWords(a.scaledDay()) }
+
 func absenceLength(x fitness.Absence) time.Duration { return x.To.Sub(x.From) }
 
 func (a *assessment) isLongAbsence(x fitness.Absence) bool { return absenceLength(x) >= a.scaledHour() }

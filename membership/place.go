@@ -57,6 +57,11 @@ type Exchange struct {
 
 func (e Exchange) String() string { return e.Out + " → " + e.In }
 
+// applyTo returns the voters after the swap, sorted.
+func (e Exchange) applyTo(voters []string) []string {
+	return slices.Sorted(slices.Values(append(lists.Without(voters, []string{e.Out}), e.In)))
+}
+
 // WriteCost is the mean time of a write by the hosts' records, in seconds. Clients are at all voters alike.
 type WriteCost struct {
 	// Write is the time while all voters answer. Degraded is the time while as many voters are down
@@ -122,7 +127,7 @@ func (a *assessment) findDestination() {
 	if op := a.in.Open; op != nil {
 		g = op.goal()
 		g.Beside = append(g.Beside, op.In)
-	} else if a.route = cmp.Or(a.chooseRoute(a.in.Policy.Placement), a.chooseRouteToMoreMemory()); a.route != nil {
+	} else if a.route = cmp.Or(a.chooseRoute(a.in.Policy.Placement), a.chooseRouteToLostZone(), a.chooseRouteToMoreMemory()); a.route != nil {
 		g = Goal{Voters: a.route.voters, Beside: a.route.core}
 	}
 	a.shared = a.findSharedSignals()

@@ -200,9 +200,7 @@ func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (
 		}
 	}
 	for _, out := range s.leavers {
-		keepsZones := func(in string) bool {
-			return s.zoneTolerance(append(lists.Without(s.voters, []string{out}), in)) >= s.zoneTolerance(s.voters) && suits(in, out)
-		}
+		keepsZones := func(in string) bool { return s.swapKeepsZones(Exchange{out, in}) && suits(in, out) }
 		if len(s.troubles[out]) == 0 || slices.ContainsFunc(pool, keepsZones) {
 			continue
 		}

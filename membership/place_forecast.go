@@ -138,7 +138,7 @@ func (a *assessment) newDestination(from, to []string, swaps []Exchange) *Destin
 	takes := time.Duration(len(swaps)-1) * pause
 	for _, x := range swaps {
 		takes += a.predictSwapTime(voters, x)
-		voters = append(lists.Without(voters, []string{x.Out}), x.In)
+		voters = x.applyTo(voters)
 	}
 	if changed := a.in.View.MembershipChanged; a.in.Open == nil && !changed.IsZero() {
 		takes += min(pause, max(0, changed.Add(pause).Sub(a.in.Now)))

@@ -58,8 +58,7 @@ func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
 		return new(owner(NoCandidate, m.In, fmt.Sprintf("with it a write would take %s instead of %s, and after a failure %s instead of %s",
 			r.cost.Write.Text("s"), s.presentCost.Write.Text("s"), r.cost.Degraded.Text("s"), s.presentCost.Degraded.Text("s")), next()))
 	case m.cured.Signal != fitness.RTT && isSlower(r.afterWithMargin(), r.before):
-		day := text.EstimateInWords(fitness.DayWindows * s.in.Policy.Window())
-		return new(hold(NotHeld, m.In, "its link has been measured for less than "+day+", and may slow writes at other hours",
+		return new(hold(NotHeld, m.In, "its link has been measured for less than "+s.dayInWords()+", and may slow writes at other hours",
 			advice.Textf("wait for longer records%s", swapOffer("now", m.Out, m.In))))
 	}
 	return nil
@@ -151,4 +150,9 @@ func (a *assessment) mayFail(voter string) bool {
 	return slices.ContainsFunc(a.troubles[voter], func(t fitness.Reading) bool {
 		return t.Signal != fitness.Stability && a.isDangerous(&t)
 	})
+}
+
+// isFailing reports whether a voter has lasting trouble by which its etcd may stop, or keeps stopping.
+func (a *assessment) isFailing(voter string) bool {
+	return slices.ContainsFunc(a.troubles[voter], func(t fitness.Reading) bool { return t.Whole() && a.isDangerous(&t) })
 }

@@ -32,7 +32,9 @@ type route struct {
 	price
 	// isGain is set if the route is a gain. Otherwise each of its swaps has to be a repair.
 	isGain bool
-	swaps  []routeSwap
+	// regains is the lost zone that the route gives its vote back, or nil. Such a route is neither a gain nor a repair.
+	regains *lostZone
+	swaps   []routeSwap
 	// unmetNeed is what the first swap's candidate still lacks, or nil.
 	unmetNeed *Refusal
 }
@@ -66,8 +68,6 @@ type search struct {
 	// leavers are the voters that may lose their vote, the first to go first.
 	leavers []string
 	pool    []string // the candidates that are tried
-	// zoneRepairWaits is set if a repair that keeps the zones only waits for longer records.
-	zoneRepairWaits bool
 }
 
 // newEmptySearch returns a search that knows the present cost, but has no hosts to try.
@@ -103,13 +103,10 @@ func (s *search) keepsZoneTolerance(r *route) bool {
 	return s.zoneTolerance(r.voters) >= s.zoneTolerance(s.voters)
 }
 
-// mayGiveUpZone reports whether a route that gives up a zone is the only repair. A voter whose etcd may
-// stop waits for another repair only if that can begin within a whole window.
+// mayGiveUpZone reports whether a route that gives up a zone is the only repair of its failing voter. That voter
+// waits for another repair only if it can begin within a whole window.
 func (s *search) mayGiveUpZone(r *route, routes []*route) bool {
 	m := r.swaps[0]
-	if !s.isDangerous(m.cured) {
-		return !s.zoneRepairWaits && !slices.ContainsFunc(routes, s.keepsZoneTolerance)
-	}
 	return !slices.ContainsFunc(routes, func(other *route) bool {
 		beginsSoon := other.unmetNeed == nil || other.unmetNeed.Code == NotHeld
 		return beginsSoon && s.keepsZoneTolerance(other) && slices.Contains(other.outs, m.Out)
@@ -233,9 +230,8 @@ func (s *search) findSwaps(r *route) bool {
 	}
 	var swaps []routeSwap
 	for _, in := range r.ins {
-		worthwhile, refusal := s.findWorthwhileSwaps(r, in)
+		worthwhile, _ := s.findWorthwhileSwaps(r, in)
 		if worthwhile == nil {
-			s.zoneRepairWaits = s.zoneRepairWaits || len(r.ins) == 1 && refusal.Code == NotHeld && s.keepsZoneTolerance(r)
 			return false
 		}
 		swaps = append(swaps, worthwhile...)
@@ -252,21 +248,8 @@ func (s *search) findSwaps(r *route) bool {
 // findWorthwhileSwaps returns the worthwhile swaps in which a candidate replaces one of the route's outs. If
 // there is none, it says why.
 func (s *search) findWorthwhileSwaps(r *route, in string) (worthwhile []routeSwap, refusal *Refusal) {
-	place := vacancy{staying: lists.Without(r.voters, []string{in}), beside: lists.Without(r.core, []string{in})}
-	if s.best && r.isGain {
-		place.tolerated = slices.Clone(latencySignals)
-	}
-	if refusal = s.checkCandidate(r, in, place); refusal != nil {
-		return nil, refusal
-	}
-	standing := s.standingFor(in, place)
-	if spare := s.memoryAsVoter(in) - s.memory(in).Limit.Voter; spare < 0 { // checkCandidate has found it safe
-		place.tolerated, standing.Headroom = append(place.tolerated, fitness.Memory), spare
-	}
-	for _, out := range r.outs {
-		place.out = out
-		cured := lists.Find(s.troubles[out], func(t fitness.Reading) bool { return s.wouldCure(&t, in, place.beside) })
-		m := routeSwap{Exchange{out, in}, place, standing, cured}
+	swaps, refusal := s.findPossibleSwaps(r, in)
+	for _, m := range swaps {
 		if refusal = s.checkSwapWorthwhile(r, m); refusal == nil {
 			worthwhile = append(worthwhile, m)
 		}
@@ -274,15 +257,35 @@ func (s *search) findWorthwhileSwaps(r *route, in string) (worthwhile []routeSwa
 	return worthwhile, refusal
 }
 
+// findPossibleSwaps returns a swap for each of the route's outs, or says why the candidate is not good enough for the route.
+func (s *search) findPossibleSwaps(r *route, in string) ([]routeSwap, *Refusal) {
+	place := vacancy{staying: lists.Without(r.voters, []string{in}), beside: lists.Without(r.core, []string{in})}
+	if s.best && r.isGain {
+		place.tolerated = slices.Clone(latencySignals)
+	}
+	if refusal := s.checkCandidate(r, in, place); refusal != nil {
+		return nil, refusal
+	}
+	standing := s.standingFor(in, place)
+	if spare := s.memoryAsVoter(in) - s.memory(in).Limit.Voter; spare < 0 { // checkCandidate has found it safe
+		place.tolerated, standing.Headroom = append(place.tolerated, fitness.Memory), spare
+	}
+	return each(r.outs, func(out string) routeSwap {
+		place.out = out
+		cured := lists.Find(s.troubles[out], func(t fitness.Reading) bool { return s.wouldCure(&t, in, place.beside) })
+		return routeSwap{Exchange{out, in}, place, standing, cured}
+	}), nil
+}
+
 // findSafeOrder returns swaps that lead from the given voters to the route's, or nil if there is no safe order.
 // Each set on the way must survive the loss of as many zones as the one before. Exception: a single
-// swap that replaces an unfit voter (see mayGiveUpZone). Its plan warns. No set on the way may slow the quorum
+// swap that replaces a failing voter (see mayGiveUpZone). Its plan warns. No set on the way may slow the quorum
 // beyond the limit. The route's price judges the last set.
 func (s *search) findSafeOrder(r *route, from []string, swaps []routeSwap, tried map[string]bool) []routeSwap {
 	for _, m := range swaps {
-		next := slices.Sorted(slices.Values(append(lists.Without(from, []string{m.Out}), m.In)))
+		next := m.applyTo(from)
 		key, first, last := strings.Join(next, " "), slices.Equal(from, s.voters), slices.Equal(next, r.voters)
-		safe := s.zoneTolerance(next) >= s.zoneTolerance(from) || first && last && s.replacesUnfitVoter(m)
+		safe := s.zoneTolerance(next) >= s.zoneTolerance(from) || first && last && s.replacesFailingVoter(m)
 		if tried[key] || !safe || first && !r.isGain && !m.endsLastingTrouble() {
 			continue
 		}

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -105,6 +106,9 @@ func (f *fleet) applyPlacement(w []string) error {
 		op = End(f.in, op, Completed)
 		op.Ended, op.WorstAfter = f.in.Now.Add(-span(w[1])), op.WorstBefore
 		f.in.Operations, f.in.Previous = append(f.in.Operations, op), nil
+	case "automatic": // automatic AGO OUT IN: a swap that the controller has completed; it changes no members
+		err := f.apply("ended " + strings.Join(w[1:], " ") + " completed")
+		return errors.Join(err, f.apply("swapped-by "+ByController))
 	case "cleared": // cleared HOST: by the owner
 		f.host(w[1]).Mark.Cleared = &Say{Value: true, By: "anna", At: f.in.Now}
 	case "unstored": // the operations have no levels

@@ -24,11 +24,19 @@ func (v *View) MergeZones() {
 	}
 }
 
+// zoneOf returns a host's zone. It is "" if the host has none, or has left the host list.
+func (a *assessment) zoneOf(host string) string {
+	if h := a.hosts[host]; h != nil {
+		return h.Facts.Zone
+	}
+	return ""
+}
+
 // countByZone counts the voters in each zone.
 func (a *assessment) countByZone(voters []string) map[string]int {
 	zones := map[string]int{}
 	for _, v := range voters {
-		if zone := a.hosts[v].Facts.Zone; zone != "" {
+		if zone := a.zoneOf(v); zone != "" {
 			zones[zone]++
 		}
 	}
@@ -46,6 +54,11 @@ func (a *assessment) zoneTolerance(voters []string) (lost int) {
 		spare, lost = spare-size, lost+1
 	}
 	return lost + spare
+}
+
+// swapKeepsZones reports whether the voters survive the loss of as many zones after a swap as now.
+func (a *assessment) swapKeepsZones(x Exchange) bool {
+	return a.zoneTolerance(x.applyTo(a.voters)) >= a.zoneTolerance(a.voters)
 }
 
 // zoneWarning warns if losing one zone would lose the quorum of these voters. A voter without a

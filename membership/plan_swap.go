@@ -54,6 +54,9 @@ func (a *assessment) planFirstSwap(r *route) *Plan {
 	var why []advice.Text
 	var figures []Datum
 	switch {
+	case r.regains != nil:
+		why = []advice.Text{advice.Textf("%s, and %s has been fit for %s, so the vote goes back",
+			a.describeLoss(*r.regains), m.In, a.dayInWords())}
 	case a.endsShortfall(m):
 		why = []advice.Text{advice.Textf(
 			"%s has %s of memory available, which is safe but below the limit of %s%s, and %s is no worse in links, disk and absences",
@@ -84,12 +87,17 @@ func (a *assessment) planFirstSwap(r *route) *Plan {
 // goalOf returns what an operation has to store about its swap's route.
 func (a *assessment) goalOf(r *route, m routeSwap) *Goal {
 	return &Goal{Voters: r.finalVoters, Beside: m.place.beside, Tolerated: m.place.tolerated, Gain: !a.replacesUnfitVoter(m),
-		Partial: len(r.swaps) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest}
+		Partial: len(r.swaps) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest && r.regains == nil}
 }
 
 // replacesUnfitVoter reports whether a swap ends trouble that has made its voter unfit for a whole window.
 func (a *assessment) replacesUnfitVoter(m routeSwap) bool {
 	return m.endsLastingTrouble() && !a.endsShortfall(m)
+}
+
+// replacesFailingVoter reports whether a swap ends lasting trouble by which its voter's etcd may stop, or keeps stopping.
+func (a *assessment) replacesFailingVoter(m routeSwap) bool {
+	return m.endsLastingTrouble() && a.isDangerous(m.cured)
 }
 
 // explainGain returns the reasons and figures for a swap that is planned because it makes writes faster.
@@ -183,12 +191,13 @@ func (s *search) explainNoCandidate(out string) []Refusal {
 		later := hold(NotHeld, in.Host, "it would end only a new trouble of "+out,
 			"wait until that trouble has lasted for "+s.in.Policy.holdTime())
 		if slices.ContainsFunc(swaps, routeSwap.endsLastingTrouble) && !s.keepsZoneTolerance(to) {
-			later = hold(NotHeld, in.Host, "with it the voters would survive the loss of fewer zones",
-				advice.Textf("wait for a standby in another zone%s", swapOffer("now", out, in.Host)))
+			later = hold(NoCandidate, in.Host, "with it the voters would survive the loss of fewer zones, and "+out+" is only slow",
+				advice.Textf("%s%s", s.describeVoterRepair(out), swapOffer("anyway", out, in.Host)))
 		}
 		lacks = append(lacks, cannotGetVote(in.Host, *cmp.Or(r, &later)))
 	}
-	allow := s.allowAdvice(s.unmarkedStandbys(), place, 1)
+	mayHelp := func(in string) bool { return s.isFailing(out) || s.swapKeepsZones(Exchange{out, in}) }
+	allow := s.allowAdvice(only(s.unmarkedStandbys(), mayHelp), place, 1)
 	for i, r := range lacks {
 		if r.Code == NoCandidate && allow != nil {
 			lacks[i].SetNext(advice.Textf("%s; or %s", r.NextStep(), allow))

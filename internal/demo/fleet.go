@@ -54,6 +54,23 @@ type Host struct {
 // h5 that of h1 and h6 that of h2, without two voters in one zone.
 var zones = [maxHosts]string{"zone-a", "zone-b", "zone-c", "zone-c", "zone-a", "zone-b"}
 
+// standByFor gives the first standbys the zones of the slow voters, because a slow voter keeps its vote unless its zone has a standby.
+func (f *Fleet) standByFor(isSlow func(voter string) bool) {
+	var slow, others []string
+	for _, zone := range zones[voterCount:] {
+		if voter := slices.Index(zones[:], zone) + 1; isSlow(fmt.Sprint("h", voter)) {
+			slow = append(slow, zone)
+		} else {
+			others = append(others, zone)
+		}
+	}
+	for i, zone := range append(slow, others...) {
+		if voterCount+i < len(f.Hosts) {
+			f.Hosts[voterCount+i].Zone = zone
+		}
+	}
+}
+
 // Path is a file in the host's directory.
 func (h Host) Path(name string) string { return filepath.Join(h.Dir, name) }
 

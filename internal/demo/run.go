@@ -73,6 +73,7 @@ func (o Options) run(ctx context.Context, tell *narrator) (Result, error) {
 	}
 	defer fleet.Close()
 	fleet.begin(cmp.Or(o.Hosts, hostCount), cmp.Or(o.Voters, voterCount))
+	fleet.standByFor(func(voter string) bool { return o.Slow[voter] > 0 || o.SlowDisk[voter] > 0 })
 	if err := fleet.Write(o.Configure); err != nil {
 		return none, err
 	}
