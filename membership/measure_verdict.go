@@ -23,6 +23,16 @@ func (a *assessment) judge(host string, readings []fitness.Reading) fitness.Verd
 // verdictDuring returns the verdict on a host during an operation. It leaves out the outgoing voter: a slow
 // pair with that one says nothing about another host. The new voter is judged by the operation's goal.
 func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
+	evidence := a.withoutExcusedReadings(host, a.evidence(host, a.peersDuring(host, op)))
+	if host == op.In {
+		tolerated := op.goal().Tolerated
+		evidence = only(evidence, func(r fitness.Reading) bool { return !a.isTolerable(r, tolerated) })
+	}
+	return a.judge(host, evidence)
+}
+
+// peersDuring returns the hosts against which a host's round trips are judged during an operation.
+func (a *assessment) peersDuring(host string, op Operation) []string {
 	beside := a.referencePeers(host)
 	if op.Change() == Grow && host == op.In {
 		beside = lists.Without(beside, a.votersSlowToOthers())
@@ -30,15 +40,10 @@ func (a *assessment) verdictDuring(host string, op Operation) fitness.Verdict {
 	if host != op.Out {
 		beside = lists.Without(beside, []string{op.Out})
 	}
-	g := op.goal()
-	if host != op.In {
-		return a.judge(host, a.withoutExcusedReadings(host, a.evidence(host, beside)))
-	}
-	if g.Voters != nil {
+	if g := op.goal(); host == op.In && g.Voters != nil {
 		beside = only(g.Beside, func(h string) bool { return slices.Contains(beside, h) })
 	}
-	evidence := a.withoutExcusedReadings(host, a.evidence(host, beside))
-	return a.judge(host, only(evidence, func(r fitness.Reading) bool { return !a.isTolerable(r, g.Tolerated) }))
+	return beside
 }
 
 // isTolerable reports whether a reading may miss its limit. Memory must still be safe, and pings must arrive.

@@ -177,6 +177,12 @@ type fleetChecks interface {
 	isTolerable(r fitness.Reading, tolerated []fitness.Signal) bool
 	// ownReadings returns the readings that concern the host alone. The next call overwrites them.
 	ownReadings(host string) []fitness.Reading
+	// findDoomedLinks returns the new voter's round trips that will miss their limit.
+	findDoomedLinks(op Operation) []fitness.Reading
+	// countMissingPings returns how many more pings describeLostGain needs.
+	countMissingPings(op Operation) int
+	// describeLostGain says that a swap for faster writes would end on a slower host, or returns "".
+	describeLostGain(op Operation) string
 }
 
 // restartWaitsInNewTerm restarts every wait when a new controller takes over, because its clock may differ from

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/text"
 )
 
 // maxLagVoting is how many entries a new voter may be behind the leader before the old one may
@@ -38,6 +39,9 @@ func (m *stateMachine) soakThenRemove() (*Act, []Refusal) {
 		}
 		return m.wait("soak", fmt.Sprintf("all voters have been healthy for %s of %s", soaked.Round(time.Second), soak)), nil
 	}
+	if n := m.fleet.countMissingPings(*m.op); n > 0 && soaked < m.inputs.Policy.Window() && m.canStillChoose() {
+		return m.wait("soak", fmt.Sprintf("%s's link needs %s more", m.op.In, text.Count(n, "ping"))), nil
+	}
 	if m.op.Change() == Grow {
 		return m.finish(Completed, m.op.In+" votes and is healthy")
 	}
@@ -50,6 +54,12 @@ func (m *stateMachine) soakThenRemove() (*Act, []Refusal) {
 		return nil, []Refusal{deadLeaderRefusal(*m.outgoing)}
 	}
 	return m.moveLeaderFrom("step-down", m.op.Out)
+}
+
+// canStillChoose reports whether the outgoing voter serves, and nothing has been done to take its vote.
+func (m *stateMachine) canStillChoose() bool {
+	isUntouched := m.op.stepBegan("remove").IsZero() && !m.op.wasStepDownOrdered()
+	return isUntouched && m.outgoing != nil && m.outgoing.Responding
 }
 
 // interruptSoak holds the soak because of refusals. The outgoing voter keeps its vote meanwhile, so its
@@ -115,7 +125,7 @@ func (m *stateMachine) isResizingAtTwo() bool {
 	return len(m.inputs.View.Voters()) == 2 && (m.op.Change() == Grow || m.op.Change() == Shrink)
 }
 
-// checkNewVoter requires that the new voter answers, has caught up, has a fit disk, and serves. etcd may
+// checkNewVoter requires that the new voter answers, has caught up, has a fit disk and link, and serves. etcd may
 // have promoted a frozen learner.
 func (m *stateMachine) checkNewVoter() []Refusal {
 	if m.incoming == nil {
@@ -139,22 +149,37 @@ func (m *stateMachine) checkNewVoter() []Refusal {
 			fmt.Sprintf("wait until %s is fit; if it stays unfit for %s, the operation is undone", m.op.In, m.inputs.Policy.holdTime())).
 			withDetail(" (" + v.String() + ")")}
 	}
-	// Samples from before its vote do not count, and the soak is shorter than a window.
-	for _, r := range m.fleet.ownReadings(m.op.In) {
-		if r.Doomed() && !m.fleet.isTolerable(r, m.op.goal().Tolerated) {
-			detail := fmt.Sprintf("since %s got its vote, %d of %d samples of its %s have missed the limit of %s",
-				m.op.In, r.Over, r.Count, subjectOf(r.Signal), r.Limit.Voter.Text(r.Signal.Unit()))
-			if r.Signal == fitness.Memory && slices.Contains(m.op.goal().Tolerated, r.Signal) { // the limit did not decide
-				detail = fmt.Sprintf("since %s got its vote, it has had as little as %s of memory available, which is not safe",
-					m.op.In, cmp.Or(r.Least, r.Figure).Text("B"))
-			}
-			refusal := hold(NewVoterUnfit, m.op.In, detail,
-				m.waitForNewcomerAdvice(fmt.Sprintf("has %d samples that show it is fit", fitness.WindowSize)))
-			refusal.Figures = figuresOf([]fitness.Reading{r})
-			return []Refusal{refusal}
-		}
+	if refusals := m.checkFirstSamples(); len(refusals) > 0 {
+		return refusals
 	}
 	return m.checkNewcomerServes()
+}
+
+// checkFirstSamples judges the new voter while its windows fill. Samples from before its vote do not count, and the soak is
+// shorter than a window.
+func (m *stateMachine) checkFirstSamples() []Refusal {
+	tolerated := m.op.goal().Tolerated
+	doomed := only(slices.Clone(m.fleet.ownReadings(m.op.In)), func(r fitness.Reading) bool {
+		return r.Doomed() && !m.fleet.isTolerable(r, tolerated)
+	})
+	if doomed = append(doomed, m.fleet.findDoomedLinks(*m.op)...); len(doomed) > 0 {
+		r := doomed[0]
+		detail := fmt.Sprintf("since %s got its vote, %d of %d samples of its %s have missed the limit of %s",
+			m.op.In, r.Over, r.Count, subjectOf(r.Signal), r.Limit.Voter.Text(r.Signal.Unit()))
+		if r.Signal == fitness.Memory && slices.Contains(tolerated, r.Signal) { // the limit did not decide
+			detail = fmt.Sprintf("since %s got its vote, it has had as little as %s of memory available, which is not safe",
+				m.op.In, cmp.Or(r.Least, r.Figure).Text("B"))
+		}
+		refusal := hold(NewVoterUnfit, m.op.In, detail,
+			m.waitForNewcomerAdvice(fmt.Sprintf("has %d samples that show it is fit", fitness.WindowSize)))
+		refusal.Figures = figuresOf(doomed[:1])
+		return []Refusal{refusal}
+	}
+	if lost := m.fleet.describeLostGain(*m.op); lost != "" {
+		return []Refusal{hold(NewVoterUnfit, m.op.In, lost,
+			fmt.Sprintf("wait until %s is fit; if it stays slow for %s, the operation is undone", m.op.In, m.inputs.Policy.holdTime()))}
+	}
+	return nil
 }
 
 // checkStillQualified refuses if the new voter has lost something that a candidate needs. A window that still

@@ -52,6 +52,8 @@ func (m *stateMachine) reasonToUndo() string {
 		return fmt.Sprintf("%s votes but has not answered for %s", m.op.In, in.Policy.StallTime)
 	case m.refusedFor(VoterLagging, m.op.In) > in.Policy.StallTime.Std():
 		return fmt.Sprintf("%s votes but did not catch up within %s", m.op.In, in.Policy.StallTime)
+	case m.refusedFor(NewVoterUnfit, m.op.In) > fitness.Whole*in.Policy.Period.Std() && m.fleet.describeLostGain(*m.op) != "":
+		return m.fleet.describeLostGain(*m.op)
 	case m.refusedFor(HostNotReady, m.op.In) > m.serveTimeout() && len(m.checkNewcomerServes()) > 0:
 		return m.checkNewcomerServes()[0].Detail
 	}
