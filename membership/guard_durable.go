@@ -50,6 +50,27 @@ func (a *assessment) risksWrites(host string) bool {
 	return a.hasFsyncBelow(host, shortestRealFsync) && count(a.voters, isAsFast) < Quorum(len(a.voters))
 }
 
+// fastestCreditedFsync is in seconds. No timing proves that an fsync is honest, so all faster ones count as equal.
+const fastestCreditedFsync = 0.001
+
+func (a *assessment) creditedFsync(host string) fitness.Figure {
+	return max(a.expectedFsync(host), fastestCreditedFsync)
+}
+
+// isTooFastGuest reports whether a guest's fsyncs are several times faster than those of most voters. Its machine may
+// confirm them from a cache.
+func (a *assessment) isTooFastGuest(host string) bool {
+	if h := a.hosts[host]; h == nil || !h.isGuest() {
+		return false
+	}
+	own := a.usualFsync(host)
+	isMuchSlower := func(voter string) bool {
+		theirs := a.usualFsync(voter)
+		return theirs < fitness.Inf && theirs >= severalTimes*own
+	}
+	return own > 0 && count(a.voters, isMuchSlower) >= Quorum(len(a.voters))
+}
+
 // usualFsync returns the median of a host's fsyncs, because a few pauses of the CPU would raise a mean this short. While
 // the window fills again, the record stands in. It is Inf if neither is known.
 func (a *assessment) usualFsync(host string) fitness.Figure {
@@ -63,5 +84,8 @@ func (a *assessment) hasFsyncBelow(host string, limit fitness.Figure) bool {
 }
 
 func (a *assessment) describeFsync(host string) string {
+	if took := a.usualFsync(host); took >= fastestCreditedFsync {
+		return took.Text("s")
+	}
 	return fmt.Sprintf("%.0f µs", max(1, a.usualFsync(host)*1e6))
 }

@@ -201,6 +201,9 @@ func (h Host) Grade() fitness.Grade {
 	return ""
 }
 
+// isGuest reports whether the host is a virtual machine or a container.
+func (h Host) isGuest() bool { return h.Facts.System.Guest != "" }
+
 // server is what the host's agent reports about its etcd server, or nil.
 func (h *Host) server() *fitness.ServerFacts {
 	if h == nil || !h.Reachable {

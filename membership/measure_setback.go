@@ -163,7 +163,11 @@ func (a *assessment) looksLike(standby string, b setback) bool {
 	if a.isVoter(standby) || !isMeasured(r) {
 		return false
 	}
-	return clearFactor*windowLevel(r).usual > b.idle.usual && clearFactor*recordedLevel(r).tail > b.idle.tail
+	usual, tail := windowLevel(r).usual, recordedLevel(r).tail
+	if b.signal == fitness.WALFsync {
+		usual, tail = max(usual, fastestCreditedFsync), max(tail, fastestCreditedFsync)
+	}
+	return clearFactor*usual > b.idle.usual && clearFactor*tail > b.idle.tail
 }
 
 // isAsBadAs reports whether a voter is not much worse than the setback's new voter.

@@ -32,16 +32,25 @@ func (a *assessment) describeWriteCost(voters, leaders []string) WriteCost {
 	return c
 }
 
-func (a *assessment) writeCostAndLeader(voters, leaders []string) (c WriteCost, best string) {
+func (a *assessment) writeCostAndLeader(voters, leaders []string) (WriteCost, string) {
+	return a.writeCostWith(a.expectedFsync, voters, leaders)
+}
+
+// creditedCost returns the cost by which voters are chosen, and their best leader. Views show the measured one.
+func (a *assessment) creditedCost(voters []string) (WriteCost, string) {
+	return a.writeCostWith(a.creditedFsync, voters, voters)
+}
+
+func (a *assessment) writeCostWith(fsync func(host string) fitness.Figure, voters, leaders []string) (c WriteCost, best string) {
 	c = WriteCost{Write: fitness.Inf, Degraded: fitness.Inf}
 	for _, leader := range leaders {
 		if len(leaders) > 1 && a.isWitness(leader) {
 			continue
 		}
-		if took := fitness.MeanWrite(voters, leader, 0, a.expectedFsync, a.expectedTrip); took < c.Write {
+		if took := fitness.MeanWrite(voters, leader, 0, fsync, a.expectedTrip); took < c.Write {
 			c.Write, best = took, leader
 		}
-		c.Degraded = min(c.Degraded, fitness.MeanWrite(voters, leader, Tolerance(len(voters), len(voters)), a.expectedFsync, a.expectedTrip))
+		c.Degraded = min(c.Degraded, fitness.MeanWrite(voters, leader, Tolerance(len(voters), len(voters)), fsync, a.expectedTrip))
 	}
 	if c.Degraded == fitness.Inf {
 		return WriteCost{}, ""
@@ -155,7 +164,7 @@ func (p price) isClearGain() bool {
 // If their clients get slower, that counts against the route. If they get faster, only the total shows it: the noise of a
 // slow link would otherwise look like a gain between equal hosts.
 func (s *search) fixedCost(voters []string, leader string, cost WriteCost) (before, after fitness.Figure) {
-	writes := fitness.Writes(voters, leader, 0, s.expectedFsync, s.expectedTrip)
+	writes := fitness.Writes(voters, leader, 0, s.creditedFsync, s.expectedTrip)
 	median := slices.Sorted(slices.Values(writes))[(len(writes)-1)/2]
 	share := (1 - failureShare) / fitness.Figure(len(voters))
 	for i, v := range voters {
@@ -174,7 +183,7 @@ func (s *search) fixedCost(voters []string, leader string, cost WriteCost) (befo
 
 // priceRoute returns the expected cost before and after a route.
 func (s *search) priceRoute(r *route) price {
-	cost, leader := s.writeCostAndLeader(r.voters, r.voters)
+	cost, leader := s.creditedCost(r.voters)
 	p := price{cost: cost}
 	if s.presentCost != (WriteCost{}) && p.cost != (WriteCost{}) {
 		p.before, p.after, p.margin, p.windows = s.presentCost.mean(), p.cost.mean(), sum(r.ins, s.newLinkMargin), fitness.RecordSize

@@ -84,6 +84,11 @@ func (s *search) comesLast(candidate string) bool {
 	return s.hasSeriousConcern(candidate) && !slices.Contains(s.begun, candidate)
 }
 
+// isDoubtful is comesLast with the guests that are too fast. Those still get a vote for speed, if no other host would do.
+func (s *search) isDoubtful(candidate string) bool {
+	return s.comesLast(candidate) || s.isTooFastGuest(candidate) && !slices.Contains(s.begun, candidate)
+}
+
 // wouldCure reports whether a host is clearly better than a voter in the signal of that voter's trouble.
 // For round trips it is enough that it is better towards one of the given hosts.
 func (a *assessment) wouldCure(trouble *fitness.Reading, host string, towards []string) bool {

@@ -38,7 +38,7 @@ func (a *assessment) standingFor(host string, place vacancy) standing {
 		}
 	}
 	against := a.concernsAbout(host)
-	s.Warnings, s.comesLast = against.String(), against.serious() != nil || a.risksWrites(host)
+	s.Warnings, s.comesLast = against.String(), against.serious() != nil || a.risksWrites(host) || a.isTooFastGuest(host)
 	return s
 }
 
@@ -78,6 +78,7 @@ func (a *assessment) newRanking(all []standing) ranking {
 
 // compare orders two of its standings, the better first.
 func (r ranking) compare(x, y standing) int {
+	x.WAL, y.WAL = max(x.WAL, fastestCreditedFsync), max(y.WAL, fastestCreditedFsync)
 	return cmp.Or(x.Crowd-y.Crowd,
 		trueFirst(!x.comesLast, !y.comesLast),
 		r.farthest.of(x.farthest)-r.farthest.of(y.farthest),

@@ -72,10 +72,10 @@ type search struct {
 
 // newEmptySearch returns a search that knows the present cost, but has no hosts to try.
 func (a *assessment) newEmptySearch(p Placement) *search {
-	cost, leader := a.writeCostAndLeader(a.voters, a.voters)
+	cost, leader := a.creditedCost(a.voters)
 	s := &search{assessment: a, best: p == PlaceBest, presentCost: cost}
 	if leader != "" {
-		s.presentWrites = fitness.Writes(a.voters, leader, 0, a.expectedFsync, a.expectedTrip)
+		s.presentWrites = fitness.Writes(a.voters, leader, 0, a.creditedFsync, a.expectedTrip)
 	}
 	return s
 }
@@ -181,9 +181,9 @@ func (s *search) pickBestRoute(routes []*route) *route {
 func (s *search) withoutAvoidableConcerns(routes []*route) []*route {
 	all := slices.Clone(routes)
 	return only(routes, func(r *route) bool {
-		doubtful := count(r.ins, s.comesLast)
+		doubtful := count(r.ins, s.isDoubtful)
 		isSounder := func(o *route) bool {
-			if o.countRepairs() < r.countRepairs() || count(o.ins, s.comesLast) >= doubtful {
+			if o.countRepairs() < r.countRepairs() || count(o.ins, s.isDoubtful) >= doubtful {
 				return false
 			}
 			return s.keepsZoneTolerance(o) || !s.keepsZoneTolerance(r)

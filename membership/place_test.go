@@ -109,6 +109,10 @@ func (f *fleet) applyPlacement(w []string) error {
 	case "automatic": // automatic AGO OUT IN: a swap that the controller has completed; it changes no members
 		err := f.apply("ended " + strings.Join(w[1:], " ") + " completed")
 		return errors.Join(err, f.apply("swapped-by "+ByController))
+	case "guest": // guest HOST...: virtual machines
+		for _, host := range w[1:] {
+			f.host(host).Facts.System.Guest = "kvm"
+		}
 	case "cleared": // cleared HOST: by the owner
 		f.host(w[1]).Mark.Cleared = &Say{Value: true, By: "anna", At: f.in.Now}
 	case "unstored": // the operations have no levels

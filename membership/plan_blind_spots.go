@@ -81,14 +81,21 @@ func (a *assessment) meanTrip(host string, to []string) fitness.Figure {
 	return total / measured
 }
 
-// fsyncClause warns if the fsyncs of new voters are too fast to have reached a disk. Otherwise it returns "".
+// fsyncClause warns if the fsyncs of new voters may be too fast to have reached a disk. Otherwise it returns "".
 // needRealFsync says when such a host can get a vote.
 func (a *assessment) fsyncClause(ins []string) (clause string) {
 	for _, host := range ins {
-		if a.hosts[host] != nil && a.hasFsyncBelow(host, shortestRealFsync) {
-			clause += fmt.Sprintf("; an fsync on %s takes %s, which is too fast to have reached most disks, "+
-				"so check that no cache there loses writes in a power cut", host, a.describeFsync(host))
+		var doubt string
+		switch {
+		case a.hosts[host] != nil && a.hasFsyncBelow(host, shortestRealFsync):
+			doubt = "too fast to have reached most disks"
+		case a.isTooFastGuest(host):
+			doubt = "several times faster than the voters', although it is a virtual machine or a container"
+		default:
+			continue
 		}
+		clause += fmt.Sprintf("; an fsync on %s takes %s, which is %s, so check that no cache there loses writes in a power cut",
+			host, a.describeFsync(host), doubt)
 	}
 	return clause
 }
