@@ -196,7 +196,7 @@ type System struct {
 	// OS is such as "debian 12.5", Kernel the release of the kernel.
 	OS     string `json:"os,omitempty"`
 	Kernel string `json:"kernel,omitempty"`
-	// Guest is the kind of virtual machine, such as "kvm".
+	// Guest is the kind of virtual machine or container, such as "kvm" or "lxc".
 	Guest string `json:"guest,omitempty"`
 	// Booted is when the machine started.
 	Booted int64 `json:"booted,omitempty"`

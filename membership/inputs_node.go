@@ -27,6 +27,8 @@ type Node struct {
 	BootID string `json:"boot_id,omitempty"`
 	// InDocker: its kubelet runs in K3s's container image.
 	InDocker bool `json:"in_docker,omitempty"`
+	// Zone is its label topology.kubernetes.io/zone.
+	Zone string `json:"zone,omitempty"`
 	// Cordoned: somebody other than Suffrage has cordoned it.
 	Cordoned bool `json:"cordoned,omitempty"`
 	// UntrustedMark: it is annotated as eligible, but that does not count, because a host may have set it.

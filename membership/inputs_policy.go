@@ -86,6 +86,8 @@ type Policy struct {
 	DrainTimeout fitness.Duration `json:"drain_timeout,omitempty"`
 	// Defrag: mode active defragments etcd by itself.
 	Defrag bool `json:"defrag,omitempty"`
+	// SeparateMachines: the owner has said that no two hosts share a machine.
+	SeparateMachines bool `json:"separate_machines,omitempty"`
 	// Paused: nothing new is started.
 	Paused *Say `json:"paused,omitempty"`
 	// Maintenance is when hosts that need a reboot get one; absent if only the owner reboots them.

@@ -175,7 +175,7 @@ func (a *assessment) chooseRouteToMoreMemory() *route {
 			short.troubles[r.Host] = []fitness.Reading{r}
 		}
 	}
-	if r := short.chooseRoute(PlaceByLimits); r != nil && r.unmetNeed == nil {
+	if r := short.chooseRoute(PlaceByLimits); r != nil && r.isReady() {
 		return r
 	}
 	return nil

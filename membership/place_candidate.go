@@ -56,8 +56,12 @@ func (a *assessment) votersSlowToOthers() []string {
 	return each(slow, func(s fitness.Suspect) string { return s.Host })
 }
 
-// mostInOneZone returns the largest number of these hosts in one zone. Hosts without a zone do not count.
+// mostInOneZone returns the largest number of these hosts in one zone. Hosts without a zone do not count, except for
+// several guests that may share a machine.
 func (a *assessment) mostInOneZone(hosts []string) (most int) {
+	if guests := count(hosts, a.mayShareMachine); guests > 1 {
+		most = guests
+	}
 	for _, n := range a.countByZone(hosts) {
 		most = max(most, n)
 	}
@@ -173,7 +177,7 @@ func (a *assessment) quorumTrip(voters []string) fitness.Figure {
 
 // shortlist returns the best of the standbys that suit one of the leavers. It bounds the search to about 500
 // sets. Those of earlier decisions come first, then those that miss the fewest limits. For each unfit voter it
-// includes a standby that keeps the zones, if there is one.
+// includes a standby that keeps the zones, if there is one, and prefers one whose swap does no harm.
 func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (pool []string) {
 	if len(s.leavers) == 0 {
 		return nil
@@ -200,12 +204,18 @@ func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (
 		}
 	}
 	for _, out := range s.leavers {
-		keepsZones := func(in string) bool { return s.swapKeepsZones(Exchange{out, in}) && suits(in, out) }
-		if len(s.troubles[out]) == 0 || slices.ContainsFunc(pool, keepsZones) {
+		if len(s.troubles[out]) == 0 {
 			continue
 		}
-		if c := lists.Find(ranked, func(c standing) bool { return keepsZones(c.Host) }); c != nil {
-			pool = append(pool, c.Host)
+		keepsZones := func(in string) bool { return s.swapKeepsZones(Exchange{out, in}) && suits(in, out) }
+		isHarmless := func(in string) bool { return keepsZones(in) && s.findHarm(s.voters, Exchange{out, in}) == nil }
+		for _, wanted := range []func(string) bool{isHarmless, keepsZones} {
+			if slices.ContainsFunc(pool, wanted) {
+				break
+			}
+			if c := lists.Find(ranked, func(c standing) bool { return wanted(c.Host) }); c != nil {
+				pool = append(pool, c.Host)
+			}
 		}
 	}
 	return pool

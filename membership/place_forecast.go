@@ -52,6 +52,9 @@ func (a *assessment) noteBestBlocked(d *Decision) {
 	if r := a.routeWithBest.unmetNeed; r != nil && !r.Code.AboutWindows() {
 		refusals = append(refusals, cannotGetVote(m.In, *r))
 	}
+	if r := a.routeWithBest.harm; r != nil {
+		refusals = append(refusals, *r)
+	}
 	if len(refusals) == 0 {
 		return
 	}

@@ -128,6 +128,10 @@ func (d Destination) warnGathering(condition string) Caution {
 
 // noteGathering warns once if the plan, the destination or the placement "best" would gather the votes.
 func (a *assessment) noteGathering(d *Decision) {
+	if len(a.in.GuestsWithoutZone()) > 0 { // the owner is asked for zones already
+		return
+	}
+
 	to := cmp.Or(d.Destination, &Destination{})
 	if p := d.Plan; p != nil && p.Goal == nil && !p.Dead && p.Out != "" { // the owner's request
 		to = &Destination{Voters: lists.Without(append(slices.Clone(a.voters), p.In), []string{p.Out, ""})}

@@ -99,6 +99,7 @@ func (a *assessment) chooseRouteToLostZone() *route {
 		r := s.outlineRoute([]string{lost.holder}, []string{in})
 		if r.swaps, _ = s.findPossibleSwaps(r, in); r.swaps != nil && a.isReadyToRegain(*lost, r.swaps[0]) {
 			r.regains = lost
+			a.weighHarm(r)
 			routes = append(routes, r)
 		}
 	}

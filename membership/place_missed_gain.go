@@ -115,6 +115,9 @@ func (s *search) findObstacles(r *route) missedGain {
 			g.lacks = append(g.lacks, cannotGetVote(host, *lack))
 		}
 	}
+	if g.lacks == nil {
+		g.lacks = s.findHarmAtEnd(r)
+	}
 	return g
 }
 

@@ -37,7 +37,13 @@ type route struct {
 	swaps   []routeSwap
 	// unmetNeed is what the first swap's candidate still lacks, or nil.
 	unmetNeed *Refusal
+	// harm keeps the controller from this route, or is nil. acceptedHarms counts those that a failing voter outweighs.
+	harm          *Refusal
+	acceptedHarms int
 }
+
+// isReady reports whether the route's first swap can be planned.
+func (r *route) isReady() bool { return r.unmetNeed == nil && r.harm == nil }
 
 // countRepairs counts the swaps that end a voter's trouble.
 func (r *route) countRepairs() int {
@@ -108,7 +114,7 @@ func (s *search) keepsZoneTolerance(r *route) bool {
 func (s *search) mayGiveUpZone(r *route, routes []*route) bool {
 	m := r.swaps[0]
 	return !slices.ContainsFunc(routes, func(other *route) bool {
-		beginsSoon := other.unmetNeed == nil || other.unmetNeed.Code == NotHeld
+		beginsSoon := other.harm == nil && (other.unmetNeed == nil || other.unmetNeed.Code == NotHeld)
 		return beginsSoon && s.keepsZoneTolerance(other) && slices.Contains(other.outs, m.Out)
 	})
 }
@@ -134,7 +140,7 @@ func (a *assessment) chooseRoute(p Placement) *route {
 
 // canStopSearch reports whether one of these routes beats every route with at most n swaps.
 func (s *search) canStopSearch(routes []*route, n int) bool {
-	wins := func(r *route) bool { return s.keepsZoneTolerance(r) && r.unmetNeed == nil && r.countRepairs() > n }
+	wins := func(r *route) bool { return s.keepsZoneTolerance(r) && r.isReady() && r.countRepairs() > n }
 	return !s.best && s.begun == nil && slices.ContainsFunc(routes, wins)
 }
 
@@ -150,7 +156,9 @@ func (s *search) pickBestRoute(routes []*route) *route {
 			routes = only(routes, wanted)
 		}
 	}
+	keep(func(r *route) bool { return r.harm == nil })
 	keep(func(r *route) bool { return r.unmetNeed == nil })
+	routes = withoutAvoidableHarm(routes)
 	keep(func(r *route) bool { return slices.Equal(r.voters, s.begun) && !s.keepsWorseVoter(r) })
 	routes = s.withoutAvoidableConcerns(routes)
 	if s.best { // costs within a fifth count as equal, so that noise adds no swap to a route
@@ -236,9 +244,13 @@ func (s *search) findSwaps(r *route) bool {
 		}
 		swaps = append(swaps, worthwhile...)
 	}
-	slices.SortFunc(swaps, s.swapOrder(swaps))
+	order := s.swapOrder(swaps)
+	slices.SortFunc(swaps, func(x, y routeSwap) int {
+		return cmp.Or(trueFirst(!s.isHarmfulNow(x), !s.isHarmfulNow(y)), order(x, y))
+	})
 	if r.swaps = s.findSafeOrder(r, s.voters, swaps, map[string]bool{}); r.swaps != nil {
 		r.unmetNeed = s.checkNeeds(r.swaps[0].In, r.swaps[0].place, planning)
+		s.weighHarm(r)
 	} else if s.ruledOutByZones == nil && !s.keepsZoneTolerance(r) {
 		s.ruledOutByZones = r.voters
 	}

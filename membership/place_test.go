@@ -113,6 +113,11 @@ func (f *fleet) applyPlacement(w []string) error {
 		for _, host := range w[1:] {
 			f.host(host).Facts.System.Guest = "kvm"
 		}
+	case "separate-machines": // the owner has said that no two hosts share one
+		f.in.Policy.SeparateMachines = true
+	case "node-zone": // node-zone HOST ZONE: the label of its Node
+		f.host(w[1]).Node = &Node{Zone: w[2]}
+		f.in.View.MergeZones()
 	case "cleared": // cleared HOST: by the owner
 		f.host(w[1]).Mark.Cleared = &Say{Value: true, By: "anna", At: f.in.Now}
 	case "unstored": // the operations have no levels

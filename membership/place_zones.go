@@ -9,13 +9,16 @@ import (
 	"suffrage/internal/base/lists"
 )
 
-// MergeZones gives each zone one name. People type it on several hosts, so letter case and spaces
-// make no difference; the first host's spelling stays.
+// MergeZones gives a host without a zone that of its Node, and each zone one name. People type it on several hosts, so
+// letter case and spaces make no difference; the first host's spelling stays.
 func (v *View) MergeZones() {
 	first := map[string]string{}
 	for i := range v.Hosts {
 		zone := &v.Hosts[i].Facts.Zone
 		words := strings.Fields(*zone)
+		if node := v.Hosts[i].Node; len(words) == 0 && node != nil {
+			words = strings.Fields(node.Zone)
+		}
 		key := strings.ToLower(strings.Join(words, " "))
 		if _, known := first[key]; !known {
 			first[key] = strings.Join(words, " ")

@@ -17,6 +17,8 @@ func (a *assessment) planNextSwap() (*Plan, []Refusal) {
 	r := a.route
 	switch {
 	case r == nil:
+	case r.harm != nil:
+		return nil, a.withWaitingVoter(r.swaps[0].Out, *r.harm)
 	case r.unmetNeed == nil:
 		return a.planFirstSwap(r), nil // an unfit voter that cannot move does not delay another
 	case len(r.swaps) > 1 || !r.swaps[0].endsLastingTrouble() || r.swaps[0].place.tolerated != nil:

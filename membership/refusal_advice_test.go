@@ -384,6 +384,12 @@ var commands = map[string]func(f *fleet, args []string, on string){
 			f.server(on, []string{"voter", "running", "datastore", "full"})
 		}
 	},
+	"suffrage config set --local agent.zone": func(f *fleet, _ []string, _ string) { // each guest has its own machine
+		for _, host := range f.in.GuestsWithoutZone() {
+			f.host(host).Facts.Zone = "below-" + host
+		}
+	},
+	"suffrage config set controller.separate_machines": func(f *fleet, _ []string, _ string) { f.in.Policy.SeparateMachines = true },
 	"systemctl enable --now suffrage-controller": func(f *fleet, _ []string, _ string) {
 		f.in.Controllers = each(f.in.View.Voters(), Member.Label)
 	},

@@ -17,6 +17,7 @@ const (
 	SnapshotDue     Code = "snapshot-due"
 	OnlyController  Code = "only-controller"
 	HostNotReady    Code = "host-not-ready"
+	SharedMachine   Code = "shared-machine"
 	// About grades.
 	GradeNotFull   Code = "grade-not-full"
 	NoTolerance    Code = "no-tolerance"

@@ -42,8 +42,8 @@ func ReadSystem(ctx context.Context, root string) (System, error) {
 	}
 	s := System{OS: strings.TrimSpace(name + " " + version), Kernel: kernel, Booted: time.Unix(int64(booted), 0),
 		BootID: id + containerBoot(root)}
-	if role == "guest" {
-		s.Guest = cmp.Or(guest, "virtual")
+	if s.Guest = ReadGuest(root); role == "guest" {
+		s.Guest = cmp.Or(s.Guest, guest, "virtual")
 	}
 	return s, nil
 }

@@ -89,6 +89,7 @@ func runWith(f *fleet, edit func(settings section)) *suffrage {
 				"metrics": controllerAddress(h),
 				"page":    section{"listen": h.Address.String() + ":7403"}, // hosts share the machine's loopback
 				"round":   "500ms", "soak": "3s", "stall_time": "30s",
+				"separate_machines": true, // the machine may be a guest
 				// A new cluster's Lease is free once that long has gone by: as short as
 				// K3s's election timeout allows.
 				"lease": section{"duration": "40s", "renew": "1s"},

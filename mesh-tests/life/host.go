@@ -181,7 +181,8 @@ const looseLimits = `    wal_fsync: 500ms
 // writeSettings writes the settings file of a host that has none. Beside K3s, Suffrage has to write it.
 func (l *life) writeSettings(h *host) {
 	if len(h.read(settingsFile)) == 0 && !h.hasK3s {
-		l.put(h, settingsFile, "host: "+h.Name()+"\n"+settings+when(l.setup.released || !l.lab.Scripted, looseLimits), 0o644)
+		more := when(l.setup.released || !l.lab.Scripted, looseLimits) + when(!l.setup.released, "  separate_machines: true\n")
+		l.put(h, settingsFile, "host: "+h.Name()+"\n"+settings+more, 0o644)
 	}
 }
 

@@ -22,6 +22,8 @@ const (
 	installerPace = "agent.period 600ms controller.round 2s controller.stall_time 2m"
 	// looseK3sLimits are looseLimits for a host whose settings Suffrage has written.
 	looseK3sLimits = "controller.limits.wal_fsync 500ms controller.limits.backend_commit 1s controller.limits.memory_used_max 1"
+	// separateMachines is the owner's answer for hosts that are containers. The last release does not know that setting.
+	separateMachines = "controller.separate_machines true"
 	// asInK3s gives Suffrage's etcd the quota and the times that K3s's own has in a life.
 	asInK3s = "member.quota 32MiB member.heartbeat 500ms member.election_timeout 5s"
 )
@@ -161,7 +163,8 @@ func (l *life) settleBesideK3s(h *host) {
 		pace = k3sPace
 	}
 	l.need(l.do(h, "sudo suffrage config set --local "+k3sTimes+pace+when(l.setup.has(realK3s), " "+asInK3s)+
-		when(l.lab.RealK3s, " kubernetes.drain_timeout 30s")+when(l.setup.released, " "+looseK3sLimits)))
+		when(l.lab.RealK3s, " kubernetes.drain_timeout 30s")+when(l.setup.released, " "+looseK3sLimits)+
+		when(!l.setup.released, " "+separateMachines)))
 }
 
 // regrade takes a server's API server away, and gives it back.

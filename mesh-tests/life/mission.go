@@ -124,6 +124,9 @@ func (l *life) slowVoter(a args) {
 		"host eligible " + standby.Name(), "host unwitness " + standby.Name(), "clear-quarantine " + standby.Name()} {
 		order(command)
 	}
+	if l.setup.released { // only the upgraded program follows scripted samples
+		l.need(l.do(desk, "sudo suffrage config set "+separateMachines))
+	}
 	switch a.word {
 	case "dry-run":
 		order("mode dry-run --yes")

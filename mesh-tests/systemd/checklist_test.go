@@ -29,6 +29,8 @@ func TestSetupEndsComplete(t *testing.T) {
 	h1.enter(step("choose best or limits"))
 	h1.enter(step("create a backup key"))
 	h1.enter("echo 'generic+http://localhost:7401/livez?method=GET' | " + step("get notifications")) // the agent's own health check
+	h1.statusHint("keep the votes apart: .* agent.zone MACHINE")                                     // the hosts are containers
+	h1.enter(hint(t, listed, "sudo suffrage config set controller.separate_machines true"))
 	left := "To finish the set-up: allow hosts to vote: sudo suffrage host eligible h2$"
 	h1.statusHint(left)
 	h2.statusHint(left) // it learns of the key and the URL from h1's agent

@@ -51,6 +51,7 @@ controller:
   round: 2s
   host_timeout: 4s
   soak: 5s
+  separate_machines: true
   stall_time: 60s
   limits: {wal_fsync: 500ms, backend_commit: 1s, storage_quota: 268435456, memory_used_max: 1}
 `

@@ -20,7 +20,7 @@ import (
 
 // containerSettings make windows of 10 seconds.
 const containerSettings = "config set --local agent.period 100ms agent.ping_timeout 2s controller.round 1s controller.soak 3s controller.stall_time 40s " +
-	"controller.lease.duration 45s controller.lease.renew 3s controller.limits.storage_quota 268435456"
+	"controller.lease.duration 45s controller.lease.renew 3s controller.limits.storage_quota 268435456 controller.separate_machines true"
 
 // containerFleet has the servers c1 and c2 in containers, the native server h1, and the native agent h2.
 type containerFleet struct {

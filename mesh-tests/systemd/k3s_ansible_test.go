@@ -122,7 +122,7 @@ func (a k3sAnsible) join() {
 	}
 	a.configure(`agent: {period: 250ms, ping_timeout: 4s}
 etcd: {timeout: 4s}
-controller: {round: 2s, host_timeout: 4s, soak: 5s, stall_time: 60s}`)
+controller: {round: 2s, host_timeout: 4s, soak: 5s, stall_time: 60s, separate_machines: true}`)
 	a.suffrage("host", "eligible", "h1", "h2", "h3", "h4")
 	a.suffrage("mode", "active", "--yes")
 }

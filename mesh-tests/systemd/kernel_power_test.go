@@ -95,6 +95,7 @@ agent: {unit: ` + memberUnit + `, period: 1s, ping_timeout: 5s}
 controller:
   host_timeout: 10s
   soak: 3s
+  separate_machines: true
   stall_time: 90s
   limits: {election_timeout: 5s}
 `

@@ -174,6 +174,7 @@ func (f *laptopFleet) awaitDryRunPlan() membership.Plan {
 // allowMoves types the last two commands of docs/2-install/docker.md, which mark the hosts and switch to mode active.
 // It returns what dry-run has planned in between, and when the mode became active.
 func (f *laptopFleet) allowMoves() (planned membership.Plan, began time.Time) {
+	f.laptops[0].sh(inSuffrage + "suffrage config set controller.separate_machines true") // the wired hosts are containers too
 	for _, c := range pages.Of(f.t, "TestPodsLaptops", dockerPage) {
 		if strings.Contains(c.Text, "mode active") {
 			planned, began = f.awaitDryRunPlan(), time.Now()

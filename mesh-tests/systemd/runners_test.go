@@ -85,7 +85,7 @@ func (r *runners) makeFleet() {
 // shareLease follows step 4. The same commands shorten Suffrage's times.
 func (r *runners) shareLease() {
 	const times = " agent.period 250ms agent.ping_timeout 4s controller.round 2s controller.soak 10s controller.stall_time 60s" +
-		" controller.lease.duration 45s controller.lease.renew 3s"
+		" controller.lease.duration 45s controller.lease.renew 3s controller.separate_machines true"
 	r.asAdmin(r.nextCommand("create role "))
 	r.asAdmin(r.nextCommand("create rolebinding "))
 	set := r.nextCommand("config set")

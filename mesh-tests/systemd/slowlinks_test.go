@@ -25,6 +25,7 @@ const slowLinkSettings = `agent: {period: 250ms}
 controller:
   stall_time: 3m
   soak: 10s
+  separate_machines: true
 `
 
 // TestSlowLinks founds a fleet with Suffrage's own etcd on three hosts that are 600 ms apart. Three

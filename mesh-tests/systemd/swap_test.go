@@ -25,6 +25,7 @@ controller:
   mode: active
   round: 1s
   soak: 3s
+  separate_machines: true
   session_ttl: 20s
   limits: {election_timeout: 5s}
 `

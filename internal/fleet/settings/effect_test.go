@@ -34,7 +34,7 @@ func TestSharedSettingsNeedNoCommandBesideK3s(t *testing.T) {
 	h := newSharingHost(t, "flavour: k3s")
 	started := h.starts()
 	stored := map[string]string{keyAt: "04:30", "snapshots.jitter": "1m", KeyWindow: "Sun 03:00-05:00", keyTimeZone: "Europe/Berlin",
-		keyExpose: "true", KeyKeep: "9", KeyHeartbeat: "400ms"}
+		keyExpose: "true", keySeparate: "true", KeyKeep: "9", KeyHeartbeat: "400ms"}
 	for _, k := range sharedKeys {
 		if stored[k.key] == "" {
 			stored[k.key] = k.most

@@ -146,6 +146,9 @@ controller:
   stall_time: 5m
   # How long all voters must be healthy before a swap removes the old one.
   soak: 30s
+  # true says that no two hosts share a machine. Otherwise a virtual machine or container
+  # without a zone gets no automatic vote beside another one, unless a voter is failing.
+  separate_machines: false
   # Only with flavour k3s, where the default is 1.5 GiB. If a voter has less than safe
   # memory for a whole window, Suffrage makes it etcd-only. It makes it
   # full again if this many bytes more are available for a window. If the value is less

@@ -100,6 +100,8 @@ type Controller struct {
 	// Soak is how long all voters, the newcomer among them, have to be well
 	// before the old one goes.
 	Soak fitness.Duration `yaml:"soak"`
+	// SeparateMachines says that no two hosts share a machine, although they are virtual machines or containers.
+	SeparateMachines bool `yaml:"separate_machines"`
 	// RegradeHeadroom is the memory, in bytes, that has to be available above
 	// safe memory for a whole window before a K3s server that was stepped down to
 	// etcd-only steps back up. It has to be more than stepping down frees, or the
@@ -212,6 +214,7 @@ func (s Settings) SessionTTL() fitness.Duration {
 func (s Settings) Policy() membership.Policy {
 	c := s.Controller
 	p := membership.Policy{Mode: c.Mode, Target: c.Target, Maximum: c.Maximum, Period: s.Agent.Period, StallTime: s.stallTime(), Soak: c.Soak, Limits: c.Limits, Maintenance: s.Maintenance.describe()}
+	p.SeparateMachines = c.SeparateMachines
 	if !s.Distro().OwnMember {
 		p.Flavour, p.RegradeHeadroom = s.Flavour, c.RegradeHeadroom
 	}

@@ -40,6 +40,7 @@ const (
 	KeyKeep      = "snapshots.keep"
 	KeyWindow    = "maintenance.window"
 	keyExpose    = "agent.expose_metrics"
+	keySeparate  = "controller.separate_machines"
 	keyTimeZone  = "maintenance.time_zone"
 	keyAt        = "snapshots.at"
 )
@@ -70,6 +71,7 @@ var sharedKeys = []sharedKey{
 	{key: keyTimeZone, group: "maintenance"},
 	// Its address and port are fixed, and metrics have no secrets. So any host may switch it on.
 	{key: keyExpose, group: keyExpose},
+	{key: keySeparate, group: keySeparate},
 }
 
 // SharedKeys returns the keys that the fleet may set.

@@ -79,6 +79,7 @@ func TestSharedSettings(t *testing.T) {
 		{why: "a window means reboots", stored: "maintenance.window 03:00-05:00", key: "maintenance.reboot", want: "when-required"},
 		{why: "an own window keeps its zone", own: "maintenance: {window: Sun 03:00-05:00, reboot: when-required}",
 			stored: "maintenance.window 03:00-05:00 maintenance.time_zone Asia/Tokyo", key: "maintenance.time_zone"},
+		{why: "machines", stored: "controller.separate_machines true", key: "controller.separate_machines", want: "true"},
 		{why: "metrics", stored: "agent.expose_metrics true", key: "agent.expose_metrics", want: "true"},
 		{why: "a host keeps its metrics to itself", own: "agent: {expose_metrics: false}", stored: "agent.expose_metrics true", key: "agent.expose_metrics", want: "false"},
 		{why: "without agents", own: "flavour: external", stored: "agent.period 2s", key: "agent.period", want: "2s"},

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/procedure"
@@ -25,6 +26,7 @@ import (
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/probes"
 )
 
 // InitAction makes this host the first of a fleet. It continues an interrupted run.
@@ -283,7 +285,7 @@ func (e *Installer) inviteHosts(ctx context.Context) error {
 	fmt.Fprintf(w, "%s\n%s", describeMode(policy), e.describeK3sInstall())
 	if !e.Restoring { // a restore lists what its backup lacks
 		etcdRuns := !list.Founding()
-		b.Setup = e.openSteps(ctx, list, policy, etcdRuns)
+		b.Setup = append(e.openSteps(ctx, list, policy, etcdRuns), e.machineSteps(policy)...)
 		view.PrintInitSteps(w, b.Setup, etcdRuns)
 	}
 	if e.K3s != nil && b.Missing > 0 {
@@ -298,6 +300,15 @@ func (e *Installer) inviteHosts(ctx context.Context) error {
 	fmt.Fprintf(w, "  %s\n", strings.Join(slices.Clone(b.Next), "\n  "))
 	e.invited = &b
 	return nil
+}
+
+// machineSteps asks about this host's machine, if it is a guest. status does that for the other hosts.
+func (e *Installer) machineSteps(policy membership.Policy) []view.SetupStep {
+	own := membership.Host{Facts: fitness.Facts{Zone: e.Settings.Agent.Zone, System: fitness.System{Guest: probes.ReadGuest("/")}}}
+	if policy.Mode == membership.UnknownMode || !policy.MayShareMachine(own) {
+		return nil
+	}
+	return view.MachineSteps([]string{e.Settings.Host})
 }
 
 // openSteps returns what is still to set up after init. It asks no agent, because they have only just started.

@@ -101,10 +101,11 @@ func (r *restorer) stopOldServices(ctx context.Context) error {
 // portableKeys are the settings that a restore takes from a bundle. The others describe the old machine, or
 // give power over it. Only this host's root decides those.
 var portableKeys = map[string][]string{
-	"agent":      {"period", "ping_timeout"},
-	"member":     {"heartbeat", "election_timeout", "quota"},
-	"etcd":       {"timeout"},
-	"controller": {"mode", "round", "host_timeout", "session_ttl", "target", "maximum", "stall_time", "soak", "regrade_headroom", "lease", "limits"},
+	"agent":  {"period", "ping_timeout"},
+	"member": {"heartbeat", "election_timeout", "quota"},
+	"etcd":   {"timeout"},
+	"controller": {"mode", "round", "host_timeout", "session_ttl", "target", "maximum", "stall_time", "soak", "regrade_headroom", "lease", "limits",
+		"separate_machines"},
 	"kubernetes": {"no_drain", "delete_emptydir_data", "drain_wait_for", "drain_timeout"},
 	"snapshots":  {"at", "jitter", "keep"},
 }

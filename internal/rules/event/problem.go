@@ -135,6 +135,7 @@ func (r Round) find() Findings {
 		})
 		f.addUnfitVoters(r, service, explain)
 		f.addWaits(r, service, explain)
+		f.addSharedMachines(r.Inputs)
 		f.addNews(r)
 		f.addFormerServers(r)
 		f.addSelfMarks(r)

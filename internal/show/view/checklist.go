@@ -16,13 +16,15 @@ import (
 
 // SetupStep is a part of the set-up that is still open.
 type SetupStep struct {
-	// Step is "marks", "placement", "backup-key" or "notifications".
+	// Step is "marks", "placement", "backup-key", "notifications" or "machines".
 	Step string `json:"step"`
 	// Command does it.
 	Command string `json:"command"`
-	// Hosts are the voters that lack the backup key or a URL, and need the command. They are absent if the owner has
-	// set it on no host yet.
+	// Hosts are those that need the command: the voters that lack the backup key or a URL, or the virtual machines and
+	// containers that lack a zone. They are absent if the owner has set the key or the URL on no host yet.
 	Hosts []string `json:"hosts,omitempty"`
+	// Alternative does the step "machines" for the whole fleet, if no two hosts share a machine.
+	Alternative string `json:"alternative,omitempty"`
 }
 
 const (
@@ -30,6 +32,7 @@ const (
 	stepPlacement     = "placement"
 	stepBackupKey     = "backup-key"
 	stepNotifications = "notifications"
+	stepMachines      = "machines"
 )
 
 var stepTitles = map[string]string{
@@ -37,6 +40,7 @@ var stepTitles = map[string]string{
 	stepPlacement:     "choose best or limits",
 	stepBackupKey:     "create a backup key",
 	stepNotifications: "get notifications",
+	stepMachines:      "keep the votes apart",
 }
 
 var (
@@ -69,6 +73,14 @@ func OpenSteps(p membership.Policy, hosts []membership.Host, has Secrets) (open 
 	return open
 }
 
+// MachineSteps returns the step that asks which machines these guests are on. It returns nil if there are none.
+func MachineSteps(guests []string) []SetupStep {
+	if len(guests) == 0 {
+		return nil
+	}
+	return []SetupStep{{stepMachines, membership.NameMachineCommand.String(), guests, membership.SeparateMachinesCommand.String()}}
+}
+
 // SetSetup adds the open steps, from what status has read anyway. Call it after Backup is set. A secret's step is done
 // when every voter has it. This host's own secrets count at once, although its agent takes some seconds to report them.
 //
@@ -90,11 +102,12 @@ func (s *Status) SetSetup(l fleet.State, own Secrets) {
 		s.Setup = slices.DeleteFunc(s.Setup, func(step SetupStep) bool { return step.Step == stepMarks })
 	}
 	if hasKey && len(withoutKey) > 0 && l.Inputs.Policy.Distro().MovesVotes {
-		s.Setup = append(s.Setup, SetupStep{stepBackupKey, addBackupKey.There().String(), withoutKey})
+		s.Setup = append(s.Setup, SetupStep{Step: stepBackupKey, Command: addBackupKey.There().String(), Hosts: withoutKey})
 	}
 	if hasURL && len(withoutURL) > 0 {
-		s.Setup = append(s.Setup, SetupStep{stepNotifications, setNotifyURL.There().String(), withoutURL})
+		s.Setup = append(s.Setup, SetupStep{Step: stepNotifications, Command: setNotifyURL.There().String(), Hosts: withoutURL})
 	}
+	s.Setup = append(s.Setup, MachineSteps(l.Inputs.GuestsWithoutZone())...)
 }
 
 // hasEnoughMarks reports whether all voters have a mark, and enough hosts for a fleet that can lose a voter. The owner may leave
@@ -135,20 +148,24 @@ func hasStep(steps []SetupStep, step string) bool {
 
 // printSetup leaves out a step if the answer has shown its command.
 func (s Status) printSetup(w io.Writer, a Answer) {
-	isShown := func(args ...string) bool {
-		return slices.ContainsFunc(a.Items, func(item diagnosis.Item) bool {
-			return slices.ContainsFunc(item.Steps, func(step advice.Text) bool { return step.Has(args...) })
-		})
-	}
 	printChecklist(w, "To finish the set-up:", slices.DeleteFunc(slices.Clone(s.Setup), func(step SetupStep) bool {
 		switch step.Step {
 		case stepPlacement:
 			return s.Decision.WithBest != nil
 		case stepMarks:
-			return isShown("suffrage", "host", "eligible")
+			return showsCommand(a.Items, "suffrage", "host", "eligible")
+		case stepMachines:
+			return showsCommand(a.Items, membership.SeparateMachinesCommand.Args...)
 		}
 		return step.Step == stepBackupKey && s.hasLostKey()
 	}))
+}
+
+// showsCommand reports whether a step of these items has a command that begins with these words.
+func showsCommand(items []diagnosis.Item, args ...string) bool {
+	return slices.ContainsFunc(items, func(item diagnosis.Item) bool {
+		return slices.ContainsFunc(item.Steps, func(step advice.Text) bool { return step.Has(args...) })
+	})
 }
 
 // PrintInitSteps writes the open steps at the end of init. The commands for marks and placement need etcd.
@@ -177,6 +194,11 @@ func printChecklist(w io.Writer, heading string, steps []SetupStep) {
 			title = "add the backup key"
 		}
 		line := fmt.Sprintf("  %-22s", title+":")
+		if s.Step == stepMachines {
+			fmt.Fprintf(w, "%s on each VM or container, name its machine:\n    %s\n    or, if no two hosts share a machine:\n    %s\n",
+				line, s.Command, s.Alternative)
+			continue
+		}
 		if s.Hosts != nil {
 			line += " on " + strings.Join(s.Hosts, ", ") + ":"
 			if utf8.RuneCountInString(line+" "+s.Command) > 80 {

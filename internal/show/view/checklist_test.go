@@ -136,7 +136,7 @@ func TestStepsNameTheVotersThatLackASecret(t *testing.T) {
 
 func TestStepWithLongNamesFits(t *testing.T) {
 	var out strings.Builder
-	printChecklist(&out, "", []SetupStep{{stepNotifications, setNotifyURL.String(), []string{"laptop-of-ada", "laptop-of-grace"}}})
+	printChecklist(&out, "", []SetupStep{{Step: stepNotifications, Command: setNotifyURL.String(), Hosts: []string{"laptop-of-ada", "laptop-of-grace"}}})
 	const want = `
   get notifications:     on laptop-of-ada, laptop-of-grace:
                          sudo suffrage config set --local notify -

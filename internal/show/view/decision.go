@@ -264,6 +264,9 @@ func printPreviewItems(w io.Writer, present, in membership.Inputs, d membership.
 	if printItems(w, asRoot(x.Items)); len(x.Items) == 0 {
 		fmt.Fprint(w, "Nothing needs doing, so no vote would move now.\n\n")
 	}
+	if question := diagnosis.AskAboutMachines(in); question != nil && !showsCommand(x.Items, membership.SeparateMachinesCommand.Args...) {
+		printItems(w, []diagnosis.Item{*question})
+	}
 }
 
 // PrintDryRunTimes says how long the fleet has run each of its present versions in dry-run.

@@ -151,8 +151,15 @@ func loseZone(change func(h4 *membership.Host)) func(*fleet.State) {
 		for i, zone := range []string{"cellar", "attic", "shed", "shed", "cellar"} {
 			l.Inputs.View.Hosts[i].Facts.Zone = zone
 		}
-		slowDownDisk(l, "h3", 0.08, fitness.Whole)
+		slowDownDisk(l, "h3", 0.4, fitness.Whole) // only a failing voter costs a zone
 		change(hostOf(l, "h4"))
+	}
+}
+
+func makeGuests(l *fleet.State) {
+	for i := range l.Inputs.View.Hosts {
+		facts := &l.Inputs.View.Hosts[i].Facts
+		facts.Zone, facts.System.Guest = "", "kvm"
 	}
 }
 
@@ -252,6 +259,12 @@ func TestRootCauseAndDecidingFact(t *testing.T) {
 			[]string{"h4 would keep a vote in zone shed"}, nil},
 		"lost-zone": {plain, loseZone(func(h *membership.Host) { h.Mark.Eligible = &membership.Say{} }), "",
 			[]string{"Afterwards losing zone cellar"}, []string{"need not"}},
+		"slow-voter-keeps-zone": {plain, func(l *fleet.State) {
+			loseZone(func(h *membership.Host) { h.Facts.Zone = "attic" })(l)
+			slowDownDisk(l, "h3", 0.03, fitness.Whole)
+		}, "give h3 a faster disk", []string{"to swap anyway: sudo suffrage swap h3 h4"}, []string{"about to"}},
+		"guests": {slow, makeGuests, "on each of them, name its machine: sudo suffrage config set --local agent.zone MACHINE",
+			[]string{"may share a machine", "sudo suffrage config set controller.separate_machines true"}, []string{"one place"}},
 		"owners-swap": {slow, reverseOwnersSwap, "to keep h4 without a vote: sudo suffrage host ineligible h4",
 			[]string{"reverses the swap from h4 to h3, which ben asked for 4 h ago"}, nil},
 		"newer-standby": {slow, upgradeStandby, "upgrade the servers to K3s v1.35.6+k3s1", []string{"Once that has changed, h4 could"}, nil},
