@@ -65,6 +65,11 @@ var clusterGuards = []guard{
 		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting),
 			shrink: untilStart | exempt(voting), removeDead: untilStart | exempt(voting),
 			stepDown: untilStart, stepUp: untilStart, stop: exempt(stopping)}},
+	// Nobody can withdraw a deletion. So it must not hold the removal of that voter, if it is dead.
+	{[]Code{NodeDeleted}, "with K3s, no voter's Node is being deleted", fromInputs(guardDeletedNodes),
+		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting),
+			shrink: untilStart | exempt(voting), removeDead: exempt(untilStart | voting),
+			stepDown: untilStart, stepUp: untilStart, stop: exempt(stopping)}},
 	{[]Code{UnstartedMember}, "every voter has started once", fromInputs(guardVoters),
 		when{idle: planning, swap: untilVote | exempt(voting), grow: untilVote | exempt(voting), shrink: untilStart | exempt(voting),
 			stepDown: untilStart, stepUp: untilStart, lead: planning, stop: exempt(stopping)}},

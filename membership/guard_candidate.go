@@ -54,6 +54,7 @@ var needs = []need{
 		untilStart | removing, needSpace},
 	// Its restart as a server makes its Node not Ready.
 	{[]Code{HostNotReady}, "its Node has been Ready for a window", planning, needNode},
+	{[]Code{NotQualified}, "its Node is not being deleted", untilStart | removing, needLastingNode},
 	// The owner's request ends when the operation begins, and others may cordon a new server.
 	{[]Code{NotQualified}, "its Node is not cordoned, unless the owner names it", planning, needNoCordon},
 	// After the start, its etcd uses what this checks.
@@ -240,6 +241,16 @@ func needNode(a *assessment, h *Host, _ vacancy) *Refusal {
 	}
 	return new(hold(HostNotReady, "", "its Node has been Ready only since "+text.ShortUTC(since),
 		"wait until "+text.ShortUTC(since.Add(window))))
+}
+
+// needLastingNode refuses a host whose Node is being deleted, because K3s would remove its member with that Node.
+func needLastingNode(_ *assessment, h *Host, _ vacancy) *Refusal {
+	if !h.isNodeDeleting() {
+		return nil
+	}
+	return new(owner(NotQualified, "", "its Node is being deleted",
+		advice.Textf("once that Node is gone, restart K3s on %s to get a new one; to see what holds it: %s",
+			h.Name, advice.Run("kubectl get node %s -o yaml", h.Name))))
 }
 
 // needNoCordon keeps an automatic vote from a cordoned host, because its owner may be about to switch it off.

@@ -180,6 +180,22 @@ func guardRemovals(in Inputs) []Refusal {
 	return out
 }
 
+// guardDeletedNodes finds the voters whose Node is being deleted. K3s removes such a member as soon as it can, as it does for
+// its annotation.
+func guardDeletedNodes(in Inputs) (out []Refusal) {
+	if !in.Policy.Distro().RemovesByNode {
+		return nil
+	}
+	for _, m := range in.View.Voters() {
+		if in.View.host(m.Host).isNodeDeleting() {
+			out = append(out, owner(NodeDeleted, m.Host, m.Host+"'s Node is being deleted, so K3s may remove its vote at any moment",
+				advice.Textf("that cannot be undone, so keep the other voters up; to see what holds that Node: %s (%s)",
+					advice.Run("kubectl get node %s -o yaml", m.Host), "docs/reference/refusals.md#node-deleted")))
+		}
+	}
+	return out
+}
+
 // guardLearners refuses while the cluster has a learner, because etcd allows only one.
 func guardLearners(in Inputs) []Refusal {
 	var out []Refusal

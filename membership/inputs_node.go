@@ -29,6 +29,8 @@ type Node struct {
 	InDocker bool `json:"in_docker,omitempty"`
 	// Zone is its label topology.kubernetes.io/zone.
 	Zone string `json:"zone,omitempty"`
+	// Deleting: somebody has deleted it, and a finalizer still holds it.
+	Deleting bool `json:"deleting,omitempty"`
 	// Cordoned: somebody other than Suffrage has cordoned it.
 	Cordoned bool `json:"cordoned,omitempty"`
 	// UntrustedMark: it is annotated as eligible, but that does not count, because a host may have set it.
@@ -168,3 +170,5 @@ func (a *assessment) checkVoterServes(h *Host) *Refusal {
 func notServingRefusal(host, why string) Refusal {
 	return hold(HostNotReady, host, host+" does not serve yet: "+why, advice.Textf("wait, or see K3s's log %s", k3sLog.On(host)))
 }
+
+func (h *Host) isNodeDeleting() bool { return h != nil && h.Node != nil && h.Node.Deleting }

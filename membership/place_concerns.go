@@ -174,6 +174,8 @@ func (h *Host) describeNodeConcern() string {
 	switch {
 	case h.Node == nil:
 		return ""
+	case h.Node.Deleting:
+		return "its Node is being deleted"
 	case h.Node.Cordoned:
 		return "its Node is cordoned"
 	case h.Node.Upgrade != "":

@@ -118,6 +118,8 @@ func (f *fleet) applyPlacement(w []string) error {
 	case "node-zone": // node-zone HOST ZONE: the label of its Node
 		f.host(w[1]).Node = &Node{Zone: w[2]}
 		f.in.View.MergeZones()
+	case "deleting": // deleting HOST: its Node
+		f.host(w[1]).Node = &Node{Deleting: true}
 	case "cleared": // cleared HOST: by the owner
 		f.host(w[1]).Mark.Cleared = &Say{Value: true, By: "anna", At: f.in.Now}
 	case "unstored": // the operations have no levels

@@ -31,6 +31,7 @@ var beyondTheModel = map[Code]string{
 	NoRemovalActor:    "the owner has to choose a server, and edit K3s's settings there",
 	DatastorePresent:  "the command that moves the datastore aside comes from the host's own check",
 	MembershipUnknown: "the owner has to find out why a read fails",
+	NodeDeleted:       "nobody can withdraw a deletion, and K3s removes the member",
 	OperationOpen:     "it ends with the operation, which only package memtest runs to its end",
 }
 

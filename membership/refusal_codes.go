@@ -62,6 +62,7 @@ const (
 	IdentityMismatch    Code = "identity-mismatch"
 	ForeignController   Code = "foreign-controller"
 	LeaseHeld           Code = "lease-held"
+	NodeDeleted         Code = "node-deleted"
 	// ReplacingCA: the fleet's certificate authority is being replaced.
 	ReplacingCA Code = "replacing-ca"
 	// About the leader.

@@ -62,6 +62,7 @@ func (w statusNode) toState() (n membership.Node) {
 	n.InDocker = strings.HasPrefix(w.Status.NodeInfo.OSImage, "K3s ") // K3s's package/Dockerfile
 	n.Cordoned = w.Spec.Unschedulable && w.Annotations[Cordoned] == ""
 	n.Zone = text.Cut(text.Line(w.Labels[core.LabelTopologyZone]), maxWord)
+	n.Deleting = w.DeletionTimestamp != nil
 	n.Pinned = w.Annotations[Pinned] == "true"
 	n.MarkMistake, n.UnknownAnnotations = findMistake(w.PartialObjectMetadata), findUnknownKeys(w.PartialObjectMetadata)
 	n.K3sCommand, _ = readK3sStart(w.Annotations)

@@ -14,6 +14,14 @@ func TestState(t *testing.T) {
 	if n := k3s.toState(); n.Kubelet != "v1.36.4+k3s1" || !n.ControlPlane {
 		t.Errorf("a K3s server: %+v", n)
 	}
+	var deleted statusNode
+	const inZone = `{"metadata":{"deletionTimestamp":"2026-07-01T12:00:00Z","labels":{"topology.kubernetes.io/zone":"pve1"}}}`
+	if err := json.Unmarshal([]byte(inZone), &deleted); err != nil {
+		t.Fatal(err)
+	}
+	if n := deleted.toState(); !n.Deleting || n.Zone != "pve1" || k3s.toState().Deleting {
+		t.Errorf("a Node in a zone that is being deleted: %+v", n)
+	}
 	for metadata, want := range map[string]bool{
 		`{}`: false,
 		`{"labels":{"node-role.kubernetes.io/etcd":"true"}}`:                                                              true,

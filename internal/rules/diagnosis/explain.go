@@ -305,7 +305,7 @@ func (e *explainer) tellMeasuring() {
 var dangerCodes = []membership.Code{
 	membership.DataDiffers, membership.AlarmRaised, membership.DatabaseFull, membership.IdentityMismatch, membership.ManyClusters,
 	membership.ClusterReplaced, membership.UnstartedMember, membership.StaleRemoval, membership.PairUnreachable, membership.NoLeader,
-	membership.BelowMinimum, membership.MembershipChanged,
+	membership.BelowMinimum, membership.MembershipChanged, membership.NodeDeleted,
 }
 
 func severityOf(r membership.Refusal) Severity {
