@@ -50,6 +50,9 @@ type View struct {
 	Leases []ForeignLease `json:"leases,omitempty"`
 	// Neighbours has a line for each thing of the owner's that the plan would break. It is read only if there is a plan.
 	Neighbours []string `json:"neighbours,omitempty"`
+	// UpgradePlans is what the Plans of system-upgrade-controller would do after a change of roles. It is read only if a
+	// change is wanted, and is absent if no Plan would drain a host.
+	UpgradePlans *UpgradePlans `json:"upgrade_plans,omitempty"`
 	// Trips are etcd's own round trips, only if no host runs an agent.
 	Trips *Trips `json:"trips,omitempty"`
 	// Data is the last comparison of the voters' data; absent if nobody compares.

@@ -15,7 +15,7 @@ import (
 
 // findHarm says what harm a swap among these voters would do, or returns nil.
 func (a *assessment) findHarm(voters []string, x Exchange) *Refusal {
-	return cmp.Or(a.checkOwnMachine(voters, x))
+	return cmp.Or(a.checkOwnMachine(voters, x), a.in.checkUpgradePlans(x))
 }
 
 // isHarmfulNow reports whether harm keeps a swap from being the next one.

@@ -120,6 +120,13 @@ func (f *fleet) applyPlacement(w []string) error {
 		f.in.View.MergeZones()
 	case "deleting": // deleting HOST: its Node
 		f.host(w[1]).Node = &Node{Deleting: true}
+	case "upgrade-plan": // upgrade-plan forbidden | unreadable | NAME HOST...: it would drain them after a change of roles
+		plans := &UpgradePlans{Forbidden: w[1] == "forbidden"}
+		if w[1] == "unreadable" {
+			plans.Error = "no answer in time"
+		}
+		plans.Drains = each(w[2:], func(host string) UpgradeDrain { return UpgradeDrain{host, "system-upgrade/" + w[1]} })
+		f.in.View.UpgradePlans = plans
 	case "cleared": // cleared HOST: by the owner
 		f.host(w[1]).Mark.Cleared = &Say{Value: true, By: "anna", At: f.in.Now}
 	case "unstored": // the operations have no levels

@@ -249,6 +249,7 @@ var actions = []action{
 		length, _ := time.ParseDuration(named[0])
 		f.wait(length + time.Second)
 	}},
+	{regexp.MustCompile(`remove that drain`), func(f *fleet, _ []string) { f.in.View.UpgradePlans = nil }},
 	{regexp.MustCompile(`wait until they have run for`), func(f *fleet, _ []string) {
 		f.resample(func(k reading) bool { return k.signal == fitness.Stability }, "300")
 	}},

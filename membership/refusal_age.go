@@ -72,7 +72,7 @@ func (r *Refusal) escalateIfLasting(in Inputs) {
 		return
 	case r.Code == MembershipUnknown && in.View.Error == "":
 		return // the voters answered; its own next step is right
-	case slices.Contains([]Code{SamplesMissing, NoCandidate, HostNotReady, LeaseHeld}, r.Code) && r.NextStep().Has():
+	case slices.Contains([]Code{SamplesMissing, NoCandidate, HostNotReady, LeaseHeld, UpgradePlan}, r.Code) && r.NextStep().Has():
 		r.Kind, r.IsLongWait = Owner, r.Code == NoCandidate // its own step fits the case better than a general one
 		return
 	}

@@ -18,6 +18,7 @@ const (
 	OnlyController  Code = "only-controller"
 	HostNotReady    Code = "host-not-ready"
 	SharedMachine   Code = "shared-machine"
+	UpgradePlan     Code = "upgrade-plan"
 	// About grades.
 	GradeNotFull   Code = "grade-not-full"
 	NoTolerance    Code = "no-tolerance"

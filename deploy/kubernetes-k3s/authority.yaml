@@ -73,6 +73,9 @@ rules:
     resources: [leases]
     resourceNames: [fleet-regrade]
     verbs: [list]
+  - apiGroups: [upgrade.cattle.io]
+    resources: [plans]
+    verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -55,6 +55,11 @@ rules:
     resources: [leases]
     resourceNames: [fleet-regrade]
     verbs: [list]
+  # With K3s, a swap changes the roles by which system-upgrade-controller selects Nodes. If the cluster has
+  # that controller, then without this a vote moves by itself only from a failing voter.
+  - apiGroups: [upgrade.cattle.io]
+    resources: [plans]
+    verbs: [list]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

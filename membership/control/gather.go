@@ -102,6 +102,7 @@ type Gatherer struct {
 	spells       spellLog
 	pods         podList
 	neighbours   neighbourList
+	upgradePlans upgradePlanList
 	open         *membership.Operation // the operation under way, set by the Loop
 	previous     *membership.Previous
 	// hasDecided is set if previous is this Gatherer's own decision.

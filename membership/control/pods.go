@@ -128,7 +128,7 @@ type UpgradeBook interface {
 // inputs. Listing pods is expensive, so it reads them only before an operation begins, and before a restart.
 // If they cannot be read, the restart waits.
 func (g *Gatherer) decideWithUpgrades(ctx context.Context, in *membership.Inputs) membership.Decision {
-	d := membership.Decide(*in)
+	d := g.decideWithUpgradePlans(ctx, in)
 	book, ok := g.Book.(UpgradeBook)
 	begins := d.Plan != nil && d.MayAct()
 	restarts := d.Step != nil && d.Step.Verb == membership.Regrade

@@ -15,11 +15,7 @@ import (
 	"suffrage/membership"
 )
 
-const (
-	neighboursPage = "docs/3-activate/neighbours.md"
-	// upgradePlanPrefix begins the label that system-upgrade-controller gives a Node on which a Plan has run.
-	upgradePlanPrefix = "plan.upgrade.cattle.io/"
-)
+const neighboursPage = "docs/3-activate/neighbours.md"
 
 // Neighbours returns a line for each thing of the owner's that a change of K3s's servers would break, with its remedy.
 // The hosts in leaving lose their API server, and those in joining become servers. It leaves out what it cannot read.
@@ -33,9 +29,7 @@ func (n *Nodes) Neighbours(ctx context.Context, v membership.View, leaving, join
 		m.staticPods = n.readStaticPods(ctx, slices.Concat(m.leaving, m.joining))
 	}
 	reads.Wait()
-	lines := []string{
-		m.describeUpgradePlans(), m.describeStaticPods(), m.describeTaints(), m.describeSharedNames(), m.describeUnmanagedAgents(),
-	}
+	lines := []string{m.describeStaticPods(), m.describeTaints(), m.describeSharedNames(), m.describeUnmanagedAgents()}
 	return slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 }
 
@@ -71,25 +65,6 @@ func (n *Nodes) readStaticPods(ctx context.Context, hosts []string) map[string][
 	}
 	reads.Wait()
 	return byHost
-}
-
-// describeUpgradePlans warns of system-upgrade-controller. Its Plans usually select by the role, and Suffrage has no
-// permission to read them.
-func (m serverMove) describeUpgradePlans() string {
-	var plans []string
-	for _, node := range m.nodes {
-		for label, value := range node.Labels {
-			if plan, is := strings.CutPrefix(label, upgradePlanPrefix); is && value != "disabled" {
-				plans = append(plans, plan)
-			}
-		}
-	}
-	if len(plans) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("system-upgrade-controller may run its Plans (%s) on %s when the roles change, and its drain deletes "+
-		"emptyDir data. Use Plans without a drain (%s#upgrade-plans).",
-		joinSet(plans), joinSet(slices.Concat(m.leaving, m.joining)), neighboursPage)
 }
 
 func (m serverMove) describeStaticPods() string {

@@ -259,7 +259,7 @@ func (a SetMode) previewChanges(ctx context.Context, f *fleet.Client, in members
 	active := in
 	active.Policy.Mode, active.Policy.Placement = membership.Active, cmp.Or(a.Placement, in.Policy.Placement)
 	d := f.NewGatherer(nil).Decide(ctx, &active)
-	in.View.Hosts = active.View.Hosts
+	in.View.Hosts, in.View.UpgradePlans = active.View.Hosts, active.View.UpgradePlans
 	leaving, joining := foreseeRoles(in.View, d)
 	if d.Destination != nil {
 		for _, swap := range d.Destination.Swaps {

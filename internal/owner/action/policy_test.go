@@ -84,15 +84,12 @@ func TestClosedBudgetReachesTheInputs(t *testing.T) {
 
 // The gatherer finds Neighbours by its name too.
 func TestPlanAndPreviewNameNeighbours(t *testing.T) {
-	for nodes, count := range map[string]int{
-		`{"metadata":{"name":"h1"}}`: 0,
-		`{"metadata":{"name":"h1","labels":{"plan.upgrade.cattle.io/servers":"0a1b"}}}`: 1,
-	} {
-		f, l := newLaptopsClient(t, map[string]string{"nodes": nodes})
+	for taints, count := range map[string]int{`[]`: 0, `[{"key":"CriticalAddonsOnly","effect":"NoExecute"}]`: 1} {
+		f, l := newLaptopsClient(t, map[string]string{"nodes": listNodes(`{}`, taints)})
 		wantLines := func(text, hosts string) {
 			t.Helper()
 			text = strings.Join(strings.Fields(text), " ")
-			if strings.Count(text, "neighbours.md") != count || strings.Count(text, "its Plans (servers) on "+hosts) != count {
+			if strings.Count(text, "neighbours.md") != count || strings.Count(text, "These taints stay on "+hosts) != count {
 				t.Errorf("want %d lines about %s in:\n%s", count, hosts, text)
 			}
 		}
@@ -100,13 +97,44 @@ func TestPlanAndPreviewNameNeighbours(t *testing.T) {
 		if d.Plan == nil {
 			t.Fatalf("there is no plan:\n%s", d)
 		}
-		wantLines(strings.Join(d.Plan.Notes, " "), d.Plan.Out+", "+d.Plan.In+" when")
+		wantLines(strings.Join(d.Plan.Notes, " "), d.Plan.Out+":")
 		for _, placement := range []membership.Placement{membership.PlaceBest, membership.PlaceByLimits} { // three swaps, and none
 			preview, err := Plan(t.Context(), f, SetMode{Mode: membership.Active, Placement: placement}, fixedState(l))
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantLines(preview.Report, "h1, h2, h3, h4, h5")
+			wantLines(preview.Report, "h1, h2, h3:")
 		}
+	}
+}
+
+// listNodes returns the Nodes h1 to h6. The first three are servers, with these labels and taints.
+func listNodes(labels, taints string) string {
+	var nodes []string
+	for i := 1; i <= 6; i++ {
+		nodes = append(nodes, fmt.Sprintf(`{"metadata":{"name":"h%d","labels":%s},"spec":{"taints":%s}}`, i, labels, taints))
+		if i == 3 {
+			labels, taints = `{}`, `[]`
+		}
+	}
+	return strings.Join(nodes, ",")
+}
+
+// So it does UpgradePlans.
+func TestUpgradePlanHoldsTheSwap(t *testing.T) {
+	f, l := newLaptopsClient(t, map[string]string{
+		"nodes": listNodes(`{"kubernetes.io/hostname":"a","node-role.kubernetes.io/etcd":"true"}`, `[]`),
+		"plans": `{"metadata":{"namespace":"system-upgrade","name":"agents"},"spec":{"concurrency":1,"drain":{},
+			"nodeSelector":{"matchExpressions":[{"key":"node-role.kubernetes.io/etcd","operator":"DoesNotExist"}]}}}`,
+	})
+	for _, placement := range []membership.Placement{membership.PlaceBest, membership.PlaceByLimits} {
+		preview, err := Plan(t.Context(), f, SetMode{Mode: membership.Active, Placement: placement}, fixedState(l))
+		said := strings.Join(strings.Fields(preview.Report), " ")
+		if err != nil || !strings.Contains(said, "its Plan system-upgrade/agents") || strings.Contains(said, "Suffrage would move h") {
+			t.Errorf("%v; the preview with %s:\n%s", err, placement, preview.Report)
+		}
+	}
+	if d := f.NewGatherer(nil).Decide(t.Context(), &l.Inputs); d.Key() != "refused upgrade-plan()" {
+		t.Errorf("got %s", d)
 	}
 }

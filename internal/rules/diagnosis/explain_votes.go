@@ -20,7 +20,7 @@ var moveCodes = []membership.Code{
 	membership.Pinned, membership.UnmanagedVoter, membership.NoCandidate, membership.NotQualified, membership.NotHeld,
 	membership.ManyUnfit, membership.Futile, membership.CooldownRunning, membership.SnapshotDue, membership.Quarantine,
 	membership.OnlyController, membership.DrainFailed, membership.DiskSpace, membership.DatastorePresent, membership.ReplacingCA,
-	membership.DataUncompared, membership.NoTolerance, membership.NoRemovalActor, membership.SharedMachine,
+	membership.DataUncompared, membership.NoTolerance, membership.NoRemovalActor, membership.SharedMachine, membership.UpgradePlan,
 }
 
 // moveNotes are the warnings about the choice of the voters.
