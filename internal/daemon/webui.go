@@ -43,7 +43,11 @@ func startWebUI(ctx context.Context, group *errgroup.Group, f *fleet.Client, o p
 		if !c.Writes {
 			local.Owner = nil
 		}
-		group.Go(func() error { return page.Serve(ctx, listener, page.New(local), o.Log) })
+		handler := page.New(local)
+		if c.Loopback() { // any other address requires a host's key
+			handler = page.CloseToUserspace(o, askForUserspace(f), handler)
+		}
+		group.Go(func() error { return page.Serve(ctx, listener, handler, o.Log) })
 	}
 	onTailnet, err := page.ListenOnTailnet(ctx, c.Tailscale, f.Key != nil)
 	if err != nil { // the fleet needs its controller more than this address
@@ -58,6 +62,23 @@ func startWebUI(ctx context.Context, group *errgroup.Group, f *fleet.Client, o p
 		group.Go(func() error { return page.Serve(ctx, onTailnet, handler, o.Log) })
 	}
 	return nil
+}
+
+// askForUserspace returns the function that finds the mode of this host's tailscaled. It needs the agent only if tailscaled has a
+// socket but no network device, so on other hosts the web UI works without the agent.
+func askForUserspace(f *fleet.Client) page.UserspaceFunc {
+	return func(ctx context.Context) (bool, error) {
+		socket := f.Settings.Agent.TailscaleSocket
+		if !tailnet.MayBeUserspace(socket) {
+			return false, nil
+		}
+		if f.Agents == nil {
+			return tailnet.IsUserspace(ctx, socket)
+		}
+		ctx, cancel := f.Limit(ctx)
+		defer cancel()
+		return f.Agents.IsTailscaleUserspace(ctx, f.Settings.Host)
+	}
 }
 
 // readLeaseWait says why the leading controller waits for the Lease, or returns "". Only that controller knows that it

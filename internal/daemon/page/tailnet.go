@@ -175,3 +175,23 @@ func (a Author) String() string { return a.prefix() + a.Host + " from " + a.Orig
 
 // prefix is the part of String that is the same on every connection to every controller.
 func (a Author) prefix() string { return a.Name + ", through " + a.Way + " on " }
+
+// UserspaceFunc reports whether this host's tailscaled runs in userspace mode.
+type UserspaceFunc func(context.Context) (bool, error)
+
+// CloseToUserspace answers no request on loopback while tailscaled runs in userspace mode, or may do so. Every device of the tailnet
+// then reaches loopback, and looks like a local user. It asks for each request, because tailscaled may start at any time.
+func CloseToUserspace(o Options, isUserspace UserspaceFunc, next http.Handler) http.Handler {
+	const remedy = "Give tailscaled a network device: docs/4-operate/web-ui.md#tailscale-in-userspace-mode"
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch isOpen, err := isUserspace(r.Context()); {
+		case err != nil:
+			o.Log.Warn("the web UI is closed, because the mode of tailscaled is unknown", "err", err)
+			forbid(w, "The web UI is closed, because Tailscale on "+o.Host+" may run in userspace mode. Its controller's log says more. "+remedy)
+		case isOpen:
+			forbid(w, "The web UI is closed, because Tailscale on "+o.Host+" runs in userspace mode, and would let your whole tailnet in. "+remedy)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}

@@ -1,4 +1,4 @@
-// Package tailnet asks this host's tailscaled who is behind an address.
+// Package tailnet asks this host's tailscaled who is behind an address, and in which mode it runs.
 package tailnet
 
 import (

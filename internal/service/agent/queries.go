@@ -68,14 +68,39 @@ func (c *Client) Ran(ctx context.Context, name, program string) (rollout.Ran, er
 	return r, err
 }
 
-const whoisPath = "/v1/whois"
+const whoisPath, userspacePath = "/v1/whois", "/v1/tailscale-userspace"
 
-// serveWhois asks tailscaled for this host's controller, whose sandbox allows no Unix socket.
-func (a *Agent) serveWhois(w http.ResponseWriter, req *http.Request) {
-	if peer, err := identity.PeerName(*req.TLS, a.roster.Load()); err != nil || peer != a.o.Host {
-		http.Error(w, "only this host may ask its tailscaled", http.StatusForbidden)
+// forOwnController admits only this host to a handler that asks tailscaled. Its controller's sandbox allows no Unix socket.
+func (a *Agent) forOwnController(handler http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, req *http.Request) {
+		if peer, err := identity.PeerName(*req.TLS, a.roster.Load()); err != nil || peer != a.o.Host {
+			http.Error(w, "only this host may ask its tailscaled", http.StatusForbidden)
+			return
+		}
+		handler(w, req)
+	}
+}
+
+// serveUserspace answers whether this host's tailscaled runs in userspace mode.
+func (a *Agent) serveUserspace(w http.ResponseWriter, req *http.Request) {
+	isUserspace, err := tailnet.IsUserspace(req.Context(), a.o.Config.TailscaleSocket)
+	if err != nil {
+		http.Error(w, clip(err.Error()), http.StatusServiceUnavailable)
 		return
 	}
+	a.writeJSON(w, isUserspace)
+}
+
+// IsTailscaleUserspace asks the agent of the client's own host whether its tailscaled runs in userspace mode.
+func (c *Client) IsTailscaleUserspace(ctx context.Context, self string) (isUserspace bool, err error) {
+	if err := c.call(ctx, self, request{method: http.MethodGet, path: userspacePath}, decodeJSON(&isUserspace, maxSmallAnswer)); err != nil {
+		return false, fmt.Errorf("agent: the mode of tailscaled on %s: %w", self, err)
+	}
+	return isUserspace, nil
+}
+
+// serveWhois answers which device of the tailnet has an address.
+func (a *Agent) serveWhois(w http.ResponseWriter, req *http.Request) {
 	address, err := netip.ParseAddr(req.URL.Query().Get("address"))
 	if err != nil {
 		http.Error(w, "address: want an IP address", http.StatusBadRequest)

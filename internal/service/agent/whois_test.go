@@ -14,5 +14,8 @@ func TestOnlyTheOwnHostAsksTailscaled(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("from %s: got %v, want %q", from, err, want)
 		}
+		if isUserspace, err := f.client(from).IsTailscaleUserspace(t.Context(), "h1"); isUserspace || (err == nil) != (from == "h1") {
+			t.Errorf("from %s: userspace mode is %t, %v", from, isUserspace, err)
+		}
 	}
 }
