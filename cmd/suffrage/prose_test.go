@@ -90,6 +90,7 @@ var textReaders = []string{
 	"internal/host/standby/k3s_twin_follow.go",
 	// ours, only to typeset help texts and to break lines
 	"cmd/suffrage/main.go", "cmd/suffrage/man.go", "cmd/suffrage/plugin.go", "internal/base/text/wrap.go",
+	"probes/guest.go", // the kernel's, and the firmware's
 	// PEM
 	"cmd/suffrage/identity_certificate.go", "internal/base/identity/certificate.go", "internal/base/identity/key.go",
 	"internal/base/identity/request.go",

@@ -20,7 +20,10 @@ import (
 // of them with "SITUATION → ANSWER": the situation of the released tree, as FILE:LINE or as
 // "simulated: WHAT WAS DECIDED", and what is decided now, with the codes of its notes in brackets. The pattern
 // must match that text. An entry that matches nothing fails the test, so delete it.
-var mended = [...]struct{ pattern, reason string }{}
+var mended = [...]struct{ pattern, reason string }{
+	{`/kinds\.txt:\d+ → refused no-candidate\(h4\)$`, "a voter that was only slow cost a zone"},
+	{`/zones\.txt:\d+ → refused no-candidate\(h4\) not-held\(h5\)$`, "a voter that was only slow would have cost a zone after a wait"},
+}
 
 // texts may be worded better at any time. Figures, reasons and the ranking only explain an answer.
 var texts = []string{"detail", "why", "text", "next", "advice", "ranked", "note", "warnings", "figures", "reasons", "turned_back"}
