@@ -59,11 +59,14 @@ func TestPodsInstaller(t *testing.T) {
 		{"init without the CA", func() { c.hosts["h2"].enter("sudo suffrage init") }},
 		{"the uninstall script without Suffrage", func() { c.uninstallAfterLeave(h4) }},
 	} {
-		if !t.Run(step.name, func(sub *testing.T) {
+		hasEnded := false
+		t.Run(step.name, func(sub *testing.T) {
 			c.reportTo(sub)
 			defer c.reportTo(t)
 			step.run()
-		}) {
+			hasEnded = true
+		})
+		if !hasEnded {
 			return
 		}
 	}
@@ -161,7 +164,7 @@ func (c installedCluster) awaitToldProblem(m *machine, code, words string) membe
 	c.t.Helper()
 	p := c.awaitProblem(m, code, words)
 	check, err := m.try("suffrage", "standby", "check")
-	journal := m.run("journalctl", "-o", "cat", "-u", c.k3sUnit(m.name), "--grep", "→")
+	journal := m.run("journalctl", "-o", "cat", "-u", c.k3sUnit(m.name), "-t", "suffrage")
 	for where, said := range map[string]string{"standby check": check, "the journal": journal} {
 		if said = strings.Join(strings.Fields(said), " "); !strings.Contains(said, p.Text) || !strings.Contains(said, p.Next) {
 			c.t.Errorf("%s lacks %+v (%v):\n%s", where, p, err, said)
@@ -196,7 +199,8 @@ func (c installedCluster) awaitOwnersSettings(m *machine) {
 	if !slices.Contains(variables, ownersVariable) || !slices.Contains(variables, ownersProxy) {
 		c.t.Errorf("K3s on %s has the variables %q", m.name, variables)
 	}
-	c.hosts["h2"].awaitCommand("k3s kubectl get node " + m.name + " -o jsonpath={.metadata.annotations} | grep -o room=attic")
+	invocation := m.show(c.k3sUnit(m.name), "InvocationID")
+	m.awaitCommand("journalctl -o cat _SYSTEMD_INVOCATION_ID=" + invocation + " | grep -o node-labels=room=attic")
 }
 
 // readVariables returns the environment of the K3s that runs.
