@@ -77,7 +77,7 @@ func (h Host) compareReplacement(ctx context.Context, p twinunit.Pair) (*fitness
 	if len(clauses) == 0 {
 		return nil, nil
 	}
-	return &fitness.K3sProblem{Next: h.adviseRestoringTwin(p, r.OwnFlags).String(),
+	return &fitness.K3sProblem{Next: h.adviseRestoringTwin(p, r).String(),
 		Text: fmt.Sprintf("%s on %s has replaced Suffrage's unit. Compared with %s, it %s", p.Twin, h.Entry.Name, p.Owner,
 			strings.Join(clauses, ", and "))}, nil
 }
@@ -96,21 +96,35 @@ func (h Host) readsOtherConfigAsAgent(ctx context.Context, p twinunit.Pair) bool
 	return file != ""
 }
 
-// listNames returns names for a sentence that has to fit into an agent's report.
-func listNames(names []string) string { return text.Clip(text.Line(strings.Join(names, ", ")), 130) }
+// listNames returns whole names for a sentence that has to fit into an agent's report, and counts the rest.
+func listNames(names []string) string {
+	const room = 80
+	shown := 1
+	for shown < len(names) && len(strings.Join(names[:shown+1], ", ")) <= room {
+		shown++
+	}
+	list := text.Clip(text.Line(strings.Join(names[:shown], ", ")), room)
+	if shown < len(names) {
+		list += fmt.Sprintf(" and %d more", len(names)-shown)
+	}
+	return list
+}
 
-// adviseRestoringTwin gives K3s all of the owner's first unit again. findIgnoredVariables then names what only the
-// replacement's variables had.
-func (h Host) adviseRestoringTwin(p twinunit.Pair, ownFlags []string) advice.Text {
+// adviseRestoringTwin gives K3s all of the owner's first unit again. If the replacement has variables of its own, the restart
+// has to wait for the step of findIgnoredVariables.
+func (h Host) adviseRestoringTwin(p twinunit.Pair, r twinunit.Replacement) advice.Text {
 	name, file := h.Entry.Name, h.findInstalledUnit(p.Twin)
 	next := advice.Textf("%s; then %s", advice.Sudo("mv %s %s.replaced", file, file).On(name), prepareCommand.On(name))
-	if len(ownFlags) > 0 {
-		next = advice.Textf("set %.60s in %s; then %s", text.Line(strings.Join(ownFlags, ", ")), h.K3sConfigFile(), next)
+	if len(r.OwnFlags) > 0 {
+		next = advice.Textf("set that unit's %s in %s; then %s", listNames(r.OwnFlags), h.K3sConfigFile(), next)
 	}
-	if p.Twin == h.presentUnit() {
-		next = advice.Textf("%s; then %s", next, h.adviseRestartOf(p.Twin))
+	switch {
+	case p.Twin != h.presentUnit():
+		return next
+	case r.HasOwnVariables:
+		return advice.Textf("%s; then get the last steps %s", next, advice.Sudo("suffrage standby check").On(name))
 	}
-	return next
+	return advice.Textf("%s; then %s", next, h.adviseRestartOf(p.Twin))
 }
 
 // findIgnoredVariables returns the problem of a file of variables that has the name of the twin in which K3s runs, or nil.
@@ -131,8 +145,9 @@ func (h Host) findIgnoredVariables(ctx context.Context) (*fitness.K3sProblem, er
 
 	move := advice.Textf("add the line EnvironmentFile=%s below [Service] %s", file, advice.Sudo("systemctl edit %s", p.Owner).On(name))
 	if target := p.OwnerFile + ".env"; h.exists(target) && slices.Contains(twin.EnvironmentFiles, target) {
-		script := fmt.Sprintf("echo | cat - %s >>%s && rm %s", file, target, file) // the target may lack its last newline
-		move = advice.Textf("move its lines %s", advice.Sudo("sh -c %s", script).On(name))
+		// The target may lack its last newline. Its token and its server are for the other role, and stay.
+		script := fmt.Sprintf(`echo | cat - %s | grep -Ev "^K3S_(URL|TOKEN|CLUSTER_INIT)" >>%s`, file, target)
+		move = advice.Textf("copy its lines %s", advice.Sudo("sh -c %s", script).On(name))
 	}
 	return &fitness.K3sProblem{Code: distro.VariablesIgnored,
 		Text: fmt.Sprintf("K3s on %s does not get %s from %s, because Suffrage's %s reads the files of %s", name, listNames(names),

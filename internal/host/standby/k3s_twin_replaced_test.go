@@ -35,19 +35,24 @@ func TestReplacedTwinIsCompared(t *testing.T) {
 		"lost flags and variables": {installed: "agent", first: line{"--node-label a=b", "HTTP_PROXY=hunter2\nK3S_NODE_NAME=n\n"},
 			want: "lacks --node-label, K3S_NODE_NAME, HTTP_PROXY"},
 		"another value": {installed: "agent", first: line{"--snapshotter a", "A=1\n"}, second: line{"--snapshotter b", "A=hunter2\n"},
-			want: "lacks --snapshotter, and differs in A", next: "set --snapshotter in "},
+			want: "lacks --snapshotter, and differs in A", next: "set that unit's --snapshotter in "},
 		"an overridden value": {installed: "agent", config: "snapshotter: a\n", first: line{"--snapshotter a", ""},
 			second: line{"--snapshotter b", ""}, want: "lacks --snapshotter"},
-		"another config file":       {installed: "agent", first: line{"--config /etc/own.yaml", ""}, want: "lacks --config"},
-		"an agent inherits flags":   {installed: "server", first: line{"--cluster-init --node-label a=b", ""}, second: line{"", joins}},
-		"but not the variables":     {installed: "server", first: line{"", "CONTAINERD_X=1\n"}, want: "lacks CONTAINERD_X"},
-		"a server inherits nothing": {installed: "server", second: line{"--docker", ""}, want: "differs in --docker", next: "set --docker in "},
+		"another config file":     {installed: "agent", first: line{"--config /etc/own.yaml", ""}, want: "lacks --config"},
+		"an agent inherits flags": {installed: "server", first: line{"--cluster-init --node-label a=b", ""}, second: line{"", joins}},
+		"but not the variables":   {installed: "server", first: line{"", "CONTAINERD_X=1\n"}, want: "lacks CONTAINERD_X"},
+		"a server inherits nothing": {installed: "server", second: line{"--docker", ""}, want: "differs in --docker",
+			next: "set that unit's --docker in "},
+		"many flags of its own": {installed: "agent", first: line{"", "A=1\n"}, want: "lacks A",
+			second: line{"--disable a --etcd-snapshot-schedule-cron a --kube-apiserver-arg a --tls-san a --write-kubeconfig-mode 600", ""},
+			next:   "set that unit's --disable, --etcd-snapshot-schedule-cron, --kube-apiserver-arg, --tls-san and 1 more in "},
 	} {
 		other := standbytest.OtherRole(tt.installed)
 		for present, code := range map[string]string{other: distro.UnitDiffers, tt.installed: distro.UnitCondition} {
 			r := swappedRig(t, tt.installed, present)
 			r.Put(standbytest.K3sConfig, "token: secret\n"+tt.config)
 			r.Put("/etc/own.yaml", "")
+			r.Units.ShowsEnvironmentFiles = true
 			r.runInstaller(tt.installed, tt.first.flags, tt.first.variables)
 			r.runInstaller(other, tt.second.flags, tt.second.variables)
 
@@ -61,7 +66,8 @@ func TestReplacedTwinIsCompared(t *testing.T) {
 			if p.Code != code || !strings.HasSuffix(p.Text, ", it "+tt.want) || !strings.HasPrefix(p.Next, tt.next) {
 				t.Errorf("%s, as %s: got %+v", why, present, p)
 			}
-			if restarts := strings.Contains(p.Next, "systemctl restart"); restarts != (present == other) || len(p.Next) > 400 {
+			mayRestart := present == other && tt.second.variables == "" // otherwise they have to be copied first
+			if strings.Contains(p.Next, "systemctl restart") != mayRestart || len(p.Next) > 400 {
 				t.Errorf("%s, as %s: the next step is %s", why, present, p.Next)
 			}
 			if isReady := Ready(r.checkTwin(t.Context())); isReady != (present == other) {
@@ -112,9 +118,9 @@ func TestVariablesWithTheTwinsNameAreNamed(t *testing.T) {
 		for present, isNamed := range map[string]bool{"server": true, "agent": false} {
 			r := swappedRig(t, "agent", present)
 			r.Units.ShowsEnvironmentFiles = true
-			r.runInstaller("agent", "", "A=1\nB=2")
+			r.runInstaller("agent", "", "K3S_TOKEN=own\nA=1\nB=2")
 			r.follow()
-			r.Put(file, "A=1\nB=hunter2\nC=3\n")
+			r.Put(file, "A=1\nB=hunter2\nC=3\nK3S_TOKEN=other\nK3S_URL=https://a:6443\n")
 			p, err := r.findIgnoredVariables(t.Context())
 			if err != nil || (p != nil) != isNamed {
 				t.Fatalf("%s as %s: got %+v, %v", file, present, p, err)
@@ -130,9 +136,12 @@ func TestVariablesWithTheTwinsNameAreNamed(t *testing.T) {
 			r.Must(exec.CommandContext(t.Context(), "sh", "-c", strings.ReplaceAll(script, "/etc/", r.Path("/etc")+"/")).Run())
 			twin, err := r.ReadK3sUnit(t.Context(), r.ServerUnit())
 			r.Must(err)
-			variables, err := twin.PlainVariables()
-			if err != nil || variables["B"] != "hunter2" || r.Has(file) {
+			variables, err := twin.Environ()
+			if all := strings.Join(variables, " "); err != nil || !hasAll(all, "B=hunter2", "K3S_TOKEN=own") || strings.Contains(all, "a:6443") {
 				t.Errorf("after %s K3s gets %v, %v", script, variables, err)
+			}
+			if p, err := r.findIgnoredVariables(t.Context()); p != nil || err != nil {
+				t.Errorf("afterwards it says %+v, %v", p, err)
 			}
 		}
 	}

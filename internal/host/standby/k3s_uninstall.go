@@ -66,7 +66,8 @@ func (h Host) renderUninstallGuard(script string) []ShippedFile {
 	fill := func(name string) string {
 		return h.FillK3sTemplate(name, "@SCRIPT@", script, "@GUARD@", h.uninstallGuardPath(), "@LINE@", h.uninstallGuardLine(),
 			"@AGENT_FILE@", agentFile, "@SERVER_FILE@", path.Join(path.Dir(agentFile), h.ServerUnitName()),
-			"@SERVER@", h.ServerUnitName(), "@DATASTORE@", h.Datastore, "@HOST@", h.Entry.Name)
+			"@SERVER@", h.ServerUnitName(), "@DATASTORE@", h.Datastore, "@HOST@", h.Entry.Name,
+			"@AGENT@", h.K3s.AgentUnit, "@FENCE@", path.Join(h.Data, "fence.json"))
 	}
 	files := []ShippedFile{
 		{Path: h.uninstallGuardPath(), Content: fill("guard-uninstall.sh")},

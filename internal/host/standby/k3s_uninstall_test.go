@@ -62,7 +62,7 @@ func TestAgentsUninstallScriptSparesAVoter(t *testing.T) {
 		tt.do(r)
 
 		said, err := r.runAgentsScript()
-		explains := hasAll(said, "stopped\n", "run: sudo systemctl start k3s.service\n", "run: sudo rm -r "+r.Datastore+"/member\n")
+		explains := hasAll(said, "stopped\n", "systemctl start "+r.presentUnit()+"\n", "run: sudo rm -r "+r.Datastore+"/member\n")
 		if strings.Contains(said, "deleted\n") == tt.spares || (err != nil) != tt.spares || explains != tt.spares {
 			t.Errorf("%s: the script ends with %v:\n%s", why, err, said)
 		}

@@ -25,6 +25,8 @@ type Replacement struct {
 	Lacks, Differs []string
 	// OwnFlags are on its command line, and the first unit lacks them. They would be lost with it.
 	OwnFlags []string
+	// HasOwnVariables says that its files have variables that the twin would not get.
+	HasOwnVariables bool
 }
 
 // CompareReplacement compares the owner's first unit with the one that has replaced its twin. isServer is the role of
@@ -34,9 +36,13 @@ func (p Pair) CompareReplacement(first, second Installed, isServer bool, configD
 	added, addedErr := second.FindFlagsMissingIn(first.Unit, configDir)
 	had, hadErr := first.PlainVariables()
 	has, hasErr := second.PlainVariables()
-	if err := errors.Join(lostErr, addedErr, hadErr, hasErr); err != nil {
+	twin := first.Unit
+	twin.Name = second.Name
+	ignored, _, ignoredErr := twin.FindIgnoredVariables()
+	if err := errors.Join(lostErr, addedErr, hadErr, hasErr, ignoredErr); err != nil {
 		return r, err
 	}
+	r.HasOwnVariables = ignored != ""
 
 	// The agent of a former server inherits the server's flags. So only the server can lack one.
 	if isServer {

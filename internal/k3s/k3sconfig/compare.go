@@ -58,12 +58,16 @@ func (u Unit) PlainVariables() (map[string]string, error) {
 }
 
 // FindIgnoredVariables returns the first file that a unit of K3s's installer with this name would read, and that this unit
-// does not. It also returns the variables that K3s lacks for that reason. A file that would change nothing does not count.
+// does not. It also returns the variables that K3s lacks for that reason. A file that would change nothing does not count,
+// and neither do the variables of a role.
 func (u Unit) FindIgnoredVariables() (file string, names []string, _ error) {
 	expected, expectedErr := Unit{Name: u.Name, Root: u.Root}.readEnvironment()
 	actual, actualErr := u.readEnvironment()
 	if err := errors.Join(expectedErr, actualErr); err != nil {
 		return "", nil, err
+	}
+	for _, flag := range roleFlags {
+		delete(expected, flagVariables[flag])
 	}
 	for _, name := range slices.Sorted(maps.Keys(expected)) {
 		v := expected[name]
