@@ -23,7 +23,8 @@ type upgradePlanList struct {
 // is wanted. It uses an answer for as long as a list of pods, but begins no operation by an old one.
 func (g *Gatherer) decideWithUpgradePlans(ctx context.Context, in *membership.Inputs) membership.Decision {
 	book, ok := g.Book.(upgradePlanBook)
-	if !ok || !in.Policy.Distro().Embedded || in.Open != nil {
+	isKnown := in.View.UpgradePlans != nil // a command decides again with the state that it has just read
+	if !ok || isKnown || !in.Policy.Distro().Embedded || in.Open != nil {
 		return membership.Decide(*in)
 	}
 
