@@ -37,7 +37,7 @@ func TestConfigSetAdvisesTheModeCommand(t *testing.T) {
 }
 
 // The owner edits all config files of a fleet in dry-run, and restarts the controllers.
-func TestOnlyTheModeCommandActivatesAFleet(t *testing.T) {
+func TestFleetGetsActiveOnlyByTheModeCommand(t *testing.T) {
 	if apart.RanScriptedAlone(t, scripted.Script{}) {
 		return
 	}
