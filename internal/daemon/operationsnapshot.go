@@ -50,7 +50,8 @@ func (o operationSaver) save(ctx context.Context, operation string) (fitness.Sna
 		return none, err
 	}
 	if got.Doubt != "" {
-		return none, fmt.Errorf("the snapshot of %s is suspect, because %s (docs/reference/backups.md#suspect-backups)", s.Host, got.Doubt.Reason())
+		return none, fmt.Errorf("the snapshot of %s is suspect, because %s (docs/reference/backups.md#suspect-backups)",
+			s.Host, got.Doubt.Reason())
 	}
 	return fitness.SnapshotFacts{File: got.Path, Revision: got.Revision, Size: got.Size, Hash: got.SHA256}, nil
 }

@@ -57,8 +57,8 @@ func TestConfigFileCannotRaiseTheMode(t *testing.T) {
 		{"the owner's mode counts", owner, dryRun, active, false},
 	}
 
-	errDone := errors.New("done")
-	err := etcd.Lead(patient(t), kv, etcd.Candidate{Host: "h1", Instance: "a"}, time.Minute, func(ctx context.Context, l etcd.Leadership) error {
+	errDone, who := errors.New("done"), etcd.Candidate{Host: "h1", Instance: "a"}
+	err := etcd.Lead(patient(t), kv, who, time.Minute, func(ctx context.Context, l etcd.Leadership) error {
 		for _, s := range steps {
 			if err := s.before(ctx); err != nil {
 				return err

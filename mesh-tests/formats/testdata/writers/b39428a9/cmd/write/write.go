@@ -100,7 +100,8 @@ func writeRecordings() {
 	h := &in.View.Hosts[0]
 	h.OtherVoters = []string{"h2", "h3"}
 	h.Node = &membership.Node{UntrustedMark: true, Pinned: true, LastBalancer: "kube-system/kube-vip", UnknownAnnotations: "suffrage.io/later",
-		MarkMistake: &membership.MarkMistake{IsLabel: true, Key: "suffrage.io/pined", Value: "yes", MeantKey: "suffrage.io/pinned", MeantValue: true}}
+		MarkMistake: &membership.MarkMistake{
+			IsLabel: true, Key: "suffrage.io/pined", Value: "yes", MeantKey: "suffrage.io/pinned", MeantValue: true}}
 	h.Facts.Backup = &fitness.BackupFacts{HasKey: true, Failed: "it is not proven", Doubt: "no-token"}
 	h.Facts.K3sProblems = []fitness.K3sProblem{{Code: distro.UnitDiffers, Text: "its units differ", Next: "compare them"}}
 	check((&control.Recorder{Dir: "data/decisions", MaxFiles: 10, MaxBytes: 1 << 20}).Keep(in, d))
