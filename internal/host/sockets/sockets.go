@@ -63,13 +63,18 @@ func (r Root) Listeners() (out []Listener, err error) {
 // tcpListenState is TCP_LISTEN (linux/include/net/tcp_states.h).
 const tcpListenState = "0A"
 
-// parseListeners returns the listening sockets in a table such as /proc/net/tcp (proc(5)).
+// parseListeners returns the listening sockets in a table such as /proc/net/tcp (proc(5)). The kernel lists them first
+// (Documentation/networking/proc_net_tcp.rst). For the rest it would walk its table of all connections, which takes
+// milliseconds even if that is empty. So this stops at the first connection.
 func parseListeners(r io.Reader) (out []Listener, err error) {
 	lines := bufio.NewScanner(r)
 	for first := true; lines.Scan(); first = false {
 		f := strings.Fields(lines.Text())
-		if first || len(f) < 10 || f[3] != tcpListenState {
+		if first || len(f) < 10 {
 			continue
+		}
+		if f[3] != tcpListenState {
+			break
 		}
 		at, err := parseSocket(f[1])
 		if err != nil {
