@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,7 +22,7 @@ func (c cluster) kubectl(args ...string) (out string, err error) {
 
 // kubectlAt returns the command line with which h1 asks the API server of a host.
 func (c cluster) kubectlAt(name string, args ...string) []string {
-	server := "https://" + c.hosts[name].address + ":6443"
+	server := "https://" + net.JoinHostPort(c.hosts[name].address, "6443")
 	// A K3s that is built from cmd/server is kubectl only under that name.
 	return append([]string{"bash", "-c", `exec -a kubectl k3s "$@"`, "-", "--kubeconfig", adminConfig, "--server", server, "--request-timeout=20s"}, args...)
 }
