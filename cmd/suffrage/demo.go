@@ -32,9 +32,9 @@ func newDemoCmd() *cobra.Command {
 It needs no root and no installation. When all hosts are fit, the demo slows h3
 down by 150 ms, and Suffrage moves its vote to another host. Ctrl-C stops
 everything. The limits for disks and memory are wider than usual, because all
-hosts share those of this machine. With less than a free core the demo runs more
-slowly and triples its limits and that delay, unless you give --period, --for,
---slow or --slow-disk.
+hosts share those of this machine. The demo takes up to half a core. On a busy
+machine it runs more slowly and triples its limits and that delay, unless you
+give --period, --for, --slow or --slow-disk.
 
 To slow other hosts down, use --slow (network) or --slow-disk (needs Linux 5.5).
 
@@ -62,7 +62,7 @@ Exit codes: 0 --until was reached, or you stopped a demo without --until; 1
 	f := c.Flags()
 	f.StringArrayVar(&slow, "slow", nil, "HOST=DURATION to add to each round trip of a host, such as h3=150ms (repeatable)")
 	f.StringArrayVar(&slowDisk, "slow-disk", nil, "HOST=DURATION to add to each fsync on a host (repeatable)")
-	f.DurationVar(&o.Period, "period", 50*time.Millisecond, "time between two samples; a window is 100 samples")
+	f.DurationVar(&o.Period, "period", 100*time.Millisecond, "time between two samples; a window is 100 samples")
 	f.StringVar(&until, "until", "", "when to end: decision, steady, swap, led or stopped")
 	f.IntVar(&o.Hosts, "hosts", 5, "number of hosts, 3 to 6")
 	f.IntVar(&o.Voters, "voters", 3, "number of voters at the start")
@@ -127,7 +127,7 @@ func demoMode(o *demo.Options, mode string) error {
 
 // demoDefaults fills in what nobody said. stays: somebody is there to stop it.
 func demoDefaults(o *demo.Options, stays bool) {
-	if len(o.Slow)+len(o.SlowDisk) == 0 && o.Until == demo.UntilStopped {
+	if len(o.Slow)+len(o.SlowDisk) == 0 && o.Until != demo.UntilSteady {
 		o.Slow = map[string]time.Duration{"h3": o.Timing(150 * time.Millisecond)}
 	}
 	if o.Until == demo.UntilStopped && !stays {

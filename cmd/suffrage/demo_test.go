@@ -191,6 +191,9 @@ func TestDemoDefaults(t *testing.T) {
 		{demo.Options{}, true, demo.UntilStopped, true, "a person watches"},
 		{demo.Options{Active: true, Hosts: 5}, false, demo.UntilSwap, true, "nobody could press Ctrl-C, and the controllers act"},
 		{demo.Options{}, false, demo.UntilDecision, true, "nobody could press Ctrl-C"},
+		{demo.Options{Until: demo.UntilSwap, Active: true}, true, demo.UntilSwap, true, "without a slow host no swap would come"},
+		{demo.Options{Until: demo.UntilLed, Active: true}, true, demo.UntilLed, true, "without a slow host the leader would stay"},
+		{demo.Options{Until: demo.UntilDecision}, true, demo.UntilDecision, true, "without a slow host nothing would be planned"},
 		{demo.Options{Until: demo.UntilSteady}, false, demo.UntilSteady, false, "a slow host would never be steady"},
 		{demo.Options{SlowDisk: map[string]time.Duration{"h2": 1}}, true, demo.UntilStopped, false, "somebody chose what is slow"},
 	} {

@@ -8,11 +8,11 @@ import (
 
 const (
 	// enoughCores is the share of a core from which the demo runs at full speed.
-	enoughCores = 0.8
+	enoughCores = 0.75
 	// paceCores is what a slowed demo reckons with for full speed. It has room to spare, because a CPU quota stops
 	// all hosts for most of 100 ms after a burst, and their probes measure that.
-	paceCores   = 1.5
-	maxSlowdown = 6
+	paceCores   = 0.75
+	maxSlowdown = 3
 	// slowTiming multiplies etcd's timing in a slowed demo. The limits for round trips follow it, so a wait for the
 	// processor makes no host unfit.
 	slowTiming = 3

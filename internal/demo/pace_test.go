@@ -6,7 +6,7 @@ import (
 )
 
 func TestSlowdownFollowsTheShareOfACore(t *testing.T) {
-	for share, want := range map[float64]int{1: 1, 0.9: 1, 0.5: 3, 0.33: 5, 0.01: 6, 0: 6} {
+	for share, want := range map[float64]int{1: 1, 0.9: 1, 0.5: 2, 0.33: 3, 0.01: 3, 0: 3} {
 		if got := slowdownFor(share); got != want {
 			t.Errorf("with %v of a core it takes %d times as long, want %d", share, got, want)
 		}

@@ -85,7 +85,7 @@ func HostSettings(f *Fleet, h Host, o Options) (settings.Settings, error) {
 	s.Controller.Limits.StorageQuota = quota
 	s.Controller.Limits.MemoryUsedMax = 1
 	for _, d := range []*fitness.Duration{
-		&s.Member.ElectionTimeout, &s.Member.Heartbeat, &s.Etcd.Timeout, &s.Controller.Lease.Duration,
+		&s.Member.ElectionTimeout, &s.Member.Heartbeat, &s.Etcd.Timeout, &s.Controller.Lease.Duration, &s.Controller.StallTime,
 		&s.Controller.Limits.ElectionTimeout, &s.Controller.Limits.WALFsync, &s.Controller.Limits.BackendCommit,
 	} {
 		*d = fitness.Duration(o.Timing(d.Std()))

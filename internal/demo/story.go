@@ -22,7 +22,7 @@ import (
 
 const (
 	// pollEvery is how often the controllers are asked.
-	pollEvery = 200 * time.Millisecond
+	pollEvery = 500 * time.Millisecond
 	// startLimit bounds the time until etcd takes the owner's marks.
 	startLimit = 90 * time.Second
 	// restarts is how often a controller may end and be started again. One that
@@ -110,7 +110,6 @@ func (s *story) follow(ctx context.Context) error {
 	tick := time.NewTicker(s.o.stretch(pollEvery))
 	defer tick.Stop()
 	patience := time.Now().Add(30*time.Second + 6*s.o.window())
-	nothing := len(s.o.Slow)+len(s.o.SlowDisk) == 0
 	slowed := s.o.Until == UntilSteady // nobody waits for "all fit" then
 	var h held
 	for {
@@ -149,7 +148,7 @@ func (s *story) follow(ctx context.Context) error {
 			s.leadSlow(ctx)
 			s.slowDown()
 			h = held{} // what held before does not count
-		case s.ends(d, slowed || nothing) && lasted >= s.o.window():
+		case s.ends(d, slowed) && lasted >= s.o.window():
 			return nil
 		}
 	}
