@@ -138,7 +138,7 @@ func callEtcdAt(ctx context.Context, cfg etcd.Config, endpoint string, call func
 	if err != nil {
 		return err
 	}
-	defer client.Close() //nolint:errcheck // it has only read
+	defer client.Close()
 
 	ctx, cancel := rtt.WithTimeout(ctx, memberListWait, callTrips)
 	defer cancel()

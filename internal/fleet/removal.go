@@ -67,7 +67,7 @@ func FindRemoval(ctx context.Context, s settings.Settings) (*membership.Operatio
 	if here.Member == "" {
 		return nil, fmt.Errorf("the member's ID in %s cannot be read", s.Member.DataDir)
 	}
-	roster, _ := s.HostList().Load() //nolint:errcheck // the datastore names its members too
+	roster, _ := s.HostList().Load() // the datastore names its members too
 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -175,7 +175,6 @@ func CheckNotReplacedIn(ctx context.Context, path, datastore string) error {
 		return nil
 	}
 
-	//nolint:errcheck // the agent tries it too
 	_, _ = s.HostList().LearnReplacement(roster, *proof) // the new cluster may be away at the next attempt
 	other := newerCluster(s, roster, *proof)
 	err = advice.Errorf("%s: etcd on %s does not start, and keeps its data: %s\n  → %s",

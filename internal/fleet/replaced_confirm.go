@@ -27,7 +27,7 @@ func observeForProofs(ctx context.Context, s settings.Settings, roster *identity
 	if start := loadStart(s); start != nil {
 		s.Member.DataDir = start.Datastore
 	}
-	here, _ = s.Standing() //nolint:errcheck // without it, no cluster counts as another one
+	here, _ = s.Standing() // without it, no cluster counts as another one
 	if s.Distro().Embedded && here.Datastore {
 		ob = Observe(ctx, addNewFleet(s, proofs...), roster)
 	}

@@ -143,7 +143,7 @@ func noteVerdict(s settings.Settings, roster *identity.Roster, was, judged ident
 	state := func(r identity.Replacement) [3]bool { return [3]bool{r.Unconfirmed, r.KeptRunning, r.IsExpired()} }
 	kept := s.HostList().KeptReplacement(roster)
 	if kept != nil && reflect.DeepEqual(*kept, was) && state(was) != state(judged) {
-		_ = s.HostList().KeepReplacement(judged) //nolint:errcheck // the next verdict tries it again
+		_ = s.HostList().KeepReplacement(judged) // the next verdict tries it again
 	}
 }
 

@@ -89,6 +89,6 @@ func (c cluster) startDualStackK3s(m *machine) {
 	} else {
 		environment += "K3S_URL='https://[" + first.address + "]:6443'\n"
 	}
-	_ = m.installK3s(role, environment, flags...) //nolint:errcheck // K3s exits while another server joins, and starts again
+	_ = m.installK3s(role, environment, flags...) // K3s exits while another server joins, and starts again
 	c.awaitK3s(m)
 }

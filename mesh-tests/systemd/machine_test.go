@@ -142,7 +142,7 @@ func (m *machine) power() {
 	m.t.Helper()
 	m.powerWithoutWait()
 	eventually(m.t, m.name+" is up", func() bool {
-		state, _ := m.try("systemctl", "is-system-running", "--wait") //nolint:errcheck // it fails for a degraded host
+		state, _ := m.try("systemctl", "is-system-running", "--wait") // it fails for a degraded host
 		return strings.HasPrefix(state, "running") || strings.HasPrefix(state, "degraded")
 	})
 }

@@ -27,7 +27,8 @@ StandardOutput=socket
 func (f *fleet) answers(name, peer string) {
 	f.t.Helper()
 	m := f.hosts[name]
-	body := fmt.Sprintf(`{"BackendState":"Running","TUN":true,"Peer":{"nodekey:%064x":{"TailscaleIPs":[%q],"CurAddr":"192.0.2.2:41641","Active":true}}}`, 1, f.hosts[peer].address)
+	body := fmt.Sprintf(`{"BackendState":"Running","TUN":true,
+		"Peer":{"nodekey:%064x":{"TailscaleIPs":[%q],"CurAddr":"192.0.2.2:41641","Active":true}}}`, 1, f.hosts[peer].address)
 	m.put("/etc/tailscale-answer", fmt.Sprintf("HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(body), body))
 	m.put("/usr/lib/systemd/system/tailscaled.socket", tailscaleSocket)
 	m.put("/usr/lib/systemd/system/tailscaled@.service", tailscaleAnswer)

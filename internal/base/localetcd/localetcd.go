@@ -30,7 +30,7 @@ func Endpoint(ctx context.Context) string {
 	address := net.JoinHostPort(ipv4, clientPort)
 	if conn, err := Dial(ctx, "tcp", address); err == nil {
 		address = conn.RemoteAddr().String()
-		conn.Close() //nolint:errcheck // nothing was sent
+		conn.Close()
 	}
 	return "https://" + address
 }

@@ -24,7 +24,7 @@ func TestDialFindsEitherLoopback(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer l.Close() //nolint:errcheck // it has only listened
+			defer l.Close()
 			port := l.Addr().String()[strings.LastIndex(l.Addr().String(), ":")+1:]
 			asked := net.JoinHostPort(tt.asked, port)
 
@@ -38,7 +38,7 @@ func TestDialFindsEitherLoopback(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer conn.Close() //nolint:errcheck // nothing was sent
+			defer conn.Close()
 			if got := conn.RemoteAddr().String(); got != net.JoinHostPort(tt.want, port) {
 				t.Errorf("connected to %s, want %s", got, tt.want)
 			}

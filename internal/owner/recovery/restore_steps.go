@@ -104,8 +104,8 @@ var portableKeys = map[string][]string{
 	"agent":  {"period", "ping_timeout"},
 	"member": {"heartbeat", "election_timeout", "quota"},
 	"etcd":   {"timeout"},
-	"controller": {"mode", "round", "host_timeout", "session_ttl", "target", "maximum", "stall_time", "soak", "regrade_headroom", "lease", "limits",
-		"separate_machines"},
+	"controller": {"mode", "round", "host_timeout", "session_ttl", "target", "maximum", "stall_time", "soak", "regrade_headroom", "lease",
+		"limits", "separate_machines"},
 	"kubernetes": {"no_drain", "delete_emptydir_data", "drain_wait_for", "drain_timeout"},
 	"snapshots":  {"at", "jitter", "keep"},
 }

@@ -136,7 +136,8 @@ func TestStepsNameTheVotersThatLackASecret(t *testing.T) {
 
 func TestStepWithLongNamesFits(t *testing.T) {
 	var out strings.Builder
-	printChecklist(&out, "", []SetupStep{{Step: stepNotifications, Command: setNotifyURL.String(), Hosts: []string{"laptop-of-ada", "laptop-of-grace"}}})
+	hosts := []string{"laptop-of-ada", "laptop-of-grace"}
+	printChecklist(&out, "", []SetupStep{{Step: stepNotifications, Command: setNotifyURL.String(), Hosts: hosts}})
 	const want = `
   get notifications:     on laptop-of-ada, laptop-of-grace:
                          sudo suffrage config set --local notify -
