@@ -120,6 +120,8 @@ func TestWhatChanges(t *testing.T) {
 		{slow, "h5", eligible, pinned, "", "a standby that nobody wants"},
 	} {
 		in := tc.fleet.Look(now).Inputs
+		in.View.Hosts[4].Facts.Zone = in.View.Hosts[2].Facts.Zone // so that h5 may replace h3 too
+		in.Previous = &membership.Previous{Key: "plan h3>h4", Since: now}
 		lines, key := diffDecisions(membership.Decide(withMark(in, tc.host, tc.from)), membership.Decide(withMark(in, tc.host, tc.to)))
 		want := tc.want
 		if want == "" {
