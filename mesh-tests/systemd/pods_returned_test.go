@@ -27,7 +27,7 @@ func bootWithoutPods(t *testing.T) cluster {
 	c := newCluster(t)
 	c.bootHosts(func(m *machine) { m.put(k3sManifest+".skip", "") })
 	c.joinAll()
-	c.configure(`agent: {period: 100ms, ping_timeout: 4s}
+	c.configure(`agent: {period: 100ms, ping_timeout: 2s}
 etcd: {timeout: 4s}
 controller: {round: 2s, host_timeout: 4s, soak: 5s, limits: {storage_quota: 268435456, memory_used_max: 1}}`)
 	c.suffrage(append([]string{"host", "eligible"}, c.names...)...)
