@@ -74,7 +74,7 @@ func deadLeaderRefusal(x Member) Refusal {
 }
 
 // planReturnedCleanUp plans the clean-up of a host whose member Suffrage removed while it was away. K3s continues
-// there without etcd. Suffrage's agent there retires it too, but only once K3s has noticed the removal. Suffrage's own
+// there without etcd. Suffrage's agent there retires it too, unless it is older or K3s is stopped. Suffrage's own
 // etcd finds out that it was removed, and ends.
 //
 // The plan is the end of a removal: it is a RemoveDead without a member.

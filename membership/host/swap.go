@@ -69,8 +69,8 @@ func (s *Server) isStartGuarded(ctx context.Context, maxAge time.Duration) bool 
 	return c.checks && (s.options.K3s == nil || mayHaveWAL(s.options.Datastore))
 }
 
-// FinishSwap completes a removal that has ended without this host: a stored swap, or with K3s any that has left a
-// tombstone. If its member was removed, the host retires itself. If the member stays, the host forgets the swap.
+// FinishSwap completes a removal that has ended without this host: a stored swap, or with K3s any that its etcd
+// has noticed. If its member was removed, the host retires itself. If the member stays, the host forgets the swap.
 // Otherwise it only puts back a missing fence in K3s's data directory.
 func (s *Server) FinishSwap(ctx context.Context) (retired bool, err error) {
 	var stored storedSwap
@@ -106,7 +106,7 @@ func (s *Server) FinishSwap(ctx context.Context) (retired bool, err error) {
 		return false, err
 	}
 	isStored := swap.Operation == stored.Operation
-	if !isStored && !datafence.HasTombstone(s.options.Datastore) { // an order has retired the host meanwhile
+	if !isStored && !mayHaveWAL(s.options.Datastore) { // an order has retired the host meanwhile
 		return false, nil
 	}
 	isSame, err := s.isStillMember(swap.Member)
@@ -122,9 +122,9 @@ func (s *Server) FinishSwap(ctx context.Context) (retired bool, err error) {
 
 // findEndedRemoval returns the ended operation that was to take this host's vote, or nil. stored may be zero.
 func (s *Server) findEndedRemoval(ctx context.Context, stored storedSwap) (*storedSwap, error) {
-	if k := s.options.K3s; k != nil && k.FindRemoval != nil && datafence.HasTombstone(s.options.Datastore) {
+	if k := s.options.K3s; k != nil && k.FindRemoval != nil && s.mayBeRemoved(ctx) {
 		switch op, err := k.FindRemoval(ctx); {
-		case err != nil && stored.Operation == "":
+		case err != nil && stored.Operation == "" && datafence.HasTombstone(s.options.Datastore): // otherwise K3s may just be starting
 			return nil, err
 		case op != nil && !op.Open():
 			return &storedSwap{op.ID, op.OutMember, time.Now().UTC()}, nil
@@ -138,6 +138,19 @@ func (s *Server) findEndedRemoval(ctx context.Context, stored storedSwap) (*stor
 		return nil, err
 	}
 	return &stored, nil
+}
+
+// mayBeRemoved reports whether K3s has left a tombstone, or runs without its etcd. K3s writes the tombstone only if it reads
+// etcd's error before etcd's own loop does (StartETCD in pkg/executor/embed/etcd).
+func (s *Server) mayBeRemoved(ctx context.Context) bool {
+	if datafence.HasTombstone(s.options.Datastore) {
+		return true
+	}
+	if !mayHaveWAL(s.options.Datastore) || checkDatastoreUnused(s.options.Datastore) != nil {
+		return false
+	}
+	unit, err := s.options.Unit.State(ctx)
+	return err == nil && unit.Running
 }
 
 // retireUnordered retires the host after a removal. It stores that first, because the tombstone moves with the datastore, and

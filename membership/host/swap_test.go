@@ -98,14 +98,17 @@ func TestRemovedServerRetiresItself(t *testing.T) {
 		why                           string
 		removal                       *membership.Operation
 		unanswered, unconfirmed       error
-		isIntact, isListed, isRetired bool
+		isIntact, isStopped, isListed bool
+		isRetired                     bool
 	}{
 		{why: "Suffrage has removed it", removal: ended, isRetired: true},
 		{why: "the owner has removed it"},
 		{why: "the operation is open", removal: &membership.Operation{ID: "op", OutMember: "aa"}},
 		{why: "no voter answers", unanswered: errNoAnswer},
 		{why: "it is out of the fleet", removal: ended, unconfirmed: errNoAnswer},
-		{why: "K3s has not noticed it", removal: ended, isIntact: true},
+		{why: "K3s has missed why its etcd stopped", removal: ended, isIntact: true, isRetired: true},
+		{why: "its owner has stopped K3s", removal: ended, isIntact: true, isStopped: true},
+		{why: "K3s is just starting", isIntact: true, isListed: true},
 		{why: "a restore has given it that ID again", removal: ended, isListed: true},
 	} {
 		m, f := newK3sVoter(t), &testFleet{removed: !tt.isListed} // another program has replaced the Lease
@@ -115,6 +118,7 @@ func TestRemovedServerRetiresItself(t *testing.T) {
 		if !tt.isIntact {
 			m.leaveTombstone()
 		}
+		m.running = !tt.isStopped
 
 		retired, err := s.FinishSwap(t.Context())
 		facts := factsOf(t, s)
