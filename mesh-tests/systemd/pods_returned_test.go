@@ -60,7 +60,7 @@ func (c cluster) checkReplacedServerStaysOff() {
 	c.awaitMembers("h2", "h3", "h4")
 
 	h1.powerWithoutWait()
-	h1.awaitCommand("test -e " + k3sTombstone) // with its datastore it has started
+	h1.leaveTombstone()
 	for range 2 {
 		h1.switchOff()
 		h1.powerWithoutWait()
@@ -114,8 +114,7 @@ func (c cluster) checkOwnersRemovalIsLeftAlone() {
 	c.awaitMembers("h2", "h4")
 
 	h3.run("systemctl", "start", "--no-block", "k3s")
-	// K3s may exit and start again by itself.
-	h3.awaitCommand("test -e " + k3sTombstone + " || ls -d /var/lib/rancher/k3s/server/db/etcd.removed-*")
+	h3.leaveTombstone()
 	h3.run("sh", "-c", "test ! -e "+k3sTombstone+" || systemctl restart --no-block k3s")
 	c.awaitMembers("h2", "h3", "h4")
 	h3.awaitCommand("systemctl is-active k3s")
@@ -129,7 +128,7 @@ func (c cluster) checkDeadServerBecomesAgent() {
 	c.removeDead("h4")
 
 	h4.powerWithoutWait()
-	h4.awaitCommand("test -e " + k3sTombstone)
+	h4.leaveTombstone()
 	h4.switchOff()
 	reconnect := h4.cutLink()
 	h4.powerWithoutWait()
@@ -137,6 +136,9 @@ func (c cluster) checkDeadServerBecomesAgent() {
 	reconnect()
 	h4.awaitRefusedStart("Suffrage has removed its member")
 
+	// Suffrage's agent needs no tombstone, because most starts of K3s leave none.
+	h4.run("sh", "-ec", "systemctl stop k3s; systemctl reset-failed; rm "+k3sTombstone+"; systemctl start --no-block k3s")
+	h4.awaitRemovedEtcd()
 	h4.run("systemctl", "enable", "--now", agentUnit)
 	h4.awaitCommand("systemctl is-active k3s-agent")
 	h4.run("sh", "-c", "test -s /var/lib/rancher/k3s/server/db/etcd.removed-*/member/snap/db")
@@ -215,6 +217,21 @@ func (c cluster) removeDead(host string) {
 		return nil
 	})
 	desk.enter(line + " " + confirmation)
+}
+
+// awaitRemovedEtcd waits until this start of K3s has run etcd with its datastore, and that has learnt of its removal. If K3s has
+// exited then, its next start may have moved the datastore aside.
+func (m *machine) awaitRemovedEtcd() {
+	m.t.Helper()
+	m.awaitCommand(`ls ` + k3sTombstone + ` || ls -d /var/lib/rancher/k3s/server/db/etcd.removed-* ||
+		journalctl -q -g 'permanently removed' _SYSTEMD_INVOCATION_ID=$(systemctl show -P InvocationID k3s)`)
+}
+
+// leaveTombstone writes the empty file for K3s. K3s does so only if it reads etcd's error before etcd's own loop does.
+func (m *machine) leaveTombstone() {
+	m.t.Helper()
+	m.awaitRemovedEtcd()
+	m.run("sh", "-c", "ls -d /var/lib/rancher/k3s/server/db/etcd.removed-* || touch "+k3sTombstone)
 }
 
 // awaitRefusedStart waits until K3s's log gives this reason. K3s must not have started in this boot, and its tombstone must stay.
