@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/url"
@@ -113,23 +114,38 @@ func JudgeLateProof(ctx context.Context, s settings.Settings, key *identity.Key)
 	if !proof.KeptRunning || hosts[0].start.whyKeepRunning(proof.At, time.Now()) == "" { // otherwise no answer could change the verdict
 		hosts = append(hosts, askOldHosts(ctx, s, key, roster, *proof, here.Cluster)...)
 	}
-	keep := whyKeepRunning(hosts, members, proof.At, time.Now())
-
-	// A voter that wakes from a sleep passes no start guard. If it finds no quorum, it stops before the next one wakes.
-	isExempt := proof.KeptRunning || isMadeAfter(s.Member.DataDir, proof.At)
-	if keep != "" && !isExempt {
-		if !mayHaveQuorum(hosts, members) && !serves() {
-			keep = ""
-		}
-	}
-
-	judged := proof.WithExpiry(keep != "" && (proof.IsExpired() || serves()))
-	judged.KeptRunning, judged.Unconfirmed = keep != "", false
+	old := oldCluster{hosts: hosts, members: members, serves: serves, hasRejoined: isMadeAfter(s.Member.DataDir, proof.At)}
+	keep, judged := old.judge(*proof, time.Now())
 	if ctx.Err() != nil { // hosts seem silent after the end
 		return nil
 	}
 	noteVerdict(s, roster, *proof, judged)
 	return &LateProof{newerCluster(s, roster, judged), keep}
+}
+
+// oldCluster is what a running voter knows about its own cluster after a restore elsewhere.
+type oldCluster struct {
+	hosts   []oldHost
+	members []string
+	serves  func() bool
+	// hasRejoined is true if this host's datastore is newer than the restore.
+	hasRejoined bool
+}
+
+// judge says why this voter keeps running, or "" if it stops. It also returns the proof with that verdict.
+func (c oldCluster) judge(proof identity.Replacement, now time.Time) (keep string, judged identity.Replacement) {
+	keep = whyKeepRunning(c.hosts, c.members, proof.At, now)
+	mayHaveSlept := keep != "" && !proof.KeptRunning && !c.hasRejoined
+	switch {
+	case proof.IsExpired(): // it can only refuse a start
+		keep = cmp.Or(keep, "its cluster has kept its quorum since the notice came")
+	case mayHaveSlept && !mayHaveQuorum(c.hosts, c.members) && !c.serves():
+		keep = "" // a voter that wakes passes no start guard, so it has to stop before the next one wakes
+	}
+
+	judged = proof.WithExpiry(proof.IsExpired() || keep != "" && c.serves())
+	judged.KeptRunning, judged.Unconfirmed = keep != "", false
+	return keep, judged
 }
 
 // mayHaveQuorum reports whether enough voters run to elect a leader soon. members is empty if they are not known.

@@ -103,3 +103,29 @@ func TestAStartCountsOnlyInItsBoot(t *testing.T) {
 		t.Errorf("a start of another boot counts: %+v", start)
 	}
 }
+
+func TestVerdictOnARunningOldVoter(t *testing.T) {
+	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
+	fresh := identity.Replacement{At: now.Add(-5 * time.Minute)}
+	woke := oldHost{name: "h1", runs: true, start: &EtcdStart{Age: 8 * time.Hour}}
+	booted := oldHost{name: "h1", runs: true, start: &EtcdStart{Age: time.Minute, NoCluster: true, LastWrite: now.Add(-time.Hour)}}
+	for _, c := range []struct {
+		name                   string
+		self                   oldHost
+		proof                  identity.Replacement
+		serves, keeps, expires bool
+	}{
+		{name: "it wakes alone", self: woke, proof: fresh},
+		{name: "it boots after the restore", self: booted, proof: fresh, serves: true},
+		{name: "its cluster has kept its quorum", self: woke, proof: fresh, serves: true, keeps: true, expires: true},
+		{name: "it wakes alone with an expired notice", self: woke, proof: fresh.WithExpiry(true), keeps: true, expires: true},
+		{name: "it boots alone with an expired notice", self: booted, proof: fresh.WithExpiry(true), keeps: true, expires: true},
+	} {
+		old := oldCluster{hosts: []oldHost{c.self, {name: "h2"}, {name: "h3"}}, members: []string{"h1", "h2", "h3"},
+			serves: func() bool { return c.serves }}
+		keep, judged := old.judge(c.proof, now)
+		if (keep != "") != c.keeps || judged.KeptRunning != c.keeps || judged.IsExpired() != c.expires {
+			t.Errorf("%s: keeps running because %q, and stores %+v", c.name, keep, judged)
+		}
+	}
+}
