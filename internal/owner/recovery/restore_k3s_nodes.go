@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -60,13 +61,25 @@ func (r *restorer) releaseLostNames(ctx context.Context) {
 		silent, err := apiserver.ListSilentNodes(ctx, admin, r.state.Revision)
 		if err == nil {
 			r.names.silent = slices.DeleteFunc(silent, func(name string) bool { return name == r.state.Host })
-			err = apiserver.ForgetNodeAddresses(ctx, admin, r.names.silent)
+			err = r.forgetAddresses(ctx, admin)
 		}
 		if r.names.hasNoAddresses = err == nil; err == nil || !poll.Sleep(ctx, time.Second) {
 			break
 		}
 	}
 	r.names.hasNoPasswords = deletePasswords(ctx, admin, r.names.silent) == nil
+}
+
+// forgetAddresses leaves the Nodes alone without K3s's cloud controller, because nobody would remove their taints. Their
+// annotations cannot tell: older releases, such as 1.33.5, keep them when that controller is switched off.
+func (r *restorer) forgetAddresses(ctx context.Context, admin *rest.Config) error {
+	u, unitErr := r.finder.Unit(ctx, r.k3sUnit())
+	given, readErr := u.Settings(r.s.K3s.ConfigDir)
+	isOff, flagErr := given.On("disable-cloud-controller")
+	if err := errors.Join(unitErr, readErr, flagErr); err != nil || isOff {
+		return err
+	}
+	return apiserver.ForgetNodeAddresses(ctx, admin, r.names.silent)
 }
 
 func deletePasswords(ctx context.Context, admin *rest.Config, nodes []string) error {
