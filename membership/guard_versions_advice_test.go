@@ -9,10 +9,10 @@ import (
 
 func TestUnsafeVersionNamesTheK3sThatWouldDo(t *testing.T) {
 	for _, c := range []struct{ k3s, etcd, want string }{
-		{"v1.34.1+k3s1", "3.6.4", "v1.34.2"},
-		{"v1.31.5+k3s1", "3.5.16", "v1.31.8"},
-		{"", "3.6.4", "v1.34.2"},
-		{"", "3.5.16", "v1.30.12, v1.31.8, v1.32.4, v1.33.0, v1.34.2"},
+		{"v1.34.1+k3s1", "3.6.4", "v1.34.2+k3s1"},
+		{"v1.31.5+k3s1", "3.5.16", "v1.31.8+k3s1"},
+		{"", "3.6.4", "v1.34.2+k3s1"},
+		{"", "3.5.16", "v1.30.12+k3s1, v1.31.8+k3s1, v1.32.4+k3s1, v1.34.2+k3s1"}, // all of 1.33 is safe
 	} {
 		got := guardVersions(assess(Inputs{Policy: Policy{Flavour: K3s}, View: View{
 			Members: []Member{{ID: "1", Host: "h1", Responding: true, Version: c.etcd}},

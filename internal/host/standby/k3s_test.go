@@ -51,7 +51,7 @@ func TestK3sCheck(t *testing.T) {
 		state State
 		found string
 	}{
-		{"an old version", func(r *rig) { r.StageK3s("v1.29.15+k3s1") }, "program ", Wrong, "safe from v1.30.12 on"},
+		{"an old version", func(r *rig) { r.StageK3s("v1.29.15+k3s1") }, "program ", Wrong, "safe from v1.30.12+k3s1 on"},
 		{"no K3s", func(r *rig) { r.Must(os.Remove(r.underRoot("/usr/local/bin/k3s"))) }, "program ", Missing, "there is no /usr/local/bin/k3s"},
 		{"one unit only", func(r *rig) {
 			r.Must(os.Remove(r.underRoot(dropInDir + "/k3s-agent.service")))
