@@ -37,7 +37,8 @@ func startFleet(t *testing.T, program string) *fleet {
 	dir := t.TempDir()
 	f := &fleet{dir: filepath.Join(dir, "fleet"), program: program}
 	// Prometheus must not slow the hosts down. Without root, nice only warns.
-	run(t, filepath.Join(dir, "log"), "nice", "-n", "-10", program, "demo", "--until", "stopped", "--mode", "dry-run", "--slow", "h3=150ms", "--dir", f.dir)
+	run(t, filepath.Join(dir, "log"), "nice", "-n", "-10", program, "demo", "--period", "50ms",
+		"--until", "stopped", "--mode", "dry-run", "--slow", "h3=150ms", "--dir", f.dir)
 	return f
 }
 

@@ -38,7 +38,8 @@ func TestKubePrometheus(t *testing.T) {
 	c, root := startCluster(t), install(t, suffrage)
 	dir := t.TempDir()
 	f := &fleet{dir: filepath.Join(dir, "fleet"), program: suffrage}
-	run(t, filepath.Join(dir, "log"), suffrage, "demo", "--hosts", "4", "--until", "stopped", "--mode", "dry-run", "--slow", "h3=0s", "--dir", f.dir)
+	run(t, filepath.Join(dir, "log"), suffrage, "demo", "--hosts", "4", "--period", "50ms",
+		"--until", "stopped", "--mode", "dry-run", "--slow", "h3=0s", "--dir", f.dir)
 	typed := func(word string) string {
 		t.Helper()
 		shown := pages.Of(t, t.Name(), manualPage)
