@@ -23,17 +23,23 @@ import (
 
 const deadServersPage = "docs/7-background/k3s.md#dead-servers"
 
-// CheckMayJoin refuses the start of a K3s server without a usable datastore, if it would undo a removal. With a tombstone
-// it also refuses while that is unknown. K3s could not join then either. It changes no datastore.
+// CheckMayJoin refuses the start of a K3s server without a usable datastore, if it would undo a removal. It also refuses
+// while that is unknown. It changes no datastore.
 func CheckMayJoin(ctx context.Context, s settings.Settings) error {
 	refuse := func(why string, next advice.Text) error {
 		return advice.Errorf("K3s's server on %s stays off, because it would join etcd as a new member: %s\n  → %s", s.Host, why, next)
 	}
-	if askListing(ctx, s).isOut() {
+	listed := askListing(ctx, s)
+	if listed.isOut() {
 		return refuse(s.Host+" was taken out of its fleet", advice.Textf("To clean it up, run: %s\n  → To bring it back, then run %s",
 			advice.Sudo("suffrage leave"), advice.Sudo("suffrage host invite").On("a voter")))
 	}
 	if !datafence.HasTombstone(s.Member.DataDir) {
+		if listed.isUnknown() { // without a datastore there is no member about which etcd could be asked
+			return refuse("it has no datastore, and no other host confirms that it is still in the fleet",
+				advice.Textf("K3s keeps asking. Start Suffrage's agent: %s\n  → If that fleet is gone, run: %s",
+					advice.Sudo("systemctl start suffrage-agent").On("a voter"), advice.Sudo("suffrage leave")))
+		}
 		return nil
 	}
 	if err := CheckNotReplaced(ctx, s.Path); err != nil { // it finds nothing once the datastore has moved
@@ -124,7 +130,13 @@ type listing struct {
 	// accepts and refusals count the agents that know this host's key as a listed one, and as a removed one.
 	accepts, refusals  int
 	isAcceptedByServer bool
+	// others is the number of the other hosts on the list. silent counts those at whose address no agent answers.
+	others, silent int
 }
+
+// isUnknown reports whether there are hosts to ask, and none answers. An agent of another fleet is an answer: after a restore,
+// the owner may let an old server join by K3s's own steps.
+func (l listing) isUnknown() bool { return l.others > 0 && l.silent == l.others }
 
 // isOut needs no majority of all hosts, because most may be off. One agent's word does not count against that of another.
 func (l listing) isOut() bool { return l.isOffOwnList || l.refusals > l.accepts }
@@ -150,16 +162,20 @@ func askListing(ctx context.Context, s settings.Settings) (l listing) {
 		if h.Name == s.Host {
 			continue
 		}
+		l.others++
 		asked.Go(func() {
 			there, err := agents.Standing(ctx, h.Name)
 			refuses := err != nil && agents.HasRemoved(ctx, h.Name)
 			mu.Lock()
 			defer mu.Unlock()
-			if refuses {
+			switch {
+			case refuses:
 				l.refusals++
-			} else if err == nil {
+			case err == nil:
 				l.accepts++
 				l.isAcceptedByServer = l.isAcceptedByServer || there.Datastore && there.Fence == ""
+			case !errors.As(err, new(*identity.WrongKeyError)):
+				l.silent++
 			}
 		})
 	}

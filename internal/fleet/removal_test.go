@@ -25,6 +25,22 @@ func TestHostIsOutOfItsFleet(t *testing.T) {
 	}
 }
 
+func TestListingIsUnknown(t *testing.T) {
+	for name, c := range map[string]struct {
+		listing listing
+		want    bool
+	}{
+		"there is nobody to ask":            {listing{}, false},
+		"nobody answers":                    {listing{others: 3, silent: 3}, true},
+		"one agent accepts it":              {listing{others: 3, silent: 2, accepts: 1}, false},
+		"an agent of another fleet answers": {listing{others: 3, silent: 2}, false},
+	} {
+		if got := c.listing.isUnknown(); got != c.want {
+			t.Errorf("%s: it is unknown: %t", name, got)
+		}
+	}
+}
+
 func TestNoAnswerNamesAnotherCluster(t *testing.T) {
 	off := removalAnswer{endpoint: "https://10.0.0.1:2379", err: errNothingListens}
 	restored := removalAnswer{endpoint: "https://10.0.0.2:2379", err: &etcd.OtherClusterError{Cluster: "c2"}}

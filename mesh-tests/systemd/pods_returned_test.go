@@ -68,13 +68,15 @@ func (c cluster) checkReplacedServerStaysOff() {
 	}
 	h1.run("sh", "-c", "! systemctl is-active k3s-agent")
 
-	// It gets a new disk, and only one agent of three can tell it.
+	// It gets a new disk, and only one agent of three can tell it. Then none can.
 	h1.run("sh", "-ec", "systemctl stop k3s; systemctl reset-failed; rm -r /var/lib/rancher/k3s/server/db")
 	for _, name := range []string{"h3", "h4"} {
 		c.hosts[name].run("systemctl", "stop", agentUnit)
 	}
 	hint(c.t, h1.refused("sudo suffrage standby before-start"), `h1\s+was\s+taken\s+out`)
-	for _, name := range []string{"h3", "h4"} {
+	h2.run("systemctl", "stop", agentUnit)
+	wantSaid(c.t, h1.refused("sudo suffrage standby before-start"), "no other host confirms", "systemctl start suffrage-agent")
+	for _, name := range c.voters {
 		c.hosts[name].run("systemctl", "start", agentUnit)
 	}
 	c.wantMembers("h2", "h3", "h4")
