@@ -28,11 +28,12 @@ func findSettingsProblems(h *Host, voters []CarrySource) (all []HostProblem) {
 	outdated, differing := compareWithVoters(voters[i], voters)
 	add(carriedDiffers, h.Name+" got K3s settings with its vote that differ from another server's now: ", outdated,
 		advice.Textf("if the other server is wrong, correct its config.yaml. If it is right, delete the lines of those settings from "+
-			"config.yaml.d/suffrage-carried.yaml on %s, and put any new values in config.yaml there; then restart K3s", h.Name))
+			"config.yaml.d/suffrage-carried.yaml on %s, and put any new values in config.yaml there%s; then restart K3s",
+			h.Name, describeVariables(outdated)))
 
 	add(settingsDiffer, "K3s's next start on "+h.Name+" would have other cluster-wide settings than another voter: ", differing,
 		advice.Textf("before K3s restarts, give %s that voter's values in config.yaml, or its files. Or finish your change on all servers. "+
-			"If config.yaml.d/suffrage-carried.yaml overrides one, delete its lines there", h.Name))
+			"If config.yaml.d/suffrage-carried.yaml overrides one, delete its lines there%s", h.Name, describeVariables(differing)))
 
 	// If all voters have lost a setting, only the running K3s shows it.
 	isNamed := func(key string) bool { return findDisagreement(key, voters) != "" }
@@ -152,4 +153,12 @@ func (h *Host) findPendingSettings() (keys []string) {
 		}
 	}
 	return keys
+}
+
+// describeVariables continues an advice about these settings if K3s takes one of them only from its environment.
+func describeVariables(settings []string) string {
+	if !slices.ContainsFunc(settings, func(s string) bool { return strings.HasPrefix(s, "K3S_") }) {
+		return ""
+	}
+	return " (a variable belongs in k3s.service.env, and is carried in suffrage-carried.env)"
 }
