@@ -41,7 +41,17 @@ jobs:
         uses: ./.github/actions/k3s
         with:
           release: v1.36.3+k3s1 # as newestTestedK3s in membership/guard_versions.go
-      - run: sudo env "PATH=$PATH" make check PART="$PART" K3S_BIN="${K3S_BIN:-}" K3S_INSTALLER="${K3S_INSTALLER:-}"
+      - if: matrix.part == 'kube'
+        name: Get the definition of a Plan
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          gh api -X GET -f ref=v0.21.1 -H 'Accept: application/vnd.github.raw' \
+            repos/rancher/system-upgrade-controller/contents/pkg/crds/yaml/generated/upgrade.cattle.io_plans.yaml >"$RUNNER_TEMP/plans.yaml"
+          echo "PLAN_DEFINITION=$RUNNER_TEMP/plans.yaml" >>"$GITHUB_ENV"
+      - run: >-
+          sudo env "PATH=$PATH" "PLAN_DEFINITION=${PLAN_DEFINITION:-}"
+          make check PART="$PART" K3S_BIN="${K3S_BIN:-}" K3S_INSTALLER="${K3S_INSTALLER:-}"
       - name: Show the part's result
         if: ${{ !cancelled() }}
         run: sudo grep "^$PART " /root/.cache/suffrage/results | tee -a "$GITHUB_STEP_SUMMARY"

@@ -1,8 +1,10 @@
 package kube_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
@@ -106,10 +108,7 @@ func TestUpgradePlans(t *testing.T) {
 	want(user, "<nil>")
 	want(older, "<nil>")
 
-	s.Create(t, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", `{"metadata":{"name":"plans.upgrade.cattle.io"},
-		"spec":{"group":"upgrade.cattle.io","scope":"Namespaced","names":{"kind":"Plan","plural":"plans"},
-		"versions":[{"name":"v1","served":true,"storage":true,
-		"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}}`)
+	s.Apply(t, cmp.Or(os.Getenv("PLAN_DEFINITION"), "testdata/plans.yaml"))
 	want(older, "&{Drains:[] Error: Forbidden:true}")
 	want(user, "<nil>")
 
@@ -120,6 +119,14 @@ func TestUpgradePlans(t *testing.T) {
 	for _, as := range []string{user, standby} {
 		want(as, "&{Drains:[{Host:h3 Plan:default/agents}] Error: Forbidden:false}")
 	}
+
+	// The Plan has run on that Node, until it gets a new version.
+	s.Patch(t, nodes+"/h3", `{"metadata":{"labels":{"plan.upgrade.cattle.io/agents":"first"}}}`)
+	s.Patch(t, plans+"/agents/status", `{"status":{"latestHash":"first"}}`)
+	want(user, "<nil>")
+	s.Patch(t, plans+"/agents/status", `{"status":{"latestHash":"second"}}`)
+	want(user, "&{Drains:[{Host:h3 Plan:default/agents}] Error: Forbidden:false}")
+
 	s.Patch(t, plans+"/agents", `{"spec":{"drain":null}}`)
 	want(user, "<nil>")
 }
