@@ -239,8 +239,8 @@ func (a *Agent) Report(after uint64) fitness.Report {
 }
 
 // newMetricsClient returns the client for the local member's metrics page. It uses no proxy and follows no
-// redirect.
+// redirect. Compressing the page would only cost etcd CPU time.
 func newMetricsClient() *http.Client {
 	return httpclient.New(httpclient.NoTimeout,
-		httpclient.Options{Dial: localetcd.Dial, IdleTimeout: 2 * time.Minute, MaxHeader: httpclient.SmallHeader})
+		httpclient.Options{Dial: localetcd.Dial, NoCompression: true, IdleTimeout: 2 * time.Minute, MaxHeader: httpclient.SmallHeader})
 }
