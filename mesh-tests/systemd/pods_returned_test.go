@@ -68,15 +68,13 @@ func (c cluster) checkReplacedServerStaysOff() {
 	}
 	h1.run("sh", "-c", "! systemctl is-active k3s-agent")
 
-	// It gets a new disk, and only one agent of three can tell it. Then none can.
+	// It gets a new disk, and only one agent of three can tell it.
 	h1.run("sh", "-ec", "systemctl stop k3s; systemctl reset-failed; rm -r /var/lib/rancher/k3s/server/db")
 	for _, name := range []string{"h3", "h4"} {
 		c.hosts[name].run("systemctl", "stop", agentUnit)
 	}
 	hint(c.t, h1.refused("sudo suffrage standby before-start"), `h1\s+was\s+taken\s+out`)
-	h2.run("systemctl", "stop", agentUnit)
-	wantSaid(c.t, h1.refused("sudo suffrage standby before-start"), "no other host confirms", "systemctl start suffrage-agent")
-	for _, name := range c.voters {
+	for _, name := range []string{"h3", "h4"} {
 		c.hosts[name].run("systemctl", "start", agentUnit)
 	}
 	c.wantMembers("h2", "h3", "h4")
@@ -114,12 +112,29 @@ func (c cluster) checkOwnersRemovalIsLeftAlone() {
 	h3.run("systemctl", "stop", "k3s")
 	h2.awaitCommand(`(exec -a kubectl k3s --kubeconfig /etc/rancher/k3s/k3s.yaml delete node h3 --ignore-not-found)`)
 	c.awaitMembers("h2", "h4")
+	c.checkEmptyServerWaitsForAnAgent(h3, h2, c.hosts["h4"])
 
 	h3.run("systemctl", "start", "--no-block", "k3s")
 	h3.leaveTombstone()
 	h3.run("sh", "-c", "test ! -e "+k3sTombstone+" || systemctl restart --no-block k3s")
 	c.awaitMembers("h2", "h3", "h4")
 	h3.awaitCommand("systemctl is-active k3s")
+}
+
+// checkEmptyServerWaitsForAnAgent hides the datastore of a stopped server for a moment. Without an answer it cannot know
+// whether it was replaced.
+func (c cluster) checkEmptyServerWaitsForAnAgent(m *machine, others ...*machine) {
+	const db, check = k3sData + "/server/db", "sudo suffrage standby before-start"
+	m.run("mv", db, db+".hidden")
+	for _, other := range others {
+		other.run("systemctl", "stop", agentUnit)
+	}
+	wantSaid(c.t, m.refused(check), "no other host confirms", "systemctl start suffrage-agent")
+	for _, other := range others {
+		other.run("systemctl", "start", agentUnit)
+	}
+	m.awaitCommand("suffrage standby before-start")
+	m.run("mv", "-T", db+".hidden", db)
 }
 
 // checkDeadServerBecomesAgent removes h4. Suffrage's agent there starts last, so the checks before K3s's start work alone.
