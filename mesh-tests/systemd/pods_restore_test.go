@@ -103,7 +103,7 @@ func TestPodsRehearsalExpires(t *testing.T) {
 			m.switchOff()
 		}
 		for _, m := range servers {
-			m.power()
+			m.powerWithoutWait() // a boot ends only when K3s has its quorum
 		}
 	}
 	h1.saveBundle(h4)
