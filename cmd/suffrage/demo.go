@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -32,7 +33,7 @@ func newDemoCmd() *cobra.Command {
 It needs no root and no installation. When all hosts are fit, the demo slows h3
 down by 150 ms, and Suffrage moves its vote to another host. Ctrl-C stops
 everything. The limits for disks and memory are wider than usual, because all
-hosts share those of this machine. The demo takes less than a core. On a busy
+hosts share those of this machine. The demo takes up to half a core. On a busy
 machine it runs more slowly and triples its limits and that delay, unless you
 give --period, --for, --slow or --slow-disk.
 
@@ -62,7 +63,7 @@ Exit codes: 0 --until was reached, or you stopped a demo without --until; 1
 	f := c.Flags()
 	f.StringArrayVar(&slow, "slow", nil, "HOST=DURATION to add to each round trip of a host, such as h3=150ms (repeatable)")
 	f.StringArrayVar(&slowDisk, "slow-disk", nil, "HOST=DURATION to add to each fsync on a host (repeatable)")
-	f.DurationVar(&o.Period, "period", 100*time.Millisecond, "time between two samples; a window is 100 samples")
+	f.DurationVar(&o.Period, "period", demo.DefaultPeriod, "time between two samples; a window is 100 samples")
 	f.StringVar(&until, "until", "", "when to end: decision, steady, swap, led or stopped")
 	f.IntVar(&o.Hosts, "hosts", 5, "number of hosts, 3 to 6")
 	f.IntVar(&o.Voters, "voters", 3, "number of voters at the start")
@@ -162,6 +163,7 @@ func runDemo(c *cobra.Command, o demo.Options) error {
 	if err != nil {
 		return fmt.Errorf("demo: %w", err)
 	}
+	runtime.GOMAXPROCS(1) // as for the hosts' processes: the relay's threads would mostly wake one another
 	o.Program = program
 	o.SlowExec = []string{program, "demo", "slow-exec"}
 	demo.UseRealFleet(&o)

@@ -50,7 +50,7 @@ func demoPlans(t *testing.T, program string) {
 	// answer. It can also make a second voter unfit. Twice more is enough for any such spell.
 	for attempt := 1; ; attempt++ {
 		dir := filepath.Join(t.TempDir(), "fleet")
-		d := demoDecision(t, program, "--dir", dir, "--slow", "h3=150ms", "--until", "decision", "-o", "json")
+		d := demoDecision(t, program, "--dir", dir, "--period", "100ms", "--slow", "h3=150ms", "--until", "decision", "-o", "json")
 		leftNothing(t, dir)
 		if d.Kind == membership.Planned && d.Plan.In == "h4" && d.FitVoters >= 2 {
 			checkDemoPlan(t, d)
@@ -132,7 +132,7 @@ func checkDemoPlan(t *testing.T, d membership.Decision) {
 // demoEnds ends a demo in the middle.
 func demoEnds(t *testing.T, program string, with syscall.Signal) {
 	dir := filepath.Join(t.TempDir(), "fleet")
-	cmd := exec.CommandContext(t.Context(), program, "demo", "--dir", dir, "--until", "decision")
+	cmd := exec.CommandContext(t.Context(), program, "demo", "--dir", dir, "--period", "100ms", "--until", "decision")
 	cmd.Stderr = t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -6,7 +6,12 @@ import (
 	"time"
 )
 
+// DefaultPeriod lets the demo end within 90 seconds, and take less than half a core.
+const DefaultPeriod = 150 * time.Millisecond
+
 const (
+	// measureTime covers several periods of a CPU quota.
+	measureTime = 400 * time.Millisecond
 	// enoughCores is the share of a core from which the demo runs at full speed.
 	enoughCores = 0.75
 	// paceCores is what a slowed demo reckons with for full speed. It has room to spare, because a CPU quota stops
@@ -51,7 +56,7 @@ func slowdownFor(share float64) int {
 func measureCore() float64 {
 	began, before := time.Now(), processorTime()
 	for {
-		if used, passed := processorTime()-before, time.Since(began); passed >= time.Second {
+		if used, passed := processorTime()-before, time.Since(began); passed >= measureTime {
 			return used.Seconds() / passed.Seconds()
 		}
 	}

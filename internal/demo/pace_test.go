@@ -17,7 +17,7 @@ func TestSlowedDemoHasValidSettings(t *testing.T) {
 	f := &Fleet{Hosts: hosts(1, "/fleet")}
 	for slowdown := 2; slowdown <= maxSlowdown; slowdown++ {
 		o := Options{slowdown: slowdown, StallTime: DefaultStallTime}
-		o.Period = o.stretch(50 * time.Millisecond)
+		o.Period = o.stretch(DefaultPeriod)
 		if s, err := HostSettings(f, f.Hosts[0], o); err != nil || s.Controller.Limits.ElectionTimeout.Std() != 3*time.Second {
 			t.Errorf("%d times as long: the limits are for %v, want 3s: %v", slowdown, s.Controller.Limits.ElectionTimeout, err)
 		}

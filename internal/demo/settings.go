@@ -29,6 +29,7 @@ const (
 	DefaultStallTime = 30 * time.Second
 	leaseDuration    = 15 * time.Second
 	quota            = 256 << 20 // bytes, of each member's database and of memory to be left
+	minHeartbeats    = 5         // that etcd wants in an election timeout
 )
 
 // UseRealFleet sets the hooks for hosts that run the real program.
@@ -72,6 +73,9 @@ func HostSettings(f *Fleet, h Host, o Options) (settings.Settings, error) {
 	s.Member.InitialCluster = f.InitialCluster()
 	s.Member.Metrics = fmt.Sprintf("http://%s:%d", h.Real, MemberMetricsPort)
 	s.Member.Quota = quota
+	if o.slowdown > 0 { // the demo sets its own pace, and each heartbeat wakes all members and the relay
+		s.Member.Heartbeat = s.Member.ElectionTimeout / minHeartbeats
+	}
 
 	// The demo goes the same way at any hour.
 	s.Snapshots.At = []string{}

@@ -89,8 +89,9 @@ func (s *story) create(ctx context.Context, h Host) error {
 // launch starts `suffrage verb` on a host, behind SlowExec where its disk is to be slow.
 func (s *story) launch(ctx context.Context, h Host, verb string) (*Child, error) {
 	// A dozen processes that each spread over every core of this machine spend a quarter
-	// of their time on waking one another.
-	p := Process{Name: h.Name + " " + verb, Log: h.Path(verb + ".log"), Env: []string{"GOMAXPROCS=1", disk.AllowMemoryVariable + "=1"}}
+	// of their time on waking one another. Their heaps are small, so they can collect garbage less often.
+	p := Process{Name: h.Name + " " + verb, Log: h.Path(verb + ".log")}
+	p.Env = []string{"GOMAXPROCS=1", "GOGC=300", disk.AllowMemoryVariable + "=1"}
 	p.Args = []string{s.o.Program, verb, "--config", h.Path(ConfigFile)}
 	if _, slow := s.o.SlowDisk[h.Name]; !slow || verb == "controller" {
 		return s.supervisor.Start(ctx, p)

@@ -13,7 +13,7 @@ import (
 
 const (
 	// writePause lies between two writes of the demo's client.
-	writePause = 50 * time.Millisecond
+	writePause = 100 * time.Millisecond
 	// writeTry is how long one try may take; writePatience is when a write that
 	// no try carried out counts as failed. A put that was forwarded to a leader
 	// that is gone is lost and waits for nothing, so it is tried again.
