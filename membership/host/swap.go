@@ -114,6 +114,9 @@ func (s *Server) FinishSwap(ctx context.Context) (retired bool, err error) {
 		return false, err
 	}
 	if isListed || !isSame {
+		if !isStored { // a restore can reuse the ID of a removed member, whose next swap may be stored now
+			return false, nil
+		}
 		return false, s.files.Remove(swapFile)
 	}
 	err = s.retireUnordered(ctx, *swap, members)

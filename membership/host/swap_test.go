@@ -131,6 +131,17 @@ func TestRemovedServerRetiresItself(t *testing.T) {
 	}
 }
 
+func TestOldRemovalLeavesAStoredSwap(t *testing.T) {
+	m, s, _ := withStoredSwap(t)
+	s.options.K3s.FindRemoval = func(context.Context) (*membership.Operation, error) {
+		return &membership.Operation{ID: "before the restore", OutMember: "aa", Outcome: membership.Completed}, nil
+	}
+	m.leaveTombstone()
+	if retired, err := s.FinishSwap(t.Context()); retired || err != nil || CheckStoredSwap(m.data) == nil {
+		t.Errorf("retired %t (%v): %+v", retired, err, factsOf(t, s))
+	}
+}
+
 func TestHostOutOfTheFleetFinishesNoSwap(t *testing.T) {
 	m, s, f := withStoredSwap(t)
 	f.record.Journal, f.removed = nil, true
