@@ -37,7 +37,8 @@ func CheckMayJoin(ctx context.Context, s settings.Settings) error {
 	if !datafence.HasTombstone(s.Member.DataDir) {
 		if listed.isUnknown() { // without a datastore there is no member about which etcd could be asked
 			return refuse("it has no datastore, and no other host confirms that it is still in the fleet",
-				advice.Textf("K3s keeps asking. Start Suffrage's agent: %s\n  → If that fleet is gone, run: %s",
+				advice.Textf("K3s keeps asking. Mount K3s's disk if it is missing, or start Suffrage's agent: %s\n"+
+					"  → If that runs, repair the network. With vpn-auth, bring the VPN up yourself\n  → If that fleet is gone, run: %s",
 					advice.Sudo("systemctl start suffrage-agent").On("a voter"), advice.Sudo("suffrage leave")))
 		}
 		return nil
@@ -130,12 +131,12 @@ type listing struct {
 	// accepts and refusals count the agents that know this host's key as a listed one, and as a removed one.
 	accepts, refusals  int
 	isAcceptedByServer bool
-	// others is the number of the other hosts on the list. silent counts those at whose address no agent answers.
+	// others is the number of the other hosts on the list. silent counts those that say nothing about this host.
 	others, silent int
 }
 
-// isUnknown reports whether there are hosts to ask, and none answers. An agent of another fleet is an answer: after a restore,
-// the owner may let an old server join by K3s's own steps.
+// isUnknown reports whether there are hosts to ask, and none answers. The notice of a restore is an answer, because the
+// owner may then let an old server join by K3s's own steps.
 func (l listing) isUnknown() bool { return l.others > 0 && l.silent == l.others }
 
 // isOut needs no majority of all hosts, because most may be off. One agent's word does not count against that of another.
@@ -166,6 +167,7 @@ func askListing(ctx context.Context, s settings.Settings) (l listing) {
 		asked.Go(func() {
 			there, err := agents.Standing(ctx, h.Name)
 			refuses := err != nil && agents.HasRemoved(ctx, h.Name)
+			tellsOfRestore := errors.As(err, new(*identity.WrongKeyError)) && agent.FetchReplacement(ctx, key, roster, h) != nil
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
@@ -174,7 +176,7 @@ func askListing(ctx context.Context, s settings.Settings) (l listing) {
 			case err == nil:
 				l.accepts++
 				l.isAcceptedByServer = l.isAcceptedByServer || there.Datastore && there.Fence == ""
-			case !errors.As(err, new(*identity.WrongKeyError)):
+			case !tellsOfRestore:
 				l.silent++
 			}
 		})

@@ -30,10 +30,10 @@ func TestListingIsUnknown(t *testing.T) {
 		listing listing
 		want    bool
 	}{
-		"there is nobody to ask":            {listing{}, false},
-		"nobody answers":                    {listing{others: 3, silent: 3}, true},
-		"one agent accepts it":              {listing{others: 3, silent: 2, accepts: 1}, false},
-		"an agent of another fleet answers": {listing{others: 3, silent: 2}, false},
+		"there is nobody to ask":      {listing{}, false},
+		"nobody answers":              {listing{others: 3, silent: 3}, true},
+		"one agent accepts it":        {listing{others: 3, silent: 2, accepts: 1}, false},
+		"an agent tells of a restore": {listing{others: 3, silent: 2}, false},
 	} {
 		if got := c.listing.isUnknown(); got != c.want {
 			t.Errorf("%s: it is unknown: %t", name, got)
