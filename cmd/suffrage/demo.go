@@ -33,7 +33,7 @@ func newDemoCmd() *cobra.Command {
 It needs no root and no installation. When all hosts are fit, the demo slows h3
 down by 150 ms, and Suffrage moves its vote to another host. Ctrl-C stops
 everything. The limits for disks and memory are wider than usual, because all
-hosts share those of this machine. The demo takes up to half a core. On a busy
+hosts share those of this machine. The demo takes about half a core. On a busy
 machine it runs more slowly and triples its limits and that delay, unless you
 give --period, --for, --slow or --slow-disk.
 

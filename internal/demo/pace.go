@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// DefaultPeriod lets the demo end within 90 seconds, and take less than half a core.
+// DefaultPeriod lets the demo end within 90 seconds, and take about half a core.
 const DefaultPeriod = 150 * time.Millisecond
 
 const (
