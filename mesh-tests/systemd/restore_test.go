@@ -158,6 +158,10 @@ func (m *machine) waitHealthy(voters int) (status string) {
 // saveBundle follows the hints from status to a decrypted bundle, and brings it and its key to another host.
 func (m *machine) saveBundle(to *machine) {
 	m.t.Helper()
+	// These hosts are guests. While status asks about their machines, it has no room for its hints.
+	m.enter("sudo suffrage config set controller.separate_machines true")
+	m.awaitCommand("! suffrage status | grep 'keep the votes apart'")
+
 	reminder := func(pattern string) string {
 		return strings.Replace(hint(m.t, m.run("suffrage", "status"), pattern), "FILE", "/root/fleet.age", 1)
 	}
