@@ -26,7 +26,7 @@ lint: lint-new ## check the source and the docs
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not formatted: $$out"; exit 1; }
 	go vet ./...
 	go tool staticcheck ./...
-	@go test -count=1 -run $(LINTED) ./cmd/suffrage ./membership ./mesh-tests/scripted
+	@go test -count=1 -run $(LINTED) ./cmd/suffrage ./internal/codetest ./membership ./mesh-tests/scripted
 
 help: ## list the targets
 	@awk -F ':.*## ' 'FNR == 1 && NR > 1 { print "\nThe labs (mesh-tests/README.md). Most need root." } \

@@ -1,4 +1,4 @@
-package main
+package codetest
 
 import (
 	"go/ast"

@@ -1,4 +1,4 @@
-package main
+package codetest
 
 import (
 	"os/exec"
@@ -35,7 +35,7 @@ func isPure(pkg string) bool {
 }
 
 func TestImportsPointDown(t *testing.T) {
-	out, err := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, ".").Output()
+	out, err := exec.Command("go", "list", "-deps", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "suffrage/cmd/suffrage").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
