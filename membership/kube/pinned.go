@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	core "k8s.io/api/core/v1"
-	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/selection"
+	scheduling "k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/klog/v2"
 
 	"suffrage/internal/base/rtt"
 )
@@ -64,62 +64,30 @@ func (w statusNode) takesPods() bool {
 	return !w.Spec.Unschedulable && (ready == nil || ready.Is())
 }
 
-// isSelectedBy reports whether the Node matches a pod's node selector and required node affinity.
+// isSelectedBy reports whether the Node matches a pod's node selector and required node affinity. A term that cannot be
+// parsed matches no Node, as in the scheduler.
 func (w statusNode) isSelectedBy(p core.Pod) bool {
-	return labels.SelectorFromValidatedSet(p.Spec.NodeSelector).Matches(labels.Set(w.Labels)) && w.matchesSelector(requiredNodes(p.Spec))
+	matches, _ := nodeaffinity.GetRequiredNodeAffinity(&p).Match(&core.Node{ObjectMeta: w.ObjectMeta})
+	return matches
 }
 
-// repels reports whether the Node has a taint that keeps a pod away.
+// canReach reports whether the Node matches a volume's node affinity.
+func (w statusNode) canReach(volume core.PersistentVolumeSpec) bool {
+	if volume.NodeAffinity == nil || volume.NodeAffinity.Required == nil {
+		return true
+	}
+	matches, _ := scheduling.MatchNodeSelectorTerms(&core.Node{ObjectMeta: w.ObjectMeta}, volume.NodeAffinity.Required)
+	return matches
+}
+
+// repels reports whether the Node has a taint that keeps a pod away. The taint not-ready does not count: it only follows
+// the condition Ready, which takesPods reads.
 func (w statusNode) repels(p core.Pod) bool {
-	return slices.ContainsFunc(w.Spec.Taints, func(t core.Taint) bool { return repelsPod(t, p.Spec.Tolerations) })
-}
-
-// requiredNodes returns the required node affinity of a pod, or nil.
-func requiredNodes(spec core.PodSpec) *core.NodeSelector {
-	if spec.Affinity == nil || spec.Affinity.NodeAffinity == nil {
-		return nil
+	counts := func(t *core.Taint) bool {
+		return t.Effect != core.TaintEffectPreferNoSchedule && t.Key != core.TaintNodeNotReady
 	}
-	return spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
-}
-
-// matchesSelector reports whether the Node meets any term of a selector. A nil selector matches all Nodes.
-func (w statusNode) matchesSelector(s *core.NodeSelector) bool {
-	return s == nil || slices.ContainsFunc(s.NodeSelectorTerms, func(t core.NodeSelectorTerm) bool {
-		return len(t.MatchExpressions)+len(t.MatchFields) > 0 &&
-			meetsAll(w.Labels, t.MatchExpressions) &&
-			meetsAll(labels.Set{meta.ObjectNameField: w.Name}, t.MatchFields)
-	})
-}
-
-var selectorOperators = map[core.NodeSelectorOperator]selection.Operator{
-	core.NodeSelectorOpIn:           selection.In,
-	core.NodeSelectorOpNotIn:        selection.NotIn,
-	core.NodeSelectorOpExists:       selection.Exists,
-	core.NodeSelectorOpDoesNotExist: selection.DoesNotExist,
-	core.NodeSelectorOpGt:           selection.GreaterThan,
-	core.NodeSelectorOpLt:           selection.LessThan,
-}
-
-// meetsAll reports whether the values meet all requirements. A requirement that cannot be parsed is not
-// met, so the pod stays.
-func meetsAll(values labels.Set, requirements []core.NodeSelectorRequirement) bool {
-	for _, r := range requirements {
-		parsed, err := labels.NewRequirement(r.Key, selectorOperators[r.Operator], r.Values)
-		if err != nil || !parsed.Matches(values) {
-			return false
-		}
-	}
-	return true
-}
-
-// repelsPod reports whether a taint keeps a pod with these tolerations away. The taint not-ready does
-// not count: it only follows the condition Ready, which takesPods reads.
-func repelsPod(taint core.Taint, tolerations []core.Toleration) bool {
-	if taint.Effect == core.TaintEffectPreferNoSchedule || taint.Key == core.TaintNodeNotReady {
-		return false
-	}
-	return !slices.ContainsFunc(tolerations, func(t core.Toleration) bool {
-		anyValue := t.Operator == core.TolerationOpExists
-		return (t.Effect == "" || t.Effect == taint.Effect) && (t.Key == "" || t.Key == taint.Key) && (anyValue || t.Value == taint.Value)
-	})
+	// The API server accepts the operators Gt and Lt only if their feature gate is on.
+	const comparesNumbers = true
+	_, isRepelled := scheduling.FindMatchingUntoleratedTaint(klog.Logger{}, w.Spec.Taints, p.Spec.Tolerations, counts, comparesNumbers)
+	return isRepelled
 }

@@ -98,8 +98,10 @@ func TestDrainLeavesPinnedPods(t *testing.T) {
 		return `"affinity":{"nodeAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":` + selector + `}}`
 	}
 	localPath := `,"nodeAffinity":{"required":` + onlyOn("h3") + `}`
+	const invalid = `{"matchExpressions":[{"key":"cores","operator":"Gt","values":["many"]}]}`
+	tolerates := func(fields string) string { return `"tolerations":[{` + fields + `}]` }
 	tainted := func(key, effect string) string {
-		return nodeH4(`,"spec":{"taints":[{"key":"` + key + `","value":"ci","effect":"` + effect + `"}]}`)
+		return nodeH4(`,"spec":{"taints":[{"key":"` + key + `","value":"5","effect":"` + effect + `"}]}`)
 	}
 	for _, tt := range []struct {
 		why, spec, nodes, volumes string
@@ -108,6 +110,9 @@ func TestDrainLeavesPinnedPods(t *testing.T) {
 		{why: "it can run anywhere"},
 		{why: "a local-path volume", spec: mountsClaim, volumes: volumeWith("Bound", localPath), stays: true},
 		{why: "a volume on the network", spec: mountsClaim, volumes: volumeWith("Bound", "")},
+		{why: "a volume that requires no host", spec: mountsClaim, volumes: volumeWith("Bound", `,"nodeAffinity":{}`)},
+		{why: "a volume that the other host reaches", spec: mountsClaim,
+			volumes: volumeWith("Bound", `,"nodeAffinity":{"required":`+onlyOn("h4")+`}`)},
 		{why: "a released volume had the same claim", spec: mountsClaim, stays: true,
 			volumes: volumeWith("Bound", localPath) + "," + volumeWith("Released", "")},
 		{why: "older permissions, and a volume", spec: mountsClaim, volumes: "forbidden", stays: true},
@@ -121,10 +126,23 @@ func TestDrainLeavesPinnedPods(t *testing.T) {
 			spec: requires(`{"nodeSelectorTerms":[{"matchFields":[{"key":"metadata.name","operator":"In","values":["h3"]}]}]}`)},
 		{why: "the second term matches",
 			spec: requires(`{"nodeSelectorTerms":[{},{"matchExpressions":[{"key":"cores","operator":"Gt","values":["2"]}]}]}`)},
+		{why: "an empty term", spec: requires(`{"nodeSelectorTerms":[{}]}`), stays: true},
+		{why: "an invalid term", spec: requires(`{"nodeSelectorTerms":[` + invalid + `]}`), stays: true},
+		{why: "a term beside an invalid one matches",
+			spec: requires(`{"nodeSelectorTerms":[` + invalid + `,{"matchExpressions":[{"key":"cores","operator":"Exists"}]}]}`)},
 		{why: "the other host is cordoned", nodes: nodeH4(`,"spec":{"unschedulable":true}`), stays: true},
 		{why: "the other host sleeps", nodes: nodeH4(`,"status":{"conditions":[{"type":"Ready","status":"Unknown"}]}`), stays: true},
 		{why: "the other host has a taint", nodes: tainted("only", "NoSchedule"), stays: true},
-		{why: "the pod tolerates it", nodes: tainted("only", "NoSchedule"), spec: `"tolerations":[{"key":"only","value":"ci"}]`},
+		{why: "the pod tolerates it", nodes: tainted("only", "NoSchedule"), spec: tolerates(`"key":"only","value":"5"`)},
+		{why: "it tolerates all", nodes: tainted("only", "NoExecute"), spec: tolerates(`"operator":"Exists"`)},
+		{why: "it tolerates another effect", nodes: tainted("only", "NoExecute"), stays: true,
+			spec: tolerates(`"operator":"Exists","effect":"NoSchedule"`)},
+		{why: "it tolerates more than 4", nodes: tainted("only", "NoSchedule"), spec: tolerates(`"key":"only","operator":"Gt","value":"4"`)},
+		{why: "it tolerates more than 5", nodes: tainted("only", "NoSchedule"), stays: true,
+			spec: tolerates(`"key":"only","operator":"Gt","value":"5"`)},
+		{why: "it compares with a word", nodes: tainted("only", "NoSchedule"), stays: true,
+			spec: tolerates(`"key":"only","operator":"Lt","value":"many"`)},
+		{why: "the taint not-ready lags behind", nodes: tainted("node.kubernetes.io/not-ready", "NoSchedule")},
 		{why: "the taint is a preference", nodes: tainted("only", "PreferNoSchedule")},
 	} {
 		t.Run(tt.why, func(t *testing.T) {

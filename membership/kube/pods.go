@@ -48,7 +48,10 @@ func selectsControlPlane(spec core.PodSpec) bool {
 			return true
 		}
 	}
-	required := requiredNodes(spec)
+	if spec.Affinity == nil || spec.Affinity.NodeAffinity == nil {
+		return false
+	}
+	required := spec.Affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 	if required == nil {
 		return false
 	}

@@ -3,10 +3,10 @@ package kube
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	core "k8s.io/api/core/v1"
+	"k8s.io/component-helpers/resource"
 
 	"suffrage/internal/base/rtt"
 )
@@ -95,39 +95,15 @@ type amounts map[core.ResourceName]int64
 
 func toAmounts(list core.ResourceList) amounts {
 	a := amounts{}
-	a.add(list)
+	for name, quantity := range list {
+		a[name] = quantity.MilliValue()
+	}
 	return a
 }
 
-func (a amounts) add(list core.ResourceList) {
-	for name, quantity := range list {
-		a[name] += quantity.MilliValue()
-	}
-}
-
-// requestsOf returns what the scheduler reserves for a pod: the most that its containers request at one time, or what
-// the pod requests as a whole.
+// requestsOf returns what the scheduler reserves for a pod.
 func requestsOf(p core.Pod) amounts {
-	running, peak := amounts{}, amounts{}
-	for _, c := range p.Spec.InitContainers {
-		for name, amount := range toAmounts(c.Resources.Requests) {
-			peak[name] = max(peak[name], running[name]+amount)
-		}
-		if isSidecar(c) {
-			running.add(c.Resources.Requests)
-		}
-	}
-	for _, c := range p.Spec.Containers {
-		running.add(c.Resources.Requests)
-	}
-	for name, amount := range running {
-		peak[name] = max(peak[name], amount)
-	}
-	if whole := p.Spec.Resources; whole != nil {
-		maps.Copy(peak, toAmounts(whole.Requests))
-	}
-	peak.add(p.Spec.Overhead)
-	return peak
+	return toAmounts(resource.PodRequests(&p, resource.PodResourcesOptions{}))
 }
 
 // isSidecar reports whether an init container keeps running beside the others.

@@ -46,7 +46,7 @@ func (all claimedVolumes) allowNode(p core.Pod, node statusNode) bool {
 	return !slices.ContainsFunc(p.Spec.Volumes, func(v core.Volume) bool {
 		claim := claimOf(p, v)
 		volume, known := all[claim]
-		return claim != "" && (!known || volume.NodeAffinity != nil && !node.matchesSelector(volume.NodeAffinity.Required))
+		return claim != "" && (!known || !node.canReach(volume))
 	})
 }
 
