@@ -1,12 +1,15 @@
 package membership
 
 import (
+	"bytes"
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/strict"
 )
 
 // Decide says what should be done. The same inputs give the same decision, in whatever order
@@ -161,15 +164,6 @@ func (a *assessment) completeDecision(d *Decision, refusals []Refusal) {
 	d.SetCautions(d.Cautions)
 }
 
-// wantedChange is a change that the owner or the readings call for, with its own refusals. The guards add
-// theirs later.
-type wantedChange struct {
-	// kind is set without a plan too: the owner may ask for something impossible.
-	kind     ChangeKind
-	plan     *Plan
-	refusals []Refusal
-}
-
 // findWantedChange returns the change that the owner requests, or else the one that the readings call for.
 func (a *assessment) findWantedChange() wantedChange {
 	q := a.in.Request
@@ -249,4 +243,37 @@ func (a *assessment) countFitVoters(verdicts []fitness.Verdict) int {
 	return count(verdicts, func(v fitness.Verdict) bool {
 		return a.isVoter(v.Host) && a.in.View.voterAnswers(v.Host) && (v.Status == fitness.Fit || v.Status == fitness.Marginal)
 	})
+}
+
+// Limits for the contents of inputs. With them, reading a file takes a small multiple of its
+// size in memory. A file that Suffrage wrote has at least 106 bytes for each object, without
+// white space, and at most 200 ended operations.
+const (
+	minBytesPerObject = 24
+	maxOperations     = 2000
+	maxHosts          = 2000 // twice what a host list may have
+	maxMembers        = 100_000
+	maxReadings       = 300_000
+	maxTexts          = 5_000_000
+)
+
+// ReadInputs reads the JSON form strictly. It refuses an unknown key, a key that stands twice,
+// an impossible value, another version, and anything after the value. The error names the line
+// and the key.
+func ReadInputs(data []byte) (Inputs, error) {
+	var in Inputs
+	if n := bytes.Count(data, []byte("{")); n > (64<<10+len(data))/minBytesPerObject {
+		return in, fmt.Errorf("membership: inputs: found %d objects {...} in %d bytes; allowed: one for each %d bytes",
+			n, len(data), minBytesPerObject)
+	}
+	err := strict.JSON(data, MaxInputs, &in, strict.AtMost[Operation](maxOperations), strict.AtMost[Host](maxHosts),
+		strict.AtMost[Member](maxMembers), strict.AtMost[fitness.Reading](maxReadings), strict.AtMost[string](maxTexts))
+	if err != nil || in.Version != InputsVersion {
+		return Inputs{}, fmt.Errorf("membership: inputs: %w", strict.ExplainVersion(data, InputsVersion, err))
+	}
+	if err := in.validate(data); err != nil {
+		return Inputs{}, fmt.Errorf("membership: inputs: %w", err)
+	}
+	in.View.MergeZones()
+	return in, nil
 }

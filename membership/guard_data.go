@@ -66,12 +66,6 @@ func guardCompared(in Inputs) []Refusal {
 	return refusals
 }
 
-// hasDifferingHashes reports whether two members have different data.
-func (v View) hasDifferingHashes() bool {
-	hashes := only(slices.Clone(v.Data.Hashes), func(h MemberHash) bool { return v.member(h.Member) != nil })
-	return slices.ContainsFunc(hashes, func(h MemberHash) bool { return h.Hash != hashes[0].Hash })
-}
-
 // describeHashes lists the hash of each member's data: "h1 a1b2c3d4, h2 a1b2c3d4, h3 00c0ffee".
 func (v View) describeHashes() string {
 	out := each(v.Data.Hashes, func(h MemberHash) string {
@@ -100,19 +94,4 @@ func (in Inputs) replaceDamagedAdvice(m Member) advice.Text {
 	}
 	return advice.LosesHost.Stepf("%sstop %s's etcd, then: %s%s", in.Open.stopFirstAdvice(), m.Label(),
 		advice.Run("suffrage remove-dead %s", m.Label()), page)
-}
-
-// maxUncomparedTime is how long the voters' data may go without a comparison before the owner gets a
-// warning. Kubernetes compacts every 5 minutes, Suffrage's own members every hour.
-const maxUncomparedTime = 24 * time.Hour
-
-// warnUncompared warns if the voters' data have not been compared for a day, because damage would go unnoticed.
-func warnUncompared(in Inputs) []Caution {
-	d := in.View.Data
-	if d == nil || in.Now.Sub(d.At) < maxUncomparedTime {
-		return nil
-	}
-	return []Caution{wholeCaution("", fmt.Sprintf(
-		"the voters' data have not been compared since %s, so damage would go unnoticed (docs/7-background/swap.md#damaged-data)",
-		text.ShortUTC(d.At)))}
 }

@@ -183,18 +183,19 @@ func defragOfAllVoters(v View) Defrag {
 	return d
 }
 
-// warnDefrag says that mode active would defragment, or what the owner must do before it can.
-func warnDefrag(in Inputs) []Caution {
-	why := Fragmentation(in.View)
-	if !in.Policy.Defrag || why == "" || in.View.WhyUnusable() != "" {
-		return nil
+// OnlyByHand says why no host may reboot automatically now, or returns "". The same reasons stop automatic
+// defragmentation.
+func OnlyByHand(in Inputs) string {
+	switch p := in.Policy; {
+	case in.View.IsClusterReplaced():
+		return "no host reboots by itself after a restore"
+	case in.knownMode() == UnknownMode:
+		return "no host reboots by itself while etcd cannot be read"
+	case p.Mode == DryRun:
+		return "no host reboots by itself in dry-run"
+	case p.IsPaused():
+		return advice.Textf("no host reboots by itself while Suffrage is paused by %s: %s",
+			p.Paused.By, advice.Run("suffrage resume")).Plain()
 	}
-	if f := lists.Find(defragOfAllVoters(in.View).Refusals(in), BlocksDefrag); f != nil {
-		return []Caution{wholeCaution("", advice.Textf("%s, but Suffrage cannot defragment it: %s; %s", why, f.Summary, f.NextStep()))}
-	}
-	if in.Policy.Mode != Active {
-		return []Caution{wholeCaution("", advice.Textf("%s, so mode active would defragment etcd; to do it now: %s",
-			why, advice.Run("suffrage db defrag")))}
-	}
-	return nil
+	return ""
 }

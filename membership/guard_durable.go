@@ -50,9 +50,6 @@ func (a *assessment) risksWrites(host string) bool {
 	return a.hasFsyncBelow(host, shortestRealFsync) && count(a.voters, isAsFast) < Quorum(len(a.voters))
 }
 
-// fastestCreditedFsync is in seconds. No timing proves that an fsync is honest, so all faster ones count as equal.
-const fastestCreditedFsync = 0.001
-
 func (a *assessment) creditedFsync(host string) fitness.Figure {
 	return max(a.expectedFsync(host), fastestCreditedFsync)
 }

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -89,20 +88,6 @@ func (a *assessment) checkSetbacks(out string, standbys []string, ready []standi
 		a.describeVoterRepair(out), advice.Sudo("suffrage host invite"), a.in.swapClause("; to swap anyway", out, in)))
 	r.Figures = figuresOf(a.violations(out))
 	return &r
-}
-
-// checkGainsDespiteSetbacks refuses a swap that ends no trouble, if only the candidate's idle disk or memory speaks for it.
-func (s *search) checkGainsDespiteSetbacks(m routeSwap) *Refusal {
-	if m.cured != nil || len(s.setbacks) == 0 {
-		return nil
-	}
-	b := cmp.Or(s.findFutileRepair(m.Exchange), s.findRepeatedSetback(m.Exchange, fitness.WALFsync))
-	isNearer := func(v string) bool { return v != m.Out && isSlower(s.expectedTrip(m.Out, v), s.expectedTrip(m.In, v)) }
-	if b == nil || slices.ContainsFunc(m.place.staying, isNearer) {
-		return nil
-	}
-	return new(hold(NoCandidate, m.In, fmt.Sprintf("it looks no better than %s did, and %s", b.op.In, b),
-		advice.Textf("add a better host%s", s.in.swapClause("; to swap anyway", m.Out, m.In))))
 }
 
 // String says what happened to the new voter.

@@ -3,6 +3,7 @@ package membership
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
@@ -182,4 +183,69 @@ func (a *assessment) orSwapAdvice(host string) advice.Text {
 		return nil
 	}
 	return a.in.offerSwap(host, "IN")
+}
+
+// minEtcdOnlyTime is how long a server stays stepped down. Each step restarts a voter, and this limits
+// it to four steps down and four up a day. Exception: see delayedRepair.
+const minEtcdOnlyTime = 6 * time.Hour
+
+// memoryForStepUp returns the available memory that a host needs before its server steps up. As a full server
+// it must not be under pressure again.
+func (a *assessment) memoryForStepUp(host string) fitness.Figure {
+	return a.leastMemory(host) + fitness.Figure(a.in.Policy.RegradeHeadroom)
+}
+
+// delayedRepair describes the swap of an unfit voter that waits until a host is a full server again, or returns "".
+// Such a host steps up as soon as it has the memory.
+func (a *assessment) delayedRepair(host string) string {
+	if a.route == nil || a.in.Request != nil {
+		return ""
+	}
+	m := a.route.swaps[0]
+	if !a.replacesUnfitVoter(m) || m.Out == host && a.checkTwoFullServers(change{kind: Swap, leaves: a.in.View.VoterOn(host)}) == nil {
+		return ""
+	}
+	return fmt.Sprintf("the swap %s waits until %s is full, and %s is unfit: %s",
+		m.Exchange, host, m.Out, describeReadings(a.violations(m.Out), 3))
+}
+
+// lastRegrade returns the operation that gave a host its grade, or nil if none is known or somebody
+// did it by hand.
+func (a *assessment) lastRegrade(host string) *Operation {
+	ops := only(slices.Clone(a.history), func(op Operation) bool {
+		return (op.Regrade == host || op.Out == host && op.wasStepDownOrdered()) && op.Outcome != Undone
+	})
+	if n := len(ops); n > 0 && ops[n-1].Outcome != Stopped && ops[n-1].Regrade == host {
+		return &ops[n-1]
+	}
+	return nil
+}
+
+// isExemptFromRegrade reports whether automatic regrades leave the host alone: it has no mark, the only
+// controller runs on it, or its last regrade failed recently. Then a swap is planned instead.
+func (a *assessment) isExemptFromRegrade(host string) bool {
+	onlyController := slices.Equal(a.in.Controllers, []string{host})
+	return !a.hosts[host].Mark.IsManaged() || onlyController || a.in.Now.Before(a.regradeRetryTime(host))
+}
+
+// wasNewcomerSteppedDown reports whether an undo has ordered the new server to step down.
+func (o Operation) wasNewcomerSteppedDown() bool {
+	return o.findUndoStage(string(Regrade), o.In) != nil
+}
+
+// regradeRetryTime returns until when a host is left alone after a failed regrade. The time is that of a
+// candidate's quarantine.
+func (a *assessment) regradeRetryTime(host string) (until time.Time) {
+	failures := 0
+	for _, op := range a.historySinceCleared(host) {
+		switch {
+		case op.Regrade != host:
+		case op.Failed() && op.Called.IsZero(): // the host got no order
+		case op.Failed():
+			until, failures = op.Ended.Add(quarantineTime(failures)), failures+1
+		default:
+			failures = 0
+		}
+	}
+	return until
 }

@@ -25,14 +25,6 @@ func (a *assessment) historySinceCleared(host string) []Operation {
 	return only(slices.Clone(a.history), func(op Operation) bool { return op.Ended.After(cleared) })
 }
 
-// clearedAt returns when the owner last cleared a host, or the zero time.
-func (a *assessment) clearedAt(host string) time.Time {
-	if c := a.hosts[host].Mark.Cleared; c != nil {
-		return c.At
-	}
-	return time.Time{}
-}
-
 // quarantineEnd returns until when a host gets no vote, and why: its last swaps failed, or it
 // lost its vote within the hour. Operations before the owner cleared the quarantine do not count.
 func (a *assessment) quarantineEnd(host string) (until time.Time, why string) {

@@ -8,7 +8,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
-	"suffrage/internal/base/lists"
 )
 
 // AnyValue marks a setting in fitness.Facts.K3sSettings whose value is not compared.
@@ -74,30 +73,6 @@ func needSettings(a *assessment, h *Host, place vacancy) *Refusal {
 	return new(owner(NotQualified, "", "its K3s settings differ from the servers' in: "+strings.Join(keys, ", "),
 		advice.Textf("set these keys in K3s's config.yaml on %s as on the servers (docs/7-background/k3s.md#cluster-wide-settings)%s",
 			h.Name, thenCheckAdvice(h.Name))))
-}
-
-// unknownFlagsClause continues a plan's reason with the flags of the servers that Suffrage does not know, and that the new
-// server lacks. All servers may need such a flag. The reason also reaches the log, the history and the notification, and so
-// an owner who reads no preview.
-func (a *assessment) unknownFlagsClause(p *Plan) string {
-	incoming := a.in.View.host(p.In)
-	if incoming == nil || incoming.Facts.K3sCarry == nil {
-		return ""
-	}
-
-	var flags []string
-	for _, voter := range a.voters {
-		if carry := a.hosts[voter].Facts.K3sCarry; carry != nil {
-			flags = append(flags, lists.Without(carry.Unknown, incoming.Facts.K3sCarry.Unknown)...)
-		}
-	}
-	if len(flags) == 0 {
-		return ""
-	}
-
-	slices.Sort(flags)
-	return "; " + p.In + " will not get K3s settings that Suffrage does not know, so set them there if it needs them: " +
-		joinAtMost(slices.Compact(flags), 10)
 }
 
 // Keys and digests of fitness.K3sCarry that have rules of their own.

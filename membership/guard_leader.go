@@ -101,3 +101,20 @@ func guardLeaderMoves(a *assessment, c change) []Refusal {
 	}
 	return []Refusal{r}
 }
+
+// guardTrips waits until etcd's own round trips have been watched for a whole window.
+func guardTrips(a *assessment, _ change) []Refusal {
+	t := a.in.View.Trips
+	if t == nil || t.Watched.Std() >= a.in.Policy.Window() {
+		return nil
+	}
+	return []Refusal{hold(SamplesMissing, a.leader,
+		fmt.Sprintf("%s stays the leader, because etcd's own round trips have been watched for only %s of %s",
+			a.leader, t.Watched.Std().Round(time.Second), a.in.Policy.Window()),
+		"wait until then; the controller moves the leader")}
+}
+
+// maxLagVoting is how many entries a new voter may be behind the leader before the old one may
+// go. etcd itself promotes a learner that lacks up to a million entries
+// (internal/notes/etcd.md#learner-readiness).
+const maxLagVoting = 1000

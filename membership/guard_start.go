@@ -114,25 +114,17 @@ func needWorkingK3s(_ *assessment, h *Host, _ vacancy) *Refusal {
 	return new(owner(NotQualified, "", p.Text, repairK3sAdvice(p)))
 }
 
-// failedStartClause continues the reason of a plan whose outgoing server would not start again. Otherwise it returns "".
-func (in Inputs) failedStartClause(p *Plan) string {
-	problem := in.View.restartProblem(p.Out)
-	if problem == nil || p.Dead {
-		return ""
+// unitCondition returns the first condition of the owner's that may keep a host's K3s from changing its role, or nil.
+func (h *Host) unitCondition() *fitness.K3sProblem {
+	if h == nil {
+		return nil
 	}
-	if asAgent := in.View.agentProblem(p.Out); asAgent != nil {
-		return "; " + p.Out + " does not step down first, and runs no K3s afterwards until you repair this: " + asAgent.Text
-	}
-	return "; " + p.Out + " does not step down first, so requests to its API server may hang until it stops: " + problem.Text
+	return lists.Find(h.Facts.K3sProblems, func(p fitness.K3sProblem) bool { return p.Code == unitConditionCode })
 }
 
-// keptGradeClause continues the result of an undo that could not restart a server with its former grade. Otherwise it
-// returns "".
-func (m *stateMachine) keptGradeClause(host string, former fitness.Grade) string {
-	p := m.inputs.View.restartProblem(host)
-	if p == nil || m.inputs.View.host(host).Grade() == former {
-		return ""
-	}
-	return advice.Textf("; %s was not made %s again, because its next start would fail: %s; %s; then: %s",
-		host, former, p.Text, p.Next, advice.Run("suffrage regrade %s %s", host, former)).Plain()
-}
+// These are distro.UnitCondition, distro.K3sMissing and distro.RestartPending. That package imports this one.
+const (
+	unitConditionCode  = "unit-condition"
+	k3sMissingCode     = "k3s-missing"
+	restartPendingCode = "restart-pending"
+)

@@ -3,7 +3,6 @@ package membership
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -11,7 +10,6 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
-	"suffrage/internal/base/text"
 	"suffrage/internal/rules/k3srelease"
 )
 
@@ -107,73 +105,6 @@ const (
 	lostPromotion = "before 3.5.20 a promotion is not stored, and is lost in the upgrade to 3.6 (etcd-io/etcd#19563)"
 	corruptDefrag = "before 3.6.5 a member can corrupt its data if it defragments while it catches up (etcd-io/etcd#20271)"
 )
-
-// warnNotReadyForEtcd36 names the voters whose etcd can move votes, but must not go straight to 3.6.
-func warnNotReadyForEtcd36(in Inputs) []Caution {
-	var hosts []string
-	newest := "" // of their K3s
-	for _, m := range respondingVoters(in.View) {
-		if !isOlder(m.Version, etcdBefore36) || whyEtcdUnsafe(m.Version) != "" {
-			continue
-		}
-		hosts = append(hosts, m.Label())
-		if h, _ := in.View.HostNamed(m.Host); newest == "" || isOlder(newest, h.k3sVersion()) {
-			newest = h.k3sVersion()
-		}
-	}
-	if len(hosts) == 0 {
-		return nil
-	}
-	first, then := "etcd "+etcdBefore36, "3.6"
-	if in.Policy.Distro().Embedded {
-		first, then = "K3s "+k3sWithEtcd(newest, etcdBefore36), k3srelease.FirstWithEtcd("3.6")+" or any later one"
-	}
-	return []Caution{wholeCaution("", fmt.Sprintf(
-		"etcd on %s is older than %s: upgrade to %s before %s, or removed members can come back (etcd-io/etcd#20995)",
-		joinNames(hosts), etcdBefore36, first, then))}
-}
-
-// newestTestedK3s is the newest K3s that the labs have run. Later patch releases of it get no note.
-const newestTestedK3s = "v1.36.3"
-
-// noteUntestedK3s says once for the whole fleet that its newest K3s is of a later minor version than any that was tested.
-func noteUntestedK3s(in Inputs) []Caution {
-	newest := 0
-	for _, h := range in.View.Hosts {
-		newest = max(newest, minorOf(h.k3sVersion()))
-	}
-
-	tested := minorOf(newestTestedK3s)
-	if !in.Policy.Distro().Embedded || newest <= tested {
-		return nil
-	}
-	summary := fmt.Sprintf("K3s %s is newer than %s, the newest that Suffrage was tested with; Suffrage carries on as usual",
-		minorText(newest), minorText(tested))
-	return []Caution{newCaution(K3sUntested, "", summary, "")}
-}
-
-// noteMixedSuffrage says if the hosts that answer run different versions of Suffrage.
-func noteMixedSuffrage(in Inputs) []Caution {
-	hosts := map[string][]string{}
-	for _, h := range in.View.Hosts {
-		if h.Reachable && h.Software != "" {
-			hosts[h.Software] = append(hosts[h.Software], h.Name)
-		}
-	}
-	if len(hosts) < 2 {
-		return nil
-	}
-
-	versions := each(slices.Sorted(maps.Keys(hosts)), func(version string) string {
-		names := slices.Sorted(slices.Values(hosts[version]))
-		if len(names) > 4 {
-			names = append(names[:3], fmt.Sprintf("%d more", len(names)-3))
-		}
-		return version + " on " + text.JoinNames(names)
-	})
-	return []Caution{newCaution("versions-differ", "", "the hosts run different versions of Suffrage ("+strings.Join(versions, "; ")+")",
-		advice.Textf("finish the upgrade%s", whatRuns))}
-}
 
 func hasSafeEtcd(r k3srelease.Release) bool { return whyEtcdUnsafe(r.Etcd) == "" }
 
@@ -274,3 +205,40 @@ func minorOf(version string) int {
 
 // minorText is a minor version as people write it: 1.36.
 func minorText(minor int) string { return fmt.Sprintf("%d.%d", minor/1000, minor%1000) }
+
+// The programs of an Upgrade. K3s is the third one.
+const (
+	suffrageProgram = "suffrage"
+	etcdProgram     = "etcd"
+)
+
+// etcdBefore36 is the version of etcd that has to run before 3.6.
+const etcdBefore36 = "3.5.26"
+
+// k3sWithEtcd returns the first release of K3s, from a version on, that has this etcd or a later patch release of it. For an
+// unknown version it chooses in the last minor version that has one, because any other might be a downgrade.
+func k3sWithEtcd(from, etcd string) string {
+	fits := func(r k3srelease.Release) bool { return r.HasEtcd(etcd) && minorOf(r.Etcd) == minorOf(etcd) }
+	if tag := k3srelease.First(from, fits); tag != "" && toSemver(from) != "" {
+		return tag
+	}
+	all := only(k3srelease.All(), fits)
+	return k3srelease.First("v"+minorText(minorOf(all[len(all)-1].Tag)), fits)
+}
+
+// isK3sServer reports whether a host is a K3s server.
+func (in Inputs) isK3sServer(h Host) bool {
+	if in.Policy.Distro().Embedded {
+		return in.View.Role(h.Name) != "standby"
+	}
+	return h.Node != nil && h.Node.ControlPlane && h.k3sVersion() != ""
+}
+
+// k3sVersion returns the version of K3s on a host, or "" if nobody reports it. The host's agent knows only what
+// a start would run.
+func (h Host) k3sVersion() string {
+	if h.Node != nil && strings.Contains(h.Node.Kubelet, "+k3s") {
+		return h.Node.Kubelet
+	}
+	return h.Facts.K3s
+}

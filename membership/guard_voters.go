@@ -200,40 +200,43 @@ func opinionOf(members []Member) []string {
 	})))
 }
 
-// checkMayLoseVote returns why a voter must keep its vote, such as a pin or no way to fence it, or nil.
-func (a *assessment) checkMayLoseVote(out string) *Refusal {
-	unarmed := a.checkControlsServer(out, "it cannot be fenced")
-	switch mark := a.hosts[out].Mark; {
-	case mark.IsPinned():
-		reason := ""
-		if mark.Pinned.Reason != "" {
-			reason = " (" + mark.Pinned.Reason + ")"
-		}
-		purpose := "if its vote may go: "
-		if node := a.hosts[out].Node; node != nil && node.MarkMistake != nil { // the correction may be a pin
-			purpose = "to correct that mark: "
-		}
-		return new(hold(Pinned, out, fmt.Sprintf("%s is pinned by %s%s", out, mark.Pinned.By, reason),
-			advice.Textf("%s%s", purpose, a.hosts[out].unpinAdvice())))
-	case !mark.IsManaged():
-		return new(owner(UnmanagedVoter, out, out+" has no mark, so it could not get its vote back",
-			advice.Run("suffrage host eligible %s", out)).about("mark"))
-	case unarmed != nil:
-		return unarmed
-	case a.runsOutsideUnit(out):
-		return new(owner(NotQualified, out, out+"'s etcd runs outside the service that Suffrage controls, so it cannot be fenced",
-			advice.Textf("stop that etcd, and start the service that agent.unit names; if Suffrage should only watch it, %s",
-				advice.Sudo("suffrage config unset --local agent.unit").On(out))))
-	case slices.Equal(a.in.Controllers, []string{out}):
-		return new(owner(OnlyController, out,
-			"the only controller runs on "+out+", and a controller does not take its own host's vote", secondController))
+// fencePage says how to lift a fence by hand.
+const fencePage = "docs/7-background/swap.md#the-fence"
+
+// fencedVoterAdvice is the next step for a voter that is off behind its fence, while etcd serves.
+func (in Inputs) fencedVoterAdvice(host string) advice.Text {
+	switch {
+	case in.isLeavingBehindFence(host):
+		return advice.From("stop no other voter until Suffrage has removed " + host + "'s member, or has started it again")
+	case in.Open != nil && slices.Contains(in.Open.About(), host):
+		return advice.From("stop no other voter until the open operation has ended")
 	}
-	return cmp.Or(a.checkFailedDrains(out), a.checkAutomaticHarm(out), a.checkAutomaticSwapOut(out))
+	return advice.Textf("lift the fence on %s (%s)", host, fencePage)
 }
 
-// runsOutsideUnit reports whether the host's etcd runs outside the unit that its agent controls. A fence
-// of that unit would succeed and stop nothing.
-func (a *assessment) runsOutsideUnit(host string) bool {
-	s := a.hosts[host].server()
-	return s != nil && !s.Running && a.in.View.voterAnswers(host)
+// isStoppedByFence reports whether a voter's etcd is off behind its fence, as after a power cut at the end of a swap. Nobody
+// should wait for it, or try to start it.
+func (v View) isStoppedByFence(host string) bool {
+	s := v.host(host).server()
+	return s != nil && s.Barred() && s.Datastore && !s.Running
+}
+
+// checkVoterServes refuses a voter whose API server or kubelet does not work. After a restart of K3s
+// alone, its Node is still Ready and has the same boot ID.
+func (a *assessment) checkVoterServes(h *Host) *Refusal {
+	s := h.server()
+	if s == nil || !a.isVoter(h.Name) || whyNotServing(s) == "" {
+		return nil
+	}
+	return new(notServingRefusal(h.Name, whyNotServing(s)))
+}
+
+// notServingRefusal returns the refusal for a host whose API server or kubelet does not work yet.
+func notServingRefusal(host, why string) Refusal {
+	return hold(HostNotReady, host, host+" does not serve yet: "+why, advice.Textf("wait, or see K3s's log %s", k3sLog.On(host)))
+}
+
+// isLeavingBehindFence reports whether the open operation removes such a voter, or lifts its fence, without the owner.
+func (in Inputs) isLeavingBehindFence(host string) bool {
+	return in.View.isStoppedByFence(host) && in.Open != nil && in.Open.Out == host && in.MayAct()
 }

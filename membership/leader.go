@@ -4,90 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
 )
-
-// Leadership is what a decision says about etcd's leader. A leader move changes no votes and
-// can be undone. So the figures of the last minute are enough for it.
-type Leadership struct {
-	// Writes are how long a write takes with each voter as the leader, the fastest first.
-	Writes []WriteTime `json:"writes"`
-	// Move is the planned move.
-	Move *LeaderMove `json:"move,omitempty"`
-	// Refusals are the reasons why a faster voter does not lead.
-	Refusals []Refusal `json:"refusals,omitempty"`
-	// Source is where these times come from; absent if they are from the agents.
-	Source string `json:"source,omitempty"`
-}
-
-// String is "a write takes 8 ms with h1 as the leader, 354 ms with h3", for five voters at most.
-func (l Leadership) String() string {
-	text := "a write takes "
-	if l.Source != "" {
-		text = "by " + l.Source + ", without disks, a write takes up to "
-	}
-	for i, t := range l.Writes[:min(len(l.Writes), 5)] {
-		switch {
-		case i == 0:
-			text += t.Most.Text("s") + " with " + t.Leader + " as the leader" + t.Slowest.Suffix()
-		case t.Most < fitness.Inf:
-			text += ", " + t.Most.Text("s") + " with " + t.Leader + t.Slowest.Suffix()
-		}
-	}
-	return text
-}
-
-// WriteTime is how long a write takes with this Leader: between Least and Most, in seconds. That is the
-// median over the voters' clients.
-type WriteTime struct {
-	Leader string         `json:"leader"`
-	Least  fitness.Figure `json:"least"`
-	Most   fitness.Figure `json:"most"`
-	// Slowest is absent unless the clients of one voter wait much longer.
-	Slowest SlowServer `json:"slowest,omitzero"`
-}
-
-// LeaderMove is a move of etcd's leader from one voter to another.
-type LeaderMove struct {
-	From string `json:"from"`
-	To   string `json:"to"`
-	// Member is the ID of To's member.
-	Member string `json:"member"`
-	Why    string `json:"why"`
-	// Before is the shortest time of a write with From as the leader, After the longest with To,
-	// in seconds.
-	Before fitness.Figure `json:"before"`
-	After  fitness.Figure `json:"after"`
-	// By is "controller", or the person who asked.
-	By string    `json:"by"`
-	At time.Time `json:"at"`
-	// Error is why it failed, or that nobody knows whether it failed.
-	Error string `json:"error,omitempty"`
-}
-
-// Change is the kind of every leader move.
-func (LeaderMove) Change() ChangeKind { return Lead }
-
-// String is "move the leader h3 → h1".
-func (m LeaderMove) String() string { return fmt.Sprintf("move the leader %s → %s", m.From, m.To) }
-
-// A new leader has to make writes clearly faster: by this factor, and by this much. A move can
-// fail the writes under way, some of them after seconds, so it has to be worth that for hours.
-// With a smaller difference, voters count as equal.
-const (
-	leadFactor = 2
-	leadGain   = fitness.Figure(0.010) // seconds
-)
-
-// ClearlyFaster reports whether a leader move is worth it. now is the time of a write with the present leader,
-// and then is that with the new one.
-func ClearlyFaster(now, then fitness.Figure) bool {
-	return now >= leadFactor*then && now-then >= leadGain
-}
 
 // decideLeadership says how long writes take, and whether the leader should move. It is nil if
 // nothing is known about that.

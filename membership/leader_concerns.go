@@ -9,9 +9,6 @@ import (
 	"suffrage/internal/base/lists"
 )
 
-// leaderPauses is the code of the note about a leader whose etcd keeps standing still.
-const leaderPauses NoteCode = "leader-pauses"
-
 // pickLeader returns the best of some possible leaders. Among those that are about equally fast, one with a serious
 // concern comes last. Other concerns outweigh only noise.
 func (a *assessment) pickLeader(options []WriteTime) WriteTime {
@@ -77,22 +74,4 @@ func (a *assessment) checkKeepsRunning(voter string) *Refusal {
 	}
 	return new(hold(NoCandidate, voter, voter+" cannot lead, because "+pauses,
 		advice.Textf("find the cause: %s", advice.Run("suffrage explain %s", voter))))
-}
-
-// noteLeaderPauses tells the owner how to move a leader whose etcd keeps standing still. Suffrage does not move it by
-// itself, because the jobs that cause this may wander to the next leader.
-func (a *assessment) noteLeaderPauses(d *Decision) {
-	leader := a.hosts[a.leader]
-	movesAnyway := d.Leadership != nil && d.Leadership.Move != nil
-	if leader == nil || movesAnyway || leader.describePauses() == "" {
-		return
-	}
-
-	next := advice.Textf("no other voter can lead now, so find the cause: %s", advice.Run("suffrage explain %s", a.leader))
-	move := a.planMoveToFastest(func(v string) bool { return a.checkMayLead(v, a.mayLeadNow) == nil && a.checkKeepsRunning(v) == nil })
-	if move != nil {
-		next = advice.Textf("to move the leader: %s", advice.Run("suffrage lead %s", move.To))
-	}
-	summary := a.leader + " leads, but " + leader.describePauses() + ", and every write waits for it"
-	d.addCautions(leaderPauses, Caution{Subject: a.leader, Summary: summary, Next: next, Text: advice.Textf("%s; %s", summary, next)})
 }

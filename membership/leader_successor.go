@@ -11,31 +11,6 @@ import (
 // An operation moves etcd's leader away from a voter that leaves or restarts. On slow links each move makes
 // some writes hang for seconds. So the leader goes straight to a voter where it can stay.
 
-// moveLeaderFrom returns the act that moves leadership from a host to the best other voter. It refuses if no
-// other voter answers.
-func (m *stateMachine) moveLeaderFrom(step, from string) (*Act, []Refusal) {
-	to := m.fleet.chooseSuccessor(from, *m.op)
-	if to == "" {
-		return nil, []Refusal{hold(LeaderNotMoved, from,
-			from+" must hand over leadership, but no other voter answers", "wait until another voter answers")}
-	}
-	return m.beginAct(MoveLeader, step, to, m.inputs.View.VoterOn(to).ID, "a handover is faster than an election"), nil
-}
-
-// moveLeaderOffDamaged moves leadership away from a voter with damaged data before a new member joins,
-// because etcd's leader sends a new member its data. It returns nil if there is nothing to do.
-func (m *stateMachine) moveLeaderOffDamaged() *Act {
-	joining := m.givesVote() && (m.incoming == nil || m.incoming.Learner)
-	if !joining || !m.inputs.View.isDamaged(m.leader) {
-		return nil
-	}
-	act, _ := m.moveLeaderFrom("snapshot", m.leader) // if nobody else can lead, the guards say so
-	if act != nil {
-		act.Why = "a new member copies its data from the leader, and the data of " + m.leader + " are damaged"
-	}
-	return act
-}
-
 // chooseSuccessor returns the best voter to take over leadership from a host, or "" if none answers. If merit
 // does not decide, the fitter one wins. The new voter comes after its equals, because it is the least proven.
 func (a *assessment) chooseSuccessor(from string, op Operation) string {
@@ -112,4 +87,22 @@ func (a *assessment) handsOverFirst(op Operation) bool {
 	}
 	byMerit := a.leaderOrder(append(slices.Clone(successors), op.In), op.Out, op)
 	return byMerit(op.In, slices.MinFunc(successors, byMerit)) >= 0
+}
+
+// LeadAway is the leader move that comes before a host goes into maintenance, in every mode; nil if
+// the host does not lead. If no other voter is fit to lead, it goes to one that answers, because
+// etcd would hand over to any of them.
+func LeadAway(in Inputs, host, by string) *LeaderMove {
+	a := assess(in)
+	if in.View.WhyUnusable() != "" || a.leader != host {
+		return nil
+	}
+	m := a.planMoveToFastest(func(v string) bool { return a.checkMayLead(v, a.mayLeadNow) == nil })
+	if m == nil {
+		m = a.planMoveToFastest(in.View.voterAnswers)
+	}
+	if m != nil {
+		m.By, m.Why = by, host+" goes into maintenance; "+m.Why
+	}
+	return m
 }

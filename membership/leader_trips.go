@@ -1,31 +1,6 @@
 package membership
 
-import (
-	"fmt"
-	"time"
-
-	"suffrage/fitness"
-)
-
-// Trips are the round trips between members as etcd measures them. They are coarse and say
-// nothing of disks, so they decide only clear cases of who should lead.
-type Trips struct {
-	// Watched is for how long they have been observed.
-	Watched fitness.Duration `json:"watched"`
-	Pairs   []Trip           `json:"pairs"`
-	// Errors are why members report none.
-	Errors []string `json:"errors,omitempty"`
-}
-
-// Trip is a round trip between two members. It takes between Least and Most, the edges of a
-// bucket of etcd's histogram.
-type Trip struct {
-	// From is the ID of the member that measured it, To that of the other one.
-	From  string         `json:"from"`
-	To    string         `json:"to"`
-	Least fitness.Figure `json:"least"`
-	Most  fitness.Figure `json:"most"`
-}
+import "suffrage/fitness"
 
 // tripFactor replaces leadFactor if only etcd's own round trips are known.
 const tripFactor = 4
@@ -71,25 +46,4 @@ func (a *assessment) writeTimeByTrips(leader string) WriteTime {
 // isWorthMoving reports whether a write with another leader is worth a leader move.
 func (a *assessment) isWorthMoving(now, next WriteTime) bool {
 	return ClearlyFaster(now.Least, next.Most) && (a.in.View.HasAgents() || now.Least >= tripFactor*next.Most)
-}
-
-// guardTrips waits until etcd's own round trips have been watched for a whole window.
-func guardTrips(a *assessment, _ change) []Refusal {
-	t := a.in.View.Trips
-	if t == nil || t.Watched.Std() >= a.in.Policy.Window() {
-		return nil
-	}
-	return []Refusal{hold(SamplesMissing, a.leader,
-		fmt.Sprintf("%s stays the leader, because etcd's own round trips have been watched for only %s of %s",
-			a.leader, t.Watched.Std().Round(time.Second), a.in.Policy.Window()),
-		"wait until then; the controller moves the leader")}
-}
-
-// warnNoAgents warns the owner of a fleet without agents.
-func (a *assessment) warnNoAgents() []Caution {
-	if a.in.View.HasAgents() {
-		return nil
-	}
-	unread := each(a.in.View.Trips.Errors, func(e string) Caution { return wholeCaution("", "etcd's own round trips could not be read: "+e) })
-	return append(unread, wholeCaution("", "no host runs an agent, so Suffrage looks only at who leads etcd (docs/6-other/your-etcd.md)"))
 }

@@ -163,3 +163,10 @@ func moveWorstToFront(reasons []fitness.Reason) {
 		reasons[0] = r
 	}
 }
+
+// withReadings adds the readings behind a refusal: in words, and as figures.
+func (r Refusal) withReadings(readings []fitness.Reading, most int) Refusal {
+	r.Detail += ": " + describeReadings(readings, most)
+	r.Figures = append(r.Figures, figuresOf(readings)...)
+	return r
+}

@@ -1,6 +1,11 @@
 package membership
 
-import "suffrage/fitness"
+import (
+	"slices"
+
+	"suffrage/fitness"
+	"suffrage/internal/base/lists"
+)
 
 // level says how bad a signal of a host is: usually, and in its worst samples. Higher is worse. So the level of memory is
 // the reciprocal of what is available.
@@ -85,4 +90,24 @@ func (l level) isSeveralTimesWorse(than level) bool {
 // isSeveralTimesWorse reports whether one reading is certainly several times worse than another.
 func isSeveralTimesWorse(r, than *fitness.Reading) bool {
 	return isMeasured(r) && isMeasured(than) && lowestLevel(r).isSeveralTimesWorse(highestLevel(than))
+}
+
+// expectedCostFigure is the reason of a swap for a gain.
+const expectedCostFigure = "expected_cost"
+
+// wasFor reports whether an operation may have been meant to improve one of the loadSignals.
+func (o Operation) wasFor(s fitness.Signal) bool {
+	reasons := o.Reasons()
+	return len(reasons) == 0 || slices.ContainsFunc(reasons, func(d Datum) bool {
+		return loadSignalOf(fitness.Signal(d.Name)) == s || d.Name == expectedCostFigure && s == fitness.WALFsync
+	})
+}
+
+// storedLevel returns a level that an operation has stored.
+func (o Operation) storedLevel(role levelRole, s fitness.Signal) (l level, isStored bool) {
+	kept := lists.Find(o.facts().levels, func(l keptLevel) bool { return l.role == role && l.signal == s })
+	if kept == nil {
+		return level{}, false
+	}
+	return level{badness(s, kept.usual), badness(s, kept.tail)}, true
 }

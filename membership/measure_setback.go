@@ -2,6 +2,7 @@ package membership
 
 import (
 	"slices"
+	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/lists"
@@ -205,4 +206,12 @@ func (a *assessment) fsyncWithVote(standby string) (took fitness.Figure) {
 		}
 	}
 	return took
+}
+
+// clearedAt returns when the owner last cleared a host, or the zero time.
+func (a *assessment) clearedAt(host string) time.Time {
+	if c := a.hosts[host].Mark.Cleared; c != nil {
+		return c.At
+	}
+	return time.Time{}
 }

@@ -5,38 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"suffrage/internal/base/advice"
-	"suffrage/internal/base/text"
 )
-
-// drainStep is the step in which pods leave a host. In a swap it comes after the soak, so a new voter that
-// fails has moved no pod.
-const drainStep = "drain"
 
 // CordonEtcdOnly marks the Node of a host that stepped down for lack of memory. That cordon outlasts
 // maintenance and undone swaps. It sorts after all other marks, so lifting it lifts them too.
 const CordonEtcdOnly = "etcd-only"
-
-// hostLosingAPIServer returns the host that runs on without its API server after a change, or "".
-func hostLosingAPIServer(k ChangeKind, out, regrade string) string {
-	if k == Swap || k == Shrink || k == StepDown {
-		return cmp.Or(out, regrade)
-	}
-	return ""
-}
-
-// LosesAPIServer returns the host that runs on without its API server after the plan, or "".
-func (p Plan) LosesAPIServer() string { return hostLosingAPIServer(p.Change(), p.Out, p.Regrade) }
-
-// shouldDrain reports whether a host is drained before it loses its API server. With an etcd outside
-// Kubernetes nothing restarts, so no host is.
-func (in Inputs) shouldDrain(host string) bool {
-	return in.Policy.Drain && in.Policy.Distro().Embedded && in.View.host(host).runsKubelet()
-}
-
-// drainedHost returns the host that the operation drains if drains are on, or "".
-func (o Operation) drainedHost() string { return hostLosingAPIServer(o.Change(), o.Out, o.Regrade) }
 
 // stepsDownForMemory reports whether the operation is an automatic step down. Lack of memory is the only reason
 // for one.
@@ -116,11 +89,6 @@ func (m *stateMachine) evictPods() *Act {
 	return m.beginAct(Drain, drainStep, m.op.drainedHost(), "", "its pods move to other hosts first")
 }
 
-// drainDelay returns what delayed the drain last, and whether that was the drain itself and no refusal.
-func (o Operation) drainDelay() (why string, byPods bool) {
-	return parseFailedAct(cmp.Or(o.stepRecord(drainStep).Note, o.lastDelay()), Drain, o.drainedHost())
-}
-
 // isDrainOverdue reports whether the drain is the present step, and its time is over.
 func (m *stateMachine) isDrainOverdue() bool {
 	s := m.op.stepRecord(drainStep)
@@ -154,34 +122,4 @@ func (m *stateMachine) sinceStart() time.Duration {
 		return m.since(s.Ended)
 	}
 	return m.since(m.op.Begun)
-}
-
-// checkFailedDrains refuses automatic changes of a host whose last drain failed, because each attempt adds
-// and removes a voter, or cordons the host. The wait is that of a quarantine, at most a day.
-func (a *assessment) checkFailedDrains(host string) *Refusal {
-	if a.in.Request != nil || !a.in.shouldDrain(host) {
-		return nil
-	}
-	failures, last := 0, Operation{}
-	for _, op := range a.historySinceCleared(host) {
-		if op.drainedHost() != host {
-			continue
-		}
-		last = op
-		if op.failedToDrain() {
-			failures++
-		} else {
-			failures = 0
-		}
-	}
-	if failures == 0 {
-		return nil
-	}
-	retry := last.Ended.Add(min(quarantineTime(failures-1), futileTime))
-	if !a.in.Now.Before(retry) {
-		return nil
-	}
-	return new(owner(DrainFailed, host, "Suffrage could not move "+host+"'s pods: "+last.describeDrainFailure(),
-		advice.Textf("fix what blocked the drain, then: %s; otherwise Suffrage tries again at %s",
-			advice.Run("suffrage clear-quarantine %s", host), text.ShortUTC(retry))))
 }

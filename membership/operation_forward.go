@@ -68,14 +68,6 @@ func (m *stateMachine) saveSnapshot() (*Act, []Refusal) {
 	return m.beginAct(SaveSnapshot, "snapshot", best, "", "every change begins with a snapshot"), nil
 }
 
-// hasSnapshotRoom reports whether a voter's snapshot keeps its disk away from the kubelet's eviction limit. It is true
-// if the agent does not say.
-func (v View) hasSnapshotRoom(voter string) bool {
-	h := v.host(voter)
-	return h == nil || h.Facts.SnapshotRoom == nil ||
-		!slices.ContainsFunc(v.Members, func(x Member) bool { return x.Host == voter && x.DBSize > *h.Facts.SnapshotRoom })
-}
-
 // givesVote reports whether the operation gives a host a vote.
 func (m *stateMachine) givesVote() bool { return m.op.Change().Gives() }
 

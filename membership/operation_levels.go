@@ -7,17 +7,6 @@ import (
 	"suffrage/internal/base/lists"
 )
 
-// expectedCostFigure is the reason of a swap for a gain.
-const expectedCostFigure = "expected_cost"
-
-// wasFor reports whether an operation may have been meant to improve one of the loadSignals.
-func (o Operation) wasFor(s fitness.Signal) bool {
-	reasons := o.Reasons()
-	return len(reasons) == 0 || slices.ContainsFunc(reasons, func(d Datum) bool {
-		return loadSignalOf(fitness.Signal(d.Name)) == s || d.Name == expectedCostFigure && s == fitness.WALFsync
-	})
-}
-
 // keep returns a level as an operation keeps it.
 func (l level) keep(role levelRole, s fitness.Signal) keptLevel {
 	return keptLevel{role, s, badness(s, l.usual), badness(s, l.tail)}
@@ -57,13 +46,4 @@ func (a *assessment) expectsSlowDisk(host string) bool {
 	return slices.ContainsFunc(a.setbacks, func(b setback) bool {
 		return b.signal == fitness.WALFsync && a.looksLike(host, b) && b.loaded.missesLimit(a.reading(host, b.signal))
 	})
-}
-
-// storedLevel returns a level that an operation has stored.
-func (o Operation) storedLevel(role levelRole, s fitness.Signal) (l level, isStored bool) {
-	kept := lists.Find(o.facts().levels, func(l keptLevel) bool { return l.role == role && l.signal == s })
-	if kept == nil {
-		return level{}, false
-	}
-	return level{badness(s, kept.usual), badness(s, kept.tail)}, true
 }

@@ -12,10 +12,6 @@ import (
 	"suffrage/internal/base/lists"
 )
 
-// callTime is longer than any call needs to take effect. etcd's own request timeout is 5 s + 2·E,
-// 15 s with K3s's timing. A call that ended without an answer may still take effect until then.
-const callTime = 30 * time.Second
-
 // advanceOperation returns the open operation as the journal has to store it, with its next act or the refusals
 // that delay it. It decides from the current state, never from what was done before. So a new controller finds
 // the same next act, wherever the last one died.

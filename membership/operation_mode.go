@@ -13,12 +13,6 @@ func (o *Operation) recordMode(mode string) {
 	}
 }
 
-// isWindingDown reports whether the open operation only continues so that it is not left half done.
-func (in Inputs) isWindingDown() bool {
-	mode := in.knownMode()
-	return (mode == DryRun || mode == LeadOnly) && in.Open != nil && in.Open.facts().ranActive && !in.Open.Permitted()
-}
-
 // reasonNotToBegin says why the open operation must not make its first change, or returns "".
 func (in Inputs) reasonNotToBegin() string {
 	switch {

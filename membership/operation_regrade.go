@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
 )
 
@@ -98,14 +99,6 @@ func (m *stateMachine) reasonToUndoRegrade() string {
 	}
 	return ""
 }
-
-// A starting API server reads some hundred objects one after the other, and each read waits for the quorum.
-// With voters 330 ms apart that takes up to 166 s, or 500 round trips.
-const (
-	apiServerRoundTrips = 600
-	// maxRoundTrip, in seconds, bounds the wait if pings were lost.
-	maxRoundTrip = 1
-)
 
 // serveTimeout returns the timeout for the start of an API server and a kubelet. Even with a short stall time,
 // it leaves room for a second restart. It grows with the round trips between the voters.
@@ -228,4 +221,15 @@ func (m *stateMachine) finishRegradeUndo(step string, s *fitness.ServerFacts) (*
 		return m.finish(Undone, m.op.TurnedBack+"; if its Node does not become Ready, restart K3s there")
 	}
 	return m.finish(Undone, m.op.TurnedBack)
+}
+
+// keptGradeClause continues the result of an undo that could not restart a server with its former grade. Otherwise it
+// returns "".
+func (m *stateMachine) keptGradeClause(host string, former fitness.Grade) string {
+	p := m.inputs.View.restartProblem(host)
+	if p == nil || m.inputs.View.host(host).Grade() == former {
+		return ""
+	}
+	return advice.Textf("; %s was not made %s again, because its next start would fail: %s; %s; then: %s",
+		host, former, p.Text, p.Next, advice.Run("suffrage regrade %s %s", host, former)).Plain()
 }

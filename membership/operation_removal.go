@@ -106,11 +106,6 @@ func (v View) hasEndpoints() bool {
 	return slices.ContainsFunc(v.Hosts, func(h Host) bool { return h.Reachable && h.Facts.Endpoint != nil })
 }
 
-// sendsClientsTo reports whether the host's endpoint still sends clients to a member.
-func (h Host) sendsClientsTo(member string) bool {
-	return h.Facts.Endpoint != nil && slices.Contains(h.Facts.Endpoint.On, member)
-}
-
 // requestRemovalAfterClients waits until the clients have left, or their time is over, then requests the removal.
 func (m *stateMachine) requestRemovalAfterClients(step string) *Act {
 	hosts := m.hostsUsingOutgoing()

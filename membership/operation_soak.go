@@ -11,11 +11,6 @@ import (
 	"suffrage/internal/base/text"
 )
 
-// maxLagVoting is how many entries a new voter may be behind the leader before the old one may
-// go. etcd itself promotes a learner that lacks up to a million entries
-// (internal/notes/etcd.md#learner-readiness).
-const maxLagVoting = 1000
-
 // maxExtraVoterTime limits how long the cluster keeps its extra voter while the soak keeps
 // failing. An extra voter tolerates no more failures, and every write waits for one more answer.
 const maxExtraVoterTime = time.Hour

@@ -12,37 +12,6 @@ import (
 // would outlive its member, and clients would keep sending it requests that hang. The journal has
 // the step "regrade" from the first order on, and the host's agent reports the grade.
 
-// mayStepDown reports whether a server can step down before its removal, among so many voters.
-// Otherwise it is removed as it is:
-//
-//   - An older agent cannot tell whether the kubelet survives the restart.
-//   - Of two voters, none can restart.
-//   - The only controller may need the API server of its own host.
-//   - A server that would not start again would be lost while it still votes.
-func (in *Inputs) mayStepDown(out string, voters int) bool {
-	if in.View.restartProblem(out) != nil {
-		return false
-	}
-
-	s := in.View.host(out).server()
-	if !in.Policy.Distro().Regrades || s == nil || s.Checks == nil {
-		return false
-	}
-
-	hasOnlyController := slices.Equal(in.Controllers, []string{out})
-	return runsAsFullServer(s) && voters >= 3 && !hasOnlyController
-}
-
-// runsAsFullServer includes a server whose step down has changed its settings, and was stopped before the restart.
-func runsAsFullServer(s *fitness.ServerFacts) bool {
-	return s.Grade == fitness.Full || s.Grade == "" && s.Stepped
-}
-
-// wasStepDownOrdered reports whether the outgoing server was ordered to step down.
-func (o Operation) wasStepDownOrdered() bool {
-	return o.Out != "" && !o.stepBegan(regradeStep).IsZero()
-}
-
 // stepDownOutgoing makes the outgoing server etcd-only, and then goes on to its removal. It does not wait for
 // the restarted member or its kubelet: the sooner the host runs K3s's agent, the less its pods notice.
 func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {

@@ -132,12 +132,6 @@ func (m *stateMachine) whyStartFailed(timeout time.Duration) string {
 	return advice.Textf("the order to start %s failed: %s; %s", in, why, agentLog.On(in)).Plain()
 }
 
-// excusesNewcomer reports whether another host made the operation fail. Then the host that was to get the vote
-// is not quarantined.
-func (o Operation) excusesNewcomer() bool {
-	return o.lackedSettings() || o.failedToDrain()
-}
-
 // hasLastingStatus reports whether a host has had this status for a whole window.
 func (m *stateMachine) hasLastingStatus(host string, s fitness.Status) bool {
 	v := m.fleet.verdictDuring(host, *m.op)
@@ -283,11 +277,6 @@ func (m *stateMachine) removeNewMember() (*Act, []Refusal) {
 
 // undoCommand makes that request.
 var undoCommand = advice.Run("suffrage operations undo")
-
-// isUndoRequested reports whether the owner has asked to undo the open operation.
-func (in Inputs) isUndoRequested() bool {
-	return in.Open != nil && in.Policy.Undo != nil && in.Policy.Undo.Operation == in.Open.ID
-}
 
 // acceptUndoRequest copies the owner's request into the journal. So an older controller, which cannot read the
 // request, goes on with the undo. If the removal happens first, the permission covers the clean-up.

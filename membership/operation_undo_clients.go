@@ -68,8 +68,3 @@ func (m *stateMachine) stepDownNewcomer(s *fitness.ServerFacts) *Act {
 	act.To = fitness.EtcdOnly
 	return act
 }
-
-// wasNewcomerSteppedDown reports whether an undo has ordered the new server to step down.
-func (o Operation) wasNewcomerSteppedDown() bool {
-	return o.findUndoStage(string(Regrade), o.In) != nil
-}

@@ -4,16 +4,10 @@ import (
 	"fmt"
 
 	"suffrage/fitness"
-	"suffrage/internal/base/lists"
 )
 
 // movingClients is the one stage of an undo that is not an act.
 const movingClients = "move-clients"
-
-// findUndoStage returns a stage, or nil if that has not begun.
-func (o Operation) findUndoStage(name, host string) *undoStage {
-	return lists.Find(o.facts().undo, func(s undoStage) bool { return s.name == name && s.host == host })
-}
 
 // noteUndoStage records that a stage has begun. Each is listed once.
 func (m *stateMachine) noteUndoStage(name, host string) {

@@ -9,12 +9,6 @@ import (
 // This file computes the expected cost of a set of voters: the mean time of a write, in seconds. It
 // includes the writes after a failure, and the time for which voters are away.
 
-// failureShare is the assumed share of the time in which as many voters are down as may fail.
-const failureShare = 0.05
-
-// mean returns the mean time of a write, including the times when voters are down.
-func (c WriteCost) mean() fitness.Figure { return c.Write + failureShare*(c.Degraded-c.Write) }
-
 // writeCost returns how long writes take with these voters and the best of the given leaders. It returns the
 // zero value if a needed measurement is missing.
 func (a *assessment) writeCost(voters, leaders []string) WriteCost {
@@ -58,44 +52,6 @@ func (a *assessment) writeCostWith(fsync func(host string) fitness.Figure, voter
 	return c, best
 }
 
-func (a *assessment) expectedFsync(host string) fitness.Figure { return a.estimateTime(host, "").time }
-func (a *assessment) expectedTrip(x, y string) fitness.Figure  { return a.estimateTime(x, y).time }
-
-// estimate is how long a round trip or an fsync will take, and how many recorded windows say so.
-type estimate struct {
-	time    fitness.Figure
-	windows int
-}
-
-// estimateTime predicts the round trip between a host and a peer, or the host's fsync if the peer is "".
-func (a *assessment) estimateTime(host, peer string) estimate {
-	if e, known := a.estimates[[2]string{host, peer}]; known {
-		return e
-	}
-	r := a.reading(host, fitness.WALFsync)
-	if peer != "" {
-		if r = a.pairReading(host, peer); recordOf(r).Windows == 0 { // the peer remembers a host that is away
-			r = a.pairReading(peer, host)
-		}
-	}
-	e := estimate{expectedTime(r), recordOf(r).Windows}
-	ofStandby := !a.isVoter(host) || peer != "" && !a.isVoter(peer)
-	switch {
-	case peer == "" && e.windows == 0 && !a.hosts[host].Reachable: // its disk gets the benefit of the doubt
-		e.time = 0
-	case isOverFor(r, 0) && r.P50 < fitness.Inf && ofStandby: // a standby's new trouble counts at once
-		e.time = max(e.time, r.P50)
-	}
-	if peer == "" && ofStandby {
-		e.time = max(e.time, a.fsyncWithVote(host))
-	}
-	a.estimates[[2]string{host, peer}] = e
-	return e
-}
-
-// localTrip is the longest mean round trip of a wired local network, in seconds, also on busy hosts.
-const localTrip = 0.005
-
 // newLinkMargin returns what a candidate's link may add to the expected cost at other hours, until its record
 // spans a day. The mean round trip of one measured Wi-Fi changes up to eightfold within a day. A link is taken
 // to become four times as slow, and to delay half of all writes. Only the fastest link counts, because the peer
@@ -131,31 +87,6 @@ func (a *assessment) riskCost(voter string) (cost fitness.Figure) {
 		}
 	}
 	return cost
-}
-
-// price compares the expected cost of the present voters with that of a route's.
-type price struct {
-	cost WriteCost // with the route's voters
-	// The time away of the voters that stay is the same before and after, so it is left out.
-	before, after fitness.Figure
-	margin        fitness.Figure // about the new voters' links
-	// fixedBefore and fixedAfter are the parts of before and after that slow voters cause, although they stay.
-	fixedBefore, fixedAfter fitness.Figure
-	// windows is the length of the shortest record behind these figures. It is 0 if writes are unknown.
-	windows int
-}
-
-func (p price) afterWithMargin() fitness.Figure { return p.after + p.margin }
-func (p price) saving() fitness.Figure          { return p.before - p.afterWithMargin() }
-
-// isClearGain reports whether the saving alone justifies a swap. With records of a day, less is enough. What no swap
-// changes does not hide a gain. The total then falls too, because fixedAfter is never above fixedBefore.
-func (p price) isClearGain() bool {
-	isClear := func(before, after fitness.Figure) bool {
-		lasting := p.windows >= fitness.DayWindows && 1.5*after <= before && before-after >= 2*noise
-		return lasting || isMuchFaster(after, before)
-	}
-	return isClear(p.before, p.afterWithMargin()) || isClear(p.before-p.fixedBefore, p.afterWithMargin()-p.fixedAfter)
 }
 
 // fixedCost returns what slow voters that stay add to the expected cost, before and after a route. That is their own
@@ -198,4 +129,16 @@ func (s *search) priceRoute(r *route) price {
 		p.before, p.after = p.before+risk, p.after+sum(r.ins, s.absenceCost)
 	}
 	return p
+}
+
+// findSlowServer returns the slowest of these voters by their clients' write times, if it is much slower than the
+// median. It leaves out a voter that does not answer or has no API server, because that one has no clients.
+func (a *assessment) findSlowServer(voters []string, writes []fitness.Figure, median fitness.Figure) (slowest SlowServer) {
+	for i, v := range voters {
+		if took := writes[i]; took > slowest.Write && took < fitness.Inf && ClearlyFaster(took, median) &&
+			(!a.isVoter(v) || a.in.View.voterAnswers(v) && a.hosts[v].Grade() != fitness.EtcdOnly) {
+			slowest = SlowServer{v, took}
+		}
+	}
+	return slowest
 }

@@ -7,23 +7,9 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/lists"
 	"suffrage/internal/base/text"
 )
-
-// A time is clearly better if it is half as long and 3 ms shorter. The p99 of identical disks differ
-// by less than the factor, and hosts on one switch by less than the 3 ms.
-const (
-	clearFactor = 2
-	clearGain   = fitness.Figure(0.003)
-)
-
-func isMuchFaster(x, than fitness.Figure) bool { return clearFactor*x <= than && than-x >= clearGain }
-
-// noise is the largest difference of two times, in seconds, that counts as none.
-const noise = 0.001
-
-// isSlower reports whether a time is longer than another by more than noise, and by 5 %.
-func isSlower(x, than fitness.Figure) bool { return x > 1.05*than && x > than+noise }
 
 // checkSwapWorthwhile says why a swap to a good enough candidate is not worthwhile, or returns nil.
 func (s *search) checkSwapWorthwhile(r *route, m routeSwap) *Refusal {
@@ -89,75 +75,21 @@ func (s *search) isDoubtful(candidate string) bool {
 	return s.comesLast(candidate) || s.isTooFastGuest(candidate) && !slices.Contains(s.begun, candidate)
 }
 
-// wouldCure reports whether a host is clearly better than a voter in the signal of that voter's trouble.
-// For round trips it is enough that it is better towards one of the given hosts.
-func (a *assessment) wouldCure(trouble *fitness.Reading, host string, towards []string) bool {
-	if a.findRepeatedSetback(Exchange{trouble.Host, host}, trouble.Signal) != nil {
-		return false
+// checkGainsDespiteSetbacks refuses a swap that ends no trouble, if only the candidate's idle disk or memory speaks for it.
+func (s *search) checkGainsDespiteSetbacks(m routeSwap) *Refusal {
+	if m.cured != nil || len(s.setbacks) == 0 {
+		return nil
 	}
-	switch trouble.Signal {
-	case fitness.Stability:
-		rarer := clearFactor*len(a.ownAbsences(host)) <= len(a.ownAbsences(trouble.Host)) ||
-			a.countLongAbsences(host) < a.countLongAbsences(trouble.Host)
-		return a.reading(host, fitness.Stability).Band != fitness.Over && (trouble.DecidedBy != fitness.ByRecord || rarer)
-	case fitness.Memory:
-		return a.isClearlyMoreMemory(host, a.memoryAsVoter(host), trouble.Figure)
+	b := cmp.Or(s.findFutileRepair(m.Exchange), s.findRepeatedSetback(m.Exchange, fitness.WALFsync))
+	isNearer := func(v string) bool { return v != m.Out && isSlower(s.expectedTrip(m.Out, v), s.expectedTrip(m.In, v)) }
+	if b == nil || slices.ContainsFunc(m.place.staying, isNearer) {
+		return nil
 	}
-	if trouble.Signal != fitness.RTT {
-		return hasBetterP99(trouble, trouble, a.reading(host, trouble.Signal))
-	}
-	return slices.ContainsFunc(towards, func(v string) bool {
-		return v != trouble.Host && v != host && a.hasRoundTrip(host, v) &&
-			hasBetterP99(trouble, a.pairReading(trouble.Host, v), a.pairReading(host, v))
-	})
+	return new(hold(NoCandidate, m.In, fmt.Sprintf("it looks no better than %s did, and %s", b.op.In, b),
+		advice.Textf("add a better host%s", s.in.swapClause("; to swap anyway", m.Out, m.In))))
 }
 
-// hasBetterP99 reports whether a candidate's p99 is within its limits, and clearly beats a troubled voter's.
-// Either the whole record shows it, or the trouble has lasted twice as long as any of the candidate's. So equal
-// hosts that are slow in turns keep their roles.
-func hasBetterP99(trouble, voter, candidate *fitness.Reading) bool {
-	bad, was, is := recordOf(trouble), recordOf(voter), recordOf(candidate)
-	better := func(x, than fitness.Figure) bool { return isMuchFaster(x, than) && limitsMissed(voter, than) > 0 }
-	switch {
-	case is.Windows == 0, limitsLikelyMissed(candidate) > 0:
-		return false
-	case bad.Often() && better(is.Tail, was.Tail):
-		return true
-	case trouble.Record != nil && trouble.Lost > 0 && bad.Streak < fitness.FewWindows:
-		return false // it may be a single outage, whose start and end spoil two windows
-	case is.Often() && !is.Repeated(): // it was repaired
-		is.Tail = is.Recent
-	}
-	return bad.Streak >= max(1, 2*is.Longest) && better(is.Tail, was.Recent)
-}
-
-// isDangerous reports whether a voter's trouble may stop its etcd, or cause elections.
-func (a *assessment) isDangerous(trouble *fitness.Reading) bool {
-	switch trouble.Signal {
-	case fitness.Stability:
-		return true
-	case fitness.Memory:
-		return cmp.Or(trouble.Least, trouble.Figure) < a.safeMemory(trouble.Host)
-	}
-	return trouble.Signal == fitness.WALFsync && (trouble.P50 >= heartbeatInterval || recordOf(trouble).Recent >= a.electionTimeout())
-}
-
-// heartbeatInterval is etcd's default, in seconds. A disk on which most fsyncs take longer is failing:
-// the slowest measured one that works needs 45 ms.
-const heartbeatInterval = 0.1
-
-func (a *assessment) electionTimeout() fitness.Figure {
-	return fitness.Figure(a.in.Policy.Limits.ElectionTimeout.Seconds())
-}
-
-// mayFail reports whether a voter's disk or memory is so bad that its etcd may stop.
-func (a *assessment) mayFail(voter string) bool {
-	return slices.ContainsFunc(a.troubles[voter], func(t fitness.Reading) bool {
-		return t.Signal != fitness.Stability && a.isDangerous(&t)
-	})
-}
-
-// isFailing reports whether a voter has lasting trouble by which its etcd may stop, or keeps stopping.
-func (a *assessment) isFailing(voter string) bool {
-	return slices.ContainsFunc(a.troubles[voter], func(t fitness.Reading) bool { return t.Whole() && a.isDangerous(&t) })
+// keepsWorseVoter reports whether a route keeps a voter that may go, and is much worse than the first one that it replaces.
+func (s *search) keepsWorseVoter(r *route) bool {
+	return slices.ContainsFunc(lists.Without(s.leavers, r.outs), func(v string) bool { return s.isMuchWorseVoter(v, r.swaps[0].Out) })
 }

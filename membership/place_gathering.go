@@ -7,7 +7,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
-	"suffrage/internal/base/lists"
 )
 
 // The nearer the voters are to each other, the faster writes get. Without zones, nothing keeps them from gathering where
@@ -124,24 +123,4 @@ func (d Destination) warnGathering(condition string) Caution {
 	next := advice.Textf("only if you want them apart, name each host's room or site there: %s",
 		advice.Sudo("suffrage config set --local agent.zone NAME").There())
 	return Caution{Code: VotesGather, Summary: summary, Next: next, Text: advice.Textf("%s%s; %s", condition, summary, next)}
-}
-
-// noteGathering warns once if the plan, the destination or the placement "best" would gather the votes.
-func (a *assessment) noteGathering(d *Decision) {
-	if len(a.in.GuestsWithoutZone()) > 0 { // the owner is asked for zones already
-		return
-	}
-
-	to := cmp.Or(d.Destination, &Destination{})
-	if p := d.Plan; p != nil && p.Goal == nil && !p.Dead && p.Out != "" { // the owner's request
-		to = &Destination{Voters: lists.Without(append(slices.Clone(a.voters), p.In), []string{p.Out, ""})}
-		to.Gathered = a.findGathered(a.voters, to.Voters)
-	}
-
-	switch {
-	case to.Gathered != nil:
-		d.addCautions(VotesGather, to.warnGathering(""))
-	case d.WithBest != nil && d.WithBest.Gathered != nil:
-		d.addCautions(VotesGather, d.WithBest.warnGathering("with --placement best, "))
-	}
 }

@@ -5,20 +5,12 @@ import (
 	"slices"
 
 	"suffrage/fitness"
-	"suffrage/internal/base/advice"
-	"suffrage/internal/base/lists"
 )
 
 // The swap of a failing voter may give up a zone. This file brings that vote back, once.
 //
 // Nothing is stored for that. The history and the present zones tell it, so it also holds for the swaps of an older
 // version, and for zones that the owner has set later.
-
-// pastSwap is a completed swap, with the number of zone losses that the voters survived before and after it.
-type pastSwap struct {
-	*Operation
-	before, after int
-}
 
 func (p pastSwap) gaveUpZone() bool { return p.By == ByController && p.after < p.before }
 
@@ -37,15 +29,6 @@ func (a *assessment) pastSwaps() (swaps []pastSwap) {
 		voters = before
 	}
 	return swaps
-}
-
-// lostZone is a zone that an automatic swap has given up.
-type lostZone struct {
-	swap pastSwap
-	// holder is the voter that has that vote now.
-	holder string
-	// isRepeated is set if the vote had already gone back to the host that lost it.
-	isRepeated bool
 }
 
 // findLostZone returns the newest loss that the voters have not made up for. It returns nil if there is none, or if the
@@ -137,35 +120,4 @@ func (a *assessment) describeLoss(lost lostZone) string {
 		zone = "zone " + name
 	}
 	return fmt.Sprintf("the swap from %s to %s gave up %s", lost.swap.Out, lost.swap.In, zone)
-}
-
-// noteLostZone says what a lost zone waits for, unless its vote is about to go back.
-func (a *assessment) noteLostZone(d *Decision) {
-	lost := a.findLostZone()
-	if lost == nil || a.route != nil || !a.in.Policy.Distro().MovesVotes {
-		return
-	}
-
-	hosts := a.findHostsIn(*lost)
-	summary, next := a.describeLoss(*lost), advice.Text(nil)
-	switch stays := a.checkMayLoseVote(lost.holder); {
-	case len(hosts) == 0:
-		summary += ", and no standby there is eligible"
-	case stays != nil:
-		summary, next = summary+", and the vote cannot go back, because "+stays.Summary, stays.NextStep()
-	case lost.isRepeated:
-		to := hosts[0]
-		if others := lists.Without(hosts, []string{lost.swap.Out}); len(others) > 0 {
-			to = others[0]
-		}
-		summary += " for the second time, so the vote does not go back by itself"
-		next = advice.Optionalf("if you trust %s: %s", to, a.in.swapCommand(lost.holder, to))
-	default:
-		summary += ", and the vote goes back once a host there has been fit for " + a.dayInWords()
-	}
-	c := newCaution("", "", summary, next)
-	if len(next) > 0 {
-		c.Text = advice.Textf("%s → %s", summary, next)
-	}
-	d.addCautions("", c)
 }

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"fmt"
 	"slices"
 
 	"suffrage/internal/base/advice"
@@ -75,14 +74,4 @@ func (a *assessment) checkOwnMachine(voters []string, x Exchange) *Refusal {
 	}
 	summary, next := AskAboutMachines(mates)
 	return new(cannotGetVote(x.In, owner(SharedMachine, x.In, summary, next)))
-}
-
-// sharedMachineClause continues the reason of a plan that gives a vote to such a guest all the same. Otherwise it returns "".
-func (a *assessment) sharedMachineClause(p *Plan) string {
-	mates := a.findMachineMates(a.voters, Exchange{p.Out, p.In})
-	if mates == nil {
-		return ""
-	}
-	summary, _ := AskAboutMachines(mates)
-	return fmt.Sprintf("; %s, so their votes could fail together", summary)
 }

@@ -10,16 +10,6 @@ import (
 // This file ranks hosts for a place: by zones, then by serious concerns, then by clearly better round trips, and only
 // then by the kind of link and the rest. The kind of link can deceive, because a cable may end at a Wi-Fi bridge.
 
-// standing is what a host is ranked by.
-type standing struct {
-	fitness.Standing
-	// farthest and nearest are the worst and the best recorded p99 of its round trips to the other voters. If one of
-	// those is far from all hosts, only nearest tells the hosts apart.
-	farthest, nearest fitness.Figure
-	// comesLast: a serious concern speaks against the host, or its disk may ignore fsync. Warnings has all concerns in words.
-	comesLast bool
-}
-
 // standingFor returns the figures by which a host is ranked for a place.
 func (a *assessment) standingFor(host string, place vacancy) standing {
 	h := a.hosts[host]

@@ -20,48 +20,6 @@ import (
 // Each new voter must be good enough (place_candidate.go), and each swap worthwhile (place_gain.go). Of the possible
 // sets, pickBestRoute picks one.
 
-// route is a destination and the swaps that lead to it.
-type route struct {
-	outs, ins []string // the voters that go, and the hosts that get their votes
-	voters    []string // sorted
-	// finalVoters equal voters, unless the route is a part of the way to the begun destination. Then they are that
-	// destination, so that one bad window of a later candidate does not cancel it.
-	finalVoters []string
-	// core are the voters of the destination against which round trips are judged.
-	core []string
-	price
-	// isGain is set if the route is a gain. Otherwise each of its swaps has to be a repair.
-	isGain bool
-	// regains is the lost zone that the route gives its vote back, or nil. Such a route is neither a gain nor a repair.
-	regains *lostZone
-	swaps   []routeSwap
-	// unmetNeed is what the first swap's candidate still lacks, or nil.
-	unmetNeed *Refusal
-	// harm keeps the controller from this route, or is nil. acceptedHarms counts those that a failing voter outweighs.
-	harm          *Refusal
-	acceptedHarms int
-}
-
-// isReady reports whether the route's first swap can be planned.
-func (r *route) isReady() bool { return r.unmetNeed == nil && r.harm == nil }
-
-// countRepairs counts the swaps that end a voter's trouble.
-func (r *route) countRepairs() int {
-	return count(r.swaps, func(m routeSwap) bool { return m.cured != nil })
-}
-
-// routeSwap is one swap of a route.
-type routeSwap struct {
-	Exchange
-	place    vacancy
-	standing standing
-	// cured is the trouble of Out that In does not have, or nil.
-	cured *fitness.Reading
-}
-
-// endsLastingTrouble reports whether the swap ends trouble that has lasted for a whole window.
-func (m routeSwap) endsLastingTrouble() bool { return isOverFor(m.cured, fitness.Whole) }
-
 // search is the choice of a destination under one placement.
 type search struct {
 	*assessment
@@ -353,4 +311,21 @@ func (s *search) compareOutgoing(x, y string) int {
 		trueFirst(x != s.leader, y != s.leader), // so that the leader moves once
 		cmp.Compare(costWithout(x, s.soundVoters), costWithout(y, s.soundVoters)),
 		cmp.Compare(x, y))
+}
+
+// unfinishedGoal returns the goal of the controller's last swap if it has not been reached, or the zero value.
+// A goal ends after a day, and when somebody else changes the voters.
+func (a *assessment) unfinishedGoal() Goal {
+	for _, op := range slices.Backward(a.history) {
+		if op.Outcome != Completed || op.Change().Regrades() {
+			continue
+		}
+		g := op.goal()
+		if g.Voters == nil || op.By != ByController || slices.Equal(g.Voters, a.voters) ||
+			a.in.Now.Sub(op.Ended) > futileTime || !slices.Equal(op.MembersAfter, a.in.View.memberIDs()) {
+			break
+		}
+		return g
+	}
+	return Goal{}
 }

@@ -7,23 +7,6 @@ import (
 	"suffrage/internal/base/text"
 )
 
-// UpgradePlans says which hosts system-upgrade-controller would drain if their roles changed. Its Plans usually select by the
-// role, and its drain deletes the emptyDir data that Suffrage's own drain spares.
-type UpgradePlans struct {
-	Drains []UpgradeDrain `json:"drains,omitempty"`
-	// Error is why the Plans could not be read.
-	Error string `json:"error,omitempty"`
-	// Forbidden: the cluster has system-upgrade-controller, but Suffrage lacks the permission to read its Plans.
-	Forbidden bool `json:"forbidden,omitempty"`
-}
-
-// UpgradeDrain is a Plan that would drain a host.
-type UpgradeDrain struct {
-	Host string `json:"host"`
-	// Plan is its namespace and its name, such as "system-upgrade/agents".
-	Plan string `json:"plan"`
-}
-
 const upgradePlansPage = "docs/3-activate/neighbours.md#upgrade-plans"
 
 // Check says which Plans would drain one of these hosts after a change of its role, and what the owner can do. It also says so
@@ -62,15 +45,4 @@ func (in Inputs) checkUpgradePlans(x Exchange) *Refusal {
 		r.SetNext(advice.Textf("%s%s", r.NextStep(), swapOffer("anyway", x.Out, x.In)))
 	}
 	return r
-}
-
-// upgradePlansClause continues the reason of a plan that such a drain would follow all the same. Otherwise it returns "".
-func (in Inputs) upgradePlansClause(p *Plan) string {
-	if p.Dead || p.Change() == StepUp {
-		return ""
-	}
-	if r := in.View.UpgradePlans.Check(p.In, p.LosesAPIServer()); r != nil {
-		return "; " + r.Summary
-	}
-	return ""
 }

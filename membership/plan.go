@@ -5,64 +5,19 @@ import (
 	"slices"
 
 	"suffrage/fitness"
-	"suffrage/internal/base/advice"
 )
 
-// Plan is what would be done. Growing has no Out. Shrinking and the removal of a dead voter
-// have no In.
-type Plan struct {
-	Out string `json:"out"`
-	In  string `json:"in"`
-	// Dead: the owner said that Out is dead. If there is no OutMember, its member is gone already,
-	// and only the host is cleaned up.
-	Dead bool `json:"dead,omitempty"`
-	// Regrade is the host whose grade changes, To its new grade. Nobody gets or loses a vote then.
-	Regrade string        `json:"regrade,omitempty"`
-	To      fitness.Grade `json:"to,omitempty"`
-	// Member is the ID of the member on that host, which stays.
-	Member string `json:"member,omitempty"`
-	// OutMember is the ID of the member that would be removed.
-	OutMember string `json:"out_member"`
-	// Why is one sentence with the figures.
-	Why string `json:"why"`
-	// Advice is Why in parts, with each command as a value; absent if it has no command.
-	Advice advice.Text `json:"advice,omitempty"`
-	// Figures are the readings that justify it.
-	Figures []Datum `json:"figures"`
-	// Steps are what would be done, in order.
-	Steps []Step `json:"steps"`
-	// Notes say what pods and kubectl will see.
-	Notes []string `json:"notes,omitempty"`
-	// Ranked are at most 20 candidates, the best first. If the plan only removes a vote, they are
-	// the voters that may go, the first to go first.
-	Ranked []string `json:"ranked"`
-	// Goal is what a swap towards a destination is for.
-	Goal *Goal `json:"goal,omitempty"`
-
-	// SideEffects are the clauses at the end of Why that warn of what else the plan does. It is empty if there are none.
-	SideEffects string `json:"-"`
-	// Caveats are what else the owner should know before it begins. Each may have a step that avoids a side effect.
-	Caveats []Caution `json:"-"`
-}
-
-// Reason returns Why as a value, which a view renders for its reader.
-func (p Plan) Reason() advice.Text { return p.Advice.Or(p.Why) }
-
-// because sets the plan's reason, and returns the plan.
-func (p *Plan) because(why advice.Text) *Plan {
-	p.Why, p.Advice = why.Plain(), why.OmitIfWords()
-	return p
+// wantedChange is a change that the owner or the readings call for, with its own refusals. The guards add
+// theirs later.
+type wantedChange struct {
+	// kind is set without a plan too: the owner may ask for something impossible.
+	kind     ChangeKind
+	plan     *Plan
+	refusals []Refusal
 }
 
 // maxRanked bounds what a report shows of a large fleet.
 const maxRanked = 20
-
-// Step is one step of a plan.
-type Step struct {
-	Number int    `json:"number"`
-	Name   string `json:"name"`
-	Text   string `json:"text"`
-}
 
 // planSteps returns the steps of a plan: the nine of a swap, or those that this kind of change has.
 // Dry-run shows them, so the texts name the hosts.
@@ -155,15 +110,35 @@ func (a *assessment) withStepDown(kind ChangeKind, out string, all []Step) []Ste
 	return all
 }
 
-// takeLease is the text of the first step of every plan.
-const takeLease = "take the shared Lease and check all conditions again"
-
-// undoStep is the step of an operation that is being undone.
-const undoStep = "turn-back"
-
 // StepNames returns the names of all steps in the order of a swap, then those that a swap does not
 // have. It leaves out taking the Lease, because an operation begins after it.
 func StepNames() []string {
 	names := each(planSteps(Swap, "out", "in")[1:], func(s Step) string { return s.Name })
 	return append(names, drainStep, regradeStep, undoStep)
+}
+
+// mayStepDown reports whether a server can step down before its removal, among so many voters.
+// Otherwise it is removed as it is:
+//
+//   - An older agent cannot tell whether the kubelet survives the restart.
+//   - Of two voters, none can restart.
+//   - The only controller may need the API server of its own host.
+//   - A server that would not start again would be lost while it still votes.
+func (in *Inputs) mayStepDown(out string, voters int) bool {
+	if in.View.restartProblem(out) != nil {
+		return false
+	}
+
+	s := in.View.host(out).server()
+	if !in.Policy.Distro().Regrades || s == nil || s.Checks == nil {
+		return false
+	}
+
+	hasOnlyController := slices.Equal(in.Controllers, []string{out})
+	return runsAsFullServer(s) && voters >= 3 && !hasOnlyController
+}
+
+// runsAsFullServer includes a server whose step down has changed its settings, and was stopped before the restart.
+func runsAsFullServer(s *fitness.ServerFacts) bool {
+	return s.Grade == fitness.Full || s.Grade == "" && s.Stepped
 }

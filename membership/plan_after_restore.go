@@ -1,21 +1,15 @@
 package membership
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/base/advice"
 )
 
 // A restore makes a cluster of one voter, and its other hosts join as standbys. The fleet then regrows: whenever
 // enough hosts have joined, the controller raises the target, with a request that carries its own permission.
 // The owner gave that permission by confirming the restore. It ends when the owner sets a target.
-
-// regrowTime is how long after a restore a fleet with three voters or more still grows. A host that joins later may
-// be meant for other work.
-const regrowTime = 7 * 24 * time.Hour
 
 // RegrowStep is what the controller does next for a restored fleet. The zero value means that it waits.
 type RegrowStep struct {
@@ -86,58 +80,12 @@ func classifyJoinedHosts(in Inputs) (j joinedHosts) {
 	return j
 }
 
-// warnRegrow says that a restored fleet lacks voters, and what it waits for.
-func warnRegrow(in Inputs) []Caution {
-	p, n := in.Policy, len(in.View.Voters())
-	if n >= p.Regrow || in.View.WhyUnusable() != "" {
-		return nil
-	}
-	j := classifyJoinedHosts(in)
-	next := (n + 1) | 1 // the next odd number
-	has := fmt.Sprintf("the restored fleet has %d of its %d voters", n, p.Regrow)
-	var stay advice.Text
-	if n%2 == 1 {
-		stay = advice.Textf("; to stay at %d: %s", n, advice.Run("suffrage target %d", n))
-	}
-	missing := next - j.eligible - len(j.unmarked)
-	switch {
-	case next >= p.Maximum:
-		return []Caution{wholeCaution("", advice.Textf("%s; to let it grow, raise controller.maximum to %d%s", has, p.Regrow+1, stay))}
-	case p.IsPaused():
-		return []Caution{wholeCaution("", advice.Textf("%s, and does not grow while Suffrage is paused: %s%s",
-			has, advice.Run("suffrage resume"), stay))}
-	case missing <= 0:
-		return []Caution{wholeCaution("", advice.From(has+", and the controller adds the next one"))}
-	}
-	hosts := fmt.Sprintf("%d more hosts have", missing)
-	if missing == 1 {
-		hosts = "1 more host has"
-	}
-	why := ""
-	if len(j.excluded) > 0 {
-		why = " (" + joinAtMost(j.excluded, 3) + ")"
-	}
-	return []Caution{wholeCaution("", advice.Textf("%s, and grows to %d when %s joined%s: %s%s",
-		has, next, hosts, why, advice.Sudo("suffrage host invite"), stay))}
-}
-
-// isRegrowing reports whether the open request is the one by which a restored fleet gets its voters back.
-func (a *assessment) isRegrowing() bool {
-	return a.in.Policy.Regrow > 0 && a.in.Request != nil && a.in.Request.Change() == Resize
-}
-
 // relaxForRegrow lowers the conditions for a restored fleet's next voter. Like the first voters of a new fleet
 // it may be slow, or short of memory: three such voters are safer than one. What endangers its etcd still
 // refuses it.
 func (a *assessment) relaxForRegrow(place vacancy) vacancy {
 	place.beside, place.tolerated = a.voters, append(slices.Clone(latencySignals), fitness.Memory)
 	return place
-}
-
-// showsDanger reports whether the first samples of a host are a reason to wait for its whole window: its memory is
-// unsafe, or most fsyncs miss the limit. Only a full window tells a slow disk from a failing one.
-func (a *assessment) showsDanger(r fitness.Reading) bool {
-	return r.Signal == fitness.Memory && r.Over > 0 && a.isDangerous(&r) || r.Signal == fitness.WALFsync && 2*r.Over > r.Count
 }
 
 // lacksMemory reports whether a host would miss the memory limit as a voter, also by its first samples.

@@ -99,30 +99,3 @@ func (a *assessment) planReturnedCleanUp() *Plan {
 	}
 	return nil
 }
-
-// owesCleanUp reports whether a host has the datastore of a removed member, and Suffrage has to clean it up.
-//
-// Suffrage cleans up only after itself. After `kubectl delete node` or K3s's cluster reset, the owner follows K3s's
-// steps to let the server join again. A fence would make those steps fail.
-func (a *assessment) owesCleanUp(h *Host) bool {
-	s := h.server()
-	if s == nil || s.Member == "" {
-		return false
-	}
-	if a.listed[h.Name] || a.in.View.member(s.Member) != nil {
-		return false
-	}
-
-	// An interrupted operation has left its fence. Without the clean-up, the host would run K3s in neither role.
-	hasLeftFence := func(o Operation) bool {
-		return o.ClusterID == a.in.View.ClusterID && slices.Contains(o.MembersBefore, s.Member)
-	}
-	if s.Barred() && slices.ContainsFunc(a.in.Operations, hasLeftFence) {
-		return true
-	}
-	removal := FindRemoval(a.in.Operations, a.in.View.ClusterID, s.Member)
-	return removal != nil && !gotNewMemberAfter(a.in.Operations, *removal)
-}
-
-// isCleanUpOnly reports whether the operation only cleans up a host whose member is already removed.
-func (o Operation) isCleanUpOnly() bool { return o.Dead && o.OutMember == "" }

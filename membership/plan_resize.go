@@ -11,21 +11,6 @@ import (
 	"suffrage/internal/base/text"
 )
 
-// MaxTarget is the highest target. etcd recommends at most 7 voters: more make every write slower,
-// and 7 tolerate three failures.
-const MaxTarget = 7
-
-// Targets says in words how many voters a fleet may keep, and askTarget how the owner asks for them.
-// The owner may also ask for one voter.
-var (
-	Targets   = fmt.Sprintf("an odd number of 3 to %d", MaxTarget)
-	askTarget = advice.Optionalf("%s, with an odd N from 3 to %d", advice.Run("suffrage target N"), MaxTarget)
-)
-
-// isValidTarget reports whether a number of voters is odd, and from 3 to MaxTarget. An even number tolerates no
-// more failures than one fewer.
-func isValidTarget(target int) bool { return target >= 3 && target <= MaxTarget && target%2 == 1 }
-
 // KeepsTarget reports whether a recorded target is valid. Earlier releases allowed 9: such a fleet
 // keeps its voters and gets a warning.
 func KeepsTarget(target int) bool { return isValidTarget(target) || target == 9 }
@@ -33,22 +18,6 @@ func KeepsTarget(target int) bool { return isValidTarget(target) || target == 9 
 // MayAsk reports whether the owner may request so many voters. Only a request can ask for one voter, never a
 // setting.
 func MayAsk(target int) bool { return KeepsTarget(target) || target == 1 }
-
-// isResizeUrgent reports whether the fleet must not stay as it is, so that the next step follows at once: without
-// a cooldown and without a whole window. That is so at two voters on the way to another number, because they
-// stop when either is lost. It is also so while a restored fleet gets its voters back.
-func (a *assessment) isResizeUrgent() bool {
-	return a.isRegrowing() || len(a.in.View.Voters()) == 2 && a.in.Request != nil && a.in.Request.Change() == Resize
-}
-
-// warnHighTarget warns of a target that is too high.
-func (a *assessment) warnHighTarget() []Caution {
-	if t := a.in.Policy.Target; t > MaxTarget && KeepsTarget(t) && a.in.Request == nil {
-		return []Caution{wholeCaution("", advice.Textf("the target is %d voters, and more than %d make every write slower: %s",
-			t, MaxTarget, advice.Run("suffrage target %d", MaxTarget)))}
-	}
-	return nil
-}
 
 // checkRequestedTarget says why the owner cannot have the requested number of voters.
 func (a *assessment) checkRequestedTarget(q Request) []Refusal {

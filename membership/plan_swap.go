@@ -92,16 +92,6 @@ func (a *assessment) goalOf(r *route, m routeSwap) *Goal {
 		Partial: len(r.swaps) > 1 || len(r.core) < len(r.voters), Best: a.in.Policy.Placement == PlaceBest && r.regains == nil}
 }
 
-// replacesUnfitVoter reports whether a swap ends trouble that has made its voter unfit for a whole window.
-func (a *assessment) replacesUnfitVoter(m routeSwap) bool {
-	return m.endsLastingTrouble() && !a.endsShortfall(m)
-}
-
-// replacesFailingVoter reports whether a swap ends lasting trouble by which its voter's etcd may stop, or keeps stopping.
-func (a *assessment) replacesFailingVoter(m routeSwap) bool {
-	return m.endsLastingTrouble() && a.isDangerous(m.cured)
-}
-
 // explainGain returns the reasons and figures for a swap that is planned because it makes writes faster.
 func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) {
 	m, p := r.swaps[0], r.price

@@ -28,7 +28,7 @@ var allowed = map[string]map[string]string{
 		"slices":                        "order",
 		"strconv":                       "rounding a figure to the digits that it has",
 		"strings":                       "texts",
-		"regexp":                        "operation_stored_text.go reads stored texts",
+		"regexp":                        "model_stored_text.go reads stored texts",
 		"suffrage/internal/base/advice": "next steps; TestDecisionsAreTheSameForEveryReader shows that only its plain form is used",
 		"suffrage/internal/base/lists":  "functions on slices; pure itself",
 		"suffrage/fitness":              "what the numbers mean; pure itself",

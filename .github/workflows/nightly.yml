@@ -40,7 +40,7 @@ jobs:
       - if: startsWith(matrix.part, 'real-k3s')
         uses: ./.github/actions/k3s
         with:
-          release: v1.36.3+k3s1 # as newestTestedK3s in membership/guard_versions.go
+          release: v1.36.3+k3s1 # as newestTestedK3s in membership/warn_versions.go
       - if: matrix.part == 'kube'
         name: Get the definition of a Plan
         env:

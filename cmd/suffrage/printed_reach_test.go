@@ -27,7 +27,7 @@ func newAdviceReach(t *testing.T) *adviceReach {
 			return false
 		}
 
-		if code := unquoteLiteral(node); code != "" && filepath.Base(at.Filename) == "refusal_codes.go" {
+		if code := unquoteLiteral(node); code != "" && filepath.Base(at.Filename) == "model_codes.go" {
 			r.unseen["the refusal "+code] = regexp.MustCompile(" " + code + `[(:]`)
 		}
 

@@ -199,17 +199,17 @@ var singleWays = []singleWay{
 			`([\w.]+, )*m\.Refusals = [\w.(), ]+$|[\w.]*Maintainer\{(?s:.*)Refusals:`: `m.Refusals = none`,
 		},
 		allowed: map[string]string{
-			"membership/maintenance.go":       "the one way",
+			"membership/guard_maintenance.go": "the one way",
 			"membership/operation_regrade.go": "takes all of them",
 			"membership/control/rollout.go":   "CanGoDown, with exceptions only for a defragmentation, which stops no process",
-			"membership/database_repair.go":   "the repair of a full database, with or without the owner, which stops no process",
+			"membership/ask_repair.go":        "the repair of a full database, with or without the owner, which stops no process",
 		},
 	},
 	{
 		job:      "decides whether there is a quorum",
 		instead:  "View.QuorumState",
 		patterns: map[string]string{`(return|[\w.]+ :?=) (membership\.)?Quorum(Serving|Lost)\b`: `state = membership.QuorumLost`},
-		allowed:  map[string]string{"membership/quorum.go": "the one way"},
+		allowed:  map[string]string{"membership/model_quorum.go": "the one way"},
 	},
 	{
 		job:      "calls a failed read a lost quorum",
