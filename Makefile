@@ -106,7 +106,7 @@ test-race slow-race:
 LINT_SINCE := 37b5dc2036694d05b9e87516bee70755310db39f
 # It is fetched, because compiling it takes minutes. GOLANGCI_LINT=FILE takes your own.
 LINT_VERSION  := 2.12.2
-GOLANGCI_LINT ?= $$(CONDA_ONLY=1 mesh-tests/conda.sh golangci-lint-$(LINT_VERSION) \
+GOLANGCI_LINT ?= $$(CONDA_ONLY=1 mesh-tests/tools/conda.sh golangci-lint-$(LINT_VERSION) \
                    golangci-lint golangci-lint=$(LINT_VERSION))/golangci-lint
 lint-new: ## check only the new code, with golangci-lint
 	@git cat-file -e $(LINT_SINCE) || { echo "Finding the new lines needs the history. Run: git fetch --unshallow" >&2; exit 1; }

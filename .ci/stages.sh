@@ -49,7 +49,7 @@ install_tools() {
   command -v nft >/dev/null || missing+=(nftables)
   test -x /lib/systemd/systemd-journal-remote || missing+=(systemd-journal-remote)
   /usr/bin/python3 -c 'import etcd3' 2>/dev/null || missing+=(python3-grpcio python3-etcd3)
-  mesh-tests/apt.sh "${missing[@]}"
+  mesh-tests/tools/apt.sh "${missing[@]}"
 }
 
 require_root() {

@@ -47,11 +47,11 @@ kills: ## kill root commands at every step
 # lost for good, a swap whose controller is killed at every step, and what the pages
 # show, typed. Ansible is fetched where there is none.
 fleet: lab ## test fleets on loopback, and the commands of the docs
-	@set -e; ansible=$(call extra,mesh-tests/conda.sh ansible ansible-playbook ansible-core); \
+	@set -e; ansible=$(call extra,mesh-tests/tools/conda.sh ansible ansible-playbook ansible-core); \
 	SUFFRAGE_ANSIBLE=$${ansible:+$$ansible/ansible-playbook} SUFFRAGE_FLEET=1 SUFFRAGE_LAB_BIN=$(LAB) \
 	  go test -count=1 -timeout 60m $(BESIDE) -v -skip '$(call whole_names,$(LINT_TESTS:%=Test%) $(EXCEPT))' \
 	  -run $(call only,TestFleet|TestSwap|TestDocs) ./cmd/suffrage
-	@set -e; s3=$(call extra,mesh-tests/conda.sh seaweedfs weed seaweedfs); \
+	@set -e; s3=$(call extra,mesh-tests/tools/conda.sh seaweedfs weed seaweedfs); \
 	SUFFRAGE_WEED=$${s3:+$$s3/weed} go test -count=1 -v -run $(call only,TestS3Server) ./internal/service/backup
 
 # Series of real links and disks, replayed through the rules for simulated days:
@@ -63,22 +63,22 @@ traces: ## replay series of links and disks through the rules
 
 # suffrage observe against real etcd 3.4 to 3.7: mesh-tests/README.md.
 compat: build ## test against etcd 3.4 to 3.7
-	@set -e; e34=$$(mesh-tests/etcd.sh 34); e35=$$(mesh-tests/etcd.sh 35); e36=$$(mesh-tests/etcd.sh 36); e37=$$(mesh-tests/etcd.sh 37); \
+	@set -e; e34=$$(mesh-tests/tools/etcd.sh 34); e35=$$(mesh-tests/tools/etcd.sh 35); e36=$$(mesh-tests/tools/etcd.sh 36); e37=$$(mesh-tests/tools/etcd.sh 37); \
 	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_34=$$e34 SUFFRAGE_ETCD_35=$$e35 SUFFRAGE_ETCD_36=$$e36 SUFFRAGE_ETCD_37=$$e37 \
 	  $(GOTEST) -count=1 -timeout 25m -v -run '$(RUN)' ./mesh-tests/compat
 
 # The answer of suffrage observe --k3s for each cause of trouble: mesh-tests/README.md. It needs root.
 observe-test: build ## test that suffrage observe names each cause
-	@set -e; etcd=$$(mesh-tests/etcd.sh 36); \
+	@set -e; etcd=$$(mesh-tests/tools/etcd.sh 36); \
 	SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCD_36=$$etcd \
 	  go test -count=1 -timeout 30m -v -run '$(RUN)' ./mesh-tests/observe $(if $(REWRITE),-rewrite)
 
 # Booted hosts, each with systemd as its first process: mesh-tests/README.md. It
 # needs root, and installs with apt what is missing. SUITE=bookworm is Debian 12.
 systemd: build lab ## test the fence and the units on booted hosts
-	@set -e; root=$$(mesh-tests/root.sh); kubernetes=$(call extra,mesh-tests/kube.sh); docker=$(call extra,mesh-tests/docker.sh); \
-	firewall=$(call extra,mesh-tests/firewall.sh); s3=$(call extra,mesh-tests/conda.sh seaweedfs weed seaweedfs); \
-	ansible=$(call extra,mesh-tests/conda.sh ansible-lint ansible-playbook ansible-lint); \
+	@set -e; root=$$(mesh-tests/tools/root.sh); kubernetes=$(call extra,mesh-tests/tools/kube.sh); docker=$(call extra,mesh-tests/tools/docker.sh); \
+	firewall=$(call extra,mesh-tests/tools/firewall.sh); s3=$(call extra,mesh-tests/tools/conda.sh seaweedfs weed seaweedfs); \
+	ansible=$(call extra,mesh-tests/tools/conda.sh ansible-lint ansible-playbook ansible-lint); \
 	SUFFRAGE_ROOT=$$root SUFFRAGE_DOCKER_ROOT=$$docker SUFFRAGE_FIREWALL_ROOT=$$firewall SUFFRAGE_WEED=$${s3:+$$s3/weed} \
 	  SUFFRAGE_ANSIBLE_PLAYBOOK=$${ansible:+$$ansible/ansible-playbook} \
 	  SUFFRAGE_KUBE_APISERVER=$${kubernetes:+$$kubernetes/kube-apiserver} SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) \
@@ -87,7 +87,7 @@ systemd: build lab ## test the fence and the units on booted hosts
 # One host in QEMU with Debian's kernel, beside booted hosts: mesh-tests/README.md. It needs root and amd64, but no KVM,
 # and installs with apt what is missing. CAPTURE=1 rewrites the kernel's files that quick tests replay.
 kernel-test: build lab ## test the probes in a VM with a kernel of its own
-	@set -e; root=$$(mesh-tests/root.sh); kernel=$$(mesh-tests/kernel.sh); kubernetes=$$(mesh-tests/kube.sh); \
+	@set -e; root=$$(mesh-tests/tools/root.sh); kernel=$$(mesh-tests/tools/kernel.sh); kubernetes=$$(mesh-tests/tools/kube.sh); \
 	SUFFRAGE_ROOT=$$root SUFFRAGE_KERNEL_ROOT=$$kernel SUFFRAGE_CAPTURE=$(CAPTURE) SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
 	  SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 180m -v -run $(call only,^TestKernel) ./mesh-tests/systemd
 
@@ -104,7 +104,7 @@ CORES ?= $(shell nproc)
 life: CORES_EACH = $(if $(K3S_BIN),4,$(if $(PLAN),1,4))
 life: PARALLEL = $(shell n=$$(($$(nproc) / $(CORES_EACH))); echo $$((n < 1 ? 1 : n)))
 life: lab ## run random lives of a fleet on booted hosts
-	@set -e; root=$$(mesh-tests/$(if $(K3S_BIN),pods,root).sh); $(if $(RELEASE),released=$$(mesh-tests/released.sh $(RELEASE));) \
+	@set -e; root=$$(mesh-tests/tools/$(if $(K3S_BIN),pods,root).sh); $(if $(RELEASE),released=$$(mesh-tests/released.sh $(RELEASE));) \
 	SUFFRAGE_ROOT=$$root K3S_BIN='$(K3S_BIN)' SUFFRAGE_BIN=$(LAB) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
 	  K3S_INSTALLER='$(abspath $(K3S_INSTALLER))' SUFFRAGE_LIFE_RELEASE='$(RELEASE)' SUFFRAGE_LIFE_LAST_RELEASE=$(LAST_RELEASE) \
 	  SUFFRAGE_LIFE_PROGRAM=$(if $(RELEASE),$$released/suffrage,$(LAB)) SUFFRAGE_LIFE_TREE=$(if $(RELEASE),$$released/tree,$(CURDIR)) \
@@ -117,27 +117,27 @@ life: lab ## run random lives of a fleet on booted hosts
 # with apt what is missing.
 package-test: build release ## install and remove the packages on booted hosts
 	@set -e; released=$$(mesh-tests/released.sh $(firstword $(ALL_RELEASES))); \
-	command -v rpmlint >/dev/null || mesh-tests/apt.sh rpm rpmlint; \
+	command -v rpmlint >/dev/null || mesh-tests/tools/apt.sh rpm rpmlint; \
 	export SUFFRAGE_PACKAGES=$(CURDIR)/bin/release SUFFRAGE_RELEASED=$$released SUFFRAGE_BIN=$(CURDIR)/$(BIN); \
 	go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/package; \
 	for suite in bookworm trixie; do \
-	  root=$$(SUITE=$$suite mesh-tests/root.sh); \
+	  root=$$(SUITE=$$suite mesh-tests/tools/root.sh); \
 	  SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run $(call only,TestPackage) ./mesh-tests/systemd; \
 	done
 
 # The role in deploy/ansible on booted hosts, live-roles, and ansible-lint. It needs what package-test and
 # kube-test need. Ansible is fetched where there is none.
 ansible-test: build lab release ## test the Ansible role on booted hosts
-	@set -e; ansible=$$(mesh-tests/conda.sh ansible-lint ansible-lint ansible-lint); kubernetes=$$(mesh-tests/kube.sh); \
-	root=$$(mesh-tests/root-with.sh python "python3 python3-apt"); \
+	@set -e; ansible=$$(mesh-tests/tools/conda.sh ansible-lint ansible-lint ansible-lint); kubernetes=$$(mesh-tests/tools/kube.sh); \
+	root=$$(mesh-tests/tools/root-with.sh python "python3 python3-apt"); \
 	SUFFRAGE_ANSIBLE_DIR=$$ansible SUFFRAGE_PACKAGES=$(CURDIR)/bin/release SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(CURDIR)/$(BIN) \
 	  SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
 	  go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestAnsible) ./mesh-tests/liveroles ./mesh-tests/systemd
 
 # The real k3s-ansible after a swap. It needs K3S_BIN, K3S_ANSIBLE and K3S_INSTALLER: mesh-tests/README.md.
 k3s-ansible-test: build lab ## run the real k3s-ansible after a swap
-	@set -e; ansible=$$(CONDA_ONLY=1 mesh-tests/conda.sh ansible-full ansible-playbook ansible netaddr); \
-	kubernetes=$$(mesh-tests/kube.sh); root=$$(mesh-tests/pods.sh k3s-ansible "procps python3 python3-apt"); \
+	@set -e; ansible=$$(CONDA_ONLY=1 mesh-tests/tools/conda.sh ansible-full ansible-playbook ansible netaddr); \
+	kubernetes=$$(mesh-tests/tools/kube.sh); root=$$(mesh-tests/tools/pods.sh k3s-ansible "procps python3 python3-apt"); \
 	SUFFRAGE_ANSIBLE_DIR=$$ansible SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) \
 	  SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver go test -count=1 -timeout 60m -v -run TestRealK3sAnsible ./mesh-tests/systemd
 
@@ -146,18 +146,18 @@ k3s-ansible-test: build lab ## run the real k3s-ansible after a swap
 # whose clock is off needs a program of its own, some minutes once. It also needs what kube-test needs.
 # Grafana's library comes from npm, and Node.js from conda-forge where there is none.
 prometheus: build ## test the dashboards and alerts in Prometheus
-	go run -C mesh-tests/operator . > bin/operator-crds.yaml
-	@set -e; folder=$$(mesh-tests/prometheus.sh); clock=$$(mesh-tests/lab.sh); kubernetes=$$(mesh-tests/kube.sh); \
-	discovering=$$(CONDA_ONLY=1 mesh-tests/conda.sh prometheus-conda prometheus prometheus); \
+	go run -C mesh-tests/tools/operator . > bin/operator-crds.yaml
+	@set -e; folder=$$(mesh-tests/tools/prometheus.sh); clock=$$(mesh-tests/lab.sh); kubernetes=$$(mesh-tests/tools/kube.sh); \
+	discovering=$$(CONDA_ONLY=1 mesh-tests/tools/conda.sh prometheus-conda prometheus prometheus); \
 	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl; \
-	node=$$(mesh-tests/conda.sh nodejs npm nodejs); PATH=$$PATH:$$node; grafana=$$(mesh-tests/grafana.sh); export SUFFRAGE_GRAFANA=$$grafana; \
+	node=$$(mesh-tests/tools/conda.sh nodejs npm nodejs); PATH=$$PATH:$$node; grafana=$$(mesh-tests/tools/grafana.sh); export SUFFRAGE_GRAFANA=$$grafana; \
 	export SUFFRAGE_KUBE_PROMETHEUS=$$discovering SUFFRAGE_OPERATOR_CRDS=$(CURDIR)/bin/operator-crds.yaml; \
 	SUFFRAGE_PROMETHEUS=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_CLOCK_BIN=$$clock go test -count=1 -timeout 40m -v -run '$(RUN)' ./mesh-tests/prometheus
 
 # The page in a real Chromium, of fleets that are made up and of the demo's:
 # mesh-tests/README.md. Debian's package is installed where there is none.
 page-test: build ## test the web UI in Chromium
-	@set -e; chromium=$$(mesh-tests/chromium.sh); \
+	@set -e; chromium=$$(mesh-tests/tools/chromium.sh); \
 	SUFFRAGE_CHROMIUM=$$chromium SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 15m -v -run '$(RUN)' ./mesh-tests/page
 
 # Hosts with networks and disks of their own, and what is done to them:
@@ -165,21 +165,21 @@ page-test: build ## test the web UI in Chromium
 # bin/mesh-runs.jsonl. Without a Kubernetes API server, its test is skipped.
 # TestLaptops replays the series in TRACES=DIR, or generated ones.
 mesh: build lab ## test with slow links, slow disks and power cuts
-	kubernetes=$$(mesh-tests/kube.sh) && export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver; \
-	SUFFRAGE_PATRONI=$$(mesh-tests/patroni.sh) SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
+	kubernetes=$$(mesh-tests/tools/kube.sh) && export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver; \
+	SUFFRAGE_PATRONI=$$(mesh-tests/tools/patroni.sh) SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_CLOCK_BIN=$(CLOCK) \
 	  SUFFRAGE_MESH_RUNS=$(CURDIR)/bin/mesh-runs.jsonl SUFFRAGE_TRACES='$(abspath $(TRACES))' \
 	  go test -count=1 -timeout 60m $(BESIDE) -v -run '$(RUN)' ./mesh-tests/scenarios
 
 # What agents say of the paths of a real Tailscale: mesh-tests/README.md. It needs
 # root; tailscaled is built first where it is not yet, some minutes on two cores.
 tailscale-test: build ## test against a real Tailscale
-	@set -e; programs=$$(mesh-tests/tailscale.sh); \
+	@set -e; programs=$$(mesh-tests/tools/tailscale.sh); \
 	SUFFRAGE_TAILSCALE=$$programs SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/overlay
 
 # The Lease, marks and reports in Kubernetes, against a real API server and with a
 # real kubectl, which are fetched where there are none: mesh-tests/README.md.
 kube-test: lab ## test against a real Kubernetes API server
-	@set -e; kubernetes=$$(mesh-tests/kube.sh); \
+	@set -e; kubernetes=$$(mesh-tests/tools/kube.sh); \
 	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl SUFFRAGE_KUBE_SCHEDULER=$$kubernetes/kube-scheduler; \
 	$(GOTEST) -count=1 -timeout 20m -parallel 3 -v -run '$(RUN)' ./lease/kubernetes ./membership/kube ./internal/base/apiserver; \
 	SUFFRAGE_EVERY_VOTER=1 SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/service/endpoint ./internal/show/view/dbview ./cmd/suffrage
@@ -191,7 +191,7 @@ k3s-test: build lab ## test against K3s's stand-in, or K3S_BIN=FILE
 ifneq ($(K3S_BIN),)
 	@K3S_BIN='$(K3S_BIN)' mesh-tests/real-k3s.sh '$(RUN)'
 else
-	@set -e; kubernetes=$$(mesh-tests/kube.sh); \
+	@set -e; kubernetes=$$(mesh-tests/tools/kube.sh); \
 	SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_LAB_BIN=$(LAB) \
 	  go test -count=1 -timeout 30m $(BESIDE) -v $(if $(EXCEPT),-skip '$(call whole_names,$(EXCEPT))') -run '$(RUN)' ./mesh-tests/k3s/...
 endif
@@ -218,13 +218,13 @@ bench-swap: ## measure what a swap costs
 
 # The predicted time of a write against real etcd, with a client at each voter. It needs root, and three minutes.
 bench-writes: ## compare predicted write times with real etcd
-	@set -e; etcd=$$(mesh-tests/etcd.sh 36); \
+	@set -e; etcd=$$(mesh-tests/tools/etcd.sh 36); \
 	SUFFRAGE_BENCH_WRITES=$$etcd go test -count=1 -v -run TestWriteModel ./mesh-tests/writes
 
 # What clients see while MB megabytes are defragmented, beside etcdctl: a quarter of an hour.
 # With K3S_BIN it measures K3s in place of Suffrage's own etcd, and needs root.
 MB ?= 1000
 bench-defrag: build ## measure what clients see of a defragmentation
-	@set -e; etcd=$$(mesh-tests/conda.sh etcd etcdctl etcd); \
+	@set -e; etcd=$$(mesh-tests/tools/conda.sh etcd etcdctl etcd); \
 	SUFFRAGE_ETCDCTL=$$etcd/etcdctl SUFFRAGE_BENCH_DEFRAG=$(MB) SUFFRAGE_BIN=$(CURDIR)/$(BIN) \
 	  go test -count=1 -p 1 -timeout 60m -v -run TestDefragCost $(if $(K3S_BIN),./mesh-tests/k3s,./cmd/suffrage)

@@ -14,12 +14,12 @@ booted=$(go test -list 'TestPods|TestK3sVPNAuth|TestK3sIPv6First|TestNewK3s|Test
 export SUFFRAGE_BIN=$PWD/bin/suffrage SUFFRAGE_ROOT SUFFRAGE_DOCKER_ROOT SUFFRAGE_KUBE_APISERVER
 status=0
 for test in $(grep -E -- "$tests" <<<"$booted"); do
-  SUFFRAGE_ROOT=$(mesh-tests/pods.sh)
-  SUFFRAGE_DOCKER_ROOT=$(mesh-tests/docker.sh)
-  SUFFRAGE_KUBE_APISERVER=$(mesh-tests/kube.sh)/kube-apiserver
+  SUFFRAGE_ROOT=$(mesh-tests/tools/pods.sh)
+  SUFFRAGE_DOCKER_ROOT=$(mesh-tests/tools/docker.sh)
+  SUFFRAGE_KUBE_APISERVER=$(mesh-tests/tools/kube.sh)/kube-apiserver
   more=()
   case $test in # the others have real probes
-  TestK3sVPNAuth) more=(SUFFRAGE_LAB_BIN="$lab" SUFFRAGE_TAILSCALE="$(mesh-tests/tailscale.sh)") ;;
+  TestK3sVPNAuth) more=(SUFFRAGE_LAB_BIN="$lab" SUFFRAGE_TAILSCALE="$(mesh-tests/tools/tailscale.sh)") ;;
   TestK3sIPv6First | TestPodsRemovedServersReturn | TestPodsPowerCutInASwap | TestPodsInstaller) more=(SUFFRAGE_LAB_BIN="$lab") ;;
   esac
   env "${more[@]}" go test -count=1 -timeout 120m -v -run "^$test\$$parts" ./mesh-tests/systemd || status=1

@@ -1,7 +1,7 @@
 // Package kernel runs one host in QEMU, with a kernel of its own. Such a host can swap, sleep and lose its page cache.
 //
 // QEMU emulates the processor, so the tests need no KVM. They are the TestKernel… of mesh-tests/systemd, where the host
-// has booted peers. mesh-tests/kernel.sh builds its root, and the program in guest runs their commands.
+// has booted peers. mesh-tests/tools/kernel.sh builds its root, and the program in guest runs their commands.
 package kernel
 
 import (
@@ -23,7 +23,7 @@ import (
 	"suffrage/mesh-tests/kernel/guest"
 )
 
-// RootVariable names the root that mesh-tests/kernel.sh prints.
+// RootVariable names the root that mesh-tests/tools/kernel.sh prints.
 const RootVariable = "SUFFRAGE_KERNEL_ROOT"
 
 // commandLine is the kernel's. With norandmaps each run of a program has the same addresses, so QEMU translates its code only once.

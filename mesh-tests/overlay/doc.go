@@ -3,7 +3,7 @@
 //
 // The hosts are package lab's. tailscaled is the released one, with a device of
 // the kernel's; its control server, the relay and STUN are Tailscale's own for
-// tests, on a host of their own (mesh-tests/tailscale). The mesh addresses in the
+// tests, on a host of their own (mesh-tests/tools/tailscale). The mesh addresses in the
 // roster are those that Tailscale gave, so agents, etcd and the owner's commands
 // all go through it. UDP is blocked, as many a network does, by the host's own
 // firewall: then only the relay is left.

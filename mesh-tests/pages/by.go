@@ -116,10 +116,10 @@ var byCommand = map[string]string{
 		"live-roles/before.yml playbooks/site.yml live-roles/after.yml": "TestRealK3sAnsible",
 
 	// Another release of etcd.
-	"mkdir /tmp/old && cp mesh-tests/etcd35/main.go /tmp/old && cd /tmp/old":    otherRelease,
-	"go mod init old && go get go.etcd.io/etcd/server/v3/etcdmain@v3.5.21":      otherRelease,
-	"go build -o /tmp/etcd-3.5.21 . && cd -":                                    otherRelease,
-	"SUFFRAGE_ETCD_35=/tmp/etcd-3.5.21 go test -count=1 -v ./mesh-tests/compat": otherRelease,
+	"mkdir /tmp/old && cp mesh-tests/tools/etcd35/main.go /tmp/old && cd /tmp/old": otherRelease,
+	"go mod init old && go get go.etcd.io/etcd/server/v3/etcdmain@v3.5.21":         otherRelease,
+	"go build -o /tmp/etcd-3.5.21 . && cd -":                                       otherRelease,
+	"SUFFRAGE_ETCD_35=/tmp/etcd-3.5.21 go test -count=1 -v ./mesh-tests/compat":    otherRelease,
 
 	// Any etcd.
 	"go build -o suffrage ./cmd/suffrage": Run,
@@ -238,7 +238,7 @@ var byCommand = map[string]string{
 const (
 	noK3s        = no + "there is no K3s here; tests read its files, and have the flags that suffrage prints"
 	noEtcdctl    = no + "etcdctl is no part of this"
-	otherRelease = no + "the same is done for the releases of etcd that are tested: mesh-tests/etcd.sh"
+	otherRelease = no + "the same is done for the releases of etcd that are tested: mesh-tests/tools/etcd.sh"
 )
 
 // By says who runs a command: the name of one test or more, a stage of CI, or the

@@ -10,12 +10,12 @@
 //	SUFFRAGE_PROMETHEUS   the folder of prometheus and promtool
 //	SUFFRAGE_BIN          suffrage itself
 //	SUFFRAGE_CLOCK_BIN    suffrage with a clock that can be set: mesh-tests/lab.sh
-//	SUFFRAGE_GRAFANA      the node_modules with @grafana/data: mesh-tests/grafana.sh; node must be on the PATH
+//	SUFFRAGE_GRAFANA      the node_modules with @grafana/data: mesh-tests/tools/grafana.sh; node must be on the PATH
 //
 // TestKubePrometheus applies deploy/kube-prometheus to a real API server, and also needs:
 //
-//	SUFFRAGE_KUBE_APISERVER, SUFFRAGE_KUBECTL   mesh-tests/kube.sh
-//	SUFFRAGE_OPERATOR_CRDS                      a file with the output of mesh-tests/operator
+//	SUFFRAGE_KUBE_APISERVER, SUFFRAGE_KUBECTL   mesh-tests/tools/kube.sh
+//	SUFFRAGE_OPERATOR_CRDS                      a file with the output of mesh-tests/tools/operator
 //	SUFFRAGE_KUBE_PROMETHEUS                    the folder of a Prometheus that can watch Kubernetes; Debian's cannot
 //
 // The rules are as deployed, but for how long something has to hold: nobody would

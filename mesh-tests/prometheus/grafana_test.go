@@ -68,7 +68,7 @@ func decode(t *testing.T, b []byte, err error, into any) {
 	}
 }
 
-// picture is what a panel shows at one time, as mesh-tests/grafana/draw.js tells it.
+// picture is what a panel shows at one time, as mesh-tests/tools/grafana/draw.js tells it.
 type picture struct {
 	// Columns are the columns of a table, the series of a chart, or the figures of a stat panel.
 	Columns []column
@@ -114,7 +114,7 @@ func draw(t *testing.T, s *server, panels []panel, from, to time.Time, step time
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := exec.CommandContext(t.Context(), "node", "../grafana/draw.js")
+	node := exec.CommandContext(t.Context(), "node", "../tools/grafana/draw.js")
 	node.Env = append(os.Environ(), "NODE_PATH="+grafanaModules(t))
 	node.Stdin, node.Stderr = bytes.NewReader(b), t.Output()
 	b, err = node.Output()

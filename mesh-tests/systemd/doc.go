@@ -2,7 +2,7 @@
 // membership/host's Systemd promise: each host is a Debian of its own with
 // systemd as its first process, in systemd-nspawn, on an overlay over one root.
 //
-// It needs root and what mesh-tests/root.sh makes; `make systemd` runs it. Every
+// It needs root and what mesh-tests/tools/root.sh makes; `make systemd` runs it. Every
 // host takes away what it made: its processes by their cgroup, its mounts, its
 // network namespace.
 //

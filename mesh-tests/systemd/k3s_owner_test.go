@@ -67,7 +67,7 @@ func bootPackagedAgent(t *testing.T) packagedAgent {
 }
 
 func (a *packagedAgent) bootRealK3s(t *testing.T, program string) {
-	root, image := runLabScript(t, "pods.sh"), makePodImage(t)
+	root, image := runLabScript(t, "tools/pods.sh"), makePodImage(t)
 	a.fleet = &fleet{t: t, names: []string{"h1", "h2"}, hosts: map[string]*machine{}}
 	for i, name := range a.fleet.names {
 		m := assembleFrom(t, root, name, fmt.Sprintf("%s%d", podsMesh, i+11), a.packages)

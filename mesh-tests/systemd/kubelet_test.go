@@ -104,7 +104,7 @@ func makePodImage(t *testing.T) string {
 // makeOrdinaryImages adds the image of CoreDNS.
 func makeOrdinaryImages(t *testing.T) string {
 	t.Helper()
-	return saveImages(t, map[string]string{podImage: buildPod(t), coreDNSImage: runLabScript(t, "coredns.sh")})
+	return saveImages(t, map[string]string{podImage: buildPod(t), coreDNSImage: runLabScript(t, "tools/coredns.sh")})
 }
 
 func buildPod(t *testing.T) (path string) {

@@ -68,13 +68,13 @@ func prepareSetups(t *testing.T, plans []life.Plan, packages string) (settings [
 		return slices.ContainsFunc(plans, func(p life.Plan) bool { return needs(p.Fleet) })
 	}
 	if anyFleet(life.Fleet.NeedsKubernetes) {
-		settings = append(settings, kubetest.Variable+"="+filepath.Join(runLabScript(t, "kube.sh"), "kube-apiserver"))
+		settings = append(settings, kubetest.Variable+"="+filepath.Join(runLabScript(t, "tools/kube.sh"), "kube-apiserver"))
 	}
 	if os.Getenv(k3s.Variable) != "" && anyFleet(life.Fleet.TakesRealK3s) {
-		runLabScript(t, "coredns.sh") // a life finds it in the cache, and has no network to fetch it
+		runLabScript(t, "tools/coredns.sh") // a life finds it in the cache, and has no network to fetch it
 	}
 	if anyFleet(life.Fleet.NeedsDocker) {
-		settings = append(settings, "SUFFRAGE_DOCKER_ROOT="+runLabScript(t, "docker.sh"))
+		settings = append(settings, "SUFFRAGE_DOCKER_ROOT="+runLabScript(t, "tools/docker.sh"))
 	}
 	if anyFleet(life.Fleet.NeedsRelease) {
 		released := runLabScript(t, "released.sh", cmp.Or(os.Getenv("SUFFRAGE_LIFE_RELEASE"), os.Getenv("SUFFRAGE_LIFE_LAST_RELEASE")))
