@@ -26,7 +26,7 @@ lint: lint-new ## check the source and the docs
 	@out=$$(gofmt -l $$(git ls-files '*.go')); test -z "$$out" || { echo "not formatted: $$out"; exit 1; }
 	go vet ./...
 	go tool staticcheck ./...
-	@go test -count=1 -run $(LINTED) ./cmd/suffrage ./internal/codetest ./membership ./mesh-tests/scripted
+	@go test -count=1 -run $(LINTED) ./cmd/suffrage ./internal/codetest ./membership ./mesh-tests/ci ./mesh-tests/scripted
 
 help: ## list the targets
 	@awk -F ':.*## ' 'FNR == 1 && NR > 1 { print "\nThe labs (mesh-tests/README.md). Most need root." } \
@@ -67,7 +67,8 @@ GOTEST := $(RACE_ENV) go test $(RACE)
 # These tests only read the source and the docs. make lint runs them, and the other targets leave them out.
 LINT_TESTS := OneWayForEachJob EveryConfirmedChangeIsAnAction ImportsPointDown Pure LogLinesFollowTheRules \
               CommandsStayOutOfProse NoLogicReadsOurProse AdvisedCommandsParse WrongAdviceIsFound ReleasedProgramHasNoScript \
-              FactsOfEtcdAreCited DocsAreLinked InstallPageNeedsNoOther DocsTablesSayItOnce DocsCommandsAreRun DocsShowCommandsThatParse
+              FactsOfEtcdAreCited DocsAreLinked InstallPageNeedsNoOther DocsTablesSayItOnce DocsCommandsAreRun DocsShowCommandsThatParse \
+              EveryTestIsInTheGateOrInAPart LabelsSayWhoRunsATest
 space      := $() $()
 LINTED     := '^Test($(subst $(space),|,$(LINT_TESTS)))$$'
 # The longest packages start first, so that none runs alone at the end.

@@ -1,7 +1,7 @@
 # What .ci/run and .ci/check share: how a stage is run, timed and logged.
 
 # What a stage proves must not depend on the caller's variables, or on those of a make that has called us.
-unset MAKEFLAGS MAKELEVEL MFLAGS RUN TESTS EXCEPT K3S_BIN
+unset MAKEFLAGS MAKELEVEL MFLAGS RUN TESTS EXCEPT LABEL EXCEPT_LABEL K3S_BIN
 logs=bin/logs
 mkdir -p "$logs"
 
@@ -33,7 +33,7 @@ explain() {
 }
 
 # check_skips LOG... lists the skips and retries. It fails on a skip that nothing accounts for.
-check_skips() { CGO_ENABLED=0 GOFLAGS=$(make -s goflags) go run ./mesh-tests/skips "$@"; }
+check_skips() { CGO_ENABLED=0 GOFLAGS=$(make -s goflags) go run ./mesh-tests/ci skips "$@"; }
 
 # install_tools installs what the race detector and the tests of make slow need. The labs fetch the rest themselves.
 install_tools() {

@@ -5,9 +5,17 @@
 .PHONY: prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test bench-limits bench-swap bench-writes bench-defrag
 .PHONY: kernel-test
 
-# These select tests: TESTS='TestA TestB' by whole names, RUN as go test -run.
+# $(call labelled,HostsUnits) names the tests whose first line is part.In(part.HostsUnits): mesh-tests/part.
+labelled = $(or $(shell grep -rh -B1 --include='*_test.go' --exclude-dir=bin -E '^[[:space:]]part\.In.*part\.$(1)\b' . | \
+  sed -nE 's/^func (Test[[:alnum:]_]*).*/\1/p' | sort -u),$(error No test has the label $(1). mesh-tests/part/part.go lists the labels))
+
+# These select tests: LABEL=HostsUnits by their label, TESTS='TestA TestB' by whole names, RUN as go test -run.
 # EXCEPT='TestA TestB' leaves tests out of make fleet, and out of make k3s-test on the double.
+ifdef LABEL
+TESTS := $(call labelled,$(LABEL))
+endif
 whole_names = ^($(subst $(space),|,$(strip $(1))))$$
+with_label  = $(call whole_names,$(call labelled,$(1)))
 RUN ?= $(if $(TESTS),$(call whole_names,$(TESTS)),.)
 only = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 
@@ -122,7 +130,7 @@ package-test: build release ## install and remove the packages on booted hosts
 	go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/package; \
 	for suite in bookworm trixie; do \
 	  root=$$(SUITE=$$suite mesh-tests/tools/root.sh); \
-	  SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run $(call only,TestPackage) ./mesh-tests/systemd; \
+	  SUFFRAGE_ROOT=$$root go test -count=1 -timeout 20m -v -run $(call only,$(call with_label,Package)) ./mesh-tests/systemd; \
 	done
 
 # The role in deploy/ansible on booted hosts, live-roles, and ansible-lint. It needs what package-test and
@@ -132,14 +140,15 @@ ansible-test: build lab release ## test the Ansible role on booted hosts
 	root=$$(mesh-tests/tools/root-with.sh python "python3 python3-apt"); \
 	SUFFRAGE_ANSIBLE_DIR=$$ansible SUFFRAGE_PACKAGES=$(CURDIR)/bin/release SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(CURDIR)/$(BIN) \
 	  SUFFRAGE_LAB_BIN=$(LAB) SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
-	  go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestAnsible) ./mesh-tests/liveroles ./mesh-tests/systemd
+	  go test -count=1 -p 1 -timeout 20m -v -run $(call only,$(call with_label,Ansible)) ./mesh-tests/liveroles ./mesh-tests/systemd
 
 # The real k3s-ansible after a swap. It needs K3S_BIN, K3S_ANSIBLE and K3S_INSTALLER: mesh-tests/README.md.
 k3s-ansible-test: build lab ## run the real k3s-ansible after a swap
 	@set -e; ansible=$$(CONDA_ONLY=1 mesh-tests/tools/conda.sh ansible-full ansible-playbook ansible netaddr); \
 	kubernetes=$$(mesh-tests/tools/kube.sh); root=$$(mesh-tests/tools/pods.sh k3s-ansible "procps python3 python3-apt"); \
 	SUFFRAGE_ANSIBLE_DIR=$$ansible SUFFRAGE_ROOT=$$root SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) \
-	  SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver go test -count=1 -timeout 60m -v -run TestRealK3sAnsible ./mesh-tests/systemd
+	  SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver \
+	  go test -count=1 -timeout 60m -v -run '$(call with_label,RealK3sAnsible)' ./mesh-tests/systemd
 
 # The dashboards and the alert rules, in a real Prometheus that scrapes the demo's
 # fleet: mesh-tests/README.md. Debian's package is fetched where there is none. A host

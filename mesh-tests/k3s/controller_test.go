@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	core "k8s.io/api/core/v1"
+
+	"suffrage/mesh-tests/part"
 )
 
 // TestControllerRemovesItself: three servers with all roles, of which the first
@@ -12,6 +14,7 @@ import (
 // once the Lease has run out, and tells it. Then it serves without etcd for a
 // while, and with it again.
 func TestControllerRemovesItself(t *testing.T) {
+	part.In(part.K3s, part.RealK3sServers)
 	f := quick(t, 3, false)
 	before := f.member(t, "h1")
 	f.annotate(t, "h1", map[string]any{askRemove: "true"})

@@ -14,10 +14,12 @@ import (
 
 	"suffrage/mesh-tests/defrag"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 // TestDefragCost measures what the clients of each API server see of a defragmentation, beside etcdctl's.
 func TestDefragCost(t *testing.T) {
+	part.In(part.K3s)
 	megabytes := defrag.Megabytes(t)
 	f := &fleet{k3s.New(t, k3s.Options{Env: k3s.Steady}), t}
 	s := run(f)

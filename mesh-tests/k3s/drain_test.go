@@ -19,6 +19,7 @@ import (
 	"suffrage/internal/base/apiserver"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 // workload is a Deployment of two pods. Its disruption budget wants one of them at any time.
@@ -29,6 +30,7 @@ const budget = `{"apiVersion":"policy/v1","kind":"PodDisruptionBudget","metadata
 // TestDrain moves the pods of a Deployment from one Node to another with K3s's own scheduler and
 // controllers. The test does what kubelets do. The double has none of these.
 func TestDrain(t *testing.T) {
+	part.In(part.K3s, part.RealK3sServers)
 	f := &fleet{k3s.New(t, k3s.Options{Servers: 1, Config: "disable-controller-manager: false\ndisable-scheduler: false\n"}), t}
 	if f.Double {
 		t.Skip("SKIPPED: it needs a real K3s: K3S_BIN=/usr/local/bin/k3s make k3s-test RUN=TestDrain")

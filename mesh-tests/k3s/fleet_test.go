@@ -10,11 +10,14 @@ import (
 	"time"
 
 	core "k8s.io/api/core/v1"
+
+	"suffrage/mesh-tests/part"
 )
 
 // TestMembers is what K3s does with its members, on one fleet: three servers with
 // the etcd role, and one for the API.
 func TestMembers(t *testing.T) {
+	part.In(part.K3s, part.RealK3sServers)
 	f := quick(t, 3, true)
 
 	f.step("servers are known by their Nodes", func(t *testing.T) {

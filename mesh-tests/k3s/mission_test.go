@@ -25,6 +25,7 @@ import (
 	"suffrage/internal/service/forward"
 	"suffrage/membership"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/record"
 	"suffrage/mesh-tests/scripted"
 )
@@ -48,6 +49,7 @@ const (
 // have 4 GB. The owner chooses the placement best, and never requests a swap. Dry-run plans and moves nothing.
 // Active moves all three votes, and loses no write. All settings but times have their defaults.
 func TestMission(t *testing.T) {
+	part.In(part.GateMission)
 	if ranBeside(t) {
 		return
 	}

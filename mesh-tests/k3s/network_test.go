@@ -10,12 +10,14 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 // TestNamespaces: with networks of their own hosts listen where K3s's do, on
 // 127.0.0.1 too. There is no API server here at all, and two servers that join
 // at once are promoted all the same, one after the other.
 func TestNamespaces(t *testing.T) {
+	part.In(part.K3s)
 	if os.Getuid() != 0 {
 		t.Skip("SKIPPED: network namespaces need root")
 	}

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"suffrage/internal/base/ready"
+	"suffrage/mesh-tests/part"
 )
 
 // TestReady: etcd loses its quorum, and the API server that is left no longer counts as ready. K3s itself still gives
 // 401 to those that it does not know.
 func TestReady(t *testing.T) {
+	part.In(part.K3s, part.RealK3sServers)
 	f := quick(t, 2, false)
 	h := f.Hosts[0]
 	at := net.JoinHostPort(h.Address.String(), "6443")

@@ -16,6 +16,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/scripted"
 )
 
@@ -29,6 +30,7 @@ func reportMemory(t *testing.T, host string, mib int64) {
 // steps down to etcd-only, with the same member, and back up when its owner says so.
 // Then it is swapped, and steps down before its member is removed. A client writes all the time.
 func TestRegrade(t *testing.T) {
+	part.In(part.K3s, part.RealK3sSwaps)
 	if ranBeside(t) {
 		return
 	}

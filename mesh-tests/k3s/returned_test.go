@@ -12,12 +12,14 @@ import (
 
 	"suffrage/membership/host"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 // TestReturned: a server dies and is removed, and comes back as it was. K3s goes on there
 // without an etcd. Suffrage stops it and fences it, so that it does not join again, though
 // its unit starts it again and again.
 func TestReturned(t *testing.T) {
+	part.In(part.K3s, part.RealK3sServers)
 	if ranBeside(t) {
 		return
 	}

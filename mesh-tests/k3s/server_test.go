@@ -15,10 +15,12 @@ import (
 	core "k8s.io/api/core/v1"
 
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 // TestServer is what one server does that has all roles.
 func TestServer(t *testing.T) {
+	part.In(part.K3s, part.RealK3sServers)
 	f := quick(t, 1, false, "K3S_DOUBLE_STALL=2s")
 	h := f.Hosts[0]
 

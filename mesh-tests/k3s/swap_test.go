@@ -24,6 +24,7 @@ import (
 	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/scripted"
 )
 
@@ -251,6 +252,7 @@ func must(t testing.TB, err error) {
 // time. Then the vote comes back to the same host, whose Node still says what the
 // first removal left.
 func TestSwap(t *testing.T) {
+	part.In(part.K3s, part.RealK3sSwaps)
 	if ranBeside(t) {
 		return
 	}

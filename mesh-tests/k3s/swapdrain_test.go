@@ -10,11 +10,13 @@ import (
 
 	"suffrage/membership"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 // TestSwapDrains asks for a swap of a host with the pods of a home lab. Its plan names those that stay, and it
 // completes at the first try. No kubelet runs, so the evicted pod never ends.
 func TestSwapDrains(t *testing.T) {
+	part.In(part.K3s, part.RealK3sSwaps)
 	if ranBeside(t) {
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 const (
@@ -26,6 +27,7 @@ const (
 // restarts them. Each has two pods of
 // one disruption budget, which lets one go at a time. The test does what kubelets and controllers do.
 func TestTurns(t *testing.T) {
+	part.In(part.K3s, part.RealK3sSwaps)
 	if ranBeside(t) {
 		return
 	}

@@ -11,11 +11,13 @@ import (
 
 	"suffrage/membership/host"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 // TestUnit is how a host's unit starts k3s again, and what it respects. What it
 // runs here ends at once: there is nothing to start from.
 func TestUnit(t *testing.T) {
+	part.In(part.K3s)
 	f := &fleet{k3s.Empty(t, k3s.Options{}), t}
 	if !f.Double {
 		t.Skip("SKIPPED: K3s starts with SQLite")

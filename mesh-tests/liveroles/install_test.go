@@ -3,10 +3,13 @@ package liveroles
 import (
 	"os"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // The role that installs Suffrage delegates too. If it asked only h5, it would start a second fleet there.
 func TestAnsibleRoleAsksEachHost(t *testing.T) {
+	part.In(part.Ansible)
 	r := newRig(t)
 	r.must(os.CopyFS(r.dir+"/install", os.DirFS("../../deploy/ansible")))
 	r.must(os.Symlink("/bin/false", r.dir+"/systemctl"))

@@ -8,6 +8,7 @@ import (
 	"suffrage/internal/fleet"
 	"suffrage/membership"
 	"suffrage/membership/rollout"
+	"suffrage/mesh-tests/part"
 )
 
 const (
@@ -18,6 +19,7 @@ const (
 
 // The variables of server and agent follow the role. All others stay, also those of a child group and those in a vault.
 func TestAnsibleKeepsVariables(t *testing.T) {
+	part.In(part.Ansible)
 	r := newRig(t)
 	r.put("password", "open")
 	r.put("group_vars/k3s_cluster.yml", `
@@ -39,6 +41,7 @@ agent_config_yaml: "node-ip: {{ a_fact_to_come }}"`)
 }
 
 func TestAnsibleDerivesRoles(t *testing.T) {
+	part.In(part.Ansible)
 	t.Run("a sleeping host and an etcd-only voter", func(t *testing.T) {
 		r := newRig(t)
 		r.remove("h1")
@@ -63,6 +66,7 @@ func TestAnsibleDerivesRoles(t *testing.T) {
 }
 
 func TestAnsibleEndsOnlyItsPause(t *testing.T) {
+	part.In(part.Ansible)
 	t.Run("a failure, a repair and a complete run", func(t *testing.T) {
 		r := newRig(t)
 		r.want(outcome{fails: true, hosts: liveRoles, changes: "pause"}, "-e", "fails=h2")
@@ -103,6 +107,7 @@ func TestAnsibleEndsOnlyItsPause(t *testing.T) {
 
 // A refused run does not pause Suffrage, and the owner's playbook does not start.
 func TestAnsibleRefuses(t *testing.T) {
+	part.In(part.Ansible)
 	for says, cause := range map[string]func(*rig){
 		"Name an inventory with the group server": func(r *rig) { r.options = r.options[:3] },
 		"Add: --forks=1":                         func(r *rig) { r.options = r.options[1:] },

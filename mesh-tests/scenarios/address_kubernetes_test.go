@@ -19,12 +19,14 @@ import (
 	"suffrage/internal/demo"
 	"suffrage/mesh-tests/kubetest"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // Two real API servers of Kubernetes stand behind the address. The host with the address is taken down, and then
 // the API server on the next one is killed. Each time the other one answers at the address. The third host has no
 // API server, and never gets the address.
 func TestAddressOfKubernetes(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // shared is the address that the hosts of TestAddress hold by turns.
@@ -31,6 +32,7 @@ var shared = netip.MustParseAddr("192.168.50.100")
 // a host that is cut off from the others. The address does not return by itself. All that time the clock of
 // h1 is an hour ahead.
 func TestAddress(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}

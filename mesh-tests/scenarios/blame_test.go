@@ -7,11 +7,13 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // Two voters of three behind one bad access point, through which they reach each
 // other too. Without candidates that is refused. With two, both votes move.
 func TestTwoSlowVoters(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}
@@ -43,6 +45,7 @@ func TestTwoSlowVoters(t *testing.T) {
 // All links of the host with the controller that leads are slow, and it does not
 // vote: what is slow from there is its own affair, and no voter is to blame.
 func TestControllerIsFarAway(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}

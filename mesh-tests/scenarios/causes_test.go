@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // Real agents see one fault of a voter after the other. status and explain name its cause, and give the remedy before any removal.
 func TestStatusNamesCauses(t *testing.T) {
+	part.In(part.MeshMeasuring)
 	f := start(t, lab.Plan{Hosts: 3, Voters: 3, Controllers: []string{"h1"}, Disks: []string{"h3"}, Mode: "dry-run",
 		Period: 200 * time.Millisecond})
 	f.up()

@@ -10,6 +10,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // The clock of a voter with a controller is an hour ahead, that of a standby an
@@ -19,6 +20,7 @@ import (
 // so that the one that is ahead finds a Lease that ran out long ago. Each waits for
 // as long as the Lease is held, and ends the swap.
 func TestClocks(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}

@@ -5,6 +5,7 @@ import (
 
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // The voter to go is the host of the only controller: it stays, and the owner is
@@ -13,6 +14,7 @@ import (
 // sends is slow: a round trip goes there and back, so that is a slow host, and to blame
 // from whichever end one looks.
 func TestControllersOwnHost(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}

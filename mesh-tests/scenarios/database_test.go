@@ -14,11 +14,13 @@ import (
 
 	"suffrage/internal/show/view/dbview"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // History fills the database while the owner is away. status warns, and later names the repair. Two owners type it at
 // once. Afterwards all keys are there and a controller leads again. The virtual IP stays on its host.
 func TestFullDatabase(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}

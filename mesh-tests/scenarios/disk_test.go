@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // datastore is where etcd's files begin on a host's disk; the agent's probes
@@ -17,6 +18,7 @@ const datastore = "etcd/"
 // histogram is right to overrule, and then for etcd alone, whose histogram decides:
 // every put waits for that disk then, until another leads.
 func TestSlowDisk(t *testing.T) {
+	part.In(part.MeshMeasuring)
 	p := planWithDisk(10 * time.Second) // enough for a hundred slow fsyncs
 	p.LooseDiskLimits = true
 	f := beginFit(t, p)
@@ -44,6 +46,7 @@ func TestSlowDisk(t *testing.T) {
 // A disk is so slow that etcd does not come to the hundred fsyncs a window that
 // a p99 needs: the agent's probe decides, by the default limits.
 func TestSlowDiskByProbe(t *testing.T) {
+	part.In(part.MeshMeasuring)
 	f := beginSoon(t, planWithDisk(5*time.Second))
 	f.lead("h1")
 	disk := f.Disk(slowed)
@@ -60,6 +63,7 @@ func TestSlowDiskByProbe(t *testing.T) {
 // The disks of all three voters are slow, those of the two standbys are fast. Each swap mends
 // one, until a quorum is on fast disks and nobody is left for the third.
 func TestThreeSlowDisks(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}

@@ -8,12 +8,14 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/mesh-tests/part"
 )
 
 // A link is slow for half a window and then fast for two, again and again. It is never over the
 // limit for a whole window. One spell moves no vote. The leader leaves and does not come back. The
 // vote moves once the record shows repeated trouble.
 func TestFlappingLink(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}

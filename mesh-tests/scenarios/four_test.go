@@ -10,6 +10,7 @@ import (
 
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // Another voter is away while four vote, first frozen and then gone from the
@@ -17,6 +18,7 @@ import (
 // beside one that is cut off, and the quorum of the three that are left would need
 // that one.
 func TestVoterAwayAtFour(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}
@@ -95,6 +97,7 @@ func fourVote(op membership.Operation) bool { return !op.SoakedSince.IsZero() &&
 // Thawed it gets one, and loses its power: the old voter stays, and the newcomer is
 // removed again. What it boots with is no voter's any more.
 func TestNewVoterLosesPower(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}
@@ -124,6 +127,7 @@ func TestNewVoterLosesPower(t *testing.T) {
 // The outgoing host is frozen while four vote, its agent too, as a laptop that falls asleep. It has stored the
 // swap, so it is removed and the swap ends. After its thaw it becomes a standby by itself.
 func TestOutgoingFailsAtFour(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}
@@ -146,6 +150,7 @@ func TestOutgoingFailsAtFour(t *testing.T) {
 // away. etcd itself would add a learner beside one that is frozen or cut off
 // (measured with 3.6), and would remove a healthy voter beside it.
 func TestAskedWhileAVoterIsAway(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}

@@ -1,10 +1,15 @@
 package scenarios
 
-import "testing"
+import (
+	"testing"
+
+	"suffrage/mesh-tests/part"
+)
 
 // Nothing more fits on a voter's disk while clients write a lot: it ends, or falls
 // behind, and is the owner's case. Once there is room it is a voter as before.
 func TestFullDisk(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}

@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/mesh-tests/part"
 )
 
 // The owner grows a fleet of one voter to three and to five, and shrinks it to
 // three again: one vote at a time, none that no operation changed, and never two
 // learners (the judge of recordings).
 func TestGrowth(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}

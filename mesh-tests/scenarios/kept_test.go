@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // What a failed test leaves of a host, with a disk of its own or without.
 func TestKeepFiles(t *testing.T) {
+	part.In(part.MeshLinks)
 	dir, to := t.TempDir(), t.TempDir()
 	want := []string{"h1/agent.log", "h1/data/decisions/day", "h2/" + lab.Backing + "/decisions/day", "h2/member.log"}
 	for _, file := range append([]string{"h1/data/etcd/wal", "h2/" + lab.Backing + "/etcd/wal"}, want...) {

@@ -10,6 +10,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/traces/series"
 )
 
@@ -17,6 +18,7 @@ import (
 // prediction in dry-run and switches to active. Then all three votes move. The controllers
 // and the owner's commands run on the laptops, so they suffer from the links too.
 func TestLaptops(t *testing.T) {
+	part.In(part.MeshMeasuring)
 	laptops, wired := []string{"h1", "h2", "h3"}, []string{"h4", "h5", "h6"}
 	p := lab.Plan{Hosts: 6, Voters: 3, Controllers: laptops[:2], Period: 2 * lab.Period, Mode: membership.DryRun, Uplinks: map[string][]time.Duration{}}
 	p.StallTime = fitness.Duration(40 * time.Second) // each step takes 5 to 10 s on these links

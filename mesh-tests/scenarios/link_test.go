@@ -11,6 +11,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // slow makes a round trip of 110 ms where 100 ms are allowed. All that an operation asks
@@ -18,6 +19,7 @@ import (
 var slow = lab.Link{Delay: 55 * time.Millisecond}
 
 func TestSlowLink(t *testing.T) {
+	part.In(part.MeshMeasuring)
 	f := beginFit(t, four)
 	_, out := f.followers() // a leader that is slow has a scenario of its own
 	f.fault("slow link around "+out, f.Around(out, slow))
@@ -33,6 +35,7 @@ func TestSlowLink(t *testing.T) {
 // Three hosts and no spare, and the one with the slow link leads: every put waits for that
 // link until Suffrage moves the leader. It stays where it is when the link is fast again.
 func TestSlowLeader(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}
@@ -52,6 +55,7 @@ func TestSlowLeader(t *testing.T) {
 // Every round trip takes 300 ms, as between two hosts on LTE. The handshakes and requests to one
 // voter add up to more than etcd.timeout, but each is answered in time. So no voter counts as silent.
 func TestDistantVoters(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}
@@ -75,6 +79,7 @@ const kept = 25_000
 // the others keep of their log, so it cannot be told entry by entry: the leader sends it
 // all that there is.
 func TestMinorityPartition(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}
@@ -126,6 +131,7 @@ func (f *fleet) readOnly(host string) {
 // A newcomer that etcd cannot reach for its peers: it is given up, cleaned up,
 // and not tried again for a while. Its agent answers all the time.
 func TestBlockedLearner(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}
@@ -148,6 +154,7 @@ func TestBlockedLearner(t *testing.T) {
 // MTU. Small ones pass, and so would all of etcd that is asked for its health; what a
 // newcomer gets first would never arrive. It is no candidate, and its pings say why.
 func TestLargePacketsLost(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}

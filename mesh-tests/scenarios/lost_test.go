@@ -8,6 +8,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/record"
 )
 
@@ -15,6 +16,7 @@ import (
 // makes a new cluster of it, and lets the others join: docs/5-trouble/recovery.md. They
 // boot with their old datastores first, and do not become the old cluster again.
 func TestQuorumLost(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}

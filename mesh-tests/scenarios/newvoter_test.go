@@ -9,12 +9,14 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // It turns slow once it votes, and before the old voter is removed. The soak is
 // long enough for a window of samples after the start of its etcd: with a shorter
 // one nobody would know yet.
 func TestNewVoterTurnsBad(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}
@@ -26,6 +28,7 @@ func TestNewVoterTurnsBad(t *testing.T) {
 // Its disk has hardly any room left once it votes. Its etcd answers all the same, so only the
 // agent's facts keep the old voter from being removed. With room again the swap goes on.
 func TestNewVoterDiskFills(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}

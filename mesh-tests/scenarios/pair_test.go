@@ -8,12 +8,14 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // One pair of voters is slow, and whoever measures both ends finds both fast:
 // nothing tells whose fault it is. One end is moved, not the leader, the pair is
 // named, and with it gone nobody else is.
 func TestSlowPair(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}
@@ -34,6 +36,7 @@ func TestSlowPair(t *testing.T) {
 
 // The same, and a host that does not vote finds one end slow too.
 func TestSlowPairWithWitness(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}
@@ -56,6 +59,7 @@ func TestSlowPairWithWitness(t *testing.T) {
 // to whoever asks for more than that it is there. The owner, on the third host, is told
 // by name, and no change is made.
 func TestPairCut(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}

@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // patroniSettings are Patroni's default times, except for a shorter loop_wait: it makes more requests.
@@ -33,6 +34,7 @@ postgresql:
 
 // Debian's Patroni and etcdctl use what suffrage client add prints, from hosts that serve no endpoint.
 func TestPatroni(t *testing.T) {
+	part.In(part.MeshLinks)
 	if ranBeside(t) {
 		return
 	}

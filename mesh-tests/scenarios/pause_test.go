@@ -13,6 +13,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // A frozen voter still accepts connections. It is the owner's case and no reason
@@ -20,6 +21,7 @@ import (
 // that nobody answers count as slow ones, where etcd's own figure for round trips goes
 // on counting and knows of no slow one.
 func TestPausedVoter(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}
@@ -100,6 +102,7 @@ func (f *fleet) readRoundTrips(host string, peer uint64) (count, sum float64) {
 // one does whose lease has run out: it is the owner's case, and its log says why it does
 // not start. It gets its own address back, and all are well.
 func TestLeaderLosesPower(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}
@@ -129,6 +132,7 @@ func TestLeaderLosesPower(t *testing.T) {
 
 // A voter's etcd crashes three times, and runs well in between. Its record costs it the vote.
 func TestCrashingVoter(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}
@@ -149,6 +153,7 @@ func TestCrashingVoter(t *testing.T) {
 
 // All hosts lose their power at once, and boot: the same voters, the same data.
 func TestColdStart(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}
@@ -173,6 +178,7 @@ func TestColdStart(t *testing.T) {
 // than it lasts: another carries it out. Thawed in the middle of that, it finds
 // itself where it was, and does nothing to it.
 func TestFrozenLeaseHolder(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}

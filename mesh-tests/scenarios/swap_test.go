@@ -9,12 +9,14 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // The newcomer's link turns bad once it is a learner: slow for everybody, and
 // closed to etcd itself, or it would have caught up and got its vote before a
 // window is over. It never gets it, and is left alone for a while.
 func TestCandidateTurnsBad(t *testing.T) {
+	part.In(part.MeshFaults)
 	if ranBeside(t) {
 		return
 	}

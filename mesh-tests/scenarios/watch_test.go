@@ -11,6 +11,7 @@ import (
 
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/record"
 )
 
@@ -138,6 +139,7 @@ func (w *watcher) readMetrics() {
 }
 
 func TestUnnamedMemberIsItsHost(t *testing.T) {
+	part.In(part.MeshLinks)
 	h4 := &lab.Node{Host: &lab.Host{Number: 4, Name: "h4"}}
 	w := &watcher{f: &fleet{Fleet: &lab.Fleet{Nodes: []*lab.Node{h4}}}}
 	const stranger = "https://10.77.0.44:2380"

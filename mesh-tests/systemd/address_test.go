@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"suffrage/mesh-tests/part"
 )
 
 // readdress gives a host another address in place of its own.
@@ -18,6 +20,7 @@ func (m *machine) readdress(to string) {
 // TestNewAddresses changes the address of a host without a vote, which follows it by itself, then that of one voter, and
 // then those of all hosts at once. At last two voters trade addresses. Each voter takes one command. Votes and data stay.
 func TestNewAddresses(t *testing.T) {
+	part.In(part.HostsRecover)
 	if ranBeside(t) {
 		return
 	}

@@ -19,6 +19,7 @@ import (
 
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 	"suffrage/snapshots"
 )
 
@@ -118,6 +119,7 @@ func (m *machine) refusesBrokenK3s(direction string) {
 // Suffrage's. It undoes the first two moves once, the first after a reboot. It kills each move in every step.
 // At last another host restores it.
 func TestAdoptSQLite(t *testing.T) {
+	part.In(part.RealK3sSQLite)
 	program := os.Getenv(k3s.Variable)
 	if program == "" {
 		t.Skip("SKIPPED: " + k3s.Variable + " names no K3s, and the stand-in runs no pods")
@@ -221,6 +223,7 @@ const adoptedSettings = "member: {heartbeat: 500ms, election_timeout: 5s}\ncontr
 // TestPodsAdopted moves a whole K3s onto Suffrage's etcd, swaps all three voters, and moves it back. It undoes
 // each move once, in its last step.
 func TestPodsAdopted(t *testing.T) {
+	part.In(part.RealK3sAdopted)
 	c := bootCluster(t)
 	c.configure(adoptedSettings)
 	servers := slices.Clone(c.voters)

@@ -19,11 +19,13 @@ import (
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 )
 
 const allChanged = "h1 changed, h2 changed, h3 changed, h4 changed"
 
 func TestAnsibleLint(t *testing.T) {
+	part.In(part.Ansible)
 	cmd := exec.Command(ansibleProgram(t, "ansible-lint"), "--offline", "--strict", "--profile", "production")
 	cmd.Dir = t.TempDir() // it writes a cache beside the files
 	if err := os.CopyFS(cmd.Dir, os.DirFS("../../deploy/ansible")); err != nil {
@@ -38,6 +40,7 @@ func TestAnsibleLint(t *testing.T) {
 // TestAnsibleK3s sets up a running K3s with one play. After a swap the role and the owner's own K3s
 // playbook run again.
 func TestAnsibleK3s(t *testing.T) {
+	part.In(part.Ansible)
 	p := newPlaybook(t, "k3s", func() *fleet { return bootK3s(t, "h1", "h2", "h3", "h4") })
 	h1, h2, h4 := p.hosts["h1"], p.hosts["h2"], p.hosts["h4"]
 	for _, m := range p.hosts {
@@ -141,6 +144,7 @@ func (f *fleet) swapK3s(out, in *machine) {
 
 // TestAnsibleFoundsOnce sets up a fleet with Suffrage's etcd, and then loses its first host.
 func TestAnsibleFoundsOnce(t *testing.T) {
+	part.In(part.Ansible)
 	if ranBeside(t) {
 		return
 	}

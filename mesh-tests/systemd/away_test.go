@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/poll/polltest"
+	"suffrage/mesh-tests/part"
 )
 
 // monitor stands in for Uptime Kuma.
@@ -63,6 +64,7 @@ func (m *monitor) take() (callers []string) {
 // TestOwnerWhoIsAway sets a heartbeat URL and a backup key on one voter, which then loses its vote. The heartbeat and
 // the backups go on without a command, from the real units. The heartbeat stops without a quorum.
 func TestOwnerWhoIsAway(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}

@@ -5,11 +5,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // The folder that docs/7-background/authority.md says to back up has the CA. Restored on a fresh
 // host, it never founds a second cluster.
 func TestAuthorityBackup(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}

@@ -9,11 +9,13 @@ import (
 
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/show/report"
+	"suffrage/mesh-tests/part"
 )
 
 // TestSetupEndsComplete pastes the open steps that init and status list. Then another host collects the timeline
 // through the agent's sandbox.
 func TestSetupEndsComplete(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}

@@ -9,11 +9,13 @@ import (
 
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 // TestContainerRestore has two servers from ordinary Compose files, and no native host. It loses the quorum twice, and
 // types the commands that Suffrage prints: first to reset from the survivor's own data, and then from a bundle.
 func TestContainerRestore(t *testing.T) {
+	part.In(part.HostsDocker)
 	if ranBeside(t) {
 		return
 	}

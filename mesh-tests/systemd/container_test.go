@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/host/standby"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/scripted"
 )
 
@@ -32,6 +33,7 @@ type containerFleet struct {
 // the example. The first gets Suffrage, founds the fleet, steps down and up with its memory limit, and gives its vote
 // to a native host. Its fence holds however Docker starts it again. Then it gets the vote back.
 func TestContainerVoter(t *testing.T) {
+	part.In(part.HostsDocker)
 	if ranBeside(t) {
 		return
 	}
@@ -207,6 +209,7 @@ func (f containerFleet) wantRole(after, role string, voters ...string) {
 
 // TestContainerServerReturns removes a server in Docker while it is off, in dry-run. It comes back as a K3s agent.
 func TestContainerServerReturns(t *testing.T) {
+	part.In(part.HostsDocker)
 	if ranBeside(t) {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 // fillWithKeys writes new keys until etcd refuses.
@@ -53,6 +54,7 @@ func (f *fleet) raiseQuota(h1 *machine, client *clientv3.Client) (said string) {
 
 // The keys themselves fill the quota. The printed commands raise it while the alarm stands.
 func TestRaiseQuota(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}
@@ -64,6 +66,7 @@ func TestRaiseQuota(t *testing.T) {
 }
 
 func TestK3sRaiseQuota(t *testing.T) {
+	part.In(part.RealK3sHosts)
 	if os.Getenv(k3s.Variable) == "" {
 		t.Skip("SKIPPED: it needs a real K3s: set " + k3s.Variable)
 	}

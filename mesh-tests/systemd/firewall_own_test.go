@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"suffrage/mesh-tests/part"
 )
 
 // These addresses stand for a host that will join, and for the network of the pods.
@@ -16,6 +18,7 @@ const newcomer, podNetwork = mesh + "50", "10.42.0.0/16"
 // TestFirewallBesideOwnRules loads the rules on three voters that have ssh and rules of their own: h1 with ufw, h2 with
 // nftables, and h3 with firewalld. All checks make new connections, because open ones survive a wrong rule.
 func TestFirewallBesideOwnRules(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}

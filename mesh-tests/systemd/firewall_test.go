@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/membership"
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 )
 
 // The test's own process is the machine outside the fleet.
@@ -28,6 +29,7 @@ const ofNftables, ofUfw, ofFirewalld = "nft|suffrage-firewall", "ufw", "firewall
 // TestFirewall runs a fleet behind the rules of host firewall, as the manual loads them. The same fleet retries a swap
 // and writes a bug report.
 func TestFirewall(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/poll/polltest"
+	"suffrage/mesh-tests/part"
 	"suffrage/snapshots"
 )
 
@@ -16,6 +17,7 @@ import (
 // off. The new voter has all three then, although its agent is not root. A host that has asked the first one to join
 // follows the CA.
 func TestFirstHostSwappedOut(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}

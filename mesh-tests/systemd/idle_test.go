@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"suffrage/mesh-tests/part"
 )
 
 const (
@@ -25,6 +27,7 @@ const (
 // TestPodsIdleFleet counts what Suffrage sends beside a whole K3s, after all steps of docs/2-install/k3s.md. It then
 // changes settings, and no K3s may restart.
 func TestPodsIdleFleet(t *testing.T) {
+	part.In(part.RealK3sIdle)
 	c := newCluster(t)
 	c.names = append(c.names, "h5")
 	c.bootEmptyK3s()

@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 // TestJobs runs each job of root's commands on a real systemd.
 func TestJobs(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

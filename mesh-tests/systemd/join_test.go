@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/base/identity"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/service/agent"
+	"suffrage/mesh-tests/part"
 )
 
 // unset boots hosts on which only the program and its user are.
@@ -45,6 +46,7 @@ func askToJoin(m, ca *machine) (key string, ended <-chan error) {
 // TestOneLineAHost makes a fleet of three voters with one command on each host and no copied file. A fourth
 // host joins, and is taken out again.
 func TestOneLineAHost(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}
@@ -214,6 +216,7 @@ func (f *fleet) as(m *machine) *agent.Client {
 // TestInitGoesOn interrupts suffrage init at several moments. Given again it goes on, and in the end there is one
 // cluster of one voter.
 func TestInitGoesOn(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}
@@ -238,6 +241,7 @@ func TestInitGoesOn(t *testing.T) {
 // TestInitAdopts: a fleet that was set up by hand gets a signed list, and a new host joins with one line. Its etcd
 // goes on.
 func TestInitAdopts(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}
@@ -272,6 +276,7 @@ func TestInitAdopts(t *testing.T) {
 
 // A Node's name may have a domain, so a host's may too.
 func TestNamesWithDomain(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"suffrage/internal/base/poll/polltest"
+	"suffrage/mesh-tests/part"
 )
 
 // TestJournalHasTheLevels asks a real journal for the warnings, as the guide does.
 func TestJournalHasTheLevels(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

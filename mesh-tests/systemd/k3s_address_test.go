@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 const readdressLine = "sudo suffrage cluster readdress"
@@ -26,6 +27,7 @@ func hasInternalIP(node []byte, address string) bool {
 // TestK3sReaddress moves a serving server, then the only one with an API server, and then all hosts at once.
 // The cluster and its data stay.
 func TestK3sReaddress(t *testing.T) {
+	part.In(part.HostsK3s, part.RealK3sHosts)
 	if ranBeside(t) {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/show/view"
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/scripted"
 )
 
@@ -22,6 +23,7 @@ import (
 //
 // Its tasks cannot change this machine: a host may write only the sysctls of its own network, and loads no module.
 func TestRealK3sAnsible(t *testing.T) {
+	part.In(part.RealK3sAnsible)
 	checkout, installer := os.Getenv("K3S_ANSIBLE"), os.Getenv("K3S_INSTALLER")
 	if checkout == "" || installer == "" {
 		t.Skip("SKIPPED: K3S_ANSIBLE or K3S_INSTALLER is not set: see make k3s-ansible-test in mesh-tests/README.md")

@@ -6,6 +6,7 @@ import (
 
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 // needyK3s fails where K3s does. On an empty folder it writes its first files, and then cannot join under its old name.
@@ -100,6 +101,7 @@ const lateNetwork, missingFile = "a late network", "a missing environment file"
 // h1 is an agent that Suffrage has made a server, and h2 a server that K3s's installer has set up. Both get the same
 // trouble at a boot. Neither boot may hang, and both must start by themselves once it is over.
 func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
+	part.In(part.HostsBoot)
 	if ranBeside(t) {
 		return
 	}
@@ -286,6 +288,7 @@ func TestOurUnitStartsWhenTheOwnersWould(t *testing.T) {
 
 // h1 is a server that K3s's installer has set up. It has no other server to join, so a check without its disk refuses.
 func TestDropInMountsTheDiskOfEitherRole(t *testing.T) {
+	part.In(part.HostsBoot)
 	if ranBeside(t) {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 	"suffrage/snapshots"
 )
 
@@ -65,6 +66,7 @@ func wantSaid(t *testing.T, said string, all ...string) {
 
 // K3s keeps its data in Suffrage's etcd, whose agent may not read the token. The backup comes from a voter without K3s.
 func TestBundleRestoresK3sOnOwnEtcd(t *testing.T) {
+	part.In(part.RealK3sBundles)
 	program := realK3s(t)
 	f := unset(t, "h1", "h2", "h3")
 	voter, server, fresh := f.hosts["h1"], f.hosts["h2"], f.hosts["h3"]
@@ -123,6 +125,7 @@ func (m *machine) wantOldSecretAcrossABoot() {
 // A plain snapshot has no settings. The restore tells what the data show. If the owner goes on without them, it ends, says
 // why K3s is not ready, and lets other hosts join.
 func TestRestoreWithoutK3sSettingsEnds(t *testing.T) {
+	part.In(part.RealK3sBundles)
 	program := realK3s(t)
 	f := unset(t, "h1", "h2", "h3")
 	old := f.hosts["h1"]

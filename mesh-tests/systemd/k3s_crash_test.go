@@ -10,6 +10,7 @@ import (
 
 	"suffrage/internal/service/crashloop"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 // bootedUnit reads the journal of its booted host, and not that of the machine that runs the test.
@@ -24,6 +25,7 @@ func (u bootedUnit) Log(_ context.Context, since time.Time) (string, error) {
 
 // systemd counts the restarts after a crash, and also those after a start that a check has refused.
 func TestK3sCrashLoop(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

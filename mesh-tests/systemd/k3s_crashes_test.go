@@ -16,11 +16,13 @@ import (
 
 	"suffrage/internal/rules/incident"
 	meshlab "suffrage/mesh-tests/lab"
+	"suffrage/mesh-tests/part"
 )
 
 // TestK3sCrashes lets real K3s servers fail in three ways. observe has to name each cause while it lasts, and afterwards from the
 // journal. explain has to know all three after a reboot.
 func TestK3sCrashes(t *testing.T) {
+	part.In(part.RealK3sCrashes)
 	c := bootCrashingCluster(t)
 	h1 := c.hosts["h1"]
 

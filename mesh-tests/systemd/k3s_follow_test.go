@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"suffrage/internal/host/standby"
+	"suffrage/mesh-tests/part"
 )
 
 // installersUnit has the lines of K3s's installer that the lab's unit lacks. k3s-ansible runs that installer too.
@@ -93,6 +94,7 @@ func (m *machine) findUnitDifference() string {
 // The owner's unit gets random directives in random files, and another unit ties itself to it. Whatever that changes in
 // systemd's view has to appear in our unit, or the host has to be refused. SEED and ROUNDS draw other changes.
 func TestOurUnitFollowsOrIsRefused(t *testing.T) {
+	part.In(part.HostsFollow)
 	if ranBeside(t) {
 		return
 	}

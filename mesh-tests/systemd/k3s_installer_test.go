@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"suffrage/membership"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/scripted"
 )
 
@@ -30,6 +31,7 @@ type installedCluster struct {
 // After a swap, the owner runs K3s's installer with either role's line, and the agent's uninstall script. h1 is the former
 // first server, and h4 the promoted agent. The test types only what Suffrage prints.
 func TestPodsInstaller(t *testing.T) {
+	part.In(part.RealK3sInstaller)
 	installer := os.Getenv("K3S_INSTALLER")
 	if installer == "" {
 		t.Skip("SKIPPED: K3S_INSTALLER does not name K3s's install.sh")

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // ipv6Mesh is the first network of the hosts of TestK3sIPv6First.
@@ -15,6 +17,7 @@ const ipv6Networks = "cluster-cidr: fd00:42::/56,10.42.0.0/16\nservice-cidr: fd0
 
 // TestK3sIPv6First installs, swaps and restores on a real K3s whose etcd listens at ::1, and not at 127.0.0.1.
 func TestK3sIPv6First(t *testing.T) {
+	part.In(part.RealK3sIPv6)
 	if ranBeside(t) {
 		return
 	}

@@ -18,6 +18,7 @@ import (
 	"suffrage/membership/host"
 	"suffrage/mesh-tests/k3s"
 	"suffrage/mesh-tests/kubetest"
+	"suffrage/mesh-tests/part"
 )
 
 // k3sStandIn is K3s's program on a host: the stand-in of mesh-tests/k3s, with a real etcd and a real
@@ -130,6 +131,7 @@ func (m *machine) owners() string {
 // TestK3sOneLineAHost has Suffrage enter a running cluster of K3s with one line on each host. K3s goes on, and
 // nothing of its owner's is changed, not even by an upgrade of K3s.
 func TestK3sOneLineAHost(t *testing.T) {
+	part.In(part.HostsK3s)
 	if ranBeside(t) {
 		return
 	}
@@ -313,6 +315,7 @@ func TestK3sOneLineAHost(t *testing.T) {
 
 // TestRealK3s enters a cluster of a real K3s, whose servers have no kubelet, and leaves it again.
 func TestRealK3s(t *testing.T) {
+	part.In(part.RealK3sHosts)
 	if os.Getenv(k3s.Variable) == "" {
 		t.Skip("SKIPPED: " + k3s.Variable + " names no K3s; TestK3sOneLineAHost has the stand-in")
 	}

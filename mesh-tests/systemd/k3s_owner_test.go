@@ -12,6 +12,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/host"
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 const (
@@ -179,6 +180,7 @@ func (a packagedAgent) sh(script string) { a.t.Helper(); a.run("sh", "-ec", scri
 
 // What the owner has tied to K3s's unit, and has done to either unit, outlasts an upgrade, a promotion and Suffrage's removal.
 func TestOwnersChangesReachOurUnit(t *testing.T) {
+	part.In(part.HostsFollow, part.RealK3sUnits)
 	if ranBeside(t) {
 		return
 	}

@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 )
 
 // typedOn has the hosts on which the pages' reader types a command, by its beginning. All other
@@ -37,6 +38,7 @@ type reader struct {
 // TestK3sPages does what the manual tells the owner of a K3s, from the installation to the
 // removal, and compares the output that the pages show.
 func TestK3sPages(t *testing.T) {
+	part.In(part.HostsK3s)
 	if ranBeside(t) {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/mesh-tests/k3s"
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 )
 
 const (
@@ -24,6 +25,7 @@ const (
 // TestRealK3sRecipes follows the manual's recipes on three real K3s servers without a spare host. The servers run all
 // of Kubernetes's controllers, but no kubelet.
 func TestRealK3sRecipes(t *testing.T) {
+	part.In(part.RealK3sRecipes)
 	if os.Getenv(k3s.Variable) == "" {
 		t.Skip("SKIPPED: " + k3s.Variable + " names no K3s, and the stand-in has no controllers that could lose a Lease")
 	}

@@ -10,6 +10,7 @@ import (
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 // k3sHost is a host with the units that K3s's installer lays down, but for their
@@ -93,6 +94,7 @@ func (h *k3sHost) order(v membership.Verb) {
 
 // One of K3s's two units runs at a time, and a boot starts the right one.
 func TestK3sUnits(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}
@@ -152,6 +154,7 @@ func TestK3sUnits(t *testing.T) {
 
 // What would let a removed server come back is seen before anything depends on it.
 func TestK3sUnitsThatAreNotSafe(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 // k3sProgram stands in for K3s. As K3s does, its agent reads the file that K3S_CONFIG_FILE
@@ -70,6 +71,7 @@ ExecStart=/usr/local/bin/k3s \
 // TestK3sUpgrade has K3s's installer run again between a swap that takes a host's vote and
 // one that gives it back. The owner's settings are where people have them, and stay there.
 func TestK3sUpgrade(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}
@@ -147,6 +149,7 @@ func TestK3sUpgrade(t *testing.T) {
 // TestK3sScripts does to the units what K3s's killall and uninstall scripts do. The host was installed as
 // an agent and has got a vote, so K3s runs in the unit that Suffrage wrote.
 func TestK3sScripts(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"suffrage/mesh-tests/part"
 )
 
 const (
@@ -39,6 +41,7 @@ type vpnCluster struct{ cluster }
 
 // TestK3sVPNAuth moves one vote between real K3s hosts that have vpn-auth, over a real tailscaled.
 func TestK3sVPNAuth(t *testing.T) {
+	part.In(part.RealK3sInstall)
 	if ranBeside(t) {
 		return
 	}

@@ -7,11 +7,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // h1 is a server that has lost its vote, so the agent's unit is ours. The server in its settings is gone. The test
 // answers for h2, which Suffrage would write into the agent's cache on K3s's disk.
 func TestAgentWithoutItsDiskAsksNoServer(t *testing.T) {
+	part.In(part.HostsBoot)
 	if ranBeside(t) {
 		return
 	}

@@ -12,6 +12,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/kernel"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/scripted"
 )
 
@@ -38,6 +39,7 @@ func (f *fleet) addVoterVM(v *vm) {
 
 // TestKernelAbsences sends a voter away in three ways. Its record has to show each absence.
 func TestKernelAbsences(t *testing.T) {
+	part.In(part.KernelAway)
 	if ranWithKernel(t, scriptedProbes) {
 		return
 	}
@@ -94,6 +96,7 @@ func TestKernelAbsences(t *testing.T) {
 
 // TestKernelNights pauses a voter's VM again and again, as a laptop does that sleeps. A standby has to get its vote.
 func TestKernelNights(t *testing.T) {
+	part.In(part.KernelAway)
 	if ranWithKernel(t, scriptedProbes) {
 		return
 	}

@@ -9,6 +9,7 @@ import (
 
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/kernel"
+	"suffrage/mesh-tests/part"
 )
 
 // roomy has memory for all files that a test touches. A kernel that needs room writes what nobody has synced.
@@ -49,6 +50,7 @@ const installed = "/usr/local /etc/suffrage* /etc/systemd/system /etc/polkit-1 /
 
 // TestKernelPowerCutAfterSetup cuts the power after each command that sets up a first host.
 func TestKernelPowerCutAfterSetup(t *testing.T) {
+	part.In(part.KernelPower)
 	if ranWithKernel(t, realProbes) {
 		return
 	}
@@ -71,6 +73,7 @@ func TestKernelPowerCutAfterSetup(t *testing.T) {
 
 // TestKernelPowerCutAfterJoin cuts the power of a K3s agent that has just joined. It has to come back as a prepared standby.
 func TestKernelPowerCutAfterJoin(t *testing.T) {
+	part.In(part.KernelPower)
 	if ranWithKernel(t, scriptedProbes) {
 		return
 	}
@@ -102,6 +105,7 @@ controller:
 
 // TestKernelPowerCutAfterSwaps cuts the power of a host that has just got a vote, and again when it has just lost it.
 func TestKernelPowerCutAfterSwaps(t *testing.T) {
+	part.In(part.KernelPower)
 	if ranWithKernel(t, scriptedProbes) {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 
 	"suffrage/internal/rules/cause"
 	"suffrage/mesh-tests/kernel"
+	"suffrage/mesh-tests/part"
 )
 
 // shortage is a fault of the VM, and the words that name it.
@@ -59,6 +60,7 @@ var (
 // TestKernelShortages makes a K3s server short of memory and processor time. observe on that host has to name each
 // shortage, and so has status on another. The agent runs in its sandbox, where it cannot see K3s's process.
 func TestKernelShortages(t *testing.T) {
+	part.In(part.KernelShortages)
 	if ranWithKernel(t, realProbes) {
 		return
 	}
@@ -67,6 +69,7 @@ func TestKernelShortages(t *testing.T) {
 
 // TestKernelShortagesWithoutPressure has a kernel that counts as little as a Raspberry Pi's.
 func TestKernelShortagesWithoutPressure(t *testing.T) {
+	part.In(part.KernelShortages)
 	if ranWithKernel(t, realProbes) {
 		return
 	}
@@ -75,6 +78,7 @@ func TestKernelShortagesWithoutPressure(t *testing.T) {
 
 // TestKernelOtherWriter lets a unit write to the slow disk of a K3s server. Suffrage is not set up, and no unit has IOAccounting=.
 func TestKernelOtherWriter(t *testing.T) {
+	part.In(part.KernelProbes)
 	if ranWithKernel(t, realProbes) {
 		return
 	}
@@ -149,6 +153,7 @@ func checkNamed(t *testing.T, found []cause.Finding, pattern string) error {
 
 // TestKernelHealthy expects no finding on a healthy VM. The reader of a large file causes much memory pressure.
 func TestKernelHealthy(t *testing.T) {
+	part.In(part.KernelProbes)
 	if ranWithKernel(t, realProbes) {
 		return
 	}

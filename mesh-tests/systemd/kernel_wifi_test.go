@@ -8,11 +8,13 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/kernel"
+	"suffrage/mesh-tests/part"
 )
 
 // TestKernelWifi moves the host's address to a simulated radio, and to devices on top of it. The radio has no access
 // point: the agent looks only at the devices.
 func TestKernelWifi(t *testing.T) {
+	part.In(part.KernelProbes)
 	if ranWithKernel(t, realProbes) {
 		return
 	}

@@ -22,6 +22,7 @@ import (
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/membership"
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/scripted"
 )
 
@@ -29,6 +30,7 @@ import (
 // Only three times differ from the defaults, and with SUFFRAGE_DEFAULT_TIMES=1 nothing does. Then the owner types
 // what status advises, and switches the laptops off for good. The stand-in for K3s shows all of this but the pods.
 func TestPodsLaptops(t *testing.T) {
+	part.In(part.HostsLaptops, part.RealK3sLaptops)
 	if ranAlone(t) {
 		return
 	}

@@ -17,6 +17,7 @@ import (
 	"suffrage/mesh-tests/k3s"
 	"suffrage/mesh-tests/kubetest"
 	"suffrage/mesh-tests/life"
+	"suffrage/mesh-tests/part"
 )
 
 // TestLife gives the process of each life its plan and the packages in these variables.
@@ -25,6 +26,7 @@ const planVariable, packagesVariable = "SUFFRAGE_LIFE_PLAN", "SUFFRAGE_LIFE_PACK
 // TestLife runs stored plans, or draws lives from a seed. `make life` sets its variables. Each life has a process and
 // a network of its own, and as many run side by side as -parallel allows.
 func TestLife(t *testing.T) {
+	part.In(part.GateLives)
 	if os.Getenv("SUFFRAGE_LIFE_PROGRAM") == "" {
 		t.Skip("SKIPPED: SUFFRAGE_LIFE_PROGRAM is not set: run make life")
 	}

@@ -9,6 +9,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // tunnelAddress is where ssh -L listens, on the host's own loopback.
@@ -26,6 +28,7 @@ systemctl start ssh`
 
 // TestNamesThroughSSH has anna log in through a real sshd, and make changes in ben's name.
 func TestNamesThroughSSH(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

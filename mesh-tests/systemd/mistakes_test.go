@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // refused runs a command line that has to fail, and returns what it printed.
@@ -36,6 +38,7 @@ const joinLine = `sudo suffrage join \S+ \S+`
 
 // TestHintsLeadOut makes ordinary mistakes, and then types only what Suffrage prints.
 func TestHintsLeadOut(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}

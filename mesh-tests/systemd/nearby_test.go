@@ -3,11 +3,14 @@ package systemd
 import (
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // TestAnnouncedFleet: from its sandbox the authority announces the fleet once the settings say so, and a new host on the
 // same local network lists it. A cable connects the two hosts, and nothing else.
 func TestAnnouncedFleet(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 const datastoreDropIn = "/etc/rancher/k3s/config.yaml.d/90-suffrage-datastore.yaml"
 
 // TestNewK3s makes a fleet for a new K3s without an edited file. With K3S_BIN it then installs that K3s.
 func TestNewK3s(t *testing.T) {
+	part.In(part.HostsK3s, part.RealK3sInstall)
 	if ranBeside(t) {
 		return
 	}

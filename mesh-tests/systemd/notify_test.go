@@ -9,11 +9,13 @@ import (
 
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/membership/etcd"
+	"suffrage/mesh-tests/part"
 )
 
 // TestNotifyFromTheSandbox has the agent's unit read root's secrets, look up a name and deliver. The agent's own
 // health check stands in for a webhook.
 func TestNotifyFromTheSandbox(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

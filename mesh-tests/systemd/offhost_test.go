@@ -10,12 +10,14 @@ import (
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/service/backup/s3test"
 	"suffrage/membership/etcd"
+	"suffrage/mesh-tests/part"
 	"suffrage/snapshots"
 )
 
 // TestBackupsLeaveTheHost has the sandboxed agent send a scheduled bundle to another host and to a real S3 server,
 // and prove it. Then a survivor restores one copy, and a fresh machine the other.
 func TestBackupsLeaveTheHost(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}
@@ -88,6 +90,7 @@ func TestBackupsLeaveTheHost(t *testing.T) {
 
 // The controller compares a big database only after two compactions, so the save itself has to ask the other agents.
 func TestBigDamagedVoterIsSuspect(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}

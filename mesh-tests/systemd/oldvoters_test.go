@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 // TestOldVotersReturn boots both lost voters after a reset on the third. Then they boot while the survivor
 // is away, and form the old cluster. It stops when the survivor is back.
 func TestOldVotersReturn(t *testing.T) {
+	part.In(part.HostsRecover)
 	if ranBeside(t) {
 		return
 	}
@@ -76,6 +78,7 @@ func TestOldVotersReturn(t *testing.T) {
 // TestOldClusterKeepsServing restores a backup on a standby that is only cut off. The old cluster never loses its
 // quorum, so the proof does not stop it, although all its voters have started in the last ten minutes.
 func TestOldClusterKeepsServing(t *testing.T) {
+	part.In(part.HostsRecover)
 	if ranBeside(t) {
 		return
 	}
@@ -127,6 +130,7 @@ func TestOldClusterKeepsServing(t *testing.T) {
 // TestK3sOldServersReturn restores a bundle on a reinstalled server, which can sign nothing. Then it resets that server, and
 // K3s gives the cluster the same ID again. Each time, the other two servers return and must stay off.
 func TestK3sOldServersReturn(t *testing.T) {
+	part.In(part.RealK3sOldVoters)
 	if os.Getenv(k3s.Variable) == "" {
 		t.Skip("SKIPPED: " + k3s.Variable + " names no K3s, and the stand-in restores no CAs")
 	}
@@ -175,6 +179,7 @@ func TestK3sOldServersReturn(t *testing.T) {
 // TestK3sOldClusterKeepsServing resets a server that is only cut off. The other four then see both clusters, because those
 // have the same CAs. Their cluster may have writes that the new one lacks, so they can still restart.
 func TestK3sOldClusterKeepsServing(t *testing.T) {
+	part.In(part.HostsK3s, part.RealK3sOldVoters)
 	if ranBeside(t) {
 		return
 	}

@@ -3,6 +3,8 @@ package systemd
 import (
 	"testing"
 	"time"
+
+	"suffrage/mesh-tests/part"
 )
 
 // These old voters cannot get the proof from the host of the restore when they start. They do not start at all, because they
@@ -10,6 +12,7 @@ import (
 
 // TestOldVotersWake restores a backup on a standby while all voters sleep. They wake one after the other.
 func TestOldVotersWake(t *testing.T) {
+	part.In(part.HostsOldVoters)
 	if ranBeside(t) {
 		return
 	}
@@ -25,6 +28,7 @@ func TestOldVotersWake(t *testing.T) {
 
 // TestPodsOldServersWake does the same on a K3s agent, whose proof the servers confirm over a slow link.
 func TestPodsOldServersWake(t *testing.T) {
+	part.In(part.RealK3sUnaware)
 	c := newCluster(t)
 	c.bootHosts(func(*machine) {})
 	c.joinAll()
@@ -64,6 +68,7 @@ func (m *machine) restoreWhileAsleep(unit string, old ...*machine) {
 // TestCutOffOldVoterStartsAgain gives the proof to a voter that cannot reach the other two. It cannot tell that from a sleep, so it
 // stops. Their cluster keeps serving, and takes it back.
 func TestCutOffOldVoterStartsAgain(t *testing.T) {
+	part.In(part.HostsOldVoters)
 	if ranBeside(t) {
 		return
 	}
@@ -92,6 +97,7 @@ func TestCutOffOldVoterStartsAgain(t *testing.T) {
 
 // TestOldVotersAskARejoinedHost restores a plain snapshot on a new machine. A standby joins it, and it goes off.
 func TestOldVotersAskARejoinedHost(t *testing.T) {
+	part.In(part.HostsOldVoters)
 	if ranBeside(t) {
 		return
 	}
@@ -118,6 +124,7 @@ func TestOldVotersAskARejoinedHost(t *testing.T) {
 // TestJoiningARehearsalKeepsNoVoterOff moves two standbys into a fleet that was restored on an isolated machine. The real fleet
 // serves. Only the first standby cannot see that.
 func TestJoiningARehearsalKeepsNoVoterOff(t *testing.T) {
+	part.In(part.HostsOldVoters)
 	if ranBeside(t) {
 		return
 	}
@@ -156,6 +163,7 @@ func TestJoiningARehearsalKeepsNoVoterOff(t *testing.T) {
 // TestPodsOldServersAskARejoinedAgent restores a plain snapshot on a new machine, and a K3s agent joins it. That agent's proof needs
 // a confirmation, so the new cluster stays on. Then one old server joins by K3s's own steps, and must be able to restart.
 func TestPodsOldServersAskARejoinedAgent(t *testing.T) {
+	part.In(part.RealK3sUnaware)
 	c := newCluster(t)
 	c.bootHosts(func(*machine) {})
 	c.joinAll()

@@ -7,11 +7,13 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 // TestOrders gives a standby a vote and takes it away again, by orders over
 // mutual TLS to the agent that systemd runs as a user of no rights.
 func TestOrders(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 )
 
 // pack gives a file of `make release` for this machine: "deb", "rpm" or "tar.gz".
@@ -61,6 +62,7 @@ print join " ", grep { my $unit = $_; grep { $unit =~ $_ && !$rc{$_} } keys %rc 
 // TestPackage installs each kind of package on a host that has nothing of Suffrage, and takes
 // it away again.
 func TestPackage(t *testing.T) {
+	part.In(part.Package)
 	deb, rpm, archive := pack(t, "deb"), pack(t, "rpm"), pack(t, "tar.gz")
 	h := boot(t, "h1", "")
 	h.receive(deb, "suffrage.deb")
@@ -142,6 +144,7 @@ func (m *machine) typed(folder, command string) {
 // The package refuses, and its steps work. It then takes over the program and the units. etcd goes
 // on through that, through an upgrade and through a removal, which is refused.
 func TestPackageOverTheFirstRelease(t *testing.T) {
+	part.In(part.Package)
 	deb := pack(t, "deb")
 	released := os.Getenv("SUFFRAGE_RELEASED")
 	if released == "" {

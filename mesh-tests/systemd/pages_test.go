@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 )
 
 // pagesSettings are those of a fleet that has all that the pages speak of. A cooldown is
@@ -45,6 +46,7 @@ func (m *machine) typing(folder, command string) (string, error) {
 // on one fleet, from its installation to the recovery of a lost quorum and back to three
 // voters.
 func TestPages(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}

@@ -22,6 +22,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership"
+	"suffrage/mesh-tests/part"
 )
 
 const (
@@ -36,6 +37,7 @@ const (
 // eligible, but the owner can. Then h3's disk becomes slow, and its K3s is killed every three minutes. Its vote has to go to
 // h4, and the two pods that cannot move have to stay.
 func TestPodsCrashingServer(t *testing.T) {
+	part.In(part.RealK3sCure)
 	c := &crashingCluster{cluster: newCluster(t)}
 	c.bootPreparedK3s(func(m *machine) {
 		if m.name == "h3" {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // smallServer are the settings of a server without workloads. Its network policy controller is on, as it is by default.
@@ -59,6 +61,7 @@ func (c cluster) awaitNode(name, path, want string) {
 // TestPodsLostNameAtANewAddress resets the cluster on h1. A new machine then takes the name of the lost server h2. It is the
 // second voter, so each exit of its K3s would cost the quorum. The K3s agent h4 is only cut off during the reset.
 func TestPodsLostNameAtANewAddress(t *testing.T) {
+	part.In(part.RealK3sNewNames)
 	const state = `{.metadata.labels.rack} {.status.addresses[?(@.type=="InternalIP")].address} {.spec.taints[*].key}`
 	c := bootSmallCluster(t)
 	h1, h4 := c.hosts["h1"], c.hosts["h4"]
@@ -94,6 +97,7 @@ func TestPodsLostNameAtANewAddress(t *testing.T) {
 
 // TestPodsRehearsalExpires restores a bundle on a K3s agent that is cut off, while the servers keep their quorum.
 func TestPodsRehearsalExpires(t *testing.T) {
+	part.In(part.RealK3sRehearsal)
 	const serves, stored = `AT RISK: 2 of 2 voters answer`, " /var/lib/suffrage/fleet/replaced.json"
 	c := bootSmallCluster(t)
 	h1, h4 := c.hosts["h1"], c.hosts["h4"]

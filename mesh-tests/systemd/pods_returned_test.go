@@ -14,6 +14,7 @@ import (
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/k3s/additions"
 	"suffrage/membership"
+	"suffrage/mesh-tests/part"
 )
 
 const (
@@ -37,6 +38,7 @@ controller: {round: 2s, host_timeout: 4s, soak: 5s, limits: {storage_quota: 2684
 // TestPodsRemovedServersReturn removes servers while they are off, in dry-run, and switches them on again. Only the one
 // that its owner has removed may join again.
 func TestPodsRemovedServersReturn(t *testing.T) {
+	part.In(part.RealK3sRemoved)
 	if ranAlone(t) {
 		return
 	}
@@ -168,6 +170,7 @@ func (c cluster) checkDeadServerBecomesAgent() {
 // TestPodsPowerCutInASwap cuts the power of all hosts once a swap in dry-run has fenced its outgoing server. That host boots
 // first, as a K3s agent, and the only server in its settings never answers it.
 func TestPodsPowerCutInASwap(t *testing.T) {
+	part.In(part.RealK3sRemoved)
 	if ranAlone(t) {
 		return
 	}

@@ -16,11 +16,13 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 )
 
 // TestPods changes the servers of a whole K3s while pods send requests. The parts share one cluster, and
 // each can run alone.
 func TestPods(t *testing.T) {
+	part.In(part.RealK3sPods)
 	c := bootCluster(t)
 	b := baseline{cluster: c, installed: c.installed()}
 	b.restart = c.measure("systemctl restart k3s", func() { c.hosts["h3"].run("systemctl", "restart", "k3s") })
@@ -44,6 +46,7 @@ func TestPods(t *testing.T) {
 
 // TestPodsPlannedStops compares the failed writes of planned stops with those of a plain restart, for each server stopped.
 func TestPodsPlannedStops(t *testing.T) {
+	part.In(part.RealK3sStops)
 	c := newCluster(t)
 	c.names = c.voters
 	c.bootK3s()

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"suffrage/membership"
+	"suffrage/mesh-tests/part"
 )
 
 // TestPodsUndo undoes a swap while pods write through the new server. It compares the failed writes with those of a
 // plain restart.
 func TestPodsUndo(t *testing.T) {
+	part.In(part.RealK3sUndo)
 	c := newCluster(t)
 	c.bootK3s()
 	c.installSuffrage()

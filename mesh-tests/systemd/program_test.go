@@ -7,10 +7,12 @@ import (
 	"suffrage/deploy"
 	"suffrage/membership/host"
 	"suffrage/membership/rollout"
+	"suffrage/mesh-tests/part"
 )
 
 // TestProgramResults ends a rollout's program in different ways under a real systemd.
 func TestProgramResults(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

@@ -10,11 +10,13 @@ import (
 
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 // TestFenceThatIsNotProven has the unit as it may be found. A fence counts only
 // when systemd has loaded that it refuses a start, whatever the files say.
 func TestFenceThatIsNotProven(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}
@@ -96,6 +98,7 @@ func TestFenceThatIsNotProven(t *testing.T) {
 // TestWhatAConditionDoes is why the fence is two lines: an assertion refuses a start by
 // hand and says so, and only ExecCondition= refuses every restart.
 func TestWhatAConditionDoes(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

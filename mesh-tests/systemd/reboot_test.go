@@ -10,10 +10,12 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 // TestWholeFleetReboots has clients write while `suffrage host reboot` goes through all three voters.
 func TestWholeFleetReboots(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 func (h *k3sHost) regrade(to fitness.Grade) host.Result {
@@ -28,6 +29,7 @@ func (h *k3sHost) started() string {
 // A regrade is one restart, told only once the process is the new one; it outlasts a
 // boot, and behind a fence nothing is stopped.
 func TestK3sRegrade(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

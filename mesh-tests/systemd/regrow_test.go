@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // waitRegrown waits until the controller has given a restored fleet so many voters. It adds them one at a time.
@@ -31,6 +33,7 @@ func (m *machine) waitAtRest() string {
 // TestFiveVotersOntoThreeHosts restores a fleet of five in dry-run. It has three voters with three hosts, and five once
 // the other two are back.
 func TestFiveVotersOntoThreeHosts(t *testing.T) {
+	part.In(part.HostsRecover)
 	if ranBeside(t) {
 		return
 	}
@@ -74,6 +77,7 @@ func TestFiveVotersOntoThreeHosts(t *testing.T) {
 // TestOlderRestoreEndsWell upgrades a fleet that release 5d503ab9 left at one voter: four hosts have joined, and their
 // members wait for a fifth. As with the package, the upgrade restarts no member.
 func TestOlderRestoreEndsWell(t *testing.T) {
+	part.In(part.HostsRecover)
 	if lab.why != "" {
 		t.Skip("SKIPPED: " + lab.why)
 	}

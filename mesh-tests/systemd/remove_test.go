@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // interruptAt types a line, and presses Ctrl-C when its command prints a text. It returns all that the command printed.
@@ -45,6 +47,7 @@ func (f *fleet) members() (ids string) {
 // TestRemovalWithANewCA removes a host that has a copy of the CA and is in maintenance, with a Ctrl-C on the way.
 // Before that a standby is off, and the owner declines the restarts. Then a standby comes back from an image that is older than the new CA.
 func TestRemovalWithANewCA(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}

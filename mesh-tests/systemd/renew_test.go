@@ -12,6 +12,7 @@ import (
 
 	"suffrage/internal/base/identity"
 	"suffrage/membership/etcd"
+	"suffrage/mesh-tests/part"
 )
 
 const (
@@ -40,6 +41,7 @@ func (m *machine) certificate() *x509.Certificate {
 // TestCertificatesRenew moves the clocks of three voters forward by three hours, while their certificates are good
 // for one. Every certificate is renewed in time, no write fails, and nothing is restarted.
 func TestCertificatesRenew(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}
@@ -148,6 +150,7 @@ func (f *fleet) enter() {
 // TestNewAuthority takes a host out and replaces the authority of three voters with one command, while a client writes.
 // The agents restart etcd, one after the other.
 func TestNewAuthority(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}

@@ -19,6 +19,7 @@ import (
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 )
 
 // quickSettings make windows of 20 seconds.
@@ -203,6 +204,7 @@ func (m *machine) stolen() func(at *machine) error {
 
 // TestFirstHostLost destroys the host with the CA, without a backup. It kills the replacement at each step.
 func TestFirstHostLost(t *testing.T) {
+	part.In(part.HostsRecover)
 	if ranBeside(t) {
 		return
 	}
@@ -262,6 +264,7 @@ func TestFirstHostLost(t *testing.T) {
 
 // TestEveryHostLost reinstalls each voter in turn, and types only what Suffrage prints.
 func TestEveryHostLost(t *testing.T) {
+	part.In(part.HostsRecover)
 	if ranBeside(t) {
 		return
 	}
@@ -284,6 +287,7 @@ func TestEveryHostLost(t *testing.T) {
 
 // TestOnlyCALost gives a fleet without copies a new CA, after its first host is gone.
 func TestOnlyCALost(t *testing.T) {
+	part.In(part.HostsRecover)
 	if ranBeside(t) {
 		return
 	}
@@ -343,6 +347,7 @@ func (k hostToken) send(method, path, body string) bool {
 
 // TestPodsFirstHostLost replaces the first server of a whole K3s by its agent.
 func TestPodsFirstHostLost(t *testing.T) {
+	part.In(part.RealK3sLostHost)
 	c := bootCluster(t)
 	h1, h2, h4 := c.hosts["h1"], c.hosts["h2"], c.hosts["h4"]
 	h2.statusHint("CA on h1, with a copy on h2, h3")

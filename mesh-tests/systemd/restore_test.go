@@ -22,6 +22,7 @@ import (
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/k3s"
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 	"suffrage/snapshots"
 )
 
@@ -186,6 +187,7 @@ func threeVoters(f *fleet) {
 
 // TestAllHostsLost restores a bundle on fresh machines with other addresses, and wakes an old host.
 func TestAllHostsLost(t *testing.T) {
+	part.In(part.HostsRecover)
 	if ranBeside(t) {
 		return
 	}
@@ -256,6 +258,7 @@ func TestAllHostsLost(t *testing.T) {
 // TestOneSurvivor loses two of three voters, one of them with the CA. A new machine and a repaired one
 // take their places.
 func TestOneSurvivor(t *testing.T) {
+	part.In(part.HostsRecover)
 	if ranBeside(t) {
 		return
 	}
@@ -306,6 +309,7 @@ func (m *machine) waitRebootCounted() {
 // TestK3sRestore loses the only server and restores its bundle on a fresh one. Then a second server joins
 // and is lost, which ends the quorum. K3S_BIN names a K3s to use instead of the stand-in.
 func TestK3sRestore(t *testing.T) {
+	part.In(part.HostsK3s, part.RealK3sHosts)
 	if ranBeside(t) {
 		return
 	}

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/part"
 )
 
 // TestPackageRollouts has three hosts with the archive installed, and does what the manual shows for
 // upgrades and reboots. The package takes the place of the archive. K3s's release is a stand-in.
 func TestPackageRollouts(t *testing.T) {
+	part.In(part.Package)
 	deb, archive := pack(t, "deb"), pack(t, "tar.gz")
 	if strings.Contains(lab.root, "bookworm") {
 		t.Skip("SKIPPED: on Debian 13 only, since it takes some minutes")

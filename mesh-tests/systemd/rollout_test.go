@@ -13,6 +13,7 @@ import (
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
 	"suffrage/membership/rollout"
+	"suffrage/mesh-tests/part"
 )
 
 // upgrade stands for the owner's program. It restarts Suffrage, as an upgrade does, and must outlive that.
@@ -25,6 +26,7 @@ echo done >> /var/lib/upgraded
 // TestRollouts runs a program on every host and then reboots every host, while clients write. The
 // controllers restart and reboot with their hosts.
 func TestRollouts(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}

@@ -12,11 +12,13 @@ import (
 	"testing"
 
 	"suffrage/mesh-tests/k3s"
+	"suffrage/mesh-tests/part"
 )
 
 // TestPlaybookFleet follows deploy/examples/playbook/README.md: it types each command, and applies each diff to the owner's playbook.
 // The playbook and Suffrage wait for each other's Lease, and a run after a swap keeps the roles.
 func TestPlaybookFleet(t *testing.T) {
+	part.In(part.HostsPlaybook)
 	if ranAlone(t) {
 		return
 	}

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 const (
@@ -20,6 +21,7 @@ const shared = mesh + "100"
 // TestSandbox enters the sandboxes of the four processes as they run, as their user,
 // and finds there what each needs, and nothing of the others.
 func TestSandbox(t *testing.T) {
+	part.In(part.GateHosts)
 	f := newFleet(t, []string{"h1"}, nil, "agent:\n  unit: "+memberUnit+"\n  period: 200ms\n  ping_timeout: 2s\naddress:\n  ip: ["+shared+"/24]\n  serves: [8080]\n")
 	m := f.hosts["h1"]
 	f.becomes("h1", "it votes", func(s fitness.ServerFacts) bool { return s.Role == host.Voter && s.Running })

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/mesh-tests/part"
 	"suffrage/mesh-tests/scripted"
 )
 
 // TestScriptedSamples runs the lab program on h1 and h2, and the released one on h3. All three are given the script.
 func TestScriptedSamples(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

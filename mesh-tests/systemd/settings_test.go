@@ -11,10 +11,12 @@ import (
 
 	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/history"
+	"suffrage/mesh-tests/part"
 )
 
 // TestSettingsAreKeptOnce changes shared settings while clients write, and then types only what Suffrage prints.
 func TestSettingsAreKeptOnce(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 
 	"suffrage/internal/show/view"
 	"suffrage/membership"
+	"suffrage/mesh-tests/part"
 )
 
 // Two hosts with such a link are 600 ms apart, and lose 1 % of their packets.
@@ -31,6 +32,7 @@ controller:
 // TestSlowLinks founds a fleet with Suffrage's own etcd on three hosts that are 600 ms apart. Three
 // wired hosts join. The first swap is undone, and the second one completes.
 func TestSlowLinks(t *testing.T) {
+	part.In(part.HostsInstall)
 	if ranBeside(t) {
 		return
 	}
@@ -74,6 +76,7 @@ func TestSlowLinks(t *testing.T) {
 // TestSlowLinksBesideK3s enters a cluster of K3s whose servers are 600 ms apart, and its agent too. It
 // logs how much longer status takes than on a LAN, also for the release in SUFFRAGE_RELEASED.
 func TestSlowLinksBesideK3s(t *testing.T) {
+	part.In(part.HostsK3s)
 	if ranBeside(t) {
 		return
 	}

@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/host/standby"
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 // tree is every file of the host but what changes while it runs: kind, mode, owner
@@ -51,6 +52,7 @@ func (m *machine) amiss() (out []standby.Check) {
 // TestStandby prepares a host twice, has it found ready, gives it a vote and takes
 // it away again, and has it be what it was before.
 func TestStandby(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}
@@ -202,6 +204,7 @@ func (m *machine) show(unit, property string) string {
 // TestK3sStandby sets up a host by hand that has the units of K3s's installer and is no server: a
 // boot starts K3s's agent and not its server.
 func TestK3sStandby(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 // swapSettings make windows of ten seconds and a soak of three, with K3s's timing
@@ -37,6 +38,7 @@ const swapPatience = 4 * time.Minute
 // TestSwap is `suffrage swap` on four booted hosts: every process is a unit of
 // deploy/systemd, and every host is changed by its own agent.
 func TestSwap(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}

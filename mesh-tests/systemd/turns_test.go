@@ -11,12 +11,14 @@ import (
 	"suffrage/fitness"
 	"suffrage/lease"
 	"suffrage/membership/etcd"
+	"suffrage/mesh-tests/part"
 )
 
 // TestTurns starts the unit of deploy/examples/one-by-one on two voters at the same moment, whose work
 // stops etcd for some seconds. Clients write meanwhile. Then the third voter updates itself, as a
 // FleetLock client does.
 func TestTurns(t *testing.T) {
+	part.In(part.HostsOperate)
 	if ranBeside(t) {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/part"
 )
 
 // mesh is the network of the hosts, but for the last number.
@@ -114,6 +115,7 @@ func (s *standIn) settled() {
 }
 
 func TestStartStopAndRestarts(t *testing.T) {
+	part.In(part.HostsUnits)
 	if ranBeside(t) {
 		return
 	}
@@ -157,6 +159,7 @@ func TestStartStopAndRestarts(t *testing.T) {
 // TestFence fences a unit with Restart=always. What runs goes on behind the fence. Once
 // it has ended, neither a restart, a boot nor another tool starts it again.
 func TestFence(t *testing.T) {
+	part.In(part.GateHosts)
 	if ranBeside(t) {
 		return
 	}
@@ -237,6 +240,7 @@ func TestFence(t *testing.T) {
 // TestRestartLosesTheRace: the member ends right after the fence is up, and systemd never
 // restarts it.
 func TestRestartLosesTheRace(t *testing.T) {
+	part.In(part.GateHosts)
 	if ranBeside(t) {
 		return
 	}
@@ -258,6 +262,7 @@ func TestRestartLosesTheRace(t *testing.T) {
 // A start behind the fence must not wait for the restart that the unit waits for: no
 // assertion would refuse that one.
 func TestFenceBeforeARestart(t *testing.T) {
+	part.In(part.GateHosts)
 	if ranBeside(t) {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"suffrage/membership"
+	"suffrage/mesh-tests/part"
 )
 
 // mended has the decisions of the last release that were wrong. A failing test begins each
@@ -78,6 +79,7 @@ func (c *comparison) end() {
 }
 
 func TestRecordedInputsAreDecidedAsBefore(t *testing.T) {
+	part.In(part.GateLastRelease)
 	f, err := os.Open(filepath.Join(released(t), "decisions.jsonl"))
 	if err != nil {
 		t.Fatal(err)

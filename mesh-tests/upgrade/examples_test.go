@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 var (
@@ -17,6 +19,7 @@ var (
 // TestDocumentedGoProgramsCompile follows the last release's page for Go programs. It builds a module beside this tree, with
 // that release's examples, and imports each package that the page names.
 func TestDocumentedGoProgramsCompile(t *testing.T) {
+	part.In(part.GateLastRelease)
 	tree, module := filepath.Join(released(t), "tree"), t.TempDir()
 	f := &fleet{t: t}
 	read := func(file string) string {

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // gone has what was released and is given up on purpose, each with the reason. The key is
@@ -34,6 +36,7 @@ func keeps(t *testing.T, what string, old, now map[string]bool) {
 
 // The manual pages name every command, its flags and its exit codes.
 func TestCommandsAreKept(t *testing.T) {
+	part.In(part.GateLastRelease)
 	old, now := programs(t)
 	keeps(t, "commands, flags and exit codes", manual(t, old), manual(t, now))
 }
@@ -78,6 +81,7 @@ func manual(t *testing.T, program string) map[string]bool {
 
 // Both programs end in the same way when they are given the same.
 func TestExitCodesAreKept(t *testing.T) {
+	part.In(part.GateLastRelease)
 	old, now := programs(t)
 	dir := t.TempDir()
 	write := func(name, text string) string {
@@ -126,6 +130,7 @@ func exitCode(t *testing.T, program string, args []string) int {
 // it from the code. The release may have docs/metrics.md instead, in which some tables have
 // units where the others have labels.
 func TestMetricsAreKept(t *testing.T) {
+	part.In(part.GateLastRelease)
 	keeps(t, "metrics and their labels", metrics(t, filepath.Join(released(t), "tree")), metrics(t, here))
 }
 

@@ -13,11 +13,14 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // Stored files, keys in etcd and figures get their names from pieces, as in goalPrefix + "stored_by". The last
 // release reads all that the others have stored.
 func TestPiecesOfStoredNamesAreKept(t *testing.T) {
+	part.In(part.GateLastRelease)
 	tree := filepath.Join(released(t), "tree")
 	old, now := listPieces(t, readSource(t, tree)), listPieces(t, readSource(t, here))
 	for _, p := range lostPieces(old, now) {

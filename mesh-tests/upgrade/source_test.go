@@ -17,6 +17,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // A text in the source that others rely on: a route, an annotation, a key in etcd, or a
@@ -27,6 +29,7 @@ var (
 )
 
 func TestNamesInTheSourceAreKept(t *testing.T) {
+	part.In(part.GateLastRelease)
 	old, now := parseSource(t, readSource(t, filepath.Join(released(t), "tree"))), parseSource(t, readSource(t, here))
 	keeps(t, "routes, annotations, keys and codes", old.texts, now.texts)
 	keeps(t, "JSON and YAML keys (a moved type belongs in "+movedFile+")", old.listKeys(readMoved(t)), now.listKeys(nil))

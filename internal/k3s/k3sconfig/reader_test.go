@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"suffrage/mesh-tests/part"
 )
 
 var rewrite = flag.Bool("rewrite", false, "record the answers of the K3s that K3S_BIN names")
@@ -53,6 +55,7 @@ func recorded(t *testing.T, file string, questions []string, ask func(k3s string
 
 // A real K3s never gets far here: it has no network, and no folder for its data. Its error shows what it has read.
 func TestReadsAsK3s(t *testing.T) {
+	part.In(part.RealK3sSettings)
 	cases, varLib := startCases(), t.TempDir()
 	var questions []string
 	for _, c := range cases {
@@ -152,6 +155,7 @@ func startK3s(t *testing.T, k3s string, c startCase, varLib string) string {
 
 // Every flag has the type, the short name and the variable that K3s gives it. K3s's help omits the last two of a hidden flag.
 func TestFlagsAsK3s(t *testing.T) {
+	part.In(part.RealK3sSettings)
 	flags := slices.DeleteFunc(slices.Sorted(slices.Values(knownFlags)), func(flag string) bool { return flag == agentOnlyFlag })
 	recorded(t, "testdata/k3s-flags.txt", flags,
 		func(k3s string, i int) string { return askFlag(t, k3s, flags[i]) },
@@ -202,6 +206,7 @@ func askFlag(t *testing.T, k3s, flag string) string {
 
 // The answers of a real K3s come from K3S_BIN, or from a script that prints them.
 func TestK3sHasFlag(t *testing.T) {
+	part.In(part.RealK3sSettings)
 	for _, tt := range []struct{ flag, says, want string }{
 		{"kublet-arg", "Incorrect Usage: flag provided but not defined: -kublet-arg", "false"},
 		{"disable-etcd", `Incorrect Usage: invalid boolean value "x" for -disable-etcd: parse error`, "true"},

@@ -6,9 +6,12 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	core "k8s.io/api/core/v1"
+
+	"suffrage/mesh-tests/part"
 )
 
 func TestCondition(t *testing.T) {
+	part.In(part.K3s)
 	for _, c := range []struct {
 		m      *pb.Member
 		err    error
@@ -29,6 +32,7 @@ func TestCondition(t *testing.T) {
 
 // A node's name may have hyphens of its own.
 func TestNodeOfMember(t *testing.T) {
+	part.In(part.K3s)
 	for member, want := range map[string]string{"h1-0a1b2c3d": "h1", "a-b-0a1b2c3d": "a-b", "h1": "h1", "": ""} {
 		if got := nodeOf(member); got != want {
 			t.Errorf("%q is of %q, want %q", member, got, want)
@@ -37,6 +41,7 @@ func TestNodeOfMember(t *testing.T) {
 }
 
 func TestToken(t *testing.T) {
+	part.In(part.K3s)
 	full := fullToken([]byte("authority"), "pass:word")
 	if password(full) != "pass:word" || hashOf(full) != hash([]byte("authority")) {
 		t.Errorf("%s: %s, %s", full, password(full), hashOf(full))

@@ -6,10 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/part"
 )
 
 // What the files say, in K3s's order of precedence.
 func TestConfigFiles(t *testing.T) {
+	part.In(part.K3s)
 	for _, c := range []struct {
 		name  string
 		files map[string]string
@@ -72,6 +75,7 @@ func TestConfigFiles(t *testing.T) {
 
 // An agent reads the servers' files, and refuses what a server would skip.
 func TestAgentSettings(t *testing.T) {
+	part.In(part.K3s)
 	file := filepath.Join(t.TempDir(), "config.yaml")
 	for text, taken := range map[string]bool{"": true, "cluster-init: false\n": false, "tls-san: [k3s.lan]\n": false} {
 		if err := os.WriteFile(file, []byte("node-ip: 10.0.0.1\nserver: https://s:6443\n"+text), 0o600); err != nil {
@@ -84,6 +88,7 @@ func TestAgentSettings(t *testing.T) {
 }
 
 func TestRefusedCommandLines(t *testing.T) {
+	part.In(part.K3s)
 	for _, c := range []struct{ args, why string }{
 		{"", "no command"},
 		{"server", "no address: K3s chooses one, the double does not guess"},

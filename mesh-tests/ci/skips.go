@@ -1,17 +1,9 @@
-// Skips lists the skipped tests and the retries of the gate or a part. It fails on a skip, unless another stage or
-// part runs that test, or .ci/skips expects it. Run it at the top of the repository:
-//
-//	go run ./mesh-tests/skips LOG...
-//
-// A log has the output of go test -v or -json. Its name, up to the first dot, is its stage. The tests of this package
-// also check .ci/parts and .ci/check.
 package main
 
 import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log"
 	"maps"
 	"os"
 	"path/filepath"
@@ -20,31 +12,22 @@ import (
 	"strings"
 )
 
-func main() {
-	log.SetFlags(0)
-	if len(os.Args) < 2 {
-		log.Fatal("usage: skips LOG...")
-	}
-	selections, err := readSelections(".")
-	if err != nil {
-		log.Fatal(err)
+// checkSkips lists the skipped tests and the retries. It fails on a skip, unless another stage or part runs that test,
+// or .ci/skips expects it. A log has the output of go test -v or -json. Its name, up to the first dot, is its stage.
+func checkSkips(jobs []job, logs []string) error {
+	var selections []selection
+	for _, j := range jobs {
+		selections = append(selections, j.selections...)
 	}
 	expected, unexpected := readFile(".ci/skips"), 0
-	for _, path := range os.Args[1:] {
+	for _, path := range logs {
 		stage, _, _ := strings.Cut(filepath.Base(path), ".")
 		unexpected += report(os.Stdout, expected, selections, stage, readFile(path))
 	}
 	if unexpected > 0 {
-		log.Fatalf("Unexpected skips: %d. Give these tests what they lack, add them to .ci/parts, or extend .ci/skips.", unexpected)
+		return fmt.Errorf("unexpected skips: %d. Give these tests what they lack, put them in a part, or extend .ci/skips", unexpected)
 	}
-}
-
-func readFile(path string) string {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		log.Fatal(err)
-	}
-	return string(data)
+	return nil
 }
 
 // report prints the skips and retries of one log, and counts the unexpected skips. Only the JSON of make slow names

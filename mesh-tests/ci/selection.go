@@ -43,7 +43,7 @@ func isSelected(selections []selection, t test) bool {
 }
 
 var (
-	makeCall    = regexp.MustCompile(`(?m)^[^#\n]* make (.*)`)
+	makeCall    = regexp.MustCompile(`^(\w\S*) +(\S*).*\bmake (.*)`)
 	goTestCall  = regexp.MustCompile(`go test [^;\n]*-run (?:'([^']*)'|(\S+))([^;\n]*)`)
 	skipArg     = regexp.MustCompile(` -skip '([^']*)'`)
 	packageArg  = regexp.MustCompile(` \./(\S+)`)
@@ -53,25 +53,53 @@ var (
 
 func joinLines(text string) string { return strings.ReplaceAll(text, "\\\n", " ") }
 
-// readMakeCalls returns the arguments of each make in the gate and the parts.
-func readMakeCalls(root string) (calls []string) {
-	for _, file := range []string{".ci/run", ".ci/parts"} {
-		for _, m := range makeCall.FindAllStringSubmatch(joinLines(readFile(filepath.Join(root, file))), -1) {
-			calls = append(calls, m[1])
-		}
-	}
-	return calls
+// job is a stage of the gate or a part that calls make.
+type job struct {
+	name       string
+	isGate     bool
+	call       string // the arguments of make
+	selections []selection
 }
 
-// selectionsOf asks make which tests a call of it would select. It leaves out runs of all packages, as in make slow,
-// because the tests of the labs skip there.
-func selectionsOf(root, call string) (all []selection, err error) {
-	cmd := exec.Command("bash", "-c", "unset MAKEFLAGS RUN TESTS EXCEPT K3S_BIN; seed=1 k3s=k3s; make -n "+call)
+func (j job) runs(t labelledTest) bool { return isSelected(j.selections, t.test) }
+
+// readJobs returns the stages of the gate, and then the parts.
+func readJobs(root string) (jobs []job, err error) {
+	for _, file := range []string{".ci/run", ".ci/parts"} {
+		for line := range strings.Lines(joinLines(readFile(filepath.Join(root, file)))) {
+			m := makeCall.FindStringSubmatch(line)
+			if m == nil {
+				continue
+			}
+			j := job{name: m[1], call: m[3]}
+			if file == ".ci/run" {
+				j.name, j.isGate = m[2], true
+			}
+			recipes, err := recipesOf(root, j.call)
+			if err != nil {
+				return nil, err
+			}
+			j.selections = selectionsOf(root, recipes)
+			jobs = append(jobs, j)
+		}
+	}
+	return jobs, nil
+}
+
+// recipesOf asks make what a call of it would run.
+func recipesOf(root, call string) (string, error) {
+	cmd := exec.Command("bash", "-c", "unset MAKEFLAGS RUN TESTS EXCEPT LABEL EXCEPT_LABEL K3S_BIN; seed=1 k3s=k3s; make -n "+call)
 	cmd.Dir = root
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return nil, fmt.Errorf("make -n %s: %w: %s", call, err, out)
+		return "", fmt.Errorf("make -n %s: %w: %s", call, err, out)
 	}
+	return joinLines(string(out)), nil
+}
+
+// selectionsOf finds the tests that recipes select. It leaves out runs of all packages, as in make slow, because the
+// tests of the labs skip there.
+func selectionsOf(root, recipes string) (all []selection) {
 	add := func(command, folder string, patterns ...string) {
 		s := selection{pkg: "suffrage/" + folder}
 		if skip := skipArg.FindStringSubmatch(command); skip != nil {
@@ -82,7 +110,6 @@ func selectionsOf(root, call string) (all []selection, err error) {
 		}
 		all = append(all, s)
 	}
-	recipes := joinLines(string(out))
 	for _, m := range goTestCall.FindAllStringSubmatch(recipes, -1) {
 		for _, folder := range packageArg.FindAllStringSubmatch(m[3], -1) {
 			add(m[0], folder[1], m[1]+m[2])
@@ -94,17 +121,22 @@ func selectionsOf(root, call string) (all []selection, err error) {
 		add(m[0], "mesh-tests/k3s", m[1])
 		add(m[0], "mesh-tests/systemd", m[1], booted[1])
 	}
-	return all, nil
+	return all
 }
 
-// readSelections returns what the gate and all parts select.
-func readSelections(root string) (all []selection, err error) {
-	for _, call := range readMakeCalls(root) {
-		more, err := selectionsOf(root, call)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, more...)
+var testHead = regexp.MustCompile(`(?m)^func (Test\w+)\(\w+ \*testing\.T\).*\n(?:\tpart\.In\((.*)\))?`)
+
+// labelledTest is a top-level test, with the labels of its first line.
+type labelledTest struct {
+	test
+	labels []string
+}
+
+// testsOf reads the tests of a file. Its path is relative to the root.
+func testsOf(root, file string) (tests []labelledTest) {
+	for _, m := range testHead.FindAllStringSubmatch(readFile(filepath.Join(root, file)), -1) {
+		labels := strings.Fields(strings.NewReplacer("part.", "", ",", "").Replace(m[2]))
+		tests = append(tests, labelledTest{test{"suffrage/" + filepath.Dir(file), m[1]}, labels})
 	}
-	return all, nil
+	return tests
 }
