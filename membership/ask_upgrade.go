@@ -7,7 +7,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
-	"suffrage/internal/rules/k3srelease"
+	"suffrage/internal/k3s/k3srelease"
 )
 
 // Upgrade is the version to which the fleet goes, host by host.

@@ -10,7 +10,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
-	"suffrage/internal/rules/k3srelease"
+	"suffrage/internal/k3s/k3srelease"
 )
 
 // guardVersions requires the same safe version of etcd on all voters. A skew names the voters that

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/internal/rules/k3srelease"
+	"suffrage/internal/k3s/k3srelease"
 )
 
 // onK3s gives the first of three servers one release, and the others another.

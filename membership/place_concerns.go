@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"suffrage/fitness"
-	"suffrage/internal/rules/shortage"
+	"suffrage/fitness/shortage"
 )
 
 // This file says what speaks against a host as a voter or as the leader. No concern makes a host unfit, so none takes a

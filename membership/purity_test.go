@@ -37,10 +37,10 @@ var allowed = map[string]map[string]string{
 		"time":                          "durations, and times that are arguments; the clock is refused below",
 		"unicode":                       "which texts can be printed",
 
-		"suffrage/internal/rules/shortage":   "what a host is short of, as the diagnosis defines it; pure itself",
-		"suffrage/internal/rules/k3srelease": "the table of K3s's releases; pure itself",
+		"suffrage/fitness/shortage":        "what a host is short of, as the diagnosis defines it; pure itself",
+		"suffrage/internal/k3s/k3srelease": "the table of K3s's releases; pure itself",
 	},
-	"../internal/rules/k3srelease": {
+	"../internal/k3s/k3srelease": {
 		"cmp":                     "order",
 		"golang.org/x/mod/semver": "the order of versions; it works on texts",
 		"slices":                  "the search in the table",
@@ -50,7 +50,7 @@ var allowed = map[string]map[string]string{
 	"../internal/base/lists": {
 		"slices": "what it builds on",
 	},
-	"../internal/rules/shortage": {
+	"../fitness/shortage": {
 		"suffrage/fitness": "the type of a host's load",
 	},
 	"../internal/base/strict": {

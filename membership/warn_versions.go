@@ -8,7 +8,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
-	"suffrage/internal/rules/k3srelease"
+	"suffrage/internal/k3s/k3srelease"
 )
 
 // warnNotReadyForEtcd36 names the voters whose etcd can move votes, but must not go straight to 3.6.

@@ -7,8 +7,8 @@ import (
 
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/k3s/k3sconfig"
+	"suffrage/internal/k3s/k3srelease"
 	"suffrage/internal/owner/machine"
-	"suffrage/internal/rules/k3srelease"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )

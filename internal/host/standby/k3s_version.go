@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"suffrage/internal/host/twinunit"
-	"suffrage/internal/rules/k3srelease"
+	"suffrage/internal/k3s/k3srelease"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )

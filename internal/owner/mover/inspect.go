@@ -19,9 +19,9 @@ import (
 	"suffrage/internal/datastore/offline"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/k3s/k3srelease"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/unfinished"
-	"suffrage/internal/rules/k3srelease"
 	"suffrage/membership/etcd"
 	"suffrage/snapshots"
 )

@@ -25,9 +25,9 @@ import (
 	"suffrage/internal/host/services"
 	"suffrage/internal/host/tailnet"
 	"suffrage/internal/k3s/k3sconfig"
+	"suffrage/internal/k3s/k3srelease"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
-	"suffrage/internal/rules/k3srelease"
 	"suffrage/membership"
 	"suffrage/membership/host"
 )

@@ -17,8 +17,8 @@ import (
 	"suffrage/internal/base/apiserver"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/k3s/k3sconfig"
+	"suffrage/internal/k3s/k3srelease"
 	"suffrage/internal/owner/backupfile"
-	"suffrage/internal/rules/k3srelease"
 	"suffrage/membership"
 	"suffrage/snapshots"
 )

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/internal/k3s/k3srelease"
 	"suffrage/internal/owner/backupfile"
-	"suffrage/internal/rules/k3srelease"
 	"suffrage/snapshots"
 )
 

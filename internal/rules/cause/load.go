@@ -3,9 +3,9 @@ package cause
 import (
 	"fmt"
 
+	"suffrage/fitness/shortage"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
-	"suffrage/internal/rules/shortage"
 )
 
 // Package shortage defines these, because the choice of hosts needs them too.

@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/fitness/shortage"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/host/restarts"
 	"suffrage/internal/rules/cause"
-	"suffrage/internal/rules/shortage"
 )
 
 const (
