@@ -7,13 +7,6 @@ import (
 	"suffrage/fitness"
 )
 
-func TestMalformedKeyOfAnOlderServerBlocksNothing(t *testing.T) {
-	older := CarrySource{Host: "h1", Settings: &fitness.K3sCarry{Digests: map[string]string{invalidKey: NotCarried}}}
-	if p := PlanCarry(&fitness.K3sCarry{}, []CarrySource{older}); len(p.Manual) > 0 {
-		t.Errorf("the owner has to set %q", p.Manual)
-	}
-}
-
 // The outgoing server often has a bad link. It is asked only for what no other server has.
 func TestCarrySources(t *testing.T) {
 	for _, tt := range []struct{ why, h1, h2, h3, want string }{
@@ -39,19 +32,8 @@ func TestCarrySources(t *testing.T) {
 			v.Hosts, v.Members = append(v.Hosts, h), append(v.Members, Member{Host: name})
 		}
 		plan, carries := v.PlanCarry("h4", "h1")
-		if got := strings.Join(plan.From, " "); got != tt.want || carries != (tt.want != "") || plan.Refusal("h4") != nil {
+		if got := strings.Join(plan.From, " "); got != tt.want || carries != (tt.want != "") || plan.Obstacle("h4") != nil {
 			t.Errorf("%s: %+v, want it from %q", tt.why, plan, tt.want)
-		}
-	}
-}
-
-// A host that lost its vote may have an old key for its digests.
-func TestDigestsOfOtherKindsAreNotCompared(t *testing.T) {
-	servers := []CarrySource{{Host: "h1", Settings: &fitness.K3sCarry{Digests: map[string]string{"agent-token": "new:a"}}}}
-	for digest, blocked := range map[string]bool{"new:a": false, "new:b": true, "old:b": false, AnyValue: false} {
-		own := &fitness.K3sCarry{Digests: map[string]string{"agent-token": digest}, Fixed: []string{"agent-token"}}
-		if plan := PlanCarry(own, servers); (len(plan.Blocked) > 0) != blocked {
-			t.Errorf("%s: %+v", digest, plan)
 		}
 	}
 }

@@ -39,6 +39,13 @@ var allowed = map[string]map[string]string{
 
 		"suffrage/fitness/shortage":        "what a host is short of, as the diagnosis defines it; pure itself",
 		"suffrage/internal/k3s/k3srelease": "the table of K3s's releases; pure itself",
+		"suffrage/internal/k3s/k3scarry":   "which settings a new K3s server needs; pure itself",
+	},
+	"../internal/k3s/k3scarry": {
+		"maps":             "keys, sorted before use",
+		"slices":           "order",
+		"strings":          "texts",
+		"suffrage/fitness": "the digests that agents report",
 	},
 	"../internal/k3s/k3srelease": {
 		"cmp":                     "order",

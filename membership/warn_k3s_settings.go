@@ -7,14 +7,15 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/k3s/k3scarry"
 )
 
 // A host reports the cluster-wide settings of K3s's next start. This file compares them with those of the other voters,
 // and with those of the K3s that runs there.
 
 // findSettingsProblems returns what is wrong with a voter's cluster-wide settings. voters are from listSettingsOfVoters.
-func findSettingsProblems(h *Host, voters []CarrySource) (all []HostProblem) {
-	i := slices.IndexFunc(voters, func(v CarrySource) bool { return v.Host == h.Name })
+func findSettingsProblems(h *Host, voters []k3scarry.Source) (all []HostProblem) {
+	i := slices.IndexFunc(voters, func(v k3scarry.Source) bool { return v.Host == h.Name })
 	if i < 0 {
 		return nil
 	}
@@ -36,7 +37,7 @@ func findSettingsProblems(h *Host, voters []CarrySource) (all []HostProblem) {
 			"If config.yaml.d/suffrage-carried.yaml overrides one, delete its lines there%s", h.Name, describeVariables(differing)))
 
 	// If all voters have lost a setting, only the running K3s shows it.
-	isNamed := func(key string) bool { return findDisagreement(key, voters) != "" }
+	isNamed := func(key string) bool { return k3scarry.Disagree(key, voters...) }
 	add(settingsPending, "K3s on "+h.Name+" runs with cluster-wide settings that its next start would lose or change: ",
 		slices.DeleteFunc(h.findPendingSettings(), isNamed),
 		advice.Textf("if you meant that, restart K3s on %s. Otherwise set them in its config.yaml first. The annotation "+
@@ -45,7 +46,7 @@ func findSettingsProblems(h *Host, voters []CarrySource) (all []HostProblem) {
 }
 
 // listSettingsOfVoters returns the settings of the voters that have K3s, and whose agents answer.
-func (a *assessment) listSettingsOfVoters() (voters []CarrySource) {
+func (a *assessment) listSettingsOfVoters() (voters []k3scarry.Source) {
 	for _, name := range a.names {
 		h := a.hosts[name]
 		reportsSettings := h.Reachable && h.Facts.K3sCarry != nil
@@ -56,7 +57,7 @@ func (a *assessment) listSettingsOfVoters() (voters []CarrySource) {
 		// A host that joins may still report the settings from before its order.
 		isIncoming := a.in.Open != nil && slices.Contains(a.in.Open.About(), name)
 		if !isIncoming {
-			voters = append(voters, CarrySource{Host: name, Settings: h.Facts.K3sCarry, MayLack: h.Grade() == fitness.EtcdOnly})
+			voters = append(voters, k3scarry.Source{Host: name, Settings: h.Facts.K3sCarry, MayLack: h.Grade() == fitness.EtcdOnly})
 		}
 	}
 	return voters
@@ -64,7 +65,7 @@ func (a *assessment) listSettingsOfVoters() (voters []CarrySource) {
 
 // compareWithVoters returns the keys in which a voter is the odd one, each with the host that it differs from. outdated
 // are carried ones.
-func compareWithVoters(own CarrySource, voters []CarrySource) (outdated, differing []string) {
+func compareWithVoters(own k3scarry.Source, voters []k3scarry.Source) (outdated, differing []string) {
 	keys := map[string]bool{}
 	for _, v := range voters {
 		for key := range v.Settings.Digests {
@@ -73,47 +74,43 @@ func compareWithVoters(own CarrySource, voters []CarrySource) (outdated, differi
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		if findDisagreement(key, voters) == "" {
+		if !k3scarry.Disagree(key, voters...) {
 			continue
 		}
 
 		if isOutdated(own, key, voters) {
-			i := slices.IndexFunc(voters, func(other CarrySource) bool { return disagree(own, other, key) })
+			i := slices.IndexFunc(voters, func(other k3scarry.Source) bool { return k3scarry.Disagree(key, own, other) })
 			outdated = append(outdated, describeDifference(own, voters[i], key))
 			continue
 		}
 
 		model, found := chooseModel(key, voters)
-		if found && disagree(own, model, key) {
+		if found && k3scarry.Disagree(key, own, model) {
 			differing = append(differing, describeDifference(own, model, key))
 		}
 	}
 	return outdated, differing
 }
 
-func disagree(a, b CarrySource, key string) bool {
-	return findDisagreement(key, []CarrySource{a, b}) != ""
-}
-
-func (s CarrySource) carries(key string) bool { return slices.Contains(s.Settings.Carried, key) }
+func isCarried(s k3scarry.Source, key string) bool { return slices.Contains(s.Settings.Carried, key) }
 
 // isOutdated reports whether a voter has a carried value that another one lacks, and that the owner has set on none. An
 // owner who deletes a setting from all config.yaml files finds nothing to delete on this host.
-func isOutdated(own CarrySource, key string, voters []CarrySource) bool {
-	isDisputed := slices.ContainsFunc(voters, func(other CarrySource) bool { return disagree(own, other, key) })
-	isConfirmed := slices.ContainsFunc(voters, func(other CarrySource) bool {
-		return !other.carries(key) && other.Settings.Digests[key] == own.Settings.Digests[key]
+func isOutdated(own k3scarry.Source, key string, voters []k3scarry.Source) bool {
+	isDisputed := slices.ContainsFunc(voters, func(other k3scarry.Source) bool { return k3scarry.Disagree(key, own, other) })
+	isConfirmed := slices.ContainsFunc(voters, func(other k3scarry.Source) bool {
+		return !isCarried(other, key) && other.Settings.Digests[key] == own.Settings.Digests[key]
 	})
-	return own.carries(key) && isDisputed && !isConfirmed
+	return isCarried(own, key) && isDisputed && !isConfirmed
 }
 
 // chooseModel returns a voter with the most common value of a key. One that lacks the key is never the model, because
 // most voters may have lost it.
-func chooseModel(key string, voters []CarrySource) (model CarrySource, found bool) {
+func chooseModel(key string, voters []k3scarry.Source) (model k3scarry.Source, found bool) {
 	most := 0
 	for _, v := range voters {
 		digest := v.Settings.Digests[key]
-		if digest == "" || digest == NotCarried || isOutdated(v, key, voters) {
+		if digest == "" || digest == k3scarry.NotCarried || isOutdated(v, key, voters) {
 			continue
 		}
 
@@ -130,7 +127,7 @@ func chooseModel(key string, voters []CarrySource) (model CarrySource, found boo
 	return model, most > 0
 }
 
-func describeDifference(own, other CarrySource, key string) string {
+func describeDifference(own, other k3scarry.Source, key string) string {
 	switch {
 	case own.Settings.Digests[key] == "":
 		return key + " (missing, but set on " + other.Host + ")"

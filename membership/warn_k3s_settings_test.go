@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"suffrage/fitness"
+	"suffrage/internal/k3s/k3scarry"
 )
 
 // Each word is the value of the key x on one voter. "-" is none, "*" marks a carried one, and "~" an etcd-only server.
@@ -22,9 +23,9 @@ func TestDifferingVotersAreNamed(t *testing.T) {
 		"b - *a":  "h2 settings-differ x (missing, but set on h1); h3 carried-differs x (another value on h1)",
 		"*a *a -": "h1 carried-differs x (not set on h3); h2 carried-differs x (not set on h3)",
 	} {
-		var voters []CarrySource
+		var voters []k3scarry.Source
 		for i, word := range strings.Fields(values) {
-			v := CarrySource{Host: fmt.Sprint("h", i+1), Settings: &fitness.K3sCarry{}, MayLack: word[0] == '~'}
+			v := k3scarry.Source{Host: fmt.Sprint("h", i+1), Settings: &fitness.K3sCarry{}, MayLack: word[0] == '~'}
 			if value := word[len(word)-1:]; value != "-" {
 				v.Settings.Digests = map[string]string{"x": "kind:" + value}
 			}
@@ -49,9 +50,9 @@ func TestDifferingVotersAreNamed(t *testing.T) {
 
 func TestSettingsThatOnlyRunAreNamed(t *testing.T) {
 	h := &Host{Name: "h1", Node: &Node{K3sSettings: "cluster-cidr:a disable:b etcd-arg=x:set"}}
-	h.Facts.K3sSettings = map[string]string{"disable": "c", "etcd-arg=x": AnyValue, "cluster-domain": "d"}
+	h.Facts.K3sSettings = map[string]string{"disable": "c", "etcd-arg=x": k3scarry.AnyValue, "cluster-domain": "d"}
 
-	problems := findSettingsProblems(h, []CarrySource{{Host: "h1", Settings: &fitness.K3sCarry{}}})
+	problems := findSettingsProblems(h, []k3scarry.Source{{Host: "h1", Settings: &fitness.K3sCarry{}}})
 	if len(problems) != 1 || problems[0].Code != settingsPending || !strings.HasSuffix(problems[0].Text, ": cluster-cidr, disable") {
 		t.Errorf("got %+v", problems)
 	}

@@ -14,8 +14,8 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/guest"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/internal/owner/machine"
-	"suffrage/membership"
 )
 
 const (
@@ -76,7 +76,7 @@ func (k *additionsKeeper) update(ctx context.Context) error {
 	}
 
 	needsComparison := false
-	facts.FetchSettings = func(ctx context.Context) []membership.CarrySource {
+	facts.FetchSettings = func(ctx context.Context) []k3scarry.Source {
 		needsComparison = true
 		if len(facts.Voters) == 0 || !k.pacer.isDue() {
 			return nil

@@ -9,8 +9,8 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/fleet/settings"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/internal/service/agent"
-	"suffrage/membership"
 )
 
 // maxComparePause limits the time between two comparisons with the other voters' settings.
@@ -34,7 +34,7 @@ func (p *comparePacer) isDue() bool {
 
 // fetchVotersSettings returns what the voters with these addresses report of their K3s settings. It returns nil unless
 // all of them do.
-func fetchVotersSettings(ctx context.Context, s settings.Settings, addresses []string) (voters []membership.CarrySource) {
+func fetchVotersSettings(ctx context.Context, s settings.Settings, addresses []string) (voters []k3scarry.Source) {
 	_, key, roster, err := settings.LoadHost(s.Path)
 	if err != nil {
 		return nil
@@ -56,7 +56,7 @@ func fetchVotersSettings(ctx context.Context, s settings.Settings, addresses []s
 		}
 
 		isEtcdOnly := r.Facts.Server.Grade == fitness.EtcdOnly
-		voters = append(voters, membership.CarrySource{Host: h.Name, Settings: r.Facts.K3sCarry, MayLack: isEtcdOnly})
+		voters = append(voters, k3scarry.Source{Host: h.Name, Settings: r.Facts.K3sCarry, MayLack: isEtcdOnly})
 	}
 
 	if len(voters) != len(addresses) {

@@ -11,9 +11,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/k3s/k3stest"
-	"suffrage/membership"
 )
 
 // ring is four hosts. The first one is the standby, and the second one loses its vote next.
@@ -61,12 +61,12 @@ func (r *ring) join(h *incoming) {
 }
 
 // plan is what the controller plans for the standby. It asks the outgoing server last.
-func (r *ring) plan() membership.CarryPlan {
-	var servers []membership.CarrySource
+func (r *ring) plan() k3scarry.Plan {
+	var servers []k3scarry.Source
 	for _, h := range slices.Backward(r.hosts[1:]) {
-		servers = append(servers, membership.CarrySource{Host: r.names[h], Settings: h.Bundle().Facts()})
+		servers = append(servers, k3scarry.Source{Host: r.names[h], Settings: h.Bundle().Facts()})
 	}
-	return membership.PlanCarry(r.hosts[0].Bundle().Facts(), servers)
+	return k3scarry.NewPlan(r.hosts[0].Bundle().Facts(), servers)
 }
 
 // swap moves a vote, and checks that the new server has all that the servers had, and nothing twice.
@@ -74,7 +74,7 @@ func (r *ring) swap() {
 	r.t.Helper()
 	r.swaps++
 	in, out, plan := r.hosts[0], r.hosts[1], r.plan()
-	if refusal := plan.Refusal(r.names[in]); refusal != nil {
+	if refusal := plan.Obstacle(r.names[in]); refusal != nil {
 		r.t.Fatalf("swap %d: %s", r.swaps, refusal)
 	}
 	want := k3sconfig.Bundle{Items: map[string]k3sconfig.Item{}}
@@ -110,7 +110,7 @@ func (r *ring) swap() {
 // refuses checks the refusal of the next swap.
 func (r *ring) refuses(want string) {
 	r.t.Helper()
-	if refusal := r.plan().Refusal("the standby"); refusal == nil || !strings.Contains(refusal.Detail+": "+refusal.Next, want) {
+	if refusal := r.plan().Obstacle("the standby"); refusal == nil || !strings.Contains(refusal.String(), want) {
 		r.t.Fatalf("after %d swaps: %v, want %q", r.swaps, refusal, want)
 	}
 }
@@ -124,7 +124,7 @@ func TestCarryRoundARing(t *testing.T) {
 
 	// h1 is the standby. The owner adds to h4's config.yaml what h4 was given already.
 	h4.Put("config.yaml", "token: of-agents\netcd-arg: [a=1, b=2]")
-	if refusal := r.plan().Refusal("h1"); refusal != nil {
+	if refusal := r.plan().Obstacle("h1"); refusal != nil {
 		t.Errorf("with a value in two files: %s", refusal)
 	}
 

@@ -19,6 +19,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/durable"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/k3s/k3stest"
 	"suffrage/membership"
@@ -201,8 +202,8 @@ func TestRaisedQuotaIsDeletedWithTheVote(t *testing.T) {
 	in.Put("config.yaml.d/"+k3sconfig.QuotaDropIn, "etcd-arg+: [quota-backend-bytes=4]")
 	give(t, in.server(), in.retire())
 	server := k3stest.NewFiles(t, "config.yaml", "etcd-arg: [quota-backend-bytes=8]").Bundle()
-	plan := membership.PlanCarry(in.Bundle().Facts(), []membership.CarrySource{{Host: "h1", Settings: server.Facts()}})
-	if r := plan.Refusal("h4"); r != nil || !slices.Contains(plan.Carry, "etcd-arg=quota-backend-bytes") {
+	plan := k3scarry.NewPlan(in.Bundle().Facts(), []k3scarry.Source{{Host: "h1", Settings: server.Facts()}})
+	if r := plan.Obstacle("h4"); r != nil || !slices.Contains(plan.Carry, "etcd-arg=quota-backend-bytes") {
 		t.Errorf("its next vote would carry %v, or be refused: %v", plan.Carry, r)
 	}
 }

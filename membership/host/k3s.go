@@ -57,7 +57,7 @@ func (k *K3s) fetchSettings(ctx context.Context, f durable.Folder, self string, 
 	}
 	d, err := k.at(f).PlanDelivery(ctx, self, o.Operation, o.SettingsFrom, k.Fetch)
 	if refused, ok := errors.AsType[*k3sconfig.RefusedError](err); ok {
-		return nil, &codedError{Refused, refused.Code, refused.Err}
+		return nil, &codedError{Refused, membership.NotQualified, refused.Err}
 	}
 	return d, err
 }

@@ -12,6 +12,7 @@ import (
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"suffrage/internal/base/text"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/membership"
 )
 
@@ -120,7 +121,7 @@ func (m serverMove) describeSharedNames() string {
 			continue
 		}
 		for key := range h.Facts.K3sCarry.Digests {
-			if name, is := strings.CutPrefix(key, membership.SANPrefix); is && !m.isOwnName(name) {
+			if name, is := strings.CutPrefix(key, k3scarry.SANPrefix); is && !m.isOwnName(name) {
 				names, hosts = append(names, name), append(hosts, h.Name)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"suffrage/fitness"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/membership"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/kubetest"
@@ -36,7 +37,7 @@ func TestNeighbours(t *testing.T) {
 	})
 	settings := map[string]string{"disable": "a"}
 	for _, name := range strings.Fields("h3 H4.lan 192.0.2.3 198.51.100.3 127.0.0.1 localhost kubernetes.default.svc 192.0.2.10 fd00::a") {
-		settings[membership.SANPrefix+name] = "a"
+		settings[k3scarry.SANPrefix+name] = "a"
 	}
 	v := membership.View{Hosts: []membership.Host{{Name: "h3", Address: "192.0.2.3", Facts: fitness.Facts{
 		K3sCarry: &fitness.K3sCarry{Digests: settings},

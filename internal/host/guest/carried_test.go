@@ -13,8 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/internal/k3s/k3sconfig"
-	"suffrage/membership"
 )
 
 const (
@@ -114,10 +114,10 @@ func TestCarriedSettingsSurviveAnEmptiedFolder(t *testing.T) {
 	}
 }
 
-func (r *rig) fetchSettings(context.Context) []membership.CarrySource { return r.others }
+func (r *rig) fetchSettings(context.Context) []k3scarry.Source { return r.others }
 
 // newVoter returns what another server reports that has these flags, this config.yaml and this audit policy.
-func newVoter(t *testing.T, flags, settings, audit string) membership.CarrySource {
+func newVoter(t *testing.T, flags, settings, audit string) k3scarry.Source {
 	r := &rig{t: t}
 	r.Server = k3sconfig.Unit{Root: t.TempDir()}
 	r.Server.Program, r.Server.EnvironmentFiles = strings.Fields("k3s server "+flags), []string{}
@@ -127,7 +127,7 @@ func newVoter(t *testing.T, flags, settings, audit string) membership.CarrySourc
 
 	bundle, err := r.Server.Bundle(config+".d", "/var/lib/rancher/k3s")
 	r.must(err)
-	return membership.CarrySource{Settings: bundle.Facts()}
+	return k3scarry.Source{Settings: bundle.Facts()}
 }
 
 func (r *rig) emptyFolder() { r.must(os.RemoveAll(r.path("/etc/rancher/k3s"))) }
@@ -141,13 +141,13 @@ func TestValueOfAllVotersBecomesTheCarriedOne(t *testing.T) {
 
 	for _, tt := range []struct {
 		why     string
-		others  []membership.CarrySource
+		others  []k3scarry.Source
 		follows bool
 	}{
-		{"all have it", []membership.CarrySource{changed, changed}, true},
-		{"an etcd-only server needs none of it", []membership.CarrySource{etcdOnly, changed}, true},
-		{"one lacks it", []membership.CarrySource{changed, unchanged}, false},
-		{"only an etcd-only server answers", []membership.CarrySource{etcdOnly}, false},
+		{"all have it", []k3scarry.Source{changed, changed}, true},
+		{"an etcd-only server needs none of it", []k3scarry.Source{etcdOnly, changed}, true},
+		{"one lacks it", []k3scarry.Source{changed, unchanged}, false},
+		{"only an etcd-only server answers", []k3scarry.Source{etcdOnly}, false},
 		{"none answers", nil, false},
 	} {
 		r := newPromoted(t)
@@ -352,7 +352,7 @@ func TestTakingAnEditBackRestoresTheStart(t *testing.T) {
 
 	rapid.Check(t, func(rt *rapid.T) {
 		r := newRig(t)
-		r.others = []membership.CarrySource{voter, voter}
+		r.others = []k3scarry.Source{voter, voter}
 		r.put(clusterKey, "the cluster's key")
 		r.put(auditCopy, "rules")
 

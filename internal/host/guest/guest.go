@@ -21,9 +21,9 @@ import (
 	"suffrage/internal/base/durable"
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
-	"suffrage/membership"
 	"suffrage/membership/host"
 )
 
@@ -57,7 +57,7 @@ type Facts struct {
 	CheckAPI func(ctx context.Context, server string) error
 	// FetchSettings returns the cluster-wide settings of the Voters, or nil unless all of them answer. It is called only
 	// while a newer value of the owner hides a carried one.
-	FetchSettings func(ctx context.Context) []membership.CarrySource
+	FetchSettings func(ctx context.Context) []k3scarry.Source
 }
 
 // Update writes the additions for K3s's next start, and returns the problems of that start. It may return a problem
@@ -117,7 +117,7 @@ func (k K3s) complete(ctx context.Context, in *additions.Inputs, f Facts) error 
 	}
 	in.Fleet = additions.Fleet{Voters: f.Voters, Port: port}
 	if f.FetchSettings != nil {
-		fetch := sync.OnceValue(func() []membership.CarrySource { return f.FetchSettings(ctx) })
+		fetch := sync.OnceValue(func() []k3scarry.Source { return f.FetchSettings(ctx) })
 		in.DataDir = k.Paths.DataDir
 		in.Fleet.AllVotersHave = func(key, digest string) bool { return allHave(fetch(), key, digest) }
 	}
@@ -132,7 +132,7 @@ func (k K3s) complete(ctx context.Context, in *additions.Inputs, f Facts) error 
 
 // allHave reports whether all voters have a setting with this digest, and at least one. An etcd-only server needs few
 // settings, so it does not count for one that it lacks.
-func allHave(voters []membership.CarrySource, key, digest string) bool {
+func allHave(voters []k3scarry.Source, key, digest string) bool {
 	anyHas := false
 	for _, v := range voters {
 		theirs := v.Settings.Digests[key]

@@ -21,9 +21,9 @@ import (
 	"suffrage/internal/datastore/bootstrap"
 	"suffrage/internal/datastore/bootstrap/bootstraptest"
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
-	"suffrage/membership"
 )
 
 const (
@@ -43,7 +43,7 @@ type rig struct {
 	// foreign are servers that answer for another cluster.
 	foreign []string
 	// others are the settings of the other voters.
-	others []membership.CarrySource
+	others []k3scarry.Source
 }
 
 func newRig(t *testing.T) *rig {

@@ -11,8 +11,8 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/poll"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/internal/k3s/k3sconfig"
-	"suffrage/membership"
 )
 
 // K3sBundle reads the cluster-wide settings, files and manifests that K3s's server would start with.
@@ -94,21 +94,21 @@ func (h Host) awaitServers(ctx context.Context) map[string]fitness.Facts {
 // compareSettings compares this host's settings with those that the servers report.
 func (h Host) compareSettings(ctx context.Context, settings k3sconfig.Settings, servers map[string]fitness.Facts) []Check {
 	const name = "k3s"
-	var sources []membership.CarrySource
+	var sources []k3scarry.Source
 	for _, server := range slices.Sorted(maps.Keys(servers)) {
 		f := servers[server]
 		if f.K3sCarry == nil {
 			return []Check{h.requireEqualSettings(settings, servers)}
 		}
-		sources = append(sources, membership.CarrySource{Host: server, Settings: f.K3sCarry, MayLack: f.Server.Grade == fitness.EtcdOnly})
+		sources = append(sources, k3scarry.Source{Host: server, Settings: f.K3sCarry, MayLack: f.Server.Grade == fitness.EtcdOnly})
 	}
 	own, err := h.K3sBundle(ctx)
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
-	plan, c := membership.PlanCarry(own.Facts(), sources), sameSettingsCheck(servers)
-	if r := plan.Refusal(h.Entry.Name); r != nil {
-		c = wrong(name, r.Detail, r.NextStep().String())
+	plan, c := k3scarry.NewPlan(own.Facts(), sources), sameSettingsCheck(servers)
+	if o := plan.Obstacle(h.Entry.Name); o != nil {
+		c = wrong(name, o.Problem, o.Remedy)
 	} else if len(plan.Carry) > 0 {
 		c = ok(name, "with a vote it would get from the servers: "+strings.Join(plan.Carry, ", "))
 	}
@@ -122,7 +122,7 @@ func sameSettingsCheck(servers map[string]fitness.Facts) Check {
 
 // warnLacking names the servers' own settings that this host lacks. It does not advise to copy a key
 // that K3s does not know.
-func (h Host) warnLacking(ctx context.Context, keys []string, servers []membership.CarrySource) (out []Check) {
+func (h Host) warnLacking(ctx context.Context, keys []string, servers []k3scarry.Source) (out []Check) {
 	const name = "k3s"
 	hasFlag := h.newFlagAsker(ctx)
 	var lacking []string
@@ -166,7 +166,7 @@ func (h Host) requireEqualSettings(own k3sconfig.Settings, servers map[string]fi
 	for _, f := range servers {
 		theirs = append(theirs, f.K3sSettings)
 	}
-	if keys := membership.DifferingSettings(own.ClusterWide(), theirs); len(keys) > 0 {
+	if keys := k3scarry.DifferingSettings(own.ClusterWide(), theirs); len(keys) > 0 {
 		return wrong("k3s", "its settings differ from the servers' in: "+strings.Join(keys, ", "),
 			"set these keys in "+h.K3sConfigFile()+" as on the servers")
 	}

@@ -21,7 +21,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/datafence"
-	"suffrage/membership"
+	"suffrage/internal/k3s/k3scarry"
 )
 
 const (
@@ -72,11 +72,11 @@ func (b Bundle) Facts() *fitness.K3sCarry {
 		_, public := equalFlags[key]
 		switch {
 		case item.Manual:
-			f.Digests[key] = membership.NotCarried
-		case public, strings.HasPrefix(key, membership.SANPrefix):
+			f.Digests[key] = k3scarry.NotCarried
+		case public, strings.HasPrefix(key, k3scarry.SANPrefix):
 			f.Digests[key] = item.digest(nil)
-		case key == membership.TokenKey, len(b.macKey) == 0:
-			f.Digests[key] = membership.AnyValue
+		case key == k3scarry.TokenKey, len(b.macKey) == 0:
+			f.Digests[key] = k3scarry.AnyValue
 		default:
 			f.Digests[key] = item.digest(b.macKey)
 		}
@@ -210,7 +210,7 @@ func (c *collector) addFlag(flag string) {
 	case flag == sanFlag:
 		for _, name := range strings.Split(c.settings.CanonicalValue(flag), ",") {
 			if reportablePath.MatchString(name) {
-				c.Items[membership.SANPrefix+name] = Item{Values: []Value{{Text: name}}}
+				c.Items[k3scarry.SANPrefix+name] = Item{Values: []Value{{Text: name}}}
 			}
 		}
 	case slices.Contains(argumentFlags, flag):
@@ -288,14 +288,14 @@ func (c *collector) addToken(flag string) {
 		secret, err = c.readNamedFile(path)
 	}
 	switch secret = bytes.TrimSpace(secret); {
-	case err != nil && flag == membership.TokenKey: // the new server tries its own
+	case err != nil && flag == k3scarry.TokenKey: // the new server tries its own
 	case err != nil, len(secret) > 0:
 		c.addValue(flag, Value{File: secret}, err == nil)
 	}
-	if flag != membership.TokenKey {
+	if flag != k3scarry.TokenKey {
 		c.markFixedByCommandLine(flag, c.settings.Last(flag))
 	}
-	if flag != membership.TokenKey || len(secret) > 0 { // a carried token is a file, which overrides --token
+	if flag != k3scarry.TokenKey || len(secret) > 0 { // a carried token is a file, which overrides --token
 		c.markFixedByCommandLine(flag, c.settings.Last(flag+"-file"))
 	}
 }
@@ -360,7 +360,7 @@ func (c *collector) addManifests() error {
 		if !opaque && (d.IsDir() || !isOwnersManifest(name)) {
 			return nil
 		}
-		key := membership.ManifestPrefix + name
+		key := k3scarry.ManifestPrefix + name
 		switch count++; {
 		case count > maxManifests, !reportablePath.MatchString(name):
 			c.addValue(unlistedManifests, Value{}, false)
@@ -387,8 +387,8 @@ func (c *collector) markFixedByLaterDropIns(dir string) error {
 	r := newSettingsReader(c.unit)
 	err = errors.Join(err, r.addFiles(slices.DeleteFunc(files, func(file string) bool { return filepath.Base(file) <= carriedFile })))
 	later := r.settings
-	if _, known := c.Items[membership.TokenKey]; known && later.Last("token-file").Value != "" {
-		c.fixed = append(c.fixed, membership.TokenKey)
+	if _, known := c.Items[k3scarry.TokenKey]; known && later.Last("token-file").Value != "" {
+		c.fixed = append(c.fixed, k3scarry.TokenKey)
 	}
 	for flag := range later {
 		flag = strings.TrimSuffix(flag, "-file")

@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"suffrage/internal/k3s/additions"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/k3s/k3stest"
-	"suffrage/membership"
 )
 
 func TestBundleKeys(t *testing.T) {
@@ -180,11 +180,11 @@ func TestFactsRevealNoSecret(t *testing.T) {
 	twin, changed := server("hunter2", "key").Bundle().Facts(), server("hunter3", "key").Bundle().Facts()
 	guess, keyless := server("hunter2", "guessed").Bundle().Facts(), server("hunter2", "").Bundle().Facts()
 	for key, digest := range facts.Digests {
-		if digest == membership.AnyValue || digest == membership.NotCarried {
+		if digest == k3scarry.AnyValue || digest == k3scarry.NotCarried {
 			continue
 		}
 		_, hash, _ := strings.Cut(digest, ":")
-		if strings.HasSuffix(guess.Digests[key], hash) || keyless.Digests[key] != membership.AnyValue {
+		if strings.HasSuffix(guess.Digests[key], hash) || keyless.Digests[key] != k3scarry.AnyValue {
 			t.Errorf("%s: its digest does not depend on the cluster's key", key)
 		}
 		if twin.Digests[key] != digest || changed.Digests[key] == digest && key != "etcd-s3" {

@@ -16,7 +16,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/k3s/additions"
-	"suffrage/membership"
+	"suffrage/internal/k3s/k3scarry"
 )
 
 // Delivery is what a host writes to become the same K3s server as the others.
@@ -32,16 +32,13 @@ type Delivery struct {
 }
 
 // RefusedError says why this host cannot take the servers' settings.
-type RefusedError struct {
-	Code membership.Code
-	Err  error
-}
+type RefusedError struct{ Err error }
 
 func (e *RefusedError) Error() string { return e.Err.Error() }
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-func newRefusal(c membership.Code, format string, args ...any) error {
-	return &RefusedError{c, advice.Errorf(format, args...)}
+func newRefusal(format string, args ...any) error {
+	return &RefusedError{advice.Errorf(format, args...)}
 }
 
 // Fetch gets the settings of another server for an operation.
@@ -56,7 +53,7 @@ func (k Home) PlanDelivery(ctx context.Context, self, operation string, senders 
 	// The digests never leave this function, so any key will do.
 	macKey := []byte(rand.Text())
 	wanted, lasting := map[string]Item{}, map[string][]string{}
-	var servers []membership.CarrySource
+	var servers []k3scarry.Source
 	for _, from := range senders {
 		b, err := fetch(ctx, from, operation)
 		if err != nil {
@@ -64,7 +61,7 @@ func (k Home) PlanDelivery(ctx context.Context, self, operation string, senders 
 		}
 		for key, item := range b.Items {
 			if !item.isValid(key) {
-				return nil, newRefusal(membership.NotQualified, "%s sent the K3s setting %.200q, which %s does not accept: run the same version of Suffrage on both", from, key, self)
+				return nil, newRefusal("%s sent the K3s setting %.200q, which %s does not accept: run the same version of Suffrage on both", from, key, self)
 			}
 			if was, has := wanted[key]; !has || was.Manual {
 				wanted[key] = item
@@ -74,7 +71,7 @@ func (k Home) PlanDelivery(ctx context.Context, self, operation string, senders 
 			lasting[flag] = append(lasting[flag], items...)
 		}
 		b.macKey = macKey
-		servers = append(servers, membership.CarrySource{Host: from, Settings: b.Facts(), MayLack: b.EtcdOnly})
+		servers = append(servers, k3scarry.Source{Host: from, Settings: b.Facts(), MayLack: b.EtcdOnly})
 	}
 	if err := checkBundleSize(wanted); err != nil {
 		return nil, err
@@ -94,21 +91,21 @@ func (k Home) PlanDelivery(ctx context.Context, self, operation string, senders 
 	networks := wanted["cluster-cidr"].Values
 	isDualStack := len(networks) > 0 && settings.needsTwoAddresses(networks[0].Text)
 	if isDualStack && len(settings["node-ip"]) == 0 && k.Address != "" {
-		return nil, newRefusal(membership.NotQualified, "K3s is dual-stack, and has no node-ip on %s: set it to %s and the host's address of the other family", self, k.Address)
+		return nil, newRefusal("K3s is dual-stack, and has no node-ip on %s: set it to %s and the host's address of the other family", self, k.Address)
 	}
 	own.macKey = macKey
-	plan := membership.PlanCarry(own.Facts(), servers)
+	plan := k3scarry.NewPlan(own.Facts(), servers)
 	// No digest says whether two tokens differ, so only this host can find that out.
-	if token, sent := wanted[membership.TokenKey]; haveSamePassword(own.Items[membership.TokenKey], token) {
-		plan.Carry = slices.DeleteFunc(plan.Carry, func(key string) bool { return key == membership.TokenKey })
-	} else if sent && slices.Contains(own.fixed, membership.TokenKey) {
+	if token, sent := wanted[k3scarry.TokenKey]; haveSamePassword(own.Items[k3scarry.TokenKey], token) {
+		plan.Carry = slices.DeleteFunc(plan.Carry, func(key string) bool { return key == k3scarry.TokenKey })
+	} else if sent && slices.Contains(own.fixed, k3scarry.TokenKey) {
 		plan.Blocked = append(plan.Blocked, "token-file")
 	}
-	if r := plan.Refusal(self); r != nil {
-		return nil, newRefusal(r.Code, "%s: %s", r.Detail, r.NextStep())
+	if obstacle := plan.Obstacle(self); obstacle != nil {
+		return nil, newRefusal("%s", obstacle.String())
 	}
 	if slices.ContainsFunc(plan.Carry, IsSharedVariable) && !slices.ContainsFunc(u.EnvironmentFiles, isCarriedVariablesFile) {
-		return nil, newRefusal(membership.NotQualified, "%s on %s would not get the servers' variables for flannel: run %s",
+		return nil, newRefusal("%s on %s would not get the servers' variables for flannel: run %s",
 			u.Name, self, advice.Sudo("suffrage standby prepare").On(self))
 	}
 	d := newDelivery(filepath.Join(k.Config, carriedDir), append(plan.Carry, findStrayCredentials(wanted, settings)...), wanted, settings)
@@ -134,7 +131,7 @@ func findStrayCredentials(wanted map[string]Item, own Settings) (flags []string)
 // that belongs to this host, or choose a path.
 func (i Item) isValid(key string) bool {
 	if i.Manual {
-		return len(i.Values) == 0 && reportablePath.MatchString(strings.TrimPrefix(key, membership.ManifestPrefix))
+		return len(i.Values) == 0 && reportablePath.MatchString(strings.TrimPrefix(key, k3scarry.ManifestPrefix))
 	}
 	flag, _, _ := strings.Cut(key, "=")
 	if len(i.Values) == 0 {
@@ -151,12 +148,12 @@ func (i Item) isValid(key string) bool {
 		})
 	}
 	v := i.Values[0]
-	name, isManifest := strings.CutPrefix(key, membership.ManifestPrefix)
+	name, isManifest := strings.CutPrefix(key, k3scarry.ManifestPrefix)
 	switch _, carried := defaultOf(key); {
 	case len(i.Values) > 1:
 		return false
 	case v.File == nil:
-		return carried && (key != s3CAFlag || hasOnlyInlineCertificates(v.Text)) || key == membership.SANPrefix+v.Text
+		return carried && (key != s3CAFlag || hasOnlyInlineCertificates(v.Text)) || key == k3scarry.SANPrefix+v.Text
 	case isManifest:
 		return fs.ValidPath(name) && reportablePath.MatchString(name) && isOwnersManifest(name)
 	}
@@ -168,17 +165,17 @@ func (i Item) isValid(key string) bool {
 func checkBundleSize(items map[string]Item) error {
 	total, manifests := 0, 0
 	for key, item := range items {
-		if strings.HasPrefix(key, membership.ManifestPrefix) && !item.Manual {
+		if strings.HasPrefix(key, k3scarry.ManifestPrefix) && !item.Manual {
 			manifests++
 		}
 		for _, v := range item.Values {
 			if total += len(v.File); len(v.File) > maxCarriedFile {
-				return newRefusal(membership.NotQualified, "the file of %s is larger than %d MiB: copy it yourself", key, maxCarriedFile>>20)
+				return newRefusal("the file of %s is larger than %d MiB: copy it yourself", key, maxCarriedFile>>20)
 			}
 		}
 	}
 	if total > maxCarriedFiles || manifests > maxManifests {
-		return newRefusal(membership.NotQualified, "the K3s servers have more than %d manifests or %d MiB of files: give all servers the same manifests", maxManifests, maxCarriedFiles>>20)
+		return newRefusal("the K3s servers have more than %d manifests or %d MiB of files: give all servers the same manifests", maxManifests, maxCarriedFiles>>20)
 	}
 	return nil
 }
@@ -202,7 +199,7 @@ func newDelivery(dir string, keys []string, wanted map[string]Item, own Settings
 	d := &Delivery{flags: map[string][]string{}, files: map[string][]byte{}, manifests: map[string][]byte{}}
 	added := map[string][]string{} // by flag, for flags whose values are separate keys
 	for _, key := range keys {
-		if name, is := strings.CutPrefix(key, membership.ManifestPrefix); is {
+		if name, is := strings.CutPrefix(key, k3scarry.ManifestPrefix); is {
 			d.manifests[name] = wanted[key].Values[0].File
 			continue
 		}

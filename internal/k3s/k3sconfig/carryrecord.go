@@ -13,7 +13,7 @@ import (
 
 	"suffrage/internal/base/durable"
 	"suffrage/internal/k3s/additions"
-	"suffrage/membership"
+	"suffrage/internal/k3s/k3scarry"
 )
 
 // readCarriedRecord returns nil if the record is missing or damaged. carriedFile then counts as all that was carried.
@@ -91,7 +91,7 @@ func (u Unit) packSetting(configDir, dataDir, key string, flags additions.Flags)
 	_, hasItem := c.Items[key]
 	_, hasDefault := defaultOf(key)
 	p.Digest = c.Facts().Digests[key]
-	isComparable := p.Digest != membership.NotCarried && p.Digest != membership.AnyValue
+	isComparable := p.Digest != k3scarry.NotCarried && p.Digest != k3scarry.AnyValue
 	if !isComparable || !hasItem && !hasDefault {
 		return additions.Packed{}, false
 	}

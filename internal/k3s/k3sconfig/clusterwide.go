@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"suffrage/membership"
+	"suffrage/internal/k3s/k3scarry"
 )
 
 // equalFlags must have the same value on all K3s servers. The map has their defaults. K3s refuses
@@ -58,15 +58,15 @@ func (s Settings) ClusterWide() map[string]string {
 	for _, flag := range argumentFlags {
 		for _, v := range s[flag] {
 			if m := argumentName.FindStringSubmatch(v.Value); m != nil {
-				out[flag+"="+m[1]] = membership.AnyValue
+				out[flag+"="+m[1]] = k3scarry.AnyValue
 			}
 		}
 	}
 	if s.Last("agent-token").Value+s.Last("agent-token-file").Value != "" {
-		out["agent-token"] = membership.AnyValue
+		out["agent-token"] = k3scarry.AnyValue
 	}
 	if on, _ := s.On("etcd-s3"); on {
-		out["etcd-s3"] = membership.AnyValue
+		out["etcd-s3"] = k3scarry.AnyValue
 	}
 	return out
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"suffrage/membership"
+	"suffrage/internal/k3s/k3scarry"
 )
 
 func clusterWide(t *testing.T, flags, config string, environment ...string) map[string]string {
@@ -38,7 +38,7 @@ func TestClusterWideSettings(t *testing.T) {
 		{"--etcd-arg listen-metrics-urls=a", "etcd-arg: [listen-metrics-urls=b, log-level=warn]", ""},
 		{"--agent-token a", "agent-token-file: /a", ""},
 	} {
-		keys := membership.DifferingSettings(clusterWide(t, "", tt.standby), []map[string]string{clusterWide(t, tt.server, "")})
+		keys := k3scarry.DifferingSettings(clusterWide(t, "", tt.standby), []map[string]string{clusterWide(t, tt.server, "")})
 		if got := strings.Join(keys, " "); got != tt.differs {
 			t.Errorf("%q beside %q: %q differ, want %q", tt.standby, tt.server, got, tt.differs)
 		}

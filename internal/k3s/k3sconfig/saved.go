@@ -11,7 +11,7 @@ import (
 
 	"suffrage/internal/base/text"
 	"suffrage/internal/k3s/additions"
-	"suffrage/membership"
+	"suffrage/internal/k3s/k3scarry"
 )
 
 // A restore brings a server the settings of a backup as a promotion brings those of the other servers. But it only fills
@@ -87,9 +87,9 @@ func (c *collector) compare(saved Bundle) (out Comparison) {
 		have, isHere := c.Items[key]
 		isSet := isHere || setAt[key] != ""
 		cannotTravel := isSaved && (want.Manual || !want.isValid(key))
-		addsUp := strings.HasPrefix(key, membership.SANPrefix) || strings.HasPrefix(key, membership.ManifestPrefix)
+		addsUp := strings.HasPrefix(key, k3scarry.SANPrefix) || strings.HasPrefix(key, k3scarry.ManifestPrefix)
 		switch {
-		case key == membership.TokenKey, want.equals(have): // the restore chooses the token by the data
+		case key == k3scarry.TokenKey, want.equals(have): // the restore chooses the token by the data
 		case cannotTravel && !isSet:
 			out.Unsaved = append(out.Unsaved, clipLine(key))
 		case cannotTravel, have.Manual, !isSaved && (addsUp || saved.EtcdOnly):

@@ -10,10 +10,10 @@ import (
 	"suffrage/internal/datastore/bundle"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/services"
+	"suffrage/internal/k3s/k3scarry"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/owner/localk3s"
 	"suffrage/internal/owner/machine"
-	"suffrage/membership"
 	"suffrage/membership/host"
 )
 
@@ -60,7 +60,7 @@ func readK3s(ctx context.Context, s settings.Settings, records bootstrap.Records
 	h := machine.NewStandby(s, nil)
 	k.setup.Version, _ = h.K3sVersion()(ctx) // a restore then takes the version of the Nodes
 	if shared, err := h.K3sBundle(ctx); err == nil {
-		delete(shared.Items, membership.TokenKey) // it may be that from before a rotation
+		delete(shared.Items, k3scarry.TokenKey) // it may be that from before a rotation
 		if isEmbedded && host.Fenced(s.Data) != nil {
 			shared.EtcdOnly = true // a standby may lack settings too
 		}
