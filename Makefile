@@ -65,7 +65,7 @@ endif
 GOTEST := $(RACE_ENV) go test $(RACE)
 
 # These tests only read the source and the docs. make lint runs them, and the other targets leave them out.
-LINT_TESTS := OneWayForEachJob EveryConfirmedChangeIsAnAction ImportsPointDown Pure LogLinesFollowTheRules \
+LINT_TESTS := OneWayForEachJob EveryConfirmedChangeIsAnAction ImportsPointDown FilesPointDown Pure LogLinesFollowTheRules \
               CommandsStayOutOfProse NoLogicReadsOurProse AdvisedCommandsParse WrongAdviceIsFound ReleasedProgramHasNoScript \
               FactsOfEtcdAreCited DocsAreLinked InstallPageNeedsNoOther DocsTablesSayItOnce DocsCommandsAreRun DocsShowCommandsThatParse \
               EveryTestIsInTheGateOrInAPart LabelsSayWhoRunsATest

@@ -7,7 +7,30 @@
 // is done. Inputs can be written as JSON. `suffrage replay` decides them again, with the same
 // answer.
 //
-// The package uses no clock, network, file or logger. purity_test.go checks that.
+// The package uses no clock, network, file or logger. TestPure checks that.
+//
+// # Layers
+//
+// The prefix of a file names its layer. A file uses only its own layer and those below it.
+// TestFilesPointDown checks that, and has no exceptions. From the top:
+//
+//	ask        other questions about the same inputs, such as: does etcd serve?
+//	decide     Decide, which calls the layers below in order. Start here.
+//	warn       what the owner should know, but what changes no plan
+//	operation  the next act of a change that has begun
+//	plan       the next change: a swap, a resize, a regrade, a removal
+//	leader     which voter should lead
+//	place      which hosts should vote, and what speaks against a host
+//	guard      what refuses a change, a new voter or a host's maintenance
+//	measure    what the readings say about each host, and who is to blame
+//	model      the types of inputs, decisions and operations, with their plain methods
+//
+// A new rule goes into the layer whose question it answers. If it needs a helper from a higher
+// layer, move that helper down. A rule returns a figure, a Refusal, or a value of package reason.
+// No rule reads a sentence. Only model_stored_text.go does, because stored operations have some
+// facts only as text.
+//
+// # Words
 //
 //	Host      a machine of the fleet: a name and one mesh address
 //	Member    etcd's word; a Voter votes, a Learner does not yet
@@ -27,22 +50,7 @@
 //	Act       the next thing to do for an open operation
 //	Refusal   a reason not to act: a stable code, a subject, the figures
 //
-// The names of the files tell their jobs. In the order of a decision:
-//
-//	inputs*     what a decision depends on: policy, view, marks
-//	decide      [Decide], which calls the other groups
-//	measure*    what the readings say about each host, and who is to blame
-//	place*      which hosts should vote, and what speaks against a host
-//	plan*       the next change: a swap, a resize, a regrade, a removal
-//	guard*      the conditions for a change, and for a new voter
-//	operation*  the next act of a change that has begun
-//	leader*     which voter should lead
-//	decision*   the result, and its warnings
-//	refusal*    the codes, ages and next steps of refusals
-//
-// Other questions about the same inputs have their own files: maintenance* (may a host go down?),
-// quorum* (does etcd serve?), database* (space and
-// repair) and certificates (expiry). format and lists have small helpers.
+// # Promises
 //
 // These rules hold for all inputs, and decide_test.go checks them over generated ones:
 //

@@ -8,29 +8,33 @@ import (
 )
 
 // layers lists the product's folders from the top down, as CONTRIBUTING.md draws them. A package imports only
-// its own layer and those below. The folders outside internal are one layer.
+// its own layer and those below.
 var layers = []string{"cmd", "internal/demo", "internal/daemon", "internal/owner", "internal/show", "internal/fleet",
-	"internal/service", "internal/host", "internal/datastore", publicLayer, "internal/rules", "internal/k3s", "internal/base"}
+	"internal/service", "internal/host", "internal/datastore", adapterLayer, "internal/rules", coreLayer,
+	"internal/k3s", "internal/base", "fitness"}
 
-const publicLayer = "public"
+// The core is membership and the pure packages beside it. The other folders outside internal are its adapters.
+const coreLayer, adapterLayer = "the core", "the adapters"
 
-// deciders are below all layers: they are pure, and any package may use their types.
-var deciders = []string{"fitness", "membership", "membership/quorum", "membership/rollout", "membership/timeline"}
+var corePackages = []string{"membership", "membership/quorum", "membership/reason", "membership/rollout", "membership/timeline"}
 
 // layerOf returns the place of a package in layers, or -1 for a folder of internal that is not listed.
 func layerOf(pkg string) int {
+	if slices.Contains(corePackages, pkg) {
+		return slices.Index(layers, coreLayer)
+	}
 	level := slices.IndexFunc(layers, func(folder string) bool { return strings.HasPrefix(pkg+"/", folder+"/") })
 	if level < 0 && !strings.HasPrefix(pkg, "internal/") {
-		return slices.Index(layers, publicLayer)
+		return slices.Index(layers, adapterLayer)
 	}
 	return level
 }
 
 // isPure reports whether a package has to stay free of I/O.
 func isPure(pkg string) bool {
-	return strings.HasPrefix(pkg, "internal/rules/") || slices.Contains([]string{
-		"internal/k3s/additions", "internal/k3s/nextstart",
-		"internal/base/advice", "internal/base/lists", "internal/base/redact", "internal/base/text",
+	return slices.Contains([]string{"internal/rules", coreLayer, "fitness"}, layers[max(layerOf(pkg), 0)]) || slices.Contains([]string{
+		"internal/k3s/additions", "internal/k3s/k3scarry", "internal/k3s/k3srelease", "internal/k3s/nextstart",
+		"internal/base/advice", "internal/base/lists", "internal/base/redact", "internal/base/strict", "internal/base/text",
 	}, pkg)
 }
 
@@ -55,7 +59,7 @@ func TestImportsPointDown(t *testing.T) {
 			switch {
 			case path == "github.com/spf13/cobra" && from != "cmd/suffrage":
 				t.Errorf("%s imports cobra: pass a context and options instead", from)
-			case !ours || slices.Contains(deciders, to):
+			case !ours:
 			case layerOf(to) < layerOf(from):
 				t.Errorf("%s imports %s, which is above it", from, to)
 			case isPure(from) && !isPure(to): // see TestPure
