@@ -19,7 +19,7 @@ test: ## run the quick tests; needs no root
 	  $$(go list -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | grep -vE '^suffrage/(deploy|mesh-tests)')
 	@echo "Now a vote moves between real etcd members, while clients write."
 	@set -e; program=$$(mesh-tests/lab.sh --no-clock); \
-	SUFFRAGE_LAB_BIN=$$program go test -count=1 -run '^TestSwapAskedFor$$' ./cmd/suffrage
+	SUFFRAGE_LAB_BIN=$$program go test -count=1 -run '^TestSwapAskedFor$$' ./mesh-tests/loopback
 	@echo "Left out: long and root-only tests (make slow), and the labs (make check)."
 
 lint: lint-new ## check the source and the docs

@@ -57,8 +57,8 @@ kills: ## kill root commands at every step
 fleet: lab ## test fleets on loopback, and the commands of the docs
 	@set -e; ansible=$(call extra,mesh-tests/tools/conda.sh ansible ansible-playbook ansible-core); \
 	SUFFRAGE_ANSIBLE=$${ansible:+$$ansible/ansible-playbook} SUFFRAGE_FLEET=1 SUFFRAGE_LAB_BIN=$(LAB) \
-	  go test -count=1 -timeout 60m $(BESIDE) -v -skip '$(call whole_names,$(LINT_TESTS:%=Test%) $(EXCEPT))' \
-	  -run $(call only,TestFleet|TestSwap|TestDocs) ./cmd/suffrage
+	  go test -count=1 -p 1 -timeout 60m $(BESIDE) -v -skip '$(call whole_names,$(LINT_TESTS:%=Test%) $(EXCEPT))' \
+	  -run $(call only,TestFleet|TestSwap|TestDocs|TestLeadCost|TestAsShown|TestUnmoved) ./mesh-tests/loopback ./cmd/suffrage
 	@set -e; s3=$(call extra,mesh-tests/tools/conda.sh seaweedfs weed seaweedfs); \
 	SUFFRAGE_WEED=$${s3:+$$s3/weed} go test -count=1 -v -run $(call only,TestS3Server) ./internal/service/backup
 
@@ -191,7 +191,7 @@ kube-test: lab ## test against a real Kubernetes API server
 	@set -e; kubernetes=$$(mesh-tests/tools/kube.sh); \
 	export SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_KUBECTL=$$kubernetes/kubectl SUFFRAGE_KUBE_SCHEDULER=$$kubernetes/kube-scheduler; \
 	$(GOTEST) -count=1 -timeout 20m -parallel 3 -v -run '$(RUN)' ./lease/kubernetes ./membership/kube ./internal/base/apiserver; \
-	SUFFRAGE_EVERY_VOTER=1 SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/service/endpoint ./internal/show/view/dbview ./cmd/suffrage
+	SUFFRAGE_EVERY_VOTER=1 SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -p 1 -timeout 20m -v -run $(call only,TestKubernetes) ./internal/service/endpoint ./internal/show/view/dbview ./cmd/suffrage ./mesh-tests/loopback
 
 # The K3s double against what K3s does, or K3S_BIN=/path/to/k3s itself:
 # mesh-tests/README.md. The double needs the API server, as kube-test does. K3S_BIN
@@ -223,7 +223,7 @@ bench-limits: build ## measure an idle fleet, and the largest inputs
 # What a swap costs beside the same change by bare calls, and what a client sees
 # of it: two election timeouts, two sizes of the database, some minutes.
 bench-swap: ## measure what a swap costs
-	SUFFRAGE_BENCH_SWAP=1 go test -count=1 -timeout 40m -v -run 'TestSwapCost|TestLeadCost' ./cmd/suffrage
+	SUFFRAGE_BENCH_SWAP=1 go test -count=1 -timeout 40m -v -run 'TestSwapCost|TestLeadCost' ./mesh-tests/loopback
 
 # The predicted time of a write against real etcd, with a client at each voter. It needs root, and three minutes.
 bench-writes: ## compare predicted write times with real etcd
@@ -236,4 +236,4 @@ MB ?= 1000
 bench-defrag: build ## measure what clients see of a defragmentation
 	@set -e; etcd=$$(mesh-tests/tools/conda.sh etcd etcdctl etcd); \
 	SUFFRAGE_ETCDCTL=$$etcd/etcdctl SUFFRAGE_BENCH_DEFRAG=$(MB) SUFFRAGE_BIN=$(CURDIR)/$(BIN) \
-	  go test -count=1 -p 1 -timeout 60m -v -run TestDefragCost $(if $(K3S_BIN),./mesh-tests/k3s,./cmd/suffrage)
+	  go test -count=1 -p 1 -timeout 60m -v -run TestDefragCost $(if $(K3S_BIN),./mesh-tests/k3s,./mesh-tests/loopback)

@@ -24,6 +24,7 @@ import (
 	"suffrage/internal/demo"
 	"suffrage/membership/etcd"
 	"suffrage/membership/host"
+	"suffrage/mesh-tests/loopback"
 	"suffrage/snapshots"
 )
 
@@ -200,7 +201,7 @@ const allDead = "reset to h2; etcd is dead on h1,h3,h5"
 // TestFleetFromCreateToReset takes a cluster from its first day to its worst
 // and back, with real agents and real etcd on addresses of their own.
 func TestFleetFromCreateToReset(t *testing.T) {
-	if ranBeside(t) {
+	if loopback.RanBeside(t) {
 		return
 	}
 	ignore := goleak.IgnoreCurrent()

@@ -15,6 +15,7 @@ import (
 
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/internal/fleet/settings"
+	"suffrage/mesh-tests/loopback"
 )
 
 // ran is a controller, run by a test.
@@ -129,7 +130,7 @@ func TestControllerOutsideTheElection(t *testing.T) {
 // Certificates are renewed while controllers run, and the first ones end. Who has to
 // connect again shows the new one; what etcd refuses is said.
 func TestFleetTakesUpRenewedCertificates(t *testing.T) {
-	if ranBeside(t) {
+	if loopback.RanBeside(t) {
 		return
 	}
 	cluster := membertest.New(t, membertest.Options{Size: 1, TLS: true})

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -14,31 +13,15 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/demo"
 	"suffrage/membership"
-	"suffrage/mesh-tests/apart"
+	"suffrage/mesh-tests/loopback"
 )
-
-// plainBinary builds the program without the race detector: a demo is ten of
-// its processes. A test that runs beside others gets the lab program.
-func plainBinary(t *testing.T) string {
-	t.Helper()
-	if apart.Inside() {
-		return os.Getenv("SUFFRAGE_BIN")
-	}
-	path := filepath.Join(t.TempDir(), "suffrage")
-	build := exec.Command("go", "build", "-o", path, ".")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0") // as make build has it, or Go compiles everything again
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	return path
-}
 
 // TestDemo is the product end to end: real etcd, real disks, real round trips.
 func TestDemo(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts ten processes and takes most of a minute")
 	}
-	program := plainBinary(t)
+	program := loopback.Program(t)
 	t.Run("plans to move the slow voter", func(t *testing.T) { demoPlans(t, program) })
 	t.Run("leaves nothing when stopped", func(t *testing.T) { demoEnds(t, program, syscall.SIGTERM) })
 	t.Run("leaves nothing when killed", func(t *testing.T) { demoEnds(t, program, syscall.SIGKILL) })
@@ -51,7 +34,7 @@ func demoPlans(t *testing.T, program string) {
 	for attempt := 1; ; attempt++ {
 		dir := filepath.Join(t.TempDir(), "fleet")
 		d := demoDecision(t, program, "--dir", dir, "--period", "100ms", "--slow", "h3=150ms", "--until", "decision", "-o", "json")
-		leftNothing(t, dir)
+		loopback.LeftNothing(t, dir)
 		if d.Kind == membership.Planned && d.Plan.In == "h4" && d.FitVoters >= 2 {
 			checkDemoPlan(t, d)
 			return
@@ -65,8 +48,8 @@ func demoPlans(t *testing.T, program string) {
 
 // TestFleetOfTheDemo has the demo's other ends. Like demoPlans it has real probes, and tries three times.
 func TestFleetOfTheDemo(t *testing.T) {
-	inFull(t)
-	program := plainBinary(t)
+	loopback.InFull(t)
+	program := loopback.Program(t)
 	for _, tt := range []struct {
 		args string
 		want membership.Kind
@@ -94,7 +77,7 @@ func demoDecision(t *testing.T, program string, args ...string) membership.Decis
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	var out, said bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &said
-	if err := ahead(cmd.Run); err != nil {
+	if err := loopback.Ahead(cmd.Run); err != nil {
 		t.Fatalf("suffrage demo %s: %v\n%s", strings.Join(args, " "), err, said.String())
 	}
 	t.Logf("%s", said.String())
@@ -137,12 +120,12 @@ func demoEnds(t *testing.T, program string, with syscall.Signal) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the controllers run", func() bool { return len(processes(t, dir)) >= 11 })
+	waitFor(t, "the controllers run", func() bool { return len(loopback.Processes(t, dir)) >= 11 })
 	if err := cmd.Process.Signal(with); err != nil {
 		t.Fatal(err)
 	}
 	cmd.Wait() // its status is the signal's matter
-	waitFor(t, "every process is gone", func() bool { return len(processes(t, dir)) == 0 })
+	waitFor(t, "every process is gone", func() bool { return len(loopback.Processes(t, dir)) == 0 })
 }
 
 func waitFor(t *testing.T, what string, ok func() bool) {
@@ -152,32 +135,6 @@ func waitFor(t *testing.T, what string, ok func() bool) {
 			t.Fatalf("never happened: %s", what)
 		}
 	}
-}
-
-// leftNothing is for after a demo that ended by itself: nothing may be left at
-// that moment.
-func leftNothing(t *testing.T, dir string) {
-	t.Helper()
-	for _, p := range processes(t, dir) {
-		t.Errorf("a process is left: %s", p)
-	}
-}
-
-// processes have the demo's directory in their command line, the demo among
-// them. A zombie has no command line.
-func processes(t *testing.T, dir string) []string {
-	t.Helper()
-	lines, err := filepath.Glob("/proc/[0-9]*/cmdline")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var out []string
-	for _, l := range lines {
-		if b, err := os.ReadFile(l); err == nil && bytes.Contains(b, []byte(dir)) {
-			out = append(out, string(bytes.ReplaceAll(b, []byte{0}, []byte(" "))))
-		}
-	}
-	return out
 }
 
 func TestDemoDefaults(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"suffrage/mesh-tests/loopback"
 	"suffrage/mesh-tests/pages"
 )
 
@@ -123,7 +124,7 @@ func (m *machines) follow(command string) {
 			m.typed(h, command+" --confirm 'create h1,h2,h3'")
 		}
 	case started:
-		inFull(m.t) // up to here it takes a second
+		loopback.InFull(m.t) // up to here it takes a second
 		units := strings.Fields(command)[4:]
 		hosts := m.hosts
 		if !slices.Contains(units, "suffrage-agent") {

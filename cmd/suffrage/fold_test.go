@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"suffrage/mesh-tests/pty"
+
 	"github.com/spf13/cobra"
 )
 
@@ -39,7 +41,7 @@ func TestFoldedNotesFitAndKeepCommands(t *testing.T) {
 }
 
 func TestProgressFitsOnATerminal(t *testing.T) {
-	ours, their := openTerminal(t)
+	ours, their := pty.Open(t)
 	defer ours.Close()
 	defer their.Close()
 	c := &cobra.Command{}

@@ -20,6 +20,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/kube"
 	"suffrage/mesh-tests/kubetest"
+	"suffrage/mesh-tests/loopback"
 )
 
 // kubectlVariable names the program; make kube-test sets it.
@@ -208,7 +209,7 @@ func writeNodes(t *testing.T, sh *shell, nodes *kube.Nodes) {
 // TestKubernetesPlugin: a real kubectl finds the program by its names.
 func TestKubernetesPlugin(t *testing.T) {
 	sh := newShell(t, "/dev/null")
-	program := plainBinary(t)
+	program := loopback.Program(t)
 	for _, name := range []string{pluginFile, completeFile} {
 		if err := os.Symlink(program, filepath.Join(sh.bin, name)); err != nil {
 			t.Fatal(err)

@@ -22,6 +22,7 @@ import (
 	"suffrage/membership"
 	"suffrage/membership/control"
 	"suffrage/membership/timeline"
+	"suffrage/mesh-tests/loopback"
 )
 
 // TestLimits measures the commands that read files, each on as much as it takes or as a
@@ -30,7 +31,7 @@ func TestLimits(t *testing.T) {
 	if os.Getenv("SUFFRAGE_LIMITS") == "" {
 		t.Skip("takes minutes and 1 GB of disk; make bench-limits runs it")
 	}
-	program, dir := plainBinary(t), t.TempDir()
+	program, dir := loopback.Program(t), t.TempDir()
 	t.Log("| command | input | processor | memory |")
 	run := func(command, input string, args ...string) {
 		t.Helper()

@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -52,5 +54,28 @@ func testPlacement(t *testing.T, o owner, kv clientv3.KV) {
 	var out bytes.Buffer
 	if run(t.Context(), []string{"__complete", "mode", "active", "--placement", ""}, &out, io.Discard); !strings.HasPrefix(out.String(), "limits\nbest\n") {
 		t.Errorf("--placement is completed with %q", &out)
+	}
+}
+
+func TestConfigSetAdvisesTheModeCommand(t *testing.T) {
+	path, content := filepath.Join(t.TempDir(), "suffrage.yaml"), "host: h1\n"
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for args, want := range map[string]string{
+		"controller.mode active":                           "suffrage mode active",
+		"controller.mode active --dry-run":                 "suffrage mode active",
+		"controller.mode active --local":                   "suffrage mode active",
+		"controller.mode lead --local":                     "suffrage mode lead",
+		"controller.mode dry-run":                          "suffrage mode dry-run",
+		"controller.mode on":                               "suffrage mode",
+		"agent.reboot true controller.mode active":         "suffrage mode active",
+		"agent.reboot true controller.mode active --local": "suffrage mode active",
+	} {
+		var out strings.Builder
+		code := run(t.Context(), append(strings.Fields("config set "+args), "--config", path), &out, &out)
+		if code != exitUsage || !strings.HasSuffix(out.String(), "sudo "+want+"\n") || contentOf(t, path) != content {
+			t.Errorf("%s: exit %d, want the advice %q:\n%s", args, code, want, &out)
+		}
 	}
 }

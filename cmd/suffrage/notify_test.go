@@ -15,6 +15,7 @@ import (
 
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/host/secret"
+	"suffrage/mesh-tests/loopback"
 )
 
 const secretTopic = "s3cret-topic"
@@ -60,7 +61,7 @@ func (b *inbox) setOn(t *testing.T, s settings.Settings) {
 
 // Real agents and members, and no controller. The host that reports the lost quorum dies before it is over.
 func TestFleetTellsItsOwner(t *testing.T) {
-	if ranBeside(t) {
+	if loopback.RanBeside(t) {
 		return
 	}
 	const lost = "etcd has no quorum, and writes fail"

@@ -16,12 +16,13 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/datastore/member/membertest"
 	"suffrage/membership/etcd"
+	"suffrage/mesh-tests/loopback"
 )
 
 // A whole fleet is switched off, in different orders, and on again. Every controller ends
 // though etcd is gone, no write that was acknowledged is lost, and one controller leads.
 func TestFleetOffAndOn(t *testing.T) {
-	if ranBeside(t) {
+	if loopback.RanBeside(t) {
 		return
 	}
 	cluster := membertest.New(t, membertest.Options{})

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"suffrage/mesh-tests/loopback"
 )
 
 // ansibleVariable names ansible-playbook; make fleet sets it.
@@ -16,9 +18,9 @@ const ansibleVariable = "SUFFRAGE_ANSIBLE"
 // TestDocsOneByOne runs the script and the play of deploy/examples/one-by-one. The work is to ask which
 // host is down. TestTurns in mesh-tests/systemd has the unit.
 func TestDocsOneByOne(t *testing.T) {
-	inFull(t)
+	loopback.InFull(t)
 	c := newPlainEtcd(t)
-	dir, program := t.TempDir(), plainBinary(t)
+	dir, program := t.TempDir(), loopback.Program(t)
 	work := filepath.Join(dir, "work")
 	for name, script := range map[string]string{
 		"suffrage": fmt.Sprintf("exec %s \"$@\" --config %s", program, c.settings),

@@ -74,15 +74,15 @@ func TestAnswerCountsOnlyForTheShownPlan(t *testing.T) {
 	o, kv := newOwner(t, c.Members...), configured(t, c)
 	for _, want := range []int{exitFailed, exitOK} {
 		x := onTerminal(t, 200, 100, nil, "mode", "active", "--config", o.settings)
-		polltest.Until(t, time.Minute, "the question", func() bool { return strings.Contains(x.all(), "Type yes to go on") })
+		polltest.Until(t, time.Minute, "the question", func() bool { return strings.Contains(x.All(), "Type yes to go on") })
 		if want == exitFailed {
 			if err := etcd.PutRequest(t.Context(), kv, membership.Request{Target: 5, By: "ben", At: time.Now()}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		x.press("yes\n")
+		x.Press("yes\n")
 		if code := x.ends(); code != want {
-			t.Fatalf("exit code %d, want %d:\n%s", code, want, x.all())
+			t.Fatalf("exit code %d, want %d:\n%s", code, want, x.All())
 		}
 		if p, err := etcd.LoadPolicy(t.Context(), kv); err != nil || (p.Mode != nil) != (want == exitOK) {
 			t.Errorf("after exit code %d the mode is %v, %v", want, p.Mode, err)

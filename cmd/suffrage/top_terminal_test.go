@@ -2,96 +2,37 @@ package main
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"os/exec"
-	"reflect"
 	"regexp"
 	"strings"
-	"sync"
-	"syscall"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-	"golang.org/x/term"
-
 	"suffrage/internal/datastore/member/membertest"
+	"suffrage/mesh-tests/pty"
 )
 
-// terminal is a pseudo-terminal with a program on it.
+// terminal is a pseudo-terminal with suffrage on it.
 type terminal struct {
-	t           *testing.T
-	ours, their *os.File
-	cmd         *exec.Cmd
-	done        chan error
-	before      *term.State
-
-	mu  sync.Mutex
-	out bytes.Buffer
+	*pty.Terminal
+	t   *testing.T
+	cmd *exec.Cmd
 }
 
-// onTerminal starts suffrage on a terminal of its own, which is its only one.
+// onTerminal starts suffrage on a terminal of its own.
 func onTerminal(t *testing.T, width, height int, env []string, args ...string) *terminal {
 	t.Helper()
-	program, err := exec.LookPath("suffrage") // this test, called by that name
-	if err != nil {
-		t.Fatal(err)
-	}
-	ours, their := openTerminal(t)
-	x := &terminal{t: t, ours: ours, their: their, cmd: exec.Command(program, args...), done: make(chan error, 1)}
-	x.resize(width, height)
-	x.cmd.Stdin, x.cmd.Stdout, x.cmd.Stderr = their, their, their
-	x.cmd.Env = append(os.Environ(), env...)
-	if x.before, err = term.GetState(int(their.Fd())); err != nil {
-		t.Fatal(err)
-	}
-	x.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	if err := x.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	read := make(chan struct{})
-	go func() {
-		defer close(read)
-		b := make([]byte, 4096)
-		for {
-			n, err := ours.Read(b)
-			x.mu.Lock()
-			x.out.Write(b[:n])
-			x.mu.Unlock()
-			if err != nil {
-				return
-			}
-		}
-	}()
-	go func() { x.done <- x.cmd.Wait() }()
-	t.Cleanup(func() {
-		_ = x.cmd.Process.Kill()
-		their.Close() // the last one: the read ends with EIO
-		<-read
-		ours.Close()
-	})
-	return x
-}
-
-func (x *terminal) resize(width, height int) {
-	x.t.Helper()
-	if err := unix.IoctlSetWinsize(int(x.ours.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: uint16(width), Row: uint16(height)}); err != nil {
-		x.t.Fatal(err)
-	}
-}
-
-func (x *terminal) all() string {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.out.String()
+	cmd := exec.Command("suffrage", args...) // this test, called by that name
+	cmd.Env = append(os.Environ(), env...)
+	return &terminal{pty.Start(t, cmd, width, height), t, cmd}
 }
 
 var escapes = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]`)
 
 // picture is the newest whole one, as somebody reads it.
 func (x *terminal) picture() string {
-	pictures := strings.Split(x.all(), "\x1b[H")
+	pictures := strings.Split(x.All(), "\x1b[H")
 	for i := len(pictures) - 1; i > 0; i-- {
 		if text, _, whole := strings.Cut(pictures[i], "\x1b[J"); whole {
 			return escapes.ReplaceAllString(text, "")
@@ -119,18 +60,11 @@ func (x *terminal) shows(texts ...string) {
 	}
 }
 
-func (x *terminal) press(keys string) {
-	x.t.Helper()
-	if _, err := x.ours.WriteString(keys); err != nil {
-		x.t.Fatal(err)
-	}
-}
-
 // ends waits for the program's end and gives its exit code.
 func (x *terminal) ends() int {
 	x.t.Helper()
 	select {
-	case <-x.done:
+	case <-x.Done:
 	case <-time.After(time.Minute):
 		x.t.Fatalf("it does not end:\n%s", x.picture())
 	}
@@ -146,45 +80,45 @@ func TestTopOnATerminal(t *testing.T) {
 	o := newOwner(t, c.Members[0])
 	x := onTerminal(t, 100, 30, []string{"NO_COLOR=1"}, "top", "--config", o.settings, "--every", "1s")
 	x.shows("suffrage top: fleet", "the only voter answers", "target: 3", "h1 leads", "> h1", "unknown", "only 1 voter", "q quit")
-	x.press("\r")
+	x.Press("\r")
 	x.shows("suffrage top: host h1", "its agent does not answer")
-	x.press("d")
+	x.Press("d")
 	x.shows("suffrage top: decision", "waiting")
-	x.press("o")
+	x.Press("o")
 	x.shows("suffrage top: operations", "no operation has ended yet")
-	x.press("?")
+	x.Press("?")
 	x.shows("suffrage top: keys", "up, down or k, j")
-	x.press("\x1b")
+	x.Press("\x1b")
 	x.shows("suffrage top: fleet")
-	x.resize(40, 12) // the kernel tells the program
+	x.Resize(40, 12)
 	x.shows("more lines)")
 	for _, line := range strings.Split(x.picture(), "\r\n") {
 		if len([]rune(line)) > 40 {
 			t.Errorf("on 40 columns a line of %d: %s", len([]rune(line)), line)
 		}
 	}
-	x.press("q")
+	x.Press("q")
 	if code := x.ends(); code != exitOK {
 		t.Errorf("q ends it with %d", code)
 	}
-	if after, err := term.GetState(int(x.their.Fd())); err != nil || !reflect.DeepEqual(after, x.before) {
-		t.Errorf("the terminal's mode is not what it was (%v)", err)
+	if !x.HasFirstMode() {
+		t.Error("the terminal's mode is not what it was")
 	}
 	waitFor(t, "the screen from before is given back", func() bool {
-		all := x.all() // what it wrote last may still be on its way
+		all := x.All() // what it wrote last may still be on its way
 		return strings.HasPrefix(all, "\x1b[?1049h\x1b[?25l") && strings.HasSuffix(all, "\x1b[?25h\x1b[?1049l")
 	})
-	all := x.all()
+	all := x.All()
 	if strings.Contains(all, "\x1b[31m") || strings.Contains(all, "\x1b[1m") {
 		t.Error("colours in spite of NO_COLOR")
 	}
 
 	x = onTerminal(t, 100, 30, nil, "top", "--config", o.settings)
 	x.shows("> h1", "unknown")
-	if !strings.Contains(x.all(), "\x1b[33m") {
+	if !strings.Contains(x.All(), "\x1b[33m") {
 		t.Error("no colours")
 	}
-	x.press("\x03") // Ctrl-C
+	x.Press("\x03") // Ctrl-C
 	if code := x.ends(); code != exitOK {
 		t.Errorf("Ctrl-C ends it with %d", code)
 	}
@@ -197,26 +131,4 @@ func TestTopNeedsATerminal(t *testing.T) {
 			t.Errorf("%s: code %d, %s", args, code, notes.String())
 		}
 	}
-}
-
-// openTerminal returns both ends of a new pseudo-terminal.
-func openTerminal(t *testing.T) (ours, their *os.File) {
-	t.Helper()
-	ours, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		t.Skipf("no pseudo-terminals here: %v", err)
-	}
-	fd := int(ours.Fd())
-	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	their, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|syscall.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return ours, their
 }

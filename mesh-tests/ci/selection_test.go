@@ -148,15 +148,15 @@ func TestSelectionsOf(t *testing.T) {
 		{"systemd LABEL=HostsK3s", "mesh-tests/systemd", "TestK3sRestore", true},
 		{"systemd LABEL=RealK3sHosts", "mesh-tests/systemd", "TestK3sRestore", true},
 		{"systemd LABEL=RealK3sHosts", "mesh-tests/systemd", "TestK3sPages", false},
-		{"fleet", "cmd/suffrage", "TestFleetLeads", true},
+		{"fleet", "mesh-tests/loopback", "TestFleetLeads", true},
 		{"fleet", "cmd/suffrage", "TestMisnamed", false},
-		{"fleet EXCEPT=TestSwap", "cmd/suffrage", "TestSwap", false},
-		{"fleet EXCEPT=TestSwap", "cmd/suffrage", "TestSwapFaults", true},
+		{"fleet EXCEPT=TestSwap", "mesh-tests/loopback", "TestSwap", false},
+		{"fleet EXCEPT=TestSwap", "mesh-tests/loopback", "TestSwapFaults", true},
 		{"k3s-test EXCEPT=TestMission", "mesh-tests/k3s", "TestMission", false},
 		{"k3s-test", "mesh-tests/k3s/double", "TestToken", true},
 		{"k3s-test K3S_BIN=$k3s TESTS='TestPods TestSwap'", "mesh-tests/systemd", "TestPods", true},
 		{"k3s-test K3S_BIN=$k3s TESTS='TestPods TestSwap'", "mesh-tests/systemd", "TestSwap", false},
-		{"slow", "cmd/suffrage", "TestFleetLeads", false},
+		{"slow", "mesh-tests/loopback", "TestFleetLeads", false},
 	} {
 		recipes, err := recipesOf(root, tt.call)
 		if got := isSelected(selectionsOf(root, recipes), test{"suffrage/" + tt.folder, tt.test}); err != nil || got != tt.want {

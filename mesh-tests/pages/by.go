@@ -7,11 +7,11 @@ import (
 
 // Tests that take their commands from the pages.
 const (
-	Run        = "TestDocsRun"        // cmd/suffrage, in make fleet: on a fleet of the demo's
+	Run        = "TestDocsRun"        // mesh-tests/loopback, in make fleet: on a fleet of the demo's
 	Install    = "TestDocsInstall"    // cmd/suffrage, in make fleet: on four directories
 	Hosts      = "TestPages"          // mesh-tests/systemd: on booted hosts
 	Kubernetes = "TestKubernetesPage" // cmd/suffrage, in make kube-test: with a real API server
-	Go         = "TestDocsGo"         // cmd/suffrage, in make fleet
+	Go         = "TestDocsGo"         // mesh-tests/loopback, in make fleet
 	Packages   = "TestPackage"        // mesh-tests/systemd, in make package-test: on booted hosts
 )
 

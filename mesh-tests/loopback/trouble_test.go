@@ -1,13 +1,8 @@
-package main
+package loopback
 
 import (
-	"bytes"
-	"encoding/json"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -26,7 +21,7 @@ func TestFleetInTrouble(t *testing.T) {
 	if ranBesideWithSlowH3(t, 150*time.Millisecond) {
 		return
 	}
-	f := &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
+	f := newOwnersFleet(t)
 	// A slow host is never steady: it goes on until it is stopped.
 	f.start("--slow", "h3=150ms", "--until", "steady", "--for", "15m")
 
@@ -109,143 +104,4 @@ func TestFleetInTrouble(t *testing.T) {
 	if code != 0 || !strings.Contains(out, "would swap h3") {
 		t.Errorf("replay: exit %d\n%s", code, out)
 	}
-}
-
-// ownersFleet is a demo fleet and an owner with a shell.
-type ownersFleet struct {
-	t            *testing.T
-	program, dir string
-}
-
-func (f *ownersFleet) start(args ...string) {
-	f.t.Helper()
-	// At the demo's own period five hosts fill two slow cores, and then the test's commands make them unfit.
-	cmd := exec.Command(f.program, append([]string{"demo", "--dir", f.dir, "--period", "100ms"}, args...)...)
-	var said bytes.Buffer
-	cmd.Stderr = &said
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM} // it ends even if the test is killed
-	if err := ahead(cmd.Start); err != nil {
-		f.t.Fatal(err)
-	}
-	f.t.Cleanup(func() {
-		_ = cmd.Process.Signal(syscall.SIGTERM)
-		_ = cmd.Wait() // it was stopped, which is an error of its own
-		if f.t.Failed() {
-			f.t.Log(said.String())
-		}
-		leftNothing(f.t, f.dir)
-	})
-	f.wait("etcd answers", func() bool {
-		_, code := f.run("h1", "host", "list")
-		return code == exitOK
-	})
-}
-
-func (f *ownersFleet) wait(what string, done func() bool) {
-	f.t.Helper()
-	// Each look is a command, and one after the other they take a third of a core.
-	for deadline := time.Now().Add(8 * time.Minute); !done(); time.Sleep(700 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			f.t.Fatalf("never: %s", what)
-		}
-	}
-}
-
-// run runs one command on a host and gives its answer, or all that it said instead.
-func (f *ownersFleet) run(host string, args ...string) (string, int) {
-	cmd := exec.CommandContext(f.t.Context(), f.program, append(args, "--config", filepath.Join(f.dir, host, "suffrage.yaml"))...)
-	var out, said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &said
-	if err := cmd.Run(); err != nil {
-		return said.String() + out.String(), cmd.ProcessState.ExitCode()
-	}
-	return out.String(), exitOK
-}
-
-// run1 runs a command with -o json and gives its answer.
-func run1[T any](f *ownersFleet, host string, args ...string) (v T) {
-	f.t.Helper()
-	out, code := f.run(host, append(args, "-o", "json")...)
-	if code != exitOK {
-		f.t.Fatalf("suffrage %s: exit %d\n%s", strings.Join(args, " "), code, out)
-	}
-	if err := json.Unmarshal([]byte(out), &v); err != nil {
-		f.t.Fatalf("suffrage %s: %v\n%s", strings.Join(args, " "), err, out)
-	}
-	return v
-}
-
-// until asks for the status on a host until it is as it should be.
-func (f *ownersFleet) until(what, host string, ok func(view.Status) bool) (s view.Status) {
-	f.t.Helper()
-	defer func() {
-		if f.t.Failed() {
-			f.t.Logf("last seen: %s\n%+v", s.Decision.Key(), s.Decision)
-		}
-	}()
-	f.wait(what, func() bool {
-		s = run1[view.Status](f, host, "status")
-		return ok(s)
-	})
-	f.t.Logf("%s: %s", what, s.Decision.Key())
-	return s
-}
-
-// cont lets frozen processes go on.
-func (f *ownersFleet) cont(pids ...int) {
-	f.t.Helper()
-	for _, p := range pids {
-		if err := syscall.Kill(p, syscall.SIGCONT); err != nil {
-			f.t.Fatal(err)
-		}
-	}
-}
-
-func refuses(code membership.Code, subject string) func(view.Status) bool {
-	return func(s view.Status) bool {
-		return slices.ContainsFunc(s.Decision.Refusals, func(r membership.Refusal) bool {
-			return r.Code == code && r.Subject == subject
-		})
-	}
-}
-
-// kill signals the process of a host.
-func (f *ownersFleet) kill(role, host string, sig syscall.Signal) int {
-	f.t.Helper()
-	pid := f.process(role, host)
-	if pid == 0 {
-		f.t.Fatalf("no process of %s on %s", role, host)
-	}
-	if err := syscall.Kill(pid, sig); err != nil {
-		f.t.Fatal(err)
-	}
-	return pid
-}
-
-// runs reports whether there is the process of a host.
-func (f *ownersFleet) runs(role, host string) bool { return f.process(role, host) != 0 }
-
-// process is that of a host, found by its command line, 0 for none.
-func (f *ownersFleet) process(role, host string) int {
-	f.t.Helper()
-	lines, err := filepath.Glob("/proc/[0-9]*/cmdline")
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	config := filepath.Join(f.dir, host, "suffrage.yaml")
-	for _, l := range lines {
-		b, err := os.ReadFile(l)
-		if err != nil {
-			continue
-		}
-		args := strings.Split(string(b), "\x00")
-		if slices.Contains(args, role) && slices.Contains(args, config) {
-			pid, err := strconv.Atoi(filepath.Base(filepath.Dir(l)))
-			if err != nil {
-				f.t.Fatal(err)
-			}
-			return pid
-		}
-	}
-	return 0
 }

@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"bytes"
@@ -30,7 +30,7 @@ import (
 // in it, in each of which something is killed at the worst moment. Clients put and
 // get all the time, and no write of theirs may be lost.
 func TestSwapFaults(t *testing.T) {
-	if ranBeside(t) {
+	if RanBeside(t) {
 		return
 	}
 	f := newOwnersFleet(t)

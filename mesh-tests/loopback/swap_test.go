@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"bytes"
@@ -25,7 +25,7 @@ func TestSwap(t *testing.T) {
 		return
 	}
 	killed := map[string]bool{}
-	r, _ := swapInDemo(t, plainBinary(t), func(f *ownersFleet) {
+	r, _ := swapInDemo(t, Program(t), func(f *ownersFleet) {
 		said, code := f.run("h1", "status", "-o", "json")
 		var s view.Status
 		if err := json.Unmarshal([]byte(said), &s); code != exitOK || err != nil {
@@ -46,10 +46,10 @@ func TestSwap(t *testing.T) {
 
 // TestSwapAskedFor is the owner's swap in a fleet in which nothing is wrong.
 func TestSwapAskedFor(t *testing.T) {
-	if ranBeside(t) {
+	if RanBeside(t) {
 		return
 	}
-	f := &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
+	f := newOwnersFleet(t)
 	// A fleet in which nothing needs doing makes no decision: it goes on until it is stopped.
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "decision", "--for", "15m")
 	for _, test := range []struct {
@@ -105,9 +105,16 @@ func TestSwapAskedFor(t *testing.T) {
 	}
 }
 
+// demoSwap is what suffrage demo --until swap -o json prints.
+type demoSwap struct {
+	membership.Operation
+	Writes       int `json:"writes"`
+	FailedWrites int `json:"failed_writes"`
+}
+
 // swapInDemo runs the demo until an operation has ended, and does something every
 // now and then meanwhile.
-func swapInDemo(t *testing.T, program string, meanwhile func(*ownersFleet)) (DemoSwap, int) {
+func swapInDemo(t *testing.T, program string, meanwhile func(*ownersFleet)) (demoSwap, int) {
 	t.Helper()
 	f := &ownersFleet{t: t, program: program, dir: filepath.Join(t.TempDir(), "fleet")}
 	cmd := exec.CommandContext(t.Context(), program, "demo", "--dir", f.dir, "--period", "50ms",
@@ -115,7 +122,7 @@ func swapInDemo(t *testing.T, program string, meanwhile func(*ownersFleet)) (Dem
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	var out, said bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &said
-	if err := ahead(cmd.Start); err != nil {
+	if err := Ahead(cmd.Start); err != nil {
 		t.Fatal(err)
 	}
 	running, ended := context.WithCancel(context.Background()) // the clients end with it, also while a command below hangs
@@ -128,8 +135,8 @@ func swapInDemo(t *testing.T, program string, meanwhile func(*ownersFleet)) (Dem
 			if watched != nil {
 				watched()
 			}
-			leftNothing(t, f.dir)
-			var r DemoSwap
+			LeftNothing(t, f.dir)
+			var r demoSwap
 			if err := json.Unmarshal(out.Bytes(), &r); err != nil {
 				t.Fatalf("%v in: %s", err, out.Bytes())
 			}
@@ -176,7 +183,7 @@ func (f *ownersFleet) watched(ctx context.Context, judge func(testing.TB, histor
 	}
 }
 
-func checkSwapped(t *testing.T, r DemoSwap) {
+func checkSwapped(t *testing.T, r demoSwap) {
 	t.Helper()
 	if r.Out != "h3" || r.Outcome != membership.Completed || r.Snapshot == nil || r.By != membership.ByController {
 		t.Errorf("%s → %s %s, snapshot %v, by %s", r.Out, r.In, r.Outcome, r.Snapshot, r.By)

@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"context"
@@ -18,7 +18,7 @@ import (
 // TestFleetDefragmentsItself has a new fleet with a fragmented database. Dry-run reports it, and mode active
 // defragments it.
 func TestFleetDefragmentsItself(t *testing.T) {
-	if ranBeside(t) {
+	if RanBeside(t) {
 		return
 	}
 	f, _ := startDefragFleet(t, 256<<20)
@@ -83,7 +83,7 @@ func TestDefragCost(t *testing.T) {
 // startDefragFleet starts three voters in dry-run, and returns a client of each host's endpoint.
 func startDefragFleet(t *testing.T, quota int64) (f *costFleet, clients []func(context.Context) error) {
 	const port = 2378
-	f = startCostFleet(t, plainBinary(t), time.Second, func(o *demo.Options) {
+	f = startCostFleet(t, Program(t), time.Second, func(o *demo.Options) {
 		o.Hosts, o.Active, o.Period, o.Slow = 3, false, 200*time.Millisecond, map[string]time.Duration{"h3": 0}
 		o.Configure = func(fleet *demo.Fleet, h demo.Host) (any, error) {
 			s, err := demo.HostSettings(fleet, h, *o)

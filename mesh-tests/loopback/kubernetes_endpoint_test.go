@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"context"
@@ -6,20 +6,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"suffrage/fitness"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
-	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/kubetest"
 )
@@ -38,10 +34,10 @@ func TestKubernetesEndpoint(t *testing.T) {
 	if os.Getenv(kubetest.Variable) == "" {
 		t.Skip("SKIPPED: make kube-test runs it")
 	}
-	if ranBeside(t) {
+	if RanBeside(t) {
 		return
 	}
-	f := &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
+	f := newOwnersFleet(t)
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "stopped", "--stall-time", "15s")
 	addresses := f.endpoints()
 	leader := f.until("somebody leads", "h1", func(s view.Status) bool { return s.Leader != "" }).Leader
@@ -115,7 +111,7 @@ func (f *ownersFleet) endpoints() map[string]string {
 			f.t.Fatalf("exit %d: %s", code, said)
 		}
 		file := filepath.Join(f.dir, h, "suffrage.yaml")
-		text := contentOf(f.t, file)
+		text := f.read(file)
 		// The address is in the host's certificate, as 127.0.0.1 is, which is for one
 		// host of this machine only.
 		mesh, _, _ := strings.Cut(strings.TrimPrefix(f.settings(h).Member.ListenClient, "https://"), ":")
@@ -154,31 +150,16 @@ func (f *ownersFleet) restartAgent(host string) {
 	agent := exec.Command(f.program, "agent", "--config", filepath.Join(f.dir, host, "suffrage.yaml"))
 	agent.Stderr = log
 	agent.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := ahead(agent.Start); err != nil {
+	if err := Ahead(agent.Start); err != nil {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(func() {
 		_ = agent.Process.Kill()
 		_ = agent.Wait()
 		if f.t.Failed() {
-			f.t.Logf("log of the agent of %s:\n%s", host, contentOf(f.t, log.Name()))
+			f.t.Logf("log of the agent of %s:\n%s", host, f.read(log.Name()))
 		}
 	})
-}
-
-// ahead starts a process of a test fleet with a higher priority, where that is
-// allowed: a late sample weighs nothing. A priority is a thread's, and inherited.
-func ahead(start func() error) error {
-	if apart.Inside() { // scripted samples are never late, and the owner's commands need their share
-		return start()
-	}
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	was, err := unix.Getpriority(unix.PRIO_PROCESS, unix.Gettid())
-	if err == nil && unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), -10) == nil {
-		defer unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), 20-was) // it tells 20 less nice
-	}
-	return start()
 }
 
 // leadsTo is where the endpoint of a host leads, nil while nobody knows.

@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"context"
@@ -23,7 +23,7 @@ import (
 // good, has it removed, gives another host the vote, and sees the dead one come
 // back.
 func TestFleetLosesAHost(t *testing.T) {
-	if ranBeside(t) {
+	if RanBeside(t) {
 		return
 	}
 	f := newOwnersFleet(t)
@@ -96,7 +96,7 @@ func TestFleetLosesAHost(t *testing.T) {
 // TestFleetGoesToOneVoter goes from three voters to one and back, while a client writes. Both ways pass
 // through two voters, which would stop when either is lost, and do not stay there.
 func TestFleetGoesToOneVoter(t *testing.T) {
-	if ranBeside(t) {
+	if RanBeside(t) {
 		return
 	}
 	f := newOwnersFleet(t)
@@ -156,7 +156,7 @@ func (f *ownersFleet) comesBack(host string) {
 		return fenced == nil && errors.Is(there, fs.ErrNotExist) && len(aside) == 1 && !f.runs("member", host)
 	})
 	agent := exec.Command(f.program, "agent", "--config", config)
-	if err := ahead(agent.Start); err != nil {
+	if err := Ahead(agent.Start); err != nil {
 		f.t.Fatal(err)
 	}
 	f.t.Cleanup(func() {
@@ -180,11 +180,6 @@ func (f *ownersFleet) comesBack(host string) {
 	if voters := f.voters(); r.Outcome != membership.Completed || !slices.Contains(voters, host) {
 		f.t.Errorf("%s %s, %v vote", r.Title(), r.Outcome, voters)
 	}
-}
-
-func newOwnersFleet(t *testing.T) *ownersFleet {
-	t.Helper()
-	return &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
 }
 
 // target runs one `suffrage target N` to its end.

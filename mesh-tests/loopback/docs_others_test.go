@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"bytes"
@@ -15,6 +15,7 @@ import (
 	"suffrage/internal/demo"
 	"suffrage/mesh-tests/history"
 	"suffrage/mesh-tests/pages"
+	"suffrage/mesh-tests/pty"
 	"suffrage/mesh-tests/record"
 )
 
@@ -112,20 +113,19 @@ func (f *ownersFleet) others(t *testing.T) {
 func (f *ownersFleet) saysYes(t *testing.T, c pages.Command) {
 	t.Helper()
 	t.Logf("%s:%d: %s", c.Page, c.Line, c.Text)
-	args := append(words(c.Text)[1:], "--config", filepath.Join(f.dir, "h1", "suffrage.yaml"))
 	said := ""
 	for deadline := time.Now().Add(5 * time.Minute); time.Now().Before(deadline); time.Sleep(time.Second) {
-		x := onTerminal(t, 100, 30, nil, args...)
+		x := pty.Start(t, f.shell(t, "h1", c.Text), 100, 30)
 		asked := false
 		for over := false; !over; {
-			if !asked && strings.Contains(x.all(), "Type yes to go on: ") {
+			if !asked && strings.Contains(x.All(), "Type yes to go on: ") {
 				asked = true
-				x.press("yes\n")
+				x.Press("yes\n")
 			}
 			select {
-			case err := <-x.done:
+			case err := <-x.Done:
 				over = true
-				if said = x.all(); err == nil && asked {
+				if said = x.All(); err == nil && asked {
 					return
 				}
 			case <-time.After(20 * time.Millisecond):
@@ -138,7 +138,7 @@ func (f *ownersFleet) saysYes(t *testing.T, c pages.Command) {
 // TestDocsGo runs what pages show of go test: recordings that are judged again, and
 // benchmarks, each once.
 func TestDocsGo(t *testing.T) {
-	inFull(t) // it compiles other tests
+	InFull(t) // it compiles other tests
 	dir := t.TempDir()
 	h := history.History{{Key: "k", Put: "1", Call: 1, Return: 2}, {Key: "k", Got: "1", Call: 3, Return: 4}}
 	three := []string{"h1", "h2", "h3"}

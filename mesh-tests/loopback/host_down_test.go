@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"encoding/json"
@@ -17,7 +17,7 @@ import (
 // TestFleetTakesHostsDown has three voters and clients that write. Two people want to take down a host
 // each, at the same moment. Then every host is switched off and on again, one after the other.
 func TestFleetTakesHostsDown(t *testing.T) {
-	if ranBeside(t) {
+	if RanBeside(t) {
 		return
 	}
 	f := newOwnersFleet(t)

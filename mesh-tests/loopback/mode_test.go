@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"os"
@@ -12,29 +12,6 @@ import (
 	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/scripted"
 )
-
-func TestConfigSetAdvisesTheModeCommand(t *testing.T) {
-	path, content := filepath.Join(t.TempDir(), "suffrage.yaml"), "host: h1\n"
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for args, want := range map[string]string{
-		"controller.mode active":                           "suffrage mode active",
-		"controller.mode active --dry-run":                 "suffrage mode active",
-		"controller.mode active --local":                   "suffrage mode active",
-		"controller.mode lead --local":                     "suffrage mode lead",
-		"controller.mode dry-run":                          "suffrage mode dry-run",
-		"controller.mode on":                               "suffrage mode",
-		"agent.reboot true controller.mode active":         "suffrage mode active",
-		"agent.reboot true controller.mode active --local": "suffrage mode active",
-	} {
-		var out strings.Builder
-		code := run(t.Context(), append(strings.Fields("config set "+args), "--config", path), &out, &out)
-		if code != exitUsage || !strings.HasSuffix(out.String(), "sudo "+want+"\n") || contentOf(t, path) != content {
-			t.Errorf("%s: exit %d, want the advice %q:\n%s", args, code, want, &out)
-		}
-	}
-}
 
 // The owner edits all config files of a fleet in dry-run, and restarts the controllers.
 func TestFleetGetsActiveOnlyByTheModeCommand(t *testing.T) {
@@ -52,7 +29,7 @@ func TestFleetGetsActiveOnlyByTheModeCommand(t *testing.T) {
 
 	for _, host := range hosts {
 		file := filepath.Join(f.dir, host, "suffrage.yaml")
-		edited := strings.Replace(contentOf(t, file), "mode: dry-run", "mode: active", 1)
+		edited := strings.Replace(f.read(file), "mode: dry-run", "mode: active", 1)
 		if err := os.WriteFile(file, []byte(edited), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +43,7 @@ func TestFleetGetsActiveOnlyByTheModeCommand(t *testing.T) {
 		logs, err := filepath.Glob(filepath.Join(f.dir, "h*", "controller.log"))
 		var all strings.Builder
 		for _, log := range logs {
-			all.WriteString(contentOf(t, log))
+			all.WriteString(f.read(log))
 		}
 		return err == nil && strings.Contains(all.String(), "controller.mode is ignored")
 	})

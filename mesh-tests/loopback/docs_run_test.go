@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"bytes"
@@ -20,7 +20,7 @@ import (
 // fleet, and compares what comes with what the page says comes; then, on the same
 // fleet, what the other pages show of commands that need one.
 func TestDocsRun(t *testing.T) {
-	inFull(t)
+	InFull(t)
 	const operate = "docs/4-operate"
 	for _, page := range []string{"docs/1-start/tutorial.md", operate} {
 		t.Run(filepath.Base(page), func(t *testing.T) {

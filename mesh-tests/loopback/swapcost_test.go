@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"context"
@@ -32,7 +32,7 @@ func TestSwapCost(t *testing.T) {
 	if os.Getenv("SUFFRAGE_BENCH_SWAP") == "" {
 		t.Skip("measures for minutes; make bench-swap runs it")
 	}
-	program := plainBinary(t)
+	program := Program(t)
 	for _, election := range []time.Duration{time.Second, 5 * time.Second} {
 		for _, megabytes := range []int{0, 100} {
 			t.Run(fmt.Sprintf("E=%v database=%dMB", election, megabytes), func(t *testing.T) {
@@ -148,7 +148,7 @@ func startCostFleet(t *testing.T, program string, election time.Duration, change
 		if err := <-ended; err != nil {
 			t.Errorf("the fleet: %v", err)
 		}
-		leftNothing(t, dir)
+		LeftNothing(t, dir)
 	})
 	select {
 	case f.fleet = <-made:

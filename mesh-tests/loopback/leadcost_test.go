@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"fmt"
@@ -18,7 +18,7 @@ func TestLeadCost(t *testing.T) {
 	if os.Getenv("SUFFRAGE_BENCH_SWAP") == "" {
 		t.Skip("measures for minutes; make bench-swap runs it")
 	}
-	program := plainBinary(t)
+	program := Program(t)
 	for _, election := range []time.Duration{time.Second, 5 * time.Second} {
 		t.Run(fmt.Sprintf("E=%v", election), func(t *testing.T) { leadCost(t, program, election) })
 	}

@@ -1,4 +1,4 @@
-package main
+package loopback
 
 import (
 	"encoding/json"
@@ -17,8 +17,6 @@ import (
 	events "k8s.io/api/events/v1"
 	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"suffrage/internal/base/config"
-	"suffrage/internal/fleet/settings"
 	"suffrage/internal/show/view"
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/lease/kubernetes"
@@ -35,10 +33,10 @@ func TestKubernetesSwap(t *testing.T) {
 	if os.Getenv(kubetest.Variable) == "" {
 		t.Skip("SKIPPED: make kube-test runs it")
 	}
-	if ranBeside(t) {
+	if RanBeside(t) {
 		return
 	}
-	f := &ownersFleet{t: t, program: plainBinary(t), dir: filepath.Join(t.TempDir(), "fleet")}
+	f := newOwnersFleet(t)
 	f.start("--slow", "h3=0s", "--mode", "active", "--until", "stopped")
 	s := f.settings("h1")
 	near, err := url.Parse(s.Etcd.Endpoints[0])
@@ -129,16 +127,6 @@ func TestKubernetesSwap(t *testing.T) {
 	})
 }
 
-// settings are those of a host.
-func (f *ownersFleet) settings(host string) settings.Settings {
-	f.t.Helper()
-	s := settings.Default()
-	if err := config.Load(filepath.Join(f.dir, host, "suffrage.yaml"), &s); err != nil {
-		f.t.Fatal(err)
-	}
-	return s
-}
-
 // leaseIn moves the Lease as docs/6-other/kubernetes-setup.md says. The agents restart too, because they check
 // each order against the Lease.
 func (f *ownersFleet) leaseIn(kubeconfig string) {
@@ -148,7 +136,7 @@ func (f *ownersFleet) leaseIn(kubeconfig string) {
 		f.t.Fatal(files, err)
 	}
 	for _, file := range files {
-		text := contentOf(f.t, file)
+		text := f.read(file)
 		changed := strings.Replace(text, "lease_store: etcd", "lease_store: kubernetes", 1)
 		changed = strings.Replace(changed, `kubeconfig: ""`, "kubeconfig: "+kubeconfig, 1)
 		if len(changed) != len(text)+len("kubernetes")-len("etcd")+len(kubeconfig)-len(`""`) {
