@@ -38,8 +38,7 @@ func (h Host) CompareWithServers(ctx context.Context) []Check {
 	case !h.usesSystemd():
 		return []Check{skipped(name, "no service runs K3s on this host"+uncompared)}
 	}
-	settings, err := h.K3sServerSettings(ctx)
-	if err != nil {
+	if _, err := h.K3sServerSettings(ctx); err != nil {
 		return nil
 	}
 	servers := h.awaitServers(ctx)
@@ -58,11 +57,11 @@ func (h Host) CompareWithServers(ctx context.Context) []Check {
 		}
 		return unread
 	}
-	return append(h.compareSettings(ctx, settings, servers), unread...)
+	return append(h.compareSettings(ctx, servers), unread...)
 }
 
 // reportsSettings reports whether a server's facts include its K3s settings.
-func reportsSettings(f fitness.Facts) bool { return f.K3sSettings != nil || f.K3sCarry != nil }
+func reportsSettings(f fitness.Facts) bool { return f.K3sCarry != nil }
 
 // warnUnreadServer warns of a server whose present settings are not known.
 func warnUnreadServer(server string, f fitness.Facts) []Check {
@@ -74,7 +73,7 @@ func warnUnreadServer(server string, f fitness.Facts) []Check {
 			advice.Sudo("suffrage standby check").On(server).String())}
 	case !reportsSettings(f):
 		return []Check{warning(name, "not checked: the agent of the server "+server+" does not report K3s's settings",
-			"try again in a minute, or upgrade Suffrage on "+server)}
+			"try again in a minute")}
 	}
 	return nil
 }
@@ -92,32 +91,26 @@ func (h Host) awaitServers(ctx context.Context) map[string]fitness.Facts {
 }
 
 // compareSettings compares this host's settings with those that the servers report.
-func (h Host) compareSettings(ctx context.Context, settings k3sconfig.Settings, servers map[string]fitness.Facts) []Check {
+func (h Host) compareSettings(ctx context.Context, servers map[string]fitness.Facts) []Check {
 	const name = "k3s"
 	var sources []k3scarry.Source
-	for _, server := range slices.Sorted(maps.Keys(servers)) {
+	hosts := slices.Sorted(maps.Keys(servers))
+	for _, server := range hosts {
 		f := servers[server]
-		if f.K3sCarry == nil {
-			return []Check{h.requireEqualSettings(settings, servers)}
-		}
 		sources = append(sources, k3scarry.Source{Host: server, Settings: f.K3sCarry, MayLack: f.Server.Grade == fitness.EtcdOnly})
 	}
 	own, err := h.K3sBundle(ctx)
 	if err != nil {
 		return []Check{unknown(name, err)}
 	}
-	plan, c := k3scarry.NewPlan(own.Facts(), sources), sameSettingsCheck(servers)
+	plan := k3scarry.NewPlan(own.Facts(), sources)
+	c := ok(name, "it has the cluster-wide settings of the servers "+strings.Join(hosts, ", "))
 	if o := plan.Obstacle(h.Entry.Name); o != nil {
 		c = wrong(name, o.Problem, o.Remedy)
 	} else if len(plan.Carry) > 0 {
 		c = ok(name, "with a vote it would get from the servers: "+strings.Join(plan.Carry, ", "))
 	}
 	return append([]Check{c}, h.warnLacking(ctx, plan.Lacking, sources)...)
-}
-
-// sameSettingsCheck returns the passed check for a host that has the servers' cluster-wide settings.
-func sameSettingsCheck(servers map[string]fitness.Facts) Check {
-	return ok("k3s", "it has the cluster-wide settings of the servers "+strings.Join(slices.Sorted(maps.Keys(servers)), ", "))
 }
 
 // warnLacking names the servers' own settings that this host lacks. It does not advise to copy a key
@@ -157,18 +150,4 @@ func (h Host) warnLacking(ctx context.Context, keys []string, servers []k3scarry
 		help += ". K3s taints only a new Node, so also run: " + advice.Run("kubectl taint node %s KEY=VALUE:EFFECT", h.Entry.Name).String()
 	}
 	return append(out, warning(name, "with a vote it would not get these settings of the servers: "+strings.Join(lacking, ", "), help))
-}
-
-// requireEqualSettings checks that this host has the servers' cluster-wide settings already. That is needed if
-// their agents are too old to send them.
-func (h Host) requireEqualSettings(own k3sconfig.Settings, servers map[string]fitness.Facts) Check {
-	var theirs []map[string]string
-	for _, f := range servers {
-		theirs = append(theirs, f.K3sSettings)
-	}
-	if keys := k3scarry.DifferingSettings(own.ClusterWide(), theirs); len(keys) > 0 {
-		return wrong("k3s", "its settings differ from the servers' in: "+strings.Join(keys, ", "),
-			"set these keys in "+h.K3sConfigFile()+" as on the servers")
-	}
-	return sameSettingsCheck(servers)
 }

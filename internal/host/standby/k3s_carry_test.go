@@ -32,24 +32,18 @@ func TestCompareWithServers(t *testing.T) {
 	r.k3sKnows("newer")
 	for _, tt := range []struct {
 		why, h1, h2, own string
-		older            bool
 		want             State // of the last check
 		found            string
 	}{
-		{"equal settings", usual, usual, usual, false, OK, "settings of the servers h1, h2"},
-		{"it lacks them", usual, usual + "token: hunter2", "", false, OK, "from the servers: cluster-cidr, disable, token"},
-		{"the servers disagree", usual, "disable: traefik", usual, false, Wrong, "disagree on: cluster-cidr (h1 and h2)"},
-		{"the servers' own keys", "etcd-snapshot-dir: /mnt\nnode-taint: a:NoExecute\nselinux: true", "etcd-snapshot-dir: /srv", "selinux: true", false,
+		{"equal settings", usual, usual, usual, OK, "settings of the servers h1, h2"},
+		{"it lacks them", usual, usual + "token: hunter2", "", OK, "from the servers: cluster-cidr, disable, token"},
+		{"the servers disagree", usual, "disable: traefik", usual, Wrong, "disagree on: cluster-cidr (h1 and h2)"},
+		{"the servers' own keys", "etcd-snapshot-dir: /mnt\nnode-taint: a:NoExecute\nselinux: true", "etcd-snapshot-dir: /srv", "selinux: true",
 			Warning, "would not get these settings of the servers: etcd-snapshot-dir (h1, h2), node-taint=a (h1)"},
-		{"a key of a newer K3s", "newer: 1", "", "", false, Warning, "would not get these settings of the servers: newer (h1)"},
-		{"a misspelt key", "kublet-arg: a", "", "", false, Warning, "kublet-arg is set on h1, but this host's K3s has no such setting"},
-		{"equal beside an older agent", usual, usual, usual, true, OK, "settings of the servers h1, h2"},
-		{"it lacks them beside an older agent", usual, usual, "", true, Wrong, "differ from the servers' in: cluster-cidr, disable"},
+		{"a key of a newer K3s", "newer: 1", "", "", Warning, "would not get these settings of the servers: newer (h1)"},
+		{"a misspelt key", "kublet-arg: a", "", "", Warning, "kublet-arg is set on h1, but this host's K3s has no such setting"},
 	} {
 		h1, h2 := factsWith(tt.h1), factsWith(tt.h2)
-		if tt.older {
-			h2.K3sCarry = nil
-		}
 		r.Put(r.K3sConfigFile(), tt.own)
 		r.Servers = func(context.Context) map[string]fitness.Facts { return map[string]fitness.Facts{"h1": h1, "h2": h2} }
 		all := r.CompareWithServers(t.Context())
@@ -85,6 +79,7 @@ func TestCompareWithServers(t *testing.T) {
 	}{
 		{"the server cannot read its settings", map[string]fitness.Facts{"h1": unread}, Unknown},
 		{"its agent reports none", map[string]fitness.Facts{"h1": {Server: server.Server}}, Unknown},
+		{"its agent reports only a part", map[string]fitness.Facts{"h1": {Server: server.Server, K3sSettings: server.K3sSettings}}, Unknown},
 		{"another server can", map[string]fitness.Facts{"h1": unread, "h2": server}, Warning},
 		{"it knows its earlier ones", map[string]fitness.Facts{"h1": stale}, Warning},
 		{"this host is a server", nil, Skipped},
