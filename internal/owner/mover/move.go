@@ -148,7 +148,8 @@ func (a *Move) openHost(ctx context.Context) error {
 		return err
 	}
 	if !a.DryRun {
-		if err := a.lockMoveDir(unfinished.MoveDir(s)); err != nil {
+		dir := unfinished.MoveDir(s)
+		if err := errors.Join(os.MkdirAll(dir, 0o700), durable.Sync(filepath.Dir(dir))); err != nil {
 			return err
 		}
 	}
@@ -169,18 +170,6 @@ func (a *Move) openHost(ctx context.Context) error {
 	}
 	a.opened = m
 	return nil
-}
-
-// lockMoveDir keeps a second move out. An older version takes only this lock.
-func (a *Move) lockMoveDir(dir string) error {
-	if err := errors.Join(os.MkdirAll(dir, 0o700), durable.Sync(filepath.Dir(dir))); err != nil {
-		return err
-	}
-	unlock, err := machine.LockDirectory(dir)
-	if err == nil {
-		a.closers = append(a.closers, func() error { unlock(); return nil })
-	}
-	return err
 }
 
 // proposePlan returns the plan that the operator has to confirm on this host, or nil.
