@@ -92,7 +92,7 @@ func TestOrdersNeedTheLeaseAndTheJournal(t *testing.T) {
 		for _, v := range []membership.Verb{membership.StartMember, membership.Fence, membership.Unfence, membership.Retire, membership.Restart, membership.Regrade} {
 			o := m.as(order(v, tt.term, "op", "aa"))
 			if v == membership.Regrade {
-				o.To, o.WatchesKubelet = fitness.EtcdOnly, true
+				o.To = fitness.EtcdOnly
 			}
 			if r := send(t, s, tt.sender, o); r.Outcome != Refused || r.Code != tt.want {
 				t.Errorf("%s: %s: %+v, want %s", tt.why, v, r, tt.want)

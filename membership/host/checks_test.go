@@ -33,11 +33,7 @@ func newChecked(t *testing.T) (*machine, *Server, *parts) {
 	return m, s, p
 }
 
-func stepDown(term uint64) Order {
-	o := regrade(term, fitness.EtcdOnly)
-	o.WatchesKubelet = true
-	return o
-}
+func stepDown(term uint64) Order { return regrade(term, fitness.EtcdOnly) }
 
 func TestChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -24,7 +24,7 @@ func TestDeadlinePassesDuringAnOrder(t *testing.T) {
 		{fenced, order(membership.Retire, 2, "op", "aa")},
 		{newK3sVoter, order(membership.Fence, 2, "op", "aa")},
 		{newK3sVoter, order(membership.Restart, 2, "op", "aa")},
-		{newK3sVoter, Order{Verb: membership.Regrade, Term: 2, Operation: "op", To: fitness.EtcdOnly, WatchesKubelet: true}},
+		{newK3sVoter, Order{Verb: membership.Regrade, Term: 2, Operation: "op", To: fitness.EtcdOnly}},
 	} {
 		t.Run(string(tt.o.Verb), func(t *testing.T) {
 			m := tt.host(t)

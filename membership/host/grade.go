@@ -43,7 +43,6 @@ type gradeState struct {
 	configured fitness.Grade // by the settings, for the next start
 	byOwner    fitness.Grade // by those that are not Suffrage's
 	running    fitness.Grade // of the process, empty for none
-	operation  string        // the operation that last changed it
 }
 
 // readGrade returns the server's grade (full or etcd-only) by its settings and by its running process. It can
@@ -62,7 +61,6 @@ func (s *Server) readGrade(u UnitState) (g gradeState, err error) {
 	if _, err := s.files.ReadJSON(gradeFile, &last); err != nil {
 		return g, err
 	}
-	g.operation = last.Operation
 	switch {
 	case last.isStillRunning(u):
 		g.running = last.Ran
@@ -140,7 +138,6 @@ func (s *Server) regradeServer(ctx context.Context, o Order) error {
 	}
 	g, err := s.readGrade(u)
 	runsAsOrdered := g.running == o.To && !s.isKubeletMisrouted(ctx, u, g)
-	isNewStepDown := o.To == fitness.EtcdOnly && g.configured == fitness.Full && g.operation != o.Operation
 	switch fenced := Fenced(s.options.Data); {
 	case err != nil:
 		return err
@@ -153,9 +150,6 @@ func (s *Server) regradeServer(ctx context.Context, o Order) error {
 	case o.To == fitness.Full && g.byOwner != fitness.Full:
 		return newRefusal(membership.GradeNotFull, "K3s's own settings on %s have %s, and Suffrage cannot override them", s.options.Host,
 			k3sconfig.DisableAPI)
-	case isNewStepDown && !o.WatchesKubelet && s.options.K3s.runsKubelet(u):
-		// Older controllers give this order. An operation may still undo its own step up.
-		return newRefusal(membership.NoGrades, "%s runs a kubelet, and this controller does not check that it starts again: upgrade Suffrage on all hosts", s.options.Host)
 	}
 	if err := checkDeadline(ctx, Refused); err != nil {
 		return err

@@ -215,24 +215,15 @@ func TestRegradeCrashes(t *testing.T) {
 	}
 }
 
-func TestOlderControllerCannotStepDownAKubelet(t *testing.T) {
+func TestFactsTellOfAKubelet(t *testing.T) {
 	m := newVoter(t)
 	s := m.server()
 	if factsOf(t, s).Kubelet {
 		t.Error("a kubelet is reported despite disable-agent")
 	}
-	give(t, s, regrade(2, fitness.EtcdOnly))
 	m.config("05-kubelet.yaml", "")
-	for _, to := range []fitness.Grade{fitness.Full, fitness.EtcdOnly, fitness.Full} { // up, its undo, up
-		o := regrade(3, to)
-		o.Operation = "up"
-		give(t, s, o)
-	}
-	starts := m.starts
-	if r := s.Order(t.Context(), regrade(4, fitness.EtcdOnly)); r.Outcome != Refused || r.Code != membership.NoGrades {
-		t.Errorf("step down: %+v, want a refusal", r)
-	}
-	if f := factsOf(t, s); !f.Kubelet || f.Grade != fitness.Full || m.starts != starts {
-		t.Errorf("%+v after %d restarts, want an untouched full server", f, m.starts-starts)
+	give(t, s, regrade(2, fitness.EtcdOnly))
+	if f := factsOf(t, s); !f.Kubelet || f.Grade != fitness.EtcdOnly {
+		t.Errorf("%+v, want an etcd-only server with a kubelet", f)
 	}
 }
