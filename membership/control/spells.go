@@ -230,11 +230,6 @@ func (g *Gatherer) unexcusedAbsences(in membership.Inputs, host string, excused 
 			excused = append(excused, fitness.Span{From: s.From, To: s.endOrNow(in.Now).Add(in.Policy.Window())})
 		}
 	}
-	for _, op := range in.Operations { // older controllers save no spells
-		if len(all) > 0 && slices.Contains(op.About(), host) {
-			excused = append(excused, fitness.Span{From: op.Begun, To: op.Ended.Add(in.Policy.Window())})
-		}
-	}
 	all = slices.DeleteFunc(all, func(a fitness.Absence) bool { return g.isPartOfRecovery(in, a) })
 	return fitness.ReadAbsences(all, fitness.Context{Now: in.Now, Period: in.Policy.Period.Std()}, excused)
 }

@@ -51,7 +51,7 @@ func TestWhatIsExcused(t *testing.T) {
 			"unseen maintenance": {ended: []Spell{{"h4", InMaintenance, from, to}}, windows: 8},
 			"another host":       {ended: []Spell{{"h5", InMaintenance, from, to}}, windows: 10, absences: 1},
 			"open operation":     {open: &op, windows: 10},
-			"ended operation":    {entries: Entries{Operations: []membership.Operation{op}}, windows: 10},
+			"ended operation":    {ended: []Spell{{"h4", InOperation, from, to}}, windows: 10},
 			"cleared":            {entries: Entries{Marks: map[string]membership.Mark{"h4": {Cleared: &membership.Say{At: to}}}}, windows: 5},
 		} {
 			t.Log(name)
