@@ -45,9 +45,6 @@ func (j *joiner) explainJoinRefusal(err error, n admission.Newcomer, proofErr er
 	case isTaken && proofErr != nil:
 		return fmt.Errorf("%s is not let in: the fleet lists its name or address, and it cannot prove that it is that server: %w",
 			n.Host.Name, proofErr)
-	case isTaken && len(n.Proof) > 0 && !r.SawProof:
-		return fmt.Errorf("%s is not let in: the fleet lists its name or address, and its CA is too old to take a reinstalled server\n"+
-			"  → Install Suffrage %s on all voters, then run the same command again", n.Host.Name, n.Software)
 	}
 	return j.explainRefusal(err, n.Authority)
 }

@@ -84,7 +84,7 @@ type Refused struct {
 	Parts advice.Text `json:"advice,omitempty"`
 	// Successor tells a host that Waits where the CA is about to move.
 	Successor netip.AddrPort `json:"successor,omitzero"`
-	// SawProof tells a host whose name or address is Taken that the CA has considered its Proof.
+	// SawProof tells a host whose name or address is Taken that the CA has considered its Proof. Only 0.3.0 reads it.
 	SawProof bool `json:"saw_proof,omitempty"`
 }
 
