@@ -82,7 +82,7 @@ func (f agentFleet) startAgent(name string, sendsHeartbeats bool) {
 	f.t.Cleanup(running.Wait)
 }
 
-// The controller of h1 leads. h2 is off, and the agent of h3 is too old for heartbeats.
+// The controller of h1 leads. h2 is off, and the agent of h3 sends no heartbeats.
 func TestHeartbeatNeedsWrites(t *testing.T) {
 	m := membertest.New(t, membertest.Options{Size: 1}).Members[0]
 	f := newAgentFleet(t, fmt.Sprintf("etcd: {endpoints: [%q], timeout: 20s}\n", m.Config.AdvertiseClient), "h1", "h2", "h3", "h4")

@@ -27,7 +27,7 @@ type oldHost struct {
 	name string
 	// silent is true if its agent does not answer. runs is true if its etcd is known to run.
 	silent, runs bool
-	// start is nil if its agent does not tell, for example because it is an older version.
+	// start is nil if its agent does not tell.
 	start *EtcdStart
 }
 

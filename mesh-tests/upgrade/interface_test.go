@@ -18,7 +18,10 @@ import (
 
 // gone has what was released and is given up on purpose, each with the reason. The key is
 // the name as the failing test prints it.
-var gone = map[string]string{}
+var gone = map[string]string{
+	"GET /v1/address": "the last release does not ask for it",
+	"internal/service/agent.addressSupport json quiet": "the answer to GET /v1/address",
+}
 
 // keeps fails the test for everything that is in old and not in now.
 func keeps(t *testing.T, what string, old, now map[string]bool) {

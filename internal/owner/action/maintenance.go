@@ -56,7 +56,7 @@ func (a Maintenance) Reboot(ctx context.Context, f *fleet.Client) (membership.Do
 
 func orderReboot(ctx context.Context, o *control.Operator, _ membership.Inputs, d membership.Downtime) error {
 	if d.Boot == "" {
-		return advice.Errorf("nobody could tell when %s has rebooted: its agent does not answer, or is older than this program: %s",
+		return advice.Errorf("nobody could tell when %s has rebooted: its agent does not answer, or reports no boot ID: %s",
 			d.Host, advice.Run("suffrage explain %s", d.Host))
 	}
 	err := o.Hosts.Order(ctx, d.Host, membership.Order{Verb: membership.Reboot, Term: o.Journal.Term(), Operation: d.ID()})

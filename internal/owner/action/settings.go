@@ -14,7 +14,6 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
 	"suffrage/internal/fleet/settings"
-	"suffrage/internal/service/agent"
 	"suffrage/internal/show/view"
 	"suffrage/membership/etcd"
 )
@@ -80,7 +79,7 @@ func notifyAgents(ctx context.Context, f *fleet.Client) []view.HostSettings {
 		all.Go(func() {
 			facts, err := f.Agents.RefreshSettings(ctx, h.Name)
 			hosts[i] = view.HostSettings{Host: h.Name, Settings: facts}
-			if err != nil && !errors.Is(err, agent.ErrOldAgent) {
+			if err != nil {
 				hosts[i].Error = err.Error()
 			}
 		})

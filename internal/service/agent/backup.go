@@ -72,8 +72,6 @@ func (c *Client) Backups(ctx context.Context, name string, r BackupRequest) (*ht
 		return resp, nil
 	case !refused:
 		return nil, c.explainError(ctx, err, h)
-	case status.code == http.StatusNotFound:
-		return nil, ErrNoBackups
 	default:
 		return nil, &CallError{advice.From(status.text)}
 	}
@@ -95,6 +93,3 @@ func (c *Client) HashKeys(ctx context.Context, host string, revision int64) (str
 	}
 	return answer.SHA256, nil
 }
-
-// ErrNoBackups means that an agent is too old for backups.
-var ErrNoBackups = &CallError{advice.From("its agent knows no backups: upgrade Suffrage there")}

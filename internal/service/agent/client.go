@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"syscall"
@@ -113,8 +114,10 @@ func (e pullError) Cause() string {
 // fetchReport requests, unpacks and decodes a host's report, within maxReport bytes. The caller validates
 // it.
 func (c *Client) fetchReport(ctx context.Context, h identity.RosterHost, after uint64, peers []string) (r fitness.Report, err error) {
-	query := reportQuery(after)
-	query[peerKey] = peers
+	query := url.Values{peerKey: peers}
+	if after > 0 {
+		query.Set("after", fmt.Sprint(after))
+	}
 	var previous dictionary
 	if last, ok := c.lastReports.Load(h.Name); ok && after > 0 {
 		previous = last.(dictionary)

@@ -291,7 +291,7 @@ func TestOneConnectionPerHost(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n.Load() != 1 || asked.Load() != "after=9&record=1&unknown=ignored&zone=unicode" {
+	if n.Load() != 1 || asked.Load() != "after=9" {
 		t.Errorf("%d connections, query %q", n.Load(), asked.Load())
 	}
 }

@@ -158,7 +158,7 @@ func (c *Client) Delegate(ctx context.Context, name, verb string, args, result a
 	}
 	defer resp.Body.Close()
 	answer := io.LimitReader(resp.Body, maxAnswer)
-	if resp.Header.Get("Content-Encoding") == "gzip" { // older agents do not compress
+	if resp.Header.Get("Content-Encoding") == "gzip" {
 		if answer, err = gzip.NewReader(answer); err != nil {
 			return fmt.Errorf("%s: its answer broke off: %w", name, err)
 		}

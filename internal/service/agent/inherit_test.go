@@ -18,13 +18,9 @@ func TestInheritanceKnowsItsCaller(t *testing.T) {
 		return "secret", nil
 	}
 	f.start(o)
-	f.start(f.options("h3"))
 	var got string
 	if err := f.client("h3").Inheritance(t.Context(), "h1", &got); err == nil || !strings.Contains(err.Error(), "h3 is no voter") || got != "" {
 		t.Errorf("a refused host gets %q, %v", got, err)
-	}
-	if err := f.client("h2").Inheritance(t.Context(), "h3", &got); err != nil || got != "" {
-		t.Errorf("an agent without the route gives %q, %v", got, err)
 	}
 	if err := f.client("h2").Inheritance(t.Context(), "h1", &got); err != nil || got != "secret" {
 		t.Errorf("a voter gets %q, %v", got, err)

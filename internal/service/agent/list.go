@@ -206,8 +206,6 @@ func (c *Client) Root(ctx context.Context, name string) (identity.Root, error) {
 		return identity.Root{}, errors.New(refused.text)
 	case err != nil:
 		return identity.Root{}, errors.New("its agent does not answer")
-	case text == nil:
-		return identity.Root{}, errors.New("its agent is too old: upgrade Suffrage there")
 	}
 	return identity.ParseRoot(bytes.TrimSpace(text))
 }
@@ -220,7 +218,7 @@ func (c *Client) HasRemoved(ctx context.Context, name string) bool {
 }
 
 // requestBytes sends a request to a host's agent, and returns the answer, up to the size of a host list. It
-// returns nil if the agent has nothing to send, or is too old for the route.
+// returns nil if the agent has nothing to send.
 func (c *Client) requestBytes(ctx context.Context, name string, r request) (text []byte, err error) {
 	r.about = "list of hosts of"
 	err = c.call(ctx, name, r, func(answer io.Reader) (err error) {
@@ -230,8 +228,7 @@ func (c *Client) requestBytes(ctx context.Context, name string, r request) (text
 	if err == nil {
 		return text, nil
 	}
-	switch statusOf(err) {
-	case http.StatusNoContent, http.StatusNotFound, http.StatusMethodNotAllowed:
+	if statusOf(err) == http.StatusNoContent {
 		return nil, nil
 	}
 	return nil, err

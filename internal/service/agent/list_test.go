@@ -2,7 +2,6 @@ package agent
 
 import (
 	"errors"
-	"net/http"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -122,18 +121,5 @@ func TestListSpreads(t *testing.T) {
 	}
 	if err := back.Run(t.Context()); !errors.Is(err, identity.ErrRemoved) {
 		t.Errorf("h2 comes back, and learns that it was taken out: %v", err)
-	}
-}
-
-// Agents of older versions do not know this route, which is no error.
-func TestListOfOlderAgents(t *testing.T) {
-	f := newTestFleet(t, "h1", "h2")
-	hostile(t, f, "h2", []string{"h2"}, http.NotFound)
-	c := f.client("h1")
-	if text, err := c.List(t.Context(), "h2", 0); text != nil || err != nil {
-		t.Errorf("%q, %v", text, err)
-	}
-	if err := c.SendList(t.Context(), "h2", []byte("x")); err != nil {
-		t.Error(err)
 	}
 }

@@ -18,13 +18,9 @@ func (a *Agent) serveNotify(w http.ResponseWriter, req *http.Request) {
 	a.writeJSON(w, a.o.Notify.Status())
 }
 
-// Notify reads what a host knows about notifications. If its agent is too old for them, status stays as it is.
+// Notify reads what a host knows about notifications.
 func (c *Client) Notify(ctx context.Context, name string, status any) error {
-	err := c.call(ctx, name, request{method: http.MethodGet, path: "/v1/notify"}, decodeJSON(status, maxNotify))
-	if statusOf(err) == http.StatusNotFound {
-		return nil
-	}
-	return err
+	return c.call(ctx, name, request{method: http.MethodGet, path: "/v1/notify"}, decodeJSON(status, maxNotify))
 }
 
 // serveHeartbeat answers POST /v1/heartbeat. Any host may ask, because Options.Notify.Heartbeat checks etcd itself.
@@ -41,7 +37,7 @@ func (a *Agent) serveHeartbeat(w http.ResponseWriter, req *http.Request) {
 	}
 }
 
-// Heartbeat has a host send one. hasURL is false if the host has no URL, is too old for heartbeats, or does not answer.
+// Heartbeat has a host send one. hasURL is false if the host has no URL, or does not answer.
 func (c *Client) Heartbeat(ctx context.Context, name string) (hasURL bool, err error) {
 	err = c.call(ctx, name, request{method: http.MethodPost, path: "/v1/heartbeat"}, func(io.Reader) error { return nil })
 	if statusOf(err) == http.StatusNotFound {

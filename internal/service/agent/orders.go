@@ -41,7 +41,7 @@ const (
 	// answerTimeout is how long one request may wait for the end of an order. It is below the
 	// server's own timeout for an answer.
 	answerTimeout = 45 * time.Second
-	// defaultDeadline is for an order without a deadline. Older controllers send none, and count on this one.
+	// defaultDeadline is for an order without a deadline, such as a reboot.
 	defaultDeadline = 30 * time.Second
 )
 

@@ -13,16 +13,6 @@ import (
 	"suffrage/membership/rollout"
 )
 
-// addressSupport is what a host's Suffrage knows of the virtual IP's protocol.
-type addressSupport struct {
-	Quiet bool `json:"quiet"`
-}
-
-// serveAddress answers GET /v1/address. Without that answer, a holder of the virtual IP that runs 0.2.0 writes every second.
-func (a *Agent) serveAddress(w http.ResponseWriter, _ *http.Request) {
-	a.writeJSON(w, addressSupport{Quiet: true})
-}
-
 // serveStanding answers GET /v1/standing with whether this host has data of a cluster. It reads the files
 // now, because the last round may be out of date.
 func (a *Agent) serveStanding(w http.ResponseWriter, req *http.Request) {
@@ -146,11 +136,7 @@ func (a *Agent) serveInheritance(w http.ResponseWriter, req *http.Request) {
 	a.writeJSON(w, values)
 }
 
-// Inheritance reads what a host gives to a new voter. If its agent is too old for that, values stays as it is.
+// Inheritance reads what a host gives to a new voter.
 func (c *Client) Inheritance(ctx context.Context, name string, values any) error {
-	err := c.call(ctx, name, request{method: http.MethodGet, path: "/v1/inheritance"}, decodeJSON(values, maxInheritance))
-	if statusOf(err) == http.StatusNotFound {
-		return nil
-	}
-	return err
+	return c.call(ctx, name, request{method: http.MethodGet, path: "/v1/inheritance"}, decodeJSON(values, maxInheritance))
 }

@@ -31,7 +31,6 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc("GET /v1/ran", a.requireHost(a.serveRan))
 	mux.HandleFunc("POST /v1/delegate/{verb}", a.serveCall)
 	mux.HandleFunc("GET /v1/k3s-settings", a.serveK3sBundle)
-	mux.HandleFunc("GET /v1/address", a.requireHost(a.serveAddress))
 	mux.HandleFunc("GET "+whoisPath, a.forOwnController(a.serveWhois))
 	mux.HandleFunc("GET "+userspacePath, a.forOwnController(a.serveUserspace))
 	mux.HandleFunc("GET /v1/root", a.serveRoot)

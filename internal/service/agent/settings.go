@@ -2,7 +2,6 @@ package agent
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -23,9 +22,6 @@ type Settings interface {
 	// says that this host is in that maintenance, for a restart.
 	Reload(ctx context.Context, downtime string) error
 }
-
-// ErrOldAgent means that an agent does not know shared settings.
-var ErrOldAgent = errors.New("its Suffrage is too old for shared settings")
 
 // serveSettings answers POST /v1/settings by copying the shared settings from etcd. With ?reload=DOWNTIME it
 // restarts the services whose settings have changed instead. A request carries no values: the agent reads
@@ -63,9 +59,6 @@ func (c *Client) Reload(ctx context.Context, name, downtime string) error {
 func (c *Client) postSettings(ctx context.Context, name string, q url.Values) (*fitness.SettingsFacts, error) {
 	f := &fitness.SettingsFacts{}
 	err := c.call(ctx, name, request{method: http.MethodPost, path: "/v1/settings", query: q}, decodeJSON(f, maxSmallAnswer))
-	if statusOf(err) == http.StatusNotFound {
-		err = ErrOldAgent
-	}
 	if err != nil {
 		return nil, fmt.Errorf("agent: settings of %s: %w", name, err)
 	}

@@ -121,8 +121,6 @@ func (c *Client) getTimeline(ctx context.Context, name, file string, limit int) 
 		return nil, fmt.Errorf("its agent's answer is longer than %d bytes", limit)
 	case err == nil:
 		return data, nil
-	case refused && status.code == http.StatusNotFound:
-		return nil, fmt.Errorf("its Suffrage is too old to send a timeline. Upgrade it on %s", name)
 	case refused:
 		return nil, errors.New(status.text)
 	case failed && op.Op == "dial" || ctx.Err() != nil:

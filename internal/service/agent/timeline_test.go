@@ -35,7 +35,7 @@ func TestTimeline(t *testing.T) {
 	}{
 		{"h1", day, ""},
 		{"h2", nil, ""},
-		{"h3", nil, "its Suffrage is too old to send a timeline. Upgrade it on h3"},
+		{"h3", nil, "404 page not found"},
 		{"h4", nil, "its agent cannot read the timeline"},
 		{"h5", nil, "its agent does not answer. On h5, run: systemctl status suffrage-agent"},
 	} {

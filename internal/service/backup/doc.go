@@ -11,7 +11,7 @@
 //   - It runs in the agent, and needs no further privilege. So a scheduled bundle lacks the CA's key, which only
 //     root can read. A restore makes a new CA anyway.
 //   - A copy counts only if it has the SHA-256 of what was sent. A holder hashes the file that it has synced. A bucket
-//     and an older holder cannot, so their copies are read back.
+//     cannot, so its copies are read back.
 //   - A host without a backup does not wait for the schedule. Each minute it checks that its copies are still on
 //     hosts of the fleet, and sends the newest one again if that is gone.
 //   - A suspect backup is sent and kept, but never proven, and it does not count as current. It is reported as a

@@ -17,27 +17,15 @@ import (
 	"suffrage/snapshots"
 )
 
-// meteredHolder counts the bytes of its answers. If unknown is set, it answers as e338c087 does: with that status to a request
-// for a hash, and with null to a PUT, whose doubt it ignores.
+// meteredHolder counts the bytes of its answers.
 type meteredHolder struct {
 	Server
-	unknown  int
 	answered *atomic.Int64
 }
 
 func (h meteredHolder) Serve(w http.ResponseWriter, req *http.Request, from string) {
-	answer, isOld := httptest.NewRecorder(), h.unknown != 0
-	if isOld {
-		req.URL.RawQuery = ""
-	}
-	if isOld && !strings.HasPrefix(req.URL.Path, agent.BackupPath+"copies/") {
-		http.Error(answer, "not known", h.unknown)
-	} else {
-		h.Server.Serve(answer, req, from)
-	}
-	if isOld && req.Method == http.MethodPut && answer.Code == http.StatusOK {
-		answer.Body = bytes.NewBufferString("null\n")
-	}
+	answer := httptest.NewRecorder()
+	h.Server.Serve(answer, req, from)
 	h.answered.Add(int64(answer.Body.Len()))
 	w.Header().Set("Content-Length", fmt.Sprint(answer.Body.Len()))
 	w.WriteHeader(answer.Code)
@@ -46,59 +34,47 @@ func (h meteredHolder) Serve(w http.ResponseWriter, req *http.Request, from stri
 
 func TestHolderProvesItsCopies(t *testing.T) {
 	const size = 1 << 20
-	for why, c := range map[string]struct {
-		unknown  int
-		readBack int64 // how many bundles come back
-	}{
-		"only hashes come back":     {0, 0},
-		"an old holder answers 404": {http.StatusNotFound, 5},
-		"an old holder answers 409": {http.StatusConflict, 5},
-	} {
-		t.Run(why, func(t *testing.T) {
-			var answered atomic.Int64
-			store, as := startHostWith(t, func(s Server) agent.Backups { return meteredHolder{s, c.unknown, &answered} })
-			l := newLab(t)
-			l.Places = func() ([]Place, error) { return []Place{{"h2", as["h1"]}}, nil }
-			l.Seal = func(_ context.Context, _ snapshots.Saved, w io.Writer) (snapshots.Doubt, error) {
-				_, err := w.Write(make([]byte, size))
-				return "", err
-			}
-			backUp := func() string {
-				f, err := l.Now(t.Context())
-				must(t, err)
-				if f.Proven == 0 {
-					t.Fatalf("it is not proven: %+v", f)
-				}
-				return filepath.Join(store.dir, l.bundleName())
-			}
+	var answered atomic.Int64
+	store, as := startHostWith(t, func(s Server) agent.Backups { return meteredHolder{s, &answered} })
+	l := newLab(t)
+	l.Places = func() ([]Place, error) { return []Place{{"h2", as["h1"]}}, nil }
+	l.Seal = func(_ context.Context, _ snapshots.Saved, w io.Writer) (snapshots.Doubt, error) {
+		_, err := w.Write(make([]byte, size))
+		return "", err
+	}
+	backUp := func() string {
+		f, err := l.Now(t.Context())
+		must(t, err)
+		if f.Proven == 0 {
+			t.Fatalf("it is not proven: %+v", f)
+		}
+		return filepath.Join(store.dir, l.bundleName())
+	}
 
-			gone, damaged := backUp(), backUp()
-			l.failed("")
-			must(t, os.Remove(gone), os.WriteFile(damaged, bytes.Repeat([]byte{1}, size), 0o600))
-			backUp()
-			l.failed("")
-			l.wantLost("h2", filepath.Base(gone))
-			l.wantLost("h2", filepath.Base(damaged))
-			if got := answered.Load(); got/size != c.readBack || got%size > 8<<10 {
-				t.Errorf("%d bytes came back, want %d bundles", got, c.readBack)
-			}
-		})
+	gone, damaged := backUp(), backUp()
+	l.failed("")
+	must(t, os.Remove(gone), os.WriteFile(damaged, bytes.Repeat([]byte{1}, size), 0o600))
+	backUp()
+	l.failed("")
+	l.wantLost("h2", filepath.Base(gone))
+	l.wantLost("h2", filepath.Base(damaged))
+	if got := answered.Load(); got > 8<<10 {
+		t.Errorf("%d bytes came back, want only hashes", got)
 	}
 }
 
-// A sender that runs e338c087 names no doubt, accepts any JSON as the answer, and reads the copy back.
-func TestOldSenderAtANewHolder(t *testing.T) {
-	_, as := startHost(t)
-	h2, name := as["h1"], nameOf("h1", 1)
-	old := agent.BackupRequest{Method: http.MethodPut, Path: "copies/" + name, Body: strings.NewReader("x"), Size: 1}
-	must(t, h2.call(t.Context(), old, new(any)))
-	body, _, err := h2.Get(t.Context(), name)
-	must(t, err)
-	data, err := io.ReadAll(body)
-	must(t, err, body.Close())
-	if string(data) != "x" {
-		t.Errorf("it reads back %q", data)
+// A holder that cannot read its copy proves nothing.
+func TestRefusedHashIsAnError(t *testing.T) {
+	_, as := startHostWith(t, func(s Server) agent.Backups { return refusingHolder{s} })
+	if sum, err := as["h1"].Hash(t.Context(), nameOf("h1", 1)); err == nil || !strings.Contains(err.Error(), "input/output error") {
+		t.Errorf("the hash is %q, %v", sum, err)
 	}
+}
+
+type refusingHolder struct{ Server }
+
+func (refusingHolder) Serve(w http.ResponseWriter, _ *http.Request, _ string) {
+	http.Error(w, "input/output error", http.StatusConflict)
 }
 
 func TestHolderKeepsDoubts(t *testing.T) {

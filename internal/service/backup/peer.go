@@ -32,7 +32,7 @@ type Peer struct {
 	Host   string
 }
 
-// Put stores a copy. A holder that runs 0.2.0 ignores the doubt, and answers null instead of a hash.
+// Put stores a copy, and returns the holder's hash of it.
 func (p Peer) Put(ctx context.Context, parcel snapshots.Parcel, r io.ReaderAt) (string, error) {
 	if err := p.reach(ctx); err != nil {
 		return "", err
@@ -47,13 +47,10 @@ func (p Peer) Put(ctx context.Context, parcel snapshots.Parcel, r io.ReaderAt) (
 	return stored.SHA256, err
 }
 
-// Hash has the holder read a copy. It returns "" if the holder refuses, as one that runs 0.2.0 does.
+// Hash has the holder read a copy.
 func (p Peer) Hash(ctx context.Context, name string) (string, error) {
 	var stored storedCopy
 	err := p.call(ctx, agent.BackupRequest{Method: http.MethodGet, Path: hashesPath + name}, &stored)
-	if _, refused := errors.AsType[*agent.CallError](err); refused {
-		return "", nil
-	}
 	return stored.SHA256, err
 }
 
@@ -127,11 +124,11 @@ func (p Peer) Get(ctx context.Context, name string) (io.ReadCloser, int64, error
 	return nil, 0, err
 }
 
-// List believes only the names, sizes and doubts. An agent from before backups has no copies.
+// List believes only the names, sizes and doubts.
 func (p Peer) List(ctx context.Context) (files []snapshots.File, err error) {
 	var listed []snapshots.File
 	err = p.call(ctx, agent.BackupRequest{Method: http.MethodGet, Path: copiesPath}, &listed)
-	if err != nil && !errors.Is(err, agent.ErrNoBackups) {
+	if err != nil {
 		return nil, err
 	}
 	for _, told := range listed {

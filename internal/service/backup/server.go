@@ -58,7 +58,7 @@ func (s Server) SnapshotRoom() *int64 {
 	return s.Worker.room.Load()
 }
 
-// Serve answers a host's request. 410 means that there is no such copy, because older agents answer 404.
+// Serve answers a host's request. 410 means that there is no such copy, and 404 that the request is unknown.
 func (s Server) Serve(w http.ResponseWriter, req *http.Request, from string) {
 	path := strings.TrimPrefix(req.URL.Path, agent.BackupPath)
 	name, isCopy := strings.CutPrefix(path, copiesPath)

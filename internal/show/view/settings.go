@@ -26,8 +26,6 @@ type HostSettings struct {
 	Error string `json:"error,omitempty"`
 }
 
-func (h HostSettings) old() bool { return h.Settings == nil && h.Error == "" }
-
 // hostSettingsOf returns what the agents report. Without agents only this host's settings are known.
 func hostSettingsOf(cfg settings.Settings, v membership.View) (hosts []HostSettings) {
 	if !v.HasAgents() && cfg.Values() != nil {
@@ -43,7 +41,7 @@ func hostSettingsOf(cfg settings.Settings, v membership.View) (hosts []HostSetti
 	return hosts
 }
 
-// SettingsWarnings name differences between hosts, pending restarts, and hosts that are too old.
+// SettingsWarnings name differences between hosts, pending restarts, and hosts that cannot hold the virtual IP.
 func SettingsWarnings(cfg settings.Settings, v membership.View) []string {
 	hosts := hostSettingsOf(cfg, v)
 	defaults := settings.Defaults(cfg.Distro())
@@ -87,14 +85,9 @@ func valueOn(f *fitness.SettingsFacts, key string, defaults map[string]string) s
 
 // differences names each key whose value is not the same on all hosts, or is not the fleet's.
 func differences(hosts []HostSettings, defaults map[string]string) (out []string) {
-	var old []string
-	problems, shared := hostGroups{}, false
+	problems := hostGroups{}
 	for _, h := range hosts {
-		if h.old() {
-			old = append(old, h.Host)
-		}
 		if h.Settings != nil {
-			shared = shared || len(h.Settings.Fleet) > 0
 			for _, p := range h.Settings.Problems {
 				problems.add(p, h.Host)
 			}
@@ -104,9 +97,6 @@ func differences(hosts []HostSettings, defaults map[string]string) (out []string
 		if line := difference(hosts, key, defaults); line != "" {
 			out = append(out, line)
 		}
-	}
-	if shared && len(old) > 0 {
-		out = append(out, "Suffrage on "+strings.Join(old, ", ")+" is too old, and ignores the shared settings: upgrade it there")
 	}
 	return append(out, problems.lines("%s: %s")...)
 }

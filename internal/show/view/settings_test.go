@@ -19,8 +19,6 @@ func TestSettingsWarnings(t *testing.T) {
 		want  string
 	}{
 		{"all are equal", soak, func(*membership.Host, *membership.View) {}, ""},
-		{"an old host, and nothing is shared", nil, func(h *membership.Host, _ *membership.View) { h.Facts.Settings = nil }, ""},
-		{"an old host", soak, func(h *membership.Host, _ *membership.View) { h.Facts.Settings = nil }, "Suffrage on h3 is too old"},
 		{"a silent host", soak, func(h *membership.Host, _ *membership.View) { h.Reachable, h.Facts.Settings = false, nil }, ""},
 		{"an outdated copy", soak, func(h *membership.Host, _ *membership.View) { h.Facts.Settings.Fleet = nil }, "controller.soak is 1m0s on h1, h2; 30s on h3"},
 		{"an override", soak, func(h *membership.Host, _ *membership.View) { h.Facts.Settings.Own = values{"controller.soak": "30s"} },
