@@ -64,7 +64,7 @@ func (d Defrag) Refusals(in Inputs) []Refusal {
 	if why := in.View.WhyUnusable(); why != "" {
 		return []Refusal{in.View.unusableRefusal(why)}
 	}
-	refusals := in.checkDefragSupport()
+	var refusals []Refusal
 	if h := in.View.host(Saver(in)); d.Automatic && h != nil && h.Facts.ScheduledSnapshot == nil {
 		refusals = append(refusals, owner(DiskSpace, h.Name,
 			h.Name+" has no snapshot schedule, so nothing would delete the daily snapshots",
@@ -77,23 +77,6 @@ func (d Defrag) Refusals(in Inputs) []Refusal {
 		return d.HostRefusals(in, d.Next)
 	}
 	return finalizeRefusals(refusals, in)
-}
-
-// checkDefragSupport refuses for each host whose Suffrage may be too old to defragment. Their controllers and
-// commands could not read the stored rollout. Without agents none is stored.
-func (in Inputs) checkDefragSupport() (refusals []Refusal) {
-	for _, h := range in.View.Hosts {
-		switch {
-		case !in.View.HasAgents():
-		case h.Reachable && !h.Facts.Defrag:
-			refusals = append(refusals, owner(VersionSkew, h.Name, h.Name+"'s Suffrage is too old to defragment",
-				advice.Textf("upgrade Suffrage there%s", whatRuns)))
-		case !h.Reachable && slices.Contains(in.Controllers, h.Name):
-			refusals = append(refusals, hold(VersionSkew, h.Name,
-				h.Name+"'s agent does not answer, so its controller may be too old to defragment", agentStatus.On(h.Name)))
-		}
-	}
-	return refusals
 }
 
 // checkDefragNeeds requires that a voter's etcd can defragment safely, and that its disk has room for a copy of

@@ -43,7 +43,7 @@ func newFragmented(voters int) *fleet {
 	f.in.Policy.Mode, f.in.Policy.Defrag = Active, true
 	for i := range f.in.View.Hosts {
 		facts := &f.in.View.Hosts[i].Facts
-		facts.Defrag, facts.Server = true, &fitness.ServerFacts{Running: true}
+		facts.Server = &fitness.ServerFacts{Running: true}
 		facts.ScheduledSnapshot = &fitness.ScheduledSnapshot{Next: testNow.Add(time.Hour).UnixMicro()}
 	}
 	for i := range f.in.View.Members {

@@ -101,7 +101,7 @@ func guardRestart(a *assessment, c change) []Refusal {
 			out = append(out, hold(NoRemovalActor, other,
 				fmt.Sprintf("Suffrage's agent on %s does not report whether an API server runs there, and K3s needs one while %s runs none",
 					other, host),
-				advice.Textf("%s; its Suffrage may be too old", agentLog.On(other))))
+				agentLog.On(other)))
 		}
 	}
 	if full == 0 && len(out) == 0 {

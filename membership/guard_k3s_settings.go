@@ -31,7 +31,7 @@ func needSettings(a *assessment, h *Host, place vacancy) *Refusal {
 	}
 	own := h.Facts.K3sSettings
 	switch {
-	case own == nil && servers == nil: // no K3s, or only older agents
+	case own == nil && servers == nil: // no K3s, or recorded inputs without these facts
 		return nil
 	case own == nil:
 		return new(hold(NotQualified, "", "Suffrage's agent there does not report its K3s settings", agentLog.On(h.Name)))

@@ -51,7 +51,7 @@ func missesRepeatedly(r *fitness.Reading) bool {
 	return r.Record != nil && r.Record.Repeated() && !isSoundDisk(r)
 }
 
-// recordOf returns the record of a reading. It makes one from the window if an older agent sends none, or if
+// recordOf returns the record of a reading. It makes one from the window if recorded inputs have none, or if
 // the record has missed the present trouble. A record leaves out outages on purpose.
 func recordOf(r *fitness.Reading) fitness.Record {
 	if rec := r.Record; rec != nil && (!isOverFor(r, fitness.Whole) || rec.Streak > 0 || rec.Often() || r.Lost > 0) {

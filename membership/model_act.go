@@ -95,8 +95,7 @@ const (
 	// orderTime is the time until an ordinary order's deadline. It is a little shorter than callTime.
 	orderTime = 25 * time.Second
 	// joinOrderTime is for the start of a server that joins by itself. The host first fetches K3s's
-	// settings from each voter and stops K3s's agent, which is slow on slow links. Older agents know no
-	// deadline, and give up after the same time.
+	// settings from each voter and stops K3s's agent, which is slow on slow links.
 	joinOrderTime = 2 * time.Minute
 	// joinCallTime is callTime for such a start.
 	joinCallTime = joinOrderTime + callTime

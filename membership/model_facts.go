@@ -9,7 +9,7 @@ import (
 	"suffrage/internal/base/lists"
 )
 
-// An operation stores its facts among its figures, because 0.2.0 rejects an operation with a new field, and has to be able
+// An operation stores its facts among its figures, because 0.3.0 rejects an operation with a new field, and has to be able
 // to finish it. Only this file knows the names of those figures.
 
 // facts are what an operation remembers beside its fields.

@@ -135,8 +135,8 @@ func (h *Host) runsKubelet() bool {
 	return h != nil && (h.Facts.Server != nil && h.Facts.Server.Kubelet || h.Node != nil && h.Node.Kubelet != "")
 }
 
-// hasUncheckedKubelet reports whether the host's K3s server runs a kubelet that its agent is too old to
-// check. Such a server must not stay etcd-only: K3s can send the kubelet to the host's own stopped
+// hasUncheckedKubelet reports whether the host's K3s server runs a kubelet, and has no checks, as in some recorded
+// inputs. Such a server must not stay etcd-only: K3s can send the kubelet to the host's own stopped
 // API server, and the pods are evicted.
 func (h *Host) hasUncheckedKubelet() bool {
 	s := h.server()
@@ -144,7 +144,7 @@ func (h *Host) hasUncheckedKubelet() bool {
 }
 
 // whyNotServing says what does not work on a K3s server, besides etcd. It is empty if all works, or if
-// the agent is too old to tell.
+// recorded inputs have no checks.
 func whyNotServing(s *fitness.ServerFacts) string {
 	switch c := s.Checks; {
 	case c == nil:

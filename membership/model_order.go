@@ -22,7 +22,7 @@ type Order struct {
 	Peers map[string]string `json:"peers,omitempty"`
 	// To is the grade of Regrade.
 	To fitness.Grade `json:"to,omitempty"`
-	// WatchesKubelet: the sender of Regrade repeats it if the kubelet is misrouted afterwards.
+	// WatchesKubelet: the sender of Regrade repeats it if the kubelet is misrouted afterwards. Agents of 0.3.0 require it.
 	WatchesKubelet bool `json:"watches_kubelet,omitempty"`
 	// SettingsFrom are the hosts whose K3s settings StartMember fetches first.
 	SettingsFrom []string `json:"settings_from,omitempty"`

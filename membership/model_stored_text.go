@@ -10,7 +10,7 @@ import (
 	"suffrage/internal/base/advice"
 )
 
-// Older programs reject unknown fields in an operation, so the journal has a few facts only as text. This file
+// 0.3.0 rejects unknown fields in an operation, so the journal has a few facts only as text. This file
 // writes and decodes each of them. Released programs do the same, so these words must not change.
 const (
 	// settingsError is the part of an agent's error before the K3s server whose settings it could not get.

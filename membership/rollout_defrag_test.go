@@ -28,11 +28,10 @@ func TestDefragRefusals(t *testing.T) {
 		{"just enough room", func(f *membership.Fleet) { f.Host("h2").Facts.DiskFree = 189 << 20 }, "", rollout.MoveBegin},
 		{"no room", func(f *membership.Fleet) { f.Host("h2").Facts.DiskFree = 188 << 20 }, "disk-space(h2)", rollout.MoveStop},
 		{"unknown room", func(f *membership.Fleet) { f.Host("h2").Facts.Disk = "" }, "disk-space(h2)", rollout.MoveWait},
-		{"an old standby", func(f *membership.Fleet) { f.Host("h4").Facts.Defrag = false }, "version-skew(h4)", rollout.MoveBegin},
 		{"a standby is off", func(f *membership.Fleet) { f.Host("h4").Reachable = false }, "", rollout.MoveBegin},
-		{"but its controller runs", func(f *membership.Fleet) {
+		{"its agent is silent, and its controller runs", func(f *membership.Fleet) {
 			f.Host("h4").Reachable, f.In().Controllers = false, []string{"h4"}
-		}, "version-skew(h4)", rollout.MoveBegin},
+		}, "", rollout.MoveBegin},
 		{"a swap", func(f *membership.Fleet) { f.In().Open = &membership.Operation{ID: "op-1", Out: "h3", In: "h4"} },
 			"operation-open", rollout.MoveWait},
 		{"a reboot", func(f *membership.Fleet) { f.In().Downtime = down("h4") }, "down-on-purpose(h4)", rollout.MoveWait},

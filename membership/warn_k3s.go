@@ -149,7 +149,7 @@ func (a *assessment) serverFlagAdvice(h *Host) advice.Text {
 		server, h.Name, named.Name, advice.Sudo("systemctl daemon-reload").On(h.Name))
 }
 
-// defaultK3sDatastore stands in for the directory that an older agent does not report.
+// defaultK3sDatastore stands in for the directory that some recorded inputs lack.
 const defaultK3sDatastore = "/var/lib/rancher/k3s/server/db/etcd"
 
 func (h *Host) lacksK3s() bool {

@@ -227,7 +227,6 @@ func (s situation) runBy(flavour string) situation {
 
 	for i := range in.View.Hosts {
 		h := &in.View.Hosts[i]
-		h.Facts.Defrag = h.Reachable
 		if !in.Policy.Distro().MovesVotes {
 			h.Facts.Server = nil
 			continue

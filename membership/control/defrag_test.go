@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"suffrage/fitness"
 	"suffrage/membership"
 	"suffrage/membership/rollout"
 )
@@ -22,12 +21,6 @@ type defragged struct {
 	busy      string // the host that defragments
 	shrunk    map[string]bool
 	crashes   bool // a member restarts instead
-}
-
-func (f *defragged) Pull(ctx context.Context, host string, after uint64) (fitness.Report, error) {
-	r, err := f.rolled.Pull(ctx, host, after)
-	r.Facts.Defrag = true
-	return r, err
 }
 
 func (f *defragged) Observe(ctx context.Context) membership.View {

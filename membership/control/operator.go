@@ -278,9 +278,7 @@ func (o *Operator) executeStep(ctx context.Context, in membership.Inputs, d memb
 		if err := o.Members.Spare(ctx, a.Member); err != nil {
 			return err
 		}
-		h, _ := in.View.HostNamed(a.Host)
-		order.To = a.To
-		order.WatchesKubelet = h.Facts.Server != nil && h.Facts.Server.Checks != nil
+		order.To, order.WatchesKubelet = a.To, true
 		if err := o.Hosts.Order(ctx, a.Host, order); err != nil || a.To != fitness.EtcdOnly {
 			return err
 		}

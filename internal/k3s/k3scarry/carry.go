@@ -17,7 +17,7 @@ const AnyValue = "set"
 
 // DifferingSettings returns the sorted cluster-wide keys of K3s in which a host differs from the
 // servers. The host needs each key that any server sets, with the value of one of them. It may add
-// only keys whose values are not compared.
+// only keys whose values are not compared. It serves facts without K3sCarry, as in some recorded inputs.
 func DifferingSettings(own map[string]string, servers []map[string]string) (keys []string) {
 	values := map[string][]string{}
 	for key, value := range own {

@@ -6,7 +6,7 @@ import (
 	"suffrage/fitness"
 )
 
-func TestMalformedKeyOfAnOlderServerBlocksNothing(t *testing.T) {
+func TestMalformedKeyInRecordedInputsBlocksNothing(t *testing.T) {
 	older := Source{Host: "h1", Settings: &fitness.K3sCarry{Digests: map[string]string{invalidKey: NotCarried}}}
 	if p := NewPlan(&fitness.K3sCarry{}, []Source{older}); len(p.Manual) > 0 {
 		t.Errorf("the owner has to set %q", p.Manual)

@@ -40,7 +40,6 @@ func activeState(model pagetest.Fleet, now time.Time) fleet.State {
 	s.Inputs.Policy.Mode = membership.Active
 	for i := range s.Inputs.View.Hosts {
 		h := &s.Inputs.View.Hosts[i]
-		h.Facts.Defrag = true
 		h.Facts.Server = &fitness.ServerFacts{Role: "standby", Running: s.Inputs.View.Role(h.Name) != "standby"}
 	}
 	return s
