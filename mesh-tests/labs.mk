@@ -3,7 +3,7 @@
 
 .PHONY: check release-check lab kills fleet traces compat observe-test systemd life package-test ansible-test k3s-ansible-test
 .PHONY: prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test bench-limits bench-swap bench-writes bench-defrag
-.PHONY: kernel-test
+.PHONY: kernel-test affected
 
 # $(call labelled,HostsUnits) names the tests whose first line is part.In(part.HostsUnits): mesh-tests/part.
 labelled = $(or $(shell grep -rh -B1 --include='*_test.go' --exclude-dir=bin -E '^[[:space:]]part\.In.*part\.$(1)\b' . | \
@@ -22,6 +22,13 @@ only = '$(if $(filter .,$(RUN)),$(1),$(RUN))'
 # The tests outside the gate, in parts. .ci/check explains MINUTES, PART and K3S_BIN.
 check: ## run parts (MINUTES=, PART=), or list those due (SINCE=)
 	@.ci/check
+
+# The parts to run after a change: to the files that differ from the branch BASE, or to FILES. It needs no root.
+BASE ?= main
+affected: ## name the parts to run for your changes (BASE=, FILES=)
+	@set -e; files='$(FILES)'; \
+	[ -n "$$files" ] || files=$$(git diff --name-only --no-renames --merge-base '$(BASE)' -- && git ls-files --others --exclude-standard); \
+	go run ./mesh-tests/ci affected $$files
 
 # The gate and all parts on one commit. It takes hours. A second run leaves out the parts that have passed on that commit.
 release-check: ## run the gate and all parts on one commit; takes hours

@@ -28,7 +28,8 @@ part() { echo "ran $1 K3S_BIN=${K3S_BIN:-}"; [ "$1" != "$FAILING" ]; }
 `
 
 func TestCheck(t *testing.T) {
-	const parts = "# a comment\n\nnew part new\nold part \\\n  old\nrecent part recent\nlong part long\nbroken part broken\nreal part real $k3s\n"
+	const parts = "# a comment\n\n[a b/...]\nnew part new\nold part \\\n  old\n" +
+		"recent part recent\nlong part long\nbroken part broken\nreal part real $k3s\n"
 	const results = `part result commit minutes date
 old passed c1 5 2020-01-02T00:00:00Z
 recent passed c2 5 2020-01-03T00:00:00Z

@@ -19,9 +19,12 @@ type selection struct {
 	skip *regexp.Regexp
 }
 
-func (s selection) hasPackage(pkg string) bool {
-	parent, below := strings.CutSuffix(s.pkg, "/...")
-	return pkg == parent || below && strings.HasPrefix(pkg, parent+"/")
+func (s selection) hasPackage(pkg string) bool { return matchesPath(s.pkg, pkg) }
+
+// matchesPath reads a pattern as the go command does: a/... is a and all below it.
+func matchesPath(pattern, path string) bool {
+	parent, below := strings.CutSuffix(pattern, "/...")
+	return path == parent || below && strings.HasPrefix(path, parent+"/")
 }
 
 // selects reports whether it runs a test, or the top-level test of a subtest.
@@ -57,7 +60,9 @@ func joinLines(text string) string { return strings.ReplaceAll(text, "\\\n", " "
 type job struct {
 	name       string
 	isGate     bool
-	call       string // the arguments of make
+	about      []string // the directories in a part's heading
+	call       string   // the arguments of make
+	recipes    string   // what make would run
 	selections []selection
 }
 
@@ -66,20 +71,23 @@ func (j job) runs(t labelledTest) bool { return isSelected(j.selections, t.test)
 // readJobs returns the stages of the gate, and then the parts.
 func readJobs(root string) (jobs []job, err error) {
 	for _, file := range []string{".ci/run", ".ci/parts"} {
+		var about []string
 		for line := range strings.Lines(joinLines(readFile(filepath.Join(root, file)))) {
+			if file == ".ci/parts" && strings.HasPrefix(line, "[") {
+				about = strings.Fields(strings.Trim(line, "[]\n"))
+			}
 			m := makeCall.FindStringSubmatch(line)
 			if m == nil {
 				continue
 			}
-			j := job{name: m[1], call: m[3]}
+			j := job{name: m[1], about: about, call: m[3]}
 			if file == ".ci/run" {
 				j.name, j.isGate = m[2], true
 			}
-			recipes, err := recipesOf(root, j.call)
-			if err != nil {
+			if j.recipes, err = recipesOf(root, j.call); err != nil {
 				return nil, err
 			}
-			j.selections = selectionsOf(root, recipes)
+			j.selections = selectionsOf(root, j.recipes)
 			jobs = append(jobs, j)
 		}
 	}

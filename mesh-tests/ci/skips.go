@@ -14,7 +14,11 @@ import (
 
 // checkSkips lists the skipped tests and the retries. It fails on a skip, unless another stage or part runs that test,
 // or .ci/skips expects it. A log has the output of go test -v or -json. Its name, up to the first dot, is its stage.
-func checkSkips(jobs []job, logs []string) error {
+func checkSkips(logs []string) error {
+	jobs, err := readJobs(".")
+	if err != nil {
+		return err
+	}
 	var selections []selection
 	for _, j := range jobs {
 		selections = append(selections, j.selections...)
