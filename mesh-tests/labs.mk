@@ -10,9 +10,12 @@ labelled = $(or $(shell grep -rh -B1 --include='*_test.go' --exclude-dir=bin -E 
   sed -nE 's/^func (Test[[:alnum:]_]*).*/\1/p' | sort -u),$(error No test has the label $(1). mesh-tests/part/part.go lists the labels))
 
 # These select tests: LABEL=HostsUnits by their label, TESTS='TestA TestB' by whole names, RUN as go test -run.
-# EXCEPT='TestA TestB' leaves tests out of make fleet, and out of make k3s-test on the double.
+# EXCEPT_LABEL and EXCEPT='TestA TestB' leave tests out of make fleet, and out of make k3s-test on the double.
 ifdef LABEL
 TESTS := $(call labelled,$(LABEL))
+endif
+ifdef EXCEPT_LABEL
+EXCEPT := $(call labelled,$(EXCEPT_LABEL))
 endif
 whole_names = ^($(subst $(space),|,$(strip $(1))))$$
 with_label  = $(call whole_names,$(call labelled,$(1)))

@@ -30,6 +30,9 @@ func TestEveryTestIsInTheGateOrInAPart(t *testing.T) {
 				t.Errorf("%s runs %s, which has no tests", j.name, s.pkg)
 			}
 		}
+		if regexp.MustCompile(`\b(RUN|TESTS|EXCEPT)=`).MatchString(j.call) {
+			t.Errorf("%s selects tests by name: give them a label of mesh-tests/part, and use LABEL", j.name)
+		}
 		if j.selections != nil && !slices.ContainsFunc(tests, j.runs) {
 			t.Errorf("%s runs no test: make %s", j.name, j.call)
 		}
@@ -152,6 +155,8 @@ func TestSelectionsOf(t *testing.T) {
 		{"fleet", "cmd/suffrage", "TestMisnamed", false},
 		{"fleet EXCEPT=TestSwap", "mesh-tests/loopback", "TestSwap", false},
 		{"fleet EXCEPT=TestSwap", "mesh-tests/loopback", "TestSwapFaults", true},
+		{"fleet EXCEPT_LABEL=GateSwap", "mesh-tests/loopback", "TestSwapFaults", false},
+		{"fleet EXCEPT_LABEL=GateSwap", "mesh-tests/loopback", "TestSwap", true},
 		{"k3s-test EXCEPT=TestMission", "mesh-tests/k3s", "TestMission", false},
 		{"k3s-test", "mesh-tests/k3s/double", "TestToken", true},
 		{"k3s-test K3S_BIN=$k3s TESTS='TestPods TestSwap'", "mesh-tests/systemd", "TestPods", true},

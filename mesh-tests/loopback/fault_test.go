@@ -24,12 +24,14 @@ import (
 	leaseetcd "suffrage/lease/etcd"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
+	"suffrage/mesh-tests/part"
 )
 
 // TestSwapFaults is one fleet in which nothing is wrong, and the owner's swaps
 // in it, in each of which something is killed at the worst moment. Clients put and
 // get all the time, and no write of theirs may be lost.
 func TestSwapFaults(t *testing.T) {
+	part.In(part.GateSwap)
 	if RanBeside(t) {
 		return
 	}

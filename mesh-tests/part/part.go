@@ -16,7 +16,8 @@ func In(first Label, more ...Label) {}
 const (
 	// The gate runs these for each commit, so they must be short.
 
-	GateMission     Label = iota // make k3s-test
+	GateSwap        Label = iota // make fleet
+	GateMission                  // make k3s-test
 	GateHosts                    // make systemd
 	GateLives                    // make life, whose one test also runs the plans of all parts
 	GateLastRelease              // make upgrade-test
