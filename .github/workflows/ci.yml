@@ -14,7 +14,7 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  # What a contributor runs first. It needs no root, and answers long before the gate.
+  # What a contributor runs first. Unlike the gate, it runs on an unchanged Ubuntu.
   quick:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -36,17 +36,22 @@ jobs:
         with:
           name: quick
 
+  # The two halves of .ci/run, side by side. code has lint, make test and the promises of the last release.
   gate:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        half: [code, labs]
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the upgrade tests build the releases
           persist-credentials: false
       - uses: ./.github/actions/lab
-      - run: sudo env "PATH=$PATH" bash .ci/run
+      - run: sudo env "PATH=$PATH" bash .ci/run ${{ matrix.half }}
       - if: ${{ failure() || cancelled() }}
         uses: ./.github/actions/logs
         with:
-          name: gate
+          name: gate-${{ matrix.half }}
