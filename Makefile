@@ -68,7 +68,7 @@ GOTEST := $(RACE_ENV) go test $(RACE)
 LINT_TESTS := OneWayForEachJob EveryConfirmedChangeIsAnAction ImportsPointDown FilesPointDown Pure LogLinesFollowTheRules \
               CommandsStayOutOfProse NoLogicReadsOurProse AdvisedCommandsParse WrongAdviceIsFound ReleasedProgramHasNoScript \
               FactsOfEtcdAreCited DocsAreLinked InstallPageNeedsNoOther DocsTablesSayItOnce DocsCommandsAreRun DocsShowCommandsThatParse \
-              EveryTestIsInTheGateOrInAPart LabelsSayWhoRunsATest
+              EveryTestIsInTheGateOrInAPart LabelsSayWhoRunsATest HeadingsOfPartsCoverTheProduct
 space      := $() $()
 LINTED     := '^Test($(subst $(space),|,$(LINT_TESTS)))$$'
 # The longest packages start first, so that none runs alone at the end.
