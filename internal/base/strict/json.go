@@ -3,7 +3,8 @@
 //
 // encoding/json reads "MODE" as mode and keeps the last of two equal keys, so Suffrage could act on
 // something else than what the person sees. go-json-experiment refuses both, and unknown keys. This
-// package adds messages for people: the line, the key, what was found and what is allowed.
+// package adds messages for people: the line, the key, what was found and what is allowed. Stored also accepts the keys
+// that a later version may have added.
 package strict
 
 import (
@@ -58,13 +59,34 @@ func (most tooMany) Error() string { return fmt.Sprintf("too many; at most %d ar
 
 // JSON reads exactly one value of at most that many bytes. Its errors are of type *Error.
 func JSON(data []byte, most int, into any, bounds ...*json.Unmarshalers) error {
+	return decode(data, most, into, json.RejectUnknownMembers(true), json.WithUnmarshalers(json.JoinUnmarshalers(bounds...)))
+}
+
+// Stored is JSON for a record that only Suffrage writes. It skips unknown keys, because a later version may have added them.
+// Exception: a known key in another spelling, such as "MODE", is an error if it would change the result.
+func Stored[T any](data []byte, most int, into *T) error {
+	strictErr := JSON(data, most, into)
+	if strictErr == nil {
+		return nil
+	}
+	var exact, loose T
+	if err := decode(data, most, &exact); err != nil {
+		return err
+	}
+	if decode(data, most, &loose, json.MatchCaseInsensitiveNames(true)) != nil || !reflect.DeepEqual(exact, loose) {
+		return strictErr
+	}
+	*into = exact
+	return nil
+}
+
+func decode(data []byte, most int, into any, options ...json.Options) error {
 	if len(data) > most {
 		return &Error{What: fmt.Sprintf("%d bytes; at most %d are allowed", len(data), most)}
 	}
 	data = text.UTF8(data)
 	// What Suffrage stored earlier was read with bytes that are no UTF-8 replaced.
-	err := json.Unmarshal(data, into, json.RejectUnknownMembers(true), jsontext.AllowInvalidUTF8(true),
-		json.WithUnmarshalers(json.JoinUnmarshalers(bounds...)))
+	err := json.Unmarshal(data, into, append(options, jsontext.AllowInvalidUTF8(true))...)
 	if err == nil {
 		return nil
 	}

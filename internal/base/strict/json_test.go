@@ -87,3 +87,23 @@ func FuzzJSON(f *testing.F) {
 		}
 	})
 }
+
+func TestStored(t *testing.T) {
+	for in, want := range map[string]string{
+		`{"name":"a","parts":[{"name":"b"}]}`:                                                       "",
+		`{"later":1,"name":"a","at":"2026-01-31T12:00:00+05:30","parts":[{"later":{},"name":"b"}]}`: "",
+		`{"Name":"a"}`:                                 `Name: unknown key; did you mean "name"?`,
+		`{"name":"a","NAME":"b"}`:                      "NAME: unknown key",
+		`{"later":1,"name":"a","name":"b"}`:            "name: key written twice",
+		`{"later":1,"name":2}`:                         "name: found 2",
+		`{"later":"` + strings.Repeat("x", 200) + `"}`: "at most 200",
+	} {
+		var got thing
+		switch err := Stored([]byte(in), 200, &got); {
+		case want != "" && (err == nil || !strings.Contains(err.Error(), want)):
+			t.Errorf("%s: %v, want %q", in, err, want)
+		case want == "" && (err != nil || got.Name != "a" || len(got.Parts) != 1 || got.Parts[0].Name != "b"):
+			t.Errorf("%s: %+v, %v", in, got, err)
+		}
+	}
+}
