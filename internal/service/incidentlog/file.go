@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"maps"
 	"math"
 	"os"
 	"slices"
 	"time"
 
 	"suffrage/internal/base/durable"
+	"suffrage/internal/base/unknown"
 )
 
 // The file has two slots of a fixed size. A save overwrites the older one, so it needs no free space, and a power cut can tear only
@@ -43,7 +43,7 @@ type file struct {
 	// newest is the slot with the last good save, and number is that save's.
 	newest int
 	number uint64
-	stored map[string]any // the record's fields, also those of later versions
+	stored []byte // the record's fields, also those of later versions
 }
 
 // load returns the newest record that is intact.
@@ -97,12 +97,12 @@ func (f *file) check() error {
 func (f *file) decode(data []byte) (Record, error) {
 	var r Record
 	var fields struct {
-		List []map[string]any `json:"list"`
+		List []json.RawMessage `json:"list"`
 	}
-	if err := errors.Join(json.Unmarshal(data, &r), json.Unmarshal(data, &fields), json.Unmarshal(data, &f.stored)); err != nil {
-		f.stored = nil
+	if err := errors.Join(json.Unmarshal(data, &r), json.Unmarshal(data, &fields)); err != nil {
 		return Record{}, err
 	}
+	f.stored = data
 
 	for i := range r.List {
 		// The file does not say how bad its evidence is, so that stays.
@@ -169,49 +169,20 @@ func (f *file) encodeWithin(r Record, now time.Time) ([]byte, error) {
 	}
 }
 
+// encode keeps the unknown fields. Each incident has its own, because the list is sorted again.
 func (f *file) encode(r Record) ([]byte, error) {
-	list := []any{}
+	list := []json.RawMessage{}
 	for _, i := range r.List {
 		i.Ongoing = false
-		fields, err := keepUnknown(i.stored, i)
+		text, err := unknown.Keep(i.stored, i)
 		if err != nil {
 			return nil, err
 		}
-
-		// The stored quote may belong to an earlier exit.
-		if exits, has := fields["exits"].(map[string]any); has && i.Exits != nil && i.Exits.Quote == "" {
-			delete(exits, "quote")
-		}
-		list = append(list, fields)
+		list = append(list, text)
 	}
 
-	r.List = nil
-	fields, err := keepUnknown(f.stored, r)
-	if err != nil {
-		return nil, err
-	}
-	fields["list"] = list
-	return json.Marshal(fields)
-}
-
-// keepUnknown returns the fields of a value, and those of its stored form that it lacks.
-func keepUnknown(stored map[string]any, value any) (fields map[string]any, err error) {
-	data, err := json.Marshal(value)
-	if err == nil {
-		err = json.Unmarshal(data, &fields)
-	}
-	return overlay(stored, fields), err
-}
-
-func overlay(below, above map[string]any) map[string]any {
-	all := map[string]any{}
-	maps.Copy(all, below)
-	for key, value := range above {
-		if object, isObject := value.(map[string]any); isObject {
-			old, _ := below[key].(map[string]any) // nil is empty
-			value = overlay(old, object)
-		}
-		all[key] = value
-	}
-	return all
+	return unknown.Keep(f.stored, struct {
+		Record
+		List []json.RawMessage `json:"list"`
+	}{r, list})
 }

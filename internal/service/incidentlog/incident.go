@@ -56,8 +56,8 @@ type Incident struct {
 	// Exits are absent unless K3s or etcd exited during it.
 	Exits *Exits `json:"exits,omitempty"`
 
-	severity float64        // of Evidence
-	stored   map[string]any // its fields in the file, also those of later versions
+	severity float64 // of Evidence
+	stored   []byte  // its fields in the file, also those of later versions
 }
 
 // Exits are the times that a program has ended by itself.
