@@ -77,7 +77,7 @@ func (f *Client) Acting(log *slog.Logger) *control.Acting {
 					Members:   changer,
 					Hosts:     Orders{f.Agents},
 					Removals:  f.removals(journal, held.Term()),
-					History:   etcd.NewHistory(f.KV, right),
+					History:   journal.History(f.KV, right),
 					Leaders:   etcd.NewLeaderHistory(f.KV, right),
 					Workloads: f.operationWorkloads(),
 					By:        membership.ByController,

@@ -16,6 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/unknown"
 )
 
 const (
@@ -39,6 +40,12 @@ type Client struct {
 	CA string `json:"ca"`
 	// Pins name the certificates of endpoints in that copy, separated by spaces. A client with an Ed25519 key needs none.
 	Pins string `json:"pins,omitempty"`
+}
+
+// storedClient is a Client without its name, which is in the key.
+type storedClient struct {
+	Client
+	Name string `json:"name,omitempty"`
 }
 
 // ClientEndpoint is a host that serves clients.
@@ -110,7 +117,7 @@ func SaveClient(ctx context.Context, kv clientv3.KV, c Client, entry Word) error
 		if stored != nil && decodeClient(c.Name, stored).Fingerprint != c.Fingerprint {
 			return nil, ErrClientExists
 		}
-		value, err := json.Marshal(setFields(stored, map[string]any{"prefix": c.Prefix, "fingerprint": c.Fingerprint, "not_after": c.NotAfter, "ca": c.CA, "pins": c.Pins}))
+		value, err := unknown.Keep(stored, storedClient{Client: c})
 		if err != nil {
 			return nil, err
 		}

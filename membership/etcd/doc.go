@@ -32,6 +32,8 @@
 //     its record is compared in the same transaction.
 //   - An observation changes no key and no revision. With ReadOnly it does not
 //     even append to etcd's log.
+//   - Readers skip the unknown fields of a stored record, and a change of that record keeps them.
+//     Exception: a removal request is an order, and is read strictly.
 //   - Replies are bounded: 4 MiB each (gRPC's own limit), 64 members, 2000 marks.
 //
 // Private names follow a pattern: load… reads keys, decode… parses a stored value, fetch… asks a

@@ -114,13 +114,23 @@ func TakeDown(ctx context.Context, kv clientv3.KV, right Right, d membership.Dow
 				words = nil
 			}
 		}
-		lock, err := jsonWrites(downtimeKey, downtimeKey, d)
+		lock, err := updateWrites(downtimeKey, downtimeKey, findDowntime(values, d), d)
 		if err != nil {
 			return nil, err
 		}
 		return appendLogWrites(ctx, kv, append(writes, lock...), words...)
 	})
 	return addCheckAdvice(err, advice.Run("suffrage status"))
+}
+
+// findDowntime returns the stored value that has the maintenance d, or nil.
+func findDowntime(values [][]byte, d membership.Downtime) []byte {
+	for _, value := range values {
+		if stored, err := decodeDowntime(value); err == nil && stored.Host == d.Host && stored.ID() == d.ID() {
+			return value
+		}
+	}
+	return nil
 }
 
 // EndDowntime ends the maintenance d. It does nothing if d has already ended, even if another one has begun.

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/strict"
+	"suffrage/internal/base/unknown"
 )
 
 // dryRunKey holds the versions of Suffrage that have decided in dry-run in this fleet.
@@ -87,7 +88,7 @@ func AddDryRunTimes(ctx context.Context, kv clientv3.KV, l Leadership, watched m
 	}
 	for name, d := range watched {
 		seconds := decodeDryRunTime(all[name]).Seconds + d.Round(time.Second).Seconds()
-		if all[name], err = json.Marshal(setFields(all[name], map[string]any{"seconds": seconds, "last": now})); err != nil {
+		if all[name], err = unknown.Keep(all[name], dryRunTime{seconds, now}); err != nil {
 			return err
 		}
 	}

@@ -208,7 +208,7 @@ func Controllers(ctx context.Context, kv clientv3.KV) ([]string, error) {
 	var hosts []string
 	for _, one := range r.Kvs {
 		var l Leadership
-		if err := strict.JSON(one.Value, maxMark, &l); err != nil {
+		if err := strict.Stored(one.Value, maxMark, &l); err != nil {
 			return nil, fmt.Errorf("etcd: read who waits to lead: %s: %w", one.Key, err)
 		}
 		hosts = append(hosts, l.Host)
@@ -227,7 +227,7 @@ func loadLeader(ctx context.Context, kv clientv3.KV, prefix string) (Leadership,
 		return Leadership{}, ErrNoLeader
 	}
 	var l Leadership
-	if err := strict.JSON(r.Kvs[0].Value, maxMark, &l); err != nil {
+	if err := strict.Stored(r.Kvs[0].Value, maxMark, &l); err != nil {
 		return Leadership{}, fmt.Errorf("etcd: read who leads: %s: %w", r.Kvs[0].Key, err)
 	}
 	l.key, l.rev = string(r.Kvs[0].Key), r.Kvs[0].CreateRevision

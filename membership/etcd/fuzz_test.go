@@ -44,7 +44,7 @@ func FuzzMark(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var m membership.Mark
-		if err := strict.JSON(data, maxMark, &m); err == nil && len(data) > maxMark {
+		if err := strict.Stored(data, maxMark, &m); err == nil && len(data) > maxMark {
 			t.Errorf("%d bytes were taken", len(data))
 		}
 		_ = m.Word()

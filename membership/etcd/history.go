@@ -1,8 +1,8 @@
 package etcd
 
 import (
+	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/strict"
+	"suffrage/internal/base/unknown"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -29,14 +30,15 @@ var ErrNoOperation = errors.New("etcd: no such operation")
 
 // History keeps ended operations.
 type History struct {
-	kv    clientv3.KV
-	right Right
+	kv      clientv3.KV
+	right   Right
+	journal *Journal // may be nil
 }
 
 var _ control.History = (*History)(nil)
 
 // NewHistory returns a History that writes only while right holds. The caller closes kv.
-func NewHistory(kv clientv3.KV, right Right) *History { return &History{kv, right} }
+func NewHistory(kv clientv3.KV, right Right) *History { return &History{kv: kv, right: right} }
 
 // Record stores an ended operation, and deletes the oldest beyond MaxOperations in the same transaction. The
 // next controller may record it again, and so may this one when the last figures arrive. That replaces the
@@ -46,20 +48,16 @@ func (h *History) Record(ctx context.Context, _ uint64, op membership.Operation)
 	if op.Open() || !isOperationID(op.ID) {
 		return fmt.Errorf("etcd: record operation %q: it has to have ended, and an ID of letters, digits and dashes", op.ID)
 	}
-	value, err := json.Marshal(op)
-	if err != nil {
-		return fmt.Errorf("etcd: record operation %s: %w", op.ID, err)
-	}
-	if len(value) > maxOperation {
-		return fmt.Errorf("etcd: record operation %s: %d bytes; at most %d", op.ID, len(value), maxOperation)
-	}
 	key := operationsPrefix + op.ID
-	err = guardedUpdate(ctx, h.kv, h.right, key, func(old []byte) ([]clientv3.Op, error) {
+	err := guardedUpdate(ctx, h.kv, h.right, key, func(old []byte) ([]clientv3.Op, error) {
 		// The outcome is final, but figures may still come.
 		was, err := decodeOperation(old)
-		otherOutcome := old != nil && err == nil && was.Outcome != op.Outcome
-		if otherOutcome || string(old) == string(value) {
+		if err == nil && was.Outcome != op.Outcome {
 			return nil, nil
+		}
+		value, err := h.encode(old, op)
+		if err != nil || bytes.Equal(old, value) {
+			return nil, err
 		}
 		ops := []clientv3.Op{clientv3.OpPut(key, string(value))}
 		if old != nil {
@@ -84,6 +82,18 @@ func (h *History) Record(ctx context.Context, _ uint64, op membership.Operation)
 		return fmt.Errorf("etcd: record operation %s: %w", op.ID, err)
 	}
 	return nil
+}
+
+// encode returns the JSON of an ended operation. It keeps the unknown fields of its stored form, which is in the journal at first.
+func (h *History) encode(stored []byte, op membership.Operation) ([]byte, error) {
+	if stored == nil && h.journal != nil {
+		stored = h.journal.storedForm(op.ID)
+	}
+	value, err := unknown.Keep(stored, op)
+	if len(value) > maxOperation {
+		return nil, fmt.Errorf("%d bytes; at most %d", len(value), maxOperation)
+	}
+	return value, err
 }
 
 // isOperationID reports whether id is 1 to maxID letters, digits and dashes.
@@ -144,9 +154,9 @@ func FindOperation(ctx context.Context, kv clientv3.KV, l Lease, id string) (mem
 	return op, nil
 }
 
-// decodeOperation parses a stored operation. An unknown field or an invalid ID is an error.
+// decodeOperation parses a stored operation. An invalid ID is an error.
 func decodeOperation(data []byte) (op membership.Operation, err error) {
-	if err := strict.JSON(data, maxOperation, &op); err != nil {
+	if err := strict.Stored(data, maxOperation, &op); err != nil {
 		return membership.Operation{}, err
 	}
 	if !isOperationID(op.ID) {

@@ -166,7 +166,7 @@ func testPolicy(t *testing.T, ctx context.Context, kv *clientv3.Client) {
 	}); !errors.Is(err, ErrConflict) {
 		t.Errorf("%v", err)
 	}
-	for _, bad := range []string{`{"mode":{"value":"ACTIVE","by":"x","at":"2026-03-01T00:00:00Z"}}`, `{"MODE":null}`, `{"paused":null,"paused":null}`, ``} {
+	for _, bad := range []string{`{"mode":{"value":"ACTIVE","by":"x","at":"2026-03-01T00:00:00Z"}}`, `{"MODE":{"value":"active"}}`, `{"paused":null,"paused":null}`, ``} {
 		if _, err := kv.Put(ctx, policyKey, bad); err != nil {
 			t.Fatal(err)
 		}
@@ -327,7 +327,7 @@ func testTarget(t *testing.T, ctx context.Context, kv *clientv3.Client) {
 	if err := ClearRequest(ctx, kv, nil, swap, nil); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := kv.Put(ctx, policyKey, `{"MODE":null}`); err != nil {
+	if _, err := kv.Put(ctx, policyKey, `{"MODE":{"value":"active"}}`); err != nil {
 		t.Fatal(err)
 	}
 	if err := SetTarget(ctx, kv, wants(n), true); err == nil || !strings.Contains(err.Error(), "suffrage mode dry-run") {

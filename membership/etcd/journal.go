@@ -3,12 +3,12 @@ package etcd
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"sync/atomic"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/unknown"
 	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/control"
@@ -27,12 +27,24 @@ func (j Journal) Save(ctx context.Context, op *membership.Operation) error {
 	if op == nil {
 		return j.held.Write(ctx, nil)
 	}
-	data, err := json.Marshal(op)
+	data, err := unknown.Keep(j.storedForm(op.ID), op)
 	if err != nil {
 		return fmt.Errorf("etcd: write journal of operation %s: %w", op.ID, err)
 	}
 	return j.held.Write(ctx, data)
 }
+
+// storedForm returns the saved JSON if the open operation has this ID, and otherwise nil.
+func (j Journal) storedForm(id string) []byte {
+	data := j.held.Journal()
+	if open, _ := decodeJournal(data); open == nil || open.ID != id {
+		return nil
+	}
+	return data
+}
+
+// History is NewHistory for the operations of this journal. They take their unknown fields with them.
+func (j Journal) History(kv clientv3.KV, right Right) *History { return &History{kv, right, &j} }
 
 // Load returns the last operation that is known to be saved, or nil.
 func (j Journal) Load() (*membership.Operation, error) { return decodeJournal(j.held.Journal()) }

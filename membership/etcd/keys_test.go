@@ -77,8 +77,8 @@ func testMarks(t *testing.T, cl *clientv3.Client) {
 	}); err == nil {
 		t.Error("a mark of any size was taken")
 	}
-	// A mark that another version wrote is an error that names the key, not a guess.
-	if _, err := cl.Put(ctx, "/suffrage/hosts/h5/mark", `{"eligible":{"value":true},"novel":1}`); err != nil {
+	// A damaged mark is an error that names the key, not a guess.
+	if _, err := cl.Put(ctx, "/suffrage/hosts/h5/mark", `{"eligible":{"value":"yes"}}`); err != nil {
 		t.Fatal(err)
 	}
 	if marks, err := etcd.Marks(ctx, cl); err == nil || !strings.Contains(err.Error(), "/suffrage/hosts/h5/mark") || len(marks) != 1 {

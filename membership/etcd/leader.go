@@ -2,17 +2,17 @@ package etcd
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/strict"
+	"suffrage/internal/base/unknown"
 	"suffrage/membership"
 	"suffrage/membership/control"
 )
 
-// These have their own keys, because older controllers reject unknown fields in a key that they know.
+// These have their own keys, because 0.3.0 rejects unknown fields in the policy and in a mark.
 const (
 	leaderMovesKey = "/suffrage/leader/moves"
 	leadModeKey    = "/suffrage/leader/mode"
@@ -30,7 +30,7 @@ func decodeLeaderMoves(data []byte) (moves []membership.LeaderMove, err error) {
 	if data == nil {
 		return nil, nil
 	}
-	err = strict.JSON(data, maxLeaderMoves*maxMark, &moves)
+	err = strict.Stored(data, maxLeaderMoves*maxMark, &moves)
 	return moves, err
 }
 
@@ -51,13 +51,13 @@ func (h *LeaderHistory) Record(ctx context.Context, m membership.LeaderMove) err
 	return guardedUpdate(ctx, h.kv, h.right, leaderMovesKey, func(value []byte) ([]clientv3.Op, error) {
 		moves, err := decodeLeaderMoves(value)
 		if err != nil {
-			moves = nil // nobody else needs it, and without the record no move would be made
+			moves, value = nil, nil // nobody else needs it, and without the record no move would be made
 		}
 		if n := len(moves); n > 0 && moves[n-1].At.Equal(m.At) {
 			moves = moves[:n-1]
 		}
 		moves = append(moves, m)
-		text, err := json.Marshal(moves[max(0, len(moves)-maxLeaderMoves):])
+		text, err := unknown.Keep(value, moves[max(0, len(moves)-maxLeaderMoves):])
 		if err != nil {
 			return nil, fmt.Errorf("etcd: record leader move: %w", err)
 		}
@@ -69,7 +69,7 @@ func (h *LeaderHistory) Record(ctx context.Context, m membership.LeaderMove) err
 // may lead again then, which harms nobody.
 func decodeWitness(data []byte) *membership.Say {
 	var say membership.Say
-	if data == nil || strict.JSON(data, maxMark, &say) != nil {
+	if data == nil || strict.Stored(data, maxMark, &say) != nil {
 		return nil
 	}
 	return &say
@@ -80,7 +80,7 @@ func decodeWitness(data []byte) *membership.Say {
 // together with it.
 func applyLeadMode(data []byte, p *Policy) {
 	var lead Said[string]
-	if data == nil || p.Mode == nil || p.Mode.Value != membership.DryRun || strict.JSON(data, maxMark, &lead) != nil {
+	if data == nil || p.Mode == nil || p.Mode.Value != membership.DryRun || strict.Stored(data, maxMark, &lead) != nil {
 		return
 	}
 	if lead.Value == membership.LeadOnly && lead.At.Equal(p.Mode.At) && lead.By == p.Mode.By {

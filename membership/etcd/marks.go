@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/strict"
+	"suffrage/internal/base/unknown"
 	"suffrage/membership"
 )
 
@@ -47,7 +47,7 @@ func Marks(ctx context.Context, kv clientv3.KV) (map[string]membership.Mark, err
 			continue // another kind of key, perhaps of a newer version
 		}
 		var m membership.Mark
-		if err := strict.JSON(kv.Value, maxMark, &m); err != nil {
+		if err := strict.Stored(kv.Value, maxMark, &m); err != nil {
 			errs = append(errs, advice.Errorf("etcd: mark at %s: %w: set it again with '%s'", kv.Key, err, advice.Run("suffrage host")))
 			continue
 		}
@@ -85,15 +85,16 @@ func UpdateMarks(ctx context.Context, kv clientv3.KV, hosts []string, change fun
 		var words []Word
 		for i, host := range hosts {
 			var old membership.Mark
-			if strict.JSON(values[2*i], maxMark, &old) != nil { // this is how the owner repairs it
-				old = membership.Mark{}
+			mark, witness := values[2*i], values[2*i+1]
+			if strict.Stored(mark, maxMark, &old) != nil { // this is how the owner repairs it
+				old, mark = membership.Mark{}, nil
 			}
-			old.Witness = decodeWitness(values[2*i+1])
+			old.Witness = decodeWitness(witness)
 			next, err := change(old)
 			if err != nil {
 				return nil, err
 			}
-			write, err := markWrites(host, old, next)
+			write, err := markWrites(host, mark, witness, old, next)
 			if err != nil {
 				return nil, err
 			}
@@ -110,24 +111,29 @@ func UpdateMarks(ctx context.Context, kv clientv3.KV, hosts []string, change fun
 }
 
 // markWrites returns the writes that store a host's mark. The witness mark has its own key. If only that
-// mark has changed, the other key stays as it is.
-func markWrites(host string, old, next membership.Mark) (writes []clientv3.Op, err error) {
+// mark has changed, the other key stays as it is. mark and witness are the stored values.
+func markWrites(host string, mark, witness []byte, old, next membership.Mark) (writes []clientv3.Op, err error) {
 	if next.Witness != old.Witness {
-		writes, err = jsonWrites(hostsPrefix+host+witnessSuffix, "mark of "+host, next.Witness)
+		writes, err = updateWrites(hostsPrefix+host+witnessSuffix, "mark of "+host, witness, next.Witness)
 		old.Witness = next.Witness
 		if err != nil || next == old {
 			return writes, err
 		}
 	}
 	next.Witness = nil
-	others, err := jsonWrites(hostsPrefix+host+markSuffix, "mark of "+host, next)
+	others, err := updateWrites(hostsPrefix+host+markSuffix, "mark of "+host, mark, next)
 	return append(writes, others...), err
 }
 
 // jsonWrites returns the write of v as JSON, for a transaction. It refuses more than maxMark bytes, because
 // readers would. what names the value in errors.
 func jsonWrites(key, what string, v any) ([]clientv3.Op, error) {
-	value, err := json.Marshal(v)
+	return updateWrites(key, what, nil, v)
+}
+
+// updateWrites is jsonWrites for a change of the stored record. It keeps that record's unknown fields.
+func updateWrites[T any](key, what string, stored []byte, v T) ([]clientv3.Op, error) {
+	value, err := unknown.Keep(stored, v)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: write %s: %w", what, err)
 	}

@@ -132,7 +132,7 @@ func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
 
 // decodePolicy parses and validates the value of policyKey.
 func decodePolicy(data []byte) (p Policy, err error) {
-	if err := strict.JSON(data, maxMark, &p); err != nil {
+	if err := strict.Stored(data, maxMark, &p); err != nil {
 		return Policy{}, err
 	}
 	if err := p.Validate(); err != nil {
@@ -146,9 +146,10 @@ func decodePolicy(data []byte) (p Policy, err error) {
 func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Policy, error)) (Policy, error) {
 	var next Policy
 	err := compareAndSwap(ctx, kv, nil, []string{policyKey, leadModeKey, placementKey, drainKey, defragKey, undoKey}, func(values [][]byte) ([]clientv3.Op, error) {
-		old, err := decodePolicy(values[0])
+		stored := values[0]
+		old, err := decodePolicy(stored)
 		if err != nil { // this is how the owner repairs it
-			old = Policy{}
+			old, stored = Policy{}, nil
 		}
 		applyLeadMode(values[1], &old)
 		old.Placement, old.Drain, old.Defrag = decodePlacement(values[2]), decodeSaid[bool](values[3]), decodeSaid[bool](values[4])
@@ -159,7 +160,7 @@ func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Poli
 		if err := next.Validate(); err != nil {
 			return nil, err
 		}
-		writes, err := policyWrites(next)
+		writes, err := policyWrites(stored, values[1], next)
 		if err != nil {
 			return nil, err
 		}
@@ -187,24 +188,23 @@ func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Poli
 	return next, nil
 }
 
-// policyWrites returns the writes that store a policy so that older controllers can read it: see
-// applyLeadMode.
-func policyWrites(p Policy) ([]clientv3.Op, error) {
+// policyWrites returns the writes that change the stored policy to p. Mode lead has its own key: see applyLeadMode.
+func policyWrites(stored, storedLead []byte, p Policy) ([]clientv3.Op, error) {
 	var lead []clientv3.Op
 	if p.Mode != nil && p.Mode.Value == membership.LeadOnly {
 		var err error
-		if lead, err = jsonWrites(leadModeKey, "mode", p.Mode); err != nil {
+		if lead, err = updateWrites(leadModeKey, "mode", storedLead, p.Mode); err != nil {
 			return nil, err
 		}
 		mode := *p.Mode
 		mode.Value = membership.DryRun
 		p.Mode = &mode
 	}
-	writes, err := jsonWrites(policyKey, "policy", p)
+	writes, err := updateWrites(policyKey, "policy", stored, p)
 	return append(writes, lead...), err
 }
 
-// These keys hold parts of the Policy. Older versions reject a policy with a field they do not know.
+// These keys hold parts of the Policy. 0.3.0 rejects a policy with a field that it does not know.
 const (
 	placementKey = "/suffrage/placement"
 	drainKey     = "/suffrage/drain"
@@ -241,11 +241,10 @@ func EnableDefrag(ctx context.Context, kv clientv3.KV, l Leadership, now time.Ti
 	})
 }
 
-// saidWrites returns the write of a value that the owner has set anew, and otherwise none. It keeps unknown
-// stored fields.
+// saidWrites returns the write of a value that the owner has set anew, and otherwise none.
 func saidWrites[T any](key string, stored []byte, old, next *Said[T]) ([]clientv3.Op, error) {
 	if next == nil || next == old {
 		return nil, nil
 	}
-	return jsonWrites(key, key, setFields(stored, map[string]any{"value": next.Value, "by": next.By, "at": next.At, "reason": next.Reason}))
+	return updateWrites(key, key, stored, next)
 }

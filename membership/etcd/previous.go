@@ -18,7 +18,7 @@ const previousKey = "/suffrage/decision"
 func LoadPrevious(ctx context.Context, kv clientv3.KV, opts ...clientv3.OpOption) (*membership.Previous, error) {
 	return loadValue(ctx, kv, previousKey, "", func(data []byte) (*membership.Previous, error) {
 		var p membership.Previous
-		if strict.JSON(data, len(data), &p) != nil {
+		if strict.Stored(data, len(data), &p) != nil {
 			return nil, nil
 		}
 		return &p, nil

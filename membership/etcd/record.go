@@ -2,12 +2,14 @@ package etcd
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/strict"
+	"suffrage/internal/base/unknown"
 	"suffrage/membership"
 )
 
@@ -55,21 +57,30 @@ func Next(r Record, clusterID string, voters []string, now time.Time) (next Reco
 
 // LoadRecord returns the stored membership, or the zero Record.
 func LoadRecord(ctx context.Context, kv clientv3.KV) (Record, error) {
-	return loadValue(ctx, kv, recordKey, badValueAdvice, func(data []byte) (r Record, err error) {
-		err = strict.JSON(data, maxMark, &r)
-		return r, err
-	})
+	return loadValue(ctx, kv, recordKey, badValueAdvice, decodeRecord)
+}
+
+func decodeRecord(data []byte) (r Record, err error) {
+	err = strict.Stored(data, maxMark, &r)
+	return r, err
 }
 
 // SaveRecord writes the record only while l still leads. It also records a reset that the change shows.
 func SaveRecord(ctx context.Context, kv clientv3.KV, l Leadership, r Record) error {
-	old, err := LoadRecord(ctx, kv)
-	if err == nil && wasReset(old, r) {
+	stored, err := loadValue(ctx, kv, recordKey, "", func(data []byte) ([]byte, error) { return data, nil })
+	if err != nil {
+		return err
+	}
+	if old, err := decodeRecord(stored); err == nil && wasReset(old, r) {
 		if err := noteRecovery(ctx, kv, l.Right(), r.Since); err != nil {
 			return err
 		}
 	}
-	return saveAsLeader(ctx, kv, l, recordKey, r)
+	value, err := unknown.Keep(stored, r)
+	if err != nil {
+		return fmt.Errorf("etcd: write %s: %w", recordKey, err)
+	}
+	return saveAsLeader(ctx, kv, l, recordKey, value)
 }
 
 // wasReset reports whether all voters but one have gone at once. K3s's --cluster-reset does that, and keeps the
@@ -83,7 +94,7 @@ func wasReset(old, next Record) bool {
 func LoadData(ctx context.Context, kv clientv3.KV) (*membership.Data, error) {
 	return loadValue(ctx, kv, dataKey, badValueAdvice, func(data []byte) (*membership.Data, error) {
 		d := &membership.Data{}
-		return d, strict.JSON(data, maxMark, d)
+		return d, strict.Stored(data, maxMark, d)
 	})
 }
 

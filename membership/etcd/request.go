@@ -67,7 +67,7 @@ func requestDeletes() []clientv3.Op {
 
 // decodeRequest parses and validates a stored request.
 func decodeRequest(data []byte) (r membership.Request, err error) {
-	if err := strict.JSON(data, maxMark, &r); err != nil {
+	if err := strict.Stored(data, maxMark, &r); err != nil {
 		return membership.Request{}, err
 	}
 	if err := r.Validate(); err != nil {

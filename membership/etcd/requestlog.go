@@ -77,7 +77,7 @@ func newestEntries(limit int) []clientv3.OpOption {
 }
 
 func decodeWord(key, value []byte) (w Word, err error) {
-	if err := strict.JSON(value, maxMark, &w); err != nil {
+	if err := strict.Stored(value, maxMark, &w); err != nil {
 		return w, fmt.Errorf("etcd: read %s: %w: %s", key, err, badValueAdvice)
 	}
 	return w, nil

@@ -11,7 +11,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/advice"
-	"suffrage/internal/base/strict"
 	"suffrage/internal/rules/request"
 	"suffrage/lease"
 	"suffrage/membership"
@@ -38,7 +37,7 @@ func loadRecordAndIndex(ctx context.Context, kv clientv3.KV) (r Record, index ui
 		if values[0] == nil {
 			return nil, nil
 		}
-		if err := strict.JSON(values[0], maxMark, &r); err != nil {
+		if r, err = decodeRecord(values[0]); err != nil {
 			return nil, fmt.Errorf("etcd: read %s: %w: %s", recordKey, err, badValueAdvice)
 		}
 		index, _ = strconv.ParseUint(string(values[1]), 10, 64) // 0 if there is none
@@ -72,11 +71,11 @@ func LoadCheckedRecord(ctx context.Context, kv clientv3.KV, l *Leadership, v mem
 	if l == nil {
 		return r, nil
 	}
-	return r, guardedUpdate(ctx, kv, l.Right(), raftIndexKey, func(value []byte) ([]clientv3.Op, error) {
-		if value == nil { // the owner has just accepted the cluster
+	return r, compareAndSwap(ctx, kv, l.Right(), []string{raftIndexKey, recordKey}, func(values [][]byte) ([]clientv3.Op, error) {
+		if values[0] == nil { // the owner has just accepted the cluster
 			return nil, nil
 		}
-		writes, err := jsonWrites(recordKey, recordKey, r)
+		writes, err := updateWrites(recordKey, recordKey, values[1], r)
 		return append(writes, clientv3.OpDelete(raftIndexKey)), err
 	})
 }
@@ -115,7 +114,7 @@ func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (not
 		notes = nil
 		var entries []Word
 		if r, err := decodeRollout(values[0]); err == nil && r.State == rollout.Running {
-			value, err := json.Marshal(r.Done(rollout.StopRestored(), now, "", false))
+			value, err := encodeRollout(values[0], r.Done(rollout.StopRestored(), now, "", false))
 			if err != nil {
 				return nil, err
 			}
@@ -133,7 +132,7 @@ func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (not
 		if d, err := decodeDowntime(values[2]); err == nil {
 			d.Task = ""
 			notes = append(notes, fmt.Sprintf("%s is still in maintenance; to end that: %s", d.Host, d.UpCommand()))
-			write, err := jsonWrites(downtimeKey, downtimeKey, d)
+			write, err := updateWrites(downtimeKey, downtimeKey, values[2], d)
 			if err != nil {
 				return nil, err
 			}

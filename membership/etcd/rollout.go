@@ -9,6 +9,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/unknown"
 	"suffrage/membership/rollout"
 )
 
@@ -38,6 +39,14 @@ func decodeRollout(data []byte) (*rollout.Rollout, error) {
 		s.Work = rollout.Defragment
 	}
 	return &s.Rollout, s.Validate()
+}
+
+// encodeRollout returns the JSON of a rollout. If it is the stored one, it keeps that one's unknown fields.
+func encodeRollout(stored []byte, r rollout.Rollout) ([]byte, error) {
+	if old, err := decodeRollout(stored); err != nil || old.ID != r.ID {
+		stored = nil
+	}
+	return unknown.Keep(stored, storedRollout{Rollout: r})
 }
 
 // LoadRollout returns the newest rollout, or nil if there never was one.
@@ -70,7 +79,7 @@ func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*
 		if err != nil {
 			return nil, err
 		}
-		value, err = json.Marshal(r)
+		value, err = encodeRollout(value, *r)
 		if err != nil {
 			return nil, fmt.Errorf("etcd: write %s: %w", rolloutKey, err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/unknown"
 	"suffrage/internal/rules/event"
 )
 
@@ -42,7 +43,7 @@ func decodeSeenMarks(value []byte) (marks event.HostMarks) {
 func SaveSeenMarks(ctx context.Context, kv clientv3.KV, l Leadership, host string, marks event.HostMarks, at time.Time) error {
 	key := seenMarksPrefix + host
 	return guardedUpdate(ctx, kv, l.Right(), key, func(old []byte) ([]clientv3.Op, error) {
-		value, err := json.Marshal(setFields(old, map[string]any{"by_command": marks.ByCommand, "by_annotation": marks.ByAnnotation}))
+		value, err := unknown.Keep(old, marks)
 		if err != nil {
 			return nil, fmt.Errorf("etcd: write %s: %w", key, err)
 		}

@@ -10,6 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/unknown"
 )
 
 // settingsKey has the shared settings.
@@ -21,11 +22,13 @@ const maxSettings = 16 << 10
 // ErrBadSettings means that the stored settings cannot be read. The next change replaces them.
 var ErrBadSettings = advice.Errorf("the shared settings in etcd are unreadable: set them again with %s", advice.Run("suffrage config set"))
 
+type storedSettings struct {
+	Values map[string]string `json:"values"`
+}
+
 // decodeSettings parses the shared settings, or returns ErrBadSettings.
 func decodeSettings(data []byte) (map[string]string, error) {
-	var stored struct {
-		Values map[string]string `json:"values"`
-	}
+	var stored storedSettings
 	if len(data) > maxSettings || json.Unmarshal(data, &stored) != nil {
 		return nil, ErrBadSettings
 	}
@@ -58,7 +61,7 @@ func UpdateSettings(ctx context.Context, kv clientv3.KV, by Word, change func(va
 		if err := change(next); err != nil || maps.Equal(old, next) {
 			return nil, err
 		}
-		value, err := json.Marshal(setFields(stored, map[string]any{"values": next}))
+		value, err := unknown.Keep(stored, storedSettings{next})
 		if err == nil && len(value) > maxSettings {
 			err = advice.Errorf("%s would have more than %d bytes: unset the unknown keys that %s names",
 				settingsKey, maxSettings, advice.Run("suffrage config show"))

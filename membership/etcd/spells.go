@@ -3,22 +3,23 @@ package etcd
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/internal/base/unknown"
 	"suffrage/membership/control"
 )
 
 // spellsKey holds the part of the hosts' records that only the controller sees.
 const spellsKey = "/suffrage/spells"
 
-// storedSpells has each spell twice: decoded, and as raw fields, because a newer version may have added
-// some.
+// storedSpells has each spell twice: decoded, and as JSON, because a newer version may have added fields.
 type storedSpells struct {
 	spells []control.Spell
-	fields []map[string]json.RawMessage
+	texts  []json.RawMessage
 }
 
 func loadStoredSpells(ctx context.Context, kv clientv3.KV) (storedSpells, error) {
@@ -27,7 +28,7 @@ func loadStoredSpells(ctx context.Context, kv clientv3.KV) (storedSpells, error)
 
 // decodeSpells takes a damaged value for empty, so that it stops no round and the next save repairs it.
 func decodeSpells(data []byte) (s storedSpells) {
-	if json.Unmarshal(data, &s.spells) != nil || json.Unmarshal(data, &s.fields) != nil ||
+	if json.Unmarshal(data, &s.spells) != nil || json.Unmarshal(data, &s.texts) != nil ||
 		slices.ContainsFunc(s.spells, func(s control.Spell) bool { return s.From.IsZero() }) {
 		return storedSpells{}
 	}
@@ -55,14 +56,9 @@ func SaveSpells(ctx context.Context, kv clientv3.KV, l Leadership, all []control
 	for i, s := range all {
 		out[i] = s
 		if j := slices.IndexFunc(old.spells, s.Same); j >= 0 {
-			fields := map[string]any{}
-			for name, value := range old.fields[j] {
-				fields[name] = value
+			if out[i], err = unknown.Keep(old.texts[j], s); err != nil {
+				return fmt.Errorf("etcd: write %s: %w", spellsKey, err)
 			}
-			if fields["to"] = s.To; s.To.IsZero() {
-				delete(fields, "to")
-			}
-			out[i] = fields
 		}
 	}
 	return saveAsLeader(ctx, kv, l, spellsKey, out)
@@ -80,7 +76,7 @@ func noteRecovery(ctx context.Context, kv clientv3.KV, right Right, at time.Time
 		old := decodeSpells(values[0])
 		for i, s := range old.spells {
 			if !isRecovery(s) {
-				out = append(out, old.fields[i])
+				out = append(out, old.texts[i])
 			}
 		}
 		value, err := json.Marshal(out)

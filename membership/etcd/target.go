@@ -75,5 +75,5 @@ func targetWrites(stored []byte, n Said[int]) ([]clientv3.Op, error) {
 	if err := p.Validate(); err != nil {
 		return nil, fmt.Errorf("etcd: policy: %w", err)
 	}
-	return jsonWrites(policyKey, policyKey, p)
+	return updateWrites(policyKey, policyKey, stored, p)
 }

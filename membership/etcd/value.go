@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
@@ -45,17 +44,4 @@ func saveAsLeader(ctx context.Context, kv clientv3.KV, l Leadership, key string,
 		return fmt.Errorf("etcd: write %s: %w", key, ErrLost)
 	}
 	return nil
-}
-
-// setFields returns a stored JSON object with some fields set. The other fields stay, because a
-// newer version may have written them.
-func setFields(stored []byte, fields map[string]any) map[string]any {
-	var old map[string]json.RawMessage
-	_ = json.Unmarshal(stored, &old) // an absent or unreadable value has no fields to keep
-	out := map[string]any{}
-	for name, value := range old {
-		out[name] = value
-	}
-	maps.Copy(out, fields)
-	return out
 }
