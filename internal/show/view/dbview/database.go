@@ -18,7 +18,6 @@ import (
 	"suffrage/internal/datastore/database"
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/show/view"
-	"suffrage/internal/show/view/remedy"
 	"suffrage/membership"
 )
 
@@ -74,10 +73,10 @@ func ReadDatabase(ctx context.Context, cfg settings.Settings, c *database.Cluste
 	case d.WritesFail != "":
 		d.Next = append(d.Next, next.String())
 		if top > 0 && fullest.NearlyFull() && d.Overhead < fullest.DBSize/4 && fullest.DBInUse > fullest.DBSize*3/4 {
-			d.Next = append(d.Next, remedy.Delete(d.Prefixes, true)...)
+			d.Next = append(d.Next, adviseDelete(d.Prefixes, true)...)
 		}
 	case membership.Fragmented(fullest.DBSize, fullest.DBInUse), fullest.NearlyFull() && fullest.DBInUse < fullest.DBSize*3/4:
-		d.Next = append(d.Next, remedy.Defragment(cfg))
+		d.Next = append(d.Next, adviseDefrag(cfg))
 	case fullest.NearlyFull() && d.Overhead > fullest.DBInUse/2:
 		d.Next = append(d.Next, fmt.Sprintf("drop the older revisions: %s", advice.Run("suffrage db repair")))
 	case len(c.View.SpaceWarnings()) == 0:
@@ -86,18 +85,18 @@ func ReadDatabase(ctx context.Context, cfg settings.Settings, c *database.Cluste
 	case d.Overhead > fullest.DBInUse/2:
 		d.Next = append(d.Next, "older revisions fill it: find out who writes so often, or let etcd compact sooner")
 	default:
-		d.Next = append(d.Next, remedy.DeleteOrRaise(d.Prefixes, false, remedy.RaiseQuota(cfg, sizesOf(c.View), false))...)
+		d.Next = append(d.Next, adviseDeleteOrRaise(d.Prefixes, false, adviseRaise(cfg, sizesOf(c.View), false))...)
 	}
 	return d, nil
 }
 
 // sizesOf sums up what etcd and the agents say about the databases.
-func sizesOf(v membership.View) (sizes remedy.Sizes) {
+func sizesOf(v membership.View) (sizes databaseSizes) {
 	for _, m := range v.Members {
-		sizes.Add(m.DBSize, m.Quota)
+		sizes.add(m.DBSize, m.Quota)
 	}
 	for _, h := range v.Hosts {
-		sizes.Add(h.DatabaseOnDisk())
+		sizes.add(h.DatabaseOnDisk())
 	}
 	return sizes
 }
@@ -213,7 +212,7 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 	slices.SortStableFunc(r.Members, func(a, b database.RepairedMember) int { return cmp.Compare(a.Name, b.Name) })
 	sizes, stopped := sizesOf(membership.View{Hosts: v.Hosts}), v.StoppedByQuota()
 	for _, m := range done.Members {
-		sizes.Add(m.Size, m.Quota)
+		sizes.add(m.Size, m.Quota)
 		if m.Obstacle != "" && !m.Room {
 			r.Next = append(r.Next, m.Name+" was not defragmented: "+m.Obstacle+" (docs/4-operate/database.md#repair)")
 		}
@@ -225,8 +224,8 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 		} else if absent != "" {
 			r.Next = append(r.Next, "first start "+absent+", or a restart can cost the quorum")
 		}
-		raise, again := remedy.RaiseQuota(cfg, sizes, true), fmt.Sprintf("then: %s", advice.Run("suffrage db repair"))
-		remedies := remedy.DeleteOrRaise(prefixes, true, raise)
+		raise, again := adviseRaise(cfg, sizes, true), fmt.Sprintf("then: %s", advice.Run("suffrage db repair"))
+		remedies := adviseDeleteOrRaise(prefixes, true, raise)
 		if slices.ContainsFunc(done.Members, func(m database.RepairedMember) bool { return !m.Room && m.Obstacle != "" }) {
 			remedies = []string{"or raise the quota " + raise} // a deletion would not shrink the file
 		}
@@ -236,14 +235,14 @@ func NewRepair(cfg settings.Settings, done database.Repaired, prefixes []databas
 		r.Next = append(append(r.Next, remedies...), again)
 	case len(stopped) > 0:
 		r.Next = append(r.Next, "the database is still full on "+strings.Join(stopped, ", ")+", which may raise the alarm again. "+
-			"If K3s keeps restarting there, raise the quota "+remedy.RaiseQuota(cfg, sizes, true))
+			"If K3s keeps restarting there, raise the quota "+adviseRaise(cfg, sizes, true))
 	case !done.Plan.Full:
-		r.Next = append(r.Next, remedy.Defragment(cfg))
+		r.Next = append(r.Next, adviseDefrag(cfg))
 	case len(done.Plan.Absent) > 0:
 		r.Next = append(r.Next, absentMembers(done.Plan))
-	case cfg.Distro().OwnMember && done.Plan.DropTo == 0 && sizes.LowestQuota() > 0:
+	case cfg.Distro().OwnMember && done.Plan.DropTo == 0 && sizes.lowestQuota > 0:
 		r.Next = append(r.Next, fmt.Sprintf("if you raised the quota, give it to later voters too:\n    %s",
-			advice.Run("suffrage config set %s %s", settings.KeyQuota, config.Size(sizes.LowestQuota()))))
+			advice.Run("suffrage config set %s %s", settings.KeyQuota, config.Size(sizes.lowestQuota))))
 	}
 	return r
 }
@@ -257,9 +256,9 @@ func AdviseOnRestarts(err error, cfg settings.Settings, v membership.View) error
 	case !cfg.Distro().Embedded, errors.Is(err, database.ErrUnsafe), slices.ContainsFunc(v.Alarms, isOtherAlarm):
 		return err // a restart would not help, or is as unsafe as the repair
 	case len(full) > 0:
-		next = "K3s keeps restarting while its database is full, as on " + strings.Join(full, ", ") + ". Raise the quota " + remedy.RaiseQuota(cfg, sizesOf(v), true)
+		next = "K3s keeps restarting while its database is full, as on " + strings.Join(full, ", ") + ". Raise the quota " + adviseRaise(cfg, sizesOf(v), true)
 	case slices.ContainsFunc(v.Members, membership.Member.NearlyFull):
-		next = "K3s keeps restarting while its database is full. If that stops the repair, raise the quota " + remedy.RaiseQuota(cfg, sizesOf(v), true)
+		next = "K3s keeps restarting while its database is full. If that stops the repair, raise the quota " + adviseRaise(cfg, sizesOf(v), true)
 	default: // the alarm of another member stops a server too, even if its own file has room
 		next = `if K3s logs "database space exceeded", it keeps restarting: try again until etcd answers (docs/4-operate/database.md#k3s-keeps-restarting)`
 	}

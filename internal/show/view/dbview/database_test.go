@@ -40,7 +40,6 @@ func TestDatabaseStatus(t *testing.T) {
 }
 
 func TestAdviseOnRestarts(t *testing.T) {
-	const gib = 1 << 30
 	stopped := errors.New("the repair stopped")
 	members := func(size, quota int64, alarms ...membership.Alarm) membership.View {
 		return membership.View{Members: []membership.Member{{DBSize: size, Quota: quota}, {}}, Alarms: alarms}

@@ -1,5 +1,4 @@
-// Package remedy has the next steps for a database that fills up.
-package remedy
+package dbview
 
 import (
 	"cmp"
@@ -11,8 +10,8 @@ import (
 	"suffrage/internal/k3s/k3sconfig"
 )
 
-// Defragment says how to shrink a database that has free pages.
-func Defragment(cfg settings.Settings) string {
+// adviseDefrag says how to shrink a database that has free pages.
+func adviseDefrag(cfg settings.Settings) string {
 	next := fmt.Sprintf("give the free part back: %s", advice.Run("suffrage db defrag"))
 	if cfg.Path == "" {
 		return next + " (it needs a settings file: docs/6-other/your-etcd.md)"
@@ -20,23 +19,20 @@ func Defragment(cfg settings.Settings) string {
 	return next
 }
 
-// Sizes sums up the databases of several members.
-type Sizes struct{ largest, lowestQuota, highestQuota int64 }
+// databaseSizes sums up the databases of several members.
+type databaseSizes struct{ largest, lowestQuota, highestQuota int64 }
 
-// Add counts one database. A quota of 0 is unknown, and a negative one is no limit.
-func (s *Sizes) Add(size, quota int64) {
+// add counts one database. A quota of 0 is unknown, and a negative one is no limit.
+func (s *databaseSizes) add(size, quota int64) {
 	s.largest = max(s.largest, size)
 	if quota > 0 {
 		s.lowestQuota, s.highestQuota = min(cmp.Or(s.lowestQuota, quota), quota), max(s.highestQuota, quota)
 	}
 }
 
-// LowestQuota returns 0 if no quota is known.
-func (s Sizes) LowestQuota() int64 { return s.lowestQuota }
-
 // nextQuota gives every member room, and lowers no member's quota. It stays the same while the owner sets it on
 // one member after the other. A member without a limit gets this one too.
-func (s Sizes) nextQuota() int64 {
+func (s databaseSizes) nextQuota() int64 {
 	const step = 32 << 20
 	next := max(step, (2*cmp.Or(s.lowestQuota, s.largest)+step-1)/step*step)
 	for next < s.largest+s.largest/4 {
@@ -45,9 +41,9 @@ func (s Sizes) nextQuota() int64 {
 	return max(next, s.highestQuota)
 }
 
-// RaiseQuota continues the words "raise the quota". While the database is full, no shared setting can be
+// adviseRaise continues the words "raise the quota". While the database is full, no shared setting can be
 // written and no rollout can run.
-func RaiseQuota(cfg settings.Settings, sizes Sizes, full bool) string {
+func adviseRaise(cfg settings.Settings, sizes databaseSizes, full bool) string {
 	next := sizes.nextQuota()
 	pace := fmt.Sprintf("after the other. Wait each time until all answer again (%s)", advice.Run("suffrage db status --top 0"))
 	switch d := cfg.Distro(); {

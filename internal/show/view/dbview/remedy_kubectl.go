@@ -1,4 +1,4 @@
-package remedy
+package dbview
 
 import (
 	"cmp"
@@ -38,9 +38,9 @@ func resourceOf(prefix string) string {
 	return cmp.Or(storedAs[found[2]], found[2])
 }
 
-// Delete says how to delete the objects under the first of the prefixes, which is the largest. It is empty if they
+// adviseDelete says how to delete the objects under the first of the prefixes, which is the largest. It is empty if they
 // are not those of Kubernetes. full means that etcd refuses writes.
-func Delete(prefixes []database.Prefix, full bool) []string {
+func adviseDelete(prefixes []database.Prefix, full bool) []string {
 	if len(prefixes) == 0 {
 		return nil
 	}
@@ -62,9 +62,9 @@ func Delete(prefixes []database.Prefix, full bool) []string {
 		intro, advice.Run("kubectl get %s --all-namespaces", resource), advice.Run("kubectl delete %s --namespace NAMESPACE NAME", resource))}
 }
 
-// DeleteOrRaise returns the two remedies for keys that fill the database. raise is the result of RaiseQuota.
-func DeleteOrRaise(prefixes []database.Prefix, full bool, raise string) []string {
-	if steps := Delete(prefixes, full); steps != nil {
+// adviseDeleteOrRaise returns the two remedies for keys that fill the database. raise is the result of adviseRaise.
+func adviseDeleteOrRaise(prefixes []database.Prefix, full bool, raise string) []string {
+	if steps := adviseDelete(prefixes, full); steps != nil {
 		return append(steps, "or raise the quota "+raise)
 	}
 	return []string{"delete keys that nobody needs, or raise the quota " + raise}

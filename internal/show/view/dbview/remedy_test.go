@@ -1,4 +1,4 @@
-package remedy
+package dbview
 
 import (
 	"errors"
@@ -28,9 +28,9 @@ func TestNextQuota(t *testing.T) {
 		{"etcd reports no quota", [][2]int64{{3, 0}}, 6},
 		{"the quota was lowered", [][2]int64{{6, 1}}, 8},
 	} {
-		var sizes Sizes
+		var sizes databaseSizes
 		for _, m := range c.members {
-			sizes.Add(m[0]*gib, m[1]*gib)
+			sizes.add(m[0]*gib, m[1]*gib)
 		}
 		if got := sizes.nextQuota(); got != c.want*gib {
 			t.Errorf("%s: %d bytes, want %d GiB", c.name, got, c.want)
@@ -42,9 +42,9 @@ func TestRaisedQuotaOverridesOtherDropIns(t *testing.T) {
 	for _, other := range []string{"50-etcd.yaml", "quota.yaml", "suffrage-carried.yaml", "tuning.yaml"} {
 		cfg := settings.DefaultFor(distro.K3s)
 		cfg.K3s.ConfigDir = filepath.Join(t.TempDir(), "config.yaml.d")
-		var sizes Sizes
-		sizes.Add(gib, gib)
-		typed := regexp.MustCompile(`echo '(.*)' \|\s+sudo tee (\S+)`).FindStringSubmatch(RaiseQuota(cfg, sizes, true))
+		var sizes databaseSizes
+		sizes.add(gib, gib)
+		typed := regexp.MustCompile(`echo '(.*)' \|\s+sudo tee (\S+)`).FindStringSubmatch(adviseRaise(cfg, sizes, true))
 		if err := errors.Join(os.Mkdir(cfg.K3s.ConfigDir, 0o700),
 			os.WriteFile(filepath.Join(cfg.K3s.ConfigDir, other), []byte("etcd-arg+: [quota-backend-bytes=1073741824]"), 0o600),
 			os.WriteFile(typed[2], []byte(typed[1]), 0o600)); err != nil {
