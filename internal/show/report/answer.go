@@ -89,7 +89,7 @@ func (t *trial) answer() Answer {
 	}
 	a.openOperation = m.Operation
 	for _, p := range placements {
-		if o := t.options[p]; o.any.total() > 0 {
+		if o := t.options[p]; o.betterTime.total > 0 {
 			a.Outcomes = append(a.Outcomes, o.outcome(p))
 		}
 	}
@@ -168,13 +168,13 @@ func (a Answer) PromotedHosts() (hosts []string) {
 
 func (o *option) outcome(p membership.Placement) Outcome {
 	d := o.ways.report()[0].Destination
-	for i, cost := range []*membership.WriteCost{&d.Before, &d.After, &d.AfterLeaderMove} {
-		cost.Write, cost.Degraded, cost.Slowest = o.write[i].at(0.5), o.degraded[i].at(0.5), o.slowest[i].median(cost.Slowest.Host)
-	}
+	o.before.setMedians(&d.Before)
+	o.after.setMedians(&d.After)
+	o.afterLeaderMove.setMedians(&d.AfterLeaderMove)
 	if d.AfterLeaderMove.Write >= 0.9*d.Before.Write { // the best voter led for most of the time
 		d.AfterLeaderMove = membership.WriteCost{}
 	}
-	return Outcome{p, *o.any.of[true], d, codeSpans(&o.refusals), o.wasPursued}
+	return Outcome{p, o.betterTime, d, codeSpans(&o.refusals), o.wasPursued}
 }
 
 func activate(p membership.Placement) string {

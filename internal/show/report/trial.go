@@ -25,12 +25,30 @@ type trial struct {
 
 // option sums up the times in which one placement had better voters.
 type option struct {
-	any             spans[bool]
-	ways            destinations
-	write, degraded [3]weights // before, after, and after a leader move alone
-	slowest         [3]serverWrites
-	refusals        spans[membership.Code]
-	wasPursued      bool // the placement was set in mode active, so its swaps were real
+	betterTime Span
+	wasBetter  bool // in the known time before
+	ways       destinations
+	// afterLeaderMove is what a write would cost after a leader move alone.
+	before, after, afterLeaderMove writeCosts
+	refusals                       spans[membership.Code]
+	wasPursued                     bool // the placement was set in mode active, so its swaps were real
+}
+
+// writeCosts sums up what a write costs with one set of voters.
+type writeCosts struct {
+	write, degraded weights
+	slowest         serverWrites
+}
+
+func (c *writeCosts) add(cost membership.WriteCost, lasted time.Duration) {
+	c.write.add(cost.Write, lasted)
+	c.degraded.add(cost.Degraded, lasted)
+	c.slowest.add(cost.Slowest, lasted)
+}
+
+// setMedians replaces the figures of a cost with their medians.
+func (c *writeCosts) setMedians(cost *membership.WriteCost) {
+	cost.Write, cost.Degraded, cost.Slowest = c.write.at(0.5), c.degraded.at(0.5), c.slowest.median(cost.Slowest.Host)
 }
 
 // placements are those of options, the most eager first. The empty one is whichever was set under an older controller.
@@ -94,16 +112,13 @@ func (o *option) hold(m *timeline.Moment, d *membership.Destination, from, to ti
 		d = nil
 	}
 
-	var holds []bool
 	var refusals []membership.Code
 	if d != nil {
-		holds = []bool{true}
+		o.betterTime.hold(from, to, !o.wasBetter, after && o.wasBetter)
 		if d.Before.Write > 0 && d.After.Write > 0 {
-			for i, cost := range []membership.WriteCost{d.Before, d.After, cmp.Or(d.AfterLeaderMove, d.Before)} {
-				o.write[i].add(cost.Write, to.Sub(from))
-				o.slowest[i].add(cost.Slowest, to.Sub(from))
-				o.degraded[i].add(cost.Degraded, to.Sub(from))
-			}
+			o.before.add(d.Before, to.Sub(from))
+			o.after.add(d.After, to.Sub(from))
+			o.afterLeaderMove.add(cmp.Or(d.AfterLeaderMove, d.Before), to.Sub(from))
 		}
 		if d == m.Outlook.Destination { // the refusals are not about another placement
 			o.wasPursued = m.Mode == membership.Active
@@ -112,7 +127,7 @@ func (o *option) hold(m *timeline.Moment, d *membership.Destination, from, to ti
 			}
 		}
 	}
-	o.any.hold(holds, from, to, after)
+	o.wasBetter = d != nil
 	o.ways.hold(m, d, from, to, after)
 	o.refusals.hold(refusals, from, to, after)
 }
