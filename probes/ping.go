@@ -36,7 +36,7 @@ type Outcome struct {
 	// Paused is how long this host's clocks stood still since the peer's previous answer, by the word of that peer. It
 	// counts only time in which the peer was awake.
 	Paused time.Duration
-	// Late is what Send was given.
+	// Late is how late the tick was that asked for this ping.
 	Late time.Duration
 	// Err is why the ping is lost; nil when it was answered.
 	Err error

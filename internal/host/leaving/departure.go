@@ -150,9 +150,10 @@ func (h Host) runsOnSQLite(s standby.K3sState) bool {
 	return s.ServerRuns && !h.exists(h.Datastore) && h.exists(filepath.Join(h.K3s.DataDir, "server", "db", "state.db"))
 }
 
-// checkDeparture plans the departure for a command that is about to take the guards away. It refuses one that lacks the
-// owner's confirmation. The result is zero without K3s's embedded etcd.
-func (h Host) checkDeparture(ctx context.Context, dry bool) (Departure, error) {
+// prepareDeparture plans the departure for a command that is about to take the guards away. It refuses one that lacks the
+// owner's confirmation. If the host stays a server, it restores the lost files of K3s's settings. The result is zero without K3s's
+// embedded etcd.
+func (h Host) prepareDeparture(ctx context.Context, dry bool) (Departure, error) {
 	if h.K3s == nil {
 		return Departure{}, nil
 	}
@@ -175,7 +176,7 @@ func (h Host) checkDeparture(ctx context.Context, dry bool) (Departure, error) {
 	return d, k.RestoreLostFiles()
 }
 
-// checkBecomesAgent is checkDeparture for a host whose server ends. Only a leave sets K3s's datastore aside.
+// checkBecomesAgent is prepareDeparture for a host whose server ends. Only a leave sets K3s's datastore aside.
 func (h Host) checkBecomesAgent(ctx context.Context, d Departure) (Departure, error) {
 	if d.Outcome == nextstart.Founds && !d.IsLosingVote {
 		d.Outcome = nextstart.RunsAgent

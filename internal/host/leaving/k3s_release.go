@@ -26,7 +26,7 @@ func (h Host) ReleaseK3s(ctx context.Context, dry bool) (did []string, err error
 	defer unlock()
 
 	h.KeepsK3sRole = true
-	d, err := h.checkDeparture(ctx, dry)
+	d, err := h.prepareDeparture(ctx, dry)
 	if err != nil {
 		return nil, err
 	}

@@ -59,7 +59,7 @@ func (h Host) Remove(ctx context.Context, dry bool, votes func(context.Context) 
 	if err := h.checkNotMember(ctx, votes); err != nil {
 		return nil, err
 	}
-	d, err := h.checkDeparture(ctx, dry)
+	d, err := h.prepareDeparture(ctx, dry)
 	if err != nil {
 		return nil, err
 	}

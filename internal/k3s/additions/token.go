@@ -86,9 +86,9 @@ func (c *computation) chooseTokenFile(t Tokens) (string, Token) {
 		return t.OwnFile, t.Own
 	}
 
-	isSame := c.Role == Voter && t.Own.Password == t.Present.Password
-	isAsGood := t.Present.Password == "" || isSame
-	if t.Own.Password != "" && isAsGood {
+	matchesPresent := c.Role == Voter && t.Own.Password == t.Present.Password
+	losesNothing := t.Present.Password == "" || matchesPresent
+	if t.Own.Password != "" && losesNothing {
 		return t.OwnFile, t.Own
 	}
 

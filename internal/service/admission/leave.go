@@ -30,7 +30,7 @@ func (s *Server) handleLeave(ctx context.Context, r Request, h identity.RosterHo
 }
 
 // removeFromFleet signs a list without the host, and revokes its codes and its Kubernetes token. That list
-// says that the CA must be replaced, until checkRevocations finds that a revocation is enough. The caller
+// says that the CA must be replaced, until reconcileRevocations finds that a revocation is enough. The caller
 // holds mu.
 func (s *Server) removeFromFleet(ctx context.Context, name string, founded bool) error {
 	var removed identity.RosterHost

@@ -33,7 +33,7 @@ type Request struct {
 	// K3s identifies the cluster of the K3s that runs on this host (apiserver.ClusterOf). It is empty if
 	// none runs.
 	K3s string `json:"k3s,omitempty"`
-	// Founded is as in OwnerRequest. Only a host that leaves sets it.
+	// Founded says that the fleet's first cluster exists. Only a host that leaves sets it.
 	Founded bool `json:"founded,omitempty"`
 
 	root  *identity.Root // from rootHeader

@@ -51,7 +51,7 @@ func dropRevocable(l *identity.List, key identity.Fingerprint) {
 }
 
 // noteRemovedHost records that a host's removal needs a new CA. If the host is revocable, it also lists it
-// as revoked, so that checkRevocations can lift that need.
+// as revoked, so that reconcileRevocations can lift that need.
 func (s *Server) noteRemovedHost(l *identity.List, h identity.RosterHost) {
 	reason := identity.Retiring{CA: s.authority.Key().Fingerprint(), Host: h.Name}
 	revocable := slices.Contains(l.Revocable, h.Fingerprint) && !s.isReplacing(l) && len(l.Revoked) < maxRevoked

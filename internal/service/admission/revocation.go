@@ -28,17 +28,17 @@ type Revocations struct {
 // Enforced reports whether the revoked hosts are shut out.
 func (r Revocations) Enforced() bool { return len(r.Accepting)+len(r.Unknown) == 0 }
 
-// handleRevocations runs checkRevocations for a command of the owner.
+// handleRevocations runs reconcileRevocations for a command of the owner.
 func (s *Server) handleRevocations(ctx context.Context, cmd OwnerRequest) (any, error) {
-	return s.checkRevocations(ctx, cmd)
+	return s.reconcileRevocations(ctx, cmd)
 }
 
-// recheckRevocations runs checkRevocations without a command, and only logs an error. The result may change
+// recheckRevocations runs reconcileRevocations without a command, and only logs an error. The result may change
 // after a host has left, when a voter is back, and when a host with an older version has got a vote.
 func (s *Server) recheckRevocations(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, err := s.checkRevocations(ctx, OwnerRequest{}); err != nil {
+	if _, err := s.reconcileRevocations(ctx, OwnerRequest{}); err != nil {
 		s.log.Debug("cannot check the revocations", "err", err)
 	}
 }
@@ -49,10 +49,10 @@ func unconfirmedRevocations(l *identity.List) []identity.Revoked {
 	return slices.DeleteFunc(slices.Clone(l.Revoked), func(h identity.Revoked) bool { return !slices.Contains(l.Retiring, h.Retiring) })
 }
 
-// checkRevocations tests whether the revoked hosts are shut out. Once all voters refuse them, it takes them
+// reconcileRevocations tests whether the revoked hosts are shut out. Once all voters refuse them, it takes them
 // out of Retiring, so that the CA need not be replaced. It puts them back if a member accepts them. With
 // K3s it revokes their tokens instead of probing etcd.
-func (s *Server) checkRevocations(ctx context.Context, cmd OwnerRequest) (r Revocations, err error) {
+func (s *Server) reconcileRevocations(ctx context.Context, cmd OwnerRequest) (r Revocations, err error) {
 	revoked, open := s.list.Revoked, unconfirmedRevocations(s.list)
 	switch {
 	case len(revoked) == 0 || s.isReplacing(s.list):

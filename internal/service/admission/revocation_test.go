@@ -59,7 +59,7 @@ func (f *revokingFleet) replaceCA() {
 // exposedHosts checks the revocations, and returns the hosts for which the CA must still be replaced.
 func (f *revokingFleet) exposedHosts() string {
 	f.t.Helper()
-	_, err := f.checkRevocations(f.t.Context(), OwnerRequest{})
+	_, err := f.reconcileRevocations(f.t.Context(), OwnerRequest{})
 	f.must(err)
 	return strings.Join(f.List().Exposed(), " ")
 }
