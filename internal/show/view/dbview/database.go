@@ -256,7 +256,8 @@ func AdviseOnRestarts(err error, cfg settings.Settings, v membership.View) error
 	case !cfg.Distro().Embedded, errors.Is(err, database.ErrUnsafe), slices.ContainsFunc(v.Alarms, isOtherAlarm):
 		return err // a restart would not help, or is as unsafe as the repair
 	case len(full) > 0:
-		next = "K3s keeps restarting while its database is full, as on " + strings.Join(full, ", ") + ". Raise the quota " + adviseRaise(cfg, sizesOf(v), true)
+		next = "K3s keeps restarting while its database is full, as on " + strings.Join(full, ", ") + ". Raise the quota " +
+			adviseRaise(cfg, sizesOf(v), true)
 	case slices.ContainsFunc(v.Members, membership.Member.NearlyFull):
 		next = "K3s keeps restarting while its database is full. If that stops the repair, raise the quota " + adviseRaise(cfg, sizesOf(v), true)
 	default: // the alarm of another member stops a server too, even if its own file has room
