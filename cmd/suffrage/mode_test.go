@@ -42,8 +42,8 @@ func testPlacement(t *testing.T, o owner, kv clientv3.KV) {
 	}
 	o.says("placement best", "mode", "lead", "--yes")
 	o.fails(exitUsage, "with placement best", "mode", "active")
-	words, err := etcd.Words(t.Context(), kv, 50)
-	words = slices.DeleteFunc(words, func(w etcd.Word) bool { return w.What != "placement best" })
+	words, err := etcd.LogEntries(t.Context(), kv, 50)
+	words = slices.DeleteFunc(words, func(w etcd.LogEntry) bool { return w.What != "placement best" })
 	if err != nil || len(words) != 1 || words[0].By != "anna" || words[0].Reason != "LTE" {
 		t.Errorf("the history has %+v, %v", words, err)
 	}

@@ -199,11 +199,11 @@ operations and the leader moves, newest first. Suffrage keeps the last %d change
 and the last %d operations.
 
 Exit codes: 0 listed; 1 not all could be read, with the reason; 2 wrong
-arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
+arguments or settings.`, etcd.MaxLogEntries, etcd.MaxOperations),
 		Example: "  suffrage history\n  suffrage history --last 500 -o json | jq '.[] | select(.what == \"mode active\")'",
 		Args:    exactArgs(),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return listNewest(c, last, etcd.MaxWords, func(ctx context.Context, f *fleet.Client) error {
+			return listNewest(c, last, etcd.MaxLogEntries, func(ctx context.Context, f *fleet.Client) error {
 				all, err := etcd.HistoryEntries(ctx, f.KV, last)
 				if err != nil && len(all) == 0 {
 					return f.Explain(err)
@@ -211,13 +211,13 @@ arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 				ended, opsErr := etcd.Operations(ctx, f.KV, last)
 				for _, op := range ended {
 					why := membership.StoredAdvice(cmp.Or(op.TurnedBack, op.Why))
-					w := etcd.Word{At: op.Begun, By: op.By, What: op.Title() + ": " + string(op.Outcome), Reason: why.String()}
-					all = append(all, etcd.HistoryEntry{Word: w})
+					w := etcd.LogEntry{At: op.Begun, By: op.By, What: op.Title() + ": " + string(op.Outcome), Reason: why.String()}
+					all = append(all, etcd.HistoryEntry{LogEntry: w})
 				}
 				moves, movesErr := etcd.LeaderMoves(ctx, f.KV)
 				for _, m := range moves {
-					w := etcd.Word{At: m.At, By: m.By, What: m.String(), Reason: m.Why}
-					all = append(all, etcd.HistoryEntry{Word: w})
+					w := etcd.LogEntry{At: m.At, By: m.By, What: m.String(), Reason: m.Why}
+					all = append(all, etcd.HistoryEntry{LogEntry: w})
 				}
 				slices.SortStableFunc(all, func(a, b etcd.HistoryEntry) int { return b.At.Compare(a.At) })
 				all = all[:min(len(all), last)]
@@ -238,7 +238,7 @@ arguments or settings.`, etcd.MaxWords, etcd.MaxOperations),
 			})
 		},
 	}
-	c.Flags().IntVar(&last, "last", 20, fmt.Sprintf("how many, 1 to %d", etcd.MaxWords))
+	c.Flags().IntVar(&last, "last", 20, fmt.Sprintf("how many, 1 to %d", etcd.MaxLogEntries))
 	return c
 }
 

@@ -171,9 +171,9 @@ func withKey(o object, key string, value any) object {
 	return o
 }
 
-func (a *apiFleet) expectEntries(want int) []etcd.Word {
+func (a *apiFleet) expectEntries(want int) []etcd.LogEntry {
 	a.t.Helper()
-	words, err := etcd.Words(a.t.Context(), a.client.KV, 100)
+	words, err := etcd.LogEntries(a.t.Context(), a.client.KV, 100)
 	if err != nil || len(words) != want {
 		a.t.Fatalf("the history has %v, %v; want %d entries", words, err, want)
 	}

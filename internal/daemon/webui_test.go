@@ -44,7 +44,7 @@ func TestHistoryShowsEachCaller(t *testing.T) {
 	a.options.Requests = func(ctx context.Context, limit int) ([]etcd.HistoryEntry, error) {
 		return etcd.HistoryEntries(ctx, a.client.KV, limit)
 	}
-	a.must(etcd.SaveWord(t.Context(), a.client.KV, etcd.Word{At: time.Now(), By: "a service"}))
+	a.must(etcd.SaveLogEntry(t.Context(), a.client.KV, etcd.LogEntry{At: time.Now(), By: "a service"}))
 	a.call(200, "/v1/apply", a.plan(object{"action": "pause"}))
 	_, err := action.Delegated{By: "ansible", User: "carl", Mark: "ineligible"}.Apply(t.Context(), a.client, fleet.CallMark, "h5")
 	a.must(err)

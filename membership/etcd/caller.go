@@ -41,7 +41,7 @@ func (c Caller) UserText() string {
 
 // HistoryEntry is a change and its caller.
 type HistoryEntry struct {
-	Word
+	LogEntry
 	Caller
 }
 
@@ -83,7 +83,7 @@ func callerWrites(ctx context.Context, newKeys []string) (writes []clientv3.Op, 
 	return writes, nil
 }
 
-// HistoryEntries is Words with the caller of each entry.
+// HistoryEntries is LogEntries with the caller of each entry.
 func HistoryEntries(ctx context.Context, kv clientv3.KV, limit int) ([]HistoryEntry, error) {
 	newest := newestEntries(limit)
 	t, err := readKeys(ctx, kv, clientv3.OpGet(wordsPrefix, newest...), clientv3.OpGet(callersPrefix, newest...))
@@ -102,7 +102,7 @@ func HistoryEntries(ctx context.Context, kv clientv3.KV, limit int) ([]HistoryEn
 	}
 	entries := []HistoryEntry{}
 	for _, stored := range t.Responses[0].GetResponseRange().Kvs {
-		w, err := decodeWord(stored.Key, stored.Value)
+		w, err := decodeLogEntry(stored.Key, stored.Value)
 		if err != nil {
 			errs = append(errs, err)
 			continue

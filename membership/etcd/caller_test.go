@@ -24,14 +24,14 @@ func TestCallersStayWithTheirEntries(t *testing.T) {
 	defer kv.Close()
 	at := time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC)
 	prepare := func(name string, entries int) clientv3.Txn {
-		words := slices.Repeat([]Word{{At: at, By: name, What: "pause"}}, entries)
+		words := slices.Repeat([]LogEntry{{At: at, By: name, What: "pause"}}, entries)
 		writes, err := appendLogWrites(WithCaller(ctx, Caller{name + "@h1", ProofLogin}), kv, nil, words...)
 		must(nil, err)
 		return kv.Txn(ctx).Then(writes...)
 	}
 	expect := func(entries, callers int) {
 		t.Helper()
-		history, err := HistoryEntries(ctx, kv, MaxWords)
+		history, err := HistoryEntries(ctx, kv, MaxLogEntries)
 		must(nil, err)
 		stored, err := kv.Get(ctx, callersPrefix, clientv3.WithPrefix())
 		must(nil, err)
@@ -61,12 +61,12 @@ func TestCallersStayWithTheirEntries(t *testing.T) {
 	}
 
 	const batch = 50
-	for range MaxWords/batch + 1 {
+	for range MaxLogEntries/batch + 1 {
 		must(prepare("carl", batch).Commit())
 	}
-	expect(MaxWords, MaxWords/batch)
+	expect(MaxLogEntries, MaxLogEntries/batch)
 
 	at = at.Add(-time.Hour) // etcd refuses a transaction that writes into a range that it deletes
 	must(prepare("dora", 1).Commit())
-	expect(MaxWords, MaxWords/batch+1)
+	expect(MaxLogEntries, MaxLogEntries/batch+1)
 }

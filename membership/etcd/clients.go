@@ -111,7 +111,7 @@ var (
 )
 
 // SaveClient adds a client, or changes one that has the same key. The history gets the entry.
-func SaveClient(ctx context.Context, kv clientv3.KV, c Client, entry Word) error {
+func SaveClient(ctx context.Context, kv clientv3.KV, c Client, entry LogEntry) error {
 	key := clientNamesPrefix + c.Name
 	return addCheckAdvice(guardedUpdate(ctx, kv, nil, key, func(stored []byte) ([]clientv3.Op, error) {
 		if stored != nil && decodeClient(c.Name, stored).Fingerprint != c.Fingerprint {
@@ -126,7 +126,7 @@ func SaveClient(ctx context.Context, kv clientv3.KV, c Client, entry Word) error
 }
 
 // RemoveClient ends a client's access and returns what it had. The keys under its prefix stay.
-func RemoveClient(ctx context.Context, kv clientv3.KV, name string, entry Word) (c Client, err error) {
+func RemoveClient(ctx context.Context, kv clientv3.KV, name string, entry LogEntry) (c Client, err error) {
 	key := clientNamesPrefix + name
 	err = guardedUpdate(ctx, kv, nil, key, func(stored []byte) ([]clientv3.Op, error) {
 		if stored == nil {

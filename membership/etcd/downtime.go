@@ -27,7 +27,7 @@ const hostDown, hostUp = "host down ", "host up "
 
 // parseMaintenance returns the host whose maintenance an entry of that log begins or ends, or "" for any other
 // entry. Released programs store only the text.
-func parseMaintenance(w Word) (host string, begins bool) {
+func parseMaintenance(w LogEntry) (host string, begins bool) {
 	for _, prefix := range []string{hostDown, hostUp} {
 		if host, ok := strings.CutPrefix(w.What, prefix); ok {
 			return host, prefix == hostDown
@@ -85,7 +85,7 @@ func (p Place) TakeDown(ctx context.Context, term uint64, d membership.Downtime)
 
 // EndDowntime ends the maintenance d, and logs who ended it and why. It leaves any other maintenance alone.
 func (p Place) EndDowntime(ctx context.Context, d membership.Downtime, by, reason string) error {
-	return EndDowntime(ctx, p.KV, d, Word{At: time.Now().UTC(), By: by, Reason: reason})
+	return EndDowntime(ctx, p.KV, d, LogEntry{At: time.Now().UTC(), By: by, Reason: reason})
 }
 
 // TakeDown takes the maintenance lock for a host. The lock must be free, or its holder must yield, or the
@@ -97,7 +97,7 @@ func TakeDown(ctx context.Context, kv clientv3.KV, right Right, d membership.Dow
 	}
 	standbyKey := standbysDownPrefix + d.Host
 	err := compareAndSwap(ctx, kv, right, []string{downtimeKey, standbyKey}, func(values [][]byte) (writes []clientv3.Op, err error) {
-		words := []Word{{d.Since, d.By, hostDown + d.Host, d.Reason}}
+		entries := []LogEntry{{d.Since, d.By, hostDown + d.Host, d.Reason}}
 		if values[1] != nil { // it takes the lock again
 			writes = append(writes, clientv3.OpDelete(standbyKey))
 		}
@@ -111,14 +111,14 @@ func TakeDown(ctx context.Context, kv clientv3.KV, right Right, d membership.Dow
 			case holder.Host != d.Host || holder.By != d.By:
 				return nil, &control.PlaceError{There: *holder}
 			case holder.ID() == d.ID(): // it only gets more time
-				words = nil
+				entries = nil
 			}
 		}
 		lock, err := updateWrites(downtimeKey, downtimeKey, findDowntime(values, d), d)
 		if err != nil {
 			return nil, err
 		}
-		return appendLogWrites(ctx, kv, append(writes, lock...), words...)
+		return appendLogWrites(ctx, kv, append(writes, lock...), entries...)
 	})
 	return addCheckAdvice(err, advice.Run("suffrage status"))
 }
@@ -134,8 +134,8 @@ func findDowntime(values [][]byte, d membership.Downtime) []byte {
 }
 
 // EndDowntime ends the maintenance d. It does nothing if d has already ended, even if another one has begun.
-func EndDowntime(ctx context.Context, kv clientv3.KV, d membership.Downtime, word Word) error {
-	word.What = hostUp + d.Host
+func EndDowntime(ctx context.Context, kv clientv3.KV, d membership.Downtime, entry LogEntry) error {
+	entry.What = hostUp + d.Host
 	keys := []string{downtimeKey, standbysDownPrefix + d.Host}
 	err := compareAndSwap(ctx, kv, nil, keys, func(values [][]byte) (writes []clientv3.Op, err error) {
 		for i, value := range values {
@@ -147,7 +147,7 @@ func EndDowntime(ctx context.Context, kv clientv3.KV, d membership.Downtime, wor
 				return nil, fmt.Errorf("etcd: read %s: %w: %s", keys[i], err, badValueAdvice)
 			}
 			if stored.Host == d.Host && stored.ID() == d.ID() {
-				return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpDelete(keys[i])}, word)
+				return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpDelete(keys[i])}, entry)
 			}
 		}
 		return nil, nil

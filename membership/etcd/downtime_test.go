@@ -68,7 +68,7 @@ func testDowntime(t *testing.T, cl *clientv3.Client) {
 	earlier := down(got[0])
 	earlier.Since = earlier.Since.Add(-time.Minute)
 	for _, d := range []membership.Downtime{down("h99"), earlier} {
-		if err := etcd.EndDowntime(ctx, cl, d, etcd.Word{At: now, By: "ben"}); err != nil {
+		if err := etcd.EndDowntime(ctx, cl, d, etcd.LogEntry{At: now, By: "ben"}); err != nil {
 			t.Error(err)
 		}
 		if there, _ := etcd.LoadDowntime(ctx, cl); there == nil {
@@ -83,14 +83,14 @@ func testDowntime(t *testing.T, cl *clientv3.Client) {
 	if err != nil || there == nil || there.Host != "h7" {
 		t.Fatalf("a newer record: %+v, %v", there, err)
 	}
-	err = etcd.EndDowntime(ctx, cl, *there, etcd.Word{At: now, By: "ben"})
+	err = etcd.EndDowntime(ctx, cl, *there, etcd.LogEntry{At: now, By: "ben"})
 	if there, _ := etcd.LoadDowntime(ctx, cl); err != nil || there != nil {
 		t.Errorf("%v; there is %+v", err, there)
 	}
 	if err := etcd.TakeDown(ctx, cl, nil, membership.Downtime{Host: "h1"}); err == nil {
 		t.Error("a downtime without an end was written")
 	}
-	words, err := etcd.Words(ctx, cl, 1)
+	words, err := etcd.LogEntries(ctx, cl, 1)
 	if err != nil || len(words) != 1 || words[0].What != "host up h7" {
 		t.Errorf("%+v, %v", words, err)
 	}

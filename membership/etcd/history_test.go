@@ -166,7 +166,9 @@ func testPolicy(t *testing.T, ctx context.Context, kv *clientv3.Client) {
 	}); !errors.Is(err, ErrConflict) {
 		t.Errorf("%v", err)
 	}
-	for _, bad := range []string{`{"mode":{"value":"ACTIVE","by":"x","at":"2026-03-01T00:00:00Z"}}`, `{"MODE":{"value":"active"}}`, `{"paused":null,"paused":null}`, ``} {
+	for _, bad := range []string{
+		`{"mode":{"value":"ACTIVE","by":"x","at":"2026-03-01T00:00:00Z"}}`, `{"MODE":{"value":"active"}}`, `{"paused":null,"paused":null}`, ``,
+	} {
 		if _, err := kv.Put(ctx, policyKey, bad); err != nil {
 			t.Fatal(err)
 		}
@@ -404,7 +406,7 @@ func TestEachEndOfARequestIsInTheHistory(t *testing.T) {
 		SetTarget(ctx, kv, membership.Request{Target: 7, By: "ben", At: ahead}, true),
 		PutRequest(ctx, kv, membership.Request{Dead: "h2", Member: "9a", By: "carl", At: ahead}))
 	_, restoreErr := CancelRestoredWork(ctx, kv, time.Now())
-	words, readErr := Words(ctx, kv, 20)
+	words, readErr := LogEntries(ctx, kv, 20)
 	if err := errors.Join(err, restoreErr, readErr); err != nil {
 		t.Fatal(err)
 	}

@@ -254,7 +254,7 @@ func testWords(t *testing.T, cl *clientv3.Client) {
 	if err := etcd.SetTarget(ctx, cl, membership.Request{Target: 5, By: "ben", At: at.Add(2 * time.Second)}, true); err != nil {
 		t.Fatal(err)
 	}
-	got, err := etcd.Words(ctx, cl, 4)
+	got, err := etcd.LogEntries(ctx, cl, 4)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -271,7 +271,7 @@ func testWords(t *testing.T, cl *clientv3.Client) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for day := range etcd.MaxWords / 100 {
+	for day := range etcd.MaxLogEntries / 100 {
 		var puts []clientv3.Op
 		for i := range 100 {
 			puts = append(puts, clientv3.OpPut(fmt.Sprintf("%s202602%02dt000000-%016x-0", prefix, day+1, i), string(oldest.Kvs[0].Value)))
@@ -282,11 +282,11 @@ func testWords(t *testing.T, cl *clientv3.Client) {
 	}
 	mode(membership.Active, at.Add(time.Minute))
 	kept, err := cl.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithKeysOnly())
-	if err != nil || len(kept.Kvs) != etcd.MaxWords || strings.HasSuffix(string(kept.Kvs[0].Key), fmt.Sprintf("-%016x-0", 0)) {
-		t.Errorf("%d are kept, %v, the oldest at %s; want the newest %d", len(kept.Kvs), err, kept.Kvs[0].Key, etcd.MaxWords)
+	if err != nil || len(kept.Kvs) != etcd.MaxLogEntries || strings.HasSuffix(string(kept.Kvs[0].Key), fmt.Sprintf("-%016x-0", 0)) {
+		t.Errorf("%d are kept, %v, the oldest at %s; want the newest %d", len(kept.Kvs), err, kept.Kvs[0].Key, etcd.MaxLogEntries)
 	}
-	if got, err = etcd.Words(ctx, cl, etcd.MaxWords+1); err != nil || len(got) != etcd.MaxWords {
-		t.Errorf("%d are read, %v; want %d", len(got), err, etcd.MaxWords)
+	if got, err = etcd.LogEntries(ctx, cl, etcd.MaxLogEntries+1); err != nil || len(got) != etcd.MaxLogEntries {
+		t.Errorf("%d are read, %v; want %d", len(got), err, etcd.MaxLogEntries)
 	}
 }
 

@@ -82,7 +82,7 @@ func UpdateMarks(ctx context.Context, kv clientv3.KV, hosts []string, change fun
 	marks := map[string]membership.Mark{}
 	err := compareAndSwap(ctx, kv, nil, keys, func(values [][]byte) ([]clientv3.Op, error) {
 		var writes []clientv3.Op
-		var words []Word
+		var entries []LogEntry
 		for i, host := range hosts {
 			var old membership.Mark
 			mark, witness := values[2*i], values[2*i+1]
@@ -100,9 +100,9 @@ func UpdateMarks(ctx context.Context, kv clientv3.KV, hosts []string, change fun
 			}
 			marks[host] = next
 			writes = append(writes, write...)
-			words = append(words, markLogEntries(host, old, next)...)
+			entries = append(entries, markLogEntries(host, old, next)...)
 		}
-		return appendLogWrites(ctx, kv, writes, words...)
+		return appendLogWrites(ctx, kv, writes, entries...)
 	})
 	if err != nil {
 		return nil, addCheckAdvice(err, advice.Run("suffrage host list"))

@@ -33,7 +33,7 @@ func TestUpdateMarksInOneTransaction(t *testing.T) {
 	if err != nil || len(marks) != MaxMarkUpdates || !marks["h7"].IsEligible() {
 		t.Errorf("the marks are %v: %v", marks, err)
 	}
-	if words, err := Words(t.Context(), kv, MaxWords); err != nil || len(words) != MaxMarkUpdates {
+	if words, err := LogEntries(t.Context(), kv, MaxLogEntries); err != nil || len(words) != MaxMarkUpdates {
 		t.Errorf("the log has %d entries: %v", len(words), err)
 	}
 	if got, err := kv.Get(t.Context(), "any"); err != nil || got.Header.Revision != 2 {

@@ -79,12 +79,12 @@ func TestConfigFileCannotRaiseTheMode(t *testing.T) {
 	}
 
 	const reason = "controller.mode in the config file of h1"
-	want := []etcd.Word{
+	want := []etcd.LogEntry{
 		{At: at, By: "anna", What: "mode active"},
 		{At: at, By: membership.ByController, What: "mode dry-run", Reason: reason},
 		{At: at, By: membership.ByController, What: "mode lead", Reason: reason},
 	}
-	if words, err := etcd.Words(patient(t), kv, 10); err != nil || !slices.Equal(words, want) {
+	if words, err := etcd.LogEntries(patient(t), kv, 10); err != nil || !slices.Equal(words, want) {
 		t.Errorf("the history is %+v (%v)", words, err)
 	}
 }

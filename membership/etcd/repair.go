@@ -20,7 +20,8 @@ const repairedKey = "/suffrage/repaired"
 func SaveRepair(ctx context.Context, kv clientv3.KV, r membership.UnattendedRepair) error {
 	writes, err := jsonWrites(repairedKey, repairedKey, r)
 	if err == nil {
-		writes, err = appendLogWrites(ctx, kv, writes, Word{At: r.At, By: "the agent of " + r.Host, What: "db repair", Reason: "the database was full"})
+		entry := LogEntry{At: r.At, By: "the agent of " + r.Host, What: "db repair", Reason: "the database was full"}
+		writes, err = appendLogWrites(ctx, kv, writes, entry)
 	}
 	if err == nil {
 		_, err = kv.Txn(ctx).Then(writes...).Commit()

@@ -83,7 +83,7 @@ func PutRequest(ctx context.Context, kv clientv3.KV, r membership.Request) error
 		return fmt.Errorf("etcd: request: %w", err)
 	}
 	return guardedUpdate(ctx, kv, nil, requestKey, func(value []byte) ([]clientv3.Op, error) {
-		var entries []Word
+		var entries []LogEntry
 		if value != nil {
 			stored, err := decodeRequest(value)
 			switch {
@@ -98,7 +98,7 @@ func PutRequest(ctx context.Context, kv clientv3.KV, r membership.Request) error
 		if err != nil {
 			return nil, err
 		}
-		return appendLogWrites(ctx, kv, writes, append(entries, Word{r.At, r.By, r.Command(), r.Reason})...)
+		return appendLogWrites(ctx, kv, writes, append(entries, LogEntry{r.At, r.By, r.Command(), r.Reason})...)
 	})
 }
 
@@ -127,20 +127,20 @@ func ClearRequest(ctx context.Context, kv clientv3.KV, right Right, r membership
 const endSeparator = ": "
 
 // endEntry returns the history's entry for the end of a request. It sorts after the request, also if the clocks differ.
-func endEntry(r membership.Request, end request.End, now time.Time) Word {
+func endEntry(r membership.Request, end request.End, now time.Time) LogEntry {
 	if now.Before(r.At) {
 		now = r.At
 	}
-	return Word{At: now, By: r.By, What: r.Title() + endSeparator + string(end.Outcome), Reason: end.Why}
+	return LogEntry{At: now, By: r.By, What: r.Title() + endSeparator + string(end.Outcome), Reason: end.Why}
 }
 
 // replacedEntry returns the entry for a request that gives way to another. It has that one's time, and so sorts before it.
-func replacedEntry(old, next membership.Request) Word {
+func replacedEntry(old, next membership.Request) LogEntry {
 	old.At = next.At
 	return endEntry(old, request.End{Outcome: request.Replaced, Why: next.By + " asked for " + next.Title()}, next.At)
 }
 
 // EndsRequest returns the request's title if the entry says that a request has ended with this outcome.
-func (w Word) EndsRequest(outcome request.Outcome) (title string, ok bool) {
+func (w LogEntry) EndsRequest(outcome request.Outcome) (title string, ok bool) {
 	return strings.CutSuffix(w.What, endSeparator+string(outcome))
 }

@@ -17,12 +17,12 @@ import (
 
 const (
 	wordsPrefix = "/suffrage/words/"
-	// MaxWords is how many entries the log of the owner's requests keeps.
-	MaxWords = 500
+	// MaxLogEntries is how many entries the log of the owner's requests keeps.
+	MaxLogEntries = 500
 )
 
-// Word is one entry in the log of the owner's requests.
-type Word struct {
+// LogEntry is one entry in the log of the owner's requests.
+type LogEntry struct {
 	At     time.Time `json:"at"`
 	By     string    `json:"by"`
 	What   string    `json:"what"` // as the command has it: "mode active", "host pin h1"
@@ -30,9 +30,9 @@ type Word struct {
 }
 
 // appendLogWrites adds entries for the log of the owner's requests to writes, so that a change and its entry
-// are committed together. It also adds deletes of the oldest entries beyond MaxWords.
-func appendLogWrites(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, words ...Word) ([]clientv3.Op, error) {
-	if len(words) == 0 {
+// are committed together. It also adds deletes of the oldest entries beyond MaxLogEntries.
+func appendLogWrites(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, entries ...LogEntry) ([]clientv3.Op, error) {
+	if len(entries) == 0 {
 		return writes, nil
 	}
 	kept, err := kv.Get(ctx, wordsPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly(),
@@ -43,7 +43,7 @@ func appendLogWrites(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, 
 	// Two changes can read the same revision in the same second, so a random number keeps their keys apart.
 	change := fmt.Sprintf("%016x-%08x", kept.Header.Revision, rand.Uint32())
 	var keys []string
-	for i, w := range words {
+	for i, w := range entries {
 		value, err := json.Marshal(w)
 		if err != nil {
 			return nil, fmt.Errorf("etcd: write %s: %w", wordsPrefix, err)
@@ -54,7 +54,7 @@ func appendLogWrites(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, 
 		writes = append(writes, clientv3.OpPut(key, string(value)))
 	}
 	// etcd takes 128 changes in one transaction; what is left goes next time.
-	surplus, oldest := min(len(kept.Kvs)+len(words)-MaxWords, 50), slices.Min(keys)
+	surplus, oldest := min(len(kept.Kvs)+len(entries)-MaxLogEntries, 50), slices.Min(keys)
 	for i, entry := range kept.Kvs {
 		if i >= surplus {
 			oldest = min(oldest, string(entry.Key))
@@ -72,27 +72,27 @@ func appendLogWrites(ctx context.Context, kv clientv3.KV, writes []clientv3.Op, 
 
 // newestEntries returns the options that read the end of the log.
 func newestEntries(limit int) []clientv3.OpOption {
-	return []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(limit, 1), MaxWords))),
+	return []clientv3.OpOption{clientv3.WithPrefix(), clientv3.WithLimit(int64(min(max(limit, 1), MaxLogEntries))),
 		clientv3.WithSort(clientv3.SortByKey, clientv3.SortDescend)}
 }
 
-func decodeWord(key, value []byte) (w Word, err error) {
+func decodeLogEntry(key, value []byte) (w LogEntry, err error) {
 	if err := strict.Stored(value, maxMark, &w); err != nil {
 		return w, fmt.Errorf("etcd: read %s: %w: %s", key, err, badValueAdvice)
 	}
 	return w, nil
 }
 
-// Words returns up to limit entries from the log of the owner's requests, the newest first. If some are
+// LogEntries returns up to limit entries from the log of the owner's requests, the newest first. If some are
 // unreadable, it returns the others and an error that names the keys.
-func Words(ctx context.Context, kv clientv3.KV, limit int) ([]Word, error) {
+func LogEntries(ctx context.Context, kv clientv3.KV, limit int) ([]LogEntry, error) {
 	g, err := kv.Get(ctx, wordsPrefix, newestEntries(limit)...)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: read %s: %w", wordsPrefix, err)
 	}
-	out, errs := []Word{}, []error{}
+	out, errs := []LogEntry{}, []error{}
 	for _, kv := range g.Kvs {
-		w, err := decodeWord(kv.Key, kv.Value)
+		w, err := decodeLogEntry(kv.Key, kv.Value)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -103,7 +103,7 @@ func Words(ctx context.Context, kv clientv3.KV, limit int) ([]Word, error) {
 }
 
 // markLogEntries returns one log entry for each part of a host's mark that was set anew.
-func markLogEntries(host string, old, next membership.Mark) (out []Word) {
+func markLogEntries(host string, old, next membership.Mark) (out []LogEntry) {
 	for _, s := range []struct {
 		old, next *membership.Say
 		yes, no   string
@@ -120,45 +120,45 @@ func markLogEntries(host string, old, next membership.Mark) (out []Word) {
 		if !s.next.Value {
 			what = s.no
 		}
-		out = append(out, Word{s.next.At, s.next.By, what + " " + host, s.next.Reason})
+		out = append(out, LogEntry{s.next.At, s.next.By, what + " " + host, s.next.Reason})
 	}
 	return out
 }
 
 // policyLogEntries returns one log entry for each part of the policy that was set anew.
-func policyLogEntries(old, next Policy) (out []Word) {
+func policyLogEntries(old, next Policy) (out []LogEntry) {
 	if m := next.Mode; m != nil && m != old.Mode {
-		out = append(out, Word{m.At, m.By, "mode " + m.Value, m.Reason})
+		out = append(out, LogEntry{m.At, m.By, "mode " + m.Value, m.Reason})
 	}
 	if p := next.Placement; p != nil && p != old.Placement {
-		out = append(out, Word{p.At, p.By, "placement " + string(p.Value), p.Reason})
+		out = append(out, LogEntry{p.At, p.By, "placement " + string(p.Value), p.Reason})
 	}
 	if d := next.Drain; d != nil && d != old.Drain {
-		out = append(out, Word{d.At, d.By, fmt.Sprintf("drain %t", d.Value), d.Reason})
+		out = append(out, LogEntry{d.At, d.By, fmt.Sprintf("drain %t", d.Value), d.Reason})
 	}
 	if d := next.Defrag; d != nil && d != old.Defrag {
-		out = append(out, Word{d.At, d.By, fmt.Sprintf("defrag %t", d.Value), d.Reason})
+		out = append(out, LogEntry{d.At, d.By, fmt.Sprintf("defrag %t", d.Value), d.Reason})
 	}
 	if p := next.Paused; p != nil && p != old.Paused {
 		what := "resume"
 		if p.Value {
 			what = "pause"
 		}
-		out = append(out, Word{p.At, p.By, what, p.Reason})
+		out = append(out, LogEntry{p.At, p.By, what, p.Reason})
 	}
 	if s := next.Stop; s != nil && s != old.Stop { // an undo that comes with it only permits it
-		out = append(out, Word{s.At, s.By, "operations stop " + s.Operation, s.Reason})
+		out = append(out, LogEntry{s.At, s.By, "operations stop " + s.Operation, s.Reason})
 	} else if u := next.Undo; u != nil && u != old.Undo {
-		out = append(out, Word{u.At, u.By, "operations undo " + u.Value, u.Reason})
+		out = append(out, LogEntry{u.At, u.By, "operations undo " + u.Value, u.Reason})
 	}
 	if t := next.Target; t != nil && t != old.Target {
-		out = append(out, Word{t.At, t.By, fmt.Sprintf("target %d", t.Value), t.Reason})
+		out = append(out, LogEntry{t.At, t.By, fmt.Sprintf("target %d", t.Value), t.Reason})
 	}
 	return out
 }
 
-// SaveWord adds an entry to the log of the owner's requests, for a change that needed no write of its own.
-func SaveWord(ctx context.Context, kv clientv3.KV, w Word) error {
+// SaveLogEntry adds an entry to the log of the owner's requests, for a change that needed no write of its own.
+func SaveLogEntry(ctx context.Context, kv clientv3.KV, w LogEntry) error {
 	writes, err := appendLogWrites(ctx, kv, nil, w)
 	if err == nil {
 		_, err = kv.Txn(ctx).Then(writes...).Commit()
@@ -179,8 +179,8 @@ func LogRevision(ctx context.Context, kv clientv3.KV) (int64, error) {
 	return g.Kvs[0].ModRevision, nil
 }
 
-// WordAfter returns the first entry that the log got after a revision, or nil.
-func WordAfter(ctx context.Context, kv clientv3.KV, revision int64) (*Word, error) {
+// LogEntryAfter returns the first entry that the log got after a revision, or nil.
+func LogEntryAfter(ctx context.Context, kv clientv3.KV, revision int64) (*LogEntry, error) {
 	g, err := kv.Get(ctx, wordsPrefix, append(clientv3.WithFirstRev(), clientv3.WithMinModRev(revision+1))...)
 	if err != nil {
 		return nil, fmt.Errorf("etcd: read %s: %w", wordsPrefix, err)
@@ -188,7 +188,7 @@ func WordAfter(ctx context.Context, kv clientv3.KV, revision int64) (*Word, erro
 	if len(g.Kvs) == 0 {
 		return nil, nil
 	}
-	w, err := decodeWord(g.Kvs[0].Key, g.Kvs[0].Value)
+	w, err := decodeLogEntry(g.Kvs[0].Key, g.Kvs[0].Value)
 	if err != nil {
 		return nil, err
 	}

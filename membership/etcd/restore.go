@@ -112,7 +112,7 @@ func CheckAccepted(ctx context.Context, kv clientv3.KV) error {
 func CancelRestoredWork(ctx context.Context, kv clientv3.KV, now time.Time) (notes []string, err error) {
 	err = compareAndSwap(ctx, kv, nil, []string{rolloutKey, requestKey, downtimeKey, regrowKey}, func(values [][]byte) (writes []clientv3.Op, err error) {
 		notes = nil
-		var entries []Word
+		var entries []LogEntry
 		if r, err := decodeRollout(values[0]); err == nil && r.State == rollout.Running {
 			value, err := encodeRollout(values[0], r.Done(rollout.StopRestored(), now, "", false))
 			if err != nil {

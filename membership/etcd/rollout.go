@@ -58,9 +58,9 @@ func LoadRollout(ctx context.Context, kv clientv3.KV) (*rollout.Rollout, error) 
 var ErrNoChange = errors.New("etcd: nothing to change")
 
 // ChangeRollout changes the stored rollout by compare-and-swap. next gets it, or nil, and returns the new
-// one. It writes only while right holds, which may be nil. words go into the log of the owner's requests.
+// one. It writes only while right holds, which may be nil. entries go into the log of the owner's requests.
 func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*rollout.Rollout) (*rollout.Rollout, error),
-	words ...Word) error {
+	entries ...LogEntry) error {
 	err := guardedUpdate(ctx, kv, right, rolloutKey, func(value []byte) ([]clientv3.Op, error) {
 		var stored *rollout.Rollout
 		if value != nil {
@@ -83,7 +83,7 @@ func ChangeRollout(ctx context.Context, kv clientv3.KV, right Right, next func(*
 		if err != nil {
 			return nil, fmt.Errorf("etcd: write %s: %w", rolloutKey, err)
 		}
-		return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpPut(rolloutKey, string(value))}, words...)
+		return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpPut(rolloutKey, string(value))}, entries...)
 	})
 	return addCheckAdvice(err, advice.Run("suffrage rollout status"))
 }
@@ -97,7 +97,8 @@ func (e *RolloutRunsError) Error() string {
 
 // BeginRollout stores a new rollout, or continues the stored one if that does the same and stopped lately.
 // It returns what is stored now.
-func BeginRollout(ctx context.Context, kv clientv3.KV, right Right, r rollout.Rollout, words ...Word) (result rollout.Rollout, err error) {
+func BeginRollout(ctx context.Context, kv clientv3.KV, right Right, r rollout.Rollout,
+	entries ...LogEntry) (result rollout.Rollout, err error) {
 	err = ChangeRollout(ctx, kv, right, func(stored *rollout.Rollout) (*rollout.Rollout, error) {
 		result = r
 		switch {
@@ -108,7 +109,7 @@ func BeginRollout(ctx context.Context, kv clientv3.KV, right Right, r rollout.Ro
 			result = stored.Continue(r)
 		}
 		return &result, nil
-	}, words...)
+	}, entries...)
 	return result, err
 }
 

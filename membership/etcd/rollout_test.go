@@ -29,7 +29,7 @@ func testRollout(t *testing.T, cl *clientv3.Client) {
 	var all sync.WaitGroup
 	for range 8 {
 		all.Go(func() {
-			_, err := etcd.BeginRollout(ctx, cl, nil, ask(rollout.RebootHost, "anna"), etcd.Word{At: now, By: "anna", What: "rollout reboot"})
+			_, err := etcd.BeginRollout(ctx, cl, nil, ask(rollout.RebootHost, "anna"), etcd.LogEntry{At: now, By: "anna", What: "rollout reboot"})
 			if err == nil {
 				begun.Add(1)
 			} else if !errors.As(err, new(*etcd.RolloutRunsError)) {

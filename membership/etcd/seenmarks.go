@@ -47,22 +47,22 @@ func SaveSeenMarks(ctx context.Context, kv clientv3.KV, l Leadership, host strin
 		if err != nil {
 			return nil, fmt.Errorf("etcd: write %s: %w", key, err)
 		}
-		var words []Word
+		var entries []LogEntry
 		for _, c := range event.MarkChanges(host, decodeSeenMarks(old), marks) {
 			if c.Source == event.Annotation {
-				words = append(words, annotationLogEntry(c, at))
+				entries = append(entries, annotationLogEntry(c, at))
 			}
 		}
-		return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpPut(key, string(value))}, words...)
+		return appendLogWrites(ctx, kv, []clientv3.Op{clientv3.OpPut(key, string(value))}, entries...)
 	})
 }
 
 // annotationLogEntry has the change as kubectl would take it. Kubernetes does not record who has removed an annotation.
-func annotationLogEntry(c event.MarkChange, at time.Time) Word {
+func annotationLogEntry(c event.MarkChange, at time.Time) LogEntry {
 	change := "=" + c.Value
 	if c.Value == "" {
 		change = "-"
 	}
 	what := fmt.Sprintf("annotate node %s suffrage.io/%s%s", c.Host, c.Mark, change)
-	return Word{At: at, By: cmp.Or(c.By, "its Node"), What: what, Reason: c.Reason}
+	return LogEntry{At: at, By: cmp.Or(c.By, "its Node"), What: what, Reason: c.Reason}
 }

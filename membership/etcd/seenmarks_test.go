@@ -37,9 +37,9 @@ func TestOnlyChangedAnnotationsEnterTheHistory(t *testing.T) {
 		t.Error("a controller that does not lead has saved marks")
 	}
 
-	words, err := etcd.Words(patient(t), kv, 10)
-	removed := etcd.Word{At: at, By: "its Node", What: "annotate node h4 suffrage.io/pinned-"}
-	set := etcd.Word{At: at, By: "kubectl on its Node", What: "annotate node h4 suffrage.io/pinned=true", Reason: "rack"}
+	words, err := etcd.LogEntries(patient(t), kv, 10)
+	removed := etcd.LogEntry{At: at, By: "its Node", What: "annotate node h4 suffrage.io/pinned-"}
+	set := etcd.LogEntry{At: at, By: "kubectl on its Node", What: "annotate node h4 suffrage.io/pinned=true", Reason: "rack"}
 	if err != nil || len(words) != 2 || words[0] != removed || words[1] != set {
 		t.Errorf("the history is %+v (%v)", words, err)
 	}

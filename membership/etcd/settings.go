@@ -50,7 +50,7 @@ func LoadSettings(ctx context.Context, kv clientv3.KV) (map[string]string, error
 // UpdateSettings lets change edit the shared settings, and stores them unless somebody else changed them
 // meanwhile. Then it starts again. Each changed key gets an entry in the history, with the time, the person
 // and the reason of by.
-func UpdateSettings(ctx context.Context, kv clientv3.KV, by Word, change func(values map[string]string) error) error {
+func UpdateSettings(ctx context.Context, kv clientv3.KV, by LogEntry, change func(values map[string]string) error) error {
 	err := guardedUpdate(ctx, kv, nil, settingsKey, func(stored []byte) ([]clientv3.Op, error) {
 		old, err := decodeSettings(stored)
 		if err != nil {
@@ -75,7 +75,7 @@ func UpdateSettings(ctx context.Context, kv clientv3.KV, by Word, change func(va
 }
 
 // settingsLogEntries returns one log entry for each setting that was set, changed or unset.
-func settingsLogEntries(old, next map[string]string, by Word) (words []Word) {
+func settingsLogEntries(old, next map[string]string, by LogEntry) (words []LogEntry) {
 	for _, key := range slices.Sorted(maps.Keys(next)) {
 		if was, had := old[key]; !had || was != next[key] {
 			by.What = "config set " + key + " " + next[key]

@@ -87,13 +87,13 @@ func noteRecovery(ctx context.Context, kv clientv3.KV, right Right, at time.Time
 // EndedMaintenance returns the maintenance that the log of the owner's requests shows as ended. A new
 // leader needs it, because the previous one may have gone down with its own host.
 func EndedMaintenance(ctx context.Context, kv clientv3.KV) ([]control.Spell, error) {
-	words, err := Words(ctx, kv, MaxWords)
-	if words == nil { // otherwise the error is about single damaged entries
+	entries, err := LogEntries(ctx, kv, MaxLogEntries)
+	if entries == nil { // otherwise the error is about single damaged entries
 		return nil, err
 	}
 	var out []control.Spell
 	since := map[string]time.Time{}
-	for _, w := range slices.Backward(words) {
+	for _, w := range slices.Backward(entries) {
 		if host, begins := parseMaintenance(w); begins {
 			since[host] = w.At
 		} else if host != "" && !since[host].IsZero() {

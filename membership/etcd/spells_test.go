@@ -41,7 +41,8 @@ func testSpells(t *testing.T, cl *clientv3.Client, deposed, leads etcd.Leadershi
 
 	d := membership.Downtime{Host: "h7", By: "anna", Since: at, Until: at.Add(time.Hour)}
 	_, err := cl.Delete(ctx, "/suffrage/hosts/downtime")
-	if err := errors.Join(err, etcd.TakeDown(ctx, cl, nil, d), etcd.EndDowntime(ctx, cl, d, etcd.Word{At: want[0].To, By: "anna"})); err != nil {
+	up := etcd.LogEntry{At: want[0].To, By: "anna"}
+	if err := errors.Join(err, etcd.TakeDown(ctx, cl, nil, d), etcd.EndDowntime(ctx, cl, d, up)); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := etcd.EndedMaintenance(ctx, cl); err != nil || !slices.Contains(got, want[0]) {

@@ -36,7 +36,7 @@ func SetTarget(ctx context.Context, kv clientv3.KV, q membership.Request, ask bo
 		if err != nil {
 			return nil, err
 		}
-		var entries []Word
+		var entries []LogEntry
 		if replaced != nil {
 			entries = append(entries, replacedEntry(*replaced, q))
 		}

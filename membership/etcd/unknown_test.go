@@ -84,7 +84,7 @@ func TestWritersKeepUnknownFields(t *testing.T) {
 		}
 	}
 	client := func(pins string) func() error {
-		return func() error { return SaveClient(ctx, kv, Client{Name: "app", Pins: pins}, Word{At: at}) }
+		return func() error { return SaveClient(ctx, kv, Client{Name: "app", Pins: pins}, LogEntry{At: at}) }
 	}
 	restore := func() error { return errorOf(CancelRestoredWork(ctx, kv, at)) }
 
@@ -143,7 +143,7 @@ func TestReadersSkipUnknownFields(t *testing.T) {
 	} {
 		r.put(kv, key, asLaterVersion([]byte(value)))
 	}
-	if got, err := Words(ctx, kv, 1); err != nil || len(got) != 1 || got[0].What != "pause" {
+	if got, err := LogEntries(ctx, kv, 1); err != nil || len(got) != 1 || got[0].What != "pause" {
 		t.Errorf("the log: %+v, %v", got, err)
 	}
 	if got, err := LoadData(ctx, kv); err != nil || got.Revision != 7 {

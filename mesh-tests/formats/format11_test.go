@@ -131,7 +131,7 @@ func TestJudgedAndSeenMarks(t *testing.T) {
 
 func TestEndsOfRequests(t *testing.T) {
 	enter(t, format11)
-	words, err := etcd.Words(t.Context(), loadKeys(t), 10)
+	words, err := etcd.LogEntries(t.Context(), loadKeys(t), 10)
 	must(t, err)
 
 	ends := map[request.Outcome]string{}

@@ -53,8 +53,8 @@ func TestRolloutAndMaintenance(t *testing.T) {
 	wantRead(t, down, err, &membership.Downtime{Host: "h2", Member: "a2", By: "anna", Reason: "new fan", Since: noon, Until: later})
 	policy, err := etcd.LoadPolicy(ctx, kv)
 	wantRead(t, policy.Mode, err, &etcd.Said[string]{Value: "lead", By: "anna", At: later})
-	changes, err := etcd.Words(ctx, kv, 10)
-	wantRead(t, changes, err, []etcd.Word{
+	changes, err := etcd.LogEntries(ctx, kv, 10)
+	wantRead(t, changes, err, []etcd.LogEntry{
 		{At: later, By: "anna", What: "mode lead"},
 		{At: noon, By: "anna", What: "host down h2", Reason: "new fan"},
 	})

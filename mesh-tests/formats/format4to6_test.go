@@ -103,7 +103,7 @@ func TestKeysOfARestoredFleet(t *testing.T) {
 	wantRead(t, repair, err, &membership.UnattendedRepair{At: noon, Host: "h1", Before: 900, Size: 100, Snapshot: "one.db"})
 	changes, err := etcd.HistoryEntries(ctx, kv, 10)
 	wantRead(t, changes, err, []etcd.HistoryEntry{
-		{Word: etcd.Word{At: noon, By: "the agent of h1", What: "db repair", Reason: "the database was full"}},
-		{Word: etcd.Word{At: noon, By: "restore", What: "target 1"}, Caller: etcd.Caller{User: "anna", Proof: "sudo"}},
+		{LogEntry: etcd.LogEntry{At: noon, By: "the agent of h1", What: "db repair", Reason: "the database was full"}},
+		{LogEntry: etcd.LogEntry{At: noon, By: "restore", What: "target 1"}, Caller: etcd.Caller{User: "anna", Proof: "sudo"}},
 	})
 }

@@ -172,7 +172,7 @@ func (w *words) client(host string) *fleet.Client {
 // historyEndsWith takes entries as "NAME: WHAT", the oldest first.
 func (w *words) historyEndsWith(want ...string) {
 	w.t.Helper()
-	entries, err := etcd.Words(w.t.Context(), w.client("h1").KV, len(want))
+	entries, err := etcd.LogEntries(w.t.Context(), w.client("h1").KV, len(want))
 	var got []string
 	for _, e := range slices.Backward(entries) {
 		name, _, _ := strings.Cut(e.By, ",")

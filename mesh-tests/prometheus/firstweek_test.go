@@ -216,7 +216,7 @@ func (f *annotatedFleet) checkTrail(t *testing.T, changes []string) {
 		return fmt.Sprint(count)
 	})
 
-	history, err := etcd.Words(t.Context(), f.client(t), etcd.MaxWords)
+	history, err := etcd.LogEntries(t.Context(), f.client(t), etcd.MaxLogEntries)
 	var found []string
 	for _, entry := range history {
 		if change, isAnnotation := strings.CutPrefix(entry.What, "annotate node "); isAnnotation {

@@ -79,9 +79,9 @@ func (a Actions) Recall(ctx context.Context, c Confirmation) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	var next *etcd.Word
+	var next *etcd.LogEntry
 	err = a.Fleet.Call(ctx, func(ctx context.Context) (err error) {
-		next, err = etcd.WordAfter(ctx, a.Fleet.KV, d.revision)
+		next, err = etcd.LogEntryAfter(ctx, a.Fleet.KV, d.revision)
 		return err
 	})
 	if next == nil {

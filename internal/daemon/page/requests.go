@@ -45,13 +45,13 @@ func (s *server) readRecentRequests(ctx context.Context, state fleet.State) requ
 
 // serveHistory shows all entries that etcd keeps.
 func (s *server) serveHistory(w http.ResponseWriter, r *http.Request) {
-	list := s.readRequests(r.Context(), etcd.MaxWords)
+	list := s.readRequests(r.Context(), etcd.MaxLogEntries)
 	s.render(w, http.StatusOK, shown{Model: Model{Host: s.Host, now: time.Now()}, Page: "history", Title: "history", Requests: list})
 }
 
 // droppedRequest is a request that has ended without an operation.
 type droppedRequest struct {
-	etcd.Word
+	etcd.LogEntry
 	Title   string
 	Expired bool // otherwise it was refused
 }
@@ -68,7 +68,7 @@ func findDropped(newestFirst []etcd.HistoryEntry, m Model) *droppedRequest {
 		}
 		for _, outcome := range []request.Outcome{request.Refused, request.Expired} {
 			if title, ok := e.EndsRequest(outcome); ok {
-				return &droppedRequest{e.Word, title, outcome == request.Expired}
+				return &droppedRequest{e.LogEntry, title, outcome == request.Expired}
 			}
 		}
 	}

@@ -15,10 +15,10 @@ import (
 	"suffrage/membership/etcd"
 )
 
-func withHistory(l fleet.State, newestFirst ...etcd.Word) http.Handler {
+func withHistory(l fleet.State, newestFirst ...etcd.LogEntry) http.Handler {
 	read := func(_ context.Context, limit int) (entries []etcd.HistoryEntry, _ error) {
 		for _, w := range newestFirst[:min(limit, len(newestFirst))] {
-			entries = append(entries, etcd.HistoryEntry{Word: w})
+			entries = append(entries, etcd.HistoryEntry{LogEntry: w})
 		}
 		return entries, nil
 	}
@@ -27,8 +27,8 @@ func withHistory(l fleet.State, newestFirst ...etcd.Word) http.Handler {
 }
 
 func TestLongHistorySaysThatItGoesOn(t *testing.T) {
-	for _, n := range []int{20, 21, etcd.MaxWords} {
-		h := withHistory(pagetest.Fleet{}.Look(time.Now()), slices.Repeat([]etcd.Word{{What: "pause"}}, n)...)
+	for _, n := range []int{20, 21, etcd.MaxLogEntries} {
+		h := withHistory(pagetest.Fleet{}.Look(time.Now()), slices.Repeat([]etcd.LogEntry{{What: "pause"}}, n)...)
 		events, all := get(h, "GET", "localhost", "/events").Body.String(), get(h, "GET", "localhost", "/history").Body.String()
 		if strings.Count(events, ">pause</th>") != 20 || strings.Contains(events, `newest 20 entries. <a href="/history">`) != (n > 20) {
 			t.Errorf("the events with %d entries:\n%s", n, events)
@@ -41,20 +41,20 @@ func TestLongHistorySaysThatItGoesOn(t *testing.T) {
 
 func TestFirstPageTellsOfADroppedRequest(t *testing.T) {
 	now := time.Now()
-	entry := func(what string, age time.Duration) etcd.Word {
-		return etcd.Word{At: now.Add(-age), By: "anna", What: what, Reason: "h3 is pinned"}
+	entry := func(what string, age time.Duration) etcd.LogEntry {
+		return etcd.LogEntry{At: now.Add(-age), By: "anna", What: what, Reason: "h3 is pinned"}
 	}
 	refused := entry("swap h3 → h4: refused", time.Minute)
 	for name, c := range map[string]struct {
 		fleet   pagetest.Fleet
-		history []etcd.Word
+		history []etcd.LogEntry
 		want    string
 	}{
-		"refused":               {history: []etcd.Word{entry("pause", 0), refused}, want: "“swap h3 → h4” was refused"},
-		"expired":               {history: []etcd.Word{entry("swap h2 → h5: expired", 0), refused}, want: "“swap h2 → h5” expired"},
-		"reached":               {history: []etcd.Word{entry("5 voters: reached", 0)}},
-		"long ago":              {history: []etcd.Word{entry(refused.What, 2*time.Hour)}},
-		"an operation followed": {fleet: pagetest.Fleet{Open: true}, history: []etcd.Word{refused}},
+		"refused":               {history: []etcd.LogEntry{entry("pause", 0), refused}, want: "“swap h3 → h4” was refused"},
+		"expired":               {history: []etcd.LogEntry{entry("swap h2 → h5: expired", 0), refused}, want: "“swap h2 → h5” expired"},
+		"reached":               {history: []etcd.LogEntry{entry("5 voters: reached", 0)}},
+		"long ago":              {history: []etcd.LogEntry{entry(refused.What, 2*time.Hour)}},
+		"an operation followed": {fleet: pagetest.Fleet{Open: true}, history: []etcd.LogEntry{refused}},
 	} {
 		for _, path := range []string{"/", "/operations"} {
 			body := get(withHistory(c.fleet.Look(now), c.history...), "GET", "localhost", path).Body.String()

@@ -93,7 +93,7 @@ var words = template.FuncMap{
 	"writeTimesSource": func() string { return view.WriteTimesSource },
 	"outcome":          view.Outcome,
 	"whole":            func() int { return fitness.Whole },
-	"keptRequests":     func() int { return etcd.MaxWords },
+	"keptRequests":     func() int { return etcd.MaxLogEntries },
 	"kind":             kind,
 	"list":             func(v ...any) []any { return v },
 	"add":              func(a, b float64) float64 { return a + b },

@@ -81,8 +81,8 @@ func (a Actor) stamp(value bool) membership.Say {
 }
 
 // historyEntry returns the entry for "suffrage history".
-func (a Actor) historyEntry(what string) etcd.Word {
-	return etcd.Word{At: a.stamp(true).At, By: a.By, What: what, Reason: a.Reason}
+func (a Actor) historyEntry(what string) etcd.LogEntry {
+	return etcd.LogEntry{At: a.stamp(true).At, By: a.By, What: what, Reason: a.Reason}
 }
 
 // controllerWarning returns a paragraph if no controller would carry out a request.

@@ -48,7 +48,7 @@ func newOneVoterClient(t *testing.T) *fleet.Client {
 
 func newestEntry(t *testing.T, f *fleet.Client) string {
 	t.Helper()
-	words, err := etcd.Words(t.Context(), f.KV, 1)
+	words, err := etcd.LogEntries(t.Context(), f.KV, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -97,14 +97,14 @@ func TestLifeOfAClient(t *testing.T) {
 	if _, err := RemoveClient(ctx, f, Actor{}, "app"); err == nil || !strings.Contains(err.Error(), "there is no client") {
 		t.Errorf("removed twice: %v", err)
 	}
-	if history, err := etcd.Words(ctx, f.KV, 10); err != nil || len(history) != 3 || history[0].What != "client remove app" {
+	if history, err := etcd.LogEntries(ctx, f.KV, 10); err != nil || len(history) != 3 || history[0].What != "client remove app" {
 		t.Errorf("history: %+v, %v", history, err)
 	}
 
 	// A client of an older version keeps its key.
 	older := NewClient{"older", "/older/", t.TempDir(), time.Hour}
 	must(nil, hostKey.Save(filepath.Join(older.Dir, "client.key")))
-	must(nil, etcd.SaveClient(ctx, f.KV, etcd.Client{Name: older.Name, Fingerprint: hostKey.Fingerprint().String()}, etcd.Word{}))
+	must(nil, etcd.SaveClient(ctx, f.KV, etcd.Client{Name: older.Name, Fingerprint: hostKey.Fingerprint().String()}, etcd.LogEntry{}))
 	if r, err := AddClient(ctx, f, Actor{}, older); err != nil || !r.Ed25519 || r.Client.Fingerprint != hostKey.Fingerprint().String() {
 		t.Errorf("an Ed25519 key: %+v, %v", r, err)
 	}

@@ -106,7 +106,7 @@ func (a *RepairDatabase) runRepair(ctx context.Context, f *fleet.Client, plan da
 			f.Progress.Printf("warning: %v", err)
 		}
 	} else if a.Record {
-		if err := f.Call(ctx, func(ctx context.Context) error { return etcd.SaveWord(ctx, f.KV, a.historyEntry("db repair")) }); err != nil {
+		if err := f.Call(ctx, func(ctx context.Context) error { return etcd.SaveLogEntry(ctx, f.KV, a.historyEntry("db repair")) }); err != nil {
 			f.Progress.Printf("warning: the history does not show this repair: %v", err)
 		}
 	}

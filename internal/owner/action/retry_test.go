@@ -78,7 +78,8 @@ func TestRetry(t *testing.T) {
 		t.Fatal(err)
 	}
 	link := "retry of " + a.ID + ": new cable"
-	if words, err := etcd.Words(t.Context(), f.KV, 1); err != nil || len(words) != 1 || words[0].What != "swap h3 h4" || words[0].Reason != link {
+	words, err := etcd.LogEntries(t.Context(), f.KV, 1)
+	if err != nil || len(words) != 1 || words[0].What != "swap h3 h4" || words[0].Reason != link {
 		t.Errorf("the history has %v, %v", words, err)
 	}
 	if calm.Inputs.Request, err = etcd.LoadRequest(t.Context(), f.KV); err != nil {

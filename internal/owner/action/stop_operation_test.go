@@ -45,7 +45,7 @@ func TestStopNeedsAPermissionInDryRun(t *testing.T) {
 	if !d.MayAct() || d.Step == nil || d.Step.Outcome != membership.Stopped || d.Operation.TurnedBack != "" || notes != "" {
 		t.Errorf("with the permission it says %q, and the controller decides: %s", notes, d)
 	}
-	if words, err := etcd.Words(ctx, f.KV, 10); err != nil || len(words) != 2 || words[0].What != "operations stop "+in.Open.ID {
+	if words, err := etcd.LogEntries(ctx, f.KV, 10); err != nil || len(words) != 2 || words[0].What != "operations stop "+in.Open.ID {
 		t.Errorf("the history is not two stops: %v, %v", words, err)
 	}
 }

@@ -42,7 +42,7 @@ func (v survey) checkElectionTimeout(host string) error {
 
 // shareElectionTimeout stores the settings in K3s's etcd, so that they move with its data.
 func (m *mover) shareElectionTimeout(ctx context.Context) error {
-	by := etcd.Word{At: time.Now().UTC(), By: "cluster adopt", Reason: "to keep K3s's election timeout"}
+	by := etcd.LogEntry{At: time.Now().UTC(), By: "cluster adopt", Reason: "to keep K3s's election timeout"}
 	return m.withFleet(func(f *fleet.Client) error {
 		return f.ExplainWrite(etcd.UpdateSettings(ctx, f.KV, by, func(values map[string]string) error {
 			for key, value := range k3sElectionSettings() {

@@ -56,7 +56,7 @@ func serveApp(t *testing.T) clientPortFixture {
 	t.Cleanup(func() { admin.Close() })
 	key := newKey(t) // as older versions made them
 	app := etcd.Client{Name: "app", Prefix: "/app/", Fingerprint: key.Fingerprint().String(), NotAfter: time.Now().Add(time.Hour)}
-	if err := etcd.SaveClient(ctx, admin, app, etcd.Word{At: time.Now()}); err != nil {
+	if err := etcd.SaveClient(ctx, admin, app, etcd.LogEntry{At: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
 	return clientPortFixture{f, ctx, admin, issueDatastoreCertificate(t, t.TempDir(), "app", key, 0)}
@@ -124,7 +124,7 @@ func TestClientOverGRPC(t *testing.T) {
 		}
 	}
 
-	s.must(etcd.RemoveClient(ctx, s.admin, "app", etcd.Word{At: time.Now()}))
+	s.must(etcd.RemoveClient(ctx, s.admin, "app", etcd.LogEntry{At: time.Now()}))
 	if r := <-watch; !errorContains(r.Err(), "no client has the key") {
 		t.Errorf("its watch after the removal: %+v, %v", r, r.Err())
 	}
@@ -185,7 +185,7 @@ func TestClientOverJSON(t *testing.T) {
 	}
 	expect(`"created":true`)
 	expect(`"value":"dg=="`)
-	s.must(etcd.RemoveClient(s.ctx, s.admin, "app", etcd.Word{At: time.Now()}))
+	s.must(etcd.RemoveClient(s.ctx, s.admin, "app", etcd.LogEntry{At: time.Now()}))
 	expect(`"grpc_code":14`)
 	for what, cert := range map[string]tls.Certificate{"a removed client": s.cert, "a host of the fleet": loadKeyPair(t, s.Cert, s.Key), "no certificate": {}} {
 		if r, err := s.request(cert, "GET", "/version", ""); err == nil {

@@ -49,7 +49,7 @@ func TestPythonClient(t *testing.T) {
 	s.must(nil, err)
 	write("client.crt", cert)
 	client := etcd.Client{Name: "python", Prefix: "/app/", Fingerprint: key.Fingerprint().String(), NotAfter: time.Now().Add(time.Hour)}
-	s.must(nil, etcd.SaveClient(s.ctx, s.admin, client, etcd.Word{At: time.Now()}))
+	s.must(nil, etcd.SaveClient(s.ctx, s.admin, client, etcd.LogEntry{At: time.Now()}))
 	ca, err := os.ReadFile(s.CA)
 	s.must(nil, err)
 	// Each run trusts only the certificate that it has to get.
