@@ -1,9 +1,11 @@
 #!/bin/sh
-# Builds the lab program, and prints its path. It is suffrage with two additions.
-# The released program has neither.
+# Builds the lab program, and prints its path. It is suffrage with three additions.
+# The released program has none of them.
 #
 # Scripted samples: an agent reports what the file SUFFRAGE_LAB_SAMPLES says
 # (mesh-tests/scripted). The build tag suffragelab adds them.
+#
+# Holds: a test can stop a controller before a step (mesh-tests/scripted/hold.go). The same tag adds them.
 #
 # A clock that can be moved: there is no namespace for a wall clock, and Go asks for no
 # library that could be replaced. So a build overlay makes time.Now add SUFFRAGE_LAB_CLOCK,

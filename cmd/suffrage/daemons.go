@@ -6,8 +6,11 @@ import (
 	"suffrage/internal/daemon"
 )
 
-// extraAgentParts is empty in the released program. Only lab.go adds one.
-var extraAgentParts []daemon.AgentPart
+// These are empty in the released program. Only lab.go adds to them.
+var (
+	extraAgentParts      []daemon.AgentPart
+	extraControllerParts []daemon.ControllerPart
+)
 
 func newAgentCmd() *cobra.Command {
 	return &cobra.Command{
@@ -65,7 +68,7 @@ for a minute and another controller waits.`,
 		Example: "  suffrage controller --config /etc/suffrage/suffrage.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return daemon.RunController(c.Context(), configPath(c), newLog(c))
+			return daemon.RunController(c.Context(), configPath(c), newLog(c), extraControllerParts...)
 		},
 	}
 }

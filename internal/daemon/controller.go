@@ -37,8 +37,11 @@ import (
 	"suffrage/membership/kube"
 )
 
-// RunController takes part in the election, and decides and acts while it leads.
-func RunController(ctx context.Context, path string, log *slog.Logger) error {
+// ControllerPart changes how a controller acts.
+type ControllerPart func(*control.Acting)
+
+// RunController takes part in the election, and decides and acts while it leads. Only the lab program passes extra parts.
+func RunController(ctx context.Context, path string, log *slog.Logger, extra ...ControllerPart) error {
 	if waitWhileRemoved(ctx, path, log) {
 		return nil
 	}
@@ -47,10 +50,10 @@ func RunController(ctx context.Context, path string, log *slog.Logger) error {
 		return err
 	}
 	defer f.Close()
-	return serveController(ctx, f, log.With("host", f.Settings.Host))
+	return serveController(ctx, f, log.With("host", f.Settings.Host), extra)
 }
 
-func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) error {
+func serveController(parent context.Context, f *fleet.Client, log *slog.Logger, extra []ControllerPart) error {
 	loop := &control.Loop{
 		Round:    f.Settings.Controller.Round.Std(),
 		Recorder: &control.Recorder{Dir: f.Settings.RecordsDir(), MaxFiles: 200, MaxBytes: 256 << 20},
@@ -105,6 +108,9 @@ func serveController(parent context.Context, f *fleet.Client, log *slog.Logger) 
 		group.Go(func() error { return f.Remover(who, log).Run(ctx) })
 	}
 	loop.Acting = f.Acting(log)
+	for _, change := range extra {
+		change(loop.Acting)
+	}
 	standing := newCandidacy(f, log)
 	group.Go(func() error {
 		if err := standing.wait(ctx); err != nil {

@@ -11,6 +11,8 @@
 //
 // Each series begins with full windows when its probe first succeeds. Controllers ignore the samples from
 // before a membership change or a start of etcd. After those, the windows fill again in 300 samples.
+//
+// Hold stops a controller of the lab program before a step, so that a test's fault comes at the same place in each run.
 package scripted
 
 import (
