@@ -2,6 +2,7 @@ package loopback
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"net/url"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
+	"suffrage/membership/etcd"
 	"suffrage/mesh-tests/apart"
 	"suffrage/mesh-tests/scripted"
 
@@ -48,6 +50,7 @@ func newOwnersFleet(t *testing.T) *ownersFleet {
 	return &ownersFleet{t: t, program: Program(t), dir: filepath.Join(t.TempDir(), "fleet")}
 }
 
+// start starts the demo, and waits for a controller's first round.
 func (f *ownersFleet) start(args ...string) {
 	f.t.Helper()
 	// At the demo's own period five hosts fill two slow cores, and then the test's commands make them unfit.
@@ -63,6 +66,7 @@ func (f *ownersFleet) start(args ...string) {
 		_ = cmd.Wait() // it was stopped, which is an error of its own
 		if f.t.Failed() {
 			f.t.Log(said.String())
+			f.logControllers()
 		}
 		LeftNothing(f.t, f.dir)
 	})
@@ -70,14 +74,37 @@ func (f *ownersFleet) start(args ...string) {
 		_, code := f.run("h1", "host", "list")
 		return code == exitOK
 	})
+	// In its first round a controller records the voters, and from then on older samples do not count. Before that, a command
+	// counts the full windows that scripted agents start with. So its preview could accept what the controller then refuses.
+	client := f.client()
+	f.wait("a controller has recorded the voters", func() bool {
+		ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
+		defer cancel()
+		record, err := etcd.LoadRecord(ctx, client)
+		return err == nil && record.ClusterID != ""
+	})
 }
 
+// logControllers logs the end of each controller's log. It has the reasons for refusals and failed steps.
+func (f *ownersFleet) logControllers() {
+	logs, _ := filepath.Glob(filepath.Join(f.dir, "h*", "controller.log"))
+	for _, log := range logs {
+		text := f.read(log)
+		f.t.Logf("%s:\n%s", log, text[max(0, len(text)-8000):])
+	}
+}
+
+// waitTimeout is long enough for a machine that is busy with other tests.
+const waitTimeout = 8 * time.Minute
+
+// wait waits for a condition. If it never comes, the test fails with the fleet's last decision.
 func (f *ownersFleet) wait(what string, done func() bool) {
 	f.t.Helper()
 	// Each look is a command, and one after the other they take a third of a core.
-	for deadline := time.Now().Add(8 * time.Minute); !done(); time.Sleep(700 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !done(); time.Sleep(700 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			f.t.Fatalf("never: %s", what)
+			decision, _ := f.run("h1", "plan")
+			f.t.Fatalf("never: %s; the last decision:\n%s", what, decision)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func Ahead(start func() error) error {
 	defer runtime.UnlockOSThread()
 	was, err := unix.Getpriority(unix.PRIO_PROCESS, unix.Gettid())
 	if err == nil && unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), -10) == nil {
-		defer unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), 20-was) // it tells 20 less nice
+		defer func() { _ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), 20-was) }() // it tells 20 less nice
 	}
 	return start()
 }
