@@ -63,7 +63,7 @@ func TestSwapOfDamagedVoter(t *testing.T) {
 	}
 
 	in := f.standby(voters)
-	if r := f.swapped(bad, in, nil, nil); r.Outcome != membership.Completed || r.Snapshot == nil || r.Snapshot.Host == bad {
+	if r := f.swapped(bad, in); r.Outcome != membership.Completed || r.Snapshot == nil || r.Snapshot.Host == bad {
 		t.Fatalf("%+v", r)
 	}
 	for _, host := range slices.DeleteFunc(append(voters, in), func(h string) bool { return h == bad }) {

@@ -195,7 +195,7 @@ func (f *ownersFleet) term() (term uint64) {
 func (f *ownersFleet) swapEach(voters []string) (done []membership.Operation) {
 	f.t.Helper()
 	for _, out := range voters {
-		done = append(done, f.moved(f.swapped(out, f.standbys(done)[0], nil, nil)))
+		done = append(done, f.moved(f.swapped(out, f.standbys(done)[0])))
 	}
 	return done
 }
