@@ -41,7 +41,7 @@ func (o Operation) presentStep(next *Act) string {
 	if open := lists.Find(o.Steps, func(s StepRecord) bool { return s.Ended.IsZero() }); open != nil {
 		return open.Name
 	}
-	return "lease"
+	return leaseStep
 }
 
 // countSteps returns a step's number among those that the plan has listed. It is 0 for a step that no plan of a swap has, and
@@ -57,12 +57,12 @@ func (in Inputs) countSteps(op Operation, step string) (number, all int) {
 			names = slices.Insert(names, i, name)
 		}
 	}
-	isBeforeRemoval := !op.Dead && op.stepBegan("remove").IsZero()
-	insert(drainStep, "step-down", isBeforeRemoval && in.shouldDrain(op.Out))
-	insert(regradeStep, "remove", isBeforeRemoval && in.mayStepDown(op.Out, len(op.MembersBefore)))
+	isBeforeRemoval := !op.Dead && op.stepBegan(removeStep).IsZero()
+	insert(drainStep, HandOverStep, isBeforeRemoval && in.shouldDrain(op.Out))
+	insert(regradeStep, removeStep, isBeforeRemoval && in.mayStepDown(op.Out, len(op.MembersBefore)))
 
-	if handsOverFirst := step == "step-down" && op.In != "" && op.stepBegan("join").IsZero(); handsOverFirst {
-		step = "join"
+	if handsOverFirst := step == HandOverStep && op.In != "" && op.stepBegan(joinStep).IsZero(); handsOverFirst {
+		step = joinStep
 	}
 	return slices.Index(names, step) + 1, len(names)
 }
@@ -70,33 +70,33 @@ func (in Inputs) countSteps(op Operation, step string) (number, all int) {
 // describeStep says what happens in a step. The next act may be nil.
 func (o Operation) describeStep(step string, next *Act) string {
 	switch step {
-	case "lease":
+	case leaseStep:
 		return "Suffrage checks all conditions again"
-	case "snapshot":
+	case snapshotStep:
 		if next != nil && next.Verb == SaveSnapshot {
 			return next.Host + " saves a snapshot"
 		}
 		return "Suffrage saves a snapshot, and checks that it is safe to go on"
-	case "join":
+	case joinStep:
 		return o.In + " joins etcd, without a vote yet"
-	case "promote":
+	case promoteStep:
 		return o.In + " catches up, and then gets its vote"
-	case "soak":
+	case soakStep:
 		return "Suffrage checks that the voters stay healthy for a while"
 	case drainStep:
 		return "the pods of " + o.drainedHost() + " move to other hosts"
-	case "step-down":
+	case HandOverStep:
 		return "another voter takes over from " + cmp.Or(o.Out, o.Regrade) + " as the leader"
 	case regradeStep:
 		if o.To == fitness.Full {
 			return "K3s restarts on " + o.Regrade + " with its API server"
 		}
 		return "K3s restarts on " + cmp.Or(o.Regrade, o.Out) + " without its API server"
-	case "remove":
+	case removeStep:
 		return o.Out + " loses its vote"
-	case "clean-up":
+	case cleanUpStep:
 		return o.Out + " stops its etcd, and becomes a standby"
-	case "record":
+	case RecordStep:
 		return "Suffrage checks the result, and records it"
 	}
 	return "a newer version of Suffrage takes a step that this one does not know"

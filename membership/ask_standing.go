@@ -225,7 +225,7 @@ func (in Inputs) isNewcomerStarting(host string) bool {
 	if op == nil || host != op.In || op.TurnedBack != "" || h.server() == nil || !h.server().Running {
 		return false
 	}
-	began := slices.MaxFunc([]time.Time{op.stepBegan("join"), op.stepBegan("promote")}, time.Time.Compare)
+	began := slices.MaxFunc([]time.Time{op.stepBegan(joinStep), op.stepBegan(promoteStep)}, time.Time.Compare)
 	return in.Now.Sub(began) < longestK3sStart && h.findK3sProblem(func(p fitness.K3sProblem) bool { return p.FailsStart }) == nil
 }
 

@@ -44,7 +44,7 @@ func (o Operation) HasRemovedMember() bool {
 	}
 
 	// An undo clears Asked. If the request takes effect anyway, the operation begins its clean-up.
-	return !o.Asked.IsZero() || !o.stepBegan("clean-up").IsZero()
+	return !o.Asked.IsZero() || !o.stepBegan(cleanUpStep).IsZero()
 }
 
 // gotNewMemberAfter reports whether an operation has given a host a vote after its removal. That removal is then

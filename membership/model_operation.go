@@ -128,7 +128,7 @@ func End(in Inputs, op Operation, o Outcome) Operation {
 		return op
 	}
 	op = *op.clone()
-	op.enterStep("record", in.Now).Ended = in.Now
+	op.enterStep(RecordStep, in.Now).Ended = in.Now
 	op.Outcome, op.Ended, op.MembersAfter = o, in.Now, in.View.memberIDs()
 	return op
 }

@@ -74,12 +74,29 @@ type Step struct {
 // takeLease is the text of the first step of every plan.
 const takeLease = "take the shared Lease and check all conditions again"
 
-// drainStep is the step in which pods leave a host. In a swap it comes after the soak, so a new voter that
-// fails has moved no pod.
-const drainStep = "drain"
+// The names of the steps, in the order of a swap. Operations store them, so they never change.
+const (
+	leaseStep    = "lease"
+	snapshotStep = "snapshot"
+	joinStep     = "join"
+	promoteStep  = "promote"
+	soakStep     = "soak"
+	// drainStep moves the pods off a host. It comes after the soak, so a new voter that fails has moved no pod.
+	drainStep = "drain"
+	// HandOverStep moves etcd's leader away. Despite its stored name, it changes no grade.
+	HandOverStep = "step-down"
+	// regradeStep starts a server again with another grade.
+	regradeStep = "regrade"
+	removeStep  = "remove"
+	cleanUpStep = "clean-up"
+	// RecordStep ends every operation.
+	RecordStep = "record"
+)
 
-// regradeStep is the step in which a server starts again with another grade.
-const regradeStep = "regrade"
-
-// undoStep is the step of an operation that is being undone.
-const undoStep = "turn-back"
+// No plan has these steps.
+const (
+	// undoStep is the step of an operation that is being undone.
+	undoStep = "turn-back"
+	// fenceStep records an order to fence a dead host. Without such an order, undoing the removal does not wait for that host.
+	fenceStep = "fence"
+)

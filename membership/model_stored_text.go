@@ -113,7 +113,7 @@ func formatStop(s Stop) string {
 // StoppedBy returns who stopped the operation and why, such as "anna: wrong host". It is empty if nobody did, or if an
 // older controller recorded it.
 func (o Operation) StoppedBy() string {
-	if who, found := strings.CutPrefix(o.stepRecord("record").Note, stoppedBy); found {
+	if who, found := strings.CutPrefix(o.stepRecord(RecordStep).Note, stoppedBy); found {
 		return who
 	}
 	return ""

@@ -30,14 +30,14 @@ func (m *stateMachine) recordStoredSwap() {
 // hold up its own replacement, so after a while the swap goes on without it.
 func (m *stateMachine) storeSwap() *Act {
 	s := m.serverOf(m.op.Out)
-	keepsFailing := m.lastActFailed(StoreSwap, m.op.Out) && m.since(m.op.stepBegan("snapshot")) > callTime
+	keepsFailing := m.lastActFailed(StoreSwap, m.op.Out) && m.since(m.op.stepBegan(snapshotStep)) > callTime
 	if m.op.Change() != Swap || m.op.Snapshot != nil || m.op.isSwapStored() {
 		return nil
 	}
 	if s == nil || !s.CanStoreSwap || keepsFailing {
 		return nil
 	}
-	return m.beginAct(StoreSwap, "snapshot", m.op.Out, m.op.OutMember, "then it can be removed even if it falls asleep")
+	return m.beginAct(StoreSwap, snapshotStep, m.op.Out, m.op.OutMember, "then it can be removed even if it falls asleep")
 }
 
 // outgoingSleeps reports whether the outgoing host may be removed without a fence: it has stored the swap, and

@@ -56,7 +56,7 @@ func (m *stateMachine) needsDrain() bool {
 	passed := slices.ContainsFunc(m.op.Steps, func(s StepRecord) bool { return s.Name != drainStep })
 	if !m.op.Change().Regrades() {
 		down := m.outgoing == nil || !m.outgoing.Responding && m.since(m.outgoing.Since) > startTime
-		passed = m.op.wasStepDownOrdered() || !m.op.stepBegan("remove").IsZero() || down || m.isDrainOverdue() && m.outgoingLags()
+		passed = m.op.wasStepDownOrdered() || !m.op.stepBegan(removeStep).IsZero() || down || m.isDrainOverdue() && m.outgoingLags()
 	}
 	return !passed && m.inputs.Drained != m.op.ID && m.inputs.shouldDrain(m.op.drainedHost())
 }

@@ -21,12 +21,12 @@ func (m *stateMachine) goForward() (*Act, []Refusal) {
 	switch {
 	case m.op.Snapshot == nil:
 		return m.saveSnapshot()
-	case joinIsNext && m.outgoingLeads() && m.op.stepBegan("step-down").IsZero() && m.fleet.handsOverFirst(*m.op):
+	case joinIsNext && m.outgoingLeads() && m.op.stepBegan(HandOverStep).IsZero() && m.fleet.handsOverFirst(*m.op):
 		// This is tried once: it hands over again before it is removed.
-		if refusals := m.checkStartGuards("snapshot"); len(refusals) > 0 {
+		if refusals := m.checkStartGuards(snapshotStep); len(refusals) > 0 {
 			return nil, refusals
 		}
-		return m.moveLeaderFrom("step-down", m.op.Out)
+		return m.moveLeaderFrom(HandOverStep, m.op.Out)
 	case joinIsNext:
 		return m.joinNewMember()
 	case m.incoming != nil && m.incoming.Learner:
@@ -42,7 +42,7 @@ func (m *stateMachine) outgoingLeads() bool { return m.outgoing != nil && m.lead
 // voter with room, and then one that is not the busy leader. A copy only on the outgoing host does not count.
 // If one voter fails, another one tries, because a full disk affects one host only.
 func (m *stateMachine) saveSnapshot() (*Act, []Refusal) {
-	if refusals := m.checkStartGuards("snapshot"); len(refusals) > 0 {
+	if refusals := m.checkStartGuards(snapshotStep); len(refusals) > 0 {
 		return nil, refusals
 	}
 	savers := only(slices.Clone(m.voters), func(v string) bool {
@@ -65,7 +65,7 @@ func (m *stateMachine) saveSnapshot() (*Act, []Refusal) {
 		return cmp.Or(cmp.Compare(slices.Index(m.op.Unsaved, x), slices.Index(m.op.Unsaved, y)),
 			trueFirst(m.inputs.View.hasSnapshotRoom(x), m.inputs.View.hasSnapshotRoom(y)), trueFirst(x != m.leader, y != m.leader))
 	})
-	return m.beginAct(SaveSnapshot, "snapshot", best, "", "every change begins with a snapshot"), nil
+	return m.beginAct(SaveSnapshot, snapshotStep, best, "", "every change begins with a snapshot"), nil
 }
 
 // givesVote reports whether the operation gives a host a vote.
@@ -88,11 +88,11 @@ func (m *stateMachine) joinNewMember() (*Act, []Refusal) {
 	switch {
 	case !m.joinsItself():
 	case s != nil && s.Role == "voter" && s.Running:
-		return m.wait("join", "its server runs and will join as a learner"), nil
+		return m.wait(joinStep, "its server runs and will join as a learner"), nil
 	case s == nil && m.wasSelfJoinOrdered():
-		return m.wait("join", m.op.In+" cannot join yet: "+m.whyServerUnknown(m.op.In)), nil
+		return m.wait(joinStep, m.op.In+" cannot join yet: "+m.whyServerUnknown(m.op.In)), nil
 	}
-	refusals := m.checkStartGuards("join")
+	refusals := m.checkStartGuards(joinStep)
 	if r := m.checkNewcomerNeeds(starting); r != nil {
 		refusals = append(refusals, cannotGetVote(m.op.In, *r))
 	} else if s == nil {
@@ -103,9 +103,9 @@ func (m *stateMachine) joinNewMember() (*Act, []Refusal) {
 		return nil, refusals
 	}
 	if !m.joinsItself() {
-		return m.beginAct(AddLearner, "join", m.op.In, "", "it joins as a learner, without a vote"), nil
+		return m.beginAct(AddLearner, joinStep, m.op.In, "", "it joins as a learner, without a vote"), nil
 	}
-	return m.beginAct(StartMember, "join", m.op.In, "", "its server joins as a learner, without a vote"), nil
+	return m.beginAct(StartMember, joinStep, m.op.In, "", "its server joins as a learner, without a vote"), nil
 }
 
 // checkStartGuards enters a step, and checks the guards again before the operation's first change.
@@ -129,22 +129,22 @@ func (m *stateMachine) checkNewcomerNeeds(at phase) *Refusal {
 func (m *stateMachine) promoteLearner() (*Act, []Refusal) {
 	s := m.serverOf(m.op.In)
 	if s == nil {
-		return m.wait("join", m.op.In+" cannot join yet: "+m.whyServerUnknown(m.op.In)), nil
+		return m.wait(joinStep, m.op.In+" cannot join yet: "+m.whyServerUnknown(m.op.In)), nil
 	}
 	if !s.Running {
 		as := m.op.InMember
 		if m.joinsItself() { // its server knows which one it is
 			as = ""
 		}
-		return m.beginAct(StartMember, "join", m.op.In, as, "its etcd must run to catch up"), nil
+		return m.beginAct(StartMember, joinStep, m.op.In, as, "its etcd must run to catch up"), nil
 	}
 	if refusals := append(m.checkGuards(promoting), m.checkCriticalLearner()...); len(refusals) > 0 {
 		return nil, refusals
 	}
 	if m.joinsItself() {
-		return m.wait("promote", "K3s promotes it when it has caught up"), nil
+		return m.wait(promoteStep, "K3s promotes it when it has caught up"), nil
 	}
-	return m.beginAct(Promote, "promote", m.op.In, m.op.InMember, "etcd refuses this until it has caught up"), nil
+	return m.beginAct(Promote, promoteStep, m.op.In, m.op.InMember, "etcd refuses this until it has caught up"), nil
 }
 
 // checkCriticalLearner checks a learner whose vote the quorum will need, for instance beside one voter, or
@@ -182,5 +182,5 @@ func (m *stateMachine) outgoingLags() bool {
 // controller stopped waiting for the answer.
 func (m *stateMachine) isStartUnderWay() bool {
 	unanswered := m.lastActFailed(StartMember, m.op.In) && m.inputs.Failed.Unknown
-	return m.wasSelfJoinOrdered() && unanswered && m.since(m.op.stepBegan("join")) < joinOrderTime
+	return m.wasSelfJoinOrdered() && unanswered && m.since(m.op.stepBegan(joinStep)) < joinOrderTime
 }

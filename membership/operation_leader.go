@@ -18,7 +18,7 @@ func (m *stateMachine) moveLeaderOffDamaged() *Act {
 	if !joining || !m.inputs.View.isDamaged(m.leader) {
 		return nil
 	}
-	act, _ := m.moveLeaderFrom("snapshot", m.leader) // if nobody else can lead, the guards say so
+	act, _ := m.moveLeaderFrom(snapshotStep, m.leader) // if nobody else can lead, the guards say so
 	if act != nil {
 		act.Why = "a new member copies its data from the leader, and the data of " + m.leader + " are damaged"
 	}

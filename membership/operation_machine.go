@@ -35,19 +35,19 @@ func (a *assessment) advanceOperation() (Operation, *Act, []Refusal) {
 	case refusals == nil && !stopped:
 		act, refusals = m.nextAct()
 	case m.requestedRemoval(m.op.Out) != nil: // an ended operation leaves no requested removal
-		act, refusals = m.beginAct(WithdrawRemoval, "remove", m.op.Out, m.op.OutMember, m.whyInterrupted(refusals)), nil
+		act, refusals = m.beginAct(WithdrawRemoval, removeStep, m.op.Out, m.op.OutMember, m.whyInterrupted(refusals)), nil
 	case m.requestedRemoval(m.op.In) != nil:
 		act, refusals = m.beginAct(WithdrawRemoval, undoStep, m.op.In, m.op.InMember, m.whyInterrupted(refusals)), nil
 	case stopped && fenced != nil && m.keepsFailingToUnfence(fenced.Host):
 		act, refusals = m.finishStopped(formatStop(*stop) + "; " + fenced.Host + " is still fenced")
 	case fenced != nil && m.canUnfence(fenced.Host):
-		act, refusals = m.beginAct(Unfence, "remove", fenced.Host, fenced.ID,
+		act, refusals = m.beginAct(Unfence, removeStep, fenced.Host, fenced.ID,
 			"it votes, so it must be able to start: "+m.whyInterrupted(refusals)), nil
 	case fenced != nil && stopped:
-		act, refusals = m.wait("remove", "the requested removal of "+fenced.Host+" may still happen"), nil
-	case stopped && m.op.isSwapStored() && !m.op.stepBegan("remove").IsZero() && m.hasPendingCall():
+		act, refusals = m.wait(removeStep, "the requested removal of "+fenced.Host+" may still happen"), nil
+	case stopped && m.op.isSwapStored() && !m.op.stepBegan(removeStep).IsZero() && m.hasPendingCall():
 		// A sleeper has no fence, and it forgets the stored swap once the operation has ended.
-		act, refusals = m.wait("remove", "the requested removal of "+m.op.Out+" may still happen"), nil
+		act, refusals = m.wait(removeStep, "the requested removal of "+m.op.Out+" may still happen"), nil
 	case stopped:
 		act, refusals = m.finishStopped(formatStop(*stop))
 	}
@@ -226,7 +226,7 @@ func (m *stateMachine) recordFailure() {
 	stall := m.inputs.Policy.StallTime.Std()
 	switch {
 	// A snapshot that still runs gets half of the stall time before another voter saves one.
-	case f.Verb == SaveSnapshot && (!f.Unknown || m.since(m.op.stepBegan("snapshot")) > stall/2):
+	case f.Verb == SaveSnapshot && (!f.Unknown || m.since(m.op.stepBegan(snapshotStep)) > stall/2):
 		others := slices.DeleteFunc(m.op.Unsaved, func(h string) bool { return h == f.Host })
 		m.op.Unsaved = append(others, f.Host)
 	case m.refusedFor(OrderFailing, f.Host) > startTime && m.canSkipOrder(*f) && !slices.Contains(m.op.Unable, f.Host):
@@ -275,7 +275,7 @@ func (m *stateMachine) findMembers() {
 // isNewMember reports whether the operation added this member: it was not there before, and has the incoming
 // host's peer URL.
 func (m *stateMachine) isNewMember(x Member) bool {
-	joinBegan := m.givesVote() && !m.op.stepBegan("join").IsZero()
+	joinBegan := m.givesVote() && !m.op.stepBegan(joinStep).IsZero()
 	return joinBegan && !slices.Contains(m.op.MembersBefore, x.ID) && slices.Contains(x.PeerURLs, m.op.InPeer)
 }
 
@@ -325,7 +325,7 @@ func (m *stateMachine) nextAct() (*Act, []Refusal) {
 	if m.op.Change().Regrades() {
 		return m.nextRegradeAct()
 	}
-	if isNewCleanUp := m.op.Dead && m.op.OutMember == "" && m.op.stepBegan("clean-up").IsZero(); isNewCleanUp && m.inputs.isWindingDown() {
+	if isNewCleanUp := m.op.Dead && m.op.OutMember == "" && m.op.stepBegan(cleanUpStep).IsZero(); isNewCleanUp && m.inputs.isWindingDown() {
 		return m.finishStopped(m.inputs.reasonNotToBegin()) // there is nothing to undo
 	}
 	if m.isOutgoingRemoved() {
@@ -378,7 +378,7 @@ func (m *stateMachine) wait(step, why string) *Act { return m.beginAct(Wait, ste
 
 // finish returns the act that ends the operation with an outcome.
 func (m *stateMachine) finish(o Outcome, why string) (*Act, []Refusal) {
-	act := m.beginAct(Finish, "record", "", "", cmp.Or(why, string(o)))
+	act := m.beginAct(Finish, RecordStep, "", "", cmp.Or(why, string(o)))
 	act.Outcome = o
 	return act, nil
 }

@@ -29,7 +29,7 @@ func (m *stateMachine) nextRegradeAct() (*Act, []Refusal) {
 		if m.needsDrain() {
 			return m.drainForStepDown()
 		}
-		if refusals := m.checkStartGuards("step-down"); len(refusals) > 0 {
+		if refusals := m.checkStartGuards(HandOverStep); len(refusals) > 0 {
 			return nil, refusals
 		}
 	}
@@ -130,7 +130,7 @@ func (m *stateMachine) restartWithGrade(step string, to fitness.Grade, s *fitnes
 		}
 		if m.leader == host {
 			if step == regradeStep {
-				step = "step-down"
+				step = HandOverStep
 			}
 			return m.moveLeaderFrom(step, host)
 		}
@@ -181,7 +181,7 @@ func (m *stateMachine) checkRestartedServer(s *fitness.ServerFacts) []Refusal {
 // caught up, and agree with the others. The API server and the kubelet must work, if the server runs them.
 // Other voters do not matter, because an open operation would keep the owner from repairing them.
 func (m *stateMachine) soakRegrade(s *fitness.ServerFacts) (*Act, []Refusal) {
-	const step = "soak"
+	const step = soakStep
 	if refusals := m.checkRestartedServer(s); len(refusals) > 0 {
 		m.resetSoak(refusals)
 		act, against := m.reviveKubelet(regradeStep, s)

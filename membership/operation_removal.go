@@ -12,14 +12,10 @@ import (
 // removalTimeout is the timeout for a requested removal. After it the operation is undone.
 const removalTimeout = 2 * time.Minute
 
-// fenceOrdered is the record of an order to fence a dead host. Without such an order, undoing the
-// operation does not need its agent.
-const fenceOrdered = "fence"
-
 // removeOutgoing fences the outgoing host, requests the removal of its member, and waits for that. It undoes
 // the operation if the removal is refused or times out.
 func (m *stateMachine) removeOutgoing() (*Act, []Refusal) {
-	const step = "remove"
+	const step = removeStep
 	m.op.enterStep(step, m.inputs.Now)
 	s, removal := m.serverOf(m.op.Out), m.requestedRemoval(m.op.Out)
 	// Beside one other voter, its vote is needed for its own removal. If it went down behind a fence, the
@@ -61,7 +57,7 @@ func (m *stateMachine) removeOutgoing() (*Act, []Refusal) {
 		return m.wait(step, "an earlier order to unfence it may still take effect"), nil
 	case s != nil && !fenced:
 		if m.op.Change() == RemoveDead {
-			m.op.enterStep(fenceOrdered, m.inputs.Now)
+			m.op.enterStep(fenceStep, m.inputs.Now)
 		}
 		m.recordStateBeforeFence(s)
 		return m.beginAct(Fence, step, m.op.Out, m.op.OutMember, "its etcd must not start again after its removal"), nil
@@ -161,7 +157,7 @@ func (m *stateMachine) refuseUnproven(c Code, host, consequence string) []Refusa
 // not wait for a dead one. It also waits at most the stall time for an unhealthy voter, because an open
 // operation would keep the owner from removing that.
 func (m *stateMachine) cleanUp() (*Act, []Refusal) {
-	const step = "clean-up"
+	const step = cleanUpStep
 	if act := m.retireHost(m.op.Out, step); act != nil {
 		return act, nil
 	}
@@ -172,12 +168,12 @@ func (m *stateMachine) cleanUp() (*Act, []Refusal) {
 	if m.serverOf(m.op.Out) == nil && m.op.Change() != RemoveDead && m.since(m.op.stepBegan(step)) < stall {
 		return m.wait(step, m.op.Out+" cannot be cleaned up yet: "+m.whyServerUnknown(m.op.Out)), nil
 	}
-	m.op.enterStep("record", m.inputs.Now)
+	m.op.enterStep(RecordStep, m.inputs.Now)
 	refusals := m.checkVotersExcept("")
 	switch {
 	case len(refusals) == 0:
 		return m.finishOnceBackAsAgent()
-	case m.since(m.op.stepBegan("record")) < stall:
+	case m.since(m.op.stepBegan(RecordStep)) < stall:
 		return nil, refusals
 	}
 	return m.finish(Completed, "the voters are as planned; "+refusals[0].String())
@@ -214,8 +210,8 @@ func (m *stateMachine) finishOnceBackAsAgent() (*Act, []Refusal) {
 	if why == "" || m.op.Change() == RemoveDead {
 		return m.finish(Completed, planned)
 	}
-	if m.since(m.op.stepBegan("record")) < min(agentStartTime, m.inputs.Policy.StallTime.Std()) {
-		return m.wait("record", why), nil
+	if m.since(m.op.stepBegan(RecordStep)) < min(agentStartTime, m.inputs.Policy.StallTime.Std()) {
+		return m.wait(RecordStep, why), nil
 	}
 	why = advice.Textf("%s; %s", why, advice.Sudo("journalctl -u k3s-agent").On(m.op.Out)).Plain()
 	m.op.noteDelay(why)

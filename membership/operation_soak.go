@@ -32,10 +32,10 @@ func (m *stateMachine) soakThenRemove() (*Act, []Refusal) {
 		if act := m.reviveOutgoing(); act != nil {
 			return act, nil
 		}
-		return m.wait("soak", fmt.Sprintf("all voters have been healthy for %s of %s", soaked.Round(time.Second), soak)), nil
+		return m.wait(soakStep, fmt.Sprintf("all voters have been healthy for %s of %s", soaked.Round(time.Second), soak)), nil
 	}
 	if n := m.fleet.countMissingPings(*m.op); n > 0 && soaked < m.inputs.Policy.Window() && m.canStillChoose() {
-		return m.wait("soak", fmt.Sprintf("%s's link needs %s more", m.op.In, text.Count(n, "ping"))), nil
+		return m.wait(soakStep, fmt.Sprintf("%s's link needs %s more", m.op.In, text.Count(n, "ping"))), nil
 	}
 	if m.op.Change() == Grow {
 		return m.finish(Completed, m.op.In+" votes and is healthy")
@@ -48,12 +48,12 @@ func (m *stateMachine) soakThenRemove() (*Act, []Refusal) {
 	case m.op.Change() == RemoveDead:
 		return nil, []Refusal{deadLeaderRefusal(*m.outgoing)}
 	}
-	return m.moveLeaderFrom("step-down", m.op.Out)
+	return m.moveLeaderFrom(HandOverStep, m.op.Out)
 }
 
 // canStillChoose reports whether the outgoing voter serves, and nothing has been done to take its vote.
 func (m *stateMachine) canStillChoose() bool {
-	isUntouched := m.op.stepBegan("remove").IsZero() && !m.op.wasStepDownOrdered()
+	isUntouched := m.op.stepBegan(removeStep).IsZero() && !m.op.wasStepDownOrdered()
 	return isUntouched && m.outgoing != nil && m.outgoing.Responding
 }
 
@@ -61,14 +61,14 @@ func (m *stateMachine) canStillChoose() bool {
 // removal is withdrawn and its fence is lifted. If the soak keeps failing, or never begins, the operation is
 // undone, provided that the old voter can still serve.
 func (m *stateMachine) interruptSoak(refusals []Refusal, othersHealthy bool) (*Act, []Refusal) {
-	m.op.enterStep("soak", m.inputs.Now)
+	m.op.enterStep(soakStep, m.inputs.Now)
 	timeout := max(maxExtraVoterTime, 2*m.inputs.Policy.Soak.Std())
 	if !m.op.stepBegan(drainStep).IsZero() {
 		timeout += m.inputs.Policy.DrainTimeout.Std()
 	}
 	refusalLasts := othersHealthy && m.refusedFor(refusals[0].Code, refusals[0].Subject) > timeout
 	// If the operation was delayed at the removal, the timeout starts again.
-	waitBegan := slices.MaxFunc([]time.Time{m.op.stepBegan("soak"), m.op.stepEnded("remove")}, time.Time.Compare)
+	waitBegan := slices.MaxFunc([]time.Time{m.op.stepBegan(soakStep), m.op.stepEnded(removeStep)}, time.Time.Compare)
 	oldServes := m.outgoing != nil && m.outgoing.Responding && !m.outgoingLags()
 	canUndo := oldServes || m.op.Change() == Grow && refusalLasts
 	if canUndo && (refusalLasts || !m.op.SoakedSince.IsZero()) && m.since(waitBegan) > timeout {
@@ -77,11 +77,11 @@ func (m *stateMachine) interruptSoak(refusals []Refusal, othersHealthy bool) (*A
 	m.resetSoak(refusals)
 	m.op.Asked = time.Time{}
 	if m.requestedRemoval(m.op.Out) != nil {
-		return m.beginAct(WithdrawRemoval, "soak", m.op.Out, m.op.OutMember, "it keeps its vote for now: "+refusals[0].String()), nil
+		return m.beginAct(WithdrawRemoval, soakStep, m.op.Out, m.op.OutMember, "it keeps its vote for now: "+refusals[0].String()), nil
 	}
 	// If it restarted behind its fence, a second voter would be lost.
 	if m.canUnfence(m.op.Out) {
-		return m.beginAct(Unfence, "soak", m.op.Out, m.op.OutMember,
+		return m.beginAct(Unfence, soakStep, m.op.Out, m.op.OutMember,
 			"it keeps its vote for now and must be able to start: "+refusals[0].String()), nil
 	}
 	if act := m.reviveOutgoing(); act != nil {

@@ -29,15 +29,15 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 		return m.removeOutgoing()
 	case m.inputs.View.restartProblem(m.op.Out) != nil: // the problem appeared after an order that had no effect
 		return m.removeOutgoing()
-	case m.hasPendingCall() && (!m.op.Asked.IsZero() || !begun && !m.op.stepBegan("remove").IsZero()):
-		return m.wait("step-down", earlierOrder), nil // a removal that was requested or withdrawn may still happen
+	case m.hasPendingCall() && (!m.op.Asked.IsZero() || !begun && !m.op.stepBegan(removeStep).IsZero()):
+		return m.wait(HandOverStep, earlierOrder), nil // a removal that was requested or withdrawn may still happen
 	case begun && m.since(m.op.stepBegan(regradeStep)) > m.serveTimeout():
 		return m.beginUndo(fmt.Sprintf("%s did not become etcd-only within %s: %s",
 			m.op.Out, fitness.Duration(m.serveTimeout()), m.op.lastDelay()))
 	}
 	m.op.Asked = time.Time{} // if a removal is in the journal, its request never arrived
 	if !slices.ContainsFunc(m.otherServers(), m.servesAPI) {
-		m.op.enterStep("step-down", m.inputs.Now)
+		m.op.enterStep(HandOverStep, m.inputs.Now)
 		return nil, []Refusal{hold(NoRemovalActor, m.op.Out, "no voter except "+m.op.Out+" has an API server that is ready",
 			"wait until one has; meanwhile "+m.op.Out+" keeps its vote")}
 	}

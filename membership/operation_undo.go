@@ -96,7 +96,7 @@ func (m *stateMachine) joinHint(s *fitness.ServerFacts) string {
 // does not count: its applied index stands still until it has the whole datastore, so a slow copy looks like
 // none.
 func (m *stateMachine) reasonToDropLearner() string {
-	joined, stall := m.since(m.op.stepBegan("join")), m.inputs.Policy.StallTime
+	joined, stall := m.since(m.op.stepBegan(joinStep)), m.inputs.Policy.StallTime
 	s := m.serverOf(m.op.In)
 	switch {
 	case s != nil && !s.Running && joined > min(startTime, stall.Std()) && !m.isStartUnderWay():
@@ -119,7 +119,7 @@ func (m *stateMachine) reasonToDropLearner() string {
 // error is the cause, and the server's log has nothing.
 func (m *stateMachine) whyStartFailed(timeout time.Duration) string {
 	in, s := m.op.In, m.serverOf(m.op.In)
-	why, failed := parseFailedAct(m.op.stepRecord("join").Note, StartMember, in)
+	why, failed := parseFailedAct(m.op.stepRecord(joinStep).Note, StartMember, in)
 	if !failed || !m.lastActFailed(StartMember, in) && !s.AtRest() { // a later order may have succeeded
 		return fmt.Sprintf("the etcd of %s did not start within %s: %s", in, timeout, m.joinHint(s))
 	}
@@ -195,14 +195,14 @@ func (m *stateMachine) continueUndo() (*Act, []Refusal) {
 // it shows no sign of that. Once it shows one, it gets an order to retire, which follows the start.
 func (m *stateMachine) mayStillStart() bool {
 	s := m.serverOf(m.op.In)
-	newestOrder := m.op.Called.Before(m.op.stepEnded("join"))
+	newestOrder := m.op.Called.Before(m.op.stepEnded(joinStep))
 	return m.wasSelfJoinOrdered() && newestOrder && s != nil && s.AtRest() && m.inputs.Now.Sub(m.op.Called) < joinCallTime
 }
 
 // haveStartsExpired reports whether every order to start the incoming host's server has expired. So an undo
 // also ends if that host cannot read the Lease, and refuses the order that would cancel them.
 func (m *stateMachine) haveStartsExpired(s *fitness.ServerFacts) bool {
-	return s.ChecksOrders && m.since(m.op.stepEnded("join")) > joinCallTime
+	return s.ChecksOrders && m.since(m.op.stepEnded(joinStep)) > joinCallTime
 }
 
 // undoRemoval withdraws the requested removal of the outgoing voter, and then lifts its fence. It returns
@@ -214,19 +214,19 @@ func (m *stateMachine) undoRemoval() (*Act, []Refusal) {
 	if m.requestedRemoval(m.op.Out) != nil {
 		return m.beginAct(WithdrawRemoval, undoStep, m.op.Out, m.op.OutMember, "it keeps its vote"), nil
 	}
-	if !m.op.stepBegan("remove").IsZero() && m.hasPendingCall() && !m.lastActFailed(Unfence, m.op.Out) {
+	if !m.op.stepBegan(removeStep).IsZero() && m.hasPendingCall() && !m.lastActFailed(Unfence, m.op.Out) {
 		return m.wait(undoStep, earlierOrder), nil
 	}
-	fenceStep := "remove"
+	fencedIn := removeStep
 	if m.op.Change() == RemoveDead {
-		fenceStep = fenceOrdered
+		fencedIn = fenceStep
 	}
 	switch s := m.inputs.View.host(m.op.Out).server(); {
-	case s == nil && !m.op.stepBegan(fenceStep).IsZero():
+	case s == nil && !m.op.stepBegan(fencedIn).IsZero():
 		return nil, m.refuseUnproven(FenceNotProven, m.op.Out, "nobody knows whether it is fenced")
 	case s != nil && s.Barred():
 		return m.beginAct(Unfence, undoStep, m.op.Out, m.op.OutMember, "it keeps its vote"), nil
-	case s != nil && !m.op.stepBegan("remove").IsZero() && !slices.Contains(m.op.Unable, m.op.Out) && s.Term < m.op.Term:
+	case s != nil && !m.op.stepBegan(removeStep).IsZero() && !slices.Contains(m.op.Unable, m.op.Out) && s.Term < m.op.Term:
 		// An earlier controller's order to fence it may still be on its way. Once the agent
 		// has seen this Term, it refuses that order.
 		return m.beginAct(Unfence, undoStep, m.op.Out, m.op.OutMember, "it keeps its vote, and this cancels older orders to fence it"), nil

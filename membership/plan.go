@@ -40,15 +40,15 @@ func planSteps(kind ChangeKind, out, in string) []Step {
 		name, text string
 		has        bool
 	}{
-		{"lease", takeLease, true},
-		{"snapshot", fmt.Sprintf("save a snapshot on a healthy voter%s, and verify its hash, size and revision", elsewhere), true},
-		{"join", fmt.Sprintf("start etcd on %s and add it as a learner", in), kind.Gives()},
-		{"promote", fmt.Sprintf("promote %s once it has caught up", in), kind.Gives()},
-		{"soak", fmt.Sprintf("watch %s until they have been healthy for the soak time", watched), !dead},
-		{"step-down", fmt.Sprintf("move etcd leadership away from %s, if it leads", out), kind.Takes() && !dead},
-		{"remove", fence, kind.Takes()},
-		{"clean-up", stop + ", move its datastore aside and keep the host as a standby", kind.Takes()},
-		{"record", "check the voters, record the operation and release the Lease", true},
+		{leaseStep, takeLease, true},
+		{snapshotStep, fmt.Sprintf("save a snapshot on a healthy voter%s, and verify its hash, size and revision", elsewhere), true},
+		{joinStep, fmt.Sprintf("start etcd on %s and add it as a learner", in), kind.Gives()},
+		{promoteStep, fmt.Sprintf("promote %s once it has caught up", in), kind.Gives()},
+		{soakStep, fmt.Sprintf("watch %s until they have been healthy for the soak time", watched), !dead},
+		{HandOverStep, fmt.Sprintf("move etcd leadership away from %s, if it leads", out), kind.Takes() && !dead},
+		{removeStep, fence, kind.Takes()},
+		{cleanUpStep, stop + ", move its datastore aside and keep the host as a standby", kind.Takes()},
+		{RecordStep, "check the voters, record the operation and release the Lease", true},
 	}
 	var steps []Step
 	for _, t := range all {
@@ -68,13 +68,13 @@ func (a *assessment) orderSteps(p *Plan) {
 	}
 	if host := p.LosesAPIServer(); a.in.shouldDrain(host) {
 		text := fmt.Sprintf("cordon %s and evict its pods, within %s", host, a.in.Policy.DrainTimeout)
-		p.Steps = slices.Insert(p.Steps, index("step-down"), Step{Name: drainStep, Text: text})
+		p.Steps = slices.Insert(p.Steps, index(HandOverStep), Step{Name: drainStep, Text: text})
 	}
 	if p.Change() == Swap && a.leader == p.Out && a.handsOverFirst(op) {
-		i := index("step-down")
+		i := index(HandOverStep)
 		handOver := p.Steps[i]
 		p.Steps = slices.Delete(p.Steps, i, i+1)
-		p.Steps = slices.Insert(p.Steps, index("join"), handOver)
+		p.Steps = slices.Insert(p.Steps, index(joinStep), handOver)
 	}
 	for i := range p.Steps {
 		p.Steps[i].Number = i + 1
@@ -84,13 +84,13 @@ func (a *assessment) orderSteps(p *Plan) {
 // stepsAtTwoVoters adapts the steps for growing to two voters, or for shrinking from two. There is no soak. The
 // outgoing voter is fenced only after its removal, because the removal needs its vote.
 func stepsAtTwoVoters(all []Step, out string) []Step {
-	all = slices.DeleteFunc(all, func(s Step) bool { return s.Name == "soak" })
+	all = slices.DeleteFunc(all, func(s Step) bool { return s.Name == soakStep })
 	for i := range all {
 		all[i].Number = i + 1
 		switch all[i].Name {
-		case "remove":
+		case removeStep:
 			all[i].Text = fmt.Sprintf("request the removal of %s, which needs its vote", out)
-		case "clean-up":
+		case cleanUpStep:
 			all[i].Text = fmt.Sprintf("stop %s's etcd, fence it, move its datastore aside and keep the host as a standby", out)
 		}
 	}
@@ -102,7 +102,7 @@ func (a *assessment) withStepDown(kind ChangeKind, out string, all []Step) []Ste
 	if !a.in.mayStepDown(out, len(a.voters)) || kind == Shrink && a.isLastFullServer(out) {
 		return all
 	}
-	all = slices.Insert(all, slices.IndexFunc(all, func(s Step) bool { return s.Name == "remove" }),
+	all = slices.Insert(all, slices.IndexFunc(all, func(s Step) bool { return s.Name == removeStep }),
 		Step{Name: regradeStep, Text: fmt.Sprintf("restart K3s on %s as etcd-only, once another API server is ready", out)})
 	for i := range all {
 		all[i].Number = i + 1

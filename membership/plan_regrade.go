@@ -90,11 +90,11 @@ func (a *assessment) isLastFullServer(host string) bool {
 // newRegradePlan returns the plan that restarts a host's K3s server with another grade.
 func (a *assessment) newRegradePlan(host string, to fitness.Grade, why string, figures []Datum) *Plan {
 	return &Plan{Regrade: host, To: to, Member: a.memberID[host], Why: why, Figures: figures, Ranked: []string{}, Steps: []Step{
-		{1, "lease", takeLease},
-		{2, "step-down", fmt.Sprintf("move etcd leadership away from %s, if it leads", host)},
+		{1, leaseStep, takeLease},
+		{2, HandOverStep, fmt.Sprintf("move etcd leadership away from %s, if it leads", host)},
 		{3, regradeStep, fmt.Sprintf("write K3s's settings on %s, check them, and restart it as %s", host, to)},
-		{4, "soak", fmt.Sprintf("watch until K3s on %s has been healthy for the soak time", host)},
-		{5, "record", "record the operation and release the Lease"},
+		{4, soakStep, fmt.Sprintf("watch until K3s on %s has been healthy for the soak time", host)},
+		{5, RecordStep, "record the operation and release the Lease"},
 	}}
 }
 

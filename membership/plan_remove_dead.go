@@ -91,10 +91,10 @@ func (a *assessment) planReturnedCleanUp() *Plan {
 		return &Plan{Out: name, Dead: true, Figures: figuresOf(nil), Ranked: []string{},
 			Why: fmt.Sprintf("%s came back after its member %s was removed, and is still a K3s server", name, s.Member),
 			Steps: []Step{
-				{1, "lease", takeLease},
-				{2, "clean-up",
+				{1, leaseStep, takeLease},
+				{2, cleanUpStep,
 					fmt.Sprintf("fence %s, stop its K3s server, move its datastore aside and keep the host as a standby", name)},
-				{3, "record", "record the operation and release the Lease"},
+				{3, RecordStep, "record the operation and release the Lease"},
 			}}
 	}
 	return nil

@@ -83,7 +83,7 @@ func describeFailure(op membership.Operation) string {
 	}
 	text = view.Wrap(text, "") + "\n"
 	for _, step := range op.Steps { // a stopped operation has no other record of its trouble
-		if step.Note != "" && step.Name != "record" {
+		if step.Note != "" && step.Name != membership.RecordStep {
 			text += view.Wrap(fmt.Sprintf("step %s was held up by %s", step.Name, step.Note), "  ") + "\n"
 		}
 	}

@@ -211,7 +211,7 @@ func (r OperationRecord) printFigures(w io.Writer) {
 // StepName is a step's name for people. Journals and JSON call the leader's move "step-down", but in text only
 // a server that becomes etcd-only steps down.
 func StepName(stored string) string {
-	if stored == "step-down" {
+	if stored == membership.HandOverStep {
 		return "move-leader"
 	}
 	return stored
