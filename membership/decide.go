@@ -114,7 +114,8 @@ func (a *assessment) decideChange(d *Decision) []Refusal {
 		refusals = append(refusals, againstAutomatic...)
 	} else if d.Plan != nil {
 		for _, r := range againstAutomatic {
-			d.addCautions("", Caution{Summary: "Suffrage would not make this change by itself: " + r.Summary, Text: advice.From(r.String())})
+			summary := "Suffrage would not make this change by itself: " + r.Summary
+			d.addCautions(Caution{Code: "only-on-request", Summary: summary, Text: advice.From(r.String())})
 		}
 	}
 
@@ -159,7 +160,7 @@ func (a *assessment) completeDecision(d *Decision, refusals []Refusal) {
 	}
 
 	if p := a.planReturnedCleanUp(); p != nil && !d.takesOut(p.Out) {
-		d.addCautions("", wholeCaution("", p.Why))
+		d.addCautions(wholeCaution("clean-up-owed", p.Why))
 	}
 	d.SetCautions(d.Cautions)
 }

@@ -1,13 +1,14 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
 )
 
-// NoteCode names a kind of warning that views show beside the decision.
+// NoteCode names a kind of warning. Every Caution has one.
 type NoteCode string
 
 const (
@@ -27,10 +28,14 @@ const (
 	VotesGather NoteCode = "votes-gather"
 	// K3sUntested: a host runs a newer K3s than any that Suffrage was tested with. The owner need not do anything.
 	K3sUntested NoteCode = "k3s-untested"
+	// leaderPauses is the code of the note about a leader whose etcd keeps standing still.
+	leaderPauses NoteCode = "leader-pauses"
 )
 
-// leaderPauses is the code of the note about a leader whose etcd keeps standing still.
-const leaderPauses NoteCode = "leader-pauses"
+// shownCodes are the codes that JSON shows, in a decision's Notes. They never change. The other codes may.
+var shownCodes = []NoteCode{
+	LimitShared, MemoryAccepted, MarksMissing, GainBlocked, BestBlocked, RecordsShort, VotesGather, K3sUntested, leaderPauses,
+}
 
 // Note is a warning as a value.
 type Note struct {
@@ -55,13 +60,11 @@ type Caution struct {
 	IsPassing bool
 	// Text is the whole warning. Some have no other part.
 	Text advice.Text
-	// NoteCode is the code of its Note, or empty.
-	NoteCode NoteCode
 	// IsConsequence is set if it only follows from a voter that is off.
 	IsConsequence bool
 }
 
-// The codes of Cautions that no Note has, and that views tell apart.
+// Other codes that views tell apart. A code that only one rule uses stands beside its sentence.
 const (
 	// DiskFilling and DatabaseFilling: a voter's disk or database is nearly full.
 	DiskFilling     NoteCode = "disk-filling"
@@ -95,8 +98,11 @@ func (d *Decision) SetCautions(cautions []Caution) {
 	for _, c := range cautions {
 		plain := c.Text.Plain()
 		d.Warnings = append(d.Warnings, plain)
-		if c.NoteCode != "" || c.Text.Has() {
-			d.Notes = append(d.Notes, Note{c.NoteCode, c.Text})
+		switch {
+		case slices.Contains(shownCodes, c.Code):
+			d.Notes = append(d.Notes, Note{c.Code, c.Text})
+		case c.Text.Has():
+			d.Notes = append(d.Notes, Note{Advice: c.Text})
 		}
 		if c.IsConsequence {
 			d.Consequences = append(d.Consequences, plain)
@@ -105,16 +111,17 @@ func (d *Decision) SetCautions(cautions []Caution) {
 }
 
 // Warn adds warnings that have only a text.
-func (d *Decision) Warn(warnings ...string) {
-	d.SetCautions(slices.Concat(d.Cautions, each(warnings, func(w string) Caution { return wholeCaution("", w) })))
+func (d *Decision) Warn(code NoteCode, warnings ...string) {
+	d.SetCautions(slices.Concat(d.Cautions, each(warnings, func(w string) Caution { return wholeCaution(code, w) })))
 }
 
-// RestoreCautions gives a decision that was read from JSON its Cautions. They have only their code and their text.
+// RestoreCautions gives a decision that was read from JSON its Cautions. They have only their text, and the code
+// "recorded" unless JSON shows another.
 func (d *Decision) RestoreCautions() {
 	d.Cautions = each(d.Warnings, func(warning string) Caution {
-		c := wholeCaution("", warning)
+		c := wholeCaution("recorded", warning)
 		if n := lists.Find(d.Notes, func(n Note) bool { return n.Advice.Plain() == warning }); n != nil {
-			c.Code, c.NoteCode, c.Text = n.Code, n.Code, n.Advice
+			c.Code, c.Text = cmp.Or(n.Code, c.Code), n.Advice
 		}
 		c.IsConsequence = slices.Contains(d.Consequences, warning)
 		return c
@@ -126,7 +133,7 @@ func (d Decision) OwnCautions() []Caution {
 	return only(slices.Clone(d.Cautions), func(c Caution) bool { return !c.IsConsequence })
 }
 
-// hasNote reports whether one of the Notes has a code.
+// hasNote reports whether one of the warnings has a code.
 func (d Decision) hasNote(code NoteCode) bool {
-	return slices.ContainsFunc(d.Cautions, func(c Caution) bool { return c.NoteCode == code })
+	return slices.ContainsFunc(d.Cautions, func(c Caution) bool { return c.Code == code })
 }

@@ -28,7 +28,7 @@ func (a *assessment) collectWarnings(d *Decision) {
 		}
 	}
 	for w, f := range worst {
-		d.addCautions("", newCaution(NoteCode(w.signal.Signal), w.who, fmt.Sprintf(w.signal.Warning, w.who, f.Text(w.signal.Unit)), ""))
+		d.addCautions(newCaution(NoteCode(w.signal.Signal), w.who, fmt.Sprintf(w.signal.Warning, w.who, f.Text(w.signal.Unit)), ""))
 	}
 	// An operation that goes on lifts its own fences. An operation that was stopped while
 	// the agent was silent could not. A fence beside a requested removal is still needed.
@@ -40,34 +40,34 @@ func (a *assessment) collectWarnings(d *Decision) {
 		switch {
 		case s == nil || !s.Barred() || liftsFences:
 		case a.in.Open != nil && slices.Contains(a.in.Open.About(), v): // the mode holds the operation
-			d.addCautions("", wholeCaution("", advice.Textf("%s%s%s", v, fenced, undoCommand)))
+			d.addCautions(wholeCaution("voter-fenced", advice.Textf("%s%s%s", v, fenced, undoCommand)))
 		case !leaving:
-			d.addCautions("", wholeCaution("", v+fenced+"remove its fence.json ("+fencePage+")"))
+			d.addCautions(wholeCaution("voter-fenced", v+fenced+"remove its fence.json ("+fencePage+")"))
 		}
 	}
-	d.addCautions("", slices.Concat(a.warnFilling(), a.warnLittleSpace(), a.warnDisks())...)
+	d.addCautions(slices.Concat(a.warnFilling(), a.warnLittleSpace(), a.warnDisks())...)
 	if w := a.zoneWarning(a.voters); w != "" {
-		d.addCautions("", a.warnZone(w))
+		d.addCautions(a.warnZone(w))
 	}
-	d.addCautions(LimitShared, a.sharedWarnings()...)
+	d.addCautions(a.sharedWarnings()...)
 	a.adviseKeepingAwake(d)
-	d.addCautions(MemoryAccepted, a.acceptedShortfallNotes()...)
+	d.addCautions(a.acceptedShortfallNotes()...)
 	for _, h := range a.in.View.Hosts {
 		if at := h.Facts.OverlayExpires; at != 0 && at < a.in.Now.Add(keyMargin).UnixMicro() {
 			summary := a.in.describeExpiry(at, "the Tailscale key of "+h.Name, "the host has no network")
-			d.addCautions("", newCaution("key-expires", h.Name, summary, "log in there again, or disable key expiry"))
+			d.addCautions(newCaution("key-expires", h.Name, summary, "log in there again, or disable key expiry"))
 		}
 	}
-	d.addCautions("", slices.Concat(a.warnCertificates(), a.in.warnReboots(), a.in.leaseWarnings(), a.warnHighTarget(), warnRegrow(a.in),
+	d.addCautions(slices.Concat(a.warnCertificates(), a.in.warnReboots(), a.in.leaseWarnings(), a.warnHighTarget(), warnRegrow(a.in),
 		warnUncompared(a.in), warnNotReadyForEtcd36(a.in), noteMixedSuffrage(a.in), warnDefrag(a.in), a.warnNoAgents())...)
-	d.addCautions(K3sUntested, noteUntestedK3s(a.in)...)
+	d.addCautions(noteUntestedK3s(a.in)...)
 
 	slices.SortStableFunc(d.Cautions, func(x, y Caution) int { return strings.Compare(x.Text.Plain(), y.Text.Plain()) })
 }
 
 // warnZone says so if only the extra voter of an open swap lets one zone hold the quorum.
 func (a *assessment) warnZone(warning string) Caution {
-	c := newCaution("", "", warning, "")
+	c := newCaution("zone-holds-quorum", "", warning, "")
 	if op := a.in.Open; op != nil && op.Change() == Swap && a.isVoter(op.In) && a.isVoter(op.Out) {
 		if c.IsPassing = a.zoneWarning(lists.Without(a.voters, []string{op.Out})) == ""; c.IsPassing {
 			c.Summary = "until this swap ends, " + warning
@@ -76,10 +76,5 @@ func (a *assessment) warnZone(warning string) Caution {
 	return c
 }
 
-// addCautions adds warnings. With a code, each gets a Note. The lists for JSON are completed by SetCautions.
-func (d *Decision) addCautions(note NoteCode, cautions ...Caution) {
-	for _, c := range cautions {
-		c.NoteCode = note
-		d.Cautions = append(d.Cautions, c)
-	}
-}
+// addCautions adds warnings. The lists for JSON are completed by SetCautions.
+func (d *Decision) addCautions(cautions ...Caution) { d.Cautions = append(d.Cautions, cautions...) }

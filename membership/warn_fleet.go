@@ -91,7 +91,7 @@ func warnUncompared(in Inputs) []Caution {
 	if d == nil || in.Now.Sub(d.At) < maxUncomparedTime {
 		return nil
 	}
-	return []Caution{wholeCaution("", fmt.Sprintf(
+	return []Caution{wholeCaution("data-uncompared", fmt.Sprintf(
 		"the voters' data have not been compared since %s, so damage would go unnoticed (docs/7-background/swap.md#damaged-data)",
 		text.ShortUTC(d.At)))}
 }
@@ -103,12 +103,12 @@ func (in Inputs) leaseWarnings() []Caution {
 	for _, l := range in.View.Leases {
 		switch {
 		case l.Elsewhere:
-			out = append(out, wholeCaution("", fmt.Sprintf(
+			out = append(out, wholeCaution("lease-elsewhere", fmt.Sprintf(
 				"another program uses the Lease %s, so it does not wait for Suffrage: "+
 					"let both use one Lease (docs/4-operate/shared-lease.md)",
 				l.name())))
 		case !l.isHeld(in.Now):
-			out = append(out, wholeCaution("", fmt.Sprintf(
+			out = append(out, wholeCaution("lease-expired", fmt.Sprintf(
 				"%q did not release the Lease %s, which expired at %s: Suffrage can take it once it has seen no renewal for the Lease's duration",
 				l.Holder, l.name(), text.ShortUTC(l.Until))))
 		}
@@ -139,7 +139,7 @@ func (v View) warnSplitLease() []Caution {
 		return nil
 	}
 	slices.Sort(others)
-	return []Caution{wholeCaution("", fmt.Sprintf(
+	return []Caution{wholeCaution("lease-split", fmt.Sprintf(
 		"there are two Leases, so a swap would fail: kubernetes.namespace is %q on %s, but not on %s; "+
 			"make it the same on all hosts (docs/4-operate/shared-lease.md)", moved.leaseNamespace(), moved.Name, joinNames(others)))}
 }
@@ -159,14 +159,17 @@ func (a *assessment) warnNoAgents() []Caution {
 	if a.in.View.HasAgents() {
 		return nil
 	}
-	unread := each(a.in.View.Trips.Errors, func(e string) Caution { return wholeCaution("", "etcd's own round trips could not be read: "+e) })
-	return append(unread, wholeCaution("", "no host runs an agent, so Suffrage looks only at who leads etcd (docs/6-other/your-etcd.md)"))
+	unread := each(a.in.View.Trips.Errors, func(e string) Caution {
+		return wholeCaution("trips-unread", "etcd's own round trips could not be read: "+e)
+	})
+	return append(unread, wholeCaution("no-agents",
+		"no host runs an agent, so Suffrage looks only at who leads etcd (docs/6-other/your-etcd.md)"))
 }
 
 // warnHighTarget warns of a target that is too high.
 func (a *assessment) warnHighTarget() []Caution {
 	if t := a.in.Policy.Target; t > MaxTarget && KeepsTarget(t) && a.in.Request == nil {
-		return []Caution{wholeCaution("", advice.Textf("the target is %d voters, and more than %d make every write slower: %s",
+		return []Caution{wholeCaution("target-high", advice.Textf("the target is %d voters, and more than %d make every write slower: %s",
 			t, MaxTarget, advice.Run("suffrage target %d", MaxTarget)))}
 	}
 	return nil
@@ -188,12 +191,12 @@ func warnRegrow(in Inputs) []Caution {
 	missing := next - j.eligible - len(j.unmarked)
 	switch {
 	case next >= p.Maximum:
-		return []Caution{wholeCaution("", advice.Textf("%s; to let it grow, raise controller.maximum to %d%s", has, p.Regrow+1, stay))}
+		return []Caution{wholeCaution("regrowing", advice.Textf("%s; to let it grow, raise controller.maximum to %d%s", has, p.Regrow+1, stay))}
 	case p.IsPaused():
-		return []Caution{wholeCaution("", advice.Textf("%s, and does not grow while Suffrage is paused: %s%s",
+		return []Caution{wholeCaution("regrowing", advice.Textf("%s, and does not grow while Suffrage is paused: %s%s",
 			has, advice.Run("suffrage resume"), stay))}
 	case missing <= 0:
-		return []Caution{wholeCaution("", advice.From(has+", and the controller adds the next one"))}
+		return []Caution{wholeCaution("regrowing", advice.From(has+", and the controller adds the next one"))}
 	}
 	hosts := fmt.Sprintf("%d more hosts have", missing)
 	if missing == 1 {
@@ -203,6 +206,6 @@ func warnRegrow(in Inputs) []Caution {
 	if len(j.excluded) > 0 {
 		why = " (" + joinAtMost(j.excluded, 3) + ")"
 	}
-	return []Caution{wholeCaution("", advice.Textf("%s, and grows to %d when %s joined%s: %s%s",
+	return []Caution{wholeCaution("regrowing", advice.Textf("%s, and grows to %d when %s joined%s: %s%s",
 		has, next, hosts, why, advice.Sudo("suffrage host invite"), stay))}
 }

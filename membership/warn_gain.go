@@ -37,7 +37,7 @@ func (a *assessment) noteMissedGain(d *Decision) {
 	if g := a.findMissedGain(reachable.mean()); g != nil {
 		a.describeMissedGain(d, *g)
 	} else if d.Kind == Steady && d.WithBest == nil && isMuchFaster(2*localTrip, reachable.mean()) {
-		d.addCautions(RecordsShort, a.unmeasuredStandbyNotes()...)
+		d.addCautions(a.unmeasuredStandbyNotes()...)
 	}
 }
 
@@ -133,31 +133,31 @@ func (a *assessment) describeMissedGain(d *Decision, g missedGain) {
 	}
 	marks := advice.Run("suffrage host eligible %s", g.unmarked)
 	if lacksOnlyMarks := g.lacks == nil && g.unmarked != nil; lacksOnlyMarks && to.Gathered != nil && !d.hasNote(VotesGather) {
-		d.addCautions(VotesGather, to.warnGathering(withMarks+", "))
+		d.addCautions(to.warnGathering(withMarks + ", "))
 	}
 	d.OutOfReach = to
 	switch {
 	case g.lacks != nil:
-		d.addCautions(GainBlocked, wholeCaution(GainBlocked, faster))
+		d.addCautions(wholeCaution(GainBlocked, faster))
 		for _, lack := range g.lacks {
 			if !d.hasRefusal(lack) {
-				d.addCautions(GainBlocked, Caution{Code: GainBlocked, Topic: lack.Topic, Subject: lack.Subject, Summary: lack.Summary,
+				d.addCautions(Caution{Code: GainBlocked, Topic: lack.Topic, Subject: lack.Subject, Summary: lack.Summary,
 					Next: lack.NextStep(), Text: advice.Textf("%s → %s", lack.Detail, lack.NextStep())})
 			}
 		}
 		if g.unmarked != nil {
-			d.addCautions(MarksMissing, wholeCaution(MarksMissing, advice.Textf("that gain also needs marks → %s", marks)))
+			d.addCautions(wholeCaution(MarksMissing, advice.Textf("that gain also needs marks → %s", marks)))
 		}
 	case g.unmarked != nil && manyUnfit != nil: // its own advice is to repair the network
 		manyUnfit.SetNext(advice.Textf("%s, %s: %s", withMarks, gain, marks))
 	case g.unmarked != nil:
-		d.addCautions(MarksMissing, wholeCaution(MarksMissing, advice.Textf("%s, %s: %s", withMarks, gain, marks)))
+		d.addCautions(wholeCaution(MarksMissing, advice.Textf("%s, %s: %s", withMarks, gain, marks)))
 	case !g.isGain:
-		d.addCautions(RecordsShort, wholeCaution(RecordsShort, faster))
+		d.addCautions(wholeCaution(RecordsShort, faster))
 	}
 	if !g.isGain {
 		summary := "the records are too short to rely on that gain; they need about " + text.EstimateInWords(wait) + " more"
-		d.addCautions(RecordsShort, newCaution(RecordsShort, "", summary, ""))
+		d.addCautions(newCaution(RecordsShort, "", summary, ""))
 	}
 }
 

@@ -29,10 +29,10 @@ func (a *assessment) noteBestBlocked(d *Decision) {
 	}
 	sortRefusals(refusals)
 	if r := refusals[0]; d.hasRefusal(r) {
-		d.addCautions(BestBlocked, Caution{Code: BestBlocked, Summary: "that would be refused too",
+		d.addCautions(Caution{Code: BestBlocked, Summary: "that would be refused too",
 			Text: advice.Textf("--placement best would be refused too, until %s is lifted", r.Code)})
 	} else {
-		d.addCautions(BestBlocked, Caution{Code: BestBlocked, Subject: r.Subject, Summary: r.Summary, Next: r.NextStep(),
+		d.addCautions(Caution{Code: BestBlocked, Subject: r.Subject, Summary: r.Summary, Next: r.NextStep(),
 			Text: advice.Textf("--placement best would be refused: %s → %s", r.Detail, r.NextStep())})
 	}
 }
@@ -51,9 +51,9 @@ func (a *assessment) noteGathering(d *Decision) {
 
 	switch {
 	case to.Gathered != nil:
-		d.addCautions(VotesGather, to.warnGathering(""))
+		d.addCautions(to.warnGathering(""))
 	case d.WithBest != nil && d.WithBest.Gathered != nil:
-		d.addCautions(VotesGather, d.WithBest.warnGathering("with --placement best, "))
+		d.addCautions(d.WithBest.warnGathering("with --placement best, "))
 	}
 }
 
@@ -81,11 +81,11 @@ func (a *assessment) noteLostZone(d *Decision) {
 	default:
 		summary += ", and the vote goes back once a host there has been fit for " + a.dayInWords()
 	}
-	c := newCaution("", "", summary, next)
+	c := newCaution("zone-lost", "", summary, next)
 	if len(next) > 0 {
 		c.Text = advice.Textf("%s → %s", summary, next)
 	}
-	d.addCautions("", c)
+	d.addCautions(c)
 }
 
 // noteLeaderPauses tells the owner how to move a leader whose etcd keeps standing still. Suffrage does not move it by
@@ -103,7 +103,7 @@ func (a *assessment) noteLeaderPauses(d *Decision) {
 		next = advice.Textf("to move the leader: %s", advice.Run("suffrage lead %s", move.To))
 	}
 	summary := a.leader + " leads, but " + leader.describePauses() + ", and every write waits for it"
-	d.addCautions(leaderPauses, Caution{Subject: a.leader, Summary: summary, Next: next, Text: advice.Textf("%s; %s", summary, next)})
+	d.addCautions(Caution{Code: leaderPauses, Subject: a.leader, Summary: summary, Next: next, Text: advice.Textf("%s; %s", summary, next)})
 }
 
 // adviseKeepingAwake tells the owner which hosts to keep awake, if a silent voter prevents better voters.
@@ -130,5 +130,5 @@ func (a *assessment) adviseKeepingAwake(d *Decision) {
 	sleeps := func(v string) bool {
 		return slices.Contains(leaving, v) && (len(leaving) > 1 || len(a.hosts[v].Absences) > 1)
 	}
-	d.addCautions("", Caution{Text: warning, IsConsequence: !slices.ContainsFunc(away, sleeps)})
+	d.addCautions(Caution{Code: "keep-awake", Text: warning, IsConsequence: !slices.ContainsFunc(away, sleeps)})
 }

@@ -80,7 +80,7 @@ func (in Inputs) warnEviction(p Plan) []Caution {
 	if host == "" || !in.shouldDrain(host) {
 		return nil
 	}
-	return []Caution{newCaution("", host, "the pods on "+host+" are evicted on the way", "")}
+	return []Caution{newCaution("pods-evicted", host, "the pods on "+host+" are evicted on the way", "")}
 }
 
 // workloadNotes say what pods and kubectl see of a plan. With an etcd outside Kubernetes they see nothing.
@@ -170,11 +170,12 @@ func (a *assessment) findZoneKeeper(p *Plan) []Caution {
 		}
 		switch lack := a.checkNeeds(host, place, planning); {
 		case lack != nil && lack.Kind == Hold: // the swap does not wait for it
-			return []Caution{newCaution("", host, keeps+", but "+lack.Summary, "")}
+			return []Caution{newCaution("zone-keeper", host, keeps+", but "+lack.Summary, "")}
 		case lack != nil:
-			return []Caution{newCaution("", host, keeps+", but "+lack.Summary, lack.NextStep())}
+			return []Caution{newCaution("zone-keeper", host, keeps+", but "+lack.Summary, lack.NextStep())}
 		case !a.hosts[host].Mark.IsEligible():
-			return []Caution{newCaution("", host, keeps+", but you have not allowed it to vote", advice.Run("suffrage host eligible %s", host))}
+			return []Caution{newCaution("zone-keeper", host, keeps+", but you have not allowed it to vote",
+				advice.Run("suffrage host eligible %s", host))}
 		}
 	}
 	return nil

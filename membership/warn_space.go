@@ -101,10 +101,11 @@ func warnDefrag(in Inputs) []Caution {
 		return nil
 	}
 	if f := lists.Find(defragOfAllVoters(in.View).Refusals(in), BlocksDefrag); f != nil {
-		return []Caution{wholeCaution("", advice.Textf("%s, but Suffrage cannot defragment it: %s; %s", why, f.Summary, f.NextStep()))}
+		return []Caution{wholeCaution("defrag-blocked", advice.Textf("%s, but Suffrage cannot defragment it: %s; %s",
+			why, f.Summary, f.NextStep()))}
 	}
 	if in.Policy.Mode != Active {
-		return []Caution{wholeCaution("", advice.Textf("%s, so mode active would defragment etcd; to do it now: %s",
+		return []Caution{wholeCaution("defrag-due", advice.Textf("%s, so mode active would defragment etcd; to do it now: %s",
 			why, advice.Run("suffrage db defrag")))}
 	}
 	return nil

@@ -31,7 +31,7 @@ func warnNotReadyForEtcd36(in Inputs) []Caution {
 	if in.Policy.Distro().Embedded {
 		first, then = "K3s "+k3sWithEtcd(newest, etcdBefore36), k3srelease.FirstWithEtcd("3.6")+" or any later one"
 	}
-	return []Caution{wholeCaution("", fmt.Sprintf(
+	return []Caution{wholeCaution("etcd-upgrade-blocked", fmt.Sprintf(
 		"etcd on %s is older than %s: upgrade to %s before %s, or removed members can come back (etcd-io/etcd#20995)",
 		joinNames(hosts), etcdBefore36, first, then))}
 }

@@ -172,7 +172,7 @@ code, its figures and what would resolve it. It changes nothing.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return useState(c, func(_ *fleet.Client, l fleet.State) error {
-				l.Decision.Warn(l.PlanWarnings()...)
+				l.Decision.Warn("hosts-unarmed", l.PlanWarnings()...)
 				return printPlan(c, l)
 			})
 		},

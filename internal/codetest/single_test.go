@@ -27,6 +27,15 @@ type singleWay struct {
 
 var singleWays = []singleWay{
 	{
+		job:     "makes a warning without a code",
+		instead: "a code, as the first field or argument",
+		patterns: map[string]string{
+			`(\w*Caution|[\w.]+\.Warn)\("",`:          `wholeCaution("", text)`,
+			`(membership\.)?Caution\{\s*([^C}\s]|\})`: `_ = Caution{Summary: s}`,
+		},
+		allowed: map[string]string{"internal/show/view/answer.go": "it only words an item, and keeps no warning"},
+	},
+	{
 		job:      "makes an HTTP server",
 		instead:  "serve.NewServer",
 		patterns: map[string]string{`http\.Server\{|new\(http\.Server\)`: `_ = &http.Server{}`, `http\.(ListenAnd)?Serve(TLS)?\(`: `http.Serve(l, h)`},

@@ -195,8 +195,9 @@ func restoreClaimCautions(l fleet.State) []membership.Caution {
 	}
 	summary := fmt.Sprintf("%s says that it has replaced this cluster by a restore at %s, but no voter confirms that, so it blocks nothing",
 		claim.Host, text.UTCMinute(claim.At))
-	return []membership.Caution{newCaution(summary, advice.Textf("if that was a rehearsal, or nobody has restored a backup there: %s",
-		advice.Sudo("suffrage host remove %s", claim.Host)))}
+	next := advice.Textf("if that was a rehearsal, or nobody has restored a backup there: %s",
+		advice.Sudo("suffrage host remove %s", claim.Host))
+	return []membership.Caution{newCaution("restore-claimed", summary, next)}
 }
 
 // warningItems makes items of warnings that are known only as text.

@@ -26,7 +26,7 @@ func (s *Status) SetAuthority(a *fleet.Authority) {
 	s.Authority, s.state.Authority = a, a
 	s.Quorum = quorumOf(s.state)
 	for _, c := range authorityCautions(s.state, s.Quorum) {
-		s.Decision.Warn(c.Text.String())
+		s.Decision.Warn(c.Code, c.Text.String())
 	}
 }
 
@@ -39,15 +39,15 @@ func authorityCautions(l fleet.State, quorum quorum.Service) []membership.Cautio
 	return slices.Concat(handoverCautions(*a, l.Inputs.View), copyCautions(*a, quorum, l.Inputs))
 }
 
-func newCaution(summary string, next advice.Text) membership.Caution {
-	return membership.Caution{Summary: summary, Next: next, Text: advice.Textf("%s; %s", summary, next)}
+func newCaution(code membership.NoteCode, summary string, next advice.Text) membership.Caution {
+	return membership.Caution{Code: code, Summary: summary, Next: next, Text: advice.Textf("%s; %s", summary, next)}
 }
 
 // handoverCautions tell of a CA that should have followed the votes, and has not yet.
 func handoverCautions(a fleet.Authority, v membership.View) []membership.Caution {
 	take := advice.Sudo("suffrage authority take")
 	if a.Successor != "" && a.Successor != a.Host {
-		return []membership.Caution{newCaution(fmt.Sprintf("the CA is moving from %s to %s", a.Host, a.Successor),
+		return []membership.Caution{newCaution("ca-moving", fmt.Sprintf("the CA is moving from %s to %s", a.Host, a.Successor),
 			advice.Textf("if that takes more than some minutes, run %s", take.On(a.Successor)))}
 	}
 
@@ -59,7 +59,7 @@ func handoverCautions(a fleet.Authority, v membership.View) []membership.Caution
 	if !isListed || v.Role(a.Host) != "standby" || a.Chosen || len(v.Voters()) < 3 || len(able) == 0 {
 		return nil
 	}
-	return []membership.Caution{newCaution("the CA is on "+a.Host+", which has no vote",
+	return []membership.Caution{newCaution("ca-without-vote", "the CA is on "+a.Host+", which has no vote",
 		advice.Textf("to move it now, run %s", take.On(strings.Join(able, " or "))))}
 }
 
@@ -68,7 +68,7 @@ func copyCautions(a fleet.Authority, quorum quorum.Service, in membership.Inputs
 	if a.Replaced {
 		return nil
 	}
-	warn := func(summary string, next advice.Text) { out = append(out, newCaution(summary, next)) }
+	warn := func(summary string, next advice.Text) { out = append(out, newCaution("ca-at-risk", summary, next)) }
 	copies, replace := advice.Sudo("suffrage authority copies").On(a.Host), advice.Sudo("suffrage authority replace")
 
 	usable := slices.DeleteFunc(slices.Clone(a.Holders), func(h string) bool { return a.Missing[h] != "" })

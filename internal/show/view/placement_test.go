@@ -109,7 +109,7 @@ func TestBestIsNotOfferedIfItWouldBeRefused(t *testing.T) {
 
 func TestDecisionShowsItsWarnings(t *testing.T) {
 	for _, d := range []membership.Decision{{Kind: membership.Steady}, {Kind: membership.Planned, Plan: &membership.Plan{Out: "h3", In: "h4"}}} {
-		d.Warn("losing zone attic would lose the quorum")
+		d.Warn("zone-holds-quorum", "losing zone attic would lose the quorum")
 		var out bytes.Buffer
 		PrintPlan(&out, fleet.State{Inputs: pagetest.Fleet{}.Look(time.Now()).Inputs, Decision: d}, time.Now())
 		wantTexts(t, string(d.Kind), &out, "Losing zone attic would lose the quorum")
@@ -119,7 +119,7 @@ func TestDecisionShowsItsWarnings(t *testing.T) {
 func TestLongWarningIsWrappedAroundItsCommand(t *testing.T) {
 	const command = "sudo suffrage config set --local controller.limits.wal_fsync 20ms"
 	l := pagetest.Fleet{}.Look(time.Now())
-	l.Decision.Warn(strings.Repeat("the disks are slow, and ", 4) + "the limit can be raised: " + command + "; then wait")
+	l.Decision.Warn(membership.DiskProblem, strings.Repeat("the disks are slow, and ", 4)+"the limit can be raised: "+command+"; then wait")
 	var out bytes.Buffer
 	NewStatus(settings.Settings{}, l).Print(&out)
 	checkFits(t, out.String(), 24)

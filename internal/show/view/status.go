@@ -152,11 +152,14 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 	s.local = warningItems(v, local)
 
 	if r := l.Rollout; r != nil && r.Unfinished(l.Inputs.Now) {
-		s.Decision.Warn(fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
+		s.Decision.Warn("rollout-unfinished", fmt.Sprintf("%s: %s", RolloutSummary(*r), advice.Run("suffrage rollout status")))
 	}
-	s.Decision.Warn(slices.Concat(local, peerCertificateWarnings(v), endpointWarnings(v), annotationWarnings(v))...)
+	s.Decision.Warn("local-problem", local...)
+	s.Decision.Warn("peer-certificate", peerCertificateWarnings(v)...)
+	s.Decision.Warn("endpoint-problem", endpointWarnings(v)...)
+	s.Decision.Warn("annotation-problem", annotationWarnings(v)...)
 	for _, c := range restoreClaimCautions(l) {
-		s.Decision.Warn(c.Text.String())
+		s.Decision.Warn(c.Code, c.Text.String())
 	}
 	s.Findings, s.Backups = diagnosis.Find(l.Inputs), BackupsOf(v.Hosts)
 	for _, h := range v.Hosts {
@@ -181,7 +184,7 @@ func (s *Status) WarnFirst(warnings []string) {
 		s.interrupted = slices.Concat(warnings, s.interrupted)
 		later := s.Decision.Cautions
 		s.Decision.Cautions = nil
-		s.Decision.Warn(warnings...)
+		s.Decision.Warn("command-interrupted", warnings...)
 		s.Decision.SetCautions(append(s.Decision.Cautions, later...))
 	}
 }
