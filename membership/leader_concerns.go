@@ -68,10 +68,10 @@ func (a *assessment) recentMeanWrite(leader string) fitness.Figure {
 // checkKeepsRunning refuses an automatic leader move to a voter whose etcd keeps standing still. The agents' pings do
 // not show that, so its write time is too good.
 func (a *assessment) checkKeepsRunning(voter string) *Refusal {
-	pauses := a.hosts[voter].describePauses()
-	if pauses == "" {
+	pauses := a.hosts[voter].findPauses()
+	if pauses == nil {
 		return nil
 	}
-	return new(hold(NoCandidate, voter, voter+" cannot lead, because "+pauses,
+	return new(hold(NoCandidate, voter, voter+" cannot lead, because "+pauses.String(),
 		advice.Textf("find the cause: %s", advice.Run("suffrage explain %s", voter))))
 }

@@ -4,12 +4,12 @@ import (
 	"strings"
 
 	"suffrage/internal/base/lists"
+	"suffrage/membership/reason"
 )
 
 // concern is a fact that speaks against a host.
 type concern struct {
-	// text follows "but", as in "wired, direct, but its Node is cordoned".
-	text string
+	reason.Concern
 	// isSerious: the host comes last, and gets no vote for mere speed. Other concerns decide only among equal hosts.
 	isSerious bool
 }
@@ -23,5 +23,5 @@ func (c concerns) serious() *concern {
 }
 
 func (c concerns) String() string {
-	return strings.Join(each(c, func(x concern) string { return x.text }), ", ")
+	return strings.Join(each(c, concern.String), ", ")
 }

@@ -1,11 +1,11 @@
 package membership
 
 import (
-	"fmt"
 	"slices"
 
 	"suffrage/fitness"
 	"suffrage/fitness/shortage"
+	"suffrage/membership/reason"
 )
 
 // This file says what speaks against a host as a voter or as the leader. No concern makes a host unfit, so none takes a
@@ -28,32 +28,32 @@ func (a *assessment) concernsAbout(host string) concerns {
 	}
 
 	var all concerns
-	add := func(isSerious bool, text string) {
-		if text != "" {
-			all = append(all, concern{text, isSerious})
+	add := func(isSerious bool, found *reason.Concern) {
+		if found != nil {
+			all = append(all, concern{*found, isSerious})
 		}
 	}
 
 	// If all voters have a warning too, a host with it is no step back.
 	for _, s := range a.warnedSignals(host) {
-		add(!every(a.voters, func(v string) bool { return a.describeWarning(v, s) != "" }), a.describeWarning(host, s))
+		add(!every(a.voters, func(v string) bool { return a.findWarning(v, s) != nil }), a.findWarning(host, s))
 	}
-	add(true, a.describeMemoryShortage(host))
-	add(true, h.describeNodeConcern())
+	add(true, a.findMemoryShortage(host))
+	add(true, h.findNodeConcern())
 
 	if h.Reachable { // otherwise its facts are old
-		add(true, h.describePauses())
-		add(true, h.describeThrashing())
-		add(true, a.describeComingOutage(h))
-		add(true, a.describeLargePacketLoss(h))
-		add(false, a.describePacketLoss(h))
-		add(false, h.describeUpkeep())
-		add(false, h.describeDiskConcern())
+		add(true, h.findPauses())
+		add(true, h.findThrashing())
+		add(true, a.findComingOutage(h))
+		add(true, a.findLargePacketLoss(h))
+		add(false, a.findPacketLoss(h))
+		add(false, h.findUpkeep())
+		add(false, h.findDiskConcern())
 	}
 	if h.Reachable && len(all) == 0 { // the other concerns say more
-		add(false, h.describeRecentLoad())
+		add(false, h.findRecentLoad())
 	}
-	add(false, a.describeClockOffset(host))
+	add(false, a.findClockOffset(host))
 
 	cache.concerns, cache.hasConcerns = all, true
 	return all
@@ -64,49 +64,47 @@ func (a *assessment) hasSeriousConcern(host string) bool {
 	return a.concernsAbout(host).serious() != nil
 }
 
-func formatShare(share float64) string { return fitness.Figure(share).Text("ratio") }
-
 // warnedSignals returns the signals that rank hosts, and in which this one is past the limit. They are sorted.
 func (a *assessment) warnedSignals(host string) []fitness.Signal {
 	signals := each(a.readingsOf(host).warnings, func(r *fitness.Reading) fitness.Signal { return r.Signal })
-	if a.describeSteal(host) != "" {
+	if a.findSteal(host) != nil {
 		signals = append(signals, fitness.CPUPressure)
 	}
 	slices.Sort(signals)
 	return slices.Compact(signals)
 }
 
-// describeWarning says that a host is past the limit of a signal that ranks, or returns "". Steal counts as CPU pressure.
-func (a *assessment) describeWarning(host string, s fitness.Signal) (text string) {
+// findWarning returns a concern if a host is past the limit of a signal that ranks. Steal counts as CPU pressure.
+func (a *assessment) findWarning(host string, s fitness.Signal) (worst *reason.Concern) {
 	for _, r := range a.readingsOf(host).warnings {
-		if r.Signal == s {
-			text = max(text, s.Spec().Name+" "+r.Figure.Text(s.Unit())) // the order of the inputs decides nothing
+		if r.Signal == s && (worst == nil || r.Figure > worst.Figure) { // the order of the inputs decides nothing
+			worst = &reason.Concern{Kind: reason.SignalOverLimit, Signal: s, Figure: r.Figure}
 		}
 	}
-	if text == "" && s == fitness.CPUPressure {
-		return a.describeSteal(host)
+	if worst == nil && s == fitness.CPUPressure {
+		return a.findSteal(host)
 	}
-	return text
+	return worst
 }
 
-// describeSteal says that a host's hypervisor keeps much of its processor time, or returns "".
-func (a *assessment) describeSteal(host string) string {
+// findSteal returns a concern if a host's hypervisor keeps much of its processor time.
+func (a *assessment) findSteal(host string) *reason.Concern {
 	h := a.hosts[host]
 	steal := h.Facts.System.Steal
 	if s := h.Facts.Symptoms; s != nil {
 		steal = max(steal, s.Load.Steal)
 	}
 	if h.Reachable && shortage.OfProcessor(steal) {
-		return "its hypervisor keeps " + formatShare(steal) + " of its processor time"
+		return &reason.Concern{Kind: reason.Steal, Figure: fitness.Figure(steal)}
 	}
-	return ""
+	return nil
 }
 
-// describeMemoryShortage says that a host often lacks safe memory by its record, or returns "".
-func (a *assessment) describeMemoryShortage(host string) string {
+// findMemoryShortage returns a concern if a host often lacks safe memory by its record.
+func (a *assessment) findMemoryShortage(host string) *reason.Concern {
 	record := a.reading(host, fitness.Memory).Record
 	if record == nil || record.Windows < fitness.FewWindows {
-		return ""
+		return nil
 	}
 
 	needs := a.leastMemory(host)
@@ -114,30 +112,30 @@ func (a *assessment) describeMemoryShortage(host string) string {
 		needs += a.serverMemory()
 	}
 	if record.Tail >= needs {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("by its record it often has only %s of memory available, and a vote needs %s", record.Tail.Text("B"), needs.Text("B"))
+	return &reason.Concern{Kind: reason.OftenShortOfMemory, Figure: record.Tail, Needs: needs}
 }
 
-// describeThrashing says that a host lacks memory now, or returns "".
-func (h *Host) describeThrashing() string {
+// findThrashing returns a concern if a host lacks memory now.
+func (h *Host) findThrashing() *reason.Concern {
 	switch s := h.Facts.Symptoms; {
 	case s == nil || !shortage.ThreatensEtcd(s.Load):
-		return ""
+		return nil
 	case s.Load.OOMKills > 0:
-		return "it has run out of memory, and its kernel has killed a process"
+		return &reason.Concern{Kind: reason.OOMKill}
 	case s.Load.Memory >= shortage.Severe:
-		return "its processes wait for memory " + formatShare(s.Load.Memory) + " of the time"
+		return &reason.Concern{Kind: reason.MemoryPressure, Figure: fitness.Figure(s.Load.Memory)}
 	}
-	return "it thrashes for lack of memory"
+	return &reason.Concern{Kind: reason.Thrashing}
 }
 
-// describeRecentLoad says that a host has just been short of something, or returns "". A minute proves little.
-func (h *Host) describeRecentLoad() string {
+// findRecentLoad returns a concern if a host has just been short of something. A minute proves little.
+func (h *Host) findRecentLoad() *reason.Concern {
 	if s := h.Facts.Symptoms; s != nil && shortage.IsOverloaded(s.Load) {
-		return "it was overloaded in the last minute"
+		return &reason.Concern{Kind: reason.RecentLoad}
 	}
-	return ""
+	return nil
 }
 
 // hasVotedWithinRecord reports whether a host has lost a vote so recently that its record still shows that time.
@@ -147,36 +145,36 @@ func (a *assessment) hasVotedWithinRecord(host string) bool {
 	})
 }
 
-// describeNodeConcern says what Kubernetes has against a host, or returns "".
-func (h *Host) describeNodeConcern() string {
+// findNodeConcern returns what Kubernetes has against a host, or nil.
+func (h *Host) findNodeConcern() *reason.Concern {
 	switch {
 	case h.Node == nil:
-		return ""
+		return nil
 	case h.Node.Deleting:
-		return "its Node is being deleted"
+		return &reason.Concern{Kind: reason.NodeDeleting}
 	case h.Node.Cordoned:
-		return "its Node is cordoned"
+		return &reason.Concern{Kind: reason.NodeCordoned}
 	case h.Node.Upgrade != "":
-		return "system-upgrade-controller is upgrading it"
+		return &reason.Concern{Kind: reason.NodeUpgrading}
 	case h.checkNodeReady() != nil:
-		return "its Node is not Ready"
+		return &reason.Concern{Kind: reason.NodeNotReady}
 	}
-	return ""
+	return nil
 }
 
-// describePauses says that a host's etcd keeps standing still, or returns "".
-func (h *Host) describePauses() string {
+// findPauses returns a concern if a host's etcd keeps standing still.
+func (h *Host) findPauses() *reason.Concern {
 	s := h.Facts.Symptoms
 	if !h.Reachable || s == nil || s.Paused < seriousPauses {
-		return ""
+		return nil
 	}
-	return "its etcd stands still " + formatShare(s.Paused) + " of the time"
+	return &reason.Concern{Kind: reason.EtcdPauses, Figure: fitness.Figure(s.Paused)}
 }
 
-// describeComingOutage says why a host may be lost soon, or returns "".
-func (a *assessment) describeComingOutage(h *Host) string {
+// findComingOutage returns why a host may be lost soon, or nil.
+func (a *assessment) findComingOutage(h *Host) *reason.Concern {
 	if p := h.findK3sProblem(func(p fitness.K3sProblem) bool { return p.FailsStart }); p != nil {
-		return "its K3s needs a repair (" + p.Code + ")"
+		return &reason.Concern{Kind: reason.K3sNeedsRepair, Code: p.Code}
 	}
 
 	expiresSoon := func(at int64) bool { return at != 0 && at < a.in.Now.Add(keyMargin).UnixMicro() }
@@ -184,33 +182,33 @@ func (a *assessment) describeComingOutage(h *Host) string {
 	isRenewed := a.in.Policy.Distro().Embedded || renewal != nil && renewal.Failed == ""
 	switch {
 	case h.Facts.ShuttingDown:
-		return "it is about to shut down"
+		return &reason.Concern{Kind: reason.ShuttingDown}
 	case expiresSoon(h.Facts.OverlayExpires):
-		return "its Tailscale key expires within a week"
+		return &reason.Concern{Kind: reason.OverlayKeyExpires}
 	case expiresSoon(h.Facts.CertificateExpires) && !isRenewed:
-		return "its etcd certificate expires within a week"
+		return &reason.Concern{Kind: reason.CertificateExpires}
 	}
-	return ""
+	return nil
 }
 
-// describeLargePacketLoss says that a host's link loses large packets, or returns "". Pings are small, so they do not
+// findLargePacketLoss returns a concern if a host's link loses large packets. Pings are small, so they do not
 // show that.
-func (a *assessment) describeLargePacketLoss(h *Host) string {
+func (a *assessment) findLargePacketLoss(h *Host) *reason.Concern {
 	if a.losesPackets(h, func(l fitness.PacketLoss) bool { return l.LargeLost >= stuckConnections }) {
-		return "its link loses large packets"
+		return &reason.Concern{Kind: reason.LargePacketLoss}
 	}
-	return ""
+	return nil
 }
 
-// describePacketLoss says that a host's link has to send packets again, or returns "".
-func (a *assessment) describePacketLoss(h *Host) string {
+// findPacketLoss returns a concern if a host's link has to send packets again.
+func (a *assessment) findPacketLoss(h *Host) *reason.Concern {
 	isLossy := func(l fitness.PacketLoss) bool {
 		return l.Lost >= fewestLost && float64(l.Lost) >= lossyShare*float64(l.Sent)
 	}
 	if a.losesPackets(h, isLossy) {
-		return "its link loses packets"
+		return &reason.Concern{Kind: reason.PacketLoss}
 	}
-	return ""
+	return nil
 }
 
 // losesPackets reports whether the links between a host and most other voters have a kind of loss. Either end may report it.
@@ -222,12 +220,12 @@ func (a *assessment) losesPackets(h *Host, matches func(fitness.PacketLoss) bool
 	return a.isOddToMostVoters(h.Name, func(v string) bool { return reports(h, v) || reports(a.hosts[v], h.Name) })
 }
 
-// describeClockOffset says that a host's clock differs from those of most other voters, or returns "".
-func (a *assessment) describeClockOffset(host string) string {
+// findClockOffset returns a concern if a host's clock differs from those of most other voters.
+func (a *assessment) findClockOffset(host string) *reason.Concern {
 	if a.isOddToMostVoters(host, func(v string) bool { return a.clocksDiffer[[2]string{host, v}] }) {
-		return "its clock is off"
+		return &reason.Concern{Kind: reason.ClockOffset}
 	}
-	return ""
+	return nil
 }
 
 // isOddToMostVoters reports whether a trouble of pairs concerns a host with most other voters. One pair does not tell
@@ -238,30 +236,30 @@ func (a *assessment) isOddToMostVoters(host string, hasTrouble func(voter string
 	return troubled >= 2 && 2*troubled > others
 }
 
-// describeUpkeep says that a host will reboot, or needs its owner. Otherwise it returns "".
-func (h *Host) describeUpkeep() string {
+// findUpkeep returns a concern if a host will reboot, or needs its owner.
+func (h *Host) findUpkeep() *reason.Concern {
 	switch f := &h.Facts; {
 	case f.System.RebootsBy != "":
-		return "it reboots without asking"
+		return &reason.Concern{Kind: reason.RebootsUnasked}
 	case f.System.NeedsReboot != "":
-		return "it needs a reboot"
+		return &reason.Concern{Kind: reason.NeedsReboot}
 	case f.Renewal != nil && (f.Renewal.UnknownCA || f.Renewal.Failed != ""):
-		return "it cannot renew its certificate"
+		return &reason.Concern{Kind: reason.RenewalFails}
 	case f.Settings != nil && len(f.Settings.Problems) > 0:
-		return "it cannot use some of its settings"
+		return &reason.Concern{Kind: reason.UnusableSettings}
 	}
-	return ""
+	return nil
 }
 
-// describeDiskConcern says what a host's fsyncs do not show about its disk, or returns "".
-func (h *Host) describeDiskConcern() string {
+// findDiskConcern returns what a host's fsyncs do not show about its disk, or nil.
+func (h *Host) findDiskConcern() *reason.Concern {
 	switch f := &h.Facts; {
 	case f.Symptoms != nil && len(f.Symptoms.Stalls) > 0:
-		return "its disk has stalled"
+		return &reason.Concern{Kind: reason.DiskStalled}
 	case f.DiskProblem != "":
-		return "Suffrage's agent warns about its disk"
+		return &reason.Concern{Kind: reason.DiskProblem}
 	case f.SnapshotRoom != nil && *f.SnapshotRoom <= 0:
-		return "its disk is nearly full"
+		return &reason.Concern{Kind: reason.DiskNearlyFull}
 	}
-	return ""
+	return nil
 }

@@ -56,7 +56,7 @@ func (s *search) checkSoundEnough(m routeSwap) *Refusal {
 	if !s.comesLast(m.In) || s.isLastinglyUnfit(m.Out) {
 		return nil
 	}
-	return new(hold(NoCandidate, m.In, s.concernsAbout(m.In).serious().text,
+	return new(hold(NoCandidate, m.In, s.concernsAbout(m.In).serious().String(),
 		advice.Textf("to see its figures: %s%s", advice.Run("suffrage explain %s", m.In), swapOffer("anyway", m.Out, m.In))))
 }
 

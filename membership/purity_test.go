@@ -39,6 +39,7 @@ var allowed = map[string]map[string]string{
 
 		"suffrage/fitness/shortage":        "what a host is short of, as the diagnosis defines it; pure itself",
 		"suffrage/internal/k3s/k3srelease": "the table of K3s's releases; pure itself",
+		"suffrage/membership/reason":       "the rules' answers as values; pure itself",
 		"suffrage/internal/k3s/k3scarry":   "which settings a new K3s server needs; pure itself",
 	},
 	"../internal/k3s/k3scarry": {
@@ -139,7 +140,7 @@ var refused = map[string]string{
 
 func TestPure(t *testing.T) {
 	allowed := maps.Clone(allowed)
-	for _, folder := range []string{"quorum", "rollout", "timeline"} { // these build on the core
+	for _, folder := range []string{"quorum", "rollout", "timeline", "reason"} { // these belong to the core
 		allowed[folder] = maps.Clone(allowed["."])
 		allowed[folder]["suffrage/membership"] = "pure itself"
 	}

@@ -93,7 +93,7 @@ func (a *assessment) noteLostZone(d *Decision) {
 func (a *assessment) noteLeaderPauses(d *Decision) {
 	leader := a.hosts[a.leader]
 	movesAnyway := d.Leadership != nil && d.Leadership.Move != nil
-	if leader == nil || movesAnyway || leader.describePauses() == "" {
+	if leader == nil || movesAnyway || leader.findPauses() == nil {
 		return
 	}
 
@@ -102,7 +102,7 @@ func (a *assessment) noteLeaderPauses(d *Decision) {
 	if move != nil {
 		next = advice.Textf("to move the leader: %s", advice.Run("suffrage lead %s", move.To))
 	}
-	summary := a.leader + " leads, but " + leader.describePauses() + ", and every write waits for it"
+	summary := a.leader + " leads, but " + leader.findPauses().String() + ", and every write waits for it"
 	d.addCautions(Caution{Code: leaderPauses, Subject: a.leader, Summary: summary, Next: next, Text: advice.Textf("%s; %s", summary, next)})
 }
 
