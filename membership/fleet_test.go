@@ -467,7 +467,7 @@ func (f *fleet) apply(line string) error {
 	case "undrained": // undrained AGO HOST: a swap was undone then, because its drain failed
 		f.in.Operations = append(f.in.Operations,
 			Operation{ID: fmt.Sprintf("op-%d", len(f.in.Operations)+1), Ended: ago(arg(1)), Out: arg(2), In: "h4",
-				Outcome: Undone, TurnedBack: drainTimedOut + " within 10m0s: 1 pod with app=ci still running: ci/job-7"})
+				Outcome: Undone, TurnedBack: "the drain did not finish within 10m0s: 1 pod with app=ci still running: ci/job-7"})
 	case "goes-on": // goes-on VERB HOST: the newest act had no answer
 		f.in.Failed = &Failure{Operation: f.in.Open.ID, Verb: Verb(arg(1)), Host: arg(2), Error: "no answer", Unknown: true}
 	case "unable": // unable HOST: it could not carry out an order

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/membership/reason"
 )
 
 // firstQuarantine is the quarantine of a candidate after one failed swap. Each further failure in a
@@ -60,7 +61,7 @@ func quarantineTime(failures int) time.Duration {
 func guardRepeatedFailures(a *assessment, _ change) []Refusal {
 	n, last := 0, Operation{}
 	for _, op := range a.history {
-		changedNothing := op.Outcome == Undone && (op.Called.IsZero() || op.lackedSettings())
+		changedNothing := op.Outcome == Undone && (op.Called.IsZero() || op.undoKind() == reason.SettingsNotSent)
 		if changedNothing {
 			n++
 		} else {

@@ -225,7 +225,7 @@ func (v View) isStoppedByFence(host string) bool {
 // alone, its Node is still Ready and has the same boot ID.
 func (a *assessment) checkVoterServes(h *Host) *Refusal {
 	s := h.server()
-	if s == nil || !a.isVoter(h.Name) || whyNotServing(s) == "" {
+	if s == nil || !a.isVoter(h.Name) || !failsToServe(s) {
 		return nil
 	}
 	return new(notServingRefusal(h.Name, whyNotServing(s)))

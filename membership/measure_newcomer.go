@@ -1,11 +1,11 @@
 package membership
 
 import (
-	"fmt"
 	"slices"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/lists"
+	"suffrage/membership/reason"
 )
 
 // Samples from before a vote do not count, and the soak is shorter than a window. This file judges the round trips of a
@@ -58,7 +58,7 @@ func (a *assessment) linksOfGain(op Operation) []*fitness.Reading {
 	return only(links, func(r *fitness.Reading) bool { return r.Record != nil && r.Count > 0 })
 }
 
-// countMissingPings returns how many more pings describeLostGain needs.
+// countMissingPings returns how many more pings findLostGain needs.
 func (a *assessment) countMissingPings(op Operation) (missing int) {
 	for _, link := range a.linksOfGain(op) {
 		missing = max(missing, latelySamples-link.Count)
@@ -66,19 +66,19 @@ func (a *assessment) countMissingPings(op Operation) (missing int) {
 	return missing
 }
 
-// describeLostGain says that a swap for faster writes would end on a slower host, because all links of the new voter have become
-// much slower than their records. Otherwise it returns "".
-func (a *assessment) describeLostGain(op Operation) (lost string) {
+// findLostGain returns a reason if a swap for faster writes would end on a slower host, because all links of the new voter have become
+// much slower than their records.
+func (a *assessment) findLostGain(op Operation) (lost *reason.Undo) {
 	if a.hosts[op.Out] == nil {
-		return ""
+		return nil
 	}
 	for _, link := range a.linksOfGain(op) {
 		now, old := link.Lately[0], max(a.expectedTrip(op.Out, link.Peer), a.pairReading(op.Out, link.Peer).Lately[0])
 		if !isMuchFaster(link.Record.Typical, now) || !isSlower(now+a.expectedFsync(op.In), old+a.expectedFsync(op.Out)) {
-			return ""
+			return nil
 		}
-		lost = fmt.Sprintf("since %s got its vote, its round trip to %s takes %s instead of %s, so it is slower than %s",
-			op.In, link.Peer, now.Text("s"), link.Record.Typical.Text("s"), op.Out)
+		slowed := reason.SlowedLink{Peer: link.Peer, Now: now, Recorded: link.Record.Typical}
+		lost = &reason.Undo{Kind: reason.GainLost, Host: op.In, Other: op.Out, Link: slowed}
 	}
 	return lost
 }

@@ -143,17 +143,25 @@ func (h *Host) hasUncheckedKubelet() bool {
 	return s != nil && s.Checks == nil && h.runsKubelet()
 }
 
-// whyNotServing says what does not work on a K3s server, besides etcd. It is empty if all works, or if
-// recorded inputs have no checks.
+// failsToServe reports whether the API server or the kubelet of a K3s server does not work. Without checks it is false.
+func failsToServe(s *fitness.ServerFacts) bool {
+	return s != nil && s.Checks != nil && (lacksAPIServer(s) || s.Checks.Kubelet != "")
+}
+
+// lacksAPIServer reports whether a server with checks should run an API server, and that is not ready.
+func lacksAPIServer(s *fitness.ServerFacts) bool {
+	return s.Checks.APIServer != "" && s.Grade != fitness.EtcdOnly
+}
+
+// whyNotServing says what does not work on a K3s server, besides etcd. It is empty unless the server fails to serve.
 func whyNotServing(s *fitness.ServerFacts) string {
-	switch c := s.Checks; {
-	case c == nil:
-	case c.APIServer != "" && s.Grade != fitness.EtcdOnly:
-		return "its API server is not ready: " + c.APIServer
-	case c.Kubelet != "":
-		return "its kubelet does not work: " + c.Kubelet
+	switch {
+	case !failsToServe(s):
+		return ""
+	case lacksAPIServer(s):
+		return "its API server is not ready: " + s.Checks.APIServer
 	}
-	return ""
+	return "its kubelet does not work: " + s.Checks.Kubelet
 }
 
 func (h *Host) isNodeDeleting() bool { return h != nil && h.Node != nil && h.Node.Deleting }

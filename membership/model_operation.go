@@ -6,6 +6,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/lists"
+	"suffrage/membership/reason"
 )
 
 // Outcome is how an operation ended.
@@ -145,6 +146,15 @@ func (o Operation) About() []string {
 
 // Open reports whether the operation is under way.
 func (o Operation) Open() bool { return o.Outcome == "" }
+
+// undoKind returns the kind of the reason why the operation is undone, or "" if that is unknown.
+func (o Operation) undoKind() reason.UndoKind { return reason.ParseUndoKind(o.TurnedBack) }
+
+// excusesNewcomer reports whether another host made the operation fail. Then the host that was to get the vote
+// is not quarantined.
+func (o Operation) excusesNewcomer() bool {
+	return o.undoKind() == reason.SettingsNotSent || o.undoKind() == reason.DrainTimedOut
+}
 
 // Failed reports whether it ended without doing what was planned.
 func (o Operation) Failed() bool { return o.Outcome == Undone || o.Outcome == Stopped }

@@ -115,8 +115,11 @@ func (p Policy) formatSampleTime(samples int) string {
 	return text.EstimateInWords(time.Duration(samples) * p.Period.Std())
 }
 
-// holdTime says how long a verdict has to last before Suffrage acts on it.
-func (p Policy) holdTime() string { return p.formatSampleTime(fitness.Whole) }
+// holdDuration is how long a verdict has to last before Suffrage acts on it.
+func (p Policy) holdDuration() time.Duration { return fitness.Whole * p.Period.Std() }
+
+// holdTime is holdDuration in words.
+func (p Policy) holdTime() string { return text.EstimateInWords(p.holdDuration()) }
 
 // Capabilities describe how a distribution runs etcd. Code asks for a capability and does not compare
 // the names of flavours.

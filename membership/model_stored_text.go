@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"strings"
 
-	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 )
 
@@ -15,10 +14,6 @@ import (
 const (
 	// settingsError is the part of an agent's error before the K3s server whose settings it could not get.
 	settingsError = "get K3s's settings from host "
-	// settingsNotSent is part of the reason of an operation that was undone because of that error.
-	settingsNotSent = " did not send K3s's settings to "
-	// drainTimedOut begins the reason of an operation that was undone because of its drain.
-	drainTimedOut = "the drain did not finish"
 	// stoppedBy begins the note of the last step of a stopped operation.
 	stoppedBy = "stopped by "
 )
@@ -45,22 +40,6 @@ func parseSettingsError(err string) (server string) {
 	server, _, _ = strings.Cut(rest, " ")
 	return server
 }
-
-// formatSettingsNotSent returns the reason to undo an operation whose new host got no K3s settings from a server.
-func formatSettingsNotSent(server, newcomer, why string) string {
-	return server + settingsNotSent + newcomer + ": " + why
-}
-
-// lackedSettings reports whether the operation was undone because a server did not send K3s's settings.
-func (o Operation) lackedSettings() bool { return strings.Contains(o.TurnedBack, settingsNotSent) }
-
-// formatDrainTimeout returns the reason to undo an operation whose pods did not leave in time.
-func formatDrainTimeout(timeout fitness.Duration, why string) string {
-	return fmt.Sprintf("%s within %s: %s", drainTimedOut, timeout, why)
-}
-
-// failedToDrain reports whether the operation was undone because its pods did not leave in time.
-func (o Operation) failedToDrain() bool { return strings.HasPrefix(o.TurnedBack, drainTimedOut) }
 
 // storedCommand matches the commands that this package writes into the reasons of operations and rollouts.
 // A reason can quote outside text, so it matches no flag, and no target below three.
@@ -129,17 +108,11 @@ func (o Operation) describeDrainFailure() string {
 
 // undoReason returns why the operation is undone, without the refusal or the error that the stored reason may quote.
 func (o Operation) undoReason() string {
-	reason, _, _ := strings.Cut(FirstReason(o.TurnedBack), ": ")
-	return reason
+	summary, _, _ := strings.Cut(FirstReason(o.TurnedBack), ": ")
+	return summary
 }
 
 // drainDelay returns what delayed the drain last, and whether that was the drain itself and no refusal.
 func (o Operation) drainDelay() (why string, byPods bool) {
 	return parseFailedAct(cmp.Or(o.stepRecord(drainStep).Note, o.lastDelay()), Drain, o.drainedHost())
-}
-
-// excusesNewcomer reports whether another host made the operation fail. Then the host that was to get the vote
-// is not quarantined.
-func (o Operation) excusesNewcomer() bool {
-	return o.lackedSettings() || o.failedToDrain()
 }

@@ -3,24 +3,13 @@ package membership
 import (
 	"errors"
 	"testing"
-	"time"
-
-	"suffrage/fitness"
 )
 
 func TestStoredTextsRoundTrip(t *testing.T) {
 	err := WrapSettingsError("h2", "10.0.0.2:7400", errors.New("timeout")).Error()
 	note := formatFailedAct(StartMember, "h4", err)
-	noSettings := formatSettingsNotSent("h2", "h4", "timeout")
-	noDrain := formatDrainTimeout(fitness.Duration(time.Minute), "1 pod stays")
-	for got, released := range map[string]string{
-		note:       "start-member h4: get K3s's settings from host h2 at 10.0.0.2:7400: timeout",
-		noSettings: "h2 did not send K3s's settings to h4: timeout",
-		noDrain:    "the drain did not finish within 1m0s: 1 pod stays",
-	} {
-		if got != released {
-			t.Errorf("wrote %q, but released programs read %q", got, released)
-		}
+	if released := "start-member h4: get K3s's settings from host h2 at 10.0.0.2:7400: timeout"; note != released {
+		t.Errorf("wrote %q, but the last release reads %q", note, released)
 	}
 
 	if why, failed := parseFailedAct(note, StartMember, "h4"); !failed || why != err {
@@ -32,12 +21,6 @@ func TestStoredTextsRoundTrip(t *testing.T) {
 	for text, want := range map[string]string{"agent: " + err: "h2", "h2 has a full disk": ""} {
 		if got := parseSettingsError(text); got != want {
 			t.Errorf("%q blames %q, want %q", text, got, want)
-		}
-	}
-	for _, reason := range []string{noSettings, noDrain, "stopped by anna", ""} {
-		op := Operation{TurnedBack: reason}
-		if op.lackedSettings() != (reason == noSettings) || op.failedToDrain() != (reason == noDrain) {
-			t.Errorf("%q: lacked settings %t, failed to drain %t", reason, op.lackedSettings(), op.failedToDrain())
 		}
 	}
 }

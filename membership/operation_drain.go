@@ -2,9 +2,10 @@ package membership
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
+
+	"suffrage/membership/reason"
 )
 
 // CordonEtcdOnly marks the Node of a host that stepped down for lack of memory. That cordon outlasts
@@ -98,22 +99,22 @@ func (m *stateMachine) isDrainOverdue() bool {
 // drainGrace is how long a drain may take to report its end. Its own timeout begins after the cordon.
 const drainGrace = time.Minute
 
-// reasonToAbortDrain says why the drain has failed, or returns "". The operation is undone then. A pod that does
+// reasonToAbortDrain says why the drain has failed, or returns nil. The operation is undone then. A pod that does
 // not leave is no reason, because the drain ends at its timeout and leaves that pod running. It fails if
 // Kubernetes refuses it, or if a pod that the owner wants it to wait for does not finish.
-func (m *stateMachine) reasonToAbortDrain() string {
+func (m *stateMachine) reasonToAbortDrain() *reason.Undo {
 	if !m.isDrainOverdue() || !m.needsDrain() {
-		return ""
+		return nil
 	}
-	timeout := m.inputs.Policy.DrainTimeout
+	timeout := m.inputs.Policy.DrainTimeout.Std()
 	why, byPods := m.op.drainDelay()
 	if !byPods { // this must not count as a failed drain
-		return fmt.Sprintf("nothing could be changed within %s: %s", timeout, why)
+		return &reason.Undo{Kind: reason.NothingChanged, After: timeout, Detail: why}
 	}
-	if m.since(m.op.stepBegan(drainStep)) < timeout.Std()+drainGrace {
-		return ""
+	if m.since(m.op.stepBegan(drainStep)) < timeout+drainGrace {
+		return nil
 	}
-	return formatDrainTimeout(timeout, why)
+	return &reason.Undo{Kind: reason.DrainTimedOut, After: timeout, Detail: why}
 }
 
 // sinceStart is how long the operation has run, without its drain. That has a timeout of its own.

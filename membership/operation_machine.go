@@ -10,6 +10,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
+	"suffrage/membership/reason"
 )
 
 // advanceOperation returns the open operation as the journal has to store it, with its next act or the refusals
@@ -175,10 +176,10 @@ type fleetChecks interface {
 	ownReadings(host string) []fitness.Reading
 	// findDoomedLinks returns the new voter's round trips that will miss their limit.
 	findDoomedLinks(op Operation) []fitness.Reading
-	// countMissingPings returns how many more pings describeLostGain needs.
+	// countMissingPings returns how many more pings findLostGain needs.
 	countMissingPings(op Operation) int
-	// describeLostGain says that a swap for faster writes would end on a slower host, or returns "".
-	describeLostGain(op Operation) string
+	// findLostGain returns a reason if a swap for faster writes would end on a slower host.
+	findLostGain(op Operation) *reason.Undo
 }
 
 // restartWaitsInNewTerm restarts every wait when a new controller takes over, because its clock may differ from
@@ -320,20 +321,20 @@ func (m *stateMachine) isOutgoingRemoved() bool { return m.op.Change().Takes() &
 func (m *stateMachine) nextAct() (*Act, []Refusal) {
 	m.acceptUndoRequest()
 	if m.op.TurnedBack == "" {
-		m.op.TurnedBack = m.reasonToAbortDrain()
+		m.op.markUndone(m.reasonToAbortDrain())
 	}
 	if m.op.Change().Regrades() {
 		return m.nextRegradeAct()
 	}
 	if isNewCleanUp := m.op.Dead && m.op.OutMember == "" && m.op.stepBegan(cleanUpStep).IsZero(); isNewCleanUp && m.inputs.isWindingDown() {
-		return m.finishStopped(m.inputs.reasonNotToBegin()) // there is nothing to undo
+		return m.finishStopped(m.inputs.reasonNotToBegin().String()) // there is nothing to undo
 	}
 	if m.isOutgoingRemoved() {
 		m.op.TurnedBack = "" // it was being undone, but the removal happened
 		return m.cleanUp()
 	}
 	if m.op.TurnedBack == "" {
-		m.op.TurnedBack = m.reasonToUndo()
+		m.op.markUndone(m.reasonToUndo())
 	}
 	if m.op.TurnedBack != "" {
 		return m.continueUndo()

@@ -1,5 +1,7 @@
 package membership
 
+import "suffrage/membership/reason"
+
 // No mode leaves a change half done. Leaving mode active acts on the open operation as a pause does: it is undone if it
 // has changed nothing, and otherwise it goes on to its end.
 //
@@ -13,13 +15,13 @@ func (o *Operation) recordMode(mode string) {
 	}
 }
 
-// reasonNotToBegin says why the open operation must not make its first change, or returns "".
-func (in Inputs) reasonNotToBegin() string {
+// reasonNotToBegin says why the open operation must not make its first change, or returns nil.
+func (in Inputs) reasonNotToBegin() *reason.Undo {
 	switch {
 	case in.Policy.IsPaused():
-		return "paused by " + in.Policy.Paused.By + " before anything was changed"
+		return &reason.Undo{Kind: reason.Paused, By: in.Policy.Paused.By}
 	case in.isWindingDown():
-		return "the mode became " + in.Policy.Mode + " before anything was changed"
+		return &reason.Undo{Kind: reason.ModeChanged, Value: in.Policy.Mode}
 	}
-	return ""
+	return nil
 }

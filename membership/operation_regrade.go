@@ -7,6 +7,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
+	"suffrage/membership/reason"
 )
 
 // nextRegradeAct returns the next act of an operation that changes a grade. The member stays. The
@@ -16,7 +17,7 @@ import (
 // result. It reports a grade only if K3s's settings and its process agree.
 func (m *stateMachine) nextRegradeAct() (*Act, []Refusal) {
 	if m.op.TurnedBack == "" {
-		m.op.TurnedBack = m.reasonToUndoRegrade()
+		m.op.markUndone(m.reasonToUndoRegrade())
 	}
 	step, to, undoing := regradeStep, m.op.To, m.op.TurnedBack != ""
 	switch {
@@ -64,8 +65,8 @@ func oppositeGrade(g fitness.Grade) fitness.Grade {
 	return fitness.Full
 }
 
-// reasonToUndoRegrade says why a regrade should be undone, or returns "".
-func (m *stateMachine) reasonToUndoRegrade() string {
+// reasonToUndoRegrade says why a regrade should be undone, or returns nil.
+func (m *stateMachine) reasonToUndoRegrade() *reason.Undo {
 	in, host := m.inputs, m.op.Regrade
 	stall := in.Policy.StallTime.Std()
 	automatic := m.op.By == ByController
@@ -73,31 +74,27 @@ func (m *stateMachine) reasonToUndoRegrade() string {
 	problem := in.View.restartProblem(host)
 	switch halt := in.reasonNotToBegin(); {
 	case m.op.Change() == StepDown && in.View.host(host).hasUncheckedKubelet():
-		return host + " runs a kubelet, and its Suffrage is too old to check that it starts again"
+		return &reason.Undo{Kind: reason.KubeletUnchecked, Host: host}
 	case !m.op.Called.IsZero():
 		s := m.serverOf(host)
 		if s != nil && s.Checks != nil {
 			stall = m.serveTimeout()
 		}
 		if m.op.SoakedSince.IsZero() && m.since(m.op.stepBegan(regradeStep)) > stall && !m.hasPendingCall() {
-			why := fmt.Sprintf("%s did not come back as %s within %s", host, m.op.To, stall)
-			if s != nil && whyNotServing(s) != "" {
-				why += ": " + whyNotServing(s)
-			}
-			return why
+			return &reason.Undo{Kind: reason.RegradeTimedOut, Host: host, Value: string(m.op.To), After: stall, Detail: whyNotServing(s)}
 		}
-	case halt != "":
+	case halt != nil:
 		return halt
 	case problem != nil:
-		return fmt.Sprintf("%s was not restarted, because its next start would fail: %s; %s", host, problem.Text, problem.Next)
+		return &reason.Undo{Kind: reason.StartWouldFail, Host: host, Detail: fmt.Sprintf("%s; %s", problem.Text, problem.Next)}
 	case m.sinceStart() > stall:
-		return fmt.Sprintf("nothing could be changed within %s: %s", in.Policy.StallTime, m.op.lastDelay())
+		return &reason.Undo{Kind: reason.NothingChanged, After: stall, Detail: m.op.lastDelay()}
 	case automatic && m.op.Change() == StepDown && memory.Band == fitness.Under && memory.Whole():
-		return fmt.Sprintf("%s has had enough memory for %s", host, in.Policy.holdTime())
+		return &reason.Undo{Kind: reason.MemoryRecovered, Host: host, After: in.Policy.holdDuration()}
 	case automatic && m.op.Change() == StepUp && isOverFor(memory, 0):
-		return fmt.Sprintf("%s is short of memory again", host)
+		return &reason.Undo{Kind: reason.MemoryShortAgain, Host: host}
 	}
-	return ""
+	return nil
 }
 
 // serveTimeout returns the timeout for the start of an API server and a kubelet. Even with a short stall time,
@@ -171,7 +168,7 @@ func (m *stateMachine) checkRestartedServer(s *fitness.ServerFacts) []Refusal {
 			}
 		}
 	}
-	if why := whyNotServing(s); why != "" && len(refusals) == 0 {
+	if why := whyNotServing(s); failsToServe(s) && len(refusals) == 0 {
 		refusals = append(refusals, notServingRefusal(m.op.Regrade, why))
 	}
 	return refusals
@@ -217,7 +214,7 @@ func (m *stateMachine) finishRegradeUndo(step string, s *fitness.ServerFacts) (*
 		}
 		return nil, append(refusals, against...)
 	}
-	if m.op.Change() == StepUp && (m.inputs.View.host(m.op.Regrade).hasUncheckedKubelet() || whyNotServing(s) != "") {
+	if m.op.Change() == StepUp && (m.inputs.View.host(m.op.Regrade).hasUncheckedKubelet() || failsToServe(s)) {
 		return m.finish(Undone, m.op.TurnedBack+"; if its Node does not become Ready, restart K3s there")
 	}
 	return m.finish(Undone, m.op.TurnedBack)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"suffrage/internal/base/advice"
+	"suffrage/membership/reason"
 )
 
 // removalTimeout is the timeout for a requested removal. After it the operation is undone.
@@ -44,9 +45,9 @@ func (m *stateMachine) removeOutgoing() (*Act, []Refusal) {
 		m.op.Asked = time.Time{}
 		return m.beginAct(WithdrawRemoval, step, m.op.Out, m.op.OutMember, "it was refused, and is requested again: "+removal.Refused), nil
 	case removal != nil && removal.Refused != "":
-		return m.beginUndo("the removal of " + m.op.Out + " was refused: " + removal.Refused)
+		return m.beginUndo(reason.Undo{Kind: reason.RemovalRefused, Host: m.op.Out, Detail: removal.Refused})
 	case !m.op.Asked.IsZero() && m.since(m.op.Asked) > removalTimeout:
-		return m.beginUndo(fmt.Sprintf("nobody carried out the removal of %s within %s", m.op.Out, removalTimeout))
+		return m.beginUndo(reason.Undo{Kind: reason.RemovalTimedOut, Host: m.op.Out, After: removalTimeout})
 	case removal != nil && removal.Held:
 		return m.requestRemovalAfterClients(step), nil
 	case removal != nil:

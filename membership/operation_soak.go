@@ -9,6 +9,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/membership/reason"
 )
 
 // maxExtraVoterTime limits how long the cluster keeps its extra voter while the soak keeps
@@ -72,7 +73,7 @@ func (m *stateMachine) interruptSoak(refusals []Refusal, othersHealthy bool) (*A
 	oldServes := m.outgoing != nil && m.outgoing.Responding && !m.outgoingLags()
 	canUndo := oldServes || m.op.Change() == Grow && refusalLasts
 	if canUndo && (refusalLasts || !m.op.SoakedSince.IsZero()) && m.since(waitBegan) > timeout {
-		return m.beginUndo(fmt.Sprintf("the voters did not stay healthy for a full soak within %s: %s", timeout, refusals[0]))
+		return m.beginUndo(reason.Undo{Kind: reason.SoakTimedOut, After: timeout, Detail: refusals[0].String()})
 	}
 	m.resetSoak(refusals)
 	m.op.Asked = time.Time{}
@@ -170,8 +171,8 @@ func (m *stateMachine) checkFirstSamples() []Refusal {
 		refusal.Figures = figuresOf(doomed[:1])
 		return []Refusal{refusal}
 	}
-	if lost := m.fleet.describeLostGain(*m.op); lost != "" {
-		return []Refusal{hold(NewVoterUnfit, m.op.In, lost,
+	if lost := m.fleet.findLostGain(*m.op); lost != nil {
+		return []Refusal{hold(NewVoterUnfit, m.op.In, lost.String(),
 			fmt.Sprintf("wait until %s is fit; if it stays slow for %s, the operation is undone", m.op.In, m.inputs.Policy.holdTime()))}
 	}
 	return nil
@@ -210,15 +211,28 @@ func (m *stateMachine) checkNewcomerServes() []Refusal {
 	if m.op.Change() != Swap || in == nil || in.Checks == nil || oldStopped {
 		return nil
 	}
-	why, next := whyNotServing(in), m.waitForNewcomerAdvice("serves")
-	if in.Grade == fitness.EtcdOnly && out != nil && out.Grade == fitness.Full {
-		why = "K3s's own settings make it etcd-only, so it cannot replace an API server"
+	next := m.waitForNewcomerAdvice("serves")
+	if m.losesAPIServer() {
 		next = m.withOldVoterNote(advice.From(enableAPIServerAdvice(m.op.In)))
-	}
-	if why == "" {
+	} else if !failsToServe(in) {
 		return nil
 	}
-	return []Refusal{hold(HostNotReady, m.op.In, m.op.In+" votes, but "+why, next)}
+	return []Refusal{hold(HostNotReady, m.op.In, m.newcomerFailure().String(), next)}
+}
+
+// losesAPIServer reports whether the swap would replace a full server by an etcd-only one.
+func (m *stateMachine) losesAPIServer() bool {
+	out, in := m.inputs.View.host(m.op.Out).server(), m.serverOf(m.op.In)
+	return in.Grade == fitness.EtcdOnly && out != nil && out.Grade == fitness.Full
+}
+
+// newcomerFailure returns what is wrong with a new server that checkNewcomerServes refuses.
+func (m *stateMachine) newcomerFailure() *reason.Undo {
+	what := whyNotServing(m.serverOf(m.op.In))
+	if m.losesAPIServer() {
+		what = "K3s's own settings make it etcd-only, so it cannot replace an API server"
+	}
+	return &reason.Undo{Kind: reason.NewVoterNotServing, Host: m.op.In, Value: what}
 }
 
 // waitForNewcomerAdvice returns the advice to wait until the new voter does something, such as "answers".

@@ -1,11 +1,11 @@
 package membership
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/membership/reason"
 )
 
 // With K3s, the outgoing server becomes etcd-only before it loses its vote. Otherwise its API server
@@ -32,8 +32,7 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 	case m.hasPendingCall() && (!m.op.Asked.IsZero() || !begun && !m.op.stepBegan(removeStep).IsZero()):
 		return m.wait(HandOverStep, earlierOrder), nil // a removal that was requested or withdrawn may still happen
 	case begun && m.since(m.op.stepBegan(regradeStep)) > m.serveTimeout():
-		return m.beginUndo(fmt.Sprintf("%s did not become etcd-only within %s: %s",
-			m.op.Out, fitness.Duration(m.serveTimeout()), m.op.lastDelay()))
+		return m.beginUndo(reason.Undo{Kind: reason.StepDownTimedOut, Host: m.op.Out, After: m.serveTimeout(), Detail: m.op.lastDelay()})
 	}
 	m.op.Asked = time.Time{} // if a removal is in the journal, its request never arrived
 	if !slices.ContainsFunc(m.otherServers(), m.servesAPI) {
@@ -43,7 +42,7 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 	}
 	act, refusals := m.restartWithGrade(regradeStep, fitness.EtcdOnly, s, "its API server must stop before its member is removed")
 	if len(refusals) > 0 && m.refusedFor(refusals[0].Code, refusals[0].Subject) > maxExtraVoterTime && !m.outgoingLags() {
-		return m.beginUndo(fmt.Sprintf("%s could not be restarted within %s: %s", m.op.Out, maxExtraVoterTime, refusals[0]))
+		return m.beginUndo(reason.Undo{Kind: reason.RestartRefused, Host: m.op.Out, After: maxExtraVoterTime, Detail: refusals[0].String()})
 	}
 	return act, refusals
 }
@@ -98,7 +97,7 @@ func (m *stateMachine) undoStepDown() (*Act, []Refusal) {
 		// Once the agent has seen this Term, it refuses an earlier controller's order to step down.
 		return m.beginAct(Unfence, undoStep, m.op.Out, m.op.OutMember, "its grade is as before, and this cancels older orders"), nil
 	case s.Grade == "" || s.Stepped: // the result of the undo names the repair
-	case whyNotServing(s) != "" && m.since(m.op.stepBegan(undoStep)) < 2*m.inputs.Policy.StallTime.Std():
+	case failsToServe(s) && m.since(m.op.stepBegan(undoStep)) < 2*m.inputs.Policy.StallTime.Std():
 		return m.wait(undoStep, m.op.Out+" is a full server again, but "+whyNotServing(s)), nil
 	}
 	return nil, nil

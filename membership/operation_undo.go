@@ -1,19 +1,20 @@
 package membership
 
 import (
-	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
+	"suffrage/membership/reason"
 )
 
-// reasonToUndo says why the operation should be undone, or returns "". That is possible as long as the outgoing
+// reasonToUndo says why the operation should be undone, or returns nil. That is possible as long as the outgoing
 // member is listed.
-func (m *stateMachine) reasonToUndo() string {
-	in := m.inputs
+func (m *stateMachine) reasonToUndo() *reason.Undo {
+	in, stall := m.inputs, m.inputs.Policy.StallTime.Std()
 	untouched := m.incoming == nil && m.op.InMember == "" && !m.wasSelfJoinOrdered() && !m.op.wasStepDownOrdered()
 	timeout := in.Policy.StallTime
 	if !m.givesVote() {
@@ -22,50 +23,50 @@ func (m *stateMachine) reasonToUndo() string {
 	// What the owner changed counts at any time.
 	switch halt := in.reasonNotToBegin(); {
 	case m.inputs.View.host(m.op.Out) != nil && m.inputs.View.host(m.op.Out).Mark.IsPinned():
-		return fmt.Sprintf("%s was pinned", m.op.Out)
+		return &reason.Undo{Kind: reason.Pinned, Host: m.op.Out}
 	case m.inputs.View.host(m.op.In) != nil && !m.inputs.View.host(m.op.In).Mark.IsEligible():
-		return fmt.Sprintf("%s is no longer eligible", m.op.In)
+		return &reason.Undo{Kind: reason.Ineligible, Host: m.op.In}
 	case m.op.Change() == RemoveDead && m.outgoing != nil && m.outgoing.Responding:
-		return fmt.Sprintf("%s answers again", m.op.Out)
+		return &reason.Undo{Kind: reason.DeadVoterAnswers, Host: m.op.Out}
 	case in.Request != nil && in.Request.Keep != "" && in.Request.Keep == m.op.Out:
-		return fmt.Sprintf("%s is to stay: %s", m.op.Out, in.Request)
+		return &reason.Undo{Kind: reason.Kept, Host: m.op.Out, Detail: in.Request.String()}
 	case m.isTargetWithdrawn():
-		return fmt.Sprintf("the target is %d now", in.Policy.Target)
+		return &reason.Undo{Kind: reason.TargetChanged, Value: strconv.Itoa(in.Policy.Target)}
 	case m.incoming == nil && m.op.InMember != "":
-		return fmt.Sprintf("somebody removed %s after it was added", m.op.In)
-	case halt != "" && untouched && m.op.Asked.IsZero():
+		return &reason.Undo{Kind: reason.MemberRemoved, Host: m.op.In}
+	case halt != nil && untouched && m.op.Asked.IsZero():
 		return halt
 	}
 	switch {
 	case !m.op.Asked.IsZero():
-		return "" // a requested removal may happen at any moment
+		return nil // a requested removal may happen at any moment
 	case untouched && m.sinceStart() > timeout.Std():
-		return fmt.Sprintf("nothing could be changed within %s: %s", timeout, m.op.lastDelay())
+		return &reason.Undo{Kind: reason.NothingChanged, After: timeout.Std(), Detail: m.op.lastDelay()}
 	case m.incoming == nil && !m.wasSelfJoinOrdered():
 	case m.incoming == nil || m.incoming.Learner:
-		if why := m.reasonToDropLearner(); why != "" {
+		if why := m.reasonToDropLearner(); why != nil {
 			return why
 		}
 	case m.outgoing != nil && !m.outgoing.Responding:
-		return "" // the quorum may need the new voter
-	case !m.incoming.Responding && m.since(m.incoming.Since) > in.Policy.StallTime.Std():
-		return fmt.Sprintf("%s votes but has not answered for %s", m.op.In, in.Policy.StallTime)
-	case m.refusedFor(VoterLagging, m.op.In) > in.Policy.StallTime.Std():
-		return fmt.Sprintf("%s votes but did not catch up within %s", m.op.In, in.Policy.StallTime)
-	case m.refusedFor(NewVoterUnfit, m.op.In) > fitness.Whole*in.Policy.Period.Std() && m.fleet.describeLostGain(*m.op) != "":
-		return m.fleet.describeLostGain(*m.op)
+		return nil // the quorum may need the new voter
+	case !m.incoming.Responding && m.since(m.incoming.Since) > stall:
+		return &reason.Undo{Kind: reason.NewVoterSilent, Host: m.op.In, After: stall}
+	case m.refusedFor(VoterLagging, m.op.In) > stall:
+		return &reason.Undo{Kind: reason.NewVoterLags, Host: m.op.In, After: stall}
+	case m.refusedFor(NewVoterUnfit, m.op.In) > in.Policy.holdDuration() && m.fleet.findLostGain(*m.op) != nil:
+		return m.fleet.findLostGain(*m.op)
 	case m.refusedFor(HostNotReady, m.op.In) > m.serveTimeout() && len(m.checkNewcomerServes()) > 0:
-		return m.checkNewcomerServes()[0].Detail
+		return m.newcomerFailure()
 	}
 	switch {
-	case m.outgoing != nil && m.outgoing.Responding && m.refusedFor(OrderFailing, m.op.Out) > in.Policy.StallTime.Std():
-		return fmt.Sprintf("Suffrage's agent on %s has failed to carry out orders for %s: %s", m.op.Out, in.Policy.StallTime, m.op.lastDelay())
+	case m.outgoing != nil && m.outgoing.Responding && m.refusedFor(OrderFailing, m.op.Out) > stall:
+		return &reason.Undo{Kind: reason.OrdersFail, Host: m.op.Out, After: stall, Detail: m.op.lastDelay()}
 	case m.givesVote() && m.hasLastingStatus(m.op.In, fitness.Unfit):
-		return fmt.Sprintf("%s has been unfit for %s", m.op.In, m.inputs.Policy.holdTime())
+		return &reason.Undo{Kind: reason.NewVoterUnfit, Host: m.op.In, After: in.Policy.holdDuration()}
 	case m.op.By == ByController && m.op.Change().Takes() && !m.op.goal().Gain && m.hasLastingStatus(m.op.Out, fitness.Fit):
-		return fmt.Sprintf("%s has been fit for %s", m.op.Out, m.inputs.Policy.holdTime())
+		return &reason.Undo{Kind: reason.OldVoterFit, Host: m.op.Out, After: in.Policy.holdDuration()}
 	}
-	return ""
+	return nil
 }
 
 // isTargetWithdrawn reports whether the owner has changed the target, so that growing or shrinking does not
@@ -91,45 +92,45 @@ func (m *stateMachine) joinHint(s *fitness.ServerFacts) string {
 	return peerPortHint
 }
 
-// reasonToDropLearner says why the operation should give up its learner, or returns "". That is cheap, because
+// reasonToDropLearner says why the operation should give up its learner, or returns nil. That is cheap, because
 // a learner has no vote, and nothing should be under way while a voter does not answer. The learner's progress
 // does not count: its applied index stands still until it has the whole datastore, so a slow copy looks like
 // none.
-func (m *stateMachine) reasonToDropLearner() string {
-	joined, stall := m.since(m.op.stepBegan(joinStep)), m.inputs.Policy.StallTime
+func (m *stateMachine) reasonToDropLearner() *reason.Undo {
+	joined, stall := m.since(m.op.stepBegan(joinStep)), m.inputs.Policy.StallTime.Std()
 	s := m.serverOf(m.op.In)
 	switch {
-	case s != nil && !s.Running && joined > min(startTime, stall.Std()) && !m.isStartUnderWay():
-		return m.whyStartFailed(min(startTime, stall.Std()))
-	case joined > stall.Std() && m.incoming == nil:
-		return fmt.Sprintf("%s did not join within %s: %s", m.op.In, stall, m.joinHint(s))
-	case joined > stall.Std():
-		return fmt.Sprintf("%s did not catch up within %s (controller.stall_time): %s", m.op.In, stall, m.joinHint(s))
+	case s != nil && !s.Running && joined > min(startTime, stall) && !m.isStartUnderWay():
+		return m.whyStartFailed(min(startTime, stall))
+	case joined > stall && m.incoming == nil:
+		return &reason.Undo{Kind: reason.JoinTimedOut, Host: m.op.In, After: stall, Detail: m.joinHint(s)}
+	case joined > stall:
+		return &reason.Undo{Kind: reason.LearnerLags, Host: m.op.In, After: stall, Detail: m.joinHint(s)}
 	case s == nil && joined > startTime && m.silentFor(m.op.In) > startTime:
-		return fmt.Sprintf("Suffrage's agent on %s has not answered for %s", m.op.In, startTime)
+		return &reason.Undo{Kind: reason.AgentSilent, Host: m.op.In, After: startTime}
 	}
 	away := func(x Member) bool { return x.ID != m.op.OutMember && !x.Responding && m.since(x.Since) > startTime }
 	if x := lists.Find(m.inputs.View.Voters(), away); x != nil {
-		return x.Label() + " does not answer"
+		return &reason.Undo{Kind: reason.VoterSilent, Host: x.Label()}
 	}
-	return ""
+	return nil
 }
 
 // whyStartFailed says why the new member's server does not run. If the order to start it has failed, that
 // error is the cause, and the server's log has nothing.
-func (m *stateMachine) whyStartFailed(timeout time.Duration) string {
+func (m *stateMachine) whyStartFailed(timeout time.Duration) *reason.Undo {
 	in, s := m.op.In, m.serverOf(m.op.In)
 	why, failed := parseFailedAct(m.op.stepRecord(joinStep).Note, StartMember, in)
 	if !failed || !m.lastActFailed(StartMember, in) && !s.AtRest() { // a later order may have succeeded
-		return fmt.Sprintf("the etcd of %s did not start within %s: %s", in, timeout, m.joinHint(s))
+		return &reason.Undo{Kind: reason.StartTimedOut, Host: in, After: timeout, Detail: m.joinHint(s)}
 	}
 	if server := parseSettingsError(why); m.inputs.View.host(server) != nil {
-		return advice.Textf("%s; %s", formatSettingsNotSent(server, in, why), agentLog.On(server)).Plain()
+		return &reason.Undo{Kind: reason.SettingsNotSent, Host: server, Other: in, Detail: why + "; " + agentLog.On(server).Plain()}
 	}
 	if s.JoinError != "" && !s.AtRest() {
 		why += "; K3s logged: " + s.JoinError
 	}
-	return advice.Textf("the order to start %s failed: %s; %s", in, why, agentLog.On(in)).Plain()
+	return &reason.Undo{Kind: reason.StartFailed, Host: in, Detail: why + "; " + agentLog.On(in).Plain()}
 }
 
 // hasLastingStatus reports whether a host has had this status for a whole window.
@@ -138,9 +139,16 @@ func (m *stateMachine) hasLastingStatus(host string, s fitness.Status) bool {
 	return v.Status == s && v.Whole
 }
 
+// markUndone stores why the operation is undone. It does nothing without a reason.
+func (o *Operation) markUndone(why *reason.Undo) {
+	if why != nil {
+		o.TurnedBack = why.String()
+	}
+}
+
 // beginUndo records why the operation is undone, and returns the first act of the undo.
-func (m *stateMachine) beginUndo(why string) (*Act, []Refusal) {
-	m.op.TurnedBack = why
+func (m *stateMachine) beginUndo(why reason.Undo) (*Act, []Refusal) {
+	m.op.markUndone(&why)
 	return m.continueUndo()
 }
 
@@ -286,10 +294,7 @@ func (m *stateMachine) acceptUndoRequest() {
 	}
 	m.op.permit()
 	if q := m.inputs.Policy.Undo; m.op.TurnedBack == "" {
-		m.op.TurnedBack = q.By + " asked to undo it"
-		if q.Reason != "" {
-			m.op.TurnedBack += ": " + q.Reason
-		}
+		m.op.markUndone(&reason.Undo{Kind: reason.Requested, By: q.By, Detail: q.Reason})
 	}
 }
 

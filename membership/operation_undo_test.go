@@ -137,7 +137,7 @@ func TestFailedStartsPause(t *testing.T) {
 func TestFailedDrainQuarantinesNobody(t *testing.T) {
 	op := Operation{ID: "op", Out: "h3", In: "h4", Outcome: Undone,
 		Called: testNow.Add(-20 * time.Minute), Ended: testNow.Add(-11 * time.Minute),
-		TurnedBack: drainTimedOut + " within 10m0s: 1 pod with app=ci still running: ci/job-7"}
+		TurnedBack: "the drain did not finish within 10m0s: 1 pod with app=ci still running: ci/job-7"}
 	if d := decideAfter(t, op); d.Key() != "plan h3>h4" {
 		t.Errorf("got %s", d)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
+	"suffrage/membership/reason"
 )
 
 // checkMayLoseVote returns why a voter must keep its vote, such as a pin or no way to fence it, or nil.
@@ -59,7 +60,7 @@ func (a *assessment) checkFailedDrains(host string) *Refusal {
 			continue
 		}
 		last = op
-		if op.failedToDrain() {
+		if op.undoKind() == reason.DrainTimedOut {
 			failures++
 		} else {
 			failures = 0

@@ -80,7 +80,7 @@ func isHelpText(at token.Position, node ast.Node) bool {
 // textReaders are the files that may search for words, with whose words those are.
 var textReaders = []string{
 	// ours, in stored or released formats that cannot get a field
-	"membership/model_stored_text.go", "fitness/reading.go", "fitness/report.go",
+	"membership/model_stored_text.go", "membership/reason/undo.go", "fitness/reading.go", "fitness/report.go",
 	"internal/daemon/page/once.go",       // the history
 	"internal/service/notify/message.go", // the ledgers of older hosts
 	"membership/control/drain.go",        // the lines of the exported Workloads.Drain

@@ -78,7 +78,7 @@ var mutants = []struct {
 	{"20", "the old API server outlives its member", "operation_soak.go", "return m.stepDownOutgoing()", "return m.removeOutgoing()"},
 	{"20", "the old API server stops before the new one is ready", "operation_soak.go", "return m.checkNewcomerServes()", "return nil"},
 	{"20", "an undone swap leaves its server etcd-only", "operation_stepdown.go", "case mayRestart && (", "case false && mayRestart && ("},
-	{"20", "a regrade ends without a kubelet", "model_node.go", `case c.Kubelet != "":`, "case false:"},
+	{"20", "a regrade ends without a kubelet", "model_node.go", ` || s.Checks.Kubelet != ""`, ""},
 	{"20", "a sleeper that has woken is removed", "operation_removal.go", "removal.Held && m.outgoingMayHaveWoken():", "false:"},
 
 	{"21", "a regrade ignores the next start", "guard_start.go", "if c.leaves == nil {", "if c.leaves == nil || c.kind.Regrades() {"},
