@@ -67,7 +67,7 @@ func (r UnattendedRepair) String() string {
 func WhyNoUnattendedRepair(in Inputs, host string) string {
 	v := in.View
 	switch {
-	case v.WhyUnusable() != "":
+	case !v.IsUsable():
 		return v.WhyUnusable()
 	case slices.ContainsFunc(v.Alarms, func(a Alarm) bool { return a.Kind != "NOSPACE" }):
 		why, _ := v.WriteFailure()

@@ -7,10 +7,15 @@ import (
 	"suffrage/internal/base/text"
 )
 
+// hasExpiredCert reports whether a host's etcd certificate is known to have expired.
+func (in Inputs) hasExpiredCert(h *Host) bool {
+	return h != nil && h.Facts.CertificateExpires != 0 && h.Facts.CertificateExpires <= in.Now.UnixMicro()
+}
+
 // describeExpiredCert says when a host's etcd certificate expired. It returns "" if the certificate is valid or
 // unknown.
 func (in Inputs) describeExpiredCert(h *Host) string {
-	if h == nil || h.Facts.CertificateExpires == 0 || h.Facts.CertificateExpires > in.Now.UnixMicro() {
+	if !in.hasExpiredCert(h) {
 		return ""
 	}
 	what := "its etcd certificate"

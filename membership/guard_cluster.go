@@ -22,7 +22,7 @@ const maxViewAge = time.Minute
 func checkView(in Inputs) []Refusal {
 	next := advice.Textf("see the controller's log: %s", advice.Run("journalctl -u suffrage-controller"))
 	switch age := in.Now.Sub(in.View.At); {
-	case in.View.WhyUnusable() != "":
+	case !in.View.IsUsable():
 		return []Refusal{in.View.unusableRefusal(in.View.WhyUnusable())}
 	case age > maxViewAge:
 		return []Refusal{hold(MembershipUnknown, "",

@@ -110,7 +110,7 @@ func (in Inputs) checkDefragNeeds(host string) (refusals []Refusal) {
 // HostRefusals say why a host cannot defragment now. It must be able to go down, and be healthy itself.
 func (d Defrag) HostRefusals(in Inputs, host string) []Refusal {
 	refusals := CanGoDown(in, host, d.By)
-	if in.View.WhyUnusable() != "" {
+	if !in.View.IsUsable() {
 		return refusals
 	}
 	refusals = only(refusals, func(f Refusal) bool {
@@ -145,7 +145,7 @@ func BlocksDefrag(f Refusal) bool {
 
 // MayDefragAutomatically reports whether the controller may begin a defragmentation.
 func (in Inputs) MayDefragAutomatically() bool {
-	return in.Policy.Defrag && in.Policy.Mode == Active && OnlyByHand(in) == ""
+	return in.Policy.Defrag && in.Policy.Mode == Active && in.MayRunUnattended()
 }
 
 // Fragmentation describes the first voter that is worth defragmenting, or returns "".
@@ -166,19 +166,22 @@ func defragOfAllVoters(v View) Defrag {
 	return d
 }
 
-// OnlyByHand says why no host may reboot automatically now, or returns "". The same reasons stop automatic
-// defragmentation.
-func OnlyByHand(in Inputs) string {
-	switch p := in.Policy; {
+// MayRunUnattended reports whether reboots and defragmentation may begin without the owner now.
+func (in Inputs) MayRunUnattended() bool {
+	mode := in.knownMode()
+	return !in.View.IsClusterReplaced() && mode != UnknownMode && mode != DryRun && !in.Policy.IsPaused()
+}
+
+// WhyOnlyByHand says why no host reboots by itself. Call it only if MayRunUnattended is false.
+func WhyOnlyByHand(in Inputs) string {
+	switch {
 	case in.View.IsClusterReplaced():
 		return "no host reboots by itself after a restore"
 	case in.knownMode() == UnknownMode:
 		return "no host reboots by itself while etcd cannot be read"
-	case p.Mode == DryRun:
+	case in.Policy.Mode == DryRun:
 		return "no host reboots by itself in dry-run"
-	case p.IsPaused():
-		return advice.Textf("no host reboots by itself while Suffrage is paused by %s: %s",
-			p.Paused.By, advice.Run("suffrage resume")).Plain()
 	}
-	return ""
+	return advice.Textf("no host reboots by itself while Suffrage is paused by %s: %s",
+		in.Policy.Paused.By, advice.Run("suffrage resume")).Plain()
 }

@@ -36,8 +36,8 @@ func guardGrades(a *assessment, c change) []Refusal {
 	for _, v := range a.voters {
 		if a.hosts[v].isSteppedDown() {
 			r := a.etcdOnlyRefusal(v)
-			if repair := a.delayedRepair(v); repair != "" {
-				r.Detail += "; " + repair
+			if a.delaysRepair(v) {
+				r.Detail += "; " + a.describeDelayedRepair(v)
 			}
 			out = append(out, r)
 		}
@@ -158,7 +158,7 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 	if r.Band != fitness.Unknown {
 		now = r.Figure.Text("B") + " are"
 	}
-	after, urgent := " after "+text.ShortUTC(op.Ended.Add(minEtcdOnlyTime))+",", a.delayedRepair(host) != ""
+	after, urgent := " after "+text.ShortUTC(op.Ended.Add(minEtcdOnlyTime))+",", a.delaysRepair(host)
 	if urgent {
 		after = ""
 	}
@@ -195,16 +195,20 @@ func (a *assessment) memoryForStepUp(host string) fitness.Figure {
 	return a.leastMemory(host) + fitness.Figure(a.in.Policy.RegradeHeadroom)
 }
 
-// delayedRepair describes the swap of an unfit voter that waits until a host is a full server again, or returns "".
+// delaysRepair reports whether the swap of an unfit voter waits until a host is a full server again.
 // Such a host steps up as soon as it has the memory.
-func (a *assessment) delayedRepair(host string) string {
+func (a *assessment) delaysRepair(host string) bool {
 	if a.route == nil || a.in.Request != nil {
-		return ""
+		return false
 	}
 	m := a.route.swaps[0]
-	if !a.replacesUnfitVoter(m) || m.Out == host && a.checkTwoFullServers(change{kind: Swap, leaves: a.in.View.VoterOn(host)}) == nil {
-		return ""
-	}
+	mayLeaveAsItIs := m.Out == host && a.checkTwoFullServers(change{kind: Swap, leaves: a.in.View.VoterOn(host)}) == nil
+	return a.replacesUnfitVoter(m) && !mayLeaveAsItIs
+}
+
+// describeDelayedRepair names the swap that a host delays.
+func (a *assessment) describeDelayedRepair(host string) string {
+	m := a.route.swaps[0]
 	return fmt.Sprintf("the swap %s waits until %s is full, and %s is unfit: %s",
 		m.Exchange, host, m.Out, describeReadings(a.violations(m.Out), 3))
 }

@@ -18,21 +18,21 @@ import (
 func guardVersions(a *assessment, c change) []Refusal {
 	in := a.in
 	var out []Refusal
-	voters, why := respondingVoters(in.View), ""
+	voters, fault := respondingVoters(in.View), noEtcdFault
 	if c.exemptsLeaver {
 		voters = slices.DeleteFunc(slices.Clone(voters), func(m Member) bool { return m.ID == c.leaves.ID })
 	}
 	for i, m := range voters {
 		if i == 0 || m.Version != voters[i-1].Version {
-			why = whyEtcdUnsafe(m.Version)
+			fault = findEtcdFault(m.Version)
 		}
-		if why != "" {
+		if fault != noEtcdFault {
 			next := "upgrade etcd on " + m.Label()
 			if in.Policy.Distro().Embedded {
 				next = "upgrade K3s on " + m.Label() + " to " + in.View.safeK3sFor(m) + " (versions: docs/2-install/requirements.md#k3s)"
 			}
 			out = append(out, owner(UnsafeVersion, m.Label(),
-				fmt.Sprintf("etcd %s runs on %s: %s", cmp.Or(m.Version, "of an unknown version"), m.Label(), why),
+				fmt.Sprintf("etcd %s runs on %s: %s", cmp.Or(m.Version, "of an unknown version"), m.Label(), fault),
 				advice.Textf("%s%s", next, whatRuns)).about(m.Version))
 		}
 		if first := voters[0].Version; m.Version != first && m.Version != "" && !a.toleratesSkew(c, first, m.Version) {
@@ -81,37 +81,42 @@ func needSameEtcd(a *assessment, h *Host, place vacancy) *Refusal {
 	return nil
 }
 
-// whyEtcdUnsafe says what is wrong with a version of etcd, or returns "". docs/2-install/requirements.md#unsafe-versions-of-etcd
-// lists the faults.
-func whyEtcdUnsafe(version string) string {
+// etcdFault is what is wrong with a version of etcd. docs/2-install/requirements.md#unsafe-versions-of-etcd lists the faults.
+type etcdFault string
+
+const (
+	noEtcdFault   etcdFault = ""
+	unknownEtcd   etcdFault = "nobody knows whether that is safe"
+	untestedEtcd  etcdFault = "only 3.5 and later are known to be safe for membership changes"
+	lostPromotion etcdFault = "before 3.5.20 a promotion is not stored, and is lost in the upgrade to 3.6 (etcd-io/etcd#19563)"
+	failedRestart etcdFault = "before 3.6.4 a member can fail to start after a promotion (etcd-io/etcd#20387)"
+	corruptDefrag etcdFault = "before 3.6.5 a member can corrupt its data if it defragments while it catches up (etcd-io/etcd#20271)"
+)
+
+func findEtcdFault(version string) etcdFault {
 	var major, minor, patch int
 	if n, err := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch); n != 3 || err != nil {
-		return "nobody knows whether that is safe"
+		return unknownEtcd
 	}
 	switch {
 	case major != 3 || minor < 5:
-		return "only 3.5 and later are known to be safe for membership changes"
+		return untestedEtcd
 	case minor == 5 && patch < 20:
 		return lostPromotion
 	case minor == 6 && patch < 4:
-		return "before 3.6.4 a member can fail to start after a promotion (etcd-io/etcd#20387)"
+		return failedRestart
 	case minor == 6 && patch < 5:
 		return corruptDefrag
 	}
-	return ""
+	return noEtcdFault
 }
 
-const (
-	lostPromotion = "before 3.5.20 a promotion is not stored, and is lost in the upgrade to 3.6 (etcd-io/etcd#19563)"
-	corruptDefrag = "before 3.6.5 a member can corrupt its data if it defragments while it catches up (etcd-io/etcd#20271)"
-)
-
-func hasSafeEtcd(r k3srelease.Release) bool { return whyEtcdUnsafe(r.Etcd) == "" }
+func hasSafeEtcd(r k3srelease.Release) bool { return findEtcdFault(r.Etcd) == noEtcdFault }
 
 // SafeK3s is the next release of K3s with which votes can be moved safely. It is "" if this version is safe, or unknown. The
 // guards judge the etcd that runs in any case.
 func SafeK3s(version string) string {
-	if K3sFault(version) == "" {
+	if r, isKnown := k3srelease.Find(version); !isKnown || hasSafeEtcd(r) {
 		return ""
 	}
 	return k3srelease.First(version, hasSafeEtcd)
@@ -135,7 +140,7 @@ func (v View) safeK3sFor(m Member) string {
 // K3sFault says what is wrong with the etcd of a K3s. It returns "" if this version is safe, or unknown.
 func K3sFault(version string) string {
 	if r, isKnown := k3srelease.Find(version); isKnown {
-		return whyEtcdUnsafe(r.Etcd)
+		return string(findEtcdFault(r.Etcd))
 	}
 	return ""
 }

@@ -21,7 +21,7 @@ func TestSafeK3s(t *testing.T) {
 		if got := SafeK3s(tt.k3s); got != tt.want {
 			t.Errorf("%s is safe from %q, want %q", tt.k3s, got, tt.want)
 		}
-		if got, want := K3sFault(tt.k3s), whyEtcdUnsafe(tt.etcd); got != want {
+		if got, want := K3sFault(tt.k3s), string(findEtcdFault(tt.etcd)); got != want {
 			t.Errorf("%s has the fault %q, but its etcd %s has %q", tt.k3s, got, tt.etcd, want)
 		}
 	}

@@ -38,7 +38,7 @@ func (a *assessment) decideLeadership() *Leadership {
 		}
 		faster := a.isWorthMoving(now, w) && !a.isOnlyBrieflyFaster(now, w.Leader)
 		relievesWitness := a.isWitness(a.leader) && !a.isWitness(w.Leader) && w.Most < fitness.Inf
-		if faster || relievesWitness || a.lastingReasonToMove(now, w) != "" {
+		if faster || relievesWitness || a.findLastingReason(now, w) != noLastingReason {
 			better = append(better, w)
 		}
 	}
@@ -53,7 +53,7 @@ func (a *assessment) decideLeadership() *Leadership {
 	}
 	if len(possible) > 0 {
 		w := a.pickLeader(possible)
-		l.Move, refusals = a.newLeaderMove(now, w, a.lastingReasonToMove(now, w)), a.checkAutomaticLeaderMove(w.Leader)
+		l.Move, refusals = a.newLeaderMove(now, w, a.findLastingReason(now, w)), a.checkAutomaticLeaderMove(w.Leader)
 	}
 	if len(refusals) > 0 {
 		l.Move, l.Refusals = nil, finalizeRefusals(refusals, a.in)
@@ -88,7 +88,7 @@ func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
 	if !a.isVoter(host) {
 		return LeaderMove{}, []Refusal{rejected(NotAVoter, host, host+" has no vote, so it cannot lead", whoVotes)}
 	}
-	m := a.newLeaderMove(a.recentWriteTime(a.leader), a.recentWriteTime(host), "")
+	m := a.newLeaderMove(a.recentWriteTime(a.leader), a.recentWriteTime(host), noLastingReason)
 	m.By = by
 	refusals := a.checkLeaderMove()
 	if r := a.checkMayLead(host, a.mayLeadNow); r != nil {
@@ -107,7 +107,7 @@ func LeadTo(in Inputs, host, by string) (LeaderMove, []Refusal) {
 // may lead.
 func LeaveTo(in Inputs, host string) *LeaderMove {
 	a := assess(in)
-	if in.Policy.Mode == DryRun || in.View.WhyUnusable() != "" || a.leader != host {
+	if in.Policy.Mode == DryRun || !in.View.IsUsable() || a.leader != host {
 		return nil
 	}
 	return a.planMoveToFastest(func(v string) bool {
@@ -122,12 +122,12 @@ func (a *assessment) planMoveToFastest(may func(voter string) bool) *LeaderMove 
 	if len(possible) == 0 {
 		return nil
 	}
-	return a.newLeaderMove(a.recentWriteTime(a.leader), a.pickLeader(each(possible, a.recentWriteTime)), "")
+	return a.newLeaderMove(a.recentWriteTime(a.leader), a.pickLeader(each(possible, a.recentWriteTime)), noLastingReason)
 }
 
 // newLeaderMove returns an automatic move from one leader to another. It explains the move by their write
 // times, by the given reason, or by both.
-func (a *assessment) newLeaderMove(now, next WriteTime, reason string) *LeaderMove {
+func (a *assessment) newLeaderMove(now, next WriteTime, lasting lastingReason) *LeaderMove {
 	m := &LeaderMove{From: now.Leader, To: next.Leader, Member: a.memberID[next.Leader],
 		Before: now.Least, After: next.Most, By: ByController, At: a.in.Now}
 	m.Why = fmt.Sprintf("a write takes %s with %s as the leader, %s with %s", now.Least.Text("s"), m.From, next.Most.Text("s"), m.To) +
@@ -135,38 +135,53 @@ func (a *assessment) newLeaderMove(now, next WriteTime, reason string) *LeaderMo
 	if !a.in.View.HasAgents() {
 		m.Why = "by " + ByTrips + ", " + m.Why
 	}
-	if a.isWitness(m.From) {
-		reason = m.From + " is a witness, and leads only if nobody else can"
-	}
+
+	var why string
 	switch {
-	case reason == "":
-	case a.isWorthMoving(now, next):
-		m.Why += "; " + reason
-	default: // the times of the last minute did not decide
-		m.Why = reason
+	case a.isWitness(m.From):
+		why = m.From + " is a witness, and leads only if nobody else can"
+	case lasting == leaderUnfit:
+		why = fmt.Sprintf("%s is unfit: %s", m.From, describeReadings(a.violations(m.From), 3))
+	case lasting == fasterByRecord:
+		why = fmt.Sprintf("over a day and more, a write took %s with %s as the leader, and would have taken %s with %s",
+			a.usualWriteTime(m.From).Text("s"), m.From, a.usualWriteTime(m.To).Text("s"), m.To)
+	default:
+		return m
 	}
+	if a.isWorthMoving(now, next) { // the times of the last minute count too
+		why = m.Why + "; " + why
+	}
+	m.Why = why
 	return m
 }
 
-// lastingReasonToMove says why another voter should lead although the last minute does not show it as clearly
-// faster, or returns "". Either the leader has been unfit for a whole window, and the other voter is
-// clearly better in that signal. Or the placement is "best", and the records show a lasting gain.
-func (a *assessment) lastingReasonToMove(now, next WriteTime) string {
+// lastingReason is why another voter should lead although the last minute does not show it as clearly faster.
+type lastingReason int
+
+const (
+	noLastingReason lastingReason = iota
+	// leaderUnfit: the leader has been unfit for a whole window, and the other voter is clearly better in that signal.
+	leaderUnfit
+	// fasterByRecord: the placement is "best", and the records show a lasting gain.
+	fasterByRecord
+)
+
+// findLastingReason returns why another voter should lead, whatever the last minute shows.
+func (a *assessment) findLastingReason(now, next WriteTime) lastingReason {
 	unfit, best := a.blameOf(a.leader).By != "order", a.in.Policy.Placement == PlaceBest
 	if !unfit && !best || next.Most > now.Most+leadGain {
-		return ""
+		return noLastingReason
 	}
 	was, is := a.usualWriteTime(a.leader), a.usualWriteTime(next.Leader)
 	for _, t := range a.troubles[a.leader] {
 		if unfit && t.Whole() && a.wouldCure(&t, next.Leader, a.voters) && (!isSlower(is, was) || a.isDangerous(&t)) {
-			return fmt.Sprintf("%s is unfit: %s", a.leader, describeReadings(a.violations(a.leader), 3))
+			return leaderUnfit
 		}
 	}
 	if best && a.isLastinglyFaster(next.Leader) && !a.hasSeriousConcern(next.Leader) {
-		return fmt.Sprintf("over a day and more, a write took %s with %s as the leader, and would have taken %s with %s",
-			was.Text("s"), a.leader, is.Text("s"), next.Leader)
+		return fasterByRecord
 	}
-	return ""
+	return noLastingReason
 }
 
 // lastingLeadFactor is how much faster another leader must be by the records of a day. The daily means of

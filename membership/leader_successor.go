@@ -94,7 +94,7 @@ func (a *assessment) handsOverFirst(op Operation) bool {
 // etcd would hand over to any of them.
 func LeadAway(in Inputs, host, by string) *LeaderMove {
 	a := assess(in)
-	if in.View.WhyUnusable() != "" || a.leader != host {
+	if !in.View.IsUsable() || a.leader != host {
 		return nil
 	}
 	m := a.planMoveToFastest(func(v string) bool { return a.checkMayLead(v, a.mayLeadNow) == nil })

@@ -12,7 +12,7 @@ import (
 // window.
 func Measured(in Inputs, op Operation) (measured Operation, ok bool) {
 	waits := op.Outcome == Completed && !op.Change().Regrades() && op.WorstAfter == nil
-	if !waits || in.View.WhyUnusable() != "" || in.View.ClusterID != op.ClusterID {
+	if !waits || !in.View.IsUsable() || in.View.ClusterID != op.ClusterID {
 		return op, false
 	}
 	if !slices.Equal(in.View.memberIDs(), op.MembersAfter) {

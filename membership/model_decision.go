@@ -216,7 +216,7 @@ func (d Decision) SteadyText() string {
 		return "no vote moves, but the leader's etcd keeps standing still"
 	case d.hasNote(BestBlocked):
 		return "no vote moves, and the way to better voters is blocked"
-	case d.WithBest != nil && d.WithBest.Gain() != "":
+	case d.WithBest != nil && d.WithBest.IsFaster():
 		return "no vote moves, but --placement best would make writes faster"
 	case d.WithBest != nil:
 		return "no vote moves, but --placement best would choose better voters"

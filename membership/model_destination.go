@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,28 +46,39 @@ func (d Destination) Clauses() []string {
 	return out
 }
 
-// Gain says how much faster the swaps make writes. It is empty if they get no faster, or nobody knows.
-func (d Destination) Gain() string {
-	const format = "a write would take %s instead of %s"
-	before, after, now := d.Before, d.After, ""
-	if d.AfterLeaderMove != (WriteCost{}) {
-		before, now = d.AfterLeaderMove, " after a leader move alone, and "+d.Before.Write.Text("s")+" now"
-	}
+// baseline returns the write cost that the swaps have to beat: that after a leader move alone, if there is one.
+func (d Destination) baseline() WriteCost { return cmp.Or(d.AfterLeaderMove, d.Before) }
 
+// IsFaster reports whether the swaps make writes faster, with all voters or after a failure.
+func (d Destination) IsFaster() bool {
+	return d.After != WriteCost{} && (d.isFasterWithAllVoters() || isSlower(d.baseline().Degraded, d.After.Degraded))
+}
+
+func (d Destination) isFasterWithAllVoters() bool {
+	before, after := d.baseline(), d.After
 	var fixed fitness.Figure // the share of a slow voter that stays
 	if after.Slowest.Host != "" && after.Slowest.Host == before.Slowest.Host {
 		fixed = min(before.Slowest.Write, after.Slowest.Write) / fitness.Figure(len(d.Voters))
 	}
+	return isSlower(before.Write-fixed, after.Write-fixed)
+}
+
+// Gain says how much faster the swaps make writes. It is empty if they get no faster, or nobody knows.
+func (d Destination) Gain() string {
+	const format = "a write would take %s instead of %s"
+	before, after, now := d.baseline(), d.After, ""
+	if d.AfterLeaderMove != (WriteCost{}) {
+		now = " after a leader move alone, and " + d.Before.Write.Text("s") + " now"
+	}
 
 	switch {
-	case after == WriteCost{}:
-	case isSlower(before.Write-fixed, after.Write-fixed):
+	case !d.IsFaster():
+		return ""
+	case d.isFasterWithAllVoters():
 		return fmt.Sprintf(format, after.Write.Text("s")+after.Slowest.Suffix(), before.Write.Text("s")+before.Slowest.Suffix()+now)
-	case isSlower(before.Degraded, after.Degraded):
-		down := text.Count(Tolerance(len(d.Voters), len(d.Voters)), "voter")
-		return fmt.Sprintf("with %s down, "+format, down, after.Degraded.Text("s"), before.Degraded.Text("s"))
 	}
-	return ""
+	down := text.Count(Tolerance(len(d.Voters), len(d.Voters)), "voter")
+	return fmt.Sprintf("with %s down, "+format, down, after.Degraded.Text("s"), before.Degraded.Text("s"))
 }
 
 // Exchange is one swap on the way: In takes the vote of Out.

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"slices"
 	"time"
@@ -257,18 +256,29 @@ func (v View) VoterOn(host string) *Member {
 	return lists.Find(v.Members, func(m Member) bool { return m.Host == host && !m.Learner })
 }
 
-// WhyUnusable says why nothing may be decided from the view, or returns "". Either the members
-// could not be read, or the view contradicts itself.
+// IsUsable reports whether anything may be decided from the view. It is false if the members
+// could not be read, or if the view contradicts itself.
+func (v View) IsUsable() bool { return v.Error == "" && v.findDuplicate() == "" }
+
+// WhyUnusable says why the view is not usable, or returns "".
 func (v View) WhyUnusable() string {
-	if v.Error != "" {
+	switch {
+	case v.IsUsable():
+		return ""
+	case v.Error != "":
 		return "the membership could not be read: " + v.Error
 	}
+	return v.findDuplicate() + " is listed twice"
+}
+
+// findDuplicate names a member or a host that the view lists twice, or returns "".
+func (v View) findDuplicate() string {
 	members := each(v.Members, func(m Member) string { return "member " + m.ID })
 	hosts := each(v.Hosts, func(h Host) string { return "host " + h.Name })
 	seen := map[string]bool{}
 	for _, name := range append(members, hosts...) {
 		if seen[name] {
-			return fmt.Sprintf("%s is listed twice", name)
+			return name
 		}
 		seen[name] = true
 	}

@@ -2,19 +2,23 @@ package membership
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"suffrage/fitness"
-	"suffrage/internal/base/text"
 )
 
-// distanceClause warns if new voters are much farther than the old ones from at least half of the other hosts.
-// Otherwise it returns "".
-func (a *assessment) distanceClause(ins, outs []string) string {
-	type distance struct{ before, after fitness.Figure }
-	var farther []distance
-	measured := 0
+// distance is a host's mean round trip to the old voters, and to the new ones.
+type distance struct{ before, after fitness.Figure }
+
+// makesVotersDistant reports whether new voters are much farther than the old ones from at least half of the other hosts.
+func (a *assessment) makesVotersDistant(ins, outs []string) bool {
+	farther, measured := a.findFartherHosts(ins, outs)
+	return len(farther) > 0 && 2*len(farther) >= measured
+}
+
+// findFartherHosts returns the distances of the other hosts that are much farther from the new voters. It also counts the hosts
+// whose distances are known.
+func (a *assessment) findFartherHosts(ins, outs []string) (farther []distance, measured int) {
 	for _, host := range a.names {
 		if slices.Contains(ins, host) {
 			continue
@@ -33,15 +37,7 @@ func (a *assessment) distanceClause(ins, outs []string) string {
 			farther = append(farther, d)
 		}
 	}
-	if len(farther) == 0 || 2*len(farther) < measured {
-		return ""
-	}
-
-	slices.SortFunc(farther, func(x, y distance) int { return cmp.Or(cmp.Compare(x.after, y.after), cmp.Compare(x.before, y.before)) })
-	median := farther[len(farther)/2]
-	return fmt.Sprintf("; %d of %d other hosts are much farther from %s than from %s: a round trip takes %s instead of %s, "+
-		"and the time of a write does not include that", len(farther), measured, text.JoinNames(ins), text.JoinNames(outs),
-		median.after.Text("s"), median.before.Text("s"))
+	return farther, measured
 }
 
 // meanTrip returns the mean of a host's measured round trips to some other hosts, or Inf if there are none.

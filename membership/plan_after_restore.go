@@ -25,7 +25,7 @@ type RegrowStep struct {
 // hosts allow.
 func NextRegrow(in Inputs, restored time.Time) RegrowStep {
 	p := in.Policy
-	if p.Regrow == 0 || p.IsPaused() || in.View.WhyUnusable() != "" || guardClusterID(in) != nil {
+	if p.Regrow == 0 || p.IsPaused() || !in.View.IsUsable() || guardClusterID(in) != nil {
 		return RegrowStep{}
 	}
 	n, q := len(in.View.Voters()), in.Request

@@ -29,12 +29,12 @@ func (a *assessment) dueRegrades() []*Plan {
 			short := a.withDecidingLimits(v, []fitness.Reading{r})
 			why := fmt.Sprintf("%s is unfit: %s; as etcd-only it needs less and keeps its vote", v, describeReadings(short, 1))
 			down = append(down, a.newRegradePlan(v, fitness.EtcdOnly, why, figuresOf(short)))
-		case mayStepUp && (!a.in.Now.Before(op.Ended.Add(minEtcdOnlyTime)) || a.delayedRepair(v) != ""):
+		case mayStepUp && (!a.in.Now.Before(op.Ended.Add(minEtcdOnlyTime)) || a.delaysRepair(v)):
 			need := a.memoryForStepUp(v)
 			why := fmt.Sprintf("%s is etcd-only since %s, and now has enough memory to be full: %s available, needs %s",
 				v, text.ShortUTC(op.Ended), r.Figure.Text("B"), need.Text("B"))
-			if repair := a.delayedRepair(v); repair != "" {
-				why += "; " + repair
+			if a.delaysRepair(v) {
+				why += "; " + a.describeDelayedRepair(v)
 			}
 			up = append(up, a.newRegradePlan(v, fitness.Full, why,
 				[]Datum{{Name: string(fitness.Memory), Value: r.Figure, Limit: &need, Unit: "B", Count: r.Count, Since: r.Since}}))

@@ -104,7 +104,7 @@ func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) 
 		return v != m.Out && isMuchFaster(a.estimateTime(m.In, v).time, a.estimateTime(m.Out, v).time)
 	}
 	switch {
-	case a.distanceClause(r.ins, r.outs) != "": // it is the new voters that are distant
+	case a.makesVotersDistant(r.ins, r.outs):
 		why = append(why, advice.Textf("to keep the vote on %s: %s", m.Out, advice.Run("suffrage host pin %s", m.Out)))
 	case a.hosts[m.Out].Facts.Zone == "" && slices.ContainsFunc(m.place.beside, distant):
 		why = append(why, advice.Textf("if %s is distant on purpose: %s, or %s",

@@ -46,8 +46,8 @@ func (a *assessment) collectWarnings(d *Decision) {
 		}
 	}
 	d.addCautions(slices.Concat(a.warnFilling(), a.warnLittleSpace(), a.warnDisks())...)
-	if w := a.zoneWarning(a.voters); w != "" {
-		d.addCautions(a.warnZone(w))
+	if zone := a.findCriticalZone(a.voters); zone != nil {
+		d.addCautions(a.warnZone(*zone))
 	}
 	d.addCautions(a.sharedWarnings()...)
 	a.adviseKeepingAwake(d)
@@ -66,11 +66,11 @@ func (a *assessment) collectWarnings(d *Decision) {
 }
 
 // warnZone says so if only the extra voter of an open swap lets one zone hold the quorum.
-func (a *assessment) warnZone(warning string) Caution {
-	c := newCaution("zone-holds-quorum", "", warning, "")
+func (a *assessment) warnZone(zone criticalZone) Caution {
+	c := newCaution("zone-holds-quorum", "", zone.String(), "")
 	if op := a.in.Open; op != nil && op.Change() == Swap && a.isVoter(op.In) && a.isVoter(op.Out) {
-		if c.IsPassing = a.zoneWarning(lists.Without(a.voters, []string{op.Out})) == ""; c.IsPassing {
-			c.Summary = "until this swap ends, " + warning
+		if c.IsPassing = a.findCriticalZone(lists.Without(a.voters, []string{op.Out})) == nil; c.IsPassing {
+			c.Summary = "until this swap ends, " + c.Summary
 		}
 	}
 	return c

@@ -73,7 +73,7 @@ func (a *assessment) warnCertificates() (out []Caution) {
 			continue
 		}
 		code := NoteCode("certificate-expires")
-		if a.in.describeExpiredCert(h) != "" {
+		if a.in.hasExpiredCert(h) {
 			code, next = "certificate-expired", a.in.renewAdvice(h.Name)
 		}
 		out = append(out, newCaution(code, h.Name, a.in.describeExpiry(at, what+" of "+h.Name, "nothing can connect to etcd with it"), next))
@@ -178,7 +178,7 @@ func (a *assessment) warnHighTarget() []Caution {
 // warnRegrow says that a restored fleet lacks voters, and what it waits for.
 func warnRegrow(in Inputs) []Caution {
 	p, n := in.Policy, len(in.View.Voters())
-	if n >= p.Regrow || in.View.WhyUnusable() != "" {
+	if n >= p.Regrow || !in.View.IsUsable() {
 		return nil
 	}
 	j := classifyJoinedHosts(in)

@@ -39,7 +39,7 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 			all = append(all, HostProblem{Host: name, Code: p.Code, Degrades: p.FailsStart, Text: p.Text, Next: p.Next})
 			failsStart = failsStart || p.FailsStart
 		}
-		if !a.in.Policy.Distro().Embedded || a.in.View.WhyUnusable() != "" || a.isBeingChanged(name, d) {
+		if !a.in.Policy.Distro().Embedded || !a.in.View.IsUsable() || a.isBeingChanged(name, d) {
 			continue
 		}
 		add := func(code, text string, next advice.Text) {
@@ -55,7 +55,7 @@ func (a *assessment) findK3sProblems(d Decision) (all []HostProblem) {
 		}
 		all = append(all, findSettingsProblems(h, voters)...)
 	}
-	if a.in.View.WhyUnusable() == "" {
+	if a.in.View.IsUsable() {
 		all = append(all, a.in.findReturnedProblems()...)
 	}
 	return all
@@ -72,7 +72,7 @@ func (a *assessment) isBeingChanged(host string, d Decision) bool {
 // needsNoStart reports whether it would be wrong to advise a start of a host's K3s. A server without a member would run
 // the old cluster.
 func (a *assessment) needsNoStart(h *Host, d Decision) bool {
-	isRemoved := a.in.View.WhyUnusable() == "" && a.in.View.isServerWithoutMember(h)
+	isRemoved := a.in.View.IsUsable() && a.in.View.isServerWithoutMember(h)
 	if h.isK3sServer() && a.in.View.findPendingReset() != nil {
 		isRemoved = true
 	}

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/lists"
+	"suffrage/internal/base/text"
 )
 
 // The expected cost covers the writes among the voters. This file tells the owner what that leaves out.
@@ -27,6 +29,19 @@ func (a *assessment) blindSpotsClause(p *Plan) string {
 		outs = a.voters
 	}
 	return a.distanceClause(ins, outs) + a.fsyncClause(ins)
+}
+
+// distanceClause warns if a plan makes the voters distant. Otherwise it returns "".
+func (a *assessment) distanceClause(ins, outs []string) string {
+	if !a.makesVotersDistant(ins, outs) {
+		return ""
+	}
+	farther, measured := a.findFartherHosts(ins, outs)
+	slices.SortFunc(farther, func(x, y distance) int { return cmp.Or(cmp.Compare(x.after, y.after), cmp.Compare(x.before, y.before)) })
+	median := farther[len(farther)/2]
+	return fmt.Sprintf("; %d of %d other hosts are much farther from %s than from %s: a round trip takes %s instead of %s, "+
+		"and the time of a write does not include that", len(farther), measured, text.JoinNames(ins), text.JoinNames(outs),
+		median.after.Text("s"), median.before.Text("s"))
 }
 
 // fsyncClause warns if the fsyncs of new voters may be too fast to have reached a disk. Otherwise it returns "".
@@ -110,22 +125,40 @@ func (in Inputs) workloadNotes(p Plan) (notes []string) {
 // zoneRiskClause continues a plan's reason with a warning if the plan makes the quorum depend on one zone.
 // Otherwise it returns "".
 func (a *assessment) zoneRiskClause(p *Plan) string {
-	after := lists.Without(a.voters, []string{p.Out})
-	if p.Change().Gives() {
-		after = append(after, p.In)
-	}
-	if w := a.zoneWarning(after); w != "" && a.zoneWarning(a.voters) == "" {
-		return "; afterwards " + w
+	if zone := a.findNewCriticalZone(p); zone != nil {
+		return "; afterwards " + zone.String()
 	}
 	return ""
 }
 
-// zoneWarning warns if losing one zone would lose the quorum of these voters. A voter without a
-// zone shares with nobody. There is no warning if all hosts that may vote are in one zone: the owner
+// findNewCriticalZone returns the zone that the quorum would depend on after a plan, unless it depends on one already.
+func (a *assessment) findNewCriticalZone(p *Plan) *criticalZone {
+	if a.findCriticalZone(a.voters) != nil {
+		return nil
+	}
+	after := lists.Without(a.voters, []string{p.Out})
+	if p.Change().Gives() {
+		after = append(after, p.In)
+	}
+	return a.findCriticalZone(after)
+}
+
+// criticalZone is a zone whose loss would lose the quorum.
+type criticalZone struct {
+	name   string
+	voters []string
+}
+
+func (z criticalZone) String() string {
+	return "losing zone " + z.name + " would lose the quorum: " + strings.Join(z.voters, ", ") + " vote there"
+}
+
+// findCriticalZone returns the zone that the quorum of these voters depends on, or nil. A voter without a
+// zone shares with nobody. It is nil too if all hosts that may vote are in one zone: the owner
 // knows that.
-func (a *assessment) zoneWarning(voters []string) string {
+func (a *assessment) findCriticalZone(voters []string) *criticalZone {
 	if len(voters) < 3 { // losing any one of them loses the quorum
-		return ""
+		return nil
 	}
 	in, all := map[string][]string{}, map[string]bool{}
 	for _, h := range a.in.View.Hosts {
@@ -145,22 +178,22 @@ func (a *assessment) zoneWarning(voters []string) string {
 		}
 	}
 	if zone == "" {
-		return ""
+		return nil
 	}
 	slices.Sort(there)
-	return "losing zone " + zone + " would lose the quorum: " + strings.Join(there, ", ") + " vote there"
+	return &criticalZone{zone, there}
 }
 
 // findZoneKeeper names a standby with which a swap would not make the quorum depend on one zone, and says what that standby
 // lacks. It returns nil if the swap has no such risk, or no standby would avoid it.
 func (a *assessment) findZoneKeeper(p *Plan) []Caution {
-	if p.Change() != Swap || a.zoneRiskClause(p) == "" {
+	if p.Change() != Swap || a.findNewCriticalZone(p) == nil {
 		return nil
 	}
 
 	place := a.vacancyOf(p.Out)
 	for _, host := range a.possibleCandidates() {
-		if a.zoneWarning(append(slices.Clone(place.staying), host)) != "" {
+		if a.findCriticalZone(append(slices.Clone(place.staying), host)) != nil {
 			continue
 		}
 

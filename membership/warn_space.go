@@ -97,7 +97,7 @@ func (v View) warnDatabaseSpace() (out []Caution) {
 // warnDefrag says that mode active would defragment, or what the owner must do before it can.
 func warnDefrag(in Inputs) []Caution {
 	why := Fragmentation(in.View)
-	if !in.Policy.Defrag || why == "" || in.View.WhyUnusable() != "" {
+	if !in.Policy.Defrag || why == "" || !in.View.IsUsable() {
 		return nil
 	}
 	if f := lists.Find(defragOfAllVoters(in.View).Refusals(in), BlocksDefrag); f != nil {

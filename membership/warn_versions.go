@@ -16,7 +16,7 @@ func warnNotReadyForEtcd36(in Inputs) []Caution {
 	var hosts []string
 	newest := "" // of their K3s
 	for _, m := range respondingVoters(in.View) {
-		if !isOlder(m.Version, etcdBefore36) || whyEtcdUnsafe(m.Version) != "" {
+		if !isOlder(m.Version, etcdBefore36) || findEtcdFault(m.Version) != noEtcdFault {
 			continue
 		}
 		hosts = append(hosts, m.Label())

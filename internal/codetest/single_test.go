@@ -27,6 +27,14 @@ type singleWay struct {
 
 var singleWays = []singleWay{
 	{
+		job:     "decides by whether a sentence is empty",
+		instead: "a predicate, or a value of package reason",
+		within:  []string{"membership"},
+		patterns: map[string]string{
+			`([\w.]+\.)?((describe|[wW]hy|reason)\w*|\w+(Clause|Warning|Advice))\(.*\) [!=]= ""$`: `_ = a.describePauses(h) != ""`,
+		},
+	},
+	{
 		job:     "makes a warning without a code",
 		instead: "a code, as the first field or argument",
 		patterns: map[string]string{

@@ -298,7 +298,7 @@ func watchFragmentation(log *slog.Logger) func(membership.Inputs, *rollout.Rollo
 // A defragmentation does not count, because it could fail every day.
 func dueRollout(m settings.Maintenance, in membership.Inputs, last *rollout.Rollout, pods fleet.DrainOptions) *rollout.Rollout {
 	until, open := m.Open(in.Now)
-	if !open || membership.OnlyByHand(in) != "" || !membership.RebootsWanted(in) ||
+	if !open || !in.MayRunUnattended() || !membership.RebootsWanted(in) ||
 		last != nil && (last.Until.Equal(until) || last.GoesOn(in.Now) && last.Work != rollout.Defragment) {
 		return nil
 	}

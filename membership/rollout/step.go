@@ -66,7 +66,7 @@ func (r Rollout) Next(in membership.Inputs, ran Ran) Step {
 		return r.beginNextHost(in)
 	}
 	step := func(do Move, why string) Step { return Step{Do: do, Host: h.Host, Why: why} }
-	if in.View.WhyUnusable() == "" && hostOf(in, h.Host) == nil {
+	if in.View.IsUsable() && hostOf(in, h.Host) == nil {
 		return step(MoveSkip, "it has left the fleet")
 	}
 	back := !h.Back.IsZero()
@@ -172,7 +172,7 @@ func (r Rollout) remainingWork(in membership.Inputs, h Host, ran Ran) string {
 // beginNextHost decides the step while no host is under way: the next host begins, waits or is left out, or the
 // rollout ends.
 func (r Rollout) beginNextHost(in membership.Inputs) Step {
-	if in.View.WhyUnusable() != "" {
+	if !in.View.IsUsable() {
 		return Step{Do: MoveWait, Why: in.View.WhyUnusable()}
 	}
 	next := r.nextHost(in)
@@ -203,8 +203,8 @@ func (r Rollout) beginNextHost(in membership.Inputs) Step {
 		return skip("it needs no reboot")
 	case !r.Until.IsZero() && in.Now.After(r.Until):
 		return step(MoveStop, "the maintenance window is over")
-	case !r.Until.IsZero() && membership.OnlyByHand(in) != "":
-		return step(MoveWait, membership.OnlyByHand(in))
+	case !r.Until.IsZero() && !in.MayRunUnattended():
+		return step(MoveWait, membership.WhyOnlyByHand(in))
 	}
 	if r.To != nil {
 		// A restart is for what was installed before: the agent runs it already.
@@ -247,7 +247,7 @@ func (r Rollout) Refusals(in membership.Inputs, host string) []membership.Refusa
 }
 
 // isHeldByPause reports whether a pause came after the owner began the rollout. It compares no clocks, because the
-// two commands may run on different hosts. A rollout that began by itself follows OnlyByHand instead.
+// two commands may run on different hosts. A rollout that began by itself follows MayRunUnattended instead.
 func (r Rollout) isHeldByPause(in membership.Inputs) bool {
 	byOwner := !r.Automatic && r.Until.IsZero()
 	return byOwner && in.Policy.IsPaused() && (r.DuringPause.IsZero() || !r.DuringPause.Equal(in.Policy.Paused.At))

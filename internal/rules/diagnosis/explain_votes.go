@@ -217,7 +217,7 @@ func (e *explainer) tellPlan(item *Item) {
 		item.Severity = Warning
 	}
 
-	if g := d.Plan.Goal; g != nil && g.Best && g.Gain && d.Destination != nil && d.Destination.Gain() != "" {
+	if g := d.Plan.Goal; g != nil && g.Best && g.Gain && d.Destination != nil && d.Destination.IsFaster() {
 		item.respond("With the placement best, faster writes are reason enough to move a vote.")
 	}
 	would, _ := describeChange(*d.Plan)
@@ -354,10 +354,10 @@ func (e *explainer) isRefused(standbys []string) bool {
 
 // tellGainIfNoTrouble gives a reason to an item that has no trouble to tell.
 func (e *explainer) tellGainIfNoTrouble(item *Item, to *membership.Destination) {
-	if len(item.Problem) == 0 && to.Gain() != "" {
+	if len(item.Problem) == 0 && to.IsFaster() {
 		item.tell("Other voters would make writes faster.")
 	}
-	if to.Gain() != "" {
+	if to.IsFaster() {
 		e.tellWrite(item)
 	}
 }

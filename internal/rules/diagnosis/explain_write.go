@@ -37,7 +37,7 @@ func findWrite(f Facts) Write {
 
 	recent := findRecentWrite(f)
 	for _, to := range []*membership.Destination{d.Destination, d.WithBest, d.OutOfReach} {
-		if to != nil && to.Gain() != "" && to.Before.Write > 0 {
+		if to != nil && to.IsFaster() && to.Before.Write > 0 {
 			return describeMeanWrite(to.Before, recent)
 		}
 	}
@@ -130,7 +130,7 @@ func (e *explainer) tellWrite(item *Item) {
 func describeGain(to *membership.Destination) string {
 	const leastGain = 1.05
 	switch {
-	case to.Gain() == "":
+	case !to.IsFaster():
 		return ""
 	case to.Before.Write <= leastGain*to.After.Write:
 		return fmt.Sprintf("While a voter is down, writes would then need %s instead of %s.",

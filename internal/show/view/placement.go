@@ -24,7 +24,8 @@ func printPlacement(w io.Writer, d membership.Decision) {
 
 // showsGain reports whether printPlacement gives a time for a write.
 func showsGain(d membership.Decision) bool {
-	return hasNote(d, membership.GainBlocked) || d.NeedsMarks() || d.WithBest != nil && d.WithBest.Gain() != "" || d.Destination != nil && d.Destination.Gain() != ""
+	isFaster := func(to *membership.Destination) bool { return to != nil && to.IsFaster() }
+	return hasNote(d, membership.GainBlocked) || d.NeedsMarks() || isFaster(d.WithBest) || isFaster(d.Destination)
 }
 
 func hasNote(d membership.Decision, code membership.NoteCode) bool {
