@@ -121,7 +121,7 @@ func (in Inputs) lookAtSilentAdvice(s *Standing) advice.Text {
 	look := func(hosts []string) advice.Command {
 		return advice.Run("systemctl status %s", in.Policy.etcdUnit()).On(joinNames(hosts))
 	}
-	off := only(slices.Clone(others), in.View.mayBeOff)
+	off := only(others, in.View.mayBeOff)
 	steps := []advice.Text{starts}
 	if len(off) > 0 {
 		steps = append(steps, advice.Textf("switch %s on, or repair the network", text.JoinNames(off)))
@@ -182,6 +182,6 @@ func (s Standing) splitOffFull(v View) (full []string, rest *Standing) {
 // BringBackAdvice is the next step for one voter that does not answer, while etcd serves.
 func (s Standing) BringBackAdvice(in Inputs, voter string) advice.Text {
 	s.State = ServiceEdge
-	s.Silent = only(slices.Clone(s.Silent), func(x Silence) bool { return x.Voter == voter })
+	s.Silent = only(s.Silent, func(x Silence) bool { return x.Voter == voter })
 	return in.bringBackAdvice(&s)
 }

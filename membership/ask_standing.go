@@ -160,7 +160,7 @@ func (v View) isRememberedVoter(h Host) bool {
 // An etcd that starts without a quorum answers nobody.
 func (s *Standing) findThoseThatNeedOthers(in Inputs) {
 	all := in.listHostsToBringBack(s)
-	up := only(slices.Clone(all), func(name string) bool {
+	up := only(all, func(name string) bool {
 		return !in.View.mayBeOff(name) && in.findStartStep(in.View.host(name)) == nil
 	})
 	for i, x := range s.Silent {

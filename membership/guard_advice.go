@@ -15,7 +15,7 @@ import (
 // waitOrImproveAdvice returns the next step for a host whose readings miss their limits: to wait while that is new,
 // and otherwise to improve the host.
 func waitOrImproveAdvice(host string, readings []fitness.Reading, wait string) advice.Text {
-	if lasting := only(slices.Clone(readings), isLastingMiss); len(lasting) > 0 {
+	if lasting := only(readings, isLastingMiss); len(lasting) > 0 {
 		return improveAdvice(host, lasting, nil)
 	}
 	return advice.From(wait)

@@ -66,7 +66,7 @@ func (a *assessment) votersRestartedTogether() (most []string) {
 		soonAfter := func(r *fitness.Reading) bool {
 			return !r.Since.Before(first.Since) && r.Since.Sub(first.Since) <= maxRestartGap
 		}
-		if together := only(slices.Clone(restarts), soonAfter); len(together) > len(most) {
+		if together := only(restarts, soonAfter); len(together) > len(most) {
 			most = each(together, func(r *fitness.Reading) string { return r.Host })
 		}
 	}

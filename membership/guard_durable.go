@@ -18,7 +18,7 @@ func needDurableDisk(a *assessment, h *Host, _ vacancy) *Refusal {
 	if !h.Facts.DiskInMemory || a.isRequested(h.Name) {
 		return nil
 	}
-	known := only(slices.Clone(a.voters), func(v string) bool { return a.hosts[v].Facts.Disk != "" })
+	known := only(a.voters, func(v string) bool { return a.hosts[v].Facts.Disk != "" })
 	if len(known) > 0 && !slices.ContainsFunc(known, func(v string) bool { return !a.hosts[v].Facts.DiskInMemory }) {
 		return nil
 	}

@@ -68,7 +68,7 @@ func (a *assessment) findFutileRepair(x Exchange) (b *setback) {
 // take the vote, the best first.
 func (a *assessment) checkSetbacks(out string, standbys []string, ready []standing) *Refusal {
 	isFutile := func(in string) bool { return a.findFutileRepair(Exchange{out, in}) != nil }
-	alike := only(slices.Clone(standbys), isFutile)
+	alike := only(standbys, isFutile)
 	if len(alike) == 0 {
 		return nil
 	}

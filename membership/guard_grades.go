@@ -216,7 +216,7 @@ func (a *assessment) describeDelayedRepair(host string) string {
 // lastRegrade returns the operation that gave a host its grade, or nil if none is known or somebody
 // did it by hand.
 func (a *assessment) lastRegrade(host string) *Operation {
-	ops := only(slices.Clone(a.history), func(op Operation) bool {
+	ops := only(a.history, func(op Operation) bool {
 		return (op.Regrade == host || op.Out == host && op.wasStepDownOrdered()) && op.Outcome != Undone
 	})
 	if n := len(ops); n > 0 && ops[n-1].Outcome != Stopped && ops[n-1].Regrade == host {

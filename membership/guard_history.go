@@ -2,7 +2,6 @@ package membership
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	"suffrage/internal/base/advice"
@@ -23,7 +22,7 @@ const quarantineAfterRemoval = time.Hour
 // historySinceCleared returns the operations that ended after the owner last cleared the host, oldest first.
 func (a *assessment) historySinceCleared(host string) []Operation {
 	cleared := a.clearedAt(host)
-	return only(slices.Clone(a.history), func(op Operation) bool { return op.Ended.After(cleared) })
+	return only(a.history, func(op Operation) bool { return op.Ended.After(cleared) })
 }
 
 // quarantineEnd returns until when a host gets no vote, and why: its last swaps failed, or it

@@ -75,7 +75,7 @@ func (in Inputs) listReturnedVoters() []Member {
 
 	// The history may be too short. An odd number is no sign, because five servers enter Suffrage one after the other.
 	hasAllListed := count(voters, func(m Member) bool { return m.Host != "" }) >= in.Policy.Target
-	return only(slices.Clone(voters), func(m Member) bool {
+	return only(voters, func(m Member) bool {
 		isStranger := m.Host == "" && m.Started() && len(voters)%2 == 0
 		return isStranger && hasAllListed || in.hasReturned(m)
 	})

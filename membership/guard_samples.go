@@ -2,7 +2,6 @@ package membership
 
 import (
 	"fmt"
-	"slices"
 
 	"suffrage/fitness"
 )
@@ -45,7 +44,7 @@ func (a *assessment) checkVoterSamples(v fitness.Verdict, shared bool) *Refusal 
 	missing := only(a.evidence(v.Host, a.voters), func(r fitness.Reading) bool {
 		return isUnknown(r) && (r.Peer == "" || a.hosts[r.Peer].Reachable)
 	})
-	failing := only(slices.Clone(missing), fitness.Reading.HasBrokenProbe)
+	failing := only(missing, fitness.Reading.HasBrokenProbe)
 	switch {
 	case len(failing) > 0:
 		r := owner(ProbeFailing, v.Host, v.Host+" cannot be measured", explainAdvice(v.Host)).withReadings(failing, 3)

@@ -49,7 +49,7 @@ func (in Inputs) adviseStarts(hosts []string) (steps advice.Text, others []strin
 		condition = unlessReset
 	}
 
-	if late := only(slices.Clone(hosts), in.View.waitsForDisk); len(late) > 0 && condition != "" { // those start without a command
+	if late := only(hosts, in.View.waitsForDisk); len(late) > 0 && condition != "" { // those start without a command
 		steps = advice.Textf("wait for the missing disk on %s, or mount it; K3s then starts by itself", text.JoinNames(late))
 		hosts = lists.Without(hosts, late)
 	}

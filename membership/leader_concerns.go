@@ -35,7 +35,7 @@ func (a *assessment) sortLeaders(options []WriteTime) []WriteTime {
 	mean := func(w WriteTime) fitness.Figure { return a.recentMeanWrite(w.Leader) }
 	median := withoutNoise(options, func(w WriteTime) fitness.Figure { return w.Most })
 	fastest := slices.Min(each(options, median))
-	clearMean := withoutNoise(only(slices.Clone(options), func(w WriteTime) bool { return median(w) == fastest }), mean)
+	clearMean := withoutNoise(only(options, func(w WriteTime) bool { return median(w) == fastest }), mean)
 	return slices.SortedFunc(slices.Values(options), func(x, y WriteTime) int {
 		return cmp.Or(cmp.Compare(median(x), median(y)), cmp.Compare(clearMean(x), clearMean(y)),
 			cmp.Compare(x.Most, y.Most), cmp.Compare(mean(x), mean(y)),

@@ -33,7 +33,7 @@ func (a *assessment) chooseSuccessor(from string, op Operation) string {
 // possibleSuccessors returns the voters that could take over leadership from a host: they stay, answer, and
 // have intact data.
 func (a *assessment) possibleSuccessors(from string, op Operation) []string {
-	return only(slices.Clone(a.voters), func(v string) bool {
+	return only(a.voters, func(v string) bool {
 		return v != from && v != op.Out && !a.in.View.isDamaged(v) && a.in.View.voterAnswers(v)
 	})
 }

@@ -42,11 +42,11 @@ func absencesOverlap(x, y fitness.Absence) bool { return !x.From.After(y.To) && 
 
 // findOutages returns the absences that all hosts share, such as power cuts. Silent hosts cannot tell.
 func (a *assessment) findOutages() []fitness.Absence {
-	hosts := only(slices.Clone(a.names), func(h string) bool { return a.hosts[h].Reachable })
+	hosts := only(a.names, func(h string) bool { return a.hosts[h].Reachable })
 	if len(hosts) == 0 {
 		return nil
 	}
-	return only(slices.Clone(a.hosts[hosts[0]].Absences), func(x fitness.Absence) bool {
+	return only(a.hosts[hosts[0]].Absences, func(x fitness.Absence) bool {
 		return every(hosts, func(h string) bool { return a.sharesAbsence(a.hosts[h].Absences, x) })
 	})
 }
@@ -91,11 +91,11 @@ func (a *assessment) findPowerCuts() (cuts []fitness.Absence) {
 func (a *assessment) recentGroups() (groups [][]string) {
 	voters := a.voters
 	goBack := func(op Operation) {
-		voters = only(slices.Clone(a.names), func(h string) bool { return h == op.Out || h != op.In && slices.Contains(voters, h) })
+		voters = only(a.names, func(h string) bool { return h == op.Out || h != op.In && slices.Contains(voters, h) })
 	}
 	addGroups := func() {
 		others := lists.Without(a.names, voters)
-		groups = append(groups, voters, only(slices.Clone(others), func(h string) bool { return a.hosts[h].Mark.IsEligible() }),
+		groups = append(groups, voters, only(others, func(h string) bool { return a.hosts[h].Mark.IsEligible() }),
 			only(others, a.mayBecomeEligible))
 	}
 	if op := a.in.Open; op != nil {
@@ -146,9 +146,9 @@ func (a *assessment) ownAbsences(host string) []fitness.Absence {
 // describePowerCuts returns the part of a plan's reason about the power cuts that hit one of these hosts, or nil.
 func (a *assessment) describePowerCuts(hosts []string) []advice.Text {
 	hitBy := func(x fitness.Absence, hosts []string) []string {
-		return only(slices.Clone(hosts), func(h string) bool { return a.hasRestart(a.hosts[h].Absences, x) })
+		return only(hosts, func(h string) bool { return a.hasRestart(a.hosts[h].Absences, x) })
 	}
-	cuts := only(slices.Clone(a.powerCuts), func(x fitness.Absence) bool { return len(hitBy(x, hosts)) > 0 })
+	cuts := only(a.powerCuts, func(x fitness.Absence) bool { return len(hitBy(x, hosts)) > 0 })
 	if len(cuts) == 0 {
 		return nil
 	}

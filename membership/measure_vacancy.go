@@ -9,7 +9,7 @@ import (
 
 // candidates returns the eligible hosts that have no member, sorted.
 func (a *assessment) candidates() []string {
-	return only(slices.Clone(a.names), func(name string) bool { return a.hosts[name].Mark.IsEligible() && !a.listed[name] })
+	return only(a.names, func(name string) bool { return a.hosts[name].Mark.IsEligible() && !a.listed[name] })
 }
 
 // mayBecomeEligible reports whether a host is eligible, or only lacks a mark.
@@ -49,6 +49,6 @@ func (a *assessment) knownSlowVoters() []string {
 // neither is certainly to blame. With fewer than three voters the slow one cannot be moved, so it
 // must not keep out the third.
 func (a *assessment) votersSlowToOthers() []string {
-	slow := only(slices.Clone(a.blame.Suspects), func(s fitness.Suspect) bool { return s.By == "witnesses" })
+	slow := only(a.blame.Suspects, func(s fitness.Suspect) bool { return s.By == "witnesses" })
 	return each(slow, func(s fitness.Suspect) string { return s.Host })
 }

@@ -58,7 +58,7 @@ func (a *assessment) ownReadings(host string) []fitness.Reading { return a.evide
 func (a *assessment) referencePeers(host string) []string {
 	switch {
 	case a.core != nil && (!a.isVoter(host) || slices.Contains(a.core, host)):
-		return only(slices.Clone(a.core), func(h string) bool { return a.hasRoundTrip(host, h) && a.hosts[h].Reachable })
+		return only(a.core, func(h string) bool { return a.hasRoundTrip(host, h) && a.hosts[h].Reachable })
 	case slices.Contains(a.blameNow.Certain, host):
 		return a.voters
 	}

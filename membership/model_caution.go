@@ -130,7 +130,7 @@ func (d *Decision) RestoreCautions() {
 
 // OwnCautions returns the warnings without those that only follow from a voter that is off.
 func (d Decision) OwnCautions() []Caution {
-	return only(slices.Clone(d.Cautions), func(c Caution) bool { return !c.IsConsequence })
+	return only(d.Cautions, func(c Caution) bool { return !c.IsConsequence })
 }
 
 // hasNote reports whether one of the warnings has a code.

@@ -63,7 +63,7 @@ func (d *Data) Seen(v View) *Data {
 	}
 	if n := len(d.Sizes); size.InUse > 0 && (n == 0 || v.At.Sub(d.Sizes[n-1].At).Abs() >= 6*time.Hour) {
 		young := func(s DataSize) bool { return s.At.Before(v.At) && v.At.Sub(s.At) <= 48*time.Hour }
-		next.Sizes = append(only(slices.Clone(d.Sizes), young), size)
+		next.Sizes = append(only(d.Sizes, young), size)
 	}
 	if slices.Equal(next.Sizes, d.Sizes) && maps.Equal(next.Back, d.Back) {
 		return d
@@ -78,7 +78,7 @@ func (v View) damagedMembers() []Member {
 		return nil
 	}
 	wrong := func(h MemberHash) bool { return h.Hash != v.Data.majorityHash() }
-	return only(slices.Clone(v.Members), func(m Member) bool {
+	return only(v.Members, func(m Member) bool {
 		return slices.ContainsFunc(v.Data.Hashes, func(h MemberHash) bool { return h.Member == m.ID && wrong(h) })
 	})
 }
@@ -95,6 +95,6 @@ func (v View) isDamaged(host string) bool {
 
 // hasDifferingHashes reports whether two members have different data.
 func (v View) hasDifferingHashes() bool {
-	hashes := only(slices.Clone(v.Data.Hashes), func(h MemberHash) bool { return v.member(h.Member) != nil })
+	hashes := only(v.Data.Hashes, func(h MemberHash) bool { return v.member(h.Member) != nil })
 	return slices.ContainsFunc(hashes, func(h MemberHash) bool { return h.Hash != hashes[0].Hash })
 }

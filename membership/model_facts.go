@@ -118,7 +118,7 @@ func (o *Operation) updateFacts(change func(*facts)) {
 
 // Reasons returns the operation's measured figures, without those that store its facts.
 func (o Operation) Reasons() []Datum {
-	return only(slices.Clone(o.Figures), func(d Datum) bool { return !strings.HasPrefix(d.Name, factPrefix) })
+	return only(o.Figures, func(d Datum) bool { return !strings.HasPrefix(d.Name, factPrefix) })
 }
 
 // figures returns the facts as an operation stores them.

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"suffrage/fitness"
@@ -66,7 +65,7 @@ func (in Inputs) VoterReadings() []fitness.Reading {
 	for _, m := range in.View.Voters() {
 		votes[m.Host] = true
 	}
-	return only(slices.Clone(in.Readings), func(r fitness.Reading) bool {
+	return only(in.Readings, func(r fitness.Reading) bool {
 		return r.Peer == "" || len(votes) == 0 || votes[r.Host] || votes[r.Peer]
 	})
 }

@@ -5,10 +5,9 @@ import (
 	"time"
 )
 
-// only removes the items that do not match. It changes the list itself: clone one that
-// others read.
+// only returns the items that match, in a new list.
 func only[T any](list []T, matches func(T) bool) []T {
-	return slices.DeleteFunc(list, func(x T) bool { return !matches(x) })
+	return slices.DeleteFunc(slices.Clone(list), func(x T) bool { return !matches(x) })
 }
 
 // every reports whether all items match.

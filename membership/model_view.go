@@ -318,7 +318,7 @@ func (v View) host(name string) *Host {
 
 // hostsThat are the names of the hosts that match, sorted.
 func (v View) hostsThat(match func(Host) bool) []string {
-	names := each(only(slices.Clone(v.Hosts), match), func(h Host) string { return h.Name })
+	names := each(only(v.Hosts, match), func(h Host) string { return h.Name })
 	slices.Sort(names)
 	return names
 }

@@ -42,7 +42,7 @@ func (a *assessment) firstFacts(op Operation, p Plan) (f facts) {
 		f.goal = *p.Goal
 	}
 	f.goal.Tolerated = slices.Concat(f.goal.Tolerated, a.toleratedShortfall(p), a.toleratedToRegrow(p))
-	f.acceptedMemory = only(slices.Clone(a.voters), a.wasShortfallAccepted)
+	f.acceptedMemory = only(a.voters, a.wasShortfallAccepted)
 	f.permitted = a.in.Request != nil && a.in.Request.Permitted
 	f.ranActive = a.in.knownMode() == Active
 	if p.Change() == Swap {

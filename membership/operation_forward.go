@@ -45,7 +45,7 @@ func (m *stateMachine) saveSnapshot() (*Act, []Refusal) {
 	if refusals := m.checkStartGuards(snapshotStep); len(refusals) > 0 {
 		return nil, refusals
 	}
-	savers := only(slices.Clone(m.voters), func(v string) bool {
+	savers := only(m.voters, func(v string) bool {
 		return v != m.op.Out && m.serverOf(v) != nil && !m.inputs.View.isDamaged(v)
 	})
 	for _, v := range savers {

@@ -155,7 +155,7 @@ func (m *stateMachine) checkNewVoter() []Refusal {
 // shorter than a window.
 func (m *stateMachine) checkFirstSamples() []Refusal {
 	tolerated := m.op.goal().Tolerated
-	doomed := only(slices.Clone(m.fleet.ownReadings(m.op.In)), func(r fitness.Reading) bool {
+	doomed := only(m.fleet.ownReadings(m.op.In), func(r fitness.Reading) bool {
 		return r.Doomed() && !m.fleet.isTolerable(r, tolerated)
 	})
 	if doomed = append(doomed, m.fleet.findDoomedLinks(*m.op)...); len(doomed) > 0 {

@@ -55,7 +55,7 @@ func (m *stateMachine) isRegradePending(host string) bool {
 
 // otherServers are the voters that stay and may run an API server.
 func (m *stateMachine) otherServers() []string {
-	return only(slices.Clone(m.voters), func(v string) bool {
+	return only(m.voters, func(v string) bool {
 		return v != m.op.Out && m.inputs.View.host(v) != nil && m.inputs.View.host(v).Grade() != fitness.EtcdOnly
 	})
 }

@@ -34,6 +34,6 @@ func (a *assessment) findDestination() {
 	}
 	a.shared = a.findSharedSignals()
 	if g.Voters != nil && len(lists.Without(a.voters, g.Voters)) > 1 {
-		a.core = only(slices.Clone(g.Beside), func(h string) bool { return a.hosts[h] != nil })
+		a.core = only(g.Beside, func(h string) bool { return a.hosts[h] != nil })
 	}
 }

@@ -16,7 +16,7 @@ func (a *assessment) moreCandidatesAdvice(place vacancy, missing int) advice.Tex
 	if len(a.unmarkedStandbys()) > 0 {
 		return advice.Textf("prepare a host that has no mark; to see what each lacks: %s", advice.Run("suffrage qualify"))
 	}
-	ineligible := only(slices.Clone(a.names), func(h string) bool { return !a.listed[h] && !a.mayBecomeEligible(h) })
+	ineligible := only(a.names, func(h string) bool { return !a.listed[h] && !a.mayBecomeEligible(h) })
 	if allow := a.allowAdvice(ineligible, place, missing); allow != nil {
 		return advice.Textf("%s; or %s", addHostAdvice, allow)
 	}
@@ -25,7 +25,7 @@ func (a *assessment) moreCandidatesAdvice(place vacancy, missing int) advice.Tex
 
 // unmarkedStandbys returns the hosts that have neither a member nor a mark, sorted.
 func (a *assessment) unmarkedStandbys() []string {
-	return only(slices.Clone(a.names), func(h string) bool { return !a.listed[h] && !a.hosts[h].Mark.IsManaged() })
+	return only(a.names, func(h string) bool { return !a.listed[h] && !a.hosts[h].Mark.IsManaged() })
 }
 
 // allowAdvice returns the step that marks the best of these standbys, at most so many. It returns nil if each of

@@ -50,7 +50,7 @@ func (a *assessment) newSearch(p Placement) *search {
 	if g := a.unfinishedGoal(); s.best || !g.Best {
 		s.begun = g.Voters
 	}
-	s.leavers = only(slices.Clone(a.voters), func(v string) bool {
+	s.leavers = only(a.voters, func(v string) bool {
 		return (len(a.troubles[v]) > 0 || s.mayLeaveForGain(v)) && a.checkMayLoseVote(v) == nil
 	})
 	s.pool = s.shortlist(s.candidates(), func(in, out string) bool { return s.checkNeedsExceptFitness(in, vacancy{out: out}) == nil })
@@ -105,7 +105,7 @@ func (s *search) canStopSearch(routes []*route, n int) bool {
 // pickBestRoute returns the best route, or nil if there is none. Earlier criteria outrank later ones.
 func (s *search) pickBestRoute(routes []*route) *route {
 	all := routes
-	routes = only(slices.Clone(all), func(r *route) bool { return s.keepsZoneTolerance(r) || s.mayGiveUpZone(r, all) })
+	routes = only(all, func(r *route) bool { return s.keepsZoneTolerance(r) || s.mayGiveUpZone(r, all) })
 	if len(routes) == 0 {
 		return nil
 	}
@@ -265,7 +265,7 @@ func (s *search) findSafeOrder(r *route, from []string, swaps []routeSwap, tried
 		if tried[key] = true; last {
 			return []routeSwap{m}
 		}
-		others := only(slices.Clone(swaps), func(o routeSwap) bool { return o.Out != m.Out && o.In != m.In })
+		others := only(swaps, func(o routeSwap) bool { return o.Out != m.Out && o.In != m.In })
 		if rest := s.findSafeOrder(r, next, others, tried); rest != nil {
 			return append([]routeSwap{m}, rest...)
 		}

@@ -23,7 +23,7 @@ func (u *UpgradePlans) Check(hosts ...string) *Refusal {
 			advice.Textf("wait, or try it yourself: %s", listPlans)))
 	}
 
-	drains := only(slices.Clone(u.Drains), func(d UpgradeDrain) bool { return slices.Contains(hosts, d.Host) })
+	drains := only(u.Drains, func(d UpgradeDrain) bool { return slices.Contains(hosts, d.Host) })
 	if len(drains) == 0 {
 		return nil
 	}

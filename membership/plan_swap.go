@@ -116,7 +116,7 @@ func (a *assessment) explainGain(r *route) (why []advice.Text, figures []Datum) 
 // describeNewcomer returns the part of a plan's reason about the host that gets the vote.
 func (a *assessment) describeNewcomer(s standing, place vacancy) advice.Text {
 	s, phrase := a.asVoter(s), s.Host+" is fit"
-	missed := only(slices.Clone(place.tolerated), func(signal fitness.Signal) bool {
+	missed := only(place.tolerated, func(signal fitness.Signal) bool {
 		misses := func(r fitness.Reading) bool { return r.Signal == signal && limitsLikelyMissed(&r) > 0 }
 		return signal == fitness.Memory || slices.ContainsFunc(a.evidence(s.Host, place.beside), misses)
 	})

@@ -53,7 +53,7 @@ func (a *assessment) findMissedGain(than fitness.Figure) *missedGain {
 		return nil
 	}
 	s := a.newEmptySearch(PlaceBest)
-	s.leavers = only(slices.Clone(a.voters), func(v string) bool { return !a.hosts[v].Mark.IsPinned() && !a.isWitness(v) })
+	s.leavers = only(a.voters, func(v string) bool { return !a.hosts[v].Mark.IsPinned() && !a.isWitness(v) })
 	s.pool = s.shortlist(a.possibleCandidates(), func(in, out string) bool { return true })
 	var routes []*route
 	lowest := fitness.Inf
@@ -75,7 +75,7 @@ func (a *assessment) findMissedGain(than fitness.Figure) *missedGain {
 
 // possibleCandidates returns the hosts without a member that are eligible or have no mark, sorted.
 func (a *assessment) possibleCandidates() []string {
-	return only(slices.Clone(a.names), func(h string) bool { return a.mayBecomeEligible(h) && !a.listed[h] })
+	return only(a.names, func(h string) bool { return a.mayBecomeEligible(h) && !a.listed[h] })
 }
 
 // lowestPossibleCost returns the expected cost if all voters had the fleet's fastest disk and fastest link.

@@ -108,7 +108,7 @@ func (a *assessment) noteLeaderPauses(d *Decision) {
 
 // adviseKeepingAwake tells the owner which hosts to keep awake, if a silent voter prevents better voters.
 func (a *assessment) adviseKeepingAwake(d *Decision) {
-	away := only(slices.Clone(a.voters), a.isVoterSilent)
+	away := only(a.voters, a.isVoterSilent)
 	if len(away) == 0 || a.troubles == nil || a.in.Open != nil || a.in.Request != nil {
 		return
 	}
@@ -120,7 +120,7 @@ func (a *assessment) adviseKeepingAwake(d *Decision) {
 	if to == nil {
 		return
 	}
-	awake := only(slices.Clone(a.voters), func(v string) bool { return a.isVoterSilent(v) || !slices.Contains(to.Voters, v) })
+	awake := only(a.voters, func(v string) bool { return a.isVoterSilent(v) || !slices.Contains(to.Voters, v) })
 	takes := to.Takes.Std() + fitness.FewWindows*a.in.Policy.Window() // the windows fill again first
 	warning := advice.Textf("no vote moves without %s; to get the voters %s, %skeep %s awake for %s",
 		text.JoinNames(away), strings.Join(to.Voters, " "), setBest, text.JoinNames(awake), text.EstimateInWords(takes))

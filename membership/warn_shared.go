@@ -49,7 +49,7 @@ func (a *assessment) sharedWarnings() (out []Caution) {
 func (a *assessment) describeSharedMiss(s fitness.Signal) (miss string, others []string) {
 	if s != fitness.RTT {
 		trouble := a.voterReadingsOverLimit(s)[0]
-		others = only(slices.Clone(a.names), func(h string) bool { return !a.sharesTrouble(h, trouble) })
+		others = only(a.names, func(h string) bool { return !a.sharesTrouble(h, trouble) })
 	}
 
 	who, trouble := "all hosts", "a slow "+subjectOf(s)
