@@ -27,8 +27,8 @@
 //
 // A new rule goes into the layer whose question it answers. If it needs a helper from a higher
 // layer, move that helper down. A rule returns a figure, a Refusal, or a value of package reason.
-// No rule reads a sentence. Only model_stored_text.go does, because stored operations have some
-// facts only as text.
+// No rule reads a sentence. Stored operations have a few facts only as text, which
+// model_stored_text.go and reason.ParseUndoKind decode.
 //
 // # Words
 //

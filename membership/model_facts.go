@@ -7,6 +7,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/lists"
+	"suffrage/membership/reason"
 )
 
 // An operation stores its facts among its figures, because 0.3.0 rejects an operation with a new field, and has to be able
@@ -35,6 +36,8 @@ type facts struct {
 	failedBeforeFence string
 	// missedCheck is the last check that an API server has missed during a soak, or nil.
 	missedCheck *hostEvent
+	// undoKind is the kind of the reason in TurnedBack.
+	undoKind reason.UndoKind
 	// undo has the stages of an undo that have begun, in order. The journal has one step for all of them.
 	undo []undoStage
 }
@@ -73,7 +76,7 @@ type keptLevel struct {
 // factPrefix begins the name of each figure that stores a fact.
 const factPrefix = "goal_"
 
-// The rest of those names. A signal follows factTolerates, and a stage follows factUndo.
+// The rest of those names. A signal follows factTolerates, a stage follows factUndo, and a kind follows factReason.
 const (
 	factVoter             = "voter"
 	factBeside            = "beside"
@@ -95,6 +98,7 @@ const (
 	factMissedCheck       = "missed_check"
 	factTolerates         = "tolerates_"
 	factUndo              = "undo_"
+	factReason            = "reason_"
 )
 
 // facts returns the operation's facts.
@@ -176,6 +180,7 @@ func (f facts) figures() (out []Datum) {
 	if miss := f.missedCheck; miss != nil {
 		mark(factMissedCheck, miss.host, miss.at)
 	}
+	markIf(f.undoKind != "", factReason+string(f.undoKind), "")
 	for _, stage := range f.undo {
 		mark(factUndo+stage.name, stage.host, stage.at)
 	}
@@ -235,12 +240,14 @@ func (f *facts) read(d Datum) bool {
 	return true
 }
 
-// readCompound is read for the names that contain a signal or a stage.
+// readCompound is read for the names that contain a signal, a stage or a kind.
 func (f *facts) readCompound(name string, d Datum) bool {
 	cut := strings.Index(name, "_") + 1
 	switch kind, rest := name[:cut], name[cut:]; levelRole(kind) {
 	case factTolerates:
 		f.goal.Tolerated = append(f.goal.Tolerated, fitness.Signal(rest))
+	case factReason:
+		f.undoKind = reason.UndoKind(rest)
 	case factUndo:
 		f.undo = append(f.undo, undoStage{rest, hostEvent{d.Peer, d.Since}})
 	case incomingLevel, outgoingLevel, setbackLevel, undoneLevel:

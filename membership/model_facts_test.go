@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"suffrage/fitness"
+	"suffrage/membership/reason"
 )
 
 func TestFactsAreStoredWhole(t *testing.T) {
@@ -15,7 +16,7 @@ func TestFactsAreStoredWhole(t *testing.T) {
 		acceptedMemory: []string{"h2"}, permitted: true, ranActive: true, predicted: 45,
 		fsyncBefore: new(fitness.Figure(0.1)), fsyncAfter: new(fitness.Figure(0)), writes: WriteTimes{1, 2, 3, 4},
 		levels:   []keptLevel{{incomingLevel, fitness.WALFsync, 1, 2}, {undoneLevel, fitness.Memory, 4, 3}},
-		storedBy: "h3", failedBeforeFence: "h3", missedCheck: &hostEvent{"h4", testNow},
+		undoKind: reason.DrainTimedOut, storedBy: "h3", failedBeforeFence: "h3", missedCheck: &hostEvent{"h4", testNow},
 		undo: []undoStage{{string(Fence), hostEvent{"h4", testNow}}, {movingClients, hostEvent{"h4", testNow}}},
 	}
 	for field, value := range reflect.ValueOf(all).Fields() {

@@ -147,8 +147,14 @@ func (o Operation) About() []string {
 // Open reports whether the operation is under way.
 func (o Operation) Open() bool { return o.Outcome == "" }
 
-// undoKind returns the kind of the reason why the operation is undone, or "" if that is unknown.
-func (o Operation) undoKind() reason.UndoKind { return reason.ParseUndoKind(o.TurnedBack) }
+// undoKind returns the kind of the reason why the operation is undone, or "" if that is unknown. Only the sentence is
+// stored if 0.3.0 or an earlier release began the undo.
+func (o Operation) undoKind() reason.UndoKind {
+	if kind := o.facts().undoKind; kind != "" {
+		return kind
+	}
+	return reason.ParseUndoKind(o.TurnedBack)
+}
 
 // excusesNewcomer reports whether another host made the operation fail. Then the host that was to get the vote
 // is not quarantined.

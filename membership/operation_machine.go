@@ -330,7 +330,7 @@ func (m *stateMachine) nextAct() (*Act, []Refusal) {
 		return m.finishStopped(m.inputs.reasonNotToBegin().String()) // there is nothing to undo
 	}
 	if m.isOutgoingRemoved() {
-		m.op.TurnedBack = "" // it was being undone, but the removal happened
+		m.op.unmarkUndone() // an undo is too late
 		return m.cleanUp()
 	}
 	if m.op.TurnedBack == "" {

@@ -143,7 +143,14 @@ func (m *stateMachine) hasLastingStatus(host string, s fitness.Status) bool {
 func (o *Operation) markUndone(why *reason.Undo) {
 	if why != nil {
 		o.TurnedBack = why.String()
+		o.updateFacts(func(f *facts) { f.undoKind = why.Kind })
 	}
+}
+
+// unmarkUndone lets an operation that was being undone go on to its end.
+func (o *Operation) unmarkUndone() {
+	o.TurnedBack = ""
+	o.updateFacts(func(f *facts) { f.undoKind = "" })
 }
 
 // beginUndo records why the operation is undone, and returns the first act of the undo.

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"suffrage/membership/reason"
 )
 
 func requestUndo(f *fleet) {
@@ -140,5 +142,29 @@ func TestFailedDrainQuarantinesNobody(t *testing.T) {
 		TurnedBack: "the drain did not finish within 10m0s: 1 pod with app=ci still running: ci/job-7"}
 	if d := decideAfter(t, op); d.Key() != "plan h3>h4" {
 		t.Errorf("got %s", d)
+	}
+}
+
+// The owner's words are part of the stored sentence, and must not pass for a reason that excuses the new host.
+func TestUndoIsJudgedByItsKind(t *testing.T) {
+	f := newFleet(3, 1)
+	f.open("h3", "h4")
+	requestUndo(f)
+	f.in.Policy.Undo.Reason = "h2 did not send K3s's settings to h4"
+	op := *Decide(f.inputs()).Operation
+	if op.undoKind() != reason.Requested || op.excusesNewcomer() {
+		t.Errorf("%q has the kind %q, and excuses h4: %t", op.TurnedBack, op.undoKind(), op.excusesNewcomer())
+	}
+
+	op.markUndone(&reason.Undo{Kind: reason.DrainTimedOut})
+	if op.TurnedBack = "the same in other words"; !op.excusesNewcomer() {
+		t.Error("a failed drain does not excuse h4")
+	}
+	if op.unmarkUndone(); op.undoKind() != "" {
+		t.Errorf("an operation that goes on has the kind %q", op.undoKind())
+	}
+
+	if stored := (Operation{TurnedBack: "h2 did not send K3s's settings to h4: timeout"}); !stored.excusesNewcomer() {
+		t.Error("an operation of the last release does not excuse h4")
 	}
 }
