@@ -130,6 +130,7 @@ type pullResult struct {
 	report   fitness.Report
 	err      error
 	received time.Time
+	took     time.Duration
 }
 
 // Gather collects the inputs of one decision. It asks the agents and etcd at the same time, each host
@@ -160,8 +161,9 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 		wg.Go(func() {
 			pullCtx, cancel := rtt.WithTimeout(ctx, g.HostTimeout, rtt.Connect+rtt.Request)
 			defer cancel()
+			asked := time.Now()
 			r, err := g.pullNeeded(pullCtx, h.Name, after, len(hosts))
-			results[i] = pullResult{h, r, err, time.Now()}
+			results[i] = pullResult{h, r, err, time.Now(), time.Since(asked)}
 		})
 	}
 	reading, stop := context.WithCancel(ctx)

@@ -13,13 +13,14 @@ import (
 
 // reportCache is what one agent has reported so far. Its times are by the controller's clock.
 type reportCache struct {
-	instance string
-	last     uint64         // the next pull asks for what came after it
-	report   fitness.Report // of the last pull, without series
-	received time.Time
-	shift    int64 // the controller's clock minus the agent's, at the last full pull
-	fresh    bool  // pulled in this round
-	series   map[seriesKey]*fitness.Series
+	instance  string
+	last      uint64         // the next pull asks for what came after it
+	report    fitness.Report // of the last pull, without series
+	received  time.Time
+	shift     int64 // the controller's clock minus the agent's, at the last full pull
+	lastShift int64 // the same at the last pull
+	fresh     bool  // pulled in this round
+	series    map[seriesKey]*fitness.Series
 }
 
 // TakeOver continues with what the agents have reported to another Gatherer, which must not be used again. Otherwise
@@ -154,6 +155,19 @@ func (c *reportCache) appendSeries(s fitness.Series, shift int64) {
 	kept.Error = s.Error
 }
 
+// alignSamples moves the cached samples to the shift of a new report. A shift includes the time that the answer took, so one
+// slow answer would otherwise look like a silence, and the windows would start again. What the pull's duration cannot explain
+// stays a gap, such as the pause of a VM.
+func (c *reportCache) alignSamples(shift int64, took time.Duration) {
+	by := min(shift-c.lastShift, took.Microseconds())
+	c.lastShift = shift
+	for _, s := range c.series {
+		for i := range s.Samples {
+			s.Samples[i].At += by
+		}
+	}
+}
+
 // clockStep is the change between two clocks that no slow answer explains.
 const clockStep = time.Minute
 
@@ -180,6 +194,7 @@ func (g *Gatherer) cacheReport(p pullResult) {
 	case max(shift-cache.shift, cache.shift-shift) > clockStep.Microseconds():
 		r.Last = 0 // a clock was set, and the summaries would have wrong times for two days
 	}
+	cache.alignSamples(shift, p.took)
 	maps.DeleteFunc(cache.series, func(k seriesKey, _ *fitness.Series) bool { return !g.needsSeries(p.host.Name, k) })
 	for _, s := range r.Series {
 		k := seriesKey{s.Signal, s.Peer}

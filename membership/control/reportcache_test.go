@@ -30,3 +30,38 @@ func TestFactsAreShifted(t *testing.T) {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 }
+
+// A fresh pull by a command has no gap after a slow answer. The controller's cache must agree, or it refuses what the preview accepts.
+func TestSlowAnswerIsNoSilence(t *testing.T) {
+	const period = 100 * time.Millisecond
+	// The agent's clock stands still during a pause.
+	type pull struct{ took, pause time.Duration }
+	for _, tt := range []struct {
+		why   string
+		pulls []pull
+		whole bool
+	}{
+		{"quick answers", []pull{{}, {}, {}}, true},
+		{"the first answer is slow", []pull{{took: 3 * time.Second}, {}, {}}, true},
+		{"a later answer is slow", []pull{{}, {took: 3 * time.Second}, {}}, true},
+		{"the newest answer is slow", []pull{{}, {}, {took: 3 * time.Second}}, true},
+		{"the host was paused", []pull{{}, {pause: 3 * time.Second}, {}}, false},
+	} {
+		g := &Gatherer{reports: map[string]*reportCache{}}
+		at, paused, seq := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC), time.Duration(0), uint64(0)
+		for _, p := range tt.pulls {
+			s := fitness.Series{Signal: fitness.WALFsync}
+			for range fitness.WindowSize {
+				at, seq = at.Add(period), seq+1
+				s.Samples = append(s.Samples, fitness.Sample{Seq: seq, At: at.UnixMicro(), Value: 0.001, State: fitness.Measured})
+			}
+			paused += p.pause
+			report := fitness.Report{Instance: "i", Now: at.UnixMicro(), Last: seq, Series: []fitness.Series{s}}
+			g.cacheReport(pullResult{host: Roster{Name: "h1"}, report: report, received: at.Add(paused + p.took), took: p.took})
+		}
+		c := fitness.Context{Now: g.reports["h1"].received, Period: period, Limit: fitness.DefaultLimits().For(fitness.WALFsync, 0)}
+		if r := fitness.Read(g.Series("h1")[0], c); r.Whole() != tt.whole {
+			t.Errorf("%s: %s for %d evaluations", tt.why, r.Band, r.Held)
+		}
+	}
+}
