@@ -177,10 +177,14 @@ func (l *Loop) runActiveRound(ctx context.Context, o *Operator, journal func() (
 	if in.Request != nil && in.Request.Over(d) {
 		// The request was started or refused, or there are as many voters as it asks for. It
 		// must not take effect later.
-		if err := o.ClearRequest(ctx, *in.Request, request.EndOf(in, d)); err != nil {
+		end, why := request.EndOf(in, d), ""
+		if end != nil {
+			why = end.Why // the log of decisions leaves out a refusal that does not last
+		}
+		if err := o.ClearRequest(ctx, *in.Request, end); err != nil {
 			l.Log.Warn("the owner's request not cleared", "request", in.Request.String(), "err", err)
 		} else {
-			l.Log.Info("the owner's request cleared", "request", in.Request.String(), "decision", string(d.Kind))
+			l.Log.Info("the owner's request cleared", "request", in.Request.String(), "decision", string(d.Kind), "reason", why)
 			in.Request = nil
 		}
 	}

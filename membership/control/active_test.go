@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"reflect"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -29,6 +29,7 @@ type armed struct {
 	open    *membership.Operation
 	order   []membership.Order
 	request *membership.Request
+	logs    strings.Builder
 	end     *request.End // of the cleared request
 	target  int          // the owner's target; 0: none
 	k3s     bool         // K3s runs the servers, and all are full
@@ -160,7 +161,7 @@ func (f *armed) runFor(ctx context.Context, mode, on string) error {
 	if f.k3s {
 		g.Policy.Flavour = membership.K3s
 	}
-	l := &Loop{Gatherer: g, Round: period, Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Acting: &Acting{
+	l := &Loop{Gatherer: g, Round: period, Log: slog.New(slog.NewTextHandler(&f.logs, nil)), Acting: &Acting{
 		Host: on, Pace: period, Expire: f.clear,
 		Away: func(err error) bool { return errors.Is(err, errRefused) },
 		Peek: func(context.Context) (*membership.Operation, error) { return f.open, nil },
@@ -269,6 +270,9 @@ func TestLoopTakesUpRequests(t *testing.T) {
 				if isRefused := !tc.left && !tc.begun; (f.end != nil) != isRefused ||
 					isRefused && *f.end != (request.End{Outcome: request.Refused, Why: "h4 has no vote"}) {
 					t.Errorf("the request ended with %+v", f.end)
+				}
+				if f.end != nil && !strings.Contains(f.logs.String(), `decision=refused reason="h4 has no vote"`) {
+					t.Errorf("the log lacks the reason:\n%s", &f.logs)
 				}
 				if tc.mode == membership.DryRun && f.taken.Load() > 0 {
 					t.Errorf("took the Lease %d times", f.taken.Load())
