@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// callersPrefix has the callers of the log's entries. They have their own keys, because older versions reject
+// callersPrefix has the callers of the log's entries. They have their own keys, because 0.3.0 rejects
 // an entry with a new field.
 const callersPrefix = "/suffrage/callers/"
 

@@ -76,7 +76,7 @@ func decodeWitness(data []byte) *membership.Say {
 }
 
 // applyLeadMode sets the policy's mode to "lead" if the value of leadModeKey says so. The policy itself
-// stores dry-run, which older controllers understand. The value applies only to the mode that was written
+// stores dry-run then. The value applies only to the mode that was written
 // together with it.
 func applyLeadMode(data []byte, p *Policy) {
 	var lead Said[string]

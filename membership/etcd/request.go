@@ -15,8 +15,7 @@ import (
 
 const (
 	requestKey = "/suffrage/request"
-	// permissionKey names the request that is Permitted. Older controllers reject a request with a new
-	// field. They ignore this key, so with them the request waits for mode active.
+	// permissionKey names the request that is Permitted. It has its own key, as in 0.3.0.
 	permissionKey = "/suffrage/permission"
 )
 
