@@ -69,16 +69,35 @@ func Explain(f Facts) Explanation {
 	e := &explainer{Facts: f, refusals: WithoutConsequences(d.Refusals), cautions: d.OwnCautions(),
 		problems: slices.Clone(d.K3sProblems), findings: Find(f.Inputs), write: findWrite(f)}
 
+	// A voter that is off explains most other trouble on its host. So the outage takes that host's full disk, K3s problems
+	// and findings first. Without a quorum it takes all refusals.
 	outage := e.tellOutage()
+
+	// Causes come before their symptoms. A full disk takes the refusals about failing probes, and a problem of K3s takes
+	// those about a start that would fail.
 	e.tellFullDisks()
 	e.tellK3sProblems()
+
+	// These refusals join the item about the returned voter, which the outage or a problem of K3s has made.
 	e.takeRefusalsOfReturnedVoters(&outage)
+
+	// Maintenance and a pause are the owner's own choices. They take their refusals before an operation calls those its
+	// wait. A silent agent gets an item only if no refusal names its host, so tellVotes must not have taken those yet.
 	e.tellMaintenance()
 	e.tellSilentAgents()
 	e.tellPause()
+
+	// A restart makes a voter look unfit. It takes the refusals about that, and needs the findings that tellVotes takes.
 	e.tellRestarts()
+
+	// All troubles with a known cause are told now. What remains about the voters is why a vote moves, or stays.
 	e.tellVotes()
+
+	// Missing samples are news only if none of the above has explained them.
 	e.tellMeasuring()
+
+	// The rest is told as it is. A failing probe is left out if an item warns of its host, so it follows the refusals. It
+	// precedes the warnings, because a warning about something else must not hide it.
 	e.tellRefusals()
 	e.tellFailingProbes()
 	e.tellWarnings()

@@ -171,8 +171,8 @@ func (t trouble) excess() (most fitness.Figure) {
 	return most
 }
 
-// findTroubles returns the troubles of the voters that run, the worst first.
-func (e *explainer) findTroubles() (all []trouble) {
+// takeTroubles returns the troubles of the voters that run, the worst first. It takes the findings that those include.
+func (e *explainer) takeTroubles() (all []trouble) {
 	for _, v := range e.Decision.Verdicts {
 		if !e.isVoter(v.Host) || e.isOff(v.Host) || !e.Inputs.View.HasAgents() {
 			continue

@@ -35,7 +35,7 @@ func delaysMove(r membership.Refusal) bool {
 
 // tellVotes makes an item of each trouble of the voters. A change joins the item of the voter that it helps.
 func (e *explainer) tellVotes() {
-	groups := lists.GroupBy(e.findTroubles(), e.keyOf)
+	groups := lists.GroupBy(e.takeTroubles(), e.keyOf)
 	var items []*Item
 	for _, group := range groups {
 		items = append(items, new(e.describeTroubles(group)))
