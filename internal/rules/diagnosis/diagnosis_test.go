@@ -54,10 +54,8 @@ func silent(connection string) change {
 	}
 }
 
-func probeHangs(name string) change {
-	return func(in *membership.Inputs) {
-		in.View.Hosts[2].Facts.Probes = []fitness.ProbeStatus{{Name: name, Seconds: 5}}
-	}
+func fsyncHangs(in *membership.Inputs) {
+	in.View.Hosts[2].Facts.Probes = []fitness.ProbeStatus{{Name: string(fitness.WALFsync), Seconds: 5}}
 }
 
 func wasAbsent(c fitness.Cause) change {
@@ -110,7 +108,7 @@ var situations = []struct {
 	{"a slow tail", "slow-disk", "", []change{reads(fitness.BackendCommit, 0.004, 0.06)}},
 	{"one stall", "disk-stalls", "", []change{stalls(1)}},
 	{"many stalls", "disk-stalls", "", []change{stalls(150)}},
-	{"a write never ends", "disk-stalls", "kernel log", []change{behind, probeHangs("wal_fsync")}},
+	{"a write never ends", "disk-stalls", "kernel log", []change{behind, fsyncHangs}},
 	{"a slow link", "slow-link", "", []change{reads(fitness.RTT, 0.6, 0.7)}},
 	{"a lossy link", "lossy-link", "", []change{lossy}},
 	{"one lost packet", "", "", []change{peersReport(fitness.PacketLoss{Peer: "h3", Sent: 200, Lost: 1})}},
@@ -124,7 +122,6 @@ var situations = []struct {
 	{"swapping", "memory", "", []change{pauses(fitness.Load{CPU: 0.9, SwapIns: 3000})}},
 	{"pauses without a shortage", "unknown", "", []change{pauses(fitness.Load{})}},
 	{"a hang", "hangs", "systemctl restart k3s", []change{silent(""), hung}},
-	{"a hang beside an older agent", "hangs", "systemctl restart k3s", []change{silent(""), probeHangs("member_metrics")}},
 	{"starved for long", "processor", "busy pods",
 		[]change{silent(""), reports(fitness.Symptoms{Hung: 9 * second, Load: fitness.Load{Queued: 0.9}})}},
 	{"killed for memory", "memory restarts", "more memory",

@@ -17,13 +17,10 @@ const (
 	loopRestarts = 2
 )
 
-// hungTime returns for how long etcd has not answered its own agent. An older agent shows that only by its read of the metrics.
+// hungTime returns for how long etcd has not answered its own agent.
 func (v voter) hungTime() time.Duration {
 	if v.answers() || v.member.Connection == membership.ConnectionRefused {
 		return 0
-	}
-	if took := v.failingTime("member_metrics"); took >= probeHang {
-		return max(took, v.symptoms.Hung.Std())
 	}
 	return v.symptoms.Hung.Std()
 }
