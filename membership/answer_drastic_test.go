@@ -67,9 +67,9 @@ func silence(in membership.Inputs, voters []string, change voterChange) membersh
 
 // adviceOf returns all that status, plan, the web UI and the notifications advise. The CA is on the first host.
 func adviceOf(in membership.Inputs) (a view.Answer, all []advice.Text) {
+	in.HasSignedList = len(in.View.Hosts) > 1
 	l := stateOf(in)
 	if hosts := in.View.Hosts; len(hosts) > 1 {
-		l.AdviseReplace()
 		l.Authority = &fleet.Authority{Host: hosts[0].Name, Alive: hosts[0].Reachable, Answers: hosts[0].Reachable}
 		if len(hosts)%2 == 1 {
 			l.Authority.Holders = []string{hosts[1].Name}
@@ -81,7 +81,7 @@ func adviceOf(in membership.Inputs) (a view.Answer, all []advice.Text) {
 	for _, r := range slices.Concat(l.Decision.Refusals, l.Decision.OfLeader()) {
 		all = append(all, r.NextStep())
 	}
-	for _, n := range (event.Round{Inputs: in, Decision: l.Decision, CanReplace: l.CanReplace}).Findings().Problems {
+	for _, n := range (event.Round{Inputs: in, Decision: l.Decision}).Findings().Problems {
 		all = append(all, n.Next)
 	}
 	return a, all

@@ -20,7 +20,7 @@ import (
 
 func stateOf(in membership.Inputs) fleet.State {
 	l := fleet.State{Inputs: in, Decision: membership.Decide(in)}
-	l.FitAdvice()
+	l.FinishAdvice()
 	return l
 }
 

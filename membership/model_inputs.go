@@ -56,6 +56,10 @@ type Inputs struct {
 	Drained string `json:"drained,omitempty"`
 	// Previous is the previous decision. The ages of this one follow from it.
 	Previous *Previous `json:"previous,omitempty"`
+
+	// These two are only for the advice that the owner reads. Decide does not read them, so they are not recorded.
+	// HasSignedList: the fleet's CA signs the host list. IsReplaced: a restore on another host has replaced this cluster.
+	HasSignedList, IsReplaced bool `json:"-"`
 }
 
 // VoterReadings returns the readings without the round trips between two standbys. Those only help to

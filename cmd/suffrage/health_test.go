@@ -248,9 +248,10 @@ func TestPlanInModeActiveIsNoMereProposal(t *testing.T) {
 func TestNoViewAdvisesToReplaceAHostWithANewerCA(t *testing.T) {
 	l := pagetest.Fleet{Down: "h3", Silent: "h3"}.Look(time.Now())
 	l.OtherCluster = &fleet.OtherCluster{Newer: true, Hosts: []string{"h3"}, Text: "h3 replaced this cluster."}
-	l.AdviseReplace()
+	l.Inputs.HasSignedList = true
+	l.FinishAdvice()
 	for where, text := range showEverywhere(t, l).byName() {
-		if strings.Contains(text, "host replace") || l.CanReplace {
+		if strings.Contains(text, "host replace") || strings.Contains(text, "remove-dead") {
 			t.Errorf("%s:\n%s", where, text)
 		}
 	}

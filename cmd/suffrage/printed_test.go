@@ -254,5 +254,5 @@ var onlyParsed = []string{
 	"host up", "operations withdraw", "cluster cancel-downgrade",
 	// They look at the real database, or at the host on which root types them. Their own tests and the labs run them.
 	"db repair", "snapshot save", "config set", "config unset", "host invite", "authority replace", "cluster reset", "cluster readdress",
-	"init",
+	"init", "host replace",
 }

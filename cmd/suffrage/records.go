@@ -35,7 +35,7 @@ the controller made from it.`,
 				return err
 			}
 			l := fleet.State{Inputs: in, Decision: membership.Decide(in)}
-			l.FitAdvice()
+			l.FinishAdvice()
 			return printPlan(c, l)
 		},
 	}

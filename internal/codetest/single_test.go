@@ -223,6 +223,23 @@ var singleWays = []singleWay{
 		},
 	},
 	{
+		job:     "rewrites a next step for the owner",
+		instead: "diagnosis.Finish",
+		patterns: map[string]string{
+			`nextstep\.Fit$`: `nextstep.Fit(in, next)`,
+			`(gate|putRemediesFirst|preferReplace)\(`: `gate(in, next)`,
+			`drastic\.(Gate|Filter)$`:                 `drastic.Filter(next, trouble)`,
+		},
+		allowed: map[string]string{
+			"internal/rules/diagnosis/finish.go":  "the one way",
+			"internal/rules/diagnosis/explain.go": "gates the steps that come from findings",
+			"internal/rules/cause/repair.go":      "has evidence from logs, and no decision",
+			"internal/show/observe/advice.go":     "observe has no fleet",
+			"internal/show/observe/members.go":    "observe has no fleet",
+			"internal/show/view/authority.go":     "judges the silence of the CA's host, which no command of the step names",
+		},
+	},
+	{
 		job:      "decides whether there is a quorum",
 		instead:  "View.QuorumState",
 		patterns: map[string]string{`(return|[\w.]+ :?=) (membership\.)?Quorum(Serving|Lost)\b`: `state = membership.QuorumLost`},

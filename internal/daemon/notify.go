@@ -101,8 +101,7 @@ func (n *notifyFleet) Look(ctx context.Context) event.Findings {
 	if l.Inputs.View.Unanswered && founding {
 		return event.Findings{}
 	}
-	r := event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout, Repaired: l.Repaired,
-		NoController: l.LacksController(), CanReplace: l.CanReplace}
+	r := event.Round{Inputs: l.Inputs, Decision: l.Decision, Rollout: l.Rollout, Repaired: l.Repaired, NoController: l.LacksController()}
 	if e := n.client.Settings.Etcd; e.Cert != "" {
 		r.EtcdctlFlags = []string{"--cacert", e.CA, "--cert", e.Cert, "--key", e.Key}
 	}

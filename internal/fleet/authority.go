@@ -109,10 +109,11 @@ func (f *Client) authority(ctx context.Context, l *identity.List, v membership.V
 	return a
 }
 
-// isReplacingCA reads this host's list each time. The CA sends it before the replacement's first step.
-func (f *Client) isReplacingCA() bool {
+// addHostList reads this host's list each time. The CA sends it before the first step of its own replacement.
+func (f *Client) addHostList(in *membership.Inputs) {
 	l, err := f.Settings.HostList().LoadList()
-	return err == nil && l.Replacing()
+	proof, _ := findKeptProof(f.Settings, f.Roster(), in.View.Members)
+	in.HasSignedList, in.ReplacingCA, in.IsReplaced = err == nil, err == nil && l.Replacing(), proof != nil
 }
 
 // WasRemoved reports whether most other hosts of an old list have removed this one. A host that was down while

@@ -197,8 +197,9 @@ func (f *Client) delegatedState(ctx context.Context) (State, error) {
 	recordHostsForAdvice(s.Inputs.View)
 	l := State{Inputs: s.Inputs, Decision: membership.Decide(s.Inputs), Controller: s.Controller, ControllerNote: s.ControllerNote,
 		Rollout: s.Rollout, Address: s.Address, OtherCluster: s.OtherCluster, RestoreClaim: s.RestoreClaim, Repaired: s.Repaired}
-	l.FitAdvice()
-	f.adviseReplaceIfSigned(&l)
+	_, err = f.Settings.HostList().LoadList()
+	l.Inputs.HasSignedList = err == nil
+	l.FinishAdvice()
 	return l, nil
 }
 

@@ -38,7 +38,7 @@ func (f *Client) NewGatherer(l *etcd.Leadership) *control.Gatherer {
 		Hosts:       f.hosts,
 		Policy:      f.Settings.Policy(),
 		Limits:      limits,
-		ReplacingCA: f.isReplacingCA,
+		AddHostList: f.addHostList,
 		HostTimeout: f.Settings.Controller.HostTimeout.Std(),
 	}
 }

@@ -1,11 +1,7 @@
 package fleet
 
 import (
-	"slices"
-
 	"suffrage/internal/rules/diagnosis"
-	"suffrage/internal/rules/event"
-	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 	"suffrage/membership/quorum"
 )
@@ -112,46 +108,6 @@ func (l State) Quorum() quorum.Service {
 	s := diagnosis.Quorum(l.Inputs)
 	if l.OtherCluster != nil && l.OtherCluster.Newer {
 		s.SetNext(nil)
-		return s
-	}
-
-	s.SetNext(nextstep.Fit(l.Inputs, s.NextStep()))
-	if l.CanReplace {
-		s.SetNext(event.PreferReplace(l.Inputs.View, s.NextStep()))
 	}
 	return s
-}
-
-// AdviseReplace makes all views advise host replace for a dead host. Call it for a fleet with a signed host list.
-// It does nothing in a replaced cluster: there the silent host has a newer CA, and its removal would end the alarm.
-func (l *State) AdviseReplace() {
-	if l.OtherCluster != nil && l.OtherCluster.Newer {
-		return
-	}
-	l.CanReplace = true
-	l.Decision.Refusals = slices.Clone(l.Decision.Refusals) // the controller's round shares them
-	for i, r := range l.Decision.Refusals {
-		l.Decision.Refusals[i].SetNext(event.PreferReplace(l.Inputs.View, r.NextStep()))
-	}
-}
-
-func (f *Client) adviseReplaceIfSigned(l *State) {
-	if _, err := f.Settings.HostList().LoadList(); err == nil {
-		l.AdviseReplace()
-	}
-}
-
-// adviseRemedies gives the refusal about a silent voter the remedy for its cause, and holds back the drastic steps that are not due.
-func (l *State) adviseRemedies() {
-	l.Decision.Refusals = diagnosis.GateRefusals(l.Inputs, l.Decision.Refusals) // a copy, because the controller's round shares them
-	if leader := l.Decision.Leadership; leader != nil {
-		l.Decision.Leadership = new(*leader)
-		l.Decision.Leadership.Refusals = diagnosis.GateRefusals(l.Inputs, leader.Refusals)
-	}
-	for i, r := range l.Decision.Refusals {
-		isSilent := func(m membership.Member) bool { return m.Label() == r.Subject && !m.Responding }
-		if r.Code == membership.VoterDown && slices.ContainsFunc(l.Inputs.View.Members, isSilent) {
-			l.Decision.Refusals[i].SetNext(diagnosis.PutRemediesFirst(l.Inputs, r.NextStep(), r.Subject))
-		}
-	}
 }

@@ -12,7 +12,7 @@ import (
 	"suffrage/internal/base/rtt"
 	"suffrage/internal/host/container"
 	"suffrage/internal/rules/address"
-	"suffrage/internal/rules/nextstep"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/service/incidentlog"
 	"suffrage/lease"
 	"suffrage/membership"
@@ -47,8 +47,6 @@ type State struct {
 	RestoreClaim *RestoreClaim
 	// Repaired is the newest unattended repair of a full database, or nil.
 	Repaired *membership.UnattendedRepair
-	// CanReplace is set if host replace is the way to remove a dead host. See AdviseReplace.
-	CanReplace bool
 	// LacksMarkPolicy is set if hosts can change the marks on Nodes. Only status sets it, because it takes further calls.
 	LacksMarkPolicy bool
 	// Leads is set if this is a round of the leading controller itself.
@@ -173,8 +171,7 @@ func (f *Client) addRecords(ctx context.Context, l *State) {
 	l.OtherCluster = f.otherCluster(ctx, l.Inputs.View)
 	_, l.RestoreClaim = findKeptProof(f.Settings, f.Roster(), l.Inputs.View.Members)
 	l.protectOtherCluster()
-	l.FitAdvice()
-	f.adviseReplaceIfSigned(l)
+	l.FinishAdvice()
 	if l.Inputs.View.Error != "" {
 		return
 	}
@@ -184,10 +181,10 @@ func (f *Client) addRecords(ctx context.Context, l *State) {
 	l.Repaired, _ = etcd.LoadRepair(ctx, f.KV)
 }
 
-// FitAdvice makes the advice of the decision safe, and lets its commands work as printed. All views rely on that.
-func (l *State) FitAdvice() {
-	l.adviseRemedies()
-	l.Decision = nextstep.FitDecision(l.Inputs, l.Decision)
+// FinishAdvice makes the advice of the decision safe, and lets its commands work as printed. All views rely on that. Call it once.
+func (l *State) FinishAdvice() {
+	l.Inputs.IsReplaced = l.OtherCluster != nil && l.OtherCluster.Newer // a server sends only OtherCluster
+	l.Decision = diagnosis.FinishDecision(l.Inputs, l.Decision)
 }
 
 // recordHostsForAdvice notes which hosts use Docker, so that a command fits the host that it names. A Node also tells

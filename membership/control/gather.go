@@ -86,8 +86,8 @@ type Gatherer struct {
 	Policy  membership.Policy
 	// Limits returns the limits for a round, in place of those in Policy. It must not block, and may be nil.
 	Limits func() LimitHistory
-	// ReplacingCA reports whether the fleet's CA is being replaced. It may be nil.
-	ReplacingCA func() bool
+	// AddHostList adds what this host's signed list and its proof of a restore say. It may be nil.
+	AddHostList func(*membership.Inputs)
 	// HostTimeout is the timeout for the report of one host on a LAN. On slow links it grows with
 	// the round trip, and while the report is arriving. A host that hangs delays no other.
 	HostTimeout time.Duration
@@ -245,7 +245,9 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 	}
 	limits := g.limitHistory()
 	in.Policy.Limits = g.withReportedTimeout(limits.Present, view)
-	in.ReplacingCA = g.ReplacingCA != nil && g.ReplacingCA()
+	if g.AddHostList != nil {
+		g.AddHostList(&in)
+	}
 	if entries.Say != nil {
 		entries.Say(&in.Policy)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/logging"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/event"
 	"suffrage/membership"
 	"suffrage/membership/quorum"
@@ -95,7 +96,7 @@ func (l *Loop) logDecision(message string, in membership.Inputs, d membership.De
 	}
 	for _, r := range slices.Concat(d.Refusals, d.OfLeader()) {
 		l.Log.Log(context.Background(), logging.WarnIf(r.Kind == membership.Owner || in.View.Error != ""), "refusal",
-			"code", string(r.Code), "subject", r.Subject, "reason", r.Detail, "next", r.Next)
+			"code", string(r.Code), "subject", r.Subject, "reason", r.Detail, "next", diagnosis.FinishRefusal(in, r).Plain())
 	}
 }
 

@@ -17,7 +17,7 @@ import (
 
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
-	"suffrage/internal/rules/nextstep"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 )
@@ -69,7 +69,7 @@ func (e *RefusedError) Error() string { return e.Err.Error() }
 
 // Refuse returns a RefusedError whose Decision has only refusals, and no Kind. Their next steps work in the state in.
 func Refuse(refusals []membership.Refusal, in membership.Inputs, format string, args ...any) error {
-	return &RefusedError{fmt.Errorf(format, args...), membership.Decision{Refusals: nextstep.FitRefusals(in, refusals), At: in.Now}}
+	return &RefusedError{fmt.Errorf(format, args...), membership.Decision{Refusals: diagnosis.FinishRefusals(in, refusals), At: in.Now}}
 }
 
 // Actor is who requests an action, and why. The history stores both. Pass them through CleanText.

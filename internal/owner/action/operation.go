@@ -13,6 +13,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/rules/request"
 	"suffrage/internal/show/view"
@@ -120,7 +121,7 @@ func findDeadMember(f *fleet.Client, in membership.Inputs, q *membership.Request
 // refuseRequest returns the error for a request that the guards refuse. before is the state without that request.
 func refuseRequest(q membership.Request, d membership.Decision, before membership.Inputs) error {
 	err := fmt.Errorf("nothing was requested: %s would be refused%s", describeRequest(q), askAgainClause(d.Refusals))
-	return &RefusedError{err, nextstep.FitDecision(before, d)}
+	return &RefusedError{err, diagnosis.FinishDecision(before, d)}
 }
 
 // askAgainClause is for refusals that end by themselves. They tell the owner to wait, but a request does not wait.
@@ -172,12 +173,12 @@ func refuseByMode(q membership.Request, d membership.Decision, before membership
 	case d.Mode == membership.UnknownMode:
 		why = advice.Textf("etcd cannot be read; run: %s", advice.Run("suffrage status"))
 	case q.Change() != membership.Resize: // more guards hold for a real change, and only a number of voters waits for them
-		if refusals := nextstep.FitRefusals(before, membership.Decide(permitted).Refusals); len(refusals) > 0 {
+		if refusals := diagnosis.FinishRefusals(before, membership.Decide(permitted).Refusals); len(refusals) > 0 {
 			why = advice.Textf("the mode is %s, and with --%s it would be refused too: %s\n  → %s",
 				d.Mode, nextstep.AnyMode, refusals[0].Summary, refusals[0].NextStep())
 		}
 	}
-	return &RefusedError{advice.Errorf("nothing was requested: %s", why), nextstep.FitDecision(before, d)}
+	return &RefusedError{advice.Errorf("nothing was requested: %s", why), diagnosis.FinishDecision(before, d)}
 }
 
 // describeRequest describes a request without its actor.

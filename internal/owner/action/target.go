@@ -107,7 +107,7 @@ func planTarget(w io.Writer, in membership.Inputs, q membership.Request) (change
 		view.PrintSteps(w, d.Plan)
 	default:
 		fmt.Fprintln(w, "not now; it would wait for this:")
-		view.PrintRefusals(w, nextstep.FitRefusals(before, d.Refusals), d.At)
+		view.PrintRefusals(w, diagnosis.FinishRefusals(before, d.Refusals), d.At)
 		fmt.Fprintln(w)
 	}
 	return true, nil
@@ -254,7 +254,7 @@ func describeWait(in membership.Inputs, d membership.Decision) string {
 	}
 	causes := diagnosis.WithoutConsequences(d.Refusals)
 	r := causes[0]
-	text := fmt.Sprintf("waits: %s → %s", r, nextstep.Fit(in, r.NextStep()))
+	text := fmt.Sprintf("waits: %s → %s", r, diagnosis.FinishRefusal(in, r))
 	if more := len(causes) - 1; more > 0 {
 		text += fmt.Sprintf(" (and %d more: %s)", more, advice.Run("suffrage plan"))
 	}

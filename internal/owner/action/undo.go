@@ -10,7 +10,7 @@ import (
 	"suffrage/internal/base/config"
 	"suffrage/internal/base/poll"
 	"suffrage/internal/fleet"
-	"suffrage/internal/rules/nextstep"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
@@ -56,7 +56,7 @@ func (a *Undo) check(in membership.Inputs) error {
 		return advice.Errorf("nothing was requested: no operation is open; to hold a rollout and start nothing new: %s", advice.Run("suffrage pause"))
 	}
 	if why := membership.WhyNotUndo(in); why != nil {
-		return advice.Errorf("nothing was requested: operation %s (%s): %s", in.Open.ID, in.Open.Title(), nextstep.Fit(in, why))
+		return advice.Errorf("nothing was requested: operation %s (%s): %s", in.Open.ID, in.Open.Title(), diagnosis.Finish(in, why))
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func (a *Undo) describe(in membership.Inputs) []string {
 	}
 	requested := in
 	requested.Policy.Undo = &membership.Stop{Operation: op.ID, By: a.By, At: in.Now}
-	for _, r := range nextstep.FitRefusals(in, membership.Decide(requested).Refusals) {
+	for _, r := range diagnosis.FinishRefusals(in, membership.Decide(requested).Refusals) {
 		lines = append(lines, fmt.Sprintf("The undo has to wait: %s → %s", r, r.NextStep()))
 	}
 	switch q := in.Request; {

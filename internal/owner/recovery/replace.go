@@ -18,6 +18,7 @@ import (
 	"suffrage/internal/owner/authority"
 	"suffrage/internal/owner/machine"
 	"suffrage/internal/owner/unfinished"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/nextstep"
 	"suffrage/internal/show/view"
 	"suffrage/membership"
@@ -162,7 +163,7 @@ func (a *replacer) checkNotReturned(in membership.Inputs) error {
 	for _, m := range in.View.Voters() {
 		if m.Host == "" && in.HostToRemove(m) == a.Host && len(in.View.Voters()) > in.Policy.Target {
 			return advice.Errorf("nothing was changed: %s is not in the host list, but its K3s votes\n  → %s",
-				a.Host, nextstep.Fit(in, in.ReturnedVoterAdvice(m)))
+				a.Host, diagnosis.Finish(in, in.ReturnedVoterAdvice(m)))
 		}
 	}
 	return nil

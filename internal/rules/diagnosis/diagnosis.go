@@ -1,6 +1,6 @@
 // Package diagnosis names the causes of trouble in an installed fleet. Find turns the inputs of a decision into evidence for package
 // cause, so status has the words of observe. Explain joins those causes with the decision, into the sentences of all views and
-// notifications. The package does no I/O, and no decision reads its result.
+// notifications. Finish prepares each next step for the owner. The package does no I/O, and no decision reads its result.
 package diagnosis
 
 import (

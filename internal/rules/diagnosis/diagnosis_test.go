@@ -193,7 +193,7 @@ func TestRemedyComesBeforeRemoval(t *testing.T) {
 		in := fleetAfter(s.changes)
 		next := diagnosis.Quorum(in).Next
 		if s.remedy == "" {
-			if usual := diagnosis.Gate(in, quorum.ServiceOf(in).NextStep()).Plain(); next != usual {
+			if usual := diagnosis.Finish(in, quorum.ServiceOf(in).NextStep()).Plain(); next != usual {
 				t.Errorf("%s: got %q, want %q", s.name, next, usual)
 			}
 			continue

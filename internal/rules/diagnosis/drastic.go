@@ -18,8 +18,8 @@ import (
 // recoveryPage has the steps that are held back, so an owner who knows more is not left without a way.
 const recoveryPage = "docs/5-trouble/recovery.md"
 
-// Gate returns an advice without the drastic steps that may not be shown, and with the others last. A second call changes nothing.
-func Gate(in membership.Inputs, next advice.Text) advice.Text {
+// gate returns an advice without the drastic steps that may not be shown, and with the others last. A second call changes nothing.
+func gate(in membership.Inputs, next advice.Text) advice.Text {
 	shown, steps := next.SplitDrastic()
 	if len(steps) == 0 {
 		return next
@@ -39,18 +39,15 @@ func Gate(in membership.Inputs, next advice.Text) advice.Text {
 	return shown
 }
 
-// GateRefusals returns a copy of refusals whose next steps have passed Gate.
-func GateRefusals(in membership.Inputs, refusals []membership.Refusal) []membership.Refusal {
-	refusals = slices.Clone(refusals)
-	for i, r := range refusals {
-		refusals[i].SetNext(Gate(in, r.NextStep()))
-	}
-	return refusals
-}
-
 // judgeTroubleOf finds out what a drastic step is for. Most are for a silence, which may have a gentler cause. The others are for
 // data that are known to be wrong or stale, and nothing gentler repairs those.
 func judgeTroubleOf(in membership.Inputs, step advice.Text) drastic.Trouble {
+	// In a replaced cluster the owner first has to choose between the two. The silent host may be the one with the newer CA,
+	// and its removal would end the alarm.
+	if in.IsReplaced && slices.ContainsFunc(step.Commands(), changesMembers) {
+		return drastic.Trouble{}
+	}
+
 	if step.Has("suffrage", "cluster", "reset") {
 		return judgeLostQuorum(in)
 	}
@@ -66,6 +63,11 @@ func judgeTroubleOf(in membership.Inputs, step advice.Text) drastic.Trouble {
 		}
 	}
 	return drastic.Trouble{Lasts: true}
+}
+
+func changesMembers(c advice.Command) bool {
+	return c.Is("suffrage", "remove-dead") || c.Is("suffrage", "host", "replace") || c.Is("suffrage", "cluster", "reset") ||
+		c.Is("etcdctl", "member", "remove")
 }
 
 // hasWrongData reports whether a voter answers while the voters' data differ. Only the repair of its data removes such a voter.

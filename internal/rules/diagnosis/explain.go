@@ -20,7 +20,8 @@ import (
 
 // Facts are what Explain needs to know.
 type Facts struct {
-	Inputs   membership.Inputs
+	Inputs membership.Inputs
+	// The steps of Decision and Quorum are shown as they are. For finished ones, use FinishDecision and Quorum.
 	Decision membership.Decision
 	Quorum   quorum.Service
 	// Rollout is the newest one, or nil.
@@ -122,11 +123,11 @@ func Explain(f Facts) Explanation {
 func (e *explainer) complete(item *Item) {
 	e.tellWhatFollowsWait(item)
 
-	// A drastic step is held back, or comes last.
+	// Some steps come from findings, and not from the finished decision. A drastic one is held back, or comes last.
 	steps := item.Steps
 	item.Steps = nil
 	for _, step := range steps {
-		item.AddSteps(Gate(e.Inputs, step))
+		item.AddSteps(gate(e.Inputs, step))
 	}
 	last := take(&item.Steps, func(step advice.Text) bool { return step.Risk() != "" })
 	item.Steps = append(item.Steps, last...)

@@ -8,7 +8,6 @@ import (
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
-	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 )
 
@@ -90,7 +89,7 @@ func (e *explainer) tellEndedOperation(change string) {
 	item := Item{Severity: Warning}
 	item.tell("Suffrage had begun to "+change+", but a restore or reset has ended that.", "No vote moves until you close its record.")
 	item.addCodes(e.takeRefusals([]string{""}, membership.ClusterReplaced))
-	item.addStep(nextstep.Fit(e.Inputs, advice.From(advice.Run("suffrage operations stop %s", e.Inputs.Open.ID))))
+	item.addStep(Finish(e.Inputs, advice.From(advice.Run("suffrage operations stop %s", e.Inputs.Open.ID))))
 	e.items = append(e.items, item)
 }
 
@@ -98,7 +97,7 @@ func (e *explainer) tellEndedOperation(change string) {
 func adviseOnHeld(in membership.Inputs, op membership.Operation) advice.Text {
 	in.Open = &op
 	if why := membership.WhyNotUndo(in); why != nil {
-		return nextstep.Fit(in, why)
+		return Finish(in, why)
 	}
 	return advice.Textf("to undo it: %s; or to finish it: %s",
 		advice.Run("suffrage operations undo"), advice.Run("suffrage mode %s", membership.Active))

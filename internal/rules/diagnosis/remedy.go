@@ -13,21 +13,20 @@ import (
 	"suffrage/membership/quorum"
 )
 
-// Quorum is quorum.ServiceOf, with the cause and the remedy for each silent voter that runs.
+// Quorum is quorum.ServiceOf, with the cause of each silent voter that runs, and with a finished next step.
 func Quorum(in membership.Inputs) quorum.Service {
 	s := quorum.ServiceOf(in)
-	if s.SetNext(Gate(in, s.NextStep())); len(s.Silent) == 0 {
-		return s
-	}
-	found := Find(in)
 	var silent []string
-	for _, x := range s.Silent {
-		silent = append(silent, x.Voter)
-		if f := FindOutage(in.View, found, x.Voter); f != nil {
-			s.Text += " " + f.Summary
+	if len(s.Silent) > 0 {
+		found := Find(in)
+		for _, x := range s.Silent {
+			silent = append(silent, x.Voter)
+			if f := FindOutage(in.View, found, x.Voter); f != nil {
+				s.Text += " " + f.Summary
+			}
 		}
 	}
-	s.SetNext(PutRemediesFirst(in, s.NextStep(), silent...))
+	s.SetNext(Finish(in, s.NextStep(), silent...))
 	return s
 }
 
@@ -45,8 +44,8 @@ func FindOutage(view membership.View, found []cause.Finding, voter string) *caus
 	return nil
 }
 
-// PutRemediesFirst returns the remedies for these silent voters, and then next, which is the step for voters that are down.
-func PutRemediesFirst(in membership.Inputs, next advice.Text, silent ...string) (all advice.Text) {
+// putRemediesFirst returns the remedies for these silent voters, and then next, which is the step for voters that are down.
+func putRemediesFirst(in membership.Inputs, next advice.Text, silent []string) (all advice.Text) {
 	found, unexplained := Find(in), len(silent)
 	for _, v := range listVoters(in) {
 		if remedy := v.remedy(found); remedy != nil && slices.Contains(silent, v.member.Label()) {

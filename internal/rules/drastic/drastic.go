@@ -1,7 +1,7 @@
 // Package drastic decides whether a step that can lose data or a host may be shown. It does no I/O.
 //
-// People type what we print. So such a step is written with a risk of package advice, and observe, status, the web UI and
-// notifications pass their advice through Gate or Filter. The page on recovery always has the steps that are held back here.
+// People type what we print. So such a step is written with a risk of package advice, and observe and diagnosis.Finish ask this
+// package before they show it. The page on recovery always has the steps that are held back here.
 package drastic
 
 import (

@@ -5,8 +5,6 @@ import (
 
 	"suffrage/internal/base/advice"
 	"suffrage/internal/rules/diagnosis"
-	"suffrage/internal/rules/nextstep"
-	"suffrage/membership"
 )
 
 // completeCommands makes the commands of all notices work as printed. Package membership advises an owner who has the
@@ -19,25 +17,7 @@ func (r Round) completeCommands(notices []Notice) {
 }
 
 func (r Round) complete(text advice.Text) advice.Text {
-	text = nextstep.Fit(r.Inputs, diagnosis.Gate(r.Inputs, text)).MapCommands(r.completeCommand)
-	if r.CanReplace {
-		return PreferReplace(r.Inputs.View, text)
-	}
-	return text
-}
-
-// PreferReplace advises host replace for a dead voter whose agent is silent too. remove-dead would leave that host's
-// key on the host list, and the fleet one voter short. host replace needs a signed host list, which package
-// membership does not know of.
-func PreferReplace(v membership.View, next advice.Text) advice.Text {
-	return next.MapCommands(func(c advice.Command) advice.Command {
-		for _, h := range v.Hosts {
-			if c.Is("suffrage", "remove-dead", h.Name) && !h.Reachable {
-				return advice.Sudo("suffrage host replace %s", h.Name)
-			}
-		}
-		return c
-	})
+	return diagnosis.Finish(r.Inputs, text).MapCommands(r.completeCommand)
 }
 
 func (r Round) completeCommand(c advice.Command) advice.Command {

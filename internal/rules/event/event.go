@@ -85,8 +85,6 @@ type Round struct {
 	OtherCluster *Notice
 	// FormerServers is set after the last swap, if they still run pods.
 	FormerServers *FormerServers
-	// CanReplace is true if host replace is the way to remove a dead host.
-	CanReplace bool
 	// EtcdctlFlags name this host's certificate files to etcdctl.
 	EtcdctlFlags []string
 }
@@ -115,11 +113,12 @@ func (s State) Next(r Round) State {
 	if r.Rollout == nil {
 		r.Rollout = s.round.Rollout
 	}
+	knownBefore := s.known
 	s.round, s.known = r, known
 	if s.changes = s.filter.take(r.Decision, r.Inputs.Policy.Window()); s.changes.Decision {
 		s.reported = SummaryKey(r.Decision)
 	}
-	s.recorded = slices.Concat(r.Recorded(r.Inputs.Now.Add(-recent)), r.lastingRefusals(), r.markMistakes())
+	s.recorded = slices.Concat(r.Recorded(r.Inputs.Now.Add(-recent)), r.lastingRefusals(knownBefore), r.markMistakes())
 	for _, e := range s.recorded {
 		known[e.ID] = true
 	}

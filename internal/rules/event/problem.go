@@ -166,7 +166,7 @@ func (f *Findings) addController(r Round) {
 func (f *Findings) addVoters(r Round, service quorum.Service) {
 	for _, s := range service.Silent {
 		if !s.OnPurpose {
-			next := diagnosis.PutRemediesFirst(r.Inputs, quorum.ServiceOf(r.Inputs).BringBackAdvice(r.Inputs, s.Voter), s.Voter)
+			next := diagnosis.Finish(r.Inputs, quorum.ServiceOf(r.Inputs).BringBackAdvice(r.Inputs, s.Voter), s.Voter)
 			addProblem(f, VoterGone, s.Voter, "voter "+s.Voter+" does not answer", service.Text, next)
 		}
 	}

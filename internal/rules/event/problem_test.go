@@ -67,7 +67,7 @@ func TestFindings(t *testing.T) {
 			refuse(r, membership.VoterDown, membership.Owner, "h3")
 		}, []string{"VoterGone|h3|suffrage remove-dead h3"}},
 		"a host is gone, in a paused fleet with a CA": {func(r *Round, v *view) {
-			v.Members[2].Responding, v.Hosts[2].Reachable, r.CanReplace = false, false, true
+			v.Members[2].Responding, v.Hosts[2].Reachable, r.Inputs.HasSignedList = false, false, true
 			r.Inputs.Policy.Paused = &membership.Say{Value: true}
 		}, []string{"VoterGone|h3|sudo suffrage resume, then: sudo suffrage host replace h3"}},
 		"no controller": {func(r *Round, _ *view) { r.NoController = true },

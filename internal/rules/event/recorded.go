@@ -111,8 +111,9 @@ func byWhom(by, reason string) string { return strings.TrimSuffix(", by "+by+": 
 // repeatEvery is shorter than the hour after which an API server forgets an Event.
 const repeatEvery = 30 * time.Minute
 
-// lastingRefusals returns the refusals that outlast a cooldown. Each gets a new ID every half hour.
-func (r Round) lastingRefusals() (events []Event) {
+// lastingRefusals returns the refusals that outlast a cooldown. Each gets a new ID every half hour. The known ones are
+// not reported again, so they get no next step, which is expensive.
+func (r Round) lastingRefusals(known map[ID]bool) (events []Event) {
 	for _, refusal := range diagnosis.WithoutConsequences(r.Decision.Refusals) {
 		age := r.Inputs.Now.Sub(refusal.Since)
 		if age <= r.Inputs.Policy.Cooldown() || refusal.Code == membership.NotHeld && age < repeatEvery { // bursts in a row prolong not-held
@@ -123,8 +124,10 @@ func (r Round) lastingRefusals() (events []Event) {
 			hosts = r.voters()
 		}
 		series := keyAt(string(refusal.Code)+refusal.Subject, refusal.Since)
-		text := fmt.Sprintf("%s → %s", refusal, diagnosis.Gate(r.Inputs, refusal.NextStep()).Plain())
-		e := newEvent(RefusalLasts, fmt.Sprint(series, int(age/repeatEvery)), r.Inputs.Now, text, hosts...)
+		e := newEvent(RefusalLasts, fmt.Sprint(series, int(age/repeatEvery)), r.Inputs.Now, refusal.String(), hosts...)
+		if !known[e.ID] {
+			e.Text += " → " + diagnosis.FinishRefusal(r.Inputs, refusal).Plain()
+		}
 		e.Series, e.Warning = series, refusal.Kind == membership.Owner
 		events = append(events, e)
 	}

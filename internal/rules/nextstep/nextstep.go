@@ -2,6 +2,7 @@
 //
 // Package membership advises on one trouble at a time. Whether its command works also depends on the mode, a pause and
 // the other troubles. So Fit asks the guards that the command would meet. It changes only the advice, and no guard.
+// Only diagnosis.Finish calls it.
 package nextstep
 
 import (
@@ -17,47 +18,6 @@ import (
 
 // AnyMode is the flag with which a request is carried out although the mode is not active.
 const AnyMode = "any-mode"
-
-// FitDecision returns a copy of a decision in which all advice fits the state. The decision may be one for another
-// mode, as in a preview.
-func FitDecision(in membership.Inputs, d membership.Decision) membership.Decision {
-	d.Refusals = FitRefusals(in, d.Refusals)
-	if d.Leadership != nil {
-		d.Leadership = new(*d.Leadership)
-		d.Leadership.Refusals = FitRefusals(in, d.Leadership.Refusals)
-	}
-
-	if d.Plan != nil {
-		d.Plan = new(*d.Plan)
-		d.Plan.Caveats = fitCautions(in, d.Plan.Caveats)
-	}
-
-	d.K3sProblems = slices.Clone(d.K3sProblems)
-	for i, p := range d.K3sProblems {
-		next := Fit(in, p.NextStep())
-		d.K3sProblems[i].Next, d.K3sProblems[i].Advice = next.Plain(), next.OmitIfWords()
-	}
-
-	d.SetCautions(fitCautions(in, d.Cautions))
-	return d
-}
-
-func fitCautions(in membership.Inputs, cautions []membership.Caution) []membership.Caution {
-	cautions = slices.Clone(cautions)
-	for i, c := range cautions {
-		cautions[i].Next, cautions[i].Text = Fit(in, c.Next), Fit(in, c.Text)
-	}
-	return cautions
-}
-
-// FitRefusals returns a copy of refusals whose next steps fit the state.
-func FitRefusals(in membership.Inputs, refusals []membership.Refusal) []membership.Refusal {
-	refusals = slices.Clone(refusals)
-	for i, r := range refusals {
-		refusals[i].SetNext(Fit(in, r.NextStep()))
-	}
-	return refusals
-}
 
 // Fit returns an advice whose commands work in this state, one after the other. A second call changes nothing.
 //

@@ -68,7 +68,7 @@ func newAnswer(l fleet.State, urgent, local []diagnosis.Item) Answer {
 	a.Headline = describeQuorum(l, quorum)
 	if o := l.OtherCluster; o != nil { // the line about this cluster follows as an item
 		other := diagnosis.Item{Severity: diagnosis.Danger}
-		other.AddSteps(diagnosis.Gate(l.Inputs, o.NextStep()))
+		other.AddSteps(diagnosis.Finish(l.Inputs, o.NextStep()))
 		a.Items = []diagnosis.Item{other, {Severity: severityOf(a.Health.Own), Problem: advice.From(a.Headline)}}
 		a.Headline = healthLabel(a.Health) + o.Text
 	}

@@ -13,7 +13,6 @@ import (
 	"suffrage/internal/fleet/settings"
 	"suffrage/internal/rules/diagnosis"
 	"suffrage/internal/rules/distro"
-	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 	"suffrage/membership/rollout"
 )
@@ -126,7 +125,7 @@ func TestAnswers(t *testing.T) {
 			c.fleet.K3s = true
 			l := c.fleet.Look(answerTime)
 			c.change(&l)
-			l.Decision = nextstep.FitDecision(l.Inputs, membership.Decide(l.Inputs))
+			l.Decision = diagnosis.FinishDecision(l.Inputs, membership.Decide(l.Inputs))
 			if got := NewAnswer(l).Severity; got != c.severity {
 				t.Errorf("the severity is %s, want %s", got, c.severity)
 			}

@@ -12,7 +12,6 @@ import (
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
 	"suffrage/internal/rules/diagnosis"
-	"suffrage/internal/rules/nextstep"
 	"suffrage/membership"
 )
 
@@ -229,7 +228,7 @@ func Summary(d membership.Decision) string {
 func PrintActivePreview(w io.Writer, in membership.Inputs, placement membership.Placement, laterPods ...string) {
 	present := in
 	in.Policy.Mode, in.Policy.Placement = membership.Active, cmp.Or(placement, in.Policy.Placement, membership.PlaceByLimits)
-	d := nextstep.FitDecision(present, membership.Decide(in))
+	d := diagnosis.FinishDecision(present, membership.Decide(in))
 	fmt.Fprintf(w, "In mode active, with placement %s:\n\n", in.Policy.Placement)
 	printPreviewItems(w, present, in, d)
 	printOtherPlacement(w, in, d)

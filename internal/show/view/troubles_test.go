@@ -285,7 +285,7 @@ func TestRootCauseAndDecidingFact(t *testing.T) {
 			l := c.fleet.Look(answerTime)
 			c.change(&l)
 			l.Decision = membership.Decide(l.Inputs)
-			l.FitAdvice()
+			l.FinishAdvice()
 
 			var out bytes.Buffer
 			s := NewStatus(settings.Settings{}, l)

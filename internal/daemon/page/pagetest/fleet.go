@@ -159,7 +159,8 @@ func (f Fleet) Look(now time.Time) fleet.State {
 		if f.Silent != "" {
 			l.Authority.Missing = map[string]string{f.Silent: "its agent does not answer"}
 		}
-		l.AdviseReplace()
+		l.Inputs.HasSignedList = true
+		l.FinishAdvice()
 	}
 	return l
 }
