@@ -25,8 +25,11 @@ func guardVoters(in Inputs) []Refusal {
 	}
 	for _, m := range in.View.Voters() {
 		lag := top - m.RaftIndex
+		// A learner can get its vote before the member list has its name (internal/notes/etcd.md#late-answers-of-a-new-member).
+		// If the open operation has added it, it is only a voter that does not answer yet.
+		isNewcomer := in.Open != nil && in.Open.isNewMember(m)
 		switch {
-		case !m.Started():
+		case !m.Started() && !isNewcomer:
 			out = append(out, owner(UnstartedMember, m.ID,
 				"the voter "+m.ID+" at "+strings.Join(m.PeerURLs, ", ")+" has never started, but it counts for the quorum",
 				advice.Textf("start its etcd; %s",

@@ -210,6 +210,13 @@ func (o Operation) lastDelay() string {
 // stepBegan returns when a step first began. It is zero if the step has not begun.
 func (o Operation) stepBegan(name string) time.Time { return o.stepRecord(name).Begun }
 
+// isNewMember reports whether the operation added this member: it was not there before, and has the incoming
+// host's peer URL.
+func (o Operation) isNewMember(x Member) bool {
+	joinBegan := o.Change().Gives() && !o.stepBegan(joinStep).IsZero()
+	return joinBegan && !slices.Contains(o.MembersBefore, x.ID) && slices.Contains(x.PeerURLs, o.InPeer)
+}
+
 // stepEnded returns when a step last ended. It is zero while the step is under way, or if it has not begun.
 func (o Operation) stepEnded(name string) time.Time { return o.stepRecord(name).Ended }
 

@@ -266,18 +266,11 @@ func (m *stateMachine) findMembers() {
 	for _, x := range m.inputs.View.Members {
 		// A server that joins by itself may have been removed and have joined again.
 		again := m.wasSelfJoinOrdered() && m.inputs.View.member(m.op.InMember) == nil
-		if (m.op.InMember == "" || again) && m.isNewMember(x) {
+		if (m.op.InMember == "" || again) && m.op.isNewMember(x) {
 			m.op.InMember, m.op.SoakedSince = x.ID, time.Time{} // an earlier member's soak does not count
 		}
 	}
 	m.incoming, m.outgoing = m.inputs.View.member(m.op.InMember), m.inputs.View.member(m.op.OutMember)
-}
-
-// isNewMember reports whether the operation added this member: it was not there before, and has the incoming
-// host's peer URL.
-func (m *stateMachine) isNewMember(x Member) bool {
-	joinBegan := m.givesVote() && !m.op.stepBegan(joinStep).IsZero()
-	return joinBegan && !slices.Contains(m.op.MembersBefore, x.ID) && slices.Contains(x.PeerURLs, m.op.InPeer)
 }
 
 // checkForeignChanges refuses if somebody else added or removed a member, or replaced the cluster. Then the

@@ -58,7 +58,8 @@ func judgeTroubleOf(in membership.Inputs, step advice.Text) drastic.Trouble {
 		}
 	}
 	for _, m := range in.View.Voters() {
-		if step.Has("etcdctl", "member", "remove", m.ID) && m.Started() && !m.Responding {
+		mayRun := m.Started() || in.Open != nil && in.Open.In == m.Label() // a new member publishes its name late
+		if step.Has("etcdctl", "member", "remove", m.ID) && mayRun && !m.Responding {
 			return JudgeSilence(in, m.Label())
 		}
 	}
