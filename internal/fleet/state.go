@@ -110,10 +110,15 @@ func (f *Client) StateFrom(ctx context.Context, g *control.Gatherer) (State, err
 	}
 	if in.View.Error == "" {
 		open, err := readOpen()
-		if err != nil { // there is a quorum, but the client may have picked a member that is cut off
+		// After an error: there is a quorum, but the client may have picked a member that is cut off.
+		// During an operation: the controller records each step before it acts, so only a read that follows the view explains
+		// all of it. With an older record, the operation's own new member would look like somebody else's.
+		if err != nil || open != nil {
 			reads, cancel := f.Limit(ctx)
 			defer cancel()
-			open, record, err = f.Lease.Open(reads)
+			if newer, newerRecord, newerErr := f.Lease.Open(reads); err != nil || newer != nil {
+				open, record, err = newer, newerRecord, newerErr
+			}
 		}
 		if err != nil {
 			return State{}, f.Explain(err)
