@@ -163,9 +163,17 @@ func (f *Findings) addController(r Round) {
 	}
 }
 
+// addVoters adds a problem for each silent voter, unless maintenance or the open operation explains its silence.
 func (f *Findings) addVoters(r Round, service quorum.Service) {
 	for _, s := range service.Silent {
-		if !s.OnPurpose {
+		needsOwner := slices.ContainsFunc(r.Decision.Refusals, func(refusal membership.Refusal) bool {
+			return refusal.Subject == s.Voter && refusal.Kind == membership.Owner
+		})
+		switch {
+		case s.OnPurpose:
+		case s.Planned && !needsOwner: // if it was gone before, it is not back
+			f.undecided = append(f.undecided, ID{VoterGone, s.Voter})
+		default:
 			next := diagnosis.Finish(r.Inputs, quorum.ServiceOf(r.Inputs).BringBackAdvice(r.Inputs, s.Voter), s.Voter)
 			addProblem(f, VoterGone, s.Voter, "voter "+s.Voter+" does not answer", service.Text, next)
 		}
@@ -215,7 +223,7 @@ func (f *Findings) addWaits(r Round, service quorum.Service, explain func() diag
 		}
 		said = append(said, refusal.Code)
 		next := refusal.NextStep()
-		if !next.Has("suffrage") {
+		if !next.Has("suffrage") && next.Risk() == "" { // nothing follows a drastic step
 			next = advice.Textf("%s; then: %s", next, advice.Run("suffrage plan"))
 		}
 		text := explain().Find(func(i diagnosis.Item) bool { return slices.Contains(i.Codes, refusal.Code) }).Text()
