@@ -19,9 +19,9 @@ import (
 // summaryEvery is how often the state is logged although it has not changed, so that a search of any day finds it.
 const summaryEvery = time.Hour
 
-// logEvents logs the events of a round. It does so before the round acts, so that the log has the
+// LogEvents logs the events of a round. It does so before the round acts, so that the log has the
 // reason even if the process dies.
-func (l *Loop) logEvents(in membership.Inputs, d membership.Decision) {
+func (l *Loop) LogEvents(in membership.Inputs, d membership.Decision) {
 	for _, e := range l.events.Take(event.Round{Inputs: in, Decision: d, Rollout: l.Rollout.Load()}) {
 		switch e.Kind {
 		case event.VerdictChanged:

@@ -40,7 +40,7 @@ func logOfADay() string {
 				{Code: membership.NotHeld, Subject: "h1", Since: in.Now}, {Code: membership.NotHeld, Subject: "h2", Since: in.Now},
 			}
 		}
-		l.logEvents(in, d)
+		l.LogEvents(in, d)
 	}
 	l.logMarkChange(event.MarkChange{Host: "h4", Mark: "pinned", Source: event.Annotation})
 	return log.String()
@@ -111,7 +111,7 @@ func TestLogFollowsTheAdviceForAPin(t *testing.T) {
 	began := time.Date(2027, 1, 5, 0, 0, 0, 0, time.UTC)
 	for round, next := range []string{"correct-it", "correct-it", "remove-it", "remove-it"} {
 		in := membership.Inputs{Now: began.Add(time.Duration(round) * time.Second)}
-		l.logEvents(in, membership.Decision{At: in.Now, Kind: membership.Refused,
+		l.LogEvents(in, membership.Decision{At: in.Now, Kind: membership.Refused,
 			Refusals: []membership.Refusal{{Code: membership.Pinned, Subject: "h3", Next: next}}})
 	}
 	if strings.Count(log.String(), "correct-it") != 1 || strings.Count(log.String(), "remove-it") != 1 {

@@ -208,7 +208,7 @@ func (l *Loop) gatherAndDecide(
 			l.inputs.enqueue(func() error { return l.Recorder.Keep(in, d) })
 		}
 	}
-	l.logEvents(in, d)
+	l.LogEvents(in, d)
 	if l.Timeline != nil {
 		l.moments.enqueue(func() error { return l.Timeline.Note(in, d) })
 	}

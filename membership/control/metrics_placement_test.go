@@ -47,9 +47,9 @@ func TestDryRunIsInMetricsAndLog(t *testing.T) {
 	})
 
 	want := []string{d.Destination.String(), d.WithBest.String(), "from=h3 to=h1", "destination changed", "placement=limits"}
-	r.loop.logEvents(membership.Inputs{}, d)
+	r.loop.LogEvents(membership.Inputs{}, d)
 	d.Destination.Takes *= 2 // another figure is no news
-	r.loop.logEvents(membership.Inputs{}, d)
+	r.loop.LogEvents(membership.Inputs{}, d)
 	for _, text := range want {
 		if strings.Count(r.logs.String(), text) != 1 {
 			t.Errorf("want %q once in:\n%s", text, r.logs)
