@@ -186,7 +186,7 @@ func (a *assessment) orSwapAdvice(host string) advice.Text {
 }
 
 // minEtcdOnlyTime is how long a server stays stepped down. Each step restarts a voter, and this limits
-// it to four steps down and four up a day. Exception: see delayedRepair.
+// it to four steps down and four up a day. Exception: see delaysRepair.
 const minEtcdOnlyTime = 6 * time.Hour
 
 // memoryForStepUp returns the available memory that a host needs before its server steps up. As a full server

@@ -8,6 +8,8 @@ import (
 	"suffrage/internal/base/lists"
 )
 
+// This file forecasts writes at a destination. It is in this layer, because a forecast chooses a leader too.
+
 // describeDestinations returns where the swaps lead, and where they would lead with the placement "best" if that
 // makes writes faster still. Each may be nil.
 func (a *assessment) describeDestinations() (chosen, withBest *Destination) {

@@ -7,7 +7,7 @@ import (
 	"suffrage/membership/reason"
 )
 
-// concern is a fact that speaks against a host.
+// concern is a fact that speaks against a host, with its weight. place_concerns.go has the rules.
 type concern struct {
 	reason.Concern
 	// isSerious: the host comes last, and gets no vote for mere speed. Other concerns decide only among equal hosts.

@@ -2,6 +2,8 @@ package membership
 
 import "suffrage/fitness"
 
+// The layer place chooses a route (place_route.go). Its types are here, because the assessment keeps that choice, and guards read it.
+
 // route is a destination and the swaps that lead to it.
 type route struct {
 	outs, ins []string // the voters that go, and the hosts that get their votes

@@ -7,6 +7,8 @@ import (
 	"suffrage/fitness"
 )
 
+// This file weighs the troubles of unfit voters: which are dangerous, which another host would cure, and which is the worst.
+
 // wouldCure reports whether a host is clearly better than a voter in the signal of that voter's trouble.
 // For round trips it is enough that it is better towards one of the given hosts.
 func (a *assessment) wouldCure(trouble *fitness.Reading, host string, towards []string) bool {

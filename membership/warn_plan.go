@@ -13,9 +13,10 @@ import (
 	"suffrage/internal/base/text"
 )
 
-// The expected cost covers the writes among the voters. This file tells the owner what that leaves out.
+// This file tells the owner what else a plan does: to other hosts, to pods, to zones and to K3s's settings.
 
-// blindSpotsClause continues the reason of a plan that gives a vote. It concerns all new voters of the destination.
+// blindSpotsClause continues the reason of a plan that gives a vote, with what the expected cost leaves out. That cost covers only
+// the writes among the voters. The clause concerns all new voters of the destination.
 func (a *assessment) blindSpotsClause(p *Plan) string {
 	if a.hosts[p.In] == nil {
 		return ""
