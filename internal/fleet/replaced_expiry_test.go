@@ -103,3 +103,40 @@ func TestAFormerVoterVouchesForNothing(t *testing.T) {
 		}
 	}
 }
+
+// The log and Events finish their advice from the inputs alone.
+func TestInputsTellOfASignedListAndARestore(t *testing.T) {
+	s, roster, signAs := newStoppedServer(t)
+	f := &Client{Settings: s, Roster: func() *identity.Roster { return roster }}
+	want := func(when string, isSigned, isReplaced bool) {
+		t.Helper()
+		var in membership.Inputs
+		if f.addHostList(&in); in.HasSignedList != isSigned || in.IsReplaced != isReplaced {
+			t.Errorf("%s: the list is signed: %t; the cluster is replaced: %t", when, in.HasSignedList, in.IsReplaced)
+		}
+	}
+	want("with a roster", false, false)
+
+	ca, err := identity.NewAuthority(s.Dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed, _ := newListedHost(t)
+	listed.Port = identity.DefaultPort
+	list, err := ca.SignList(identity.List{Number: 1, Hosts: []identity.RosterHost{listed}, Voters: 1, First: []string{listed.Name}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(s.HostList().List, list.Text(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	want("with a signed list", true, false)
+
+	proof := signAs("h4", time.Now())
+	for _, proof.Unconfirmed = range []bool{true, false} {
+		if err := s.HostList().KeepReplacement(proof); err != nil {
+			t.Fatal(err)
+		}
+		want("with a proof of a restore", true, !proof.Unconfirmed)
+	}
+}
