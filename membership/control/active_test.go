@@ -318,7 +318,8 @@ func TestLoopRegrades(t *testing.T) {
 			if f.open == nil || f.open.Regrade != "h2" || f.open.To != fitness.EtcdOnly || f.open.Member == "" || f.open.InPeer != "" {
 				t.Fatalf("%v, operation %+v", err, f.open)
 			}
-			want := membership.Order{Verb: membership.Regrade, Term: 7, Operation: f.open.ID, Member: f.open.Member, To: fitness.EtcdOnly}
+			want := membership.Order{Verb: membership.Regrade, Term: 7, Operation: f.open.ID, Member: f.open.Member, To: fitness.EtcdOnly,
+				WatchesKubelet: true}
 			if len(f.order) > 0 && !f.order[0].Deadline.IsZero() {
 				want.Deadline = f.order[0].Deadline
 			} else {
