@@ -101,7 +101,7 @@ var mutants = []struct {
 	{"leader", "it moves for a hair", "model_compare.go", "now >= leadFactor*then && now-then >= leadGain", "now > then"},
 	{"leader", "each move is as easy as the first", "guard_leader.go", "2 * a.in.Policy.Window() << (len(moves) - 1)", "2 * a.in.Policy.Window()"},
 	{"leader", "there is no budget", "guard_leader.go", "if len(moves) >= maxLeaderMoves {", "if false {"},
-	{"leader", "the guards are not asked", "leader.go", "l.Move, refusals = a.newLeaderMove(now, w, a.findLastingReason(now, w)), a.checkAutomaticLeaderMove(w.Leader)", "l.Move, refusals = a.newLeaderMove(now, w, a.findLastingReason(now, w)), nil"},
+	{"leader", "the guards are not asked", "leader.go", "(now, w)), a.checkAutomaticLeaderMove(w.Leader)", "(now, w)), nil"},
 	{"leader", "somebody who moves it back is ignored", "guard_leader.go", "last.Error == \"\" && last.From == a.leader", "false && last.From == a.leader"},
 	{"leader", "a voter that is behind may lead", "guard_leader.go", "case top-m.AppliedIndex > maxLagVoting:", "case false:"},
 	{"leader", "a host that shuts down may lead", "guard_leader.go", "case h.Reachable && h.Facts.ShuttingDown:", "case false:"},

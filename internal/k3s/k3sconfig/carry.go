@@ -61,7 +61,8 @@ func (k Home) PlanDelivery(ctx context.Context, self, operation string, senders 
 		}
 		for key, item := range b.Items {
 			if !item.isValid(key) {
-				return nil, newRefusal("%s sent the K3s setting %.200q, which %s does not accept: run the same version of Suffrage on both", from, key, self)
+				return nil, newRefusal("%s sent the K3s setting %.200q, which %s does not accept: run the same version of Suffrage on both",
+					from, key, self)
 			}
 			if was, has := wanted[key]; !has || was.Manual {
 				wanted[key] = item
@@ -91,7 +92,8 @@ func (k Home) PlanDelivery(ctx context.Context, self, operation string, senders 
 	networks := wanted["cluster-cidr"].Values
 	isDualStack := len(networks) > 0 && settings.needsTwoAddresses(networks[0].Text)
 	if isDualStack && len(settings["node-ip"]) == 0 && k.Address != "" {
-		return nil, newRefusal("K3s is dual-stack, and has no node-ip on %s: set it to %s and the host's address of the other family", self, k.Address)
+		return nil, newRefusal("K3s is dual-stack, and has no node-ip on %s: set it to %s and the host's address of the other family",
+			self, k.Address)
 	}
 	own.macKey = macKey
 	plan := k3scarry.NewPlan(own.Facts(), servers)
@@ -175,7 +177,8 @@ func checkBundleSize(items map[string]Item) error {
 		}
 	}
 	if total > maxCarriedFiles || manifests > maxManifests {
-		return newRefusal("the K3s servers have more than %d manifests or %d MiB of files: give all servers the same manifests", maxManifests, maxCarriedFiles>>20)
+		return newRefusal("the K3s servers have more than %d manifests or %d MiB of files: give all servers the same manifests",
+			maxManifests, maxCarriedFiles>>20)
 	}
 	return nil
 }
