@@ -64,6 +64,8 @@ type Spec struct {
 	// Metric is the name of the agent's metric after "suffrage_agent_". Help says what it is
 	// and what to do about it, on the metrics page and on the dashboards.
 	Metric, Help string
+	// LimitMetric is the name of the controller's gauge for the limit, after "suffrage_". Only signals of one host have it.
+	LimitMetric string
 }
 
 // Judged names the figure of a window that is compared with the limit.
@@ -93,15 +95,15 @@ var signals = []Spec{
 		Signal: WALFsync, Name: "WAL fsync", Column: "FSYNC", Unit: "s", Disk: true, Judged: P99,
 		Limit:  func(l Limits, _ int64) Limit { return singleLimit(l.WALFsync.Seconds()) },
 		Gates:  true,
-		Metric: "wal_fsync_p99_seconds",
-		Help:   "p99 fsync on the datastore's filesystem. From 0.01, find out what else writes there.",
+		Metric: "wal_fsync_p99_seconds", LimitMetric: "wal_fsync_limit_seconds",
+		Help: "p99 fsync on the datastore's filesystem. From 0.01, find out what else writes there.",
 	},
 	{
 		Signal: BackendCommit, Name: "Backend commit", Column: "COMMIT", Unit: "s", Disk: true, Judged: P99,
 		Limit:  func(l Limits, _ int64) Limit { return singleLimit(l.BackendCommit.Seconds()) },
 		Gates:  true,
-		Metric: "backend_commit_p99_seconds",
-		Help:   "p99 of small bbolt commits on the datastore's filesystem. From 0.025, find out what else writes there.",
+		Metric: "backend_commit_p99_seconds", LimitMetric: "backend_commit_limit_seconds",
+		Help: "p99 of small bbolt commits on the datastore's filesystem. From 0.025, find out what else writes there.",
 	},
 	{
 		Signal: Memory, Name: "Memory", Column: "MEMORY", Unit: "B", Judged: Lowest,
@@ -109,15 +111,15 @@ var signals = []Spec{
 			return singleLimit(max(float64(l.StorageQuota), (1-l.MemoryUsedMax)*float64(total)))
 		},
 		Gates: true, Reason: " %s available, needs %s",
-		Metric: "memory_available_min_bytes",
-		Help:   "Lowest available memory. Below etcd's quota, find out what uses it. A voter stays fit while it has safe memory.",
+		Metric: "memory_available_min_bytes", LimitMetric: "memory_available_limit_bytes",
+		Help: "Lowest available memory. Below etcd's quota, find out what uses it. A voter stays fit while it has safe memory.",
 	},
 	{
 		Signal: Stability, Name: "Restarts", Column: "RESTARTS", Unit: "1", Judged: Highest,
 		Limit:  func(Limits, int64) Limit { return singleLimit(0) },
 		Gates:  true,
-		Metric: "stability_events_max",
-		Help:   "Most restarts and reboots in one sample. Above 0, find out what ended etcd or the host.",
+		Metric: "stability_events_max", LimitMetric: "stability_events_limit",
+		Help: "Most restarts and reboots in one sample. Above 0, find out what ended etcd or the host.",
 	},
 	{
 		Signal: Clock, Name: "Clock offset", Column: "CLOCK", Unit: "s", Pair: true, Signed: true, Judged: Median,
@@ -130,8 +132,8 @@ var signals = []Spec{
 		Signal: CPUPressure, Name: "CPU pressure", Column: "CPU", Unit: "ratio", Judged: Median,
 		Limit: func(Limits, int64) Limit { return singleLimit(CPUPressureWarning) },
 		Ranks: true, Warning: "%s has too little processor time: something waits for a processor %s of the time (systemd-cgtop there shows what runs)",
-		Metric: "cpu_pressure_p50_ratio",
-		Help:   "Median share of time in which something waited for a processor. Above 0.5 find out what else runs there.",
+		Metric: "cpu_pressure_p50_ratio", LimitMetric: "cpu_pressure_limit_ratio",
+		Help: "Median share of time in which something waited for a processor. Above 0.5 find out what else runs there.",
 	},
 }
 

@@ -23,6 +23,9 @@ func TestSignalsAreComplete(t *testing.T) {
 		if first := s.Signal == RTT || slices.Contains(HostSignals[:], s.Signal); s.Gates != first {
 			t.Errorf("%s: gates %t: see Spec.Gates for which signals may", s.Signal, s.Gates)
 		}
+		if s.Pair != (s.LimitMetric == "") {
+			t.Errorf("%s has the LimitMetric %q: each signal of one host needs one", s.Signal, s.LimitMetric)
+		}
 		if !s.Gates && !s.Ranks && s.Warning == "" {
 			t.Errorf("%s neither gates, ranks nor warns: nobody would see it", s.Signal)
 		}

@@ -78,7 +78,7 @@ func own(one bool) (panels []Panel) {
 		if one {
 			matcher, legend = "{"+ofHost+"}", string(s.Judged)
 		}
-		figure, limit := "max by (host) (suffrage_"+s.Metric+matcher+")", limitMetrics[s.Signal]+matcher
+		figure, limit := "max by (host) (suffrage_"+s.Metric+matcher+")", "suffrage_"+s.LimitMetric+matcher
 		p := Panel{Title: s.Name, Description: s.Help, Kind: Series, Unit: units[s.Unit], Min: &zero,
 			Queries: []Query{{figure, legend}, {"min(" + limit + ")", "limit"}}}
 		if s.Judged == fitness.Lowest && !one { // each host has a limit of its own
@@ -88,12 +88,6 @@ func own(one bool) (panels []Panel) {
 		panels = append(panels, p)
 	}
 	return panels
-}
-
-var limitMetrics = map[fitness.Signal]string{
-	fitness.WALFsync: "suffrage_wal_fsync_limit_seconds", fitness.BackendCommit: "suffrage_backend_commit_limit_seconds",
-	fitness.Memory: "suffrage_memory_available_limit_bytes", fitness.Stability: "suffrage_stability_events_limit",
-	fitness.CPUPressure: "suffrage_cpu_pressure_limit_ratio",
 }
 
 // units are Grafana's for those of signals.

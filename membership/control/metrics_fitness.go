@@ -12,29 +12,28 @@ var (
 		"Above suffrage_rtt_limit_seconds a voter is unfit: check the path and both hosts.", "host", "peer")
 	rttLimitDesc = newDesc("rtt_limit_seconds", "The voters' limit for suffrage_rtt_p99_seconds: a tenth of the election timeout.")
 	coverageDesc = newDesc("window_samples", "Samples in the window of a signal, 0 to 100. "+
-		"Below 100 the host is unknown (not for cpu_pressure): check its agent's probes.", "host", "signal")
+		"Below 100 the host is unknown, unless the signal only warns: check its agent's probes.", "host", "signal")
 	markDesc = newDesc("host_mark", "1 for each mark that the host has, by annotation or command: eligible, ineligible, pinned or witness; "+
 		"0 for the others. mistaken is 1 while a mistake on its Node holds its role. Absent while the marks cannot be read.", "host", "mark")
 
 	// signalDescs has the signals that a host has by itself.
-	signalDescs = map[fitness.Signal]signalGauges{
-		fitness.WALFsync:      newSignalGauges(fitness.WALFsync, "wal_fsync_limit_seconds"),
-		fitness.BackendCommit: newSignalGauges(fitness.BackendCommit, "backend_commit_limit_seconds"),
-		fitness.Memory:        newSignalGauges(fitness.Memory, "memory_available_limit_bytes"),
-		fitness.Stability:     newSignalGauges(fitness.Stability, "stability_events_limit"),
-		fitness.CPUPressure:   newSignalGauges(fitness.CPUPressure, "cpu_pressure_limit_ratio"),
-	}
+	signalDescs = newSignalGauges()
 )
 
 // signalGauges are the figure by which a host is judged, and its limit in the same unit.
 type signalGauges struct{ figure, limit *prometheus.Desc }
 
-func newSignalGauges(s fitness.Signal, limitName string) signalGauges {
-	spec := s.Spec()
-	return signalGauges{
-		figure: newDesc(spec.Metric, spec.Help+" Absent until the window is full.", "host"),
-		limit:  newDesc(limitName, "The voters' limit for suffrage_"+spec.Metric+".", "host"),
+func newSignalGauges() map[fitness.Signal]signalGauges {
+	all := map[fitness.Signal]signalGauges{}
+	for _, s := range fitness.Signals() {
+		if !s.Pair {
+			all[s.Signal] = signalGauges{
+				figure: newDesc(s.Metric, s.Help+" Absent until the window is full.", "host"),
+				limit:  newDesc(s.LimitMetric, "The voters' limit for suffrage_"+s.Metric+".", "host"),
+			}
+		}
 	}
+	return all
 }
 
 func fitnessDescs() []*prometheus.Desc {

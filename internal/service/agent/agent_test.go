@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -42,14 +43,24 @@ func TestAgentsMeasureEachOther(t *testing.T) {
 				return false
 			}
 		}
-		return len(r.Series) == 9 && probeOf(r, "overlay").OK && probeOf(r, "filesystem").OK && probeOf(r, "link").OK && probeOf(r, "member_metrics").OK
+		return probeOf(r, "overlay").OK && probeOf(r, "filesystem").OK &&
+			probeOf(r, "link").OK && probeOf(r, "member_metrics").OK
 	})
+	for _, s := range fitness.Signals() {
+		want := 1
+		if s.Pair {
+			want = 2 // one for each peer
+		}
+		if got := len(slices.DeleteFunc(slices.Clone(last.Series), func(x fitness.Series) bool { return x.Signal != s.Signal })); got != want {
+			t.Errorf("%s has %d series, want %d: does setUpProbes start its probe?", s.Signal, got, want)
+		}
+	}
 	if last.Host != "h1" || last.Instance == "" || last.Software != "test" || last.Period.Std() != 20*time.Millisecond {
 		t.Errorf("%+v", last)
 	}
 	for _, s := range last.Series {
-		if s.Signal == fitness.CPUPressure {
-			continue // it may be 0, and not every kernel counts it
+		if s.Signal.Unit() == "ratio" {
+			continue // a share of the time may be 0, and not every kernel counts it
 		}
 		for _, m := range s.Samples[len(s.Samples)-3:] {
 			if m.State == fitness.Failed || m.State == fitness.Measured && s.Signal != fitness.Clock && s.Signal != fitness.Stability && m.Value <= 0 {
