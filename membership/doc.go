@@ -16,19 +16,21 @@
 //
 //	ask        other questions about the same inputs, such as: does etcd serve?
 //	decide     Decide, which calls the layers below in order. Start here.
-//	warn       what the owner should know, but what changes no plan
-//	operation  the next act of a change that has begun
+//	warn       what the owner should know, but what changes no plan (warn.go collects it)
+//	operation  the next act of a change that has begun (operation_machine.go)
 //	plan       the next change: a swap, a resize, a regrade, a removal
 //	leader     which voter should lead
-//	place      which hosts should vote, and what speaks against a host
-//	guard      what refuses a change, a new voter or a host's maintenance
-//	measure    what the readings say about each host, and who is to blame
+//	place      which hosts should vote (place_route.go), and which come last (place_concerns.go)
+//	guard      what refuses a change (guard.go), a new voter (guard_candidate.go) or maintenance
+//	measure    whether each host is fit, and who is to blame
 //	model      the types of inputs, decisions and operations, with their plain methods
 //
 // A new rule goes into the layer whose question it answers. If it needs a helper from a higher
 // layer, move that helper down. A rule returns a figure, a Refusal, or a value of package reason.
 // No rule reads a sentence. Stored operations have a few facts only as text, which
 // model_stored_text.go and reason.ParseUndoKind decode.
+//
+// A new signal needs no rule here: its row in fitness/signal.go makes it warn and rank.
 //
 // # Words
 //
@@ -39,12 +41,14 @@
 //	          witness (it votes, but should not lead)
 //	View      one consistent observation of members, hosts and cluster facts
 //	Swap      one voter in, one voter out
-//	Destination  the hosts that should vote; swaps lead there (place_route.go)
+//	Destination  the hosts that should vote; swaps lead there
 //	Regrade   restart a K3s server without its API server (a step down, to
 //	          etcd-only) or with it again (a step up, to full); it keeps its vote
 //	Soak      the time for which all voters must be healthy before one goes
 //	Fence     a file that keeps the etcd of a host from starting
-//	Guard     a condition for a change (guard.go)
+//	Guard     a condition for a change
+//	Concern   a fact that lowers a host's rank; with a serious one the host comes last
+//	Caution   a warning for the owner; JSON has its text, and for some a Note
 //	Plan      what would be done, in steps
 //	Operation a plan that was started, with its journal; later it is history
 //	Act       the next thing to do for an open operation
