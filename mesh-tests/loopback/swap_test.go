@@ -32,7 +32,9 @@ func TestSwap(t *testing.T) {
 			t.Logf("status: exit %d, %v: %s", code, err, said) // looked at again
 			return
 		}
-		if step := s.Decision.Step; step != nil && s.Controller != nil && !killed[step.Step] {
+		// status names a killed controller until its claim expires, and may show the next step meanwhile.
+		isRunning := s.Controller != nil && f.process("controller", s.Controller.Host) != 0
+		if step := s.Decision.Step; step != nil && isRunning && !killed[step.Step] {
 			killed[step.Step] = true
 			f.kill("controller", s.Controller.Host, syscall.SIGKILL)
 		}
