@@ -166,7 +166,7 @@ const (
 	fasterByRecord
 )
 
-// findLastingReason returns why another voter should lead, whatever the last minute shows.
+// findLastingReason returns why another voter should lead, even if the last minute shows no clear gain.
 func (a *assessment) findLastingReason(now, next WriteTime) lastingReason {
 	unfit, best := a.blameOf(a.leader).By != "order", a.in.Policy.Placement == PlaceBest
 	if !unfit && !best || next.Most > now.Most+leadGain {

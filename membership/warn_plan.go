@@ -251,7 +251,7 @@ func (a *assessment) unknownFlagsClause(p *Plan) string {
 		joinAtMost(slices.Compact(flags), 10)
 }
 
-// sharedMachineClause continues the reason of a plan that gives a vote to such a guest all the same. Otherwise it returns "".
+// sharedMachineClause warns if a plan gives a vote to a guest that may share a machine with a voter. Otherwise it returns "".
 func (a *assessment) sharedMachineClause(p *Plan) string {
 	mates := a.findMachineMates(a.voters, Exchange{p.Out, p.In})
 	if mates == nil {
@@ -261,7 +261,7 @@ func (a *assessment) sharedMachineClause(p *Plan) string {
 	return fmt.Sprintf("; %s, so their votes could fail together", summary)
 }
 
-// upgradePlansClause continues the reason of a plan that such a drain would follow all the same. Otherwise it returns "".
+// upgradePlansClause warns if system-upgrade-controller would drain a host after a plan. Otherwise it returns "".
 func (in Inputs) upgradePlansClause(p *Plan) string {
 	if p.Dead || p.Change() == StepUp {
 		return ""

@@ -51,7 +51,7 @@ func TestKeep(t *testing.T) {
 	}
 }
 
-// Whatever was stored, this version reads back what it has written, and a later one finds its field.
+// For any stored record, this version reads back what it has written. A later version still finds its field.
 func TestKeepChangesNothingKnown(t *testing.T) {
 	type laterStep struct {
 		step
