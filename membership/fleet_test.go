@@ -281,6 +281,14 @@ func (f *fleet) apply(line string) error {
 		f.host(arg(1)).Facts.System.NeedsReboot = arg(2)
 	case "reboots": // reboots HOST PROGRAM: by itself
 		f.host(arg(1)).Facts.System.RebootsBy = rest(2)
+	case "crashed": // crashed HOST [AGO...]: its agent counts crashes, and has seen these
+		h := f.host(arg(1))
+		h.Crashes = []time.Time{}
+		for _, s := range w[2:] {
+			h.Crashes = append(h.Crashes, ago(s))
+		}
+	case "booted": // booted HOST AGO
+		f.host(arg(1)).Facts.System.Booted = ago(arg(2)).UnixMicro()
 	case "answers": // answers HOST
 		f.member(arg(1)).Responding = true
 	case "agent": // agent HOST [FOR]: its agent does not answer

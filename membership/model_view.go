@@ -193,6 +193,9 @@ type Host struct {
 	Obstacles string `json:"obstacles,omitempty"`
 	// Absences are those of the last two days, without maintenance and Suffrage's own restarts.
 	Absences []fitness.Absence `json:"absences,omitempty"`
+	// Crashes are the newest times at which its K3s server or its etcd exited by itself. They are absent if its agent cannot
+	// tell a crash from a restart that somebody asked for.
+	Crashes []time.Time `json:"crashes,omitzero"`
 }
 
 // Grade is how much of a server the host runs. It is empty if its agent does not report that.
