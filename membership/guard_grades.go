@@ -34,7 +34,7 @@ func guardGrades(a *assessment, c change) []Refusal {
 	}
 	var out []Refusal
 	for _, v := range a.voters {
-		if a.hosts[v].isSteppedDown() {
+		if a.hosts[v].isSteppedDown() || a.isProbablySteppedDown(v) {
 			r := a.etcdOnlyRefusal(v)
 			if a.delaysRepair(v) {
 				r.Detail += "; " + a.describeDelayedRepair(v)
@@ -115,6 +115,15 @@ func guardRestart(a *assessment, c change) []Refusal {
 func (h *Host) isSteppedDown() bool {
 	s := h.server()
 	return s != nil && s.Grade == fitness.EtcdOnly && s.Stepped
+}
+
+// isProbablySteppedDown reports whether a host's agent cannot tell the grade of a server that an operation has left etcd-only.
+func (a *assessment) isProbablySteppedDown(host string) bool {
+	if a.hosts[host].Grade() != "" {
+		return false
+	}
+	op := a.lastRegrade(host)
+	return op != nil && op.To == fitness.EtcdOnly || a.failedAfterStepDown(host) != ""
 }
 
 // enableAPIServerAdvice is the next step for a server that is etcd-only by K3s's own settings.
