@@ -166,6 +166,9 @@ type Absence struct {
 // MaxAbsences is the number of absences that a host's record keeps.
 const MaxAbsences = 100
 
+// MaxCrashes is the number of crashes that a report has at most.
+const MaxCrashes = 32
+
 // ShortestStall returns how long an agent must pause before its host counts as absent. After 5 s even K3s's
 // etcd gives up on a leader.
 func ShortestStall(period time.Duration) time.Duration { return max(3*period, 5*time.Second) }

@@ -29,6 +29,9 @@ type Report struct {
 	Series []Series `json:"series"`
 	// Absences are those that the agent has recorded, at most MaxAbsences.
 	Absences []Absence `json:"absences,omitempty"`
+	// Crashes are the newest times at which the host's K3s server or its etcd exited by itself, at most MaxCrashes. They are
+	// absent if the agent cannot tell a crash from a restart that somebody asked for.
+	Crashes []int64 `json:"crashes,omitzero"`
 	// Last is the highest sequence number so far.
 	Last uint64 `json:"last"`
 }

@@ -30,11 +30,11 @@ func listIncidentUnits(s settings.Settings) (units []incidentlog.Unit) {
 		return nil
 	}
 	if !s.Distro().Embedded { // that agent may not read the journal
-		return []incidentlog.Unit{{Program: "etcd", Restarts: host.Systemd{Name: s.Agent.Unit}.Restarts}}
+		return []incidentlog.Unit{{Program: "etcd", RunsEtcd: true, Restarts: host.Systemd{Name: s.Agent.Unit}.Restarts}}
 	}
 
 	for _, w := range newCrashWatchers(s) {
-		u := incidentlog.Unit{Program: "K3s", Restarts: w.Unit.Restarts, Explain: w.ExplainExit}
+		u := incidentlog.Unit{Program: "K3s", RunsEtcd: w.Name == s.Agent.Unit, Restarts: w.Unit.Restarts, Explain: w.ExplainExit}
 		if w.Journal != nil {
 			u.ReadLog = w.ReadJournal
 			u.Starting = func(ctx context.Context) (time.Duration, error) { return restarts.ReadStart(ctx, w.Name) }

@@ -30,6 +30,7 @@ type testFleet struct {
 	// recorded: the agents report a summary for each window since start, and these absences.
 	recorded bool
 	absences map[string][]fitness.Absence // by the agent's clock
+	crashes  map[string][]int64           // likewise
 	entries  Entries                      // what Read adds
 }
 
@@ -103,7 +104,7 @@ func (f *testFleet) Pull(ctx context.Context, host string, after uint64) (fitnes
 		Now: time.Now().Add(f.skew[host]).UnixMicro(), Period: fitness.Duration(f.period),
 		Facts: fitness.Facts{Link: fitness.Link{Class: fitness.Wired}, MemoryTotal: 8 << 30, DiskFree: 100 << 30, Disk: "ext4 on /dev/vda"}}
 	n := uint64(time.Since(born) / f.period)
-	r.Last, r.Absences = n, f.absences[host]
+	r.Last, r.Absences, r.Crashes = n, f.absences[host], f.crashes[host]
 	first := max(after, n-min(n, fitness.SeriesSize))
 	add := func(s fitness.Signal, peer string, value func(at time.Time) float64) {
 		series := fitness.Series{Signal: s, Peer: peer}

@@ -273,6 +273,7 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 	in.Readings = g.computeReadings(in, hosts, g.limitsForReadings(limits, view), excused)
 	for i, h := range in.View.Hosts {
 		in.View.Hosts[i].Absences = g.unexcusedAbsences(in, h.Name, excused[h.Name])
+		in.View.Hosts[i].Crashes = g.unexcusedCrashes(in, h.Name)
 	}
 	return in, nil
 }

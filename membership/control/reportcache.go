@@ -211,13 +211,17 @@ func (g *Gatherer) cacheReport(p pullResult) {
 	cache.last, cache.report, cache.received, cache.fresh = r.Last, r, p.received, true
 }
 
-// shiftReportTimes returns a copy of a report whose absences and facts have times by the controller's
+// shiftReportTimes returns a copy of a report whose absences, crashes and facts have times by the controller's
 // clock. shift is that clock minus the agent's, in microseconds.
 func shiftReportTimes(r fitness.Report, shift int64) fitness.Report {
 	r.Absences = slices.Clone(r.Absences)
 	for i := range r.Absences {
 		a := &r.Absences[i]
 		a.From, a.To = time.UnixMicro(a.From.UnixMicro()+shift).UTC(), time.UnixMicro(a.To.UnixMicro()+shift).UTC()
+	}
+	r.Crashes = slices.Clone(r.Crashes)
+	for i := range r.Crashes {
+		r.Crashes[i] += shift
 	}
 	if m := r.Facts.Member; m != nil {
 		shifted := *m

@@ -233,3 +233,20 @@ func (g *Gatherer) unexcusedAbsences(in membership.Inputs, host string, excused 
 	all = slices.DeleteFunc(all, func(a fitness.Absence) bool { return g.isPartOfRecovery(in, a) })
 	return fitness.ReadAbsences(all, fitness.Context{Now: in.Now, Period: in.Policy.Period.Std()}, excused)
 }
+
+// unexcusedCrashes returns the crashes that a host's agent reported, or nil if it cannot count them. Only a recovery excuses
+// one. A crash during a maintenance or an operation counts, because their work may have caused it.
+func (g *Gatherer) unexcusedCrashes(in membership.Inputs, host string) []time.Time {
+	cache := g.reports[host]
+	if cache == nil || cache.report.Crashes == nil {
+		return nil
+	}
+	crashes := []time.Time{}
+	for _, micros := range cache.report.Crashes {
+		at := time.UnixMicro(micros).UTC().Truncate(time.Second)
+		if !g.isPartOfRecovery(in, fitness.Absence{From: at, To: at, Cause: fitness.Restarted}) {
+			crashes = append(crashes, at)
+		}
+	}
+	return crashes
+}

@@ -170,3 +170,26 @@ func TestRecoveryExcusesItsRestarts(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyARecoveryExcusesACrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := recordedFleet(2)
+		time.Sleep(2 * time.Hour)
+		early, late := f.start.Add(20*time.Minute), f.start.Add(100*time.Minute)
+		f.skew = map[string]time.Duration{"h1": time.Hour}
+		f.crashes = map[string][]int64{"h1": {early.Add(time.Hour).UnixMicro(), late.Add(time.Hour).UnixMicro()}, "h2": {}}
+		isSame := func(x, y time.Time) bool { return x.Sub(y).Abs() <= time.Second }
+
+		g, book := f.gatherer(), &spellBook{testFleet: f, ended: []Spell{{"h1", InMaintenance, late.Add(-time.Minute), late}}}
+		g.Book = book
+		hosts := gather(t, g).View.Hosts
+		if !slices.EqualFunc(hosts[0].Crashes, []time.Time{early, late}, isSame) || hosts[1].Crashes == nil || hosts[2].Crashes != nil {
+			t.Fatalf("the crashes are %v, %#v and %#v", hosts[0].Crashes, hosts[1].Crashes, hosts[2].Crashes)
+		}
+
+		g.Book = resetBook{book, f.start.Add(30 * time.Minute)}
+		if got := gather(t, g).View.Hosts[0].Crashes; !slices.EqualFunc(got, []time.Time{late}, isSame) {
+			t.Errorf("after a recovery the crashes are %v", got)
+		}
+	})
+}

@@ -218,6 +218,7 @@ func (a *Agent) Report(after uint64) fitness.Report {
 	r := a.store.report(after)
 	r.Host, r.Instance, r.Software, r.Period = a.o.Host, a.instance, a.o.Software, a.o.Config.Period
 	r.Facts.Zone, r.Facts.Etcd, r.Facts.Defrag = a.o.Config.zone(), a.o.Etcd.Version, true // 0.3.0 reads Defrag
+	r.Crashes = a.listCrashes(r.Now)
 	if a.o.Snapshots != nil {
 		if next, saving := a.o.Snapshots(); !next.IsZero() {
 			// The schedule follows the wall clock. The clock of a report is never set.

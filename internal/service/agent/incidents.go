@@ -31,6 +31,19 @@ func (a *Agent) newIncidentRecorder() *incidentlog.Recorder {
 		Host: incidentHost{a}, Policy: policy, Units: a.o.Incidents.Units, Log: a.log})
 }
 
+// listCrashes returns the crashes for a report, by its clock. The incidents follow the wall clock.
+func (a *Agent) listCrashes(reportTime int64) []int64 {
+	crashes := a.incidents.Crashes()
+	if crashes == nil {
+		return nil
+	}
+	times := make([]int64, len(crashes))
+	for i, at := range crashes {
+		times[i] = reportTime - max(0, time.Since(at).Microseconds())
+	}
+	return times
+}
+
 // incidentHost is incidentlog.Host. It only reads the agent's store.
 type incidentHost struct{ *Agent }
 
@@ -87,6 +100,9 @@ func (h incidentHost) Etcd() incidentlog.Etcd {
 
 	h.store.mu.Lock()
 	defer h.store.mu.Unlock()
+	if m := h.store.facts.Member; m != nil && m.Started != 0 {
+		e.Started = time.Now().Add(time.Duration(m.Started-h.store.now()) * time.Microsecond)
+	}
 	for _, g := range h.store.rings {
 		if g.signal == fitness.RTT && g.lostInRow >= silentAfter {
 			e.SilentPeers++

@@ -28,6 +28,8 @@ var exitCauses = []cause.Cause{cause.DiskFull, cause.Memory, cause.DiskStalls, c
 type Unit struct {
 	// Program is "K3s" or "etcd".
 	Program string
+	// RunsEtcd is false for K3s's agent. The exits of a unit that runs etcd are the host's crashes.
+	RunsEtcd bool
 	// Restarts counts only the automatic ones. So a stop or a restart by somebody's order is no exit.
 	Restarts restarts.Source
 	// Explain returns what the log says about the newest exit after a time, or the zero value. It may be nil.
@@ -74,24 +76,30 @@ func (w *exitWatcher) look(ctx context.Context) {
 	w.counted = now()
 
 	for i, u := range w.units {
-		if count := countExits(ctx, u, &w.counters[i]); count > 0 {
-			w.record(ctx, u, count)
+		reading, err := readCounter(ctx, u, &w.counters[i])
+		if err != nil { // the next look asks again
+			continue
+		}
+		if u.RunsEtcd {
+			w.noteReading(reading)
+		}
+		if reading.New > 0 {
+			w.record(ctx, u, reading.New)
 		}
 	}
 }
 
-// countExits returns those since the last answer. It keeps errors from the counter, because systemd may hang with the disk that
-// ends K3s.
-func countExits(ctx context.Context, u Unit, counter *restarts.Counter) int {
+// readCounter returns what has happened since the last answer. It keeps errors from the counter, because systemd may hang with
+// the disk that ends K3s.
+func readCounter(ctx context.Context, u Unit, counter *restarts.Counter) (restarts.Reading, error) {
 	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
 	defer cancel()
 
 	total, active, err := u.Restarts(ctx)
 	if err != nil {
-		return 0
+		return restarts.Reading{}, err
 	}
-	reading, _ := counter.Read(ctx, func(context.Context) (int, bool, error) { return total, active, nil }) // it cannot fail
-	return reading.New
+	return counter.Read(ctx, func(context.Context) (int, bool, error) { return total, active, nil })
 }
 
 func (w *exitWatcher) record(ctx context.Context, u Unit, count int) {
@@ -124,6 +132,9 @@ func (w *exitWatcher) record(ctx context.Context, u Unit, count int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.history.exits = append(w.history.exits, e)
+	if u.RunsEtcd && e.Cause != sleepCause {
+		w.crashes.add(at, count)
+	}
 }
 
 // listPossibleCauses returns what the agent's own findings can add to the log.

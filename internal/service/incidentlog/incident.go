@@ -1,7 +1,7 @@
 // Package incidentlog remembers what has gone wrong on this host in the last two days, for explain and the web UI.
 //
-// Each agent keeps its own record, so it needs no etcd. The record is in no report and no decision's inputs. So it moves no vote,
-// and costs traffic only while somebody looks.
+// Each agent keeps its own record, so it needs no etcd. Only the times of crashes are in its report and in a decision's inputs.
+// The rest moves no vote, and costs traffic only while somebody looks.
 package incidentlog
 
 import (

@@ -44,6 +44,8 @@ type Etcd struct {
 	WasLeaderless bool
 	// Restarts counts the starts that no order explains.
 	Restarts int
+	// Started is when its process began. It is zero if that is unknown.
+	Started time.Time
 	// SilentPeers counts the hosts that do not answer the agent's pings.
 	SilentPeers int
 }
@@ -68,6 +70,7 @@ type Recorder struct {
 
 	mu      sync.Mutex
 	history history
+	crashes crashLog
 	unsaved error
 	last    moments
 }
@@ -96,6 +99,7 @@ func New(o Options) *Recorder {
 	}
 
 	r.history = history{since: stored.Since, dropped: stored.Dropped, incidents: slices.Clone(stored.List)}
+	r.crashes = restoreCrashLog(stored.List)
 	return r
 }
 

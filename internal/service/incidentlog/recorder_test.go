@@ -58,7 +58,8 @@ func newServer(t *testing.T) *server {
 func (s *server) start() {
 	policy := membership.Policy{Period: fitness.Duration(3 * time.Second), Limits: fitness.DefaultLimits()}
 	s.recorder = New(Options{Name: "h1", File: s.file, Host: s, Policy: policy, Log: slog.New(slog.DiscardHandler),
-		Units: []Unit{{Program: "K3s", Restarts: s.countRestarts, Explain: s.explain, Starting: s.readStart, ReadLog: s.readLog}}})
+		Units: []Unit{{Program: "K3s", RunsEtcd: true, Restarts: s.countRestarts, Explain: s.explain,
+			Starting: s.readStart, ReadLog: s.readLog}}})
 
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

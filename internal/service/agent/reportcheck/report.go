@@ -41,6 +41,10 @@ func Validate(r *fitness.Report, host string, roster *identity.Roster, after uin
 	case r.Now <= 0 || r.Now > math.MaxInt64/2:
 		return bad("its clock shows %d µs since 1970", r.Now)
 	}
+	isImpossible := func(at int64) bool { return at < r.Now-MaxExpiry || at > r.Now+Slack }
+	if len(r.Crashes) > fitness.MaxCrashes || slices.ContainsFunc(r.Crashes, isImpossible) {
+		return bad("its %d crashes are too many, or have impossible times", len(r.Crashes))
+	}
 	ignoreUnknown(r)
 	if len(r.Series) > len(fitness.Signals())*(MaxPeers+1) {
 		return bad("it has %d series", len(r.Series))
