@@ -59,7 +59,8 @@ func (in Inputs) countSteps(op Operation, step string) (number, all int) {
 	}
 	isBeforeRemoval := !op.Dead && op.stepBegan(removeStep).IsZero()
 	insert(drainStep, HandOverStep, isBeforeRemoval && in.shouldDrain(op.Out))
-	insert(regradeStep, removeStep, isBeforeRemoval && in.mayStepDown(op.Out, len(op.MembersBefore)))
+	mayRestart := in.mayStepDown(op.Out, len(op.MembersBefore)) && assess(in).findQuorumThreats(op.Out) == nil
+	insert(regradeStep, removeStep, isBeforeRemoval && mayRestart)
 
 	if handsOverFirst := step == HandOverStep && op.In != "" && op.stepBegan(joinStep).IsZero(); handsOverFirst {
 		step = joinStep

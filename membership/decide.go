@@ -128,7 +128,7 @@ func (a *assessment) decideChange(d *Decision) []Refusal {
 // completePlan adds a plan's side effects, and puts its steps in order.
 func (a *assessment) completePlan(p *Plan) {
 	sideEffects := a.blindSpotsClause(p) + a.zoneRiskClause(p) + a.sharedMachineClause(p) + a.in.failedStartClause(p) +
-		a.unknownFlagsClause(p) + a.in.upgradePlansClause(p) + a.in.podsClause(p.LosesAPIServer())
+		a.unsteadyClause(p) + a.unknownFlagsClause(p) + a.in.upgradePlansClause(p) + a.in.podsClause(p.LosesAPIServer())
 	p.because(advice.Textf("%s%s", p.Reason(), sideEffects))
 	p.SideEffects = strings.TrimPrefix(sideEffects, reasonSeparator)
 	p.Caveats = append(a.findZoneKeeper(p), a.in.warnEviction(*p)...)

@@ -46,6 +46,7 @@
 //	          etcd-only) or with it again (a step up, to full); it keeps its vote
 //	Soak      the time for which all voters must be healthy before one goes
 //	Fence     a file that keeps the etcd of a host from starting
+//	Unsteady  a voter that has crashed so recently that it may do so again
 //	Guard     a condition for a change
 //	Concern   a fact that lowers a host's rank; with a serious one the host comes last
 //	Caution   a warning for the owner; JSON has its text, and for some a Note

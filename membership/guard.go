@@ -140,6 +140,8 @@ var gradeGuards = []guard{
 	{[]Code{NoTolerance, NoRemovalActor}, "the others can do without the server that restarts", guardRestart, when{stepDown: untilStart}},
 	{[]Code{StartWouldFail}, "the server that stops would start again", guardNextStart,
 		when{stepDown: untilStart, stepUp: untilStart, stop: stopping}},
+	{[]Code{VoterUnsteady}, "the quorum holds if the voters that have crashed lately do so again", guardUnsteadyVoters,
+		when{stepDown: untilStart, stepUp: untilStart, stop: stopping}},
 	{[]Code{NotQualified}, "a static load balancer keeps a server", guardLastBalancer, when{swap: automatic, stepDown: automatic}},
 }
 

@@ -137,6 +137,9 @@ func (r Refusal) lastingAdvice(in Inputs) advice.Text {
 		return in.repairSharedAdvice(first)
 	case NoTolerance:
 		return improveAdvice(first, nil, orSwap)
+	case VoterUnsteady:
+		return advice.Textf("find out why %s crashes: %s; once you have fixed that: %s%s",
+			first, explain, advice.Run("suffrage clear-quarantine %s", first), orSwap)
 	}
 	return nil
 }

@@ -70,8 +70,10 @@ func (d Defrag) Refusals(in Inputs) []Refusal {
 			h.Name+" has no snapshot schedule, so nothing would delete the daily snapshots",
 			advice.Textf("set snapshots.at; or defragment it yourself: %s", advice.Run("suffrage db defrag"))))
 	}
+	a := assess(in)
 	for _, host := range d.Left {
 		refusals = append(refusals, in.checkDefragNeeds(host)...)
+		refusals = append(refusals, guardUnsteadyVoters(a, change{kind: GoDown, leaves: in.View.VoterOn(host)})...)
 	}
 	if len(refusals) == 0 && d.Next != "" {
 		return d.HostRefusals(in, d.Next)

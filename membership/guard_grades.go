@@ -34,7 +34,7 @@ func guardGrades(a *assessment, c change) []Refusal {
 	}
 	var out []Refusal
 	for _, v := range a.voters {
-		if a.hosts[v].isSteppedDown() || a.isProbablySteppedDown(v) {
+		if (a.hosts[v].isSteppedDown() || a.isProbablySteppedDown(v)) && !a.holdsUpStepUp(c, v) {
 			r := a.etcdOnlyRefusal(v)
 			if a.delaysRepair(v) {
 				r.Detail += "; " + a.describeDelayedRepair(v)
@@ -161,6 +161,10 @@ func (a *assessment) etcdOnlyRefusal(host string) Refusal {
 		return owner(GradeNotFull, host,
 			fmt.Sprintf("the controller made %s etcd-only at %s, but automatic regrades are switched off now",
 				host, text.ShortUTC(op.Ended)), up)
+	}
+	if threats := a.findQuorumThreats(host); threats != nil {
+		detail := host + " stays etcd-only, because it cannot restart safely: " + threats[0].describe()
+		return hold(GradeNotFull, host, detail, a.unsteadyAdvice(threats[0]))
 	}
 	r, need := a.memory(host), a.memoryForStepUp(host)
 	now := "an unknown amount is"

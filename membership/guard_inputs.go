@@ -196,6 +196,7 @@ func (h Host) findProblem() problem {
 	p := cmp.Or(
 		checkPresent("name", h.Name, "the host's name"),
 		checkRange("absences", len(h.Absences), 0, fitness.MaxAbsences, "at most 100 absences"),
+		checkRange("crashes", len(h.Crashes), 0, fitness.MaxCrashes, "at most 32 crashes"),
 		checkOneOf("facts/link/class", h.Facts.Link.Class,
 			fitness.Wired, fitness.Wifi, fitness.Cellular, fitness.Virtual, fitness.UnknownLink, ""))
 	for i, a := range h.Absences {

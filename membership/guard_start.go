@@ -11,11 +11,8 @@ import (
 // A K3s server can run for months with settings that fail its next start. A restart would then cost a voter. So
 // Suffrage does not restart such a server. It can still lose its vote, because a removal needs no restart.
 
-// These are codes of package distro, which imports this one.
-const (
-	crashingCode   = "k3s-crashing"
-	tokenWrongCode = "token-wrong"
-)
+// tokenWrongCode is distro.TokenWrong. That package imports this one.
+const tokenWrongCode = "token-wrong"
 
 // predictsFailedStart reports whether a problem fails K3s's next start. A crash predicts nothing: a restart, a step down
 // or an upgrade can be its cure.

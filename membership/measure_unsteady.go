@@ -16,6 +16,9 @@ import (
 // minUnsteadyWindows is for how long a single crash makes a voter unsteady: 15 minutes with the default period.
 const minUnsteadyWindows = 3
 
+// crashingCode is distro.K3sCrashing. That package imports this one.
+const crashingCode = "k3s-crashing"
+
 // unsteadyVoter is a voter whose K3s or etcd has exited by itself so recently that it may do so again.
 type unsteadyVoter struct {
 	host string
@@ -76,7 +79,7 @@ func (a *assessment) judgeCrashes(host string) (u unsteadyVoter, isUnsteady bool
 }
 
 // crashesOf returns when a voter's K3s or etcd exited by itself, oldest first. It leaves out what a power cut explains,
-// and the failed starts of a server that was still joining.
+// the failed starts of a server that was still joining, and all before the owner cleared the host's record.
 func (a *assessment) crashesOf(host string) []time.Time {
 	h := a.hosts[host]
 	crashes := h.Crashes
@@ -87,20 +90,21 @@ func (a *assessment) crashesOf(host string) []time.Time {
 		return nil
 	}
 
-	joined := a.joinedAt(host)
-	crashes = only(crashes, func(at time.Time) bool { return at.After(joined) && !a.followsPowerCut(h, at) })
+	joined, cleared := a.joinedAt(host), a.clearedAt(host)
+	crashes = only(crashes, func(at time.Time) bool { return at.After(joined) && at.After(cleared) && !a.followsPowerCut(h, at) })
 	return slices.SortedFunc(slices.Values(crashes), time.Time.Compare)
 }
 
 // guessCrashes is for a host whose agent cannot tell a crash from a restart that somebody asked for. Its restarts count
-// as crashes only if it has more of them than an update causes.
+// as crashes only if it has more of them than an update causes, or if its agent reports a crash loop.
 func (a *assessment) guessCrashes(h *Host) (crashes []time.Time) {
 	for _, x := range a.ownAbsences(h.Name) {
 		if x.Cause == fitness.Restarted && !h.bootedDuring(x) && a.in.Now.Sub(x.To) < a.scaledDay() {
 			crashes = append(crashes, x.To)
 		}
 	}
-	if len(crashes) < manyAbsences {
+	isLooping := slices.ContainsFunc(h.Facts.K3sProblems, func(p fitness.K3sProblem) bool { return p.Code == crashingCode })
+	if len(crashes) < manyAbsences && !isLooping {
 		return nil
 	}
 	return crashes

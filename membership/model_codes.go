@@ -72,6 +72,8 @@ const (
 	// About hosts that go into maintenance.
 	DownOnPurpose Code = "down-on-purpose"
 	OperationOpen Code = "operation-open"
+	// VoterUnsteady: a voter has crashed lately, so no other one may stop.
+	VoterUnsteady Code = "voter-unsteady"
 	// About an operation.
 	Paused                Code = "paused"
 	Quarantine            Code = "quarantine"

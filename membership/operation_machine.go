@@ -162,6 +162,8 @@ type stateMachine struct {
 type fleetChecks interface {
 	// checkGuards returns the guards' refusals of a change in a phase.
 	checkGuards(c change, at phase) []Refusal
+	// findQuorumThreats returns the unsteady voters whose crashes would cost the quorum while a voter is stopped.
+	findQuorumThreats(stopped string) []unsteadyVoter
 	// checkNeeds returns the first condition for a vote that a host does not meet in a phase, or nil.
 	checkNeeds(host string, place vacancy, at phase) *Refusal
 	// verdictDuring returns the verdict on a host beside the voters that stay.

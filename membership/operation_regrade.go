@@ -43,6 +43,8 @@ func (m *stateMachine) nextRegradeAct() (*Act, []Refusal) {
 		return m.wait(step, "its restart was ordered and may still happen"), nil
 	case s.Grade != to && undoing && m.inputs.View.restartProblem(m.op.Regrade) != nil:
 		return m.finish(Undone, m.op.TurnedBack+m.keptGradeClause(m.op.Regrade, to))
+	case s.Grade != to && undoing && m.isRestartRisky(m.op.Regrade):
+		return m.finish(Undone, m.op.TurnedBack+m.keptGradeClause(m.op.Regrade, to))
 	case s.Grade != to && undoing:
 		return m.restartWithGrade(step, to, s, m.op.TurnedBack)
 	case s.Grade != to:
@@ -142,6 +144,13 @@ func (m *stateMachine) checkRestart(k ChangeKind, x *Member) []Refusal {
 	return m.fleet.checkGuards(change{kind: k, leaves: x}, stopping)
 }
 
+// isRestartRisky reports whether a server runs, and a crash of another voter during its restart would cost the quorum.
+func (m *stateMachine) isRestartRisky(host string) bool {
+	s := m.serverOf(host)
+	runs := s != nil && s.Running || m.inputs.View.voterAnswers(host)
+	return runs && m.fleet.findQuorumThreats(host) != nil
+}
+
 // reviveKubelet restarts an etcd-only server once more if K3s sends its kubelet to the host's own stopped API
 // server. It waits until the first order cannot take effect any more: by then the other API servers have
 // dropped that address. It returns nothing if no restart is needed, and the refusals if none is safe now.
@@ -223,10 +232,15 @@ func (m *stateMachine) finishRegradeUndo(step string, s *fitness.ServerFacts) (*
 // keptGradeClause continues the result of an undo that could not restart a server with its former grade. Otherwise it
 // returns "".
 func (m *stateMachine) keptGradeClause(host string, former fitness.Grade) string {
-	p := m.inputs.View.restartProblem(host)
-	if p == nil || m.inputs.View.host(host).Grade() == former {
+	p, threats := m.inputs.View.restartProblem(host), m.fleet.findQuorumThreats(host)
+	regrade := advice.Run("suffrage regrade %s %s", host, former)
+	switch {
+	case p == nil && threats == nil, m.inputs.View.host(host).Grade() == former:
 		return ""
+	case p == nil:
+		return advice.Textf("; %s was not made %s again, because %s; once that has stopped: %s",
+			host, former, threats[0].describe(), regrade).Plain()
 	}
 	return advice.Textf("; %s was not made %s again, because its next start would fail: %s; %s; then: %s",
-		host, former, p.Text, p.Next, advice.Run("suffrage regrade %s %s", host, former)).Plain()
+		host, former, p.Text, p.Next, regrade).Plain()
 }

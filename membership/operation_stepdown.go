@@ -29,6 +29,8 @@ func (m *stateMachine) stepDownOutgoing() (*Act, []Refusal) {
 		return m.removeOutgoing()
 	case m.inputs.View.restartProblem(m.op.Out) != nil: // the problem appeared after an order that had no effect
 		return m.removeOutgoing()
+	case m.fleet.findQuorumThreats(m.op.Out) != nil: // its removal needs no restart
+		return m.removeOutgoing()
 	case m.hasPendingCall() && (!m.op.Asked.IsZero() || !begun && !m.op.stepBegan(removeStep).IsZero()):
 		return m.wait(HandOverStep, earlierOrder), nil // a removal that was requested or withdrawn may still happen
 	case begun && m.since(m.op.stepBegan(regradeStep)) > m.serveTimeout():
@@ -79,13 +81,14 @@ func (m *stateMachine) reviveOutgoing() *Act {
 
 // undoStepDown makes the outgoing server full again, if the operation has stepped it down and is undone.
 // It returns nothing once the server serves. It gives up waiting for that after twice the stall time. A server
-// that would not start again stays etcd-only.
+// that would not start again stays etcd-only. So does one that cannot restart beside an unsteady voter.
 func (m *stateMachine) undoStepDown() (*Act, []Refusal) {
 	if !m.op.wasStepDownOrdered() {
 		return nil, nil
 	}
 	s := m.inputs.View.host(m.op.Out).server()
-	mayRestart := m.inputs.View.restartProblem(m.op.Out) == nil
+	// The unsteady voter may be the new one, so that is removed first.
+	mayRestart := m.inputs.View.restartProblem(m.op.Out) == nil && (m.incoming != nil || !m.isRestartRisky(m.op.Out))
 	switch {
 	case s == nil:
 		return nil, m.refuseUnproven(GradeNotProven, m.op.Out, "its grade is not known")

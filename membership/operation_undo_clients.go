@@ -51,6 +51,8 @@ func (m *stateMachine) stepDownNewcomer(s *fitness.ServerFacts) *Act {
 		return nil
 	case m.inputs.View.restartProblem(in) != nil:
 		return nil
+	case m.isRestartRisky(in):
+		return nil
 	case slices.ContainsFunc(others, isSteppedDown), !slices.ContainsFunc(others, m.servesAPI):
 		return nil
 	}

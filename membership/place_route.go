@@ -116,7 +116,7 @@ func (s *search) pickBestRoute(routes []*route) *route {
 	}
 	keep(func(r *route) bool { return r.harm == nil })
 	keep(func(r *route) bool { return r.unmetNeed == nil })
-	routes = withoutAvoidableHarm(routes)
+	routes = s.withWorstCrasherFirst(withoutAvoidableHarm(routes))
 	keep(func(r *route) bool { return slices.Equal(r.voters, s.begun) && !s.keepsWorseVoter(r) })
 	routes = s.withoutAvoidableConcerns(routes)
 	if s.best { // costs within a fifth count as equal, so that noise adds no swap to a route
@@ -302,6 +302,7 @@ func (s *search) compareOutgoing(x, y string) int {
 	withoutX, withoutY := costWithout(x, s.voters), costWithout(y, s.voters)
 	return cmp.Or(
 		trueFirst(s.mayFail(x), s.mayFail(y)),
+		cmp.Compare(s.countUnfitCrashes(y), s.countUnfitCrashes(x)),
 		trueFirst(toBlame(x), toBlame(y)),
 		s.worstFirst(x, y),
 		cmp.Compare(s.blameOf(y).Clears, s.blameOf(x).Clears),

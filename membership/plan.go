@@ -99,7 +99,7 @@ func stepsAtTwoVoters(all []Step, out string) []Step {
 
 // withStepDown adds the step down to the steps of a swap or of shrinking, if it will be taken.
 func (a *assessment) withStepDown(kind ChangeKind, out string, all []Step) []Step {
-	if !a.in.mayStepDown(out, len(a.voters)) || kind == Shrink && a.isLastFullServer(out) {
+	if !a.in.mayStepDown(out, len(a.voters)) || a.findQuorumThreats(out) != nil || kind == Shrink && a.isLastFullServer(out) {
 		return all
 	}
 	all = slices.Insert(all, slices.IndexFunc(all, func(s Step) bool { return s.Name == removeStep }),

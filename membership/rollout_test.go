@@ -94,7 +94,8 @@ func (w *rolling) step() rollout.Step {
 	case rollout.MoveWait:
 		return s
 	case rollout.MoveBegin, rollout.MoveOrder:
-		if held := membership.CanGoDown(in, s.Host, w.r.ID); len(held) > 0 {
+		held := membership.CanGoDown(in, s.Host, w.r.ID)
+		if held = membership.WithoutAcceptedCrashes(held, membership.UnsteadyVoters(in)); len(held) > 0 {
 			w.t.Fatalf("%s goes down although the fleet needs it: %v", s.Host, held)
 		}
 		if in.View.Leader() == "m-"+s.Host {

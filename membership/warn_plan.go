@@ -215,6 +215,16 @@ func (a *assessment) findZoneKeeper(p *Plan) []Caution {
 	return nil
 }
 
+// unsteadyClause continues the reason of a plan that leaves out its step down, because another voter may crash meanwhile.
+// Otherwise it returns "".
+func (a *assessment) unsteadyClause(p *Plan) string {
+	threats := a.findQuorumThreats(p.Out)
+	if threats == nil || p.Dead || !a.in.mayStepDown(p.Out, len(a.voters)) {
+		return ""
+	}
+	return "; " + p.Out + " does not step down first, so requests to its API server may hang until it stops: " + threats[0].describe()
+}
+
 // failedStartClause continues the reason of a plan whose outgoing server would not start again. Otherwise it returns "".
 func (in Inputs) failedStartClause(p *Plan) string {
 	problem := in.View.restartProblem(p.Out)

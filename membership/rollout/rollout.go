@@ -97,6 +97,8 @@ type Rollout struct {
 	Automatic bool `json:"automatic,omitempty"`
 	// AllowPause lets a voter defragment although no other host can serve its clients.
 	AllowPause bool `json:"allow_pause,omitempty"`
+	// AcceptedCrashes are the unsteady voters for which the other voters do not wait, because the owner has typed a phrase.
+	AcceptedCrashes []string `json:"accepted_crashes,omitempty"`
 	// NoDrain leaves the pods on the hosts. DeleteEmptyDirData evicts pods although they lose data.
 	NoDrain            bool   `json:"no_drain,omitempty"`
 	DeleteEmptyDirData bool   `json:"delete_emptydir_data,omitempty"`
@@ -262,7 +264,7 @@ func (r Rollout) Continue(newer Rollout) Rollout {
 	now := newer.Begun
 	r.State, r.Why, r.StopBy, r.Ended, r.Moved = Running, "", "", time.Time{}, now
 	r.By, r.Reason, r.For, r.Soak, r.Until = newer.By, newer.Reason, newer.For, newer.Soak, newer.Until
-	r.NoDrain, r.DeleteEmptyDirData = newer.NoDrain, newer.DeleteEmptyDirData
+	r.NoDrain, r.DeleteEmptyDirData, r.AcceptedCrashes = newer.NoDrain, newer.DeleteEmptyDirData, newer.AcceptedCrashes
 	r.Automatic, r.AllowPause, r.Only, r.DuringPause = newer.Automatic, newer.AllowPause, newer.Only, newer.DuringPause
 	if r.Work == Defragment { // the first one may be a day old
 		r.Snapshot = newer.Snapshot

@@ -225,7 +225,7 @@ func (r Rollout) beginNextHost(in membership.Inputs) Step {
 	case lacks != "":
 		return step(MovePass, lacks)
 	}
-	refusals := membership.CanGoDown(in, next.Host, r.ID)
+	refusals := r.Refusals(in, next.Host)
 	needsOwner := func(r membership.Refusal) bool {
 		return r.Code == membership.NoTolerance || r.Code == membership.StartWouldFail
 	}
@@ -243,7 +243,7 @@ func (r Rollout) Refusals(in membership.Inputs, host string) []membership.Refusa
 	if r.Work == Defragment {
 		return r.asDefrag(in).HostRefusals(in, host)
 	}
-	return membership.CanGoDown(in, host, r.ID)
+	return membership.WithoutAcceptedCrashes(membership.CanGoDown(in, host, r.ID), r.listRiskedVoters(in, host))
 }
 
 // isHeldByPause reports whether a pause came after the owner began the rollout. It compares no clocks, because the
@@ -256,6 +256,9 @@ func (r Rollout) isHeldByPause(in membership.Inputs) bool {
 // describeWait puts a refusal into words by its advice. It leaves out the detail, whose figures change all the
 // time.
 func describeWait(r membership.Refusal) string {
+	if r.Code == membership.VoterUnsteady { // its advice does not say what the rollout waits for
+		return r.String() + "; " + r.Next
+	}
 	r.Detail = r.Next
 	return r.String()
 }
@@ -275,13 +278,16 @@ func (r Rollout) tookDown(in membership.Inputs, host string) bool {
 
 // nextHost returns the host whose turn it is: hosts without a vote come first and the leader last. For an upgrade
 // of Kubernetes the servers come first, because no kubelet may be newer than its API server. A host on which
-// the work failed is still in maintenance, so it comes before all.
+// the work failed is still in maintenance, so it comes before all. The unsteady voters follow it.
 func (r Rollout) nextHost(in membership.Inputs) *Host {
+	unsteady := r.listFirstHosts(in)
 	rank := func(h Host) int {
 		m := in.View.VoterOn(h.Host)
 		switch {
 		case r.tookDown(in, h.Host):
-			return -1
+			return -1 - len(unsteady)
+		case slices.Contains(unsteady, h.Host):
+			return slices.Index(unsteady, h.Host) - len(unsteady)
 		case m == nil && r.To != nil && r.To.What == membership.K3s:
 			return 3
 		case m == nil:

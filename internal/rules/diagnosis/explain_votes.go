@@ -21,6 +21,7 @@ var moveCodes = []membership.Code{
 	membership.ManyUnfit, membership.Futile, membership.CooldownRunning, membership.SnapshotDue, membership.Quarantine,
 	membership.OnlyController, membership.DrainFailed, membership.DiskSpace, membership.DatastorePresent, membership.ReplacingCA,
 	membership.DataUncompared, membership.NoTolerance, membership.NoRemovalActor, membership.SharedMachine, membership.UpgradePlan,
+	membership.VoterUnsteady,
 }
 
 // moveNotes are the warnings about the choice of the voters.
