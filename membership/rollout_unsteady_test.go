@@ -35,7 +35,8 @@ func TestRolloutTakesAnUnsteadyVoterFirst(t *testing.T) {
 	w.crash("h1", 1) // it leads
 	last := w.runFor(14 * time.Minute)
 	w.expectWorked("h1", "h4")
-	if want := "voter-unsteady(h1): h1 crashed at 1 Mar 12:00 UTC"; !strings.HasPrefix(last.Why, want) || !strings.Contains(last.Why, "12:15") {
+	const want = "voter-unsteady(h1): h1 crashed at 1 Mar 12:00 UTC"
+	if !strings.HasPrefix(last.Why, want) || !strings.Contains(last.Why, "12:15") {
 		t.Errorf("it waits with %q", last.Why)
 	}
 

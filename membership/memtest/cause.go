@@ -81,7 +81,7 @@ func (k *checker) whyUnfounded(r membership.Refusal, p *Controller) (lacks strin
 	case membership.StartWouldFail:
 		hasCause = h != nil && h.wouldNotStart()
 	case membership.NoTolerance:
-		hasCause = h != nil && (h.isShortOfMemory() || h.Bad || h.card)
+		hasCause = h != nil && (h.isShortOfMemory() || h.Bad || h.card || h.loop.crashes != nil)
 	case membership.ManyUnfit:
 		hasCause = c.countVoters(func(h *Host) bool { return h.Bad }) > 1
 	case membership.MembershipChanged:

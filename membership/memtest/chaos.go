@@ -34,6 +34,9 @@ func (s *Sim) drawFaultRates() faultRates {
 		y.pressed = often(20)
 	}
 	y.ails = often(60)
+	if s.hasCrashes { // in the model, clocks may differ by more than a voter is unsteady
+		y.clocks = 0
+	}
 	return y
 }
 
@@ -156,6 +159,7 @@ func (s *Sim) injectFaults(y faultRates) {
 		s.disturbGrades()
 	}
 	s.disturbStarts()
+	s.disturbSteadiness()
 	if happens(y.cuts) {
 		s.disturbNetwork()
 	}
@@ -368,6 +372,7 @@ func (s *Sim) endChaos() {
 	s.chaos, s.peopleActive, s.Alarm, s.Policy.Paused = false, false, "", nil
 	s.withdrawRequest()
 	s.repairProblems()
+	s.endCrashing()
 	s.setMode(membership.Active)
 	clear(s.cut)
 	for _, p := range s.Controllers {

@@ -332,7 +332,7 @@ func (k *checker) checkOrder(h *Host, o membership.Order, by *Caller) {
 	}
 	if m := k.c.Member(h.Data); o.Verb == membership.Fence && !h.Fenced {
 		h.fencedDown = m == nil || !k.c.answers(m) || h.answersAt.IsZero() || h.answersAt.After(by.ViewAt) || by.Blind[h.Name]
-		h.spared = h.wasSparedBy(by)
+		h.spared = k.maySpare(h, by)
 	}
 	if o.Verb == membership.StartMember && h.Role != "voter" {
 		k.checkChosen(h, by)

@@ -49,6 +49,7 @@ func (k *checker) checkRestart(h *Host, o membership.Order) {
 	if h.answersAt.After(by.Spared) {
 		return // it was away when they did
 	}
+	k.checkOthersSteady(h, by)
 	if op.Change() == membership.Swap && h.Name == op.Out && o.To == fitness.EtcdOnly && c.servesAPI(h) {
 		k.checkAPIServerReplaced(h, c.Host(op.In), by)
 	}
@@ -99,7 +100,7 @@ func (k *checker) checkAPIServerStopped(h *Host, op membership.Operation) {
 // checkStepDownUndone requires that an undone operation has made its outgoing server full again.
 // Exception: it would not start again.
 func (k *checker) checkStepDownUndone(op membership.Operation, by *Caller) {
-	if h := k.c.Host(op.Out); h != nil && h.wasSparedBy(by) {
+	if h := k.c.Host(op.Out); h != nil && k.maySpare(h, by) {
 		return
 	}
 
@@ -118,7 +119,7 @@ func (k *checker) checkRegradeOutcome(op membership.Operation, by *Caller) {
 	case membership.Stopped:
 		return
 	case membership.Undone:
-		if h.wasSparedBy(by) {
+		if k.maySpare(h, by) {
 			return
 		}
 		want = map[fitness.Grade]fitness.Grade{fitness.Full: fitness.EtcdOnly, fitness.EtcdOnly: fitness.Full}[op.To]

@@ -52,6 +52,8 @@
 //	    before a swap; none outlives its member
 //	21  K3s: a server that would not start is      checkWouldStart, checkChosen
 //	    never restarted, and gets no vote
+//	22  no voter is stopped while another one      checkOthersSteady, unsteady_test.go, maintenance_test.go
+//	    may crash, if the quorum needs them
 //
 // A regrade keeps the members, and ends with the right grade and a kubelet (checkRegradeOutcome).
 // An automatic step up comes hours after the step down, unless another voter's swap waits for it (isRegradeDue).

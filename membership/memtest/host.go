@@ -61,12 +61,14 @@ type Host struct {
 	problemAt  time.Time // when that last changed
 	repairedAt time.Time // when it last ceased to forbid a restart
 
+	loop crashLoop
+
 	// On disk.
 	Role       string
 	Fenced     bool
 	unproven   bool   // the fence, if there is one
 	fencedDown bool   // its member did not answer when the fence was ordered
-	spared     bool   // it would not have started again when the fence was ordered
+	spared     bool   // it could not restart when the fence was ordered
 	Data       string // the member whose datastore is in place
 	Aside      []string
 	Seen       uint64 // the highest Term
@@ -162,6 +164,7 @@ func (c *Cluster) superviseUnit(h *Host) {
 		h.Running = false
 	}
 	c.finishSwap(h)
+	c.crashIfDue(h)
 	if !h.Running && h.Role == "voter" && !h.Broken {
 		c.startServer(h)
 	}
@@ -189,7 +192,7 @@ func (c *Cluster) startServer(h *Host) {
 		return
 	case h.swap != "" && c.k3s != nil && (h.Data == "" || h.buriedAs == h.Data):
 		return
-	case h.failsStart():
+	case h.failsStart(), c.Now.Before(h.loop.restartAt):
 		return
 	case c.Removed[h.Data] && !h.Gone:
 		c.check.checkRemovedStart(h)

@@ -17,7 +17,7 @@ import (
 )
 
 // Rollouts and two persons take hosts down, beside swaps, slow shutdowns, restores and crashes.
-// Nothing else stops a second host, so the quorum must never be lost.
+// In some seeds a voter keeps crashing. Nothing else stops a second host, so the quorum must never be lost.
 func TestSimulationOfMaintenance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes long: make slow runs it")
@@ -33,7 +33,7 @@ func TestSimulationOfMaintenance(t *testing.T) {
 			counts[what] += n
 		}
 		return m.Sim, m.failure
-	}, nil, slices.Concat(seeds, withProblems))
+	}, nil, slices.Concat(seeds, withProblems, crashSeeds(len(seeds)/2)))
 	t.Log(counts)
 	for _, what := range []string{"reboot rollouts", "restart rollouts", "run rollouts", "restored rollouts", "reboots by anna", "reboots by nobody", "swaps"} {
 		if counts[what] < len(seeds)/20 {
@@ -81,6 +81,10 @@ func simulateMaintenance(t *testing.T, seed int64) *maintenanceRun {
 	for _, h := range m.Hosts {
 		h.bootID, h.Bad = "first", h.Bad && m.oneIn(2)
 	}
+	if h := m.Host("h2"); m.hasCrashes {
+		h.Mark.Pinned = &membership.Say{Value: m.oneIn(2), By: "owner"}
+		m.keepCrashing(h)
+	}
 	synctest.Test(t, func(*testing.T) {
 		time.Sleep(time.Until(m.Now))
 		m.start("rollouts", 1, (*process).runRollouts)
@@ -120,6 +124,7 @@ func (m *maintenanceRun) runRounds() {
 			m.disturbFleet()
 		} else {
 			m.repairProblems()
+			m.endCrashing()
 		}
 		m.actAsOwner()
 		if m.runRound(); !m.Quorum() {
@@ -147,7 +152,7 @@ func (m *maintenanceRun) disturbFleet() {
 	}
 	switch {
 	case m.Downtime != nil || !m.allUp():
-	case m.oneIn(40):
+	case m.oneIn(40) && !m.hasCrashes: // no guard could keep this reboot from meeting a crash
 		m.reboot(m.randomHost(), "nobody")
 	case m.snapshot != nil && m.Lease.Open == nil && m.oneIn(50):
 		m.Logf("a snapshot is restored")
@@ -231,8 +236,10 @@ func (m *maintenanceRun) checkMayGoDown(h *Host, downtime string, by *Caller) {
 		m.check.fail("%s goes down while operation %s is open", h.Name, m.Lease.Open.ID)
 	}
 	m.check.checkWouldStart(h, by)
+	m.check.checkOthersSteady(h, by)
 	for _, other := range m.Hosts {
-		if other != h && m.votesOn(other) && m.unavailable(other) {
+		hasJustCrashed := other.hasCrashedBetween(by.ViewAt.Add(-roundTime), m.Now)
+		if other != h && m.votesOn(other) && m.unavailable(other) && !hasJustCrashed {
 			m.check.fail("%s goes down while %s is down or shutting down", h.Name, other.Name)
 		}
 	}

@@ -98,6 +98,12 @@ var mutants = []struct {
 	{"21", "an undo restarts the newcomer", "operation_undo_clients.go", "case m.inputs.View.restartProblem(in) != nil:", "case false:"},
 	{"21", "an undone regrade waits for the repair", "operation_regrade.go",
 		"undoing && m.inputs.View.restartProblem(m.op.Regrade) != nil:", "false:"},
+	{"22", "a voter is stopped beside one that crashes", "guard_unsteady.go", "if len(others) <= spare {", "if len(others) <= spare+1 {"},
+	{"22", "a swap waits for the end of the crashes", "operation_stepdown.go",
+		"case m.fleet.findQuorumThreats(m.op.Out) != nil:", "case false:"},
+	{"22", "an undone regrade waits for the end of the crashes", "operation_regrade.go",
+		"undoing && m.isRestartRisky(m.op.Regrade):", "false:"},
+	{"22", "a step up and a crashing voter wait for each other", "guard_grades.go", " && !a.holdsUpStepUp(c, v) {", " {"},
 
 	{"leader", "it moves for a hair", "model_compare.go", "now >= leadFactor*then && now-then >= leadGain", "now > then"},
 	{"leader", "each move is as easy as the first", "guard_leader.go", "2 * a.in.Policy.Window() << (len(moves) - 1)", "2 * a.in.Policy.Window()"},

@@ -18,7 +18,7 @@ var problemCodes = []string{distro.TokenWrong, distro.TokenWrong, distro.ServerG
 // newProblemRand returns the random numbers for K3s's problems, or nil if the seed has none. They are a stream of their
 // own, so they take no draw away from the other faults.
 func newProblemRand(seed int64) *rand.Rand {
-	if seed < firstProblemSeed {
+	if seed < firstProblemSeed || seed >= firstCrashSeed {
 		return nil
 	}
 	return rand.New(rand.NewSource(-seed))

@@ -191,6 +191,7 @@ func TestSimulation(t *testing.T) {
 			for i := range wanted() / 10 {
 				seeds = append(seeds, firstUndoSeed+firstSeed()+int64(i))
 			}
+			seeds = append(seeds, crashSeeds(wanted()/4)...)
 			if f.name == "k3s" {
 				seeds = append(seeds, problemSeeds(wanted()/4)...)
 			}

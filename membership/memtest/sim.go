@@ -28,6 +28,7 @@ type Sim struct {
 	peopleActive bool // the people want to take hosts down
 	chaos        bool // things go wrong
 	undoes       bool // the owner also asks to undo operations
+	hasCrashes   bool // voters also crash at random
 	nested       bool // time passes inside a round of a frozen controller
 	points       int  // passed so far
 	calls        int
@@ -40,7 +41,7 @@ func newSim(seed int64, voters, standbys int) *Sim {
 	s := &Sim{Cluster: New(voters, standbys), rng: rand.New(rand.NewSource(seed)), undoes: seed >= firstUndoSeed}
 	s.Policy = membership.Policy{Mode: membership.Active, Target: voters, Maximum: voters + 1, Period: fitness.Duration(300 * time.Millisecond),
 		StallTime: fitness.Duration(time.Minute), Soak: fitness.Duration(15 * time.Second), Limits: fitness.DefaultLimits()}
-	s.Actor, s.problemRand = newActor(s.Cluster), newProblemRand(seed)
+	s.Actor, s.problemRand, s.hasCrashes = newActor(s.Cluster), newProblemRand(seed), seed >= firstCrashSeed
 	for _, name := range []string{"c1", "c2"} {
 		p := newController(s.Cluster, name)
 		p.operator.Point = func(name string) {

@@ -94,6 +94,7 @@ func (p *Controller) gatherInputs() membership.Inputs {
 		x.Since = p.trackState("agent "+h.Name, x.Reachable, now)
 		if x.Reachable {
 			x.Facts = h.reportedFacts()
+			c.reportCrashes(h, &x)
 			x.Facts.Endpoint = c.endpointFacts(h)
 			if s := x.Facts.Server; s != nil {
 				s.Checks = c.serverChecks(h)
