@@ -137,8 +137,8 @@ This command ends the wait. First fix what failed: suffrage operations list show
 it.
 
 It also resets the host's record, even if the host is not in quarantine. Its
-absences and its time over the limits count only from now on. Use it after a
-repair. suffrage explain HOST shows the record.
+absences, its crashes and its time over the limits count only from now on. Use it
+after a repair. suffrage explain HOST shows the record.
 
 Exit codes: 0 done; 1 not done, with the reason; 2 wrong arguments or settings, or
 the host is not in the host list.`,

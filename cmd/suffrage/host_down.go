@@ -26,12 +26,24 @@ func runMaintenance(c *cobra.Command, args []string, length time.Duration, do fu
 		return config.Invalid(fmt.Errorf("--wait %s: allowed are 0s to 720h", wait))
 	}
 	return useFleetAs(c, args, func(f *fleet.Client, actor action.Actor) error {
-		err := do(f, action.Maintenance{Actor: actor, Host: args[0], For: length, Wait: wait, Drain: drainOptions(c, f.Settings, wait)})
+		m := action.Maintenance{Actor: actor, Host: args[0], For: length, Wait: wait, Drain: drainOptions(c, f.Settings, wait)}
+		err := do(f, m)
+		if offersRisk(c, m, err) {
+			if m, err = perform(c, f, action.RiskCrashes{Maintenance: m}); err == nil {
+				err = do(f, m)
+			}
+		}
 		if refusal, ok := errors.AsType[*action.RefusedError](err); ok && wantsJSON(c) {
 			return cmp.Or(view.WriteJSON(c.OutOrStdout(), view.HostDown{Refusals: refusal.Decision.Refusals}), refusal.Err)
 		}
 		return err
 	})
+}
+
+// offersRisk reports whether the owner may overrule a refused maintenance by a phrase. A script never may.
+func offersRisk(c *cobra.Command, m action.Maintenance, err error) bool {
+	refused, is := errors.AsType[*action.RefusedError](err)
+	return is && action.AreOnlyAboutCrashes(refused.Decision.Refusals) && m.Wait == 0 && atTerminal(c) && !wantsJSON(c)
 }
 
 func newHostDownCmd() *cobra.Command {
@@ -54,6 +66,9 @@ if a pod has no controller that starts it elsewhere. It also refuses if a pod wo
 lose data in an emptyDir volume, unless you say --delete-emptydir-data. Pods have 5
 minutes to end, or the time of --wait if that is longer. The settings below
 'kubernetes' have defaults for both flags.
+
+It also refuses while another voter has crashed lately, unless the quorum holds
+without both. In a terminal you can then go on by typing a phrase.
 
 With --wait it does not refuse at once, but waits until the host can go down
 safely. That is for scripts that take down one host after the other.

@@ -29,6 +29,10 @@ down', does its work, and has to be healthy again before the next one. Hosts
 without a vote come first, and the leader comes last. A snapshot is saved before
 the first host.
 
+A voter that has crashed lately comes before all others. The other voters then wait
+until it is steady, unless the quorum holds without both. To go on anyway, stop the
+rollout, and run its command again in a terminal. It then asks for a phrase.
+
 The elected controller carries out the rollout, in every mode. So it goes on when
 you close the terminal, or when a controller ends. It stops at the first host that
 does not come back healthy. Then repair that host and run the same command within
@@ -93,7 +97,9 @@ settings, or not confirmed.`,
 			return useFleetAs(c, r.Only, func(f *fleet.Client, s action.Actor) error {
 				pods := drainOptions(c, f.Settings, 0)
 				r.NoDrain, r.DeleteEmptyDirData = pods.Disabled || work == rollout.RestartEtcd, pods.DeleteEmptyDirData
-				ended, err := perform(c, f, &action.StartRollout{Actor: s, Rollout: r, Save: snapshotSaver(c, f)})
+				yes, _ := c.Flags().GetBool("yes") // the command has this flag
+				start := &action.StartRollout{Actor: s, Rollout: r, CanType: !yes && atTerminal(c), Save: snapshotSaver(c, f)}
+				ended, err := perform(c, f, start)
 				if err != nil {
 					return err
 				}

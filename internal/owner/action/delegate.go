@@ -23,10 +23,11 @@ type Delegated struct {
 	User string `json:"user,omitempty"`
 	// Mark is the verb of a MarkKind.
 	Mark string `json:"mark,omitempty"`
-	// For, Wait and Drain are those of a Maintenance.
-	For   time.Duration      `json:"for,omitempty"`
-	Wait  time.Duration      `json:"wait,omitempty"`
-	Drain fleet.DrainOptions `json:"drain,omitzero"`
+	// For, Wait, Drain and AcceptedCrashes are those of a Maintenance.
+	For             time.Duration      `json:"for,omitempty"`
+	Wait            time.Duration      `json:"wait,omitempty"`
+	Drain           fleet.DrainOptions `json:"drain,omitzero"`
+	AcceptedCrashes []string           `json:"accepted_crashes,omitempty"`
 	// Gone ends a maintenance without a wait.
 	Gone bool `json:"gone,omitempty"`
 }
@@ -82,7 +83,8 @@ func (d Delegated) Apply(ctx context.Context, f *fleet.Client, verb, host string
 		err = errors.New("a maintenance may last 1m to 720h")
 	default:
 		r.Downtime = &membership.Downtime{}
-		*r.Downtime, err = Maintenance{Actor: actor, Host: host, For: d.For, Wait: d.Wait, Drain: d.Drain}.Begin(ctx, f)
+		m := Maintenance{Actor: actor, Host: host, For: d.For, Wait: d.Wait, Drain: d.Drain, AcceptedCrashes: d.AcceptedCrashes}
+		*r.Downtime, err = m.Begin(ctx, f)
 	}
 	if refused, is := errors.AsType[*RefusedError](err); is {
 		r.Refusals, r.At = refused.Decision.Refusals, refused.Decision.At

@@ -27,6 +27,8 @@ type Maintenance struct {
 	// For is how long the host may stay down. Wait is how long to retry while the guards refuse.
 	For, Wait time.Duration
 	Drain     fleet.DrainOptions
+	// AcceptedCrashes are the unsteady voters for which the host does not wait. RiskCrashes sets them.
+	AcceptedCrashes []string
 }
 
 // AgentError means that a host's agent cannot carry out an order. It is not about etcd.
@@ -37,7 +39,8 @@ func (a Maintenance) Begin(ctx context.Context, f *fleet.Client) (membership.Dow
 	if !f.DelegatesMaintenance() {
 		return a.takeDown(ctx, f, "", nil)
 	}
-	r, err := delegate(ctx, f, fleet.CallDown, a.Host, Delegated{By: a.By, Reason: a.Reason, For: a.For, Wait: a.Wait, Drain: a.Drain})
+	call := Delegated{By: a.By, Reason: a.Reason, For: a.For, Wait: a.Wait, Drain: a.Drain, AcceptedCrashes: a.AcceptedCrashes}
+	r, err := delegate(ctx, f, fleet.CallDown, a.Host, call)
 	return *cmp.Or(r.Downtime, &membership.Downtime{}), err
 }
 
@@ -85,6 +88,9 @@ func (a Maintenance) takeDown(ctx context.Context, f *fleet.Client, task string,
 	}
 	m := f.Maintainer(f.Progress)
 	m.Workloads = f.Workloads(a.Drain)
+	m.Refusals = func(in membership.Inputs, host string) []membership.Refusal {
+		return membership.WithoutAcceptedCrashes(membership.CanGoDown(in, host, a.By), a.AcceptedCrashes)
+	}
 	var d membership.Downtime
 	err = retryWhileNeeded(ctx, host, a.Wait, m.Tell, func() (err error) {
 		d, err = m.Down(ctx, want, a.For, off)

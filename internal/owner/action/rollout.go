@@ -23,6 +23,8 @@ import (
 type StartRollout struct {
 	Actor
 	Rollout rollout.Rollout
+	// CanType is true if the owner can type a phrase. Otherwise the rollout waits for unsteady voters.
+	CanType bool
 	// Save saves the first snapshot on this host. It is used for an external etcd, where no agent can.
 	Save func(from string, kind retention.Kind) (snapshots.Saved, error)
 }
@@ -63,6 +65,7 @@ func (a *StartRollout) Prepare(ctx context.Context, f *fleet.Client, read StateF
 		return p, nil, err
 	}
 	p.Report = PauseNote(state.Inputs.Policy.Paused) + controllerWarning(state)
+	wanted.AcceptedCrashes = a.warnOfCrashes(&p, state.Inputs, r)
 	return p, func() (*rollout.Rollout, error) { return a.runByController(ctx, f, state.Inputs, wanted) }, nil
 }
 
