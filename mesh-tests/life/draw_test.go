@@ -51,7 +51,7 @@ func TestAReleaseGetsOnlyStepsThatItHas(t *testing.T) {
 	for seed := range uint64(40) {
 		all.Add(Draw(seed, 20, Scope{Setups: setupNames(), Release: "b39428a9", Cores: 4}, all))
 	}
-	if got := all.String(); !strings.Contains(got, "never tried: slow-voter, clock, weeks\n") {
+	if got := all.String(); !strings.Contains(got, "never tried: slow-voter, crashing-voter, clock, weeks\n") {
 		t.Error(got)
 	}
 }

@@ -136,6 +136,7 @@ func init() {
 		{usage: "cut-link HOST", traits: fault | beside, run: (*life).cutLink},
 		{usage: "slow-link HOST", traits: beside, run: (*life).slowLink},
 		{usage: "slow-voter VOTER STANDBY dry-run|paused|active", commands: "clear-quarantine", traits: major | labOnly, run: (*life).slowVoter},
+		{usage: "crashing-voter VOTER STANDBY", traits: major | alone | unreleased, only: native, run: (*life).crashingVoter},
 		{usage: "blackout", traits: outage | beside, run: (*life).blackout},
 		{usage: "switch-off HOST", traits: fault | switchesOff, run: (*life).switchOff, effect: func(m *model, _ []string) { m.away = true }},
 		{usage: "switch-on", traits: whileAway | scheduled, run: (*life).switchOn, effect: func(m *model, _ []string) { m.away = false }},
