@@ -75,6 +75,8 @@ func searchesFor(invariant, file string) (dir string, searches []search) {
 			{Tests: "TestSimulationOfMaintenance", Seeds: "1000"},
 			{Tests: "TestSimulation$/k3s", Seeds: "1000"},
 		}
+	case "22":
+		return ".", []search{{Tests: "MeetsACrash|BesideACrashingVoter", Seeds: "20"}, {Tests: "TestSimulationOfMaintenance", Seeds: "100"}}
 	case "19":
 		return ".", []search{{Tests: "TestSimulationOfMaintenance", Seeds: "10000"}}
 	case "18":

@@ -123,7 +123,7 @@ func (p *process) EndDowntime(_ context.Context, d membership.Downtime, by, _ st
 // Drain takes a while, and sometimes another host begins to shut down meanwhile.
 func (p *process) Drain(context.Context, string, string, func(string)) error {
 	err := p.apply(func() {
-		if m := p.run; m.peopleActive && m.allUp() && m.oneIn(8) {
+		if m := p.run; m.peopleActive && m.allUp() && m.oneIn(8) && !m.hasCrashes {
 			m.reboot(m.randomHost(), "nobody")
 		}
 	})
