@@ -177,6 +177,8 @@ var byCommand = map[string]string{
 	`sudo suffrage config set maintenance.window "Sun 03:00-05:00" maintenance.time_zone Europe/Berlin`: Rollouts,
 	"sudo suffrage config set --local agent.reboot true":                                                "TestSettingsAreKeptOnce",
 
+	"sudo systemctl set-property system.slice CPUWeight=1000": "TestKernelPriority",
+
 	// The laptops give their votes away.
 	"docker compose exec suffrage suffrage host eligible l1 l2 l3 h1 h2 h3": "TestPodsLaptops",
 	"docker compose exec suffrage suffrage mode active --placement best":    "TestPodsLaptops",

@@ -48,6 +48,7 @@ const (
 	KernelProbes    // what the probes read from the kernel
 	KernelPower     // power cuts
 	KernelAway      // pauses and sleep
+	KernelStarved   // a starved guest, and priority over pods
 
 	// Each of these has a target of its own.
 

@@ -138,7 +138,7 @@ func (f *fleet) lengthenTimeouts() {
 		m.putFromPage(page, "/etc/rancher/k3s/config.yaml.d/50-timeouts.yaml")
 		m.putFromPage(page, "/etc/default/k3s")
 	}
-	for _, c := range pages.Commands(f.t, page) {
+	for _, c := range pages.Of(f.t, pages.Rollouts, page) {
 		f.hosts["h1"].awaitCommand(c.Text + " --yes --soak 0s")
 	}
 	f.awaitRealServers()
