@@ -110,7 +110,7 @@ func (a *assessment) decideChange(d *Decision) []Refusal {
 
 	// Some guards stop only the controller. An owner who asks for the change gets a warning.
 	againstAutomatic := a.checkGuards(c, automatic)
-	if a.in.Request == nil {
+	if a.in.Request == nil && a.unfinished == nil {
 		refusals = append(refusals, againstAutomatic...)
 	} else if d.Plan != nil {
 		for _, r := range againstAutomatic {
@@ -148,6 +148,9 @@ func (a *assessment) completeDecision(d *Decision, refusals []Refusal) {
 	if a.in.Open == nil {
 		a.noteGathering(d)
 	}
+	if a.in.Open == nil && checkView(a.in) == nil {
+		a.noteReplacement(d)
+	}
 
 	choosesVoters := a.in.Open == nil && a.in.Request == nil
 	if a.troubles != nil && choosesVoters {
@@ -174,6 +177,12 @@ func (a *assessment) findWantedChange() wantedChange {
 	}
 	if q != nil {
 		return a.planRequest(*q)
+	}
+	if a.unfinished != nil {
+		return a.planRefill()
+	}
+	if p := a.planSilentRemoval(); p != nil {
+		return wantedChange{kind: RemoveDead, plan: p}
 	}
 	if guardCommonCause(a, change{}) != nil {
 		return wantedChange{}

@@ -64,7 +64,10 @@
 //   - Nothing is planned while the membership is unknown.
 //   - Nothing is planned automatically while a voter does not answer, or with fewer than
 //     three voters. Exception: the clean-up of a K3s server that Suffrage removed while it
-//     was away (planReturnedCleanUp). It moves no vote.
+//     was away (planReturnedCleanUp). It moves no vote. The other exception needs the
+//     owner's order: the replacement of a silent voter (plan_silent.go).
+//   - A silent voter is removed by that order only while all other voters answer, and a
+//     candidate has passed every check. A new voter follows in every mode, and during a pause.
 //
 // An operation goes on one Act at a time. Each Act follows from the View, not from what was
 // done before. So if a controller dies, the next one finds the same next Act. Package memtest

@@ -707,7 +707,7 @@ func (f *fleet) apply(line string) error {
 			v.Hosts = nil
 		}
 	default:
-		return f.applyPlacement(w)
+		return f.applySilence(w)
 	}
 	return nil
 }

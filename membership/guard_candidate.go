@@ -230,13 +230,13 @@ func needSpace(a *assessment, h *Host, _ vacancy) *Refusal {
 }
 
 // needNode requires that the host's Node has been Ready for a window, because a Node that has
-// just become Ready may fail again.
+// just become Ready may fail again. Exception: a removed silent voter's place is empty.
 func needNode(a *assessment, h *Host, _ vacancy) *Refusal {
 	if r := h.checkNodeReady(); r != nil || h.Node == nil || h.Node.Ready == nil {
 		return r
 	}
 	since, window := h.Node.Ready.Since, a.in.Policy.Window()
-	if since.IsZero() || a.in.Now.Sub(since) >= window {
+	if since.IsZero() || a.in.Now.Sub(since) >= window || a.unfinished != nil {
 		return nil
 	}
 	return new(hold(HostNotReady, "", "its Node has been Ready only since "+text.ShortUTC(since),
@@ -370,4 +370,9 @@ func (a *assessment) unfitCandidateRefusal(h *Host, missed []fitness.Reading, pl
 		r.leaveToOwner(addMemoryAdvice(h.Name))
 	}
 	return r
+}
+
+// cannotGetVote makes a sentence of what a candidate lacks. Candidates that lack the same share a topic.
+func cannotGetVote(host string, r Refusal) Refusal {
+	return r.about(cmp.Or(r.Topic, r.Summary)).withPrefix(host + " cannot get a vote: ")
 }

@@ -27,6 +27,8 @@ func (a *assessment) historySinceCleared(host string) []Operation {
 
 // quarantineEnd returns until when a host gets no vote, and why: its last swaps failed, or it
 // lost its vote within the hour. Operations before the owner cleared the quarantine do not count.
+//
+// Exception: while a removed silent voter's place is empty, only a failure counts, and only for a cooldown.
 func (a *assessment) quarantineEnd(host string) (until time.Time, why string) {
 	failures := 0
 	for _, op := range a.historySinceCleared(host) {
@@ -36,11 +38,15 @@ func (a *assessment) quarantineEnd(host string) (until time.Time, why string) {
 		case op.In == host && op.Failed():
 			until, why = op.Ended.Add(quarantineTime(failures)), "the last swap to it failed"
 			failures++
+			if a.unfinished != nil {
+				until = earlier(until, op.Ended.Add(a.in.Policy.Cooldown()))
+			}
 			if op.Change() == Grow {
 				why = "the last attempt to make it a voter failed"
 			}
 		case op.In == host:
 			failures = 0
+		case a.unfinished != nil:
 		case op.Out == host && op.Outcome == Completed && op.Change() != RemoveDead: // a repaired host may come back at once
 			until, why = op.Ended.Add(quarantineAfterRemoval), "it lost its vote less than an hour ago"
 		}

@@ -28,25 +28,6 @@ func FindRemoval(operations []Operation, cluster, member string) *Operation {
 	return open
 }
 
-// HasRemovedMember reports whether the operation has ended, and has removed its outgoing member. It reads only what every
-// release records.
-func (o Operation) HasRemovedMember() bool {
-	if o.Open() || o.OutMember == "" {
-		return false
-	}
-	if o.Outcome == Completed {
-		return true
-	}
-
-	// An operation withdraws its request before it ends. So a later removal is somebody else's.
-	if slices.Contains(o.MembersAfter, o.OutMember) {
-		return false
-	}
-
-	// An undo clears Asked. If the request takes effect anyway, the operation begins its clean-up.
-	return !o.Asked.IsZero() || !o.stepBegan(cleanUpStep).IsZero()
-}
-
 // gotNewMemberAfter reports whether an operation has given a host a vote after its removal. That removal is then
 // finished, even if the host has the removed ID again: K3s's restore derives the ID from the host's address.
 func gotNewMemberAfter(operations []Operation, removal Operation) bool {

@@ -19,6 +19,9 @@ func guardCooldown(a *assessment, c change) []Refusal {
 		last = time.Time{}
 	}
 	cooldown := a.in.Policy.Cooldown()
+	if a.unfinished != nil {
+		cooldown = min(cooldown, refillPause)
+	}
 	for _, o := range a.in.Operations {
 		if o.isCleanUpOnly() || o.Ended.After(a.in.Now.Add(cooldown)) || a.isResizeUrgent() && !o.Failed() {
 			continue
@@ -38,9 +41,10 @@ func guardCooldown(a *assessment, c change) []Refusal {
 }
 
 // guardPaused refuses while the owner has paused Suffrage. Exception: a removed server that comes back is fenced,
-// because its K3s would otherwise join again.
+// because its K3s would otherwise join again. And the replacement of a silent voter is not left half done.
 func guardPaused(a *assessment, c change) []Refusal {
-	if p := a.in.Policy.Paused; p != nil && p.Value && !c.onlyCleansUp {
+	refillsVote := a.unfinished != nil && c.kind == Grow
+	if p := a.in.Policy.Paused; p != nil && p.Value && !c.onlyCleansUp && !refillsVote {
 		return []Refusal{hold(Paused, "", "Suffrage is paused by "+p.By, advice.Run("suffrage resume")).withDetail(c.planClause)}
 	}
 	return nil

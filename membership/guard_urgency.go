@@ -10,9 +10,13 @@ import (
 // be meant for other work.
 const regrowTime = 7 * 24 * time.Hour
 
-// isRegrowing reports whether the open request is the one by which a restored fleet gets its voters back.
+// refillPause is the cooldown after an attempt to fill a removed silent voter's place has failed.
+const refillPause = time.Minute
+
+// isRegrowing reports whether the fleet gets its voters back by itself: after the removal of a silent voter, or by the
+// request of a restore.
 func (a *assessment) isRegrowing() bool {
-	return a.in.Policy.Regrow > 0 && a.in.Request != nil && a.in.Request.Change() == Resize
+	return a.unfinished != nil || a.in.Policy.Regrow > 0 && a.in.Request != nil && a.in.Request.Change() == Resize
 }
 
 // showsDanger reports whether the first samples of a host are a reason to wait for its whole window: its memory is
@@ -23,7 +27,7 @@ func (a *assessment) showsDanger(r fitness.Reading) bool {
 
 // isResizeUrgent reports whether the fleet must not stay as it is, so that the next step follows at once: without
 // a cooldown and without a whole window. That is so at two voters on the way to another number, because they
-// stop when either is lost. It is also so while a restored fleet gets its voters back.
+// stop when either is lost. It is also so while a fleet gets its voters back by itself.
 func (a *assessment) isResizeUrgent() bool {
 	return a.isRegrowing() || len(a.in.View.Voters()) == 2 && a.in.Request != nil && a.in.Request.Change() == Resize
 }

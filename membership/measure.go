@@ -34,6 +34,9 @@ type assessment struct {
 	shortfalls []fitness.Reading
 	setbacks   []setback // the newest first
 
+	// unfinished is the replacement of a silent voter whose vote no host has yet, or nil.
+	unfinished *replacement
+
 	// findDestination sets these.
 	troubles        map[string][]fitness.Reading // voter → the readings that make it unfit, the worst first
 	shared          []fitness.Signal             // see findSharedSignals
@@ -131,6 +134,7 @@ func assess(in Inputs) *assessment {
 	a.history = slices.SortedFunc(slices.Values(in.Operations), func(x, y Operation) int {
 		return cmp.Or(x.Ended.Compare(y.Ended), cmp.Compare(x.ID, y.ID))
 	})
+	a.unfinished = in.findUnfinishedReplacement()
 	a.outages, a.powerCuts = a.findOutages(), a.findPowerCuts()
 	for i := range in.View.Hosts {
 		if r := a.judgeAbsences(&in.View.Hosts[i]); r != nil {

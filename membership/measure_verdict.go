@@ -48,7 +48,8 @@ func (a *assessment) peersDuring(host string, op Operation) []string {
 
 // isTolerable reports whether a reading may miss its limit. Memory must still be safe, and pings must arrive.
 func (a *assessment) isTolerable(r fitness.Reading, tolerated []fitness.Signal) bool {
-	return slices.Contains(tolerated, r.Signal) && !a.isDangerous(&r) && !isCutOff(&r)
+	isOnlyBack := r.Signal == fitness.Stability // it is tolerated only to finish a replacement: see relaxForRegrow
+	return slices.Contains(tolerated, r.Signal) && (isOnlyBack && a.unfinished != nil || !a.isDangerous(&r)) && !isCutOff(&r)
 }
 
 // ownReadings returns the readings that concern the host alone, without its round trips.

@@ -28,6 +28,11 @@ const (
 	VotesGather NoteCode = "votes-gather"
 	// K3sUntested: a host runs a newer K3s than any that Suffrage was tested with. The owner need not do anything.
 	K3sUntested NoteCode = "k3s-untested"
+	// ReplacementDue: a voter is replaced if it stays silent. ReplacementBlocked: something is against that.
+	ReplacementDue     NoteCode = "replacement-due"
+	ReplacementBlocked NoteCode = "replacement-blocked"
+	// VoteMissing: a silent voter was removed, and no host has its vote yet.
+	VoteMissing NoteCode = "vote-missing"
 	// leaderPauses is the code of the note about a leader whose etcd keeps standing still.
 	leaderPauses NoteCode = "leader-pauses"
 )
@@ -35,12 +40,14 @@ const (
 // shownCodes are the codes that JSON shows, in a decision's Notes. They never change. The other codes may.
 var shownCodes = []NoteCode{
 	LimitShared, MemoryAccepted, MarksMissing, GainBlocked, BestBlocked, RecordsShort, VotesGather, K3sUntested, leaderPauses,
+	ReplacementDue, ReplacementBlocked, VoteMissing,
 }
 
 // Note is a warning as a value.
 type Note struct {
 	// Code is "limit-shared", "memory-accepted", "marks-missing", "gain-blocked", "best-blocked", "records-short",
-	// "votes-gather", "k3s-untested" or "leader-pauses"; absent for other warnings.
+	// "votes-gather", "k3s-untested", "leader-pauses", "replacement-due", "replacement-blocked" or "vote-missing"; absent for
+	// other warnings.
 	Code NoteCode `json:"code,omitempty"`
 	// Advice is the warning in parts, with each command as a value.
 	Advice advice.Text `json:"advice"`

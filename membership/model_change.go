@@ -19,7 +19,7 @@ const (
 	// Grow and Shrink: one voter more, one fewer, by the owner's request.
 	Grow   ChangeKind = "grow"
 	Shrink ChangeKind = "shrink"
-	// RemoveDead: a dead voter out, by the owner's request. Without a member to remove, it is the
+	// RemoveDead: a dead voter out, by the owner's request or order. Without a member to remove, it is the
 	// clean-up of the host (planReturnedCleanUp).
 	RemoveDead ChangeKind = "remove-dead"
 	// StepDown and StepUp restart a K3s server as etcd-only, or full again. It keeps its vote.

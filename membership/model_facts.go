@@ -40,6 +40,8 @@ type facts struct {
 	undoKind reason.UndoKind
 	// undo has the stages of an undo that have begun, in order. The journal has one step for all of them.
 	undo []undoStage
+	// replacement is that of a silent voter, if the operation is a part of one.
+	replacement *replacement
 }
 
 // hostEvent is something that happened on a host.
@@ -96,6 +98,8 @@ const (
 	factStoredBy          = "stored_by"
 	factFailedBeforeFence = "failed_before_fence"
 	factMissedCheck       = "missed_check"
+	factReplaces          = "replaces"
+	factSuccessor         = "successor"
 	factTolerates         = "tolerates_"
 	factUndo              = "undo_"
 	factReason            = "reason_"
@@ -161,6 +165,10 @@ func (f facts) figures() (out []Datum) {
 	}
 	markIf(f.permitted, factPermitted, "")
 	markIf(f.ranActive, factRanActive, "")
+	if r := f.replacement; r != nil {
+		mark(factReplaces, r.silent.host, r.silent.at)
+		mark(factSuccessor, r.successor, time.Time{})
+	}
 
 	seconds(factPredictedTime, f.predicted)
 	if f.fsyncBefore != nil {
@@ -234,6 +242,12 @@ func (f *facts) read(d Datum) bool {
 		f.failedBeforeFence = d.Peer
 	case factMissedCheck:
 		f.missedCheck = &hostEvent{d.Peer, d.Since}
+	case factReplaces:
+		f.replacement = &replacement{silent: hostEvent{d.Peer, d.Since}}
+	case factSuccessor: // it follows factReplaces
+		if f.replacement != nil {
+			f.replacement.successor = d.Peer
+		}
 	default:
 		return f.readCompound(name, d)
 	}

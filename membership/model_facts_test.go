@@ -17,7 +17,8 @@ func TestFactsAreStoredWhole(t *testing.T) {
 		fsyncBefore: new(fitness.Figure(0.1)), fsyncAfter: new(fitness.Figure(0)), writes: WriteTimes{1, 2, 3, 4},
 		levels:   []keptLevel{{incomingLevel, fitness.WALFsync, 1, 2}, {undoneLevel, fitness.Memory, 4, 3}},
 		undoKind: reason.DrainTimedOut, storedBy: "h3", failedBeforeFence: "h3", missedCheck: &hostEvent{"h4", testNow},
-		undo: []undoStage{{string(Fence), hostEvent{"h4", testNow}}, {movingClients, hostEvent{"h4", testNow}}},
+		undo:        []undoStage{{string(Fence), hostEvent{"h4", testNow}}, {movingClients, hostEvent{"h4", testNow}}},
+		replacement: &replacement{hostEvent{"h3", testNow}, "h4"},
 	}
 	for field, value := range reflect.ValueOf(all).Fields() {
 		if value.IsZero() {

@@ -43,6 +43,8 @@ type Inputs struct {
 	Downtime *Downtime `json:"downtime,omitempty"`
 	// StandbysDown are more hosts in maintenance. They have no vote, and have passed the lock on.
 	StandbysDown []Downtime `json:"standbys_down,omitempty"`
+	// SilentTimes are those of the voters that do not answer. They are counted only if the policy has replace_silent_after.
+	SilentTimes []SilentTime `json:"silent_times,omitempty"`
 	// ReplacingCA: the fleet's certificate authority is being replaced.
 	ReplacingCA bool `json:"replacing_ca,omitempty"`
 	// Term is that of the Lease; absent without one.

@@ -38,7 +38,7 @@ type Operation struct {
 	// Out loses its vote, and In gets one. Growing has no Out, shrinking has no In.
 	Out string `json:"out,omitempty"`
 	In  string `json:"in,omitempty"`
-	// Dead: the owner said that Out is dead. Nobody takes its place.
+	// Dead: Out is removed as dead. Nobody takes its place in this operation.
 	Dead bool `json:"dead,omitempty"`
 	// Regrade is the host whose grade changes, To its new grade, and Member the ID of its
 	// member. Then there is neither Out nor In.
@@ -271,3 +271,22 @@ type WriteTimes struct {
 
 // WriteTimes returns the write times that the operation has recorded.
 func (o Operation) WriteTimes() WriteTimes { return o.facts().writes }
+
+// HasRemovedMember reports whether the operation has ended, and has removed its outgoing member. It reads only what every
+// release records.
+func (o Operation) HasRemovedMember() bool {
+	if o.Open() || o.OutMember == "" {
+		return false
+	}
+	if o.Outcome == Completed {
+		return true
+	}
+
+	// An operation withdraws its request before it ends. So a later removal is somebody else's.
+	if slices.Contains(o.MembersAfter, o.OutMember) {
+		return false
+	}
+
+	// An undo clears Asked. If the request takes effect anyway, the operation begins its clean-up.
+	return !o.Asked.IsZero() || !o.stepBegan(cleanUpStep).IsZero()
+}

@@ -12,9 +12,11 @@ import (
 type Plan struct {
 	Out string `json:"out"`
 	In  string `json:"in"`
-	// Dead: the owner said that Out is dead. If there is no OutMember, its member is gone already,
-	// and only the host is cleaned up.
+	// Dead: the owner said that Out is dead, or has ordered that a silent voter is replaced. If there is no OutMember, its
+	// member is gone already, and only the host is cleaned up.
 	Dead bool `json:"dead,omitempty"`
+	// Successor is the host that gets the vote of a silent voter, in the next operation.
+	Successor string `json:"successor,omitempty"`
 	// Regrade is the host whose grade changes, To its new grade. Nobody gets or loses a vote then.
 	Regrade string        `json:"regrade,omitempty"`
 	To      fitness.Grade `json:"to,omitempty"`

@@ -34,12 +34,16 @@ func (in Inputs) knownMode() string {
 }
 
 // isPermitted reports whether the open operation, or else the request, is carried out without mode active. While
-// there is a request nothing else is planned, so the permission covers nothing else.
+// there is a request nothing else is planned, so the permission covers nothing else. The same holds for the second half of a
+// replacement.
 func (in Inputs) isPermitted() bool {
 	if in.Open != nil {
 		return in.Open.Permitted() || in.isUndoRequested() || in.isWindingDown()
 	}
-	return in.Request != nil && in.Request.Permitted
+	if in.Request != nil {
+		return in.Request.Permitted
+	}
+	return in.findUnfinishedReplacement() != nil
 }
 
 // MayAct reports whether the controller may carry out a plan or a step now.
@@ -65,7 +69,7 @@ type Policy struct {
 	// Suffrage itself.
 	Flavour string `json:"flavour,omitempty"`
 	// Target is the number of voters to keep: odd, at least 3, or 1 if the owner asked for that. Only a
-	// Request grows or shrinks the cluster.
+	// Request or the replacement of a silent voter changes the number of voters.
 	Target int `json:"target"`
 	// Regrow is the number of voters to which a restored fleet grows as its hosts join. It is absent once the
 	// fleet has them, or the owner has set a target.
@@ -88,6 +92,8 @@ type Policy struct {
 	DrainTimeout fitness.Duration `json:"drain_timeout,omitempty"`
 	// Defrag: mode active defragments etcd by itself.
 	Defrag bool `json:"defrag,omitempty"`
+	// ReplaceSilentAfter is how long a voter may be silent before mode active replaces it; absent if it waits for the owner.
+	ReplaceSilentAfter fitness.Duration `json:"replace_silent_after,omitempty"`
 	// SeparateMachines: the owner has said that no two hosts share a machine.
 	SeparateMachines bool `json:"separate_machines,omitempty"`
 	// Paused: nothing new is started.

@@ -177,8 +177,10 @@ type Host struct {
 	// Since is when Reachable last changed.
 	Since time.Time `json:"since,omitzero"`
 	// Software is the version of its agent.
-	Software string        `json:"software,omitempty"`
-	Facts    fitness.Facts `json:"facts"`
+	Software string `json:"software,omitempty"`
+	// LastSoftware is the version that it last reported to a controller. It is set only if Software is absent.
+	LastSoftware string        `json:"last_software,omitempty"`
+	Facts        fitness.Facts `json:"facts"`
 	// Datastore: there is a datastore with which an etcd could start. Agents are asked for this
 	// only while no voter serves.
 	Datastore *bool `json:"datastore,omitempty"`

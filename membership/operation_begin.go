@@ -43,7 +43,8 @@ func (a *assessment) firstFacts(op Operation, p Plan) (f facts) {
 	}
 	f.goal.Tolerated = slices.Concat(f.goal.Tolerated, a.toleratedShortfall(p), a.toleratedToRegrow(p))
 	f.acceptedMemory = only(a.voters, a.wasShortfallAccepted)
-	f.permitted = a.in.Request != nil && a.in.Request.Permitted
+	f.replacement = a.replacementOf(p)
+	f.permitted = a.in.Request != nil && a.in.Request.Permitted || f.replacement != nil && a.unfinished != nil
 	f.ranActive = a.in.knownMode() == Active
 	if p.Change() == Swap {
 		f.predicted = fitness.Figure(a.predictSwapTime(a.voters, Exchange{Out: p.Out, In: p.In}).Seconds())

@@ -98,7 +98,7 @@ func (m *stateMachine) checkFailedOrder(a *Act) *Refusal {
 	if m.refusedFor(OrderFailing, a.Host) > m.inputs.Policy.Window() {
 		r.Kind = Owner
 	}
-	if a.Verb == Fence && m.op.Change() == RemoveDead && m.joinsItself() { // see canSkipOrder
+	if a.Verb == Fence && m.op.Change() == RemoveDead && m.joinsItself() && !m.op.removesSilentVoter() { // see canSkipOrder
 		r.SetNext(advice.Textf("switch %s off; while it runs, its K3s could join again; to see why the order fails, %s",
 			a.Host, agentLog.On(a.Host)))
 	}
@@ -182,6 +182,10 @@ type fleetChecks interface {
 	countMissingPings(op Operation) int
 	// findLostGain returns a reason if a swap for faster writes would end on a slower host.
 	findLostGain(op Operation) *reason.Undo
+	// checkSilentRemoval returns what is against the replacement of a silent voter now.
+	checkSilentRemoval(m Member) []Refusal
+	// hasOtherCandidate reports whether another host could take a removed silent voter's place.
+	hasOtherCandidate(host string) bool
 }
 
 // restartWaitsInNewTerm restarts every wait when a new controller takes over, because its clock may differ from
@@ -240,6 +244,9 @@ func (m *stateMachine) recordFailure() {
 // canSkipOrder reports whether the operation can go on without this order, as if the agent were
 // silent. An example is a host whose disk is read-only.
 func (m *stateMachine) canSkipOrder(f Failure) bool {
+	if f.Host == m.op.ReplacedVoter() && f.Host == m.op.Out && (f.Verb == Fence || f.Verb == Retire) {
+		return true // its disk may hang, and CheckMayReplaceSilent has made sure that it would not join again
+	}
 	s := m.inputs.View.host(f.Host).server()
 	switch f.Verb {
 	case Fence: // a K3s server would join again without it
@@ -327,6 +334,9 @@ func (m *stateMachine) nextAct() (*Act, []Refusal) {
 	if m.isOutgoingRemoved() {
 		m.op.unmarkUndone() // an undo is too late
 		return m.cleanUp()
+	}
+	if act := m.finishRefill(); act != nil {
+		return act, nil
 	}
 	if m.op.TurnedBack == "" {
 		m.op.markUndone(m.reasonToUndo())

@@ -18,6 +18,7 @@ func (o *Operation) recordMode(mode string) {
 // reasonNotToBegin says why the open operation must not make its first change, or returns nil.
 func (in Inputs) reasonNotToBegin() *reason.Undo {
 	switch {
+	case in.Open != nil && in.Open.refillsVote(): // the removal was the first change
 	case in.Policy.IsPaused():
 		return &reason.Undo{Kind: reason.Paused, By: in.Policy.Paused.By}
 	case in.isWindingDown():

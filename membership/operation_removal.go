@@ -119,6 +119,9 @@ func (m *stateMachine) requestRemovalAfterClients(step string) *Act {
 
 // removalReason says why the outgoing member is removed.
 func (m *stateMachine) removalReason() string {
+	if m.op.removesSilentVoter() {
+		return "it has been silent for longer than the owner allows"
+	}
 	if m.op.Change() == RemoveDead {
 		return m.op.By + " says that it is dead"
 	}

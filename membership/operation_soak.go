@@ -21,7 +21,7 @@ const maxExtraVoterTime = time.Hour
 func (m *stateMachine) soakThenRemove() (*Act, []Refusal) {
 	// No healthy voter is removed while another voter that stays is unhealthy. The outgoing voter
 	// may be down.
-	others := m.checkVotersExcept(m.op.OutMember)
+	others := append(m.checkVotersExcept(m.op.OutMember), m.checkReplacement()...)
 	if refusals := slices.Concat(m.checkNewVoter(), others, m.checkGuards(removing)); len(refusals) > 0 {
 		return m.interruptSoak(refusals, len(others) == 0)
 	}

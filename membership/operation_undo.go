@@ -28,6 +28,8 @@ func (m *stateMachine) reasonToUndo() *reason.Undo {
 		return &reason.Undo{Kind: reason.Ineligible, Host: m.op.In}
 	case m.op.Change() == RemoveDead && m.outgoing != nil && m.outgoing.Responding:
 		return &reason.Undo{Kind: reason.DeadVoterAnswers, Host: m.op.Out}
+	case m.reasonToKeepSilentVoter() != nil:
+		return m.reasonToKeepSilentVoter()
 	case in.Request != nil && in.Request.Keep != "" && in.Request.Keep == m.op.Out:
 		return &reason.Undo{Kind: reason.Kept, Host: m.op.Out, Detail: in.Request.String()}
 	case m.isTargetWithdrawn():
@@ -63,6 +65,7 @@ func (m *stateMachine) reasonToUndo() *reason.Undo {
 		return &reason.Undo{Kind: reason.OrdersFail, Host: m.op.Out, After: stall, Detail: m.op.lastDelay()}
 	case m.givesVote() && m.hasLastingStatus(m.op.In, fitness.Unfit):
 		return &reason.Undo{Kind: reason.NewVoterUnfit, Host: m.op.In, After: in.Policy.holdDuration()}
+	case m.op.removesSilentVoter(): // its host may be fit while its etcd is silent
 	case m.op.By == ByController && m.op.Change().Takes() && !m.op.goal().Gain && m.hasLastingStatus(m.op.Out, fitness.Fit):
 		return &reason.Undo{Kind: reason.OldVoterFit, Host: m.op.Out, After: in.Policy.holdDuration()}
 	}
@@ -187,6 +190,9 @@ func (m *stateMachine) continueUndo() (*Act, []Refusal) {
 		// controller's order to start it may still be on its way, until the agent has seen this
 		// Term and refuses it.
 		s, started := m.serverOf(m.op.In), m.wasSelfJoinOrdered()
+		if started && s == nil && m.givesUpOnNewcomer() {
+			started = false
+		}
 		if started && s == nil {
 			return nil, m.refuseUnproven(FenceNotProven, m.op.In, "its server may still join by itself")
 		}
@@ -275,7 +281,7 @@ func (m *stateMachine) removeNewMember() (*Act, []Refusal) {
 	n := len(m.inputs.View.Voters())
 	needed := !m.incoming.Learner && n-1 < Quorum(n) && !m.joinsItself()
 	s := m.serverOf(m.op.In)
-	if s == nil && m.joinsItself() {
+	if s == nil && m.joinsItself() && !m.givesUpOnNewcomer() {
 		return nil, m.refuseUnproven(FenceNotProven, m.op.In, "its server could join again after its removal")
 	}
 	if s != nil && !s.Fenced && !needed {

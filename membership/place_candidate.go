@@ -30,11 +30,6 @@ func (a *assessment) judgeCandidate(host string, place vacancy) (standing, *Refu
 	return a.standingFor(host, place), nil
 }
 
-// cannotGetVote makes a sentence of what a candidate lacks. Candidates that lack the same share a topic.
-func cannotGetVote(host string, r Refusal) Refusal {
-	return r.about(cmp.Or(r.Topic, r.Summary)).withPrefix(host + " cannot get a vote: ")
-}
-
 // checkCandidate says why a host is not good enough for a place on a route, or returns nil.
 // It does not ask for whole windows: only the next swap needs them (needFit).
 func (s *search) checkCandidate(to *route, in string, place vacancy) *Refusal {

@@ -82,9 +82,12 @@ func classifyJoinedHosts(in Inputs) (j joinedHosts) {
 
 // relaxForRegrow lowers the conditions for a restored fleet's next voter. Like the first voters of a new fleet
 // it may be slow, or short of memory: three such voters are safer than one. What endangers its etcd still
-// refuses it.
+// refuses it. A removed silent voter's place may also go to a host that has just come back, such as that voter's own.
 func (a *assessment) relaxForRegrow(place vacancy) vacancy {
 	place.beside, place.tolerated = a.voters, append(slices.Clone(latencySignals), fitness.Memory)
+	if a.unfinished != nil {
+		place.tolerated = append(place.tolerated, fitness.Stability)
+	}
 	return place
 }
 

@@ -83,7 +83,7 @@ func (a *assessment) planReturnedCleanUp() *Plan {
 		return nil
 	}
 	for _, name := range a.names {
-		if !a.owesCleanUp(a.hosts[name]) {
+		if !a.owesCleanUp(a.hosts[name]) || a.hasJustFailedCleanUp(name) {
 			continue
 		}
 

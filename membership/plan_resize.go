@@ -84,6 +84,7 @@ func (a *assessment) planGrow() (*Plan, []Refusal) {
 		place = a.relaxForRegrow(place)
 	}
 	ranked, lacks := a.rankCandidates(place)
+	ranked = a.orderForRefill(ranked, lacks)
 	switch {
 	case len(ranked) == 0:
 		if len(lacks) == 0 {

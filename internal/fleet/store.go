@@ -249,6 +249,23 @@ func (b store) SaveSpells(ctx context.Context, all []control.Spell) error {
 	return etcd.SaveSpells(ctx, b.kv, *b.leader, all)
 }
 
+var _ control.SilenceBook = store{}
+
+func (b store) Silence(ctx context.Context) (control.SilenceRecord, error) {
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
+	defer cancel()
+	return etcd.LoadSilence(ctx, b.kv)
+}
+
+func (b store) SaveSilence(ctx context.Context, r control.SilenceRecord) error {
+	if b.leader == nil {
+		return nil
+	}
+	ctx, cancel := rtt.WithTimeout(ctx, b.timeout, callTrips)
+	defer cancel()
+	return etcd.SaveSilence(ctx, b.kv, *b.leader, r)
+}
+
 // compareData fills in the last comparison of the voters' data. Who leads compares.
 func (b store) compareData(ctx context.Context, v *membership.View) error {
 	stored, err := etcd.LoadData(ctx, b.kv)

@@ -100,6 +100,7 @@ type Gatherer struct {
 	paired       map[string]bool            // the standbys whose round trips with each other are kept
 	reachability map[string]reachability    // host name → since when its agent has (not) answered
 	spells       spellLog
+	silence      SilenceWatch
 	pods         podList
 	neighbours   neighbourList
 	upgradePlans upgradePlanList
@@ -116,6 +117,8 @@ type Gatherer struct {
 	newestMarks roundMarks
 	// heldRequest is the request that the newest round has left out because of the mode, or nil.
 	heldRequest *membership.Request
+	// countsSilence is set by the Loop. hasSilenceRecord is set once the record in the book was read.
+	countsSilence, hasSilenceRecord bool
 }
 
 // reachability is whether an agent answers, and since when that is so.
@@ -178,6 +181,7 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 	if b, ok := g.Book.(SpellBook); ok && (!g.hasDecided || !g.spells.loaded) {
 		wg.Go(func() { g.spells.loadFrom(reading, b) })
 	}
+	wg.Go(func() { g.loadSilence(reading) })
 	wg.Wait()
 	if err := ctx.Err(); err != nil {
 		return membership.Inputs{}, err
@@ -275,6 +279,7 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 		in.View.Hosts[i].Absences = g.unexcusedAbsences(in, h.Name, excused[h.Name])
 		in.View.Hosts[i].Crashes = g.unexcusedCrashes(in, h.Name)
 	}
+	g.addSilence(&in)
 	return in, nil
 }
 

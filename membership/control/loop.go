@@ -55,6 +55,7 @@ type Loop struct {
 	// The records that are written while the rounds go on.
 	ages            chan membership.Previous
 	spells          chan []Spell
+	silence         chan SilenceRecord
 	marks           chan roundMarks
 	inputs, moments *writeQueue
 }
@@ -128,13 +129,18 @@ func (l *Loop) Run(ctx context.Context) error {
 func (l *Loop) startRecordWriters(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	l.ages, l.spells = make(chan membership.Previous, 1), make(chan []Spell, 1)
-	l.marks = make(chan roundMarks, 1)
+	l.marks, l.silence = make(chan roundMarks, 1), make(chan SilenceRecord, 1)
 	var saving sync.WaitGroup
 	saving.Go(func() {
 		saveNewest(ctx, l, l.ages, l.Gatherer.Book.Remember, "cannot save the age of the decision in etcd; retrying")
 	})
 	if b, ok := l.Gatherer.Book.(SpellBook); ok {
 		saving.Go(func() { saveNewest(ctx, l, l.spells, b.SaveSpells, "cannot save the hosts' spells in etcd; retrying") })
+	}
+	if b, ok := l.Gatherer.Book.(SilenceBook); ok {
+		saving.Go(func() {
+			saveNewest(ctx, l, l.silence, b.SaveSilence, "cannot save the record of silent hosts in etcd; retrying")
+		})
 	}
 	if b, ok := l.Gatherer.Book.(markBook); ok {
 		trail := &markTrail{loop: l, book: b}
@@ -176,7 +182,7 @@ func (l *Loop) gatherAndDecide(
 	ctx context.Context, read readBook, open *membership.Operation, o *Operator,
 ) (membership.Inputs, membership.Decision, error) {
 	began := time.Now()
-	l.Gatherer.open = open
+	l.Gatherer.open, l.Gatherer.countsSilence = open, true
 	in, err := l.Gatherer.gatherWith(ctx, read)
 	if err != nil {
 		return in, membership.Decision{}, fmt.Errorf("control: round ended: %w", err)
@@ -191,6 +197,9 @@ func (l *Loop) gatherAndDecide(
 	}
 	if all, changed := l.Gatherer.spells.takeUnsaved(); changed {
 		replaceWaiting(l.spells, all)
+	}
+	if r, isDue := l.Gatherer.silence.TakeUnsaved(); isDue {
+		replaceWaiting(l.silence, r)
 	}
 	took := time.Since(began)
 	l.last.Store(&State{in, d, took, l.Gatherer.Series})

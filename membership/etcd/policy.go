@@ -10,6 +10,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/strict"
 	"suffrage/membership"
@@ -48,6 +49,8 @@ type Policy struct {
 	Drain *Said[bool] `json:"-"`
 	// Defrag: mode active defragments etcd by itself. It has its own key.
 	Defrag *Said[bool] `json:"-"`
+	// ReplaceSilent is the time after which a silent voter is replaced, or 0. It has its own key.
+	ReplaceSilent *Said[fitness.Duration] `json:"-"`
 	// Undo has the ID of the operation that the owner wants undone. It has its own key.
 	Undo *Said[string] `json:"-"`
 	// Regrow is the number of voters that a restore asked for: see Regrows. It has its own key, and UpdatePolicy
@@ -57,7 +60,7 @@ type Policy struct {
 	ModeLimit string `json:"-"`
 }
 
-// Validate returns an error if the mode, the placement or the target is not allowed.
+// Validate returns an error if the mode, the placement, the target or a time is not allowed.
 func (p Policy) Validate() error {
 	if m := p.Mode; m != nil && !slices.Contains(membership.Modes, m.Value) {
 		return fmt.Errorf("mode %.40q: allowed are %s", m.Value, strings.Join(membership.Modes, ", "))
@@ -67,6 +70,9 @@ func (p Policy) Validate() error {
 	}
 	if t := p.Target; t != nil && !membership.MayAsk(t.Value) {
 		return fmt.Errorf("target %d: allowed is 1, or %s", t.Value, membership.Targets)
+	}
+	if s := p.ReplaceSilent; s != nil && !isValidSilence(s.Value) {
+		return fmt.Errorf("replace-silent-after %s: allowed is 0, or at least %s", s.Value, membership.MinSilence)
 	}
 	return nil
 }
@@ -85,6 +91,9 @@ func (p Policy) Fill(to *membership.Policy) {
 	}
 	to.Drain = p.Drain != nil && p.Drain.Value
 	to.Defrag = p.Defrag != nil && p.Defrag.Value && to.Distro().MovesVotes
+	if p.ReplaceSilent != nil && to.Distro().MovesVotes {
+		to.ReplaceSilentAfter = p.ReplaceSilent.Value
+	}
 	to.Paused, to.Stop = p.Paused, p.Stop
 	if u := p.Undo; u != nil {
 		to.Undo = &membership.Stop{Operation: u.Value, By: u.By, At: u.At, Reason: u.Reason}
@@ -95,7 +104,8 @@ func (p Policy) Fill(to *membership.Policy) {
 // are unknown, so change nothing.
 func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
 	read, err := readKeys(ctx, kv, clientv3.OpGet(policyKey), clientv3.OpGet(leadModeKey), clientv3.OpGet(placementKey),
-		clientv3.OpGet(drainKey), clientv3.OpGet(defragKey), clientv3.OpGet(regrowKey), clientv3.OpGet(undoKey), clientv3.OpGet(modeLimitKey))
+		clientv3.OpGet(drainKey), clientv3.OpGet(defragKey), clientv3.OpGet(regrowKey), clientv3.OpGet(undoKey), clientv3.OpGet(modeLimitKey),
+		clientv3.OpGet(replaceSilentKey))
 	if err != nil {
 		return Policy{}, fmt.Errorf("etcd: read %s: %w", policyKey, err)
 	}
@@ -127,6 +137,9 @@ func LoadPolicy(ctx context.Context, kv clientv3.KV) (Policy, error) {
 	if limit := read.Responses[7].GetResponseRange().Kvs; len(limit) > 0 {
 		p.ModeLimit = decodeModeLimit(limit[0].Value)
 	}
+	if order := read.Responses[8].GetResponseRange().Kvs; len(order) > 0 {
+		p.ReplaceSilent = decodeReplaceSilent(order[0].Value)
+	}
 	return p, nil
 }
 
@@ -145,7 +158,8 @@ func decodePolicy(data []byte) (p Policy, err error) {
 // or the zero one if it is unreadable. If the write gets no answer, it may still be done.
 func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Policy, error)) (Policy, error) {
 	var next Policy
-	err := compareAndSwap(ctx, kv, nil, []string{policyKey, leadModeKey, placementKey, drainKey, defragKey, undoKey}, func(values [][]byte) ([]clientv3.Op, error) {
+	keys := []string{policyKey, leadModeKey, placementKey, drainKey, defragKey, undoKey, replaceSilentKey}
+	err := compareAndSwap(ctx, kv, nil, keys, func(values [][]byte) ([]clientv3.Op, error) {
 		stored := values[0]
 		old, err := decodePolicy(stored)
 		if err != nil { // this is how the owner repairs it
@@ -153,7 +167,7 @@ func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Poli
 		}
 		applyLeadMode(values[1], &old)
 		old.Placement, old.Drain, old.Defrag = decodePlacement(values[2]), decodeSaid[bool](values[3]), decodeSaid[bool](values[4])
-		old.Undo = decodeSaid[string](values[5])
+		old.Undo, old.ReplaceSilent = decodeSaid[string](values[5]), decodeReplaceSilent(values[6])
 		if next, err = change(old); err != nil {
 			return nil, err
 		}
@@ -180,7 +194,11 @@ func UpdatePolicy(ctx context.Context, kv clientv3.KV, change func(Policy) (Poli
 		if err != nil {
 			return nil, err
 		}
-		return appendLogWrites(ctx, kv, slices.Concat(writes, placement, drain, defrag, undo), policyLogEntries(old, next)...)
+		silent, err := saidWrites(replaceSilentKey, values[6], old.ReplaceSilent, next.ReplaceSilent)
+		if err != nil {
+			return nil, err
+		}
+		return appendLogWrites(ctx, kv, slices.Concat(writes, placement, drain, defrag, undo, silent), policyLogEntries(old, next)...)
 	})
 	if err != nil {
 		return Policy{}, addCheckAdvice(err, advice.Run("suffrage mode"))

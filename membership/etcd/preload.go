@@ -27,6 +27,7 @@ var preloadedReads = []clientv3.Op{
 	clientv3.OpGet(downtimeKey), clientv3.OpGet(leaderMovesKey), clientv3.OpGet(rolloutKey),
 	clientv3.OpGet(previousKey), clientv3.OpGet(spellsKey), clientv3.OpGet(journalKey),
 	clientv3.OpGet(oldFleetRunningKey), clientv3.OpGet(repairedKey), clientv3.OpGet(undoKey), clientv3.OpGet(annotationsKey),
+	clientv3.OpGet(replaceSilentKey), clientv3.OpGet(silenceKey),
 }
 
 // Preload starts to read the keys of the fleet's state in one transaction. In the returned context, a client

@@ -139,6 +139,9 @@ func policyLogEntries(old, next Policy) (out []LogEntry) {
 	if d := next.Defrag; d != nil && d != old.Defrag {
 		out = append(out, LogEntry{d.At, d.By, fmt.Sprintf("defrag %t", d.Value), d.Reason})
 	}
+	if s := next.ReplaceSilent; s != nil && s != old.ReplaceSilent {
+		out = append(out, LogEntry{s.At, s.By, "replace-silent-after " + s.Value.String(), s.Reason})
+	}
 	if p := next.Paused; p != nil && p != old.Paused {
 		what := "resume"
 		if p.Value {

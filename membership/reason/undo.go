@@ -37,19 +37,21 @@ type UndoKind string
 
 // The owner has changed something.
 const (
-	Requested     UndoKind = "requested"
-	Paused        UndoKind = "paused"
-	ModeChanged   UndoKind = "mode_changed"
-	TargetChanged UndoKind = "target_changed"
-	Pinned        UndoKind = "pinned"
-	Kept          UndoKind = "kept"
-	Ineligible    UndoKind = "ineligible"
-	MemberRemoved UndoKind = "member_removed"
+	Requested      UndoKind = "requested"
+	Paused         UndoKind = "paused"
+	ModeChanged    UndoKind = "mode_changed"
+	TargetChanged  UndoKind = "target_changed"
+	Pinned         UndoKind = "pinned"
+	Kept           UndoKind = "kept"
+	Ineligible     UndoKind = "ineligible"
+	MemberRemoved  UndoKind = "member_removed"
+	OrderWithdrawn UndoKind = "order_withdrawn"
 )
 
 // The operation has lost its purpose.
 const (
 	DeadVoterAnswers UndoKind = "dead_voter_answers"
+	SilenceUnproven  UndoKind = "silence_unproven"
 	OldVoterFit      UndoKind = "old_voter_fit"
 	GainLost         UndoKind = "gain_lost"
 	MemoryRecovered  UndoKind = "memory_recovered"
@@ -113,9 +115,13 @@ func (u Undo) summary() string {
 		return u.Host + " is no longer eligible"
 	case MemberRemoved:
 		return "somebody removed " + u.Host + " after it was added"
+	case OrderWithdrawn:
+		return "the order to replace a silent voter was withdrawn"
 
 	case DeadVoterAnswers:
 		return u.Host + " answers again"
+	case SilenceUnproven:
+		return u.Host + " is not known to have been silent for " + text.EstimateInWords(u.After)
 	case OldVoterFit:
 		return u.Host + " has been fit for " + text.EstimateInWords(u.After)
 	case GainLost:
