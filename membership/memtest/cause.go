@@ -87,7 +87,7 @@ func (k *checker) whyUnfounded(r membership.Refusal, p *Controller) (lacks strin
 	case membership.MembershipChanged:
 		op := c.Lease.Open
 		hasCause = op != nil && k.foreign && !k.foreignAt.Before(k.opened[op.ID])
-	// Suffrage never changes the number of voters by itself.
+	// Suffrage changes the number of voters by itself only to replace a silent one.
 	case membership.BelowMinimum:
 		hasCause = k.mayCountDiffer() && len(c.Voters()) < 3
 	case membership.BelowTarget:
@@ -121,7 +121,7 @@ func (k *checker) mayCountDiffer() bool {
 	for _, op := range k.c.History {
 		stopped = stopped || op.Outcome == membership.Stopped
 	}
-	return k.foreign || len(k.owner) > 0 || stopped || k.lost
+	return k.foreign || len(k.owner) > 0 || stopped || k.lost || len(k.replaced) > 0
 }
 
 // whyShouldHaveEnded returns a complaint if a refusal still calls the owner after all faults are repaired and

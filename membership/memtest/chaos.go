@@ -380,6 +380,9 @@ func (s *Sim) endChaos() {
 		clear(p.cannot)
 	}
 	s.Actor.Absent = s.Actor.Absent && s.oneIn(2)
+	if s.fellSilent != nil {
+		s.fellSilent.Broken = false
+	}
 	for _, h := range s.Hosts {
 		h.powerLoss, h.agentLoss, h.Pressed, h.bad = 0, 0, 0, ""
 		s.maybeRepair(h, 1)

@@ -41,6 +41,11 @@ type checker struct {
 	removedServing bool            // an undo has removed a voter that still had clients
 	undoRequested  map[string]bool // the operations that the owner wants undone
 	mustEnd        map[string]bool // the operations that may go on outside mode active: see noteProgress
+
+	// These are set once the owner has ordered that a silent voter is replaced.
+	firstTarget int                  // the target before any request
+	answered    map[string]time.Time // member → when a controller last saw it answer
+	replaced    []string             // the members that were removed by that order
 }
 
 // reset records the present number of voters, and begins with no operations.
@@ -115,7 +120,8 @@ func (k *checker) checkSender(what string, p *Controller) {
 // checkModeActive requires mode active, unless the mode changed after the caller's view. An operation that the
 // owner wants undone is exempt: checkUndoStep limits what it does. So is one that would otherwise stay half done.
 func (k *checker) checkModeActive(what string, by *Caller) {
-	if k.c.Policy.Mode != membership.Active && !k.undoRequested[by.Op] && !k.mustEnd[by.Op] && !k.modeAt.After(by.ViewAt) {
+	if k.c.Policy.Mode != membership.Active && !k.undoRequested[by.Op] && !k.mustEnd[by.Op] && !k.modeAt.After(by.ViewAt) &&
+		!k.finishesReplacement(by) {
 		k.fail("%s in dry-run", what)
 	}
 }

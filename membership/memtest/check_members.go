@@ -1,6 +1,7 @@
 package memtest
 
 import (
+	"cmp"
 	"slices"
 
 	"suffrage/membership"
@@ -46,7 +47,7 @@ func (k *checker) checkAdd(id string, by *Caller) {
 	if h := c.Host(m.Host); !h.Mark.IsEligible() && !h.Mark.Eligible.At.After(by.ViewAt) {
 		k.fail("%s is added and not eligible", h.Name)
 	}
-	if k.ops[by.Op].Change() == membership.Grow && k.voters >= k.targetSeenBy(by) && !k.foreign {
+	if k.ops[by.Op].Change() == membership.Grow && k.voters >= cmp.Or(k.targetSeenBy(by), k.firstTarget) && !k.foreign {
 		k.fail("%s is added to %d voters, and %d are asked for", id, k.voters, k.targetSeenBy(by))
 	}
 	// One that somebody else removed before anybody saw it was never there.
@@ -123,6 +124,9 @@ func (k *checker) checkRemovalRequest(r membership.Removal, by *Caller) {
 		return // too late: the removal controller refuses it
 	}
 	h, kind := c.Host(r.Host), op.Change()
+	if kind == membership.RemoveDead && op.By == membership.ByController {
+		k.checkSilentRemoval(m, by)
+	}
 	silent := !h.wasSeenBy(by) || slices.Contains(op.Unable, h.Name)
 	asleep := h.swap == op.ID && silent && (h.answersAt.IsZero() || !h.answersAt.Before(by.ViewAt) || by.Blind[h.Name])
 	if !asleep {
@@ -212,6 +216,9 @@ func (k *checker) checkRemoval(m *Member, by *Caller) {
 		}
 		if n := c.Member(op.InMember); op.Change().Gives() && (n == nil || n.Learner) && !k.foreign {
 			k.fail("%s is removed and %s does not vote", m.ID, op.In)
+		}
+		if op.Dead && op.By == membership.ByController {
+			k.replaced = append(k.replaced, m.ID)
 		}
 		if !op.Change().Gives() {
 			k.voters--

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"suffrage/membership"
+	"suffrage/membership/control"
 )
 
 // Election is how long an election takes, at the longest.
@@ -34,6 +35,7 @@ type Member struct {
 // Cluster is etcd, its hosts, and what is kept in it.
 type Cluster struct {
 	Now             time.Time
+	silence         control.SilenceRecord
 	ID              string
 	recordedID      string    // differs from ID between a restore and its acceptance
 	Members         []*Member // sorted by ID

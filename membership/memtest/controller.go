@@ -44,6 +44,7 @@ type Controller struct {
 	sparedAt time.Time
 	inside   bool // it is in the middle of a round
 	previous *membership.Previous
+	silence  *control.SilenceWatch
 	states   map[string]state
 	fate     func(late bool) fate
 	delay    func() time.Duration
@@ -105,7 +106,7 @@ func (p *Controller) endProcess(after time.Duration, why string) {
 	p.c.Logf("%s ends: %s", p.id(), why)
 	p.instance, p.called = p.instance+1, ""
 	p.Down, p.holds, p.term, p.previous, p.seenRev = p.c.Now.Add(after), false, 0, nil, -1
-	p.operator.Failed = nil
+	p.operator.Failed, p.silence = nil, nil
 	clear(p.states)
 }
 
@@ -137,6 +138,7 @@ func (p *Controller) Round(restart time.Duration) {
 	}
 	in := p.gatherInputs()
 	in.Failed = p.operator.Failed
+	p.countSilence(&in)
 	p.rounds++
 	d := p.decide(in, p.rounds%100 == 1) // recording all of them would take too long
 	seen := d.Remember()

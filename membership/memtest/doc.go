@@ -54,6 +54,8 @@
 //	    never restarted, and gets no vote
 //	22  no voter is stopped while another one      checkOthersSteady, unsteady_test.go, maintenance_test.go
 //	    may crash, if the quorum needs them
+//	23  a silent voter is replaced only in time,   checkSilentRemoval, silent_test.go
+//	    beside a standby; a new voter follows
 //
 // A regrade keeps the members, and ends with the right grade and a kubelet (checkRegradeOutcome).
 // An automatic step up comes hours after the step down, unless another voter's swap waits for it (isRegradeDue).

@@ -165,6 +165,7 @@ func (c *Cluster) superviseUnit(h *Host) {
 	}
 	c.finishSwap(h)
 	c.crashIfDue(h)
+	c.retireIfReplaced(h)
 	if !h.Running && h.Role == "voter" && !h.Broken {
 		c.startServer(h)
 	}
@@ -191,6 +192,8 @@ func (c *Cluster) startServer(h *Host) {
 	case h.Fenced || h.joining == "" && h.Data == "" && c.k3s == nil:
 		return
 	case h.swap != "" && c.k3s != nil && (h.Data == "" || h.buriedAs == h.Data):
+		return
+	case c.k3s != nil && h.buriedAs == h.Data && c.wasReplaced(h.Data): // it asks who has removed it
 		return
 	case h.failsStart(), c.Now.Before(h.loop.restartAt):
 		return

@@ -111,7 +111,8 @@ func (k *k3s) joinAsLearner(c *Cluster, h *Host) {
 			h.stores++
 		}
 	}
-	if h.told != nil && c.History[h.told.Op].Outcome == membership.Undone {
+	// To fill a silent voter's place, Suffrage gives up on a host that is gone.
+	if h.told != nil && c.History[h.told.Op].Outcome == membership.Undone && !c.wasGivenUp(h) {
 		c.check.fail("%s joins by itself, and operation %s, which started it, is undone", h.Name, h.told.Op)
 	}
 }

@@ -77,6 +77,8 @@ func searchesFor(invariant, file string) (dir string, searches []search) {
 		}
 	case "22":
 		return ".", []search{{Tests: "MeetsACrash|BesideACrashingVoter", Seeds: "20"}, {Tests: "TestSimulationOfMaintenance", Seeds: "100"}}
+	case "23":
+		return ".", []search{{Tests: "TestSilentVoter|TestEveryFaultOfAReplacement"}}
 	case "19":
 		return ".", []search{{Tests: "TestSimulationOfMaintenance", Seeds: "10000"}}
 	case "18":

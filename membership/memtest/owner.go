@@ -123,7 +123,7 @@ func (s *Sim) tidyUpAsOwner() {
 }
 
 // isAuthorized reports whether an operation was allowed to begin. Only the owner may change the number of
-// voters, or say that one is dead.
+// voters, or say that one is dead. Exception: the owner has ordered that a silent voter is replaced.
 func (k *checker) isAuthorized(op membership.Operation) bool {
 	switch kind := op.Change(); {
 	case kind.Regrades() && op.By == membership.ByController:
@@ -132,6 +132,8 @@ func (k *checker) isAuthorized(op membership.Operation) bool {
 		return true
 	case kind == membership.RemoveDead && op.OutMember == "": // its host is cleaned up
 		return op.By == membership.ByController
+	case op.By == membership.ByController:
+		return k.mayReplace(op)
 	}
 	return slices.ContainsFunc(k.owner, func(q membership.Request) bool {
 		switch op.Change() {

@@ -100,6 +100,7 @@ func simulate(seed int64) (s *Sim, failure string) {
 		s.Host("h1").Bad = false
 		s.submitRequest(membership.Request{Target: 3})
 	}
+	s.maybeOrderReplacement(seed)
 	return s, s.whole()
 }
 
@@ -153,6 +154,7 @@ func simulateK3s(seed int64) (s *Sim, failure string) {
 	if seed%4 == 1 { // one is below full since long ago, or not so long
 		s.presetStepDown(s.Host("h2"), time.Duration(5+seed>>2%4)*time.Hour)
 	}
+	s.maybeOrderReplacement(seed)
 	return s, s.whole()
 }
 
@@ -192,6 +194,7 @@ func TestSimulation(t *testing.T) {
 				seeds = append(seeds, firstUndoSeed+firstSeed()+int64(i))
 			}
 			seeds = append(seeds, crashSeeds(wanted()/4)...)
+			seeds = append(seeds, silentSeeds(wanted()/5)...)
 			if f.name == "k3s" {
 				seeds = append(seeds, problemSeeds(wanted()/4)...)
 			}

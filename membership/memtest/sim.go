@@ -32,7 +32,8 @@ type Sim struct {
 	nested       bool // time passes inside a round of a frozen controller
 	points       int  // passed so far
 	calls        int
-	stalls       int // orders that were on their way when their giver stood still
+	stalls       int   // orders that were on their way when their giver stood still
+	fellSilent   *Host // the voter that is silent from the start, or nil
 	point        func(p *Controller, name string)
 }
 
