@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,7 @@ import (
 func newModeCmd() *cobra.Command {
 	var placement membership.Placement
 	var drain, defrag bool
+	var silentAfter string
 	c := &cobra.Command{
 		Use:   "mode [dry-run|lead|active]",
 		Short: "Show or set what Suffrage may change",
@@ -47,6 +49,11 @@ down. That is on for new fleets. --drain=false leaves the pods running.
 --defrag lets mode active defragment etcd and repair a full database, each at most
 once a day. That is on for new fleets. With --defrag=false only suffrage db does it.
 
+--replace-silent-after 30m lets mode active remove a voter whose etcd has been
+silent for that long, and give its vote to a standby. The least is 15m. It is
+off until you set it, and stays until you set it to off. The other modes only
+report what they would do. See docs/3-activate/silent-voter.md.
+
 If you leave mode active during an operation, Suffrage undoes it if it has changed
 nothing yet. Otherwise the operation continues to its end. The command says which.
 suffrage operations undo works in every mode.
@@ -56,6 +63,7 @@ settings, or not confirmed.`,
 		Example: `  suffrage mode
   suffrage mode lead --reason "the leader was on the slow host"
   suffrage mode active --reason "three weeks of dry-run were right"
+  suffrage mode active --replace-silent-after 30m
   suffrage mode dry-run --placement best
   suffrage mode dry-run`,
 		Args: func(c *cobra.Command, args []string) error {
@@ -67,6 +75,9 @@ settings, or not confirmed.`,
 				return config.Invalid(advice.Errorf("--drain needs a mode, for example: %s", advice.Run("suffrage mode dry-run --drain")))
 			case c.Flags().Changed("defrag") && len(args) == 0:
 				return config.Invalid(advice.Errorf("--defrag needs a mode, for example: %s", advice.Run("suffrage mode dry-run --defrag")))
+			case c.Flags().Changed("replace-silent-after") && len(args) == 0:
+				return config.Invalid(advice.Errorf("--replace-silent-after needs a mode, for example: %s",
+					advice.Run("suffrage mode dry-run --replace-silent-after 30m")))
 			case !c.Flags().Changed("placement"):
 			case !slices.Contains(membership.Placements, placement):
 				return config.Invalid(fmt.Errorf("--placement %.40q: allowed are %s and %s", placement, membership.PlaceByLimits, membership.PlaceBest))
@@ -85,6 +96,11 @@ settings, or not confirmed.`,
 				}
 				if c.Flags().Changed("defrag") {
 					set.Defrag = &defrag
+				}
+				if c.Flags().Changed("replace-silent-after") {
+					if set.ReplaceSilentAfter, err = parseSilenceLimit(silentAfter); err != nil {
+						return err
+					}
 				}
 				p, err = perform(c, f, set)
 			} else {
@@ -107,11 +123,24 @@ settings, or not confirmed.`,
 	c.Flags().Bool("yes", false, "do not ask for confirmation")
 	c.Flags().BoolVar(&drain, "drain", false, "with K3s: drain a server before it changes (default: unchanged)")
 	c.Flags().BoolVar(&defrag, "defrag", false, "let mode active defragment etcd (default: unchanged)")
+	c.Flags().StringVar(&silentAfter, "replace-silent-after", "", "a `time` such as 30m, or off (default: unchanged)")
 	c.Flags().StringVar((*string)(&placement), "placement", "", "how eagerly votes move: limits or best (default: unchanged)")
 	_ = c.RegisterFlagCompletionFunc("placement", // fails only for a flag that does not exist
 		cobra.FixedCompletions([]string{string(membership.PlaceByLimits), string(membership.PlaceBest)}, cobra.ShellCompDirectiveNoFileComp))
 	actorFlags(c)
 	return c
+}
+
+// parseSilenceLimit reads the value of --replace-silent-after. It returns 0 for off.
+func parseSilenceLimit(value string) (*time.Duration, error) {
+	if value == "off" {
+		return new(time.Duration(0)), nil
+	}
+	// Somebody who types 0 may mean "at once".
+	if after, err := time.ParseDuration(value); err == nil && after > 0 {
+		return &after, nil
+	}
+	return nil, config.Invalid(fmt.Errorf("--replace-silent-after %.40q: give a time such as 30m or 2h, or off", value))
 }
 
 // printOpenOperation says what a mode that is not active means for the open operation. Call it after the mode is

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/config"
 	"suffrage/internal/fleet"
@@ -64,11 +66,16 @@ type SetMode struct {
 	Placement membership.Placement
 	Drain     *bool
 	Defrag    *bool
+	// ReplaceSilentAfter orders that a voter is replaced once it has been silent for so long. 0 withdraws that, and nil keeps it.
+	ReplaceSilentAfter *time.Duration
 }
 
 // Prepare asks for a confirmation unless the mode is dry-run.
 func (a SetMode) Prepare(ctx context.Context, f *fleet.Client, read StateFunc) (p Preview, _ Commit[etcd.Policy], err error) {
 	if err := a.checkDistro(f); err != nil {
+		return p, nil, err
+	}
+	if err := a.checkHostsForReplacement(ctx, read); err != nil {
 		return p, nil, err
 	}
 	switch a.Mode {
@@ -94,7 +101,7 @@ func (a SetMode) checkDistro(f *fleet.Client) error {
 		return config.Invalid(advice.Errorf("an external etcd has no mode active, so nothing defragments it automatically; run this from a timer: %s",
 			advice.Run("suffrage db defrag --when-required --yes")))
 	}
-	return nil
+	return a.checkSilenceLimit(f.Settings.Distro())
 }
 
 // Apply stores the mode without a preview, so it reads no state. It returns the new policy.
@@ -113,6 +120,9 @@ func (a SetMode) Apply(ctx context.Context, f *fleet.Client) (etcd.Policy, error
 		}
 		if a.Defrag != nil {
 			p.Defrag = &etcd.Said[bool]{Value: *a.Defrag, By: s.By, At: s.At, Reason: s.Reason}
+		}
+		if after := a.ReplaceSilentAfter; after != nil {
+			p.ReplaceSilent = &etcd.Said[fitness.Duration]{Value: fitness.Duration(*after), By: s.By, At: s.At, Reason: s.Reason}
 		}
 	})
 }
@@ -227,6 +237,9 @@ func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateF
 	if a.Drain != nil {
 		l.Inputs.Policy.Drain = *a.Drain
 	}
+	if a.ReplaceSilentAfter != nil {
+		l.Inputs.Policy.ReplaceSilentAfter = fitness.Duration(*a.ReplaceSilentAfter)
+	}
 	watched, err := etcd.DryRunTimes(reads, f.KV)
 	in, later, neighbours := a.previewChanges(ctx, f, l.Inputs)
 	var laterPods []string
@@ -234,6 +247,10 @@ func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateF
 		laterPods = f.StayingPods(ctx, later)
 	}
 	view.PrintActivePreview(w, in, a.Placement, laterPods...)
+	if in.Policy.ReplacesSilent() {
+		fmt.Fprintf(w, "%s\nTo turn that off: %s\n\n", view.Wrap(describeReplacementRisk(in.Policy), ""),
+			advice.Run("suffrage mode active --replace-silent-after off"))
+	}
 	for _, line := range neighbours {
 		fmt.Fprint(w, view.Wrap(line, ""), "\n\n")
 	}
@@ -247,7 +264,7 @@ func (a SetMode) previewActive(ctx context.Context, f *fleet.Client, read StateF
 	}
 	fmt.Fprint(w, "\n", controllerWarning(l))
 	policy := l.Inputs.Policy
-	return Digest(a.Mode, cmp.Or(a.Placement, policy.Placement), policy.Drain, describeOpenRequest(l.Inputs)), nil
+	return Digest(a.Mode, cmp.Or(a.Placement, policy.Placement), policy.Drain, policy.ReplaceSilentAfter, describeOpenRequest(l.Inputs)), nil
 }
 
 // previewChanges adds to the inputs the pods and obstacles that the first change in mode active would meet. It also

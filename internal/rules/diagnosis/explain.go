@@ -87,6 +87,7 @@ func Explain(f Facts) Explanation {
 	e.tellMaintenance()
 	e.tellSilentAgents()
 	e.tellPause()
+	e.tellMissingVote()
 
 	// A restart makes a voter look unfit. It takes the refusals about that, and needs the findings that tellVotes takes.
 	e.tellRestarts()

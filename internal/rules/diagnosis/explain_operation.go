@@ -108,6 +108,9 @@ func (e *explainer) describeReasonOf(op membership.Operation) string {
 	if isByOwner(op) {
 		return op.By + " has asked for this change."
 	}
+	if op.ReplacedVoter() != "" {
+		return "You have ordered that a silent voter is replaced, and " + op.ReplacedVoter() + " was silent for too long."
+	}
 	for _, figure := range op.Reasons() {
 		if signal := fitness.Signal(figure.Name); signal.Gates() && op.Change() != membership.StepUp {
 			why := aspectOf(fitness.Reason{Signal: signal, Figure: figure.Value})

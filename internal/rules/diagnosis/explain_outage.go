@@ -45,7 +45,9 @@ func (e *explainer) tellOutage() Item {
 		}
 	}
 
-	item.respond(e.describeWaitForQuorum(isPlanned))
+	if !e.tellReplacement(&item) {
+		item.respond(e.describeWaitForQuorum(isPlanned))
+	}
 	if !isPlanned || !e.isRollingOut() {
 		item.AddSteps(e.adviseQuorum(unplanned))
 		item.waits = len(item.Steps) > 0 && slices.ContainsFunc(e.Quorum.Silent, e.isAwaited)
@@ -224,12 +226,15 @@ func (e *explainer) describeWaitForQuorum(isPlanned bool) string {
 	case isPlanned:
 		return "No vote moves until " + e.Quorum.Silent[0].Voter + " is back."
 	}
-	return "Suffrage never replaces a silent voter by itself, and no vote moves until all voters answer."
+	return "Suffrage replaces a silent voter only if you have set --replace-silent-after. No vote moves until all voters answer."
 }
 
 // adviseQuorum returns the next step for the quorum. While that is safe, the step is in the refusal about a silent voter.
 func (e *explainer) adviseQuorum(unplanned []membership.Silence) advice.Text {
 	op := e.Decision.Operation
+	if p := e.Decision.Plan; p != nil && p.Successor != "" && e.Decision.MayAct() {
+		return nil
+	}
 	isRemoving := op != nil && op.Dead && e.Decision.MayAct() && len(e.Decision.Refusals) == 0
 	if isRemoving && e.serves() && len(unplanned) == 1 && unplanned[0].Voter == op.Out {
 		return nil

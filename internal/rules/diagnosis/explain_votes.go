@@ -179,6 +179,9 @@ func describeChange(p membership.Plan) (would, is string) {
 		verbs, object = [2]string{"take", "taking"}, p.Out+"'s vote away"
 	case membership.RemoveDead:
 		verbs, object = [2]string{"remove", "removing"}, "the dead voter "+p.Out
+		if p.Successor != "" {
+			object = "the silent voter " + p.Out + ", and then give its vote to " + p.Successor
+		}
 		if p.OutMember == "" {
 			verbs, object = [2]string{"clean", "cleaning"}, "up "+p.Out+", so that it is a standby again"
 		}

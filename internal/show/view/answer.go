@@ -305,8 +305,18 @@ func describeMode(l fleet.State) string {
 	case !d.Permitted || d.Mode == membership.Active || diagnosis.IsOperationOver(l.Inputs):
 	case d.Operation != nil && !d.Operation.Permitted():
 		mode = "The mode is " + d.Mode + ", so no vote moves once this change has ended."
+	case l.Inputs.Request == nil && (d.Operation == nil || d.Operation.ReplacedVoter() != ""):
+		mode = "The mode is " + d.Mode + ", so no vote moves once the silent voter's replacement has ended."
 	default:
 		mode = "The mode is " + d.Mode + ", so only the change that you confirmed is made."
+	}
+
+	if p := l.Inputs.Policy; p.ReplacesSilent() {
+		replaces := "It replaces"
+		if d.Mode != membership.Active {
+			replaces = "Mode active would replace"
+		}
+		mode += " " + replaces + " a voter that is silent for " + text.EstimateInWords(p.ReplaceSilentAfter.Std()) + "."
 	}
 
 	switch {

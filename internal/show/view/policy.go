@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"suffrage/fitness"
 	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/fleet"
@@ -32,6 +33,8 @@ type Mode struct {
 	Drain *bool `json:"drain,omitempty"`
 	// Defrag: mode active defragments etcd by itself; absent for an external etcd.
 	Defrag *bool `json:"defrag,omitempty"`
+	// ReplaceSilentAfter is how long a voter may be silent before mode active replaces it; absent if it waits for you.
+	ReplaceSilentAfter fitness.Duration `json:"replace_silent_after,omitempty"`
 
 	pause *membership.Say
 	// ignored is the mode in this host's config file, if the fleet has run in a lower one.
@@ -51,6 +54,9 @@ func NewMode(f *fleet.Client, p etcd.Policy) Mode {
 	}
 	if f.Settings.Distro().MovesVotes {
 		m.Defrag = new(p.Defrag != nil && p.Defrag.Value)
+		if p.ReplaceSilent != nil {
+			m.ReplaceSilentAfter = p.ReplaceSilent.Value
+		}
 	}
 	if p.Mode != nil {
 		m.From, m.By, m.At, m.Reason = "owner", p.Mode.By, p.Mode.At, p.Mode.Reason
@@ -86,6 +92,9 @@ func (m Mode) Print(w io.Writer) {
 		fmt.Fprintln(w, "defrag on: mode active defragments etcd when that is worth it")
 	default:
 		fmt.Fprintf(w, "defrag off: only %s defragments etcd\n", advice.Run("suffrage db defrag"))
+	}
+	if after := m.ReplaceSilentAfter.Std(); after > 0 {
+		fmt.Fprintf(w, "replace-silent-after: mode active replaces a voter that is silent for %s\n", text.Age(after))
 	}
 	PrintPause(w, m.pause, time.Now())
 }

@@ -34,6 +34,8 @@ type Status struct {
 	Tolerance int `json:"tolerance"`
 	// Paused is the newest pause or resume. Its value is true during a pause.
 	Paused *membership.Say `json:"paused,omitempty"`
+	// ReplaceSilentAfter is how long a voter may be silent before mode active replaces it; absent if it waits for you.
+	ReplaceSilentAfter fitness.Duration `json:"replace_silent_after,omitempty"`
 	// Health is the verdict on the fleet.
 	Health fleet.Health `json:"health"`
 	// Quorum is whether etcd works, who answers, and how many more voters can be lost.
@@ -137,7 +139,7 @@ func NewStatus(cfg settings.Settings, l fleet.State) Status {
 		Target: l.Inputs.Policy.Target, FitVoters: l.Decision.FitVoters, Tolerance: l.Decision.Tolerance, Health: l.Health(), Quorum: l.Quorum(),
 		Controller: l.Controller, ControllerNote: l.ControllerNote, OtherCluster: l.OtherCluster, Request: l.Inputs.Request,
 		Downtime: l.Inputs.Downtime, StandbysDown: l.Inputs.StandbysDown, Address: l.Address, Decision: l.Decision,
-		Paused: l.Inputs.Policy.Paused, state: l}
+		Paused: l.Inputs.Policy.Paused, ReplaceSilentAfter: l.Inputs.Policy.ReplaceSilentAfter, state: l}
 
 	var local []string
 	// With agent.listen a K3s host may be reached at an address that none of its interfaces has.
