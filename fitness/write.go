@@ -2,17 +2,21 @@ package fitness
 
 import "slices"
 
+// Delays say how long each part of a write takes. For an unknown part the caller chooses: 0 makes
+// a result a lower bound, Inf an upper bound.
+type Delays struct {
+	Fsync func(voter string) Figure
+	Trip  func(a, b string) Figure
+}
+
 // Writes returns how long a write takes for the clients of each voter, in the order of the voters, if leader leads
 // them and the given number of other voters is lost. All are Inf if too few are left for a quorum.
 //
 // A write goes from the client's member to the leader. The leader writes to its own disk and sends the entry to the
 // others at the same time. It waits for as many of them as the quorum needs. The client's member answers once it has
 // stored the entry too. So a slow follower is slow for its own clients, even if the quorum is fast.
-//
-// fsync and trip say how long each part takes. For an unknown part the caller chooses: 0 makes
-// the result a lower bound, Inf an upper bound.
-func Writes(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) []Figure {
-	commit, times := commitAndDelays(voters, leader, lost, fsync, trip)
+func (d Delays) Writes(voters []string, leader string, lost int) []Figure {
+	commit, times := d.commitAndDelays(voters, leader, lost)
 	for i := range times {
 		times[i] += commit
 	}
@@ -20,8 +24,8 @@ func Writes(voters []string, leader string, lost int, fsync func(voter string) F
 }
 
 // Write is the median of Writes: what the clients of most voters see.
-func Write(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) Figure {
-	commit, delays := commitAndDelays(voters, leader, lost, fsync, trip)
+func (d Delays) Write(voters []string, leader string, lost int) Figure {
+	commit, delays := d.commitAndDelays(voters, leader, lost)
 	if len(delays) == 0 {
 		return commit
 	}
@@ -30,8 +34,8 @@ func Write(voters []string, leader string, lost int, fsync func(voter string) Fi
 }
 
 // MeanWrite is the mean of Writes. So it also counts the clients of a single slow voter.
-func MeanWrite(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) Figure {
-	took, delays := commitAndDelays(voters, leader, lost, fsync, trip)
+func (d Delays) MeanWrite(voters []string, leader string, lost int) Figure {
+	took, delays := d.commitAndDelays(voters, leader, lost)
 	slices.Sort(delays) // so that the order of the voters cannot change the rounding
 	for _, delay := range delays {
 		took += delay / Figure(len(delays))
@@ -48,21 +52,19 @@ func storeTime(fsync Figure) Figure { return fsync + max(0, fsync-idleFsync) }
 
 // commitAndDelays returns the two parts of a write's time. The first is how long the leader waits until a quorum has
 // the entry on disk, if the fastest lost followers are gone. The second is how much longer each voter's clients wait.
-func commitAndDelays(
-	voters []string, leader string, lost int, fsync func(string) Figure, trip func(a, b string) Figure,
-) (commit Figure, delays []Figure) {
+func (d Delays) commitAndDelays(voters []string, leader string, lost int) (commit Figure, delays []Figure) {
 	acks := make([]Figure, 0, MaxVoters) // when each follower has confirmed the entry
 	stores := make([]Figure, 0, MaxVoters)
 	delays = make([]Figure, len(voters))
 	for i, v := range voters {
-		stores = append(stores, storeTime(fsync(v)))
+		stores = append(stores, storeTime(d.Fsync(v)))
 		if v != leader {
-			delays[i] = trip(leader, v)
+			delays[i] = d.Trip(leader, v)
 			acks = append(acks, delays[i]+stores[i])
 		}
 	}
 	slices.Sort(acks)
-	commit = storeTime(fsync(leader))
+	commit = storeTime(d.Fsync(leader))
 	if needed := len(voters) / 2; needed+lost > len(acks) { // followers that the quorum needs
 		commit = Inf
 	} else if needed > 0 {

@@ -28,9 +28,10 @@ func TestWrite(t *testing.T) {
 		{"five need two others", []string{"a", "b", "c", "d", "e"}, "a", 0, figures{"a": 1, "b": 1, "c": 1, "d": 1, "e": 1},
 			figures{"a b": 1, "a c": 5, "a d": 50, "a e": 90}, ms(11)},
 	} {
-		got := Write(c.voters, c.leader, c.lost, func(v string) Figure { return ms(c.fsync[v]) }, func(a, b string) Figure {
-			return ms(max(c.trip[a+" "+b], c.trip[b+" "+a]))
-		})
+		got := Delays{
+			Fsync: func(v string) Figure { return ms(c.fsync[v]) },
+			Trip:  func(a, b string) Figure { return ms(max(c.trip[a+" "+b], c.trip[b+" "+a])) },
+		}.Write(c.voters, c.leader, c.lost)
 		if got.Text("s") != c.want.Text("s") {
 			t.Errorf("%s: %s; want %s", c.name, got.Text("s"), c.want.Text("s"))
 		}
@@ -54,7 +55,8 @@ func TestWritesCountEachServersClients(t *testing.T) {
 	} {
 		fsync := func(v string) Figure { return max(ms(1), map[string]Figure{"c": c.fsync}[v]) }
 		trip := func(x, y string) Figure { return max(ms(1), map[string]Figure{"c": c.trip}[max(x, y)]) }
-		got := append(Writes(voters, c.leader, 0, fsync, trip), MeanWrite(voters, c.leader, 0, fsync, trip))
+		d := Delays{Fsync: fsync, Trip: trip}
+		got := append(d.Writes(voters, c.leader, 0), d.MeanWrite(voters, c.leader, 0))
 		if !slices.EqualFunc(got, c.want, func(x, y Figure) bool { return x.Text("s") == y.Text("s") }) {
 			t.Errorf("%s: %v; want %v", c.name, got, c.want)
 		}

@@ -264,17 +264,26 @@ func (a *assessment) recentWriteTime(leader string) WriteTime {
 	if !a.in.View.HasAgents() {
 		return a.writeTimeByTrips(leader)
 	}
-	fsync, trip := a.recentParts(fitness.Inf, func(a, b fitness.Figure) fitness.Figure { return max(a, b) })
-	most := fitness.Write(a.voters, leader, 0, fsync, trip)
-	fsync, trip = a.recentParts(0, func(a, b fitness.Figure) fitness.Figure { return min(a, b) })
-	return WriteTime{leader, fitness.Write(a.voters, leader, 0, fsync, trip), most,
-		a.findSlowServer(a.voters, fitness.Writes(a.voters, leader, 0, fsync, trip), most)}
+	return a.writeTimeBetween(a.shortestRecentDelays(), a.longestRecentDelays(), leader)
 }
 
-// recentParts returns the times of fsyncs and round trips by the newest samples. choose picks one of two medians.
-func (a *assessment) recentParts(
-	unknown fitness.Figure, choose func(a, b fitness.Figure) fitness.Figure,
-) (fsync func(string) fitness.Figure, trip func(x, y string) fitness.Figure) {
+// writeTimeBetween returns how long a write takes while a voter leads, by the lower and the upper bounds of its parts.
+func (a *assessment) writeTimeBetween(shortest, longest fitness.Delays, leader string) WriteTime {
+	most := longest.Write(a.voters, leader, 0)
+	slowest := a.findSlowServer(a.voters, shortest.Writes(a.voters, leader, 0), most)
+	return WriteTime{leader, shortest.Write(a.voters, leader, 0), most, slowest}
+}
+
+func (a *assessment) shortestRecentDelays() fitness.Delays {
+	return a.recentDelays(0, func(x, y fitness.Figure) fitness.Figure { return min(x, y) })
+}
+
+func (a *assessment) longestRecentDelays() fitness.Delays {
+	return a.recentDelays(fitness.Inf, func(x, y fitness.Figure) fitness.Figure { return max(x, y) })
+}
+
+// recentDelays returns the parts of a write by the newest samples. choose picks one of two figures.
+func (a *assessment) recentDelays(unknown fitness.Figure, choose func(a, b fitness.Figure) fitness.Figure) (d fitness.Delays) {
 	pick := func(readings ...*fitness.Reading) fitness.Figure {
 		out, known := unknown, false
 		for _, r := range readings {
@@ -289,15 +298,16 @@ func (a *assessment) recentParts(
 		}
 		return out
 	}
-	fsync = func(v string) fitness.Figure {
+	d.Fsync = func(v string) fitness.Figure {
 		own := *a.reading(v, fitness.WALFsync)
 		if h := own.Histogram; h != nil { // 99 % of etcd's own fsyncs took no longer
 			own.Lately = [2]fitness.Figure{min(own.Lately[0], h.Hi), min(own.Lately[1], h.Hi)}
 		}
 		return pick(&own)
 	}
-	return fsync, func(x, y string) fitness.Figure {
+	d.Trip = func(x, y string) fitness.Figure {
 		b := a.roundTrips(x, y)
 		return pick(b.out, b.back)
 	}
+	return d
 }

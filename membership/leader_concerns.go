@@ -59,10 +59,9 @@ func withoutNoise(options []WriteTime, time func(WriteTime) fitness.Figure) func
 // unknown.
 func (a *assessment) recentMeanWrite(leader string) fitness.Figure {
 	if !a.in.View.HasAgents() {
-		return fitness.MeanWrite(a.voters, leader, 0, noFsync, a.longestTrip)
+		return tripsOnly(a.longestTrip).MeanWrite(a.voters, leader, 0)
 	}
-	fsync, trip := a.recentParts(fitness.Inf, func(x, y fitness.Figure) fitness.Figure { return max(x, y) })
-	return fitness.MeanWrite(a.voters, leader, 0, fsync, trip)
+	return a.longestRecentDelays().MeanWrite(a.voters, leader, 0)
 }
 
 // checkKeepsRunning refuses an automatic leader move to a voter whose etcd keeps standing still. The agents' pings do

@@ -29,7 +29,10 @@ func (a *assessment) longestTrip(x, y string) fitness.Figure {
 	return fitness.Inf
 }
 
-func noFsync(string) fitness.Figure { return 0 }
+// tripsOnly returns the delays of a write whose other parts take no time.
+func tripsOnly(trip func(x, y string) fitness.Figure) fitness.Delays {
+	return fitness.Delays{Fsync: func(string) fitness.Figure { return 0 }, Trip: trip}
+}
 
 // writeTimeByTrips returns how long a write takes with a leader by etcd's own round trips, for a fleet without
 // agents. The time that the disks take is unknown and left out.
@@ -38,9 +41,7 @@ func (a *assessment) writeTimeByTrips(leader string) WriteTime {
 		t, _ := a.tripBetween(x, y)
 		return t.Least
 	}
-	most := fitness.Write(a.voters, leader, 0, noFsync, a.longestTrip)
-	return WriteTime{leader, fitness.Write(a.voters, leader, 0, noFsync, shortest), most,
-		a.findSlowServer(a.voters, fitness.Writes(a.voters, leader, 0, noFsync, shortest), most)}
+	return a.writeTimeBetween(tripsOnly(shortest), tripsOnly(a.longestTrip), leader)
 }
 
 // isWorthMoving reports whether a write with another leader is worth a leader move.

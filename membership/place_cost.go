@@ -9,6 +9,16 @@ import (
 // This file computes the expected cost of a set of voters: the mean time of a write, in seconds. It
 // includes the writes after a failure, and the time for which voters are away.
 
+// expectedDelays are the parts of a write by the records.
+func (a *assessment) expectedDelays() fitness.Delays {
+	return fitness.Delays{Fsync: a.expectedFsync, Trip: a.expectedTrip}
+}
+
+// creditedDelays are the parts of a write by which voters are chosen.
+func (a *assessment) creditedDelays() fitness.Delays {
+	return fitness.Delays{Fsync: a.creditedFsync, Trip: a.expectedTrip}
+}
+
 // writeCost returns how long writes take with these voters and the best of the given leaders. It returns the
 // zero value if a needed measurement is missing.
 func (a *assessment) writeCost(voters, leaders []string) WriteCost {
@@ -20,31 +30,31 @@ func (a *assessment) writeCost(voters, leaders []string) WriteCost {
 func (a *assessment) describeWriteCost(voters, leaders []string) WriteCost {
 	c, leader := a.writeCostAndLeader(voters, leaders)
 	if leader != "" {
-		c.Slowest = a.findSlowServer(voters, fitness.Writes(voters, leader, 0, a.expectedFsync, a.expectedTrip),
-			fitness.Write(voters, leader, 0, a.expectedFsync, a.expectedTrip))
+		delays := a.expectedDelays()
+		c.Slowest = a.findSlowServer(voters, delays.Writes(voters, leader, 0), delays.Write(voters, leader, 0))
 	}
 	return c
 }
 
 func (a *assessment) writeCostAndLeader(voters, leaders []string) (WriteCost, string) {
-	return a.writeCostWith(a.expectedFsync, voters, leaders)
+	return a.writeCostWith(a.expectedDelays(), voters, leaders)
 }
 
 // creditedCost returns the cost by which voters are chosen, and their best leader. Views show the measured one.
 func (a *assessment) creditedCost(voters []string) (WriteCost, string) {
-	return a.writeCostWith(a.creditedFsync, voters, voters)
+	return a.writeCostWith(a.creditedDelays(), voters, voters)
 }
 
-func (a *assessment) writeCostWith(fsync func(host string) fitness.Figure, voters, leaders []string) (c WriteCost, best string) {
+func (a *assessment) writeCostWith(delays fitness.Delays, voters, leaders []string) (c WriteCost, best string) {
 	c = WriteCost{Write: fitness.Inf, Degraded: fitness.Inf}
 	for _, leader := range leaders {
 		if len(leaders) > 1 && a.isWitness(leader) {
 			continue
 		}
-		if took := fitness.MeanWrite(voters, leader, 0, fsync, a.expectedTrip); took < c.Write {
+		if took := delays.MeanWrite(voters, leader, 0); took < c.Write {
 			c.Write, best = took, leader
 		}
-		c.Degraded = min(c.Degraded, fitness.MeanWrite(voters, leader, Tolerance(len(voters), len(voters)), fsync, a.expectedTrip))
+		c.Degraded = min(c.Degraded, delays.MeanWrite(voters, leader, Tolerance(len(voters), len(voters))))
 	}
 	if c.Degraded == fitness.Inf {
 		return WriteCost{}, ""
@@ -95,7 +105,7 @@ func (a *assessment) riskCost(voter string) (cost fitness.Figure) {
 // If their clients get slower, that counts against the route. If they get faster, only the total shows it: the noise of a
 // slow link would otherwise look like a gain between equal hosts.
 func (s *search) fixedCost(voters []string, leader string, cost WriteCost) (before, after fitness.Figure) {
-	writes := fitness.Writes(voters, leader, 0, s.creditedFsync, s.expectedTrip)
+	writes := s.creditedDelays().Writes(voters, leader, 0)
 	median := slices.Sorted(slices.Values(writes))[(len(writes)-1)/2]
 	share := (1 - failureShare) / fitness.Figure(len(voters))
 	for i, v := range voters {

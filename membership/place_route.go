@@ -39,7 +39,7 @@ func (a *assessment) newEmptySearch(p Placement) *search {
 	cost, leader := a.creditedCost(a.voters)
 	s := &search{assessment: a, best: p == PlaceBest, presentCost: cost}
 	if leader != "" {
-		s.presentWrites = fitness.Writes(a.voters, leader, 0, a.creditedFsync, a.expectedTrip)
+		s.presentWrites = a.creditedDelays().Writes(a.voters, leader, 0)
 	}
 	return s
 }

@@ -89,9 +89,8 @@ func (a *assessment) lowestPossibleCost() fitness.Figure {
 			trip = min(trip, expectedTime(r))
 		}
 	}
-	return fitness.MeanWrite(a.voters, a.voters[0], 0,
-		func(string) fitness.Figure { return fsync },
-		func(_, _ string) fitness.Figure { return trip })
+	fastest := fitness.Delays{Fsync: func(string) fitness.Figure { return fsync }, Trip: func(_, _ string) fitness.Figure { return trip }}
+	return fastest.MeanWrite(a.voters, a.voters[0], 0)
 }
 
 // findObstacles returns what would keep the hosts of a route from swapping if their records were long enough.

@@ -40,7 +40,7 @@ func TestWriteModel(t *testing.T) {
 	} {
 		c.lead(s.leader)
 		c.slowDown("h3", s.fsync, s.trip)
-		predicted := fitness.Writes(voters, s.leader, 0, c.measureFsync, c.measureTrip)
+		predicted := fitness.Delays{Fsync: c.measureFsync, Trip: c.measureTrip}.Writes(voters, s.leader, 0)
 		table += fmt.Sprintf("\n| %s | %s |", s.name, format(predicted))
 		for _, measured := range [][]fitness.Figure{c.write(5, 20), c.write(50, 100)} {
 			table += " " + format(measured) + " |"

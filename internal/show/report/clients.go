@@ -54,8 +54,7 @@ type slowServers struct {
 func (s *slowServers) hold(m *timeline.Moment, from, to time.Time, after bool) {
 	var hosts []string
 	if leader, _, median := bestLeader(m); median > 0 {
-		fsync, trip := parts(m, new(bool))
-		for i, took := range fitness.Writes(m.Voters, leader, 0, fsync, trip) {
+		for i, took := range delaysOf(m, new(bool)).Writes(m.Voters, leader, 0) {
 			if took >= slowForAnyone || membership.ClearlyFaster(took, median) {
 				hosts = append(hosts, m.Voters[i])
 				s.writes.add(membership.SlowServer{Host: m.Voters[i], Write: took}, to.Sub(from))

@@ -17,9 +17,9 @@ type commit struct{ led, any, lost fitness.Figure }
 // a figure that it needs is not known.
 func commitOf(m *timeline.Moment, voters []string, leader string) (c commit, ok bool) {
 	ok = len(voters) > 0
-	fsync, trip := parts(m, &ok)
+	delays := delaysOf(m, &ok)
 	write := func(leader string, lost int) fitness.Figure {
-		return slices.Max(fitness.Writes(voters, leader, lost, fsync, trip))
+		return slices.Max(delays.Writes(voters, leader, lost))
 	}
 	for _, l := range voters {
 		took := write(l, 0)
@@ -37,8 +37,8 @@ func commitOf(m *timeline.Moment, voters []string, leader string) (c commit, ok 
 	return c, ok
 }
 
-// parts gives the p99 of a moment's fsyncs and round trips. Both clear ok where a figure is not known.
-func parts(m *timeline.Moment, ok *bool) (func(voter string) fitness.Figure, func(a, b string) fitness.Figure) {
+// delaysOf gives the p99 of a moment's fsyncs and round trips. Both clear ok where a figure is not known.
+func delaysOf(m *timeline.Moment, ok *bool) fitness.Delays {
 	look := func(s fitness.Signal, host, peer string) (fitness.Figure, bool) {
 		f, known := m.Figures[timeline.FigureKey(s, host, peer)]
 		return f[0], known
@@ -54,7 +54,7 @@ func parts(m *timeline.Moment, ok *bool) (func(voter string) fitness.Figure, fun
 		*ok = *ok && (out || in)
 		return max(there, back)
 	}
-	return fsync, trip
+	return fitness.Delays{Fsync: fsync, Trip: trip}
 }
 
 // bestLeader is the voter with which writes would be clearly faster, or else the present leader. It also
@@ -64,11 +64,11 @@ func bestLeader(m *timeline.Moment) (to string, now, then fitness.Figure) {
 	if !ok {
 		return m.Leader, 0, 0
 	}
-	fsync, trip := parts(m, &ok)
-	now = fitness.Write(m.Voters, m.Leader, 0, fsync, trip)
+	delays := delaysOf(m, &ok)
+	now = delays.Write(m.Voters, m.Leader, 0)
 	to, then = m.Leader, now
 	for _, v := range m.Voters {
-		if took := fitness.Write(m.Voters, v, 0, fsync, trip); took < then {
+		if took := delays.Write(m.Voters, v, 0); took < then {
 			to, then = v, took
 		}
 	}
