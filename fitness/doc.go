@@ -23,6 +23,8 @@
 //	         With 200, a burst of 1 to 99 bad samples never counts.
 //	Summary  what remains of 100 samples: their mean and their figure
 //	Record   the summaries of two days, compared with the limit
+//	Stall    how long a request waits for K3s or etcd to run. The delays that it
+//	         explains do not count against a disk or a link (stall.go).
 //	Absence  a time in which a host slept, hung or restarted
 //	Verdict  Fit, Marginal, Unfit or Unknown, with reasons. The zero value is
 //	         Unknown, and Unknown is never fit.

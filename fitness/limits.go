@@ -5,7 +5,7 @@ import "time"
 // Limits are the owner's limits and etcd's election timeout. docs/7-background/fitness.md has the reasons.
 type Limits struct {
 	// ElectionTimeout is that of the members. A voter's p99 round trip may take a tenth of it, a candidate's
-	// a twentieth.
+	// a twentieth. The same holds for stalls.
 	ElectionTimeout Duration `json:"election_timeout" yaml:"election_timeout"`
 	// WALFsync is the p99 from which an fsync is too slow.
 	WALFsync Duration `json:"wal_fsync" yaml:"wal_fsync"`
@@ -39,6 +39,13 @@ type Limit struct {
 
 // For gives the limit of a signal on a host that may use memoryTotal bytes.
 func (l Limits) For(s Signal, memoryTotal int64) Limit { return s.Spec().Limit(l, memoryTotal) }
+
+// roundTripLimit is that of a round trip, and of a stall: etcd's heartbeats wait for both.
+func roundTripLimit(l Limits, _ int64) Limit {
+	// Divide whole nanoseconds: with float64, 1.1 s / 20 is above 55 ms.
+	e := l.ElectionTimeout
+	return Limit{Voter: Figure((e / 10).Seconds()), Candidate: Figure((e / 20).Seconds())}
+}
 
 // singleLimit returns a Limit that is the same for voters and candidates.
 func singleLimit(v float64) Limit { return Limit{Voter: Figure(v), Candidate: Figure(v)} }

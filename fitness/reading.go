@@ -39,7 +39,9 @@ type Reading struct {
 	Probe *Figure `json:"probe,omitempty"`
 	// P50 is the median.
 	P50 Figure `json:"p50"`
-	// Lately are the medians of the newest ten samples and of the ten before. If both agree,
+	// Mean is the mean of the window. Only stalls have it, because they come in bursts that the median misses.
+	Mean Figure `json:"mean,omitempty"`
+	// Lately are the medians of the newest ten samples and of the ten before, or for stalls their means. If both agree,
 	// they show in a minute what the p99 may show only five minutes later.
 	Lately [2]Figure `json:"lately,omitzero"`
 	Limit  Limit     `json:"limit"`
@@ -57,6 +59,9 @@ type Reading struct {
 
 // Whole reports whether the band has held "for a whole window".
 func (r Reading) Whole() bool { return r.Band != Unknown && r.Held >= Whole }
+
+// Usual returns the time that a measurement usually takes.
+func (r Reading) Usual() Figure { return max(r.P50, r.Mean) }
 
 // Doomed reports whether the window already has too many samples past the limit, although it is not full
 // yet. Its band stays unknown until it is full, because etcd's histogram may still overrule the probe.
@@ -94,6 +99,8 @@ type Context struct {
 	Limit  Limit
 	// Former are the limits from before the owner's changes.
 	Former []FormerLimit
+	// Standstills are those of the host, and of the peer if the series has one.
+	Standstills []Standstill
 }
 
 // staleAfter returns the age from which the newest sample is too old to judge by: three periods, and at
@@ -115,12 +122,15 @@ func (c Context) staleAfter() time.Duration { return max(3*c.Period, time.Second
 //     the trouble goes on.
 //   - A link within the limit stays known, because a restart at one end must not leave the other end unmeasured.
 //
+// A delay that one of the Standstills explains counts as a quick sample.
+//
 // After a change of the limit, a band that the former limit did not give has held only since that change.
 //
 // The order of the samples does not matter, nor do duplicates. Only the newest SeriesSize
 // samples are read.
 func Read(s Series, c Context) Reading {
 	s.Samples = newestSamples(s.Samples)
+	s = withoutStandstills(s, c)
 	return shortenHold(readByLimit(s, c), s, c)
 }
 

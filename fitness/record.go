@@ -30,6 +30,12 @@ type Record struct {
 	// that were not. One of the two is 0.
 	Streak int `json:"streak,omitempty"`
 	Calm   int `json:"calm,omitempty"`
+	// Lasting is the number of samples from the first stall of that streak to the newest one. Only stalls have it.
+	Lasting int `json:"lasting,omitempty"`
+	// Sustained is the mean stall that each of the newest windows has reached, for longer than a job of half an hour.
+	// MostSustained is the highest one that the record shows at any time. Only stalls have them.
+	Sustained     Figure `json:"sustained,omitempty"`
+	MostSustained Figure `json:"most_sustained,omitempty"`
 	// Typical is the mean of the samples, without the few worst windows.
 	Typical Figure `json:"typical"`
 	// Tail is the p99, or the lowest memory, that a quarter of the windows reach, and at least three.
@@ -56,7 +62,7 @@ type Span struct {
 func (s Span) Overlaps(o Span) bool { return !s.From.After(o.To) && !o.From.After(s.To) }
 
 // ReadRecord judges the summaries of a series, and returns nil if none counts. Summaries do not
-// count if they are too old, or overlap an excused span such as maintenance. Context.NotBefore
+// count if they are too old, or overlap an excused span such as maintenance, or if a standstill explains them. Context.NotBefore
 // does not apply: the record outlasts swaps and restarts.
 func ReadRecord(s Series, c Context, excused []Span) *Record {
 	spec, window := s.Signal.Spec(), WindowSize*c.Period
@@ -66,22 +72,30 @@ func ReadRecord(s Series, c Context, excused []Span) *Record {
 		sign = -1
 	}
 	var r Record
+	var streakBegins Summary
 	means, figures := make([]Figure, 0, RecordSize), make([]Figure, 0, RecordSize)
 	for _, w := range s.Summaries[max(0, len(s.Summaries)-RecordSize):] {
 		end := time.UnixMicro(w.At)
-		if w.At < oldest {
+		if w.At < oldest || c.explainsSummary(spec, w) {
 			continue
 		}
 		if len(excused) > 0 && slices.ContainsFunc(excused, Span{end.Add(-window), end}.Overlaps) {
 			continue
 		}
 		r.addWindow(missedLimits(spec, w.Figure, end.Add(-window), c))
+		if r.Streak == 1 {
+			streakBegins = w
+		}
 		means = append(means, sign*w.Mean)
 		figures = append(figures, sign*w.Figure)
 	}
 	n := r.Windows
 	if n == 0 {
 		return nil
+	}
+	if s.Signal == Stall {
+		r.Lasting = countLastingStalls(s, c, streakBegins, r.Streak)
+		r.Sustained, r.MostSustained = findSustainedStalls(means)
 	}
 	r.Recent = sign * slices.Min(figures[max(0, n-2):])
 	worstQuarter := max(FewWindows, (n+3)/4)

@@ -215,7 +215,10 @@ func (p *replay) buildReading(s Series, c Context) Reading {
 		r.Figure = p.signal.Figure(&w)
 	}
 	if p.signal.measuresDuration() && !p.isStale(p.lastCountedAt) {
-		r.Lately = p.tally.recentMedians()
+		r.Lately = p.tally.recent(s.Signal)
+	}
+	if s.Signal == Stall && !p.isStale(p.lastCountedAt) {
+		r.Mean = meanOfBursts(w.sorted[:w.numbers])
 	}
 	if b := p.currentBound(); b != nil {
 		bound := *b

@@ -17,6 +17,8 @@ const (
 	Memory Signal = "memory"
 	// Stability counts restarts of the member and reboots since the previous sample.
 	Stability Signal = "stability"
+	// Stall is how long a request waits for the process of K3s or etcd to run, in seconds. The request touches no disk.
+	Stall Signal = "stall"
 	// Clock is the offset of the peer's clock, in seconds. It never makes a host unfit.
 	Clock Signal = "clock"
 	// CPUPressure is the share of time in which something on the host waits for a processor, 0
@@ -25,8 +27,9 @@ const (
 )
 
 // HostSignals are the signals of a single host that can make it unfit, in the order in which
-// reports show them. Every agent measures them, so a host without one of them is unknown.
-var HostSignals = [...]Signal{WALFsync, BackendCommit, Memory, Stability}
+// reports show them. Every agent measures them, so a host without one of them is unknown. Exception: a host
+// without Stall is judged by the others, because older agents lack it.
+var HostSignals = [...]Signal{WALFsync, BackendCommit, Memory, Stability, Stall}
 
 // Spec is everything that Suffrage knows about a signal, except how to measure it. The command
 // line, the web UI, the metrics and the dashboards take their texts from here.
@@ -47,9 +50,7 @@ type Spec struct {
 	// Limit gives the limit on a host that may use memoryTotal bytes.
 	Limit func(l Limits, memoryTotal int64) Limit
 
-	// Gates: the signal can make a host unfit, and a host without it is unknown. Only RTT and
-	// HostSignals gate. A new signal must not: every host with an older agent would become
-	// unknown, and so would all recorded inputs.
+	// Gates: the signal can make a host unfit. Only RTT and HostSignals gate, and each needs rules in package membership.
 	Gates bool
 	// Ranks: a host past this limit comes last as a candidate and as a leader, and gets no vote for mere speed. If all
 	// voters are past it too, it decides only among equal hosts.
@@ -82,11 +83,7 @@ const (
 var signals = []Spec{
 	{
 		Signal: RTT, Name: "Round trip", Column: "WORST RTT", Unit: "s", Pair: true, Judged: P99,
-		Limit: func(l Limits, _ int64) Limit {
-			// Divide whole nanoseconds: with float64, 1.1 s / 20 is above 55 ms.
-			e := l.ElectionTimeout
-			return Limit{Voter: Figure((e / 10).Seconds()), Candidate: Figure((e / 20).Seconds())}
-		},
+		Limit:  roundTripLimit,
 		Gates:  true,
 		Metric: "rtt_p99_seconds",
 		Help:   "p99 round trip to a peer; +Inf if two or more of 100 pings were lost. Above a tenth of the election timeout, check the link and the path.",
@@ -120,6 +117,13 @@ var signals = []Spec{
 		Gates:  true,
 		Metric: "stability_events_max", LimitMetric: "stability_events_limit",
 		Help: "Most restarts and reboots in one sample. Above 0, find out what ended etcd or the host.",
+	},
+	{
+		Signal: Stall, Name: "Stall", Column: "STALL", Unit: "s", Judged: P99,
+		Limit: roundTripLimit,
+		Gates: true, Ranks: true,
+		Metric: "stall_p99_seconds", LimitMetric: "stall_limit_seconds",
+		Help: "p99 wait for K3s or etcd to run; 0 below 0.01. Above a tenth of the election timeout, give the host or K3s more CPU.",
 	},
 	{
 		Signal: Clock, Name: "Clock offset", Column: "CLOCK", Unit: "s", Pair: true, Signed: true, Judged: Median,
@@ -166,8 +170,8 @@ func (s Signal) OfPair() bool { return s.Spec().Pair }
 // Unit is the unit of the signal's figures, as in Spec.
 func (s Signal) Unit() string { return s.Spec().Unit }
 
-// Slows reports whether the signal tells how fast a voter answers: its round trips and its
-// disk.
+// Slows reports whether the signal tells how fast a voter answers: its round trips, its
+// disk and its stalls.
 func (s *Spec) Slows() bool { return s.Gates && s.measuresDuration() }
 
 // measuresDuration reports whether a sample of the signal is how long its measurement took, as with a ping

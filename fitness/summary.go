@@ -17,6 +17,8 @@ type Summary struct {
 	Mean Figure `json:"m"`
 	// Figure is what is compared with the limit: the p99, or the lowest memory.
 	Figure Figure `json:"f"`
+	// Onset is the number of samples before the first one that reached half of Figure. Only stalls have it.
+	Onset int `json:"o,omitempty"`
 }
 
 // Recorded reports whether agents keep summaries of the signal. Restarts are recorded as absences.
@@ -75,6 +77,9 @@ func (z *Summarizer) Add(m Sample) (s Summary, complete bool) {
 	s = Summary{Seq: m.Seq, At: m.At, Mean: roundToMillionths(sum / WindowSize), Figure: roundToMillionths(second)}
 	if z.signal.Judged == Lowest {
 		s.Figure = Figure(slices.Min(values))
+	}
+	if z.signal.Signal == Stall {
+		s.Onset = slices.IndexFunc(values, func(v float64) bool { return v >= second/2 })
 	}
 	if bound.N >= WindowSize {
 		s.Figure = min(max(s.Figure, bound.Lo), bound.Hi)

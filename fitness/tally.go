@@ -59,15 +59,15 @@ func (t *tally) sortedWindow() Window {
 	return w
 }
 
-// recentMedians returns the medians of the newest ten samples and of the ten before. Both are 0 if there
+// recent returns the medians of the newest ten samples and of the ten before, or for stalls their means. Both are 0 if there
 // are fewer than twenty samples, or if one of them failed.
-func (t *tally) recentMedians() (medians [2]Figure) {
+func (t *tally) recent(s Signal) (figures [2]Figure) {
 	const size = 10
-	if t.filled < len(medians)*size {
-		return medians
+	if t.filled < len(figures)*size {
+		return figures
 	}
 	var block [size]float64
-	for i := range medians {
+	for i := range figures {
 		for k := range block {
 			block[k] = t.values[(t.next+WindowSize-1-i*size-k)%WindowSize]
 		}
@@ -75,7 +75,23 @@ func (t *tally) recentMedians() (medians [2]Figure) {
 		if math.IsNaN(block[0]) { // NaN is sorted before every number
 			return [2]Figure{}
 		}
-		medians[i] = Figure(block[size/2])
+		if figures[i] = Figure(block[size/2]); s == Stall {
+			figures[i] = meanOfBursts(block[:])
+		}
 	}
-	return medians
+	return figures
+}
+
+// meanOfBursts returns the mean of some times, as a Summary counts them. The longest one counts as the second longest, so that a
+// single stall is no trouble.
+func meanOfBursts(sorted []float64) Figure {
+	n := len(sorted)
+	if n < 2 {
+		return 0
+	}
+	sum := 0.0
+	for _, v := range sorted {
+		sum += min(v, sorted[n-2], longestSample)
+	}
+	return roundToMillionths(sum / float64(n))
 }

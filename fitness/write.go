@@ -7,6 +7,15 @@ import "slices"
 type Delays struct {
 	Fsync func(voter string) Figure
 	Trip  func(a, b string) Figure
+	// Stall is how long a voter keeps a message waiting because it does not run. It may be nil.
+	Stall func(voter string) Figure
+}
+
+func (d Delays) stallOf(voter string) Figure {
+	if d.Stall == nil {
+		return 0
+	}
+	return d.Stall(voter)
 }
 
 // Writes returns how long a write takes for the clients of each voter, in the order of the voters, if leader leads
@@ -15,6 +24,8 @@ type Delays struct {
 // A write goes from the client's member to the leader. The leader writes to its own disk and sends the entry to the
 // others at the same time. It waits for as many of them as the quorum needs. The client's member answers once it has
 // stored the entry too. So a slow follower is slow for its own clients, even if the quorum is fast.
+//
+// A stall counts once for each voter on that way. After it, the voter runs for long enough to finish the write.
 func (d Delays) Writes(voters []string, leader string, lost int) []Figure {
 	commit, times := d.commitAndDelays(voters, leader, lost)
 	for i := range times {
@@ -59,7 +70,7 @@ func (d Delays) commitAndDelays(voters []string, leader string, lost int) (commi
 	for i, v := range voters {
 		stores = append(stores, storeTime(d.Fsync(v)))
 		if v != leader {
-			delays[i] = d.Trip(leader, v)
+			delays[i] = d.Trip(leader, v) + d.stallOf(v)
 			acks = append(acks, delays[i]+stores[i])
 		}
 	}
@@ -75,5 +86,5 @@ func (d Delays) commitAndDelays(voters []string, leader string, lost int) (commi
 			delays[i] += store - commit
 		}
 	}
-	return commit, delays
+	return commit + d.stallOf(leader), delays
 }

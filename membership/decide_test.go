@@ -102,8 +102,8 @@ func checkIn(t *rapid.T, in Inputs, d Decision) {
 			}
 		}
 	}
-	if own != len(fitness.HostSignals) {
-		t.Errorf("%d of %d signals of %s were read", own, len(fitness.HostSignals), h.Name)
+	if needed := len(fitness.HostSignals) - 1; own != needed { // these fleets measure no stalls
+		t.Errorf("%d of %d signals of %s were read", own, needed, h.Name)
 	}
 	// Towards a voter that stays, the new one is slow only if that voter is slow with others too.
 	voters, to := hostsOf(in.View), d.Destination.Voters

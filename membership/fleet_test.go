@@ -226,7 +226,7 @@ func (f *fleet) apply(line string) error {
 		}
 	case "ping": // ping FROM TO RUNS, one direction
 		f.series[reading{fitness.RTT, arg(1), arg(2)}] = rest(3)
-	case "wal_fsync", "backend_commit", "memory", "stability", "cpu_pressure": // SIGNAL HOST RUNS
+	case "wal_fsync", "backend_commit", "memory", "stability", "stall", "cpu_pressure": // SIGNAL HOST RUNS
 		f.series[reading{fitness.Signal(w[0]), arg(1), ""}] = rest(2)
 	case "failing": // failing SIGNAL HOST TEXT
 		k := reading{fitness.Signal(arg(1)), arg(2), ""}

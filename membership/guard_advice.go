@@ -46,6 +46,8 @@ func describeImprovement(host string, bad []fitness.Reading) advice.Text {
 			return "free some memory on " + host
 		case r.Signal == fitness.Stability:
 			return "keep " + host + " running"
+		case r.Signal == fitness.Stall:
+			return "give " + host + " more CPU"
 		}
 		return "give " + host + " a faster disk"
 	})

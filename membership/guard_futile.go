@@ -93,8 +93,8 @@ func (a *assessment) checkSetbacks(out string, standbys []string, ready []standi
 // String says what happened to the new voter.
 func (b setback) String() string {
 	trouble := "disk became slow"
-	if b.signal == fitness.Memory {
-		trouble = "memory became short"
+	if b.signal != fitness.WALFsync {
+		trouble = subjectOf(b.signal) + " became short"
 	}
 	return fmt.Sprintf("the swap %s did not help, because %s's %s with the vote", Exchange{b.op.Out, b.op.In}, b.op.In, trouble)
 }

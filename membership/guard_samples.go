@@ -18,7 +18,25 @@ func notHeldRefusal(subject, detail string, v fitness.Verdict, next string) Refu
 
 // timeUntilHeld says how much longer a verdict has to last until it counts.
 func (p Policy) timeUntilHeld(v fitness.Verdict) string {
-	return p.formatSampleTime(fitness.Whole - v.Held)
+	_, toGo := countHeldSamples(v)
+	return p.formatSampleTime(toGo)
+}
+
+// countHeldSamples returns for how many samples a verdict has lasted, and how many more it needs. Of several troubles, the one
+// that will be whole first counts.
+func countHeldSamples(v fitness.Verdict) (held, toGo int) {
+	held, toGo = v.Held, fitness.Whole-v.Held
+	isFirst := true
+	for _, r := range v.Reasons {
+		pace := 1
+		if r.Signal == fitness.Stall {
+			pace = stallPatience
+		}
+		if needs := pace * (fitness.Whole - r.Held); r.Band == fitness.Over && (isFirst || needs < toGo) {
+			held, toGo, isFirst = pace*r.Held, needs, false
+		}
+	}
+	return held, toGo
 }
 
 // guardSamples says what is not yet known about the voters. It leaves out voters that do not
@@ -61,6 +79,7 @@ func (a *assessment) checkVoterSamples(v fitness.Verdict, shared bool) *Refusal 
 // NewTroubleRefusal says that a voter has been unfit for less than a whole window.
 func (p Policy) NewTroubleRefusal(v fitness.Verdict) Refusal {
 	next := fmt.Sprintf("wait until %s is fit again, or for %s more", v.Host, p.timeUntilHeld(v))
-	detail := fmt.Sprintf("%s has been unfit for only %s", v.Host, p.formatSampleTime(v.Held))
+	held, _ := countHeldSamples(v)
+	detail := fmt.Sprintf("%s has been unfit for only %s", v.Host, p.formatSampleTime(held))
 	return notHeldRefusal(v.Host, detail, v, next).withDetail(": " + v.Why()).about("voter")
 }

@@ -309,5 +309,11 @@ func (a *assessment) recentDelays(unknown fitness.Figure, choose func(a, b fitne
 		b := a.roundTrips(x, y)
 		return pick(b.out, b.back)
 	}
+	d.Stall = func(v string) fitness.Figure {
+		if r := a.readingsOf(v).stalls(); r != nil {
+			return choose(r.Lately[0], r.Lately[1])
+		}
+		return 0
+	}
 	return d
 }

@@ -66,11 +66,13 @@ type assessment struct {
 type readings struct {
 	own   [len(fitness.HostSignals)]*fitness.Reading
 	pings [fitness.MaxVoters]pairReadings
-	// warnings are the readings past their limits that never make a host unfit.
+	// warnings are the readings past their limits by which hosts are ranked.
 	warnings []*fitness.Reading
 	// concerns are a cache for concernsAbout. It is filled if hasConcerns is set.
 	concerns    concerns
 	hasConcerns bool
+	// expectedStall and creditedStall are set by estimateStalls.
+	expectedStall, creditedStall fitness.Figure
 }
 
 // pairReadings are the two readings of the pair of a host and a voter: the host's, and the voter's.
@@ -141,6 +143,7 @@ func assess(in Inputs) *assessment {
 			all[i].own[slices.Index(fitness.HostSignals[:], fitness.Stability)] = r
 		}
 	}
+	a.estimateStalls()
 	a.acceptShortfalls()
 	a.acceptStandbys()
 	a.setbacks = a.findSetbacks()
@@ -156,6 +159,10 @@ func assess(in Inputs) *assessment {
 
 // indexReading stores a reading under its host, or under its pair of hosts.
 func (a *assessment) indexReading(r *fitness.Reading) {
+	if r.Band == fitness.Over && r.Signal.Spec().Ranks {
+		h := a.readingsOf(r.Host)
+		h.warnings = append(h.warnings, r)
+	}
 	if r.Signal == fitness.RTT {
 		i, toVoter := a.voterIndex[r.Peer]
 		if toVoter {
@@ -171,9 +178,6 @@ func (a *assessment) indexReading(r *fitness.Reading) {
 		}
 	} else if i := slices.Index(fitness.HostSignals[:], r.Signal); i >= 0 {
 		storeOnce(&a.readingsOf(r.Host).own[i], r)
-	} else if r.Band == fitness.Over && r.Signal.Spec().Ranks {
-		h := a.readingsOf(r.Host)
-		h.warnings = append(h.warnings, r)
 	} else if r.Band == fitness.Over && r.Signal == fitness.Clock {
 		a.clocksDiffer[[2]string{r.Host, r.Peer}], a.clocksDiffer[[2]string{r.Peer, r.Host}] = true, true
 	}

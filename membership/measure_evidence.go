@@ -8,7 +8,7 @@ import (
 )
 
 // evidence returns the readings by which a host is judged: its own, and its round trips with each
-// of the given voters. A missing reading counts as unknown. The next call overwrites the
+// of the given voters. A missing reading counts as unknown, except for stalls. The next call overwrites the
 // result: with a thousand hosts this is most of what a decision costs, so all calls share one
 // slice.
 func (a *assessment) evidence(host string, voters []string) []fitness.Reading {
@@ -17,6 +17,9 @@ func (a *assessment) evidence(host string, voters []string) []fitness.Reading {
 	}
 	out := a.scratch[:0]
 	for i, r := range a.readingsOf(host).own {
+		if fitness.HostSignals[i] == fitness.Stall && !a.hasStallsToJudge(host) {
+			continue
+		}
 		if r == nil {
 			r = new(a.missingReading(fitness.HostSignals[i], host, ""))
 		}

@@ -16,15 +16,18 @@ type level struct{ usual, tail fitness.Figure }
 
 // badness turns a figure into a part of a level, and back.
 func badness(s fitness.Signal, f fitness.Figure) fitness.Figure {
-	if s == fitness.Memory {
+	switch s {
+	case fitness.Memory:
 		return 1 / f
+	case fitness.Stall: // a sound host has none, and nothing is several times worse than 0
+		return max(f, noise)
 	}
 	return f
 }
 
 // windowLevel returns the level of a reading's window. While that fills, the record stands in for it.
 func windowLevel(r *fitness.Reading) level {
-	usual, tail := r.P50, r.Figure
+	usual, tail := r.Usual(), r.Figure
 	if r.Band == fitness.Unknown {
 		usual, tail = recordOf(r).Typical, recordOf(r).Recent
 	}
@@ -98,7 +101,7 @@ const expectedCostFigure = "expected_cost"
 // wasFor reports whether an operation may have been meant to improve one of the loadSignals.
 func (o Operation) wasFor(s fitness.Signal) bool {
 	reasons := o.Reasons()
-	return len(reasons) == 0 || slices.ContainsFunc(reasons, func(d Datum) bool {
+	return len(reasons) == 0 && s != fitness.Stall || slices.ContainsFunc(reasons, func(d Datum) bool {
 		return loadSignalOf(fitness.Signal(d.Name)) == s || d.Name == expectedCostFigure && s == fitness.WALFsync
 	})
 }

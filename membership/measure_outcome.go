@@ -46,7 +46,7 @@ func (a *assessment) measuredWrite() fitness.Figure {
 		}
 		return r.P50
 	}
-	return fitness.Delays{Fsync: fsync, Trip: trip}.MeanWrite(a.voters, a.leader, 0)
+	return fitness.Delays{Fsync: fsync, Trip: trip, Stall: a.presentStall}.MeanWrite(a.voters, a.leader, 0)
 }
 
 // knowsHosts reports whether there are names, and all are in the host list.

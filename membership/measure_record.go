@@ -11,6 +11,9 @@ import (
 // until the signal has been calm for an hour. A few slow samples of a sound disk do not count.
 func applyRecord(r *fitness.Reading, p Policy) *fitness.Reading {
 	rec := r.Record
+	if r.Signal == fitness.Stall {
+		return applyStallRecord(r, p)
+	}
 	if rec == nil || r.Band == fitness.Unknown {
 		return r
 	}
@@ -22,13 +25,20 @@ func applyRecord(r *fitness.Reading, p Policy) *fitness.Reading {
 		r = new(*r)
 		r.Band = fitness.Between
 	case (lasts || recurs) && !isOverFor(r, fitness.Whole):
-		r = new(*r)
-		r.Band, r.Held, r.Figure, r.DecidedBy = fitness.Over, fitness.Whole, rec.Tail, fitness.ByRecord
-		r.Note = fmt.Sprintf("for %s of the last %s",
-			p.formatSampleTime(rec.Over*fitness.WindowSize), p.formatSampleTime(rec.Windows*fitness.WindowSize))
-		if rec.Over == rec.Windows {
-			r.Note = "throughout the last " + p.formatSampleTime(rec.Windows*fitness.WindowSize)
-		}
+		r = overByRecord(r, p)
+	}
+	return r
+}
+
+// overByRecord returns a copy of a reading that is over the limit for a whole window, because of its record.
+func overByRecord(r *fitness.Reading, p Policy) *fitness.Reading {
+	r = new(*r)
+	rec := r.Record
+	r.Band, r.Held, r.Figure, r.DecidedBy = fitness.Over, fitness.Whole, rec.Tail, fitness.ByRecord
+	r.Note = fmt.Sprintf("for %s of the last %s",
+		p.formatSampleTime(rec.Over*fitness.WindowSize), p.formatSampleTime(rec.Windows*fitness.WindowSize))
+	if rec.Over == rec.Windows {
+		r.Note = "throughout the last " + p.formatSampleTime(rec.Windows*fitness.WindowSize)
 	}
 	return r
 }
@@ -48,6 +58,9 @@ func isSoundDisk(r *fitness.Reading) bool {
 
 // missesRepeatedly reports whether a signal misses its limit again and again.
 func missesRepeatedly(r *fitness.Reading) bool {
+	if r.Record != nil && r.Signal == fitness.Stall {
+		return stallsRepeatedly(*r.Record)
+	}
 	return r.Record != nil && r.Record.Repeated() && !isSoundDisk(r)
 }
 
@@ -60,7 +73,7 @@ func recordOf(r *fitness.Reading) fitness.Record {
 	if r.Band == fitness.Unknown {
 		return fitness.Record{}
 	}
-	rec := fitness.Record{Windows: 1 + r.Held/fitness.WindowSize, Typical: r.P50, Tail: r.Figure, Recent: r.Figure}
+	rec := fitness.Record{Windows: 1 + r.Held/fitness.WindowSize, Typical: r.Usual(), Tail: r.Figure, Recent: r.Figure}
 	if r.Band == fitness.Over {
 		rec.Over, rec.Streak = rec.Windows, rec.Windows-1
 	}
@@ -74,9 +87,9 @@ func expectedTime(r *fitness.Reading) fitness.Figure {
 	case rec.Windows == 0:
 		return fitness.Inf
 	case isOverFor(r, fitness.Whole) && 2*rec.Streak > rec.Over && r.P50 < fitness.Inf:
-		return max(rec.Typical, r.P50)
+		return max(rec.Typical, r.Usual())
 	case r.Band == fitness.Under && r.Whole() && 4*r.Figure < rec.Typical:
-		return r.P50
+		return r.Usual()
 	default:
 		return rec.Typical
 	}

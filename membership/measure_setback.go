@@ -8,8 +8,8 @@ import (
 	"suffrage/internal/base/lists"
 )
 
-// Many disks are fast while idle, and slow under etcd. A server may also take more memory than Suffrage expects. The
-// measurements of a standby show neither. This file learns it from the swaps that were made.
+// Many disks are fast while idle, and slow under etcd. A server may also take more memory than Suffrage expects, or more
+// CPU than its host has. The measurements of a standby show none of that. This file learns it from the swaps that were made.
 
 // setback is an automatic swap whose new voter soon had the trouble of the old one. It may have been undone for that.
 type setback struct {
@@ -27,7 +27,7 @@ func (b setback) loadedReading() *fitness.Reading {
 }
 
 // loadSignals are the signals that a vote makes worse. The fsyncs stand for the whole disk.
-var loadSignals = []fitness.Signal{fitness.WALFsync, fitness.Memory}
+var loadSignals = []fitness.Signal{fitness.WALFsync, fitness.Memory, fitness.Stall}
 
 // loadSignalOf returns the signal by which trouble of this kind is compared.
 func loadSignalOf(s fitness.Signal) fitness.Signal {

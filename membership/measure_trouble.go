@@ -20,6 +20,9 @@ func (a *assessment) wouldCure(trouble *fitness.Reading, host string, towards []
 		rarer := clearFactor*len(a.ownAbsences(host)) <= len(a.ownAbsences(trouble.Host)) ||
 			a.countLongAbsences(host) < a.countLongAbsences(trouble.Host)
 		return a.reading(host, fitness.Stability).Band != fitness.Over && (trouble.DecidedBy != fitness.ByRecord || rarer)
+	case fitness.Stall:
+		theirs := a.reading(host, fitness.Stall)
+		return stallsClearlyLess(theirs, trouble) && hasBetterP99(trouble, trouble, theirs)
 	case fitness.Memory:
 		return a.isClearlyMoreMemory(host, a.memoryAsVoter(host), trouble.Figure)
 	}

@@ -35,6 +35,8 @@ func subjectOf(s fitness.Signal) string {
 		return "disk"
 	case s == fitness.Stability:
 		return "uptime"
+	case s == fitness.Stall:
+		return "CPU"
 	}
 	return strings.ToLower(s.Spec().Name)
 }
@@ -51,6 +53,8 @@ func describeMiss(v fitness.Verdict) string {
 		return "has too little memory"
 	case r.Signal == fitness.Stability:
 		return "has not run without a break"
+	case r.Signal == fitness.Stall:
+		return "is short of CPU"
 	case r.Signal == fitness.RTT && r.Figure == fitness.Inf:
 		return "has a link that loses packets"
 	default:

@@ -11,12 +11,12 @@ import (
 
 // expectedDelays are the parts of a write by the records.
 func (a *assessment) expectedDelays() fitness.Delays {
-	return fitness.Delays{Fsync: a.expectedFsync, Trip: a.expectedTrip}
+	return fitness.Delays{Fsync: a.expectedFsync, Trip: a.expectedTrip, Stall: a.expectedStall}
 }
 
 // creditedDelays are the parts of a write by which voters are chosen.
 func (a *assessment) creditedDelays() fitness.Delays {
-	return fitness.Delays{Fsync: a.creditedFsync, Trip: a.expectedTrip}
+	return fitness.Delays{Fsync: a.creditedFsync, Trip: a.expectedTrip, Stall: a.creditedStall}
 }
 
 // writeCost returns how long writes take with these voters and the best of the given leaders. It returns the
@@ -128,6 +128,9 @@ func (s *search) priceRoute(r *route) price {
 	p := price{cost: cost}
 	if s.presentCost != (WriteCost{}) && p.cost != (WriteCost{}) {
 		p.before, p.after, p.margin, p.windows = s.presentCost.mean(), p.cost.mean(), sum(r.ins, s.newLinkMargin), fitness.RecordSize
+		if sum(r.outs, s.creditedStall) > sum(r.ins, s.creditedStall) {
+			p.margin += sum(r.ins, s.pastStall)
+		}
 		for _, link := range slices.Concat(subsets(s.voters, 2), subsets(r.voters, 2)) {
 			p.windows = min(p.windows, s.estimateTime(link[0], link[1]).windows)
 		}

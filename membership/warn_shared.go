@@ -58,6 +58,8 @@ func (a *assessment) describeSharedMiss(s fitness.Signal) (miss string, others [
 		trouble = "too little memory for a voter"
 	case fitness.Stability:
 		trouble = "restarts or absences"
+	case fitness.Stall:
+		trouble = "too little CPU"
 	}
 	if len(others) > 0 {
 		who += " except " + text.JoinNames(others)

@@ -28,7 +28,7 @@ type Outcome struct {
 	// RTT is the network's time from the ping's tick to its answer: where the
 	// connection had to be made first, that time is part of it. The time that either
 	// end had the message and did not get to it is not: that host lacks processor
-	// time, and CPUPressure tells of it. Of a lost ping it is how long it was waited for.
+	// time, and the signal fitness.Stall tells of it. Of a lost ping it is how long it was waited for.
 	RTT time.Duration
 	// Offset is how far the peer's clock is ahead of this one, in NTP's way:
 	// half of what the way there seems longer than the way back.

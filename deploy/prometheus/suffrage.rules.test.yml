@@ -103,7 +103,7 @@ tests:
           - exp_labels: {severity: "warning", host: "h3"}
             exp_annotations:
               summary: "h3 holds a vote and is unfit"
-              description: "It misses a limit for its links, disk, memory or restarts. Writes are slow while it leads, or while the quorum needs it. For the figures, run suffrage explain h3"
+              description: "It misses a limit for its links, disk, CPU, memory or restarts. Writes are slow while it leads, or while the quorum needs it. For the figures, run suffrage explain h3"
               runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageVoterUnfit.md
   - name: SuffrageHostUnknown
     interval: 1m

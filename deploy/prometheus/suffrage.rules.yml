@@ -109,7 +109,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.host }} holds a vote and is unfit{{ with $labels.fleet }} (fleet {{ . }}){{ end }}"
-          description: "It misses a limit for its links, disk, memory or restarts. Writes are slow while it leads, or while the quorum needs it. For the figures, run suffrage explain {{ $labels.host }}"
+          description: "It misses a limit for its links, disk, CPU, memory or restarts. Writes are slow while it leads, or while the quorum needs it. For the figures, run suffrage explain {{ $labels.host }}"
           runbook_url: file:///usr/local/share/doc/suffrage/runbooks/SuffrageVoterUnfit.md
 
       - alert: SuffrageHostUnknown

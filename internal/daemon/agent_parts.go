@@ -76,8 +76,14 @@ func (w *agentWiring) wireServer(ctx context.Context) (err error) {
 	return nil
 }
 
-func (*agentWiring) wireProbes(datastore *disk.Datastore) agent.ProbeOptions {
+// kubeletHealth is where a kubelet answers without TLS. K3s runs it in its own process.
+const kubeletHealth = "http://127.0.0.1:10248"
+
+func (w *agentWiring) wireProbes(datastore *disk.Datastore) agent.ProbeOptions {
 	o := agent.ProbeOptions{Datastore: datastore}
+	if w.s.Distro().Embedded {
+		o.Kubelet = kubeletHealth
+	}
 	if container.Inside() {
 		o.Machine = container.Here
 	}

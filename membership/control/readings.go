@@ -23,6 +23,18 @@ func (g *Gatherer) warmUpOf(host string, l fitness.Limits) fitness.Span {
 	return fitness.Span{From: started, To: started.Add(warmUpTime(l))}
 }
 
+// standstillsOf returns the evidence that a host has stood still.
+func (g *Gatherer) standstillsOf(host string) []fitness.Standstill {
+	if cache := g.reports[host]; cache != nil {
+		for _, s := range cache.series {
+			if s.Signal == fitness.Stall {
+				return fitness.FindStandstills(*s, min(cache.report.Period.Std(), maxPeriod))
+			}
+		}
+	}
+	return nil
+}
+
 // maxPeriod is the longest period that an agent may report. With a period of hours, its samples
 // would never grow old.
 const maxPeriod = time.Minute
@@ -34,8 +46,9 @@ func (g *Gatherer) computeReadings(in membership.Inputs, hosts []Roster, limits 
 	excused map[string][]fitness.Span,
 ) []fitness.Reading {
 	warmUps := map[string]fitness.Span{} // of every host in the roster
+	standstills := map[string][]fitness.Standstill{}
 	for _, h := range hosts {
-		warmUps[h.Name] = g.warmUpOf(h.Name, in.Policy.Limits)
+		warmUps[h.Name], standstills[h.Name] = g.warmUpOf(h.Name, in.Policy.Limits), g.standstillsOf(h.Name)
 	}
 	var out []fitness.Reading
 	for _, h := range hosts {
@@ -48,7 +61,7 @@ func (g *Gatherer) computeReadings(in membership.Inputs, hosts []Roster, limits 
 				continue // it was taken out of the roster
 			}
 			c := fitness.Context{Host: h.Name, Now: cache.received, Period: min(cache.report.Period.Std(), maxPeriod),
-				NotBefore: in.View.MembershipSince, WarmUp: warmUps[h.Name]}
+				NotBefore: in.View.MembershipSince, WarmUp: warmUps[h.Name], Standstills: slices.Concat(standstills[h.Name], standstills[s.Peer])}
 			c.Limit, c.Former = limits.of(s.Signal, cache.report.Facts.MemoryTotal)
 			if peer := warmUps[s.Peer]; peer.To.After(c.WarmUp.To) {
 				c.WarmUp = peer

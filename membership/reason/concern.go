@@ -83,6 +83,9 @@ var plainConcerns = map[ConcernKind]string{
 func (c Concern) String() string {
 	switch c.Kind {
 	case SignalOverLimit:
+		if c.Signal == fitness.Stall {
+			return "it stands still for up to " + c.Figure.Text("s") + " at a time"
+		}
 		return c.Signal.Spec().Name + " " + c.Figure.Text(c.Signal.Unit())
 	case Steal:
 		return "its hypervisor keeps " + c.Figure.Text("ratio") + " of its processor time"

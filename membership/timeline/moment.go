@@ -88,7 +88,7 @@ func FigureKey(s fitness.Signal, host, peer string) string {
 }
 
 // timedSignals are the signals that have a p99. A moment has figures only for these.
-var timedSignals = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommit}
+var timedSignals = []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommit, fitness.Stall}
 
 // MomentOf summarizes one round as a line of the timeline. The worst figure is the present one.
 func MomentOf(in membership.Inputs, d membership.Decision) Moment {

@@ -60,6 +60,8 @@ type Host struct {
 	Fsync, Commit time.Duration
 	// MemoryTotal and MemoryAvailable are in bytes. A fast host has 16 GiB, and three quarters are available.
 	MemoryTotal, MemoryAvailable int64
+	// Stall is how long each request waits for the host's K3s or etcd.
+	Stall time.Duration
 	// CPUPressure is from 0 to 1.
 	CPUPressure float64
 }
@@ -86,6 +88,8 @@ func (s Script) Value(signal fitness.Signal, host, peer string) (float64, bool) 
 	case fitness.Memory:
 		_, available := h.Memory()
 		return float64(available), true
+	case fitness.Stall:
+		return h.Stall.Seconds(), true
 	case fitness.CPUPressure:
 		return h.CPUPressure, true
 	}

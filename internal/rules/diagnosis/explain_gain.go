@@ -58,7 +58,10 @@ func (e *explainer) describeLeadersFault(leader string) string {
 
 	disk := e.findRecentTime(leader, fitness.WALFsync) - e.findRecentTime(better, fitness.WALFsync)
 	link := e.findRecentTime(leader, fitness.RTT) - e.findRecentTime(better, fitness.RTT)
+	stall := e.findRecentTime(leader, fitness.Stall) - e.findRecentTime(better, fitness.Stall)
 	switch {
+	case stall > max(link, disk, 0):
+		return leader + " is starved of CPU"
 	case link > max(disk, 0):
 		return leader + " is farther from the other voters"
 	case disk > 0:
@@ -67,10 +70,10 @@ func (e *explainer) describeLeadersFault(leader string) string {
 	return "writes have been slower with " + leader
 }
 
-// findRecentTime returns the newest median of a host's fsyncs, or of its round trips to the nearest voter. It is 0 if unknown.
+// findRecentTime returns the usual time of a host's newest fsyncs or stalls, or of its round trips to the nearest voter. It is 0 if unknown.
 func (e *explainer) findRecentTime(host string, signal fitness.Signal) (least fitness.Figure) {
 	for _, r := range e.Inputs.Readings {
-		took := cmp.Or(r.Lately[0], r.P50)
+		took := cmp.Or(r.Lately[0], r.Usual())
 		if r.Host == host && r.Signal == signal && (r.Peer == "" || e.isVoter(r.Peer)) && took > 0 && took < fitness.Inf {
 			least = min(cmp.Or(least, took), took)
 		}

@@ -26,6 +26,7 @@ const (
 	littleMemory aspect = "little memory"
 	absences     aspect = "restarts or sleeps"
 	littleCPU    aspect = "short of CPU"
+	stalls       aspect = "starved of CPU"
 )
 
 func aspectOf(r fitness.Reason) aspect {
@@ -38,6 +39,8 @@ func aspectOf(r fitness.Reason) aspect {
 		return littleMemory
 	case r.Signal == fitness.Stability:
 		return absences
+	case r.Signal == fitness.Stall:
+		return stalls
 	}
 	return slowDisk
 }
@@ -336,6 +339,9 @@ func (e *explainer) describeReason(hosts subject, r fitness.Reason) []string {
 	switch aspectOn(e.Inputs, hosts[0], r) {
 	case littleCPU:
 		what = hosts.String() + " " + are + " so short of CPU that saving data in memory takes up to " + figure + against
+	case stalls:
+		what = hosts.String() + " " + are + " starved of CPU"
+		evidence = they + hosts.choose(" stands", " stand") + " still for up to " + figure + " at a time" + against
 	case slowLink:
 		what = hosts.possessive("link") + " " + are + " slow"
 		evidence = hosts.choose("Its", "Their") + " round trips take up to " + figure + against
@@ -386,7 +392,7 @@ func (e *explainer) describeRelay(hosts []string) string {
 // adviseRepair returns the step for unfit voters whose vote stays where it is.
 func (e *explainer) adviseRepair(hosts subject, r fitness.Reason) advice.Text {
 	switch aspectOn(e.Inputs, hosts[0], r) {
-	case littleCPU:
+	case littleCPU, stalls:
 		return advice.Textf("give %s more CPU, or run less there", hosts)
 	case slowLink, lostPings:
 		if relayed, _ := e.findRelayed(hosts); len(relayed) > 0 {

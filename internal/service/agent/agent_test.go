@@ -59,8 +59,8 @@ func TestAgentsMeasureEachOther(t *testing.T) {
 		t.Errorf("%+v", last)
 	}
 	for _, s := range last.Series {
-		if s.Signal.Unit() == "ratio" {
-			continue // a share of the time may be 0, and not every kernel counts it
+		if s.Signal.Unit() == "ratio" || s.Signal == fitness.Stall {
+			continue // a share of the time and a stall may be 0, and not every kernel counts the first
 		}
 		for _, m := range s.Samples[len(s.Samples)-3:] {
 			if m.State == fitness.Failed || m.State == fitness.Measured && s.Signal != fitness.Clock && s.Signal != fitness.Stability && m.Value <= 0 {

@@ -74,7 +74,7 @@ func (h incidentHost) Readings() (readings []fitness.Reading) {
 	s.mu.Lock()
 	var all []fitness.Series
 	for _, g := range s.rings {
-		if g.signal == fitness.RTT || g.signal.Spec().Disk {
+		if g.signal.Spec().Slows() {
 			series := g.series(0)
 			series.Summaries = s.record.summariesAfter(seriesKey{g.signal, g.peer}, 0)
 			all = append(all, series)
@@ -86,6 +86,11 @@ func (h incidentHost) Readings() (readings []fitness.Reading) {
 	c.Now = time.UnixMicro(s.now())
 	s.mu.Unlock()
 
+	for _, series := range all {
+		if series.Signal == fitness.Stall {
+			c.Standstills = fitness.FindStandstills(series, c.Period)
+		}
+	}
 	for _, series := range all {
 		c.Limit = limits.For(series.Signal, 0)
 		r := fitness.Read(series, c)

@@ -64,6 +64,8 @@ type ProbeOptions struct {
 	Datastore *disk.Datastore
 	// Machine is where etcd runs. Nil means the agent's own.
 	Machine Machine
+	// Kubelet is the URL of the kubelet's health check, if the host runs K3s. It shows the stalls of a host without etcd.
+	Kubelet string
 	// Sampler makes the samples. Nil means one for each result of a probe.
 	Sampler Sampler
 }

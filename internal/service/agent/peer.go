@@ -30,6 +30,7 @@ type peer struct {
 	overdue func() time.Duration
 	log     *slog.Logger
 	pinger  *probes.Pinger
+	watcher *symptoms.Watcher
 	link    *symptoms.Link
 	rtt     *ring
 	clock   *ring
@@ -46,7 +47,7 @@ func (a *Agent) startPinging(ctx context.Context, h identity.RosterHost) *peer {
 	p := &peer{
 		host: h, store: a.store, period: a.recordPeriod(), overdue: a.schedule.overdue, log: a.log.With("peer", h.Name),
 		rtt: a.store.addRing(fitness.RTT, h.Name), clock: a.store.addRing(fitness.Clock, h.Name),
-		link: a.symptoms.AddLink(h.Name), ended: make(chan struct{}),
+		watcher: a.symptoms, link: a.symptoms.AddLink(h.Name), ended: make(chan struct{}),
 	}
 	ctx, p.stop = context.WithCancel(ctx)
 	dialer := pingDialer{key: a.o.Key, self: a.self(), host: h, link: p.link}
@@ -72,6 +73,7 @@ func (p *peer) recordPing(o probes.Outcome) {
 	late := max(o.Late, p.overdue())
 	if !o.Lost() {
 		p.link.RecordAnswer()
+		p.watcher.AddLostTime(p.host.Name, o.Paused)
 		rtt.Record(p.host.Address, o.RTT) // for the timeouts of this agent's own calls
 		p.store.addSample(p.rtt, o.RTT.Seconds(), late, fitness.Measured, "")
 		p.store.addSample(p.clock, o.Offset.Seconds(), late, fitness.Measured, "")

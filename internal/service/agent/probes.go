@@ -28,7 +28,9 @@ func (a *Agent) setUpProbes() {
 	a.disks[0] = a.newDiskWorker("wal_fsync", wal, a.wal.Run)
 	a.disks[1] = a.newDiskWorker("backend_commit", commit, a.commit.Run)
 
+	stall := r.addRing(fitness.Stall, "")
 	a.symptoms = symptoms.New(symptoms.Options{
+		Kubelet: a.o.Probes.Kubelet, RecordStall: func(waited time.Duration) { r.addSample(stall, waited.Seconds(), 0, fitness.Measured, "") },
 		Metrics: c.MemberMetrics, Root: a.o.Probes.Root, Period: c.Period.Std(), Unit: c.Unit, Restarts: a.o.Etcd.Restarts,
 		Now: func() time.Time { return time.UnixMicro(r.now()) },
 	})

@@ -36,9 +36,9 @@ type pingResult struct {
 	waited time.Duration
 }
 
-// etcdPing asks whether the process of this host's etcd runs. It collects an answer only a period later, and the kernel tells when
-// it came. So a busy agent does not make etcd look slow.
-type etcdPing struct {
+// processPing asks whether the process of this host's etcd or kubelet runs. It collects an answer only a period later, and the
+// kernel tells when it came. So a busy agent does not make etcd look slow.
+type processPing struct {
 	address  string // from the settings
 	found    string // where etcd has accepted the last connection
 	conn     net.Conn
@@ -46,13 +46,13 @@ type etcdPing struct {
 	received uint64 // bytes, before the open ping
 }
 
-func newEtcdPing(metrics string) *etcdPing {
-	u, _ := url.Parse(metrics) // the agent's settings are valid
-	return &etcdPing{address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80"))}
+func newProcessPing(page string) *processPing {
+	u, _ := url.Parse(page) // the agent's settings are valid
+	return &processPing{address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80"))}
 }
 
 // check collects the open ping, and sends the next one.
-func (p *etcdPing) check(ctx context.Context) (result pingResult) {
+func (p *processPing) check(ctx context.Context) (result pingResult) {
 	if p.conn != nil {
 		if result = p.collect(); result.state == waiting {
 			return result
@@ -78,7 +78,7 @@ func (p *etcdPing) check(ctx context.Context) (result pingResult) {
 	return result
 }
 
-func (p *etcdPing) collect() pingResult {
+func (p *processPing) collect() pingResult {
 	passed := time.Since(p.sent)
 	info, _ := tcpinfo.Read(p.conn)
 	hasAnswer, timeout := info.Received > p.received, time.Millisecond
@@ -99,7 +99,7 @@ func (p *etcdPing) collect() pingResult {
 	return pingResult{}
 }
 
-func (p *etcdPing) close() {
+func (p *processPing) close() {
 	if p.conn != nil {
 		_ = p.conn.Close()
 		p.conn = nil

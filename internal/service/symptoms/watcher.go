@@ -2,11 +2,12 @@
 // whether its disk stalls, what the kernel is short of, and which links lose packets.
 //
 // It leaves out what is usual on a busy host, so a healthy host reports nothing.
+//
+// The requests that show etcd's pauses also give the samples of fitness.Stall.
 package symptoms
 
 import (
 	"context"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"sync"
@@ -23,8 +24,6 @@ const (
 	// shareSpan is the time that pauses and the load cover. Counts cover two windows, because their events are rare.
 	shareSpan   = time.Minute
 	minInterval = 200 * time.Millisecond
-	// jitter keeps the pings out of step with the periods of a CPU limit.
-	jitter = 100 * time.Millisecond
 	// sleepGap is a delay of the agent itself that means that the whole host slept or thrashed.
 	sleepGap = 10 * time.Second
 )
@@ -33,6 +32,10 @@ const (
 type Options struct {
 	// Metrics is the URL of etcd's metrics. Root is the directory above procfs.
 	Metrics, Root string
+	// Kubelet is the URL of the kubelet's health check, if the host runs K3s.
+	Kubelet string
+	// RecordStall takes each sample of fitness.Stall.
+	RecordStall func(waited time.Duration)
 	// Period is the agent's.
 	Period time.Duration
 	// Now is a clock that runs on while the host sleeps.
@@ -54,21 +57,27 @@ type Watcher struct {
 	metrics metricsLog
 	load    fitness.Load
 	links   map[string]*Link
+	lost    map[string]time.Duration // by the peer that says so
 }
 
 // New returns a Watcher. Call Run after it.
 func New(o Options) *Watcher {
 	return &Watcher{o: o, began: o.Now(), interval: max(o.Period, minInterval), span: max(fitness.Whole*o.Period, shareSpan),
-		links: map[string]*Link{}}
+		links: map[string]*Link{}, lost: map[string]time.Duration{}}
 }
 
 // Run watches until the context ends. It passes the symptoms to publish once a period, or nil if there are none.
 func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
-	ping, unit := newEtcdPing(w.o.Metrics), unitWatcher{source: w.o.Restarts}
+	ping, unit := newProcessPing(w.o.Metrics), unitWatcher{source: w.o.Restarts}
 	meter := loadMeter{root: w.o.Root, unit: w.o.Unit, now: w.o.Now, span: w.span}
 	defer ping.close()
+	moments, stalls := newMoments(w.interval), stallMeter{record: w.o.RecordStall}
+	if w.o.Kubelet != "" {
+		stalls.kubelet = newProcessPing(w.o.Kubelet)
+		defer stalls.kubelet.close()
+	}
 	for last, lastAwake := w.o.Now(), time.Now(); ; {
-		wait := w.interval - jitter + rand.N(2*jitter)
+		wait := moments.untilNext()
 		due := w.o.Now().Add(wait)
 		if !poll.Sleep(ctx, wait) {
 			return
@@ -84,7 +93,9 @@ func (w *Watcher) Run(ctx context.Context, publish func(*fitness.Symptoms)) {
 		if late >= sleepGap {
 			meter.resume(slept >= time.Second)
 		}
+		waits := moments.takePassed(w.takeLostTime())
 		answer := ping.check(ctx)
+		stalls.measure(ctx, answer, waits)
 		both := pingResult{answer.state, max(answer.waited, now.Sub(due))}
 		load, crashes := meter.measure(ctx, both, ping.found), unit.countNew(ctx, now, answer)
 		if answer.state == answered && meter.isPauseShared() {

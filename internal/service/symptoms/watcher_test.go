@@ -229,7 +229,8 @@ func TestShortageOutlastsAStallButNoSleep(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
 			root, round := t.TempDir(), 0
 			var slept time.Duration // Go's clock does not count it
-			w := New(Options{Metrics: undialable, Root: root, Period: period, Now: func() time.Time { return time.Now().Add(slept) }})
+			w := New(Options{Metrics: undialable, Root: root, Period: period, RecordStall: func(time.Duration) {},
+				Now: func() time.Time { return time.Now().Add(slept) }})
 
 			w.Run(ctx, func(*fitness.Symptoms) {
 				round++
@@ -268,7 +269,7 @@ func TestShortageThatStoppedTheAgentShowsForAMinute(t *testing.T) {
 
 func TestPingTellsAHangFromAStop(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a ping reached a handler") }))
-	ping := newEtcdPing("http://" + server.Listener.Addr().String() + "/metrics")
+	ping := newProcessPing("http://" + server.Listener.Addr().String() + "/metrics")
 	defer ping.close()
 	await := func(what string, state pingState) {
 		polltest.Until(t, time.Minute, what, func() bool { return ping.check(t.Context()).state == state })

@@ -37,7 +37,7 @@ func commitOf(m *timeline.Moment, voters []string, leader string) (c commit, ok 
 	return c, ok
 }
 
-// delaysOf gives the p99 of a moment's fsyncs and round trips. Both clear ok where a figure is not known.
+// delaysOf gives the p99 of a moment's fsyncs, round trips and stalls. The first two clear ok where a figure is not known.
 func delaysOf(m *timeline.Moment, ok *bool) fitness.Delays {
 	look := func(s fitness.Signal, host, peer string) (fitness.Figure, bool) {
 		f, known := m.Figures[timeline.FigureKey(s, host, peer)]
@@ -54,7 +54,11 @@ func delaysOf(m *timeline.Moment, ok *bool) fitness.Delays {
 		*ok = *ok && (out || in)
 		return max(there, back)
 	}
-	return fitness.Delays{Fsync: fsync, Trip: trip}
+	stall := func(v string) fitness.Figure { // older agents do not measure it
+		f, _ := look(fitness.Stall, v, "")
+		return f
+	}
+	return fitness.Delays{Fsync: fsync, Trip: trip, Stall: stall}
 }
 
 // bestLeader is the voter with which writes would be clearly faster, or else the present leader. It also

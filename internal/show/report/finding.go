@@ -219,6 +219,8 @@ func signalInWords(s fitness.Signal) string {
 		return "syncs of the disk"
 	case s == fitness.BackendCommit:
 		return "commits to the disk"
+	case s == fitness.Stall:
+		return "stalls"
 	case spec.Pair:
 		return "round trips"
 	default:

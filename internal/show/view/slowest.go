@@ -85,7 +85,7 @@ func isClearlySlower(a, b fitness.Figure) bool { return a > 2*b && a-b > 0.005 }
 // notableRoundTrip is the round trip from which a host is called slow, even if the limits allow it.
 const notableRoundTrip fitness.Figure = 0.02
 
-// Slowest names the hosts whose links or disks are clearly slower than those of all others.
+// Slowest names the hosts whose links, disks or CPUs are clearly slower than those of all others.
 type Slowest struct {
 	// Hosts are sorted. There are none if no host stands out.
 	Hosts []string
@@ -97,7 +97,7 @@ type Slowest struct {
 // FindSlowest compares the hosts that answer. If several signals stand out, it takes the one that
 // is nearest to its limit, or furthest past it.
 func FindSlowest(in membership.Inputs, d membership.Decision) (slowest Slowest) {
-	for _, sig := range []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommit} {
+	for _, sig := range []fitness.Signal{fitness.RTT, fitness.WALFsync, fitness.BackendCommit, fitness.Stall} {
 		var all []OwnFigure
 		figures := OwnFigures(in, d, sig)
 		for _, h := range in.View.Hosts {
@@ -144,7 +144,9 @@ func (s Slowest) Comparison() string {
 // String is the comparison with the hosts' names.
 func (s Slowest) String() string { return HostsAre(s.Hosts, "slowest") + ": " + s.Comparison() }
 
-var timedThings = map[fitness.Signal]string{fitness.RTT: "round trips", fitness.WALFsync: "disk syncs", fitness.BackendCommit: "disk commits"}
+var timedThings = map[fitness.Signal]string{
+	fitness.RTT: "round trips", fitness.WALFsync: "disk syncs", fitness.BackendCommit: "disk commits", fitness.Stall: "stalls",
+}
 
 // ListHosts is "h1, h2 and h3".
 func ListHosts(hosts []string) string { return text.JoinNames(hosts) }
