@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"time"
 
 	"suffrage/fitness"
@@ -46,15 +47,16 @@ func (c *cluster) addProbes(i int) {
 		return p
 	}
 	server := &c.nodes[i].server
-	add(fitness.WALFsync, i, func(t int) float64 { return c.fsync(forWAL, i, t, server.Running) })
-	add(fitness.BackendCommit, i, func(t int) float64 { return c.commit(i, t, server.Running) })
+	add(fitness.WALFsync, i, func(t int) float64 { return c.fsync(forWAL, i, t, server.Running) + c.pausedFsync(i, t) })
+	add(fitness.BackendCommit, i, func(t int) float64 { return c.commit(i, t, server.Running) + c.pausedFsync(i, t) })
 	add(fitness.Memory, i, func(t int) float64 {
 		return float64(max(0, c.available(i, server.Running, server.Stepped)-c.jobUses(i, t))) * mib
 	})
 	add(fitness.Stability, i, func(int) float64 { return 0 })
+	c.nodes[i].stalls = add(fitness.Stall, i, func(t int) float64 { return c.stall(forStall, i, t) })
 	for j, peer := range c.hosts {
 		if both := !c.hosts[i].pauses() && !peer.pauses(); j > i || j < i && !both {
-			p := add(fitness.RTT, j, func(t int) float64 { return c.delay(i, t) + c.delay(j, t) })
+			p := add(fitness.RTT, j, func(t int) float64 { return c.delay(i, t) + c.delay(j, t) + c.pausedPing(i, t) + c.pausedPing(j, t) })
 			p.Peer, p.both = peer.name, both
 		}
 	}
@@ -111,6 +113,12 @@ func (p *probe) sample(t int) {
 
 // readings are what the controller makes of the agents' reports. The next call overwrites them.
 func (c *cluster) readings(t int) []fitness.Reading {
+	for i := range c.nodes {
+		if n := &c.nodes[i]; c.hosts[i].starved.length > 0 {
+			reported := fitness.Series{Samples: newest(n.stalls.Samples, samplesRead), Summaries: newest(n.stalls.Summaries, fitness.RecordSize)}
+			n.standstills = fitness.FindStandstills(reported, period*time.Second)
+		}
+	}
 	out := c.lastReadings[:0]
 	for _, p := range c.probes {
 		r := c.read(p, p.host, t)
@@ -137,7 +145,11 @@ func (c *cluster) read(p *probe, host, t int) fitness.Reading {
 	h, n := &c.hosts[host], &c.nodes[host]
 	ctx := fitness.Context{Host: h.name, Now: clock(t), Period: period * time.Second, NotBefore: clock(from),
 		Limit: c.policy.Limits.For(p.Signal, int64(h.memory.total)*mib)}
-	if p.recorded != len(p.Summaries) {
+	ctx.Standstills = c.nodes[p.host].standstills
+	if p.peer != p.host {
+		ctx.Standstills = slices.Concat(ctx.Standstills, c.nodes[p.peer].standstills)
+	}
+	if isStreakOfStalls := p.Signal == fitness.Stall && p.record != nil && p.record.Streak > 0; p.recorded != len(p.Summaries) || isStreakOfStalls {
 		p.record, p.recorded = fitness.ReadRecord(p.Series, ctx, nil), len(p.Summaries)
 	}
 	r := p.constant

@@ -45,6 +45,9 @@ type node struct {
 	since    int // when silent last changed
 	ran      int // when its agent last ran
 	absences []fitness.Absence
+	// standstills follow from its stalls.
+	stalls      *probe
+	standstills []fitness.Standstill
 }
 
 func newCluster(w *world) *cluster {

@@ -200,10 +200,10 @@ func (f *fleet) describe(r raft) string {
 	return strings.Join(names, " ")
 }
 
-// onset is when the last disk changes, or else the start.
+// onset is when the last disk changes or the last host begins to starve, or else the start.
 func (f *fleet) onset() (t int) {
 	for _, h := range f.hosts {
-		t = max(t, h.diskChanges)
+		t = max(t, h.diskChanges, h.starved.from)
 	}
 	return t
 }

@@ -51,7 +51,20 @@ type host struct {
 	night, office daily
 	officeLink    *profile
 	job           daily // it fills the memory
+	// While the host is starved, its etcd or K3s stands still in bursts. With isPausedWhole, its pings and fsyncs wait too.
+	starved       repeated
+	isPausedWhole bool
 }
+
+// repeated is a time that comes back at an interval. The zero value is no time.
+type repeated struct{ from, length, every int }
+
+func (r repeated) holds(t int) bool {
+	return r.length > 0 && t >= r.from && (t-r.from)%r.every < r.length
+}
+
+// share is the part of the time in which it holds.
+func (r repeated) share() float64 { return float64(r.length) / float64(max(1, r.every)) }
 
 // daily is a time of each day. The first one begins at from. The zero value is no time.
 type daily struct{ from, length int }
@@ -80,6 +93,8 @@ type expectation struct {
 	// These hosts have to vote, not to vote and not to lead, within this time.
 	in, out, notLeader []int
 	within             int
+	// leaderWithin is an earlier time for the hosts that must not lead.
+	leaderWithin int
 	// These are upper limits.
 	swaps, leaderMoves, changes, messages int
 	// These are upper limits for the parts of a tally: two in seconds, and two in percent of the run.
@@ -141,7 +156,8 @@ func (f *fleet) parseLine(kind string, words []string, lib *library) error {
 		}
 		set = func(key, value string) error { return f.hosts[len(f.hosts)-1].set(key, value, lib) }
 	case "expect":
-		f.expects = append(f.expects, expectation{timeout: never, within: never, swaps: never, leaderMoves: never, changes: never, messages: never,
+		f.expects = append(f.expects, expectation{timeout: never, within: never, leaderWithin: never,
+			swaps: never, leaderMoves: never, changes: never, messages: never,
 			noQuorum: never, unadvised: never, unfit: never, refused: never})
 		set = func(key, value string) error { return f.expects[len(f.expects)-1].set(key, value, f) }
 	default:
@@ -195,6 +211,12 @@ func (h *host) set(key, value string, lib *library) (err error) {
 		h.memory, err = memories[value], checkOneOf(value, "2GB", "4GB", "4GB-bare", "8GB", "16GB")
 	case "job":
 		h.job, err = parseDaily(value)
+	case "starve", "starve_guest":
+		times, err := parseList(strings.NewReplacer("/", ",", "@", ",").Replace(value), parseSeconds)
+		if err != nil || len(times) != 3 || times[0] > times[1] {
+			return fmt.Errorf("found %q; write a length, an interval and the first start, such as 10m/1h@2h", value)
+		}
+		h.starved, h.isPausedWhole = repeated{length: times[0], every: times[1], from: times[2]}, key == "starve_guest"
 	case "sleep":
 		h.night, err = parseDaily(value)
 	case "leave":
@@ -208,7 +230,7 @@ func (h *host) set(key, value string, lib *library) (err error) {
 		}
 		h.pause, h.pauseEvery = times[0], times[1]
 	default:
-		err = errors.New("unknown key; use link, disk, voting_disk, later_disk, memory, job, sleep, leave or pause")
+		err = errors.New("unknown key; use link, disk, voting_disk, later_disk, memory, job, starve, starve_guest, sleep, leave or pause")
 	}
 	return err
 }
@@ -227,6 +249,8 @@ func (e *expectation) set(key, value string, f *fleet) (err error) {
 		e.notLeader, err = parseList(value, f.parseHost)
 	case "within":
 		e.within, err = parseSeconds(value)
+	case "leader_within":
+		e.leaderWithin, err = parseSeconds(value)
 	case "swaps":
 		e.swaps, err = parseNumber(value, 0)
 	case "leader_moves":
@@ -244,7 +268,8 @@ func (e *expectation) set(key, value string, f *fleet) (err error) {
 	case "refused":
 		e.refused, err = parseNumber(strings.TrimSuffix(value, "%"), 0)
 	default:
-		err = errors.New("unknown key; use timeout, placement, in, out, not_leader, within, swaps, leader_moves, changes, messages, no_quorum, unadvised, unfit or refused")
+		err = errors.New("unknown key; use timeout, placement, in, out, not_leader, within, leader_within, swaps, leader_moves, changes, " +
+			"messages, no_quorum, unadvised, unfit or refused")
 	}
 	return err
 }

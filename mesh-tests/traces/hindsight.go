@@ -113,7 +113,7 @@ func (w *world) isNeedless(in, out, t int) bool {
 		h, disk := w.hosts[i], w.diskAt(i, t, true)
 		return []float64{h.link.mean, h.link.p99, disk.mean, disk.p99,
 			float64(max(0, memoryLimit-w.available(i, true, false))), float64(h.pause) / float64(max(1, h.pauseEvery)),
-			float64(h.night.length + h.office.length)}
+			float64(h.night.length + h.office.length), h.starved.share()}
 	}
 	return slices.EqualFunc(signals(in), signals(out), func(x, y float64) bool { return x >= 0.95*y })
 }

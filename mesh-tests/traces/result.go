@@ -100,6 +100,10 @@ func (r *result) checkMove(e expectation, history []state) {
 	if e.within != never && took > e.within {
 		r.missf("the right move took %s, expected within %s", seconds(took), seconds(e.within))
 	}
+	hasRightLeader := func(s state) bool { return !slices.Contains(e.notLeader, s.leader) }
+	if left := history[slices.IndexFunc(history, hasRightLeader)].from - r.onset(); e.leaderWithin != never && left > e.leaderWithin {
+		r.missf("the leader left after %s, expected within %s", seconds(left), seconds(e.leaderWithin))
+	}
 	if r.right != never {
 		r.right = max(r.right, took)
 	}

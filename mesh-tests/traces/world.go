@@ -75,6 +75,10 @@ const (
 	forCommitMeta
 	forEarlierWrite
 	forGap
+	forStall
+	forPausedPing
+	forPausedDisk
+	forStalledWrite
 )
 
 func newWorld(f *fleet, timeout int, placement membership.Placement, seed, length int) *world {
@@ -130,6 +134,33 @@ func (w *world) linkDelay(host, t int) float64 {
 // delay is a host's whole part of a round trip.
 func (w *world) delay(host, t int) float64 {
 	return w.linkDelay(host, t) + float64(w.pauseLeft(host, t))
+}
+
+// A starved host stands still for stallLength of each stallCycle. Both are in milliseconds.
+const stallLength, stallCycle = 900, 2000
+
+// stall is how long a request waits for a host's etcd or K3s to run.
+func (w *world) stall(use, host, t int) float64 {
+	if !w.hosts[host].starved.holds(t) {
+		return 0
+	}
+	return float64(max(0, stallLength-w.random(use, host, t, stallCycle))) / 1000
+}
+
+// pausedPing is how long a ping waits for a host that is paused as a whole.
+func (w *world) pausedPing(host, t int) float64 {
+	if !w.hosts[host].isPausedWhole {
+		return 0
+	}
+	return w.stall(forPausedPing, host, t)
+}
+
+// pausedFsync is what such a pause adds to a measured fsync. It begins during one in twenty.
+func (w *world) pausedFsync(host, t int) float64 {
+	if h := &w.hosts[host]; !h.isPausedWhole || !h.starved.holds(t) || w.random(forPausedDisk, host, t, 20) > 0 {
+		return 0
+	}
+	return stallLength / 1000.0
 }
 
 func (w *world) isAbsent(host, t int) bool { return w.delay(host, t) > float64(w.timeout) }
@@ -251,16 +282,16 @@ func (w *world) write(r *raft, t int) float64 {
 		if v == r.leader {
 			continue
 		}
-		ack, i := toLeader+w.delay(v, t)+w.store(v, t), n
+		ack, i := toLeader+w.delay(v, t)+w.stall(forStalledWrite, v, t)+w.store(v, t), n
 		for ; i > 0 && acks[i-1] > ack; i-- {
 			acks[i] = acks[i-1]
 		}
 		acks[i] = ack
 		n++
 	}
-	took := max(w.store(r.leader, t), acks[len(r.voters)/2-1])
+	took := max(w.store(r.leader, t), acks[len(r.voters)/2-1]) + w.stall(forStalledWrite, r.leader, t)
 	if client := r.voters[uint32(t)%uint32(len(r.voters))]; client != r.leader && !w.isAbsent(client, t) && w.pauseLeft(client, t) == 0 {
-		took = w.busyFor(client, t) + toLeader + w.delay(client, t) + max(took, w.store(client, t))
+		took = w.busyFor(client, t) + toLeader + w.delay(client, t) + w.stall(forStalledWrite, client, t) + max(took, w.store(client, t))
 	}
 	return took
 }
