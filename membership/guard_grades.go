@@ -34,12 +34,16 @@ func guardGrades(a *assessment, c change) []Refusal {
 	}
 	var out []Refusal
 	for _, v := range a.voters {
-		if (a.hosts[v].isSteppedDown() || a.isProbablySteppedDown(v)) && !a.holdsUpStepUp(c, v) {
+		if a.hosts[v].isSteppedDown() && !a.holdsUpStepUp(c, v) {
 			r := a.etcdOnlyRefusal(v)
 			if a.delaysRepair(v) {
 				r.Detail += "; " + a.describeDelayedRepair(v)
 			}
 			out = append(out, r)
+		}
+		if a.isProbablySteppedDown(v) {
+			out = append(out, hold(GradeNotFull, v,
+				v+" has stepped down, and Suffrage's agent there does not report whether it is full again", agentLog.On(v)))
 		}
 		if r := a.hosts[v].checkNodeReady(); r != nil {
 			out = append(out, *r)
@@ -117,13 +121,13 @@ func (h *Host) isSteppedDown() bool {
 	return s != nil && s.Grade == fitness.EtcdOnly && s.Stepped
 }
 
-// isProbablySteppedDown reports whether a host's agent cannot tell the grade of a server that an operation has left etcd-only.
+// isProbablySteppedDown reports whether a host's agent cannot tell the grade of a server that a regrade has made etcd-only.
 func (a *assessment) isProbablySteppedDown(host string) bool {
-	if a.hosts[host].Grade() != "" {
+	if h := a.hosts[host]; !h.Reachable || h.Grade() != "" {
 		return false
 	}
 	op := a.lastRegrade(host)
-	return op != nil && op.To == fitness.EtcdOnly || a.failedAfterStepDown(host) != ""
+	return op != nil && op.To == fitness.EtcdOnly
 }
 
 // enableAPIServerAdvice is the next step for a server that is etcd-only by K3s's own settings.
