@@ -32,6 +32,8 @@ type Evidence struct {
 // Voter is the evidence about one voter.
 type Voter struct {
 	Name string `json:"name"`
+	// InDocker is true if K3s shares a container with its pods.
+	InDocker bool `json:"in_docker,omitempty"`
 	// Silent is true if its etcd gave no answer at all at the end of the period.
 	Silent bool `json:"silent,omitempty"`
 	// AddedAt is the peer address of a member that was added, and has never started. Its name is its ID.

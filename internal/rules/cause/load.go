@@ -126,13 +126,13 @@ func (e Evidence) findProcessorShortage(v Voter) *Finding {
 	}
 	switch {
 	case l.Queued >= needed:
-		return finding("One thread of etcd waited for a processor %s of the time.", l.Queued)
+		return e.withPriority(finding("One thread of etcd waited for a processor %s of the time.", l.Queued), v)
 	case v.hangs():
 		return nil
 	case l.CPU >= busyShare:
-		return finding("Processes waited for a processor %s of the time.", l.CPU)
+		return e.withPriority(finding("Processes waited for a processor %s of the time.", l.CPU), v)
 	case l.Busy >= shortage.FullyBusy:
-		return finding("Its processors were busy %s of the time.", l.Busy)
+		return e.withPriority(finding("Its processors were busy %s of the time.", l.Busy), v)
 	}
 	return nil
 }

@@ -97,6 +97,7 @@ func (v voter) evidence() cause.Voter {
 		Fsyncs: v.stalls(fitness.WALFsync), Commits: v.stalls(fitness.BackendCommit),
 		Summary: &cause.Summary{Fsyncs: v.slowWindow(fitness.WALFsync), Commits: v.slowWindow(fitness.BackendCommit)},
 	}
+	e.InDocker = runsInDocker(v.host)
 	if v.host.Reachable {
 		e.Load = &v.symptoms.Load
 	}
@@ -112,6 +113,8 @@ func (v voter) evidence() cause.Voter {
 	}
 	return e
 }
+
+func runsInDocker(h membership.Host) bool { return h.Node != nil && h.Node.InDocker }
 
 // answers reports whether its etcd has at least given its status.
 func (v voter) answers() bool { return v.member.Responding || v.member.RaftTerm > 0 }

@@ -189,7 +189,8 @@ func (e *explainer) takeTroubles() (all []trouble) {
 		if t.isUnfit = len(t.worst) > 0; !t.hasSlowDisk() {
 			t.earlierDisk = e.findEarlierSlowDisk(v.Host)
 		}
-		if t.isUnfit || len(t.findings) > 0 || t.earlierDisk != nil {
+		t.worst = e.withMarginalStalls(t.worst, v)
+		if len(t.worst) > 0 || len(t.findings) > 0 || t.earlierDisk != nil {
 			all = append(all, t)
 		}
 	}

@@ -82,6 +82,9 @@ func (e *explainer) tellVotes() {
 				item.addStep(advice.From("for what else helps without a spare host, see docs/4-operate/no-spare.md"))
 			}
 		}
+		if i < len(groups) {
+			e.tellPriority(item, groups[i][0])
+		}
 		if item.laterOffer != "" {
 			item.respond(item.laterOffer)
 			item.waits = false // that says what follows

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"suffrage/internal/base/advice"
 	"suffrage/internal/base/text"
 	"suffrage/internal/rules/cause"
 	"suffrage/probes"
@@ -29,6 +30,7 @@ func gatherEvidence(r Report, run measurement) cause.Evidence {
 		got := run.of(v.ID)
 		out := got.pings.voter
 		out.Name, out.Load, out.Reads = v.name, got.load, got.trip.times
+		out.InDocker = v.here && advice.InDocker()
 		out.QuorumReads, out.FailedReads = got.raft.reads, got.raft.failed
 		out.Leaderless = cause.MillisOf(got.raft.timeWithoutLeader(histories, r.ElectionTimeout.Std()))
 		out.Stuck = cause.MillisOf(got.raft.timeStuck(histories))
