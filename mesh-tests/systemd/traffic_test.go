@@ -147,6 +147,14 @@ func (t traffic) median() time.Duration {
 	return done[len(done)/2].took
 }
 
+// mean is the average time of all requests.
+func (t traffic) mean() (took time.Duration) {
+	for _, r := range t {
+		took += r.took / time.Duration(len(t))
+	}
+	return took.Round(time.Millisecond)
+}
+
 func (t traffic) longest() (took time.Duration) {
 	for _, r := range t {
 		took = max(took, r.took)
