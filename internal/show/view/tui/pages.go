@@ -27,8 +27,14 @@ func (s *screen) table(w *view.SizedBuffer, rows [][]string, spare ...int) {
 	}
 }
 
-// figureColumns are the signals that the fleet's table has a column for.
-var figureColumns = append([]fitness.Signal{fitness.RTT}, fitness.HostSignals[:]...)
+// figureColumns returns the signals that the fleet's table has a column for. Stalls get one only while a host has some.
+func figureColumns(readings []fitness.Reading) []fitness.Signal {
+	hasStalls := slices.ContainsFunc(readings, func(r fitness.Reading) bool {
+		return r.Signal == fitness.Stall && r.Figure >= fitness.NotableStall
+	})
+	all := append([]fitness.Signal{fitness.RTT}, fitness.HostSignals[:]...)
+	return slices.DeleteFunc(all, func(s fitness.Signal) bool { return s == fitness.Stall && !hasStalls })
+}
 
 // What of the fleet's table may go where there is no room: figures only where all of
 // them are within their limits.
@@ -66,8 +72,8 @@ func (s *screen) printFleet(w *view.SizedBuffer, now time.Time) {
 	st := s.status
 	s.answer.Print(w)
 	rows := [][]string{{"  HOST", "ROLE", "MARK", "VERDICT", "SINCE"}}
-	own := map[fitness.Signal]map[string]view.OwnFigure{}
-	for _, c := range figureColumns {
+	own, columns := map[fitness.Signal]map[string]view.OwnFigure{}, figureColumns(s.state.Inputs.Readings)
+	for _, c := range columns {
 		// Not the worst of all its round trips: OwnFigures leaves out slower peers.
 		rows[0] = append(rows[0], strings.Replace(c.Spec().Column, "WORST", "OWN", 1))
 		own[c] = view.OwnFigures(s.state.Inputs, s.state.Decision, c)
@@ -76,7 +82,7 @@ func (s *screen) printFleet(w *view.SizedBuffer, now time.Time) {
 	for _, h := range st.Hosts {
 		row := append(st.HostRow(h, s.answer), st.Since(h, now))
 		row[0] = withCursor(h.Host == s.host, h.Host)
-		for _, c := range figureColumns {
+		for _, c := range columns {
 			figure := figureCell(own[c][h.Host])
 			blamed[len(row)] = blamed[len(row)] || strings.HasSuffix(figure, "!")
 			row = append(row, figure)
