@@ -495,6 +495,11 @@ func (f *fleet) resample(chosen func(reading) bool, samples string) {
 			f.series[k] = samples + "x" + value
 		}
 	}
+	for k := range f.series { // a new fleet measures no stalls
+		if k.signal == fitness.Stall && chosen(k) {
+			f.series[k] = samples + "x0s"
+		}
+	}
 }
 
 // revive lets a host, its agent and its etcd answer.

@@ -84,7 +84,7 @@ func classifyJoinedHosts(in Inputs) (j joinedHosts) {
 // it may be slow, or short of memory: three such voters are safer than one. What endangers its etcd still
 // refuses it. A removed silent voter's place may also go to a host that has just come back, such as that voter's own.
 func (a *assessment) relaxForRegrow(place vacancy) vacancy {
-	place.beside, place.tolerated = a.voters, append(slices.Clone(latencySignals), fitness.Memory)
+	place.beside, place.tolerated = a.voters, append(slices.Clone(latencySignals), fitness.Memory, fitness.Stall)
 	if a.unfinished != nil {
 		place.tolerated = append(place.tolerated, fitness.Stability)
 	}
