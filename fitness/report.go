@@ -76,6 +76,8 @@ type Facts struct {
 	// Member is the host's etcd.
 	Member *MemberFacts  `json:"member,omitempty"`
 	Probes []ProbeStatus `json:"probes"`
+	// QuorumReads are absent until the agent has timed its etcd for a whole window.
+	QuorumReads *QuorumReads `json:"quorum_reads,omitempty"`
 	// Symptoms are absent if the agent sees no trouble.
 	Symptoms *Symptoms `json:"symptoms,omitempty"`
 	// CertificateErrors are those between the host's etcd and other members. Only Suffrage's own etcd reports them.

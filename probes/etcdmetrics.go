@@ -41,6 +41,8 @@ type EtcdMetrics struct {
 	Version string
 	// Leaderless is true if the member says that it has no leader.
 	Leaderless bool
+	// Leads is true if it says that it is the leader.
+	Leads bool
 	// LeaderChanges counts those that it has seen since it started.
 	LeaderChanges int
 	// Clients counts since it started.
@@ -69,6 +71,7 @@ const (
 	heartbeatMetric = "suffrage_member_heartbeat_seconds"
 	peerErrorMetric = "suffrage_member_peer_certificate_error"
 	hasLeaderMetric = "etcd_server_has_leader"
+	isLeaderMetric  = "etcd_server_is_leader"
 	leadersMetric   = "etcd_server_leader_changes_seen_total"
 	slowMetric      = "etcd_server_slow_apply_total"
 	sentMetric      = "etcd_network_client_grpc_sent_bytes_total"
@@ -84,7 +87,7 @@ const (
 // page of some megabytes cheap.
 func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
 	families, err := wanted(r, walFsyncMetric, commitMetric, startedMetric, electionMetric, heartbeatMetric, versionMetric, peerErrorMetric,
-		hasLeaderMetric, leadersMetric, slowMetric, sentMetric, receivedMetric, keysMetric)
+		hasLeaderMetric, isLeaderMetric, leadersMetric, slowMetric, sentMetric, receivedMetric, keysMetric)
 	if err != nil {
 		return EtcdMetrics{}, err
 	}
@@ -106,6 +109,7 @@ func ParseEtcdMetrics(r io.Reader) (EtcdMetrics, error) {
 		}
 	}
 	m.Leaderless = families[hasLeaderMetric] != nil && gauge(families[hasLeaderMetric], 1) == 0
+	m.Leads = gauge(families[isLeaderMetric], 1) == 1
 	m.LeaderChanges = int(gauge(families[leadersMetric], 1<<30))
 	count := func(name string) int64 { return int64(gauge(families[name], 1<<60)) }
 	m.Clients = EtcdClients{count(slowMetric), count(sentMetric), count(receivedMetric), count(keysMetric)}

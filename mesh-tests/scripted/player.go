@@ -70,7 +70,7 @@ func (p *player) Start(now func() int64, pace agent.Pace) agent.Pace {
 	}
 	pace.PingTimeout = max(pace.PingTimeout, ShortestPause)
 	pace.DiskHang = time.Hour // the script says how slow the disk is
-	pace.IgnoreLoad = true
+	pace.IgnoreLoad, pace.SkipReads = true, !p.script.Load().TimesReads
 	return pace
 }
 

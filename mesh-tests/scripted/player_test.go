@@ -154,7 +154,7 @@ func TestRealProbesSlowDown(t *testing.T) {
 		{0, pace(1000, 10000, 10000, 3000, 5000), pace(1000, 10000, 10000, 3000, 5000)},
 	} {
 		r := newRig(t, Script{Every: c.every})
-		c.want.DiskHang, c.want.IgnoreLoad = time.Hour, true
+		c.want.DiskHang, c.want.IgnoreLoad, c.want.SkipReads = time.Hour, true, true
 		if got := r.Start(r.clock, c.configured); got != c.want {
 			t.Errorf("every %v: got %+v, want %+v", c.every, got, c.want)
 		}

@@ -47,6 +47,8 @@ type Script struct {
 	Every time.Duration
 	// Measured are the signals whose numbers come from the real probes.
 	Measured []fitness.Signal
+	// TimesReads lets the agents time real reads through their etcd. Agents read it only when they start.
+	TimesReads bool
 	// Hosts are the hosts that differ from a fast one, by name.
 	Hosts map[string]Host
 }

@@ -162,6 +162,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	group.Go(func() error { return a.serveMetrics(ctx) })
 	group.Go(func() error { a.symptoms.Run(ctx, a.store.setSymptoms); return nil })
 	group.Go(func() error { a.pollLists(ctx); return nil })
+	if !a.pace.SkipReads {
+		group.Go(func() error { a.member.timeQuorumReads(ctx, a.o.Config.Period.Std()); return nil })
+	}
 	group.Go(func() error {
 		a.schedule.run(ctx, func(n int64, late time.Duration) { a.tick(ctx, n, late) })
 		for _, p := range a.peers {

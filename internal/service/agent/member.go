@@ -43,8 +43,8 @@ type memberWatcher struct {
 	// configuredElection is the election timeout from K3s's etcd-arg, or 0. K3s's metrics lack it.
 	configuredElection atomic.Int64
 
-	// leaderless is true if the newest page showed no leader.
-	leaderless atomic.Bool
+	// leaderless is true if the newest page showed no leader, and leads if it showed this member as the leader.
+	leaderless, leads atomic.Bool
 
 	// last is when the member started and when it last answered. Unlike started, it outlasts a long
 	// outage.
@@ -81,6 +81,7 @@ func (m *memberWatcher) scrape(ctx context.Context) error {
 	}
 	m.symptoms.AddMetrics(got)
 	m.leaderless.Store(got.Leaderless)
+	m.leads.Store(got.Leads)
 	return nil
 }
 

@@ -65,6 +65,8 @@ type Pace struct {
 	PingTimeout, DiskHang time.Duration
 	// IgnoreLoad leaves out two measurements that a busy machine distorts: etcd's histograms, and how late the ticks are.
 	IgnoreLoad bool
+	// SkipReads leaves out the quorum reads, which would contradict samples that are made up.
+	SkipReads bool
 }
 
 // newPace returns the pace that follows from the settings.

@@ -171,6 +171,9 @@ func ignoreUnknown(r *fitness.Report) {
 	if f.Symptoms != nil && !arePossible(*f.Symptoms) { // they decide nothing, so the rest of the report still counts
 		f.Symptoms = nil
 	}
+	if q := f.QuorumReads; q != nil && !(min(q.Mean, q.Lasting) >= 0 && max(q.Mean, q.Lasting) < fitness.Inf) { // nor do they
+		f.QuorumReads = nil
+	}
 	switch f.Link.Class {
 	case fitness.Wired, fitness.Wifi, fitness.Cellular, fitness.Virtual:
 	default:
