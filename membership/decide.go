@@ -39,6 +39,7 @@ func Decide(in Inputs) Decision {
 	d.Destination, d.WithBest = a.describeDestinations()
 	d.FitVoters = a.countFitVoters(d.Verdicts)
 	d.Tolerance = Tolerance(d.Voters, d.FitVoters)
+	a.checkReads(&d)
 
 	var refusals []Refusal
 	switch {

@@ -235,6 +235,16 @@ func (f *fleet) apply(line string) error {
 		f.series[reading{fitness.Clock, arg(1), arg(2)}] = rest(3)
 	case "unmeasured": // unmeasured SIGNAL HOST [PEER]
 		delete(f.series, reading{fitness.Signal(arg(1)), arg(2), arg(3)})
+	case "reads": // reads HOST|* RUNS: the quorum reads that its agent has timed while the present leader led
+		for _, m := range v.Voters() {
+			if arg(1) != "*" && arg(1) != m.Host {
+				continue
+			}
+			var log fitness.ReadLog
+			for _, s := range samples(fitness.RTT, rest(2), f.in.Now) {
+				f.host(m.Host).Facts.QuorumReads = log.Add(time.Duration(s.Value*1e9), m.ID == m.Leader)
+			}
+		}
 	case "controllers": // controllers HOST...
 		f.in.Controllers = w[1:]
 	case "moved": // moved AGO FROM TO [BY]: the leader

@@ -78,6 +78,8 @@ const (
 	DatabaseFilling NoteCode = "database-filling"
 	// DiskProblem: the agent's probes have a problem with the disk.
 	DiskProblem NoteCode = "disk-problem"
+	// ReadsSlow: reads through a voter take much longer than its predicted writes.
+	ReadsSlow NoteCode = "reads-slow"
 )
 
 // newCaution returns a warning whose text is its summary, and then the next step after a colon.

@@ -59,6 +59,9 @@ type Decision struct {
 	Tolerance int `json:"tolerance"`
 	// Leadership is about etcd's leader; absent if nobody knows how long writes take.
 	Leadership *Leadership `json:"leadership,omitempty"`
+	// Reads are the measured reads through the voters, which check the predicted writes; absent until a whole window is
+	// measured, and during an operation.
+	Reads []ReadCheck `json:"reads,omitempty"`
 	// Destination is the set of voters that the swaps lead to; absent if the present one stays.
 	Destination *Destination `json:"destination,omitempty"`
 	// WithBest is where the placement "best" would lead; absent if it is set, or would gain nothing more.
@@ -207,13 +210,15 @@ func (d Decision) String() string {
 }
 
 // SteadyText puts a steady decision into words. It says "nothing needs doing" only if all voters
-// are fit, K3s has no problem, the leader stays, and no other voters would make writes clearly faster.
+// are fit, K3s has no problem, no read is slow, the leader stays, and no other voters would make writes clearly faster.
 func (d Decision) SteadyText() string {
 	switch {
 	case len(d.K3sProblems) > 0:
 		return "no vote moves, but K3s needs a repair"
 	case d.hasNote(leaderPauses):
 		return "no vote moves, but the leader's etcd keeps standing still"
+	case len(d.SlowReads()) > 0:
+		return "no vote moves, but etcd is much slower than predicted"
 	case d.hasNote(BestBlocked):
 		return "no vote moves, and the way to better voters is blocked"
 	case d.WithBest != nil && d.WithBest.IsFaster():

@@ -11,12 +11,14 @@ func fleets() Dashboard {
 		Panels: []Panel{
 			{Title: "Fleets", Kind: Table, Unit: Count, Width: 24, Height: 16,
 				Description: "Click on a fleet's name to open its dashboard. The write time is predicted from measurements. " +
-					"If the clients of one server wait much longer, the table shows their time.",
+					"If the clients of one server wait much longer, the table shows their time. " +
+					"If real reads take much longer, it shows theirs.",
 				Queries: []Query{
 					{quorum, "Quorum"},
 					{"max by (fleet) (suffrage_tolerance)", "Voters it can lose"},
 					{coded("suffrage_decision", "kind", "fleet", "", "steady", "plan", "step", "refused"), "Plan"},
-					{`max by (fleet) (suffrage_leader_write_seconds{bound="most"} and on (fleet, host) suffrage_host_role{role="leader"} == 1` +
+					{`max by (fleet) (suffrage_quorum_read_seconds and suffrage_quorum_read_slow == 1) or ` +
+						`max by (fleet) (suffrage_leader_write_seconds{bound="most"} and on (fleet, host) suffrage_host_role{role="leader"} == 1` +
 						` or suffrage_slow_server_write_seconds)`, "Write time"},
 					{"time() - max by (fleet) (max_over_time(" + proven + "[14d]) != 0) or 0 * max by (fleet) (" + proven + ") - 1", "Age of the proven backup"}},
 				Columns: map[string]Column{

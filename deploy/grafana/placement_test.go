@@ -37,6 +37,11 @@ func placement() Dashboard {
 					"The clients of a server show 0 unless they wait much longer.",
 				Queries: []Query{{`max by (host) (suffrage_leader_write_seconds{bound="most"})`, "{{host}}"},
 					{"max by (host) (suffrage_slow_server_write_seconds)", "clients of {{host}}"}}},
+			{Title: "Measured reads through each voter", Kind: Series, Unit: Seconds, Min: &zero, Width: 24, Empty: "not measured yet",
+				Description: "A read needs the leader and a quorum, so a write takes at least as long. " +
+					"If it stays above its limit, the predictions are wrong: run suffrage status.",
+				Queries: []Query{{"max by (host) (suffrage_quorum_read_seconds)", "{{host}}"},
+					{"max by (host) (suffrage_quorum_read_limit_seconds < +Inf)", "limit of {{host}}"}}},
 			writeGain("Write latency before and after the swaps", "full", "Predicted, while all voters answer."),
 			writeGain("Write latency with voters down", "bare", "Predicted, while as many voters are down as may fail."),
 			{Title: "Limits that all hosts miss", Kind: Timeline, Unit: Count, Words: yesNo, Width: 24, Height: 6,

@@ -37,6 +37,10 @@ func (l *Loop) LogEvents(in membership.Inputs, d membership.Decision) {
 			l.Log.Info("the gain of placement best changed", "with_best", e.Text)
 		case event.SharedChanged:
 			l.Log.Info("the limits that all hosts miss changed", "signals", d.Shared)
+		case event.ReadsChanged:
+			if l.logSlowReads(in, d); !e.Warning {
+				l.Log.Info("no read is slow without a known cause")
+			}
 		case event.MarkMistaken:
 			l.Log.Warn("mark mistaken", "subject", e.Hosts[0], "detail", e.Text)
 		case event.MaintenanceBegun, event.MaintenanceEnded:
@@ -52,6 +56,7 @@ func (l *Loop) LogEvents(in membership.Inputs, d membership.Decision) {
 	}
 	if in.Now.Sub(l.decisionLogged).Abs() >= summaryEvery { // the clock may be set back
 		l.logDecision("summary", in, d)
+		l.logSlowReads(in, d)
 	}
 }
 

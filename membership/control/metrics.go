@@ -72,7 +72,7 @@ func NewMetrics(r prometheus.Registerer, l *Loop) *Metrics {
 func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
 	all := append(operationDescs(), verdictDesc, agentDesc, decisionDesc,
 		refusalAgeDesc, votersDesc, fitDesc, toleranceDesc, downtimeDesc, lastRoundDesc, leadingDesc, blockedDesc)
-	for _, d := range slices.Concat(all, fitnessDescs(), placementDescs()) {
+	for _, d := range slices.Concat(all, fitnessDescs(), placementDescs(), readDescs()) {
 		ch <- d
 	}
 }
@@ -118,6 +118,7 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	collectMembers(gauge, in.View)
 	collectOperation(gauge, in, d)
 	collectPlacement(gauge, in, d)
+	collectReads(gauge, d)
 	collectLastingUnfitness(gauge, in, d)
 	collectRollout(gauge, m.loop.Rollout.Load())
 	gauge(votersDesc, float64(d.Voters))

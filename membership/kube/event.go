@@ -25,6 +25,7 @@ import (
 const (
 	VerdictChanged    = "VerdictChanged"
 	DecisionChanged   = "DecisionChanged"
+	ReadsChanged      = "ReadsChanged"
 	StepBegun         = "StepBegun"
 	OperationEnded    = "OperationEnded"
 	RefusalLasts      = "RefusalLasts"
@@ -41,7 +42,7 @@ const (
 var eventActions = map[string]string{
 	VerdictChanged: "Judge", DecisionChanged: "Decide", StepBegun: "Operate", OperationEnded: "Operate", RefusalLasts: "Refuse",
 	MaintenanceBegun: "Maintain", MaintenanceEnded: "Maintain", RolloutBegun: "RollOut", RolloutProgressed: "RollOut", RolloutEnded: "RollOut",
-	MarkChanged: "Mark", MarkMistaken: "Hold",
+	MarkChanged: "Mark", MarkMistaken: "Hold", ReadsChanged: "Judge",
 }
 
 // Reasons returns all reasons of Events.

@@ -95,7 +95,7 @@ func MomentOf(in membership.Inputs, d membership.Decision) Moment {
 	m := Moment{Version: MomentVersion, At: in.Now, Mode: d.Mode, Kind: d.Kind, FitVoters: d.FitVoters, Tolerance: d.Tolerance,
 		Voters: []string{}, Hosts: []MomentHost{}, Limits: in.Policy.Limits, Figures: map[string]Reach{}}
 	m.Outlook = Outlook{At: m.At, Destination: d.Destination, WithBest: d.WithBest,
-		Shared: d.Shared, Placement: cmp.Or(in.Policy.Placement, membership.PlaceByLimits)}
+		Shared: d.Shared, SlowReads: d.SlowReads(), Placement: cmp.Or(in.Policy.Placement, membership.PlaceByLimits)}
 	if p := d.Plan; p != nil {
 		m.Out, m.In, m.Regrade, m.To = p.Out, p.In, p.Regrade, p.To
 	}

@@ -17,11 +17,13 @@ type Outlook struct {
 	Destination *membership.Destination `json:"destination,omitempty"`
 	WithBest    *membership.Destination `json:"with_best,omitempty"`
 	Shared      []fitness.Signal        `json:"shared,omitempty"`
+	// SlowReads are the decision's Reads that are slow.
+	SlowReads []membership.ReadCheck `json:"slow_reads,omitempty"`
 	// Placement is the one that was set. Stored outlooks may lack it.
 	Placement membership.Placement `json:"placement,omitempty"`
 }
 
-// Line returns the outlook as one line, or nil if it has neither a destination nor a shared signal.
+// Line returns the outlook as one line, or nil if it has no destination, no shared signal and no slow read.
 func (o Outlook) Line() ([]byte, error) {
 	if o.same(Outlook{}) {
 		return nil, nil
@@ -30,10 +32,11 @@ func (o Outlook) Line() ([]byte, error) {
 	return append(line, '\n'), err
 }
 
-// same reports whether two outlooks name the same voters and signals.
+// same reports whether two outlooks name the same voters and signals, and have as many slow reads.
 func (o Outlook) same(other Outlook) bool {
 	sameVoters := func(a, b *membership.Destination) bool {
 		return a == b || a != nil && b != nil && slices.Equal(a.Voters, b.Voters)
 	}
-	return sameVoters(o.Destination, other.Destination) && sameVoters(o.WithBest, other.WithBest) && slices.Equal(o.Shared, other.Shared)
+	return sameVoters(o.Destination, other.Destination) && sameVoters(o.WithBest, other.WithBest) && slices.Equal(o.Shared, other.Shared) &&
+		len(o.SlowReads) == len(other.SlowReads)
 }

@@ -92,6 +92,9 @@ func Explain(f Facts) Explanation {
 	// A restart makes a voter look unfit. It takes the refusals about that, and needs the findings that tellVotes takes.
 	e.tellRestarts()
 
+	// Slow reads without a cause have the measured time, so no later item may repeat it as the time of a write.
+	e.tellSlowReads()
+
 	// All troubles with a known cause are told now. What remains about the voters is why a vote moves, or stays.
 	e.tellVotes()
 

@@ -24,8 +24,8 @@ type Write struct {
 	recent fitness.Figure
 }
 
-// findWrite chooses the figure. Beside a gain it is the mean with which the gain is compared. Otherwise it is the median of
-// the last minute.
+// findWrite chooses the figure. It is the measured one if reads are slow. Beside a gain it is the mean with which the gain is
+// compared. Otherwise it is the median of the last minute.
 func findWrite(f Facts) Write {
 	d := f.Decision
 	if f.Quorum.State != membership.ServiceSafe && f.Quorum.State != membership.ServiceEdge {
@@ -33,6 +33,10 @@ func findWrite(f Facts) Write {
 	}
 	if d.Operation != nil && !IsOperationOver(f.Inputs) {
 		return writeBefore(*d.Operation)
+	}
+
+	if slow := d.SlowReads(); len(slow) > 0 {
+		return describeSlowReads(slow)
 	}
 
 	recent := findRecentWrite(f)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"suffrage/fitness"
+	"suffrage/internal/rules/diagnosis"
 	"suffrage/membership"
 	"suffrage/membership/rollout"
 )
@@ -26,6 +27,7 @@ const (
 	DestinationChanged Kind = "DestinationChanged"
 	WithBestChanged    Kind = "WithBestChanged"
 	SharedChanged      Kind = "SharedChanged"
+	ReadsChanged       Kind = "ReadsChanged"
 	RefusalLasts       Kind = "RefusalLasts"
 	OperationBegun     Kind = "OperationBegun"
 	StepBegun          Kind = "StepBegun"
@@ -118,6 +120,8 @@ func (s State) Next(r Round) State {
 	if s.changes = s.filter.take(r.Decision, r.Inputs.Policy.Window()); s.changes.Decision {
 		s.reported = SummaryKey(r.Decision)
 	}
+	hasSlowReads := len(diagnosis.FindUnexplainedReads(r.Inputs, r.Decision)) > 0 // they have lasted a whole window already
+	s.changes.Reads = s.filter.slowReads.update(hasSlowReads, r.Decision.At, r.Inputs.Policy.Window(), hasSlowReads)
 	s.recorded = slices.Concat(r.Recorded(r.Inputs.Now.Add(-recent)), r.lastingRefusals(knownBefore), r.markMistakes())
 	for _, e := range s.recorded {
 		known[e.ID] = true
@@ -176,6 +180,9 @@ func decisionEvents(before, after State) (events []Event) {
 	}
 	if c.Shared {
 		events = append(events, newEvent(SharedChanged, keyAt("", d.At), d.At, fmt.Sprint(d.Shared)))
+	}
+	if c.Reads {
+		events = append(events, newReadsEvent(after.round))
 	}
 	return events
 }

@@ -16,6 +16,8 @@ type changes struct {
 	Decision bool
 	// These are the decision's fields of the same names.
 	Destination, WithBest, Shared bool
+	// Reads is set if reads have become slow without a known cause, or if that has ended.
+	Reads bool
 }
 
 // Verdict is a new verdict. Was is the status that was reported before.
@@ -29,6 +31,7 @@ type Verdict struct {
 type filter struct {
 	verdicts                                map[string]topic[fitness.Status]
 	decision, destination, withBest, shared topic[string]
+	slowReads                               topic[bool]
 	reported                                membership.Decision
 }
 

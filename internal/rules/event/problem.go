@@ -18,6 +18,7 @@ const (
 	StateUnreadable Kind = "StateUnreadable"
 	VoterGone       Kind = "VoterGone"
 	VoterUnfit      Kind = "VoterUnfit"
+	ReadsSlow       Kind = "ReadsSlow"
 	ControllerGone  Kind = "ControllerGone"
 	TwoClusters     Kind = "TwoClusters"
 	SpaceLow        Kind = "SpaceLow"
@@ -134,6 +135,7 @@ func (r Round) find() Findings {
 			return diagnosis.Explain(diagnosis.Facts{Inputs: r.Inputs, Decision: r.Decision, Quorum: service, Rollout: r.Rollout})
 		})
 		f.addUnfitVoters(r, service, explain)
+		f.addSlowReads(r)
 		f.addWaits(r, service, explain)
 		f.addSharedMachines(r.Inputs)
 		f.addNews(r)

@@ -28,6 +28,7 @@ var timing = map[event.Kind]struct{ lasts, absent int }{
 	event.TwoClusters:     {1, 1},
 	event.VoterGone:       {5, 1},  // longer than a reboot
 	event.VoterUnfit:      {0, 10}, // it has lasted a whole window already
+	event.ReadsSlow:       {5, 10},
 	event.ControllerGone:  {5, 1},
 	event.StateUnreadable: {5, 1},
 	event.SpaceLow:        {5, 1},

@@ -45,7 +45,7 @@ func (f *finding) say(format string, args ...any) {
 
 // findings are the reasons for the answer, and then how far it can be trusted.
 func (r Report) findings() []finding {
-	all := append([]finding{r.Answer.caveat(), r.operationFinding()}, r.Answer.voteFindings()...)
+	all := append([]finding{r.Answer.caveat(), r.slowReadFinding(), r.operationFinding()}, r.Answer.voteFindings()...)
 	all = append(all, r.planFinding(), r.obstacleFinding(), r.neighbourFinding(), r.podFinding(),
 		r.Answer.leaderFinding(), r.Answer.slowServerFinding(), r.troubleFinding(), r.evidenceFinding())
 	return slices.DeleteFunc(all, func(f finding) bool { return len(f.Lines) == 0 })

@@ -40,6 +40,7 @@ type Period struct {
 
 	destinations, withBest destinations
 	shared                 spans[fitness.Signal]
+	slowReads              slowReads
 	trial                  trial
 	writes                 writeLines
 	moves                  moveLog
@@ -163,6 +164,7 @@ func (p *Period) count(m, next *timeline.Moment, from, to time.Time) {
 	p.destinations.hold(m, m.Outlook.Destination, from, to, after)
 	p.withBest.hold(m, m.Outlook.WithBest, from, to, after)
 	p.shared.hold(m.Outlook.Shared, from, to, after)
+	p.slowReads.hold(m.Outlook.SlowReads, from, to, after)
 	p.trial.hold(m, from, to, after)
 	p.writes.hold(p, m, from, to)
 	p.moves.hold(p, m, from)

@@ -69,6 +69,8 @@ type Report struct {
 	Destinations []DestinationSpan `json:"destinations"`
 	WithBest     []DestinationSpan `json:"with_best"`
 	Shared       []SharedSpan      `json:"shared"`
+	// SlowReads are the voters whose measured reads took much longer than their predicted writes.
+	SlowReads []SlowReadSpan `json:"slow_reads,omitempty"`
 
 	kinds  []kindColumn
 	writes *writeLines
@@ -274,6 +276,7 @@ func (p *Period) Report() Report {
 		Destinations: p.destinations.report(), WithBest: p.withBest.report()}
 	r.Answer, r.writes, r.moves = p.trial.answer(), &p.writes, &p.moves
 	r.Shared = longestFirst(&p.shared, cmp.Compare, func(k fitness.Signal, s Span) SharedSpan { return SharedSpan{k, s} })
+	r.SlowReads = p.slowReads.report()
 	r.Kinds = longestFirst(&p.spoken, cmp.Compare, func(k membership.Kind, s Span) KindSpan { return KindSpan{k, s} })
 	r.Modes = longestFirst(&p.modes, cmp.Compare, func(k string, s Span) ModeSpan { return ModeSpan{k, s} })
 	r.Tolerance = longestFirst(&p.tolerance, cmp.Compare, func(k int, s Span) ToleranceSpan { return ToleranceSpan{k, s} })

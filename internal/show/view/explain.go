@@ -34,6 +34,8 @@ type Explanation struct {
 	ByOthers []fitness.Reading `json:"by_others"`
 	// Findings are the causes of its trouble, if it votes.
 	Findings []cause.Finding `json:"findings,omitempty"`
+	// Reads compares real reads through it with its predicted writes, if it votes.
+	Reads *membership.ReadCheck `json:"reads,omitempty"`
 	// Incidents is what its agent remembers of the last two days. It is absent in a fleet without agents.
 	Incidents *incidentlog.Record `json:"incidents,omitempty"`
 	// Downtime is why it is in maintenance.
@@ -45,6 +47,8 @@ type Explanation struct {
 	markUnknown bool   // etcd could not be read
 	slowest     Slowest
 	leadership  *membership.Leadership
+	// unexplained has Reads if they are slow without a known cause.
+	unexplained []membership.ReadCheck
 }
 
 // Explain projects the state of one host.
@@ -54,6 +58,7 @@ func Explain(l fleet.State, host string) Explanation {
 	e.Host, _ = l.Inputs.View.HostNamed(host)
 	e.Downtime = l.Inputs.DowntimeOf(host)
 	e.Findings = diagnosis.About(diagnosis.Find(l.Inputs), host)
+	e.addReads(l)
 	e.Incidents = l.IncidentsOf(host)
 	e.markUnknown = l.Inputs.View.Error != ""
 	e.leads = endpointRoute(e.Host.Facts.Endpoint, l.Inputs.View)
@@ -101,6 +106,9 @@ func (e Explanation) Print(w io.Writer) {
 	for _, f := range e.Findings {
 		printFinding(w, f)
 	}
+	if len(e.unexplained) > 0 {
+		printItem(w, diagnosis.DescribeUnexplainedReads(e.unexplained))
+	}
 	if e.slowest.Hosts != nil {
 		fmt.Fprintln(w, wrapOn(w, e.slowest.String(), ""))
 	}
@@ -122,9 +130,7 @@ func (e Explanation) Print(w io.Writer) {
 			fmt.Fprintln(w, wrapOn(w, describeHistogram(r), "  "))
 		}
 	}
-	if e.leadership != nil && (e.Role == "voter" || e.Role == "leader") {
-		fmt.Fprintf(w, "\n%s\n", wrapOn(w, "lately, "+e.leadership.String(), ""))
-	}
+	e.printWrites(w)
 	e.printRecord(w)
 	e.printAbsences(w)
 	e.printFacts(w)

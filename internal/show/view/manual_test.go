@@ -46,12 +46,16 @@ func manualScreens() map[string]func(io.Writer) {
 		in.View.Members[2].Since = now.Add(-45 * time.Second)
 		in.View.Hosts[2].Facts.Symptoms = &fitness.Symptoms{Hung: fitness.Duration(45 * time.Second)}
 	}
+	slowReads := func(in *membership.Inputs) {
+		in.View.Hosts[2].Facts.QuorumReads = &fitness.QuorumReads{Mean: 0.21, Lasting: 0.23}
+	}
 	slowLink := pagetest.Fleet{Hosts: 4, Slow: "h3", Delay: 0.4}
 	return map[string]func(io.Writer){
 		"healthy":    status(look(pagetest.Fleet{Hosts: 4, Backups: true}, unpinned)),
 		"voter-down": status(look(pagetest.Fleet{Hosts: 4, Down: "h3", Silent: "h3", Backups: true}, unpinned, justDown)),
 		"hang":       status(look(pagetest.Fleet{Hosts: 3, Down: "h3"}, unpinned, hung)),
 		"slow-disks": status(look(pagetest.Fleet{Hosts: 3, SlowDisks: true})),
+		"slow-reads": status(look(pagetest.Fleet{Hosts: 3}, unpinned, slowReads)),
 		"zones":      status(look(pagetest.Fleet{Hosts: 4}, zones)),
 		"laptops":    status(look(pagetest.Laptops)),
 		"refusal":    status(look(pagetest.Fleet{Hosts: 4, Slow: "h3", Delay: 0.6}, unmarkedStandby)),
