@@ -237,8 +237,8 @@ bench-swap: ## measure what a swap costs
 
 # The predicted time of a write against real etcd, with a client at each voter. It needs root, and three minutes.
 bench-writes: ## compare predicted write times with real etcd
-	@set -e; etcd=$$(mesh-tests/tools/etcd.sh 36); \
-	SUFFRAGE_BENCH_WRITES=$$etcd go test -count=1 -v -run TestWriteModel ./mesh-tests/writes
+	@set -e; etcd=$$(mesh-tests/tools/etcd.sh 37); \
+	SUFFRAGE_BENCH_WRITES=$$etcd go test -count=1 -timeout 30m -v -run TestWriteModel ./mesh-tests/writes
 
 # What clients see while MB megabytes are defragmented, beside etcdctl: a quarter of an hour.
 # With K3S_BIN it measures K3s in place of Suffrage's own etcd, and needs root.

@@ -148,3 +148,18 @@ func (c *cluster) measureTrip(from, to string) fitness.Figure {
 		})
 	})
 }
+
+// measureDelays measures the disks and links now, and returns those figures.
+func (c *cluster) measureDelays() fitness.Delays {
+	fsyncs, trips := map[string]fitness.Figure{}, map[[2]string]fitness.Figure{}
+	for i, voter := range voters {
+		fsyncs[voter] = c.measureFsync(voter)
+		for _, peer := range voters[:i] {
+			trips[[2]string{peer, voter}] = c.measureTrip(peer, voter)
+		}
+	}
+	return fitness.Delays{
+		Fsync: func(voter string) fitness.Figure { return fsyncs[voter] },
+		Trip:  func(a, b string) fitness.Figure { return trips[[2]string{min(a, b), max(a, b)}] },
+	}
+}

@@ -29,20 +29,37 @@ func TestWriteModel(t *testing.T) {
 	for _, s := range []struct {
 		name, leader string
 		fsync, trip  time.Duration
+		bursts       bursts
 	}{
-		{"is healthy", "h1", 0, 0},
-		{"follows, fsync 20 ms", "h1", 20 * ms, 0},
-		{"follows, fsync 100 ms", "h1", 100 * ms, 0},
-		{"follows, round trip 100 ms", "h1", 0, 100 * ms},
-		{"leads, fsync 20 ms", "h3", 20 * ms, 0},
-		{"leads, fsync 100 ms", "h3", 100 * ms, 0},
-		{"leads, round trip 100 ms", "h3", 0, 100 * ms},
+		{name: "is healthy", leader: "h1"},
+		{name: "follows, fsync 20 ms", leader: "h1", fsync: 20 * ms},
+		{name: "follows, fsync 100 ms", leader: "h1", fsync: 100 * ms},
+		{name: "follows, round trip 100 ms", leader: "h1", trip: 100 * ms},
+		{name: "follows, stops for 60 ms in 100", leader: "h1", bursts: bursts{60 * ms, 100 * ms}},
+		{name: "follows, stops for 0.4 s in 1", leader: "h1", bursts: bursts{400 * ms, 1000 * ms}},
+		{name: "follows, stops for 0.3 s in 1.9", leader: "h1", bursts: bursts{300 * ms, 1900 * ms}},
+		{name: "follows, stops for 1.7 s in 3.1", leader: "h1", bursts: bursts{1700 * ms, 3100 * ms}},
+		{name: "leads, fsync 20 ms", leader: "h3", fsync: 20 * ms},
+		{name: "leads, fsync 100 ms", leader: "h3", fsync: 100 * ms},
+		{name: "leads, round trip 100 ms", leader: "h3", trip: 100 * ms},
+		{name: "leads, stops for 60 ms in 100", leader: "h3", bursts: bursts{60 * ms, 100 * ms}},
+		{name: "leads, stops for 0.4 s in 1", leader: "h3", bursts: bursts{400 * ms, 1000 * ms}},
+		{name: "leads, stops for 0.3 s in 1.9", leader: "h3", bursts: bursts{300 * ms, 1900 * ms}},
+		{name: "leads, stops for 1.7 s in 3.1", leader: "h3", bursts: bursts{1700 * ms, 3100 * ms}},
 	} {
 		c.lead(s.leader)
 		c.slowDown("h3", s.fsync, s.trip)
-		predicted := fitness.Delays{Fsync: c.measureFsync, Trip: c.measureTrip}.Writes(voters, s.leader, 0)
+		delays, writes := c.measureDelays(), 20
+		endStarving := c.starve("h3", s.bursts)
+		if s.bursts.cycle > 0 { // only some writes meet a burst, so their mean needs more of them
+			stalls := map[string]fitness.Figure{"h3": c.measureStall("h3", 10*time.Second).Mean}
+			delays.Stall, writes = func(voter string) fitness.Figure { return stalls[voter] }, 100
+		}
+		predicted, results := delays.Writes(voters, s.leader, 0), [][]fitness.Figure{c.write(5, writes), c.write(50, 80+writes)}
+		endStarving()
+
 		table += fmt.Sprintf("\n| %s | %s |", s.name, format(predicted))
-		for _, measured := range [][]fitness.Figure{c.write(5, 20), c.write(50, 100)} {
+		for _, measured := range results {
 			table += " " + format(measured) + " |"
 			for i, took := range measured {
 				all++
