@@ -149,7 +149,8 @@ func (c *cluster) read(p *probe, host, t int) fitness.Reading {
 	if p.peer != p.host {
 		ctx.Standstills = slices.Concat(ctx.Standstills, c.nodes[p.peer].standstills)
 	}
-	if isStreakOfStalls := p.Signal == fitness.Stall && p.record != nil && p.record.Streak > 0; p.recorded != len(p.Summaries) || isStreakOfStalls {
+	isStreakOfStalls := p.Signal == fitness.Stall && p.record != nil && p.record.Streak > 0
+	if p.recorded != len(p.Summaries) || isStreakOfStalls {
 		p.record, p.recorded = fitness.ReadRecord(p.Series, ctx, nil), len(p.Summaries)
 	}
 	r := p.constant

@@ -70,7 +70,8 @@ func (e *explainer) describeLeadersFault(leader string) string {
 	return "writes have been slower with " + leader
 }
 
-// findRecentTime returns the usual time of a host's newest fsyncs or stalls, or of its round trips to the nearest voter. It is 0 if unknown.
+// findRecentTime returns the usual time of a host's newest fsyncs or stalls, or of its round trips to the nearest voter.
+// It is 0 if unknown.
 func (e *explainer) findRecentTime(host string, signal fitness.Signal) (least fitness.Figure) {
 	for _, r := range e.Inputs.Readings {
 		took := cmp.Or(r.Lately[0], r.Usual())
