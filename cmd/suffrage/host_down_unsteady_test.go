@@ -16,8 +16,8 @@ import (
 // typeInTerminal runs a command against the model fleet. Its standard input is a terminal, in which the owner types one line.
 func (m *modelFleet) typeInTerminal(line string, args ...string) (output string, err error) {
 	keyboard, terminal := pty.Open(m.t)
-	defer keyboard.Close()
-	defer terminal.Close()
+	defer keyboard.Close() //nolint:errcheck // the test is over
+	defer terminal.Close() //nolint:errcheck // the test is over
 	if _, err := keyboard.WriteString(line + "\n"); err != nil {
 		m.t.Fatal(err)
 	}
