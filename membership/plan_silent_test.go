@@ -28,6 +28,8 @@ func (f *fleet) applySilence(w []string) error {
 				f.server(h.Name, []string{"standby", "fenced"})
 			}
 		}
+	case "unpaused":
+		f.in.Policy.Paused = nil
 	case "off": // off HOST FOR [UNBROKEN]: it has no power, and the controllers have watched that
 		m, h := f.member(w[1]), f.host(w[1])
 		m.Responding, m.Error, m.Since = false, "no answer in time", f.in.Now.Add(-duration(2).Std())
