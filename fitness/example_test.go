@@ -31,12 +31,12 @@ func Example() {
 }
 
 // The quorum does not need h3, but h3's own clients wait for its disk.
-func ExampleDelays_Writes() {
+func ExampleWrites() {
 	voters := []string{"h1", "h2", "h3"}
 	fsyncs := map[string]fitness.Figure{"h1": 0.001, "h2": 0.001, "h3": 0.1}
 	fsync := func(voter string) fitness.Figure { return fsyncs[voter] }
 	trip := func(_, _ string) fitness.Figure { return 0.001 }
-	for i, took := range (fitness.Delays{Fsync: fsync, Trip: trip}).Writes(voters, "h1", 0) {
+	for i, took := range fitness.Writes(voters, "h1", 0, fsync, trip) {
 		fmt.Println(voters[i], took.Text("s"))
 	}
 	// Output:

@@ -18,6 +18,11 @@ func (d Delays) stallOf(voter string) Figure {
 	return d.Stall(voter)
 }
 
+// Writes is Delays.Writes for voters that never stall.
+func Writes(voters []string, leader string, lost int, fsync func(voter string) Figure, trip func(a, b string) Figure) []Figure {
+	return Delays{Fsync: fsync, Trip: trip}.Writes(voters, leader, lost)
+}
+
 // Writes returns how long a write takes for the clients of each voter, in the order of the voters, if leader leads
 // them and the given number of other voters is lost. All are Inf if too few are left for a quorum.
 //
