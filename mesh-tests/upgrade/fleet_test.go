@@ -361,8 +361,8 @@ func (f *fleet) handOver(from string) {
 }
 
 // changing begins the keys that change by themselves: who leads, the last decision, the Raft index, the
-// spells, and the hashes of the datastore.
-var changing = regexp.MustCompile(`^/suffrage/(controller|removal|lease|decision|data|raft-index|spells)\b`)
+// spells, the hashes of the datastore, and the silences with each host's last version.
+var changing = regexp.MustCompile(`^/suffrage/(controller|removal|lease|decision|data|raft-index|spells|silence)\b`)
 
 // kept is what is stored in etcd, by key.
 func (f *fleet) kept() map[string]string {
