@@ -54,9 +54,11 @@ func delaysOf(m *timeline.Moment, ok *bool) fitness.Delays {
 		*ok = *ok && (out || in)
 		return max(there, back)
 	}
-	stall := func(v string) fitness.Figure { // older agents do not measure it
-		f, _ := look(fitness.Stall, v, "")
-		return f
+	stall := func(v string) fitness.Figure { // each busy host has short ones, and older agents measure none
+		if f, _ := look(fitness.Stall, v, ""); f >= fitness.NotableStall {
+			return f
+		}
+		return 0
 	}
 	return fitness.Delays{Fsync: fsync, Trip: trip, Stall: stall}
 }
