@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// A host that stands still delays whatever is measured at that moment: its fsyncs, and the pings to and from it. This file keeps
+// A host that stands still delays its fsyncs, and the pings to and from it. This file keeps
 // those delays from counting against a disk or a link.
 
 const (
@@ -55,7 +55,8 @@ func (c Context) isSlow(took float64) bool {
 // they speak only if useRecord is set.
 func (c Context) standstillExplains(took float64, from, to int64, useRecord bool) bool {
 	return c.isSlow(took) && slices.ContainsFunc(c.Standstills, func(s Standstill) bool {
-		return (s.isSample || useRecord) && took <= s.explains && from <= s.to && s.from <= to
+		overlaps := from <= s.to && s.from <= to
+		return overlaps && took <= s.explains && (s.isSample || useRecord)
 	})
 }
 

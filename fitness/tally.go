@@ -75,8 +75,10 @@ func (t *tally) recent(s Signal) (figures [2]Figure) {
 		if math.IsNaN(block[0]) { // NaN is sorted before every number
 			return [2]Figure{}
 		}
-		if figures[i] = Figure(block[size/2]); s == Stall {
+		if s == Stall {
 			figures[i] = meanOfBursts(block[:])
+		} else {
+			figures[i] = Figure(block[size/2])
 		}
 	}
 	return figures

@@ -11,7 +11,7 @@ func TestUnsteadyVoters(t *testing.T) {
 	for _, c := range []struct{ name, script, want string }{
 		{"no crash", "crashed h2", ""},
 		{"one crash lasts 15 minutes", "crashed h2 14m", "h2 for 1m0s"},
-		{"and no longer", "crashed h2 15m", ""},
+		{"it is over after 15 minutes", "crashed h2 15m", ""},
 		{"twice the longest gap", "crashed h2 40m 28m 23m", "h2 for 1m0s"},
 		{"a quick loop lasts 15 minutes too", "crashed h2 3m 2m 1m", "h2 for 14m0s"},
 		{"at most an hour", "crashed h2 100m 50m", "h2 for 10m0s"},

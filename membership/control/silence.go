@@ -57,7 +57,8 @@ func (w *SilenceWatch) addTo(in *membership.Inputs, elapsed time.Duration) {
 			in.View.Hosts[i].LastSoftware = w.record.Software[h.Name]
 		}
 	}
-	if in.SilentTimes = nil; in.Now.Sub(w.record.At).Abs() <= maxUnwatched {
+	in.SilentTimes = nil
+	if in.Now.Sub(w.record.At).Abs() <= maxUnwatched {
 		in.SilentTimes = w.record.Times
 	}
 	in.SilentTimes = membership.CountSilence(*in, elapsed)
@@ -78,7 +79,8 @@ func (w *SilenceWatch) Count(in *membership.Inputs, monotonic time.Duration) {
 	}
 
 	w.addTo(in, elapsed)
-	if w.record.Times = in.SilentTimes; !in.View.IsUsable() { // such a round is a gap
+	w.record.Times = in.SilentTimes
+	if !in.View.IsUsable() { // such a round is a gap
 		return
 	}
 

@@ -84,7 +84,8 @@ func (m stallMeter) measure(ctx context.Context, etcd pingResult, waits []time.D
 	case etcd.state != refused:
 		m.kubelet.close()
 	default:
-		if answer = m.kubelet.check(ctx); answer.state == refused {
+		answer = m.kubelet.check(ctx)
+		if answer.state == refused {
 			return
 		}
 	}
