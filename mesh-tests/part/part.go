@@ -90,5 +90,5 @@ const (
 	RealK3sLaptops   // three laptops lose their votes
 	RealK3sCrashes   // observe names the cause of a crash
 	RealK3sCure      // a crashing server loses its vote
-	RealK3sStarved   // a starved server loses the leader
+	RealK3sStarved   // a starved server and a silent one lose their votes
 )

@@ -15,21 +15,34 @@ import (
 	"suffrage/internal/base/poll/polltest"
 	"suffrage/internal/rules/cause"
 	"suffrage/internal/rules/diagnosis"
+	"suffrage/membership"
 	"suffrage/mesh-tests/part"
 )
 
-// leaderLeavesWithin holds with the default settings.
-const leaderLeavesWithin = 3 * time.Minute
+// The manual promises these times, with the default settings.
+const (
+	leaderLeavesWithin = 3 * time.Minute
+	swapBeginsWithin   = 32 * time.Minute
+	// silentAfter is the shortest time that an owner can choose.
+	silentAfter    = 15 * time.Minute
+	replacedWithin = 5 * time.Minute
+)
+
+// unfitByStalls is the log's line about a starved h3.
+const unfitByStalls = `msg="verdict changed" .*subject=h3 verdict=unfit .*(?i:stall).*`
 
 // bursts says that a process or a VM stands still, and then runs, again and again.
 type bursts struct{ still, running time.Duration }
 
-// shortBursts slow writes down, but stay below the limit of 500 ms.
-var shortBursts = bursts{400 * time.Millisecond, 600 * time.Millisecond}
+var (
+	// shortBursts slow writes down, but stay below the limit of 500 ms.
+	shortBursts = bursts{400 * time.Millisecond, 600 * time.Millisecond}
+	longBursts  = bursts{900 * time.Millisecond, 1100 * time.Millisecond}
+)
 
-// TestPodsStarvedLeader runs the package with its default settings beside a real K3s, while pods write. A starved server has to
-// be named, and has to lose the leader.
-func TestPodsStarvedLeader(t *testing.T) {
+// TestPodsStarvedAndSilent runs the package with its default settings beside a real K3s, while pods write. A starved server has to
+// lose the leader and then its vote. A voter without power has to be replaced. The parts share one cluster, and each can run alone.
+func TestPodsStarvedAndSilent(t *testing.T) {
 	part.In(part.RealK3sStarved)
 	c := newCluster(t)
 	c.bootK3s()
@@ -41,7 +54,23 @@ func TestPodsStarvedLeader(t *testing.T) {
 	c.suffrage("mode", "active", "--yes")
 	c.awaitMeasured()
 
-	c.whileWriting(c.checkLeaderLeavesStarvedServer)
+	for _, step := range []struct {
+		name string
+		run  func()
+	}{
+		{"starved leader", c.checkLeaderLeavesStarvedServer},
+		{"starved voter", c.checkStarvedServerLosesVote},
+		{"silent voter", c.checkSilentVoterIsReplaced},
+	} {
+		passed := t.Run(step.name, func(sub *testing.T) {
+			c.reportTo(sub)
+			defer c.reportTo(t)
+			c.whileWriting(step.run)
+		})
+		if !passed {
+			return // the next part would not know who votes
+		}
+	}
 }
 
 // whileWriting runs a change in which h1 keeps its vote. All voters must then have each write that h1 has acknowledged.
@@ -91,6 +120,65 @@ func (c cluster) checkLeaderLeavesStarvedServer() {
 	if all := c.operations(); len(all) > 0 {
 		c.t.Errorf("short stalls have begun %s", all[0].Title())
 	}
+}
+
+// checkStarvedServerLosesVote stops K3s on h3 in long bursts, also once it is a K3s agent.
+func (c cluster) checkStarvedServerLosesVote() {
+	h1, h3 := c.hosts["h1"], c.hosts["h3"]
+	starved := time.Now()
+	defer h3.starveK3s(longBursts)()
+
+	c.awaitLogged(unfitByStalls)
+	h1.awaitStatusNamesStarved(h3.name)
+	h1.awaitSays(`unfit.*(?i:stall)`, "explain", h3.name)
+	h1.awaitSays(`Stall h3 `, "report")
+
+	polltest.Every(c.t, 10*time.Second, swapBeginsWithin-time.Since(starved), "a swap begins", func() error {
+		if len(c.operations()) == 0 {
+			return errors.New(h1.statusText())
+		}
+		return nil
+	})
+	swap := c.awaitOperation(0)
+	c.t.Logf("the swap began %v after the bursts:\n%s", swap.Begun.Sub(starved).Round(time.Second), c.suffrage("operations", "show", swap.ID))
+	if swap.Out != "h3" || swap.In != "h4" || swap.By != membership.ByController {
+		c.t.Fatalf("%s by %s, want the controller to give h3's vote to h4", swap.Title(), swap.By)
+	}
+
+	c.voters = []string{"h1", "h2", "h4"}
+	c.wantMembers(c.voters...)
+	c.wantAPIServers(c.voters...)
+}
+
+// checkSilentVoterIsReplaced cuts the power of h2 until the standby has its vote.
+func (c cluster) checkSilentVoterIsReplaced() {
+	h1, h2, standby := c.hosts["h1"], c.hosts["h2"], c.standby()
+	c.suffrage("clear-quarantine", standby) // it may have just lost its vote
+	c.t.Log(c.suffrage("mode", "active", "--replace-silent-after", silentAfter.String(), "--yes"))
+	known := len(c.operations())
+
+	h2.switchOff()
+	cut := time.Now()
+	c.voters = []string{"h1", "h3", "h4"}
+	stopLogging := h1.repeat(4*time.Minute, func(context.Context) { c.t.Log(h1.statusText()) })
+	polltest.Every(c.t, 5*time.Second, silentAfter+replacedWithin, standby+" votes in place of h2", func() error {
+		return c.checkMembers(c.voters...)
+	})
+	stopLogging()
+	c.t.Logf("%s voted %v after the power cut", standby, time.Since(cut).Round(time.Second))
+
+	first := c.awaitOperation(known)
+	c.t.Log(c.suffrage("operations", "show", first.ID))
+	if silence := first.Begun.Sub(cut); silence < silentAfter-10*time.Second { // the last answer came a period before the cut
+		c.t.Errorf("%s began after only %v", first.Title(), silence)
+	}
+	c.awaitK3s(c.hosts[standby])
+
+	h2.powerWithoutWait()
+	c.awaitK3s(h2)
+	h1.awaitSays(`(?s)^healthy: 3 of 3 .* h2 standby`, "status")
+	c.wantMembers(c.voters...)
+	c.wantAPIServers(c.voters...)
 }
 
 // starveK3s stops and continues K3s's main process, in either role. All other processes of the host run on.
