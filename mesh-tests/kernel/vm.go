@@ -39,6 +39,8 @@ type Hardware struct {
 	Parameters string
 	// Memory is in MiB. The default is 512.
 	Memory int
+	// Cores is 1 by default.
+	Cores int
 	// OwnTime makes each instruction take a nanosecond, however busy this machine is. The VM then looks healthy,
 	// but its clock falls behind that of its peers.
 	OwnTime bool
@@ -49,6 +51,7 @@ type Hardware struct {
 func (h Hardware) arguments() []string {
 	args := []string{
 		"netns", "exec", h.Namespace, "qemu-system-x86_64", "-accel", "tcg", "-nodefaults", "-display", "none", "-no-reboot",
+		"-smp", fmt.Sprint(max(1, h.Cores)),
 		"-m", strconv.Itoa(cmp.Or(h.Memory, 512)),
 		"-kernel", filepath.Join(h.Root, "boot/vmlinuz"), "-initrd", filepath.Join(h.Root, "boot/initramfs"),
 		"-append", commandLine + " " + h.Parameters, "-serial", "file:" + h.Console,

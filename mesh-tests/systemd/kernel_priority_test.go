@@ -12,6 +12,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"suffrage/mesh-tests/kernel"
 	"suffrage/mesh-tests/pages"
 	"suffrage/mesh-tests/part"
 )
@@ -31,7 +32,7 @@ func TestKernelPriority(t *testing.T) {
 	if ranWithKernel(t, realProbes) {
 		return
 	}
-	f, v := bootVotingVM(t, "")
+	f, v := bootVotingVM(t, kernel.Hardware{})
 	client := f.hosts["h1"].k3sEtcd()
 	client.SetEndpoints("https://" + v.address + ":2379")
 	v.measureWaits("while it warms up", client)

@@ -82,7 +82,7 @@ func TestKernelOtherWriter(t *testing.T) {
 	if ranWithKernel(t, realProbes) {
 		return
 	}
-	f, v := bootVotingVM(t, "")
+	f, v := bootVotingVM(t, kernel.Hardware{})
 	numberedWrites(t, f.hosts["h1"].k3sEtcd())
 
 	v.must(v.guest.LimitWrites(25))
@@ -93,10 +93,10 @@ func TestKernelOtherWriter(t *testing.T) {
 	})
 }
 
-// bootVotingVM returns three K3s servers, of which h3 is a VM with these parameters for its kernel.
-func bootVotingVM(t *testing.T, parameters string) (*fleet, *vm) {
+// bootVotingVM returns three K3s servers, of which h3 is a VM with this hardware.
+func bootVotingVM(t *testing.T, hardware kernel.Hardware) (*fleet, *vm) {
 	f := bootK3s(t, "h1", "h2")
-	h1, v := f.hosts["h1"], f.bootK3sVM("h3", kernel.Hardware{Parameters: parameters})
+	h1, v := f.hosts["h1"], f.bootK3sVM("h3", hardware)
 	await(t, "K3s gives the VM its vote", func() error {
 		out, err := h1.try("suffrage", "observe", "--k3s", "--for", "1s", "-o", "json")
 		if strings.Count(out, `"role": "voter"`) != len(f.names) {
@@ -107,13 +107,17 @@ func bootVotingVM(t *testing.T, parameters string) (*fleet, *vm) {
 	return f, v
 }
 
-func nameShortages(t *testing.T, parameters, suffix string, shortages []shortage) {
-	f, v := bootVotingVM(t, parameters)
-	h1 := f.hosts["h1"]
-
-	lines := joinLines.FindAllString(h1.enter("sudo suffrage init"), -1)
+// joinVotingVM runs init and join on the servers of bootVotingVM.
+func (f *fleet) joinVotingVM(v *vm) {
+	lines := joinLines.FindAllString(f.hosts["h1"].enter("sudo suffrage init"), -1)
 	f.hosts["h2"].enter(lines[0])
 	v.enter(lines[1])
+}
+
+func nameShortages(t *testing.T, parameters, suffix string, shortages []shortage) {
+	f, v := bootVotingVM(t, kernel.Hardware{Parameters: parameters})
+	f.joinVotingVM(v)
+	h1 := f.hosts["h1"]
 
 	for _, s := range shortages {
 		v.step(s.name, []*machine{h1}, func(t *testing.T) {

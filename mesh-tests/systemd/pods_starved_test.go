@@ -28,9 +28,6 @@ const (
 	replacedWithin = 5 * time.Minute
 )
 
-// unfitByStalls is the log's line about a starved h3.
-const unfitByStalls = `msg="verdict changed" .*subject=h3 verdict=unfit .*(?i:stall).*`
-
 // bursts says that a process or a VM stands still, and then runs, again and again.
 type bursts struct{ still, running time.Duration }
 
@@ -51,6 +48,7 @@ func TestPodsStarvedAndSilent(t *testing.T) {
 	}
 	c.installPackage()
 	c.suffrage(append([]string{"host", "eligible"}, c.names...)...)
+	c.suffrage("config", "set", "controller.separate_machines", "true") // the hosts are containers, so status asks for that
 	c.suffrage("mode", "active", "--yes")
 	c.awaitMeasured()
 
@@ -128,9 +126,8 @@ func (c cluster) checkStarvedServerLosesVote() {
 	starved := time.Now()
 	defer h3.starveK3s(longBursts)()
 
-	c.awaitLogged(unfitByStalls)
+	h1.awaitSays(`^h3 \(\w+, eligible\): unfit .* stalls take up to`, "explain", h3.name)
 	h1.awaitStatusNamesStarved(h3.name)
-	h1.awaitSays(`unfit.*(?i:stall)`, "explain", h3.name)
 	h1.awaitSays(`Stall h3 `, "report")
 
 	polltest.Every(c.t, 10*time.Second, swapBeginsWithin-time.Since(starved), "a swap begins", func() error {
@@ -144,6 +141,8 @@ func (c cluster) checkStarvedServerLosesVote() {
 	if swap.Out != "h3" || swap.In != "h4" || swap.By != membership.ByController {
 		c.t.Fatalf("%s by %s, want the controller to give h3's vote to h4", swap.Title(), swap.By)
 	}
+
+	c.awaitLogged(`msg="verdict changed" .*subject=h3 verdict=unfit .*stall.*`)
 
 	c.voters = []string{"h1", "h2", "h4"}
 	c.wantMembers(c.voters...)
