@@ -78,6 +78,8 @@ type Facts struct {
 	Probes []ProbeStatus `json:"probes"`
 	// QuorumReads are absent until the agent has timed its etcd for a whole window.
 	QuorumReads *QuorumReads `json:"quorum_reads,omitempty"`
+	// InQuorum is true if the newest of those reads has succeeded. Then the host's etcd works with the leader.
+	InQuorum bool `json:"in_quorum,omitempty"`
 	// Symptoms are absent if the agent sees no trouble.
 	Symptoms *Symptoms `json:"symptoms,omitempty"`
 	// CertificateErrors are those between the host's etcd and other members. Only Suffrage's own etcd reports them.

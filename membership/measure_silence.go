@@ -35,23 +35,36 @@ func CountSilence(in Inputs, elapsed time.Duration) (times []SilentTime) {
 
 // findSignOfLife says why a voter that does not answer this host may still serve others. It returns "" if nothing shows that.
 func (in Inputs) findSignOfLife(m Member) string {
-	users := in.View.hostsThat(func(h Host) bool {
-		e := h.Facts.Endpoint
-		return h.Reachable && e != nil && e.Error == "" && (e.Reads == m.ID || e.Writes == m.ID)
-	})
-	if len(users) > 0 {
+	users := in.View.hostsThat(func(h Host) bool { return h.endpointReaches(m.ID) })
+	switch h := in.View.host(m.Host); {
+	case len(users) > 0:
 		return "the datastore endpoint on " + users[0] + " still reaches its etcd"
-	}
-
-	h := in.View.host(m.Host)
-	// K3s's API server uses only the etcd of its own host, and is ready only while that serves.
-	if s := h.server(); s != nil && s.Running && s.Grade == fitness.Full && s.Checks != nil && s.Checks.APIServer == "" {
+	case h == nil:
+		return ""
+	case h.Reachable && h.Facts.InQuorum:
+		return "its own agent still reads through its etcd and a quorum"
+	case h.hasReadyAPIServer(): // K3s's API server uses only the etcd of its own host, and is ready only while that serves
 		return "its API server is ready, so its etcd serves"
-	}
-	if h != nil && !h.Reachable && in.isCutOffFromSome(h.Name) {
+	case !h.Reachable && in.isCutOffFromSome(h.Name):
 		return "some hosts still reach it, so its etcd may serve"
 	}
 	return ""
+}
+
+// endpointReaches reports whether the host's datastore endpoint works, and sends requests to a member.
+func (h *Host) endpointReaches(member string) bool {
+	e := h.Facts.Endpoint
+	if !h.Reachable || e == nil || e.Error != "" {
+		return false
+	}
+	return e.Reads == member || e.Writes == member
+}
+
+// hasReadyAPIServer reports whether the host's agent has just found its API server ready.
+func (h *Host) hasReadyAPIServer() bool {
+	s := h.server()
+	isChecked := s != nil && s.Running && s.Checks != nil
+	return isChecked && s.Grade == fitness.Full && s.Checks.APIServer == ""
 }
 
 // isCutOffFromSome reports whether the newest pings to a host arrive from one host, and are lost from another.
@@ -62,9 +75,12 @@ func (in Inputs) isCutOffFromSome(host string) bool {
 		if r.Signal != fitness.RTT || r.Peer != host {
 			continue
 		}
-		if from := in.View.host(r.Host); from != nil && from.Reachable {
-			arrive = arrive || r.Count > 0 && r.LostNow == 0 && !r.HasBrokenProbe()
-			areLost = areLost || isCutOff(r)
+		switch from := in.View.host(r.Host); {
+		case from == nil || !from.Reachable:
+		case isCutOff(r):
+			areLost = true
+		case r.Count > 0 && r.LostNow == 0 && !r.HasBrokenProbe():
+			arrive = true
 		}
 	}
 	return arrive && areLost

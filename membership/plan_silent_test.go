@@ -50,6 +50,8 @@ func (f *fleet) applySilence(w []string) error {
 		}
 	case "reads-from": // reads-from HOST VOTER: its datastore endpoint does
 		f.host(w[1]).Facts.Endpoint = &fitness.EndpointFacts{Reads: f.member(w[2]).ID}
+	case "in-quorum": // in-quorum HOST: its agent's newest quorum read has succeeded
+		f.host(w[1]).Facts.InQuorum = true
 	case "begin": // the present plan becomes the open operation, with its snapshot saved
 		f.in.Term = 1
 		d := Decide(f.inputs())

@@ -37,9 +37,9 @@ func TestTimeQuorumRead(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
 			defer cancel()
 
-			took, err := TimeQuorumRead(ctx, member.Client(), member.URL+"/metrics")
-			if (err == nil) != c.isTimed || c.isTimed && took < wait {
-				t.Errorf("got %v, %v", took, err)
+			got, err := TimeQuorumRead(ctx, member.Client(), member.URL+"/metrics")
+			if (err == nil) != c.isTimed || c.isTimed && got.Took < wait || got.Succeeded != (c.status == http.StatusOK) {
+				t.Errorf("got %+v, %v", got, err)
 			}
 		})
 	}

@@ -16,18 +16,19 @@ func (m *memberWatcher) timeQuorumReads(ctx context.Context, period time.Duratio
 	var log fitness.ReadLog
 	for every := fitness.ReadEvery * period; poll.Sleep(ctx, every/2+rand.N(every)); {
 		if m.leaderless.Load() && m.symptoms.Listens() { // etcd would log an error for each read
+			m.store.updateFacts(func(f *fitness.Facts) { f.InQuorum = false })
 			continue
 		}
 		readCtx, cancel := context.WithTimeout(ctx, runTimeout)
-		took, err := probes.TimeQuorumRead(readCtx, m.client, m.url)
+		read, err := probes.TimeQuorumRead(readCtx, m.client, m.url)
 		cancel()
 
 		var reads *fitness.QuorumReads
 		if err == nil {
-			reads = log.Add(took, m.leads.Load())
+			reads = log.Add(read.Took, m.leads.Load())
 		} else {
 			log = fitness.ReadLog{}
 		}
-		m.store.updateFacts(func(f *fitness.Facts) { f.QuorumReads = reads })
+		m.store.updateFacts(func(f *fitness.Facts) { f.QuorumReads, f.InQuorum = reads, read.Succeeded })
 	}
 }
