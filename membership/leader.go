@@ -278,8 +278,12 @@ func (a *assessment) shortestRecentDelays() fitness.Delays {
 	return a.recentDelays(0, func(x, y fitness.Figure) fitness.Figure { return min(x, y) })
 }
 
+// longestRecentDelays count the stalls of the whole window too, because the newest samples can miss rare bursts.
 func (a *assessment) longestRecentDelays() fitness.Delays {
-	return a.recentDelays(fitness.Inf, func(x, y fitness.Figure) fitness.Figure { return max(x, y) })
+	d := a.recentDelays(fitness.Inf, func(x, y fitness.Figure) fitness.Figure { return max(x, y) })
+	lately := d.Stall
+	d.Stall = func(v string) fitness.Figure { return max(lately(v), a.presentStall(v)) }
+	return d
 }
 
 // recentDelays returns the parts of a write by the newest samples. choose picks one of two figures.
