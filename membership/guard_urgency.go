@@ -16,7 +16,8 @@ const refillPause = time.Minute
 // isRegrowing reports whether the fleet gets its voters back by itself: after the removal of a silent voter, or by the
 // request of a restore.
 func (a *assessment) isRegrowing() bool {
-	return a.unfinished != nil || a.in.Policy.Regrow > 0 && a.in.Request != nil && a.in.Request.Change() == Resize
+	followsRestore := a.in.Policy.Regrow > 0 && a.in.Request != nil && a.in.Request.Change() == Resize
+	return a.unfinished != nil || followsRestore
 }
 
 // showsDanger reports whether the first samples of a host are a reason to wait for its whole window: its memory is

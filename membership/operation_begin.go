@@ -44,7 +44,8 @@ func (a *assessment) firstFacts(op Operation, p Plan) (f facts) {
 	f.goal.Tolerated = slices.Concat(f.goal.Tolerated, a.toleratedShortfall(p), a.toleratedToRegrow(p))
 	f.acceptedMemory = only(a.voters, a.wasShortfallAccepted)
 	f.replacement = a.replacementOf(p)
-	f.permitted = a.in.Request != nil && a.in.Request.Permitted || f.replacement != nil && a.unfinished != nil
+	refillsVote := f.replacement != nil && a.unfinished != nil
+	f.permitted = refillsVote || a.in.Request != nil && a.in.Request.Permitted
 	f.ranActive = a.in.knownMode() == Active
 	if p.Change() == Swap {
 		f.predicted = fitness.Figure(a.predictSwapTime(a.voters, Exchange{Out: p.Out, In: p.In}).Seconds())
