@@ -171,7 +171,7 @@ func ShareWarnings(d membership.Decision) (out []diagnosis.Shared[advice.Text]) 
 // sinceIfKnown says since when something is so, where that is known: a command that
 // looks once has not seen what was before, and "for 0 s" would be wrong.
 func sinceIfKnown(before string, since, now time.Time, after string) string {
-	if !since.Before(now) {
+	if since.IsZero() || !since.Before(now) {
 		return ""
 	}
 	return before + formatSince(since, now) + after

@@ -72,3 +72,11 @@ func TestOutdatedStandbysShareARefusal(t *testing.T) {
 	checkFits(t, out.String(), 10)
 	wantTexts(t, "refusals", &out, "install it on h4 The same holds for h6, h8,", "h38 and h40.", "install it on h5 The same holds for h7,")
 }
+
+func TestRefusalWithoutAStartShowsNoAge(t *testing.T) {
+	var out strings.Builder
+	PrintRefusals(&out, []membership.Refusal{{Code: membership.OlderVersion, Kind: membership.Hold, Detail: "h3 is old"}}, time.Now())
+	if got := out.String(); !strings.Contains(got, "[hold]") {
+		t.Errorf("it prints:\n%s", got)
+	}
+}
