@@ -25,7 +25,7 @@ type Write struct {
 }
 
 // findWrite chooses the figure. It is the measured one if reads are slow. Beside a gain it is the mean with which the gain is
-// compared. Otherwise it is the median of the last minute.
+// compared, unless writes are much slower now. Otherwise it is the median of the last minute.
 func findWrite(f Facts) Write {
 	d := f.Decision
 	if f.Quorum.State != membership.ServiceSafe && f.Quorum.State != membership.ServiceEdge {
@@ -48,9 +48,13 @@ func findWrite(f Facts) Write {
 	return recent
 }
 
-// describeMeanWrite speaks of the past if writes are much faster now, because the mean comes from the hosts' records.
+// describeMeanWrite speaks of the past if writes are much slower or faster now, because the mean comes from the hosts' records.
 func describeMeanWrite(mean membership.WriteCost, now Write) Write {
 	took := mean.Write.Text("s")
+	if now.recent > 2*mean.Write && membership.ClearlyFaster(now.recent, mean.Write) {
+		now.Sentence += " The long-term average is " + took + "."
+		return now
+	}
 	if isOver := now.recent > 0 && mean.Slowest.Host == "" && mean.Write > 2*now.recent; isOver {
 		return Write{Time: took, Sentence: "Writes are faster at the moment, but on average they have taken " + took + "."}
 	}

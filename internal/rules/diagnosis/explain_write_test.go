@@ -25,3 +25,12 @@ func TestAMeanOfThePastSaysSo(t *testing.T) {
 		}
 	}
 }
+
+// A starved leader slows writes down for half an hour before the records count that.
+func TestAGoodMeanDoesNotHideSlowWrites(t *testing.T) {
+	now := Write{Time: "406 ms", Sentence: "A write takes 406 ms.", recent: 0.406}
+	got := describeMeanWrite(membership.WriteCost{Write: 0.0065}, now)
+	if got.Time != "406 ms" || got.Sentence != "A write takes 406 ms. The long-term average is 6.50 ms." {
+		t.Errorf("got %+v", got)
+	}
+}
