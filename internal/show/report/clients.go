@@ -87,7 +87,7 @@ func (a Answer) slowServerFinding() finding {
 		}
 		f.say("%s's clients would have waited %s, %s", s.Host, wait, a.howLong(s.Seconds, s.Span))
 	}
-	f.say("That needs a faster disk or link, or a better standby. To see which, run:\n%s",
+	f.say("That needs a faster disk or link, more CPU, or a better standby. To see which, run:\n%s",
 		advice.Sudo("suffrage explain %s", a.SlowServers[0].Host))
 	return f
 }
