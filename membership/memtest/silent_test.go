@@ -93,6 +93,21 @@ func TestSilentVoterStaysWithoutTheOrder(t *testing.T) {
 	}
 }
 
+// A fleet of two voters is worse than one of three with a silent voter, which may come back.
+func TestSilentVoterStaysIfItsSuccessorFailsFirst(t *testing.T) {
+	for _, f := range silentFleets {
+		t.Run(f.String(), func(t *testing.T) {
+			s := f.start(1, time.Minute)
+			defer s.failOnViolation(t, "h4 fails")
+			s.runUntil(t, "the removal begins", func() bool { return s.Lease.Open != nil })
+			s.powerOff(s.Host("h4"))
+			if s.runFor(silenceLimit); s.Removed["m-h3"] || s.Lease.Open != nil {
+				t.Errorf("h3 is removed, or the operation is still open\n%s", s.Trace(60))
+			}
+		})
+	}
+}
+
 // Without another standby, the fleet waits for the old host.
 func TestSilentVoterMayGetItsVoteBack(t *testing.T) {
 	for _, f := range silentFleets {
