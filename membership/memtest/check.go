@@ -180,6 +180,9 @@ func (k *checker) checkJournalWrite(op membership.Operation, viewAt time.Time) {
 	if _, known := k.ops[op.ID]; !known {
 		k.checkOwnCleanUp(op)
 	}
+	if k.c.Removed[op.OutMember] { // somebody else may have been faster
+		k.noteSilentRemoval(op)
+	}
 	if len(op.Steps) > 10 {
 		k.fail("operation %s has %d steps: its record grows", op.ID, len(op.Steps))
 	}

@@ -189,6 +189,8 @@ func (k *checker) checkRemoval(m *Member, by *Caller) {
 		}
 		if op == nil || op.OutMember != m.ID {
 			h.droppedAs = m.ID
+		} else {
+			k.noteSilentRemoval(*op)
 		}
 		h.leftover = true
 		return
@@ -217,9 +219,7 @@ func (k *checker) checkRemoval(m *Member, by *Caller) {
 		if n := c.Member(op.InMember); op.Change().Gives() && (n == nil || n.Learner) && !k.foreign {
 			k.fail("%s is removed and %s does not vote", m.ID, op.In)
 		}
-		if op.Dead && op.By == membership.ByController {
-			k.replaced = append(k.replaced, m.ID)
-		}
+		k.noteSilentRemoval(op)
 		if !op.Change().Gives() {
 			k.voters--
 			h.leftover = !h.Fenced

@@ -76,6 +76,9 @@ var failedOnce = map[int64]string{
 	927260624: "the model kept a voter for a request that the owner had withdrawn before any controller saw it",
 
 	280494329: "the model expected a wait for the only voter, which had applied the last change",
+
+	549755819966: "the model forbade a new voter after somebody had removed the silent one during its replacement",
+	549755820506: "the same, if that removal came just before the operation began",
 }
 
 // failedOnceInK3s are the same for K3s.

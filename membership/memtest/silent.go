@@ -59,7 +59,14 @@ func (p *Controller) countSilence(in *membership.Inputs) {
 	}
 }
 
-// wasReplaced reports whether Suffrage has removed a member because it was silent.
+// noteSilentRemoval records that the outgoing member of an open operation is gone, if that operation replaces a silent voter.
+func (k *checker) noteSilentRemoval(op membership.Operation) {
+	if op.Dead && op.By == membership.ByController && !k.c.wasReplaced(op.OutMember) {
+		k.replaced = append(k.replaced, op.OutMember)
+	}
+}
+
+// wasReplaced reports whether a member was removed while Suffrage replaced it for its silence.
 func (c *Cluster) wasReplaced(member string) bool { return slices.Contains(c.check.replaced, member) }
 
 // wasGivenUp reports whether the operation that started a host's server was to replace a silent voter, and could not clean up.
