@@ -250,6 +250,9 @@ func (f *fleet) apply(line string) error {
 	case "moved": // moved AGO FROM TO [BY]: the leader
 		f.in.LeaderMoves = append(f.in.LeaderMoves,
 			LeaderMove{From: arg(2), To: arg(3), Member: "m-" + arg(3), By: cmp.Or(arg(4), ByController), At: ago(arg(1))})
+	case "move-failed": // move-failed AGO FROM TO
+		f.in.LeaderMoves = append(f.in.LeaderMoves,
+			LeaderMove{From: arg(2), To: arg(3), Member: "m-" + arg(3), By: ByController, At: ago(arg(1)), Error: "no answer in time"})
 	case "mark": // mark HOST pinned|witness|eligible|ineligible|none [REASON]
 		h := f.host(arg(1))
 		say := func(b bool) *Say { return &Say{Value: b, By: "owner", At: f.in.Now, Reason: rest(3)} }

@@ -85,11 +85,19 @@ func guardLeaderMoves(a *assessment, c change) []Refusal {
 				last.From, last.To, text.ShortUTC(last.At)),
 			advice.Textf("see etcd's log for why the leader changed; to move it again: %s", advice.Run("suffrage lead %s", last.To)))}
 	}
+	failures := a.countFailedHandOvers(moves)
 	if len(moves) >= maxLeaderMoves {
+		what := "the leader has moved"
+		if failures > 0 {
+			what = "Suffrage has tried to move it"
+		}
 		return []Refusal{hold(LeaderRests, a.leader,
-			fmt.Sprintf("%s stays the leader, because the leader has moved %d times within a day", a.leader, len(moves)),
+			fmt.Sprintf("%s stays the leader, because %s %d times within a day", a.leader, what, len(moves)),
 			advice.Textf("it does not move before %s; to move it now: %s",
 				text.ShortUTC(moves[len(moves)-maxLeaderMoves].At.Add(leaderDay)), advice.Run("suffrage lead %s", c.newLeader)))}
+	}
+	if failures > 0 {
+		return a.checkHandOverRetry(last, failures, c.newLeader)
 	}
 	need := 2 * a.in.Policy.Window() << (len(moves) - 1)
 	r := hold(LeaderRests, a.leader,
@@ -100,6 +108,32 @@ func guardLeaderMoves(a *assessment, c change) []Refusal {
 		return nil
 	}
 	return []Refusal{r}
+}
+
+// countFailedHandOvers returns how many of the newest moves in a row have failed to take the lead from the present leader.
+func (a *assessment) countFailedHandOvers(moves []LeaderMove) (failures int) {
+	for _, m := range slices.Backward(moves) {
+		if m.Error == "" || m.From != a.leader {
+			break
+		}
+		failures++
+	}
+	return failures
+}
+
+// retryPeriods is the pause after the first failed move. A starved leader needs the move most, and is the most likely to miss it.
+const retryPeriods = 10
+
+// checkHandOverRetry doubles the pause with each failure, because etcd drops writes during each attempt.
+func (a *assessment) checkHandOverRetry(last LeaderMove, failures int, to string) []Refusal {
+	pause := retryPeriods * a.in.Policy.Period.Std() << (failures - 1)
+	if a.in.Now.Sub(last.At) >= pause {
+		return nil
+	}
+	return []Refusal{hold(LeaderRests, a.leader,
+		fmt.Sprintf("moving the leader from %s failed at %s, so Suffrage waits for %s before it tries again",
+			a.leader, text.ShortUTC(last.At), text.EstimateInWords(pause)),
+		advice.Textf("wait, or: %s", advice.Run("suffrage lead %s", to))).withDetail(": " + last.Error)}
 }
 
 // guardTrips waits until etcd's own round trips have been watched for a whole window.
