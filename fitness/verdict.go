@@ -57,6 +57,12 @@ type Verdict struct {
 	Reasons []Reason `json:"reasons,omitempty"`
 }
 
+// Causes are the Reasons that name what is wrong. A host that stands still also misses pings, which says nothing about its link.
+func (v Verdict) Causes() []Reason {
+	standsStill := slices.ContainsFunc(v.Reasons, func(r Reason) bool { return r.Signal == Stall && r.Band == Over })
+	return slices.DeleteFunc(slices.Clone(v.Reasons), func(r Reason) bool { return standsStill && r.Signal == RTT && r.Figure == Inf })
+}
+
 // Judge makes the verdict on a host from its own readings and those of its pairs, in any order.
 // A reading of a pair has the other end as Peer. Signals that never gate are ignored. If no
 // reading is left, the host is unknown.

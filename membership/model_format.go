@@ -46,7 +46,7 @@ func describeMiss(v fitness.Verdict) string {
 	if len(v.Reasons) == 0 {
 		return "is " + v.Status.String()
 	}
-	switch r := v.Reasons[0]; {
+	switch r := v.Causes()[0]; {
 	case r.Band == fitness.Unknown:
 		return "is not fully measured"
 	case r.Signal == fitness.Memory:

@@ -22,10 +22,18 @@ func standsStill(band fitness.Band, p99 fitness.Figure) change {
 	}
 }
 
+func missesPings(in *membership.Inputs) {
+	for i, r := range in.Readings {
+		if r.Signal == fitness.RTT && (r.Host == "h3" || r.Peer == "h3") {
+			in.Readings[i].Band, in.Readings[i].Figure, in.Readings[i].Lost = fitness.Over, fitness.Inf, 2
+		}
+	}
+}
+
 func TestStarvedVoterGetsTheRemedyThatFitsIt(t *testing.T) {
 	priority := "on h3: " + pages.Of(t, "TestKernelPriority", "docs/4-operate/no-spare.md")[0].Text
 	const starved, ofGuest = "h3 is starved of CPU", "give that guest priority"
-	const withinLimit = "400 ms at a time, which is within the limit of 500 ms"
+	const withinLimit, losesPackets = "400 ms at a time, which is within the limit of 500 ms", "link loses packets"
 	over, within, busy := standsStill(fitness.Over, 0.9), standsStill(fitness.Between, 0.4), pauses(fitness.Load{CPU: 0.9})
 	inDocker := func(in *membership.Inputs) { in.View.Hosts[2].Node = &membership.Node{InDocker: true} }
 	inVM := func(in *membership.Inputs) { in.View.Hosts[2].Facts.System.Guest = "kvm" }
@@ -39,6 +47,8 @@ func TestStarvedVoterGetsTheRemedyThatFitsIt(t *testing.T) {
 		"within the limit":      {true, []change{within}, []string{starved, priority, withinLimit}},
 		"busy":                  {true, []change{busy}, []string{priority}},
 		"busy, and with stalls": {true, []change{over, busy}, []string{starved, priority}},
+		"paused for seconds":    {true, []change{over, missesPings}, []string{starved, priority}},
+		"only without pings":    {true, []change{missesPings}, []string{losesPackets}},
 		"in a VM":               {true, []change{over, inVM}, []string{starved, priority, ofGuest}},
 		"in Docker":             {true, []change{over, busy, inDocker}, []string{starved}},
 		"without K3s":           {false, []change{over, busy}, []string{starved}},
@@ -54,7 +64,7 @@ func TestStarvedVoterGetsTheRemedyThatFitsIt(t *testing.T) {
 				said += words.Plain() + "\n"
 			}
 		}
-		for _, words := range []string{starved, priority, ofGuest, withinLimit, "link is slow"} {
+		for _, words := range []string{starved, priority, ofGuest, withinLimit, losesPackets, "link is slow"} {
 			if n := strings.Count(said, words); n > 1 || (n == 1) != slices.Contains(c.want, words) {
 				t.Errorf("%s: it says %q %d times:\n%s", name, words, n, said)
 			}

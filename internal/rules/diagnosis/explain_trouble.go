@@ -73,7 +73,7 @@ func Brief(v fitness.Verdict) string { return BriefIn(membership.Inputs{}, v) }
 // BriefIn is Brief for a verdict whose inputs are at hand.
 func BriefIn(in membership.Inputs, v fitness.Verdict) string {
 	var all []string
-	for _, r := range v.Reasons {
+	for _, r := range v.Causes() {
 		decides := v.Status == fitness.Unfit && r.Band == fitness.Over || v.Status == fitness.Marginal
 		if word := string(aspectOn(in, v.Host, r)); decides && !slices.Contains(all, word) {
 			all = append(all, word)
@@ -210,7 +210,7 @@ func (e *explainer) findWorstReasons(v fitness.Verdict) (worst []fitness.Reason)
 		isPeerAway := r.Peer != "" && (e.isOff(r.Peer) || aspectOf(r) == lostPings && HasRestarted(e.verdictOf(r.Peer)))
 		return r.Band == fitness.Over && !isPeerAway && !e.isPairUnreachable(v.Host, r.Peer)
 	}
-	reasons := slices.Clone(v.Reasons)
+	reasons := v.Causes()
 	for _, alike := range lists.GroupBy(take(&reasons, counts), func(r fitness.Reason) string { return string(aspectOfSignal(r.Signal)) }) {
 		worst = append(worst, slices.MaxFunc(alike, compareExcess))
 	}
