@@ -13,7 +13,8 @@ var (
 )
 
 func newAgentCmd() *cobra.Command {
-	return &cobra.Command{
+	var hold bool
+	c := &cobra.Command{
 		Use:   "agent",
 		Short: "Measure this host and its connections to all others",
 		Long: `Run this on every host, usually as suffrage-agent.service. It measures round trips
@@ -42,9 +43,15 @@ or a disk still hung at the end; 2 wrong settings, key or host list.`,
 		Example: "  suffrage agent --config /etc/suffrage/suffrage.yaml",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if hold {
+				return daemon.RunHold(c.Context(), newLog(c))
+			}
 			return daemon.RunAgent(c.Context(), configPath(c), newLog(c), extraAgentParts...)
 		},
 	}
+	c.Flags().BoolVar(&hold, "hold", false, "only delay this host's writes while the leader moves; suffrage-hold.service runs this")
+	c.Flags().Lookup("hold").Hidden = true
+	return c
 }
 
 func newControllerCmd() *cobra.Command {

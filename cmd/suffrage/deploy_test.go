@@ -19,7 +19,7 @@ func TestDeployedUnits(t *testing.T) {
 	const dir = "../../deploy/systemd/"
 	pages := contentOf(t, "../../docs/6-other/by-hand.md") + contentOf(t, "../../docs/reference/protocol.md") + contentOf(t, "../../docs/6-other/endpoint.md")
 	files, err := filepath.Glob(dir + "*.*")
-	if err != nil || len(files) != 14 {
+	if err != nil || len(files) != 16 {
 		t.Fatalf("%v %v", files, err)
 	}
 	for _, f := range []string{"sudo suffrage standby prepare", "sudo install -m 0644 suffrage-endpoint.socket "} {
@@ -98,7 +98,7 @@ func TestDeployedUnits(t *testing.T) {
 	}
 }
 
-// Only the service that holds the virtual IP may change the network.
+// Only the services for the virtual IP and for a hold may change the network.
 func TestDeployedCapabilities(t *testing.T) {
 	files, err := filepath.Glob("../../deploy/systemd/*.service")
 	if err != nil || len(files) < 5 {
@@ -109,6 +109,8 @@ func TestDeployedCapabilities(t *testing.T) {
 		switch filepath.Base(f) {
 		case "suffrage-address.service":
 			want = "CAP_NET_ADMIN CAP_NET_RAW"
+		case "suffrage-hold.service":
+			want = "CAP_NET_ADMIN"
 		case "suffrage-seal.service", "suffrage-follow.service":
 			want = "CAP_DAC_READ_SEARCH"
 		case "suffrage-run@.service", "suffrage-handover.service": // root's own programs, and a command of root

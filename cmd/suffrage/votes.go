@@ -157,7 +157,8 @@ func newLeadCmd() *cobra.Command {
 unless Suffrage is paused, and without a controller. All voters must answer, HOST
 must be fit or marginal, and no operation may be open.
 
-Writes can fail while the leader moves. If writes become clearly slower, the
+The voters delay their clients' writes for about a second, so that none fails. A
+note names each host that could not. If writes become clearly slower, the
 controller may move the leader again.
 
 --away is for a unit that stops etcd on this host (ExecStop=). If this host leads,

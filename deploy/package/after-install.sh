@@ -16,7 +16,7 @@ if [ "$1" != make ]; then
 		mv -f $old.new $old # at once: a service may start it at any moment
 		echo "suffrage: $new replaces $old, which is now $old.replaced"
 	fi
-	for unit in address.service address.target agent.service authority.service controller.service follow.service handover.service member.service run@.service seal.service endpoint.socket; do
+	for unit in address.service address.target agent.service authority.service controller.service follow.service handover.service hold.service hold.socket member.service run@.service seal.service endpoint.socket; do
 		old=/usr/local/lib/systemd/system/suffrage-$unit new=/usr/lib/systemd/system/suffrage-$unit
 		# The owner's socket may listen at another address.
 		if [ $unit = endpoint.socket ] && ! cmp -s "$old" "$new"; then continue; fi

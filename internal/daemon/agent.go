@@ -64,7 +64,7 @@ func RunAgent(ctx context.Context, path string, log *slog.Logger, extra ...Agent
 
 		Settings:     follower,
 		Probes:       w.wireProbes(datastore),
-		Etcd:         w.wireEtcd(follower),
+		Etcd:         w.wireEtcd(ctx, follower),
 		K3s:          w.wireK3s(datastore),
 		Maintenance:  w.wireMaintenance(),
 		Certificates: w.wireCertificates(),

@@ -90,7 +90,7 @@ func (w *agentWiring) wireProbes(datastore *disk.Datastore) agent.ProbeOptions {
 	return o
 }
 
-func (w *agentWiring) wireEtcd(follower *settingsFollower) agent.EtcdOptions {
+func (w *agentWiring) wireEtcd(ctx context.Context, follower *settingsFollower) agent.EtcdOptions {
 	s := w.s
 	nodeKeeper := newNodeKeeper(s, w.log)
 	w.addTask(nodeKeeper.Run)
@@ -100,6 +100,9 @@ func (w *agentWiring) wireEtcd(follower *settingsFollower) agent.EtcdOptions {
 	o := agent.EtcdOptions{Standing: s.Standing}
 	o.ConfirmsReplacement = func(ctx context.Context, roster *identity.Roster, r identity.Replacement) bool {
 		return fleet.ConfirmsReplacement(ctx, s.Refreshed(), roster, r)
+	}
+	if !s.Distro().OwnMember {
+		o.PrepareHold = holder{s, newLeaseReader(ctx, s).Lease}.Prepare
 	}
 	if w.server == nil {
 		return o

@@ -156,7 +156,8 @@ func ForceLeader(ctx context.Context, s settings.Settings, host string) error {
 	ob := etcd.NewObserver(s.Etcd, etcd.Options{}).Observe(ctx)
 	for _, m := range ob.Members {
 		if m.Name == host {
-			return etcd.NewChanger(s.Etcd, s.Member.ElectionTimeout.Std()).MoveLeader(ctx, m.ID)
+			_, err := etcd.NewChanger(s.Etcd, s.Member.ElectionTimeout.Std()).MoveLeader(ctx, m.ID)
+			return err
 		}
 	}
 	return fmt.Errorf("it has no member: %s", ob.Error)

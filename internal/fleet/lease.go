@@ -70,7 +70,7 @@ func (f *Client) Acting(log *slog.Logger) *control.Acting {
 					return err
 				}
 				journal, right := etcd.NewJournal(held), f.Lease.Right(held.Term())
-				changer := etcd.NewChanger(f.Settings.Etcd, f.Settings.Member.ElectionTimeout.Std())
+				changer := f.Changer(held.Term(), time.Time{})
 				changer.Open = journal.Load
 				return lead(ctx, &control.Operator{
 					Journal:   journal,

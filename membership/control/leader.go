@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
+	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 
@@ -24,24 +26,47 @@ func dueLeaderMove(d membership.Decision) *membership.LeaderMove {
 }
 
 // MoveLeader makes one leader move. It records the move before it makes it. So a move counts
-// even if the controller dies in between, and the next one does not come too soon.
-func (o *Operator) MoveLeader(ctx context.Context, m membership.LeaderMove) error {
+// even if the controller dies in between, and the next one does not come too soon. unheld is as in Members.
+func (o *Operator) MoveLeader(ctx context.Context, m membership.LeaderMove) (unheld string, err error) {
 	if err := o.Journal.Check(ctx); err != nil {
-		return err
+		return "", err
 	}
 	o.passCrashPoint("before leader record")
 	if err := o.Leaders.Record(ctx, m); err != nil {
-		return fmt.Errorf("control: %s: %w", m, err)
+		return "", fmt.Errorf("control: %s: %w", m, err)
 	}
 	if err := o.Journal.Check(ctx); err != nil {
-		return err
+		return "", err
 	}
 	o.passCrashPoint("before leader move")
-	moveErr := o.Members.MoveLeader(ctx, m.Member)
+	unheld, err = o.Members.MoveLeader(ctx, m.Member)
 	o.passCrashPoint("after leader move")
-	if moveErr == nil {
-		return nil
+
+	m.Why = withUnheld(m.Why, unheld)
+	if err != nil {
+		m.Error = clipError(err)
+		return unheld, errors.Join(fmt.Errorf("control: %s: %w", m, err), o.Leaders.Record(ctx, m))
 	}
-	m.Error = clipError(moveErr)
-	return errors.Join(fmt.Errorf("control: %s: %w", m, moveErr), o.Leaders.Record(ctx, m))
+	if unheld != "" {
+		_ = o.Leaders.Record(ctx, m) // the leader has moved, so the caller has to go on
+	}
+	return unheld, nil
+}
+
+// moveLeaderFor moves the leader as a step of an operation.
+func (o *Operator) moveLeaderFor(ctx context.Context, op membership.Operation, to string) error {
+	unheld, err := o.Members.MoveLeader(ctx, to)
+	if err == nil && unheld != "" {
+		op.Why = withUnheld(op.Why, unheld)
+		_ = o.saveJournal(ctx, nil, &op) // the leader has moved, so the step has not failed
+	}
+	return err
+}
+
+// withUnheld adds to the reason of a move or an operation which writes were not held. 0.3.0 would reject a new key in these records.
+func withUnheld(why, unheld string) string {
+	if unheld = text.Clip(unheld, maxErrorBytes); strings.Contains(why, unheld) {
+		return why
+	}
+	return strings.TrimPrefix(why+"; "+unheld, "; ")
 }

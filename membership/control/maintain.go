@@ -193,10 +193,11 @@ func (m *Maintainer) LeadAway(ctx context.Context, o *Operator, in membership.In
 		return nil
 	}
 	move.At = time.Now().UTC()
-	if err := o.MoveLeader(ctx, *move); err != nil {
+	unheld, err := o.MoveLeader(ctx, *move)
+	if err != nil {
 		return err
 	}
-	m.Tell(move.To + " leads etcd now")
+	m.Tell(withUnheld(move.To+" leads etcd now", unheld))
 	return nil
 }
 

@@ -33,7 +33,8 @@ type Journal interface {
 type Members interface {
 	AddLearner(ctx context.Context, peerURL string) error
 	Promote(ctx context.Context, id string) error
-	MoveLeader(ctx context.Context, to string) error
+	// MoveLeader also says which hosts did not hold their writes meanwhile, and why.
+	MoveLeader(ctx context.Context, to string) (unheld string, err error)
 	Remove(ctx context.Context, id string) error
 	// Spare changes nothing. It gives an error if the other voters cannot do without this one
 	// now. The decision may be too old to tell.
@@ -109,7 +110,8 @@ func (o *Operator) Act(ctx context.Context, in membership.Inputs, d membership.D
 	}
 	switch {
 	case dueLeaderMove(d) != nil:
-		return o.MoveLeader(ctx, *dueLeaderMove(d))
+		_, err := o.MoveLeader(ctx, *dueLeaderMove(d))
+		return err
 	case !d.MayAct():
 		return o.recordFigures(ctx, in)
 	case d.Operation == nil:
@@ -248,7 +250,7 @@ func (o *Operator) executeStep(ctx context.Context, in membership.Inputs, d memb
 	case membership.Promote:
 		return o.Members.Promote(ctx, a.Member)
 	case membership.MoveLeader:
-		return o.Members.MoveLeader(ctx, a.Member)
+		return o.moveLeaderFor(ctx, op, a.Member)
 	case membership.RemoveMember:
 		return o.Members.Remove(ctx, a.Member)
 	case membership.AnnounceRemoval, membership.RequestRemoval:

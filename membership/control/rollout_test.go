@@ -133,8 +133,8 @@ func (f *rolled) Order(ctx context.Context, host string, o membership.Order) err
 	})
 }
 
-func (f *rolled) MoveLeader(ctx context.Context, to string) error {
-	return f.call(ctx, func() error { f.do(func() { f.leader = strings.TrimPrefix(to, "id-") }); return nil })
+func (f *rolled) MoveLeader(ctx context.Context, to string) (string, error) {
+	return "", f.call(ctx, func() error { f.do(func() { f.leader = strings.TrimPrefix(to, "id-") }); return nil })
 }
 
 func (f *rolled) Load(ctx context.Context) (r *rollout.Rollout, err error) {
@@ -161,7 +161,7 @@ type rolledMembers struct {
 	*rolled
 }
 
-func (m rolledMembers) MoveLeader(ctx context.Context, to string) error {
+func (m rolledMembers) MoveLeader(ctx context.Context, to string) (string, error) {
 	return m.rolled.MoveLeader(ctx, to)
 }
 

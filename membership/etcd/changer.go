@@ -36,6 +36,10 @@ type Changer struct {
 	changeTimeout time.Duration
 	// Open returns the open operation, or nil. Remove uses it. A nil func means that there is none.
 	Open func() (*membership.Operation, error)
+	// Hold has these hosts hold their writes until the leader has moved or the context ends. It says which ones do not, and why.
+	// HostOf names the host at a peer address. Both may be nil.
+	Hold   func(ctx context.Context, hosts []string) (unheld string)
+	HostOf func(address string) string
 	// Point is a hook for tests, called right before and after each change. It may be nil.
 	Point func(name string)
 }
@@ -60,7 +64,7 @@ type pendingChange struct {
 
 // observe observes the cluster once, on new connections and with the write check.
 func (c *Changer) observe(ctx context.Context) Observation {
-	return NewObserver(c.cfg, Options{}).Observe(ctx)
+	return NewObserver(c.cfg, Options{HostOf: c.HostOf}).Observe(ctx)
 }
 
 // prepareChange observes the cluster and finds its leader. It rejects the change unless a quorum confirms
@@ -123,28 +127,41 @@ func findMember(members []membership.Member, id string) (m membership.Member, li
 // sendToLeader connects to the leader and sends one change. It returns nil, a RejectedError or
 // control.ErrUnknown.
 func (c *Changer) sendToLeader(ctx context.Context, s pendingChange, change func(context.Context, *Conn) error) error {
-	ctx = c.cfg.WithLogin(ctx)
+	conn, err := c.connectLeader(ctx, s)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return c.send(ctx, conn, s, change)
+}
+
+// connectLeader returns a new connection to the leader, or a RejectedError.
+func (c *Changer) connectLeader(ctx context.Context, s pendingChange) (*Conn, error) {
 	t, err := c.cfg.TLS()
 	if err != nil {
-		return s.reject(ErrNotSent, err.Error(), true)
+		return nil, s.reject(ErrNotSent, err.Error(), true)
 	}
 	id, err := strconv.ParseUint(s.leader.ID, 16, 64)
 	if err != nil {
-		return s.reject(ErrNotSent, err.Error(), false)
+		return nil, s.reject(ErrNotSent, err.Error(), false)
 	}
 	// Status proves that the connection works and leads to the right member. So
 	// what fails before it was never sent, and what fails after it is unknown.
-	connectCtx, cancel := rtt.WithTimeout(ctx, c.cfg.Timeout.Std(), rtt.Connect+rtt.Request)
-	conn, _, err := dialMemberStatus(connectCtx, t, s.Reached[s.leader.ID], id)
-	cancel()
+	ctx, cancel := rtt.WithTimeout(c.cfg.WithLogin(ctx), c.cfg.Timeout.Std(), rtt.Connect+rtt.Request)
+	defer cancel()
+	conn, _, err := dialMemberStatus(ctx, t, s.Reached[s.leader.ID], id)
 	if err != nil {
-		return s.reject(ErrNotSent, err.Error(), true)
+		return nil, s.reject(ErrNotSent, err.Error(), true)
 	}
-	defer conn.Close()
-	ctx, cancel = context.WithTimeout(ctx, c.changeTimeout) // others rely on Most, so a slow link adds nothing
+	return conn, nil
+}
+
+// send sends one change over a connection of connectLeader.
+func (c *Changer) send(ctx context.Context, conn *Conn, s pendingChange, change func(context.Context, *Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, c.changeTimeout) // others rely on Most, so a slow link adds nothing
 	defer cancel()
 	c.callHook("before " + s.op)
-	err = conn.wrapError(s.op, change(ctx, conn))
+	err := conn.wrapError(s.op, change(ctx, conn))
 	c.callHook("after " + s.op)
 	return classifyChangeError(s.op, s.subject, err)
 }
@@ -249,49 +266,6 @@ func (c *Changer) Spare(ctx context.Context, id string) error {
 		return s.requireVotersAnswer(id)
 	}
 	return nil
-}
-
-// MoveLeader hands leadership to a voter that answers. The call goes to the
-// leader's own endpoint and returns once it has moved.
-func (c *Changer) MoveLeader(ctx context.Context, to string) error {
-	s, err := c.prepareChange(ctx, "move leader", to)
-	if err != nil {
-		return err
-	}
-	return c.moveLeader(ctx, s, to)
-}
-
-// PrepareMoveLeader observes the cluster as MoveLeader does, while the caller still chooses the next leader.
-// Call move at once, because it relies on that observation.
-func (c *Changer) PrepareMoveLeader(ctx context.Context) (move func(to string) error, err error) {
-	s, err := c.prepareChange(ctx, "move leader", "to another voter")
-	if err != nil {
-		return nil, err
-	}
-	return func(to string) error {
-		s.subject = to
-		return c.moveLeader(ctx, s, to)
-	}, nil
-}
-
-// moveLeader checks that the target is a voter that answers, and tells the leader to hand over to it.
-func (c *Changer) moveLeader(ctx context.Context, s pendingChange, to string) error {
-	m, listed := findMember(s.Members, to)
-	number, parseErr := strconv.ParseUint(to, 16, 64)
-	switch {
-	case !listed || parseErr != nil:
-		return s.reject(rpctypes.ErrMemberNotFound, "", false)
-	case m.Learner:
-		return s.reject(rpctypes.ErrBadLeaderTransferee, "it is a learner", false)
-	case s.leader.ID == to:
-		return nil
-	case !m.Responding:
-		return s.reject(ErrSilent, m.Label()+" ("+m.Error+")", true)
-	}
-	return c.sendToLeader(ctx, s, func(ctx context.Context, conn *Conn) error {
-		_, err := conn.maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: number})
-		return err
-	})
 }
 
 // ignoreIfApplied observes the cluster again after etcd rejected a change. It returns nil if the member list

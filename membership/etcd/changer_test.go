@@ -41,7 +41,7 @@ func TestChanger(t *testing.T) {
 	if err := r.Promote(r.ctx, voter.ID); err != nil {
 		t.Errorf("a voter votes already: %v", err)
 	}
-	r.rejected("a learner cannot lead", r.MoveLeader(r.ctx, id), rpctypes.ErrBadLeaderTransferee, false)
+	r.rejected("a learner cannot lead", r.leadTo(id), rpctypes.ErrBadLeaderTransferee, false)
 	r.rejected("etcd says so too", r.raw(r.leader(), "move leader", func(ctx context.Context, c *Conn) error {
 		_, err := c.maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: number(t, id)})
 		return err
@@ -72,16 +72,16 @@ func TestChanger(t *testing.T) {
 	if before.ID == to.ID {
 		to = r.follower()
 	}
-	if err := r.MoveLeader(r.ctx, to.ID); err != nil {
+	if err := r.leadTo(to.ID); err != nil {
 		t.Error(err)
 	}
 	if l := r.leader(); l.ID != to.ID {
 		t.Errorf("%s leads, not %s (before: %s)", l.Name, to.Name, before.Name)
 	}
-	if err := r.MoveLeader(r.ctx, to.ID); err != nil {
+	if err := r.leadTo(to.ID); err != nil {
 		t.Errorf("it leads already: %v", err)
 	}
-	r.rejected("nobody", r.MoveLeader(r.ctx, "beef"), rpctypes.ErrMemberNotFound, false)
+	r.rejected("nobody", r.leadTo("beef"), rpctypes.ErrMemberNotFound, false)
 	r.rejected("a leader is not removed", r.Remove(r.ctx, to.ID), ErrLeads, false)
 	r.rejected("no ID", r.Remove(r.ctx, "00beef"), rpctypes.ErrMemberNotFound, false)
 
@@ -170,7 +170,7 @@ func testFrozenVoter(t *testing.T, r *rig) {
 	if !strings.Contains(fmt.Sprint(err), f.Name) {
 		t.Errorf("it does not say who: %v", err)
 	}
-	r.rejected("a frozen one cannot lead", r.MoveLeader(r.ctx, f.ID), ErrSilent, true)
+	r.rejected("a frozen one cannot lead", r.leadTo(f.ID), ErrSilent, true)
 	var other membership.Member
 	leader := r.leader()
 	for _, x := range r.now().Members {
@@ -282,7 +282,7 @@ func TestChangerTurnsBack(t *testing.T) {
 	r.Open = func() (*membership.Operation, error) { return &open, nil }
 	r.rejected("it is not the newcomer", r.Remove(r.ctx, id), ErrTooFew, false)
 	open.InMember = id
-	r.calm("move leader", func() error { return r.MoveLeader(r.ctx, first.ID) })
+	r.calm("move leader", func() error { return r.leadTo(first.ID) })
 	r.calm("turn back", func() error { return r.Remove(r.ctx, id) })
 	if n := len(r.now().Members); n != 1 {
 		t.Errorf("%d members", n)
@@ -338,4 +338,10 @@ func TestOutcome(t *testing.T) {
 	if err := classifyChangeError("promote", "beef", nil); err != nil {
 		t.Error(err)
 	}
+}
+
+// leadTo moves the leader without a hold.
+func (r *rig) leadTo(id string) error {
+	_, err := r.MoveLeader(r.ctx, id)
+	return err
 }

@@ -23,7 +23,7 @@ func TestRemoverDead(t *testing.T) {
 	q, journal := NewRequester(kv, OwnLease(kv), held.Term(), r.urlOf), NewJournal(held)
 	out := r.follower()
 	actor := &Remover{Client: r.client(), Lease: OwnLease(kv), Changer: NewChanger(r.cfg, time.Second), Who: Candidate{Host: "h1", Instance: "1"}, TTL: 2 * DefaultTTL,
-		HostOf: r.HostOf, Every: 50 * time.Millisecond, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
+		HostOf: r.Cluster.HostOf, Every: 50 * time.Millisecond, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
 	ctx, stop := context.WithCancel(r.ctx)
 	end := make(chan error, 1)
 	go func() { end <- actor.Run(ctx) }()

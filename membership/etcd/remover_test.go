@@ -104,7 +104,7 @@ func TestRemover(t *testing.T) {
 	ctx, stop := context.WithCancel(r.ctx)
 	for _, host := range []string{"h1", "h2"} {
 		x := &Remover{Client: r.client(), Lease: OwnLease(kv), Changer: NewChanger(r.cfg, time.Second), Who: Candidate{Host: host, Instance: host}, TTL: 2 * DefaultTTL,
-			HostOf: r.HostOf, Every: 50 * time.Millisecond, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
+			HostOf: r.Cluster.HostOf, Every: 50 * time.Millisecond, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}
 		removers = append(removers, x)
 	}
 	t.Run("withdrawn between the look and the call", func(t *testing.T) {
@@ -286,7 +286,8 @@ func TestRemoverUnknown(t *testing.T) {
 	q := NewRequester(kv, OwnLease(kv), held.Term(), r.urlOf)
 	out := r.follower()
 	x := r.proxies.at[r.leader().ClientURLs[0]]
-	one := &Remover{Client: kv, Lease: OwnLease(kv), Changer: r.Changer, Who: Candidate{Host: "h1", Instance: "1"}, TTL: DefaultTTL, HostOf: r.HostOf, Log: slog.New(slog.DiscardHandler)}
+	one := &Remover{Client: kv, Lease: OwnLease(kv), Changer: r.Changer, Who: Candidate{Host: "h1", Instance: "1"}, TTL: DefaultTTL,
+		HostOf: r.Cluster.HostOf, Log: slog.New(slog.DiscardHandler)}
 	if err := q.Request(r.ctx, uint64(q.term), membership.Removal{Host: out.Name, Member: out.ID, Operation: "op-1", At: time.Now()}); err != nil {
 		t.Fatal(err)
 	}

@@ -55,7 +55,7 @@ func (r *rig) now() Observation {
 	for _, e := range r.cfg.Endpoints {
 		cfg.Endpoints = append(cfg.Endpoints, direct(e))
 	}
-	return NewObserver(cfg, Options{HostOf: r.HostOf}).Observe(r.ctx)
+	return NewObserver(cfg, Options{HostOf: r.Cluster.HostOf}).Observe(r.ctx)
 }
 
 func (r *rig) until(what string, ok func(Observation) bool) Observation {

@@ -56,14 +56,23 @@ func (s *Server) authorizeOrder(ctx context.Context, o Order) (confirmed bool, e
 	return false, err
 }
 
-// checkLeaseRecord says why the Lease's record does not call for an order from sender to self, or returns nil.
-func checkLeaseRecord(r lease.Record, o Order, sender, self string) error {
+// CheckHolder returns an error unless the sender of an order to self holds the Lease with this term.
+func CheckHolder(r lease.Record, term uint64, sender, self string) error {
 	switch {
 	case r.Holder.Host == "":
 		return fmt.Errorf("%s sent it, but nobody holds the Lease (if you changed lease_store, restart the agent of %s)", sender, self)
-	case r.Holder.Host != sender || uint64(r.Term) != o.Term:
-		return fmt.Errorf("%s sent it with term %d, but %s holds the Lease with term %d", sender, o.Term, r.Holder.Host, r.Term)
-	case o.Verb == membership.SaveSnapshot: // a rollout orders one too
+	case r.Holder.Host != sender || uint64(r.Term) != term:
+		return fmt.Errorf("%s sent it with term %d, but %s holds the Lease with term %d", sender, term, r.Holder.Host, r.Term)
+	}
+	return nil
+}
+
+// checkLeaseRecord says why the Lease's record does not call for an order from sender to self, or returns nil.
+func checkLeaseRecord(r lease.Record, o Order, sender, self string) error {
+	if err := CheckHolder(r, o.Term, sender, self); err != nil {
+		return err
+	}
+	if o.Verb == membership.SaveSnapshot { // a rollout orders one too
 		return nil
 	}
 	op, err := decodeOpenOperation(r)

@@ -151,8 +151,8 @@ func (p *Controller) Promote(_ context.Context, id string) error {
 	return p.call("promote "+id, true, func() error { return p.c.promoteLearner(id, by) })
 }
 
-func (p *Controller) MoveLeader(_ context.Context, to string) error {
-	return p.call("move leader to "+to, false, func() error {
+func (p *Controller) MoveLeader(_ context.Context, to string) (unheld string, err error) {
+	return "", p.call("move leader to "+to, false, func() error {
 		p.c.check.checkMoveRecorded(to)
 		return p.c.moveLeader(to)
 	})

@@ -21,6 +21,8 @@ const (
 	programUnit    = "suffrage-run@.service"
 	addressUnit    = "suffrage-address.service"
 	addressTarget  = "suffrage-address.target"
+	holdUnit       = "suffrage-hold.service"
+	holdSocket     = "suffrage-hold.socket"
 
 	shippedData   = "/var/lib/suffrage"
 	shippedConfig = "/etc/suffrage/suffrage.yaml"
@@ -118,6 +120,12 @@ func (h Host) shippedFiles() []ShippedFile {
 	if !h.Alone { // the agent starts it
 		out = append(out, ShippedFile{agentUnit, path.Join(at.unitDir, programUnit), deploy.SystemdFile(programUnit), at == packaged})
 	}
+	if !h.Alone && (h.External || h.K3s != nil) { // no check requires them, because the leader moves without a hold too
+		for _, unit := range []string{holdUnit, holdSocket} {
+			text := strings.ReplaceAll(deploy.SystemdFile(unit), byHand.program, at.program)
+			out = append(out, ShippedFile{"", path.Join(at.unitDir, unit), text, at == packaged})
+		}
+	}
 	if h.Reboot && h.K3s == nil { // beside K3s the agent runs as root
 		out = append(out, ShippedFile{"", rebootRules, deploy.SystemdFile("reboot.rules"), false})
 	}
@@ -161,6 +169,7 @@ func (h Host) shippedK3sFiles(program string, ours []string) (out []ShippedFile)
 	if text := h.renderLinkDropIn(); text != "" {
 		addOptional(agentUnit, "suffrage-datastore.conf", text)
 	}
+	addOptional(holdSocket, FenceDropIn, deploy.SystemdFile("k3s/"+holdSocket+".d/suffrage.conf"))
 	addOptional(server, guest.JoinDropIn, forThisHost.Replace(deploy.SystemdFile("k3s/join.conf")))
 	addRequired(server, StartDropIn, forThisHost.Replace(deploy.SystemdFile("k3s/start.conf")))
 	for _, d := range []struct{ unit, from string }{

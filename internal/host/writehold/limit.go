@@ -13,9 +13,9 @@ const (
 	ClientPort = 2379
 	peerPort   = 2380
 
-	// TCP about doubles a hold, and common manifests of kube-vip give up their Lease after 3 s.
+	// LongestLimit is when common manifests of kube-vip give up their Lease.
+	LongestLimit  = 3 * time.Second
 	shortestLimit = time.Second
-	longestLimit  = 3 * time.Second
 	// moveTrips are the round trips of the flush and the move, with three to spare.
 	moveTrips = 8
 )
@@ -23,9 +23,9 @@ const (
 // limitFor returns how long a hold may last, or an error if a move would not fit into one.
 func limitFor(roundTrip time.Duration) (time.Duration, error) {
 	limit := max(shortestLimit, moveTrips*roundTrip)
-	if limit > longestLimit {
+	if limit > LongestLimit {
 		return 0, fmt.Errorf("a round trip to another voter takes %v, so a move takes more than %v",
-			roundTrip.Round(time.Millisecond), longestLimit)
+			roundTrip.Round(time.Millisecond), LongestLimit)
 	}
 	return limit, nil
 }

@@ -37,7 +37,11 @@ func MoveLeader(ctx context.Context, f *fleet.Client, actor Actor, host string) 
 		if err := plan(ctx, f.State); err != nil || m.From == m.To {
 			return err
 		}
-		return o.MoveLeader(ctx, m)
+		unheld, err := o.MoveLeader(ctx, m)
+		if err == nil && unheld != "" {
+			f.Progress.Printf("%s", view.Wrap("note: some writes may have failed, because "+unheld, ""))
+		}
+		return err
 	})
 	if errors.As(err, new(*RefusedError)) {
 		return m, err

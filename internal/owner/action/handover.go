@@ -46,6 +46,7 @@ func HandOverLeaderWithin(ctx context.Context, path string, timeout time.Duratio
 // handOverLeader returns nil if there was nothing to do. It reads side by side, because systemd-logind
 // waits only 5 s before the host sleeps.
 func handOverLeader(ctx context.Context, path string, timeout time.Duration) (*membership.LeaderMove, error) {
+	holdUntil := time.Now().Add(timeout * 3 / 4) // the move itself needs the rest
 	f, err := fleet.Open(path, nil)
 	if err != nil {
 		return nil, err
@@ -63,9 +64,7 @@ func handOverLeader(ctx context.Context, path string, timeout time.Duration) (*m
 	ctx, stop := f.Preload(ctx)
 	defer stop()
 	readState := fleet.Begin(func() (fleet.State, error) { return f.State(ctx) })
-	prepare := fleet.Begin(func() (func(to string) error, error) {
-		return etcd.NewChanger(f.Settings.Etcd, f.Settings.Member.ElectionTimeout.Std()).PrepareMoveLeader(ctx)
-	})
+	prepare := fleet.Begin(func() (func(to string) (string, error), error) { return f.Changer(0, holdUntil).PrepareMoveLeader(ctx) })
 	p, err := etcd.LoadPolicy(ctx, f.KV)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the mode from etcd: %w", err)
@@ -85,7 +84,11 @@ func handOverLeader(ctx context.Context, path string, timeout time.Duration) (*m
 	if err != nil {
 		return nil, err
 	}
-	return m, move(m.Member)
+	unheld, err := move(m.Member)
+	if unheld != "" {
+		m.Why += "; " + unheld
+	}
+	return m, err
 }
 
 // whyNobodyTakesOver explains a hand-over without a target. It returns nil if the host has nothing to hand over.

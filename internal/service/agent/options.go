@@ -85,6 +85,8 @@ type EtcdOptions struct {
 	// Lacks lists what this host lacks to become a voter, as far as only the host itself can see that. It
 	// returns nothing if the host is prepared. It has to end with the context.
 	Lacks func(context.Context) []string
+	// PrepareHold checks a sender's order to hold this host's writes, and gets ready for it.
+	PrepareHold func(ctx context.Context, sender string, term uint64) (LocalHold, error)
 	// Restarts counts the automatic restarts of the unit of Suffrage's own etcd.
 	Restarts func(context.Context) (count int, active bool, err error)
 }

@@ -25,6 +25,7 @@ func (a *Agent) serveAPI(ctx context.Context) error {
 	mux.HandleFunc("GET /v1/report", a.requireHost(a.serveReport))
 	mux.HandleFunc("GET /v1/order", a.requireHost(a.serveLastOrder))
 	mux.HandleFunc("POST /v1/order", a.serveOrder)
+	mux.HandleFunc("POST "+holdPath, a.serveHold)
 	mux.HandleFunc("GET /v1/standing", a.requireHost(a.serveStanding))
 	mux.HandleFunc("GET /v1/incidents", a.requireHost(a.serveIncidents))
 	mux.HandleFunc("GET /v1/leader", a.requireHost(a.serveLeader))
