@@ -3,7 +3,7 @@
 
 .PHONY: check release-check lab kills fleet traces compat observe-test systemd life package-test ansible-test k3s-ansible-test
 .PHONY: prometheus page-test mesh tailscale-test kube-test k3s-test upgrade-test bench-limits bench-swap bench-writes bench-defrag
-.PHONY: kernel-test affected
+.PHONY: bench-lead kernel-test affected
 
 # $(call labelled,HostsUnits) names the tests whose first line is part.In(part.HostsUnits): mesh-tests/part.
 labelled = $(or $(shell grep -rh -B1 --include='*_test.go' --exclude-dir=bin -E '^[[:space:]]part\.In.*part\.$(1)\b' . | \
@@ -239,6 +239,14 @@ bench-swap: ## measure what a swap costs
 bench-writes: ## compare predicted write times with real etcd
 	@set -e; etcd=$$(mesh-tests/tools/etcd.sh 37); \
 	SUFFRAGE_BENCH_WRITES=$$etcd go test -count=1 -timeout 30m -v -run TestWriteModel ./mesh-tests/writes
+
+# What clients see of MOVES leader moves, beside etcdctl's, on booted hosts: a quarter of an hour. It needs root.
+# K3S_BIN takes the place of K3s's stand-in. RUN=TestLeadCost/100ms selects one link.
+MOVES ?= 20
+bench-lead: build lab ## measure what clients see of a leader move
+	@set -e; root=$$(mesh-tests/tools/root.sh); kubernetes=$$(mesh-tests/tools/kube.sh); etcd=$$(mesh-tests/tools/conda.sh etcd etcdctl etcd); \
+	SUFFRAGE_ROOT=$$root SUFFRAGE_KUBE_APISERVER=$$kubernetes/kube-apiserver SUFFRAGE_ETCDCTL=$$etcd/etcdctl SUFFRAGE_BENCH_LEAD=$(MOVES) \
+	  SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_LAB_BIN=$(LAB) go test -count=1 -timeout 60m -v -run $(call only,TestLeadCost) ./mesh-tests/systemd
 
 # What clients see while MB megabytes are defragmented, beside etcdctl: a quarter of an hour.
 # With K3S_BIN it measures K3s in place of Suffrage's own etcd, and needs root.

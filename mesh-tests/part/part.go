@@ -41,6 +41,7 @@ const (
 	HostsDocker    // servers in containers
 	HostsPlaybook  // an owner's playbook
 	HostsLaptops   // three laptops lose their votes
+	HostsHold      // writes are held while the leader moves
 
 	// make kernel-test runs these, in mesh-tests/systemd.
 
@@ -56,6 +57,7 @@ const (
 	Package        // make package-test
 	Ansible        // make ansible-test
 	RealK3sAnsible // make k3s-ansible-test
+	BenchLead      // make bench-lead
 
 	// make systemd runs these with a real K3s, and without pods.
 

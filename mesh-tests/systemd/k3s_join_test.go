@@ -34,10 +34,16 @@ systemd-notify --ready; exec DIR/k3s "$@"
 // instead of the stand-in.
 func bootK3s(t *testing.T, names ...string) *fleet {
 	t.Helper()
+	return bootK3sWith(t, bootInstalled, "disable-apiserver: true\n", names...) // one API server is enough for this machine
+}
+
+// bootK3sWith is bootK3s with another way to boot a host that has the program. joining are the settings of the servers after the first.
+func bootK3sWith(t *testing.T, boot func(*testing.T, string, string, ...string) *machine, joining string, names ...string) *fleet {
+	t.Helper()
 	dir, real := copyK3s(t), os.Getenv(k3s.Variable) != ""
 	f := &fleet{t: t, names: names, hosts: map[string]*machine{}}
 	for i, name := range names {
-		m := bootInstalled(t, name, fmt.Sprintf("%s%d", mesh, i+11), dir)
+		m := boot(t, name, fmt.Sprintf("%s%d", mesh, i+11), dir)
 		f.hosts[name] = m
 		m.put("/usr/local/bin/k3s", strings.ReplaceAll(k3sStandIn, "DIR", dir))
 		m.run("chmod", "0755", "/usr/local/bin/k3s")
@@ -45,8 +51,8 @@ func bootK3s(t *testing.T, names ...string) *fleet {
 		if real {
 			settings += k3s.Bare
 		}
-		if i > 0 && name != "h4" { // one API server is enough for this machine
-			settings += "disable-apiserver: true\n"
+		if i > 0 && name != "h4" {
+			settings += joining
 		}
 		m.put("/etc/rancher/k3s/config.yaml", settings)
 		m.must(f.installK3s(name))

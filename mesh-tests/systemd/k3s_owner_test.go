@@ -37,12 +37,7 @@ func bootPackagedAgent(t *testing.T) packagedAgent {
 		t.Skip("SKIPPED: " + lab.why)
 	}
 	a := packagedAgent{packages: t.TempDir()}
-	releases, err := os.ReadFile("../upgrade/releases.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	lines := strings.Split(strings.TrimSpace(string(releases)), "\n")
-	released := runLabScript(t, "released.sh", strings.Fields(lines[len(lines)-1])[0])
+	released := buildLastRelease(t)
 	buildDeb(t, filepath.Join(released, "tree"), filepath.Join(released, "suffrage"), a.packages, releasedVersion)
 	buildDeb(t, "../..", filepath.Join(lab.dir, "release", "suffrage"), a.packages, testedVersion)
 
@@ -298,4 +293,15 @@ func TestOwnersChangesReachOurUnit(t *testing.T) {
 	a.sh("systemctl disable volumes.service; rm /etc/fstab /etc/systemd/system/volumes.service")
 	a.reboot()
 	a.awaitServer()
+}
+
+// buildLastRelease returns the folder with the program and the tree of the last release.
+func buildLastRelease(t *testing.T) string {
+	t.Helper()
+	releases, err := os.ReadFile("../upgrade/releases.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(strings.TrimSpace(string(releases)), "\n")
+	return runLabScript(t, "released.sh", strings.Fields(lines[len(lines)-1])[0])
 }

@@ -110,11 +110,8 @@ func (c cluster) checkLeaderLeavesStarvedServer() {
 	c.awaitLogged(`msg="leader move" .*from=h3 .*`)
 
 	writes := c.trafficSince(healthy).writes().where(func(r request) bool { return r.host != h3.name })
-	between := func(from, to time.Time) traffic {
-		return writes.where(func(r request) bool { return r.began.After(from) && r.began.Before(to) })
-	}
 	c.t.Logf("a write of a pod on another host, through any API server, took %v on average, %v with a starved leader, and %v after the move",
-		between(healthy, starved).mean(), between(starved, moved).mean(), between(moved, time.Now()).mean())
+		writes.between(healthy, starved).mean(), writes.between(starved, moved).mean(), writes.between(moved, time.Now()).mean())
 	if all := c.operations(); len(all) > 0 {
 		c.t.Errorf("short stalls have begun %s", all[0].Title())
 	}

@@ -30,7 +30,7 @@ func TestPods(t *testing.T) {
 		name string
 		run  func()
 	}{
-		{"swap", b.firstSwap}, {"regrade", b.regrade}, {"slow link", b.slowLink},
+		{"leader moves", b.leaderMoves}, {"swap", b.firstSwap}, {"regrade", b.regrade}, {"slow link", b.slowLink},
 		{"low memory", b.lowMemory}, {"upgrade", b.upgrade}, {"ten swaps", b.tenSwaps},
 	} {
 		passed := t.Run(part.name, func(sub *testing.T) {
