@@ -125,28 +125,16 @@ func (a *assessment) quorumTrip(voters []string) fitness.Figure {
 }
 
 // shortlist returns the best of the standbys that suit one of the leavers. It bounds the search to about 500
-// sets. Those of earlier decisions come first, then those that miss the fewest limits. For each unfit voter it
-// includes a standby that keeps the zones, if there is one, and prefers one whose swap does no harm.
+// sets. For each unfit voter it includes a standby that keeps the zones, if there is one, and prefers one whose swap does no harm.
 func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (pool []string) {
 	if len(s.leavers) == 0 {
 		return nil
 	}
-	place, begun := s.vacancyOf(""), s.unfinishedGoal().Voters
-	misses, paired := map[string]int{}, map[string]bool{}
-	for pair := range s.standbyPairs { // only these can be part of a destination with several new voters
-		paired[pair[0]] = len(s.blame.Hosts) > 1
+	var preferred map[string]bool
+	if len(s.blame.Hosts) > 1 {
+		preferred = s.pairedStandbys()
 	}
-	for _, host := range lists.Without(standbys, begun) {
-		if !slices.ContainsFunc(s.leavers, func(out string) bool { return s.wasPlanned(out, host) }) {
-			missed := func(r fitness.Reading) bool { return recordOf(&r).Windows == 0 || limitsLikelyMissed(&r) > 0 }
-			misses[host] = 1 + count(s.evidence(host, place.beside), missed) + s.countLongAbsences(host)
-		}
-	}
-	ranked := each(standbys, func(host string) standing { return s.standingFor(host, place) })
-	order := s.newRanking(ranked)
-	slices.SortFunc(ranked, func(x, y standing) int {
-		return cmp.Or(misses[x.Host]-misses[y.Host], trueFirst(paired[x.Host], paired[y.Host]), order.compare(x, y))
-	})
+	ranked := s.rankStandbys(standbys, s.leavers, preferred)
 	for _, c := range ranked {
 		if len(pool) < max(3, 11-len(s.voters)) && slices.ContainsFunc(s.leavers, func(out string) bool { return suits(c.Host, out) }) {
 			pool = append(pool, c.Host)
@@ -168,6 +156,34 @@ func (s *search) shortlist(standbys []string, suits func(in, out string) bool) (
 		}
 	}
 	return pool
+}
+
+// rankStandbys orders standbys for the places of the leavers. Those of earlier decisions come first, then those that miss the fewest
+// limits, then the preferred ones.
+func (a *assessment) rankStandbys(standbys, leavers []string, preferred map[string]bool) []standing {
+	place, misses := a.vacancyOf(""), map[string]int{}
+	for _, host := range lists.Without(standbys, a.unfinishedGoal().Voters) {
+		if !slices.ContainsFunc(leavers, func(out string) bool { return a.wasPlanned(out, host) }) {
+			missed := func(r fitness.Reading) bool { return recordOf(&r).Windows == 0 || limitsLikelyMissed(&r) > 0 }
+			misses[host] = 1 + count(a.evidence(host, place.beside), missed) + a.countLongAbsences(host)
+		}
+	}
+	ranked := each(standbys, func(host string) standing { return a.standingFor(host, place) })
+	order := a.newRanking(ranked)
+	slices.SortFunc(ranked, func(x, y standing) int {
+		return cmp.Or(misses[x.Host]-misses[y.Host], trueFirst(preferred[x.Host], preferred[y.Host]), order.compare(x, y))
+	})
+	return ranked
+}
+
+// pairedStandbys returns the standbys that have a round trip with another one. Only these can be part of a destination with several
+// new voters.
+func (a *assessment) pairedStandbys() map[string]bool {
+	paired := map[string]bool{}
+	for pair := range a.standbyPairs {
+		paired[pair[0]] = true
+	}
+	return paired
 }
 
 // asVoter returns a standing as a plan shows it: with the memory that the host has to spare while it votes.

@@ -97,7 +97,7 @@ type Gatherer struct {
 	reports      map[string]*reportCache
 	voters       map[string]string          // host → member ID, of the last view with a quorum
 	marks        map[string]membership.Mark // of the last view without an error
-	paired       map[string]bool            // the standbys whose round trips with each other are kept
+	finalists    finalists                  // only the leading controller chooses them
 	reachability map[string]reachability    // host name → since when its agent has (not) answered
 	spells       spellLog
 	silence      SilenceWatch
@@ -117,8 +117,8 @@ type Gatherer struct {
 	newestMarks roundMarks
 	// heldRequest is the request that the newest round has left out because of the mode, or nil.
 	heldRequest *membership.Request
-	// countsSilence is set by the Loop. hasSilenceRecord is set once the record in the book was read.
-	countsSilence, hasSilenceRecord bool
+	// leads is set by the Loop. hasSilenceRecord is set once the record in the book was read.
+	leads, hasSilenceRecord bool
 }
 
 // reachability is whether an agent answers, and since when that is so.
@@ -165,7 +165,7 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 			pullCtx, cancel := rtt.WithTimeout(ctx, g.HostTimeout, rtt.Connect+rtt.Request)
 			defer cancel()
 			asked := time.Now()
-			r, err := g.pullNeeded(pullCtx, h.Name, after, len(hosts))
+			r, err := g.pull(pullCtx, h.Name, after, len(hosts))
 			results[i] = pullResult{h, r, err, time.Now(), time.Since(asked)}
 		})
 	}
@@ -206,7 +206,6 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 			g.spells.loadRecovery(ctx, b, view.MembershipSince)
 		}
 	}
-	g.paired = g.choosePairedStandbys(results, g.marks)
 	if (!g.hasDecided || !g.agesLoaded) && view.Error == "" {
 		// A Gatherer that only looks, for instance for a page that stays open for weeks, reads
 		// this each time, because another controller goes on deciding. If the ages cannot be
@@ -280,6 +279,9 @@ func (g *Gatherer) gatherWith(ctx context.Context, read readBook) (membership.In
 		in.View.Hosts[i].Crashes = g.unexcusedCrashes(in, h.Name)
 	}
 	g.addSilence(&in)
+	if g.leads {
+		g.finalists.update(in)
+	}
 	return in, nil
 }
 

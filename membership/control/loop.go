@@ -182,7 +182,7 @@ func (l *Loop) gatherAndDecide(
 	ctx context.Context, read readBook, open *membership.Operation, o *Operator,
 ) (membership.Inputs, membership.Decision, error) {
 	began := time.Now()
-	l.Gatherer.open, l.Gatherer.countsSilence = open, true
+	l.Gatherer.open, l.Gatherer.leads = open, true
 	in, err := l.Gatherer.gatherWith(ctx, read)
 	if err != nil {
 		return in, membership.Decision{}, fmt.Errorf("control: round ended: %w", err)

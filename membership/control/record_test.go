@@ -1,7 +1,6 @@
 package control
 
 import (
-	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -76,39 +75,4 @@ func TestRecordOutlastsSwapsAndRestarts(t *testing.T) {
 			gather(t, g)
 		}
 	})
-}
-
-func TestPairsOfStandbysAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := recordedFleet(maxPaired + 1) // h9 is the last by name
-		g := f.gatherer()
-		wantWindows(t, gather(t, g), "h4", "h9", 0)
-		f.entries.Marks = map[string]membership.Mark{"h5": {}}
-		gather(t, g)
-		in := gather(t, g)
-		wantWindows(t, in, "h4", "h9", 10)
-		wantWindows(t, in, "h4", "h5", 0)
-		if n := len(in.Readings) - len(in.VoterReadings()); n != maxPaired*(maxPaired-1) {
-			t.Errorf("%d readings between standbys", n)
-		}
-		if g.needsSeries("h4", seriesKey{fitness.Clock, "h9"}) {
-			t.Error("the clocks of two standbys are compared")
-		}
-	})
-}
-
-func TestWiredStandbysArePairedFirst(t *testing.T) {
-	pulls, marks := make([]pullResult, 2*maxPaired), map[string]membership.Mark{}
-	want := map[string]bool{}
-	for i := range pulls {
-		name := fmt.Sprint("h", i)
-		pulls[i].host.Name, pulls[i].report.Facts.Link.Class = name, fitness.Wifi
-		marks[name] = membership.Mark{Eligible: &membership.Say{Value: true}}
-		if i%2 == 1 {
-			pulls[i].report.Facts.Link.Class, want[name] = fitness.Wired, true
-		}
-	}
-	if diff := cmp.Diff(want, new(Gatherer).choosePairedStandbys(pulls, marks)); diff != "" {
-		t.Errorf("-want +got:\n%s", diff)
-	}
 }

@@ -1,8 +1,6 @@
 package control
 
 import (
-	"cmp"
-	"context"
 	"maps"
 	"slices"
 	"time"
@@ -28,7 +26,7 @@ type reportCache struct {
 func (g *Gatherer) TakeOver(from *Gatherer) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.reports, g.reachability, g.voters, g.paired = from.reports, from.reachability, from.voters, from.paired
+	g.reports, g.reachability, g.voters = from.reports, from.reachability, from.voters
 }
 
 // seriesKey identifies one of a host's series.
@@ -65,68 +63,6 @@ func (c *reportCache) dropSamples() {
 	for k, s := range c.series {
 		c.series[k] = &fitness.Series{Signal: s.Signal, Peer: s.Peer, Summaries: s.Summaries}
 	}
-}
-
-// maxPaired is the number of standbys whose round trips with each other are kept. There are as many
-// of those as standbys squared.
-const maxPaired = 16
-
-// choosePairedStandbys returns the standbys whose round trips with each other are kept. If there are too
-// many, it chooses among the eligible ones by link and name. No measurement enters, so the choice
-// is stable, and a command makes the same one as the controller.
-func (g *Gatherer) choosePairedStandbys(pulls []pullResult, marks map[string]membership.Mark) map[string]bool {
-	var names []string
-	rank := map[string]int{} // higher is better
-	for _, p := range pulls {
-		name, link := p.host.Name, p.report.Facts.Link
-		if cache := g.reports[name]; cache != nil && p.err != nil {
-			link = cache.report.Facts.Link
-		}
-		if g.voters[name] == "" {
-			names = append(names, name)
-			rank[name] = slices.Index([]fitness.LinkClass{fitness.Cellular, fitness.Wifi, fitness.UnknownLink, fitness.Virtual, fitness.Wired}, link.Class)
-		}
-	}
-	if len(names) > maxPaired {
-		names = slices.DeleteFunc(names, func(h string) bool { return !marks[h].IsEligible() })
-		slices.SortFunc(names, func(a, b string) int { return cmp.Or(rank[b]-rank[a], cmp.Compare(a, b)) })
-	}
-	paired := map[string]bool{}
-	for _, h := range names[:min(len(names), maxPaired)] {
-		paired[h] = true
-	}
-	return paired
-}
-
-// needsSeries reports whether decisions need a series of a host. Without a quorum, the voters are those of
-// the last view that had one. Before the first such view, all pairs are kept.
-func (g *Gatherer) needsSeries(host string, k seriesKey) bool {
-	if !k.signal.OfPair() || g.voters == nil {
-		return true
-	}
-	if g.voters[host] != "" || g.voters[k.peer] != "" {
-		return true
-	}
-	return k.signal == fitness.RTT && g.paired[host] && g.paired[k.peer]
-}
-
-// peerFilter is Agents that can leave out the series of all peers but some.
-type peerFilter interface {
-	PullPeers(ctx context.Context, host string, after uint64, peers []string) (fitness.Report, error)
-}
-
-// pullNeeded gets a host's report. In a large fleet it asks a standby only for the peers that the previous round
-// needed. Otherwise the controller's traffic would grow with the square of the fleet.
-func (g *Gatherer) pullNeeded(ctx context.Context, host string, after uint64, fleetSize int) (fitness.Report, error) {
-	filter, ok := g.Agents.(peerFilter)
-	if !ok || after == 0 || g.voters == nil || g.voters[host] != "" || fleetSize-len(g.voters) <= maxPaired {
-		return g.Agents.Pull(ctx, host, after)
-	}
-	peers := slices.Collect(maps.Keys(g.voters))
-	if g.paired[host] {
-		peers = slices.AppendSeq(peers, maps.Keys(g.paired))
-	}
-	return filter.PullPeers(ctx, host, after, peers)
 }
 
 // appendSeries adds new samples and summaries to the cache, and drops the oldest. shift converts their
@@ -195,7 +131,14 @@ func (g *Gatherer) cacheReport(p pullResult) {
 		r.Last = 0 // a clock was set, and the summaries would have wrong times for two days
 	}
 	cache.alignSamples(shift, p.took)
-	maps.DeleteFunc(cache.series, func(k seriesKey, _ *fitness.Series) bool { return !g.needsSeries(p.host.Name, k) })
+	reported := make(map[seriesKey]bool, len(p.report.Series))
+	for _, s := range p.report.Series {
+		reported[seriesKey{s.Signal, s.Peer}] = true
+	}
+	maps.DeleteFunc(cache.series, func(k seriesKey, _ *fitness.Series) bool {
+		isNoLongerPinged := k.peer != "" && !reported[k] && cache.instance == r.Instance
+		return isNoLongerPinged || !g.needsSeries(p.host.Name, k)
+	})
 	for _, s := range r.Series {
 		k := seriesKey{s.Signal, s.Peer}
 		if !g.needsSeries(p.host.Name, k) {

@@ -72,6 +72,7 @@ func BenchmarkRound(b *testing.B) {
 	f.start = time.Now().Add(-4 * window)
 	f.book = testBook{clusterID: "c1", voters: fmt.Sprint(f.voters)} // the members have not changed
 	g := f.gatherer()
+	g.Agents, g.leads = &obedientFleet{testFleet: f}, true
 	round := func() {
 		in, err := g.Gather(b.Context())
 		if err != nil {

@@ -112,7 +112,7 @@ var processStart = time.Now()
 func (g *Gatherer) loadSilence(ctx context.Context) {
 	b, keepsRecord := g.Book.(SilenceBook)
 	switch {
-	case g.countsSilence && g.hasSilenceRecord:
+	case g.leads && g.hasSilenceRecord:
 	case !keepsRecord:
 		g.hasSilenceRecord = true
 	default:
@@ -126,7 +126,7 @@ func (g *Gatherer) loadSilence(ctx context.Context) {
 // addSilence adds the silent times to a round's inputs. Nothing is counted before the record is read, because the next save
 // would replace it.
 func (g *Gatherer) addSilence(in *membership.Inputs) {
-	if g.countsSilence && g.hasSilenceRecord {
+	if g.leads && g.hasSilenceRecord {
 		g.silence.Count(in, time.Since(processStart))
 	} else {
 		g.silence.Show(in)

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,6 +50,8 @@ type Agent struct {
 	calls     callCounts
 	reports   reportCompressor
 	newList   chan struct{} // signals that a newer host list was stored
+	// chosenPeers is nil while no controller has limited the pings.
+	chosenPeers atomic.Pointer[peerChoice]
 	// stuckAt is the number of the list that this host had when it could not verify a newer one, or 0.
 	stuckAt       atomic.Uint64
 	renewing      sync.Mutex
@@ -65,7 +66,7 @@ type Agent struct {
 	scrapeWorker *worker
 	rosterWorker *worker // reads the roster
 	serverWorker *worker // reads the state of the etcd server; nil without one
-	pingedRoster *identity.Roster
+	pinged       []identity.RosterHost
 	peers        map[string]*peer
 	// When the work is due next that is not done in every round.
 	dueFacts, dueScrape, dueRoster, dueServer dueTime
@@ -207,12 +208,6 @@ func (a *Agent) peerAddresses() map[string]netip.Addr {
 		out[h.Name] = h.Address
 	}
 	return out
-}
-
-// peerHosts returns the other hosts that this one pings, at most MaxPeers.
-func (a *Agent) peerHosts() []identity.RosterHost {
-	others := slices.DeleteFunc(slices.Clone(a.roster.Load().Hosts()), func(h identity.RosterHost) bool { return h.Name == a.o.Host })
-	return others[:min(len(others), MaxPeers)]
 }
 
 // Report is the agent's report, with the samples whose sequence number is above after.

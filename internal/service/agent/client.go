@@ -68,11 +68,18 @@ func (c *Client) Close() { c.transport.CloseIdleConnections() }
 //   - *identity.RefusedError: the host does not know this host's key;
 //   - *reportcheck.InvalidError: the report cannot be true.
 func (c *Client) Pull(ctx context.Context, host string, after uint64) (fitness.Report, error) {
-	return c.PullPeers(ctx, host, after, nil)
+	return c.pull(ctx, host, after, nil)
 }
 
-// PullPeers is Pull without the series of other peers than these. Nil means all.
+// PullPeers is Pull that also tells the agent to ping only these peers for one window. Nil means all.
 func (c *Client) PullPeers(ctx context.Context, host string, after uint64, peers []string) (fitness.Report, error) {
+	if peers == nil {
+		peers = []string{allPeers}
+	}
+	return c.pull(ctx, host, after, peers)
+}
+
+func (c *Client) pull(ctx context.Context, host string, after uint64, peers []string) (fitness.Report, error) {
 	roster := c.roster()
 	h, err := c.findHost(host)
 	if err != nil {
@@ -114,7 +121,7 @@ func (e pullError) Cause() string {
 // fetchReport requests, unpacks and decodes a host's report, within maxReport bytes. The caller validates
 // it.
 func (c *Client) fetchReport(ctx context.Context, h identity.RosterHost, after uint64, peers []string) (r fitness.Report, err error) {
-	query := url.Values{peerKey: peers}
+	query := url.Values{pingKey: peers}
 	if after > 0 {
 		query.Set("after", fmt.Sprint(after))
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -153,16 +154,16 @@ func (a *Agent) watchRoster(context.Context, time.Duration) error {
 	return err
 }
 
-// syncPeers starts and stops pings so that they match a changed roster. A host with a new address or key
+// syncPeers starts and stops pings after a change of the roster, or of the controller's choice. A host with a new address or key
 // counts as another host, so its old samples are dropped.
 func (a *Agent) syncPeers(ctx context.Context) {
-	roster := a.roster.Load()
-	if roster == a.pingedRoster {
+	hosts := a.pingedHosts()
+	if a.pinged != nil && slices.Equal(hosts, a.pinged) {
 		return
 	}
-	a.pingedRoster = roster
+	a.pinged = hosts
 	wanted := map[string]identity.RosterHost{}
-	for _, h := range a.peerHosts() {
+	for _, h := range hosts {
 		wanted[h.Name] = h
 	}
 	for name, p := range a.peers {

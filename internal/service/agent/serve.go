@@ -89,10 +89,10 @@ func (a *Agent) serveReport(w http.ResponseWriter, req *http.Request) {
 			return
 		}
 	}
-	r := a.Report(after)
-	if q.Has(peerKey) {
-		dropOtherPeers(&r, q[peerKey])
+	if q.Has(pingKey) {
+		a.choosePeers(q[pingKey])
 	}
+	r := a.Report(after)
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	report, err := json.Marshal(r)

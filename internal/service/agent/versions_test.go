@@ -6,10 +6,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"suffrage/fitness"
-	"suffrage/internal/base/poll/polltest"
 )
 
 // This controller can read agents of later versions.
@@ -42,19 +40,5 @@ func TestWhatOnlyANewerAgentTellsIsIgnored(t *testing.T) {
 	facts := got.Facts
 	if facts.Link.Class != fitness.UnknownLink || len(facts.Paths) != 1 || facts.Server != nil || !strings.Contains(facts.ServerError, "upgrade") {
 		t.Errorf("facts %+v", facts)
-	}
-}
-
-func TestReportHasOnlyTheNamedPeers(t *testing.T) {
-	f := newTestFleet(t, "h1", "h2", "h3")
-	a := f.start(f.options("h1"))
-	polltest.Until(t, time.Minute, "h3 is pinged", func() bool { return len(series(a.Report(0), fitness.RTT, "h3").Samples) > 0 })
-	r, err := f.client("h2").PullPeers(t.Context(), "h1", 0, []string{"h2"})
-	has := map[string]bool{}
-	for _, s := range r.Series {
-		has[s.Peer] = true
-	}
-	if err != nil || !has[""] || !has["h2"] || has["h3"] {
-		t.Errorf("it has series of %v, want its own and those of h2: %v", has, err)
 	}
 }
