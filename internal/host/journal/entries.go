@@ -2,30 +2,26 @@ package journal
 
 import (
 	"bufio"
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"io"
+	"math"
+	"strconv"
 	"time"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"suffrage/internal/rules/incident"
 )
 
-// maxEntry is in bytes. journald splits lines at 48 KiB, and JSON can take four times that.
-const maxEntry = 256 << 10
+// maxField is in bytes. journald splits lines at 48 KiB.
+const maxField = 64 << 10
 
-// entry is one line of journalctl's JSON.
+// entry is one line of the journal.
 type entry struct {
-	Micros int64 `json:"__REALTIME_TIMESTAMP,string"`
+	Micros int64
 	// Uptime is in microseconds since the boot, without the times in which the host slept.
-	Uptime    int64   `json:"__MONOTONIC_TIMESTAMP,string"`
-	Cursor    string  `json:"__CURSOR"`
-	Boot      string  `json:"_BOOT_ID"`
-	Process   string  `json:"_PID"`
-	Message   message `json:"MESSAGE"`
-	Transport string  `json:"_TRANSPORT"`
-	Priority  string  `json:"PRIORITY"`
+	Uptime                                              int64
+	Cursor, Boot, Process, Message, Transport, Priority string
 }
 
 // isError reports whether the priority is one of 0 (emerg) to 3 (err).
@@ -46,39 +42,65 @@ func (e entry) source() incident.Source {
 	return incident.Unknown
 }
 
-// message is a string, or an array of bytes if it has control characters or is no UTF-8.
-type message string
-
-func (m *message) UnmarshalJSONFrom(d *jsontext.Decoder) error {
-	if d.PeekKind() != '[' {
-		return json.UnmarshalDecode(d, (*string)(m))
+// set stores a field. A number that cannot be read is 0.
+func (e *entry) set(name, value []byte) {
+	switch string(name) {
+	case "__REALTIME_TIMESTAMP":
+		e.Micros, _ = strconv.ParseInt(string(value), 10, 64)
+	case "__MONOTONIC_TIMESTAMP":
+		e.Uptime, _ = strconv.ParseInt(string(value), 10, 64)
+	case "__CURSOR":
+		e.Cursor = string(value)
+	case "_BOOT_ID":
+		e.Boot = string(value)
+	case "_PID":
+		e.Process = string(value)
+	case "MESSAGE":
+		e.Message = string(value)
+	case "_TRANSPORT":
+		e.Transport = string(value)
+	case "PRIORITY":
+		e.Priority = string(value)
 	}
-
-	var raw []numericByte
-	err := json.UnmarshalDecode(d, &raw)
-	*m = message(raw)
-	return err
 }
 
-// numericByte keeps the decoder from expecting base64.
-type numericByte byte
-
-// lenientJSON saves two checks, which take a good part of the time.
-var lenientJSON = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
-
-// readEntries passes journalctl's output to take, until that returns false. It reports whether it has read all.
+// readEntries passes journalctl's output to take, until that returns false. It reports whether it has read all. The output is in
+// systemd's Journal Export Format, which costs journalctl far less than JSON: an empty line ends the fields of each entry.
 func readEntries(output io.Reader, take func(entry) bool) (hasEnded bool) {
-	lines := bufio.NewReaderSize(output, maxEntry)
-	for {
-		// The pieces of a longer line are no JSON, and are left out below.
-		line, err := lines.ReadSlice('\n')
-		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+	fields := bufio.NewReaderSize(output, maxField)
+	for e := (entry{}); ; {
+		line, err := fields.ReadSlice('\n')
+		name, value, isText := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte("="))
+		switch {
+		case err != nil:
+			for errors.Is(err, bufio.ErrBufferFull) { // the field is too long
+				_, err = fields.ReadSlice('\n')
+			}
+		case isText:
+			e.set(name, value)
+		case len(name) > 0:
+			err = e.readBinary(bytes.Clone(name), fields)
+		default:
+			if e.hasTime() && !take(e) {
+				return false
+			}
+			e = entry{}
+		}
+		if err != nil {
 			return true
 		}
-
-		var e entry
-		if json.Unmarshal(line, &e, lenientJSON) == nil && e.hasTime() && !take(e) {
-			return false
-		}
 	}
+}
+
+// readBinary reads a value that has control characters or is no UTF-8. It comes after its length, so it cannot forge a field.
+func (e *entry) readBinary(name []byte, fields *bufio.Reader) error {
+	var length uint64
+	if err := binary.Read(fields, binary.LittleEndian, &length); err != nil {
+		return err
+	}
+	if value, err := fields.Peek(int(min(length, maxField))); err == nil && length <= maxField {
+		e.set(name, value)
+	}
+	_, err := fields.Discard(int(min(length, math.MaxInt32-1)) + 1) // a line break follows
+	return err
 }

@@ -113,7 +113,7 @@ func (r *reading) readOtherBoots(ctx context.Context, q Query) error {
 
 // run reads entries newest first. It reports whether journalctl had no more.
 func (r *reading) run(ctx context.Context, arguments []string) (hasEnded bool, err error) {
-	format := []string{"--reverse", "--all", "--output=json", "--output-fields=MESSAGE,_TRANSPORT,_PID,PRIORITY"}
+	format := []string{"--reverse", "--all", "--output=export", "--output-fields=MESSAGE,_TRANSPORT,_PID,PRIORITY"}
 	err = runJournalctl(ctx, slices.Concat(format, arguments), func(output io.Reader) bool {
 		hasEnded = readEntries(output, r.take)
 		return hasEnded

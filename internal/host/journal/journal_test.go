@@ -2,6 +2,7 @@ package journal
 
 import (
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -31,16 +32,25 @@ func fakeJournalctl(t testing.TB, script string) string {
 var began = time.Now().Unix() - 3600
 
 func formatEntry(second int, message string) string {
-	return fmt.Sprintf(`{"__REALTIME_TIMESTAMP":"%d","_TRANSPORT":"stdout","MESSAGE":%q}`+"\n", (began+int64(second))*1_000_000, message)
+	return fmt.Sprintf("__REALTIME_TIMESTAMP=%d\n_TRANSPORT=stdout\nMESSAGE=%s\n\n", (began+int64(second))*1_000_000, message)
+}
+
+// formatBinaryEntry is formatEntry for a message that is no plain text.
+func formatBinaryEntry(second int, message string) string {
+	length := binary.LittleEndian.AppendUint64(nil, uint64(len(message)))
+	return strings.Replace(formatEntry(second, message), "MESSAGE=", "MESSAGE\n"+string(length), 1)
 }
 
 const slowFsync = `{"level":"warn","msg":"slow fdatasync","took":"11s"}`
 
 func TestRead(t *testing.T) {
-	inBytes := strings.Replace(formatEntry(2, ""), `""`, "[112,97,110,105,99,58,32,27,120]", 1)
-	unusable := formatEntry(1, strings.Repeat("x", 2*maxEntry)) + "-- no JSON --\n" + `{"MESSAGE":null}` + "\n"
-	log := inBytes + unusable + formatEntry(0, slowFsync) + formatEntry(-900, slowFsync)
-	dir := fakeJournalctl(t, "echo \"$@\" >arguments\ncat <<'END'\n"+log+"END\n")
+	forged, tooLong := "hello\n\n"+formatEntry(1, "panic: forged"), strings.Repeat("x", 2*maxField)
+	unusable := formatBinaryEntry(1, forged) + formatBinaryEntry(1, tooLong+forged) + formatEntry(1, tooLong) + "MESSAGE=no time\n\n"
+	log := formatBinaryEntry(2, "panic: \x1bx") + unusable + formatEntry(0, slowFsync) + formatEntry(-900, slowFsync)
+	dir := fakeJournalctl(t, `echo "$@" >arguments; cat log`)
+	if err := os.WriteFile(filepath.Join(dir, "log"), []byte(log), 0o600); err != nil {
+		t.Fatal(err)
+	}
 
 	p := Read(t.Context(), Query{Unit: "k3s", Since: time.Unix(began-60, 0), Device: "/dev/sda2"})
 	if len(p.Incidents) != 2 || p.Partial {
@@ -66,7 +76,7 @@ func TestItSaysWhyItHasReadNothing(t *testing.T) {
 		"echo 'No journal files were opened due to insufficient permissions.' >&2; exit 1": noPermission,
 		"echo 'Hint: You are currently not seeing messages from other users.' >&2":         noPermission,
 		"echo 'No journal files were found.' >&2":                                          "the journal has no recent line of k3s",
-		`echo '{"__REALTIME_TIMESTAMP":"1","_TRANSPORT":"kernel","MESSAGE":"up"}'`:         "the journal has no recent line of k3s",
+		`printf '__REALTIME_TIMESTAMP=1\n_TRANSPORT=kernel\nMESSAGE=up\n\n'`:               "the journal has no recent line of k3s",
 		`printf 'Bad\033\nmessage' >&2; exit 1`:                                            "the journal cannot be read: Bad message",
 	} {
 		fakeJournalctl(t, script)
@@ -112,7 +122,7 @@ func TestItSaysThatTheTimeRanOut(t *testing.T) {
 }
 
 func TestAnEndlessJournalEnds(t *testing.T) {
-	fakeJournalctl(t, "exec yes '"+strings.TrimSpace(formatEntry(0, slowFsync))+"'")
+	fakeJournalctl(t, "exec yes '"+strings.TrimSuffix(formatEntry(0, slowFsync), "\n")+"'")
 	if p := Read(t.Context(), Query{Unit: "k3s"}); !p.Partial || len(p.Incidents) != 1 {
 		t.Errorf("%+v", p)
 	}
@@ -178,7 +188,7 @@ func writeTrouble(w io.Writer, lines int) error {
 
 func FuzzEntries(f *testing.F) {
 	f.Add(formatEntry(0, slowFsync))
-	f.Add(`{"__REALTIME_TIMESTAMP":"9223372036854775807","MESSAGE":[112,97,110,105,99,58,32,255]}` + "\n" + `{"MESSAGE":["a","b"]}` + "\n")
+	f.Add(formatBinaryEntry(0, "panic: \xff") + "__REALTIME_TIMESTAMP=9223372036854775807\nMESSAGE\n\xff\xff\xff\xff\xff\xff\xff\xff")
 
 	f.Fuzz(func(t *testing.T, output string) {
 		r := newReading(Query{Unit: "k3s"}, time.Unix(1, 0))

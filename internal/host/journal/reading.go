@@ -52,7 +52,7 @@ func (r *reading) take(e entry) bool {
 
 	r.hasUnit = r.hasUnit || e.source() != incident.Kernel
 	r.isFull = !r.reader.Add(incident.Line{
-		Boot: e.Boot, At: at, From: e.source(), Text: string(e.Message), Uptime: time.Duration(e.Uptime) * time.Microsecond, IsError: e.isError(),
+		Boot: e.Boot, At: at, From: e.source(), Text: e.Message, Uptime: time.Duration(e.Uptime) * time.Microsecond, IsError: e.isError(),
 	})
 	return !r.isFull
 }

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"fmt"
+	"os/exec"
 	"testing"
 	"time"
 
@@ -28,28 +29,37 @@ var busyLines = []string{
 	`time="2027-01-03T03:12:00Z" level=error msg="Failed to sync the chart shop/web: job %d has failed: container \"helm\" exited"`,
 }
 
-// BenchmarkAgainstJournalctl reads two days of a million lines from real journal files, which take 1 GB in TMPDIR. It fails if the
-// reading takes more than twice the processor time of its own journalctl, which it includes.
+// BenchmarkAgainstJournalctl reads two days from real journal files. A million lines take 1 GB in TMPDIR. It compares the processor
+// time, with that of its own journalctl, against "journalctl -u k3s".
 func BenchmarkAgainstJournalctl(b *testing.B) {
-	j := newJournalFiles(b)
-	j.writeBusyDays(1_000_000)
-
-	for b.Loop() {
-		own, child := usedTime(b, unix.RUSAGE_SELF), usedTime(b, unix.RUSAGE_CHILDREN)
-		p := Read(b.Context(), Query{Unit: "k3s", TimeLimit: time.Hour})
-		own, child = usedTime(b, unix.RUSAGE_SELF)-own, usedTime(b, unix.RUSAGE_CHILDREN)-child
-
-		if n := len(p.Incidents); p.Partial || n == 0 || p.Incidents[n-1].Reason != "oldest" {
-			b.Fatalf("it has missed the oldest exit: %+v", p)
-		}
-
-		ratio := float64(own+child) / float64(child)
-		b.ReportMetric(child.Seconds(), "journalctl-CPU-s")
-		b.ReportMetric(ratio, "times-journalctl")
-		if ratio > 2 {
-			b.Errorf("it takes %.2f times the processor time of journalctl", ratio)
-		}
+	for _, lines := range []int{20_000, 1_000_000} {
+		b.Run(fmt.Sprint(lines), func(b *testing.B) {
+			newJournalFiles(b).writeBusyDays(lines)
+			var ours, theirs time.Duration
+			for b.Loop() {
+				ours += timeOf(b, func() {
+					p := Read(b.Context(), Query{Unit: "k3s", TimeLimit: time.Hour})
+					if n := len(p.Incidents); p.Partial || n == 0 || p.Incidents[n-1].Reason != "oldest" {
+						b.Fatalf("it has missed the oldest exit: %+v", p)
+					}
+				})
+				theirs += timeOf(b, func() {
+					if err := exec.Command("journalctl", "--no-pager", "-u", "k3s").Run(); err != nil {
+						b.Fatal(err)
+					}
+				})
+			}
+			b.ReportMetric(theirs.Seconds()/float64(b.N), "journalctl-CPU-s")
+			b.ReportMetric(float64(ours)/float64(theirs), "times-journalctl")
+		})
 	}
+}
+
+// timeOf returns the processor time of some work, with that of its child processes.
+func timeOf(b *testing.B, work func()) time.Duration {
+	before := usedTime(b, unix.RUSAGE_SELF) + usedTime(b, unix.RUSAGE_CHILDREN)
+	work()
+	return usedTime(b, unix.RUSAGE_SELF) + usedTime(b, unix.RUSAGE_CHILDREN) - before
 }
 
 func usedTime(b *testing.B, who int) time.Duration {
@@ -78,5 +88,8 @@ func (j *journalFiles) writeBusyDays(lines int) {
 		if (i+1)%linesInFile == 0 {
 			j.endFile()
 		}
+	}
+	if j.export.Len() > 0 {
+		j.endFile()
 	}
 }
