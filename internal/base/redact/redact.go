@@ -3,6 +3,7 @@ package redact
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"suffrage/internal/base/text"
@@ -14,19 +15,48 @@ const Hidden = "[hidden]"
 // secretName ends the name of a flag, variable or field that holds a secret.
 const secretName = `(?:password|passwd|token|secret|(?:secret|access|private|join|api)[_-]?key)`
 
-// forms find secrets that this host does not know, such as those of other hosts. The first group stays.
-// No form takes a quote, so JSON stays valid.
-var forms = []*regexp.Regexp{
-	regexp.MustCompile(`()\bAGE-SECRET-KEY-[\w-]+`),                                       // a backup key
-	regexp.MustCompile(`()\bK10[0-9a-f]{64}[^\s"\\]*`),                                    // a token of K3s
-	regexp.MustCompile(`()\b[a-z0-9]{6}\.[a-z0-9]{16}\b`),                                 // a bootstrap token
-	regexp.MustCompile(`()\beyJ[\w-]+\.[\w-]+\.[\w-]+`),                                   // a token of Kubernetes
-	regexp.MustCompile(`()\btskey-[\w-]+`),                                                // a key of Tailscale
-	regexp.MustCompile(`()\b[a-z2-7]{56}\b`),                                              // a join code
-	regexp.MustCompile(`(\b(?:Basic|Bearer) )[\w.+/=-]{8,}`),                              // an HTTP login
-	regexp.MustCompile(`(://)[^\s/"\\]+@`),                                                // a login in a URL
-	regexp.MustCompile(`(?i)(` + secretName + `(?:=|\\?": ?)\\?")[^"\\\n:,}\]][^"\\\n]*`), // name="value", "name": "value"
-	regexp.MustCompile(`(?i)(` + secretName + `=|--[\w-]*` + secretName + ` )[^\s"\\]+`),
+// form finds one kind of secret. The first group of its pattern stays.
+type form struct {
+	pattern *regexp.Regexp
+	// mayMatch gets the text in upper case. It is far faster than the pattern, and spares most lines of a log.
+	mayMatch func(string) bool
+}
+
+// forms find secrets that this host does not know, such as those of other hosts. No form takes a quote, so JSON stays valid.
+var forms = []form{
+	{regexp.MustCompile(`()\bAGE-SECRET-KEY-[\w-]+`), has("SECRET")},                     // a backup key
+	{regexp.MustCompile(`()\bK10[0-9a-f]{64}[^\s"\\]*`), has("K10")},                     // a token of K3s
+	{regexp.MustCompile(`()\b[a-z0-9]{6}\.[a-z0-9]{16}\b`), hasRunOf(16)},                // a bootstrap token
+	{regexp.MustCompile(`()\beyJ[\w-]+\.[\w-]+\.[\w-]+`), has("EYJ")},                    // a token of Kubernetes
+	{regexp.MustCompile(`()\btskey-[\w-]+`), has("TSKEY")},                               // a key of Tailscale
+	{regexp.MustCompile(`()\b[a-z2-7]{56}\b`), hasRunOf(56)},                             // a join code
+	{regexp.MustCompile(`(\b(?:Basic|Bearer) )[\w.+/=-]{8,}`), has("BASIC ", "BEARER ")}, // an HTTP login
+	{regexp.MustCompile(`(://)[^\s/"\\]+@`), has("@")},                                   // a login in a URL
+	// name="value", "name": "value"
+	{regexp.MustCompile(`(?i)(` + secretName + `(?:=|\\?": ?)\\?")[^"\\\n:,}\]][^"\\\n]*`), hasSecretName},
+	{regexp.MustCompile(`(?i)(` + secretName + `=|--[\w-]*` + secretName + ` )[^\s"\\]+`), hasSecretName},
+}
+
+// hasSecretName also knows the sign for kelvin, which (?i) takes as a K.
+var hasSecretName = has("PASSW", "SECRET", "TOKEN", "KEY", "\u212a")
+
+func has(words ...string) func(string) bool {
+	return func(s string) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(s, word) })
+	}
+}
+
+// hasRunOf looks for so many characters of base64 in a row.
+func hasRunOf(length int) func(string) bool {
+	return func(s string) bool {
+		run := 0
+		for i := 0; i < len(s) && run < length; i++ {
+			if run++; (s[i] < 'A' || s[i] > 'Z') && (s[i] < '/' || s[i] > '9') && s[i] != '+' {
+				run = 0
+			}
+		}
+		return run == length
+	}
 }
 
 // base64Run is as long as a line of a private key in PEM. A fingerprint is shorter.
@@ -60,8 +90,14 @@ func LogLine(message string, hideOwn func(string) string) string {
 }
 
 func hideBetweenEscapes(s string) string {
+	upper := strings.ToUpper(s) // hiding a secret makes no new one
 	for _, form := range forms {
-		s = form.ReplaceAllString(s, "${1}"+Hidden)
+		if form.mayMatch(upper) {
+			s = form.pattern.ReplaceAllString(s, "${1}"+Hidden)
+		}
+	}
+	if !hasRunOf(48)(upper) {
+		return s
 	}
 	return base64Run.ReplaceAllStringFunc(s, func(run string) string {
 		if run == strings.ToLower(run) { // a hash or a path

@@ -36,3 +36,19 @@ func FuzzJSONStaysValid(f *testing.F) {
 		}
 	})
 }
+
+func FuzzNoFormIsSparedWrongly(f *testing.F) {
+	for _, s := range []string{
+		"AGE-SECRET-KEY-1A", "K10" + strings.Repeat("a", 64), "abcdef.0123456789abcdef", "eyJa.b.c", "tskey-a", strings.Repeat("a2", 28),
+		"Bearer 12345678", "Basic 12345678", "https://a:b@host", `passwd="a"`, "--join-key a", "API_\u212aey=a", "\u017fecret=a", "Token=a",
+	} {
+		f.Add(s)
+	}
+	f.Fuzz(func(t *testing.T, s string) {
+		for _, form := range append(forms, form{base64Run, hasRunOf(48)}) {
+			if form.pattern.MatchString(s) && !form.mayMatch(strings.ToUpper(s)) {
+				t.Errorf("%s matches %q, but is not tried", form.pattern, s)
+			}
+		}
+	})
+}
