@@ -12,21 +12,20 @@ import (
 
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+	"golang.org/x/sys/unix"
 )
 
-const (
-	commitKeys  = 8
-	commitValue = 512 // bytes
-)
+// commitValue is in bytes. bbolt keeps so small a bucket in its root page, so a commit writes only that page and the meta page.
+const commitValue = 512
 
 var (
-	commitBucket = []byte("probe")
+	commitBucket = []byte("commit")
 	errInUse     = errors.New("another process has it open")
 )
 
 // Commit measures what etcd's backend meets: a small bbolt transaction on the
-// datastore's filesystem, committed. It overwrites the same few keys, so that
-// its file stays below 1 MiB.
+// datastore's filesystem, committed. Like etcd's, it waits for one fdatasync of the data, and then for one of the
+// meta page. It overwrites one key, so that its file stays below 1 MiB.
 //
 // Not for concurrent use. A run cannot be interrupted.
 type Commit struct {
@@ -87,7 +86,7 @@ func (c *Commit) run() (took time.Duration, err error) {
 	}
 	c.n++
 	binary.BigEndian.PutUint64(c.value, c.n)
-	if err := b.Put([]byte{byte(c.n % commitKeys)}, c.value); err != nil {
+	if err := b.Put(commitBucket, c.value); err != nil {
 		return 0, diskError("write", c.path, err)
 	}
 	begun := time.Now()
@@ -107,7 +106,27 @@ func (c *Commit) open() error {
 		}
 		err = c.openFile()
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return c.reopenUncached()
+}
+
+// reopenUncached makes the kernel cache each page by itself. bbolt creates its first four pages in one write, and the kernel would
+// count all four as written whenever one changes.
+func (c *Commit) reopenUncached() error {
+	if err := c.Close(); err != nil {
+		return err
+	}
+	f, err := os.Open(c.path)
+	if err != nil {
+		return diskError("open", c.path, err)
+	}
+	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // it is only advice
+	if err := f.Close(); err != nil {
+		return diskError("close", c.path, err)
+	}
+	return c.openFile()
 }
 
 func (c *Commit) openFile() error {
