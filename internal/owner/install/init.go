@@ -14,6 +14,7 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/advice"
+	"suffrage/internal/base/apiserver"
 	"suffrage/internal/base/identity"
 	"suffrage/internal/base/procedure"
 	"suffrage/internal/fleet"
@@ -24,6 +25,7 @@ import (
 	"suffrage/internal/owner/unfinished"
 	"suffrage/internal/service/admission"
 	"suffrage/internal/show/view"
+	"suffrage/lease"
 	"suffrage/membership"
 	"suffrage/membership/etcd"
 	"suffrage/probes"
@@ -226,6 +228,7 @@ func (e *Installer) setFirstPolicy(ctx context.Context) error {
 		return err
 	}
 	defer f.Close()
+	createLease(ctx, f)
 	return f.Call(ctx, func(ctx context.Context) error {
 		_, err := etcd.UpdatePolicy(ctx, f.KV, func(p etcd.Policy) (etcd.Policy, error) {
 			by, now := "init on "+e.Settings.Host, time.Now().UTC()
@@ -238,6 +241,17 @@ func (e *Installer) setFirstPolicy(ctx context.Context) error {
 		})
 		return err
 	})
+}
+
+// createLease spares the first holder of a new fleet's Lease a wait, in which it rules out that somebody has deleted a held one. A
+// Lease in another namespace belongs to the owner's programs.
+func createLease(ctx context.Context, f *fleet.Client) {
+	if f.Settings.Kubernetes.Namespace != apiserver.DefaultConfig().Namespace {
+		return
+	}
+	ctx, cancel := f.Limit(ctx)
+	defer cancel()
+	_ = lease.Create(ctx, f.Lease, f.Settings.Controller.Lease.Duration) // without it, the first holder waits
 }
 
 func moreHosts(n int) string {
