@@ -16,9 +16,9 @@ func newAgentCmd() *cobra.Command {
 	var hold bool
 	c := &cobra.Command{
 		Use:   "agent",
-		Short: "Measure this host and its connections to all others",
+		Short: "Measure this host and its connections to the others",
 		Long: `Run this on every host, usually as suffrage-agent.service. It measures round trips
-to all other listed hosts, fsync and commit times of the disk, memory and
+to the other listed hosts, fsync and commit times of the disk, memory and
 restarts. Other listed hosts read the samples over TLS. The agent decides
 nothing.
 

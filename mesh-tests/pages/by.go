@@ -104,6 +104,7 @@ var byCommand = map[string]string{
 	"systemctl enable --now suffrage-address":     "TestSandbox",
 	"K3S_BIN=/usr/local/bin/k3s make k3s-test":    no + "there is no K3s here",
 	"make bench-swap":                             no + "it only prints figures",
+	"make bench-lead":                             Stage,
 	"make bench-writes":                           Stage,
 	"make life CLOCK= PLAN=mesh-tests/life/plans/gate/slow-voter.life":                    "TestLife",
 	"make life SEED=42 LIVES=2 STEPS=8":                                                   "TestLife",
