@@ -1,14 +1,11 @@
 package snapshots
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"maps"
 	"runtime/debug"
-	"slices"
 	"time"
 
 	bolt "go.etcd.io/bbolt"
@@ -160,7 +157,7 @@ func readContent(ctx context.Context, tx *bolt.Tx, compact int64) (Content, erro
 		return c, err
 	}
 	keys := tx.Bucket(schema.Key.Name())
-	live, err := liveKeys(ctx, keys)
+	live, entries, err := liveKeys(ctx, keys)
 	if err != nil {
 		return c, err
 	}
@@ -168,7 +165,7 @@ func readContent(ctx context.Context, tx *bolt.Tx, compact int64) (Content, erro
 	if _, ok := live[""]; ok {
 		c.Keys-- // the mark of a raised revision; no client can see or make it
 	}
-	c.HashKV, err = hashKV(ctx, keys, c.CompactRevision, live)
+	c.HashKV, err = hashKV(ctx, keys, c.CompactRevision, live, entries)
 	return c, err
 }
 
@@ -192,29 +189,33 @@ func readRevisions(tx *bolt.Tx, compact int64) (Content, error) {
 	return c, nil
 }
 
-// liveKeys gives each key that exists at the end of history with the revision
-// that holds its value.
-func liveKeys(ctx context.Context, keys *bolt.Bucket) (map[string]mvcc.Revision, error) {
-	live := map[string]mvcc.Revision{}
-	err := forEachWrite(ctx, keys, func(e historyEntry) {
+// maxExpectedKeys limits the memory that liveKeys takes in advance. A long history may have only a few keys.
+const maxExpectedKeys = 1 << 18
+
+// liveKeys gives each key that exists at the end of history with the position of its value in the history. entries is
+// the length of the history.
+func liveKeys(ctx context.Context, keys *bolt.Bucket) (live map[string]int, entries int, err error) {
+	live = make(map[string]int, min(keys.Stats().KeyN, maxExpectedKeys))
+	err = forEachWrite(ctx, keys, func(e historyEntry) {
 		if e.isDeleted {
 			delete(live, string(e.key))
 		} else {
-			live[string(e.key)] = e.revision
+			live[string(e.key)] = entries
 		}
+		entries++
 	})
-	return live, err
+	return live, entries, err
 }
 
 // hashKV is etcd's hash of the key bucket at its newest revision, written a
 // second time since etcd has it on an open store only (mvcc/hash.go, kvHasher).
 // History up to the compact revision counts only where it is the value of a
 // live key: when the rest is really removed is chance.
-func hashKV(ctx context.Context, keys *bolt.Bucket, compact int64, live map[string]mvcc.Revision) (uint32, error) {
-	// The live revisions are sorted as the history is, so the next one is always the first.
-	keep := slices.AppendSeq(make([]mvcc.Revision, 0, len(live)), maps.Values(live))
-	slices.SortFunc(keep, compareRevisions)
-	hasLiveKeys := len(keep) > 0
+func hashKV(ctx context.Context, keys *bolt.Bucket, compact int64, live map[string]int, entries int) (uint32, error) {
+	isLive := make([]bool, entries)
+	for _, position := range live {
+		isLive[position] = true
+	}
 
 	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	h.Write(schema.Key.Name())
@@ -224,9 +225,7 @@ func hashKV(ctx context.Context, keys *bolt.Bucket, compact int64, live map[stri
 			return context.Cause(ctx)
 		}
 		rev := mvcc.BytesToRev(k)
-		if len(keep) > 0 && keep[0] == rev {
-			keep = keep[1:]
-		} else if rev.Main <= compact && hasLiveKeys {
+		if !isLive[n-1] && rev.Main <= compact && len(live) > 0 {
 			return nil
 		}
 		if rev.Main == compact && mvcc.IsTombstone(k) {
@@ -237,8 +236,4 @@ func hashKV(ctx context.Context, keys *bolt.Bucket, compact int64, live map[stri
 		return nil
 	})
 	return h.Sum32(), err
-}
-
-func compareRevisions(a, b mvcc.Revision) int {
-	return cmp.Or(cmp.Compare(a.Main, b.Main), cmp.Compare(a.Sub, b.Sub))
 }
