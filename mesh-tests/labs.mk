@@ -223,7 +223,7 @@ upgrade-test: build ## test that what the last release promises still holds
 	SUFFRAGE_RELEASED=$$folder SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 20m -v -run '$(RUN)' ./mesh-tests/upgrade
 
 # What an idle fleet and an agent cost, and the commands on their largest inputs. It needs 1 GB of disk, and for the
-# traffic root and nftables. With HOSTS=60 it measures the fleet again at that size.
+# traffic root and nftables. With HOSTS=50 it compares that many hosts with five.
 HOSTS ?= 6
 bench-limits: build ## measure an idle fleet, and the largest inputs
 	SUFFRAGE_COST_HOSTS=$(HOSTS) SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 30m -v -run TestIdleFleet ./mesh-tests/cost

@@ -25,12 +25,11 @@ const (
 
 // The rows that the test checks.
 const (
-	total      = "traffic: all of Suffrage"
-	standby    = "traffic: a standby"
-	voter      = "traffic: a voter"
-	controller = "traffic: the leading controller adds at most"
+	total   = "traffic: all of Suffrage"
+	standby = "traffic: the busiest standby"
 )
 
+// TestIdleFleet measures six hosts. With more, it compares them with five.
 func TestIdleFleet(t *testing.T) {
 	hosts, err := strconv.Atoi(os.Getenv("SUFFRAGE_COST_HOSTS"))
 	if err != nil {
@@ -39,30 +38,42 @@ func TestIdleFleet(t *testing.T) {
 	if hosts < demoHosts || hosts > maxHosts {
 		t.Fatalf("HOSTS=%d: give %d to %d", hosts, demoHosts, maxHosts)
 	}
-	f := startFleet(t)
-	six := f.measure(demoHosts)
-	if six[total] > goal {
-		t.Errorf("six hosts send %.0f MB a day, and the goal is %d", six[total], goal)
-	}
 	if hosts == demoHosts {
+		if sent := startFleet(t, demoHosts).measure()[total]; sent > goal {
+			t.Errorf("six hosts send %.0f MB a day, and the goal is %d", sent, goal)
+		}
 		return
 	}
+
+	const few = 5
+	f := startFleet(t, few)
+	small := f.measure()
 	f.growTo(hosts)
-	grown, morePeers := f.measure(hosts), float64(hosts-1)/(demoHosts-1)
-	for _, role := range []string{standby, voter, controller} {
-		if growth := grown[role] / six[role]; growth > morePeers {
-			t.Errorf("%s: %.1f times as much, with %.1f times as many peers", role, growth, morePeers)
+	large := f.measure()
+	limits := map[string]float64{standby: 2, total: 1.5 * float64(hosts) / few}
+	for row, limit := range limits {
+		growth := large[row] / small[row]
+		t.Logf("%s: %.1f times as much", row, growth)
+		if hosts > 11 && growth > limit { // up to there all hosts ping each other
+			t.Errorf("%s: want at most %.1f times", row, limit)
 		}
 	}
 }
 
 // measure waits until the windows are full, and counts for one more. It logs and returns MB a day, by row.
-func (f *fleet) measure(hosts int) map[string]float64 {
+func (f *fleet) measure() map[string]float64 {
 	time.Sleep(window)
 	f.startCounters()
 	began, before := time.Now(), f.readDiskWrites()
 	time.Sleep(window)
 	rows := f.readCounters()
+	var standbys []float64
+	for n := voters + 1; n <= f.hosts; n++ {
+		standbys = append(standbys, rows[address(n)])
+		delete(rows, address(n))
+	}
+	slices.Sort(standbys)
+	rows[standby], rows["traffic: a typical standby"] = standbys[len(standbys)-1], standbys[len(standbys)/2]
 	for process, written := range f.readDiskWrites() {
 		if _, ok := before[process]; !ok {
 			f.t.Errorf("%s has restarted, so the fleet was not idle", process.role)
@@ -73,7 +84,7 @@ func (f *fleet) measure(hosts int) map[string]float64 {
 	days := time.Since(began).Hours() / 24
 	for _, row := range slices.Sorted(maps.Keys(rows)) {
 		rows[row] /= 1e6 * days
-		f.t.Logf("%d hosts  %-45s %6.0f MB a day", hosts, row, rows[row])
+		f.t.Logf("%d hosts  %-45s %6.0f MB a day", f.hosts, row, rows[row])
 		if rows[row] == 0 && strings.HasPrefix(row, "traffic") {
 			f.t.Errorf("%s: nothing was counted", row)
 		}
@@ -86,15 +97,20 @@ func (f *fleet) measure(hosts int) map[string]float64 {
 func (f *fleet) startCounters() {
 	const anyone, ours = "0.0.0.0/0", "{ 2379, 7400 }"
 	rules := "ip saddr " + behindRelays + " accept\nip daddr " + behindRelays + " accept\n"
-	for _, c := range []struct{ row, client, server, ports string }{
+	type counter struct{ row, client, server, ports string }
+	const voter = "traffic: a voter"
+	counters := []counter{
 		{total, anyone, anyone, ours},
 		{"traffic: all of Suffrage, port 2379", anyone, anyone, "2379"},
 		{"traffic: all of Suffrage, port 7400", anyone, anyone, "7400"},
 		{"traffic: etcd's own, port 2380", anyone, anyone, "2380"},
-		{standby, anyone, address(6), ours}, {standby, address(6), anyone, ours},
 		{voter, anyone, address(3), ours}, {voter, address(3), anyone, ours},
-		{controller, "127.0.0.1", anyone, ours},
-	} {
+		{"traffic: the leading controller adds at most", "127.0.0.1", anyone, ours},
+	}
+	for n := voters + 1; n <= f.hosts; n++ {
+		counters = append(counters, counter{address(n), anyone, address(n), ours}, counter{address(n), address(n), anyone, ours})
+	}
+	for _, c := range counters {
 		rules += fmt.Sprintf("ip saddr %s ip daddr %s tcp dport %s counter comment %q\n", c.client, c.server, c.ports, c.row)
 		rules += fmt.Sprintf("ip daddr %s ip saddr %s tcp sport %s counter comment %q\n", c.client, c.server, c.ports, c.row)
 	}

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	demoHosts, maxHosts = 6, 64
+	voters, demoHosts, maxHosts = 3, 6, 64
 	// behindRelays are where the demo's relays pass packets on to. They must not count twice.
 	behindRelays = "127.0.1.101-127.0.1.106"
 )
@@ -31,17 +31,19 @@ func address(host int) string { return fmt.Sprint("127.0.1.", host) }
 type fleet struct {
 	t            *testing.T
 	program, dir string
+	hosts        int
 }
 
-func startFleet(t *testing.T) *fleet {
+func startFleet(t *testing.T, hosts int) *fleet {
 	if _, err := exec.LookPath("nft"); err != nil || os.Geteuid() != 0 {
 		t.Skip("counting packets needs root and nftables")
 	}
-	f := &fleet{t, os.Getenv("SUFFRAGE_BIN"), t.TempDir()}
+	f := &fleet{t, os.Getenv("SUFFRAGE_BIN"), t.TempDir(), hosts}
 	runtime.LockOSThread() // the thread ends with the test
 	f.must(syscall.Unshare(syscall.CLONE_NEWNET))
 	f.run("ip", "link", "set", "lo", "up")
-	f.start("demo", "--hosts", "6", "--period", "3s", "--mode", "dry-run", "--slow", "h3=0s", "--until", "stopped", "--dir", f.dir)
+	f.start("demo", "--hosts", fmt.Sprint(hosts), "--period", "3s", "--mode", "dry-run", "--slow", "h3=0s",
+		"--until", "stopped", "--dir", f.dir)
 	polltest.NoError(t, window, "the controllers run", func() error {
 		_, err := os.Stat(f.path(2, "controller.log"))
 		return err
@@ -57,7 +59,7 @@ func (f *fleet) growTo(hosts int) {
 	roster, err := os.ReadFile(f.path(1, "roster.yaml"))
 	f.must(err)
 	mark := []string{"host", "eligible", "--config", f.path(1, "suffrage.yaml")}
-	for n := demoHosts + 1; n <= hosts; n++ {
+	for n := f.hosts + 1; n <= hosts; n++ {
 		key, err := identity.GenerateKey()
 		f.must(err)
 		data := filepath.Join(memory, fmt.Sprint("h", n))
@@ -74,10 +76,11 @@ func (f *fleet) growTo(hosts int) {
 		f.must(durable.WriteFile(f.path(n, "roster.yaml"), roster, 0o644))
 	}
 	f.run(f.program, mark...)
-	for n := demoHosts + 1; n <= hosts; n++ {
+	for n := f.hosts + 1; n <= hosts; n++ {
 		f.start("agent", "--config", f.path(n, "suffrage.yaml"))
 		time.Sleep(time.Second / 3) // all at once would starve the voters
 	}
+	f.hosts = hosts
 }
 
 func (f *fleet) path(host int, name string) string {
