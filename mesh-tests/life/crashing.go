@@ -38,7 +38,12 @@ func (l *life) crashingVoter(a args) {
 
 	l.need(l.do(desk, "suffrage mode active --yes"))
 	l.note("%s keeps crashing, and has to lose its vote", crashing.Name())
-	if err := awaitStatus(desk, func(status) bool { return !l.votes(crashing) && len(*l.clients.voters.Load()) == voters }); err != nil {
+	// Three crashes make it unfit, and they take about as long as the swap. So each has its own timeout.
+	err := awaitStatus(desk, func(s status) bool { return s.busy() != "" || !l.votes(crashing) })
+	if err == nil {
+		err = awaitStatus(desk, func(status) bool { return !l.votes(crashing) && len(*l.clients.voters.Load()) == voters })
+	}
+	if err != nil {
 		l.violate(mission, "%s keeps crashing in mode active, and no standby has taken its vote: %v", crashing.Name(), err)
 	}
 
