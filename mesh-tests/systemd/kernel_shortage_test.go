@@ -111,7 +111,7 @@ func bootVotingVM(t *testing.T, hardware kernel.Hardware) (*fleet, *vm) {
 func (f *fleet) joinVotingVM(v *vm) {
 	lines := joinLines.FindAllString(f.hosts["h1"].enter("sudo suffrage init"), -1)
 	f.hosts["h2"].enter(lines[0])
-	v.enter(lines[1])
+	v.succeed(strings.Fields(strings.TrimPrefix(lines[1], "sudo "))...) // the emulated agent can start too slowly for one run
 }
 
 func nameShortages(t *testing.T, parameters, suffix string, shortages []shortage) {
