@@ -21,7 +21,20 @@ import (
 var gone = map[string]string{
 	"GET /v1/address": "the last release does not ask for it",
 	"internal/service/agent.addressSupport json quiet": "the answer to GET /v1/address",
+
+	"internal/service/agent peer": "a filter of GET /v1/report that an agent may ignore; the controller filters the answer too",
+
+	"internal/host/journal.entry json MESSAGE":               ofJournalctl,
+	"internal/host/journal.entry json PRIORITY":              ofJournalctl,
+	"internal/host/journal.entry json _BOOT_ID":              ofJournalctl,
+	"internal/host/journal.entry json _PID":                  ofJournalctl,
+	"internal/host/journal.entry json _TRANSPORT":            ofJournalctl,
+	"internal/host/journal.entry json __CURSOR":              ofJournalctl,
+	"internal/host/journal.entry json __MONOTONIC_TIMESTAMP": ofJournalctl,
+	"internal/host/journal.entry json __REALTIME_TIMESTAMP":  ofJournalctl,
 }
+
+const ofJournalctl = "a key of journalctl's output, which Suffrage only reads"
 
 // keeps fails the test for everything that is in old and not in now.
 func keeps(t *testing.T, what string, old, now map[string]bool) {
