@@ -26,7 +26,7 @@ const (
 var errLateHold = errors.New("it did not answer in time")
 
 // Changer returns a Changer that has the voters hold their writes while it moves the leader. term is 0 for the hand-over of this
-// host's own leader. The move goes on at the time until, whatever the hosts do. That time may be zero.
+// host's own leader. If until is not zero, the Changer waits for no hold beyond that time.
 func (f *Client) Changer(term lease.Term, until time.Time) *etcd.Changer {
 	changer := etcd.NewChanger(f.Settings.Etcd, f.Settings.Member.ElectionTimeout.Std())
 	// Suffrage's own etcd needs no hold, because the endpoint sends a dropped write again.
@@ -106,10 +106,12 @@ func askEach[T any](ctx context.Context, hosts []string, wait time.Duration, ask
 		case <-ctx.Done():
 			return values, failed
 		case a := <-answers:
-			if failed[a.host] = a.err; a.err == nil {
-				values[a.host] = a.value
-				delete(failed, a.host)
+			if a.err != nil {
+				failed[a.host] = a.err
+				continue
 			}
+			values[a.host] = a.value
+			delete(failed, a.host)
 		}
 	}
 	return values, failed

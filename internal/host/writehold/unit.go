@@ -55,7 +55,7 @@ func holdOnce(agent net.Conn) (held time.Duration, err error) {
 		return 0, err
 	}
 	began := time.Now()
-	_ = answerAndWait(agent, limit, limit) // whatever ends the wait ends the hold
+	_ = answerAndWait(agent, limit, limit) // the hold also ends after an error
 	return min(time.Since(began), limit), nil
 }
 
