@@ -96,7 +96,6 @@ var allowed = map[string]map[string]string{
 		"fmt":           "texts; fmt.Print is refused below",
 		"time":          "durations, and times that are arguments; the clock is refused below",
 		"regexp":        "the marks of PEM",
-		"sync":          "compiles a Pattern once; the result is the same whenever that happens",
 		"strings":       "texts",
 		"unicode":       "which characters can be printed",
 		"unicode/utf16": "characters as JSON escapes them",

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -14,7 +15,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/rtt"
-	"suffrage/internal/base/text"
 	"suffrage/membership"
 	"suffrage/probes"
 )
@@ -159,7 +159,7 @@ func lowerQuartile(h probes.Histogram) (least, most fitness.Figure) {
 }
 
 // validHostName matches the names under which a mark can be stored.
-var validHostName = text.NewPattern(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
+var validHostName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 // NameHosts uses each member's name as its host's name, for a fleet without a roster. If the name is invalid
 // or two members share it, it uses the member's ID.

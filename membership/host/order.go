@@ -9,7 +9,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/strict"
-	"suffrage/internal/base/text"
 	"suffrage/membership"
 )
 
@@ -25,10 +24,10 @@ func (o Order) String() string {
 }
 
 var (
-	operationPattern = text.NewPattern(`^[A-Za-z0-9][A-Za-z0-9._:-]{0,63}$`)
+	operationPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:-]{0,63}$`)
 	memberPattern    = regexp.MustCompile(`^[0-9a-f]{1,16}$`)
 	// peerNamePattern matches a host's name, and K3s's name of a member, which has a suffix.
-	peerNamePattern = text.NewPattern(`^[a-z0-9]([a-z0-9.-]{0,126}[a-z0-9])?$`)
+	peerNamePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,126}[a-z0-9])?$`)
 )
 
 // DecodeOrder decodes and validates one order. It rejects unknown keys and trailing data.

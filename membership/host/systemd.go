@@ -4,17 +4,17 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"suffrage/internal/base/advice"
-	"suffrage/internal/base/text"
 	"suffrage/internal/k3s/k3sconfig"
 )
 
 // SystemdUnit matches the names that are valid in Systemd.Name.
-var SystemdUnit = text.NewPattern(`^[A-Za-z0-9][A-Za-z0-9:_.@-]{0,240}\.service$`)
+var SystemdUnit = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9:_.@-]{0,240}\.service$`)
 
 // systemBus is where every system bus listens (D-Bus specification, "Well-known
 // message bus instances").

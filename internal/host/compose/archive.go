@@ -8,11 +8,11 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"regexp"
 	"strings"
 	"time"
 
 	"suffrage/internal/base/durable"
-	"suffrage/internal/base/text"
 	"suffrage/internal/k3s/k3sconfig"
 	"suffrage/internal/rules/distro"
 )
@@ -23,7 +23,7 @@ const (
 	maxArchive = 256 << 20
 )
 
-var validHostname = text.NewPattern(`^[a-zA-Z0-9._-]{1,253}$`)
+var validHostname = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,253}$`)
 
 // etcArchive is what Setup keeps of a container's /etc.
 type etcArchive struct {

@@ -14,7 +14,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"suffrage/internal/base/advice"
-	"suffrage/internal/base/text"
 	"suffrage/internal/k3s/k3sconfig"
 )
 
@@ -34,7 +33,7 @@ var (
 
 var (
 	listsFiles  = regexp.MustCompile(`(?m)^\s*(?:export\s+)?COMPOSE_FILE[ \t]*=[ \t]*("[^"\n]+"|'[^'\n]+'|[^"'\s#]+(?: +[^\s#]+)*)`)
-	serviceName = text.NewPattern(`^[a-zA-Z0-9._-]{1,63}$`)
+	serviceName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,63}$`)
 )
 
 // project is the owner's Compose project. Its variables are not expanded.

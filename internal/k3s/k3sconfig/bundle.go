@@ -13,6 +13,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -20,7 +21,6 @@ import (
 
 	"suffrage/fitness"
 	"suffrage/internal/base/datafence"
-	"suffrage/internal/base/text"
 	"suffrage/internal/k3s/k3scarry"
 )
 
@@ -197,7 +197,7 @@ func (c *collector) markFixedByCommandLine(key string, settings ...Setting) {
 }
 
 // reportableFlag matches the names of unknown flags that may appear in a report.
-var reportableFlag = text.NewPattern(`^[A-Za-z][A-Za-z0-9_-]{0,79}$`)
+var reportableFlag = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9_-]{0,79}$`)
 
 // addFlag adds a flag to the bundle if it is cluster-wide. Each name in tls-san and each argument of a component
 // is an item of its own.
@@ -342,7 +342,7 @@ func (c *collector) readWithinLimit(f *os.File, err error) ([]byte, error) {
 }
 
 // reportablePath matches the names of manifests and hosts that may appear in a report.
-var reportablePath = text.NewPattern(`^[\w .@+=,:~()*/-]{1,150}$`)
+var reportablePath = regexp.MustCompile(`^[\w .@+=,:~()*/-]{1,150}$`)
 
 // addManifests adds the owner's manifests. It follows no symbolic link within their folder.
 func (c *collector) addManifests() error {

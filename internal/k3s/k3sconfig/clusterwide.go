@@ -3,11 +3,11 @@ package k3sconfig
 import (
 	"crypto/sha256"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
-	"suffrage/internal/base/text"
 	"suffrage/internal/k3s/k3scarry"
 )
 
@@ -44,7 +44,7 @@ var equalFlags = map[string]string{
 var argumentFlags = []string{"etcd-arg", "helm-controller-arg", "kube-apiserver-arg", "kube-cloud-controller-arg",
 	"kube-cloud-controller-manager-arg", "kube-controller-arg", "kube-controller-manager-arg", "kube-scheduler-arg"}
 
-var argumentName = text.NewPattern(`^-*([a-z][a-z0-9-]{0,79})[+-]?(=|$)`)
+var argumentName = regexp.MustCompile(`^-*([a-z][a-z0-9-]{0,79})[+-]?(=|$)`)
 
 // ClusterWide returns the settings that a new server must share with the others, for
 // fitness.Facts.K3sSettings. It contains no value, and no hash of a secret.
@@ -57,7 +57,7 @@ func (s Settings) ClusterWide() map[string]string {
 	}
 	for _, flag := range argumentFlags {
 		for _, v := range s[flag] {
-			if m := argumentName().FindStringSubmatch(v.Value); m != nil {
+			if m := argumentName.FindStringSubmatch(v.Value); m != nil {
 				out[flag+"="+m[1]] = k3scarry.AnyValue
 			}
 		}

@@ -122,7 +122,7 @@ var (
 // classifyArgument returns the name and the kind of an argument such as "audit-policy-file=/etc/audit.yaml".
 // The name is empty if the text has none.
 func classifyArgument(text string) (name string, kind argumentKind) {
-	m := argumentName().FindStringSubmatch(text)
+	m := argumentName.FindStringSubmatch(text)
 	if m == nil {
 		return "", manualArgument
 	}

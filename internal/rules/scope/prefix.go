@@ -13,9 +13,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
-
-	"suffrage/internal/base/text"
 )
 
 // Prefix is the beginning of all keys of a client. Only Parse makes a valid one.
@@ -28,7 +27,7 @@ var reserved = []struct{ prefix, owner string }{
 
 // wellFormed needs the last slash, so that /app/ does not cover /apple/. It allows nothing that a shell or
 // YAML would have to quote.
-var wellFormed = text.NewPattern(`^([\w/][\w./-]{0,198})?/$`)
+var wellFormed = regexp.MustCompile(`^([\w/][\w./-]{0,198})?/$`)
 
 // Parse checks a prefix.
 func Parse(s string) (Prefix, error) {

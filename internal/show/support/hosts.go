@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"suffrage/internal/base/text"
 )
 
 // File is a part as one host sends it to another. The sender has hidden its secrets.
@@ -32,7 +31,7 @@ const (
 )
 
 // fileName keeps the files of another host within its folder.
-var fileName = text.NewPattern(`^(\w{1,20}/)?\w[\w.:-]{0,120}$`)
+var fileName = regexp.MustCompile(`^(\w{1,20}/)?\w[\w.:-]{0,120}$`)
 
 // Share returns this host's part for the archive of another host.
 func Share(ctx context.Context, h Host) (files []File) {
