@@ -33,13 +33,7 @@ func RunHold(ctx context.Context, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("wait for the agent: %w", err)
 	}
-	defer conn.Close()
-	switch held, err := writehold.Serve(ctx, conn); {
-	case err != nil: // the unit does not fail, because the leader moves without it
-		log.Warn("this host's writes are not held while the leader moves", "err", err)
-	case held > 0:
-		log.Info("held this host's writes for a leader move", "ms", held.Milliseconds())
-	}
+	writehold.Serve(ctx, conn, log)
 	return nil
 }
 
@@ -51,9 +45,6 @@ type holder struct {
 
 // Prepare checks the order, and starts the unit. The hold ends with the context.
 func (h holder) Prepare(ctx context.Context, sender string, term uint64) (agent.LocalHold, error) {
-	if container.Inside() {
-		return nil, errors.New("it runs in a container")
-	}
 	roster, err := h.s.HostList().Load()
 	if err != nil {
 		return nil, err
@@ -74,7 +65,11 @@ func (h holder) Prepare(ctx context.Context, sender string, term uint64) (agent.
 	if err := h.authorize(ctx, sender, term, fleet.HostOf(roster)(voter.LeaderAddress)); err != nil {
 		return nil, fmt.Errorf("it refuses the order: %w", err)
 	}
-	kernel, err := writehold.Prepare(ctx, writehold.Socket)
+	server := writehold.Unit
+	if container.Inside() {
+		server = container.HoldServer(container.Data)
+	}
+	kernel, err := server.Prepare(ctx)
 	return localHold{kernel, voter}, err
 }
 

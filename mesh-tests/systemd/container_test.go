@@ -99,6 +99,36 @@ func TestContainerVoter(t *testing.T) {
 	})
 }
 
+// TestContainerHold moves the leader between two servers in Docker and a native one. All three have to hold their writes.
+// Nothing of the hold may be left after leave.
+func TestContainerHold(t *testing.T) {
+	part.In(part.HostsDocker, part.HostsHold)
+	if ranBeside(t) {
+		return
+	}
+	f := bootContainers(t)
+	f.enter()
+	h1 := f.hosts["h1"]
+	// Without a Lease from init, the first move would wait for over a minute.
+	if lease, err := h1.k3sEtcd().Get(t.Context(), "/registry/leases/suffrage/fleet-regrade"); err != nil || lease.Count == 0 {
+		t.Errorf("init has not created the Lease: %v", err)
+	}
+
+	for _, next := range []string{"h1", "c1", "c2", "h1"} {
+		h1.leadTo(next)
+	}
+	for _, p := range []project{f.c1, f.c2} {
+		if log := p.sh("docker compose logs " + p.service); !strings.Contains(log, "held this host's writes") {
+			t.Errorf("%s has not held its writes:\n%s", p.name, log)
+		}
+	}
+
+	h1.run("suffrage", "leave", "--yes")
+	if left := h1.run("sh", "-c", "find /run /etc/systemd -name 'suffrage-hold*'"); left != "" {
+		t.Errorf("leave has left: %s", left)
+	}
+}
+
 // bootContainers starts K3s on all four hosts. Only c1 and h1 have an API server.
 func bootContainers(t *testing.T) containerFleet {
 	programs := copyK3s(t)

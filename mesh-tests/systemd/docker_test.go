@@ -92,6 +92,7 @@ const labOverride = `services:
     volumes: [./empty:/sys/fs/cgroup:ro]
   k3s:
     privileged: !reset false
+    cap_add: [NET_ADMIN]
     volumes: [./cgroup:/sys/fs/cgroup:ro, "PROGRAMS:PROGRAMS:ro"]
 `
 
@@ -129,6 +130,7 @@ const ordinaryFile = `services:
     image: "rancher/k3s:${K3S_VERSION:-test}"
     command: server FLAGS
     restart: always
+    cap_add: [NET_ADMIN]
     tmpfs: [/run, /var/run]
     environment:
     - K3S_TOKEN=secret

@@ -23,6 +23,7 @@
 //
 //	k3s.sock, services.sock  the managers' sockets
 //	network.sock             hands out K3s's network namespace
+//	hold.sock                holds K3s's writes while etcd's leader moves
 //	NAME.sock.lock           keeps a second container from taking the socket
 //	UNIT.enabled             this service of Suffrage starts with its container
 //	k3s.service.disabled     K3s's server does not start with its container, because a restore is open

@@ -62,6 +62,11 @@ func RunK3s(ctx context.Context, o Options, command []string) error {
 		return err
 	}
 	defer stopNetwork()
+	stopHolds, err := serveHolds(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer stopHolds()
 	log, err := newErrorLog(o.Output)
 	if err != nil {
 		return err

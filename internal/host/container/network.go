@@ -1,7 +1,6 @@
 package container
 
 import (
-	"errors"
 	"net"
 	"os"
 	"runtime"
@@ -24,28 +23,12 @@ const (
 
 // serveNetwork sends each client a file descriptor of this process's network namespace, until stop is called.
 func serveNetwork(o Options) (stop func(), err error) {
-	l, err := listen(stateFile(o.Data, networkSocket), o.Log)
-	if err != nil {
-		return nil, err
-	}
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if errors.Is(err, net.ErrClosed) {
-				return
-			}
-			if err != nil {
-				time.Sleep(time.Second)
-				continue
-			}
-			if ns, err := os.Open(ownNetwork); err == nil { // otherwise the client gets nothing, and asks again
-				_, _, _ = conn.(*net.UnixConn).WriteMsgUnix([]byte{0}, unix.UnixRights(int(ns.Fd())), nil)
-				ns.Close()
-			}
-			conn.Close()
+	return serveInTurn(stateFile(o.Data, networkSocket), o.Log, func(conn net.Conn) {
+		if ns, err := os.Open(ownNetwork); err == nil { // otherwise the client gets nothing, and asks again
+			_, _, _ = conn.(*net.UnixConn).WriteMsgUnix([]byte{0}, unix.UnixRights(int(ns.Fd())), nil)
+			ns.Close()
 		}
-	}()
-	return func() { l.Close() }, nil
+	})
 }
 
 // k3sNetwork returns the network namespace of K3s's container, or nil if that does not answer.

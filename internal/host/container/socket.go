@@ -40,6 +40,28 @@ func listen(path string, log *slog.Logger) (*socket, error) {
 	return s, nil
 }
 
+// serveInTurn handles one connection at a time, until stop is called.
+func serveInTurn(path string, log *slog.Logger, handle func(net.Conn)) (stop func(), err error) {
+	l, err := listen(path, log)
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		for {
+			switch conn, err := l.Accept(); {
+			case errors.Is(err, net.ErrClosed):
+				return
+			case err != nil:
+				time.Sleep(time.Second)
+			default:
+				handle(conn)
+				conn.Close()
+			}
+		}
+	}()
+	return func() { _ = l.Close() }, nil // nothing is written to a listener
+}
+
 // open replaces the socket of a manager that was killed, but not that of one that runs.
 func (s *socket) open() (net.Listener, error) {
 	s.mu.Lock()

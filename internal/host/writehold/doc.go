@@ -5,8 +5,8 @@
 //
 // The contract:
 //
-//   - Only suffrage-hold.service changes the network. systemd starts it for one connection to its socket. It reads no settings,
-//     and the agent can tell it only when to begin and when to end.
+//   - Only a Server changes the network. That is suffrage-hold.service, which systemd starts for one connection to its socket, or
+//     the entry point of K3s's container. It reads no settings, and the agent can tell it only when to begin and when to end.
 //   - It holds only data to port 2379 of 127.0.0.1 and ::1. Answers, watch events and etcd's peers pass.
 //   - The kernel ends a hold at its limit, also if the process is frozen. It deletes the table when the process ends.
 //   - After a hold the process waits for as long again. A second hold cannot begin before that.
@@ -15,6 +15,6 @@
 //
 //	limit.go   how long a hold may last
 //	table.go   the rules in the kernel
-//	unit.go    the unit's side of the socket
+//	unit.go    the Server's side of the socket
 //	client.go  the agent's side
 package writehold

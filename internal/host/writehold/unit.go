@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"time"
 
@@ -22,15 +23,18 @@ type answer struct {
 }
 
 // Serve makes one hold for the agent at the other end of the connection. Any byte begins the hold, and the end of the connection
-// ends it. Serve returns how long it has held, after it has waited for that time again.
-func Serve(ctx context.Context, agent net.Conn) (held time.Duration, err error) {
+// ends it. Afterwards Serve waits for as long as it has held. It only logs an error, because the leader moves without a hold too.
+func Serve(ctx context.Context, agent net.Conn, log *slog.Logger) {
+	defer agent.Close()
 	defer context.AfterFunc(ctx, func() { agent.Close() })()
-	held, err = holdOnce(agent)
-	if err != nil {
-		err = errors.Join(err, json.NewEncoder(agent).Encode(answer{Error: err.Error()}))
+	switch held, err := holdOnce(agent); {
+	case err != nil:
+		_ = json.NewEncoder(agent).Encode(answer{Error: err.Error()}) // the agent may be gone
+		log.Warn("this host's writes are not held while the leader moves", "err", err)
+	case held > 0:
+		log.Info("held this host's writes for a leader move", "ms", held.Milliseconds())
+		poll.Sleep(ctx, held) // TCP needs that long to send what was held
 	}
-	poll.Sleep(ctx, held) // TCP needs that long to send what was held
-	return held, err
 }
 
 func holdOnce(agent net.Conn) (held time.Duration, err error) {

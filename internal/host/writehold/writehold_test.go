@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -162,7 +163,7 @@ func TestUnitEndsAfterAnyAgent(t *testing.T) {
 			defer end()
 			failed := make(chan error, 1)
 			go func() {
-				hold, err := Prepare(ctx, socket)
+				hold, err := Server{Socket: socket}.Prepare(ctx)
 				if err == nil && c.begins {
 					err = hold.Begin()
 				}
@@ -173,10 +174,11 @@ func TestUnitEndsAfterAnyAgent(t *testing.T) {
 
 			agent, err := l.Accept()
 			must(t, err)
-			held, err := Serve(t.Context(), agent)
-			must(t, errors.Join(err, <-failed))
-			if (held > 0) != c.begins {
-				t.Errorf("it has held for %v", held)
+			var log strings.Builder
+			Serve(t.Context(), agent, slog.New(slog.NewTextHandler(&log, nil)))
+			must(t, <-failed)
+			if said := log.String(); strings.Contains(said, "held this host's writes") != c.begins || strings.Contains(said, "not held") {
+				t.Errorf("it logs: %s", said)
 			}
 			wantNoTable(t)
 		})
@@ -184,12 +186,13 @@ func TestUnitEndsAfterAnyAgent(t *testing.T) {
 }
 
 func TestAgentLearnsWhyTheUnitCannotHold(t *testing.T) {
-	socket := filepath.Join(t.TempDir(), "s")
-	if _, err := Prepare(t.Context(), socket); err == nil || !strings.Contains(err.Error(), "masked or not installed") {
+	unit := Unit
+	unit.Socket = filepath.Join(t.TempDir(), "s")
+	if _, err := unit.Prepare(t.Context()); err == nil || !strings.Contains(err.Error(), "masked or not installed") {
 		t.Errorf("without a socket: %v", err)
 	}
 
-	l, err := net.Listen("unix", socket)
+	l, err := net.Listen("unix", unit.Socket)
 	must(t, err)
 	defer l.Close()
 	for answer, want := range map[string]string{`{"error": "too slow"}`: "too slow", "": "does not answer"} {
@@ -199,7 +202,7 @@ func TestAgentLearnsWhyTheUnitCannotHold(t *testing.T) {
 				agent.Close()
 			}
 		}()
-		if _, err := Prepare(t.Context(), socket); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := unit.Prepare(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("the answer %q gives %v, want %q", answer, err, want)
 		}
 	}
