@@ -65,8 +65,12 @@ func (o *Operator) moveLeaderFor(ctx context.Context, op membership.Operation, t
 
 // withUnheld adds to the reason of a move or an operation which writes were not held. 0.3.0 would reject a new key in these records.
 func withUnheld(why, unheld string) string {
-	if unheld = text.Clip(unheld, maxErrorBytes); strings.Contains(why, unheld) {
+	unheld = text.Clip(unheld, maxErrorBytes)
+	switch {
+	case strings.Contains(why, unheld): // it is empty, or an earlier try has added it
 		return why
+	case why == "":
+		return unheld
 	}
-	return strings.TrimPrefix(why+"; "+unheld, "; ")
+	return why + "; " + unheld
 }

@@ -51,5 +51,6 @@ func (g *Gatherer) pull(ctx context.Context, host string, after uint64, fleetSiz
 // needsSeries reports whether decisions need a series of a host. They need no clock offset between two standbys. Without a quorum,
 // the voters are those of the last view that had one.
 func (g *Gatherer) needsSeries(host string, k seriesKey) bool {
-	return k.signal != fitness.Clock || g.voters == nil || g.voters[host] != "" || g.voters[k.peer] != ""
+	betweenStandbys := g.voters != nil && g.voters[host] == "" && g.voters[k.peer] == ""
+	return k.signal != fitness.Clock || !betweenStandbys
 }

@@ -51,12 +51,17 @@ func hasRunOf(length int) func(string) bool {
 	return func(s string) bool {
 		run := 0
 		for i := 0; i < len(s) && run < length; i++ {
-			if run++; (s[i] < 'A' || s[i] > 'Z') && (s[i] < '/' || s[i] > '9') && s[i] != '+' {
+			run++
+			if !isUpperBase64(s[i]) {
 				run = 0
 			}
 		}
 		return run == length
 	}
+}
+
+func isUpperBase64(c byte) bool {
+	return 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '+' || c == '/'
 }
 
 // base64Run is as long as a line of a private key in PEM. A fingerprint is shorter.
