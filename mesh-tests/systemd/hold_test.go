@@ -110,7 +110,9 @@ func (f *fleet) checkMovesLoseNoWrite() {
 
 	h1.run("suffrage", "mode", "lead", "--yes")
 	defer h1.run("suffrage", "mode", "dry-run", "--yes")
-	time.Sleep(2 * time.Second) // the units rest from the last hold, and a hand-over does not wait for that
+	for _, m := range f.hosts { // a hand-over does not wait for that
+		eventually(f.t, "the unit has rested from the last hold", func() bool { return m.show(holdUnit, "ActiveState") == "inactive" })
+	}
 	leader, _ := f.leaderAndNext(client, f.names...)
 	said := f.hosts[leader].run("sh", "-c", "suffrage lead --away 2>&1")
 	if !strings.Contains(said, "another voter leads now") || strings.Contains(said, "not held") {

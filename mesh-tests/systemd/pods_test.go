@@ -184,13 +184,31 @@ func (b baseline) firstSwap() {
 	}
 }
 
-// tenSwaps passes the votes around. Each host loses its vote at least twice, also the first server.
+// tenSwaps passes the votes around. Each host loses its vote at least twice, also the first server. Every other swap takes the
+// leader's vote. No write may fail.
 func (b baseline) tenSwaps() {
-	for range 10 {
+	began := time.Now()
+	for i := range 10 {
+		if i%2 == 0 {
+			b.hosts[b.voters[0]].leadTo(b.voters[2])
+		}
 		out, _ := b.swap()
 		if left := b.hosts[out].run("find", "/etc/rancher/k3s", "-name", "suffrage-carried*"); left != "" {
 			b.t.Errorf("%s has lost its vote, and still has %s", out, left)
 		}
+	}
+
+	var seen traffic
+	b.await("the pods have written 20,000 times", func() error {
+		if seen = b.trafficSince(began); len(seen.writes()) < 20_000 {
+			return fmt.Errorf("%d writes", len(seen.writes()))
+		}
+		return nil
+	})
+	if seen.failedWrites() > 0 {
+		b.t.Errorf("ten swaps:%s", seen)
+	} else {
+		b.t.Logf("ten swaps:%s", seen)
 	}
 }
 
