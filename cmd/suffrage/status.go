@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -52,6 +53,7 @@ are.`,
 	tell := c.Flags().Bool("exit-code", false, "exit with 1, 4, 5 or 6 if etcd fails or is at risk")
 	warned := false // the output has named the interrupted root commands
 	show := withFleet(func(c *cobra.Command, f *fleet.Client, _ []string) error {
+		defer debug.SetGCPercent(debug.SetGCPercent(800)) // nearly all that it allocates is in use until it ends
 		ctx, cancel := f.Preload(c.Context())
 		defer cancel()
 		virtualIP := fleet.Begin(func() (*address.Shown, error) { return f.VirtualIP(ctx), nil })

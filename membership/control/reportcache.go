@@ -74,6 +74,7 @@ func (c *reportCache) appendSeries(s fitness.Series, shift int64) {
 		kept = &fitness.Series{Signal: s.Signal, Peer: s.Peer}
 		c.series[k] = kept
 	}
+	kept.Samples, kept.Summaries = slices.Grow(kept.Samples, len(s.Samples)), slices.Grow(kept.Summaries, len(s.Summaries))
 	for _, m := range s.Samples {
 		m.At += shift
 		kept.Samples = append(kept.Samples, m)

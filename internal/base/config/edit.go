@@ -63,7 +63,7 @@ func Edit(file string, data []byte, schema any, key string, value *string) ([]by
 
 // unset clears a key, or all keys of a section.
 func unset(v reflect.Value, key string) error {
-	all, found := leavesOf(v, ""), false
+	all, found := leavesOf(v), false
 	for name, leaf := range all {
 		if name == key || strings.HasPrefix(name, key+".") {
 			leaf.SetZero()

@@ -20,7 +20,7 @@ import (
 // Values returns all values of the struct that from points to, by dotted key.
 func Values(from any) map[string]string {
 	values := map[string]string{}
-	for key, v := range leavesOf(reflect.ValueOf(from).Elem(), "") {
+	for key, v := range leavesOf(reflect.ValueOf(from).Elem()) {
 		values[key] = format(v)
 	}
 	return values
@@ -34,7 +34,7 @@ func Set(into any, key, value string) error {
 
 // set also returns the value as a file would have it.
 func set(into any, key, value string) (*yaml.Node, error) {
-	all := leavesOf(reflect.ValueOf(into).Elem(), "")
+	all := leavesOf(reflect.ValueOf(into).Elem())
 	v, known := all[key]
 	if !known {
 		return nil, UnknownKey(key, slices.Sorted(maps.Keys(all)))
@@ -59,16 +59,21 @@ func UnknownKey(key string, known []string) error {
 }
 
 // leavesOf returns the fields that hold values, by dotted key.
-func leavesOf(v reflect.Value, key string) map[string]reflect.Value {
-	if _, own := v.Addr().Interface().(encoding.TextUnmarshaler); own || v.Kind() != reflect.Struct {
-		return map[string]reflect.Value{key: v}
-	}
+func leavesOf(v reflect.Value) map[string]reflect.Value {
 	all := map[string]reflect.Value{}
+	addLeaves(all, v, "")
+	return all
+}
+
+func addLeaves(all map[string]reflect.Value, v reflect.Value, key string) {
+	if _, own := v.Addr().Interface().(encoding.TextUnmarshaler); own || v.Kind() != reflect.Struct {
+		all[key] = v
+		return
+	}
 	fields, _ := fieldsOf(v)
 	for name, field := range fields {
-		maps.Copy(all, leavesOf(field, join(key, name)))
+		addLeaves(all, field, join(key, name))
 	}
-	return all
 }
 
 func format(v reflect.Value) string {

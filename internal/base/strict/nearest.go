@@ -35,9 +35,9 @@ func Nearest(key string, known []string) string {
 }
 
 // fold makes walFsync, wal-fsync and wal_fsync one.
-func fold(s string) string {
-	return strings.NewReplacer("_", "", "-", "").Replace(strings.ToLower(s))
-}
+func fold(s string) string { return separators.Replace(strings.ToLower(s)) }
+
+var separators = strings.NewReplacer("_", "", "-", "")
 
 // distance counts the letters to insert, delete, replace or swap with their neighbour (optimal string
 // alignment), in bytes.

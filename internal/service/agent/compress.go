@@ -88,6 +88,8 @@ func decompressReport(answer io.Reader, encoding string, d dictionary) (io.Reade
 type reportTail []byte
 
 func (t *reportTail) Write(p []byte) (int, error) {
-	*t = append((*t)[max(0, len(*t)-maxDictionary):], p...)
+	added := p[max(0, len(p)-maxDictionary):]
+	excess := max(0, len(*t)+len(added)-maxDictionary)
+	*t = append(slices.Delete(*t, 0, excess), added...)
 	return len(p), nil
 }
