@@ -226,7 +226,9 @@ upgrade-test: build ## test that what the last release promises still holds
 # traffic root and nftables. With HOSTS=50 it compares that many hosts with five.
 HOSTS ?= 6
 bench-limits: build ## measure an idle fleet, and the largest inputs
-	SUFFRAGE_COST_HOSTS=$(HOSTS) SUFFRAGE_BIN=$(CURDIR)/$(BIN) go test -count=1 -timeout 30m -v -run TestIdleFleet ./mesh-tests/cost
+	@set -e; etcd=$$(mesh-tests/tools/conda.sh etcd etcdctl etcd); \
+	SUFFRAGE_COST_HOSTS=$(HOSTS) SUFFRAGE_BIN=$(CURDIR)/$(BIN) SUFFRAGE_ETCDCTL=$$etcd/etcdctl \
+	  go test -count=1 -timeout 30m -v -run TestIdleFleet ./mesh-tests/cost
 	SUFFRAGE_AGENT_COST=2m go test -count=1 -v -run TestAgentCost ./internal/service/agent
 	SUFFRAGE_LIMITS=1 go test -count=1 -timeout 30m -v -run TestLimits ./cmd/suffrage
 

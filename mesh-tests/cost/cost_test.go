@@ -1,4 +1,5 @@
-// Package cost_test measures what an idle fleet sends, and what it writes to its disks. `make bench-limits` runs it.
+// Package cost_test measures what an idle fleet sends, what it writes to its disks, and what a look at it costs.
+// `make bench-limits` runs it.
 package cost_test
 
 import (
@@ -39,9 +40,11 @@ func TestIdleFleet(t *testing.T) {
 		t.Fatalf("HOSTS=%d: give %d to %d", hosts, demoHosts, maxHosts)
 	}
 	if hosts == demoHosts {
-		if sent := startFleet(t, demoHosts).measure()[total]; sent > goal {
+		f := startFleet(t, demoHosts)
+		if sent := f.measure()[total]; sent > goal {
 			t.Errorf("six hosts send %.0f MB a day, and the goal is %d", sent, goal)
 		}
+		f.compareCommands()
 		return
 	}
 
