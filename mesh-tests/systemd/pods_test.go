@@ -185,7 +185,7 @@ func (b baseline) firstSwap() {
 }
 
 // tenSwaps passes the votes around. Each host loses its vote at least twice, also the first server. Every other swap takes the
-// leader's vote. No write may fail.
+// leader's vote. A write may fail only if K3s cuts it off while it stops.
 func (b baseline) tenSwaps() {
 	began := time.Now()
 	for i := range 10 {
@@ -205,10 +205,9 @@ func (b baseline) tenSwaps() {
 		}
 		return nil
 	})
-	if seen.failedWrites() > 0 {
-		b.t.Errorf("ten swaps:%s", seen)
-	} else {
-		b.t.Logf("ten swaps:%s", seen)
+	b.t.Logf("ten swaps:%s", seen)
+	if others := b.withoutCutOff(seen); others.failedWrites() > 0 {
+		b.t.Errorf("ten swaps, without the writes that K3s has cut off:%s", others)
 	}
 }
 

@@ -3,6 +3,7 @@ package systemd
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"regexp"
 	"slices"
 	"strconv"
@@ -84,17 +85,42 @@ func (c cluster) eventsSince(since time.Time) (lines []string) {
 		}
 	}
 	for name, m := range c.hosts {
-		// journalctl fails if no line matches.
-		out, _ := m.try("journalctl", "--quiet", "--output=short-unix", fmt.Sprint("--since=@", since.Unix()), "--grep", events)
-		for line := range strings.Lines(out) {
-			stamp, text, _ := strings.Cut(strings.TrimSpace(line), " ")
-			if seconds, err := strconv.ParseFloat(stamp, 64); err == nil {
-				add(time.UnixMicro(int64(seconds*1e6)), fmt.Sprintf("%s: %.160s", name, eventText.FindString(text)))
-			}
+		for at, text := range m.loggedSince(since, events) {
+			add(at, fmt.Sprintf("%s: %.160s", name, eventText.FindString(text)))
 		}
 	}
 	slices.Sort(lines)
 	return lines
+}
+
+// loggedSince yields the journal's lines that match, oldest first.
+func (m *machine) loggedSince(since time.Time, pattern string) iter.Seq2[time.Time, string] {
+	// journalctl fails if no line matches.
+	out, _ := m.try("journalctl", "--quiet", "--output=short-unix", fmt.Sprint("--since=@", since.Unix()), "--grep", pattern)
+	return func(yield func(time.Time, string) bool) {
+		for line := range strings.Lines(out) {
+			stamp, text, _ := strings.Cut(strings.TrimSpace(line), " ")
+			if seconds, err := strconv.ParseFloat(stamp, 64); err == nil && !yield(time.UnixMicro(int64(seconds*1e6)), text) {
+				return
+			}
+		}
+	}
+}
+
+// withoutCutOff leaves out the writes on kept connections that were under way while a K3s server stopped. K3s stops its etcd
+// together with its API server, and waits for no request.
+func (c cluster) withoutCutOff(t traffic) traffic {
+	for _, m := range c.hosts {
+		var stopping time.Time
+		for at, text := range m.loggedSince(t[0].began, `^Stopp(ing|ed) k3s\.service`) {
+			if strings.Contains(text, "Stopping") {
+				stopping = at
+			} else if !stopping.IsZero() {
+				t = t.where(func(r request) bool { return r.kind != "write" || r.began.After(at) || r.began.Add(r.took).Before(stopping) })
+			}
+		}
+	}
+	return t
 }
 
 var eventText = regexp.MustCompile("(" + events + ").*")
