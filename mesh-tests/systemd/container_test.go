@@ -109,12 +109,7 @@ func TestContainerHold(t *testing.T) {
 	f := bootContainers(t)
 	f.enter()
 	h1 := f.hosts["h1"]
-	// Without a Lease from init, the first move would wait for over a minute.
-	if lease, err := h1.k3sEtcd().Get(t.Context(), "/registry/leases/suffrage/fleet-regrade"); err != nil || lease.Count == 0 {
-		t.Errorf("init has not created the Lease: %v", err)
-	}
-
-	for _, next := range []string{"h1", "c1", "c2", "h1"} {
+	for _, next := range []string{"h1", "c1", "h1"} { // c2 is etcd-only, and cannot lead
 		h1.leadTo(next)
 	}
 	for _, p := range []project{f.c1, f.c2} {
@@ -156,6 +151,10 @@ func (f containerFleet) enter() {
 	t := f.t
 	f.addSuffrageToFirst()
 	t.Log(f.c1.sh(inSuffrage + "suffrage init"))
+	// Without a Lease from init, the first move would wait for over a minute.
+	if lease, err := f.hosts["h1"].k3sEtcd().Get(t.Context(), "/registry/leases/suffrage/fleet-regrade"); err != nil || lease.Count == 0 {
+		t.Errorf("init has not created the Lease: %v", err)
+	}
 	invite := func() string {
 		return regexp.MustCompile(`suffrage join .*`).FindString(f.c1.sh(inSuffrage + "suffrage host invite"))
 	}

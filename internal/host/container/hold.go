@@ -9,7 +9,7 @@ import (
 
 // HoldServer is the entry point of K3s's container. Only that container may change the network.
 func HoldServer(data string) writehold.Server {
-	return writehold.Server{Name: "K3s's container", Socket: stateFile(data, "hold.sock"), WhyAbsent: "has not restarted since Suffrage 0.3.0"}
+	return writehold.Server{Name: "K3s's container", Socket: stateFile(data, "hold.sock"), WhyAbsent: "needs a restart before it can hold"}
 }
 
 // serveHolds does the work of suffrage-hold.service, until stop is called. It outlasts the context, because the leader moves away
