@@ -26,7 +26,7 @@ func serveNetwork(o Options) (stop func(), err error) {
 	return serveInTurn(stateFile(o.Data, networkSocket), o.Log, func(conn net.Conn) {
 		if ns, err := os.Open(ownNetwork); err == nil { // otherwise the client gets nothing, and asks again
 			_, _, _ = conn.(*net.UnixConn).WriteMsgUnix([]byte{0}, unix.UnixRights(int(ns.Fd())), nil)
-			ns.Close()
+			_ = ns.Close() // it was only read
 		}
 	})
 }
