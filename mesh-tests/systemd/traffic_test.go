@@ -116,7 +116,9 @@ func (c cluster) withoutCutOff(t traffic) traffic {
 			if strings.Contains(text, "Stopping") {
 				stopping = at
 			} else if !stopping.IsZero() {
-				t = t.where(func(r request) bool { return r.kind != "write" || r.began.After(at) || r.began.Add(r.took).Before(stopping) })
+				t = t.where(func(r request) bool {
+					return r.kind != "write" || r.began.After(at) || r.began.Add(r.took).Before(stopping)
+				})
 			}
 		}
 	}
