@@ -61,7 +61,8 @@ func hasRunOf(length int) func(string) bool {
 }
 
 func isUpperBase64(c byte) bool {
-	return 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '+' || c == '/'
+	isUpper, isDigit := 'A' <= c && c <= 'Z', '0' <= c && c <= '9'
+	return isUpper || isDigit || c == '+' || c == '/'
 }
 
 // base64Run is as long as a line of a private key in PEM. A fingerprint is shorter.
